@@ -159,7 +159,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 		GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), Collections: d.cfg.Master.Collections,
 		BalanceRests: m.balanceRests, Coding: m.coding.get,
 		Placement: placement.Settings{VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit), RepairAfter: d.cfg.Master.RepairAfter, RepairCopies: d.cfg.Master.RepairCopies,
-			Grow: growth(d.cfg.Master.WritableVolumes), KeepForeign: !d.cfg.Master.Adopt},
+			Grow: growth(d.cfg.Master.WritableVolumes), NoAdopt: !d.cfg.Master.Adopt},
 	})
 	m.master = master.New(master.Options{
 		Log: m.data, Gossip: d.mesh, Leader: client, Volumes: d.volumes(), Self: d.dir.node, Logger: d.log, Hold: d.cfg.Limits.Hold,

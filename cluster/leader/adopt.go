@@ -116,7 +116,7 @@ func (t *term) decodeByHand(ctx context.Context, op cluster.Code) (adopted []clu
 	if len(ids) == 0 || op.DryRun {
 		return adopted, nil
 	}
-	if t.opt.Placement.KeepForeign {
+	if t.opt.Placement.NoAdopt {
 		return nil, fmt.Errorf("%w: volume %d is kept in the shards of SeaweedFS, for master.adopt is false", volume.ErrBadRequest, ids[0])
 	}
 	if err := t.opt.Log.Allows(formVersion); err != nil {
@@ -159,7 +159,7 @@ func (t *term) toAdopt(view placement.View) (ids []volume.ID) {
 	cat, _ := t.opt.Log.Catalog()
 	for _, s := range view.Strays {
 		id := s.Report.Volume
-		if _, there := cat.Volume(id); s.Report.Copy == 0 && s.Report.Adoptable && !there && !s.Deleted && t.kept[id] == "" && !t.opt.Placement.KeepForeign {
+		if _, there := cat.Volume(id); s.Report.Copy == 0 && s.Report.Adoptable && !there && !s.Deleted && t.kept[id] == "" && !t.opt.Placement.NoAdopt {
 			ids = append(ids, id)
 		}
 	}

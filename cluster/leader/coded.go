@@ -50,7 +50,7 @@ func codedProblem(id volume.ID, nodes []placement.Stray, alive map[volume.NodeID
 		out = append(out, fail("%s: its files cannot be read before %d are there: bring back the disks that had them", what, made.Data))
 	case missing != 0:
 		next := fmt.Sprintf("unless they come back within %v it becomes the cluster's own, with copies, or at once by weedd code %d", set.RepairAfter, id)
-		if set.KeepForeign {
+		if set.NoAdopt {
 			next = "bring back the disks that had them, or set master.adopt = true, by which it gets copies"
 		}
 		out = append(out, warn("%s: its files are read from the others, and %d more may be lost; %s", what, bits.OnesCount32(here)-made.Data, next))

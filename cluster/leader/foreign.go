@@ -116,7 +116,7 @@ func (t *term) unadopted(ids []volume.ID, undo bool) (foreign, rest []volume.ID,
 		switch {
 		case !ok:
 			rest = append(rest, id)
-		case undo && (t.opt.Placement.KeepForeign || f.Refused || !slices.ContainsFunc(f.Copies, can)):
+		case undo && (t.opt.Placement.NoAdopt || f.Refused || !slices.ContainsFunc(f.Copies, can)):
 			refused = append(refused, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, id, f.Why))
 		default:
 			foreign = append(foreign, id)

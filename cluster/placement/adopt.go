@@ -94,7 +94,7 @@ func source(r *volume.CopyReport) bool { return r.Adoptable || r.Marked && r.Sha
 func (p *plan) adoption(id volume.ID, f *foreign, vol *Volume, told, late bool) (*catalog.Adopt, string) {
 	f.copies = slices.DeleteFunc(f.copies, p.left)
 	switch {
-	case p.set.KeepForeign:
+	case p.set.NoAdopt:
 		return nil, ""
 	case vol != nil && vol.Entry.Adopted() && vol.Entry.State == volume.StateNew && slices.ContainsFunc(f.made, p.of(vol.Entry)):
 		return p.finished(f, vol), ""

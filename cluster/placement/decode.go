@@ -22,7 +22,7 @@ const decodesAtOnce = 2
 // each volume with whether shards are missing, and returns for how long that has been so.
 func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time.Duration, asked ...volume.ID) (out []Adoption) {
 	p := newPlan(v, set)
-	if p.set.KeepForeign || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told }) {
+	if p.set.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told }) {
 		return nil
 	}
 	busy := map[volume.NodeID]int{}
@@ -197,7 +197,7 @@ func (p *plan) recoded(vol *Volume) volume.Form {
 // decodes reports whether shards of SeaweedFS make way for a volume of ours, or are about to.
 func (p *plan) decodes(v View, s Stray) bool {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == s.Report.Volume })
-	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.set.KeepForeign && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))
+	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.set.NoAdopt && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))
 }
 
 // apart returns the placement for a volume that was in shards. SeaweedFS codes volumes of

@@ -50,7 +50,7 @@ func (vol *Volume) whyForeign(set Settings, refused string) string {
 	switch {
 	case refused == "" && vol.Coded():
 		return "SeaweedFS has erasure-coded it, and it stays in these shards while all are there: every node reads its files, and deletes them"
-	case set.KeepForeign:
+	case set.NoAdopt:
 		return "master.adopt is false, so it is only read; once that is true at all masters, and they were restarted, it is adopted"
 	case refused != "":
 		return refused

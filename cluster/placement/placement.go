@@ -80,7 +80,7 @@ type Settings struct {
 	RepairAfter  time.Duration // how long a holder may be away before its copy is made anew elsewhere; default 10 min
 	NewTimeout   time.Duration // how long a holder of a new volume may be away before the volume is given up; default 2 s
 	RepairCopies int           // how many copies one node may be making anew at a time; default 4
-	KeepForeign  bool          // files of SeaweedFS are not adopted
+	NoAdopt      bool          // master.adopt is false: files of SeaweedFS are served, but not adopted
 	AdoptWait    time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
 	Grow         [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
 }
