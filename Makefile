@@ -88,7 +88,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -count 1 -run TestAllMastersGetOtherAddresses ./daemon/daemontest/
-	$(GO) test -tags e2e ./volume/volumehttp/benchhttp/
+	$(GO) test -tags e2e ./daemon/benchhttp/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/weedd/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/seaweedfs/
 
@@ -130,7 +130,7 @@ soak: ## simulated copies and masters, with other seeds each time, for SOAKTIME 
 	$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/simulation ./cluster/simulation -sim.for $(SOAKTIME) -sim.base $$(date +%s)000
 
 bench: build ## measure against a bare HTTP server, in turns; BENCH="-only GET", BENCH=-h tells more
-	$(GO) run -tags e2e ./volume/volumehttp/benchhttp -weedd ./weedd $(BENCH)
+	$(GO) run -tags e2e ./daemon/benchhttp -weedd ./weedd $(BENCH)
 
 # Before Go 1.27 a fuzz test that found nothing may end with "context deadline
 # exceeded" (go.dev/issue/75804). One that found something says where the input is.

@@ -27,7 +27,7 @@ var layers = []layer{
 	{"edges", true, []string{"volume/volumehttp", "volume/volumegrpc", "volume/volumerpc", "cluster/masterhttp", "cluster/mastergrpc", "cluster/clusterrpc", "cluster/events", "cluster/consensus", "cluster/gossip",
 		"daemon/config", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/checkup"}},
 	{"the process", true, []string{"daemon", "daemon/weed"}},
-	{"programs", true, []string{"daemon/weedd", "volume/volumehttp/benchhttp", "volume/volumepb/generate"}},
+	{"programs", true, []string{"daemon/weedd", "daemon/benchhttp", "volume/volumepb/generate"}},
 	{"for tests", false, []string{"volume/vfs/faultfs", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
 }
 
@@ -42,7 +42,7 @@ var owners = map[string][]string{
 	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weed"},
 	"github.com/spf13/cobra":              {"daemon/weedd"},
 	"github.com/coreos/go-systemd/v22":    {"daemon"},
-	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "volume/volumehttp/benchhttp"},
+	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/benchhttp"},
 	"github.com/golang-jwt/jwt/v5":        {"volume/wire"},
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/trace"},

@@ -11,7 +11,7 @@
 // measured.
 //
 //	go build -o weedd ./daemon/weedd
-//	go run -tags e2e ./volume/volumehttp/benchhttp -weedd ./weedd -only 'GET 4M|submit'
+//	go run -tags e2e ./daemon/benchhttp -weedd ./weedd -only 'GET 4M|submit'
 //
 // Because of the build tag, "go install ./..." does not install it.
 package main
