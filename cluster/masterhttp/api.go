@@ -3,7 +3,7 @@
 //
 // It parses requests, calls the master, and renders the answers. Every master answers every route;
 // what only the leader can do is forwarded below this package. Intended differences from the
-// reference are listed in cluster/DESIGN.md.
+// reference are listed in volume/DESIGN.md.
 package masterhttp
 
 import (

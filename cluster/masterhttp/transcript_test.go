@@ -1,7 +1,6 @@
 package masterhttp_test
 
 import (
-	"maps"
 	"strings"
 	"testing"
 
@@ -10,12 +9,10 @@ import (
 
 // The files in testdata/transcripts are requests to the reference server, SeaweedFS 4.44, and its
 // answers. The test replays them against the master role over a cluster in memory. Intended
-// differences are listed here, by the ids of cluster/DESIGN.md and volume/DESIGN.md.
+// differences are listed here, by their ids in volume/DESIGN.md.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
-	own := replay.ReadReasons(t, "../DESIGN.md")
-	reasons := replay.ReadReasons(t, "../../volume/DESIGN.md")
-	maps.Copy(reasons, own)
+	own, reasons := replay.ReadReasons(t, "master"), replay.ReadReasons(t, "master", "volume")
 	replay.Run(t, "testdata/transcripts", replay.Table{Reasons: reasons, Own: own, Shown: shown, Deviations: deviations, Rules: rules}, newCluster)
 }
 

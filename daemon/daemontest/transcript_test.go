@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -25,8 +24,7 @@ import (
 // in memory are in volumehttp and masterhttp.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
-	reasons := replay.ReadReasons(t, "../../volume/DESIGN.md")
-	maps.Copy(reasons, replay.ReadReasons(t, "../../cluster/DESIGN.md"))
+	reasons := replay.ReadReasons(t, "master", "volume")
 	replay.Run(t, "testdata/transcripts", replay.Table{Reasons: reasons, Deviations: deviations, OutOfScope: outOfScope, Rules: rules},
 		func(t *testing.T, file string) *replay.Player {
 			switch file {

@@ -17,7 +17,7 @@ import (
 // deviations_test.go.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
-	reasons := replay.ReadReasons(t, "../DESIGN.md")
+	reasons := replay.ReadReasons(t, "volume")
 	table := replay.Table{Reasons: reasons, Own: reasons, Shown: shown, Deviations: deviations, Rules: usual}
 	replay.Run(t, "testdata/transcripts", table, newCluster)
 }

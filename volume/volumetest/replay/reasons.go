@@ -4,39 +4,54 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// ReadReasons reads the ids of deviations from the table in a DESIGN.md that says
-// where an API differs from SeaweedFS on purpose: the document is the one list of
-// them, and no test may deviate for a reason that is not there.
-func ReadReasons(t *testing.T, path string) map[string]string {
+// ReadReasons returns the intended differences from SeaweedFS by id, for the given roles
+// ("master", "volume"). It reads them from the table in volume/DESIGN.md, so no test can
+// accept a difference that is not documented.
+func ReadReasons(t *testing.T, roles ...string) map[string]string {
 	t.Helper()
-	b, err := os.ReadFile(path)
+	const page = "volume/DESIGN.md"
+	b, err := os.ReadFile(filepath.Join(root(), page))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, after, ok := strings.Cut(string(b), "differs from SeaweedFS on purpose\n")
 	if !ok {
-		t.Fatalf("%s has no chapter of what differs from SeaweedFS on purpose", path)
+		t.Fatalf("%s has no section on what differs from SeaweedFS on purpose", page)
 	}
 	section, _, _ := strings.Cut(after, "\n## ")
-	reasons := map[string]string{}
+	reasons, listed := map[string]string{}, map[[2]string]bool{}
 	for line := range strings.Lines(section) {
-		cells := strings.SplitN(strings.Trim(line, "|\n"), "|", 2)
-		if !strings.HasPrefix(line, "|") || len(cells) != 2 || strings.HasPrefix(line, "|--") || cells[0] == " what " {
+		cells := strings.SplitN(strings.Trim(line, "|\n"), "|", 3)
+		if !strings.HasPrefix(line, "|") || len(cells) != 3 {
+			continue
+		}
+		role := strings.TrimSpace(cells[1])
+		if !slices.Contains(roles, role) {
 			continue
 		}
 		for id := range strings.SplitSeq(cells[0], ",") {
-			if id = strings.Trim(id, " `"); reasons[id] != "" {
-				t.Errorf("%s names %q twice", path, id)
-			} else {
-				reasons[id] = strings.TrimSpace(cells[1])
+			id = strings.Trim(id, " `")
+			if listed[[2]string{id, role}] {
+				t.Errorf("%s lists %q twice for the %s role", page, id, role)
 			}
+			listed[[2]string{id, role}], reasons[id] = true, strings.TrimSpace(cells[2])
 		}
 	}
 	return reasons
+}
+
+// root returns the path from a test's directory to that of go.mod.
+func root() string {
+	for dir := "."; ; dir = filepath.Join(dir, "..") {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+	}
 }
 
 var testName = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
@@ -44,13 +59,7 @@ var testName = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 // tests lists the tests of a package, by its directory below that of go.mod.
 func tests(t *testing.T, dir string) map[string]bool {
 	t.Helper()
-	root := "."
-	for ; ; root = filepath.Join(root, "..") {
-		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil {
-			break
-		}
-	}
-	files, err := filepath.Glob(filepath.Join(root, dir, "*_test.go"))
+	files, err := filepath.Glob(filepath.Join(root(), dir, "*_test.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
