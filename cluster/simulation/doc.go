@@ -52,6 +52,6 @@
 // WEEDD_SIM_SEEDS does the same as -sim.seeds. A seed determines the faults, the delays
 // and raft's timeouts. If two goroutines wake at the same moment, Go's scheduler decides
 // which runs first, so a rare failure may need some repeats. A freeze delays what a
-// process sends, receives and writes, but not its timers. cluster/DESIGN.md lists which
+// process sends, receives and writes, but not its timers. cluster/RULES.md lists which
 // rules were removed from the code, and what failed.
 package simulation

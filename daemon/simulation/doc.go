@@ -71,6 +71,6 @@
 //	go test ./daemon/simulation -sim.seeds 5000          more seeds
 //	go test ./daemon/simulation -sim.seed 17 -v          one seed, with its trace on failure
 //
-// WEEDD_SIM_SEEDS does the same as -sim.seeds. volume/DESIGN.md lists which case fails
+// WEEDD_SIM_SEEDS does the same as -sim.seeds. cluster/RULES.md lists which case fails
 // when a rule is removed from the code.
 package simulation
