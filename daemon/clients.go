@@ -89,17 +89,3 @@ func (c clients) List(ctx context.Context, kind, group string) ([]ring.Client, e
 	}
 	return c.client.Clients(ctx, kind, group)
 }
-
-// Clients implements clusterrpc.Service.
-func (s service) Clients(ctx context.Context, kind, group string) ([]ring.Client, error) {
-	if !s.group.Leading() {
-		return nil, s.redirect(&cluster.NotLeaderError{})
-	}
-	list, err := s.ring.Clients(ctx, kind, group)
-	return list, s.redirect(err)
-}
-
-// HoldRing implements clusterrpc.Service.
-func (s service) HoldRing(_ context.Context, told ring.Held) (ring.Held, error) {
-	return s.ring.Hold(told), nil
-}

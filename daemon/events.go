@@ -110,11 +110,6 @@ func (m *masterRole) learnEvents(ctx context.Context) {
 	}
 }
 
-// Notes implements clusterrpc.Service.
-func (s service) Notes(_ context.Context, ask cluster.NotesAsk) (cluster.Notes, error) {
-	return s.events.Tell(ask), nil
-}
-
 // noteAsked logs what an operator asked for, unless it is a decision about volumes:
 // those are logged, with who asked, when they are made.
 func (m *masterRole) noteAsked(ctx context.Context, what string) {

@@ -173,7 +173,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 		Access: d.access, Origins: d.cfg.Access.Origins, TLS: d.pair != nil, NoFiles: !d.cfg.Master.Files,
 		FileLimit: int64(d.cfg.Limits.FileSize), HeldRequests: d.cfg.Limits.HeldRequests, Uploads: d.uploads, DialFiles: d.dialHTTP,
 	})
-	clusterrpc.Register(d.rpc, service{m})
+	clusterrpc.Register(d.rpc, service{m.leader, m})
 	m.http = newHTTP(d.traced(m.api.Handler(), false), d.log)
 	m.startGRPC(d)
 }
@@ -514,119 +514,4 @@ func (p promiser) Promise(ctx context.Context, n cluster.Node, proposal consensu
 		return fmt.Errorf("encode proposal: %w", err)
 	}
 	return p.m.client.Promise(ctx, n, b)
-}
-
-// service answers the calls of other nodes to this master.
-type service struct{ *masterRole }
-
-// redirect adds the leader's address to a "not the leader" error.
-func (s service) redirect(err error) error {
-	var not *cluster.NotLeaderError
-	if !errors.As(err, &not) && !errors.Is(err, volume.ErrNotLeader) {
-		return err
-	}
-	h := s.hint() // may be this very node, elected but not yet at work: callers retry
-	return &cluster.NotLeaderError{Leader: h.ID, Internal: h.Internal}
-}
-
-func (s service) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
-	e, err := s.leader.Ask(ctx, ask)
-	return e, s.redirect(err)
-}
-
-func (s service) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
-	b, err := s.leader.Keys(ctx, count)
-	return b, s.redirect(err)
-}
-
-func (s service) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
-	es, err := s.leader.Grow(ctx, req)
-	if err == nil {
-		s.noteAsked(ctx, fmt.Sprintf("%d new volumes are open", len(es)))
-	}
-	return es, s.redirect(err)
-}
-
-func (s service) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
-	away, err = s.leader.DeleteCollection(ctx, name)
-	return away, s.redirect(err)
-}
-
-func (s service) Compact(ctx context.Context, what cluster.Compact) error {
-	if s.group.Leading() {
-		s.noteAsked(ctx, compactText(what))
-	}
-	return s.redirect(s.leader.Compact(ctx, what))
-}
-
-func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
-	out, err := s.leader.Operate(ctx, op)
-	if err == nil {
-		s.noteAsked(ctx, operationText(op))
-	}
-	return out, s.redirect(err)
-}
-
-func (s service) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
-	out, err := s.leader.Memo(ctx, m)
-	if err == nil && m.Vacuum != nil {
-		s.noteAsked(ctx, vacuumText(*m.Vacuum))
-	}
-	return out, s.redirect(err)
-}
-
-func (s service) Beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
-	return s.redirect(s.leader.Beat(ctx, recv, send))
-}
-
-func (s service) View() (cluster.View, error) {
-	v, err := s.leader.View()
-	return v, s.redirect(err)
-}
-
-func (s service) Outline() (cluster.View, error) {
-	v, err := s.leader.Outline()
-	return v, s.redirect(err)
-}
-
-func (s service) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
-	e, err := s.leader.Entry(ctx, id)
-	return e, s.redirect(err)
-}
-
-// Locate answers from this master's catalog, which may be outdated.
-func (s service) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, error) {
-	e, nodes, ok := s.masterRole.master.Locate(ctx, id)
-	if !ok {
-		return volume.Entry{}, nil, fmt.Errorf("%w: volume id %d not found", volume.ErrNoVolume, id)
-	}
-	return e, nodes, nil
-}
-
-func (s service) Claim(ctx context.Context, key, print string) (c clusterrpc.Claim, end func(answer []byte), err error) {
-	c.Answer, end, err = s.api.Claim(ctx, key, print)
-	if errors.Is(err, masterhttp.ErrKeyReused) {
-		return clusterrpc.Claim{Reused: true}, nil, nil
-	}
-	return c, end, err
-}
-
-func (s service) Decided(ctx context.Context) (decided uint64, ago time.Duration, err error) {
-	decided, ago, err = s.leader.Decided(ctx)
-	return decided, ago, s.redirect(err)
-}
-
-func (s service) Know(ctx context.Context, decided uint64) error { return s.group.Reach(ctx, decided) }
-
-func (s service) WhoLeads(context.Context) (clusterrpc.LeaderInfo, error) { return s.hint(), nil }
-
-func (s service) Promise(_ context.Context, proposal json.RawMessage) error {
-	var p consensus.Proposal
-	if err := json.Unmarshal(proposal, &p); err != nil {
-		return fmt.Errorf("%w: proposal: %w", volume.ErrBadRequest, err)
-	}
-	if genesis := s.genesis.Load(); genesis != nil {
-		return genesis.Promise(p)
-	}
-	return fmt.Errorf("%w: this master has no memory", volume.ErrUnavailable)
 }

@@ -23,7 +23,7 @@ func serveClaim(s Service, stream grpc.BidiStreamingServer[claimUp, claimDown]) 
 	}
 	c, end, err := s.Claim(stream.Context(), q.Key, q.Print)
 	if err != nil {
-		return wire(err)
+		return err
 	}
 	sent := stream.Send(&claimDown{&c})
 	if end == nil {

@@ -14,21 +14,19 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/volume"
-	"weedd/volume/rpcwire"
 )
 
 // ServiceName is the gRPC service of the masters.
 const ServiceName = "weedd.Cluster"
 
-// Service is what a master answers. Only the leader answers the methods before Locate; any other
-// master returns a *cluster.NotLeaderError, or volume.ErrNotLeader.
+// Service is what a master answers. Only the leader answers the methods before Locate. Any other
+// master returns an error that matches volume.ErrNotLeader, and this package fills in who leads,
+// from WhoLeads.
 type Service interface {
 	// Ask returns the current entry, even with an error.
 	Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error)
@@ -67,7 +65,7 @@ type Service interface {
 	// Notes returns what this master has noted about events in the cluster.
 	Notes(ctx context.Context, ask cluster.NotesAsk) (cluster.Notes, error)
 	// WhoLeads returns the leader as this master knows it; the zero value for none.
-	WhoLeads(ctx context.Context) (LeaderInfo, error)
+	WhoLeads() LeaderInfo
 	// Promise answers a genesis proposal (rule R2). This package does not read the proposal.
 	Promise(ctx context.Context, proposal json.RawMessage) error
 }
@@ -165,113 +163,6 @@ func (p *piece) Unframe(b []byte) error {
 	return nil
 }
 
-// Register adds svc to srv.
-func Register(srv *grpc.Server, svc Service) {
-	srv.RegisterService(&grpc.ServiceDesc{
-		ServiceName: ServiceName,
-		HandlerType: (*Service)(nil),
-		Methods: []grpc.MethodDesc{
-			rpcwire.Unary(ServiceName, "Ask", serveAsk),
-			rpcwire.Unary(ServiceName, "Keys", func(s Service, ctx context.Context, r *keysRequest) (*catalog.Block, error) {
-				b, err := s.Keys(ctx, r.Count)
-				return &b, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Grow", func(s Service, ctx context.Context, r *placement.GrowRequest) (*growAnswer, error) {
-				es, err := s.Grow(askedBy(ctx), *r)
-				if r.Token != 0 && volume.Code(err) == volume.Code(volume.ErrUnavailable) {
-					return &growAnswer{Refusal: err.Error()}, nil
-				}
-				return &growAnswer{Entries: es}, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "DeleteCollection", func(s Service, ctx context.Context, r *collection) (*collection, error) {
-				away, err := s.DeleteCollection(askedBy(ctx), r.Name)
-				return &collection{Away: away}, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Entry", func(s Service, ctx context.Context, r *locateRequest) (*volume.Entry, error) {
-				e, err := s.Entry(ctx, r.Volume)
-				return &e, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Compact", func(s Service, ctx context.Context, r *cluster.Compact) (*nothing, error) {
-				return &nothing{}, wire(s.Compact(askedBy(ctx), *r))
-			}),
-			rpcwire.Unary(ServiceName, "Operate", func(s Service, ctx context.Context, r *cluster.Operation) (*cluster.Outcome, error) {
-				out, err := s.Operate(askedBy(ctx), *r)
-				return &out, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Memo", serveMemo),
-			rpcwire.Unary(ServiceName, "Locate", func(s Service, ctx context.Context, r *locateRequest) (*locateAnswer, error) {
-				e, nodes, err := s.Locate(ctx, r.Volume)
-				return &locateAnswer{e, nodes}, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Decided", func(s Service, ctx context.Context, _ *nothing) (*decision, error) {
-				decided, ago, err := s.Decided(ctx)
-				return &decision{decided, ago}, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Know", func(s Service, ctx context.Context, r *decision) (*nothing, error) {
-				return &nothing{}, wire(s.Know(ctx, r.Decided))
-			}),
-			rpcwire.Unary(ServiceName, "Clients", func(s Service, ctx context.Context, r *clientsRequest) (*clientsAnswer, error) {
-				list, err := s.Clients(ctx, r.Type, r.Group)
-				return &clientsAnswer{list}, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "HoldRing", func(s Service, ctx context.Context, r *ring.Held) (*ring.Held, error) {
-				holds, err := s.HoldRing(ctx, *r)
-				return &holds, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Notes", func(s Service, ctx context.Context, r *cluster.NotesAsk) (*cluster.Notes, error) {
-				notes, err := s.Notes(ctx, *r)
-				return &notes, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "WhoLeads", func(s Service, ctx context.Context, _ *nothing) (*LeaderInfo, error) {
-				info, err := s.WhoLeads(ctx)
-				return &info, wire(err)
-			}),
-			rpcwire.Unary(ServiceName, "Promise", func(s Service, ctx context.Context, r *promiseRequest) (*nothing, error) {
-				return &nothing{}, wire(s.Promise(ctx, r.Proposal))
-			}),
-		},
-		Streams: []grpc.StreamDesc{
-			rpcwire.Stream("Beat", serveBeat),
-			rpcwire.Stream("Claim", serveClaim),
-			rpcwire.Stream("View", func(s Service, stream grpc.BidiStreamingServer[viewRequest, piece]) error {
-				req, err := stream.Recv()
-				if err != nil {
-					return err
-				}
-				view := s.View
-				if req.Outline {
-					view = s.Outline
-				}
-				v, err := view()
-				if err != nil {
-					return wire(err)
-				}
-				return sendPieces(stream, v)
-			}),
-		},
-	}, svc)
-}
-
-func serveAsk(s Service, ctx context.Context, ask *volume.Ask) (*askAnswer, error) {
-	e, err := s.Ask(ctx, *ask)
-	if err != nil && e.Volume != 0 {
-		return &askAnswer{e, volume.Code(err), err.Error()}, nil
-	}
-	return &askAnswer{Entry: e}, wire(err)
-}
-
-func serveBeat(s Service, stream grpc.BidiStreamingServer[volume.Report, down]) error {
-	return wire(s.Beat(stream.Context(),
-		func() (volume.Report, error) {
-			r, err := stream.Recv()
-			if err != nil {
-				return volume.Report{}, err
-			}
-			return *r, nil
-		},
-		func(o volume.Orders) error { return sendOrders(stream.Send, o) }))
-}
-
 // entriesPerMessage and copiesPerMessage keep messages below the frame limit.
 const (
 	entriesPerMessage = 500
@@ -350,20 +241,6 @@ func recvPieces(recv func() (*piece, error), v any, limit int) error {
 		return fmt.Errorf("decode %T: %w", v, err)
 	}
 	return nil
-}
-
-// wire puts the fields of a NotLeaderError into the text of its status, because only a code and a
-// text cross the wire.
-func wire(err error) error {
-	var nl *cluster.NotLeaderError
-	if !errors.As(err, &nl) {
-		return err
-	}
-	b, jerr := json.Marshal(LeaderInfo{nl.Leader, nl.Internal})
-	if jerr != nil {
-		return err
-	}
-	return volume.FromCode(volume.Code(err), string(b))
 }
 
 // unwire restores the error of a call.

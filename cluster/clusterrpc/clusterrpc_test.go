@@ -56,7 +56,7 @@ func (m *fakeMaster) notLeader(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if leader.ID != m.id {
-		return fmt.Errorf("at %s: %w", m.id, &cluster.NotLeaderError{Leader: leader.ID, Internal: leader.Internal})
+		return fmt.Errorf("at %s: %w", m.id, volume.ErrNotLeader)
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (m *fakeMaster) Beat(ctx context.Context, recv func() (volume.Report, error
 		select {
 		case o, ok := <-m.orders:
 			if !ok {
-				return &cluster.NotLeaderError{Leader: "next", Internal: "next:1"}
+				return volume.ErrNotLeader
 			}
 			if err := send(o); err != nil {
 				return err
@@ -185,11 +185,11 @@ func (m *fakeMaster) Notes(context.Context, cluster.NotesAsk) (cluster.Notes, er
 	return cluster.Notes{}, nil
 }
 
-func (m *fakeMaster) WhoLeads(context.Context) (clusterrpc.LeaderInfo, error) {
+func (m *fakeMaster) WhoLeads() clusterrpc.LeaderInfo {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.asked = true
-	return m.leader, nil
+	return m.leader
 }
 
 func (m *fakeMaster) Promise(_ context.Context, p json.RawMessage) error {
@@ -338,6 +338,35 @@ func TestANotLeaderErrorSaysWhoLeadsOnTheOtherSideToo(t *testing.T) {
 			t.Errorf("the bare sentinel came over as %v", err)
 		}
 	})
+}
+
+// The client remembers m1 as the leader, and has no master in sight that it could ask who leads.
+// So it finds m2 only if the refusal of m1 names it.
+func TestARefusalNamesTheLeader(t *testing.T) {
+	t.Parallel()
+	for name, call := range map[string]func(context.Context, *clusterrpc.Client) error{
+		"a call": func(ctx context.Context, c *clusterrpc.Client) error { _, err := c.Keys(ctx, 1); return err },
+		"a call with a token": func(ctx context.Context, c *clusterrpc.Client) error {
+			_, err := c.Grow(ctx, placement.GrowRequest{Token: 1})
+			return err
+		},
+		"a stream": func(ctx context.Context, c *clusterrpc.Client) error { _, err := c.View(ctx); return err },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ms := start(t, "m1", "m2")
+			inSight := ms.nodes()
+			c := clusterrpc.NewClient(clusterrpc.ClientOptions{Conns: ms, Masters: func() []cluster.Node { return inSight }})
+			ms.lead("m1")
+			if err := call(ctx(t), c); err != nil {
+				t.Fatalf("%s at the first leader: %v", name, err)
+			}
+			inSight = nil
+			ms.lead("m2")
+			if err := call(ctx(t), c); err != nil {
+				t.Errorf("%s after the leader changed: %v", name, err)
+			}
+		})
+	}
 }
 
 func TestRefusalsKeepTheirIdentityAndAreNotRepeated(t *testing.T) {
@@ -542,6 +571,7 @@ func TestOneHeartbeatCarriesReportsUpAndOrdersDown(t *testing.T) {
 		})
 		m.orders <- volume.Orders{} // a sign of life is not passed to obey
 		m.orders <- volume.Orders{Full: true, Cluster: "c", Entries: make([]volume.Entry, 1200), Drop: make([]volume.Drop, 3)}
+		ms.lead("next")
 		close(m.orders)
 		err := <-ended
 		var nl *cluster.NotLeaderError

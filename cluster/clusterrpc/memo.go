@@ -12,11 +12,6 @@ import (
 	"weedd/volume/rpcwire"
 )
 
-func serveMemo(s Service, ctx context.Context, m *cluster.Memo) (*cluster.Remembered, error) {
-	out, err := s.Memo(askedBy(ctx), *m)
-	return &out, wire(err)
-}
-
 // Memo reads or changes the leader's memory. All requests are idempotent.
 func (c *Client) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
 	var out cluster.Remembered

@@ -1,0 +1,105 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"weedd/cluster"
+	"weedd/cluster/clusterrpc"
+	"weedd/cluster/consensus"
+	"weedd/cluster/leader"
+	"weedd/cluster/masterhttp"
+	"weedd/cluster/placement"
+	"weedd/cluster/ring"
+	"weedd/volume"
+)
+
+// service implements clusterrpc.Service: it answers the calls of other nodes to this master.
+// Most calls for the leader go straight to leader.Leader. Those below also record what an
+// operator asked for, or are answered by another part of the master.
+type service struct {
+	*leader.Leader
+	m *masterRole
+}
+
+func (s service) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
+	es, err := s.Leader.Grow(ctx, req)
+	if err == nil {
+		s.m.noteAsked(ctx, fmt.Sprintf("%d new volumes are open", len(es)))
+	}
+	return es, err
+}
+
+func (s service) Compact(ctx context.Context, what cluster.Compact) error {
+	if s.m.group.Leading() {
+		s.m.noteAsked(ctx, compactText(what))
+	}
+	return s.Leader.Compact(ctx, what)
+}
+
+func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
+	out, err := s.Leader.Operate(ctx, op)
+	if err == nil {
+		s.m.noteAsked(ctx, operationText(op))
+	}
+	return out, err
+}
+
+func (s service) Memo(ctx context.Context, memo cluster.Memo) (cluster.Remembered, error) {
+	out, err := s.Leader.Memo(ctx, memo)
+	if err == nil && memo.Vacuum != nil {
+		s.m.noteAsked(ctx, vacuumText(*memo.Vacuum))
+	}
+	return out, err
+}
+
+func (s service) Clients(ctx context.Context, kind, group string) ([]ring.Client, error) {
+	if !s.m.group.Leading() {
+		return nil, volume.ErrNotLeader
+	}
+	return s.m.ring.Clients(ctx, kind, group)
+}
+
+// Locate answers from this master's catalog, which may be outdated.
+func (s service) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, error) {
+	e, nodes, ok := s.m.master.Locate(ctx, id)
+	if !ok {
+		return volume.Entry{}, nil, fmt.Errorf("%w: volume id %d not found", volume.ErrNoVolume, id)
+	}
+	return e, nodes, nil
+}
+
+func (s service) Claim(ctx context.Context, key, print string) (c clusterrpc.Claim, end func(answer []byte), err error) {
+	c.Answer, end, err = s.m.api.Claim(ctx, key, print)
+	if errors.Is(err, masterhttp.ErrKeyReused) {
+		return clusterrpc.Claim{Reused: true}, nil, nil
+	}
+	return c, end, err
+}
+
+func (s service) Know(ctx context.Context, decided uint64) error {
+	return s.m.group.Reach(ctx, decided)
+}
+
+func (s service) HoldRing(_ context.Context, told ring.Held) (ring.Held, error) {
+	return s.m.ring.Hold(told), nil
+}
+
+func (s service) Notes(_ context.Context, ask cluster.NotesAsk) (cluster.Notes, error) {
+	return s.m.events.Tell(ask), nil
+}
+
+func (s service) WhoLeads() clusterrpc.LeaderInfo { return s.m.hint() }
+
+func (s service) Promise(_ context.Context, proposal json.RawMessage) error {
+	var p consensus.Proposal
+	if err := json.Unmarshal(proposal, &p); err != nil {
+		return fmt.Errorf("%w: proposal: %w", volume.ErrBadRequest, err)
+	}
+	if genesis := s.m.genesis.Load(); genesis != nil {
+		return genesis.Promise(p)
+	}
+	return fmt.Errorf("%w: this master has no memory", volume.ErrUnavailable)
+}
