@@ -496,3 +496,20 @@ func (d *Daemon) listen(addr, what string) (net.Listener, error) {
 	d.open.push(func() error { return ignoreClosed(l.Close()) })
 	return l, nil
 }
+
+// fail stops the daemon because of err.
+func (d *Daemon) fail(err error) {
+	select {
+	case d.fatal <- err:
+	default: // it is already stopping
+	}
+}
+
+// setClusterID records the node's cluster and announces it to the others.
+func (d *Daemon) setClusterID(id string) error {
+	if err := d.dir.SetClusterID(id); err != nil {
+		return err
+	}
+	d.mesh.SetSelf(func(n *cluster.Node) { n.ClusterID = id })
+	return nil
+}

@@ -1,17 +1,12 @@
 package daemon
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
-	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -35,7 +30,9 @@ import (
 	"weedd/volume"
 )
 
-// masterRole is the master role of one daemon.
+// masterRole is the master role of one daemon. This file has its lifecycle: open, start, run and
+// hand over. mastermembers.go has the other masters, masterservice.go the calls of other nodes,
+// masterkeeper.go the idempotency keys, and mastervolumes.go the writes to volume servers.
 type masterRole struct {
 	listener net.Listener
 	http     *httpServer
@@ -137,14 +134,6 @@ func (d *Daemon) openGenesis() error {
 	}
 	m.genesis.Store(g)
 	return nil
-}
-
-// fail stops the daemon because of err.
-func (d *Daemon) fail(err error) {
-	select {
-	case d.fatal <- err:
-	default: // it is already stopping
-	}
 }
 
 // startMaster starts the role and registers its routes.
@@ -255,15 +244,6 @@ func (m *masterRole) learnCluster(ctx context.Context, d *Daemon) error {
 	}
 }
 
-// setClusterID records the node's cluster and announces it to the others.
-func (d *Daemon) setClusterID(id string) error {
-	if err := d.dir.SetClusterID(id); err != nil {
-		return err
-	}
-	d.mesh.SetSelf(func(n *cluster.Node) { n.ClusterID = id })
-	return nil
-}
-
 // handOver transfers the leadership of the masters.
 func (m *masterRole) handOver(ctx context.Context) error {
 	if !m.group.Leading() || len(m.group.Members()) < 2 {
@@ -307,211 +287,4 @@ func (m *masterRole) clusterID() string {
 		return id
 	}
 	return m.genesis.Load().ClusterID()
-}
-
-// memberNode finds the node of a raft member by its raft id. A node that has just
-// started has not announced one yet; it is found by its address.
-func (m *masterRole) memberNode(raftID, addr string) (cluster.Node, bool) {
-	nodes, _ := m.mesh.Watch()
-	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.RaftID == raftID })
-	if i < 0 {
-		i = slices.IndexFunc(nodes, func(n cluster.Node) bool {
-			return n.RaftID == "" && n.Internal == addr && n.Roles&cluster.RoleMaster != 0
-		})
-	}
-	if i < 0 {
-		return cluster.Node{}, false
-	}
-	return nodes[i], true
-}
-
-func (m *masterRole) addressOf(raftID string) (string, bool) {
-	n, ok := m.memberNode(raftID, "")
-	return n.Internal, ok
-}
-
-func (m *masterRole) nodeOf(raftID, addr string) volume.NodeID {
-	n, _ := m.memberNode(raftID, addr)
-	return n.ID
-}
-
-// versionOf returns the protocol version of a member when it was last seen; 0 if it
-// never was.
-func (m *masterRole) versionOf(raftID, addr string) uint8 {
-	n, _ := m.memberNode(raftID, addr)
-	return n.Version
-}
-
-// hint names the leader as this member of the group knows it.
-func (m *masterRole) hint() clusterrpc.LeaderInfo {
-	addr, raftID, ok := m.group.Leader()
-	if !ok {
-		return clusterrpc.LeaderInfo{}
-	}
-	id := m.nodeOf(raftID, addr)
-	if raftID == m.group.RaftID() {
-		id = m.self
-	}
-	return clusterrpc.LeaderInfo{ID: id, Internal: addr}
-}
-
-// Status implements masterhttp.Group.
-func (m *masterRole) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
-	for _, v := range m.masters() {
-		all = append(all, v.Address)
-		if v.Leader {
-			lead, self = v.Address, v.ID == m.self
-		}
-	}
-	cat, _ := m.data.Catalog()
-	return lead, self, all, cat.MaxVolume()
-}
-
-// Stats implements masterhttp.Group.
-func (m *masterRole) Stats() map[string]string { return m.group.Stats() }
-
-// masters lists the members of the group by public address.
-func (m *masterRole) masters() (out []cluster.ViewMaster) {
-	for _, mem := range m.group.Members() {
-		out = append(out, m.viewOf(mem))
-	}
-	return out
-}
-
-// viewOf describes one member for display.
-func (m *masterRole) viewOf(mem consensus.Member) cluster.ViewMaster {
-	_, leads, ok := m.group.Leader()
-	v := cluster.ViewMaster{Address: mem.Addr, Voter: mem.Voter, Leader: ok && mem.RaftID == leads}
-	if n, ok := m.memberNode(mem.RaftID, mem.Addr); ok {
-		v.ID, v.Address, v.GRPC, v.Alive, v.Version = n.ID, n.MasterHTTP, n.MasterGRPC, n.Alive, n.Version
-	}
-	return v
-}
-
-// remove removes a dead master from the group. name is its node id, its public or
-// internal address, or its raft id.
-func (m *masterRole) remove(ctx context.Context, name string) error {
-	var known []string
-	for _, mem := range m.group.Members() {
-		v := m.viewOf(mem)
-		known = append(known, fmt.Sprintf("%s (%s)", v.Address, cmp.Or(string(v.ID), mem.RaftID)))
-		if name == "" || name != string(v.ID) && name != v.Address && name != mem.Addr && name != mem.RaftID {
-			continue
-		}
-		if v.Alive || mem.RaftID == m.group.RaftID() {
-			return fmt.Errorf("%w: master %s runs, and would be admitted again at once: stop it first", volume.ErrBadRequest, name)
-		}
-		ctx, cancel := context.WithTimeout(ctx, removeTime)
-		defer cancel()
-		return m.group.Remove(ctx, mem.RaftID)
-	}
-	return fmt.Errorf("%w: no master is named %q; there are %v", volume.ErrNotFound, name, known)
-}
-
-// removeTime is the timeout for removing a master, which needs a majority of the
-// others.
-const removeTime = 5 * time.Second
-
-// tell makes sure that the other masters know a decision, and returns those that do
-// not.
-func (m *masterRole) tell(ctx context.Context, decided uint64, but []volume.NodeID) (away []string) {
-	var asked sync.WaitGroup
-	others := slices.DeleteFunc(m.group.Members(), func(mem consensus.Member) bool { return mem.RaftID == m.group.RaftID() })
-	unaware := make([]string, len(others))
-	for i, mem := range others {
-		n, ok := m.memberNode(mem.RaftID, mem.Addr)
-		if slices.Contains(but, n.ID) {
-			continue
-		}
-		if !ok || !n.Alive {
-			unaware[i] = cmp.Or(n.MasterHTTP, mem.Addr)
-			continue
-		}
-		asked.Go(func() {
-			if m.client.Know(ctx, n, decided) != nil {
-				unaware[i] = n.MasterHTTP
-			}
-		})
-	}
-	if len(others) > 0 {
-		_ = m.group.Confirm(ctx) // appends one more entry, from which they learn that the earlier ones are committed
-	}
-	asked.Wait()
-	return slices.DeleteFunc(unaware, func(name string) bool { return name == "" })
-}
-
-// decisions is how this master learns what the leader has decided.
-type decisions struct{ *masterRole }
-
-// Leads implements master.Decisions.
-func (d decisions) Leads() volume.NodeID {
-	if !d.group.Hears(master.AskTime) {
-		return ""
-	}
-	return d.hint().ID
-}
-
-// Learn implements master.Decisions.
-func (d decisions) Learn(ctx context.Context) (asOf time.Time, err error) {
-	if d.Leads() == "" {
-		return asOf, &cluster.NotLeaderError{}
-	}
-	asked := time.Now()
-	short, cancel := context.WithTimeout(ctx, master.AskTime)
-	defer cancel()
-	decided, ago, err := d.client.Decided(short)
-	if err != nil {
-		return asOf, err
-	}
-	return asked.Add(-ago), d.group.Reach(ctx, decided)
-}
-
-func (m *masterRole) viewMasters() ([]cluster.ViewMaster, uint64) {
-	term, _ := strconv.ParseUint(m.group.Stats()["term"], 10, 64)
-	return m.masters(), term
-}
-
-// Claim implements masterhttp.Keys.
-func (m *masterRole) Claim(ctx context.Context, key, print string) (answer []byte, end func(answer []byte), err error) {
-	nodes, _ := m.mesh.Watch()
-	at := keeperOf(key, nodes)
-	if at.ID == "" || at.ID == m.self {
-		return nil, nil, nil
-	}
-	c, end, err := m.client.Claim(ctx, at, key, print)
-	if c.Reused {
-		err = masterhttp.ErrKeyReused
-	}
-	return c.Answer, end, err
-}
-
-// keeperOf chooses the master that remembers an idempotency key. All masters that see
-// the same masters alive choose the same one. When a master comes or goes, only its own
-// keys move.
-func keeperOf(key string, nodes []cluster.Node) (keeper cluster.Node) {
-	var best [sha256.Size]byte
-	for _, n := range nodes {
-		if n.Roles&cluster.RoleMaster == 0 || !n.Alive {
-			continue
-		}
-		if rank := sha256.Sum256([]byte(string(n.ID) + "\n" + key)); keeper.ID == "" || bytes.Compare(rank[:], best[:]) > 0 {
-			keeper, best = n, rank
-		}
-	}
-	return keeper
-}
-
-// promiser asks other masters for their promise in a genesis.
-type promiser struct{ m *masterRole }
-
-// Promise implements consensus.Promiser.
-func (p promiser) Promise(ctx context.Context, n cluster.Node, proposal consensus.Proposal) error {
-	if p.m.client == nil {
-		return fmt.Errorf("%w: still starting", volume.ErrUnavailable)
-	}
-	b, err := json.Marshal(proposal)
-	if err != nil {
-		return fmt.Errorf("encode proposal: %w", err)
-	}
-	return p.m.client.Promise(ctx, n, b)
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"weedd/cluster/clusterrpc"
+	"weedd/cluster/gossip"
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
@@ -192,4 +193,19 @@ func (d *Daemon) disks() []volume.DiskReport {
 		return nil
 	}
 	return d.volume.store.Disks()
+}
+
+// peers knows the addresses of volume servers, by gossip.
+type peers struct{ mesh *gossip.Mesh }
+
+// Node implements server.Peers.
+func (p peers) Node(id volume.NodeID) (volume.Node, bool) {
+	n, ok := p.mesh.Node(id)
+	return n.Volume(), ok
+}
+
+// Alive implements server.Peers.
+func (p peers) Alive(id volume.NodeID) bool {
+	n, ok := p.mesh.Node(id)
+	return ok && n.Alive
 }

@@ -1,0 +1,197 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/clusterrpc"
+	"weedd/cluster/consensus"
+	"weedd/cluster/master"
+	"weedd/volume"
+)
+
+// This file joins the two views of the masters: the members of raft, and the nodes of gossip.
+
+// memberNode finds the node of a raft member by its raft id. A node that has just
+// started has not announced one yet; it is found by its address.
+func (m *masterRole) memberNode(raftID, addr string) (cluster.Node, bool) {
+	nodes, _ := m.mesh.Watch()
+	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.RaftID == raftID })
+	if i < 0 {
+		i = slices.IndexFunc(nodes, func(n cluster.Node) bool {
+			return n.RaftID == "" && n.Internal == addr && n.Roles&cluster.RoleMaster != 0
+		})
+	}
+	if i < 0 {
+		return cluster.Node{}, false
+	}
+	return nodes[i], true
+}
+
+func (m *masterRole) addressOf(raftID string) (string, bool) {
+	n, ok := m.memberNode(raftID, "")
+	return n.Internal, ok
+}
+
+func (m *masterRole) nodeOf(raftID, addr string) volume.NodeID {
+	n, _ := m.memberNode(raftID, addr)
+	return n.ID
+}
+
+// versionOf returns the protocol version of a member when it was last seen; 0 if it
+// never was.
+func (m *masterRole) versionOf(raftID, addr string) uint8 {
+	n, _ := m.memberNode(raftID, addr)
+	return n.Version
+}
+
+// hint names the leader as this member of the group knows it.
+func (m *masterRole) hint() clusterrpc.LeaderInfo {
+	addr, raftID, ok := m.group.Leader()
+	if !ok {
+		return clusterrpc.LeaderInfo{}
+	}
+	id := m.nodeOf(raftID, addr)
+	if raftID == m.group.RaftID() {
+		id = m.self
+	}
+	return clusterrpc.LeaderInfo{ID: id, Internal: addr}
+}
+
+// Status implements masterhttp.Group.
+func (m *masterRole) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
+	for _, v := range m.masters() {
+		all = append(all, v.Address)
+		if v.Leader {
+			lead, self = v.Address, v.ID == m.self
+		}
+	}
+	cat, _ := m.data.Catalog()
+	return lead, self, all, cat.MaxVolume()
+}
+
+// Stats implements masterhttp.Group.
+func (m *masterRole) Stats() map[string]string { return m.group.Stats() }
+
+// masters lists the members of the group by public address.
+func (m *masterRole) masters() (out []cluster.ViewMaster) {
+	for _, mem := range m.group.Members() {
+		out = append(out, m.viewOf(mem))
+	}
+	return out
+}
+
+// viewOf describes one member for display.
+func (m *masterRole) viewOf(mem consensus.Member) cluster.ViewMaster {
+	_, leads, ok := m.group.Leader()
+	v := cluster.ViewMaster{Address: mem.Addr, Voter: mem.Voter, Leader: ok && mem.RaftID == leads}
+	if n, ok := m.memberNode(mem.RaftID, mem.Addr); ok {
+		v.ID, v.Address, v.GRPC, v.Alive, v.Version = n.ID, n.MasterHTTP, n.MasterGRPC, n.Alive, n.Version
+	}
+	return v
+}
+
+func (m *masterRole) viewMasters() ([]cluster.ViewMaster, uint64) {
+	term, _ := strconv.ParseUint(m.group.Stats()["term"], 10, 64)
+	return m.masters(), term
+}
+
+// remove removes a dead master from the group. name is its node id, its public or
+// internal address, or its raft id.
+func (m *masterRole) remove(ctx context.Context, name string) error {
+	var known []string
+	for _, mem := range m.group.Members() {
+		v := m.viewOf(mem)
+		known = append(known, fmt.Sprintf("%s (%s)", v.Address, cmp.Or(string(v.ID), mem.RaftID)))
+		if name == "" || name != string(v.ID) && name != v.Address && name != mem.Addr && name != mem.RaftID {
+			continue
+		}
+		if v.Alive || mem.RaftID == m.group.RaftID() {
+			return fmt.Errorf("%w: master %s runs, and would be admitted again at once: stop it first", volume.ErrBadRequest, name)
+		}
+		ctx, cancel := context.WithTimeout(ctx, removeTime)
+		defer cancel()
+		return m.group.Remove(ctx, mem.RaftID)
+	}
+	return fmt.Errorf("%w: no master is named %q; there are %v", volume.ErrNotFound, name, known)
+}
+
+// removeTime is the timeout for removing a master, which needs a majority of the
+// others.
+const removeTime = 5 * time.Second
+
+// tell makes sure that the other masters know a decision, and returns those that do
+// not.
+func (m *masterRole) tell(ctx context.Context, decided uint64, but []volume.NodeID) (away []string) {
+	var asked sync.WaitGroup
+	others := slices.DeleteFunc(m.group.Members(), func(mem consensus.Member) bool { return mem.RaftID == m.group.RaftID() })
+	unaware := make([]string, len(others))
+	for i, mem := range others {
+		n, ok := m.memberNode(mem.RaftID, mem.Addr)
+		if slices.Contains(but, n.ID) {
+			continue
+		}
+		if !ok || !n.Alive {
+			unaware[i] = cmp.Or(n.MasterHTTP, mem.Addr)
+			continue
+		}
+		asked.Go(func() {
+			if m.client.Know(ctx, n, decided) != nil {
+				unaware[i] = n.MasterHTTP
+			}
+		})
+	}
+	if len(others) > 0 {
+		_ = m.group.Confirm(ctx) // appends one more entry, from which they learn that the earlier ones are committed
+	}
+	asked.Wait()
+	return slices.DeleteFunc(unaware, func(name string) bool { return name == "" })
+}
+
+// decisions is how this master learns what the leader has decided.
+type decisions struct{ *masterRole }
+
+// Leads implements master.Decisions.
+func (d decisions) Leads() volume.NodeID {
+	if !d.group.Hears(master.AskTime) {
+		return ""
+	}
+	return d.hint().ID
+}
+
+// Learn implements master.Decisions.
+func (d decisions) Learn(ctx context.Context) (asOf time.Time, err error) {
+	if d.Leads() == "" {
+		return asOf, &cluster.NotLeaderError{}
+	}
+	asked := time.Now()
+	short, cancel := context.WithTimeout(ctx, master.AskTime)
+	defer cancel()
+	decided, ago, err := d.client.Decided(short)
+	if err != nil {
+		return asOf, err
+	}
+	return asked.Add(-ago), d.group.Reach(ctx, decided)
+}
+
+// promiser asks other masters for their promise in a genesis.
+type promiser struct{ m *masterRole }
+
+// Promise implements consensus.Promiser.
+func (p promiser) Promise(ctx context.Context, n cluster.Node, proposal consensus.Proposal) error {
+	if p.m.client == nil {
+		return fmt.Errorf("%w: still starting", volume.ErrUnavailable)
+	}
+	b, err := json.Marshal(proposal)
+	if err != nil {
+		return fmt.Errorf("encode proposal: %w", err)
+	}
+	return p.m.client.Promise(ctx, n, b)
+}
