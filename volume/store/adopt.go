@@ -74,7 +74,7 @@ func (s *Store) adopt(ctx context.Context, v *Volume, a Adoption) (*Volume, erro
 	super := superBlock{version: needle.V3, placement: a.Spec.Placement, ttl: a.Spec.TTL, revision: uint16(a.Generation)}
 	inPlace := a.Survey != nil && a.Survey.Exact && v.super.encode() == super.encode() && !s.opts.Ledger.anyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
 	if !inPlace {
-		b := &builder{s: s, v: v, a: a, super: super, base: filepath.Join(v.dir.Path, adoptingName, filepath.Base(v.base))}
+		b := &adoptBuilder{s: s, v: v, a: a, super: super, base: filepath.Join(v.dir.Path, adoptingName, filepath.Base(v.base))}
 		if err := b.build(ctx); err != nil {
 			return nil, errors.Join(err, removeFiles(s.opts.FS, b.base))
 		}
@@ -216,7 +216,7 @@ func (s *Store) keep(v *Volume, name string, data []byte, reason string) error {
 }
 
 // shelve adds a folder to the list of what was moved aside.
-func (s *Store) shelve(d *dir, path, reason string) {
+func (s *Store) shelve(d *dataDir, path, reason string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.aside = append(s.aside, aside{dir: d, path: path, reason: reason})
@@ -273,7 +273,7 @@ func syncThere(fs vfs.FS, paths ...string) (err error) {
 }
 
 // finishTake does what .wtake at base says.
-func (s *Store) finishTake(d *dir, base string) error {
+func (s *Store) finishTake(d *dataDir, base string) error {
 	fs := s.opts.FS
 	b, err := vfs.ReadFile(fs, base+extTake)
 	if err != nil {
@@ -308,7 +308,7 @@ func (s *Store) finishTake(d *dir, base string) error {
 
 // finishTakes finishes the adoptions that were decided when the process stopped,
 // and removes what is left of the others.
-func (s *Store) finishTakes(d *dir, names []string) error {
+func (s *Store) finishTakes(d *dataDir, names []string) error {
 	for _, name := range names {
 		if base, ok := strings.CutSuffix(name, extTake); ok {
 			if err := s.finishTake(d, filepath.Join(d.Path, base)); err != nil {
@@ -327,8 +327,8 @@ func (s *Store) finishTakes(d *dir, names []string) error {
 	return err
 }
 
-// builder writes the files that are to replace those of a foreign volume.
-type builder struct {
+// adoptBuilder writes the files that are to replace those of a foreign volume.
+type adoptBuilder struct {
 	s     *Store
 	v     *Volume
 	a     Adoption
@@ -345,7 +345,7 @@ type builder struct {
 
 const buildBuffer = 1 << 20
 
-func (b *builder) build(ctx context.Context) (err error) {
+func (b *adoptBuilder) build(ctx context.Context) (err error) {
 	fs := b.s.opts.FS
 	picks := b.picks()
 	if err := b.room(picks); err != nil {
@@ -387,7 +387,7 @@ func (b *builder) build(ctx context.Context) (err error) {
 
 // settle adds tombstones for files that were deleted while they were being
 // written.
-func (b *builder) settle(ctx context.Context, picks []Pick) error {
+func (b *adoptBuilder) settle(ctx context.Context, picks []Pick) error {
 	if err := b.a.Settle(ctx); err != nil {
 		return fmt.Errorf("have no more files deleted from the shards: %w", err)
 	}
@@ -414,7 +414,7 @@ func (b *builder) settle(ctx context.Context, picks []Pick) error {
 }
 
 // picks lists the records to write, oldest first.
-func (b *builder) picks() []Pick {
+func (b *adoptBuilder) picks() []Pick {
 	picks := slices.Clone(b.a.Picks)
 	if b.a.Picks == nil {
 		for _, r := range b.a.Survey.Rows {
@@ -428,7 +428,7 @@ func (b *builder) picks() []Pick {
 }
 
 // room returns an error if the new files would fill the disk.
-func (b *builder) room(picks []Pick) error {
+func (b *adoptBuilder) room(picks []Pick) error {
 	need := uint64(0)
 	for _, p := range picks {
 		need += uint64(needle.Length(max(p.Size, 0), needle.V3)) + 64 // version 1 has shorter records
@@ -441,7 +441,7 @@ func (b *builder) room(picks []Pick) error {
 }
 
 // record adds the record that p stands for, in version 3.
-func (b *builder) record(ctx context.Context, p Pick) error {
+func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 	n := needle.Needle{Key: p.Key, Cookie: p.Cookie, Tombstone: true, Checksum: p.Sum}
 	if !p.Deleted() {
 		rec, err := b.read(ctx, p)
@@ -480,20 +480,20 @@ func (b *builder) record(ctx context.Context, p Pick) error {
 	return nil
 }
 
-func (b *builder) read(ctx context.Context, p Pick) ([]byte, error) {
+func (b *adoptBuilder) read(ctx context.Context, p Pick) ([]byte, error) {
 	if p.Source == 0 {
 		return b.v.SurveyedRecord(p.SurveyRow)
 	}
 	return b.a.Fetch(ctx, p)
 }
 
-func (b *builder) add(bytes []byte) {
+func (b *adoptBuilder) add(bytes []byte) {
 	b.buf = append(b.buf, bytes...)
 	b.end += int64(len(bytes))
 	b.sums = b.sums.plus(bytes)
 }
 
-func (b *builder) flush() error {
+func (b *adoptBuilder) flush() error {
 	b.v.dir.take(int64(len(b.buf)), b.s.opts.MinFree)
 	if _, err := b.dat.WriteAt(b.buf, b.end-int64(len(b.buf))); err != nil {
 		return err
@@ -504,7 +504,7 @@ func (b *builder) flush() error {
 
 // verify reads the new .dat from an offset on by the rules of recovery, and compares it with the
 // index, from the byte row on.
-func (b *builder) verify(ctx context.Context, from int64, row int) error {
+func (b *adoptBuilder) verify(ctx context.Context, from int64, row int) error {
 	w, err := newWalker(b.dat, needle.V3, from)
 	if err != nil {
 		return err
@@ -533,7 +533,7 @@ func (b *builder) verify(ctx context.Context, from int64, row int) error {
 }
 
 // others writes the files that go with .dat.
-func (b *builder) others() error {
+func (b *adoptBuilder) others() error {
 	fs := b.s.opts.FS
 	super := b.super.encode()
 	c := checkpoint{

@@ -65,7 +65,7 @@ func TestVectorsAreAdopted(t *testing.T) {
 			must(t, json.Unmarshal(b, &want))
 			dir := t.TempDir()
 			unpack(t, vfs.OS{}, filepath.Join(at, "files.tar.gz"), "", dir)
-			s, err := Open(options(vfs.OS{}, dir))
+			s, err := Open(testOptions(vfs.OS{}, dir))
 			must(t, err)
 			before := contents(t, dir)
 			for _, w := range want.Volumes {
@@ -98,7 +98,7 @@ func TestVectorsAreAdopted(t *testing.T) {
 				must(t, write(ours, encode(t, ours, needle.Needle{Key: 1 << 40, Cookie: 7, Data: []byte("new")})))
 			}
 			must(t, s.Close())
-			s, err = Open(options(vfs.OS{}, dir))
+			s, err = Open(testOptions(vfs.OS{}, dir))
 			must(t, err)
 			for _, w := range want.Volumes {
 				v, err := s.Volume(w.ID)

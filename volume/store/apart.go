@@ -30,7 +30,7 @@ type apartFS struct {
 // findApart decides how the foreign volumes of d are read. names are the files in d; it
 // returns them together with the indexes in the folder. If the folder cannot be read,
 // indexes are made up from the data.
-func (s *Store) findApart(d *dir, names []string) []string {
+func (s *Store) findApart(d *dataDir, names []string) []string {
 	d.foreign = &s.opts
 	if slices.ContainsFunc(s.opts.Dirs, func(other Dir) bool {
 		return other.Index != "" && filepath.Clean(other.Index) == filepath.Clean(d.Path)

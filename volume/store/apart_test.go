@@ -18,7 +18,7 @@ import (
 // withIndexes returns the options of a store whose directory /d has its indexes in
 // /i, if that exists.
 func withIndexes(fs vfs.FS) Options {
-	o := options(fs, "/d")
+	o := testOptions(fs, "/d")
 	o.Dirs[0].Index = "/i"
 	return o
 }
@@ -89,7 +89,7 @@ func TestADirectoryWithTheIndexesOfAnother(t *testing.T) {
 		_ = fs.Mkdir(path[:2]) // it may exist already
 		must(t, vfs.Write(fs, path, b))
 	}
-	o := options(fs, "/d", "/e")
+	o := testOptions(fs, "/d", "/e")
 	o.Dirs[0].Index, o.Dirs[1].Index = "/d", "/d"
 	s, err := Open(o)
 	must(t, err)

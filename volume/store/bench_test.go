@@ -11,7 +11,7 @@ import (
 
 func benchVolume(b *testing.B, mode SyncMode) *Volume {
 	b.Helper()
-	o := options(vfs.OS{}, b.TempDir())
+	o := testOptions(vfs.OS{}, b.TempDir())
 	o.Sync = mode
 	s, err := Open(o)
 	must(b, err)

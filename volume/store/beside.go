@@ -83,7 +83,7 @@ func (s *Store) leaveLocked(v *Volume) {
 func (s *Store) all() []*Volume { return append(s.Volumes(), s.Beside()...) }
 
 // homes lists the directories with files of a volume.
-func (s *Store) homes(id volume.ID) (dirs []*dir) {
+func (s *Store) homes(id volume.ID) (dirs []*dataDir) {
 	for _, v := range s.all() {
 		if v.id == id {
 			dirs = append(dirs, v.dir)
@@ -101,7 +101,7 @@ func (s *Store) homes(id volume.ID) (dirs []*dir) {
 
 // otherDir picks the directory that a volume moves to, among those without files of it: one
 // on another file system if possible, then the one with the largest share of free bytes.
-func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*dir, error) {
+func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*dataDir, error) {
 	homes := s.homes(id)
 	s.mu.Lock()
 	avoid := s.avoid

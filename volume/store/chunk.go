@@ -130,16 +130,16 @@ func (c *chunk) key(i int) uint64 {
 	return uint64(i)*c.step + c.low + c.at(uint(i)*uint(c.keyBits), c.keyBits)
 }
 
-func (c *chunk) place(i int) place {
+func (c *chunk) place(i int) packedPlace {
 	from := uint(c.n) * uint(c.keyBits)
 	offset := c.offset + uint32(c.at(from+uint(i)*uint(c.offsetBits), c.offsetBits))
 	from += uint(c.n) * uint(c.offsetBits)
 	size := unzigzag(uint32(c.at(from+uint(i)*uint(c.sizeBits), c.sizeBits)))
-	return place(offset)<<32 | place(size)
+	return packedPlace(offset)<<32 | packedPlace(size)
 }
 
 // find returns the place of k, or 0 if c does not have it.
-func (c *chunk) find(k volume.Key) place {
+func (c *chunk) find(k volume.Key) packedPlace {
 	d := uint64(k - c.first)
 	low, high := c.guess(d)
 	for low < high {
@@ -181,11 +181,11 @@ func (c *chunk) unpack(out []entry) []entry {
 	}
 	low := uint64(c.offset)
 	for i := range run {
-		run[i].at = place((low + c.at(pos, c.offsetBits)) << 32)
+		run[i].at = packedPlace((low + c.at(pos, c.offsetBits)) << 32)
 		pos += uint(c.offsetBits)
 	}
 	for i := range run {
-		run[i].at |= place(unzigzag(uint32(c.at(pos, c.sizeBits))))
+		run[i].at |= packedPlace(unzigzag(uint32(c.at(pos, c.sizeBits))))
 		pos += uint(c.sizeBits)
 	}
 	return out

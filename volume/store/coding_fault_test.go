@@ -61,7 +61,7 @@ func newCodingRun(t *testing.T, fs *faultfs.FS, mode SyncMode) *codingRun {
 }
 
 func (w *codingRun) open() (*Store, error) {
-	o := options(w.fs, "/d")
+	o := testOptions(w.fs, "/d")
 	o.Sync, o.Small, o.Far = w.mode, smallBlocks, func(volume.ID) erasure.Far { return w.others }
 	w.others.away = true
 	defer func() { w.others.away = false }()

@@ -59,7 +59,7 @@ func newHolders(t *testing.T, n int) (h *holders, disks []*faultfs.FS) {
 	h = &holders{away: map[int]bool{}}
 	for i := range n {
 		fs := newDisk(t, uint64(i))
-		o := options(fs, "/d")
+		o := testOptions(fs, "/d")
 		o.Small, o.Far = 32<<10, func(volume.ID) erasure.Far { return h }
 		s, err := Open(o)
 		must(t, err)
@@ -413,7 +413,7 @@ func TestShardsOfAnOldGeneration(t *testing.T) {
 // Readers, a backup and a writer are not affected, on real files.
 func TestReadersBesideCoding(t *testing.T) {
 	t.Parallel()
-	o := options(vfs.OS{}, t.TempDir())
+	o := testOptions(vfs.OS{}, t.TempDir())
 	o.Small = 16 << 10
 	s, err := Open(o)
 	must(t, err)

@@ -30,8 +30,8 @@ const (
 	graceMost  = time.Hour
 )
 
-// build is a pair of new files, being written or ready.
-type build struct {
+// compactionBuild is a pair of new files, being written or ready.
+type compactionBuild struct {
 	Compaction
 	dat, idx output
 	sums     sums   // of dat
@@ -132,7 +132,7 @@ func (v *Volume) begin(c Compaction) error {
 	v.mu.Lock()
 	super := v.super
 	v.mu.Unlock()
-	b := &build{Compaction: c, pos: SuperBlockSize, rows: rowReader{v: v}, walker: walker{f: v.dat(), version: needle.V3}}
+	b := &compactionBuild{Compaction: c, pos: SuperBlockSize, rows: rowReader{v: v}, walker: walker{f: v.dat(), version: needle.V3}}
 	v.build = b
 	v.built.Store(0)
 	const flag = os.O_RDWR | os.O_CREATE | os.O_TRUNC
@@ -497,11 +497,11 @@ func removeNew(fs vfs.FS, base string) error {
 }
 
 // nextRow returns the row of the record at b.pos.
-func (b *build) nextRow() (indexRow, error) { return b.rows.next(b.pos) }
+func (b *compactionBuild) nextRow() (indexRow, error) { return b.rows.next(b.pos) }
 
 // load builds the index of the new files from their .idx, which must be
 // flushed.
-func (b *build) load() error {
+func (b *compactionBuild) load() error {
 	b.index, b.counts = newIndex(int(b.idx.size/rowSize)), counts{}
 	return eachRow(b.idx.f, 0, func(r indexRow, _ []byte) bool {
 		b.counts.enter(b.index, r)

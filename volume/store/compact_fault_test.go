@@ -296,7 +296,7 @@ func TestCompactionCrashesAtEachOperation(t *testing.T) {
 // Readers are not affected by a switch, on real files.
 func TestReadersBesideASwitch(t *testing.T) {
 	t.Parallel()
-	s, err := Open(options(vfs.OS{}, t.TempDir()))
+	s, err := Open(testOptions(vfs.OS{}, t.TempDir()))
 	must(t, err)
 	defer s.Close()
 	v, err := s.Create(7, volume.Spec{}, 70)

@@ -383,7 +383,7 @@ func TestANewCopyIsOfTheGenerationOfItsList(t *testing.T) {
 	t.Parallel()
 	list := []EpochStart{{Epoch: 5, Start: 800, Generation: 1<<16 + 3}, {Epoch: 6, Start: 900, Generation: 1<<16 + 3}}
 	build := func(fs *faultfs.FS) error {
-		s, err := Open(options(fs, "/d"))
+		s, err := Open(testOptions(fs, "/d"))
 		if err != nil {
 			return err
 		}

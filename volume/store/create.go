@@ -27,7 +27,7 @@ func (s *Store) Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Vol
 func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool) (*Volume, error) {
 	var v *Volume
 	err := s.order(id, func(o *order) (err error) {
-		v, err = s.create(o, id, spec, copy, beside, func(_ *dir, base string) error { return s.writeNew(base, id, spec, copy) })
+		v, err = s.create(o, id, spec, copy, beside, func(_ *dataDir, base string) error { return s.writeNew(base, id, spec, copy) })
 		return err
 	})
 	if err != nil {
@@ -38,14 +38,14 @@ func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside 
 
 // create makes a copy whose files are made by write, at base. With beside it uses
 // another directory than that of the copy that is there.
-func (s *Store) create(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *dir, base string) error) (*Volume, error) {
+func (s *Store) create(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *dataDir, base string) error) (*Volume, error) {
 	if _, err := volume.ParseCollection(spec.Collection); err != nil {
 		return nil, err
 	}
 	if id == 0 || copy == 0 {
 		return nil, fmt.Errorf("%w: neither volume nor copy id may be 0", volume.ErrBadRequest)
 	}
-	d, err := s.choose(o, func() (*dir, error) {
+	d, err := s.choose(o, func() (*dataDir, error) {
 		if beside {
 			return s.otherDir(id, spec.Disk)
 		}
@@ -88,7 +88,7 @@ func (s *Store) create(o *order, id volume.ID, spec volume.Spec, copy volume.Cop
 }
 
 // choose picks the directory in which o makes files.
-func (s *Store) choose(o *order, pick func() (*dir, error)) (*dir, error) {
+func (s *Store) choose(o *order, pick func() (*dataDir, error)) (*dataDir, error) {
 	s.place.Lock()
 	defer s.place.Unlock()
 	d, err := pick()
@@ -102,7 +102,7 @@ func (s *Store) choose(o *order, pick func() (*dir, error)) (*dir, error) {
 // bytes a volume, the new one included. By free bytes alone two directories of
 // one file system would differ only by noise, and of two equal disks one would
 // get every volume that is made before the first file is written.
-func (s *Store) roomiest(disk volume.DiskType) (*dir, error) {
+func (s *Store) roomiest(disk volume.DiskType) (*dataDir, error) {
 	s.mu.Lock()
 	avoid := s.avoid
 	s.mu.Unlock()
@@ -265,7 +265,7 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 
 // find looks for a copy among those served and those set aside. foreign says
 // whether files that are not ours count: they may be moved, but never deleted.
-func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *dir, base string, v *Volume, err error) {
+func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *dataDir, base string, v *Volume, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if copy == 0 && !foreign {
@@ -294,7 +294,7 @@ func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *dir, ba
 }
 
 // makeAside makes the folder that a copy is moved to and returns its name.
-func makeAside(fs vfs.FS, d *dir, base string, copy volume.CopyID, reason string) (string, error) {
+func makeAside(fs vfs.FS, d *dataDir, base string, copy volume.CopyID, reason string) (string, error) {
 	parent := filepath.Join(d.Path, asideName)
 	if err := makeDir(fs, parent); err != nil {
 		return "", err
@@ -315,7 +315,7 @@ func makeAside(fs vfs.FS, d *dir, base string, copy volume.CopyID, reason string
 }
 
 // finishDoom does what the doom file at base says.
-func (s *Store) finishDoom(d *dir, base string) error {
+func (s *Store) finishDoom(d *dataDir, base string) error {
 	fs := s.opts.FS
 	target, err := vfs.ReadFile(fs, base+extDoom)
 	if err != nil {
@@ -403,7 +403,7 @@ func moveFiles(fs vfs.FS, base, target string) error {
 }
 
 // movedAside lists the copies that were moved aside by order.
-func (s *Store) movedAside(d *dir) (list []aside, err error) {
+func (s *Store) movedAside(d *dataDir) (list []aside, err error) {
 	parent := filepath.Join(d.Path, asideName)
 	names, err := s.opts.FS.ReadDir(parent)
 	if errors.Is(err, os.ErrNotExist) {

@@ -82,7 +82,7 @@ func TestDecodingUnderFaults(t *testing.T) {
 	a.put(t, needle.V3, 3, "three")
 	files := a.code(t, small)
 	disks := func(fs vfs.FS) Options {
-		o := options(fs, "/d", "/e")
+		o := testOptions(fs, "/d", "/e")
 		o.Small = small
 		return o
 	}

@@ -20,8 +20,8 @@ const (
 	reasonName = "reason"       // in each folder below aside
 )
 
-// dir is one data directory.
-type dir struct {
+// dataDir is one data directory.
+type dataDir struct {
 	Dir
 	lock    io.Closer           // nil if it could not be taken
 	id      string              // from its marker file
@@ -34,8 +34,8 @@ type dir struct {
 
 // openDir locks a directory and checks that it is one of ours. The dir that it
 // returns is never nil.
-func openDir(fs vfs.FS, spec Dir) (*dir, error) {
-	d := &dir{Dir: spec, watched: watched{sooner: make(chan struct{}, 1)}}
+func openDir(fs vfs.FS, spec Dir) (*dataDir, error) {
+	d := &dataDir{Dir: spec, watched: watched{sooner: make(chan struct{}, 1)}}
 	marker := filepath.Join(spec.Path, MarkerName)
 	marked, err := vfs.Exists(fs, marker)
 	if err != nil {
@@ -79,7 +79,7 @@ func makeDir(fs vfs.FS, path string) error {
 
 // fill writes the directory's id into its two small files where it is missing.
 // The marker is written in place, because the lock is on that very file.
-func (d *dir) fill(fs vfs.FS, marker string) error {
+func (d *dataDir) fill(fs vfs.FS, marker string) error {
 	id := newUUID()
 	for _, path := range []string{filepath.Join(d.Path, uuidName), marker} {
 		b, err := vfs.ReadFile(fs, path)

@@ -19,7 +19,7 @@ func withLedger(t *testing.T, disk, home *faultfs.FS) (*Store, *Ledger) {
 	t.Helper()
 	l, err := OpenLedger(home, "/copies")
 	must(t, err)
-	o := options(disk, "/d")
+	o := testOptions(disk, "/d")
 	o.Ledger = l
 	s, err := Open(o)
 	must(t, err)
@@ -242,7 +242,7 @@ func TestADiskWithoutRoomEndsNoCopy(t *testing.T) {
 		for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 			for i := 0; ; i++ {
 				disk := newDisk(t, uint64(i))
-				s, err := Open(options(disk, "/d"))
+				s, err := Open(testOptions(disk, "/d"))
 				must(t, err)
 				v, err := s.Create(7, volume.Spec{}, 70)
 				must(t, err)
@@ -266,7 +266,7 @@ func TestADiskWithoutRoomEndsNoCopy(t *testing.T) {
 				}
 				must(t, write(v, record(t, v, 6, []byte("goes on"))))
 				must(t, s.Close())
-				if s, err = Open(options(disk.Crash(0), "/d")); err != nil {
+				if s, err = Open(testOptions(disk.Crash(0), "/d")); err != nil {
 					t.Fatal(err)
 				}
 				if v, err = s.Volume(7); err != nil {

@@ -33,7 +33,7 @@ func newWorkload(t *testing.T, fs *faultfs.FS, mode SyncMode) *workload {
 }
 
 func (w *workload) open() (*Store, error) {
-	o := options(w.fs, "/d")
+	o := testOptions(w.fs, "/d")
 	o.Sync = w.mode
 	return Open(o)
 }
@@ -341,17 +341,17 @@ func TestADirectoryIsMadeDurableByTheRunThatUsesIt(t *testing.T) {
 			}
 			return nil
 		})
-		s, killed := Open(options(fs, "/d"))
+		s, killed := Open(testOptions(fs, "/d"))
 		if killed == nil {
 			must(t, s.Close())
 		}
 		fs = fs.Kill()
-		s, err := Open(options(fs, "/d"))
+		s, err := Open(testOptions(fs, "/d"))
 		must(t, err)
 		v, err := s.Create(7, volume.Spec{}, 70)
 		must(t, err)
 		must(t, write(v, record(t, v, 1, []byte("acknowledged"))))
-		s, err = Open(options(fs.Crash(0), "/d"))
+		s, err = Open(testOptions(fs.Crash(0), "/d"))
 		if err == nil {
 			v, err = s.Volume(7)
 		}

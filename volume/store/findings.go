@@ -118,23 +118,23 @@ type CheckResult struct {
 // index rows that the daemon has not written yet are only noted as missing.
 // progress is called with the bytes read. An error means that ctx has ended.
 func Check(ctx context.Context, fs vfs.FS, f Found, progress func(int64)) (CheckResult, error) {
-	s, res, err := surveyAll(ctx, fs, f, nil, progress)
+	s, res, err := runChecker(ctx, fs, f, nil, progress)
 	if s != nil {
 		err = errors.Join(err, s.v.closeFiles())
 	}
 	return res, err
 }
 
-// surveyAll opens and runs a survey. If .dat cannot be read the survey is nil,
+// runChecker opens and runs a survey. If .dat cannot be read the survey is nil,
 // and nothing is left open.
-func surveyAll(ctx context.Context, fs vfs.FS, f Found, visit func(*survey, *span, []indexRow), progress func(int64)) (*survey, CheckResult, error) {
+func runChecker(ctx context.Context, fs vfs.FS, f Found, visit func(*checker, *span, []indexRow), progress func(int64)) (*checker, CheckResult, error) {
 	if progress == nil {
 		progress = func(int64) {}
 	}
 	report := &findings{found: f, ours: f.has(extCopy)}
 	res := CheckResult{Volume: f.ID, Collection: f.Collection, Path: f.Path()}
 	checkNames(fs, f, report)
-	s, err := openSurvey(ctx, fs, f, report, progress)
+	s, err := openChecker(ctx, fs, f, report, progress)
 	if err != nil {
 		report.add(Finding{File: extDat, Offset: -1, What: cannotServe(err), Fix: map[bool]string{true: fixCluster}[report.ours]})
 		err = nil

@@ -36,8 +36,8 @@ func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)
 	f.Dirs = nil // only files of this directory are changed
 	res = FixResult{Volume: f.ID, Path: f.Path(), Ours: f.has(extCopy)}
 	x := &fixing{fs: fs, found: f, dry: dry, res: &res}
-	s, check, err := surveyAll(ctx, fs, f, x.collect, progress)
-	x.survey = s
+	s, check, err := runChecker(ctx, fs, f, x.collect, progress)
+	x.checker = s
 	if s != nil {
 		defer func() { err = errors.Join(err, s.v.closeFiles()) }()
 	}
@@ -91,19 +91,19 @@ func refound(fs vfs.FS, f Found) Found {
 
 // fixing is one run of Fix.
 type fixing struct {
-	fs     vfs.FS
-	found  Found
-	dry    bool
-	res    *FixResult
-	survey *survey
-	rows   []byte // the index as .dat has it
-	last   indexRow
+	fs      vfs.FS
+	found   Found
+	dry     bool
+	res     *FixResult
+	checker *checker
+	rows    []byte // the index as .dat has it
+	last    indexRow
 	// unmended says that some of the shards' bad blocks cannot be computed.
 	unmended bool
 }
 
 // collect notes the index rows of a span.
-func (x *fixing) collect(s *survey, sp *span, old []indexRow) {
+func (x *fixing) collect(s *checker, sp *span, old []indexRow) {
 	switch {
 	case sp.rec != nil:
 		x.last = sp.row
@@ -131,7 +131,7 @@ func (x *fixing) do(f func() error, format string, args ...any) error {
 
 // foreign mends a volume of SeaweedFS.
 func (x *fixing) foreign() error {
-	s := x.survey
+	s := x.checker
 	if s.spoiled || s.records == 0 && len(s.byOffset) > 0 {
 		return nil // too little is left of .dat to judge the index by it
 	}
@@ -160,9 +160,9 @@ func (x *fixing) foreign() error {
 // suffice to compute them.
 func (x *fixing) shards() error {
 	var block []byte
-	for _, bad := range x.survey.badSpans {
+	for _, bad := range x.checker.badSpans {
 		var err error
-		if block, err = x.survey.v.alien.shards.Block(block, bad.shard, bad.block); err != nil {
+		if block, err = x.checker.v.alien.shards.Block(block, bad.shard, bad.block); err != nil {
 			x.unmended = true
 			continue
 		}
@@ -225,14 +225,14 @@ func (x *fixing) spare(ext string) (string, error) {
 // pad completes the last record.
 func (x *fixing) pad() error {
 	return x.change(extDat, func(f vfs.File) error {
-		_, err := f.WriteAt(make([]byte, x.survey.padding), x.survey.size)
+		_, err := f.WriteAt(make([]byte, x.checker.padding), x.checker.size)
 		return err
 	})
 }
 
 // cut saves the tail, then cuts it.
 func (x *fixing) cut() error {
-	s := x.survey
+	s := x.checker
 	if err := x.save(extDat, s.tail, s.size, fmt.Sprintf("%s.cut-at-%d", extDat, s.tail)); err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ func (x *fixing) cut() error {
 // reindex replaces the index, after saving the old one.
 func (x *fixing) reindex() error {
 	rows := x.rows
-	for _, key := range sortedKeys(x.survey.unrecorded) {
+	for _, key := range sortedKeys(x.checker.unrecorded) {
 		rows = indexRow{key, 0, -1}.append(rows)
 	}
 	info, err := x.fs.Stat(x.path(extIdx))
@@ -270,7 +270,7 @@ func sortedKeys(set map[volume.Key]bool) []volume.Key {
 // checkpoint stays: the daemon makes the rows anew from .dat, as far as that
 // was committed.
 func (x *fixing) ours() error {
-	s := x.survey
+	s := x.checker
 	for _, p := range x.res.Left {
 		if p.File == extDat || p.File == extCopy {
 			return nil

@@ -229,7 +229,7 @@ func (v *Volume) enterForeign(x *index, r indexRow) {
 
 // findForeign returns the place of a key, and the page from which its offset
 // counts.
-func (v *Volume) findForeign(x *index, key volume.Key) (p place, page int64) {
+func (v *Volume) findForeign(x *index, key volume.Key) (p packedPlace, page int64) {
 	for i, far := range slices.Backward(v.alien.far) {
 		if p := far.get(key); p != 0 {
 			return p, int64(i) + 1
@@ -402,7 +402,7 @@ func decodeForeign(n *needle.Needle, rec []byte, v needle.Version) error {
 
 // deletes guesses whether a record without data, whose row is lost, deletes its
 // key, which was at before. The format does not say.
-func deletes(n *needle.Needle, before place) bool {
+func deletes(n *needle.Needle, before packedPlace) bool {
 	return n.Tombstone || n.Cookie == 0 || n.Cookie == vacuumCookie || before.live() && before.size() > 0
 }
 

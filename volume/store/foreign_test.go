@@ -195,7 +195,7 @@ func TestVolumesLongerThan32GiB(t *testing.T) {
 	dir := filepath.Dir(f.Name())
 	must(t, os.WriteFile(filepath.Join(dir, "7.idx"), all.wideIdx(), 0o644))
 	must(t, os.WriteFile(filepath.Join(dir, "7.vif"), []byte(`{"bytesOffset":5}`), 0o644))
-	s, err := Open(options(vfs.OS{}, dir))
+	s, err := Open(testOptions(vfs.OS{}, dir))
 	must(t, err)
 	defer s.Close()
 	v := alienVolume(t, s)
@@ -239,7 +239,7 @@ func TestRowsThatWrapAt32GiB(t *testing.T) {
 	}
 	dir := filepath.Dir(f.Name())
 	must(t, os.WriteFile(filepath.Join(dir, "7.idx"), first.idx(), 0o644))
-	s, err := Open(options(vfs.OS{}, dir))
+	s, err := Open(testOptions(vfs.OS{}, dir))
 	must(t, err)
 	defer s.Close()
 	v := alienVolume(t, s)
@@ -477,7 +477,7 @@ func TestShardsOnSeveralDisks(t *testing.T) {
 			must(t, vfs.Write(fs, d+ext, b))
 		}
 		must(t, vfs.Write(fs, "/e/7.vif", fmt.Appendf(nil, codedVif, len(a.dat), run)))
-		s, err := Open(options(fs, "/e", "/d"))
+		s, err := Open(testOptions(fs, "/e", "/d"))
 		must(t, err)
 		v := s.Volumes()[0]
 		if whole {
@@ -508,7 +508,7 @@ func TestShardsWithAnIndexOnEachDisk(t *testing.T) {
 	}
 	must(t, vfs.Write(fs, "/e/7.ecj", []byte{7: 2}))
 	for range 2 {
-		s, err := Open(options(fs, "/d", "/e"))
+		s, err := Open(testOptions(fs, "/d", "/e"))
 		must(t, err)
 		v := alienVolume(t, s)
 		if v.Shards().Here != 7 || len(s.Aside()) != 0 {

@@ -71,7 +71,7 @@ func FuzzDecodeMark(f *testing.F) {
 }
 
 func FuzzParseVif(f *testing.F) {
-	f.Add(newVif(volume.TTL{}, options(nil).Now()))
+	f.Add(newVif(volume.TTL{}, testOptions(nil).Now()))
 	f.Add([]byte(`{"bytes_offset":"5","files":[{}],"replication":"011"}`))
 	f.Add(fmt.Appendf(nil, codedVif, 1<<20, 5))
 	f.Add([]byte(`{"ecShardConfig":{"data_shards":40,"parityShards":"-1"},"datFileSize":-3}`))

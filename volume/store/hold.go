@@ -115,7 +115,7 @@ func (s *Store) shelveParts(v *Volume, reason string) (err error) {
 }
 
 func (s *Store) shelvePart(base, reason string) error {
-	i := slices.IndexFunc(s.directories(), func(d *dir) bool { return d.Path == filepath.Dir(base) })
+	i := slices.IndexFunc(s.directories(), func(d *dataDir) bool { return d.Path == filepath.Dir(base) })
 	if i < 0 {
 		return fmt.Errorf("%w: %s is in no directory of this node", volume.ErrStale, base)
 	}

@@ -223,7 +223,7 @@ func decodeImage(f io.ReaderAt, size int64, id volume.ID, copy volume.CopyID, fi
 		if _, err := io.ReadFull(r, b[:]); err != nil {
 			return nil, err
 		}
-		m.changes[i] = entry{volume.Key(binary.BigEndian.Uint64(b[:])), place(binary.BigEndian.Uint64(b[8:]))}
+		m.changes[i] = entry{volume.Key(binary.BigEndian.Uint64(b[:])), packedPlace(binary.BigEndian.Uint64(b[8:]))}
 		if m.changes[i].at == 0 {
 			return nil, errors.New("image of the index: a change without a place")
 		}

@@ -10,23 +10,23 @@ import (
 	"weedd/volume"
 )
 
-// place says where the newest record of a key is, packed as in a row of .idx:
+// packedPlace says where the newest record of a key is, packed as in a row of .idx:
 // the offset divided by 8 in the upper half, the size of the body in the lower.
 // The size of a deleted file is inverted, so that its data can still be found
 // until a compaction; -1 stands for a deleted empty file, or for one of which
 // nothing is known. A place is never 0, as only the super block is at offset 0.
-type place uint64
+type packedPlace uint64
 
-func placeOf(offset int64, size int32) place {
-	return place(uint64(offset/rowUnit)<<32 | uint64(uint32(size)))
+func placeOf(offset int64, size int32) packedPlace {
+	return packedPlace(uint64(offset/rowUnit)<<32 | uint64(uint32(size)))
 }
 
-func (p place) offset() int64 { return int64(p>>32) * rowUnit }
-func (p place) size() int32   { return int32(uint32(p)) }
-func (p place) live() bool    { return p.size() >= 0 && p>>32 != 0 }
+func (p packedPlace) offset() int64 { return int64(p>>32) * rowUnit }
+func (p packedPlace) size() int32   { return int32(uint32(p)) }
+func (p packedPlace) live() bool    { return p.size() >= 0 && p>>32 != 0 }
 
 // row converts p to what callers see.
-func (p place) row() Row {
+func (p packedPlace) row() Row {
 	if p.live() {
 		return Row{Offset: p.offset(), Size: p.size()}
 	}
@@ -34,7 +34,7 @@ func (p place) row() Row {
 }
 
 // replacedBy returns the place of a key at p after one more record of it.
-func (p place) replacedBy(offset int64, size int32) place {
+func (p packedPlace) replacedBy(offset int64, size int32) packedPlace {
 	switch {
 	case size >= 0:
 		return placeOf(offset, size)
@@ -74,7 +74,7 @@ type indexView struct {
 
 type entry struct {
 	key volume.Key
-	at  place
+	at  packedPlace
 }
 
 // newIndex makes an index that expects about this many keys.
@@ -85,7 +85,7 @@ func newIndex(keys int) *index {
 }
 
 // get returns the place of k, 0 if there is none.
-func (x *index) get(k volume.Key) place {
+func (x *index) get(k volume.Key) packedPlace {
 	v := x.view.Load()
 	if p := v.recent.get(k); p != 0 {
 		return p
@@ -115,7 +115,7 @@ func (v *indexView) chunkOf(k volume.Key) int {
 }
 
 // set changes the place of k; p must not be 0.
-func (x *index) set(k volume.Key, p place) {
+func (x *index) set(k volume.Key, p packedPlace) {
 	v := x.view.Load()
 	if v.recent.full() {
 		v = x.turn()
@@ -197,8 +197,8 @@ func (v *indexView) spliced(i int, pieces []*chunk) *indexView {
 func (v *indexView) keys() int { return len(v.chunks)*chunkMax*3/4 + v.recent.used }
 
 // all yields every key with its place, sorted by key. No set may run meanwhile.
-func (x *index) all() iter.Seq2[volume.Key, place] {
-	return func(yield func(volume.Key, place) bool) {
+func (x *index) all() iter.Seq2[volume.Key, packedPlace] {
+	return func(yield func(volume.Key, packedPlace) bool) {
 		v := x.view.Load()
 		over := union(nil, x.fresh, v.recent.entries())
 		var old, run []entry
@@ -270,16 +270,16 @@ func (t *table) first(k volume.Key) int {
 	return int(uint64(k)*0x9E3779B97F4A7C15>>32) & (len(t.slots) - 1)
 }
 
-func (t *table) get(k volume.Key) place {
+func (t *table) get(k volume.Key) packedPlace {
 	for i := t.first(k); ; i = (i + 1) & (len(t.slots) - 1) {
 		at := t.slots[i].at.Load()
 		if at == 0 || t.slots[i].key.Load() == uint64(k) {
-			return place(at)
+			return packedPlace(at)
 		}
 	}
 }
 
-func (t *table) set(k volume.Key, p place) {
+func (t *table) set(k volume.Key, p packedPlace) {
 	for i := t.first(k); ; i = (i + 1) & (len(t.slots) - 1) {
 		s := &t.slots[i]
 		if s.at.Load() == 0 {
@@ -299,7 +299,7 @@ func (t *table) set(k volume.Key, p place) {
 func (t *table) entries() []entry {
 	list := make([]entry, t.used)
 	for i, s := range t.order[:t.used] {
-		list[i] = entry{volume.Key(t.slots[s].key.Load()), place(t.slots[s].at.Load())}
+		list[i] = entry{volume.Key(t.slots[s].key.Load()), packedPlace(t.slots[s].at.Load())}
 	}
 	slices.SortFunc(list, func(a, b entry) int { return cmp.Compare(a.key, b.key) })
 	return list

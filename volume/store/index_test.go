@@ -31,7 +31,7 @@ func checkChunks(x *index) error {
 }
 
 // checkMap checks that x has the same contents as a map.
-func checkMap(x *index, want map[volume.Key]place) error {
+func checkMap(x *index, want map[volume.Key]packedPlace) error {
 	for k, p := range want {
 		if got := x.get(k); got != p {
 			return fmt.Errorf("key %d: %x, want %x", k, got, p)
@@ -58,7 +58,7 @@ func checkMap(x *index, want map[volume.Key]place) error {
 func TestIndexIsAMap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		x, want := newIndex(0), map[volume.Key]place{}
+		x, want := newIndex(0), map[volume.Key]packedPlace{}
 		span := rapid.SampledFrom([]uint64{3, 700, 5000, 1 << 63, ^uint64(0)}).Draw(t, "span")
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		rising := rapid.Bool().Draw(t, "rising")
@@ -88,7 +88,7 @@ func TestChunks(t *testing.T) {
 	const top = ^volume.Key(0)
 	for name, run := range map[string][]entry{
 		"one":                  {{7, placeOf(8, 1)}},
-		"the least and most":   {{0, 1}, {top, ^place(0)}},
+		"the least and most":   {{0, 1}, {top, ^packedPlace(0)}},
 		"all at the low end":   {{0, 9}, {1, 8}, {2, 7}, {top, 6}},
 		"all at the high end":  {{0, 9}, {top - 2, 8}, {top - 1, 7}, {top, 6}},
 		"all in the middle":    {{0, 9}, {top / 2, 8}, {top/2 + 1, 7}, {top, 6}},
@@ -120,7 +120,7 @@ func TestChunks(t *testing.T) {
 
 func TestPlaces(t *testing.T) {
 	t.Parallel()
-	p := place(0).replacedBy(maxOffset+1-8, 1<<31-1)
+	p := packedPlace(0).replacedBy(maxOffset+1-8, 1<<31-1)
 	if p.offset() != maxOffset+1-8 || p.size() != 1<<31-1 || !p.live() {
 		t.Fatalf("%x", p)
 	}
@@ -131,7 +131,7 @@ func TestPlaces(t *testing.T) {
 	if gone.replacedBy(80, -1) != gone {
 		t.Fatal("deleted twice")
 	}
-	if r := place(0).replacedBy(80, -1).row(); r.Size != -1 || r.Offset != 80 {
+	if r := packedPlace(0).replacedBy(80, -1).row(); r.Size != -1 || r.Offset != 80 {
 		t.Fatalf("deletes what is not known: %+v", r)
 	}
 	if r := gone.replacedBy(80, 0).row(); r.Size != 0 || r.Offset != 80 {
@@ -156,7 +156,7 @@ func TestIndexBesideReaders(t *testing.T) {
 				readers.Add(1)
 				go func() {
 					defer readers.Done()
-					seen, deadline := make([]place, keys), time.Now().Add(time.Minute)
+					seen, deadline := make([]packedPlace, keys), time.Now().Add(time.Minute)
 					for i, spins := 1, 0; i < keys; spins++ { // waits for each in turn
 						if spins%4096 == 4095 && time.Now().After(deadline) {
 							t.Errorf("key %d does not come", i)

@@ -11,10 +11,10 @@ import (
 )
 
 // directories lists the directories in the order of Options.Dirs.
-func (s *Store) directories() []*dir {
+func (s *Store) directories() []*dataDir {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]*dir(nil), s.dirs...)
+	return append([]*dataDir(nil), s.dirs...)
 }
 
 // starting is a directory that is being opened and read. If its disk hangs this
@@ -22,8 +22,8 @@ func (s *Store) directories() []*dir {
 type starting struct {
 	opened chan struct{} // closed when the directory is open, or could not be opened
 	done   chan struct{} // closed when its volumes were read, too
-	d      *dir          // set before opened
-	f      found         // set before done
+	d      *dataDir      // set before opened
+	f      dirContents   // set before done
 	taken  atomic.Bool
 }
 
@@ -65,13 +65,13 @@ func (s *Store) started(at *starting) bool {
 
 // take waits until at is done and returns the result. The bool is false if
 // somebody has taken it before.
-func (at *starting) take() (*dir, found, bool) {
+func (at *starting) take() (*dataDir, dirContents, bool) {
 	<-at.done
 	return at.d, at.f, at.taken.CompareAndSwap(false, true)
 }
 
 // opened lists the volumes that could be opened.
-func (f found) opened() (list []*Volume) {
+func (f dirContents) opened() (list []*Volume) {
 	for _, o := range f.volumes {
 		if o.err == nil {
 			list = append(list, o.v)
@@ -81,7 +81,7 @@ func (f found) opened() (list []*Volume) {
 }
 
 // close releases d and what was found in it, none of which may be in use.
-func (d *dir) close(f found) (err error) {
+func (d *dataDir) close(f dirContents) (err error) {
 	for _, v := range f.opened() {
 		err = errors.Join(err, v.closeFiles())
 	}
@@ -95,7 +95,7 @@ func (d *dir) close(f found) (err error) {
 // await waits until the i-th directory is in use: its disk may have been
 // missing, or have hung, when the process started. It returns nil when ctx has
 // ended.
-func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume)) *dir {
+func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume)) *dataDir {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
@@ -136,7 +136,7 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume))
 // disk answers, and returns the volumes that are served from it. It never makes the
 // directory or the marker: only a start does, for a directory that was never used.
 // news reports whether Disks returns something new.
-func (s *Store) tryAgain(i int, was *dir) (served []*Volume, news bool) {
+func (s *Store) tryAgain(i int, was *dataDir) (served []*Volume, news bool) {
 	at := was.late
 	if at == nil {
 		spec := was.Dir
@@ -176,7 +176,7 @@ func (s *Store) tryAgain(i int, was *dir) (served []*Volume, news bool) {
 }
 
 // replaceDir makes d the i-th directory, unless s is closed.
-func (s *Store) replaceDir(i int, d *dir) bool {
+func (s *Store) replaceDir(i int, d *dataDir) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {

@@ -43,7 +43,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 					}
 					return nil
 				})
-				o := options(fs, "/a", "/b")
+				o := testOptions(fs, "/a", "/b")
 				o.Now = time.Now
 				opened := func() (s *Store) {
 					took(t, "open", 3*watchLimit, nil, func() (err error) {
@@ -125,7 +125,7 @@ func TestShardsAreServedWithoutADiskThatHangs(t *testing.T) {
 			}
 			return nil
 		})
-		s, err := Open(options(fs, "/e", "/d"))
+		s, err := Open(testOptions(fs, "/e", "/d"))
 		must(t, err)
 		expect(t, alienVolume(t, s), 3, []byte("three"))
 		fs.SetHang(nil)

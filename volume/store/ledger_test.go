@@ -13,7 +13,7 @@ import (
 	"weedd/volume/vfs/faultfs"
 )
 
-func openLedger(t *testing.T, fs vfs.FS) *Ledger {
+func mustOpenLedger(t *testing.T, fs vfs.FS) *Ledger {
 	t.Helper()
 	l, err := OpenLedger(fs, "/copies")
 	must(t, err)
@@ -23,13 +23,13 @@ func openLedger(t *testing.T, fs vfs.FS) *Ledger {
 func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	l := openLedger(t, fs)
+	l := mustOpenLedger(t, fs)
 	must(t, l.Make(7, 70, 3))
 	must(t, l.Make(8, 80, 1))
 	must(t, l.fail(8, 80, trust{1232, 2000}))
 	for range 3 {
 		fs = fs.Crash(0) // what was not synced is lost
-		l = openLedger(t, fs)
+		l = mustOpenLedger(t, fs)
 		if err := l.Make(7, 70, 4); !errors.Is(err, volume.ErrExists) {
 			t.Errorf("the same copy: %v", err)
 		}
@@ -53,13 +53,13 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 func TestAnOldRecordOfAFailedCopyVouchesForWhatWasCommitted(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	l := openLedger(t, fs)
+	l := mustOpenLedger(t, fs)
 	must(t, l.Make(7, 70, 1))
 	b, err := vfs.ReadFile(fs, "/copies")
 	must(t, err)
 	must(t, vfs.Write(fs, "/copies", append(b, ledgerRow(ledgerFailed, 7, 70, 4096)...)))
 	for range 2 {
-		if t70, failed := openLedger(t, fs).failed(7, 70); !failed || t70 != (trust{4096, 4096}) {
+		if t70, failed := mustOpenLedger(t, fs).failed(7, 70); !failed || t70 != (trust{4096, 4096}) {
 			t.Errorf("%+v, %v", t70, failed)
 		}
 	}
@@ -71,7 +71,7 @@ func TestALedgerThatCannotBeWrittenLetsNothingBeMade(t *testing.T) {
 	t.Parallel()
 	for i := 0; ; i++ {
 		fs := faultfs.New(uint64(i))
-		l := openLedger(t, fs)
+		l := mustOpenLedger(t, fs)
 		must(t, l.Make(7, 70, 1))
 		before := fs.Ops()
 		fs.FailAt(i)
@@ -88,7 +88,7 @@ func TestALedgerThatCannotBeWrittenLetsNothingBeMade(t *testing.T) {
 			t.Fatalf("operation %d failed: the same copy: %v", i, err)
 		}
 		must(t, l.Make(9, 90, 1)) // the next goes through
-		l = openLedger(t, fs.Crash(uint64(i)))
+		l = mustOpenLedger(t, fs.Crash(uint64(i)))
 		if !l.Made(7, 70) || !l.Made(9, 90) {
 			t.Fatalf("operation %d failed: 7/70 %v, 9/90 %v", i, l.Made(7, 70), l.Made(9, 90))
 		}
@@ -101,7 +101,7 @@ func TestALedgerWhoseFsyncFailedIsWrittenAnewByTheNextRun(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		fs := faultfs.New(seed)
-		l := openLedger(t, fs)
+		l := mustOpenLedger(t, fs)
 		must(t, l.Make(7, 70, 1))
 		failing(fs, syscall.EIO, faultfs.Sync, "copies")
 		if err := l.Make(8, 80, 1); !errors.Is(err, syscall.EIO) {
@@ -109,7 +109,7 @@ func TestALedgerWhoseFsyncFailedIsWrittenAnewByTheNextRun(t *testing.T) {
 		}
 		fs.SetFault(nil)
 		fs = fs.Kill()
-		l = openLedger(t, fs)
+		l = mustOpenLedger(t, fs)
 		must(t, l.Make(9, 90, 1))
 		l, err := OpenLedger(fs.Crash(seed), "/copies")
 		if err != nil {
@@ -126,15 +126,15 @@ func TestALedgerWhoseFsyncFailedIsWrittenAnewByTheNextRun(t *testing.T) {
 func TestALedgerOnAFullDiskIsReadAllTheSame(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	must(t, openLedger(t, fs).Make(7, 70, 1))
+	must(t, mustOpenLedger(t, fs).Make(7, 70, 1))
 	failing(fs, syscall.ENOSPC, faultfs.Write, "")
-	l := openLedger(t, fs)
+	l := mustOpenLedger(t, fs)
 	if err := l.Make(8, 80, 1); !l.Made(7, 70) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("7/70 %v; %v", l.Made(7, 70), err)
 	}
 	fs.SetFault(nil)
 	must(t, l.Make(9, 90, 1))
-	if l = openLedger(t, fs.Crash(0)); !l.Made(7, 70) || !l.Made(9, 90) {
+	if l = mustOpenLedger(t, fs.Crash(0)); !l.Made(7, 70) || !l.Made(9, 90) {
 		t.Errorf("7/70 %v, 9/90 %v", l.Made(7, 70), l.Made(9, 90))
 	}
 }
@@ -142,7 +142,7 @@ func TestALedgerOnAFullDiskIsReadAllTheSame(t *testing.T) {
 func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	l := openLedger(t, fs)
+	l := mustOpenLedger(t, fs)
 	must(t, l.Make(7, 70, 1))
 	must(t, l.Make(8, 80, 1))
 	whole, err := vfs.ReadFile(fs, "/copies")
@@ -154,12 +154,12 @@ func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 				b = append(b, junk)
 			}
 			must(t, vfs.Write(fs, "/copies", b))
-			l := openLedger(t, fs)
+			l := mustOpenLedger(t, fs)
 			if !l.Made(7, 70) || l.Made(8, 80) {
 				t.Fatalf("cut at %d: 7/70 %v, 8/80 %v", cut, l.Made(7, 70), l.Made(8, 80))
 			}
 			must(t, l.Make(8, 81, 1))
-			if l = openLedger(t, fs); !l.Made(7, 70) || !l.Made(8, 81) {
+			if l = mustOpenLedger(t, fs); !l.Made(7, 70) || !l.Made(8, 81) {
 				t.Fatalf("cut at %d, after another record: 7/70 %v, 8/81 %v", cut, l.Made(7, 70), l.Made(8, 81))
 			}
 		}
@@ -177,7 +177,7 @@ func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 func TestTheLedgerForgetsWhatCanNeverBeNamedAgain(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	l := openLedger(t, fs)
+	l := mustOpenLedger(t, fs)
 	must(t, l.Make(7, 70, 1))
 	must(t, l.Make(7, 71, 4))
 	must(t, l.Make(8, 80, 2))
@@ -188,17 +188,17 @@ func TestTheLedgerForgetsWhatCanNeverBeNamedAgain(t *testing.T) {
 	if !l.Made(7, 70) {
 		t.Error("forgotten before the next start")
 	}
-	l = openLedger(t, fs.Crash(0))
+	l = mustOpenLedger(t, fs.Crash(0))
 	if l.Made(7, 70) || !l.Made(7, 71) || l.Made(8, 80) || !l.Made(9, 90) {
 		t.Errorf("7/70 %v, 7/71 %v, 8/80 %v, 9/90 %v", l.Made(7, 70), l.Made(7, 71), l.Made(8, 80), l.Made(9, 90))
 	}
 	fs = faultfs.New(2)
-	l = openLedger(t, fs)
+	l = mustOpenLedger(t, fs)
 	for i := range uint64(1000) { // one copy after another takes its place
 		must(t, l.Make(7, volume.CopyID(i+1), i+1))
 		must(t, l.Forget(7, i+1, volume.CopyID(i+1)))
 	}
-	openLedger(t, fs)
+	mustOpenLedger(t, fs)
 	if info, err := fs.Stat("/copies"); err != nil || info.Size != 2*ledgerRecord {
 		t.Errorf("%d bytes after a thousand copies of one volume, one at a time: %v", info.Size, err)
 	}
@@ -207,7 +207,7 @@ func TestTheLedgerForgetsWhatCanNeverBeNamedAgain(t *testing.T) {
 func TestCopiesFoundOnDisksAreInTheLedger(t *testing.T) {
 	t.Parallel()
 	disk, home := newDisk(t, 1), faultfs.New(1)
-	s, err := Open(options(disk, "/d"))
+	s, err := Open(testOptions(disk, "/d"))
 	must(t, err)
 	_, err = s.Create(7, volume.Spec{}, 70)
 	must(t, err)
@@ -217,7 +217,7 @@ func TestCopiesFoundOnDisksAreInTheLedger(t *testing.T) {
 		t.Error("a copy that is there is not in the ledger")
 	}
 	must(t, s.Close())
-	if l = openLedger(t, home.Crash(0)); !l.Made(7, 70) {
+	if l = mustOpenLedger(t, home.Crash(0)); !l.Made(7, 70) {
 		t.Error("not durably")
 	}
 	if _, err := OpenLedger(home, "/nowhere/copies"); err == nil || !errors.Is(err, os.ErrNotExist) && !errors.Is(err, faultfs.ErrCrashed) {

@@ -93,7 +93,7 @@ func TestDamagedFilesThatAreLeftAreListed(t *testing.T) {
 func TestMovingAsideUnderFaults(t *testing.T) {
 	t.Parallel()
 	leave := func(fs vfs.FS) error {
-		s, err := Open(options(fs, "/d"))
+		s, err := Open(testOptions(fs, "/d"))
 		if err != nil {
 			return err
 		}

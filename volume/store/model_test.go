@@ -100,7 +100,7 @@ func (m *model) try(err error) {
 
 // open opens the volume, made the first time.
 func (m *model) open() {
-	o := options(m.fs, "/d")
+	o := testOptions(m.fs, "/d")
 	o.Now = func() time.Time { return m.now }
 	var err error
 	m.s, err = Open(o)

@@ -213,7 +213,7 @@ func newLook(fs vfs.FS, f Found) *Volume {
 		o.Dirs = append(o.Dirs, Dir{Path: d})
 	}
 	return &Volume{
-		id: f.ID, dir: &dir{}, base: f.Base, log: slog.New(slog.DiscardHandler), newest: map[volume.Key]indexRow{},
+		id: f.ID, dir: &dataDir{}, base: f.Base, log: slog.New(slog.DiscardHandler), newest: map[volume.Key]indexRow{},
 		opts: o, spec: volume.Spec{Collection: f.Collection},
 	}
 }

@@ -72,14 +72,14 @@ func onlyVolume(t testing.TB, fs vfs.FS, dir string) Found {
 	return list[0]
 }
 
-func check(t testing.TB, fs vfs.FS, f Found) CheckResult {
+func mustCheck(t testing.TB, fs vfs.FS, f Found) CheckResult {
 	t.Helper()
 	r, err := Check(t.Context(), fs, f, nil)
 	must(t, err)
 	return r
 }
 
-func fix(t testing.TB, fs vfs.FS, f Found, dry bool) FixResult {
+func mustFix(t testing.TB, fs vfs.FS, f Found, dry bool) FixResult {
 	t.Helper()
 	r, err := Fix(t.Context(), fs, f, dry, nil)
 	must(t, err)
@@ -111,7 +111,7 @@ func TestDamagedVolumesAreFoundAndMended(t *testing.T) {
 			unpack(t, fs, "testdata/vectors/damage/files.tar.gz", c.Case+"/in/", "/d")
 			before := everything(t, fs, "/d")
 			f := onlyVolume(t, fs, "/d")
-			r := check(t, fs, f)
+			r := mustCheck(t, fs, f)
 			if sound := slices.Contains(soundCases, c.Case); r.Good != sound {
 				t.Errorf("good is %v: %+v", r.Good, r.Findings)
 			}
@@ -119,11 +119,11 @@ func TestDamagedVolumesAreFoundAndMended(t *testing.T) {
 			if _, err := ReadFiles(t.Context(), fs, f, true, func(*needle.Needle, bool) error { return nil }, nil); err != nil {
 				t.Error(err)
 			}
-			plan := fix(t, fs, f, true)
+			plan := mustFix(t, fs, f, true)
 			if after := everything(t, fs, "/d"); !reflect.DeepEqual(before, after) {
 				t.Fatal("looking changed files")
 			}
-			done := fix(t, fs, f, false)
+			done := mustFix(t, fs, f, false)
 			if !slices.Equal(plan.Done, done.Done) || len(plan.Left) != len(done.Left) {
 				t.Errorf("planned %q, left %v; done %q, left %v", plan.Done, plan.Left, done.Done, done.Left)
 			}
@@ -139,7 +139,7 @@ func TestDamagedVolumesAreFoundAndMended(t *testing.T) {
 			if !lost {
 				loadsWritable(t, after, filepath.Base(f.Base))
 			}
-			if again := fix(t, fs, refound(fs, f), false); len(again.Done) > 0 && !lost {
+			if again := mustFix(t, fs, refound(fs, f), false); len(again.Done) > 0 && !lost {
 				t.Errorf("a second fix did %q", again.Done)
 			}
 		})
@@ -186,7 +186,7 @@ func TestAnIndexMadeAnewIsTheOneThatWas(t *testing.T) {
 		fs := faultfs.New(1)
 		must(t, fs.Mkdir("/d"))
 		unpack(t, fs, "testdata/vectors/damage/files.tar.gz", c+"/in/", "/d")
-		fix(t, fs, onlyVolume(t, fs, "/d"), false)
+		mustFix(t, fs, onlyVolume(t, fs, "/d"), false)
 		if got := everything(t, fs, "/d")["40.idx"]; got != want {
 			t.Errorf("%s:\n%x, want\n%x", c, got, want)
 		}
@@ -205,7 +205,7 @@ func TestSoundVolumesOfSeaweedFSAreFoundSound(t *testing.T) {
 			t.Errorf("%s: no volume", name)
 		}
 		for _, f := range list {
-			if r := check(t, fs, f); !r.Good || r.Records == 0 && r.Bytes > SuperBlockSize {
+			if r := mustCheck(t, fs, f); !r.Good || r.Records == 0 && r.Bytes > SuperBlockSize {
 				t.Errorf("%s: %+v", name, r)
 			}
 			if r := Inspect(fs, f); r.State != volume.CopyHealthy || r.Copy != 0 || r.Volume != f.ID {
@@ -224,7 +224,7 @@ func TestRecordsBehindADamagedLengthAreFound(t *testing.T) {
 	unpack(t, fs, "testdata/vectors/damage/files.tar.gz", "idx-missing/in/", "/d")
 	flip(t, fs, "/d/40.dat", 456+14) // the size of key 4
 	f := onlyVolume(t, fs, "/d")
-	r := check(t, fs, f)
+	r := mustCheck(t, fs, f)
 	if r.Good || r.Findings[0].Offset != 456 || r.Findings[0].Fix != fixRecord {
 		t.Fatalf("%+v", r.Findings)
 	}
@@ -298,7 +298,7 @@ func TestACopyOfOursIsChecked(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	f := closedCopy(t, fs)
-	if r := check(t, fs, f); !r.Good || len(r.Findings) > 0 || r.Records != 12 || r.Copy != 70 {
+	if r := mustCheck(t, fs, f); !r.Good || len(r.Findings) > 0 || r.Records != 12 || r.Copy != 70 {
 		t.Fatalf("%+v", r)
 	}
 	if r := Inspect(fs, f); r.Copy != 70 || r.Epoch != 2 || r.Files != 9 || r.Deleted != 3 || r.State != volume.CopyHealthy {
@@ -325,7 +325,7 @@ func TestACopyOfOursIsChecked(t *testing.T) {
 			must(t, vfs.Write(fs, "/d/"+n, []byte(b)))
 		}
 		flip(t, fs, f.Base+c.file, c.at)
-		r := check(t, fs, f)
+		r := mustCheck(t, fs, f)
 		i := slices.IndexFunc(r.Findings, func(x Finding) bool { return x.Offset == c.offset && strings.Contains(x.What, c.what) })
 		if name == "epoch" { // the last entry: nobody was told of it
 			i = 0
@@ -346,7 +346,7 @@ func TestACopyOfOursIsMendedByItsDaemon(t *testing.T) {
 	flip(t, fs, "/d/7.idx", 4*16+7) // the key in the row of key 5
 	must(t, fs.Remove("/d/7.vif"))
 	ckpt := everything(t, fs, "/d")["7.wckpt"]
-	if r := fix(t, fs, refound(fs, f), false); len(r.Done) != 1 || len(r.Saved) != 1 || !r.Ours {
+	if r := mustFix(t, fs, refound(fs, f), false); len(r.Done) != 1 || len(r.Saved) != 1 || !r.Ours {
 		t.Fatalf("%+v", r)
 	}
 	after := everything(t, fs, "/d")
@@ -365,7 +365,7 @@ func TestACopyOfOursIsMendedByItsDaemon(t *testing.T) {
 
 	flip(t, fs, "/d/7.dat", 8+20) // data that was durable
 	before := everything(t, fs, "/d")
-	if r := fix(t, fs, refound(fs, f), false); len(r.Done) > 0 || len(r.Left) != 1 || r.Left[0].Fix != fixCluster || r.Left[0].Key != "1" {
+	if r := mustFix(t, fs, refound(fs, f), false); len(r.Done) > 0 || len(r.Left) != 1 || r.Left[0].Fix != fixCluster || r.Left[0].Key != "1" {
 		t.Fatalf("%+v", r)
 	}
 	if !reflect.DeepEqual(before, everything(t, fs, "/d")) {
@@ -390,7 +390,7 @@ func TestADirectoryInUseIsNotFixed(t *testing.T) {
 	must(t, s.Close())
 	lock, err := LockDir(fs, "/d")
 	must(t, err)
-	if _, err := Open(options(fs, "/d")); err == nil {
+	if _, err := Open(testOptions(fs, "/d")); err == nil {
 		t.Error("a store opened a directory that is being fixed")
 	}
 	must(t, lock.Close())
@@ -416,7 +416,7 @@ func TestAVolumeThatIsBuiltOpens(t *testing.T) {
 	must(t, b.Finish())
 	must(t, b.Close())
 	f := onlyVolume(t, fs, "/d")
-	if r := check(t, fs, f); !r.Good || len(r.Findings) > 0 || f.Base != "/d/pics_9" {
+	if r := mustCheck(t, fs, f); !r.Good || len(r.Findings) > 0 || f.Base != "/d/pics_9" {
 		t.Errorf("%+v", r)
 	}
 	s := openStore(t, fs)

@@ -60,11 +60,11 @@ func TestHealthyShardsAreGood(t *testing.T) {
 			fs := cutBySeaweedFS(t, c.here)
 			before := prints(t, fs, "/d")
 			f := onlyVolume(t, fs, "/d")
-			r := check(t, fs, f)
+			r := mustCheck(t, fs, f)
 			if !r.Good {
 				t.Errorf("check: %+v", r.Findings)
 			}
-			if done := fix(t, fs, f, false); !done.Good {
+			if done := mustFix(t, fs, f, false); !done.Good {
 				t.Errorf("fix: %+v", done)
 			}
 			files, gone, bad := exported(t, fs, f)
@@ -98,7 +98,7 @@ func TestShardsInTwoDirectoriesAreCheckedTogether(t *testing.T) {
 		notes int // about missing shards and files
 	}{{[]string{"/d", "/e"}, 0}, {nil, 2}} {
 		f.Dirs = c.dirs
-		if r := check(t, fs, f); !r.Good || len(r.Findings) != c.notes {
+		if r := mustCheck(t, fs, f); !r.Good || len(r.Findings) != c.notes {
 			t.Errorf("in %v: %+v", c.dirs, r.Findings)
 		}
 	}
@@ -123,15 +123,15 @@ func TestDamagedShardsAreFoundAndMended(t *testing.T) {
 			all, _, _ := exported(t, fs, f)
 			want := prints(t, fs, "/d")
 			flip(t, fs, "/d/30.ec01", 5000)
-			if r := check(t, fs, f); r.Good {
+			if r := mustCheck(t, fs, f); r.Good {
 				t.Errorf("check finds nothing: %+v", r.Findings)
 			}
 			files, _, bad := exported(t, fs, f)
 			if len(bad) == 0 || c.here == 1<<14-1 && !slices.Equal(files, all) {
 				t.Errorf("exported %x of %x; bad: %+v", files, all, bad)
 			}
-			plan := fix(t, fs, f, true)
-			done := fix(t, fs, f, false)
+			plan := mustFix(t, fs, f, true)
+			done := mustFix(t, fs, f, false)
 			if !slices.Equal(plan.Done, done.Done) || len(plan.Left) != len(done.Left) || (len(done.Left) == 0) != c.mended {
 				t.Errorf("planned %q, left %v; done %q, left %v", plan.Done, plan.Left, done.Done, done.Left)
 			}
@@ -164,7 +164,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 		t.Helper()
 		before := everything(t, w.fs, "/d")
 		f := onlyVolume(t, w.fs, "/d")
-		r, info := check(t, w.fs, f), Inspect(w.fs, f)
+		r, info := mustCheck(t, w.fs, f), Inspect(w.fs, f)
 		if !r.Good || r.Copy != w.copy || info.State != volume.CopyHealthy || info.Shards.Here != 0b101 || info.Files-info.Deleted != 4 {
 			t.Errorf("%s: %+v; %+v", what, r.Findings, info)
 		}
@@ -173,7 +173,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 		if !slices.Equal(files, keys) || (len(bad) > 0) != (len(keys) < 4) {
 			t.Errorf("%s: exported %d; %+v", what, files, bad)
 		}
-		if done := fix(t, w.fs, f, false); !done.Good || !reflect.DeepEqual(everything(t, w.fs, "/d"), before) {
+		if done := mustFix(t, w.fs, f, false); !done.Good || !reflect.DeepEqual(everything(t, w.fs, "/d"), before) {
 			t.Errorf("%s: fix: %+v", what, done)
 		}
 	}
@@ -184,7 +184,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 	look("in shards alone", 2, 3, 5, 6) // two of three are enough
 	must(t, w.fs.Remove("/d/c_7.ec02"))
 	f := onlyVolume(t, w.fs, "/d")
-	if r := check(t, w.fs, f); r.Good || !strings.Contains(fmt.Sprint(r.Findings), "shards [2] are lost") {
+	if r := mustCheck(t, w.fs, f); r.Good || !strings.Contains(fmt.Sprint(r.Findings), "shards [2] are lost") {
 		t.Errorf("with a shard lost: %+v", r.Findings)
 	}
 	for path, want := range map[string]string{"/d/c_7.ec00": "are not those that were written", "/d/c_7.idx": "which tell of what is in shards", "/d/c_7.wlog": "key 6"} {
@@ -195,11 +195,11 @@ func TestOwnShardsAreChecked(t *testing.T) {
 			at = int64(strings.LastIndex(string(b), string(w.files[6])))
 		}
 		flip(t, w.fs, path, at)
-		r := check(t, w.fs, f)
+		r := mustCheck(t, w.fs, f)
 		if said := fmt.Sprintf("%+v", r.Findings); r.Good || !strings.Contains(strings.ReplaceAll(said, "Key:", "key "), want) {
 			t.Errorf("%s is damaged: %s", path, said)
 		}
-		if done := fix(t, w.fs, f, false); len(done.Done) > 0 {
+		if done := mustFix(t, w.fs, f, false); len(done.Done) > 0 {
 			t.Errorf("%s: fix did %q", path, done.Done)
 		}
 		flip(t, w.fs, path, at)

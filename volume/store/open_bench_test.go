@@ -41,7 +41,7 @@ func BenchmarkOpen10M(b *testing.B) {
 // hundredth file deleted again.
 func fill(b *testing.B, dir string, volumes, n int) {
 	b.Helper()
-	o := options(vfs.OS{}, dir)
+	o := testOptions(vfs.OS{}, dir)
 	o.Sync = SyncOS
 	s, err := Open(o)
 	must(b, err)
@@ -85,7 +85,7 @@ func removeImages(b *testing.B, dir string) {
 }
 
 func benchOpen(b *testing.B, dir string, volumes, needles int, prepare func(*testing.B, string)) {
-	o := options(vfs.OS{}, dir)
+	o := testOptions(vfs.OS{}, dir)
 	o.Log = slog.New(slog.DiscardHandler)
 	var before, after runtime.MemStats
 	runtime.GC()

@@ -21,9 +21,9 @@ const orderLimit = 5 * time.Second
 type order struct {
 	done chan struct{} // closed when it has ended
 	// Guarded by Store.mu.
-	at    *dir // where it makes files; nil if it makes none
-	made  bool // what it makes is part of the store
-	given bool // given up: nobody waits for it, and what it makes must not become part of the store
+	at    *dataDir // where it makes files; nil if it makes none
+	made  bool     // what it makes is part of the store
+	given bool     // given up: nobody waits for it, and what it makes must not become part of the store
 }
 
 // errLate says that an order was given up before its disk answered.
@@ -94,7 +94,7 @@ const closeLimit = 2 * time.Second
 
 // closeDir closes the volumes of a directory and releases it. If the disk hangs it
 // gives up, and leaves the volumes as a crash would.
-func (s *Store) closeDir(d *dir, volumes []*Volume) error {
+func (s *Store) closeDir(d *dataDir, volumes []*Volume) error {
 	if d.late != nil {
 		go func() {
 			if d, f, mine := d.late.take(); mine {
@@ -155,7 +155,7 @@ func (s *Store) closeVolumes(volumes []*Volume, steps chan<- error) bool {
 }
 
 // answers reports whether the disk of d responds.
-func (s *Store) answers(d *dir) bool {
+func (s *Store) answers(d *dataDir) bool {
 	return answered(func() { s.look(d) }) // what it finds does not matter
 }
 

@@ -20,7 +20,7 @@ import (
 func twoDisks(t *testing.T) (fs *faultfs.FS, s *Store, unwatch func(), hang func() (release func())) {
 	t.Helper()
 	fs = faultfs.New(1)
-	o := options(fs, "/a", "/b")
+	o := testOptions(fs, "/a", "/b")
 	o.Now = time.Now
 	s, err := Open(o)
 	must(t, err)
@@ -139,7 +139,7 @@ func TestADiskThatHangsDoesNotHoldUpClose(t *testing.T) {
 		if c, err := decodeCheckpoint(b); err != nil || c.rows != 1 {
 			t.Errorf("the volume on the other disk was not closed: %+v, %v", c, err)
 		}
-		s, err = Open(options(up, "/a", "/b"))
+		s, err = Open(testOptions(up, "/a", "/b"))
 		must(t, err)
 		for id := volume.ID(1); id <= 2; id++ {
 			v, err := s.Volume(id)

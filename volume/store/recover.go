@@ -19,7 +19,7 @@ var errNeverMade = errors.New("creation was not finished")
 
 // openVolume opens the files at base. If it fails the volume must be set aside;
 // its files are unchanged then.
-func openVolume(d *dir, base string, id volume.ID, collection string, o *Options) (v *Volume, err error) {
+func openVolume(d *dataDir, base string, id volume.ID, collection string, o *Options) (v *Volume, err error) {
 	v = &Volume{
 		id: id, dir: d, base: base, opts: o, log: o.Log, limit: maxOffset + 1 - reserve,
 		newest: map[volume.Key]indexRow{}, spec: volume.Spec{Collection: collection, Disk: d.Disk},

@@ -193,7 +193,7 @@ func later(t *testing.T, key volume.Key, n needle.Needle) []byte {
 // opened.
 func TestRecoveryWithoutSync(t *testing.T) {
 	t.Parallel()
-	fs, _, v := newVolume(t, syncOS)
+	fs, _, v := newVolume(t, withSyncOS)
 	must(t, fs.SyncDir("/"))
 	must(t, write(v, record(t, v, 1, []byte("one"))))
 	must(t, v.Checkpoint())
@@ -201,7 +201,7 @@ func TestRecoveryWithoutSync(t *testing.T) {
 	must(t, v.flushRows())
 	must(t, v.idx.Sync()) // the row reaches the disk, the record does not
 	fs = fs.Crash(0)
-	s := openStore(t, fs, syncOS)
+	s := openStore(t, fs, withSyncOS)
 	v, err := s.Volume(7)
 	if err != nil {
 		t.Fatalf("%v; set aside: %+v", err, s.Aside())

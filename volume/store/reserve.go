@@ -19,7 +19,7 @@ const (
 
 // reserve makes or removes the reserve of d as needed. free is what is free on
 // its disk.
-func (d *dir) reserve(fs vfs.FS, free, minFree uint64) error {
+func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
 	path, want := filepath.Join(d.Path, reserveName), int64(minFree/8)
 	switch {
 	case d.reserved < want && free > minFree+minFree/8:

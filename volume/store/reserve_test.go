@@ -20,7 +20,7 @@ func TestDeletionsGiveRoomBackOnADiskThatIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keep, size = 1 << 20, 60 << 10
 		fs := faultfs.New(1)
-		o := options(fs, "/d")
+		o := testOptions(fs, "/d")
 		o.Now, o.MinFree = func() time.Time { return clock }, keep
 		s, err := Open(o)
 		must(t, err)

@@ -76,7 +76,7 @@ func TestAVolumeAtRestIsNotWritten(t *testing.T) {
 // entered an epoch, and stays so even if nothing was written to it since.
 func TestADoubtEndsForGood(t *testing.T) {
 	t.Parallel()
-	fs, _, v := newVolume(t, syncOS)
+	fs, _, v := newVolume(t, withSyncOS)
 	must(t, write(v, record(t, v, 1, []byte("one"))))
 	rebooted := func(o *Options) { o.Sync, o.Boot = SyncOS, "another" }
 	s := openStore(t, fs.Kill(), rebooted)

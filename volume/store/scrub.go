@@ -192,8 +192,8 @@ func (v *Volume) scrubForeign(ctx context.Context, o Scrub) error {
 	return err
 }
 
-// scrub is one pass over a copy of ours.
-type scrub struct {
+// scrubPass is one pass over a copy of ours.
+type scrubPass struct {
 	Scrub
 	v       *Volume
 	files   *files
@@ -212,7 +212,7 @@ type scrub struct {
 func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 	state := v.ScrubState()
 	v.mu.Lock()
-	s := &scrub{
+	s := &scrubPass{
 		Scrub: o, v: v, files: v.files.Load(), end: v.committed, sums: v.sumsAtLocked(v.committed, v.shown),
 		cuts: v.cuts, rows: rowReader{v: v}, pace: &pacer{rate: o.Rate},
 	}
@@ -261,7 +261,7 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 }
 
 // replaced converts an error that comes from a compaction or from Close.
-func (s *scrub) replaced(err error) error {
+func (s *scrubPass) replaced(err error) error {
 	switch {
 	case s.v.files.Load() != s.files:
 		return errReplaced
@@ -272,7 +272,7 @@ func (s *scrub) replaced(err error) error {
 }
 
 // record checks the record at pos and returns its length.
-func (s *scrub) record(ctx context.Context, pos int64) (int64, error) {
+func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -310,7 +310,7 @@ func (s *scrub) record(ctx context.Context, pos int64) (int64, error) {
 }
 
 // mend repairs a record and reports the damage.
-func (s *scrub) mend(ctx context.Context, row indexRow, why string) {
+func (s *scrubPass) mend(ctx context.Context, row indexRow, why string) {
 	d := Damage{Place: Place{Offset: row.offset}, Key: row.key, What: why}
 	rec, err := s.good(ctx, row)
 	if err == nil {
@@ -326,7 +326,7 @@ func (s *scrub) mend(ctx context.Context, row indexRow, why string) {
 	s.Found(d)
 }
 
-func (s *scrub) good(ctx context.Context, row indexRow) ([]byte, error) {
+func (s *scrubPass) good(ctx context.Context, row indexRow) ([]byte, error) {
 	if s.Repair == nil {
 		return nil, fmt.Errorf("%w: there is no other copy", volume.ErrCorrupt)
 	}
@@ -335,7 +335,7 @@ func (s *scrub) good(ctx context.Context, row indexRow) ([]byte, error) {
 
 // row rewrites the row of the record at pos in .idx, if the record's MiB is as
 // it was written: the record's own checksum does not cover the key.
-func (s *scrub) row(pos int64, bad indexRow) (indexRow, bool) {
+func (s *scrubPass) row(pos int64, bad indexRow) (indexRow, bool) {
 	s.walker.pos = pos
 	rec, err := s.walker.next()
 	if err != nil || s.walker.needle.DecodeStrict(rec) != nil || !s.written(pos, pos+int64(len(rec))) {
@@ -364,13 +364,13 @@ func (s *scrub) row(pos int64, bad indexRow) (indexRow, bool) {
 }
 
 // place compares the index in memory with the record of row, and corrects it.
-func (s *scrub) place(row indexRow) {
+func (s *scrubPass) place(row indexRow) {
 	s.inBlock = append(s.inBlock, row)
 	s.known(row)
 }
 
 // known makes sure that the index in memory knows the record of row.
-func (s *scrub) known(row indexRow) {
+func (s *scrubPass) known(row indexRow) {
 	if s.v.placed(s.files, row, false) {
 		return
 	}
@@ -380,7 +380,7 @@ func (s *scrub) known(row indexRow) {
 }
 
 // blocks checks each MiB that ends before pos.
-func (s *scrub) blocks(ctx context.Context, pos int64) error {
+func (s *scrubPass) blocks(ctx context.Context, pos int64) error {
 	for {
 		end := min((s.block+1)*sumBlock, s.end)
 		if pos < end || s.block*sumBlock >= s.end {
@@ -403,7 +403,7 @@ func (s *scrub) blocks(ctx context.Context, pos int64) error {
 // checkBlock checks the block that ends at end. If its sum is wrong although all
 // its records passed their checks, the damage is in bytes that these do not cover.
 // Then each record is compared with that of another copy.
-func (s *scrub) checkBlock(ctx context.Context, end int64) error {
+func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 	ok, err := s.blockFits(s.block, end)
 	if err != nil || ok {
 		return err
@@ -430,7 +430,7 @@ func (s *scrub) checkBlock(ctx context.Context, end int64) error {
 
 // written reports whether every MiB that has some of these bytes is as it was
 // written.
-func (s *scrub) written(from, to int64) bool {
+func (s *scrubPass) written(from, to int64) bool {
 	for block := from / sumBlock; block*sumBlock < to; block++ {
 		end := min((block+1)*sumBlock, s.end)
 		if ok, err := s.blockFits(block, end); err != nil || !ok {
@@ -442,7 +442,7 @@ func (s *scrub) written(from, to int64) bool {
 
 // blockFits compares the sum of the bytes up to end, which is the end of a block
 // or of everything, with the one that was kept.
-func (s *scrub) blockFits(block, end int64) (bool, error) {
+func (s *scrubPass) blockFits(block, end int64) (bool, error) {
 	from := block * sumBlock
 	before, want := uint32(0), s.sums.last
 	if block > 0 {
@@ -563,7 +563,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	if err == nil || v.files.Load() != f {
 		return false, nil
 	}
-	s := &scrub{Scrub: o, v: v, files: f}
+	s := &scrubPass{Scrub: o, v: v, files: f}
 	s.mend(ctx, row, err.Error())
 	return true, nil
 }
@@ -575,7 +575,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error) {
 	f, row, err := v.rowAt(offset)
 	v.mu.Lock()
-	s := &scrub{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.shown), end: v.committed, cuts: v.cuts}
+	s := &scrubPass{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.shown), end: v.committed, cuts: v.cuts}
 	revision := v.super.revision
 	v.mu.Unlock()
 	if err != nil || uint16(generation) != revision || row.end(needle.V3)-offset != length {

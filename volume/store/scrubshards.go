@@ -50,7 +50,7 @@ func (f *files) head() *kept {
 // shards checks the shards that are here, from where the state says. If the beginning of
 // .dat is only in them, progress here counts as progress in that part of .dat. Otherwise
 // they are checked before all of .dat.
-func (s *scrub) shards(ctx context.Context, state ScrubState) error {
+func (s *scrubPass) shards(ctx context.Context, state ScrubState) error {
 	k, from := s.v.coding.kept.Load(), state.Pos
 	if k == nil || k.keep == 0 || s.head == nil && from > SuperBlockSize {
 		return nil
@@ -90,7 +90,7 @@ func (s *scrub) shards(ctx context.Context, state ScrubState) error {
 }
 
 // shard checks a block of a shard, and repairs it if it is bad.
-func (s *scrub) shard(ctx context.Context, k *kept, shard int, n int64) error {
+func (s *scrubPass) shard(ctx context.Context, k *kept, shard int, n int64) error {
 	good, err := k.file.Look(shard, n, func(n int) error {
 		s.Read(int64(n))
 		return s.pace.wait(ctx, int64(n))
@@ -115,7 +115,7 @@ func (s *scrub) shard(ctx context.Context, k *kept, shard int, n int64) error {
 
 // index checks the rows that describe what is only in shards, and whether the index in
 // memory agrees with them.
-func (s *scrub) index(ctx context.Context) error {
+func (s *scrubPass) index(ctx context.Context) error {
 	if s.head == nil {
 		return nil
 	}
@@ -137,7 +137,7 @@ func (s *scrub) index(ctx context.Context) error {
 }
 
 // eachSeedRow calls do for the rows that describe what is in shards.
-func (s *scrub) eachSeedRow(ctx context.Context, read func(p []byte, at int64) (int, error), do func(number int64, raw []byte)) error {
+func (s *scrubPass) eachSeedRow(ctx context.Context, read func(p []byte, at int64) (int, error), do func(number int64, raw []byte)) error {
 	buf := make([]byte, rowBuffer)
 	for at, all := int64(0), s.head.ckpt.rows*rowSize; at < all; {
 		n, err := read(buf, at)
@@ -156,7 +156,7 @@ func (s *scrub) eachSeedRow(ctx context.Context, read func(p []byte, at int64) (
 }
 
 // mendRows replaces the rows by those of another copy, if these are as they were written.
-func (s *scrub) mendRows(ctx context.Context) error {
+func (s *scrubPass) mendRows(ctx context.Context) error {
 	if s.Rows == nil {
 		return fmt.Errorf("%w: there is no other copy", volume.ErrUnavailable)
 	}

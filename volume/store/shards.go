@@ -208,7 +208,7 @@ func (v *Volume) openShards(vi vif) (err error) {
 }
 
 // strayShards finds shards with neither an index nor a .dat next to them.
-func strayShards(d *dir, names []string) (stray []aside) {
+func strayShards(d *dataDir, names []string) (stray []aside) {
 	known := volumeNames(names)
 	for _, name := range names {
 		base := strings.TrimSuffix(name, filepath.Ext(name))

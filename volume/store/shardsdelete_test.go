@@ -53,7 +53,7 @@ func storedCookie(t *testing.T, v *Volume, key volume.Key) volume.Cookie {
 // which of the keys 1 to 3 are gone.
 func wantDeleted(t *testing.T, what string, fs *faultfs.FS, ok func(gone map[volume.Key]bool) bool) {
 	t.Helper()
-	s, err := Open(options(fs, "/d"))
+	s, err := Open(testOptions(fs, "/d"))
 	must(t, err)
 	v := alienVolume(t, s)
 	gone := map[volume.Key]bool{}

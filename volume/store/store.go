@@ -92,7 +92,7 @@ type Store struct {
 
 	mu      sync.Mutex           // guards the fields below; not held during I/O on data
 	orders  map[volume.ID]*order // under way
-	dirs    []*dir               // an element is replaced, not changed, when its disk turns up later
+	dirs    []*dataDir           // an element is replaced, not changed, when its disk turns up later
 	volumes map[volume.ID]*Volume
 	beside  []*Volume // by id; see CreateBeside
 	aside   []aside
@@ -105,7 +105,7 @@ type Store struct {
 type aside struct {
 	id     volume.ID // 0 if it was moved away
 	copy   volume.CopyID
-	dir    *dir
+	dir    *dataDir
 	base   string
 	path   string // for display
 	reason string
@@ -137,7 +137,7 @@ func Open(o Options) (*Store, error) {
 	var refused []error
 	for i, at := range starts {
 		if hang[i] {
-			d := &dir{Dir: o.Dirs[i], late: at, problem: fmt.Sprintf("the disk of %s did not answer when the process started: it is used as soon as it does", o.Dirs[i].Path)}
+			d := &dataDir{Dir: o.Dirs[i], late: at, problem: fmt.Sprintf("the disk of %s did not answer when the process started: it is used as soon as it does", o.Dirs[i].Path)}
 			s.dirs = append(s.dirs, d)
 			o.Log.Error("data directory is not used", "dir", d.Path, "err", d.problem)
 			continue
@@ -164,8 +164,8 @@ func Open(o Options) (*Store, error) {
 	return s, nil
 }
 
-// found is what load found in one directory.
-type found struct {
+// dirContents is what load found in one directory.
+type dirContents struct {
 	volumes []opened
 	aside   []aside // moved there by order, in an earlier run
 	stray   []aside // shards without their index
@@ -182,7 +182,7 @@ type opened struct {
 // load opens the volumes of one directory, several at once, as most of the time
 // goes into reading their indexes. It sets f.err if the directory as a whole
 // cannot be used; errors of single volumes are in f.volumes.
-func (s *Store) load(d *dir) (f found) {
+func (s *Store) load(d *dataDir) (f dirContents) {
 	names, err := s.opts.FS.ReadDir(d.Path)
 	for _, name := range names {
 		if base, ok := strings.CutSuffix(name, extDoom); ok && err == nil {
@@ -199,7 +199,7 @@ func (s *Store) load(d *dir) (f found) {
 		f.aside, err = s.movedAside(d)
 	}
 	if err != nil {
-		return found{err: err}
+		return dirContents{err: err}
 	}
 	names = s.findApart(d, names)
 	f.stray = strayShards(d, names)
@@ -225,7 +225,7 @@ func (s *Store) load(d *dir) (f found) {
 
 // take adds what was found in d to s. The order in which volumes were opened
 // does not matter.
-func (s *Store) take(d *dir, f found) {
+func (s *Store) take(d *dataDir, f dirContents) {
 	for _, o := range f.volumes {
 		s.enter(d, o)
 	}
@@ -267,7 +267,7 @@ func baseName(id volume.ID, collection string) string {
 }
 
 // enter adds a volume that was opened, or sets it aside if opening failed.
-func (s *Store) enter(d *dir, o opened) {
+func (s *Store) enter(d *dataDir, o opened) {
 	v, base, err, id := o.v, o.base, o.err, o.v.id
 	if errors.Is(err, errNeverMade) {
 		s.opts.Log.Info("removing what an unfinished creation left", "volume", id, "dir", d.Path)
@@ -391,10 +391,10 @@ func (s *Store) Disks() []volume.DiskReport {
 }
 
 // used counts the volumes of each directory, including those being created.
-func (s *Store) used() map[*dir]int {
+func (s *Store) used() map[*dataDir]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	used := map[*dir]int{}
+	used := map[*dataDir]int{}
 	for _, v := range s.volumes {
 		used[v.dir]++
 	}

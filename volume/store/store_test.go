@@ -18,7 +18,7 @@ import (
 // openStore opens a store of one directory, which the test closes.
 func openStore(t testing.TB, fs vfs.FS, change ...func(*Options)) *Store {
 	t.Helper()
-	o := options(fs, "/d")
+	o := testOptions(fs, "/d")
 	for _, f := range change {
 		f(&o)
 	}
@@ -39,7 +39,7 @@ func newVolume(t testing.TB, change ...func(*Options)) (*faultfs.FS, *Store, *Vo
 	return fs, s, v
 }
 
-func syncOS(o *Options) { o.Sync = SyncOS }
+func withSyncOS(o *Options) { o.Sync = SyncOS }
 
 func reopen(t testing.TB, fs vfs.FS, s *Store, change ...func(*Options)) (*Store, *Volume) {
 	t.Helper()
@@ -55,7 +55,7 @@ func reopen(t testing.TB, fs vfs.FS, s *Store, change ...func(*Options)) (*Store
 func TestADirectoryWithoutMarkerIsRefused(t *testing.T) {
 	t.Parallel()
 	good, bad, missing := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "new")
-	o := options(vfs.OS{}, good, bad)
+	o := testOptions(vfs.OS{}, good, bad)
 	o.Dirs[1].Init = false
 	s, err := Open(o)
 	must(t, err)
@@ -92,7 +92,7 @@ func TestADirectoryWithoutMarkerIsRefused(t *testing.T) {
 
 func TestADirectoryIsLocked(t *testing.T) {
 	t.Parallel()
-	o := options(vfs.OS{}, t.TempDir())
+	o := testOptions(vfs.OS{}, t.TempDir())
 	s, err := Open(o)
 	must(t, err)
 	if _, err := Open(o); !errors.Is(err, vfs.ErrLocked) {
@@ -108,7 +108,7 @@ func TestADirectoryIsLocked(t *testing.T) {
 // Two directories on one file system have the same bytes free, and still take turns.
 func TestNewVolumesAreSpreadOverTheDirectories(t *testing.T) {
 	t.Parallel()
-	s, err := Open(options(vfs.OS{}, t.TempDir(), t.TempDir()))
+	s, err := Open(testOptions(vfs.OS{}, t.TempDir(), t.TempDir()))
 	must(t, err)
 	for id := volume.ID(1); id <= 8; id++ {
 		_, err := s.Create(id, volume.Spec{}, volume.CopyID(id))
@@ -347,13 +347,13 @@ func TestOneVolumeInTwoDirectories(t *testing.T) {
 	must(t, fs.Mkdir("/a"))
 	must(t, fs.Mkdir("/b"))
 	unpack(t, fs, "testdata/vectors/configured-replication/files.tar.gz", "", "/a")
-	s, err := Open(options(fs, "/b"))
+	s, err := Open(testOptions(fs, "/b"))
 	must(t, err)
 	_, err = s.Create(7, volume.Spec{}, 70)
 	must(t, err)
 	must(t, s.Close())
 	for _, dirs := range [][]string{{"/a", "/b"}, {"/b", "/a"}} {
-		s, err = Open(options(fs, dirs...))
+		s, err = Open(testOptions(fs, dirs...))
 		must(t, err)
 		v, err := s.Volume(7)
 		if a := s.Aside(); err != nil || v.CopyID() != 70 || len(a) != 1 || !strings.HasPrefix(a[0].Path, "/a/") {

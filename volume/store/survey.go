@@ -16,8 +16,8 @@ import (
 	"weedd/volume/vfs"
 )
 
-// survey reads all of one volume and compares what its files say.
-type survey struct {
+// checker reads all of one volume and compares what its files say.
+type checker struct {
 	ctx    context.Context
 	fs     vfs.FS // looks only
 	found  Found
@@ -36,13 +36,13 @@ type survey struct {
 	last     uint64     // append time of the last good record
 	sums     sums       // of .dat, for comparing with the checkpoint's
 	records  int64
-	unsummed bool                             // sums could not be computed to the end
-	spoiled  bool                             // part of .dat cannot be read at all
-	tail     int64                            // where the good part ends; size if nothing follows it
-	padding  int64                            // bytes that the last record lacks, all of them padding
-	away     map[volume.Key]bool              // files that are in shards elsewhere
-	badSpans []badSpan                        // of shards
-	visit    func(*survey, *span, []indexRow) // called for each span, with the rows that point into it; may be nil
+	unsummed bool                              // sums could not be computed to the end
+	spoiled  bool                              // part of .dat cannot be read at all
+	tail     int64                             // where the good part ends; size if nothing follows it
+	padding  int64                             // bytes that the last record lacks, all of them padding
+	away     map[volume.Key]bool               // files that are in shards elsewhere
+	badSpans []badSpan                         // of shards
+	visit    func(*checker, *span, []indexRow) // called for each span, with the rows that point into it; may be nil
 
 	now      time.Time
 	progress func(int64)
@@ -62,10 +62,10 @@ type span struct {
 	needle         *needle.Needle // nil if rec cannot be decoded
 }
 
-// openSurvey opens a volume and reads the files next to .dat. It reports faults
+// openChecker opens a volume and reads the files next to .dat. It reports faults
 // that do not stop the survey; an error means that .dat cannot be checked.
-func openSurvey(ctx context.Context, fs vfs.FS, f Found, report *findings, progress func(int64)) (*survey, error) {
-	s := &survey{
+func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, progress func(int64)) (*checker, error) {
+	s := &checker{
 		ctx: ctx, fs: look(fs, f), found: f, report: report, progress: progress, now: time.Now(),
 		fresh: newIndex(0), named: map[volume.Key]bool{}, unrecorded: map[volume.Key]bool{}, away: map[volume.Key]bool{},
 	}
@@ -87,10 +87,10 @@ func openSurvey(ctx context.Context, fs vfs.FS, f Found, report *findings, progr
 	return s, nil
 }
 
-func (s *survey) ours() bool { return s.copy != 0 || s.found.has(extCopy) }
+func (s *checker) ours() bool { return s.copy != 0 || s.found.has(extCopy) }
 
 // readBeside reads the index and, for a copy of ours, the checkpoint.
-func (s *survey) readBeside() (err error) {
+func (s *checker) readBeside() (err error) {
 	if s.v.Coded() {
 		return s.readCodedRows()
 	}
@@ -132,7 +132,7 @@ func (s *survey) readBeside() (err error) {
 	return nil
 }
 
-func (s *survey) readCheckpoint() {
+func (s *checker) readCheckpoint() {
 	b, err := vfs.ReadFile(s.fs, s.found.Base+extCkpt)
 	if err == nil {
 		s.ckpt, err = decodeCheckpoint(b)
@@ -168,7 +168,7 @@ func (s *survey) readCheckpoint() {
 }
 
 // run reads all of .dat and compares.
-func (s *survey) run() error {
+func (s *checker) run() error {
 	s.checkTTL()
 	if err := s.checkShards(); err != nil {
 		return err
@@ -210,7 +210,7 @@ func (s *survey) run() error {
 }
 
 // checkTTL checks the time to live of the volume.
-func (s *survey) checkTTL() {
+func (s *checker) checkTTL() {
 	if t := s.v.super.ttl; t.Unit > 6 || t.Count > 0 && t.Unit == 0 {
 		s.report.add(Finding{File: extDat, Offset: 2, What: fmt.Sprintf("the time to live, %d of unit %d, is none; the files do not expire", t.Count, t.Unit)})
 	}
@@ -219,7 +219,7 @@ func (s *survey) checkTTL() {
 // walk calls visit for all of .dat behind the super block, in order. Where it
 // cannot follow the records it goes on at the next one that an index row names,
 // or else at the next one that is proven by its checksum.
-func (s *survey) walk(visit func(*span) error) error {
+func (s *checker) walk(visit func(*span) error) error {
 	w, err := newWalker(s.v.dat(), s.v.super.version, SuperBlockSize)
 	if err != nil {
 		return err
@@ -252,7 +252,7 @@ func (s *survey) walk(visit func(*span) error) error {
 
 // decode checks a record whose header makes sense. If what follows shows that
 // its length is wrong it is not a record, and rec becomes nil.
-func (s *survey) decode(w *walker, sp *span) {
+func (s *checker) decode(w *walker, sp *span) {
 	version := s.v.super.version
 	h := needle.ParseHeader(sp.rec)
 	sp.row = indexRow{h.Key, sp.offset, h.Size}
@@ -286,7 +286,7 @@ func (s *survey) decode(w *walker, sp *span) {
 }
 
 // rowsAt returns the index rows that point to offset.
-func (s *survey) rowsAt(offset int64) []indexRow {
+func (s *checker) rowsAt(offset int64) []indexRow {
 	i, ok := slices.BinarySearchFunc(s.byOffset, offset, func(r indexRow, o int64) int { return cmp.Compare(r.offset, o) })
 	if !ok {
 		return nil
@@ -301,7 +301,7 @@ func (s *survey) rowsAt(offset int64) []indexRow {
 // plausible reports whether a record may begin at pos: it fits into the file,
 // and its checksum or an index row confirms it. A record without data, which
 // nothing proves, counts if empty is set.
-func (s *survey) plausible(pos int64, empty bool) bool {
+func (s *checker) plausible(pos int64, empty bool) bool {
 	var b [needle.HeaderSize]byte
 	if pos+needle.HeaderSize > s.size {
 		return false
@@ -319,7 +319,7 @@ func (s *survey) plausible(pos int64, empty bool) bool {
 
 // proven reports whether there is a record with data at pos that has a fitting
 // checksum.
-func (s *survey) proven(pos int64, size int32) bool {
+func (s *checker) proven(pos int64, size int32) bool {
 	version := s.v.super.version
 	length := needle.Length(size, version)
 	if size <= 0 || pos+length > s.size {
@@ -345,7 +345,7 @@ func (s *survey) proven(pos int64, size int32) bool {
 
 // lackingPadding completes the torn record at the end of the file if only padding
 // is missing.
-func (s *survey) lackingPadding(w *walker, sp *span) {
+func (s *checker) lackingPadding(w *walker, sp *span) {
 	var b [needle.HeaderSize]byte
 	if _, err := s.v.dat().ReadAt(b[:], sp.offset); err != nil || !errors.Is(sp.err, errTorn) {
 		return
@@ -377,7 +377,7 @@ func (s *survey) lackingPadding(w *walker, sp *span) {
 }
 
 // resync skips bytes that are not a record.
-func (s *survey) resync(w *walker, sp *span) {
+func (s *checker) resync(w *walker, sp *span) {
 	i, _ := slices.BinarySearchFunc(s.byOffset, sp.offset+1, func(r indexRow, o int64) int { return cmp.Compare(r.offset, o) })
 	for ; i < len(s.byOffset); i++ {
 		if s.plausible(s.byOffset[i].offset, false) {
@@ -410,7 +410,7 @@ func (s *survey) resync(w *walker, sp *span) {
 func hexKey(k volume.Key) string { return strconv.FormatUint(uint64(k), 16) }
 
 // take enters one span; rows are those that point into it.
-func (s *survey) take(sp *span, rows []indexRow) {
+func (s *checker) take(sp *span, rows []indexRow) {
 	switch {
 	case sp.rec != nil:
 		s.takeRecord(sp, rows)
@@ -427,7 +427,7 @@ func (s *survey) take(sp *span, rows []indexRow) {
 
 // takeRubble enters bytes that are not a record. At the end of the file they
 // are a torn tail.
-func (s *survey) takeRubble(sp *span, rows []indexRow) {
+func (s *checker) takeRubble(sp *span, rows []indexRow) {
 	f := Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, What: fmt.Sprintf("%d bytes cannot be read as records: %v", sp.length, sp.err), Fix: fixRecord}
 	if sp.offset+sp.length == s.size && !s.spoiled {
 		s.tail = sp.offset
@@ -447,7 +447,7 @@ func (s *survey) takeRubble(sp *span, rows []indexRow) {
 }
 
 // takeRecord enters a record, good or bad.
-func (s *survey) takeRecord(sp *span, rows []indexRow) {
+func (s *checker) takeRecord(sp *span, rows []indexRow) {
 	s.records++
 	if sp.err != nil {
 		s.recordFails(sp)
@@ -485,7 +485,7 @@ func (s *survey) takeRecord(sp *span, rows []indexRow) {
 	s.fresh.set(sp.row.key, s.fresh.get(sp.row.key).replacedBy(sp.row.offset, sp.row.size))
 }
 
-func (s *survey) recordFails(sp *span) {
+func (s *checker) recordFails(sp *span) {
 	key := sp.row.key
 	f := Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(key), What: sp.err.Error(), Fix: fixRecord}
 	if s.padding > 0 && sp.offset+sp.length == s.size {
@@ -504,7 +504,7 @@ func (s *survey) recordFails(sp *span) {
 // ahead is how far an append time may lie in the future before it is reported.
 const ahead = 24 * time.Hour
 
-func (s *survey) checkNeedle(sp *span) {
+func (s *checker) checkNeedle(sp *span) {
 	n, key := sp.needle, sp.row.key
 	if n.Has(needle.FlagTTL) && (n.TTL.Unit > 6 || n.TTL.Count > 0 && n.TTL.Unit == 0) {
 		s.report.add(Finding{File: extDat, Offset: sp.offset, Key: hexKey(key), What: fmt.Sprintf("its time to live, %d of unit %d, is none; it does not expire", n.TTL.Count, n.TTL.Unit)})
@@ -515,7 +515,7 @@ func (s *survey) checkNeedle(sp *span) {
 }
 
 // rowFails reports an index row that does not fit.
-func (s *survey) rowFails(r indexRow, why string) {
+func (s *checker) rowFails(r indexRow, why string) {
 	key := r.key
 	s.named[key] = true
 	s.report.index(Finding{File: extIdx, Offset: r.offset, Key: hexKey(key), What: "the row of this key " + why})
@@ -523,7 +523,7 @@ func (s *survey) rowFails(r indexRow, why string) {
 
 // findBadRow finds the first row, in file order, that does not belong to a
 // record.
-func (s *survey) findBadRow() {
+func (s *checker) findBadRow() {
 	if !s.ours() {
 		return
 	}
@@ -540,7 +540,7 @@ func (s *survey) findBadRow() {
 }
 
 // compare compares what the index says about each key with what .dat says.
-func (s *survey) compare() {
+func (s *checker) compare() {
 	had := newIndex(len(s.rows))
 	for _, r := range s.rows {
 		had.set(r.key, had.get(r.key).replacedBy(r.offset, r.size))
@@ -593,7 +593,7 @@ func (s *survey) compare() {
 
 // feed continues the checksums of .dat up to pos and then over rec, and compares
 // each whole MiB with the checkpoint's.
-func (s *survey) feed(pos int64, rec []byte) {
+func (s *checker) feed(pos int64, rec []byte) {
 	if s.ckpt == nil || s.unsummed || !s.feedHead(pos) {
 		return
 	}
@@ -609,7 +609,7 @@ func (s *survey) feed(pos int64, rec []byte) {
 }
 
 // addSum adds bytes, and compares the sum wherever the checkpoint has one.
-func (s *survey) addSum(p []byte) {
+func (s *checker) addSum(p []byte) {
 	c := s.ckpt
 	for len(p) > 0 && s.sums.end < c.committed {
 		block := s.sums.end / sumBlock

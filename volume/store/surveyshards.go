@@ -55,7 +55,7 @@ func (v *Volume) lookRows() error {
 
 // readCodedRows is readBeside for a volume in shards of SeaweedFS. Its index has the files
 // that existed when the shards were made; what was deleted since are keys without a record.
-func (s *survey) readCodedRows() error {
+func (s *checker) readCodedRows() error {
 	b, err := vfs.ReadFile(s.fs, s.found.Base+extErasure)
 	if err != nil {
 		return err
@@ -77,13 +77,13 @@ func (s *survey) readCodedRows() error {
 }
 
 // inShards reports whether the byte of .dat at offset is read from shards.
-func (s *survey) inShards(offset int64) bool {
+func (s *checker) inShards(offset int64) bool {
 	k := s.v.files.Load().head()
 	return s.v.Coded() || k != nil && offset < k.end()
 }
 
 // checkShards checks the shards that are here.
-func (s *survey) checkShards() error {
+func (s *checker) checkShards() error {
 	if s.v.Coded() {
 		has := s.v.Shards()
 		s.notHere(has.All()&^has.Here, has.Data+has.Parity)
@@ -107,7 +107,7 @@ func (s *survey) checkShards() error {
 	return s.checkSums(k.file, fixOwnShard)
 }
 
-func (s *survey) notHere(missing uint32, of int) {
+func (s *checker) notHere(missing uint32, of int) {
 	if missing != 0 {
 		s.report.add(Finding{File: extErasure, Offset: -1, Note: true,
 			What: fmt.Sprintf("%d of %d shards are not here (%v)", bits.OnesCount32(missing), of, volume.ShardNames(missing))})
@@ -116,7 +116,7 @@ func (s *survey) notHere(missing uint32, of int) {
 
 // checkHeadRows compares the rows of .idx that describe what is in shards with their
 // checksum.
-func (s *survey) checkHeadRows(k *kept) {
+func (s *checker) checkHeadRows(k *kept) {
 	sum := uint32(0)
 	for _, r := range s.rows[:min(int64(len(s.rows)), k.ckpt.rows)] {
 		sum = needle.UpdateChecksum(sum, r.append(nil))
@@ -127,7 +127,7 @@ func (s *survey) checkHeadRows(k *kept) {
 }
 
 // checkSums compares shards with their checksums, and reports bad blocks.
-func (s *survey) checkSums(f *erasure.File, fix string) error {
+func (s *checker) checkSums(f *erasure.File, fix string) error {
 	summed := true
 	for _, i := range shardList(f.Here()) {
 		summed = summed && f.Blocks(i) > 0
@@ -159,7 +159,7 @@ func (s *survey) checkSums(f *erasure.File, fix string) error {
 
 // decodeAround decodes a record with bad bytes from the other shards, if these can make up
 // for the damaged one.
-func (s *survey) decodeAround(w *walker, sp *span) {
+func (s *checker) decodeAround(w *walker, sp *span) {
 	rec := slices.Clone(sp.rec)
 	row := Row{Offset: sp.offset, Size: needle.ParseHeader(rec).Size, in: s.v.files.Load()}
 	if s.v.readAround(s.v.shardsOf(row), &w.needle, rec, row, sp.err) != nil {
@@ -170,7 +170,7 @@ func (s *survey) decodeAround(w *walker, sp *span) {
 }
 
 // takeAway notes files that are in shards elsewhere.
-func (s *survey) takeAway(rows []indexRow) {
+func (s *checker) takeAway(rows []indexRow) {
 	for _, r := range rows {
 		s.away[r.key] = true
 	}
@@ -178,7 +178,7 @@ func (s *survey) takeAway(rows []indexRow) {
 
 // feedHead continues the checksums of .dat behind what is only in shards, if not all of
 // that can be read. It returns false until pos has got there.
-func (s *survey) feedHead(pos int64) bool {
+func (s *checker) feedHead(pos int64) bool {
 	k := s.v.files.Load().head()
 	if k == nil || len(s.away) == 0 || s.sums.end >= k.end() {
 		return true
@@ -192,7 +192,7 @@ func (s *survey) feedHead(pos int64) bool {
 }
 
 // notLookedAt reports files that are in shards elsewhere.
-func (s *survey) notLookedAt() Finding {
+func (s *checker) notLookedAt() Finding {
 	return Finding{Volume: s.found.ID, Path: s.found.Path(), File: extErasure, Offset: -1, Note: true,
 		What: fmt.Sprintf("%d of %d files were not looked at: they are in shards on other nodes or disks", len(s.away), len(s.byOffset))}
 }

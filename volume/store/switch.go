@@ -116,10 +116,10 @@ func (v *Volume) switchable(e EpochStart, m *mark) error {
 
 // openReady returns the build of the files that are ready. After a restart it
 // opens them again.
-func (v *Volume) openReady(m *mark) (*build, error) {
+func (v *Volume) openReady(m *mark) (*compactionBuild, error) {
 	b := v.build
 	if b == nil {
-		b = &build{}
+		b = &compactionBuild{}
 		v.build = b
 	}
 	if err := errors.Join(b.dat.open(v.opts.FS, v.base+extNewDat), b.idx.open(v.opts.FS, v.base+extNewIdx)); err != nil {
@@ -184,7 +184,7 @@ func (r replaced) close() error { return errors.Join(r.dat.Close(), r.idx.Close(
 
 // install switches the state in memory to the new files. e is on disk behind
 // skipped other entries.
-func (v *Volume) install(b *build, m *mark, e EpochStart, skipped int) replaced {
+func (v *Volume) install(b *compactionBuild, m *mark, e EpochStart, skipped int) replaced {
 	v.build = nil
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()

@@ -47,7 +47,7 @@ func TestAFailedFsyncOfARepairIsTheWritersToo(t *testing.T) {
 	t.Parallel()
 	fs := &onceFS{FS: faultfs.New(1)}
 	must(t, fs.Mkdir("/d"))
-	s, err := Open(options(fs, "/d"))
+	s, err := Open(testOptions(fs, "/d"))
 	must(t, err)
 	defer s.Close()
 	v, err := s.Create(7, volume.Spec{}, 1)
@@ -99,7 +99,7 @@ func TestACheckpointAtAWholeMiBTellsAnotherFile(t *testing.T) {
 		b[i] ^= 0xff
 	}
 	must(t, vfs.Write(fs, "/d/7.dat", b))
-	s, err = Open(options(fs, "/d"))
+	s, err = Open(testOptions(fs, "/d"))
 	must(t, err)
 	defer s.Close()
 	if v, err := s.Volume(7); err == nil && !v.Foreign() {
@@ -150,7 +150,7 @@ func TestTheWriterMakesNoCheckpointUnlessItIsOverdue(t *testing.T) {
 func TestAFailedSyncBesideTheWriterEndsTheCopy(t *testing.T) {
 	t.Parallel()
 	for _, ext := range []string{extDat, extIdx} {
-		fs, _, v := newVolume(t, syncOS)
+		fs, _, v := newVolume(t, withSyncOS)
 		for key := volume.Key(1); v.End() <= syncAt; key++ {
 			must(t, write(v, record(t, v, key, make([]byte, 1<<20))))
 		}

@@ -21,7 +21,7 @@ import (
 // whatever do was not called for. ReadFiles changes nothing; progress is called
 // with the bytes read, which are twice the size of .dat.
 func ReadFiles(ctx context.Context, fs vfs.FS, f Found, deleted bool, do func(n *needle.Needle, deleted bool) error, progress func(int64)) (bad []Finding, err error) {
-	s, check, err := surveyAll(ctx, fs, f, nil, progress)
+	s, check, err := runChecker(ctx, fs, f, nil, progress)
 	if s == nil {
 		return problems(check.Findings), err
 	}

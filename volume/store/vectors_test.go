@@ -96,7 +96,7 @@ func unpack(t testing.TB, fs vfs.FS, archive, prefix, dir string, without ...str
 	}
 }
 
-func options(fs vfs.FS, dirs ...string) Options {
+func testOptions(fs vfs.FS, dirs ...string) Options {
 	o := Options{FS: fs, Log: quiet(), Now: time.Now, Boot: "boot"}
 	for _, d := range dirs {
 		o.Dirs = append(o.Dirs, Dir{Path: d, Max: 100, Init: true})
@@ -122,7 +122,7 @@ func TestVectorsServeWhatTheirManifestsSay(t *testing.T) {
 			dir := t.TempDir()
 			unpack(t, vfs.OS{}, filepath.Join(at, "files.tar.gz"), "", dir)
 			before := contents(t, dir)
-			s, err := Open(options(vfs.OS{}, dir))
+			s, err := Open(testOptions(vfs.OS{}, dir))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -250,7 +250,7 @@ func TestRecordsOfVersion3UnderAnOlderSuperBlock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(options(fs, "/d"))
+	s, err := Open(testOptions(fs, "/d"))
 	if err != nil {
 		t.Fatal(err)
 	}

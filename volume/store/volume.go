@@ -50,7 +50,7 @@ type Volume struct {
 	copy   volume.CopyID // 0 for a foreign one
 	ours   bool          // foreign now, but once a copy of ours
 	was    volume.CopyID // its copy id then
-	dir    *dir
+	dir    *dataDir
 	base   string // path without a suffix
 	opts   *Options
 	log    *slog.Logger
@@ -71,9 +71,9 @@ type Volume struct {
 	needle  needle.Needle
 	trusted trust // of a copy that failed in an earlier run
 
-	work  sync.Mutex   // held while new files are built, made ready, put in place or removed; taken before noteMu
-	build *build       // guarded by work
-	built atomic.Int64 // bytes of .dat that the build has processed
+	work  sync.Mutex       // held while new files are built, made ready, put in place or removed; taken before noteMu
+	build *compactionBuild // guarded by work
+	built atomic.Int64     // bytes of .dat that the build has processed
 
 	image  imageState
 	long   longSums
@@ -145,7 +145,7 @@ type counts struct {
 
 // enter adds a row to an index and to the counts.
 func (c *counts) enter(x *index, r indexRow) {
-	old := place(0)
+	old := packedPlace(0)
 	if r.key <= c.maxKey { // higher keys were never entered
 		old = x.get(r.key)
 	}
@@ -154,7 +154,7 @@ func (c *counts) enter(x *index, r indexRow) {
 }
 
 // add counts a row whose key was at old before.
-func (c *counts) add(r indexRow, old place) {
+func (c *counts) add(r indexRow, old packedPlace) {
 	c.maxKey = max(c.maxKey, r.key)
 	if r.size >= 0 {
 		c.files++

@@ -459,7 +459,7 @@ func TestReadersBesideAWriter(t *testing.T) {
 func TestOnARealDisk(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []SyncMode{SyncGroup, SyncOS} {
-		o := options(vfs.OS{}, t.TempDir())
+		o := testOptions(vfs.OS{}, t.TempDir())
 		o.Sync = mode
 		s, err := Open(o)
 		must(t, err)

@@ -79,7 +79,7 @@ func (s *Store) Watch(ctx context.Context, changed func(found []*Volume)) {
 	}
 }
 
-func (s *Store) watch(ctx context.Context, d *dir, changed func()) {
+func (s *Store) watch(ctx context.Context, d *dataDir, changed func()) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	var pending chan *condition // a look under way
@@ -123,7 +123,7 @@ func (s *Store) watch(ctx context.Context, d *dir, changed func()) {
 }
 
 // look makes one look at a directory.
-func (s *Store) look(d *dir) *condition {
+func (s *Store) look(d *dataDir) *condition {
 	d.probe.Lock()
 	defer d.probe.Unlock()
 	c := &condition{}
@@ -148,7 +148,7 @@ func (s *Store) look(d *dir) *condition {
 }
 
 // tell stores c as what is known of d, and reports whether that is news.
-func (s *Store) tell(d *dir, c *condition) bool {
+func (s *Store) tell(d *dataDir, c *condition) bool {
 	was := d.now.Load()
 	if was == nil {
 		was = &condition{}
@@ -182,18 +182,18 @@ func (s *Store) tell(d *dir, c *condition) bool {
 
 // left returns how much room there is: what c found free, less what was
 // appended since.
-func (d *dir) left(c *condition) uint64 {
+func (d *dataDir) left(c *condition) uint64 {
 	return c.space.Free - min(d.taken.Load()-c.taken, c.space.Free)
 }
 
 // full reports whether less than keep is free.
-func (d *dir) full(c *condition, keep uint64) bool {
+func (d *dataDir) full(c *condition, keep uint64) bool {
 	return c.full || c.space.All > 0 && d.left(c) < keep
 }
 
 // take counts n bytes that are about to be written. If they fill the disk the
 // next look comes at once, so that the masters hear of it.
-func (d *dir) take(n int64, keep uint64) {
+func (d *dataDir) take(n int64, keep uint64) {
 	c := d.now.Load()
 	if c == nil {
 		return
@@ -211,7 +211,7 @@ func (d *dir) take(n int64, keep uint64) {
 // present returns volume.ErrUnavailable if what is at the path of d is not d:
 // its disk is no longer mounted, or another one is. It is called before a file
 // is created by name, which might otherwise end up in the bare directory below.
-func (d *dir) present(fs vfs.FS) error {
+func (d *dataDir) present(fs vfs.FS) error {
 	id, err := vfs.ReadFile(fs, filepath.Join(d.Path, MarkerName))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -225,7 +225,7 @@ func (d *dir) present(fs vfs.FS) error {
 }
 
 // fenced returns why nothing may be written in d, as of the last look, or nil.
-func (d *dir) fenced() error {
+func (d *dataDir) fenced() error {
 	if c := d.now.Load(); c != nil && c.fence != nil {
 		if errors.Is(c.fence, volume.ErrUnavailable) { // it says so itself, and more is not said twice
 			return fmt.Errorf("directory %s is fenced: %w", d.Path, c.fence)
@@ -236,7 +236,7 @@ func (d *dir) fenced() error {
 }
 
 // writable returns nil if files may be created in d by name.
-func (d *dir) writable(fs vfs.FS) error {
+func (d *dataDir) writable(fs vfs.FS) error {
 	if err := d.fenced(); err != nil {
 		return err
 	}
@@ -286,7 +286,7 @@ func (v *Volume) Room(n int64) error {
 }
 
 // report fills in what a report says about the state of d.
-func (d *dir) report(s *Store, r *volume.DiskReport) {
+func (d *dataDir) report(s *Store, r *volume.DiskReport) {
 	c := d.now.Load()
 	if c == nil { // nobody watches
 		space, err := s.opts.FS.Space(d.Path)

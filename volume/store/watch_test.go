@@ -22,7 +22,7 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keep, chunk = 1 << 20, 64 << 10
 		fs := faultfs.New(1)
-		o := options(fs, "/d")
+		o := testOptions(fs, "/d")
 		o.Now, o.MinFree = time.Now, keep
 		s, err := Open(o)
 		must(t, err)
