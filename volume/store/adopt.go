@@ -63,14 +63,14 @@ func (s *Store) Adopt(ctx context.Context, id volume.ID, a Adoption) (*Volume, e
 	if err != nil {
 		return nil, fmt.Errorf("adopt volume %d: %w", id, err)
 	}
-	fresh, err := s.adopt(ctx, v, a)
+	fresh, err := s.takeOver(ctx, v, a)
 	if err != nil {
 		return nil, fmt.Errorf("adopt volume %d: %w", id, err)
 	}
 	return fresh, nil
 }
 
-func (s *Store) adopt(ctx context.Context, v *Volume, a Adoption) (*Volume, error) {
+func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, error) {
 	super := superBlock{version: needle.V3, placement: a.Spec.Placement, ttl: a.Spec.TTL, revision: uint16(a.Generation)}
 	inPlace := a.Survey != nil && a.Survey.Exact && v.super.encode() == super.encode() && !s.opts.Ledger.anyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
 	if !inPlace {

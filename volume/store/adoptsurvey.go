@@ -55,10 +55,10 @@ func (v *Volume) Survey(ctx context.Context) (*Survey, error) {
 	if err := v.mergeable(); err != nil {
 		return nil, err
 	}
-	return v.survey(ctx)
+	return v.surveyRecords(ctx)
 }
 
-func (v *Volume) survey(ctx context.Context) (*Survey, error) {
+func (v *Volume) surveyRecords(ctx context.Context) (*Survey, error) {
 	s := &surveyor{v: v, Survey: &Survey{Exact: v.super.version == needle.V3}}
 	for key, at := range v.files.Load().index.all() {
 		row := SurveyRow{Key: key, Size: -1} // the walk finds the record of a deletion

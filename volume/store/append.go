@@ -102,7 +102,7 @@ func (v *Volume) noteBoot() error {
 	v.noteMu.Lock()
 	defer v.noteMu.Unlock()
 	v.boot = bootHash(v.opts.Boot)
-	err := v.checkpoint()
+	err := v.syncAndCheckpoint()
 	if err != nil {
 		v.boot = 0
 	}
@@ -168,10 +168,10 @@ func (v *Volume) Sync() (durable int64, err error) {
 	if err := v.writable(); err != nil {
 		return v.Durable(), err
 	}
-	return v.sync()
+	return v.syncAppended()
 }
 
-func (v *Volume) sync() (int64, error) {
+func (v *Volume) syncAppended() (int64, error) {
 	v.mu.Lock()
 	end, cuts, durable := v.end, v.cuts, v.durable
 	v.mu.Unlock()
@@ -289,10 +289,10 @@ func (v *Volume) Checkpoint() error {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	return v.checkpoint()
+	return v.syncAndCheckpoint()
 }
 
-func (v *Volume) checkpoint() error {
+func (v *Volume) syncAndCheckpoint() error {
 	c, err := v.syncFiles(false)
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func (v *Volume) checkpoint() error {
 // matters: first write the rows, all of them of durable records; then note what is
 // committed and durable; only then sync, which makes all of it true.
 func (v *Volume) syncFiles(closing bool) (*checkpoint, error) {
-	if _, err := v.sync(); err != nil {
+	if _, err := v.syncAppended(); err != nil {
 		return nil, err
 	}
 	if err := v.flushRows(); err != nil {
@@ -341,7 +341,7 @@ func (v *Volume) rests() bool {
 	return v.end == v.saved && v.committed == v.noted && v.boot == 0 && v.idxSize/rowSize-v.image.saved.Load() < imageAtClose
 }
 
-// lastCheckpoint is checkpoint for when nothing will be appended any more. It does
+// lastCheckpoint is syncAndCheckpoint for when nothing will be appended any more. It does
 // not sync the directory: until somebody does, the previous checkpoint serves.
 func (v *Volume) lastCheckpoint() error {
 	c, err := v.syncFiles(true)

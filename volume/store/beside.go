@@ -104,7 +104,7 @@ func (s *Store) homes(id volume.ID) (dirs []*dataDir) {
 func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*dataDir, error) {
 	homes := s.homes(id)
 	s.mu.Lock()
-	avoid := s.avoid
+	avoid := s.avoided
 	s.mu.Unlock()
 	reports, dirs := s.Disks(), s.directories()
 	var devices []string

@@ -85,7 +85,7 @@ func (v *Volume) isWhole() bool { return v.files.Load().head() == nil }
 func (v *Volume) Code(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
 	ctx, done := v.beginCoding(ctx)
 	defer done()
-	if err := v.code(ctx, c, keep, pace); err != nil {
+	if err := v.adjustShards(ctx, c, keep, pace); err != nil {
 		return fmt.Errorf("make shards of volume %d: %w", v.id, typed(err))
 	}
 	return nil
@@ -122,7 +122,7 @@ func (v *Volume) endCoding() (err error) {
 	return errors.Join(err, v.closeDeleted())
 }
 
-func (v *Volume) code(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
+func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
 	if err := v.writable(); err != nil {
 		return err
 	}

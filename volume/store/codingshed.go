@@ -23,13 +23,13 @@ const restoreSync = 4 << 20
 func (v *Volume) Shed() error {
 	_, done := v.beginCoding(context.Background())
 	defer done()
-	if err := v.shed(); err != nil {
+	if err := v.shedHead(); err != nil {
 		return fmt.Errorf("give up what volume %d has in shards: %w", v.id, typed(err))
 	}
 	return nil
 }
 
-func (v *Volume) shed() error {
+func (v *Volume) shedHead() error {
 	if err := v.writable(); err != nil {
 		return err
 	}
@@ -107,13 +107,13 @@ func (v *Volume) rename(from, to string) error {
 func (v *Volume) Restore(ctx context.Context, pace func(n int) error) error {
 	ctx, done := v.beginCoding(ctx)
 	defer done()
-	if err := v.restore(ctx, pace); err != nil {
+	if err := v.restoreHead(ctx, pace); err != nil {
 		return fmt.Errorf("get back what volume %d has in shards: %w", v.id, typed(err))
 	}
 	return nil
 }
 
-func (v *Volume) restore(ctx context.Context, pace func(n int) error) error {
+func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error {
 	if err := v.writable(); err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (v *Volume) Uncode() error {
 		err = fmt.Errorf("%w: without them it lacks its first %d bytes", volume.ErrStale, k.end())
 	}
 	if err == nil {
-		err = v.rename(extLog, extDat) // as in restore
+		err = v.rename(extLog, extDat) // as in restoreHead
 	}
 	if err == nil {
 		err = v.removeShards()

@@ -279,7 +279,7 @@ func (v *Volume) take(ctx context.Context, row indexRow, limit int64, repair rep
 	good := err == nil
 	if !good {
 		w.buf = nil
-		if rec, good, err = v.mend(&w.needle, row, rec, err, repair); err != nil {
+		if rec, good, err = v.repairForCompaction(&w.needle, row, rec, err, repair); err != nil {
 			return err
 		}
 	}
@@ -327,10 +327,10 @@ func fits(n *needle.Needle, row indexRow, rec []byte) error {
 	return nil
 }
 
-// mend fetches good bytes for a record that cannot be used, writes them into the
-// old file and decodes them into n. If no copy has them it returns the bad ones,
-// and good is false.
-func (v *Volume) mend(n *needle.Needle, row indexRow, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
+// repairForCompaction fetches good bytes for a record that cannot be used, writes
+// them into the old file and decodes them into n. If no copy has them it returns
+// the bad ones, and good is false.
+func (v *Volume) repairForCompaction(n *needle.Needle, row indexRow, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
 	failed := fmt.Errorf("record at %d: %w", row.offset, reason)
 	if repair != nil {
 		rec, err = repair(row.offset, row.end(needle.V3)-row.offset)

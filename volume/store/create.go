@@ -27,7 +27,7 @@ func (s *Store) Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Vol
 func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool) (*Volume, error) {
 	var v *Volume
 	err := s.order(id, func(o *order) (err error) {
-		v, err = s.create(o, id, spec, copy, beside, func(_ *dataDir, base string) error { return s.writeNew(base, id, spec, copy) })
+		v, err = s.createWith(o, id, spec, copy, beside, func(_ *dataDir, base string) error { return s.writeNew(base, id, spec, copy) })
 		return err
 	})
 	if err != nil {
@@ -36,9 +36,9 @@ func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside 
 	return v, nil
 }
 
-// create makes a copy whose files are made by write, at base. With beside it uses
+// createWith makes a copy whose files are made by write, at base. With beside it uses
 // another directory than that of the copy that is there.
-func (s *Store) create(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *dataDir, base string) error) (*Volume, error) {
+func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *dataDir, base string) error) (*Volume, error) {
 	if _, err := volume.ParseCollection(spec.Collection); err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (s *Store) choose(o *order, pick func() (*dataDir, error)) (*dataDir, error
 // get every volume that is made before the first file is written.
 func (s *Store) roomiest(disk volume.DiskType) (*dataDir, error) {
 	s.mu.Lock()
-	avoid := s.avoid
+	avoid := s.avoided
 	s.mu.Unlock()
 	best, most, known := -1, uint64(0), false
 	for i, r := range s.Disks() {
@@ -128,7 +128,7 @@ func (s *Store) roomiest(disk volume.DiskType) (*dataDir, error) {
 func (s *Store) Avoid(dirs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.avoid = slices.Clone(dirs)
+	s.avoided = slices.Clone(dirs)
 }
 
 // absent checks that there is no file at base and, unless the new copy goes beside another

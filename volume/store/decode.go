@@ -111,7 +111,7 @@ func (d *Decoding) Record(ctx context.Context, p Pick) ([]byte, error) {
 	}
 	var n needle.Needle
 	row := Row{Offset: p.Offset, Size: p.Size}
-	if err := d.v.decode(&n, rec, row); err != nil {
+	if err := d.v.decodeRecord(&n, rec, row); err != nil {
 		rec = slices.Clone(rec)
 		if err = d.v.readAround(d.file, &n, rec, row, err); err != nil {
 			return nil, d.v.corrupt(p.Offset, err.Error())

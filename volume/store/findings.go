@@ -67,7 +67,7 @@ func (f *findings) add(x Finding) {
 		f.more++
 		return
 	}
-	x.Volume, x.Path = f.found.ID, f.found.path(x.File)
+	x.Volume, x.Path = f.found.ID, f.found.pathOf(x.File)
 	f.list = append(f.list, x)
 }
 

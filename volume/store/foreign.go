@@ -320,19 +320,19 @@ func (v *Volume) findVersion(rows []indexRow, size int64) (needle.Version, error
 	if says == needle.V3 || len(rows) > 0 {
 		return actualVersion(says, rows, size), nil
 	}
-	older, err := v.reach(says)
+	older, err := v.endOfRecords(says)
 	if err != nil {
 		return 0, err
 	}
-	newer, err := v.reach(needle.V3)
+	newer, err := v.endOfRecords(needle.V3)
 	if newer > older {
 		says = needle.V3
 	}
 	return says, err
 }
 
-// reach returns how far whole records of a version go from the start of .dat.
-func (v *Volume) reach(version needle.Version) (int64, error) {
+// endOfRecords returns how far whole records of a version go from the start of .dat.
+func (v *Volume) endOfRecords(version needle.Version) (int64, error) {
 	w, err := newWalker(v.dat(), version, SuperBlockSize)
 	if err != nil {
 		return 0, err

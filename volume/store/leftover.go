@@ -73,7 +73,7 @@ func (v *Volume) Left(ctx context.Context) ([]SurveyRow, error) {
 	if v.Fixed() != "" || !v.Foreign() {
 		return nil, v.mergeable()
 	}
-	survey, err := v.survey(ctx) // also of what was ours once
+	survey, err := v.surveyRecords(ctx) // also of what was ours once
 	if err == nil {
 		return survey.Rows, nil
 	}

@@ -116,7 +116,7 @@ func newest(group []Pick) (best Pick, doubt bool, why string) {
 	best = group[0]
 	var cookie volume.Cookie
 	for _, p := range group {
-		if c := p.cookie(); c != 0 {
+		if c := p.knownCookie(); c != 0 {
 			if cookie != 0 && c != cookie {
 				return best, false, fmt.Sprintf("cookies %08x and %08x", uint32(cookie), uint32(c))
 			}
@@ -152,10 +152,10 @@ func newest(group []Pick) (best Pick, doubt bool, why string) {
 	return best, deleted >= 0, ""
 }
 
-// cookie returns the cookie of the file, or 0 if the record does not tell:
+// knownCookie returns the cookie of the file, or 0 if the record does not tell:
 // deletions without a cookie check have none, and a compaction of SeaweedFS
 // makes one up for records without data.
-func (p Pick) cookie() volume.Cookie {
+func (p Pick) knownCookie() volume.Cookie {
 	if p.Size <= 0 && p.Cookie == vacuumCookie {
 		return 0
 	}

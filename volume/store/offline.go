@@ -34,12 +34,12 @@ func (f Found) Path() string {
 	if !f.has(extDat) && !f.has(extLog) && f.has(extErasure) {
 		return f.Base + extErasure
 	}
-	return f.path(extDat)
+	return f.pathOf(extDat)
 }
 
-// path returns the path of one of the files. The data file of a copy of ours has another
+// pathOf returns the path of one of the files. The data file of a copy of ours has another
 // name while its beginning is only in shards.
-func (f Found) path(ext string) string {
+func (f Found) pathOf(ext string) string {
 	if ext == extDat && !f.has(extDat) && f.has(extLog) {
 		ext = extLog
 	}
@@ -50,7 +50,7 @@ func (f Found) path(ext string) string {
 func (f Found) Size(fs vfs.FS) (n int64) {
 	for _, name := range f.Files {
 		path := filepath.Join(filepath.Dir(f.Base), name)
-		if path != f.path(extDat) && !isShard(name) {
+		if path != f.pathOf(extDat) && !isShard(name) {
 			continue
 		}
 		if info, err := fs.Stat(path); err == nil {
@@ -253,7 +253,7 @@ func Inspect(fs vfs.FS, f Found) volume.CopyReport {
 	r := volume.CopyReport{Volume: f.ID, Spec: volume.Spec{Collection: f.Collection}, State: volume.CopyHealthy}
 	copy, epochs, err := readCopyFile(fs, f)
 	r.Copy = copy
-	if info, e := look(fs, f).Stat(f.path(extDat)); e == nil {
+	if info, e := look(fs, f).Stat(f.pathOf(extDat)); e == nil {
 		r.Size, r.Modified = info.Size, info.Modified
 	}
 	var v *Volume

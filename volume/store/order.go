@@ -142,7 +142,7 @@ func (s *Store) closeVolumes(volumes []*Volume, steps chan<- error) bool {
 	g.SetLimit(closers)
 	for _, v := range volumes {
 		g.Go(func() error {
-			named, err := v.close()
+			named, err := v.closeWithoutDirSync()
 			if named {
 				changed.Store(true)
 			}

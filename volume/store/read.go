@@ -143,7 +143,7 @@ func (v *Volume) readNeedle(r Row, h *hot, now time.Time) (*needle.Needle, error
 			return nil, err
 		}
 	}
-	err := v.decode(n, buf, r)
+	err := v.decodeRecord(n, buf, r)
 	if err == nil && !kept {
 		h.put(r, buf, now)
 	}
@@ -157,7 +157,7 @@ func (v *Volume) readNeedle(r Row, h *hot, now time.Time) (*needle.Needle, error
 	return n, nil
 }
 
-func (v *Volume) decode(n *needle.Needle, buf []byte, r Row) error {
+func (v *Volume) decodeRecord(n *needle.Needle, buf []byte, r Row) error {
 	err := n.Decode(buf, v.super.version)
 	if err == nil && needle.ParseHeader(buf).Size != r.Size {
 		err = errors.New("size is not that of the index")
@@ -217,15 +217,15 @@ func (v *Volume) Get(key volume.Key, cookie volume.Cookie, now time.Time, readDe
 		return nil, volume.ErrNotFound
 	}
 	for {
-		n, err := v.get(r, cookie, now, readDeleted)
+		n, err := v.getByRow(r, cookie, now, readDeleted)
 		if !v.moved(&r, err) {
 			return n, err
 		}
 	}
 }
 
-// get reads the file whose newest published record is r.
-func (v *Volume) get(r Row, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+// getByRow reads the file whose newest published record is r.
+func (v *Volume) getByRow(r Row, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
 	deleted := r.Deleted()
 	if deleted {
 		if !readDeleted || r.was < 0 {

@@ -473,7 +473,7 @@ func (r *recovery) finish() error {
 	if err := v.dat().Sync(); err != nil {
 		return r.unsynced(err)
 	}
-	if err := v.checkpoint(); err != nil {
+	if err := v.syncAndCheckpoint(); err != nil {
 		v.log.Warn("no checkpoint after recovery", "volume", v.id, "err", err)
 	}
 	return nil

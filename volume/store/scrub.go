@@ -197,7 +197,7 @@ type scrubPass struct {
 	Scrub
 	v       *Volume
 	files   *files
-	rows    rowReader
+	idxRows rowReader
 	walker  walker
 	end     int64 // where the pass ends
 	sums    sums  // up to end
@@ -214,7 +214,7 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 	v.mu.Lock()
 	s := &scrubPass{
 		Scrub: o, v: v, files: v.files.Load(), end: v.committed, sums: v.sumsAtLocked(v.committed, v.shown),
-		cuts: v.cuts, rows: rowReader{v: v}, pace: &pacer{rate: o.Rate},
+		cuts: v.cuts, idxRows: rowReader{v: v}, pace: &pacer{rate: o.Rate},
 	}
 	v.mu.Unlock()
 	s.head = s.files.head()
@@ -229,11 +229,11 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 	}
 	pos := int64(SuperBlockSize)
 	if s.head != nil {
-		pos, s.rows.off = s.head.end(), s.head.ckpt.rows*rowSize
+		pos, s.idxRows.off = s.head.end(), s.head.ckpt.rows*rowSize
 	}
 	if state.Pos > pos && state.Pos < s.end {
 		if n, err := v.rowNumber(state.Pos); err == nil {
-			pos, s.rows.off = state.Pos, n*rowSize
+			pos, s.idxRows.off = state.Pos, n*rowSize
 		}
 	}
 	s.walker = walker{f: s.files.dat, version: needle.V3, size: s.end, pos: pos}
@@ -282,7 +282,7 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 	if s.files.head() != s.head {
 		return 0, errShards
 	}
-	row, rowErr := s.rows.next(pos)
+	row, rowErr := s.idxRows.next(pos)
 	if rowErr == nil {
 		s.walker.pos = pos
 		rec, err := s.walker.peek(row.end(needle.V3) - pos)
@@ -345,7 +345,7 @@ func (s *scrubPass) row(pos int64, bad indexRow) (indexRow, bool) {
 	if s.walker.needle.Tombstone {
 		good.size = -1
 	}
-	number := s.rows.off / rowSize
+	number := s.idxRows.off / rowSize
 	if bad.offset == pos {
 		number-- // next has moved past it
 	}
@@ -354,7 +354,7 @@ func (s *scrubPass) row(pos int64, bad indexRow) (indexRow, bool) {
 		d.Err = err.Error()
 	}
 	d.Repaired = d.Err == ""
-	s.rows.off, s.rows.buf = (number+1)*rowSize, nil
+	s.idxRows.off, s.idxRows.buf = (number+1)*rowSize, nil
 	if bad.offset == pos && bad.key != good.key {
 		s.v.forget(s.files, bad)
 	}

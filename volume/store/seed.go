@@ -74,7 +74,7 @@ func (s *Store) CreateCoded(ctx context.Context, id volume.ID, spec volume.Spec,
 		return nil, fmt.Errorf("create volume %d from shards: %w", id, err)
 	}
 	defer s.end(id, o)
-	v, err := s.create(o, id, spec, copy, beside, func(d *dataDir, base string) error {
+	v, err := s.createWith(o, id, spec, copy, beside, func(d *dataDir, base string) error {
 		g.s, g.d, g.base, g.from = s, d, base, from
 		return g.write(ctx, spec)
 	})

@@ -158,7 +158,7 @@ func (v *Volume) GetFar(ctx context.Context, far erasure.Far, key volume.Key, co
 	if !ok {
 		return nil, volume.ErrNotFound
 	}
-	return v.get(r, cookie, now, readDeleted)
+	return v.getByRow(r, cookie, now, readDeleted)
 }
 
 // ReadFar is GetFar without a check of the cookie or of the time to live.
@@ -354,7 +354,7 @@ func (v *Volume) shardsOf(r Row) *erasure.File {
 func (v *Volume) readAround(f *erasure.File, n *needle.Needle, buf []byte, r Row, err error) error {
 	read := func(f *erasure.File, without ...int) bool {
 		_, err := f.ReadWithout(buf, r.Offset, without...)
-		return err == nil && v.decode(n, buf, r) == nil
+		return err == nil && v.decodeRecord(n, buf, r) == nil
 	}
 	if read(f.Checked()) || slices.ContainsFunc(f.Touched(r.Offset, int64(len(buf))), func(shard int) bool { return read(f, shard) }) {
 		return nil

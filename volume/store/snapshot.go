@@ -31,7 +31,7 @@ type Snapshot struct {
 	rows []byte // the last rows of .idx, which may not be on disk yet
 	sums sums   // of .dat; none for a foreign volume
 
-	dat, idx vfs.File // set by OpenSnapshot only
+	datFile, idxFile vfs.File // set by OpenSnapshot only
 }
 
 // Snapshot describes what is committed now, without opening the files.
@@ -80,20 +80,20 @@ func (v *Volume) OpenSnapshot() (*Snapshot, error) {
 
 func (s *Snapshot) open() (err error) {
 	fs := s.v.opts.FS
-	s.dat, err = fs.OpenFile(s.v.base+extDat, os.O_RDONLY)
+	s.datFile, err = fs.OpenFile(s.v.base+extDat, os.O_RDONLY)
 	if d, ok := s.v.dat().(*data); ok {
 		if errors.Is(err, os.ErrNotExist) {
-			s.dat, err = fs.OpenFile(s.v.base+extLog, os.O_RDONLY)
+			s.datFile, err = fs.OpenFile(s.v.base+extLog, os.O_RDONLY)
 		}
 		if err == nil {
-			s.dat = d.again(s.dat)
+			s.datFile = d.again(s.datFile)
 		}
 	}
 	if err != nil {
 		return err
 	}
 	if !s.v.Foreign() || !s.v.alien.lacking && s.Idx > 0 {
-		s.idx, err = fs.OpenFile(s.v.base+extIdx, os.O_RDONLY)
+		s.idxFile, err = fs.OpenFile(s.v.base+extIdx, os.O_RDONLY)
 	}
 	return err
 }
@@ -101,12 +101,12 @@ func (s *Snapshot) open() (err error) {
 // Close closes the files.
 func (s *Snapshot) Close() error {
 	var errs []error
-	for _, f := range []vfs.File{s.dat, s.idx} {
+	for _, f := range []vfs.File{s.datFile, s.idxFile} {
 		if f != nil {
 			errs = append(errs, f.Close())
 		}
 	}
-	s.dat, s.idx = nil, nil
+	s.datFile, s.idxFile = nil, nil
 	return errors.Join(errs...)
 }
 
@@ -116,11 +116,11 @@ func (s *Snapshot) Close() error {
 func (s *Snapshot) Grow() (bool, error) {
 	now := s.v.Snapshot()
 	if now.Revision == s.Revision {
-		now.dat, now.idx = s.dat, s.idx
+		now.datFile, now.idxFile = s.datFile, s.idxFile
 		*s = *now
 		return !s.v.closed.Load(), nil
 	}
-	size, err := s.dat.Size() // nothing is pending when files are replaced
+	size, err := s.datFile.Size() // nothing is pending when files are replaced
 	s.Dat, s.sums = max(size, s.Dat), sums{}
 	return false, err
 }
@@ -136,11 +136,11 @@ func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
 	defer n.Release()
 	for at := from - from%sumBlock; at < s.Dat; at += sumBlock {
 		p := buf[:min(sumBlock, s.Dat-at)]
-		if _, err := s.dat.ReadAt(p, at); err != nil {
+		if _, err := s.datFile.ReadAt(p, at); err != nil {
 			return fmt.Errorf("read volume %d at %d: %w", s.v.id, at, err)
 		}
 		if !s.fits(at, p) {
-			if d, ok := s.dat.(*data); ok && d.inShards(at) { // a shard may be bad
+			if d, ok := s.datFile.(*data); ok && d.inShards(at) { // a shard may be bad
 				if _, err := d.ReadChecked(p, at); err != nil {
 					return fmt.Errorf("read volume %d at %d: %w", s.v.id, at, err)
 				}
@@ -161,10 +161,10 @@ func (s *Snapshot) fits(at int64, p []byte) bool { return s.sums.end == 0 || s.s
 
 // ReadIdx calls do with the bytes of .idx, as ReadDat does.
 func (s *Snapshot) ReadIdx(do func(p []byte) error) error {
-	if s.idx == nil {
+	if s.idxFile == nil {
 		return s.v.makeRows(do)
 	}
-	if err := readPieces(s.idx, s.Idx-int64(len(s.rows)), do); err != nil {
+	if err := readPieces(s.idxFile, s.Idx-int64(len(s.rows)), do); err != nil {
 		return fmt.Errorf("read index of volume %d: %w", s.v.id, err)
 	}
 	if len(s.rows) > 0 {
@@ -251,7 +251,7 @@ func (s *Snapshot) After(ctx context.Context, since uint64) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		at, err := s.appended(row.offset, row.size)
+		at, err := s.appendTime(row.offset, row.size)
 		if err != nil {
 			return 0, err
 		}
@@ -269,7 +269,7 @@ func (s *Snapshot) row(i int64) (indexRow, error) {
 		return decodeRow(s.rows[at:]), nil
 	}
 	var b [rowSize]byte
-	if _, err := s.idx.ReadAt(b[:], i*rowSize); err != nil {
+	if _, err := s.idxFile.ReadAt(b[:], i*rowSize); err != nil {
 		return indexRow{}, fmt.Errorf("read index of volume %d: %w", s.v.id, err)
 	}
 	return decodeRow(b[:]), nil
@@ -278,18 +278,18 @@ func (s *Snapshot) row(i int64) (indexRow, error) {
 // Appended returns when the record at an offset was appended, in ns since 1970.
 func (s *Snapshot) Appended(offset int64) (uint64, error) {
 	var b [needle.HeaderSize]byte
-	if _, err := s.dat.ReadAt(b[:], offset); err != nil {
+	if _, err := s.datFile.ReadAt(b[:], offset); err != nil {
 		return 0, fmt.Errorf("read volume %d at %d: %w", s.v.id, offset, err)
 	}
-	return s.appended(offset, needle.ParseHeader(b[:]).Size)
+	return s.appendTime(offset, needle.ParseHeader(b[:]).Size)
 }
 
-// appended is Appended for a record with a body of size bytes.
-func (s *Snapshot) appended(offset int64, size int32) (uint64, error) {
+// appendTime is Appended for a record with a body of size bytes.
+func (s *Snapshot) appendTime(offset int64, size int32) (uint64, error) {
 	if s.Version != needle.V3 {
 		return 0, nil
 	}
-	at, err := appendedAt(s.dat, offset, size)
+	at, err := appendedAt(s.datFile, offset, size)
 	if err != nil {
 		return 0, fmt.Errorf("read volume %d at %d: %w", s.v.id, offset, err)
 	}
@@ -306,14 +306,14 @@ func appendedAt(f io.ReaderAt, offset int64, size int32) (uint64, error) {
 func (s *Snapshot) walkAfter(ctx context.Context, since uint64) (int64, error) {
 	for pos := int64(SuperBlockSize); pos < s.Dat; {
 		var b [needle.HeaderSize]byte
-		if _, err := s.dat.ReadAt(b[:], pos); err != nil {
+		if _, err := s.datFile.ReadAt(b[:], pos); err != nil {
 			return 0, fmt.Errorf("read volume %d at %d: %w", s.v.id, pos, err)
 		}
 		size := needle.ParseHeader(b[:]).Size
 		if size < 0 || pos+needle.Length(size, s.Version) > s.Dat {
 			return pos, nil // what follows is unknown: better to have it twice than not at all
 		}
-		at, err := s.appended(pos, size)
+		at, err := s.appendTime(pos, size)
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -349,10 +349,10 @@ func (s *Snapshot) Needles(ctx context.Context, do func(n *needle.Needle) error)
 		}
 		n, buf := needle.Get(int(needle.Length(r.size, s.Version)))
 		defer n.Release()
-		if _, err := s.dat.ReadAt(buf, r.offset); err != nil {
+		if _, err := s.datFile.ReadAt(buf, r.offset); err != nil {
 			return fmt.Errorf("read volume %d at %d: %w", s.v.id, r.offset, err)
 		}
-		if err := s.v.decode(n, buf, Row{Size: r.size}); err != nil {
+		if err := s.v.decodeRecord(n, buf, Row{Size: r.size}); err != nil {
 			return s.v.corrupt(r.offset, err.Error())
 		}
 		if s.v.Expired(n, s.v.opts.Now()) {

@@ -97,7 +97,7 @@ type Store struct {
 	beside  []*Volume // by id; see CreateBeside
 	aside   []aside
 	stray   []aside  // shards without an index next to them; see isRead
-	avoid   []string // directories that get no new volumes
+	avoided []string // directories that get no new volumes
 	closed  bool
 }
 

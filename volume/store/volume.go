@@ -380,16 +380,16 @@ func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
 // the files. Closing twice is fine. Close ends Compact and waits for it; other
 // calls in progress are not waited for, and return errors.
 func (v *Volume) Close() error {
-	changed, err := v.close()
+	changed, err := v.closeWithoutDirSync()
 	if changed {
 		err = errors.Join(err, syncDirOf(v.opts.FS, v.base))
 	}
 	return err
 }
 
-// close is Close without the fsync of the directory, which many volumes may share.
+// closeWithoutDirSync is Close without the fsync of the directory, which many volumes may share.
 // changed reports whether that fsync is needed.
-func (v *Volume) close() (changed bool, err error) {
+func (v *Volume) closeWithoutDirSync() (changed bool, err error) {
 	if v.closed.Swap(true) {
 		return false, nil
 	}

@@ -73,13 +73,13 @@ func (s *Store) Watch(ctx context.Context, changed func(found []*Volume)) {
 	for i := range s.directories() {
 		all.Go(func() {
 			if d := s.await(ctx, i, changed); d != nil {
-				s.watch(ctx, d, func() { changed(nil) })
+				s.watchDir(ctx, d, func() { changed(nil) })
 			}
 		})
 	}
 }
 
-func (s *Store) watch(ctx context.Context, d *dataDir, changed func()) {
+func (s *Store) watchDir(ctx context.Context, d *dataDir, changed func()) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	var pending chan *condition // a look under way
