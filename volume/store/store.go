@@ -11,6 +11,25 @@
 // A Store is safe for concurrent use; so are its volumes, within the limits that
 // type Volume states. No call leaves a goroutine behind when it returns, unless a
 // disk does not answer.
+//
+// # Files of this package
+//
+//   - Directories: store.go and dir.go open them, watch.go and late.go track their
+//     health, and reserve.go keeps spare disk space.
+//   - Creating and removing copies: create.go, order.go, beside.go and ledger.go.
+//   - One copy: volume.go has the type, append.go writes, read.go reads (with hot.go
+//     and long.go), and snapshot.go gives a stable view.
+//   - The index in memory: index.go, chunk.go and image.go.
+//   - File formats: files.go, vif.go, replicate.go, sums.go and walk.go.
+//   - Crashes and damage: recover.go, damaged.go, fail.go and scrub.go.
+//   - Compaction: compact.go builds the new files, switch.go puts them in place.
+//   - foreign.go and apart.go read SeaweedFS's volumes as they are.
+//   - adopt*.go turn those volumes into copies of ours: they survey, merge or decode
+//     them, and set aside the files that are left over.
+//   - shards_*.go handle erasure coding: shards_foreign*.go for SeaweedFS's shards,
+//     the others for the shards of our own copies.
+//   - offline*.go work on a directory without a Store: inspect, check, fix, export
+//     and import.
 package store
 
 import (
