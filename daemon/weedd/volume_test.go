@@ -55,7 +55,7 @@ func TestVolumeListShowsWhatIsThere(t *testing.T) {
 	if code != 0 || said != "" {
 		t.Fatalf("exit code %d: %s", code, said)
 	}
-	for _, part := range []string{"VOLUME", "photos", "SeaweedFS", "bad: super block: version 4 is none of 1, 2, 3"} {
+	for _, part := range []string{"VOLUME", "photos", "SeaweedFS", "bad: super block: version 4 is not 1, 2 or 3"} {
 		if !strings.Contains(out, part) {
 			t.Errorf("no %q in\n%s", part, out)
 		}

@@ -21,7 +21,7 @@ const (
 	extTake      = ".wtake"   // the foreign files are being replaced by those
 )
 
-// Adoption says what a foreign volume is to become.
+// Adoption describes the copy that a foreign volume will become.
 type Adoption struct {
 	Copy       volume.CopyID
 	Spec       volume.Spec
@@ -40,12 +40,11 @@ type Adoption struct {
 	Begin func() error
 }
 
-// Adopt turns a foreign volume into a copy of ours (rule R15). Files that are
-// exactly as weedd would have written them become ours in place; bytes cut from
-// their end, and an index that had to be replaced, are kept in the folder
-// "aside". All others are written anew, with the records in the order of their
-// append times. Once the new files were read back, the originals are moved aside
-// as they are.
+// Adopt turns a foreign volume into a copy of ours (rule R15). Files that are exactly as
+// weedd would have written them become ours in place; bytes cut from their end, and an
+// index that had to be replaced, are kept in the folder "aside". All other files are
+// rewritten, with the records in the order of their append times. Once the new files have
+// been read back, the originals are moved aside unchanged.
 //
 // A crash leaves the volume either foreign, with all its bytes, or ours. Reads
 // go on meanwhile; the Volume that was foreign is closed at the end. Adopt may
@@ -103,7 +102,7 @@ func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, e
 	fresh, err := s.reopen(v)
 	if err == nil && v.Coded() {
 		if err := s.shelveParts(v, adoptedReason); err != nil { // they stay there, and are listed
-			s.opts.Log.Warn("shards in other directories stay where they are", "volume", v.id, "err", err)
+			s.opts.Log.Warn("could not set aside shards in other directories; they stay where they are", "volume", v.id, "err", err)
 		}
 	}
 	return fresh, err
@@ -134,10 +133,10 @@ func (s *Store) reopen(v *Volume) (*Volume, error) {
 func (s *Store) takeInPlace(v *Volume, a Adoption) error {
 	fs := s.opts.FS
 	if err := s.cutTail(v, a); err != nil {
-		return fmt.Errorf("cut what follows the last record: %w", err)
+		return fmt.Errorf("cut the bytes after the last record: %w", err)
 	}
 	if err := s.replaceIndex(v, a.Survey.idx); err != nil {
-		return fmt.Errorf("make the index anew: %w", err)
+		return fmt.Errorf("rebuild the index: %w", err)
 	}
 	c := checkpoint{
 		volume: v.id, copy: a.Copy, super: v.super.encode(), durable: a.Survey.end, committed: a.Survey.end,
@@ -167,7 +166,7 @@ func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 		if _, err := f.ReadAt(tail, end); err != nil {
 			return err
 		}
-		reason := fmt.Sprintf("bytes from offset %d to the end of %s%s, cut when it was adopted: they are no whole record", end, filepath.Base(v.base), extDat)
+		reason := fmt.Sprintf("bytes from offset %d to the end of %s%s, cut during adoption because they are not a complete record", end, filepath.Base(v.base), extDat)
 		if err := s.keep(v, "tail", tail, reason); err != nil {
 			return err
 		}
@@ -177,7 +176,7 @@ func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 	}
 	// What SeaweedFS wrote may only be in the page cache. If it cannot be synced the
 	// next attempt finds it there again, and its fsync succeeds. So that attempt has
-	// to write the files anew (rule R5).
+	// to rewrite the files (rule R5).
 	if err := f.Sync(); err != nil {
 		return errors.Join(err, s.opts.Ledger.fail(v.id, a.Copy, trust{SuperBlockSize, SuperBlockSize}))
 	}
@@ -194,7 +193,7 @@ func (s *Store) replaceIndex(v *Volume, rows []byte) error {
 		return err
 	}
 	if !missing && !slices.Equal(old, rows) {
-		if err := s.keep(v, filepath.Base(v.base)+extIdx, old, "the index as it was when the volume was adopted; it was made anew from the data"); err != nil {
+		if err := s.keep(v, filepath.Base(v.base)+extIdx, old, "the index as it was when the volume was adopted; the new one was rebuilt from the data"); err != nil {
 			return err
 		}
 	}
@@ -228,12 +227,12 @@ func (s *Store) shelve(d *dataDir, path, reason string) {
 // Open finishes what was begun. Without .wtake the files in the directory of new
 // files are of no use, and Open removes them.
 
-const adoptedReason = "files of SeaweedFS as they were when the volume was adopted; its records are in the volume now. To be deleted by hand"
+const adoptedReason = "SeaweedFS's files as they were when the volume was adopted; their records are in the volume now. Delete them by hand"
 
 // takeNew replaces the files of v by those that were built.
 func (s *Store) takeNew(v *Volume) error {
 	if err := s.syncForeign(v.base); err != nil {
-		return fmt.Errorf("sync the files of SeaweedFS, which are kept: %w", err)
+		return fmt.Errorf("sync SeaweedFS's files before setting them aside: %w", err)
 	}
 	folder, err := makeAside(s.opts.FS, v.dir, v.base, 0, adoptedReason)
 	if err != nil {
@@ -389,7 +388,7 @@ func (b *adoptBuilder) build(ctx context.Context) (err error) {
 // written.
 func (b *adoptBuilder) settle(ctx context.Context, picks []Pick) error {
 	if err := b.a.Settle(ctx); err != nil {
-		return fmt.Errorf("have no more files deleted from the shards: %w", err)
+		return fmt.Errorf("stop deletions from the shards: %w", err)
 	}
 	if !b.v.Held() {
 		return fmt.Errorf("%w: files may still be deleted from its shards", volume.ErrStale)
@@ -435,7 +434,7 @@ func (b *adoptBuilder) room(picks []Pick) error {
 	}
 	space, err := b.s.opts.FS.Space(b.v.dir.Path)
 	if err == nil && space.Free < need+b.s.opts.MinFree {
-		err = fmt.Errorf("%w: about %d bytes are needed to write its files anew, beside the old ones", volume.ErrNoSpace, need)
+		err = fmt.Errorf("%w: about %d bytes are needed to rewrite its files next to the old ones", volume.ErrNoSpace, need)
 	}
 	return err
 }
@@ -464,7 +463,7 @@ func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 	if n.Tombstone {
 		row.size = -1
 	} else if row.offset >= b.v.limit {
-		return fmt.Errorf("%w: the volume would be too long in version 3", volume.ErrNoSpace)
+		return fmt.Errorf("%w: the volume would be too large in format version 3", volume.ErrNoSpace)
 	}
 	from := len(b.buf)
 	buf, err := needle.Append(b.buf, &n)
@@ -523,7 +522,7 @@ func (b *adoptBuilder) verify(ctx context.Context, from int64, row int) error {
 			err = w.needle.DecodeStrict(rec)
 		}
 		if err == nil && (len(rows) == 0 || decodeRow(rows).offset != pos || volume.Key(binary.BigEndian.Uint64(rows)) != w.needle.Key) {
-			err = errors.New("it is not what the index says")
+			err = errors.New("it does not match the index")
 		}
 		if err != nil {
 			return fmt.Errorf("record at %d: %w", pos, err)

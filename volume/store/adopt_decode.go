@@ -25,8 +25,8 @@ type Decoding struct {
 	next int64 // where the record read last ends
 }
 
-// decodeAhead is how many bytes are read at once where records follow one another, so that
-// several shards are read at the same time.
+// decodeAhead is the read-ahead for consecutive records, in bytes. It lets several shards
+// be read at the same time.
 const decodeAhead = 4 << 20
 
 // Decode begins to read all of v. far returns access to the shards on other nodes, and wait
@@ -39,13 +39,13 @@ func (v *Volume) Decode(far func(context.Context) (erasure.Far, error), wait fun
 func (v *Volume) decodable() error {
 	switch {
 	case !v.Coded():
-		return fmt.Errorf("%w: volume %d is not in shards of SeaweedFS", volume.ErrStale, v.id)
+		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.id)
 	case v.Marked():
-		return fmt.Errorf("%w: volume %d: SeaweedFS was told that it takes no writes", volume.ErrReadOnly, v.id)
+		return fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.id)
 	case len(v.alien.far) > 0:
 		return fmt.Errorf("%w: volume %d is longer than 32 GiB", volume.ErrReadOnly, v.id)
 	case v.alien.blind && v.alien.learned.Load() == nil:
-		return fmt.Errorf("%w: volume %d: its super block was not read yet, which is on another node", volume.ErrUnavailable, v.id)
+		return fmt.Errorf("%w: volume %d: its super block is on another node and has not been read yet", volume.ErrUnavailable, v.id)
 	}
 	return nil
 }
@@ -102,8 +102,8 @@ func (d *Decoding) Picks(ctx context.Context) ([]Pick, error) {
 	return picks, nil
 }
 
-// Record reads one record, which is valid until the next call. It makes up for a damaged
-// shard.
+// Record reads one record, which is valid until the next call. If a shard is damaged, the
+// record is computed from the others.
 func (d *Decoding) Record(ctx context.Context, p Pick) ([]byte, error) {
 	rec, err := d.read(ctx, p.Offset, needle.Length(p.Size, d.v.super.version))
 	if err != nil {

@@ -12,12 +12,13 @@ import (
 	"weedd/volume/vfs"
 )
 
-// extHold is the suffix of a file that lists the nodes, one a line, for which a volume in
-// shards takes no deletions. The shards next to it are moved with the volume's other files.
+// extHold is the suffix of a file that lists nodes, one per line. While it lists any, the
+// volume in shards refuses deletions. Shards next to this file are moved with the
+// volume's other files.
 const extHold = ".whold"
 
 // errHeld refuses deletions while a node adopts the volume.
-var errHeld = fmt.Errorf("%w: it is about to become the cluster's own", volume.ErrUnavailable)
+var errHeld = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
 
 // Hold makes a volume in shards refuse deletions from now on, also after a restart, until
 // Release was called for each node that asked for it. Once Hold has returned, DeletedCoded
@@ -31,8 +32,8 @@ func (v *Volume) Hold(by volume.NodeID) error {
 	})
 }
 
-// Release takes Hold back for one node, which knows that it has made no volume of the shards. It
-// fails if the files here are already being replaced.
+// Release undoes Hold for one node, which must be sure that it has not built a volume
+// from the shards. It fails if the files here are already being replaced.
 func (v *Volume) Release(by volume.NodeID) error {
 	if begun, err := vfs.Exists(v.opts.FS, v.base+extTake); err != nil || begun {
 		return errors.Join(err, fmt.Errorf("%w: volume %d: its files are being replaced", volume.ErrStale, v.id))
@@ -55,7 +56,7 @@ func (v *Volume) setHeld(change func([]string) []string) error {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	if !v.Coded() {
-		return fmt.Errorf("%w: volume %d is not in shards of SeaweedFS", volume.ErrStale, v.id)
+		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.id)
 	}
 	v.mu.Lock()
 	was := v.alien.held
@@ -117,7 +118,7 @@ func (s *Store) shelveParts(v *Volume, reason string) (err error) {
 func (s *Store) shelvePart(base, reason string) error {
 	i := slices.IndexFunc(s.directories(), func(d *dataDir) bool { return d.Path == filepath.Dir(base) })
 	if i < 0 {
-		return fmt.Errorf("%w: %s is in no directory of this node", volume.ErrStale, base)
+		return fmt.Errorf("%w: %s is not in a data directory of this node", volume.ErrStale, base)
 	}
 	d := s.directories()[i]
 	if err := errors.Join(d.writable(s.opts.FS), s.markShards(base), s.syncForeign(base)); err != nil {

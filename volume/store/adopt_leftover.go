@@ -17,8 +17,8 @@ import (
 	"weedd/volume/vfs"
 )
 
-// onlyName is a file next to files of SeaweedFS that were moved aside. It lists
-// what is in them and not in their volume.
+// onlyName is a file next to SeaweedFS's files that were moved aside. It lists what they
+// contain and the adopted volume does not.
 const onlyName = "only-here.txt"
 
 // Contents lists the newest committed state of each key of a copy of ours, by
@@ -26,7 +26,7 @@ const onlyName = "only-here.txt"
 // volume.ErrStale if the volume was compacted meanwhile.
 func (v *Volume) Contents(ctx context.Context) ([]SurveyRow, error) {
 	if v.Foreign() {
-		return nil, fmt.Errorf("%w: volume %d is no copy of ours", volume.ErrStale, v.id)
+		return nil, fmt.Errorf("%w: volume %d is foreign", volume.ErrStale, v.id)
 	}
 	f := v.files.Load()
 	w, err := newWalker(f.dat, needle.V3, SuperBlockSize)
@@ -80,7 +80,7 @@ func (v *Volume) Left(ctx context.Context) ([]SurveyRow, error) {
 	if !errors.Is(err, volume.ErrCorrupt) {
 		return nil, err
 	}
-	v.log.Warn("files of SeaweedFS are damaged, and listed by their index", "volume", v.id, "err", err)
+	v.log.Warn("SeaweedFS's files are damaged; listing their contents from the index", "volume", v.id, "err", err)
 	var rows []SurveyRow
 	for key, at := range v.files.Load().index.all() {
 		if !at.live() {
@@ -114,12 +114,12 @@ func OnlyIn(left, has []SurveyRow) (only []SurveyRow) {
 	return only
 }
 
-// SetAsideLeft moves aside files of SeaweedFS that their volume no longer needs. The
-// folder gets a list of only, the rows that the volume does not have.
+// SetAsideLeft moves aside SeaweedFS's files once their volume no longer needs them. The
+// rows in only are those that the volume lacks; they are listed in a file in the folder.
 func (s *Store) SetAsideLeft(id volume.ID, reason string, only []SurveyRow) error {
 	v, err := s.Volume(id)
 	if err == nil && !v.Foreign() {
-		err = fmt.Errorf("%w: it is a copy of ours", volume.ErrStale)
+		err = fmt.Errorf("%w: the volume is not foreign", volume.ErrStale)
 	}
 	if err == nil {
 		lines := make([]string, 0, len(only))
@@ -129,7 +129,7 @@ func (s *Store) SetAsideLeft(id volume.ID, reason string, only []SurveyRow) erro
 		err = s.doom(id, 0, reason, lines)
 	}
 	if err != nil {
-		return fmt.Errorf("set aside files of SeaweedFS of volume %d: %w", id, err)
+		return fmt.Errorf("set aside SeaweedFS's files of volume %d: %w", id, err)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (r SurveyRow) same(o SurveyRow) bool {
 	return r.Deleted() && o.Deleted() || r.Size == o.Size && r.Sum == o.Sum
 }
 
-// Pick is a record of a merged volume: the row of one of its sources.
+// Pick is a record chosen for a merged volume: a row, and the source that it comes from.
 type Pick struct {
 	Source int
 	SurveyRow
@@ -53,7 +53,7 @@ func (e *MergeError) add(key volume.Key, why string) {
 func (e *MergeError) Error() string {
 	s := "copies contradict each other: " + strings.Join(e.Conflicts, "; ")
 	if e.More > 0 {
-		s += fmt.Sprintf("; and %d keys more", e.More)
+		s += fmt.Sprintf("; and %d more keys", e.More)
 	}
 	return s
 }
@@ -61,12 +61,11 @@ func (e *MergeError) Error() string {
 // Is makes a MergeError a volume.ErrExists.
 func (e *MergeError) Is(target error) bool { return target == volume.ErrExists }
 
-// Merge joins surveys of copies of one volume, each sorted by key, into the rows
-// of one volume, sorted by key (rule R16). The newest append time wins,
-// deletions included; if times do not tell, the file is kept. Of equal bodies
-// the one of the first source is taken. kept lists the keys that some source
-// does not know, or has deleted at a time that does not tell: these files may
-// come back from a delete, and should be listed.
+// Merge joins surveys of copies of one volume, each sorted by key, into the rows of one
+// volume, sorted by key (rule R16). The newest append time wins, deletions included; if
+// the times do not decide, the file is kept. Among equal bodies, the first source wins.
+// kept lists the keys that some source lacks, or has deleted at an unknown or equal time.
+// These files may have been deleted and now come back, so they should be reported.
 //
 // It fails with a *MergeError if a key has two cookies, or two contents and no
 // times to tell which is newer.
@@ -137,7 +136,7 @@ func newest(group []Pick) (best Pick, doubt bool, why string) {
 		case live < 0:
 			live = i
 		case !p.same(group[live].SurveyRow):
-			return best, false, "two contents, and no append times to tell which is newer"
+			return best, false, "different contents, and no append times to show which is newer"
 		}
 	}
 	if live < 0 {

@@ -12,7 +12,7 @@ import (
 	"weedd/volume/needle"
 )
 
-// Survey lists what a foreign volume has.
+// Survey lists the contents of a foreign volume.
 type Survey struct {
 	Rows []SurveyRow // the newest state of each key, by key
 	// Exact says that every byte is as weedd would have written it, and that
@@ -29,7 +29,7 @@ type Survey struct {
 func (v *Volume) Adoptable() error {
 	err := v.mergeable()
 	if err == nil && v.Marked() {
-		err = fmt.Errorf("%w: volume %d: SeaweedFS was told that it takes no writes", volume.ErrReadOnly, v.id)
+		err = fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.id)
 	}
 	return err
 }
@@ -39,9 +39,9 @@ func (v *Volume) Adoptable() error {
 func (v *Volume) mergeable() error {
 	switch {
 	case !v.Foreign():
-		return fmt.Errorf("%w: volume %d is ours", volume.ErrExists, v.id)
+		return fmt.Errorf("%w: volume %d is already a weedd copy", volume.ErrExists, v.id)
 	case v.ours:
-		return fmt.Errorf("%w: volume %d was ours, and another program has written to it since", volume.ErrExists, v.id)
+		return fmt.Errorf("%w: volume %d was a weedd copy, but another program has written to it since", volume.ErrExists, v.id)
 	case v.Fixed() != "":
 		return fmt.Errorf("%w: volume %d: %s", volume.ErrReadOnly, v.id, v.Fixed())
 	}
@@ -90,6 +90,7 @@ func (v *Volume) lastTime() uint64 {
 	return uint64(now.Add(timeAhead).UnixNano())
 }
 
+// surveyor is the state of one call of Volume.Survey.
 type surveyor struct {
 	*Survey
 	v       *Volume

@@ -23,7 +23,7 @@ func (v *Volume) Unmark() error {
 		err = v.put(extVif, b)
 	}
 	if err != nil {
-		return fmt.Errorf("volume %d: take the mark read-only out of its volume info: %w", v.id, err)
+		return fmt.Errorf("volume %d: remove the read-only mark from its volume info: %w", v.id, err)
 	}
 	v.unmarked.Store(true)
 	return nil

@@ -19,8 +19,7 @@ import (
 // indexSuffixes are those of the files that SeaweedFS keeps in that folder.
 var indexSuffixes = []string{extIdx, extNewIdx, extErasure, extDeleted, ".sdx", ".ldb", ".rdb"}
 
-// apartFS shows the files that some volumes have in the folder of indexes as if they were
-// in the data directory.
+// apartFS makes files in the index folder appear to be in the data directory.
 type apartFS struct {
 	vfs.FS
 	dir, index string          // both clean
@@ -29,7 +28,7 @@ type apartFS struct {
 
 // findApart decides how the foreign volumes of d are read. names are the files in d; it
 // returns them together with the indexes in the folder. If the folder cannot be read,
-// indexes are made up from the data.
+// indexes are rebuilt in memory from the data.
 func (s *Store) findApart(d *dataDir, names []string) []string {
 	d.foreign = &s.opts
 	if slices.ContainsFunc(s.opts.Dirs, func(other Dir) bool {
@@ -45,7 +44,7 @@ func (s *Store) findApart(d *dataDir, names []string) []string {
 	}
 	files, err := s.opts.FS.ReadDir(d.Index)
 	if err != nil {
-		s.opts.Log.Error("folder of indexes cannot be read: those of volumes of SeaweedFS are made up from the data", "dir", d.Path, "index", d.Index, "err", err)
+		s.opts.Log.Error("cannot read the index directory; indexes of SeaweedFS's volumes are rebuilt in memory from the data", "dir", d.Path, "index", d.Index, "err", err)
 		return names
 	}
 	fs := apartFS{s.opts.FS, filepath.Clean(d.Path), filepath.Clean(d.Index), map[string]bool{}}

@@ -22,7 +22,7 @@ const (
 
 // Append writes whole version 3 records, encoded as by package needle, at End
 // with one write. Their append times must rise. The records are pending until
-// Publish, and may be lost until Sync. If there is no room nothing is appended
+// Publish, and may be lost until Sync. If there is no space nothing is appended
 // and the error is volume.ErrNoSpace; after any other write error the copy has
 // failed.
 func (v *Volume) Append(records []byte) error {
@@ -35,7 +35,7 @@ func (v *Volume) Append(records []byte) error {
 	v.mu.Unlock()
 	if full {
 		if err := v.flushRows(); err != nil {
-			v.log.Warn("index rows are kept in memory for now", "volume", v.id, "err", err)
+			v.log.Warn("could not write index rows; keeping them in memory for now", "volume", v.id, "err", err)
 		}
 	}
 	rows, err := v.parse(records, end, last)
@@ -92,7 +92,7 @@ func (v *Volume) checkpointAfter(end, bytes int64) error {
 	}
 	v.tried.Store(end)
 	if err := v.Checkpoint(); err != nil && v.Failed() == nil {
-		v.log.Warn("no checkpoint; recovery would take longer", "volume", v.id, "err", err)
+		v.log.Warn("could not write a checkpoint; recovery would take longer", "volume", v.id, "err", err)
 	}
 	return v.Failed()
 }
@@ -161,7 +161,7 @@ func (v *Volume) appendFailed(end int64, err error) error {
 }
 
 // Sync makes everything appended before the call durable and returns how much
-// that is. If the fsync fails the copy has failed for good: the kernel may have
+// that is. If the fsync fails the copy has failed permanently: the kernel may have
 // dropped the pages that it could not write, and the next fsync would report
 // success. With sync "os" Sync does nothing.
 func (v *Volume) Sync() (durable int64, err error) {
@@ -300,9 +300,9 @@ func (v *Volume) syncAndCheckpoint() error {
 	return v.saveCheckpoint(c)
 }
 
-// syncFiles makes durable what is appended and the rows of what is published, and
-// returns the checkpoint that says so. The writer may go on meanwhile, so the order
-// matters: first write the rows, all of them of durable records; then note what is
+// syncFiles fsyncs the appended records and the rows of published ones, and returns the
+// checkpoint that describes them. The writer may go on meanwhile, so the order matters:
+// first write the rows, all of which belong to durable records; then note what is
 // committed and durable; only then sync, which makes all of it true.
 func (v *Volume) syncFiles(closing bool) (*checkpoint, error) {
 	if _, err := v.syncAppended(); err != nil {
@@ -390,7 +390,7 @@ func (v *Volume) nextCheckpoint(end int64) (*checkpoint, error) {
 		rows: v.idxSynced / rowSize, appended: v.published, boot: v.boot, sums: v.sumsAtLocked(v.committed, v.shown),
 	}
 	if c.committed > c.durable { // published while it was about to be cut
-		return nil, fmt.Errorf("%w: checkpoint of volume %d: %d bytes are committed, %d are to be kept", volume.ErrStale, v.id, c.committed, c.durable)
+		return nil, fmt.Errorf("%w: checkpoint of volume %d: %d bytes are committed, but only %d would be kept", volume.ErrStale, v.id, c.committed, c.durable)
 	}
 	return c, nil
 }
@@ -405,7 +405,7 @@ func (v *Volume) shorten(end int64) error {
 }
 
 // Cut removes everything from end on, in memory and durably on disk. end must
-// be a record boundary and not below Committed. If there is no room for a new
+// be a record boundary and not below Committed. If there is no space for a new
 // checkpoint nothing changes; the error is as for AddEpoch.
 func (v *Volume) Cut(end int64) error {
 	v.noteMu.Lock()

@@ -127,7 +127,7 @@ func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*dataDir, error) {
 		}
 	}
 	if best < 0 {
-		return nil, fmt.Errorf("%w: no other directory of disk type %q has room", volume.ErrNoSpace, disk)
+		return nil, fmt.Errorf("%w: no other directory of disk type %q has free space", volume.ErrNoSpace, disk)
 	}
 	return dirs[best], nil
 }

@@ -30,7 +30,7 @@ const (
 	graceMost  = time.Hour
 )
 
-// compactionBuild is a pair of new files, being written or ready.
+// compactionBuild is the new .dat and .idx of a compaction, being written or ready.
 type compactionBuild struct {
 	Compaction
 	dat, idx output
@@ -52,14 +52,14 @@ type compactionBuild struct {
 // built is removed. Appends, publishes and reads go on meanwhile.
 //
 // Called again with the same c it continues up to what is committed by then, and
-// does nothing once the files are ready. With another c it begins anew, unless
+// does nothing once the files are ready. With another c it starts over, unless
 // files are ready, which is volume.ErrExists.
 //
 // repair, if it is not nil, fetches a record that fails its check from another
 // copy. It returns a whole record of that length, or an error. volume.ErrCorrupt
 // means that no copy has a good one: the record is then copied as it is, as
 // happens without repair. Any other error ends Compact. A repaired record is
-// corrected in the old file as well. If the disk has no room the error is
+// corrected in the old file as well. If the disk has no space the error is
 // volume.ErrNoSpace, and only the compaction ends.
 func (v *Volume) Compact(ctx context.Context, c Compaction, repair func(offset, length int64) ([]byte, error)) (err error) {
 	ctx, stop := context.WithCancel(ctx)
@@ -75,7 +75,7 @@ func (v *Volume) Compact(ctx context.Context, c Compaction, repair func(offset, 
 	}
 	if ready != nil {
 		if !equal(ready.Compaction, c) {
-			return fmt.Errorf("compact volume %d: %w: other new files are ready", v.id, volume.ErrExists)
+			return fmt.Errorf("compact volume %d: %w: the files of another compaction are ready", v.id, volume.ErrExists)
 		}
 		return nil
 	}
@@ -106,13 +106,13 @@ func (v *Volume) compactable(c Compaction) error {
 	v.mu.Unlock()
 	switch {
 	case v.coding.kept.Load() != nil:
-		return fmt.Errorf("%w: there are shards of the volume", volume.ErrStale)
+		return fmt.Errorf("%w: the volume has shards", volume.ErrStale)
 	case uint16(c.Generation) != revision+1:
 		return fmt.Errorf("%w: generation %d does not follow revision %d", volume.ErrStale, c.Generation, revision)
 	case c.At < SuperBlockSize || c.At > committed:
-		return fmt.Errorf("%w: offset %d of %d committed bytes", volume.ErrStale, c.At, committed)
+		return fmt.Errorf("%w: offset %d is outside the %d committed bytes", volume.ErrStale, c.At, committed)
 	case c.Clock.After(v.opts.Now().Add(clockAhead)):
-		return fmt.Errorf("%w: the clock given, %s, is more than %s ahead of the one here", volume.ErrBadRequest, c.Clock, clockAhead)
+		return fmt.Errorf("%w: the given time, %s, is more than %s ahead of this node's clock", volume.ErrBadRequest, c.Clock, clockAhead)
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (v *Volume) begin(c Compaction) error {
 }
 
 // roomForNew returns volume.ErrNoSpace if new files may not fit next to the old ones. On a
-// nearly full disk a compaction is what frees room, so no more has to stay free than the
+// nearly full disk a compaction is what frees space, so no more has to stay free than the
 // new files take.
 func (v *Volume) roomForNew() error {
 	space, err := v.opts.FS.Space(v.base + extDat)
@@ -172,7 +172,7 @@ func (v *Volume) roomForNew() error {
 	if fits() {
 		return nil
 	}
-	return fmt.Errorf("%w: new files may take %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
+	return fmt.Errorf("%w: the new files need up to %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
 }
 
 // takeLive copies what is live at b.At.
@@ -322,7 +322,7 @@ func fits(n *needle.Needle, row indexRow, rec []byte) error {
 		return err
 	}
 	if n.Key != row.key || needle.ParseHeader(rec).Size != max(row.size, 0) || n.Tombstone != (row.size < 0) {
-		return errors.New("the record is not the one that the index means")
+		return errors.New("the record does not match its index row")
 	}
 	return nil
 }
@@ -336,12 +336,12 @@ func (v *Volume) repairForCompaction(n *needle.Needle, row indexRow, bad []byte,
 		rec, err = repair(row.offset, row.end(needle.V3)-row.offset)
 		if err == nil {
 			if err := fits(n, row, rec); err != nil {
-				return nil, false, fmt.Errorf("%w; another copy has: %w", failed, err)
+				return nil, false, fmt.Errorf("%w; the record from another copy is bad, too: %w", failed, err)
 			}
 			return rec, true, v.Repair(row.offset, rec)
 		}
 		if !errors.Is(err, volume.ErrCorrupt) {
-			return nil, false, fmt.Errorf("%w; ask another copy: %w", failed, err)
+			return nil, false, fmt.Errorf("%w; fetch it from another copy: %w", failed, err)
 		}
 	}
 	if bad == nil {
@@ -388,7 +388,7 @@ func (v *Volume) finish(end int64) (*mark, error) {
 	has, committed, super := v.end, v.committed, v.super
 	v.mu.Unlock()
 	if end != has || end != committed {
-		return nil, fmt.Errorf("%w: at %d; the volume ends at %d, %d bytes are committed", volume.ErrStale, end, has, committed)
+		return nil, fmt.Errorf("%w: asked to finish at %d, but the volume ends at %d and %d bytes are committed", volume.ErrStale, end, has, committed)
 	}
 	if err := v.takeTo(context.Background(), end, nil, nil); err != nil {
 		return nil, err
@@ -531,7 +531,7 @@ func (r *rowReader) next(pos int64) (indexRow, error) {
 	}
 	row := decodeRow(r.buf)
 	if row.offset != pos {
-		return indexRow{}, fmt.Errorf("the index has a row for %d where one for %d is due", row.offset, pos)
+		return indexRow{}, fmt.Errorf("the index has a row for offset %d, expected %d", row.offset, pos)
 	}
 	r.buf, r.off = r.buf[rowSize:], r.off+rowSize
 	return row, nil
@@ -567,7 +567,7 @@ type output struct {
 	buf    []byte
 }
 
-// open opens a file that is there already.
+// open opens an existing file.
 func (o *output) open(fs vfs.FS, path string) (err error) {
 	if o.f != nil {
 		return nil
@@ -615,7 +615,7 @@ func (o *output) sync() error {
 	return o.f.Sync()
 }
 
-// pacer limits work to a number of bytes a second. A nil one does not.
+// pacer limits work to a number of bytes per second. A nil pacer sets no limit.
 type pacer struct {
 	rate int64
 	due  time.Time // when all that was counted should have been done

@@ -15,11 +15,11 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Create durably makes a new, empty copy of a volume in the directory of the right disk
-// type that has the most room. It fails with volume.ErrExists if any file of that
-// volume is here, served or set aside (rule R6), with volume.ErrNoSpace if no directory
-// has a slot and room, and with volume.ErrUnavailable if the disk does not answer.
-// Nothing is made then.
+// Create durably creates an empty copy of a volume. Among the directories of the right
+// disk type it picks the one with the most free space per volume. It fails with
+// volume.ErrExists if any file of that volume is here, served or set aside (rule R6),
+// with volume.ErrNoSpace if no directory has a slot and free space, and with
+// volume.ErrUnavailable if the disk does not answer. Nothing is created then.
 func (s *Store) Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Volume, error) {
 	return s.make(id, spec, copy, false)
 }
@@ -83,7 +83,7 @@ func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume
 	case closed:
 		return nil, errors.Join(volume.ErrClosed, v.closeFiles())
 	}
-	s.opts.Log.Warn("a copy that was made too late is removed", "volume", id, "copy", copy, "dir", d.Path)
+	s.opts.Log.Warn("removing a copy whose creation finished too late", "volume", id, "copy", copy, "dir", d.Path)
 	return nil, errors.Join(errLate, v.closeFiles(), removeFiles(s.opts.FS, base))
 }
 
@@ -204,7 +204,7 @@ func (s *Store) Remove(id volume.ID, copy volume.CopyID) error {
 // known; errors are as for Remove.
 func (s *Store) SetAsideCopy(id volume.ID, copy volume.CopyID, reason string) error {
 	if reason == "" {
-		reason = "set aside by order"
+		reason = "set aside on request"
 	}
 	if err := s.doom(id, copy, reason, nil); err != nil {
 		return fmt.Errorf("set aside copy %s of volume %d: %w", copy, id, err)
@@ -269,7 +269,7 @@ func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *dataDir
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if copy == 0 && !foreign {
-		return nil, "", nil, fmt.Errorf("%w: not a copy of ours", volume.ErrBadRequest)
+		return nil, "", nil, fmt.Errorf("%w: foreign files cannot be removed or changed", volume.ErrBadRequest)
 	}
 	err = volume.ErrNoVolume
 	if v := s.volumes[id]; v != nil {
@@ -349,8 +349,8 @@ func shardSuffixes() []string {
 	return suffixes
 }
 
-// filesOf lists the files of the volume at base. Shards are among them if .wcode is there, for a
-// copy of ours, or .whold, for files of SeaweedFS that are to make way for one.
+// filesOf lists the files of the volume at base. It includes shards if .wcode exists (a
+// copy of ours) or .whold does (SeaweedFS's files that a copy of ours will replace).
 func filesOf(fs vfs.FS, base string) ([]string, error) {
 	names, err := fs.ReadDir(filepath.Dir(base))
 	if err != nil {
@@ -416,7 +416,7 @@ func (s *Store) movedAside(d *dataDir) (list []aside, err error) {
 		}
 		reason, err := vfs.ReadFile(s.opts.FS, filepath.Join(path, reasonName))
 		if err != nil {
-			reason = []byte("no reason is known")
+			reason = []byte("reason unknown")
 		}
 		list = append(list, aside{dir: d, path: path, reason: strings.TrimSpace(string(reason)), only: readOnly(s.opts.FS, path)})
 	}

@@ -32,7 +32,7 @@ type dataDir struct {
 	watched
 }
 
-// openDir locks a directory and checks that it is one of ours. The dir that it
+// openDir locks a directory and checks that it is one of ours. The dataDir that it
 // returns is never nil.
 func openDir(fs vfs.FS, spec Dir) (*dataDir, error) {
 	d := &dataDir{Dir: spec, watched: watched{sooner: make(chan struct{}, 1)}}
@@ -42,7 +42,7 @@ func openDir(fs vfs.FS, spec Dir) (*dataDir, error) {
 		return d, fmt.Errorf("data directory %s: %w", spec.Path, err)
 	}
 	if !marked && !spec.Init {
-		return d, fmt.Errorf("data directory %s has no marker file %s: is its disk mounted? If it is to be taken into use as it is, make that file", spec.Path, MarkerName)
+		return d, fmt.Errorf("data directory %s has no marker file %s: is its disk mounted? To use the directory as it is, create that file", spec.Path, MarkerName)
 	}
 	if !marked {
 		if err := makeDir(fs, spec.Path); err != nil {
@@ -51,7 +51,7 @@ func openDir(fs vfs.FS, spec Dir) (*dataDir, error) {
 	}
 	if d.lock, err = fs.Lock(marker); err != nil {
 		if errors.Is(err, vfs.ErrLocked) {
-			err = fmt.Errorf("%w: another weedd runs on it", err)
+			err = fmt.Errorf("%w: another weedd is using it", err)
 		}
 		return d, fmt.Errorf("data directory %s: %w", spec.Path, err)
 	}

@@ -37,13 +37,13 @@ func (v *Volume) fail(err error) error {
 	if !v.setFailed(err) {
 		return v.Failed()
 	}
-	v.log.Error("copy failed and takes no more writes", "volume", v.id, "copy", v.copy, "err", err)
+	v.log.Error("copy failed and accepts no more writes", "volume", v.id, "copy", v.copy, "err", err)
 	t := v.trust()
 	if err := v.opts.Ledger.fail(v.id, v.copy, t); err != nil {
-		v.log.Error("a failed copy could not be marked in the ledger of this node", "volume", v.id, "copy", v.copy, "err", err)
+		v.log.Error("could not record a failed copy in this node's ledger", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	if err := v.put(extFail, v.encodeFailMark(t, err.Error())); err != nil {
-		v.log.Warn("a failed copy could not be marked beside its files", "volume", v.id, "copy", v.copy, "err", err)
+		v.log.Warn("could not write the failure mark next to a failed copy", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	return v.Failed()
 }
@@ -62,13 +62,13 @@ func (v *Volume) trust() trust {
 
 // failUntilReopened is fail for a change that may be half done, and that the next
 // Open finishes or undoes. If the error is a passing one, such as a full disk,
-// the copy is not lost for good.
+// the copy is not lost permanently.
 func (v *Volume) failUntilReopened(err error) error {
 	if passing(err) == nil {
 		return v.fail(err)
 	}
 	if v.setFailed(err) {
-		v.log.Error("copy takes no more writes until it is opened again", "volume", v.id, "copy", v.copy, "err", err)
+		v.log.Error("copy accepts no more writes until it is reopened", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	return v.Failed()
 }
@@ -98,7 +98,7 @@ func (v *Volume) recallFailure() error {
 	}
 	if t, failed := v.opts.Ledger.failed(v.id, v.copy); failed {
 		v.trusted = trust{min(v.trusted.committed, t.committed), min(v.trusted.durable, t.durable)}
-		v.setFailed(errors.New("in an earlier run, by the ledger of this node"))
+		v.setFailed(errors.New("in an earlier run, according to this node's ledger"))
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (v *Volume) encodeFailMark(t trust, reason string) []byte {
 func (v *Volume) decodeFailMark(b []byte) (t trust, reason string) {
 	none := trust{SuperBlockSize, SuperBlockSize}
 	if len(b) < failHeader1+4 || string(b[:8]) != failMagic || !sumFits(b) || volume.CopyID(binary.BigEndian.Uint64(b[16:])) != v.copy {
-		return none, "the mark that says why cannot be read"
+		return none, "the failure mark with the reason cannot be read"
 	}
 	at := func(off int) int64 { return int64(binary.BigEndian.Uint64(b[off:])) }
 	switch format := binary.BigEndian.Uint16(b[8:]); {
@@ -126,7 +126,7 @@ func (v *Volume) decodeFailMark(b []byte) (t trust, reason string) {
 	case format == failFormat && len(b) >= failHeader+4:
 		return trust{at(24), at(32)}, string(b[failHeader : len(b)-4])
 	default:
-		return none, fmt.Sprintf("the mark that says why is of format %d, which this program does not know", format)
+		return none, fmt.Sprintf("the failure mark with the reason has unknown format %d", format)
 	}
 }
 

@@ -68,10 +68,10 @@ func decodeSuperBlock(b []byte) (superBlock, error) {
 		revision:  binary.BigEndian.Uint16(b[4:]),
 	}
 	if s.version < needle.V1 || s.version > needle.V3 {
-		return s, fmt.Errorf("super block: version %d is none of 1, 2, 3", s.version)
+		return s, fmt.Errorf("super block: version %d is not 1, 2 or 3", s.version)
 	}
 	if n := binary.BigEndian.Uint16(b[6:]); n != 0 {
-		return s, fmt.Errorf("super block: %d extra bytes, which nobody knows how to read", n)
+		return s, fmt.Errorf("super block: %d extra bytes, which are not supported", n)
 	}
 	return s, nil
 }
@@ -170,7 +170,7 @@ func decodeCopy(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart, err
 		return 0, nil, errors.New("copy file: header fails its checksum")
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != copyFormat {
-		return 0, nil, fmt.Errorf("copy file: format %d is newer than this program", f)
+		return 0, nil, fmt.Errorf("copy file: format %d is newer than this program supports", f)
 	}
 	if v := volume.ID(binary.BigEndian.Uint32(b[12:])); v != id {
 		return 0, nil, fmt.Errorf("copy file: belongs to volume %d", v)
@@ -237,7 +237,7 @@ func decodeCheckpoint(b []byte) (*checkpoint, error) {
 		return nil, errors.New("checkpoint: fails its checksum")
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != ckptFormat {
-		return nil, fmt.Errorf("checkpoint: format %d is newer than this program", f)
+		return nil, fmt.Errorf("checkpoint: format %d is newer than this program supports", f)
 	}
 	u64 := func(off int) uint64 { return binary.BigEndian.Uint64(b[off:]) }
 	c := &checkpoint{
@@ -247,7 +247,7 @@ func decodeCheckpoint(b []byte) (*checkpoint, error) {
 	c.sums = sums{end: c.committed, last: binary.BigEndian.Uint32(b[72:])}
 	n := int64(binary.BigEndian.Uint32(b[76:]))
 	if int64(len(b)) != ckptHeader+4*n+4 || c.committed < SuperBlockSize || c.durable < c.committed || n != c.committed/sumBlock || c.rows > math.MaxInt64/rowSize {
-		return nil, errors.New("checkpoint: does not add up")
+		return nil, errors.New("checkpoint: inconsistent contents")
 	}
 	for i := range n {
 		c.sums.blocks = append(c.sums.blocks, binary.BigEndian.Uint32(b[ckptHeader+4*i:]))

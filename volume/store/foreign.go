@@ -18,12 +18,12 @@ import (
 // the end of a compaction.
 const vacuumCookie volume.Cookie = 0x12345678
 
-// alien is what only volumes of SeaweedFS have. It is set when they are opened.
+// alien is the state that only SeaweedFS's volumes have. It is set when they are opened.
 type alien struct {
 	far     []*index // for offsets that a place has no room for; see enterForeign
 	wide    bool     // the rows of .idx have 5-byte offsets
 	expires int64    // seconds since 1970 after which the whole volume has expired; 0 is never
-	marked  bool     // .vif says that it takes no writes
+	marked  bool     // .vif marks the volume read-only
 	rows    int64    // number of rows in .idx or, if lacking is set, of those that makeRows makes
 	lacking bool     // .idx lacks rows for records in .dat
 	coded
@@ -44,7 +44,7 @@ func (v *Volume) Fixed() string {
 	return ""
 }
 
-// Marked reports whether SeaweedFS was told that a foreign volume takes no writes.
+// Marked reports whether a foreign volume is marked read-only in SeaweedFS.
 func (v *Volume) Marked() bool { return v.alien.marked && !v.unmarked.Load() }
 
 // loadForeign reads a volume that SeaweedFS wrote, or one of ours that it wrote
@@ -75,7 +75,7 @@ func (v *Volume) loadForeign() error {
 		return err
 	}
 	if pos < size {
-		v.log.Warn("volume has bytes at its end that are no record", "volume", v.id, "offset", pos, "bytes", size-pos)
+		v.log.Warn("volume ends with bytes that are not a record", "volume", v.id, "offset", pos, "bytes", size-pos)
 	}
 	v.files.Store(newFiles(v.dat(), x))
 	v.end, v.durable, v.committed = pos, pos, pos
@@ -177,10 +177,10 @@ func (v *Volume) enterRows(x *index, rows []indexRow, w *walker) (int64, error) 
 	return pos, nil
 }
 
-// enterBetween enters the records between that of the row last, if there is
-// one, and that at to. If a row does not match its record, nobody knows where
-// the next one begins. To search for it within a file would be to believe what
-// a client wrote there.
+// enterBetween enters the records that lie after the record of the row last, if any, and
+// before offset to. If a row does not match its record, the start of the next record is
+// unknown. It is not searched for, because a client's file may contain bytes that look
+// like a record.
 func (v *Volume) enterBetween(x *index, w *walker, last indexRow, to int64) error {
 	from := int64(SuperBlockSize)
 	if last.offset > 0 {
@@ -196,7 +196,7 @@ func (v *Volume) enterBetween(x *index, w *walker, last indexRow, to int64) erro
 	}
 	pos, err := v.walkForeign(x, w, from, to)
 	if err == nil && pos < to {
-		v.log.Warn("volume has bytes that are no record", "volume", v.id, "offset", pos, "bytes", to-pos)
+		v.log.Warn("volume has bytes that are not a record", "volume", v.id, "offset", pos, "bytes", to-pos)
 	}
 	return err
 }
@@ -432,8 +432,8 @@ func finishCompaction(fs vfs.FS, base string) error {
 	return syncDirOf(fs, base)
 }
 
-// derived are the suffixes of what SeaweedFS makes from .idx, and would still
-// believe after .idx was replaced.
+// derived are the suffixes of files that SeaweedFS builds from .idx, and would still
+// trust after .idx was replaced.
 var derived = []string{".ldb", ".rdb"}
 
 // removeAll removes a file, or a directory of files, if it is there.

@@ -20,7 +20,7 @@ const (
 	hotFor     = time.Second
 )
 
-// hotRecord is a record of a .dat, which it does not keep open.
+// hotRecord is a cached record. It does not keep its .dat open.
 type hotRecord struct {
 	file   uint64
 	offset int64

@@ -47,7 +47,7 @@ const (
 	imageAfter   = 1 << 18
 )
 
-// image is the content of the file.
+// image is the content of a .widx file.
 type image struct {
 	super     [SuperBlockSize]byte
 	committed int64 // bytes of .dat that the index covers
@@ -58,7 +58,7 @@ type image struct {
 	changes   []entry // since the chunks were made; the last of a key counts
 }
 
-// imageState is what a volume knows of its image.
+// imageState tracks a volume's index image.
 type imageState struct {
 	saved atomic.Int64 // rows of the one on disk
 	mu    sync.Mutex   // held while it is written
@@ -107,7 +107,7 @@ func (v *Volume) saveImage(closing bool) {
 	}
 	if err := v.writeImage(d, stop); err != nil {
 		if !stop() {
-			v.log.Warn("no image of the index; the next start would take longer", "volume", v.id, "err", err)
+			v.log.Warn("could not write the index image; the next start may take longer", "volume", v.id, "err", err)
 		}
 		return
 	}
@@ -193,13 +193,13 @@ func (m *image) encode(to io.Writer, id volume.ID, copy volume.CopyID, stop func
 }
 
 // errNoImage says that an image does not belong to the files next to it.
-var errNoImage = errors.New("image of the index: is not of these files")
+var errNoImage = errors.New("index image: does not belong to these files")
 
 // decodeImage reads an image of size bytes. fits checks the header before the
 // rest is read.
 func decodeImage(f io.ReaderAt, size int64, id volume.ID, copy volume.CopyID, fits func(*image) error) (*image, error) {
 	if size < imageHeader+4 {
-		return nil, errors.New("image of the index: is cut short")
+		return nil, errors.New("index image: truncated")
 	}
 	sum := &summing{r: io.NewSectionReader(f, 0, size-4)}
 	r := bufio.NewReaderSize(sum, imageBuffer)
@@ -215,7 +215,7 @@ func decodeImage(f io.ReaderAt, size int64, id volume.ID, copy volume.CopyID, fi
 			return nil, err
 		}
 		if i > 0 && m.chunks[i].first <= m.chunks[i-1].first {
-			return nil, errors.New("image of the index: chunks are out of order")
+			return nil, errors.New("index image: chunks are out of order")
 		}
 	}
 	var b [imageChange]byte
@@ -225,17 +225,17 @@ func decodeImage(f io.ReaderAt, size int64, id volume.ID, copy volume.CopyID, fi
 		}
 		m.changes[i] = entry{volume.Key(binary.BigEndian.Uint64(b[:])), packedPlace(binary.BigEndian.Uint64(b[8:]))}
 		if m.changes[i].at == 0 {
-			return nil, errors.New("image of the index: a change without a place")
+			return nil, errors.New("index image: a change has no location")
 		}
 	}
 	if _, err := r.ReadByte(); err != io.EOF {
-		return nil, fmt.Errorf("image of the index: bytes after its end (%w)", err)
+		return nil, fmt.Errorf("index image: bytes after its end (%w)", err)
 	}
 	if _, err := f.ReadAt(b[:4], size-4); err != nil {
 		return nil, err
 	}
 	if binary.BigEndian.Uint32(b[:]) != sum.sum {
-		return nil, errors.New("image of the index: fails its checksum")
+		return nil, errors.New("index image: fails its checksum")
 	}
 	return m, nil
 }
@@ -252,7 +252,7 @@ func decodeImageHeader(r io.Reader, size int64, id volume.ID, copy volume.CopyID
 	}
 	chunks, changes := int64(u32(52)), int64(u32(56))
 	if imageHeader+chunks*imageChunk+changes*imageChange+4 > size {
-		return nil, errors.New("image of the index: is cut short")
+		return nil, errors.New("index image: truncated")
 	}
 	return &image{
 		super: [SuperBlockSize]byte(b[24:]), committed: int64(u64(32)), rows: int64(u64(40)), sum: u32(48),
@@ -272,7 +272,7 @@ func decodeChunk(r io.Reader) (*chunk, error) {
 		offset: be.Uint32(b[24:]), n: uint32(be.Uint16(b[28:])), keyBits: b[30], offsetBits: b[31], sizeBits: b[32], exact: b[33] == 1,
 	}
 	if c.n < 1 || c.n > chunkMax || c.keyBits > 64 || c.offsetBits > 32 || c.sizeBits > 32 || c.exact && (c.keyBits > 62 || c.step >= 1<<62) {
-		return nil, errors.New("image of the index: a chunk does not add up")
+		return nil, errors.New("index image: inconsistent chunk")
 	}
 	c.data = make([]byte, c.length())
 	_, err := io.ReadFull(r, c.data[:len(c.data)-chunkPad])
@@ -311,7 +311,7 @@ func (r *recovery) loadImage() error {
 	}
 	m, err := decodeImage(f, size, v.id, v.copy, r.imageFits)
 	if err = errors.Join(err, f.Close()); err != nil {
-		v.log.Info("image of the index is not used", "volume", v.id, "err", err)
+		v.log.Info("ignoring the index image", "volume", v.id, "err", err)
 		return nil
 	}
 	r.index, v.counts = m.index(), m.counts

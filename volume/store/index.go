@@ -10,11 +10,11 @@ import (
 	"weedd/volume"
 )
 
-// packedPlace says where the newest record of a key is, packed as in a row of .idx:
-// the offset divided by 8 in the upper half, the size of the body in the lower.
-// The size of a deleted file is inverted, so that its data can still be found
-// until a compaction; -1 stands for a deleted empty file, or for one of which
-// nothing is known. A place is never 0, as only the super block is at offset 0.
+// packedPlace says where the newest record of a key is, packed as in a row of .idx: the
+// offset divided by 8 in the upper half, the size of the body in the lower. The size of a
+// deleted file is inverted, so that its data can still be found until a compaction; -1
+// stands for a deleted file that was empty or is unknown. A place is never 0, as only the
+// super block is at offset 0.
 type packedPlace uint64
 
 func placeOf(offset int64, size int32) packedPlace {
@@ -51,10 +51,10 @@ func (p packedPlace) replacedBy(offset int64, size int32) packedPlace {
 // recent changes. One goroutine at a time may set. Any number may get at the
 // same time, without waiting and without allocating.
 //
-// A full table is merged into the chunks in small steps, one with each
-// following set, so no set takes long. Until that is done readers look into it,
-// too: first into recent, then merging, then the chunks. So a chunk may be
-// replaced while they look: they have already found what is new in it.
+// A full table is merged into the chunks in small steps, one with each following set, so
+// no set takes long. Until that is done, readers search it, too: first recent, then
+// merging, then the chunks. So a chunk may be replaced during a search: the reader has
+// already seen the chunk's new entries in merging.
 type index struct {
 	view atomic.Pointer[indexView]
 

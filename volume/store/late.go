@@ -159,7 +159,7 @@ func (s *Store) tryAgain(i int, was *dataDir) (served []*Volume, news bool) {
 	}
 	if err == nil {
 		s.take(d, f)
-		s.opts.Log.Info("data directory is there now, and in use", "dir", d.Path, "volumes", len(ours))
+		s.opts.Log.Info("data directory is now available and in use", "dir", d.Path, "volumes", len(ours))
 		for _, v := range s.all() {
 			if slices.Contains(ours, v) {
 				served = append(served, v)

@@ -14,27 +14,27 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Ledger records which copies of volumes were ever made on this node, and which
-// of them failed. Its file is the node's own and not on the disks, because a
-// disk can be replaced or come back with less than it had. Whatever the disks
-// say, a copy must not be made a second time under its id, nor be written again
-// after a failed fsync (rules R5 and R6). Safe for concurrent use.
+// Ledger records which copies were ever created on this node, and which of them failed.
+// Its file is kept with the node's own state, not with the volumes, because a disk can be
+// replaced or come back with less than it had. Whatever is on the disks, a copy must not
+// be created twice under the same id, nor be written again after a failed fsync (rules R5
+// and R6). Safe for concurrent use.
 //
 // The file is a header and records of 32 bytes, appended and synced one by one:
 //
 //	8 "weedldgr" | 2 format, 1 | 18 zero | 4 CRC-32C of the 28 bytes before
 //	1 kind | 3 zero | 4 volume | 8 copy | 8 number | 4 durable | 4 CRC-32C of the 28 bytes before
 //
-// The number is the version of the entry that ordered the copy or, for a failed
-// copy, how many of its bytes were committed. durable is how many bytes were
-// durable when it failed, divided by 8; 0 means as many as were committed. An
-// incomplete last record was promised to nobody and is ignored. A bad record
-// before the last is damage: nobody knows what it said, so the ledger is refused.
+// The number is the version of the entry that ordered the copy or, for a failed copy, how
+// many of its bytes were committed. durable is how many bytes were durable when it
+// failed, divided by 8; 0 means as many as were committed. An incomplete last record was
+// never acknowledged and is ignored. A bad record before the last is damage: its contents
+// are unknown, so the ledger is refused.
 //
-// There is one record for each copy that is on this node or that the newest entry
-// known to this node names, and one more for each that failed. As ids are random,
-// a copy that an entry of a higher version does not name can never be named
-// again. It is left out when the file is next opened.
+// There is one record for each copy that is on this node or is named by the newest entry
+// that this node knows, and one more for each copy that failed. Ids are random, so once a
+// newer entry drops a copy, no entry can name it again. Such a copy is left out when the
+// file is next opened.
 type Ledger struct {
 	fs   vfs.FS
 	path string
@@ -42,7 +42,7 @@ type Ledger struct {
 	mu     sync.Mutex
 	copies map[volume.ID][]ledgerCopy // never empty lists
 	end    int64                      // of the file
-	torn   bool                       // it is uncertain what the disk has: the file is written anew before the next record
+	torn   bool                       // it is uncertain what the disk has: the file is rewritten before the next record
 }
 
 // ledgerCopy is what is known of one copy.
@@ -78,11 +78,11 @@ func OpenLedger(fs vfs.FS, path string) (*Ledger, error) {
 		return nil, fmt.Errorf("read ledger of copies: %w", err)
 	}
 	if err := l.read(b); err != nil {
-		return nil, fmt.Errorf("ledger of copies %s: %w; without it this node may make a copy that it lost a second time, so give the node a new, empty data directory, which makes it another node", path, err)
+		return nil, fmt.Errorf("ledger of copies %s: %w; without the ledger this node could recreate a copy that it has lost, so give the node a new, empty data directory, which makes it a new node", path, err)
 	}
 	// What was read may only be in the page cache. Where the fsync of a record failed
 	// in an earlier run the disk may have anything, and the next record would turn
-	// that into damage in the middle of the file. So the file is written anew now or,
+	// that into damage in the middle of the file. So the file is rewritten now or,
 	// if that fails, with the next record.
 	_ = l.rewriteLocked()
 	return l, nil
@@ -94,7 +94,7 @@ func (l *Ledger) read(b []byte) error {
 		return errors.New("its header fails its checksum")
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != ledgerFormat {
-		return fmt.Errorf("its format %d is newer than this program", f)
+		return fmt.Errorf("its format %d is newer than this program supports", f)
 	}
 	for off := ledgerRecord; off < len(b); off += ledgerRecord {
 		rec := b[off:min(off+ledgerRecord, len(b))]
@@ -130,7 +130,7 @@ func (l *Ledger) take(rec []byte) error {
 	case ledgerGone:
 		c.gone = true
 	default:
-		return fmt.Errorf("a record of kind %d is newer than this program", rec[0])
+		return fmt.Errorf("a record of kind %d is newer than this program supports", rec[0])
 	}
 	return nil
 }
@@ -219,7 +219,7 @@ func (l *Ledger) Make(id volume.ID, copy volume.CopyID, version uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.findLocked(id, copy) != nil {
-		return fmt.Errorf("%w: this node has made copy %s of volume %d before", volume.ErrExists, copy, id)
+		return fmt.Errorf("%w: this node has created copy %s of volume %d before", volume.ErrExists, copy, id)
 	}
 	for _, c := range l.copies[id] {
 		if c.version > version {

@@ -14,8 +14,9 @@ const (
 	longPiece  = needle.LongPiece
 )
 
-// long is the data of a long record, which is read while it is sent. All of it was checked
-// once against the checksum of the record. Since then the checksum of each piece is known.
+// long is the data of a long record, which is read from disk while it is sent. All of it
+// was checked once against the record's checksum, which also gave a checksum for each
+// piece.
 type long struct {
 	v        *Volume
 	r        Row
@@ -31,7 +32,7 @@ type longID struct {
 }
 
 // readLong is readNeedle without the data. It returns nil if the data has to be in memory:
-// because it is short, packed or a manifest, or the volume is of an old version or in
+// because it is short, compressed or a manifest, or the volume is of an old version or in
 // shards.
 func (v *Volume) readLong(r Row) (*needle.Needle, error) {
 	if r.Size <= longFrom || v.super.version != needle.V3 || v.Coded() {
@@ -123,7 +124,7 @@ func (l *long) read(p []byte, i int64) error {
 		}
 	}
 	l.v.long.forget(l.id) // the next read checks all of it
-	return l.v.corrupt(l.r.Offset, "it is not what it was when it was read before")
+	return l.v.corrupt(l.r.Offset, "it has changed since it was last read")
 }
 
 // longSums remembers the checksums of long files that were read, so that reading a

@@ -19,7 +19,7 @@ import (
 // ReadFiles only read, and may do so while a daemon uses the directory. Fix and
 // Build change files, and need LockDir first.
 
-// Found is a volume in a directory, by the names of its files.
+// Found is a volume found in a directory, known only by its file names.
 type Found struct {
 	ID         volume.ID
 	Collection string
@@ -28,7 +28,7 @@ type Found struct {
 	Dirs       []string // where more of its shards may be; nil for nowhere
 }
 
-// Path returns the path of the data file or, for a volume in shards of SeaweedFS,
+// Path returns the path of the data file or, for a volume in SeaweedFS's shards,
 // of the index.
 func (f Found) Path() string {
 	if !f.has(extDat) && !f.has(extLog) && f.has(extErasure) {
@@ -145,7 +145,7 @@ type lookFS struct {
 	names map[string]string
 }
 
-var errLookOnly = errors.New("this only looks, and writes nothing")
+var errLookOnly = errors.New("the volume is open for reading only")
 
 func look(fs vfs.FS, f Found) lookFS {
 	l := lookFS{fs, map[string]string{}}

@@ -24,24 +24,24 @@ type Finding struct {
 	File    string `json:"-"` // suffix of Path
 	end     int64  // where the damage in .dat ends
 	isIndex bool
-	madeUp  bool // it is about the index, and a daemon makes up for it
+	madeUp  bool // it is about the index, and a daemon works around it
 }
 
 // What can be done about findings.
 const (
-	fixIndex      = "fix makes .idx anew from .dat"
-	fixOwnIndex   = "fix cuts .idx before the first wrong row; the daemon makes the rest anew from .dat"
-	fixTail       = "fix cuts them off, having saved them in a file beside"
+	fixIndex      = "weedd volume fix rebuilds .idx from .dat"
+	fixOwnIndex   = "weedd volume fix cuts .idx before the first wrong row; the daemon rebuilds the rest from .dat"
+	fixTail       = "weedd volume fix saves them to a separate file and cuts them off"
 	fixOwnTail    = "the daemon cuts them off when it opens the copy"
-	fixPadding    = "fix adds them"
-	fixRecord     = "fix leaves it as it is; other records are not touched by it"
-	fixCheckpoint = "the daemon does without it, and reads the whole volume once"
-	fixCluster    = "the daemon has this copy replaced from another one; if there is none, export saves what can be read"
-	fixCompaction = "fix, or the daemon when it starts, finishes it"
-	fixShard      = "reads do without them; fix computes them from the other shards, if these suffice"
-	fixErasure    = "each server with shards of the volume has the same index: take one of another"
-	fixOwnShard   = "reads do without them; the daemon computes them from the other shards"
-	fixOwnRows    = "the daemon takes the rows from another copy"
+	fixPadding    = "weedd volume fix adds them"
+	fixRecord     = "weedd volume fix leaves it as it is; other records are not affected"
+	fixCheckpoint = "the daemon ignores the checkpoint and reads the whole volume once"
+	fixCluster    = "the cluster replaces this copy from another one; if there is none, weedd volume export saves what can be read"
+	fixCompaction = "weedd volume fix finishes it, and so does the daemon when it starts"
+	fixShard      = "reads avoid these bytes; weedd volume fix rebuilds them if there are enough other shards"
+	fixErasure    = "every server with shards of the volume has the same index: copy it from another server"
+	fixOwnShard   = "reads avoid these bytes; the daemon rebuilds them from the other shards"
+	fixOwnRows    = "the daemon fetches the rows from another copy"
 )
 
 // maxFindings is how many findings of a volume are listed; the others are only
@@ -99,7 +99,7 @@ func (f *findings) within(from, to int64) bool {
 	return f.more > 0
 }
 
-// CheckResult is what Check found of one volume.
+// CheckResult is the result of Check for one volume.
 type CheckResult struct {
 	Volume     volume.ID     `json:"volume"`
 	Collection string        `json:"collection,omitempty"`
@@ -125,8 +125,8 @@ func Check(ctx context.Context, fs vfs.FS, f Found, progress func(int64)) (Check
 	return res, err
 }
 
-// runChecker opens and runs a survey. If .dat cannot be read the survey is nil,
-// and nothing is left open.
+// runChecker opens and runs a checker. If .dat cannot be read the checker is nil, and
+// nothing is left open.
 func runChecker(ctx context.Context, fs vfs.FS, f Found, visit func(*checker, *span, []indexRow), progress func(int64)) (*checker, CheckResult, error) {
 	if progress == nil {
 		progress = func(int64) {}
@@ -155,7 +155,7 @@ func cannotServe(err error) string {
 	return err.Error()
 }
 
-// checkNames looks for files that tell of an unfinished operation, and checks
+// checkNames looks for files left by an unfinished operation, and checks
 // the volume info.
 func checkNames(fs vfs.FS, f Found, report *findings) {
 	if f.has(extDoom) {
@@ -163,19 +163,19 @@ func checkNames(fs vfs.FS, f Found, report *findings) {
 	}
 	switch {
 	case f.has(extCommit):
-		report.add(Finding{File: extCommit, Offset: -1, Note: report.ours, What: "the commit of a compaction was decided and not finished", Fix: fixCompaction})
+		report.add(Finding{File: extCommit, Offset: -1, Note: report.ours, What: "a compaction was interrupted while it was being committed", Fix: fixCompaction})
 	case f.has(extReady):
 		report.add(Finding{File: extReady, Offset: -1, Note: true, What: "new files of a compaction are ready; the cluster decides whether they are used"})
 	case f.has(extNewDat) || f.has(extNewIdx):
-		report.add(Finding{File: extNewDat, Offset: -1, Note: true, What: "files of a compaction that was not decided are there; they are not used"})
+		report.add(Finding{File: extNewDat, Offset: -1, Note: true, What: "an uncommitted compaction left files behind; they are not used"})
 	}
 	b, err := vfs.ReadFile(fs, f.Base+extVif)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		report.add(Finding{File: extVif, Offset: -1, Note: true, What: "there is no volume info; the super block counts"})
+		report.add(Finding{File: extVif, Offset: -1, Note: true, What: "there is no volume info; the super block is used instead"})
 	case err != nil:
 		report.add(Finding{File: extVif, Offset: -1, What: err.Error()})
 	case !json.Valid(b):
-		report.add(Finding{File: extVif, Offset: -1, Note: true, What: fmt.Sprintf("the volume info, of %d bytes, is no JSON and counts for nothing", len(b))})
+		report.add(Finding{File: extVif, Offset: -1, Note: true, What: fmt.Sprintf("the volume info (%d bytes) is not valid JSON and is ignored", len(b))})
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"weedd/volume/vfs"
 )
 
-// checker reads all of one volume and compares what its files say.
+// checker reads a whole volume and checks its files against each other.
 type checker struct {
 	ctx    context.Context
-	fs     vfs.FS // looks only
+	fs     vfs.FS // read-only
 	found  Found
 	v      *Volume // open for reading
 	copy   volume.CopyID
@@ -62,8 +62,8 @@ type span struct {
 	needle         *needle.Needle // nil if rec cannot be decoded
 }
 
-// openChecker opens a volume and reads the files next to .dat. It reports faults
-// that do not stop the survey; an error means that .dat cannot be checked.
+// openChecker opens a volume and reads the files next to .dat. It reports problems that
+// do not stop the check; an error means that .dat cannot be checked.
 func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, progress func(int64)) (*checker, error) {
 	s := &checker{
 		ctx: ctx, fs: look(fs, f), found: f, report: report, progress: progress, now: time.Now(),
@@ -79,7 +79,7 @@ func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, prog
 	s.v.copy = s.copy
 	err = s.readBeside()
 	if err == nil && s.v.alien.wide && (!s.v.Coded() || s.size > maxOffset) {
-		err = errors.New("its index has 5-byte offsets: it can be served, and no more")
+		err = errors.New("its index has 5-byte offsets: the volume can be served, but not checked, fixed or exported")
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.v.closeFiles())
@@ -113,7 +113,7 @@ func (s *checker) readBeside() (err error) {
 		}
 		if len(fresh) > 0 && s.v.fits(fresh, s.size) {
 			s.rows = fresh
-			s.report.index(Finding{File: extIdx, madeUp: true, Offset: -1, What: "is that of the volume before a compaction; the new one is beside it as " + extNewIdx})
+			s.report.index(Finding{File: extIdx, madeUp: true, Offset: -1, What: "dates from before a compaction; the new index is next to it as " + extNewIdx})
 		}
 	}
 	for _, r := range s.rows {
@@ -154,11 +154,11 @@ func (s *checker) readCheckpoint() {
 		return
 	}
 	if s.ckpt.super != s.v.super.encode() {
-		s.report.add(Finding{File: extDat, Offset: 0, What: "the super block is not the one that the checkpoint names", Fix: fixCluster})
+		s.report.add(Finding{File: extDat, Offset: 0, What: "the super block does not match the checkpoint", Fix: fixCluster})
 	}
 	if s.size < s.ckpt.durable {
 		s.report.add(Finding{File: extDat, Offset: s.size, Fix: fixCluster,
-			What: fmt.Sprintf("ends %d bytes before what was known to be on disk", s.ckpt.durable-s.size)})
+			What: fmt.Sprintf("is %d bytes shorter than the checkpoint says", s.ckpt.durable-s.size)})
 	}
 	for i, e := range s.epochs {
 		if i > 0 && e.Epoch <= s.epochs[i-1].Epoch {
@@ -194,7 +194,7 @@ func (s *checker) run() error {
 		return err
 	}
 	if s.records == 0 && len(s.byOffset) > 0 && len(s.away) == 0 {
-		s.report.add(Finding{File: extDat, Offset: SuperBlockSize, What: fmt.Sprintf("there is no record, the index has rows for %d; fix cannot bring them back", len(s.byOffset))})
+		s.report.add(Finding{File: extDat, Offset: SuperBlockSize, What: fmt.Sprintf("there are no records, but the index has rows for %d; weedd volume fix cannot bring them back", len(s.byOffset))})
 		return nil
 	}
 	for _, r := range s.byOffset[next:] {
@@ -212,7 +212,7 @@ func (s *checker) run() error {
 // checkTTL checks the time to live of the volume.
 func (s *checker) checkTTL() {
 	if t := s.v.super.ttl; t.Unit > 6 || t.Count > 0 && t.Unit == 0 {
-		s.report.add(Finding{File: extDat, Offset: 2, What: fmt.Sprintf("the time to live, %d of unit %d, is none; the files do not expire", t.Count, t.Unit)})
+		s.report.add(Finding{File: extDat, Offset: 2, What: fmt.Sprintf("the time to live (count %d, unit %d) is invalid; the files do not expire", t.Count, t.Unit)})
 	}
 }
 
@@ -267,17 +267,17 @@ func (s *checker) decode(w *walker, sp *span) {
 	denied := slices.ContainsFunc(at, func(r indexRow) bool { return r.key == h.Key && r.size > 0 && r.size != h.Size })
 	switch {
 	case sp.err == nil && h.Size == 0 && version == needle.V3 && w.needle.AppendedAt == 0:
-		sp.rec, sp.err = nil, errors.New("bytes that are no record")
+		sp.rec, sp.err = nil, errors.New("not a valid record")
 	case sp.err == nil && h.Size == 0 && denied:
-		sp.rec, sp.err = nil, errors.New("the size in the header is 0, the index names another")
+		sp.rec, sp.err = nil, errors.New("the size in the header is 0, but the index has another size")
 	case sp.err != nil && !agreed && w.pos < w.size && !s.plausible(w.pos, true):
-		sp.rec, sp.err = nil, fmt.Errorf("no record can be made out: %w", sp.err)
+		sp.rec, sp.err = nil, fmt.Errorf("not a valid record: %w", sp.err)
 	}
 	if sp.err == nil && s.ours() {
 		if err := w.needle.DecodeStrict(sp.rec); err != nil {
 			sp.err = err
 		} else if w.needle.AppendedAt <= s.last {
-			sp.err = errors.New("its append time is not after that of the record before it")
+			sp.err = errors.New("its append time is not later than the previous record's")
 		}
 	}
 	if sp.err == nil {
@@ -431,7 +431,7 @@ func (s *checker) takeRubble(sp *span, rows []indexRow) {
 	f := Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, What: fmt.Sprintf("%d bytes cannot be read as records: %v", sp.length, sp.err), Fix: fixRecord}
 	if sp.offset+sp.length == s.size && !s.spoiled {
 		s.tail = sp.offset
-		f.What = fmt.Sprintf("%d bytes at the end are no whole record: %v", sp.length, sp.err)
+		f.What = fmt.Sprintf("%d bytes at the end are not a complete record: %v", sp.length, sp.err)
 		f.Fix = fixTail
 	}
 	if s.ours() {
@@ -442,7 +442,7 @@ func (s *checker) takeRubble(sp *span, rows []indexRow) {
 	}
 	s.report.add(f)
 	for _, r := range rows {
-		s.rowFails(r, "points to where no record can be read")
+		s.rowFails(r, "points to unreadable bytes")
 	}
 }
 
@@ -462,7 +462,7 @@ func (s *checker) takeRecord(sp *span, rows []indexRow) {
 			sp.row.size = r.size // the row tells a tombstone from an empty file
 			rowed = true
 		case fits && s.ours(): // if the header were wrong, the sums of the checkpoint would show it
-			s.rowFails(r, fmt.Sprintf("is that of a record of key %x", uint64(sp.row.key)))
+			s.rowFails(r, fmt.Sprintf("points to a record of key %x", uint64(sp.row.key)))
 		case fits:
 			s.report.add(Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(r.key), Fix: fixRecord,
 				What: fmt.Sprintf("the record's header says key %x, the index says %x", uint64(sp.row.key), uint64(r.key))})
@@ -507,7 +507,7 @@ const ahead = 24 * time.Hour
 func (s *checker) checkNeedle(sp *span) {
 	n, key := sp.needle, sp.row.key
 	if n.Has(needle.FlagTTL) && (n.TTL.Unit > 6 || n.TTL.Count > 0 && n.TTL.Unit == 0) {
-		s.report.add(Finding{File: extDat, Offset: sp.offset, Key: hexKey(key), What: fmt.Sprintf("its time to live, %d of unit %d, is none; it does not expire", n.TTL.Count, n.TTL.Unit)})
+		s.report.add(Finding{File: extDat, Offset: sp.offset, Key: hexKey(key), What: fmt.Sprintf("its time to live (count %d, unit %d) is invalid; it does not expire", n.TTL.Count, n.TTL.Unit)})
 	}
 	if at := time.Unix(0, int64(n.AppendedAt)); at.After(s.now.Add(ahead)) {
 		s.report.add(Finding{File: extDat, Offset: sp.offset, Key: hexKey(key), Note: true, What: "it was appended at " + at.UTC().Format(time.RFC3339) + ", which is in the future"})
@@ -554,7 +554,7 @@ func (s *checker) compare() {
 		s.fresh.set(key, s.fresh.get(key).replacedBy(0, -1))
 	}
 	if s.ragged > 0 {
-		s.report.index(Finding{File: extIdx, madeUp: true, Offset: -1, What: fmt.Sprintf("ends with %d bytes that are no whole row", s.ragged)})
+		s.report.index(Finding{File: extIdx, madeUp: true, Offset: -1, What: fmt.Sprintf("ends with %d bytes that are not a complete row", s.ragged)})
 	}
 	early := s.ours() && s.ckpt != nil && s.ckpt.rows == 0 // no row was written yet, as far as is known
 	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && !s.v.Coded() {
@@ -587,7 +587,7 @@ func (s *checker) compare() {
 		}
 		key := r.key
 		s.named[key] = true
-		s.report.index(Finding{File: extIdx, Offset: r.offset, Key: hexKey(key), What: "the last row of this key is not that of its newest record"})
+		s.report.index(Finding{File: extIdx, Offset: r.offset, Key: hexKey(key), What: "the last row of this key does not point to its newest record"})
 	}
 }
 
@@ -629,7 +629,7 @@ func (s *checker) addSum(p []byte) {
 		}
 		if !s.report.within(block*sumBlock, end) { // else the record was reported already
 			s.report.add(Finding{File: extDat, Offset: block * sumBlock, Fix: fixCluster,
-				What: fmt.Sprintf("the %d bytes from here on are not those that were written", end-block*sumBlock)})
+				What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-block*sumBlock)})
 		}
 		s.sums.last = want // so that the next MiB is judged by itself
 		if s.sums.end%sumBlock == 0 {

@@ -94,7 +94,7 @@ func (s *checker) checkShards() error {
 	case k == nil:
 		return nil
 	case k.keep == 0:
-		s.report.add(Finding{File: extCode, Offset: -1, Note: true, What: "shards were being made or removed; the daemon removes them when it starts"})
+		s.report.add(Finding{File: extCode, Offset: -1, Note: true, What: "shards were being created or removed; the daemon removes them when it starts"})
 		return nil
 	}
 	if lost := k.keep &^ k.file.Here(); lost != 0 {
@@ -122,7 +122,7 @@ func (s *checker) checkHeadRows(k *kept) {
 		sum = needle.UpdateChecksum(sum, r.append(nil))
 	}
 	if sum != k.rowsSum {
-		s.report.index(Finding{File: extIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which tell of what is in shards, are not those that were written", k.ckpt.rows)})
+		s.report.index(Finding{File: extIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", k.ckpt.rows)})
 	}
 }
 
@@ -143,7 +143,7 @@ func (s *checker) checkSums(f *erasure.File, fix string) error {
 				continue
 			}
 			from, to := f.Span(i, n)
-			what := fmt.Sprintf("the bytes from %d to %d are not those that were written", from, to)
+			what := fmt.Sprintf("the bytes from %d to %d differ from what was written", from, to)
 			if err != nil {
 				what = err.Error()
 			}
@@ -152,13 +152,13 @@ func (s *checker) checkSums(f *erasure.File, fix string) error {
 		}
 	}
 	if !summed {
-		s.report.add(Finding{File: extSums, Offset: -1, Note: true, What: "there are no checksums of the shards: those with parity are not checked"})
+		s.report.add(Finding{File: extSums, Offset: -1, Note: true, What: "the shards have no checksums, so parity shards are not checked"})
 	}
 	return nil
 }
 
-// decodeAround decodes a record with bad bytes from the other shards, if these can make up
-// for the damaged one.
+// decodeAround recomputes a record with bad bytes from the other shards, if there are
+// enough of them, and decodes it.
 func (s *checker) decodeAround(w *walker, sp *span) {
 	rec := slices.Clone(sp.rec)
 	row := Row{Offset: sp.offset, Size: needle.ParseHeader(rec).Size, in: s.v.files.Load()}
@@ -166,7 +166,7 @@ func (s *checker) decodeAround(w *walker, sp *span) {
 		return
 	}
 	sp.rec, sp.err = rec, nil
-	s.report.add(Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(sp.row.key), What: "a shard that has it is damaged; the others make up for it"})
+	s.report.add(Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(sp.row.key), What: "a shard with this record is damaged; the record is computed from the other shards"})
 }
 
 // takeAway notes files that are in shards elsewhere.
@@ -194,5 +194,5 @@ func (s *checker) feedHead(pos int64) bool {
 // notLookedAt reports files that are in shards elsewhere.
 func (s *checker) notLookedAt() Finding {
 	return Finding{Volume: s.found.ID, Path: s.found.Path(), File: extErasure, Offset: -1, Note: true,
-		What: fmt.Sprintf("%d of %d files were not looked at: they are in shards on other nodes or disks", len(s.away), len(s.byOffset))}
+		What: fmt.Sprintf("%d of %d files were not checked: they are in shards on other nodes or disks", len(s.away), len(s.byOffset))}
 }

@@ -23,13 +23,13 @@ type FixResult struct {
 	Left   []Finding `json:"left,omitempty"`  // problems that are still there
 }
 
-// Fix repairs a volume as far as that loses nothing. For one of SeaweedFS it
-// finishes a compaction that was decided, cuts a torn tail, and makes the index
-// anew from the data. What it replaces or cuts is kept in files next to it. A copy
-// of ours is repaired by its cluster. Fix only removes wrong rows from its index,
-// so that the daemon makes them anew: the copy never claims more than it has. A
-// volume without problems is not touched, and with dry nothing is. The caller must
-// hold LockDir. progress is called with the bytes read.
+// Fix repairs a volume as far as it can without losing anything. For one of SeaweedFS's
+// it finishes an interrupted compaction, cuts a torn tail, and rebuilds the index from
+// the data. What it replaces or cuts is saved in files next to the volume. A copy of ours
+// is repaired by its cluster. Fix only removes wrong rows from its index, so that the
+// daemon rebuilds them: the copy never claims more than it has. A volume without problems
+// is not changed, and with dry no volume is. The caller must hold LockDir. progress is
+// called with the bytes read.
 //
 // A Fix that fails or is killed may be repeated.
 func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)) (res FixResult, err error) {
@@ -129,14 +129,14 @@ func (x *fixing) do(f func() error, format string, args ...any) error {
 	return f()
 }
 
-// foreign mends a volume of SeaweedFS.
+// foreign repairs one of SeaweedFS's volumes.
 func (x *fixing) foreign() error {
 	s := x.checker
 	if s.spoiled || s.records == 0 && len(s.byOffset) > 0 {
 		return nil // too little is left of .dat to judge the index by it
 	}
 	if x.found.has(extCommit) {
-		if err := x.do(x.compaction, "finish the compaction that was decided"); err != nil {
+		if err := x.do(x.compaction, "finish the interrupted compaction"); err != nil {
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (x *fixing) foreign() error {
 	if !s.report.rows {
 		return nil
 	}
-	return x.do(x.reindex, "make the index anew from the data, with %d rows", (len(x.rows)+len(s.unrecorded)*rowSize)/rowSize)
+	return x.do(x.reindex, "rebuild the index from the data, with %d rows", (len(x.rows)+len(s.unrecorded)*rowSize)/rowSize)
 }
 
 // shards rewrites blocks of shards that fail their checksum, if the other shards
@@ -175,7 +175,7 @@ func (x *fixing) shards() error {
 				_, err := f.WriteAt(block, bad.from)
 				return err
 			})
-		}, "compute the bytes from %d to %d of %s from the other shards", bad.from, bad.to, ext)
+		}, "rebuild the bytes from %d to %d of %s from the other shards", bad.from, bad.to, ext)
 		if err != nil {
 			return err
 		}
@@ -267,7 +267,7 @@ func sortedKeys(set map[volume.Key]bool) []volume.Key {
 }
 
 // ours removes wrong rows from the index of a copy whose data is good. The
-// checkpoint stays: the daemon makes the rows anew from .dat, as far as that
+// checkpoint stays: the daemon rebuilds the rows from .dat, as far as that
 // was committed.
 func (x *fixing) ours() error {
 	s := x.checker
@@ -280,7 +280,7 @@ func (x *fixing) ours() error {
 		return nil
 	}
 	if k := s.v.files.Load().head(); k != nil && int64(s.badRow) < k.ckpt.rows {
-		return nil // the daemon could not make them anew
+		return nil // the daemon could not rebuild them
 	}
 	return x.do(func() error {
 		if err := x.save(extIdx, 0, int64(len(s.rows))*rowSize+s.ragged, extIdx+".before-fix"); err != nil {
@@ -291,7 +291,7 @@ func (x *fixing) ours() error {
 			return err
 		}
 		return x.change(extIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * rowSize) })
-	}, "cut the index to its first %d rows; the daemon makes the rest anew", s.badRow)
+	}, "cut the index to its first %d rows; the daemon rebuilds the rest", s.badRow)
 }
 
 // change opens a file of the volume, changes it and syncs it.

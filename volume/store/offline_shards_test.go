@@ -73,7 +73,7 @@ func TestHealthyShardsAreGood(t *testing.T) {
 					t.Fatalf("files %x, deleted %x", all, gone)
 				}
 			}
-			told := slices.ContainsFunc(bad, func(x Finding) bool { return strings.Contains(x.What, "not looked at") })
+			told := slices.ContainsFunc(bad, func(x Finding) bool { return strings.Contains(x.What, "not checked: they are in shards") })
 			if c.files > 0 && (!slices.Equal(files, all) || len(bad) > 0) || c.files == 0 && !told {
 				t.Errorf("exported %x, want %x; bad: %+v", files, all, bad)
 			}
@@ -187,7 +187,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 	if r := mustCheck(t, w.fs, f); r.Good || !strings.Contains(fmt.Sprint(r.Findings), "shards [2] are lost") {
 		t.Errorf("with a shard lost: %+v", r.Findings)
 	}
-	for path, want := range map[string]string{"/d/c_7.ec00": "are not those that were written", "/d/c_7.idx": "which tell of what is in shards", "/d/c_7.wlog": "key 6"} {
+	for path, want := range map[string]string{"/d/c_7.ec00": "differ from what was written", "/d/c_7.idx": "which describe the part in shards", "/d/c_7.wlog": "key 6"} {
 		b, err := vfs.ReadFile(w.fs, path)
 		must(t, err)
 		at := int64(7) // in .idx it is a key

@@ -313,7 +313,7 @@ func TestACopyOfOursIsChecked(t *testing.T) {
 		what   string // part of it
 	}{
 		"data":        {extDat, 8 + 16 + 4 + 2, 8, "checksum"},
-		"name":        {extDat, 8 + 16 + 4 + 6 + 3, 0, "not those that were written"},
+		"name":        {extDat, 8 + 16 + 4 + 6 + 3, 0, "differ from what was written"},
 		"padding":     {extDat, 8 + length - 1, 8, "padding"},
 		"super block": {extDat, 5, 0, "super block"},
 		"index":       {extIdx, 16 + 7, 8 + length, "record of key"},

@@ -14,12 +14,12 @@ import (
 	"weedd/volume/vfs"
 )
 
-// ReadFiles calls do for every file of a volume, in the order of .dat. It goes
-// by the data, whatever the state of the index. With deleted it includes
-// deleted files, each in its last version. Expired files are left out. The
-// needle is valid until do returns. bad has the problems that were met, and so
-// whatever do was not called for. ReadFiles changes nothing; progress is called
-// with the bytes read, which are twice the size of .dat.
+// ReadFiles calls do for every file of a volume, in the order of .dat. It relies on the
+// data, whatever the state of the index. With deleted it includes deleted files, each in
+// its last version. Expired files are left out. The needle is valid until do returns. bad
+// lists the problems found, which include every file that could not be passed to do.
+// ReadFiles changes nothing; progress is called with the bytes read, which are twice the
+// size of .dat.
 func ReadFiles(ctx context.Context, fs vfs.FS, f Found, deleted bool, do func(n *needle.Needle, deleted bool) error, progress func(int64)) (bad []Finding, err error) {
 	s, check, err := runChecker(ctx, fs, f, nil, progress)
 	if s == nil {
@@ -115,7 +115,7 @@ func (b *Builder) Has(key volume.Key) bool { return b.index.get(key) != 0 }
 // after it. An append time of 0 is replaced by one after the last.
 func (b *Builder) Add(n *needle.Needle) error {
 	if b.Has(n.Key) && !n.Tombstone {
-		return fmt.Errorf("%w: key %x is there already", volume.ErrExists, uint64(n.Key))
+		return fmt.Errorf("%w: key %x was already added", volume.ErrExists, uint64(n.Key))
 	}
 	at := b.end + int64(len(b.buf))
 	if at > maxOffset-reserve {

@@ -15,18 +15,18 @@ import (
 // fenced, so the next order goes elsewhere.
 const orderLimit = 5 * time.Second
 
-// order is one operation that makes, adopts, moves or removes the files of a
-// volume. Only one runs at a time for each volume; a disk that never answers
-// does not hold up orders for others.
+// order is one operation that creates, adopts, moves or removes the files of a volume.
+// Only one runs at a time for each volume; a disk that never answers does not delay
+// orders for other volumes.
 type order struct {
 	done chan struct{} // closed when it has ended
 	// Guarded by Store.mu.
 	at    *dataDir // where it makes files; nil if it makes none
 	made  bool     // what it makes is part of the store
-	given bool     // given up: nobody waits for it, and what it makes must not become part of the store
+	given bool     // abandoned: nobody waits for it, and what it makes must not become part of the store
 }
 
-// errLate says that an order was given up before its disk answered.
+// errLate says that an order was abandoned before its disk answered.
 var errLate = fmt.Errorf("%w: the disk did not answer within %v", volume.ErrUnavailable, orderLimit)
 
 // begin waits until no other order for the volume is running, for orderLimit at
@@ -47,7 +47,7 @@ func (s *Store) begin(id volume.ID) (*order, error) {
 		select {
 		case <-other.done:
 		case <-limit.C:
-			return nil, fmt.Errorf("%w: an earlier order for the volume waits for its disk", volume.ErrUnavailable)
+			return nil, fmt.Errorf("%w: an earlier operation on the volume is still waiting for its disk", volume.ErrUnavailable)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func (s *Store) closeDir(d *dataDir, volumes []*Volume) error {
 	}
 }
 
-// closers is how many volumes of a directory are closed at once: file systems
+// closers is how many volumes of a directory are closed in parallel: file systems
 // combine fsyncs that come at the same time.
 const closers = 32
 

@@ -108,7 +108,7 @@ func (v *Volume) readEdges(r Row) (n *needle.Needle, at, size int64, err error) 
 	at, size = r.Offset+front, int64(binary.BigEndian.Uint32(buf[needle.HeaderSize:]))
 	n.Release()
 	if err == nil && (h.Size != r.Size || size >= int64(h.Size)-4) {
-		err = v.corrupt(r.Offset, "its header is not that of the index")
+		err = v.corrupt(r.Offset, "its header does not match the index")
 	}
 	if err != nil {
 		return nil, 0, 0, err
@@ -160,7 +160,7 @@ func (v *Volume) readNeedle(r Row, h *hot, now time.Time) (*needle.Needle, error
 func (v *Volume) decodeRecord(n *needle.Needle, buf []byte, r Row) error {
 	err := n.Decode(buf, v.super.version)
 	if err == nil && needle.ParseHeader(buf).Size != r.Size {
-		err = errors.New("size is not that of the index")
+		err = errors.New("size does not match the index")
 	}
 	return err
 }
@@ -242,7 +242,7 @@ func (v *Volume) getByRow(r Row, cookie volume.Cookie, now time.Time, readDelete
 	}
 	switch {
 	case n.Key != r.key:
-		err = v.corrupt(r.Offset, "key is not that of the index")
+		err = v.corrupt(r.Offset, "key does not match the index")
 	case n.Cookie != cookie, v.Expired(n, now), deleted && n.Tombstone:
 		err = volume.ErrNotFound
 	}
@@ -254,10 +254,9 @@ func (v *Volume) getByRow(r Row, cookie volume.Cookie, now time.Time, readDelete
 	return n, nil
 }
 
-// Expired reports whether n's time to live, counted from when it was appended,
-// is over. That is its own or else that of the volume. In SeaweedFS's volumes a
-// file without one of its own (an empty file, or any of version 1) does not
-// expire.
+// Expired reports whether n's time to live, counted from when it was appended, has
+// passed. A file without its own time to live has the volume's. In SeaweedFS's volumes
+// such a file (an empty file, or any of version 1) does not expire.
 func (v *Volume) Expired(n *needle.Needle, now time.Time) bool {
 	if e := v.alien.expires; e != 0 && now.Unix() > e {
 		return true
@@ -315,13 +314,13 @@ func (v *Volume) sumsTo(upto int64) (sums, error) {
 	s, end, dat := v.sums, v.end, v.dat()
 	v.mu.Unlock()
 	if upto < 0 || upto > end {
-		return sums{}, fmt.Errorf("%w: of %d bytes; it has %d", volume.ErrBadRequest, upto, end)
+		return sums{}, fmt.Errorf("%w: %d bytes requested, but the volume has %d", volume.ErrBadRequest, upto, end)
 	}
 	part, err := s.near(dat, upto).cut(dat, upto)
 	if err == nil && upto < s.end && upto%sumBlock != 0 {
 		var whole sums
 		if whole, err = part.cut(dat, min((upto/sumBlock+1)*sumBlock, s.end)); err == nil && whole.last != s.at(whole.end) {
-			err = &volume.CorruptError{Volume: v.id, Offset: upto / sumBlock * sumBlock, Reason: "the MiB from there on is not as it was appended"}
+			err = &volume.CorruptError{Volume: v.id, Offset: upto / sumBlock * sumBlock, Reason: "the MiB that starts there differs from what was written"}
 		}
 	}
 	return part, err

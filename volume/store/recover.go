@@ -143,7 +143,7 @@ func (v *Volume) readSuper(vi vif) (err error) {
 	}
 	v.alien.wide, v.alien.marked = vi.wide, vi.readOnly
 	if vi.wide && !v.Foreign() {
-		return errors.New("volume info: the index of a volume of ours has 5-byte offsets")
+		return errors.New("volume info: 5-byte index offsets are not supported in a weedd copy")
 	}
 	return nil
 }
@@ -152,14 +152,14 @@ func (v *Volume) readSuper(vi vif) (err error) {
 // volume.
 func (v *Volume) refuseUnknown() error {
 	for _, f := range []struct{ ext, reason string }{
-		{extNote, "a copy from another server was not finished"},
-		{extErasure, "a volume of ours was erasure-coded by another program, or is about to be"},
+		{extNote, "copying the volume from another server was not finished"},
+		{extErasure, "another program has erasure-coded this weedd copy, or has begun to"},
 	} {
 		if f.ext == extErasure && (v.Foreign() || v.coding.kept.Load() != nil) { // foreign and not coded, see isCoded: the encoding was not finished; or the shards are ours
 			continue
 		}
 		if there, err := vfs.Exists(v.opts.FS, v.base+f.ext); err != nil || there {
-			return errors.Join(err, fmt.Errorf("%s is there: %s", v.base+f.ext, f.reason))
+			return errors.Join(err, fmt.Errorf("%s exists: %s", v.base+f.ext, f.reason))
 		}
 	}
 	return nil
@@ -177,7 +177,7 @@ func (v *Volume) unmade(err error) error {
 // recover brings a copy of ours to the state that its files prove (rule R4).
 func (v *Volume) recover() error {
 	if v.super.version != needle.V3 {
-		return fmt.Errorf("super block: version %d in a volume of ours", v.super.version)
+		return fmt.Errorf("super block: version %d is not supported in a weedd copy", v.super.version)
 	}
 	v.forgetOldShards()
 	ckpt, err := v.readCheckpoint()
@@ -195,7 +195,7 @@ func (v *Volume) recover() error {
 		return err
 	}
 	if v.dat().(*data).inShards(r.pos) { // a start asks no other node
-		return &volume.CorruptError{Volume: v.id, Offset: r.pos, Reason: "the index lacks rows of what is in shards"}
+		return &volume.CorruptError{Volume: v.id, Offset: r.pos, Reason: "the index lacks rows for the part in shards"}
 	}
 	if err := r.walk(); err != nil {
 		return err
@@ -204,7 +204,7 @@ func (v *Volume) recover() error {
 }
 
 // errUnfit says that .dat is not the file that our own files describe.
-var errUnfit = errors.New(".dat does not fit the checkpoint; another program has written to it")
+var errUnfit = errors.New(".dat does not match the checkpoint; another program has written to it")
 
 // readCheckpoint reads the checkpoint. If there is no usable one it returns that of the
 // shards, if there are any, or else one that covers only the super block.
@@ -303,7 +303,7 @@ func (r *recovery) loadRows() error {
 			r.rows++
 		} else {
 			if !bytes.Equal(raw, row.append(nil)) {
-				row.size = math.MinInt32 // torn: matches no record, so that this row is written anew
+				row.size = math.MinInt32 // torn: matches no record, so that this row is rewritten
 			}
 			r.rest = append(r.rest, row)
 		}
@@ -358,7 +358,7 @@ func (r *recovery) check(w *walker, rec []byte) error {
 		return err
 	}
 	if w.needle.AppendedAt <= r.last {
-		return errors.New("append time does not rise")
+		return errors.New("append time does not increase")
 	}
 	if w.needle.Cookie != 0 {
 		return nil
@@ -368,7 +368,7 @@ func (r *recovery) check(w *walker, rec []byte) error {
 	// could no longer be found.
 	before, err := r.cookie(w.needle.Key)
 	if err == nil && before != 0 {
-		err = errors.New("the cookie is not that of the file before")
+		err = errors.New("the cookie differs from that of the key's previous record")
 	}
 	return err
 }
@@ -430,7 +430,7 @@ func (r *recovery) stop(err error) error {
 	if r.pos < r.ckpt.durable || proven {
 		return &volume.CorruptError{Volume: r.v.id, Offset: r.pos, Reason: "committed record: " + err.Error()}
 	}
-	r.v.log.Info("torn tail is cut", "volume", r.v.id, "offset", r.pos, "reason", err)
+	r.v.log.Info("cutting off a torn tail", "volume", r.v.id, "offset", r.pos, "reason", err)
 	return nil
 }
 
@@ -474,7 +474,7 @@ func (r *recovery) finish() error {
 		return r.unsynced(err)
 	}
 	if err := v.syncAndCheckpoint(); err != nil {
-		v.log.Warn("no checkpoint after recovery", "volume", v.id, "err", err)
+		v.log.Warn("could not write a checkpoint after recovery", "volume", v.id, "err", err)
 	}
 	return nil
 }
@@ -486,7 +486,7 @@ func (r *recovery) finish() error {
 func (r *recovery) unsynced(err error) error {
 	v := r.v
 	v.durable = max(r.ckpt.durable, v.committed)
-	_ = v.fail(fmt.Errorf("sync what was found after a crash: %w", err)) // it is still opened, for reads
+	_ = v.fail(fmt.Errorf("sync the data recovered after a crash: %w", err)) // it is still opened, for reads
 	v.trusted = v.trust()
 	return r.trim()
 }

@@ -26,7 +26,7 @@ func (s *Store) Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) 
 		return v.replicate(p)
 	})
 	if err != nil {
-		return fmt.Errorf("note replication %s of volume %d: %w", p, id, err)
+		return fmt.Errorf("record replication %s of volume %d: %w", p, id, err)
 	}
 	return nil
 }

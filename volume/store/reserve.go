@@ -8,10 +8,10 @@ import (
 	"weedd/volume/vfs"
 )
 
-// The reserve is a file that only takes room. Other programs may fill a disk to its last
-// byte. Then there would be no room for a deletion, nor for the small new files that a
-// compaction needs to free what was deleted. So the reserve is removed then, and made
-// again when the disk has room.
+// The reserve is a file that only occupies space. Other programs may fill a disk to its
+// last byte. That would leave no space for a deletion, nor for the small new files that a
+// compaction needs to free what was deleted. So the reserve is removed when the disk is
+// full, and recreated when it has free space again.
 const (
 	reserveName = ".weedd-reserve"
 	reserveStep = 1 << 20 // bytes written at each look, so that a busy disk does not seem to hang

@@ -15,7 +15,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Scrub says how a volume is to be scrubbed.
+// Scrub has the options of Volume.Scrub.
 type Scrub struct {
 	Rate int64 // bytes a second; 0 is as fast as it goes
 	Anew bool  // from the beginning, not from where the last pass was interrupted
@@ -29,23 +29,24 @@ type Scrub struct {
 	Read  func(n int64)
 }
 
-// Place is where something is in the files of a volume.
+// Place is a position in the files of a volume.
 type Place struct {
 	File   string `json:"file,omitempty"` // suffix of a shard; "" is .dat
 	Offset int64  `json:"offset"`
 }
 
-// Damage is something bad that was found in a volume.
+// Damage describes one damaged place in a volume.
 type Damage struct {
 	Place
 	Key      volume.Key `json:"-"`
 	What     string     `json:"what"`
 	Repaired bool       `json:"repaired"`
-	Err      string     `json:"error,omitempty"` // why it was not
+	Err      string     `json:"error,omitempty"` // why it was not repaired
 }
 
-// ScrubState is how far a volume was scrubbed. It survives a restart, except
-// for the last scrubSave bytes; for a foreign volume it does not.
+// ScrubState is the progress of scrubbing a volume. For a copy of ours it survives a
+// restart, except for up to scrubSave bytes of progress; for a foreign volume it does
+// not.
 type ScrubState struct {
 	Pos  int64     // how far the current pass has come; SuperBlockSize at its start
 	Done time.Time // when the last whole pass ended; zero: never
@@ -122,7 +123,7 @@ func (v *Volume) setScrubState(s ScrubState, save bool) {
 		return
 	}
 	if err := v.put(extScrub, encodeScrub(v.id, v.copy, v.revision(), s)); err != nil {
-		v.log.Warn("how far the volume was scrubbed is not saved", "volume", v.id, "err", err)
+		v.log.Warn("could not save scrub progress", "volume", v.id, "err", err)
 	}
 }
 
@@ -134,7 +135,7 @@ var errReplaced = fmt.Errorf("%w: a compaction has replaced the files", volume.E
 // each whole MiB against the sum that was kept when it was appended. Damage in
 // .dat is repaired from another copy, damage in an index from .dat. Scrub may be
 // called at any time, by one goroutine. If a compaction replaces the files the
-// pass begins anew (volume.ErrStale). In a foreign volume nothing is repaired.
+// pass starts over (volume.ErrStale). In a foreign volume nothing is repaired.
 func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 	if o.Read == nil {
 		o.Read = func(int64) {}
@@ -187,7 +188,7 @@ func (v *Volume) scrubForeign(ctx context.Context, o Scrub) error {
 		if isShard(x.File) {
 			at.File = x.File
 		}
-		o.Found(Damage{Place: at, Key: volume.Key(key), What: x.Path + ": " + x.What, Err: "the volume is not one of ours"})
+		o.Found(Damage{Place: at, Key: volume.Key(key), What: x.Path + ": " + x.What, Err: "the volume is foreign"})
 	}
 	return err
 }
@@ -375,7 +376,7 @@ func (s *scrubPass) known(row indexRow) {
 		return
 	}
 	if s.v.placed(s.files, row, true) {
-		s.Found(Damage{Place: Place{Offset: row.offset}, Key: row.key, What: "the index in memory did not know of it", Repaired: true})
+		s.Found(Damage{Place: Place{Offset: row.offset}, Key: row.key, What: "it was missing from the index in memory", Repaired: true})
 	}
 }
 
@@ -423,7 +424,7 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 	}
 	told := slices.ContainsFunc(s.lame, func(r indexRow) bool { return r.offset < end && r.end(needle.V3) > s.block*sumBlock })
 	if ok, err = s.blockFits(s.block, end); err == nil && !ok && !told {
-		s.Found(Damage{Place: Place{Offset: s.block * sumBlock}, What: fmt.Sprintf("the %d bytes from here on are not those that were written", end-s.block*sumBlock), Err: "no other copy has better ones"})
+		s.Found(Damage{Place: Place{Offset: s.block * sumBlock}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-s.block*sumBlock), Err: "no other copy could supply the correct bytes"})
 	}
 	return err
 }
@@ -551,7 +552,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	offset := at.Offset
 	f, row, err := v.rowAt(offset)
 	if err != nil {
-		return false, fmt.Errorf("mend volume %d at %d: %w", v.id, offset, err)
+		return false, fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
 	}
 	if f.dat.(*data).inShards(offset) {
 		return v.mendInShards(f, row, o), nil
@@ -589,7 +590,7 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 		err = fits(new(needle.Needle), row, rec)
 	}
 	if err == nil && !s.written(offset, offset+length) {
-		err = errors.New("the bytes around it are not those that were written")
+		err = errors.New("the bytes around it differ from what was written")
 	}
 	switch {
 	case err == nil:
@@ -603,7 +604,7 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 // cmpErr returns err or, if that is nil, says that there is another record.
 func cmpErr(err error) error {
 	if err == nil {
-		return errors.New("the one here is another")
+		return errors.New("this copy has a different record there")
 	}
 	return err
 }

@@ -16,11 +16,11 @@ import (
 	"weedd/volume/vfs"
 )
 
-// The first bytes of a .dat, all committed, may be kept in shards (volume.Coding). What
-// follows them is then in .wlog, which is .dat under another name, with a hole in front:
-// offsets, checksums and everything else stay as they are. So the name tells how the
-// beginning is kept, and changes in one step. The file is named .dat only while it has
-// all of it.
+// The first bytes of a .dat, all committed, may be kept in shards (volume.Coding). The
+// rest is then in .wlog, which is .dat under another name, with a hole in front: offsets,
+// checksums and everything else stay as they are. So the file's name shows how the
+// beginning is kept, and changes in one step. The file is named .dat only while it is
+// complete.
 
 // CodingState says how the beginning of a copy's .dat is kept. The zero value is that of a
 // copy without shards.
@@ -33,15 +33,15 @@ type CodingState struct {
 	Whole        bool   // the beginning is still in .dat as well
 }
 
-// Seed is what a new copy needs from one that has shards, in addition to shards
-// and rows.
+// Seed is what a new copy needs from a copy that has shards, besides the shards and index
+// rows.
 type Seed struct {
 	Mark   []byte              `json:"mark"`   // as in .wcode of the copy that was asked; with the checksums of all shards
 	Epochs []volume.EpochStart `json:"epochs"` // that begin at or before the end of what is in shards
 	Rows   int64               `json:"rows"`   // how many rows of .idx describe what is in shards
 }
 
-// coding is what a volume knows of its shards.
+// coding is a volume's state for its own shards.
 type coding struct {
 	work    sync.Mutex // held by Code, Shed, Restore and Uncode; taken before noteMu
 	deleted vfs.File   // .ecj, while the beginning is only in shards; guarded by idxMu
@@ -50,8 +50,8 @@ type coding struct {
 	stop    context.CancelFunc // ends Code and Restore; guarded by mu
 }
 
-// kept are the shards of a copy; nil for most copies. While keep is 0 they are being made
-// or removed.
+// kept is the set of shards that a copy keeps; nil for most copies. While keep is 0, the
+// shards are being created or removed.
 type kept struct {
 	codeMark
 	v    *Volume
@@ -79,14 +79,14 @@ func (v *Volume) isWhole() bool { return v.files.Load().head() == nil }
 // returns nil all of this is durable, and nothing else has changed.
 //
 // After an error no shards are left that were not there before. The error is a
-// *volume.CorruptError if .dat is damaged, volume.ErrNoSpace if there is no room, and
+// *volume.CorruptError if .dat is damaged, volume.ErrNoSpace if there is no space, and
 // volume.ErrExists if there are shards of something else. Appends and everything else but a
 // compaction may go on meanwhile.
 func (v *Volume) Code(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
 	ctx, done := v.beginCoding(ctx)
 	defer done()
 	if err := v.adjustShards(ctx, c, keep, pace); err != nil {
-		return fmt.Errorf("make shards of volume %d: %w", v.id, typed(err))
+		return fmt.Errorf("create shards of volume %d: %w", v.id, typed(err))
 	}
 	return nil
 }
@@ -130,7 +130,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 		return err
 	}
 	if c.Data < 1 || c.Parity < 0 || c.Data+c.Parity > erasure.MaxShards || keep == 0 || keep&^c.All() != 0 {
-		return fmt.Errorf("%w: shards %b of %d+%d", volume.ErrBadRequest, keep, c.Data, c.Parity)
+		return fmt.Errorf("%w: invalid shard mask %b for %d+%d shards", volume.ErrBadRequest, keep, c.Data, c.Parity)
 	}
 	k := v.coding.kept.Load()
 	if k != nil && k.keep == 0 { // left by a failure
@@ -190,7 +190,7 @@ func (v *Volume) leaveShards(keep uint32) error {
 	if err := v.keepShards(m); err != nil {
 		return err
 	}
-	v.log.Info("shards are left to other copies", "volume", v.id, "copy", v.copy, "shards", shardList(surplus))
+	v.log.Info("removing shards that other copies keep", "volume", v.id, "copy", v.copy, "shards", shardList(surplus))
 	return v.removeShardFiles(surplus)
 }
 
@@ -204,7 +204,7 @@ func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
 		case err != nil:
 			return nil, err
 		case there:
-			return nil, fmt.Errorf("%w: %s%s is there, and not of this copy", volume.ErrExists, v.base, ext)
+			return nil, fmt.Errorf("%w: %s%s does not belong to this copy", volume.ErrExists, v.base, ext)
 		}
 	}
 	if err := canPunch(v.dat()); err != nil {
@@ -233,17 +233,17 @@ func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
 // farPunch is past the end of any .dat.
 const farPunch = 1 << 40
 
-// canPunch finds out whether the file system can free the room of a part of f. It tries past
-// the end, where nothing changes; if it fails there it fails anywhere.
+// canPunch tests whether the file system can punch holes in f. It tries past the end of
+// the file, where nothing changes; if it fails there it fails anywhere.
 func canPunch(f vfs.File) error {
 	if err := f.Punch(farPunch, sumBlock); err != nil {
-		return fmt.Errorf("the file system cannot give back the room of a part of a file, so shards would save none: %w", err)
+		return fmt.Errorf("the file system cannot punch holes in files, so shards would save no space: %w", err)
 	}
 	return nil
 }
 
 // checkpointAt returns the checkpoint of the first end bytes, which must be committed.
-// It is true at once, as their rows are on disk.
+// It is valid immediately, as their rows are on disk.
 func (v *Volume) checkpointAt(end int64) (*checkpoint, error) {
 	if err := v.Checkpoint(); err != nil {
 		return nil, err
@@ -318,7 +318,7 @@ func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace fu
 		for n := range sums.Blocks(i) {
 			good, err := sums.Good(files[i].f, i, n, pace)
 			if err == nil && !good {
-				err = fmt.Errorf("%w: shard %d is not what was written", volume.ErrCorrupt, i)
+				err = fmt.Errorf("%w: shard %d differs from what was written", volume.ErrCorrupt, i)
 			}
 			if err != nil {
 				return m, err
@@ -326,7 +326,7 @@ func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace fu
 		}
 	}
 	if !first && string(sums.Encode()) != string(k.sums.Encode()) {
-		return m, fmt.Errorf("%w: the shards are not those that were made first", volume.ErrCorrupt)
+		return m, fmt.Errorf("%w: the new shards do not match the checksums of the original ones", volume.ErrCorrupt)
 	}
 	if err := syncDirOf(v.opts.FS, v.base); err != nil {
 		return m, err
@@ -378,7 +378,7 @@ func (k *kept) close() {
 		return
 	}
 	if err := k.file.Close(); err != nil {
-		k.v.log.Warn("closing shards", "volume", k.v.id, "err", err)
+		k.v.log.Warn("could not close shards", "volume", k.v.id, "err", err)
 	}
 }
 
@@ -443,7 +443,7 @@ func (k *kept) shardAt(p []byte, shard int, at int64, check bool) error {
 	if err == nil {
 		err = e.ReadShard(p, shard, at)
 	}
-	if err == nil && d.head.Load() != nil { // the beginning was given up meanwhile
+	if err == nil && d.head.Load() != nil { // the beginning was shed meanwhile
 		err = volume.ErrUnavailable
 	}
 	return err

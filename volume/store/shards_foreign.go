@@ -31,7 +31,7 @@ const (
 	defaultData, defaultParity = 10, 4
 )
 
-// coded is the state of a volume in shards of SeaweedFS.
+// coded is the state of a volume in SeaweedFS's shards.
 type coded struct {
 	shards *erasure.File // .dat as a file; nil for volumes that are not in shards
 	run    int64         // of the encoder, as in vif
@@ -125,7 +125,7 @@ func (v *Volume) loadShards() error {
 	return v.loadCodedRows(vi.datSize)
 }
 
-// Coded reports whether v is in shards of SeaweedFS.
+// Coded reports whether v is in SeaweedFS's shards.
 func (v *Volume) Coded() bool { return v.alien.shards != nil }
 
 // Shards describes the shards of v that are here; it is the zero value if Coded
@@ -218,7 +218,7 @@ func strayShards(d *dataDir, names []string) (stray []aside) {
 		}
 		known = append(known, base)
 		stray = append(stray, aside{id: id, dir: d, base: filepath.Join(d.Path, base), path: filepath.Join(d.Path, name),
-			reason: "shards of an erasure-coded volume without their index: " + base + extErasure + " is in no directory of this node"})
+			reason: "shards of an erasure-coded volume without their index: " + base + extErasure + " is not in any directory of this node"})
 	}
 	return stray
 }
@@ -266,7 +266,7 @@ func (v *Volume) shardsAt(base string, encoded int64, n int) (there []bool, inde
 	case f := <-answer:
 		return f.there, f.index
 	case <-time.After(watchLimit):
-		v.log.Warn("shards are not looked for on a disk that does not answer", "volume", v.id, "dir", filepath.Dir(base))
+		v.log.Warn("not searching for shards on a disk that does not answer", "volume", v.id, "dir", filepath.Dir(base))
 		return nil, false
 	}
 }
@@ -328,7 +328,7 @@ func parseSortedRows(b []byte) (rows []indexRow, wide bool, err error) {
 			return rows, f.width == wideRowSize, nil
 		}
 	}
-	return nil, false, fmt.Errorf("index of shards: %d bytes are no rows sorted by key", len(b))
+	return nil, false, fmt.Errorf("shard index: its %d bytes are not rows sorted by key", len(b))
 }
 
 // shardsOf returns the shards from which the record of r is read, or nil if it

@@ -23,7 +23,7 @@ const deletedKey = 8 // bytes of a key in .ecj
 // from reading. With volume.DeleteAny nothing is read.
 func (v *Volume) CodedOwns(ctx context.Context, far erasure.Far, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
 	if v.Marked() {
-		return 0, fmt.Errorf("%w: volume %d takes no deletions", volume.ErrReadOnly, v.id)
+		return 0, fmt.Errorf("%w: volume %d accepts no deletions", volume.ErrReadOnly, v.id)
 	}
 	row, ok := v.lookupFar(ctx, far, f.Key)
 	if !ok || row.Deleted() {
@@ -68,7 +68,7 @@ func (v *Volume) owns(row Row, cookie volume.Cookie, rule volume.DeleteRule) err
 // DeleteCoded deletes files from a volume in shards, the only change that such a
 // volume allows. When it returns, the keys are durably in .ecj. Keys that are absent
 // or deleted already are skipped. The error is volume.ErrNoSpace, after which nothing
-// has changed, ErrUnavailable while Hold is in force, or ErrReadOnly: an earlier
+// has changed, ErrUnavailable while Hold is in effect, or ErrReadOnly: an earlier
 // deletion could not be made durable, and only the next start will tell whether that
 // one was done. Safe for concurrent use.
 func (v *Volume) DeleteCoded(keys ...volume.Key) error {
@@ -183,7 +183,7 @@ func (v *Volume) journal(path string, keys []byte) (err error) {
 	}
 	if err != nil {
 		v.setFailed(err) // the next fsync would report success
-		v.log.Error("volume takes no more deletions: one could not be made durable", "volume", v.id, "err", err)
+		v.log.Error("could not make a deletion durable; the volume accepts no more deletions", "volume", v.id, "err", err)
 	}
 	return err
 }

@@ -13,10 +13,11 @@ import (
 )
 
 // While the beginning of .dat is only in shards, the files that SeaweedFS needs to read
-// shards are next to them, for the day on which it gets the disk back. .ecx lists what
-// was live at the end of the shards, .ecj the keys deleted or overwritten since, .ecsum
-// has the checksums of all shards, and .vif their numbers. .ecx is made last and removed
-// first: without it SeaweedFS leaves shards alone as long as there is no .dat.
+// shards are kept next to them, in case the disk is handed back to SeaweedFS. .ecx lists
+// what was live at the end of the shards, .ecj the keys deleted or overwritten since,
+// .ecsum has the checksums of all shards, and .vif the shard counts. .ecx is created last
+// and removed first: without it, SeaweedFS leaves the shards alone as long as there is no
+// .dat.
 
 // What .vif says about shards.
 const (
@@ -29,7 +30,7 @@ const (
   }`
 )
 
-// tellSeaweedFS makes those of these files that are missing.
+// tellSeaweedFS creates the files for SeaweedFS that are missing.
 func (v *Volume) tellSeaweedFS(k *kept) error {
 	if err := v.openDeleted(k); err != nil {
 		return err
@@ -50,7 +51,7 @@ func (v *Volume) tellSeaweedFS(k *kept) error {
 	return v.putSortedRows(k)
 }
 
-// untellSeaweedFS removes these files.
+// untellSeaweedFS removes the files for SeaweedFS.
 func (v *Volume) untellSeaweedFS() error {
 	if err := v.dir.present(v.opts.FS); err != nil {
 		return err
@@ -184,14 +185,14 @@ func keysOf(rows []byte) (keys []byte) {
 }
 
 // noteDeletions adds the keys of rows to .ecj. at is the offset of the first row in
-// .idx. idxMu is held. After an error .ecj is made anew at the next start.
+// .idx. idxMu is held. After an error .ecj is rebuilt at the next start.
 func (v *Volume) noteDeletions(rows []byte, at int64) {
 	f, k := v.coding.deleted, v.coding.kept.Load()
 	if f == nil || k == nil {
 		return
 	}
 	if _, err := f.WriteAt(keysOf(rows), (at/rowSize-k.ckpt.rows)*8); err != nil {
-		v.log.Warn("deletions are not noted for SeaweedFS until the next start", "volume", v.id, "err", err)
+		v.log.Warn("deletions are not recorded in .ecj for SeaweedFS until the next start", "volume", v.id, "err", err)
 		v.coding.deleted = nil
 		_ = f.Close()
 	}

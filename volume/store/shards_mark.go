@@ -12,9 +12,10 @@ import (
 	"weedd/volume/vfs"
 )
 
-// codeMark is the mark in .wcode. It says that the files .ec00 and so on next to it
-// are shards of the first bytes of this .dat, and has what Open would read there. It
-// is durable before any shard gets its name, and is removed after the last one:
+// codeMark is the content of .wcode. It says that the files .ec00, .ec01 and so on next
+// to it are shards of the first bytes of this .dat, and holds what Open would otherwise
+// read from those bytes. It is durable before any shard file is created, and is removed
+// after the last one:
 //
 //	8 "weedcode" | 2 format, 1 | 1 data | 1 parity | 4 keep | 4 sum of rows |
 //	4 n | n bytes of a checkpoint | 4 n | n × 4 offsets / 8 | 4 n | n bytes of .ecsum | 4 CRC-32C of all before
@@ -79,21 +80,21 @@ func cutPart(b []byte, size int) (part, rest []byte, ok bool) {
 
 func decodeCodeMark(b []byte) (*codeMark, error) {
 	if len(b) < codeHeader+4 || string(b[:8]) != codeMagic || !sumFits(b) {
-		return nil, errors.New("mark of shards: fails its checksum")
+		return nil, errors.New("shard mark: fails its checksum")
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != codeFormat {
-		return nil, fmt.Errorf("mark of shards: format %d is newer than this program", f)
+		return nil, fmt.Errorf("shard mark: format %d is newer than this program supports", f)
 	}
 	m := &codeMark{data: int(b[10]), parity: int(b[11]), keep: binary.BigEndian.Uint32(b[12:]), rowsSum: binary.BigEndian.Uint32(b[16:])}
 	ckpt, rest, ok := cutPart(b[codeHeader:len(b)-4], 1)
 	bare, rest, ok2 := cutPart(rest, 4)
 	sums, rest, ok3 := cutPart(rest, 1)
 	if !ok || !ok2 || !ok3 || len(rest) > 0 || m.data < 1 || m.data+m.parity > erasure.MaxShards {
-		return nil, errors.New("mark of shards: does not add up")
+		return nil, errors.New("shard mark: inconsistent contents")
 	}
 	c, err := decodeCheckpoint(ckpt)
 	if err != nil {
-		return nil, fmt.Errorf("mark of shards: %w", err)
+		return nil, fmt.Errorf("shard mark: %w", err)
 	}
 	m.ckpt = *c
 	for ; len(bare) > 0; bare = bare[4:] {
@@ -101,7 +102,7 @@ func decodeCodeMark(b []byte) (*codeMark, error) {
 	}
 	if m.keep != 0 {
 		if m.sums, err = erasure.ParseSums(sums); err != nil {
-			return nil, fmt.Errorf("mark of shards: %w", err)
+			return nil, fmt.Errorf("shard mark: %w", err)
 		}
 	}
 	return m, nil
@@ -127,7 +128,7 @@ func (v *Volume) readCodeMark() (*codeMark, error) {
 	}
 	m, err := decodeCodeMark(b)
 	if err == nil && (m.ckpt.volume != v.id || m.ckpt.copy != v.copy) {
-		err = fmt.Errorf("mark of shards: belongs to copy %s of volume %d", m.ckpt.copy, m.ckpt.volume)
+		err = fmt.Errorf("shard mark: belongs to copy %s of volume %d", m.ckpt.copy, m.ckpt.volume)
 	}
 	return m, err
 }

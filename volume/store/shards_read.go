@@ -41,7 +41,7 @@ func (d *data) read(p []byte, off int64, check bool) (int, error) {
 			}
 		}
 		more, err := d.File.ReadAt(p[n:], off+int64(n))
-		if d.head.Load() == k { // else the bytes may have been given up or restored meanwhile
+		if d.head.Load() == k { // else the bytes may have been shed or restored meanwhile
 			return n + more, err
 		}
 	}
@@ -147,7 +147,7 @@ func (c *checked) load(from int64) error {
 		return fmt.Errorf("read %d bytes at %d: %w", len(buf), from, err)
 	}
 	if !c.sums.fits(buf, from) {
-		return &volume.CorruptError{Volume: c.v.id, Offset: from, Reason: "the MiB from there on is not as it was appended"}
+		return &volume.CorruptError{Volume: c.v.id, Offset: from, Reason: "the MiB that starts there differs from what was written"}
 	}
 	c.buf = buf
 	if c.rows {
@@ -201,7 +201,7 @@ func (c *checked) readBack(f vfs.File, from, end int64) error {
 			return fmt.Errorf("read back %d bytes at %d: %w", len(buf), from, err)
 		}
 		if !c.sums.fits(buf, from) {
-			return fmt.Errorf("%w: the disk does not have what was written at %d", volume.ErrCorrupt, from)
+			return fmt.Errorf("%w: the bytes read back at %d differ from what was written", volume.ErrCorrupt, from)
 		}
 	}
 	return nil

@@ -15,17 +15,17 @@ import (
 // What is in shards is not scrubbed record by record. Each block of a shard has a
 // checksum, and a bad one is computed from the other shards, wherever they are.
 
-// errShards says that shards were made, given up or removed during a pass.
-var errShards = fmt.Errorf("%w: the beginning of the volume is kept otherwise now", volume.ErrStale)
+// errShards says that shards were created, shed or removed during a pass.
+var errShards = fmt.Errorf("%w: the volume's shards have changed meanwhile", volume.ErrStale)
 
-// BadPlace is where a read has found damage that Mend can repair.
+// BadPlace is a place where a read has found damage that Mend can repair.
 type BadPlace struct {
 	Volume volume.ID
 	Place
 }
 
-// Bad reports blocks of shards that reads have found to be bad, and have done without.
-// If nobody listens they are left to the next pass.
+// Bad reports shard blocks that reads have found to be bad and worked around. If nobody
+// listens, they are left to the next pass.
 func (s *Store) Bad() <-chan BadPlace { return s.opts.bad }
 
 // maxBad is how many bad places wait for a listener at most.
@@ -125,7 +125,7 @@ func (s *scrubPass) index(ctx context.Context) error {
 		return err
 	}
 	if sum != s.head.rowsSum {
-		d := Damage{What: fmt.Sprintf("the first %d rows of the index are not those that were written", all/rowSize)}
+		d := Damage{What: fmt.Sprintf("the first %d rows of the index differ from what was written", all/rowSize)}
 		if err := s.mendRows(ctx); err != nil {
 			d.Err = err.Error()
 		}
@@ -179,7 +179,7 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 		return err
 	}
 	if sum != s.head.rowsSum {
-		return fmt.Errorf("%w: those of another copy are not, either", volume.ErrCorrupt)
+		return fmt.Errorf("%w: the rows of another copy are damaged, too", volume.ErrCorrupt)
 	}
 	for _, c := range changes {
 		if err := s.v.mendRow(c.number, c.row); err != nil {
@@ -196,7 +196,7 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 // mend repairs a block of a shard that is bad or, as why says, cannot be read.
 func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
 	from, to := k.file.Span(shard, n)
-	d := Damage{Place: Place{shardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on are not those that were written", to-from)}
+	d := Damage{Place: Place{shardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
 	}
@@ -204,7 +204,7 @@ func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
 	if err == nil {
 		var good bool
 		if good, err = k.file.Look(shard, n, nil); err == nil && !good {
-			err = fmt.Errorf("%w: what was written there does not last", volume.ErrCorrupt)
+			err = fmt.Errorf("%w: the block is still bad after it was rewritten", volume.ErrCorrupt)
 		}
 	}
 	if err != nil {
@@ -312,6 +312,6 @@ func (v *Volume) mendInShards(f *files, row indexRow, o Scrub) bool {
 	if err == nil {
 		return false
 	}
-	o.Found(Damage{Place: Place{Offset: row.offset}, Key: row.key, What: err.Error(), Err: "the shards that have it are damaged or out of reach, and the others are too few"})
+	o.Found(Damage{Place: Place{Offset: row.offset}, Key: row.key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})
 	return true
 }

@@ -13,8 +13,8 @@ import (
 	"weedd/volume/vfs"
 )
 
-// A new copy of a volume whose beginning is in shards starts where these end. What follows
-// it gets like any copy that joins.
+// A new copy of a volume whose beginning is in shards starts where the shards end. It
+// gets the rest like any joining copy.
 
 // Source is what CreateCoded reads from other nodes.
 type Source interface {
@@ -105,9 +105,9 @@ func newGrowing(id volume.ID, copy volume.CopyID, seed Seed, keep uint32) (*grow
 	case err != nil:
 		return nil, err
 	case m.sums == nil || m.ckpt.volume != id || m.ckpt.rows != seed.Rows || keep == 0 || keep&^m.all() != 0:
-		return nil, fmt.Errorf("%w: shards %v by a seed of %d+%d shards of volume %d", volume.ErrBadRequest, shardList(keep), m.data, m.parity, m.ckpt.volume)
+		return nil, fmt.Errorf("%w: cannot create shards %v from a seed for %d+%d shards of volume %d", volume.ErrBadRequest, shardList(keep), m.data, m.parity, m.ckpt.volume)
 	case n == 0 || seed.Epochs[n-1].Start > m.end() || uint16(seed.Epochs[n-1].Generation) != super.revision:
-		return nil, fmt.Errorf("%w: epochs %v do not fit shards of the first %d bytes of generation %d", volume.ErrBadRequest, seed.Epochs, m.end(), super.revision)
+		return nil, fmt.Errorf("%w: epochs %v do not match shards of the first %d bytes of generation %d", volume.ErrBadRequest, seed.Epochs, m.end(), super.revision)
 	}
 	m.keep, m.ckpt.copy, m.ckpt.boot = keep, copy, 0
 	return &growing{mark: *m, epochs: seed.Epochs}, nil
@@ -122,7 +122,7 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	if space, err := fs.Space(g.d.Path); err != nil {
 		return err
 	} else if uint64(need)+g.s.opts.MinFree > space.Free {
-		return fmt.Errorf("%w: its shards take %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
+		return fmt.Errorf("%w: its shards need %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
 	}
 	if err := vfs.Replace(fs, g.base+extCopy, encodeCopy(m.ckpt.volume, m.ckpt.copy, g.epochs)); err != nil {
 		return err
@@ -132,7 +132,7 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	if err := vfs.Replace(fs, g.base+extCode, begun.encode()); err != nil {
 		return err
 	}
-	// The beginning of the log is a hole, as if it had been given up.
+	// The beginning of the log is a hole, as if it had been shed.
 	if err := g.file(extLog, func(f vfs.File) error {
 		if err := canPunch(f); err != nil {
 			return err
@@ -218,12 +218,12 @@ func (g *growing) rows(ctx context.Context, f vfs.File) error {
 			return err
 		}
 		if n == 0 || n%rowSize != 0 {
-			return fmt.Errorf("%w: the index that another copy gives ends at %d", volume.ErrCorrupt, o.size)
+			return fmt.Errorf("%w: the index from another copy ends at %d", volume.ErrCorrupt, o.size)
 		}
 		for b := buf[:n]; len(b) > 0; b = b[rowSize:] {
 			r := decodeRow(b)
 			if r.offset != pos {
-				return fmt.Errorf("%w: the index that another copy gives has a row for %d instead of %d", volume.ErrCorrupt, r.offset, pos)
+				return fmt.Errorf("%w: the index from another copy has a row for %d instead of %d", volume.ErrCorrupt, r.offset, pos)
 			}
 			pos = r.end(needle.V3)
 		}
@@ -233,7 +233,7 @@ func (g *growing) rows(ctx context.Context, f vfs.File) error {
 		}
 	}
 	if pos != g.mark.end() || sum != g.mark.rowsSum {
-		return fmt.Errorf("%w: the index that another copy gives is not as it was written", volume.ErrCorrupt)
+		return fmt.Errorf("%w: the index from another copy differs from what was written", volume.ErrCorrupt)
 	}
 	return o.sync()
 }

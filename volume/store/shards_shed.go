@@ -10,21 +10,21 @@ import (
 	"weedd/volume/vfs"
 )
 
-// punchStep is how much room is freed at once: appends to the file wait meanwhile.
+// punchStep is how much space is freed in one call: appends to the file wait meanwhile.
 const punchStep = 16 << 20
 
-// restoreSync is how much Restore writes between two fsyncs, for which those of appends
-// wait.
+// restoreSync is how much Restore writes between two fsyncs. The fsyncs of appends have
+// to wait for these.
 const restoreSync = 4 << 20
 
-// Shed gives up what .dat has in shards, and frees its room. From then on reads get it
-// from the shards, here or on other nodes. All shards that this copy has to keep must
-// be here. Called again it finishes what an error left undone.
+// Shed frees the space of the part of .dat that is in shards. From then on, reads get
+// that part from the shards, here or on other nodes. All shards that this copy has to
+// keep must be here. Called again, it finishes what an error left undone.
 func (v *Volume) Shed() error {
 	_, done := v.beginCoding(context.Background())
 	defer done()
 	if err := v.shedHead(); err != nil {
-		return fmt.Errorf("give up what volume %d has in shards: %w", v.id, typed(err))
+		return fmt.Errorf("free the part of volume %d that is in shards: %w", v.id, typed(err))
 	}
 	return nil
 }
@@ -35,34 +35,34 @@ func (v *Volume) shedHead() error {
 	}
 	k := v.coding.kept.Load()
 	if k == nil || k.keep == 0 {
-		return fmt.Errorf("%w: it has none", volume.ErrStale)
+		return fmt.Errorf("%w: the copy has no shards", volume.ErrStale)
 	}
 	d := v.dat().(*data)
 	if lost := k.keep &^ k.file.Here(); lost != 0 && d.head.Load() == nil {
 		return fmt.Errorf("%w: shards %v are lost", volume.ErrUnavailable, shardList(lost))
 	}
-	// Whatever failed before: the mark and the new name are on disk before anything is
-	// given up.
+	// Whatever failed before, the mark and the new name are on disk before anything is
+	// freed.
 	if err := v.put(extCode, k.encode()); err != nil {
 		return err
 	}
 	return v.leaveHead(k)
 }
 
-// leaveHead leaves the beginning of .dat to the shards. It renames the file before it frees any
-// room.
+// leaveHead leaves the beginning of .dat to the shards. It renames the file before it
+// frees any space.
 func (v *Volume) leaveHead(k *kept) error {
 	if err := v.rename(extDat, extLog); err != nil {
 		return err
 	}
 	if v.dat().(*data).head.Swap(k) == nil {
 		v.image.saved.Store(0) // an image from before the end of the shards could not be checked at a start
-		v.log.Info("the beginning of the volume is in shards alone", "volume", v.id, "copy", v.copy, "bytes", k.end())
+		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", k.end())
 	}
 	return errors.Join(v.tellSeaweedFS(k), v.punch(k, punchStep))
 }
 
-// punch frees the room of what is in shards, step bytes at a time.
+// punch frees the space of what is in shards, step bytes at a time.
 func (v *Volume) punch(k *kept, step int64) error {
 	f := v.dat().(*data).File
 	for at := int64(0); at < k.end(); at += step {
@@ -89,7 +89,7 @@ func (v *Volume) rename(from, to string) error {
 	case err != nil:
 		return err
 	case before && after:
-		return fmt.Errorf("%w: %s%s and %s; another program has made one of them", volume.ErrExists, v.base, from, to)
+		return fmt.Errorf("%w: both %s%s and %s; another program has created one of them", volume.ErrExists, v.base, from, to)
 	case before:
 		v.noteMu.Lock() // OpenSnapshot tries one name after the other
 		err = fs.Rename(v.base+from, v.base+to)
@@ -101,14 +101,14 @@ func (v *Volume) rename(from, to string) error {
 	return syncDirOf(fs, v.base)
 }
 
-// Restore writes back into .dat what it had given up, and checks each MiB against its
+// Restore writes back into .dat the part that was shed, and checks each MiB against its
 // checksum. pace, if it is not nil, is called before each. After an error nothing has
 // changed. The shards stay.
 func (v *Volume) Restore(ctx context.Context, pace func(n int) error) error {
 	ctx, done := v.beginCoding(ctx)
 	defer done()
 	if err := v.restoreHead(ctx, pace); err != nil {
-		return fmt.Errorf("get back what volume %d has in shards: %w", v.id, typed(err))
+		return fmt.Errorf("restore the beginning of volume %d from shards: %w", v.id, typed(err))
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 		err = v.untellSeaweedFS()
 	}
 	if err != nil {
-		if v.Failed() == nil { // Restore may never be called again, and this takes room
+		if v.Failed() == nil { // Restore may never be called again, and this takes space
 			err = errors.Join(err, v.leaveHead(k))
 		}
 		return err
@@ -142,7 +142,7 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 		return err
 	}
 	d.head.Store(nil)
-	v.log.Info("the volume has its beginning again", "volume", v.id, "copy", v.copy, "bytes", k.end())
+	v.log.Info("the beginning of the volume was restored from shards", "volume", v.id, "copy", v.copy, "bytes", k.end())
 	return nil
 }
 
@@ -178,7 +178,7 @@ func (v *Volume) roomFor(need int64) error {
 	}
 	space, err := v.opts.FS.Space(v.dir.Path)
 	if err == nil && uint64(need)+v.opts.MinFree > space.Free {
-		err = fmt.Errorf("%w: it takes %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
+		err = fmt.Errorf("%w: %d bytes are needed, and %d are free", volume.ErrNoSpace, need, space.Free)
 	}
 	return err
 }
@@ -194,7 +194,7 @@ func (v *Volume) Uncode() error {
 	}
 	err := v.writable()
 	if err == nil && !v.isWhole() {
-		err = fmt.Errorf("%w: without them it lacks its first %d bytes", volume.ErrStale, k.end())
+		err = fmt.Errorf("%w: its first %d bytes are only in shards", volume.ErrStale, k.end())
 	}
 	if err == nil {
 		err = v.rename(extLog, extDat) // as in restoreHead
@@ -279,7 +279,7 @@ func (v *Volume) loadShardsOf() (ext string, err error) {
 	}
 	log, err := vfs.Exists(v.opts.FS, v.base+extLog)
 	if err == nil && whole && log {
-		err = fmt.Errorf("%s%s is there beside %s: another program has made it of the shards", v.base, extDat, extLog)
+		err = fmt.Errorf("%s%s exists next to %s: another program has created it from the shards", v.base, extDat, extLog)
 	}
 	if err != nil {
 		return "", err
@@ -302,7 +302,7 @@ func (v *Volume) forgetOldShards() {
 	if k == nil || k.keep == 0 || k.ckpt.super == v.super.encode() {
 		return
 	}
-	v.log.Warn("shards are of the volume before a compaction, and are removed", "volume", v.id, "copy", v.copy)
+	v.log.Warn("removing shards that date from before a compaction", "volume", v.id, "copy", v.copy)
 	v.coding.kept.Store(&kept{v: v})
 	k.close()
 }
@@ -324,6 +324,6 @@ func (v *Volume) settleShards() {
 		}
 	}
 	if err != nil {
-		v.log.Warn("what was begun with the shards of a volume is not finished", "volume", v.id, "err", err)
+		v.log.Warn("could not finish interrupted work on a volume's shards", "volume", v.id, "err", err)
 	}
 }

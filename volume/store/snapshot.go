@@ -58,7 +58,7 @@ func (v *Volume) Snapshot() *Snapshot {
 }
 
 // OpenSnapshot is Snapshot with open files. They stay as they are until Close, whatever
-// becomes of the volume; if it is compacted or removed they take room until then. Only
+// becomes of the volume; if it is compacted or removed they take space until then. Only
 // bytes in shards are lost when the copy is removed. For a volume in shards of SeaweedFS
 // the error is volume.ErrNoVolume.
 func (v *Volume) OpenSnapshot() (*Snapshot, error) {
@@ -147,7 +147,7 @@ func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
 			}
 		}
 		if !s.fits(at, p) {
-			return &volume.CorruptError{Volume: s.v.id, Offset: at, Reason: "the MiB from there on is not as it was appended"}
+			return &volume.CorruptError{Volume: s.v.id, Offset: at, Reason: "the MiB that starts there differs from what was written"}
 		}
 		if err := do(p[max(from-at, 0):]); err != nil {
 			return err

@@ -60,7 +60,7 @@ type SyncMode string
 // The sync modes.
 const (
 	SyncGroup SyncMode = "group" // once Sync has fsynced them
-	SyncOS    SyncMode = "os"    // at once: the page cache is trusted
+	SyncOS    SyncMode = "os"    // immediately: the page cache is trusted
 )
 
 // Dir is a directory to keep volumes in.
@@ -102,7 +102,7 @@ type Options struct {
 	bad chan BadPlace // set by Open; see Store.Bad
 }
 
-// Store is many volumes in many directories.
+// Store manages the volumes in all data directories of one node.
 type Store struct {
 	opts  Options
 	syncs *prometheus.HistogramVec // how long fsyncs took, by directory
@@ -198,7 +198,7 @@ type opened struct {
 	err  error
 }
 
-// load opens the volumes of one directory, several at once, as most of the time
+// load opens the volumes of one directory, several in parallel, as most of the time
 // goes into reading their indexes. It sets f.err if the directory as a whole
 // cannot be used; errors of single volumes are in f.volumes.
 func (s *Store) load(d *dataDir) (f dirContents) {
@@ -289,7 +289,7 @@ func baseName(id volume.ID, collection string) string {
 func (s *Store) enter(d *dataDir, o opened) {
 	v, base, err, id := o.v, o.base, o.err, o.v.id
 	if errors.Is(err, errNeverMade) {
-		s.opts.Log.Info("removing what an unfinished creation left", "volume", id, "dir", d.Path)
+		s.opts.Log.Info("removing the files of an unfinished copy", "volume", id, "dir", d.Path)
 		if err = removeFiles(s.opts.FS, base); err == nil {
 			return
 		}
@@ -298,7 +298,7 @@ func (s *Store) enter(d *dataDir, o opened) {
 	defer s.mu.Unlock()
 	if other := s.volumes[id]; err == nil && other != nil && other.isPart(v) {
 		if err := v.closeFiles(); err != nil {
-			s.opts.Log.Warn("close shards that were opened twice", "volume", id, "err", err)
+			s.opts.Log.Warn("could not close shards that were opened twice", "volume", id, "err", err)
 		}
 		return
 	} else if err == nil && other != nil && !other.Foreign() && !v.Foreign() {

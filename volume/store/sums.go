@@ -6,10 +6,10 @@ import (
 	"weedd/volume/needle"
 )
 
-// sums has the CRC-32C of the first bytes of a file, up to each whole MiB and
-// up to the end. So the checksum up to any offset costs reading one MiB at
-// most, and each MiB can be checked alone, by going on from the sum before it.
-// A value is never changed; blocks of two values may share memory.
+// sums has the running CRC-32C of a file at each whole MiB and at the end. So the
+// checksum up to any offset costs reading one MiB at most, and each MiB can be checked
+// alone, by continuing from the sum before it. A value is never changed; the blocks of
+// two values may share memory.
 type sums struct {
 	blocks []uint32 // blocks[i] is of the first i+1 MiB
 	last   uint32   // of the first end bytes

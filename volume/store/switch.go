@@ -21,7 +21,7 @@ import (
 //
 //	8 "weedcomp" | 2 format, 1 | 2 zero | 4 generation | 8 epoch | 8 at | 8 clock, ns | 8 end | checkpoint | 4 CRC-32C of all before
 
-// mark says that new files are ready.
+// mark is the content of .wcpr. It says that the new files of a compaction are ready.
 type mark struct {
 	Compaction
 	end  int64      // of the old .dat, all of which was processed
@@ -45,14 +45,14 @@ func (m *mark) encode() []byte {
 
 func decodeMark(b []byte) (*mark, error) {
 	if len(b) < markHeader+4 || string(b[:8]) != markMagic || !sumFits(b) {
-		return nil, errors.New("mark of a compaction: fails its checksum")
+		return nil, errors.New("compaction mark: fails its checksum")
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != markFormat {
-		return nil, fmt.Errorf("mark of a compaction: format %d is newer than this program", f)
+		return nil, fmt.Errorf("compaction mark: format %d is newer than this program supports", f)
 	}
 	ckpt, err := decodeCheckpoint(b[markHeader : len(b)-4])
 	if err != nil {
-		return nil, fmt.Errorf("mark of a compaction: %w", err)
+		return nil, fmt.Errorf("compaction mark: %w", err)
 	}
 	i64 := func(off int) int64 { return int64(binary.BigEndian.Uint64(b[off:])) }
 	c := Compaction{Epoch: volume.Epoch(i64(16)), Generation: binary.BigEndian.Uint32(b[12:]), At: i64(24), Clock: time.Unix(0, i64(32))}
@@ -93,7 +93,7 @@ func (v *Volume) Switch(e EpochStart) error {
 	before := v.install(b, m, e, len(epochs))
 	v.log.Info("volume was compacted", "volume", v.id, "generation", e.Generation, "bytes", m.end, "now", m.ckpt.committed)
 	if err := before.close(); err != nil {
-		v.log.Warn("closing the files before a compaction", "volume", v.id, "err", err)
+		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
 	}
 	return nil
 }
@@ -105,11 +105,11 @@ func (v *Volume) switchable(e EpochStart, m *mark) error {
 	case m == nil:
 		return fmt.Errorf("%w: no new files are ready", volume.ErrStale)
 	case e.Generation != m.Generation || e.Start != m.ckpt.committed:
-		return fmt.Errorf("%w: ready are %d bytes of generation %d, not %d", volume.ErrStale, m.ckpt.committed, m.Generation, e.Start)
+		return fmt.Errorf("%w: the prepared files have %d bytes of generation %d, expected %d bytes", volume.ErrStale, m.ckpt.committed, m.Generation, e.Start)
 	case len(v.epochs) > 0 && e.Epoch <= v.epochs[len(v.epochs)-1].Epoch:
-		return fmt.Errorf("%w: epoch %d after %d", volume.ErrStale, e.Epoch, v.epochs[len(v.epochs)-1].Epoch)
+		return fmt.Errorf("%w: epoch %d is not newer than %d", volume.ErrStale, e.Epoch, v.epochs[len(v.epochs)-1].Epoch)
 	case v.end > m.end: // it may be shorter: without fsync a crash may have taken the tail, which the new files have
-		return fmt.Errorf("%w: ready for %d bytes; the volume has %d", volume.ErrStale, m.end, v.end)
+		return fmt.Errorf("%w: the prepared files cover %d bytes, but the volume has %d", volume.ErrStale, m.end, v.end)
 	}
 	return nil
 }
@@ -176,8 +176,8 @@ func finishSwitch(fs vfs.FS, base string, m *mark) error {
 	return nil
 }
 
-// replaced are the files from before a switch. When they are closed, reads in
-// progress still finish; later ones fail and look their key up again.
+// replaced holds the files from before a switch. When they are closed, reads in progress
+// still finish; later ones fail and look their key up again.
 type replaced struct{ dat, idx vfs.File }
 
 func (r replaced) close() error { return errors.Join(r.dat.Close(), r.idx.Close()) }
@@ -228,7 +228,7 @@ func (v *Volume) resumeCompaction() error {
 	case err != nil && !isDamaged(err):
 		return err
 	case err != nil && decided:
-		return fmt.Errorf("a compaction was decided: %w", err)
+		return fmt.Errorf("finish an interrupted compaction: %w", err)
 	case err != nil:
 		v.log.Warn("new files of a compaction cannot be used", "volume", v.id, "err", err)
 		return v.removeMark()
@@ -251,14 +251,14 @@ func (v *Volume) resumeCompaction() error {
 		}
 	}
 	if decided {
-		v.log.Info("finishing a compaction that was decided", "volume", v.id, "generation", m.Generation)
+		v.log.Info("finishing an interrupted compaction", "volume", v.id, "generation", m.Generation)
 		return finishSwitch(fs, v.base, m)
 	}
 	v.ready = m
 	return nil
 }
 
-// damagedMark is an error that would come again if the mark were read again.
+// damagedMark is the error for a mark with bad contents; reading it again would not help.
 type damagedMark struct{ error }
 
 func isDamaged(err error) bool { return errors.As(err, new(damagedMark)) }
@@ -274,7 +274,7 @@ func (v *Volume) readMark() (*mark, error) {
 	}
 	m, err := decodeMark(b)
 	if err == nil && (m.ckpt.volume != v.id || m.ckpt.copy != v.copy) {
-		err = fmt.Errorf("mark of a compaction: belongs to copy %s of volume %d", m.ckpt.copy, m.ckpt.volume)
+		err = fmt.Errorf("compaction mark: belongs to copy %s of volume %d", m.ckpt.copy, m.ckpt.volume)
 	}
 	if err != nil {
 		return nil, damagedMark{err}
@@ -339,7 +339,7 @@ func (v *Volume) settleCompaction() error {
 		if uint16(m.Generation) == v.super.revision+1 && v.end <= m.end {
 			return nil
 		}
-		v.log.Warn("new files of a compaction do not fit the volume any more", "volume", v.id)
+		v.log.Warn("new files of a compaction no longer match the volume", "volume", v.id)
 		v.ready = nil
 		if err := v.removeMark(); err != nil {
 			return err
@@ -368,7 +368,7 @@ func (v *Volume) setGeneration(g uint32) error {
 		return nil
 	}
 	if v.End() != SuperBlockSize {
-		return fmt.Errorf("%w: volume %d has records, of revision %d; asked for is generation %d", volume.ErrStale, v.id, super.revision, g)
+		return fmt.Errorf("%w: volume %d has records of revision %d and cannot change to generation %d", volume.ErrStale, v.id, super.revision, g)
 	}
 	super.revision = uint16(g)
 	b := super.encode()
@@ -419,7 +419,7 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 		return fmt.Errorf("repair volume %d at %d: %w: %w", v.id, offset, volume.ErrBadRequest, err)
 	}
 	if d := f.dat.(*data); d.inShards(offset) {
-		return fmt.Errorf("repair volume %d at %d: %w: the record is in shards, which are mended", v.id, offset, volume.ErrStale)
+		return fmt.Errorf("repair volume %d at %d: %w: the record is in shards, which are repaired block by block", v.id, offset, volume.ErrStale)
 	}
 	_, err = f.dat.WriteAt(record, offset)
 	if err == nil {

@@ -114,8 +114,8 @@ type Volume struct {
 	doubtful  bool
 }
 
-// files is the .dat in use together with its index. Compaction replaces both at
-// once, because an offset means something in one file only.
+// files is the .dat in use together with its index. Compaction replaces both together,
+// because an offset is valid in one file only.
 type files struct {
 	dat    vfs.File
 	index  *index
@@ -250,7 +250,7 @@ func (v *Volume) Stats() volume.Stats {
 	}
 }
 
-// Failed returns why the copy takes no more writes (rule R5), or nil.
+// Failed returns why the copy accepts no more writes (rule R5), or nil.
 func (v *Volume) Failed() error {
 	if err := v.failed.Load(); err != nil {
 		return *err
@@ -264,7 +264,7 @@ func (v *Volume) writable() error {
 	case v.closed.Load():
 		return fmt.Errorf("volume %d: %w", v.id, volume.ErrClosed)
 	case v.Foreign():
-		return fmt.Errorf("%w: volume %d is not one of ours", volume.ErrReadOnly, v.id)
+		return fmt.Errorf("%w: volume %d is foreign", volume.ErrReadOnly, v.id)
 	}
 	return v.Failed()
 }
@@ -282,7 +282,7 @@ func (v *Volume) NextAppendTime(now time.Time) uint64 {
 
 // SetEpochs durably replaces the epoch list. An empty copy takes on the generation
 // of the last entry; one with records must already have that generation, else the
-// error is volume.ErrStale. If there is no room for the list nothing changes; the
+// error is volume.ErrStale. If there is no space for the list nothing changes; the
 // error is as for AddEpoch.
 func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 	v.noteMu.Lock()
@@ -330,7 +330,7 @@ func replace(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
 }
 
 // AddEpoch durably appends one entry to the epoch list. Its generation must fit as for SetEpochs.
-// If there is no room nothing changes, and the error is volume.ErrNoSpace, or ErrUnavailable if the
+// If there is no space nothing changes, and the error is volume.ErrNoSpace, or ErrUnavailable if the
 // process has too many open files.
 func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	v.noteMu.Lock()
@@ -343,7 +343,7 @@ func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	}
 	epochs := v.Epochs()
 	if n := len(epochs); n > 0 && e.Epoch <= epochs[n-1].Epoch {
-		return fmt.Errorf("%w: volume %d: epoch %d after %d", volume.ErrStale, v.id, e.Epoch, epochs[n-1].Epoch)
+		return fmt.Errorf("%w: volume %d: epoch %d is not newer than %d", volume.ErrStale, v.id, e.Epoch, epochs[n-1].Epoch)
 	}
 	if err := v.setGeneration(e.Generation); err != nil {
 		return err

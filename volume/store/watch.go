@@ -14,7 +14,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// How directories are watched. A fault shows within writeEvery * watchEvery +
+// How directories are watched. A failure shows within writeEvery * watchEvery +
 // watchLimit, which is less than 5 s.
 const (
 	watchEvery = time.Second
@@ -24,8 +24,8 @@ const (
 	probeName = ".weedd-probe" // that file; nobody reads it
 )
 
-// condition is the result of the last look at a directory. It is never changed
-// in place.
+// condition is the result of the last look at a directory (see Store.look). It is never
+// changed in place.
 type condition struct {
 	space vfs.Space
 	taken uint64 // watched.taken just before space was asked for
@@ -42,15 +42,15 @@ func (c *condition) same(other *condition) bool {
 		c.full == other.full
 }
 
-// watched is the part of a dir that Watch keeps up to date.
+// watched is the part of a dataDir that Watch keeps up to date.
 type watched struct {
 	now atomic.Pointer[condition] // nil unless it is watched
 
 	// taken counts all bytes ever appended there: between two looks nothing else is
-	// known about the room. Bytes are counted before they are written, and what is
-	// removed shows only at the next look, so the room is never overestimated.
+	// known about free space. Bytes are counted before they are written, and what is
+	// removed shows only at the next look, so free space is never overestimated.
 	taken  atomic.Uint64
-	sooner chan struct{} // has an element when room has run short: look at once
+	sooner chan struct{} // has an element when space has run short: look immediately
 
 	probe    sync.Mutex // held during a look; one at a time
 	looks    int        // guarded by probe
@@ -58,7 +58,7 @@ type watched struct {
 }
 
 // Watch looks at every directory until ctx ends: whether it is still there,
-// answers in time, takes a write, and how much room it has. It calls changed after
+// answers in time, accepts a write, and how much space it has. It calls changed after
 // the results of Disks or Reach have changed, and once more a while later if a
 // directory is fenced; only one call runs at a time for each directory. A
 // directory that is well again is used again. One that was missing at Open is
@@ -139,7 +139,7 @@ func (s *Store) look(d *dataDir) *condition {
 	if d.looks%writeEvery == 1 {
 		err := vfs.Write(s.opts.FS, filepath.Join(d.Path, probeName), []byte("weedd\n"))
 		if err = errors.Join(err, d.reserve(s.opts.FS, c.space.Free, s.opts.MinFree)); err != nil && !noRoom(err) {
-			c.fence = fmt.Errorf("a write of a few bytes failed: %w", err)
+			c.fence = fmt.Errorf("a small test write failed: %w", err)
 		}
 	} else if was := d.now.Load(); was != nil && was.fence != nil && !was.gone && !was.hangs {
 		c.fence = was.fence // until a write goes through
@@ -175,12 +175,12 @@ func (s *Store) tell(d *dataDir, c *condition) bool {
 	case was.fence != nil:
 		s.opts.Log.Info("data directory is in use again", "dir", d.Path)
 	case c.full != was.full:
-		s.opts.Log.Warn("room on the disk of a data directory", "dir", d.Path, "full", c.full, "free", c.space.Free)
+		s.opts.Log.Warn("free space of a data directory crossed the minimum", "dir", d.Path, "full", c.full, "free", c.space.Free)
 	}
 	return true
 }
 
-// left returns how much room there is: what c found free, less what was
+// left returns how much space there is: what c found free, less what was
 // appended since.
 func (d *dataDir) left(c *condition) uint64 {
 	return c.space.Free - min(d.taken.Load()-c.taken, c.space.Free)
@@ -192,7 +192,7 @@ func (d *dataDir) full(c *condition, keep uint64) bool {
 }
 
 // take counts n bytes that are about to be written. If they fill the disk the
-// next look comes at once, so that the masters hear of it.
+// next look comes immediately, so that the masters hear of it.
 func (d *dataDir) take(n int64, keep uint64) {
 	c := d.now.Load()
 	if c == nil {
@@ -249,10 +249,10 @@ const lostAfter = 5 * time.Second
 
 // Reach says what the directory of a volume can be used for, as Watch found it.
 type Reach struct {
-	Fenced error // why it takes no writes (volume.ErrUnavailable); nil if it does
+	Fenced error // why it accepts no writes (volume.ErrUnavailable); nil if it does
 	Unread bool  // with Fenced: reads are better sent elsewhere
 	Lost   bool  // with Fenced: the cluster should do without this copy
-	Full   bool  // the disk has too little room for new ids
+	Full   bool  // the disk has too little space for new ids
 }
 
 // Reach returns what the directory of v can be used for at the moment. It does
@@ -272,7 +272,7 @@ func (v *Volume) Reach() Reach {
 
 // Room returns nil if records of n bytes may be appended, else
 // volume.ErrNoSpace. A quarter of Options.MinFree must be free after them,
-// which is for deletions. If nobody watches there is always room. It does no
+// which is for deletions. If nobody watches there is always space. It does no
 // I/O.
 func (v *Volume) Room(n int64) error {
 	c := v.dir.now.Load()
