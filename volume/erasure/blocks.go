@@ -117,12 +117,12 @@ func (f *File) Block(buf []byte, shard int, n int64) ([]byte, error) {
 		return nil, err
 	}
 	if !f.sums.fits(buf, shard, n) {
-		return nil, fmt.Errorf("%w: shard %d between %d and %d: what the other shards give does not fit its checksum", volume.ErrCorrupt, shard, from, to)
+		return nil, fmt.Errorf("%w: shard %d between %d and %d: the bytes computed from the other shards do not match the checksum", volume.ErrCorrupt, shard, from, to)
 	}
 	return buf, nil
 }
 
-// inPieces reads several pieces at once if some may be elsewhere.
+// inPieces reads several pieces in parallel if some may be on other nodes.
 func (f *File) inPieces(buf []byte, at int64, read func(p []byte, at int64) error) error {
 	var parts pieces
 	parts.group.SetLimit(1)
@@ -137,8 +137,9 @@ func (f *File) inPieces(buf []byte, at int64, read func(p []byte, at int64) erro
 	return parts.wait()
 }
 
-// pieces are read at the same time. Their error is that of the first piece with one,
-// whichever was noticed first: a simulation must replay.
+// pieces runs several reads at the same time. Its error is that of the first failed read
+// in the order in which they were started, regardless of timing, so that a simulation can
+// be replayed.
 type pieces struct {
 	group errgroup.Group
 	errs  []*error

@@ -70,7 +70,7 @@ func (e *Encoder) Encode(put func(at int64, pieces [][]byte) error) (*Sums, erro
 // many bytes of each data shard.
 func (e *Encoder) ReadShard(p []byte, shard int, at int64) error {
 	if shard < 0 || shard >= int(e.data)+e.parity || at < 0 || at > e.length-int64(len(p)) {
-		return fmt.Errorf("%w: %d bytes at %d of shard %d", volume.ErrBadRequest, len(p), at, shard)
+		return fmt.Errorf("%w: %d bytes at %d of shard %d are out of range", volume.ErrBadRequest, len(p), at, shard)
 	}
 	if shard < int(e.data) {
 		return e.readData(p, shard, at)

@@ -1,11 +1,11 @@
 // Package erasure cuts a .dat into erasure-coded shards, as SeaweedFS does, and reads
-// shards as if they were still one file. What a missing shard had is computed from
-// the others. The package writes no files and knows nothing of records. The reader
-// checks the bytes by the record's checksum, and may then ask for them again without
-// a shard that it suspects.
+// shards as if they were still one file. The contents of a missing shard are computed
+// from the others. The package writes no files and knows nothing of records. The caller
+// checks the bytes against the record's checksum, and may then read them again without a
+// shard that it suspects.
 //
-// Shards may also be on other nodes: With returns a File for one read, which gets
-// what is not here from a Far.
+// Shards may also be on other nodes: With returns a File for one read, which fetches
+// those shards through a Far.
 //
 // A File is safe for concurrent use.
 package erasure
@@ -57,7 +57,7 @@ type File struct {
 	check bool            // see Checked
 }
 
-// set is the shards that are here.
+// set holds the shards that are on this node.
 type set struct {
 	geometry
 	opts   Options
@@ -69,9 +69,9 @@ type set struct {
 	checked map[block]verdict
 }
 
-// Open opens the shards. Those of another length than the volume's are left out. Reads with a Far
-// need fewer shards here than there are data shards. Without any shard Open fails, unless
-// Options.Far is set. If it fails, it leaves nothing open.
+// Open opens the shards, and leaves out those with the wrong length. With a Far, reads
+// work even if fewer shards are here than there are data shards. Without any shard Open
+// fails, unless Options.Far is set. If it fails, it leaves nothing open.
 func Open(o Options) (_ *File, err error) {
 	code, err := o.code()
 	if err != nil {
@@ -142,7 +142,7 @@ func (f *File) Length() int64 { return f.length }
 // of all data blocks, which may end with zeros.
 func (f *File) Size() (int64, error) { return f.size, nil }
 
-// ReadAt reads from .dat, as io.ReaderAt has it.
+// ReadAt reads from .dat, as io.ReaderAt specifies.
 func (f *File) ReadAt(p []byte, off int64) (int, error) { return f.ReadWithout(p, off) }
 
 // ReadHere reads what lies in one shard that is here, and reports whether it does.
@@ -293,7 +293,7 @@ func (f *File) Close() error {
 	return errors.Join(errs...)
 }
 
-var errFixed = fmt.Errorf("%w: erasure-coded volumes are only read", volume.ErrReadOnly)
+var errFixed = fmt.Errorf("%w: erasure-coded volumes cannot be written", volume.ErrReadOnly)
 
 // WriteAt fails.
 func (f *File) WriteAt([]byte, int64) (int, error) { return 0, errFixed }

@@ -14,7 +14,7 @@ type Far interface {
 	ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error
 }
 
-// MaxPiece is the most that is asked for at once of a shard elsewhere.
+// MaxPiece is the largest read that is requested from a shard on another node.
 const MaxPiece = 1 << 20
 
 const (

@@ -19,7 +19,7 @@ const (
 type Layout struct {
 	Data, Parity int   // numbers of shards
 	Size         int64 // of .dat, in bytes
-	// Small is the size of a small block, for tests: 0 is 1 MiB, as SeaweedFS has it.
+	// Small is the size of a small block, for tests: 0 is 1 MiB, as in SeaweedFS.
 	Small int64
 }
 
@@ -34,18 +34,18 @@ func (l Layout) geometry() geometry {
 // code returns the encoder, which works on the goroutine that calls it.
 func (l Layout) code() (reedsolomon.Encoder, error) {
 	if l.Data < 1 || l.Parity < 0 || l.Data+l.Parity > MaxShards {
-		return nil, fmt.Errorf("%w: %d data and %d parity shards", volume.ErrBadRequest, l.Data, l.Parity)
+		return nil, fmt.Errorf("%w: cannot encode %d data and %d parity shards", volume.ErrBadRequest, l.Data, l.Parity)
 	}
 	code, err := reedsolomon.New(l.Data, l.Parity, reedsolomon.WithMaxGoroutines(1))
 	if err != nil {
-		return nil, fmt.Errorf("erasure code of %d and %d shards: %w", l.Data, l.Parity, err)
+		return nil, fmt.Errorf("erasure code with %d data and %d parity shards: %w", l.Data, l.Parity, err)
 	}
 	return code, nil
 }
 
-// geometry says where the bytes of .dat are. It is cut into rows of blocks, block
-// k of a row being in shard k: first as many rows of large blocks as can be
-// filled, then rows of small ones, the last filled up with zeros.
+// geometry says where the bytes of .dat are in the shards. .dat is cut into rows of
+// blocks, and block k of a row goes to shard k. First come as many rows of large blocks
+// as can be filled, then rows of small ones; the last row is padded with zeros.
 type geometry struct {
 	data         int64 // number of data shards
 	size         int64 // of .dat
@@ -84,8 +84,8 @@ func (g geometry) locate(off int64) (shard int, at, left int64) {
 	return int(block % g.data), front + block/g.data*size + in, size - in
 }
 
-// source returns where in .dat a data shard has its byte at at from, and how many bytes from
-// there on are in the same block. The offset may be past the end.
+// source returns the offset in .dat of the byte that a data shard has at position at, and
+// how many bytes from there on are in the same block. The offset may be past the end.
 func (g geometry) source(shard int, at int64) (off, left int64) {
 	size, front := g.large, int64(0)
 	if large := g.rows * g.large; at >= large {

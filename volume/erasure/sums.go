@@ -12,7 +12,7 @@ import (
 	"slices"
 )
 
-// Sums are the checksums that SeaweedFS may keep of shards, in .ecsum.
+// Sums are the checksums of shards, in the format of SeaweedFS's optional .ecsum file.
 type Sums struct {
 	block  int64            // bytes that one checksum covers
 	shards map[int][]uint32 // of each block of a shard; the last may be shorter
@@ -37,11 +37,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func ParseSums(b []byte) (*Sums, error) {
 	be := binary.BigEndian
 	if len(b) < sumsHeader || string(b[:4]) != sumsMagic || be.Uint16(b[4:]) != sumsFormat {
-		return nil, errors.New("checksums of shards: not in a format that is known")
+		return nil, errors.New("shard checksums: unknown format")
 	}
 	body := b[sumsHeader:]
 	if int64(be.Uint32(b[6:])) != int64(len(body)) || crc32.Checksum(body, castagnoli) != be.Uint32(b[10:]) {
-		return nil, errors.New("checksums of shards: the file fails its own checksum")
+		return nil, errors.New("shard checksums: the file fails its own checksum")
 	}
 	s := &Sums{shards: map[int][]uint32{}, sizes: map[int]int64{}}
 	algorithm := uint64(0)
@@ -69,11 +69,11 @@ func ParseSums(b []byte) (*Sums, error) {
 		return nil, err
 	}
 	if log := bits.Len64(uint64(s.block)) - 1; algorithm != 1 || bits.OnesCount64(uint64(s.block)) != 1 || log < minSumsLog || log > maxSumsLog {
-		return nil, fmt.Errorf("checksums of shards: algorithm %d, blocks of %d bytes", algorithm, s.block)
+		return nil, fmt.Errorf("shard checksums: algorithm %d with blocks of %d bytes is not supported", algorithm, s.block)
 	}
 	for i, sums := range s.shards {
 		if size := s.sizes[i]; size < 0 || int64(len(sums)) != size/s.block+min(size%s.block, 1) {
-			return nil, fmt.Errorf("checksums of shards: %d of the %d bytes of shard %d", len(sums), size, i)
+			return nil, fmt.Errorf("shard checksums: wrong number of checksums (%d) for the %d bytes of shard %d", len(sums), size, i)
 		}
 	}
 	return s, nil
@@ -97,7 +97,7 @@ func (s *Sums) addShard(b []byte) error {
 		return nil
 	})
 	if err != nil || shard >= MaxShards {
-		return errors.Join(err, fmt.Errorf("checksums of shards: shard %d", shard))
+		return errors.Join(err, fmt.Errorf("shard checksums: invalid entry for shard %d", shard))
 	}
 	s.shards[int(shard)], s.sizes[int(shard)] = sums, int64(size)
 	return nil
@@ -160,7 +160,7 @@ func appendText(b []byte, field int, text []byte) []byte {
 	return append(binary.AppendUvarint(binary.AppendUvarint(b, uint64(field)<<3|2), uint64(len(text))), text...)
 }
 
-var errMessage = errors.New("checksums of shards: the message does not add up")
+var errMessage = errors.New("shard checksums: malformed protobuf message")
 
 // eachField calls do for the fields of a protobuf message: n is the value of a
 // number, text that of a string of bytes.
