@@ -107,8 +107,8 @@ func (n *Needle) BodySize(v Version) int64 {
 // RecordLength is the length of the whole record of n in version 3.
 func (n *Needle) RecordLength() int64 { return Length(int32(n.BodySize(V3)), V3) }
 
-// Append encodes n in version 3 at the end of dst and sets n.Checksum. It does
-// not allocate when dst has room. What does not fit the format is
+// Append encodes n in version 3 at the end of dst and sets n.Checksum. It does not
+// allocate when dst has enough capacity. If n does not fit the format, the error is
 // volume.ErrTooLarge.
 func Append(dst []byte, n *Needle) ([]byte, error) { return AppendVersion(dst, n, V3) }
 
@@ -202,9 +202,9 @@ func (n *Needle) filler(size int32, v Version) (f [Align]byte) {
 var (
 	errShort    = errors.New("record is cut short")
 	errSize     = errors.New("impossible size")
-	errBody     = errors.New("body does not add up")
+	errBody     = errors.New("malformed body")
 	errChecksum = errors.New("checksum does not match")
-	errPadding  = errors.New("padding is not as written")
+	errPadding  = errors.New("padding differs from what was written")
 )
 
 // Decode reads the record that rec begins with, in version v, into n, which it

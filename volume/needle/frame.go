@@ -11,9 +11,9 @@ const (
 	frameTail = 1 << 10        // usually enough for what comes after it
 )
 
-// Frame is a buffer for the data of one needle, with room around it for the rest of its
-// record. So a large file is stored without being copied. Once the record was encoded, the
-// data must not change any more.
+// Frame is a buffer for the data of one needle, with space around it for the rest of its
+// record, so that a large file is stored without being copied. Once the record has been
+// encoded, the data must not change.
 //
 // Frames are reused, because the memory pages of new ones would cost more than the rest of
 // an upload. Code that may still read the data when others are done with it therefore

@@ -1,5 +1,5 @@
-// Package needle turns one stored file, a needle, into the bytes of one record
-// of a volume file and back. It does no I/O.
+// Package needle encodes one stored file, a needle, as a record of a volume file, and
+// decodes it again. It does no I/O.
 //
 // The format is that of SeaweedFS volumes, versions 1 to 3; volume/DESIGN.md
 // draws every byte. New records are always written in version 3.

@@ -14,8 +14,8 @@ const (
 
 var pools [maxClass + 1]sync.Pool
 
-// Get takes an empty needle with a buffer of size bytes, into which its record
-// may be read and decoded, from a pool. Release gives it back.
+// Get returns an empty needle from a pool, with a buffer of size bytes into which its
+// record may be read and decoded. Release gives it back.
 func Get(size int) (*Needle, []byte) {
 	class := max(bits.Len(uint(size-1)), minClass)
 	if size <= 0 {
