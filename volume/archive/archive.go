@@ -219,7 +219,7 @@ func (x *importing) next(ctx context.Context) (*tar.Header, error) {
 				x.global = h.PAXRecords
 			}
 		case h.Typeflag != tar.TypeDir && x.o.Skip != nil:
-			x.o.Skip(h.Name, "is no regular file")
+			x.o.Skip(h.Name, "not a regular file")
 		}
 	}
 }
@@ -231,13 +231,13 @@ func (x *importing) spec() (s volume.Spec, err error) {
 		s.Collection = *x.o.Collection
 	}
 	if err := s.Placement.UnmarshalText([]byte(x.global[recReplication])); err != nil {
-		return s, fmt.Errorf("the tar file: %w", err)
+		return s, fmt.Errorf("volume settings in the tar file: %w", err)
 	}
 	if x.o.Placement != nil {
 		s.Placement = *x.o.Placement
 	}
 	if err := s.TTL.UnmarshalText([]byte(strings.TrimSuffix(x.global[recTTL], "/"))); err != nil {
-		return s, fmt.Errorf("the tar file: %w", err)
+		return s, fmt.Errorf("volume settings in the tar file: %w", err)
 	}
 	if x.o.TTL != nil {
 		s.TTL = *x.o.TTL
