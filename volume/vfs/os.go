@@ -102,7 +102,7 @@ func (OS) Space(path string) (Space, error) {
 	return space, nil
 }
 
-// bootID is BootID, asked once.
+// bootID caches BootID.
 var bootID = sync.OnceValue(BootID)
 
 // device names the file system of path. The file system's own id would not do: it is the
@@ -169,10 +169,10 @@ func BootID() string {
 
 type osFile struct{ *os.File }
 
-// longWrite is the size from which a write is sent to the disk at once.
+// longWrite is the size from which a write is sent to the disk immediately.
 const longWrite = 1 << 20
 
-// WriteAt is that of os.File. Writeback of a long write begins at once, while the caller
+// WriteAt is that of os.File. Writeback of a long write begins immediately, while the caller
 // prepares more, so that Sync has less to wait for. Sync still reports errors of this
 // writeback: only callers that wait for the pages learn of them.
 func (f osFile) WriteAt(p []byte, off int64) (int, error) {

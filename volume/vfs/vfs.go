@@ -40,7 +40,7 @@ type FS interface {
 	SyncDir(path string) error
 	// Stat describes a file or directory.
 	Stat(path string) (Info, error)
-	// Space says how large the file system of path is and what of it is free.
+	// Space returns the size and free space of the file system that path is on.
 	Space(path string) (Space, error)
 	// Lock takes the lock of a file without waiting, and creates the file if it
 	// does not exist. The lock ends with the process or when the result is
@@ -73,8 +73,8 @@ type Info struct {
 	Dir      bool
 }
 
-// Space is the capacity of a file system in bytes. Free is what an ordinary
-// user may still take.
+// Space is the capacity of a file system in bytes. Free is what an unprivileged user may
+// still use.
 type Space struct {
 	All, Free uint64
 	Device    string // names the file system, everywhere; "" when that is not known

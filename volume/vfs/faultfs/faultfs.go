@@ -1,11 +1,11 @@
 // Package faultfs is a file system in memory that fails, tears writes and loses
 // data on demand, for tests of the engine and for simulations.
 //
-// It is as unkind as package vfs allows. In a crash, unsynced bytes, and names
-// whose directory was not synced, may be lost in any combination that the seed
-// picks. Writes may be torn between sectors. After a failed sync, the data that it
-// should have made durable may be gone although a later sync succeeds. Equal seeds
-// and equal calls give equal results.
+// It behaves as badly as package vfs allows. In a crash, unsynced bytes, and names whose
+// directory was not synced, may be lost in any combination that the seed picks. Writes
+// may be torn between sectors. After a failed sync, the data that it should have made
+// durable may be gone even if a later sync succeeds. The same seed and the same calls
+// give the same results.
 package faultfs
 
 import (
@@ -51,8 +51,8 @@ const (
 	Size     Kind = "size"
 )
 
-// Op is one operation about to happen, the N-th since the file system was made,
-// counted from 0.
+// Op is an operation that is about to happen. N is its number, counted from 0 since the
+// file system was created.
 type Op struct {
 	N    int
 	Kind Kind
@@ -84,7 +84,7 @@ type node struct {
 	modified time.Time
 }
 
-// write is a write or a hole that is not durable yet, or with cut a truncation.
+// write is a write, a punched hole or (with cut) a truncation that is not durable yet.
 type write struct {
 	off  int64
 	data []byte
