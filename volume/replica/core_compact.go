@@ -61,7 +61,7 @@ type step byte
 const (
 	copiesBuild step = iota
 	pausing          // PauseWrites was emitted
-	draining         // nothing is appended any more; the rest is being committed
+	committing       // nothing is appended any more; the rest is being committed
 	copiesFinish
 	asking // the leader was asked: the outcome is open until a newer epoch is known
 )
@@ -71,7 +71,7 @@ type attempt struct {
 	number uint64
 	what   volume.Compaction
 	step   step
-	end    int64 // of the log, once drained
+	end    int64 // of the log, once all of it is committed
 	parts  map[volume.Holder]*part
 	renew  bool // the question got no answer: only a new epoch ends the pause
 }
@@ -199,7 +199,7 @@ func (c *Core) settled() error {
 // returns an error.
 func (c *Core) Paused(number uint64) {
 	if a := c.attempt; a != nil && a.number == number && a.step == pausing {
-		a.step = draining
+		a.step = committing
 	}
 	c.settle()
 }
@@ -241,7 +241,7 @@ func (c *Core) decided(e volume.Entry) {
 
 // paused reports whether a compaction keeps the log from being changed.
 func (c *Core) paused() bool {
-	return c.work.phase == finishing || c.attempt != nil && c.attempt.step >= draining
+	return c.work.phase == finishing || c.attempt != nil && c.attempt.step >= committing
 }
 
 // advance moves the attempt forward as far as it can go now.
@@ -268,7 +268,7 @@ func (c *Core) advance() {
 			a.step = pausing
 			c.emit(PauseWrites{a.number})
 		}
-	case draining:
+	case committing:
 		if c.committed == c.end && c.durable == c.end {
 			a.step, a.end = copiesFinish, c.end
 			c.finish(c.end)
