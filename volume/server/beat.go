@@ -31,7 +31,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}()
 	work.Go(func() { s.dropLoop(ctx) })
 	work.Go(func() { s.adoptLoop(ctx) })
-	work.Go(func() { s.drainLoop(ctx) })
+	work.Go(func() { s.handOverLoop(ctx) })
 	work.Go(func() { s.replicationLoop(ctx) })
 	work.Go(func() { s.scrubLoop(ctx) })
 	work.Go(func() { s.mendLoop(ctx) })

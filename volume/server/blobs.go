@@ -115,7 +115,7 @@ func (s *Server) corrupt(id volume.FileID, err error) bool {
 // getHeld repeats a read that the local copy could not answer without a primary. If the
 // copy is in sync the read waits, else the reader is sent to other nodes.
 func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	for wait := holdFirst; ; {
 		// The outcome does not matter: what could not be learned is asked again.

@@ -257,7 +257,7 @@ func (s *Server) askHolders(ctx context.Context, r *shards, nodes []volume.Node,
 // reached.
 func (s *Server) getCoded(ctx context.Context, v *store.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	_, known := v.Lookup(id.Key)
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	for wait := holdFirst; ; {
 		if s.movedOn(ctx, v) {
@@ -331,7 +331,7 @@ func (s *Server) settle(ctx context.Context, r *shards) error {
 // body. A holder that is away learns of it once it is back; see equalize.
 func (s *Server) deleteCoded(ctx context.Context, v *store.Volume, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
 	id := volume.FileID{Volume: v.ID(), Key: f.Key, Cookie: f.Cookie}
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	began := false
 	for wait := holdFirst; ; {

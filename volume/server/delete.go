@@ -214,7 +214,7 @@ func (s *Server) deleteAnyCoded(ctx context.Context, v *store.Volume, files []vo
 		}
 		keys = append(keys, f.Key) // a file that is deleted here may not be elsewhere
 	}
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	began := false
 	for wait := holdFirst; ; {

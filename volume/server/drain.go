@@ -11,9 +11,9 @@ import (
 	"weedd/volume/replica"
 )
 
-// drainAgain is how often this node checks for primaries that have to hand over before
+// handOverAgain is how often this node checks for primaries that have to hand over before
 // they can leave. It also does when an entry changes.
-const drainAgain = 2 * time.Second
+const handOverAgain = 2 * time.Second
 
 // handOverTime limits one hand-over, as writes wait meanwhile.
 const handOverTime = 5 * time.Second
@@ -25,28 +25,28 @@ func (s *Server) drain(d volume.DrainOrder) {
 	s.mu.Lock()
 	s.draining = d
 	s.mu.Unlock()
-	s.wakeDrain()
+	s.wakeHandOver()
 }
 
-func (s *Server) wakeDrain() {
+func (s *Server) wakeHandOver() {
 	select {
-	case s.drainNow <- struct{}{}:
+	case s.handOverNow <- struct{}{}:
 	default:
 	}
 }
 
-// drainLoop hands over volumes that this node leads, in two cases: the copy here has to go
-// and there is one copy in sync more than asked for, or the masters want another node to
-// lead. Without a hand-over, writes under way would be cut off when the masters remove the
-// primary.
-func (s *Server) drainLoop(ctx context.Context) {
-	tick := time.NewTicker(drainAgain)
+// handOverLoop hands over volumes whose primary is on this node, in two cases: the copy here
+// has to go and enough other copies are in sync, or the masters want the primary on another
+// node. Without a hand-over, writes under way would be interrupted when the masters remove
+// the primary.
+func (s *Server) handOverLoop(ctx context.Context) {
+	tick := time.NewTicker(handOverAgain)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.drainNow:
+		case <-s.handOverNow:
 		case <-tick.C:
 		}
 		var g errgroup.Group
@@ -65,7 +65,7 @@ func (s *Server) drainLoop(ctx context.Context) {
 	}
 }
 
-// spareLeads lists the primaries here that drainLoop has to hand over now.
+// spareLeads lists the primaries here that handOverLoop has to hand over now.
 func (s *Server) spareLeads() (out []*replica.Replica) {
 	s.mu.Lock()
 	d, all, yields := s.draining, s.allLocked(), s.yields

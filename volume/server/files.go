@@ -62,7 +62,7 @@ func (s *Server) Settled(ctx context.Context, id volume.ID) (*store.Volume, erro
 	if err = r.CatchUp(ctx); err == nil {
 		return v, nil
 	}
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	for wait := holdFirst; again(err) && s.pause(ctx, id, &wait); {
 		_, _ = s.target(ctx, id, true) // the outcome does not matter: what could not be learned is asked again
@@ -110,7 +110,7 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 // newestCoded reads a file of a volume in shards. It waits while too few shards can be
 // reached.
 func (s *Server) newestCoded(ctx context.Context, v *store.Volume, key volume.Key) (*needle.Needle, error) {
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	for wait := holdFirst; ; {
 		r, err := s.findShards(ctx, v, key, false)

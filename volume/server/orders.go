@@ -30,7 +30,7 @@ func (s *Server) obey(o volume.Orders) {
 		s.mu.Unlock()
 	}
 	if len(o.Entries)+len(o.Yield) > 0 {
-		s.wakeDrain()
+		s.wakeHandOver()
 		s.wakeReplication()
 	}
 	for _, c := range o.Compact {

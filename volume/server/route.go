@@ -103,7 +103,7 @@ func (s *Server) locate(ctx context.Context, id volume.ID, fresh bool) (route, e
 // located is locate for a read. If nothing is known of the volume, it waits until a master
 // can be asked.
 func (s *Server) located(ctx context.Context, id volume.ID) (route, error) {
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	for wait := holdFirst; ; {
 		known, err := s.locate(ctx, id, false)
@@ -186,7 +186,7 @@ type attempt func(ctx context.Context, t target, after volume.Epoch) error
 // requests may wait. After an unknown outcome it waits for a new epoch, in which the old
 // attempt can have no effect any more. From then on only a success settles the outcome.
 func (s *Server) write(ctx context.Context, id volume.ID, do attempt) error {
-	ctx, cancel := s.hold(ctx)
+	ctx, cancel := s.deadline(ctx)
 	defer cancel()
 	var unknown, last error
 	var after, unknownIn volume.Epoch // of the first and the last attempt with an unknown outcome

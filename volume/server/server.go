@@ -165,14 +165,14 @@ type Server struct {
 	codings *codings
 	slow    slowNodes
 	pace    replica.Pace // of repairs
-	held    atomic.Int64 // Options.Hold, in nanoseconds
+	hold    atomic.Int64 // Options.Hold, in nanoseconds
 	waiting atomic.Int64 // see Waiting
 
-	changed  chan struct{} // a signal: some report may have changed
-	beatAnew chan struct{} // a signal: there are copies here that the leader's orders did not consider
-	dropNow  chan struct{} // a signal: there are drops to carry out
-	adoptNow chan struct{} // a signal: there are volumes to adopt
-	drainNow chan struct{} // a signal: a primary here may have to hand over
+	changed     chan struct{} // a signal: some report may have changed
+	beatAnew    chan struct{} // a signal: there are copies here that the leader's orders did not consider
+	dropNow     chan struct{} // a signal: there are drops to carry out
+	adoptNow    chan struct{} // a signal: there are volumes to adopt
+	handOverNow chan struct{} // a signal: a primary here may have to hand over
 
 	replicationNow chan struct{} // a signal: entries have come
 	surveying      chan struct{} // holds a token while a survey runs for another node
@@ -218,7 +218,7 @@ func New(o Options) *Server {
 		copies: map[volume.ID]*replica.Replica{}, next: map[volume.ID]successor{}, dirty: map[volume.ID]bool{}, lost: map[volume.ID]volume.CopyReport{}, joins: map[volume.ID]*joining{},
 		drops: map[volume.ID]volume.Drop{}, adopting: map[volume.ID]*adoption{}, taken: map[volume.ID]bool{},
 		underWay: map[volume.ID]bool{}, kept: map[volume.ID]*keeping{}, making: make(chan struct{}, makers),
-		adoptNow: make(chan struct{}, 1), drainNow: make(chan struct{}, 1), yields: map[volume.ID]volume.Epoch{}, surveying: make(chan struct{}, 1), scrubs: newScrubs(), codings: newCodings(),
+		adoptNow: make(chan struct{}, 1), handOverNow: make(chan struct{}, 1), yields: map[volume.ID]volume.Epoch{}, surveying: make(chan struct{}, 1), scrubs: newScrubs(), codings: newCodings(),
 		told: make(chan struct{}), replicationNow: make(chan struct{}, 1), began: time.Now(),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -243,13 +243,13 @@ func New(o Options) *Server {
 func (s *Server) SetRepair(rate int64) { s.pace.Set(rate) }
 
 // SetHold changes Options.Hold, for requests to come.
-func (s *Server) SetHold(d time.Duration) { s.held.Store(int64(d)) }
+func (s *Server) SetHold(d time.Duration) { s.hold.Store(int64(d)) }
 
-// hold limits how long a request waits: by Options.Hold, counted from when it first has to
-// wait, and by GiveUp.
-func (s *Server) hold(ctx context.Context) (context.Context, context.CancelFunc) {
+// deadline limits how long a request waits: by Options.Hold, counted from when it first has
+// to wait, and by GiveUp.
+func (s *Server) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.held.Load()))
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.hold.Load()))
 		done := context.AfterFunc(s.patient, cancel)
 		return ctx, func() { done(); cancel() }
 	})

@@ -492,7 +492,7 @@ func TestAPlannedStopHandsOver(t *testing.T) {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
 			if err := c.node("a").HandOver(ctx); err != nil {
-				t.Errorf("drain: %v", err)
+				t.Errorf("hand over: %v", err)
 			}
 		})
 		if r := c.node("a").Ready(); len(r) != 1 || !strings.Contains(r[0], "stopping") {
