@@ -30,7 +30,7 @@ func (r CopyReport) Print() uint64 {
 	return h.Sum64()
 }
 
-// Adopted reports whether the volume was made from files of SeaweedFS. Such a
+// Adopted reports whether the volume was made from SeaweedFS's files. Such a
 // volume gets no new file ids.
 func (e Entry) Adopted() bool { return len(e.Sources) > 0 }
 
@@ -40,11 +40,11 @@ func (e Entry) Adopted() bool { return len(e.Sources) > 0 }
 func (e Entry) Foreign() bool { return e.Version == 0 && e.Epoch == 0 && len(e.InSync) > 0 }
 
 // Adopting reports whether the volume still consists of the files that SeaweedFS left: it is
-// read from all Sources, and takes no writes.
+// read from all Sources, and accepts no writes.
 func (e Entry) Adopting() bool { return e.State == StateNew && e.Adopted() }
 
 // From reports whether the volume was made from the foreign copy on node that r describes, so
-// that nothing is in that copy alone. For shards, any of the same encoding will do.
+// that it has everything in that copy. For shards, any of the same encoding will do.
 func (e Entry) From(node NodeID, r CopyReport) bool {
 	print := r.Print()
 	return slices.ContainsFunc(e.Sources, func(s Source) bool { return s.Print == print && (s.Node == node || r.Shards.Data > 0) })

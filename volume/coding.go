@@ -12,30 +12,30 @@ import (
 type Coding struct {
 	Stage  CodingStage `json:"stage"`
 	End    int64       `json:"end"`
-	Data   int         `json:"data"`            // number of data shards: any this many are enough to read all of it
+	Data   int         `json:"data"`            // number of data shards, which is also how many shards a read needs
 	Parity int         `json:"parity"`          // number of parity shards
 	Parts  []Part      `json:"parts"`           // one for each copy that the entry names, by copy id; two keep the same shard while one takes over from the other
-	Whole  []CopyID    `json:"whole,omitempty"` // in stage plain: copies that are to have the whole beginning again
+	Whole  []CopyID    `json:"whole,omitempty"` // in stage plain: copies that must restore the whole beginning
 }
 
-// CodingStage is how far a volume is on its way into shards, or out of them.
+// CodingStage is the progress of coding a volume into shards, or of decoding it.
 type CodingStage string
 
 // The stages. A copy that has the whole beginning keeps it until the volume is coded, and
 // in stage plain if it is listed in Whole.
 const (
 	CodingBegun CodingStage = "coding" // shards are being made
-	CodingDone  CodingStage = "coded"  // all holders have theirs: none needs the whole beginning any more
-	CodingPlain CodingStage = "plain"  // some copies get the beginning back; then the others go, and the volume is no longer in shards
+	CodingDone  CodingStage = "coded"  // all holders have their shards: none needs the whole beginning any more
+	CodingPlain CodingStage = "plain"  // some copies restore the beginning; then the others are dropped, and the volume is no longer in shards
 )
 
 // Form is how an operator wants a volume to be kept.
 type Form string
 
-// The forms. A volume without one is coded by the settings of the masters alone.
+// The forms. Without one, the masters' settings decide whether a volume is coded.
 const (
-	FormShards Form = "shards" // it is coded as soon as possible, which fulfils the wish and ends it
-	FormPlain  Form = "plain"  // it is not coded, and if it was, its copies get all of it back
+	FormShards Form = "shards" // code it as soon as possible; the form is cleared then
+	FormPlain  Form = "plain"  // do not code it; if it is in shards, restore whole copies
 )
 
 // Part says which shards a copy keeps: a bit for each, the lowest for shard 0.
@@ -44,7 +44,7 @@ type Part struct {
 	Shards uint32 `json:"shards"`
 }
 
-// Copies returns how many copies the volume is to have: as many as its placement says, or
+// Copies returns how many copies the volume should have: as many as its placement says, or
 // once it is in shards, enough for every shard to be on one of them.
 func (e Entry) Copies() int {
 	if e.Coding == nil || e.Coding.Stage == CodingBegun {

@@ -1,11 +1,11 @@
 package volume
 
-// Deletions are files of one volume that are to be deleted together.
+// Deletions are files of one volume that are deleted together.
 type Deletions struct {
 	Volume ID
 	Files  []Deletion
 	Rule   DeleteRule
-	After  Epoch // the epoch, now over, of an earlier attempt with an unknown outcome; 0: there was none
+	After  Epoch // the past epoch of an earlier attempt with an unknown outcome; 0: there was none
 }
 
 // Deletion names a file of a known volume.
@@ -25,7 +25,7 @@ const (
 	DeleteCoded                   // those written after their volume went into shards: ErrNotFound
 )
 
-// Deleted is what became of one file: the size of the record's body, or an error.
+// Deleted is the outcome for one file: the size of the record's body, or an error.
 type Deleted struct {
 	Size int64
 	Err  error

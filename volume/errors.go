@@ -14,25 +14,25 @@ var (
 	ErrNotFound       = errors.New("not found")                // no such file: absent, deleted, expired
 	ErrCookie         = errors.New("cookie does not match")    // the random part of the file id is wrong
 	ErrNoVolume       = errors.New("volume not found")         // this node, or the cluster, has no such volume
-	ErrReadOnly       = errors.New("volume is read-only")      // by an operator, a failed disk, or because there is no room
+	ErrReadOnly       = errors.New("volume is read-only")      // because of an operator, a failed disk, or lack of space
 	ErrCorrupt        = errors.New("corrupt data")             // bytes fail their checksum
-	ErrNotPrimary     = errors.New("not the primary")          // another copy leads; see NotPrimaryError
-	ErrStale          = errors.New("epoch has passed")         // the answer or question belongs to an older epoch
+	ErrNotPrimary     = errors.New("not the primary")          // another copy is the primary; see NotPrimaryError
+	ErrStale          = errors.New("epoch has passed")         // the request or response belongs to an older epoch
 	ErrUnavailable    = errors.New("temporarily unavailable")  // worth a retry: no primary, no quorum, too slow
 	ErrOutcomeUnknown = errors.New("outcome unknown")          // it may or may not have happened
-	ErrExists         = errors.New("already exists")           // a create-only write of a key that is there
+	ErrExists         = errors.New("already exists")           // a create-only write of a key that exists
 	ErrTooLarge       = errors.New("too large")                // body, header or record over its limit
 	ErrBusy           = errors.New("too much at a time")       // 429
-	ErrNoSpace        = errors.New("no space left")            // the disk or the cluster has no room
+	ErrNoSpace        = errors.New("no space left")            // the disk or the cluster is full
 	ErrUnsatisfiable  = errors.New("placement cannot be met")  // no set of nodes fits the placement asked for
 	ErrNotLeader      = errors.New("not the leader")           // see NotLeaderError
 	ErrDigest         = errors.New("content digest mismatch")  // Content-MD5 and the like
 	ErrUnauthorized   = errors.New("not allowed")              // token or address refused
 	ErrClosed         = errors.New("closed")                   // shutting down
 	ErrManifest       = errors.New("file is kept in chunks")   // a deletion by DeletePlain
-	// ErrUntold is the leader's answer when nobody knows a volume and some volume servers
+	// ErrUntold is the leader's response when a volume is unknown and some volume servers
 	// have not reported yet. It is ErrUnavailable.
-	ErrUntold = fmt.Errorf("%w: not all volume servers have told what they have", ErrUnavailable)
+	ErrUntold = fmt.Errorf("%w: not all volume servers have reported their volumes", ErrUnavailable)
 )
 
 // codes is in the order in which Code searches: the errors that say most about
@@ -96,7 +96,7 @@ func (e *CorruptError) Error() string {
 // Is makes a CorruptError an ErrCorrupt.
 func (e *CorruptError) Is(target error) bool { return target == ErrCorrupt }
 
-// NotPrimaryError names the node that leads the volume, "" when unknown. It is
+// NotPrimaryError names the node of the volume's primary, "" when unknown. It is
 // ErrNotPrimary.
 type NotPrimaryError struct {
 	Volume  ID
@@ -104,13 +104,13 @@ type NotPrimaryError struct {
 }
 
 func (e *NotPrimaryError) Error() string {
-	return fmt.Sprintf("volume %d is led by node %q", e.Volume, e.Primary)
+	return fmt.Sprintf("the primary of volume %d is node %q", e.Volume, e.Primary)
 }
 
 // Is makes a NotPrimaryError an ErrNotPrimary.
 func (e *NotPrimaryError) Is(target error) bool { return target == ErrNotPrimary }
 
-// ReadOnlyError says that a volume takes no writes by decision: an operator marked it
+// ReadOnlyError says that the masters closed a volume for writes: an operator marked it
 // read-only, its last copy failed, or it has expired. It is ErrReadOnly.
 type ReadOnlyError struct {
 	Volume ID
@@ -119,7 +119,7 @@ type ReadOnlyError struct {
 
 func (e *ReadOnlyError) Error() string {
 	if e.State == StateExpired {
-		return fmt.Sprintf("volume %d has expired and takes no writes", e.Volume)
+		return fmt.Sprintf("volume %d has expired and accepts no writes", e.Volume)
 	}
 	return fmt.Sprintf("volume %d is read only", e.Volume) // as SeaweedFS says it
 }
@@ -127,8 +127,8 @@ func (e *ReadOnlyError) Error() string {
 // Is makes a ReadOnlyError an ErrReadOnly.
 func (e *ReadOnlyError) Is(target error) bool { return target == ErrReadOnly }
 
-// ElsewhereError says that this node has no copy of the volume that is fit to
-// answer, and names other nodes that have one. It is ErrNoVolume.
+// ElsewhereError says that this node has no copy of the volume that can serve the
+// request, and names other nodes that have one. It is ErrNoVolume.
 type ElsewhereError struct {
 	Volume ID
 	Nodes  []Node

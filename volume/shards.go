@@ -11,17 +11,17 @@ type Shards struct {
 	Here   uint32 `json:"here"`          // a bit for each shard, the lowest for shard 0
 	Data   int    `json:"data"`          // number of data shards: this many are needed to read
 	Parity int    `json:"parity"`        // number of parity shards
-	Length int64  `json:"length"`        // bytes of each
-	Run    int64  `json:"run,omitempty"` // names the run of the encoder; 0: not known
+	Length int64  `json:"length"`        // bytes of each shard
+	Run    int64  `json:"run,omitempty"` // identifies the run of the encoder; 0: not known
 	// Lost has the shards that a copy of ours had and that cannot be repaired in place, so
 	// another copy has to get them. They are not in Here.
 	Lost uint32 `json:"lost,omitempty"`
 	End  int64  `json:"end,omitempty"` // of a copy of ours: bytes of .dat that the shards are made of, see Coding
 	// Deleted is a checksum of the keys of deleted files: it is the same on all nodes
-	// once each knows what the others do.
+	// once they have exchanged their deletions.
 	Deleted uint64 `json:"deleted,omitempty"`
-	// Decodes says that the node can turn these shards of SeaweedFS into an ordinary volume,
-	// together with those on other nodes.
+	// Decodes says that the node can decode SeaweedFS's shards into an ordinary volume, using
+	// these and the shards on other nodes.
 	Decodes bool `json:"decodes,omitempty"`
 }
 

@@ -37,13 +37,13 @@ func (f FileID) String() string {
 	return string(hex.AppendEncode(append(text, ','), b[zeros:]))
 }
 
-// ParseFileID reads the text form of a file id. It takes what the HTTP API
-// takes: upper case, leading zeros, an odd number of key digits, and a suffix
+// ParseFileID reads the text form of a file id. It accepts what the HTTP API
+// accepts: upper case, leading zeros, an odd number of key digits, and a suffix
 // "_N" that adds N to the key. Errors are ErrBadRequest.
 func ParseFileID(s string) (FileID, error) {
 	vid, rest, ok := strings.Cut(s, ",")
 	if !ok {
-		return FileID{}, fmt.Errorf("%w: file id %q has no comma; it looks like 3,01637037d6", ErrBadRequest, clip(s))
+		return FileID{}, fmt.Errorf("%w: file id %q has no comma; a valid one looks like 3,01637037d6", ErrBadRequest, clip(s))
 	}
 	id, err := ParseID(vid)
 	if err != nil {
@@ -94,9 +94,9 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s, "?")
 }
 
-// Placement says how many copies a volume has and how far apart: three digits
-// xyz, extra copies in other data centers, on other racks of the same data
-// center, on other nodes of the same rack. The value is 100x+10y+z.
+// Placement says how many copies a volume has and how far apart they are. Its three
+// digits xyz count the extra copies: x in other data centers, y on other racks of the
+// same data center, z on other nodes of the same rack. The value is 100x+10y+z.
 type Placement byte
 
 // ParsePlacement reads up to three digits, padded with zeros on the left.
@@ -104,11 +104,11 @@ func ParsePlacement(s string) (Placement, error) {
 	n := 0
 	for _, r := range s {
 		if r < '0' || r > '9' {
-			return 0, fmt.Errorf("%w: unknown replication type: %s; it is three digits such as 001", ErrBadSpec, clip(s))
+			return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, clip(s))
 		}
 	}
 	if len(s) > 3 {
-		return 0, fmt.Errorf("%w: unknown replication type: %s; it is three digits such as 001", ErrBadSpec, clip(s))
+		return 0, fmt.Errorf("%w: unknown replication type: %s; expected three digits, such as 001", ErrBadSpec, clip(s))
 	}
 	for _, r := range s {
 		n = n*10 + int(r-'0')
@@ -160,8 +160,8 @@ var ttlUnits = [...]struct {
 }
 
 // ParseTTL reads a number and a unit letter of m h d w M y; no letter means
-// minutes. What does not fit one byte and a unit is rounded up to the next that
-// does, never down. Unknown units, negative counts and more than 255 years are
+// minutes. A value that does not fit into one byte and a unit is rounded up to the
+// next that does, never down. Unknown units, negative counts and more than 255 years are
 // ErrBadSpec; "" and "0" are no TTL.
 func ParseTTL(s string) (TTL, error) {
 	if s == "" {
@@ -251,11 +251,11 @@ func (t *TTL) UnmarshalText(b []byte) error {
 // collection.
 func ParseCollection(s string) (string, error) {
 	if len(s) > 128 || strings.HasPrefix(s, ".") || strings.HasPrefix(s, "_") {
-		return "", fmt.Errorf("%w: collection %q: at most 128 letters, not beginning with . or _", ErrBadSpec, clip(s))
+		return "", fmt.Errorf("%w: collection %q: must have at most 128 characters and not begin with . or _", ErrBadSpec, clip(s))
 	}
 	for _, r := range s {
 		if !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.-", r)) {
-			return "", fmt.Errorf("%w: collection %q: only letters, digits, _ . and -", ErrBadSpec, clip(s))
+			return "", fmt.Errorf("%w: collection %q: only letters, digits, _ . and - are allowed", ErrBadSpec, clip(s))
 		}
 	}
 	return s, nil
@@ -268,13 +268,13 @@ func ParseDiskType(s string) (DiskType, error) {
 		s = ""
 	}
 	if _, err := ParseCollection(s); err != nil {
-		return "", fmt.Errorf("%w: disk type %q: only letters, digits, _ . and -", ErrBadSpec, clip(s))
+		return "", fmt.Errorf("%w: disk type %q: only letters, digits, _ . and - are allowed", ErrBadSpec, clip(s))
 	}
 	return DiskType(s), nil
 }
 
 // ParseSpec reads the kind of volume that a client asks for. If it names no replication,
-// the placement is usual. Errors are ErrBadSpec.
+// the parameter usual gives the placement. Errors are ErrBadSpec.
 func ParseSpec(replication, ttl, collection, disk string, usual Placement) (s Spec, err error) {
 	s.Placement = usual
 	if replication != "" {

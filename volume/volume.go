@@ -86,14 +86,14 @@ type Holder struct {
 // State says what may be done with a volume. The zero value is no state.
 type State string
 
-// The states of a volume. Open volumes get new file ids. Full ones get none, but take overwrites,
-// deletions and writes to ids already given out. ReadOnly ones take no writes at all: an operator
+// The states of a volume. Open volumes get new file ids. Full ones get none, but accept overwrites,
+// deletions and writes to ids already assigned. ReadOnly ones accept no writes at all: an operator
 // decided so, or their last copy failed. Expired volumes are about to be dropped.
 const (
 	StateNew      State = "new"
 	StateOpen     State = "open"
 	StateFull     State = "full"
-	StateNoRoom   State = "noroom" // like full, until all copies in sync are there and their disks have room
+	StateNoRoom   State = "noroom" // like full, until all copies in sync are up and their disks have free space
 	StateReadOnly State = "readonly"
 	StateExpired  State = "expired"
 )
@@ -106,8 +106,8 @@ func (s State) Changeable() bool { return s == StateOpen || s == StateFull || s 
 // always uses "" for it.
 type DiskType string
 
-// Spec says how a volume is to be kept. Volumes with equal Specs are
-// interchangeable when ids are given out.
+// Spec says how a volume is stored. Volumes with equal Specs are interchangeable
+// when file ids are assigned.
 type Spec struct {
 	Collection string    `json:"collection,omitempty"`
 	Placement  Placement `json:"placement"`
@@ -115,11 +115,11 @@ type Spec struct {
 	Disk       DiskType  `json:"disk,omitempty"`
 }
 
-// Entry is the committed decision about one volume: who holds it and who leads.
-// The catalog keeps one for each volume; volume servers obey the newest they
-// have seen. Two Entries of one volume with equal Epoch have equal Primary,
-// InSync, Generation; Joining and State may change within an epoch, ordered by
-// Version.
+// Entry is the committed decision about one volume: which nodes hold it, and which
+// is the primary. The catalog keeps one for each volume; volume servers obey the
+// newest they have seen. Two Entries of one volume with equal Epoch have equal
+// Primary, InSync and Generation. Joining and State may change within an epoch;
+// Version orders those changes.
 type Entry struct {
 	Volume     ID       `json:"volume"`
 	Spec       Spec     `json:"spec"`
@@ -131,15 +131,15 @@ type Entry struct {
 	Primary    NodeID   `json:"primary"`
 	InSync     []Holder `json:"in_sync"`           // the primary is one of them
 	Joining    []Holder `json:"joining,omitempty"` // copies that are catching up, and not in sync yet
-	Leaving    []Holder `json:"leaving,omitempty"` // copies in sync that go once others have taken their place, perhaps on the same node
+	Leaving    []Holder `json:"leaving,omitempty"` // copies in sync that are dropped once others have replaced them, perhaps on the same node
 	Coding     *Coding  `json:"coding,omitempty"`  // nil: every copy has the whole .dat
 	Form       Form     `json:"form,omitempty"`    // how an operator wants it to be kept; "" follows the masters' settings
 	Born       int64    `json:"born,omitempty"`    // when it was made, in unix seconds by the clock of the leader; 0: not known
-	Unsure     bool     `json:"unsure,omitempty"`  // later decisions may be lost, see catalog.Recovered: no copy leads because of this entry
+	Unsure     bool     `json:"unsure,omitempty"`  // later decisions may be lost, see catalog.Recovered: this entry makes no copy the primary
 	Sources    []Source `json:"sources,omitempty"` // foreign copies that it was made from; none for a volume of our own
 
 	// Super is the replication written in the super blocks of its files, which never
-	// changes; nil if that of Spec has never changed either.
+	// changes; nil if Spec.Placement is still the same.
 	Super *Placement `json:"super,omitempty"`
 	// Before is the replication that it had before a change. It is set until the number
 	// and places of the copies are as Spec asks, and nil otherwise.
@@ -155,10 +155,10 @@ func (e Entry) Made() Spec {
 	return e.Spec
 }
 
-// MinCopies returns how many copies in sync the volume needs to take writes. If it is to have more
-// copies than before, the old number is enough until they are there. If its beginning is in
-// shards, it needs one copy more than hosts may be lost (rule R20); little is written to it then,
-// mostly deletions.
+// MinCopies returns how many copies in sync the volume needs to accept writes. After its
+// replication was raised, the old number is enough until the new copies exist. If its beginning is
+// in shards, it needs one copy more than the number of hosts that may be lost (rule R20); little is
+// written to it then, mostly deletions.
 func (e Entry) MinCopies() int {
 	least := Placement.MinCopies
 	if e.Coding != nil && e.Coding.Stage != CodingBegun {
@@ -206,7 +206,7 @@ func (e Entry) Names(h Holder) (inSync, ok bool) {
 }
 
 // MinCopies is how many in-sync copies a volume of this placement needs to
-// take writes: one fewer than asked, but two where three or more are asked for.
+// accept writes: one fewer than asked, but two where three or more are asked for.
 func (p Placement) MinCopies() int {
 	switch n := p.Copies(); {
 	case n <= 2:
@@ -216,7 +216,7 @@ func (p Placement) MinCopies() int {
 	}
 }
 
-// CopyState is what a node says about one copy of its own.
+// CopyState is the state that a node reports for one of its copies.
 type CopyState string
 
 // The states of a copy. A lost copy is one that the catalog names and the node
@@ -238,7 +238,7 @@ type CopyReport struct {
 	Reason     string    `json:"reason,omitempty"`
 	Epoch      Epoch     `json:"epoch"` // the newest epoch made durable by this copy
 	Generation uint32    `json:"generation"`
-	Leads      bool      `json:"leads"`     // it is primary and takes writes
+	Leads      bool      `json:"leads"`     // it is the primary and accepts writes
 	Committed  int64     `json:"committed"` // bytes of .dat known durable on every in-sync copy
 	Size       int64     `json:"size"`      // bytes of .dat
 	Files      uint64    `json:"files"`     // files in the index, including overwritten and deleted ones
@@ -249,21 +249,21 @@ type CopyReport struct {
 	Revision   uint16    `json:"revision"`          // compaction revision of the super block
 	Version    int       `json:"version,omitempty"` // of the records, if they are not of version 3
 	ReadOnly   bool      `json:"readonly,omitempty"`
-	Compacting bool      `json:"compacting,omitempty"` // the primary is having the volume compacted
-	Compaction string    `json:"compaction,omitempty"` // how far the primary is with it, or why the last attempt was given up; for people
+	Compacting bool      `json:"compacting,omitempty"` // the primary is running a compaction
+	Compaction string    `json:"compaction,omitempty"` // its progress, or why the last attempt was abandoned; for display only
 	Blocked    bool      `json:"blocked,omitempty"`    // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
 	Adoptable  bool      `json:"adoptable,omitempty"`  // a foreign copy, Copy 0, that may become ours (rule R15)
 	Changed    bool      `json:"changed,omitempty"`    // it was a copy of ours, and another program has written to its files since
-	Marked     bool      `json:"marked,omitempty"`     // a foreign copy that SeaweedFS was told not to write to: it may be merged into another one that is Adoptable
+	Marked     bool      `json:"marked,omitempty"`     // a foreign copy marked read-only in SeaweedFS: it may be merged into another one that is Adoptable
 	Dir        string    `json:"dir,omitempty"`        // directory of its files; "" when there are none
-	NoRoom     bool      `json:"no_room,omitempty"`    // its disk has too little room for new files
+	NoRoom     bool      `json:"no_room,omitempty"`    // its disk has too little space for new files
 	Damaged    int       `json:"damaged,omitempty"`    // records known to be bad that could not be repaired
 	Shards     Shards    `json:"shards,omitzero"`      // the shards on this node, if the beginning of the copy, or a foreign volume, is erasure-coded
 	Whole      uint64    `json:"whole,omitempty"`      // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it
-	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or get the beginning back; "" if nothing is wrong
+	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
 	Mended     int       `json:"mended,omitempty"`     // records found bad and repaired since the process started
 	// Beside is another copy of the volume on this node, in another directory: the one that
-	// is to take the place of this one, or one that is left over.
+	// will replace this copy, or one that is left over.
 	Beside *CopyReport `json:"beside,omitempty"`
 }
 
@@ -295,7 +295,7 @@ type DiskReport struct {
 	Fenced  string   `json:"fenced,omitempty"` // why nothing is written there; empty when all is well
 	Missing bool     `json:"missing,omitempty"`
 	Device  string   `json:"device,omitempty"` // names the file system, the same for all directories on it; "" when that is not known
-	Full    bool     `json:"full,omitempty"`   // Fenced only because there is no room: nothing new is put there, everything else goes on
+	Full    bool     `json:"full,omitempty"`   // Fenced only for lack of space: nothing new is put there, everything else continues
 }
 
 // Trouble says what is wrong with the directory; "" if nothing is.
@@ -311,7 +311,7 @@ func (d DiskReport) Trouble() string {
 	return ""
 }
 
-// Report is what a volume server tells the leader. A full report lists every
+// Report is what a volume server sends to the leader. A full report lists every
 // copy on the node; later ones list only what changed.
 type Report struct {
 	Node   NodeID       `json:"node"`
@@ -325,19 +325,19 @@ type Report struct {
 	Codes  bool         `json:"codes,omitempty"` // in full reports: this build can keep shards, see Coding
 	Aside  []SetAside   `json:"aside,omitempty"` // in full reports only; when it changes, a full report is sent
 	Now    time.Time    `json:"now,omitzero"`    // the node's clock when it was made
-	Knows  uint64       `json:"knows,omitempty"` // the last Orders.Decided that it has obeyed; 1: none yet; 0: an older build, which does not say
+	Knows  uint64       `json:"knows,omitempty"` // the last Orders.Decided that it has obeyed; 1: none yet; 0: an older build, which does not report it
 }
 
 // SetAside is a volume found on disk that is not served.
 type SetAside struct {
 	Path   string `json:"path"`
-	Volume ID     `json:"volume,omitempty"` // 0 when the name does not tell
+	Volume ID     `json:"volume,omitempty"` // 0 if the name has no volume id
 	Reason string `json:"reason"`
-	Moved  bool   `json:"moved,omitempty"` // by order, to make room for another copy: nothing waits for it
+	Moved  bool   `json:"moved,omitempty"` // moved by order, for instance to make way for another copy: it blocks nothing
 	Only   int    `json:"only,omitempty"`  // files and deletions in it that its volume does not have; the folder has a list
 }
 
-// Orders is what the leader tells a volume server: the entries that name the
+// Orders is what the leader sends to a volume server: the entries that name the
 // node. The first Orders of a stream are full. An entry that is missing from
 // them is never a reason to delete a copy: only Drop is.
 type Orders struct {
@@ -349,7 +349,7 @@ type Orders struct {
 	Compact []CompactOrder `json:"compact,omitempty"`
 	Yield   []YieldOrder   `json:"yield,omitempty"`
 	Drain   *DrainOrder    `json:"drain,omitempty"`   // nil: no change
-	Unmark  []ID           `json:"unmark,omitempty"`  // foreign volumes that SeaweedFS marked read-only, and that are to be adopted
+	Unmark  []ID           `json:"unmark,omitempty"`  // foreign volumes that SeaweedFS marked read-only, and that should be adopted
 	Decided uint64         `json:"decided,omitempty"` // with the earlier ones, these orders cover everything decided up to here; 0: not known
 }
 
@@ -361,37 +361,36 @@ type DrainOrder struct {
 	Dirs []string `json:"dirs,omitempty"`
 }
 
-// Has reports whether a copy in directory dir is to go.
+// Has reports whether a copy in directory dir must move away.
 func (d DrainOrder) Has(dir string) bool { return d.Node || slices.Contains(d.Dirs, dir) }
 
-// YieldOrder asks the primary of a volume to let another copy lead. Like a
-// CompactOrder, it is only a wish.
+// YieldOrder asks the primary of a volume to hand over to another copy. Like a
+// CompactOrder, it is only a request.
 type YieldOrder struct {
 	Volume ID    `json:"volume"`
 	Epoch  Epoch `json:"epoch"`
 }
 
-// CompactOrder asks the primary of a volume to have it compacted (rule R13). It
-// is only a wish: it does no harm if it is lost or repeated, and is ignored
-// once its epoch has passed.
+// CompactOrder asks the primary of a volume to compact it (rule R13). It is only
+// a request: it does no harm if it is lost or repeated, and is ignored once its
+// epoch has passed.
 type CompactOrder struct {
 	Volume ID        `json:"volume"`
 	Epoch  Epoch     `json:"epoch"`
-	Clock  time.Time `json:"clock"` // what has expired well before it is left out; the same for all copies
+	Clock  time.Time `json:"clock"` // files that expired well before this time are left out; the same for all copies
 }
 
 // Drop is a committed order to delete one copy (rule R14).
 //
 // If Deleted is set, the whole volume was deleted, and no other copy need exist. If
-// only Forgotten is set, the volume was removed because all its copies were given up
-// for lost: the files are set aside. Older builds do not know this mark and leave the
+// only Forgotten is set, the volume was removed because all its copies were declared
+// lost: the files are set aside. Older builds do not know this mark and leave the
 // files where they are.
 //
-// Otherwise the node deletes only that copy, and only after it has asked the copies
-// in Keep, and they have answered that they are at Epoch or later and have its
-// committed length.
+// Otherwise the node deletes only that copy, and only after the copies in Keep have
+// confirmed that they are at Epoch or later and have its committed length.
 //
-// Copy 0 stands for files of SeaweedFS that the volume no longer needs. They are
+// Copy 0 stands for SeaweedFS's files that the volume no longer needs. They are
 // always set aside, and the copies in Keep only have to be at Epoch or later.
 type Drop struct {
 	Volume    ID       `json:"volume"`
@@ -408,10 +407,10 @@ func (d Drop) Ended() bool { return d.Deleted || d.Forgotten }
 // AskKind is what a primary asks the leader for.
 type AskKind string
 
-// The questions of a copy to the leader. Each is refused unless the volume is at
-// the epoch named.
+// The requests of a copy to the leader. Each is refused unless the volume is at
+// the epoch that the request names.
 const (
-	// AskLead: a copy in sync wants to lead in a new epoch with the same
+	// AskLead: a copy in sync wants to be the primary of a new epoch with the same
 	// in-sync set: it restarted as primary, or lost its tail (rule R10).
 	AskLead AskKind = "lead"
 	// AskRemove: the primary cannot reach these copies while a write waits, or
@@ -420,24 +419,24 @@ const (
 	// AskAdd: these joining copies have all that the primary has (rule R9).
 	AskAdd AskKind = "add"
 	// AskYield: the primary cannot write any more (failed, slow or full disk,
-	// shutting down) and another in-sync copy is to lead.
+	// shutting down) and another in-sync copy should become the primary.
 	AskYield AskKind = "yield"
 	// AskCompact: all copies in sync, From and Copies, have durably prepared the
-	// files of Generation, which is the next, and they are equal (rule R13).
+	// files of the next generation, Generation, and these are equal (rule R13).
 	AskCompact AskKind = "compact"
 )
 
-// Ask is a question of the copy From, which must be in sync at Epoch, and for
-// all kinds but AskLead the primary.
+// Ask is a request of the copy From to the leader. From must be in sync at Epoch.
+// For all kinds except AskLead it must also be the primary.
 type Ask struct {
 	Kind   AskKind  `json:"kind"`
 	Volume ID       `json:"volume"`
 	Epoch  Epoch    `json:"epoch"`
 	From   Holder   `json:"from"`
 	Copies []Holder `json:"copies,omitempty"`
-	Failed bool     `json:"failed,omitempty"` // with AskYield: From is never to be in sync again (rule R5)
+	Failed bool     `json:"failed,omitempty"` // with AskYield: From must never be in sync again (rule R5)
 	// NoRoom, with AskYield: the disk of From is full. A copy on another full disk
-	// does not lead in its place.
+	// is not chosen as the new primary.
 	NoRoom bool `json:"no_room,omitempty"`
 
 	Generation uint32 `json:"generation,omitempty"` // with AskCompact
@@ -460,7 +459,7 @@ type Node struct {
 	Rack       string `json:"rack"`
 }
 
-// PutResult is the answer to a write.
+// PutResult is the result of a write.
 type PutResult struct {
 	Unchanged bool   `json:"unchanged,omitempty"` // the same bytes and metadata were stored already; nothing was written
 	Checksum  uint32 `json:"checksum"`            // CRC-32C of the bytes as stored

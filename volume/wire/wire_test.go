@@ -31,7 +31,7 @@ func TestErrorTable(t *testing.T) {
 		{volume.ErrBusy, 429, "too much at a time", "1"},
 		{volume.ErrCookie, 500, "cookie does not match", ""},
 		{&volume.ElsewhereError{Volume: 3}, 404, "volume 3 is held by 0 other nodes", ""},
-		{&volume.NotPrimaryError{Volume: 3}, 503, `volume 3 is led by node ""`, "1"},
+		{&volume.NotPrimaryError{Volume: 3}, 503, `the primary of volume 3 is node ""`, "1"},
 		{fmt.Errorf("ask: %w", context.DeadlineExceeded), 503, "ask: context deadline exceeded", "1"},
 		{errors.New("10.0.0.1:9332: refused"), 500, "internal error", ""},
 	} {
