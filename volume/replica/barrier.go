@@ -8,9 +8,9 @@ import (
 	"weedd/volume"
 )
 
-// confirm is an answer that depends on this copy still leading, such as a 204,
-// a 404, a wrong cookie or a read's miss. It is held back until that is certain
-// and what the answer depends on is committed (rule R12).
+// confirm is a response that is only valid if this copy is still the primary, such
+// as a 204, a 404, a wrong cookie or a read's miss. It is held back until that is
+// certain, and until the records it depends on are committed (rule R12).
 type confirm struct {
 	seq    uint64 // the barrier that it waits for; 0: the next one
 	need   int64
@@ -98,7 +98,7 @@ func (r *Replica) notPrimaryLocked() error {
 	case r.closed:
 		return volume.ErrClosed
 	case e.Primary == r.opts.Self.Node:
-		return fmt.Errorf("%w: volume %d: this copy does not lead yet", volume.ErrUnavailable, r.opts.Volume)
+		return fmt.Errorf("%w: volume %d: this copy has not started as the primary yet", volume.ErrUnavailable, r.opts.Volume)
 	}
 	return &volume.NotPrimaryError{Volume: r.opts.Volume, Primary: e.Primary}
 }

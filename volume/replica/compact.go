@@ -21,9 +21,9 @@ type compactor struct {
 // Time limits of a compaction. They end an attempt that makes no progress, not
 // one that is merely large.
 const (
-	buildStuck  = 2 * time.Minute // no copy has come further for so long
+	buildStuck  = 2 * time.Minute // no copy has made progress for this long
 	buildSlow   = 1 << 20         // bytes a second that another copy should manage; buildStuck comes on top
-	pauseLimit  = 5 * time.Second // writes wait for new files for so long at most, before the leader is asked
+	pauseLimit  = 5 * time.Second // the longest that writes wait for the new files before the leader is asked
 	compactTick = 100 * time.Millisecond
 )
 
@@ -41,13 +41,13 @@ func (r *Replica) Compact(o volume.CompactOrder) error {
 	case doing != "" || o.Epoch != r.core.Entry().Epoch || r.core.Entry().Primary != r.opts.Self.Node:
 		return nil
 	case r.yielding:
-		return fmt.Errorf("%w: volume %d: another copy is about to lead", volume.ErrUnavailable, o.Volume)
+		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, o.Volume)
 	}
 	r.needLocked()
 	if err := r.core.Compact(o.Clock); err != nil {
 		return err
 	}
-	r.opts.Logger.Info("compaction begins", "volume", o.Volume, "epoch", o.Epoch, "bytes", r.core.Committed())
+	r.opts.Logger.Info("compaction started", "volume", o.Volume, "epoch", o.Epoch, "bytes", r.core.Committed())
 	r.effectsLocked()
 	r.watchCompactionLocked()
 	return nil
@@ -101,7 +101,7 @@ func (r *Replica) endedLocked(e CompactionEnded) {
 		r.opts.Logger.Info("compaction decided", "volume", id, "generation", e.Compaction.Generation)
 	case r.closed:
 	default:
-		r.opts.Logger.Warn("compaction came to nothing", "volume", id, "generation", e.Compaction.Generation, "err", e.Err)
+		r.opts.Logger.Warn("compaction abandoned", "volume", id, "generation", e.Compaction.Generation, "err", e.Err)
 	}
 	r.opts.Compacted(e.Err)
 	r.movedLocked()
@@ -151,7 +151,7 @@ func (r *Replica) dropCompaction(built <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil && r.core.failed == nil {
-		r.opts.Logger.Warn("new files of a compaction cannot be removed", "volume", r.opts.Volume, "err", err)
+		r.opts.Logger.Warn("cannot remove the new files of a compaction", "volume", r.opts.Volume, "err", err)
 	}
 	r.failedLocked(err)
 	r.core.Dropped()
@@ -175,7 +175,7 @@ func (r *Replica) switchGeneration(start volume.EpochStart) {
 	}
 	r.core.Switched(r.opts.Log.Epochs(), r.opts.Log.End())
 	r.effectsLocked()
-	r.opts.Logger.Debug("volume goes on with new files", "volume", r.opts.Volume, "generation", start.Generation, "epoch", start.Epoch, "bytes", start.Start)
+	r.opts.Logger.Debug("volume switched to the compacted files", "volume", r.opts.Volume, "generation", start.Generation, "epoch", start.Epoch, "bytes", start.Start)
 }
 
 // watchCompactionLocked starts a watch over the attempt that this copy leads.
@@ -226,14 +226,14 @@ func (r *Replica) watchCompaction() {
 	}
 }
 
-// compactionShown is what Report says of compactions.
+// compactionShown returns the compaction state for Report.
 func (r *Replica) compactionShown() (text string, underWay bool) {
 	doing, last := r.core.Compacting()
 	switch {
 	case doing != "":
 		return doing, true
 	case last != nil:
-		return "came to nothing: " + last.Error(), false
+		return "abandoned: " + last.Error(), false
 	}
 	return "", false
 }

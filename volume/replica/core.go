@@ -6,7 +6,7 @@
 // Replica is the runtime around it: one writer, links to the other copies, and
 // a Log on disk.
 //
-// The primary is the copy that takes the writes of a volume; the leader is the
+// The primary is the copy that accepts the writes of a volume; the leader is the
 // master that leads the cluster. volume/DESIGN.md says what the protocol
 // promises and why it holds. Rules that comments cite are in cluster/RULES.md.
 package replica
@@ -23,7 +23,8 @@ import (
 // block. A copy that ends there is empty.
 const Origin = 8
 
-// Core decides for one copy of one volume. It is not safe for concurrent use.
+// Core makes the protocol's decisions for one copy of one volume. It is not safe
+// for concurrent use.
 //
 // A copy has three lengths, in bytes of .dat: end (appended) >= durable
 // (fsynced) >= committed (known durable on every copy that counts).
@@ -41,7 +42,7 @@ type Core struct {
 	end       int64
 	durable   int64
 	committed int64
-	failed    error // for good
+	failed    error // permanent
 	diverged  error // in the current epoch; cleared by the next one
 
 	entering volume.EpochStart // EnterEpoch was emitted, and Entered was not called yet
@@ -60,7 +61,7 @@ type Core struct {
 	work     work
 	attempt  *attempt // under way
 	attempts uint64   // counts them
-	aborted  error    // why the last attempt was given up
+	aborted  error    // why the last attempt was abandoned
 	answers  []Message
 
 	effects []Effect
@@ -77,7 +78,7 @@ type CoreState struct {
 	Prepared  *Prepared // new files of a compaction that are ready; nil if there are none
 }
 
-// peerState is the primary's knowledge of another copy, in the epoch led.
+// peerState is what the primary knows of another copy in the current epoch.
 type peerState struct {
 	stream   uint64 // of the last Hello; messages of other streams are ignored (rule R8)
 	attached bool   // it answered that Hello with a Welcome
@@ -87,7 +88,7 @@ type peerState struct {
 	suspect  bool
 	leaving  bool   // it announced that it is about to stop, and has not come back since
 	refused  Code   // why it is unfit to follow this log; "" if it is fit
-	abort    uint64 // a compaction attempt that was given up, which it has yet to be told; 0 for none
+	abort    uint64 // an abandoned compaction attempt that it has not been notified of; 0 for none
 }
 
 // plan is an Adopt under way.
@@ -108,7 +109,7 @@ type Effect interface{ effect() }
 
 // EnterEpoch asks the caller to fsync the log up to Start, then to add this
 // epoch to the epoch list and fsync that, then to call Entered. If there was no
-// room and nothing has changed, it calls NotEntered; after any other error,
+// space and nothing has changed, it calls NotEntered; after any other error,
 // Fail.
 type EnterEpoch struct {
 	Epoch      volume.Epoch
@@ -116,16 +117,16 @@ type EnterEpoch struct {
 	Generation uint32
 }
 
-// AskLeader asks the caller to send a question to the leader, once. The outcome
-// arrives through Learn. A missing answer, a refusal or an error is not an
-// outcome: the question may still reach the leader. Retry asks again.
+// AskLeader asks the caller to send a request to the leader, once. The outcome
+// arrives through Learn. A missing response, a refusal or an error is not an
+// outcome: the request may still reach the leader. Retry sends it again.
 type AskLeader struct{ Ask volume.Ask }
 
 // CommitAdvanced asks the caller to publish records up to Committed, wake
-// whoever waits for them, and tell the followers.
+// whoever waits for them, and notify the followers.
 type CommitAdvanced struct{ Committed int64 }
 
-// Depose says that this copy no longer leads, or that its log failed. The
+// Depose says that this copy is no longer the primary, or that its log failed. The
 // outcome of pending writes is unknown. The caller closes the links to copies
 // that Peers does not list.
 type Depose struct{}
@@ -148,7 +149,7 @@ func (Unfollow) effect()       {}
 // index to Cut and fsyncs them, unless Cut is -1. Then it replaces its epoch
 // list by Epochs, durably and atomically, and calls Core.Adopted. The order
 // matters: a copy that had the list before the cut would claim its own bytes
-// for the primary's epochs. If there was no room, it calls Core.NotAdopted;
+// for the primary's epochs. If there was no space, it calls Core.NotAdopted;
 // after any other error, Core.Fail.
 type Adopt struct {
 	Stream uint64
@@ -263,8 +264,8 @@ func (c *Core) Entered(epoch volume.Epoch) {
 	c.settle()
 }
 
-// NotEntered reports that EnterEpoch changed nothing because there was no room.
-// The Core asks for it again if this copy is still to lead.
+// NotEntered reports that EnterEpoch changed nothing because there was no space.
+// The Core asks for it again if the entry still makes this copy the primary.
 func (c *Core) NotEntered(epoch volume.Epoch) {
 	if c.entering.Epoch != epoch || epoch == 0 {
 		return
@@ -361,19 +362,19 @@ func (c *Core) Leading() bool {
 func (c *Core) Writable() error {
 	switch {
 	case c.failed != nil:
-		return fmt.Errorf("%w: volume %d: its copy here failed: %w", volume.ErrReadOnly, c.id, c.failed)
+		return fmt.Errorf("%w: volume %d: the copy on this node failed: %w", volume.ErrReadOnly, c.id, c.failed)
 	case !c.primary():
 		return &volume.NotPrimaryError{Volume: c.id, Primary: c.entry.Primary}
 	case !c.Leading():
-		return fmt.Errorf("%w: volume %d: this copy does not lead yet in epoch %d", volume.ErrUnavailable, c.id, c.entry.Epoch)
+		return fmt.Errorf("%w: volume %d: this copy has not started as the primary of epoch %d yet", volume.ErrUnavailable, c.id, c.entry.Epoch)
 	case c.entry.State == volume.StateReadOnly || c.entry.State == volume.StateExpired:
 		return &volume.ReadOnlyError{Volume: c.id, State: c.entry.State}
 	case c.entry.State == volume.StateNew:
 		// The files of a new volume may still be created again (rule R6), so no
 		// write may be acknowledged in it.
-		return fmt.Errorf("%w: volume %d is new, and not all of its copies are there yet", volume.ErrUnavailable, c.id)
+		return fmt.Errorf("%w: volume %d is new, and not all of its copies exist yet", volume.ErrUnavailable, c.id)
 	case c.paused():
-		return fmt.Errorf("%w: volume %d: a compaction is about to end", volume.ErrUnavailable, c.id)
+		return fmt.Errorf("%w: volume %d: writes are paused while a compaction finishes", volume.ErrUnavailable, c.id)
 	case !c.enough():
 		return fmt.Errorf("%w: volume %d has %d copies in sync and needs %d", volume.ErrUnavailable, c.id,
 			len(c.entry.InSync), c.entry.MinCopies())
@@ -423,7 +424,7 @@ func (c *Core) Failure() error {
 // Asking reports whether a question to the leader is still open.
 func (c *Core) Asking() bool { return len(c.asked) > 0 }
 
-// Status describes a Core to people.
+// Status is a snapshot of a Core, for display.
 type Status struct {
 	Entry     volume.Entry
 	Epoch     volume.Epoch
@@ -440,7 +441,7 @@ type Status struct {
 type PeerStatus struct {
 	Holder   volume.Holder
 	Attached bool
-	Counts   bool // answers wait for it: it is in sync, or the leader was asked to add it
+	Counts   bool // responses wait for it: it is in sync, or the leader was asked to add it
 	Suspect  bool
 	Durable  int64
 	Refused  Code

@@ -16,12 +16,12 @@ import (
 // decision.
 //
 // attempt is what the primary does with all copies. It pauses writes when all have
-// built, asks the leader when all are ready and equal, and takes no writes until
+// built, asks the leader when all are ready and equal, and accepts no writes until
 // it has learned of a newer epoch. The entry of that epoch is the decision: if it
 // names the next generation, every copy switches to its new files, otherwise it
 // drops them.
 
-// phase is how far the new files of one copy are.
+// phase is the state of one copy's new files.
 type phase byte
 
 const (
@@ -55,7 +55,7 @@ type job struct {
 	what   volume.Compaction
 }
 
-// step is how far an attempt is.
+// step is the progress of an attempt.
 type step byte
 
 const (
@@ -73,7 +73,7 @@ type attempt struct {
 	step   step
 	end    int64 // of the log, once all of it is committed
 	parts  map[volume.Holder]*part
-	renew  bool // the question got no answer: only a new epoch ends the pause
+	renew  bool // the request got no response: only a new epoch ends the pause
 }
 
 // part is what the primary knows of another copy's new files.
@@ -93,7 +93,7 @@ type Prepared struct {
 }
 
 // BuildCompaction asks the caller to build new files next to the old ones,
-// while everything else goes on, and to call Built with the same Build.
+// while everything else continues, and to call Built with the same Build.
 type BuildCompaction struct {
 	Build      uint64
 	Compaction volume.Compaction
@@ -167,13 +167,13 @@ func (c *Core) compactable() error {
 	}
 	switch {
 	case c.attempt != nil || c.work.phase != idle:
-		return unavailable("a compaction is under way, or being cleared away")
+		return unavailable("a compaction is running or being cleaned up")
 	case c.committed < c.Base():
-		return unavailable("not all of earlier epochs is committed yet")
+		return unavailable("some writes of earlier epochs are not committed yet")
 	}
 	for _, h := range c.counted() {
 		if p := c.peers[h]; p == nil || !p.attached || p.suspect || p.refused != "" {
-			return unavailable("copy %s on node %s does not follow", h.Copy, h.Node)
+			return unavailable("copy %s on node %s is not following the primary", h.Copy, h.Node)
 		}
 	}
 	return c.settled()
@@ -184,13 +184,13 @@ func (c *Core) compactable() error {
 // are made from the old files.
 func (c *Core) settled() error {
 	if c.entry.Coding != nil {
-		return fmt.Errorf("%w: the volume is in shards, or on its way into them or out of them", volume.ErrUnavailable)
+		return fmt.Errorf("%w: the volume is in shards, or is being coded or decoded", volume.ErrUnavailable)
 	}
 	if len(c.entry.Joining) > 0 || slices.ContainsFunc(c.counted(), c.adding) {
 		return fmt.Errorf("%w: a copy is joining", volume.ErrUnavailable)
 	}
 	if c.yield {
-		return fmt.Errorf("%w: another copy is about to lead", volume.ErrUnavailable)
+		return fmt.Errorf("%w: another copy is about to become the primary", volume.ErrUnavailable)
 	}
 	return nil
 }
@@ -234,7 +234,7 @@ func (c *Core) decided(e volume.Entry) {
 	}
 	c.attempt = nil
 	if e.Generation < a.what.Generation {
-		c.aborted = fmt.Errorf("%w: volume %d: epoch %d came with the old files", volume.ErrStale, c.id, e.Epoch)
+		c.aborted = fmt.Errorf("%w: volume %d: epoch %d began with the old files", volume.ErrStale, c.id, e.Epoch)
 	}
 	c.emit(CompactionEnded{Compaction: a.what, Err: c.aborted})
 }
@@ -280,7 +280,7 @@ func (c *Core) advance() {
 		}
 		for h, p := range a.parts {
 			if p.length != c.work.length || p.sum != c.work.sum {
-				c.abort(fmt.Errorf("%w: volume %d: the new files of copy %s on node %s are not those of the primary", volume.ErrCorrupt, c.id, h.Copy, h.Node))
+				c.abort(fmt.Errorf("%w: volume %d: the new files of copy %s on node %s differ from the primary's", volume.ErrCorrupt, c.id, h.Copy, h.Node))
 				return
 			}
 		}
@@ -300,7 +300,7 @@ func (c *Core) hindered(a *attempt) error {
 	}
 	for h, part := range a.parts {
 		if p := c.peers[h]; p == nil || !p.attached || p.stream != part.stream || p.suspect || p.refused != "" {
-			return fmt.Errorf("%w: copy %s on node %s stopped following", volume.ErrUnavailable, h.Copy, h.Node)
+			return fmt.Errorf("%w: copy %s on node %s stopped following the primary", volume.ErrUnavailable, h.Copy, h.Node)
 		}
 	}
 	return c.settled()
@@ -379,7 +379,7 @@ func (c *Core) onCompact(m Message) {
 	next := job{number: m.Attempt, stream: m.Stream, what: m.Compaction}
 	c.commit(min(m.Committed, c.durable))
 	if c.committed < m.Compaction.At || m.Compaction.Generation != c.Generation()+1 {
-		c.answer(next, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("it has committed %d bytes of generation %d", c.committed, c.Generation())})
+		c.answer(next, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("it is not where the compaction starts: it has committed %d bytes of generation %d", c.committed, c.Generation())})
 		return
 	}
 	w.next = &next
@@ -395,7 +395,7 @@ func (c *Core) onFinish(m Message) {
 		return
 	}
 	if c.busy() || c.end != m.End || c.durable != m.End {
-		c.answer(w.job, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("it ends at %d and not at %d", c.end, m.End)})
+		c.answer(w.job, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("its log ends at %d, expected %d", c.end, m.End)})
 		c.drop()
 		return
 	}
@@ -499,7 +499,7 @@ func (c *Core) Dropped() {
 }
 
 // Switched reports that SwitchGeneration is done. The copy now consists of the
-// new files: all of them is committed, and epochs is their list of epochs.
+// new files: all their bytes are committed, and epochs is their list of epochs.
 func (c *Core) Switched(epochs []volume.EpochStart, end int64) {
 	if c.work.phase != switching {
 		return
@@ -543,7 +543,7 @@ func (c *Core) outcome() {
 		}
 	}
 	if c.outdated() && c.work.phase <= built && c.diverged == nil {
-		c.diverged = fmt.Errorf("volume %d: copy %s has the files of generation %d, and none ready of generation %d", c.id, c.self.Copy, c.Generation(), c.entry.Generation)
+		c.diverged = fmt.Errorf("volume %d: copy %s has the files of generation %d and no prepared files of generation %d", c.id, c.self.Copy, c.Generation(), c.entry.Generation)
 	}
 }
 
@@ -586,7 +586,7 @@ func (c *Core) Compacting() (doing string, last error) {
 		}
 		return fmt.Sprintf("building new files, %d of %d copies have them", n, len(a.parts)+1), nil
 	case asking:
-		return "asking the masters to take the new files", nil
+		return "asking the masters to accept the new files", nil
 	}
-	return "bringing the new files to the end; writes wait", nil
+	return "finishing the new files; writes are paused", nil
 }

@@ -19,11 +19,11 @@ func (c *Core) OnHello(m Message) (Adopt, *Message) {
 	c.Learn(m.Entry)
 	switch inSync, ok := m.Entry.Names(c.self); {
 	case m.Entry.Version < c.entry.Version || m.Entry.Epoch < newest(c.epochs):
-		return refuse(CodeStale, "version %d in epoch %d has passed", m.Entry.Version, m.Entry.Epoch)
+		return refuse(CodeStale, "entry version %d of epoch %d is outdated", m.Entry.Version, m.Entry.Epoch)
 	case !ok:
 		return refuse(CodeWrongCopy, "the entry does not list copy %s on node %s", c.self.Copy, c.self.Node)
 	case m.From.Node != m.Entry.Primary || !slices.Contains(m.Entry.InSync, m.From) || m.From == c.self || newest(m.Epochs) != m.Entry.Epoch || !plausible(m.Epochs):
-		return refuse(CodeStale, "epoch %d is not led by copy %s on node %s", m.Entry.Epoch, m.From.Copy, m.From.Node)
+		return refuse(CodeStale, "the primary of epoch %d is not copy %s on node %s", m.Entry.Epoch, m.From.Copy, m.From.Node)
 	case c.failed != nil:
 		return refuse(CodeFailed, "%v", c.failed)
 	case c.busy():
@@ -52,13 +52,13 @@ func (c *Core) attach(m Message, inSync bool, refuse refusal) (Adopt, *Message) 
 		// Bytes of this epoch came from this primary. Either a later Hello
 		// overtook this one, or the primary lost its tail. Neither is a reason
 		// to cut.
-		return refuse(CodeAhead, "it has %d bytes of epoch %d, the Hello speaks of %d", c.end, epoch, m.End)
+		return refuse(CodeAhead, "it has %d bytes of epoch %d, the primary announced only %d", c.end, epoch, m.End)
 	}
 	if at < c.committed {
-		return diverged(fmt.Sprintf("the common end is %d and %d bytes are committed", at, c.committed))
+		return diverged(fmt.Sprintf("the logs match only up to offset %d, but %d bytes are committed", at, c.committed))
 	}
 	if inSync && at < m.Committed {
-		return refuse(CodeBehind, "the common end is %d and %d bytes are committed", at, m.Committed)
+		return refuse(CodeBehind, "the logs match only up to offset %d, but %d bytes are committed", at, m.Committed)
 	}
 	cut := int64(-1)
 	if at < c.end {
@@ -111,11 +111,11 @@ func (c *Core) OnBatch(m Message) error {
 	at := max(c.end, c.inFlight)
 	switch {
 	case c.follow.id == 0 || m.Stream != c.follow.id:
-		return fmt.Errorf("%w: volume %d: stream %x is not followed", volume.ErrStale, c.id, m.Stream)
+		return fmt.Errorf("%w: volume %d: this copy does not follow stream %x", volume.ErrStale, c.id, m.Stream)
 	case len(m.Bytes) == 0 && m.Offset <= at:
 		return nil
 	case m.Offset != at:
-		return fmt.Errorf("%w: volume %d: a batch at offset %d, and the copy ends at %d", volume.ErrBadRequest, c.id, m.Offset, at)
+		return fmt.Errorf("%w: volume %d: received a batch at offset %d, but the copy ends at %d", volume.ErrBadRequest, c.id, m.Offset, at)
 	}
 	if len(m.Bytes) > 0 && c.work.phase == finishing {
 		return fmt.Errorf("%w: volume %d: its new files are being finished", volume.ErrUnavailable, c.id)

@@ -91,7 +91,7 @@ func (c *Core) Refused(from volume.Holder, m Message) {
 			// Only this copy writes in this epoch. If another copy has more of
 			// it, this one has lost its tail without noticing, and must not go
 			// on (rule R10).
-			c.Fail(fmt.Errorf("volume %d: copy %s on node %s has %d bytes of epoch %d and this copy, which leads in it, only %d",
+			c.Fail(fmt.Errorf("volume %d: copy %s on node %s has %d bytes of epoch %d, but this copy, the primary of that epoch, has only %d",
 				c.id, from.Copy, from.Node, m.End, c.led, c.end))
 		}
 	}
@@ -320,7 +320,8 @@ func (c *Core) removable() (unfit, silent, replace []volume.Holder) {
 	return unfit, silent, replace
 }
 
-// holdsUp reports whether writes should not wait for the peer.
+// holdsUp reports whether the peer is suspect or leaving, so that writes should not
+// wait for it.
 func (p *peerState) holdsUp() bool { return p.suspect || p.leaving }
 
 // addable lists the joining copies that the leader is to add. renew reports

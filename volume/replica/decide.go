@@ -32,7 +32,7 @@ func (r *Replica) decidePut(o *op) (appends bool) {
 		return false
 	}
 	if h.Cookie != o.n.Cookie {
-		o.res.err = fmt.Errorf("%w: file %d was stored with another one", volume.ErrCookie, o.n.Key)
+		o.res.err = fmt.Errorf("%w: file %d was stored with a different cookie", volume.ErrCookie, o.n.Key)
 		return false
 	}
 	same := row.Size >= 0 && r.same(o, row)
@@ -41,7 +41,7 @@ func (r *Replica) decidePut(o *op) (appends bool) {
 		// The index does not say when the file was deleted. If that was before the
 		// first attempt, the write is to be done; if it was after, the file must not
 		// come back.
-		o.res.err = fmt.Errorf("%w: file %d has been deleted, before the write or meanwhile", volume.ErrNotFound, o.n.Key)
+		o.res.err = fmt.Errorf("%w: file %d was deleted before or during the write", volume.ErrNotFound, o.n.Key)
 	case o.createOnly && !same:
 		o.res.err = fmt.Errorf("%w: file %d", volume.ErrExists, o.n.Key)
 	case same && (o.createOnly || o.after != 0 || r.opts.Log.Spec().TTL.IsZero() && o.n.TTL.IsZero() && len(o.n.Data) > 0):
@@ -67,7 +67,7 @@ func (r *Replica) same(o *op, row store.Row) bool {
 }
 
 // decideDelete looks at what is stored under the key of f, pending records included, and
-// reports whether a record is to delete it. res is the answer.
+// reports whether a tombstone must be appended. res receives the outcome.
 func (r *Replica) decideDelete(o *op, f *doomed, res *volume.Deleted, now time.Time) (appends bool) {
 	row, ok := r.opts.Log.Latest(f.Key)
 	if !ok {
@@ -119,7 +119,7 @@ func (r *Replica) changedAfter(after volume.Epoch, row store.Row) (bool, error) 
 		}
 	}
 	if len(epochs) > 0 && epochs[0].Epoch > after+1 {
-		return false, fmt.Errorf("%w: volume %d was compacted meanwhile", volume.ErrOutcomeUnknown, r.opts.Volume)
+		return false, fmt.Errorf("%w: volume %d was compacted since the first attempt", volume.ErrOutcomeUnknown, r.opts.Volume)
 	}
 	return false, nil
 }

@@ -18,7 +18,7 @@ const (
 	lookEach = 256 // files that are worth another reader; also the most that are refused together if there is no room
 )
 
-// doomed is a file that is to be deleted, with what is known about it.
+// doomed is a file to delete, with what is known about it.
 type doomed struct {
 	volume.Deletion
 	row      store.Row // where the rest was read; none yet if it is zero

@@ -125,7 +125,7 @@ func (r *Replica) followed(f *following, m *Message, in <-chan *Message) error {
 		r.mu.Unlock()
 		return nil
 	}
-	return fmt.Errorf("%w: a %s from a primary", volume.ErrBadRequest, m.Kind)
+	return fmt.Errorf("%w: unexpected %s from the primary", volume.ErrBadRequest, m.Kind)
 }
 
 // speak sends the replies about a compaction, and the notice that this copy is
@@ -290,7 +290,7 @@ func (r *Replica) appendAll(f *following, m *Message, in <-chan *Message) (last,
 func (r *Replica) appendFollowed(f *following, m *Message) error {
 	end := r.opts.Log.End()
 	if want := end + int64(len(f.partial)); m.Offset != want {
-		return fmt.Errorf("%w: volume %d: a batch for offset %d; this copy ends at %d", volume.ErrStale, r.opts.Volume, m.Offset, want)
+		return fmt.Errorf("%w: volume %d: received a batch at offset %d, but this copy ends at %d", volume.ErrStale, r.opts.Volume, m.Offset, want)
 	}
 	records := m.Bytes
 	if len(f.partial) > 0 {
@@ -339,7 +339,7 @@ func wholeRecords(b []byte) (n int, err error) {
 	for len(b)-n >= needle.HeaderSize {
 		h := needle.ParseHeader(b[n:])
 		if h.Size < 0 {
-			return 0, fmt.Errorf("%w: a record with a body of %d bytes", volume.ErrCorrupt, h.Size)
+			return 0, fmt.Errorf("%w: a record has the invalid body size %d", volume.ErrCorrupt, h.Size)
 		}
 		length := needle.Length(h.Size, needle.V3)
 		if length > int64(len(b)-n) {

@@ -53,7 +53,7 @@ type Log interface {
 	Switch(volume.EpochStart) error
 	DropCompaction() error
 	// Doubtful reports whether acknowledged writes may be missing. Such a copy
-	// leads only if no other can.
+	// becomes the primary only if no other can.
 	Doubtful() bool
 }
 
@@ -84,14 +84,14 @@ func (e EnterEpoch) Apply(l Log) (durable int64, err error) {
 func (a Adopt) Apply(l Log) (sum uint32, end int64, err error) {
 	if a.Cut >= 0 && a.Cut < l.End() {
 		if err := l.Cut(a.Cut); err != nil {
-			return 0, 0, fmt.Errorf("cut to %d: %w", a.Cut, err)
+			return 0, 0, fmt.Errorf("truncate to %d: %w", a.Cut, err)
 		}
 	}
 	if end, err = l.Sync(); err != nil {
 		return 0, 0, fmt.Errorf("fsync: %w", err)
 	}
 	if err := l.SetEpochs(a.Epochs); err != nil {
-		return 0, 0, fmt.Errorf("keep the list of epochs: %w", err)
+		return 0, 0, fmt.Errorf("save the list of epochs: %w", err)
 	}
 	sum, err = l.Checksum(end)
 	return sum, end, err
@@ -108,14 +108,14 @@ type Link interface {
 	Close()
 }
 
-// Options are what a Replica needs of its surroundings.
+// Options are the dependencies and settings of a Replica.
 type Options struct {
 	Self   volume.Holder
 	Volume volume.ID
 	Log    Log
 	// Dial opens a stream to the copy of the same volume on node.
 	Dial func(ctx context.Context, node volume.NodeID) (Link, error)
-	// Ask puts a question to the leader and returns the entry now in force,
+	// Ask sends a request to the leader and returns the entry now in effect,
 	// also together with volume.ErrStale.
 	Ask func(ctx context.Context, ask volume.Ask) (volume.Entry, error)
 	// Confirm asks the primary on node for the committed length of epoch; from
@@ -132,8 +132,8 @@ type Options struct {
 	Compacted func(err error)
 	// Changed is called when Report has something new. It must not block.
 	Changed func()
-	// SlowSync is how long an fsync may take before the copy gives up its
-	// leadership; 0 means 2 s.
+	// SlowSync is how long an fsync may take before the primary asks to be
+	// replaced; 0 means 2 s.
 	SlowSync time.Duration
 	// Pace limits what is sent to copies that catch up. The copies of one node share
 	// it; nil is no limit.

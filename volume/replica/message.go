@@ -70,15 +70,15 @@ const (
 	CodeStale     Code = "stale"      // it knows a newer entry, which it sends along when it can
 	CodeBusy      Code = "busy"       // it is changing its files; try again
 	CodeWrongCopy Code = "wrong_copy" // the copy addressed is not, or no longer, the one here
-	CodeDiverged  Code = "diverged"   // its bytes cannot be made those of the primary without cutting what it knows committed
+	CodeDiverged  Code = "diverged"   // it cannot match the primary's log without cutting bytes that it knows are committed
 	CodeBehind    Code = "behind"     // it counts as in sync and yet lacks what is committed; it may catch up as a joining copy
 	CodeAhead     Code = "ahead"      // it has more bytes of this very epoch than the Hello says the primary has
-	CodeFailed    Code = "failed"     // its log takes no more writes (rule R5)
+	CodeFailed    Code = "failed"     // its log accepts no more writes (rule R5)
 )
 
-// Message is sent between two copies of a volume. Stream identifies the attempt
-// to attach that it belongs to: the primary makes a new one for every Hello,
-// unique among all it ever made.
+// Message is sent between two copies of a volume. Stream identifies the stream that
+// it belongs to. The primary picks a new stream id for every Hello, and never uses
+// one twice.
 type Message struct {
 	Kind   Kind   `json:"-"`
 	Stream uint64 `json:"stream"`
@@ -138,7 +138,7 @@ func (m *Message) Frame() (header, payload []byte) {
 	}
 	text, err := json.Marshal(m)
 	if err != nil {
-		panic(fmt.Sprintf("replica: a message is plain data: %v", err))
+		panic(fmt.Sprintf("replica: cannot encode a message: %v", err))
 	}
 	return append([]byte{byte(m.Kind)}, text...), nil
 }
@@ -165,7 +165,7 @@ func (m *Message) Unframe(b []byte) error {
 		if len(b) == ackLength+8 {
 			synced = time.Duration(be.Uint64(b[ackLength:]))
 		} else if len(b) != ackLength {
-			return bad("acknowledgement of a wrong length")
+			return bad("acknowledgement has the wrong length")
 		}
 		*m = Message{Kind: kind, Stream: be.Uint64(b[1:]), Seq: be.Uint64(b[9:]), Durable: int64(be.Uint64(b[17:])), Synced: synced}
 	case KindHello, KindWelcome, KindRefusal, KindCompact, KindFinishCompaction, KindAbortCompaction, KindBuilt, KindReady, KindCompactionFailed, KindLeaving:
@@ -175,7 +175,7 @@ func (m *Message) Unframe(b []byte) error {
 		}
 		m.Kind = kind
 	default:
-		return bad(fmt.Sprintf("kind %d", kind))
+		return bad(fmt.Sprintf("unknown kind %d", kind))
 	}
 	if m.Offset < 0 || m.Committed < 0 || m.Durable < 0 || m.Synced < 0 || m.End < 0 || m.Compaction.At < 0 {
 		return bad("negative offset")

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Pace limits how many bytes a second the copies of a node together send to copies
-// that catch up, so that repairs leave disk and network to clients. Repairs start at
+// Pace limits the total rate at which a node sends to copies that are catching up, so
+// that repairs leave disk and network bandwidth for clients. Repairs start at
 // a sixteenth of the rate. Their share doubles while writes are as fast as without
 // repairs, and halves while they are slower. It never falls below a sixteenth,
 // because lost copies have to be replaced. Without clients, the full rate is used

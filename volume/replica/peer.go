@@ -14,8 +14,8 @@ import (
 )
 
 // peer is the primary's side of the stream to one other copy. It sends the log
-// from where that copy ends, in the same way for a copy that catches up and one
-// that keeps up. Fields are guarded by Replica.mu unless noted.
+// from where that copy ends, whether the copy is catching up or in sync.
+// Fields are guarded by Replica.mu unless noted.
 type peer struct {
 	holder   volume.Holder
 	cancel   context.CancelFunc
@@ -37,7 +37,7 @@ type peer struct {
 }
 
 // attachLocked makes sure that a goroutine serves the peer, and that it says
-// hello in the epoch now in force.
+// hello in the current epoch.
 func (r *Replica) attachLocked(h volume.Holder) {
 	if r.closed {
 		return
@@ -348,7 +348,7 @@ func (r *Replica) receive(p *peer, link Link) error {
 			r.effectsLocked()
 			r.mu.Unlock()
 		default:
-			return fmt.Errorf("%w: a %s from a copy that follows", volume.ErrBadRequest, m.Kind)
+			return fmt.Errorf("%w: unexpected %s from a follower", volume.ErrBadRequest, m.Kind)
 		}
 	}
 }
@@ -364,13 +364,13 @@ func (r *Replica) welcomed(p *peer, m *Message) {
 	}
 	p.asked = time.Time{}
 	if err != nil {
-		r.opts.Logger.Error("cannot compare with a copy", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
+		r.opts.Logger.Error("cannot compute the checksum to compare with a follower", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
 		p.link.Close()
 		return
 	}
 	same := sum == m.Checksum
 	if !same {
-		r.opts.Logger.Warn("a copy differs and is to be made anew", "volume", r.opts.Volume, "peer", p.holder.Node, "upto", m.End)
+		r.opts.Logger.Warn("a copy differs and will be rebuilt", "volume", r.opts.Volume, "peer", p.holder.Node, "upto", m.End)
 	}
 	r.core.Welcomed(p.holder, *m, same)
 	if same {

@@ -67,18 +67,18 @@ func (r *Replica) CatchUp(ctx context.Context) error {
 		return err
 	}
 	if !inSync || !following || r.opts.Confirm == nil {
-		return fmt.Errorf("%w: this copy is not in touch with the primary", volume.ErrUnavailable)
+		return fmt.Errorf("%w: this copy is not in sync or not connected to the primary", volume.ErrUnavailable)
 	}
 	ctx, cancel := r.within(ctx, epoch)
 	defer cancel()
 	committed, err := r.opts.Confirm(ctx, e.Primary, e.Volume, epoch, r.opts.Self)
 	if err != nil {
-		return fmt.Errorf("%w: ask the primary: %w", volume.ErrUnavailable, err)
+		return fmt.Errorf("%w: query the primary: %w", volume.ErrUnavailable, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, ok := r.core.Following(); !ok || r.core.Epoch() != epoch {
-		return fmt.Errorf("%w: this copy lost touch with the primary", volume.ErrUnavailable)
+		return fmt.Errorf("%w: this copy lost its connection to the primary", volume.ErrUnavailable)
 	}
 	r.core.Told(committed)
 	r.effectsLocked()

@@ -14,8 +14,8 @@ import (
 	"weedd/volume/needle"
 )
 
-// Replica runs one copy of a volume. It takes writes while the copy leads,
-// sends them to the other copies, and follows the primary otherwise. All
+// Replica runs one copy of a volume. While the copy is the primary, it accepts
+// writes and sends them to the other copies. Otherwise it follows the primary. All
 // methods are safe for concurrent use.
 //
 // Locks: mu guards the core and the waiters, and is never held during disk or
@@ -51,15 +51,15 @@ type Replica struct {
 	mu       sync.Mutex
 	core     *Core
 	closed   bool
-	yielding bool         // takes no new writes: leadership is about to be given up
+	yielding bool         // accepts no new writes: it is handing over to another copy
 	leaving  bool         // is about to be stopped
 	quiet    volume.Epoch // the newest epoch in which putQuietly held up writes
 	needed   bool         // something has waited for this copy to lead
 	resting  bool         // it has not asked to lead, see restsLocked
 
-	yieldsRoom bool       // the leader is being asked for a primary whose disk has room
-	cramped    time.Time  // no such question before then, because one was asked recently
-	refused    bool       // there was no room here for what the primary sent last
+	yieldsRoom bool       // the leader is being asked for a primary whose disk has space
+	cramped    time.Time  // no such request before then, because one was sent recently
+	refused    bool       // there was no space here for what the primary sent last
 	waiters    []*op      // appended, not yet acknowledged; sorted by need
 	confirms   []*confirm // decisions and reads that wait for a barrier
 	peers      map[volume.Holder]*peer
@@ -81,9 +81,9 @@ type Replica struct {
 	patience lazy.Patience
 }
 
-// askKey identifies a question; those with different keys may be under way
-// together. So a question from a past epoch does not hold up the same one in the
-// next.
+// askKey identifies a request to the leader. Requests with different keys may run at
+// the same time, so a request from a past epoch does not delay the same request in the
+// next epoch.
 type askKey struct {
 	kind  volume.AskKind
 	epoch volume.Epoch
@@ -154,7 +154,7 @@ func (r *Replica) Report() volume.CopyReport {
 	}
 	rep.Compaction, rep.Compacting = r.compactionShown()
 	if rep.ReadOnly {
-		rep.Reason = "read-only by decision; weedd explain says more"
+		rep.Reason = "set read-only by the masters; see weedd explain"
 	}
 	if err := r.core.Failure(); err != nil {
 		rep.State, rep.Reason = volume.CopyFailed, err.Error()
@@ -200,7 +200,7 @@ func (r *Replica) effectsLocked() {
 	r.tickLocked()
 }
 
-// seen is what Watch and Report show of the core.
+// seen is the part of the core's state that Watch and Report show.
 type seen struct {
 	version  uint64
 	epoch    volume.Epoch
@@ -208,8 +208,8 @@ type seen struct {
 	failed   bool
 }
 
-// Standing is what a copy knows about whether it has everything that was
-// acknowledged.
+// Standing says whether a copy has every acknowledged write, as far as the copy
+// itself knows.
 type Standing int32
 
 // The standings of a copy.
@@ -266,7 +266,7 @@ func (r *Replica) enter(e EnterEpoch) {
 		}
 		if err.Error() != said { // it is tried again twice a second
 			said = err.Error()
-			r.opts.Logger.Warn("epoch cannot begin yet", "volume", r.opts.Volume, "epoch", e.Epoch, "err", err)
+			r.opts.Logger.Warn("cannot start the epoch yet", "volume", r.opts.Volume, "epoch", e.Epoch, "err", err)
 		}
 		r.handOver(askAgain)
 		if r.ctx.Err() != nil || r.Entry().Epoch != e.Epoch {
@@ -297,7 +297,7 @@ func (r *Replica) tryEnter(e EnterEpoch) error {
 	r.core.Synced(durable)
 	r.core.Entered(e.Epoch)
 	r.effectsLocked()
-	r.opts.Logger.Debug("leads volume", "volume", r.opts.Volume, "epoch", e.Epoch, "start", e.Start)
+	r.opts.Logger.Debug("copy is now the primary", "volume", r.opts.Volume, "epoch", e.Epoch, "start", e.Start)
 	return nil
 }
 
@@ -347,7 +347,7 @@ func (r *Replica) failLocked(err error) {
 	if r.core.failed != nil {
 		return
 	}
-	r.opts.Logger.Error("copy failed and takes no more writes", "volume", r.opts.Volume, "copy", r.opts.Self.Copy, "err", err)
+	r.opts.Logger.Error("copy failed and accepts no more writes", "volume", r.opts.Volume, "copy", r.opts.Self.Copy, "err", err)
 	r.core.Fail(err)
 	r.effectsLocked()
 }
@@ -371,7 +371,7 @@ func (r *Replica) askLocked(ask volume.Ask) {
 		}
 		e, err := put(ask)
 		if err != nil && r.ctx.Err() == nil {
-			r.opts.Logger.Debug("no answer from the leader", "volume", ask.Volume, "ask", ask.Kind, "epoch", ask.Epoch, "err", err)
+			r.opts.Logger.Debug("request to the leader failed", "volume", ask.Volume, "ask", ask.Kind, "epoch", ask.Epoch, "err", err)
 		}
 		r.Learn(e)
 		if r.Entry().Epoch <= ask.Epoch {
@@ -530,11 +530,11 @@ func (r *Replica) suspectLocked(now time.Time) {
 	}
 }
 
-// Yield gives up leadership for a planned stop. It takes no new writes, lets
+// Yield hands the volume over, as for a planned stop. It accepts no new writes, lets
 // those under way finish, and asks the leader for another primary. It returns
 // when this copy is no longer the primary, when there is no other copy to hand
-// over to, or when ctx ends. If this copy still leads then, it takes writes
-// again.
+// over to, or when ctx ends. If this copy is still the primary then, it accepts
+// writes again.
 func (r *Replica) Yield(ctx context.Context) error {
 	r.setYielding(true)
 	defer r.setYielding(false)
@@ -563,7 +563,7 @@ func (r *Replica) Yield(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			timer.Stop()
-			return fmt.Errorf("yield volume %d: %w", e.Volume, context.Cause(ctx))
+			return fmt.Errorf("hand over volume %d: %w", e.Volume, context.Cause(ctx))
 		case <-r.ctx.Done():
 		case <-moved:
 		case <-timer.C:

@@ -48,7 +48,7 @@ func (r *Replica) fillsLocked(p *peer) {
 	p.filling.Number(trace.Volume, int64(r.opts.Volume)).Number(trace.Bytes, p.backlog-p.next).Text(trace.Node, string(p.holder.Node))
 }
 
-var errLinkEnded = errors.New("the link ended before")
+var errLinkEnded = errors.New("the link ended before the copy had caught up")
 
 func (p *peer) filledLocked(err error) {
 	p.filling.End(err)

@@ -45,7 +45,7 @@ type result struct {
 	put     volume.PutResult
 	deleted []volume.Deleted
 	err     error
-	notYet  bool // nothing was done, and this copy is about to take writes
+	notYet  bool // nothing was done, and this copy is about to accept writes
 }
 
 func newOp(n *needle.Needle) *op {
@@ -318,7 +318,7 @@ func (r *Replica) writableLocked() error {
 		return err
 	}
 	if r.yielding {
-		return fmt.Errorf("%w: volume %d: another copy is about to lead", volume.ErrUnavailable, r.opts.Volume)
+		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, r.opts.Volume)
 	}
 	return nil
 }
@@ -508,7 +508,7 @@ func (r *Replica) register(ops []*op, end, durable int64) bool {
 // lostLocked returns the error for a write that was appended and not yet
 // acknowledged when this copy stopped leading.
 func (r *Replica) lostLocked() error {
-	why := "another copy leads now"
+	why := "another copy is now the primary"
 	if r.closed {
 		why = "this copy was closed"
 	} else if r.core.failed != nil {
@@ -525,7 +525,7 @@ func (r *Replica) slowSync() {
 	if r.closed || !r.core.Leading() || len(e.InSync) < 2 {
 		return
 	}
-	r.opts.Logger.Warn("fsync takes too long; asks for another primary", "volume", e.Volume, "limit", r.opts.SlowSync)
+	r.opts.Logger.Warn("fsync is too slow; requesting another primary", "volume", e.Volume, "limit", r.opts.SlowSync)
 	r.core.Yield()
 	r.effectsLocked()
 }
