@@ -257,7 +257,7 @@ func TestVolumesEndByTheirTimeToLive(t *testing.T) {
 		}
 		return nil
 	})
-	if !strings.Contains(n.Log(), "is over: it is deleted soon") {
+	if !strings.Contains(n.Log(), "has expired; the volume will be deleted soon") {
 		t.Error("nothing was logged of the volume whose time was over when it was adopted")
 	}
 	wantRead(t, n, fidOf(70, 2), "")

@@ -42,10 +42,10 @@ func (s *Server) adoptLater(e volume.Entry, h volume.Holder, v *store.Volume) {
 		s.touch(e.Volume)
 		return
 	case v == nil || !foreign(v):
-		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: "the files to be adopted are not on this node"})
+		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: "the files to adopt are not on this node"})
 		return
 	case s.opts.Ledger.Made(e.Volume, h.Copy):
-		s.loseAdoption(e, errors.New("its adoption was stopped in the last step; it is to be tried again with another copy id"))
+		s.loseAdoption(e, errors.New("the adoption was interrupted in its last step; it must be retried with a new copy id"))
 		return
 	}
 	s.mu.Lock()
@@ -156,8 +156,7 @@ func (s *Server) loseAdoption(e volume.Entry, why error) {
 	s.lose(e, h, rep)
 }
 
-// madeFrom reports whether v, files of SeaweedFS, is what the volume of e was
-// adopted from.
+// madeFrom reports whether the volume of e was adopted from the foreign copy v.
 func (s *Server) madeFrom(e volume.Entry, v *store.Volume) bool {
 	return v != nil && foreign(v) && e.From(s.opts.Node, ForeignReport(v))
 }
@@ -168,7 +167,7 @@ func (s *Server) adopt(ctx context.Context, e volume.Entry) error {
 	h, _, _ := e.Holder(s.opts.Node)
 	v, err := s.opts.Store.Volume(e.Volume)
 	if err != nil || !foreign(v) {
-		return fmt.Errorf("%w: the files to be adopted are not here any more", errors.Join(volume.ErrStale, err))
+		return fmt.Errorf("%w: the files to adopt are no longer on this node", errors.Join(volume.ErrStale, err))
 	}
 	sources, err := s.sources(e, v)
 	if err != nil {
@@ -178,7 +177,7 @@ func (s *Server) adopt(ctx context.Context, e volume.Entry) error {
 		Copy: h.Copy, Spec: e.Made(), Generation: e.Generation,
 		Begin: func() error {
 			if s.ordered(e.Volume).Version != e.Version {
-				return fmt.Errorf("%w: the order to adopt it was replaced", volume.ErrStale)
+				return fmt.Errorf("%w: a newer order replaced the order to adopt the volume", volume.ErrStale)
 			}
 			return s.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 		},
@@ -200,7 +199,7 @@ func (s *Server) adopt(ctx context.Context, e volume.Entry) error {
 	}
 	s.log.Info("volume adopted", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "sources", len(sources), "in place", a.Survey != nil && a.Survey.Exact && fresh.End() == v.End())
 	if modified := fresh.Stats().Modified; e.Spec.TTL.Duration() > 0 && s.opts.Now().After(modified.Add(e.Spec.TTL.Duration())) {
-		s.log.Warn("the time to live of an adopted volume is over: it is deleted soon, as SeaweedFS would", "volume", e.Volume, "collection", e.Spec.Collection, "ttl", e.Spec.TTL, "last written", modified)
+		s.log.Warn("the TTL of an adopted volume has expired; the volume will be deleted soon, as in SeaweedFS", "volume", e.Volume, "collection", e.Spec.Collection, "ttl", e.Spec.TTL, "last written", modified)
 	}
 	s.start(e, fresh)
 	return nil
@@ -225,7 +224,7 @@ func (s *Server) merge(ctx context.Context, e volume.Entry, v *store.Volume, sou
 		return err
 	}
 	if len(kept) > 0 {
-		s.log.Warn("files are on some copies only and are kept; some may have been deleted", "volume", e.Volume, "files", len(kept), "first keys", fmt.Sprintf("%x", kept[:min(len(kept), 20)]))
+		s.log.Warn("keeping files that only some copies have; they may include deleted files", "volume", e.Volume, "files", len(kept), "first keys", fmt.Sprintf("%x", kept[:min(len(kept), 20)]))
 	}
 	a.Survey, a.Picks = own, picks
 	a.Fetch = func(ctx context.Context, p store.Pick) ([]byte, error) {
@@ -243,7 +242,7 @@ func (s *Server) merge(ctx context.Context, e volume.Entry, v *store.Volume, sou
 func (s *Server) sources(e volume.Entry, v *store.Volume) ([]volume.Source, error) {
 	own := volume.Source{Node: s.opts.Node, Print: ForeignReport(v).Print()}
 	if !slices.Contains(e.Sources, own) {
-		return nil, fmt.Errorf("%w: the files of volume %d here are not those that were reported", volume.ErrStale, e.Volume)
+		return nil, fmt.Errorf("%w: the files of volume %d on this node differ from those reported", volume.ErrStale, e.Volume)
 	}
 	list := []volume.Source{own}
 	for _, src := range e.Sources {
@@ -327,7 +326,7 @@ func (s *Server) foreignHere(id volume.ID, print uint64) (*store.Volume, error) 
 	case err != nil:
 		return nil, err
 	case !foreign(v) || ForeignReport(v).Print() != print:
-		return nil, fmt.Errorf("%w: volume %d on this node is not the foreign copy asked for", volume.ErrStale, id)
+		return nil, fmt.Errorf("%w: volume %d on this node is not the requested foreign copy", volume.ErrStale, id)
 	}
 	return v, nil
 }
@@ -341,7 +340,7 @@ func (s *Server) SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]
 	case s.surveying <- struct{}{}:
 		defer func() { <-s.surveying }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: other volumes are being read: %w", volume.ErrUnavailable, ctx.Err())
+		return nil, fmt.Errorf("%w: this node is busy surveying other volumes: %w", volume.ErrUnavailable, ctx.Err())
 	}
 	if print == 0 {
 		if _, err := s.here(id); err != nil {

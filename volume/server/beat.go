@@ -26,7 +26,7 @@ func (s *Server) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer func() {
 		if err := inTime(func() error { work.Wait(); return nil }); err != nil {
-			s.log.Error("work on a disk is left behind", "err", err)
+			s.log.Error("stopping without waiting for unfinished disk operations", "err", err)
 		}
 	}()
 	work.Go(func() { s.dropLoop(ctx) })
@@ -80,7 +80,7 @@ func (s *Server) flushLoop(ctx context.Context, dir string) {
 				continue
 			}
 			if err := v.Flush(); err != nil {
-				s.log.Warn("index rows are kept in memory for now", "volume", v.ID(), "err", err)
+				s.log.Warn("cannot flush index rows; keeping them in memory for now", "volume", v.ID(), "err", err)
 			}
 		}
 	}
@@ -163,7 +163,7 @@ func (s *Server) changes(sent map[volume.ID]volume.CopyReport, all bool) volume.
 	rep.Gone, s.gone = s.gone, nil
 	all, s.disks = all || s.disks, false
 	rep.Knows = s.knows
-	rep.Gone = slices.DeleteFunc(rep.Gone, func(id volume.ID) bool { return s.copies[id] != nil }) // made anew since
+	rep.Gone = slices.DeleteFunc(rep.Gone, func(id volume.ID) bool { return s.copies[id] != nil }) // recreated since
 	s.mu.Unlock()
 	for _, id := range rep.Gone {
 		delete(sent, id)
@@ -239,15 +239,15 @@ func (s *Server) reportOf(id volume.ID) (volume.CopyReport, bool) {
 	return volume.CopyReport{}, false
 }
 
-// foreignReason says why a volume is only read.
-const foreignReason = "not made by weedd, or changed by another program since: served for reads only"
+// foreignReason says why a foreign volume is read-only.
+const foreignReason = "created or changed by a program other than weedd: served for reads only"
 
 // readOnlyReason is foreignReason with what is special about v.
 func readOnlyReason(v *store.Volume) string {
 	if v.Coded() {
 		s, also := v.Shards(), " and deletions"
 		if v.Marked() {
-			also = ", as SeaweedFS was told"
+			also = ", because it is marked read-only in SeaweedFS"
 		}
 		return fmt.Sprintf("erasure-coded by SeaweedFS: served for reads only%s; shards %v of %d are here", also, volume.ShardNames(s.Here), s.Data+s.Parity)
 	}
@@ -255,7 +255,7 @@ func readOnlyReason(v *store.Volume) string {
 		return foreignReason + "; " + fixed
 	}
 	if v.Marked() {
-		return foreignReason + "; SeaweedFS was told that it takes no writes"
+		return foreignReason + "; it is marked read-only in SeaweedFS"
 	}
 	return foreignReason
 }

@@ -22,7 +22,7 @@ import (
 func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (res volume.PutResult, err error) {
 	n.Key, n.Cookie = id.Key, id.Cookie
 	if s.coded(id.Volume) != nil {
-		return res, fmt.Errorf("%w: volume %d is erasure-coded: its files are read and deleted, and take no writes", volume.ErrReadOnly, id.Volume)
+		return res, fmt.Errorf("%w: volume %d is erasure-coded: its files can be read and deleted, but not written", volume.ErrReadOnly, id.Volume)
 	}
 	deleted := false
 	err = s.write(ctx, id.Volume, func(ctx context.Context, t target, after volume.Epoch) (err error) {
@@ -37,7 +37,7 @@ func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, cr
 		return err
 	})
 	if deleted {
-		return res, fmt.Errorf("%w: file %s was deleted, and the primary of its volume changed while this write was under way; it is not stored, repeat it if it is still wanted", volume.ErrUnavailable, id)
+		return res, fmt.Errorf("%w: file %s was deleted, and the primary of its volume changed during this write; the file is not stored, so repeat the write if you still want it", volume.ErrUnavailable, id)
 	}
 	return res, s.explain(id.Volume, err)
 }
@@ -107,7 +107,7 @@ func (s *Server) corrupt(id volume.FileID, err error) bool {
 		return false
 	}
 	s.metrics.corrupt.Inc()
-	s.log.Error("file cannot be read from this copy", "volume", id.Volume, "blob", id, "err", err)
+	s.log.Error("cannot read a file from this copy", "volume", id.Volume, "blob", id, "err", err)
 	s.mendLater(id.Volume, err)
 	return true
 }
@@ -138,8 +138,8 @@ func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.File
 	}
 }
 
-// getForeign reads from a volume that this node has no copy of ours of: from foreign files
-// here, else it names other nodes.
+// getForeign reads from a volume of which this node has no copy of ours. It reads foreign
+// files if there are any here, and otherwise names other nodes.
 func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	v, err := s.opts.Store.Volume(id.Volume)
 	if err == nil && !foreign(v) && s.oursSoon(ctx, id.Volume) {
@@ -190,7 +190,7 @@ func (s *Server) elsewhere(ctx context.Context, id volume.ID, cause error) error
 	case err != nil:
 		return err
 	}
-	return fmt.Errorf("%w: no other holder of volume %d is in sight", volume.ErrUnavailable, id)
+	return fmt.Errorf("%w: no other holder of volume %d is known", volume.ErrUnavailable, id)
 }
 
 // others returns the addresses of the other holders in sync, the primary first.

@@ -29,7 +29,7 @@ const (
 	codedKeys  = 1 << 15 // deletions in one answer
 )
 
-// CodedAsk is a question to another holder of an erasure-coded volume. A holder answers
+// CodedAsk is a request to another holder of an erasure-coded volume. A holder responds
 // only if its shards are of the same encoding.
 type CodedAsk struct {
 	Volume volume.ID     `json:"volume"`
@@ -40,7 +40,7 @@ type CodedAsk struct {
 	From   int           `json:"from,omitempty"`
 	Read   *ShardPiece   `json:"read,omitempty"`
 	// Hold is the node that asks, when it is about to make the cluster's own volume from the
-	// shards. The holder then takes no more deletions until Release. See Held in the answer.
+	// shards. The holder then refuses deletions until Release. See CodedAnswer.Held.
 	Hold    volume.NodeID `json:"hold,omitempty"`
 	Release volume.NodeID `json:"release,omitempty"`
 }
@@ -54,12 +54,12 @@ type ShardPiece struct {
 	Check  bool  `json:"check,omitempty"`
 }
 
-// CodedAnswer is the answer of a holder.
+// CodedAnswer is a holder's response to a CodedAsk.
 type CodedAnswer struct {
 	Shards  volume.Shards `json:"shards"`
 	Deleted bool          `json:"deleted,omitempty"` // the file Key is deleted
 	Keys    []volume.Key  `json:"keys,omitempty"`    // with List; none after the last
-	Held    bool          `json:"held,omitempty"`    // the node takes no deletions for now
+	Held    bool          `json:"held,omitempty"`    // the node refuses deletions for now
 	Data    []byte        `json:"-"`                 // with Read
 }
 
@@ -78,7 +78,7 @@ func (s *Server) CodedHere(ask CodedAsk) (a CodedAnswer, err error) {
 		return a, fmt.Errorf("%w: no shards of volume %d are on this node", volume.ErrNoVolume, ask.Volume)
 	}
 	if !v.Shards().Fits(ask.Shards) {
-		return a, fmt.Errorf("%w: the shards of volume %d on this node are of another encoding", volume.ErrStale, ask.Volume)
+		return a, fmt.Errorf("%w: the shards of volume %d on this node belong to a different encoding", volume.ErrStale, ask.Volume)
 	}
 	if ask.Release != "" {
 		if err := v.Release(ask.Release); err != nil {
@@ -115,7 +115,8 @@ func (s *Server) noteDeleted(v *store.Volume, keys ...volume.Key) error {
 	return err
 }
 
-// shards are those of a volume that one request can reach. It is an erasure.Far.
+// shards is the set of a volume's shards that one request can reach. It implements
+// erasure.Far.
 type shards struct {
 	s     *Server
 	v     *store.Volume
@@ -201,7 +202,7 @@ func (s *Server) findShards(ctx context.Context, v *store.Volume, key volume.Key
 		if len(r.whole) > 0 {
 			return nil, &volume.ElsewhereError{Volume: v.ID(), Nodes: r.whole, Behind: true}
 		}
-		return nil, errors.Join(fmt.Errorf("%w: volume %d is erasure-coded, a read needs %d shards, and %d of %d can be reached",
+		return nil, errors.Join(fmt.Errorf("%w: volume %d is erasure-coded and a read needs %d shards, but only %d of %d are reachable",
 			volume.ErrUnavailable, v.ID(), r.own.Data, bits.OnesCount32(here), r.own.Data+r.own.Parity), err)
 	}
 	return r, nil
@@ -245,7 +246,7 @@ func (s *Server) askHolders(ctx context.Context, r *shards, nodes []volume.Node,
 				r.whole = append(r.whole, a.node)
 			}
 			if a.err != nil {
-				s.log.Debug("holder of shards does not answer", "volume", r.v.ID(), "node", a.node.ID, "err", a.err)
+				s.log.Debug("request to a holder of shards failed", "volume", r.v.ID(), "node", a.node.ID, "err", a.err)
 				continue
 			}
 			r.nodes = append(r.nodes, holder{a.node, a.Shards, a.Deleted})
@@ -303,7 +304,7 @@ func (s *Server) settle(ctx context.Context, r *shards) error {
 	}
 	id := r.v.ID()
 	if r.own.Enough(r.own.All() &^ r.here()) {
-		return fmt.Errorf("%w: volume %d: too few nodes with shards can be told of a deletion", volume.ErrUnavailable, id)
+		return fmt.Errorf("%w: volume %d: too few nodes with shards are reachable to record a deletion", volume.ErrUnavailable, id)
 	}
 	if err := s.noteDeleted(r.v, r.keys...); err == nil {
 		r.nodes[0].knows = true
@@ -322,7 +323,7 @@ func (s *Server) settle(ctx context.Context, r *shards) error {
 	}
 	work.Wait()
 	if !r.settled() {
-		return fmt.Errorf("%w: volume %d: too few nodes with shards have noted a deletion: %v", volume.ErrOutcomeUnknown, id, errors.Join(errs...))
+		return fmt.Errorf("%w: volume %d: too few nodes with shards recorded the deletion: %v", volume.ErrOutcomeUnknown, id, errors.Join(errs...))
 	}
 	return nil
 }
@@ -398,12 +399,12 @@ func (s *Server) equalize(ctx context.Context, v *store.Volume) bool {
 	s.askHolders(ctx, r, s.others(known.entry, known.nodes), true) // the holders known from before will do
 	for _, h := range r.nodes[1:] {
 		if err := s.learnDeleted(ctx, r, h); err != nil {
-			s.log.Warn("deletions from a volume in shards are not learned yet", "volume", v.ID(), "node", h.ID, "err", err)
+			s.log.Warn("cannot fetch the deletions of a volume in shards from another node yet", "volume", v.ID(), "node", h.ID, "err", err)
 		}
 	}
 	if r.own.Enough(r.here()) && !r.own.Decodes {
 		if err := v.LearnSuper(ctx, r); err != nil {
-			s.log.Warn("how a volume in shards is to be kept is not known yet", "volume", v.ID(), "err", err)
+			s.log.Warn("cannot read the super block of a volume in shards yet", "volume", v.ID(), "err", err)
 		}
 		s.touch(v.ID())
 	}

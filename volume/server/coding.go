@@ -55,7 +55,7 @@ const (
 
 // codingWords describes the steps in reports and logs.
 var codingWords = map[CodingStep]string{
-	CodingMakes: "making its shards", CodingSheds: "giving up what all have in shards", CodingRestores: "writing back what is in shards",
+	CodingMakes: "creating its shards", CodingSheds: "releasing the data that is now in shards", CodingRestores: "restoring the whole copy from shards",
 	CodingRemoves: "removing its shards", CodingJoins: "fetching its shards",
 }
 
@@ -73,7 +73,7 @@ func NextCoding(e volume.Entry, self volume.Holder, committed int64, st store.Co
 	case e.Version == 0 || e.Unsure || h != self:
 		return CodingRests, nil
 	case marked && !same && !whole:
-		return CodingRests, fmt.Errorf("%w: the first %d bytes of volume %d are here in shards alone, and by its entry they are not", volume.ErrStale, st.End, e.Volume)
+		return CodingRests, fmt.Errorf("%w: this node has the first %d bytes of volume %d only as shards, but the entry has no such shards", volume.ErrStale, st.End, e.Volume)
 	case marked && !same:
 		return CodingRemoves, nil
 	case c == nil:
@@ -99,8 +99,7 @@ func NextCoding(e volume.Entry, self volume.Holder, committed int64, st store.Co
 	return CodingRests, nil
 }
 
-// waits reports whether err says that something cannot be done yet, as it takes other
-// nodes.
+// waits reports whether err means that a step has to wait for other nodes.
 func waits(err error) bool {
 	return errors.Is(err, volume.ErrStale) || errors.Is(err, volume.ErrUnavailable)
 }
@@ -112,7 +111,7 @@ type codings struct {
 
 	mu       sync.Mutex
 	jobs     map[volume.ID]codingJob
-	shedding volume.ID // its beginning is being given up; 0 for none
+	shedding volume.ID // the volume whose beginning is being released; 0 for none
 }
 
 // codingJob is the progress of the steps that one entry calls for.
@@ -291,12 +290,12 @@ func (s *Server) codingTurn(ctx context.Context, r *replica.Replica, heavy bool)
 	s.metrics.coded(step, err)
 	switch {
 	case err == nil:
-		s.log.Info("work on shards is done", "volume", e.Volume, "what", codingWords[step])
+		s.log.Info("erasure coding step finished", "volume", e.Volume, "what", codingWords[step])
 		s.codings.soon() // there may be a next step
 	case waits(err):
-		s.log.Debug("work on shards waits", "volume", e.Volume, "what", codingWords[step], "err", err)
+		s.log.Debug("erasure coding step is waiting", "volume", e.Volume, "what", codingWords[step], "err", err)
 	default:
-		s.log.Warn("work on shards does not go on", "volume", e.Volume, "what", codingWords[step], "err", err)
+		s.log.Warn("erasure coding step failed", "volume", e.Volume, "what", codingWords[step], "err", err)
 		s.mendLater(e.Volume, err) // it may be damage
 	}
 	s.touch(e.Volume)
@@ -320,7 +319,7 @@ func (s *Server) codingStep(e volume.Entry) (v shardStore, step CodingStep, err 
 }
 
 // errOvertaken ends a step that is not needed any more.
-var errOvertaken = fmt.Errorf("%w: a newer entry calls for something else", volume.ErrStale)
+var errOvertaken = fmt.Errorf("%w: a newer entry no longer requires this step", volume.ErrStale)
 
 func (s *Server) takeStep(ctx context.Context, r *replica.Replica, v shardStore, e volume.Entry, step CodingStep) error {
 	wanted := func() error {
@@ -365,7 +364,7 @@ func (s *Server) shed(ctx context.Context, r *replica.Replica, v shardStore) err
 	id := r.Entry().Volume
 	newest, _, err := s.opts.Master.Locate(ctx, id, 0)
 	if err != nil {
-		return fmt.Errorf("%w: ask for the entry: %w", volume.ErrUnavailable, err)
+		return fmt.Errorf("%w: get the volume's entry: %w", volume.ErrUnavailable, err)
 	}
 	r.Learn(newest)
 	e, self := r.Entry(), volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}
@@ -378,10 +377,10 @@ func (s *Server) shed(ctx context.Context, r *replica.Replica, v shardStore) err
 			continue
 		}
 		if !s.opts.Peers.Alive(h.Node) {
-			return fmt.Errorf("%w: node %s is away, and may have no shards any more", volume.ErrUnavailable, h.Node)
+			return fmt.Errorf("%w: node %s is down and may have lost its shards", volume.ErrUnavailable, h.Node)
 		}
 		if answers[h], err = s.askPart(ctx, h, AskOf(e, PartState)); err != nil {
-			return fmt.Errorf("%w: node %s does not say that it has its shards: %w", volume.ErrUnavailable, h.Node, err)
+			return fmt.Errorf("%w: node %s did not confirm that it has its shards: %w", volume.ErrUnavailable, h.Node, err)
 		}
 	}
 	if err := MayShed(e, self, answers); err != nil {
@@ -411,13 +410,13 @@ func MayShed(e volume.Entry, self volume.Holder, answers map[volume.Holder]PartA
 	for _, h := range e.InSync {
 		a, keep := answers[h], c.Shards(h.Copy)
 		if a.Copy != h.Copy || a.Version != e.Version || a.Epoch < e.Epoch || !a.InSync || a.Shards&keep != keep {
-			return fmt.Errorf("%w: volume %d: copy %s on node %s has shards %v at version %d in epoch %d, and is to have %v at version %d in epoch %d", volume.ErrUnavailable,
+			return fmt.Errorf("%w: volume %d: copy %s on node %s has shards %v at version %d in epoch %d, expected %v at version %d in epoch %d", volume.ErrUnavailable,
 				e.Volume, h.Copy, h.Node, volume.ShardNames(a.Shards), a.Version, a.Epoch, volume.ShardNames(keep), e.Version, e.Epoch)
 		}
 		all |= keep
 	}
 	if all != c.All() {
-		return fmt.Errorf("%w: volume %d: nobody keeps shards %v", volume.ErrUnavailable, e.Volume, volume.ShardNames(c.All()&^all))
+		return fmt.Errorf("%w: volume %d: no copy in sync keeps shards %v", volume.ErrUnavailable, e.Volume, volume.ShardNames(c.All()&^all))
 	}
 	return nil
 }
@@ -447,7 +446,7 @@ func (s *Server) codingReport(r *replica.Replica, rep volume.CopyReport) volume.
 	case j.runs && j.step.heavy():
 		rep.Reason = fmt.Sprintf("%s, %d %%", codingWords[j.step], min(j.done*10/max(e.Coding.End, 1), 10)*10)
 	case j.err != nil:
-		rep.Reason = fmt.Sprintf("%s does not go on: %v", codingWords[j.step], j.err)
+		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[j.step], j.err)
 		if j.step.heavy() && !waits(j.err) {
 			rep.CodingErr = j.err.Error()
 		}

@@ -33,8 +33,8 @@ type Elsewhere struct{ server atomic.Pointer[Server] }
 func (e *Elsewhere) Far(id volume.ID) erasure.Far { return &far{from: e, id: id} }
 
 // far reads shards of one volume from the holders in its newest entry. They need not be in
-// sync, as what is in shards never changes. A holder that looks dead, or was slow just
-// now, is only asked for what cannot be computed without it.
+// sync, because shards never change. A holder that looks dead, or was slow recently, is
+// only queried for data that cannot be computed without it.
 type far struct {
 	from *Elsewhere
 	id   volume.ID
@@ -57,11 +57,11 @@ func (f *far) Has(shard int) bool {
 func (f *far) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	s := f.from.server.Load()
 	if s == nil {
-		return fmt.Errorf("%w: volume %d: other nodes cannot be asked yet", volume.ErrUnavailable, f.id)
+		return fmt.Errorf("%w: volume %d: this node is starting and cannot query other nodes yet", volume.ErrUnavailable, f.id)
 	}
 	e := s.codingEntry(f.id)
 	if e.Coding == nil {
-		return fmt.Errorf("%w: volume %d: no entry is known that tells who has its shards", volume.ErrUnavailable, f.id)
+		return fmt.Errorf("%w: volume %d: the holders of its shards are not known", volume.ErrUnavailable, f.id)
 	}
 	s.metrics.far.Inc()
 	return s.readPart(ctx, e, p, shard, at, check)
@@ -130,7 +130,7 @@ func (s *Server) readPart(ctx context.Context, e volume.Entry, p []byte, shard i
 	for _, h := range append(keepers, others...) {
 		a, err := s.askPart(ctx, h, ask)
 		if err == nil && len(a.Bytes) != len(p) {
-			err = fmt.Errorf("%w: %d bytes in place of %d", volume.ErrBadRequest, len(a.Bytes), len(p))
+			err = fmt.Errorf("%w: received %d bytes, expected %d", volume.ErrBadRequest, len(a.Bytes), len(p))
 		}
 		if err == nil {
 			copy(p, a.Bytes)
@@ -168,7 +168,7 @@ func (s *Server) askPart(ctx context.Context, h volume.Holder, ask PartAsk) (Par
 	return a, err
 }
 
-// slowNodes are the nodes that took too long over a shard.
+// slowNodes are the nodes that took too long to return a piece of a shard.
 type slowNodes struct {
 	mu    sync.Mutex
 	nodes map[volume.NodeID]bool
@@ -180,7 +180,7 @@ func (l *slowNodes) has(n volume.NodeID) bool {
 	return l.nodes[n]
 }
 
-// set reports whether that is new.
+// set marks n as slow or not, and reports whether that is a change.
 func (l *slowNodes) set(n volume.NodeID, slow bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -202,7 +202,7 @@ func (s *Server) doubt(n volume.Node, ask PartAsk) {
 	if !s.slow.set(n.ID, true) {
 		return
 	}
-	s.log.Debug("node is slow to give pieces of shards: they are computed from others", "node", n.ID, "volume", ask.Volume)
+	s.log.Debug("node is slow to serve shards; computing their data from other shards instead", "node", n.ID, "volume", ask.Volume)
 	ask.Length = min(ask.Length, farProbe)
 	started := s.background(func() {
 		tick := time.NewTicker(farAgain)

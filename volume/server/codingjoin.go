@@ -18,12 +18,12 @@ const (
 	joinTold = 64 << 20
 )
 
-// joining is a copy that is being made from the shards of others. That may take hours, and
-// orders are obeyed meanwhile. It ends when the copy is complete or not wanted any more.
-// The ledger has the copy already, so no later run of the process may make it.
+// joining is a copy that is being built from the shards of other copies. That may take hours,
+// and orders are obeyed meanwhile. It ends when the copy is complete or no longer wanted.
+// The ledger already lists the copy, so no later run of the process may create it.
 type joining struct {
 	copy   volume.Holder
-	beside bool // it is to replace another copy of this node
+	beside bool // it will replace another copy of this node
 	cancel context.CancelFunc
 
 	entry  volume.Entry // the newest that names it; guarded by Server.mu
@@ -105,10 +105,10 @@ func (s *Server) endJoin(ctx context.Context, j *joining, made *store.Volume, er
 		s.serveMade(e, made)
 		return
 	}
-	s.log.Info("copy is not wanted any more", "volume", id, "copy", j.copy.Copy)
+	s.log.Info("copy being built from shards is no longer needed", "volume", id, "copy", j.copy.Copy)
 	if made != nil {
 		if err := s.opts.Store.Remove(id, j.copy.Copy); err != nil {
-			s.log.Warn("copy that is not wanted any more is left over", "volume", id, "copy", j.copy.Copy, "err", err)
+			s.log.Warn("cannot remove a copy that is no longer needed", "volume", id, "copy", j.copy.Copy, "err", err)
 		}
 	}
 	switch {
@@ -158,13 +158,13 @@ func (s *Server) lookJoin(ctx context.Context, j *joining) {
 	}
 }
 
-// tellJoin has the copy reported as being made; err says why that does not go on.
+// tellJoin reports the progress of the copy. err, if set, says why it is stalled.
 func (s *Server) tellJoin(j *joining, err error) {
 	s.mu.Lock()
 	rep := volume.CopyReport{Volume: j.entry.Volume, Copy: j.copy.Copy, Spec: j.entry.Spec, State: volume.CopyHealthy,
 		Reason: fmt.Sprintf("%s, %d MiB so far", codingWords[CodingJoins], j.done/joinTold*joinTold>>20)}
 	if err != nil {
-		rep.Reason = fmt.Sprintf("%s waits: %v", codingWords[CodingJoins], err)
+		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[CodingJoins], err)
 	}
 	if s.joins[rep.Volume] == j && j.beside {
 		s.next[rep.Volume] = successor{lost: rep}
@@ -203,11 +203,11 @@ func (s *Server) fetchSeed(ctx context.Context, e volume.Entry) (store.Seed, err
 			return *a.Seed, nil
 		}
 	}
-	return store.Seed{}, fmt.Errorf("%w: no copy in sync has made its shards yet: %w", volume.ErrUnavailable, err)
+	return store.Seed{}, fmt.Errorf("%w: no copy in sync has created its shards yet: %w", volume.ErrUnavailable, err)
 }
 
-// joinSource is a store.Source over the holders of an entry, another copy of this node
-// among them.
+// joinSource is a store.Source that reads from the holders in an entry. These may include
+// another copy on this node.
 type joinSource struct {
 	s *Server
 	j *joining
@@ -240,7 +240,7 @@ func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (n int, err e
 			return copy(p, a.Bytes), nil
 		}
 	}
-	return 0, fmt.Errorf("%w: no copy in sync gives the index of volume %d: %w", volume.ErrUnavailable, f.e.Volume, err)
+	return 0, fmt.Errorf("%w: no copy in sync returned the index of volume %d: %w", volume.ErrUnavailable, f.e.Volume, err)
 }
 
 // Pace implements store.Source.

@@ -28,7 +28,7 @@ func (s *Server) deleteOthers(ctx context.Context, v shardStore, e volume.Entry)
 		cancel()
 		for _, f := range d.out {
 			if f.Err != nil && wait == 0 && !errors.Is(f.Err, volume.ErrNotFound) {
-				s.log.Warn("files that SeaweedFS has deleted are not deleted yet", "volume", e.Volume, "err", f.Err)
+				s.log.Warn("cannot apply the deletions that SeaweedFS made in the shards yet", "volume", e.Volume, "err", f.Err)
 				wait = codingWaits
 			}
 		}

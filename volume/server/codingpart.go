@@ -11,7 +11,7 @@ import (
 // PartKind is what a holder is asked for.
 type PartKind string
 
-// The kinds of questions.
+// The kinds of requests.
 const (
 	PartState PartKind = ""      // what it has
 	PartShard PartKind = "shard" // Length bytes at At of Shard
@@ -19,9 +19,9 @@ const (
 	PartRows  PartKind = "rows"  // up to Length bytes at At of the index of what is in shards
 )
 
-// PartAsk is a question to another holder of a volume of ours whose beginning is in
+// PartAsk is a request to another holder of a volume of ours whose beginning is in
 // shards. Generation, End, Data and Parity say which shards are meant; a holder that has
-// others refuses with volume.ErrStale.
+// different shards refuses with volume.ErrStale.
 type PartAsk struct {
 	Volume     volume.ID `json:"volume"`
 	Generation uint32    `json:"generation"`
@@ -35,7 +35,7 @@ type PartAsk struct {
 	Check      bool      `json:"check,omitempty"` // of a shard: first make sure that it is not damaged
 }
 
-// PartAnswer is the answer of a holder.
+// PartAnswer is a holder's response to a PartAsk.
 type PartAnswer struct {
 	Copy    volume.CopyID `json:"copy,omitempty"`
 	Version uint64        `json:"version,omitempty"` // of the newest entry that it knows
@@ -93,7 +93,7 @@ func (s *Server) PartHere(ask PartAsk) (a PartAnswer, err error) {
 		n, err = v.SeedRows(a.Bytes, ask.At)
 		a.Bytes = a.Bytes[:n]
 	default:
-		err = fmt.Errorf("%w: this node does not know what %q is", volume.ErrBadRequest, ask.What)
+		err = fmt.Errorf("%w: this node does not support the request kind %q", volume.ErrBadRequest, ask.What)
 	}
 	if err != nil {
 		return PartAnswer{}, fmt.Errorf("%s of volume %d: %w", ask.What, ask.Volume, err)

@@ -23,7 +23,7 @@ const releaseLimit = 2 * codedLimit
 
 // decode fills in a for v, which is in shards of SeaweedFS.
 func (s *Server) decode(ctx context.Context, v *store.Volume, a *store.Adoption) (err error) {
-	if err := s.releaseShards(ctx, v); err != nil { // an earlier attempt may have been broken off
+	if err := s.releaseShards(ctx, v); err != nil { // an earlier attempt may have been interrupted
 		return err
 	}
 	d := v.Decode(func(ctx context.Context) (erasure.Far, error) { return s.findShards(ctx, v, 0, true) }, s.Paced)
@@ -42,7 +42,7 @@ func (s *Server) holdShards(ctx context.Context, v *store.Volume) error {
 	for _, h := range r.nodes[1:] {
 		a, err := s.opts.Remote.Coded(ctx, h.Node, CodedAsk{Volume: v.ID(), Shards: r.own, Hold: s.opts.Node})
 		if err == nil && !a.Held {
-			err = fmt.Errorf("%w: it has a build that cannot hold deletions", volume.ErrUnavailable)
+			err = fmt.Errorf("%w: the node runs an older release that cannot pause deletions", volume.ErrUnavailable)
 		}
 		h.Shards = a.Shards
 		if err == nil {
@@ -72,21 +72,21 @@ func (s *Server) releaseShards(ctx context.Context, v *store.Volume) error {
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
-		s.log.Warn("nodes with shards may take no deletions until the volume is adopted", "volume", v.ID(), "err", err)
+		s.log.Warn("nodes with shards might refuse deletions until the volume is adopted", "volume", v.ID(), "err", err)
 	}
 	return nil
 }
 
 // errMoved refuses to delete from shards that the cluster has replaced by a volume of its
 // own.
-var errMoved = fmt.Errorf("%w: it is in shards no more", volume.ErrStale)
+var errMoved = fmt.Errorf("%w: the volume is no longer in shards", volume.ErrStale)
 
 // whyNoShards returns the error for a deletion from v when other nodes have its files, but
 // no shards. Either the shards were not distributed yet, or the volume is about to be the
 // cluster's own.
 func (s *Server) whyNoShards(v *store.Volume) error {
 	if known, _ := s.routes.get(v.ID()); v.Held() || known.entry.Adopted() {
-		return fmt.Errorf("%w: volume %d is about to become the cluster's own", volume.ErrUnavailable, v.ID())
+		return fmt.Errorf("%w: volume %d is being adopted", volume.ErrUnavailable, v.ID())
 	}
 	return errForeign(v.ID())
 }

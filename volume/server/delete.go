@@ -79,7 +79,7 @@ func (s *Server) deleteTogether(ctx context.Context, ids []volume.FileID, rule v
 	return out
 }
 
-// doomed are files of one volume that are to be deleted and have no outcome yet.
+// doomed lists the files to delete from one volume that have no outcome yet.
 type doomed struct {
 	volume.Deletions
 	at  []int            // where the outcome of each belongs

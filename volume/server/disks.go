@@ -73,7 +73,7 @@ func (s *Server) reached(rep volume.CopyReport) volume.CopyReport {
 	if reach.Fenced != nil {
 		rep.Leads = false
 		if reach.Lost && rep.State == volume.CopyHealthy {
-			rep.State, rep.Reason = volume.CopyLost, "out of reach: "+reach.Fenced.Error()
+			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
 		}
 	}
 	return rep

@@ -56,7 +56,7 @@ func (s *Server) handOverLoop(ctx context.Context) {
 				ctx, cancel := context.WithTimeout(ctx, handOverTime)
 				defer cancel()
 				if err := r.Yield(ctx); err != nil && ctx.Err() == nil {
-					s.log.Warn("a volume cannot be handed over yet", "volume", r.Entry().Volume, "err", err)
+					s.log.Warn("cannot hand over a volume yet", "volume", r.Entry().Volume, "err", err)
 				}
 				return nil
 			})

@@ -83,7 +83,7 @@ func (s *Server) dropAll(ctx context.Context, drops []volume.Drop) {
 	for _, d := range drops {
 		if err := s.drop(ctx, d); err != nil {
 			if ctx.Err() == nil {
-				s.log.Warn("copy is not dropped yet", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", err)
+				s.log.Warn("cannot drop a copy yet", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", err)
 			}
 			continue
 		}
@@ -114,7 +114,7 @@ func (s *Server) drop(ctx context.Context, d volume.Drop) error {
 	case d.Copy == 0 && v.Foreign():
 		return s.leave(ctx, d, v)
 	case d.Copy == 0 || foreign(v) || v.CopyID() != d.Copy:
-		s.log.Warn("order to drop a copy that is not here", "volume", d.Volume, "copy", d.Copy)
+		s.log.Warn("ignored an order to drop a copy that is not on this node", "volume", d.Volume, "copy", d.Copy)
 		return nil
 	}
 	e, end, err := s.mayEnd(ctx, d, v)
@@ -125,7 +125,7 @@ func (s *Server) drop(ctx context.Context, d volume.Drop) error {
 	defer s.free(d.Volume, k)
 	if r := s.copy(d.Volume); r != nil && !d.Ended() {
 		if h, _, ok := r.Entry().Holder(s.opts.Node); ok && h.Copy == d.Copy && r.Entry().Epoch >= d.Epoch {
-			return fmt.Errorf("%w: an entry names it again", volume.ErrStale)
+			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
 		}
 	}
 	if err := s.closeCopy(d.Volume); err != nil {
@@ -180,21 +180,21 @@ func (s *Server) putAside(why error) func(volume.Drop) error {
 		if err := s.opts.Store.SetAsideCopy(d.Volume, d.Copy, why.Error()); err != nil {
 			return fmt.Errorf("set its files aside: %w", err)
 		}
-		s.log.Warn("copy set aside in place of a drop", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", why)
+		s.log.Warn("copy set aside instead of deleted", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", why)
 		return nil
 	}
 }
 
 // errOther says that the copies that stay are healthy, and have other bytes than the copy
 // to be dropped.
-var errOther = errors.New("the copies that stay have other bytes than it")
+var errOther = errors.New("this copy differs from the remaining copies")
 
 // errFound says that this node did not make its copy of a deleted volume. The copy came
 // with a disk, perhaps from another cluster that uses the same volume number.
-var errFound = errors.New("its volume was deleted, and it was not made on this node")
+var errFound = errors.New("the volume was deleted, and this copy was not created on this node")
 
-// errForgotten says of a copy that came back that its volume was given up.
-var errForgotten = errors.New("its volume was given up for lost (weedd forget) before this copy came back")
+// errForgotten says that a copy came back after its volume was declared lost.
+var errForgotten = errors.New("the volume was declared lost (weedd forget) before this copy came back")
 
 func (s *Server) reportGone(id volume.ID) {
 	s.codings.forget(id)
@@ -212,7 +212,7 @@ func (s *Server) reportGone(id volume.ID) {
 func (s *Server) spare(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, err error) {
 	e, _, err = s.opts.Master.Locate(ctx, d.Volume, 0)
 	if err != nil {
-		return e, fmt.Errorf("ask for the entry: %w", err)
+		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
 	mine := Verification{Committed: v.Committed(), Generation: generation(v)}
 	if r := s.copy(d.Volume); r != nil {
@@ -249,14 +249,14 @@ func (s *Server) verifyAt(ctx context.Context, id volume.ID, h volume.Holder, at
 	return s.opts.Remote.Verify(ctx, n, id, h.Copy, at)
 }
 
-// Sparing decides whether a node may delete a copy of its own (rule R14). The entry, of
-// the order's epoch or later, must not name the copy. As many copies in sync as the
-// placement asks for must say, at this moment, that they have reached that epoch and have
-// the same bytes: whole or, if the volume is in shards, with every shard among them. It
-// does no I/O, and is not safe for concurrent use.
+// Sparing decides whether a node may delete one of its copies (rule R14). The entry must be
+// of the order's epoch or later, and must not name the copy. As many copies in sync as the
+// placement requires must confirm now that they have reached that epoch and have the same
+// bytes. They must be whole copies or, if the volume is in shards, have every shard between
+// them. Sparing does no I/O, and is not safe for concurrent use.
 type Sparing struct {
 	want   Verification
-	left   bool // the copy is files of SeaweedFS, whose bytes are not compared
+	left   bool // the copy consists of SeaweedFS's files, whose bytes are not compared
 	ask    []volume.Holder
 	need   int // how many more copies must have the same bytes
 	coding *volume.Coding
@@ -278,13 +278,13 @@ func NewSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verifica
 	}
 	switch {
 	case e.Epoch < d.Epoch:
-		return nil, fmt.Errorf("%w: the newest entry known is of epoch %d", volume.ErrStale, e.Epoch)
+		return nil, fmt.Errorf("%w: the newest known entry, of epoch %d, is older than the order", volume.ErrStale, e.Epoch)
 	case e.Unsure:
-		return nil, fmt.Errorf("%w: the masters do not know yet which copies of it are the newest", volume.ErrUnavailable)
+		return nil, fmt.Errorf("%w: the masters do not know yet which copies of the volume are the newest", volume.ErrUnavailable)
 	case named, left && here:
-		return nil, fmt.Errorf("%w: the entry of epoch %d names it", volume.ErrStale, e.Epoch)
+		return nil, fmt.Errorf("%w: the entry of epoch %d lists a copy on this node", volume.ErrStale, e.Epoch)
 	case len(e.InSync) < need:
-		return nil, fmt.Errorf("%w: %d copies in sync, %d wanted", volume.ErrUnavailable, len(e.InSync), need)
+		return nil, fmt.Errorf("%w: %d copies in sync, %d needed", volume.ErrUnavailable, len(e.InSync), need)
 	}
 	s := &Sparing{want: mine, left: left, need: need, whole: need}
 	if !left {
@@ -315,11 +315,11 @@ func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 		return
 	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):
 		s.others++
-		err = fmt.Errorf("%w: node %s has %+v, wanted %+v", errOther, h.Node, got, want)
+		err = fmt.Errorf("%w: node %s has %+v, expected %+v", errOther, h.Node, got, want)
 	case got.Epoch < want.Epoch || got.Committed < want.Committed || got.At != want.At:
-		err = fmt.Errorf("%w: node %s has %+v, wanted %+v", volume.ErrStale, h.Node, got, want)
+		err = fmt.Errorf("%w: node %s has %+v, expected %+v", volume.ErrStale, h.Node, got, want)
 	case got.Shed && s.coding == nil:
-		err = fmt.Errorf("%w: node %s has its beginning in shards alone", volume.ErrStale, h.Node)
+		err = fmt.Errorf("%w: node %s has the beginning of the volume only as shards", volume.ErrStale, h.Node)
 	default:
 		s.need--
 		if s.shards |= got.Shards; !got.Shed {
@@ -337,9 +337,9 @@ func (s *Sparing) Verdict() error {
 	case s.need > 0 && s.others >= s.need:
 		return errors.Join(s.errs...)
 	case s.need > 0:
-		return fmt.Errorf("%w: %d more copies must have its bytes: %v", volume.ErrUnavailable, s.need, errors.Join(s.errs...))
+		return fmt.Errorf("%w: %d more copies must confirm that they have the same data: %v", volume.ErrUnavailable, s.need, errors.Join(s.errs...))
 	case s.coding != nil && s.whole > 0 && s.shards&s.coding.All() != s.coding.All():
-		return fmt.Errorf("%w: no copy that stays says that it has shards %v: %v", volume.ErrUnavailable,
+		return fmt.Errorf("%w: no remaining copy confirmed that it has shards %v: %v", volume.ErrUnavailable,
 			volume.ShardNames(s.coding.All()&^s.shards), errors.Join(s.errs...))
 	}
 	return nil

@@ -32,7 +32,7 @@ func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
 	}
 	is := func() error {
 		if rep := r.Report(); rep.Copy != p.Copy || rep.Generation != p.Generation || rep.State != volume.CopyHealthy || p.Offset+p.Length > rep.Committed {
-			return fmt.Errorf("%w: volume %d: copy %s here is %s, of generation %d and %d bytes", volume.ErrStale, id, rep.Copy, rep.State, rep.Generation, rep.Committed)
+			return fmt.Errorf("%w: volume %d: copy %s on this node is %s and has generation %d with %d committed bytes", volume.ErrStale, id, rep.Copy, rep.State, rep.Generation, rep.Committed)
 		}
 		return nil
 	}
@@ -63,7 +63,7 @@ func (s *Server) fetch(ctx context.Context, e volume.Entry, generation uint32, o
 		errs = append(errs, fmt.Errorf("node %s: %w", h.Node, err))
 	}
 	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, volume.ErrCorrupt) }) {
-		return nil, fmt.Errorf("%w: volume %d: no other copy can be asked for the record at %d: %v", volume.ErrUnavailable, e.Volume, offset, errors.Join(errs...))
+		return nil, fmt.Errorf("%w: volume %d: cannot fetch the record at offset %d from any other copy: %v", volume.ErrUnavailable, e.Volume, offset, errors.Join(errs...))
 	}
-	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("%d other copies have no better bytes", len(errs))}
+	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("none of the %d other copies has an intact record", len(errs))}
 }

@@ -11,9 +11,9 @@ import (
 	"weedd/volume/store"
 )
 
-// The methods in this file are for those who want the files of a volume, or records by
-// their place in them: backups, and tools that compare copies. Only a node with a copy can
-// answer, and requests are not passed on: places differ from node to node.
+// The methods in this file serve a volume's files, or records by their offset, to backups
+// and to tools that compare copies. Only a node with a copy can respond. Requests are not
+// forwarded, because offsets differ from node to node.
 
 // Held returns the copy of a volume on this node, if it may be read. The error is
 // volume.ErrNoVolume without a copy, and volume.ErrUnavailable if it may lack acknowledged
@@ -137,6 +137,6 @@ func (s *Server) Suspect(id volume.ID, err error) {
 		return
 	}
 	s.metrics.corrupt.Inc()
-	s.log.Error("files of a volume cannot be read in full from this copy", "volume", id, "err", err)
+	s.log.Error("cannot read all of the volume's files from this copy", "volume", id, "err", err)
 	s.mendLater(id, err)
 }

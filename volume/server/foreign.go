@@ -30,10 +30,10 @@ func (s *Server) unmark(ids []volume.ID) {
 		}
 		s.background(func() {
 			if err := v.Unmark(); err != nil {
-				s.log.Warn("volume stays marked read-only", "volume", id, "err", err)
+				s.log.Warn("cannot remove the read-only mark of a volume", "volume", id, "err", err)
 				return
 			}
-			s.log.Info("volume is not marked read-only any more", "volume", id)
+			s.log.Info("removed the read-only mark of a volume", "volume", id)
 			s.touch(id)
 		})
 	}

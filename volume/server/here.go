@@ -13,7 +13,7 @@ import (
 )
 
 // The methods in this file answer other nodes. None forwards a request, as it was
-// forwarded once already. (Volumes in shards take several nodes.)
+// forwarded once already. (Volumes in shards involve several nodes.)
 
 func (s *Server) here(id volume.ID) (*replica.Replica, error) {
 	if err := s.ended(id); err != nil {
@@ -105,7 +105,7 @@ func orReplaced(e volume.Entry, here volume.CopyReport, err error) error {
 	if here.State != volume.CopyFailed || !other {
 		return err
 	}
-	return fmt.Errorf("%w: another copy is about to lead: %v", volume.ErrUnavailable, err)
+	return fmt.Errorf("%w: another copy is about to become the primary: %v", volume.ErrUnavailable, err)
 }
 
 // ConfirmHere returns the committed length if a copy on this node leads in epoch. It makes
@@ -131,7 +131,7 @@ func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyI
 	}
 	rep := r.Report()
 	if rep.Copy != copy || rep.State != volume.CopyHealthy {
-		return Verification{}, fmt.Errorf("%w: volume %d: copy %s here is %s, %s", volume.ErrNoVolume, id, rep.Copy, rep.State, rep.Reason)
+		return Verification{}, fmt.Errorf("%w: volume %d: copy %s on this node is %s, %s", volume.ErrNoVolume, id, rep.Copy, rep.State, rep.Reason)
 	}
 	st := v.Coding()
 	out := Verification{Epoch: rep.Epoch, Generation: rep.Generation, Committed: rep.Committed, At: min(at, rep.Committed),

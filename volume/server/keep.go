@@ -18,7 +18,7 @@ const (
 )
 
 // keeping is the lock of one volume. It is held while an entry is obeyed, and while files
-// are made, moved or removed. Each volume has its own, as a disk may take long to answer.
+// are made, moved or removed. Each volume has its own, because a disk may be slow.
 type keeping struct {
 	done chan struct{}
 	next *volume.Entry // the newest entry that arrived meanwhile, obeyed afterwards; guarded by Server.mu

@@ -26,31 +26,31 @@ func (s *Server) isLeft(ctx context.Context, id volume.ID) bool {
 
 // changedReason is reported for a copy in sync whose .dat another program has changed.
 // After a time under SeaweedFS, which compacts volumes, every copy may be like that.
-const changedReason = "another program has written to its files; they are only read"
+const changedReason = "another program has written to its files; they are served for reads only"
 
 // leave moves files of SeaweedFS aside that their volume does not need any more. If
 // SeaweedFS got the directory back it would take them for a replica, however old. They are
 // never deleted, and what exists only in them is listed next to them. An error says why
 // they are still there.
 func (s *Server) leave(ctx context.Context, d volume.Drop, v *store.Volume) error {
-	why, only := "files of SeaweedFS whose volume was deleted", []store.SurveyRow(nil)
+	why, only := "SeaweedFS's files of a volume that was deleted", []store.SurveyRow(nil)
 	if !d.Ended() {
 		e, err := s.spareLeft(ctx, d)
 		if err == nil && !e.Adopted() && !v.Disowned() {
-			err = fmt.Errorf("%w: the volume was not made from files of SeaweedFS", volume.ErrStale)
+			err = fmt.Errorf("%w: the volume was not adopted from SeaweedFS's files", volume.ErrStale)
 		}
 		if err != nil {
 			return err
 		}
-		why = "files of SeaweedFS that are in the cluster's volume. To be deleted by hand"
+		why = "SeaweedFS's files, whose content is in the cluster's volume. Delete them by hand"
 		if v.Disowned() || !s.madeFrom(e, v) {
 			if only, err = s.onlyLeft(ctx, e, v); err != nil {
 				return fmt.Errorf("compare them with the cluster's volume: %w", err)
 			}
-			why = "files that SeaweedFS wrote, and that their volume goes on without; all that they have is in it. To be deleted by hand"
+			why = "files that SeaweedFS wrote and the volume no longer uses; all their content is in the volume. Delete them by hand"
 		}
 		if len(only) > 0 {
-			why = fmt.Sprintf("files that SeaweedFS wrote, and that their volume goes on without; %d files or deletions are only here, listed in only-here.txt. Look at them (weedd volume export), then delete the folder", len(only))
+			why = fmt.Sprintf("files that SeaweedFS wrote and the volume no longer uses; %d files or deletions exist only here, listed in only-here.txt. Review them (weedd volume export), then delete the folder", len(only))
 		}
 	}
 	k := s.keep(d.Volume)
@@ -61,7 +61,7 @@ func (s *Server) leave(ctx context.Context, d volume.Drop, v *store.Volume) erro
 	if err := s.opts.Store.SetAsideLeft(d.Volume, why, only); err != nil {
 		return err
 	}
-	s.log.Warn("files of SeaweedFS moved aside", "volume", d.Volume, "epoch", d.Epoch, "only there", len(only), "reason", why)
+	s.log.Warn("SeaweedFS's files set aside", "volume", d.Volume, "epoch", d.Epoch, "only there", len(only), "reason", why)
 	s.reportGone(d.Volume)
 	return nil
 }
@@ -71,7 +71,7 @@ func (s *Server) leave(ctx context.Context, d volume.Drop, v *store.Volume) erro
 func (s *Server) spareLeft(ctx context.Context, d volume.Drop) (volume.Entry, error) {
 	e, _, err := s.opts.Master.Locate(ctx, d.Volume, 0)
 	if err != nil {
-		return e, fmt.Errorf("ask for the entry: %w", err)
+		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
 	sparing, err := NewSparing(d, s.opts.Node, e, Verification{})
 	if err != nil {

@@ -16,13 +16,13 @@ import (
 // read from it. One decision of the masters puts it in the place of the old copy, which is
 // then dropped by order (rule R14). See volume/DESIGN.md.
 
-// successor is the copy that is to take the place of the one served.
+// successor is the copy that will replace the copy being served.
 type successor struct {
 	copy *replica.Replica  // nil if it is not here
-	lost volume.CopyReport // then why not
+	lost volume.CopyReport // if copy is nil, the reason
 }
 
-// successor returns the copy that is to take the place of the one served, nil without one.
+// successor returns the copy that will replace the copy being served, or nil.
 func (s *Server) successor(id volume.ID) *replica.Replica {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *Server) replace(next *replica.Replica, e volume.Entry) bool {
 			})
 		}
 	}
-	s.log.Info("another copy of the volume is served from now on", "volume", id, "copy", next.Self().Copy, "epoch", e.Epoch)
+	s.log.Info("switched to another copy of the volume on this node", "volume", id, "copy", next.Self().Copy, "epoch", e.Epoch)
 	return true
 }
 
@@ -131,7 +131,7 @@ func (s *Server) follow(e volume.Entry) (toMake volume.Holder) {
 		return volume.Holder{}
 	}
 	if s.opts.Ledger.Made(e.Volume, h.Copy) {
-		s.loseSuccessor(e, h, volume.CopyLost, "this node has made the copy before, and its files are gone")
+		s.loseSuccessor(e, h, volume.CopyLost, "this node created the copy earlier, but its files are gone")
 		return volume.Holder{}
 	}
 	return h
@@ -158,7 +158,7 @@ func (s *Server) run(e volume.Entry, v *store.Volume) {
 func (s *Server) makeSuccessor(e volume.Entry, h volume.Holder) {
 	err := s.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 	if err != nil {
-		s.log.Warn("order to make a copy refused", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
+		s.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return
 	}
 	v, err := s.opts.Store.CreateBeside(e.Volume, e.Made(), h.Copy)
@@ -166,7 +166,7 @@ func (s *Server) makeSuccessor(e volume.Entry, h volume.Holder) {
 		s.loseSuccessor(e, h, volume.CopyFailed, err.Error())
 		return
 	}
-	s.log.Info("volume begins to move to another directory", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "dir", v.Dir())
+	s.log.Info("started moving the volume to another directory", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "dir", v.Dir())
 	s.run(e, v)
 }
 
@@ -177,7 +177,7 @@ func (s *Server) loseSuccessor(e volume.Entry, h volume.Holder, state volume.Cop
 	s.next[e.Volume] = successor{lost: volume.CopyReport{Volume: e.Volume, Copy: h.Copy, Spec: e.Spec, State: state, Reason: why}}
 	s.mu.Unlock()
 	if was.Copy != h.Copy {
-		s.log.Error("copy is not here", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", why)
+		s.log.Error("copy is missing on this node", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", why)
 	}
 	s.touch(e.Volume)
 }
@@ -226,7 +226,7 @@ func (s *Server) besideReport(id volume.ID) *volume.CopyReport {
 		reach := v.Reach()
 		rep.Dir, rep.NoRoom = v.Dir(), reach.Full
 		if reach.Lost && rep.State == volume.CopyHealthy {
-			rep.State, rep.Reason = volume.CopyLost, "out of reach: "+reach.Fenced.Error()
+			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
 		}
 		return &rep
 	}
@@ -270,7 +270,7 @@ func (s *Server) dropBeside(ctx context.Context, d volume.Drop, v *store.Volume)
 	self := volume.Holder{Node: s.opts.Node, Copy: d.Copy}
 	if r := s.copy(d.Volume); r != nil && !d.Ended() {
 		if _, named := r.Entry().Names(self); named && r.Entry().Epoch >= d.Epoch {
-			return fmt.Errorf("%w: an entry names it again", volume.ErrStale)
+			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
 		}
 	}
 	if r := s.successor(d.Volume); r != nil && r.Self() == self {

@@ -36,7 +36,7 @@ func (s *Server) obey(o volume.Orders) {
 	for _, c := range o.Compact {
 		if r := s.copy(c.Volume); r != nil {
 			if err := r.Compact(c); err != nil {
-				s.log.Info("volume is not compacted now", "volume", c.Volume, "epoch", c.Epoch, "err", err)
+				s.log.Info("cannot compact the volume now", "volume", c.Volume, "epoch", c.Epoch, "err", err)
 			}
 		}
 	}
@@ -83,7 +83,7 @@ func (s *Server) accept(cluster string) error {
 	ours := s.opts.ClusterID()
 	switch {
 	case cluster == "":
-		return fmt.Errorf("%w: they name no cluster", volume.ErrBadRequest)
+		return fmt.Errorf("%w: the orders name no cluster", volume.ErrBadRequest)
 	case ours == "":
 		if err := s.opts.SetClusterID(cluster); err != nil {
 			return fmt.Errorf("record cluster %s: %w", cluster, err)
@@ -92,7 +92,7 @@ func (s *Server) accept(cluster string) error {
 		s.mu.Lock()
 		s.foreign = cluster
 		s.mu.Unlock()
-		return fmt.Errorf("%w: they come from cluster %s, the data directory belongs to cluster %s", volume.ErrUnauthorized, cluster, ours)
+		return fmt.Errorf("%w: the orders come from cluster %s, but the data directory belongs to cluster %s", volume.ErrUnauthorized, cluster, ours)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (s *Server) forget(e volume.Entry) {
 		}
 	}
 	if err := s.opts.Ledger.Forget(e.Volume, e.Version, named...); err != nil {
-		s.log.Warn("copies that are not here any more stay in the ledger", "volume", e.Volume, "err", err)
+		s.log.Warn("cannot remove old copies from the ledger", "volume", e.Volume, "err", err)
 	}
 }
 
@@ -186,15 +186,15 @@ func (s *Server) missing(e volume.Entry, h volume.Holder, inSync bool, v *store.
 		s.lose(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "no copy with this id is on this node"})
 		s.learn(e)
 	case made:
-		s.lose(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "this node has made the copy before, and its files are gone"})
+		s.lose(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "this node created the copy earlier, but its files are gone"})
 		s.learn(e)
 	case blocked && !s.madeFrom(e, v):
 		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
-			Reason: "files of another program for a volume of this number are on this node"})
+			Reason: "this node has another program's files for a volume with this id"})
 	case v != nil && v.Reach().Fenced != nil: // it cannot be moved out of the way
 		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
 	case v != nil && newestEpoch(v) > e.Epoch:
-		s.log.Warn("order to replace a copy refused: it knows a newer epoch", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
+		s.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
 	default:
 		return true
 	}
@@ -218,7 +218,7 @@ func (s *Server) makeCopy(e volume.Entry, h volume.Holder) {
 // notMade reports why the copy h could not be made.
 func (s *Server) notMade(e volume.Entry, h volume.Holder, err error) {
 	if errors.Is(err, volume.ErrStale) {
-		s.log.Warn("order to make a copy refused", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
+		s.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return
 	}
 	if next, moves := e.Successor(s.opts.Node); moves && next == h {
@@ -230,7 +230,7 @@ func (s *Server) notMade(e volume.Entry, h volume.Holder, err error) {
 
 // serveMade runs a copy that was made by order of e.
 func (s *Server) serveMade(e volume.Entry, fresh *store.Volume) {
-	s.log.Info("copy made", "volume", e.Volume, "copy", fresh.CopyID(), "epoch", e.Epoch)
+	s.log.Info("copy created", "volume", e.Volume, "copy", fresh.CopyID(), "epoch", e.Epoch)
 	s.forget(e)
 	r := s.open(fresh)
 	s.mu.Lock()
@@ -255,7 +255,7 @@ func (s *Server) makeFiles(e volume.Entry, h volume.Holder) (*store.Volume, erro
 	}
 	made, err := s.opts.Store.Create(e.Volume, e.Made(), h.Copy)
 	if err != nil {
-		return nil, fmt.Errorf("make copy %s of volume %d: %w", h.Copy, e.Volume, err)
+		return nil, fmt.Errorf("create copy %s of volume %d: %w", h.Copy, e.Volume, err)
 	}
 	return made, nil
 }
@@ -309,7 +309,7 @@ func (s *Server) lose(e volume.Entry, h volume.Holder, now volume.CopyReport) {
 	s.lost[e.Volume] = now
 	s.mu.Unlock()
 	if was.Copy != h.Copy || was.Reason != now.Reason {
-		s.log.Error("copy is not here", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", errors.New(now.Reason))
+		s.log.Error("copy is missing on this node", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", errors.New(now.Reason))
 	}
 	s.touch(e.Volume)
 }

@@ -45,7 +45,7 @@ func (s *Server) replicationLoop(ctx context.Context) {
 			err = s.opts.Store.Replicate(e.Volume, v.CopyID(), e.Spec.Placement)
 			failed := err != nil && !errors.Is(err, volume.ErrStale) && !errors.Is(err, volume.ErrNoVolume)
 			if failed && !told[e.Volume] {
-				s.log.Warn("the volume info keeps the old replication for now", "volume", e.Volume, "err", err)
+				s.log.Warn("cannot write the new replication to the volume info yet", "volume", e.Volume, "err", err)
 			}
 			told[e.Volume] = failed
 		}

@@ -59,7 +59,7 @@ func (s *Server) target(ctx context.Context, id volume.ID, fresh bool) (target, 
 	}
 	if e.Primary == s.opts.Node {
 		if r == nil {
-			return target{}, fmt.Errorf("%w: volume %d: the copy that should lead is not on this node", volume.ErrUnavailable, id)
+			return target{}, fmt.Errorf("%w: volume %d: this node should be the primary, but has no copy", volume.ErrUnavailable, id)
 		}
 		return target{entry: e, local: r}, nil
 	}
@@ -113,8 +113,8 @@ func (s *Server) located(ctx context.Context, id volume.ID) (route, error) {
 	}
 }
 
-// routes caches the answers of masters for a short time. A stale entry costs a refusal by
-// the node that it names.
+// routes caches the masters' responses for a short time. A stale entry only costs one
+// refused request to the node that it names.
 type routes struct {
 	mu      sync.Mutex
 	known   map[volume.ID]route
@@ -177,12 +177,12 @@ func (r *routes) put(now route, doubted int) route {
 	return now
 }
 
-// attempt tries a write once, at a target. It is repeated only if the attempt before did
-// nothing or, with after set, if the outcome of one in epoch after is unknown and a newer
-// epoch has begun.
+// attempt tries a write once, at a target. It is repeated in two cases only: the previous
+// attempt did nothing, or its outcome is unknown and a newer epoch has begun. In the second
+// case, after is the epoch of the first attempt with an unknown outcome.
 type attempt func(ctx context.Context, t target, after volume.Epoch) error
 
-// write repeats an attempt until one succeeds or is refused for good, for as long as
+// write repeats an attempt until one succeeds or is refused permanently, for as long as
 // requests may wait. After an unknown outcome it waits for a new epoch, in which the old
 // attempt can have no effect any more. From then on only a success settles the outcome.
 func (s *Server) write(ctx context.Context, id volume.ID, do attempt) error {
@@ -221,7 +221,7 @@ func (s *Server) write(ctx context.Context, id volume.ID, do attempt) error {
 	}
 	// The last error is only quoted: it is the answer of one node, not the outcome of this
 	// request.
-	return fmt.Errorf("%w: no primary of volume %d took the request in time: %v", volume.ErrUnavailable, id, last)
+	return fmt.Errorf("%w: no primary of volume %d accepted the request in time: %v", volume.ErrUnavailable, id, last)
 }
 
 // again reports whether err says that nothing was done and that a retry may succeed.
@@ -232,8 +232,8 @@ func again(err error) bool {
 	return volume.IsAny(err, volume.ErrNotPrimary, volume.ErrStale, volume.ErrUnavailable, volume.ErrClosed, errElsewhere)
 }
 
-// errElsewhere marks the answer of a node that it has no copy. The volume may still exist.
-var errElsewhere = errors.New("no copy on the node asked")
+// errElsewhere marks a node's response that it has no copy. The volume may still exist.
+var errElsewhere = errors.New("the queried node has no copy")
 
 // pause waits until something changes for a volume, or for a while that doubles each time.
 // It reports false when the request's time is up.

@@ -29,8 +29,8 @@ const (
 	mendLimit      = 30 * time.Second
 )
 
-// ScrubReport says how far one copy was scrubbed, and what the last pass found, or the one
-// that is running.
+// ScrubReport says how far one copy was scrubbed, and what the running or last pass has
+// found.
 type ScrubReport struct {
 	Volume   volume.ID      `json:"volume"`
 	Waiting  bool           `json:"waiting,omitempty"` // it was asked for
@@ -41,10 +41,10 @@ type ScrubReport struct {
 	Bad      int            `json:"bad"`
 	Repaired int            `json:"repaired"`
 	Problems []ScrubProblem `json:"problems,omitempty"`
-	Err      string         `json:"error,omitempty"` // why the last pass did not end
+	Err      string         `json:"error,omitempty"` // why the last pass failed
 }
 
-// ScrubProblem is something bad that a pass found.
+// ScrubProblem is damage that a pass found.
 type ScrubProblem struct {
 	store.Damage
 	Key string `json:"key,omitempty"` // in hex
@@ -56,7 +56,7 @@ type scrubs struct {
 	mend chan store.BadPlace
 	hope chan struct{} // a signal: failed repairs may succeed soon
 
-	oldest atomic.Int64 // when the copy that waits longest was last scrubbed, in unix seconds; 0 for none
+	oldest atomic.Int64 // last scrub of the least recently scrubbed copy, in unix seconds; 0 for none
 
 	mu      sync.Mutex
 	running volume.ID
@@ -177,7 +177,7 @@ func (s *Server) Scrub(ctx context.Context, ids ...volume.ID) ([]ScrubReport, er
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("volumes are being looked through still: %w", ctx.Err())
+			return nil, fmt.Errorf("the scrub is still running: %w", ctx.Err())
 		}
 	}
 	return slices.DeleteFunc(s.ScrubStatus(), func(r ScrubReport) bool { return !slices.Contains(ids, r.Volume) }), nil
@@ -340,7 +340,7 @@ func (s *Server) scrub(ctx context.Context, v *store.Volume, asked bool) {
 	if errors.Is(err, volume.ErrCorrupt) {
 		s.log.Error("volume cannot be scrubbed", "volume", id, "err", err)
 	} else {
-		s.log.Info("scrub will be tried again", "volume", id, "err", err)
+		s.log.Info("scrub did not finish and will be retried", "volume", id, "err", err)
 	}
 }
 
@@ -428,7 +428,7 @@ func (s *Server) scrubOptions(id volume.ID, found func(store.Damage)) store.Scru
 		o.Rows = func(ctx context.Context, p []byte, at int64) (int, error) {
 			e := r.Entry()
 			if e.Coding == nil {
-				return 0, fmt.Errorf("%w: volume %d is in shards no more", volume.ErrStale, id)
+				return 0, fmt.Errorf("%w: volume %d is no longer in shards", volume.ErrStale, id)
 			}
 			e.InSync = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h.Node == s.opts.Node })
 			return (&joinSource{s: s, e: e}).Rows(ctx, p, at)
@@ -524,7 +524,7 @@ func (s *Server) mend(ctx context.Context, q store.BadPlace) {
 	// scrubbed, unless a pass has just ended, which would find no more.
 	if (err != nil || !bad) && q.File == "" && s.opts.Now().Sub(v.ScrubState().Done) >= scrubAgain {
 		if _, err := s.ScrubNow(q.Volume); err != nil {
-			s.log.Debug("scrub after a bad read", "volume", q.Volume, "err", err)
+			s.log.Debug("cannot start a scrub after a failed read", "volume", q.Volume, "err", err)
 		}
 	}
 }

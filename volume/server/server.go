@@ -1,10 +1,10 @@
 // Package server is the volume role of a daemon. It serves the copies on this node,
 // reports them to the leading master, and carries out its orders.
 //
-// Who holds or leads a volume is decided by the masters, in entries. An entry comes as an
-// order, in the answer of a master, or over the stream of a primary. Each copy's
-// replica.Replica follows the newest. A copy that the orders do not mention is never
-// deleted; volume/DESIGN.md says what is deleted, and when (rules R6 and R14).
+// The masters decide which nodes hold a volume and which is the primary, and record that in
+// entries. An entry arrives as an order, in a master's response, or over a primary's stream.
+// Each copy's replica.Replica follows the newest entry. A copy that the orders do not mention
+// is never deleted; volume/DESIGN.md says what is deleted, and when (rules R6 and R14).
 //
 // New starts serving requests, Run keeps up the heartbeat, HandOver hands volumes over
 // before a planned stop, and Close ends the rest. The caller opens and closes the store.
@@ -59,7 +59,7 @@ type Store interface {
 	// copy here has another id.
 	Remove(id volume.ID, copy volume.CopyID) error
 	SetAsideCopy(id volume.ID, copy volume.CopyID, why string) error
-	// SetAsideLeft is SetAsideCopy for files of SeaweedFS, with a list of what only they have.
+	// SetAsideLeft is SetAsideCopy for SeaweedFS's files, with a list of what only they have.
 	SetAsideLeft(id volume.ID, why string, only []store.SurveyRow) error
 	// Bad delivers the damaged blocks of shards that reads have found.
 	Bad() <-chan store.BadPlace
@@ -72,7 +72,7 @@ type Store interface {
 type Master interface {
 	// Beat holds one stream to the leader until it breaks or ctx ends.
 	Beat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error
-	// Ask returns the entry now in force, also along with volume.ErrStale.
+	// Ask returns the entry now in effect, also along with volume.ErrStale.
 	Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error)
 	// Locate asks the masters for a volume's entry and the nodes of its holders. It returns
 	// an entry newer than version past if any of them has one.
@@ -85,8 +85,8 @@ type Peers interface {
 	Alive(id volume.NodeID) bool // as far as it knows
 }
 
-// Remote calls other volume servers. After an error of Put or DeleteMany nothing was done,
-// unless it is volume.ErrOutcomeUnknown. For the argument after see replica.Replica.
+// Remote calls other volume servers. If Put or DeleteMany fails, nothing was done, unless
+// the error is volume.ErrOutcomeUnknown. For the argument after see replica.Replica.
 type Remote interface {
 	Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error)
 	// DeleteMany returns the outcomes in the order of d. An error is that of all files. An
@@ -107,9 +107,9 @@ type Remote interface {
 	Part(ctx context.Context, node volume.Node, ask PartAsk) (PartAnswer, error)
 }
 
-// Verification says how far a copy has got, with the CRC-32C of its .dat from 0 to At.
+// Verification is the progress of a copy, with the CRC-32C of its .dat from 0 to At.
 type Verification struct {
-	Epoch      volume.Epoch `json:"epoch"` // of the newest entry it knows
+	Epoch      volume.Epoch `json:"epoch"` // the newest that it made durable
 	Generation uint32       `json:"generation"`
 	Committed  int64        `json:"committed"`
 	At         int64        `json:"at"`
@@ -124,7 +124,7 @@ type Status struct {
 	Copies []volume.CopyReport
 }
 
-// Options are what New needs. Zero durations mean what the comments say.
+// Options configure a Server. The field comments say what a zero duration means.
 type Options struct {
 	Node   volume.NodeID
 	Store  Store
@@ -142,7 +142,7 @@ type Options struct {
 	Tracer       *trace.Tracer // nil: no traces
 	Now          func() time.Time
 	Run          uint64 // differs for every run of the process
-	Version      string // of the program, for people
+	Version      string // of the program, for display
 
 	Hold     time.Duration // how long a request is held for a primary; 0 is 10 s
 	Beat     time.Duration // between reports of sizes; 0 is 1 s
@@ -200,7 +200,7 @@ type Server struct {
 	closed   bool
 	taken    map[volume.ID]bool         // foreign volumes whose number the cluster uses for a volume of its own
 	draining volume.DrainOrder          // which part of this node is being drained
-	yields   map[volume.ID]volume.Epoch // volumes that another node should lead, and the epoch in which the masters asked for that
+	yields   map[volume.ID]volume.Epoch // volumes to hand over, and the epoch in which the masters asked for that
 	beating  bool                       // the leader has answered at least once
 	knows    uint64                     // see volume.Report
 	stopping bool
@@ -228,7 +228,7 @@ func New(o Options) *Server {
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
 	for _, v := range o.Store.Volumes() {
 		if foreign(v) {
-			s.log.Warn("volume has no files of ours: served for reads only", "volume", v.ID())
+			s.log.Warn("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
 			continue
 		}
 		s.copies[v.ID()] = s.open(v)
@@ -304,7 +304,7 @@ func (s *Server) node(ctx context.Context, id volume.ID, node volume.NodeID) (vo
 		return known.nodes[i], nil
 	}
 	if err == nil {
-		err = errors.New("it is not in sight")
+		err = errors.New("its address is unknown")
 	}
 	return volume.Node{}, fmt.Errorf("%w: find node %s: %w", volume.ErrUnavailable, node, err)
 }
@@ -343,7 +343,7 @@ func (s *Server) Ready() (reasons []string) {
 		reasons = append(reasons, "no leading master has answered yet")
 	}
 	if s.foreign != "" {
-		reasons = append(reasons, fmt.Sprintf("the masters are of cluster %s, the data is of cluster %s", s.foreign, s.opts.ClusterID()))
+		reasons = append(reasons, fmt.Sprintf("the masters belong to cluster %s, but the data belongs to cluster %s", s.foreign, s.opts.ClusterID()))
 	}
 	usable := func(d volume.DiskReport) bool { return (d.Fenced == "" || d.Full) && !d.Missing } // a full disk is read
 	if !slices.ContainsFunc(s.opts.Store.Disks(), usable) {
@@ -363,7 +363,7 @@ func (s *Server) isStopping() bool {
 const handOvers = 256
 
 // HandOver prepares a planned stop, for as long as ctx allows. Ready reports the stop from
-// now on, and every volume that this node leads is handed over if another copy is in sync.
+// now on, and every volume whose primary is here is handed over if another copy is in sync.
 // Requests are still answered. Run must go on, so that the leader hears of it.
 func (s *Server) HandOver(ctx context.Context) error {
 	s.mu.Lock()
