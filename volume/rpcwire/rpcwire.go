@@ -72,7 +72,7 @@ func (codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return nil
 }
 
-// Unary describes a method of service type S with one request and one answer.
+// Unary describes a method of service type S with one request and one response.
 func Unary[S, Req, Resp any](service, method string, call func(S, context.Context, *Req) (*Resp, error)) grpc.MethodDesc {
 	return grpc.MethodDesc{
 		MethodName: method,
@@ -139,7 +139,7 @@ func Status(err error) error {
 	return status.Error(codes.Aborted, code+"\n"+err.Error())
 }
 
-// ErrUnknownCall is the answer of a build that does not have the method.
+// ErrUnknownCall is the response of a build that does not have the method.
 var ErrUnknownCall = errors.New("remote: unknown call")
 
 // Error turns a status made by Status back. Failures of the connection itself,

@@ -95,7 +95,7 @@ func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, da
 	case status.Code(err) == codes.Aborted: // an error of the other side itself
 		return writeAnswer{}, rpcwire.Error(err)
 	}
-	return writeAnswer{}, fmt.Errorf("%w: node %s took a write to volume %d and did not answer: %w", volume.ErrOutcomeUnknown, node.ID, h.Volume, rpcwire.Error(err))
+	return writeAnswer{}, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, h.Volume, rpcwire.Error(err))
 }
 
 // Confirm asks the copy on node, as the primary in epoch, for its committed
@@ -119,8 +119,8 @@ func (c *Client) Confirm(ctx context.Context, node volume.Node, id volume.ID, ep
 }
 
 // Has returns nil if the copy on node has a file, and volume.ErrNotFound if there
-// certainly is none. Any other error leaves it open; older builds do not know the
-// question.
+// certainly is none. After any other error it is unknown; older builds do not support
+// this request.
 func (c *Client) Has(ctx context.Context, node volume.Node, id volume.FileID) error {
 	conn, err := c.conn(node, useControl)
 	if err != nil {
@@ -166,7 +166,7 @@ func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p se
 	for int64(len(b)) < p.Length {
 		f, err := stream.Recv()
 		if err == nil && (len(f.Data) == 0 || int64(len(b)+len(f.Data)) > p.Length) {
-			err = fmt.Errorf("%w: a frame of %d bytes after %d of %d", volume.ErrBadRequest, len(f.Data), len(b), p.Length)
+			err = fmt.Errorf("%w: unexpected frame of %d bytes after %d of %d bytes", volume.ErrBadRequest, len(f.Data), len(b), p.Length)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("fetch from volume %d at node %s: %w", id, node.ID, rpcwire.Error(err))
@@ -225,7 +225,7 @@ func open[Up, Down any](ctx context.Context, c *Client, node volume.Node, method
 		_, err = stream.Header()
 	}
 	if !slow.Stop() {
-		err = fmt.Errorf("no sign of life within %v", c.first)
+		err = fmt.Errorf("no response within %v", c.first)
 	}
 	if err != nil {
 		cancel()

@@ -30,7 +30,7 @@ func (a *codedAnswer) Unframe(b []byte) (err error) {
 func frameWith(answer any) []byte {
 	b, err := json.Marshal(answer)
 	if err != nil {
-		panic(fmt.Sprintf("volumerpc: an answer is plain data: %v", err))
+		panic(fmt.Sprintf("volumerpc: cannot encode a response: %v", err))
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
 }
@@ -38,11 +38,11 @@ func frameWith(answer any) []byte {
 // unframeWith reads such a header into answer, and returns the data.
 func unframeWith(b []byte, answer any) (data []byte, err error) {
 	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
-		return nil, fmt.Errorf("%w: an answer about shards of %d bytes", volume.ErrBadRequest, len(b))
+		return nil, fmt.Errorf("%w: truncated shard response (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	n := 4 + int(binary.BigEndian.Uint32(b))
 	if err := json.Unmarshal(b[4:n], answer); err != nil {
-		return nil, fmt.Errorf("%w: an answer about shards: %w", volume.ErrBadRequest, err)
+		return nil, fmt.Errorf("%w: malformed shard response: %w", volume.ErrBadRequest, err)
 	}
 	return b[n:], nil
 }
@@ -50,7 +50,7 @@ func unframeWith(b []byte, answer any) (data []byte, err error) {
 func (s *Service) coded(ctx context.Context, ask *server.CodedAsk) (*codedAnswer, error) {
 	if r := ask.Read; r != nil {
 		if r.Length < 0 || r.Length > erasure.MaxPiece || r.At < 0 {
-			return nil, fmt.Errorf("%w: %d bytes of a shard at %d", volume.ErrBadRequest, r.Length, r.At)
+			return nil, fmt.Errorf("%w: invalid shard range: %d bytes at offset %d", volume.ErrBadRequest, r.Length, r.At)
 		}
 		room, err := s.room(ctx, int64(r.Length))
 		if err != nil {
@@ -75,7 +75,7 @@ func (c *Client) Coded(ctx context.Context, node volume.Node, ask server.CodedAs
 	}
 	a, err := rpcwire.Call[codedAnswer](ctx, conn, service, "Coded", &ask)
 	if err != nil {
-		return server.CodedAnswer{}, fmt.Errorf("ask node %s about shards of volume %d: %w", node.ID, ask.Volume, err)
+		return server.CodedAnswer{}, fmt.Errorf("query node %s about shards of volume %d: %w", node.ID, ask.Volume, err)
 	}
 	return a.CodedAnswer, nil
 }

@@ -25,7 +25,7 @@ func (a *partAnswer) Unframe(b []byte) (err error) {
 
 func (s *Service) part(ctx context.Context, ask *server.PartAsk) (*partAnswer, error) {
 	if ask.At < 0 || ask.Length < 0 || ask.Length > erasure.MaxPiece {
-		return nil, fmt.Errorf("%w: %d bytes at %d of what is in shards", volume.ErrBadRequest, ask.Length, ask.At)
+		return nil, fmt.Errorf("%w: invalid range of a volume in shards: %d bytes at offset %d", volume.ErrBadRequest, ask.Length, ask.At)
 	}
 	room, err := s.room(ctx, int64(ask.Length))
 	if err != nil {
@@ -49,7 +49,7 @@ func (c *Client) Part(ctx context.Context, node volume.Node, ask server.PartAsk)
 	}
 	a, err := rpcwire.Call[partAnswer](ctx, conn, service, "Part", &ask)
 	if err != nil {
-		return server.PartAnswer{}, fmt.Errorf("ask node %s for its part of volume %d: %w", node.ID, ask.Volume, err)
+		return server.PartAnswer{}, fmt.Errorf("query node %s for its part of volume %d: %w", node.ID, ask.Volume, err)
 	}
 	return a.PartAnswer, nil
 }

@@ -47,7 +47,7 @@ func (d *deletions) Frame() (header, payload []byte) {
 // Unframe implements rpcwire.Framed.
 func (d *deletions) Unframe(b []byte) error {
 	if len(b) < deletionsHead || (len(b)-deletionsHead)%deletionSize != 0 || b[4] > byte(volume.DeleteCoded) {
-		return fmt.Errorf("%w: deletions in %d bytes", volume.ErrBadRequest, len(b))
+		return fmt.Errorf("%w: malformed list of deletions (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	d.Volume, d.Rule = volume.ID(binary.BigEndian.Uint32(b)), volume.DeleteRule(b[4])
 	d.After = volume.Epoch(binary.BigEndian.Uint64(b[5:]))
@@ -58,8 +58,8 @@ func (d *deletions) Unframe(b []byte) error {
 	return nil
 }
 
-// deleted is the list of outcomes on the wire, 4 bytes each: the size, or if the file was
-// not deleted, minus the position of the reason in spared, counted from 1.
+// deleted is the list of outcomes on the wire, 4 bytes each. An outcome is the size of the
+// deleted file, or -1-i if the file was not deleted for the reason spared[i].
 type deleted struct{ list []volume.Deleted }
 
 // spared lists the reasons why a file may still be there. The last one stands for all
@@ -87,7 +87,7 @@ func (d *deleted) Frame() (header, payload []byte) {
 // Unframe implements rpcwire.Framed.
 func (d *deleted) Unframe(b []byte) error {
 	if len(b)%4 != 0 {
-		return fmt.Errorf("%w: outcomes of deletions in %d bytes", volume.ErrBadRequest, len(b))
+		return fmt.Errorf("%w: malformed list of deletion outcomes (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	d.list = make([]volume.Deleted, 0, len(b)/4)
 	for ; len(b) > 0; b = b[4:] {
@@ -141,19 +141,19 @@ func (c *Client) DeleteMany(ctx context.Context, node volume.Node, d volume.Dele
 	case err == nil && len(answer.list) == len(d.Files):
 		return answer.list, nil
 	case err == nil:
-		err = fmt.Errorf("%d outcomes for %d files", len(answer.list), len(d.Files))
+		err = fmt.Errorf("received %d outcomes for %d files", len(answer.list), len(d.Files))
 	case status.Code(err) == codes.Aborted: // an error of the other side itself
 		return nil, rpcwire.Error(err)
 	case status.Code(err) == codes.Unimplemented:
 		return c.deleteSingly(ctx, node, d)
 	}
-	return nil, fmt.Errorf("%w: node %s took deletions from volume %d and did not answer: %w", volume.ErrOutcomeUnknown, node.ID, d.Volume, rpcwire.Error(err))
+	return nil, fmt.Errorf("%w: deletions were sent to node %s for volume %d, but got no valid response: %w", volume.ErrOutcomeUnknown, node.ID, d.Volume, rpcwire.Error(err))
 }
 
 // deleteSingly sends the deletions one by one, which every release supports. Older
-// releases always compare the cookies, and do not tell which files are kept in chunks.
+// releases always compare the cookies, and do not report which files are kept in chunks.
 func (c *Client) deleteSingly(ctx context.Context, node volume.Node, d volume.Deletions) ([]volume.Deleted, error) {
-	older := fmt.Errorf("node %s, which leads volume %d, is of an older release and cannot tell", node.ID, d.Volume)
+	older := fmt.Errorf("node %s, the primary of volume %d, runs an older release that does not support this kind of deletion", node.ID, d.Volume)
 	out := make([]volume.Deleted, len(d.Files))
 	var g errgroup.Group
 	g.SetLimit(singly)

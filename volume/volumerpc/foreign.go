@@ -14,15 +14,15 @@ import (
 	"weedd/volume/store"
 )
 
-// foreignRequest asks for what is in the foreign copy of a volume with this
-// print: for all rows of its survey or, with Row, for one record.
+// foreignRequest asks for the contents of the foreign copy that has this print: all
+// rows of its survey, or one record if Row is set.
 type foreignRequest struct {
 	Volume volume.ID        `json:"volume"`
 	Print  uint64           `json:"print"`
 	Row    *store.SurveyRow `json:"row,omitempty"`
 }
 
-// chunk is a piece of the answer.
+// chunk is a piece of the response.
 type chunk struct{ data []byte }
 
 // Frame implements rpcwire.Framed.
@@ -78,7 +78,7 @@ func encodeRows(rows []store.SurveyRow) []byte {
 
 func decodeRows(b []byte) ([]store.SurveyRow, error) {
 	if len(b)%rowSize != 0 {
-		return nil, fmt.Errorf("%w: rows of a survey in %d bytes", volume.ErrBadRequest, len(b))
+		return nil, fmt.Errorf("%w: malformed survey rows (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	rows := make([]store.SurveyRow, 0, len(b)/rowSize)
 	for ; len(b) > 0; b = b[rowSize:] {

@@ -31,7 +31,7 @@ func (f *newFile) Frame() (header, payload []byte) { return f.bytes, nil }
 // Unframe implements rpcwire.Framed.
 func (f *newFile) Unframe(b []byte) error {
 	if len(b) < newFileHeader {
-		return fmt.Errorf("%w: a new file of %d bytes", volume.ErrBadRequest, len(b))
+		return fmt.Errorf("%w: truncated message with a new file (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	f.bytes = b
 	return nil
@@ -46,14 +46,14 @@ func (f *newFile) volume() volume.ID  { return volume.ID(binary.BigEndian.Uint32
 func (f *newFile) needle() (*needle.Needle, error) {
 	n := new(needle.Needle)
 	if err := n.DecodeStrict(f.bytes[newFileHeader:]); err != nil {
-		return nil, fmt.Errorf("%w: a new file came damaged: %w", volume.ErrUnavailable, err)
+		return nil, fmt.Errorf("%w: a new file was damaged in transit: %w", volume.ErrUnavailable, err)
 	}
 	return n, nil
 }
 
 // newAnswer is the outcome of a newFile. On the wire it begins with the file's number (8 bytes)
-// and one byte. That is 0 if the file was stored and 1 if it had been before; the checksum (4)
-// and the size (8) follow. It is 2 after an error, whose code and text follow.
+// and a status byte: 0 if the file was stored, 1 if it was already there, 2 after an error.
+// After 0 and 1 come the checksum (4) and the size (8); after 2, the error's code and text.
 type newAnswer struct {
 	number uint64
 	put    volume.PutResult
@@ -85,7 +85,7 @@ func (a *newAnswer) Unframe(b []byte) error {
 	case len(b) == 21 && b[8] < 2:
 		*a = newAnswer{number: be.Uint64(b), put: volume.PutResult{Unchanged: b[8] == 1, Checksum: be.Uint32(b[9:]), Size: int64(be.Uint64(b[13:]))}}
 	default:
-		return fmt.Errorf("%w: an answer of %d bytes about a new file", volume.ErrBadRequest, len(b))
+		return fmt.Errorf("%w: malformed response for a new file (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	return nil
 }

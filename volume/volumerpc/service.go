@@ -20,11 +20,11 @@ import (
 )
 
 // Node is the volume role as the other daemons need it. None of its methods
-// passes a request on to yet another node. Safe for concurrent use.
+// forwards a request to yet another node. Safe for concurrent use.
 type Node interface {
 	// Follow serves the follower's side of a stream until it ends.
 	Follow(ctx context.Context, id volume.ID, link replica.Link) error
-	// PutHere, DeleteHere and DeleteManyHere write if a copy on this node leads; else
+	// PutHere, DeleteHere and DeleteManyHere write if the primary is on this node; else
 	// *volume.NotPrimaryError, or volume.ErrNoVolume without a copy.
 	PutHere(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error)
 	DeleteHere(ctx context.Context, id volume.FileID, after volume.Epoch) (size int64, err error)
@@ -34,7 +34,7 @@ type Node interface {
 	// ConfirmHere returns the committed length of epoch if a copy on this node
 	// leads in it, after making sure that it still does.
 	ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error)
-	// VerifyHere says how far the copy of this node is.
+	// VerifyHere returns the progress and checksum of the copy on this node.
 	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error)
 	// FetchHere reads one whole record of a copy of this node.
 	FetchHere(id volume.ID, p server.Piece) ([]byte, error)
@@ -99,12 +99,12 @@ func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
 	return s
 }
 
-// room waits until there is room for n bytes in memory. The caller calls End on
+// room waits until n bytes of memory are available. The caller calls End on
 // the result.
 func (s *Service) room(ctx context.Context, n int64) (*wire.Holding, error) {
 	room, err := s.uploads.AdmitWhole(ctx, n)
 	if err != nil {
-		return nil, fmt.Errorf("%w: no room for %d bytes", volume.ErrBusy, n)
+		return nil, fmt.Errorf("%w: no memory available for %d bytes", volume.ErrBusy, n)
 	}
 	return room, nil
 }
@@ -179,9 +179,9 @@ func (s *Service) write(stream grpc.BidiStreamingServer[writeFrame, writeAnswer]
 	h, limit := first.Header, s.file.Load()
 	switch {
 	case h == nil || h.Size < 0 || int64(len(first.Data)) > h.Size:
-		return fmt.Errorf("%w: a write that does not begin with its header", volume.ErrBadRequest)
+		return fmt.Errorf("%w: the write does not begin with a valid header", volume.ErrBadRequest)
 	case h.Size > limit:
-		return fmt.Errorf("%w: a file of %d bytes; the limit is %d", volume.ErrTooLarge, h.Size, limit)
+		return fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, h.Size, limit)
 	}
 	ctx := stream.Context()
 	room, err := s.room(ctx, h.Size)
@@ -223,7 +223,7 @@ func readData(stream grpc.BidiStreamingServer[writeFrame, writeAnswer], room *wi
 			return err
 		}
 		if f.Header != nil || len(f.Data) == 0 || int64(len(data)+len(f.Data)) > size {
-			return fmt.Errorf("%w: a frame of %d bytes after %d of %d", volume.ErrBadRequest, len(f.Data), len(data), size)
+			return fmt.Errorf("%w: unexpected frame of %d bytes after %d of %d bytes", volume.ErrBadRequest, len(f.Data), len(data), size)
 		}
 		data = append(data, f.Data...)
 	}
@@ -240,7 +240,7 @@ func (s *Service) replicate(stream grpc.BidiStreamingServer[replica.Message, rep
 		return err
 	}
 	if hello.Kind != replica.KindHello {
-		return fmt.Errorf("%w: a stream that does not begin with a hello", volume.ErrBadRequest)
+		return fmt.Errorf("%w: the stream does not begin with a hello", volume.ErrBadRequest)
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()

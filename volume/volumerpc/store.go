@@ -18,7 +18,7 @@ import (
 // Small new files are frequent, and opening a Write for each would cost more than everything
 // else. So all those for one node share a long-lived stream, a Store. It does not show whether
 // the node is alive: a file that is on its way when the node dies has an unknown outcome. Its id
-// is new, so the sender takes another one.
+// is new, so the sender retries with another id.
 
 const (
 	smallFile    = 64 << 10 // most bytes of a file in a Store
@@ -32,7 +32,7 @@ const (
 // nothing was sent.
 var errNoStore = errors.New("no stream for new files")
 
-// storing is the client's side of a Store. While it is being opened, files go by Write.
+// storing is the client's side of a Store. While it is being opened, files are sent by Write.
 type storing struct {
 	client  *Client
 	sending sync.Mutex // held for Send
@@ -87,7 +87,7 @@ func (s *storing) put(ctx context.Context, node volume.Node, id volume.ID, n *ne
 	if a.err == nil || a.err == errNoStore || a.number > 0 && volume.Code(a.err) != "" { // an error of the other side itself
 		return a.put, a.err
 	}
-	return a.put, fmt.Errorf("%w: node %s took a write to volume %d and did not answer: %w", volume.ErrOutcomeUnknown, node.ID, id, a.err)
+	return a.put, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, id, a.err)
 }
 
 // begin numbers f, and returns the channel for its answer and the stream to send it on. Both
@@ -198,7 +198,7 @@ func (s *Service) putNew(ctx context.Context, f *newFile) (volume.PutResult, err
 		return volume.PutResult{}, err
 	}
 	if size, limit := int64(len(n.Data)), s.file.Load(); size > limit {
-		return volume.PutResult{}, fmt.Errorf("%w: a file of %d bytes; the limit is %d", volume.ErrTooLarge, size, limit)
+		return volume.PutResult{}, fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, size, limit)
 	}
 	ctx, cancel := lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		return context.WithTimeout(ctx, storeLimit)

@@ -2,15 +2,15 @@
 // server.Server, and a Client for it.
 //
 // There are eleven methods. Replicate is the stream between two copies of one volume, opened by the
-// primary. Write passes a write or deletion on to the primary, Store many small new files, and
+// primary. Write forwards a write or deletion to the primary, Store many small new files, and
 // Delete many deletions. Confirm, Has and Verify ask a copy what it has, and Fetch reads one of its
-// records. Foreign reads files of SeaweedFS, to adopt them. Coded asks about the shards of an
-// erasure-coded volume of SeaweedFS, and reads them; Part does the same for one of ours.
+// records. Foreign reads SeaweedFS's files, to adopt them. Coded queries and reads the shards of a
+// volume that SeaweedFS erasure-coded; Part does the same for a volume that weedd coded.
 //
 // Every call has a deadline for the first sign of life, because a process in trouble keeps its
 // sockets open. A server sends its headers before it does anything else, and Write sends its body
 // only after they have arrived. So a write that fails before that was certainly not done. The time
-// that the caller has left travels as the deadline of the call, and requests that wait longer are
+// that the caller has left is sent as the deadline of the call, and requests that wait longer are
 // dropped.
 package volumerpc
 
@@ -31,7 +31,7 @@ const service = "weedd.Volume"
 const maxFrame = 1 << 20
 
 // Each use has a connection of its own, so that bulk data does not delay
-// questions.
+// small requests.
 const (
 	useStream  = "copies"
 	useWrite   = "writes"
@@ -46,7 +46,7 @@ type writeFrame struct {
 	Data   []byte
 }
 
-// writeHeader says what is to be written, or deleted.
+// writeHeader says what to write or delete.
 type writeHeader struct {
 	Volume     volume.ID     `json:"volume"`
 	Key        volume.Key    `json:"key"`
@@ -75,7 +75,7 @@ func (f *writeFrame) Frame() (header, payload []byte) {
 	if f.Header != nil {
 		b, err := json.Marshal(f.Header)
 		if err != nil {
-			panic(fmt.Sprintf("volumerpc: a header is plain data: %v", err))
+			panic(fmt.Sprintf("volumerpc: cannot encode a header: %v", err))
 		}
 		binary.BigEndian.PutUint32(header, uint32(len(b)))
 		header = append(header, b...)
@@ -86,11 +86,11 @@ func (f *writeFrame) Frame() (header, payload []byte) {
 // Unframe implements rpcwire.Framed.
 func (f *writeFrame) Unframe(b []byte) error {
 	if len(b) < 4 {
-		return fmt.Errorf("%w: a frame of %d bytes", volume.ErrBadRequest, len(b))
+		return fmt.Errorf("%w: truncated frame (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	n, b := binary.BigEndian.Uint32(b), b[4:]
 	if uint64(n) > uint64(len(b)) {
-		return fmt.Errorf("%w: a header of %d bytes in a frame of %d", volume.ErrBadRequest, n, len(b))
+		return fmt.Errorf("%w: a header of %d bytes does not fit into a frame of %d bytes", volume.ErrBadRequest, n, len(b))
 	}
 	*f = writeFrame{Data: b[n:]}
 	if n == 0 {
