@@ -41,7 +41,7 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 		return nil, nil
 	}
 	if u, err := url.Parse(to); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, fmt.Errorf("%s is not the URL of a collector, as in http://localhost:4318", name)
+		return nil, fmt.Errorf("%s is not the URL of a collector, such as http://localhost:4318", name)
 	}
 	var client otlptrace.Client
 	switch p := cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), os.Getenv("OTEL_EXPORTER_OTLP_PROTOCOL"), "http/protobuf"); p {
@@ -50,7 +50,7 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 	case "http/protobuf", "http/json":
 		client = otlptracehttp.NewClient()
 	default:
-		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_PROTOCOL is %q; it may be grpc, http/protobuf or http/json", p)
+		return nil, fmt.Errorf("OTEL_EXPORTER_OTLP_PROTOCOL is %q; it must be grpc, http/protobuf or http/json", p)
 	}
 	exporter, err := otlptrace.New(context.Background(), client) // connects later
 	if err != nil {
@@ -60,7 +60,7 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 		resource.WithAttributes(semconv.ServiceName("weedd"), semconv.ServiceVersion(version), semconv.ServiceInstanceID(string(node))),
 		resource.WithFromEnv())
 	if err != nil {
-		log.Warn("spans say less of this node than they could", "err", err)
+		log.Warn("spans will lack some attributes of this node", "err", err)
 	}
 	out := &output{SpanExporter: exporter, log: log}
 	out.life, out.end = context.WithCancel(context.Background())
@@ -72,7 +72,7 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 // lastBatch is how long Close waits for a collector.
 const lastBatch = time.Second
 
-// Close sends the remaining spans, for a short time at most, unless the collector is away.
+// Close sends the remaining spans, for a short time at most, unless the collector is down.
 // Calling it twice is fine.
 func (t *Tracer) Close(ctx context.Context) error {
 	if t == nil || t.out.closed.Swap(true) {
@@ -87,19 +87,19 @@ func (t *Tracer) Close(ctx context.Context) error {
 	return t.provider.Shutdown(context.WithoutCancel(ctx)) // it is over soon after end
 }
 
-// output is where batches of spans go. Only one is sent at a time, and the library drops
-// what does not fit into its queue. So a collector that is away or slow delays nobody.
+// output sends batches of spans, one at a time. The library drops spans that do not fit
+// into its queue, so a collector that is down or slow delays no request.
 type output struct {
 	sdk.SpanExporter
 	log    *slog.Logger
 	life   context.Context
 	end    context.CancelFunc
 	closed atomic.Bool
-	lost   atomic.Int64 // spans since the collector took the last ones
+	lost   atomic.Int64 // spans lost since the last successful export
 }
 
 // ExportSpans implements sdk.SpanExporter. It logs only once that the collector is
-// away.
+// down.
 func (o *output) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -109,11 +109,11 @@ func (o *output) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) erro
 	case o.life.Err() != nil:
 	case err != nil:
 		if o.lost.Add(int64(len(spans))) == int64(len(spans)) {
-			o.log.Warn("traces are lost: their collector does not take them", "err", err)
+			o.log.Warn("traces are lost: export to the collector failed", "err", err)
 		}
 	default:
 		if lost := o.lost.Swap(0); lost > 0 {
-			o.log.Info("the collector takes traces again", "lost", lost)
+			o.log.Info("the collector accepts traces again", "lost", lost)
 		}
 	}
 	return nil

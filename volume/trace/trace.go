@@ -1,7 +1,7 @@
 // Package trace shows where requests spend their time, as spans that are sent to a
 // collector by OTLP (open.go). No other package uses OpenTelemetry.
 //
-// A request has a trace if its context has a Span; Start then makes another one below it.
+// A request has a trace if its context has a Span; Start then creates a child span.
 // All methods may be called on a nil Span, which records nothing. While no node of this
 // process traces, contexts are not searched, and nothing here allocates.
 package trace
@@ -121,10 +121,10 @@ func (s *Span) End(err error) {
 	s.span.End()
 }
 
-// Carrier is the header of a request to another process.
+// Carrier holds the trace headers of a request to another process.
 type Carrier = propagation.TextMapCarrier
 
-// Header makes an HTTP header a Carrier.
+// Header adapts an http.Header to Carrier.
 type Header = propagation.HeaderCarrier
 
 var standard propagation.TraceContext // of the W3C
@@ -144,9 +144,9 @@ func (t *Tracer) Begin(ctx context.Context, name string) (context.Context, *Span
 	return begin(ctx, t.tracer, name, trace.SpanKindInternal)
 }
 
-// Serve begins the work on a request of another process, below the span that the request
-// names. If it names none, the request gets a trace of its own if first is set, and none
-// otherwise.
+// Serve begins a span for a request from another process, as a child of the span that the
+// request names. A request that names none starts a new trace if first is set, and is not
+// traced otherwise.
 func (t *Tracer) Serve(ctx context.Context, name string, from Carrier, first bool) (context.Context, *Span) {
 	ctx = standard.Extract(ctx, from)
 	if !first && !trace.SpanContextFromContext(ctx).IsValid() {
