@@ -1,5 +1,5 @@
-// Package lazy makes contexts only when somebody waits for them. Most requests never
-// wait, and a timeout of their own would cost them more than looking up their file.
+// Package lazy creates a context only when a caller waits on it. Most requests never
+// wait, and setting up a timeout would cost them more than looking up their file.
 package lazy
 
 import (
@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Context is parent until somebody waits for it, or asks for its deadline; from then on
-// it is what derive made of parent. The caller calls cancel when it is done, as with
+// Context returns a context that behaves like parent until its Done or Deadline is called,
+// and like derive(parent) from then on. The caller calls cancel when it is done, as with
 // context.WithCancel.
 func Context(parent context.Context, derive func(context.Context) (context.Context, context.CancelFunc)) (ctx context.Context, cancel context.CancelFunc) {
 	l := &Later{Context: parent, Derive: derive}

@@ -8,9 +8,9 @@ import (
 // lookAgain is how long a Patience lasts at most.
 const lookAgain = 100 * time.Millisecond
 
-// Patience is for callers that wait for an answer that nearly always comes soon. They first wait
-// for the answer and for End, and only after End for their context as well: making that, with a
-// timer, would cost more than what they wait for. All callers share one timer. The zero value is
+// Patience is a shared timer for callers that wait for a result that nearly always comes soon.
+// A caller first waits for the result or End. Only after End does it also wait on its context,
+// because creating a context with a timer would cost more than the usual wait. The zero value is
 // ready to use.
 type Patience struct {
 	mu   sync.Mutex
