@@ -22,12 +22,12 @@ import (
 
 // ErrNotEdited means that an image is left as it is: it cannot be decoded, has too
 // many pixels, or already is what was asked for.
-var ErrNotEdited = errors.New("left as it is")
+var ErrNotEdited = errors.New("image not edited")
 
 // jpegQuality is the level above which more bytes hardly show.
 const jpegQuality = 90
 
-// Edit says how an image is to be changed: first the crop, then the size. The zero
+// Edit says how to change an image: first the crop, then the size. The zero
 // value changes nothing.
 type Edit struct {
 	Width, Height  int    // of the box; 0 is not limited
@@ -65,7 +65,7 @@ func (e Edit) String() string {
 	return fmt.Sprintf("%dx%d%s-%d-%d-%d-%d", e.Width, e.Height, e.Mode, e.X1, e.Y1, e.X2, e.Y2)
 }
 
-// Format is what an image is written as.
+// Format is the file format in which an image is written.
 type Format string
 
 // The formats. WebP can only be read, and is written as PNG.
