@@ -22,7 +22,7 @@ const (
 	adoptAgain = 100 * ms
 )
 
-// adoption is an order to turn files of SeaweedFS into a copy of ours.
+// adoption is an order to turn SeaweedFS's files into a copy of ours.
 type adoption struct {
 	entry    volume.Entry
 	due      time.Duration

@@ -7,7 +7,7 @@ import (
 	"weedd/volume/replica"
 )
 
-// truth is the content of a volume, as far as anybody was told that it is committed. It
+// truth is the part of a volume's content that was ever reported as committed. It
 // only grows.
 type truth struct {
 	generation uint32

@@ -12,7 +12,7 @@ import (
 )
 
 // client writes, overwrites, deletes and reads through any node that believes that it
-// leads.
+// is the primary.
 type client struct {
 	w        *world
 	ops      uint32
@@ -39,8 +39,8 @@ type op struct {
 	generation uint32 // of the log it was appended to
 }
 
-// read is a read that waits until the copy is sure that it still leads, and that the data
-// for the answer is committed (rule R12).
+// read is a read that waits until the copy is sure that it is still the primary, and that
+// the data for the response is committed (rule R12).
 type read struct {
 	need    int64
 	shows   record // result; zero for none

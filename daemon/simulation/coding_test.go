@@ -139,7 +139,7 @@ func (n *node) reaches(there *node) bool {
 	return there.up && !there.dying && there.froze <= w.now && !w.cut[link{n.id, there.id}] && !w.cut[link{there.id, n.id}]
 }
 
-// far provides the shards of other nodes, at once or not at all. Several are requested in
+// far provides the shards of other nodes, immediately or not at all. Several are requested in
 // parallel, so results must not depend on their order.
 type far struct {
 	n  *node

@@ -10,8 +10,8 @@
 //   - the decisions to drop a copy (placement.Drops, server.Sparing), to adopt volumes
 //     (placement.Adoptions), and about shards (placement.Settle, Recode and Answer,
 //     server.NextCoding and MayShed);
-//   - under every copy the store with its files and ledger, which also scans files of
-//     SeaweedFS, merges them and adopts them.
+//   - the store under every copy, with its files and ledger. It also scans, merges and
+//     adopts SeaweedFS's files.
 //
 // These are simulated, as bad as they can be:
 //
@@ -19,8 +19,8 @@
 //     or without the loss of the page cache, and in which fsyncs fail;
 //   - a network that delays, drops, repeats and reorders;
 //   - processes that freeze, and disks replaced by empty ones;
-//   - masters that lag behind, and a leader that takes live nodes for dead, and whose
-//     decisions and answers come late or never.
+//   - masters that lag behind, and a leader that mistakes live nodes for dead, and whose
+//     decisions and responses come late or never.
 //
 // After every event these must hold:
 //
@@ -34,24 +34,24 @@
 //   - A read answered by the primary returns the newest acknowledged state of its key,
 //     or a newer one: deleted files stay deleted.
 //   - No key is assigned twice.
-//   - A copy is dropped only if the newest entry does not name it, and if as many others
-//     as the placement asks for have everything committed in it.
+//   - A copy is dropped only if the newest entry does not name it, and if as many other
+//     copies as the placement requires have all its committed bytes.
 //   - When a compaction is decided, every copy in sync durably has the new files, and
 //     these hold everything ever committed. No write may be committed to the old files
 //     after that. Reads are compared by the order in which records were committed,
 //     because offsets change.
 //
-// At random times an operator has volumes coded into shards and turned back into copies.
+// At random times an operator codes volumes into shards and turns them back into copies.
 // Single shards are lost. Then these must hold:
 //
 //   - Each shard that a copy reports exists durably, and matches the committed data.
 //   - At every moment the beginning of a volume is complete on a copy in sync, or in
 //     enough shards.
-//   - A copy gives up the beginning only when all others have their shards. It never
-//     again has a shard that it has lost (rule R22).
+//   - A copy releases the beginning only when all others have their shards. It never
+//     regains a shard that it has lost (rule R22).
 //   - If a volume has no shards, all its copies in sync are complete.
-//   - In the end all shards are recreated automatically, and every file can be read with
-//     one host away.
+//   - In the end all shards are rebuilt automatically, and every file can be read with
+//     one host down.
 //
 // Some runs begin with volumes that SeaweedFS left on one, two or three nodes. These may
 // differ: other files and deletions, two cookies for one key, records out of order, no
@@ -64,7 +64,7 @@
 //   - leaves none of these files in a data directory once it is complete.
 //
 // At the end of every run all faults are repaired. Then the copies must become equal
-// without help, and no unneeded copy may remain. Every volume of SeaweedFS must be
+// without help, and no unneeded copy may remain. Every SeaweedFS volume must be
 // adopted, unless its copies contradict each other. Those stay unchanged, and the reason
 // names the keys.
 //

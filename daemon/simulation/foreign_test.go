@@ -26,7 +26,7 @@ type origin struct {
 	inPlace bool // its files were adopted in place
 }
 
-// written is one record of SeaweedFS.
+// written is one record that SeaweedFS wrote.
 type written struct {
 	record
 	cookie volume.Cookie
@@ -34,7 +34,7 @@ type written struct {
 	more   int    // extra bytes in the file
 }
 
-// untidy says how files of SeaweedFS differ from those that weedd would write.
+// untidy says how SeaweedFS's files differ from those that weedd would write.
 type untidy struct {
 	order bool // append times do not increase, as after a vacuum
 	index bool // the index is missing

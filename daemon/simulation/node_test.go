@@ -422,7 +422,7 @@ type run struct {
 	reads   []*read
 }
 
-// question is put to the leader only once at a time.
+// question identifies a request to the leader. Only one such request runs at a time.
 type question struct {
 	kind  volume.AskKind
 	epoch volume.Epoch
