@@ -1,13 +1,13 @@
 ---
-# Writes what the hosts would be given as configuration into files on the controller, such as
+# Writes the configuration of each host to a file on the controller, such as
 # those in configs/: ansible-playbook configs.yml -e weedd_configs=DIRECTORY
 
-- name: Configurations
+- name: Write the hosts' configurations on the controller
   hosts: weedd
   connection: local
   gather_facts: false
   tasks:
-    - name: File
+    - name: Write the configuration
       ansible.builtin.import_role:
         name: weedd
         tasks_from: configs

@@ -1,61 +1,61 @@
 ---
-# Takes living hosts out of the cluster: everything moves off them first. In the inventory they
-# stand in the groups weedd and weedd_leaving; take them out of both afterwards.
+# Drains running hosts, then removes them from the cluster. In the inventory, list them in both
+# groups, weedd and weedd_leaving; remove them from both afterwards.
 
-- name: A host to go by
+- name: Check the remaining hosts
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Where a master runs
+    - name: Find a running master
       ansible.builtin.import_role:
         name: weedd
         tasks_from: operators
 
-    - name: The others are enough
+    - name: Check that enough hosts remain
       ansible.builtin.import_role:
         name: weedd
         tasks_from: bears
 
-- name: Everything moves
+- name: Drain the leaving hosts
   hosts: weedd_operators[0]
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: It is to move
+    - name: Start the drain
       ansible.builtin.import_role:
         name: weedd
         tasks_from: drain
 
-    - name: It has moved
+    - name: Wait for the drain
       ansible.builtin.import_role:
         name: weedd
         tasks_from: drained
 
-- name: Hosts that leave
+- name: Retire the leaving hosts
   hosts: weedd_leaving
   become: true
   gather_facts: false
   serial: 1
   max_fail_percentage: 0
   tasks:
-    - name: Retired
+    - name: Stop weedd and remove its keys
       ansible.builtin.import_role:
         name: weedd
         tasks_from: retire
 
-- name: They count no more
+- name: Update the list of masters
   hosts: weedd_operators[0]
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: No masters any more
+    - name: Remove the leaving masters
       ansible.builtin.import_role:
         name: weedd
         tasks_from: remove
 
-- name: The others forget them
+- name: Update the remaining hosts
   ansible.builtin.import_playbook: site.yml

@@ -1,27 +1,27 @@
 ---
-# Hosts on which SeaweedFS runs become weedd hosts, on the same data directories and ports. With --check
-# it says what would become of them, and changes nothing. migrate_back.yml is the way back.
+# Replaces SeaweedFS with weedd, on the same data directories and ports. With --check it shows
+# what would happen, and changes nothing. migrate_back.yml undoes the migration.
 
-- name: SeaweedFS
+- name: Check the migration
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: What it is, and what would be lost
+    - name: Inspect SeaweedFS and check that nothing would be lost
       ansible.builtin.import_role:
         name: weedd
         tasks_from: seaweedfs
 
-    - name: What else can be checked beforehand
+    - name: Check the hosts and the configuration
       ansible.builtin.import_role:
         name: weedd
         tasks_from: check
       when: ansible_check_mode
 
-# It stops SeaweedFS when all else is ready (roles/weedd/tasks/migrate.yml). That its volumes have become the cluster's
-# is not waited for: that takes as long as reading them.
-- name: Weedd
+# site.yml stops SeaweedFS when everything else is ready (roles/weedd/tasks/migrate.yml). It does not wait until the
+# volumes are adopted, because that takes as long as reading them.
+- name: Roll out weedd
   ansible.builtin.import_playbook: site.yml
   vars:
     weedd_whole: "{{ weedd_weed.processes | length == 0 }}"

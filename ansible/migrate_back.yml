@@ -1,37 +1,37 @@
 ---
-# The way back of migrate.yml: weedd stops everywhere, and the processes of SeaweedFS are started
-# again as they were, on the same directories. What was written meanwhile stays.
+# Undoes migrate.yml: stops weedd everywhere, and starts SeaweedFS's processes again as they
+# were, on the same directories. Files written in the meantime are kept.
 
-- name: It can be done
+- name: Check that SeaweedFS can take over
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Everything is where SeaweedFS will look
+    - name: Check that all data is where SeaweedFS expects it
       ansible.builtin.import_role:
         name: weedd
         tasks_from: migrate_back_check
 
-- name: Weedd stops everywhere
+- name: Stop weedd on all hosts
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Stopped for good
+    - name: Stop and disable weedd
       ansible.builtin.systemd:
         name: weedd.service
         enabled: false
         state: stopped
 
-- name: SeaweedFS
+- name: Go back to SeaweedFS
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: It has its directories back, and runs
+    - name: Give the directories back and start SeaweedFS
       ansible.builtin.import_role:
         name: weedd
         tasks_from: migrate_back

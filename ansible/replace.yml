@@ -1,52 +1,52 @@
 ---
-# New hosts in place of those that are dead for good. In the inventory the new ones stand in the
-# group weedd, and the dead ones in weedd and weedd_leaving; take them out of both afterwards.
+# Replaces permanently dead hosts with new ones. In the inventory, list the new hosts in the group
+# weedd, and the dead hosts in weedd and weedd_leaving; remove the dead hosts from both afterwards.
 
-- name: A host to go by
+- name: Check the remaining hosts
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Where a master runs
+    - name: Find a running master
       ansible.builtin.import_role:
         name: weedd
         tasks_from: operators
 
-- name: The dead count no more
+- name: Remove the dead hosts from the cluster
   hosts: weedd_operators[0]
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: They are dead
+    - name: Check that the hosts are dead
       ansible.builtin.import_role:
         name: weedd
         tasks_from: dead
 
-    - name: No masters any more
+    - name: Remove the dead masters
       ansible.builtin.import_role:
         name: weedd
         tasks_from: remove
 
-    - name: Their copies are to be made anew
+    - name: Start rebuilding their copies
       ansible.builtin.import_role:
         name: weedd
         tasks_from: drain
 
-- name: The new ones, which do not run yet
+- name: Start the new hosts
   ansible.builtin.import_playbook: start.yml
 
-- name: The copies
+- name: Finish rebuilding the copies
   hosts: weedd_operators[0]
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: All are made anew
+    - name: Wait until all copies are rebuilt
       ansible.builtin.import_role:
         name: weedd
         tasks_from: drained
 
-- name: The others are told of the new ones
+- name: Update the other hosts
   ansible.builtin.import_playbook: roll.yml

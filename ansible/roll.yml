@@ -1,7 +1,7 @@
 ---
-# The second part of site.yml, after start.yml: the hosts that run, one after another.
+# The second part of site.yml, after start.yml: updates the running hosts, one at a time.
 
-- name: The others one after another, the leader last
+- name: Update the running hosts one at a time, the leader last
   hosts: weedd_turn_on:weedd_turn_leader
   become: true
   gather_facts: false
@@ -10,18 +10,18 @@
   roles:
     - role: weedd
 
-- name: The cluster
+- name: Check the cluster and update Prometheus
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   tasks:
-    - name: Every node is ready and nothing is missing
+    - name: Wait until every node is ready and nothing is missing
       ansible.builtin.include_role:
         name: weedd
         tasks_from: healthy
       when: not ansible_check_mode
 
-    - name: Prometheus is told of them
+    - name: Update the files for Prometheus
       ansible.builtin.include_role:
         name: weedd
         tasks_from: prometheus

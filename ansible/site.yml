@@ -1,11 +1,11 @@
 ---
-# Brings every host to what the inventory says: the first rollout, a changed setting, another
-# version, repaired drift. First the hosts that do not run, then the others one after another,
-# the leader last. A node that runs is restarted only while the cluster is whole, and a host that does
-# not come back healthy is the last one touched.
+# Brings every host to the state in the inventory. Use it for the first rollout, a changed setting,
+# another version, or to fix drift. Hosts that are not running come first, then the others one at a
+# time, the leader last. A running node is restarted only while the cluster is whole. The run stops
+# at the first host that does not come back healthy.
 
-- name: Hosts that do not run
+- name: Check all hosts, and start those that are not running
   ansible.builtin.import_playbook: start.yml
 
-- name: Hosts that run
+- name: Update the running hosts
   ansible.builtin.import_playbook: roll.yml

@@ -1,11 +1,12 @@
 ---
-# The first part of site.yml: key, checks and ports of all hosts, and the hosts that do not run.
+# The first part of site.yml: creates the cluster key, checks all hosts, sets up their firewalls,
+# and starts the hosts that are not running.
 
-- name: The cluster's key
+- name: Prepare the cluster key
   hosts: weedd:!weedd_leaving
   gather_facts: false
   tasks:
-    - name: Make it, if it is not there
+    - name: Create the key if it does not exist
       ansible.builtin.copy:
         content: "{{ lookup('ansible.builtin.pipe', 'head -c 32 /dev/urandom | base64') }}\n"
         dest: "{{ weedd_key_file | default(inventory_dir ~ '/cluster.key') }}"
@@ -17,42 +18,42 @@
       run_once: true
       register: weedd_key_copy
 
-    - name: Whether it was
+    - name: Record whether the key is new
       ansible.builtin.set_fact:
         weedd_key_made: "{{ weedd_key_copy.changed }}"
 
-- name: Everything that can be checked beforehand
+- name: Check all hosts before changing any
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Check
+    - name: Check the host and its configuration
       ansible.builtin.import_role:
         name: weedd
         tasks_from: check
 
-- name: Ports, and whose turn it is
+- name: Set up the firewall and order the hosts
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Firewall
+    - name: Set up the firewall
       ansible.builtin.import_role:
         name: weedd
         tasks_from: firewall
 
-    - name: Turn
+    - name: Group the hosts by their turn
       ansible.builtin.group_by:
         key: "weedd_turn_{{ weedd_turn }}"
       changed_when: false
 
-    - name: Whose turn it is
+    - name: Show each host's turn
       ansible.builtin.debug:
-        msg: "{{ {'off': 'does not run: first', 'on': 'runs', 'leader': 'leads: last'}[weedd_turn] }}"
+        msg: "{{ {'off': 'not running: first', 'on': 'running', 'leader': 'leads: last'}[weedd_turn] }}"
 
-- name: Hosts that do not run, all at once
+- name: Start all hosts that are not running
   hosts: weedd_turn_off
   become: true
   gather_facts: false

@@ -1,18 +1,18 @@
 ---
-# Another version, one host after another, the leader last; nothing is begun unless the
-# cluster is whole. With an older package it is the way back.
+# Installs another version, one host at a time, the leader last. It starts only if the cluster
+# is whole. To downgrade, give it an older package.
 #   ansible-playbook upgrade.yml -e weedd_package=dist/weedd_VERSION_amd64.deb
 
-- name: The cluster
+- name: Check the cluster
   hosts: weedd:!weedd_leaving
   become: true
   gather_facts: false
   any_errors_fatal: true
   tasks:
-    - name: Bears the loss of one node
+    - name: Check that the cluster can lose one node
       ansible.builtin.import_role:
         name: weedd
         tasks_from: bears
 
-- name: Rollout
+- name: Roll out the package
   ansible.builtin.import_playbook: site.yml

@@ -1,5 +1,5 @@
 ---
-# The hosts. Change the addresses to yours; all else follows from them.
+# The hosts. Change the addresses to yours; everything else is derived from them.
 weedd:
   hosts:
     weedd1:

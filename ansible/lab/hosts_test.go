@@ -445,7 +445,7 @@ func (x *story) drift(two []string) {
 			x.t.Errorf("%s: foreseen %s changes, done %s", h, foreseen[h].changed, done[h].changed)
 		}
 	}
-	for _, want := range []string{`\n-# by hand\n`, `\n\+ReadWritePaths=-/srv/data/weedd\n`, `TASK \[weedd : Enabled and running\] \*+\n(?:.+\n)*?changed: \[` + two[0] + `\]\n`} {
+	for _, want := range []string{`\n-# by hand\n`, `\n\+ReadWritePaths=-/srv/data/weedd\n`, `TASK \[weedd : Enable and start weedd\] \*+\n(?:.+\n)*?changed: \[` + two[0] + `\]\n`} {
 		if !regexp.MustCompile(want).MatchString(x.told) {
 			x.t.Errorf("the run did not say %q:\n%s", want, x.told)
 		}

@@ -101,7 +101,7 @@ func (x *story) migrate() {
 	}
 	x.set(`}, "access": {"allow": ["192.168.100.0/24"]`)
 	x.unchanged("migrate.yml", "--check")
-	for _, want := range []string{"Erasure-coded, and stay as they are: files are read and can be deleted: 30.", "are written anew, beside the originals"} {
+	for _, want := range []string{"Erasure-coded volumes stay as they are; their files can be read and deleted: 30.", "will be rewritten, and the originals kept in aside/"} {
 		if !strings.Contains(x.told, want) {
 			x.t.Errorf("the dry run does not say %q:\n%s", want, x.told)
 		}

@@ -1,4 +1,4 @@
-"""What a Prometheus is told of the nodes. make check-ansible runs it."""
+"""Tests the files that the role writes for Prometheus. make check-ansible runs this."""
 
 import json
 import os

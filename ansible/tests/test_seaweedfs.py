@@ -1,4 +1,4 @@
-"""What is read of a SeaweedFS, and what is made of it. make check-ansible runs it."""
+"""Tests how SeaweedFS is inspected and how its migration is planned. make check-ansible runs this."""
 
 import json
 import os
@@ -117,8 +117,8 @@ class Volumes(Directory):
         self.volume("4", version=2, size=2000)
         all_of_it = self.found()
         told = "\n".join(self.outlook(all_of_it, {2: all_of_it[2]})["told"])
-        for want in ("4 volumes, 2.4 kB.", "Fewer copies than their replication asks for: the others are made: 1.", "aside/: 2.", "has the volume written to: 3.",
-                     "on weedd1: up to 2 kB are written anew", "only read until there is"):
+        for want in ("4 volumes, 2.4 kB.", "Volumes with too few copies get the missing ones: 1.", "aside/: 2.", "makes them writable: 3.",
+                     "on weedd1: up to 2 kB will be rewritten", "only be read until there is enough space"):
             self.assertIn(want, told)
 
     def test_shards_are_counted_over_all_hosts(self):
@@ -144,13 +144,13 @@ class Misfits(Directory):
             (["volume", "-dir=a"], "into weedd_disks", {}),
             (["volume", "-dir=.", "-dir.idx=i"], "index: %s/i" % self.dir, {}),
             (["volume", "-dir=.", "-disk=ssd"], "type: ssd", {}),
-            (["volume", "-dir=.", "-port=80"], "http: 80 below volume", {}),
+            (["volume", "-dir=.", "-port=80"], "http: 80 under volume", {}),
             (["master"], "weedd_roles", {"roles": ["volume"]}),
             (["master", "-whiteList=10.1.1.1"], "allow", {}),
             (["volume", "-dir=.", "-rack=r1"], "weedd_rack", {}),
             (["master"], "write_life: 30s", {"environ": {"WEED_JWT_SIGNING_KEY": "k", "WEED_JWT_SIGNING_EXPIRES_AFTER_SECONDS": "30"}}),
             (["master"], "certificate", {"environ": {"WEED_HTTPS_MASTER_CERT": "k"}}),
-            (["server", "-dir=.", "-s3"], "is s3", {}),
+            (["server", "-dir=.", "-s3"], "also runs s3", {}),
         ]:
             said = self.misfits(args, disks=[disk], **more)
             self.assertEqual(len(said), 1, said)
@@ -170,7 +170,7 @@ class Misfits(Directory):
         found = {"processes": [], "clients": [], "weedd": [{"pid": 7, "argv": ["weed", "server", "-dir=./my files"], "cwd": "/home/ops"}]}
         said = plan.misfits(found, [], ["master"], PORTS, {}, {})
         self.assertEqual(len(said), 1)
-        self.assertIn("`weed server '-dir=./my files'`, process 7. Typed in /home/ops with -toml", said[0])
+        self.assertIn("`weed server '-dir=./my files'`, process 7. Run that command in /home/ops with -toml", said[0])
 
     def test_a_filer_goes_on_once_it_may_delete(self):
         for role, admin, want in [("filer", [], "admin: [10.0.0.5]"), ("filer", ["10.0.0.0/24"], None), ("s3", [], None), ("mini", [], "stop it")]:

@@ -1,16 +1,16 @@
 ---
-# What all hosts have in common. roles/weedd/defaults/main.yml says what else there is; a
-# host's own values, such as weedd_rack, stand beside its address in hosts.yml.
+# Settings that all hosts share. roles/weedd/meta/argument_specs.yml lists every setting.
+# Settings of one host, such as weedd_rack, go next to its address in hosts.yml.
 
 weedd_address: "{{ ansible_host }}"
 weedd_roles:
   - master
   - volume
 
-# The package to roll out; "make packages" puts it there.
+# The package to roll out; "make packages" builds it in dist/.
 weedd_package: "{{ query('fileglob', playbook_dir ~ '/../dist/weedd_*_amd64.deb') | sort | last | default('') }}"
 
-# Every key of "weedd config default" may stand here, below its section.
+# Every key of "weedd config default" can be set here, under its section.
 weedd_settings:
   master:
     # Three masters found the cluster together.

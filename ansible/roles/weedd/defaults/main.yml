@@ -1,5 +1,5 @@
 ---
-# meta/argument_specs.yml says what each of these means.
+# meta/argument_specs.yml describes each of these.
 weedd_key_file: "{{ inventory_dir }}/cluster.key"
 weedd_group: weedd
 weedd_data_center: ""

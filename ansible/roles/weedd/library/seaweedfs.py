@@ -14,28 +14,28 @@ from ansible.module_utils.basic import AnsibleModule
 
 DOCUMENTATION = r"""
 module: seaweedfs
-short_description: SeaweedFS processes of a host
+short_description: Finds, stops and starts the SeaweedFS processes of a host
 description:
-  - Finds the processes of this host that are C(weed) master, volume or server, and what they keep; stops them, or
+  - Finds the C(weed) master, volume and server processes of this host, and their volumes. Stops them, or
     starts them again as they were.
-  - A process is only ever signalled by its own pid, after a look whether that is still the same process. One that
-    systemd runs as a service is stopped and disabled there.
+  - A process is only ever signalled by its own pid, after checking that the pid is still the same process. A systemd
+    service is stopped and disabled through systemd.
   - Their environment, which may hold secrets, stays on the host.
 author: weedd maintainers
 options:
   state:
     description:
-      - Whether they are only to be found, or to be stopped, or to run.
-      - C(keys) gives the keys that they sign tokens with, and nothing else. Use it with C(no_log).
+      - Whether to only find the processes, stop them, or start them.
+      - C(keys) returns the keys that they sign tokens with, and nothing else. Use it with C(no_log).
     choices: [found, keys, stopped, started]
     default: found
     type: str
   note:
-    description: The file in which C(stopped) notes how they were started, for C(started).
+    description: The file in which C(stopped) records how they were started, for C(started).
     default: /etc/weedd/seaweedfs.json
     type: path
   timeout:
-    description: Seconds that a process may take to end.
+    description: Seconds to wait for a process to exit.
     type: int
     default: 90
 """
@@ -52,36 +52,36 @@ EXAMPLES = r"""
 
 RETURN = r"""
 processes:
-  description: The servers that run. Their directories and ports are those that they were told.
-  returned: always, but for C(keys)
+  description: The running servers, with the directories and ports from their options.
+  returned: always, except for C(keys)
   type: list
   elements: dict
 clients:
-  description: Those that run of what uses masters, such as C(weed filer).
-  returned: always, but for C(keys)
+  description: The running clients of the masters, such as C(weed filer).
+  returned: always, except for C(keys)
   type: list
   elements: dict
 weedd:
-  description: Those that run under the name C(weed) and are weedd, which takes the commands of SeaweedFS.
-  returned: always, but for C(keys)
+  description: The weedd processes that run under the name C(weed), with SeaweedFS's commands.
+  returned: always, except for C(keys)
   type: list
   elements: dict
 before:
-  description: Those that the note names.
-  returned: always, but for C(keys)
+  description: The processes recorded in the file C(note).
+  returned: always, except for C(keys)
   type: list
   elements: dict
 volumes:
-  description: What is in their directories, by names and headers.
+  description: The volumes in the servers' directories, from file names and headers.
   returned: for C(found)
   type: list
   elements: dict
 free:
-  description: The room on the disk of each of their directories, in bytes.
+  description: The free space on the disk of each of these directories, in bytes.
   returned: for C(found)
   type: dict
 signing:
-  description: The keys that they sign tokens for writes and reads with; "" where one asks for no token.
+  description: The keys that they sign tokens for writes and reads with; "" for a process that requires no token.
   returned: for C(keys)
   type: dict
 """
@@ -93,7 +93,7 @@ def read(pid, name):
 
 
 def began(pid):
-    """When a process was started, in ticks since the boot: with the pid it names one process for good."""
+    """When a process was started, in ticks since the boot: together with the pid, this identifies it."""
     return int(read(pid, "stat").rpartition(b")")[2].split()[19])
 
 
@@ -106,7 +106,7 @@ def runs(process):
 
 
 def service(pid):
-    """The service of systemd that has the process as its main one, or nothing."""
+    """The systemd service whose main process this is, or an empty string."""
     unit = ""
     for line in read(pid, "cgroup").decode().splitlines():
         name = line.rsplit("/", 1)[-1]
@@ -121,7 +121,7 @@ def service(pid):
 
 
 def describe(pid):
-    """What there is to know of a process, or None if it is none of SeaweedFS's."""
+    """Describes a process, or returns None if it is not SeaweedFS's."""
     try:
         argv, environ = ([text.decode("utf-8", "surrogateescape") for text in read(pid, name).split(b"\0")[:-1]]
                          for name in ("cmdline", "environ"))
@@ -143,7 +143,7 @@ def describe(pid):
             "unit": service(pid),
         }
     except (OSError, KeyError):
-        return None  # it ended meanwhile, or is a thread of the kernel
+        return None  # it ended meanwhile, or is a kernel thread
     if told.is_weedd("/proc/%s/exe" % pid):
         return {**process, "role": "weedd"} if told.command(argv) else None
     meaning = told.understand(argv, process["cwd"], variables(process))
@@ -155,13 +155,13 @@ def variables(process):
 
 
 def find():
-    """All processes of SeaweedFS: servers, and clients of theirs. Then those of weedd that could be taken for some."""
+    """Returns SeaweedFS's servers, SeaweedFS's clients, and the weedd processes that look like either."""
     found = [describe(pid) for pid in sorted(int(p) for p in os.listdir("/proc") if p.isdigit())]
     return [[p for p in found if p and p["role"] in roles] for roles in (told.SERVERS, told.CLIENTS, ("weedd",))]
 
 
 def stop(module, processes):
-    # Volume servers first, so that they can take leave of their master.
+    # Volume servers first, so that they can sign off from their master.
     for p in sorted(processes, key=lambda p: p["role"] == "master"):
         if p["unit"]:
             module.run_command(["systemctl", "disable", "--now", p["unit"]], check_rc=True)
@@ -170,7 +170,7 @@ def stop(module, processes):
         end = time.monotonic() + module.params["timeout"]
         while runs(p):
             if time.monotonic() > end:
-                module.fail_json(msg="process %d (%s) does not end; nothing was forced" % (p["pid"], " ".join(p["argv"])))
+                module.fail_json(msg="process %d (%s) did not exit in time; it was not killed" % (p["pid"], " ".join(p["argv"])))
             time.sleep(0.1)
 
 
@@ -192,7 +192,7 @@ def same(a, b):
 
 
 def shown(processes):
-    """Processes without what may be secret."""
+    """The processes without the fields that may be secret."""
     return [{k: v for k, v in p.items() if k not in ("environ", "keys")} for p in processes]
 
 
@@ -202,7 +202,7 @@ def survey(processes):
 
 
 def noted(path):
-    """The processes that the note names."""
+    """The processes that note() recorded."""
     try:
         with open(path, encoding="utf-8", errors="surrogateescape") as f:
             return json.load(f)
@@ -211,7 +211,7 @@ def noted(path):
 
 
 def note(path, processes):
-    """Writes them down before anything happens to them: the way back depends on it."""
+    """Records the processes before they are stopped: migrate_back.yml depends on this file."""
     os.makedirs(os.path.dirname(path), mode=0o755, exist_ok=True)
     with open(os.open(path + ".new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8", errors="surrogateescape") as f:
         json.dump([{k: v for k, v in p.items() if k != "keys"} for p in processes], f)
@@ -231,7 +231,7 @@ def main():
         running, clients, weedd = find()
         before = noted(path)
     except (OSError, ValueError) as e:
-        module.fail_json(msg="what SeaweedFS was told cannot be read: %s" % e)
+        module.fail_json(msg="cannot read SeaweedFS's configuration: %s" % e)
     if state == "keys":
         module.exit_json(changed=False, signing={use: sorted({p["keys"][use] for p in running}) for use in told.KEYS})
     todo = []

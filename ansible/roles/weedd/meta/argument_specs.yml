@@ -1,10 +1,10 @@
 ---
 argument_specs:
   main:
-    short_description: One node of a weedd cluster, as it should be
+    short_description: Installs and configures one node of a weedd cluster
     description:
-      - Brings package, configuration, key and disks of one host to what the inventory says.
-      - Restarts weedd when something that it runs by is newer than the process, and only while the cluster is whole.
+      - Brings the package, configuration, keys and disks of one host to the state in the inventory.
+      - Restarts weedd if its program, units, configuration or keys changed, and only while the cluster is whole.
       - Returns when the node is ready and the cluster is whole again.
     options: &options
       weedd_package:
@@ -13,8 +13,8 @@ argument_specs:
         required: true
       weedd_key_file:
         description:
-          - The cluster's secret, on the controller. Made by site.yml when it is not there.
-          - It may be encrypted by ansible-vault.
+          - The cluster's secret, on the controller. site.yml creates it if it does not exist.
+          - It may be encrypted with ansible-vault.
         type: str
       weedd_group:
         description: The inventory group of all nodes of the cluster.
@@ -24,16 +24,16 @@ argument_specs:
         type: str
         required: true
       weedd_roles:
-        description: What the node does. Set for every host in the inventory.
+        description: The roles of the node. Set for every host in the inventory.
         type: list
         required: true
         elements: str
         choices: [master, volume]
       weedd_data_center:
-        description: Where the node stands. Empty is weedd's default.
+        description: The data center of the node. Empty means weedd's default.
         type: str
       weedd_rack:
-        description: Where the node stands. Empty is weedd's default.
+        description: The rack of the node. Empty means weedd's default.
         type: str
       weedd_disks:
         description: Directories for volumes. Without any, volumes go to /var/lib/weedd/volumes.
@@ -41,25 +41,25 @@ argument_specs:
         elements: dict
         options:
           path:
-            description: The directory. It is made, with the marker that lets weedd use it, if it is not there.
+            description: The directory. If it does not exist, it is created with the marker that lets weedd use it.
             type: str
             required: true
           mount:
-            description: The mount point that it is on. Nothing is done to a host where nothing is mounted there.
+            description: The mount point of the directory's disk. The run stops if nothing is mounted there.
             type: str
           type:
-            description: hdd, ssd, or a word of yours.
+            description: hdd, ssd, or a name of your own.
             type: str
           max:
-            description: The most volumes.
+            description: The maximum number of volumes.
             type: int
           index:
-            description: The folder where SeaweedFS kept the indexes (-dir.idx), if that was another one.
+            description: The directory where SeaweedFS kept the indexes (-dir.idx), if it used a separate one.
             type: str
       weedd_settings:
         description:
-          - Keys of "weedd config default" below the name of their section.
-          - Those outside of sections stand here directly.
+          - Keys of "weedd config default", each under the name of its section.
+          - Keys outside any section go at the top level.
         type: dict
       weedd_firewall:
         description:
@@ -67,8 +67,8 @@ argument_specs:
         type: bool
       weedd_clients:
         description:
-          - Addresses and networks (IPv4) that may use the public ports. Empty is everybody.
-          - The port of volume.public in weedd_settings, which only reads, is for everybody all the same.
+          - Addresses and networks (IPv4) that may use the public ports. Empty means everybody.
+          - The read-only port (volume.public in weedd_settings) is always open to everybody.
         type: list
         elements: str
       weedd_wait:
@@ -76,13 +76,13 @@ argument_specs:
         type: int
       weedd_whole:
         description:
-          - Whether a node that runs is restarted only while nothing is missing.
-          - For clusters in which something is missing for good; requests may fail then.
+          - Whether a running node is restarted only while nothing is missing.
+          - Set it to false if something is permanently missing. Requests may then fail during a restart.
         type: bool
       weedd_drain_wait:
         description:
-          - Seconds that everything may take to move off hosts that leave, in replace.yml and decommission.yml.
-          - Also what volumes in shards may take to become copies again, in migrate_back.yml.
+          - Seconds to wait until leaving hosts are drained, in replace.yml and decommission.yml.
+          - Also how long to wait until volumes in shards are copies again, in migrate_back.yml.
         type: int
       weedd_backup:
         description:
@@ -91,18 +91,18 @@ argument_specs:
         type: str
       weedd_prometheus:
         description:
-          - The host of a Prometheus that is to look at the nodes, by its name in the inventory, or localhost.
-          - Empty is none.
+          - The host of a Prometheus that will scrape the nodes, by its name in the inventory, or localhost.
+          - Empty means none.
         type: str
       weedd_prometheus_dir:
-        description: Where it gets the file targets.json, with all nodes, and the alert rules weedd.rules.yml.
+        description: The directory on that host for targets.json (all nodes) and weedd.rules.yml (the alert rules).
         type: str
       weedd_prometheus_labels:
-        description: Labels for all nodes there, such as cluster, where it looks at several.
+        description: Labels for all targets, such as cluster if Prometheus scrapes several clusters.
         type: dict
   check:
-    short_description: Whether the role could be applied to this host; changes nothing
+    short_description: Checks that the role can be applied to this host; changes nothing
     options: *options
   firewall:
-    short_description: The firewall of one node
+    short_description: Sets up the firewall of one node
     options: *options

@@ -1,4 +1,4 @@
-"""What volumes SeaweedFS has in a directory: from names, sizes and headers, without reading a file whole."""
+"""Lists SeaweedFS's volumes in a directory from names, sizes and headers, without reading their data."""
 
 import json
 import os
@@ -8,7 +8,7 @@ NAME = re.compile(r"(?:(.+)_)?([1-9]\d*)\.(dat|ec\d\d|vif)")
 
 
 def info(path):
-    """The fields of a .vif, by their names in lower case; what is no JSON says nothing, as in SeaweedFS."""
+    """The fields of a .vif, by lower-case name. A file that is not JSON is ignored, as in SeaweedFS."""
     try:
         with open(path, encoding="utf-8") as f:
             fields = json.load(f)
@@ -18,7 +18,7 @@ def info(path):
 
 
 def header(path):
-    """Version, copies, whether files end by themselves, and whether it was compacted, from the super block."""
+    """Version, copies, whether it has a time to live, and whether it was compacted, from the super block."""
     with open(path, "rb") as f:
         b = f.read(8)
     if len(b) < 8:
@@ -31,7 +31,7 @@ def copies(replication):
 
 
 def volumes(directory):
-    """Lists the volumes of a directory. One in shards has the numbers of those that are here."""
+    """Lists the volumes of a directory. For a volume in shards, it lists the shards that are here."""
     found = {}
     for name in sorted(os.listdir(directory)):
         match = NAME.fullmatch(name)
@@ -59,6 +59,6 @@ def volumes(directory):
 
 
 def free(directory):
-    """The room on the disk that the directory is on."""
+    """The free space on the disk that the directory is on."""
     disk = os.statvfs(directory)
     return disk.f_bavail * disk.f_frsize

@@ -1,4 +1,4 @@
-"""What a process of SeaweedFS was told: by its command line, a file of options, security.toml and its environment."""
+"""Reads the configuration of a SeaweedFS process from its command line, an options file, security.toml and its environment."""
 
 import mmap
 import os
@@ -6,24 +6,24 @@ import re
 import tomllib
 
 SERVERS = ("master", "volume", "server")
-CLIENTS = ("filer", "s3", "webdav", "sftp", "iam", "mount", "fuse", "mini", "mq.broker")  # what stands on masters, and goes on
+CLIENTS = ("filer", "s3", "webdav", "sftp", "iam", "mount", "fuse", "mini", "mq.broker")  # these use the masters, and keep running
 KEYS = {"write": "jwt.signing.key", "read": "jwt.signing.read.key"}
 LIVES = {"write": ("jwt.signing.expires_after_seconds", 10), "read": ("jwt.signing.read.expires_after_seconds", 60)}
 ALLOW = "guard.white_list"
-# What else may stand in security.toml and keep somebody out.
+# The other settings in security.toml that restrict access.
 OTHERS = ("grpc.ca", "https.master.cert", "https.master.ca", "https.volume.cert", "https.volume.ca",
           "jwt.filer_signing.key", "jwt.filer_signing.read.key")
-PROGRAM = b"path\tweedd/daemon/weedd\n"  # what Go notes in weedd, whatever the file is called
+PROGRAM = b"path\tweedd/daemon/weedd\n"  # Go's build info in weedd, whatever the file is called
 
 
 def is_weedd(program):
-    """Whether a program is weedd, which takes the commands of SeaweedFS under the name weed."""
+    """Whether a program is weedd, which accepts SeaweedFS's commands under the name weed."""
     with open(program, "rb") as f, mmap.mmap(f.fileno(), 0, access=mmap.ACCESS_READ) as content:
         return content.find(PROGRAM) >= 0
 
 
 def flags(args):
-    """The options of a command line in the manner of Go: -name=value, -name value, --name=value, -name."""
+    """Parses a command line as Go does: -name=value, -name value, --name=value, -name."""
     found = {}
     rest = list(args)
     while rest:
@@ -38,7 +38,7 @@ def flags(args):
 
 
 def options(args, cwd, environ):
-    """Gives what says the value of an option: the command line, else a variable such as DIR_IDX, else the file of -options."""
+    """Returns a function that looks up an option: in the command line, else a variable such as DIR_IDX, else the file of -options."""
     given, lines = flags(args), {}
 
     def said(name, default=""):
@@ -53,7 +53,7 @@ def options(args, cwd, environ):
 
 
 def flat(table, before=""):
-    """The values of a table of TOML by dotted names."""
+    """The values of a TOML table by dotted names."""
     for name, value in table.items():
         if isinstance(value, dict):
             yield from flat(value, before + name.lower() + ".")
@@ -62,7 +62,7 @@ def flat(table, before=""):
 
 
 def security(cwd, environ, config_dir):
-    """The file security.toml that is used, or "", and what is in force, by dotted names."""
+    """The file security.toml that is used, or "", and the settings in effect, by dotted names."""
     said, used = {}, ""
     for place in (config_dir, ".", os.path.join(environ.get("HOME", "/"), ".seaweedfs"), "/usr/local/etc/seaweedfs", "/etc/seaweedfs"):
         path = os.path.join(cwd, place, "security.toml")
@@ -78,18 +78,18 @@ def security(cwd, environ, config_dir):
 
 
 def words(value):
-    """A list in the manner of SeaweedFS: between commas, or one of TOML."""
+    """Parses a list as SeaweedFS does: comma-separated, or a TOML array."""
     return [w.strip() for w in (value if isinstance(value, list) else value.split(",")) if w.strip()]
 
 
 def each(value, dirs):
-    """What an option says of each directory: it has one value for all, or a list."""
+    """An option's value for each directory: the option has one value for all, or a list."""
     values = value.split(",")
     return values if len(values) == len(dirs) else values[:1] * len(dirs)
 
 
 def command(argv):
-    """The place of the command in a command line. The word after an option without = may be its value."""
+    """The index of the command in a command line. The word after an option without = may be its value."""
     for i, arg in enumerate(argv[1:], 1):
         if arg in SERVERS + CLIENTS:
             return i
@@ -99,7 +99,7 @@ def command(argv):
 
 
 def understand(argv, cwd, environ):
-    """What a command line of weed means, or None where it is for neither a server nor a client of one."""
+    """Interprets a weed command line. Returns None if it starts neither a server nor a client."""
     at = command(argv)
     if at == 0:
         return None

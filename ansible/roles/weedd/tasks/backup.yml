@@ -1,17 +1,17 @@
 ---
-- name: A directory for it
+- name: Check that a backup directory is set
   ansible.builtin.assert:
     that: weedd_backup | length > 0
-    fail_msg: Say where to, with -e weedd_backup=DIRECTORY; it is a directory on every host.
+    fail_msg: Name the destination with -e weedd_backup=DIRECTORY. Each host writes to its own directory of that name.
     quiet: true
 
-- name: View
+- name: Read the cluster status
   ansible.builtin.include_tasks: view.yml
 
-# A volume file only grows, and a compaction puts another one in its place; so a copy made
-# meanwhile is what the volume was at some moment, with half a record at the end at worst.
-# That is cut off, the index is made of what is there, and every record is read back.
-- name: Copies, verified
+# A volume file only grows, and a compaction replaces it with a new file. So a copy of a file in
+# use is the volume as it was at some moment, at worst with a partial record at the end.
+# The script truncates that record, rebuilds the index, and reads every record back.
+- name: Copy and verify the volumes
   ansible.builtin.shell:
     cmd: |
       set -euo pipefail
@@ -31,7 +31,7 @@
       copy {{ copy.dir | quote }} {{ copy.volume }}
       {% endfor %}
       if [ "$(find . -name '*.dat' | wc -l)" != {{ weedd_led | length }} ]; then
-        echo "not every volume that this host leads was found" >&2; exit 1
+        echo "some volumes whose primary is on this host were not found" >&2; exit 1
       fi
       if [ {{ weedd_led | length }} != 0 ]; then
         weedd volume fix --all .
@@ -44,6 +44,6 @@
   changed_when: true
   when: "'volume' in weedd_roles"
 
-- name: Where it is
+- name: Show where the backup is
   ansible.builtin.debug:
     msg: "{{ weedd_led | length }} volumes are in {{ weedd_backup }}/{{ weedd_stamp }}"

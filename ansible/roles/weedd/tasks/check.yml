@@ -1,29 +1,29 @@
 ---
-# Whether the role could be applied, and what it will meet. Changes nothing that stays, so it
-# runs in check mode, too.
+# Checks that the role can be applied, and records the state of the host. Makes no lasting
+# changes, so it runs in check mode, too.
 
-- name: A package to roll out
+- name: Check that there is a package to install
   ansible.builtin.assert:
     that: weedd_package | length > 0
     fail_msg: There is no package; run "make packages", or name one with -e weedd_package=FILE.
     quiet: true
 
-- name: Addresses that the firewall can tell apart
+- name: Check that the address is IPv4, for the firewall
   ansible.builtin.assert:
     that: weedd_address is match('[0-9.]+$')
-    fail_msg: The firewall knows IPv4 addresses only, and {{ weedd_address }} is none; or set weedd_firewall to false.
+    fail_msg: The firewall needs an IPv4 address, not {{ weedd_address }}. Use one, or set weedd_firewall to false.
     quiet: true
   when: weedd_firewall
 
-- name: The host # noqa: command-instead-of-module
+- name: Inspect the host # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: |
       if ! test -d /run/systemd/system || ! command -v dpkg-deb >/dev/null; then
-        echo "this is no Debian with systemd" >&2; exit 1
+        echo "this host is not Debian with systemd" >&2; exit 1
       fi
       for mount in {{ weedd_mounts | map('quote') | join(' ') }}; do
         mountpoint -q "$mount" && continue
-        echo "nothing is mounted on $mount: volumes would go to the system's disk" >&2; exit 1
+        echo "nothing is mounted on $mount: volumes would go to the system disk" >&2; exit 1
       done
       systemctl is-active weedd.service || true
       dpkg-query --show --showformat '${Version}\n' weedd 2>/dev/null || echo none
@@ -35,7 +35,7 @@
   changed_when: false
   check_mode: false
 
-- name: Who leads
+- name: Find the leader
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ weedd_master_port }}/cluster/status"
   register: weedd_cluster
@@ -43,17 +43,17 @@
   failed_when: false
   when: weedd_host.stdout_lines[0] == 'active' and 'master' in weedd_roles
 
-- name: Configuration, by the program that is to be installed
+- name: Check the configuration with the version to install
   check_mode: false
   block:
-    - name: Directory for it
+    - name: Create a temporary directory
       ansible.builtin.tempfile:
         state: directory
         prefix: weedd-
       register: weedd_try
       changed_when: false
 
-    - name: Package
+    - name: Upload the package
       ansible.builtin.copy:
         src: "{{ weedd_package }}"
         dest: "{{ weedd_try.path }}/weedd.deb"
@@ -61,15 +61,15 @@
       changed_when: false
       when: not weedd_same
 
-    - name: Configuration
+    - name: Write the configuration to check
       ansible.builtin.template:
         src: weedd.toml.j2
         dest: "{{ weedd_try.path }}/weedd.toml"
         mode: "0600"
       changed_when: false
 
-    # The key is another matter: any that is one will do here.
-    - name: It is good
+    # The real cluster key is not needed here: any valid key will do.
+    - name: Run weedd config check
       ansible.builtin.shell:
         cmd: |
           set -eu -o pipefail
@@ -85,20 +85,20 @@
       register: weedd_good
       changed_when: false
   always:
-    - name: Directory is not needed any more
+    - name: Remove the temporary directory
       ansible.builtin.file:
         path: "{{ weedd_try.path }}"
         state: absent
       changed_when: false
 
-# A node that runs by another address than its host has is heard by nobody: the same as one that does not run.
-- name: Whether its address is another now
+# Nobody can reach a node that still uses its host's old address, so it counts as not running.
+- name: Find out whether the address has changed
   ansible.builtin.set_fact:
     weedd_moved: "{{ weedd_host.stdout_lines[0] == 'active'
       and weedd_host.stdout_lines[3] not in ['address ', 'address ' ~ weedd_address] }}"
 
-# By one word for all hosts: asked one after another, none or two may say that they lead.
-- name: What follows
+# All hosts use the first response: queried at different moments, none or two of them may claim to be the leader.
+- name: Decide what to do on this host, and when
   ansible.builtin.set_fact:
     weedd_turn: "{{ 'off' if weedd_host.stdout_lines[0] != 'active' or weedd_moved
       else 'leader' if weedd_leader == weedd_address ~ ':' ~ weedd_master_port else 'on' }}"

@@ -1,7 +1,7 @@
 ---
-# The configuration as a file on the controller, for reading and for tests.
+# Writes the configuration to a file on the controller, for reading and for tests.
 
-- name: Configuration
+- name: Write the configuration
   ansible.builtin.template:
     src: weedd.toml.j2
     dest: "{{ weedd_configs }}/host-{{ weedd_address }}.toml"

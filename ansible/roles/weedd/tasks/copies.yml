@@ -1,19 +1,19 @@
 ---
-# SeaweedFS reads volumes of 10+4 shards alone, and on three hosts weedd makes 4+2.
-- name: View
+# SeaweedFS reads only the 10+4 layout of shards, and on three hosts weedd makes 4+2.
+- name: Read the cluster status
   ansible.builtin.include_tasks: view.yml
 
-- name: Volumes in shards become copies again
+- name: Show how many volumes are in shards
   ansible.builtin.debug:
     msg: >-
-      {{ weedd_coding.coded.volumes }} volumes are in shards and become copies again first, which takes
-      {{ weedd_coding.coded.bytes | human_readable }} of room for each copy. weedd status shows how far that is.
+      {{ weedd_coding.coded.volumes }} volumes are in shards and will first be turned back into copies. This needs
+      {{ weedd_coding.coded.bytes | human_readable }} of free space for each copy. weedd status shows the progress.
   vars:
     weedd_coding: "{{ (weedd_view.stdout | from_json).coding }}"
   when: weedd_coding.coded.volumes > 0
   run_once: true
 
-- name: None is left in shards
+- name: Turn all volumes in shards back into copies
   ansible.builtin.command:
     argv: [weedd, code, --undo, --all, --json, --master, "localhost:{{ weedd_master_port }}"]
   register: weedd_coded

@@ -1,8 +1,8 @@
 ---
-- name: View
+- name: Read the cluster status
   ansible.builtin.include_tasks: view.yml
 
-- name: Nothing is left
+- name: Wait until the leaving nodes are drained
   ansible.builtin.command:
     argv: [weedd, drain, --json, "{{ item.id }}", --master, "localhost:{{ weedd_master_port }}"]
   loop: "{{ weedd_leaving_nodes }}"

@@ -1,17 +1,17 @@
 ---
-- name: Unit that may be there
+- name: Look for the firewall unit
   ansible.builtin.stat:
     path: /etc/systemd/system/weedd-firewall.service
   register: weedd_rules_unit
 
-- name: Not in force
+- name: Stop and disable the firewall unit
   ansible.builtin.systemd:
     name: weedd-firewall.service
     enabled: false
     state: stopped
   when: weedd_rules_unit.stat.exists
 
-- name: Files
+- name: Remove the firewall unit and rules
   ansible.builtin.file:
     path: "{{ item }}"
     state: absent

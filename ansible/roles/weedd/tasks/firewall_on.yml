@@ -1,10 +1,10 @@
 ---
-- name: Program that loads the rules
+- name: Install nftables
   ansible.builtin.apt:
     name: nftables
   when: weedd_host.stdout_lines | select('match', '/.*/nft$') | length == 0
 
-- name: Directory
+- name: Create /etc/weedd
   ansible.builtin.file:
     path: /etc/weedd
     state: directory
@@ -12,7 +12,7 @@
     group: root
     mode: "0755"
 
-- name: Rules
+- name: Write the firewall rules
   ansible.builtin.template:
     src: firewall.nft.j2
     dest: /etc/weedd/firewall.nft
@@ -22,7 +22,7 @@
     validate: nft --check --file %s
   register: weedd_rules
 
-- name: Unit
+- name: Write the firewall unit
   ansible.builtin.template:
     src: weedd-firewall.service.j2
     dest: /etc/systemd/system/weedd-firewall.service
@@ -31,7 +31,7 @@
     mode: "0644"
   register: weedd_rules_unit
 
-- name: In force, also after a boot
+- name: Load the rules, now and at every boot
   ansible.builtin.systemd:
     name: weedd-firewall.service
     enabled: true

@@ -1,5 +1,5 @@
 ---
-- name: Ready
+- name: Wait until the node is ready
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ item }}/readyz"
   loop: "{{ weedd_public_ports }}"
@@ -9,5 +9,5 @@
   delay: 1
   when: not ansible_check_mode
 
-- name: Cluster is whole
+- name: Check that the cluster is whole
   ansible.builtin.include_tasks: whole.yml

@@ -1,15 +1,15 @@
 ---
 # After check.yml, which sets weedd_install and weedd_blank.
 
-- name: Package
+- name: Install the package
   ansible.builtin.include_tasks: package.yml
   when: weedd_install
 
-- name: A host with nothing on it
+- name: Skip the rest of the dry run on a new host
   ansible.builtin.debug:
-    msg: All else is done after the package is there, and cannot be foreseen in detail.
+    msg: The remaining tasks need the package installed, so a dry run cannot show their changes.
   when: weedd_blank
 
-- name: Node
+- name: Configure and start the node
   ansible.builtin.include_tasks: node.yml
   when: not weedd_blank

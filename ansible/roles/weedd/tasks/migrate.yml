@@ -1,13 +1,13 @@
 ---
-# Of a host where all is ready for weedd, after seaweedfs.yml. From here on clients wait. May be broken off
-# anywhere and run again: what ran is noted first.
+# Runs after seaweedfs.yml, on a host that is ready for weedd. From here on clients wait. It is safe to
+# interrupt this anywhere and run it again, because SeaweedFS's processes are recorded first.
 
-- name: SeaweedFS is stopped
+- name: Stop SeaweedFS
   seaweedfs:
     state: stopped
   register: weedd_stopped
 
-- name: Its files are weedd's, which may use the directories
+- name: Mark SeaweedFS's directories and give them to the user weedd
   ansible.builtin.shell:
     cmd: |
       set -eu

@@ -1,15 +1,15 @@
 ---
 # After migrate_back_check.yml, with weedd stopped everywhere.
 
-- name: Nothing is half done, or weedd is to be started again and to finish it
+- name: Check for unfinished work (if this fails, start weedd again and let it finish)
   ansible.builtin.find:
     paths: "{{ weedd_weed.before | map(attribute='dirs') | flatten | unique }}"
     patterns: "*.wfail,*.wtake,*.wdoom,*.cpc,*.wcode"
   register: weedd_half
   failed_when: weedd_half.matched > 0
 
-# The state of weedd is moved, so that another migration begins with an empty one.
-- name: The directories are as SeaweedFS had them
+# weedd's state is moved away, so that a later migration starts from scratch.
+- name: Remove weedd's files and give the directories back
   ansible.builtin.shell:
     cmd: |
       set -eu
@@ -28,14 +28,14 @@
       find . -mindepth 1 -maxdepth 1 ! -name 'before-*' -exec mv -t "$old" -- {} +
   changed_when: true
 
-- name: Firewall
+- name: Remove the firewall rules
   ansible.builtin.include_tasks: firewall_off.yml
 
-- name: SeaweedFS runs again
+- name: Start SeaweedFS
   seaweedfs:
     state: started
 
-- name: Answers
+- name: Wait until SeaweedFS responds
   ansible.builtin.wait_for:
     host: "{{ weedd_address }}"
     port: "{{ item.port or item.master_port }}"
@@ -45,7 +45,7 @@
   loop_control:
     label: "{{ item.argv | join(' ') }}"
 
-- name: Note
+- name: Remove the record of SeaweedFS's processes
   ansible.builtin.file:
     path: /etc/weedd/seaweedfs.json
     state: absent

@@ -1,8 +1,8 @@
 ---
-# Files first, then one restart if the process is older than any of them. So a run that was
-# broken off in between is taken up by the next one, and drift is found whoever made it.
+# Writes the files first, then restarts weedd once if the process is older than any of them. So the
+# next run completes an interrupted one, and drift is found whoever caused it.
 
-- name: Keys
+- name: Install the keys
   ansible.builtin.copy:
     src: "{{ item }}"
     dest: /etc/weedd/{{ 'cluster.key' if item == weedd_key_file else item | basename }}
@@ -14,7 +14,7 @@
   register: weedd_key
   when: not (ansible_check_mode and weedd_key_made | default(false))
 
-- name: Configuration
+- name: Write the configuration
   ansible.builtin.template:
     src: weedd.toml.j2
     dest: /etc/weedd/weedd.toml
@@ -23,7 +23,7 @@
     mode: "0644"
   register: weedd_toml
 
-- name: Directory for drop-ins
+- name: Create the directory for drop-ins
   ansible.builtin.file:
     path: /etc/systemd/system/weedd.service.d
     state: directory
@@ -31,7 +31,7 @@
     group: root
     mode: "0755"
 
-- name: What systemd has to know of disks and keys
+- name: Write the drop-in for disks and keys
   ansible.builtin.template:
     src: disks.conf.j2
     dest: /etc/systemd/system/weedd.service.d/disks.conf
@@ -40,11 +40,11 @@
     mode: "0644"
   register: weedd_dropin
 
-- name: SeaweedFS gives way
+- name: Take over from SeaweedFS
   ansible.builtin.include_tasks: migrate.yml
   when: weedd_turn == 'off' and (weedd_weed.processes | default([]) + weedd_weed.before | default([])) | length > 0
 
-- name: Directories on the disks
+- name: Find out which data directories exist
   ansible.builtin.stat:
     path: "{{ item.path }}"
   loop: "{{ weedd_disks }}"
@@ -52,7 +52,7 @@
     label: "{{ item.path }}"
   register: weedd_directories
 
-- name: Their owner, and that of folders for indexes
+- name: Create the data and index directories, owned by weedd
   ansible.builtin.file:
     path: "{{ item }}"
     state: directory
@@ -62,9 +62,9 @@
   loop: "{{ weedd_folders }}"
   when: not (ansible_check_mode and weedd_install)
 
-# A disk without the directory is new here, and the marker says that weedd may use it. A
-# directory without the marker is left as it is: the disk may not be what somebody thinks.
-- name: Markers of new ones
+# A disk without the directory is new, and gets the marker that lets weedd use it. An existing
+# directory does not get the marker, because the wrong disk may be mounted.
+- name: Mark the new data directories
   ansible.builtin.copy:
     content: ""
     dest: "{{ item.item.path }}/.weedd-disk"
@@ -77,14 +77,14 @@
     label: "{{ item.item.path }}"
   when: not ansible_check_mode
 
-- name: Nobody hears it by its old address
+- name: Stop weedd if it still uses the old address
   ansible.builtin.systemd:
     name: weedd.service
     state: stopped
   when: weedd_moved
 
-# What it runs by: program, units, configuration and keys.
-- name: When the process began, and when its files changed # noqa: command-instead-of-module
+# The files are the program, the units, the configuration and the keys.
+- name: Read when weedd started and when its files changed # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: |
       systemctl show --timestamp=unix --property ActiveState,ExecMainStartTimestamp weedd.service
@@ -95,25 +95,25 @@
   changed_when: false
   check_mode: false
 
-- name: Whether it runs, and by older files
+- name: Decide whether weedd needs a restart
   ansible.builtin.set_fact:
     weedd_runs: "{{ 'ActiveState=active' in weedd_process.stdout }}"
     weedd_outdated: "{{ weedd_install or weedd_key.changed or weedd_toml.changed or weedd_dropin.changed
       or weedd_process.stdout | regex_findall('changed=(\\d+)') | map('int') | max
       > weedd_process.stdout | regex_search('StartTimestamp=@(\\d+)', '\\1') | default(['0'], true) | first | int }}"
 
-- name: Restart
+- name: Restart the node safely
   ansible.builtin.include_tasks: restart.yml
   when: weedd_runs and weedd_outdated
 
-- name: Enabled and running
+- name: Enable and start weedd
   ansible.builtin.systemd:
     name: weedd.service
     enabled: true
     state: started
     daemon_reload: "{{ weedd_dropin.changed }}"
 
-- name: Answers
+- name: Wait until weedd responds
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ item }}/healthz"
   loop: "{{ weedd_public_ports }}"

@@ -1,15 +1,15 @@
 ---
-# What the cluster is told about hosts that leave is told on a host where a master runs, at
-# localhost: masters take it from nowhere else.
+# Commands about leaving hosts must run on a host with a running master, because by default
+# masters accept them only from localhost.
 
-- name: Somebody is to leave
+- name: Check that weedd_leaving has a host
   ansible.builtin.assert:
     that: weedd_leavers | length > 0
-    fail_msg: No host is to leave; in the inventory, put it into the group weedd_leaving, too.
+    fail_msg: The group weedd_leaving is empty. In the inventory, add the host to that group as well.
     quiet: true
   run_once: true
 
-- name: Whether weedd runs # noqa: command-instead-of-module
+- name: Find out whether weedd is running # noqa: command-instead-of-module
   ansible.builtin.command:
     argv: [systemctl, is-active, weedd.service]
   register: weedd_active
@@ -17,14 +17,14 @@
   failed_when: false
   check_mode: false
 
-- name: Hosts where a master runs
+- name: Group the hosts with a running master
   ansible.builtin.group_by:
     key: "{{ 'weedd_operators' if weedd_active.stdout == 'active' and 'master' in weedd_roles else 'weedd_others' }}"
   changed_when: false
 
-- name: There is one
+- name: Check that a master is running
   ansible.builtin.assert:
     that: groups['weedd_operators'] | default([]) | length > 0
-    fail_msg: No master runs on any of the hosts that stay.
+    fail_msg: No master is running on any of the remaining hosts.
     quiet: true
   run_once: true

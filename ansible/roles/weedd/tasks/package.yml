@@ -1,7 +1,7 @@
 ---
-- name: By way of a directory
+- name: Install the package from a temporary directory
   block:
-    - name: Directory
+    - name: Create a temporary directory
       ansible.builtin.tempfile:
         state: directory
         prefix: weedd-
@@ -9,7 +9,7 @@
       changed_when: false
       check_mode: false
 
-    - name: Package
+    - name: Upload the package
       ansible.builtin.copy:
         src: "{{ weedd_package }}"
         dest: "{{ weedd_try.path }}/weedd.deb"
@@ -18,13 +18,13 @@
       check_mode: false
 
     # Does not restart weedd.
-    - name: Install
+    - name: Install the package with apt
       ansible.builtin.apt:
         deb: "{{ weedd_try.path }}/weedd.deb"
         allow_downgrade: true
       register: weedd_installed
   always:
-    - name: Directory is not needed any more
+    - name: Remove the temporary directory
       ansible.builtin.file:
         path: "{{ weedd_try.path }}"
         state: absent

@@ -1,31 +1,31 @@
 ---
-# For the host that weedd_prometheus names, of whose configuration nothing is changed.
+# Writes files on the host that weedd_prometheus names. Its prometheus.yml is not changed.
 
-- name: Targets and alert rules
+- name: Give Prometheus the targets and alert rules
   when: weedd_prometheus | length > 0
   run_once: true
   block:
-    - name: Rules that the package brings
+    - name: Read the alert rules from the package
       ansible.builtin.slurp:
         src: "{{ weedd_alerts }}"
       register: weedd_alerts_file
       failed_when: false # older packages have none
 
-    - name: Directory
+    - name: Create the directory for Prometheus
       ansible.builtin.file:
         path: "{{ weedd_prometheus_dir }}"
         state: directory
         mode: "0755"
       delegate_to: "{{ weedd_prometheus }}"
 
-    - name: Targets
+    - name: Write the targets
       ansible.builtin.template:
         src: targets.json.j2
         dest: "{{ weedd_prometheus_dir }}/targets.json"
         mode: "0644"
       delegate_to: "{{ weedd_prometheus }}"
 
-    - name: Rules
+    - name: Write the alert rules
       ansible.builtin.copy:
         content: "{{ weedd_alerts_file.content | b64decode }}"
         dest: "{{ weedd_prometheus_dir }}/weedd.rules.yml"

@@ -1,9 +1,9 @@
 ---
-- name: View
+- name: Read the cluster status
   ansible.builtin.include_tasks: view.yml
 
-# One that was stopped a moment ago is still taken for alive.
-- name: Out of the masters
+# Retried, because a master that was just stopped still counts as alive.
+- name: Remove the leaving hosts from the masters
   ansible.builtin.command:
     argv: [weedd, master, remove, "{{ item }}", --master, "localhost:{{ weedd_master_port }}"]
   loop: "{{ weedd_leavers | map(attribute='weedd_address') | product([':' ~ weedd_master_port]) | map('join')

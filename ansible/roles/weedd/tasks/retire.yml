@@ -1,18 +1,18 @@
 ---
-# Everything is elsewhere. The keys go, since whoever has them has the cluster, and so that
-# nobody starts the node by mistake. Package, configuration and data directories stay.
+# Runs after the drain. The keys are removed because they give access to the cluster, and so that
+# nobody starts the node by mistake. The package, configuration and data directories stay.
 
-- name: Stopped for good
+- name: Stop and disable weedd
   ansible.builtin.systemd:
     name: weedd.service
     enabled: false
     state: stopped
 
-- name: The keys
+- name: Remove the keys
   ansible.builtin.file:
     path: /etc/weedd/{{ item }}
     state: absent
   loop: "{{ ['cluster.key'] + weedd_token_keys | map('basename') }}"
 
-- name: Firewall
+- name: Remove the firewall rules
   ansible.builtin.include_tasks: firewall_off.yml

@@ -1,12 +1,13 @@
 ---
-# What runs here of SeaweedFS, what weedd would make of it, and whether that is less. Changes nothing there.
+# Inspects SeaweedFS, shows what a migration would do, and checks that nothing would be lost. Changes nothing
+# on the hosts.
 
-- name: SeaweedFS on this host
+- name: Find SeaweedFS's processes and volumes
   seaweedfs:
   register: weedd_weed
   check_mode: false
 
-- name: Its keys
+- name: Read SeaweedFS's signing keys
   seaweedfs:
     state: keys
   register: weedd_weed_keys
@@ -14,13 +15,13 @@
   check_mode: false
   when: weedd_weed.processes | length > 0
 
-- name: What happens to its volumes
+- name: Show what will happen to the volumes
   ansible.builtin.debug:
     msg: "{{ weedd_outlook.told }}"
   run_once: true
   when: weedd_signing | length > 0
 
-- name: Nothing is lost
+- name: Check that nothing would be lost
   ansible.builtin.assert:
     that: weedd_lacks | length == 0
     fail_msg: "{{ weedd_lacks }}"
@@ -31,7 +32,7 @@
       {'data_center': weedd_data_center, 'rack': weedd_rack}, weedd_address)
       + (weedd_outlook.refused if inventory_hostname == ansible_play_hosts | first else []) }}"
 
-- name: Its keys are kept beside the cluster's key
+- name: Save the signing keys next to the cluster key
   ansible.builtin.copy:
     content: "{{ weedd_signing | map(attribute=item) | flatten | first }}\n"
     dest: "{{ weedd_key_file | dirname }}/jwt-{{ item }}.key"

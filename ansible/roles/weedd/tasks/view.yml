@@ -1,5 +1,5 @@
 ---
-- name: What the cluster is
+- name: Run weedd status
   ansible.builtin.command:
     argv: [weedd, status, --json, --master, "{{ weedd_ask }}"]
   register: weedd_view

@@ -1,5 +1,5 @@
 ---
-- name: Nothing is missing
+- name: Wait until nothing is missing
   ansible.builtin.command:
     argv: [weedd, status, --whole, --wait, "{{ weedd_wait }}s", --master, "{{ weedd_ask }}"]
   changed_when: false
