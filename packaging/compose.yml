@@ -1,5 +1,5 @@
-# Three nodes of weedd on one machine, for trying out, and as a pattern for more. `make image`
-# builds the image. Then, beside this file, with docker or podman:
+# Three weedd nodes on one machine, to try weedd out or to start your own file from. `make image`
+# builds the image. Then run, in this directory, with docker or podman:
 #
 #   (umask 077; head -c 32 /dev/urandom | base64 >cluster.key) && sudo chown 9333 cluster.key
 #   docker compose up --detach

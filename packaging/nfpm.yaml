@@ -1,5 +1,5 @@
-# The .deb and the .rpm; `make packages` builds them. What both scripts and units
-# promise is in packaging/README.md.
+# The .deb and the .rpm; `make packages` builds them. packaging/README.md describes
+# what their scripts and units do.
 name: weedd
 arch: ${ARCH}
 version: ${VERSION}
@@ -11,9 +11,9 @@ license: Apache-2.0
 umask: 0o022
 description: |-
   distributed blob store without a single point of failure
-  Keeps files on many hosts and serves them over HTTP, with the API and the disk
-  format of SeaweedFS. One daemon is master, volume server or both, as its file
-  /etc/weedd/weedd.toml says.
+  Stores files on many hosts and serves them over HTTP, with SeaweedFS's API and
+  disk format. One daemon is a master, a volume server or both, as configured in
+  /etc/weedd/weedd.toml.
 depends: [systemd]
 
 rpm:
@@ -35,7 +35,7 @@ contents:
   - {src: packaging/systemd/10-common.conf, dst: /usr/lib/systemd/system/weedd@.service.d/10-common.conf, file_info: {mode: 0644}}
   - {src: packaging/systemd/weedd.sysusers, dst: /usr/lib/sysusers.d/weedd.conf, file_info: {mode: 0644}}
 
-  # The operator's: weedd.toml and cluster.key. The package has no file in it.
+  # For the operator's weedd.toml and cluster.key. The package puts no file there.
   - {dst: /etc/weedd, type: dir, file_info: {mode: 0755}}
 
   - {src: "dist/build/man/*.1.gz", dst: /usr/share/man/man1, file_info: {mode: 0644}}

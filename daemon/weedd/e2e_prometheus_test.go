@@ -200,7 +200,7 @@ func (p prometheus) dashboard(t *testing.T) {
 	if err := json.Unmarshal(b, &board); err != nil {
 		t.Fatal(err)
 	}
-	empty := []string{"Errors", "Bad bytes", "Time until all are made"} // while all is well, or before repair begins
+	empty := []string{"Errors", "Damage", "Repair time left"} // while all is well, or before repair begins
 	asked := 0
 	for _, panel := range board.Panels {
 		for _, target := range panel.Targets {

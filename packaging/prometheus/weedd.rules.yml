@@ -1,13 +1,13 @@
-# Alerts for clusters of weedd. The job that scrapes the nodes is to be named weedd, and each
-# node is scraped once, at one of its ports; where there are several clusters, targets have the
-# label cluster. critical wakes somebody, warning waits for working hours. command is for a shell, on
-# the host of a master unless it says where.
-# weedd.tests.yml has a case for each: promtool test rules weedd.tests.yml
+# Alerts for weedd clusters. Name the scrape job weedd, and scrape each node once, at one of its
+# ports. With several clusters, give the targets the label cluster.
+# Severity critical should wake somebody; warning can wait for working hours. Run the annotation
+# command in a shell on a master's host, unless it names another host.
+# weedd.tests.yml tests each alert: promtool test rules weedd.tests.yml
 groups:
   - name: weedd
     rules:
-      # A planned stop is announced to the other nodes, a death is not. Who died long ago and was
-      # replaced is still among those away, so that only a rise counts; after an hour the second half takes over.
+      # A planned stop is announced to the other nodes, a crash is not. A node that died long ago and was
+      # replaced still counts as away, so only an increase fires. After an hour the second condition takes over.
       - alert: WeeddNodeDown
         expr: |
           (up{job="weedd"} == 0 and on (cluster)
@@ -18,8 +18,8 @@ groups:
         annotations:
           summary: "weedd on {{ $labels.instance }} is down"
           description: >-
-            It died, its host or the way there is down, or it was stopped an hour ago. The others serve its
-            files as long as these have copies there. What is missing is made anew after master.repair_after.
+            The process died, its host is down or unreachable, or it was stopped an hour ago. Files with copies
+            on other nodes are still served. Missing copies are rebuilt after master.repair_after.
           command: "systemctl status weedd; journalctl -u weedd -n 50; weedd doctor # on that host"
 
       - alert: WeeddNodeNotReady
@@ -27,9 +27,9 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "weedd on {{ $labels.instance }} runs, and is not ready"
+          summary: "weedd on {{ $labels.instance }} is running but not ready"
           description: >-
-            It should get no requests, and its copies may not count. It says what it waits for.
+            The node should get no requests, and its copies may not count. Its status shows what it is waiting for.
           command: "systemctl status weedd; weedd doctor # on that host"
 
       - alert: WeeddNoLeader
@@ -38,10 +38,10 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "No master leads"
+          summary: "The masters have no leader"
           description: >-
-            A majority of the masters is away, or Prometheus reaches none. Files can be read; new volumes,
-            repairs and, before long, uploads wait. Start the masters that are down: nothing else is to be done.
+            A majority of the masters is down, or Prometheus reaches none. Files can be read; new volumes,
+            repairs and, before long, uploads wait. Start the masters that are down: nothing else is needed.
           command: "systemctl start weedd; weedd status # on the hosts of the masters"
 
       - alert: WeeddMastersAtLimit
@@ -51,10 +51,10 @@ groups:
         for: 30m
         labels: {severity: critical}
         annotations:
-          summary: "No further master may fail"
+          summary: "The cluster cannot lose another master"
           description: >-
-            Only {{ $value }} masters are there, and with one less nothing new can be decided. Start those that
-            are down. One that is lost for good is replaced: weedd master remove, then a new host.
+            Only {{ $value }} masters are up. If one more fails, nothing new can be decided. Start those that
+            are down. Replace a permanently lost master: run weedd master remove, then add a new host.
           command: "weedd status"
 
       - alert: WeeddFilesUnavailable
@@ -62,12 +62,12 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Files cannot be read: no copy of {{ $value }} volumes is there"
+          summary: "Files cannot be read: {{ $value }} volumes have no available copy"
           description: >-
-            All nodes that have their copies are away, or their disks are. Bring one of them back.
+            All nodes or disks with copies of these volumes are down. Bring one of them back.
           command: "weedd status; weedd explain VOLUME"
 
-      # As many as an hour before: a repair under way makes them fewer.
+      # Fires if no fewer copies are missing than an hour ago. A working repair lowers the number.
       - alert: WeeddRepairStuck
         expr: |
           max by (cluster) (weedd_master_copies_missing)
@@ -75,10 +75,10 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} copies are missing, and they do not get fewer"
+          summary: "{{ $value }} copies are missing, and the number is not falling"
           description: >-
-            Repair begins after master.repair_after and should have made some of them by now. It may lack hosts,
-            racks or room for them.
+            Repair begins after master.repair_after and should have rebuilt some by now. There may be too few hosts
+            or racks, or too little free space.
           command: "weedd repair --dry-run"
 
       - alert: WeeddDamagedFiles
@@ -88,7 +88,7 @@ groups:
         annotations:
           summary: "{{ $value }} damaged records on {{ $labels.instance }} cannot be repaired"
           description: >-
-            Their checksums are wrong, and no other copy has them whole. Upload these files again; look after the disk.
+            Their checksums are wrong, and no other copy has them intact. Upload these files again, and check the disk.
           command: "weedd status --problems"
 
       - record: instance_dir:weedd_volume_disk_free:ratio
@@ -104,8 +104,8 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is nearly full"
           description: >-
-            Less than a tenth is free, or less than nothing in four days if it goes on like this. Add disks or
-            hosts, or delete files; weedd moves volumes to where there is room by itself.
+            Less than a tenth is free, or the disk will be full within four days at the current rate. Add disks or
+            hosts, or delete files; weedd moves volumes to disks with free space automatically.
           command: "weedd status; weedd balance --dry-run"
 
       - alert: WeeddDiskFull
@@ -118,24 +118,24 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is full, or will be within four hours"
           description: >-
-            A full disk takes no new files, and when all are full uploads are refused with 507. Reads and
-            deletions go on.
+            A full disk accepts no new files. When all disks are full, uploads are refused with 507. Reads and
+            deletions continue.
           command: "weedd status; weedd balance"
 
-      # A disk that takes nothing for want of room is WeeddDiskFull's.
+      # WeeddDiskFull covers disks that are fenced because they are full.
       - alert: WeeddDiskFenced
         expr: |
           weedd_volume_disk_fenced == 1 unless instance_dir:weedd_volume_disk_free:ratio < 0.03
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} is in trouble"
+          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} is fenced"
           description: >-
-            It gave errors, hangs, or is not mounted, and nothing new is put there. Its copies are made anew on
-            other disks. Replace it.
+            The disk returned errors, hangs, or is not mounted, so nothing new is stored on it. Its copies are rebuilt
+            on other disks. Replace the disk.
           command: "weedd status; dmesg | tail -50 # on that host"
 
-      # One slow sync is in the window for less than it takes to fire.
+      # A single slow sync leaves the window (10m) before the alert can fire (15m).
       - alert: WeeddSyncSlow
         expr: |
           sum by (cluster, instance, dir) (rate(weedd_volume_disk_sync_seconds_sum[10m]))
@@ -145,7 +145,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync"
           description: >-
-            Every upload waits for that, at all copies. The disk is failing, or something else keeps it busy.
+            Every upload waits for a sync on all copies. The disk is failing, or something else keeps it busy.
           command: "weedd doctor; iostat -x 5 3 # on that host"
 
       - alert: WeeddErrors
@@ -157,8 +157,8 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of all requests fail"
           description: >-
-            Clients are answered with 5xx: 503 where a copy or a leader is missing, 507 where disks are full. The
-            logs of the nodes say why.
+            Clients get 5xx responses: 503 when a copy or a leader is missing, 507 when disks are full. The
+            nodes' logs have the reason.
           command: "weedd status; journalctl -u weedd -p warning -n 50 # on the hosts"
 
       - record: cluster_kind:weedd_request_duration_seconds:p99
@@ -166,7 +166,7 @@ groups:
           histogram_quantile(0.99, sum by (cluster, kind, le)
             (rate(weedd_request_duration_seconds_bucket{api="volume",kind=~"read|write|delete"}[5m])))
 
-      # Large files and slow clients take their time: what counts is that it was shorter the day before.
+      # Large files and slow clients always take long, so this compares with the day before.
       - alert: WeeddSlow
         expr: |
           cluster_kind:weedd_request_duration_seconds:p99 > 1
@@ -185,10 +185,10 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations: &certificate
-          summary: "The certificate in [{{ $labels.section }}] on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "The certificate in [{{ $labels.section }}] on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: >-
-            Then clients, or for [pki] the other nodes, refuse this one. Renew the files that the section names; they
-            are read again by themselves.
+            After that, clients (for [pki], the other nodes) will refuse this node. Renew the files that the section
+            names; weedd reloads them automatically.
           command: "weedd config show # on that host"
       - alert: WeeddCertificateEnds
         expr: weedd_certificates_end_seconds - time() < 86400
@@ -203,7 +203,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.address }} is off by {{ $value }} seconds"
           description: >-
-            That is its distance from the leading master's. Files expire, and tokens are good, by the clock.
+            The offset is measured against the leading master's clock. The expiry of files and tokens depends on clocks.
           command: "timedatectl; weedd doctor # on that host"
 
       - alert: WeeddVersionsDiffer
@@ -213,16 +213,16 @@ groups:
         annotations:
           summary: "Nodes run {{ $value }} versions of weedd"
           description: >-
-            An upgrade was not finished, or a node still runs the program of before it. Restart it while
+            An upgrade was not finished, or a node still runs the previous version. Restart it while
             nothing is missing.
-          command: "weedd status --whole --wait 5m && systemctl restart weedd # on the hosts with the older one"
+          command: "weedd status --whole --wait 5m && systemctl restart weedd # on the hosts with the older version"
 
       - alert: WeeddOpenFiles
         expr: process_open_fds{job="weedd"} / process_max_fds{job="weedd"} > 0.8
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "weedd on {{ $labels.instance }} has {{ $value | humanizePercentage }} of the files open that it may"
+          summary: "weedd on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit on open files"
           description: >-
-            Beyond the limit it takes no connections and opens no volumes. Raise it by LimitNOFILE= in a drop-in.
+            At the limit it cannot accept connections or open volumes. Raise the limit with LimitNOFILE= in a drop-in.
           command: "weedd doctor; systemctl edit weedd # on that host"

@@ -1,10 +1,10 @@
 # promtool test rules weedd.tests.yml
-# ALERTS has a series for each alert that fires, so that a test sees those that should not, too.
+# ALERTS has a series for each alert that fires, so a test also catches unexpected alerts.
 rule_files: [weedd.rules.yml]
 evaluation_interval: 1m
 
 tests:
-  # Each of three nodes is away for two scrapes, one after another; then one is stopped for half an
+  # Each of three nodes is down for two scrapes, one after another; then one is stopped for half an
   # hour, and one scrape fails. A fourth died before, and was replaced.
   - name: rolling restart, a planned stop and a slow scrape
     interval: 1m
@@ -49,15 +49,15 @@ tests:
             exp_annotations:
               summary: weedd on a:9333 is down
               description: >-
-                It died, its host or the way there is down, or it was stopped an hour ago. The others serve its
-                files as long as these have copies there. What is missing is made anew after master.repair_after.
+                The process died, its host is down or unreachable, or it was stopped an hour ago. Files with copies
+                on other nodes are still served. Missing copies are rebuilt after master.repair_after.
               command: "systemctl status weedd; journalctl -u weedd -n 50; weedd doctor # on that host"
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 19m
         exp_samples: [{labels: '{alertname="WeeddNodeDown"}', value: 1}]
 
-  # The alert stays when the rise is over.
+  # The alert keeps firing after the increase has left the window.
   - name: a node stays dead
     interval: 1m
     input_series:
@@ -123,7 +123,7 @@ tests:
         eval_time: 12m
         exp_samples: [{labels: '{alertname="WeeddNoLeader"}', value: 1}]
 
-  # Of 5 masters 1 and then 2 are away, of 3 and of 1 none. Where 2 of 3 are, nobody leads, and WeeddNoLeader says so.
+  # five: 1 master is down, then 2. three and one: none is down. lost: 2 of 3 are down, which WeeddNoLeader covers.
   - name: masters at their limit
     interval: 1m
     input_series:
@@ -167,7 +167,7 @@ tests:
         eval_time: 200m
         exp_samples: [{labels: '{alertname="WeeddRepairStuck",cluster="y"}', value: 1}]
 
-  # b is scrubbed again meanwhile, and what is bad is mended.
+  # b is scrubbed again meanwhile, and its damage is repaired.
   - name: damaged records
     interval: 1m
     input_series:
@@ -179,7 +179,7 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: '{alertname="WeeddDamagedFiles",instance="a"}', value: 1}]
 
-  # Free: a 9 % and b 11 % for good; c falls from 31 % by a tenth of the disk a day, d from 90 %.
+  # Free: a 9 % and b 11 % throughout; c falls from 31 % by a tenth of the disk a day, d from 90 %.
   - name: disks fill up
     interval: 4m
     input_series:
@@ -202,8 +202,8 @@ tests:
           - {labels: '{alertname="WeeddDiskFillsUp",instance="a"}', value: 1}
           - {labels: '{alertname="WeeddDiskFillsUp",instance="c"}', value: 1}
 
-  # a drops to 2 %, b loses 3 % of the disk an hour; c is fenced with room, d for want of it; e has 2.9 % and f 4 %
-  # for good, both fenced in the end.
+  # a drops to 2 %, b loses 3 % of the disk an hour; c is fenced with free space, d because it is full; e has 2.9 % and
+  # f 4 % throughout, both fenced in the end.
   - name: full and fenced disks
     interval: 1m
     input_series:
@@ -262,7 +262,7 @@ tests:
         eval_time: 45m
         exp_samples: [{labels: '{alertname="WeeddSyncSlow",instance="a"}', value: 1}]
 
-  # x: 1 of 40 fails. y: 1 of 60, and each time that a load balancer asks whether it is ready. z: all, for 4 minutes.
+  # x: 1 of 40 fails. y: 1 of 60, and every readiness check of a load balancer. z: all, for 4 minutes.
   - name: errors
     interval: 1m
     input_series:
@@ -279,7 +279,7 @@ tests:
         eval_time: 27m
         exp_samples: [{labels: '{alertname="WeeddErrors",cluster="x"}', value: 1}]
 
-  # x was fast and is slow in the last half hour of 25; y has large files, and takes its time always.
+  # x was fast and is slow in the last half hour of 25; y has large files, and is always slow.
   - name: slow requests
     interval: 2m
     input_series:
@@ -295,7 +295,7 @@ tests:
         eval_time: 25h
         exp_samples: [{labels: '{alertname="WeeddSlow",cluster="x",kind="read"}', value: 1}]
 
-  # One ends after 7 days and 10 minutes, one after a day and 10 minutes, one later.
+  # One expires after 7 days and 10 minutes, one after a day and 10 minutes, one later.
   - name: certificates
     interval: 1m
     input_series:
