@@ -66,15 +66,15 @@ func (c *certificates) look(now time.Time) {
 	if p := c.printNow(); p != c.print {
 		c.print = p
 		if from, until, err := c.read(); err != nil {
-			log.Warn("new certificates are of no use; those before stay in force", "until", c.until, "err", err)
+			log.Warn("cannot load the new certificates; the old ones stay in effect", "until", c.until, "err", err)
 		} else {
 			c.from, c.until, c.warned = from, until, time.Time{}
-			log.Info("new certificates are in force", "until", until)
+			log.Info("new certificates are in effect", "until", until)
 		}
 	}
 	if endSoon(c.from, c.until, now) && now.Sub(c.warned) >= warnEvery {
 		c.warned = now
-		log.Warn("certificates end soon: put new ones into their files", "until", c.until)
+		log.Warn("certificates expire soon: replace their files", "until", c.until)
 		if c.tell != nil {
 			c.tell(c.until)
 		}
@@ -114,7 +114,7 @@ func (d *Daemon) openCertificates() error {
 		}
 		d.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "weedd_certificates_end_seconds", ConstLabels: prometheus.Labels{"section": c.section},
-			Help: "When the certificates of a section of the configuration end, in seconds since 1970.",
+			Help: "When the certificates of a section of the configuration expire, in seconds since 1970.",
 		}, c.end))
 	}
 	return nil
@@ -148,7 +148,7 @@ func (p *publicPair) read() (from, until time.Time, err error) {
 		return from, until, fmt.Errorf("tls.cert %s, tls.key %s: %w", p.files.Cert, p.files.Key, err)
 	}
 	if p.now.Load() != nil && pair.Leaf.NotAfter.Before(time.Now()) {
-		return from, until, fmt.Errorf("tls.cert %s ended at %v", p.files.Cert, pair.Leaf.NotAfter)
+		return from, until, fmt.Errorf("tls.cert %s expired at %v", p.files.Cert, pair.Leaf.NotAfter)
 	}
 	p.now.Store(&pair)
 	return pair.Leaf.NotBefore, pair.Leaf.NotAfter, nil

@@ -67,15 +67,15 @@ func TestCertificatesAreReadAgainWhenTheyChange(t *testing.T) {
 		says   string
 	}{
 		{func() {}, 0, "one", ""},
-		{func() { writePair(t, files, "two", year) }, 0, "two", "in force"},
-		{func() { writePair(t, config.TLS{Cert: files.Cert, Key: files.Key + "2"}, "half", year) }, 0, "two", "of no use"},
+		{func() { writePair(t, files, "two", year) }, 0, "two", "are in effect"},
+		{func() { writePair(t, config.TLS{Cert: files.Cert, Key: files.Key + "2"}, "half", year) }, 0, "two", "cannot load"},
 		{func() {}, 0, "two", ""},
-		{func() { writePair(t, files, "ended", -time.Minute) }, 0, "two", "of no use"},
-		{func() { writePair(t, files, "three", year) }, 0, "three", "in force"},
+		{func() { writePair(t, files, "ended", -time.Minute) }, 0, "two", "cannot load"},
+		{func() { writePair(t, files, "three", year) }, 0, "three", "are in effect"},
 		{func() {}, year - 15*24*time.Hour, "three", ""},
-		{func() {}, year - 13*24*time.Hour, "three", "end soon"},
+		{func() {}, year - 13*24*time.Hour, "three", "expire soon"},
 		{func() {}, year - 13*24*time.Hour + time.Hour, "three", ""},
-		{func() {}, year - 12*24*time.Hour, "three", "end soon"},
+		{func() {}, year - 12*24*time.Hour, "three", "expire soon"},
 	} {
 		said.Reset()
 		step.change()

@@ -301,7 +301,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	})
 	err := g.Wait()
 	if ctx.Err() == nil && err == nil {
-		err = errors.New("stopped without having been told to")
+		err = errors.New("stopped unexpectedly")
 	}
 	return err
 }
@@ -349,7 +349,7 @@ func (d *Daemon) stop() error {
 	for _, s := range d.servers() {
 		wg.Go(func() {
 			if err := s.Shutdown(ctx); err != nil {
-				d.log.Warn("requests were cut off", "err", err)
+				d.log.Warn("requests were aborted: they did not finish within limits.stop", "err", err)
 				_ = s.Close()
 			}
 		})

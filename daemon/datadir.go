@@ -55,7 +55,7 @@ func MayRun(path string) bool {
 // openDataDir opens path. It creates the directory and the node id if they are missing.
 func openDataDir(path string) (_ *dataDir, err error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
-		return nil, fmt.Errorf("make data directory: %w", err)
+		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	d := &dataDir{path: path}
 	if d.lock, err = os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o640); err != nil {
@@ -68,7 +68,7 @@ func openDataDir(path string) (_ *dataDir, err error) {
 	}()
 	if err := unix.Flock(int(d.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("data directory %s is in use by another weedd; stop that one, or give this one a directory of its own with the key data", path)
+			return nil, fmt.Errorf("data directory %s is in use by another weedd; stop that process, or set the key data to another directory", path)
 		}
 		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}
@@ -121,7 +121,7 @@ func (d *dataDir) SetClusterID(id string) error {
 	case d.cluster == id:
 		return nil
 	case d.cluster != "":
-		return fmt.Errorf("data directory %s belongs to cluster %s, not to %s; a node changes clusters only with an empty directory", d.path, d.cluster, id)
+		return fmt.Errorf("data directory %s belongs to cluster %s, not to %s; a node needs an empty data directory to join another cluster", d.path, d.cluster, id)
 	}
 	if err := d.write(clusterFile, id); err != nil {
 		return err

@@ -37,10 +37,10 @@ func AskCluster(ctx context.Context, cfg config.Config, home func() Home, f *che
 	trust, err := openTrust(cfg, "")
 	f.Unasked = err != nil
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("the other nodes, and the daemon here, which answer to who has the cluster key: %w", err)
+		return fmt.Errorf("this host's daemon and the other nodes, because querying them needs the cluster key: %w", err)
 	}
 	if err != nil {
-		return fmt.Errorf("the other nodes, and the daemon here: %w", err)
+		return fmt.Errorf("this host's daemon and the other nodes: %w", err)
 	}
 	e := examiner{cfg, trust, internalnet.NewPool(trust)}
 	defer e.pool.Close()

@@ -124,13 +124,13 @@ func operationText(op cluster.Operation) string {
 	switch {
 	case op.Tells():
 	case op.Repair != nil:
-		return "Copies on volume servers that are away are made anew at once"
+		return "Copies on volume servers that are down will be rebuilt immediately"
 	case op.Balance != nil && op.Balance.Pause > 0:
-		return fmt.Sprintf("No volume begins to move for %v", time.Duration(op.Balance.Pause)*time.Second)
+		return fmt.Sprintf("Balancing is paused for %v", time.Duration(op.Balance.Pause)*time.Second)
 	case op.Balance != nil:
 		return "Volumes move until all disks are equally full"
 	case op.Remove != nil:
-		return fmt.Sprintf("Master %s is taken out of the group", op.Remove.Master)
+		return fmt.Sprintf("Master %s was removed from the group", op.Remove.Master)
 	}
 	return ""
 }
@@ -143,12 +143,12 @@ func compactText(c cluster.Compact) string {
 	case c.Collection != "":
 		which = fmt.Sprintf("Volumes of collection %q", c.Collection)
 	}
-	return fmt.Sprintf("%s with more than %s of deleted and replaced files are to be compacted", which, cluster.Percent(c.Share))
+	return fmt.Sprintf("%s with more than %s of deleted and replaced files will be compacted", which, cluster.Percent(c.Share))
 }
 
 func vacuumText(v cluster.Vacuum) string {
 	if v.Off {
-		return "Volumes are not compacted by themselves from now on"
+		return "Automatic compaction is off"
 	}
-	return "Volumes are compacted by themselves again"
+	return "Automatic compaction is on again"
 }

@@ -69,7 +69,7 @@ func (m *masterRole) rememberForeign(ctx context.Context, d *Daemon) {
 		members, changed := m.mesh.Watch()
 		cat, _ := m.data.Catalog()
 		if err := m.foreign.learn(members, cat); err != nil {
-			d.log.Warn("volume servers with foreign volumes cannot be remembered", "err", err)
+			d.log.Warn("cannot save the list of volume servers with foreign volumes", "err", err)
 		}
 		select {
 		case <-ctx.Done():

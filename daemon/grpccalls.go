@@ -52,7 +52,7 @@ func newGRPCCalls(role string, access wire.Access, log *slog.Logger) *grpcCalls 
 		}, []string{"method", "code"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "weedd_grpc_call_seconds", ConstLabels: labels,
-			Help:    "Time that gRPC calls with one answer took.",
+			Help:    "Duration of unary gRPC calls.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 13), // 0.1 ms to 6 s
 		}, []string{"method"}),
 	}
@@ -62,7 +62,7 @@ func newGRPCCalls(role string, access wire.Access, log *slog.Logger) *grpcCalls 
 
 func (c *grpcCalls) collectors(role string) []prometheus.Collector {
 	return []prometheus.Collector{c.calls, c.seconds, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "weedd_grpc_calls_running", ConstLabels: prometheus.Labels{"api": role}, Help: "gRPC calls being answered.",
+		Name: "weedd_grpc_calls_running", ConstLabels: prometheus.Labels{"api": role}, Help: "gRPC calls in flight.",
 	}, func() float64 { return float64(c.running.Load()) })}
 }
 
@@ -90,7 +90,7 @@ func (c *grpcCalls) admit(ctx context.Context, info *tap.Info) (context.Context,
 func (c *grpcCalls) check(ctx context.Context, method string) error {
 	from, ok := peer.FromContext(ctx)
 	if !ok {
-		return grpcstatus.Error(codes.PermissionDenied, "nobody knows who calls")
+		return grpcstatus.Error(codes.PermissionDenied, "the caller's address is unknown")
 	}
 	if info, ok := from.AuthInfo.(credentials.TLSInfo); ok && certified(info.State) {
 		return nil
@@ -118,7 +118,7 @@ func (c *grpcCalls) check(ctx context.Context, method string) error {
 		return nil
 	}
 	// Because of "try again", a filer keeps its list of files to delete until then
-	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s = ["%s"] below [access] in the configuration of every node (or set WEEDD_ACCESS_%s=%s there), restart them in turn, and try again`,
+	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s = ["%s"] under [access] in the configuration of every node (or set WEEDD_ACCESS_%s=%s there), restart them one at a time, and try again`,
 		addr, path.Base(method), key, addr, strings.ToUpper(key), addr)
 }
 
@@ -167,7 +167,7 @@ func (c *grpcCalls) run(ctx context.Context, method, id string, handle func() er
 	defer func() {
 		if v := recover(); v != nil {
 			c.log.Error("gRPC call panicked", "method", method, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
-			err = grpcstatus.Error(codes.Unknown, "internal error; the log of this node has more")
+			err = grpcstatus.Error(codes.Unknown, "internal error; see the log of this node")
 		}
 		c.running.Add(-1)
 		c.count(method, err)
@@ -184,9 +184,9 @@ func (c *grpcCalls) run(ctx context.Context, method, id string, handle func() er
 func refuse(_ any, s grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(s)
 	if instead, ok := instead(method); ok {
-		return grpcstatus.Errorf(codes.Unimplemented, "%s is not for clients of weedd: %s", path.Base(method), instead)
+		return grpcstatus.Errorf(codes.Unimplemented, "weedd does not offer %s to clients: %s", path.Base(method), instead)
 	}
-	return grpcstatus.Errorf(codes.Unimplemented, "weedd does not know %s", method)
+	return grpcstatus.Errorf(codes.Unimplemented, "weedd does not implement %s", method)
 }
 
 func (c *grpcCalls) count(method string, err error) {

@@ -129,7 +129,7 @@ func TestWhoMayCall(t *testing.T) {
 				t.Errorf("%s from %s: %v", name, c.from, err)
 			}
 			addr := netip.MustParseAddr(c.from).Unmap().String()
-			if err != nil && (grpcstatus.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), `["`+addr+`"] below [access]`) || !strings.Contains(err.Error(), "try again")) {
+			if err != nil && (grpcstatus.Code(err) != codes.PermissionDenied || !strings.Contains(err.Error(), `["`+addr+`"] under [access]`) || !strings.Contains(err.Error(), "try again")) {
 				t.Errorf("%s from %s: %v", name, c.from, err)
 			}
 		}

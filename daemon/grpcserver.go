@@ -44,7 +44,7 @@ func (d *Daemon) listenGRPC(role, addr string, port config.GRPC) (*grpcServer, e
 	}
 	l, err := d.listen(addr, "gRPC port of the "+role+" role")
 	if err != nil && port.Auto() {
-		d.log.Warn("no gRPC port: SeaweedFS's programs cannot use this node; free the port, or name another one in "+role+".grpc", "err", err)
+		d.log.Warn("no gRPC port: SeaweedFS's programs cannot use this node; free the port, or set another one in "+role+".grpc", "err", err)
 		return nil, nil
 	}
 	if err != nil {

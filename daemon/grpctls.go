@@ -43,7 +43,7 @@ func (t *grpcTrust) config() *tls.Config {
 // verify checks the certificate of a client.
 func (t *grpcTrust) verify(cs tls.ConnectionState) error {
 	if len(cs.PeerCertificates) == 0 {
-		return errors.New("the client shows no certificate")
+		return errors.New("the client presented no certificate")
 	}
 	leaf, chain := cs.PeerCertificates[0], [][]byte{}
 	for _, c := range cs.PeerCertificates[1:] {

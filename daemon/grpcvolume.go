@@ -32,7 +32,7 @@ func (d *Daemon) readOnly(ctx context.Context, id volume.ID, undo bool) error {
 	}
 	for _, x := range out.Volumes {
 		if len(x.Waits) > 0 {
-			return fmt.Errorf("%w: it is decided, and not certain yet that it is obeyed everywhere: %s", volume.ErrUnavailable, strings.Join(x.Waits, "; "))
+			return fmt.Errorf("%w: the change is decided, but not all nodes have confirmed it yet: %s", volume.ErrUnavailable, strings.Join(x.Waits, "; "))
 		}
 	}
 	return nil

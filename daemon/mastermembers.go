@@ -114,13 +114,13 @@ func (m *masterRole) remove(ctx context.Context, name string) error {
 			continue
 		}
 		if v.Alive || mem.RaftID == m.group.RaftID() {
-			return fmt.Errorf("%w: master %s runs, and would be admitted again at once: stop it first", volume.ErrBadRequest, name)
+			return fmt.Errorf("%w: master %s is running and would rejoin immediately: stop it first", volume.ErrBadRequest, name)
 		}
 		ctx, cancel := context.WithTimeout(ctx, removeTime)
 		defer cancel()
 		return m.group.Remove(ctx, mem.RaftID)
 	}
-	return fmt.Errorf("%w: no master is named %q; there are %v", volume.ErrNotFound, name, known)
+	return fmt.Errorf("%w: no master is named %q; the masters are %v", volume.ErrNotFound, name, known)
 }
 
 // removeTime is the timeout for removing a master, which needs a majority of the

@@ -254,10 +254,10 @@ func (m *masterRole) handOver(ctx context.Context) error {
 
 func (m *masterRole) reasons() []string {
 	if err := m.group.Trouble(); err != nil {
-		return []string{"this master has no memory: " + err.Error()}
+		return []string{"this master has no raft state: " + err.Error()}
 	}
 	if !m.group.HasState() {
-		return []string{"no cluster yet: " + cmp.Or(m.genesis.Load().Waits(), "looks for other masters")}
+		return []string{"no cluster yet: " + cmp.Or(m.genesis.Load().Waits(), "looking for other masters")}
 	}
 	if _, _, ok := m.group.Leader(); !ok {
 		return []string{"no master leads"}

@@ -101,5 +101,5 @@ func (s service) Promise(_ context.Context, proposal json.RawMessage) error {
 	if genesis := s.m.genesis.Load(); genesis != nil {
 		return genesis.Promise(p)
 	}
-	return fmt.Errorf("%w: this master has no memory", volume.ErrUnavailable)
+	return fmt.Errorf("%w: this master has no raft state", volume.ErrUnavailable)
 }

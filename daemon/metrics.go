@@ -20,13 +20,13 @@ func (d *Daemon) metricsHandler() http.Handler {
 func (d *Daemon) registerMetrics() {
 	d.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "weedd_build_info", Help: "1; which program this is, in its labels.",
+		Name: "weedd_build_info", Help: "Always 1; the labels give the versions of weedd and Go.",
 		ConstLabels: prometheus.Labels{"version": d.opts.Version, "goversion": runtime.Version()},
 	})
 	build.Set(1)
 	d.metrics.MustRegister(build)
 	d.gauge("weedd_ready", "1 while this node should get requests, as /readyz says.", nil, func() float64 { return number(len(d.Reasons()) == 0) })
-	d.gauge("weedd_clock_seconds", "The clock of this host when it was asked, in seconds since 1970.", nil, func() float64 { return float64(time.Now().UnixMilli()) / 1000 })
+	d.gauge("weedd_clock_seconds", "The clock of this host at the time of the scrape, in seconds since 1970.", nil, func() float64 { return float64(time.Now().UnixMilli()) / 1000 })
 	for _, state := range []string{"alive", "stopped", "away"} {
 		d.gauge("weedd_gossip_members", "Nodes that this one knows by gossip, itself included.", prometheus.Labels{"state": state}, func() float64 {
 			nodes, _ := d.mesh.Watch()
@@ -47,13 +47,13 @@ func (d *Daemon) registerMetrics() {
 		d.metrics.MustRegister(m.leader.Collectors()...)
 		d.metrics.MustRegister(m.group.Collectors()...)
 		d.gauge("weedd_raft_leading", "1 while this master leads.", nil, func() float64 { return number(m.group.Leading()) })
-		d.gauge("weedd_raft_leader_known", "1 while this master knows one that leads.", nil, func() float64 {
+		d.gauge("weedd_raft_leader_known", "1 while this master knows a leader.", nil, func() float64 {
 			_, _, ok := m.group.Leader()
 			return number(ok)
 		})
 		voter := func(v cluster.ViewMaster) bool { return v.Voter }
 		d.gauge("weedd_raft_voters", "Masters with a vote.", nil, func() float64 { return count(m.masters(), voter) })
-		d.gauge("weedd_raft_voters_alive", "Of those, the ones that this node sees alive.", nil, func() float64 {
+		d.gauge("weedd_raft_voters_alive", "Masters with a vote that this node sees alive.", nil, func() float64 {
 			return count(m.masters(), func(v cluster.ViewMaster) bool { return v.Voter && v.Alive })
 		})
 	}

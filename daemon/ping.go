@@ -81,5 +81,5 @@ func (d *Daemon) pingFor(ctx context.Context, kind, target string) (int64, error
 	case "volumeServer":
 		return d.ping(ctx, target, func(n cluster.Node) string { return n.VolumeHTTP })
 	}
-	return 0, fmt.Errorf("%w: masters ping masters and volume servers alone, not a %.100q", volume.ErrNotFound, kind)
+	return 0, fmt.Errorf("%w: a master pings only masters and volume servers, not a %.100q", volume.ErrNotFound, kind)
 }

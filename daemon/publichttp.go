@@ -96,7 +96,7 @@ func signingKey(name, path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if b = bytes.TrimRight(b, "\r\n"); len(b) == 0 {
-		return nil, fmt.Errorf("%s: %s is empty; tokens would be signed with nothing", name, path)
+		return nil, fmt.Errorf("%s: %s is empty; anybody could sign tokens with an empty key", name, path)
 	}
 	return b, nil
 }

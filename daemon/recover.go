@@ -25,7 +25,7 @@ type Recovered struct {
 // their copies.
 func Recover(cfg config.Config, without []volume.NodeID) (Recovered, error) {
 	if !cfg.Has(cluster.RoleMaster) {
-		return Recovered{}, fmt.Errorf("this node is no master, by its configuration: recover on the host of one that is left")
+		return Recovered{}, fmt.Errorf("this node is not configured as a master: run recover on the host of a surviving master")
 	}
 	dir, err := openDataDir(cfg.Data)
 	if err != nil {

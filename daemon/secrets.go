@@ -35,7 +35,7 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		key  []byte
 	}{{"access.write_key", access.WriteKey}, {"access.read_key", access.ReadKey}} {
 		if why := guessable(k.key); why != "" {
-			notes = append(notes, fmt.Sprintf("%s can be guessed, and tokens be made with it: %s; make one with `head -c 32 /dev/urandom | base64`", k.name, why))
+			notes = append(notes, fmt.Sprintf("%s can be guessed, which would let anybody sign tokens: %s; generate a key with `head -c 32 /dev/urandom | base64`", k.name, why))
 		}
 	}
 	return notes, err
@@ -65,7 +65,7 @@ func guessable(key []byte) string {
 	}
 	for _, word := range wellKnown {
 		if strings.HasPrefix(string(bytes.ToLower(key)), word) {
-			return "it is an example of some document"
+			return "it looks like an example from documentation"
 		}
 	}
 	return ""

@@ -21,7 +21,7 @@ import (
 func (d *Daemon) openTracer() {
 	var err error
 	if d.tracer, err = trace.Open(d.dir.node, d.opts.Version, d.log); err != nil {
-		d.log.Warn("nothing is traced", "err", err)
+		d.log.Warn("tracing is off", "err", err)
 	}
 	d.open.push(func() error { return d.tracer.Close(ended) })
 }
@@ -80,7 +80,7 @@ func (d *Daemon) traced(next http.Handler, passedOn bool) http.Handler {
 	})
 }
 
-var errBrokenOff = errors.New("answer broken off")
+var errBrokenOff = errors.New("response interrupted")
 
 // methodOf returns the method if it is a standard one: clients may send anything.
 func methodOf(r *http.Request) string {

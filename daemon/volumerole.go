@@ -78,7 +78,7 @@ func (d *Daemon) openVolume() (err error) {
 		return err
 	}
 	if addr := d.cfg.PublicAddr(); addr != "" {
-		if v.public, err = d.listen(addr, "public port of the volume role that only reads"); err != nil {
+		if v.public, err = d.listen(addr, "read-only port of the volume role"); err != nil {
 			return err
 		}
 	}

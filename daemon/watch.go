@@ -127,7 +127,7 @@ func (d *Daemon) reload(again func() config.Config) {
 // notifyStopping tells systemd that the planned stop begins, and how long it may take, in
 // case TimeoutStopSec is shorter.
 func (d *Daemon) notifyStopping(within time.Duration) {
-	d.notify(fmt.Sprintf("%s\nSTATUS=stopping: hands over and finishes requests\nEXTEND_TIMEOUT_USEC=%d",
+	d.notify(fmt.Sprintf("%s\nSTATUS=stopping: handing over and finishing requests\nEXTEND_TIMEOUT_USEC=%d",
 		sd.SdNotifyStopping, (within + StopGrace + killAfter).Microseconds()))
 }
 

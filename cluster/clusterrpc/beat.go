@@ -107,7 +107,7 @@ func (c *Client) obey(ctx context.Context, cancel context.CancelCauseFunc, m Lea
 			}
 		case <-tick.C:
 			if time.Since(heard) > beatSilence {
-				cancel(fmt.Errorf("%w: master %s has said nothing for %v", volume.ErrUnavailable, m.ID, beatSilence))
+				cancel(fmt.Errorf("%w: master %s has sent nothing for %v", volume.ErrUnavailable, m.ID, beatSilence))
 			} else if c.opt.Hint != nil {
 				if h := c.opt.Hint(); h.ID != "" && h.ID != m.ID {
 					cancel(fmt.Errorf("%w: master %s leads now", volume.ErrNotLeader, h.ID))

@@ -104,7 +104,7 @@ func (c *Client) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 		return err
 	})
 	if err != nil {
-		return b, fmt.Errorf("take %d keys: %w", count, err)
+		return b, fmt.Errorf("reserve %d keys: %w", count, err)
 	}
 	return b, nil
 }

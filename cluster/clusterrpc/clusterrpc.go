@@ -157,7 +157,7 @@ func (p *piece) Frame() (header, payload []byte) {
 // Unframe implements rpcwire.Framed.
 func (p *piece) Unframe(b []byte) error {
 	if len(b) == 0 || b[0] > 1 {
-		return fmt.Errorf("%w: a piece of an answer without its first byte", volume.ErrBadRequest)
+		return fmt.Errorf("%w: a piece of a response lacks a valid first byte", volume.ErrBadRequest)
 	}
 	p.data, p.more = b[1:], b[0] == 1
 	return nil
@@ -233,7 +233,7 @@ func recvPieces(recv func() (*piece, error), v any, limit int) error {
 			return err
 		}
 		if len(b)+len(p.data) > limit {
-			return fmt.Errorf("%w: a message above %d bytes", volume.ErrTooLarge, limit)
+			return fmt.Errorf("%w: the message exceeds %d bytes", volume.ErrTooLarge, limit)
 		}
 		b, more = append(b, p.data...), p.more
 	}

@@ -44,7 +44,7 @@ func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.
 	masters := c.masters()
 	answers := make(chan located, len(masters))
 	leaderAsked := new(atomic.Bool)
-	best := located{err: errors.New("no master in sight")}
+	best := located{err: errors.New("no master is known")}
 	turn := time.NewTimer(0)
 	defer turn.Stop()
 	for asked, answered := 0, 0; answered < len(masters); {

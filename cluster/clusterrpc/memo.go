@@ -23,7 +23,7 @@ func (c *Client) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, 
 		return err
 	})
 	if errors.Is(err, rpcwire.ErrUnknownCall) {
-		return out, fmt.Errorf("%w: the leader is of an older version: upgrade all masters", volume.ErrUnavailable)
+		return out, fmt.Errorf("%w: the leader runs an older version: upgrade all masters", volume.ErrUnavailable)
 	}
 	return out, err
 }

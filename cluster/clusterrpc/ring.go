@@ -33,7 +33,7 @@ func (c *Client) HoldRing(ctx context.Context, m cluster.Node, held ring.Held) (
 		return err
 	})
 	if err != nil {
-		return holds, fmt.Errorf("tell master %s of lock rings: %w", m.ID, err)
+		return holds, fmt.Errorf("send the lock rings to master %s: %w", m.ID, err)
 	}
 	return holds, nil
 }

@@ -27,7 +27,7 @@ func TestRecoverAsksForConsentAndForAMaster(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.NewReplacer(`["master"]`, `["volume"]`, "[master]", "[volume]").Replace(text)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := runTool(t, newRecoverCommand(), "--config", file, "--yes"); exitCode(err) != exitError || !strings.Contains(err.Error(), "no master, by its configuration") {
+	if _, _, err := runTool(t, newRecoverCommand(), "--config", file, "--yes"); exitCode(err) != exitError || !strings.Contains(err.Error(), "not configured as a master") {
 		t.Errorf("a volume server: %v", err)
 	}
 }

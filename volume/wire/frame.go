@@ -89,7 +89,7 @@ func (f *Frame) Run(w *Answer, r *http.Request, handle func() error, refuse func
 		return
 	}
 	if r.Context().Err() == nil { // it was not the client who hung up
-		f.Log.Warn("answer broken off", "method", r.Method, "path", r.URL.Path, "err", err)
+		f.Log.Warn("response interrupted", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
 	panic(http.ErrAbortHandler) // which http.Server takes as the wish to cut the connection
 }

@@ -31,7 +31,7 @@ func TestFrame(t *testing.T) {
 		{"nothing", func(http.ResponseWriter) error { return nil }, 200, "", false, ""},
 		{"an error", func(http.ResponseWriter) error { return errors.New("x") }, 418, "refused: x", false, ""},
 		{"a panic", func(http.ResponseWriter) error { panic("y") }, 500, `{"error":"internal error"}`, false, "request panicked"},
-		{"an error half way", func(w http.ResponseWriter) error { half(w); return errors.New("x") }, 499, "half", true, "answer broken off"},
+		{"an error half way", func(w http.ResponseWriter) error { half(w); return errors.New("x") }, 499, "half", true, "response interrupted"},
 		{"a panic half way", func(w http.ResponseWriter) error { half(w); panic("y") }, 499, "half", true, "request panicked"},
 	} {
 		var log strings.Builder
