@@ -32,7 +32,7 @@ type Budget struct {
 
 	mu      sync.Mutex
 	total   int64         // 0 for no limit
-	wait    time.Duration // for how long a new upload waits
+	hold    time.Duration // how long a new upload may wait for memory
 	used    [2]int64      // by Source
 	begun   int           // uploads of clients that hold some
 	large   *Holding      // the one that needs over half
@@ -58,17 +58,17 @@ const (
 	FromNode          // with the whole length of the upload as its first piece
 )
 
-// NewBudget makes a budget of total bytes, 0 for no limit. A new upload waits for room for
-// that long, and then gets volume.ErrBusy.
-func NewBudget(total int64, wait time.Duration) *Budget {
-	return &Budget{total: total, wait: wait}
+// NewBudget makes a budget of total bytes, 0 for no limit. A new upload waits up to hold
+// (limits.hold) for memory, and then gets volume.ErrBusy.
+func NewBudget(total int64, hold time.Duration) *Budget {
+	return &Budget{total: total, hold: hold}
 }
 
 // Set changes what NewBudget was given. Uploads that have begun go on.
-func (b *Budget) Set(total int64, wait time.Duration) {
+func (b *Budget) Set(total int64, hold time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.total, b.wait = total, wait
+	b.total, b.hold = total, hold
 	b.settleLocked()
 }
 
@@ -205,19 +205,19 @@ func (h *Holding) ask(next, all, read int64) (int64, error) {
 	h.speed = float64(read) / max(since.Sub(h.began)-h.idle, 1).Seconds()
 	h.answer = make(chan int64, 1)
 	b.waiting = append(b.waiting, h)
-	wait := b.wait
+	hold := b.hold
 	b.settleLocked()
 	b.mu.Unlock()
-	n, err := h.await(begun, wait)
+	n, err := h.await(begun, hold)
 	h.idle += time.Since(since)
 	return n, err
 }
 
 // await waits for the answer. An upload that has begun waits until its client hangs up.
-func (h *Holding) await(begun bool, wait time.Duration) (n int64, err error) {
+func (h *Holding) await(begun bool, hold time.Duration) (n int64, err error) {
 	var late <-chan time.Time
 	if !begun && h.source == FromClient {
-		t := time.NewTimer(wait)
+		t := time.NewTimer(hold)
 		defer t.Stop()
 		late = t.C
 	}

@@ -16,7 +16,7 @@ import (
 // Safe for concurrent use.
 type Gate struct {
 	bytes atomic.Int64 // 0 for no limit
-	wait  atomic.Int64 // in nanoseconds
+	hold  atomic.Int64 // how long a request may wait, in nanoseconds
 	sent  *atomic.Int64
 
 	held atomic.Int64 // see Waiting
@@ -26,19 +26,19 @@ type Gate struct {
 	waiting atomic.Bool   // below is not nil; set under mu
 }
 
-// NewGate makes a gate for that many bytes, 0 for no limit. A request waits there for that
-// long.
-func NewGate(bytes int64, wait time.Duration, m *Metrics) *Gate {
+// NewGate makes a gate for that many bytes, 0 for no limit. A request waits there up to
+// hold (limits.hold).
+func NewGate(bytes int64, hold time.Duration, m *Metrics) *Gate {
 	g := &Gate{sent: &m.downloads}
-	g.Set(bytes, wait)
+	g.Set(bytes, hold)
 	return g
 }
 
 // Set changes what NewGate was given. Requests that wait already notice it when something
 // was sent.
-func (g *Gate) Set(bytes int64, wait time.Duration) {
+func (g *Gate) Set(bytes int64, hold time.Duration) {
 	g.bytes.Store(bytes)
-	g.wait.Store(int64(wait))
+	g.hold.Store(int64(hold))
 }
 
 // Waiting returns how many requests wait until less is being sent.
@@ -60,7 +60,7 @@ func (g *Gate) Enter(ctx context.Context) error {
 			return nil
 		}
 		if late == nil {
-			t := time.NewTimer(time.Duration(g.wait.Load()))
+			t := time.NewTimer(time.Duration(g.hold.Load()))
 			defer t.Stop()
 			late = t.C
 			g.held.Add(1)
