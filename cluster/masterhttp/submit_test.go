@@ -190,7 +190,7 @@ func TestALargePackedBodyIsStoredInChunks(t *testing.T) {
 	s.OnPut = func(_ context.Context, _ volume.Node, id volume.FileID) error { writes.add(id); return nil }
 	bomb := pack(t, noise(64*kib)+strings.Repeat("\x00", 16<<20))
 	w := s.do("POST", "/submit", bomb, "Content-Type", "a/b", "Content-Encoding", "gzip")
-	if got := text(t, w); w.Code != 413 || !strings.Contains(got, "send it plain") {
+	if got := text(t, w); w.Code != 413 || !strings.Contains(got, "send it uncompressed") {
 		t.Errorf("a body that unpacks to far too much: %d %s", w.Code, got)
 	}
 	if len(writes.ids) > (1<<20+100*len(bomb))/(32*kib)+1 {

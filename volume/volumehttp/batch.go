@@ -41,7 +41,7 @@ func (a *API) deleteBatch(x *exchange) error {
 	}
 	fids := q["fid"]
 	if len(fids) == 0 || len(fids) > batchMost {
-		return fmt.Errorf("%w: %d file ids to delete; name between 1 and %d, each by fid=", volume.ErrBadRequest, len(fids), batchMost)
+		return fmt.Errorf("%w: %d file ids to delete; send 1 to %d, each as a fid parameter", volume.ErrBadRequest, len(fids), batchMost)
 	}
 	targets := make([]target, len(fids))
 	for i, fid := range fids {
@@ -87,7 +87,7 @@ func batchQuery(x *exchange) (url.Values, error) {
 	x.r.Body = http.MaxBytesReader(x.ResponseWriter, x.r.Body, batchForm)
 	err := x.r.ParseForm()
 	if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
-		return nil, fmt.Errorf("%w: a form over %d bytes", volume.ErrTooLarge, batchForm)
+		return nil, fmt.Errorf("%w: the form exceeds %d bytes", volume.ErrTooLarge, batchForm)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: form: %w", volume.ErrBadRequest, err)

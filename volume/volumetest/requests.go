@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// MalformedRequests are those of Malformed for volumehttp, where only volume 1 is, with the
-// file 1,01deadbeef, and files may have 1000 bytes.
+// MalformedRequests are the Malformed cases for volumehttp. They assume only volume 1, with
+// the file 1,01deadbeef, and a limit of 1000 bytes per file.
 var MalformedRequests = []Malformed{
 	{Status: 400, Text: "file id", Requests: []string{"PUT /1 | x", "PUT /1x | x", "DELETE /12", "POST /1.jpg | x", "PUT /1;01deadbeef | x"}},
 	{Status: 400, Text: "volume id", Requests: []string{"PUT /0,01deadbeef | x", "PUT /00,01deadbeef | x", "PUT /4294967296,01deadbeef | x", "PUT /99999999999999999999,01deadbeef | x",
@@ -24,7 +24,7 @@ var MalformedRequests = []Malformed{
 	{Status: 400, Text: "file ids to delete", Requests: []string{"POST /delete", "POST /delete | fid=1,01deadbeef", "DELETE /delete?id=1,01deadbeef", "POST /delete?fid=1,01deadbeef" + strings.Repeat("&fid=1,01deadbeef", 1000)}},
 	{Status: 400, Text: "fid \\\"", Requests: []string{"POST /delete?fid=", "POST /delete?fid=x", "POST /delete?fid=1,01deadbeef&fid=1", "DELETE /delete?fid=1/01deadbeef", "POST /delete | fid=1,zz | Content-Type: application/x-www-form-urlencoded"}},
 	{Status: 400, Text: "invalid URL escape", Requests: []string{"POST /delete?fid=%zz", "POST /delete | fid=%zz | Content-Type: application/x-www-form-urlencoded"}},
-	{Status: 413, Text: "a form over", Requests: []string{"POST /delete | fid=1,01deadbeef&x=" + strings.Repeat("y", 65<<10) + " | Content-Type: application/x-www-form-urlencoded"}},
+	{Status: 413, Text: "the form exceeds", Requests: []string{"POST /delete | fid=1,01deadbeef&x=" + strings.Repeat("y", 65<<10) + " | Content-Type: application/x-www-form-urlencoded"}},
 	{Status: 400, Text: "unsupported method", Requests: []string{"PATCH /1,01deadbeef | x", "BREW /1,01deadbeef", "LINK /x", "PROPFIND /1,01deadbeef", "get /1,01deadbeef", "TRACE /1,01deadbeef"}},
 	{Status: 400, Text: "query", Requests: []string{"PUT /1,02deadbeef?a=%zz | x", "PUT /1,02deadbeef?% | x", "PUT /1,02deadbeef?a;b | x", "DELETE /1,01deadbeef?%%", "PUT /1,02deadbeef?ttl=5m;ts=3 | x"}},
 	{Status: 400, Text: "ttl", Requests: []string{"PUT /1,02deadbeef?ttl=x | x", "PUT /1,02deadbeef?ttl=-5m | x", "PUT /1,02deadbeef?ttl=5s | x", "PUT /1,02deadbeef?ttl=m | x", "PUT /1,02deadbeef?ttl=256y | x",
@@ -36,9 +36,9 @@ var MalformedRequests = []Malformed{
 	{Status: 400, Text: "EOF", Requests: []string{form(""), form("x"), form("--c\r\n\r\nx\r\n--c--"), form("--b\r\nContent-Disposition: form-data; filename=a\r\n\r\nx")}},
 	{Status: 400, Text: "no file in the form", Requests: []string{form("--b\r\n"), form("--b--"), form("--b\r\nContent-Disposition: form-data"), form("--b" + part("", "") + "\r\n--b--"),
 		form("--b\r\nContent-Disposition: form-data; name=a\r\n\r\nfield\r\n--b" + part("", "") + "\r\n--b--")}},
-	{Status: 400, Text: "one file a request", Requests: []string{form("--b" + part("a", "1") + "\r\n--b" + part("b", "2") + "\r\n--b--"), form("--b" + part("a", "") + "\r\n--b" + part("", "2") + "\r\n--b--"),
+	{Status: 400, Text: "one file per request", Requests: []string{form("--b" + part("a", "1") + "\r\n--b" + part("b", "2") + "\r\n--b--"), form("--b" + part("a", "") + "\r\n--b" + part("", "2") + "\r\n--b--"),
 		"PUT" + strings.TrimPrefix(form("--b"+part("a", "1")+"\r\n--b"+part("b", "")), "POST")}},
-	{Status: 400, Text: "a part of a file is not stored", Requests: []string{"PUT /1,02deadbeef | x | Content-Range: bytes 0-0/5", form("--b"+part("a", "1")+"\r\n--b--") + " | Content-Range: bytes 0-0/5"}},
+	{Status: 400, Text: "partial uploads are not supported", Requests: []string{"PUT /1,02deadbeef | x | Content-Range: bytes 0-0/5", form("--b"+part("a", "1")+"\r\n--b--") + " | Content-Range: bytes 0-0/5"}},
 	{Status: 400, Text: "malformed MIME header", Requests: []string{form("--b\r\nno colon\r\n\r\nx\r\n--b--"), form("--b\r\n: x\r\n\r\nx\r\n--b--")}},
 	{Status: 400, Text: "bad request", Requests: []string{form("--b\r\n" + strings.Repeat("X: y\r\n", 20_000) + "\r\nx\r\n--b--"), "POST /1,02deadbeef | x | Content-Type: multipart/form-data; boundary=" + strings.Repeat("b", 100),
 		form(strings.Repeat("--b\r\nContent-Disposition: form-data; name=a\r\n\r\n\r\n", 1100))}},
@@ -56,7 +56,7 @@ var MalformedRequests = []Malformed{
 	{Status: 409, Text: "already exists", Requests: []string{"PUT /1,01deadbeef?create=true | other"}},
 	{Status: 413, Text: "over the limited 1000 bytes", Requests: []string{"PUT /1,02deadbeef | " + strings.Repeat("x", 1001), form("--b\r\nContent-Disposition: form-data; filename=a\r\n\r\n" + strings.Repeat("x", 1001) + "\r\n--b--"),
 		"POST /1,02deadbeef | " + strings.Repeat("x", 1001) + " | Content-Type: a/b"}},
-	{Status: 413, Text: "when unpacked", Requests: []string{"PUT /1,02deadbeef | " + Gzipped(strings.Repeat("x", 5000)) + " | Content-Encoding: gzip"}},
+	{Status: 413, Text: "when decompressed", Requests: []string{"PUT /1,02deadbeef | " + Gzipped(strings.Repeat("x", 5000)) + " | Content-Encoding: gzip"}},
 	{Status: 500, Text: "volume not found", Requests: []string{"PUT /2,01deadbeef | x", "POST /4294967295,01deadbeef | x | Content-Type: a/b"}},
 	{Status: 500, Text: "cookie", Requests: []string{"PUT /1,01deadbeee | x", "PUT /1/0100000000/n | x"}},
 	{Status: 416, Text: "invalid range", Requests: []string{"GET /1,01deadbeef || Range: bytes=7-", "GET /1,01deadbeef || Range: bytes=5-2", "GET /1,01deadbeef || Range: bytes=a-b", "GET /1,01deadbeef || Range: bytes=1",
@@ -75,7 +75,7 @@ func form(body string) string {
 	return "POST /1,02deadbeef | " + body + " | Content-Type: multipart/form-data; boundary=b"
 }
 
-// OddRequests are where fuzzing begins, written as those of Malformed.
+// OddRequests seed the fuzzing of requests, in the form of Malformed.
 var OddRequests = []string{
 	`GET /1,01deadbeef.jpg?dl=1&response-expires=x || Range: bytes=1-2,4- | If-None-Match: "a", W/"b"`,
 	"HEAD /1/01deadbeef/n.txt || If-None-Match: *",
@@ -95,7 +95,7 @@ var OddRequests = []string{
 	"GET /1,01deadbeef?jwt=a.b.c || Range: bytes=4-2 | Accept-Encoding: gzip, br",
 }
 
-// Gzipped packs s.
+// Gzipped compresses s.
 func Gzipped(s string) string {
 	var b bytes.Buffer
 	zw := gzip.NewWriter(&b)

@@ -21,7 +21,7 @@ import (
 // only callers from loopback may destroy data. Its fields do not change while it is used.
 type Access struct {
 	WriteKey, ReadKey   []byte         // sign the tokens for writes and deletes, and for reads; without a key no tokens are needed
-	WriteLife, ReadLife time.Duration  // of tokens given out; 0 is for ever
+	WriteLife, ReadLife time.Duration  // of tokens given out; 0 is forever
 	Allow               []netip.Prefix // who may write at a volume server, and ask a master; everybody if empty
 	Admin               []netip.Prefix // who may destroy data, besides loopback
 	Monitor             []netip.Prefix // who else may see the state of the cluster; everybody if empty
@@ -33,11 +33,11 @@ type Access struct {
 // has this id.
 const AdminFileID = "*"
 
-// ErrWrongToken is the one error for every refused token, so that probing tells nothing.
+// ErrWrongToken is the one error for every refused token, so that probing reveals nothing.
 // It is volume.ErrUnauthorized.
-var ErrWrongToken = fmt.Errorf("%w: wrong jwt: this needs a token of its file, as /dir/assign and /dir/lookup?fileId= give in the header Authorization, that is not over", volume.ErrUnauthorized)
+var ErrWrongToken = fmt.Errorf("%w: wrong jwt: the request needs an unexpired token for this file; /dir/assign and /dir/lookup?fileId= return one in the Authorization header", volume.ErrUnauthorized)
 
-// claims are what SeaweedFS's tokens say, and for how many files they are.
+// claims are the claims of SeaweedFS's tokens, plus the range of files that a token covers.
 type claims struct {
 	FileID string `json:"fid"` // without _N
 	jwt.RegisteredClaims
@@ -182,7 +182,7 @@ func (a *Access) CheckChunks(r *http.Request, m Manifest) error {
 	}
 	for _, c := range m.Chunks {
 		if !rights.Cover(c.FileID) {
-			return fmt.Errorf("%w: chunk manifest: no token for %.64s: send one for each chunk by jwt=, or have this address in access.allow", volume.ErrUnauthorized, c.FileID)
+			return fmt.Errorf("%w: chunk manifest: no token for %.64s: send one for each chunk in a jwt parameter, or add this address to access.allow", volume.ErrUnauthorized, c.FileID)
 		}
 	}
 	return nil
@@ -213,7 +213,7 @@ func (a *Access) CheckAdmin(r *http.Request) error {
 		return nil
 	}
 	if addr := caller(r); !a.Administers(addr) {
-		return fmt.Errorf("%w: %s may not call %s: it is for %saddresses in access.admin, and for tokens of file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopback(), AdminFileID)
+		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopback(), AdminFileID)
 	}
 	return a.checkHost(r)
 }
@@ -238,7 +238,7 @@ func (a *Access) CheckMonitor(r *http.Request) error {
 	return fmt.Errorf("%w: this address is not in access.monitor", volume.ErrUnauthorized)
 }
 
-// Monitored is h for callers that CheckMonitor accepts.
+// Monitored restricts h to callers that CheckMonitor accepts.
 func (a *Access) Monitored(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := a.CheckMonitor(r); err != nil {
@@ -266,12 +266,12 @@ func (a *Access) bearsAdmin(r *http.Request) bool {
 	return len(a.WriteKey) > 0 && a.Check(r, AdminFileID, true) == nil
 }
 
-// loopback is the part of CheckAdmin's error on calls from loopback.
+// loopback returns the words in CheckAdmin's error that mention loopback, if it is trusted.
 func (a *Access) loopback() string {
 	if a.Proxied {
 		return ""
 	}
-	return "loopback, for "
+	return "loopback, "
 }
 
 // caller returns the address at the other end of the connection. If that is not an IP

@@ -17,7 +17,7 @@ const (
 	formSlack = 1 << 20
 )
 
-// file is the file in a body, with what the body says of it. Its content is read
+// file is the file in a request body, with its metadata. Its content is read
 // from a Reader, in one piece or in several.
 type file struct {
 	from   io.Reader // nil: all of it is in data
@@ -25,17 +25,17 @@ type file struct {
 	data   []byte
 	name   string
 	mime   string
-	gzip   bool   // the client says that it is packed
+	gzip   bool   // the client says that it is compressed
 	coding string // other codings, which readers have to undo; see codings
 	inForm bool   // else the whole body is the file
 	form   *form  // nil if nothing is left to be read of one
 
 	md5   string // as sent
-	plain checks // of the content, unpacked if the client packed it
+	plain checks // of the content, decompressed if the client compressed it
 	sent  checks // of the content as it was sent
 }
 
-// IsForm reports whether the file of r is in a form. As in the reference, a POST without a
+// IsForm reports whether the file of r is in a form. As in SeaweedFS, a POST without a
 // type counts as one.
 func IsForm(r *http.Request) bool {
 	ct := first(r.Header[headerType])
@@ -90,7 +90,7 @@ func openRaw(r *http.Request, o UploadOptions) (f file) {
 	if f.name = dispositionName(first(r.Header["Content-Disposition"])); f.name == "" {
 		f.name = o.Name
 	}
-	if f.mime != OctetStream { // that is kept whatever the name, as the reference does
+	if f.mime != OctetStream { // that is kept whatever the name, as SeaweedFS does
 		f.mime = TypeOf(f.mime, f.name, o.TypeName)
 	}
 	f.from, f.expect = r.Body, r.ContentLength
@@ -147,7 +147,7 @@ func baseName(name string) string {
 	return name
 }
 
-// readUpTo reads all of r into one buffer, which grows as bytes arrive and room allows.
+// readUpTo reads all of r into one buffer, which grows as bytes arrive and the budget allows.
 // frame is that buffer, unless it is small. expect is how many bytes there are likely to
 // be at most, -1 if not known. More than limit is volume.ErrTooLarge.
 func readUpTo(r io.Reader, expect, limit int64, room *Holding) (buf []byte, frame *needle.Frame, err error) {

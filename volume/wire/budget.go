@@ -18,9 +18,9 @@ import (
 //
 // A quarter is reserved for other nodes. Without that two nodes could wait for each other,
 // as each forwards writes of its clients to the other. Half of the rest is given out step
-// by step to any upload. Beyond that, an upload only gets room for all that it still
-// needs, so that it will finish and free it. An upload of unknown length cannot promise
-// that: if all wait for one another, the slowest is ended.
+// by step to any upload. Beyond that, an upload gets memory only if all that it still
+// needs is available, so that it can finish and free it. An upload of unknown length cannot
+// promise that: if all wait for one another, the slowest is aborted.
 //
 // An upload that needs over half of the budget is charged half of it, and only one such
 // runs at a time. Safe for concurrent use.
@@ -34,15 +34,15 @@ type Budget struct {
 	total   int64         // 0 for no limit
 	hold    time.Duration // how long a new upload may wait for memory
 	used    [2]int64      // by Source
-	begun   int           // uploads of clients that hold some
+	begun   int           // uploads of clients that hold memory
 	large   *Holding      // the one that needs over half
-	waiting []*Holding    // in the order in which they came to wait
+	waiting []*Holding    // longest waiting first
 
-	garbage    int64 // bytes of buffers given up since Collect was last called
+	garbage    int64 // bytes of buffers released since Collect was last called
 	collecting bool
 }
 
-// Waiting is how many uploads wait for room.
+// Waiting is how many uploads wait for memory.
 func (b *Budget) Waiting() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -80,7 +80,7 @@ const (
 	firstPiece = 64 << 10
 )
 
-// Holding is the room that one upload has; nil is for no limit. It is used by one
+// Holding is one upload's share of the budget; nil means no limit. It is used by one
 // goroutine.
 type Holding struct {
 	budget  *Budget
@@ -88,19 +88,19 @@ type Holding struct {
 	source  Source
 	metrics *Metrics // nil for none
 	began   time.Time
-	idle    time.Duration // for which it waited for room
+	idle    time.Duration // time spent waiting for memory
 	kept    int64         // bytes that stay in memory in addition to the buffer
 	frame   *needle.Frame // the buffer; nil for a small one
 
 	// Guarded by budget.mu.
 	held   int64
-	next   int64      // while it waits: bytes of the buffer that it wants at least,
-	all    int64      // and to be sure that it can end
-	speed  float64    // of its bytes, a second, when it came to wait
+	next   int64      // while it waits: the smallest buffer that lets it continue, in bytes
+	all    int64      // while it waits: the buffer that lets it finish
+	speed  float64    // bytes received per second, up to when it began to wait
 	answer chan int64 // size of the buffer that it may have; 0: the upload has to end
 }
 
-// Admit waits until there is room for the first piece of the body of r. most is how many
+// Admit waits until there is memory for the first piece of the body of r. most is how many
 // bytes of the body are in memory at a time. The caller calls End.
 func (b *Budget) Admit(r *http.Request, most int64, m *Metrics) (*Holding, error) {
 	first, all := int64(firstPiece), int64(firstPiece)
@@ -111,7 +111,7 @@ func (b *Budget) Admit(r *http.Request, most int64, m *Metrics) (*Holding, error
 	return b.begin(r.Context(), FromClient, first, all, m)
 }
 
-// AdmitWhole waits until there is room for all n bytes of an upload that another node
+// AdmitWhole waits until there is memory for all n bytes of an upload that another node
 // forwards.
 func (b *Budget) AdmitWhole(ctx context.Context, n int64) (*Holding, error) {
 	return b.begin(ctx, FromNode, n+1, n+1, nil)
@@ -125,7 +125,7 @@ func (b *Budget) begin(ctx context.Context, from Source, first, all int64, m *Me
 	return h, nil
 }
 
-// Grow waits until there is room for a buffer of next bytes or of all bytes, and returns
+// Grow waits until there is memory for a buffer of next bytes or of all bytes, and returns
 // which. all is enough for the rest of the upload, if that is known, and else the same as
 // next. read is how many bytes have arrived so far. An error is volume.ErrBusy, or that of
 // the upload's context.
@@ -213,7 +213,8 @@ func (h *Holding) ask(next, all, read int64) (int64, error) {
 	return n, err
 }
 
-// await waits for the answer. An upload that has begun waits until its client hangs up.
+// await waits for the budget's decision. An upload that has begun waits until its client
+// hangs up.
 func (h *Holding) await(begun bool, hold time.Duration) (n int64, err error) {
 	var late <-chan time.Time
 	if !begun && h.source == FromClient {
@@ -224,7 +225,7 @@ func (h *Holding) await(begun bool, hold time.Duration) (n int64, err error) {
 	select {
 	case n = <-h.answer:
 	case <-late:
-		n, err = h.leave(), fmt.Errorf("%w: no room in memory for another upload", volume.ErrBusy)
+		n, err = h.leave(), fmt.Errorf("%w: not enough memory for another upload", volume.ErrBusy)
 	case <-h.ctx.Done():
 		n, err = h.leave(), h.ctx.Err()
 	}
@@ -232,12 +233,12 @@ func (h *Holding) await(begun bool, hold time.Duration) (n int64, err error) {
 		return n, nil
 	}
 	if err == nil {
-		err = fmt.Errorf("%w: uploads waited for one another, and this was the slowest", volume.ErrBusy)
+		err = fmt.Errorf("%w: all uploads were waiting for memory, so the slowest was aborted", volume.ErrBusy)
 	}
 	return 0, err
 }
 
-// leave ends the wait. An answer that came meanwhile counts.
+// leave ends the wait. A decision that came meanwhile counts.
 func (h *Holding) leave() int64 {
 	b := h.budget
 	b.mu.Lock()
@@ -302,7 +303,7 @@ func (b *Budget) discardLocked(n int64) {
 
 func (b *Budget) litteredLocked() bool { return b.total > 0 && b.garbage >= b.total/8 }
 
-// grantLocked gives h what it asks for if there is room, and returns the length of its
+// grantLocked gives h what it asks for if memory is free, and returns the length of its
 // buffer; 0 if there is none.
 func (b *Budget) grantLocked(h *Holding) int64 {
 	for _, n := range []int64{h.next, h.all} {
@@ -324,7 +325,7 @@ func (b *Budget) grantLocked(h *Holding) int64 {
 	return 0
 }
 
-// freeLocked reports whether there is room for more bytes, which are a step of an
+// freeLocked reports whether the budget allows more bytes, which are a step of an
 // upload or all that it still needs.
 func (b *Budget) freeLocked(from Source, more int64, step bool) bool {
 	nodes, clients := b.used[FromNode], b.used[FromClient]
@@ -357,7 +358,7 @@ func (b *Budget) queuedLocked(from Source) bool {
 	return slices.ContainsFunc(b.waiting, func(h *Holding) bool { return h.source == from })
 }
 
-// settleLocked lets waiting uploads go on for which there is room. Those that have begun
+// settleLocked resumes the waiting uploads that now fit. Those that have begun
 // come first, and may overtake each other. New ones keep their order. New ones of clients
 // only start when none that has begun is waiting.
 func (b *Budget) settleLocked() {

@@ -101,7 +101,7 @@ func newChecks(h http.Header) (cs checks, err error) {
 			text, closed := strings.CutSuffix(text, ":")
 			sum, err := base64.StdEncoding.DecodeString(text)
 			if !ok || !closed || err != nil || len(sum) != d.New().Size() {
-				return nil, badRequest("%s: %s=%.128s is not the base64 of %d bytes between colons", header, name, value, d.New().Size())
+				return nil, badRequest("%s: %s=%.128s must be %d bytes in base64, between colons", header, name, value, d.New().Size())
 			}
 			cs = append(cs, check{header, name + "=" + value, sum, d.New()})
 		}
@@ -116,7 +116,7 @@ func (cs *checks) addMD5(text string) error {
 	}
 	sum, err := base64.StdEncoding.DecodeString(text)
 	if err != nil || len(sum) != md5.Size {
-		return badRequest("Content-MD5: %.64s is not the base64 of %d bytes", text, md5.Size)
+		return badRequest("Content-MD5: %.64s must be %d bytes in base64", text, md5.Size)
 	}
 	*cs = append(*cs, check{"Content-MD5", text, sum, md5.New()})
 	return nil

@@ -42,7 +42,7 @@ var statuses = []struct {
 	{context.Canceled, StatusClientGone},
 }
 
-// StatusClientGone is for a client that hung up before its answer. Nobody reads
+// StatusClientGone is for a client that hung up before its response. Nobody reads
 // it; it keeps such requests apart from failures in metrics and logs.
 const StatusClientGone = 499
 
@@ -65,8 +65,8 @@ func Status(err error) (status int, known bool) {
 	return http.StatusInternalServerError, false
 }
 
-// Error answers err in JSON with the status of the table and returns that
-// status. What the table does not know is logged, since its text is not sent.
+// Error sends err as JSON with its status from the table, and returns that status. An
+// error that is not in the table is logged, since its text is not sent.
 func Error(w http.ResponseWriter, r *http.Request, log *slog.Logger, err error) int {
 	status, known := Status(err)
 	text := err.Error()
@@ -78,7 +78,7 @@ func Error(w http.ResponseWriter, r *http.Request, log *slog.Logger, err error) 
 	return status
 }
 
-// ErrorStatus answers a status and a text that the caller chose.
+// ErrorStatus sends a status and a text that the caller chose.
 func ErrorStatus(w http.ResponseWriter, r *http.Request, status int, text string) {
 	RetryLater(w.Header(), status)
 	JSON(w, r, status, ErrorBody{text})

@@ -97,7 +97,7 @@ func (fm *form) next() (part *multipart.Part, content io.Reader, isFile bool, er
 		}
 		fm.unused = true
 	}
-	return nil, nil, false, badRequest("the form has over %d parts", maxParts)
+	return nil, nil, false, badRequest("the form has more than %d parts", maxParts)
 }
 
 // saysFileName reports whether a part is a file, as it has a file name. That may be empty,
@@ -133,7 +133,7 @@ func (fm *form) end() error {
 			return err
 		}
 		if isFile {
-			return badRequest("there are several files in the form; send one file a request")
+			return badRequest("there are several files in the form; send one file per request")
 		}
 	}
 	if len(fm.digest) > 0 {

@@ -71,7 +71,7 @@ func (g *Gate) Enter(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-late:
-			return fmt.Errorf("%w: downloads under way have reached the limit of %d bytes", volume.ErrBusy, g.bytes.Load())
+			return fmt.Errorf("%w: downloads in progress have reached the limit of %d bytes", volume.ErrBusy, g.bytes.Load())
 		}
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 )
 
 // Any web page can make a browser send requests, if only for an image. They come from the
-// address, and with the cookies, of the person who looks at the page. This file tells them
-// from requests that somebody means, by headers that only browsers send.
+// address, and with the cookies, of the person who looks at the page. This file distinguishes
+// them from intended requests, by headers that only browsers send.
 
 // CheckPage refuses a request to store or delete files that a browser sends for a page
 // that is neither from this node nor in o. The error is volume.ErrUnauthorized.
@@ -21,7 +21,7 @@ func (o Origins) CheckPage(r *http.Request) error {
 	if ownSite(site) || page == "" && site == "" || page != "" && (slices.Contains(o, page) || sameHost(page, r.Host)) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s is not for this web page: its origin %.100q is not in access.origins", volume.ErrUnauthorized, r.URL.Path, page)
+	return fmt.Errorf("%w: this web page may not call %s: its origin %.100q is not in access.origins", volume.ErrUnauthorized, r.URL.Path, page)
 }
 
 // checkSite refuses a request that a browser sends for a page of another site, or without
@@ -34,7 +34,7 @@ func (a *Access) checkSite(r *http.Request) error {
 	case ownSite(site), site == "" && sameHost(page, r.Host):
 		return a.checkHost(r)
 	}
-	return fmt.Errorf("%w: %s is not for web pages, nor for a browser that does not say whose page asks. In a terminal: %s",
+	return fmt.Errorf("%w: a browser may call %s only from a page of this node, and must send Origin or Sec-Fetch-Site. In a terminal, use: %s",
 		volume.ErrUnauthorized, r.URL.Path, curlLine(r))
 }
 
@@ -45,7 +45,7 @@ func (a *Access) checkHost(r *http.Request) error {
 	if r.TLS != nil || a.named(r.Host) { // a browser has seen a certificate for the name
 		return nil
 	}
-	return fmt.Errorf("%w: %.100q is no name of this node for %s: call it by its address, or put the name into access.names",
+	return fmt.Errorf("%w: %.100q is not a known name of this node, and %s needs one: use the node's address, or add the name to access.names",
 		volume.ErrUnauthorized, r.Host, r.URL.Path)
 }
 
@@ -83,7 +83,7 @@ func (a *Access) named(host string) bool {
 }
 
 // curlLine returns the same request as a command for a terminal. It can be copied out of
-// the answer: it has no &, which JSON escapes, and no quotes of the client's.
+// the response: it has no &, which JSON escapes, and no quotes of the client's.
 func curlLine(r *http.Request) string {
 	scheme, line := "http", "curl"
 	if r.TLS != nil {

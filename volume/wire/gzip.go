@@ -13,9 +13,9 @@ import (
 	"weedd/volume"
 )
 
-// codings reads Content-Encoding. This server unpacks gzip for clients that do not accept
-// it. Any other coding is kept with the file, and readers have to undo it. A value that is
-// not a coding, such as a character set, is ignored.
+// codings reads Content-Encoding. This server decompresses gzip for clients that do not
+// accept it. Any other coding is kept with the file, and readers have to undo it. A value
+// that is not a coding, such as a character set, is ignored.
 func codings(field string) (gzip bool, other string) {
 	var list []string
 	for c := range strings.SplitSeq(strings.ToLower(field), ",") {
@@ -54,7 +54,7 @@ var packers = sync.Pool{New: func() any {
 // memory.
 var packing = make(chan struct{}, runtime.GOMAXPROCS(0))
 
-// compress packs data if their type is worth it, or if they look like text and have no
+// compress gzips data if its type is worth it, or if it looks like text and has no
 // type. It returns nil unless the result is shorter than nine tenths of data.
 func compress(data []byte, mime string) []byte {
 	room := len(data) * 9 / 10
@@ -83,8 +83,8 @@ func compress(data []byte, mime string) []byte {
 }
 
 // shrinks reports whether content of a type is worth compressing: text in one
-// form or another, and plain sound. Pictures, JSON and archives are not packed,
-// as in the reference.
+// form or another, and plain sound. Pictures, JSON and archives are not compressed,
+// as in SeaweedFS.
 func shrinks(mime string) bool {
 	mime, _, _ = strings.Cut(mime, ";")
 	mime = strings.TrimSpace(mime)
@@ -115,11 +115,11 @@ func (b *bounded) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// mostUnpacked is how many times its length a content may unpack to, beyond the first MiB.
-// Without a limit a few MiB could fill a disk.
+// mostUnpacked is how many times its length a content may decompress to, beyond the first
+// MiB. Without a limit a few MiB could fill a disk.
 const mostUnpacked = 100
 
-// unpacker reads what a gzip stream unpacks to. If that is far too much the error is
+// unpacker decompresses a gzip stream. If the output exceeds mostUnpacked, the error is
 // volume.ErrTooLarge.
 type unpacker struct {
 	zr     *gzip.Reader
@@ -138,7 +138,7 @@ func newUnpacker(from io.Reader) (io.Reader, error) {
 func (u *unpacker) Read(b []byte) (int, error) {
 	n, err := u.zr.Read(b)
 	if u.plain += int64(n); u.plain > 1<<20+mostUnpacked*u.packed.n {
-		return n, fmt.Errorf("%w: the content unpacks to over %d times its length; send it plain", volume.ErrTooLarge, mostUnpacked)
+		return n, fmt.Errorf("%w: the content decompresses to more than %d times its length; send it uncompressed", volume.ErrTooLarge, mostUnpacked)
 	}
 	return n, err
 }

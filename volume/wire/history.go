@@ -15,7 +15,7 @@ const (
 	HistoryLength = 12 * time.Hour
 )
 
-// History is what clients asked of this node in the last hours, in memory: 600 bytes for
+// History counts the client requests to this node in the last hours, in memory: 600 bytes for
 // each step with requests, below 3 MB in all. Safe for concurrent use.
 //
 // A client's request counts once in the cluster, at the node that answers it. Requests
@@ -36,7 +36,7 @@ const (
 	counted // how many there are
 )
 
-// counts is one step.
+// counts holds the counters of one step.
 type counts struct {
 	step            int64
 	took            [counted][latencies]atomic.Uint32
@@ -99,7 +99,7 @@ func (h *History) at(step int64) *counts {
 	return c
 }
 
-// HistoryPoint is what clients asked of a node, or of several, in some time.
+// HistoryPoint sums up the client requests to one or more nodes in one interval.
 type HistoryPoint struct {
 	Reads   Latencies `json:"reads,omitempty"`
 	Writes  Latencies `json:"writes,omitempty"`

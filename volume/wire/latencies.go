@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Latencies counts requests by how long they took, in buckets of which two double the
-// time. Those of several nodes can be added up, and tell the percentiles of all requests.
+// Latencies is a histogram of request durations, with two buckets per doubling. The
+// histograms of several nodes can be added up to get the percentiles of all requests.
 type Latencies []int64
 
 const (

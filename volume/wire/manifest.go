@@ -16,14 +16,14 @@ import (
 // MaxManifest is the largest chunk manifest, in bytes of JSON.
 const MaxManifest = 16 << 20
 
-// Manifest is a file that is kept in chunks, each a file of its own. It is stored
+// Manifest describes a file that is kept in chunks, each a file of its own. It is stored
 // as JSON, in a needle with needle.FlagManifest.
 type Manifest struct {
 	Name   string  `json:"name,omitempty"`
 	Mime   string  `json:"mime,omitempty"`
 	Size   int64   `json:"size,omitempty"`   // as the writer says; see Length
 	Chunks []Chunk `json:"chunks"`           // sorted by offset
-	SHA256 []byte  `json:"sha256,omitempty"` // of the whole file, if the writer knew it; not of the reference
+	SHA256 []byte  `json:"sha256,omitempty"` // of the whole file, if the writer knew it; not in SeaweedFS
 }
 
 // Chunk is one piece of a file.
@@ -37,7 +37,7 @@ type Chunk struct {
 // see Check. Errors are volume.ErrBadRequest.
 func ParseManifest(data []byte) (m Manifest, err error) {
 	if len(data) > MaxManifest {
-		return m, badRequest("chunk manifest: over %d bytes", MaxManifest)
+		return m, badRequest("chunk manifest: more than %d bytes", MaxManifest)
 	}
 	if err := json.Unmarshal(data, &m); err != nil {
 		return m, badRequest("chunk manifest: %v", err)
@@ -56,7 +56,7 @@ func (m Manifest) Check() error {
 			return fmt.Errorf("chunk manifest: %w", err)
 		}
 		if c.Offset != end || c.Size < 0 || c.Size > math.MaxInt64-end {
-			return badRequest("chunk manifest: the chunk %.64s is at %d with %d bytes, and those before it end at %d", c.FileID, c.Offset, c.Size, end)
+			return badRequest("chunk manifest: chunk %.64s has offset %d and size %d, but the previous chunks end at %d", c.FileID, c.Offset, c.Size, end)
 		}
 		end += c.Size
 	}

@@ -53,13 +53,13 @@ func NewMetrics(api string, has ...Kind) *Metrics {
 		return prometheus.NewDesc(name, help, by, labels)
 	}
 	m := &Metrics{
-		received: desc("weedd_received_bytes_total", "Bytes of the bodies of requests.", "kind"),
-		sent:     desc("weedd_sent_bytes_total", "Bytes of the bodies of answers.", "kind"),
+		received: desc("weedd_received_bytes_total", "Bytes received in request bodies.", "kind"),
+		sent:     desc("weedd_sent_bytes_total", "Bytes sent in response bodies.", "kind"),
 	}
 	m.byMethod.requests = desc("weedd_http_requests_total", "Requests answered, by method and status.", "method", "code")
-	m.byMethod.seconds = desc("weedd_http_request_seconds", "Time from the first line of a request to the end of its answer.", "method")
-	m.byKind.requests = desc("weedd_requests_total", "Requests answered, by what they wanted and status.", "kind", "code")
-	m.byKind.seconds = desc("weedd_request_duration_seconds", "Time from the first line of a request to the end of its answer, by what it wanted.", "kind")
+	m.byMethod.seconds = desc("weedd_http_request_seconds", "Time from the first line of a request to the end of its response.", "method")
+	m.byKind.requests = desc("weedd_requests_total", "Requests answered, by kind and status.", "kind", "code")
+	m.byKind.seconds = desc("weedd_request_duration_seconds", "Time from the first line of a request to the end of its response, by kind.", "kind")
 	for _, kind := range append(has, Other) {
 		m.has[kind] = true
 	}
@@ -67,9 +67,9 @@ func NewMetrics(api string, has ...Kind) *Metrics {
 		opts := prometheus.GaugeOpts{Name: name, ConstLabels: labels, Help: help}
 		m.gauges = append(m.gauges, prometheus.NewGaugeFunc(opts, func() float64 { return float64(n.Load()) }))
 	}
-	gauge(&m.running, "weedd_http_requests_running", "Requests being answered.")
-	gauge(&m.uploads, "weedd_http_upload_bytes_running", "Bytes of memory set aside for uploads being received or stored.")
-	gauge(&m.downloads, "weedd_http_download_bytes_running", "Bytes of files held here that are being sent.")
+	gauge(&m.running, "weedd_http_requests_running", "Requests in progress.")
+	gauge(&m.uploads, "weedd_http_upload_bytes_running", "Bytes of memory reserved for uploads being received or stored.")
+	gauge(&m.downloads, "weedd_http_download_bytes_running", "Bytes of this node's files that are being sent.")
 	return m
 }
 

@@ -73,7 +73,7 @@ func isTypeName(s string) bool {
 
 // typeByName returns the media type for the extension of a file name, "" for none or an
 // unknown one. The table is ours and fixed: that of the host differs from machine to
-// machine, and so would answers.
+// machine, and so would responses.
 func typeByName(name string) string {
 	dot := strings.LastIndexByte(name, '.')
 	if dot < 0 {

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Origins are the web pages, as "https://example.org", that browsers may let use an API
+// Origins lists the origins, such as "https://example.org", whose web pages may use an API
 // with cookies and tokens.
 type Origins []string
 
-// Headers that say so; nobody changes their values in place.
+// The CORS headers; nobody changes their values in place.
 const (
 	HeaderAllowOrigin      = "Access-Control-Allow-Origin"
 	HeaderAllowCredentials = "Access-Control-Allow-Credentials"
@@ -24,7 +24,7 @@ var (
 	exposed      = []string{"Authorization, Content-Digest, Content-Disposition, Content-Range, Etag, Repr-Digest, Retry-After, " + HeaderRequestID}
 )
 
-// Admit tells the browser whether the page that asks may see the answer.
+// Admit tells the browser whether the page that asks may see the response.
 func (o Origins) Admit(h http.Header, r *http.Request) {
 	h["Vary"] = varyOnOrigin
 	if page := r.Header.Get("Origin"); slices.Contains(o, page) {

@@ -16,8 +16,8 @@ import (
 //go:embed page.css
 var style string
 
-// Page is a page for people. Its policy names its style and its script by their checksums,
-// and browsers accept no others.
+// Page is an HTML page. Its Content-Security-Policy names its style and its script by their
+// checksums, and browsers accept no others.
 type Page struct {
 	template *template.Template
 	policy   string
@@ -60,7 +60,7 @@ func AsksPage(r *http.Request) bool {
 	return false
 }
 
-// Answer answers the page with data in it.
+// Answer renders the page with data, and sends it.
 func (p *Page) Answer(w http.ResponseWriter, r *http.Request, data any) error {
 	var b bytes.Buffer
 	if err := p.template.Execute(&b, data); err != nil {
@@ -96,7 +96,7 @@ func Bytes(n any) string {
 //go:embed favicon.ico
 var icon []byte
 
-// Favicon answers the icon that browsers ask for.
+// Favicon serves the icon that browsers ask for.
 var Favicon http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "image/x-icon")
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(icon))

@@ -7,17 +7,17 @@ import (
 	"weedd/volume"
 )
 
-// ReadyAnswer is the answer of /readyz.
+// ReadyAnswer is the response of /readyz.
 type ReadyAnswer struct {
 	Ready   bool     `json:"ready"`
 	Reasons []string `json:"reasons"`         // why not; empty when ready
 	Notes   []string `json:"notes,omitempty"` // directories in trouble; hosts with another cluster key
 }
 
-// Readiness returns the answer of /readyz. reasons say why the node should get no
+// Readiness returns the response of /readyz. reasons say why the node should get no
 // requests. Disks in trouble and strangers, hosts with another cluster key, are only
-// noted. A full disk is no reason: its files are still read, and the deletions that make
-// room must get through.
+// noted. A full disk is no reason: its files are still read, and the deletions that free
+// space must get through.
 func Readiness(reasons []string, disks []volume.DiskReport, strangers []string) (status int, a ReadyAnswer) {
 	status, a.Ready, a.Reasons = http.StatusOK, len(reasons) == 0, append([]string{}, reasons...)
 	if !a.Ready {
@@ -29,7 +29,7 @@ func Readiness(reasons []string, disks []volume.DiskReport, strangers []string) 
 		}
 	}
 	for _, host := range strangers {
-		a.Notes = append(a.Notes, fmt.Sprintf("%s has another cluster key, or none: it and this node refuse each other", host))
+		a.Notes = append(a.Notes, fmt.Sprintf("%s has another cluster key, or none, so it cannot communicate with this node", host))
 	}
 	return status, a
 }

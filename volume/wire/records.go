@@ -7,8 +7,8 @@ import (
 	"weedd/volume"
 )
 
-// VolumeRecord is a volume in the answers of /status and /vol/status. No member
-// of the reference's is ever left out.
+// VolumeRecord is a volume in the responses of /status and /vol/status. SeaweedFS's
+// members are always present.
 type VolumeRecord struct {
 	Collection        string
 	DiskType          string // "" for hdd
@@ -25,7 +25,7 @@ type VolumeRecord struct {
 	DeleteCount       uint64
 	Version           int
 	ReadOnly          bool
-	Reason            string `json:",omitempty"` // why it takes no writes; not of the reference
+	Reason            string `json:",omitempty"` // why it is read-only; not in SeaweedFS
 }
 
 // Placement is a volume.Placement as an object: extra copies by distance.
@@ -72,7 +72,7 @@ func VolumeRecords(copies []volume.CopyReport) []VolumeRecord {
 	return recs
 }
 
-// DiskStatus is a data directory in the answer of /status.
+// DiskStatus is a data directory in the response of /status.
 type DiskStatus struct {
 	Dir         string  `json:"dir"`
 	All         uint64  `json:"all"` // bytes
@@ -81,7 +81,7 @@ type DiskStatus struct {
 	PercentFree float32 `json:"percent_free"`
 	PercentUsed float32 `json:"percent_used"`
 	DiskType    string  `json:"disk_type,omitempty"` // absent for hdd
-	Fenced      string  `json:"fenced,omitempty"`    // why nothing new is put there; ours
+	Fenced      string  `json:"fenced,omitempty"`    // why nothing new is put there; not in SeaweedFS
 }
 
 // NewDiskStatus converts the report of a directory.
@@ -95,7 +95,7 @@ func NewDiskStatus(d volume.DiskReport) DiskStatus {
 	return s
 }
 
-// Stored is the answer to an upload. Members that are empty or 0 are left out.
+// Stored is the response to an upload. Members that are empty or 0 are left out.
 type Stored struct {
 	Name string `json:"name,omitempty"`
 	Size int64  `json:"size,omitempty"` // bytes as uploaded, before compression
@@ -103,5 +103,5 @@ type Stored struct {
 	Mime string `json:"mime,omitempty"`
 	MD5  string `json:"contentMd5,omitempty"` // base64, if the client sent one
 
-	Digest string `json:"digest,omitempty"` // of the content as it was sent, as in Content-Digest, if the client wants one; ours
+	Digest string `json:"digest,omitempty"` // of the content as it was sent, as in Content-Digest, if the client wants one; not in SeaweedFS
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Kind is what a request wants, as operators count them.
+// Kind classifies a request for metrics.
 type Kind uint8
 
 // The kinds. At a master, uploads are Submit, and file ids Assign.
@@ -14,7 +14,7 @@ const (
 	Read
 	Write
 	Delete
-	Peer // another node asks, for a client of its own whose request counts there
+	Peer // forwarded by another node, which counts the client's request
 	Submit
 	Assign
 	Lookup
@@ -30,7 +30,7 @@ func (k Kind) String() string {
 type Served struct {
 	Kind    Kind
 	Status  int
-	In, Out int64 // bytes of the bodies: of the request, as far as it was read, and of the answer
+	In, Out int64 // bytes of the bodies: of the request, as far as it was read, and of the response
 	Took    time.Duration
 }
 

@@ -32,7 +32,7 @@ const (
 
 // UploadOptions says how ParseUpload reads a body.
 type UploadOptions struct {
-	Limit    int64    // most bytes of the file, as sent and also unpacked if the client packed it
+	Limit    int64    // most bytes of the file, as sent and also decompressed if the client compressed it
 	Total    int64    // most bytes of a file that is read in pieces; 0 if it is not
 	Name     string   // name of the file if the body says none
 	TypeName string   // its extension gives the type if neither the body nor the name does
@@ -50,7 +50,7 @@ type Upload struct {
 	Digest string        // of the content as it was sent, if the client wants to know; "" if not
 }
 
-// Stored returns the answer for an upload that was stored with the checksum sum.
+// Stored returns the response for an upload that was stored with the checksum sum.
 func (u *Upload) Stored(sum uint32) Stored {
 	return Stored{
 		Name: string(u.Needle.Name), Size: u.Size, ETag: ETag(sum),
@@ -93,7 +93,7 @@ func ParseUpload(r *http.Request, o UploadOptions) (*Upload, error) {
 	return in.Whole(data)
 }
 
-// Incoming is an upload whose content is still to be read. It is used by one
+// Incoming is an upload whose content has not been read yet. It is used by one
 // goroutine.
 type Incoming struct {
 	o        UploadOptions
@@ -103,7 +103,7 @@ type Incoming struct {
 	want     Digest        // "" for none
 	frame    *needle.Frame // of the content read last
 	ahead    []byte        // one byte, read to see whether there is more
-	packed   bool          // what is read is unpacked from what the client packed
+	packed   bool          // what is read is decompressed from what the client compressed
 	sha256   hash.Hash     // of the content, when it comes in pieces
 	sum      hash.Hash     // the same, by what the client wants
 	read     int64         // bytes of the content so far
@@ -119,7 +119,7 @@ func OpenUpload(r *http.Request, o UploadOptions) (*Incoming, error) {
 		return nil, err
 	}
 	if r.Header["Content-Range"] != nil { // of a resumed upload, or one in pieces
-		return nil, badRequest("Content-Range: a part of a file is not stored; send all of it in one request")
+		return nil, badRequest("Content-Range: partial uploads are not supported; send the whole file in one request")
 	}
 	in := &Incoming{o: o, about: needle.Needle{Flags: needle.FlagModified}}
 	n := &in.about
@@ -176,10 +176,10 @@ func (in *Incoming) Next() (data []byte, last bool, err error) {
 // Packed reports whether the client says that the content is gzip.
 func (in *Incoming) Packed() bool { return in.f.gzip }
 
-// Unpack is for content that the client packed and that is longer than
-// UploadOptions.Limit. It takes the first packed piece and returns the first piece of the
-// unpacked content; Next returns the others. Pieces are half as long from now on, as the
-// packed one stays in memory for a while.
+// Unpack is for content that the client compressed and that is longer than
+// UploadOptions.Limit. It takes the first compressed piece and returns the first piece of the
+// decompressed content; Next returns the others. Pieces are half as long from now on, as the
+// compressed one stays in memory for a while.
 func (in *Incoming) Unpack(first []byte) (data []byte, last bool, err error) {
 	in.o.Room.Keep(int64(len(first)))
 	from := io.MultiReader(bytes.NewReader(first), bytes.NewReader(in.ahead), in.f.from)
@@ -231,7 +231,7 @@ func (in *Incoming) Assembled(chunks []Chunk) (*Upload, error) {
 		return nil, fmt.Errorf("encode chunk manifest: %w", err)
 	}
 	if len(data) > MaxManifest {
-		return nil, fmt.Errorf("%w: %d chunks do not fit a manifest; make them larger with maxMB", volume.ErrTooLarge, len(chunks))
+		return nil, fmt.Errorf("%w: %d chunks do not fit in a manifest; raise the chunk size with maxMB", volume.ErrTooLarge, len(chunks))
 	}
 	up := &Upload{Needle: in.about, Size: in.read, MD5: in.f.md5}
 	n := &up.Needle
@@ -282,7 +282,7 @@ func isTrue(s string) bool {
 }
 
 // label sets flag and returns the bytes of text, unless it is too long to be kept. An
-// empty one is kept too, as the reference does.
+// empty one is kept too, as SeaweedFS does.
 func label(n *needle.Needle, flag needle.Flags, text string) []byte {
 	if len(text) > maxName {
 		return nil
@@ -323,7 +323,7 @@ func (u *Upload) pack(f file, limit int64) error {
 	return nil
 }
 
-// plainSize unpacks data, without keeping it, to see that it is whole and how
+// plainSize decompresses data, without keeping it, to see that it is whole and how
 // long. Its plain bytes go into digest.
 func plainSize(data []byte, limit int64, digest io.Writer) (int64, error) {
 	zr, err := gzip.NewReader(bytes.NewReader(data))
@@ -335,7 +335,7 @@ func plainSize(data []byte, limit int64, digest io.Writer) (int64, error) {
 		return 0, err
 	}
 	if size > limit {
-		return 0, fmt.Errorf("%w: the content is over %d bytes when unpacked", volume.ErrTooLarge, limit)
+		return 0, fmt.Errorf("%w: the content exceeds %d bytes when decompressed", volume.ErrTooLarge, limit)
 	}
 	return size, nil
 }

@@ -264,7 +264,7 @@ func TestUploadLimit(t *testing.T) {
 		{"of unknown length at the limit", chunked(1000), nil},
 		{"of unknown length", chunked(1001), volume.ErrTooLarge},
 		{"without end", chunked(1 << 40), volume.ErrTooLarge},
-		{"when unpacked", packed, volume.ErrTooLarge},
+		{"when decompressed", packed, volume.ErrTooLarge},
 		{"after endless fields", form("/", strings.Split(strings.Repeat("Content-Disposition: form-data; name=a\r\n\r\n\n", 2000), "\n\n")...), volume.ErrBadRequest},
 	} {
 		if _, err := wire.ParseUpload(c.r, wire.UploadOptions{Limit: 1000}); !errors.Is(err, c.err) {

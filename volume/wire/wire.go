@@ -1,8 +1,8 @@
-// Package wire is what the public HTTP APIs of the master and of the volume server share:
-// answers in JSON, one table from errors to statuses, request ids, metrics, and the
-// reading of uploads.
+// Package wire holds the code that the public HTTP APIs of the master and the volume server
+// share: JSON responses, the mapping from errors to statuses, request ids, metrics, and
+// upload parsing.
 //
-// It knows nothing of roles and, of their routes, only what the path of a file looks like.
+// It knows nothing about roles or their routes, except what the path of a file looks like.
 // Everything in it is safe for concurrent use, unless its comment says otherwise.
 package wire
 
@@ -26,15 +26,15 @@ const (
 	headerRetryAfter = "Retry-After"
 )
 
-// Values of headers that are the same in every answer. Nobody changes them in
-// place: Set and Del replace the slice, Add copies it, since it has no room.
+// Values of headers that are the same in every response. Nobody changes them in
+// place: Set and Del replace the slice, Add copies it, since it has no spare capacity.
 var (
 	typeJSON = []string{"application/json"}
 	noSniff  = []string{"nosniff"}
 	zero     = []string{"0"}
 )
 
-// JSON answers v with status: compact, without a newline at the end, or with an
+// JSON sends v with status: compact, without a newline at the end, or with an
 // indent of two spaces when the query of r has a non-empty "pretty". For HEAD
 // only the headers are sent. A v that cannot be encoded is a mistake of ours and
 // panics.
@@ -44,12 +44,12 @@ func JSON(w http.ResponseWriter, r *http.Request, status int, v any) {
 		body, err = json.MarshalIndent(v, "", "  ")
 	}
 	if err != nil {
-		panic(fmt.Sprintf("encode answer %T: %v", v, err))
+		panic(fmt.Sprintf("encode response %T: %v", v, err))
 	}
 	RawJSON(w, r, status, body)
 }
 
-// RawJSON answers a body that is JSON already.
+// RawJSON sends a body that is JSON already.
 func RawJSON(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	h := w.Header()
 	h[headerType] = typeJSON
@@ -61,7 +61,7 @@ func RawJSON(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	}
 }
 
-// Empty answers status without a body.
+// Empty sends status without a body.
 func Empty(w http.ResponseWriter, status int) {
 	if status != http.StatusNoContent && status != http.StatusNotModified {
 		w.Header()[headerLength] = zero
@@ -102,7 +102,7 @@ const upperHex = "0123456789ABCDEF"
 func NewRequestID() string { return string(appendRequestID(nil, time.Now())) }
 
 // appendRequestID appends a new id to b: the time in ns and 32 random bits, in upper case
-// hex, which is what clients of the reference know.
+// hex, which is what clients of SeaweedFS know.
 func appendRequestID(b []byte, now time.Time) []byte {
 	return appendHex(appendHex(b, uint64(now.UnixNano()), 16), uint64(rand.Uint32()), 8)
 }
