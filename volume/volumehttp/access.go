@@ -9,7 +9,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// mayWrite finds out what is to be written or deleted, and whether the client may.
+// mayWrite parses the target of a write or delete, and checks the client's permission.
 func (a *API) mayWrite(x *exchange) (target, error) {
 	if x.inner {
 		return parseTarget(x.r.URL.Path)
@@ -36,7 +36,7 @@ func (a *API) mayStore(x *exchange) error {
 	return a.opts.Access.CheckAddress(x.r)
 }
 
-// monitor is h for callers that may see the state of the cluster.
+// monitor restricts h to callers that may see the state of the cluster.
 func (a *API) monitor(h handler) handler {
 	return func(x *exchange) error {
 		if err := a.opts.Access.CheckMonitor(x.r); err != nil {
@@ -60,7 +60,7 @@ func (a *API) readPublic(x *exchange) error {
 		return err
 	}
 	if q.Get("readDeleted") == "true" {
-		return fmt.Errorf("%w: readDeleted is for the port that masters give as url", volume.ErrUnauthorized)
+		return fmt.Errorf("%w: readDeleted does not work on this read-only port; use the url from /dir/lookup", volume.ErrUnauthorized)
 	}
 	return a.read(x)
 }

@@ -32,7 +32,7 @@ func (a *API) scrub(x *exchange) error {
 	return nil
 }
 
-// scrubbed answers how far each volume is scrubbed.
+// scrubbed returns the scrub progress of each volume.
 func (a *API) scrubbed(x *exchange) error {
 	if err := a.opts.Access.CheckAdmin(x.r); err != nil {
 		return err

@@ -1,9 +1,10 @@
 // Package volumehttp is the public HTTP API of the volume role, with the routes that
 // clients of SeaweedFS know.
 //
-// It parses requests, calls Blobs, and renders the answers. Blobs keeps the files and
+// It parses requests, calls Blobs, and renders the responses. Blobs keeps the files and
 // forwards writes. Reads are forwarded here, to the nodes that an error of Blobs names.
-// Deliberate differences from the reference are listed in volume/DESIGN.md.
+// Deliberate differences from SeaweedFS are listed in volume/DESIGN.md, "Where the HTTP
+// API differs from SeaweedFS on purpose".
 package volumehttp
 
 import (
@@ -52,7 +53,7 @@ type Scrubber interface {
 	Scrubbed() any
 }
 
-// Status is what a node has.
+// Status lists a node's directories and copies.
 type Status struct {
 	Disks  []volume.DiskReport
 	Copies []volume.CopyReport
@@ -68,23 +69,23 @@ const (
 	ReadLocal    ReadMode = "local" // 404
 )
 
-// Options is what New needs. Zero values mean what the comments say.
+// Options configure an API. The comments say what zero values mean.
 type Options struct {
 	Blobs   Blobs
 	Log     *slog.Logger
 	Version string        // of weedd, as in "1.2.3"
 	Metrics http.Handler  // serves /metrics; nil for none
-	History *wire.History // notes what clients ask; nil for none
+	History *wire.History // records the requests of clients; nil for none
 	Scrub   Scrubber      // for /admin/scrub; nil for none
 
 	Limits   Limits
-	Uploads  *wire.Budget // for their memory; nil is no limit
+	Uploads  *wire.Budget // limits the memory of uploads; nil is no limit
 	ReadMode ReadMode     // "" is ReadProxy
 	Access   wire.Access  // who may use it
 	Origins  wire.Origins // who may use it from web pages, with cookies; none is all, without cookies
-	TLS      bool         // clients are told https in redirects
-	// DialPeer connects to the internal address of a node, where Inner is served; nil
-	// has peers asked at their public address instead.
+	TLS      bool         // redirects use https
+	// DialPeer connects to the internal address of a node, where Inner is served. If
+	// nil, peers are asked at their public address instead.
 	DialPeer  func(ctx context.Context, addr string) (net.Conn, error)
 	Strangers func() []string // hosts with another cluster key, for the notes of /readyz; nil for none
 	Website   bool            // files may run scripts as pages of this server, and be service workers
@@ -98,11 +99,11 @@ func (o *Options) strangers() []string {
 	return o.Strangers()
 }
 
-// Limits are what one API takes on at a time. Zero values mean what the comments say.
+// Limits bound the requests of one API. The comments say what zero values mean.
 type Limits struct {
 	File      int64         // bytes of one file; 256 MiB
 	Downloads int64         // bytes of files of this node on their way to clients; no limit
-	Hold      time.Duration // how long a read waits for room, before it gets 429, or for a holder of its volume to answer; 10 s
+	Hold      time.Duration // how long a read waits for Downloads (then 429), or for a holder of its volume to answer; 10 s
 }
 
 // API answers requests. Safe for concurrent use.
@@ -153,7 +154,7 @@ func (a *API) SetLimits(l Limits) {
 // Handler is the whole API.
 func (a *API) Handler() http.Handler { return a.routes(false) }
 
-// Public is what may be open to strangers: it only reads files.
+// Public is the handler for untrusted clients: it only reads files.
 func (a *API) Public() http.Handler { return a.publicRoutes() }
 
 // Inner is the whole API for other nodes, who may do everything: it must not be

@@ -28,8 +28,8 @@ const (
 )
 
 const (
-	chunkTries   = 3                // how often the rest of a chunk is asked for when a node breaks off
-	chunkStall   = 10 * time.Second // a node that sends no byte of a chunk for so long has broken off
+	chunkTries   = 3                // how often the rest of a chunk is requested after an interrupted transfer
+	chunkStall   = 10 * time.Second // a transfer that delivers no byte for this long counts as interrupted
 	chunkDeletes = 64               // chunks of one file that are deleted at a time: those of one volume share syncs
 	deleteAlone  = time.Minute      // how long a delete of chunks that has begun goes on without its client
 )
@@ -83,13 +83,13 @@ func manifestIn(n *needle.Needle) (wire.Manifest, error) {
 	return wire.ParseManifest(data)
 }
 
-// chunked is a content in chunks, which are fetched while it is sent. If parts are sent in
-// order, each chunk is read once, however many parts it has.
+// chunked is content stored in chunks, which are fetched while it is sent. If parts are
+// sent in order, each chunk is read once, however many parts it has.
 type chunked struct {
 	api    *API
 	ctx    context.Context
 	list   []wire.Chunk // one after the other
-	tag    string       // that each must have; "" is any
+	tag    string       // ETag that each chunk must have; "" for any
 	wanted []byteRange  // in order; what will be asked for, as far as it is known
 
 	index int    // of the chunk that was used last
@@ -146,8 +146,8 @@ func (c *chunked) copyTo(w io.Writer, off, n int64) error {
 	return nil
 }
 
-// copyPart sends n bytes from off on, which are in one chunk. If the node that sends them
-// breaks off, another one is asked for the rest.
+// copyPart sends n bytes from off on, which are in one chunk. If the transfer is
+// interrupted, another node is asked for the rest.
 func (c *chunked) copyPart(w io.Writer, off, n int64) error {
 	to := &counted{w: w}
 	for try := 1; ; try++ {
@@ -187,8 +187,8 @@ func (c *counted) Write(b []byte) (n int, err error) {
 // piece is a part of a chunk, here or on its way from another node.
 type piece struct {
 	chunk  wire.Chunk
-	tag    string // that it must have; "" is any
-	off, n int64  // of the chunk: what resp still has to give
+	tag    string // ETag that the chunk must have; "" for any
+	off, n int64  // the range of the chunk that is left to read from resp
 	needle *needle.Needle
 	gate   *wire.Gate // counts needle
 	body   content    // of needle
@@ -232,7 +232,7 @@ func (p *piece) copyTo(w io.Writer, off, n int64) error {
 		_, err = io.CopyN(w, from, n)
 	}
 	if err != nil {
-		return &chunkError{p.chunk.FileID, fmt.Errorf("%w: the node that sent it broke off: %v", volume.ErrUnavailable, err)}
+		return &chunkError{p.chunk.FileID, fmt.Errorf("%w: the transfer from another node was interrupted: %v", volume.ErrUnavailable, err)}
 	}
 	return nil
 }
@@ -307,7 +307,7 @@ func (p *piece) request(ctx context.Context, id volume.FileID) func(host string)
 	}
 }
 
-var errNested = fmt.Errorf("%w: it is a chunk manifest itself", volume.ErrCorrupt)
+var errNested = fmt.Errorf("%w: it is itself a chunk manifest", volume.ErrCorrupt)
 
 func (p *piece) here(ctx context.Context, n *needle.Needle) error {
 	p.needle = n
@@ -325,7 +325,7 @@ func (p *piece) there() error {
 	case http.StatusPartialContent:
 		size, err := strconv.ParseInt(after(p.resp.Header.Get("Content-Range"), '/'), 10, 64)
 		if err != nil {
-			return fmt.Errorf("%w: its length is not told: %v", volume.ErrUnavailable, err)
+			return fmt.Errorf("%w: another node did not report its length: %v", volume.ErrUnavailable, err)
 		}
 		return p.check(size, p.resp.Header.Get(headerFileStore) != "", p.resp.Header.Get("Etag"))
 	case http.StatusNotFound:
@@ -350,10 +350,10 @@ func (p *piece) check(size int64, nested bool, tag string) error {
 		return errNested
 	}
 	if p.tag != "" && p.tag != tag {
-		return fmt.Errorf("%w: it was replaced while it was sent", volume.ErrUnavailable)
+		return fmt.Errorf("%w: it was replaced while it was being sent", volume.ErrUnavailable)
 	}
 	if size != p.chunk.Size {
-		return fmt.Errorf("%w: it has %d bytes where the manifest says %d", volume.ErrCorrupt, size, p.chunk.Size)
+		return fmt.Errorf("%w: it has %d bytes, but the manifest says %d", volume.ErrCorrupt, size, p.chunk.Size)
 	}
 	return nil
 }

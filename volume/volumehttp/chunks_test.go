@@ -213,8 +213,8 @@ func TestManifestsThatMakeNoSense(t *testing.T) {
 		{"no JSON", "no JSON", 200},
 		{`{"chunks":[{"fid":"zzz","size":3}]}`, "chunk zzz", 500},
 		{`{"chunks":[{"fid":"1,01deadbeef","size":-3}]}`, "", 500},
-		{`{"chunks":[{"fid":"1,01deadbeef","size":11}]}`, "it has 10 bytes where the manifest says 11", 500},
-		{`{"chunks":[{"fid":"1,02deadbeef","size":10}]}`, "a chunk manifest itself", 500},
+		{`{"chunks":[{"fid":"1,01deadbeef","size":11}]}`, "it has 10 bytes, but the manifest says 11", 500},
+		{`{"chunks":[{"fid":"1,02deadbeef","size":10}]}`, "itself a chunk manifest", 500},
 		{`{"chunks":[{"fid":"1,99deadbeef","size":10}]}`, "it is missing", 500},
 		{`{"chunks":[{"fid":"1,01deadbeef","size":10,"offset":7},{"fid":"1,01deadbeef","size":10,"offset":90}]}`, "01234567890123456789", 200},
 	} {

@@ -34,13 +34,13 @@ func (v validators) check(h http.Header) int {
 	return 0
 }
 
-// packedTag ends the tag of the packed form of a file. The two forms have different bytes,
-// and with the same tag a resumed download could mix them.
+// packedTag ends the tag of the compressed form of a file. The two forms have different
+// bytes, and with the same tag a resumed download could mix them.
 const packedTag = "-gzip"
 
 // namesPlain reports whether the preconditions of a request name the tag of the plain form
-// of a packed file, and not that of the packed form. Clients have the plain tag from the
-// answer to the upload.
+// of a compressed file, and not that of the compressed form. Clients have the plain tag
+// from the response to the upload.
 func namesPlain(h http.Header, sum uint32) bool {
 	fields, weak := h["If-Match"], false
 	if fields == nil {

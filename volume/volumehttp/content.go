@@ -14,20 +14,20 @@ import (
 	"weedd/volume/needle"
 )
 
-// unpackLimit is how much content is unpacked into memory. Larger content is unpacked
-// twice, to learn its length and to send it; otherwise a few such reads at once could use
+// unpackLimit is how much content is decompressed into memory. Larger content is decompressed
+// twice, to learn its length and to send it; otherwise a few simultaneous reads could use
 // up all memory.
 const unpackLimit = 1 << 20
 
-// content is the form of a file that one answer sends: its bytes as they are in
-// memory, or those that a gzip stream unpacks to.
+// content is the form of a file that one response sends: its bytes as they are in
+// memory, or those that a gzip stream decompresses to.
 type content struct {
 	data   []byte
 	long   needle.Long // if not nil, data is nil and this is the content
-	packed *unpacker   // if not nil, data is nil and the content is what this unpacks to
+	packed *unpacker   // if not nil, data is nil and the content is what this decompresses to
 	size   int64
 	coded  bool // data is gzip
-	plain  bool // data is unpacked before it is sent
+	plain  bool // data is decompressed before it is sent
 	varies bool // another Accept-Encoding would get another form
 
 	chunks *chunked // if not nil, data is nil and the content is fetched in chunks
@@ -37,7 +37,7 @@ type content struct {
 	edited string   // of an edited image: what its tag has in addition to that of the original
 }
 
-// choose makes c the form of n that r wants. Packed content is only sent as it is if the
+// choose makes c the form of n that r wants. Compressed content is only sent as it is if the
 // client accepts gzip, wants the whole file, and does not name the tag of the plain form.
 func (c *content) choose(n *needle.Needle, r *http.Request) {
 	c.data, c.long, c.size = n.Data, n.Long, n.Len()
@@ -49,8 +49,8 @@ func (c *content) choose(n *needle.Needle, r *http.Request) {
 	c.plain = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || namesPlain(r.Header, n.Checksum)
 }
 
-// settle unpacks content that is to be sent plain. It is called when it is certain that
-// the content will be sent. An error is that of ctx.
+// settle decompresses content that must be sent uncompressed. It is called when it is
+// certain that the content will be sent. An error is that of ctx.
 func (c *content) settle(ctx context.Context) error {
 	if c.coded && c.plain {
 		c.coded = false
@@ -64,8 +64,8 @@ func isGzip(data []byte) bool {
 	return len(data) >= 18 && data[0] == 0x1f && data[1] == 0x8b
 }
 
-// unpack makes c the unpacked form of its data. Data that does not unpack stays as it is:
-// its writer said gzip and was wrong. An error is that of ctx.
+// unpack makes c the decompressed form of its data. Data that does not decompress stays as
+// it is: its writer said gzip and was wrong. An error is that of ctx.
 func (c *content) unpack(ctx context.Context) error {
 	packed := c.data
 	promised := int64(binary.LittleEndian.Uint32(packed[len(packed)-4:])) // right for a single stream below 4 GiB
@@ -83,7 +83,7 @@ func (c *content) unpack(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// unpackExactly unpacks data. It reports false if that does not come to exactly size
+// unpackExactly decompresses data. It reports false if that does not come to exactly size
 // bytes.
 func unpackExactly(packed []byte, size int64) ([]byte, bool) {
 	zr, err := gzip.NewReader(bytes.NewReader(packed))
@@ -99,8 +99,8 @@ func unpackExactly(packed []byte, size int64) ([]byte, bool) {
 	return plain, n == 0 && err == io.EOF
 }
 
-// unpacker sends parts of what a gzip stream unpacks to. Parts in order take one pass over
-// the stream; going back to an earlier part starts another pass.
+// unpacker sends parts of what a gzip stream decompresses to. Parts in order take one pass
+// over the stream; going back to an earlier part starts another pass.
 type unpacker struct {
 	ctx    context.Context // ends it, as no write fails while bytes are only skipped
 	packed []byte
@@ -124,7 +124,7 @@ func (u *unpacker) restart() (err error) {
 	return err
 }
 
-// length unpacks everything, only to count it.
+// length decompresses everything, only to count it.
 func (u *unpacker) length() (int64, error) {
 	if err := u.restart(); err != nil {
 		return 0, err
@@ -239,7 +239,7 @@ func quality(params string) float64 {
 }
 
 // send answers with all of the content, or with ranges of it. An error means that a chunk
-// cannot be read, before or after the answer has begun.
+// cannot be read, before or after the response has begun.
 func (a *API) send(x *exchange, c *content, ranges []byteRange) error {
 	if c.packed != nil || c.chunks != nil {
 		ranges = inOrder(ranges)
@@ -281,7 +281,7 @@ func (c *content) openFirst(method string, ranges []byteRange) error {
 	return c.chunks.open(ranges[0].start, 1)
 }
 
-// part is what is sent of a content: parts, or length bytes from off on.
+// part is the portion of the content to send: several ranges, or length bytes from off.
 type part struct {
 	status      int
 	off, length int64

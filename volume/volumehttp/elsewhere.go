@@ -35,7 +35,7 @@ func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)
 			ResponseHeaderTimeout: 5 * time.Second,
 			MaxIdleConnsPerHost:   64,
 			IdleConnTimeout:       30 * time.Second,
-			DisableCompression:    true, // the client's wish is passed on, and its answer back
+			DisableCompression:    true, // Accept-Encoding and the response are forwarded unchanged
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
@@ -43,7 +43,7 @@ func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)
 
 // elsewhere answers a read of a volume that other nodes hold. A request that another node
 // has forwarded is not forwarded again, as two nodes with outdated views could send it
-// back and forth for ever. That node is told to try another holder.
+// back and forth forever. That node is told to try another holder.
 func (a *API) elsewhere(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
 	switch {
 	case q.Get("proxied") == "true" || a.opts.ReadMode == ReadLocal && e.Behind:
@@ -88,7 +88,7 @@ func (a *API) proxy(x *exchange, t target, e *volume.ElsewhereError, q url.Value
 	}
 	return a.passOn(x, p, func() (*passed, error) {
 		n, p, err := ask()
-		if n != nil { // the headers are those of another node's answer
+		if n != nil { // the headers are those of another node's response
 			n.Release()
 			err = errOtherAnswer
 		}
@@ -97,9 +97,9 @@ func (a *API) proxy(x *exchange, t target, e *volume.ElsewhereError, q url.Value
 }
 
 // fromHolders asks the holders of a volume. If none can answer, it finds out again who
-// they are, and goes on until one answers or Limits.Hold is over. So a node that stops or
-// fails makes no read fail that others can answer. If this node turns out to have the file
-// itself, the needle is returned.
+// they are, and goes on until one answers or Limits.Hold has passed. So a read survives a
+// node that stops or fails, if another holder can answer. If this node turns out to have
+// the file itself, the needle is returned.
 func (a *API) fromHolders(ctx context.Context, id volume.FileID, readDeleted bool, e *volume.ElsewhereError,
 	request func(host string) (*http.Request, error)) (*needle.Needle, *http.Response, error) {
 	limit := time.After(a.limits.Load().Hold)
@@ -122,13 +122,13 @@ func (a *API) fromHolders(ctx context.Context, id volume.FileID, readDeleted boo
 	}
 }
 
-// hedgeAfter is how long a holder may take to begin an answer before the next one is
+// hedgeAfter is how long a holder may take to begin a response before the next one is
 // asked, too. A frozen process keeps its sockets open, and gossip takes a second to
 // notice. The price is a second request when a disk is only busy.
 const hedgeAfter = 250 * time.Millisecond
 
 // askAny asks holders in random order, the next one when one fails or is slow. The first
-// answer about the file counts, also a 404. An answer that only says that the node is in
+// response about the file counts, also a 404. A response that only says that the node is in
 // trouble does not.
 func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(host string) (*http.Request, error)) (*http.Response, error) {
 	type answer struct {
@@ -157,7 +157,7 @@ func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(ho
 			span.Text(trace.Node, string(holders[order[by]].ID)).Send(trace.Header(req.Header))
 			go func() {
 				resp, err := a.peers.Do(req.WithContext(asked))
-				span.End(err) // the answer has begun
+				span.End(err) // the response has begun
 				answers <- answer{by, resp, err}
 			}()
 		}
@@ -223,7 +223,7 @@ func passOnRequest(r *http.Request, host string) (*http.Request, error) {
 	return req, nil
 }
 
-// passed is an answer of another node.
+// passed is a response of another node.
 type passed struct {
 	*http.Response
 	cancel context.CancelFunc // ends it
@@ -234,9 +234,9 @@ func (p *passed) close() {
 	p.cancel()
 }
 
-var errOtherAnswer = errors.New("another node has another answer")
+var errOtherAnswer = errors.New("the next holder sent a different response")
 
-// follows reports whether p is the same answer as before, byte for byte.
+// follows reports whether p is the same response as before, byte for byte.
 func (p *passed) follows(before *passed) bool {
 	for _, name := range [...]string{"Etag", "Content-Length", "Content-Range", "Content-Encoding", "Content-Type"} {
 		if p.Header.Get(name) != before.Header.Get(name) {
@@ -246,8 +246,8 @@ func (p *passed) follows(before *passed) bool {
 	return p.StatusCode == before.StatusCode && p.Header.Get("Etag") != ""
 }
 
-// passOn forwards the answer of another node. If that breaks off, again asks another one,
-// which sends everything once more; what the client has already is skipped.
+// passOn forwards the response of another node. If it is interrupted, again asks another
+// node, which sends everything once more; what the client has already is skipped.
 func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) error {
 	defer first.close()
 	resp, h := first, x.Header()
@@ -268,7 +268,7 @@ func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) 
 		if err == nil {
 			return nil
 		}
-		err = fmt.Errorf("pass on answer of %s: %w", resp.Request.URL.Host, err)
+		err = fmt.Errorf("forward the response of %s: %w", resp.Request.URL.Host, err)
 		if to.err != nil || try == chunkTries {
 			return err
 		}

@@ -8,15 +8,15 @@ import (
 	"weedd/volume/wire"
 )
 
-// exchange is one request with its answer.
+// exchange is one request with its response.
 type exchange struct {
 	wire.Answer
 	r     *http.Request
-	inner bool    // another node asks
-	body  content // of the answer to a read
+	inner bool    // the request comes from another node
+	body  content // of the response to a read
 }
 
-// forget drops the headers of an answer that will not be given after all.
+// forget drops the headers of a response that will not be given after all.
 func (x *exchange) forget() {
 	for name := range x.Header() {
 		switch name {
@@ -33,10 +33,10 @@ func (x *exchange) empty(status int) { wire.Empty(x, status) }
 
 func (x *exchange) error(status int, text string) { wire.ErrorStatus(x, x.r, status, text) }
 
-// anyOrigin is in many answers; nobody changes it in place.
+// anyOrigin is in many responses; nobody changes it in place.
 var anyOrigin = []string{"*"}
 
-// origin tells a browser whether the page that asks may see the answer: every page may,
+// origin tells a browser whether the page that asks may see the response: every page may,
 // without cookies, or only those in Options.Origins.
 func (a *API) origin(h http.Header, r *http.Request) {
 	if len(a.opts.Origins) == 0 {
@@ -98,14 +98,14 @@ func (a *API) refusal(method string, r *http.Request, err error) (status int, te
 	return status, text
 }
 
-// theirs reports whether no operator needs to look at an error that is answered with 500,
-// which makes clients retry with a new id. Either the client made the mistake, or the
-// volume takes no writes and answers all of them so.
+// theirs reports whether an error needs no operator although its status is 500, which makes
+// clients retry with a new id. Either the client made a mistake, or the volume is read-only
+// and refuses all writes this way.
 func theirs(err error) bool {
 	return volume.IsAny(err, volume.ErrCookie, volume.ErrNoVolume, volume.ErrNotFound, volume.ErrReadOnly)
 }
 
-// statusAnswer is the answer of /status.
+// statusAnswer is the response of /status.
 type statusAnswer struct {
 	DiskStatuses []wire.DiskStatus
 	Version      string

@@ -22,7 +22,7 @@ type images struct {
 
 	mu    sync.Mutex
 	kept  map[string]*list.Element
-	order *list.List // of *edited, used last first
+	order *list.List // of *edited, most recently used first
 	bytes int64
 }
 
@@ -105,7 +105,7 @@ func (m *images) find(key string) *edited {
 	return e.Value.(*edited)
 }
 
-// keep caches a result, and drops the least recently used ones if there is no room.
+// keep caches a result, and drops the least recently used ones if the cache is full.
 func (m *images) keep(r *edited) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -24,7 +24,7 @@ type pageData struct {
 	More    int // volumes not listed
 }
 
-// hasPage reports whether there is a page. As in the reference, there is none if writes
+// hasPage reports whether there is a page. As in SeaweedFS, there is none if writes
 // need a token.
 func (a *API) hasPage() bool { return len(a.opts.Access.WriteKey) == 0 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // putPairs sets the headers that were stored with the file. They come from
-// whoever wrote it and must not pass for ours, or break the answer.
+// whoever wrote it and must not pass for ours, or break the response.
 func putPairs(h http.Header, pairs []byte) {
 	var kept map[string]string
 	if json.Unmarshal(pairs, &kept) != nil {
@@ -24,18 +24,18 @@ func putPairs(h http.Header, pairs []byte) {
 }
 
 // pairAllowed reports whether a stored pair may become a header. Allowed are names that
-// mean nothing to browsers and proxies, and those that a file may say of itself.
+// mean nothing to browsers and proxies, and those that a file may set for itself.
 func pairAllowed(name string) bool {
 	name = http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-")) // as programs behind a gateway read it
 	return slices.Contains(ofAFile, name) ||
 		!slices.Contains(withMeaning, name) && !slices.ContainsFunc(familiesWithMeaning, func(start string) bool { return strings.HasPrefix(name, start) })
 }
 
-// ofAFile are the headers with a meaning that a file may say of itself.
+// ofAFile are the headers with a meaning that a file may set for itself.
 var ofAFile = []string{"Cache-Control", "Content-Language", "Expires", "Pragma", "X-Robots-Tag"}
 
-// withMeaning are headers of answers that browsers, caches, proxies or our own clients act
-// upon. Request headers are among them if some programs obey them in an answer, too.
+// withMeaning are headers of responses that browsers, caches, proxies or our own clients act
+// upon. Request headers are among them if some programs obey them in a response, too.
 var withMeaning = []string{
 	// The connection, and who answers.
 	"Age", "Allow", "Connection", "Date", "Forwarded", "Http2-Settings", "Keep-Alive", "Location", "Mime-Version", "Priority", "Refresh", "Retry-After",

@@ -124,7 +124,7 @@ func parseOffset(s string) (int64, error) {
 }
 
 // inOrder sorts ranges by where they begin, and joins those that overlap. Content that is
-// unpacked or fetched while it is sent then takes one pass at most.
+// decompressed or fetched while it is sent then takes one pass at most.
 func inOrder(ranges []byteRange) []byteRange {
 	slices.SortFunc(ranges, func(a, b byteRange) int { return cmp.Compare(a.start, b.start) })
 	var out []byteRange

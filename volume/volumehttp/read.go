@@ -18,14 +18,14 @@ import (
 	"weedd/volume/wire"
 )
 
-// Header values that are the same in every answer; nobody changes them in place.
+// Header values that are the same in every response; nobody changes them in place.
 var (
 	acceptRanges   = []string{"bytes"}
 	encodingGzip   = []string{"gzip"}
-	varyOnEncoding = []string{"Accept-Encoding"} // without room, so append copies it
+	varyOnEncoding = []string{"Accept-Encoding"} // no spare capacity, so append copies it
 )
 
-// proxiedHold is how long a read waits here that another node has forwarded.
+// proxiedHold is how long a read forwarded by another node may wait here.
 const proxiedHold = time.Second
 
 // read is GET and HEAD.
@@ -45,7 +45,7 @@ func (a *API) read(x *exchange) error {
 		return err
 	}
 	deleted := q.Get("readDeleted") == "true"
-	if deleted { // who may write could have kept a copy anyway
+	if deleted { // a client that may write could have kept a copy anyway
 		if _, err := a.mayWrite(x); err != nil {
 			return err
 		}
@@ -66,8 +66,8 @@ func (a *API) read(x *exchange) error {
 	return a.render(x, n, t, q)
 }
 
-// get waits for room, and returns the needle. A forwarded read waits only briefly: the
-// node that forwarded it can ask other holders.
+// get waits until downloads are below their limit, and returns the needle. A forwarded read
+// waits only briefly: the node that forwarded it can ask other holders.
 func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) (*needle.Needle, error) {
 	if proxied {
 		var cancel context.CancelFunc
@@ -175,7 +175,7 @@ func (x *exchange) fileName(n *needle.Needle, t target) string {
 	return x.Text(n.Name)
 }
 
-// statedType returns the type that the writer or the name of the file says; "" if it is to
+// statedType returns the type given by the writer or by the file name; "" if it must
 // be guessed.
 func (x *exchange) statedType(n *needle.Needle, t target, name string) string {
 	typ := x.body.mime
@@ -228,7 +228,7 @@ func tokenByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_'
 }
 
-// overrides sets the answer headers that the query asks for.
+// overrides sets the response headers that the query asks for.
 func overrides(x *exchange, q url.Values) {
 	for _, name := range [...]string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Language", "Content-Encoding", "Expires"} {
 		if v := q.Get("response-" + strings.ToLower(name)); v != "" {

@@ -9,9 +9,9 @@ import (
 	"weedd/volume/wire"
 )
 
-// resumed is a long file of this node. It may become impossible to read it to its end: its
-// volume was compacted or moved away meanwhile, or a disk fails. Then the rest is read
-// like that of a chunk, from its new place or from another node.
+// resumed is a long file on this node. Reading it may fail partway, because its volume was
+// compacted or moved meanwhile, or a disk fails. The rest is then read like a chunk, from
+// its new location or from another node.
 type resumed struct{ *chunked }
 
 func (a *API) resumed(ctx context.Context, id volume.FileID, n *needle.Needle) resumed {

@@ -12,8 +12,8 @@ import (
 
 type handler func(x *exchange) error
 
-// routes are those of one port. httprouter allows no fixed word next to a parameter, so
-// the paths of files, which begin with a digit, have a router of their own.
+// routes holds the routers of one port. httprouter allows no fixed word next to a
+// parameter, so the paths of files, which begin with a digit, have a router of their own.
 type routes struct{ files, words *httprouter.Router }
 
 // ServeHTTP implements http.Handler.
@@ -28,7 +28,7 @@ func (t routes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // port is where requests come in: from clients, or from other nodes.
 type port struct {
 	api   *API
-	inner bool // other nodes ask
+	inner bool // requests come from other nodes
 }
 
 // routes builds the routes for clients, or those for other nodes.
@@ -103,7 +103,7 @@ func (p port) run(w http.ResponseWriter, r *http.Request, kind wire.Kind, h hand
 }
 
 // unnamed answers a path without a route. If a person has typed it to see the page, that
-// is the answer.
+// is the response.
 func (a *API) unnamed(x *exchange) error {
 	if a.hasPage() && wire.AsksPage(x.r) {
 		return a.monitor(a.page)(x)
@@ -111,7 +111,7 @@ func (a *API) unnamed(x *exchange) error {
 	return a.other(x)
 }
 
-var errNoPath = fmt.Errorf("%w: no such path; a file's is /<volume>,<key><cookie>, as in /3,01637037d6", volume.ErrBadRequest)
+var errNoPath = fmt.Errorf("%w: no such path; the path of a file is /<volume>,<key><cookie>, as in /3,01637037d6", volume.ErrBadRequest)
 
 // other refuses requests without a route.
 func (a *API) other(x *exchange) error {
@@ -136,6 +136,6 @@ func (a *API) readOnly(x *exchange) error {
 		return nil
 	}
 	x.Put("Allow", "GET, HEAD, OPTIONS")
-	x.error(http.StatusMethodNotAllowed, "this port only reads; "+x.r.Method+" is for the port that masters give as url")
+	x.error(http.StatusMethodNotAllowed, "this port is read-only; send "+x.r.Method+" to the url from /dir/assign or /dir/lookup")
 	return nil
 }

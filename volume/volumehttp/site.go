@@ -14,7 +14,7 @@ import (
 
 const headerPolicy = "Content-Security-Policy"
 
-// Header values that are in many answers; nobody changes them in place.
+// Header values that are in many responses; nobody changes them in place.
 var (
 	noSniff   = []string{"nosniff"}
 	ownOrigin = []string{"sandbox allow-scripts allow-forms allow-popups allow-downloads"}
@@ -60,5 +60,5 @@ func (a *API) checkWorker(r *http.Request) error {
 	if a.opts.Website || r.Header["Service-Worker"] == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: a service worker would answer for every file of this server", volume.ErrUnauthorized)
+	return fmt.Errorf("%w: files cannot be service workers, which could intercept requests for every file on this server", volume.ErrUnauthorized)
 }

@@ -38,7 +38,7 @@ func parseTarget(path string) (t target, err error) {
 	}
 	t.text = id + "," + key
 	if len(t.name) > 255 {
-		return t, fmt.Errorf("%w: the name in the path is over 255 bytes", volume.ErrBadRequest)
+		return t, fmt.Errorf("%w: the name in the path exceeds 255 bytes", volume.ErrBadRequest)
 	}
 	t.id.Key, t.id.Cookie, err = volume.ParseKeyCookie(key)
 	return t, err

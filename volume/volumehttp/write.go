@@ -11,7 +11,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// write is POST and PUT. In addition to the parameters of the reference it knows
+// write is POST and PUT. In addition to SeaweedFS's parameters it accepts
 // create=true: a file that is there already with other bytes is refused with 409 instead
 // of being replaced.
 func (a *API) write(x *exchange) error {
@@ -56,9 +56,9 @@ func (a *API) write(x *exchange) error {
 	return nil
 }
 
-// deleted is the answer to DELETE.
+// deleted is the response to DELETE.
 type deleted struct {
-	Size int64 `json:"size"` // of the record, or as the manifest says, as in the reference; 0 if there was none
+	Size int64 `json:"size"` // of the record, or as the manifest says, as in SeaweedFS; 0 if there was none
 }
 
 // delete deletes a file; first its chunks, if it has some, so that a delete that
