@@ -19,7 +19,7 @@ import (
 	"weedd/volume/volumepb"
 )
 
-// ReadVolumeFileStatus says how long the files of a volume are, as CopyFile gives them.
+// ReadVolumeFileStatus returns the lengths of a volume's files, as CopyFile sends them.
 func (s *Service) ReadVolumeFileStatus(ctx context.Context, q *volumepb.ReadVolumeFileStatusRequest) (*volumepb.ReadVolumeFileStatusResponse, error) {
 	now, err := s.snapshot(ctx, q.VolumeId)
 	if err != nil {
@@ -75,12 +75,12 @@ const anyRevision = math.MaxUint32
 
 var extension = regexp.MustCompile(`^\.[0-9A-Za-z]+$`)
 
-// CopyFile sends one file of a volume up to a length: .dat, .idx or .vif, or of one in shards
-// its index .ecx, the journal of deletions .ecj, or .vif.
+// CopyFile sends one file of a volume up to a length: .dat, .idx or .vif. For a volume in
+// shards it sends the index .ecx, the deletion journal .ecj, or .vif.
 func (s *Service) CopyFile(q *volumepb.CopyFileRequest, stream grpc.ServerStreamingServer[volumepb.CopyFileResponse]) error {
 	ctx, id := stream.Context(), volume.ID(q.VolumeId)
 	if !extension.MatchString(q.Ext) {
-		return status.Errorf(codes.InvalidArgument, "invalid file extension %.20q: it looks like .dat", q.Ext)
+		return status.Errorf(codes.InvalidArgument, "invalid file extension %.20q: expected one such as .dat", q.Ext)
 	}
 	out := &fileSender{s: s, stream: patient[volumepb.CopyFileResponse]{stream, patience}, left: q.StopOffset}
 	v, err := s.opts.Files.Settled(ctx, id)
@@ -138,7 +138,7 @@ func copyCoded(v *store.Volume, ext string, out *fileSender) error {
 
 func copySmall(v *store.Volume, ext string, out *fileSender) error {
 	if ext != ".vif" {
-		return fmt.Errorf("volume %d has no file %s for others: %w", v.ID(), ext, os.ErrNotExist)
+		return fmt.Errorf("volume %d has no %s file that can be copied: %w", v.ID(), ext, os.ErrNotExist)
 	}
 	b, modified, err := v.ReadVif()
 	if err != nil {

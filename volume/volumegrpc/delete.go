@@ -15,8 +15,8 @@ import (
 // deleteTime limits a BatchDelete. Clients have to repeat what is not done by then.
 const deleteTime = 30 * time.Second
 
-// tryAgain is in the text of errors that may go away. A filer gives up a deletion unless
-// it finds such words, or reads that the file is gone.
+// tryAgain is appended to temporary errors. A filer abandons a deletion unless the error
+// has such words, or says that the file is gone.
 const tryAgain = "; try again"
 
 // BatchDelete deletes files on all copies of their volumes. A filer calls every holder of
@@ -48,7 +48,7 @@ func (s *Service) BatchDelete(ctx context.Context, req *volumepb.BatchDeleteRequ
 		results[at[i]] = deleteResult(req.FileIds[at[i]], ids[i].Volume, d, rule)
 	}
 	if strange != nil {
-		s.opts.Log.Error("files were not deleted", "err", strange)
+		s.opts.Log.Error("could not delete files", "err", strange)
 	}
 	return &volumepb.BatchDeleteResponse{Results: results}, nil
 }
@@ -68,7 +68,7 @@ func deleteResult(text string, id volume.ID, d volume.Deleted, rule volume.Delet
 	case errors.Is(d.Err, volume.ErrCookie):
 		r.Status, r.Error = http.StatusBadRequest, "File Random Cookie does not match."
 	case errors.Is(d.Err, volume.ErrManifest):
-		r.Status, r.Error = http.StatusNotAcceptable, "the file is kept in chunks; DELETE it over HTTP, and they go with it"
+		r.Status, r.Error = http.StatusNotAcceptable, "the file is kept in chunks; DELETE it over HTTP, which also deletes the chunks"
 	case errors.Is(d.Err, volume.ErrReadOnly):
 		r.Status, r.Error = http.StatusInternalServerError, fmt.Sprintf("volume %d is read only", id)
 	default:

@@ -49,7 +49,7 @@ func TestBatchDeleteAnswersInWordsThatAreLookedFor(t *testing.T) {
 		{fmt.Errorf("%w: file 5", volume.ErrNotFound), `404 0 "not found"`, `304 0 ""`},
 		{fmt.Errorf("%w: volume 9 was deleted", volume.ErrNoVolume), `404 0 "not found"`, `404 0 "not found"`},
 		{volume.ErrCookie, `400 0 "File Random Cookie does not match."`, `400 0 "File Random Cookie does not match."`},
-		{volume.ErrManifest, `406 0 "the file is kept in chunks; DELETE it over HTTP, and they go with it"`, ""},
+		{volume.ErrManifest, `406 0 "the file is kept in chunks; DELETE it over HTTP, which also deletes the chunks"`, ""},
 		{&volume.ReadOnlyError{Volume: 9}, `500 0 "volume 9 is read only"`, `500 0 "volume 9 is read only"`},
 		{fmt.Errorf("%w: no primary", volume.ErrUnavailable), "", `500 0 "temporarily unavailable: no primary; try again"`},
 		{volume.ErrUntold, "", `500 0 "temporarily unavailable: not all volume servers have reported their volumes; try again"`},

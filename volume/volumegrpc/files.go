@@ -13,8 +13,8 @@ import (
 	"weedd/volume/store"
 )
 
-// Files is the volume role as the calls need it that read files of volumes, or records by
-// their offset. Safe for concurrent use.
+// Files is the part of the volume role that is needed to read a volume's files, or records
+// by offset. Safe for concurrent use.
 type Files interface {
 	// Held returns the copy of a volume on this node. The error is volume.ErrNoVolume
 	// without one, and volume.ErrUnavailable if it may lack acknowledged writes.
@@ -26,7 +26,7 @@ type Files interface {
 	// If there is none the error is volume.ErrNotFound, and the row says whether one was
 	// deleted.
 	Newest(ctx context.Context, id volume.ID, key volume.Key) (*needle.Needle, store.Row, error)
-	// Paced waits until n more bytes may be read for a client that is in no hurry.
+	// Paced waits until n more bytes may be read for a low-priority client.
 	Paced(ctx context.Context, n int64)
 	// Suspect has a volume repaired if err says that its bytes are damaged.
 	Suspect(id volume.ID, err error)

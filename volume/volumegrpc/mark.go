@@ -23,14 +23,14 @@ func (s *Service) VolumeMarkReadonly(ctx context.Context, req *volumepb.VolumeMa
 	id := volume.ID(req.VolumeId)
 	switch {
 	case !req.Persist:
-		return nil, status.Errorf(codes.FailedPrecondition, "weedd moves, copies and encodes no volumes by hand: it keeps their copies by itself, and \"weedd drain NODE\" empties a node; to freeze volume %d on all nodes, use \"volume.mark -node HOST:PORT -volumeId %d -readonly\" or \"weedd readonly %d\"", id, id, id)
+		return nil, status.Errorf(codes.FailedPrecondition, "weed shell cannot move, copy or encode volumes on weedd: the cluster manages their copies, and \"weedd drain NODE\" empties a node; to freeze volume %d on all nodes, use \"volume.mark -node HOST:PORT -volumeId %d -readonly\" or \"weedd readonly %d\"", id, id, id)
 	case req.CanDelete:
-		return nil, status.Errorf(codes.FailedPrecondition, "a volume of weedd that is read-only takes no deletions either; mark volume %d without that", id)
+		return nil, status.Errorf(codes.FailedPrecondition, "in weedd a read-only volume also refuses deletes; mark volume %d without allowing deletes", id)
 	}
 	return &volumepb.VolumeMarkReadonlyResponse{}, s.mark(ctx, id, false)
 }
 
-// VolumeMarkWritable undoes VolumeMarkReadonly. A volume that takes writes stays as it is.
+// VolumeMarkWritable undoes VolumeMarkReadonly. A volume that is writable stays as it is.
 func (s *Service) VolumeMarkWritable(ctx context.Context, req *volumepb.VolumeMarkWritableRequest) (*volumepb.VolumeMarkWritableResponse, error) {
 	return &volumepb.VolumeMarkWritableResponse{}, s.mark(ctx, volume.ID(req.VolumeId), true)
 }

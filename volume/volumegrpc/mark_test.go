@@ -43,7 +43,7 @@ func TestMarksAreDecidedOrRefused(t *testing.T) {
 		says string
 	}{
 		{read(7, false, false), codes.FailedPrecondition, "weedd drain"},
-		{read(7, true, true), codes.FailedPrecondition, "takes no deletions"},
+		{read(7, true, true), codes.FailedPrecondition, "also refuses deletes"},
 		{read(7, true, false), codes.OK, ""},
 		{write(7), codes.OK, ""},
 		{write(9), codes.Unknown, "not found volume id 9"},
@@ -74,7 +74,7 @@ func TestAScrubNamesWhatIsBrokenStill(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"volume 2: bad sum at 8, file 1f: no other copy", "volume 2: not marked read-only: rpc error: code = Unknown desc = no leader", "volume 3: not looked through to the end: overtaken"}
+	want := []string{"volume 2: bad sum at 8, file 1f: no other copy", "volume 2: not marked read-only: rpc error: code = Unknown desc = no leader", "volume 3: the scrub did not finish: overtaken"}
 	if resp.TotalVolumes != 3 || resp.TotalFiles != 4 || !slices.Equal(resp.BrokenVolumeIds, []uint32{2}) || !slices.Equal(marked, []volume.ID{2}) || !slices.Equal(resp.Details, want) {
 		t.Errorf("%v, marked %d, want %q", resp, marked, want)
 	}

@@ -22,14 +22,14 @@ func (s *Service) ReadNeedleBlob(ctx context.Context, q *volumepb.ReadNeedleBlob
 	return &volumepb.ReadNeedleBlobResponse{NeedleBlob: record}, nil
 }
 
-// ReadNeedleMeta returns what a record has in addition to its data, by its offset in .dat.
+// ReadNeedleMeta returns the metadata of a record, by its offset in .dat.
 func (s *Service) ReadNeedleMeta(ctx context.Context, q *volumepb.ReadNeedleMetaRequest) (*volumepb.ReadNeedleMetaResponse, error) {
 	n, _, err := s.recordAt(ctx, volume.ID(q.VolumeId), q.Offset, q.Size)
 	if err != nil {
 		return nil, err
 	}
 	if n.Key != volume.Key(q.NeedleId) {
-		return nil, status.Errorf(codes.Unknown, "not found: the record at %d of volume %d is of another file", q.Offset, q.VolumeId)
+		return nil, status.Errorf(codes.Unknown, "not found: the record at %d of volume %d belongs to another file", q.Offset, q.VolumeId)
 	}
 	return &volumepb.ReadNeedleMetaResponse{
 		Cookie: uint32(n.Cookie), LastModified: n.Modified, Crc: needle.Masked(n.Checksum), Ttl: n.TTL.String(), AppendAtNs: n.AppendedAt,

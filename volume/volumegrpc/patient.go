@@ -12,8 +12,8 @@ import (
 // open that may have been replaced, and keep their disk space.
 const patience = time.Minute
 
-// patient is a stream that gives up on a client that takes nothing. Its handler must
-// return after an error: that ends the message under way.
+// patient is a stream that gives up on a client that stops reading. Its handler must
+// return after an error, which cancels the message being sent.
 type patient[T any] struct {
 	grpc.ServerStreamingServer[T]
 	limit time.Duration
@@ -29,6 +29,6 @@ func (p patient[T]) Send(m *T) error {
 	case err := <-sent:
 		return err
 	case <-late.C:
-		return status.Errorf(codes.DeadlineExceeded, "the client has taken nothing for %v", p.limit)
+		return status.Errorf(codes.DeadlineExceeded, "the client has read nothing for %v", p.limit)
 	}
 }

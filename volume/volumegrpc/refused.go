@@ -2,26 +2,26 @@ package volumegrpc
 
 // Reasons for refusals, with what to do instead.
 const (
-	placed  = "the cluster decides where copies are, and makes and drops them: to empty a server or a disk use weedd drain, to have lost copies made anew at once weedd repair"
-	emptied = "volumes are the cluster's: files go by weedd rm, a collection by collection.delete, volumes that are lost for good by weedd forget"
+	placed  = "the cluster places, creates and drops copies itself: to empty a server or a disk use weedd drain; to rebuild lost copies immediately use weedd repair"
+	emptied = "the cluster manages volumes: delete files with weedd rm, a collection with collection.delete, and permanently lost volumes with weedd forget"
 	vacuum  = "masters compact volumes on all servers together: use volume.vacuum, or /vol/vacuum of a master"
-	mounted = "a volume server finds the volumes in its directories by itself when it starts: restart it"
-	coded   = "weedd keeps whole copies and makes no shards; volumes that SeaweedFS has erasure-coded are read as they are"
-	remote  = "weedd keeps files on the disks of its nodes alone: copy them to other storage above it, as with rclone"
-	written = "only clients write files, by HTTP, so that all copies have them"
+	mounted = "a volume server finds the volumes in its directories when it starts: restart it"
+	coded   = "the cluster manages shards itself: use weedd code to put volumes into shards, and weedd code --undo to turn them back into copies"
+	remote  = "weedd stores files only on the disks of its nodes: to copy them to other storage, use a client such as rclone"
+	written = "write files over HTTP, so that they reach all copies"
 )
 
-// refused are calls of SeaweedFS's programs for what weedd decides itself, with what to do
-// instead.
+// refused lists calls of SeaweedFS's programs for things that weedd decides itself, with
+// what to do instead.
 var refused = map[string]string{
-	"AllocateVolume":     "masters have volumes made: use volume.grow, or /vol/grow of a master",
+	"AllocateVolume":     "the masters create volumes: use volume.grow, or /vol/grow of a master",
 	"VolumeCopy":         placed,
 	"VolumeTailReceiver": placed,
 	"VolumeDelete":       emptied,
 	"DeleteCollection":   emptied,
-	"VolumeConfigure":    "the cluster makes and drops copies by itself: to have more or fewer of a collection, or of one volume, use weedd replication",
-	"VolumeServerLeave":  "to take a server out of the cluster use weedd drain, and stop it when that is done",
-	"SetState":           "to have volumes take no more writes use weedd readonly; to empty a server use weedd drain",
+	"VolumeConfigure":    "the cluster creates and drops copies itself: to change their number for a collection or a volume, use weedd replication",
+	"VolumeServerLeave":  "to remove a server from the cluster use weedd drain, and stop the server once it is drained",
+	"SetState":           "to make volumes read-only use weedd readonly; to empty a server use weedd drain",
 
 	"VacuumVolumeCheck":   vacuum,
 	"VacuumVolumeCompact": vacuum,
@@ -51,7 +51,7 @@ var refused = map[string]string{
 	"VolumeEcBlobDelete":     coded,
 	"ScrubEcVolume":          coded,
 
-	"Query": "files are not searched here: read them by HTTP",
+	"Query": "weedd does not query the content of files: read them over HTTP",
 }
 
 // Refused says what to do instead of a method that volume servers do not serve; ok is

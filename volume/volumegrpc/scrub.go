@@ -12,7 +12,7 @@ import (
 )
 
 // ScrubVolume scrubs volumes of this node, or all, and repairs what it can. One pass reads
-// the index, every record and the checksums, so all modes do the same. The answer comes
+// the index, every record and the checksums, so all modes do the same. The response comes
 // when all passes are done, at up to 128 MiB a second. If the client does not wait, they
 // go on, and their outcome is in /admin/scrub.
 func (s *Service) ScrubVolume(ctx context.Context, req *volumepb.ScrubVolumeRequest) (*volumepb.ScrubVolumeResponse, error) {
@@ -38,7 +38,7 @@ func (s *Service) ScrubVolume(ctx context.Context, req *volumepb.ScrubVolumeRequ
 			resp.TotalFiles += c.Files - c.Deleted
 		}
 		if r.Err != "" {
-			resp.Details = append(resp.Details, fmt.Sprintf("volume %d: not looked through to the end: %s", r.Volume, r.Err))
+			resp.Details = append(resp.Details, fmt.Sprintf("volume %d: the scrub did not finish: %s", r.Volume, r.Err))
 		}
 		if r.Bad == r.Repaired {
 			continue

@@ -1,7 +1,7 @@
 // Package volumegrpc is the gRPC API of the volume role: the calls by which SeaweedFS's
 // filer, shell and tools use a volume server.
 //
-// It parses, calls the role, and answers, as volumehttp does for HTTP.
+// It parses requests, calls the role, and encodes the responses, as volumehttp does for HTTP.
 package volumegrpc
 
 import (
@@ -27,7 +27,7 @@ type Blobs interface {
 	Scrub(ctx context.Context, ids ...volume.ID) ([]server.ScrubReport, error)
 }
 
-// Options is what New needs.
+// Options configure a Service.
 type Options struct {
 	Blobs   Blobs
 	Files   Files
@@ -35,8 +35,8 @@ type Options struct {
 	Version string
 	Self    func() volume.Node // this node
 	Memory  int64              // bytes that the process may use
-	// ReadOnly has the masters decide that a volume takes no writes or, with undo, that it
-	// takes them again. It returns when all nodes obey.
+	// ReadOnly asks the masters to make a volume read-only or, with undo, writable
+	// again. It returns when all nodes have applied the decision.
 	ReadOnly func(ctx context.Context, id volume.ID, undo bool) error
 	// Ping asks a master at host:port, or host:port.grpcPort, for its time in ns since 1970.
 	// volume.ErrNotFound: there is no such master.
@@ -52,5 +52,5 @@ type Service struct {
 // New makes a Service. It starts nothing.
 func New(o Options) *Service { return &Service{opts: o} }
 
-// Register has a server answer with s.
+// Register adds s to a server.
 func (s *Service) Register(srv *grpc.Server) { volumepb.RegisterVolumeServerServer(srv, s) }

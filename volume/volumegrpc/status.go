@@ -28,8 +28,8 @@ func (s *Service) VolumeStatus(_ context.Context, req *volumepb.VolumeStatusRequ
 	}, nil
 }
 
-// noVolume is the error as SeaweedFS words it. Clients take any other code for a node in
-// trouble.
+// noVolume is the error as SeaweedFS words it. With any other code, clients assume that the
+// node is in trouble.
 func noVolume(id volume.ID) error {
 	return status.Errorf(codes.Unknown, "not found volume id %d", id)
 }
@@ -66,7 +66,7 @@ func (s *Service) GetState(context.Context, *volumepb.GetStateRequest) (*volumep
 	return &volumepb.GetStateResponse{State: &volumepb.VolumeServerState{}}, nil
 }
 
-// Ping answers at once, or after a master of this cluster has.
+// Ping responds immediately, or after pinging the master that the request names.
 func (s *Service) Ping(ctx context.Context, req *volumepb.PingRequest) (*volumepb.PingResponse, error) {
 	resp := &volumepb.PingResponse{StartTimeNs: time.Now().UnixNano()}
 	if req.Target != "" {
@@ -75,7 +75,7 @@ func (s *Service) Ping(ctx context.Context, req *volumepb.PingRequest) (*volumep
 			resp.RemoteTimeNs, err = s.opts.Ping(ctx, req.Target)
 		}
 		if errors.Is(err, volume.ErrNotFound) {
-			return nil, status.Errorf(codes.InvalidArgument, "%s %.100q is no master of this cluster, and a volume server pings no others", cmp.Or(req.TargetType, "target"), req.Target)
+			return nil, status.Errorf(codes.InvalidArgument, "%s %.100q is not a master of this cluster; a volume server pings only its masters", cmp.Or(req.TargetType, "target"), req.Target)
 		}
 		if err != nil {
 			return nil, status.Errorf(codes.Unknown, "ping master %s: %v", strings.ToValidUTF8(req.Target, "?"), err)

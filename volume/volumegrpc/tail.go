@@ -27,14 +27,14 @@ func (s *Service) VolumeTailSender(q *volumepb.VolumeTailSenderRequest, stream g
 	return fileError(id, errors.Join(err, t.close()))
 }
 
-// tail is how much of a volume one client was sent.
+// tail tracks how much of a volume has been sent to one client.
 type tail struct {
 	s      *Service
 	id     volume.ID
 	stream grpc.ServerStreamingServer[volumepb.VolumeTailSenderResponse]
 
 	now   *store.Snapshot // nil before the volume was opened, and after its files were replaced
-	since uint64          // what was appended up to then is not sent; counts when now is opened
+	since uint64          // records appended up to this time are skipped when now is opened
 	pos   int64           // in .dat, of what was not sent yet
 
 	head []byte // of the record at hand, as far as it was read
