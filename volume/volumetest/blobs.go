@@ -1,5 +1,5 @@
-// Package volumetest has one behaviour suite for everything that keeps blobs,
-// and a store in memory that passes it, for the tests of what sits above.
+// Package volumetest has one behaviour suite for every blob store, and an
+// in-memory store that passes it, for testing the layers above.
 package volumetest
 
 import (
@@ -52,7 +52,7 @@ func (b *Blobs) Len() (n int) {
 	return n
 }
 
-// Put is that of Store.
+// Put implements Store.
 func (b *Blobs) Put(_ context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -123,7 +123,7 @@ func (b *Blobs) findLocked(id volume.FileID, readDeleted bool) (*record, *needle
 	return rec, n, nil
 }
 
-// Get is that of Store.
+// Get implements Store.
 func (b *Blobs) Get(_ context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -131,7 +131,7 @@ func (b *Blobs) Get(_ context.Context, id volume.FileID, readDeleted bool) (*nee
 	return n, err
 }
 
-// DeleteMany deletes files, and says in their order what became of them.
+// DeleteMany deletes files, and returns the outcomes in the same order.
 func (b *Blobs) DeleteMany(ctx context.Context, ids []volume.FileID, rule volume.DeleteRule) []volume.Deleted {
 	out := make([]volume.Deleted, len(ids))
 	for i, id := range ids {
@@ -154,7 +154,7 @@ func (b *Blobs) DeleteMany(ctx context.Context, ids []volume.FileID, rule volume
 	return out
 }
 
-// Delete is that of Store.
+// Delete implements Store.
 func (b *Blobs) Delete(_ context.Context, id volume.FileID, _ uint64) (int64, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"weedd/volume"
 )
 
-// Golden is a data directory that SeaweedFS wrote, and what it said of it.
+// Golden is a data directory that SeaweedFS wrote, with the responses that it served from it.
 type Golden struct {
 	Volumes     []GoldenVolume
 	Replication string `json:"effective_replication"` // if not that of the volumes
@@ -54,7 +54,7 @@ type GoldenNeedle struct {
 	HTTP       GoldenServed `json:"-"`
 }
 
-// GoldenServed has the answers to three requests. It is empty for volumes whose
+// GoldenServed has the responses to three requests. It is empty for volumes whose
 // answers were not recorded.
 type GoldenServed struct {
 	Get     GoldenAnswer `json:"get"`
@@ -62,7 +62,7 @@ type GoldenServed struct {
 	GetGzip GoldenAnswer `json:"get_gzip"` // a GET with Accept-Encoding: gzip
 }
 
-// GoldenAnswer is what was answered to one request.
+// GoldenAnswer is the response to one request.
 type GoldenAnswer struct {
 	Status  int
 	Headers map[string]string
@@ -140,8 +140,7 @@ func UnpackSome(t testing.TB, archive, prefix string) (dir string) {
 // unpack writes the files of an archive into a directory.
 func unpack(archive, dir string) error { return unpackAs(archive, dir, filepath.Base) }
 
-// unpackAs leaves out what has no name by as, and all but plain files.
-
+// unpackAs extracts only the regular files for which as returns a name.
 func unpackAs(archive, dir string, as func(name string) string) error {
 	f, err := os.Open(archive)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Malformed are requests that no client should send and that get the same answer.
+// Malformed are requests that no client should send and that get the same response.
 type Malformed struct {
 	Status int
 	Text   string // in the error; "" where there is no body to say one in
@@ -18,7 +18,7 @@ type Malformed struct {
 }
 
 // CheckMalformed sends all of them to h, from an address that is not loopback, and
-// complains of answers that are not clear. It returns how many there are.
+// reports unexpected responses. It returns the number of requests.
 func CheckMalformed(t *testing.T, h http.Handler, groups []Malformed) (count int) {
 	t.Helper()
 	for _, group := range groups {

@@ -218,7 +218,7 @@ func (f *fixture) wantErr(what string, err, want error) {
 	}
 }
 
-// wantHidden checks the answer to a read with a wrong cookie. A store may keep
+// wantHidden checks the response to a read with a wrong cookie. A store may keep
 // back that there is a file with another one.
 func (f *fixture) wantHidden(err error) {
 	f.Helper()

@@ -32,7 +32,7 @@ func (p *Player) compareBody(method string, want Response, body []byte, boundary
 	case want.BodyExample != nil:
 		var got any
 		if err := json.Unmarshal(body, &got); err != nil {
-			return fmt.Sprintf("body is no JSON: %.200q", body)
+			return fmt.Sprintf("body is not JSON: %.200q", body)
 		}
 		return p.sameShape("", want.BodyExample, got)
 	case want.BodyBase64 != "":
@@ -104,10 +104,10 @@ func (p *Player) sameShape(at string, want, got any) string {
 func (p *Player) compareSets(want Response, body []byte) string {
 	var w, g any
 	if err := json.Unmarshal([]byte(want.BodyText), &w); err != nil {
-		return fmt.Sprintf("the template is no JSON: %v", err)
+		return fmt.Sprintf("the template is not JSON: %v", err)
 	}
 	if err := json.Unmarshal(body, &g); err != nil {
-		return fmt.Sprintf("body is no JSON: %.200q", body)
+		return fmt.Sprintf("body is not JSON: %.200q", body)
 	}
 	if !p.same(w, g, want.Unordered, false) {
 		return fmt.Sprintf("body %.300q, want %.300q, where %v have no order", body, want.BodyText, want.Unordered)

@@ -19,7 +19,7 @@ type Player struct {
 	Hosts map[string]string // host:port by the names that items have for servers
 	FIDs  map[string]string // file ids by the names that items have for them
 	Auth  map[string]string // Authorization headers by the names that items have for them
-	// Instead, when set, takes an item that is not to be sent and reports true.
+	// Instead, when set, may handle an item in place of sending it, and then reports true.
 	Instead func(it *Item) bool
 	// Setup does what an item says must happen before it. It may be nil where no item
 	// says anything.
@@ -80,7 +80,7 @@ func (p *Player) replay(it *Item) (complaints []string) {
 	return complaints
 }
 
-// notCompared says whose build answers, or is of the connection.
+// notCompared lists the headers that depend on the build or on the connection.
 var notCompared = []string{"Server", "X-Amz-Request-Id", "X-Content-Type-Options", "Date", "Connection", "Transfer-Encoding"}
 
 // HeaderTemplate gives the text of a header in Response.
@@ -94,7 +94,7 @@ func HeaderTemplate(raw json.RawMessage) string {
 	return strings.Join(list, ", ")
 }
 
-// capture remembers file ids and tokens of an answer.
+// capture remembers file ids and tokens of a response.
 func (p *Player) capture(what map[string]string, header http.Header, body []byte) error {
 	for name, from := range what {
 		if h, ok := strings.CutPrefix(from, "header:"); ok {
@@ -103,7 +103,7 @@ func (p *Player) capture(what map[string]string, header http.Header, body []byte
 		}
 		var answer map[string]any
 		if err := json.Unmarshal(body, &answer); err != nil {
-			return fmt.Errorf("body is no JSON: %.200q", body)
+			return fmt.Errorf("body is not JSON: %.200q", body)
 		}
 		fid, ok := answer[strings.TrimPrefix(from, "json:")].(string)
 		if !ok {

@@ -1,7 +1,7 @@
 // Package replay sends recorded requests to a server under test and compares its
-// answers with the recorded ones, those of the reference server. Where ours are
-// otherwise on purpose a Table says so, item by item with a reason, and an entry
-// of the table that fits no item is an error too.
+// responses with those recorded from SeaweedFS. A Table lists the deliberate
+// differences, item by item with a reason. An entry of the table that matches no
+// item is an error too.
 package replay
 
 import (
@@ -15,12 +15,12 @@ import (
 	"testing"
 )
 
-// Item is one request and its answer.
+// Item is one request and its response.
 type Item struct {
 	Name     string            `json:"name"`
 	Setup    string            `json:"setup"` // what happens before the request; "" for nothing
 	Request  Request           `json:"request"`
-	Capture  map[string]string `json:"capture"` // what to remember of the answer: "fid:x" from "json:<member>"
+	Capture  map[string]string `json:"capture"` // what to remember of the response: "fid:x" from "json:<member>"
 	Response Response          `json:"response"`
 }
 
@@ -36,7 +36,7 @@ type Request struct {
 	Form       []FormPart        `json:"form"`
 }
 
-// Repeat is a text some times over.
+// Repeat is a text repeated a number of times.
 type Repeat struct {
 	Text  string `json:"text"`
 	Count int    `json:"count"`
@@ -75,7 +75,7 @@ type Image struct {
 	Height int    `json:"height"`
 }
 
-// Table is what is known of the items of some transcripts. Items are named as in
+// Table lists the expected deviations from some transcripts. Items are named as in
 // "file/name of the item".
 type Table struct {
 	Reasons    map[string]string    // ids of deviations, and what they are: see ReadReasons
@@ -83,7 +83,7 @@ type Table struct {
 	Shown      map[string]string    // reasons that show nowhere here, and the test that shows them: "directory Name"
 	Deviations map[string]Deviation // by item
 	OutOfScope map[string]string    // items that are not sent, and why
-	Rules      []Rule               // what is otherwise in many answers alike
+	Rules      []Rule               // differences that many responses share
 }
 
 // Rule is a deviation of many items. Edit reports whether it is one of this item.
@@ -92,8 +92,8 @@ type Rule struct {
 	Edit func(it *Item) bool
 }
 
-// Deviation is where we answer otherwise than the reference, on purpose. What it
-// does not say stays as the reference has it.
+// Deviation is a deliberate difference from SeaweedFS's response. Whatever it
+// does not set must match the recorded response.
 type Deviation struct {
 	Why     string // one of Table.Reasons
 	Status  int
@@ -176,8 +176,8 @@ func Requests(t *testing.T, dir string) (list []*http.Request) {
 	return list
 }
 
-// edit makes it what is expected of us and notes what was used for that. It
-// reports whether it is to be sent.
+// edit turns an item into what weedd should respond, and records the table entries
+// that it used. It reports whether to send the item.
 func (table Table) edit(name string, it *Item, used map[string]bool) (send bool) {
 	if _, ok := table.OutOfScope[name]; ok {
 		used[name] = true
@@ -198,7 +198,7 @@ func (table Table) edit(name string, it *Item, used map[string]bool) (send bool)
 
 func reason(why string) string { return "reason " + why }
 
-// check complains of what the table says in vain.
+// check reports table entries that had no effect.
 func (table Table) check(t *testing.T, used map[string]bool) {
 	t.Helper()
 	for name, d := range table.Deviations {
@@ -227,7 +227,7 @@ func (table Table) check(t *testing.T, used map[string]bool) {
 	for why, where := range table.Shown {
 		dir, name, _ := strings.Cut(where, " ")
 		if _, ok := table.Own[why]; !ok || !tests(t, dir)[name] {
-			t.Errorf("%q is no reason of ours, or there is no test %s", why, where)
+			t.Errorf("%q is not a documented reason, or there is no test %s", why, where)
 		}
 	}
 }

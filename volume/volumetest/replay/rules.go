@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Rules that hold for answers of both roles.
+// Rules that hold for responses of both roles.
 var (
 	// ErrorText: of the text of an error only that there is one is compared.
 	ErrorText = Rule{Why: "error-text", Edit: func(it *Item) bool {
@@ -40,7 +40,7 @@ var (
 		}
 		return fits
 	}}
-	// Gzip: what was packed by the server varies, and has another tag when it is sent so.
+	// Gzip: what was compressed by the server varies, and has another tag when it is sent so.
 	Gzip = Rule{Why: "gzip-negotiation", Edit: func(it *Item) (fits bool) {
 		h := it.Response.Headers
 		if Is(h["Etag"], `"{{etag}}"`) && it.Request.Method != http.MethodPost && !strings.HasSuffix(it.Name, "stored plain") && h["X-File-Store"] == nil {
@@ -51,7 +51,7 @@ var (
 		}
 		return fits
 	}}
-	// ContentLength is sent where the reference has none, and is another for parts.
+	// ContentLength is sent where SeaweedFS has none, and is another for parts.
 	ContentLength = Rule{Why: "content-length", Edit: func(it *Item) bool {
 		r := &it.Response
 		bodyless := r.Status == http.StatusNoContent || r.Status/100 == 3
@@ -62,7 +62,7 @@ var (
 		}
 		return fits
 	}}
-	// GrowCount: the answer to /vol/grow names the new volumes, too.
+	// GrowCount: the response to /vol/grow names the new volumes, too.
 	GrowCount = Rule{Why: "grow-count", Edit: func(it *Item) bool {
 		r := &it.Response
 		fits := strings.HasPrefix(r.BodyText, `{"count":`) && strings.HasPrefix(it.Request.Path, "/vol/grow") && !strings.Contains(r.BodyText, `:0`)
