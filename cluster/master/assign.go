@@ -15,26 +15,26 @@ import (
 // Request asks for file ids.
 type Request struct {
 	Spec       volume.Spec
-	Count      uint64 // ids in a row; 0 is 1
+	Count      uint64 // consecutive ids; 0 means 1
 	DataCenter string // where a copy must be; "" is anywhere
 	Rack       string
 	Node       volume.NodeID
-	// Usual says that the client names no replication. Then the one in Spec counts only if the
+	// Usual is set if the client named no replication. The one in Spec then applies only if the
 	// collection has none of its own.
 	Usual bool
 
-	from volume.NodeID // set if this node's master takes the upload itself
+	from volume.NodeID // set if this node's master receives the upload itself
 }
 
 // Assignment is one or more file ids: the first, and Count-1 more, each with the next key. Node
-// leads the volume.
+// is the volume's primary.
 type Assignment struct {
 	ID    volume.FileID
 	Count uint64
 	Node  volume.Node
 }
 
-// Assign returns file ids in a volume that can be written now. If there is none, it has one made,
+// Assign returns file ids in a volume that can be written now. If there is none, it requests one,
 // and waits up to Options.Hold. Errors are those of growth (volume.ErrUnsatisfiable, ErrNoSpace),
 // ErrBadRequest, ErrClosed and ErrUnavailable.
 func (m *Master) Assign(ctx context.Context, req Request) (Assignment, error) {
@@ -85,7 +85,7 @@ func (c *choices) assignment(e *volume.Entry, key volume.Key, req Request) Assig
 // others.
 func (m *Master) assign(ctx context.Context, req Request, tried map[volume.ID]bool) (Assignment, error) {
 	if req.Count > maxCount {
-		return Assignment{}, fmt.Errorf("%w: count %d; at most %d ids at once", volume.ErrBadRequest, req.Count, maxCount)
+		return Assignment{}, fmt.Errorf("%w: count %d; at most %d ids per request", volume.ErrBadRequest, req.Count, maxCount)
 	}
 	if err := m.resolve(ctx, &req.Node); err != nil {
 		return Assignment{}, err
@@ -116,10 +116,10 @@ func (m *Master) resolve(ctx context.Context, node *volume.NodeID) error {
 			}
 		}
 		if c.cat.ClusterID() != "" && !c.strangers() {
-			return fmt.Errorf("%w: no volume server %s is in sight", volume.ErrUnsatisfiable, *node)
+			return fmt.Errorf("%w: no volume server %s is known", volume.ErrUnsatisfiable, *node)
 		}
 		if c.wait(ctx, retryPause); ctx.Err() != nil {
-			return fmt.Errorf("%w: no volume server %s is in sight yet", volume.ErrUnavailable, *node)
+			return fmt.Errorf("%w: no volume server %s is known yet", volume.ErrUnavailable, *node)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 		select {
 		case <-run.done:
 			// A final error is returned, unless some volumes are only temporarily not writable,
-			// because their node restarts or another will lead. A successful growth changes the
+			// because their node restarts or the primary changes. A successful growth changes the
 			// catalog, perhaps a moment later on this master.
 			if why = run.err; why != nil && final(why) && !c.mayHeal(req) {
 				return nil, nil, why
@@ -207,7 +207,7 @@ func (m *Master) grownLocked(ctx context.Context, req Request, err error) {
 	if ctx.Err() == nil && err.Error() != m.refused {
 		level, m.refused = slog.LevelWarn, err.Error()
 	}
-	m.opt.Logger.Log(ctx, level, "no volume could be made", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
+	m.opt.Logger.Log(ctx, level, "could not create a volume", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
 }
 
 type growRun struct {

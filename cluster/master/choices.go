@@ -23,19 +23,19 @@ type choices struct {
 	shut           map[volume.Spec][]*volume.Entry // open in the catalog, but not writable now
 }
 
-// led are the writable volumes of one spec that one node leads: first those with all their copies,
-// then by number.
+// led lists the writable volumes of one spec with the same primary: first those with all their
+// copies, then by number.
 type led struct {
 	primary volume.NodeID
 	volumes []*volume.Entry
 }
 
-// choices returns the current choices, and makes them anew if something has changed.
+// choices returns the current choices, and recomputes them if something has changed.
 func (m *Master) choices() *choices {
 	if c := m.choice.Load(); c != nil && !c.stale() {
 		return c
 	}
-	m.choosing.Lock() // one makes them, the others wait for it
+	m.choosing.Lock() // one goroutine computes them, the others wait
 	defer m.choosing.Unlock()
 	if c := m.choice.Load(); c != nil && !c.stale() {
 		return c
@@ -113,8 +113,8 @@ func closed(c <-chan struct{}) bool {
 
 // writable returns nil if there are enough copies of e in sync, all of them are alive, and its
 // primary is ready. The other copies need not be on ready nodes. A node that is about to stop
-// takes part to the end. If every volume has a copy there, waiting for better ones would mean
-// waiting for its stop, which in turn waits for us.
+// keeps replicating until it does. If every volume has a copy there, waiting for better ones would
+// mean waiting for its stop, which in turn waits for us.
 func (c *choices) writable(e *volume.Entry) error {
 	if least := e.MinCopies(); len(e.InSync) < least {
 		return fmt.Errorf("volume %d has %d copies in sync and needs %d", e.Volume, len(e.InSync), least)
@@ -122,19 +122,19 @@ func (c *choices) writable(e *volume.Entry) error {
 	for _, h := range e.InSync {
 		switch n, ok := c.nodes[h.Node]; {
 		case !ok || !n.Alive:
-			return fmt.Errorf("volume %d: node %s is away", e.Volume, h.Node)
+			return fmt.Errorf("volume %d: node %s is down", e.Volume, h.Node)
 		case !n.Ready && h.Node == e.Primary:
-			return fmt.Errorf("volume %d: node %s (%s) is not ready; its /readyz says why", e.Volume, h.Node, n.VolumeHTTP)
+			return fmt.Errorf("volume %d: node %s (%s) is not ready; see its /readyz", e.Volume, h.Node, n.VolumeHTTP)
 		}
 	}
 	return nil
 }
 
 // pick chooses a writable volume: a random primary, and the first suitable one of its volumes, so
-// that simultaneous uploads share few files, and so fsyncs. Volumes with all their copies are
-// preferred; those already tried, or led by a shunned node, come last. Among equals, an upload
-// goes to a volume that this node leads, if every node has a copy of it: then its bytes are sent
-// no more often than for any other volume.
+// that simultaneous uploads go to few files and share fsyncs. Volumes with all their copies are
+// preferred; those already tried, or with a shunned primary, come last. Among equals, an upload
+// goes to a volume whose primary is this node, if every node has a copy of it: then its bytes are
+// sent no more often than for any other volume.
 func (c *choices) pick(req Request, shunned map[volume.NodeID]bool, tried map[volume.ID]bool) *volume.Entry {
 	var best *volume.Entry
 	bestRank, ties := -1, 0
@@ -162,13 +162,13 @@ func (c *choices) pick(req Request, shunned map[volume.NodeID]bool, tried map[vo
 			}
 		}
 	}
-	if bestRank < 4 { // tried already, and led by a node that failed: better wait for another
+	if bestRank < 4 { // already tried, and its primary failed: wait for another volume
 		return nil
 	}
 	return best
 }
 
-// first returns the best volume of those that one node leads, nil if none is suitable.
+// first returns the best volume of one primary, nil if none is suitable.
 func (l led) first(c *choices, req Request, tried map[volume.ID]bool) (best *volume.Entry) {
 	for _, e := range l.volumes {
 		switch {
@@ -216,7 +216,7 @@ func (c *choices) whyNot(spec volume.Spec) error {
 	if len(shut) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d open volumes of this kind cannot be written now; %w", len(shut), c.writable(shut[0]))
+	return fmt.Errorf("%d open volumes of this kind are not writable now; %w", len(shut), c.writable(shut[0]))
 }
 
 // mayHeal reports whether there is a suitable volume that is only temporarily not writable, or was

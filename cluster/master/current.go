@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// staleAfter is the maximum age of the leader's last answer. After a change of the cluster the
-	// leader waits for every master in sight to know it, and a master counts as away only after at
-	// least this long without a word.
+	// staleAfter is the maximum age of the leader's last response. After a change of the cluster the
+	// leader waits for every reachable master to learn of it. A master counts as down only after it
+	// has been silent for at least this long.
 	staleAfter = time.Second
 	// askEvery is how often the leader is asked in the background, so that requests hardly ever
 	// wait for it.
@@ -23,23 +23,23 @@ const (
 	learnTime = 2 * time.Second
 )
 
-// Decisions tells how up to date this master is.
+// Decisions reports how up to date this master is.
 type Decisions interface {
-	// Learn returns once this master knows everything decided up to asOf. It fails at once while
+	// Learn returns once this master knows everything decided up to asOf. It fails immediately while
 	// there is no leader, and within AskTime if the leader does not answer.
 	Learn(ctx context.Context) (asOf time.Time, err error)
 	// Leads returns the leader that this master has heard from within AskTime, "" for none.
 	Leads() volume.NodeID
 }
 
-// current keeps a master from using old decisions after it was away, frozen or restarted: it asks
+// current keeps a master from using old decisions after it was down, frozen or restarted: it asks
 // the leader first. If no leader answers, the master continues with what it has.
 type current struct {
 	began time.Time
 	asOf  atomic.Int64 // this master knows everything decided up to this long after began
 
 	mu     sync.Mutex
-	asking chan struct{} // closed when the current question has ended; nil for none
+	asking chan struct{} // closed when the current request has ended; nil for none
 	// The leader that was last asked without success. It is not asked again until excuse.
 	vain   volume.NodeID
 	excuse time.Time
@@ -77,7 +77,7 @@ func (m *Master) catchUp(ctx context.Context) {
 	}
 }
 
-// askLeader asks the leader what is decided, unless a question is under way.
+// askLeader asks the leader what is decided, unless a request is under way.
 func (m *Master) askLeader() (done <-chan struct{}) {
 	c := m.current
 	c.mu.Lock()

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// foreignLife is how long the leader's answer for a foreign volume is kept: where volumes are
+	// foreignLife is how long the leader's response for a foreign volume is kept: where volumes are
 	// not adopted, all lookups are for foreign ones.
 	foreignLife = time.Second
 	maxForeign  = 10000
 )
 
-// foreign caches the leader's answers for volumes that are not in the catalog.
+// foreign caches the leader's responses for volumes that are not in the catalog.
 type foreign struct {
 	mu    sync.Mutex
 	known map[volume.ID]heard
@@ -25,7 +25,7 @@ type heard struct {
 	until time.Time
 }
 
-// get returns the last answer, however old, and whether it is still valid.
+// get returns the last response, however old, and whether it is still valid.
 func (f *foreign) get(id volume.ID) (e volume.Entry, holds bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -102,7 +102,7 @@ func (k *keys) fetchLocked(count uint64) <-chan struct{} {
 		defer cancel()
 		b, err := k.fetch(ctx, want)
 		if err == nil && left(b) < count {
-			err = fmt.Errorf("%w: asked for %d keys, given %d", volume.ErrBadRequest, want, left(b))
+			err = fmt.Errorf("%w: requested %d keys, got %d", volume.ErrBadRequest, want, left(b))
 		}
 		if err != nil {
 			pause(ctx, retryPause) // waiting requests try again when this fetch has ended

@@ -9,7 +9,7 @@ import (
 	"weedd/volume"
 )
 
-// sureTime is how long a lookup waits for what this master does not know: the leader's answer
+// sureTime is how long a lookup waits for what this master does not know: the leader's response
 // about a volume, or the address of a node. A master that has not met the others since it started
 // holds the lookup for Options.Hold.
 const sureTime = time.Second
@@ -18,8 +18,8 @@ const sureTime = time.Second
 // none, the others. If collection is not "", the volume must be in it.
 //
 // A volume that this master does not know may be very new, so Lookup asks the leader.
-// volume.ErrNoVolume is the leader's answer. The error is volume.ErrUnavailable while the leader
-// cannot be asked, or has not heard what all volume servers have, and while this master knows no
+// volume.ErrNoVolume is the leader's response. The error is volume.ErrUnavailable while the leader
+// cannot be asked, or lacks the report of a volume server, and while this master knows no
 // cluster yet.
 func (m *Master) Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error) {
 	m.catchUp(ctx)
@@ -84,10 +84,10 @@ func (c *choices) holders(e *volume.Entry, collection string) ([]volume.Node, er
 	if len(silent) > 0 {
 		return silent, nil // worth a try
 	}
-	return nil, fmt.Errorf("%w: volume id %d: no node with a copy is in sight", volume.ErrUnavailable, e.Volume)
+	return nil, fmt.Errorf("%w: volume id %d: no node with a copy is known", volume.ErrUnavailable, e.Volume)
 }
 
-// Locate returns the entry of a volume from the catalog, and the nodes in sight that hold it. It
+// Locate returns the entry of a volume from the catalog, and the known nodes that hold it. It
 // does not wait for nodes.
 func (m *Master) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, bool) {
 	m.catchUp(ctx)
@@ -101,7 +101,7 @@ func (m *Master) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volu
 }
 
 // known finds the entry of a volume, here or at the leader. Every master knows which volumes were
-// deleted. While no leader answers, an old answer about a foreign volume is used again.
+// deleted. While no leader answers, an old response about a foreign volume is used again.
 func (m *Master) known(ctx context.Context, c *choices, id volume.ID) (*volume.Entry, error) {
 	if e, ok := c.cat.Volume(id); ok {
 		return e, nil
@@ -131,10 +131,10 @@ func (m *Master) known(ctx context.Context, c *choices, id volume.ID) (*volume.E
 	if errors.Is(err, volume.ErrUntold) {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w: volume id %d is not known here, and no leader says whether there is one: %v", volume.ErrUnavailable, id, err)
+	return nil, fmt.Errorf("%w: volume id %d is unknown to this master, and no leader confirmed whether it exists: %v", volume.ErrUnavailable, id, err)
 }
 
-// Gone reports whether a stored file has been deleted. It returns false if nobody can tell.
+// Gone reports whether a stored file has been deleted. It returns false if that cannot be determined.
 func (m *Master) Gone(ctx context.Context, id volume.FileID) bool {
 	m.catchUp(ctx)
 	c := m.choices()

@@ -1,6 +1,6 @@
-// Package master is what every master does from memory, leader or not: it hands out file ids,
-// finds volumes, and takes uploads. File ids come from its own blocks of keys, and volumes from
-// the catalog. So nothing of this waits for a leader, or costs a write to the raft log. Requests
+// Package master implements what every master does from memory, leader or not: it assigns file ids,
+// looks up volumes, and accepts uploads. File ids come from its own blocks of keys, and volumes from
+// the catalog. So none of this waits for a leader, or costs a write to the raft log. Requests
 // for what only the leader can provide (another block, more volumes) are sent to it, and held for
 // a limited time while there is none.
 //
@@ -34,7 +34,7 @@ type Log interface {
 	Catalog() (cat *catalog.Catalog, changed <-chan struct{})
 }
 
-// Gossip tells who is there. It is a hint that influences choices.
+// Gossip lists the members of the cluster. The list is only a hint for choosing volumes.
 type Gossip interface {
 	// Watch returns all known members. The channel is closed when they change.
 	Watch() (members []cluster.Node, changed <-chan struct{})
@@ -84,7 +84,7 @@ type Options struct {
 	Attempt time.Duration
 }
 
-// Master hands out file ids and takes uploads.
+// Master assigns file ids and accepts uploads.
 type Master struct {
 	opt     Options
 	hold    atomic.Int64 // Options.Hold, in ns; can change at any time
@@ -94,7 +94,7 @@ type Master struct {
 	foreign foreign
 	choice  atomic.Pointer[choices] // the newest state of catalog and gossip
 
-	choosing sync.Mutex // held while choice is made anew
+	choosing sync.Mutex // held while choice is recomputed
 
 	placing sync.Mutex
 	placed  *choices // what places was made from
@@ -189,7 +189,7 @@ func (m *Master) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume
 // tokens is the first protocol version whose leaders use GrowRequest.Token.
 const tokens = 2
 
-// all reports whether every master in sight has at least this protocol version.
+// all reports whether every known master has at least this protocol version.
 func (m *Master) all(version uint8) bool {
 	nodes, _ := m.opt.Gossip.Watch()
 	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Roles&cluster.RoleMaster != 0 && n.Version < version })
@@ -214,7 +214,7 @@ func (m *Master) Memo(ctx context.Context, q cluster.Memo) (cluster.Remembered, 
 	return m.opt.Leader.Memo(ctx, q)
 }
 
-// DeleteCollection deletes all volumes of a collection for good, and returns the nodes that may
+// DeleteCollection deletes all volumes of a collection permanently, and returns the nodes that may
 // not know yet. The error is volume.ErrNotFound if there are none.
 func (m *Master) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
 	ctx, cancel := m.deadline(ctx)

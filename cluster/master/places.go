@@ -6,7 +6,7 @@ import (
 	"weedd/volume"
 )
 
-// Places tells where all volumes of the catalog are, in the same way as Lookup.
+// Places lists the locations of all volumes in the catalog, as Lookup would return them.
 type Places struct {
 	// ByURL has one place for each volume server. Places that have not changed since the last call
 	// keep their pointers.
@@ -35,11 +35,11 @@ func (c *choices) places(last Places) Places {
 	p := Places{ByURL: map[string]*Place{}, Decided: c.catChanged, Seen: c.membersChanged}
 	for _, e := range c.cat.Volumes() {
 		if e.State == volume.StateNew {
-			continue // it may still be given up
+			continue // it may still be abandoned
 		}
 		nodes, err := c.holders(e, "")
 		if err != nil {
-			continue // no node with a copy is in sight
+			continue // no node with a copy is known
 		}
 		for _, n := range nodes {
 			if p.ByURL[n.URL] == nil {

@@ -15,8 +15,8 @@ import (
 )
 
 // Submit stores one file under a new id. It writes to the primary of a volume, which refuses ids
-// in use. If that fails, it tries another volume with another id, for up to Options.Hold. Ids that
-// were given up are deleted if anything may have been stored under them. Submit sets the key and
+// in use. If that fails, it tries another volume with another id, for up to Options.Hold. Abandoned
+// ids are deleted if anything may have been stored under them. Submit sets the key and
 // cookie of n.
 func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Assignment, volume.PutResult, error) {
 	ctx, cancel := m.deadline(ctx)
@@ -32,7 +32,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		choosing.File(a.ID).End(err)
 		if err != nil {
 			if last != nil {
-				err = fmt.Errorf("%w; the last try ended with: %v", err, last)
+				err = fmt.Errorf("%w; the last attempt failed: %v", err, last)
 			}
 			return Assignment{}, volume.PutResult{}, err
 		}
@@ -43,7 +43,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		if hopeless(err) {
 			return Assignment{}, volume.PutResult{}, err
 		}
-		m.opt.Logger.Debug("upload tried again elsewhere", "blob", a.ID, "node", a.Node.ID, "err", err)
+		m.opt.Logger.Debug("upload attempt failed, retrying", "blob", a.ID, "node", a.Node.ID, "err", err)
 		if errors.Is(err, volume.ErrCookie) && skip < maxSkip {
 			// A client used this id without asking a master, and perhaps the following ones, too.
 			last, skip = err, 2*skip
@@ -51,13 +51,13 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 			continue
 		}
 		m.giveUp(a, err)
-		if tried[a.ID.Volume] { // no other volume is left: do not retry at once
+		if tried[a.ID.Volume] { // no other volume is left: do not retry immediately
 			pause(ctx, retryPause)
 		}
 		tried[a.ID.Volume] = true
 		last = err
 	}
-	return Assignment{}, volume.PutResult{}, gaveUp(ctx, last, "upload failed everywhere it was tried")
+	return Assignment{}, volume.PutResult{}, gaveUp(ctx, last, "all upload attempts failed")
 }
 
 // maxSkip is the most ids skipped at once when id after id is in use.
@@ -121,7 +121,7 @@ func (m *Master) Discard(stored []Assignment) {
 // discards is how many files one Discard deletes at a time.
 const discards = 8
 
-// deleteGivenUp deletes an id that was given up, once its node answers again. After a minute
+// deleteGivenUp deletes an abandoned id, once its node answers again. After a minute
 // without success it is left as garbage.
 func (m *Master) deleteGivenUp(ctx context.Context, a Assignment) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)

@@ -18,7 +18,7 @@ import (
 	"weedd/volume/volumetest"
 )
 
-// Slots is how many volumes each volume server has room for.
+// Slots is how many volumes each volume server has space for.
 const Slots = 60
 
 // maxVolumes is how many volumes a Cluster can have over its life.
@@ -179,7 +179,7 @@ func (c *Cluster) Keys(ctx context.Context, count uint64) (catalog.Block, error)
 	return res.Keys, res.Err
 }
 
-// Grow implements master.Leader. New volumes are open at once.
+// Grow implements master.Leader. New volumes are open immediately.
 func (c *Cluster) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
 	if c.OnGrow != nil {
 		if err := c.OnGrow(ctx, req); err != nil {
@@ -225,7 +225,7 @@ func (c *Cluster) makeLocked(spec volume.Spec, sets [][]volume.NodeID) (made []*
 	return c.applyLocked(catalog.Command{Change: open}).Entries
 }
 
-// Make makes one open volume on nodes; the first of them leads.
+// Make makes one open volume on nodes; the first is the primary.
 func (c *Cluster) Make(spec volume.Spec, nodes ...volume.NodeID) volume.ID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -345,7 +345,7 @@ func (c *Cluster) placementLocked() (v placement.View) {
 	return v
 }
 
-// Put implements master.Volumes. Only the primary of a volume takes writes.
+// Put implements master.Volumes. Only the primary of a volume accepts writes.
 func (c *Cluster) Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error) {
 	if c.OnPut != nil {
 		if err := c.OnPut(ctx, node, id); err != nil {
