@@ -15,7 +15,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// grown is the answer of /vol/grow. Count counts copies, because clients add it up like that.
+// grown is the response of /vol/grow. Count counts copies, because clients add it up like that.
 type grown struct {
 	Count   int         `json:"count"`
 	Volumes []volume.ID `json:"volumes,omitempty"`
@@ -94,11 +94,11 @@ func (a *API) deleteCollection(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// headerAway lists, in an answer without a body, the nodes that are away and may use the old state
+// headerAway lists, in a response without a body, the nodes that are down and may use the old state
 // for a moment once they are back.
 const headerAway = "Weedd-Away"
 
-// collection is the answer of /collection/info. With "detail" it is also an element of its list,
+// collection is the response of /collection/info. With "detail" it is also an element of its list,
 // one for each kind of volume, without VolumeCount.
 type collection struct {
 	Collection  string

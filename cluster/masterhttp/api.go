@@ -1,9 +1,9 @@
 // Package masterhttp is the public HTTP API of the master role: the routes that clients of
 // SeaweedFS know, and /cluster/view for our own tools.
 //
-// It parses requests, calls the master, and renders the answers. Every master answers every route;
-// what only the leader can do is forwarded below this package. Intended differences from the
-// reference are listed in volume/DESIGN.md.
+// It parses requests, calls the master, and renders the responses. Every master answers every route;
+// what only the leader can do is forwarded below this package. Deliberate differences from
+// SeaweedFS are listed in volume/DESIGN.md, "Where the HTTP API differs from SeaweedFS on purpose".
 package masterhttp
 
 import (
@@ -36,7 +36,8 @@ type Master interface {
 	Submit(ctx context.Context, req master.Request, n *needle.Needle) (master.Assignment, volume.PutResult, error)
 	// Discard deletes files that Submit stored, in the background, as far as possible.
 	Discard(stored []master.Assignment)
-	// Gone reports whether a stored file has been deleted. It returns false if nobody can tell.
+	// Gone reports whether a stored file has been deleted. It returns false if that cannot be
+	// determined.
 	Gone(ctx context.Context, id volume.FileID) bool
 	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)
 	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
@@ -83,7 +84,7 @@ type Options struct {
 	FileLimit          int64        // bytes of one file; 0 is 256 MiB
 	Uploads            *wire.Budget // limits the memory of /submit; nil is no limit
 	HeldRequests       int          // requests that may wait at once; 0 is 1024
-	Access             wire.Access  // who may use the API, and the tokens in its answers
+	Access             wire.Access  // who may use the API, and the tokens in its responses
 	Origins            wire.Origins // web pages that may use the API
 	TLS                bool         // redirects to volume servers use https
 	NoFiles            bool         // serve only the state of the cluster and operations: no file ids, lookups or uploads
@@ -92,7 +93,7 @@ type Options struct {
 // API answers requests. Safe for concurrent use.
 type API struct {
 	opts         Options
-	version      string // as shown in answers
+	version      string // as shown in responses
 	requests     wire.Frame
 	repeats      *repeats
 	fileLimit    atomic.Int64 // Options.FileLimit
@@ -245,7 +246,7 @@ var forPages = map[string]bool{
 	"/cluster/status": true, "/cluster/healthz": true, "/cluster/view": true, "/cluster/events": true, "/cluster/traffic": true, "/healthz": true, "/readyz": true,
 }
 
-// noStore is set in every answer: what a master says is true only now, and a file id belongs to
+// noStore is set in every response: what a master says is true only now, and a file id belongs to
 // one client. The slice is shared, so it must not be modified.
 var noStore = []string{"no-store"}
 
@@ -293,7 +294,7 @@ func params(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 	err := r.ParseForm()
 	if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
-		return nil, fmt.Errorf("%w: parameters over %d bytes", volume.ErrTooLarge, maxForm)
+		return nil, fmt.Errorf("%w: the parameters exceed %d bytes", volume.ErrTooLarge, maxForm)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: parameters: %w", volume.ErrBadRequest, err)
@@ -305,7 +306,7 @@ func params(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 func (a *API) hold() error {
 	if most := a.heldRequests.Load(); a.held.Add(1) > most {
 		a.release()
-		return fmt.Errorf("%w: %d requests wait already", volume.ErrUnavailable, most)
+		return fmt.Errorf("%w: %d requests are already waiting", volume.ErrUnavailable, most)
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// assigned is the answer of /dir/assign.
+// assigned is the response of /dir/assign.
 type assigned struct {
 	FileID    string `json:"fid,omitempty"`
 	URL       string `json:"url,omitempty"`
@@ -32,7 +32,7 @@ func (a *API) assign(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if r.Method == http.MethodHead { // HEAD has no answer, so it must not use up an id
+	if r.Method == http.MethodHead { // a HEAD response has no body, so it must not use up an id
 		wire.JSON(w, r, http.StatusOK, assigned{})
 		return nil
 	}
@@ -50,7 +50,7 @@ func (a *API) assign(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// authorize adds a token to the answer, if there is one.
+// authorize adds a token to the response, if there is one.
 func authorize(w http.ResponseWriter, token string) {
 	if token != "" {
 		w.Header()["Authorization"] = []string{token}
@@ -91,14 +91,14 @@ func count(q url.Values) (uint64, error) {
 	return uint64(max(n, 1)), nil
 }
 
-// location is one holder in the answer of /dir/lookup.
+// location is one holder in the response of /dir/lookup.
 type location struct {
 	URL        string `json:"url"`
 	PublicURL  string `json:"publicUrl"`
 	DataCenter string `json:"dataCenter"`
 }
 
-// found is the answer of /dir/lookup.
+// found is the response of /dir/lookup.
 type found struct {
 	ID        string     `json:"volumeOrFileId,omitempty"`
 	Locations []location `json:"locations,omitempty"`

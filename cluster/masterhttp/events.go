@@ -12,7 +12,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// defaultEvents is the number of events in an answer if the request sets no limit.
+// defaultEvents is the number of events in a response if the request sets no limit.
 const defaultEvents = 1000
 
 // events returns what the cluster did, as this master knows it, newest last.
@@ -59,7 +59,7 @@ func eventQuery(r *http.Request) (q cluster.EventQuery, err error) {
 	}
 	if s := form.Get("limit"); s != "" {
 		if q.Limit, err = strconv.Atoi(s); err != nil || q.Limit < 1 {
-			return q, fmt.Errorf("%w: limit=%q is not a number from 1 on", volume.ErrBadRequest, s)
+			return q, fmt.Errorf("%w: limit=%q is not a positive integer", volume.ErrBadRequest, s)
 		}
 	}
 	if s := form.Get("volume"); s != "" {

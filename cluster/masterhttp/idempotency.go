@@ -18,27 +18,27 @@ import (
 const (
 	headerIdempotencyKey = "Idempotency-Key"
 
-	repeatWindow = 10 * time.Minute // how long a repeat gets the first answer
+	repeatWindow = 10 * time.Minute // how long a repeat gets the first response
 	maxRepeats   = 10_000           // answers remembered, some 500 bytes each; the oldest are dropped first
 	maxKey       = 255
 	repeatWait   = 10 * time.Second // how long a repeat waits while the first upload runs
 )
 
 // ErrKeyReused means that the key was used before with another upload, errKeyRunning that the
-// first upload with the key does not end.
+// first upload with the key is still running.
 var (
 	ErrKeyReused  = errors.New("the Idempotency-Key was used for another upload")
 	errKeyRunning = fmt.Errorf("%w: the first upload with this Idempotency-Key is still running", volume.ErrExists)
 )
 
-// Keys is the memory of the one master that all masters choose for an idempotency key. Safe for
-// concurrent use.
+// Keys looks up an idempotency key at the master that remembers it. All masters choose the same
+// one for a given key. Safe for concurrent use.
 type Keys interface {
-	// Claim returns the answer of the first upload with the key. If this upload is the first, the
-	// answer is nil, and end must be called with this upload's answer, or nil if it failed. end is
+	// Claim returns the response to the first upload with the key. If this upload is the first, the
+	// answer is nil, and end must be called with this upload's response, or nil if it failed. end is
 	// nil if this master itself is the chosen one. print identifies the upload. Errors are
-	// ErrKeyReused, volume.ErrExists while the first upload does not end, and others if the chosen
-	// master does not answer.
+	// ErrKeyReused, volume.ErrExists while the first upload is still running, and others if the
+	// chosen master does not answer.
 	Claim(ctx context.Context, key, print string) (answer []byte, end func(answer []byte), err error)
 }
 
@@ -65,7 +65,7 @@ func (a *API) begin(ctx context.Context, key, print string) (answer *submitted, 
 		here(nil)
 		return nil, nil, err
 	case err != nil:
-		a.opts.Log.Debug("upload with an idempotency key goes on without the master that remembers it", "err", err)
+		a.opts.Log.Debug("could not check an idempotency key at the master that remembers it, continuing the upload", "err", err)
 		return nil, here, nil
 	case known != nil:
 		answer = decodeAnswer(known)
@@ -80,13 +80,13 @@ func (a *API) begin(ctx context.Context, key, print string) (answer *submitted, 
 	}, nil
 }
 
-// gone reports whether the file in an answer has been deleted.
+// gone reports whether the file in a response has been deleted.
 func (a *API) gone(ctx context.Context, answer *submitted) bool {
 	id, err := volume.ParseFileID(answer.FileID)
 	return err == nil && a.opts.Master.Gone(ctx, id)
 }
 
-// encodeAnswer returns nil for no answer.
+// encodeAnswer returns nil for no response.
 func encodeAnswer(s *submitted) []byte {
 	if s == nil {
 		return nil
@@ -106,7 +106,7 @@ func decodeAnswer(b []byte) *submitted {
 	return &s
 }
 
-// repeats remembers the answers of uploads by their idempotency keys, in the memory of this
+// repeats remembers the responses of uploads by their idempotency keys, in the memory of this
 // master. Failures are not remembered, so a repeat tries again. Safe for concurrent use.
 type repeats struct {
 	now  func() time.Time
@@ -114,7 +114,7 @@ type repeats struct {
 
 	mu    sync.Mutex
 	byKey map[string]*repeat
-	ended *list.List // of *repeat with an answer, oldest first
+	ended *list.List // of *repeat with a response, oldest first
 }
 
 type repeat struct {
@@ -129,8 +129,8 @@ func newRepeats(gone func(context.Context, *submitted) bool) *repeats {
 }
 
 // begin is called with the key of an upload, and a fingerprint that identifies the upload. It
-// returns the answer of the first upload with that key. If this upload is the first, or the file
-// of the first was deleted, the answer is nil, and end must be called with this upload's answer,
+// returns the response to the first upload with that key. If this upload is the first, or the file
+// of the first was deleted, the answer is nil, and end must be called with this upload's response,
 // or nil if it failed.
 func (s *repeats) begin(ctx context.Context, key, print string) (answer *submitted, end func(*submitted), err error) {
 	ctx, cancel := context.WithTimeout(ctx, repeatWait)
@@ -216,7 +216,7 @@ func idempotencyKey(r *http.Request) (string, error) {
 	}
 	bad := strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' })
 	if len(fields) > 1 || key == "" || len(key) > maxKey || bad {
-		return "", fmt.Errorf("%w: Idempotency-Key: one of 1 to %d visible characters, please", volume.ErrBadRequest, maxKey)
+		return "", fmt.Errorf("%w: Idempotency-Key must be sent once and have 1 to %d visible ASCII characters", volume.ErrBadRequest, maxKey)
 	}
 	return key, nil
 }

@@ -17,14 +17,14 @@ import (
 // without the user's intent.
 func (a *API) operate(w http.ResponseWriter, r *http.Request) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		return fmt.Errorf("%w: an operation is application/json", volume.ErrBadRequest)
+		return fmt.Errorf("%w: an operation must have Content-Type application/json", volume.ErrBadRequest)
 	}
 	var op cluster.Operation
 	dec := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxForm))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&op); err != nil {
 		if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
-			return fmt.Errorf("%w: an operation over %d bytes", volume.ErrTooLarge, maxForm)
+			return fmt.Errorf("%w: the operation exceeds %d bytes", volume.ErrTooLarge, maxForm)
 		}
 		return fmt.Errorf("%w: operation: %w", volume.ErrBadRequest, err)
 	}

@@ -1,8 +1,8 @@
 'use strict';
-// The page keeps itself current: the master renders it anew every few seconds, and what
-// changed is put in place. What people do with it stays: what they typed, opened or selected.
+// The page refreshes itself: every few seconds it fetches a new rendering from the master and
+// patches in the changes. What the user typed, opened or selected is preserved.
 (() => {
-  const often = 5000; // ms between two looks; up to rarely when the master takes long to answer
+  const often = 5000; // ms between refreshes; grows up to `rarely` when the master is slow
   const rarely = 15000;
   const patience = 10000;
   const $ = (selector, within = document) => within.querySelector(selector);
@@ -17,7 +17,7 @@
       if (old.data !== fresh.data) old.data = fresh.data;
       return;
     }
-    if (old.hasAttribute('data-own')) return; // this script's
+    if (old.hasAttribute('data-own')) return; // managed by this script
     for (const { name } of [...old.attributes]) {
       if (!fresh.hasAttribute(name) && !peoples(old, name)) old.removeAttribute(name);
     }
@@ -71,7 +71,7 @@
     if (!document.hidden) timer = setTimeout(look, Math.min(rarely, Math.max(often, 20 * (performance.now() - began))));
   }
 
-  // go has the page show what a form asks for, without loading it anew.
+  // go applies a form's query to the page without reloading it.
   function go(form) {
     const url = new URL(location);
     for (const [name, value] of new FormData(form)) {
@@ -82,18 +82,18 @@
     return look();
   }
 
-  // upload sends the file of a form, says how far it is, and has the page show the file.
+  // upload sends the file of a form, shows the progress, and then shows the file.
   function upload(form) {
     const says = $('output', form);
     const bar = document.createElement('progress');
-    bar.setAttribute('aria-label', 'sent so far');
+    bar.setAttribute('aria-label', 'upload progress');
     const request = new XMLHttpRequest();
     const failed = why => { says.textContent = 'Not stored: ' + why; };
     request.upload.onprogress = event => { if (event.lengthComputable) bar.value = event.loaded / event.total; };
-    request.onerror = () => failed('the connection to this master broke off.');
+    request.onerror = () => failed('the connection to this master was interrupted.');
     request.onload = () => {
       let answer = {};
-      try { answer = JSON.parse(request.response); } catch { /* the status has to do */ }
+      try { answer = JSON.parse(request.response); } catch { /* fall back to the status */ }
       if (request.status !== 201) return failed(answer.error || `status ${request.status}.`);
       const link = document.createElement('a');
       link.id = 'uploaded';
@@ -109,7 +109,7 @@
     request.send(new FormData(form));
   }
 
-  // copy takes the command before a button. Browsers let pages on plain HTTP do it in this way only.
+  // copy copies the command before a button. On plain HTTP, browsers allow only execCommand for this.
   function copy(button) {
     const range = document.createRange();
     range.selectNodeContents(button.previousElementSibling);
@@ -141,6 +141,6 @@
     clearTimeout(timer);
     if (!document.hidden) look();
   });
-  document.documentElement.classList.add('alive'); // what needs this script is shown
+  document.documentElement.classList.add('alive'); // shows the elements that need this script
   timer = setTimeout(look, often);
 })();

@@ -85,7 +85,7 @@ func TestThePageSaysWhatTheViewHas(t *testing.T) {
 		}
 		w := s.do("GET", path, "", "Accept", "text/html,application/xhtml+xml,*/*;q=0.8")
 		got := text(t, w)
-		for _, want := range []string{"id&lt;1&gt;", "<b>m1:9333</b> leads; this is it, in term 12", "volume 7: &lt;script&gt;", "on a&lt;b: ", "weedd drain &#39;&lt;x&gt;&#39;</code>", "r&lt;1&gt;", "2.54 TiB free of 4 TiB",
+		for _, want := range []string{"id&lt;1&gt;", "<b>m1:9333</b> (this one) leads in term 12", "volume 7: &lt;script&gt;", "on a&lt;b: ", "weedd drain &#39;&lt;x&gt;&#39;</code>", "r&lt;1&gt;", "2.54 TiB free of 4 TiB",
 			"the disk is slow", "m4:9333", "not seen", "&lt;b&gt;x&lt;/b&gt;", `data-state="error"`, "1 error", `data-volume="100"`, "100 of 1,010", "all=1"} {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: no %q", path, want)
@@ -174,7 +174,7 @@ func TestThePageDrawsTheLastHour(t *testing.T) {
 		}
 	})
 	got := text(t, s.do("GET", "/", ""))
-	for _, want := range []string{`data-graph="requests"`, `data-graph="latency"`, `data-graph="errors"`, "100/s", "20 ms", "12/s, p99 1.5 s", "2/s failed", "without &lt;b&gt;:8080", "L600 0.0", "&lt;the second&gt;", "asked by 10.0.0.5", "2 h ago"} {
+	for _, want := range []string{`data-graph="requests"`, `data-graph="latency"`, `data-graph="errors"`, "100/s", "20 ms", "12/s, p99 1.5 s", "2/s failed", "without &lt;b&gt;:8080", "L600 0.0", "&lt;the second&gt;", "requested by 10.0.0.5", "2 h ago"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q", want)
 		}
@@ -183,7 +183,7 @@ func TestThePageDrawsTheLastHour(t *testing.T) {
 		t.Error("the newest event is not first")
 	}
 	traffic = cluster.Traffic{}
-	if got := text(t, s.do("GET", "/", "")); !strings.Contains(got, "Nothing is known of it yet") {
+	if got := text(t, s.do("GET", "/", "")); !strings.Contains(got, "No data yet") {
 		t.Error("without points the page does not say so")
 	}
 }
@@ -223,7 +223,7 @@ func TestThePageStoresAndFindsFiles(t *testing.T) {
 			}
 		}
 	}
-	for asked, want := range map[string]string{"x<y": "that is no file", "99,0112345678": "volume id 99 not found", strings.Split(id, ",")[0] + ",ff12345678": "there is no such file"} {
+	for asked, want := range map[string]string{"x<y": "that is neither a file id", "99,0112345678": "volume id 99 not found", strings.Split(id, ",")[0] + ",ff12345678": "there is no such file"} {
 		if got := text(t, s.do("GET", "/?fid="+url.QueryEscape(asked), "")); !strings.Contains(got, want) || strings.Contains(got, "x<y") {
 			t.Errorf("%s: the page does not say that %s", asked, want)
 		}
@@ -241,7 +241,7 @@ func TestThePageSaysWhatIsRefused(t *testing.T) {
 		{func(o *masterhttp.Options) {
 			o.Access.WriteKey, o.Access.ReadKey = []byte("secret-a"), []byte("secret-b")
 		}, "access.write_key", "secret-"},
-		{func(o *masterhttp.Options) { o.NoFiles = true }, "takes no files", `id="lookup"`},
+		{func(o *masterhttp.Options) { o.NoFiles = true }, "does not store or look up files", `id="lookup"`},
 	} {
 		got := text(t, newSingle(t, c.edit).do("GET", "/", ""))
 		if !strings.Contains(got, c.there) || strings.Contains(got, c.absent) {

@@ -43,7 +43,7 @@ func fileID(text string) (id volume.FileID, err error) {
 	path, _, _ := strings.Cut(strings.TrimSpace(text), "?")
 	m := inAddress.FindStringSubmatch(path)
 	if m == nil {
-		return id, errors.New("that is no file: a file is named by its id, as 3,01637037d6, or by its address")
+		return id, errors.New("that is neither a file id, such as 3,01637037d6, nor the address of a file")
 	}
 	return volume.ParseFileID(m[1] + "," + m[2])
 }
@@ -77,9 +77,9 @@ func (a *API) findFile(ctx context.Context, asked string) *pageFile {
 	}
 	switch {
 	case errors.Is(err, volume.ErrNotFound):
-		f.Trouble, f.Address = "there is no such file: it was deleted or has expired, or the id is not quite right", ""
+		f.Trouble, f.Address = "there is no such file: it was deleted or has expired, or the id is wrong", ""
 	case err != nil:
-		f.Trouble = "no volume server says what it is: " + err.Error()
+		f.Trouble = "no volume server returned the file's metadata: " + err.Error()
 	}
 	return f
 }

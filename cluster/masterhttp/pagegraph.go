@@ -29,7 +29,7 @@ type pageTraffic struct {
 	Silent []string
 }
 
-// pageRate is what clients request from one node.
+// pageRate is the request rate, error rate and latency of one node.
 type pageRate struct{ Requests, Errors, P50, P99 string }
 
 // pageGraph is a graph: some lines with the same scale.
@@ -72,7 +72,7 @@ func graphs(t cluster.Traffic, now time.Time) *pageTraffic {
 		sheet.draw("latency", "Latency (p99)", milliseconds,
 			line{"reads", "first", func(p cluster.TrafficPoint) float64 { return p.ReadP99 }},
 			line{"writes", "second", func(p cluster.TrafficPoint) float64 { return p.WriteP99 }}),
-		sheet.draw("errors", "Errors", rate, line{"answers 5xx", "bad", each(func(p cluster.TrafficPoint) int64 { return p.Errors })}),
+		sheet.draw("errors", "Errors", rate, line{"5xx responses", "bad", each(func(p cluster.TrafficPoint) int64 { return p.Errors })}),
 	}
 	return out
 }

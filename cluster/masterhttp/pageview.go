@@ -84,7 +84,7 @@ func (d *pageData) health() pageHealth {
 	v := d.View
 	switch {
 	case d.Leader == "":
-		return pageHealth{cluster.SeverityError, "No master leads", "Uploads and look-ups go on; what needs a leader waits."}
+		return pageHealth{cluster.SeverityError, "No master leads", "Uploads and look-ups continue; requests that need a leader wait."}
 	case d.ViewErr != "":
 		return pageHealth{cluster.SeverityError, "No view of the cluster", d.ViewErr}
 	}
@@ -103,13 +103,13 @@ func (d *pageData) health() pageHealth {
 	}
 	switch {
 	case len(v.Volumes) == 0:
-		h.Effect = "There are no volumes yet: the first upload has some made."
+		h.Effect = "There are no volumes yet: the first upload creates some."
 	case none > 0:
 		h.Effect = fmt.Sprintf("No copy of %s can be reached.", plural(none, "volume"))
 	case fewer > 0:
 		h.Effect = fmt.Sprintf("Every file can be read; %s of %d have fewer copies than they should.", plural(fewer, "volume"), len(v.Volumes))
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
-		h.Effect = "No copy is missing, as far as is known yet."
+		h.Effect = "No copy is known to be missing so far."
 	default:
 		h.Effect = "Every volume has all its copies."
 	}
@@ -131,7 +131,7 @@ func lacking(volumes []cluster.ViewVolume) (none, fewer int) {
 	return none, fewer
 }
 
-// Away reports whether copies are missing because a host is away.
+// Away reports whether copies are missing because a host is down.
 func (d pageData) Away() bool {
 	return slices.ContainsFunc(d.View.Nodes, func(n cluster.ViewNode) bool { return !n.Alive })
 }

@@ -7,7 +7,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// clusterStatus is the answer of /cluster/status. It has only what this master itself knows, so it
+// clusterStatus is the response of /cluster/status. It has only what this master itself knows, so it
 // works with and without a leader.
 func (a *API) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	leader, self, peers, maxVolume := a.opts.Group.Status()

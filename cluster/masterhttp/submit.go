@@ -13,7 +13,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// submitted is the answer of /submit. Its members are always present, except the digest.
+// submitted is the response of /submit. Its members are always present, except the digest.
 type submitted struct {
 	ETag     string `json:"eTag"`
 	FileID   string `json:"fid"`
@@ -67,8 +67,8 @@ func (a *API) storeOnce(w http.ResponseWriter, r *http.Request, key string) erro
 		if out, err = a.store(r); err != nil {
 			return err
 		}
-	case r.Header.Get("Expect") == "": // simple clients send the whole body before they read the answer
-		_, _ = io.Copy(io.Discard, r.Body) // a client that hung up gets no answer anyway
+	case r.Header.Get("Expect") == "": // simple clients send the whole body before they read the response
+		_, _ = io.Copy(io.Discard, r.Body) // a client that hung up gets no response anyway
 	}
 	stored(w, r, out)
 	return nil
@@ -137,7 +137,7 @@ func chunkBytes(q url.Values, most int64) (int64, error) {
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 1 || n > maxMaxMB {
-		return 0, fmt.Errorf("%w: maxMB %q is not a number of MiB from 1 on", volume.ErrBadRequest, clip(s))
+		return 0, fmt.Errorf("%w: maxMB %q is not a positive number of MiB", volume.ErrBadRequest, clip(s))
 	}
 	return min(n<<20, most), nil
 }
@@ -184,7 +184,7 @@ func (a *API) storeChunks(r *http.Request, req master.Request, in *wire.Incoming
 			break
 		}
 		if len(chunks) == maxChunks {
-			return nil, fmt.Errorf("%w: over %d chunks; make them larger with maxMB", volume.ErrTooLarge, maxChunks)
+			return nil, fmt.Errorf("%w: more than %d chunks; raise the chunk size with maxMB", volume.ErrTooLarge, maxChunks)
 		}
 		if data, last, err = in.Next(); err != nil {
 			return nil, err

@@ -19,7 +19,7 @@ func (a *API) traffic(w http.ResponseWriter, r *http.Request) error {
 	last := time.Hour
 	if s := q.Get("last"); s != "" {
 		if last, err = time.ParseDuration(s); err != nil || last <= 0 {
-			return fmt.Errorf("%w: last=%q is no time to look back; write 10m, or 12h", volume.ErrBadRequest, clip(s))
+			return fmt.Errorf("%w: last=%q is not a positive duration, such as 10m or 12h", volume.ErrBadRequest, clip(s))
 		}
 	}
 	t := cluster.Traffic{Points: []cluster.TrafficPoint{}, Nodes: []cluster.TrafficNode{}}
