@@ -17,10 +17,10 @@ import (
 
 const (
 	// assignTime is how long Assign waits for a writable volume. Clients give up after 10 s, and
-	// an answer before that is better for them.
+	// a response before that is better for them.
 	assignTime = 8 * time.Second
 	// placeTime is the same for requests that name a place. If there is no volume there, a filer
-	// at once asks for one anywhere.
+	// immediately asks for one anywhere.
 	placeTime = time.Second
 )
 
@@ -76,12 +76,12 @@ func (s *Service) assign(ctx context.Context, req master.Request) (master.Assign
 	case placed && s.leader() != "":
 		return a, status.Errorf(codes.Unknown, "No writable volumes in data center %q, rack %q, node %q", req.DataCenter, req.Rack, req.Node)
 	}
-	s.opts.Log.Debug("no volume to write to", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
+	s.opts.Log.Debug("no writable volume", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
 	// The reason is not sent, because some words in it make clients close the connection.
 	return a, status.Errorf(codes.ResourceExhausted, "No writable volumes yet for collection %q, replication %s", req.Spec.Collection, req.Spec.Placement)
 }
 
-// StreamAssign is Assign for a stream of requests. Temporary errors are part of the answer, so
+// StreamAssign is Assign for a stream of requests. Temporary errors are part of the response, so
 // that the stream continues.
 func (s *Service) StreamAssign(stream masterpb.Seaweed_StreamAssignServer) error {
 	for {

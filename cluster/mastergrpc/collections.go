@@ -34,7 +34,7 @@ func (s *Service) CollectionList(ctx context.Context, q *masterpb.CollectionList
 // ask twice, or for a bucket in which nothing was ever stored.
 func (s *Service) CollectionDelete(ctx context.Context, q *masterpb.CollectionDeleteRequest) (*masterpb.CollectionDeleteResponse, error) {
 	if q.Name == "" {
-		return nil, s.failed("CollectionDelete", fmt.Errorf("%w: the default collection is not deleted as a whole: delete its files, and their room is free after the next compaction", volume.ErrBadRequest))
+		return nil, s.failed("CollectionDelete", fmt.Errorf("%w: the default collection cannot be deleted: delete its files instead; the next compaction removes them from disk", volume.ErrBadRequest))
 	}
 	if _, err := s.opts.Master.DeleteCollection(ctx, q.Name); err != nil && !errors.Is(err, volume.ErrNotFound) {
 		return nil, s.failed("CollectionDelete", err)

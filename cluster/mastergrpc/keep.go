@@ -15,7 +15,7 @@ import (
 	"weedd/cluster/ring"
 )
 
-// Clients knows who is connected to the cluster.
+// Clients tracks the clients that are connected to the cluster.
 type Clients interface {
 	// Leads returns the leading master, and whether it is this one. It waits a moment until it has
 	// heard from that leader since the call, because the known leader may be dead.
@@ -94,11 +94,11 @@ const (
 	// hangTime is how long the end of a stream waits for a message still being sent.
 	hangTime = 100 * time.Millisecond
 	// nextTime is how long it waits for the name of the next leader. After a hand-over that is
-	// known at once; a master that is cut off never learns it.
+	// known immediately; a master that is cut off never learns it.
 	nextTime = 300 * time.Millisecond
 )
 
-var errSlow = status.Error(codes.ResourceExhausted, "this client has taken no messages for "+takeTime.String()+"; connect again")
+var errSlow = status.Error(codes.ResourceExhausted, "this client has read no messages for "+takeTime.String()+"; connect again")
 
 // slow returns errSlow if the stream was ended for that reason; nil if the client hung up.
 func slow(ctx context.Context) error {

@@ -29,8 +29,8 @@ type teller struct {
 	ring    int64
 }
 
-// lookEvery is the shortest pause between two looks of a stream for changes: each change of the
-// catalog means going through all places of volumes.
+// lookEvery is the shortest pause between a stream's checks for changes: each change of the
+// catalog means going through all volume locations.
 const lookEvery = 20 * time.Millisecond
 
 // run returns when ctx or the term ends. If the stream breaks, it ends ctx.

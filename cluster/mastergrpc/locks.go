@@ -38,7 +38,7 @@ func (s *Service) ReleaseAdminToken(ctx context.Context, q *masterpb.ReleaseAdmi
 	return &masterpb.ReleaseAdminTokenResponse{}, nil
 }
 
-// GetAdminLockStatus tells who holds a lock.
+// GetAdminLockStatus reports who holds a lock.
 func (s *Service) GetAdminLockStatus(ctx context.Context, q *masterpb.GetAdminLockStatusRequest) (*masterpb.GetAdminLockStatusResponse, error) {
 	got, err := s.opts.Master.Memo(ctx, cluster.Memo{Lock: &q.LockName})
 	if err != nil {

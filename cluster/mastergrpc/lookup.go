@@ -51,7 +51,7 @@ func (s *Service) LookupVolume(ctx context.Context, q *masterpb.LookupVolumeRequ
 	return out, nil
 }
 
-// find returns the part of the answer for one volume or file. It names only the volume, because
+// find returns the part of the response for one volume or file. It names only the volume, because
 // clients cache the locations by volume.
 func (s *Service) find(ctx context.Context, text string) (*masterpb.LookupVolumeResponse_VolumeIdLocation, error) {
 	vid, _, isFile := strings.Cut(text, ",")
@@ -97,7 +97,7 @@ func (s *Service) LookupEcVolume(ctx context.Context, q *masterpb.LookupEcVolume
 	return out, nil
 }
 
-// maxShards is the most shards an erasure-coded volume may have; the answer lists each.
+// maxShards is the most shards an erasure-coded volume may have; the response lists each.
 const maxShards = 32
 
 // bare removes the scheme from a token, because clients add it themselves.

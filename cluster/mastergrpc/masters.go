@@ -17,7 +17,7 @@ import (
 )
 
 // GetMasterConfiguration returns the settings that clients need at their start. Every master
-// answers, whether there is a leader or not. The answer has no default replication: filers would
+// answers, whether there is a leader or not. The response has no default replication: filers would
 // request it for every file, although a collection may have another.
 func (s *Service) GetMasterConfiguration(context.Context, *masterpb.GetMasterConfigurationRequest) (*masterpb.GetMasterConfigurationResponse, error) {
 	return &masterpb.GetMasterConfigurationResponse{
@@ -90,7 +90,7 @@ func (s *Service) Ping(ctx context.Context, q *masterpb.PingRequest) (*masterpb.
 			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 		if err != nil {
-			s.opts.Log.Debug("no answer to a ping", "peer", q.Target, "err", err)
+			s.opts.Log.Debug("ping failed", "peer", q.Target, "err", err)
 			return nil, status.Errorf(codes.Unknown, "%s %s does not answer", q.TargetType, q.Target)
 		}
 		out.RemoteTimeNs = now

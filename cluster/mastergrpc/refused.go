@@ -3,10 +3,10 @@ package mastergrpc
 // refused lists calls of SeaweedFS's programs for things that weedd decides itself, with what to
 // do instead.
 var refused = map[string]string{
-	"SendHeartbeat":          "volume servers of SeaweedFS do not join masters of weedd: stop them, and start weedd with the volume role over the same directories",
-	"RaftAddServer":          "masters join by themselves: start weedd with the master role there, and name any node of the cluster in gossip.join",
-	"RaftRemoveServer":       "a master that is gone for good is taken out by: weedd master remove ADDRESS",
-	"RaftLeadershipTransfer": "the masters choose who leads: stop the one that does (systemctl stop weedd), and it hands over first",
+	"SendHeartbeat":          "SeaweedFS's volume servers cannot join weedd's masters: stop them, and start weedd with the volume role on the same directories",
+	"RaftAddServer":          "masters join automatically: start weedd with the master role on the new node, and name any existing node in gossip.join",
+	"RaftRemoveServer":       "to remove a master permanently, use weedd master remove ADDRESS",
+	"RaftLeadershipTransfer": "the masters elect their leader: to change it, stop the leader (systemctl stop weedd), which hands over first",
 }
 
 // Refused says what to do instead of calling a method that masters do not serve; ok is false for

@@ -1,7 +1,7 @@
 // Package mastergrpc is the gRPC API of the master role: the calls by which SeaweedFS's filer, S3
 // gateway, shell and tools use a master.
 //
-// It parses requests, calls the master, and encodes the answers, as masterhttp does for HTTP.
+// It parses requests, calls the master, and encodes the responses, as masterhttp does for HTTP.
 // Every master answers every call; what only the leader can do is forwarded below this package.
 package mastergrpc
 
@@ -44,7 +44,7 @@ type Options struct {
 	Ping    func(ctx context.Context, kind, target string) (now int64, err error)
 	Log     *slog.Logger
 	Version string
-	Access  wire.Access // for the tokens in answers
+	Access  wire.Access // for the tokens in responses
 
 	DefaultReplication volume.Placement
 	VolumeLimit        int64 // bytes of a full volume

@@ -10,7 +10,7 @@ import (
 	"weedd/volume"
 )
 
-// Statistics returns the total room, and how much of it one collection, or all, use.
+// Statistics returns the total capacity, and how much of it one collection, or all, use.
 func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest) (*masterpb.StatisticsResponse, error) {
 	spec, err := volume.ParseSpec(q.Replication, "", q.Collection, "", s.opts.DefaultReplication)
 	if err != nil {

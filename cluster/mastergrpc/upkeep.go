@@ -31,11 +31,11 @@ func (s *Service) VolumeGrow(ctx context.Context, q *masterpb.VolumeGrowRequest)
 }
 
 // VacuumVolume has volumes compacted and returns when that is done. While another such call is
-// being served it returns at once.
+// being served it returns immediately.
 func (s *Service) VacuumVolume(ctx context.Context, q *masterpb.VacuumVolumeRequest) (*masterpb.VacuumVolumeResponse, error) {
 	share := float64(q.GarbageThreshold)
 	if math.IsNaN(share) || math.IsInf(share, 0) {
-		return nil, s.failed("VacuumVolume", fmt.Errorf("%w: garbage_threshold %v is no share; write one from 0 to 1", volume.ErrBadRequest, share))
+		return nil, s.failed("VacuumVolume", fmt.Errorf("%w: garbage_threshold %v is not a number from 0 to 1", volume.ErrBadRequest, share))
 	}
 	if err := s.opts.Master.Compact(ctx, cluster.Compact{Share: share, Volume: volume.ID(q.VolumeId), Collection: q.Collection}); err != nil {
 		return nil, s.failed("VacuumVolume", err)
@@ -43,7 +43,7 @@ func (s *Service) VacuumVolume(ctx context.Context, q *masterpb.VacuumVolumeRequ
 	return &masterpb.VacuumVolumeResponse{}, nil
 }
 
-// DisableVacuum stops automatic compaction until another master leads. To stop it for good, set
+// DisableVacuum stops automatic compaction until another master leads. To stop it permanently, set
 // master.garbage_threshold = 0.
 func (s *Service) DisableVacuum(ctx context.Context, q *masterpb.DisableVacuumRequest) (*masterpb.DisableVacuumResponse, error) {
 	if _, err := s.opts.Master.Memo(ctx, cluster.Memo{Vacuum: &cluster.Vacuum{Off: true, ByPlugin: q.ByPlugin}}); err != nil {
@@ -60,7 +60,7 @@ func (s *Service) EnableVacuum(ctx context.Context, q *masterpb.EnableVacuumRequ
 	return &masterpb.EnableVacuumResponse{}, nil
 }
 
-// VolumeMarkReadonly is how SeaweedFS's volume servers tell their master that a copy takes no more
+// VolumeMarkReadonly is how SeaweedFS's volume servers tell their master that a copy accepts no more
 // writes. None of them is in the cluster, so there is nothing to record. Our volume servers report
 // this themselves. A caller that names one of ours wants something else, and must not believe that
 // it was done.
@@ -73,7 +73,7 @@ func (s *Service) VolumeMarkReadonly(ctx context.Context, q *masterpb.VolumeMark
 	for _, n := range v.Nodes {
 		if n.URL == at {
 			return nil, status.Error(codes.Unimplemented, fmt.Sprintf(
-				"the masters decide which volumes take no writes, and %s obeys: use volume.mark in weed shell, or weedd readonly %d", at, q.VolumeId))
+				"the masters decide which volumes on %s are read-only: use volume.mark in weed shell, or weedd readonly %d", at, q.VolumeId))
 		}
 	}
 	return &masterpb.VolumeMarkReadonlyResponse{}, nil

@@ -12,7 +12,7 @@ import (
 	"weedd/volume/wire"
 )
 
-// VolumeList returns all volumes and where they are. It leaves out volume servers that are away,
+// VolumeList returns all volumes and where they are. It leaves out volume servers that are down,
 // because clients call every server in the list.
 func (s *Service) VolumeList(ctx context.Context, q *masterpb.VolumeListRequest) (*masterpb.VolumeListResponse, error) {
 	v, err := s.opts.Master.View(ctx)
