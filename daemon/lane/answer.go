@@ -12,7 +12,7 @@ import (
 // answer is the http.ResponseWriter of a connection, used for one request after another.
 // It makes the same decisions as http.Server, but sends the head together with the
 // beginning of the body. It does not support what no handler here uses: trailers,
-// transfer codings set by the handler, and 1xx answers.
+// transfer codings set by the handler, and 1xx responses.
 type answer struct {
 	conn   *conn
 	asked  *body
@@ -29,12 +29,12 @@ type answer struct {
 	begun   bool          // head is in out
 	done    bool          // the handler has returned
 	chunked bool
-	close   bool // the connection closes after this answer
+	close   bool // the connection closes after this response
 	told    bool // the handler asked to close it
 	limited bool // the handler has set a deadline for writes
 }
 
-// outs pools writers that are large enough for most answers.
+// outs pools writers that are large enough for most responses.
 var outs = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
 
 // ready resets a for the next request.
@@ -56,7 +56,7 @@ func (a *answer) WriteHeader(status int) {
 		return
 	}
 	if status < 200 || status > 999 {
-		panic(fmt.Sprintf("status %d is no answer", status))
+		panic(fmt.Sprintf("unsupported response status %d", status))
 	}
 	a.status = status
 	a.typed = !a.allowed()
@@ -82,7 +82,7 @@ func (a *answer) WriteHeader(status int) {
 	}
 }
 
-// states applies a header field to the answer, and reports whether to send it unchanged.
+// states applies a header field to the response, and reports whether to send it unchanged.
 func (a *answer) states(l line) bool {
 	switch l.name {
 	case "Content-Length":
@@ -104,7 +104,7 @@ func (a *answer) states(l line) bool {
 	return true
 }
 
-// allowed reports whether an answer of this status has a body.
+// allowed reports whether a response of this status has a body.
 func (a *answer) allowed() bool {
 	return a.status != http.StatusNoContent && a.status != http.StatusNotModified
 }

@@ -21,7 +21,7 @@ type conn struct {
 	derive func(context.Context) (context.Context, context.CancelFunc) // await
 
 	active  bool  // the server is handling a request
-	foreign bool  // the server has the connection for good
+	foreign bool  // the server keeps the connection from now on
 	given   int64 // bytes of its request that the server may still read
 	used    bool  // it brought a request before
 	posted  bool  // the last request was a POST
@@ -181,7 +181,7 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// cut closes the connection at once and cancels its request.
+// cut closes the connection immediately and cancels its request.
 func (c *conn) cut() {
 	_ = c.Conn.Close()
 	if w := c.waiter.Load(); w != nil {

@@ -5,7 +5,7 @@ import (
 	"net/url"
 )
 
-// verdict is who answers a request, judged by its head. If several apply, the greatest
+// verdict says who answers a request, based on its head. If several apply, the greatest
 // wins.
 type verdict int
 
@@ -43,8 +43,8 @@ func (s span) of(text string) string { return text[s.from:s.to] }
 
 type field struct{ name, value span }
 
-// parse reads the head at the beginning of b. If a line is one that net/http rejects at
-// once, parse returns at once, too: the rest may never come.
+// parse reads the head at the beginning of b. If a line is one that net/http rejects
+// immediately, parse also returns immediately: the rest may never come.
 func (h *head) parse(b []byte) verdict {
 	h.size, h.target, h.query, h.host, h.used, h.length, h.sized, h.close = 0, span{}, 0, span{}, 0, 0, false, false
 	for v := plain; v != foreign; {

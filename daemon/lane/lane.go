@@ -11,11 +11,11 @@
 // keeps the connection.
 //
 // So both ways use one handler. All that a lane knows of HTTP is how to read a plain
-// head, count a body of known length, and write an answer.
+// head, count a body of known length, and write a response.
 //
 // It relies on these facts about http.Server (go 1.26, net/http/server.go):
 //   - ConnState is called with StateActive after a head was read, or found to be bad,
-//     and with StateIdle after the answer, always before the next Read.
+//     and with StateIdle after the response, always before the next Read.
 //   - Between the two, after the whole body, connReader.backgroundRead reads one byte, to
 //     notice a client that hangs up. If it gets 0 bytes and no error, it stops. The lane
 //     returns that when a client has already sent its next request.
@@ -123,7 +123,7 @@ func (l *Lane) open() (list []*conn) {
 }
 
 // leave closes the connections that wait for their next request in the lane. The server
-// takes them for new ones, and would wait some seconds for them.
+// treats them as new connections, and would wait some seconds for them.
 func (l *Lane) leave() {
 	l.leaving.Store(true)
 	for _, c := range l.open() {

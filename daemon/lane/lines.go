@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// line is a header field of an answer, with its values.
+// line is a header field of a response, with its values.
 type line struct {
 	name   string
 	values []string

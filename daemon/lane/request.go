@@ -72,7 +72,7 @@ func (c *conn) request(r *request) *http.Request {
 	return asked.WithContext(&r.life)
 }
 
-// body is a request body of known length. It must not be read after the answer has begun.
+// body is a request body of known length. It must not be read after the response has begun.
 type body struct {
 	conn *conn
 	life *lazy.Later
