@@ -20,7 +20,8 @@ type lane struct {
 	count atomic.Int64 // requests made so far
 	limit int64        // how many there are; 0 for no end
 	body  []byte       // of each
-	// head appends that of request i to a buffer. Many workers call it at once, with different numbers.
+	// head appends the head of request i to a buffer. Workers call it concurrently, with
+	// different numbers.
 	head func(buf []byte, i int64) []byte
 }
 
@@ -54,7 +55,7 @@ func (c *client) close() error {
 	return conn.Close()
 }
 
-// do sends request i and reads the answer, which must have the status want.
+// do sends request i and reads the response, which must have the status want.
 func (c *client) do(i int64, want int) error {
 	if c.conn == nil {
 		if err := c.dial(); err != nil {
@@ -101,8 +102,8 @@ func sendAll(l *lane, n int) (err error) {
 	return nil
 }
 
-// readAnswer reads one answer and drops its body; last says that the server ends the
-// connection. It only knows as much HTTP as the measured servers use: every answer with a
+// readAnswer reads one response and drops its body; last says that the server ends the
+// connection. It only knows as much HTTP as the measured servers use: every response with a
 // body has a length.
 func readAnswer(r *bufio.Reader) (status int, last bool, err error) {
 	line, err := r.ReadSlice('\n')
@@ -110,10 +111,10 @@ func readAnswer(r *bufio.Reader) (status int, last bool, err error) {
 		return 0, false, err
 	}
 	if len(line) < 12 || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return 0, false, fmt.Errorf("answer begins with %q", line)
+		return 0, false, fmt.Errorf("response begins with %q", line)
 	}
 	if status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return 0, false, fmt.Errorf("answer begins with %q", line)
+		return 0, false, fmt.Errorf("response begins with %q", line)
 	}
 	length := 0
 	for {
@@ -125,7 +126,7 @@ func readAnswer(r *bufio.Reader) (status int, last bool, err error) {
 		}
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			if length, err = strconv.Atoi(string(bytes.TrimSpace(value))); err != nil {
-				return 0, false, fmt.Errorf("answer has %q", line)
+				return 0, false, fmt.Errorf("response has %q", line)
 			}
 		}
 		last = last || bytes.HasPrefix(line, []byte("Connection: close"))

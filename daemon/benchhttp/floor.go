@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// headers are those of weedd's answers, with fixed values.
+// headers are those of weedd's responses, with fixed values.
 var headers = http.Header{
 	"Server":           {"weedd/0.0.0"},
 	"X-Amz-Request-Id": {"18A1B2C3D4E5F60718293A4B"},
@@ -78,7 +78,7 @@ func recordFile(dir string, size int) (*os.File, error) {
 	return os.Open(path)
 }
 
-// syncer is a file that is made durable.
+// syncer is a file that can be synced.
 type syncer interface {
 	io.Writer
 	Sync() error

@@ -69,7 +69,7 @@ func (p *process) private() error {
 		for _, file := range files {
 			socket, err := os.Readlink(file)
 			if at, is := sockets[socket]; err == nil && is {
-				return fmt.Errorf("%s listens on %s, where others reach it: tell it to use 127.0.0.1", p.cmd, at)
+				return fmt.Errorf("%s listens on %s, which other hosts can reach: configure it to use 127.0.0.1", p.cmd, at)
 			}
 		}
 	}
@@ -115,7 +115,7 @@ func socketAddr(text string) (netip.AddrPort, error) {
 	ip, ok := netip.AddrFromSlice(b)
 	n, portErr := strconv.ParseUint(port, 16, 16)
 	if err != nil || portErr != nil || !ok {
-		return netip.AddrPort{}, fmt.Errorf("%q is no address", text)
+		return netip.AddrPort{}, fmt.Errorf("%q is not an address", text)
 	}
 	return netip.AddrPortFrom(ip.Unmap(), uint16(n)), nil
 }

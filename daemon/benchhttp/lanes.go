@@ -51,7 +51,7 @@ func readLanes(ctx context.Context, s *series, body []byte, o options) ([]*lane,
 	}
 	got, err := get(ctx, "http://"+p.volume+paths[len(paths)/2])
 	if err == nil && !bytes.Equal(got, body) {
-		err = fmt.Errorf("%s: other bytes than were stored", paths[len(paths)/2])
+		err = fmt.Errorf("%s: the bytes read differ from those stored", paths[len(paths)/2])
 	}
 	return []*lane{getLane(p.volume, paths)}, err
 }

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// result is what one drive found.
+// result is the outcome of one call of drive.
 type result struct {
 	rate    float64       // answers a second
-	cpu     time.Duration // of the server, for one answer
+	cpu     time.Duration // of the server, for one response
 	latency *hdr.Histogram
 }
 
@@ -24,8 +24,8 @@ type result struct {
 // that fails fast would look fast.
 //
 // With a rate, that many requests are due each second, evenly spaced. Latency counts from
-// when a request was due, so that a slow answer also counts for the requests that wait
-// behind it. With rate 0, each request is due when the answer before it has arrived.
+// when a request was due, so that a slow response also counts for the requests that wait
+// behind it. With rate 0, each request is due when the response before it has arrived.
 func drive(ctx context.Context, lanes []*lane, conc int, want int, d time.Duration, rate float64) (result, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()

@@ -49,15 +49,15 @@ type options struct {
 func main() {
 	var o options
 	bare := flag.String("bare", "", "internal: serve as the bare server, appending to a file in this directory")
-	flag.BoolVar(&o.floor, "floor", false, "internal: the bare server keeps weedd's promises")
+	flag.BoolVar(&o.floor, "floor", false, "internal: the bare server gives weedd's guarantees")
 	flag.StringVar(&o.weedd, "weedd", "./weedd", "the binary to measure")
-	flag.StringVar(&o.old, "old", "", "another binary, to be measured in the same turns")
-	flag.IntVar(&o.rounds, "rounds", 5, "how often each server is driven")
-	flag.DurationVar(&o.duration, "duration", 600*time.Millisecond, "for how long each time")
-	flag.IntVar(&o.size, "size", 1024, "bytes of a file")
-	flag.IntVar(&o.files, "files", 2000, "files to read from")
-	flag.IntVar(&o.connections, "connections", 0, "so many connections only, as for a profile (default 16, then 64; fewer for large files)")
-	only := flag.String("only", "", "drive only the series whose name matches this regular expression, as for a profile")
+	flag.StringVar(&o.old, "old", "", "a second binary to measure in the same rounds")
+	flag.IntVar(&o.rounds, "rounds", 5, "number of rounds; each round measures every server once")
+	flag.DurationVar(&o.duration, "duration", 600*time.Millisecond, "duration of each measurement")
+	flag.IntVar(&o.size, "size", 1024, "file size in bytes")
+	flag.IntVar(&o.files, "files", 2000, "number of files to read from")
+	flag.IntVar(&o.connections, "connections", 0, "use only this number of connections, e.g. for profiling (default 16, then 64; fewer for large files)")
+	only := flag.String("only", "", "measure only the series whose names match this regular expression, e.g. for profiling")
 	flag.BoolVar(&o.json, "json", false, "print JSON instead of a table")
 	flag.Var(&o.peers, "peer", peerUsage)
 	flag.StringVar(&o.dir, "dir", "", "where to put data, on the disk to be measured (default: a temporary directory)")
@@ -91,7 +91,7 @@ func run(ctx context.Context, o options, out io.Writer) (err error) {
 	}
 	all := choose(o)
 	if len(all) == 0 {
-		return errors.New("-only chooses none of the series, such as \"GET weedd\"")
+		return errors.New("-only matches no series; series have names such as \"GET weedd\"")
 	}
 	s := &servers{o: o, started: map[string]cluster{}}
 	defer func() { err = errors.Join(err, s.stop()) }()

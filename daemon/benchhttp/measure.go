@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// turn is what each round drives once.
+// turn is a series with a number of connections. Each round drives it once.
 type turn struct {
 	*series
 	connections int
@@ -115,7 +115,7 @@ func settle(dir string) error {
 	return errors.Join(unix.Syncfs(int(d.Fd())), d.Close())
 }
 
-// drive is drive for a turn, and looks at what its servers take.
+// drive is drive for a turn, and measures the processor time of its servers.
 func (t *turn) drive(ctx context.Context, d time.Duration) (result, error) {
 	before, err := t.at.cpu()
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// node is what makes one weedd differ from another.
+// node holds the settings in which the weedd processes differ.
 type node struct {
 	master bool
 	sync   string

@@ -13,13 +13,13 @@ import (
 	"strings"
 )
 
-const peerUsage = `put another server beside weedd, in the same turns: NAME=COMMAND; may be given
-several times. The command is run by sh, in a new directory, with these words replaced:
+const peerUsage = `measure another server in the same rounds as weedd: NAME=COMMAND; may be given
+several times. sh runs the command in a new directory, with these placeholders replaced:
   {http}    port on which it serves files
   {master}  port on which it answers /dir/assign and /submit as SeaweedFS does
   {port}    any other port that it opens, a new one each time
-Without {master} it only has to serve what is in the directory "files". It listens on
-127.0.0.1 alone. For example:
+Without {master} the server only has to serve the directory "files". It must listen on
+127.0.0.1 only. For example:
   -peer 'nginx=echo "worker_processes auto; events {} http { access_log off; sendfile on; server {
     listen 127.0.0.1:{http}; root files; } }" >conf; exec nginx -p . -c conf -g "daemon off; pid pid;"'
   -peer 'seaweedfs=exec weed server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false \
@@ -46,11 +46,11 @@ func (ps *peers) Set(text string) error {
 		return errors.New("want NAME=COMMAND, with a name of letters and digits")
 	}
 	if !strings.Contains(command, "{http}") {
-		return errors.New("the command lacks {http}, the port on which it is to serve files")
+		return errors.New("the command lacks {http}, the port on which it must serve files")
 	}
 	taken := slices.ContainsFunc(*ps, func(p peer) bool { return p.name == name })
 	if taken || slices.Contains([]string{"weedd", "old", "bare", "floor", "os", "group", "pair"}, name) {
-		return fmt.Errorf("another server is called %s, too", name)
+		return fmt.Errorf("another server is already called %s", name)
 	}
 	*ps = append(*ps, peer{name, command})
 	return nil

@@ -72,7 +72,7 @@ func (p *process) stop() error {
 	}
 }
 
-// tail is the end of what the process said.
+// tail returns the end of the process's output.
 func (p *process) tail() string {
 	b, err := os.ReadFile(p.log)
 	if err != nil {
@@ -81,7 +81,7 @@ func (p *process) tail() string {
 	return string(b[max(0, len(b)-2000):])
 }
 
-// await asks until the answer is 200, the process has ended, or it takes too long.
+// await asks until the response is 200, the process has ended, or it takes too long.
 func (p *process) await(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
@@ -95,7 +95,7 @@ func (p *process) await(ctx context.Context, url string) error {
 		select {
 		case err := <-p.exited:
 			p.exited <- err
-			return fmt.Errorf("%s ended: %v\n%s", strings.Join(p.cmd.Args, " "), err, p.tail())
+			return fmt.Errorf("%s exited: %v\n%s", strings.Join(p.cmd.Args, " "), err, p.tail())
 		case <-ctx.Done():
 			return fmt.Errorf("%s: %w\n%s", url, last, p.tail())
 		case <-tick.C:

@@ -12,7 +12,7 @@ type aims map[int]float64
 
 func (a aims) at(connections int) float64 { return cmp.Or(a[connections], a[0]) }
 
-// ratio is what we want to know of two series.
+// ratio is a comparison of two series.
 type ratio struct {
 	num, den string
 	cpu      bool // processor time a request is compared, not requests a second; less is better

@@ -27,7 +27,7 @@ type rateRow struct {
 	Series      string  `json:"series"`
 	Connections int     `json:"concurrency"`
 	PerSecond   float64 `json:"per_second"` // median of the rounds
-	CPU         float64 `json:"cpu_us"`     // of the server, for one answer; median of the rounds
+	CPU         float64 `json:"cpu_us"`     // of the server, for one response; median of the rounds
 	P50         float64 `json:"p50_ms"`
 	P99         float64 `json:"p99_ms"`
 	Size        int     `json:"size,omitempty"` // bytes of a large file
@@ -81,7 +81,7 @@ func (rep *report) print(out io.Writer) error {
 	for _, part := range []struct {
 		title string
 		rows  []rateRow
-	}{{fmt.Sprintf("%d bytes", rep.Size), rep.Rates}, {"at half of that", rep.Half}} {
+	}{{fmt.Sprintf("%d bytes", rep.Size), rep.Rates}, {"at half that rate", rep.Half}} {
 		if len(part.rows) == 0 {
 			continue
 		}

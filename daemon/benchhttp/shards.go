@@ -15,7 +15,7 @@ import (
 	"weedd/volume"
 )
 
-// What is read of volumes in shards: as much as makes it worth while to have some.
+// The files read from volumes in shards: enough data to make shards worthwhile.
 const (
 	shardFiles = 24 * mib
 	shardLeast = 4 * mib // of a volume that goes into shards
@@ -50,7 +50,7 @@ func shardLanes(ctx context.Context, s *series, body []byte, o options) (lanes [
 		}
 	}
 	if found < len(stored)/20 {
-		return nil, fmt.Errorf("of %d files %d are where they are to be read", len(stored), found)
+		return nil, fmt.Errorf("%d files were stored, but only %d are where this series must read them", len(stored), found)
 	}
 	for p, of := range paths {
 		lanes = append(lanes, getLane(p.volume, of))

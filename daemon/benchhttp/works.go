@@ -12,7 +12,7 @@ import (
 // work is one kind of request.
 type work struct {
 	name        string
-	want        int   // status of the answer
+	want        int   // status of the response
 	size        int   // bytes of a file; 0: as -size says
 	connections []int // so many at a time, one after the other
 	lanes       func(ctx context.Context, s *series, body []byte, o options) ([]*lane, error)
@@ -20,7 +20,7 @@ type work struct {
 	ours        string // the doer that others are compared with
 }
 
-// doer is who does a work, and on which server.
+// doer names a variant of a work, and the server that it runs on.
 type doer struct {
 	name   string
 	server string // see servers.start
