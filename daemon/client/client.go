@@ -1,13 +1,12 @@
-// Package client speaks the public HTTP API of a cluster, for the tools of weedd and its
-// end-to-end tests. It depends on nothing inside weedd, so it works with any master and
-// volume server that has this API.
+// Package client is a client for a cluster's public HTTP API, used by weedd's commands and
+// end-to-end tests. It relies only on that API, so it works with any master and volume
+// server that implements it.
 //
-// A Client knows several masters. It asks the next one if one cannot be reached, does not
-// answer, or answers that it cannot serve at the moment. A failed write is retried with a
-// new file id, never with the same one, because the first may have been stored. For that,
-// bodies come from a Source, which can be opened again. If volume servers require tokens,
-// the client gets one from a master for each file. Errors say which address answered
-// what.
+// A Client knows several masters. It tries the next one if a master is unreachable, does
+// not respond, or is temporarily unavailable. A failed write is retried with a new file id,
+// never with the same one, because the first attempt may have been stored. Bodies therefore
+// come from a Source, which can be reopened. If volume servers require tokens, the client
+// gets one from a master for each file. Errors include each address and its response.
 package client
 
 import (
@@ -30,7 +29,7 @@ type Options struct {
 	HTTP     *http.Client  // nil for a client that keeps connections to every server open
 	Attempts int           // how often an operation is tried; 20
 	Patience time.Duration // no new attempt is started after this time; 1m. A running attempt may take longer
-	Stall    time.Duration // an attempt is given up if no byte moves for this long; 20s, more than the 10s that servers hold requests
+	Stall    time.Duration // an attempt is aborted if no byte moves for this long; 20s, more than the 10s that servers hold requests
 	Remember time.Duration // how long the locations of a volume are cached; 10s
 
 	// Notice gets a line when operations start to wait for a master, and when they continue.
@@ -119,7 +118,7 @@ func (c *Client) isDown(base string, now time.Time) bool {
 }
 
 // operation is one call of a method of Client. It chooses masters, counts attempts and
-// records which address answered what.
+// records the response of each address.
 type operation struct {
 	c         *Client
 	what      string
@@ -132,7 +131,7 @@ type operation struct {
 
 const firstPause, longestPause = 50 * time.Millisecond, 2 * time.Second
 
-// retry calls try with one master after another until it succeeds, fails for good, or
+// retry calls try with one master after another until it succeeds, fails permanently, or
 // time or attempts run out.
 func (c *Client) retry(ctx context.Context, what string, try func(ctx context.Context, master string) error) error {
 	op := operation{c: c, what: what, began: time.Now(), pause: firstPause, notBefore: map[string]time.Time{}}
@@ -246,7 +245,7 @@ func (op *operation) remember(err error) {
 var errGaveUp = errors.New("gave up")
 
 // fail returns the error of the whole operation: what was attempted, why it ended, and
-// the last answer of each address, newest first.
+// the last response of each address, newest first.
 func (op *operation) fail(why error) error {
 	e := &OperationError{What: op.what, Why: why, Attempts: op.attempts, Took: time.Since(op.began)}
 	for i := len(op.trail) - 1; i >= 0; i-- {

@@ -301,7 +301,7 @@ func TestWhoWaitsForAMasterSaysSoAndGoesOnWhenOneAnswers(t *testing.T) {
 		_, err := c.Submit(t.Context(), client.Spec{}, client.Bytes("a", []byte("abc")))
 		stored <- err
 	}()
-	if line := <-said; !strings.Contains(line, "waits for a master") || !strings.Contains(line, "nobody is at later:1") || time.Since(began) > 30*time.Second { // the patience is one minute
+	if line := <-said; !strings.Contains(line, "waiting up to 1m0s for a master") || !strings.Contains(line, "nobody is at later:1") || time.Since(began) > 30*time.Second { // the patience is one minute
 		t.Errorf("after %s it says %q", time.Since(began), line)
 	}
 	later.Store(&http.Client{Transport: http.DefaultTransport})
@@ -311,7 +311,7 @@ func TestWhoWaitsForAMasterSaysSoAndGoesOnWhenOneAnswers(t *testing.T) {
 	if err := c.Await(t.Context()); err != nil || len(said) > 2 {
 		t.Errorf("%d lines are said, %v", len(said), err)
 	}
-	if line := <-said + <-said; !strings.Contains(line, "a master answers") || !strings.Contains(line, "master localhst:9333 does not answer: nobody") {
+	if line := <-said + <-said; !strings.Contains(line, "a master responded") || !strings.Contains(line, "master localhst:9333 does not answer: nobody") {
 		t.Errorf("then it says %q", line)
 	}
 	c = newClient(t, client.Options{Masters: []string{deadAddr(t)}, Patience: time.Millisecond, Notice: func(string) {}})
@@ -533,9 +533,9 @@ func TestWhoSpeaksTLSWhereOthersDoNotIsTold(t *testing.T) {
 	defer tls.Close()
 	atPlain, atTLS := plain.Listener.Addr().String(), tls.Listener.Addr().String()
 	for master, want := range map[string]string{
-		"https://" + strings.Replace(atTLS, "127.0.0.1", "localhost", 1): strings.Replace(atTLS, "127.0.0.1", "localhost", 1) + " has a certificate that is not good: certificate is valid for example.com, *.example.com, not localhost",
-		atTLS:                atTLS + " speaks TLS; write the address with https:// before it",
-		"https://" + atPlain: atPlain + " speaks no TLS; write the address with http:// before it",
+		"https://" + strings.Replace(atTLS, "127.0.0.1", "localhost", 1): strings.Replace(atTLS, "127.0.0.1", "localhost", 1) + " has an invalid certificate: certificate is valid for example.com, *.example.com, not localhost",
+		atTLS:                atTLS + " uses TLS; prefix the address with https://",
+		"https://" + atPlain: atPlain + " does not use TLS; prefix the address with http://",
 	} {
 		var told []string
 		c := newClient(t, client.Options{Masters: []string{master}, HTTP: tls.Client(), Notice: func(line string) { told = append(told, line) }})

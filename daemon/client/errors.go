@@ -11,15 +11,15 @@ import (
 	"weedd/volume"
 )
 
-// RequestError is the failure of one request: which address answered what. It wraps the
+// RequestError is the failure of one request, with its URL and the response. It wraps the
 // error of package volume that matches the status: ErrNotFound for 404, and so on.
 type RequestError struct {
 	Method     string
 	URL        string
-	Status     int           // 0 if no answer came
-	Text       string        // message in the answer
+	Status     int           // 0 if there was no response
+	Text       string        // message in the response
 	RetryAfter time.Duration // how long the server asked to wait; 0 if it did not
-	Err        error         // why there was no answer, or why it could not be read
+	Err        error         // why there was no response, or why it could not be read
 }
 
 func (e *RequestError) Error() string {
@@ -80,7 +80,7 @@ func (e *RequestError) base() string {
 // OperationError is the failure of a whole call, with all its attempts.
 type OperationError struct {
 	What     string
-	Why      error // why it was not retried; nil if the last answer was final
+	Why      error // why it was not retried; nil if the last response was final
 	Attempts int
 	Took     time.Duration
 	Answers  []error // the last failure at each address, newest first
@@ -101,7 +101,7 @@ func (e *OperationError) Error() string {
 	return fmt.Sprintf("%s: %v after %d attempts in %s: %s", e.What, e.Why, e.Attempts, e.Took.Round(time.Millisecond), said)
 }
 
-// Unwrap returns the reason for the end and every answer.
+// Unwrap returns Why and all Answers.
 func (e *OperationError) Unwrap() []error {
 	if e.Why == nil {
 		return e.Answers
@@ -118,7 +118,7 @@ func (e *SourceError) Error() string { return e.Err.Error() }
 func (e *SourceError) Unwrap() error { return e.Err }
 
 // Temporary reports whether a retry may succeed, at another server or a little later.
-// That is so if no answer came, or a status of 5xx, 408 or 429.
+// That is the case if there was no response, or its status was 5xx, 408 or 429.
 func Temporary(err error) bool {
 	var source *SourceError
 	var request *RequestError

@@ -49,7 +49,7 @@ func BaseURL(s, defaultPort string) (string, error) {
 	}
 	u, err := url.Parse(strings.ToLower(scheme) + "://" + host)
 	if err != nil || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" {
-		return "", fmt.Errorf("address %q: it is host:port, such as 192.168.100.117:%s", s, defaultPort)
+		return "", fmt.Errorf("address %q: expected host:port, such as 192.168.100.117:%s", s, defaultPort)
 	}
 	if u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), defaultPort)
@@ -102,7 +102,7 @@ func (c *Client) Await(ctx context.Context) error {
 		case answers:
 			c.met.Store(true)
 			if told {
-				c.notice("a master answers, and it goes on")
+				c.notice("a master responded; continuing")
 			}
 			for _, err := range strange {
 				if !c.told[err.Error()] {
@@ -115,7 +115,7 @@ func (c *Client) Await(ctx context.Context) error {
 			return &NoMasterError{took, strange}
 		case took >= longestProbe && !told:
 			told = true
-			c.notice(fmt.Sprintf("waits for a master, for %s at most: %s", c.opt.Patience, oneLine(strange)))
+			c.notice(fmt.Sprintf("waiting up to %s for a master: %s", c.opt.Patience, oneLine(strange)))
 		}
 		select {
 		case <-ctx.Done():
@@ -136,7 +136,7 @@ func (c *Client) notice(line string) {
 func (c *Client) askAll(ctx context.Context) (answers bool, strange []error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	enough := time.AfterFunc(longestProbe, func() { cancel(errors.New("still silent")) })
+	enough := time.AfterFunc(longestProbe, func() { cancel(errors.New("timed out")) })
 	defer enough.Stop()
 	met := make([]error, len(c.masters))
 	var one atomic.Bool
@@ -154,7 +154,7 @@ func (c *Client) askAll(ctx context.Context) (answers bool, strange []error) {
 				met[i] = fmt.Errorf("master %s does not answer: %w", addr, plainly(said.Err))
 				return
 			case !errors.Is(err, volume.ErrUnauthorized) && !(said.Err == nil && Temporary(err)):
-				met[i] = fmt.Errorf("%s does not answer as a master does; the port of masters is %s by default", addr, masterPort)
+				met[i] = fmt.Errorf("%s does not respond like a master; the default master port is %s", addr, masterPort)
 			}
 			if !one.Swap(true) {
 				enough.Reset(probeOthers)

@@ -139,7 +139,7 @@ type Object struct {
 	Body     io.Reader
 }
 
-// Get passes a file to read. If one holder does not have it, or the transfer breaks off,
+// Get passes a file to read. If one holder does not have it, or the transfer is aborted,
 // Get tries the next. So read may be called several times, each time with the file from
 // its beginning, and must start over. If read returns volume.ErrCorrupt, the bytes are
 // wrong and the next holder is tried; any other error ends Get and is returned. If no
@@ -274,7 +274,7 @@ type allFailed struct{ errs []error }
 
 func (e *allFailed) Error() string {
 	if len(e.errs) == 0 {
-		return "it has no holder at the moment"
+		return "the volume currently has no holder"
 	}
 	s := ""
 	for i, err := range e.errs {

@@ -29,7 +29,7 @@ const (
 	mostJSON      = 256 << 20 // the view of a cluster with many volumes is long
 )
 
-var errStalled = errors.New("no answer")
+var errStalled = errors.New("no response")
 
 // stall ends an attempt in which no byte moves in either direction for too long. There is
 // no time limit for the whole attempt, because files may be large.
@@ -126,7 +126,7 @@ func cause(ctx context.Context, err error) error {
 	return err
 }
 
-// answer records errors of reading an answer, to tell them from errors in processing it.
+// answer is a response body that records read errors, to tell them from processing errors.
 type answer struct {
 	r     io.ReadCloser
 	moved func()
@@ -183,7 +183,7 @@ func readJSON(v any) func(*http.Response) error {
 		err := json.NewDecoder(io.LimitReader(resp.Body, mostJSON)).Decode(v)
 		if err != nil {
 			return &RequestError{Method: resp.Request.Method, URL: resp.Request.URL.String(), Status: resp.StatusCode,
-				Err: fmt.Errorf("answer is not the JSON that was expected: %w", err)}
+				Err: fmt.Errorf("response is not the expected JSON: %w", err)}
 		}
 		return nil
 	}

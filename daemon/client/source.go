@@ -19,7 +19,7 @@ import (
 type Source struct {
 	Name string // file name to store, without directories; may be empty
 	Type string // MIME type; "" to derive it from the name's extension
-	Key  string // for Submit: idempotency key; what was recently stored under the same key is not stored again; "" for none
+	Key  string // idempotency key for Submit, "" for none; a recent upload with the same key is not stored again
 	// Modified is the file's modification time, for Submit; zero for the time of the upload.
 	Modified time.Time
 	// Open returns a reader from the beginning, and the number of bytes.
@@ -54,7 +54,7 @@ func File(path string) Source {
 }
 
 // named returns the name for error messages.
-func (s Source) named() string { return cmp.Or(s.Name, "a file without a name") }
+func (s Source) named() string { return cmp.Or(s.Name, "an unnamed file") }
 
 // contentType never returns a type that servers parse as a form.
 func (s Source) contentType() string {

@@ -10,7 +10,7 @@ import (
 )
 
 // TLSError says that only one of client and server uses TLS, or that a certificate is not
-// trusted, and what to write instead. Waiting does not help.
+// trusted. Its text includes the remedy. A retry does not help.
 type TLSError struct {
 	Host string // and port
 	Why  string
@@ -29,13 +29,13 @@ func CheckTLS(requested, answer string, err error) error {
 	why := ""
 	switch {
 	case strings.TrimSpace(answer) == plainToTLS:
-		why = "speaks TLS; write the address with https:// before it"
+		why = "uses TLS; prefix the address with https://"
 	case errors.Is(err, http.ErrSchemeMismatch):
-		why = "speaks no TLS; write the address with http:// before it"
+		why = "does not use TLS; prefix the address with http://"
 	case errors.As(err, &stranger):
-		why = "has a certificate of an authority that is not known here; SSL_CERT_FILE=FILE names an authority of your own"
+		why = "has a certificate from an unknown authority; set SSL_CERT_FILE=FILE to trust your own authority"
 	case errors.As(err, &distrust):
-		why = "has a certificate that is not good: " + strings.TrimPrefix(distrust.Err.Error(), "x509: ")
+		why = "has an invalid certificate: " + strings.TrimPrefix(distrust.Err.Error(), "x509: ")
 	default:
 		return nil
 	}

@@ -80,7 +80,7 @@ func (c *Client) assign(ctx context.Context, master string, spec Spec, count int
 	}
 	id, err := volume.ParseFileID(said.FID)
 	if err == nil && said.URL == "" && said.PublicURL == "" {
-		err = fmt.Errorf("file id %s comes without an address", said.FID)
+		err = fmt.Errorf("file id %s was assigned without a server address", said.FID)
 	}
 	if err != nil {
 		return Assigned{}, &RequestError{Method: http.MethodGet, URL: where, Status: http.StatusOK, Err: err}
@@ -205,7 +205,7 @@ func (c *Client) send(ctx context.Context, method, where string, header http.Hea
 	}
 	if n != body.size || *size != n {
 		return Stored{}, &RequestError{Method: method, URL: where, Status: http.StatusCreated,
-			Err: fmt.Errorf("%d of %d bytes were sent and the answer tells of %d", n, body.size, *size)}
+			Err: fmt.Errorf("sent %d of %d bytes, but the response reports %d", n, body.size, *size)}
 	}
 	return Stored{Size: n, SHA256: sum}, nil
 }

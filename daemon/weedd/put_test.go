@@ -64,7 +64,7 @@ func TestOneFileIsPutShownFetchedAndRemoved(t *testing.T) {
 		t.Errorf("%d files are left, %v", len(fake.Files()), err)
 	}
 	for _, cmd := range []string{"get", "rm", "stat"} {
-		if _, _, said := weedd(cmd, "-m", fake.Servers[0].Listener.Addr().String(), stored.FID); !strings.Contains(said, "does not answer as a master does") {
+		if _, _, said := weedd(cmd, "-m", fake.Servers[0].Listener.Addr().String(), stored.FID); !strings.Contains(said, "does not respond like a master") {
 			t.Errorf("%s at a volume server: %s", cmd, said)
 		}
 		if code, _, said := weedd(cmd, at, id); code != exitError || !strings.Contains(said, "there is no file "+id) {
