@@ -27,11 +27,11 @@ func (p *prober) content(value uint64) []byte {
 // value returns the value that the bytes belong to, after comparing all of them.
 func (p *prober) value(body []byte) (uint64, error) {
 	if len(body) < headSize {
-		return 0, fmt.Errorf("%w: %d of %d", errWrong, len(body), p.opt.Size)
+		return 0, fmt.Errorf("%w: got %d, expected %d", errWrong, len(body), p.opt.Size)
 	}
 	value := binary.BigEndian.Uint64(body)
 	if want := p.content(value); string(want) != string(body) {
-		return 0, fmt.Errorf("%w: %d, not those of value %d", errWrong, len(body), value)
+		return 0, fmt.Errorf("%w: the %d bytes read do not match value %d", errWrong, len(body), value)
 	}
 	return value, nil
 }

@@ -48,11 +48,11 @@ func (p *prober) judge(r *Report) {
 	for id, ops := range files {
 		creators := slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return o.kind != submit && o.kind != assign })
 		if len(creators) > 1 {
-			r.wrong("file id %s was given out %d times", id, len(creators))
+			r.wrong("file id %s was assigned %d times", id, len(creators))
 			continue
 		}
 		if !linear(ops) {
-			r.wrong("file %s: no order of its requests explains what they were answered:%s", id, describe(ops))
+			r.wrong("file %s: no order of its requests explains the responses:%s", id, describe(ops))
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (p *prober) meet(ctx context.Context, address string) (volume string, err e
 			}
 		}
 		if time.Since(began) >= meetTime {
-			return "", fmt.Errorf("%s: no node of the cluster has its master there and a volume server too; use the addresses that `weedd status` shows", address)
+			return "", fmt.Errorf("%s: no node of the cluster has both a master at this address and a volume server; use the addresses that `weedd status` shows", address)
 		}
 		if err := wait(ctx, meetTime/30); err != nil {
 			return "", err
@@ -192,7 +192,7 @@ func (p *prober) plan(due time.Duration) op {
 
 // do sends the request and records its result.
 func (p *prober) do(ctx context.Context, o op, n node) op {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.opt.Timeout, fmt.Errorf("no answer in %s", p.opt.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, p.opt.Timeout, fmt.Errorf("no response in %s", p.opt.Timeout))
 	defer cancel()
 	o = p.once(ctx, o, n)
 	for i := 0; p.opt.MoveOn && i < len(p.nodes) && errors.Is(o.err, syscall.ECONNREFUSED); i++ {

@@ -2,11 +2,11 @@
 // requests at a steady rate to the nodes that stay up, while a fault is injected and
 // healed. It reports how many requests failed, the longest time without a successful
 // write or read, and the latency. It also checks that the history of every file is
-// linearizable: that a single disk that never fails could have produced it (by
-// github.com/anishathalye/porcupine).
+// linearizable, that is, a single reliable disk could have produced it. The check uses
+// github.com/anishathalye/porcupine.
 //
-// Each request is sent once. Retries inside the cluster are its own matter; an error in
-// the answer is a failure.
+// Each request is sent once. The cluster may retry internally, but any error response
+// counts as a failure.
 package probe
 
 import (
@@ -27,7 +27,7 @@ type Options struct {
 	For         time.Duration // from the fault until healing starts; 30s
 	Recover     time.Duration // how long the cluster may then take until all copies are complete; 2m
 	Size        int           // bytes of a file; 1024
-	MoveOn      bool          // retry at the next node if a connection is refused, as clients do that know several
+	MoveOn      bool          // retry at the next node if a connection is refused, like a client that knows several nodes
 	Collection  string
 	Replication string
 	Seed        uint64              // for the random choice of requests
@@ -68,11 +68,11 @@ func (o *Options) setDefaults() error {
 	}
 	switch {
 	case len(o.Masters) == 0:
-		return errors.New("no master given; name those of the nodes that are to stay up")
+		return errors.New("no master given; name the masters of the nodes that will stay up")
 	case o.Rate < 0 || o.Timeout < 0 || o.Rate*o.Timeout.Seconds() > mostInFlight:
-		return fmt.Errorf("%g requests a second, %s each, may be more than %d at a time", o.Rate, o.Timeout, mostInFlight)
+		return fmt.Errorf("%g requests per second with a timeout of %s could exceed the limit of %d requests at a time", o.Rate, o.Timeout, mostInFlight)
 	case o.Size < headSize || o.Size > 64<<20:
-		return fmt.Errorf("files of %d bytes: at least %d, at most 64 MiB", o.Size, headSize)
+		return fmt.Errorf("files of %d bytes: the size must be between %d bytes and 64 MiB", o.Size, headSize)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func Run(ctx context.Context, opt Options, fault Fault) (*Report, error) {
 // through injects and heals the fault under load.
 func (p *prober) through(ctx context.Context, fault Fault) (r *Report, err error) {
 	r = &Report{Fault: fault.Name, Wrong: []string{}}
-	p.opt.Progress(fmt.Sprintf("%g requests a second to %d nodes, no fault, for %s", p.opt.Rate, len(p.nodes), p.opt.Steady))
+	p.opt.Progress(fmt.Sprintf("%g requests per second to %d nodes, no fault, for %s", p.opt.Rate, len(p.nodes), p.opt.Steady))
 	if err := wait(ctx, p.opt.Steady); err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (p *prober) through(ctx context.Context, fault Fault) (r *Report, err error
 	looked := make(chan error, 1)
 	go func() { looked <- call(ctx, fault.During) }()
 	err = errors.Join(injected, wait(ctx, p.opt.For), <-looked)
-	p.opt.Progress("healing it")
+	p.opt.Progress("healing the fault")
 	r.healed = p.now()
 	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()

@@ -148,7 +148,7 @@ func TestWhatAClusterDoesWrongIsFound(t *testing.T) {
 		{"nothing", func(*fake) {}, "", false},
 		{"acknowledged writes are lost", func(f *fake) { f.lose = true }, "no order of its requests", false},
 		{"deleted files stay", func(f *fake) { f.revive = true }, "no order of its requests", false},
-		{"ids are given out twice", func(f *fake) { f.repeat = true }, "was given out", false},
+		{"ids are given out twice", func(f *fake) { f.repeat = true }, "was assigned", false},
 		{"other bytes are read", func(f *fake) { f.mangle = true }, "wrong bytes", true},
 		{"requests are refused", func(f *fake) { f.refuse = true }, "", true},
 		{"copies differ", func(f *fake) { f.uneven = true }, "100 and 101 bytes", false},

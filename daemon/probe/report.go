@@ -15,7 +15,7 @@ import (
 type Report struct {
 	Fault   string   `json:"fault"`
 	Files   int      `json:"files"`    // total written
-	WholeMS float64  `json:"whole_ms"` // from the end of healing until every volume had all its copies
+	WholeMS float64  `json:"whole_ms"` // from the start of healing until every volume had all its copies
 	Steady  Phase    `json:"steady"`   // before the fault
 	During  Phase    `json:"during"`   // from the fault until all copies were complete
 	Wrong   []string `json:"wrong"`    // errors that must never happen: files lost, wrong or repeated; empty if all is well

@@ -19,7 +19,7 @@ func complete(v cluster.View) error {
 	for _, vol := range v.Volumes {
 		e := vol.Entry
 		if want := e.Copies(); len(e.InSync) != want || len(e.Joining) > 0 {
-			return fmt.Errorf("volume %d: %d of %d copies are in sync, %d catch up", e.Volume, len(e.InSync), want, len(e.Joining))
+			return fmt.Errorf("volume %d: %d of %d copies are in sync, %d catching up", e.Volume, len(e.InSync), want, len(e.Joining))
 		}
 	}
 	return nil
@@ -33,7 +33,7 @@ func equal(v cluster.View) error {
 			first, r := vol.Copies[0].Report, c.Report
 			switch {
 			case r == nil || first == nil:
-				return fmt.Errorf("volume %d: no report of the copy at node %s", vol.Entry.Volume, c.Node)
+				return fmt.Errorf("volume %d: no report for the copy at node %s", vol.Entry.Volume, c.Node)
 			case r.Committed != r.Size || r.Size != first.Size || r.Files != first.Files || r.Deleted != first.Deleted:
 				return fmt.Errorf("volume %d: the copies at nodes %s and %s have %d and %d bytes, %d and %d of them committed", vol.Entry.Volume,
 					vol.Copies[0].Node, c.Node, first.Size, r.Size, first.Committed, r.Committed)
@@ -61,7 +61,7 @@ func (p *prober) await(ctx context.Context, ok func(cluster.View) error) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case time.Since(began) > p.opt.Recover:
-			return fmt.Errorf("after %s still: %w", p.opt.Recover, err)
+			return fmt.Errorf("not recovered after %s: %w", p.opt.Recover, err)
 		}
 		<-tick.C
 	}
