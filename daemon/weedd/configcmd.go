@@ -14,7 +14,7 @@ import (
 
 // addConfigFlag adds --config. configPath turns its value into the path to use.
 func addConfigFlag(cmd *cobra.Command, path *string) {
-	cmd.Flags().StringVarP(path, "config", "c", "", "the TOML `file` (default $"+config.PathVariable+", else "+config.DefaultPath+")")
+	cmd.Flags().StringVarP(path, "config", "c", "", "configuration `file` (default $"+config.PathVariable+", else "+config.DefaultPath+")")
 	if err := cmd.MarkFlagFilename("config", "toml"); err != nil {
 		panic(err) // only if the flag is missing
 	}
@@ -39,9 +39,9 @@ func takesFile(cmd *cobra.Command) func(args []string) string {
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		switch {
 		case len(args) > 1 || len(args) == 1 && flag != "":
-			return errors.New("several files are named; one is read")
+			return errors.New("more than one configuration file given")
 		case len(args) == 1 && args[0] == "":
-			return errors.New("the name of the file is empty")
+			return errors.New("the configuration file name is empty")
 		}
 		return nil
 	}
@@ -59,7 +59,7 @@ func takesFile(cmd *cobra.Command) func(args []string) string {
 func newConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Check, show and explain configurations",
+		Short: "Check, show or generate a configuration",
 	}
 	cmd.AddCommand(newConfigCheck(), newConfigShow(), newConfigDefault())
 	return cmd
@@ -69,12 +69,14 @@ func newConfigCheck() *cobra.Command {
 	var named func(args []string) string
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Say everything that is wrong with a configuration",
-		Long: `Reads the file and the environment as "weedd run" does on this host, and stops
-there. All faults come at once, each with file and line. The exit code is 0 for
-a good configuration and 2 for one that is refused. A key that signs tokens and
-can be guessed is told of, and refused by nobody; so is a port that another
-process has, unless it is the node itself that runs.`,
+		Short: "Check a configuration for errors",
+		Long: `Read the file and the environment as "weedd run" would on this host, without starting
+the daemon. All errors are reported together, each with its file and line.
+
+Two findings are only warnings: a token signing key that can be guessed, and a port
+that another process uses. Ports are not reported while this node is running.
+
+Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 		Example: `  weedd config check
   weedd config check configs/one-node.toml
   WEEDD_MASTER_HTTP=9433 weedd config check`,
@@ -94,7 +96,7 @@ process has, unless it is the node itself that runs.`,
 			if err := busyPorts(cfg, nameOfKey); err != nil && !daemon.MayRun(cfg.Data) { // not an error in the file
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", path, err)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is good: %s at %s\n", path, strings.ReplaceAll(cfg.Roles.String(), "+", " and "), cfg.Address)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid: %s at %s\n", path, strings.ReplaceAll(cfg.Roles.String(), "+", " and "), cfg.Address)
 			return err
 		},
 	}
@@ -106,11 +108,11 @@ func newConfigShow() *cobra.Command {
 	var named func(args []string) string
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Print the configuration in force, and where each value comes from",
-		Long: `Prints what "weedd run" would go by on this host: the file, overridden by the
-environment, completed by defaults and by what was found, such as the address.
-Values that are no defaults say where they come from. The output is itself a
-good configuration.`,
+		Short: "Print the effective configuration and the source of each value",
+		Long: `Print the configuration that "weedd run" would use on this host: the file, overridden
+by the environment, plus defaults and detected values such as the address. Each value
+that is not a default has a comment with its source. The output is itself a valid
+configuration file.`,
 		Example: `  weedd config show
   weedd config show /etc/weedd/weedd.toml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -128,7 +130,7 @@ good configuration.`,
 func newConfigDefault() *cobra.Command {
 	return &cobra.Command{
 		Use:   "default",
-		Short: "Print a first configuration that explains every key",
+		Short: "Print a default configuration that explains every key",
 		Example: `  weedd config default > /etc/weedd/weedd.toml
   weedd config default | less`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

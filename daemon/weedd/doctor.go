@@ -36,17 +36,17 @@ func newDoctorCommand(here host, at looker) *cobra.Command {
 	var look string
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Say what is wrong on this host, or will be, and what to type",
-		Long: `Examines this host as a node of the cluster: ports, firewalls in both directions,
-clocks, disks, limits, keys, releases, the service. It reads the configuration as
-"weedd run" does, works whether the daemon runs or not, and before its first start,
-and changes nothing. Run it as root, or it says what it could not see.
+		Short: "Check this host for problems and suggest fixes",
+		Long: `Check this host as a node of the cluster: ports, firewalls in both directions, clocks,
+disks, limits, keys, releases and the service. The other nodes are queried too, and
+try to connect to this host's ports. For the cluster as a whole, use "weedd status".
 
-The other nodes are asked, too, and try the ports of this host. How the cluster
-is as a whole says "weedd status".
+Doctor reads the configuration as "weedd run" does, and changes nothing. It works
+whether or not the daemon is running, even before its first start. Run it as root;
+otherwise it skips some checks and reports which.
 
-Exit codes: 0 nothing is wrong (warnings are no harm yet), 1 something is, 2 the
-configuration is refused, so that nothing could be examined.`,
+Exit codes: 0 if there are no errors (there may be warnings), 1 if there are errors,
+2 if the configuration is invalid and nothing could be checked.`,
 		Example: `  sudo weedd doctor
   weedd doctor --verbose
   weedd doctor --json | jq '.findings'
@@ -77,16 +77,16 @@ configuration is refused, so that nothing could be examined.`,
 	}
 	named = takesFile(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&opt.json, "json", false, "print everything in JSON")
-	f.BoolVar(&opt.verbose, "verbose", false, "list what is good, too")
-	f.StringVar(&look, "look", "", "print what there is to know of a directory, in JSON")
+	f.BoolVar(&opt.json, "json", false, "print the result as JSON")
+	f.BoolVar(&opt.verbose, "verbose", false, "also list the checks that passed")
+	f.StringVar(&look, "look", "", "print the facts about a directory as JSON")
 	if err := f.MarkHidden("look"); err != nil {
 		panic(err) // only if the flag is missing
 	}
 	return cmd
 }
 
-// printReport prints the findings and the number of good checks.
+// printReport prints the findings and the number of checks that passed.
 func printReport(out io.Writer, r checkup.Report, verbose bool) error {
 	var b strings.Builder
 	for _, f := range r.Findings {
@@ -100,7 +100,7 @@ func printReport(out io.Writer, r checkup.Report, verbose bool) error {
 			fmt.Fprintf(&b, "good   %s\n", name)
 		}
 	}
-	fmt.Fprintf(&b, "%d of %d checks are good\n", len(r.Good), r.Checks)
+	fmt.Fprintf(&b, "%d of %d checks passed\n", len(r.Good), r.Checks)
 	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -83,18 +83,18 @@ func absolute(path string) string {
 // text returns suggestions for what to type next.
 func (g guide) text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nweedd is ready. Its page: %s\n\n", g.page())
+	fmt.Fprintf(&b, "\nweedd is ready. Web page: %s\n\n", g.page())
 	if g.Has(cluster.RoleMaster) && g.Master.Files {
-		when := "store something"
+		when := "store a file"
 		if !g.Has(cluster.RoleVolume) {
-			when = "store something, once there is a volume server"
+			when = "store a file, once there is a volume server"
 		}
-		fmt.Fprintf(&b, "  # %s; fileUrl in the answer says where it can be read:\n  date | curl -F file=@- %s/submit\n\n", when, g.url(g.Master.HTTP))
+		fmt.Fprintf(&b, "  # %s; read it back at the fileUrl in the response:\n  date | curl -F file=@- %s/submit\n\n", when, g.url(g.Master.HTTP))
 	}
 	if status := g.status(); status != "" {
-		fmt.Fprintf(&b, "  # see who is there, who leads, what is wrong:\n  %s\n\n", status)
+		fmt.Fprintf(&b, "  # show the nodes, the leader and any problems:\n  %s\n\n", status)
 	}
-	fmt.Fprintf(&b, "Ctrl-C stops this node; what was stored stays in %s.\n\n", strings.Join(g.places(), ", "))
+	fmt.Fprintf(&b, "Ctrl-C stops this node. Its data stays in %s.\n\n", strings.Join(g.places(), ", "))
 	return b.String()
 }
 

@@ -52,7 +52,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &faults):
-		fmt.Fprintf(stderr, "weedd: the configuration is refused, %s:\n%s\n", faultCount(len(faults.Complaints)), indent(faults.Error()))
+		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", faultCount(len(faults.Complaints)), indent(faults.Error()))
 		return exitUsage
 	case !*began:
 		fmt.Fprintf(stderr, "weedd: %v\nTry: %s --help\n", err, cmd.CommandPath())
@@ -65,7 +65,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	return exitError
 }
 
-// saidError was already shown to the user.
+// saidError is an error that was already shown to the user.
 type saidError struct{ error }
 
 // exitWith is the exit code of a nested command, which has already printed its errors.
@@ -95,9 +95,9 @@ func noteBeginning(root *cobra.Command) *bool {
 
 func faultCount(n int) string {
 	if n == 1 {
-		return "1 fault"
+		return "1 error"
 	}
-	return fmt.Sprintf("%d faults", n)
+	return fmt.Sprintf("%d errors", n)
 }
 
 func indent(s string) string { return "  " + strings.ReplaceAll(s, "\n", "\n  ") }

@@ -25,20 +25,20 @@ func TestCommandLinesThatAreWrongExitWith2AndSayWhereToLook(t *testing.T) {
 	for line, want := range map[string]string{
 		"runn":                  "weedd: unknown command \"runn\" for \"weedd\"\n\nDid you mean this?\n\trun\n\nTry: weedd --help\n",
 		"server -dir=./1":       "weedd: unknown command \"server\" for \"weedd\"\n\nDid you mean this?\n\tweed\n\nTry: weedd --help\n",
-		"volume -dir=./1":       "weedd: unknown shorthand flag: 'd' in -dir=./1; what SeaweedFS starts by this name is `weedd weed volume`\nTry: weedd volume --help\n",
+		"volume -dir=./1":       "weedd: unknown shorthand flag: 'd' in -dir=./1; for SeaweedFS's command of this name, use `weedd weed volume`\nTry: weedd volume --help\n",
 		"run --confg x":         "weedd: unknown flag: --confg\nTry: weedd run --help\n",
-		"run a.toml b.toml":     "weedd: several files are named; one is read\nTry: weedd run --help\n",
-		"config check a -c b":   "weedd: several files are named; one is read\nTry: weedd config check --help\n",
+		"run a.toml b.toml":     "weedd: more than one configuration file given\nTry: weedd run --help\n",
+		"config check a -c b":   "weedd: more than one configuration file given\nTry: weedd config check --help\n",
 		"config chekc":          "weedd: unknown command \"chekc\" for \"weedd config\"; did you mean check?\nTry: weedd config --help\n",
 		"volume vacuum 7":       "weedd: unknown command \"vacuum\" for \"weedd volume\"\nTry: weedd volume --help\n",
-		"get":                   "weedd: ID is missing, as in: weedd get 3,01637037d6 copy.jpg\nTry: weedd get --help\n",
-		"get 3,01637037d6 a b":  "weedd: \"b\" is too much: it is weedd get ID [FILE], as in: weedd get 3,01637037d6 copy.jpg\nTry: weedd get --help\n",
-		"promote":               "weedd: VOLUME and NODE are missing, as in: weedd promote 7 192.168.100.172:8080\nTry: weedd promote --help\n",
-		"upload -j 3":           "weedd: PATH is missing, as in: weedd upload photo.jpg\nTry: weedd upload --help\n",
-		"volume import d":       "weedd: FILE.tar is missing, as in: weedd volume import data/volumes --volume 7 7.tar\nTry: weedd volume import --help\n",
-		"status 10.0.0.1":       "weedd: \"10.0.0.1\" is too much: weedd status takes nothing but flags\nTry: weedd status --help\n",
+		"get":                   "weedd: ID is missing; example: weedd get 3,01637037d6 copy.jpg\nTry: weedd get --help\n",
+		"get 3,01637037d6 a b":  "weedd: unexpected argument \"b\"; usage: weedd get ID [FILE]; example: weedd get 3,01637037d6 copy.jpg\nTry: weedd get --help\n",
+		"promote":               "weedd: VOLUME and NODE are missing; example: weedd promote 7 192.168.100.172:8080\nTry: weedd promote --help\n",
+		"upload -j 3":           "weedd: PATH is missing; example: weedd upload photo.jpg\nTry: weedd upload --help\n",
+		"volume import d":       "weedd: FILE.tar is missing; example: weedd volume import data/volumes --volume 7 7.tar\nTry: weedd volume import --help\n",
+		"status 10.0.0.1":       "weedd: unexpected argument \"10.0.0.1\": weedd status takes only flags\nTry: weedd status --help\n",
 		"config check --config": "weedd: flag needs an argument: --config\nTry: weedd config check --help\n",
-		"run /nowhere/x.t":      "weedd: the configuration is refused, 1 fault:\n  /nowhere/x.t: cannot be read: no such file or directory; name a file with --config or WEEDD_CONFIG, and see `weedd config default` for a first one\n",
+		"run /nowhere/x.t":      "weedd: invalid configuration, 1 error:\n  /nowhere/x.t: cannot be read: no such file or directory; name a file with --config or WEEDD_CONFIG, and see `weedd config default` for a first one\n",
 	} {
 		code, _, stderr := weedd(strings.Fields(line)...)
 		if code != 2 || stderr != want {
@@ -53,7 +53,7 @@ func TestConfigCheckGivesAllFaultsAtOnce(t *testing.T) {
 	if err := os.WriteFile(path, []byte("roles = [\"master\"]\naddress = \"127.0.0.1\"\n[master]\nhtpp = 1\nexpect = \"one\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	want := "weedd: the configuration is refused, 2 faults:\n" +
+	want := "weedd: invalid configuration, 2 errors:\n" +
 		"  " + path + ":4: master.htpp: unknown key; did you mean master.http?\n" +
 		"  " + path + ":5: master.expect: \"one\" is no whole number\n"
 	for _, command := range []string{"check", "show"} {
@@ -67,7 +67,7 @@ func TestConfigCommandsOnAGoodFile(t *testing.T) {
 	t.Parallel()
 	const path = "../../configs/one-node.toml"
 	code, stdout, stderr := weedd("config", "check", "-c", path)
-	if code != 0 || stdout != path+" is good: master and volume at 127.0.0.1\n" {
+	if code != 0 || stdout != path+" is valid: master and volume at 127.0.0.1\n" {
 		t.Errorf("check: exit code %d\n%s%s", code, stdout, stderr)
 	}
 	code, stdout, stderr = weedd("config", "show", path)
@@ -169,7 +169,7 @@ func TestEveryCommandExplainsItselfWithExamplesThatAreUnderstood(t *testing.T) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: Short is %q", c.CommandPath(), c.Short)
 		}
-		if err := c.ValidateArgs(nil); err != nil && !strings.Contains(err.Error(), "as in: "+c.CommandPath()+" ") {
+		if err := c.ValidateArgs(nil); err != nil && !strings.Contains(err.Error(), "example: "+c.CommandPath()+" ") {
 			t.Errorf("%s without operands: %v", c.CommandPath(), err)
 		}
 		calls := commandLines(c.Example)

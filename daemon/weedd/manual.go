@@ -14,10 +14,10 @@ import (
 	"weedd/daemon/config"
 )
 
-// With the tag docs this is another program. go run -tags docs ./daemon/weedd DIR writes
-// the documentation for packages, generated from the commands and the table of keys:
-// manual pages to DIR/man, completions to DIR/completion. The date in the pages comes
-// from $SOURCE_DATE_EPOCH, so that builds are reproducible.
+// With the build tag docs, this program generates the documentation for packages from the
+// commands and the table of keys. go run -tags docs ./daemon/weedd DIR writes manual pages
+// to DIR/man and completions to DIR/completion. The date in the pages comes from
+// $SOURCE_DATE_EPOCH, so that builds are reproducible.
 func main() {
 	if len(os.Args) != 2 {
 		fmt.Fprintln(os.Stderr, "usage: go run -tags docs ./daemon/weedd DIRECTORY")

@@ -33,8 +33,8 @@ func operandsOf(cmd *cobra.Command) (o operands) {
 	return o
 }
 
-// checkOperands gives all commands without an argument check of their own one that
-// reports missing or extra arguments by the names in the usage line.
+// checkOperands adds an argument check to every command that has none. The check reports
+// missing or extra arguments by their names in the usage line.
 func checkOperands(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		checkOperands(sub)
@@ -67,13 +67,13 @@ func complete(cmd *cobra.Command, args []string) error {
 	switch {
 	case len(args) < o.needed:
 		missing := o.names[len(args):o.needed]
-		return fmt.Errorf("%s %s missing, as in: %s", strings.Join(missing, " and "), verb(len(missing), "is", "are"), example(cmd))
+		return fmt.Errorf("%s %s missing; example: %s", strings.Join(missing, " and "), verb(len(missing), "is", "are"), example(cmd))
 	case len(args) <= len(o.names) || o.more:
 		return nil
 	case len(o.names) == 0:
-		return fmt.Errorf("%q is too much: %s takes nothing but flags", args[0], cmd.CommandPath())
+		return fmt.Errorf("unexpected argument %q: %s takes only flags", args[0], cmd.CommandPath())
 	}
-	return fmt.Errorf("%q is too much: it is %s %s, as in: %s", args[len(o.names)], cmd.Parent().CommandPath(), cmd.Use, example(cmd))
+	return fmt.Errorf("unexpected argument %q; usage: %s %s; example: %s", args[len(o.names)], cmd.Parent().CommandPath(), cmd.Use, example(cmd))
 }
 
 // example returns the first call of the command in its examples.

@@ -52,7 +52,7 @@ func busyPorts(cfg config.Config, name func(key string) string) error {
 	if busy.Len() == 0 {
 		return nil
 	}
-	return fmt.Errorf("other processes have ports that this node needs; choose others, or stop what has them (ss -lntup shows that):%s", busy.String())
+	return fmt.Errorf("ports that this node needs are in use; choose other ports, or stop the processes that use them (ss -lntup lists them):%s", busy.String())
 }
 
 func inUse(addr string, packets bool) bool {

@@ -11,14 +11,16 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weedd",
 		Short: "A blob store without a single point of failure",
-		Long: `weedd keeps files on many hosts and serves them over HTTP, with the API and the
-disk format of SeaweedFS. One daemon, "weedd run", is master, volume server or
-both, as its TOML file says; the other commands talk to running daemons, but for
-"weedd volume", which works on the files of one.`,
-		Example: `  # one node to try out, with its data in ./weedd-data:
+		Long: `weedd stores files on many hosts and serves them over HTTP, with SeaweedFS's API and
+disk format.
+
+"weedd run" starts the daemon as a master, a volume server or both, depending on its
+TOML file. Most other commands talk to running daemons. "weedd volume" works directly
+on volume files.`,
+		Example: `  # start a trial node, with its data in ./weedd-data:
   weedd run
 
-  # store, look, measure, in another terminal:
+  # in another terminal, store and fetch files, check the cluster, and benchmark it:
   weedd upload photos/
   weedd download weedd-manifest.jsonl copies/
   weedd status
@@ -30,7 +32,7 @@ both, as its TOML file says; the other commands talk to running daemons, but for
 	// for users of SeaweedFS, who type weedd volume -dir=./1
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c.HasParent() && (c.Name() == "master" || c.Name() == "volume") {
-			return fmt.Errorf("%w; what SeaweedFS starts by this name is `weedd weed %s`", err, c.Name())
+			return fmt.Errorf("%w; for SeaweedFS's command of this name, use `weedd weed %s`", err, c.Name())
 		}
 		return err
 	})

@@ -25,14 +25,14 @@ import (
 
 // hooks connect the running daemon with this package.
 type hooks struct {
-	reload  <-chan func() config.Config // reads the configuration again and returns the new one, which may differ only in what can change live
+	reload  <-chan func() config.Config // each function reloads the configuration and returns it; only keys that need no restart may differ
 	opened  func() error                // to be called once, when the daemon has bound its ports; may be nil
 	ready   func()                      // to be called once, when requests are served
 	failing func(error)                 // to be called when the daemon has failed and is about to end
 	version string
 }
 
-// A daemonFunc runs a daemon until the context ends, and then stops it in order.
+// A daemonFunc runs a daemon until the context ends, and then stops it gracefully.
 type daemonFunc func(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error
 
 // heapFloor is unused memory that the garbage collector counts as live. The live heap of
@@ -77,27 +77,31 @@ func newRunCommand(run daemonFunc, here host) *cobra.Command {
 		Use:        "run",
 		Short:      "Run the daemon",
 		SuggestFor: []string{"start", "serve", "daemon"},
-		Long: `Runs the daemon in the foreground, with the roles that its configuration names.
-The file is FILE, else the one that $WEEDD_CONFIG names, else
-/etc/weedd/weedd.toml. A variable such as WEEDD_MASTER_HTTP overrides a key
-(here http below [master]). Anything that is not understood is refused, all
-faults at once.
+		Long: `Run the daemon in the foreground, with the roles set in its configuration.
 
-Where nothing was ever configured it runs one node for trying out, on 127.0.0.1
-alone, with its data in ./weedd-data. It does not where /etc/weedd or
-/var/lib/weedd hold anything or a variable WEEDD_... is set: a host that lost its
-configuration must not come up as a new, empty cluster.
+The configuration is read from FILE, otherwise from $WEEDD_CONFIG, otherwise from
+/etc/weedd/weedd.toml. Environment variables override keys: WEEDD_MASTER_HTTP sets
+http in [master]. Unknown keys and invalid values are errors, and all errors are
+reported together.
 
-SIGTERM and SIGINT stop it in order: leadership is handed over and requests in
-flight are finished; a second one stops it at once. What is not closed 15 s after
-limits.stop, as on a disk that hangs, is left as it is. SIGHUP reads the
-configuration again, changes what can change live and logs what needs a restart.
+On a host that was never configured, run starts a single trial node that listens on
+127.0.0.1 only and keeps its data in ./weedd-data. It refuses to do so if /etc/weedd or
+/var/lib/weedd is not empty, or if any WEEDD_... variable is set: a host that has lost
+its configuration must not come up as a new, empty cluster.
 
-Exit codes: 0 stopped as told, 1 failed, 2 command line or configuration wrong.`,
+SIGTERM and SIGINT stop the daemon gracefully: it hands over leadership and finishes
+requests in flight. A second signal stops it immediately. If it has not stopped 15 s
+after limits.stop, for example because a disk hangs, the process exits anyway.
+
+SIGHUP reloads the configuration. The daemon applies the changes that need no restart,
+and logs the others.
+
+Exit codes: 0 after a requested stop, 1 after a failure, 2 if the command line or the
+configuration is invalid.`,
 		Example: `  weedd run
   weedd run configs/one-node.toml
   WEEDD_LOG_LEVEL=debug weedd run
-  kill -HUP $(pidof weedd)   # read the configuration again`,
+  kill -HUP $(pidof weedd)   # reload the configuration`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("hints") {
 				hints = isTerminal(cmd.OutOrStdout())
@@ -110,7 +114,7 @@ Exit codes: 0 stopped as told, 1 failed, 2 command line or configuration wrong.`
 		},
 	}
 	named = takesFile(cmd)
-	cmd.Flags().BoolVar(&hints, "hints", false, "print what to type next when the daemon is ready (default: on a terminal)")
+	cmd.Flags().BoolVar(&hints, "hints", false, "suggest next steps when the daemon is ready (default: on a terminal)")
 	return cmd
 }
 
@@ -128,14 +132,14 @@ func (h host) process(named string, stderr io.Writer) (*process, error) {
 type process struct {
 	path    string
 	load    func() (config.Config, error)
-	name    func(key string) string // how the user knows a key, for messages
+	name    func(key string) string // returns the name by which the user sets a key, for messages
 	opened  func() error            // see hooks
 	signals <-chan os.Signal
-	deaf    func() // from then on, a second signal kills the process
+	deaf    func() // after it is called, a second signal kills the process
 	stderr  io.Writer
 	hints   io.Writer // nil for none
 
-	cfg     atomic.Pointer[config.Config] // in force; changed by reloads
+	cfg     atomic.Pointer[config.Config] // in effect; changed by reloads
 	log     *slog.Logger
 	logging *logControl
 }
@@ -186,9 +190,9 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 			}
 			return said
 		case <-late:
-			return p.end(ctx, fmt.Errorf("it does not stop: a disk that hangs, most likely; it was given limits.stop (%v) and %v more, and ends now; nothing that was acknowledged is lost", limit, daemon.StopGrace))
+			return p.end(ctx, fmt.Errorf("the daemon did not stop within limits.stop (%v) plus %v, most likely because a disk hangs; exiting now; no acknowledged write is lost", limit, daemon.StopGrace))
 		case err := <-failing:
-			p.log.Error("stopping: this node cannot go on", "err", err)
+			p.log.Error("stopping: this node cannot continue", "err", err)
 			late = time.After(daemon.StopGrace)
 		case s := <-p.signals:
 			if s == syscall.SIGHUP {
@@ -198,7 +202,7 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 				}
 				continue
 			}
-			p.log.Info("stopping; a second signal stops at once", "signal", s.String())
+			p.log.Info("stopping; a second signal stops immediately", "signal", s.String())
 			p.deaf()
 			cancel()
 			limit = p.cfg.Load().Limits.Stop
@@ -218,7 +222,7 @@ func (p *process) end(ctx context.Context, err error) error {
 	return &saidError{err}
 }
 
-// again reads the configuration again and returns the one then in force. An invalid one
+// again reloads the configuration and returns the one now in effect. An invalid one
 // changes nothing.
 func (p *process) again() config.Config {
 	next, err := p.load()
@@ -233,7 +237,7 @@ func (p *process) again() config.Config {
 	p.logging.set(cfg.Log)
 	p.log.Info("configuration reloaded", "config", p.path, "changed", live)
 	if len(restart) > 0 {
-		p.log.Warn("some changes need a restart and are not in force", "keys", restart)
+		p.log.Warn("some changes need a restart and are not in effect", "keys", restart)
 	}
 	return cfg
 }

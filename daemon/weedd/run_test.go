@@ -195,13 +195,13 @@ func TestSIGHUPChangesWhatIsLiveAndSaysWhatNeedsARestart(t *testing.T) {
 	if cfg.Limits.Hold != 3*time.Second || cfg.Master.HTTP.Port != 9333 {
 		t.Errorf("reloaded with hold %s and port %d", cfg.Limits.Hold, cfg.Master.HTTP.Port)
 	}
-	r.signal(syscall.SIGHUP) // what needs a restart is still not in force
+	r.signal(syscall.SIGHUP) // what needs a restart is still not in effect
 	r.reload()
 	log := r.stop()
 	if strings.Count(log, `msg="configuration reloaded"`) != 2 || !strings.Contains(log, "changed=[limits.hold]") || !strings.Contains(log, "changed=[]") {
 		t.Errorf("log:\n%s", log)
 	}
-	if strings.Count(log, "level=WARN msg=\"some changes need a restart and are not in force\" keys=[master.http]") != 2 {
+	if strings.Count(log, "level=WARN msg=\"some changes need a restart and are not in effect\" keys=[master.http]") != 2 {
 		t.Errorf("log:\n%s", log)
 	}
 }

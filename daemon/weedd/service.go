@@ -29,7 +29,7 @@ func service(cfg config.Config, command string) string {
 	for _, dir := range dirs {
 		for _, hidden := range []string{"/home", "/root", "/run/user", "/tmp", "/var/tmp"} {
 			if strings.HasPrefix(dir, hidden+"/") {
-				return fmt.Sprintf("\n# A service does not see %s. To make this node one, stop it, move its directories to /srv or\n# another place, and type the same command with their new names: the steps stand here then.\n", hidden)
+				return fmt.Sprintf("\n# A service cannot access %s. To run this node as a service, stop it and move its directories,\n# for example to /srv. Then repeat this command with the new paths to see the remaining steps.\n", hidden)
 			}
 		}
 	}
@@ -56,6 +56,6 @@ func service(cfg config.Config, command string) string {
 		"systemctl daemon-reload",
 		"systemctl enable --now " + unit,
 	})
-	return "\n# To make it a service, install the package of weedd, stop the node, and type as root, with the\n# name of this file for FILE:\n#" +
+	return "\n# To run this node as a service, install the weedd package, stop the node, and run these\n# commands as root. Replace FILE with the name of this file.\n#" +
 		strings.ReplaceAll("\n"+strings.Join(steps, "\n"), "\n", "\n#   ") + "\n" // also if a name contains a line break
 }

@@ -48,7 +48,7 @@ func (m manager) await(not string, lines ...string) (message string) {
 }
 
 // systemd must hear when the node serves, and that it keeps answering. A reload is
-// complete when the new configuration is in force, including a longer time for stopping.
+// complete when the new configuration is in effect, including a longer time for stopping.
 func systemd(t *testing.T, binary string) {
 	path := filepath.Join(t.TempDir(), "notify")
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})

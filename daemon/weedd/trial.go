@@ -45,16 +45,16 @@ func (h host) configured() bool {
 func (h host) trial(p *process, stderr io.Writer) error {
 	if traces := h.traces(); len(traces) > 0 {
 		return &config.Error{Complaints: []config.Complaint{{Place: h.config, Text: fmt.Sprintf(
-			"is not there, but there may have been a node: %s. So no new, empty one is started; put the file back, or name another as in `weedd run FILE` (`weedd config default` prints a first one)",
+			"not found, but this host may have run a node before: %s. Refusing to start a new, empty node; restore the file, or name another with `weedd run FILE` (`weedd config default` prints a template)",
 			strings.Join(traces, ", "))}}}
 	}
 	p.path = "none"
 	p.name = func(key string) string { return key } // variables cannot be set here: they would be a trace
 	p.load = func() (config.Config, error) {
-		cfg, err := config.Loader{}.Parse("for trying out", []byte(trialFile))
+		cfg, err := config.Loader{}.Parse("trial configuration", []byte(trialFile))
 		return cfg.Config, err
 	}
-	fmt.Fprintf(stderr, "Nothing is configured here, so this is one node for trying out, for this host alone,\nwith its data in %s.\n", absolute(trialData))
+	fmt.Fprintf(stderr, "No configuration found, so this is a single trial node, reachable only from this host.\nIts data is in %s.\n", absolute(trialData))
 	return nil
 }
 
@@ -69,9 +69,9 @@ func (h host) traces() (found []string) {
 		files, err := os.ReadDir(dir)
 		switch {
 		case len(files) > 0:
-			found = append(found, dir+" has "+files[0].Name())
+			found = append(found, dir+" contains "+files[0].Name())
 		case errors.Is(err, fs.ErrPermission):
-			found = append(found, dir+" is closed to you")
+			found = append(found, dir+" is not readable")
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			found = append(found, err.Error())
 		}

@@ -51,8 +51,8 @@ func TestNoNodeForTryingOutWhereOneMayHaveBeen(t *testing.T) {
 		want    string
 	}{
 		"a variable":      {func(h *host) error { h.env = []string{"A=b", "WEEDD_DATA="}; return nil }, "WEEDD_DATA is set"},
-		"the cluster key": {func(h *host) error { return write(filepath.Dir(h.config), "cluster.key") }, "etc has cluster.key"},
-		"data":            {func(h *host) error { return write(h.data, "node-id") }, "lib has node-id"},
+		"the cluster key": {func(h *host) error { return write(filepath.Dir(h.config), "cluster.key") }, "etc contains cluster.key"},
+		"data":            {func(h *host) error { return write(h.data, "node-id") }, "lib contains node-id"},
 		"no directory":    {func(h *host) error { return os.WriteFile(h.data, nil, 0o600) }, "lib: not a directory"},
 	} {
 		dir := t.TempDir()

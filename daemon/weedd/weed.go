@@ -15,7 +15,7 @@ import (
 )
 
 // calledAs adjusts the arguments if the program was started by another name. A link named
-// weed accepts the commands of SeaweedFS.
+// weed accepts SeaweedFS's commands.
 func calledAs(name string, args []string) []string {
 	if filepath.Base(name) == "weed" {
 		return append([]string{"weed"}, args...)
@@ -26,21 +26,21 @@ func calledAs(name string, args []string) []string {
 func newWeedCommand(run daemonFunc) *cobra.Command {
 	return &cobra.Command{
 		Use:   "weed COMMAND [-FLAG=VALUE ...]",
-		Short: "Take the commands of SeaweedFS, such as weed server",
-		Long: `Takes the commands of SeaweedFS as they stand in scripts and in the shell's history.
-A link to weedd with the name weed does the same: ln -s weedd weed.
+		Short: "Run SeaweedFS commands, such as weed server",
+		Long: `Run SeaweedFS command lines unchanged, as they are in your scripts and shell history.
+A link to weedd named weed does the same: ln -s weedd weed.
 
     weed server   master and volume server in one process
     weed master   a master
     weed volume   a volume server
 
-Each knows all flags of SeaweedFS, and says which have no effect here; "weed server -h"
-lists them. With -toml it prints the file for "weedd run" that does the same, and how
-to make a service of it, and starts nothing.
+These commands recognize all of SeaweedFS's flags, and report those that have no effect
+in weedd; "weed server -h" lists them. With -toml, they start nothing. Instead they print
+the equivalent configuration for "weedd run", and the steps to install it as a service.
 
-weed upload, download, benchmark, fix, export and version work as well; the others of
-SeaweedFS say what serves in their place. All other commands of weedd work by this name,
-too, as in "weed status".`,
+weed upload, download, benchmark, fix, export and version work too. SeaweedFS's other
+commands print what to use instead. All of weedd's own commands also work under this
+name, as in "weed status".`,
 		Example: `  # three nodes on one host; they find one another:
   weed server -master.port=9333 -dir=./1 -volume.port=8080
   weed server -master.port=9334 -dir=./2 -volume.port=8081 -master.peers=localhost:9333
@@ -85,7 +85,7 @@ func startWeed(cmd *cobra.Command, command string, args []string, run daemonFunc
 		return err
 	}
 	refuse := func(err error) error {
-		return &toolError{exitUsage, fmt.Errorf("`weed %s` is refused:\n%s\nTry: weed %[1]s -h", command, indent(err.Error()))}
+		return &toolError{exitUsage, fmt.Errorf("cannot run `weed %s`:\n%s\nTry: weed %[1]s -h", command, indent(err.Error()))}
 	}
 	if err != nil {
 		return refuse(err)

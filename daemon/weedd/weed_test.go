@@ -117,7 +117,7 @@ func TestAServiceGetsItsDirectoriesAndNoKeyWhereThereIsNone(t *testing.T) {
 		t.Errorf("a name became a section:%s", steps)
 	}
 	cfg.Data = "/home/me/data"
-	if steps := service(cfg, "volume"); !strings.Contains(steps, "does not see /home") || strings.Contains(steps, "systemctl") {
+	if steps := service(cfg, "volume"); !strings.Contains(steps, "cannot access /home") || strings.Contains(steps, "systemctl") {
 		t.Errorf("below /home:%s", steps)
 	}
 }
