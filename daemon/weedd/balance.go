@@ -19,20 +19,23 @@ func newBalanceCommand() *cobra.Command {
 	var pause time.Duration
 	cmd := &cobra.Command{
 		Use:   "balance",
-		Short: "Move volumes to where there is more room now, or tell which would move, and why",
-		Long: `Volumes move by themselves until all disks are equally full, whatever their size, so that
-new hosts and disks take their share. master.balance in the configuration switches that off
-or gives it hours of the day; a disk that is nearly full is relieved at any time. This
-command has it begin now, whatever that key says, and go on unattended until no move helps
-any more, or another master leads. weedd status shows how far it is.
+		Short: "Move volumes to even out disk usage",
+		Long: `Start moving volumes now, until all disks are equally full, whatever their size.
 
-A copy leaves only when another one in its place has all of the volume. Repairs and drains
-come first, and volume.repair_rate bounds the copying.
+Balancing is normally automatic, so that new hosts and disks get their share.
+master.balance in the configuration turns it off or limits it to certain hours; volumes
+are moved off a nearly full disk at any time. This command ignores master.balance.
+Balancing then continues in the background until no move would help, or until the leader
+changes. "weedd status" shows the progress.
 
-With --dry-run nothing is done: it prints the moves that would be made, and why.
+A copy is removed only after its replacement has the whole volume. Repairs and drains
+have priority, and volume.repair_rate limits the rate of copying.
 
-With --pause no volume begins to move, or goes into shards by itself, for a while, as before
-all nodes are stopped, unless another master leads. The command without it ends that.` + fromMasters + operateExits,
+With --dry-run, print the planned moves and their reasons, and change nothing.
+
+With --pause, start no new moves and no automatic erasure coding for the given time, for
+example before you stop all nodes. The pause ends early if the leader changes, or if you
+run the command again without --pause.` + fromMasters + operateExits,
 		Example: `  weedd balance --dry-run
   weedd balance
   weedd balance --wait
@@ -49,16 +52,16 @@ all nodes are stopped, unless another master leads. The command without it ends 
 			case o.json:
 				return printJSON(cmd.OutOrStdout(), out)
 			case pause > 0:
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "no volume begins to move for %v\n", pause)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "no new moves will start for %v\n", pause)
 				return err
 			}
 			return printBalance(cmd.OutOrStdout(), out)
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only tell which volumes would move, and why")
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when no move helps any more")
-	cmd.Flags().DurationVar(&pause, "pause", 0, "let no volume begin to move for so long, a day at most")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which volumes would move, and why")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until balancing is complete")
+	cmd.Flags().DurationVar(&pause, "pause", 0, "start no new moves for this long (at most 24h)")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "wait", "pause")
 	return cmd
 }
@@ -72,7 +75,7 @@ func (o *operator) awaitBalance(cmd *cobra.Command, out cluster.Outcome) (cluste
 		bar.describe(balanceText(*out.Balance))
 		select {
 		case <-cmd.Context().Done():
-			return out, fmt.Errorf("balancing goes on without this command: %w", cmd.Context().Err())
+			return out, fmt.Errorf("stopped waiting; balancing continues in the background: %w", cmd.Context().Err())
 		case <-time.After(drainPoll):
 		}
 		var err error
@@ -85,13 +88,13 @@ func (o *operator) awaitBalance(cmd *cobra.Command, out cluster.Outcome) (cluste
 
 // balanceText describes how even the disks are, and what remains to be moved.
 func balanceText(b cluster.ViewBalance) string {
-	text := cmp.Or(b.Even(), "no disk is known")
+	text := cmp.Or(b.Even(), "no disks reported")
 	if b.Work.Copies == 0 {
 		return text + "; nothing to move"
 	}
 	text += fmt.Sprintf("; %s to move, %s", plural(b.Work.Copies, "volume"), paceText(b.Work))
 	if b.Rests != "" {
-		text += "; waits: " + b.Rests
+		text += "; waiting: " + b.Rests
 	}
 	return text
 }
@@ -106,7 +109,7 @@ func printBalance(out io.Writer, o cluster.Outcome) error {
 		}
 		t.Flush()
 		if o.Balance.More > 0 {
-			fmt.Fprintf(&b, "and %s more\n", plural(o.Balance.More, "volume"))
+			fmt.Fprintf(&b, "and %s\n", plural(o.Balance.More, "more volume"))
 		}
 	}
 	_, err := io.WriteString(out, b.String())
@@ -121,7 +124,7 @@ func place(node cluster.NodeID, dir string, names cluster.Names) string {
 // moveWhy says that a move is in progress, or why it is planned.
 func moveWhy(m cluster.ViewMove) string {
 	if m.UnderWay {
-		return "under way"
+		return "in progress"
 	}
 	return m.Reason
 }

@@ -24,10 +24,10 @@ func TestBalanceTellsHowEvenTheDisksAreAndWhatMoves(t *testing.T) {
 	m := startMaster(t)
 	m.answers(200, cluster.Outcome{Balance: &b, Names: cluster.Names{"a": "a:8080", "b": "b:8080"}})
 	out, _, err := runTool(t, newBalanceCommand(), "-m", m.addr, "--dry-run")
-	const want = `nodes are 10 % to 95 % full; ssd: nodes are 0.4 % full, disks 0 % to 0.8 % full; 5 volumes to move, 8.0 GiB at 64.0 MiB/s, about 2m8s; waits: master.balance is off
-volume 12  1.0 GiB  a:8080 /a  →  b:8080 /b  under way
+	const want = `nodes are 10 % to 95 % full; ssd: nodes are 0.4 % full, disks 0 % to 0.8 % full; 5 volumes to move, 8.0 GiB at 64.0 MiB/s, about 2m8s; waiting: master.balance is off
+volume 12  1.0 GiB  a:8080 /a  →  b:8080 /b  in progress
 volume 7   2.0 GiB  a:8080 /a  →  b:8080     there is more room
-and 3 volumes more
+and 3 more volumes
 `
 	if op := m.got().Balance; out != want || err != nil || op == nil || !op.DryRun {
 		t.Errorf("got\n%s\nwant\n%s\n%v, asked for %+v", out, want, err, op)

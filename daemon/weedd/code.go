@@ -22,26 +22,25 @@ func newCodeCommand() *cobra.Command {
 	var undo, all, dryRun, wait bool
 	cmd := &cobra.Command{
 		Use:   "code [VOLUME]...",
-		Short: "Keep volumes in shards, which take less room than copies, or with --undo as copies again",
-		Long: `Code has volumes erasure-coded: in place of two or three copies there are shards on three
-hosts or more, which take one and a half times the size of the volume or less. As many
-hosts may be lost as with copies, and files are read, written over and deleted as before.
-It is for volumes that are full and hardly change; one that still gets new files gets none
-from then on.
+		Short: "Erasure-code volumes to save space, or restore copies with --undo",
+		Long: `Erasure-code volumes: replace their two or three copies with shards on three or more
+hosts. The shards take at most 1.5 times the size of the volume, and survive the loss of
+as many hosts as the copies did. Files can still be read, overwritten and deleted. Use it
+for volumes that are full and rarely change: a coded volume gets no new files.
 
-By itself that happens once a volume has been quiet for master.code_after. This command has
-it done at once, a few volumes at a time, whoever of the masters leads; weedd status shows
-how far it is. With --undo the volumes are copies again, and stay so until this command says
-otherwise. Where there are too few hosts, or too little room, a volume stays as it is, and
-weedd explain says why.
+A volume is coded automatically once it has been idle for master.code_after. This command
+skips that wait. The masters convert a few volumes at a time, even if the leader changes;
+"weedd status" shows the progress. If there are too few hosts or too little space, a
+volume stays as it is, and "weedd explain" shows why.
 
-Volumes that SeaweedFS has erasure-coded stay in its shards while all of these are there. Named here
-they become the cluster's own first.
+A volume that SeaweedFS has erasure-coded stays in SeaweedFS's shards as long as none is
+missing. If you name such a volume here, the cluster adopts it first.
 
-With --undo --all that goes for every volume that is in shards, as before the disks are given
-to SeaweedFS, and --wait returns when they are copies.
+With --undo, convert the volumes back to copies. They stay copies until you code them
+again with this command. --undo --all converts every volume that is in shards, for
+example before you hand the disks to SeaweedFS. Add --wait to wait until they are copies.
 
-With --dry-run nothing is done: it prints what would be, for each volume, and why.` + fromMasters + operateExits,
+With --dry-run, print what would be done for each volume and why, and change nothing.` + fromMasters + operateExits,
 		Example: `  weedd code --collection photos --dry-run
   weedd code --collection photos
   weedd code 7 12
@@ -58,11 +57,11 @@ With --dry-run nothing is done: it prints what would be, for each volume, and wh
 			var err error
 			switch op.Volumes, err = volumeIDs(args); {
 			case err != nil:
-				return fmt.Errorf("%w; for a collection say --collection %s", err, args[0])
+				return fmt.Errorf("%w; for a collection, use --collection %s", err, args[0])
 			case (all || wait) && !undo:
-				return &toolError{exitUsage, errors.New("--all and --wait go with --undo")}
+				return &toolError{exitUsage, errors.New("--all and --wait require --undo")}
 			case all && (len(args) > 0 || op.Collection != nil), !all && (len(args) == 0) == (op.Collection == nil):
-				return &toolError{exitUsage, errors.New("name volumes, as in weedd code 7, or a collection, as in weedd code --collection photos")}
+				return &toolError{exitUsage, errors.New("specify either volumes (weedd code 7) or a collection (weedd code --collection photos)")}
 			}
 			if all {
 				if op.Volumes, _, err = o.inShards(cmd.Context(), nil); err != nil {
@@ -89,17 +88,17 @@ With --dry-run nothing is done: it prints what would be, for each volume, and wh
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().StringVar(&collection, "collection", "", "all volumes that this collection has now; \"(default)\" for the one without a name")
-	cmd.Flags().BoolVar(&undo, "undo", false, "keep the volumes as copies")
-	cmd.Flags().BoolVar(&all, "all", false, "with --undo: all volumes that are in shards")
-	cmd.Flags().BoolVar(&wait, "wait", false, "with --undo: return when the volumes are copies")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only tell what would be done, and why")
+	cmd.Flags().StringVar(&collection, "collection", "", "convert all current volumes of this collection; \"(default)\" is the unnamed collection")
+	cmd.Flags().BoolVar(&undo, "undo", false, "convert the volumes back to copies")
+	cmd.Flags().BoolVar(&all, "all", false, "with --undo, convert all volumes that are in shards")
+	cmd.Flags().BoolVar(&wait, "wait", false, "with --undo, wait until the volumes are copies")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and why")
 	return cmd
 }
 
 // inShards returns the volumes that have shards or are being coded, of those that op
-// names, or of all if op is nil. first describes how far the first one is on its way back
-// to copies.
+// names, or of all if op is nil. first describes the progress of converting the first
+// volume back to copies.
 func (o *operator) inShards(ctx context.Context, op *cluster.Code) (ids []volume.ID, first string, err error) {
 	c, err := o.client()
 	if err != nil {
@@ -141,7 +140,7 @@ func (o *operator) awaitCopies(cmd *cobra.Command, op cluster.Code) error {
 		bar.describe(fmt.Sprintf("%s in shards; %s", plural(len(left), "volume"), first))
 		select {
 		case <-cmd.Context().Done():
-			return fmt.Errorf("that goes on without this command: %w", cmd.Context().Err())
+			return fmt.Errorf("stopped waiting; the conversion continues in the background: %w", cmd.Context().Err())
 		case <-time.After(drainPoll):
 		}
 	}
@@ -157,18 +156,18 @@ func printCode(out io.Writer, o cluster.Outcome, op cluster.Code) error {
 		case x.Next != nil:
 			fmt.Fprintf(&b, "volume %d: %s\n", x.Entry.Volume, x.Why)
 		case op.Undo && c == nil:
-			fmt.Fprintf(&b, "volume %d: stays copies\n", x.Entry.Volume)
+			fmt.Fprintf(&b, "volume %d: stays as copies\n", x.Entry.Volume)
 		case !op.Undo && c != nil && c.Stage != volume.CodingPlain:
-			fmt.Fprintf(&b, "volume %d: is in shards, or on its way\n", x.Entry.Volume)
+			fmt.Fprintf(&b, "volume %d: already in shards, or being converted\n", x.Entry.Volume)
 		default:
 			fmt.Fprintf(&b, "volume %d: not now: %s\n", x.Entry.Volume, strings.Join(x.Waits, "; "))
 		}
 	}
 	if o.More > 0 {
-		fmt.Fprintf(&b, "and %s more\n", plural(o.More, "volume"))
+		fmt.Fprintf(&b, "and %s\n", plural(o.More, "more volume"))
 	}
 	if some && !op.DryRun {
-		b.WriteString("a few at a time; weedd status shows how far it is\n")
+		b.WriteString("volumes are converted a few at a time; weedd status shows the progress\n")
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
@@ -185,7 +184,7 @@ func codingText(c cluster.ViewCoding) string {
 	for _, way := range []struct {
 		n    int
 		what string
-	}{{len(c.Into), "on the way into shards"}, {len(c.Out), "on the way back to copies"}, {c.Waiting, "to go into shards"}} {
+	}{{len(c.Into), "being converted to shards"}, {len(c.Out), "being converted back to copies"}, {c.Waiting, "queued for conversion to shards"}} {
 		if way.n > 0 {
 			parts = append(parts, fmt.Sprintf("%s %s", plural(way.n, "volume"), way.what))
 		}

@@ -20,7 +20,7 @@ func TestCodeAsksForVolumesOrACollectionAndSaysWhatComesOfIt(t *testing.T) {
 		return out, err
 	}
 	out, err := run("7", "8", "--dry-run")
-	if want := "volume 7: it goes into 4+2 shards on 3 nodes\nvolume 8: not now: it is to be compacted first\nvolume 9: is in shards, or on its way\nand 2 volumes more\n"; out != want || err != nil {
+	if want := "volume 7: it goes into 4+2 shards on 3 nodes\nvolume 8: not now: it is to be compacted first\nvolume 9: already in shards, or being converted\nand 2 more volumes\n"; out != want || err != nil {
 		t.Errorf("%q, want %q (%v)", out, want, err)
 	}
 	if op := m.got().Code; op == nil || len(op.Volumes) != 2 || op.Collection != nil || !op.DryRun || op.Undo {
@@ -34,7 +34,7 @@ func TestCodeAsksForVolumesOrACollectionAndSaysWhatComesOfIt(t *testing.T) {
 			t.Errorf("asked for %+v", op)
 		}
 	}
-	for want, args := range map[string][]string{"say --collection photos": {"photos"}, "name volumes": nil, "name volumes, as": {"7", "--collection", "photos"}} {
+	for want, args := range map[string][]string{"use --collection photos": {"photos"}, "specify either volumes": nil, "or a collection": {"7", "--collection", "photos"}} {
 		if _, err := run(args...); exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %s", args, err, want)
 		}
@@ -65,9 +65,9 @@ func TestStatusSaysWhatIsInShards(t *testing.T) {
 	t.Parallel()
 	for want, c := range map[string]cluster.ViewCoding{
 		"": {Plain: cluster.ViewKept{Volumes: 3, Bytes: 9, Disk: 18}},
-		"2 volumes in shards, 60.0 GiB on 90.0 GiB of disk; 30.0 GiB on 60.0 GiB as copies; 1 volume on the way into shards": {
+		"2 volumes in shards, 60.0 GiB on 90.0 GiB of disk; 30.0 GiB on 60.0 GiB as copies; 1 volume being converted to shards": {
 			Coded: cluster.ViewKept{Volumes: 2, Bytes: 60 << 30, Disk: 90 << 30}, Plain: cluster.ViewKept{Volumes: 1, Bytes: 30 << 30, Disk: 60 << 30}, Into: []volume.ID{3}},
-		"2 volumes on the way back to copies; 5 volumes to go into shards": {Out: []volume.ID{3, 4}, Waiting: 5},
+		"2 volumes being converted back to copies; 5 volumes queued for conversion to shards": {Out: []volume.ID{3, 4}, Waiting: 5},
 	} {
 		if got := codingText(c); got != want {
 			t.Errorf("%q, want %q", got, want)

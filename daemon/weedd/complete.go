@@ -98,7 +98,7 @@ func answer(cmd *cobra.Command, args []string, o offer) ([]string, cobra.ShellCo
 
 func offerNodes(v cluster.View, _ []string) (all []string) {
 	for _, n := range v.Nodes {
-		is := map[bool]string{true: "there", false: "away"}[n.Alive]
+		is := map[bool]string{true: "up", false: "down"}[n.Alive]
 		all = append(all, fmt.Sprintf("%s\tnode %s, %s", n.URL, n.ID, is), fmt.Sprintf("%s\t%s, %s", n.ID, n.URL, is))
 	}
 	return all
@@ -119,7 +119,7 @@ func offerDirectories(v cluster.View, args []string) (all []string) {
 
 func offerMasters(v cluster.View, _ []string) (all []string) {
 	for _, m := range v.Masters {
-		is := map[bool]string{true: "there", false: "away"}[m.Alive]
+		is := map[bool]string{true: "up", false: "down"}[m.Alive]
 		all = append(all, fmt.Sprintf("%s\tnode %s, %s", m.Address, m.ID, is), fmt.Sprintf("%s\t%s, %s", m.ID, m.Address, is))
 	}
 	return all

@@ -22,10 +22,10 @@ func TestCompletionKnowsTheCluster(t *testing.T) {
 	usual := completeWithin
 	completeWithin = time.Minute // the machine may be busy
 	for line, want := range map[string][]string{
-		"drain ":                {"host-a:8080\tnode n1, there", "n2\thost-b:8080, away", noFiles},
+		"drain ":                {"host-a:8080\tnode n1, up", "n2\thost-b:8080, down", noFiles},
 		"drain n1 ":             {"/d", noFiles},
 		"drain n1 /d ":          {noFiles},
-		"master remove ":        {fake.Addrs()[0] + "\tnode n1, there", noFiles},
+		"master remove ":        {fake.Addrs()[0] + "\tnode n1, up", noFiles},
 		"explain ":              {"7\tpics, 001", noFiles},
 		"forget 7 ":             {noFiles},
 		"promote 7 ":            {"n1\t", noFiles},

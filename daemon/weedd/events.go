@@ -34,16 +34,17 @@ func newEventsCommand() *cobra.Command {
 	var opt eventsOptions
 	cmd := &cobra.Command{
 		Use:   "events",
-		Short: "Show what the cluster did, and why",
-		Long: `Events prints what the cluster did lately, the newest last: masters and hosts that went
-away and came back, disks in trouble, copies made anew, volumes that moved, were compacted
-or deleted, and who asked for it. What happened to many volumes at once is one line;
---volume lists all that happened to one of them.
+		Short: "Show recent cluster events",
+		Long: `Print recent cluster events, newest last: masters and hosts that went down or came back,
+disk problems, rebuilt copies, and volumes that were moved, compacted or deleted. If an
+operator caused an event, it shows who. An event that affects many volumes is one line;
+use --volume to list everything that happened to one volume.
 
-Every master has these events, some megabytes of them, and any may be asked. With --follow
-they are printed as they come, until you press Ctrl-C. With --json each line is an event.
+Every master keeps a few megabytes of events, so you can query any of them. With --follow,
+print new events as they happen, until you press Ctrl-C. With --json, print one event per
+line.
 
-Exit codes: 0 they were printed, 1 that was refused, 2 no master could be asked.`,
+Exit codes: 0 on success, 1 if the request was refused, 2 if no master could be reached.`,
 		Example: `  weedd events
   weedd events --since 2h
   weedd events --since 168h --volume 7
@@ -54,9 +55,9 @@ Exit codes: 0 they were printed, 1 that was refused, 2 no master could be asked.
 	opt.flags(cmd)
 	f := cmd.Flags()
 	f.Lookup("json").Usage = "print each event as a line of JSON"
-	f.DurationVar(&opt.since, "since", 24*time.Hour, "how long ago the oldest may be; 0 for all")
-	f.Var(&opt.volume, "volume", "only what happened to this volume")
-	f.BoolVar(&opt.follow, "follow", false, "go on with those to come")
+	f.DurationVar(&opt.since, "since", 24*time.Hour, "show only events newer than this; 0 for all")
+	f.Var(&opt.volume, "volume", "show only events of this volume")
+	f.BoolVar(&opt.follow, "follow", false, "keep printing new events")
 	return cmd
 }
 
@@ -82,7 +83,7 @@ func printEvents(cmd *cobra.Command, opt eventsOptions) error {
 		case err != nil && !opt.follow:
 			return &toolError{exitUnreachable, err}
 		case err != nil && !silent:
-			fmt.Fprintf(cmd.ErrOrStderr(), "%v; asks again\n", err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%v; retrying\n", err)
 		}
 		silent = err != nil
 		for _, e := range events {
@@ -145,7 +146,7 @@ func printEvent(out io.Writer, e cluster.Event, asJSON bool) error {
 	}
 	by := ""
 	if e.By != "" {
-		by = " (asked for by " + e.By + ")"
+		by = " (requested by " + e.By + ")"
 	}
 	_, err := fmt.Fprintf(out, "%s  %-5s  %s%s\n", e.Time.Local().Format(time.DateTime), e.Severity, e.What, by)
 	return err

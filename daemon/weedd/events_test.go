@@ -70,7 +70,7 @@ func TestEventsAreFollowedFromMasterToMaster(t *testing.T) {
 	for i := range 4 {
 		by := ""
 		if i == 2 {
-			by = " (asked for by 10.9.9.9)"
+			by = " (requested by 10.9.9.9)"
 		}
 		fmt.Fprintf(&want, "%s  warn   thing %d happened%s\n", event(i).Time.Local().Format(time.DateTime), i, by)
 	}

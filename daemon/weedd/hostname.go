@@ -75,7 +75,7 @@ func byHost(ctx context.Context, typed string, known []string) (string, error) {
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil || len(ips) == 0 {
-		return "", fmt.Errorf("%q is no name of a host, either", host)
+		return "", fmt.Errorf("%q does not resolve as a host name either", host)
 	}
 	if slices.ContainsFunc(ips, netip.Addr.IsLoopback) { // Debian's /etc/hosts maps the host's own name to loopback
 		own, err := config.HostAddresses()
@@ -106,7 +106,7 @@ func oneAt(ips []netip.Addr, port string, known []string) (string, error) {
 	case 1:
 		return fit[0], nil
 	case 0:
-		return "", errors.New("that host is " + strings.Join(is, ", "))
+		return "", errors.New("that name resolves to " + strings.Join(is, ", "))
 	}
-	return "", errors.New("on that host are " + strings.Join(fit, ", "))
+	return "", errors.New("that name matches several nodes: " + strings.Join(fit, ", "))
 }

@@ -19,10 +19,10 @@ func TestANodeIsFoundByTheNameOfItsHost(t *testing.T) {
 		{"127.0.0.1 10.0.0.2", "8081", "10.0.0.2:8081"},
 		{"::ffff:10.0.0.2", "8080", "10.0.0.2:8080"},
 		{"10.0.0.9 fd00::1", "", "[fd00::1]:8080"},
-		{"10.0.0.2", "", "on that host are 10.0.0.2:8080, 10.0.0.2:8081"},
-		{"10.0.0.1 10.0.0.2", "8080", "on that host are 10.0.0.1:8080, 10.0.0.2:8080"},
-		{"10.0.0.2 10.0.0.2", "9333", "that host is 10.0.0.2"},
-		{"10.0.0.3", "8080", "that host is 10.0.0.3"},
+		{"10.0.0.2", "", "that name matches several nodes: 10.0.0.2:8080, 10.0.0.2:8081"},
+		{"10.0.0.1 10.0.0.2", "8080", "that name matches several nodes: 10.0.0.1:8080, 10.0.0.2:8080"},
+		{"10.0.0.2 10.0.0.2", "9333", "that name resolves to 10.0.0.2"},
+		{"10.0.0.3", "8080", "that name resolves to 10.0.0.3"},
 	} {
 		var ips []netip.Addr
 		for _, ip := range strings.Fields(c.ips) {
@@ -50,8 +50,8 @@ func TestOperationsTakeNamesOfHosts(t *testing.T) {
 		{"drain localhost:8081", "127.0.0.1:8081"},
 		{"promote 7 localhost:8082 --yes", "127.0.0.1:8082"},
 		{"master remove localhost", "127.0.0.1:9334"},
-		{"drain localhost", "on that host are 127.0.0.1:8081, 127.0.0.1:8082"},
-		{"drain localhost:9334", "that host is 127.0.0.1"},
+		{"drain localhost", "that name matches several nodes: 127.0.0.1:8081, 127.0.0.1:8082"},
+		{"drain localhost:9334", "that name resolves to 127.0.0.1"},
 		{"drain n1 /nowhere", "no such thing"},
 	} {
 		_, _, err := runTool(t, newRoot(), append(strings.Fields(c.args), "-m", m.addr)...)

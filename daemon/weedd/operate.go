@@ -26,19 +26,19 @@ type operator struct {
 
 func (o *operator) flags(cmd *cobra.Command) {
 	addMasterFlag(cmd, &o.masters)
-	cmd.Flags().BoolVar(&o.json, "json", false, "print everything in JSON")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", 15*time.Second, "how long to wait for an answer")
+	cmd.Flags().BoolVar(&o.json, "json", false, "print the result as JSON")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", 15*time.Second, "how long to wait for a response")
 }
 
 const operateExits = `
 
-Exit codes: 0 it was done, 1 it was refused, 2 nothing was tried: no master could be asked,
-or the command line lacks something.`
+Exit codes: 0 on success, 1 if the request was refused, 2 if nothing was tried because
+no master could be reached or the command line is incomplete.`
 
 const fromMasters = `
 
-Whatever changes the cluster is taken from the host of a master only: masters refuse
-it from other addresses.`
+To make changes, run this command on a master's host, or on a host listed in
+access.admin. Masters refuse changes from other addresses.`
 
 func (o *operator) client() (*client.Client, error) {
 	return client.New(client.Options{Masters: o.masters, Patience: o.timeout, Attempts: 3 * len(o.masters), Stall: o.timeout})
@@ -56,7 +56,7 @@ func (o *operator) do(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome
 	var refused *client.RequestError
 	switch {
 	case err == nil && len(out.Away) > 0 && !o.json:
-		_, err = fmt.Fprintf(cmd.ErrOrStderr(), "away, and told of it when they are back: %s\n", strings.Join(out.Away, ", "))
+		_, err = fmt.Fprintf(cmd.ErrOrStderr(), "these nodes are down and will get the change when they return: %s\n", strings.Join(out.Away, ", "))
 		return out, err
 	case err == nil:
 		return out, nil
@@ -71,17 +71,19 @@ func newDrainCommand() *cobra.Command {
 	var undo, wait bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE [DIRECTORY]",
-		Short: "Move everything off a volume server, or off one directory of it",
-		Long: `Drain has all copies moved off a volume server, or off one of its directories, and
-keeps new ones away. NODE is a node id or an address as weedd status shows it, or a name
-of its host; a node that is gone may be drained too: its copies are made anew at once.
+		Short: "Move all copies off a volume server or one of its directories",
+		Long: `Move all copies off a volume server, or off one of its directories, and place no new
+copies there. NODE is a node id, an address as shown by "weedd status", or a host name.
+You can also drain a node that is down: its copies are rebuilt elsewhere immediately.
 
-A copy leaves only when another one in its place has all of the volume, so no file is
-ever on fewer hosts than asked for. The masters remember the wish and go on with it
-unattended, whoever of them leads; weedd status shows how far it is. When it is done the
-host or disk can be taken away. The wish holds until it is undone. Copies in a directory
-move to other hosts, or to another directory of their own where no host fits; where there is
-neither, they stay and status says why.` + fromMasters + operateExits,
+A copy is removed only after its replacement has the whole volume, so a drain never
+leaves a file on fewer hosts than required. The masters carry out the drain in the
+background, even if the leader changes; "weedd status" shows the progress. When it is
+complete, you can remove the host or disk. The drain stays in effect until you undo it.
+
+Copies in a drained directory move to other hosts or, if no host is suitable, to another
+directory on the same host. If neither is possible, they stay, and "weedd status" shows
+why.` + fromMasters + operateExits,
 		Example: `  weedd drain 192.168.100.172:8080
   weedd drain node-2 /mnt/disk2
   weedd drain --wait 9f86d081884c7d65
@@ -101,7 +103,7 @@ neither, they stay and status says why.` + fromMasters + operateExits,
 			case o.json:
 				return printJSON(cmd.OutOrStdout(), out)
 			case out.Drain == nil:
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s takes copies again\n", strings.Join(args, " "))
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s accepts copies again\n", strings.Join(args, " "))
 			default:
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), drainText(*out.Drain, out.Names))
 			}
@@ -109,8 +111,8 @@ neither, they stay and status says why.` + fromMasters + operateExits,
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain: copies may be put there again")
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when nothing is left there")
+	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain and allow new copies there again")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the drain is complete")
 	return cmd
 }
 
@@ -147,7 +149,7 @@ func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut i
 		bar.describe(drainText(d, v.Names()))
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("the drain goes on without this command: %w", ctx.Err())
+			return nil, fmt.Errorf("stopped waiting; the drain continues in the background: %w", ctx.Err())
 		case <-time.After(drainPoll):
 		}
 	}
@@ -164,17 +166,17 @@ func drainText(d cluster.ViewDrain, names cluster.Names) string {
 	case d.Done:
 		text = what + ": nothing is left there"
 	case d.Work.Copies == 0 && d.Dropping == 0:
-		text = what + ": everything is elsewhere, as far as is known; the node has yet to tell what it has"
+		text = what + ": all known copies have moved; the node has not reported its volumes yet"
 	case d.Work.Copies == 0:
-		text = fmt.Sprintf("%s: everything is elsewhere, %s to delete", what, plural(d.Dropping, "old copy"))
+		text = fmt.Sprintf("%s: all copies have moved, %s to delete", what, plural(d.Dropping, "old copy"))
 	case d.Work.Seconds >= 0:
 		text += ", about " + seconds(d.Work.Seconds)
 	}
 	if d.Stuck > 0 {
-		text += fmt.Sprintf("; %d have no other place (%s)", d.Stuck, d.Why)
+		text += fmt.Sprintf("; no destination for %d of them (%s)", d.Stuck, d.Why)
 	}
 	if d.Foreign > 0 {
-		text += fmt.Sprintf("; %s of SeaweedFS there %s not moved", plural(d.Foreign, "volume"), verb(d.Foreign, "is", "are"))
+		text += fmt.Sprintf("; %s %s not moved", plural(d.Foreign, "SeaweedFS volume"), verb(d.Foreign, "is", "are"))
 	}
 	return text
 }
@@ -186,14 +188,15 @@ func newRepairCommand() *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "repair",
-		Short: "Make copies on hosts that are gone anew at once, or tell what that would be",
-		Long: `Repair goes on by itself: a copy that is lost is made anew, and one whose host is away
-for master.repair_after, too. This command is for hosts that are known not to come back
-soon: copies on all that are away now are made anew elsewhere without waiting. When such
-a host comes back after all, its copies are kept where they are needed and dropped where
-they are not, after the others were checked against them.
+		Short: "Rebuild the copies of hosts that are down, without waiting",
+		Long: `Rebuild the copies of all hosts that are down now, without waiting for them to return.
 
-With --dry-run nothing is done: it prints what would be, for each volume, and why.` + fromMasters + operateExits,
+Repair is normally automatic: a copy is rebuilt when it is lost, or when its host has
+been down for master.repair_after. Use this command if you know that the hosts will not
+be back soon. If such a host does return, the other copies are checked against its
+copies. Its copies are then kept where they are needed, and dropped elsewhere.
+
+With --dry-run, print what would be done for each volume and why, and change nothing.` + fromMasters + operateExits,
 		Example: `  weedd repair --dry-run
   weedd repair
   weedd repair --dry-run --json | jq '.volumes[].why'`,
@@ -209,14 +212,14 @@ With --dry-run nothing is done: it prints what would be, for each volume, and wh
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only tell what would be done, and why")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and why")
 	return cmd
 }
 
 func printRepair(out io.Writer, o cluster.Outcome) error {
 	var b strings.Builder
 	if len(o.Volumes) == 0 {
-		b.WriteString("all volumes are as they should be\n")
+		b.WriteString("no volume needs repair\n")
 	}
 	for _, e := range o.Volumes {
 		switch {
@@ -225,11 +228,11 @@ func printRepair(out io.Writer, o cluster.Outcome) error {
 		case e.Next != nil:
 			fmt.Fprintf(&b, "volume %d: %s\n  %s\n", e.Entry.Volume, e.Why, change(e.Entry, *e.Next, o.Names))
 		default:
-			fmt.Fprintf(&b, "volume %d waits: %s\n", e.Entry.Volume, strings.Join(e.Waits, "; "))
+			fmt.Fprintf(&b, "volume %d is waiting: %s\n", e.Entry.Volume, strings.Join(e.Waits, "; "))
 		}
 	}
 	if o.More > 0 {
-		fmt.Fprintf(&b, "and %s more\n", plural(o.More, "volume"))
+		fmt.Fprintf(&b, "and %s\n", plural(o.More, "more volume"))
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
@@ -258,10 +261,12 @@ func newExplainCommand() *cobra.Command {
 	var o operator
 	cmd := &cobra.Command{
 		Use:   "explain VOLUME",
-		Short: "Say what is decided about a volume, what is seen of it, and what happens next, and why",
-		Long: `Explain asks the leading master about one volume: who holds it and who leads, what
-these hosts say, what the leader does about it now, and what it waits for. It changes
-nothing and is answered to any host. VOLUME is a number, or a file id.` + operateExits,
+		Short: "Show the state of a volume, what happens to it next, and why",
+		Long: `Ask the leader about one volume: which nodes hold it, which is the primary, what these
+nodes report, what the leader does next, and what it is waiting for. VOLUME is a volume
+number or a file id.
+
+This command changes nothing. It works from any host, unless access.monitor is set.` + operateExits,
 		Example: `  weedd explain 7
   weedd explain 7,01637037d6 --master 192.168.100.117:9333
   weedd explain 7 --json`,
@@ -295,7 +300,7 @@ func printExplanation(out io.Writer, x cluster.Explanation, names cluster.Names)
 	e := x.Entry
 	is := fmt.Sprintf("%s at epoch %d", e.State, e.Epoch)
 	if e.Foreign() {
-		is = "not adopted, and only read"
+		is = "not adopted, and read-only"
 	}
 	fmt.Fprintf(&b, "volume %d of collection %s, replication %s, is %s\n", e.Volume, cmp.Or(e.Spec.Collection, "(default)"), e.Spec.Placement, is)
 	t := table(&b)
@@ -309,7 +314,7 @@ func printExplanation(out io.Writer, x cluster.Explanation, names cluster.Names)
 	t.Flush()
 	switch {
 	case x.Delete:
-		fmt.Fprintf(&b, "it is to be deleted: %s\n", x.Why)
+		fmt.Fprintf(&b, "it will be deleted: %s\n", x.Why)
 	case x.Next != nil:
 		fmt.Fprintf(&b, "next: %s\n  %s\n", x.Why, change(e, *x.Next, names))
 	}
@@ -325,15 +330,18 @@ func newPromoteCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "promote VOLUME NODE",
-		Short: "Go on with a copy that lacks something when all that had everything are lost for good",
-		Long: `Promote is for a volume that waits because every copy that has all of it is lost for
-good, and another copy, which fell behind or was still being made, is there. By itself no
-such copy ever leads, however much it has. Promote has the copy on NODE lead with what it
-has, and others be made of it: what it lacks is given up. A copy that comes back after all
-is not followed: its files are set aside on its host, where weedd volume export reads
-them. Nothing is done while a copy with all of the volume is there.
+		Short: "Make an incomplete copy the primary when all copies in sync are lost",
+		Long: `Make the incomplete copy on NODE the primary of a volume. Use this when every copy that
+was in sync is permanently lost, and only a copy that fell behind or was still being
+built remains. The cluster never promotes such a copy automatically, however little it
+lacks, so the volume waits until you do.
 
-Without --yes it only tells what would be given up.` + fromMasters + operateExits,
+New copies are built from the promoted one. Any data that it lacks is lost. If a lost
+copy returns later, it is not used: its files are set aside on its host, where
+"weedd volume export" can read them. The command is refused while a copy with the whole
+volume is available.
+
+Without --yes, only print what would be lost.` + fromMasters + operateExits,
 		Example: `  weedd explain 7
   weedd promote 7 192.168.100.172:8080
   weedd promote 7 192.168.100.172:8080 --yes`,
@@ -342,16 +350,16 @@ Without --yes it only tells what would be given up.` + fromMasters + operateExit
 			if err != nil {
 				return &toolError{exitUsage, err}
 			}
-			return o.giveUp(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: args[1], DryRun: !yes}}, yes, "all copies in sync are lost for good")
+			return o.giveUp(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: args[1], DryRun: !yes}}, yes, "all copies in sync are permanently lost")
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&yes, "yes", false, "all copies in sync are lost for good")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all copies in sync are permanently lost")
 	return cmd
 }
 
 // giveUp requests an operation that loses files. Without yes it only shows what would
-// happen; when says in which case yes is right.
+// happen. when is the condition that the user confirms with --yes.
 func (o *operator) giveUp(cmd *cobra.Command, op cluster.Operation, yes bool, when string) error {
 	out, err := o.do(cmd, op)
 	if err != nil {
@@ -363,7 +371,7 @@ func (o *operator) giveUp(cmd *cobra.Command, op cluster.Operation, yes bool, wh
 		err = printRepair(cmd.OutOrStdout(), out)
 	}
 	if err == nil && !yes {
-		err = &toolError{exitUsage, fmt.Errorf("nothing was done; say --yes if %s", when)}
+		err = &toolError{exitUsage, fmt.Errorf("nothing was changed; add --yes if %s", when)}
 	}
 	return err
 }
@@ -373,18 +381,20 @@ func newForgetCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "forget VOLUME...",
-		Short: "Give volumes up of which every copy is lost for good",
-		Long: `Forget is for volumes that wait for ever because every copy of them is lost for good, as
-those with one copy are when its host burned: weedd repair --dry-run names them. It ends
-them, so that weedd status --whole no longer misses them. Their files are given up, and
-their numbers are never used again. A copy that comes back after all is not served: its
-files are set aside on its host, where weedd volume export reads them.
+		Short: "Delete volumes whose copies are all permanently lost",
+		Long: `Delete volumes whose copies are all permanently lost, for example a volume with a single
+copy whose host was destroyed. The cluster would otherwise wait for them forever;
+"weedd repair --dry-run" lists them.
 
-Nothing is done while a node that is there has a copy of one of them, whatever is wrong
-with it: weedd promote may go on with that one. Nor while a node has not told yet what it
-has. To give up such a copy too, stop the daemon there first.
+Afterwards, "weedd status --whole" no longer reports the volumes as missing. Their files
+are lost, and their numbers are never reused. If a copy returns later, it is not served:
+its files are set aside on its host, where "weedd volume export" can read them.
 
-Without --yes it only tells what would be given up.` + fromMasters + operateExits,
+The command is refused while a running node has not reported its volumes yet, or has a
+copy of one of these volumes in any condition. "weedd promote" may be able to use that
+copy. To abandon it too, first stop the daemon on that node.
+
+Without --yes, only print what would be lost.` + fromMasters + operateExits,
 		Example: `  weedd repair --dry-run
   weedd forget 7 12
   weedd forget 7 12 --yes`,
@@ -393,11 +403,11 @@ Without --yes it only tells what would be given up.` + fromMasters + operateExit
 			if err != nil {
 				return err
 			}
-			return o.giveUp(cmd, cluster.Operation{Forget: &cluster.Forget{Volumes: ids, DryRun: !yes}}, yes, "all copies are lost for good")
+			return o.giveUp(cmd, cluster.Operation{Forget: &cluster.Forget{Volumes: ids, DryRun: !yes}}, yes, "all copies are permanently lost")
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&yes, "yes", false, "all copies are lost for good")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all copies are permanently lost")
 	return cmd
 }
 
@@ -406,22 +416,27 @@ func newReadOnlyCommand() *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "readonly VOLUME...",
-		Short: "Have volumes take no more writes and deletes, or with --undo take them again",
-		Long: `Readonly freezes volumes: they are given no new files, and writes and deletes of their
-files are refused with status 500, as SeaweedFS does; reads go on. They are still repaired,
-moved by a drain, and deleted with their collection, but not compacted, and do not end
-with their time to live. The masters remember it, whoever of them leads. When the command
-ends well no write is under way any more in any of them; a write that came before is
-finished, not cut off.
+		Short: "Make volumes read-only, or writable again with --undo",
+		Long: `Make volumes read-only. They get no new files, and writes and deletes fail with status
+500, as in SeaweedFS. Reads continue. The volumes are still repaired, moved by a drain,
+and deleted with their collection. They are not compacted, and do not expire with their
+time to live. The setting survives a change of leader.
 
-A volume that became read-only because its last copy failed stays so, too, until --undo
-says otherwise. That is refused while there is no other copy than the failed one: weedd
-volume export reads its files. A volume that SeaweedFS marked read-only, which is why the
-cluster did not adopt it, loses that mark by --undo, and is adopted. All volumes named are
-changed, or none.` + fromMasters + `
+Writes that have already started are finished, not aborted. When the command succeeds,
+none of the volumes has a write in progress. Either all the named volumes are changed,
+or none.
 
-Exit codes: 0 it was done, 1 it was refused, or a host has not said yet that it knows, 2
-nothing was tried: no master could be asked, or the command line lacks something.`,
+--undo makes volumes writable again. It also applies in two other cases:
+
+  - A volume that became read-only because its last copy failed stays read-only until
+    you use --undo. That is refused while the failed copy is the only one; use
+    "weedd volume export" to read its files.
+  - A volume that SeaweedFS marked read-only is not adopted by the cluster. --undo
+    removes the mark, and the volume is then adopted.` + fromMasters + `
+
+Exit codes: 0 on success, 1 if the request was refused or a host has not confirmed the
+change yet, 2 if nothing was tried because no master could be reached or the command
+line is incomplete.`,
 		Example: `  weedd readonly 7
   weedd readonly 7 12
   weedd explain 7
@@ -441,13 +456,13 @@ nothing was tried: no master could be asked, or the command line lacks something
 				err = printReadOnly(cmd.OutOrStdout(), out)
 			}
 			if late := slices.ContainsFunc(out.Volumes, func(x cluster.Explanation) bool { return len(x.Waits) > 0 }); late && err == nil {
-				err = errors.New("it is decided, and not certain yet that it is obeyed everywhere; the same command tells when it is")
+				err = errors.New("the change is recorded, but not all nodes have confirmed it yet; run the command again to check")
 			}
 			return err
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().BoolVar(&undo, "undo", false, "the volumes take writes again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "make the volumes writable again")
 	return cmd
 }
 
@@ -456,7 +471,7 @@ func printReadOnly(out io.Writer, o cluster.Outcome) error {
 	for _, x := range o.Volumes {
 		is := string(x.Entry.State)
 		if x.Entry.Foreign() {
-			is = "of SeaweedFS: " + x.Why
+			is = "a SeaweedFS volume: " + x.Why
 		}
 		fmt.Fprintf(&b, "volume %d is %s%s\n", x.Entry.Volume, is, strings.Join(append([]string{""}, x.Waits...), "; "))
 	}
@@ -479,11 +494,11 @@ func volumeIDs(args []string) (ids []volume.ID, err error) {
 func newMasterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "master",
-		Short: "Change who the masters are",
-		Long: `Masters join by themselves: start a daemon with the master role whose gossip.join names
-any node of the cluster. One that comes back at another address, or with an empty data
-directory, takes its old place. What is left to an operator is to take out one that is
-gone for good.`,
+		Short: "Manage the group of masters",
+		Long: `Masters join automatically: start a daemon with the master role, and name any node of the
+cluster in its gossip.join. A master that returns with another address, or with an empty
+data directory, takes its old place. The only manual step is to remove a master that is
+permanently gone.`,
 	}
 	cmd.AddCommand(newMasterRemoveCommand())
 	return cmd
@@ -493,11 +508,13 @@ func newMasterRemoveCommand() *cobra.Command {
 	var o operator
 	cmd := &cobra.Command{
 		Use:   "remove MASTER",
-		Short: "Take a master that is gone for good out of the group",
-		Long: `Remove takes a master out of the group, so that it counts no more for a majority.
-MASTER is its node id, its address as weedd status shows it, a name of its host, or its
-raft id. It must be stopped: one that runs would be admitted again at once. The masters
-that are left must be a majority of those before.` + fromMasters + operateExits,
+		Short: "Remove a permanently lost master from the group",
+		Long: `Remove a master from the raft group, so that it no longer counts toward the majority.
+MASTER is its node id, its address as shown by "weedd status", its host name, or its
+raft id.
+
+Stop the master first: a running master would rejoin immediately. The remaining masters
+must be a majority of the group as it was before the removal.` + fromMasters + operateExits,
 		Example: `  weedd master remove 192.168.100.2:9333
   weedd master remove 9f86d081884c7d65`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -508,7 +525,7 @@ that are left must be a majority of those before.` + fromMasters + operateExits,
 			case o.json:
 				return printJSON(cmd.OutOrStdout(), out)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "master %s is removed\n", args[0])
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "master %s was removed\n", args[0])
 			return err
 		},
 	}

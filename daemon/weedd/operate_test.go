@@ -74,7 +74,7 @@ func TestDrainTellsHowFarItIs(t *testing.T) {
 	d := cluster.ViewDrain{Node: "n1", Dir: "/mnt/a", Work: cluster.ViewWork{Copies: 3, Bytes: 5 << 20, Seconds: 90}, Stuck: 1, Why: "volume 7: none", Foreign: 2}
 	m.answers(200, cluster.Outcome{Drain: &d})
 	out, _, err := runTool(t, newDrainCommand(), "-m", m.addr, "host:8080", "/mnt/a")
-	if want := "/mnt/a of node n1: 3 volumes to move, 5.0 MiB, about 1m30s; 1 have no other place (volume 7: none); 2 volumes of SeaweedFS there are not moved\n"; out != want || err != nil {
+	if want := "/mnt/a of node n1: 3 volumes to move, 5.0 MiB, about 1m30s; no destination for 1 of them (volume 7: none); 2 SeaweedFS volumes are not moved\n"; out != want || err != nil {
 		t.Errorf("%q, want %q (%v)", out, want, err)
 	}
 	if op := m.got().Drain; op == nil || *op != (cluster.Drain{Node: "host:8080", Dir: "/mnt/a"}) {
@@ -95,7 +95,7 @@ func TestDrainTellsHowFarItIs(t *testing.T) {
 		t.Errorf("undone while it was waited for: %v", err)
 	}
 	m.answers(200, cluster.Outcome{})
-	if out, _, err := runTool(t, newDrainCommand(), "-m", m.addr, "--undo", "host:8080"); out != "host:8080 takes copies again\n" || err != nil || !m.got().Drain.Undo {
+	if out, _, err := runTool(t, newDrainCommand(), "-m", m.addr, "--undo", "host:8080"); out != "host:8080 accepts copies again\n" || err != nil || !m.got().Drain.Undo {
 		t.Errorf("%q, %v", out, err)
 	}
 }
@@ -143,7 +143,7 @@ func TestExplainAndRepairPrintWhatIsDoneAndWhy(t *testing.T) {
 	}
 	m.answers(200, cluster.Outcome{Volumes: []cluster.Explanation{x, still}, More: 5})
 	out, _, err = runTool(t, newRepairCommand(), "-m", m.addr, "--dry-run")
-	for _, part := range []string{"volume 7: node b is gone", "node c (joining)", "volume 8 waits: node c is away", "and 5 volumes more"} {
+	for _, part := range []string{"volume 7: node b is gone", "node c (joining)", "volume 8 is waiting: node c is away", "and 5 more volumes"} {
 		if !strings.Contains(out, part) {
 			t.Errorf("repair does not say %q:\n%s", part, out)
 		}
@@ -157,7 +157,7 @@ func TestExplainAndRepairPrintWhatIsDoneAndWhy(t *testing.T) {
 		t.Errorf("%s: %v, %v", out, jsonErr, err)
 	}
 	m.answers(200, cluster.Outcome{})
-	if out, _, _ := runTool(t, newRepairCommand(), "-m", m.addr); out != "all volumes are as they should be\n" {
+	if out, _, _ := runTool(t, newRepairCommand(), "-m", m.addr); out != "no volume needs repair\n" {
 		t.Errorf("%q", out)
 	}
 }

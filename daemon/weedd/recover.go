@@ -19,40 +19,42 @@ func newRecoverCommand() *cobra.Command {
 	var yes, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Go on with one master when a majority of the masters is lost for good",
-		Long: `Recover makes the master on this host, whose daemon must be stopped, the only one of
-its cluster. It is for one case only: a majority of the masters is lost for good, so
-that no master can lead any more. As long as their disks may come back, wait for them
-instead: then nothing is lost.
+		Short: "Recover the cluster from one master after losing the majority",
+		Long: `Make the master on this host the only master of its cluster. Its daemon must be stopped.
 
-What the lost masters decided last may be lost with them. So file ids jump far ahead,
-and no volume gets a primary until every node that holds any volume has told what it
-has: the cluster then goes on with the longest copy of the newest epoch of each volume.
-Name volume servers that are lost for good with --without, by their node ids as weedd
-status and the log show them; what was only on those is lost. It may be run again, to
-give up one more.
+Use this only if a majority of the masters is permanently lost, so that no leader can be
+elected. If their disks may still come back, wait for them instead: then nothing is lost.
 
-  1. Choose the master that is left; of several, the one that led or followed last.
-     One whose raft files are damaged will do if there is none else: what can be read
-     of them goes on, the rest is set aside. On the hosts of the others move the
-     directory raft out of their data directories.
-  2. Stop the daemon there, run weedd recover --yes, start it again.
-  3. Start the other hosts, or new ones, as masters: they join by themselves.
-  4. weedd status shows what volumes still wait for.
+The latest decisions of the lost masters may be lost with them. To be safe, file ids jump
+far ahead, and no volume gets a primary until every node that holds volumes has reported
+them. Each volume then continues from the longest copy of its newest epoch.
 
-If no master is left, only the files are. Stop all nodes, and move away the directories that
-data and volume.disks name. Then copy the .dat and .idx file of each volume, from the node
-where the .dat is longest, into a new directory for volumes, and start: the new cluster
-takes them in, and file ids stay what they were.
+If volume servers are permanently lost too, pass their node ids to --without;
+"weedd status" and the log show the ids. Data that was only on those servers is lost.
+You can run the command again to add another server.
 
-Exit codes: 0 done, 1 failed and nothing was changed, 2 command line or configuration
-wrong, or --yes is missing.`,
+  1. Choose a surviving master. If there are several, choose the one that was most
+     recently the leader or a follower. If there is no other, one with damaged raft files
+     will do: the readable part is used, and the rest is set aside. On the other masters,
+     move the directory "raft" out of the data directory.
+  2. On the chosen host, stop the daemon, run "weedd recover --yes", and start the daemon.
+  3. Start the other hosts, or new ones, as masters. They join automatically.
+  4. Run "weedd status" to see what the volumes are still waiting for.
+
+If no master survives, you can build a new cluster from the volume files. Stop all nodes,
+and move away the directories named by the keys data and volume.disks. For each volume,
+copy the .dat and .idx files from the node with the longest .dat into a new volume
+directory. Then start the nodes. The new cluster adopts the volumes, and file ids stay
+the same.
+
+Exit codes: 0 on success, 1 on failure (nothing was changed), 2 if the command line or
+the configuration is invalid, or --yes is missing.`,
 		Example: `  systemctl stop weedd && weedd recover --yes && systemctl start weedd
   weedd recover --yes --without 9f86d081884c7d65,5feceb66ffc86f38
   weedd recover --config /etc/weedd/weedd.toml --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
-				return &toolError{exitUsage, fmt.Errorf("this gives up the other masters for good; say --yes if a majority of them is lost (weedd recover --help)")}
+				return &toolError{exitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")}
 			}
 			cfg, err := config.Load(configPath(path), os.Environ())
 			if err != nil {
@@ -73,26 +75,26 @@ wrong, or --yes is missing.`,
 		},
 	}
 	addConfigFlag(cmd, &path)
-	cmd.Flags().StringSliceVar(&without, "without", nil, "node ids of volume servers that are lost for good")
-	cmd.Flags().BoolVar(&yes, "yes", false, "a majority of the masters is lost for good")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print what was done in JSON")
+	cmd.Flags().StringSliceVar(&without, "without", nil, "node ids of volume servers that are permanently lost")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
 func printRecovered(out io.Writer, r daemon.Recovered) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "cluster %s goes on with this master alone; before there were %s:\n", r.Cluster, plural(len(r.Was), "master"))
+	fmt.Fprintf(&b, "this is now the only master of cluster %s, which had %s:\n", r.Cluster, plural(len(r.Was), "master"))
 	for _, m := range r.Was {
 		fmt.Fprintf(&b, "  %s (%s)\n", m.Addr, m.RaftID)
 	}
-	fmt.Fprintf(&b, "%s %s for the word of all nodes that hold any", plural(r.Volumes, "volume"), verb(r.Volumes, "waits", "wait"))
+	fmt.Fprintf(&b, "%s %s for reports from all nodes that hold volumes", plural(r.Volumes, "volume"), verb(r.Volumes, "waits", "wait"))
 	for i, n := range r.Waived {
 		if i == 0 {
-			b.WriteString(", but for")
+			b.WriteString(", except")
 		}
 		fmt.Fprintf(&b, " %s", n)
 	}
-	b.WriteString("\nstart the daemon; weedd status shows how far it is\n")
+	b.WriteString("\nnow start the daemon; weedd status shows the progress\n")
 	_, err := io.WriteString(out, b.String())
 	return err
 }

@@ -23,21 +23,25 @@ func newReplicationCommand() *cobra.Command {
 	var undo, dryRun, wait bool
 	cmd := &cobra.Command{
 		Use:   "replication COLLECTION [REPLICATION]",
-		Short: "Give the files of a collection more or fewer copies, or tell how many they have",
-		Long: `Replication changes how many copies the files of a collection have, and how far apart
-they are: those that are stored already, and those to come. REPLICATION has three digits,
-as with SeaweedFS: further copies in other data centers, in other racks, and on other hosts
-of the same rack. Without it the command only tells how it is, and how far a change is.
-COLLECTION is a name, or '(default)' for files without a collection.
+		Short: "Show or change the replication of a collection",
+		Long: `Change how many copies the files of a collection have, and how far apart the copies are.
+The change applies to existing and future files. Without REPLICATION, show the current
+replication and the progress of any change.
 
-Reads and writes go on meanwhile. A copy leaves only when as many as asked for have all of
-the volume. The masters remember the wish and go on with it unattended, whoever of them
-leads. What no hosts of the cluster allow is refused. Clients that name a replication
-themselves, as in /dir/assign?replication=000, go on getting that for new files.
+COLLECTION is a name, or '(default)' for files without a collection. REPLICATION has three
+digits, as in SeaweedFS: the number of extra copies in other data centers, in other racks,
+and on other hosts in the same rack. A value that the hosts cannot provide is refused.
 
-With --volume single volumes are changed, of whatever collection, and new ones do not
-follow. With --undo new volumes get master.default_replication again, and those that are
-there stay as they are.` + fromMasters + operateExits,
+Reads and writes continue during the change. A copy is removed only when the required
+number of copies have the whole volume. The masters carry out the change in the
+background, even if the leader changes. Clients that request a replication explicitly,
+as in /dir/assign?replication=000, still get it for new files.
+
+With --volume, change only the given volumes, in any collection. New volumes are not
+affected.
+
+With --undo, new volumes get master.default_replication again. Existing volumes stay as
+they are.` + fromMasters + operateExits,
 		Example: `  weedd replication pictures 001
   weedd replication pictures
   weedd replication --wait '(default)' 010
@@ -66,17 +70,17 @@ there stay as they are.` + fromMasters + operateExits,
 			case o.json:
 				return printJSON(cmd.OutOrStdout(), out)
 			case out.Replication == nil:
-				return errors.New("the master's answer says nothing of it; it may be of an older version")
+				return errors.New("the master's response has no replication data; the master may run an older version")
 			}
 			_, err = fmt.Fprint(cmd.OutOrStdout(), replicationText(r, *out.Replication))
 			return err
 		},
 	}
 	o.flags(cmd)
-	cmd.Flags().StringSliceVar(&volumes, "volume", nil, "change these volumes alone, in place of a collection")
-	cmd.Flags().BoolVar(&undo, "undo", false, "new volumes get master.default_replication again")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only tell what would be done")
-	cmd.Flags().BoolVar(&wait, "wait", false, "return when all copies are as asked")
+	cmd.Flags().StringSliceVar(&volumes, "volume", nil, "change only these volumes, instead of a collection")
+	cmd.Flags().BoolVar(&undo, "undo", false, "use master.default_replication for new volumes again")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the change is complete")
 	return cmd
 }
 
@@ -111,7 +115,7 @@ func (o *operator) awaitReplication(cmd *cobra.Command, r cluster.Replication, o
 		bar.describe(strings.ReplaceAll(strings.TrimSpace(replicationText(r, *out.Replication)), "\n", "; "))
 		select {
 		case <-cmd.Context().Done():
-			return fmt.Errorf("the change goes on without this command: %w", context.Cause(cmd.Context()))
+			return fmt.Errorf("stopped waiting; the change continues in the background: %w", context.Cause(cmd.Context()))
 		case <-time.After(drainPoll):
 		}
 		now, err := o.do(cmd, cluster.Operation{Replication: &r})
@@ -127,7 +131,7 @@ func (o *operator) awaitReplication(cmd *cobra.Command, r cluster.Replication, o
 func replicationText(r cluster.Replication, is cluster.Replicated) string {
 	var b strings.Builder
 	if len(r.Volumes) == 0 {
-		next := "the replication of master.default_replication"
+		next := "the replication set in master.default_replication"
 		if is.New != nil {
 			next = "replication " + is.New.String()
 		}
@@ -137,14 +141,14 @@ func replicationText(r cluster.Replication, is cluster.Replicated) string {
 		fmt.Fprintf(&b, "%s %s replication %s\n", plural(has.Volumes, "volume"), verb(has.Volumes, "has", "have"), has.Placement)
 	}
 	if is.Changing > 0 {
-		left := "copies are about to leave"
+		left := "extra copies are about to be removed"
 		if is.Work.Copies > 0 {
 			left = fmt.Sprintf("%s to make, %s", plural(is.Work.Copies, "copy"), formatBytes(is.Work.Bytes))
 		}
-		fmt.Fprintf(&b, "%s %s not yet as that asks: %s\n", plural(is.Changing, "volume"), verb(is.Changing, "is", "are"), left)
+		fmt.Fprintf(&b, "%s %s still being changed: %s\n", plural(is.Changing, "volume"), verb(is.Changing, "is", "are"), left)
 	}
 	if is.Stuck > 0 {
-		fmt.Fprintf(&b, "%s %s no place for %s copies now (%s)\n", plural(is.Stuck, "volume"), verb(is.Stuck, "has", "have"), verb(is.Stuck, "its", "their"), is.Why)
+		fmt.Fprintf(&b, "%s currently %s no destination for %s copies (%s)\n", plural(is.Stuck, "volume"), verb(is.Stuck, "has", "have"), verb(is.Stuck, "its", "their"), is.Why)
 	}
 	return b.String()
 }

@@ -28,7 +28,7 @@ func TestReplicationIsAskedForAndTold(t *testing.T) {
 		if err != nil || string(asked) != tt.asks || !strings.HasPrefix(out, tt.first+"\n") {
 			t.Errorf("%s: %v, asked for %s, want %s\n%s", tt.args, err, asked, tt.asks, out)
 		}
-		if rest := "12 volumes have replication 001\n2 volumes are not yet as that asks: 2 copies to make, 5.0 MiB\n1 volume has no place for its copies now (volume 7: none)\n"; !strings.HasSuffix(out, rest) {
+		if rest := "12 volumes have replication 001\n2 volumes are still being changed: 2 copies to make, 5.0 MiB\n1 volume currently has no destination for its copies (volume 7: none)\n"; !strings.HasSuffix(out, rest) {
 			t.Errorf("%s: %s", tt.args, out)
 		}
 	}

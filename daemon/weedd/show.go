@@ -50,7 +50,7 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 		}
 	}
 	if len(gathered) < len(problems) && !each {
-		b.WriteString("  weedd status --problems lists each\n")
+		b.WriteString("  weedd status --problems lists them all\n")
 	}
 }
 
@@ -87,7 +87,7 @@ func printSummary(b *strings.Builder, v cluster.View) {
 		count(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
 	fmt.Fprintf(t, "volumes\t%d, %s copies available\n", len(v.Volumes), all.available())
 	if n := len(v.Foreign); n > 0 {
-		fmt.Fprintf(t, "not adopted\t%d of SeaweedFS, which are only read\n", n)
+		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
 	}
 	fmt.Fprintf(t, "files\t%s\n", all.content(", "))
 	fmt.Fprintf(t, "repair\t%s\n", repair)

@@ -36,25 +36,25 @@ func newStatusCommand() *cobra.Command {
 	var opt statusOptions
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show nodes, leader, volumes and problems of a cluster",
-		Long: `Status asks a master for its view of the cluster and prints it. The other masters
-given are asked, too, whether they are there and whom they follow.
+		Short: "Show the cluster's nodes, leader, volumes and problems",
+		Long: `Print a master's view of the cluster. Each master given with --master is also asked
+whether it is up and which leader it follows.
 
-With --whole a cluster is only healthy while nothing is missing: every master and
-every volume server of it is there, and every volume has as many copies available as
-it should. Then one host may go without anybody noticing: ask before you stop one,
-and after it is back. Nor is there a copy in any data directory that is none of its
-volume (left_overs in JSON): SeaweedFS, given the directories back, would serve it.
+With --whole, the cluster is healthy only if nothing is missing: every master and volume
+server is up, and every volume has all its copies available. One host can then stop
+without clients noticing, so check this before you stop a host and after it is back.
+--whole also fails if a directory has a leftover copy that is no longer part of its
+volume (left_overs in JSON), because SeaweedFS would serve that copy after a move back.
 
-Problems that differ in names and numbers only are one line when they are many;
---problems and --json list them all.
+Many problems that differ only in names and numbers are shown as one line. --problems
+and --json list them all.
 
-A copy is in sync when it has all that was acknowledged, by decision of the masters,
-and available when its node is there, too. A volume is degraded while fewer of its
-copies are available than its replication asks for.
+A copy is in sync if the masters have recorded that it has every acknowledged write. It
+is available if its node is also up. A volume is degraded while it has fewer copies
+available than its replication requires.
 
-Exit codes: 0 the cluster is healthy (warnings are no harm), 1 it has a problem
-of severity error, 2 no master could be asked.`,
+Exit codes: 0 if the cluster is healthy (there may be warnings), 1 if it has a problem
+of severity error, 2 if no master could be reached.`,
 		Example: `  weedd status
   weedd status --master 192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333
   weedd status --volumes
@@ -66,12 +66,12 @@ of severity error, 2 no master could be asked.`,
 	}
 	addMasterFlag(cmd, &opt.masters)
 	f := cmd.Flags()
-	f.BoolVar(&opt.json, "json", false, "print everything in JSON")
+	f.BoolVar(&opt.json, "json", false, "print the full status as JSON")
 	f.BoolVar(&opt.volumes, "volumes", false, "list every volume and its copies")
-	f.BoolVar(&opt.problems, "problems", false, "list every problem, also when many are alike")
-	f.BoolVar(&opt.whole, "whole", false, "count it as a problem when anything is missing")
-	f.DurationVar(&opt.wait, "wait", 0, "how long to ask again, until the cluster is healthy")
-	f.DurationVar(&opt.timeout, "timeout", 5*time.Second, "how long to wait for an answer")
+	f.BoolVar(&opt.problems, "problems", false, "list every problem, without grouping similar ones")
+	f.BoolVar(&opt.whole, "whole", false, "report an error if any node or copy is missing")
+	f.DurationVar(&opt.wait, "wait", 0, "wait up to this long for the cluster to become healthy")
+	f.DurationVar(&opt.timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	return cmd
 }
 
@@ -138,7 +138,7 @@ func unready(ctx context.Context, c *client.Client) (why []error) {
 	return why
 }
 
-// missing lists what a cluster lacks to be complete, other than what is already an error.
+// missing lists what the cluster lacks for --whole, except what is already an error.
 func missing(view cluster.View) (problems []cluster.ViewProblem) {
 	lacks := func(format string, args ...any) {
 		problems = append(problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "not whole: " + fmt.Sprintf(format, args...)})
@@ -159,11 +159,11 @@ func missing(view cluster.View) (problems []cluster.ViewProblem) {
 		}
 	}
 	if n := len(view.Adopting); n > 0 {
-		lacks("%s of SeaweedFS yet to be adopted, such as volume %d", plural(n, "volume"), view.Adopting[0])
+		lacks("%s not adopted yet, such as volume %d", plural(n, "SeaweedFS volume"), view.Adopting[0])
 	}
 	names := view.Names()
 	for _, l := range view.LeftOvers {
-		lacks("%s on %s is left over of volume %d, and SeaweedFS would serve it: %s", l.Path, names.Of(l.Node), l.Volume, l.Why)
+		lacks("%s on %s is a leftover copy of volume %d, and SeaweedFS would serve it: %s", l.Path, names.Of(l.Node), l.Volume, l.Why)
 	}
 	return problems
 }
