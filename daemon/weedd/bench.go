@@ -38,14 +38,15 @@ func newBenchCommand() *cobra.Command {
 	opt := benchOptions{size: 1 << 10}
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure writes and random reads of a cluster",
-		Long: `Bench writes files as clients do (assign an id at a master, put the bytes to the
-volume server that it names), then reads them in random order and compares every
-byte, then deletes them. For each of the three it prints operations and bytes per
-second, the percentiles of the latency of one operation, retries included, and
-errors. The bytes are random, and the same for the same --seed.
+		Short: "Benchmark writes, random reads and deletes",
+		Long: `Write files, read them back in random order, and delete them. Each write works as in a
+client: it gets an id from a master, and sends the data to the assigned volume server.
+Each read compares every byte. The data is random, and the same for the same --seed.
 
-The exit code is 1 if anything failed.`,
+For each of the three phases, bench prints operations and bytes per second, latency
+percentiles (including retries), and errors.
+
+The exit code is 1 if any operation failed.`,
 		Example: `  weedd bench
   weedd bench --count 100000 --concurrency 64 --replication 001
   weedd bench --size 4MiB --count 500 --collection bench --json
@@ -57,13 +58,13 @@ The exit code is 1 if anything failed.`,
 	addMasterFlag(cmd, &opt.masters)
 	addSpecFlags(cmd, &opt.spec)
 	f := cmd.Flags()
-	f.Var(&opt.size, "size", "bytes in a file")
-	f.IntVarP(&opt.count, "count", "n", 10000, "files to write")
-	f.IntVar(&opt.reads, "reads", 0, "files to read (default: as many as are written)")
-	f.IntVar(&opt.concurrency, "concurrency", 16, "requests at a time")
-	f.Uint64Var(&opt.seed, "seed", 1, "of the random bytes and the order of reads")
+	f.Var(&opt.size, "size", "size of each file")
+	f.IntVarP(&opt.count, "count", "n", 10000, "number of files to write")
+	f.IntVar(&opt.reads, "reads", 0, "number of reads (default: same as --count)")
+	f.IntVar(&opt.concurrency, "concurrency", 16, "number of parallel requests")
+	f.Uint64Var(&opt.seed, "seed", 1, "seed for the file contents and the order of reads")
 	f.BoolVar(&opt.keep, "keep", false, "leave the files in the cluster")
-	f.BoolVar(&opt.json, "json", false, "print the result in JSON")
+	f.BoolVar(&opt.json, "json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -133,7 +134,7 @@ func bench(ctx context.Context, opt benchOptions, stdout, stderr io.Writer) erro
 func measure(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*benchPhase, error) {
 	opt.reads = cmp.Or(opt.reads, opt.count)
 	if opt.count < 1 || opt.reads < 1 || opt.concurrency < 1 {
-		return nil, errors.New("--count, --reads and --concurrency are at least 1")
+		return nil, errors.New("--count, --reads and --concurrency must be at least 1")
 	}
 	c, err := connect(opt.masters, stderr)
 	if err != nil {
@@ -150,7 +151,7 @@ func measure(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*bench
 // outcome returns an error if the run was interrupted or any operation failed.
 func outcome(ctx context.Context, phases []*benchPhase) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("stopped before the end: %w", context.Cause(ctx))
+		return fmt.Errorf("stopped early: %w", context.Cause(ctx))
 	}
 	var failed int64
 	for _, p := range phases {
@@ -332,7 +333,7 @@ func (o benchOptions) print(out io.Writer, phases []*benchPhase) error {
 			Replication: o.spec.Replication, Seed: o.seed, Phases: phases})
 	}
 	fmt.Fprintf(out, "%d files of %s, %d at a time, replication %s, seed %d\n\n", o.count, formatBytes(int64(o.size)), o.concurrency,
-		cmp.Or(o.spec.Replication, "by default"), o.seed)
+		cmp.Or(o.spec.Replication, "(default)"), o.seed)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "\tDONE\tERRORS\tPER SECOND\tBYTES PER SECOND\tMIN\tMEAN\tP50\tP90\tP99\tP99.9\tMAX MS\t")
 	for _, p := range phases {

@@ -28,35 +28,39 @@ func newChaosCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "chaos",
 		Short: "Measure what clients notice while a node fails",
-		Long: `Chaos stores, reads, overwrites and deletes files at a steady rate at the nodes
-that are to stay up, each request sent once. After a while it runs the command of
---fault, which makes something fail, then that of --heal, which ends it; both run
-in a shell here. It waits until every volume has all its copies again, reads every
-file from every copy, and prints what the fault cost: requests that failed, the
-longest time without a successful write or read, the latency, and how long the
-cluster took to be whole. WRONG counts what must never be: a file lost, deleted and
-back, with wrong bytes, or an id given out twice; every answer is judged.
+		Long: `Measure what clients notice while part of the cluster fails.
 
-Try it on a cluster that may be disturbed. The files stay there: give them a
-collection, and delete that when you are done.
+Chaos stores, reads, overwrites and deletes files at a steady rate, on the nodes that
+will stay up. It does not retry requests. After a while it runs the --fault command to
+cause a failure, and later the --heal command to end it. Both run in a shell on this
+host. It then waits until every volume has all its copies again, and reads every file
+from every copy.
 
-The exit code is 1 if a request failed or anything was wrong.`,
-		Example: `  # what a dead leader costs at the other two hosts:
+The report shows failed requests, the longest time without a successful write or read,
+the latency, and how long the cluster took to restore all copies. Every response is
+checked. WRONG counts what must never happen: a lost file, a deleted file that is back,
+wrong content, or an id assigned twice.
+
+Use it only on a cluster that you can afford to disturb. The files stay in the cluster,
+so put them in their own collection and delete it when you are done.
+
+The exit code is 1 if a request failed or WRONG is not 0.`,
+		Example: `  # kill the leader, and measure at the other two hosts:
   weedd chaos --nodes 192.168.100.117:9333,192.168.100.172:9333 \
     --fault "ssh 192.168.100.2 systemctl kill -s KILL weedd" \
     --heal "ssh 192.168.100.2 systemctl start weedd" \
     --replication 001 --collection chaos
 
-  # a frozen process:
+  # freeze a process:
   weedd chaos --nodes 127.0.0.1:9333,127.0.0.2:9333 --name frozen \
     --fault "kill -STOP $PID" --heal "kill -CONT $PID" --for 30s --json
 
-  # repair under load, beside nothing that fails: P99 against STEADY P99
+  # rebuild copies under load, without a failure; compare P99 with STEADY P99:
   weedd chaos --nodes 192.168.100.117:9333,192.168.100.172:9333 --for 1s \
     --fault "weedd drain --wait 192.168.100.2:8080" \
     --heal "weedd drain --undo 192.168.100.2:8080"
 
-  # only load, no fault:
+  # load only, no fault:
   weedd chaos --nodes localhost:9333`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			opt.Size = int(opt.size)
@@ -67,21 +71,21 @@ The exit code is 1 if a request failed or anything was wrong.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVarP(&opt.Masters, "nodes", "n", []string{"localhost:9333"}, "nodes that are to stay up, as host:port,... of their masters")
-	f.StringVar(&opt.fault, "fault", "", "shell command that makes something fail")
-	f.StringVar(&opt.heal, "heal", "", "shell command that ends the fault; it is run even when chaos is interrupted")
-	f.StringVar(&opt.name, "name", "", "of the fault, in the result (default: its command)")
+	f.StringSliceVarP(&opt.Masters, "nodes", "n", []string{"localhost:9333"}, "master addresses of the nodes that will stay up, as host:port,...")
+	f.StringVar(&opt.fault, "fault", "", "shell command that causes the fault")
+	f.StringVar(&opt.heal, "heal", "", "shell command that ends the fault; runs even if chaos is interrupted")
+	f.StringVar(&opt.name, "name", "", "name of the fault in the report (default: its command)")
 	f.DurationVar(&opt.For, "for", 30*time.Second, "time from the fault until it is healed")
-	f.DurationVar(&opt.Steady, "steady", 5*time.Second, "time of load before the fault")
-	f.DurationVar(&opt.Recover, "recover", 2*time.Minute, "how long the cluster may take to be whole again")
-	f.DurationVar(&opt.Timeout, "timeout", 15*time.Second, "after which a client gives up")
-	f.BoolVar(&opt.MoveOn, "move-on", false, "when a node refuses the connection, ask the next one; to restart all nodes in turn")
-	f.Float64Var(&opt.Rate, "rate", 40, "requests a second, of all kinds together")
-	f.Var(&opt.size, "size", "bytes in a file")
-	f.StringVarP(&opt.Collection, "collection", "c", "", "collection of volumes to store in")
-	f.StringVarP(&opt.Replication, "replication", "r", "", "copies beside the first, as 001 (default: the cluster's)")
-	f.Uint64Var(&opt.Seed, "seed", 1, "of the choice of requests")
-	f.BoolVar(&opt.asJSON, "json", false, "print the result in JSON")
+	f.DurationVar(&opt.Steady, "steady", 5*time.Second, "how long to run the load before the fault")
+	f.DurationVar(&opt.Recover, "recover", 2*time.Minute, "how long the cluster may take to restore all copies")
+	f.DurationVar(&opt.Timeout, "timeout", 15*time.Second, "timeout for each request")
+	f.BoolVar(&opt.MoveOn, "move-on", false, "try the next node if a connection is refused (for rolling restarts)")
+	f.Float64Var(&opt.Rate, "rate", 40, "total requests per second")
+	f.Var(&opt.size, "size", "size of each file")
+	f.StringVarP(&opt.Collection, "collection", "c", "", "collection to store the files in")
+	f.StringVarP(&opt.Replication, "replication", "r", "", "replication of the files, such as 001 (default: the cluster's)")
+	f.Uint64Var(&opt.Seed, "seed", 1, "seed for the random choice of requests")
+	f.BoolVar(&opt.asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -100,7 +104,7 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 		err = probe.Print(stdout, r)
 	}
 	if err == nil && !r.Good() {
-		err = errors.New("clients noticed, see above")
+		err = errors.New("requests failed or results were wrong; see above")
 	}
 	return err
 }

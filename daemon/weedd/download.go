@@ -29,17 +29,17 @@ func newDownloadCommand() *cobra.Command {
 	var opt downloadOptions
 	cmd := &cobra.Command{
 		Use:   "download MANIFEST DIR",
-		Short: "Fetch the files of a manifest into a directory, and verify them",
-		Long: `Download fetches every file of a manifest that "weedd upload" wrote, and compares
-size and sha256. A copy that differs is fetched from another holder; a file that
-no holder has right is reported, and the exit code is 1.
+		Short: "Fetch the files of a manifest into a directory and verify them",
+		Long: `Fetch every file in a manifest written by "weedd upload", and verify its size and
+sha256. If they differ, the file is fetched from another holder. If no holder has a
+correct copy, the file is reported, and the exit code is 1.
 
-Files appear under their names only when they are whole and verified. One that
-is there already with the right bytes is left alone; one with other bytes is
-replaced. Paths that lead out of the directory, by .. or by a symbolic link in
-it, are refused. MANIFEST may be - for standard input. It may have gone through an
-editor or a spreadsheet: a table (CSV or text with tabs) is read as well, if its
-columns are named path, fid and sha256.`,
+A file appears under its name only when it is complete and verified. An existing file
+is kept if its content is correct, and replaced otherwise. Paths that lead outside DIR,
+through .. or a symbolic link, are refused.
+
+MANIFEST may be - for standard input. You can edit it in an editor or a spreadsheet: CSV
+and tab-separated tables are accepted too, if they have the columns path, fid and sha256.`,
 		Example: `  weedd download weedd-manifest.jsonl /tmp/restored
   weedd download --master 192.168.100.117:9333,192.168.100.172:9333 --jobs 32 pics.jsonl .
   grep '"pics/2024/' pics.jsonl | weedd download - 2024
@@ -49,8 +49,8 @@ columns are named path, fid and sha256.`,
 		},
 	}
 	addMasterFlag(cmd, &opt.masters)
-	cmd.Flags().IntVarP(&opt.jobs, "jobs", "j", 16, "files to fetch at a time")
-	cmd.Flags().BoolVar(&opt.json, "json", false, "print a summary in JSON")
+	cmd.Flags().IntVarP(&opt.jobs, "jobs", "j", 16, "number of files to fetch in parallel")
+	cmd.Flags().BoolVar(&opt.json, "json", false, "print a summary as JSON")
 	return cmd
 }
 
@@ -76,7 +76,7 @@ type downloading struct {
 
 func download(ctx context.Context, opt downloadOptions, manifest, dir string, stdin io.Reader, stdout, stderr io.Writer) error {
 	if opt.jobs < 1 {
-		return fmt.Errorf("--jobs %d: at least 1", opt.jobs)
+		return fmt.Errorf("--jobs %d: must be at least 1", opt.jobs)
 	}
 	d := &downloading{opt: opt, progress: &progress{out: stderr}}
 	c, err := client.New(client.Options{Masters: opt.masters, Notice: func(line string) { d.progress.say(line) }})
@@ -89,7 +89,7 @@ func download(ctx context.Context, opt downloadOptions, manifest, dir string, st
 		return fmt.Errorf("manifest %s: %w", manifest, err)
 	}
 	if mark := readMark(manifest); mark != (draftMark{}) {
-		d.progress.linef("%s does not list all files yet: %s did not come to its end", manifest, mark.Unfinished)
+		d.progress.linef("%s does not list all files yet: %s did not finish", manifest, mark.Unfinished)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
@@ -200,9 +200,9 @@ func (d *downloading) fetch(f *os.File, body io.Reader, e *manifestEntry) (err e
 	case err != nil:
 		return err
 	case e.Size != sizeUnknown && n > e.Size:
-		return fmt.Errorf("%w: more than the %d bytes it should have", volume.ErrCorrupt, e.Size)
+		return fmt.Errorf("%w: more than the expected %d bytes", volume.ErrCorrupt, e.Size)
 	case n < e.Size:
-		return fmt.Errorf("%w: %d bytes of %d", volume.ErrCorrupt, n, e.Size)
+		return fmt.Errorf("%w: got %d of %d bytes", volume.ErrCorrupt, n, e.Size)
 	case got != e.SHA256:
 		return fmt.Errorf("%w: sha256 is %s, should be %s", volume.ErrCorrupt, got, e.SHA256)
 	}
@@ -233,7 +233,7 @@ func (d *downloading) finish(stdout, stderr io.Writer) error {
 	} else {
 		fmt.Fprintf(stderr, "fetched and verified %d files, %s, in %.1f s", r.Files, formatBytes(r.Bytes), r.Seconds)
 		if r.Present > 0 {
-			fmt.Fprintf(stderr, "; %d were there already", r.Present)
+			fmt.Fprintf(stderr, "; %d already present", r.Present)
 		}
 		fmt.Fprintln(stderr)
 	}

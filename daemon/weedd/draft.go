@@ -63,7 +63,7 @@ type draft struct {
 	before map[string]manifestEntry // files stored by earlier runs, by path; nil in the first run
 }
 
-var errDraftBusy = errors.New("another weedd upload writes it now; wait for that, or name another file with --manifest")
+var errDraftBusy = errors.New("another weedd upload is writing this manifest; wait for it to finish, or name another file with --manifest")
 
 // takenError says that a manifest already exists and must not be replaced.
 type takenError struct {
@@ -72,11 +72,11 @@ type takenError struct {
 }
 
 func (e *takenError) Error() string {
-	const advice = "; name another file with --manifest, or give --force to replace it"
+	const advice = "; name another file with --manifest, or use --force to replace it"
 	if e.of == (draftMark{}) {
 		return e.name + " exists" + advice
 	}
-	return fmt.Sprintf("%s is the unfinished manifest of another upload, or of one to another cluster (%s)%s", e.name, e.of.Unfinished, advice)
+	return fmt.Sprintf("%s is the unfinished manifest of another upload, or of an upload to another cluster (%s)%s", e.name, e.of.Unfinished, advice)
 }
 
 // openDraft continues the draft of the same upload, or starts a new one. The draft has
@@ -265,9 +265,9 @@ func (d *draft) is(info fs.FileInfo) bool {
 	return err == nil && os.SameFile(own, info)
 }
 
-// settle finishes the draft. It becomes a complete, sorted manifest, or stays a draft for
-// another run; either gets the name to. loose are entries that could not be added before.
-// settle returns the final name of the manifest, "" if there is none.
+// settle finishes the draft and renames it to the argument to. If whole is set, it becomes a
+// complete, sorted manifest; otherwise it stays a draft for another run. loose lists entries
+// that could not be added before. settle returns the manifest's final name, "" if there is none.
 func (d *draft) settle(to string, entries []manifestEntry, whole bool, loose []manifestEntry) (string, error) {
 	var err error
 	if whole {
@@ -280,11 +280,11 @@ func (d *draft) settle(to string, entries []manifestEntry, whole bool, loose []m
 		err = fmt.Errorf("the manifest could not be finished: %w", err)
 	}
 	if info, gone := os.Lstat(d.name); gone != nil || !d.is(info) {
-		return "", errors.Join(err, fmt.Errorf("%s was taken away while it was written", d.name), d.file.Close())
+		return "", errors.Join(err, fmt.Errorf("%s was moved or deleted during the upload", d.name), d.file.Close())
 	}
 	for i, e := range loose {
 		if more := d.append(e); more != nil {
-			err = errors.Join(err, fmt.Errorf("%s lacks the %s printed above, which may be added to it: %w", d.name, plural(len(loose)-i, "line"), more))
+			err = errors.Join(err, fmt.Errorf("%s lacks the %s printed above, which you can append to it: %w", d.name, plural(len(loose)-i, "line"), more))
 			break
 		}
 	}

@@ -32,13 +32,13 @@ func newGetCommand() *cobra.Command {
 	var opt getOptions
 	cmd := &cobra.Command{
 		Use:   "get ID [FILE]",
-		Short: "Fetch a file by its id, and verify it",
-		Long: `Get fetches the file with this id, or URL, to FILE, or to standard output. If FILE is
-a directory, the file is put there under the name that it was stored with.
+		Short: "Fetch a file by its id and verify it",
+		Long: `Fetch the file with this id or URL, and write it to FILE or to standard output. If FILE
+is a directory, the file is saved there under its stored name.
 
-Size and sha256 are compared with what the cluster knows of the file; a copy that
-differs is fetched from another holder. FILE appears only when it is whole, and
-replaces another one only with --force.`,
+The size and sha256 are checked against the cluster's. If they differ, the file is
+fetched from another holder. FILE appears only when it is complete. An existing file is
+replaced only with --force.`,
 		Example: `  weedd get 3,01637037d6 copy.jpg
   weedd get http://192.168.100.117:8080/3,01637037d6 .
   weedd get 3,01637037d6 | tar x`,
@@ -61,7 +61,7 @@ replaces another one only with --force.`,
 		},
 	}
 	addMasterFlag(cmd, &opt.masters)
-	cmd.Flags().BoolVar(&opt.force, "force", false, "replace a file that exists")
+	cmd.Flags().BoolVar(&opt.force, "force", false, "replace an existing file")
 	return cmd
 }
 
@@ -77,7 +77,7 @@ func parseFile(arg string) (volume.FileID, error) {
 			return id, nil
 		}
 	}
-	return volume.FileID{}, &toolError{exitUsage, fmt.Errorf("%q is no file; a file is named by its id, as 3,01637037d6, or its URL", arg)}
+	return volume.FileID{}, &toolError{exitUsage, fmt.Errorf("%q is not a file id (such as 3,01637037d6) or a file URL", arg)}
 }
 
 // parseFiles parses all ids before anything is done with the first.
@@ -103,7 +103,7 @@ func explain(ctx context.Context, c *client.Client, id volume.FileID, err error)
 		missing = said.Method == http.MethodDelete && said.Status == http.StatusBadRequest // the key exists with another cookie
 	}
 	if missing {
-		return fmt.Errorf("there is no file %s: it was deleted or has expired, or the id is not quite right", id)
+		return fmt.Errorf("there is no file %s: it was deleted or has expired, or the id is wrong", id)
 	}
 	return err
 }
@@ -126,7 +126,7 @@ func (g getting) to(ctx context.Context, name string, force bool, stdout io.Writ
 	info, err := os.Stat(name)
 	switch {
 	case name == "":
-		return errors.New("the name of the file to write to is empty")
+		return errors.New("the output file name is empty")
 	case err == nil && info.IsDir():
 		o, err := g.client.Stat(ctx, g.id)
 		if err != nil {
@@ -144,7 +144,7 @@ func (g getting) to(ctx context.Context, name string, force bool, stdout io.Writ
 		}
 		return errors.Join(g.fetch(ctx, &sink{w: f}), f.Close())
 	case err == nil && !force:
-		return fmt.Errorf("%s exists; name another file, or give --force to replace it", name)
+		return fmt.Errorf("%s exists; name another file, or use --force to replace it", name)
 	}
 	return saveWhole(name, force, func(f *os.File) error {
 		return g.fetch(ctx, &sink{w: f, bar: g.stderr, restart: func() error {
@@ -164,7 +164,7 @@ func (g getting) show(ctx context.Context, terminal io.Writer) error {
 		return err
 	}
 	if !utf8.Valid(text.Bytes()) || bytes.IndexByte(text.Bytes(), 0) >= 0 {
-		return errors.New("it is no text, and so nothing for a terminal; name a file to write to")
+		return errors.New("refusing to print binary data to a terminal; name an output file")
 	}
 	_, err := text.WriteTo(terminal)
 	return err
@@ -205,7 +205,7 @@ func (s *sink) take(o client.Object) error {
 		return err
 	}
 	if s.most > 0 && n > s.most {
-		return fmt.Errorf("over %s are too much for a terminal; name a file to write to", formatBytes(s.most))
+		return fmt.Errorf("refusing to print more than %s to a terminal; name an output file", formatBytes(s.most))
 	}
 	if got := s.sum.Sum(nil); o.SHA256 != nil && !bytes.Equal(got, o.SHA256) {
 		return s.wrong("sha256 is %x, should be %x", got, o.SHA256)
@@ -227,7 +227,7 @@ func (s *sink) begin(body io.Reader) error {
 		return err
 	}
 	if !bytes.Equal(again.Sum(nil), s.sum.Sum(nil)) {
-		return s.wrong("the first %d are not those that another holder sent", s.n)
+		return s.wrong("the first %d bytes differ from those that another holder sent", s.n)
 	}
 	return nil
 }
@@ -237,13 +237,13 @@ func (s *sink) begin(body io.Reader) error {
 func (s *sink) wrong(format string, args ...any) error {
 	err := fmt.Errorf("%w: "+format, append([]any{volume.ErrCorrupt}, args...)...)
 	if s.restart == nil {
-		return fmt.Errorf("what was written is not the file: %v", err)
+		return fmt.Errorf("the output written so far is incorrect: %v", err)
 	}
 	return err
 }
 
 // nameIn returns the name under which a file is saved in a directory if the user gave
-// none. The stored name comes from strangers. It must not lead out of the directory, or
+// none. The stored name is untrusted. It must not lead out of the directory, or
 // create a hidden file that some program may read.
 func nameIn(o client.Object, id volume.FileID) (string, error) {
 	name := filepath.Base(o.Name)
@@ -251,7 +251,7 @@ func nameIn(o client.Object, id volume.FileID) (string, error) {
 	case o.Name == "" || name == "/":
 		return id.String(), nil
 	case strings.HasPrefix(name, "."):
-		return "", fmt.Errorf("it is called %q, which would be a hidden file; say how to name it", o.Name)
+		return "", fmt.Errorf("the stored name %q would create a hidden file; name an output file", o.Name)
 	}
 	return name, nil
 }

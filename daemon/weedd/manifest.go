@@ -34,10 +34,10 @@ var aNumber = regexp.MustCompile(`^[-+]?[0-9][0-9., ]*([eE][-+]?[0-9]+)?$`)
 
 // check returns what is wrong with an entry that was read.
 func (e manifestEntry) check() error {
-	const advice = "a spreadsheet took it for a number and changed it; take the manifest as it was before, or import that column as text"
+	const advice = "a spreadsheet probably converted it to a number; use the original manifest, or import that column as text"
 	id, err := volume.ParseFileID(e.FID)
 	if aNumber.MatchString(e.FID) && (err != nil || id.String() != e.FID) {
-		return fmt.Errorf("fid %q is no file id: %s", e.FID, advice)
+		return fmt.Errorf("fid %q is not a file id: %s", e.FID, advice)
 	}
 	if err != nil {
 		return err

@@ -125,7 +125,7 @@ func (m *manifestReader) read() error {
 		case s[0] == '{':
 			return m.readLines(s)
 		case s[0] == '[':
-			return fmt.Errorf("line %d: the entries are one JSON array, and should have a line each, as jq -c '.[]' writes them", m.n)
+			return fmt.Errorf("line %d: the entries are one JSON array, but each must be on its own line; convert them with jq -c '.[]'", m.n)
 		}
 		for _, comma := range ",;\t|" {
 			if columns := columnsOf(s, comma); columns != nil {
@@ -137,7 +137,7 @@ func (m *manifestReader) read() error {
 	return errNoManifest
 }
 
-var errNoManifest = errors.New("it has neither lines of JSON nor a line that names columns path, fid and sha256")
+var errNoManifest = errors.New("found neither JSON lines nor a header with the columns path, fid and sha256")
 
 // readLines reads JSON lines, beginning with the line s.
 func (m *manifestReader) readLines(s string) error {
@@ -149,7 +149,7 @@ func (m *manifestReader) readLines(s string) error {
 	for {
 		switch {
 		case s == "{":
-			return fmt.Errorf("line %d: an entry goes on in the next line, and should have one, as jq -c . writes it", m.n)
+			return fmt.Errorf("line %d: an entry spans several lines, but must be on one; convert the file with jq -c '.'", m.n)
 		case s == "", strings.HasPrefix(s, "//"), strings.HasPrefix(s, "#"), strings.HasPrefix(s, "```"):
 		default:
 			m.add(m.n, jsonFields(s))
@@ -243,7 +243,7 @@ func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) er
 			i := slices.Index(columns, column)
 			switch {
 			case len(row) > len(columns) && strings.Join(row[len(columns):], "") != "":
-				return "", fmt.Errorf("it has %d fields for %d columns; one with %q in it belongs in quotes", len(row), len(columns), comma)
+				return "", fmt.Errorf("it has %d fields for %d columns; a field that contains %q must be quoted", len(row), len(columns), comma)
 			case i < 0 || i >= len(row):
 				return "", nil
 			}
@@ -262,7 +262,7 @@ func (m *manifestReader) add(line int, get fields) {
 		m.entries[i] = e
 		return
 	case err == nil && again:
-		err = fmt.Errorf("path %q is on line %d, too", e.Path, m.line[path])
+		err = fmt.Errorf("path %q is already on line %d", e.Path, m.line[path])
 	}
 	if err != nil {
 		m.bad = append(m.bad, fmt.Errorf("line %d: %w", line, err))

@@ -90,18 +90,18 @@ func TestWhatASpreadsheetHasSpoiltIsNamed(t *testing.T) {
 	const sum = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 	const columns = "path;fid;size;sha256\n"
 	for text, want := range map[string]string{
-		columns + "a;30163703712;1;" + sum:                       `line 2: fid "30163703712" is no file id: a spreadsheet took it for a number`,
-		columns + "\na;3,01637E+06;1;" + sum:                     `line 3: fid "3,01637E+06" is no file id: a spreadsheet`,
+		columns + "a;30163703712;1;" + sum:                       `line 2: fid "30163703712" is not a file id: a spreadsheet probably converted it to a number`,
+		columns + "\na;3,01637E+06;1;" + sum:                     `line 3: fid "3,01637E+06" is not a file id: a spreadsheet`,
 		columns + "a;3,016370371;1;" + sum:                       `a spreadsheet`, // a digit is missing
 		columns + "a;3,0163703712;1;1.2E+63":                     `line 2: sha256 "1.2e+63" is not 64 hex digits: a spreadsheet`,
 		columns + "a;b;3,0163703712;1;" + sum:                    `line 2: it has 5 fields for 4 columns`,
 		columns + "\"a;3,0163703712;1;" + sum:                    `line 2: `,
 		columns + "\xfc;3,0163703712;1;" + sum:                   `line 2: "?" is not in UTF-8`,
 		`{"path":"` + "\xfc" + `","fid":"3,0163703712"}`:         `is not in UTF-8`,
-		`{"path":"a","fid":3.0163703712,"sha256":"` + sum + `"}`: `line 1: fid "3.0163703712" is no file id: a spreadsheet`,
-		"path,size\na,1\n":                                       "neither lines of JSON nor a line that names columns",
+		`{"path":"a","fid":3.0163703712,"sha256":"` + sum + `"}`: `line 1: fid "3.0163703712" is not a file id: a spreadsheet`,
+		"path,size\na,1\n":                                       "neither JSON lines nor a header with the columns",
 		"[\n{}\n]":                                               "line 1: the entries are one JSON array",
-		"{\n\"path\": \"a\"\n}":                                  "line 1: an entry goes on in the next line",
+		"{\n\"path\": \"a\"\n}":                                  "line 1: an entry spans several lines",
 		"PK\x03\x04...":                                          "save the sheet as CSV UTF-8",
 		"\x1f\x8b\x08...":                                        "gunzip",
 		`{"path":"` + strings.Repeat("x", longestLine) + `"}`:    "line 1 is too long",

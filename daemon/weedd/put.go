@@ -28,13 +28,13 @@ func newPutCommand() *cobra.Command {
 	var opt putOptions
 	cmd := &cobra.Command{
 		Use:   "put FILE...",
-		Short: "Store a file, and print its id and URL",
-		Long: `Put stores a file of any size and prints its id and its URL; weedd get, stat and rm
-take either. Of several files each has a line, with its name at the end. FILE may be
-- for standard input, which is kept in $TMPDIR until it is stored.
+		Short: "Store files and print their ids and URLs",
+		Long: `Store a file of any size, and print its id and URL. "weedd get", "stat" and "rm" accept
+either. With several files, each gets a line that ends with its name. FILE may be - for
+standard input, which is buffered in $TMPDIR until it is stored.
 
-The id is all that finds the file again. For directories, and to have a list kept of
-many files, there is weedd upload.`,
+Keep the id: it is the only way to find the file again. To store directories, or to keep
+a list of many files, use "weedd upload".`,
 		Example: `  weedd put photo.jpg
   weedd put --collection pics --replication 001 *.jpg
   tar c src | weedd put --name src.tar -
@@ -46,7 +46,7 @@ many files, there is weedd upload.`,
 	addMasterFlag(cmd, &opt.masters)
 	addSpecFlags(cmd, &opt.spec)
 	f := cmd.Flags()
-	f.StringVar(&opt.name, "name", "", "name to store instead of the file's own")
+	f.StringVar(&opt.name, "name", "", "store the file under this name instead of its own")
 	f.BoolVar(&opt.json, "json", false, "print a line of JSON for each file, as in the manifest of weedd upload")
 	return cmd
 }
@@ -70,10 +70,10 @@ type putFile struct {
 
 func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 	if opt.name != "" && len(args) > 1 {
-		return &toolError{exitUsage, fmt.Errorf("--name is for one file, and %d are given", len(args))}
+		return &toolError{exitUsage, fmt.Errorf("--name works with only one file, but %d were given", len(args))}
 	}
 	if strings.Contains(opt.name, "/") {
-		return &toolError{exitUsage, fmt.Errorf("--name %q: a name has no slash", opt.name)}
+		return &toolError{exitUsage, fmt.Errorf("--name %q: the name must not contain a slash", opt.name)}
 	}
 	c, err := connect(opt.masters, stderr)
 	if err != nil {
@@ -82,7 +82,7 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 	defer c.Close()
 	for _, arg := range args {
 		if err := checkSource(arg); err != nil {
-			return fmt.Errorf("nothing is stored: %w", err)
+			return fmt.Errorf("nothing was stored: %w", err)
 		}
 	}
 	for i, arg := range args {
@@ -110,7 +110,7 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 			_, err = fmt.Fprintf(stdout, "%s\t%s\t%s\n", st.ID, st.URL, src.Name)
 		}
 		if err != nil {
-			return fmt.Errorf("%s is stored as %s, which could not be printed: %w", arg, st.ID, err)
+			return fmt.Errorf("%s was stored as %s, but printing the id failed: %w", arg, st.ID, err)
 		}
 	}
 	return nil
@@ -120,9 +120,9 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 // are not.
 func notStored(arg string, before int, err error) error {
 	if before > 0 {
-		return fmt.Errorf("%s is not stored, nor what follows it: %w", arg, err)
+		return fmt.Errorf("%s and the files after it were not stored: %w", arg, err)
 	}
-	return fmt.Errorf("%s is not stored: %w", arg, err)
+	return fmt.Errorf("%s was not stored: %w", arg, err)
 }
 
 // putOne stores one file through a master, and shows the progress.
@@ -145,7 +145,7 @@ func checkSource(arg string) error {
 	}
 	info, err := os.Stat(arg)
 	if err == nil && info.IsDir() {
-		return fmt.Errorf("%s is a directory; weedd upload stores all that is in one", arg)
+		return fmt.Errorf("%s is a directory; use weedd upload to store directories", arg)
 	}
 	return err
 }
@@ -216,7 +216,7 @@ func spool(ctx context.Context, in io.Reader) (*os.File, error) {
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("copy it to %s (TMPDIR names another place): %w", os.TempDir(), err), f.Close())
+		return nil, errors.Join(fmt.Errorf("buffer the input in %s (set TMPDIR to use another directory): %w", os.TempDir(), err), f.Close())
 	}
 	return f, nil
 }

@@ -70,11 +70,11 @@ func TestOneFileIsPutShownFetchedAndRemoved(t *testing.T) {
 		if code, _, said := weedd(cmd, at, id); code != exitError || !strings.Contains(said, "there is no file "+id) {
 			t.Errorf("%s of nothing: exit code %d, %s", cmd, code, said)
 		}
-		if code, _, said := weedd(cmd, at, "3"); code != exitUsage || !strings.Contains(said, `"3" is no file`) {
+		if code, _, said := weedd(cmd, at, "3"); code != exitUsage || !strings.Contains(said, `"3" is not a file id`) {
 			t.Errorf("%s of a volume: exit code %d, %s", cmd, code, said)
 		}
 	}
-	if code, _, said := weedd("put", at, one, filepath.Join(dir, "d")); code != exitError || !strings.Contains(said, "nothing is stored") || len(fake.Files()) != 2 {
+	if code, _, said := weedd("put", at, one, filepath.Join(dir, "d")); code != exitError || !strings.Contains(said, "nothing was stored") || len(fake.Files()) != 2 {
 		t.Errorf("put of a directory: exit code %d, %s", code, said)
 	}
 }

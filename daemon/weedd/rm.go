@@ -12,8 +12,10 @@ func newRmCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm ID...",
 		Short: "Delete files by their ids",
-		Long: `Rm deletes the files with these ids, or URLs, on all their holders. There is no way
-back. What cannot be deleted is named, the others are, and the exit code is 1.`,
+		Long: `Delete the files with these ids or URLs from all their holders. This cannot be undone.
+
+If a file cannot be deleted, it is reported, the others are still deleted, and the exit
+code is 1. If the cluster itself fails, the remaining files are not tried.`,
 		Example: `  weedd rm 3,01637037d6
   weedd rm http://192.168.100.117:8080/3,01637037d6 4,02a1b2c3d4`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -33,7 +35,7 @@ back. What cannot be deleted is named, the others are, and the exit code is 1.`,
 					failed = append(failed, err)
 				}
 				if clusterFails(cmd.Context(), err) {
-					return errors.Join(append(failed, fmt.Errorf("what follows %s was not tried", id))...)
+					return errors.Join(append(failed, fmt.Errorf("any files after %s were not tried", id))...)
 				}
 			}
 			return errors.Join(failed...)

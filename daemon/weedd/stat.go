@@ -29,10 +29,10 @@ func newStatCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "stat ID",
-		Short: "Show size, name, type, time and places of a file",
-		Long: `Stat shows what the cluster knows of the file with this id, or URL, and which volume
-servers have a copy. Of a large file, which is kept in chunks, those are the places of
-the list of its chunks.`,
+		Short: "Show a file's size, name, type, time and locations",
+		Long: `Show the metadata of the file with this id or URL, and the volume servers that have a
+copy. For a large file that is stored in chunks, these are the servers that have the
+list of its chunks.`,
 		Example: `  weedd stat 3,01637037d6
   weedd stat --json 3,01637037d6 | jq .size`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -64,7 +64,7 @@ the list of its chunks.`,
 		},
 	}
 	addMasterFlag(cmd, &masters)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 

@@ -32,16 +32,16 @@ func (e *toolError) ExitCode() int { return e.code }
 // addMasterFlag adds the flag that says where the cluster is.
 func addMasterFlag(cmd *cobra.Command, masters *[]string) {
 	cmd.Flags().StringSliceVarP(masters, "master", "m", []string{"localhost:9333"},
-		"masters, as host:port,... or https://host:port,...; 9333 is the port if none is given; when one fails the next is asked")
+		"masters, as host:port,... or https://host:port,...; the port defaults to 9333;\nif one master fails, the next is tried")
 }
 
 // addSpecFlags adds the flags that say how to store files.
 func addSpecFlags(cmd *cobra.Command, spec *client.Spec) {
 	f := cmd.Flags()
-	f.StringVarP(&spec.Collection, "collection", "c", "", "collection of volumes to store in")
+	f.StringVarP(&spec.Collection, "collection", "c", "", "collection to store the files in")
 	f.StringVarP(&spec.Replication, "replication", "r", "",
-		"copies beside the first: three digits, in other data centers, on other racks, on other hosts;\n001 is two copies on two hosts (default: the cluster's)")
-	f.StringVar(&spec.TTL, "ttl", "", "when files expire, as 90m, 12h, 3d, 2w, 6M or 1y (default: never)")
+		"three digits: extra copies in other data centers, other racks and other hosts;\n001 is two copies on two hosts (default: the cluster's)")
+	f.StringVar(&spec.TTL, "ttl", "", "time until the files expire, such as 90m, 12h, 3d, 2w, 6M or 1y (default: never)")
 }
 
 var byteUnits = []struct {
@@ -86,7 +86,7 @@ func (b *byteSize) Set(s string) error {
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(num), 10, 64)
 	if err != nil || n < 0 || n > (1<<62)>>shift {
-		return fmt.Errorf("%q is not a size; it looks like 1KiB, 4MiB or 1000", s)
+		return fmt.Errorf("%q is not a size; examples: 1KiB, 4MiB, 1000", s)
 	}
 	*b = byteSize(n << shift)
 	return nil
@@ -146,7 +146,7 @@ func all[T any](ctx context.Context, jobs int, verb string, items []T, one func(
 	}
 	_ = g.Wait() // its functions never return an error
 	if ctx.Err() != nil {
-		return fmt.Errorf("stopped before the end: %w", context.Cause(ctx))
+		return fmt.Errorf("stopped early: %w", context.Cause(ctx))
 	}
 	return nil
 }

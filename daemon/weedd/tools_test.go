@@ -186,12 +186,12 @@ func TestUploadRefusesWhatItWouldRegret(t *testing.T) {
 	src := tree(t, map[string]string{"a/x": "1", "b/x": "2", "m.jsonl": "precious"})
 	manifest := filepath.Join(src, "m.jsonl")
 	for want, args := range map[string][]string{
-		"m.jsonl exists":               {"--manifest", manifest, src + "/a"},
-		"would both be x":              {"--manifest", "-", src + "/a/x", src + "/b/x"},
-		"both want standard output":    {"--manifest", "-", "--json", src + "/a"},
-		"--jobs 0":                     {"--manifest", "-", "--jobs", "0", src + "/a"},
-		"1 of 1 files could not":       {"--manifest", "-", src + "/missing"},
-		`master address "localhost:x"`: {"--manifest", "-", "-m", "localhost:x", src + "/a"},
+		"m.jsonl exists":                       {"--manifest", manifest, src + "/a"},
+		"would both be x":                      {"--manifest", "-", src + "/a/x", src + "/b/x"},
+		"cannot both write to standard output": {"--manifest", "-", "--json", src + "/a"},
+		"--jobs 0":                             {"--manifest", "-", "--jobs", "0", src + "/a"},
+		"1 of 1 files could not":               {"--manifest", "-", src + "/missing"},
+		`master address "localhost:x"`:         {"--manifest", "-", "-m", "localhost:x", src + "/a"},
 	} {
 		_, _, err := runTool(t, newUploadCommand(), append([]string{"-m", fake.Addrs()[0]}, args...)...)
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -271,8 +271,8 @@ func TestDownloadNoticesWrongBytesAndEscapes(t *testing.T) {
 		t.Errorf("err = %v", err)
 	}
 	for _, part := range []string{
-		"d/wrong: ", "sha256 is", "d/long: ", "more than the 5 bytes", "d/gone: ", "404", "line 6: ", "leads out of the directory",
-		"line 7: ", "line 8: ", "out/link: ", "line 10: ", "is on line 1, too", "line 11: ", "line 12: ",
+		"d/wrong: ", "sha256 is", "d/long: ", "more than the expected 5 bytes", "d/gone: ", "404", "line 6: ", "leads out of the directory",
+		"line 7: ", "line 8: ", "out/link: ", "line 10: ", "is already on line 1", "line 11: ", "line 12: ",
 		"fetched and verified 2 files",
 	} {
 		if !strings.Contains(said, part) {

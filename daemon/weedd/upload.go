@@ -36,29 +36,30 @@ func newUploadCommand() *cobra.Command {
 	var opt uploadOptions
 	cmd := &cobra.Command{
 		Use:   "upload PATH...",
-		Short: "Store files and directories, and write a manifest of them",
-		Long: `Upload stores every file named, and every file below every directory named.
+		Short: "Store files and directories, and write a manifest",
+		Long: `Store the given files, and all files below the given directories.
 
-Its result is a manifest: one line of JSON for each stored file, with path, fid,
-size and sha256, sorted by path. "weedd download" takes it. The path is relative
-to the parent of the argument that the file was found under, with slashes:
-"weedd upload /srv/pics" makes pics/a.jpg, whatever the current directory is.
-Two arguments with the same last name are therefore refused.
+The result is a manifest for "weedd download": one line of JSON per stored file, with
+path, fid, size and sha256, sorted by path. Paths use slashes, and are relative to the
+parent of each argument: "weedd upload /srv/pics" records pics/a.jpg, whatever the
+current directory is. Two arguments with the same base name are therefore refused.
 
-Symbolic links (but for the arguments themselves) and special files are skipped
-with a note. A file that cannot be stored is reported, the others go on, and the
+Symbolic links and special files are skipped with a note, except links that are given
+as arguments. If a file cannot be stored, it is reported, the upload continues, and the
 exit code is 1.
 
-The manifest lists what was stored in any case: it is there before the first file
-is sent, and has a line more for each that is stored. While files are missing in it,
-its first line says so; the same command given again stores those that are missing
-or have changed, whatever had ended the first one. An older manifest is never
-replaced unless --force is given: without --manifest another name is taken.`,
+The manifest is created before the first file is sent, and gains a line for each stored
+file. Until the upload is complete, its first line marks it as unfinished. To resume an
+upload that ended early for any reason, run the same command again: it stores the files
+that are missing or have changed.
+
+An existing manifest is replaced only with --force. Without --manifest, the upload picks
+an unused name instead.`,
 		Example: `  weedd upload photo.jpg
   weedd upload --master 192.168.100.117:9333,192.168.100.172:9333 --replication 001 /srv/pics
   weedd upload --collection logs --ttl 30d --jobs 32 --manifest logs.jsonl /var/log/app
   weedd upload --manifest - src docs > manifest.jsonl
-  weedd upload /srv/pics      # after Ctrl-C or a crash: goes on where it was`,
+  weedd upload /srv/pics      # run it again to resume after Ctrl-C or a crash`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.anyName = !cmd.Flags().Changed("manifest")
 			return upload(cmd.Context(), opt, args, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -67,10 +68,10 @@ replaced unless --force is given: without --manifest another name is taken.`,
 	addMasterFlag(cmd, &opt.masters)
 	addSpecFlags(cmd, &opt.spec)
 	f := cmd.Flags()
-	f.IntVarP(&opt.jobs, "jobs", "j", 16, "files to send at a time")
+	f.IntVarP(&opt.jobs, "jobs", "j", 16, "number of files to upload in parallel")
 	f.StringVar(&opt.manifest, "manifest", defaultManifest, "file to write the manifest to, or - for standard output")
-	f.BoolVar(&opt.force, "force", false, "replace a manifest that exists")
-	f.BoolVar(&opt.json, "json", false, "print a summary in JSON")
+	f.BoolVar(&opt.force, "force", false, "replace an existing manifest")
+	f.BoolVar(&opt.json, "json", false, "print a summary as JSON")
 	return cmd
 }
 
@@ -142,10 +143,10 @@ func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stder
 
 func (o uploadOptions) check(args []string) error {
 	if o.jobs < 1 {
-		return fmt.Errorf("--jobs %d: at least 1", o.jobs)
+		return fmt.Errorf("--jobs %d: must be at least 1", o.jobs)
 	}
 	if o.json && o.manifest == "-" {
-		return errors.New("--json and --manifest - both want standard output")
+		return errors.New("--json and --manifest - cannot both write to standard output")
 	}
 	if _, err := os.Lstat(o.manifest); err == nil && !o.force && !o.anyName && o.manifest != "-" && readMark(o.manifest) == (draftMark{}) {
 		return &takenError{name: o.manifest}
@@ -157,7 +158,7 @@ func (o uploadOptions) check(args []string) error {
 			return err
 		}
 		if other, again := names[name]; again {
-			return fmt.Errorf("%s and %s would both be %s in the manifest; upload them one by one", other, a, name)
+			return fmt.Errorf("%s and %s would both be %s in the manifest; upload them separately", other, a, name)
 		}
 		names[name] = a
 	}
@@ -183,13 +184,13 @@ func (u *uploading) begin(ctx context.Context, args []string) error {
 		return err
 	case err != nil && u.opt.manifest == "-":
 		u.draft = &draft{run: mark.Run}
-		u.progress.linef("no manifest can be kept here until it is printed: %v", err)
+		u.progress.linef("cannot save progress here, so this upload cannot be resumed: %v", err)
 	case err != nil:
-		return fmt.Errorf("no manifest can be written, so nothing is sent: %w; --manifest names another place", err)
+		return fmt.Errorf("cannot write the manifest, so nothing was uploaded: %w; use --manifest to write it elsewhere", err)
 	}
 	maps.Copy(u.entries, u.draft.before)
 	if n := len(u.entries); n > 0 {
-		u.progress.linef("goes on with %s, which has %s already", u.draft.name, plural(n, "file"))
+		u.progress.linef("resuming %s, which already lists %s", u.draft.name, plural(n, "file"))
 	}
 	return nil
 }
@@ -220,7 +221,7 @@ func (u *uploading) tellGone(files []found) {
 		delete(gone, f.path)
 	}
 	if n := len(gone); n > 0 {
-		u.progress.linef("%s of an earlier run, such as %s, cannot be found any more; the manifest keeps them", plural(n, "file"), slices.Min(slices.Collect(maps.Keys(gone))))
+		u.progress.linef("%s from an earlier run, such as %s, can no longer be found; the manifest still lists them", plural(n, "file"), slices.Min(slices.Collect(maps.Keys(gone))))
 	}
 }
 
@@ -264,7 +265,7 @@ func (u *uploading) one(ctx context.Context, f found) error {
 		return err
 	}
 	if again {
-		u.progress.linef("changed since it was stored: %s; what it was is still there as %s", f.file, old.FID)
+		u.progress.linef("changed since it was stored: %s; the old version is still stored as %s", f.file, old.FID)
 	}
 	u.keep(manifestEntry{Path: f.path, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.Attempts > 1)
 	return nil
@@ -277,7 +278,7 @@ func fileState(path string) string {
 	return fmt.Sprint(st.Dev, st.Ino, st.Size, st.Ctim.Nano(), err)
 }
 
-// keep records a stored file at once, before anything else can fail.
+// keep records a stored file immediately, before anything else can fail.
 func (u *uploading) keep(e manifestEntry, retried bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -292,7 +293,7 @@ func (u *uploading) keep(e manifestEntry, retried bool) {
 		return
 	}
 	if u.loose = append(u.loose, e); len(u.loose) == 1 {
-		u.progress.linef("%s cannot be written; the lines that it lacks follow: %v", u.draft.name, err)
+		u.progress.linef("cannot write %s, printing its missing lines instead: %v", u.draft.name, err)
 	}
 	// If this cannot be printed either, only the end of the upload can still write it.
 	u.progress.over(func() { _ = encodeManifest(u.spill, []manifestEntry{e}) })
@@ -340,7 +341,7 @@ func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
 	} else {
 		fmt.Fprintf(stderr, "stored %d files, %s, in %.1f s", r.Files, formatBytes(r.Bytes), r.Seconds)
 		if r.Present > 0 {
-			fmt.Fprintf(stderr, "; %d were stored already", r.Present)
+			fmt.Fprintf(stderr, "; %d already stored", r.Present)
 		}
 		if len(r.Skipped) > 0 {
 			fmt.Fprintf(stderr, "; skipped %d", len(r.Skipped))
@@ -356,7 +357,7 @@ func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
 	}
 	err := errors.Join(unkept, failed, stopped)
 	if err != nil && place != "" {
-		err = fmt.Errorf("%w\nThe same command given again stores what is missing in %s", err, place)
+		err = fmt.Errorf("%w\nRun the same command again to store the files missing from %s", err, place)
 	}
 	return err
 }

@@ -42,7 +42,7 @@ func TestTheSameUploadGoesOnWhereItWas(t *testing.T) {
 		err := upload(ctx, opt, args, io.Discard, &said)
 		return said.String(), err
 	}
-	if _, err := run(ctx, opt, dir); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "The same command given again") {
+	if _, err := run(ctx, opt, dir); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "Run the same command again") {
 		t.Errorf("err = %v", err)
 	}
 	if got := manifestLines(t, manifest); len(got) != 3 {
@@ -75,7 +75,7 @@ func TestTheSameUploadGoesOnWhereItWas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, part := range []string{"goes on with " + manifest + ", which has 3 files", "1 file of an earlier run, such as d/1,", "changed since it was stored: " + filepath.Join(dir, "2"), "stored 3 files", "1 were stored already"} {
+	for _, part := range []string{"resuming " + manifest + ", which already lists 3 files", "1 file from an earlier run, such as d/1,", "changed since it was stored: " + filepath.Join(dir, "2"), "stored 3 files", "1 already stored"} {
 		if !strings.Contains(said, part) {
 			t.Errorf("it does not say %q:\n%s", part, said)
 		}
