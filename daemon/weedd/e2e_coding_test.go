@@ -247,7 +247,7 @@ func forgetBit(t *testing.T, v cluster.ViewVolume, nodes []*node) {
 	t.Log(said)
 	await(t, wholeWithin, "the bit is as it was", func() error {
 		if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, was) {
-			return fmt.Errorf("%s is not mended, %v: %s", path, err, said)
+			return fmt.Errorf("%s is not repaired, %v: %s", path, err, said)
 		}
 		return nil
 	})

@@ -17,11 +17,14 @@ import (
 func newVolumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "volume",
-		Short: "Look at, check, mend and copy volume files in a directory",
-		Long: `Works on the volume files in a directory, of weedd or of SeaweedFS, without a
-daemon. list, check and export only read: they write nothing, not even a lock
-file, and may be used while a daemon runs. fix and import change files, and refuse
-a directory that a running weedd uses; a running SeaweedFS they cannot see.`,
+		Short: "List, check, repair, export and import volume files",
+		Long: `Work directly on weedd's or SeaweedFS's volume files in a directory, without a daemon.
+
+list, check and export are read-only. They write nothing to the directory, not even a
+lock file, so you can use them while a daemon is running.
+
+fix and import change files. They refuse a directory that a running weedd uses, but
+cannot detect a running SeaweedFS.`,
 	}
 	cmd.AddCommand(newVolumeListCommand(), newVolumeCheckCommand(), newVolumeFixCommand(), newVolumeExportCommand(), newVolumeImportCommand())
 	return cmd
@@ -86,9 +89,9 @@ func warnIfUsed(dir string, warn io.Writer) error {
 	used, err := vfs.OS{}.Locked(marker)
 	switch {
 	case err != nil:
-		fmt.Fprintf(warn, "warning: whether a daemon uses %s cannot be told: %v\n", dir, err)
+		fmt.Fprintf(warn, "warning: cannot determine whether a daemon uses %s: %v\n", dir, err)
 	case used:
-		fmt.Fprintf(warn, "warning: a running weedd uses %s; what it writes meanwhile may be seen in part\n", dir)
+		fmt.Fprintf(warn, "warning: a running weedd uses %s; writes in progress may appear incomplete\n", dir)
 	}
 	return nil
 }
@@ -97,7 +100,7 @@ func warnIfUsed(dir string, warn io.Writer) error {
 func oneVolume(dir string, id volumeFlag, warn io.Writer) (store.Found, error) {
 	list, err := findVolumes([]string{dir}, id, warn)
 	if err == nil && len(list) > 1 {
-		err = fmt.Errorf("there are %d volumes %d in %s: %s", len(list), id, dir, names(list))
+		err = fmt.Errorf("there are %d volumes with the number %d in %s: %s", len(list), id, dir, names(list))
 	}
 	if err != nil {
 		return store.Found{}, err
@@ -118,12 +121,14 @@ func newVolumeListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list DIR...",
 		Short: "List the volumes in directories",
-		Long: `Lists the volumes in directories, by their index and small files; the data is not
-read. FILES are those that are there, GARBAGE is the part of the volume that
-compaction would free, EPOCH counts the sets of holders, for copies of a weedd
-cluster. A volume that could not be served has the reason under STATE.
+		Long: `List the volumes in directories. Only the index and the small metadata files are read,
+not the data.
 
-Exit codes: 0 all could be listed, 2 a directory cannot be read.`,
+FILES counts the files that are not deleted. GARBAGE is the share of the volume that
+compaction would free. EPOCH, shown for copies of a weedd cluster, increases when the
+set of holders changes. If a volume could not be served, STATE shows why.
+
+Exit codes: 0 on success, 2 if a directory cannot be read.`,
 		Example: `  weedd volume list data/volumes
   weedd volume list /mnt/disk1 /mnt/disk2
   weedd volume list --json data/volumes | jq '.[] | select(.state != "healthy")'`,
@@ -135,7 +140,7 @@ Exit codes: 0 all could be listed, 2 a directory cannot be read.`,
 			return cannot(listVolumes(found, asJSON, cmd.OutOrStdout()))
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print in JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -162,7 +167,7 @@ func listVolumes(found []store.Found, asJSON bool, out io.Writer) error {
 	}
 	var b strings.Builder
 	t := table(&b)
-	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tVERSION\tSIZE\tFILES\tDELETED\tGARBAGE\tTTL\tREPLICATION\tREVISION\tOF\tEPOCH\tSTATE")
+	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tVERSION\tSIZE\tFILES\tDELETED\tGARBAGE\tTTL\tREPLICATION\tREVISION\tOWNER\tEPOCH\tSTATE")
 	for _, v := range list {
 		of, epoch := "SeaweedFS", "-"
 		if v.Ours {

@@ -84,7 +84,7 @@ func TestVolumeCheckAndFixTellByTheirExitCodes(t *testing.T) {
 	}{
 		{"clean", "volume 40: good; 9 records", "volume 40: good, not touched", "volume 40: good, not touched", false},
 		{"dat-torn-body", "40.dat at 1064: 40 bytes at the end", "  would: cut 40 bytes at 1064\n", "  done: cut 40 bytes at 1064\n", false},
-		{"idx-hole", "40.idx at 456, key 4: the record has no row", "would be mended", "40.idx.before-fix-1", false},
+		{"idx-hole", "40.idx at 456, key 4: the record has no row", "would be repaired", "40.idx.before-fix-1", false},
 		{"flip-data", "40.dat at 8, key 1: checksum does not match", "not touched", "left:\n", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -121,14 +121,14 @@ func TestVolumeCommandsSayWhatIsAmiss(t *testing.T) {
 	t.Parallel()
 	dir := seaweedVolume(t, "damage", "clean/in/")
 	for line, want := range map[string]string{
-		"volume check":                                   "say what to check",
+		"volume check":                                   "specify either directories or --server",
 		"volume check DIR --volume 3":                    "there is no volume 3 in DIR",
-		"volume fix DIR":                                 "say which: --volume N or --all",
-		"volume fix DIR --all --volume 40":               "say which: --volume N or --all",
-		"volume export DIR":                              "say which volume",
+		"volume fix DIR":                                 "specify either --volume N or --all",
+		"volume fix DIR --all --volume 40":               "specify either --volume N or --all",
+		"volume export DIR":                              "specify the volume",
 		"volume export DIR --volume 40 --newer-than xy":  "neither a time",
-		"volume export DIR --volume 40 --out DIR/40.dat": "40.dat is there already",
-		"volume import DIR DIR/40.dat":                   "say which number",
+		"volume export DIR --volume 40 --out DIR/40.dat": "40.dat already exists",
+		"volume import DIR DIR/40.dat":                   "specify the number of the new volume",
 		"volume import DIR --volume 40 DIR/40.dat":       "read the tar file",
 		"volume import DIR --volume 9 DIR/none.tar":      "no such file",
 		"volume import DIR --volume 9 -r 9999 x.tar":     "unknown replication type",

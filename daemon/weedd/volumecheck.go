@@ -19,19 +19,19 @@ func newVolumeCheckCommand() *cobra.Command {
 	var server string
 	cmd := &cobra.Command{
 		Use:   "check DIR... | --server HOST:PORT",
-		Short: "Read every record of volumes and say what is wrong",
-		Long: `Reads every record of the volumes in directories and verifies the checksums, the
-order of the records, the index against the data, and the small files beside. What
-is wrong is named with volume, file, key (in hex) and offset, and with what can be
-done about it. Nothing is written. A daemon may run meanwhile.
+		Short: "Verify every record of volumes and report problems",
+		Long: `Read every record of the volumes in directories. Verify the checksums, the order of the
+records, the index against the data, and the small metadata files. Each problem is
+reported with its volume, file, key (in hex), offset and remedy. Nothing is written, so
+a daemon may be running.
 
-Of a volume in shards what is in the directory is checked: each shard, and the files
-that can be read from these. How many are elsewhere is said, and is no problem.
+For a volume in shards, check the shards in the directory and the files that can be read
+from them. The number of shards stored elsewhere is reported, and is not a problem.
 
-With --server a running daemon on this host is asked to look through its volumes
-now, rather than in its own time; it repairs what is bad from other copies.
+With --server, ask a running daemon on this host to scrub its volumes now instead of on
+its schedule. The daemon repairs bad data from other copies.
 
-Exit codes: 0 all is good, 1 there are problems, 2 the check could not be made.`,
+Exit codes: 0 if there are no problems, 1 if there are, 2 if the check could not run.`,
 		Example: `  weedd volume check data/volumes
   weedd volume check /mnt/disk1 --volume 7
   weedd volume check --server localhost:8080
@@ -39,7 +39,7 @@ Exit codes: 0 all is good, 1 there are problems, 2 the check could not be made.`
 		Args: cobra.ArbitraryArgs, // none with --server
 		RunE: func(cmd *cobra.Command, dirs []string) error {
 			if (len(dirs) > 0) == (server != "") {
-				return cannot(errors.New("say what to check: directories, or --server HOST:PORT"))
+				return cannot(errors.New("specify either directories or --server HOST:PORT"))
 			}
 			if server != "" {
 				return checkServer(cmd.Context(), server, only, asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -52,8 +52,8 @@ Exit codes: 0 all is good, 1 there are problems, 2 the check could not be made.`
 		},
 	}
 	cmd.Flags().Var(&only, "volume", "check this volume only")
-	cmd.Flags().StringVar(&server, "server", "", "have a running volume server on this host, as host:port or https://host:port, check its volumes")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print in JSON")
+	cmd.Flags().StringVar(&server, "server", "", "scrub a volume server that runs on this host, given as host:port or https://host:port")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -148,36 +148,41 @@ func newVolumeFixCommand() *cobra.Command {
 	var opt fixOptions
 	cmd := &cobra.Command{
 		Use:   "fix DIR --volume N|--all",
-		Short: "Mend volumes: make the index anew, cut a torn tail",
-		Long: `Checks volumes and mends those that have problems, as far as that loses nothing.
-Of volumes of SeaweedFS it makes .idx anew from .dat, finishes a compaction that
-was decided, and cuts off an end that is no whole record. What it replaces or cuts
-it keeps in files beside, and prints their names; remove them when all is well.
-Records whose bytes are damaged stay as they are; damaged shards are computed from the
-others, if enough of them are in the directory. A good volume is not touched.
+		Short: "Repair volumes: rebuild the index, cut off an incomplete last record",
+		Long: `Check volumes, and repair what can be repaired without losing data. A volume without
+problems is not changed.
 
-Copies of a weedd cluster need no fixing: their daemon mends the index and the end
-of the file when it starts, and has a damaged copy replaced from another one. Of
-those, fix only takes wrong rows out of the index.
+For SeaweedFS's volumes, fix rebuilds the .idx from the .dat, finishes a compaction that
+was already committed, and cuts off an incomplete record at the end. It saves whatever it
+replaces or cuts in files next to the volume, and prints their names. Remove these files
+once all is well.
 
-No weedd may run on the directory, and no SeaweedFS, which fix cannot see.
+Damaged records stay as they are. Damaged shards are rebuilt from the other shards, if
+the directory has enough of them.
 
-Exit codes: 0 all is good now, 1 problems are left, 2 it could not be done.`,
+Copies of a weedd cluster do not need this command. Their daemon repairs the index and
+the end of the file when it starts, and the cluster replaces a damaged copy from another
+one. For these copies, fix only removes wrong rows from the index.
+
+Stop any weedd or SeaweedFS that uses the directory first. fix cannot detect a running
+SeaweedFS.
+
+Exit codes: 0 if no problems remain, 1 if some do, 2 if the command could not run.`,
 		Example: `  weedd volume fix /mnt/old/seaweed --all --dry-run
   weedd volume fix /mnt/old/seaweed --volume 7`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.directory = args[0]
 			if opt.all == (opt.only != 0) {
-				return cannot(errors.New("say which: --volume N or --all"))
+				return cannot(errors.New("specify either --volume N or --all"))
 			}
 			return fixVolumes(cmd.Context(), opt, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	f := cmd.Flags()
-	f.Var(&opt.only, "volume", "mend this volume")
-	f.BoolVar(&opt.all, "all", false, "mend all volumes of the directory")
-	f.BoolVar(&opt.dry, "dry-run", false, "only say what would be done")
-	f.BoolVar(&opt.asJSON, "json", false, "print in JSON")
+	f.Var(&opt.only, "volume", "repair this volume")
+	f.BoolVar(&opt.all, "all", false, "repair all volumes in the directory")
+	f.BoolVar(&opt.dry, "dry-run", false, "only show what would be done")
+	f.BoolVar(&opt.asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
@@ -191,11 +196,11 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 	if err != nil {
 		return cannot(err)
 	}
-	bar := newProgress(errOut, "mending", sizeOf(found), true)
+	bar := newProgress(errOut, "repairing", sizeOf(found), true)
 	defer bar.done()
 	results, left := []store.FixResult{}, 0
 	for _, f := range found {
-		bar.describe(fmt.Sprintf("mending volume %d", f.ID))
+		bar.describe(fmt.Sprintf("repairing volume %d", f.ID))
 		r, err := store.Fix(ctx, vfs.OS{}, f, opt.dry, bar.add)
 		if err != nil {
 			return cannot(err)
@@ -215,7 +220,7 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 		return cannot(err)
 	}
 	if left > 0 {
-		return &toolError{exitProblems, fmt.Errorf("%s of %d %s problems that fix does not mend", plural(left, "volume"), len(results), verb(left, "has", "have"))}
+		return &toolError{exitProblems, fmt.Errorf("%s of %d %s problems that fix cannot repair", plural(left, "volume"), len(results), verb(left, "has", "have"))}
 	}
 	return nil
 }
@@ -223,12 +228,12 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 func printFixes(out io.Writer, results []store.FixResult, dry bool) error {
 	var b strings.Builder
 	for _, r := range results {
-		state := "mended"
+		state := "repaired"
 		switch {
 		case r.Good:
 			state = "good, not touched"
 		case dry && len(r.Done) > 0:
-			state = "would be mended"
+			state = "would be repaired"
 		case len(r.Done) == 0:
 			state = "not touched"
 		}
@@ -244,7 +249,7 @@ func printFixes(out io.Writer, results []store.FixResult, dry bool) error {
 			printFindings(&b, r.Left)
 		}
 		if r.Ours && !r.Good {
-			b.WriteString("  this is a copy of a weedd cluster: start its daemon, and the cluster mends it or replaces it from another copy\n")
+			b.WriteString("  this is a copy of a weedd cluster: start its daemon, and the cluster repairs it or replaces it from another copy\n")
 		}
 	}
 	_, err := io.WriteString(out, b.String())

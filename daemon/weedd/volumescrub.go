@@ -112,7 +112,7 @@ func scrubText(list []server.ScrubReport) string {
 		state := "good"
 		switch {
 		case r.Err != "":
-			state = "not read to the end: " + r.Err
+			state = "scrub incomplete: " + r.Err
 		case r.Bad > r.Repaired:
 			state = "bad"
 		case r.Bad > 0:

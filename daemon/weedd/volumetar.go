@@ -31,14 +31,16 @@ func newVolumeExportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export DIR --volume N",
 		Short: "Write the files of a volume to a tar file",
-		Long: `Writes the files of a volume to a tar file. A file is named by its file id and its
-stored name, with .gz behind it if it was stored packed, and has its time of last
-modification. PAX records keep all else, so that "weedd volume import" makes the
-same volume of it. Files that have expired are left out, and so are, with a
-message, those that are damaged, or of which too few shards are in the directory. What
-the index lacks is found in the data.
+		Long: `Write the files of a volume to a tar file. Each file is named after its file id and its
+stored name, plus .gz if it was stored compressed, and keeps its modification time. All
+other metadata goes into PAX records, so "weedd volume import" can recreate the volume.
 
-Exit codes: 0 done, 1 done, but the volume has problems, 2 it could not be done.`,
+Expired files are left out. Damaged files, and files with too few shards in the
+directory, are left out and reported. Files that are missing from the index are found
+by scanning the data.
+
+Exit codes: 0 on success, 1 if the export finished but the volume has problems, 2 if
+the export failed.`,
 		Example: `  weedd volume export data/volumes --volume 7
   weedd volume export data/volumes --volume 7 --out - | tar tvf -
   weedd volume export /mnt/disk1 --volume 7 --newer-than 24h --out new.tar
@@ -48,11 +50,11 @@ Exit codes: 0 done, 1 done, but the volume has problems, 2 it could not be done.
 		},
 	}
 	f := cmd.Flags()
-	f.Var(&opt.only, "volume", "the volume (needed)")
-	f.StringVarP(&opt.out, "out", "o", "", "tar file, which must not be there yet, or - for standard output (default: volume name + .tar)")
-	f.StringVar(&opt.newer, "newer-than", "", "only files stored after this time, or within this long: 2026-01-31T12:00:00Z or 24h")
-	f.BoolVar(&opt.deleted, "deleted", false, "also files that were deleted and are still in the volume")
-	f.BoolVar(&opt.asJSON, "json", false, "print a summary in JSON (to standard error with --out -)")
+	f.Var(&opt.only, "volume", "number of the volume (required)")
+	f.StringVarP(&opt.out, "out", "o", "", "tar file to create (must not exist), or - for standard output (default: volume name + .tar)")
+	f.StringVar(&opt.newer, "newer-than", "", "export only files stored after this time (2026-01-31T12:00:00Z) or within this duration (24h)")
+	f.BoolVar(&opt.deleted, "deleted", false, "include deleted files that are still in the volume")
+	f.BoolVar(&opt.asJSON, "json", false, "print a summary as JSON (to standard error with --out -)")
 	return cmd
 }
 
@@ -66,7 +68,7 @@ func parseSince(s string, now time.Time) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil {
-		return t, fmt.Errorf("--newer-than %q is neither a time, as 2026-01-31T12:00:00Z, nor a duration, as 24h", s)
+		return t, fmt.Errorf("--newer-than %q is neither a time (such as 2026-01-31T12:00:00Z) nor a duration (such as 24h)", s)
 	}
 	return t, nil
 }
@@ -83,7 +85,7 @@ type exportReport struct {
 func export(ctx context.Context, opt exportOptions, dir string, stdout, stderr io.Writer) error {
 	since, err := parseSince(opt.newer, time.Now())
 	if err == nil && opt.only == 0 {
-		err = errors.New("say which volume: --volume N")
+		err = errors.New("specify the volume with --volume N")
 	}
 	if err != nil {
 		return cannot(err)
@@ -96,7 +98,7 @@ func export(ctx context.Context, opt exportOptions, dir string, stdout, stderr i
 		opt.out = strings.TrimSuffix(filepath.Base(f.Path()), filepath.Ext(f.Path())) + ".tar"
 	}
 	if opt.out == "-" && isTerminal(stdout) {
-		return cannot(errors.New("a tar file is nothing for a terminal; send it to a file or a program"))
+		return cannot(errors.New("refusing to write a tar file to a terminal; redirect it to a file or a pipe"))
 	}
 	bar := newProgress(stderr, "exporting", 2*sizeOf([]store.Found{f}), true)
 	defer bar.done()
@@ -134,7 +136,7 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 		return cannot(err)
 	}
 	if n := len(r.Problems); n > 0 {
-		return &toolError{exitProblems, fmt.Errorf("the volume has %s; what is damaged was left out", plural(n, "problem"))}
+		return &toolError{exitProblems, fmt.Errorf("the volume has %s; any damaged files were left out", plural(n, "problem"))}
 	}
 	return nil
 }
@@ -146,7 +148,7 @@ func writeWhole(name string, stdout io.Writer, write func(io.Writer) error) erro
 		return write(bare(stdout))
 	}
 	if _, err := os.Lstat(name); err == nil {
-		return fmt.Errorf("%s is there already", name)
+		return fmt.Errorf("%s already exists", name)
 	}
 	return saveWhole(name, false, func(f *os.File) error { return write(f) })
 }
@@ -161,17 +163,17 @@ func newVolumeImportCommand() *cobra.Command {
 	var opt importOptions
 	cmd := &cobra.Command{
 		Use:   "import DIR --volume N FILE.tar",
-		Short: "Make a new volume of a tar file",
-		Long: `Makes a new volume, in the format of SeaweedFS, of a tar file. Files that
-"weedd volume export" wrote keep their keys, cookies, names, types and times; if
-the volume has another number than before, only the number in their ids differs.
-Other files are given keys from 1 on and random cookies; what they were given is
-printed. A volume that is there is not touched.
+		Short: "Create a volume from a tar file",
+		Long: `Create a volume in SeaweedFS's format from a tar file. FILE.tar may be - for standard
+input. An existing volume is never changed.
 
-A weedd that is started on the directory serves the volume for reads. FILE.tar may
-be - for standard input.
+Files written by "weedd volume export" keep their keys, cookies, names, types and times.
+If the volume gets a new number, only that part of their ids changes. Other files get
+keys starting at 1 and random cookies, and their new ids are printed.
 
-Exit codes: 0 done, 2 it could not be done; nothing is left behind then.`,
+A weedd that is started on the directory serves reads from the volume.
+
+Exit codes: 0 on success, 2 on failure (no files are left behind).`,
 		Example: `  weedd volume import data/volumes --volume 7 7.tar
   weedd volume import /mnt/disk1 --volume 12 --collection pics --replication 001 photos.tar
   tar cf - photos | weedd volume import data/volumes --volume 12 --json - > ids.json`,
@@ -184,18 +186,18 @@ Exit codes: 0 done, 2 it could not be done; nothing is left behind then.`,
 		},
 	}
 	f := cmd.Flags()
-	f.Var(&opt.only, "volume", "number of the new volume (needed)")
-	f.StringVarP(&opt.collection, "collection", "c", "", "its collection (default: that of the exported volume)")
-	f.StringVarP(&opt.replication, "replication", "r", "", "its replication, as 001 (default: that of the exported volume, else 000)")
-	f.StringVar(&opt.ttl, "ttl", "", "its time to live, as 3d (default: that of the exported volume, else none)")
-	f.BoolVar(&opt.asJSON, "json", false, "print all files with their ids in JSON")
+	f.Var(&opt.only, "volume", "number of the new volume (required)")
+	f.StringVarP(&opt.collection, "collection", "c", "", "collection of the new volume (default: as exported)")
+	f.StringVarP(&opt.replication, "replication", "r", "", "replication of the new volume, such as 001 (default: as exported, else 000)")
+	f.StringVar(&opt.ttl, "ttl", "", "time to live of the new volume, such as 3d (default: as exported, else none)")
+	f.BoolVar(&opt.asJSON, "json", false, "print all files with their ids as JSON")
 	return cmd
 }
 
 // read checks and converts the flags.
 func (opt importOptions) read(cmd *cobra.Command) (o archive.ImportOptions, err error) {
 	if opt.only == 0 {
-		return o, errors.New("say which number the new volume is to have: --volume N")
+		return o, errors.New("specify the number of the new volume with --volume N")
 	}
 	if cmd.Flags().Changed("collection") {
 		o.Collection = &opt.collection
@@ -269,6 +271,6 @@ func (r importReport) print(asJSON bool, stdout, stderr io.Writer) error {
 	if _, err := io.WriteString(stdout, b.String()); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(stderr, "made volume %d of %s: %s\n", r.Volume, plural(len(r.Files), "file"), r.Path)
+	_, err := fmt.Fprintf(stderr, "created volume %d with %s: %s\n", r.Volume, plural(len(r.Files), "file"), r.Path)
 	return err
 }

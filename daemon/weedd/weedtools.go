@@ -81,8 +81,8 @@ type toolFlags struct {
 	refused     []string
 }
 
-// not defines a flag that weedd does not support. Any value other than is makes the
-// command fail with the sentence instead, which says what to use.
+// not defines a flag that weedd does not support. The argument is holds the only accepted
+// value. Any other value fails the command with the message in instead.
 func (f *toolFlags) not(name, is, instead string) {
 	f.Var(&refusal{f, name, is, instead}, name, instead)
 }
@@ -90,7 +90,7 @@ func (f *toolFlags) not(name, is, instead string) {
 // idle defines flags that have no effect.
 func (f *toolFlags) idle(why string, names ...string) {
 	for _, name := range names {
-		f.Bool(name, false, "without effect: "+why)
+		f.Bool(name, false, "no effect: "+why)
 	}
 }
 
@@ -123,17 +123,17 @@ func init() { // avoids an initialisation cycle, because some commands run other
 }
 
 const (
-	above   = "SeaweedFS's own program does that on weedd; start it from where it is, and name any master, as in `/opt/seaweedfs/weed filer -master=HOST:9333`"
-	noQueue = "there are no message queues here"
+	above   = "use SeaweedFS's own program, which works with weedd; run it by its full path and point it at any master, as in `/opt/seaweedfs/weed filer -master=HOST:9333`"
+	noQueue = "weedd has no message queues"
 )
 
 // weedInstead says what to use in place of all other commands.
 var weedInstead = map[string]string{
-	"admin":                  "`weedd status` and the page at the port of any master show the cluster; SeaweedFS's own program, started from where it is, does so, too",
-	"autocomplete":           "`weedd completion bash` prints what the shell needs, and so for zsh and fish",
+	"admin":                  "use `weedd status` or the web page on any master's port; SeaweedFS's own program, run by its full path, works too",
+	"autocomplete":           "`weedd completion bash` prints a completion script; zsh and fish are supported too",
 	"autocomplete.uninstall": "remove the file that `weedd completion` was written to",
-	"backup":                 "`weedd volume export DIR --volume N`, on a host that has a copy, writes a volume to a tar file; a daemon may run meanwhile. SeaweedFS's own program, started from where it is, backs volumes up, too",
-	"compact":                "volumes are compacted by themselves; `curl http://MASTER:9333/vol/vacuum` has it done now",
+	"backup":                 "on a host that has a copy, `weedd volume export DIR --volume N` writes the volume to a tar file, even while the daemon runs; SeaweedFS's own program, run by its full path, works too",
+	"compact":                "volumes are compacted automatically; to compact them now, run `curl http://MASTER:9333/vol/vacuum`",
 	"filer":                  above,
 	"filer.backup":           above,
 	"filer.cat":              above,
@@ -148,17 +148,17 @@ var weedInstead = map[string]string{
 	"filer.sync.verify":      above,
 	"fuse":                   above,
 	"iam":                    above,
-	"master.follower":        "every master answers lookups by itself; start one more with `weed master -peers=MASTER:9333`",
-	"mini":                   "`weed server -dir=DIR` starts a master and a volume server; the other services of mini are not there",
+	"master.follower":        "every master answers lookups; start another master with `weed master -peers=MASTER:9333`",
+	"mini":                   "`weed server -dir=DIR` starts a master and a volume server; weedd does not include mini's other services",
 	"mount":                  above,
 	"mq.agent":               noQueue,
 	"mq.broker":              noQueue,
 	"mq.kafka.gateway":       noQueue,
 	"s3":                     above,
-	"scaffold":               "`weedd config default` prints the one file that there is, with every key explained",
+	"scaffold":               "`weedd config default` prints weedd's only configuration file, with every key explained",
 	"sftp":                   above,
 	"shell":                  above,
-	"update":                 "install a newer package, or put a newer weedd in place of this one, and restart one host after another",
+	"update":                 "install a newer package, or replace this program with a newer one, and restart the hosts one at a time",
 	"webdav":                 above,
 	"worker":                 "the cluster maintains itself, without workers",
 }
@@ -198,17 +198,17 @@ type weedStored struct {
 func weedUpload(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "[-flag=value ...] FILE...\n       weed upload -dir=DIR [-include=*.pdf]"
 	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
-	dir := f.String("dir", "", "store all files below this `directory`; each has a line")
-	include := f.String("include", "", "with -dir, only files whose names match, as in *.pdf")
+	dir := f.String("dir", "", "store all files below this `directory`, and print a line for each")
+	include := f.String("include", "", "with -dir, store only files whose names match, such as *.pdf")
 	var spec client.Spec
-	f.StringVar(&spec.Replication, "replication", "", "copies, as 001 (default: the cluster's)")
-	f.StringVar(&spec.Collection, "collection", "", "collection of volumes to store in")
-	f.StringVar(&spec.DataCenter, "dataCenter", "", "where a copy is to be")
-	f.StringVar(&spec.Disk, "disk", "", "kind of disk")
-	f.StringVar(&spec.TTL, "ttl", "", "when files expire, as 12h or 3d")
-	f.IntVar(&spec.MaxMB, "maxMB", 0, "size in MiB of the chunks of larger files (default: the cluster's)")
-	f.idle("masters pass files on", "usePublicUrl")
-	f.idle("errors say all there is to say", "debug")
+	f.StringVar(&spec.Replication, "replication", "", "replication of the files, such as 001 (default: the cluster's)")
+	f.StringVar(&spec.Collection, "collection", "", "collection to store the files in")
+	f.StringVar(&spec.DataCenter, "dataCenter", "", "data center that must have a copy")
+	f.StringVar(&spec.Disk, "disk", "", "disk type")
+	f.StringVar(&spec.TTL, "ttl", "", "time until the files expire, such as 12h or 3d")
+	f.IntVar(&spec.MaxMB, "maxMB", 0, "split larger files into chunks of this many MiB (default: the cluster's)")
+	f.idle("uploads go through a master", "usePublicUrl")
+	f.idle("error messages already include all details", "debug")
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 && *dir == "" {
 			return &toolError{exitUsage, errors.New("name files, or a directory with -dir")}
@@ -276,8 +276,8 @@ func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files [
 func weedDownload(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "[-flag=value ...] ID..."
 	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
-	f.StringVar(master, "server", "localhost:9333", "the same as -master")
-	dir := f.String("dir", ".", "`directory` for the files, which have the names that they were stored with")
+	f.StringVar(master, "server", "localhost:9333", "same as -master")
+	dir := f.String("dir", ".", "`directory` to save the files in, under their stored names")
 	return func(ctx context.Context, args []string) error {
 		if info, err := os.Stat(home(*dir)); err != nil || !info.IsDir() {
 			return &toolError{exitUsage, fmt.Errorf("-dir: %s is not a directory", *dir)}
@@ -314,16 +314,16 @@ func weedVersion(f *toolFlags) func(context.Context, []string) error {
 
 func weedFix(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "[-volumeId=N] [-collection=NAME] DIR|FILE.dat..."
-	id := f.Uint("volumeId", 0, "only this volume")
-	collection := f.String("collection", "", "only volumes of this collection")
-	f.idle("one volume that cannot be mended does not keep the others from it", "ignoreError")
-	f.not("includeDeleted", "true", "what was deleted stays in the index, so that it stays deleted")
-	f.not("remoteFile", "false", "volumes are in directories only")
+	id := f.Uint("volumeId", 0, "repair only this volume")
+	collection := f.String("collection", "", "repair only volumes of this collection")
+	f.idle("an error in one volume never stops the repair of the others", "ignoreError")
+	f.not("includeDeleted", "true", "deletions are always kept in the index, so that the files stay deleted")
+	f.not("remoteFile", "false", "weedd supports only volumes in local directories")
 	for _, name := range []string{"ecx", "ecUnsafeIgnoreSidecar"} {
-		f.not(name, "false", "there is no erasure coding here")
+		f.not(name, "false", "weedd's fix has no options for erasure-coded volumes")
 	}
 	for _, name := range []string{"ecDataShards", "ecParityShards"} {
-		f.not(name, "0", "there is no erasure coding here")
+		f.not(name, "0", "weedd's fix has no options for erasure-coded volumes")
 	}
 	return func(_ context.Context, args []string) error {
 		if len(args) == 0 {
@@ -358,16 +358,16 @@ func weedExport(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "-dir=DIR -volumeId=N -o=FILE.tar"
 	const command = "`weedd volume export DIR --volume N`"
 	dir := f.String("dir", ".", "`directory` with the volume")
-	id := f.Uint("volumeId", 0, "the volume")
-	f.String("collection", "", "without effect: no two volumes have one number")
+	id := f.Uint("volumeId", 0, "number of the volume")
+	f.String("collection", "", "no effect: volume numbers are unique")
 	to := f.String("o", "", "tar `file`, or - for standard output; files in it are named by id and name")
 	f.not("fileNameFormat", "", command+" names files by id and name")
-	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z goes by when files were stored")
-	f.not("deleted", "false", command+" --deleted writes those, too")
-	f.not("limit", "0", command+" --out - | tar t | head shows the first")
+	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z selects files by the time they were stored")
+	f.not("deleted", "false", command+" --deleted includes deleted files")
+	f.not("limit", "0", command+" --out - | tar t | head lists the first files")
 	return func(context.Context, []string) error {
 		if *id == 0 || *to == "" {
-			return &toolError{exitUsage, errors.New("say which volume and where to, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv lists the files")}
+			return &toolError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv lists the files")}
 		}
 		return exitWith(execute([]string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", home(*to), "--", home(*dir)}, bare(f.out), bare(f.errOut)))
 	}
@@ -377,21 +377,21 @@ func weedBenchmark(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "[-flag=value ...]"
 	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
 	opt := benchOptions{size: 1 << 10, seed: 1, keep: true}
-	f.IntVar(&opt.concurrency, "c", 16, "requests at a time")
-	f.IntVar(&opt.count, "n", 1<<20, "files to write")
-	f.Var(&opt.size, "size", "bytes in a file")
-	f.StringVar(&opt.spec.Collection, "collection", "benchmark", "collection of volumes to store in")
-	f.StringVar(&opt.spec.Replication, "replication", "000", "copies, as 001")
-	f.StringVar(&opt.spec.Disk, "disk", "", "kind of disk")
-	f.BoolVar(&opt.writeOnly, "writeOnly", false, "read nothing")
-	f.idle("the cluster's own setting, volume.sync, says when files are safe", "fsync")
-	f.idle("errors say all there is to say", "debug")
-	f.not("readOnly", "false", "files are read by the run that wrote them: `weedd bench --reads N`")
-	f.not("list", "", "no list of ids is kept: `weedd put --json` and `weedd upload` keep one")
+	f.IntVar(&opt.concurrency, "c", 16, "number of parallel requests")
+	f.IntVar(&opt.count, "n", 1<<20, "number of files to write")
+	f.Var(&opt.size, "size", "size of each file")
+	f.StringVar(&opt.spec.Collection, "collection", "benchmark", "collection to store the files in")
+	f.StringVar(&opt.spec.Replication, "replication", "000", "replication of the files, such as 001")
+	f.StringVar(&opt.spec.Disk, "disk", "", "disk type")
+	f.BoolVar(&opt.writeOnly, "writeOnly", false, "skip the read phase")
+	f.idle("the cluster's volume.sync setting decides when files are synced", "fsync")
+	f.idle("error messages already include all details", "debug")
+	f.not("readOnly", "false", "a run reads only the files that it wrote; see `weedd bench --reads N`")
+	f.not("list", "", "the benchmark keeps no list of ids; `weedd put --json` and `weedd upload` do")
 	f.not("readSequentially", "false", "`weedd bench` reads in random order")
-	f.not("deletePercent", "0", "`weedd bench` deletes all files in the end, and measures it")
-	f.not("cpuprofile", "", "profiles are not there")
-	f.not("maxCpu", "0", "`GOMAXPROCS=2 weedd bench` does it")
+	f.not("deletePercent", "0", "`weedd bench` deletes all files at the end, and measures the deletes")
+	f.not("cpuprofile", "", "weedd does not write profiles")
+	f.not("maxCpu", "0", "set GOMAXPROCS instead, as in `GOMAXPROCS=2 weedd bench`")
 	return func(ctx context.Context, _ []string) error {
 		opt.masters = weedMasters(*master)
 		phases, err := measure(ctx, &opt, f.errOut)
@@ -404,7 +404,7 @@ func weedBenchmark(f *toolFlags) func(context.Context, []string) error {
 				fmt.Fprintf(f.errOut, "%s: %s\n", p.Name, e)
 			}
 		}
-		fmt.Fprintf(f.errOut, "The files stay; to delete all of the collection: curl 'http://%s/col/delete?collection=%s'\n", opt.masters[0], opt.spec.Collection)
+		fmt.Fprintf(f.errOut, "The files stay in the cluster. To delete the whole collection: curl 'http://%s/col/delete?collection=%s'\n", opt.masters[0], opt.spec.Collection)
 		return outcome(ctx, phases)
 	}
 }

@@ -80,7 +80,7 @@ func TestWeedToolsRefuseByNameWhatTheyCannotDo(t *testing.T) {
 		"upload":                                 "name files, or a directory with -dir",
 		"upload -filer=x f":                      "not defined: -filer",
 		"download -dir=/nowhere 3,01637037d6":    "-dir: /nowhere is not a directory",
-		"fix -ecx /d":                            "-ecx: there is no erasure coding here",
+		"fix -ecx /d":                            "-ecx: weedd's fix has no options for erasure-coded volumes",
 		"fix":                                    "name a directory",
 		"export -dir=/d -volumeId=7":             "-o=7.tar",
 		"export -newer=2026-01-01T00:00:00 -o=x": "--newer-than",
@@ -116,7 +116,7 @@ func TestWeedFixAndExportWorkOnADirectory(t *testing.T) {
 	}{
 		{"fix -volumeId=41 DIR", exitCannot, "there is no such volume"},
 		{"fix -collection=pics DIR", exitCannot, "there is no such volume"},
-		{"fix DIR/40.dat", exitOK, "volume 40: mended"},
+		{"fix DIR/40.dat", exitOK, "volume 40: repaired"},
 		{"fix -ignoreError -volumeId=40 DIR", exitOK, "volume 40: good"},
 		{"export -dir=DIR -volumeId=40 -o DIR/40.tar", exitOK, "to DIR/40.tar"},
 	} {
