@@ -84,7 +84,8 @@ type toolFlags struct {
 // not defines a flag that weedd does not support. The argument is holds the only accepted
 // value. Any other value fails the command with the message in instead.
 func (f *toolFlags) not(name, is, instead string) {
-	f.Var(&refusal{f, name, is, instead}, name, instead)
+	usage := strings.ReplaceAll(instead, "`", `"`) // package flag takes text in backquotes for the name of the value
+	f.Var(&refusal{f, name, is, instead}, name, "not supported: "+usage)
 }
 
 // idle defines flags that have no effect.
@@ -356,18 +357,18 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 
 func weedExport(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "-dir=DIR -volumeId=N -o=FILE.tar"
-	const command = "`weedd volume export DIR --volume N`"
+	const command = "`weedd volume export DIR --volume N" // each use adds flags and the closing quote
 	dir := f.String("dir", ".", "`directory` with the volume")
 	id := f.Uint("volumeId", 0, "number of the volume")
 	f.String("collection", "", "no effect: volume numbers are unique")
 	to := f.String("o", "", "tar `file`, or - for standard output; files in it are named by id and name")
-	f.not("fileNameFormat", "", command+" names files by id and name")
-	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z selects files by the time they were stored")
-	f.not("deleted", "false", command+" --deleted includes deleted files")
-	f.not("limit", "0", command+" --out - | tar t | head lists the first files")
+	f.not("fileNameFormat", "", command+"` names files by id and name")
+	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z` selects files by the time they were stored")
+	f.not("deleted", "false", command+" --deleted` includes deleted files")
+	f.not("limit", "0", command+" --out - | tar t | head` lists the first files")
 	return func(context.Context, []string) error {
 		if *id == 0 || *to == "" {
-			return &toolError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv lists the files")}
+			return &toolError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv` lists the files")}
 		}
 		return exitWith(execute([]string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", home(*to), "--", home(*dir)}, bare(f.out), bare(f.errOut)))
 	}

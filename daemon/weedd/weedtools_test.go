@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -36,6 +37,8 @@ func TestEveryCommandOfSeaweedFSIsDoneOrSaysWhatIsInstead(t *testing.T) {
 			t.Errorf("%s is not known", name)
 		case done && (code != exitOK || !strings.HasPrefix(out, "Usage: weed "+name)):
 			t.Errorf("%s -h: exit code %d, %s%s", name, code, out, said)
+		case done && strings.Contains(out, "`"), done && regexp.MustCompile(`(?m)^  -\S+ .*weedd`).MatchString(out):
+			t.Errorf("weed %s -h shows a command as the value of a flag:\n%s", name, out)
 		case !done && (code != exitUsage || strings.Count(said, "\n") != 1 || !strings.HasPrefix(said, "weed "+name+": ")):
 			t.Errorf("%s: exit code %d, %s%s", name, code, out, said)
 		}
