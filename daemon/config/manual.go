@@ -17,22 +17,22 @@ weedd.toml \- configuration of weedd
 .SH SYNOPSIS
 .I ` + roff(DefaultPath) + `
 .SH DESCRIPTION
-A file in TOML gives a node its roles and settings.
+This TOML file sets a node's roles and settings.
 .BR weedd\-run (1)
-reads the one that
-.B \-\-config
-names, else the one in
+reads the file named by
+.BR \-\-config ,
+or else by
 .RB $ ` + PathVariable + `,
-else the one above. Anything that is not understood is refused:
+or else the path above. Unknown keys and invalid values are errors.
 .B weedd config check
-says what is wrong, all at once,
+reports all errors in one run,
 .B weedd config show
-prints what is in force and where it comes from, and
+prints the values in effect and where each comes from, and
 .B weedd config default
-prints a first file.
+prints a file to start from.
 .PP
-Sizes and durations have units, as in "512MiB", "30 GB", "10s", "1h30m" and "7 days"; GB, or G, is a
-power of 1000, GiB one of 1024. Paths are taken as they stand: neither ~ nor $HOME is expanded.
+Sizes and durations have units, as in "512MiB", "30 GB", "10s", "1h30m" and "7 days". GB and G are
+powers of 1000; GiB is a power of 1024. Paths are used literally: neither ~ nor $HOME is expanded.
 .PP
 Keys marked (live) change without a restart: edit the file, then
 .BR "systemctl reload weedd" ,
@@ -40,7 +40,7 @@ or send SIGHUP to the process.
 `)
 	for _, sec := range sections {
 		if sec.name == "" {
-			b.WriteString(".SH KEYS AT THE TOP\n")
+			b.WriteString(".SH TOP\\-LEVEL KEYS\n")
 		} else {
 			fmt.Fprintf(&b, ".SH [%s]\n%s\n", roff(sec.name), roff(sec.doc))
 		}
@@ -51,20 +51,20 @@ or send SIGHUP to the process.
 		}
 	}
 	b.WriteString(`.SH ENVIRONMENT
-Every key can be overridden by a variable that is named after section and key, such as
+Every key can be overridden by a variable named after its section and key, such as
 .B ` + envPrefix + `MASTER_HTTP
 for
 .B http
-in [master]. Lists are separated by commas there, and a disk is path:type:max:index.
+in [master]. In variables, list items are separated by commas, and a disk is written as path:type:max:index.
 .TP
 .B CREDENTIALS_DIRECTORY
-Set by systemd. Files cluster.key, jwt-write.key and jwt-read.key in it are used in place of
+Set by systemd. The files cluster.key, jwt-write.key and jwt-read.key in this directory are used instead of
 .BR cluster_key ,
 and of
 .BR write_key " and " read_key
 in [access].
 .SH EXAMPLE
-A node with both roles, one of three:
+One of three nodes that have both roles:
 .PP
 .EX
 roles = ["master", "volume"]

@@ -57,11 +57,11 @@ func WriteDefault(w io.Writer) error {
 	var b bytes.Buffer
 	b.WriteString(`# Configuration of weedd, read by: weedd run --config FILE
 #
-# A line that begins with # and a name shows a default; remove the # to change it.
-# Every key can be overridden by a variable, such as WEEDD_MASTER_HTTP for http
-# below [master]; lists are separated by commas there. "weedd config check" tells
-# what is wrong with a file, "weedd config show" what is in force. Keys marked
-# (live) change without a restart: edit, then send SIGHUP.
+# A commented-out key shows its default or an example; remove the # to set it.
+# An environment variable overrides any key: WEEDD_MASTER_HTTP sets http in
+# [master]. In variables, separate list items with commas. "weedd config check"
+# reports the errors in a file, and "weedd config show" prints the values in effect.
+# Keys marked (live) change without a restart: edit the file, then send SIGHUP.
 `)
 	for _, sec := range sections {
 		if sec.name != "" {
