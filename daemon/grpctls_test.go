@@ -118,7 +118,7 @@ func TestClientsShowCertificates(t *testing.T) {
 		})
 	}
 	writePEM(t, trust.files.CA, "CERTIFICATE", other.cert.Raw)
-	if _, _, err := trust.read(); err == nil || !strings.Contains(err.Error(), "by the authority in grpc.ca") {
+	if _, _, err := trust.read(); err == nil || !strings.Contains(err.Error(), "checked against grpc.ca") {
 		t.Errorf("a certificate of another authority: %v", err)
 	}
 }

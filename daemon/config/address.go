@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-var errPortZero = errors.New("would be any free port, and nobody could find the node; write a number from 1 to 65535")
+var errPortZero = errors.New("would pick a random port, where nobody could find the node; write a number from 1 to 65535")
 
 func parsePort(s string) (int, error) {
 	n, err := parseInt(s)
 	switch {
 	case err != nil || n < 0 || n > maxPort:
-		return 0, errors.New("is no port; ports are numbers from 1 to 65535")
+		return 0, errors.New("is not a port; ports are numbers from 1 to 65535")
 	case n == 0:
 		return 0, errPortZero
 	}
@@ -28,14 +28,14 @@ func parseListen(s string) (Listen, error) {
 	if strings.Contains(s, ":") {
 		var err error
 		if host, port, err = net.SplitHostPort(s); err != nil {
-			return Listen{}, errors.New(`is no port; write a port such as 9333, or "address:port"`)
+			return Listen{}, errors.New(`is not a port; write a port such as 9333, or "address:port"`)
 		}
 	}
 	if host == "*" {
 		host = ""
 	}
 	if host != "" && !isHostName(host) {
-		return Listen{}, fmt.Errorf("has no address before the port; write the one to bind, or only the port")
+		return Listen{}, fmt.Errorf("has an invalid address before the port; write the address to bind, or only the port")
 	}
 	n, err := parsePort(port)
 	return Listen{Host: host, Port: n}, err
@@ -51,7 +51,7 @@ func splitJoin(s string) (host string, port int, err error) {
 	if isURL(s) {
 		_, rest, _ := strings.Cut(strings.TrimRight(s, "/"), "://")
 		if host, port, err = splitJoin(rest); err != nil || port == 0 {
-			return "", 0, fmt.Errorf("%q is no address of a master; write it with its port, as in http://192.168.100.117:%d", clip(s), DefaultMasterPort)
+			return "", 0, fmt.Errorf("%q is not a valid URL of a master; write it with its port, as in http://192.168.100.117:%d", clip(s), DefaultMasterPort)
 		}
 		return host, port, nil
 	}
@@ -62,7 +62,7 @@ func splitJoin(s string) (host string, port int, err error) {
 	if strings.Contains(s, ":") {
 		var text string
 		if host, text, err = net.SplitHostPort(s); err != nil || strings.Contains(s, "/") {
-			return "", 0, fmt.Errorf("%q is no address; write host or host:port", clip(s))
+			return "", 0, fmt.Errorf("%q is not an address; write host or host:port", clip(s))
 		}
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
@@ -74,7 +74,7 @@ func splitJoin(s string) (host string, port int, err error) {
 	case badIPv4(host):
 		return "", 0, fmt.Errorf("%q %w", clip(s), errNotIPv4)
 	case !isHostName(host):
-		return "", 0, fmt.Errorf("%q is no address; write host or host:port", clip(s))
+		return "", 0, fmt.Errorf("%q is not an address; write host or host:port", clip(s))
 	}
 	return host, port, nil
 }
@@ -87,7 +87,7 @@ func badIPv4(s string) bool {
 }
 
 // errNotIPv4 follows a text that looks like an IPv4 address and is none.
-var errNotIPv4 = errors.New("is no address; those of IPv4 have four numbers from 0 to 255, without zeros before them")
+var errNotIPv4 = errors.New("is not an address; an IPv4 address has four numbers from 0 to 255, without leading zeros")
 
 // isHostName reports whether s looks like a host name or an address.
 func isHostName(s string) bool {

@@ -26,7 +26,7 @@ type Config struct {
 	Data       string       `mapstructure:"data"`        // directory for node id, members, raft; locked by the process
 	Address    string       `mapstructure:"address"`     // IP by which other nodes reach this one; Load finds it if the file does not give it
 	Roles      cluster.Role `mapstructure:"roles"`       // at least one
-	DataCenter string       `mapstructure:"data_center"` // where the node stands, for placement
+	DataCenter string       `mapstructure:"data_center"` // the node's location, for placement
 	Rack       string       `mapstructure:"rack"`        // within the data center
 	ClusterKey string       `mapstructure:"cluster_key"` // file with the cluster's secret; "" for none
 	Insecure   bool         `mapstructure:"insecure"`    // allows an address other than loopback without a cluster key
@@ -83,14 +83,14 @@ type GRPCTLS struct {
 	CA    string   `mapstructure:"ca"`
 	Cert  string   `mapstructure:"cert"`
 	Key   string   `mapstructure:"key"`
-	Names []string `mapstructure:"names"` // accepted common names of client certificates, ".example.org" for all that end so; none accepts all
+	Names []string `mapstructure:"names"` // accepted common names of client certificates, ".example.org" for all with that suffix; none accepts all
 }
 
 // Access says who may use the public ports.
 type Access struct {
 	WriteKey  string        `mapstructure:"write_key"`  // file with the key for write tokens; "" requires no tokens
 	ReadKey   string        `mapstructure:"read_key"`   // file with the key for read tokens; "" requires no tokens
-	WriteLife time.Duration `mapstructure:"write_life"` // lifetime of issued tokens; 0 is for ever
+	WriteLife time.Duration `mapstructure:"write_life"` // lifetime of issued tokens; 0 means no expiry
 	ReadLife  time.Duration `mapstructure:"read_life"`
 	Allow     []string      `mapstructure:"allow"`    // addresses and networks that may write, and ask masters; none allows all
 	Admin     []string      `mapstructure:"admin"`    // those that may destroy data, in addition to loopback
@@ -110,10 +110,10 @@ type Master struct {
 	VolumeSizeLimit    Size             `mapstructure:"volume_size_limit"`   // a volume of this size gets no new ids
 	DefaultReplication volume.Placement `mapstructure:"default_replication"` // for requests that name none
 	WritableVolumes    int              `mapstructure:"writable_volumes"`    // open volumes kept ready for each kind in use
-	Collections        int              `mapstructure:"collections"`         // the most that may exist, a tenth of them created per minute; 0 for any number
+	Collections        int              `mapstructure:"collections"`         // maximum number, of which a tenth may be created per minute; 0 for no limit
 	Adopt              bool             `mapstructure:"adopt"`               // take over volumes that SeaweedFS left in the data directories
 	RepairAfter        time.Duration    `mapstructure:"repair_after"`        // a copy missing for this long is replaced
-	RepairCopies       int              `mapstructure:"repair_copies"`       // how many copies are recreated on one node at a time
+	RepairCopies       int              `mapstructure:"repair_copies"`       // how many copies are rebuilt on one node at a time
 	Balance            Hours            `mapstructure:"balance"`             // when volumes may be moved automatically to emptier disks
 	GarbageThreshold   Share            `mapstructure:"garbage_threshold"`   // share of garbage at which a volume is compacted; 0 is never
 	CodeAfter          time.Duration    `mapstructure:"code_after"`          // a full volume is erasure coded after this long without writes; 0 is never

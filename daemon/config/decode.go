@@ -24,7 +24,7 @@ func (k key) decode(v any) (any, error) {
 	if !ok {
 		switch k.field(new(Config)).(type) {
 		case *string, *[]string, *cluster.Role, *[]Disk:
-			return nil, fmt.Errorf("%s is no text; write it in quotes, as in %s", show(v), k.example())
+			return nil, fmt.Errorf("%s is not a string; write it in quotes, as in %s", show(v), k.example())
 		}
 		text = show(v)
 		if hours, err := k.read(text); v == badValue(text) && err == nil { // TOML takes the beginning of 22:00-06:00 for a time
@@ -61,7 +61,7 @@ func (k key) decodeList(list []any) (any, error) {
 	for i, v := range list {
 		s, ok := v.(string)
 		if !ok {
-			return nil, fmt.Errorf("%s is no text; write each in quotes, as in %s", show(v), k.example())
+			return nil, fmt.Errorf("%s is not a string; write each item in quotes, as in %s", show(v), k.example())
 		}
 		words[i] = s
 	}
@@ -70,7 +70,7 @@ func (k key) decodeList(list []any) (any, error) {
 
 // read converts text to the type of the key. The text is a string from the file, or the
 // value of an environment variable. Lists are separated by commas. Errors are phrased to
-// follow the text, as in "is no number".
+// follow the text, as in "is not a number".
 func (k key) read(s string) (any, error) {
 	switch k.field(new(Config)).(type) {
 	case *string:
@@ -116,7 +116,7 @@ func (k key) read(s string) (any, error) {
 	case *volume.Placement:
 		p, err := volume.ParsePlacement(s)
 		if err != nil || len(s) != 3 {
-			return nil, errors.New(`is no replication code; write "000" for one copy, "001" for two on two hosts, "002" for three`)
+			return nil, errors.New(`is not a replication code; write "000" for one copy, "001" for two on two hosts, "002" for three`)
 		}
 		return p, nil
 	case *cluster.Role:
@@ -179,7 +179,7 @@ func parseRoles(words []string) (roles cluster.Role, err error) {
 		case "volume":
 			roles |= cluster.RoleVolume
 		default:
-			return 0, fmt.Errorf("there is no role %q%s", clip(w), orElse(didYouMean(w, roleNames), "; there are master and volume"))
+			return 0, fmt.Errorf("unknown role %q%s", clip(w), orElse(didYouMean(w, roleNames), "; the roles are master and volume"))
 		}
 	}
 	return roles, nil

@@ -33,7 +33,7 @@ func parseDisk(s string) (Disk, error) {
 	parts := strings.Split(s, ":")
 	d := Disk{Path: parts[0]}
 	if len(parts) > 4 {
-		return d, fmt.Errorf(`%q is no disk; write path, path:type, path:type:max or path:type:max:index`, clip(s))
+		return d, fmt.Errorf(`%q is not a valid disk; write path, path:type, path:type:max or path:type:max:index`, clip(s))
 	}
 	if len(parts) > 1 {
 		t, err := parseDiskType(parts[1])
@@ -96,14 +96,14 @@ func (s *scan) putDisk(name string, line int, v *unstable.Node) {
 		return
 	}
 	if first, ok := d.seen[name]; ok {
-		s.complain(line, full, "said twice, first in line %d; every disk begins with its own [[%s]]", first, disksKey)
+		s.complain(line, full, "given twice, first on line %d; every disk begins with its own [[%s]]", first, disksKey)
 		return
 	}
 	d.seen[name] = line
 	value := literal(v)
 	text, isText := value.(string)
 	if !isText && name != "max" {
-		s.complain(line, full, "%s is no text; write it in quotes", show(value))
+		s.complain(line, full, "%s is not a string; write it in quotes", show(value))
 		return
 	}
 	var err error
@@ -125,7 +125,7 @@ func (s *scan) putDisk(name string, line int, v *unstable.Node) {
 func parseDiskType(s string) (volume.DiskType, error) {
 	t, err := volume.ParseDiskType(plain(s))
 	if err != nil {
-		return "", errors.New("is no type of disk; write hdd, ssd or a word of yours")
+		return "", errors.New("is not a disk type; write hdd, ssd or a name of your choice")
 	}
 	return t, nil
 }
@@ -133,7 +133,7 @@ func parseDiskType(s string) (volume.DiskType, error) {
 func parseMax(s string) (int, error) {
 	n, err := parseInt(plain(s))
 	if err != nil || n < 0 {
-		return 0, errors.New("is no number of volumes; write a whole number, 0 for as many as fit")
+		return 0, errors.New("is not a number of volumes; write a whole number, or 0 for as many as fit")
 	}
 	return n, nil
 }

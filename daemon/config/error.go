@@ -47,7 +47,7 @@ func asError(cs []Complaint) error {
 		return cmp.Compare(a.line, b.line)
 	})
 	if more := len(cs) - tooMany; more > 1 {
-		cs = append(cs[:tooMany], Complaint{Text: fmt.Sprintf("and %d more faults", more)})
+		cs = append(cs[:tooMany], Complaint{Text: fmt.Sprintf("and %d more errors", more)})
 	}
 	return &Error{cs}
 }

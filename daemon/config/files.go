@@ -49,13 +49,13 @@ func (in *input) checkSecrets(cfg Config) {
 		}
 		switch secret := strings.HasSuffix(f.key, "key"); {
 		case err != nil && f.key == "cluster_key" && errors.Is(err, fs.ErrNotExist):
-			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s: %v; make one with `(umask 077; head -c 32 /dev/urandom | base64 > %s)` and copy it to every node", f.path, err, f.path)})
+			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s: %v; create it with `(umask 077; head -c 32 /dev/urandom | base64 > %s)` and copy it to every node", f.path, err, f.path)})
 		case err != nil:
 			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s: %v", f.path, err)})
 		case info.IsDir():
 			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s is a directory; name the file", f.path)})
 		case secret && info.Mode().Perm()&0o027 != 0:
-			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s has mode %04o, so that others can get at it; run `chmod 600 %s`", f.path, info.Mode().Perm(), f.path)})
+			in.add(Complaint{Key: f.key, Text: fmt.Sprintf("%s has mode %04o, which gives other users access; run `chmod 600 %s`", f.path, info.Mode().Perm(), f.path)})
 		}
 	}
 }
@@ -90,9 +90,9 @@ func (in *input) checkIndexes(cfg Config) {
 		go func() {
 			switch info, err := in.Stat(filepath.Clean(d.Index)); {
 			case errors.Is(err, fs.ErrNotExist):
-				answer <- "is not there; is its disk mounted? Leave index out if SeaweedFS had no -dir.idx"
+				answer <- "does not exist; is its disk mounted? Omit index if SeaweedFS had no -dir.idx"
 			case err == nil && !info.IsDir():
-				answer <- "is no directory; name the folder that -dir.idx had"
+				answer <- "is not a directory; name the directory that was given to -dir.idx"
 			default:
 				answer <- ""
 			}
@@ -144,7 +144,7 @@ func (in *input) checkPaths(cfg Config) {
 	}
 }
 
-const itself = "has the secret itself, it seems; put that into a file, and name the file"
+const itself = "looks like the secret itself; put the secret in a file, and give the file's path"
 
 // notAPath says why a path is probably a mistake, "" if it is fine.
 func (in *input) notAPath(path string) string {
@@ -152,12 +152,12 @@ func (in *input) notAPath(path string) string {
 		name := strings.TrimSuffix(path[at[0]:at[1]], "/")
 		value, ok := in.getenv(strings.Trim(strings.Replace(name, "~", "HOME", 1), "${}%"))
 		if !ok || value == "" {
-			return fmt.Sprintf("has %s, which is not expanded here; write the whole path, from /", name)
+			return fmt.Sprintf("contains %s, which is not expanded; write an absolute path", name)
 		}
-		return fmt.Sprintf("has %s, which is not expanded here; write the whole path, as in %q", name, strings.Replace(path, name, value, 1))
+		return fmt.Sprintf("contains %s, which is not expanded; write an absolute path, such as %q", name, strings.Replace(path, name, value, 1))
 	}
 	if drive, rest, ok := strings.Cut(path, ":"); ok && len(drive) == 1 && strings.HasPrefix(strings.ReplaceAll(rest, `\`, "/"), "/") {
-		return "is a path of Windows; write one of this host, from /"
+		return "is a Windows path; write an absolute path on this host"
 	}
 	if inner := strings.TrimFunc(path, isQuoteOrSpace); inner != path {
 		return fmt.Sprintf("begins or ends with quotes or spaces; write %q", inner)

@@ -196,7 +196,7 @@ func TestAConfigurationMadeByHandIsValidated(t *testing.T) {
 		t.Errorf("ports 0: %v", err)
 	}
 	cfg.Roles, cfg.Address = 0, ""
-	if err := cfg.Validate(); err == nil || err.Error() != "address: is empty; write the IP address by which other nodes reach this one\nroles: is empty; there are master and volume" {
+	if err := cfg.Validate(); err == nil || err.Error() != "address: is empty; write the IP address at which other nodes reach this node\nroles: is empty; the roles are master and volume" {
 		t.Errorf("neither role nor address: %v", err)
 	}
 }

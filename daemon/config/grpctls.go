@@ -23,13 +23,13 @@ func (g GRPCTLS) Load() (f GRPCFiles, err error) {
 	}
 	f.CA = x509.NewCertPool()
 	if !f.CA.AppendCertsFromPEM(pem) {
-		return f, fmt.Errorf("grpc.ca: %s has no certificate in it", g.CA)
+		return f, fmt.Errorf("grpc.ca: %s contains no certificate", g.CA)
 	}
 	if f.Cert, err = tls.LoadX509KeyPair(g.Cert, g.Key); err != nil {
 		return f, fmt.Errorf("grpc.cert %s with grpc.key %s: %w", g.Cert, g.Key, err)
 	}
 	if err := f.Verify(f.Cert.Leaf, f.Cert.Certificate[1:]); err != nil {
-		return f, fmt.Errorf("grpc.cert %s, by the authority in grpc.ca %s: %w", g.Cert, g.CA, err)
+		return f, fmt.Errorf("grpc.cert %s, checked against grpc.ca %s: %w", g.Cert, g.CA, err)
 	}
 	f.From, f.Until = f.Cert.Leaf.NotBefore, f.Cert.Leaf.NotAfter
 	return f, nil

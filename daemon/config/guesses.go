@@ -119,13 +119,13 @@ func hintFor(path, meant []string) string {
 func lookalike(r, c rune) string {
 	switch c {
 	case -1:
-		return fmt.Sprintf("there is an invisible character (U+%04X)", r)
+		return fmt.Sprintf("the line contains an invisible character (U+%04X)", r)
 	case ' ':
-		return fmt.Sprintf("there is a space that is not that of the keyboard (U+%04X, non-breaking or so)", r)
+		return fmt.Sprintf("the line contains a non-breaking or other special space (U+%04X)", r)
 	case '"', '\'':
-		return fmt.Sprintf("%c is a curly quote, as word processors make them", r)
+		return fmt.Sprintf("%c is a curly quote, probably from a word processor", r)
 	}
-	return fmt.Sprintf("%c (U+%04X) is not the %c of the keyboard", r, r, c)
+	return fmt.Sprintf("%c (U+%04X) is not the ASCII character %c", r, r, c)
 }
 
 // converted replaces quotes that were damaged by a wrong conversion, such as HTML escapes
@@ -148,7 +148,7 @@ var foreign = []struct {
 	what  string
 }{
 	{regexp.MustCompile(`^(---|\.\.\.)$|^[{}\]),;]+$`), "means nothing in TOML; remove the line"},
-	{regexp.MustCompile("^(```|~~~)"), "is a fence of Markdown; remove the line"},
-	{regexp.MustCompile(`^(//|;|--|/\*|\*|<!--|%|')`), "is no comment of TOML; comments begin with #"},
-	{regexp.MustCompile(`^(<<<<<<<|=======|>>>>>>>)`), "is a mark that git leaves in a conflict; keep one of the two sides, without the marks"},
+	{regexp.MustCompile("^(```|~~~)"), "is a Markdown code fence; remove the line"},
+	{regexp.MustCompile(`^(//|;|--|/\*|\*|<!--|%|')`), "is not a TOML comment; comments begin with #"},
+	{regexp.MustCompile(`^(<<<<<<<|=======|>>>>>>>)`), "is a git conflict marker; keep one of the two sides, and remove the markers"},
 }

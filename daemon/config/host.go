@@ -59,13 +59,13 @@ func (in *input) findAddress(cfg *Config, local []netip.Addr) string {
 		in.origins["address"] = from
 		return ""
 	case 0:
-		return `missing, and this host has none that others could reach; for one node alone write address = "127.0.0.1"`
+		return `missing, and this host has no address that others can reach; for a single node write address = "127.0.0.1"`
 	}
 	list := make([]string, len(candidates))
 	for i, ip := range candidates {
 		list[i] = ip.String()
 	}
-	return fmt.Sprintf("missing, and this host has several: %s; write the one by which other nodes reach it", strings.Join(list, ", "))
+	return fmt.Sprintf("missing, and this host has several: %s; write the one at which other nodes reach it", strings.Join(list, ", "))
 }
 
 // lookupHost resolves a name with the system's resolver.
@@ -103,13 +103,13 @@ func (in *input) resolveHosts(cfg *Config, local []netip.Addr) {
 // ownAddress resolves a name of this host. Errors are phrased to follow the name.
 func (in *input) ownAddress(name string, local []netip.Addr) (netip.Addr, error) {
 	if _, rest, ok := strings.Cut(name, "://"); ok {
-		return netip.Addr{}, fmt.Errorf("is a URL; write the address alone, %q", strings.TrimRight(rest, "/"))
+		return netip.Addr{}, fmt.Errorf("is a URL; write only the address, %q", strings.TrimRight(rest, "/"))
 	}
 	if host, _, err := net.SplitHostPort(name); err == nil {
-		return netip.Addr{}, fmt.Errorf("has a port, and ports have keys of their own; write %q", host)
+		return netip.Addr{}, fmt.Errorf("includes a port, but ports have their own keys; write %q", host)
 	}
 	if p, err := netip.ParsePrefix(name); err == nil {
-		return netip.Addr{}, fmt.Errorf("is a network; write the address alone, %q", p.Addr())
+		return netip.Addr{}, fmt.Errorf("is a network; write only the address, %q", p.Addr())
 	}
 	switch {
 	case badIPv4(name):
@@ -121,7 +121,7 @@ func (in *input) ownAddress(name string, local []netip.Addr) (netip.Addr, error)
 	}
 	ips, err := in.Lookup(name)
 	if err != nil || len(ips) == 0 {
-		return netip.Addr{}, errors.New("is no name that this host can look up; write the IP address by which other nodes reach it")
+		return netip.Addr{}, errors.New("cannot be resolved; write the IP address at which other nodes reach this host")
 	}
 	slices.SortStableFunc(ips, func(a, b netip.Addr) int { return cmp.Compare(a.Unmap().BitLen(), b.Unmap().BitLen()) })
 	loopback := false
@@ -132,9 +132,9 @@ func (in *input) ownAddress(name string, local []netip.Addr) (netip.Addr, error)
 		}
 	}
 	if loopback { // Debian's /etc/hosts has the host's name at 127.0.1.1
-		return netip.Addr{}, fmt.Errorf("is %s here, where no other node reaches it; write the address itself%s", ips[0], others(local))
+		return netip.Addr{}, fmt.Errorf("resolves to %s, which other nodes cannot reach; write this host's IP address%s", ips[0], others(local))
 	}
-	return netip.Addr{}, fmt.Errorf("is %s, which is no address of this host%s", ips[0], others(local))
+	return netip.Addr{}, fmt.Errorf("resolves to %s, which is not an address of this host%s", ips[0], others(local))
 }
 
 // others lists the addresses of this host that other nodes may reach.
@@ -146,7 +146,7 @@ func others(local []netip.Addr) string {
 		}
 	}
 	if len(have) == 0 {
-		return "; it has 127.0.0.1 alone"
+		return "; it has only 127.0.0.1"
 	}
 	return "; it has " + strings.Join(have, ", ")
 }

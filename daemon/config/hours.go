@@ -59,9 +59,9 @@ func parseHours(s string) (Hours, error) {
 		}
 	}
 	if at[0]%day == at[1]%day && at != [2]int{0, day} {
-		return Hours{}, errors.New(`ends when it begins; write "on" for the whole day`)
+		return Hours{}, errors.New(`begins and ends at the same time; write "on" for the whole day`)
 	}
 	return Hours{From: at[0] % day, To: at[1] % day}, nil
 }
 
-var errNoHours = errors.New(`is none of "on", "off" and hours of the day, as in "22:00-06:00"`)
+var errNoHours = errors.New(`is not "on", "off" or a daily window such as "22:00-06:00"`)

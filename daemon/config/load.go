@@ -24,8 +24,8 @@ const PathVariable = "WEEDD_CONFIG"
 // DefaultPath is used if nothing else names a file.
 const DefaultPath = "/etc/weedd/weedd.toml"
 
-// A Loader reads configurations. The zero value asks the system; tests set the fields to
-// replace the answers.
+// A Loader reads configurations. The zero value queries the system; tests set the fields
+// to fake it.
 type Loader struct {
 	Env        []string                                // as from os.Environ; nothing else is read from the environment
 	Interfaces func() ([]netip.Addr, error)            // addresses of this host
@@ -54,7 +54,7 @@ func (l Loader) Load(path string) (Loaded, error) {
 		if errors.As(err, &pe) {
 			err = pe.Err
 		}
-		return Loaded{}, asError([]Complaint{{path, "", fmt.Sprintf("cannot be read: %v; name a file with --config or %s, and see `weedd config default` for a first one", err, PathVariable), 0}})
+		return Loaded{}, asError([]Complaint{{path, "", fmt.Sprintf("cannot be read: %v; name a file with --config or %s, or create one with `weedd config default`", err, PathVariable), 0}})
 	}
 	return l.Parse(path, data)
 }
@@ -147,7 +147,7 @@ var kubernetes = regexp.MustCompile(`_SERVICE_(HOST|PORT)|_PORT_\d+_|=tcp://`)
 
 func hintForVariable(pair string) string {
 	if kubernetes.MatchString(pair) {
-		return "; Kubernetes makes such for a service named weedd: set enableServiceLinks: false"
+		return "; Kubernetes sets such variables for a service named weedd: set enableServiceLinks: false"
 	}
 	name, _, _ := strings.Cut(strings.ToLower(strings.TrimPrefix(pair, envPrefix)), "=")
 	path := []string{name}
@@ -279,7 +279,7 @@ func (in *input) checkSections(cfg Config) {
 		return
 	}
 	if cfg.Roles == 0 {
-		in.add(Complaint{Key: "roles", Text: "is empty; there are master and volume"})
+		in.add(Complaint{Key: "roles", Text: "is empty; the roles are master and volume"})
 		in.bad["roles"] = true
 		return
 	}
@@ -290,9 +290,9 @@ func (in *input) checkSections(cfg Config) {
 		place, given := in.sectionGiven(sec.name)
 		switch has := cfg.Has(sec.role); {
 		case has && !given && !in.broken:
-			in.add(Complaint{Key: "roles", Text: fmt.Sprintf("there is no section [%s] for the role; add one, an empty one will do", sec.name)})
+			in.add(Complaint{Key: "roles", Text: fmt.Sprintf("the role needs a section [%s]; add one, even if it is empty", sec.name)})
 		case !has && given:
-			c := Complaint{place, sec.name, fmt.Sprintf("section of a role that this node has not; add %q to roles (%s) or remove the section", sec.name, in.where("roles")), in.lines[sec.name]}
+			c := Complaint{place, sec.name, fmt.Sprintf("this node does not have that role; add %q to roles (%s) or remove the section", sec.name, in.where("roles")), in.lines[sec.name]}
 			in.complaints = append(in.complaints, c)
 		}
 	}

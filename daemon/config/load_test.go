@@ -51,7 +51,7 @@ func TestADiskAmongManyIsComplainedAboutOnce(t *testing.T) {
 	const disks = 5000
 	text := twoRoles + "[master]\n[volume]\n" + strings.Repeat("[[volume.disks]]\npath = \"/a\"\n", disks)
 	_, err := onHost().Parse("weedd.toml", []byte(text))
-	if want := fmt.Sprintf("\nand %d more faults", disks-1-tooMany); err == nil || !strings.HasSuffix(err.Error(), want) {
+	if want := fmt.Sprintf("\nand %d more errors", disks-1-tooMany); err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("want %q: %.500v", want, err)
 	}
 }
@@ -100,31 +100,31 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		},
 		"a section like no other is shown all": {
 			text: both + "[filer]\n",
-			want: []string{"weedd.toml:5: filer: unknown section; there are log, internal, gossip, pki, tls, grpc, access, master, volume, limits"},
+			want: []string{"weedd.toml:5: filer: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits"},
 		},
 		"a key twice": {
 			text: both + "http = 1\nhttp = 2\n",
-			want: []string{"weedd.toml:6: volume.http: said twice, first in line 5; remove one"},
+			want: []string{"weedd.toml:6: volume.http: given twice, first on line 5; remove one"},
 		},
 		"a section twice": {
 			text: both + "[master]\nexpect = 1\n",
-			want: []string{"weedd.toml:5: master: said twice, first in line 3; remove one"},
+			want: []string{"weedd.toml:5: master: given twice, first on line 3; remove one"},
 		},
 		"a section by dots and by header": {
 			text: "log.level = \"warn\"\n" + both + "[log]\nformat = \"json\"\n",
-			want: []string{"weedd.toml:6: log: said twice, first in line 1; remove one"},
+			want: []string{"weedd.toml:6: log: given twice, first on line 1; remove one"},
 		},
 		"wrong types": {
 			text: twoRoles + "insecure = \"no\"\ndata = 5\n[master]\nhttp = true\nexpect = \"3\"\nvolume_size_limit = 30\ndefault_replication = 1\nrepair_after = 1.5\n[volume]\nhttp = 80.5\ndisks = [5]\n[gossip]\njoin = \"a\"\nport = 1979-05-27\n[log]\nlevel = [\"info\"]\n",
 			want: []string{
-				`weedd.toml:4: data: 5 is no text; write it in quotes, as in "/var/lib/weedd"`,
-				`weedd.toml:6: master.http: true is no port; ports are numbers from 1 to 65535`,
+				`weedd.toml:4: data: 5 is not a string; write it in quotes, as in "/var/lib/weedd"`,
+				`weedd.toml:6: master.http: true is not a port; ports are numbers from 1 to 65535`,
 				`weedd.toml:8: master.volume_size_limit: 30 has no unit; sizes need one, as in "30MiB"`,
-				`weedd.toml:9: master.default_replication: 1 is no replication code; write "000" for one copy, "001" for two on two hosts, "002" for three`,
+				`weedd.toml:9: master.default_replication: 1 is not a replication code; write "000" for one copy, "001" for two on two hosts, "002" for three`,
 				`weedd.toml:10: master.repair_after: 1.5 has no unit; durations need one, as in "1.5s"`,
-				`weedd.toml:12: volume.http: 80.5 is no port; ports are numbers from 1 to 65535`,
+				`weedd.toml:12: volume.http: 80.5 is not a port; ports are numbers from 1 to 65535`,
 				`weedd.toml:13: volume.disks: each disk is a table; write [[volume.disks]] and below it path = "/srv/weedd"`,
-				`weedd.toml:16: gossip.port: 1979-05-27 is no port; ports are numbers from 1 to 65535`,
+				`weedd.toml:16: gossip.port: 1979-05-27 is not a port; ports are numbers from 1 to 65535`,
 				`weedd.toml:18: log.level: is a list; write one value without brackets, as in "info"`,
 			},
 		},
@@ -134,74 +134,74 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 				`weedd.toml:6: limits.hold: 5 has no unit; durations need one, as in "5s"`,
 				`weedd.toml:7: limits.stop: "5" has no unit; durations need one, as in "5s"`,
 				`weedd.toml:8: limits.file_size: "1 parsec" has an unknown unit; sizes end in B, KB, MB, GB, TB (powers of 1000) or KiB, MiB, GiB, TiB (powers of 1024)`,
-				`weedd.toml:9: limits.held_bytes: "-1MB" makes no sense; a size is between 0B and 1048576TiB`,
-				`weedd.toml:10: limits.in_flight: 1MB holds not even one body of limits.file_size (256MiB); make it at least as large, or 0B for no limit`,
+				`weedd.toml:9: limits.held_bytes: "-1MB" is out of range; a size must be between 0B and 1048576TiB`,
+				`weedd.toml:10: limits.in_flight: 1MB is too small for one upload of limits.file_size (256MiB); make it at least as large, or 0B for no limit`,
 			},
 		},
 		"values out of range": {
 			text: twoRoles + "[master]\nvolume_size_limit = \"64GiB\"\nexpect = 2\nrepair_after = \"1ns\"\nwritable_volumes = 0\ngarbage_threshold = 1.5\n[volume]\n[internal]\nport = 65536\n[gossip]\nport = 0\n",
 			want: []string{
-				"weedd.toml:4: master.volume_size_limit: 64GiB makes no sense here; it may be from 1MiB to 32767MiB",
-				"weedd.toml:5: master.expect: 2 masters bear no more failures than 1; write an odd number",
-				"weedd.toml:6: master.repair_after: 1ns makes no sense here; it may be from 1s to 720h",
-				"weedd.toml:7: master.writable_volumes: 0 makes no sense here; it may be from 1 to 1000",
-				"weedd.toml:8: master.garbage_threshold: 1.5 makes no sense here; it may be from 0 to 1",
-				"weedd.toml:11: internal.port: 65536 is no port; ports are numbers from 1 to 65535",
-				"weedd.toml:13: gossip.port: 0 would be any free port, and nobody could find the node; write a number from 1 to 65535",
+				"weedd.toml:4: master.volume_size_limit: 64GiB is out of range; it must be from 1MiB to 32767MiB",
+				"weedd.toml:5: master.expect: 2 masters tolerate no more failures than 1; write an odd number",
+				"weedd.toml:6: master.repair_after: 1ns is out of range; it must be from 1s to 720h",
+				"weedd.toml:7: master.writable_volumes: 0 is out of range; it must be from 1 to 1000",
+				"weedd.toml:8: master.garbage_threshold: 1.5 is out of range; it must be from 0 to 1",
+				"weedd.toml:11: internal.port: 65536 is not a port; ports are numbers from 1 to 65535",
+				"weedd.toml:13: gossip.port: 0 would pick a random port, where nobody could find the node; write a number from 1 to 65535",
 			},
 		},
 		"a word that is none of the choices": {
 			text: both + "sync = \"goup\"\nread_mode = \"x\"\n[log]\nlevel = \"inof\"\n",
 			want: []string{
-				`weedd.toml:5: volume.sync: "goup" is none of group, os; did you mean group?`,
-				`weedd.toml:6: volume.read_mode: "x" is none of proxy, redirect, local`,
-				`weedd.toml:8: log.level: "inof" is none of debug, info, warn, error; did you mean info?`,
+				`weedd.toml:5: volume.sync: "goup" is not one of group, os; did you mean group?`,
+				`weedd.toml:6: volume.read_mode: "x" is not one of proxy, redirect, local`,
+				`weedd.toml:8: log.level: "inof" is not one of debug, info, warn, error; did you mean info?`,
 			},
 		},
 		"two ports in the file are one": {
 			text: twoRoles + "[master]\nhttp = 9000\n[volume]\nhttp = 9000\n",
-			want: []string{"weedd.toml:6: volume.http: port 9000 is also that of master.http (line 4); give each a port of its own"},
+			want: []string{"weedd.toml:6: volume.http: port 9000 is also used by master.http (line 4); give each its own port"},
 		},
 		"a port is the default of another": {
 			text: twoRoles + "[master]\nhttp = 7946\n[volume]\n[internal]\nport = 8080\n",
 			want: []string{
-				"weedd.toml:4: master.http: port 7946 is also that of gossip.port (default); give each a port of its own",
-				"weedd.toml:7: internal.port: port 8080 is also that of volume.http (default); give each a port of its own",
+				"weedd.toml:4: master.http: port 7946 is also used by gossip.port (default); give each its own port",
+				"weedd.toml:7: internal.port: port 8080 is also used by volume.http (default); give each its own port",
 			},
 		},
 		"a clash made by the environment": {
 			text: both, env: []string{"WEEDD_VOLUME_HTTP=9333"},
-			want: []string{"WEEDD_VOLUME_HTTP: volume.http: port 9333 is also that of master.http (default); give each a port of its own"},
+			want: []string{"WEEDD_VOLUME_HTTP: volume.http: port 9333 is also used by master.http (default); give each its own port"},
 		},
 		"an address of another host": {
 			text: "roles = [\"volume\"]\naddress = \"10.9.9.9\"\ncluster_key = \"/k\"\n[volume]\nhttp = \"10.9.9.8:80\"\n",
 			want: []string{
-				"weedd.toml:2: address: 10.9.9.9 is no address of this host; it has 192.168.100.117",
-				"weedd.toml:5: volume.http: 10.9.9.8 is no address of this host; it has 192.168.100.117",
+				"weedd.toml:2: address: 10.9.9.9 is not an address of this host; it has 192.168.100.117",
+				"weedd.toml:5: volume.http: 10.9.9.8 is not an address of this host; it has 192.168.100.117",
 			},
 		},
 		"an address that is none": {
 			text: "roles = [\"volume\"]\naddress = \"node1:80\"\ncluster_key = \"/k\"\n[volume]\nhttp = \"node2:80\"\n",
 			want: []string{
-				`weedd.toml:2: address: "node1:80" has a port, and ports have keys of their own; write "node1"`,
-				`weedd.toml:5: volume.http: "node2" is 192.168.100.172, which is no address of this host; it has 192.168.100.117`,
+				`weedd.toml:2: address: "node1:80" includes a port, but ports have their own keys; write "node1"`,
+				`weedd.toml:5: volume.http: "node2" resolves to 192.168.100.172, which is not an address of this host; it has 192.168.100.117`,
 			},
 		},
 		"every address is no address": {
 			text: "roles = [\"volume\"]\naddress = \"0.0.0.0\"\ncluster_key = \"/k\"\n[volume]\n",
-			want: []string{"weedd.toml:2: address: 0.0.0.0 is every address and none; write the one by which other nodes reach this one"},
+			want: []string{"weedd.toml:2: address: 0.0.0.0 is a wildcard address; write the address at which other nodes reach this node"},
 		},
 		"a role without its section": {
 			text: twoRoles + "[master]\n",
-			want: []string{"weedd.toml:1: roles: there is no section [volume] for the role; add one, an empty one will do"},
+			want: []string{"weedd.toml:1: roles: the role needs a section [volume]; add one, even if it is empty"},
 		},
 		"a section without its role": {
 			text: "address = \"127.0.0.1\"\nroles = [\"master\"]\n[master]\n[volume]\n",
-			want: []string{`weedd.toml:4: volume: section of a role that this node has not; add "volume" to roles (line 2) or remove the section`},
+			want: []string{`weedd.toml:4: volume: this node does not have that role; add "volume" to roles (line 2) or remove the section`},
 		},
 		"a variable for a role that the node has not": {
 			text: "address = \"127.0.0.1\"\nroles = [\"master\"]\n[master]\n", env: []string{"WEEDD_VOLUME_SYNC=os"},
-			want: []string{`WEEDD_VOLUME_SYNC: volume: section of a role that this node has not; add "volume" to roles (line 2) or remove the section`},
+			want: []string{`WEEDD_VOLUME_SYNC: volume: this node does not have that role; add "volume" to roles (line 2) or remove the section`},
 		},
 		"no roles": {
 			text: "address = \"127.0.0.1\"\n[master]\n",
@@ -209,18 +209,18 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		},
 		"empty roles": {
 			text: "address = \"127.0.0.1\"\nroles = []\n",
-			want: []string{"weedd.toml:2: roles: is empty; there are master and volume"},
+			want: []string{"weedd.toml:2: roles: is empty; the roles are master and volume"},
 		},
 		"a role that does not exist, and a clash in the sections that do": {
 			text: "roles = [\"maser\", \"filer\"]\naddress = \"127.0.0.1\"\n[master]\nhttp = 8080\n[volume]\n",
 			want: []string{
-				`weedd.toml:1: roles: there is no role "maser"; did you mean master?`,
-				"weedd.toml:4: master.http: port 8080 is also that of volume.http (default); give each a port of its own",
+				`weedd.toml:1: roles: unknown role "maser"; did you mean master?`,
+				"weedd.toml:4: master.http: port 8080 is also used by volume.http (default); give each its own port",
 			},
 		},
 		"no key on a network address": {
 			text: "roles = [\"master\"]\n[master]\n",
-			want: []string{"weedd.toml: cluster_key: missing; without it the internal ports (9332, 7946) may not be on 192.168.100.117, where everybody could use them: name a key file, or write insecure = true"},
+			want: []string{"weedd.toml: cluster_key: missing; without it anyone could use the internal ports (9332, 7946) on 192.168.100.117: name a key file, or write insecure = true"},
 		},
 		"a key and insecure": {
 			text: "roles = [\"master\"]\ninsecure = true\ncluster_key = \"/k\"\n[master]\n",
@@ -229,34 +229,34 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		"key files that are of no use": {
 			text: "roles = [\"master\"]\ncluster_key = \"/nowhere\"\n[master]\n[pki]\nca = \"/dir\"\ncert = \"/open\"\nkey = \"/open\"\n",
 			want: []string{
-				"weedd.toml:2: cluster_key: /nowhere: file does not exist; make one with `(umask 077; head -c 32 /dev/urandom | base64 > /nowhere)` and copy it to every node",
+				"weedd.toml:2: cluster_key: /nowhere: file does not exist; create it with `(umask 077; head -c 32 /dev/urandom | base64 > /nowhere)` and copy it to every node",
 				"weedd.toml:5: pki.ca: /dir is a directory; name the file",
-				"weedd.toml:7: pki.key: /open has mode 0644, so that others can get at it; run `chmod 600 /open`",
+				"weedd.toml:7: pki.key: /open has mode 0644, which gives other users access; run `chmod 600 /open`",
 			},
 		},
 		"public ports open to nobody in particular": {
 			text: both + "[tls]\nkey = \"/open\"\n[access]\nwrite_key = \"/open\"\nallow = [\"10.0.0.0/33\", \"::1\"]\nadmin = [\"host\"]\nread_life = \"-1s\"\nmonitor = [\"x\"]\nnames = [\"http://a.example\", \".b.example\"]\n",
 			want: []string{
-				`weedd.toml:5: tls: takes both cert and key, or none`,
-				"weedd.toml:6: tls.key: /open has mode 0644, so that others can get at it; run `chmod 600 /open`",
-				"weedd.toml:8: access.write_key: /open has mode 0644, so that others can get at it; run `chmod 600 /open`",
+				`weedd.toml:5: tls: needs both cert and key, or neither`,
+				"weedd.toml:6: tls.key: /open has mode 0644, which gives other users access; run `chmod 600 /open`",
+				"weedd.toml:8: access.write_key: /open has mode 0644, which gives other users access; run `chmod 600 /open`",
 				`weedd.toml:9: access.allow: "10.0.0.0/33" is neither an address nor a network such as 192.168.0.0/16`,
 				`weedd.toml:10: access.admin: "host" is neither an address nor a network such as 192.168.0.0/16`,
-				`weedd.toml:11: access.read_life: -1s makes no sense here; it may be from 0s to 8760h`,
+				`weedd.toml:11: access.read_life: -1s is out of range; it must be from 0s to 8760h`,
 				`weedd.toml:12: access.monitor: "x" is neither an address nor a network such as 192.168.0.0/16`,
-				`weedd.toml:13: access.names: "http://a.example" is no name of a host; write it without scheme and port, as in weedd.example.org`,
+				`weedd.toml:13: access.names: "http://a.example" is not a host name; write it without scheme and port, as in weedd.example.org`,
 			},
 		},
 		"a part of a PKI": {
 			text: both + "[pki]\ncert = \"/open\"\n",
-			want: []string{"weedd.toml:5: pki: takes all of ca, cert and key, or none"},
+			want: []string{"weedd.toml:5: pki: needs all of ca, cert and key, or none of them"},
 		},
 		"relative paths on a network address": {
 			text: "roles = [\"volume\"]\ncluster_key = \"k\"\ndata = \"data\"\n[volume]\n[[volume.disks]]\npath = \"/a\"\n[[volume.disks]]\npath = \"b\"\n",
 			want: []string{
-				`weedd.toml:2: cluster_key: "k" depends on where weedd is started; write the whole path, from / (relative ones are for nodes on 127.0.0.1)`,
-				`weedd.toml:3: data: "data" depends on where weedd is started; write the whole path, from / (relative ones are for nodes on 127.0.0.1)`,
-				`weedd.toml:7: volume.disks[1]: "b" depends on where weedd is started; write the whole path, from / (relative ones are for nodes on 127.0.0.1)`,
+				`weedd.toml:2: cluster_key: "k" is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)`,
+				`weedd.toml:3: data: "data" is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)`,
+				`weedd.toml:7: volume.disks[1]: "b" is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)`,
 			},
 		},
 		"disks that are wrong": {
@@ -264,28 +264,28 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 			want: []string{
 				"weedd.toml:5: volume.disks: this disk has no path; write path = \"/srv/weedd\"",
 				"weedd.toml:6: volume.disks.typ: unknown key; did you mean type?",
-				"weedd.toml:9: volume.disks.max: \"many\" is no number of volumes; write a whole number, 0 for as many as fit",
-				"weedd.toml:10: volume.disks.type: \"S S D\" is no type of disk; write hdd, ssd or a word of yours",
-				"weedd.toml:11: volume.disks.path: said twice, first in line 8; every disk begins with its own [[volume.disks]]",
-				"weedd.toml:13: volume.disks.path: 5 is no text; write it in quotes",
-				"weedd.toml:14: volume.disks.max: -1 is no number of volumes; write a whole number, 0 for as many as fit",
+				"weedd.toml:9: volume.disks.max: \"many\" is not a number of volumes; write a whole number, or 0 for as many as fit",
+				"weedd.toml:10: volume.disks.type: \"S S D\" is not a disk type; write hdd, ssd or a name of your choice",
+				"weedd.toml:11: volume.disks.path: given twice, first on line 8; every disk begins with its own [[volume.disks]]",
+				"weedd.toml:13: volume.disks.path: 5 is not a string; write it in quotes",
+				"weedd.toml:14: volume.disks.max: -1 is not a number of volumes; write a whole number, or 0 for as many as fit",
 			},
 		},
 		"disks that share a directory": {
 			text: both + "[[volume.disks]]\npath = \"/a/\"\n[[volume.disks]]\npath = \"/a\"\n[[volume.disks]]\npath = \"/a/b\"\n[[volume.disks]]\npath = \"/ab\"\n",
 			want: []string{
-				"weedd.toml:7: volume.disks[1]: /a is also the path of volume.disks[0]; each disk has a directory of its own",
-				"weedd.toml:9: volume.disks[2]: /a/b and /a (volume.disks[0]) lie one in the other; each disk has a directory of its own",
+				"weedd.toml:7: volume.disks[1]: /a is also the path of volume.disks[0]; each disk needs its own directory",
+				"weedd.toml:9: volume.disks[2]: /a/b and /a (volume.disks[0]) are nested; each disk needs its own directory",
 			},
 		},
 		"folders of indexes": {
 			text: both + "[[volume.disks]]\npath = \"/a\"\nindex = \"/dir\"\n[[volume.disks]]\npath = \"/b\"\nindex = \"/dir/\"\n" +
 				"[[volume.disks]]\npath = \"/c\"\nindex = \"/gone\"\n[[volume.disks]]\npath = \"/d\"\nindex = \"/k\"\n[[volume.disks]]\npath = \"/dir\"\nindex = \"/dir/\"\n[[volume.disks]]\npath = \"/f\"\nindex = 5\n",
 			want: []string{
-				"weedd.toml:11: volume.disks[2]: index: /gone is not there; is its disk mounted? Leave index out if SeaweedFS had no -dir.idx",
-				"weedd.toml:14: volume.disks[3]: index: /k is no directory; name the folder that -dir.idx had",
-				"weedd.toml:17: volume.disks[4]: index is the path itself; leave it out, indexes are looked for there anyway",
-				"weedd.toml:22: volume.disks.index: 5 is no text; write it in quotes",
+				"weedd.toml:11: volume.disks[2]: index: /gone does not exist; is its disk mounted? Omit index if SeaweedFS had no -dir.idx",
+				"weedd.toml:14: volume.disks[3]: index: /k is not a directory; name the directory that was given to -dir.idx",
+				"weedd.toml:17: volume.disks[4]: index is the same as path; omit it, because weedd looks for indexes there anyway",
+				"weedd.toml:22: volume.disks.index: 5 is not a string; write it in quotes",
 			},
 		},
 		"tables and lists mixed up": {
@@ -300,18 +300,18 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 		"no TOML at all": {
 			text: twoRoles + "[master]\nhttp = = 5\n[nonsense]\n",
 			want: []string{
-				"weedd.toml:1: roles: there is no section [volume] for the role; add one, an empty one will do",
-				`weedd.toml:4: master.http: "= 5" is no port; ports are numbers from 1 to 65535`,
-				"weedd.toml:5: nonsense: unknown section; there are log, internal, gossip, pki, tls, grpc, access, master, volume, limits",
+				"weedd.toml:1: roles: the role needs a section [volume]; add one, even if it is empty",
+				`weedd.toml:4: master.http: "= 5" is not a port; ports are numbers from 1 to 65535`,
+				"weedd.toml:5: nonsense: unknown section; the sections are log, internal, gossip, pki, tls, grpc, access, master, volume, limits",
 			},
 		},
 		"members that are no addresses": {
 			text: both + "[gossip]\njoin = [\"http://a\", \"a/b\", \"a:0\", \"192.168.100.2:9333\", \"ok:7946\", \"::1\"]\n",
 			want: []string{
-				`weedd.toml:6: gossip.join: "http://a" is no address of a master; write it with its port, as in http://192.168.100.117:9333`,
-				`weedd.toml:6: gossip.join: "a/b" is no address; write host or host:port`,
+				`weedd.toml:6: gossip.join: "http://a" is not a valid URL of a master; write it with its port, as in http://192.168.100.117:9333`,
+				`weedd.toml:6: gossip.join: "a/b" is not an address; write host or host:port`,
 				`weedd.toml:6: gossip.join: "a:0": ports are numbers from 1 to 65535`,
-				"weedd.toml:6: gossip.join: 192.168.100.2:9333: 9333 is the port of master.http; nodes are joined by gossip, port 7946; or name a master as http://HOST:PORT",
+				"weedd.toml:6: gossip.join: 192.168.100.2:9333: 9333 is the port of master.http; use the gossip port, 7946, or name a master as http://HOST:PORT",
 			},
 		},
 		"names that are none": {
@@ -319,7 +319,7 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 			want: []string{
 				`weedd.toml:1: rack: "": write a name of at most 64 letters, digits, - _ and .`,
 				`weedd.toml:2: data_center: "Zürich": write a name of at most 64 letters, digits, - _ and .`,
-				`weedd.toml:7: volume.public_url: "http://a.example/": write host or host:port alone, as in "a.example"`,
+				`weedd.toml:7: volume.public_url: "http://a.example/": write only host or host:port, as in "a.example"`,
 			},
 		},
 		"variables that are wrong": {
@@ -331,13 +331,13 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 				`WEEDD_INSECURE: insecure: "maybe" is neither true nor false`,
 				"WEEDD_JOIN: unknown variable; did you mean WEEDD_GOSSIP_JOIN?",
 				`WEEDD_LIMITS_HOLD: limits.hold: "7" has no unit; durations need one, as in "7s"`,
-				`WEEDD_MASTER_EXPECT: master.expect: "three" is no whole number`,
+				`WEEDD_MASTER_EXPECT: master.expect: "three" is not a whole number`,
 				"WEEDD_MASTER_HTPP: unknown variable; did you mean WEEDD_MASTER_HTTP?",
 				"WEEDD_MASTER_PORT: unknown variable; did you mean WEEDD_MASTER_HTTP?",
-				"WEEDD_PORT: unknown variable; Kubernetes makes such for a service named weedd: set enableServiceLinks: false",
-				"WEEDD_PORT_9333_TCP_ADDR: unknown variable; Kubernetes makes such for a service named weedd: set enableServiceLinks: false",
-				`WEEDD_ROLES: roles: there is no role "mister"; did you mean master?`,
-				`WEEDD_VOLUME_DISKS: volume.disks: "/a:b:c:d:e" is no disk; write path, path:type, path:type:max or path:type:max:index`,
+				"WEEDD_PORT: unknown variable; Kubernetes sets such variables for a service named weedd: set enableServiceLinks: false",
+				"WEEDD_PORT_9333_TCP_ADDR: unknown variable; Kubernetes sets such variables for a service named weedd: set enableServiceLinks: false",
+				`WEEDD_ROLES: roles: unknown role "mister"; did you mean master?`,
+				`WEEDD_VOLUME_DISKS: volume.disks: "/a:b:c:d:e" is not a valid disk; write path, path:type, path:type:max or path:type:max:index`,
 			},
 		},
 	} {
@@ -361,7 +361,7 @@ func TestAFileThatCannotBeReadIsAComplaintToo(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "weedd.toml")
 	_, err := Load(path, nil)
-	want := path + ": cannot be read: no such file or directory; name a file with --config or WEEDD_CONFIG, and see `weedd config default` for a first one"
+	want := path + ": cannot be read: no such file or directory; name a file with --config or WEEDD_CONFIG, or create one with `weedd config default`"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
@@ -477,9 +477,9 @@ func TestTheAddressIsFound(t *testing.T) {
 		"the only one of IPv6":             {[]string{"::1", "2001:db8::1", "fe80::1"}, "", "2001:db8::1"},
 		"the one in join":                  {[]string{"10.0.0.1", "172.17.0.1"}, `"10.0.0.9", "172.17.0.1:7946", "b.example"`, "172.17.0.1"},
 		"the one in join, though IPv6":     {[]string{"10.0.0.1", "2001:db8::1"}, `"2001:db8::1"`, "2001:db8::1"},
-		"none but loopback":                {[]string{"127.0.0.1", "fe80::1"}, "", `weedd.toml: address: missing, and this host has none that others could reach; for one node alone write address = "127.0.0.1"`},
-		"two, and join names neither":      {[]string{"10.0.0.1", "172.17.0.1"}, `"10.0.0.2"`, "weedd.toml: address: missing, and this host has several: 10.0.0.1, 172.17.0.1; write the one by which other nodes reach it"},
-		"two that are both in join":        {[]string{"10.0.0.1", "10.0.0.2"}, `"10.0.0.2", "10.0.0.1"`, "weedd.toml: address: missing, and this host has several: 10.0.0.2, 10.0.0.1; write the one by which other nodes reach it"},
+		"none but loopback":                {[]string{"127.0.0.1", "fe80::1"}, "", `weedd.toml: address: missing, and this host has no address that others can reach; for a single node write address = "127.0.0.1"`},
+		"two, and join names neither":      {[]string{"10.0.0.1", "172.17.0.1"}, `"10.0.0.2"`, "weedd.toml: address: missing, and this host has several: 10.0.0.1, 172.17.0.1; write the one at which other nodes reach it"},
+		"two that are both in join":        {[]string{"10.0.0.1", "10.0.0.2"}, `"10.0.0.2", "10.0.0.1"`, "weedd.toml: address: missing, and this host has several: 10.0.0.2, 10.0.0.1; write the one at which other nodes reach it"},
 		"one that is in join twice is one": {[]string{"10.0.0.1", "10.0.0.2"}, `"10.0.0.2", "10.0.0.2:7946"`, "10.0.0.2"},
 	} {
 		t.Run(name, func(t *testing.T) {

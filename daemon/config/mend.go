@@ -14,7 +14,7 @@ import (
 	"weedd/cluster"
 )
 
-// tooMany complaints stop the reading: such a file is not a configuration.
+// tooMany is the number of complaints after which reading stops: such a file is not a configuration.
 const tooMany = 100
 
 // readAll reads the whole file. It skips statements that are not valid TOML, and
@@ -38,10 +38,10 @@ func (s *scan) readAll(data []byte) {
 	case len(s.lines) == 0 && (len(s.complaints) > tooMany || !valid && len(s.guesses) == 0):
 		s.broken = true
 		s.complaints = nil
-		s.complain(0, "", "is no configuration of weedd, for none of its keys is in it; `weedd config default` prints a first one")
+		s.complain(0, "", "is not a weedd configuration: it has no known key; `weedd config default` prints one to start from")
 	case len(s.complaints) > tooMany:
 		s.broken = true
-		s.complain(s.complaints[len(s.complaints)-1].line, "", "what follows has not been read")
+		s.complain(s.complaints[len(s.complaints)-1].line, "", "too many errors; the rest of the file was not read")
 	case valid:
 		s.checkWhole(data)
 	}
@@ -121,7 +121,7 @@ func (s *scan) mend(text string, line int) {
 		if m[2] == disksKey {
 			fixed = "[" + fixed + "]"
 		}
-		s.takeFixed(line, m[2], fixed, "a section stands in brackets, alone in its line")
+		s.takeFixed(line, m[2], fixed, "a section name must be in brackets, on its own line")
 		s.readLine(line, m[3])
 		return
 	}
@@ -133,14 +133,14 @@ func (s *scan) mend(text string, line int) {
 	m := assignment.FindStringSubmatch(typed)
 	if m == nil || !s.assigns(m[1], strings.TrimSpace(m[2])) {
 		s.broken = true
-		s.complain(line, "", "%q is no TOML; a line is KEY = VALUE, [SECTION] or # COMMENT", clip(text))
+		s.complain(line, "", "%q is not valid TOML; a line is KEY = VALUE, [SECTION] or # COMMENT", clip(text))
 		return
 	}
 	name, value := m[1], strings.TrimSpace(m[3])
 	path := slices.Concat(s.section, strings.Split(name, "."))
 	switch full := strings.Join(path, "."); {
 	case isSection(name) && strings.Trim(value, "{},") == "":
-		s.takeFixed(line, name, "["+name+"]", "a section stands in brackets, alone in its line")
+		s.takeFixed(line, name, "["+name+"]", "a section name must be in brackets, on its own line")
 		return
 	case (full == disksKey || name == "disks") && strings.Contains(value, "path"):
 		s.complain(line, disksKey, "%v", errDisks)
@@ -224,7 +224,7 @@ func (s *scan) spell(path []string, value string) (literal, bare string) {
 // its parts with lookalikes replaced, and literal is the correct form.
 func cause(text, sign, value, bare, literal string) string {
 	if converted.Replace(text) != text {
-		return "there are quotes that were converted wrongly, as a web page or an editor may do"
+		return "the quotes are garbled, probably by a web page or an editor"
 	}
 	for _, r := range text {
 		if c, ok := usual(r); ok {
@@ -238,27 +238,27 @@ func cause(text, sign, value, bare, literal string) string {
 	case bare == "":
 		return "has no value"
 	case strings.TrimSpace(sign) != "=":
-		return "a key and its value have = between them"
+		return "= must separate the key from its value"
 	case remark.MatchString(value) && !strings.Contains(value, "#"):
 		return "comments begin with #"
 	case strings.Contains(value, `""`):
-		return "quotes are doubled, as spreadsheets do it"
+		return "the quotes are doubled, probably by a spreadsheet"
 	case strings.Count(value, `"`)%2 == 1, strings.Count(value, "'")%2 == 1:
 		return "a quote is missing"
 	case strings.Contains(value, `\`):
-		return `\ begins an escape in quotes`
+		return `\ starts an escape sequence inside quotes`
 	case list && strings.HasPrefix(value, "[") && !strings.Contains(value, "]"):
-		return "a list ends with ]"
+		return "a list must end with ]"
 	case list && quotes == 2*words:
-		return "the words of a list have commas between them"
+		return "list items must be separated by commas"
 	case quotes > 0 && !list, strings.HasSuffix(value, ","), strings.HasSuffix(value, ";"):
 		return "nothing may follow the value"
 	case literal == "true" || literal == "false":
-		return "TOML has the words true and false alone"
+		return "TOML's only booleans are true and false"
 	case words == 0 && strings.Trim(bare, "0123456789") == "":
-		return "numbers have no zeros before them"
+		return "numbers must not have leading zeros"
 	case words == 0:
-		return fmt.Sprintf("%s is no number of TOML", clip(bare))
+		return fmt.Sprintf("%s is not a TOML number", clip(bare))
 	}
 	return "text needs quotes"
 }

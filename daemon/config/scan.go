@@ -90,7 +90,7 @@ func (s *scan) endOfKey(n *unstable.Node) (end int) {
 func (s *scan) checkWhole(data []byte) {
 	var any map[string]any
 	err := toml.Unmarshal(data, &any)
-	if err == nil || slices.ContainsFunc(s.complaints, func(c Complaint) bool { return strings.HasPrefix(c.Text, "said twice") }) {
+	if err == nil || slices.ContainsFunc(s.complaints, func(c Complaint) bool { return strings.HasPrefix(c.Text, "given twice") }) {
 		return
 	}
 	s.broken = true
@@ -144,7 +144,7 @@ func (s *scan) path(it unstable.Iterator) (path []string, line int) {
 // once records that the file has name, or complains if it had it before.
 func (s *scan) once(name string, line int) bool {
 	if first, ok := s.lines[name]; ok {
-		s.complain(line, name, "said twice, first in line %d; remove one", first)
+		s.complain(line, name, "given twice, first on line %d; remove one", first)
 		return false
 	}
 	s.lines[name] = line
@@ -173,7 +173,7 @@ func (s *scan) table(path []string, line int) func([]string, int, *unstable.Node
 	}
 	meant, ok := Nearest(name, sectionNames())
 	if !ok {
-		s.complain(line, name, "unknown section; there are %s", strings.Join(sectionNames(), ", "))
+		s.complain(line, name, "unknown section; the sections are %s", strings.Join(sectionNames(), ", "))
 		return s.ignore
 	}
 	s.complain(line, name, "unknown section; did you mean %s?", meant)

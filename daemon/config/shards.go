@@ -38,7 +38,7 @@ func parseShards(s string) (Shards, error) {
 	data, _ := strconv.Atoi(m[1])
 	parity, _ := strconv.Atoi(m[2])
 	if data == 0 || parity == 0 || data+parity > mostShards {
-		return Shards{}, fmt.Errorf("makes no sense; both numbers are 1 or more, and %d together at most", mostShards)
+		return Shards{}, fmt.Errorf("is out of range; both numbers must be at least 1, and their sum at most %d", mostShards)
 	}
 	return Shards{data, parity}, nil
 }

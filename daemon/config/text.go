@@ -26,8 +26,8 @@ var marks = []struct {
 
 // kinds lists other file formats by their first bytes.
 var kinds = []struct{ begin, name string }{
-	{"{\\rtf", "a document in rich text (RTF)"}, {"PK\x03\x04", "a ZIP archive or an office document"}, {"\xd0\xcf\x11\xe0", "an office document"},
-	{"%PDF", "a PDF document"}, {"\x1f\x8b", "packed with gzip"}, {"\x7fELF", "a program"}, {"<!DOCTYPE", "a web page"}, {"<html", "a web page"}, {"<?xml", "XML"},
+	{"{\\rtf", "a rich text document (RTF)"}, {"PK\x03\x04", "a ZIP archive or an office document"}, {"\xd0\xcf\x11\xe0", "an office document"},
+	{"%PDF", "a PDF document"}, {"\x1f\x8b", "compressed with gzip"}, {"\x7fELF", "a program"}, {"<!DOCTYPE", "a web page"}, {"<html", "a web page"}, {"<?xml", "XML"},
 }
 
 // toUTF8 converts a file to what TOML requires: UTF-8 without a byte order mark. fault
@@ -54,7 +54,7 @@ func toUTF8(data []byte) (text []byte, line int, fault string) {
 	}
 	data = bytes.TrimRight(data, "\x1a") // DOS end-of-file marks
 	if i := bytes.IndexByte(data, 0); i >= 0 {
-		return nil, lineOf(data, i), "has zeros in it; it is no text, or was damaged when the host lost power"
+		return nil, lineOf(data, i), "contains zero bytes; it is not a text file, or was damaged by a power failure"
 	}
 	if bytes.Count(data, []byte("\r")) != bytes.Count(data, []byte("\r\n")) { // line ends of old Macs, or converted twice
 		data = bytes.ReplaceAll(bytes.ReplaceAll(data, []byte("\r\r\n"), []byte("\n")), []byte("\r\n"), []byte("\n"))

@@ -30,7 +30,7 @@ func (m Memory) String() string {
 	return m.Bytes.String()
 }
 
-// Of returns the number of bytes when the process may use all.
+// Of returns the number of bytes, given that the process may use all bytes of memory.
 func (m Memory) Of(all int64) int64 { return int64(m.Bytes) + all/100*int64(m.Percent) }
 
 // Size is a number of bytes. As text it has a unit: "30GB" (powers of 1000) or "512MiB"
@@ -98,7 +98,7 @@ func (s Size) String() string {
 	return strconv.FormatInt(int64(s)/best.factor, 10) + best.name
 }
 
-// The errors of the functions below follow the text that was read: "5 gigs" is no size.
+// The errors of the functions below follow the text that was read: "5 gigs" is not a size.
 
 var thousands = regexp.MustCompile(`^[-+]?\d{1,3}(,\d{3})+$`)
 
@@ -107,15 +107,15 @@ func parseNumber(s string) (float64, error) {
 	s = strings.TrimSpace(s)
 	if point := strings.ReplaceAll(s, ",", "."); point != s {
 		if thousands.MatchString(s) {
-			return 0, fmt.Errorf("has a comma, which could mean two things; write %s or %s", strings.ReplaceAll(s, ",", ""), point)
+			return 0, fmt.Errorf("has an ambiguous comma; write %s or %s", strings.ReplaceAll(s, ",", ""), point)
 		}
 		if _, err := strconv.ParseFloat(point, 64); err == nil {
-			return 0, fmt.Errorf("has a comma; write it with a point, %s", point)
+			return 0, fmt.Errorf("has a comma; use a decimal point, %s", point)
 		}
 	}
 	n, err := strconv.ParseFloat(strings.ReplaceAll(s, "_", ""), 64)
 	if err != nil {
-		return 0, errors.New("is no number")
+		return 0, errors.New("is not a number")
 	}
 	return n, nil
 }
@@ -127,7 +127,7 @@ func parseInt(s string) (int, error) {
 	case err != nil && strings.Contains(s, ","):
 		return 0, err
 	case err != nil || n != math.Trunc(n):
-		return 0, errors.New("is no whole number")
+		return 0, errors.New("is not a whole number")
 	case math.Abs(n) > math.MaxInt32:
 		return 0, errors.New("is out of range")
 	}
@@ -153,7 +153,7 @@ func parseMemory(s string) (Memory, error) {
 	}
 	n, err := parseInt(number)
 	if err != nil || n < 1 || n > 100 {
-		return Memory{}, errors.New("is no part of the memory; write a whole number from 1% to 100%")
+		return Memory{}, errors.New("is not a valid percentage; write a whole number from 1% to 100%")
 	}
 	return Memory{Percent: n}, nil
 }
@@ -165,7 +165,7 @@ var quantity = regexp.MustCompile(`^\s*([-+]?[0-9.,_]+)\s*([^\s\d.,+_-]*)\s*`)
 func parseSize(s string) (Size, error) {
 	m := quantity.FindStringSubmatch(s)
 	if m == nil || len(m[0]) != len(s) {
-		return 0, errors.New(`is no size; write a number and a unit, as in "512MiB"`)
+		return 0, errors.New(`is not a size; write a number and a unit, as in "512MiB"`)
 	}
 	n, err := parseNumber(m[1])
 	if err != nil {
@@ -184,7 +184,7 @@ func parseSize(s string) (Size, error) {
 	}
 	n *= float64(u.factor)
 	if !(n >= 0 && n <= 1<<60) {
-		return 0, errors.New("makes no sense; a size is between 0B and 1048576TiB")
+		return 0, errors.New("is out of range; a size must be between 0B and 1048576TiB")
 	}
 	return Size(n), nil
 }
@@ -222,4 +222,4 @@ func parseDuration(s string) (time.Duration, error) {
 	return time.Duration(total), nil
 }
 
-var errNoDuration = errors.New(`is no duration; write it as in "300ms", "5s", "10m", "1h30m" or "7d"`)
+var errNoDuration = errors.New(`is not a duration; write it as in "300ms", "5s", "10m", "1h30m" or "7d"`)

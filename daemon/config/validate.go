@@ -27,10 +27,10 @@ func (c Config) Validate() error {
 	ch := check{Config: c, local: local, where: func(string) string { return "" }}
 	ch.all()
 	if c.Address == "" {
-		ch.complain("address", "is empty; write the IP address by which other nodes reach this one")
+		ch.complain("address", "is empty; write the IP address at which other nodes reach this node")
 	}
 	if c.Roles == 0 {
-		ch.complain("roles", "is empty; there are master and volume")
+		ch.complain("roles", "is empty; the roles are master and volume")
 	}
 	return asError(ch.complaints)
 }
@@ -76,13 +76,13 @@ func (c *check) values() {
 		switch v := k.value(c.Config).(type) {
 		case string:
 			if len(k.choices) > 0 && !slices.Contains(k.choices, v) {
-				c.complain(k.name, "%q is none of %s%s", clip(v), strings.Join(k.choices, ", "), didYouMean(v, k.choices))
+				c.complain(k.name, "%q is not one of %s%s", clip(v), strings.Join(k.choices, ", "), didYouMean(v, k.choices))
 			}
 		case int:
 			c.between(k, int64(v), func(n int64) string { return fmt.Sprint(n) })
 		case Share:
 			if !(v >= 0 && v <= 1) { // also catches NaN
-				c.complain(k.name, "%s makes no sense here; it may be from 0 to 1", v)
+				c.complain(k.name, "%s is out of range; it must be from 0 to 1", v)
 			}
 		case Size:
 			c.between(k, int64(v), func(n int64) string { return Size(n).String() })
@@ -110,7 +110,7 @@ func (c *check) between(k key, n int64, text func(int64) string) {
 		top = math.MaxInt64
 	}
 	if n < k.min || n > top {
-		c.complain(k.name, "%s makes no sense here; it may be from %s to %s", text(n), text(k.min), text(top))
+		c.complain(k.name, "%s is out of range; it must be from %s to %s", text(n), text(k.min), text(top))
 	}
 }
 
@@ -121,9 +121,9 @@ func (c *check) address() {
 	ip, err := netip.ParseAddr(c.Address)
 	switch {
 	case err != nil:
-		c.complain("address", "%q is no IP address; write the address itself, without name, port or network", clip(c.Address))
+		c.complain("address", "%q is not an IP address; write only the address, without a name, port or prefix length", clip(c.Address))
 	case ip.IsUnspecified():
-		c.complain("address", "%s is every address and none; write the one by which other nodes reach this one", ip)
+		c.complain("address", "%s is a wildcard address; write the address at which other nodes reach this node", ip)
 	default:
 		c.isLocal("address", ip)
 	}
@@ -133,7 +133,7 @@ func (c *check) isLocal(key string, ip netip.Addr) {
 	if ip.IsLoopback() || slices.Contains(c.local, ip) {
 		return
 	}
-	c.complain(key, "%s is no address of this host%s", ip, others(c.local))
+	c.complain(key, "%s is not an address of this host%s", ip, others(c.local))
 }
 
 // trust makes sure that a missing line cannot open the internal ports to everybody.
@@ -143,16 +143,16 @@ func (c *check) trust() {
 	case c.ClusterKey != "" && c.Insecure:
 		c.complain("insecure", "contradicts cluster_key (%s); remove one of them", c.ClusterKey)
 	case c.ClusterKey == "" && !c.Insecure && err == nil && !ip.IsLoopback() && !ip.IsUnspecified():
-		c.complain("cluster_key", "missing; without it the internal ports (%d, %d) may not be on %s, where everybody could use them: name a key file, or write insecure = true",
+		c.complain("cluster_key", "missing; without it anyone could use the internal ports (%d, %d) on %s: name a key file, or write insecure = true",
 			c.Internal.Port, c.Gossip.Port, ip)
 	}
 	for section, files := range map[string][]string{"pki": {c.PKI.CA, c.PKI.Cert, c.PKI.Key}, "grpc": {c.GRPC.CA, c.GRPC.Cert, c.GRPC.Key}} {
 		if slices.Contains(files, "") && strings.Join(files, "") != "" {
-			c.complain(section, "takes all of ca, cert and key, or none")
+			c.complain(section, "needs all of ca, cert and key, or none of them")
 		}
 	}
 	if len(c.GRPC.Names) > 0 && c.GRPC.CA == "" {
-		c.complain("grpc.names", "are those of certificates, for which nobody is asked; write ca, cert and key, too")
+		c.complain("grpc.names", "has no effect without client certificates; also set ca, cert and key")
 	}
 }
 
@@ -169,7 +169,7 @@ func (c *check) paths() {
 		if p.path == "" || filepath.IsAbs(p.path) {
 			continue
 		}
-		c.complain(p.key, "%q depends on where weedd is started; write the whole path, from / (relative ones are for nodes on 127.0.0.1)", clip(p.path))
+		c.complain(p.key, "%q is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)", clip(p.path))
 	}
 }
 
@@ -199,11 +199,11 @@ func (c Config) credentials() []file {
 // access checks the settings for access to the public ports.
 func (c *check) access() {
 	if (c.TLS.Cert == "") != (c.TLS.Key == "") {
-		c.complain("tls", "takes both cert and key, or none")
+		c.complain("tls", "needs both cert and key, or neither")
 	}
 	for _, name := range c.Access.Names {
 		if !isHostName(name) {
-			c.complain("access.names", "%q is no name of a host; write it without scheme and port, as in weedd.example.org", clip(name))
+			c.complain("access.names", "%q is not a host name; write it without scheme and port, as in weedd.example.org", clip(name))
 		}
 	}
 	for _, l := range []struct {
@@ -223,7 +223,7 @@ func (c *check) origins() {
 	for _, s := range c.Access.Origins {
 		u, err := url.Parse(s)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || s != u.Scheme+"://"+u.Host {
-			c.complain("access.origins", "%q is no origin; write scheme, host and port as browsers send them, as in https://app.example.org", clip(s))
+			c.complain("access.origins", "%q is not an origin; write scheme, host and port as browsers send them, as in https://app.example.org", clip(s))
 		}
 	}
 }
@@ -255,7 +255,7 @@ func (c *check) ports() {
 		}
 		add(role+".grpc", Listen{Host: orElse(grpc.Host, http.Host), Port: grpc.Port})
 		if reach := c.Reach(http, grpc.Port); grpc.Host != "" && c.Reach(grpc.Listen, grpc.Port) != reach {
-			c.complain(role+".grpc", "%s: clients look for it at the address of %s.http, %s; write the port alone", grpc, role, reach)
+			c.complain(role+".grpc", "%s: clients expect gRPC at the address of %s.http, %s; write only the port", grpc, role, reach)
 		}
 	}
 	if c.Has(cluster.RoleMaster) {
@@ -286,7 +286,7 @@ func (c *check) clash(key, other string, port int) {
 	if at != "" {
 		at = " (" + at + ")"
 	}
-	c.complain(key, "port %d is also that of %s%s; give each a port of its own", port, other, at)
+	c.complain(key, "port %d is also used by %s%s; give each its own port", port, other, at)
 }
 
 func (c *check) join() {
@@ -301,14 +301,14 @@ func (c *check) join() {
 		}
 		for key, p := range map[string]int{"volume.public": c.Volume.Public.Port, "master.http": c.Master.HTTP.Port, "volume.http": c.Volume.HTTP.Port, "internal.port": c.Internal.Port} {
 			if port == p {
-				c.complain("gossip.join", "%s: %d is the port of %s; nodes are joined by gossip, port %d; or name a master as http://HOST:PORT", s, port, key, c.Gossip.Port)
+				c.complain("gossip.join", "%s: %d is the port of %s; use the gossip port, %d, or name a master as http://HOST:PORT", s, port, key, c.Gossip.Port)
 			}
 		}
 	}
 }
 
-// words checks the names that nodes announce by gossip, which has room for 512 bytes in
-// all.
+// words checks the names that nodes announce by gossip, which is limited to 512 bytes in
+// total.
 func (c *check) words() {
 	for _, w := range []struct{ key, value string }{{"data_center", c.DataCenter}, {"rack", c.Rack}} {
 		if _, err := volume.ParseCollection(w.value); err != nil || w.value == "" || len(w.value) > 64 {
@@ -319,11 +319,11 @@ func (c *check) words() {
 
 func (c *check) master() {
 	if n := c.Master.Expect; n%2 == 0 && n > 0 {
-		c.complain("master.expect", "%d masters bear no more failures than %d; write an odd number", n, n-1)
+		c.complain("master.expect", "%d masters tolerate no more failures than %d; write an odd number", n, n-1)
 	}
 	for _, name := range c.Master.CodeCollections {
 		if _, err := volume.ParseCollection(name); err != nil && name != DefaultCollection {
-			c.complain("master.code_collections", "%q is no name of a collection: letters, digits, _ . and -; %q is the one without a name", clip(name), DefaultCollection)
+			c.complain("master.code_collections", "%q is not a collection name; use letters, digits, _ . and -, or %q for the unnamed collection", clip(name), DefaultCollection)
 		}
 	}
 }
@@ -334,7 +334,7 @@ func (c *check) publicURL() {
 		return
 	}
 	if _, rest, ok := strings.Cut(text, "://"); ok {
-		c.complain("volume.public_url", "%q: write host or host:port alone, as in %q", clip(text), clip(strings.TrimRight(rest, "/")))
+		c.complain("volume.public_url", "%q: write only host or host:port, as in %q", clip(text), clip(strings.TrimRight(rest, "/")))
 		return
 	}
 	host := text
@@ -345,7 +345,7 @@ func (c *check) publicURL() {
 		host = h
 	}
 	if !isHostName(host) || len(text) > 100 {
-		c.complain("volume.public_url", "%q is no host; write host or host:port, at most 100 letters", clip(text))
+		c.complain("volume.public_url", "%q is not a valid host; write host or host:port, at most 100 characters", clip(text))
 	}
 }
 
@@ -364,10 +364,10 @@ func (c *check) disks() {
 			continue
 		}
 		if d.Max < 0 {
-			c.complain(diskName(i), "max is %d; write the most volumes, 0 for as many as fit", d.Max)
+			c.complain(diskName(i), "max is %d; write the maximum number of volumes, or 0 for as many as fit", d.Max)
 		}
 		if d.Index != "" && filepath.Clean(d.Index) == filepath.Clean(d.Path) {
-			c.complain(diskName(i), "index is the path itself; leave it out, indexes are looked for there anyway")
+			c.complain(diskName(i), "index is the same as path; omit it, because weedd looks for indexes there anyway")
 		}
 		places = append(places, place{strings.TrimRight(filepath.Clean(d.Path), "/") + "/", i})
 	}
@@ -383,9 +383,9 @@ func (c *check) disks() {
 		}
 		one, other := filepath.Clean(c.Volume.Disks[last].Path), filepath.Clean(c.Volume.Disks[first].Path)
 		if one == other {
-			c.complain(diskName(last), "%s is also the path of %s; each disk has a directory of its own", one, diskName(first))
+			c.complain(diskName(last), "%s is also the path of %s; each disk needs its own directory", one, diskName(first))
 		} else {
-			c.complain(diskName(last), "%s and %s (%s) lie one in the other; each disk has a directory of its own", one, other, diskName(first))
+			c.complain(diskName(last), "%s and %s (%s) are nested; each disk needs its own directory", one, other, diskName(first))
 		}
 	}
 }
@@ -393,9 +393,9 @@ func (c *check) disks() {
 func (c *check) limits() {
 	l := c.Limits
 	if l.HeldBytes.Percent == 0 && l.HeldBytes.Bytes < l.FileSize {
-		c.complain("limits.held_bytes", "%s holds not even one body of limits.file_size (%s); make it at least as large", l.HeldBytes, l.FileSize)
+		c.complain("limits.held_bytes", "%s is too small for one upload of limits.file_size (%s); make it at least as large", l.HeldBytes, l.FileSize)
 	}
 	if n := l.InFlight.Bytes; n != 0 && n < l.FileSize {
-		c.complain("limits.in_flight", "%s holds not even one body of limits.file_size (%s); make it at least as large, or 0B for no limit", l.InFlight, l.FileSize)
+		c.complain("limits.in_flight", "%s is too small for one upload of limits.file_size (%s); make it at least as large, or 0B for no limit", l.InFlight, l.FileSize)
 	}
 }

@@ -38,7 +38,7 @@ func TestCommandLinesThatAreWrongExitWith2AndSayWhereToLook(t *testing.T) {
 		"volume import d":       "weedd: FILE.tar is missing; example: weedd volume import data/volumes --volume 7 7.tar\nTry: weedd volume import --help\n",
 		"status 10.0.0.1":       "weedd: unexpected argument \"10.0.0.1\": weedd status takes only flags\nTry: weedd status --help\n",
 		"config check --config": "weedd: flag needs an argument: --config\nTry: weedd config check --help\n",
-		"run /nowhere/x.t":      "weedd: invalid configuration, 1 error:\n  /nowhere/x.t: cannot be read: no such file or directory; name a file with --config or WEEDD_CONFIG, and see `weedd config default` for a first one\n",
+		"run /nowhere/x.t":      "weedd: invalid configuration, 1 error:\n  /nowhere/x.t: cannot be read: no such file or directory; name a file with --config or WEEDD_CONFIG, or create one with `weedd config default`\n",
 	} {
 		code, _, stderr := weedd(strings.Fields(line)...)
 		if code != 2 || stderr != want {
@@ -55,7 +55,7 @@ func TestConfigCheckGivesAllFaultsAtOnce(t *testing.T) {
 	}
 	want := "weedd: invalid configuration, 2 errors:\n" +
 		"  " + path + ":4: master.htpp: unknown key; did you mean master.http?\n" +
-		"  " + path + ":5: master.expect: \"one\" is no whole number\n"
+		"  " + path + ":5: master.expect: \"one\" is not a whole number\n"
 	for _, command := range []string{"check", "show"} {
 		if code, stdout, stderr := weedd("config", command, "--config", path); code != 2 || stderr != want || stdout != "" {
 			t.Errorf("%s: exit code %d\n%s\n%s\nwant 2\n%s", command, code, stdout, stderr, want)
