@@ -60,7 +60,7 @@ func cutFlag(arg string) (name string, value *string, ok bool) {
 // of -options.
 func (t *translation) take(args []string) error {
 	if !slices.Contains([]string{"server", "master", "volume"}, t.command) {
-		return fmt.Errorf("there is no command %q here; there are server, master and volume", clip(t.command))
+		return fmt.Errorf("unknown command %q; the commands are server, master and volume", clip(t.command))
 	}
 	for len(args) > 0 {
 		name, value, ok := cutFlag(args[0])
@@ -68,7 +68,7 @@ func (t *translation) take(args []string) error {
 		args = args[1:]
 		if !ok {
 			if word != "--" {
-				t.faults.add(strconv.Quote(clip(word)), "is no flag; flags begin with -, and yes or no is said by = as in -disableHttp=true")
+				t.faults.add(strconv.Quote(clip(word)), "is not a flag; flags begin with -, and booleans take their value after =, as in -disableHttp=true")
 			}
 			continue
 		}
@@ -98,7 +98,7 @@ func (t *translation) take(args []string) error {
 // give records the value of a flag.
 func (t *translation) give(f flag, value, name string) {
 	if !utf8.ValidString(value) {
-		t.faults.add(name, "%q is no UTF-8", clip(value))
+		t.faults.add(name, "%q is not valid UTF-8", clip(value))
 		return
 	}
 	if f.yesno() {
@@ -138,7 +138,7 @@ func (t *translation) readEnvironment() {
 				continue
 			}
 			t.give(f, value, "variable "+variable)
-			t.note("%s is set in the environment, and taken for -%s.", variable, name)
+			t.note("%s is set in the environment and is used as -%s.", variable, name)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (t *translation) directories() {
 	if len(dirs) == 0 && (t.cfg.Has(cluster.RoleVolume) || len(homes) == 0) {
 		t.start.temp = filepath.Join(t.temp, fmt.Sprintf("weedd-%d", t.user))
 		dirs = []string{t.start.temp}
-		t.note("No directory is named, so files are kept in %s; many systems empty it at a restart.", t.start.temp)
+		t.note("No directory was given, so files are stored in %s; many systems empty it on reboot.", t.start.temp)
 		if err := t.checkTemp(); err != nil {
 			t.faults.add(t.name(t.dirFlag()), "%v", err)
 		}
@@ -63,7 +63,7 @@ func (t *translation) state(homes []string) string {
 		for _, other := range []string{"server", "master", "volume"} {
 			if other != t.command && (other == "server" || t.command == "server") && t.exists(filepath.Join(dir, "weedd-"+other)) {
 				dirFlag := map[string]string{"server": "-dir", "master": "-mdir", "volume": "-dir"}[other]
-				t.faults.add(t.name(t.dirFlag()), "%s is the directory of a node that `weed %s` started; go on with `weed %[2]s %s=%s`, or name another one here, such as %s",
+				t.faults.add(t.name(t.dirFlag()), "%s belongs to a node that `weed %s` started; continue with `weed %[2]s %s=%s`, or use another directory, such as %s",
 					dir, other, dirFlag, quoted(dir), quoted(dir+"-"+t.command))
 			}
 		}
@@ -76,11 +76,11 @@ func (t *translation) state(homes []string) string {
 	}
 	switch {
 	case len(found) > 1:
-		t.faults.add(t.name(t.dirFlag()), "%s belong to nodes of their own; start one for each", strings.Join(found, " and "))
+		t.faults.add(t.name(t.dirFlag()), "%s belong to different nodes; start one node for each", strings.Join(found, " and "))
 	case len(found) == 1:
 		return found[0]
 	case marked != "" && !t.exists(filepath.Join(homes[0], diskMark)):
-		t.faults.add(t.name(t.dirFlag()), "%s is in use by a node whose own folder weedd-%s is in none of the directories; is the disk of %s mounted? Else name the directory that has it, too",
+		t.faults.add(t.name(t.dirFlag()), "%s is in use by a node whose state directory weedd-%s is in none of the given directories; is the disk of %s mounted? If so, also list the directory that contains the state",
 			marked, t.command, homes[0])
 	}
 	return filepath.Join(homes[0], "weedd-"+t.command)
@@ -93,21 +93,21 @@ func (t *translation) disks(dirs []string) {
 	index := t.value("volume.dir.idx", "")
 	if index != "" {
 		if index = t.absolute(index); !t.exists(index) {
-			t.note("%s has no effect: %s is not there, and new indexes are kept beside the volumes.", t.name("volume.dir.idx"), index)
+			t.note("%s has no effect: %s does not exist, and new indexes are stored next to the volumes.", t.name("volume.dir.idx"), index)
 			index = ""
 		}
 	}
 	for i, dir := range dirs {
 		d := config.Disk{Path: dir}
 		if kind, err := volume.ParseDiskType(types[i]); err != nil {
-			t.faults.add(t.name("volume.disk"), "%q is no type of disk; write hdd, ssd or a word of yours", clip(types[i]))
+			t.faults.add(t.name("volume.disk"), "%q is not a disk type; write hdd, ssd or a name of your choice", clip(types[i]))
 		} else {
 			d.Type = kind
 		}
 		if counts[i] != "" {
 			n, err := strconv.ParseUint(counts[i], 10, 31)
 			if err != nil {
-				t.faults.add(t.name("volume.max"), "%q is no number of volumes; 0 is as many as fit", clip(counts[i]))
+				t.faults.add(t.name("volume.max"), "%q is not a number of volumes; 0 means as many as fit", clip(counts[i]))
 			}
 			d.Max = int(n)
 		}
@@ -154,7 +154,7 @@ func (t *translation) checkTemp() error {
 func (s *Start) isOurs(info fs.FileInfo) error {
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !info.IsDir() || info.Mode().Perm()&0o077 != 0 || ok && int(owner.Uid) != s.user {
-		return fmt.Errorf("%s is not this user's alone, so that others could change what is in it; name a directory of your own", s.temp)
+		return fmt.Errorf("%s is not private to this user, so others could change its contents; name a directory of your own", s.temp)
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (s *Start) isOurs(info fs.FileInfo) error {
 func (s *Start) Prepare() error {
 	if s.temp != "" {
 		if err := os.Mkdir(s.temp, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
-			return fmt.Errorf("make a directory for files: %w", err)
+			return fmt.Errorf("create a directory for files: %w", err)
 		}
 		info, err := os.Lstat(s.temp)
 		if err != nil {
@@ -177,7 +177,7 @@ func (s *Start) Prepare() error {
 	for name, key := range s.secrets {
 		if key == "" {
 			if err := os.Remove(filepath.Join(s.State, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("remove a key that is not in force any more: %w", err)
+				return fmt.Errorf("remove a key that is no longer used: %w", err)
 			}
 			continue
 		}
@@ -191,7 +191,7 @@ func (s *Start) Prepare() error {
 // keep writes a file in State that only this user can read.
 func (s *Start) keep(name, text string) error {
 	if err := os.MkdirAll(s.State, 0o750); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	path := filepath.Join(s.State, name)
 	f, err := os.CreateTemp(s.State, name+".*") // mode 0600

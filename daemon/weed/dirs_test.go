@@ -18,11 +18,11 @@ func TestDirectories(t *testing.T) {
 		"a new one":                              {"", "server -dir=./1", "1/weedd-server"},
 		"a master beside a volume server":        {"1/weedd-volume", "master -mdir=1", "1/weedd-master"},
 		"a volume server beside a master":        {"1/weedd-master 1/weedd-volume", "volume -dir=1", "1/weedd-volume"},
-		"that of another command":                {"1/weedd-server", "volume -dir=1", "go on with `weed server -dir=DIR/1`, or name another one here, such as DIR/1-volume"},
-		"that of other commands":                 {"1/weedd-master", "server -dir=1", "go on with `weed master -mdir=DIR/1`, or name"},
+		"that of another command":                {"1/weedd-server", "volume -dir=1", "continue with `weed server -dir=DIR/1`, or use another directory, such as DIR/1-volume"},
+		"that of other commands":                 {"1/weedd-master", "server -dir=1", "continue with `weed master -mdir=DIR/1`, or use"},
 		"the state is in one that comes later":   {"b/weedd-volume b/.weedd-disk", "volume -dir=a,b", "b/weedd-volume"},
 		"the disk with the state is not mounted": {"b/.weedd-disk a", "volume -dir=a,b", "is the disk of DIR/a mounted?"},
-		"two nodes are one":                      {"a/weedd-volume b/weedd-volume", "volume -dir=a,b", "-dir: DIR/a/weedd-volume and DIR/b/weedd-volume belong to nodes of their own"},
+		"two nodes are one":                      {"a/weedd-volume b/weedd-volume", "volume -dir=a,b", "-dir: DIR/a/weedd-volume and DIR/b/weedd-volume belong to different nodes"},
 		"a master has a directory of its own":    {"", "server -dir=a,b -master.dir=m", "m/weedd-server"},
 		"none is named":                          {"", "master", "weedd-UID/weedd-master"},
 		"at home":                                {"", "volume -dir=~/v", "home/v/weedd-volume"},
@@ -68,7 +68,7 @@ func TestTheTemporaryDirectoryIsClosedToOthers(t *testing.T) {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	const want = "is not this user's alone"
+	const want = "is not private to this user"
 	if err := s.Prepare(); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("at the start: %v", err)
 	}

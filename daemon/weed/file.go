@@ -25,7 +25,7 @@ func file(cfg config.Config, remarks map[string]string) string {
 	delete(known, `roles = ["master", "volume"]`)
 
 	var b strings.Builder
-	b.WriteString("# Run it with: weedd run --config FILE\n# What is not said here is as `weedd config default` shows it.\n\n")
+	b.WriteString("# Run it with: weedd run --config FILE\n# Keys that are not set here have their defaults; see `weedd config default`.\n\n")
 	open := ""
 	each(cfg, func(section, line string) {
 		header := line == section

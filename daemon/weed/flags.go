@@ -7,10 +7,10 @@ import (
 	"weedd/daemon/config"
 )
 
-// A flag is one row of the table of flags. Either it sets a key of the configuration, or
-// it has no effect (why says why), or it asks for something that weedd does not have
-// (instead says what to use). A flag with none of these is combined with others in one of
-// the steps of Parse.
+// A flag is one row of the table of flags. It sets a configuration key, has no effect
+// (field why gives the reason), or requests something that weedd does not have (field
+// instead names the alternative). Any other flag is combined with others in one of the
+// steps of Parse.
 type flag struct {
 	names
 	usual   string // default value, or one that changes nothing; "true" or "false" for a flag that needs no value
@@ -59,14 +59,14 @@ func find(command, name string) (flag, bool) {
 // Reasons shared by several flags.
 const (
 	noProfiles = "no profiles are served"
-	oneIndex   = "there is one kind of index"
-	ofItself   = "the masters see to it themselves"
+	oneIndex   = "there is only one kind of index"
+	ofItself   = "the masters manage raft automatically"
 	noPush     = "nothing is pushed; Prometheus reads /metrics on the public ports"
 	onPublic   = "/metrics is on the public ports"
-	minFree    = "a disk gets no new volume once less than 64 MiB are free; -max bounds their number"
-	toStderr   = "the log goes to standard error alone"
-	oneLevel   = "there is one level for all; -v=4 shows every request"
-	silent     = "weedd reports to nobody"
+	minFree    = "a disk gets no new volumes once less than 64 MiB are free; -max limits the number of volumes"
+	toStderr   = "the log always goes to standard error"
+	oneLevel   = "one log level applies to all modules; -v=4 logs every request"
+	silent     = "weedd sends no telemetry"
 )
 
 var flags = slices.Concat([]flag{
@@ -111,7 +111,7 @@ var flags = slices.Concat([]flag{
 	{names: every("log_json"), usual: "false", key: "log.format", set: logJSON},
 
 	{names: storing("idleTimeout"), why: "a connection is closed after 2 minutes without a request"},
-	{names: every("pulseSeconds"), why: "nodes notice by themselves who is away"},
+	{names: every("pulseSeconds"), why: "nodes detect failed nodes automatically"},
 	{names: volumes("minFreeSpacePercent"), why: minFree},
 	{names: volumes("minFreeSpace"), why: minFree},
 	{names: every("metricsPort"), usual: "0", why: onPublic},
@@ -121,30 +121,30 @@ var flags = slices.Concat([]flag{
 	{names: every("debug"), usual: "false", why: noProfiles},
 	{names: every("debug.port"), why: noProfiles},
 	{names: volumes("pprof"), usual: "false", why: noProfiles},
-	{names: masters("volumePreallocate"), usual: "false", why: "a volume takes room as it fills"},
+	{names: masters("volumePreallocate"), usual: "false", why: "a volume takes disk space only as it fills"},
 	{names: masters("maxParallelVacuumPerServer"), why: "a volume server compacts one volume at a time"},
 	{names: masters("metrics.address"), why: noPush},
 	{names: masters("metrics.intervalSeconds"), why: noPush},
-	{names: masters("resumeState"), usual: "true", why: "a master always goes on from its directory"},
+	{names: masters("resumeState"), usual: "true", why: "a master always resumes from its data directory"},
 	{names: masters("raftHashicorp"), usual: "false", why: ofItself},
 	{names: masters("raftBootstrap"), usual: "false", why: ofItself},
 	{names: masters("heartbeatInterval"), why: ofItself},
 	{names: masters("electionTimeout"), why: ofItself},
 	{names: masters("telemetry.url"), why: silent},
 	{names: masters("telemetry"), usual: "false", why: silent},
-	{names: volumes("id"), why: "a node has an id of its own, in its directory"},
+	{names: volumes("id"), why: "a node generates its id and keeps it in its data directory"},
 	{names: volumes("index"), why: oneIndex},
 	{names: volumes("index.leveldbTimeout"), why: oneIndex},
-	{names: volumes("tags"), why: "volumes are placed by the type of a disk alone"},
-	{names: volumes("images.fix.orientation"), usual: "false", why: "files are kept as they come"},
-	{names: volumes("compactionMBps"), usual: "0", why: "the speed of a compaction has no bound"},
+	{names: volumes("tags"), why: "volumes are placed by disk type, not by tags"},
+	{names: volumes("images.fix.orientation"), usual: "false", why: "files are stored unchanged"},
+	{names: volumes("compactionMBps"), usual: "0", why: "compaction is not rate-limited"},
 	{names: volumes("preStopSeconds"), why: "a stop waits for the requests in flight"},
-	{names: volumes("inflightUploadDataTimeout"), why: "an upload waits 10 s for room"},
-	{names: volumes("inflightDownloadDataTimeout"), why: "a read waits 10 s for room"},
-	{names: volumes("hasSlowRead"), usual: "true", why: "slow readers keep nobody waiting"},
+	{names: volumes("inflightUploadDataTimeout"), why: "an upload waits up to 10 s for memory"},
+	{names: volumes("inflightDownloadDataTimeout"), why: "a read waits up to 10 s for memory"},
+	{names: volumes("hasSlowRead"), usual: "true", why: "slow readers do not block other requests"},
 	{names: volumes("readBufferSizeMB"), why: "reads have no such buffer"},
 	{names: names{"volume.allowUntrustedRemoteEndpoints", "", "volume.allowUntrustedRemoteEndpoints"}, usual: "false", why: "nothing is fetched from remote storage"},
-	{names: every("maxCpu"), usual: "0", why: "the variable GOMAXPROCS bounds the processors in use"},
+	{names: every("maxCpu"), usual: "0", why: "the variable GOMAXPROCS limits the number of processors used"},
 
 	{names: every("logtostderr"), usual: "true", why: toStderr},
 	{names: every("alsologtostderr"), usual: "true", why: toStderr},
@@ -157,19 +157,19 @@ var flags = slices.Concat([]flag{
 	{names: every("vmodule"), why: oneLevel},
 	{names: every("log_backtrace_at"), why: oneLevel},
 },
-	service("filer", "leave -filer out, and start SeaweedFS's own program beside this one: weed filer -master=HOST:9333",
+	service("filer", "leave -filer out, and run SeaweedFS's own program alongside weedd: weed filer -master=HOST:9333",
 		"filerGroup collection port port.grpc port.public allowedOrigins defaultReplicaPlacement maxMB dirListLimit saveToFilerLimit concurrentUploadLimitMB concurrentFileUploadLimit localSocket downloadMaxMBps disk tusBasePath tusMaxSizeMB tusSessionExpiry",
 		"disableDirListing encryptVolumeData ui.deleteDir exposeDirectoryData"),
-	service("s3", "leave -s3 out, and start SeaweedFS's own program beside this one: weed s3 -filer=HOST:8888",
+	service("s3", "leave -s3 out, and run SeaweedFS's own program alongside weedd: weed s3 -filer=HOST:8888",
 		"port port.https port.grpc port.iceberg port.lance iceberg.credentialRole iceberg.credentialDurationSeconds domainName allowedOrigins key.file cert.file cacert.file config iam.config auditLogConfig localSocket ip.bind idleTimeout concurrentUploadLimitMB concurrentFileUploadLimit externalUrl defaultFileMode cacheCapacityMB",
 		"tlsVerifyClientCert allowEmptyFolder allowDeleteBucketNotEmpty autoCreateBucket iam iam.readOnly encryptVolumeData"),
-	service("sftp", "leave -sftp out, and start SeaweedFS's own program beside this one: weed sftp -filer=HOST:8888",
+	service("sftp", "leave -sftp out, and run SeaweedFS's own program alongside weedd: weed sftp -filer=HOST:8888",
 		"port sshPrivateKey hostKeysFolder authMethods maxAuthTries bannerMessage loginGraceTime clientAliveInterval clientAliveCountMax userStoreFile trustedUserCAKeysFile localSocket", ""),
-	service("iam", "who may write is said by -whiteList and by the keys in security.toml; leave -iam out", "port config", ""),
-	service("webdav", "leave -webdav out, and start SeaweedFS's own program beside this one: weed webdav -filer=HOST:8888",
+	service("iam", "-whiteList and the keys in security.toml control who may write; leave -iam out", "port config", ""),
+	service("webdav", "leave -webdav out, and run SeaweedFS's own program alongside weedd: weed webdav -filer=HOST:8888",
 		"port collection replication disk key.file cert.file cacheDir cacheCapacityMB maxMB filer.path", ""),
-	service("mq.broker", "leave -mq.broker out, and use a message queue of its own", "port logFlushInterval", ""),
-	service("mq.agent", "leave -mq.agent out, and use a message queue of its own", "brokers port", ""),
+	service("mq.broker", "leave -mq.broker out, and use a separate message queue", "port logFlushInterval", ""),
+	service("mq.agent", "leave -mq.agent out, and use a separate message queue", "brokers port", ""),
 )
 
 // service returns the flags of a service that weedd does not have: the one that starts

@@ -9,13 +9,13 @@ import (
 var examples = map[string]string{
 	"server": `  weed server -dir=./1
   weed server -master.port=9334 -dir=./2 -volume.port=8081 -master.peers=localhost:9333
-  weed server -dir=/srv/disk1,/srv/disk2 -ip=192.168.100.117 -toml   # the file that does the same`,
+  weed server -dir=/srv/disk1,/srv/disk2 -ip=192.168.100.117 -toml   # print the equivalent configuration`,
 	"master": `  weed master -mdir=./1
   weed master -port=9334 -mdir=./2 -peers=localhost:9333
-  weed master -mdir=./1 -ip=192.168.100.117 -toml   # the file that does the same`,
+  weed master -mdir=./1 -ip=192.168.100.117 -toml   # print the equivalent configuration`,
 	"volume": `  weed volume -dir=./1
   weed volume -dir=./2 -port=8081 -master=localhost:9334
-  weed volume -dir=/srv/disk1,/srv/disk2 -ip=192.168.100.117 -master=192.168.100.172:9333 -toml   # the file that does the same`,
+  weed volume -dir=/srv/disk1,/srv/disk2 -ip=192.168.100.117 -master=192.168.100.172:9333 -toml   # print the equivalent configuration`,
 }
 
 // Help returns the usage of a command, and the effect of each of its flags.
@@ -41,19 +41,21 @@ func Help(command string) string {
 
 %s
 
--toml prints the file and starts nothing. -options=FILE reads flags from a file, a line name=value each.
--clusterKey=FILE names the key that makes a cluster private; cluster.key in the first directory is found.
+-toml prints the equivalent configuration file and starts nothing.
+-options=FILE reads flags from a file, one name=value per line.
+-clusterKey=FILE names the key that makes a cluster private. The default is cluster.key
+in the first directory, if it exists.
 
-Flags, and the keys that they set; `+"`weedd config default`"+` explains these:
+Flags and the configuration keys they set (`+"`weedd config default`"+` explains the keys):
 
 %s
 
-Without effect here, each with a word why at the start:
+Flags that have no effect (a note at startup says why):
 
 %s
 `, command, examples[command], strings.Join(sets, "\n"), wrap(idle))
 	if len(refused) > 0 {
-		fmt.Fprintf(&b, "\nServices that weedd has not:\n\n%s\n", wrap(refused))
+		fmt.Fprintf(&b, "\nServices that weedd does not provide:\n\n%s\n", wrap(refused))
 	}
 	return b.String()
 }

@@ -16,7 +16,7 @@ import (
 	"weedd/daemon/config"
 )
 
-// A host is where a command line is typed. Tests use a fake one.
+// A host is the machine on which a command line is run. Tests use a fake one.
 type host struct {
 	dir       string // working directory
 	temp      string // the system's temporary directory

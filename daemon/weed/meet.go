@@ -160,7 +160,7 @@ func (t *translation) findAddress(peers []peer) {
 				if t.cfg.Address = ip.String(); len(t.local) < 3 { // including 127.0.0.1
 					return
 				}
-				t.note("This node is at %s, on the way to %s. Another address of this host is chosen by -ip.", ip, p.host)
+				t.note("This node is at %s, this host's address on the route to %s. Use -ip to choose another address.", ip, p.host)
 				return
 			}
 		}
@@ -176,7 +176,7 @@ func (t *translation) findAddress(peers []peer) {
 			break
 		}
 	}
-	t.note("This node is at 127.0.0.1, for this host alone. To be reached from others, start it with -ip=%s.", example)
+	t.note("This node is at 127.0.0.1, which only this host can reach. To let other hosts reach it, start it with -ip=%s.", example)
 }
 
 // bound returns the address of -ip.bind.
@@ -202,9 +202,9 @@ func (t *translation) found() {
 		t.cfg.Master.AloneAfter = aloneAfter
 	case all%2 == 1:
 		t.cfg.Master.Expect = all
-		t.remarks["master.expect"] = "These masters begin a new cluster together, once all of them run."
+		t.remarks["master.expect"] = "These masters start a new cluster together, once all of them are running."
 	default:
-		t.remarks["gossip.join"] = "This master joins the cluster of these, and begins none of its own."
-		t.note("This master waits for the cluster of those that %s names, and begins none. A new cluster is begun by one master that names no other, or by three that name one another.", t.name("master.peers"))
+		t.remarks["gossip.join"] = "This master joins the cluster of these masters and does not start a new one."
+		t.note("This master waits to join the cluster of the masters in %s and does not start a new one. To start a new cluster, run one master without peers, or three that list each other.", t.name("master.peers"))
 	}
 }

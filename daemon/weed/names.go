@@ -52,7 +52,7 @@ func isName(s string) bool {
 }
 
 func errNoHost(text string) error {
-	return fmt.Errorf("%q is no host; write a name or an address", clip(text))
+	return fmt.Errorf("%q is not a valid host; write a name or an address", clip(text))
 }
 
 // address returns the address of this host that the user gave as an address or a name.
@@ -63,10 +63,10 @@ func (t *translation) address(text string) (netip.Addr, error) {
 	} else if !isName(text) {
 		return ip, errNoHost(text)
 	} else if ips = t.resolve(text); len(ips) == 0 {
-		return ip, fmt.Errorf("the name %s is not known; write the address itself", text)
+		return ip, fmt.Errorf("cannot resolve %s; write an IP address", text)
 	}
 	if i := slices.IndexFunc(ips, t.isLocal); i >= 0 {
 		return ips[i], nil
 	}
-	return ips[0], fmt.Errorf("%s is no address of this host; it has %s", ips[0], strings.Trim(fmt.Sprint(t.local), "[]"))
+	return ips[0], fmt.Errorf("%s is not an address of this host; it has %s", ips[0], strings.Trim(fmt.Sprint(t.local), "[]"))
 }

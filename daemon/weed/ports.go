@@ -37,7 +37,7 @@ func (t *translation) ports() {
 	file := filepath.Join(t.start.State, portsFile)
 	internal := derive(http, t.cfg.Master.HTTP.Port, t.cfg.Volume.HTTP.Port, t.cfg.Volume.Public.Port, t.cfg.Master.GRPC.Port, t.cfg.Volume.GRPC.Port)
 	gossip := internal + 1
-	why := fmt.Sprintf("which follows from %s=%d", strings.TrimPrefix(from, "variable "), http)
+	why := fmt.Sprintf("derived from %s=%d", strings.TrimPrefix(from, "variable "), http)
 	if t.exists(file) {
 		data, err := t.read(file)
 		if err == nil {
@@ -47,12 +47,12 @@ func (t *translation) ports() {
 			t.faults.add(file, "cannot be read as two lines, such as `internal %d` and `gossip %d`", firstPort, firstPort+1)
 			return
 		}
-		why = "which is kept"
+		why = "saved by an earlier run"
 	}
 	t.cfg.Internal.Port, t.cfg.Gossip.Port = internal, gossip
 	t.start.ports = fmt.Sprintf("internal %d\ngossip %d\n", internal, gossip)
 	for key, port := range map[string]int{"internal.port": internal, "gossip.port": gossip} {
-		t.start.flags[key] = fmt.Sprintf("port %d, %s (to use others, write `internal PORT` and `gossip PORT`, a line each, into %s)", port, why, file)
+		t.start.flags[key] = fmt.Sprintf("port %d, %s (to use other ports, write the two lines `internal PORT` and `gossip PORT` into %s)", port, why, file)
 	}
 }
 

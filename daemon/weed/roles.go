@@ -23,7 +23,7 @@ func (t *translation) roles() {
 			t.cfg.Roles |= cluster.RoleVolume
 		}
 		if t.cfg.Roles == 0 {
-			t.faults.add(t.name("master"), "nothing is left to start without master and volume server; leave out one of -master=false and -volume=false")
+			t.faults.add(t.name("master"), "both master and volume server are disabled, so there is nothing to start; remove -master=false or -volume=false")
 		}
 	}
 }

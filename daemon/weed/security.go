@@ -16,8 +16,8 @@ import (
 	"weedd/daemon/config"
 )
 
-// settings are what SeaweedFS reads from the first security.toml found, and from the
-// environment. They apply to everybody who runs its commands.
+// settings are what SeaweedFS's commands read from the first security.toml they find,
+// and from the environment.
 type settings struct {
 	file   string // "" for none
 	values map[string]string
@@ -48,7 +48,7 @@ func (t *translation) findSettings() settings {
 			err = fmt.Errorf("line %d: %s", line, strings.TrimPrefix(err.Error(), "toml: ")) // without the text of the line, which may be a key
 		}
 		if err != nil {
-			t.faults.add(path, "says who may use the cluster, and cannot be read: %v", err)
+			t.faults.add(path, "controls access to the cluster, but cannot be read: %v", err)
 		}
 		s.flatten("", table)
 		break
@@ -119,7 +119,7 @@ func (t *translation) sign(s settings, name, file, key string, path *string, lif
 		return
 	}
 	if strings.ContainsAny(secret, "\r\n") {
-		t.faults.add(from, "has a line break in it, which weedd cannot keep; sign with another key")
+		t.faults.add(from, "contains a line break, which weedd does not support; use another signing key")
 	}
 	*path = filepath.Join(t.start.State, file)
 	t.start.flags[key+"key"] = from
@@ -129,7 +129,7 @@ func (t *translation) sign(s settings, name, file, key string, path *string, lif
 	}
 	n, err := strconv.ParseUint(seconds, 10, 31)
 	if err != nil {
-		t.faults.add(from, "%q is no number of seconds", clip(seconds))
+		t.faults.add(from, "%q is not a number of seconds", clip(seconds))
 	}
 	*life = time.Duration(n) * time.Second
 	t.start.flags[key+"life"] = from
@@ -166,11 +166,11 @@ func (t *translation) grpc(s settings) {
 	tls.Names = slices.Compact(tls.Names)
 	_, err := tls.Load()
 	if info, failed := t.stat(tls.Key); err == nil && failed == nil && info.Mode().Perm()&0o027 != 0 {
-		err = fmt.Errorf("others can get at %s; run `chmod 600 %s`", tls.Key, tls.Key)
+		err = fmt.Errorf("other users have access to %s; run `chmod 600 %s`", tls.Key, tls.Key)
 	}
 	if err != nil {
 		t.cfg.Master.GRPC, t.cfg.Volume.GRPC = config.GRPC{Off: true}, config.GRPC{Off: true}
-		t.note("There are no gRPC ports: [grpc] in %s: %v.", s.file, err)
+		t.note("The gRPC ports are disabled: [grpc] in %s: %v.", s.file, err)
 		return
 	}
 	t.cfg.GRPC = tls
@@ -192,7 +192,7 @@ func (t *translation) certificate(s settings) {
 			continue
 		}
 		if ca, from := s.get("https." + role.name + ".ca"); ca != "" && len(t.cfg.Access.Allow) == 0 && t.cfg.Access.WriteKey == "" {
-			t.faults.add(from, "lets in only clients with certificates, for which weedd does not ask; say who may write by -whiteList or by a key in [jwt.signing], and leave ca out")
+			t.faults.add(from, "requires client certificates, which weedd does not check on its HTTP ports; restrict writes with -whiteList or a key in [jwt.signing], and remove ca")
 		}
 		served++
 		if t.cfg.TLS == (config.TLS{}) {
@@ -201,6 +201,6 @@ func (t *translation) certificate(s settings) {
 		}
 	}
 	if served == 1 && t.cfg.Roles == cluster.RoleMaster|cluster.RoleVolume {
-		t.note("%s is for both public ports here: master and volume server speak HTTPS.", t.start.flags["tls.cert"])
+		t.note("%s applies to both public ports: the master and the volume server both use HTTPS.", t.start.flags["tls.cert"])
 	}
 }

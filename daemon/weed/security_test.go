@@ -48,7 +48,7 @@ key = "of filers"
 	if strings.Contains(s.TOML+strings.Join(s.Notes, ""), "secret") {
 		t.Errorf("a key is shown: %s %q", s.TOML, s.Notes)
 	}
-	if !slices.Contains(s.Notes, "https.master.cert in "+file+" is for both public ports here: master and volume server speak HTTPS.") {
+	if !slices.Contains(s.Notes, "https.master.cert in "+file+" applies to both public ports: the master and the volume server both use HTTPS.") {
 		t.Errorf("notes are %q", s.Notes)
 	}
 	if from := s.Flag("access.write_key"); from != "jwt.signing.key in "+file {
@@ -64,9 +64,9 @@ key = "of filers"
 		t.Errorf("a key that is not in force is still there: %v", err)
 	}
 	for text, want := range map[string]string{
-		"[jwt.signing\nkey = \"secret\"":                                           file + ": says who may use the cluster, and cannot be read: line 1: ",
-		"[https.volume]\ncert = \"cert.pem\"\nkey = \"cert.key\"\nca = \"ca.pem\"": "https.volume.ca in " + file + ": lets in only clients with certificates",
-		"[jwt.signing]\nkey = \"secret\"\nexpires_after_seconds = \"soon\"":        "jwt.signing.expires_after_seconds in " + file + `: "soon" is no number of seconds`,
+		"[jwt.signing\nkey = \"secret\"":                                           file + ": controls access to the cluster, but cannot be read: line 1: ",
+		"[https.volume]\ncert = \"cert.pem\"\nkey = \"cert.key\"\nca = \"ca.pem\"": "https.volume.ca in " + file + ": requires client certificates",
+		"[jwt.signing]\nkey = \"secret\"\nexpires_after_seconds = \"soon\"":        "jwt.signing.expires_after_seconds in " + file + `: "soon" is not a number of seconds`,
 		"[guard]\nwhite_list = \"somebody\"":                                       "guard.white_list in " + file + `: "somebody" is neither an address nor a network`,
 	} {
 		put(t, file, text, 0o600)
@@ -83,14 +83,14 @@ func TestTrust(t *testing.T) {
 		warning, refused   string
 	}{
 		"on this host nothing is asked":   {line: "server -dir=1"},
-		"on a private network":            {line: "server -dir=a'$b -ip=192.168.100.117", warning: "This cluster has no key: whoever reaches ports 28668 and 28669 of 192.168.100.117"},
+		"on a private network":            {line: "server -dir=a'$b -ip=192.168.100.117", warning: "This cluster has no key: anyone who can reach ports 28668 and 28669 of 192.168.100.117"},
 		"an address that had to be found": {line: "master -mdir=1 -peers=two", warning: "1/cluster.key)"},
 		"a private one of version 6":      {line: "volume -dir=1 -ip=fd00::1", address: "fd00::1", warning: "This cluster has no key"},
 		"a key in the first directory":    {line: "volume -dir=1 -ip=192.168.100.117", put: "1/cluster.key"},
 		"a key beside the state":          {line: "volume -dir=1 -ip=192.168.100.117", put: "1/weedd-volume/cluster.key"},
 		"a key by flag":                   {line: "volume -dir=1 -ip=8.8.4.4 -clusterKey=k", address: "8.8.4.4", put: "k"},
-		"a public address":                {line: "volume -dir=1 -ip=8.8.4.4", address: "8.8.4.4", refused: "-ip: 8.8.4.4 is no private address, and the cluster has no key"},
-		"where there were certificates":   {line: "server -dir=1 -ip=192.168.100.117", put: "etc/security.toml", refused: "keeps strangers from the nodes"},
+		"a public address":                {line: "volume -dir=1 -ip=8.8.4.4", address: "8.8.4.4", refused: "-ip: 8.8.4.4 is not a private address, and the cluster has no key"},
+		"where there were certificates":   {line: "server -dir=1 -ip=192.168.100.117", put: "etc/security.toml", refused: "protects the traffic between SeaweedFS's nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -118,7 +118,7 @@ func TestTrust(t *testing.T) {
 // that key.
 func tryKey(t *testing.T, h host, s *Start, line, warning string) {
 	t.Helper()
-	_, command, ok := strings.Cut(warning, "make a key:")
+	_, command, ok := strings.Cut(warning, "create a key:")
 	if !ok {
 		return
 	}

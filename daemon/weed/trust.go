@@ -31,7 +31,7 @@ func (t *translation) keys() {
 	}
 	ip, err := netip.ParseAddr(t.cfg.Address)
 	if t.cfg.Insecure = err != nil || !ip.IsLoopback(); t.cfg.Insecure {
-		t.remarks["insecure"] = "There is no key for the cluster: whoever reaches the ports of internal and gossip may change everything."
+		t.remarks["insecure"] = "The cluster has no key: anyone who can reach the internal and gossip ports can change everything."
 	}
 }
 
@@ -42,21 +42,21 @@ func (t *translation) keys() {
 func (s *Start) Trust(cfg config.Config) (warning string, err error) {
 	ip, err := netip.ParseAddr(cfg.Address)
 	if err != nil {
-		return "", fmt.Errorf("%s: %q is no address", s.Flag("address"), cfg.Address)
+		return "", fmt.Errorf("%s: %q is not an IP address", s.Flag("address"), cfg.Address)
 	}
 	if cfg.ClusterKey != "" || cfg.Loopback() {
 		return "", nil
 	}
 	steps := fmt.Sprintf(`  1. stop all nodes;
-  2. make a key:  mkdir -p %s && (umask 077; head -c 32 /dev/urandom | base64 > %s)
-  3. copy it to every node, as cluster.key in its first directory, or name it by -clusterKey=FILE;
+  2. create a key:  mkdir -p %s && (umask 077; head -c 32 /dev/urandom | base64 > %s)
+  3. copy it to every node, as cluster.key in its first directory, or pass it with -clusterKey=FILE;
   4. start them as before.`, quoted(filepath.Dir(s.keyFile)), quoted(s.keyFile))
-	risk := fmt.Sprintf("whoever reaches ports %d and %d of %s can read, change and delete every file", cfg.Internal.Port, cfg.Gossip.Port, ip)
+	risk := fmt.Sprintf("anyone who can reach ports %d and %d of %s can read, change and delete every file", cfg.Internal.Port, cfg.Gossip.Port, ip)
 	switch {
 	case s.certs != "":
-		return "", errors.New(s.certs + " keeps strangers from the nodes, and weedd does so by a key of the cluster, which is missing: " + risk + ". To give it one:\n" + steps)
+		return "", errors.New(s.certs + " protects the traffic between SeaweedFS's nodes. weedd uses a cluster key for that, and the key is missing: " + risk + ". To add a key:\n" + steps)
 	case !ip.IsPrivate():
-		return "", errors.New(s.Flag("address") + ": " + ip.String() + " is no private address, and the cluster has no key: " + risk + ". To give it one:\n" + steps)
+		return "", errors.New(s.Flag("address") + ": " + ip.String() + " is not a private address, and the cluster has no key: " + risk + ". To add a key:\n" + steps)
 	}
 	return "This cluster has no key: " + risk + ". To make it private:\n" + steps, nil
 }

@@ -52,7 +52,7 @@ func unless(to *bool, value string) error {
 func copies(to *volume.Placement, value string) error {
 	p, err := volume.ParsePlacement(value)
 	if err != nil {
-		return errors.New(`write three digits, for extra copies in other data centers, on other racks, on other hosts: 001 is two copies on two hosts`)
+		return errors.New(`write three digits, for extra copies in other data centers, on other racks and on other hosts: 001 is two copies on two hosts`)
 	}
 	*to = p
 	return nil
@@ -117,18 +117,18 @@ func (t *translation) limits() {
 	l := &t.cfg.Limits
 	if l.FileSize > config.GiB {
 		l.FileSize = config.GiB
-		t.note("%s is taken for 1 GiB, the largest piece in which a file is kept; the master cuts larger ones at /submit.", t.name("volume.fileSizeLimitMB"))
+		t.note("%s is lowered to 1 GiB, the largest file that is stored in one piece; the master's /submit splits larger files.", t.name("volume.fileSizeLimitMB"))
 	}
 	if n := l.InFlight.Bytes; n > 0 && n < l.FileSize {
 		l.InFlight.Bytes = l.FileSize
-		t.note("%s is taken for %s, so that the largest file has room.", t.name("volume.concurrentUploadLimitMB"), l.FileSize)
+		t.note("%s is raised to %s, so that the largest file fits.", t.name("volume.concurrentUploadLimitMB"), l.FileSize)
 	}
 }
 
 func port(value string) (int, error) {
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%q is no port; write a number from 1 to 65535", clip(value))
+		return 0, fmt.Errorf("%q is not a port; write a number from 1 to 65535", clip(value))
 	}
 	return int(n), nil
 }

@@ -102,7 +102,7 @@ func TestOfSeveralAddressesTheOneOnTheWayToTheMastersIsTaken(t *testing.T) {
 	h := newHost(t)
 	h.addresses = addresses("127.0.0.1", "172.17.0.1", "192.168.100.117")
 	s, cfg := load(t, h, "volume -dir=1 -mserver=nobody,two:9333")
-	if cfg.Address != "192.168.100.117" || !strings.Contains(strings.Join(s.Notes, "\n"), "This node is at 192.168.100.117, on the way to two.") {
+	if cfg.Address != "192.168.100.117" || !strings.Contains(strings.Join(s.Notes, "\n"), "This node is at 192.168.100.117, this host's address on the route to two.") {
 		t.Errorf("%s\n%q", cfg.Address, s.Notes)
 	}
 	if s, err := h.parse("volume", []string{"-dir=1", "-mserver=nobody"}); err == nil || !strings.Contains(err.Error(), "-ip") {

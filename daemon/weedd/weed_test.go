@@ -60,10 +60,10 @@ func TestCommandsOfSeaweedFSRunTheDaemon(t *testing.T) {
 func TestFaultsOfCommandsOfSeaweedFSAreToldByFlag(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
-		"-dri: ":                              {"volume", "-dri=/a"},
-		"-volume.port: ":                      {"server", "-volume.port=9333"},
-		"-ip: ":                               {"volume", "-ip=198.51.100.1"},
-		"there are server, master and volume": {"help", "nothing"},
+		"-dri: ":                                 {"volume", "-dri=/a"},
+		"-volume.port: ":                         {"server", "-volume.port=9333"},
+		"-ip: ":                                  {"volume", "-ip=198.51.100.1"},
+		"commands are server, master and volume": {"help", "nothing"},
 	} {
 		cfg, _, _, err := typed(t, append(args, "-dir="+t.TempDir())...)
 		if cfg != nil || exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
