@@ -21,8 +21,8 @@ type Finding struct {
 // A Report is the result of all checks. Checks that could not be made are not listed as
 // good.
 type Report struct {
-	Findings []Finding `json:"findings"` // gravest first
-	Good     []string  `json:"good"`     // checks that found nothing
+	Findings []Finding `json:"findings"` // most severe first
+	Good     []string  `json:"good"`     // checks that found no problem
 	Checks   int       `json:"checks"`   // total number of checks
 }
 

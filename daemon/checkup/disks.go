@@ -45,22 +45,22 @@ func directories(f Facts, found *findings) {
 			if !slices.ContainsFunc(f.Dirs, func(d Dir) bool {
 				return strings.Contains(trouble, d.Path) && slices.ContainsFunc(found.all, func(x Finding) bool { return strings.Contains(x.What, d.Path) })
 			}) {
-				found.fail(trouble, "see what the kernel says: sudo dmesg | tail")
+				found.fail(trouble, "check the kernel log: sudo dmesg | tail")
 			}
 		}
 	}()
 	for _, d := range f.Dirs {
 		switch {
 		case d.Silent:
-			found.fail(fmt.Sprintf("%s (%s) does not answer: its disk, or the server behind it, hangs", d.Path, d.Key), "see what the kernel says: sudo dmesg | tail")
+			found.fail(fmt.Sprintf("%s (%s) does not answer: its disk or file server hangs", d.Path, d.Key), "check the kernel log: sudo dmesg | tail")
 		case d.Err != "":
 			found.unseen(d.Err, "sudo weedd doctor")
 		case d.Lost:
-			found.fail(fmt.Sprintf("%s (%s) was in use, and is not what it was: its disk is not mounted, most likely", d.Path, d.Key), "mount it: findmnt --fstab shows what belongs where")
+			found.fail(fmt.Sprintf("%s (%s) was in use, but its marker file is missing: its disk is probably not mounted", d.Path, d.Key), "mount it: findmnt --fstab shows what belongs where")
 		case d.ReadOnly:
-			found.fail(fmt.Sprintf("%s (%s) can only be read: %s is mounted read-only, or was made so after an error", d.Path, d.Key, d.Mount), "see why: sudo dmesg | grep -i error; then: mount -o remount,rw "+d.Mount)
+			found.fail(fmt.Sprintf("%s (%s) is read-only: %s was mounted that way, or remounted after an error", d.Path, d.Key, d.Mount), "see why: sudo dmesg | grep -i error; then: mount -o remount,rw "+d.Mount)
 		case d.Denied:
-			found.unseen(fmt.Sprintf("whether %s can be written, and how fast: this user may not write there", d.Path), "sudo weedd doctor")
+			found.unseen(fmt.Sprintf("whether %s is writable, and how fast: this user may not write there", d.Path), "sudo weedd doctor")
 		}
 	}
 }
@@ -77,9 +77,9 @@ func room(f Facts, found *findings) {
 			continue
 		}
 		seen = append(seen, d.Device)
-		more := "make room, add a disk or a host, or move what is there: weedd drain NODE " + d.Path
+		more := "free some space, add a disk or a host, or move the volumes away: weedd drain NODE " + d.Path
 		if d.Home {
-			more = "make room: du -xh --max-depth 2 " + d.Mount + " | sort -h | tail"
+			more = "free some space: du -xh --max-depth 2 " + d.Mount + " | sort -h | tail"
 		}
 		switch free := size(int64(d.Free)); {
 		case d.Free < noRoom:
@@ -103,12 +103,12 @@ func speed(f Facts, found *findings) {
 		}
 		seen = append(seen, d.Device)
 		median, worst := d.Syncs[len(d.Syncs)/2], d.Syncs[len(d.Syncs)-1]
-		took := fmt.Sprintf("fsync of 4 KiB in %s takes %v, at worst %v of %d times", d.Path, median.Round(100*time.Microsecond), worst.Round(100*time.Microsecond), len(d.Syncs))
+		took := fmt.Sprintf("fsync of 4 KiB in %s takes %v, at worst %v in %d tries", d.Path, median.Round(100*time.Microsecond), worst.Round(100*time.Microsecond), len(d.Syncs))
 		switch {
 		case median > slowSync:
-			found.warn(fmt.Sprintf("%s: every upload waits for it on each copy, and it should take below %v", took, slowSync), "see what else uses the disk: iostat -x 1; or take a faster one")
+			found.warn(fmt.Sprintf("%s: it should take less than %v, because every upload waits for an fsync on each copy", took, slowSync), "see what else uses the disk: iostat -x 1; or use a faster disk")
 		case worst > longSync:
-			found.warn(fmt.Sprintf("%s: a disk that does not answer for 2.5 s is given up, and it should take below %v", took, longSync), "see what else uses the disk: iostat -x 1; and what it says of itself: sudo smartctl -a")
+			found.warn(fmt.Sprintf("%s: it should take less than %v, because weedd stops using a disk that does not answer for 2.5 s", took, longSync), "see what else uses the disk: iostat -x 1; and check its health: sudo smartctl -a")
 		}
 	}
 }
@@ -117,8 +117,8 @@ func places(f Facts, found *findings) {
 	root := slices.IndexFunc(f.Dirs, func(d Dir) bool { return !d.Home && d.Mount == "/" })
 	if root >= 0 && !f.Loopback {
 		d := f.Dirs[root]
-		found.warn(fmt.Sprintf("%s (%s) lies on the disk of the system: when volumes fill it, all programs of this host suffer", d.Path, d.Key),
-			"mount a disk for it, and name that one in [[volume.disks]]")
+		found.warn(fmt.Sprintf("%s (%s) is on the system disk: if volumes fill it, every program on this host is affected", d.Path, d.Key),
+			"mount a disk for the volumes, and list it in [[volume.disks]]")
 	}
 	for i, d := range f.Dirs {
 		for _, other := range f.Dirs[:i] {
@@ -126,7 +126,7 @@ func places(f Facts, found *findings) {
 				continue
 			}
 			if shared := d.shares(other); shared != "" {
-				found.warn(fmt.Sprintf("%s and %s lie on one disk%s: both are as slow as one, and are lost together", other.Path, d.Path, shared), "give each a disk of its own, or leave one out")
+				found.warn(fmt.Sprintf("%s and %s are on the same disk%s: they share its bandwidth, and fail together", other.Path, d.Path, shared), "give each a disk of its own, or remove one of them")
 				break
 			}
 		}
@@ -151,17 +151,17 @@ func fileSystems(f Facts, found *findings) {
 	for _, d := range f.Dirs {
 		switch kind := d.Kind; {
 		case kind == "tmpfs" || kind == "ramfs":
-			found.fail(fmt.Sprintf("%s lies in memory (%s): a restart of the host loses it", d.Path, kind), "name a directory on a disk")
+			found.fail(fmt.Sprintf("%s is in memory (%s): its contents are lost when the host restarts", d.Path, kind), "use a directory on a disk")
 		case kind == "overlay":
-			found.warn(fmt.Sprintf("%s lies in the container itself: who removes that removes the data", d.Path), "mount a directory of the host there")
+			found.warn(fmt.Sprintf("%s is in the container's own file system: removing the container deletes the data", d.Path), "mount a directory of the host there")
 		case slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "9p"}, kind) || strings.HasPrefix(kind, "fuse.") && kind != "fuse.lxcfs":
-			found.warn(fmt.Sprintf("%s lies on another machine or program (%s): when that is away, so is this node", d.Path, kind), "name a directory on a disk of this host: copies are weedd's matter")
+			found.warn(fmt.Sprintf("%s is served by another machine or program (%s): if that goes down, so does this node", d.Path, kind), "use a directory on a disk of this host: weedd does its own replication")
 		}
 		if d.Lock != "" {
-			found.fail(fmt.Sprintf("files in %s cannot be locked: %s", d.Path, d.Lock), "weedd needs that; take another file system, such as ext4 or xfs")
+			found.fail(fmt.Sprintf("files in %s cannot be locked: %s", d.Path, d.Lock), "weedd needs file locks; use another file system, such as ext4 or xfs")
 		}
 		if d.Punch != "" && f.Coding && !d.Home {
-			found.warn(fmt.Sprintf("%s: %s", d.Path, d.Punch), "take another file system, such as ext4 or xfs, or leave master.code_after out")
+			found.warn(fmt.Sprintf("%s: %s", d.Path, d.Punch), "use another file system, such as ext4 or xfs, or do not set master.code_after")
 		}
 		if slices.Contains(seen, d.Device) {
 			continue
@@ -169,7 +169,7 @@ func fileSystems(f Facts, found *findings) {
 		seen = append(seen, d.Device)
 		for _, o := range d.Options {
 			if o == "nobarrier" || o == "barrier=0" {
-				found.fail(fmt.Sprintf("%s is mounted with %s: what was acknowledged may be lost with the power", d.Mount, o), "take it out of /etc/fstab, then: mount -o remount,barrier "+d.Mount)
+				found.fail(fmt.Sprintf("%s is mounted with %s: a power failure may lose acknowledged writes", d.Mount, o), "remove the option from /etc/fstab, then: mount -o remount,barrier "+d.Mount)
 			}
 		}
 		if d.Errors > 0 {

@@ -46,7 +46,7 @@ type Certificate struct {
 	Soon    bool // it expires soon
 }
 
-// A Port is a port that another program uses.
+// A Port is a port that this node needs and another program uses.
 type Port struct {
 	Key  string // configuration key
 	Addr string
@@ -82,7 +82,7 @@ type Member struct {
 	Volume    string `json:"volume,omitempty"`
 	Expect    int    `json:"expect,omitempty"`
 	ClusterID string `json:"cluster_id,omitempty"`
-	Stopped   bool   `json:"stopped,omitempty"` // it is away, and had stopped taking requests before, as in a planned stop
+	Stopped   bool   `json:"stopped,omitempty"` // it is down, and had stopped accepting requests before, as in a planned stop
 }
 
 // Name returns the address by which operators know it.

@@ -177,7 +177,7 @@ func (d *Dir) try(at string) {
 		return
 	}
 	if err := file.Punch(0, probeHole); err != nil {
-		d.Punch = fmt.Sprintf("the file system cannot give back the room of a part of a file, so shards would save none: %v", err)
+		d.Punch = fmt.Sprintf("the file system cannot punch holes in files, so shards would save no space: %v", err)
 	}
 	if lock, err := (vfs.OS{}).Lock(f.Name()); err != nil {
 		d.Lock = err.Error()

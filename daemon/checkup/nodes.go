@@ -15,7 +15,7 @@ func reaches(f Facts, found *findings) {
 		host := o.Host()
 		refused, dropped, open := sortWays(o.From)
 		if o.Stopped && len(open) == 0 {
-			found.warn(fmt.Sprintf("weedd on %s is not there, and took no requests before: it was stopped, most likely", host), fmt.Sprintf("if it is to come back, on %s: systemctl start weedd", host))
+			found.warn(fmt.Sprintf("weedd on %s is down, and had stopped accepting requests first: it was probably shut down on purpose", host), fmt.Sprintf("to bring it back, on %s: systemctl start weedd", host))
 			continue
 		}
 		if o.Key || f.Firewall.refuses() && lostUDP(o.To) {
@@ -23,19 +23,19 @@ func reaches(f Facts, found *findings) {
 		}
 		switch {
 		case len(dropped) > 0 && len(open)+len(refused) == 0:
-			found.fail(fmt.Sprintf("%s does not answer this host at any port: the host is off, or the network between is cut, or a firewall", host),
-				fmt.Sprintf("if it is on, there: %s", Firewall{}.let(f.Address)))
+			found.fail(fmt.Sprintf("%s does not answer this host on any port: it is powered off, the network is down, or a firewall blocks it", host),
+				fmt.Sprintf("if it is on, run there: %s", Firewall{}.let(f.Address)))
 		case len(dropped) > 0:
-			found.fail(fmt.Sprintf("a firewall is in the way from here to %s: %s", host, portsText(dropped)),
+			found.fail(fmt.Sprintf("a firewall blocks traffic from here to %s: %s", host, portsText(dropped)),
 				fmt.Sprintf("on %s: %s", host, Firewall{}.let(f.Address)))
 		}
 		switch {
 		case len(refused) > 0 && len(open) == 0 && f.ClusterID == "":
-			found.warn(fmt.Sprintf("no weedd runs on %s yet: nothing listens at %s", host, portsText(refused)), fmt.Sprintf("on %s: systemctl enable --now weedd", host))
+			found.warn(fmt.Sprintf("weedd is not running on %s yet: nothing listens on %s", host, portsText(refused)), fmt.Sprintf("on %s: systemctl enable --now weedd", host))
 		case len(refused) > 0 && len(open) == 0:
-			found.fail(fmt.Sprintf("no weedd runs on %s: nothing listens at %s", host, portsText(refused)), fmt.Sprintf("on %s: systemctl start weedd", host))
+			found.fail(fmt.Sprintf("weedd is not running on %s: nothing listens on %s", host, portsText(refused)), fmt.Sprintf("on %s: systemctl start weedd", host))
 		case len(refused) > 0:
-			found.fail(fmt.Sprintf("nothing that this host reaches listens on %s at %s", host, portsText(refused)), fmt.Sprintf("on %s: weedd doctor", host))
+			found.fail(fmt.Sprintf("%s refuses connections from this host on %s", host, portsText(refused)), fmt.Sprintf("on %s: weedd doctor", host))
 		}
 	}
 }
@@ -46,7 +46,7 @@ func reached(f Facts, found *findings) {
 	type group struct{ hosts, ports []string }
 	groups := map[string]*group{}
 	if !f.Runs && len(f.Others) > 0 && !slices.ContainsFunc(f.Others, func(o Other) bool { return o.To != nil }) {
-		found.unseen("whether other nodes reach this host: they try only members of the cluster", "once weedd runs here: weedd doctor")
+		found.unseen("whether other nodes reach this host: they probe only members of the cluster", "once weedd runs here: weedd doctor")
 	}
 	for _, o := range f.Others {
 		if o.State != nil && o.To == nil && f.Runs {
@@ -77,10 +77,10 @@ func reached(f Facts, found *findings) {
 		slices.Sort(g.hosts)
 		from := strings.Join(g.hosts, ", ")
 		if g.ports[0] == "refused" {
-			found.fail(fmt.Sprintf("%s find nothing that listens here at %s", from, g.ports[1]), "see that the key address is the one by which other nodes reach this host")
+			found.fail(fmt.Sprintf("connections from %s to this host are refused on %s", from, g.ports[1]), "check that address in the configuration is the IP address at which other nodes reach this host")
 			continue
 		}
-		found.fail(fmt.Sprintf("a firewall is in the way from %s to this host: %s", from, g.ports[1]), f.Firewall.let(g.hosts...))
+		found.fail(fmt.Sprintf("a firewall blocks traffic from %s to this host: %s", from, g.ports[1]), f.Firewall.let(g.hosts...))
 	}
 	slices.SortFunc(found.all, func(a, b Finding) int { return cmp.Compare(a.What, b.What) })
 }
@@ -129,13 +129,13 @@ func joins(f Facts, found *findings) {
 	for _, j := range f.Joins {
 		switch {
 		case j.Err != "":
-			found.fail(fmt.Sprintf("gossip.join names %s, which leads nowhere: %s", j.Addr, j.Err), "write its IP address, or see to DNS or /etc/hosts")
+			found.fail(fmt.Sprintf("gossip.join names %s, which cannot be resolved: %s", j.Addr, j.Err), "write its IP address, or fix DNS or /etc/hosts")
 		case !j.Own:
 			others++
 		}
 	}
 	if others == 0 && found.all == nil && (len(f.Joins) > 0 || f.Expect > 1) && len(f.Others) == 0 {
-		found.fail("gossip.join names this node alone, so that it finds no other", "name one that runs, as in join = [\"192.168.100.117\"]")
+		found.fail("gossip.join names no other node, so this node cannot find the cluster", "add a running node, as in join = [\"192.168.100.117\"]")
 	}
 }
 
@@ -143,7 +143,7 @@ func joins(f Facts, found *findings) {
 func keys(f Facts, found *findings) {
 	var hosts []string
 	if f.OtherKey {
-		found.fail("the node that runs here has another cluster key than the configuration names", "put the right one back, or, if it is to be this one on all nodes: systemctl restart weedd")
+		found.fail("the daemon running here uses a different cluster key than the one in the configuration", "restore the old key or, if all nodes should use the new one: systemctl restart weedd")
 	}
 	if f.Self != nil {
 		hosts = f.Self.Strangers
@@ -154,7 +154,7 @@ func keys(f Facts, found *findings) {
 		}
 	}
 	for _, host := range hosts {
-		found.fail(fmt.Sprintf("%s has another cluster key than this host, or none: they refuse each other", host),
+		found.fail(fmt.Sprintf("%s has a different cluster key than this host, or none: the two refuse each other", host),
 			fmt.Sprintf("compare on both: sha256sum %s; copy the right one over, then: systemctl restart weedd", cmp.Or(f.KeyFile, "/etc/weedd/cluster.key")))
 	}
 }
@@ -163,7 +163,7 @@ func clusterIDs(f Facts, found *findings) {
 	for _, o := range f.Others {
 		if o.ClusterID != "" && f.ClusterID != "" && o.ClusterID != f.ClusterID {
 			found.fail(fmt.Sprintf("%s belongs to the cluster %s, and this node to %s", o.Name(), o.ClusterID, f.ClusterID),
-				"a node changes clusters only with an empty directory: move the key data of the one that is wrong to a new directory")
+				"a node can change clusters only with an empty data directory: on the node in the wrong cluster, set data in the configuration to a new directory")
 		}
 	}
 }
@@ -171,7 +171,7 @@ func clusterIDs(f Facts, found *findings) {
 func expects(f Facts, found *findings) {
 	for _, o := range f.Others {
 		if f.Expect != 0 && o.Expect != 0 && !o.Stopped && o.Expect != f.Expect {
-			found.warn(fmt.Sprintf("master.expect is %d here and %d at %s: masters that lost their data may found a cluster of their own", f.Expect, o.Expect, o.Name()),
+			found.warn(fmt.Sprintf("master.expect is %d here and %d at %s: masters that lost their data may start a separate cluster", f.Expect, o.Expect, o.Name()),
 				"write the same number on all masters, then on each in turn: systemctl restart weedd")
 		}
 	}
@@ -180,15 +180,15 @@ func expects(f Facts, found *findings) {
 func releases(f Facts, found *findings) {
 	const restart = "weedd status --whole && systemctl restart weedd"
 	if f.Old {
-		found.warn("the daemon that runs here is older than the program on disk", restart)
+		found.warn("the daemon running here is older than the program on disk", restart)
 	}
 	if f.Self != nil && f.Self.Release != f.Release {
-		found.warn(fmt.Sprintf("the daemon that runs here is %s, the program on disk %s", f.Self.Release, f.Release), restart)
+		found.warn(fmt.Sprintf("the daemon running here is release %s, but the program on disk is %s", f.Self.Release, f.Release), restart)
 	}
 	for _, o := range f.Others {
 		switch {
 		case o.Old:
-			found.warn(fmt.Sprintf("%s runs an older release, which cannot say how it is, nor whether it reaches this host", o.Name()), "upgrade it, one host after another")
+			found.warn(fmt.Sprintf("%s runs an older release, which cannot report its state or whether it reaches this host", o.Name()), "upgrade it, one host after another")
 		case o.State != nil && o.State.Release != f.Release:
 			found.warn(fmt.Sprintf("%s runs release %s, this host has %s", o.Name(), o.State.Release, f.Release), "upgrade the older ones, one host after another")
 		}
@@ -206,12 +206,12 @@ func clocks(f Facts, found *findings) {
 			if o.Ahead < 0 {
 				way = "behind"
 			}
-			found.warn(fmt.Sprintf("the clock of %s is %v %s that of this host: files end, and tokens are refused, too early or too late", o.Name(), o.Ahead.Abs().Round(100*time.Millisecond), way),
+			found.warn(fmt.Sprintf("the clock of %s is %v %s this host's clock: files and tokens expire too early or too late", o.Name(), o.Ahead.Abs().Round(100*time.Millisecond), way),
 				"on the host that is wrong: timedatectl set-ntp true")
 		}
 	}
 	if f.NTP.Known && !f.NTP.Synced && !f.Loopback {
-		found.warn("nothing keeps the clock of this host right: the kernel says that it is not synchronized", "timedatectl set-ntp true (chrony or systemd-timesyncd does it)")
+		found.warn("the kernel reports that this host's clock is not synchronized", "timedatectl set-ntp true (chrony or systemd-timesyncd does it)")
 	}
 }
 
