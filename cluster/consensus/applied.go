@@ -53,7 +53,7 @@ func (g *Group) Reach(ctx context.Context, index uint64) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("%w: decision %d has not come here, only %d: %w", volume.ErrUnavailable, index, now, ctx.Err())
+			return fmt.Errorf("%w: decision %d has not been applied here yet, the latest is %d: %w", volume.ErrUnavailable, index, now, ctx.Err())
 		case <-g.ctx.Done():
 			return fmt.Errorf("raft: %w", volume.ErrClosed)
 		}

@@ -1,4 +1,4 @@
-// Package consensus keeps one value the same on every master. It puts hashicorp/raft and
+// Package consensus replicates one value to every master. It puts hashicorp/raft and
 // raft-boltdb behind a small API. A Group replicates commands to a Machine, reports who leads,
 // ties the work of a leader to the context of its term, admits and removes members, and notices a
 // hung disk. A Genesis decides, once in the life of a cluster, who bootstraps it.
@@ -88,7 +88,7 @@ type Options struct {
 	Heartbeat         time.Duration // a follower that hears nothing for this long, or up to twice as long, calls an election; 300 ms
 	Election          time.Duration // bounds one vote, likewise; 1 s
 	Lease             time.Duration // a leader steps down when it reaches no majority for this long; as Heartbeat, and never more
-	CheckEvery        time.Duration // the watchdog's beat; 0.5 s
+	CheckEvery        time.Duration // the watchdog's interval; 0.5 s
 	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentRest; 1.5 s
 	SilentRest        time.Duration // 1 min
 	StuckAfter        time.Duration // 10 s
@@ -147,7 +147,7 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Group is this node's seat among the masters. All methods are safe for
+// Group is this node's seat in the masters' raft group. All methods are safe for
 // concurrent use.
 type Group struct {
 	opt      Options
@@ -221,7 +221,7 @@ func Open(o Options) (_ *Group, err error) {
 	return g, nil
 }
 
-// openMemory opens the directory of this member. If that is damaged, the member starts anew in a
+// openMemory opens the directory of this member. If that is damaged, the member starts empty in a
 // directory next to it, until the other masters have admitted it. If the disk returns errors, this
 // node has neither a directory nor a seat.
 func (g *Group) openMemory(logger hclog.Logger) (_ *Stores, shut func() error, err error) {
@@ -237,8 +237,8 @@ func (g *Group) openMemory(logger hclog.Logger) (_ *Stores, shut func() error, e
 	case errors.Is(err, errInUse):
 		return nil, nil, err
 	case isDamage(err):
-		g.trouble = fmt.Errorf("its raft state is damaged (%w): it joins the other masters anew once they have a leader; "+
-			"if they can have none, see weedd recover", err)
+		g.trouble = fmt.Errorf("its raft state is damaged (%w): it will rejoin the other masters as a new member once they have a leader; "+
+			"if they cannot elect one, see weedd recover", err)
 		g.damagedDir, g.dir = g.dir, g.dir+newSuffix
 		if err := checkMemory(g.dir); isDamage(err) {
 			if err := os.RemoveAll(g.dir); err != nil {
@@ -246,11 +246,11 @@ func (g *Group) openMemory(logger hclog.Logger) (_ *Stores, shut func() error, e
 			}
 		}
 	default:
-		g.trouble = fmt.Errorf("its raft state cannot be read (%w): it takes no part among the masters; "+
+		g.trouble = fmt.Errorf("its raft state cannot be read (%w): it cannot act as a master; "+
 			"replace the disk, and see weedd recover if no other master is left", err)
 	}
 	if g.trouble != nil {
-		g.log.Error("this master has no memory", "dir", g.opt.Dir, "err", g.trouble)
+		g.log.Error("this master has no usable raft state", "dir", g.opt.Dir, "err", g.trouble)
 	}
 	if g.trouble != nil && g.damagedDir == "" {
 		none := raft.NewInmemStore()
@@ -262,7 +262,7 @@ func (g *Group) openMemory(logger hclog.Logger) (_ *Stores, shut func() error, e
 // openStores opens the files in dir, and creates them if they are missing.
 func openStores(dir string, logger hclog.Logger) (_ *Stores, shut func() error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, nil, fmt.Errorf("make raft directory: %w", err)
+		return nil, nil, fmt.Errorf("create raft directory: %w", err)
 	}
 	bolt, err := openBolt(filepath.Join(dir, "raft.db"))
 	if err != nil {
@@ -293,11 +293,11 @@ func (g *Group) replaceDamaged() {
 	}
 	aside, err := setAside(g.damagedDir)
 	if err != nil {
-		g.log.Error("the damaged raft state of this master is still in the way", "err", err)
+		g.log.Error("this master's damaged raft state could not be set aside", "err", err)
 		return
 	}
 	g.taken.Store(true)
-	g.log.Warn("this master is back as a new one; its damaged raft state was set aside", "aside", aside)
+	g.log.Warn("this master has rejoined as a new member; its damaged raft state was set aside", "aside", aside)
 }
 
 // Trouble says why this master cannot continue as the member it was. It is nil if it can, or if it
@@ -450,7 +450,7 @@ func undoFounding(s *Stores) error {
 	return s.Stable.SetUint64(termKey, 0)
 }
 
-// Stats are raft's own numbers, for people.
+// Stats returns raft's own statistics, for display.
 func (g *Group) Stats() map[string]string { return g.raft.Stats() }
 
 // Close stops the member. It does not hand over the leadership; see TransferLeadership. Proposals
@@ -481,7 +481,7 @@ func (g *Group) Close() error {
 		}
 		return nil
 	case <-time.After(10 * time.Second):
-		return fmt.Errorf("close raft: it does not stop; the disk of %s hangs", g.opt.Dir)
+		return fmt.Errorf("close raft: shutdown timed out; the disk of %s hangs", g.opt.Dir)
 	}
 }
 

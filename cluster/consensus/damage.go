@@ -18,7 +18,7 @@ import (
 )
 
 // damagedError says which part of a member's state is certainly damaged. A disk that returns
-// errors does not count as damage: it may return the bytes tomorrow.
+// errors does not count as damage, because the data may become readable again.
 type damagedError struct{ what string }
 
 func (e *damagedError) Error() string { return e.what }
@@ -30,7 +30,7 @@ func isDamage(err error) bool {
 	return errors.As(err, &bad)
 }
 
-// errInUse says nothing about the state of the directory.
+// errInUse means that the directory is locked; it may or may not be intact.
 var errInUse = errors.New("another process has it open")
 
 // newSuffix marks the directory that a member uses while a damaged one has its place.
@@ -83,9 +83,9 @@ func checkMemory(dir string) error {
 	}
 	switch {
 	case m.id == "" && name != "" && m.empty():
-		return damaged("raft.db is not the one that this member had: it has no memory of it")
+		return damaged("raft.db is not this member's original file: it has no raft id, entries or votes")
 	case m.id == "" && name == "" && !m.empty():
-		return damaged("the name of this member is lost")
+		return damaged("this member's raft id is lost")
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (m *memoryCheck) take(bucket string, key, value []byte) error {
 	case idKey:
 		m.id = string(value)
 	default:
-		m.bad = damaged("raft.db: there is a %q in %q", key, bucket)
+		m.bad = damaged("raft.db: unexpected key %q in bucket %q", key, bucket)
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func decodeEntry(key, value []byte) (log raft.Log, err error) {
 		return log, err
 	}
 	if len(key) != 8 || binary.BigEndian.Uint64(key) != log.Index {
-		return log, fmt.Errorf("it says that it is %d", log.Index)
+		return log, fmt.Errorf("its index is %d, which does not match its key", log.Index)
 	}
 	if log.Extensions != nil && !bytes.Equal(log.Extensions, checksum(log.Data)) {
 		return log, errors.New("its checksum is wrong")
@@ -189,7 +189,7 @@ func checkSnapshots(dir string) (index uint64, err error) {
 		return 0, err
 	}
 	if len(list) < min(len(names), 2) { // the list omits what cannot be read
-		return 0, damaged("of %d snapshots, %d can be read", len(names), len(list))
+		return 0, damaged("of %d snapshots, only %d can be read", len(names), len(list))
 	}
 	return list[0].Index, readSnapshot(store, list[0].ID)
 }

@@ -39,12 +39,12 @@ func (p Proposal) equal(q Proposal) bool {
 }
 
 // Promiser asks another master for its promise over the network, by calling Genesis.Promise there.
-// Errors that are volume.ErrExists must arrive as such.
+// An error that matches volume.ErrExists there must also match it here.
 type Promiser interface {
 	Promise(ctx context.Context, node cluster.Node, p Proposal) error
 }
 
-// Seat is what Genesis needs of a Group.
+// Seat is the part of a Group that Genesis needs.
 type Seat interface {
 	RaftID() string
 	HasState() bool
@@ -94,7 +94,7 @@ type GenesisOptions struct {
 //     then. If it answers that it no longer holds to the proposal, they are free.
 //   - The raft directory is deleted. The raft id is lost with it, so promises under
 //     the old id no longer count. An operator does this when the proposer's own data
-//     is lost for good and others still wait for it: stop the daemon, delete its
+//     is permanently lost and others still wait for it: stop the daemon, delete its
 //     raft directory, start it. The log says when this is needed.
 type Genesis struct {
 	opt GenesisOptions
@@ -128,7 +128,7 @@ func OpenGenesis(o GenesisOptions) (*Genesis, error) {
 	}
 	p := new(Proposal)
 	if err := json.Unmarshal(b, p); err != nil && o.Seat.HasState() {
-		o.Log.Warn("genesis: the promise that this master once made cannot be read, and is needed no more", "err", err)
+		o.Log.Warn("genesis: this master's old promise cannot be read, but is no longer needed", "err", err)
 		return g, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("read promise %s: %w", g.path(), err)
@@ -186,17 +186,17 @@ func (g *Genesis) Promise(p Proposal) error {
 	me := Founder{g.opt.Self, g.opt.Seat.RaftID(), g.opt.Addr}
 	switch {
 	case p.Proposer == me.Node && !slices.ContainsFunc(p.Founders, func(f Founder) bool { return f.RaftID == me.RaftID }):
-		return g.refusal("nothing from before its raft directory was lost")
+		return g.refusal("no proposal from before its raft directory was lost")
 	case have == nil && g.opt.Seat.HasState():
 		return fmt.Errorf("promise: %w: node %s has raft state already", volume.ErrUnavailable, g.opt.Self)
 	case have == nil && p.Proposer == g.opt.Self:
-		return g.refusal("nothing, as proposer")
+		return g.refusal("no proposal, although it is named as the proposer")
 	case have != nil && have.ClusterID == p.ClusterID && have.Proposer == p.Proposer && have.Round > p.Round:
-		return fmt.Errorf("promise: %w: round %d, round %d is promised", volume.ErrStale, p.Round, have.Round)
+		return fmt.Errorf("promise: %w: got round %d, but round %d is already promised", volume.ErrStale, p.Round, have.Round)
 	case have != nil && !g.mayReplace(*have, p):
 		return g.refusal("cluster " + have.ClusterID + " of node " + string(have.Proposer))
 	case g.opt.DirCluster != "" && g.opt.DirCluster != p.ClusterID:
-		return g.refusal("cluster " + g.opt.DirCluster + ", by its data")
+		return g.refusal("cluster " + g.opt.DirCluster + ", according to its data directory")
 	}
 	if len(p.Founders) != g.opt.Expect || !slices.Contains(p.Founders, me) {
 		return fmt.Errorf("promise: %w: node %s expects %d masters and is %v", volume.ErrBadRequest, g.opt.Self, g.opt.Expect, me)
@@ -224,7 +224,7 @@ func (g *Genesis) mayReplace(have, p Proposal) bool {
 }
 
 func (g *Genesis) refusal(held string) error {
-	return fmt.Errorf("promise: %w: node %s holds to %s", volume.ErrExists, g.opt.Self, held)
+	return fmt.Errorf("promise: %w: node %s is bound to %s", volume.ErrExists, g.opt.Self, held)
 }
 
 // Run takes part in the genesis until this node has raft state, because it was bootstrapped here
@@ -242,8 +242,8 @@ func (g *Genesis) Run(ctx context.Context) error {
 		if g.opt.Seat.HasState() {
 			return nil
 		}
-		if err := g.step(ctx, nodes); err != nil { // the disk may have room later
-			g.say(slog.LevelWarn, "it cannot be written down: "+err.Error())
+		if err := g.step(ctx, nodes); err != nil { // the disk may have space later
+			g.say(slog.LevelWarn, "cannot write to disk: "+err.Error())
 		}
 		if g.opt.Seat.HasState() {
 			return nil
@@ -295,7 +295,7 @@ func (g *Genesis) begin(nodes []cluster.Node) error {
 	}
 	founders, why := g.founders(nodes, "")
 	if why == "" && founders[0].Node != g.opt.Self {
-		why = fmt.Sprintf("waiting for node %s to begin", founders[0].Node)
+		why = fmt.Sprintf("waiting for node %s to propose a cluster", founders[0].Node)
 	}
 	if why != "" {
 		g.say(slog.LevelInfo, why)
@@ -320,8 +320,8 @@ func (g *Genesis) admission(nodes []cluster.Node, id string) string {
 	if i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID != g.opt.Self && n.ClusterID == id }); i >= 0 {
 		by = fmt.Sprintf("node %s at %s", nodes[i].ID, cmp.Or(nodes[i].VolumeHTTP, nodes[i].MasterHTTP, nodes[i].Gossip))
 	}
-	return fmt.Sprintf("this master knows of cluster %s by %s, and begins no other; waiting for a master that leads there; "+
-		"if those are lost for good, weedd recover --help says how to go on", id, by)
+	return fmt.Sprintf("this master knows of cluster %s from %s, and will not start another; waiting for that cluster's leader; "+
+		"if its masters are permanently lost, see weedd recover --help", id, by)
 }
 
 // founders returns the masters in sight if their number is right and they agree on it, else the
@@ -333,7 +333,7 @@ func (g *Genesis) founders(nodes []cluster.Node, clusterID string) (list []Found
 			return nil, "expect = 1 and join names another address: waiting to be admitted to the cluster there"
 		}
 		if time.Since(g.began) < g.opt.AloneAfter {
-			return nil, fmt.Sprintf("waiting %v for a cluster that knows this master; if none calls, it begins one alone", g.opt.AloneAfter)
+			return nil, fmt.Sprintf("waiting %v for a cluster that knows this master; if none makes contact, this master starts a new cluster alone", g.opt.AloneAfter)
 		}
 		return list, ""
 	}
@@ -350,7 +350,7 @@ func (g *Genesis) founders(nodes []cluster.Node, clusterID string) (list []Found
 		list = append(list, Founder{n.ID, n.RaftID, n.Internal})
 	}
 	if len(list) != g.opt.Expect {
-		return nil, fmt.Sprintf("%d masters in sight, a cluster begins with exactly %d", len(list), g.opt.Expect)
+		return nil, fmt.Sprintf("%d masters found, but a new cluster needs exactly %d", len(list), g.opt.Expect)
 	}
 	slices.SortFunc(list, func(a, b Founder) int { return cmp.Compare(a.Node, b.Node) })
 	return list, ""
@@ -378,8 +378,8 @@ func (g *Genesis) confirm(ctx context.Context, nodes []cluster.Node, p Proposal)
 	g.lastConfirm = time.Now()
 	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == p.Proposer })
 	if i < 0 || !nodes[i].Alive {
-		g.say(slog.LevelWarn, fmt.Sprintf("this master has promised itself to node %s for cluster %s, and that node is away; "+
-			"if its data is lost for ever, stop this daemon, delete %s and start it again", p.Proposer, p.ClusterID, g.opt.Dir))
+		g.say(slog.LevelWarn, fmt.Sprintf("this master has promised itself to node %s for cluster %s, and that node is down; "+
+			"if that node's data is permanently lost, stop this daemon, delete %s and start it again", p.Proposer, p.ClusterID, g.opt.Dir))
 		return nil
 	}
 	g.say(slog.LevelInfo, fmt.Sprintf("waiting for node %s to found cluster %s", p.Proposer, p.ClusterID))
@@ -393,7 +393,7 @@ func (g *Genesis) confirm(ctx context.Context, nodes []cluster.Node, p Proposal)
 	if g.opt.Seat.HasState() || !g.holds(p) {
 		return nil
 	}
-	g.opt.Log.Info("genesis: free again, the proposer has given up", "cluster", p.ClusterID, "proposer", p.Proposer)
+	g.opt.Log.Info("genesis: promise released, the proposer has abandoned its proposal", "cluster", p.ClusterID, "proposer", p.Proposer)
 	return g.recordLocked(nil)
 }
 
@@ -406,14 +406,14 @@ func (g *Genesis) holds(p Proposal) bool {
 // promised.
 func (g *Genesis) pursue(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	if id := foreign(nodes, g.opt.Self, p.ClusterID, ""); id != "" && lives(nodes, id) {
-		return g.replaceOwn(p, nil, "cluster "+id+" lives")
+		return g.replaceOwn(p, nil, "cluster "+id+" is running")
 	}
 	if list, why := g.founders(nodes, p.ClusterID); why == "" && !slices.Equal(list, p.Founders) {
 		next := Proposal{ClusterID: p.ClusterID, Proposer: p.Proposer, Round: p.Round + 1, Founders: list}
-		return g.replaceOwn(p, &next, "other founders")
+		return g.replaceOwn(p, &next, "the founders have changed")
 	}
 	if err := g.ask(ctx, nodes, p); err != nil {
-		g.say(slog.LevelInfo, "not everybody has promised yet: "+err.Error())
+		g.say(slog.LevelInfo, "not all founders have promised yet: "+err.Error())
 		return nil
 	}
 	g.mu.Lock()

@@ -206,7 +206,7 @@ func TestGenesisOfOne(t *testing.T) {
 		"others are to be joined":               {1, func(v *village) { v.houses[0].joins(true) }, "join names another address"},
 		"another one joins it":                  {2, func(v *village) { v.houses[1].joins(true) }, ""},
 		"a volume server without a cluster":     {1, server(""), ""},
-		"a volume server of a cluster is there": {1, server("old"), "knows of cluster old by node server at host9:8080"},
+		"a volume server of a cluster is there": {1, server("old"), "knows of cluster old from node server at host9:8080"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := newVillage(t, test.masters, 1)

@@ -220,12 +220,12 @@ func (g *Group) fallSilent() {
 		return
 	}
 	g.silentAt = now
-	g.log.Warn("this master leads and could not commit for a while: the others may elect another", "limit", g.opt.SilentAfter, "dir", g.opt.Dir)
+	g.log.Warn("this master is the leader but has been unable to commit: the others may elect a new leader", "limit", g.opt.SilentAfter, "dir", g.opt.Dir)
 	g.transport.silent.Store(true)
 }
 
 func (g *Group) stuck() {
-	err := fmt.Errorf("this master leads and could not commit for %v: the disk of %s hangs, or a majority's does", g.opt.StuckAfter, g.opt.Dir)
+	err := fmt.Errorf("this master is the leader but could not commit for %v: the disk of %s hangs, or the disks of a majority do", g.opt.StuckAfter, g.opt.Dir)
 	g.log.Error("raft is stuck", "err", err)
 	g.opt.Stuck(err)
 }
@@ -316,7 +316,7 @@ func (g *Group) proposeError(err error) error {
 		return fmt.Errorf("%w: %w", volume.ErrUnavailable, err)
 	case !errors.Is(err, raft.ErrLeadershipLost) && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, context.Canceled) &&
 		!errors.Is(err, context.DeadlineExceeded) && g.memory.full():
-		return fmt.Errorf("%w: the leader's disk has no room for decisions: %w", volume.ErrUnavailable, err)
+		return fmt.Errorf("%w: the leader's disk has no space for the raft log: %w", volume.ErrUnavailable, err)
 	default: // leadership lost, ctx over, closed, log store failed: the entry may be on some disk
 		return fmt.Errorf("%w: %w", volume.ErrOutcomeUnknown, err)
 	}

@@ -170,7 +170,7 @@ const (
 	StepRefuse
 )
 
-// Step is one thing to do about a master that gossip shows.
+// Step is one membership change, or refusal, for a master that gossip shows.
 type Step struct {
 	Kind   StepKind
 	Member Member

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// memory wraps the stores of a member, so that it survives a disk that takes no writes, most often
+// memory wraps the stores of a member, so that it survives a disk that fails writes, most often
 // a full one. Raft ends the process when it cannot write the term. But a term alone promises
 // nothing. Only votes and stored entries do, and the term is written before each of these. Until
 // that succeeds the member follows, and neither votes nor stores entries.
@@ -64,9 +64,9 @@ func (m *memory) write(f func() error) error {
 	m.mu.Unlock()
 	switch {
 	case was == nil && err != nil:
-		m.logs.write(slog.LevelWarn, "the state of this master cannot be written: it follows, and neither votes nor leads until it can", "err", err)
+		m.logs.write(slog.LevelWarn, "this master cannot write its raft state: it stays a follower and does not vote until writes succeed", "err", err)
 	case was != nil && err == nil:
-		m.logs.write(slog.LevelInfo, "the state of this master can be written again")
+		m.logs.write(slog.LevelInfo, "this master can write its raft state again")
 	}
 	return err
 }
@@ -131,7 +131,7 @@ func (m *memory) trouble() error {
 	return m.failed
 }
 
-// full reports whether the last write failed because there was no room.
+// full reports whether the last write failed because the disk was full.
 func (m *memory) full() bool {
 	err := m.trouble()
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)

@@ -17,11 +17,11 @@ func newMetrics() *metrics {
 		})
 	}
 	return &metrics{
-		commit: seconds("commit", "Time from the proposal of a decision, at the leader, until a majority had it on disk and it was applied there."),
-		apply:  seconds("apply", "Time that it took to apply a decision here."),
-		write:  seconds("write", "Time that it took to have decisions on the disk of this master."),
+		commit: seconds("commit", "Time from proposing a decision on the leader until a majority has it on disk and the leader has applied it."),
+		apply:  seconds("apply", "Time to apply a decision on this master."),
+		write:  seconds("write", "Time to write decisions to this master's disk."),
 		elections: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "weedd_raft_leader_changes_total", Help: "Elections that a master won, as this one saw them, after the first since it started.",
+			Name: "weedd_raft_leader_changes_total", Help: "Leader elections that this master has seen since it started, not counting the first.",
 		}),
 	}
 }

@@ -45,7 +45,7 @@ func readPages(file io.ReaderAt, length int64, each func(bucket string, key, val
 		return err
 	}
 	if p.end > uint64(length)/p.size {
-		p.note("%d bytes of at least %d are left", length, p.end*p.size)
+		p.note("truncated to %d bytes, expected at least %d", length, p.end*p.size)
 	}
 	if err := p.tree("", root, nil, nil); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (p *pages) note(format string, args ...any) {
 func (p *pages) read(b []byte, at uint64) (ok bool, err error) {
 	_, err = p.file.ReadAt(b, int64(at))
 	if errors.Is(err, io.EOF) {
-		p.note("it ends before byte %d", at+uint64(len(b)))
+		p.note("the file ends before byte %d", at+uint64(len(b)))
 		return false, nil
 	}
 	if err != nil {
@@ -97,7 +97,7 @@ func (p *pages) newest() (root, freelist uint64, err error) {
 		newest, p.size, root, freelist, p.end = count, size, native.Uint64(m[16:]), native.Uint64(m[32:]), native.Uint64(m[40:])
 	}
 	if p.bad = nil; p.size == 0 {
-		return 0, 0, damaged("raft.db: it does not begin like a database")
+		return 0, 0, damaged("raft.db: no valid database header")
 	}
 	return root, freelist, nil
 }
@@ -105,7 +105,7 @@ func (p *pages) newest() (root, freelist uint64, err error) {
 // page returns a page together with its overflow pages, nil if it is damaged.
 func (p *pages) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= p.end {
-		p.note("page %d of %d", id, p.end)
+		p.note("page %d is out of range, the file has %d pages", id, p.end)
 		return nil, nil
 	}
 	b := make([]byte, p.size)
@@ -114,7 +114,7 @@ func (p *pages) page(id uint64) ([]byte, error) {
 	}
 	more := uint64(native.Uint32(b[12:]))
 	if native.Uint64(b) != id || more >= p.end-id {
-		p.note("page %d says that it is page %d, with %d more", id, native.Uint64(b), more)
+		p.note("page %d has a bad header: page id %d, %d overflow pages", id, native.Uint64(b), more)
 		return nil, nil
 	}
 	for i := id; i <= id+more; i++ {
@@ -160,7 +160,7 @@ func (p *pages) elements(bucket string, id uint64, b, from, to []byte) error {
 		}
 		begin := uint64(at) + pos
 		if ksize == 0 || begin < uint64(headerSize*(1+count)) || begin+ksize+vsize > uint64(len(b)) {
-			p.note("element %d of page %d lies outside", i, id)
+			p.note("element %d of page %d is out of bounds", i, id)
 			return nil
 		}
 		keys[i], rest[i] = b[begin:begin+ksize], b[begin+ksize:begin+ksize+vsize]
@@ -195,7 +195,7 @@ func (p *pages) bucket(name string, id uint64, b []byte) error {
 		return p.tree(name, root, nil, nil)
 	}
 	if b = b[headerSize:]; len(b) < headerSize || native.Uint16(b[8:]) != leafPage {
-		p.note("bucket %q in page %d is none", name, id)
+		p.note("bucket %q in page %d is invalid", name, id)
 		return nil
 	}
 	return p.elements(name, id, b, nil, nil)
@@ -212,13 +212,13 @@ func (p *pages) free(id uint64) error {
 		count, list = native.Uint64(list), list[8:]
 	}
 	if native.Uint16(b[8:]) != freelistPage || count > uint64(len(list))/8 {
-		p.note("page %d is no list of %d free pages", id, count)
+		p.note("page %d is not a valid list of %d free pages", id, count)
 		return nil
 	}
 	for i := range count {
 		free := native.Uint64(list[8*i:])
 		if free < 2 || free >= p.end || p.used[free] {
-			p.note("page %d of %d is in use or free twice", free, p.end)
+			p.note("free page %d of %d is out of range, in use or listed twice", free, p.end)
 			return nil
 		}
 		p.used[free] = true

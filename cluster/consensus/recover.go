@@ -12,7 +12,7 @@ import (
 )
 
 // Recover makes the member with its state in dir the only one of its group, at the internal
-// address addr. It is for the case that a majority of the members is lost for good, and the member
+// address addr. It is for the case that a majority of the members is permanently lost. The member
 // must not be running. machine gets everything that this member has, snapshot and log. Then its
 // Snapshot provides the value to continue with. Entries that were never committed count as
 // committed; entries that only the lost members had are lost. If the directory is damaged, Recover

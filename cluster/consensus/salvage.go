@@ -17,7 +17,7 @@ import (
 func salvage(dir string) error {
 	to := dir + newSuffix
 	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o700)); err != nil {
-		return fmt.Errorf("make raft directory: %w", err)
+		return fmt.Errorf("create raft directory: %w", err)
 	}
 	last, err := salvageSnapshot(dir, to)
 	if err != nil {
@@ -27,7 +27,7 @@ func salvage(dir string) error {
 		return err
 	}
 	if last.Index == 0 {
-		return fmt.Errorf("nothing can be read of the raft state in %s", dir)
+		return fmt.Errorf("none of the raft state in %s can be read", dir)
 	}
 	if _, err := setAside(dir); err != nil {
 		return err

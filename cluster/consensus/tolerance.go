@@ -75,7 +75,7 @@ func (g *Group) bePatient() {
 		if conf := g.raft.ReloadableConfig(); conf.HeartbeatTimeout != want {
 			conf.HeartbeatTimeout = want
 			if err := g.raft.ReloadConfig(conf); err != nil {
-				g.log.Warn("raft does not take its heartbeat timeout", "timeout", want, "err", err)
+				g.log.Warn("cannot change raft's heartbeat timeout", "timeout", want, "err", err)
 			}
 		}
 		select {

@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's, with five additions:
+// transport is raft's network transport, with five additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -93,7 +93,7 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	return err
 }
 
-var errSilent = errors.New("this node cannot commit, and lets another lead")
+var errSilent = errors.New("this node cannot commit, and is letting another master take over")
 
 // awaitHeard waits until a member has answered a call made after since (a heartbeat, in practice),
 // is no longer a member, or this node no longer leads. After each failure in a row to send entries
@@ -134,7 +134,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 		return errQuiet
 	}
 	if err := t.group.memory.writable(); err != nil {
-		return fmt.Errorf("this node cannot write, and leaves the lead to others: %w", err)
+		return fmt.Errorf("this node cannot write, so it does not stand for election: %w", err)
 	}
 	return t.heard(id, addr, t.NetworkTransport.RequestPreVote(id, target(id, addr), args, resp))
 }
@@ -346,7 +346,7 @@ func (s *stream) check(conn net.Conn) error {
 		return err
 	}
 	if id != s.raftID {
-		s.logs.write(slog.LevelWarn, "a raft connection for another member was refused; this one is new here, or has taken over its address",
+		s.logs.write(slog.LevelWarn, "a raft connection meant for another member was refused; this master has a new raft id, or has taken over that member's address",
 			"peer", host(conn), "wanted", id, "self", s.raftID)
 		return io.EOF // raft does not log this one
 	}

@@ -89,5 +89,5 @@ func (g *Group) join(m Member) (done func(), err error) {
 }
 
 func tooOld(has, used uint8) error {
-	return fmt.Errorf("%w: it knows protocol version %d, and the masters have used version %d: upgrade it", volume.ErrUnavailable, max(has, 1), used)
+	return fmt.Errorf("%w: it supports protocol version %d, but the masters have used version %d: upgrade it", volume.ErrUnavailable, max(has, 1), used)
 }
