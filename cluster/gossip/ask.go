@@ -99,12 +99,12 @@ func (m *Mesh) behind(http string) (cluster.Node, bool) {
 	return cluster.Node{}, false
 }
 
-// wrongDoor is the error for a port that answers, but not like a master of weedd.
+// wrongDoor is the error for a port that answers, but not like a weedd master.
 type wrongDoor struct{ what, instead string }
 
 func (e *wrongDoor) Error() string { return e.what + "; " + e.instead }
 
-const writeInstead = "write http://HOST:PORT with the port of master.http there (9333, unless it was changed), or HOST:PORT with that of gossip (7946)"
+const writeInstead = "write http://HOST:PORT with that master's master.http port (default 9333), or HOST:PORT with its gossip port (default 7946)"
 
 // askMaster asks the master at one address of url for its gossip address. The answer need not be
 // trusted: a host with another cluster key cannot be joined.
@@ -137,9 +137,9 @@ func askMaster(ctx context.Context, url string, at netip.AddrPort) (gossip strin
 	res, err := client.Do(req)
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "", &wrongDoor{"that port speaks no TLS", "write http:// before it"}
+		return "", &wrongDoor{"that port does not use TLS", "write http:// before it"}
 	case errors.Is(err, io.EOF):
-		return "", &wrongDoor{"that port speaks no HTTP", writeInstead}
+		return "", &wrongDoor{"that port does not speak HTTP", writeInstead}
 	case err != nil:
 		return "", err // it names the URL
 	}
@@ -158,7 +158,7 @@ func readMaster(res *http.Response, body []byte, elsewhere bool) (gossip string,
 		Node   string
 	}
 	if res.StatusCode == http.StatusBadRequest && strings.Contains(string(body), "HTTPS") {
-		return "", &wrongDoor{"that port speaks TLS", "write https:// before it"}
+		return "", &wrongDoor{"that port uses TLS", "write https:// before it"}
 	}
 	if res.StatusCode == http.StatusOK {
 		err = json.Unmarshal(body, &answer)
@@ -166,9 +166,9 @@ func readMaster(res *http.Response, body []byte, elsewhere bool) (gossip string,
 	addr, bad := netip.ParseAddrPort(answer.Gossip)
 	switch {
 	case err != nil || bad != nil || answer.Node == "":
-		return "", &wrongDoor{fmt.Sprintf("what answers there is no master of weedd, or an older one: %s %s", clip(res.Header.Get("Server")), res.Status), writeInstead}
+		return "", &wrongDoor{fmt.Sprintf("the server there is not a weedd master, or is too old: %s %s", clip(res.Header.Get("Server")), res.Status), writeInstead}
 	case elsewhere && addr.Addr().IsLoopback():
-		return "", &wrongDoor{"the master there is for its own host only, at " + answer.Gossip, "give it an address that other hosts reach, by the key address in its configuration"}
+		return "", &wrongDoor{"that master is reachable only from its own host, at " + answer.Gossip, "set address in its configuration to one that other hosts can reach"}
 	}
 	return answer.Gossip, nil
 }

@@ -97,7 +97,7 @@ func TestWhatIsNoMasterIsNamedOnce(t *testing.T) {
 		"a web server":          {serve: answer(200, "<html>"), want: "http://HOST:PORT"},
 		"JSON of something":     {serve: answer(200, `{"gossip":"x"}`), want: "http://HOST:PORT"},
 		"a redirect":            {serve: http.RedirectHandler("http://192.0.2.1/", http.StatusFound).ServeHTTP, want: "302 Found"},
-		"a port of gossip":      {serve: func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, want: "no HTTP"},
+		"a port of gossip":      {serve: func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, want: "does not speak HTTP"},
 		"no TLS":                {write: "https", serve: answer(200, ""), want: "write http://"},
 		"TLS":                   {write: "http", secure: true, serve: answer(200, ""), want: "write https://"},
 	} {

@@ -52,7 +52,7 @@ func (d delegate) see(n *memberlist.Node, alive bool) {
 	}
 	node, _, err := decodeMeta(cluster.NodeID(n.Name), n.Address(), n.Meta)
 	if err != nil {
-		m.opts.Log.Warn("a member of gossip is passed over", "peer", n.Address(), "err", err)
+		m.opts.Log.Warn("a gossip member with unreadable metadata is ignored", "peer", n.Address(), "err", err)
 		return
 	}
 	node.Alive = alive
@@ -72,7 +72,7 @@ type twin struct {
 // been in conflict for this long.
 const settling = 10 * time.Second
 
-// dispute is how long a twin has been seen. Only settle uses it.
+// dispute records how long a twin has been seen. Only settle uses it.
 type dispute struct {
 	addr        string
 	first, last time.Time
@@ -126,7 +126,7 @@ func (m *Mesh) settle(t twin) error {
 	}
 	m.dispute.last = now
 	if !m.givesWay(t, now) {
-		m.opts.Log.Error("another process uses this node's id; it is to give way", "peer", t.addr)
+		m.opts.Log.Error("another process uses this node's id; that process must exit", "peer", t.addr)
 		return nil
 	}
 	return fmt.Errorf("node id %s is in use by the process at %s: was a data directory copied? "+

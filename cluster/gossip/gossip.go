@@ -1,7 +1,7 @@
-// Package gossip tells which nodes are there. Every daemon is a member of one memberlist pool and
-// announces its roles and addresses in it. Volume servers find masters by it, and masters find
-// candidates. It also steers choices away from silent hosts. What it says is a hint and decides
-// nothing.
+// Package gossip tracks which nodes are up. Every daemon is a member of one memberlist pool and
+// announces its roles and addresses in it. Volume servers use gossip to find masters, and masters
+// use it to find new masters to admit. It also helps to avoid hosts that do not respond. Its
+// information is only a hint and decides nothing.
 //
 // One address of any member is enough to join. All nodes can use the same list, which may include
 // their own address. Members are remembered in a file, so that a node can restart without its
@@ -253,7 +253,7 @@ func (m *Mesh) SetSelf(change func(*cluster.Node)) {
 	}
 	meta, err := encodeMeta(next, m.started())
 	if err != nil {
-		m.opts.Log.Error("cannot be announced", "err", err)
+		m.opts.Log.Error("this node's metadata cannot be announced", "err", err)
 		return
 	}
 	m.self, m.meta = next, meta

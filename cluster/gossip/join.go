@@ -218,7 +218,7 @@ func (m *Mesh) remember() {
 		return
 	}
 	if err := vfs.Replace(vfs.OS{}, m.opts.PeersFile, []byte(strings.Join(addrs, "\n")+"\n")); err != nil {
-		m.opts.Log.Warn("members cannot be remembered", "err", err)
+		m.opts.Log.Warn("the list of members cannot be saved", "err", err)
 	}
 }
 
@@ -231,7 +231,7 @@ func readPeers(path string) ([]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read remembered members: %w", err)
+		return nil, fmt.Errorf("read saved members: %w", err)
 	}
 	return strings.Fields(string(b)), nil
 }

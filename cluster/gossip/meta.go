@@ -64,7 +64,7 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	}
 	ports := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(n.MasterGRPC)), uint64(n.VolumeGRPC))
 	if least := len(b) + 1 + len(ports); least > maxMeta {
-		return nil, fmt.Errorf("%w: what this node announces takes %d bytes, and %d fit; shorten data_center (%d), rack (%d) or public_url (%d)",
+		return nil, fmt.Errorf("%w: this node's gossip metadata takes %d bytes, but the limit is %d; shorten data_center (%d), rack (%d) or public_url (%d)",
 			volume.ErrTooLarge, least, maxMeta, len(n.DataCenter), len(n.Rack), len(n.PublicURL))
 	}
 	if len(b)+len(appendText(nil, n.Stranger))+len(ports) > maxMeta {
@@ -140,7 +140,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 		*s = r.text()
 	}
 	if r.bad {
-		return cluster.Node{}, 0, fmt.Errorf("%w: metadata of node %q ends in the middle", volume.ErrBadRequest, id)
+		return cluster.Node{}, 0, fmt.Errorf("%w: metadata of node %q is truncated", volume.ErrBadRequest, id)
 	}
 	if len(r.b) > 0 { // else it comes from an older build, or there was no room
 		n.Stranger = r.text()

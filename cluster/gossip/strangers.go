@@ -56,7 +56,7 @@ func (s *strangers) note(addr, text string) bool {
 	}
 	if one.last = now; now.Sub(one.said) >= strangeEvery {
 		one.said = now
-		s.log.Warn("a host with another cluster key, or with none, is refused, and refuses this node: all of a cluster need the same", "peer", host)
+		s.log.Warn("a host with another cluster key, or with none, is refused: all nodes of a cluster need the same key", "peer", host)
 	}
 	return true
 }
