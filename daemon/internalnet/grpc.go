@@ -52,7 +52,7 @@ func PeerNode(ctx context.Context) volume.NodeID {
 	return info.Node
 }
 
-// creds describes connections to gRPC whose TLS handshake is already complete.
+// creds are gRPC credentials for connections whose TLS handshake is already complete.
 type creds struct{}
 
 func (creds) ClientHandshake(_ context.Context, _ string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {

@@ -20,8 +20,8 @@ const MinKeyBytes = 32
 // ErrKey says that the text or file of a cluster key is unusable.
 var ErrKey = errors.New("cluster key")
 
-// Key is the shared secret of a cluster. All protection against strangers is derived from
-// it. Printing a Key never shows the secret.
+// Key is the shared secret of a cluster. The gossip key and the default certificates
+// are derived from it. Printing a Key never shows the secret.
 type Key struct {
 	secret   []byte
 	insecure bool
@@ -60,17 +60,17 @@ func ParseKey(text []byte) (Key, error) {
 		return Key{}, err
 	}
 	if len(secret) < MinKeyBytes {
-		return Key{}, fmt.Errorf("%w: %d bytes are too few, at least %d random ones are needed", ErrKey, len(secret), MinKeyBytes)
+		return Key{}, fmt.Errorf("%w: too short: it has %d bytes, and needs at least %d random bytes", ErrKey, len(secret), MinKeyBytes)
 	}
 	if bytes.Count(secret, secret[:1]) == len(secret) {
-		return Key{}, fmt.Errorf("%w: the same byte again and again is no secret", ErrKey)
+		return Key{}, fmt.Errorf("%w: not random: all of its bytes are the same", ErrKey)
 	}
 	return Key{secret: secret}, nil
 }
 
 func decodeKey(s string) ([]byte, error) {
 	if s == "" {
-		return nil, fmt.Errorf("%w: nothing in it", ErrKey)
+		return nil, fmt.Errorf("%w: empty", ErrKey)
 	}
 	if b, err := hex.DecodeString(s); err == nil {
 		return b, nil
@@ -96,7 +96,7 @@ func LoadKey(path string) (Key, error) {
 		return Key{}, fmt.Errorf("read cluster key: %w", err)
 	}
 	if mode := info.Mode().Perm(); mode&0o027 != 0 {
-		return Key{}, fmt.Errorf("%w: %s has mode %04o and others can get at it; chmod 0600 %s", ErrKey, path, mode, path)
+		return Key{}, fmt.Errorf("%w: %s has mode %04o and other users have access; run chmod 0600 %s", ErrKey, path, mode, path)
 	}
 	key, err := ParseKey(text)
 	if err != nil {
@@ -109,7 +109,7 @@ func LoadKey(path string) (Key, error) {
 func WriteKey(path string, key Key) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: %s is there already and is left alone", ErrKey, path)
+		return fmt.Errorf("%w: %s already exists and was not overwritten", ErrKey, path)
 	}
 	if err != nil {
 		return fmt.Errorf("write cluster key: %w", err)
@@ -123,7 +123,7 @@ func WriteKey(path string, key Key) error {
 
 // Text returns the key in the format of a key file.
 func (k Key) Text() string {
-	return "# The secret of this cluster. Every node has the same file; keep it to yourself.\n" +
+	return "# The secret of this cluster. Every node needs the same file. Keep it private.\n" +
 		base64.StdEncoding.EncodeToString(k.secret) + "\n"
 }
 

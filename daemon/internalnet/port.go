@@ -1,6 +1,6 @@
-// Package internalnet is the one internal port of a daemon. It always uses TLS with
-// certificates on both sides, and tells raft, gRPC and HTTP apart by ALPN. The trust
-// behind it comes from one shared secret or from the operator's own certificates.
+// Package internalnet implements a daemon's internal port. The port always uses mutual
+// TLS, and tells raft, gRPC and HTTP apart by ALPN. Its certificates are derived from one
+// shared secret, or come from the operator's own authority.
 //
 // It does not look at what is sent on the connections. Everything in it is safe for
 // concurrent use.
@@ -119,7 +119,7 @@ func (p *Port) accept() {
 			return
 		}
 		if err != nil { // probably out of file descriptors: wait a little, then continue
-			p.log.Warn("internal port cannot accept", "err", err)
+			p.log.Warn("internal port cannot accept connections", "err", err)
 			select {
 			case <-time.After(50 * time.Millisecond):
 			case <-p.ctx.Done():

@@ -99,7 +99,7 @@ func (t *Trust) Renew() (from, until time.Time, err error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return from, until, fmt.Errorf("read certificate authority %s: no certificate in it", t.files.CA)
+		return from, until, fmt.Errorf("read certificate authority %s: no certificate found", t.files.CA)
 	}
 	cert, err := tls.LoadX509KeyPair(t.files.Cert, t.files.Key)
 	if err != nil {
@@ -161,11 +161,11 @@ func authority(key Key) (*x509.Certificate, ed25519.PrivateKey, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, priv.Public(), priv)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make certificate authority: %w", err)
+		return nil, nil, fmt.Errorf("create certificate authority: %w", err)
 	}
 	ca, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make certificate authority: %w", err)
+		return nil, nil, fmt.Errorf("create certificate authority: %w", err)
 	}
 	return ca, priv, nil
 }
@@ -173,11 +173,11 @@ func authority(key Key) (*x509.Certificate, ed25519.PrivateKey, error) {
 func mint(ca *x509.Certificate, caKey ed25519.PrivateKey, node volume.NodeID) (tls.Certificate, error) {
 	pub, priv, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create certificate: %w", err)
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create certificate: %w", err)
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial,
@@ -189,7 +189,7 @@ func mint(ca *x509.Certificate, caKey ed25519.PrivateKey, node volume.NodeID) (t
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, pub, caKey)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create certificate: %w", err)
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: priv}, nil
 }
@@ -218,7 +218,7 @@ func (id *identity) verify(leaf *x509.Certificate, chain []*x509.Certificate, us
 
 func (t *Trust) verifyConnection(cs tls.ConnectionState, usage x509.ExtKeyUsage, host string) error {
 	if len(cs.PeerCertificates) == 0 {
-		return fmt.Errorf("%w: it shows no certificate", ErrPeer)
+		return fmt.Errorf("%w: it presented no certificate", ErrPeer)
 	}
 	_, err := t.now.Load().verify(cs.PeerCertificates[0], cs.PeerCertificates[1:], usage, host)
 	return err
@@ -237,7 +237,7 @@ func (t *Trust) serverConfig() *tls.Config {
 		SessionTicketsDisabled: true, // a resumed session would skip the verification
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if want, ok := strings.CutSuffix(cs.ServerName, nodeSuffix); ok && !strings.EqualFold(want, string(t.node)) {
-				return fmt.Errorf("%w: it wants node %s, this is %s", ErrPeer, want, t.node)
+				return fmt.Errorf("%w: it expects node %s, but this is %s", ErrPeer, want, t.node)
 			}
 			return t.verifyConnection(cs, x509.ExtKeyUsageClientAuth, "")
 		},
