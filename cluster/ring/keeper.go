@@ -36,7 +36,8 @@ const (
 	mostBytes = 512 << 10
 )
 
-// Keeper does one master's part, leader or not. Its methods are safe for concurrent use.
+// Keeper maintains the roster on one master, whether or not it is the leader. Its methods are safe
+// for concurrent use.
 type Keeper struct {
 	opt     Options
 	changed cluster.Signal // shown has changed, or the leader
@@ -214,7 +215,7 @@ func (k *Keeper) Clients(ctx context.Context, kind, group string) (list []Client
 	return list, nil
 }
 
-// Seat stands for one connection.
+// Seat identifies one client connection.
 type Seat struct {
 	Over   <-chan struct{} // closed when this node no longer leads
 	keeper *Keeper

@@ -53,7 +53,7 @@ type Roster struct {
 	Rings   map[string]int64 `json:"rings,omitempty"` // by group, the number of the roster that last changed its filers
 }
 
-// Ring is all filers of a group. Of two rings the one with the higher version is valid.
+// Ring lists all filers of a group. Of two rings, the one with the higher version is valid.
 type Ring struct {
 	Version int64 // 0 for no ring
 	Filers  []string
@@ -89,7 +89,7 @@ func (r Roster) next(clients []Client, clock int64) Roster {
 	return n
 }
 
-// Held is what a master holds: the last roster that a leader told it.
+// Held is the last roster that a master has received from a leader.
 type Held struct {
 	Term   uint64 `json:"term"` // raft term of that leader; 0 if this master was told nothing since it started
 	Roster Roster `json:"roster"`
