@@ -66,8 +66,8 @@ func (op Operation) Tells() bool {
 	return slices.ContainsFunc(op.kinds(), func(k kind) bool { return k.asked && k.tells })
 }
 
-// Drain asks to empty a node, or one of its directories. It stays in force until it is
-// undone, also when the leader changes.
+// Drain asks to move all copies off a node, or off one of its directories. It stays in
+// effect until it is undone, also when the leader changes.
 type Drain struct {
 	Node string `json:"node"`          // its id, or host:port of a public port of its volume role
 	Dir  string `json:"dir,omitempty"` // "" for all of it

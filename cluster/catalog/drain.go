@@ -8,8 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// Drain asks that a node, or one of its directories, be emptied. No new copy is put there,
-// and the existing ones move elsewhere. It stays in force until it is undone, also when the
+// Drain marks a node, or one of its directories, as being drained. No new copy is put there,
+// and the existing ones move elsewhere. It stays in effect until it is undone, also when the
 // leader changes.
 type Drain struct {
 	Node volume.NodeID `json:"node"`
@@ -20,7 +20,7 @@ type Drain struct {
 // maxDrains bounds the drains in a catalog.
 const maxDrains = 1000
 
-// Drains lists what is to be emptied, by node and directory.
+// Drains lists the drains in effect, by node and directory.
 func (c *Catalog) Drains() []Drain { return c.drains }
 
 func compareDrains(a, b Drain) int {

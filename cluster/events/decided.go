@@ -36,9 +36,9 @@ func decided(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note
 			}
 		}
 	case cmd.Drain != nil && len(before.Drains()) != len(after.Drains()):
-		end := "is to be emptied: its volumes move to others"
+		end := "is being drained: its volumes move elsewhere"
 		if cmd.Drain.Undo {
-			end = "is not to be emptied any more"
+			end = "is no longer being drained"
 		}
 		s.say(cluster.EventDrain, cluster.SeverityInfo, "%s %s", place(cmd.Drain.Node, cmd.Drain.Dir), end).Nodes = []volume.NodeID{cmd.Drain.Node}
 	case cmd.Replicate != nil:

@@ -158,9 +158,9 @@ func TestDecisionsAreToldInAnOperatorsWords(t *testing.T) {
 		{"a volume is compacted", func(m *master) { m.change(nil, "a1", []volume.ID{3}, func(e *volume.Entry) { e.Generation++ }) }, "Volume 3: compacted"},
 		{"an operator wants no writes", func(m *master) { m.change(by, "", []volume.ID{2, 3}, state(volume.StateReadOnly)) }, "Volumes 2 and 3: read-only from now on by 10.9.9.9"},
 		{"and wants them again", func(m *master) { m.change(by, "", []volume.ID{2, 3}, state(volume.StateFull)) }, "Volumes 2 and 3: takes writes again by 10.9.9.9"},
-		{"a node is drained", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b"}}, by) }, "10.0.0.2:8080 is to be emptied: its volumes move to others by 10.9.9.9"},
+		{"a node is drained", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b"}}, by) }, "10.0.0.2:8080 is being drained: its volumes move elsewhere by 10.9.9.9"},
 		{"twice is once", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b"}}, by) }, ""},
-		{"and no more", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b", Undo: true}}, nil) }, "10.0.0.2:8080 is not to be emptied any more"},
+		{"and no more", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b", Undo: true}}, nil) }, "10.0.0.2:8080 is no longer being drained"},
 		{"more copies are wanted", func(m *master) {
 			m.apply(catalog.Command{Replicate: &catalog.Replicate{Collection: "p", Placement: 2}}, by)
 		}, "New volumes of collection \"p\" have replication 002 from now on by 10.9.9.9\nVolumes 1, 2 and 3: replication 002 in place of 001 by 10.9.9.9"},
@@ -240,7 +240,7 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 		{"then that is told", problem("warn", "volume 8: 1 of 2 copies available"), "It is over: volume 7: 0 of 2 copies available"},
 		{"what follows from others is not", problem("warn", "volume 8: 1 of 2 copies available"), ""},
 		{"a drain goes on", func(v *cluster.View) { v.Drains = []cluster.ViewDrain{{Node: "b", Dir: "/mnt/b"}} }, ""},
-		{"a drain is done", func(v *cluster.View) { v.Drains[0].Done = true }, `"/mnt/b" on 10.0.0.2:8080 is empty now, and can be taken away`},
+		{"a drain is done", func(v *cluster.View) { v.Drains[0].Done = true }, `"/mnt/b" on 10.0.0.2:8080 is drained and can be removed`},
 		{"scrubbing mends", damaged(2), "Volume 7: records were found damaged, and were mended from another copy, on 10.0.0.2:8080"},
 		{"the process starts anew", damaged(1), ""},
 		{"and mends more", damaged(2), "Volume 7: records were found damaged, and were mended from another copy, on 10.0.0.2:8080"},

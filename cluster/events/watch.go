@@ -143,7 +143,7 @@ func (l *Log) Look(before []cluster.ViewProblem, v cluster.View) {
 			if !d.Done {
 				return cluster.Note{}
 			}
-			return cluster.Note{Kind: cluster.EventDrain, Severity: cluster.SeverityInfo, Nodes: []volume.NodeID{d.Node}, What: place(d.Node, d.Dir) + " is empty now, and can be taken away"}
+			return cluster.Note{Kind: cluster.EventDrain, Severity: cluster.SeverityInfo, Nodes: []volume.NodeID{d.Node}, What: place(d.Node, d.Dir) + " is drained and can be removed"}
 		})
 	}
 	for _, vol := range v.Volumes {

@@ -65,7 +65,7 @@ func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time
 		if vol == nil {
 			missing := f.missing(p)
 			long := lacks(id, missing != 0) > p.set.RepairAfter
-			wanted = wanted || missing != 0 && (long || slices.ContainsFunc(f.nodes, p.left)) || slices.ContainsFunc(f.nodes, p.emptiedStray)
+			wanted = wanted || missing != 0 && (long || slices.ContainsFunc(f.nodes, p.left)) || slices.ContainsFunc(f.nodes, p.strayBeingDrained)
 		} else {
 			wanted = p.stuck(vol)
 		}
@@ -112,8 +112,8 @@ func (f *encoding) missing(p *plan) uint32 {
 	return f.nodes[0].Report.Shards.All() &^ here
 }
 
-// emptiedStray reports whether s is on a node, or in a directory, that is being drained.
-func (p *plan) emptiedStray(s Stray) bool {
+// strayBeingDrained reports whether s is on a node, or in a directory, that is being drained.
+func (p *plan) strayBeingDrained(s Stray) bool {
 	n := p.byID[s.Node]
 	return n != nil && (n.Drain.Node || n.Drain.Has(s.Report.Dir))
 }
@@ -158,7 +158,7 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 		return 0
 	}
 	drained := func(s Stray) int {
-		if p.emptiedStray(s) {
+		if p.strayBeingDrained(s) {
 			return 1
 		}
 		return 0

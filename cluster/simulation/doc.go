@@ -17,7 +17,7 @@
 //     in one step what package server would do about shards.
 //
 // The faults: masters and volume servers die, with or without a reset of their
-// connections, are stopped in order, lose power all at once, freeze, or are cut off,
+// connections, hand over and stop, lose power all at once, freeze, or are cut off,
 // alone or in groups. One master comes back with an empty disk. The leadership is handed
 // over. Masters are added, up to five. Volumes move away from fuller disks, and are coded
 // into shards and back. Clients at every master ask for ids, blocks of keys and volumes,

@@ -303,7 +303,7 @@ func (w *world) crash(r *run, off bool) {
 	w.gossip.look()
 }
 
-// stop is a planned stop.
+// stop has a master hand over, and then ends its process.
 func (w *world) stop(r *run) {
 	w.mu.Lock()
 	is := r.host.run == r

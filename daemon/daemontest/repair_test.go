@@ -142,7 +142,7 @@ func TestAHostIsReplacedAndAnotherIsDrained(t *testing.T) {
 	})
 	c.AwaitWhole()
 	awaitStory(c, c.Nodes[:3], gone+" is away", "because "+gone+" has been away for", gone+" is back",
-		drained.Self.VolumeHTTP+" is to be emptied: its volumes move to others by 127.")
+		drained.Self.VolumeHTTP+" is being drained: its volumes move elsewhere by 127.")
 	drained.Kill() // nothing depends on it any more
 	readAll(t, c, files)
 }
