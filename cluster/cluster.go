@@ -1,5 +1,5 @@
 // Package cluster defines the types that describe a cluster: its nodes and their roles, who
-// leads, what masters show, and what operators ask for. It does no I/O, and the only
+// leads, what masters show, and what operators request. It does no I/O, and the only
 // package of weedd that it imports is volume.
 package cluster
 
@@ -13,7 +13,7 @@ import (
 // NodeID names a daemon.
 type NodeID = volume.NodeID
 
-// Role is what a daemon does; a set of bits.
+// Role is the set of a daemon's roles, one bit each.
 type Role uint8
 
 // The two roles.
@@ -72,7 +72,7 @@ type Node struct {
 	PublicURL  string // host:port of volume HTTP to give to clients
 	DataCenter string
 	Rack       string
-	Stranger   string // a host that it hears and that has another cluster key, or none; "" if there is no such host
+	Stranger   string // a host whose gossip it receives, but with another cluster key or none; "" for no such host
 	Alive      bool   // set by the receiver: gossip does not suspect the node of being dead
 }
 
@@ -92,7 +92,7 @@ func (e *NotLeaderError) Error() string {
 	if e.Leader == "" {
 		return "no master leads at the moment"
 	}
-	return fmt.Sprintf("node %s leads, not this one", e.Leader)
+	return fmt.Sprintf("this node is not the leader; node %s is", e.Leader)
 }
 
 // Is makes a NotLeaderError match volume.ErrNotLeader.

@@ -20,13 +20,13 @@ type Event struct {
 
 // The kinds of events.
 const (
-	EventLeader   = "leader"   // another master leads, or masters came and went
-	EventNode     = "node"     // a volume server came, went, or is of another version
-	EventDisk     = "disk"     // a disk got into trouble, or out of it
+	EventLeader   = "leader"   // the leader changed, or a master came up or went down
+	EventNode     = "node"     // a volume server came up, went down, or changed its version
+	EventDisk     = "disk"     // a disk became full or unusable, or recovered
 	EventCopy     = "copy"     // a copy was made, lost, moved, or is complete
 	EventVolume   = "volume"   // something was decided about whole volumes
 	EventDrain    = "drain"    // drains of nodes and directories
-	EventOperator = "operator" // somebody asked for something
+	EventOperator = "operator" // an operator made a request
 	EventProblem  = "problem"  // any other problem that began or ended
 )
 

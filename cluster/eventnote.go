@@ -7,8 +7,8 @@ import (
 	"weedd/volume"
 )
 
-// Note is an Event as the masters store and exchange it. Nodes are named by id, and what
-// happened to many volumes at once is one note.
+// Note is an Event as the masters store and exchange it. Nodes are named by id, and one
+// note can cover many volumes.
 type Note struct {
 	ID       string      `json:"id"`
 	Time     time.Time   `json:"time"`
@@ -26,7 +26,7 @@ type Note struct {
 	State string `json:"state,omitempty"`
 }
 
-// NotesAsk asks a master for the notes that follow its last answer.
+// NotesAsk requests the notes that a master has added since its last response.
 type NotesAsk struct {
 	Run   uint64    `json:"run"`
 	Next  uint64    `json:"next"`

@@ -1,7 +1,7 @@
 package cluster
 
 // Memo is a request about state that the leader keeps only in memory. The state is lost
-// when another master leads. Exactly one member is set.
+// when the leader changes. Exactly one member is set.
 type Memo struct {
 	Lease   *Lease  `json:"lease,omitempty"`
 	Release *Lease  `json:"release,omitempty"`
@@ -39,7 +39,7 @@ type Vacuum struct {
 // LockOfAdmin is the lock that SeaweedFS's admin holds while it runs.
 const LockOfAdmin = "admin-server"
 
-// Remembered is the answer to a Memo.
+// Remembered is the response to a Memo.
 type Remembered struct {
 	Holder *LockHolder `json:"holder,omitempty"` // holder of the requested lock; nil if nobody holds it
 }

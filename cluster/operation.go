@@ -8,7 +8,7 @@ import (
 	"weedd/volume"
 )
 
-// Operation is a request of an operator to the leader. Exactly one member is set.
+// Operation is an operator's request to the leader. Exactly one member is set.
 type Operation struct {
 	Drain    *Drain       `json:"drain,omitempty"`
 	Repair   *Repair      `json:"repair,omitempty"`
@@ -56,12 +56,12 @@ func (op Operation) Check() error {
 		}
 	}
 	if n != 1 {
-		return fmt.Errorf("%w: %d operations in one request; name one of %s", volume.ErrBadRequest, n, strings.Join(names, ", "))
+		return fmt.Errorf("%w: %d operations in one request; give exactly one of %s", volume.ErrBadRequest, n, strings.Join(names, ", "))
 	}
 	return nil
 }
 
-// Tells reports whether op is read-only: it tells something and changes nothing.
+// Tells reports whether op is read-only.
 func (op Operation) Tells() bool {
 	return slices.ContainsFunc(op.kinds(), func(k kind) bool { return k.asked && k.tells })
 }
@@ -74,37 +74,37 @@ type Drain struct {
 	Undo bool   `json:"undo,omitempty"`
 }
 
-// Repair asks to replace the copies on nodes that are away now at once, without waiting for
-// repair_after. DryRun only tells what would be done.
+// Repair asks to replace the copies on all nodes that are down, without waiting for
+// repair_after. DryRun only reports what would be done.
 type Repair struct {
 	DryRun bool `json:"dry_run,omitempty"`
 }
 
-// Balance asks to move volumes now, whatever master.balance says, until no move makes the
-// disks more equally full or another master leads. DryRun only lists the moves. Pause keeps
-// volumes from starting to move for that many seconds, whatever the reason.
+// Balance asks to move volumes now, whatever master.balance says, until no move improves
+// the balance or another master leads. DryRun only lists the moves. Pause prevents all new
+// moves for that many seconds.
 type Balance struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	Pause  int  `json:"pause,omitempty"`
 }
 
-// RemoveVoter asks to remove a master that is gone for good from the raft group.
+// RemoveVoter asks to remove a master that is permanently lost from the raft group.
 type RemoveVoter struct {
 	Master string `json:"master"` // its node id, its address as the view shows it, or its raft id
 }
 
-// Promote asks to make a copy the primary that was not in sync. It is for a volume whose
-// copies in sync are all lost for good; what only they had is given up. DryRun only tells
-// what that is.
+// Promote asks to make a copy that is not in sync the primary. It is for a volume whose
+// copies in sync are all permanently lost. Data that only they had is lost. DryRun only
+// reports what would be lost.
 type Promote struct {
 	Volume volume.ID `json:"volume"`
 	Node   string    `json:"node"` // as for Drain
 	DryRun bool      `json:"dry_run,omitempty"`
 }
 
-// Forget asks to delete volumes that have lost every copy for good. It applies to all of
+// Forget asks to delete volumes that have permanently lost every copy. It applies to all of
 // them or none: it is refused if one of them may still have a copy somewhere. DryRun only
-// tells what is given up.
+// reports what would be lost.
 type Forget struct {
 	Volumes []volume.ID `json:"volumes"`
 	DryRun  bool        `json:"dry_run,omitempty"`
@@ -125,7 +125,7 @@ type Replication struct {
 	Volumes    []volume.ID       `json:"volumes,omitempty"` // only these, whatever their collection
 	Placement  *volume.Placement `json:"placement,omitempty"`
 	Undo       bool              `json:"undo,omitempty"`    // in place of Placement: new volumes get master.default_replication again, others stay
-	DryRun     bool              `json:"dry_run,omitempty"` // only tell what would be done
+	DryRun     bool              `json:"dry_run,omitempty"` // only report what would be done
 }
 
 // Tells reports whether r changes nothing.
@@ -139,13 +139,13 @@ func (r Replication) Names(e *volume.Entry) bool {
 	return e.Spec.Collection == r.Collection
 }
 
-// Replicated tells how volumes are replicated.
+// Replicated describes how volumes are replicated.
 type Replicated struct {
 	New      *volume.Placement `json:"new,omitempty"` // placement of new volumes of the collection if the client names none; nil for master.default_replication
 	Has      []ReplicatedCount `json:"has"`           // by placement
-	Changing int               `json:"changing"`      // volumes whose copies are not yet as their placement asks
+	Changing int               `json:"changing"`      // volumes whose copies do not match their placement yet
 	Work     ViewWork          `json:"work"`          // copies to be made for them
-	Stuck    int               `json:"stuck"`         // volumes whose copies have no place at present
+	Stuck    int               `json:"stuck"`         // volumes for whose copies no node is available now
 	Why      string            `json:"why,omitempty"` // reason for the first of those
 }
 
@@ -157,7 +157,7 @@ type ReplicatedCount struct {
 
 // Code asks to keep volumes as shards instead of copies, or with Undo as copies, whatever
 // the settings say. They are converted a few at a time, also when the leader changes.
-// DryRun only tells what would happen.
+// DryRun only reports what would happen.
 type Code struct {
 	Volumes    []volume.ID `json:"volumes,omitempty"`
 	Collection *string     `json:"collection,omitempty"` // all its present volumes, except those that can never go into shards
@@ -178,20 +178,20 @@ func (c Compact) Names(e *volume.Entry) bool {
 	return (c.Volume == 0 || c.Volume == e.Volume) && (c.Collection == "" || c.Collection == e.Spec.Collection)
 }
 
-// Outcome is the answer to an Operation.
+// Outcome is the response to an Operation.
 type Outcome struct {
 	Drain   *ViewDrain    `json:"drain,omitempty"`   // for Drain, unless it was undone
 	Balance *ViewBalance  `json:"balance,omitempty"` // of Balance
 	Volumes []Explanation `json:"volumes,omitempty"` // for all but Drain, Remove and Balance, by volume; for ReadOnly, Waits has what the primary has not confirmed yet
 	More    int           `json:"more,omitempty"`    // how many more volumes there are than Volumes lists
 	Names   Names         `json:"names,omitempty"`   // names of the nodes that Drain, Balance and Volumes give by id
-	Away    []string      `json:"away,omitempty"`    // for operations that change decisions: nodes that are away and may act on the old state for a moment when they return
+	Away    []string      `json:"away,omitempty"`    // for operations that change decisions: nodes that are down and may act on the old state for a moment when they return
 
 	Replication *Replicated `json:"replication,omitempty"` // of Replication
 }
 
-// Explanation tells what is decided about a volume, what the leader observes, what it does
-// next, and why.
+// Explanation describes what is decided about a volume, what the leader observes, what it
+// does next, and why.
 type Explanation struct {
 	Entry  volume.Entry    `json:"entry"`
 	Copies []ExplainedCopy `json:"copies"`

@@ -2,8 +2,8 @@ package cluster
 
 import "sync"
 
-// Signal wakes everyone who waits for a change. It tells that something changed since the
-// wait began, not what. The zero value is ready to use. Safe for concurrent use.
+// Signal wakes everyone who waits for a change. It signals that something has changed since
+// the wait began, but not what. The zero value is ready to use. Safe for concurrent use.
 type Signal struct {
 	mu sync.Mutex
 	ch chan struct{}

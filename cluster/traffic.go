@@ -9,7 +9,7 @@ type Traffic struct {
 	Silent []string       `json:"silent,omitempty"` // nodes that did not answer in time, host:port
 }
 
-// TrafficPoint is one step. A request counts in the step in which its answer ended.
+// TrafficPoint is one step. A request counts in the step in which its response ended.
 type TrafficPoint struct {
 	At       int64   `json:"at"` // seconds since 1970, the beginning of the step
 	Reads    int64   `json:"reads"`

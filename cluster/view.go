@@ -5,7 +5,7 @@ import "weedd/volume"
 // View is what a master knows about the whole cluster. GET /cluster/view returns it as
 // JSON, and `weedd status` prints it. Decisions (the entries of volumes) come from the
 // catalog; everything else is observation and may be some seconds old. Lists are sorted:
-// masters by address, nodes by id, volumes by number, problems the gravest first.
+// masters by address, nodes by id, volumes by number, problems by severity, errors first.
 type View struct {
 	ClusterID string        `json:"cluster_id"`
 	Leader    ViewLeader    `json:"leader"`         // zero while nobody leads
@@ -19,9 +19,9 @@ type View struct {
 	Balance   ViewBalance   `json:"balance"`
 	Drains    []ViewDrain   `json:"drains,omitempty"`
 	Coding    ViewCoding    `json:"coding"`
-	// LeftOvers must be gone before SeaweedFS can have the directories back.
+	// LeftOvers must be removed before the directories are given back to SeaweedFS.
 	LeftOvers []ViewLeftOver `json:"left_overs,omitempty"`
-	// Adopting lists the volumes of SeaweedFS whose adoption has yet to begin.
+	// Adopting lists SeaweedFS's volumes whose adoption has yet to begin.
 	Adopting []volume.ID `json:"adopting,omitempty"`
 }
 
@@ -44,7 +44,7 @@ type ViewWork struct {
 	Seconds int64 `json:"seconds_left"` // at that rate; -1 while unknown
 }
 
-// ViewBalance tells how evenly the disks are filled, and which copies move to even them
+// ViewBalance shows how evenly the disks are filled, and which copies move to even them
 // out.
 type ViewBalance struct {
 	Spread []ViewSpread `json:"spread,omitempty"` // by disk type
@@ -54,29 +54,29 @@ type ViewBalance struct {
 	Rests  string       `json:"rests,omitempty"`  // why no planned move starts now; "" if moves do start
 }
 
-// ViewSpread tells how evenly the disks of one type are filled.
+// ViewSpread shows how evenly the disks of one type are filled.
 type ViewSpread struct {
 	Disk  volume.DiskType `json:"disk,omitempty"`
 	Nodes ViewRange       `json:"nodes"` // each with all of its disks of the type
 	Disks ViewRange       `json:"disks"` // each alone
 }
 
-// ViewRange names the emptiest and the fullest.
+// ViewRange names the emptiest and the fullest node or disk.
 type ViewRange struct {
 	Least ViewFullness `json:"least"`
 	Most  ViewFullness `json:"most"`
 }
 
-// ViewFullness is the share of the room for volumes that is used: 0 is empty, 1 is full. A
-// copy that moves counts at its destination. Space that other files take does not count as
-// room.
+// ViewFullness is the used share of the space available for volumes: 0 is empty, 1 is full. A
+// moving copy counts at its destination. Space used by other files is not counted as
+// available.
 type ViewFullness struct {
 	Node NodeID  `json:"node"`
 	Dir  string  `json:"dir,omitempty"` // "" for all of the node
 	Full float64 `json:"full"`
 }
 
-// ViewMove is a copy that moves, or should move, to another disk.
+// ViewMove is a copy that is moving, or should move, to another disk.
 type ViewMove struct {
 	Volume   volume.ID `json:"volume"`
 	From     NodeID    `json:"from"`
@@ -96,8 +96,8 @@ type ViewDrain struct {
 	Dir      string   `json:"dir,omitempty"` // "" for all of the node
 	Work     ViewWork `json:"work"`          // copies there that entries still name, and their bytes
 	Dropping int      `json:"dropping"`      // copies that have left their volumes but whose files are still there
-	Foreign  int      `json:"foreign"`       // volumes of SeaweedFS there, which are not moved
-	Stuck    int      `json:"stuck"`         // how many of Work.Copies have no other place at present
+	Foreign  int      `json:"foreign"`       // SeaweedFS's volumes there, which are not moved
+	Stuck    int      `json:"stuck"`         // how many of Work.Copies no other node can take now
 	Why      string   `json:"why,omitempty"` // of the first of those
 	Done     bool     `json:"done"`
 }
@@ -170,36 +170,36 @@ type ViewVolume struct {
 // find and read it like any other. Its entry is not a decision, see volume.Entry.Foreign.
 type ViewForeign struct {
 	ViewVolume
-	Why string `json:"why"` // why it is not adopted, and what to do about that
+	Why string `json:"why"` // why it is not adopted, and what to do about it
 }
 
 // ViewCopy is one copy of a volume that the entry names. Report is nil until its
 // node has reported it.
 type ViewCopy struct {
 	Node   NodeID             `json:"node"`
-	InSync bool               `json:"in_sync"` // by decision, also while its node is away
+	InSync bool               `json:"in_sync"` // by decision, also while its node is down
 	State  CopyState          `json:"state,omitempty"`
 	Bad    string             `json:"bad,omitempty"` // why it can never be used again
 	Report *volume.CopyReport `json:"report"`
 }
 
-// ViewProblem is something that an operator should know. An error costs copies, room or
-// service now, a warning may lead to that, and information does not.
+// ViewProblem is something that an operator should know. An error means that copies, space
+// or service are lost now. A warning may lead to that. Info is harmless.
 type ViewProblem struct {
 	Severity string `json:"severity"`          // SeverityError, SeverityWarn or SeverityInfo
 	What     string `json:"what"`              // a sentence, such as "volume 7: 1 of 2 copies available (10.0.0.2:8080 is away)"
-	Command  string `json:"command,omitempty"` // a shell command that ends the problem, or tells what does; "" for none
+	Command  string `json:"command,omitempty"` // a shell command that fixes or diagnoses the problem; "" for none
 	On       string `json:"on,omitempty"`      // the host that Command is for; "" for any with a master
 }
 
-// The severities of a ViewProblem, the gravest first.
+// The severities of a ViewProblem, the most severe first.
 const (
 	SeverityError = "error"
 	SeverityWarn  = "warn"
 	SeverityInfo  = "info"
 )
 
-// Rank orders problems: the gravest has the lowest.
+// Rank orders problems: the most severe has the lowest.
 func (p ViewProblem) Rank() int {
 	switch p.Severity {
 	case SeverityError:

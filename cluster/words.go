@@ -13,10 +13,10 @@ import (
 //
 //	master          leader; follower; joining: it has no vote yet
 //	                alive; away; not seen: this leader has not met it yet
-//	volume server   ready; not ready: it starts, or stops; not heard yet: this leader has
-//	                no report of it; away
-//	copy            in sync: by decision of the masters it has all that was acknowledged,
-//	                even while its node is away
+//	volume server   ready; not ready: starting or stopping; not heard yet: this leader has
+//	                no report from it; away: it is down
+//	copy            in sync: by decision of the masters it has every acknowledged write,
+//	                even while its node is down
 //	                available, joining and so on: see CopyState
 //	volume          degraded: fewer of its copies are available than its replication asks for
 
@@ -29,7 +29,7 @@ const (
 	CopyUnheard   CopyState = "not heard yet" // it is in sync, but its node has not reported it to this leader yet
 	CopyJoining   CopyState = "joining"       // it is being made, or is catching up
 	CopyUnusable  CopyState = "unusable"      // it is lost, has failed, or differs from the primary's
-	CopyAway      CopyState = "away"          // its node is away
+	CopyAway      CopyState = "away"          // its node is down
 )
 
 // JudgeCopy returns the state of copy h. alive is about its node, bad says why the copy can
@@ -201,7 +201,7 @@ func (v View) Health() string {
 	case count[SeverityError] > 0:
 		return number(SeverityError, "error")
 	case slices.ContainsFunc(v.Nodes, ViewNode.Unheard):
-		return "not known yet: the leader is new, and waits for reports"
+		return "not known yet: the new leader is waiting for reports"
 	case count[SeverityWarn] > 0:
 		return "healthy, " + number(SeverityWarn, "warning")
 	}

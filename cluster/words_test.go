@@ -26,7 +26,7 @@ func TestACopyIsAvailableWhileItIsInSyncAndThere(t *testing.T) {
 		{there, cluster.ViewCopy{Report: report(1, volume.CopyHealthy)}, "joining", true},
 		{there, cluster.ViewCopy{}, "joining", true},
 		{there, cluster.ViewCopy{InSync: true, Report: report(1, volume.CopyLost)}, "unusable: lost", true},
-		{there, cluster.ViewCopy{InSync: true, Bad: "other than the primary's", Report: report(1, volume.CopyHealthy)}, "unusable: other than the primary's", true},
+		{there, cluster.ViewCopy{InSync: true, Bad: "different from the primary's", Report: report(1, volume.CopyHealthy)}, "unusable: different from the primary's", true},
 		{gone, cluster.ViewCopy{InSync: true, Report: report(1, volume.CopyHealthy)}, "away", true},
 		{gone, cluster.ViewCopy{InSync: true, Report: report(1, volume.CopyFailed)}, "away", true},
 		{nil, cluster.ViewCopy{InSync: true}, "away", true},
@@ -58,14 +58,14 @@ func TestManyProblemsThatAreAlikeAreOne(t *testing.T) {
 	add := func(severity, format string, numbers ...any) {
 		all = append(all, cluster.ViewProblem{Severity: severity, What: fmt.Sprintf(format, numbers...)})
 	}
-	add("error", "volume server %s is away", "a1:8080")
-	add("error", "volume server %s is away", "b2:8080")
+	add("error", "volume server %s is down", "a1:8080")
+	add("error", "volume server %s is down", "b2:8080")
 	for i := range 5 {
 		add("warn", "volume %d: 1 of 2 copies available (a1:8080 is away)", i)
 	}
 	add("info", "volume %d: 1 of 2 copies available (a1:8080 is away)", 9)
 	got := cluster.Gather(all)
-	want := "[volume server a1:8080 is away volume server b2:8080 is away 5 like this one: volume 0: 1 of 2 copies available (a1:8080 is away) volume 9: 1 of 2 copies available (a1:8080 is away)]"
+	want := "[volume server a1:8080 is down volume server b2:8080 is down 5 like this one: volume 0: 1 of 2 copies available (a1:8080 is away) volume 9: 1 of 2 copies available (a1:8080 is away)]"
 	if fmt.Sprint(got) != want || len(got[2]) != 5 || got[2].Severity() != "warn" {
 		t.Errorf("%v\nwant %s", got, want)
 	}

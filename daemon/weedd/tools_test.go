@@ -404,7 +404,7 @@ func TestStatusDoesNotCallZeroWhatIsNotKnownYet(t *testing.T) {
 		if err := printView(&out, v, shown{}); err != nil {
 			t.Fatal(err)
 		}
-		for _, part := range append(want, "not known yet: the leader is new", "host-b:8080    n2    -/-    not heard yet  -") {
+		for _, part := range append(want, "not known yet: the new leader is waiting for reports", "host-b:8080    n2    -/-    not heard yet  -") {
 			if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), strings.Join(strings.Fields(part), " ")) {
 				t.Errorf("status does not say %q:\n%s", part, out.String())
 			}
