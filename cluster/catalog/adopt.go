@@ -8,13 +8,13 @@ import (
 	"weedd/volume"
 )
 
-// Adopt makes an entry, in state new, for a volume whose files SeaweedFS left on
+// Adopt creates an entry, in state new, for a volume whose files SeaweedFS left on
 // volume servers (rule R15). Its number is that of the files.
 type Adopt struct {
 	Volume volume.ID `json:"volume"`
 	// Version is 0 for a new adoption, whose number must be free and never have been a
 	// volume of ours. Otherwise it is the version of the entry of an unfinished adoption,
-	// which is planned anew.
+	// which is planned again.
 	Version    uint64          `json:"version,omitempty"`
 	Spec       volume.Spec     `json:"spec"`
 	Generation uint32          `json:"generation"`
@@ -44,13 +44,13 @@ func (c *Catalog) adopt(cmd Adopt) Result {
 	}
 	if there && cmd.Version != 0 {
 		was := c.volumes[i]
-		if was.Before != nil { // an operator's word counts for more than the files'
+		if was.Before != nil { // an operator's setting overrides that in the files
 			e = replicated(e, was.Spec.Placement)
 		}
 		e.Epoch, e.Version = was.Epoch+1, was.Version+1
 	}
 	if there && c.volumes[i].Unsure {
-		return Result{Err: fmt.Errorf("%w: volume %d: it is not known yet what its copies have (rule R3)", volume.ErrUnavailable, cmd.Volume)}
+		return Result{Err: fmt.Errorf("%w: volume %d: the contents of its copies are not known yet (rule R3)", volume.ErrUnavailable, cmd.Volume)}
 	}
 	if err := c.adoptable(cmd); err != nil {
 		return Result{Err: err}
@@ -80,21 +80,21 @@ func (c *Catalog) adoptable(cmd Adopt) error {
 	ours := func(s volume.Source) bool { return s.Node == cmd.Holder.Node }
 	switch {
 	case cmd.Volume == 0 || cmd.Volume > LastAdopted:
-		return refuse(volume.ErrBadRequest, fmt.Sprintf("numbers above %d are not adopted", LastAdopted))
+		return refuse(volume.ErrBadRequest, fmt.Sprintf("volume numbers above %d cannot be adopted", LastAdopted))
 	case !slices.ContainsFunc(cmd.Sources, ours):
-		return refuse(volume.ErrBadRequest, fmt.Sprintf("node %s has no files of it", cmd.Holder.Node))
+		return refuse(volume.ErrBadRequest, fmt.Sprintf("node %s has no files of this volume", cmd.Holder.Node))
 	case c.Deleted(cmd.Volume):
-		return refuse(volume.ErrExists, "a volume of ours had this number and was deleted")
+		return refuse(volume.ErrExists, "this number belonged to a volume that was deleted")
 	case cmd.Version == 0 && there:
-		return refuse(volume.ErrExists, "there is a volume of this number")
+		return refuse(volume.ErrExists, "a volume with this number exists")
 	case cmd.Version == 0:
 		return nil
 	case !there:
-		return refuse(volume.ErrNoVolume, "it is not there any more")
+		return refuse(volume.ErrNoVolume, "the volume no longer exists")
 	case old.Version != cmd.Version:
-		return refuse(volume.ErrStale, fmt.Sprintf("it is at version %d; planned on version %d", old.Version, cmd.Version))
+		return refuse(volume.ErrStale, fmt.Sprintf("the entry is at version %d, expected %d", old.Version, cmd.Version))
 	case !old.Adopted() || old.State != volume.StateNew:
-		return refuse(volume.ErrBadRequest, "it is in use")
+		return refuse(volume.ErrBadRequest, "the volume is in use")
 	}
 	return nil
 }

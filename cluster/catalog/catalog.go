@@ -1,5 +1,5 @@
-// Package catalog holds the decisions of the masters as a value: which volumes
-// exist, who holds them, who leads, and which file keys have been given out.
+// Package catalog holds the decisions of the masters as a value: which volumes exist, which
+// nodes hold them, which copy is the primary, and which file keys have been assigned.
 //
 // A Catalog is immutable. Apply returns the next one, so readers and snapshots just keep a
 // pointer, and every master that applies the same commands has the same Catalog. Apply uses
@@ -24,7 +24,7 @@ import (
 	"weedd/volume"
 )
 
-// Catalog is all decisions up to some command. Its methods are safe for concurrent use.
+// Catalog holds all decisions up to some command. Its methods are safe for concurrent use.
 // Callers must not change what they return.
 type Catalog struct {
 	version   uint8 // see Version
@@ -32,7 +32,7 @@ type Catalog struct {
 	ceiling   volume.Key // keys below it may have been given out
 	maxVolume volume.ID
 	deleted   []idRange       // sorted; they neither overlap nor touch
-	forgotten []idRange       // like deleted, but given up by an operator: copies that turn up are kept
+	forgotten []idRange       // like deleted, but declared lost by an operator: copies that turn up are kept
 	volumes   []*volume.Entry // sorted by id
 	drains    []Drain         // sorted by node and directory
 	waived    []volume.NodeID // sorted; see Recovered
@@ -40,7 +40,7 @@ type Catalog struct {
 	replications []Replication // sorted by collection
 }
 
-// idRange is From to To, both included.
+// idRange is the ids From to To, both included.
 type idRange struct {
 	From volume.ID `json:"from"`
 	To   volume.ID `json:"to"`
@@ -71,7 +71,7 @@ func (c *Catalog) Volume(id volume.ID) (*volume.Entry, bool) {
 	return c.volumes[i], true
 }
 
-// Deleted reports whether id was a volume once and is deleted for ever.
+// Deleted reports whether id belonged to a volume that was deleted.
 func (c *Catalog) Deleted(id volume.ID) bool {
 	return within(c.deleted, id) || c.Forgotten(id)
 }
@@ -98,8 +98,8 @@ func (c *Catalog) find(id volume.ID) (int, bool) {
 	return slices.BinarySearchFunc(c.volumes, id, func(e *volume.Entry, id volume.ID) int { return cmp.Compare(e.Volume, id) })
 }
 
-// Command is one step. Exactly one member is set. Whatever is added here, at any depth,
-// must be listed in the variable later.
+// Command is one change to the catalog. Exactly one member is set. Whatever is added here,
+// at any depth, must be listed in the variable later.
 type Command struct {
 	Found  *Found  `json:"found,omitempty"`
 	Keys   *Keys   `json:"keys,omitempty"`
@@ -112,7 +112,7 @@ type Command struct {
 	Replicate *Replicate `json:"replicate,omitempty"`
 }
 
-// Found names the cluster, once.
+// Found creates the cluster: it sets the cluster id, which never changes.
 type Found struct {
 	Cluster string `json:"cluster"`
 }
@@ -159,13 +159,13 @@ type Change struct {
 	// has entered, and the new epoch is far above it. Next may name other copies in sync
 	// than the entry did, because a later decision may be lost.
 	Sure volume.Epoch `json:"sure,omitempty"`
-	// Lost, with Sure, gives up all copies in sync because an operator said that they are
-	// lost. Next has one copy in sync, which was not one of them and goes on with what it
+	// Lost, with Sure, drops all copies in sync because an operator declared them lost.
+	// Next has one copy in sync, which was not one of them and continues with the data it
 	// has (rule R7).
 	Lost bool `json:"lost,omitempty"`
 }
 
-// Delete deletes volumes for ever. Unknown ids are ignored.
+// Delete deletes volumes permanently. Unknown ids are ignored.
 type Delete struct {
 	Volumes []volume.ID `json:"volumes"`
 	Forget  bool        `json:"forget,omitempty"` // an operator said that all their copies are lost; see Catalog.Forgotten
@@ -189,14 +189,14 @@ type Result struct {
 func (cmd Command) Encode() []byte {
 	b, err := json.Marshal(cmd)
 	if err != nil {
-		panic(fmt.Sprintf("catalog: a command is plain data: %v", err))
+		panic(fmt.Sprintf("catalog: cannot encode a command: %v", err))
 	}
 	return b
 }
 
 // ErrNewer stops a node. A node that skipped a command that others understand, or read a
 // snapshot only in part, would diverge from them.
-var ErrNewer = errors.New("the catalog was changed by a newer version of weedd, which this one does not understand; upgrade this node")
+var ErrNewer = errors.New("the catalog was changed by a newer version of weedd, and this version cannot read it; upgrade this node")
 
 // Decode reads what Encode wrote.
 func Decode(b []byte) (Command, error) {
@@ -268,7 +268,7 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 
 func (c *Catalog) found(cmd Found) Result {
 	if c.cluster != "" && c.cluster != cmd.Cluster {
-		return Result{Err: fmt.Errorf("%w: this is cluster %s already, not %s", volume.ErrExists, c.cluster, cmd.Cluster)}
+		return Result{Err: fmt.Errorf("%w: the cluster already has the id %s, not %s", volume.ErrExists, c.cluster, cmd.Cluster)}
 	}
 	c.cluster = cmd.Cluster
 	return Result{}
@@ -279,7 +279,7 @@ const maxKeyBlock = 1 << 32
 
 func (c *Catalog) takeKeys(cmd Keys) Result {
 	if cmd.Count == 0 || cmd.Count > maxKeyBlock || uint64(c.ceiling)+cmd.Count < cmd.Count {
-		return Result{Err: fmt.Errorf("%w: a block of %d keys", volume.ErrBadRequest, cmd.Count)}
+		return Result{Err: fmt.Errorf("%w: cannot reserve a block of %d keys", volume.ErrBadRequest, cmd.Count)}
 	}
 	b := Block{From: c.ceiling, To: c.ceiling + volume.Key(cmd.Count)}
 	c.ceiling = b.To
@@ -327,7 +327,7 @@ func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
 		return nil, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, ch.Next.Volume)
 	}
 	if old.Version != ch.Version {
-		return nil, fmt.Errorf("%w: volume %d is at version %d, epoch %d; planned on version %d", volume.ErrStale, old.Volume, old.Version, old.Epoch, ch.Version)
+		return nil, fmt.Errorf("%w: volume %d is at version %d, epoch %d; expected version %d", volume.ErrStale, old.Volume, old.Version, old.Epoch, ch.Version)
 	}
 	if old.Unsure || ch.Sure != 0 {
 		return surely(old, ch)
@@ -412,11 +412,11 @@ func wellFormed(e *volume.Entry) error {
 	seen := map[volume.NodeID]volume.Holder{}
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		if h.Node == "" || h.Copy == 0 {
-			return fmt.Errorf("%w: volume %d: a holder without node or copy id", volume.ErrBadRequest, e.Volume)
+			return fmt.Errorf("%w: volume %d: a holder has no node id or no copy id", volume.ErrBadRequest, e.Volume)
 		}
 		other, twice := seen[h.Node]
 		if moves := i >= len(e.InSync) && slices.Contains(e.Leaving, other) && other.Copy != h.Copy; twice && !moves {
-			return fmt.Errorf("%w: volume %d: node %s named twice", volume.ErrBadRequest, e.Volume, h.Node)
+			return fmt.Errorf("%w: volume %d: node %s is listed twice", volume.ErrBadRequest, e.Volume, h.Node)
 		}
 		seen[h.Node] = h
 	}
@@ -427,19 +427,19 @@ func wellFormed(e *volume.Entry) error {
 	case volume.StateNew, volume.StateOpen, volume.StateFull, volume.StateNoRoom, volume.StateReadOnly, volume.StateExpired:
 		return codingFormed(e)
 	}
-	return fmt.Errorf("%w: volume %d: state %q", volume.ErrBadRequest, e.Volume, e.State)
+	return fmt.Errorf("%w: volume %d: unknown state %q", volume.ErrBadRequest, e.Volume, e.State)
 }
 
 // allowed checks the step from old to next. If a volume moves between two directories of a
 // node, the copy that joined takes the place of the old one under the rule for any added
-// copy (R9). If the old one led, the new one leads from then on. volume/DESIGN.md explains
-// why that is safe.
+// copy (R9). If the old copy was the primary, the new one becomes the primary.
+// volume/DESIGN.md explains why that is safe.
 func allowed(old, next *volume.Entry, by volume.Holder) error {
 	refuse := func(rule, why string) error {
 		return fmt.Errorf("%w: volume %d: %s (rule %s)", volume.ErrBadRequest, old.Volume, why, rule)
 	}
 	if !holds(old.InSync, next.Primary) {
-		return refuse("R7", fmt.Sprintf("node %s was not in sync and may not lead", next.Primary))
+		return refuse("R7", fmt.Sprintf("node %s was not in sync and cannot become the primary", next.Primary))
 	}
 	grown := false
 	for _, h := range next.InSync {
@@ -454,14 +454,14 @@ func allowed(old, next *volume.Entry, by volume.Holder) error {
 	if grown {
 		primary, _, _ := old.Holder(old.Primary)
 		if by != primary || next.Primary != old.Primary {
-			return refuse("R9", "only the primary may ask for a copy to be in sync")
+			return refuse("R9", "only the primary may request that a copy be marked in sync")
 		}
 	}
 	if old.State != volume.StateNew && next.State == volume.StateNew {
-		return refuse("R6", "a volume is new only once")
+		return refuse("R6", "a volume cannot become new again")
 	}
 	if old.Adopted() && next.State == volume.StateOpen {
-		return refuse("R15", "an adopted volume is given no new ids")
+		return refuse("R15", "an adopted volume cannot be opened for new file ids")
 	}
 	if err := coded(old, next, refuse); err != nil || next.Generation == old.Generation {
 		return err
@@ -475,13 +475,13 @@ func compacted(old, next *volume.Entry, by volume.Holder, refuse func(rule, why 
 	primary, _, _ := old.Holder(old.Primary)
 	switch {
 	case by != primary:
-		return refuse("R13", "only the primary may ask for another generation")
+		return refuse("R13", "only the primary may request a new generation")
 	case next.Generation != old.Generation+1:
 		return refuse("R13", fmt.Sprintf("generation %d does not follow %d", next.Generation, old.Generation))
 	case len(old.Joining) > 0 || len(next.Joining) > 0:
-		return refuse("R13", "a copy is joining, which has the old files")
+		return refuse("R13", "a joining copy still has the old files")
 	case next.Primary != old.Primary || next.State != old.State || !slices.Equal(next.InSync, old.InSync):
-		return refuse("R13", "the generation changes alone")
+		return refuse("R13", "nothing else may change together with the generation")
 	}
 	return nil
 }
@@ -526,7 +526,7 @@ func Read(r io.Reader) (*Catalog, error) {
 	}
 	s, err := decode[snapshot](b)
 	if s.Format > cluster.ProtocolVersion {
-		err = fmt.Errorf("%w: it has used protocol version %d, this build knows %d", ErrNewer, s.Format, cluster.ProtocolVersion)
+		err = fmt.Errorf("%w: the catalog uses protocol version %d, this build supports up to %d", ErrNewer, s.Format, cluster.ProtocolVersion)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read catalog snapshot: %w", err)
@@ -541,15 +541,15 @@ func Read(r io.Reader) (*Catalog, error) {
 // would give out keys or ids twice.
 func (s *snapshot) check() error {
 	if s.Format < 1 {
-		return fmt.Errorf("format %d", s.Format)
+		return fmt.Errorf("invalid format %d", s.Format)
 	}
 	if s.Ceiling == 0 {
-		return errors.New("no ceiling of keys")
+		return errors.New("the key ceiling is missing")
 	}
 	var last volume.ID
 	for _, e := range s.Volumes {
 		if e == nil || e.Volume <= last || e.Volume > s.MaxVolume {
-			return fmt.Errorf("volumes out of order after volume %d, or above the highest, %d", last, s.MaxVolume)
+			return fmt.Errorf("volumes out of order after volume %d, or above the highest volume id %d", last, s.MaxVolume)
 		}
 		if err := wellFormed(e); err != nil {
 			return err

@@ -32,7 +32,7 @@ func codingFormed(e *volume.Entry) error {
 		return fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, e.Volume, fmt.Sprintf(format, args...))
 	}
 	if !slices.Contains([]volume.Form{"", volume.FormShards, volume.FormPlain}, e.Form) {
-		return refuse("form %q", e.Form)
+		return refuse("unknown form %q", e.Form)
 	}
 	c := e.Coding
 	if c == nil {
@@ -40,28 +40,28 @@ func codingFormed(e *volume.Entry) error {
 	}
 	switch {
 	case !slices.Contains([]volume.CodingStage{volume.CodingBegun, volume.CodingDone, volume.CodingPlain}, c.Stage):
-		return refuse("stage of coding %q", c.Stage)
+		return refuse("unknown coding stage %q", c.Stage)
 	case c.Data < 1 || c.Parity < 1 || c.Data > mostShards || c.Parity > mostShards-c.Data || c.End <= 0:
-		return refuse("%d+%d shards of %d bytes", c.Data, c.Parity, c.End)
+		return refuse("invalid coding: %d+%d shards of %d bytes", c.Data, c.Parity, c.End)
 	case e.State != volume.StateFull && e.State != volume.StateReadOnly && e.State != volume.StateExpired:
-		return refuse("it is in shards and given no new ids, so it cannot be %s", e.State)
+		return refuse("a volume in shards gets no new file ids, so its state cannot be %s", e.State)
 	case len(c.Whole) > 0 && c.Stage != volume.CodingPlain:
-		return refuse("copies are to have it whole in stage %q", c.Stage)
+		return refuse("no whole copies may be listed in stage %q", c.Stage)
 	}
 	holders := copiesOf(slices.Concat(e.InSync, e.Joining))
 	var keep []volume.CopyID
 	for _, p := range c.Parts {
 		if p.Shards == 0 || p.Shards&^c.All() != 0 {
-			return refuse("copy %s with shards %#x of %d", p.Copy, p.Shards, c.Data+c.Parity)
+			return refuse("copy %s has the invalid shard mask %#x for %d shards", p.Copy, p.Shards, c.Data+c.Parity)
 		}
 		keep = append(keep, p.Copy)
 	}
 	if slices.Sort(keep); !slices.Equal(keep, holders) || len(slices.Compact(keep)) < len(holders) {
-		return refuse("shards are with the copies %v, and its holders have %v", keep, holders)
+		return refuse("shards are assigned to copies %v, but the holders have copies %v", keep, holders)
 	}
 	for _, id := range c.Whole {
 		if !slices.Contains(holders, id) {
-			return refuse("copy %s is to have it whole, and is none of its copies", id)
+			return refuse("copy %s is listed as a whole copy, but is not a copy of this volume", id)
 		}
 	}
 	return nil
@@ -91,7 +91,7 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 		return nil
 	}
 	if next.Generation != old.Generation {
-		return refuse("R17", "the files of a volume in shards are not replaced: it is made plain first")
+		return refuse("R17", "a volume in shards cannot be compacted: it must return to whole copies first")
 	}
 	switch {
 	case was == nil:
@@ -99,25 +99,25 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	case is == nil:
 		return codingEnds(old, next, refuse)
 	case is.End != was.End || is.Data != was.Data || is.Parity != was.Parity:
-		return refuse("R17", fmt.Sprintf("its shards are %d+%d of the first %d bytes, and stay so", was.Data, was.Parity, was.End))
+		return refuse("R17", fmt.Sprintf("its coding (%d+%d shards of the first %d bytes) cannot change", was.Data, was.Parity, was.End))
 	case kept(was)&^kept(is) != 0:
-		return refuse("R19", fmt.Sprintf("nobody would keep the shards %v", volume.ShardNames(kept(was)&^kept(is))))
+		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNames(kept(was)&^kept(is))))
 	case is.Stage == was.Stage && slices.Equal(is.Whole, was.Of(next.InSync, next.Joining).Whole):
 		return nil // at most, copies in Whole have left the entry
 	}
 	switch is.Stage {
 	case volume.CodingBegun:
-		return refuse("R19", "copies may have given up its beginning already")
+		return refuse("R19", "coding cannot begin again: copies may have dropped the beginning of the volume")
 	case volume.CodingDone:
 		if len(next.Joining) > 0 || kept(is) != is.All() {
-			return refuse("R19", "not every shard is with a copy in sync")
+			return refuse("R19", "not every shard is on a copy in sync")
 		}
 	case volume.CodingPlain:
 		inSync := func(id volume.CopyID) bool {
 			return slices.ContainsFunc(next.InSync, func(h volume.Holder) bool { return h.Copy == id })
 		}
 		if n := old.Wholes(); len(is.Whole) != n || slices.ContainsFunc(is.Whole, func(id volume.CopyID) bool { return !inSync(id) }) {
-			return refuse("R23", fmt.Sprintf("%d copies in sync get it back whole, no fewer and no more", n))
+			return refuse("R23", fmt.Sprintf("exactly %d copies in sync must become whole copies", n))
 		}
 	}
 	return nil
@@ -128,29 +128,29 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 func codingBegins(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	switch {
 	case next.Coding.Stage != volume.CodingBegun:
-		return refuse("R17", "shards are made first")
+		return refuse("R17", "coding must start at its first stage")
 	case old.State != volume.StateFull || next.State != volume.StateFull:
-		return refuse("R17", "only a full volume is put into shards")
+		return refuse("R17", "only a full volume can be put into shards")
 	case len(old.Joining) > 0 || len(old.InSync) < old.Spec.Placement.Copies():
 		return refuse("R17", "not all of its copies are in sync")
 	case next.Primary != old.Primary || !slices.Equal(next.InSync, old.InSync):
-		return refuse("R17", "copies in sync stay what they are when shards are begun")
+		return refuse("R17", "the primary and the copies in sync must not change when coding begins")
 	case kept(next.Coding) != next.Coding.All():
 		return refuse("R17", "a shard has no holder")
 	}
 	return nil
 }
 
-// codingEnds checks the step that makes a volume plain again. It goes on with exactly the
-// copies that have all of it.
+// codingEnds checks the step that makes a volume plain again. It continues with exactly the
+// whole copies.
 func codingEnds(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	switch {
 	case old.Coding.Stage != volume.CodingPlain:
-		return refuse("R23", "its copies get it back whole first")
+		return refuse("R23", "whole copies must be rebuilt before coding ends")
 	case len(old.Coding.Whole) < old.Wholes() && !slices.Equal(copiesOf(old.InSync), old.Coding.Whole): // else no other is left
-		return refuse("R23", fmt.Sprintf("%d copies are to have it whole", old.Wholes()))
+		return refuse("R23", fmt.Sprintf("%d whole copies are required", old.Wholes()))
 	case len(next.Joining) > 0 || !slices.Equal(copiesOf(next.InSync), old.Coding.Whole):
-		return refuse("R23", "it goes on with the copies that have it whole, and no other")
+		return refuse("R23", "the volume must continue with exactly its whole copies")
 	}
 	return nil
 }

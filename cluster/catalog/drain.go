@@ -34,14 +34,14 @@ func (c *Catalog) drain(cmd Drain) Result {
 	i, holds := slices.BinarySearchFunc(c.drains, d, compareDrains)
 	switch {
 	case d.Node == "":
-		return Result{Err: fmt.Errorf("%w: a drain names a node", volume.ErrBadRequest)}
+		return Result{Err: fmt.Errorf("%w: a drain must name a node", volume.ErrBadRequest)}
 	case cmd.Undo && holds:
 		c.drains = slices.Delete(slices.Clone(c.drains), i, i+1)
 		if len(c.drains) == 0 {
 			c.drains = nil // as a snapshot reads back
 		}
 	case !cmd.Undo && !holds && len(c.drains) >= maxDrains:
-		return Result{Err: fmt.Errorf("%w: %d nodes and directories are being drained already", volume.ErrBadRequest, maxDrains)}
+		return Result{Err: fmt.Errorf("%w: %d nodes and directories are already being drained, which is the limit", volume.ErrBadRequest, maxDrains)}
 	case !cmd.Undo && !holds:
 		c.drains = slices.Insert(slices.Clone(c.drains), i, d)
 	}

@@ -10,24 +10,24 @@ import (
 const (
 	// A recovered catalog jumps ahead by these numbers, past everything that the lost
 	// masters may have given out or decided (rule R3). Versions jump because volume servers
-	// obey the entry with the highest version. Epochs jump because a node that is given up
-	// may have entered an epoch that no other node has heard of.
+	// obey the entry with the highest version. Epochs jump because a node that is declared
+	// lost may have entered an epoch that no other node has heard of.
 	keysAhead     = 1 << 40
 	volumesAhead  = 1 << 20
 	versionsAhead = 1 << 32
 	epochsAhead   = 1 << 16
 )
 
-// Recovered returns the catalog to go on with when a majority of the masters is lost for
-// good, and with them, perhaps, the newest decisions (rule R3). Keys and volume ids jump
+// Recovered returns the catalog to continue with after a majority of the masters is
+// permanently lost, possibly with the newest decisions (rule R3). Keys and volume ids jump
 // far ahead. Every volume becomes unsure: no copy is made its primary until the nodes have
 // reported what they have. Every node that any volume names must report, except the waived
-// ones, which an operator declares lost for good, too. What was acknowledged only there is
-// lost.
+// ones, which an operator has declared permanently lost, too. What was acknowledged only
+// there is lost.
 func (c *Catalog) Recovered(waived []volume.NodeID) (*Catalog, error) {
 	next := *c
 	if next.ceiling+keysAhead < next.ceiling || next.maxVolume+volumesAhead < next.maxVolume {
-		return nil, fmt.Errorf("%w: keys end at %d and volumes at %d; there is no room to jump ahead", volume.ErrNoSpace, c.ceiling, c.maxVolume)
+		return nil, fmt.Errorf("%w: the key ceiling %d or the highest volume id %d is too high to skip ahead", volume.ErrNoSpace, c.ceiling, c.maxVolume)
 	}
 	next.ceiling += keysAhead
 	next.maxVolume += volumesAhead
@@ -55,7 +55,7 @@ func (c *Catalog) Waived() []volume.NodeID { return c.waived }
 // primary can go on.
 func surely(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	if old.Unsure == ch.Lost || ch.Sure == 0 {
-		return nil, fmt.Errorf("%w: volume %d: later decisions may be lost, and it is not known yet what its copies have (rule R3)", volume.ErrUnavailable, old.Volume)
+		return nil, fmt.Errorf("%w: volume %d: recent decisions may be lost, and the contents of its copies are not known yet (rule R3)", volume.ErrUnavailable, old.Volume)
 	}
 	next := ch.Next
 	next.Born, next.Sources, next.Unsure = old.Born, old.Sources, false
@@ -64,17 +64,17 @@ func surely(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	next.InSync, next.Joining, next.Coding = sortHolders(next.InSync), sortHolders(next.Joining), sortCoding(next.Coding)
 	if ch.Lost {
 		if len(next.InSync) != 1 || slices.Contains(old.InSync, next.InSync[0]) || old.State == volume.StateNew {
-			return nil, fmt.Errorf("%w: volume %d: one copy goes on in place of those that are lost, and is none of them (rule R7)", volume.ErrBadRequest, old.Volume)
+			return nil, fmt.Errorf("%w: volume %d: exactly one copy must replace the lost copies, and it cannot be one of them (rule R7)", volume.ErrBadRequest, old.Volume)
 		}
 	}
 	if next.Generation < old.Generation {
-		return nil, fmt.Errorf("%w: volume %d: generation %d after %d (rule R13)", volume.ErrBadRequest, old.Volume, next.Generation, old.Generation)
+		return nil, fmt.Errorf("%w: volume %d: generation %d cannot follow %d (rule R13)", volume.ErrBadRequest, old.Volume, next.Generation, old.Generation)
 	}
 	if next.Generation != old.Generation {
 		next.Compacted = max(old.Epoch, ch.Sure) // it began then, or before
 	}
 	if next.State == volume.StateNew || old.Adopted() && next.State == volume.StateOpen {
-		return nil, fmt.Errorf("%w: volume %d: state %q after a recovery", volume.ErrBadRequest, old.Volume, next.State)
+		return nil, fmt.Errorf("%w: volume %d: state %q is not allowed after a recovery", volume.ErrBadRequest, old.Volume, next.State)
 	}
 	if err := wellFormed(&next); err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ func (c *Catalog) replicate(cmd Replicate) Result {
 func (c *Catalog) wish(cmd Replicate) error {
 	i, holds := c.findReplication(cmd.Collection)
 	if !holds && !cmd.Undo && len(c.replications) >= maxReplications {
-		return fmt.Errorf("%w: %d collections have a replication of their own already", volume.ErrBadRequest, maxReplications)
+		return fmt.Errorf("%w: %d collections already have their own replication, which is the limit", volume.ErrBadRequest, maxReplications)
 	}
 	var now []Replication
 	if !cmd.Undo {

@@ -19,8 +19,8 @@ type Later struct {
 // names that version 1 had. cluster/DESIGN.md explains how to add something.
 var later = []Later{
 	{"change.changes.next.coding", 2, "erasure-coding volumes", someNext(func(e volume.Entry) bool { return e.Coding != nil })},
-	{"change.changes.next.form", 2, "saying how volumes are to be kept", someNext(func(e volume.Entry) bool { return e.Form != "" })},
-	{"change.changes.next.leaving", 2, "moving volumes to where there is more room", someNext(func(e volume.Entry) bool { return len(e.Leaving) > 0 })},
+	{"change.changes.next.form", 2, "choosing between copies and shards for a volume", someNext(func(e volume.Entry) bool { return e.Form != "" })},
+	{"change.changes.next.leaving", 2, "moving volumes to disks with more free space", someNext(func(e volume.Entry) bool { return len(e.Leaving) > 0 })},
 	{"replicate", 2, "changing how many copies volumes have", func(c Command) bool { return c.Replicate != nil }},
 	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
 	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},
@@ -44,7 +44,8 @@ func (cmd Command) Version() uint8 {
 	return v
 }
 
-// Waiting lists what allows still refuses, each thing once.
+// Waiting lists the features that cannot be used yet, each once. allows returns an error
+// for a version that cannot be used.
 func Waiting(allows func(version uint8) error) (waits []Later) {
 	for _, l := range later {
 		told := slices.ContainsFunc(waits, func(w Later) bool { return w.What == l.What })
