@@ -79,7 +79,7 @@ func TestAVolumeIsUnknownOnceEveryNodeHasTold(t *testing.T) {
 			t.Errorf("node b stays away: %v", err)
 		}
 		if !slices.ContainsFunc(l.view().Problems, func(p cluster.ViewProblem) bool {
-			return strings.Contains(p.What, "503") && strings.Contains(p.What, "b:8080 is away")
+			return strings.Contains(p.What, "503") && strings.Contains(p.What, "b:8080 is down")
 		}) {
 			t.Errorf("the view does not say so: %v", l.view().Problems)
 		}

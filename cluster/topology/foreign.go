@@ -14,7 +14,7 @@ import (
 )
 
 // Foreign builds the entry of a volume that the catalog does not have, from the reports on
-// its foreign copies. Nodes that have gone away since are included.
+// its foreign copies. Nodes that have gone down since are included.
 func (m *Map) Foreign(id volume.ID) (e volume.Entry, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -60,9 +60,9 @@ func (m *Map) Expect(ids []volume.NodeID) {
 
 // Untold lists the nodes that have not reported all their volumes in this term, each with
 // the reason. While there are any, an unknown volume may be on one of them. What a node
-// reported before it went away counts. A node that is away is not waited for if it
-// announced that it has no foreign volumes, or if it was given up. It is given up if it is
-// drained, if an operator had its copies replaced elsewhere or waived it, or if neither
+// reported before it went down counts. A node that is down is not waited for if it
+// announced that it has no foreign volumes, or if it was abandoned. It is abandoned if it
+// is drained, if an operator had its copies replaced elsewhere or waived it, or if neither
 // gossip nor cat nor Expect knows it.
 func (m *Map) Untold(cat *catalog.Catalog, now time.Time) (out []string) {
 	m.mu.Lock()
@@ -81,13 +81,13 @@ func (m *Map) Untold(cat *catalog.Catalog, now time.Time) (out []string) {
 		switch {
 		case !alive && !n.told && givenUp:
 		case !alive && !n.told:
-			out = append(out, fmt.Sprintf("%s is away", name))
+			out = append(out, fmt.Sprintf("%s is down", name))
 		case !n.told || n.stream != 0 && !n.known:
 			out = append(out, fmt.Sprintf("%s has not reported yet", name))
 		}
 		for _, d := range n.disks {
 			if d.Missing && !drain.Has(d.Dir) && n.told {
-				out = append(out, fmt.Sprintf("%s misses its directory %s", name, d.Dir))
+				out = append(out, fmt.Sprintf("%s is missing its directory %s", name, d.Dir))
 			}
 		}
 	}

@@ -53,8 +53,8 @@ func TestWhoHasToTellBeforeAVolumeIsUnknown(t *testing.T) {
 		}, 500, []string{"n has not reported yet"}},
 		{"told, but for a directory that is missing", catalog.New(), func(m *topology.Map) {
 			m.Report(m.Attach("n", at(0)), volume.Report{Node: "n", Full: true, Disks: []volume.DiskReport{{Dir: "/d", Missing: true}}}, at(0))
-		}, 500, []string{"n misses its directory /d"}},
-		{"away", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{away}) }, 86_400_000, []string{"n:8080 is away"}},
+		}, 500, []string{"n is missing its directory /d"}},
+		{"away", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{away}) }, 86_400_000, []string{"n:8080 is down"}},
 		{"away, without foreign volumes", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{settled}) }, 5000, nil},
 		{"away and drained", drained, func(m *topology.Map) { m.Members([]cluster.Node{away}) }, 5000, nil},
 		{"there and drained", drained, func(m *topology.Map) { m.Members([]cluster.Node{member("n", true, true)}) }, 500, []string{"n:8080 has not reported yet"}},
@@ -64,8 +64,8 @@ func TestWhoHasToTellBeforeAVolumeIsUnknown(t *testing.T) {
 			m.Lose([]volume.NodeID{"n"})
 		}, 5000, nil},
 		{"a master alone", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{{ID: "n", Roles: cluster.RoleMaster, Alive: true}}) }, 500, nil},
-		{"nobody has met it in this run", catalog.New(), func(m *topology.Map) { m.Expect([]volume.NodeID{"n"}) }, 5000, []string{"n is away"}},
-		{"holders that gossip has not met", two(t), func(*topology.Map) {}, 5000, []string{"n is away", "o is away"}},
+		{"nobody has met it in this run", catalog.New(), func(m *topology.Map) { m.Expect([]volume.NodeID{"n"}) }, 5000, []string{"n is down"}},
+		{"holders that gossip has not met", two(t), func(*topology.Map) {}, 5000, []string{"n is down", "o is down"}},
 	} {
 		m := topology.New(topology.Settings{}, t0)
 		c.do(m)

@@ -1,6 +1,6 @@
-// Package topology keeps the leader's observations: the last report of every
-// volume server and whether it is alive. Joined with a catalog they make the
-// placement.View that decisions are planned on.
+// Package topology keeps the leader's observations: the last report of every volume server
+// and whether it is alive. Combined with a catalog, they form the placement.View from which
+// decisions are planned.
 //
 // It uses no clock, no goroutines and no network: callers pass the time as now. A Map lives
 // for one term of leadership and is safe for concurrent use. It holds its lock only for as
@@ -19,11 +19,11 @@ import (
 	"weedd/volume"
 )
 
-// Settings are the times that decide who counts as alive. The zero value means
+// Settings are the timeouts that decide which nodes count as alive. The zero value means
 // the defaults.
 type Settings struct {
 	Silence time.Duration // after so long without a message from a node, gossip may declare it dead; default 1 s
-	Warmup  time.Duration // how long a new leader takes a node for alive that gossip has not met; default 1.5 s
+	Warmup  time.Duration // how long a new leader assumes that a node unknown to gossip is alive; default 1.5 s
 	Frozen  time.Duration // after so long without a message or an answered probe, a node is dead whatever gossip says; default 10 s
 }
 
@@ -56,7 +56,7 @@ type node struct {
 	refused  bool         // its port was closed at the last probe, and nothing was heard since
 	missed   int          // consecutive probes that it did not answer
 	away     time.Time    // since when it is not alive; zero while it is alive
-	lost     bool         // see Lose; only while it is away
+	lost     bool         // see Lose; only while it is down
 	reported time.Time    // last report
 	telling  bool         // a full report is arriving in parts
 	known    bool         // a full report has arrived on this stream
@@ -128,8 +128,8 @@ func (m *Map) Detach(id volume.NodeID, stream uint64) bool {
 	return true
 }
 
-// Report records one report. news tells whether the leader should act on it at once; growth
-// of volumes alone is not news. current tells whether the stream is still the node's
+// Report records one report. news is whether the leader should act on it immediately;
+// growth of volumes alone is not news. current is whether the stream is still the node's
 // newest. If it is not, the report is ignored.
 func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, current bool) {
 	m.mu.Lock()
@@ -200,7 +200,7 @@ func (m *Map) Heard(id volume.NodeID, now time.Time) {
 }
 
 // Refused notes that the node's port was closed for a probe that started at began. Anything
-// heard from the node after that outweighs it. The result tells whether this is news.
+// heard from the node after that outweighs it. The result is whether this is news.
 func (m *Map) Refused(id volume.NodeID, began time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -307,7 +307,7 @@ func latest(times ...time.Time) (last time.Time) {
 	return last
 }
 
-// timedLocked is aliveLocked, and also records since when the node is away.
+// timedLocked is aliveLocked, and also records since when the node is down.
 func (m *Map) timedLocked(n *node, now time.Time) bool {
 	alive := m.aliveLocked(n, now)
 	switch {
@@ -414,7 +414,7 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 }
 
 // agesLocked returns Old and Idle of a volume. Files expire by these, so the slowest clock
-// counts: one that runs ahead must not end anything.
+// counts: one that runs ahead must not make anything expire early.
 func (m *Map) agesLocked(vol *placement.Volume, now time.Time) (old, idle time.Duration) {
 	slowest := now.Round(0)
 	for _, n := range m.nodes {
@@ -477,7 +477,7 @@ func (m *Map) Condemn(id volume.ID, copies []volume.Holder) (news bool) {
 	return news
 }
 
-// Lose marks nodes that are away as lost: nothing waits for them until they are back.
+// Lose marks nodes that are down as lost: nothing waits for them until they are back.
 func (m *Map) Lose(ids []volume.NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -543,9 +543,9 @@ func (m *Map) Has(id volume.NodeID, vid volume.ID) bool {
 	return n != nil && n.copies[vid] != nil
 }
 
-// Unaware names the nodes that have not confirmed a decision: late are alive and may still
-// do so, away are not. It leaves out the nodes in but, and those whose build does not
-// confirm decisions.
+// Unaware names the nodes that have not confirmed a decision. Those in late are alive and
+// may still confirm it; those in away are down. It leaves out the nodes in but, and those
+// whose build does not confirm decisions.
 func (m *Map) Unaware(decided uint64, now time.Time, but ...volume.NodeID) (late, away []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
