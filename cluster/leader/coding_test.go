@@ -101,7 +101,7 @@ func TestQuietVolumesGoIntoShardsAFewAtATimeAndBackWhenThatIsAskedFor(t *testing
 		time.Sleep(time.Minute)
 		l.becomes("5 in shards, 0 on their way, 1 plain")
 		out := l.operate(cluster.Operation{Explain: &one})
-		if waits := strings.Join(out.Volumes[0].Waits, "; "); !strings.Contains(waits, "an operator said that it is kept as copies") {
+		if waits := strings.Join(out.Volumes[0].Waits, "; "); !strings.Contains(waits, "an operator chose to keep it as copies") {
 			t.Errorf("explained by %q", waits)
 		}
 	})
@@ -144,7 +144,7 @@ func TestAVolumeWhoseShardsCannotBeMadeStaysPlainAndIsTriedAgainLater(t *testing
 		time.Sleep(2 * time.Minute)
 		l.becomes("0 in shards, 0 on their way, 6 plain")
 		v, before := l.view(), l.log.count()
-		if len(v.Problems) != 6 || !strings.Contains(v.Problems[0].What, "is kept as copies: b:8080 cannot make its shards: the file system punches no holes") {
+		if len(v.Problems) != 6 || !strings.Contains(v.Problems[0].What, "is kept as copies: b:8080 cannot create its shards: the file system punches no holes") {
 			t.Errorf("%+v", v.Problems)
 		}
 		if time.Sleep(time.Minute); l.log.count() != before {

@@ -115,7 +115,7 @@ func TestRepairByHandWaitsForNobodyAndADryRunDoesNothing(t *testing.T) {
 			t.Fatalf("%d volumes are on c, the plan has %d", len(had), len(plan.Volumes))
 		}
 		for _, e := range plan.Volumes {
-			if e.Next == nil || !slices.ContainsFunc(e.Next.Joining, func(h volume.Holder) bool { return h.Copy == 0 && h.Node != "c" }) || !strings.Contains(e.Why, "c:8080 has been away") {
+			if e.Next == nil || !slices.ContainsFunc(e.Next.Joining, func(h volume.Holder) bool { return h.Copy == 0 && h.Node != "c" }) || !strings.Contains(e.Why, "c:8080 has been down") {
 				t.Errorf("%+v", e)
 			}
 		}
@@ -238,7 +238,7 @@ func TestADrainWithoutAnotherPlaceSaysSo(t *testing.T) {
 		}
 		id := l.on("b")[0]
 		x := l.operate(cluster.Operation{Explain: &id}).Volumes[0]
-		if x.Next != nil || !strings.Contains(strings.Join(x.Waits, ";"), "a:8080 has one") || !strings.Contains(x.Copies[1].State, "being drained") {
+		if x.Next != nil || !strings.Contains(strings.Join(x.Waits, ";"), "a:8080 already has one") || !strings.Contains(x.Copies[1].State, "being drained") {
 			t.Errorf("%+v", x)
 		}
 		l.start("c")
@@ -251,7 +251,7 @@ func TestWhatIsExplained(t *testing.T) {
 		l := grown(t, 1, "a", "b", "c")
 		id := l.cat().Volumes()[0].Volume
 		explain := func() cluster.Explanation { return l.operate(cluster.Operation{Explain: &id}).Volumes[0] }
-		if x := explain(); x.Next != nil || len(x.Waits) != 1 || x.Waits[0] != "nothing: all is as it should be" || x.Copies[0].Role == "" {
+		if x := explain(); x.Next != nil || len(x.Waits) != 1 || x.Waits[0] != "nothing to do: the volume is healthy" || x.Copies[0].Role == "" {
 			t.Errorf("%+v", x)
 		}
 		e, _ := l.cat().Volume(id)
@@ -261,7 +261,7 @@ func TestWhatIsExplained(t *testing.T) {
 		}
 		l.kill(follower)
 		time.Sleep(10 * time.Second)
-		if x := explain(); x.Next != nil || !strings.Contains(strings.Join(x.Waits, ";"), "after 10m0s a copy is made elsewhere") {
+		if x := explain(); x.Next != nil || !strings.Contains(strings.Join(x.Waits, ";"), "after 10m0s its copy is rebuilt elsewhere") {
 			t.Errorf("%+v", x)
 		}
 		l.kill(e.Primary)
@@ -296,7 +296,7 @@ func TestAnOperatorMayForgetVolumesOfWhichNoCopyIsLeft(t *testing.T) {
 			}
 			return err
 		}
-		if err := forget(false, dead...); !errors.Is(err, volume.ErrBadRequest) || !strings.Contains(err.Error(), "b:8080 is there") {
+		if err := forget(false, dead...); !errors.Is(err, volume.ErrBadRequest) || !strings.Contains(err.Error(), "b:8080 is up") {
 			t.Errorf("while its copies are there: %v", err)
 		}
 		l.kill("b")
@@ -370,7 +370,7 @@ func TestAnOperatorMayHaveVolumesTakeNoWrites(t *testing.T) {
 		l.freeze("a")
 		l.freeze("b")
 		out := mark(false)
-		if len(out.Volumes) != len(ids) || out.Volumes[0].Entry.State != volume.StateReadOnly || len(out.Volumes[0].Waits) != 1 || !strings.Contains(out.Volumes[0].Waits[0], "has not said yet") {
+		if len(out.Volumes) != len(ids) || out.Volumes[0].Entry.State != volume.StateReadOnly || len(out.Volumes[0].Waits) != 1 || !strings.Contains(out.Volumes[0].Waits[0], "has not confirmed the change yet") {
 			t.Errorf("%+v", out)
 		}
 		for name, ids := range map[string][]volume.ID{"one that is not": {ids[0], 9999}, "none": nil, "too many": make([]volume.ID, 201)} {
@@ -419,7 +419,7 @@ func TestAnOperatorMayGoOnWithACopyThatFellBehind(t *testing.T) {
 			t.Fatalf("it did not wait: %+v", now)
 		}
 		plan := l.operate(promote(behind, true))
-		if len(plan.Volumes) != 1 || plan.Volumes[0].Next.Primary != behind || !strings.Contains(plan.Volumes[0].Why, "the copies on "+string(ahead)+":8080 are given up") {
+		if len(plan.Volumes) != 1 || plan.Volumes[0].Next.Primary != behind || !strings.Contains(plan.Volumes[0].Why, "the copies on "+string(ahead)+":8080 are abandoned") {
 			t.Errorf("%+v", plan)
 		}
 		if now, _ := l.cat().Volume(e.Volume); now.Primary != ahead {

@@ -10,7 +10,7 @@ import (
 	"weedd/volume"
 )
 
-// Adoption is the decision about the files that SeaweedFS left of one volume.
+// Adoption is the decision about SeaweedFS's files of one volume.
 type Adoption struct {
 	Volume volume.ID
 	Adopt  *catalog.Adopt // nil if they are not adopted; the caller fills in the holder's copy id
@@ -23,7 +23,7 @@ type Adoption struct {
 // everything and as many copies are known as their super blocks ask for; waited tells for
 // how long a volume has been seen. After Settings.AdoptWait the known copies suffice. A
 // fifth of that time always passes, because servers that start together do not appear at
-// once. A node that is away and may have a copy is waited for until Settings.RepairAfter.
+// once. A node that is down and may have a copy is waited for until Settings.RepairAfter.
 func Adoptions(v View, waited func(volume.ID) time.Duration, set Settings) []Adoption {
 	set = set.WithDefaults()
 	p := &plan{sites: newSites(v), set: set}
@@ -103,11 +103,11 @@ func (p *plan) adoption(id volume.ID, f *foreign, vol *Volume, told, late bool) 
 	case f.deleted, vol != nil && (!vol.Entry.Adopted() || vol.Entry.State != volume.StateNew): // see LeftOvers
 		return nil, ""
 	case id > catalog.LastAdopted:
-		return nil, fmt.Sprintf("numbers above %d are not adopted", catalog.LastAdopted)
+		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.LastAdopted)
 	case vol == nil && len(f.made) > 0:
-		return nil, "another node has a copy of this number that weedd made, which is not in the catalog"
+		return nil, "another node has a copy with this volume number that weedd created, but that is not in the catalog"
 	case vol == nil && len(f.cut) > 0:
-		return nil, fmt.Sprintf("node %s has it erasure-coded, with deletions that its .dat elsewhere lacks: move one of the two away", f.cut[0].Node)
+		return nil, fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; move either the shards or the .dat out of the data directory", f.cut[0].Node)
 	}
 	base := f.base()
 	for _, s := range f.copies {
@@ -134,12 +134,12 @@ func (p *plan) adoption(id volume.ID, f *foreign, vol *Volume, told, late bool) 
 		return nil, ""
 	}
 	if node := p.missed(); node != "" && len(f.copies) < max(2, cmd.Spec.Placement.Copies()) { // even a volume of one copy may be there twice
-		return nil, fmt.Sprintf("node %s is away and may have another copy, with newer files; it is waited for, but no longer than for %v", node, p.set.RepairAfter)
+		return nil, fmt.Sprintf("node %s is down and may have another copy with newer files; adoption waits for it for up to %v", node, p.set.RepairAfter)
 	}
 	return cmd, ""
 }
 
-// missed returns a node that is away and still waited for; "" if there is none.
+// missed returns a node that is down and still waited for; "" if there is none.
 func (p *plan) missed() volume.NodeID {
 	for _, s := range p.all {
 		if !s.Alive && !p.overdue(volume.Holder{Node: s.ID}) {
@@ -149,7 +149,7 @@ func (p *plan) missed() volume.NodeID {
 	return ""
 }
 
-// left reports whether the node of s has been away for so long that its copy is no longer
+// left reports whether the node of s has been down for so long that its copy is no longer
 // waited for. If the copy turns up later, LeftOvers deals with it.
 func (p *plan) left(s Stray) bool {
 	return p.overdue(volume.Holder{Node: s.Node})
@@ -166,7 +166,7 @@ func sourceOn(e *volume.Entry, node volume.NodeID) int {
 	return slices.IndexFunc(e.Sources, func(s volume.Source) bool { return s.Node == node })
 }
 
-// finished plans an adoption anew with a copy that was made for an entry just as that entry
+// finished plans an adoption again with a copy that was made for an entry just as that entry
 // was replaced. The node cannot make another copy, because the files there are ours now. It
 // is not known which files of other nodes the copy contains, so those stay where they are.
 func (p *plan) finished(f *foreign, vol *Volume) *catalog.Adopt {
@@ -222,7 +222,7 @@ func (vol *Volume) lost(h volume.Holder) bool {
 }
 
 // changed reports whether another program has written to a copy in sync, and no copy in
-// sync is known to be healthy. Then nothing is made anew: after SeaweedFS has run on the
+// sync is known to be healthy. Then nothing is rebuilt: after SeaweedFS has run on the
 // files, all copies are like that, and their files are the only ones there are.
 func (p *plan) changed(vol *Volume) bool {
 	some := false
@@ -258,7 +258,7 @@ func (p *plan) settleAdopted(vol *Volume) (Step, bool) {
 	if e.Form != volume.FormPlain && p.inShards(vol) {
 		next.Form = p.recoded(vol)
 	}
-	return Step{Volume: e.Volume, Change: &catalog.Change{Version: e.Version, Next: next}, Reason: "adopted from files of SeaweedFS"}, true
+	return Step{Volume: e.Volume, Change: &catalog.Change{Version: e.Version, Next: next}, Reason: "adopted from SeaweedFS's files"}, true
 }
 
 // blocked reports whether node has files of this volume number that are not among the

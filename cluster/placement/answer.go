@@ -18,7 +18,7 @@ func Answer(v View, vol Volume, ask volume.Ask) (catalog.Change, error) {
 		return catalog.Change{}, err
 	}
 	if e.Unsure {
-		return catalog.Change{}, fmt.Errorf("%w: volume %d: a recovery of the masters waits for its copies (rule R3)", volume.ErrUnavailable, e.Volume)
+		return catalog.Change{}, fmt.Errorf("%w: volume %d: the recovery of the masters is waiting for reports on its copies (rule R3)", volume.ErrUnavailable, e.Volume)
 	}
 	d := &draft{plan: &plan{sites: newSites(v)}, vol: &vol, next: *e}
 	d.next.InSync, d.next.Joining = slices.Clone(e.InSync), slices.Clone(e.Joining)
@@ -39,7 +39,7 @@ func Answer(v View, vol Volume, ask volume.Ask) (catalog.Change, error) {
 		ch.By = ask.From
 		err = d.askCompact(ask)
 	default:
-		err = fmt.Errorf("%w: ask %q", volume.ErrBadRequest, ask.Kind)
+		err = fmt.Errorf("%w: unknown request kind %q", volume.ErrBadRequest, ask.Kind)
 	}
 	ch.Next = d.next
 	ch.Next.Coding = d.next.Coding.Of(d.next.InSync, d.next.Joining)
@@ -67,10 +67,10 @@ func (d *draft) askLead(ask volume.Ask) error {
 		return nil
 	}
 	if d.led() {
-		return fmt.Errorf("volume %d: its primary is there: %w", d.next.Volume, &volume.NotPrimaryError{Volume: d.next.Volume, Primary: d.next.Primary})
+		return fmt.Errorf("volume %d: its primary is alive: %w", d.next.Volume, &volume.NotPrimaryError{Volume: d.next.Volume, Primary: d.next.Primary})
 	}
 	if !d.live(ask.From) {
-		return fmt.Errorf("%w: volume %d: node %s does not look alive", volume.ErrUnavailable, d.next.Volume, ask.From.Node)
+		return fmt.Errorf("%w: volume %d: node %s appears to be down", volume.ErrUnavailable, d.next.Volume, ask.From.Node)
 	}
 	d.lead(ask.From)
 	return nil
@@ -78,14 +78,14 @@ func (d *draft) askLead(ask volume.Ask) error {
 
 // askRemove moves copies out of sync. Silent copies stay if too few would be left for
 // writing: nothing could be acknowledged then, and each copy in sync can bring the volume
-// back. Unfit copies go in any case: they lack what was acknowledged, and must not lead
-// (rule R7).
+// back. Unfit copies go in any case: they lack what was acknowledged, and must not become
+// the primary (rule R7).
 func (d *draft) askRemove(ask volume.Ask) error {
 	if !d.alive(ask.From) {
-		return fmt.Errorf("%w: volume %d: node %s does not look alive", volume.ErrUnavailable, d.next.Volume, ask.From.Node)
+		return fmt.Errorf("%w: volume %d: node %s appears to be down", volume.ErrUnavailable, d.next.Volume, ask.From.Node)
 	}
 	if why := d.vol.Bad(ask.From); why != "" { // it would be the only one left
-		return fmt.Errorf("%w: volume %d: the copy on node %s is %s, and removes no others", volume.ErrUnavailable, d.next.Volume, ask.From.Node, why)
+		return fmt.Errorf("%w: volume %d: the copy on node %s is %s, so it may not remove other copies", volume.ErrUnavailable, d.next.Volume, ask.From.Node, why)
 	}
 	for _, h := range ask.Copies {
 		i := slices.Index(d.next.InSync, h)
@@ -121,7 +121,7 @@ func (d *draft) askAdd(ask volume.Ask) error {
 	return nil
 }
 
-// askYield lets another live copy lead. One that failed leaves the sets; as the
+// askYield makes another live copy the primary. One that failed leaves the sets; as the
 // only live one it stays, and the volume is read-only.
 func (d *draft) askYield(ask volume.Ask) error {
 	heirs := slices.Clone(d.next.InSync)
@@ -140,7 +140,7 @@ func (d *draft) askYield(ask volume.Ask) error {
 		d.next.State = volume.StateReadOnly
 		return nil
 	case !ok:
-		return fmt.Errorf("%w: volume %d: no other copy in sync is there to lead", volume.ErrUnsatisfiable, d.next.Volume)
+		return fmt.Errorf("%w: volume %d: no other copy in sync is available as the primary", volume.ErrUnsatisfiable, d.next.Volume)
 	}
 	if ask.From.Node == d.next.Primary {
 		d.next.Primary = heir.Node
@@ -158,13 +158,13 @@ func (d *draft) askCompact(ask volume.Ask) error {
 	e := d.next
 	switch {
 	case ask.Generation != e.Generation+1:
-		return fmt.Errorf("%w: volume %d is of generation %d; %d does not follow", volume.ErrBadRequest, e.Volume, e.Generation, ask.Generation)
+		return fmt.Errorf("%w: volume %d is at generation %d; %d is not the next one", volume.ErrBadRequest, e.Volume, e.Generation, ask.Generation)
 	case len(e.Joining) > 0:
 		return fmt.Errorf("%w: volume %d: %d copies are joining", volume.ErrUnavailable, e.Volume, len(e.Joining))
 	}
 	for _, h := range e.InSync {
 		if h != ask.From && !slices.Contains(ask.Copies, h) {
-			return fmt.Errorf("%w: volume %d: copy %s on node %s is not said to be ready", volume.ErrBadRequest, e.Volume, h.Copy, h.Node)
+			return fmt.Errorf("%w: volume %d: copy %s on node %s was not reported as ready", volume.ErrBadRequest, e.Volume, h.Copy, h.Node)
 		}
 	}
 	d.next.Generation = ask.Generation

@@ -30,7 +30,7 @@ const (
 )
 
 // disk stands for all directories of one disk type that a node has on one file system. They
-// share the room, so it does not matter which of them a copy is in.
+// share the free space, so it does not matter which of them a copy is in.
 type disk struct {
 	site   *site
 	kind   volume.DiskType
@@ -97,7 +97,7 @@ type balancer struct {
 }
 
 // Balance plans the moves that make disks equally full, whatever their size, within the
-// placement of each volume. It also tells how even they are now. The caller decides whether
+// placement of each volume. It also reports how even they are now. The caller decides whether
 // a move may begin.
 func Balance(v View, set Settings) BalancePlan {
 	b := newBalancer(v, set)
@@ -395,7 +395,7 @@ func (b *balancer) mean(kind volume.DiskType) float64 {
 func (b *balancer) move(c *placed, from, to *disk) cluster.ViewMove {
 	r := c.vol.told(c.holder)
 	m := cluster.ViewMove{Volume: c.vol.Entry.Volume, From: from.site.ID, To: to.site.ID, FromDir: r.Dir, ToDir: to.dir(), Bytes: c.size,
-		Reason: fmt.Sprintf("the disk is %s full, the one that it goes to %s", cluster.Percent(from.full(0)), cluster.Percent(to.full(0)))}
+		Reason: fmt.Sprintf("the source disk is %s full, the target disk %s", cluster.Percent(from.full(0)), cluster.Percent(to.full(0)))}
 	b.moved[m.Volume] = true
 	from.held -= c.size
 	to.held += c.size
@@ -455,7 +455,7 @@ func BeginMove(m cluster.ViewMove, e *volume.Entry) Step {
 
 // Unsettled reports whether missing copies are being made or can be made, and whether
 // copies are made because of a drain. Moves for balance wait for both. They do not wait for
-// copies that no node can take, nor for nodes that have been away for long.
+// copies that no node can take, nor for nodes that have been down for long.
 func Unsettled(v View, set Settings) (repair, drain bool) {
 	p := newPlan(v, set)
 	for i := range v.Volumes {

@@ -9,9 +9,9 @@ import (
 	"weedd/volume"
 )
 
-// ErrAway means that there are too few nodes, or too little room on them, until others come
+// ErrAway means that there are too few nodes, or too little space on them, until others come
 // back. It matches volume.ErrUnavailable.
-var ErrAway = fmt.Errorf("%w, nodes are away", volume.ErrUnavailable)
+var ErrAway = fmt.Errorf("%w, nodes are down", volume.ErrUnavailable)
 
 // zone is one rack of a data center.
 type zone struct{ dc, rack string }
@@ -24,7 +24,7 @@ func (z zone) String() string {
 type site struct {
 	Node
 	free      map[volume.DiskType]int // free slots, less those already planned for
-	primaries int                     // volumes it leads
+	primaries int                     // volumes of which it is the primary
 	holds     int                     // copies it has
 	joining   int                     // copies it is making now
 	kind      int                     // copies of open volumes of the planned spec, including those planned here
@@ -102,13 +102,12 @@ func (c *sites) take(nodes []volume.NodeID, disk volume.DiskType) {
 	}
 }
 
-// Choose picks the nodes for one new volume, the primary first. With placement
-// xyz the primary's rack holds 1+z copies, y other racks of its data center
-// and x other data centers one each, every one on another node. The primary is
-// where req says, on the node that leads least, the others on the nodes that
-// hold least.
+// Choose picks the nodes for one new volume, the primary first. With placement xyz the
+// primary's rack holds 1+z copies, y other racks of its data center and x other data
+// centers one each, every one on another node. The primary is where req says, on the node
+// with the fewest primaries; the others go to the nodes with the fewest copies.
 //
-// If that fails only because nodes are away, it returns fewer nodes, but at least as many
+// If that fails only because nodes are down, it returns fewer nodes, but at least as many
 // as the placement needs to take writes. Otherwise the error is ErrAway, volume.ErrNoSpace
 // or volume.ErrUnsatisfiable, see missing, and says what is missing. Disks that are nearly
 // full are used when there are no others.
@@ -182,7 +181,7 @@ func (c *sites) pick(candidates []*site, n int, want func(*site) (key any, ok bo
 	return ids
 }
 
-// partial finds as many nodes as possible for a volume while others are away; nil if they
+// partial finds as many nodes as possible for a volume while others are down; nil if they
 // are too few for writing. Together with the nodes that will be back they make a full
 // layout.
 func (c *sites) partial(req GrowRequest, usable, back func(*site) bool) []volume.NodeID {
@@ -319,7 +318,7 @@ func leadsLess(a, b *site) int {
 }
 
 // holdsLess orders nodes for another copy. Of two nodes that hold equally many, the one
-// that leads more comes first: the other will get the next primary, and would hold more
+// with more primaries comes first: the other will get the next primary, and would hold more
 // then.
 func holdsLess(a, b *site) int {
 	return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.holds, b.holds), cmp.Compare(b.primaries, a.primaries))
@@ -351,7 +350,7 @@ func (c *sites) missing(req GrowRequest) error {
 			away++
 		}
 	}
-	others := fmt.Sprintf("%d are away", away)
+	others := fmt.Sprintf("%d are down", away)
 	if drained > 0 {
 		others += fmt.Sprintf(", %d are being drained", drained)
 	}
@@ -371,7 +370,7 @@ func (c *sites) missing(req GrowRequest) error {
 			full = append(full, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
 		}
 	}
-	return fmt.Errorf("%w: a new volume of placement %s has no place; %s", kind, p, strings.Join(full, "; "))
+	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s", kind, p, strings.Join(full, "; "))
 }
 
 // shortage returns the kind of error for a request that layout cannot meet.
@@ -394,7 +393,7 @@ func (c *sites) shortage(req GrowRequest) error {
 // rack.
 func (s *site) strange() bool { return !s.Alive && s.Node.Node == volume.Node{ID: s.ID} }
 
-// whyFull says why a node has no room for a new volume.
+// whyFull says why a node has no space for a new volume.
 func (s *site) whyFull(disk volume.DiskType) string {
 	var why []string
 	for _, d := range s.Disks {

@@ -10,9 +10,9 @@ import (
 )
 
 // settleCoded is settle for a volume that is in shards, or on its way into or out of them.
-// It decides who leads, whether the stage is over, and who keeps the shards of copies that
-// are gone. Each of these is a separate step, so that a new primary never waits for the
-// rest.
+// It decides which copy is the primary, whether the stage is complete, and which copies
+// keep the shards of copies that are gone. Each of these is a separate step, so that a new
+// primary never waits for the rest.
 func (p *plan) settleCoded(vol *Volume) (Step, bool) {
 	if p.changed(vol) {
 		return Step{}, false
@@ -54,7 +54,7 @@ func (d *draft) demote() {
 		if !inSync || old == h || !d.vol.bad(h) {
 			return false
 		}
-		d.because("the copy that was to take the place of the one on node %s is %s", h.Node, d.vol.wrong(h))
+		d.because("the replacement for the copy on node %s is %s", h.Node, d.vol.wrong(h))
 		return true
 	})
 	d.succeed()
@@ -77,7 +77,7 @@ func (d *draft) bear() {
 	}
 	if holders, parts := d.parts(); d.next.Coding.Stage == volume.CodingDone && d.spreads(holders, parts, nil, 0) {
 		d.next.Before = nil
-		d.because("its shards survive the loss of as many hosts as copies of replication %s", d.next.Spec.Placement)
+		d.because("its shards survive the loss of as many hosts as copies with replication %s would", d.next.Spec.Placement)
 		return
 	}
 	d.plain(fmt.Sprintf("its replication is being changed to %s", d.next.Spec.Placement))
@@ -108,7 +108,7 @@ func (d *draft) finish() {
 	case volume.CodingBegun:
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if r := d.vol.own(h); r != nil && r.CodingErr != "" {
-				d.plain(fmt.Sprintf("node %s cannot make its shards: %s", h.Node, r.CodingErr))
+				d.plain(fmt.Sprintf("node %s cannot create its shards: %s", h.Node, r.CodingErr))
 				return
 			}
 			if part := c.Shards(h.Copy); d.has(h)&part != part {
@@ -116,7 +116,7 @@ func (d *draft) finish() {
 			}
 		}
 		c.Stage = volume.CodingDone
-		d.because("all its shards are there")
+		d.because("all its shards are complete")
 	case volume.CodingPlain:
 		var whole []volume.Holder
 		for _, h := range e.InSync {
@@ -133,7 +133,7 @@ func (d *draft) finish() {
 			d.lead(heir)
 		}
 		d.next.InSync, d.next.Joining, d.next.Coding = whole, nil, nil
-		d.because("enough copies have all of it back")
+		d.because("enough whole copies are rebuilt")
 	}
 }
 
@@ -142,7 +142,7 @@ func (d *draft) finish() {
 func (d *draft) plain(why string) (cannot string) {
 	whole := d.wholes()
 	if whole == nil {
-		return fmt.Sprintf("%s; that waits until %d copies are in sync, on nodes that placement %s allows", why, d.next.Wholes(), d.next.Spec.Placement)
+		return fmt.Sprintf("%s; the conversion waits until %d copies are in sync on nodes that placement %s allows", why, d.next.Wholes(), d.next.Spec.Placement)
 	}
 	d.next.Coding.Stage, d.next.Coding.Whole = volume.CodingPlain, whole
 	d.because("%s", why)
@@ -157,7 +157,7 @@ func (d *draft) regain() {
 	}
 	if whole := d.wholes(); len(c.Whole) < d.next.Wholes() && whole != nil {
 		c.Whole = whole
-		d.because("another copy gets all of it back in place of one that is gone")
+		d.because("a copy chosen to become whole is gone; another one replaces it")
 		return
 	}
 	for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
@@ -166,7 +166,7 @@ func (d *draft) regain() {
 		}
 		if whole := d.wholes(); whole != nil && !slices.Equal(whole, c.Whole) {
 			c.Whole = whole
-			d.because("node %s cannot get all of it back; another one does", h.Node)
+			d.because("node %s cannot rebuild a whole copy; another node will", h.Node)
 		}
 		return
 	}
@@ -307,13 +307,13 @@ func (d *draft) tidy() {
 		case h.Node == d.next.Primary && (d.leaving(d.vol, h) || !ok): // its node hands over first
 			continue
 		case h.Node == d.next.Primary:
-			d.because("node %s leads and is not needed any more; node %s is in sync", h.Node, heir.Node)
+			d.because("the primary on node %s is no longer needed; node %s is in sync", h.Node, heir.Node)
 			d.lead(heir)
 			return
 		case d.going(h):
-			d.because("%s, and its shards are elsewhere", d.why(h))
+			d.because("%s, and other nodes have its shards", d.why(h))
 		default:
-			d.because("node %s is not needed any more", h.Node)
+			d.because("node %s is no longer needed", h.Node)
 		}
 		d.share(holders, without)
 		return
@@ -338,7 +338,7 @@ func (d *draft) single(holders []volume.Holder, parts, has []uint32) {
 		}
 		if surplus &= parts[i]; surplus != 0 && !d.going(h) {
 			parts[i] &^= surplus
-			why = append(why, fmt.Sprintf("node %s leaves the shards %v to others", h.Node, volume.ShardNames(surplus)))
+			why = append(why, fmt.Sprintf("node %s drops the shards %v, which other nodes have", h.Node, volume.ShardNames(surplus)))
 		}
 	}
 	if len(why) > 0 && !slices.Contains(parts, 0) && d.spreads(holders, parts, nil, 0) {
@@ -361,7 +361,7 @@ func (d *draft) why(h volume.Holder) string {
 }
 
 // rehome finds new holders for shards whose copies are lost, are to leave, or have been
-// away for long: a new copy on another node or, if none is free, present holders that never
+// down for long: a new copy on another node or, if none is free, present holders that never
 // had them. Copies that are to leave stay until then.
 func (d *draft) rehome() {
 	if d.next.Coding.Stage == volume.CodingPlain && d.wholes() != nil {
@@ -382,7 +382,7 @@ func (d *draft) rehome() {
 		case lacks == 0:
 		case slices.Contains(d.next.Leaving, h) && !d.beingDrained(d.vol, h) && !d.overdue(h) && !d.vol.bad(h):
 			d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), func(l volume.Holder) bool { return l == h })
-			d.because("the copy on node %s stays, for the one that was to take its place is gone", h.Node)
+			d.because("the copy on node %s stays, because its replacement is gone", h.Node)
 		case d.going(h):
 			d.replaceHolder(h, lacks)
 		default:
@@ -403,7 +403,7 @@ func (d *draft) spare(h volume.Holder) bool {
 	return d.spreads(holders, parts, nil, 0)
 }
 
-// useless reports whether h is bad and not needed to make its shards anew. A failed copy
+// useless reports whether h is bad and not needed to rebuild its shards. A failed copy
 // can still be read. So it stays until all others have their shards, or another copy has
 // the whole volume.
 func (d *draft) useless(h volume.Holder) bool {
@@ -441,7 +441,7 @@ func (d *draft) replaceHolder(h volume.Holder, shards uint32) {
 	case busy:
 		return
 	case s == nil && d.next.Coding.Stage == volume.CodingBegun:
-		d.plain(fmt.Sprintf("%s, and no other can make its shards", d.why(h)))
+		d.plain(fmt.Sprintf("%s, and no other node can create its shards", d.why(h)))
 		return
 	case s == nil:
 		d.takeOver(h, shards)
@@ -550,7 +550,7 @@ func (d *draft) takeOver(h volume.Holder, shards uint32) {
 		}
 	}
 	d.because("%s", d.why(h))
-	d.because("other copies take the shards over")
+	d.because("other copies take over the shards")
 	d.share(holders, parts)
 }
 

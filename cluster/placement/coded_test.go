@@ -370,10 +370,10 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			w.away(another(w), time.Hour)
 			w.settle()
 			x, _ := placement.Explain(w.view(), placement.Settings{}, 1)
-			if !strings.Contains(strings.Join(x.Waits, "; "), "have no other place") {
+			if !strings.Contains(strings.Join(x.Waits, "; "), "no node can take the shards") {
 				w.fail("it waits for %q", x.Waits)
 			}
-			if r := placement.Recode(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 || !strings.Contains(r.Lacks, "volume 1: the shards") {
+			if r := placement.Recode(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 || !strings.Contains(r.Lacks, "volume 1: no node can take the shards") {
 				w.fail("%d are stuck: %q", r.Stuck, r.Lacks)
 			}
 			w.add("x/r/d")
@@ -501,7 +501,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			w.want("coded: 2 2 2")
 		},
 		"a copy that fell behind goes on where those in sync are lost, if there are shards enough": func(t *testing.T) {
-			for hosts, want := range map[int]string{6: "coded: 1 1 2 2", 3: "2 of them would be left; reading takes 4"} {
+			for hosts, want := range map[int]string{6: "coded: 1 1 2 2", 3: "2 of them would be left; reading needs 4"} {
 				w := coded(t, append(three, "x/r/d", "x/r/e", "x/r/f")[:hosts]...)
 				w.code.Data, w.code.Parity = 4, 2
 				w.settle()
@@ -642,7 +642,7 @@ func TestShardsOutliveWhatCopiesDo(t *testing.T) {
 			}
 		}
 		w.settle()
-		if x, _ := placement.Explain(w.view(), placement.Settings{}, 1); w.entry().Coding.Stage != volume.CodingDone || len(w.entry().Joining) > 0 || x.Waits[0] != "nothing: all is as it should be" {
+		if x, _ := placement.Explain(w.view(), placement.Settings{}, 1); w.entry().Coding.Stage != volume.CodingDone || len(w.entry().Joining) > 0 || x.Waits[0] != "nothing to do: the volume is healthy" {
 			w.fail("%s, and waits for %v", w.form(), x.Waits)
 		}
 		if odd, _ := placement.ExplainAll(w.view(), placement.Settings{}, 9); len(odd) > 0 || placement.Outstanding(w.view(), placement.Settings{}).Copies > 0 {

@@ -43,7 +43,7 @@ func (d *draft) noShard() uint32 {
 	return left
 }
 
-// unmade adds the shards of a volume that are to be made anew. A volume on its way into
+// unmade adds the shards of a volume that are to be rebuilt. A volume on its way into
 // shards or out of them is not being repaired.
 func (p *plan) unmade(vol *Volume, copies int, size int64) (int, int64) {
 	d := p.draftOf(vol)
@@ -95,8 +95,8 @@ func (p *plan) stuckShards(vol *Volume) string {
 	if d.rehome(); len(d.reasons) > 0 {
 		return ""
 	}
-	return fmt.Sprintf("the shards %v have no other place: no free node may have them, and those that have others would keep too many to be lost; "+
-		"add a node, or have copies again with weedd code --undo %d", volume.ShardNames(left), vol.Entry.Volume)
+	return fmt.Sprintf("no node can take the shards %v: no further node is eligible, and the current holders would have too many shards to survive a failure; "+
+		"add a node, or return to whole copies with weedd code --undo %d", volume.ShardNames(left), vol.Entry.Volume)
 }
 
 // waitsCoded says what a volume in shards waits for.
@@ -108,18 +108,18 @@ func (p *plan) waitsCoded(vol *Volume) (out []string) {
 		part, has, trouble := c.Shards(h.Copy), d.has(h), d.trouble(h)
 		switch {
 		case trouble != "":
-			say("node %s says: %s", h.Node, trouble)
+			say("node %s reports: %s", h.Node, trouble)
 		case d.going(h) && h.Node == e.Primary:
-			say("node %s leads and is to go: it hands over first", h.Node)
+			say("the primary on node %s must leave; it hands over first", h.Node)
 		case d.going(h):
 		case !p.alive(h):
-			say("node %s has been away for %v; after %v its shards are made elsewhere", h.Node, p.away(h).Round(time.Second), p.set.RepairAfter)
+			say("node %s has been down for %v; after %v its shards are rebuilt elsewhere", h.Node, p.away(h).Round(time.Second), p.set.RepairAfter)
 		case c.Stage == volume.CodingPlain:
 			if r := vol.own(h); slices.Contains(c.Whole, h.Copy) && (r == nil || r.Whole < e.Version) {
-				say("node %s gets all of it back", h.Node)
+				say("node %s is rebuilding a whole copy", h.Node)
 			}
 		case part&^has != 0:
-			say("node %s makes the shards %v", h.Node, volume.ShardNames(part&^has))
+			say("node %s is creating the shards %v", h.Node, volume.ShardNames(part&^has))
 		}
 	}
 	if why := p.stuckShards(vol); why != "" {

@@ -36,7 +36,7 @@ func shardsOf(copies []kept) (here uint32) {
 // decisions may be lost (rule R24). The first copy is the one that goes on. If all shards
 // are there, the volume stays in shards, because a copy may be giving up its beginning just
 // now. Otherwise the volume is plain if the first copy has all of it, and copies that lack
-// the beginning are made anew.
+// the beginning are rebuilt.
 func recoverCoding(next *volume.Entry, copies []kept) {
 	next.Coding = nil
 	first, fit := copies[0].report, ofOne(copies)
@@ -68,7 +68,7 @@ func codeAs(next *volume.Entry, copies []kept) {
 }
 
 // promoteCoding plans how a volume in shards goes on with a promoted copy, see Promote.
-// Joining copies keep their shards: they were not in sync, so they are not given up. It
+// Joining copies keep their shards: they were not in sync, so they are not dropped. It
 // refuses if too few shards would be left to read the volume.
 func (p *plan) promoteCoding(vol *Volume, next *volume.Entry, lead kept) (refused string) {
 	if vol.Entry.Coding == nil {
@@ -85,7 +85,7 @@ func (p *plan) promoteCoding(vol *Volume, next *volume.Entry, lead kept) (refuse
 	}
 	copies = ofOne(copies)
 	if here := shardsOf(copies); !lead.report.Shards.Enough(here) {
-		return fmt.Sprintf("it is in shards, and %d of them would be left; reading takes %d", bits.OnesCount32(here), lead.report.Shards.Data)
+		return fmt.Sprintf("it is in shards, and only %d of them would be left; reading needs %d", bits.OnesCount32(here), lead.report.Shards.Data)
 	}
 	codeAs(next, copies)
 	return ""

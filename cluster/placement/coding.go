@@ -14,12 +14,12 @@ import (
 	"weedd/volume/erasure"
 )
 
-// CodeSettings tell which volumes go into shards automatically, and into how many. With the
+// CodeSettings select which volumes go into shards automatically, and into how many. With the
 // zero value only operators put volumes into shards.
 type CodeSettings struct {
 	After        time.Duration // for volumes that have been quiet for so long; 0: none
 	Collections  []string      // only for these; nil: for all
-	Data, Parity int           // 0: 10+4 where there are hosts enough, else 4+2
+	Data, Parity int           // 0: 10+4 if there are enough hosts, else 4+2
 	Garbage      float64       // share of garbage from which a volume is compacted, 0: never
 }
 
@@ -39,11 +39,11 @@ const (
 // stay says why a volume stays as it is. The zero value means that it changes.
 type stay struct {
 	why   string
-	never bool // it stays for good, unless somebody changes what why says
-	short bool // it goes into shards once there are enough nodes with room
+	never bool // it stays permanently, unless the cause in why is removed
+	short bool // it goes into shards once there are enough nodes with space
 }
 
-// Recoding is what Recode found.
+// Recoding is the result of Recode.
 type Recoding struct {
 	Steps []Step
 	Short int    // volumes that would go into shards if there were nodes for them, of those looked at
@@ -131,10 +131,10 @@ func WhyNotRecoded(v View, set Settings, code CodeSettings, id volume.ID) (why s
 }
 
 // AdoptedFirst is the reason given for a volume that has yet to be adopted.
-const AdoptedFirst = "it becomes the cluster's own first, from files of SeaweedFS"
+const AdoptedFirst = "it is adopted from SeaweedFS's files first"
 
 // Wish returns the changes by which an operator has volumes go into shards, or with undo be
-// kept as copies. It also tells what follows for each. If some volumes can never go into
+// kept as copies. It also reports what follows for each. If some volumes can never go into
 // shards, the whole request is refused, unless some is true: then they are skipped.
 func Wish(v View, set Settings, code CodeSettings, ids []volume.ID, undo, some bool) (changes []catalog.Change, out []cluster.Explanation, err error) {
 	p := newPlan(v, set)
@@ -181,16 +181,16 @@ func (p *plan) recode(vol *Volume, code CodeSettings) (s Step, stays stay) {
 	e := vol.Entry
 	switch {
 	case e.Unsure:
-		return s, stay{why: "the masters were recovered, and wait for its copies"}
+		return s, stay{why: "the masters were recovered and are waiting for reports on its copies"}
 	case e.State == volume.StateNew:
 		if e.Adopted() {
-			return s, stay{why: "it is being adopted from files of SeaweedFS first"}
+			return s, stay{why: "it is being adopted from SeaweedFS's files first"}
 		}
 		return s, stay{why: "it is new"}
 	case e.State == volume.StateExpired:
-		return s, stay{why: "it has expired, and is about to be deleted", never: true}
+		return s, stay{why: "it has expired and is about to be deleted", never: true}
 	case e.Coding != nil && e.Coding.Stage == volume.CodingPlain:
-		return s, stay{why: "it is on its way out of shards"}
+		return s, stay{why: "it is being converted back to whole copies"}
 	case e.Coding != nil:
 		why := vol.stale(code)
 		if why == "" {
@@ -205,9 +205,9 @@ func (p *plan) recode(vol *Volume, code CodeSettings) (s Step, stays stay) {
 	case e.Before != nil:
 		return s, stay{why: "its replication is being changed"}
 	case e.Form == volume.FormPlain:
-		return s, stay{why: "an operator said that it is kept as copies; weedd code puts it into shards"}
+		return s, stay{why: "an operator chose to keep it as copies; weedd code puts it into shards"}
 	case e.Form == "" && !code.names(e.Spec.Collection):
-		return s, stay{why: "master.code_after does not put it into shards; weedd code does"}
+		return s, stay{why: "master.code_after does not apply to it; weedd code puts it into shards"}
 	}
 	return p.code(vol, code)
 }
@@ -216,20 +216,20 @@ func (p *plan) recode(vol *Volume, code CodeSettings) (s Step, stays stay) {
 func (vol *Volume) stale(code CodeSettings) string {
 	e, r := vol.Entry, vol.report(vol.Entry.Primary)
 	if e.Form == volume.FormPlain {
-		return "an operator wants copies of it"
+		return "an operator requested whole copies"
 	}
 	if r == nil || r.Epoch != e.Epoch || code.Garbage == 0 || e.Coding.Stage != volume.CodingDone {
 		return ""
 	}
 	if vol.Garbage() >= max(garbageMost, code.Garbage) {
-		return fmt.Sprintf("%.0f%% of it is of deleted and replaced files: it is to be compacted", 100*vol.Garbage())
+		return fmt.Sprintf("%.0f%% of it is deleted and replaced files, so it needs compaction", 100*vol.Garbage())
 	}
 	// What was appended since is kept whole by each holder. There is no point in shards when that
 	// takes what they save.
 	end, made := e.Coding.End, int64(e.Coding.Data+e.Coding.Parity)
 	saves := int64(e.Spec.Placement.Copies())*end - made*end/int64(e.Coding.Data)
 	if after := (r.Size - end) * int64(len(e.InSync)); after > saves {
-		return fmt.Sprintf("%d bytes were written to it since, which each of its %d copies keeps whole", r.Size-end, len(e.InSync))
+		return fmt.Sprintf("%d bytes were written to it after it went into shards, and each of its %d copies stores them in full", r.Size-end, len(e.InSync))
 	}
 	return ""
 }
@@ -241,13 +241,13 @@ func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 	ignorant := func(h volume.Holder) bool { return p.byID[h.Node] == nil || !p.byID[h.Node].Codes }
 	switch {
 	case !e.Spec.TTL.IsZero():
-		return s, stay{why: "its files have a time to live, and go with it", never: true}
+		return s, stay{why: "its files have a time to live, and volumes that expire are not put into shards", never: true}
 	case e.Spec.Placement.Copies() == 1:
-		return s, stay{why: "it has one copy, and shards would take more than that", never: true}
+		return s, stay{why: "it has only one copy, and shards would use more space", never: true}
 	case r != nil && r.Size > 0 && !slices.ContainsFunc(code.shapes(), func(l layout) bool { return l.saves(e, r.Size) }):
-		return s, stay{why: "it is so small that its shards would take as much as its copies", never: true}
+		return s, stay{why: "it is so small that shards would not save space", never: true}
 	case e.State == volume.StateReadOnly:
-		return s, stay{why: "it is read-only; weedd readonly --undo ends that", never: true}
+		return s, stay{why: "it is read-only; weedd readonly --undo makes it writable", never: true}
 	case r == nil:
 		return s, stay{why: "its primary has not reported it yet"}
 	case (e.State == volume.StateOpen || e.State == volume.StateNoRoom) && e.Form == volume.FormShards && p.ledBy(vol):
@@ -256,25 +256,25 @@ func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 		}
 		d := p.draftOf(vol)
 		d.next.State = volume.StateFull
-		d.because("it is to go into shards, and gets no new files")
+		d.because("it will go into shards, so it gets no new files")
 		s, _ = d.step()
 		return s, stay{}
 	case e.State != volume.StateFull:
 		return s, stay{why: "it still gets new files; it goes into shards once it is full"}
 	case slices.ContainsFunc(e.InSync, ignorant):
-		return s, stay{why: "one of its nodes has a build that does not know shards yet"}
+		return s, stay{why: "one of its nodes runs a version that does not support shards"}
 	case !vol.restful(p.sites) || r.Committed < r.Size:
-		return s, stay{why: "not all of its copies are there, well and in sync"}
+		return s, stay{why: "not all of its copies are available, healthy and in sync"}
 	case slices.ContainsFunc(e.InSync, leaves):
-		return s, stay{why: "one of its copies is to move first"}
+		return s, stay{why: "one of its copies must move first"}
 	case r.Version != 0:
-		return s, stay{why: fmt.Sprintf("its records are of version %d, and stay as they are", r.Version), never: true}
+		return s, stay{why: fmt.Sprintf("its records have version %d, which is not put into shards", r.Version), never: true}
 	case len(p.strays[e.Volume]) > 0:
-		return s, stay{why: "there are other files of its number, which are to be compared with it first"}
+		return s, stay{why: "other files with its volume number must be compared with it first"}
 	case code.Garbage > 0 && vol.Garbage() >= code.Garbage:
-		return s, stay{why: "it is to be compacted first"}
+		return s, stay{why: "it must be compacted first"}
 	case e.Form == "" && vol.Idle < code.After:
-		return s, stay{why: fmt.Sprintf("it was written to %v ago; it goes into shards %v after that", vol.Idle.Round(time.Second), code.After)}
+		return s, stay{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", vol.Idle.Round(time.Second), code.After)}
 	}
 	l, why := p.layOut(vol, code)
 	if why != "" {
@@ -295,7 +295,7 @@ func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 	return s, stay{}
 }
 
-// layout is how shards lie on nodes.
+// layout is the distribution of shards over nodes.
 type layout struct {
 	data, parity int
 	nodes        []*site
@@ -332,7 +332,7 @@ func (l layout) each(size int64) int64 {
 	return erasure.Layout{Data: l.data, Parity: l.parity, Size: size}.Length()
 }
 
-// saves reports whether shards take less room than copies.
+// saves reports whether shards take less space than copies.
 func (l layout) saves(e *volume.Entry, size int64) bool {
 	return l.each(size)*int64(l.data+l.parity) < size*int64(e.Spec.Placement.Copies())
 }
@@ -357,7 +357,7 @@ func (p *plan) spread(l *layout, e *volume.Entry, each int64) (why string) {
 		case !l.survives(e.Spec.Placement, 0):
 			why = l.lacks(e.Spec.Placement, p)
 		case tight >= 0:
-			why = fmt.Sprintf("node %s has too little room for %d shards of %d bytes", l.nodes[tight].ID, l.most(), each)
+			why = fmt.Sprintf("node %s has too little free space for %d shards of %d bytes", l.nodes[tight].ID, l.most(), each)
 		case good == nil || more:
 			good = &layout{l.data, l.parity, slices.Clone(l.nodes), l.parts}
 		}
@@ -513,15 +513,15 @@ func (l *layout) lacks(p volume.Placement, plan *plan) string {
 	for ; need <= all && lost*(all/need)+min(lost, all%need) > l.parity; need++ {
 	}
 	if need > all {
-		return fmt.Sprintf("%d+%d shards survive less than copies of placement %s, however many nodes have them", l.data, l.parity, p)
+		return fmt.Sprintf("%d+%d shards survive fewer failures than copies with placement %s, on any number of nodes", l.data, l.parity, p)
 	}
-	where := fmt.Sprintf(", as far apart as placement %s has its copies", p)
+	where := fmt.Sprintf(", spread as placement %s requires", p)
 	if x, y, _ := p.Digits(); x+y == 0 {
 		where = " in one rack"
 	}
-	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d could keep some", l.data, l.parity, need, where, len(l.nodes))
+	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d are eligible", l.data, l.parity, need, where, len(l.nodes))
 	if slices.ContainsFunc(plan.all, func(s *site) bool { return s.Alive && !s.Codes }) {
-		why += ", and some have a build that does not know shards yet"
+		why += ", and some nodes run a version that does not support shards"
 	}
 	return why
 }

@@ -78,21 +78,21 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 		"three hosts survive one with 4+2":                 {many(3), "001", placement.CodeSettings{}, "4+2: a2 b2 c2"},
 		"four have 10+4":                                   {many(4), "001", placement.CodeSettings{}, "10+4: a4 b4 3 3"},
 		"with seven, two may be lost":                      {many(9), "001", placement.CodeSettings{}, "10+4: a2 b2 2 2 2 2 2"},
-		"two will not do":                                  {many(2), "001", placement.CodeSettings{}, "4+2 shards need 3 nodes in one rack; 2 could keep some"},
+		"two will not do":                                  {many(2), "001", placement.CodeSettings{}, "4+2 shards need 3 nodes in one rack; 2 are eligible"},
 		"seven survive two":                                {many(7), "002", placement.CodeSettings{}, "10+4: a2 b2 c2 2 2 2 2"},
 		"six do with 4+2":                                  {many(6), "002", placement.CodeSettings{}, "4+2: a1 b1 c1 1 1 1"},
 		"five will not do":                                 {many(5), "002", placement.CodeSettings{}, "need 6 nodes"},
 		"racks: each of three has two":                     {coders("x/r/a", "x/s/b", "x/t/c"), "010", placement.CodeSettings{}, "4+2: a2 b2 c2"},
-		"racks: two of them will not do":                   {coders("x/r/a", "x/s/b", "x/r/c", "x/s/d", "x/r/e"), "010", placement.CodeSettings{}, "4+2 shards need 3 nodes, as far apart"},
+		"racks: two of them will not do":                   {coders("x/r/a", "x/s/b", "x/r/c", "x/s/d", "x/r/e"), "010", placement.CodeSettings{}, "4+2 shards need 3 nodes, spread as placement"},
 		"racks: a rack has no more for having more hosts":  {coders("x/r/a", "x/s/b", "x/r/c", "x/s/d", "x/t/e"), "010", placement.CodeSettings{}, "4+2: a2 b2 e2"},
 		"data centers":                                     {coders("x/r/a", "y/r/b", "x/s/c", "z/r/d"), "100", placement.CodeSettings{}, "4+2: a2 b2 d2"},
-		"copies of 001 are in one rack, and so are shards": {coders("x/r/a", "x/r/b", "x/s/c", "y/r/d"), "001", placement.CodeSettings{}, "2 could keep some"},
-		"copies of 010 are in one data center":             {coders("x/r/a", "x/s/b", "y/t/c"), "010", placement.CodeSettings{}, "2 could keep some"},
+		"copies of 001 are in one rack, and so are shards": {coders("x/r/a", "x/r/b", "x/s/c", "y/r/d"), "001", placement.CodeSettings{}, "2 are eligible"},
+		"copies of 010 are in one data center":             {coders("x/r/a", "x/s/b", "y/t/c"), "010", placement.CodeSettings{}, "2 are eligible"},
 		"a layout may be set":                              {many(9), "001", placement.CodeSettings{Data: 4, Parity: 2}, "4+2: a1 b1 1 1 1 1"},
-		"one that makes no sense is named":                 {many(9), "002", placement.CodeSettings{Data: 4, Parity: 1}, "4+1 shards survive less than copies of placement 002"},
-		"one that saves nothing, too":                      {many(9), "001", placement.CodeSettings{Data: 2, Parity: 2}, "take as much as its copies"},
-		"a disk with too little room takes none":           {tight, "001", placement.CodeSettings{}, "node c has too little room for 2 shards"},
-		"nor does a node of an older build":                {old, "001", placement.CodeSettings{}, "a build that does not know shards yet"},
+		"one that makes no sense is named":                 {many(9), "002", placement.CodeSettings{Data: 4, Parity: 1}, "4+1 shards survive fewer failures than copies with placement 002"},
+		"one that saves nothing, too":                      {many(9), "001", placement.CodeSettings{Data: 2, Parity: 2}, "would not save space"},
+		"a disk with too little room takes none":           {tight, "001", placement.CodeSettings{}, "node c has too little free space for 2 shards"},
+		"nor does a node of an older build":                {old, "001", placement.CodeSettings{}, "a version that does not support shards"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -144,20 +144,20 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 		want string // the next stage, or part of the reason why there is none
 	}{
 		"a quiet one goes":    {nil, "coding"},
-		"not before its time": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) { v.Idle = 59 * time.Minute }, "written to 59m0s ago; it goes into shards 1h0m0s after that"},
+		"not before its time": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) { v.Idle = 59 * time.Minute }, "last write was 59m0s ago; it goes into shards after 1h0m0s without writes"},
 		"but at once if an operator says so": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
 			v.Idle, v.Entry.Form = 1, volume.FormShards
 		}, "coding"},
-		"none if nobody says so": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) { c.After = 0 }, "does not put it into shards"},
+		"none if nobody says so": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) { c.After = 0 }, "master.code_after does not apply"},
 		"of other collections none": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) {
 			c.Collections = []string{"films"}
-		}, "does not put it into shards"},
+		}, "master.code_after does not apply"},
 		"of these all": {func(v *placement.Volume, _ *placement.View, c *placement.CodeSettings) {
 			c.Collections, v.Entry.Spec.Collection = []string{"films"}, "films"
 		}, "coding"},
 		"one that an operator wants plain stays": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
 			v.Entry.Form = volume.FormPlain
-		}, "an operator said that it is kept as copies"},
+		}, "an operator chose to keep it as copies"},
 		"an open one waits": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
 			v.Entry.State = volume.StateOpen
 		}, "still gets new files"},
@@ -177,11 +177,11 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 		}, "not all of its copies"},
 		"one that a drained node has waits": {func(_ *placement.Volume, w *placement.View, _ *placement.CodeSettings) {
 			w.Nodes[1] = drained(w.Nodes[1])
-		}, "is to move first"},
-		"one with records of an older form stays": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) { report(v).Version = 2 }, "of version 2"},
+		}, "must move first"},
+		"one with records of an older form stays": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) { report(v).Version = 2 }, "have version 2"},
 		"one with files of SeaweedFS left over waits": {func(_ *placement.Volume, w *placement.View, _ *placement.CodeSettings) {
 			w.Strays = []placement.Stray{{Node: "c", Report: &volume.CopyReport{Volume: 1}}}
-		}, "other files of its number"},
+		}, "other files with its volume number"},
 		"a small one stays": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
 			report(v).Size, report(v).Committed = 9000, 9000
 		}, "so small"},

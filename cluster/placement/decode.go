@@ -11,12 +11,12 @@ import (
 	"weedd/volume"
 )
 
-// decodesAtOnce bounds how many volumes one node rebuilds from shards of SeaweedFS at a
+// decodesAtOnce bounds how many volumes one node rebuilds from SeaweedFS's shards at a
 // time.
 const decodesAtOnce = 2
 
 // Decodings returns the volumes erasure-coded by SeaweedFS that are to be adopted now, by
-// rising id. The others stay in its shards. Lost shards of these are not made anew, so a
+// rising id. The others stay in its shards. Lost shards of these are not rebuilt, so a
 // volume is adopted when some have been lost for Settings.RepairAfter, when a node or
 // directory with some is drained, or when an operator asked for it. lacks is called for
 // each volume with whether shards are missing, and returns for how long that has been so.
@@ -87,7 +87,7 @@ func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time
 	return out
 }
 
-// encoding lists who has shards of one volume.
+// encoding lists the nodes that have shards of one volume.
 type encoding struct {
 	nodes []Stray
 	other bool // there is something else of that number
@@ -119,10 +119,11 @@ func (p *plan) strayBeingDrained(s Stray) bool {
 }
 
 // decoding plans the adoption of a volume in shards. A node that has some of them, and
-// room, makes an ordinary volume from all of them. Drained nodes are the last choice.
+// enough space, makes an ordinary volume from all of them. Drained nodes are the last
+// choice.
 func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.NodeID]int) (*catalog.Adopt, string) {
 	if id > catalog.LastAdopted {
-		return nil, fmt.Sprintf("numbers above %d are not adopted", catalog.LastAdopted)
+		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.LastAdopted)
 	}
 	var fit []Stray
 	here := uint32(0)
@@ -130,11 +131,11 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 		r, n := s.Report, p.byID[s.Node]
 		switch {
 		case !r.Shards.Fits(f.nodes[0].Report.Shards):
-			return nil, fmt.Sprintf("the shards on nodes %s and %s are of two encodings: move those of one away", f.nodes[0].Node, s.Node)
+			return nil, fmt.Sprintf("the shards on nodes %s and %s come from different encodings; move one set out of the data directory", f.nodes[0].Node, s.Node)
 		case n == nil || !n.Alive:
 			continue
 		case r.Marked:
-			return nil, fmt.Sprintf("SeaweedFS was told that it takes no writes; weedd readonly --undo %d has it adopted", id)
+			return nil, fmt.Sprintf("it was marked read-only in SeaweedFS; run weedd readonly --undo %d to adopt it", id)
 		}
 		here |= r.Shards.Here
 		if !n.Ready || !r.Shards.Decodes {
@@ -147,9 +148,9 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 	}
 	switch {
 	case !f.nodes[0].Report.Shards.Enough(here):
-		return nil, "" // codedProblems tells of it
+		return nil, "" // codedProblems reports it
 	case len(fit) == 0:
-		return nil, fmt.Sprintf("no node with shards of it has room for all of its %d bytes", f.nodes[0].Report.Size)
+		return nil, fmt.Sprintf("none of the nodes with its shards has space for all of its %d bytes", f.nodes[0].Report.Size)
 	}
 	failed := func(s Stray) int {
 		if vol != nil && vol.Entry.Primary == s.Node {
@@ -179,7 +180,7 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 	return cmd, ""
 }
 
-// inShards reports whether nodes have shards of SeaweedFS of an adopted volume.
+// inShards reports whether nodes have SeaweedFS's shards of an adopted volume.
 func (p *plan) inShards(vol *Volume) bool {
 	return slices.ContainsFunc(p.strays[vol.Entry.Volume], func(s Stray) bool { return s.Report.Copy == 0 && s.Report.Shards.Data > 0 })
 }
@@ -194,7 +195,7 @@ func (p *plan) recoded(vol *Volume) volume.Form {
 	return volume.FormShards
 }
 
-// decodes reports whether shards of SeaweedFS make way for a volume of ours, or are about to.
+// decodes reports whether SeaweedFS's shards make way for a volume of ours, or are about to.
 func (p *plan) decodes(v View, s Stray) bool {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == s.Report.Volume })
 	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.set.NoAdopt && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))

@@ -56,10 +56,10 @@ func TestDecodings(t *testing.T) {
 					n.Disks = []volume.DiskReport{{Dir: "/d", Max: 9, FreeB: 500}}
 				}
 			}},
-		{name: "none has", strays: []placement.Stray{a, b}, missing: time.Hour, problem: "has room",
+		{name: "none has", strays: []placement.Stray{a, b}, missing: time.Hour, problem: "has space",
 			node: func(_ volume.NodeID, n *placement.Node) { n.Disks = nil }},
 		{name: "one has an old build", strays: []placement.Stray{on("a", 0x001f, old), b}, missing: time.Hour, holder: "b"},
-		{name: "two encodings", strays: []placement.Stray{a, on("b", 0x03e0, other)}, missing: time.Hour, problem: "two encodings"},
+		{name: "two encodings", strays: []placement.Stray{a, on("b", 0x03e0, other)}, missing: time.Hour, problem: "different encodings"},
 		{name: "a .dat is there, too", strays: []placement.Stray{a, b, foreignStray("c", 5)}, missing: time.Hour},
 		{name: "it is being adopted", strays: []placement.Stray{a, b}, entry: adopting, missing: time.Hour},
 		{name: "that failed", strays: []placement.Stray{b}, entry: adopting, copies: []placement.Copy{{Node: "a", Report: failed.Report}}, holder: "b", version: 4},

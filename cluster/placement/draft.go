@@ -30,7 +30,7 @@ func (d *draft) goes(h volume.Holder) bool {
 	return slices.Contains(d.next.Leaving, h) || d.beingDrained(d.vol, h)
 }
 
-// live reports whether h can lead, or be copied from.
+// live reports whether h can be the primary, or be copied from.
 func (d *draft) live(h volume.Holder) bool { return d.alive(h) && !d.vol.bad(h) }
 
 // dropBad removes lost and failed copies. One in sync goes only if another copy in sync is
@@ -79,8 +79,8 @@ func (p *plan) ledBy(vol *Volume) bool {
 }
 
 // succeed makes another live copy in sync the primary if the primary is gone. Copies that
-// are away join again when they are back. If no copy in sync is live, the volume waits:
-// only copies in sync may lead (rule R7), however long the others are.
+// are down join again when they are back. If no copy in sync is live, the volume waits:
+// only a copy in sync may become the primary (rule R7), however much data the others have.
 func (d *draft) succeed() {
 	if d.led() {
 		return
@@ -89,12 +89,12 @@ func (d *draft) succeed() {
 	if !ok {
 		return
 	}
-	d.because("node %s, which led, is gone; node %s is in sync", d.next.Primary, heir.Node)
+	d.because("the primary on node %s is unavailable; node %s is in sync", d.next.Primary, heir.Node)
 	d.lead(heir)
 }
 
 // heir chooses the next primary. It prefers a copy that stays and is reported healthy, then
-// the node that leads the fewest volumes.
+// the node with the fewest primaries.
 func (d *draft) heir(among []volume.Holder, not volume.NodeID) (heir volume.Holder, ok bool) {
 	id := d.next.Volume
 	rank := func(h volume.Holder) int {
@@ -152,7 +152,7 @@ func (d *draft) stay() {
 		if kept >= d.next.Spec.Placement.Copies() || !slices.Contains(d.next.InSync, h) || d.overdue(h) || d.beingDrained(d.vol, h) {
 			return false
 		}
-		d.because("the copy on node %s stays, for the one that was to take its place is gone", h.Node)
+		d.because("the copy on node %s stays, because its replacement is gone", h.Node)
 		kept++
 		return true
 	}
@@ -204,11 +204,11 @@ func (d *draft) whyGone(h volume.Holder) string {
 	case d.beingDrained(d.vol, h):
 		return fmt.Sprintf("node %s is being drained", h.Node)
 	case d.goes(h) && d.next.Before != nil:
-		return fmt.Sprintf("replication %s has no place for the copy on node %s", d.next.Spec.Placement, h.Node)
+		return fmt.Sprintf("replication %s does not allow the copy on node %s", d.next.Spec.Placement, h.Node)
 	case d.goes(h):
-		return fmt.Sprintf("the copy on node %s is to move", h.Node)
+		return fmt.Sprintf("the copy on node %s is being moved", h.Node)
 	}
-	return fmt.Sprintf("node %s has been away for %v", h.Node, d.away(h).Round(time.Second))
+	return fmt.Sprintf("node %s has been down for %v", h.Node, d.away(h).Round(time.Second))
 }
 
 // inPlaceOf says why a new copy replaces one that is still in sync; "" if it replaces none.
@@ -221,7 +221,7 @@ func (d *draft) inPlaceOf(lost []volume.Holder) string {
 	return ""
 }
 
-// within finds a copy in sync whose directory is being drained and whose node has room in
+// within finds a copy in sync whose directory is being drained and whose node has space in
 // another one. If no other node can take the copy, it moves there.
 func (d *draft) within(kept []volume.NodeID) (old volume.Holder, ok bool) {
 	for _, h := range d.next.InSync {
@@ -266,7 +266,7 @@ func (d *draft) newHome(kept []volume.NodeID, holders []volume.Holder) (volume.N
 }
 
 // trim removes surplus copies once enough copies that stay are live and in sync. First go
-// copies that have been away for long, are to leave or still join, then any but the
+// copies that have been down for long, are to leave or still join, then any but the
 // primary. A primary that is to leave goes after it has handed over. Its own node sees to
 // that, so that no write is cut off.
 func (d *draft) trim() {
@@ -285,10 +285,10 @@ func (d *draft) trim() {
 		case h.Node == d.next.Primary:
 			return false
 		case d.overdue(h), d.goes(h):
-			d.because("%s and is not needed any more", d.whyGone(h))
+			d.because("a surplus copy is removed: %s", d.whyGone(h))
 			return true
 		case slices.Contains(d.next.Joining, h):
-			d.because("node %s is not needed any more", h.Node)
+			d.because("node %s is no longer needed", h.Node)
 			return true
 		}
 		return false
@@ -301,7 +301,7 @@ func (d *draft) trim() {
 		if h.Node == d.next.Primary || !d.live(h) || !d.fits(d.next.Spec.Placement, nodesOf(rest)) {
 			continue
 		}
-		d.because("one copy more than asked for; the one on node %s goes", h.Node)
+		d.because("it has more copies than required; the copy on node %s is removed", h.Node)
 		d.next.InSync = rest
 		stay--
 	}
@@ -315,15 +315,15 @@ func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
 }
 
 // full closes a volume to new ids when it has reached its limit, and for as long
-// as the disk of a copy has no room.
+// as the disk of a copy has no space.
 func (d *draft) full() {
 	switch room := d.room(d.vol); {
 	case d.next.State == volume.StateOpen && room < 0:
 		d.next.State = volume.StateNoRoom
-		d.because("the disk of a copy is full, or nearly")
+		d.because("the disk of a copy is full or nearly full")
 	case d.next.State == volume.StateNoRoom && room > 0:
 		d.next.State = volume.StateOpen
-		d.because("all of its copies can take new files again")
+		d.because("all of its copies can accept new files again")
 	}
 	if d.next.State == volume.StateOpen && d.over(d.vol) {
 		d.next.State = volume.StateFull

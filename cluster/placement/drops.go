@@ -10,7 +10,7 @@ import (
 // Drops returns which of a node's strays it may delete (rule R14). These are copies of
 // deleted volumes, and copies that an entry with enough copies in sync does not name.
 // Copies of forgotten volumes are set aside instead. entry returns the newest entry of a
-// volume. The node checks again before it deletes. Files of SeaweedFS are only ever set
+// volume. The node checks again before it deletes. SeaweedFS's files are only ever set
 // aside: here if their volume was deleted, else by LeftOvers.
 func Drops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []volume.Drop {
 	var out []volume.Drop

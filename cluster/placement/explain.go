@@ -14,7 +14,7 @@ import (
 	"weedd/volume"
 )
 
-// Explain tells what the leader sees of a volume, what Settle proposes now, and what the
+// Explain reports what the leader sees of a volume, what Settle proposes now, and what the
 // volume waits for. It returns false if v does not show the volume.
 func Explain(v View, set Settings, id volume.ID) (cluster.Explanation, bool) {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
@@ -103,13 +103,13 @@ func (p *plan) stateOf(vol *Volume, h volume.Holder) string {
 	case p.beingDrained(vol, h):
 		parts = append(parts, "being drained")
 	case p.leaving(vol, h):
-		parts = append(parts, "to move where there is more room")
+		parts = append(parts, "being moved")
 	}
 	return strings.Join(parts, "; ")
 }
 
 // AllIsWell is the text for a volume that waits for nothing.
-const AllIsWell = "nothing: all is as it should be"
+const AllIsWell = "nothing to do: the volume is healthy"
 
 // waits says why nothing is proposed for a volume.
 func (p *plan) waits(vol *Volume) (out []string) {
@@ -121,7 +121,7 @@ func (p *plan) waits(vol *Volume) (out []string) {
 		return out
 	}
 	if e.Adopting() {
-		say("node %s makes it the cluster's own out of files of SeaweedFS, which are read meanwhile", e.Primary)
+		say("node %s is adopting it from SeaweedFS's files, which serve reads meanwhile", e.Primary)
 		return out
 	}
 	if e.State == volume.StateNew {
@@ -132,7 +132,7 @@ func (p *plan) waits(vol *Volume) (out []string) {
 		say("%s", vol.WhyReadOnly())
 	}
 	if !p.ledBy(vol) {
-		say("no copy in sync can be reached, and no other may lead, however long it is (rule R7): it waits for one of them; if all are lost for good, weedd promote goes on with another, and says what that costs; if there is no other, weedd forget gives the volume up")
+		say("no copy in sync can be reached, and no other copy may become the primary, however much data it has (rule R7), so the volume waits; if all copies in sync are permanently lost, weedd promote continues with another copy and shows what is lost; if there is no other copy, weedd forget deletes the volume")
 		return out
 	}
 	if e.Coding != nil {
@@ -151,7 +151,7 @@ func (p *plan) waits(vol *Volume) (out []string) {
 		case p.overdue(h):
 		case p.leaving(vol, h):
 			if h.Node == e.Primary {
-				say("%s, and it leads: it hands over once enough other copies are in sync", d.whyGone(h))
+				say("%s; that copy is the primary, and hands over once enough other copies are in sync", d.whyGone(h))
 			}
 		default:
 			kept = append(kept, h.Node)
@@ -161,16 +161,16 @@ func (p *plan) waits(vol *Volume) (out []string) {
 		}
 		switch r := vol.report(h.Node); {
 		case !p.alive(h) && !p.overdue(h) && !p.leaving(vol, h):
-			say("node %s has been away for %v; after %v a copy is made elsewhere", h.Node, p.away(h).Round(time.Second), p.set.RepairAfter)
+			say("node %s has been down for %v; after %v its copy is rebuilt elsewhere", h.Node, p.away(h).Round(time.Second), p.set.RepairAfter)
 		case !inSync && p.alive(h) && r != nil && r.Copy == h.Copy:
-			say("the copy on node %s catches up: %d of %d bytes", h.Node, r.Size, vol.size())
+			say("the copy on node %s is catching up: %d of %d bytes", h.Node, r.Size, vol.size())
 		case !inSync && p.alive(h):
-			say("node %s is to make its copy", h.Node)
+			say("node %s has not created its copy yet", h.Node)
 		}
 	}
 	if e.State != volume.StateExpired && len(kept) < e.Spec.Placement.Copies() {
 		if _, ok := d.newHome(kept, holders); ok {
-			say("a new copy joins when others are done: a node makes %d at a time", p.set.RepairCopies)
+			say("a new copy joins when others are done: a node builds at most %d copies at a time", p.set.RepairCopies)
 		} else {
 			say("no other node can take a copy: %s", d.noHome(kept, holders))
 		}
@@ -200,21 +200,21 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 		reason := ""
 		switch {
 		case slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID }):
-			reason = "has one"
+			reason = "already has one"
 		case !s.Alive:
-			reason = "is away"
+			reason = "is down"
 		case s.Drain.Node:
 			reason = "is being drained"
 		case !s.Ready:
 			reason = "is not ready"
 		case slices.Contains(s.Blocked, d.next.Volume) || d.blocked(s.ID, &d.next):
-			reason = "has files of another program under this number"
+			reason = "has another program's files with this volume number"
 		case !d.fits(d.next.Spec.Placement, append(slices.Clip(kept), s.ID)):
-			reason = fmt.Sprintf("is at the wrong place (%s) for placement %s", s.zone(), d.next.Spec.Placement)
+			reason = fmt.Sprintf("is in the wrong location (%s) for placement %s", s.zone(), d.next.Spec.Placement)
 		case !s.room(d.next.Spec.Disk):
-			reason = "has no room: " + s.whyFull(d.next.Spec.Disk)
+			reason = "has no space: " + s.whyFull(d.next.Spec.Disk)
 		case s.joining >= d.set.RepairCopies:
-			reason = fmt.Sprintf("is making %d copies already", s.joining)
+			reason = fmt.Sprintf("is already building %d copies", s.joining)
 		default:
 			continue
 		}
@@ -228,7 +228,7 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 
 // Outstanding returns what has yet to be copied until every volume has as many copies in
 // sync as asked for, on nodes where they may stay. It counts neither copies on nodes that
-// have been away for less than RepairAfter, nor what Moving lists.
+// have been down for less than RepairAfter, nor what Moving lists.
 func Outstanding(v View, set Settings) (w cluster.ViewWork) {
 	p := newPlan(v, set)
 	for i := range v.Volumes {
@@ -346,7 +346,7 @@ func (vol *Volume) elsewhere(h volume.Holder, dir string) bool {
 }
 
 // tells reports whether it is known what is left in the place that w drains, because the
-// node has reported to this leader. If w drains a whole node that is away, nothing there is
+// node has reported to this leader. If w drains a whole node that is down, nothing there is
 // waited for.
 func (p *plan) tells(w catalog.Drain) bool {
 	n := p.byID[w.Node]

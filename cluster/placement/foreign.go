@@ -39,25 +39,25 @@ func Foreign(strays []Stray, entry func(volume.ID) (*volume.Entry, bool), set Se
 	return out
 }
 
-// Coded reports whether all that is there of the volume is shards.
+// Coded reports whether the volume exists only as shards.
 func (vol *Volume) Coded() bool {
 	return !slices.ContainsFunc(vol.Copies, func(c Copy) bool { return c.Report.Shards.Data == 0 })
 }
 
-// whyForeign says why a volume is not adopted, and what would have it adopted.
+// whyForeign says why a volume is not adopted, and how to get it adopted.
 func (vol *Volume) whyForeign(set Settings, refused string) string {
 	marked := slices.ContainsFunc(vol.Copies, func(c Copy) bool { return c.Report.Marked })
 	switch {
 	case refused == "" && vol.Coded():
-		return "SeaweedFS has erasure-coded it, and it stays in these shards while all are there: every node reads its files, and deletes them"
+		return "SeaweedFS has erasure-coded it, and it stays in those shards while none is missing; every node can read and delete its files"
 	case set.NoAdopt:
-		return "master.adopt is false, so it is only read; once that is true at all masters, and they were restarted, it is adopted"
+		return "master.adopt is false, so it is read-only; to adopt it, set master.adopt = true on all masters and restart them"
 	case refused != "":
 		return refused
 	case slices.ContainsFunc(vol.Copies, func(c Copy) bool { return c.Report.Adoptable }):
 		return "it is about to be adopted"
 	case marked:
-		return fmt.Sprintf("SeaweedFS was told that it takes no writes, so it is only read; weedd readonly --undo %d has it adopted", vol.Entry.Volume)
+		return fmt.Sprintf("it was marked read-only in SeaweedFS; run weedd readonly --undo %d to adopt it", vol.Entry.Volume)
 	}
 	return vol.Copies[0].Report.Reason
 }

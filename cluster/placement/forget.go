@@ -9,9 +9,9 @@ import (
 	"weedd/volume"
 )
 
-// Forget tells what is given up with the volumes ids, by rising id. An operator has said
-// that every copy of them is lost for good. It refuses, with a reason for each, volumes
-// that do not exist, that may have a copy on an alive node, or that the masters settle by
+// Forget reports what is lost with the volumes ids, by rising id. An operator has declared
+// every copy of them permanently lost. It refuses, with a reason for each, volumes that do
+// not exist, that may have a copy on an alive node, or that the masters settle by
 // themselves.
 func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	p := newPlan(v, Settings{})
@@ -32,16 +32,16 @@ func (p *plan) mayHave(vol *Volume) string {
 	e := vol.Entry
 	fresh := e.State == volume.StateNew && !e.Unsure
 	if fresh && !e.Adopted() {
-		return "it is new and has no files; the masters open it or give it up by themselves"
+		return "it is new and has no files; the masters open or delete it automatically"
 	}
 	for _, s := range p.all {
 		if s.Alive && !s.Told {
-			return fmt.Sprintf("node %s is there and has not told yet what it has; wait for it, or stop it", s.ID)
+			return fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", s.ID)
 		}
 	}
 	for _, h := range e.InSync {
 		if p.alive(h) && !vol.lost(h) {
-			return fmt.Sprintf("node %s is there, and its copy in sync is %s; to give that up too, stop the daemon there first", h.Node, p.stateOf(vol, h))
+			return fmt.Sprintf("node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first", h.Node, p.stateOf(vol, h))
 		}
 	}
 	strays := slices.Clone(p.strays[e.Volume])
@@ -50,9 +50,9 @@ func (p *plan) mayHave(vol *Volume) string {
 	}
 	for _, s := range strays {
 		r := s.Report
-		is := r.State != volume.CopyLost && !r.Blocked && (r.Copy != 0 || fresh) // a fresh volume is made from files of SeaweedFS, so these count
+		is := r.State != volume.CopyLost && !r.Blocked && (r.Copy != 0 || fresh) // a fresh volume is made from SeaweedFS's files, so these count
 		if is && p.alive(volume.Holder{Node: s.Node}) {
-			return fmt.Sprintf("node %s is there and has a copy of it, which is %s: weedd promote may go on with that; to give it up too, stop the daemon there first", s.Node, r.State)
+			return fmt.Sprintf("node %s is up and has a copy, which is %s: weedd promote may be able to use it; to abandon that copy too, stop weedd on that node first", s.Node, r.State)
 		}
 	}
 	return ""
@@ -64,13 +64,13 @@ func (p *plan) givenUp(vol *Volume) string {
 	for _, h := range vol.Entry.InSync {
 		copies = append(copies, fmt.Sprintf("the copy on node %s (%s)", h.Node, p.stateOf(vol, h)))
 	}
-	had := "what it had is not known"
+	had := "its contents are unknown"
 	var last volume.CopyReport
 	for _, c := range vol.Copies {
 		if c.Report.Size > last.Size {
 			last = *c.Report
-			had = fmt.Sprintf("it had %d files, %d bytes, when that was last reported", last.Files-last.Deleted, last.Size)
+			had = fmt.Sprintf("at the last report it had %d files, %d bytes", last.Files-last.Deleted, last.Size)
 		}
 	}
-	return fmt.Sprintf("all is given up for lost, with %s; %s", strings.Join(copies, " and "), had)
+	return fmt.Sprintf("all its data is abandoned, including %s; %s", strings.Join(copies, " and "), had)
 }

@@ -7,7 +7,7 @@ import (
 	"weedd/volume"
 )
 
-// demand counts the volumes of one spec that take new files, or are about to.
+// demand counts the volumes of one spec that accept new files, or are about to.
 type demand struct {
 	open     int
 	whole    int // open, with all copies asked for alive and in sync
@@ -20,7 +20,7 @@ type demand struct {
 
 // Growth returns the volumes to make ahead of need. A spec in use has Settings.Grow
 // writable volumes, or fewer while it holds little (see beginning). It gets new ones when
-// fewer than half of them are whole, because some are full or nodes are away. If whole ones
+// fewer than half of them are whole, because some are full or nodes are down. If whole ones
 // cannot be made now, one that can be written will do. At most half of the free slots are
 // taken, so that one collection does not starve the next.
 func Growth(v View, set Settings) []GrowRequest {
@@ -88,7 +88,7 @@ func (c *sites) wanted(spec volume.Spec, d demand, set Settings) int {
 	switch {
 	case err != nil:
 		return 0
-	case len(nodes) < spec.Placement.Copies(): // nodes are away
+	case len(nodes) < spec.Placement.Copies(): // nodes are down
 		if d.writable+d.coming > 0 {
 			return 0
 		}
@@ -112,7 +112,7 @@ const few = 10
 func (c *sites) beginning(spec volume.Spec, files uint64) int {
 	copies, nodes := spec.Placement.Copies(), 0
 	for _, s := range c.all {
-		if _, ok := s.free[spec.Disk]; ok && !s.Drain.Node { // one that is away counts: it comes back
+		if _, ok := s.free[spec.Disk]; ok && !s.Drain.Node { // one that is down counts: it comes back
 			nodes++
 		}
 	}

@@ -6,15 +6,15 @@ import (
 	"weedd/volume"
 )
 
-// HandOver is a volume that another node should lead.
+// HandOver is a volume whose primary should move to another node.
 type HandOver struct {
 	Volume   volume.ID
 	Epoch    volume.Epoch
 	From, To volume.NodeID
 }
 
-// EvenLeads returns the hand-over that helps most to let all nodes lead equally many
-// volumes. Open volumes are counted apart from the others. It returns false if the counts
+// EvenLeads returns the hand-over that does most to even out the number of primaries per
+// node. Open volumes are counted apart from the others. It returns false if the counts
 // differ by no more than one, or a tenth. Volumes for which rests is true are skipped. Each
 // hand-over evens out the counts, so this comes to an end.
 func EvenLeads(v View, set Settings, rests func(volume.ID) bool) (best HandOver, ok bool) {

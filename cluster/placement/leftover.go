@@ -17,10 +17,10 @@ type LeftOver struct {
 	Stray
 	Path string       // of its .dat
 	Why  string       // why it is there, and what happens to it
-	Drop *volume.Drop // files of SeaweedFS that may be moved aside now; nil for all else
+	Drop *volume.Drop // SeaweedFS's files that may be moved aside now; nil for all else
 }
 
-// LeftOvers lists all of them, by volume and node. Files of SeaweedFS are moved aside once
+// LeftOvers lists all of them, by volume and node. SeaweedFS's files are moved aside once
 // their volume is whole (rule R14).
 func LeftOvers(v View, set Settings) (out []LeftOver) {
 	if len(v.Strays) == 0 {
@@ -60,20 +60,20 @@ func leftOver(s Stray, e *volume.Entry) string {
 	case e == nil || e.State == volume.StateNew: // it is all that there is, or is about to become ours
 		return ""
 	case s.Report.Copy != 0:
-		return "its volume does not need this copy any more; it is dropped once the others were compared with it"
+		return "the volume no longer needs this copy; it is dropped after it has been compared with the other copies"
 	case s.Report.Changed:
-		return "it was a copy of the volume, and another program has written to it; it goes to the folder aside once the volume is whole, with a list of what only it has"
+		return "another program has written to this former copy; once the volume has all its copies, it is set aside with a list of the files that only it has"
 	case !e.Adopted():
-		return "it is another volume than the cluster's of this number; look at it, and move it away"
+		return "it is a different volume with the same number as one of the cluster's; inspect it and move it out of the data directory"
 	case e.From(s.Node, *s.Report):
-		return "its files are in the cluster's volume; it goes to the folder aside once that is whole"
+		return "its files are in the cluster's volume; it is set aside once that volume has all its copies"
 	case !source(s.Report):
-		return "the cluster's volume was made without it, and cannot be compared with it; look at it, and move it away"
+		return "the volume was adopted without it, and the two cannot be compared; inspect it and move it out of the data directory"
 	}
-	return "it came to light after the volume was adopted from other nodes; it goes to the folder aside once that is whole, with a list of what only it has"
+	return "it was found after the volume was adopted from other nodes; once the volume has all its copies, it is set aside with a list of the files that only it has"
 }
 
-// leave returns the order to move files of SeaweedFS aside, or nil while they have to stay.
+// leave returns the order to move SeaweedFS's files aside, or nil while they have to stay.
 // They stay while fewer copies than asked for are in sync and more can be made without
 // moving them.
 func (p *plan) leave(vol *Volume) *volume.Drop {

@@ -1,6 +1,6 @@
 // Package placement plans for the masters. From a View of the cluster it derives which
 // nodes get new volumes, which volumes to create ahead of need, and which decisions should
-// change because nodes came, went or lost copies.
+// change because nodes came up, went down or lost copies.
 //
 // Its functions take values and return values: they use no clock, no random numbers, no
 // network and no state. Input is sorted first and ties are broken by hashing volume with
@@ -32,10 +32,10 @@ type View struct {
 // Node is one volume server as the leader sees it.
 type Node struct {
 	volume.Node
-	Alive bool                // it may lead volumes; false once it is known or believed to be gone
+	Alive bool                // it may hold primaries; false once it is known or believed to be down
 	Ready bool                // alive, serving, and its disks are known: new copies may be put there
 	Away  time.Duration       // for how long it has not been alive; 0 while it is alive
-	Lost  bool                // it is away, and an operator said not to wait for it
+	Lost  bool                // it is down, and an operator said not to wait for it
 	Disks []volume.DiskReport // from its last report
 	// Blocked lists the volumes of which it cannot hold a copy, because it has foreign
 	// files with their numbers.
@@ -71,16 +71,16 @@ type Stray struct {
 	Node      volume.NodeID
 	Report    *volume.CopyReport
 	Deleted   bool // the whole volume was deleted
-	Forgotten bool // it was, because all its copies were given up for lost
+	Forgotten bool // it was deleted because all its copies were declared lost
 }
 
-// Settings are the operator's numbers. The zero value means the defaults.
+// Settings are the operator's limits and timeouts. The zero value means the defaults.
 type Settings struct {
 	VolumeLimit  int64         // bytes of .dat beyond which a volume is full; default 30 GiB
-	RepairAfter  time.Duration // how long a holder may be away before its copy is made anew elsewhere; default 10 min
-	NewTimeout   time.Duration // how long a holder of a new volume may be away before the volume is given up; default 2 s
-	RepairCopies int           // how many copies one node may be making anew at a time; default 4
-	NoAdopt      bool          // master.adopt is false: files of SeaweedFS are served, but not adopted
+	RepairAfter  time.Duration // how long a holder may be down before its copy is rebuilt elsewhere; default 10 min
+	NewTimeout   time.Duration // how long a holder of a new volume may be down before the volume is abandoned; default 2 s
+	RepairCopies int           // how many copies one node may rebuild at a time; default 4
+	NoAdopt      bool          // master.adopt is false: SeaweedFS's files are served, but not adopted
 	AdoptWait    time.Duration // how long copies of a foreign volume on other nodes are waited for; default 5 s
 	Grow         [4]int        // how many writable volumes of one spec to keep, for 1, 2, 3 and more copies; default 7, 6, 3, 1
 }
@@ -112,9 +112,9 @@ type GrowRequest struct {
 	DataCenter string        `json:"data_center,omitempty"`
 	Rack       string        `json:"rack,omitempty"`
 	Node       volume.NodeID `json:"node,omitempty"`
-	// From is the node where uploads wait for the volume. If it leads, it need not forward
-	// their bytes. So it is preferred as primary among equally good nodes, and if every
-	// node gets a copy.
+	// From is the node where uploads wait for the volume. If it is the primary, it need not
+	// forward their bytes. So it is preferred as primary among equally good nodes, and if
+	// every node gets a copy.
 	From volume.NodeID `json:"from,omitempty"`
 	// Token is a random number that makes the request idempotent: it may be sent to one
 	// leader after another, and Count volumes are created once. 0: it must not be repeated.

@@ -75,7 +75,7 @@ func TestChoose(t *testing.T) {
 		{"two copies on one node are refused", nodes("a/r/1"), "001", placement.GrowRequest{}, "needs 2 nodes in one rack; 1 volume servers are ready", volume.ErrUnsatisfiable},
 		{"010 without a second rack is refused", nodes("a/r/1", "a/r/2"), "010", placement.GrowRequest{}, "1 more racks", volume.ErrUnsatisfiable},
 		{"no nodes at all", nil, "000", placement.GrowRequest{}, "no volume server is ready", placement.ErrAway},
-		{"the only node is away", []placement.Node{gone(node("a/r/1", 9), 1)}, "000", placement.GrowRequest{}, "1 are away", placement.ErrAway},
+		{"the only node is away", []placement.Node{gone(node("a/r/1", 9), 1)}, "000", placement.GrowRequest{}, "1 are down", placement.ErrAway},
 		{"the data center asked for is away", append(nodes("a/r/1"), gone(node("b/r/2", 9), 1)), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
 		{"a node that nobody has met may be anywhere", append(nodes("a/r/1"), placement.Node{Node: volume.Node{ID: "2"}, Away: 1}), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
 		{"a second node is starting", append(nodes("a/r/1"), starting(node("a/r/2", 9))), "001", placement.GrowRequest{}, "needs 2 nodes", placement.ErrAway},
@@ -89,7 +89,7 @@ func TestChoose(t *testing.T) {
 		{"001 with one of two nodes away makes do with one", append(nodes("a/r/1"), gone(node("a/r/2", 0), 1)), "001", placement.GrowRequest{}, "1", nil},
 		{"001 makes do with one where the other will be", append(nodes("a/r/1", "a/s/3", "a/t/4", "b/r/5"), gone(node("a/r/2", 0), 1)), "001", placement.GrowRequest{}, "1", nil},
 		{"002 with one of three away makes do with two", append(nodes("a/r/1", "a/r/2"), gone(node("a/r/3", 0), 1)), "002", placement.GrowRequest{}, "1 2", nil},
-		{"002 with two of three away cannot be written", append(nodes("a/r/1"), gone(node("a/r/2", 9), 1), gone(node("a/r/3", 9), 1)), "002", placement.GrowRequest{}, "2 are away", placement.ErrAway},
+		{"002 with two of three away cannot be written", append(nodes("a/r/1"), gone(node("a/r/2", 9), 1), gone(node("a/r/3", 9), 1)), "002", placement.GrowRequest{}, "2 are down", placement.ErrAway},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

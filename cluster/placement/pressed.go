@@ -34,7 +34,7 @@ func (c *sites) tight(vol *Volume, share float64) bool {
 	})
 }
 
-// spared lists the specs that have a whole volume on disks with enough room. It is nil
+// spared lists the specs that have a whole volume on disks with enough space. It is nil
 // while no disk is nearly full.
 func (c *sites) spared(v View) map[volume.Spec]bool {
 	if !slices.ContainsFunc(c.all, func(s *site) bool {

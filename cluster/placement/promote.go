@@ -10,9 +10,9 @@ import (
 )
 
 // Promote returns the change that makes the copy on node the primary of volume id although
-// it was not in sync. An operator has said that all copies in sync are lost for good; why
-// tells what is given up. It refuses while one of these is alive and usable, and if the
-// copy on node is missing or unhealthy.
+// it was not in sync. An operator has declared all copies in sync permanently lost; why
+// says what is lost. It refuses while one of these is alive and usable, and if the copy on
+// node is missing or unhealthy.
 func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why string, err error) {
 	refuse := func(sentinel error, format string, args ...any) (catalog.Change, string, error) {
 		return catalog.Change{}, "", fmt.Errorf("%w: promote a copy of volume %d: %s", sentinel, id, fmt.Sprintf(format, args...))
@@ -26,33 +26,33 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	e := vol.Entry
 	switch {
 	case e.Unsure:
-		return refuse(volume.ErrUnavailable, "the masters were recovered and wait for its copies; weedd recover --without gives a node up")
+		return refuse(volume.ErrUnavailable, "the masters were recovered and are waiting for reports on its copies; weedd recover --without declares a node lost")
 	case e.State == volume.StateNew:
 		return refuse(volume.ErrBadRequest, "it is new and has no files")
 	}
 	var gone []volume.NodeID
 	for _, h := range e.InSync {
 		if p.alive(h) && !vol.bad(h) {
-			return refuse(volume.ErrBadRequest, "node %s is there and has a copy in sync, with all that was acknowledged", h.Node)
+			return refuse(volume.ErrBadRequest, "node %s is up and has a copy in sync, with every acknowledged write", h.Node)
 		}
 		gone = append(gone, h.Node)
 	}
 	c, ok := p.copyOn(vol, node)
 	switch {
 	case !ok || !p.alive(c.holder):
-		return refuse(volume.ErrNotFound, "node %s has no copy of it, as far as it has told", node)
+		return refuse(volume.ErrNotFound, "node %s is down or has not reported a copy of it", node)
 	case c.report.State != volume.CopyHealthy:
 		return refuse(volume.ErrBadRequest, "the copy on node %s is %s (%s)", node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 	case c.report.Generation != e.Generation:
-		return refuse(volume.ErrBadRequest, "the copy on node %s missed a compaction: it is of generation %d, the volume of %d", node, c.report.Generation, e.Generation)
+		return refuse(volume.ErrBadRequest, "the copy on node %s missed a compaction: it is at generation %d, the volume at %d", node, c.report.Generation, e.Generation)
 	}
 	next := *e
 	next.Primary, next.InSync, next.Joining = node, []volume.Holder{c.holder}, nil
 	if refused := p.promoteCoding(vol, &next, c); refused != "" {
 		return refuse(volume.ErrBadRequest, "%s", refused)
 	}
-	why = fmt.Sprintf("the copies on %s are given up; the one on node %s goes on with what it has: %d files, %d bytes, of epoch %d, and %d is the newest. "+
-		"What was stored or deleted after it fell behind is lost", join(gone), node, c.report.Files-c.report.Deleted, c.report.Size, c.report.Epoch, e.Epoch)
+	why = fmt.Sprintf("the copies on %s are abandoned; the copy on node %s continues with the data it has: %d files, %d bytes, from epoch %d (the newest is %d). "+
+		"Writes and deletes made after it fell behind are lost", join(gone), node, c.report.Files-c.report.Deleted, c.report.Size, c.report.Epoch, e.Epoch)
 	return catalog.Change{Version: e.Version, Next: next, Sure: max(c.report.Epoch, e.Epoch), Lost: true}, why, nil
 }
 

@@ -11,9 +11,9 @@ import (
 
 // ReadOnly returns the changes by which an operator makes the volumes ids read-only, or
 // with undo writable again. Volumes that are in that state already need no change.
-// Read-only begins a new epoch, so a primary that reports this epoch knows that it takes no
-// writes. If one volume is refused, all are, with a reason for each: it does not exist, is
-// new, is about to be deleted or, with undo, cannot be written.
+// Read-only begins a new epoch, so a primary that reports this epoch knows that it accepts
+// no writes. If one volume is refused, all are, with a reason for each: it does not exist,
+// is new, is about to be deleted or, with undo, cannot be written.
 func ReadOnly(v View, set Settings, ids []volume.ID, undo bool) (out []catalog.Change, err error) {
 	p := newPlan(v, set)
 	err = eachNamed(v, ids, func(vol *Volume) (why string) {
@@ -50,19 +50,19 @@ func (p *plan) unmarkable(vol *Volume, undo bool) string {
 	primary, _, _ := e.Holder(e.Primary)
 	switch {
 	case e.Unsure:
-		return "it waits since the masters were recovered: weedd explain says for what"
+		return "it has been waiting since the masters were recovered; weedd explain shows why"
 	case e.State == volume.StateNew:
-		return "it is new and has no files yet; the masters open it or give it up by themselves"
+		return "it is new and has no files yet; the masters open or delete it automatically"
 	case e.State == volume.StateExpired:
-		return "it has expired, takes no writes, and is about to be deleted"
+		return "it has expired, accepts no writes, and is about to be deleted"
 	case undo && vol.bad(primary):
-		return fmt.Sprintf("it cannot be written: its copy on node %s, which leads, is %s; weedd volume export reads its files there", e.Primary, vol.wrong(primary))
+		return fmt.Sprintf("it cannot be written: its primary copy on node %s is %s; weedd volume export can read its files on that node", e.Primary, vol.wrong(primary))
 	}
 	return ""
 }
 
 // marked returns the change that makes vol read-only, or undoes that. Then the volume takes
-// writes, and new ids if it has room.
+// writes, and new ids if it has space.
 func (p *plan) marked(vol *Volume, undo bool) catalog.Change {
 	d := &draft{plan: p, vol: vol, next: *vol.Entry}
 	switch {
@@ -90,18 +90,18 @@ func (vol *Volume) Obeys() string {
 	case vol.bad(h):
 		return "" // it is not written, whatever is decided
 	case r == nil || r.Copy != h.Copy || r.Epoch != e.Epoch || r.ReadOnly != (e.State == volume.StateReadOnly):
-		return fmt.Sprintf("node %s, which leads it, has not said yet that it knows", e.Primary)
+		return fmt.Sprintf("the primary on node %s has not confirmed the change yet", e.Primary)
 	case r.ReadOnly && r.Committed < r.Size:
-		return fmt.Sprintf("node %s, which leads it, still finishes writes that it had begun", e.Primary)
+		return fmt.Sprintf("the primary on node %s is still finishing writes in progress", e.Primary)
 	}
 	return ""
 }
 
-// WhyReadOnly says why vol takes no writes, and how to end that.
+// WhyReadOnly says why vol accepts no writes, and how to end that.
 func (vol *Volume) WhyReadOnly() string {
 	e := vol.Entry
 	if h, _, _ := e.Holder(e.Primary); vol.bad(h) {
-		return fmt.Sprintf("it is read-only: its copy on node %s, which leads, is %s; weedd volume export reads its files there", e.Primary, vol.wrong(h))
+		return fmt.Sprintf("it is read-only: its primary copy on node %s is %s; weedd volume export can read its files on that node", e.Primary, vol.wrong(h))
 	}
-	return fmt.Sprintf("it is read-only: an operator said so, or its last copy failed once; weedd readonly --undo %d has it take writes again", e.Volume)
+	return fmt.Sprintf("it is read-only: an operator requested that, or its last copy failed earlier; weedd readonly --undo %d makes it writable again", e.Volume)
 }

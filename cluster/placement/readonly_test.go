@@ -44,7 +44,7 @@ func TestWhichVolumesMayBeReadOnlyByHand(t *testing.T) {
 		"a new one":                        {vol(with(volume.StateNew, nil)), false, "", "is new"},
 		"one about to end":                 {vol(with(volume.StateExpired, nil)), false, "", "has expired"},
 		"one that waits after a recovery":  {vol(unsure), false, "", "masters were recovered"},
-		"undone while what leads is bad":   {vol(held, rep("1", 1, volume.CopyFailed)), true, "", "its copy on node 1, which leads, is failed (why)"},
+		"undone while what leads is bad":   {vol(held, rep("1", 1, volume.CopyFailed)), true, "", "its primary copy on node 1 is failed (why)"},
 		"undone when another copy has led": {vol(held, rep("1", 9, volume.CopyFailed)), true, volume.StateOpen, ""},
 	} {
 		v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}, Volumes: []placement.Volume{tt.vol}}
@@ -85,12 +85,12 @@ func TestWhenAVolumeObeys(t *testing.T) {
 		why string
 	}{
 		"it knows":                       {vol(e, says(func(*volume.CopyReport) {})), ""},
-		"nothing was heard of it":        {vol(e), "has not said yet"},
-		"only another copy knows":        {vol(e, other), "has not said yet"},
-		"an older copy on the node does": {vol(e, says(func(r *volume.CopyReport) { r.Copy = 7 })), "has not said yet"},
-		"it is in the epoch before":      {vol(e, says(func(r *volume.CopyReport) { r.Epoch = 3 })), "has not said yet"},
-		"it takes writes":                {vol(e, says(func(r *volume.CopyReport) { r.ReadOnly = false })), "has not said yet"},
-		"a write is under way":           {vol(e, says(func(r *volume.CopyReport) { r.Size = 108 })), "still finishes"},
+		"nothing was heard of it":        {vol(e), "has not confirmed the change yet"},
+		"only another copy knows":        {vol(e, other), "has not confirmed the change yet"},
+		"an older copy on the node does": {vol(e, says(func(r *volume.CopyReport) { r.Copy = 7 })), "has not confirmed the change yet"},
+		"it is in the epoch before":      {vol(e, says(func(r *volume.CopyReport) { r.Epoch = 3 })), "has not confirmed the change yet"},
+		"it takes writes":                {vol(e, says(func(r *volume.CopyReport) { r.ReadOnly = false })), "has not confirmed the change yet"},
+		"a write is under way":           {vol(e, says(func(r *volume.CopyReport) { r.Size = 108 })), "still finishing"},
 		"its copy failed":                {vol(e, says(func(r *volume.CopyReport) { r.State, r.Epoch = volume.CopyFailed, 3 })), ""},
 	} {
 		if got := tt.vol.Obeys(); (got == "") != (tt.why == "") || !strings.Contains(got, tt.why) {
@@ -122,7 +122,7 @@ func TestAReadOnlyVolumeIsRepairedAndSaysWhy(t *testing.T) {
 	}
 	e.InSync = hs("2.2")
 	v.Volumes[0] = vol(e, rep("2", 2, volume.CopyFailed))
-	if x, _ := placement.Explain(v, placement.Settings{}, 1); x.Next != nil || !strings.Contains(x.Waits[0], "its copy on node 2, which leads, is failed (why)") {
+	if x, _ := placement.Explain(v, placement.Settings{}, 1); x.Next != nil || !strings.Contains(x.Waits[0], "its primary copy on node 2 is failed (why)") {
 		t.Errorf("%+v", x)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // Replicable returns nil if the nodes that the cluster knows allow the placement of spec.
 // Otherwise it returns volume.ErrUnsatisfiable and says what is missing. Nodes that are
-// away count, and free room is not checked.
+// down count, and free space is not checked.
 func Replicable(v View, spec volume.Spec) error {
 	c := newSites(v)
 	draining, zones := 0, map[zone]int{}
@@ -43,7 +43,7 @@ func Replicable(v View, spec volume.Spec) error {
 		volume.ErrUnsatisfiable, spec.Placement, needs(spec.Placement), cmp.Or(spec.Disk, "hdd"), cmp.Or(strings.Join(there, ", "), "none"))
 }
 
-// Replicated tells how the volumes that r names are replicated, and how far changes have
+// Replicated reports how the volumes that r names are replicated, and how far changes have
 // come.
 func Replicated(v View, set Settings, r cluster.Replication) cluster.Replicated {
 	p, some := newPlan(v, set), v
@@ -96,7 +96,7 @@ func (d *draft) refit() {
 		if slices.Contains(fit, h) {
 			continue
 		}
-		d.because("replication %s has no place for the copy on node %s", e.Spec.Placement, h.Node)
+		d.because("replication %s does not allow the copy on node %s", e.Spec.Placement, h.Node)
 		if slices.Contains(e.InSync, h) {
 			e.Leaving = append(slices.Clip(e.Leaving), h)
 		} else {
@@ -110,7 +110,7 @@ func (d *draft) refitted() {
 	e := &d.next
 	if e.Before != nil && len(e.Joining) == 0 && len(e.InSync) == e.Spec.Placement.Copies() &&
 		!slices.ContainsFunc(e.InSync, d.goes) && d.fits(e.Spec.Placement, nodesOf(e.InSync)) {
-		d.because("its copies are as replication %s asks", e.Spec.Placement)
+		d.because("its copies now match replication %s", e.Spec.Placement)
 		e.Before = nil
 	}
 }
@@ -119,7 +119,7 @@ func (d *draft) refitted() {
 func (d *draft) changing() string {
 	text := fmt.Sprintf("its replication was %s and is being changed to %s", d.next.Before, d.next.Spec.Placement)
 	if _, ok := d.arrange(d.next.InSync); !ok {
-		text += fmt.Sprintf(", which has no place now: %v", d.missing(GrowRequest{Spec: d.next.Spec}))
+		text += fmt.Sprintf(", which cannot be satisfied now: %v", d.missing(GrowRequest{Spec: d.next.Spec}))
 	}
 	return text
 }

@@ -50,7 +50,7 @@ func (vol *Volume) Bad(h volume.Holder) string {
 func (vol *Volume) wrong(h volume.Holder) string {
 	r := vol.of(h)
 	if r == nil || r.Copy != h.Copy || r.State == volume.CopyHealthy {
-		return "other than the primary's"
+		return "different from the primary's"
 	}
 	return fmt.Sprintf("%s (%s)", r.State, cmp.Or(r.Reason, "no reason given"))
 }
@@ -63,7 +63,7 @@ func (vol *Volume) healthy(h volume.Holder) bool {
 
 // Settle returns the entries that should change: at most one step for each volume, by
 // rising id. A volume whose primary is alive is left alone until RepairAfter even if other
-// holders are away. Its primary asks to remove them when a write waits for them (rule R9).
+// holders are down. Its primary asks to remove them when a write waits for them (rule R9).
 func Settle(v View, set Settings) []Step {
 	p := newPlan(v, set)
 	volumes := slices.Clone(v.Volumes)
@@ -126,7 +126,7 @@ func (p *plan) beingDrained(vol *Volume, h volume.Holder) bool {
 	return s.Drain.Node || r != nil && r.Copy == h.Copy && s.Drain.Has(r.Dir)
 }
 
-// overdue reports whether h has been away for so long that it counts as lost.
+// overdue reports whether h has been down for so long that it counts as lost.
 func (p *plan) overdue(h volume.Holder) bool {
 	s := p.byID[h.Node]
 	return s != nil && !s.Alive && (s.Lost || s.Away > p.set.RepairAfter)
@@ -196,7 +196,7 @@ func (p *plan) calm(vol *Volume) bool {
 }
 
 // room returns less than 0 if the disk of a copy in sync is full, more than 0 if all copies
-// in sync report room, and else 0.
+// in sync report free space, and else 0.
 func (vol *Volume) room() int {
 	known := 1
 	for _, h := range vol.Entry.InSync {
@@ -225,11 +225,11 @@ func (p *plan) settleNew(vol *Volume) (Step, bool) {
 		why := ""
 		switch {
 		case vol.bad(h):
-			why = fmt.Sprintf("node %s could not make its copy: %s", h.Node, vol.wrong(h))
+			why = fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.wrong(h))
 		case !p.alive(h) && p.away(h) > p.set.NewTimeout:
-			why = fmt.Sprintf("node %s went away before the volume was open", h.Node)
+			why = fmt.Sprintf("node %s went down before the volume was opened", h.Node)
 		case vol.Age > 5*p.set.NewTimeout && !vol.healthy(h):
-			why = fmt.Sprintf("node %s has not made its copy within %v", h.Node, 5*p.set.NewTimeout)
+			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*p.set.NewTimeout)
 		}
 		if why != "" {
 			return Step{Volume: e.Volume, Reason: why}, true

@@ -14,14 +14,14 @@ const (
 	// within these bounds. A client that got an id while the volume was open may still
 	// write.
 	graceLeast, graceMost = time.Minute, 10 * time.Minute
-	// endAfter is how long an expired volume takes no writes, at least, before it is
+	// endAfter is how long an expired volume accepts no writes, at least, before it is
 	// deleted. By then its primary has reported the writes that were under way.
 	endAfter = 5 * time.Second
 )
 
 // aging returns what the time to live of a volume asks for: another state, or its deletion.
 // This goes in steps, so that nothing acknowledged is deleted before its time. The volume
-// gets no new ids, then takes no writes in an epoch of its own. It is deleted when its
+// gets no new ids, then accepts no writes in an epoch of its own. It is deleted when its
 // primary reports, in that epoch, nothing younger than the time to live. Empty and
 // read-only volumes are left alone.
 func (vol *Volume) aging() (next volume.State, end bool, why string) {
@@ -34,18 +34,18 @@ func (vol *Volume) aging() (next volume.State, end bool, why string) {
 	case (e.State == volume.StateOpen || e.State == volume.StateNoRoom) && vol.Idle >= ttl:
 		return volume.StateFull, false, "everything in it has expired"
 	case e.State == volume.StateOpen && vol.Old >= max(ttl, openLeast):
-		return volume.StateFull, false, "it has been open for as long as its files live"
+		return volume.StateFull, false, "it has been open for as long as its time to live"
 	case e.State == volume.StateFull && vol.Idle >= ttl+grace:
 		return volume.StateExpired, false, "everything in it has expired"
 	case e.State == volume.StateExpired && vol.Idle < ttl:
-		return volume.StateFull, false, "it was written while it was to end"
+		return volume.StateFull, false, "it was written to while it was expiring"
 	case e.State == volume.StateExpired && vol.Age >= endAfter && vol.resting():
 		return e.State, true, "everything in it has expired"
 	}
 	return e.State, false, ""
 }
 
-// resting reports whether the primary confirms that it takes no writes in the present
+// resting reports whether the primary confirms that it accepts no writes in the present
 // epoch.
 func (vol *Volume) resting() bool {
 	r := vol.report(vol.Entry.Primary)
@@ -53,7 +53,7 @@ func (vol *Volume) resting() bool {
 }
 
 // age puts the volume into the state that its time to live asks for. Expiring begins a new
-// epoch, so a primary that reports this epoch knows that it takes no writes.
+// epoch, so a primary that reports this epoch knows that it accepts no writes.
 func (d *draft) age() {
 	state, _, why := d.vol.aging()
 	if state == d.next.State || d.next.State != d.vol.Entry.State {

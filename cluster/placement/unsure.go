@@ -40,8 +40,8 @@ func (s *site) whole() bool {
 // epoch. An epoch has one primary, which entered it before anything was acknowledged. All
 // others cut their log to a beginning of the primary's before they entered. So the longest
 // copy has everything acknowledged, while copies of older epochs may lack some. All other
-// copies join anew. If the volume was new and no node has a copy, it never got one, or lost
-// it with nodes that were given up. Then it is deleted.
+// copies join again. If the volume was new and no node has a copy, it never got one, or
+// lost it with nodes that were declared lost. Then it is deleted.
 func (p *plan) settleUnsure(vol *Volume) (Step, bool) {
 	best, others, why := p.newest(vol)
 	if best.report == nil && why == "" {
@@ -66,7 +66,7 @@ func (p *plan) settleUnsure(vol *Volume) (Step, bool) {
 		next.State = volume.StateOpen
 	}
 	return Step{Volume: next.Volume, Change: &catalog.Change{Version: vol.Entry.Version, Next: next, Sure: max(best.report.Epoch, 1)},
-		Reason: fmt.Sprintf("recovered: the copy on node %s is the longest of epoch %d, the newest that any has entered", best.holder.Node, best.report.Epoch)}, true
+		Reason: fmt.Sprintf("recovered: the copy on node %s is the longest in epoch %d, the newest epoch of any copy", best.holder.Node, best.report.Epoch)}, true
 }
 
 // kept is a copy on some node, and the report on it.
@@ -79,7 +79,7 @@ type kept struct {
 // waited for. If it returns neither a copy nor a reason, the volume is to be deleted.
 func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
 	if len(p.silent) > 0 {
-		return best, nil, fmt.Sprintf("later decisions may be lost, so every node has to tell what it has; nothing was heard of %s (weedd recover --without gives one up for good)", join(p.silent))
+		return best, nil, fmt.Sprintf("recent decisions may be lost, so every node must report its copies; no complete report from %s (weedd recover --without declares a node permanently lost)", join(p.silent))
 	}
 	var all []kept
 	for _, c := range vol.Copies {
@@ -98,16 +98,16 @@ func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
 	all = slices.CompactFunc(all, func(a, b kept) bool { return a.holder == b.holder })
 	for _, c := range all {
 		if c.report.State != volume.CopyHealthy {
-			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the one that has all", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
+			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 		}
 	}
 	switch {
 	case len(all) == 0 && vol.Entry.State == volume.StateNew && !vol.Entry.Adopted():
 		return best, nil, ""
 	case len(all) == 0:
-		return best, nil, "no node has a copy of it (if all are lost for good, weedd forget gives the volume up)"
+		return best, nil, "no node has a copy of it (if all copies are permanently lost, weedd forget deletes the volume)"
 	case all[0].report.Generation < vol.Entry.Generation:
-		return best, nil, fmt.Sprintf("the newest copy, on node %s, is of generation %d; the entry is of %d", all[0].holder.Node, all[0].report.Generation, vol.Entry.Generation)
+		return best, nil, fmt.Sprintf("the newest copy, on node %s, is at generation %d, but the entry is at %d", all[0].holder.Node, all[0].report.Generation, vol.Entry.Generation)
 	}
 	return all[0], all[1:], ""
 }

@@ -63,7 +63,7 @@ func TestAVolumeIsReadOnlyByHandUnderWrites(t *testing.T) {
 		t.Errorf("the files were %s and are %s", size, now)
 	}
 	x := c.Operate(cluster.Operation{Explain: &h.id}).Volumes[0]
-	if x.Entry.State != volume.StateReadOnly || !strings.Contains(strings.Join(x.Waits, ";"), "an operator said so") {
+	if x.Entry.State != volume.StateReadOnly || !strings.Contains(strings.Join(x.Waits, ";"), "an operator requested that") {
 		t.Errorf("%+v", x)
 	}
 	c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{h.id}, Undo: true}})
