@@ -15,10 +15,10 @@ func decided(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note
 	s := story{}
 	switch {
 	case cmd.Found != nil && before.ClusterID() != after.ClusterID():
-		s.say(cluster.EventLeader, cluster.SeverityInfo, "The masters have founded the cluster %s", after.ClusterID())
+		s.say(cluster.EventLeader, cluster.SeverityInfo, "The masters created cluster %s", after.ClusterID())
 	case cmd.Grow != nil:
 		for _, e := range after.Volumes()[len(before.Volumes()):] {
-			s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "new"+of(e.Spec.Collection)+", on", nodesOf(e.InSync)...)
+			s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "created"+of(e.Spec.Collection)+" on", nodesOf(e.InSync)...)
 		}
 	case cmd.Change != nil:
 		for _, ch := range cmd.Change.Changes {
@@ -32,7 +32,7 @@ func decided(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note
 	case cmd.Adopt != nil:
 		if e, there := after.Volume(cmd.Adopt.Volume); there {
 			if old, _ := before.Volume(e.Volume); old != e {
-				s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "adopted from files of SeaweedFS on", nodesOf(e.InSync)...)
+				s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "adopted from SeaweedFS's files on", nodesOf(e.InSync)...)
 			}
 		}
 	case cmd.Drain != nil && len(before.Drains()) != len(after.Drains()):
@@ -79,10 +79,10 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 	}
 	switch {
 	case promoted:
-		about(cluster.SeverityWarn, "what other copies alone had is given up; it goes on with the copy on", next.Primary)
+		about(cluster.SeverityWarn, "data that only other copies had is lost; promoted the copy on", next.Primary)
 		return
 	case old.Unsure && !next.Unsure:
-		about(cluster.SeverityInfo, "in use again after the recovery of the masters, led by", next.Primary)
+		about(cluster.SeverityInfo, "in use again after the masters were recovered, with the primary on", next.Primary)
 		return
 	}
 	s.copies(old, next)
@@ -92,9 +92,9 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 	if old.Form != next.Form {
 		switch next.Form {
 		case volume.FormShards:
-			about(cluster.SeverityInfo, "to be kept in shards")
+			about(cluster.SeverityInfo, "marked to be kept in shards")
 		case volume.FormPlain:
-			about(cluster.SeverityInfo, "to be kept in whole copies")
+			about(cluster.SeverityInfo, "marked to be kept as whole copies")
 		}
 	}
 	if what := recoded(old.Coding, next.Coding); what != "" {
@@ -105,23 +105,24 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 	}
 	switch next.State {
 	case volume.StateReadOnly:
-		about(cluster.SeverityWarn, "read-only from now on")
+		about(cluster.SeverityWarn, "now read-only")
 	case volume.StateNoRoom:
-		about(cluster.SeverityWarn, "takes no new files for now")
+		about(cluster.SeverityWarn, "closed to new files for now")
 	case volume.StateFull:
 		if old.State == volume.StateReadOnly {
-			about(cluster.SeverityInfo, "takes writes again")
+			about(cluster.SeverityInfo, "writable again")
 			return
 		}
-		about(cluster.SeverityInfo, "full: new files go to others")
+		about(cluster.SeverityInfo, "full; new files go to other volumes")
 	case volume.StateOpen:
-		about(cluster.SeverityInfo, "takes new files again")
+		about(cluster.SeverityInfo, "open for new files again")
 	case volume.StateExpired:
-		about(cluster.SeverityInfo, "all of its files have expired")
+		about(cluster.SeverityInfo, "all files have expired")
 	}
 }
 
-// copies describes which nodes now hold a volume or no longer do, and which one leads it.
+// copies describes which nodes now hold a volume or no longer do, and which one is its
+// primary.
 func (s *story) copies(old, next *volume.Entry) {
 	about := func(severity, what string, nodes ...volume.NodeID) {
 		if len(nodes) > 0 {
@@ -134,17 +135,17 @@ func (s *story) copies(old, next *volume.Entry) {
 	switch {
 	case len(made) > 0 && next.Coding != nil && old.Coding == nil: // reported together with the shards
 	case len(made) > 0 && len(leaving) > 0 && leaving[0].Node == made[0].Node:
-		about(cluster.SeverityInfo, "moves to another disk of", nodesOf(made)...)
+		about(cluster.SeverityInfo, "moving to another disk of", nodesOf(made)...)
 	case len(made) > 0 && len(leaving) > 0:
-		about(cluster.SeverityInfo, fmt.Sprintf("moves from node %s to", leaving[0].Node), nodesOf(made)...)
+		about(cluster.SeverityInfo, fmt.Sprintf("moving from node %s to", leaving[0].Node), nodesOf(made)...)
 	case len(made) > 0:
-		about(cluster.SeverityInfo, "a copy is made on", nodesOf(made)...)
+		about(cluster.SeverityInfo, "creating a copy on", nodesOf(made)...)
 	case len(gone) > 0 && len(next.InSync) < next.Copies():
-		about(cluster.SeverityWarn, "a copy is lost, that on", nodesOf(gone)...)
+		about(cluster.SeverityWarn, "lost the copy on", nodesOf(gone)...)
 	}
 	about(cluster.SeverityInfo, "the copy is complete on", nodesOf(without(next.InSync, old.InSync))...)
 	if next.Primary != old.Primary {
-		about(cluster.SeverityInfo, fmt.Sprintf("led, in place of node %s, by", old.Primary), next.Primary)
+		about(cluster.SeverityInfo, fmt.Sprintf("primary changed from node %s to", old.Primary), next.Primary)
 		return
 	}
 	var behind []volume.Holder
@@ -153,7 +154,7 @@ func (s *story) copies(old, next *volume.Entry) {
 			behind = append(behind, h)
 		}
 	}
-	about(cluster.SeverityInfo, "writes go on without the copy on", nodesOf(behind)...)
+	about(cluster.SeverityInfo, "writes continue without the copy on", nodesOf(behind)...)
 }
 
 // recoded describes a step into shards, or out of them; "" for none.
@@ -161,13 +162,13 @@ func recoded(old, next *volume.Coding) string {
 	switch {
 	case old == nil && next == nil:
 	case old == nil:
-		return fmt.Sprintf("put into %d+%d shards", next.Data, next.Parity)
+		return fmt.Sprintf("converting to %d+%d shards", next.Data, next.Parity)
 	case next == nil:
-		return "in whole copies again, and its shards are gone"
+		return "back in whole copies; the shards are dropped"
 	case old.Stage != next.Stage && next.Stage == volume.CodingDone:
-		return "all shards are made, and take the place of its copies"
+		return "all shards are complete and replace the whole copies"
 	case old.Stage != next.Stage && next.Stage == volume.CodingPlain:
-		return "taken out of its shards"
+		return "converting from shards back to whole copies"
 	}
 	return ""
 }
@@ -183,11 +184,11 @@ func (s *story) deleted(before, after *catalog.Catalog, cmd catalog.Delete) {
 		switch {
 		case !there:
 		case cmd.Forget:
-			s.volume(id, cluster.EventVolume, cluster.SeverityError, "given up, with all that it had: no copy is left")
+			s.volume(id, cluster.EventVolume, cluster.SeverityError, "forgotten: no copy is left, and the data is lost")
 		case e.State == volume.StateNew:
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "given up before it was used")
+			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted before first use")
 		case e.State == volume.StateExpired || e.Spec.TTL != (volume.TTL{}) && left[e.Spec.Collection]:
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: all of its files have expired")
+			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: all files have expired")
 		case left[e.Spec.Collection]:
 			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted")
 		default:
@@ -201,13 +202,13 @@ func (s *story) replicated(before, after *catalog.Catalog, cmd catalog.Replicate
 	switch {
 	case slices.Equal(before.Replications(), after.Replications()):
 	case cmd.Undo:
-		s.say(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s have the replication of all others again", of(cmd.Collection))
+		s.say(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s get the default replication again", of(cmd.Collection))
 	default:
-		s.say(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s have replication %s from now on", of(cmd.Collection), cmd.Placement)
+		s.say(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s now get replication %s", of(cmd.Collection), cmd.Placement)
 	}
 	for _, e := range after.Volumes() {
 		if old, there := before.Volume(e.Volume); there && old.Spec.Placement != e.Spec.Placement {
-			s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, fmt.Sprintf("replication %s in place of %s", e.Spec.Placement, old.Spec.Placement))
+			s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, fmt.Sprintf("replication is now %s instead of %s", e.Spec.Placement, old.Spec.Placement))
 		}
 	}
 }
@@ -237,7 +238,7 @@ func of(collection string) string {
 	if collection == "" {
 		return ""
 	}
-	return " of collection" + quoted(collection)
+	return " in collection" + quoted(collection)
 }
 
 func quoted(collection string) string {

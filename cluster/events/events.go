@@ -1,10 +1,9 @@
-// Package events is the log of what the cluster did and why, for an operator who asks in the
-// morning what happened at night.
+// Package events keeps a log, for operators, of what the cluster did and why.
 //
-// Each master has such a log, in files of limited size. Decisions are noted by each master when
-// its catalog applies them. What only one master sees, it notes alone, and the others ask it for
-// these notes. So in the end all have the same notes, with the same ids. Nothing depends on the
-// log: a disk that is full or hangs costs notes, but delays nobody.
+// Each master has such a log, in files of limited size. Each master notes decisions when its
+// catalog applies them. An observation is noted by the master that made it, and the others fetch
+// that note. So all masters eventually have the same notes, with the same ids. Nothing depends
+// on the log: if the disk is full or hangs, notes may be lost, but nothing is delayed.
 package events
 
 import (
@@ -80,7 +79,7 @@ func Open(opt Options) *Log {
 	l.older = len(l.notes)
 	end, err2 := load(opt.FS, opt.Path, l.read)
 	if err := errors.Join(err, err2); err != nil {
-		opt.Log.Warn("events of the cluster are lost", "err", err)
+		opt.Log.Warn("cannot read the event log; earlier events are missing", "err", err)
 	}
 	l.nameLocked()
 	l.file = newFile(opt, end, l.rolled)
@@ -279,7 +278,7 @@ func (l *Log) rolled() line {
 	return line{Nodes: maps.Clone(l.nodes), Topics: maps.Clone(l.topics)}
 }
 
-// tellMost is the approximate size limit of one answer to another master, in bytes.
+// tellMost is the approximate size limit of one response to another master, in bytes.
 const tellMost = 256 << 10
 
 // Tell answers another master that asks for notes.

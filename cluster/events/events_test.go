@@ -122,7 +122,7 @@ func sets(primary, inSync, joining, leaving string) func(*volume.Entry) {
 
 func TestDecisionsAreToldInAnOperatorsWords(t *testing.T) {
 	t.Parallel()
-	away := "node b has been away for 10m0s; a new copy joins on node d"
+	away := "node b has been down for 10m0s; a new copy joins on node d"
 	why := func(s string) cluster.Causes { return cluster.Causes{0: {Why: s}} }
 	by := cluster.Causes{0: {By: "10.9.9.9"}}
 	one := []volume.ID{1}
@@ -131,47 +131,47 @@ func TestDecisionsAreToldInAnOperatorsWords(t *testing.T) {
 		do   func(m *master)
 		want string // lines; "" for nothing
 	}{
-		{"the cluster begins", func(m *master) { m.apply(catalog.Command{Found: &catalog.Found{Cluster: "k"}}, nil) }, "The masters have founded the cluster k"},
+		{"the cluster begins", func(m *master) { m.apply(catalog.Command{Found: &catalog.Found{Cluster: "k"}}, nil) }, "The masters created cluster k"},
 		{"keys are nobody's business", func(m *master) { m.apply(catalog.Command{Keys: &catalog.Keys{Count: 9}}, nil) }, ""},
-		{"volumes are made", func(m *master) { m.grow(3, "p", "a1 b2") }, `Volumes 1, 2 and 3: new of collection "p", on 10.0.0.1:8080 and 10.0.0.2:8080`},
+		{"volumes are made", func(m *master) { m.grow(3, "p", "a1 b2") }, `Volumes 1, 2 and 3: created in collection "p" on 10.0.0.1:8080 and 10.0.0.2:8080`},
 		{"that they are open goes without saying", func(m *master) { m.change(nil, "", []volume.ID{1, 2, 3}, state(volume.StateOpen)) }, ""},
 		{"a node is replaced", func(m *master) { m.change(why(away), "", one, sets("a", "a1", "d4", "")) },
-			"Volume 1: a copy is made on 10.0.0.4:8080, because 10.0.0.2:8080 has been away for 10m"},
+			"Volume 1: creating a copy on 10.0.0.4:8080, because 10.0.0.2:8080 has been down for 10m"},
 		{"the new copy is complete", func(m *master) { m.change(nil, "a1", one, sets("a", "a1 d4", "", "")) }, "Volume 1: the copy is complete on 10.0.0.4:8080"},
 		{"a volume moves", func(m *master) {
 			m.change(why("a new copy joins on node c: the disk is full"), "", one, sets("a", "a1 d4", "c3", "d4"))
 		},
-			"Volume 1: moves from 10.0.0.4:8080 to 10.0.0.3:8080, because the disk is full"},
+			"Volume 1: moving from 10.0.0.4:8080 to 10.0.0.3:8080, because the disk is full"},
 		{"it has moved", func(m *master) { m.change(nil, "a1", one, sets("a", "a1 d4 c3", "", "")) }, "Volume 1: the copy is complete on 10.0.0.3:8080"},
 		{"what was replaced goes without saying", func(m *master) { m.change(nil, "", one, sets("a", "a1 c3", "", "")) }, ""},
 		{"a node that led is gone", func(m *master) {
-			m.change(why("node a, which led, is gone; node c is in sync"), "", one, sets("c", "c3", "a1", ""))
+			m.change(why("the primary on node a is unavailable; node c is in sync"), "", one, sets("c", "c3", "a1", ""))
 		},
-			"Volume 1: led, in place of 10.0.0.1:8080, by 10.0.0.3:8080, because 10.0.0.1:8080, which led, is gone"},
+			"Volume 1: primary changed from 10.0.0.1:8080 to 10.0.0.3:8080, because the primary on 10.0.0.1:8080 is unavailable"},
 		{"a copy falls behind", func(m *master) {
 			m.change(nil, "", []volume.ID{2}, sets("a", "a1", "b2", ""))
-		}, "Volume 2: writes go on without the copy on 10.0.0.2:8080"},
+		}, "Volume 2: writes continue without the copy on 10.0.0.2:8080"},
 		{"a copy is lost", func(m *master) {
 			m.change(why("the copy on node b is lost"), "", []volume.ID{2}, sets("a", "a1", "", ""))
 		},
-			"Volume 2: a copy is lost, that on 10.0.0.2:8080, because the copy on 10.0.0.2:8080 is lost"},
+			"Volume 2: lost the copy on 10.0.0.2:8080, because the copy on 10.0.0.2:8080 is lost"},
 		{"a volume is compacted", func(m *master) { m.change(nil, "a1", []volume.ID{3}, func(e *volume.Entry) { e.Generation++ }) }, "Volume 3: compacted"},
-		{"an operator wants no writes", func(m *master) { m.change(by, "", []volume.ID{2, 3}, state(volume.StateReadOnly)) }, "Volumes 2 and 3: read-only from now on by 10.9.9.9"},
-		{"and wants them again", func(m *master) { m.change(by, "", []volume.ID{2, 3}, state(volume.StateFull)) }, "Volumes 2 and 3: takes writes again by 10.9.9.9"},
+		{"an operator wants no writes", func(m *master) { m.change(by, "", []volume.ID{2, 3}, state(volume.StateReadOnly)) }, "Volumes 2 and 3: now read-only by 10.9.9.9"},
+		{"and wants them again", func(m *master) { m.change(by, "", []volume.ID{2, 3}, state(volume.StateFull)) }, "Volumes 2 and 3: writable again by 10.9.9.9"},
 		{"a node is drained", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b"}}, by) }, "10.0.0.2:8080 is being drained: its volumes move elsewhere by 10.9.9.9"},
 		{"twice is once", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b"}}, by) }, ""},
 		{"and no more", func(m *master) { m.apply(catalog.Command{Drain: &catalog.Drain{Node: "b", Undo: true}}, nil) }, "10.0.0.2:8080 is no longer being drained"},
 		{"more copies are wanted", func(m *master) {
 			m.apply(catalog.Command{Replicate: &catalog.Replicate{Collection: "p", Placement: 2}}, by)
-		}, "New volumes of collection \"p\" have replication 002 from now on by 10.9.9.9\nVolumes 1, 2 and 3: replication 002 in place of 001 by 10.9.9.9"},
+		}, "New volumes in collection \"p\" now get replication 002 by 10.9.9.9\nVolumes 1, 2 and 3: replication is now 002 instead of 001 by 10.9.9.9"},
 		{"a volume is forgotten", func(m *master) { m.apply(catalog.Command{Delete: &catalog.Delete{Volumes: one, Forget: true}}, by) },
-			"Volume 1: given up, with all that it had: no copy is left by 10.9.9.9"},
+			"Volume 1: forgotten: no copy is left, and the data is lost by 10.9.9.9"},
 		{"a collection is deleted", func(m *master) { m.apply(catalog.Command{Delete: &catalog.Delete{Volumes: []volume.ID{2, 3}}}, by) },
 			`Volumes 2 and 3: deleted with the whole collection "p" by 10.9.9.9`},
 		{"files of SeaweedFS are adopted", func(m *master) {
 			m.apply(catalog.Command{Adopt: &catalog.Adopt{Volume: 9, Holder: holders("a1")[0], Sources: []volume.Source{{Node: "a"}}}}, nil)
-		}, "Volume 9: adopted from files of SeaweedFS on 10.0.0.1:8080"},
-		{"300 volumes are one line", func(m *master) { m.grow(300, "", "a1 b2") }, "Volumes 10, 11, 12 and 297 more: new, on 10.0.0.1:8080 and 10.0.0.2:8080"},
+		}, "Volume 9: adopted from SeaweedFS's files on 10.0.0.1:8080"},
+		{"300 volumes are one line", func(m *master) { m.grow(300, "", "a1 b2") }, "Volumes 10, 11, 12 and 297 more: created on 10.0.0.1:8080 and 10.0.0.2:8080"},
 	}
 	m := newMaster(t)
 	defer m.close()
@@ -228,22 +228,22 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 		edit func(*cluster.View)
 		want string
 	}{
-		{"a node is met", node(true, "1.2", fine), "10.0.0.1:8080 is there"},
+		{"a node is met", node(true, "1.2", fine), "10.0.0.1:8080 is up"},
 		{"a disk fails", node(true, "1.2", volume.DiskReport{Dir: "/mnt/a", Fenced: "input/output error"}), "10.0.0.1:8080: nothing is written to /mnt/a: input/output error"},
 		{"and is replaced", node(true, "1.2", fine), "10.0.0.1:8080: /mnt/a is in use again"},
-		{"the node goes", node(false, "1.2", fine), "10.0.0.1:8080 is away"},
-		{"it is back with another release", node(true, "1.3", fine), "10.0.0.1:8080 is back\n10.0.0.1:8080 runs weedd 1.3, in place of 1.2"},
+		{"the node goes", node(false, "1.2", fine), "10.0.0.1:8080 is down"},
+		{"it is back with another release", node(true, "1.3", fine), "10.0.0.1:8080 is back\n10.0.0.1:8080 now runs weedd 1.3 instead of 1.2"},
 		{"a problem has to last", problem("error", "volume 7: 0 of 2 copies available"), ""},
 		{"then it is told", problem("error", "volume 7: 0 of 2 copies available"), "Volume 7: 0 of 2 copies available"},
 		{"once", problem("error", "volume 7: 1 of 3 copies available"), ""},
-		{"its end has to last", problem("error", "volume server 10.0.0.1:8080 is away"), ""},
-		{"then that is told", problem("warn", "volume 8: 1 of 2 copies available"), "It is over: volume 7: 0 of 2 copies available"},
+		{"its end has to last", problem("error", "volume server 10.0.0.1:8080 is down"), ""},
+		{"then that is told", problem("warn", "volume 8: 1 of 2 copies available"), "Resolved: volume 7: 0 of 2 copies available"},
 		{"what follows from others is not", problem("warn", "volume 8: 1 of 2 copies available"), ""},
 		{"a drain goes on", func(v *cluster.View) { v.Drains = []cluster.ViewDrain{{Node: "b", Dir: "/mnt/b"}} }, ""},
 		{"a drain is done", func(v *cluster.View) { v.Drains[0].Done = true }, `"/mnt/b" on 10.0.0.2:8080 is drained and can be removed`},
-		{"scrubbing mends", damaged(2), "Volume 7: records were found damaged, and were mended from another copy, on 10.0.0.2:8080"},
+		{"scrubbing mends", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
 		{"the process starts anew", damaged(1), ""},
-		{"and mends more", damaged(2), "Volume 7: records were found damaged, and were mended from another copy, on 10.0.0.2:8080"},
+		{"and mends more", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
 	} {
 		s.edit(&view)
 		known := len(m.told())
@@ -257,7 +257,7 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 			m.log.Look(before, view)
 		}
 		before = slices.Clone(view.Problems)
-		got := slices.DeleteFunc(m.told()[known:], func(line string) bool { return strings.Contains(line, "leads the masters") })
+		got := slices.DeleteFunc(m.told()[known:], func(line string) bool { return strings.Contains(line, "is now the leading master") })
 		slices.Sort(got) // some are from the same millisecond
 		if strings.Join(got, "\n") != s.want {
 			t.Errorf("%s: %q, want %q", s.name, got, s.want)
@@ -355,7 +355,7 @@ func TestFilesAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newMaster(t)
-		m.log.Observe("node a", away, func(string) cluster.Note { return cluster.Note{What: "node a is away"} })
+		m.log.Observe("node a", away, func(string) cluster.Note { return cluster.Note{What: "node a is down"} })
 		text := strings.Repeat("x", 500)
 		for range 150 {
 			m.log.Note(cluster.Note{Kind: cluster.EventOperator, What: text})
@@ -400,8 +400,8 @@ func TestMastersTellTheSameStory(t *testing.T) {
 			leader.cat = next
 			time.Sleep(30 * time.Second)
 		}
-		leader.log.Observe("node b", away, func(string) cluster.Note { return cluster.Note{What: "node b is away"} })
-		leader.log.Observe("node b", away, func(string) cluster.Note { return cluster.Note{What: "node b is still away"} })
+		leader.log.Observe("node b", away, func(string) cluster.Note { return cluster.Note{What: "node b is down"} })
+		leader.log.Observe("node b", away, func(string) cluster.Note { return cluster.Note{What: "node b is still down"} })
 		var asks [2]cluster.NotesAsk
 		for range 3 {
 			for i, pair := range [][2]*master{{leader, other}, {other, leader}} {
@@ -419,12 +419,12 @@ func TestMastersTellTheSameStory(t *testing.T) {
 			t.Errorf("the masters tell %v and %v", got, want)
 		}
 		lines := strings.Join(leader.told(), "\n")
-		if want := `Volume 1: new, on 10.0.0.1:8080, because 0 files came
-Volume 2: new, on 10.0.0.1:8080, because 1 files came
-Volume 3: new, on 10.0.0.1:8080, because 2 files came
-Volumes 4, 5, 6 and 18 more: new, on 10.0.0.1:8080, because 3 files came
-10.0.0.2:8080 is away
-Volumes 25, 26, 27 and 13 more: new, on 10.0.0.1:8080, because 24 files came`; lines != want {
+		if want := `Volume 1: created on 10.0.0.1:8080, because 0 files came
+Volume 2: created on 10.0.0.1:8080, because 1 files came
+Volume 3: created on 10.0.0.1:8080, because 2 files came
+Volumes 4, 5, 6 and 18 more: created on 10.0.0.1:8080, because 3 files came
+10.0.0.2:8080 is down
+Volumes 25, 26, 27 and 13 more: created on 10.0.0.1:8080, because 24 files came`; lines != want {
 			t.Errorf("the story is\n%s\nwant\n%s", lines, want)
 		}
 		leader.close()

@@ -87,7 +87,7 @@ func (f *file) write(ln line) {
 func encode(ln line) []byte {
 	text, err := json.Marshal(ln)
 	if err != nil {
-		panic(fmt.Sprintf("events: a line is plain data: %v", err))
+		panic(fmt.Sprintf("events: cannot encode a line: %v", err))
 	}
 	return append(text, '\n')
 }
@@ -123,7 +123,7 @@ func (f *file) flush() {
 	}
 	if !f.failed {
 		f.failed = true
-		f.opt.Log.Warn("the events of the cluster cannot be written for now, and are kept in memory", "file", f.opt.Path, "err", err)
+		f.opt.Log.Warn("the event log cannot be written; events are kept in memory for now", "file", f.opt.Path, "err", err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -160,6 +160,6 @@ func (f *file) close() error {
 	case <-f.done:
 		return nil
 	case <-time.After(closeTime):
-		return fmt.Errorf("%s: the disk hangs", f.opt.Path)
+		return fmt.Errorf("%s: the disk does not respond", f.opt.Path)
 	}
 }

@@ -89,7 +89,7 @@ func gather(notes []*note, now time.Time) (out []*note) {
 var seed = maphash.MakeSeed()
 
 // sameness is a hash that is equal for notes to be gathered. It ignores numbers in the reason,
-// such as how long a node has been away.
+// such as how long a node has been down.
 func sameness(n cluster.Note) uint64 {
 	words := strings.Fields(n.Why)
 	for i, w := range words {
@@ -117,7 +117,7 @@ func bounded(n cluster.Note) cluster.Note {
 	return n
 }
 
-// tell words a note for operators.
+// tell formats a note as an event for operators.
 func tell(n cluster.Note, names cluster.Names, texts *strings.Replacer) cluster.Event {
 	e := cluster.Event{ID: n.ID, Time: n.Time, Kind: n.Kind, Severity: n.Severity, By: n.By}
 	what := n.What
@@ -183,8 +183,8 @@ func shortTimes(text string) string {
 	})
 }
 
-// because returns the part of a leader's reason that an event shows, which is the first. That a
-// new copy joins is shown anyway.
+// because returns the part of a leader's reason that an event shows, which is the first. It
+// leaves out that a new copy joins, because the event says so itself.
 func because(reason string) string {
 	first, _, _ := strings.Cut(reason, "; ")
 	if strings.HasPrefix(first, "a new copy joins on node ") {

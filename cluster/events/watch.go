@@ -20,9 +20,9 @@ const (
 // Leads notes which master leads, if that has changed.
 func (l *Log) Leads(address string) {
 	l.Observe("leader", address, func(was string) cluster.Note {
-		what := fmt.Sprintf("%s leads the masters", address)
+		what := fmt.Sprintf("%s is now the leading master", address)
 		if was != "" {
-			what += ", in place of " + was
+			what += ", replacing " + was
 		}
 		return cluster.Note{Kind: cluster.EventLeader, Severity: cluster.SeverityInfo, What: what}
 	})
@@ -46,7 +46,7 @@ func (l *Log) Watch(nodes []cluster.ViewNode, masters []cluster.ViewMaster) {
 	}
 }
 
-// watchServer notes that a server came or went.
+// watchServer notes that a server came up or went down.
 func (l *Log) watchServer(about, name string, alive bool, n cluster.Note) {
 	state := away
 	if alive {
@@ -56,9 +56,9 @@ func (l *Log) watchServer(about, name string, alive bool, n cluster.Note) {
 		n.Severity = cluster.SeverityInfo
 		switch {
 		case !alive:
-			n.Severity, n.What = cluster.SeverityError, name+" is away"
+			n.Severity, n.What = cluster.SeverityError, name+" is down"
 		case was == "":
-			n.What = name + " is there"
+			n.What = name + " is up"
 		default:
 			n.What = name + " is back"
 		}
@@ -77,7 +77,7 @@ func (l *Log) watchNode(n cluster.ViewNode) {
 			if was == "" {
 				return cluster.Note{}
 			}
-			return cluster.Note{Kind: cluster.EventNode, Severity: cluster.SeverityInfo, Nodes: []volume.NodeID{n.ID}, What: fmt.Sprintf("%s runs weedd %s, in place of %s", name, n.Version, was)}
+			return cluster.Note{Kind: cluster.EventNode, Severity: cluster.SeverityInfo, Nodes: []volume.NodeID{n.ID}, What: fmt.Sprintf("%s now runs weedd %s instead of %s", name, n.Version, was)}
 		})
 	}
 	for _, d := range n.Disks {
@@ -107,14 +107,14 @@ func (l *Log) watchNode(n cluster.ViewNode) {
 func (l *Log) Ends(master, section string, until time.Time) {
 	l.Observe("certificates "+master+" "+section, until.UTC().Format(time.RFC3339), func(string) cluster.Note {
 		return cluster.Note{Kind: cluster.EventProblem, Severity: cluster.SeverityWarn,
-			What: fmt.Sprintf("Master %s: the certificates below [%s] end on %s: put new ones into their files", master, section, until.UTC().Format(time.DateOnly))}
+			What: fmt.Sprintf("Master %s: the certificates under [%s] expire on %s; replace their files", master, section, until.UTC().Format(time.DateOnly))}
 	})
 }
 
 // toldElsewhere matches problems that have events of their own, or follow from such events.
-var toldElsewhere = regexp.MustCompile(`^volume server .* (is away|is away, and drained|is not ready|has not reported to this leader yet: .*)$` +
+var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and drained|is not ready|has not reported to this leader yet: .*)$` +
 	`|^volume server .*: (.* cannot be used|nothing new is put into|nothing is written to)` +
-	`|^master .* (is away|it is not known yet whether it is there)$`)
+	`|^master .* (is down|has not been seen by this leader yet)$`)
 
 // Look notes problems that the leader sees, and their end. before are the problems it saw last
 // time: a problem seen only once is not noted.
@@ -130,7 +130,7 @@ func (l *Log) Look(before []cluster.ViewProblem, v cluster.View) {
 	for kind, what := range known {
 		if were[kind].What == "" && are[kind].What == "" {
 			l.Observe("problem "+kind, "", func(string) cluster.Note {
-				return cluster.Note{Kind: cluster.EventProblem, Severity: cluster.SeverityInfo, What: "It is over: " + what}
+				return cluster.Note{Kind: cluster.EventProblem, Severity: cluster.SeverityInfo, What: "Resolved: " + what}
 			})
 		}
 	}
@@ -162,7 +162,7 @@ func (l *Log) mended(id volume.ID, c cluster.ViewCopy) {
 			return cluster.Note{} // its process counts from its own start
 		}
 		return cluster.Note{Kind: cluster.EventCopy, Severity: cluster.SeverityWarn, Volumes: []volume.ID{id}, Nodes: []volume.NodeID{c.Node},
-			What: "records were found damaged, and were mended from another copy, on"}
+			What: "damaged records were repaired from another copy; the damage was on"}
 	})
 }
 

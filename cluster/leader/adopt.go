@@ -46,14 +46,14 @@ func (t *term) adopt(view placement.View, now time.Time) (done bool) {
 	t.mu.Unlock()
 	for id, why := range kept {
 		if was[id] != why {
-			t.log.Warn("files of SeaweedFS are not adopted", "volume", id, "reason", why)
+			t.log.Warn("SeaweedFS's files are not adopted", "volume", id, "reason", why)
 		}
 	}
 	return done
 }
 
-// mayAdopt reports whether it is time for an adoption. The first is begun at once;
-// one that is planned anew waits, longer each time.
+// mayAdopt reports whether it is time for an adoption. The first attempt begins
+// immediately; each later one waits longer.
 func (t *term) mayAdopt(cmd *catalog.Adopt, now time.Time) bool {
 	a, again := t.joined[cmd.Volume]
 	if again && now.Sub(a.last) < a.pause {
@@ -117,7 +117,7 @@ func (t *term) decodeByHand(ctx context.Context, op cluster.Code) (adopted []clu
 		return adopted, nil
 	}
 	if t.opt.Placement.NoAdopt {
-		return nil, fmt.Errorf("%w: volume %d is kept in the shards of SeaweedFS, for master.adopt is false", volume.ErrBadRequest, ids[0])
+		return nil, fmt.Errorf("%w: volume %d stays in SeaweedFS's shards because master.adopt is false", volume.ErrBadRequest, ids[0])
 	}
 	if err := t.opt.Log.Allows(formVersion); err != nil {
 		return nil, fmt.Errorf("volumes %v, which SeaweedFS has erasure-coded: %w", ids, err)
@@ -134,7 +134,7 @@ func (t *term) decodeByHand(ctx context.Context, op cluster.Code) (adopted []clu
 	cat, _ = t.opt.Log.Catalog()
 	for _, id := range ids {
 		if _, begun := cat.Volume(id); !begun {
-			return nil, fmt.Errorf("%w: volume %d: nodes with its shards are away, or have not told yet what they have", volume.ErrUnavailable, id)
+			return nil, fmt.Errorf("%w: volume %d: nodes with its shards are down or have not reported their volumes yet", volume.ErrUnavailable, id)
 		}
 	}
 	return adopted, nil
@@ -148,7 +148,7 @@ func (t *term) proposeAdopt(ctx context.Context, cmd *catalog.Adopt) error {
 	if err := cmp.Or(err, res.Err); err != nil {
 		return err
 	}
-	t.log.Info("adopting files of SeaweedFS", "volume", cmd.Volume, "collection", cmd.Spec.Collection, "primary", cmd.Holder.Node, "sources", len(cmd.Sources))
+	t.log.Info("adopting SeaweedFS's files", "volume", cmd.Volume, "collection", cmd.Spec.Collection, "primary", cmd.Holder.Node, "sources", len(cmd.Sources))
 	return nil
 }
 
@@ -172,7 +172,7 @@ func (t *term) keptProblems() (out []cluster.ViewProblem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(t.kept)) {
-		out = append(out, warn("volume %d: files of SeaweedFS are served for reads and not adopted: %s", id, t.kept[id]))
+		out = append(out, warn("volume %d: SeaweedFS's files are served read-only and not adopted: %s", id, t.kept[id]))
 	}
 	return out
 }
@@ -182,10 +182,10 @@ func adoptionProblem(vol placement.Volume) (cluster.ViewProblem, bool) {
 	h := vol.Entry.InSync[0]
 	for _, c := range vol.Copies {
 		if c.Node == h.Node && c.Report.Copy == h.Copy && c.Report.State != volume.CopyHealthy {
-			return fail("volume %d cannot be adopted from files of SeaweedFS: node %s: %s", vol.Entry.Volume, h.Node, c.Report.Reason), true
+			return fail("volume %d cannot be adopted from SeaweedFS's files: node %s: %s", vol.Entry.Volume, h.Node, c.Report.Reason), true
 		}
 	}
-	return warn("volume %d is being adopted from files of SeaweedFS on node %s", vol.Entry.Volume, h.Node), true
+	return warn("volume %d is being adopted from SeaweedFS's files on node %s", vol.Entry.Volume, h.Node), true
 }
 
 // changedProblems says what to do when another program has written to copies that the
@@ -200,6 +200,6 @@ func changedProblems(volumes []placement.Volume) []cluster.ViewProblem {
 	if n == 0 {
 		return nil
 	}
-	return []cluster.ViewProblem{warn("another program, such as SeaweedFS, has written to the files of %d volumes since weedd ran. To have them taken over as they are now: "+
-		"stop weedd on all hosts, move its data directory away, delete the files *.wcopy beside the volumes, and start it again", n)}
+	return []cluster.ViewProblem{warn("another program, such as SeaweedFS, has written to the files of %d volumes since weedd last ran. To adopt them as they are now: "+
+		"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again", n)}
 }

@@ -20,7 +20,7 @@ func (t *term) ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
 	t.topo.Heard(ask.From.Node, time.Now())
 	if ask.Kind == volume.AskRemove && !t.reaches(ctx, ask.From.Node) {
 		// It would be left as the only copy in sync, and never hear of it.
-		return t.inForce(ask.Volume, fmt.Errorf("%w: volume %d: node %s cannot be reached from here, and removes no others", volume.ErrUnavailable, ask.Volume, ask.From.Node))
+		return t.inForce(ask.Volume, fmt.Errorf("%w: volume %d: node %s cannot be reached by the leader, so it may not remove other copies", volume.ErrUnavailable, ask.Volume, ask.From.Node))
 	}
 	for {
 		cat, _ := t.opt.Log.Catalog()
@@ -45,7 +45,7 @@ func (t *term) ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
 		next, err := t.propose(cluster.Because(ctx, cluster.Causes{0: {Why: whyAsked(ask)}}), ch)
 		switch {
 		case err == nil:
-			t.log.Info("copy asked", "ask", ask.Kind, "volume", ask.Volume, "peer", ask.From.Node, "epoch", next.Epoch, "failed", ask.Failed)
+			t.log.Info("request of a copy granted", "ask", ask.Kind, "volume", ask.Volume, "peer", ask.From.Node, "epoch", next.Epoch, "failed", ask.Failed)
 			t.noteRepairs(e, next)
 			t.dropped(ctx, e, next)
 			return *next, nil
@@ -64,9 +64,9 @@ func whyAsked(ask volume.Ask) string {
 	case ask.Kind == volume.AskYield && ask.NoRoom:
 		return fmt.Sprintf("the disk of node %s is full", ask.From.Node)
 	case ask.Kind == volume.AskRemove && ask.Unfit:
-		return "it lacks what is committed"
+		return "it lacks committed data"
 	case ask.Kind == volume.AskRemove:
-		return fmt.Sprintf("node %s does not reach it", ask.From.Node)
+		return fmt.Sprintf("node %s cannot reach it", ask.From.Node)
 	}
 	return ""
 }
@@ -76,12 +76,12 @@ func whyAsked(ask volume.Ask) string {
 // storm.
 func (t *term) condemn(ask volume.Ask) {
 	if t.topo.Condemn(ask.Volume, ask.Replace) {
-		t.log.Warn("copies differ from the primary's and are to be made anew", "volume", ask.Volume, "peer", ask.From.Node, "copies", ask.Replace)
+		t.log.Warn("copies differ from the primary's and will be rebuilt", "volume", ask.Volume, "peer", ask.From.Node, "copies", ask.Replace)
 		t.moved.Raise()
 	}
 }
 
-// inForce returns err with the entry in force, or with none if the term is over.
+// inForce returns err with the entry in effect, or with none if the term is over.
 func (t *term) inForce(id volume.ID, err error) (volume.Entry, error) {
 	if errors.Is(err, volume.ErrNotLeader) || t.ctx.Err() != nil {
 		return volume.Entry{}, err
@@ -95,7 +95,7 @@ func (t *term) inForce(id volume.ID, err error) (volume.Entry, error) {
 }
 
 // batcher gathers changes while the previous proposal is under way, so that a thousand
-// copies that ask at once cost a few raft entries.
+// simultaneous requests of copies cost a few raft entries.
 type batcher struct {
 	wake chan struct{} // buffered, 1
 

@@ -19,7 +19,7 @@ const (
 	moveRest = 10 * time.Minute
 )
 
-// balance remembers the plan that makes disks equally full, and which volumes have moved.
+// balance holds the current balancing plan, and which volumes have moved.
 type balance struct {
 	mu      sync.Mutex
 	looked  time.Time // by the round loop

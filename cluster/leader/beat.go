@@ -105,16 +105,16 @@ func (s *stream) report(r volume.Report) error {
 	now := time.Now()
 	switch {
 	case s.node == "" && (r.Node == "" || !r.Full):
-		return fmt.Errorf("%w: a heartbeat begins with a full report that names its node", volume.ErrBadRequest)
+		return fmt.Errorf("%w: a heartbeat must begin with a full report that names its node", volume.ErrBadRequest)
 	case s.node == "":
 		s.node, s.id = r.Node, s.t.topo.Attach(r.Node, now)
 		s.t.log.Info("volume server connected", "peer", s.node)
 	case s.node != r.Node:
-		return fmt.Errorf("%w: a report of node %s on the heartbeat of node %s", volume.ErrBadRequest, r.Node, s.node)
+		return fmt.Errorf("%w: received a report from node %s on the heartbeat of node %s", volume.ErrBadRequest, r.Node, s.node)
 	}
 	news, current := s.t.topo.Report(s.id, r, now)
 	if !current {
-		return fmt.Errorf("heartbeat of node %s: %w: it has opened a newer one", s.node, volume.ErrStale)
+		return fmt.Errorf("heartbeat of node %s: %w: the node has opened a newer stream", s.node, volume.ErrStale)
 	}
 	if news {
 		s.news = true

@@ -21,10 +21,10 @@ func TestWhatIsWrongWithShards(t *testing.T) {
 		says     string
 	}{
 		"all are there":       {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff}), on("b", volume.Shards{Here: 0x3f00})}, "", ""},
-		"some are missing":    {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff}), on("b", volume.Shards{Here: 0x0f00})}, cluster.SeverityWarn, "2 of its 14 shards are missing ([12 13]): its files are read from the others, and 2 more"},
-		"too many":            {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff})}, cluster.SeverityError, "cannot be read before 10"},
-		"with a node away":    {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff}), on("away", volume.Shards{Here: 0x3f00})}, cluster.SeverityError, "cannot be read before 10"},
-		"two encodings":       {[]placement.Stray{on("a", volume.Shards{Here: 0x3fff, Run: 1}), on("b", volume.Shards{Here: 1, Run: 2})}, cluster.SeverityError, "another encoding"},
+		"some are missing":    {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff}), on("b", volume.Shards{Here: 0x0f00})}, cluster.SeverityWarn, "2 of its 14 shards are missing ([12 13]): its files are read from the other shards, and it can survive the loss of 2 more"},
+		"too many":            {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff})}, cluster.SeverityError, "cannot be read until 10"},
+		"with a node away":    {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff}), on("away", volume.Shards{Here: 0x3f00})}, cluster.SeverityError, "cannot be read until 10"},
+		"two encodings":       {[]placement.Stray{on("a", volume.Shards{Here: 0x3fff, Run: 1}), on("b", volume.Shards{Here: 1, Run: 2})}, cluster.SeverityError, "a different encoding"},
 		"not all deletions":   {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff, Deleted: 5}), on("b", volume.Shards{Here: 0x3f00})}, cluster.SeverityWarn, "do not give their disks back"},
 		"another foreign one": {[]placement.Stray{{Node: "a", Report: &volume.CopyReport{Volume: 41}}}, "", ""},
 	} {

@@ -25,7 +25,7 @@ const (
 	codingPauseMost = 24 * time.Hour
 )
 
-// codings holds what the leader sees of volumes in shards, and the attempts that failed.
+// codings holds the leader's summary of volumes in shards, and the attempts that failed.
 type codings struct {
 	next time.Time // when the round loop looks again
 
@@ -35,7 +35,7 @@ type codings struct {
 	stuck cluster.ViewProblem // of volumes whose lost shards have no other place; "" for none
 }
 
-// codeSettings returns the settings in force.
+// codeSettings returns the settings in effect.
 func (t *term) codeSettings() placement.CodeSettings {
 	var code placement.CodeSettings
 	if t.opt.Coding != nil {
@@ -136,7 +136,7 @@ func (c *codings) look(view placement.View, found placement.Recoding, now time.T
 	}
 	c.seen, c.stuck = seen, cluster.ViewProblem{}
 	if found.Stuck > 0 {
-		c.stuck = warn("lost shards of volumes cannot be made anew (%d): %s", found.Stuck, found.Lacks)
+		c.stuck = warn("volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.Lacks)
 	}
 }
 
@@ -152,7 +152,7 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 	}
 	slices.SortFunc(problems, func(a, b cluster.ViewProblem) int { return strings.Compare(a.What, b.What) })
 	if v.Short > 0 {
-		problems = append(problems, info("volumes stay copies for want of nodes for their shards (%d): %s", v.Short, v.Why))
+		problems = append(problems, info("volumes kept as copies because too few nodes can take their shards (%d): %s", v.Short, v.Why))
 	}
 	if c.stuck.What != "" {
 		problems = append(problems, c.stuck)
@@ -160,8 +160,8 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 	return v, problems
 }
 
-// whyCopies says for explain why a volume is not in shards, or not out of them, if anybody
-// wants it to be; "" if nobody does.
+// whyCopies says, for weedd explain, why a wanted conversion to or from shards has not
+// begun; "" if none is wanted.
 func (t *term) whyCopies(view placement.View, id volume.ID) string {
 	why, wanted := placement.WhyNotRecoded(view, t.opt.Placement, t.codeSettings(), id)
 	t.codings.mu.Lock()
@@ -174,12 +174,12 @@ func (t *term) whyCopies(view placement.View, id volume.ID) string {
 	case why != "":
 		return "it is not in shards: " + why
 	case tried && left > 0 && a.why != "":
-		return fmt.Sprintf("it is not in shards: %s; that is tried again in %v", a.why, left)
+		return fmt.Sprintf("it is not in shards: %s; the next attempt is in %v", a.why, left)
 	}
-	return "it goes into shards, or out of them, when others are done"
+	return "it will be converted to or from shards when other volumes are done"
 }
 
-// codeByHand proposes how an operator wants volumes to be kept, or for a dry run only tells
+// codeByHand proposes how an operator wants volumes to be kept, or for a dry run only reports
 // what would follow.
 func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome, error) {
 	adopted, err := t.decodeByHand(ctx, op)
@@ -196,7 +196,7 @@ func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome
 				}
 			}
 			if len(ids) == 0 && len(adopted) == 0 {
-				return cluster.Outcome{}, fmt.Errorf("%w: there is no volume of collection %q", volume.ErrNotFound, *op.Collection)
+				return cluster.Outcome{}, fmt.Errorf("%w: collection %q has no volumes", volume.ErrNotFound, *op.Collection)
 			}
 		}
 		if len(ids) == 0 && len(adopted) == 0 {
@@ -228,7 +228,7 @@ func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome
 			continue
 		}
 		if !op.DryRun {
-			t.log.Info("volumes are to go into shards, or out of them, by hand", "volumes", len(volumes), "undo", op.Undo)
+			t.log.Info("operator requested conversion to or from shards", "volumes", len(volumes), "undo", op.Undo)
 		}
 		if op.DryRun {
 			volumes = append(volumes, adopted...)

@@ -122,7 +122,7 @@ func TestACollectionGoesIntoShardsAtOnceWhenAnOperatorSaysSo(t *testing.T) {
 		l.becomes("6 in shards, 0 on their way, 0 plain")
 		for want, op := range map[string]cluster.Code{
 			"no such volume":             {Volumes: []volume.ID{99}},
-			"no volume of collection":    {Collection: new("films")},
+			"has no volumes":             {Collection: new("films")},
 			"name a volume or a collect": {},
 		} {
 			if _, err := l.current().Operate(context.Background(), cluster.Operation{Code: &op}); err == nil || !strings.Contains(err.Error(), want) {
@@ -165,7 +165,7 @@ func TestVolumesStayPlainWhereNodesDoNotSufficeAndTheViewSaysWhy(t *testing.T) {
 		l.mu.Unlock()
 		time.Sleep(time.Minute)
 		v := l.view()
-		if v.Coding.Short != 6 || !strings.Contains(fmt.Sprint(v.Problems), "volumes stay copies for want of nodes for their shards (6): 4+2 shards need 3 nodes") || v.Health() != "healthy" {
+		if v.Coding.Short != 6 || !strings.Contains(fmt.Sprint(v.Problems), "volumes kept as copies because too few nodes can take their shards (6): 4+2 shards need 3 nodes") || v.Health() != "healthy" {
 			t.Errorf("%+v, %+v", v.Coding, v.Problems)
 		}
 	})

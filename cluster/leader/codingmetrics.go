@@ -20,10 +20,10 @@ func newCodingMetrics(l *Leader) *codingMetrics {
 	return &codingMetrics{
 		leader:  l,
 		volumes: desc("volumes", "Volumes by how they are kept: copies or shards.", "kept"),
-		bytes:   desc("bytes", "Bytes of one copy of them.", "kept"),
-		disk:    desc("disk_bytes", "Bytes on disk that they take.", "kept"),
-		way:     desc("changing", "Volumes on their way into shards, or back to copies.", "to"),
-		no:      desc("short", "Volumes that stay copies for want of nodes for their shards."),
+		bytes:   desc("bytes", "Size of the volumes in bytes, counting one copy of each.", "kept"),
+		disk:    desc("disk_bytes", "Disk space in bytes used by all copies or shards of the volumes.", "kept"),
+		way:     desc("changing", "Volumes being converted to shards, or back to copies.", "to"),
+		no:      desc("short", "Volumes kept as copies because too few nodes can take their shards."),
 	}
 }
 

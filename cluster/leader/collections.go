@@ -11,7 +11,7 @@ import (
 // newcomers limits the number of collections, and how fast new ones appear. Anyone who may
 // ask for a file id creates a collection by naming it. Used by the round loop alone.
 type newcomers struct {
-	room int // how many new ones are allowed at once
+	room int // how many more may be created right now
 	last time.Time
 }
 
@@ -42,7 +42,7 @@ func (n *newcomers) admit(cat *catalog.Catalog, name string, most int, now time.
 		n.room, n.last = min(n.room+more, rate), now
 	}
 	if n.room == 0 {
-		return fmt.Errorf("%w: over %d new collections in a minute, a tenth of master.collections", volume.ErrBusy, rate)
+		return fmt.Errorf("%w: more than %d new collections in a minute; the limit is a tenth of master.collections", volume.ErrBusy, rate)
 	}
 	n.room--
 	return nil

@@ -20,7 +20,7 @@ const (
 	// on one node it is one.
 	compactAtOnce = 4
 	// orderAgain is how soon an order that shows no effect is repeated, and
-	// orderLost how long until it is given up.
+	// orderLost how long until it is abandoned.
 	orderAgain = time.Second
 	orderLost  = 6 * time.Second
 	// compactPause is how long a volume is left alone after its first failed compaction.
@@ -47,7 +47,7 @@ type compactions struct {
 	byHand *vacuum // at most one at a time
 }
 
-// compaction is one volume under way, or left alone for a while.
+// compaction tracks one volume that is being compacted, or that is left alone for a while.
 type compaction struct {
 	order   volume.CompactOrder
 	primary volume.NodeID
@@ -62,7 +62,7 @@ type compaction struct {
 
 // rests reports whether vol is to be left alone now. One minute is enough if its disk is
 // full, or if the last compaction failed and the volume has much more garbage by now. Most
-// failures come from too little room for the new files.
+// failures come from too little space for the new files.
 func (c *compaction) rests(vol *placement.Volume, now time.Time) bool {
 	soon := c.pause > 0 && vol.Garbage() >= c.garbage+compactMore || c.pause == 0 && vol.Entry.State == volume.StateNoRoom
 	if soon {
@@ -71,7 +71,7 @@ func (c *compaction) rests(vol *placement.Volume, now time.Time) bool {
 	return now.Before(c.again)
 }
 
-// vacuum is a compaction that was requested by hand.
+// vacuum is a compaction that was requested by an operator.
 type vacuum struct {
 	what  cluster.Compact
 	until time.Time // it is not done before, because recent deletions may not have been reported yet

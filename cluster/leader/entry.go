@@ -45,7 +45,7 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	case sure || len(untold) == 0:
 		return e, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, id)
 	}
-	return e, fmt.Errorf("%w: volume %d may be there: %s", volume.ErrUntold, id, strings.Join(untold, ", "))
+	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUntold, id, strings.Join(untold, ", "))
 }
 
 // awaitTold waits for a moment until something is known about a volume, or every node has

@@ -14,11 +14,11 @@ import (
 // may. Nodes are told at once; those that do not confirm in time are named.
 const knowTime = time.Second
 
-// everywhere returns once all nodes in sight know everything decided by now. So the answer
-// of an operation holds for the next request, at any node and by any client. It returns the
-// nodes that are away or have not confirmed in time.
+// everywhere returns once all nodes in sight know everything decided by now. So the
+// response to an operation holds for the next request, at any node and by any client. It
+// returns the nodes that are down or have not confirmed in time.
 //
-// Masters come first: a volume server that has been told asks them anew where volumes
+// Masters come first: a volume server that has been told asks them again where volumes
 // are.
 func (t *term) everywhere(ctx context.Context) (away []string) {
 	return t.spread(ctx, knowTime)
@@ -62,7 +62,7 @@ func (t *term) spread(ctx context.Context, limit time.Duration, but ...volume.No
 		}
 		select {
 		case <-moved:
-		case <-time.After(tick): // a node may count as away by now
+		case <-time.After(tick): // a node may count as down by now
 		case <-t.ctx.Done():
 			return append(away, append(gone, late...)...)
 		case <-ctx.Done():

@@ -47,11 +47,11 @@ func foreignProblems(all []placement.NotAdopted) (out []cluster.ViewProblem) {
 	}
 	for _, f := range all {
 		switch same := byWhy[f.Why]; {
-		case f.Refused || same[0].Entry != f.Entry: // keptProblems tells of those
+		case f.Refused || same[0].Entry != f.Entry: // keptProblems reports those
 		case len(same) == 1:
 			out = append(out, info("volume %d on %s is not adopted: %s", f.Entry.Volume, nodesOf(f), f.Why))
 		default:
-			out = append(out, info("%d volumes, the first of them %d on %s, are not adopted: %s", len(same), f.Entry.Volume, nodesOf(f), f.Why))
+			out = append(out, info("%d volumes are not adopted (the first is %d on %s): %s", len(same), f.Entry.Volume, nodesOf(f), f.Why))
 		}
 	}
 	return out
@@ -125,19 +125,19 @@ func (t *term) unadopted(ids []volume.ID, undo bool) (foreign, rest []volume.ID,
 	return foreign, rest, errors.Join(refused...)
 }
 
-// stillMarked tells how far the change of a foreign volume to read-only or writable has
+// stillMarked reports how far the change of a foreign volume to read-only or writable has
 // come.
 func (t *term) stillMarked(f placement.NotAdopted, undo bool) cluster.Explanation {
 	x := explainForeign(f)
 	x.Waits = nil
 	if !undo {
-		x.Why = "it is not adopted, and takes no writes anyway"
+		x.Why = "it is not adopted, so it is already read-only"
 		return x
 	}
-	x.Why = "it is about to be adopted, and takes writes then"
+	x.Why = "it is about to be adopted, and will then accept writes"
 	for _, c := range f.Copies {
 		if c.Report.Marked {
-			x.Waits = append(x.Waits, fmt.Sprintf("node %s has not said yet that SeaweedFS's mark is gone", c.Node))
+			x.Waits = append(x.Waits, fmt.Sprintf("node %s has not yet confirmed that SeaweedFS's read-only mark is removed", c.Node))
 		}
 	}
 	return x

@@ -161,11 +161,11 @@ const maxForeignID = 1 << 31
 // planner places up to n new volumes.
 type planner func(v placement.View, req GrowRequest, n int) ([][]volume.NodeID, error)
 
-// make proposes n new volumes, or as many as plan finds room for. Their numbers
+// make proposes n new volumes, or as many as plan finds space for. Their numbers
 // are above those of all volumes that any node has reported, whoever made them.
 func (t *term) make(view placement.View, req GrowRequest, n int, plan planner) ([]volume.ID, error) {
 	if n > maxGrow {
-		return nil, fmt.Errorf("%w: %d volumes at once; at most %d", volume.ErrBadRequest, n, maxGrow)
+		return nil, fmt.Errorf("%w: %d volumes in one request; the limit is %d", volume.ErrBadRequest, n, maxGrow)
 	}
 	sets, err := plan(view, req, n)
 	if err != nil {
@@ -222,7 +222,7 @@ func (t *term) made(req GrowRequest) (ids []volume.ID) {
 }
 
 // opened waits for volumes to be open: all of them when the request names a
-// number, else one. None and no error means that all were given up again.
+// number, else one. None and no error means that all were abandoned.
 func (t *term) opened(ctx context.Context, req GrowRequest, ids []volume.ID) ([]*volume.Entry, error) {
 	for {
 		cat, changed := t.opt.Log.Catalog()
@@ -238,7 +238,7 @@ func (t *term) opened(ctx context.Context, req GrowRequest, ids []volume.ID) ([]
 		}
 		switch {
 		case pending == 0 && len(open) < req.Count:
-			return nil, fmt.Errorf("grow volumes: %w: %d of %d were given up, a holder could not make its copy", volume.ErrUnavailable, req.Count-len(open), req.Count)
+			return nil, fmt.Errorf("grow volumes: %w: %d of %d were abandoned because a holder could not create its copy", volume.ErrUnavailable, req.Count-len(open), req.Count)
 		case pending == 0, req.Count == 0 && len(open) > 0:
 			return slices.Clip(open), nil
 		}

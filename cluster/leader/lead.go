@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// leadsWait is how long nodes lead unequally many volumes before any is handed over:
+	// leadsWait is how long primaries may be spread unevenly before a volume is handed over:
 	// after one restart others may follow.
 	leadsWait = time.Minute
 	// yieldLost is how long after an order without effect the next volume is tried.
 	yieldLost = 6 * time.Second
 )
 
-// leads evens out how many volumes each node leads, by one hand-over at a time.
+// leads evens out the number of primaries per node, one hand-over at a time.
 type leads struct {
 	mu     sync.Mutex
 	uneven time.Time // since when there is something to even out; zero while there is not
@@ -58,7 +58,7 @@ func (t *term) evenLeads(view placement.View, now time.Time) (done bool) {
 			l.rests = map[volume.ID]time.Time{}
 		}
 		l.rests[next.Volume] = now.Add(moveRest)
-		t.log.Info("another node is to lead a volume, for this one leads more", "volume", next.Volume, "peer", next.From, "next", next.To)
+		t.log.Info("handing over a volume to even out the primaries per node", "volume", next.Volume, "peer", next.From, "next", next.To)
 		t.decided.raised.Raise() // orders go out at once
 	}
 	return !ok
@@ -74,7 +74,7 @@ func (l *leads) orders(node volume.NodeID) []volume.YieldOrder {
 	return []volume.YieldOrder{{Volume: l.wish.Volume, Epoch: l.wish.Epoch}}
 }
 
-// heir returns the copy that was chosen to lead e next, if any.
+// heir returns the copy that was chosen as the next primary of e, if any.
 func (l *leads) heir(e *volume.Entry) []volume.Holder {
 	l.mu.Lock()
 	defer l.mu.Unlock()

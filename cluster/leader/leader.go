@@ -1,7 +1,8 @@
 // Package leader does the work of the leading master. It watches the catalog, gossip and
 // the reports of the volume servers, asks package placement what should change, and
-// proposes that. It answers the requests of copies (who leads, who is in sync), hands out
-// blocks of keys, creates volumes, and pushes orders to the volume servers.
+// proposes that. It answers the requests of copies (to change the primary or the copies in
+// sync), hands out blocks of keys, creates volumes, and pushes orders to the volume
+// servers.
 //
 // It decides nothing by itself: every decision is a command that catalog.Apply accepts or
 // refuses. A Leader does nothing until Run is called. Each call of Run lasts for one term;
@@ -44,7 +45,7 @@ type Log interface {
 	Applied() uint64
 }
 
-// Gossip tells which nodes are there. It is only a hint.
+// Gossip reports which nodes exist and are alive. It is only a hint.
 type Gossip interface {
 	// Watch returns all known members. The channel is closed when that changes.
 	Watch() (members []cluster.Node, changed <-chan struct{})
@@ -79,8 +80,8 @@ type Options struct {
 	// BalanceRests says why volumes must not move automatically to emptier disks now; "" if
 	// they may. nil: they always may.
 	BalanceRests func() string
-	// GarbageThreshold is the share of a volume's bytes, from 0 to 1, that files
-	// replaced and deleted may take before the volume is compacted; 0 is never.
+	// GarbageThreshold is the share of a volume's bytes, from 0 to 1, that replaced and
+	// deleted files may take before the volume is compacted; 0 is never.
 	GarbageThreshold float64
 	// Coding returns which volumes go into shards automatically; nil: none. The answer may
 	// change.
@@ -89,7 +90,7 @@ type Options struct {
 	// one minute. 0 is no limit.
 	Collections int
 	// Warmup is how long after an election a volume server that gossip has not
-	// met may take to come before it can count as gone; default 1.5 s.
+	// met has to appear before it can count as down; default 1.5 s.
 	Warmup time.Duration
 	Logger *slog.Logger
 }
@@ -143,7 +144,7 @@ func (l *Leader) leading(ctx context.Context) (*term, error) {
 	}
 }
 
-// Ask answers the request of a copy. It returns the entry in force now, also with an error:
+// Ask answers the request of a copy. It returns the entry in effect now, also with an error:
 // volume.ErrStale if the request was planned on another entry, and volume.ErrUnavailable if
 // it cannot be granted at the moment. The entry is zero if this node does not lead or there
 // is no such volume (volume.ErrNoVolume).
@@ -163,7 +164,7 @@ func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 	}
 	res, err := t.opt.Log.Propose(ctx, catalog.Command{Keys: &catalog.Keys{Count: count}})
 	if err := cmp.Or(err, res.Err); err != nil {
-		return catalog.Block{}, fmt.Errorf("take a block of %d keys: %w", count, err)
+		return catalog.Block{}, fmt.Errorf("reserve a block of %d keys: %w", count, err)
 	}
 	return res.Keys, nil
 }
@@ -193,9 +194,9 @@ func (l *Leader) Decided(ctx context.Context) (decided uint64, ago time.Duration
 	return t.opt.Log.Applied(), ago, nil
 }
 
-// DeleteCollection deletes all volumes of a collection for ever. The error is
+// DeleteCollection permanently deletes all volumes of a collection. The error is
 // volume.ErrNotFound if there are none. away names the nodes that may not know of it yet,
-// see everywhere. The files go when the volume servers obey.
+// see everywhere. The files are deleted when the volume servers carry out the order.
 func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
 	t, err := l.leading(ctx)
 	if err != nil {

@@ -482,12 +482,12 @@ func TestANewLeaderSaysWhatItDoesNotKnowYet(t *testing.T) {
 			}
 			return fmt.Sprint(v.Problems)
 		}
-		if got := problems(); !strings.Contains(got, "n1:8080 has not reported") || !strings.Contains(got, "m2:9332: it is not known yet") || strings.Contains(got, "error") {
+		if got := problems(); !strings.Contains(got, "n1:8080 has not reported") || !strings.Contains(got, "m2:9332 has not been seen by this leader yet") || strings.Contains(got, "error") {
 			t.Errorf("at first: %s", got)
 		}
 		l.start("n1")
 		time.Sleep(2 * time.Second)
-		if got := problems(); strings.Contains(got, "n1") || !strings.Contains(got, "error master m2:9332 is away") {
+		if got := problems(); strings.Contains(got, "n1") || !strings.Contains(got, "error master m2:9332 is down") {
 			t.Errorf("later: %s", got)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 // lockLife is how long a lease lasts without renewal. Clients renew theirs every 4 s.
 const lockLife = 10 * time.Second
 
-// memory is state of clients that is not worth a decision in the log. A new leader begins
+// memory holds client state that is not worth storing in the raft log. A new leader begins
 // without any. The first client to ask for a lock gets it, which is usually the last
 // holder, and automatic compaction is on again. If it stayed off after a change of the
 // leader, people would forget it, and disks would fill up.
@@ -63,7 +63,7 @@ func (m *memory) answer(q cluster.Memo, now time.Time) (out cluster.Remembered, 
 	case q.Lock != nil:
 		name = *q.Lock
 	default:
-		return out, fmt.Errorf("%w: a question of a newer version; upgrade the masters", volume.ErrBadRequest)
+		return out, fmt.Errorf("%w: unknown request, from a newer version; upgrade the masters", volume.ErrBadRequest)
 	}
 	if h, held := m.locks[name]; held {
 		out.Holder = &h

@@ -86,7 +86,7 @@ func TestCompactionIsSwitchedOff(t *testing.T) {
 				t.Fatal(err)
 			}
 			return slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
-				return strings.HasPrefix(p.What, "volumes are not compacted by themselves")
+				return strings.HasPrefix(p.What, "automatic compaction is off")
 			})
 		}
 		l.memo(cluster.Memo{Lease: &cluster.Lease{Lock: cluster.LockOfAdmin, Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: 1}}}})

@@ -11,7 +11,7 @@ import (
 	"weedd/volume"
 )
 
-// moves holds what operators see of balancing, and what they have asked for in this term.
+// moves holds the state of balancing that operators see, and their requests in this term.
 type moves struct {
 	mu     sync.Mutex
 	byHand bool      // an operator started balancing: master.balance is ignored until the disks are even
@@ -184,7 +184,7 @@ func (t *term) viewBalance() cluster.ViewBalance {
 // maxPause bounds a pause, in seconds: master.balance is for longer ones.
 const maxPause = 24 * 60 * 60
 
-// balanceByHand starts or pauses balancing, or for a dry run only tells which volumes would
+// balanceByHand starts or pauses balancing, or for a dry run only reports which volumes would
 // move.
 func (t *term) balanceByHand(b cluster.Balance) cluster.Outcome {
 	cat, _ := t.opt.Log.Catalog()
@@ -195,7 +195,7 @@ func (t *term) balanceByHand(b cluster.Balance) cluster.Outcome {
 	case b.Pause > 0:
 		t.moves.pause(now.Add(time.Duration(min(b.Pause, maxPause)) * time.Second))
 	case t.moves.begin():
-		t.log.Info("volumes move until all disks are equally full, by hand")
+		t.log.Info("operator started balancing")
 		t.moved.Raise()
 	}
 	v := t.viewBalance()
@@ -219,5 +219,5 @@ func (t *term) toMove(id volume.ID) string {
 	if b.Rests != "" && !m.Relief {
 		when += ", but not now (" + b.Rests + ")"
 	}
-	return fmt.Sprintf("the copy on node %s is to move to %s, %s: %s", m.From, to, when, m.Reason)
+	return fmt.Sprintf("the copy on node %s will move to %s, %s: %s", m.From, to, when, m.Reason)
 }

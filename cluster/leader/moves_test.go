@@ -29,7 +29,7 @@ func TestVolumesMoveByHandThoughTheyAreNotToByThemselves(t *testing.T) {
 			t.Fatalf("c has %v, %+v", l.on("c"), b)
 		}
 		x := l.operate(cluster.Operation{Explain: &b.Moves[1].Volume}).Volumes[0]
-		if why := strings.Join(x.Waits, "; "); !strings.HasPrefix(why, "the copy on ") || !strings.Contains(why, "is to move to c:8080, after 1 more, but not now (it is noon): ") {
+		if why := strings.Join(x.Waits, "; "); !strings.HasPrefix(why, "the copy on ") || !strings.Contains(why, "will move to c:8080, after 1 more, but not now (it is noon): ") {
 			t.Errorf("explained: %s", why)
 		}
 		l.mu.Lock()

@@ -76,8 +76,8 @@ func count(v cluster.View) *numbers {
 	return n
 }
 
-// repairs counts copies made for volumes that lacked some, or in place of copies that are
-// gone: those that became in sync, and those that failed before.
+// repairs counts copies made for volumes that lacked some, or to replace lost copies. done
+// counts those that got in sync, failed those that failed first.
 type repairs struct{ done, failed atomic.Int64 }
 
 // noteRepairs counts the repairs that a decision ends.

@@ -110,7 +110,7 @@ func (t *term) operate(ctx context.Context, op cluster.Operation) (cluster.Outco
 	case op.Remove != nil && t.opt.Remove != nil:
 		return cluster.Outcome{}, t.remove(ctx, op.Remove.Master)
 	}
-	return cluster.Outcome{}, fmt.Errorf("%w: an operation of a newer version; upgrade the masters", volume.ErrBadRequest)
+	return cluster.Outcome{}, fmt.Errorf("%w: unknown operation, from a newer version; upgrade the masters", volume.ErrBadRequest)
 }
 
 // remove takes a master out of the group. Members are not in the catalog, so an empty
@@ -167,7 +167,7 @@ func (n found) hasDir(d cluster.Drain, cat *catalog.Catalog) error {
 		}
 		dirs = append(dirs, disk.Dir)
 	}
-	return fmt.Errorf("%w: node %s has no directory %s, as far as it has told; it has %q", volume.ErrNotFound, n.ID, d.Dir, dirs)
+	return fmt.Errorf("%w: node %s has not reported a directory %s; it has %q", volume.ErrNotFound, n.ID, d.Dir, dirs)
 }
 
 // findNode finds a volume server by its id, by one of its public addresses, or by its host
@@ -208,11 +208,11 @@ func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (found, er
 	if len(fit) > 1 {
 		what = "more than one volume server"
 	}
-	return found{}, fmt.Errorf("%w: %s is named %q; there are %s", volume.ErrNotFound, what, name, strings.Join(known, ", "))
+	return found{}, fmt.Errorf("%w: %s is named %q; known servers: %s", volume.ErrNotFound, what, name, strings.Join(known, ", "))
 }
 
-// repair tells what the round loop would do if it waited for no node that is away. Unless
-// it is a dry run, it has that done.
+// repair reports what the round loop would do if it did not wait for nodes that are down.
+// Unless it is a dry run, it ends that wait.
 func (t *term) repair(r cluster.Repair) (out cluster.Outcome) {
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
@@ -225,14 +225,14 @@ func (t *term) repair(r cluster.Repair) (out cluster.Outcome) {
 	}
 	out.Volumes, out.More = placement.ExplainAll(view, t.opt.Placement, explainMost)
 	if !r.DryRun {
-		t.log.Info("repair asked for by hand", "away", away, "volumes", len(out.Volumes)+out.More)
+		t.log.Info("operator requested repair", "away", away, "volumes", len(out.Volumes)+out.More)
 		t.topo.Lose(away)
 		t.moved.Raise()
 	}
 	return out
 }
 
-// promote makes a copy the primary that was not in sync, or for a dry run tells what would
+// promote makes a copy that is not in sync the primary, or for a dry run reports what would
 // be lost.
 func (t *term) promote(ctx context.Context, p cluster.Promote) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
@@ -253,11 +253,11 @@ func (t *term) promote(ctx context.Context, p cluster.Promote) (cluster.Outcome,
 	if e.Next, err = t.propose(ctx, ch); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
-	t.log.Warn("copy promoted, by hand", "volume", p.Volume, "peer", node.ID, "epoch", e.Next.Epoch, "reason", why)
+	t.log.Warn("operator promoted a copy", "volume", p.Volume, "peer", node.ID, "epoch", e.Next.Epoch, "reason", why)
 	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
 }
 
-// forget deletes volumes that have no copy left, or for a dry run tells what would be lost.
+// forget deletes volumes that have no copy left, or for a dry run reports what would be lost.
 func (t *term) forget(ctx context.Context, f cluster.Forget) (out cluster.Outcome, err error) {
 	cat, _ := t.opt.Log.Catalog()
 	if out.Volumes, err = placement.Forget(t.topo.View(cat, time.Now()), f.Volumes); err != nil {
@@ -269,7 +269,7 @@ func (t *term) forget(ctx context.Context, f cluster.Forget) (out cluster.Outcom
 			return cluster.Outcome{}, fmt.Errorf("forget: %w", err)
 		}
 		for _, e := range out.Volumes {
-			t.log.Warn("volume forgotten, by hand", "volume", e.Entry.Volume, "reason", e.Why)
+			t.log.Warn("volume forgotten at an operator's request", "volume", e.Entry.Volume, "reason", e.Why)
 		}
 	}
 	shown := min(len(out.Volumes), explainMost)
@@ -277,7 +277,7 @@ func (t *term) forget(ctx context.Context, f cluster.Forget) (out cluster.Outcom
 	return out, nil
 }
 
-// explain tells what the round loop sees of one volume, and what it does.
+// explain reports what the round loop sees of one volume, and what it does.
 func (t *term) explain(id volume.ID) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
@@ -301,7 +301,7 @@ func (t *term) explain(id volume.ID) (cluster.Outcome, error) {
 	a, again := t.joined[id]
 	t.mu.Unlock()
 	if left := a.pause - time.Since(a.last); again && left > 0 {
-		e.Waits = append(e.Waits, fmt.Sprintf("a copy of it was made anew lately; another is made in %v at the earliest", left.Round(time.Second)))
+		e.Waits = append(e.Waits, fmt.Sprintf("one of its copies was rebuilt recently; the next rebuild starts in %v at the earliest", left.Round(time.Second)))
 	}
 	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
 }

@@ -17,7 +17,7 @@ const (
 	progressOver = time.Minute
 )
 
-// progress remembers how much was left to copy, to tell how long it will take.
+// progress remembers how much was left to copy, to estimate how long it will take.
 type progress struct {
 	mu     sync.Mutex
 	looked time.Time
@@ -26,13 +26,13 @@ type progress struct {
 	past   map[catalog.Drain][]left // the zero Drain is all repairs
 }
 
-// left is what was left at a time.
+// left is a sample of the bytes left to copy.
 type left struct {
 	at    time.Time
 	bytes int64
 }
 
-// look counts anew, if it is time.
+// look counts again, if it is time.
 func (p *progress) look(view placement.View, set placement.Settings, drains []catalog.Drain, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,7 +55,7 @@ func (p *progress) look(view placement.View, set placement.Settings, drains []ca
 }
 
 // remember adds what is left now. If that is more than before, work was added, and the
-// speed is measured anew.
+// speed is measured afresh.
 func remember(past []left, now left) []left {
 	if n := len(past); now.bytes == 0 || n > 0 && now.bytes > past[n-1].bytes {
 		past = nil

@@ -15,7 +15,7 @@ import (
 // readOnly makes volumes read-only, or writable again.
 func (t *term) readOnly(ctx context.Context, r cluster.ReadOnly) error {
 	if len(r.Volumes) == 0 || len(r.Volumes) > explainMost {
-		return fmt.Errorf("%w: %d volumes at once; name between 1 and %d", volume.ErrBadRequest, len(r.Volumes), explainMost)
+		return fmt.Errorf("%w: %d volumes in one request; name between 1 and %d", volume.ErrBadRequest, len(r.Volumes), explainMost)
 	}
 	foreign, ids, err := t.unadopted(slices.Compact(slices.Sorted(slices.Values(r.Volumes))), r.Undo)
 	if err == nil && len(ids) > 0 {
@@ -27,7 +27,7 @@ func (t *term) readOnly(ctx context.Context, r cluster.ReadOnly) error {
 	if r.Undo {
 		t.unmark.want(foreign)
 	}
-	t.log.Info("read-only, by hand", "volumes", r.Volumes, "undo", r.Undo)
+	t.log.Info("operator changed the read-only state", "volumes", r.Volumes, "undo", r.Undo)
 	return nil
 }
 
@@ -55,7 +55,7 @@ func (t *term) mark(ctx context.Context, ids []volume.ID, undo bool) error {
 	}
 }
 
-// obeyed waits until the primaries of the volumes confirm the new state, and tells which
+// obeyed waits until the primaries of the volumes confirm the new state, and reports which
 // have not done so in time.
 func (t *term) obeyed(ctx context.Context, r cluster.ReadOnly) (out []cluster.Explanation, err error) {
 	for {

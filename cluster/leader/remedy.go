@@ -12,9 +12,8 @@ const (
 	lookInto    = "weedd doctor"
 )
 
-// remedy adds to a problem the command that ends it, or one that tells what does. address
-// is an address of the host to run it on; "" for any host with a master. The arguments may
-// be any text.
+// remedy adds to a problem the command that fixes or diagnoses it. address is an address of
+// the host to run it on; "" for any host with a master. The arguments may be any text.
 func remedy(p cluster.ViewProblem, address, command string, arguments ...string) cluster.ViewProblem {
 	p.On = address
 	if host, _, err := net.SplitHostPort(address); err == nil {

@@ -12,7 +12,7 @@ import (
 	"weedd/volume"
 )
 
-// replication changes how many copies volumes have, or tells how far such a change has
+// replication changes how many copies volumes have, or reports how far such a change has
 // come. The round loop of this leader, or of the next, does the rest.
 func (t *term) replication(ctx context.Context, r cluster.Replication) (cluster.Outcome, error) {
 	if _, err := volume.ParseCollection(r.Collection); err != nil {
@@ -46,7 +46,7 @@ func (t *term) replication(ctx context.Context, r cluster.Replication) (cluster.
 // possible.
 func (t *term) replicable(cat *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication) (*catalog.Catalog, error) {
 	if cmd.Undo && (r.Placement != nil || len(cmd.Volumes) > 0) {
-		return nil, fmt.Errorf("%w: to undo is about new volumes of a collection alone; it takes neither a replication nor volumes", volume.ErrBadRequest)
+		return nil, fmt.Errorf("%w: undo applies only to new volumes of a collection; it accepts neither a replication nor volumes", volume.ErrBadRequest)
 	}
 	next, res := cat.Apply(catalog.Command{Replicate: &cmd})
 	if res.Err != nil || cmd.Undo {
@@ -72,12 +72,12 @@ func (t *term) replicable(cat *catalog.Catalog, cmd catalog.Replicate, r cluster
 
 // knownToServers returns nil if all volume servers in sight know that a volume may have
 // another replication than its super block says, and that copies may be leaving. Older
-// servers would make copies that cannot follow, and would not hand over what they lead.
+// servers would make copies that cannot follow, and would not hand over their primaries.
 func (t *term) knownToServers() error {
 	members, _ := t.opt.Gossip.Watch()
 	for _, n := range members {
 		if n.Roles&cluster.RoleVolume != 0 && n.Version < replicates {
-			return fmt.Errorf("%w: it waits for the upgrade of volume server %s (node %s)", volume.ErrUnavailable, n.VolumeHTTP, n.ID)
+			return fmt.Errorf("%w: the change waits for the upgrade of volume server %s (node %s)", volume.ErrUnavailable, n.VolumeHTTP, n.ID)
 		}
 	}
 	return nil
@@ -98,7 +98,7 @@ func (t *term) replicate(ctx context.Context, cmd catalog.Replicate) (*catalog.C
 	if err := cmp.Or(err, res.Err); err != nil {
 		return nil, err
 	}
-	t.log.Info("replication changed, by hand", "collection", cmd.Collection, "volumes", cmd.Volumes, "replication", cmd.Placement, "undo", cmd.Undo)
+	t.log.Info("operator changed the replication", "collection", cmd.Collection, "volumes", cmd.Volumes, "replication", cmd.Placement, "undo", cmd.Undo)
 	cat, _ := t.opt.Log.Catalog()
 	return cat, nil
 }

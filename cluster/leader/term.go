@@ -34,10 +34,10 @@ const (
 	probeTime = 500 * time.Millisecond
 	// growPause is how long growth ahead of need waits between two attempts, so that a node
 	// that fails to create volumes does not cause a storm of attempts. After volumes were
-	// given up the pause doubles, up to growPauseMost, and holds for requests, too.
+	// abandoned the pause doubles, up to growPauseMost, and holds for requests, too.
 	growPause     = time.Second
 	growPauseMost = 10 * time.Second
-	// joinPause is the same for making copies of one volume anew: the first pause,
+	// joinPause is the same for rebuilding copies of one volume: the first pause,
 	// which doubles from one attempt to the next, up to joinPauseMost.
 	joinPause     = 5 * time.Second
 	joinPauseMost = 10 * time.Minute
@@ -77,7 +77,7 @@ type term struct {
 	nextProbe time.Time
 	planning  time.Duration // what the last plan took
 	grown     map[volume.Spec]time.Time
-	failed    map[volume.Spec]attempt // growth that was given up
+	failed    map[volume.Spec]attempt // growth that was abandoned
 	seen      map[volume.ID]time.Time // when foreign volumes were first seen
 	lacking   map[volume.ID]time.Time // since when shards of foreign volumes are missing
 	newcomers newcomers
@@ -230,14 +230,14 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 		}
 		t.grown[req.Spec] = now
 		if _, err := t.make(view, req, req.Count, placement.Plan); err != nil {
-			t.log.Debug("no growth", "collection", req.Spec.Collection, "placement", req.Spec.Placement, "err", err)
+			t.log.Debug("cannot create volumes ahead of need", "collection", req.Spec.Collection, "placement", req.Spec.Placement, "err", err)
 		}
 		return // the next one with the load of this one counted
 	}
 }
 
-// attempt records the last try of something that did not last, such as a copy made anew or
-// volumes that were given up, and how long the next try has to wait.
+// attempt records the last try of something that did not last, such as a rebuilt copy or
+// new volumes that were abandoned, and how long the next try has to wait.
 type attempt struct {
 	last  time.Time
 	pause time.Duration
@@ -253,8 +253,8 @@ func (a attempt) next(now time.Time, least, most time.Duration, why string) atte
 // over reports whether a is so long ago that a new failure counts as a new problem.
 func (a attempt) over(now time.Time) bool { return now.Sub(a.last) > 2*a.pause }
 
-// noteGivenUp notes the specs of new volumes that steps give up. More of them would
-// probably fail as well if they were created at once.
+// noteGivenUp notes the specs of new volumes that steps abandon. More of them would
+// probably fail as well if they were created immediately.
 func (t *term) noteGivenUp(steps []placement.Step, cat *catalog.Catalog, now time.Time) {
 	maps.DeleteFunc(t.failed, func(_ volume.Spec, a attempt) bool { return a.over(now) })
 	for _, s := range steps {
@@ -268,9 +268,9 @@ func (t *term) noteGivenUp(steps []placement.Step, cat *catalog.Catalog, now tim
 	}
 }
 
-var errRests = fmt.Errorf("grow volumes: %w: new ones were given up", volume.ErrUnavailable)
+var errRests = fmt.Errorf("grow volumes: %w: new volumes were just abandoned", volume.ErrUnavailable)
 
-// growthRests is nil unless new volumes of spec were given up just now.
+// growthRests is nil unless new volumes of spec were abandoned just now.
 func (t *term) growthRests(spec volume.Spec, now time.Time) error {
 	if a := t.failed[spec]; now.Sub(a.last) < a.pause {
 		return fmt.Errorf("%w: %s", errRests, a.why)
@@ -279,7 +279,7 @@ func (t *term) growthRests(spec volume.Spec, now time.Time) error {
 }
 
 // due leaves out new copies that have to wait. A volume waits for some time after its last
-// new copy, or copies that fail at once would be made in an endless loop. It also waits
+// new copy, or copies that fail immediately would be made in an endless loop. It also waits
 // while some master does not know the command. The rest of such a step is taken without
 // delay, above all another primary.
 func (t *term) due(steps []placement.Step, cat *catalog.Catalog, now time.Time) []placement.Step {
@@ -319,7 +319,7 @@ func withoutNew(s placement.Step, cat *catalog.Catalog) (placement.Step, bool) {
 	return s, ok && (ch.Renew || ch.Next.Primary != e.Primary || ch.Next.State != e.State || !slices.Equal(ch.Next.InSync, e.InSync))
 }
 
-// anew reports whether a step has a new copy made.
+// anew reports whether a step adds a new copy.
 func anew(s placement.Step) bool {
 	if s.Change == nil {
 		return false

@@ -50,7 +50,7 @@ func (t *term) view() cluster.View {
 	names := v.Names()
 	coding, stuck := t.codings.shown()
 	v.Coding = coding
-	v.Problems = append(nodeProblems(v.Nodes, v.Drains, names), masterProblems(v.Masters, cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, for others follow from them
+	v.Problems = append(nodeProblems(v.Nodes, v.Drains, names), masterProblems(v.Masters, cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
 	for i, vol := range pv.Volumes {
 		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
 			v.Problems = append(v.Problems, remedy(p, "", "weedd explain", vol.Entry.Volume.String()))
@@ -70,7 +70,7 @@ func (t *term) view() cluster.View {
 	v.Problems = append(v.Problems, codedProblems(slices.DeleteFunc(slices.Clone(pv.Strays), ours), alive, t.opt.Placement)...)
 	v.Problems = append(v.Problems, changedProblems(pv.Volumes)...)
 	if untold := t.topo.Untold(cat, now); len(untold) > 0 && now.Sub(t.began) >= t.opt.Warmup {
-		v.Problems = append(v.Problems, info("volumes that nobody knows are answered with 503, not 404, for they may be there: %s; weedd drain gives up what is gone for good", strings.Join(untold, ", ")))
+		v.Problems = append(v.Problems, info("requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(untold, ", ")))
 	}
 	v.Adopting = t.toAdopt(pv)
 	v.LeftOvers = viewLeftOvers(pv, t.opt.Placement)
@@ -80,10 +80,10 @@ func (t *term) view() cluster.View {
 	members, _ := t.opt.Gossip.Watch()
 	v.Problems = append(v.Problems, strangerProblems(members)...)
 	if who := t.memory.compactionOff(now); who != "" {
-		v.Problems = append(v.Problems, info("volumes are not compacted by themselves: %s has switched that off over gRPC, until another master leads", who))
+		v.Problems = append(v.Problems, info("automatic compaction is off until the leader changes: %s switched it off over gRPC", who))
 	}
 	if n, why := placement.Unsure(pv, t.opt.Placement); n > 0 {
-		v.Problems = append(v.Problems, fail("%d volumes wait since the masters were recovered: %s", n, why))
+		v.Problems = append(v.Problems, fail("%d volumes have been waiting since the masters were recovered: %s", n, why))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
 		v.Problems = append(v.Problems, info("%s %v", w.What, t.opt.Log.Allows(w.Version)))
@@ -137,7 +137,7 @@ func fail(format string, args ...any) cluster.ViewProblem {
 	return cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf(format, args...)}
 }
 
-// volumeProblem returns the gravest problem of one volume; shown is that volume in the
+// volumeProblem returns the most severe problem of one volume; shown is that volume in the
 // view.
 func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.ViewProblem, bool) {
 	e := vol.Entry
@@ -152,9 +152,9 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	case e.State == volume.StateNew:
 		return cluster.ViewProblem{}, false
 	case n == 0:
-		return fail("volume %d: %s; it waits for one that is in sync", e.Volume, copies), true
+		return fail("volume %d: %s; waiting for a copy that is in sync", e.Volume, copies), true
 	case slices.ContainsFunc(shown.Copies, func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }):
-		return fail("volume %d: %s; node %s leads it", e.Volume, copies, e.Primary), true
+		return fail("volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
 	case n < e.MinCopies():
 		return fail("volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
 	case shown.Degraded():
@@ -174,7 +174,7 @@ func others(vol cluster.ViewVolume) string {
 		}
 	}
 	if missing := vol.Entry.Copies() - len(vol.Copies); missing > 0 {
-		out = append(out, fmt.Sprintf("%d to be made", missing))
+		out = append(out, fmt.Sprintf("%d not created yet", missing))
 	}
 	if len(out) == 0 {
 		return ""
@@ -192,7 +192,7 @@ func damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProb
 	if r.Damaged > 1 {
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
-	return []cluster.ViewProblem{fail("volume %d: %s of the copy on node %s could not be repaired; /admin/scrub there names them", r.Volume, records, node)}
+	return []cluster.ViewProblem{fail("volume %d: %s of the copy on node %s could not be repaired; /admin/scrub on that node has the details", r.Volume, records, node)}
 }
 
 // clockOff is by how much the clock of a node may differ from the leader's. Files expire by
@@ -203,7 +203,7 @@ const clockOff = 10 * time.Second
 func drainProblems(drains []cluster.ViewDrain) (out []cluster.ViewProblem) {
 	for _, d := range drains {
 		if d.Stuck > 0 {
-			out = append(out, warn("drain of %s: %d volumes stay there; %s", catalog.Drain{Node: d.Node, Dir: d.Dir}, d.Stuck, d.Why))
+			out = append(out, warn("drain of %s: %d volumes cannot be moved; %s", catalog.Drain{Node: d.Node, Dir: d.Dir}, d.Stuck, d.Why))
 		}
 	}
 	return out
@@ -214,16 +214,16 @@ func nodeProblems(nodes []cluster.ViewNode, drains []cluster.ViewDrain, names cl
 		name := names.Of(n.ID)
 		drained := slices.ContainsFunc(drains, func(d cluster.ViewDrain) bool { return d.Node == n.ID && d.Dir == "" && d.Work.Copies == 0 })
 		if !n.Alive && drained {
-			out = append(out, info("volume server %s is away, and drained", name))
+			out = append(out, info("volume server %s is down and drained", name))
 			continue
 		}
 		if !n.Alive {
-			out = append(out, remedy(fail("volume server %s is away", name), n.URL, startDaemon))
+			out = append(out, remedy(fail("volume server %s is down", name), n.URL, startDaemon))
 			continue
 		}
 		switch {
 		case n.Unheard():
-			out = append(out, warn("volume server %s has not reported to this leader yet: what it has is not known", name))
+			out = append(out, warn("volume server %s has not reported to this leader yet: its volumes are unknown", name))
 		case !n.Ready:
 			out = append(out, remedy(warn("volume server %s is not ready", name), n.URL, lookInto))
 		}
@@ -261,29 +261,29 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 		out = append(out, fail("volume server %s: %s is set aside: %s", name, a.Path, a.Reason))
 	}
 	if only > 0 {
-		out = append(out, warn("volume server %s: %d of the folders set aside have files that are nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason))
+		out = append(out, warn("volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason))
 	}
 	switch {
 	case moved == 1:
 		out = append(out, warn("volume server %s: %s is set aside: %s", name, last.Path, last.Reason))
 	case moved > 1:
-		out = append(out, warn("volume server %s: %d folders of files that are not served are set aside, for you to look at and delete; one of them is %s: %s", name, moved, last.Path, last.Reason))
+		out = append(out, warn("volume server %s: %d folders are set aside and not served; review and delete them; one is %s: %s", name, moved, last.Path, last.Reason))
 	}
 	return out
 }
 
-// masterProblems reports masters that are away, or too old for the commands that were used.
+// masterProblems reports masters that are down, or too old for the commands that were used.
 // early means that the leader is new, so that gossip may not have met them yet.
 func masterProblems(masters []cluster.ViewMaster, used uint8, early bool) (out []cluster.ViewProblem) {
 	for _, m := range masters {
 		name := cmp.Or(m.Address, string(m.ID))
 		switch {
 		case m.ID == "" && early:
-			out = append(out, warn("master %s: it is not known yet whether it is there", name))
+			out = append(out, warn("master %s has not been seen by this leader yet", name))
 		case !m.Alive:
-			out = append(out, remedy(fail("master %s is away", name), m.Address, startDaemon))
+			out = append(out, remedy(fail("master %s is down", name), m.Address, startDaemon))
 		case m.Version < used && m.Version > 0:
-			out = append(out, fail("master %s cannot follow: it has protocol version %d, and the masters have used version %d: upgrade it", name, m.Version, used))
+			out = append(out, fail("master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, used))
 		}
 	}
 	return out

@@ -62,7 +62,7 @@ func TestFilesThatComeLateGoAside(t *testing.T) {
 		if left, _ := filepath.Glob(filepath.Join(dirs[1], "*6[13].dat")); len(left) > 0 || len(v.LeftOvers) > 0 {
 			return fmt.Errorf("%v %+v", left, v.LeftOvers)
 		}
-		if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "files that are nowhere else") }) {
+		if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "files that exist nowhere else") }) {
 			return fmt.Errorf("nothing is said of them: %+v", v.Problems)
 		}
 		return nil

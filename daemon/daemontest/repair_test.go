@@ -97,7 +97,7 @@ func TestAHostIsReplacedAndAnotherIsDrained(t *testing.T) {
 	gone := lost.Self.VolumeHTTP
 	lost.Kill()
 	awaitOff(c, lost.Self.ID)
-	awaitStory(c, c.Nodes[:3], gone+" is away", "because "+gone+" has been down for")
+	awaitStory(c, c.Nodes[:3], gone+" is down", "because "+gone+" has been down for")
 	for i := range 5 {
 		store(100 + i)
 	}
@@ -141,7 +141,7 @@ func TestAHostIsReplacedAndAnotherIsDrained(t *testing.T) {
 		return err
 	})
 	c.AwaitWhole()
-	awaitStory(c, c.Nodes[:3], gone+" is away", "because "+gone+" has been down for", gone+" is back",
+	awaitStory(c, c.Nodes[:3], gone+" is down", "because "+gone+" has been down for", gone+" is back",
 		drained.Self.VolumeHTTP+" is being drained: its volumes move elsewhere by 127.")
 	drained.Kill() // nothing depends on it any more
 	readAll(t, c, files)
