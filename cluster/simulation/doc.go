@@ -1,6 +1,6 @@
-// Package simulation tests the masters thousands of times through crashes, bad disks and
-// bad networks. One seed determines each run, which takes place in a bubble of fake time
-// (testing/synctest).
+// Package simulation runs the masters through thousands of scenarios with crashes, bad
+// disks and bad networks. One seed determines each run, which takes place in a bubble of
+// fake time (testing/synctest).
 //
 // The package contains only tests. These parts are real: hashicorp/raft behind
 // consensus.Group, with its transport, leadership, watchdog and admission of members; the
@@ -16,13 +16,12 @@
 //   - volume servers, which obey, ask and write by the rules of package replica. They do
 //     in one step what package server would do about shards.
 //
-// The faults: masters and volume servers die, with or without a reset of their
-// connections, hand over and stop, lose power all at once, freeze, or are cut off,
-// alone or in groups. One master comes back with an empty disk. The leadership is handed
-// over. Masters are added, up to five. Volumes move away from fuller disks, and are coded
-// into shards and back. Clients at every master ask for ids, blocks of keys and volumes,
-// look volumes up, and delete collections. Some proposals have no reason, and some come
-// late.
+// The faults: masters and volume servers die, with or without a reset of their connections,
+// hand over and stop, lose power all at once, freeze, or are cut off, alone or in groups.
+// One master comes back with an empty disk. The leadership is handed over. Masters are
+// added, up to five. Volumes move away from fuller disks, and are coded into shards and
+// back. Clients at every master ask for ids, blocks of keys and volumes, look volumes up,
+// and delete collections. Some proposals are arbitrary, and some arrive late.
 //
 // These must hold at every moment:
 //
@@ -40,18 +39,18 @@
 //   - The coded part of a volume is in enough shards, or complete on a copy in sync. Once
 //     the volume has no shards, it is complete on all copies in sync.
 //   - Once a client was told that a collection is deleted, no node assigns an id on one
-//     of its volumes or writes to one, except nodes that the answer named as away.
-//   - No leader says that a volume does not exist if a client was told of it before.
+//     of its volumes or writes to one, except nodes that the response listed as down.
+//   - No leader reports a volume as unknown once a client has been told of it.
 //
-// At the end of every run all faults end. Within 90 s all masters must be members, know
-// the same and have one leader, and every volume must accept writes.
+// At the end of every run all faults end. Within 90 s all masters must be members, have the
+// same catalog and have one leader, and every volume must accept writes.
 //
-//	go test ./cluster/simulation -sim.seeds 500          500 seeds, in place of 30 s
+//	go test ./cluster/simulation -sim.seeds 500          500 seeds instead of 30 s
 //	go test ./cluster/simulation -sim.seed 17 -count 20  one seed, again and again
 //
-// WEEDD_SIM_SEEDS does the same as -sim.seeds. A seed determines the faults, the delays
-// and raft's timeouts. If two goroutines wake at the same moment, Go's scheduler decides
-// which runs first, so a rare failure may need some repeats. A freeze delays what a
-// process sends, receives and writes, but not its timers. cluster/RULES.md lists which
-// rules were removed from the code, and what failed.
+// WEEDD_SIM_SEEDS does the same as -sim.seeds. A seed determines the faults, the delays and
+// raft's timeouts. If two goroutines wake at the same moment, Go's scheduler decides which
+// runs first, so a rare failure may need some repeats. A freeze delays what a process
+// sends, receives and writes, but not its timers. cluster/RULES.md lists the rules that
+// were removed from the code on purpose, and what failed then.
 package simulation
