@@ -165,12 +165,11 @@ func (a *API) route() {
 	a.handle("/ui/index.html", a.monitor(a.page), read)
 	a.handle("/healthz", a.healthz, read)
 	a.handle("/readyz", a.readyz, read)
-	a.words.Handler("GET", "/favicon.ico", wire.Favicon)
-	a.words.Handler("HEAD", "/favicon.ico", wire.Favicon)
-	if a.opts.Metrics != nil {
-		metrics := a.opts.Access.Monitored(a.opts.Metrics)
-		a.words.Handler("GET", "/metrics", metrics)
-		a.words.Handler("HEAD", "/metrics", metrics)
+	for _, method := range read {
+		a.words.Handler(method, "/favicon.ico", a.requests.Uncounted(wire.Favicon))
+		if a.opts.Metrics != nil {
+			a.words.Handler(method, "/metrics", a.requests.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
+		}
 	}
 }
 
@@ -230,11 +229,17 @@ func only(check func(*http.Request) error, h handler) handler {
 }
 
 func (a *API) newRouter() *httprouter.Router {
-	unknown := a.frame(wire.Other, a.unknown)
+	framed := func(h handler) http.HandlerFunc {
+		handle := a.frame(wire.Other, h)
+		return func(w http.ResponseWriter, r *http.Request) { handle(w, r, nil) }
+	}
 	return &httprouter.Router{
 		HandleMethodNotAllowed: true,
-		NotFound:               http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { unknown(w, r, nil) }),
-		MethodNotAllowed:       http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { wire.Empty(w, http.StatusMethodNotAllowed) }),
+		NotFound:               framed(a.unknown),
+		MethodNotAllowed: framed(func(w http.ResponseWriter, _ *http.Request) error {
+			wire.Empty(w, http.StatusMethodNotAllowed)
+			return nil
+		}),
 	}
 }
 

@@ -49,10 +49,10 @@ func (a *API) routes(inner bool) routes {
 		p.handle(t.words, "/admin/scrub", a.scrubbed, "GET", "HEAD")
 		p.handle(t.words, "/admin/scrub", a.scrub, "POST", "PUT")
 	}
-	for _, method := range []string{"GET", "HEAD"} { // neither counted nor logged
-		t.words.Handler(method, "/favicon.ico", wire.Favicon)
+	for _, method := range []string{"GET", "HEAD"} {
+		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(wire.Favicon))
 		if a.opts.Metrics != nil {
-			t.words.Handler(method, "/metrics", a.opts.Access.Monitored(a.opts.Metrics))
+			t.words.Handler(method, "/metrics", a.requests.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
 		}
 	}
 	return t

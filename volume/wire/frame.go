@@ -103,12 +103,27 @@ func (f *Frame) end(w *Answer, r *http.Request, began time.Time) {
 	done := Served{Kind: w.Kind, Status: cmp.Or(w.status, http.StatusOK), In: w.body.read, Out: w.sent, Took: time.Since(began)}
 	f.Metrics.End(r.Method, done)
 	f.History.Add(done, began.Add(done.Took))
-	if ctx := r.Context(); f.Log.Enabled(ctx, slog.LevelDebug) {
-		f.Log.DebugContext(ctx, "request", "method", r.Method, "path", r.URL.Path, "status", done.Status,
-			"took", done.Took, "peer", r.RemoteAddr)
-	}
+	f.log(w, r, done.Took)
 	if v != nil {
 		panic(v)
+	}
+}
+
+// Uncounted wraps a handler whose requests are logged but left out of the metrics, such as
+// the scrapes of those metrics.
+func (f *Frame) Uncounted(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		began, w := time.Now(), &Answer{ResponseWriter: rw}
+		h.ServeHTTP(w, r)
+		f.log(w, r, time.Since(began))
+	})
+}
+
+// log writes the debug line of a request.
+func (f *Frame) log(w *Answer, r *http.Request, took time.Duration) {
+	if ctx := r.Context(); f.Log.Enabled(ctx, slog.LevelDebug) {
+		f.Log.DebugContext(ctx, "request", "method", r.Method, "path", r.URL.Path, "status", cmp.Or(w.status, http.StatusOK),
+			"took", took, "peer", r.RemoteAddr, "id", w.Header().Get(HeaderRequestID))
 	}
 }
 

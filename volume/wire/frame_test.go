@@ -56,7 +56,7 @@ func TestFrame(t *testing.T) {
 			t.Errorf("%s: %v, no %s in %v", c.name, err, counted, families)
 		}
 		id := w.Header().Get("X-Amz-Request-Id")
-		if seen[id] || !regexp.MustCompile(`^[0-9A-F]{24}$`).MatchString(id) {
+		if seen[id] || !strings.Contains(log.String(), " id="+id) || !regexp.MustCompile(`^[0-9A-F]{24}$`).MatchString(id) {
 			t.Errorf("%s: id %q", c.name, id)
 		}
 		seen[id] = true
