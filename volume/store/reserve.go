@@ -20,10 +20,10 @@ const (
 // reserve makes or removes the reserve of d as needed. free is what is free on
 // its disk.
 func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
-	path, want := filepath.Join(d.Path, reserveName), int64(minFree/8)
+	want := int64(minFree / 8)
 	switch {
 	case d.reserved < want && free > minFree+minFree/8:
-		f, err := fs.OpenFile(path, os.O_RDWR|os.O_CREATE)
+		f, err := d.openOwn(fs, reserveName, 0)
 		if err != nil {
 			return err
 		}
@@ -35,7 +35,7 @@ func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
 		return errors.Join(err, f.Close())
 	case free < minFree/64:
 		d.reserved = 0
-		if err := fs.Remove(path); !errors.Is(err, os.ErrNotExist) {
+		if err := fs.Remove(filepath.Join(d.Path, reserveName)); !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}

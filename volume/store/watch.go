@@ -137,14 +137,38 @@ func (s *Store) look(d *dataDir) *condition {
 	}
 	d.looks++
 	if d.looks%writeEvery == 1 {
-		err := vfs.Write(s.opts.FS, filepath.Join(d.Path, probeName), []byte("weedd\n"))
-		if err = errors.Join(err, d.reserve(s.opts.FS, c.space.Free, s.opts.MinFree)); err != nil && !noRoom(err) {
+		if err := errors.Join(d.writeProbe(s.opts.FS), d.reserve(s.opts.FS, c.space.Free, s.opts.MinFree)); err != nil && !noRoom(err) {
 			c.fence = fmt.Errorf("a small test write failed: %w", err)
 		}
 	} else if was := d.now.Load(); was != nil && was.fence != nil && !was.gone && !was.hangs {
 		c.fence = was.fence // until a write goes through
 	}
 	return c
+}
+
+// writeProbe tests whether d accepts a write and an fsync.
+func (d *dataDir) writeProbe(fs vfs.FS) error {
+	f, err := d.openOwn(fs, probeName, os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt([]byte("weedd\n"), 0); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// openOwn opens one of the files that looks write. The disk may have been unmounted since
+// the look began, so a missing file is created only after d was found to be present again.
+func (d *dataDir) openOwn(fs vfs.FS, name string, flag int) (vfs.File, error) {
+	path := filepath.Join(d.Path, name)
+	if f, err := fs.OpenFile(path, os.O_RDWR|flag); !errors.Is(err, os.ErrNotExist) {
+		return f, err
+	}
+	if err := d.present(fs); err != nil {
+		return nil, err
+	}
+	return fs.OpenFile(path, os.O_RDWR|os.O_CREATE|flag)
 }
 
 // tell stores c as what is known of d, and reports whether that is news.

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -84,4 +85,53 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 		}
 		must(t, s.Close())
 	})
+}
+
+// A disk may be unmounted at any moment of a check. The files that checks write must not end
+// up in the bare directory below it.
+func TestACheckWritesNothingIntoABareMountPoint(t *testing.T) {
+	t.Parallel()
+	for at := 0; ; at++ {
+		fs := &unmounting{FS: faultfs.New(1), after: -1}
+		o := testOptions(fs.FS, "/d")
+		o.FS, o.MinFree = fs, 8*4*reserveStep // the reserve takes four checks to write
+		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 1 << 40})
+		s, err := Open(o)
+		must(t, err)
+		must(t, fs.Mkdir("/bare"))
+		d := s.directories()[0]
+		for range writeEvery {
+			must(t, s.look(d).fence)
+		}
+
+		fs.after = at
+		s.look(d)
+		whole := fs.after >= 0 // the check was over before the disk went
+		if left, err := fs.ReadDir("/bare"); err != nil || len(left) > 0 {
+			t.Errorf("unmounted after %d files were opened: the bare directory has %v, %v", at, left, err)
+		}
+		must(t, s.Close())
+		if whole {
+			if at < 3 {
+				t.Errorf("a check opened %d files; want the marker, the probe and the reserve", at)
+			}
+			return
+		}
+	}
+}
+
+// unmounting is a file system in which /d shows the directory /bare after a number of files
+// were opened.
+type unmounting struct {
+	*faultfs.FS
+	after int // how many more; negative for no limit
+	bare  bool
+}
+
+func (fs *unmounting) OpenFile(path string, flag int) (vfs.File, error) {
+	fs.bare = fs.bare || fs.after == 0
+	if fs.after--; fs.bare {
+		path = strings.Replace(path, "/d/", "/bare/", 1)
+	}
+	return fs.FS.OpenFile(path, flag)
 }
