@@ -353,7 +353,7 @@ type Orders struct {
 	Decided uint64         `json:"decided,omitempty"` // with the earlier ones, these orders cover everything decided up to here; 0: not known
 }
 
-// DrainOrder says which parts of a node are being emptied. No new copy is put
+// DrainOrder says which parts of a node are being drained. No new copy is put
 // there, and a primary there hands over once another copy in sync can take its
 // place.
 type DrainOrder struct {

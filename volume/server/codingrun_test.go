@@ -377,7 +377,7 @@ func TestANodeIsKilledWhileItMakesACopyOfShards(t *testing.T) {
 	})
 }
 
-// A copy that has only shards moves to another directory of its node, as when a disk is emptied.
+// A copy that has only shards moves to another directory of its node, as when a disk is drained.
 func TestShardsMoveBetweenDirectories(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -399,5 +399,27 @@ func TestShardsMoveBetweenDirectories(t *testing.T) {
 		c.halt("c")
 		w.check("a")
 		w.check("b")
+	})
+}
+
+// A copy that has missed a deletion still has the file in its shards. It supplies those shards
+// to others, but must not serve the file (rule R21).
+func TestACopyInShardsThatMissedADeletionDoesNotServeTheFile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b", "c")
+		w := inShards(t, c, "a", "b", "c")
+		w.code()
+		w.shed()
+		fill(c.node("b").fs)
+		w.remove("a", 5)
+		c.wantAway("b", fileID(w.id, 5))
+
+		c.halt("c") // now a needs the shards of b
+		for key, want := range w.files {
+			if want != "" {
+				c.wantFile("a", fileID(w.id, key), want)
+			}
+		}
 	})
 }
