@@ -86,6 +86,10 @@ func TestBadConfigurationsAreRefusedWithEveryComplaint(t *testing.T) {
 			text: both + "HTTP = 80\n",
 			want: []string{"weedd.toml:5: volume.HTTP: unknown key; did you mean volume.http?"},
 		},
+		"the gRPC port is not taken for the internal one": {
+			text: "grpc_port = 19333\n" + both + "port_grpc = 18080\n",
+			want: []string{"weedd.toml:1: grpc_port: unknown key; did you mean master.grpc or volume.grpc?", "weedd.toml:6: volume.port_grpc: unknown key; did you mean volume.grpc?"},
+		},
 		"a word of SeaweedFS is translated": {
 			text: "mdir = \"/m\"\n" + both + "[gossip]\npeers = \"a\"\n",
 			want: []string{"weedd.toml:1: mdir: unknown key; did you mean data?", "weedd.toml:7: gossip.peers: unknown key; did you mean gossip.join?"},
