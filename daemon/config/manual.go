@@ -100,10 +100,8 @@ func (k key) writeManual(b *bytes.Buffer) {
 	switch {
 	case k.name == disksKey:
 		facts = append(facts, "Keys: "+strings.Join(diskKeys, ", ")+".")
-	case k.required:
-		facts = append(facts, "Example: "+k.sample+".")
 	case k.sample != "":
-		facts = append(facts, "Not set by default. Example: "+k.sample+".")
+		facts = append(facts, "Example: "+k.sample+".")
 	default:
 		facts = append(facts, "Default: "+k.example()+".")
 	}
