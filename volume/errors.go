@@ -17,7 +17,7 @@ var (
 	ErrReadOnly       = errors.New("volume is read-only")      // because of an operator, a failed disk, or lack of space
 	ErrCorrupt        = errors.New("corrupt data")             // bytes fail their checksum
 	ErrNotPrimary     = errors.New("not the primary")          // another copy is the primary; see NotPrimaryError
-	ErrStale          = errors.New("epoch has passed")         // the request or response belongs to an older epoch
+	ErrStale          = errors.New("out of date")              // the request rests on an epoch, entry or files that have changed since
 	ErrUnavailable    = errors.New("temporarily unavailable")  // worth a retry: no primary, no quorum, too slow
 	ErrOutcomeUnknown = errors.New("outcome unknown")          // it may or may not have happened
 	ErrExists         = errors.New("already exists")           // a create-only write of a key that exists
