@@ -349,4 +349,12 @@ func TestPromiseIsRefusedForWhatItIs(t *testing.T) {
 	if err := lone.genesis.Promise(wrong); !errors.Is(err, volume.ErrBadRequest) {
 		t.Errorf("a promise for another raft id: %v", err)
 	}
+	lone.guests = []cluster.Node{{ID: "guest", ClusterID: "older"}} // the proposer may not see this node
+	if err := lone.genesis.Promise(p); !errors.Is(err, volume.ErrUnavailable) {
+		t.Errorf("a promise while a node of another cluster is in sight: %v", err)
+	}
+	lone.guests = nil
+	if err := lone.genesis.Promise(p); err != nil {
+		t.Errorf("the same promise without that node: %v", err)
+	}
 }
