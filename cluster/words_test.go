@@ -70,3 +70,12 @@ func TestManyProblemsThatAreAlikeAreOne(t *testing.T) {
 		t.Errorf("%v\nwant %s", got, want)
 	}
 }
+
+func TestPercentHasNoExponent(t *testing.T) {
+	t.Parallel()
+	for share, want := range map[float64]string{0: "0 %", 5.9e-10: "0 %", 9.9e-7: "0 %", 1e-6: "0.0001 %", 2.3e-5: "0.0023 %", 0.0999: "10 %", 0.347: "35 %", 1: "100 %"} {
+		if got := cluster.Percent(share); got != want {
+			t.Errorf("Percent(%v) = %q, want %q", share, got, want)
+		}
+	}
+}
