@@ -298,15 +298,16 @@ type DiskReport struct {
 	Full    bool     `json:"full,omitempty"`   // Fenced only for lack of space: nothing new is put there, everything else continues
 }
 
-// Trouble says what is wrong with the directory; "" if nothing is.
+// Trouble says what is wrong with the directory; "" if nothing is. Package events recognizes
+// these texts (toldElsewhere).
 func (d DiskReport) Trouble() string {
 	switch {
 	case d.Missing:
 		return fmt.Sprintf("%s cannot be used: %s", d.Dir, cmp.Or(d.Fenced, "it is missing"))
 	case d.Full:
-		return fmt.Sprintf("nothing new is put into %s: %s", d.Dir, d.Fenced)
+		return fmt.Sprintf("%s is full and accepts no new files: %s", d.Dir, d.Fenced)
 	case d.Fenced != "":
-		return fmt.Sprintf("nothing is written to %s: %s", d.Dir, d.Fenced)
+		return fmt.Sprintf("%s accepts no writes: %s", d.Dir, d.Fenced)
 	}
 	return ""
 }

@@ -229,7 +229,7 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 		want string
 	}{
 		{"a node is met", node(true, "1.2", fine), "10.0.0.1:8080 is up"},
-		{"a disk fails", node(true, "1.2", volume.DiskReport{Dir: "/mnt/a", Fenced: "input/output error"}), "10.0.0.1:8080: nothing is written to /mnt/a: input/output error"},
+		{"a disk fails", node(true, "1.2", volume.DiskReport{Dir: "/mnt/a", Fenced: "input/output error"}), "10.0.0.1:8080: /mnt/a accepts no writes: input/output error"},
 		{"and is replaced", node(true, "1.2", fine), "10.0.0.1:8080: /mnt/a is in use again"},
 		{"the node goes", node(false, "1.2", fine), "10.0.0.1:8080 is down"},
 		{"it is back with another release", node(true, "1.3", fine), "10.0.0.1:8080 is back\n10.0.0.1:8080 now runs weedd 1.3 instead of 1.2"},
@@ -239,6 +239,12 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 		{"its end has to last", problem("error", "volume server 10.0.0.1:8080 is down"), ""},
 		{"then that is told", problem("warn", "volume 8: 1 of 2 copies available"), "Resolved: volume 7: 0 of 2 copies available"},
 		{"what follows from others is not", problem("warn", "volume 8: 1 of 2 copies available"), ""},
+		{"problems of disks begin", func(v *cluster.View) {
+			for _, d := range []volume.DiskReport{{Dir: "/a", Missing: true}, {Dir: "/b", Fenced: "x", Full: true}, {Dir: "/c", Fenced: "x"}} {
+				v.Problems = append(v.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "volume server 10.0.0.1:8080: " + d.Trouble()})
+			}
+		}, ""},
+		{"they last, and have events of their own", func(*cluster.View) {}, ""},
 		{"a drain goes on", func(v *cluster.View) { v.Drains = []cluster.ViewDrain{{Node: "b", Dir: "/mnt/b"}} }, ""},
 		{"a drain is done", func(v *cluster.View) { v.Drains[0].Done = true }, `"/mnt/b" on 10.0.0.2:8080 is drained and can be removed`},
 		{"scrubbing mends", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},

@@ -113,7 +113,7 @@ func (l *Log) Ends(master, section string, until time.Time) {
 
 // toldElsewhere matches problems that have events of their own, or follow from such events.
 var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and drained|is not ready|has not reported to this leader yet: .*)$` +
-	`|^volume server .*: (.* cannot be used|nothing new is put into|nothing is written to)` +
+	`|^volume server .*: .* (cannot be used|accepts no new files|accepts no writes)` +
 	`|^master .* (is down|has not been seen by this leader yet)$`)
 
 // Look notes problems that the leader sees, and their end. before are the problems it saw last

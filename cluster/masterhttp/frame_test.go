@@ -91,7 +91,7 @@ func TestReadyz(t *testing.T) {
 		}
 	})
 	w = s.do("GET", "/readyz", "")
-	if got := text(t, w); w.Code != 200 || got != `{"ready":true,"reasons":[],"notes":["nothing new is put into /d: fewer than 9 bytes are free"]}` {
+	if got := text(t, w); w.Code != 200 || got != `{"ready":true,"reasons":[],"notes":["/d is full and accepts no new files: fewer than 9 bytes are free"]}` {
 		t.Errorf("with a full disk: %d %s", w.Code, got)
 	}
 }

@@ -250,7 +250,7 @@ func TestAFullDiskIsReadAndUsedAgainWhenThereIsRoom(t *testing.T) {
 	if err := os.WriteFile(filler, make([]byte, 70<<20), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	inTrouble(t, c, n, dir, "bytes are free")
+	inTrouble(t, c, n, dir, "less than 64 MiB is free")
 	c.Await("no more ids for the volumes there", func() error {
 		v, err := c.View()
 		if err != nil {
@@ -287,7 +287,7 @@ func TestAFullDiskIsReadAndUsedAgainWhenThereIsRoom(t *testing.T) {
 			t.Errorf("read from the full disk: %q, %v", got, err)
 		}
 	}
-	if status, text, err := n.Do(http.MethodGet, "/readyz", nil); err != nil || status != http.StatusOK || !bytes.Contains(text, []byte("nothing new is put into")) {
+	if status, text, err := n.Do(http.MethodGet, "/readyz", nil); err != nil || status != http.StatusOK || !bytes.Contains(text, []byte("is full and accepts no new files")) {
 		t.Errorf("/readyz with a full disk: %d %s %v", status, text, err)
 	}
 	if err := os.Remove(filler); err != nil {

@@ -198,8 +198,10 @@ func (s *Store) tell(d *dataDir, c *condition) bool {
 		s.opts.Log.Error("data directory is fenced: nothing is written there", "dir", d.Path, "err", c.fence)
 	case was.fence != nil:
 		s.opts.Log.Info("data directory is in use again", "dir", d.Path)
-	case c.full != was.full:
-		s.opts.Log.Warn("free space of a data directory crossed the minimum", "dir", d.Path, "full", c.full, "free", c.space.Free)
+	case c.full && !was.full:
+		s.opts.Log.Warn("data directory is full", "dir", d.Path, "full", true, "free", c.space.Free)
+	case was.full && !c.full:
+		s.opts.Log.Info("data directory has free space again", "dir", d.Path, "full", false, "free", c.space.Free)
 	}
 	return true
 }
@@ -321,6 +323,6 @@ func (d *dataDir) report(s *Store, r *volume.DiskReport) {
 	case c.fence != nil:
 		r.Fenced, r.Missing = c.fence.Error(), c.gone
 	case d.full(c, s.opts.MinFree):
-		r.Fenced, r.Full = fmt.Sprintf("fewer than %d bytes are free", s.opts.MinFree), true
+		r.Fenced, r.Full = fmt.Sprintf("less than %g MiB is free", float64(s.opts.MinFree)/(1<<20)), true
 	}
 }
