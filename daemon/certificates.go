@@ -18,7 +18,7 @@ import (
 
 // certificates are files that are read again when they change; connections made after
 // that use the new ones. If the new files cannot be used, for example because they are
-// still being written, the old certificates stay in force. Safe for concurrent use.
+// still being written, the old certificates stay in effect. Safe for concurrent use.
 type certificates struct {
 	section string // of the configuration
 	files   []string
@@ -27,7 +27,7 @@ type certificates struct {
 
 	mu          sync.Mutex
 	print       [sha256.Size]byte // hash of the files when last read
-	from, until time.Time         // of the certificates in force
+	from, until time.Time         // of the certificates in effect
 	warned      time.Time
 	tell        func(until time.Time) // called with each warning; may be nil
 }
@@ -87,7 +87,7 @@ func endSoon(from, until, now time.Time) bool {
 	return until.Sub(now) < min(warnFrom, until.Sub(from)/5)
 }
 
-// end returns when the certificates in force expire, in seconds since 1970.
+// end returns when the certificates in effect expire, in seconds since 1970.
 func (c *certificates) end() float64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

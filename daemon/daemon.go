@@ -84,7 +84,7 @@ type Daemon struct {
 	master  *masterRole // nil without the role
 	volume  *volumeRole // nil without the role
 
-	stopLimit atomic.Int64 // Limits.Stop in force, in nanoseconds
+	stopLimit atomic.Int64 // Limits.Stop in effect, in nanoseconds
 	uploads   *wire.Budget // shared memory budget of all uploads
 
 	fatal    chan error // errors that the process cannot survive

@@ -21,8 +21,8 @@ type Recovered struct {
 }
 
 // Recover makes a stopped master the only master of its cluster (rule R3), for when a
-// majority is lost for good. Nodes in without are given up: volumes do not wait for
-// their copies.
+// majority is permanently lost. The nodes in without count as lost, too: volumes do not
+// wait for their copies.
 func Recover(cfg config.Config, without []volume.NodeID) (Recovered, error) {
 	if !cfg.Has(cluster.RoleMaster) {
 		return Recovered{}, fmt.Errorf("this node is not configured as a master: run recover on the host of a surviving master")

@@ -169,7 +169,7 @@ func (n *Node) Start() {
 // Reload changes the configuration of the daemon while it runs, as SIGHUP does.
 func (n *Node) Reload(change func(*config.Config)) {
 	change(&n.Config)
-	for range 2 { // the second is accepted once the first is in force
+	for range 2 { // the second is accepted once the first is in effect
 		n.reload <- func() config.Config { return n.Config }
 	}
 }

@@ -91,7 +91,7 @@ func LoadPKI(files PKI, node volume.NodeID) (*Trust, error) {
 
 // Renew reads the files of a PKI again, for handshakes from now on. It returns the period
 // in which they are valid, including the authority. If they are unusable, the old ones
-// stay in force.
+// stay in effect.
 func (t *Trust) Renew() (from, until time.Time, err error) {
 	pem, err := os.ReadFile(t.files.CA)
 	if err != nil {
