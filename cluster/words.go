@@ -155,9 +155,9 @@ func (r ViewRange) String() string {
 }
 
 // Percent formats a share as a percentage. Small shares keep two significant digits,
-// because a large disk may be nearly empty.
+// because a large disk may be nearly empty. Anything below 0.0001 % is 0 %.
 func Percent(share float64) string {
-	if share >= 0.1 || share < 1e-6 { // %g would print the latter with an exponent
+	if share >= 0.1 || share < 1e-6 { // %g would print a tiny share with an exponent
 		return fmt.Sprintf("%.0f %%", 100*share)
 	}
 	return fmt.Sprintf("%.2g %%", 100*share)

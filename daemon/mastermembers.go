@@ -17,7 +17,8 @@ import (
 	"weedd/volume"
 )
 
-// This file joins the two views of the masters: the members of raft, and the nodes of gossip.
+// This file is about the other masters. It matches the members of raft with the nodes of gossip,
+// and makes the calls to them that decisions and genesis need.
 
 // memberNode finds the node of a raft member by its raft id. A node that has just
 // started has not announced one yet; it is found by its address.
