@@ -2,9 +2,9 @@ module weedd
 
 go 1.26.0
 
-// raft, memberlist and raft-boltdb are held back on purpose: raft-boltdb/v2 v2.3.1
-// imports a package that go-metrics v0.7.0, which raft v1.8.0 and memberlist
-// v0.7.0 need, no longer has. v2.3.0 builds with both.
+// raft, memberlist and raft-boltdb are held back on purpose. raft v1.8.0 is not approved
+// for this project. memberlist v0.7.0 needs a go-metrics that lacks a package which the
+// other two import. So do not run `go get -u` on them.
 
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
@@ -14,9 +14,9 @@ require (
 	github.com/golang-jwt/jwt/v5 v5.4.0
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/go-msgpack/v2 v2.1.5
-	github.com/hashicorp/memberlist v0.7.0
-	github.com/hashicorp/raft v1.8.0
-	github.com/hashicorp/raft-boltdb/v2 v2.3.0
+	github.com/hashicorp/memberlist v0.6.0
+	github.com/hashicorp/raft v1.7.3
+	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/julienschmidt/httprouter v1.3.0
 	github.com/klauspost/reedsolomon v1.14.2
 	github.com/pelletier/go-toml/v2 v2.4.3
@@ -64,7 +64,7 @@ require (
 	github.com/grpc-ecosystem/grpc-gateway/v2 v2.34.0 // indirect
 	github.com/hashicorp/errwrap v1.1.0 // indirect
 	github.com/hashicorp/go-immutable-radix v1.3.1 // indirect
-	github.com/hashicorp/go-metrics v0.7.0 // indirect
+	github.com/hashicorp/go-metrics v0.6.0 // indirect
 	github.com/hashicorp/go-multierror v1.1.1 // indirect
 	github.com/hashicorp/go-sockaddr v1.0.7 // indirect
 	github.com/hashicorp/golang-lru v1.0.2 // indirect
