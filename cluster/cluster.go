@@ -36,7 +36,7 @@ func (r Role) String() string {
 // ProtocolVersion is the version of the internal protocols and of the catalog's commands
 // that this build speaks. Anything newer than version 1 is used only once every master
 // announces a version that supports it; see cluster/DESIGN.md.
-const ProtocolVersion = 2
+const ProtocolVersion = 3
 
 // UpgradeError means that something has to wait until all masters run a version that
 // supports it. It matches volume.ErrUnavailable.
