@@ -89,6 +89,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -count 1 -run TestAllMastersGetOtherAddresses ./daemon/daemontest/
 	$(GO) test -tags e2e ./daemon/benchhttp/
+	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 4 ./daemon/disasters/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/weedd/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/seaweedfs/
 

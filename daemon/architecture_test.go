@@ -28,7 +28,7 @@ var layers = []layer{
 		"daemon/config", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/checkup"}},
 	{"the process", true, []string{"daemon", "daemon/weed"}},
 	{"programs", true, []string{"daemon/weedd", "daemon/benchhttp", "volume/volumepb/generate"}},
-	{"for tests", false, []string{"volume/vfs/faultfs", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
+	{"for tests", false, []string{"volume/vfs/faultfs", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/disasters", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
 }
 
 // owners maps libraries that shape the code around them to the packages that may import
