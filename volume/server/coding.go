@@ -437,6 +437,9 @@ func (s *Server) codingReport(r *replica.Replica, rep volume.CopyReport) volume.
 		return rep
 	}
 	rep = ReportCoding(rep, e, st, sheds)
+	if e.Version == 0 { // the copy has not got its entry yet
+		return rep
+	}
 	_, _, wrong := s.codingStep(e)
 	switch {
 	case rep.State == volume.CopyFailed:
