@@ -508,7 +508,8 @@ func (m *Map) HighestID(limit volume.ID) (highest volume.ID) {
 }
 
 // Strays lists the copies that one node reports and cat does not name, by
-// rising volume id.
+// rising volume id. A node that is down and drained has none: an operator has given it up,
+// and it would never report that they are gone. If it does return, it reports them again.
 func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -516,8 +517,12 @@ func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 }
 
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
+	n := m.nodeLocked(id)
+	if !n.away.IsZero() && Draining(cat, id).Node {
+		return nil
+	}
 	var out []placement.Stray
-	for vid, r := range m.nodeLocked(id).copies {
+	for vid, r := range n.copies {
 		e, known := cat.Volume(vid)
 		for ; r != nil; r = r.Beside {
 			if r.State == volume.CopyLost || r.Blocked {
