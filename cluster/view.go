@@ -186,9 +186,11 @@ type ViewCopy struct {
 // ViewProblem is something that an operator should know. An error means that copies, space
 // or service are lost now. A warning may lead to that. Info is harmless.
 type ViewProblem struct {
+	Type     string `json:"type,omitempty"`    // the same for all problems with one cause, such as "node-down"; "" unless the leader found it
 	Severity string `json:"severity"`          // SeverityError, SeverityWarn or SeverityInfo
 	What     string `json:"what"`              // a sentence, such as "volume 7: 1 of 2 copies available (10.0.0.2:8080 is away)"
-	Command  string `json:"command,omitempty"` // a shell command that fixes or diagnoses the problem; "" for none
+	First    string `json:"first,omitempty"`   // what a person must do, before Command if there is one
+	Command  string `json:"command,omitempty"` // a shell command that ends the problem; "" for none
 	On       string `json:"on,omitempty"`      // the host that Command is for; "" for any with a master
 }
 

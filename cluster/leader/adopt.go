@@ -172,7 +172,7 @@ func (t *term) keptProblems() (out []cluster.ViewProblem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(t.kept)) {
-		out = append(out, warn("volume %d: SeaweedFS's files are served read-only and not adopted: %s", id, t.kept[id]))
+		out = append(out, warn(adoptionRefused, "volume %d: SeaweedFS's files are served read-only and not adopted: %s", id, t.kept[id]))
 	}
 	return out
 }
@@ -182,10 +182,10 @@ func adoptionProblem(vol placement.Volume) (cluster.ViewProblem, bool) {
 	h := vol.Entry.InSync[0]
 	for _, c := range vol.Copies {
 		if c.Node == h.Node && c.Report.Copy == h.Copy && c.Report.State != volume.CopyHealthy {
-			return fail("volume %d cannot be adopted from SeaweedFS's files: node %s: %s", vol.Entry.Volume, h.Node, c.Report.Reason), true
+			return fail(adoptionFailed, "volume %d cannot be adopted from SeaweedFS's files: node %s: %s", vol.Entry.Volume, h.Node, c.Report.Reason), true
 		}
 	}
-	return warn("volume %d is being adopted from SeaweedFS's files on node %s", vol.Entry.Volume, h.Node), true
+	return warn(adoptionRuns, "volume %d is being adopted from SeaweedFS's files on node %s", vol.Entry.Volume, h.Node), true
 }
 
 // changedProblems says what to do when another program has written to copies that the
@@ -200,6 +200,6 @@ func changedProblems(volumes []placement.Volume) []cluster.ViewProblem {
 	if n == 0 {
 		return nil
 	}
-	return []cluster.ViewProblem{warn("another program, such as SeaweedFS, has written to the files of %d volumes since weedd last ran. To adopt them as they are now: "+
+	return []cluster.ViewProblem{warn(filesChanged, "another program, such as SeaweedFS, has written to the files of %d volumes since weedd last ran. To adopt them as they are now: "+
 		"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again", n)}
 }

@@ -47,19 +47,19 @@ func codedProblem(id volume.ID, nodes []placement.Stray, alive map[volume.NodeID
 	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)", id, bits.OnesCount32(missing), made.Data+made.Parity, volume.ShardNames(missing))
 	switch {
 	case !made.Enough(here):
-		out = append(out, fail("%s: its files cannot be read until %d shards are available; bring back the disks that had them", what, made.Data))
+		out = append(out, fail(foreignShardsLost, "%s: its files cannot be read until %d shards are available; bring back the disks that had them", what, made.Data))
 	case missing != 0:
 		next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; weedd code %d does that immediately", set.RepairAfter, id)
 		if set.NoAdopt {
 			next = "bring back the disks that had them, or set master.adopt = true so that the volume gets copies"
 		}
-		out = append(out, warn("%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, bits.OnesCount32(here)-made.Data, next))
+		out = append(out, warn(foreignShardsMissing, "%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, bits.OnesCount32(here)-made.Data, next))
 	}
 	if len(others) > 0 {
-		out = append(out, fail("volume %d: the shards on %v come from a different encoding than those on node %s, and are not used with them", id, others, nodes[0].Node))
+		out = append(out, fail(foreignShardsMixed, "volume %d: the shards on %v come from a different encoding than those on node %s, and are not used with them", id, others, nodes[0].Node))
 	}
 	if len(behind) > 0 {
-		out = append(out, warn("volume %d is erasure-coded, and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))
+		out = append(out, warn(foreignShardsBehind, "volume %d is erasure-coded, and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))
 	}
 	return out
 }

@@ -136,7 +136,7 @@ func (c *codings) look(view placement.View, found placement.Recoding, now time.T
 	}
 	c.seen, c.stuck = seen, cluster.ViewProblem{}
 	if found.Stuck > 0 {
-		c.stuck = warn("volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.Lacks)
+		c.stuck = warn(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.Lacks)
 	}
 }
 
@@ -147,12 +147,12 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 	v = c.seen
 	for id, a := range c.tried {
 		if a.why != "" {
-			problems = append(problems, warn("volume %d is kept as copies: %s", id, a.why))
+			problems = append(problems, warn(codingFailed, "volume %d is kept as copies: %s", id, a.why))
 		}
 	}
 	slices.SortFunc(problems, func(a, b cluster.ViewProblem) int { return strings.Compare(a.What, b.What) })
 	if v.Short > 0 {
-		problems = append(problems, info("volumes kept as copies because too few nodes can take their shards (%d): %s", v.Short, v.Why))
+		problems = append(problems, info(codingShort, "volumes kept as copies because too few nodes can take their shards (%d): %s", v.Short, v.Why))
 	}
 	if c.stuck.What != "" {
 		problems = append(problems, c.stuck)

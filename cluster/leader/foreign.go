@@ -49,9 +49,9 @@ func foreignProblems(all []placement.NotAdopted) (out []cluster.ViewProblem) {
 		switch same := byWhy[f.Why]; {
 		case f.Refused || same[0].Entry != f.Entry: // keptProblems reports those
 		case len(same) == 1:
-			out = append(out, info("volume %d on %s is not adopted: %s", f.Entry.Volume, nodesOf(f), f.Why))
+			out = append(out, info(notAdopted, "volume %d on %s is not adopted: %s", f.Entry.Volume, nodesOf(f), f.Why))
 		default:
-			out = append(out, info("%d volumes are not adopted (the first is %d on %s): %s", len(same), f.Entry.Volume, nodesOf(f), f.Why))
+			out = append(out, info(notAdopted, "%d volumes are not adopted (the first is %d on %s): %s", len(same), f.Entry.Volume, nodesOf(f), f.Why))
 		}
 	}
 	return out

@@ -61,8 +61,8 @@ func leftOverProblems(all []cluster.ViewLeftOver) []cluster.ViewProblem {
 	case 0:
 		return nil
 	case 1:
-		return []cluster.ViewProblem{tell("volume %d: %s on node %s is left over and not served: %s", all[0].Volume, all[0].Path, all[0].Node, all[0].Why)}
+		return []cluster.ViewProblem{tell(copyLeftOver, "volume %d: %s on node %s is left over and not served: %s", all[0].Volume, all[0].Path, all[0].Node, all[0].Why)}
 	}
-	return []cluster.ViewProblem{tell("%d copies are left over in data directories and not served; the first is %s of volume %d on node %s: %s",
+	return []cluster.ViewProblem{tell(copyLeftOver, "%d copies are left over in data directories and not served; the first is %s of volume %d on node %s: %s",
 		len(all), all[0].Path, all[0].Volume, all[0].Node, all[0].Why)}
 }

@@ -1,19 +1,96 @@
 package leader
 
 import (
+	"fmt"
 	"net"
 	"strings"
 
 	"weedd/cluster"
 )
 
+// problemType is the value of cluster.ViewProblem.Type. Declare each as a constant of this
+// type, in any file of the package: TestEveryProblemEndsAsItSays finds it there, and needs a
+// case that causes the problem and ends it.
+type problemType string
+
+// Problems of nodes and their disks.
+const (
+	nodeDown       problemType = "node-down"
+	nodeDrained    problemType = "node-drained"
+	nodeUnheard    problemType = "node-unheard"
+	nodeNotReady   problemType = "node-not-ready"
+	masterDown     problemType = "master-down"
+	masterUnseen   problemType = "master-unseen"
+	masterOld      problemType = "master-old"
+	upgradeAwaited problemType = "upgrade-awaited"
+	strangeKey     problemType = "strange-key"
+	clockWrong     problemType = "clock-wrong"
+	diskFull       problemType = "disk-full"
+	diskFailed     problemType = "disk-failed"
+	drainStuck     problemType = "drain-stuck"
+)
+
+// Problems of volumes and their copies.
+const (
+	volumeUnreadable problemType = "volume-unreadable"
+	volumeUnwritable problemType = "volume-unwritable"
+	volumeDegraded   problemType = "volume-degraded"
+	volumeReadOnly   problemType = "volume-read-only"
+	primaryDown      problemType = "primary-down"
+	volumesUnsure    problemType = "volumes-unsure"
+	volumesUntold    problemType = "volumes-untold"
+	recordsDamaged   problemType = "records-damaged"
+	unknownCopy      problemType = "unknown-copy"
+	copyLeftOver     problemType = "copy-left-over"
+	filesUnusable    problemType = "files-unusable"
+	asideKept        problemType = "aside-kept"
+	asideUnique      problemType = "aside-unique"
+	compactionOff    problemType = "compaction-off"
+	shardsStuck      problemType = "shards-stuck"
+	codingFailed     problemType = "coding-failed"
+	codingShort      problemType = "coding-short"
+)
+
+// Problems of SeaweedFS's files.
+const (
+	notAdopted           problemType = "not-adopted"
+	adoptionRuns         problemType = "adoption-runs"
+	adoptionRefused      problemType = "adoption-refused"
+	adoptionFailed       problemType = "adoption-failed"
+	filesChanged         problemType = "files-changed"
+	foreignShardsLost    problemType = "foreign-shards-lost"
+	foreignShardsMissing problemType = "foreign-shards-missing"
+	foreignShardsMixed   problemType = "foreign-shards-mixed"
+	foreignShardsBehind  problemType = "foreign-shards-behind"
+)
+
+func info(t problemType, format string, args ...any) cluster.ViewProblem {
+	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityInfo, What: fmt.Sprintf(format, args...)}
+}
+
+func warn(t problemType, format string, args ...any) cluster.ViewProblem {
+	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityWarn, What: fmt.Sprintf(format, args...)}
+}
+
+func fail(t problemType, format string, args ...any) cluster.ViewProblem {
+	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityError, What: fmt.Sprintf(format, args...)}
+}
+
+// first adds to a problem what a person must do: before its command if it has one, or else to
+// end it.
+func first(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {
+	p.First = fmt.Sprintf(format, args...)
+	return p
+}
+
 const (
 	startDaemon = "systemctl start weedd"
 	lookInto    = "weedd doctor"
 )
 
-// remedy adds to a problem the command that fixes or diagnoses it. address is an address of
-// the host to run it on; "" for any host with a master. The arguments may be any text.
+// remedy adds to a problem the command that ends it. A command that can lose data never has
+// --yes. address is an address of the host to run it on; "" for any host with a master. The
+// arguments may be any text.
 func remedy(p cluster.ViewProblem, address, command string, arguments ...string) cluster.ViewProblem {
 	p.On = address
 	if host, _, err := net.SplitHostPort(address); err == nil {

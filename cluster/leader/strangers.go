@@ -17,7 +17,7 @@ func strangerProblems(members []cluster.Node) (out []cluster.ViewProblem) {
 		}
 	}
 	for _, host := range slices.Sorted(maps.Keys(heard)) {
-		out = append(out, warn("%s has another cluster key, or none, so it and node %s reject each other; all nodes need the same cluster_key", host, heard[host]))
+		out = append(out, warn(strangeKey, "%s has another cluster key, or none, so it and node %s reject each other; all nodes need the same cluster_key", host, heard[host]))
 	}
 	return out
 }

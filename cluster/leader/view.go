@@ -62,7 +62,7 @@ func (t *term) view() cluster.View {
 	for _, s := range pv.Strays {
 		v.Problems = append(v.Problems, damageProblems(s.Node, s.Report)...)
 		if _, known := cat.Volume(s.Report.Volume); s.Report.Copy != 0 && !known && !s.Deleted { // all else is told below
-			v.Problems = append(v.Problems, warn("volume %d: the copy %s on node %s is not in the catalog", s.Report.Volume, s.Report.Copy, s.Node))
+			v.Problems = append(v.Problems, warn(unknownCopy, "volume %d: the copy %s on node %s is not in the catalog", s.Report.Volume, s.Report.Copy, s.Node))
 		}
 	}
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
@@ -70,7 +70,7 @@ func (t *term) view() cluster.View {
 	v.Problems = append(v.Problems, codedProblems(slices.DeleteFunc(slices.Clone(pv.Strays), ours), alive, t.opt.Placement)...)
 	v.Problems = append(v.Problems, changedProblems(pv.Volumes)...)
 	if untold := t.topo.Untold(cat, now); len(untold) > 0 && now.Sub(t.began) >= t.opt.Warmup {
-		v.Problems = append(v.Problems, info("requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(untold, ", ")))
+		v.Problems = append(v.Problems, info(volumesUntold, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(untold, ", ")))
 	}
 	v.Adopting = t.toAdopt(pv)
 	v.LeftOvers = viewLeftOvers(pv, t.opt.Placement)
@@ -80,13 +80,13 @@ func (t *term) view() cluster.View {
 	members, _ := t.opt.Gossip.Watch()
 	v.Problems = append(v.Problems, strangerProblems(members)...)
 	if who := t.memory.compactionOff(now); who != "" {
-		v.Problems = append(v.Problems, info("automatic compaction is off until the leader changes: %s switched it off over gRPC", who))
+		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: %s switched it off over gRPC", who))
 	}
 	if n, why := placement.Unsure(pv, t.opt.Placement); n > 0 {
-		v.Problems = append(v.Problems, fail("%d volumes have been waiting since the masters were recovered: %s", n, why))
+		v.Problems = append(v.Problems, fail(volumesUnsure, "%d volumes have been waiting since the masters were recovered: %s", n, why))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
-		v.Problems = append(v.Problems, info("%s %v", w.What, t.opt.Log.Allows(w.Version)))
+		v.Problems = append(v.Problems, info(upgradeAwaited, "%s %v", w.What, t.opt.Log.Allows(w.Version)))
 	}
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	rename(&v, names.Replacer())
@@ -97,6 +97,7 @@ func (t *term) view() cluster.View {
 func rename(v *cluster.View, names *strings.Replacer) {
 	for i := range v.Problems {
 		v.Problems[i].What = names.Replace(v.Problems[i].What)
+		v.Problems[i].First = names.Replace(v.Problems[i].First)
 	}
 	for i := range v.Drains {
 		v.Drains[i].Why = names.Replace(v.Drains[i].Why)
@@ -125,18 +126,6 @@ func viewVolume(vol placement.Volume) cluster.ViewVolume {
 	return out
 }
 
-func info(format string, args ...any) cluster.ViewProblem {
-	return cluster.ViewProblem{Severity: cluster.SeverityInfo, What: fmt.Sprintf(format, args...)}
-}
-
-func warn(format string, args ...any) cluster.ViewProblem {
-	return cluster.ViewProblem{Severity: cluster.SeverityWarn, What: fmt.Sprintf(format, args...)}
-}
-
-func fail(format string, args ...any) cluster.ViewProblem {
-	return cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf(format, args...)}
-}
-
 // volumeProblem returns the most severe problem of one volume; shown is that volume in the
 // view.
 func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.ViewProblem, bool) {
@@ -152,15 +141,15 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	case e.State == volume.StateNew:
 		return cluster.ViewProblem{}, false
 	case n == 0:
-		return fail("volume %d: %s; waiting for a copy that is in sync", e.Volume, copies), true
+		return fail(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync", e.Volume, copies), true
 	case slices.ContainsFunc(shown.Copies, func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }):
-		return fail("volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
+		return fail(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
 	case n < e.MinCopies():
-		return fail("volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
+		return fail(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
 	case shown.Degraded():
-		return warn("volume %d: %s", e.Volume, copies), true
+		return warn(volumeDegraded, "volume %d: %s", e.Volume, copies), true
 	case e.State == volume.StateReadOnly:
-		return warn("volume %d: %s", e.Volume, vol.WhyReadOnly()), true
+		return warn(volumeReadOnly, "volume %d: %s", e.Volume, vol.WhyReadOnly()), true
 	}
 	return cluster.ViewProblem{}, false
 }
@@ -192,7 +181,7 @@ func damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProb
 	if r.Damaged > 1 {
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
-	return []cluster.ViewProblem{fail("volume %d: %s of the copy on node %s could not be repaired; /admin/scrub on that node has the details", r.Volume, records, node)}
+	return []cluster.ViewProblem{fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired; /admin/scrub on that node has the details", r.Volume, records, node)}
 }
 
 // clockOff is by how much the clock of a node may differ from the leader's. Files expire by
@@ -203,7 +192,7 @@ const clockOff = 10 * time.Second
 func drainProblems(drains []cluster.ViewDrain) (out []cluster.ViewProblem) {
 	for _, d := range drains {
 		if d.Stuck > 0 {
-			out = append(out, warn("drain of %s: %d volumes cannot be moved; %s", catalog.Drain{Node: d.Node, Dir: d.Dir}, d.Stuck, d.Why))
+			out = append(out, warn(drainStuck, "drain of %s: %d volumes cannot be moved; %s", catalog.Drain{Node: d.Node, Dir: d.Dir}, d.Stuck, d.Why))
 		}
 	}
 	return out
@@ -214,28 +203,28 @@ func nodeProblems(nodes []cluster.ViewNode, drains []cluster.ViewDrain, names cl
 		name := names.Of(n.ID)
 		drained := slices.ContainsFunc(drains, func(d cluster.ViewDrain) bool { return d.Node == n.ID && d.Dir == "" && d.Work.Copies == 0 })
 		if !n.Alive && drained {
-			out = append(out, info("volume server %s is down and drained", name))
+			out = append(out, info(nodeDrained, "volume server %s is down and drained", name))
 			continue
 		}
 		if !n.Alive {
-			out = append(out, remedy(fail("volume server %s is down", name), n.URL, startDaemon))
+			out = append(out, remedy(fail(nodeDown, "volume server %s is down", name), n.URL, startDaemon))
 			continue
 		}
 		switch {
 		case n.Unheard():
-			out = append(out, warn("volume server %s has not reported to this leader yet: its volumes are unknown", name))
+			out = append(out, warn(nodeUnheard, "volume server %s has not reported to this leader yet: its volumes are unknown", name))
 		case !n.Ready:
-			out = append(out, remedy(warn("volume server %s is not ready", name), n.URL, lookInto))
+			out = append(out, remedy(warn(nodeNotReady, "volume server %s is not ready", name), n.URL, lookInto))
 		}
 		if off := time.Duration(n.ClockMS) * time.Millisecond; off.Abs() > clockOff {
-			out = append(out, remedy(warn("volume server %s: its clock is off by %v", name, off.Round(time.Second)), n.URL, "timedatectl set-ntp true"))
+			out = append(out, remedy(warn(clockWrong, "volume server %s: its clock is off by %v", name, off.Round(time.Second)), n.URL, "timedatectl set-ntp true"))
 		}
 		for _, d := range n.Disks {
 			switch trouble := d.Trouble(); {
 			case d.Full:
-				out = append(out, remedy(warn("volume server %s: %s", name, trouble), "", "weedd balance"))
+				out = append(out, remedy(warn(diskFull, "volume server %s: %s", name, trouble), "", "weedd balance"))
 			case trouble != "":
-				out = append(out, remedy(fail("volume server %s: %s", name, trouble), "", "weedd drain", cmp.Or(n.URL, string(n.ID)), d.Dir))
+				out = append(out, remedy(fail(diskFailed, "volume server %s: %s", name, trouble), "", "weedd drain", cmp.Or(n.URL, string(n.ID)), d.Dir))
 			}
 		}
 		out = append(out, asideProblems(n, name)...)
@@ -258,16 +247,16 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 			moved, last = moved+1, a
 			continue
 		}
-		out = append(out, fail("volume server %s: %s is set aside: %s", name, a.Path, a.Reason))
+		out = append(out, fail(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason))
 	}
 	if only > 0 {
-		out = append(out, warn("volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason))
+		out = append(out, warn(asideUnique, "volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason))
 	}
 	switch {
 	case moved == 1:
-		out = append(out, warn("volume server %s: %s is set aside: %s", name, last.Path, last.Reason))
+		out = append(out, warn(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason))
 	case moved > 1:
-		out = append(out, warn("volume server %s: %d folders are set aside and not served; review and delete them; one is %s: %s", name, moved, last.Path, last.Reason))
+		out = append(out, warn(asideKept, "volume server %s: %d folders are set aside and not served; review and delete them; one is %s: %s", name, moved, last.Path, last.Reason))
 	}
 	return out
 }
@@ -279,11 +268,11 @@ func masterProblems(masters []cluster.ViewMaster, used uint8, early bool) (out [
 		name := cmp.Or(m.Address, string(m.ID))
 		switch {
 		case m.ID == "" && early:
-			out = append(out, warn("master %s has not been seen by this leader yet", name))
+			out = append(out, warn(masterUnseen, "master %s has not been seen by this leader yet", name))
 		case !m.Alive:
-			out = append(out, remedy(fail("master %s is down", name), m.Address, startDaemon))
+			out = append(out, remedy(fail(masterDown, "master %s is down", name), m.Address, startDaemon))
 		case m.Version < used && m.Version > 0:
-			out = append(out, fail("master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, used))
+			out = append(out, fail(masterOld, "master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, used))
 		}
 	}
 	return out

@@ -54,15 +54,22 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 	}
 }
 
-// remedy returns the line with the command to type; "" if there is none.
+// remedy returns the lines with what to do and what to type; "" if there is neither.
 func remedy(p cluster.ViewProblem) string {
-	switch {
-	case p.Command == "":
-		return ""
-	case p.On != "":
-		return fmt.Sprintf("         → on %s: %s\n", p.On, p.Command)
+	const arrow = "         → "
+	command := p.Command
+	if p.On != "" {
+		command = "on " + p.On + ": " + command
 	}
-	return fmt.Sprintf("         → %s\n", p.Command)
+	switch {
+	case p.First != "" && p.Command != "":
+		return arrow + p.First + "; then:\n" + arrow + command + "\n"
+	case p.First != "":
+		return arrow + p.First + "\n"
+	case p.Command != "":
+		return arrow + command + "\n"
+	}
+	return ""
 }
 
 func printSummary(b *strings.Builder, v cluster.View) {
