@@ -255,11 +255,16 @@ func TestSecondProcessThatMeetsTheFirstLaterGivesWay(t *testing.T) {
 	a := open(t, Options{Self: node(1)})
 	twin := open(t, Options{Self: node(1)})
 	twin.SetJoin([]string{a.addr()})
+	if a.started() == twin.started() && a.addr() > twin.addr() { // within one millisecond, the addresses decide
+		a, twin = twin, a
+	}
 	select {
 	case err := <-twin.Fatal():
 		if !strings.Contains(err.Error(), a.addr()) {
 			t.Errorf("it does not say where the other is: %v", err)
 		}
+	case err := <-a.Fatal():
+		t.Errorf("the first gives way: %v", err)
 	case <-time.After(patience):
 		t.Error("both go on")
 	}
