@@ -113,12 +113,10 @@ func Open(o Options) (_ *Mesh, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Cut != nil {
-		if err := cutTransport(cfg, o.Cut); err != nil {
-			return nil, err
-		}
+	if err = listen(cfg, o.Cut); err == nil {
+		m.list, err = memberlist.Create(cfg)
 	}
-	if m.list, err = memberlist.Create(cfg); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("open gossip at %s: %w", o.Bind, err)
 	}
 	local := m.list.LocalNode()
