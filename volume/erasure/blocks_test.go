@@ -119,7 +119,7 @@ func TestBlocksFromElsewhere(t *testing.T) {
 			}
 		}
 	}
-	damage(t, all.opts.Shards[2], 5)
+	damage(t, all.opts.Shards[2], 6)
 	if _, err := f.With(t.Context(), far).Block(buf, 3, 0); err == nil {
 		t.Error("a block is computed from bad ones")
 	}

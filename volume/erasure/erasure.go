@@ -2,7 +2,8 @@
 // shards as if they were still one file. The contents of a missing shard are computed
 // from the others. The package writes no files and knows nothing of records. The caller
 // checks the bytes against the record's checksum, and may then read them again without a
-// shard that it suspects.
+// shard that it suspects. A block that fails its checksum has mostly good bytes, so it is
+// still used where there is no other way, unless the read is Checked.
 //
 // Shards may also be on other nodes: With returns a File for one read, which fetches
 // those shards through a Far.
@@ -18,6 +19,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/klauspost/reedsolomon"
 
@@ -148,7 +150,7 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) { return f.ReadWithout(p
 // ReadHere reads what lies in one shard that is here, and reports whether it does.
 func (f *File) ReadHere(p []byte, off int64) bool {
 	shard, at, left := f.locate(off)
-	return int64(len(p)) <= left && f.ReadShard(p, shard, at, false) == nil
+	return int64(len(p)) <= left && !f.isBad(shard, at, int64(len(p)), false) && f.ReadShard(p, shard, at, false) == nil
 }
 
 // ReadWithout is ReadAt without the use of some shards.
@@ -190,6 +192,9 @@ func (f *File) readShard(p []byte, shard int, at int64, without []int) error {
 	if f.shards[shard] == nil && f.isFar(shard, without) {
 		return f.readFar(p, shard, at, without)
 	}
+	if !f.check && f.isBad(shard, at, int64(len(p)), false) && f.computeAll(p, shard, at, without) == nil {
+		return nil
+	}
 	err := f.readPiece(p, shard, at, without)
 	if err == nil || errors.Is(err, os.ErrClosed) {
 		return err
@@ -219,13 +224,20 @@ func (f *File) readPiece(p []byte, shard int, at int64, without []int) error {
 	return f.ReadShard(p, shard, at, f.check)
 }
 
-// ReadShard reads from a shard that is here. Bytes that are known to fail their
-// checksum are an error. With check, they are checked first.
+// ReadShard reads from a shard that is here. With check, the blocks must pass their
+// checksums first. The error is volume.ErrCorrupt if they do not, or if the disk cannot
+// read them.
 func (f *File) ReadShard(p []byte, shard int, at int64, check bool) error {
-	if shard < 0 || shard >= len(f.shards) || f.shards[shard] == nil || f.isBad(shard, at, int64(len(p)), check) {
+	if shard < 0 || shard >= len(f.shards) || f.shards[shard] == nil {
 		return errMissing
 	}
+	if check && f.isBad(shard, at, int64(len(p)), true) {
+		return fmt.Errorf("%w: shard %d fails its checksum", volume.ErrCorrupt, shard)
+	}
 	_, err := f.shards[shard].ReadAt(p, at)
+	if errors.Is(err, syscall.EIO) {
+		return fmt.Errorf("%w: shard %d: %w", volume.ErrCorrupt, shard, err)
+	}
 	return err
 }
 
@@ -267,19 +279,6 @@ func (f *File) compute(p []byte, shard int, at int64, without []int) error {
 		return fmt.Errorf("compute shard %d at %d: %w", shard, at, err)
 	}
 	return nil
-}
-
-// Touched lists the shards that hold the n bytes at off.
-func (f *File) Touched(off, n int64) []int {
-	var list []int
-	for end := min(off+n, f.size); off < end && len(list) < int(f.data); {
-		shard, _, left := f.locate(off)
-		if !slices.Contains(list, shard) {
-			list = append(list, shard)
-		}
-		off += left
-	}
-	return list
 }
 
 // Close closes the shards.

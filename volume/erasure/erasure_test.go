@@ -244,9 +244,6 @@ func badShards(t *testing.T, g *golden) {
 	if _, err := f.ReadWithout(p, at, 1); err != nil || !bytes.Equal(p, g.dat[at:at+200]) {
 		t.Fatalf("without the bad shard: %v", err)
 	}
-	if list := f.Touched(at-8, 16); !reflect.DeepEqual(list, []int{0, 1}) {
-		t.Errorf("touched: %v", list)
-	}
 	must(t, f.Close())
 	o.Sums, err = ParseSums(g.sums)
 	must(t, err)

@@ -80,8 +80,8 @@ func (s *Server) PartHere(ask PartAsk) (a PartAnswer, err error) {
 			InSync: inSync && h.Copy == rep.Copy && rep.State == volume.CopyHealthy}
 	case PartShard:
 		a.Bytes = make([]byte, ask.Length)
-		if err = v.ShardAt(a.Bytes, ask.Shard, ask.At, ask.Check); errors.Is(err, volume.ErrUnavailable) {
-			err = fmt.Errorf("%w: %v", volume.ErrStale, err) // other shards can still be had from this node
+		if err = v.ShardAt(a.Bytes, ask.Shard, ask.At, ask.Check); err != nil {
+			err = shardRefused(err)
 		}
 	case PartSeed:
 		var seed store.Seed
@@ -99,4 +99,16 @@ func (s *Server) PartHere(ask PartAsk) (a PartAnswer, err error) {
 		return PartAnswer{}, fmt.Errorf("%s of volume %d: %w", ask.What, ask.Volume, err)
 	}
 	return a, nil
+}
+
+// shardRefused returns the error for a shard that cannot be read. It is never
+// volume.ErrUnavailable, because other shards can still be had from this node.
+func shardRefused(err error) error {
+	switch {
+	case errors.Is(err, volume.ErrCorrupt):
+		return fmt.Errorf("%w: %v", volume.ErrCorrupt, err)
+	case errors.Is(err, volume.ErrUnavailable):
+		return fmt.Errorf("%w: %v", volume.ErrStale, err)
+	}
+	return err
 }

@@ -51,7 +51,7 @@ func (v *Volume) readLong(r Row) (*needle.Needle, error) {
 	if l.sums == nil {
 		l.sums, err = l.sum(v.readFull)
 		if err == nil && n.Verify(l.sums[len(l.sums)-1]) != nil {
-			l.sums, err = l.sum(v.readAgain)
+			l.sumAgain(n)
 		}
 	}
 	if err == nil {
@@ -70,7 +70,7 @@ func (v *Volume) readLong(r Row) (*needle.Needle, error) {
 }
 
 // sum reads all of the data and returns the checksums of its pieces.
-func (l *long) sum(read func(f *files, p []byte, off int64) error) ([]uint32, error) {
+func (l *long) sum(read reread) ([]uint32, error) {
 	n, buf := needle.Get(longPiece)
 	defer n.Release()
 	sums := make([]uint32, 0, (l.size+longPiece-1)/longPiece)
@@ -84,6 +84,17 @@ func (l *long) sum(read func(f *files, p []byte, off int64) error) ([]uint32, er
 		sums = append(sums, sum)
 	}
 	return sums, nil
+}
+
+// sumAgain replaces the checksums by those of other bytes, if any can be read that are the
+// data of n.
+func (l *long) sumAgain(n *needle.Needle) {
+	for _, read := range l.v.rereads(l.v.shardsOf(l.r)) {
+		if sums, err := l.sum(read); err == nil && n.Verify(sums[len(sums)-1]) == nil {
+			l.sums = sums
+			return
+		}
+	}
 }
 
 // Len implements needle.Long.
@@ -115,11 +126,12 @@ func (l *long) read(p []byte, i int64) error {
 	if i > 0 {
 		before = l.sums[i-1]
 	}
-	for _, read := range []func(*files, []byte, int64) error{l.v.readFull, l.v.readAgain} {
-		if err := read(l.r.in, p, l.at+i*longPiece); err != nil {
-			return err
-		}
-		if needle.UpdateChecksum(before, p) == l.sums[i] {
+	at := l.at + i*longPiece
+	if err := l.v.readFull(l.r.in, p, at); err != nil || needle.UpdateChecksum(before, p) == l.sums[i] {
+		return err
+	}
+	for _, read := range l.v.rereads(l.v.shardsOf(l.r)) {
+		if read(l.r.in, p, at) == nil && needle.UpdateChecksum(before, p) == l.sums[i] {
 			return nil
 		}
 	}

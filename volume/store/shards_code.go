@@ -412,8 +412,8 @@ func shardList(shards uint32) (list []int) {
 }
 
 // ShardAt reads from a shard: from its file here, or from .dat while that is whole; never
-// from other nodes. Bytes that are known to fail their checksum are an error; with check,
-// the checksum is verified first.
+// from other nodes. With check, the bytes must pass their checksum first. The error is
+// also volume.ErrCorrupt if the shard is here and damaged.
 func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
 	for {
 		k := v.coding.kept.Load()

@@ -330,34 +330,3 @@ func parseSortedRows(b []byte) (rows []indexRow, wide bool, err error) {
 	}
 	return nil, false, fmt.Errorf("shard index: its %d bytes are not rows sorted by key", len(b))
 }
-
-// shardsOf returns the shards from which the record of r is read, or nil if it
-// is not in shards.
-func (v *Volume) shardsOf(r Row) *erasure.File {
-	f := r.in
-	if f == nil {
-		f = v.files.Load()
-	}
-	switch f := f.dat.(type) {
-	case *erasure.File:
-		return f
-	case *data:
-		if k := f.head.Load(); k != nil && r.Offset < k.end() {
-			return k.reader()
-		}
-	}
-	return nil
-}
-
-// readAround reads a record from f again, after its bytes turned out to be bad, as
-// err says. Some shard must be bad, and the others can do without it.
-func (v *Volume) readAround(f *erasure.File, n *needle.Needle, buf []byte, r Row, err error) error {
-	read := func(f *erasure.File, without ...int) bool {
-		_, err := f.ReadWithout(buf, r.Offset, without...)
-		return err == nil && v.decodeRecord(n, buf, r) == nil
-	}
-	if read(f.Checked()) || slices.ContainsFunc(f.Touched(r.Offset, int64(len(buf))), func(shard int) bool { return read(f, shard) }) {
-		return nil
-	}
-	return err
-}

@@ -206,3 +206,56 @@ func (c *checked) readBack(f vfs.File, from, end int64) error {
 	}
 	return nil
 }
+
+// shardsOf returns the shards in which the record of r lies; nil if it is in .dat.
+func (v *Volume) shardsOf(r Row) *erasure.File {
+	f := r.in
+	if f == nil {
+		f = v.files.Load()
+	}
+	switch f := f.dat.(type) {
+	case *erasure.File:
+		return f
+	case *data:
+		if k := f.head.Load(); k != nil && r.Offset < k.end() {
+			return k.reader()
+		}
+	}
+	return nil
+}
+
+// reread reads len(p) bytes of f's .dat, as readFull does.
+type reread = func(f *files, p []byte, off int64) error
+
+// rereads lists the ways to read a record again, after its bytes turned out to be bad.
+// shards is nil if the record is in .dat. The first way uses only blocks that pass their
+// checksums. There may be too few of those, so each of the others does without one shard.
+// The caller checks every result against the record's checksum.
+func (v *Volume) rereads(shards *erasure.File) []reread {
+	if shards == nil {
+		return []reread{v.readAgain}
+	}
+	from := func(shards *erasure.File, without ...int) reread {
+		return func(_ *files, p []byte, off int64) error {
+			_, err := shards.ReadWithout(p, off, without...)
+			return err
+		}
+	}
+	ways := []reread{from(shards.Checked())}
+	data, parity := shards.Counts()
+	for shard := range data + parity {
+		ways = append(ways, from(shards, shard))
+	}
+	return ways
+}
+
+// readAround reads a record from f again, after its bytes turned out to be bad, as
+// err says. Some shard must be bad, and the others may do without it.
+func (v *Volume) readAround(f *erasure.File, n *needle.Needle, buf []byte, r Row, err error) error {
+	for _, read := range v.rereads(f) {
+		if read(r.in, buf, r.Offset) == nil && v.decodeRecord(n, buf, r) == nil {
+			return nil
+		}
+	}
+	return err
+}
