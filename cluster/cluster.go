@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"weedd/volume"
@@ -43,10 +44,19 @@ const ProtocolVersion = 3
 type UpgradeError struct {
 	Version uint8    // the protocol version that introduced it
 	Masters []string // those with an older version, and those not seen yet
+	Unseen  []string // those of Masters that were not seen: they may be new enough
 }
 
 func (e *UpgradeError) Error() string {
-	return "waits for the upgrade of master " + strings.Join(e.Masters, " and ")
+	if old := e.Old(); len(old) > 0 {
+		return "waits for the upgrade of master " + strings.Join(old, " and ")
+	}
+	return "waits for master " + strings.Join(e.Unseen, " and ") + ", which is down and whose version is not known; start it, or if it is permanently lost, use weedd master remove"
+}
+
+// Old lists the masters that are known to have an older version.
+func (e *UpgradeError) Old() []string {
+	return slices.DeleteFunc(slices.Clone(e.Masters), func(m string) bool { return slices.Contains(e.Unseen, m) })
 }
 
 // Is makes an UpgradeError match volume.ErrUnavailable.
@@ -59,6 +69,7 @@ type Node struct {
 	Roles      Role
 	Version    uint8  // ProtocolVersion of its build
 	Ready      bool   // it is serving; false during startup and shutdown
+	Stopping   bool   // a planned stop has begun; older builds do not say so
 	NoForeign  bool   // it has no foreign volumes; false while that is unknown
 	ClusterID  string // of the data directory; "" before genesis
 	RaftID     string // raft server id, "" without the master role or before it has one

@@ -10,20 +10,22 @@ import (
 
 // Names maps volume servers to the names that people use: their addresses. If two nodes
 // have the same address, for example because a host got a new data directory, the name
-// includes the node id.
+// includes the node id, except for a node that has replaced the other.
 type Names map[NodeID]string
 
 // Names returns the names of the nodes in the view.
 func (v View) Names() Names {
 	at := map[string]int{}
 	for _, n := range v.Nodes {
-		at[n.URL]++
+		if n.ReplacedBy == "" {
+			at[n.URL]++
+		}
 	}
 	names := Names{}
 	for _, n := range v.Nodes {
 		switch {
 		case n.URL == "":
-		case at[n.URL] > 1:
+		case at[n.URL] > 1 || n.ReplacedBy != "":
 			names[n.ID] = fmt.Sprintf("%s (id %s)", n.URL, n.ID)
 		default:
 			names[n.ID] = n.URL

@@ -14,7 +14,8 @@ import (
 //	master          leader; follower; joining: it has no vote yet
 //	                alive; away; not seen: this leader has not met it yet
 //	volume server   ready; not ready: starting or stopping; not heard yet: this leader has
-//	                no report from it; away: it is down
+//	                no report from it; away: it is down; replaced: another node has its address
+//	both            away (planned stop): it said that it was stopping
 //	copy            in sync: by decision of the masters it has every acknowledged write,
 //	                even while its node is down
 //	                available, joining and so on: see CopyState
@@ -110,9 +111,15 @@ func (v ViewVolume) Degraded() bool {
 	return n+v.Count(CopyUnheard) < of
 }
 
+const plannedStop = "away (planned stop)"
+
 // State returns the state of a volume server in words.
 func (n ViewNode) State() string {
 	switch {
+	case n.ReplacedBy != "":
+		return "replaced"
+	case n.Stopped:
+		return plannedStop
 	case !n.Alive:
 		return "away"
 	case n.Unheard():
@@ -139,6 +146,8 @@ func (m ViewMaster) State() string {
 	switch {
 	case m.Alive:
 		return "alive"
+	case m.Stopped:
+		return plannedStop
 	case m.ID == "":
 		return "not seen"
 	}

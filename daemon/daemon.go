@@ -336,7 +336,7 @@ func (d *Daemon) stop() error {
 	d.notifyStopping(within)
 	d.stopOnce.Do(func() { close(d.stopping) })
 	if !d.alone() { // a node alone stays ready: its uploads would wait in vain for another one
-		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready = false })
+		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
 	}
 	for _, s := range d.httpServers() {
 		s.Leave()

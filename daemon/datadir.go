@@ -26,6 +26,7 @@ const (
 	disksFile   = "disks"      // volume directories in use
 	copiesFile  = "copies"     // ledger of all copies ever made on this node
 	foreignFile = "foreign"    // ids of volume servers with foreign volumes, kept by masters
+	seenFile    = "seen"       // ids, addresses and versions of the nodes, kept by masters
 	eventsFile  = "events"     // the cluster's event log, kept by masters
 	lockFile    = "lock"
 )

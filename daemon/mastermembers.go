@@ -49,8 +49,10 @@ func (m *masterRole) nodeOf(raftID, addr string) volume.NodeID {
 // versionOf returns the protocol version of a member when it was last seen; 0 if it
 // never was.
 func (m *masterRole) versionOf(raftID, addr string) uint8 {
-	n, _ := m.memberNode(raftID, addr)
-	return n.Version
+	if n, ok := m.memberNode(raftID, addr); ok {
+		return n.Version
+	}
+	return m.seen.master(raftID).Version
 }
 
 // hint names the leader as this member of the group knows it.
@@ -93,8 +95,13 @@ func (m *masterRole) masters() (out []cluster.ViewMaster) {
 func (m *masterRole) viewOf(mem consensus.Member) cluster.ViewMaster {
 	_, leads, ok := m.group.Leader()
 	v := cluster.ViewMaster{Address: mem.Addr, Voter: mem.Voter, Leader: ok && mem.RaftID == leads}
-	if n, ok := m.memberNode(mem.RaftID, mem.Addr); ok {
+	n, ok := m.memberNode(mem.RaftID, mem.Addr)
+	if !ok {
+		n = m.seen.master(mem.RaftID)
+	}
+	if n.ID != "" {
 		v.ID, v.Address, v.GRPC, v.Alive, v.Version = n.ID, n.MasterHTTP, n.MasterGRPC, n.Alive, n.Version
+		v.Stopped = !n.Alive && n.Stopping
 	}
 	return v
 }

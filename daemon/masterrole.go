@@ -45,6 +45,7 @@ type masterRole struct {
 	log      catalogLog
 	group    *consensus.Group
 	foreign  *foreignNodes
+	seen     *seenNodes
 	genesis  atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
 	leader   *leader.Leader
 	client   *clusterrpc.Client
@@ -81,6 +82,7 @@ func (d *Daemon) openMaster() (err error) {
 	if m.foreign, err = openForeignNodes(d.dir); err != nil {
 		return err
 	}
+	m.seen = openSeenNodes(d.dir, d.log)
 	o := consensus.Options{
 		Dir: filepath.Join(d.cfg.Data, raftDir), Advertise: d.port.Addr().String(), Listener: d.port.Raft(), Machine: m.data, Log: d.log,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
@@ -144,7 +146,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 	m.balance.Store(&d.cfg.Master.Balance)
 	m.leader = leader.New(leader.Options{
 		Self: d.dir.node, Log: m.log, Gossip: d.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return d.trust.Probe(ctx, n.Internal) },
-		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Logger: d.log,
+		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Seen: m.seen.node, Logger: d.log,
 		GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), Collections: d.cfg.Master.Collections,
 		BalanceRests: m.balanceRests, Coding: m.coding.get,
 		Placement: placement.Settings{VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit), RepairAfter: d.cfg.Master.RepairAfter, RepairCopies: d.cfg.Master.RepairCopies,
@@ -203,6 +205,10 @@ func (m *masterRole) run(ctx context.Context, d *Daemon) error {
 	})
 	g.Go(func() error {
 		m.rememberForeign(ctx, d)
+		return nil
+	})
+	g.Go(func() error {
+		m.seen.follow(ctx, m.mesh)
 		return nil
 	})
 	return g.Wait()

@@ -28,16 +28,24 @@ func (g *Group) allowsLocked(version uint8) error {
 	if g.term != nil {
 		members = append(members, g.term.joining...)
 	}
-	var behind []string
+	var behind, unseen []string
 	for _, m := range members {
-		if g.versionOf(m) < version {
-			behind = append(behind, fmt.Sprintf("%s (node %s)", m.Addr, g.opt.NodeID(m.RaftID, m.Addr)))
+		has := g.opt.Version(m.RaftID, m.Addr)
+		if max(has, 1) >= version {
+			continue
+		}
+		name := m.Addr
+		if id := g.opt.NodeID(m.RaftID, m.Addr); id != "" {
+			name += fmt.Sprintf(" (node %s)", id)
+		}
+		if behind = append(behind, name); has == 0 {
+			unseen = append(unseen, name)
 		}
 	}
 	if len(behind) == 0 {
 		return nil
 	}
-	return &cluster.UpgradeError{Version: version, Masters: slices.Compact(behind)}
+	return &cluster.UpgradeError{Version: version, Masters: slices.Compact(behind), Unseen: slices.Compact(unseen)}
 }
 
 // usedLocked is the highest version that is, or may be, in the log.

@@ -57,9 +57,15 @@ func TestWhatIsNewWaitsForTheLastMember(t *testing.T) {
 		b.see(leader, 2)
 		b.see(others[0], 2)
 		refused("one was not seen", others[1])
+		if err := leader.Allows(2); strings.Contains(err.Error(), "upgrade") {
+			t.Errorf("a master that may be new enough is said to need an upgrade: %v", err)
+		}
 		b.see(others[1], 1)
 		others[1].stop()
 		refused("one is old and away", others[1])
+		if err := leader.Allows(2); !strings.Contains(err.Error(), "the upgrade of master "+others[1].addr) {
+			t.Errorf("the old master is not named: %v", err)
+		}
 		propose(t, peers, "what all know")
 
 		b.see(others[1], 2) // it was upgraded and seen, and is away again

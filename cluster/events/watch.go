@@ -13,8 +13,10 @@ import (
 
 // The states of a server in Note.State.
 const (
-	here = "here"
-	away = "away"
+	here     = "here"
+	away     = "away"
+	stopped  = "stopped"  // as planned
+	replaced = "replaced" // by another node at its address
 )
 
 // Leads notes which master leads, if that has changed.
@@ -42,20 +44,34 @@ func (l *Log) Watch(nodes []cluster.ViewNode, masters []cluster.ViewMaster) {
 		if m.ID == "" {
 			continue // this leader has not met it yet
 		}
-		l.watchServer("master "+string(m.ID), "Master "+m.Address, m.Alive, cluster.Note{Kind: cluster.EventLeader})
+		l.watchServer("master "+string(m.ID), "Master "+m.Address, serverState(m.Alive, m.Stopped, false), cluster.Note{Kind: cluster.EventLeader})
 	}
 }
 
-// watchServer notes that a server came up or went down.
-func (l *Log) watchServer(about, name string, alive bool, n cluster.Note) {
-	state := away
-	if alive {
-		state = here
+func serverState(alive, planned, succeeded bool) string {
+	switch {
+	case alive:
+		return here
+	case succeeded:
+		return replaced
+	case planned:
+		return stopped
 	}
+	return away
+}
+
+// watchServer notes that a server came up or went down.
+func (l *Log) watchServer(about, name, state string, n cluster.Note) {
 	l.Observe(about, state, func(was string) cluster.Note {
 		n.Severity = cluster.SeverityInfo
 		switch {
-		case !alive:
+		case state == replaced:
+			n.Severity, n.What = cluster.SeverityWarn, name+" has come back as a new node, without its data directory"
+		case state == stopped:
+			n.What = name + " was stopped as planned"
+		case state == away && (was == stopped || was == replaced):
+			return cluster.Note{} // a new leader does not know why it is down
+		case state == away:
 			n.Severity, n.What = cluster.SeverityError, name+" is down"
 		case was == "":
 			n.What = name + " is up"
@@ -68,7 +84,7 @@ func (l *Log) watchServer(about, name string, alive bool, n cluster.Note) {
 
 func (l *Log) watchNode(n cluster.ViewNode) {
 	name := fmt.Sprintf("node %s", n.ID)
-	l.watchServer("node "+string(n.ID), name, n.Alive, cluster.Note{Kind: cluster.EventNode, Nodes: []volume.NodeID{n.ID}})
+	l.watchServer("node "+string(n.ID), name, serverState(n.Alive, n.Stopped, n.ReplacedBy != ""), cluster.Note{Kind: cluster.EventNode, Nodes: []volume.NodeID{n.ID}})
 	if !n.Alive || n.Unheard() {
 		return
 	}
@@ -112,9 +128,9 @@ func (l *Log) Ends(master, section string, until time.Time) {
 }
 
 // toldElsewhere matches problems that have events of their own, or follow from such events.
-var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and drained|is not ready|has not reported to this leader yet: .*)$` +
+var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
 	`|^volume server .*: .* (cannot be used|accepts no new files|accepts no writes)` +
-	`|^master .* (is down|has not been seen by this leader yet)$`)
+	`|^master .* (is down|is down after a planned stop|has not been seen by this leader yet)$`)
 
 // Look notes problems that the leader sees, and their end. before are the problems it saw last
 // time: a problem seen only once is not noted.

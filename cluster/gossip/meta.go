@@ -17,6 +17,7 @@ const metaVersion = 1
 const (
 	flagReady = 1 << iota
 	flagNoForeign
+	flagStopping
 )
 
 // maxMeta is memberlist's limit; memberlist panics beyond it.
@@ -28,7 +29,7 @@ const longestID = 40
 // encodeMeta encodes what a node announces, apart from its name and gossip address, which
 // memberlist itself carries:
 //
-//	version, flags (1: ready, 2: no foreign volumes), roles, protocol version     1 byte each
+//	version, flags (1: ready, 2: no foreign volumes, 4: stopping), roles, protocol version     1 byte each
 //	start of the process (ms since 1970), expect           uvarints
 //	internal, master HTTP, volume HTTP, public URL         texts
 //	cluster id, raft id, data centre, rack                 texts
@@ -44,6 +45,9 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	}
 	if n.NoForeign {
 		flags |= flagNoForeign
+	}
+	if n.Stopping {
+		flags |= flagStopping
 	}
 	b := []byte{metaVersion, flags, byte(n.Roles), n.Version}
 	b = binary.AppendUvarint(b, uint64(started))
@@ -122,7 +126,7 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	if len(b) < 4 || b[0] != metaVersion {
 		return n, 0, fmt.Errorf("%w: metadata of node %q: %d bytes that this build does not understand", volume.ErrBadRequest, id, len(b))
 	}
-	n = cluster.Node{ID: id, Gossip: gossipAddr, Ready: b[1]&flagReady != 0, NoForeign: b[1]&flagNoForeign != 0, Roles: cluster.Role(b[2]), Version: b[3]}
+	n = cluster.Node{ID: id, Gossip: gossipAddr, Ready: b[1]&flagReady != 0, NoForeign: b[1]&flagNoForeign != 0, Stopping: b[1]&flagStopping != 0, Roles: cluster.Role(b[2]), Version: b[3]}
 	r := reader{b: b[4:]}
 	started = int64(r.number())
 	n.Expect = int(r.number() & 0xffff)

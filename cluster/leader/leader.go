@@ -75,7 +75,10 @@ type Options struct {
 	Remove func(ctx context.Context, master string) error
 	// Foreign returns the volume servers that are known to have foreign volumes, whether
 	// gossip has met them yet or not; nil: there are none.
-	Foreign   func() []volume.NodeID
+	Foreign func() []volume.NodeID
+	// Seen returns what this master remembers of a node, also from before its own start; the
+	// zero Node for nothing. nil: it remembers nothing.
+	Seen      func(volume.NodeID) cluster.Node
 	Placement placement.Settings
 	// BalanceRests says why volumes must not move automatically to emptier disks now; "" if
 	// they may. nil: they always may.

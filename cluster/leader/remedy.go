@@ -17,6 +17,7 @@ type problemType string
 const (
 	nodeDown       problemType = "node-down"
 	nodeDrained    problemType = "node-drained"
+	nodeReplaced   problemType = "node-replaced"
 	nodeUnheard    problemType = "node-unheard"
 	nodeNotReady   problemType = "node-not-ready"
 	masterDown     problemType = "master-down"

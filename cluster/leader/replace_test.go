@@ -2,6 +2,7 @@ package leader_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,5 +26,42 @@ func TestReplacingADeadHostEndsUnderTheLeaderThatSawItDie(t *testing.T) {
 		})
 		l.start("c")
 		l.within(time.Minute, "the host drops its copies when it does return", func() bool { return len(l.server("c").dropsSeen()) > 0 })
+	})
+}
+
+// wipe kills node old, and starts an empty node with another id at its address.
+func (l *lab) wipe(old, fresh volume.NodeID) {
+	l.kill(old)
+	l.gossip(fresh, func(n *cluster.Node) { n.VolumeHTTP = string(old) + ":8080" })
+	l.start(fresh)
+}
+
+func TestAWipedHostGetsItsCopiesBackAtOnce(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 1, "a", "b")
+		l.wipe("b", "fresh")
+		l.within(time.Minute, "the copies are rebuilt, and the old node is gone", func() bool {
+			v := l.view()
+			return len(v.Problems) == 0 && len(v.Nodes) == 2 && v.Names().Of("fresh") == "b:8080" &&
+				l.all(func(e *volume.Entry) bool { _, inSync, _ := e.Holder("fresh"); return inSync })
+		})
+	})
+}
+
+// The volumes may still be on the host's disks.
+func TestNoCopyOfAWipedHostIsForgotten(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		had := l.cat().Volumes()
+		l.wipe("a", "fresh")
+		time.Sleep(20 * time.Minute)
+		for _, was := range had {
+			if e, ok := l.cat().Volume(was.Volume); !ok || !slices.Equal(e.InSync, was.InSync) {
+				t.Errorf("volume %d is now %+v", was.Volume, e)
+			}
+		}
+		if v := l.view(); v.Problems[0].Type != "node-replaced" || v.Problems[0].Command != "" {
+			t.Errorf("%+v", v.Problems)
+		}
 	})
 }

@@ -124,6 +124,10 @@ func (t *term) run() {
 	}
 	members, _ := t.opt.Gossip.Watch()
 	t.topo.Members(members) // requests for volumes wait for the reports of these nodes
+	if t.opt.Seen != nil {
+		cat, _ := t.opt.Log.Catalog()
+		t.topo.Recall(cat, t.opt.Seen)
+	}
 	if t.opt.Foreign != nil {
 		t.topo.Expect(t.opt.Foreign())
 	}

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
+	"weedd/cluster/topology"
 	"weedd/volume"
 )
 
@@ -37,6 +39,9 @@ func (t *term) view() cluster.View {
 	for _, n := range v.Nodes {
 		alive[n.ID] = n.Alive
 	}
+	v.Nodes = slices.DeleteFunc(v.Nodes, func(n cluster.ViewNode) bool { // nothing is left of it
+		return n.ReplacedBy != "" && !t.topo.Holds(cat, n.ID) && !topology.Draining(cat, n.ID).Node
+	})
 	for _, vol := range pv.Volumes {
 		v.Volumes = append(v.Volumes, viewVolume(vol))
 	}
@@ -86,7 +91,9 @@ func (t *term) view() cluster.View {
 		v.Problems = append(v.Problems, fail(volumesUnsure, "%d volumes have been waiting since the masters were recovered: %s", n, why))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
-		v.Problems = append(v.Problems, info(upgradeAwaited, "%s %v", w.What, t.opt.Log.Allows(w.Version)))
+		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is told above
+			v.Problems = append(v.Problems, info(upgradeAwaited, "%s %v", w.What, e))
+		}
 	}
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
 	rename(&v, names.Replacer())
@@ -206,8 +213,12 @@ func nodeProblems(nodes []cluster.ViewNode, drains []cluster.ViewDrain, names cl
 			out = append(out, info(nodeDrained, "volume server %s is down and drained", name))
 			continue
 		}
+		if n.ReplacedBy != "" {
+			out = append(out, fail(nodeReplaced, "volume server %s was replaced by a new node at its address; its copies are rebuilt from the others", name))
+			continue
+		}
 		if !n.Alive {
-			out = append(out, remedy(fail(nodeDown, "volume server %s is down", name), n.URL, startDaemon))
+			out = append(out, remedy(fail(nodeDown, "volume server %s %s", name, isDown(n.Stopped)), n.URL, startDaemon))
 			continue
 		}
 		switch {
@@ -230,6 +241,13 @@ func nodeProblems(nodes []cluster.ViewNode, drains []cluster.ViewDrain, names cl
 		out = append(out, asideProblems(n, name)...)
 	}
 	return out
+}
+
+func isDown(planned bool) string {
+	if planned {
+		return "is down after a planned stop"
+	}
+	return "is down"
 }
 
 // asideProblems reports what is set aside on a node. Files that were moved there are kept
@@ -270,7 +288,7 @@ func masterProblems(masters []cluster.ViewMaster, used uint8, early bool) (out [
 		case m.ID == "" && early:
 			out = append(out, warn(masterUnseen, "master %s has not been seen by this leader yet", name))
 		case !m.Alive:
-			out = append(out, remedy(fail(masterDown, "master %s is down", name), m.Address, startDaemon))
+			out = append(out, remedy(fail(masterDown, "master %s %s", name, isDown(m.Stopped)), m.Address, startDaemon))
 		case m.Version < used && m.Version > 0:
 			out = append(out, fail(masterOld, "master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, used))
 		}

@@ -260,3 +260,14 @@ func TestStatusPageWithoutLeader(t *testing.T) {
 		t.Errorf("%d %s", w.Code, got)
 	}
 }
+
+func TestThePageCallsAPlannedStopPlanned(t *testing.T) {
+	t.Parallel()
+	v := threeHosts(3, 1)
+	v.Nodes[1].Alive, v.Nodes[1].Stopped, v.Masters[1].Alive, v.Masters[1].Stopped = false, true, false, true
+	v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityWarn, What: "a disk is full", First: "add a <disk>"}}
+	got := text(t, newSingle(t, func(o *masterhttp.Options) { o.Master = viewer{o.Master, v} }).do("GET", "/", "", "Accept", "text/html"))
+	if !strings.Contains(got, "Stopped as planned: 10.0.0.12:8080. ") || strings.Count(got, `<b class="warn">away (planned stop)`) != 2 || !strings.Contains(got, "add a &lt;disk&gt;") {
+		t.Error(got)
+	}
+}

@@ -113,7 +113,25 @@ func (d *pageData) health() pageHealth {
 	default:
 		h.Effect = "Every volume has all its copies."
 	}
+	if names := d.stopped(); len(names) > 0 {
+		h.Effect = "Stopped as planned: " + strings.Join(names, ", ") + ". " + h.Effect
+	}
 	return h
+}
+
+// stopped names the nodes that are down after a planned stop, except drained ones.
+func (d *pageData) stopped() (names []string) {
+	for _, n := range d.Nodes {
+		if n.Stopped && n.ReplacedBy == "" && !slices.ContainsFunc(n.Drains, func(w cluster.ViewDrain) bool { return w.Dir == "" && w.Done }) {
+			names = append(names, n.Name)
+		}
+	}
+	for _, m := range d.View.Masters {
+		if _, serves := d.Names[m.ID]; m.Stopped && !serves {
+			names = append(names, m.Address)
+		}
+	}
+	return names
 }
 
 // lacking counts the volumes without any copy that can be reached, and those with fewer copies

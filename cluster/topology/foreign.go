@@ -62,7 +62,7 @@ func (m *Map) Expect(ids []volume.NodeID) {
 // the reason. While there are any, an unknown volume may be on one of them. What a node
 // reported before it went down counts. A node that is down is not waited for if it
 // announced that it has no foreign volumes, or if it was abandoned. It is abandoned if it
-// is drained, if an operator had its copies replaced elsewhere or waived it, or if neither
+// is drained or replaced, if an operator had its copies replaced elsewhere or waived it, or if neither
 // gossip nor cat nor Expect knows it.
 func (m *Map) Untold(cat *catalog.Catalog, now time.Time) (out []string) {
 	m.mu.Lock()
@@ -76,8 +76,8 @@ func (m *Map) Untold(cat *catalog.Catalog, now time.Time) (out []string) {
 			continue
 		}
 		drain, alive := Draining(cat, id), m.timedLocked(n, now)
-		givenUp := drain.Node || n.lost || n.info.NoForeign || slices.Contains(cat.Waived(), id)
-		name := cmp.Or(n.info.VolumeHTTP, string(id))
+		givenUp := drain.Node || n.lost || n.replaced != "" || n.info.NoForeign || slices.Contains(cat.Waived(), id)
+		name := cmp.Or(n.address(), string(id))
 		switch {
 		case !alive && !n.told && givenUp:
 		case !alive && !n.told:

@@ -48,21 +48,23 @@ type passing struct {
 
 // node is what is known about one volume server.
 type node struct {
-	info     cluster.Node // as gossip last had it
-	stream   uint64       // id of its heartbeat stream, 0 for none
-	had      bool         // it had a stream in this term
-	heard    time.Time    // last report or other message from the node
-	answered time.Time    // last successful probe
-	refused  bool         // its port was closed at the last probe, and nothing was heard since
-	missed   int          // consecutive probes that it did not answer
-	away     time.Time    // since when it is not alive; zero while it is alive
-	lost     bool         // see Lose; only while it is down
-	reported time.Time    // last report
-	telling  bool         // a full report is arriving in parts
-	known    bool         // a full report has arrived on this stream
-	expected bool         // see Expect
-	told     bool         // a full report has arrived in this term, on any stream
-	knows    uint64       // the last decision that it has confirmed, see volume.Report
+	info     cluster.Node  // as gossip last had it
+	stream   uint64        // id of its heartbeat stream, 0 for none
+	had      bool          // it had a stream in this term
+	heard    time.Time     // last report or other message from the node
+	answered time.Time     // last successful probe
+	refused  bool          // its port was closed at the last probe, and nothing was heard since
+	missed   int           // consecutive probes that it did not answer
+	away     time.Time     // since when it is not alive; zero while it is alive
+	lost     bool          // see Lose; only while it is down
+	reported time.Time     // last report
+	earlier  volume.Node   // as this master saw it before its own start, see Recall
+	replaced volume.NodeID // the node that has taken its address since it went down
+	telling  bool          // a full report is arriving in parts
+	known    bool          // a full report has arrived on this stream
+	expected bool          // see Expect
+	told     bool          // a full report has arrived in this term, on any stream
+	knows    uint64        // the last decision that it has confirmed, see volume.Report
 	copies   map[volume.ID]*volume.CopyReport
 	blocked  []volume.ID // volumes of which it cannot hold a copy
 	disks    []volume.DiskReport
@@ -312,11 +314,14 @@ func (m *Map) timedLocked(n *node, now time.Time) bool {
 	alive := m.aliveLocked(n, now)
 	switch {
 	case alive:
-		n.away, n.lost = time.Time{}, false
+		n.away, n.lost, n.replaced = time.Time{}, false, ""
 	case n.away.IsZero() && n.had:
 		n.away = now
 	case n.away.IsZero():
 		n.away = m.started // never seen in this term
+	}
+	if !alive && n.replaced == "" {
+		n.replaced = m.successorLocked(n)
 	}
 	return alive
 }
@@ -324,7 +329,7 @@ func (m *Map) timedLocked(n *node, now time.Time) bool {
 func (m *Map) placementLocked(n *node, now time.Time) placement.Node {
 	p := placement.Node{Node: n.info.Volume(), Alive: m.timedLocked(n, now), Disks: n.disks}
 	if !p.Alive {
-		p.Away, p.Lost = max(now.Sub(n.away), 1), n.lost // 0 would say that it is there
+		p.Away, p.Lost = max(now.Sub(n.away), 1), n.lost || n.replaced != "" // 0 would say that it is there
 	}
 	p.Blocked, p.Codes = slices.Clone(n.blocked), n.codes
 	p.Told = n.stream != 0 && n.known
@@ -508,8 +513,8 @@ func (m *Map) HighestID(limit volume.ID) (highest volume.ID) {
 }
 
 // Strays lists the copies that one node reports and cat does not name, by
-// rising volume id. A node that is down and drained has none: an operator has given it up,
-// and it would never report that they are gone. If it does return, it reports them again.
+// rising volume id. A node that is down, and drained or replaced, has none: it would never
+// report that they are gone. If it does return, it reports them again.
 func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -518,7 +523,7 @@ func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	n := m.nodeLocked(id)
-	if !n.away.IsZero() && Draining(cat, id).Node {
+	if !n.away.IsZero() && (n.replaced != "" || Draining(cat, id).Node) {
 		return nil
 	}
 	var out []placement.Stray
@@ -590,7 +595,10 @@ func (m *Map) Nodes(now time.Time) []cluster.ViewNode {
 	for _, n := range m.nodes {
 		p := m.placementLocked(n, now)
 		v := cluster.ViewNode{Node: p.Node, Alive: p.Alive, Ready: p.Ready, LastReportMS: -1, Disks: n.disks, Aside: n.aside, Version: n.build,
-			ClockMS: n.clock.Milliseconds()}
+			ClockMS: n.clock.Milliseconds(), Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replaced}
+		if v.URL == "" && n.earlier.URL != "" {
+			v.Node = n.earlier
+		}
 		if !n.reported.IsZero() {
 			v.LastReportMS = now.Sub(n.reported).Milliseconds()
 		}
