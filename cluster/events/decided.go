@@ -117,6 +117,10 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 	case volume.StateOpen:
 		about(cluster.SeverityInfo, "open for new files again")
 	case volume.StateExpired:
+		if next.Spec.TTL.IsZero() {
+			about(cluster.SeverityInfo, "closed to free its slots")
+			return
+		}
 		about(cluster.SeverityInfo, "all files have expired")
 	}
 }
@@ -187,6 +191,8 @@ func (s *story) deleted(before, after *catalog.Catalog, cmd catalog.Delete) {
 			s.volume(id, cluster.EventVolume, cluster.SeverityError, "forgotten: no copy is left, and the data is lost")
 		case e.State == volume.StateNew:
 			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted before first use")
+		case e.State == volume.StateExpired && e.Spec.TTL.IsZero():
+			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: it had no files")
 		case e.State == volume.StateExpired || e.Spec.TTL != (volume.TTL{}) && left[e.Spec.Collection]:
 			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: all files have expired")
 		case left[e.Spec.Collection]:

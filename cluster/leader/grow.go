@@ -66,7 +66,7 @@ func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, erro
 		moved := t.moved.Wait()
 		ids, err := t.want(ctx, req)
 		if err != nil {
-			if !t.patient(err, began) && !errors.Is(err, errRests) {
+			if !t.patient(err, began) && !volume.IsAny(err, errRests, errVacates) {
 				return nil, err
 			}
 			select {
@@ -139,7 +139,8 @@ func (t *term) serveWant(view placement.View, req GrowRequest) ([]volume.ID, err
 	if err := t.growthRests(req.Spec, time.Now()); err != nil {
 		return nil, err
 	}
-	return t.make(view, req, 1, placement.Plan) // the caller waits for it; Growth creates more if they are needed
+	ids, err := t.make(view, req, 1, placement.Plan) // the caller waits for it; Growth creates more if they are needed
+	return ids, t.vacate(view, req, err)
 }
 
 func idsOf(es []*volume.Entry) (ids []volume.ID) {

@@ -80,6 +80,7 @@ type term struct {
 	failed    map[volume.Spec]attempt // growth that was abandoned
 	seen      map[volume.ID]time.Time // when foreign volumes were first seen
 	lacking   map[volume.ID]time.Time // since when shards of foreign volumes are missing
+	vacated   time.Time               // when a request last waited for slots
 	newcomers newcomers
 	probes    sync.WaitGroup
 
@@ -223,6 +224,9 @@ func (t *term) round(cat *catalog.Catalog) {
 // growAhead creates the volumes that will be needed. It reads the catalog again, because
 // volumes created with an outdated replication would keep it.
 func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Time) {
+	if now.Sub(t.vacated) < slotsKept {
+		return
+	}
 	t.replicating <- struct{}{}
 	defer func() { <-t.replicating }()
 	if newer, _ := t.opt.Log.Catalog(); newer != cat {

@@ -315,7 +315,7 @@ func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
 }
 
 // full closes a volume to new ids when it has reached its limit, and for as long
-// as the disk of a copy has no space.
+// as the disk of a copy has no space. It opens the volume again when there is room.
 func (d *draft) full() {
 	switch room := d.room(d.vol); {
 	case d.next.State == volume.StateOpen && room < 0:
@@ -324,6 +324,9 @@ func (d *draft) full() {
 	case d.next.State == volume.StateNoRoom && room > 0:
 		d.next.State = volume.StateOpen
 		d.because("all of its copies can accept new files again")
+	case d.next.State == volume.StateFull && d.reopens(d.vol):
+		d.next.State = volume.StateOpen
+		d.because("compaction has made room for new files")
 	}
 	if d.next.State == volume.StateOpen && d.over(d.vol) {
 		d.next.State = volume.StateFull

@@ -190,7 +190,7 @@ func (p *plan) calm(vol *Volume) bool {
 		}
 	}
 	room := p.room(vol)
-	full := e.State == volume.StateOpen && (p.over(vol) || room < 0) || e.State == volume.StateNoRoom && room > 0
+	full := e.State == volume.StateOpen && (p.over(vol) || room < 0) || e.State == volume.StateNoRoom && room > 0 || p.reopens(vol)
 	state, end, _ := vol.aging()
 	return len(e.InSync) == e.Spec.Placement.Copies() && len(e.Joining) == 0 && !full && state == e.State && !end
 }

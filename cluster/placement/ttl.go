@@ -23,9 +23,12 @@ const (
 // This goes in steps, so that nothing acknowledged is deleted before its time. The volume
 // gets no new ids, then accepts no writes in an epoch of its own. It is deleted when its
 // primary reports, in that epoch, nothing younger than the time to live. Empty and
-// read-only volumes are left alone.
+// read-only volumes are left alone, unless Vacate has closed them.
 func (vol *Volume) aging() (next volume.State, end bool, why string) {
 	e, ttl := vol.Entry, vol.Entry.Spec.TTL.Duration()
+	if e.State == volume.StateExpired && vol.vacating() {
+		return vol.vacated()
+	}
 	if ttl == 0 || vol.Idle == 0 {
 		return e.State, false, ""
 	}
@@ -43,6 +46,13 @@ func (vol *Volume) aging() (next volume.State, end bool, why string) {
 		return e.State, true, "everything in it has expired"
 	}
 	return e.State, false, ""
+}
+
+// young reports whether the time to live of vol lets it be open for a while yet. An age that
+// is not known counts as too high.
+func (vol *Volume) young() bool {
+	ttl := vol.Entry.Spec.TTL.Duration()
+	return ttl == 0 || vol.Old > 0 && vol.Old < max(ttl, openLeast)/4*3 && vol.Idle < ttl/4*3
 }
 
 // resting reports whether the primary confirms that it accepts no writes in the present

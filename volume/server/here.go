@@ -81,9 +81,12 @@ func (s *Server) put(ctx context.Context, r *replica.Replica, n *needle.Needle, 
 }
 
 // closedByHand refuses writes to a volume that the masters have closed, as read-only or
-// expired.
+// expired. Writes wait for a volume that was closed as empty, because it may turn out not to be.
 func closedByHand(r *replica.Replica) error {
-	if e := r.Entry(); e.State == volume.StateReadOnly || e.State == volume.StateExpired {
+	switch e := r.Entry(); {
+	case e.State == volume.StateExpired && e.Spec.TTL.IsZero():
+		return fmt.Errorf("%w: volume %d is about to be deleted if it is empty", volume.ErrUnavailable, e.Volume)
+	case e.State == volume.StateReadOnly || e.State == volume.StateExpired:
 		return &volume.ReadOnlyError{Volume: e.Volume, State: e.State}
 	}
 	return nil

@@ -1,0 +1,40 @@
+package leader
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// slotsKept is how long no volumes are created ahead of need after a request had to wait
+// for slots. They would take the slots that are freed for that request.
+const slotsKept = 5 * time.Second
+
+var errVacates = fmt.Errorf("grow volumes: %w: all slots are used, and empty volumes are being deleted", volume.ErrUnavailable)
+
+// vacate has empty volumes deleted for a request that was refused with err. It returns
+// errVacates if the request will fit then, and else err.
+func (t *term) vacate(view placement.View, req GrowRequest, err error) error {
+	if !errors.Is(err, volume.ErrNoSpace) && !errors.Is(err, placement.ErrAway) {
+		return err
+	}
+	if _, fits := placement.Choose(view, req); fits == nil { // it was refused for another reason
+		return err
+	}
+	cat, _ := t.opt.Log.Catalog()
+	now := time.Now()
+	steps, helps := placement.Vacate(t.topo.View(cat, now), req, now) // an earlier request of this round may have closed some
+	if !helps {
+		return err
+	}
+	trial := t.newcomers // the collection counts as new only when its volume is created
+	if err := trial.admit(cat, req.Spec.Collection, t.opt.Collections, now); err != nil {
+		return err
+	}
+	t.vacated = now
+	t.takeSteps(steps)
+	return errVacates
+}

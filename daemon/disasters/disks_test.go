@@ -1,0 +1,72 @@
+//go:build e2e
+
+package disasters_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"weedd/daemon/config"
+	"weedd/daemon/daemontest"
+	"weedd/volume"
+)
+
+// disksPut stores data, and retries while the cluster refuses it.
+func disksPut(c *daemontest.Cluster, at *daemontest.Node, query string, data []byte) (fid string) {
+	c.T.Helper()
+	c.Await("an upload with "+query, func() (err error) {
+		fid, err = at.Submit(query, data)
+		return err
+	})
+	return fid
+}
+
+func TestEmptiedVolumesTakeFilesAgainOrMakeWay(t *testing.T) {
+	t.Parallel()
+	c := daemontest.Start(t, 3, func(_ int, cfg *config.Config) {
+		cfg.Volume.Disks[0].Max, cfg.Master.VolumeSizeLimit, cfg.Master.DefaultReplication = 1, 1<<20, 2
+	})
+	n := c.Nodes[0]
+	emptyIt := func(fid string) {
+		t.Helper()
+		if status, body, err := n.Do(http.MethodDelete, "/"+fid, nil); status != http.StatusAccepted {
+			t.Fatalf("delete: %d %s %v", status, body, err)
+		}
+		c.Await("the volume is empty", func() error {
+			if _, _, err := n.Master(http.MethodPost, "/vol/vacuum?garbageThreshold=0.01"); err != nil {
+				return err
+			}
+			if size := c.AwaitWhole().Volumes[0].Copies[0].Report.Size; size > 8 {
+				return fmt.Errorf("it has %d bytes", size)
+			}
+			return nil
+		})
+	}
+	large := make([]byte, 2<<20)
+	rand.Read(large)
+	fid := disksPut(c, n, "collection=a", large)
+	c.Await("the volume is full", func() error {
+		if state := c.AwaitWhole().Volumes[0].Entry.State; state != volume.StateFull {
+			return fmt.Errorf("it is %s", state)
+		}
+		return nil
+	})
+	emptyIt(fid)
+	fid = disksPut(c, n, "collection=a", large[:1000])
+	if id := c.AwaitWhole().Volumes[0].Entry.Volume; id != 1 {
+		t.Errorf("the file is in volume %d, not in the emptied one", id)
+	}
+	if _, err := n.Submit("collection=b", large[:1000]); err == nil {
+		t.Fatal("a volume with a file gave up its slots")
+	}
+	emptyIt(fid)
+	fid, err := n.Submit("collection=b", large[:1000])
+	if err != nil {
+		t.Fatalf("the empty volume of another collection kept its slots: %v", err)
+	}
+	if _, err := c.Nodes[1].Read(fid); err != nil {
+		t.Error(err)
+	}
+}
