@@ -262,9 +262,18 @@ type CopyReport struct {
 	Whole      uint64    `json:"whole,omitempty"`      // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it
 	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
 	Mended     int       `json:"mended,omitempty"`     // records found bad and repaired since the process started
+	Removed    Removed   `json:"removed,omitzero"`
 	// Beside is another copy of the volume on this node, in another directory: the one that
 	// will replace this copy, or one that is left over.
 	Beside *CopyReport `json:"beside,omitempty"`
+}
+
+// Removed says which files of a copy another program has removed or replaced while they were
+// in use. Their node still has them open and writes them back. Until then the copy would not
+// survive a restart.
+type Removed struct {
+	Files string `json:"files"`           // their names
+	Err   string `json:"error,omitempty"` // why the last attempt to write them back failed
 }
 
 // Stats describes the files of a copy.

@@ -70,11 +70,15 @@ func (s *Server) reached(rep volume.CopyReport) volume.CopyReport {
 	reach := s.reach(rep.Volume)
 	rep.Dir, rep.NoRoom = s.dir(rep.Volume), reach.Full
 	rep.Damaged, rep.Mended = s.damaged(rep)
+	rep.Removed = reach.Removed
 	if reach.Fenced != nil {
 		rep.Leads = false
 		if reach.Lost && rep.State == volume.CopyHealthy {
 			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
 		}
+	}
+	if reach.Failed != nil && rep.State == volume.CopyHealthy { // an idle copy has not noticed
+		rep.State, rep.Reason = volume.CopyFailed, reach.Failed.Error()
 	}
 	return rep
 }

@@ -303,7 +303,9 @@ func (s *Server) scrub(ctx context.Context, v *store.Volume, asked bool) {
 	met := map[store.Place]bool{}
 	o := s.scrubOptions(id, func(d store.Damage) {
 		s.tell(id, d)
-		s.note(v, d)
+		if !d.Removed {
+			s.note(v, d)
+		}
 		met[d.Place] = true
 		c.mu.Lock()
 		defer c.mu.Unlock()

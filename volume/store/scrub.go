@@ -42,6 +42,7 @@ type Damage struct {
 	What     string     `json:"what"`
 	Repaired bool       `json:"repaired"`
 	Err      string     `json:"error,omitempty"` // why it was not repaired
+	Removed  bool       `json:"-"`               // whole files are missing; Reach tells when they are back
 }
 
 // ScrubState is the progress of scrubbing a volume. For a copy of ours it survives a
@@ -211,6 +212,9 @@ type scrubPass struct {
 }
 
 func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
+	if k := v.opts.keeper; k.fs != nil { // tools that only read have none
+		k.scrub(ctx, v, o.Found)
+	}
 	state := v.ScrubState()
 	v.mu.Lock()
 	s := &scrubPass{

@@ -90,6 +90,8 @@ func (v *Volume) rename(from, to string) error {
 		return err
 	case before && after:
 		return fmt.Errorf("%w: both %s%s and %s; another program has created one of them", volume.ErrExists, v.base, from, to)
+	case !before && !after: // it is being written back, see putback.go
+		return fmt.Errorf("%w: %s%s was removed", volume.ErrUnavailable, v.base, from)
 	case before:
 		v.noteMu.Lock() // OpenSnapshot tries one name after the other
 		err = fs.Rename(v.base+from, v.base+to)

@@ -21,7 +21,7 @@
 //     and long.go), and snapshot.go gives a stable view.
 //   - The index in memory: index.go, chunk.go and image.go.
 //   - File formats: files.go, vif.go, replicate.go, sums.go and walk.go.
-//   - Crashes and damage: recover.go, damaged.go, fail.go and scrub.go.
+//   - Crashes and damage: recover.go, damaged.go, fail.go, scrub.go and putback.go.
 //   - Compaction: compact.go builds the new files, switch.go puts them in place.
 //   - foreign.go and apart.go read SeaweedFS's volumes as they are.
 //   - adopt*.go turn those volumes into copies of ours: they survey, merge or decode
@@ -100,6 +100,8 @@ type Options struct {
 
 	hot *hot          // set by Open
 	bad chan BadPlace // set by Open; see Store.Bad
+
+	keeper keeper // set by Open
 }
 
 // Store manages the volumes in all data directories of one node.
@@ -145,6 +147,8 @@ func Open(o Options) (*Store, error) {
 	}
 	o.hot, o.bad = new(hot), make(chan BadPlace, maxBad)
 	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]*Volume{}, orders: map[volume.ID]*order{}}
+	s.opts.keeper = keeper{vfs.Hold(o.FS), s}
+	s.opts.FS = s.opts.keeper.fs
 	starts := make([]*starting, len(o.Dirs))
 	hang := make([]bool, len(o.Dirs))
 	var wait sync.WaitGroup

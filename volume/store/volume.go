@@ -65,6 +65,8 @@ type Volume struct {
 
 	scrubbed atomic.Pointer[ScrubState] // nil until it is first asked for
 
+	removed atomic.Pointer[volume.Removed] // nil while all its files have their names
+
 	tried atomic.Int64 // End at the last attempt to make a checkpoint
 
 	scratch []pendingRow // of Append

@@ -60,7 +60,7 @@ type watched struct {
 // Watch looks at every directory until ctx ends: whether it is still there,
 // answers in time, accepts a write, and how much space it has. It calls changed after
 // the results of Disks or Reach have changed, and once more a while later if a
-// directory is fenced; only one call runs at a time for each directory. A
+// directory is fenced. It also writes back files that were removed while in use. A
 // directory that is well again is used again. One that was missing at Open is
 // taken into use once it is there with its marker: changed then gets the volumes
 // that it brought.
@@ -73,6 +73,7 @@ func (s *Store) Watch(ctx context.Context, changed func(found []*Volume)) {
 	for i := range s.directories() {
 		all.Go(func() {
 			if d := s.await(ctx, i, changed); d != nil {
+				all.Go(func() { s.opts.keeper.keep(ctx, d, func() { changed(nil) }) })
 				s.watchDir(ctx, d, func() { changed(nil) })
 			}
 		})
@@ -279,6 +280,9 @@ type Reach struct {
 	Unread bool  // with Fenced: reads are better sent elsewhere
 	Lost   bool  // with Fenced: the cluster should do without this copy
 	Full   bool  // the disk has too little space for new ids
+
+	Removed volume.Removed // files of the copy that are not written back yet
+	Failed  error          // see Volume.Failed
 }
 
 // Reach returns what the directory of v can be used for at the moment. It does
@@ -288,7 +292,10 @@ func (v *Volume) Reach() Reach {
 	if c == nil {
 		return Reach{}
 	}
-	r := Reach{Fenced: v.dir.fenced(), Full: v.dir.full(c, v.opts.MinFree)}
+	r := Reach{Fenced: v.dir.fenced(), Full: v.dir.full(c, v.opts.MinFree), Failed: v.Failed()}
+	if removed := v.removed.Load(); removed != nil {
+		r.Removed = *removed
+	}
 	if r.Fenced != nil {
 		r.Unread = c.gone || c.hangs
 		r.Lost = !c.hangs || v.opts.Now().Sub(c.since) >= lostAfter

@@ -1,0 +1,308 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// Another program, or a person, may remove or replace the files of a copy while it is in
+// use. Reads and writes go on in the open files, and all of it would be gone at the next
+// start. These may be the last good bytes of the volume, so they are written back under
+// their names. That needs neither another copy nor a master.
+
+// filesEvery is how often the files of all copies are looked for.
+const filesEvery = 2 * time.Second
+
+// keeper puts the files of a Store's copies back.
+type keeper struct {
+	fs    *vfs.Holder
+	store *Store
+}
+
+// keep looks after the copies in d until ctx ends, and calls changed when their Reach has
+// changed. It does not wait for a disk that hangs.
+func (k keeper) keep(ctx context.Context, d *dataDir, changed func()) {
+	for pause := filesEvery; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		began, failed := time.Now(), make(chan bool, 1)
+		go func() { failed <- !k.round(ctx, d, changed) }()
+		select {
+		case f := <-failed:
+			if pause = filesEvery; f { // a large file is not copied in vain all the time
+				pause = max(pause, 4*time.Since(began))
+			}
+		case <-ctx.Done():
+			answered(func() { <-failed })
+			return
+		}
+	}
+}
+
+// round looks at all copies in d first, so that reports tell of all trouble while the
+// first files are copied. It reports whether all is well afterwards.
+func (k keeper) round(ctx context.Context, d *dataDir, changed func()) (well bool) {
+	var harmed []*Volume
+	for _, v := range k.store.all() {
+		if v.dir == d && !v.Foreign() && d.fenced() == nil && ctx.Err() == nil && len(k.look(v)) > 0 {
+			harmed = append(harmed, v)
+		}
+	}
+	well = true
+	for _, v := range harmed {
+		changed()
+		well = k.putBack(ctx, v) == nil && well
+	}
+	if len(harmed) > 0 {
+		changed()
+	}
+	return well
+}
+
+// files lists the open files that v cannot do without.
+func (k keeper) files(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
+	if d, ok := v.dat().(*data); ok {
+		log, _ = d.File.(*vfs.Held)
+	}
+	v.idxMu.Lock()
+	idx, _ = v.idx.(*vfs.Held)
+	v.idxMu.Unlock()
+	shards = map[int]*vfs.Held{}
+	for _, i := range shardList(v.Coding().Here) {
+		if f := k.fs.At(v.base + shardExt(i)); f != nil {
+			shards[i] = f
+		}
+	}
+	return log, idx, shards
+}
+
+// orphans lists the open files of v that have lost their names, .dat first.
+func (k keeper) orphans(v *Volume) (lost []*vfs.Held) {
+	log, idx, shards := k.files(v)
+	all := []*vfs.Held{log, idx}
+	for _, i := range shardList(^uint32(0)) {
+		all = append(all, shards[i])
+	}
+	for _, f := range all {
+		if f != nil && f.Orphaned() {
+			lost = append(lost, f)
+		}
+	}
+	return lost
+}
+
+// look returns the names of the files that v has lost, and notes them for Reach. It also
+// starts the repair of files that were cut short.
+func (k keeper) look(v *Volume) (names []string) {
+	for _, f := range k.orphans(v) {
+		names = append(names, filepath.Base(f.Path()))
+	}
+	missing := func(ext string) bool {
+		there, err := vfs.Exists(k.fs, v.base+ext)
+		return !there && err == nil
+	}
+	if missing(extCopy) {
+		names = append(names, filepath.Base(v.base)+extCopy)
+	}
+	if was := v.coding.kept.Load(); was != nil && was.keep != 0 && missing(extCode) && v.coding.kept.Load() == was {
+		names = append(names, filepath.Base(v.base)+extCode)
+	}
+	if len(names) == 0 || v.closed.Load() || v.dir.present(k.fs) != nil { // a directory that is gone is fenced
+		v.removed.Store(nil)
+		k.lookAtLengths(v)
+		return nil
+	}
+	r := volume.Removed{Files: strings.Join(names, ", ")}
+	if was := v.removed.Load(); was != nil {
+		r.Err = was.Err
+	} else {
+		v.log.Error("files of a copy were removed or replaced while in use; writing them back", "volume", v.id, "dir", v.dir.Path, "files", r.Files)
+	}
+	v.removed.Store(&r)
+	return names
+}
+
+// lookAtLengths finds files that another program has cut short. Their bytes are gone. Shards
+// and .idx are repaired as after a scrub. A copy whose .dat was cut has failed.
+func (k keeper) lookAtLengths(v *Volume) {
+	v.mu.Lock()
+	files, committed := v.files.Load(), v.committed
+	v.mu.Unlock()
+	if size, err := files.dat.Size(); err == nil && size < committed && v.files.Load() == files && v.writable() == nil {
+		_ = v.fail(fmt.Errorf("another program has cut its file to %d of %d bytes", size, committed)) // Reach tells
+	}
+	if v.writable() == nil && v.lengthenIndex() {
+		v.log.Error("another program has cut the index of a copy; rebuilding it", "volume", v.id, "dir", v.dir.Path)
+		v.setScrubState(ScrubState{Pos: SuperBlockSize}, true)
+		select {
+		case v.opts.bad <- BadPlace{v.id, Place{Offset: SuperBlockSize}}:
+		default: // the volume is due for a scrub anyway
+		}
+	}
+	kept := v.coding.kept.Load()
+	if kept == nil || kept.keep == 0 {
+		return
+	}
+	_, _, shards := k.files(v)
+	for i, f := range shards {
+		size, err := f.Size()
+		for n := int64(0); err == nil && size < kept.file.Length() && n < kept.file.Blocks(i); n++ {
+			if _, to := kept.file.Span(i, n); to > size {
+				kept.tellBad(i, n)
+			}
+		}
+	}
+}
+
+// lengthenIndex fills an .idx that is too short with rows of zeros, which a scrub replaces.
+// It reports whether it did.
+func (v *Volume) lengthenIndex() bool {
+	v.idxMu.Lock()
+	idx, want := v.idx, v.idxSize
+	v.idxMu.Unlock()
+	if size, err := idx.Size(); err != nil || size >= want {
+		return false
+	}
+	v.idxMu.Lock()
+	defer v.idxMu.Unlock()
+	size, err := v.idx.Size()
+	return err == nil && size < v.idxSize && v.idx.Truncate(v.idxSize) == nil
+}
+
+// putBack writes back the files that v has lost.
+func (k keeper) putBack(ctx context.Context, v *Volume) error {
+	err := k.writeBack(ctx, v)
+	was := v.removed.Load()
+	switch {
+	case was == nil:
+	case err == nil:
+		v.removed.Store(nil)
+		v.log.Warn("removed files of a copy were written back", "volume", v.id, "dir", v.dir.Path, "files", was.Files)
+	case was.Err != err.Error() && ctx.Err() == nil && !errors.Is(err, errWorking):
+		v.removed.Store(&volume.Removed{Files: was.Files, Err: err.Error()})
+		v.log.Error("cannot write back the removed files of a copy", "volume", v.id, "dir", v.dir.Path, "files", was.Files, "err", err)
+	}
+	return err
+}
+
+var errWorking = errors.New("other work on the volume's files has to end first")
+
+func (k keeper) writeBack(ctx context.Context, v *Volume) error {
+	if !v.coding.work.TryLock() { // the name of .dat and the set of shards must not change
+		return errWorking
+	}
+	defer v.coding.work.Unlock()
+	goOn := func() error {
+		if v.closed.Load() {
+			return volume.ErrClosed
+		}
+		return ctx.Err()
+	}
+	if err := errors.Join(goOn(), v.dir.writable(k.fs)); err != nil {
+		return err
+	}
+	log, _, _ := k.files(v)
+	for _, f := range k.orphans(v) {
+		from, path := int64(0), f.Path()
+		if head := v.files.Load().head(); head != nil && f == log {
+			from = head.end()
+		}
+		size, err := f.Size()
+		if err == nil {
+			err = v.roomFor(size - from)
+		}
+		if err == nil {
+			v.dir.take(size-from, v.opts.MinFree)
+			err = f.PutBack(from, goOn, func() error { return k.makeWay(v, path) })
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", filepath.Base(path), err)
+		}
+	}
+	return v.describeAgain()
+}
+
+// makeWay sets aside a file that another program has put at path.
+func (k keeper) makeWay(v *Volume, path string) error {
+	if err := v.dir.present(k.fs); err != nil {
+		return err
+	}
+	if _, err := k.fs.Stat(path); err != nil {
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		return err
+	}
+	why := fmt.Sprintf("another program put this file in the place of %s while that was in use", filepath.Base(path))
+	name, err := makeAside(k.fs, v.dir, v.base, v.copy, why)
+	if err != nil {
+		return err
+	}
+	folder := filepath.Join(v.dir.Path, asideName, name)
+	if err := k.fs.FS.Rename(path, filepath.Join(folder, filepath.Base(path))); err != nil { // not the file that is open
+		return err
+	}
+	k.store.mu.Lock()
+	k.store.aside = append(k.store.aside, aside{dir: v.dir, path: folder, reason: why})
+	k.store.mu.Unlock()
+	return k.fs.SyncDir(folder)
+}
+
+// describeAgain writes the small files of v from memory. Whoever took the large ones has
+// often taken these, too. The copy file comes last, as it says that all are ours.
+func (v *Volume) describeAgain() error {
+	if err := v.changeVif("replication", fmt.Sprintf("%q", v.Spec().Placement)); err != nil {
+		return err
+	}
+	if k := v.coding.kept.Load(); k != nil && k.keep != 0 {
+		if err := v.put(extCode, k.encode()); err != nil {
+			return err
+		}
+	}
+	if k := v.files.Load().head(); k != nil {
+		if err := errors.Join(v.closeDeleted(), v.tellSeaweedFS(k)); err != nil {
+			return err
+		}
+	}
+	v.noteMu.Lock()
+	defer v.noteMu.Unlock()
+	if v.Failed() == nil {
+		v.noted = 0
+		if err := v.syncAndCheckpoint(); err != nil {
+			return err
+		}
+	}
+	renamed, err := replace(v.opts.FS, v.base+extCopy, encodeCopy(v.id, v.copy, v.Epochs()))
+	if renamed {
+		v.mu.Lock()
+		v.skipped = 0
+		v.mu.Unlock()
+	}
+	return err
+}
+
+// scrub is the first step of a pass over v. A file that is read through an open handle may
+// have no name any more.
+func (k keeper) scrub(ctx context.Context, v *Volume, found func(Damage)) {
+	names := k.look(v)
+	if len(names) == 0 {
+		return
+	}
+	d := Damage{Place: Place{File: filepath.Ext(names[0])}, What: "removed or replaced while in use: " + strings.Join(names, ", ")}
+	if err := k.putBack(ctx, v); err != nil {
+		d.Err = err.Error()
+	}
+	d.Repaired, d.Removed = d.Err == "", true
+	found(d)
+}

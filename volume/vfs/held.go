@@ -1,0 +1,326 @@
+package vfs
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// Holder is an FS that remembers the name of each open file, through its own renames and
+// removals. So it can tell when another program has removed or replaced a file. Such a file
+// is still complete as long as it is open, and Held.PutBack gives it its name again.
+type Holder struct {
+	FS
+
+	mu   sync.Mutex // not held during I/O
+	open map[string][]*Held
+}
+
+// Hold returns a Holder for fs. The files that it opens are of type *Held.
+func Hold(fs FS) *Holder { return &Holder{FS: fs, open: map[string][]*Held{}} }
+
+// Held is a file that a Holder has opened. Reads take no lock.
+type Held struct {
+	fs   *Holder
+	file atomic.Pointer[File]
+
+	naming sync.Mutex // held while the name is changed or checked; taken before writing
+	path   string     // "" once the file has lost its name through fs; guarded by fs.mu
+
+	writing sync.RWMutex // changes of the file share it; PutBack takes it for each of its steps
+	twin    *twin        // set while PutBack runs
+}
+
+// twin is the copy that PutBack makes. It gets every change that the original gets.
+type twin struct {
+	File
+	spoiled atomic.Pointer[error]
+}
+
+// OpenFile implements FS.
+func (h *Holder) OpenFile(path string, flag int) (File, error) {
+	f, err := h.FS.OpenFile(path, flag)
+	if err != nil {
+		return nil, err
+	}
+	held := &Held{fs: h, path: path}
+	held.file.Store(&f)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.open[path] = append(h.open[path], held)
+	return held, nil
+}
+
+// At returns the file that has been open at path for the longest; nil if there is none.
+func (h *Holder) At(path string) *Held {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if open := h.open[path]; len(open) > 0 {
+		return open[0]
+	}
+	return nil
+}
+
+// Rename implements FS.
+func (h *Holder) Rename(oldpath, newpath string) error {
+	if oldpath == newpath {
+		return h.FS.Rename(oldpath, newpath)
+	}
+	return h.rename(oldpath, newpath, func() error { return h.FS.Rename(oldpath, newpath) })
+}
+
+// Remove implements FS.
+func (h *Holder) Remove(path string) error {
+	return h.rename(path, "", func() error { return h.FS.Remove(path) })
+}
+
+// rename calls do, which gives the file at from the name to, or no name if to is "".
+func (h *Holder) rename(from, to string, do func() error) error {
+	h.mu.Lock()
+	touched := slices.Concat(h.open[min(from, to)], h.open[max(from, to)]) // always locked in one order
+	h.mu.Unlock()
+	for _, f := range touched {
+		f.naming.Lock()
+		defer f.naming.Unlock()
+	}
+	if err := do(); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, f := range touched {
+		switch f.path {
+		case from:
+			f.nameLocked(to)
+		case to:
+			f.nameLocked("")
+		}
+	}
+	return nil
+}
+
+func (f *Held) nameLocked(path string) {
+	open := f.fs.open
+	if open[f.path] = slices.DeleteFunc(open[f.path], func(o *Held) bool { return o == f }); len(open[f.path]) == 0 {
+		delete(open, f.path)
+	}
+	if f.path = path; path != "" {
+		open[path] = append(open[path], f)
+	}
+}
+
+// Path returns the name that the file should have; "" if it was closed, or has lost its name
+// through the Holder.
+func (f *Held) Path() string {
+	f.fs.mu.Lock()
+	defer f.fs.mu.Unlock()
+	return f.path
+}
+
+// named is a File that can tell whether a path leads to it.
+type named interface {
+	Is(path string) (bool, error)
+}
+
+// Is reports whether path leads to f.
+func (f osFile) Is(path string) (bool, error) {
+	open, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	there, err := os.Stat(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && os.SameFile(open, there), err
+}
+
+// Orphaned reports whether another program has certainly removed or replaced the file.
+func (f *Held) Orphaned() bool {
+	f.naming.Lock()
+	defer f.naming.Unlock()
+	file, can := f.now().(named)
+	path := f.Path()
+	if !can || path == "" {
+		return false
+	}
+	is, err := file.Is(path)
+	return err == nil && !is
+}
+
+func (f *Held) now() File { return *f.file.Load() }
+
+// putBackPiece is how much PutBack copies at a time. Writes wait for one piece.
+const putBackPiece = 1 << 20
+
+// PutBack durably copies an orphaned file to its name, and makes f use the copy. The bytes
+// before from are left out. f may be read and changed meanwhile, but only one PutBack may
+// run. goOn is called before each piece. makeWay is called when the copy is complete, and may
+// move away what has the name now. If either returns an error, f stays as it was.
+func (f *Held) PutBack(from int64, goOn func() error, makeWay func() error) (err error) {
+	path, fs := f.Path(), f.fs.FS
+	if path == "" {
+		return os.ErrClosed
+	}
+	file, err := fs.OpenFile(path+".tmp", os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	t := &twin{File: file}
+	defer func() {
+		f.writing.Lock()
+		defer f.writing.Unlock()
+		if f.twin = nil; f.now() != file {
+			err = errors.Join(err, file.Close())
+			_ = fs.Remove(path + ".tmp") // it may have been renamed
+		}
+	}()
+	size, err := f.pair(t)
+	buf := make([]byte, putBackPiece)
+	for at := from; at < size && err == nil; at += putBackPiece {
+		if err = goOn(); err == nil {
+			err = f.copyPiece(buf, at)
+		}
+	}
+	if err == nil {
+		err = file.Sync() // most of it, while writes go on
+	}
+	if err != nil {
+		return err
+	}
+	return f.become(t, path, makeWay)
+}
+
+// pair makes t as long as f, and has it get all changes from now on.
+func (f *Held) pair(t *twin) (size int64, err error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if size, err = f.now().Size(); err != nil {
+		return 0, err
+	}
+	f.twin = t
+	return size, t.Truncate(size)
+}
+
+func (f *Held) copyPiece(buf []byte, at int64) error {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	n, err := f.now().ReadAt(buf, at)
+	if n > 0 && (err == nil || errors.Is(err, io.EOF)) {
+		_, err = f.twin.WriteAt(buf[:n], at)
+	}
+	if errors.Is(err, io.EOF) { // it was cut meanwhile
+		return nil
+	}
+	return err
+}
+
+// become puts t in the place of f, on the disk and here.
+func (f *Held) become(t *twin, path string, makeWay func() error) error {
+	f.naming.Lock()
+	defer f.naming.Unlock()
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	if f.Path() != path {
+		return fmt.Errorf("%s is no longer in use: %w", path, os.ErrClosed)
+	}
+	if err := t.spoiled.Load(); err != nil {
+		return *err
+	}
+	if err := t.Sync(); err != nil {
+		return err
+	}
+	if err := makeWay(); err != nil {
+		return err
+	}
+	if err := f.fs.FS.Rename(path+".tmp", path); err != nil {
+		return err
+	}
+	if err := f.fs.FS.SyncDir(filepath.Dir(path)); err != nil {
+		return errors.Join(err, f.fs.FS.Remove(path)) // f stays orphaned, and the next try starts over
+	}
+	old := f.now()
+	f.file.Store(&t.File)
+	f.twin = nil
+	return old.Close()
+}
+
+// change applies do to the file, and to its twin.
+func (f *Held) change(do func(File) error) error {
+	f.writing.RLock()
+	defer f.writing.RUnlock()
+	err := do(f.now())
+	if t := f.twin; t != nil {
+		if spoiled := errors.Join(err, do(t.File)); spoiled != nil {
+			t.spoiled.Store(&spoiled)
+		}
+	}
+	return err
+}
+
+// WriteAt implements File.
+func (f *Held) WriteAt(p []byte, off int64) (n int, err error) {
+	err = f.change(func(to File) error {
+		written, err := to.WriteAt(p, off)
+		if to == f.now() {
+			n = written
+		}
+		return err
+	})
+	return n, err
+}
+
+// Truncate implements File.
+func (f *Held) Truncate(size int64) error {
+	return f.change(func(to File) error { return to.Truncate(size) })
+}
+
+// Punch implements File.
+func (f *Held) Punch(off, n int64) error {
+	return f.change(func(to File) error { return to.Punch(off, n) })
+}
+
+// Sync implements File.
+func (f *Held) Sync() error {
+	f.writing.RLock()
+	defer f.writing.RUnlock()
+	return f.now().Sync()
+}
+
+// ReadAt implements File.
+func (f *Held) ReadAt(p []byte, off int64) (int, error) {
+	for {
+		file := f.file.Load()
+		if n, err := (*file).ReadAt(p, off); err == nil || f.file.Load() == file {
+			return n, err
+		}
+	}
+}
+
+// Size implements File.
+func (f *Held) Size() (int64, error) {
+	for {
+		file := f.file.Load()
+		if n, err := (*file).Size(); err == nil || f.file.Load() == file {
+			return n, err
+		}
+	}
+}
+
+// Forget implements File.
+func (f *Held) Forget(off, n int64) { f.now().Forget(off, n) }
+
+// Close implements File.
+func (f *Held) Close() error {
+	f.fs.mu.Lock()
+	f.nameLocked("")
+	f.fs.mu.Unlock()
+	f.writing.RLock() // not while PutBack changes the file
+	defer f.writing.RUnlock()
+	return f.now().Close()
+}
