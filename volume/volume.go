@@ -144,6 +144,8 @@ type Entry struct {
 	// Before is the replication that it had before a change. It is set until the number
 	// and places of the copies are as Spec asks, and nil otherwise.
 	Before *Placement `json:"before,omitempty"`
+	// Fork is nil unless its copies have committed different records.
+	Fork *Fork `json:"fork,omitempty"`
 }
 
 // Made returns the Spec that its files are made with. It is the same on every node and at
@@ -434,6 +436,8 @@ const (
 	// AskCompact: all copies in sync, From and Copies, have durably prepared the
 	// files of the next generation, Generation, and these are equal (rule R13).
 	AskCompact AskKind = "compact"
+	// AskFork: Copies and the primary each have committed records that the other lacks (rule R25).
+	AskFork AskKind = "fork"
 )
 
 // Ask is a request of the copy From to the leader. From must be in sync at Epoch.
@@ -448,6 +452,10 @@ type Ask struct {
 	// NoRoom, with AskYield: the disk of From is full. A copy on another full disk
 	// is not chosen as the new primary.
 	NoRoom bool `json:"no_room,omitempty"`
+	// Heir, with AskYield: this copy in sync has more than From, and is to lead (rule R25).
+	// Proven says that what From lacks is committed.
+	Heir   Holder `json:"heir,omitzero"`
+	Proven bool   `json:"proven,omitempty"`
 
 	Generation uint32 `json:"generation,omitempty"` // with AskCompact
 	// Unfit, with AskRemove: Copies lack what is committed and have to go, however

@@ -330,6 +330,7 @@ func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
 		return nil, fmt.Errorf("%w: volume %d is at version %d, epoch %d; expected version %d", volume.ErrStale, old.Volume, old.Version, old.Epoch, ch.Version)
 	}
 	if old.Unsure || ch.Sure != 0 {
+		ch.Next = overrule(ch.Next)
 		return surely(old, ch)
 	}
 	next := ch.Next
@@ -343,8 +344,11 @@ func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
 	if err := wellFormed(&next); err != nil {
 		return nil, err
 	}
-	if err := allowed(old, &next, ch.By); err != nil {
+	if err := cmp.Or(allowed(old, &next, ch.By), keepsFork(old, &next)); err != nil {
 		return nil, err
+	}
+	if old.Fork != nil && next.Fork == nil { // an operator has decided: the copies that differ prove nothing any more
+		next.Epoch += volume.EpochsAhead
 	}
 	if ch.Renew || next.Primary != old.Primary || next.Generation != old.Generation || !slices.Equal(next.InSync, old.InSync) {
 		next.Epoch++

@@ -15,7 +15,7 @@ const (
 	keysAhead     = 1 << 40
 	volumesAhead  = 1 << 20
 	versionsAhead = 1 << 32
-	epochsAhead   = 1 << 16
+	epochsAhead   = volume.EpochsAhead
 )
 
 // Recovered returns the catalog to continue with after a majority of the masters is

@@ -24,6 +24,7 @@ var later = []Later{
 	{"replicate", 2, "changing how many copies volumes have", func(c Command) bool { return c.Replicate != nil }},
 	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
 	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},
+	{"change.changes.next.fork", 3, "merging copies that differ after a host was restored", someNext(func(e volume.Entry) bool { return e.Fork != nil })},
 }
 
 // someNext returns a function that reports whether has holds for any entry in a Change.

@@ -34,7 +34,13 @@ func Answer(v View, vol Volume, ask volume.Ask) (catalog.Change, error) {
 		ch.By = ask.From
 		err = d.askAdd(ask)
 	case volume.AskYield:
-		err = d.askYield(ask)
+		if ask.Heir != (volume.Holder{}) {
+			ch.Renew, err = d.askHeir(ask)
+		} else {
+			err = d.askYield(ask)
+		}
+	case volume.AskFork:
+		err = d.askFork(ask)
 	case volume.AskCompact:
 		ch.By = ask.From
 		err = d.askCompact(ask)

@@ -140,6 +140,8 @@ func (p *plan) settle(vol *Volume) (Step, bool) {
 		return p.settleAdopted(vol)
 	case vol.Entry.State == volume.StateNew:
 		return p.settleNew(vol)
+	case vol.Entry.Fork != nil:
+		return p.settleForked(vol)
 	case vol.Entry.Coding != nil:
 		return p.settleCoded(vol)
 	}

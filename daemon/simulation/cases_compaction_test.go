@@ -109,11 +109,12 @@ func TestAllCopiesCrashBeforeTheySwitch(t *testing.T) {
 	if err := w.decide(id, volume.Holder{}, func(e *volume.Entry) { e.Primary = "b" }); err != nil {
 		t.Fatal(err)
 	}
+	w.lead.deafTo, w.lead.hold = "", 0
 	w.start("a", "b")
 	w.deaf("a", false)
 	w.deaf("b", false)
 	w.compactedOnce(id, "a", "b")
-	if e := w.entry(id); e.Epoch != 3 || e.Compacted != 2 || len(e.InSync) != 2 {
+	if e := w.entry(id); e.Epoch != 4 || e.Compacted != 2 || len(e.InSync) != 2 {
 		w.fail("the copies should go on as they are: %s", show(e))
 	}
 	w.ack(id, "b", 9)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster/catalog"
 	"weedd/volume"
 )
 
@@ -77,7 +78,7 @@ func TestAJoiningCopyNeedsAllThatEarlierPrimariesAcknowledged(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	w.until(time.Second, "d attached", func() bool { d := w.copy(id, "d"); return d != nil && d.core.Epoch() == 2 })
+	w.until(time.Second, "d attached", func() bool { d := w.copy(id, "d"); return d != nil && d.core.Epoch() >= 2 })
 	w.cut[link{"b", "d"}] = true // it gets no bytes
 	w.run(50 * ms)
 	w.cut[link{"b", "d"}] = false
@@ -150,11 +151,10 @@ func TestARestartedPrimaryThatLostItsTail(t *testing.T) {
 	w.cut = map[link]bool{}
 	w.start("a")
 	w.until(2*time.Second, "a to lead", func() bool { return w.primary(id) != nil })
-	other := w.copy(id, "a").write(3, put)
-	other.more = o.more
-	w.until(time.Second, "an acknowledgement", func() bool { return w.acked(id, other) })
-	if w.broken == nil && (other.end != o.end || w.copy(id, "b").log.End() != o.end) {
-		w.fail("the new record ends at %d, b at %d, and the lost one at %d", other.end, w.copy(id, "b").log.End(), o.end)
+	w.copy(id, "a").write(3, put).more = o.more // in the place of the lost record
+	w.until(2*time.Second, "equal copies", func() bool { return w.isWhole(id) })
+	if w.broken == nil && w.truths[id].files()[2].op != o.id {
+		w.fail("R25: the record that only b had is gone")
 	}
 	w.finish(t)
 }
@@ -168,17 +168,21 @@ func TestAReturningPrimaryCutsItsTail(t *testing.T) {
 	w.unanswered(id, "a", 2, 50*ms)
 	w.unanswered(id, "a", 3, 50*ms)
 	w.kill("a")
-	if err := w.decide(id, volume.Holder{}, func(e *volume.Entry) { e.Primary = "b" }); err != nil {
+	if err := w.decide(id, volume.Holder{}, func(e *volume.Entry) { e.Primary = "b"; move(&e.InSync, &e.Joining, "a") }); err != nil {
 		t.Fatal(err)
 	}
 	w.part("a", "b", false)
 	w.until(time.Second, "b to lead", func() bool { return w.primary(id) != nil })
-	b := w.copy(id, "b")
-	o := b.write(4, put)
+	w.ack(id, "b", 4)
+	a := w.entry(id).Joining[0]
+	w.lead.up = true
 	w.start("a")
-	w.until(time.Second, "an acknowledgement", func() bool { return w.acked(id, o) })
-	if w.broken == nil && w.copy(id, "a").self != w.entry(id).InSync[0] {
+	w.until(time.Second, "equal copies", func() bool { return w.isWhole(id) })
+	if w.broken == nil && w.copy(id, "a").self != a {
 		w.fail("a has another copy")
+	}
+	if tails, err := w.disk(id, a).fs.ReadDir(dataDir + "/cut"); len(tails) != 1 {
+		w.fail("R25: a keeps the tails %v, %v; want one", tails, err)
 	}
 	w.finish(t)
 }
@@ -238,15 +242,20 @@ func crashWhileAttaching(t *testing.T, seed uint64, wait func(w *world, a *run))
 	w.until(time.Second, "b to lead", func() bool { return w.primary(id) != nil })
 	w.copy(id, "b").write(4, put)
 	w.copy(id, "b").write(5, put)
+	w.run(20 * ms)
+	copies := w.entry(id).InSync
+	w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: w.entry(id).Version, Next: w.entry(id), Renew: true}}}})
+	w.until(time.Second, "b to lead after its writes", func() bool { return w.copy(id, "b").core.Epoch() == 3 }) // or a would merely be longer
 	w.start("a")
 	w.part("a", "b", false)
 	w.until(time.Second, "a to hear from b", func() bool { return len(w.copy(id, "a").jobs) > 0 })
 	wait(w, w.copy(id, "a"))
 	w.kill("a", "b")
 	lead("a")
+	w.lead.up = true
 	w.start("a", "b")
 	w.until(2*time.Second, "equal copies", func() bool { return w.isWhole(id) })
-	if e := w.entry(id); w.broken == nil && e.Epoch != 3 {
+	if e := w.entry(id); w.broken == nil && !slices.Equal(e.InSync, copies) {
 		w.fail("the copies should attach as they are: %s", show(e))
 	}
 	return w
@@ -279,11 +288,16 @@ func TestAnEpochEndsWhereAnyLaterOneBegins(t *testing.T) {
 		c.write(10+k, put)
 	}
 	w.run(20 * ms)
+	copies := w.entry(id).InSync
+	w.must(w.decide(id, volume.Holder{}, func(e *volume.Entry) { // or they would be longer copies in sync, and lead
+		move(&e.InSync, &e.Joining, "a")
+		move(&e.InSync, &e.Joining, "b")
+	}))
 	w.part("a", "c", false)
 	w.start("a", "b")
 	w.lead.up = true
 	w.until(2*time.Second, "equal copies", func() bool { return w.isWhole(id) })
-	if e := w.entry(id); w.broken == nil && e.Epoch != 3 {
+	if e := w.entry(id); w.broken == nil && !slices.Equal(e.InSync, copies) {
 		w.fail("the copies should attach as they are: %s", show(e))
 	}
 	w.finish(t)
@@ -455,6 +469,7 @@ func TestTheLeadIsLostWhileEnteringASecondEpoch(t *testing.T) {
 			a.learn(e) // a begins to enter it, but does not finish
 		}
 	}
+	w.must(w.decide(id, volume.Holder{}, func(e *volume.Entry) { move(&e.InSync, &e.Joining, "a") })) // or it would be longer, and lead
 	a.learn(w.entry(id))
 	b.learn(w.entry(id))
 	w.part("a", "b", false)

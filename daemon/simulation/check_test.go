@@ -168,6 +168,9 @@ func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 	if len(w.origins[id]) > 0 && (t == nil || t.adopting || !t.members[r.self]) {
 		return // an adoption replanned at its last moment leaves an unwanted copy
 	}
+	if r.disk.overruled {
+		return
+	}
 	seen, sure := r.disk.data()
 	if st := r.core.Durable(); st > int64(len(sure)) && st > replica.Origin {
 		w.fail("R5: node %s claims %d bytes of volume %d durable, and %d are", n.id, st, id, len(sure))
@@ -208,15 +211,16 @@ func (w *world) checkInSync(e *volume.Entry) {
 	w.checkBeginning(e)
 	for _, h := range e.InSync {
 		n := w.node(h.Node)
-		if !n.ledger.Made(e.Volume, h.Copy) && e.State != volume.StateNew {
+		if !n.ledger.Made(e.Volume, h.Copy) && e.State != volume.StateNew && !n.restored {
 			w.fail("R6: copy %d on node %s counts as in sync at epoch %d of volume %d and was never made", h.Copy, h.Node, e.Epoch, e.Volume)
 			return
 		}
 		d := w.disk(e.Volume, h)
-		if !d.holds(h.Copy) || d.spoiled || d.humble && d.volume().Failed() != nil {
+		if !d.holds(h.Copy) || d.spoiled || d.overruled || d.humble && d.volume().Failed() != nil {
 			continue
 		}
-		if has := t.has(d, e); has < t.acked {
+		has := t.has(d, e)
+		if d.restored = d.restored && has < t.acked; has < t.acked && !d.restored {
 			w.fail("R7: copy %d on node %s is in sync at epoch %d of volume %d with %d durable bytes, and %d are acknowledged",
 				h.Copy, h.Node, e.Epoch, e.Volume, has, t.acked)
 			return

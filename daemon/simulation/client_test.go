@@ -214,13 +214,13 @@ func (r *run) content(key volume.Key, n *needle.Needle, err error) (record, bool
 func (r *run) get(key volume.Key) {
 	w, known := r.node.w, r.node.w.truths[r.id].known[key]
 	newest, ok := r.log.Latest(key)
-	pending := ok && newest.Pending && (!r.core.Leading() || r.core.Committed() < r.core.Base())
+	pending := r.core.Outdone() || ok && newest.Pending && (!r.core.Leading() || r.core.Committed() < r.core.Base())
 	rec, ok := r.published(key)
 	if !ok {
 		return
 	}
 	if rec.kind == put && !pending {
-		if r.core.Leading() && r.core.Epoch() == w.entry(r.id).Epoch {
+		if r.core.Leading() && r.core.Epoch() == w.entry(r.id).Epoch && (r.core.Compared() || !r.disk.restored) {
 			r.answered(key, known, rec)
 		}
 		return

@@ -108,6 +108,9 @@ type disk struct {
 
 	spoiled bool // a test has removed something
 	humble  bool // an fsync failed in recovery: the copy claims only what is certain, and can never lead
+
+	restored  bool // from a snapshot: it may lack what was acknowledged, until it has caught up
+	overruled bool // it has committed records that a test has taken out of the truth
 }
 
 const dataDir = "/volumes"

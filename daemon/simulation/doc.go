@@ -63,6 +63,11 @@
 //     is kept aside, with a list of what the volume does not have;
 //   - leaves none of these files in a data directory once it is complete.
 //
+// In runs of their own, a node is restored from an earlier snapshot of its disks, with or
+// without a power cut of all. Its copies may lack what was acknowledged until they have caught
+// up; everything else must hold (rule R25). Without a restore, no copy ever proves that its
+// primary went back in time, and no volume waits for an operator.
+//
 // At the end of every run all faults are repaired. Then the copies must become equal
 // without help, and no unneeded copy may remain. Every SeaweedFS volume must be
 // adopted, unless its copies contradict each other. Those stay unchanged, and the reason

@@ -98,14 +98,14 @@ func (l *leader) bad(id volume.ID, h volume.Holder) bool {
 }
 
 // propose applies next later, if the entry has not changed until then.
-func (l *leader) propose(e volume.Entry, next volume.Entry, by volume.Holder, renew bool, done func()) {
+func (l *leader) propose(e volume.Entry, next volume.Entry, by volume.Holder, renew bool, done func(applied bool)) {
 	l.w.after(l.w.between(ms, 15*ms)+l.hold, func() {
-		l.w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: e.Version, Next: next, By: by, Renew: renew}}}})
-		done()
+		res := l.w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: e.Version, Next: next, By: by, Renew: renew}}}})
+		done(res.Errs[0] == nil)
 	})
 }
 
-func ignore() {}
+func ignore(bool) {}
 
 func without(hs []volume.Holder, gone ...volume.Holder) []volume.Holder {
 	return slices.DeleteFunc(slices.Clone(hs), func(h volume.Holder) bool { return slices.Contains(gone, h) })
@@ -125,26 +125,29 @@ func rejoin(joining []volume.Holder, hs ...volume.Holder) []volume.Holder {
 }
 
 // answer decides on a copy's question and replies with the resulting entry.
-func (l *leader) answer(a volume.Ask, reply func(volume.Entry)) {
+func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) {
 	if !l.up || a.Kind == l.deafTo {
 		return
 	}
 	e := l.w.entry(a.Volume)
-	if e.Coding != nil {
+	if (a.Proven || a.Kind == volume.AskFork) && l.w.restores == 0 {
+		l.w.fail("R25: no disk was restored, and the primary of volume %d asks %+v", a.Volume, a)
+	}
+	if e.Coding != nil || a.Heir.Copy != 0 || a.Kind == volume.AskFork {
 		ch, ok := l.answerCoded(e, a)
 		if !ok {
-			reply(e)
+			reply(e, false)
 			return
 		}
-		l.propose(e, ch.Next, ch.By, ch.Renew, func() { reply(l.w.entry(a.Volume)) })
+		l.propose(e, ch.Next, ch.By, ch.Renew, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
 		return
 	}
 	next, ok := l.granted(e, a)
 	if !ok {
-		reply(e)
+		reply(e, false)
 		return
 	}
-	l.propose(e, next, a.From, a.Kind == volume.AskLead, func() { reply(l.w.entry(a.Volume)) })
+	l.propose(e, next, a.From, a.Kind == volume.AskLead, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
 }
 
 func (l *leader) granted(e volume.Entry, a volume.Ask) (next volume.Entry, ok bool) {

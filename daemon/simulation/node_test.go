@@ -36,6 +36,8 @@ type node struct {
 	home   *faultfs.FS // its data directory, which survives a replaced disk
 	ledger *store.Ledger
 
+	restored bool // its ledger went back in time
+
 	dieIn    int                         // file operations until it dies; 0 for never
 	dying    bool                        // it died during an event: nothing it does has any effect outside
 	failures int                         // of fsyncs
@@ -311,6 +313,7 @@ func (n *node) makeWay(e volume.Entry, h volume.Holder) error {
 		}
 	}
 	d.agreed, d.kept, d.spoiled, d.humble = 0, 0, false, false
+	d.restored, d.overruled = false, false
 	d.headed()
 	return nil
 }
@@ -579,11 +582,14 @@ func (r *run) ask(a volume.Ask) {
 	w, n := r.node.w, r.node
 	n.after(askAgain, func() { delete(r.asking, q) }) // the outcome stays open
 	n.carry("", func() {
-		w.lead.answer(a, func(e volume.Entry) {
+		w.lead.answer(a, func(e volume.Entry, granted bool) {
 			w.carry("", n.id, func() {
 				n.after(0, func() {
 					if n.at(r.id, r.self) == r {
-						r.learn(e)
+						if r.learn(e); granted && a.Kind == volume.AskLead {
+							r.core.Granted()
+							r.effects()
+						}
 					}
 				})
 			})
@@ -610,6 +616,12 @@ func (r *run) pump() {
 		}
 		for end := r.log.End(); s.next < end; {
 			seen, _ := r.disk.data()
+			if s.next < r.disk.head { // a restored copy lacks what is only in shards here
+				seen = make([]byte, end)
+				if _, err := r.log.ReadAt(seen[s.next:], s.next); err != nil {
+					break
+				}
+			}
 			r.batch(h, s, front(seen[s.next:end], 6))
 		}
 		if r.core.BarrierSeq() > s.sent {

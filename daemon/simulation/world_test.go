@@ -68,6 +68,7 @@ type world struct {
 	sheds       int // copies that gave up data that is in shards
 	freezes     int // volumes of which an operator was told that they no longer change
 	drops       int
+	restores    int // of a node from a snapshot
 	adoptions   int
 	left        int // copies of SeaweedFS that were moved aside because their volume does not need them
 	unmerged    int // because copies contradict each other

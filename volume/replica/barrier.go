@@ -31,6 +31,10 @@ func (r *Replica) confirmLocked(need int64, now time.Time, finish func(error)) *
 		finish(r.notPrimaryLocked())
 		return nil
 	}
+	if r.core.incomplete() {
+		finish(r.core.errOutdone())
+		return nil
+	}
 	if r.aloneLocked() && r.core.Committed() >= need {
 		finish(nil)
 		return nil

@@ -58,6 +58,14 @@ type Core struct {
 	waits  uint64 // the newest barrier issued
 	follow stream
 
+	// For rule R25, see core_restored.go.
+	recent    bool  // epochs that it learns of from now on began after this run of the process did
+	asking    bool  // an AskLead is open whose answer may say so
+	compared  bool  // see Compared
+	behind    bool  // its last answer to a primary was CodeBehind
+	announced int64 // the end in the last Hello that it accepted
+	yields    int   // to longer copies, since it last followed or committed
+
 	work     work
 	attempt  *attempt // under way
 	attempts uint64   // counts them
@@ -89,6 +97,8 @@ type peerState struct {
 	leaving  bool   // it announced that it is about to stop, and has not come back since
 	refused  Code   // why it is unfit to follow this log; "" if it is fit
 	abort    uint64 // an abandoned compaction attempt that it has not been notified of; 0 for none
+	claim    claim  // for the rest of the epoch
+	has      int64  // with a claim: the end of its log
 }
 
 // plan is an Adopt under way.
@@ -162,7 +172,7 @@ func NewCore(self volume.Holder, id volume.ID, st CoreState) *Core {
 	c := &Core{
 		self: self, id: id, epochs: slices.Clone(st.Epochs),
 		end: st.End, durable: min(st.Durable, st.End), committed: min(st.Committed, st.Durable),
-		peers: map[volume.Holder]*peerState{},
+		peers: map[volume.Holder]*peerState{}, recent: len(st.Epochs) == 0,
 	}
 	if p := st.Prepared; p != nil {
 		c.work = work{phase: ready, job: job{what: p.Compaction}, length: p.Length, sum: p.Checksum}
@@ -226,15 +236,17 @@ func (c *Core) newPeers(old volume.Entry) {
 func (c *Core) settle() {
 	c.advance()
 	c.outcome()
-	if c.primary() && c.failed == nil && !c.busy() && c.entry.Epoch > newest(c.epochs) && !c.outdated() {
+	if c.primary() && c.failed == nil && !c.busy() && c.entry.Epoch > newest(c.epochs) && !c.outdated() && c.mayEnter() {
 		c.entering = volume.EpochStart{Epoch: c.entry.Epoch, Start: c.end, Generation: c.entry.Generation}
 		c.emit(EnterEpoch(c.entering))
 	}
 	c.count()
 	c.advance()
+	c.compare()
 	for _, ask := range c.wanted() {
 		if !slices.ContainsFunc(c.asked, func(a volume.Ask) bool { return same(a, ask) }) {
 			c.asked = append(c.asked, ask)
+			c.asking = c.asking || ask.Kind == volume.AskLead
 			c.emit(AskLeader{ask})
 		}
 	}
@@ -280,7 +292,7 @@ func (c *Core) entered(epoch volume.Epoch) {
 	if c.entry.Epoch != epoch || !c.primary() {
 		return
 	}
-	c.led, c.holds = epoch, true
+	c.led, c.holds, c.recent, c.behind = epoch, true, true, false
 	c.peers = map[volume.Holder]*peerState{}
 	for _, h := range c.Peers() {
 		c.emit(Reattach{h})
@@ -344,7 +356,7 @@ func (c *Core) Yield() {
 
 // Retry repeats all questions that have no outcome yet.
 func (c *Core) Retry() {
-	c.asked = nil
+	c.asked, c.asking = nil, false
 	if c.attempt != nil && c.attempt.step == asking {
 		c.attempt.renew = true
 	}
@@ -367,6 +379,10 @@ func (c *Core) Writable() error {
 		return &volume.NotPrimaryError{Volume: c.id, Primary: c.entry.Primary}
 	case !c.Leading():
 		return fmt.Errorf("%w: volume %d: this copy has not started as the primary of epoch %d yet", volume.ErrUnavailable, c.id, c.entry.Epoch)
+	case c.entry.Fork != nil:
+		return fmt.Errorf("%w: volume %d: its copies have different files; see weedd status", volume.ErrReadOnly, c.id)
+	case c.Outdone():
+		return c.errOutdone()
 	case c.entry.State == volume.StateReadOnly || c.entry.State == volume.StateExpired:
 		return &volume.ReadOnlyError{Volume: c.id, State: c.entry.State}
 	case c.entry.State == volume.StateNew:

@@ -43,21 +43,23 @@ func (c *Core) attach(m Message, inSync bool, refuse refusal) (Adopt, *Message) 
 		return refuse(CodeDiverged, "%v", c.diverged)
 	}
 	epoch, at, ok := common(c.epochs, c.end, m.Epochs, m.End)
-	switch {
-	case !ok && c.end > Origin:
-		return diverged("no epoch in common")
-	case !ok:
-		at = Origin
+	switch at = max(at, Origin); {
 	case epoch == m.Entry.Epoch && c.end > m.End:
 		// Bytes of this epoch came from this primary. Either a later Hello
 		// overtook this one, or the primary lost its tail. Neither is a reason
 		// to cut.
 		return refuse(CodeAhead, "it has %d bytes of epoch %d, the primary announced only %d", c.end, epoch, m.End)
+	case c.hasMore(m, inSync, at):
+		_, no := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", at, c.end, c.committed)
+		no.Common, no.Committed = at, c.committed
+		return Adopt{}, no
+	case !ok && c.end > Origin:
+		return diverged("no epoch in common")
 	}
 	if at < c.committed {
 		return diverged(fmt.Sprintf("the logs match only up to offset %d, but %d bytes are committed", at, c.committed))
 	}
-	if inSync && at < m.Committed {
+	if c.behind = inSync && at < m.Committed; c.behind {
 		return refuse(CodeBehind, "the logs match only up to offset %d, but %d bytes are committed", at, m.Committed)
 	}
 	cut := int64(-1)
@@ -66,6 +68,7 @@ func (c *Core) attach(m Message, inSync bool, refuse refusal) (Adopt, *Message) 
 	}
 	c.follow = stream{} // whatever was followed before
 	c.end, c.durable = at, min(c.durable, at)
+	c.recent, c.announced, c.yields = true, m.End, 0
 	c.plan = &plan{stream: m.Stream, epoch: m.Entry.Epoch, epochs: m.Epochs}
 	return Adopt{Stream: m.Stream, Cut: cut, Epochs: m.Epochs}, nil
 }

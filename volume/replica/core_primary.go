@@ -9,12 +9,12 @@ import (
 )
 
 // Peers lists the copies that this primary attaches to: those in sync and
-// joining, except itself. It is empty unless this copy leads.
+// joining, except itself and those that have forked. It is empty unless this copy leads.
 func (c *Core) Peers() []volume.Holder {
 	if !c.Leading() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Concat(c.entry.InSync, c.entry.Joining), func(h volume.Holder) bool { return h == c.self })
+	return slices.DeleteFunc(slices.Concat(c.entry.InSync, c.entry.Joining), func(h volume.Holder) bool { return h == c.self || c.entry.Fork.Has(h) })
 }
 
 // Hello returns the first message of a new stream to a peer. Messages of
@@ -28,7 +28,7 @@ func (c *Core) Hello(to volume.Holder, stream uint64) (Message, bool) {
 	p := c.peer(to)
 	p.stream, p.attached = stream, false
 	return Message{Kind: KindHello, Stream: stream, Entry: c.entry, From: c.self, To: to,
-		Epochs: c.epochs, End: c.end, Committed: c.committed}, true
+		Epochs: c.epochs, End: c.end, Committed: c.committed, Yields: c.yields < maxYields || p.claim != noClaim}, true
 }
 
 func (c *Core) peer(h volume.Holder) *peerState {
@@ -86,6 +86,8 @@ func (c *Core) Refused(from volume.Holder, m Message) {
 	switch m.Code {
 	case CodeWrongCopy, CodeDiverged, CodeBehind, CodeFailed:
 		p.refused = m.Code
+	case CodeMore:
+		c.outdone(from, p, m)
 	case CodeAhead:
 		if m.End > c.end {
 			// Only this copy writes in this epoch. If another copy has more of
@@ -155,7 +157,7 @@ func (c *Core) adding(h volume.Holder) bool {
 	return p != nil && p.adding
 }
 
-func (c *Core) waiting() bool { return c.committed < c.end || !c.Confirmed(c.waits) }
+func (c *Core) waiting() bool { return c.committed < c.end || !c.passed(c.waits) }
 
 // counted lists the other copies that every answer waits for: those in sync in
 // the epoch led, and those that the leader was asked to add (rule R9).
@@ -214,7 +216,7 @@ func (c *Core) Base() int64 {
 
 func (c *Core) commit(n int64) {
 	if n > c.committed {
-		c.committed = n
+		c.committed, c.yields = n, 0
 		c.emit(CommitAdvanced{n})
 	}
 }
@@ -230,8 +232,10 @@ func (c *Core) Barrier() (seq uint64) {
 
 // Confirmed reports whether a barrier was passed. It returns false if this copy
 // does not lead. Barriers of an earlier leadership are void; Depose has ended
-// them.
-func (c *Core) Confirmed(seq uint64) bool {
+// them. It also returns false while another copy has what this one lacks (rule R25).
+func (c *Core) Confirmed(seq uint64) bool { return c.passed(seq) && !c.incomplete() }
+
+func (c *Core) passed(seq uint64) bool {
 	if !c.Leading() {
 		return false
 	}
@@ -257,10 +261,13 @@ func (c *Core) wanted() []volume.Ask {
 		return []volume.Ask{a}
 	}
 	if !c.Leading() {
-		if c.Failure() != nil || c.entering.Epoch != 0 || c.entry.Epoch > newest(c.epochs) {
+		if c.Failure() != nil || c.entering.Epoch != 0 || c.entry.Epoch > newest(c.epochs) && (c.mayEnter() || c.asking) {
 			return nil // it leads as soon as it has entered
 		}
 		return []volume.Ask{ask(volume.AskLead)} // rule R10: an earlier run of the process led in this epoch
+	}
+	if a, ok := c.concede(); ok {
+		return []volume.Ask{a}
 	}
 	var asks []volume.Ask
 	unfit, silent, replace := c.removable()
@@ -349,5 +356,5 @@ func compareHolders(a, b volume.Holder) int {
 
 func same(a, b volume.Ask) bool {
 	return a.Kind == b.Kind && a.Epoch == b.Epoch && slices.Equal(a.Copies, b.Copies) && a.Failed == b.Failed &&
-		a.Unfit == b.Unfit && slices.Equal(a.Replace, b.Replace)
+		a.Heir == b.Heir && a.Proven == b.Proven && a.Unfit == b.Unfit && slices.Equal(a.Replace, b.Replace)
 }

@@ -219,16 +219,20 @@ func TestAFollowerRefuses(t *testing.T) {
 	other.To.Copy = 99
 	impostor := hello(2, 100, 100, 8)
 	impostor.From = copyC
+	yields := hello(2, 60, 60, 8)
+	yields.Yields = true
 	for name, tt := range map[string]struct {
 		c    *Core
 		m    Message
 		want Code
 	}{
-		"to cut below what it knows committed":              {follower(100, 80), hello(2, 60, 60, 8), CodeDiverged},
-		"to count as in sync without what is committed":     {follower(100, 8), hello(2, 200, 200, 150), CodeBehind},
-		"to cut what came by a later Hello of this epoch":   {follower(100, 8), late, CodeAhead},
-		"what is meant for another copy":                    {follower(100, 8), other, CodeWrongCopy},
-		"one that does not lead by the entry that it sends": {follower(100, 8), impostor, CodeStale},
+		"to cut below what it knows committed":                {follower(100, 80), hello(2, 60, 60, 8), CodeMore},
+		"to cut what may be committed, if the primary yields": {follower(100, 8), yields, CodeMore},
+		"to cut committed bytes that an operator gave up":     {follower(100, 80), hello(1+volume.EpochsAhead, 60, 60, 8), CodeDiverged},
+		"to count as in sync without what is committed":       {follower(100, 8), hello(2, 200, 200, 150), CodeBehind},
+		"to cut what came by a later Hello of this epoch":     {follower(100, 8), late, CodeAhead},
+		"what is meant for another copy":                      {follower(100, 8), other, CodeWrongCopy},
+		"one that does not lead by the entry that it sends":   {follower(100, 8), impostor, CodeStale},
 	} {
 		if _, refusal := tt.c.OnHello(tt.m); refusal == nil || refusal.Code != tt.want {
 			t.Errorf("%s: %+v, want %s", name, refusal, tt.want)

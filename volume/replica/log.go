@@ -26,6 +26,8 @@ type Log interface {
 	Room(n int64) error
 	Sync() (durable int64, err error)
 	Publish(committed int64)
+	// KeepTail saves the records from an offset on for a while, if it can.
+	KeepTail(from int64)
 	Cut(end int64) error
 	Epochs() []volume.EpochStart
 	SetEpochs([]volume.EpochStart) error
@@ -83,6 +85,7 @@ func (e EnterEpoch) Apply(l Log) (durable int64, err error) {
 // has changed.
 func (a Adopt) Apply(l Log) (sum uint32, end int64, err error) {
 	if a.Cut >= 0 && a.Cut < l.End() {
+		l.KeepTail(a.Cut)
 		if err := l.Cut(a.Cut); err != nil {
 			return 0, 0, fmt.Errorf("truncate to %d: %w", a.Cut, err)
 		}

@@ -16,9 +16,9 @@ type Kind byte
 // FinishCompaction and AbortCompaction go from the primary to a follower, the
 // others back.
 const (
-	KindHello   Kind = 1 + iota // Stream, Entry, From, To, Epochs, End, Committed, Timed
+	KindHello   Kind = 1 + iota // Stream, Entry, From, To, Epochs, End, Committed, Timed, Yields
 	KindWelcome                 // Stream, End, Checksum, Leaving
-	KindRefusal                 // Stream, Code, Reason, Entry (the newest known, if any), End
+	KindRefusal                 // Stream, Code, Reason, Entry (the newest known, if any), End; with CodeMore also Common, Committed
 	KindBatch                   // Stream, Seq, Offset, Bytes, Committed
 	KindAck                     // Stream, Seq, Durable, Synced if the Hello was Timed
 
@@ -74,6 +74,7 @@ const (
 	CodeBehind    Code = "behind"     // it counts as in sync and yet lacks what is committed; it may catch up as a joining copy
 	CodeAhead     Code = "ahead"      // it has more bytes of this very epoch than the Hello says the primary has
 	CodeFailed    Code = "failed"     // its log accepts no more writes (rule R5)
+	CodeMore      Code = "more"       // it has bytes past the common end that are committed, or may be (rule R25)
 )
 
 // Message is sent between two copies of a volume. Stream identifies the stream that
@@ -94,6 +95,8 @@ type Message struct {
 	Reason   string `json:"reason,omitempty"`
 	Leaving  bool   `json:"leaving,omitempty"` // this copy is about to be stopped as planned
 	Timed    bool   `json:"timed,omitempty"`   // the primary traces, and wants to know how long the follower's fsyncs take; older versions never set it
+	Yields   bool   `json:"yields,omitempty"`  // the primary makes way for a copy in sync that is merely longer (rule R25)
+	Common   int64  `json:"common,omitempty"`  // where the logs of both copies part
 
 	Attempt    uint64            `json:"attempt,omitempty"` // at a compaction; counted by the primary within its epoch
 	Compaction volume.Compaction `json:"compaction,omitzero"`
@@ -177,7 +180,7 @@ func (m *Message) Unframe(b []byte) error {
 	default:
 		return bad(fmt.Sprintf("unknown kind %d", kind))
 	}
-	if m.Offset < 0 || m.Committed < 0 || m.Durable < 0 || m.Synced < 0 || m.End < 0 || m.Compaction.At < 0 {
+	if m.Offset < 0 || m.Committed < 0 || m.Durable < 0 || m.Synced < 0 || m.End < 0 || m.Common < 0 || m.Compaction.At < 0 {
 		return bad("negative offset")
 	}
 	return nil

@@ -34,10 +34,13 @@ func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie,
 
 // overtaken reports whether a follower has a record of key that the primary may
 // have acknowledged already and this copy does not show yet. On the primary
-// itself nothing is acknowledged before it is shown.
+// itself nothing is acknowledged before it is shown, unless it went back in time.
 func (r *Replica) overtaken(key volume.Key) bool {
 	if r.settled.Load() {
 		return false
+	}
+	if r.outdone.Load() {
+		return true
 	}
 	if r.opts.Log.End() == r.opts.Log.Committed() {
 		return false

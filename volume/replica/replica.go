@@ -41,6 +41,9 @@ type Replica struct {
 	// writes take.
 	settled atomic.Bool // set under mu
 
+	outdone  atomic.Bool // see Core.Outdone; set under mu
+	compared atomic.Bool // see Core.Compared; set under mu
+
 	standing atomic.Int32                 // a Standing; set under mu
 	entry    atomic.Pointer[volume.Entry] // the newest known, for readers without mu; set under mu
 
@@ -186,8 +189,11 @@ func (r *Replica) effectsLocked() {
 			r.compactionLocked(e)
 		}
 	}
-	r.settled.Store(r.core.Leading() && r.core.Committed() >= r.core.Base())
-	now := seen{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil}
+	outdone := r.core.Outdone()
+	r.outdone.Store(outdone)
+	r.compared.Store(r.core.Compared())
+	r.settled.Store(r.core.Leading() && r.core.Committed() >= r.core.Base() && !outdone)
+	now := seen{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil, r.core.Compared(), r.core.Lacks()}
 	if now != r.seen {
 		r.seen = now
 		e := r.core.Entry()
@@ -206,6 +212,8 @@ type seen struct {
 	epoch    volume.Epoch
 	writable bool
 	failed   bool
+	compared bool
+	lacks    bool
 }
 
 // Standing says whether a copy has every acknowledged write, as far as the copy
@@ -223,12 +231,15 @@ const (
 // as it knows. It takes no locks.
 func (r *Replica) Standing() Standing { return Standing(r.standing.Load()) }
 
+// Compared is Core.Compared. It takes no locks.
+func (r *Replica) Compared() bool { return r.compared.Load() }
+
 func (r *Replica) standLocked() {
 	now := Current
 	switch h, inSync, _ := r.core.Entry().Holder(r.opts.Self.Node); {
 	case r.core.Entry().Version == 0:
 		now = Unknown
-	case !inSync || h != r.opts.Self || r.refused && !r.core.Leading():
+	case !inSync || h != r.opts.Self || r.core.Lacks() || r.refused && !r.core.Leading():
 		now = Behind
 	}
 	r.standing.Store(int32(now))
@@ -373,7 +384,7 @@ func (r *Replica) askLocked(ask volume.Ask) {
 		if err != nil && r.ctx.Err() == nil {
 			r.opts.Logger.Debug("request to the leader failed", "volume", ask.Volume, "ask", ask.Kind, "epoch", ask.Epoch, "err", err)
 		}
-		r.Learn(e)
+		r.answered(ask, e, err)
 		if r.Entry().Epoch <= ask.Epoch {
 			r.pause(askAgain)
 		}
@@ -385,6 +396,17 @@ func (r *Replica) askLocked(ask volume.Ask) {
 			r.effectsLocked()
 		}
 	})
+}
+
+// answered learns the entry with which the leader answered ask.
+func (r *Replica) answered(ask volume.Ask, e volume.Entry, err error) {
+	r.Learn(e)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ask.Kind == volume.AskLead && err == nil && !r.closed {
+		r.core.Granted()
+		r.effectsLocked()
+	}
 }
 
 // succeededBy reports whether ask is to replace this copy, which leads, by another copy on

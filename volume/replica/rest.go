@@ -11,7 +11,7 @@ import "weedd/volume"
 // restsLocked reports whether this copy need not lead now.
 func (r *Replica) restsLocked() bool {
 	e, l := r.core.Entry(), r.opts.Log
-	if r.needed || r.core.Leading() || e.Primary != r.opts.Self.Node || len(e.InSync) != 1 || len(e.Joining) > 0 || l.End() != l.Committed() {
+	if r.needed || r.core.Leading() || e.Epoch > r.core.Epoch() || e.Primary != r.opts.Self.Node || len(e.InSync) != 1 || len(e.Joining) > 0 || l.End() != l.Committed() {
 		return false
 	}
 	s := l.Stats()

@@ -90,7 +90,7 @@ func (s *Server) behind(ctx context.Context, r *replica.Replica, id volume.ID) e
 	if r.Standing() == replica.Unknown {
 		_, _ = s.target(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
-	if r.Standing() != replica.Behind {
+	if s.awaitComparison(ctx, r, id); r.Standing() != replica.Behind {
 		return nil
 	}
 	e := r.Entry()

@@ -73,6 +73,7 @@ func (s *Store) Watch(ctx context.Context, changed func(found []*Volume)) {
 	for i := range s.directories() {
 		all.Go(func() {
 			if d := s.await(ctx, i, changed); d != nil {
+				all.Go(func() { s.expireTails(ctx, d) })
 				all.Go(func() { s.opts.keeper.keep(ctx, d, func() { changed(nil) }) })
 				s.watchDir(ctx, d, func() { changed(nil) })
 			}

@@ -1,0 +1,149 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"weedd/volume"
+)
+
+// A host that is restored from a snapshot has a valid copy that lacks acknowledged writes, and
+// nothing on its disk says so. Only another copy can tell (rule R25). That copy refuses the
+// Hello with CodeMore, and the primary decides what follows.
+
+// claim is what the refusal of a copy with more bytes means for the primary. Of several claims,
+// the highest is settled first.
+type claim int
+
+const (
+	noClaim claim = iota
+	forked        // each has committed bytes that the other lacks
+	longer        // it is in sync and continues this log; its tail may have been acknowledged
+	proven        // it has committed bytes that this copy lacks, and everything that this copy acknowledged
+)
+
+// maxYields is how often in a row a primary makes way for a copy that is merely longer. The lead
+// comes back if the leader cannot reach that copy, or is too old to know which one is meant.
+const maxYields = 3
+
+// hasMore reports whether this copy must not cut its log to at for the sender of the Hello m.
+func (c *Core) hasMore(m Message, inSync bool, at int64) bool {
+	theirs := m.Epochs[len(m.Epochs)-1]
+	if len(c.epochs) == 0 || c.Generation() != theirs.Generation || c.Epoch().Overruled(theirs.Epoch) {
+		return false
+	}
+	return at < c.committed || m.Yields && inSync && at < c.end && at >= max(theirs.Start, m.Committed)
+}
+
+// outdone judges the refusal m of the peer p, which has more than the common end.
+func (c *Core) outdone(from volume.Holder, p *peerState, m Message) {
+	// A copy in sync has everything that was acknowledged without a restore. A joining one may
+	// lack anything before this epoch, whether or not this copy knows that it is committed.
+	inSync, acknowledged := slices.Contains(c.entry.InSync, from), c.committed
+	if !inSync {
+		acknowledged = max(acknowledged, c.Base())
+	}
+	switch p.has = m.End; {
+	case m.Committed <= m.Common:
+		if p.claim == noClaim {
+			c.yields++
+		}
+		p.claim = longer
+	case acknowledged > m.Common:
+		p.claim = forked
+	default:
+		p.claim, p.adding = proven, !inSync // from now on nothing is committed without it (rule R9)
+	}
+}
+
+// strongest returns the peer whose claim is to be settled first, nil if there is none.
+func (c *Core) strongest() (from volume.Holder, best *peerState) {
+	if !c.Leading() || c.claims() == noClaim {
+		return from, nil
+	}
+	for _, h := range slices.SortedFunc(maps.Keys(c.peers), compareHolders) {
+		if p := c.peers[h]; best == nil || cmp.Or(cmp.Compare(p.claim, best.claim), cmp.Compare(p.has, best.has)) > 0 {
+			from, best = h, p
+		}
+	}
+	return from, best
+}
+
+// claims returns the highest claim of any peer.
+func (c *Core) claims() (highest claim) {
+	for _, p := range c.peers {
+		highest = max(highest, p.claim)
+	}
+	return highest
+}
+
+// concede returns the question that settles the strongest claim, and false if there is none.
+// Nothing else is asked meanwhile: above all, that copy is not removed for being silent.
+func (c *Core) concede() (volume.Ask, bool) {
+	h, p := c.strongest()
+	if p == nil {
+		return volume.Ask{}, false
+	}
+	a := volume.Ask{Volume: c.id, Epoch: c.entry.Epoch, From: c.self}
+	switch inSync, named := c.entry.Names(h); {
+	case !named:
+		a.Kind = volume.AskLead // only a new epoch ends the wait for it (rule R9)
+	case p.claim == forked:
+		a.Kind, a.Copies = volume.AskFork, []volume.Holder{h}
+	case inSync:
+		a.Kind, a.Heir, a.Proven = volume.AskYield, h, p.claim == proven
+	default: // only a copy in sync may lead (rule R7); it repeats its claim in the next epoch
+		a.Kind, a.Copies = volume.AskAdd, []volume.Holder{h}
+	}
+	return a, true
+}
+
+// Outdone reports whether this copy leads, and another one has shown that it has more. Until
+// the masters have decided, this copy takes no writes and answers no reads.
+func (c *Core) Outdone() bool { return c.Leading() && c.claims() != noClaim }
+
+func (c *Core) errOutdone() error {
+	return fmt.Errorf("%w: volume %d: another copy has data that the primary lacks; see weedd status", volume.ErrUnavailable, c.id)
+}
+
+// incomplete reports whether files that this primary does not have may exist all the same.
+func (c *Core) incomplete() bool { return c.entry.Fork != nil || c.Outdone() }
+
+// Compared reports whether this run of the process has compared the copy with the others, and
+// found that it lacks nothing. Before that, it may have been restored from a snapshot.
+func (c *Core) Compared() bool { return c.compared }
+
+// compare notes when that is so: a follower has what its primary announced, and a primary has
+// been welcomed by every other copy in sync.
+func (c *Core) compare() {
+	if c.compared {
+		return
+	}
+	if !c.Leading() {
+		c.compared = c.follow.id != 0 && c.end >= c.announced
+		return
+	}
+	c.compared = c.claims() == noClaim && !slices.ContainsFunc(c.entry.InSync, func(h volume.Holder) bool {
+		return h != c.self && (c.peers[h] == nil || !c.peers[h].attached)
+	})
+}
+
+// Lacks reports whether this copy has found out that it lacks committed records, whatever the
+// entry says.
+func (c *Core) Lacks() bool { return c.behind || c.diverged != nil }
+
+// Granted reports that the leader granted an AskLead of this run. Learn must have got the
+// resulting entry before.
+func (c *Core) Granted() {
+	c.recent = true
+	c.settle()
+}
+
+// mayEnter reports whether the epoch of the entry is new to this copy, if its list lacks it. A
+// restored copy may have led in that epoch before, from the same start. What it appended now
+// could not be told from what the others got then (rule R10).
+func (c *Core) mayEnter() bool {
+	return c.recent || len(c.entry.InSync)+len(c.entry.Joining) == 1
+}

@@ -1,0 +1,43 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+)
+
+// comparedWithin is how long after the start of the process readers wait for a copy to be
+// compared with the others.
+const comparedWithin = 5 * time.Second
+
+// awaitComparison holds a reader while the copy here may have been restored from a snapshot,
+// with files that were deleted since (rule R25). If no other copy can tell in time, the reader
+// is served: that is better than nothing.
+func (s *Server) awaitComparison(ctx context.Context, r *replica.Replica, id volume.ID) {
+	if r.Compared() || time.Since(s.began) > comparedWithin {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, s.began.Add(comparedWithin))
+	defer cancel()
+	for wait := holdFirst; s.mayLearnMore(r, id) && s.pause(ctx, id, &wait); {
+	}
+}
+
+// mayLearnMore reports whether another copy may be about to show that r is outdated. Before
+// the leader has spoken, the entry may be as old as the copy, and gossip may not know who is up.
+func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
+	if r.Compared() || s.copy(id) != r {
+		return false
+	}
+	select {
+	case <-s.told:
+		return r.Standing() != replica.Behind && slices.ContainsFunc(r.Entry().InSync, func(h volume.Holder) bool {
+			return h.Node != s.opts.Node && s.opts.Peers.Alive(h.Node)
+		})
+	default:
+		return s.patient.Err() == nil && r.Report().Spec.Placement.Copies() > 1
+	}
+}
