@@ -21,6 +21,7 @@ type Operation struct {
 	Code     *Code        `json:"code,omitempty"`
 
 	Replication *Replication `json:"replication,omitempty"`
+	TakeOver    *TakeOver    `json:"takeover,omitempty"`
 }
 
 // kind is one kind of operation.
@@ -42,6 +43,7 @@ func (op Operation) kinds() []kind {
 		{"balance", op.Balance != nil, op.Balance != nil && op.Balance.DryRun},
 		{"code", op.Code != nil, op.Code != nil && op.Code.DryRun},
 		{"replication", op.Replication != nil, op.Replication != nil && op.Replication.Tells()},
+		{"takeover", op.TakeOver != nil, op.TakeOver != nil && op.TakeOver.DryRun},
 	}
 }
 
@@ -188,6 +190,7 @@ type Outcome struct {
 	Away    []string      `json:"away,omitempty"`    // for operations that change decisions: nodes that are down and may act on the old state for a moment when they return
 
 	Replication *Replicated `json:"replication,omitempty"` // of Replication
+	TakeOver    *TakenOver  `json:"takeover,omitempty"`    // of TakeOver
 }
 
 // Explanation describes what is decided about a volume, what the leader observes, what it

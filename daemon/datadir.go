@@ -114,7 +114,7 @@ func (d *dataDir) ClusterID() string {
 	return d.cluster
 }
 
-// SetClusterID records the cluster. It can never change afterwards.
+// SetClusterID records the cluster. Only leaveCluster lets it change afterwards.
 func (d *dataDir) SetClusterID(id string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -128,6 +128,17 @@ func (d *dataDir) SetClusterID(id string) error {
 		return err
 	}
 	d.cluster = id
+	return nil
+}
+
+// leaveCluster makes the directory that of no cluster.
+func (d *dataDir) leaveCluster() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.write(clusterFile, ""); err != nil {
+		return err
+	}
+	d.cluster = ""
 	return nil
 }
 

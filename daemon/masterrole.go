@@ -122,6 +122,7 @@ func (d *Daemon) openGenesis() error {
 	g, err := consensus.OpenGenesis(consensus.GenesisOptions{
 		Dir: dir, Seat: m.group, Self: d.dir.node, Addr: d.port.Addr().String(), Expect: d.cfg.Master.Expect,
 		AloneAfter: d.cfg.Master.AloneAfter, Joins: d.mesh.JoinsOthers, DirCluster: d.dir.ClusterID(), View: d.mesh, Promiser: promiser{m},
+		Leave: d.leaveCluster,
 		Announce: func(id string) {
 			d.mesh.SetSelf(func(n *cluster.Node) {
 				if d.dir.ClusterID() == "" {
@@ -153,7 +154,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 			Grow: growth(d.cfg.Master.WritableVolumes), NoAdopt: !d.cfg.Master.Adopt},
 	})
 	m.master = master.New(master.Options{
-		Log: m.data, Gossip: d.mesh, Leader: client, Volumes: d.volumes(), Self: d.dir.node, Logger: d.log, Hold: d.cfg.Limits.Hold,
+		Log: m.data, Gossip: d.mesh, Leader: refounding{client, m}, Volumes: d.volumes(), Self: d.dir.node, Logger: d.log, Hold: d.cfg.Limits.Hold,
 		Decisions: decisions{m},
 	})
 	d.open.push(m.master.Close)

@@ -92,7 +92,7 @@ func (d *Daemon) startVolume(masters *clusterrpc.Client) {
 	v.remote = volumerpc.NewClient(conns{d.pool}, 0)
 	v.server = server.New(server.Options{
 		Node: d.dir.node, Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.far,
-		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID,
+		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
 		Logger: d.log, Tracer: d.tracer, Now: d.now, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),
 	})

@@ -265,6 +265,7 @@ type CopyReport struct {
 	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
 	Mended     int       `json:"mended,omitempty"`     // records found bad and repaired since the process started
 	Removed    Removed   `json:"removed,omitzero"`
+	Super      string    `json:"super,omitempty"` // the replication in its super block, if that is not the one in Spec; see Entry.Super
 	// Beside is another copy of the volume on this node, in another directory: the one that
 	// will replace this copy, or one that is left over.
 	Beside *CopyReport `json:"beside,omitempty"`
@@ -363,6 +364,8 @@ type Orders struct {
 	Drain   *DrainOrder    `json:"drain,omitempty"`   // nil: no change
 	Unmark  []ID           `json:"unmark,omitempty"`  // foreign volumes that SeaweedFS marked read-only, and that should be adopted
 	Decided uint64         `json:"decided,omitempty"` // with the earlier ones, these orders cover everything decided up to here; 0: not known
+	// Replaces lists lost clusters that Cluster has taken over. Their nodes change over to it (rule R26).
+	Replaces []string `json:"replaces,omitempty"`
 }
 
 // DrainOrder says which parts of a node are being drained. No new copy is put

@@ -38,6 +38,7 @@ type Catalog struct {
 	waived    []volume.NodeID // sorted; see Recovered
 
 	replications []Replication // sorted by collection
+	inherited    Inherited
 }
 
 // idRange is the ids From to To, both included.
@@ -110,6 +111,7 @@ type Command struct {
 	Drain  *Drain  `json:"drain,omitempty"`
 
 	Replicate *Replicate `json:"replicate,omitempty"`
+	TakeOver  *TakeOver  `json:"take_over,omitempty"`
 }
 
 // Found creates the cluster: it sets the cluster id, which never changes.
@@ -181,7 +183,7 @@ type Block struct {
 type Result struct {
 	Err     error           // the whole command was refused
 	Keys    Block           // of Keys
-	Entries []*volume.Entry // of Grow, Adopt and Batch, in the order given; nil where refused
+	Entries []*volume.Entry // of Grow, Adopt, TakeOver and Batch, in the order given; nil where refused
 	Errs    []error         // of Batch, in the order given
 }
 
@@ -205,7 +207,7 @@ func Decode(b []byte) (Command, error) {
 		return cmd, fmt.Errorf("decode command: %w", err)
 	}
 	known := 0
-	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil} {
+	for _, set := range []bool{cmd.Found != nil, cmd.Keys != nil, cmd.Grow != nil, cmd.Change != nil, cmd.Delete != nil, cmd.Adopt != nil, cmd.Drain != nil, cmd.Replicate != nil, cmd.TakeOver != nil} {
 		if set {
 			known++
 		}
@@ -257,6 +259,8 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 		res = next.drain(*cmd.Drain)
 	case cmd.Replicate != nil:
 		res = next.replicate(*cmd.Replicate)
+	case cmd.TakeOver != nil:
+		res = next.takeOver(*cmd.TakeOver)
 	default:
 		res.Err = ErrNewer
 	}
@@ -511,11 +515,12 @@ type snapshot struct {
 	Waived    []volume.NodeID `json:"waived,omitempty"`
 
 	Replications []Replication `json:"replications,omitempty"`
+	Inherited    Inherited     `json:"inherited,omitzero"`
 }
 
 // Write writes the catalog for Read.
 func (c *Catalog) Write(w io.Writer) error {
-	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications})
+	err := json.NewEncoder(w).Encode(snapshot{int(c.version), c.cluster, c.ceiling, c.maxVolume, c.deleted, c.forgotten, c.volumes, c.drains, c.waived, c.replications, c.inherited})
 	if err != nil {
 		return fmt.Errorf("write catalog snapshot: %w", err)
 	}
@@ -538,7 +543,7 @@ func Read(r io.Reader) (*Catalog, error) {
 	if err := s.check(); err != nil {
 		return nil, fmt.Errorf("read catalog snapshot: %w", err)
 	}
-	return &Catalog{uint8(s.Format), s.Cluster, s.Ceiling, s.MaxVolume, s.Deleted, s.Forgotten, s.Volumes, s.Drains, s.Waived, s.Replications}, nil
+	return &Catalog{uint8(s.Format), s.Cluster, s.Ceiling, s.MaxVolume, s.Deleted, s.Forgotten, s.Volumes, s.Drains, s.Waived, s.Replications, s.Inherited}, nil
 }
 
 // check refuses a snapshot that no commands can produce. A master that went on with it

@@ -25,6 +25,7 @@ var later = []Later{
 	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
 	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},
 	{"change.changes.next.fork", 3, "merging copies that differ after a host was restored", someNext(func(e volume.Entry) bool { return e.Fork != nil })},
+	{"take_over", 3, "taking over the volumes of a lost cluster", func(c Command) bool { return c.TakeOver != nil }},
 }
 
 // someNext returns a function that reports whether has holds for any entry in a Change.

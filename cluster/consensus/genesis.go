@@ -32,10 +32,18 @@ type Proposal struct {
 	Proposer  cluster.NodeID `json:"proposer"`
 	Round     uint64         `json:"round"`
 	Founders  []Founder      `json:"founders"`
+	// Replaces lists clusters in sight whose masters an operator has declared lost, see Refound.
+	Replaces []string `json:"replaces,omitempty"`
 }
 
 func (p Proposal) equal(q Proposal) bool {
-	return p.ClusterID == q.ClusterID && p.Proposer == q.Proposer && p.Round == q.Round && slices.Equal(p.Founders, q.Founders)
+	return p.ClusterID == q.ClusterID && p.Proposer == q.Proposer && p.Round == q.Round && slices.Equal(p.Founders, q.Founders) &&
+		slices.Equal(p.Replaces, q.Replaces)
+}
+
+// admits reports whether a node of that cluster, "" for none, is no obstacle to p.
+func (p Proposal) admits(clusterID string) bool {
+	return clusterID == "" || clusterID == p.ClusterID || slices.Contains(p.Replaces, clusterID)
 }
 
 // Promiser asks another master for its promise over the network, by calling Genesis.Promise there.
@@ -68,8 +76,10 @@ type GenesisOptions struct {
 	// DirCluster is the cluster id stored in a data directory of this node, "" for none. This node
 	// then founds no other cluster.
 	DirCluster string
-	View       View
-	Promiser   Promiser
+	// Leave removes that id from the directory, before this node promises to replace the cluster.
+	Leave    func() error
+	View     View
+	Promiser Promiser
 	// Announce is called with the cluster id that this node has promised itself to, and with ""
 	// when it is free again. It should spread the id by gossip, so that nobody else counts on this
 	// node. May be nil.
@@ -83,7 +93,7 @@ type GenesisOptions struct {
 // When exactly Expect masters are in sight, the one with the lowest node id proposes a cluster id
 // and the list of founders. Each founder, the proposer first, records the one proposal that it
 // agrees to before it says yes. When all founders have said yes, the proposer bootstraps. Nobody
-// proposes or agrees while a cluster is in sight.
+// proposes or agrees while a cluster is in sight, unless an operator has declared it lost.
 //
 // A promise ends in only two ways. Both are safe, because only the proposer ever bootstraps a
 // proposal, and only while its own record says so:
@@ -159,6 +169,11 @@ func (g *Genesis) recordLocked(p *Proposal) error {
 			return fmt.Errorf("withdraw promise: %w", err)
 		}
 	} else {
+		if slices.Contains(p.Replaces, g.opt.DirCluster) {
+			if err := g.opt.Leave(); err != nil {
+				return err
+			}
+		}
 		b, err := json.MarshalIndent(p, "", "  ")
 		if err == nil {
 			err = writeFile(g.path(), b)
@@ -195,13 +210,13 @@ func (g *Genesis) Promise(p Proposal) error {
 		return fmt.Errorf("promise: %w: got round %d, but round %d is already promised", volume.ErrStale, p.Round, have.Round)
 	case have != nil && !g.mayReplace(*have, p):
 		return g.refusal("cluster " + have.ClusterID + " of node " + string(have.Proposer))
-	case g.opt.DirCluster != "" && g.opt.DirCluster != p.ClusterID:
+	case !p.admits(g.opt.DirCluster):
 		return g.refusal("cluster " + g.opt.DirCluster + ", according to its data directory")
 	}
 	if len(p.Founders) != g.opt.Expect || !slices.Contains(p.Founders, me) {
 		return fmt.Errorf("promise: %w: node %s expects %d masters and is %v", volume.ErrBadRequest, g.opt.Self, g.opt.Expect, me)
 	}
-	if foreign(nodes, g.opt.Self, p.ClusterID, g.ClusterID()) != "" {
+	if foreign(nodes, g.opt.Self, p, g.ClusterID()) != "" || p.revived(nodes) != "" {
 		return fmt.Errorf("promise: %w: node %s sees a cluster", volume.ErrUnavailable, g.opt.Self)
 	}
 	if err := g.recordLocked(&p); err != nil {
@@ -212,7 +227,7 @@ func (g *Genesis) Promise(p Proposal) error {
 }
 
 // mayReplace reports whether p may replace the promise have. The same proposer may start its next
-// round. A proposer that has not bootstrapped gives way to a lower node id.
+// round. A proposer that has not bootstrapped gives way to a lower node id, and to an operator.
 func (g *Genesis) mayReplace(have, p Proposal) bool {
 	if g.opt.Seat.HasState() {
 		return false
@@ -220,7 +235,7 @@ func (g *Genesis) mayReplace(have, p Proposal) bool {
 	if have.Proposer == p.Proposer && have.ClusterID == p.ClusterID {
 		return p.Round > have.Round
 	}
-	return have.Proposer == g.opt.Self && p.Proposer < g.opt.Self
+	return have.Proposer == g.opt.Self && (p.Proposer < g.opt.Self || slices.Contains(p.Replaces, have.ClusterID))
 }
 
 func (g *Genesis) refusal(held string) error {
@@ -289,11 +304,11 @@ func (g *Genesis) say(level slog.Level, why string) {
 
 // begin makes a proposal, if it is this node's turn.
 func (g *Genesis) begin(nodes []cluster.Node) error {
-	if id := cmp.Or(g.opt.DirCluster, foreign(nodes, g.opt.Self, "", "")); id != "" {
+	if id := cmp.Or(g.opt.DirCluster, foreign(nodes, g.opt.Self, Proposal{}, "")); id != "" {
 		g.say(slog.LevelInfo, g.admission(nodes, id))
 		return nil
 	}
-	founders, why := g.founders(nodes, "")
+	founders, why := g.founders(nodes, Proposal{})
 	if why == "" && founders[0].Node != g.opt.Self {
 		why = fmt.Sprintf("waiting for node %s to propose a cluster", founders[0].Node)
 	}
@@ -311,9 +326,7 @@ func (g *Genesis) begin(nodes []cluster.Node) error {
 
 // admission says what this node needs to be admitted to an existing cluster.
 func (g *Genesis) admission(nodes []cluster.Node, id string) string {
-	if slices.ContainsFunc(nodes, func(n cluster.Node) bool {
-		return n.ClusterID == id && n.Alive && n.Ready && n.Roles&cluster.RoleMaster != 0
-	}) {
+	if cluster.Led(nodes, id) {
 		return "cluster " + id + " exists; waiting to be admitted by its leader"
 	}
 	by := "its data directory"
@@ -321,24 +334,24 @@ func (g *Genesis) admission(nodes []cluster.Node, id string) string {
 		by = fmt.Sprintf("node %s at %s", nodes[i].ID, cmp.Or(nodes[i].VolumeHTTP, nodes[i].MasterHTTP, nodes[i].Gossip))
 	}
 	return fmt.Sprintf("this master knows of cluster %s from %s, and will not start another; waiting for that cluster's leader; "+
-		"if its masters are permanently lost, see weedd recover --help", id, by)
+		"if its masters are permanently lost, see weedd recover --help; if none of them has its state, run weedd takeover", id, by)
 }
 
 // founders returns the masters in sight if their number is right and they agree on it, else the
-// reason why not. Masters that have promised themselves to clusterID are included.
-func (g *Genesis) founders(nodes []cluster.Node, clusterID string) (list []Founder, why string) {
+// reason why not. Masters of clusters that p admits are included.
+func (g *Genesis) founders(nodes []cluster.Node, p Proposal) (list []Founder, why string) {
 	list = []Founder{{g.opt.Self, g.opt.Seat.RaftID(), g.opt.Addr}}
 	if g.opt.Expect == 1 {
 		if g.opt.Joins() {
 			return nil, "expect = 1 and join names another address: waiting to be admitted to the cluster there"
 		}
-		if time.Since(g.began) < g.opt.AloneAfter {
+		if len(p.Replaces) == 0 && time.Since(g.began) < g.opt.AloneAfter {
 			return nil, fmt.Sprintf("waiting %v for a cluster that knows this master; if none makes contact, this master starts a new cluster alone", g.opt.AloneAfter)
 		}
 		return list, ""
 	}
 	for _, n := range nodes {
-		if n.ID == g.opt.Self || !n.Alive || n.Roles&cluster.RoleMaster == 0 || n.ClusterID != "" && n.ClusterID != clusterID {
+		if n.ID == g.opt.Self || !n.Alive || n.Roles&cluster.RoleMaster == 0 || !p.admits(n.ClusterID) {
 			continue
 		}
 		if n.RaftID == "" || n.Internal == "" {
@@ -356,11 +369,11 @@ func (g *Genesis) founders(nodes []cluster.Node, clusterID string) (list []Found
 	return list, ""
 }
 
-// foreign returns the id of a cluster in sight other than the ones named, "" for none. Dead nodes
-// count: the members of that cluster may only be away.
-func foreign(nodes []cluster.Node, self cluster.NodeID, but, alsoBut string) string {
+// foreign returns the id of a cluster in sight other than but and those that p admits, "" for none.
+// Dead nodes count: the members of that cluster may only be away.
+func foreign(nodes []cluster.Node, self cluster.NodeID, p Proposal, but string) string {
 	for _, n := range nodes {
-		if n.ID != self && n.ClusterID != "" && n.ClusterID != but && n.ClusterID != alsoBut {
+		if n.ID != self && !p.admits(n.ClusterID) && n.ClusterID != but {
 			return n.ClusterID
 		}
 	}
@@ -405,11 +418,14 @@ func (g *Genesis) holds(p Proposal) bool {
 // pursue continues this node's own proposal: it asks the others, and bootstraps when all have
 // promised.
 func (g *Genesis) pursue(ctx context.Context, nodes []cluster.Node, p Proposal) error {
-	if id := foreign(nodes, g.opt.Self, p.ClusterID, ""); id != "" && lives(nodes, id) {
+	if id := p.revived(nodes); id != "" {
+		return g.replaceOwn(p, nil, "cluster "+id+" has a leader again")
+	}
+	if id := foreign(nodes, g.opt.Self, p, ""); id != "" && lives(nodes, id) {
 		return g.replaceOwn(p, nil, "cluster "+id+" is running")
 	}
-	if list, why := g.founders(nodes, p.ClusterID); why == "" && !slices.Equal(list, p.Founders) {
-		next := Proposal{ClusterID: p.ClusterID, Proposer: p.Proposer, Round: p.Round + 1, Founders: list}
+	if list, why := g.founders(nodes, p); why == "" && !slices.Equal(list, p.Founders) {
+		next := Proposal{ClusterID: p.ClusterID, Proposer: p.Proposer, Round: p.Round + 1, Founders: list, Replaces: p.Replaces}
 		return g.replaceOwn(p, &next, "the founders have changed")
 	}
 	if err := g.ask(ctx, nodes, p); err != nil {

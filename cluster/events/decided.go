@@ -41,6 +41,12 @@ func decided(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note
 			end = "is no longer being drained"
 		}
 		s.say(cluster.EventDrain, cluster.SeverityInfo, "%s %s", place(cmd.Drain.Node, cmd.Drain.Dir), end).Nodes = []volume.NodeID{cmd.Drain.Node}
+	case cmd.TakeOver != nil:
+		for _, v := range cmd.TakeOver.Volumes {
+			if old, _ := before.Volume(v.Entry.Volume); old == nil && len(after.Volumes()) > len(before.Volumes()) {
+				s.volume(v.Entry.Volume, cluster.EventVolume, cluster.SeverityWarn, "taken over from an earlier cluster on", v.Entry.Primary)
+			}
+		}
 	case cmd.Replicate != nil:
 		s.replicated(before, after, *cmd.Replicate)
 	}

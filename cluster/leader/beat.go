@@ -128,7 +128,7 @@ func (s *stream) push(cat *catalog.Catalog, decided uint64) error {
 	if s.node == "" {
 		return nil
 	}
-	o := volume.Orders{Full: s.sent == nil, Cluster: cat.ClusterID(), Limit: s.t.opt.Placement.VolumeLimit}
+	o := volume.Orders{Full: s.sent == nil, Cluster: cat.ClusterID(), Replaces: cat.Inherited().Clusters, Limit: s.t.opt.Placement.VolumeLimit}
 	if s.sent != cat {
 		o.Entries = s.entries(cat)
 	}

@@ -22,7 +22,7 @@ const untoldTime = 700 * time.Millisecond
 // is no such volume. Unless the volume was deleted, Entry first confirms that this node
 // leads: a process that was frozen may take itself for the leader while another one creates
 // volumes. The error is volume.ErrUntold while the volume may be on a node that has not
-// reported what it has. Other masters may lag behind the leader.
+// reported what it has, or waits for a takeover. Other masters may lag behind the leader.
 func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
 	t, err := l.leading(ctx)
 	if err != nil {
@@ -31,7 +31,7 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	e, sure := t.entry(id)
 	var untold []string
 	if !sure {
-		untold = t.awaitTold(ctx, id)
+		untold = append(t.awaitTold(ctx, id), t.untaken(id)...)
 		if t.opt.Confirm != nil {
 			if err := t.opt.Confirm(ctx); err != nil {
 				return volume.Entry{}, err

@@ -168,11 +168,14 @@ func (t *term) make(view placement.View, req GrowRequest, n int, plan planner) (
 	if n > maxGrow {
 		return nil, fmt.Errorf("%w: %d volumes in one request; the limit is %d", volume.ErrBadRequest, n, maxGrow)
 	}
+	cat, _ := t.opt.Log.Catalog()
+	if err := t.mayGrow(cat, view); err != nil {
+		return nil, err
+	}
 	sets, err := plan(view, req, n)
 	if err != nil {
 		return nil, err
 	}
-	cat, _ := t.opt.Log.Catalog()
 	if err := t.newcomers.admit(cat, req.Spec.Collection, t.opt.Collections, time.Now()); err != nil {
 		return nil, err
 	}

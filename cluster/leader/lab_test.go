@@ -290,22 +290,23 @@ type server struct {
 	lab *lab
 	id  volume.NodeID
 
-	mu     sync.Mutex
-	stop   context.CancelFunc
-	frozen bool
-	broken bool // cannot make copies
-	behind bool // its copies do not catch up
-	copies map[volume.ID]volume.CopyReport
-	told   map[volume.ID]volume.Entry
-	drops  []volume.Drop
-	gone   []volume.ID // dropped, to be reported
-	drain  volume.DrainOrder
-	codes  string // whether it can keep shards: "yes", or why it cannot make them; "" for a build that cannot
-	old    bool   // its build does not confirm decisions
-	knows  uint64 // else the decision that it confirms
-	size   int64  // of each copy
-	disk   int64  // size of its disk; 0: it does not report any
-	kick   chan struct{}
+	mu      sync.Mutex
+	stop    context.CancelFunc
+	frozen  bool
+	broken  bool // cannot make copies
+	foreign bool // it belongs to another cluster, and refuses orders
+	behind  bool // its copies do not catch up
+	copies  map[volume.ID]volume.CopyReport
+	told    map[volume.ID]volume.Entry
+	drops   []volume.Drop
+	gone    []volume.ID // dropped, to be reported
+	drain   volume.DrainOrder
+	codes   string // whether it can keep shards: "yes", or why it cannot make them; "" for a build that cannot
+	old     bool   // its build does not confirm decisions
+	knows   uint64 // else the decision that it confirms
+	size    int64  // of each copy
+	disk    int64  // size of its disk; 0: it does not report any
+	kick    chan struct{}
 }
 
 func (s *server) run(ctx context.Context) {
@@ -383,6 +384,12 @@ func (s *server) set(c volume.CopyReport) {
 }
 
 func (s *server) obey(ctx context.Context, o volume.Orders) {
+	s.mu.Lock()
+	refuses := s.foreign
+	s.mu.Unlock()
+	if refuses {
+		return
+	}
 	if o.Drain != nil {
 		s.mu.Lock()
 		s.drain = *o.Drain

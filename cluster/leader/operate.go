@@ -75,7 +75,7 @@ func (e *namedError) Unwrap() error { return e.error }
 
 func (t *term) carryOut(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	out, err := t.operate(ctx, op)
-	if err != nil || op.Tells() || op.Repair != nil || op.Balance != nil { // Repair and Balance change only what this leader keeps in memory
+	if err != nil || op.Tells() || out.TakeOver != nil && !out.TakeOver.Done || op.Repair != nil || op.Balance != nil { // Repair and Balance change only what this leader keeps in memory
 		return out, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*knowTime)
@@ -107,6 +107,8 @@ func (t *term) operate(ctx context.Context, op cluster.Operation) (cluster.Outco
 		return t.replication(ctx, *op.Replication)
 	case op.Code != nil:
 		return t.codeByHand(ctx, *op.Code)
+	case op.TakeOver != nil:
+		return t.takeOver(ctx, *op.TakeOver)
 	case op.Remove != nil && t.opt.Remove != nil:
 		return cluster.Outcome{}, t.remove(ctx, op.Remove.Master)
 	}

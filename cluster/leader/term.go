@@ -198,7 +198,7 @@ func (t *term) round(cat *catalog.Catalog) {
 		cat, _ = t.opt.Log.Catalog()
 		view = t.topo.View(cat, now)
 	}
-	if t.adopt(view, now) {
+	if !held(cat, view) && t.adopt(view, now) {
 		cat, _ = t.opt.Log.Catalog()
 		view = t.topo.View(cat, now)
 	}

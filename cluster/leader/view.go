@@ -66,12 +66,12 @@ func (t *term) view() cluster.View {
 	}
 	for _, s := range pv.Strays {
 		v.Problems = append(v.Problems, damageProblems(s.Node, s.Report)...)
-		if _, known := cat.Volume(s.Report.Volume); s.Report.Copy != 0 && !known && !s.Deleted { // all else is told below
-			v.Problems = append(v.Problems, warn(unknownCopy, "volume %d: the copy %s on node %s is not in the catalog", s.Report.Volume, s.Report.Copy, s.Node))
-		}
 	}
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
-	ours := func(s placement.Stray) bool { _, known := cat.Volume(s.Report.Volume); return known }
+	ours := func(s placement.Stray) bool {
+		_, known := cat.Volume(s.Report.Volume)
+		return known || s.Report.Copy != 0
+	}
 	v.Problems = append(v.Problems, codedProblems(slices.DeleteFunc(slices.Clone(pv.Strays), ours), alive, t.opt.Placement)...)
 	v.Problems = append(v.Problems, changedProblems(pv.Volumes)...)
 	if untold := t.topo.Untold(cat, now); len(untold) > 0 && now.Sub(t.began) >= t.opt.Warmup {
@@ -84,6 +84,7 @@ func (t *term) view() cluster.View {
 	v.Problems = append(append(v.Problems, drainProblems(v.Drains)...), stuck...)
 	members, _ := t.opt.Gossip.Watch()
 	v.Problems = append(v.Problems, strangerProblems(members)...)
+	v.Problems = append(v.Problems, takeoverProblems(cat, pv, members)...)
 	if who := t.memory.compactionOff(now); who != "" {
 		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: %s switched it off over gRPC", who))
 	}

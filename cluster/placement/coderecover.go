@@ -13,12 +13,13 @@ import (
 func whole(r *volume.CopyReport) bool { return r.Shards.Data == 0 || r.Whole > 0 }
 
 // ofOne returns the copies whose shards were made from the same bytes as those of the
-// first.
+// first. An entry names each node and each copy id once, so of two only the newer counts.
 func ofOne(copies []kept) (fit []kept) {
 	first := copies[0].report
 	for i, c := range copies {
 		s := c.report.Shards
-		if i == 0 || s.Here != 0 && s.Data == first.Shards.Data && s.Parity == first.Shards.Parity && s.End == first.Shards.End && c.report.Generation == first.Generation {
+		twice := slices.ContainsFunc(fit, func(o kept) bool { return o.holder.Node == c.holder.Node || o.holder.Copy == c.holder.Copy })
+		if i == 0 || !twice && s.Here != 0 && s.Data == first.Shards.Data && s.Parity == first.Shards.Parity && s.End == first.Shards.End && c.report.Generation == first.Generation {
 			fit = append(fit, c)
 		}
 	}

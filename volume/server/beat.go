@@ -228,6 +228,9 @@ func (s *Server) reportOf(id volume.ID) (volume.CopyReport, bool) {
 		return lost, true
 	case r != nil:
 		rep := s.reached(s.codingReport(r, r.Report()))
+		if v, err := s.opts.Store.Volume(id); err == nil {
+			rep = withSuper(rep, v)
+		}
 		rep.Beside = s.besideReport(id)
 		return rep, true
 	}

@@ -438,6 +438,9 @@ func (s *Server) codingReport(r *replica.Replica, rep volume.CopyReport) volume.
 	}
 	rep = ReportCoding(rep, e, st, sheds)
 	if e.Version == 0 { // the copy has not got its entry yet
+		if st.Whole { // after the masters lost their state, only this tells that the shards are not needed (rule R24)
+			rep.Whole = 1
+		}
 		return rep
 	}
 	_, _, wrong := s.codingStep(e)

@@ -223,6 +223,7 @@ func (s *Server) besideReport(id volume.ID) *volume.CopyReport {
 		if moves {
 			rep = next.copy.Report()
 		}
+		rep = withSuper(rep, v)
 		reach := v.Reach()
 		rep.Dir, rep.NoRoom = v.Dir(), reach.Full
 		if reach.Lost && rep.State == volume.CopyHealthy {

@@ -11,7 +11,7 @@ import (
 // obey carries out the orders of the leader. Lost or repeated orders do no harm, and a
 // volume that they do not mention stays as it is.
 func (s *Server) obey(o volume.Orders) {
-	if err := s.accept(o.Cluster); err != nil {
+	if err := errors.Join(s.changeOver(o), s.accept(o.Cluster)); err != nil {
 		s.log.Error("orders refused", "err", err)
 		return
 	}

@@ -138,6 +138,7 @@ type Options struct {
 	// SetClusterID records it durably. Orders of another cluster are refused.
 	ClusterID    func() string
 	SetClusterID func(string) error
+	LeaveCluster func() error // makes ClusterID "" again, see volume.Orders.Replaces
 	Logger       *slog.Logger
 	Tracer       *trace.Tracer // nil: no traces
 	Now          func() time.Time

@@ -185,6 +185,9 @@ func (v *Volume) Spec() volume.Spec {
 	return spec
 }
 
+// Super is the replication in the super block. It never changes, while that of Spec may.
+func (v *Volume) Super() volume.Placement { return v.super.placement }
+
 // Version is the format version of the records.
 func (v *Volume) Version() needle.Version { return v.super.version }
 

@@ -1,0 +1,112 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"weedd/volume"
+)
+
+// TakeOver creates the entries of volumes whose copies were made by a cluster that has lost
+// its masters' state (rule R26). It takes all of them or none.
+type TakeOver struct {
+	Volumes []Taken `json:"volumes,omitempty"`
+	// Clusters are the ids of the lost clusters, as far as volume servers still know them.
+	Clusters []string `json:"clusters,omitempty"`
+	// Above is the highest volume id that any node reports.
+	Above volume.ID `json:"above,omitempty"`
+	// Born is the proposer's clock, in unix seconds.
+	Born int64 `json:"born,omitempty"`
+}
+
+// Taken is one volume of a TakeOver.
+type Taken struct {
+	// Entry is planned like that of an unsure volume (rule R3). Its Epoch is the newest that
+	// any copy has entered.
+	Entry  volume.Entry `json:"entry"`
+	MaxKey volume.Key   `json:"max_key"` // highest key in any copy
+}
+
+// Inherited is what a catalog remembers of the clusters whose volumes it took over.
+type Inherited struct {
+	// Clusters is sorted. Volume servers of these clusters change over to this one.
+	Clusters []string `json:"clusters,omitempty"`
+	// FirstKey is a lower bound of the keys that this cluster gives out; 0 if it never took
+	// anything over.
+	FirstKey volume.Key `json:"first_key"`
+}
+
+// Founding reports whether the cluster began with a takeover, before it gave out any key.
+func (i Inherited) Founding() bool { return i.FirstKey > 1 }
+
+// Inherited returns what the catalog remembers of lost clusters.
+func (c *Catalog) Inherited() Inherited { return c.inherited }
+
+// Unused reports whether the cluster has never had a volume, and so has given out no file id.
+func (c *Catalog) Unused() bool { return c.maxVolume == 0 }
+
+const (
+	// Nodes remember versions of the lost entries, and refuse lower ones. No copy tells its
+	// version, but its epoch tells how often versions have jumped: recoveries and takeovers
+	// end with an epoch that is epochsAhead higher. versionsPerJump leaves room for an
+	// operator who repeats a recovery many times before it ends.
+	versionsPerJump = versionsAhead << 8
+	// lastTaken is the highest epoch for which that version can be represented.
+	lastTaken = volume.Epoch(1) << 39
+)
+
+func (c *Catalog) takeOver(cmd TakeOver) Result {
+	unused, highest := c.ceiling == 1, cmd.Above
+	for _, v := range cmd.Volumes {
+		highest = max(highest, v.Entry.Volume)
+		if v.MaxKey <= lastRaising {
+			c.ceiling = max(c.ceiling, v.MaxKey+keysAhead)
+		}
+	}
+	if highest > LastAdopted {
+		return Result{Err: fmt.Errorf("%w: volume numbers above %d cannot be taken over", volume.ErrBadRequest, LastAdopted)}
+	}
+	c.ceiling, c.maxVolume = max(c.ceiling, keysAhead), max(c.maxVolume, highest+volumesAhead)
+	c.inherited.FirstKey = max(c.inherited.FirstKey, 1)
+	if unused {
+		c.inherited.FirstKey = c.ceiling
+	}
+	c.inherited.Clusters = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.inherited.Clusters, cmd.Clusters))))
+	var made []*volume.Entry
+	for i, v := range cmd.Volumes {
+		if i > 0 && v.Entry.Volume <= cmd.Volumes[i-1].Entry.Volume {
+			return Result{Err: fmt.Errorf("%w: the volumes to take over are out of order", volume.ErrBadRequest)}
+		}
+		e, err := c.taken(v, cmd.Born)
+		if err != nil {
+			return Result{Err: err}
+		}
+		made = append(made, e)
+	}
+	c.volumes = slices.Concat(c.volumes, made)
+	slices.SortFunc(c.volumes, func(a, b *volume.Entry) int { return cmp.Compare(a.Volume, b.Volume) })
+	return Result{Entries: made}
+}
+
+// taken returns the entry of one volume: an unsure entry that is settled at once. Masters may
+// hold blocks with any key from FirstKey on. A volume that has such keys already counts as
+// adopted, so that it never gets new file ids (rule R1).
+func (c *Catalog) taken(v Taken, born int64) (*volume.Entry, error) {
+	next := v.Entry
+	if _, there := c.find(next.Volume); there || c.Deleted(next.Volume) {
+		return nil, fmt.Errorf("%w: take over volume %d: this cluster has used the number itself (rule R26)", volume.ErrExists, next.Volume)
+	}
+	if next.Volume == 0 || next.Epoch > lastTaken {
+		return nil, fmt.Errorf("%w: volume %d at epoch %d cannot be taken over", volume.ErrBadRequest, next.Volume, next.Epoch)
+	}
+	unsure := volume.Entry{Volume: next.Volume, Spec: next.Spec, Super: next.Super, Born: born, Unsure: true,
+		Version: (uint64(next.Epoch)/epochsAhead + 1) * versionsPerJump}
+	if v.MaxKey >= c.inherited.FirstKey {
+		unsure.Sources = []volume.Source{{Node: next.Primary}}
+		if next.State != volume.StateReadOnly {
+			next.State = volume.StateFull
+		}
+	}
+	return surely(&unsure, Change{Next: next, Sure: max(next.Epoch, 1)})
+}

@@ -1,0 +1,93 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// Leaderless lists the clusters that keep this master from founding one, although none of their
+// masters is ready. It is empty once this master has raft state, and for a nil Genesis.
+func (g *Genesis) Leaderless() (ids []string) {
+	if g == nil || g.opt.Seat.HasState() {
+		return nil
+	}
+	nodes, _ := g.opt.View.Watch()
+	for _, n := range append(nodes, cluster.Node{ClusterID: g.opt.DirCluster}) {
+		if n.ClusterID == "" || n.ClusterID == g.ClusterID() {
+			continue
+		}
+		if cluster.Led(nodes, n.ClusterID) {
+			return nil
+		}
+		ids = append(ids, n.ClusterID)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Refound proposes a cluster in place of the leaderless ones, whose masters an operator has
+// declared lost (rule R26). All founders must promise, as for any cluster. If one does not, the
+// proposal is withdrawn and the error says why. Otherwise Run completes it. With dryRun it only
+// checks that the founders are in sight.
+func (g *Genesis) Refound(ctx context.Context, dryRun bool) error {
+	lost, have := g.Leaderless(), g.promise.Load()
+	if len(lost) == 0 || have != nil && len(have.Replaces) > 0 {
+		return nil // it is done, or under way
+	}
+	nodes, _ := g.opt.View.Watch()
+	p := Proposal{ClusterID: randomID(), Proposer: g.opt.Self, Round: 1, Replaces: lost}
+	if have != nil { // it was made before the lost cluster came into sight, and cannot succeed
+		if have.Proposer != g.opt.Self {
+			return fmt.Errorf("%w: this master is bound to a proposal of node %s; ask that master", volume.ErrBadRequest, have.Proposer)
+		}
+		p.ClusterID, p.Round = have.ClusterID, have.Round+1
+	}
+	var why string
+	if p.Founders, why = g.founders(nodes, p); why != "" {
+		return fmt.Errorf("%w: the masters cannot found a cluster yet: %s", volume.ErrBadRequest, why)
+	}
+	for _, n := range nodes {
+		founder := slices.ContainsFunc(p.Founders, func(f Founder) bool { return f.Node == n.ID })
+		if n.Alive && n.Roles&cluster.RoleMaster != 0 && slices.Contains(lost, n.ClusterID) && !founder {
+			return fmt.Errorf("%w: master %s still belongs to cluster %s; %s, and otherwise stop it", volume.ErrBadRequest, n.MasterHTTP, n.ClusterID, recoverThere)
+		}
+	}
+	if dryRun {
+		return nil
+	}
+	if err := g.propose(have, p); err != nil {
+		return err
+	}
+	if err := g.ask(ctx, nodes, p); err != nil {
+		return errors.Join(fmt.Errorf("%w: not all masters agree to found a cluster: %v; %s", volume.ErrBadRequest, err, recoverThere),
+			g.replaceOwn(p, nil, "a founder did not promise"))
+	}
+	return nil
+}
+
+const recoverThere = "if a master still has its raft state, run weedd recover there instead"
+
+// propose records p in place of have, unless the promise has changed meanwhile.
+func (g *Genesis) propose(have *Proposal, p Proposal) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.opt.Seat.HasState() || g.promise.Load() != have {
+		return fmt.Errorf("%w: another founding has begun", volume.ErrUnavailable)
+	}
+	return g.recordLocked(&p)
+}
+
+// revived returns a cluster that p replaces and that has a leader after all; "" for none.
+func (p Proposal) revived(nodes []cluster.Node) string {
+	for _, id := range p.Replaces {
+		if cluster.Led(nodes, id) {
+			return id
+		}
+	}
+	return ""
+}

@@ -1,0 +1,65 @@
+package consensus
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+)
+
+// Rule R26: only an operator lets masters found a cluster in place of one that is in sight, and
+// only if no master has its state.
+func TestMastersRefoundOnlyAClusterThatIsLost(t *testing.T) {
+	t.Parallel()
+	oldMaster := func(ready bool) func(*village) {
+		return func(v *village) {
+			v.guests = append(v.guests, cluster.Node{ID: "m", Roles: cluster.RoleMaster, ClusterID: "old", MasterHTTP: "host8:9333", Alive: true, Ready: ready})
+		}
+	}
+	for name, tt := range map[string]struct {
+		masters int
+		prepare func(*village)
+		founds  bool
+		refusal string
+	}{
+		"one master":                  {1, func(*village) {}, true, ""},
+		"three masters":               {3, func(*village) {}, true, ""},
+		"one has the old id on disk":  {3, func(v *village) { v.houses[1].opt.DirCluster = "old" }, true, ""},
+		"one proposed before it knew": {3, func(v *village) { g := v.guests; v.guests = nil; v.houses[0].step(); v.guests = g }, true, ""},
+		"a founder is down":           {3, func(v *village) { v.houses[1].down = true }, false, "2 masters found"},
+		"a founder has raft state":    {3, func(v *village) { v.houses[1].seat.members = []Member{{}} }, false, "weedd recover"},
+		"an old master is up":         {1, oldMaster(false), false, "host8:9333 still belongs"},
+		"the old cluster is led":      {1, oldMaster(true), false, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := newVillage(t, tt.masters, tt.masters)
+			v.guests = []cluster.Node{{ID: "server", Roles: cluster.RoleVolume, ClusterID: "old", Alive: true, Ready: true}}
+			tt.prepare(v)
+			var left []int
+			for _, h := range v.houses {
+				h.opt.Leave = func() error { left = append(left, h.i); return nil }
+				down := h.down
+				h.restart()
+				h.down = down
+			}
+			asked := v.houses[tt.masters-1] // not the one that would propose by itself
+			_ = asked.genesis.Refound(t.Context(), true)
+			if v.settle(3); len(v.founded) > 0 || asked.genesis.ClusterID() != "" {
+				t.Fatal("founded without an operator")
+			}
+			err := asked.genesis.Refound(t.Context(), false)
+			if (err != nil) != (tt.refusal != "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
+				t.Errorf("%v, want %q", err, tt.refusal)
+			}
+			if v.settle(3); (len(v.founded) > 0) != tt.founds || v.founded["old"] {
+				t.Errorf("founded %v", v.founded)
+			}
+			for _, h := range v.houses {
+				if !tt.founds && h.genesis.ClusterID() != "" || slices.Contains(left, h.i) != (h.opt.DirCluster != "") {
+					t.Errorf("master %d is bound to %q; left the old cluster: %v", h.i, h.genesis.ClusterID(), left)
+				}
+			}
+		})
+	}
+}

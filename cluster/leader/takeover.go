@@ -1,0 +1,208 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// This file is about the volumes of a cluster that has lost its masters' state (rule R26).
+
+// held reports whether the cluster must neither create nor adopt volumes: it is newly founded,
+// and nodes have copies that it does not know. Its numbers and keys would be theirs.
+func held(cat *catalog.Catalog, view placement.View) bool {
+	return cat.Unused() && len(placement.Unknown(view)) > 0
+}
+
+// mayGrow returns nil unless the first volumes of a cluster have to wait: for a takeover, or a
+// moment for the nodes that started with the masters to report what they have.
+func (t *term) mayGrow(cat *catalog.Catalog, view placement.View) error {
+	untold := func(n placement.Node) bool { return n.Alive && !n.Told }
+	switch {
+	case held(cat, view):
+		return fmt.Errorf("%w: the disks hold volumes of an earlier cluster, and no file ids are given out until an operator runs weedd takeover", volume.ErrUnavailable)
+	case cat.Unused() && time.Since(t.began) < patience && slices.ContainsFunc(view.Nodes, untold):
+		return fmt.Errorf("%w: not all volume servers have reported their volumes yet", placement.ErrAway)
+	}
+	return nil
+}
+
+// untaken names the nodes that have a copy of a volume which the catalog does not know.
+func (t *term) untaken(id volume.ID) (why []string) {
+	for _, n := range t.topo.Nodes(time.Now()) {
+		if t.topo.Has(n.ID, id) {
+			why = append(why, fmt.Sprintf("%s has a copy that waits for weedd takeover", cmp.Or(n.URL, string(n.ID))))
+		}
+	}
+	return why
+}
+
+// estate is what lost clusters have left behind.
+type estate struct {
+	nodes    []volume.NodeID // sorted; they have unknown copies, or belong to one of the clusters
+	clusters []string        // sorted
+	volumes  int
+}
+
+// estateIn finds it. A cluster that has a ready master is not lost.
+func estateIn(cat *catalog.Catalog, view placement.View, members []cluster.Node) (e estate) {
+	ids := map[volume.ID]bool{}
+	for _, s := range placement.Unknown(view) {
+		ids[s.Report.Volume], e.nodes = true, append(e.nodes, s.Node)
+	}
+	for _, n := range members {
+		other := n.ClusterID != "" && n.ClusterID != cat.ClusterID() && !slices.Contains(cat.Inherited().Clusters, n.ClusterID)
+		if other && n.Alive && n.Roles&cluster.RoleVolume != 0 && !cluster.Led(members, n.ClusterID) {
+			e.nodes, e.clusters = append(e.nodes, n.ID), append(e.clusters, n.ClusterID)
+		}
+	}
+	slices.Sort(e.nodes)
+	slices.Sort(e.clusters)
+	return estate{slices.Compact(e.nodes), slices.Compact(e.clusters), len(ids)}
+}
+
+// takeoverProblems reports what waits for a takeover. That is an error where the volumes are
+// probably all that the cluster has had. In a cluster with volumes of its own they came with
+// somebody's disk.
+func takeoverProblems(cat *catalog.Catalog, view placement.View, members []cluster.Node) []cluster.ViewProblem {
+	e := estateIn(cat, view, members)
+	if len(e.nodes) == 0 {
+		return nil
+	}
+	where := "node " + string(e.nodes[0])
+	if n := len(e.nodes) - 1; n > 0 {
+		where += fmt.Sprintf(" and %d more", n)
+	}
+	var p cluster.ViewProblem
+	switch {
+	case e.volumes == 0:
+		p = warn(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s", strings.Join(e.clusters, " and "), where)
+	case cat.Unused():
+		p = fail(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; this cluster is new, and gives out no file ids until it has taken them over", where, e.volumes)
+	case cat.Inherited().Founding():
+		p = fail(unknownCopy, "the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all", where, e.volumes)
+	default:
+		p = warn(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
+	}
+	plan := placement.TakeOver(view, placement.Lost{})
+	switch err := clash(cat, view, members, e); {
+	case err != nil:
+		return []cluster.ViewProblem{first(p, "%v", err)}
+	case len(plan.Waits) > 0:
+		p = first(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])
+	case len(plan.Left) > 0:
+		p = first(p, "move the files that cannot be taken over out of the volume directories (%s)", plan.Left[0])
+	}
+	return []cluster.ViewProblem{remedy(p, "", "weedd takeover")}
+}
+
+// clash returns an error if a node of a lost cluster has a volume whose number this cluster has
+// used itself. Once that node obeyed this cluster, its copy would be dropped as a left-over.
+// A cluster that began with a takeover shares its numbers with the nodes that come late.
+func clash(cat *catalog.Catalog, view placement.View, members []cluster.Node, e estate) error {
+	theirs := map[volume.NodeID]bool{}
+	for _, n := range members {
+		theirs[n.ID] = slices.Contains(e.clusters, n.ClusterID)
+	}
+	unknown := map[volume.ID]bool{}
+	for _, s := range placement.Unknown(view) {
+		unknown[s.Report.Volume] = true
+	}
+	for _, s := range view.Strays {
+		if theirs[s.Node] && s.Report.Copy != 0 && !unknown[s.Report.Volume] && (s.Deleted || !cat.Inherited().Founding()) {
+			return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: it belongs to another cluster, and both have used the volume number %d", s.Node, s.Report.Volume)
+		}
+	}
+	return nil
+}
+
+// takenMost bounds the lists in the outcome of a takeover.
+const takenMost = 10
+
+// takeOver takes the unknown copies over, unless it has to wait.
+func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outcome, error) {
+	t.replicating <- struct{}{} // no volume is created between the plan and the command
+	defer func() { <-t.replicating }()
+	cat, _ := t.opt.Log.Catalog()
+	members, _ := t.opt.Gossip.Watch()
+	t.topo.Members(members)
+	view := t.topo.View(cat, time.Now())
+	e, out := estateIn(cat, view, members), &cluster.TakenOver{}
+	if err := clash(cat, view, members, e); err != nil {
+		return cluster.Outcome{}, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
+	}
+	names := cluster.View{Nodes: t.topo.Nodes(time.Now())}.Names()
+	for _, id := range e.nodes {
+		out.Servers = append(out.Servers, names.Of(id))
+	}
+	slices.Sort(out.Servers)
+	plan := placement.TakeOver(view, lostOf(op.Without, view.Nodes))
+	cmd := catalog.Command{TakeOver: &catalog.TakeOver{Clusters: e.clusters, Above: t.topo.HighestID(maxForeignID), Born: time.Now().Unix()}}
+	for _, v := range plan.Volumes {
+		cmd.TakeOver.Volumes = append(cmd.TakeOver.Volumes, v.Taken)
+		out.Volumes, out.Files, out.Bytes = out.Volumes+1, out.Files+v.Report.Files-v.Report.Deleted, out.Bytes+v.Report.Size
+		if v.Entry.Coding != nil {
+			out.InShards++
+		}
+		if v.Short {
+			out.Short++
+		}
+	}
+	for _, n := range members { // older builds neither report super blocks nor change clusters
+		if n.Alive && n.Version < cmd.Version() && slices.Contains(e.nodes, n.ID) {
+			plan.Waits = append(plan.Waits, fmt.Sprintf("node %s runs an older version of weedd; upgrade it", n.ID))
+		}
+	}
+	out.Clusters, out.Waits, out.Left = e.clusters, firstOf(plan.Waits, names), firstOf(plan.Left, names)
+	if op.DryRun || out.Nothing() || len(out.Waits) > 0 {
+		return cluster.Outcome{TakeOver: out}, nil
+	}
+	res, err := t.opt.Log.Propose(ctx, cmd)
+	if err := cmp.Or(err, res.Err); err != nil {
+		return cluster.Outcome{}, fmt.Errorf("take over: %w", err)
+	}
+	t.log.Warn("volumes taken over at an operator's request", "volumes", out.Volumes, "short", out.Short, "left", len(plan.Left), "clusters", e.clusters, "without", op.Without)
+	out.Done = true
+	return cluster.Outcome{TakeOver: out}, nil
+}
+
+// lostOf finds the nodes that an operator named. A name that fits none counts as one host.
+func lostOf(without []string, nodes []placement.Node) (lost placement.Lost) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(without))) {
+		known := false
+		for _, n := range nodes {
+			host, _, _ := net.SplitHostPort(n.URL)
+			if name == "" || name != string(n.ID) && name != n.URL && name != host {
+				continue
+			}
+			if known = true; !slices.Contains(lost.Nodes, n.ID) {
+				lost.Nodes, lost.Hosts = append(lost.Nodes, n.ID), lost.Hosts+1
+			}
+		}
+		if !known && name != "" {
+			lost.Hosts++
+		}
+	}
+	return lost
+}
+
+// firstOf returns the first texts, with the names of nodes in place of their ids.
+func firstOf(texts []string, names cluster.Names) (out []string) {
+	byName := names.Replacer()
+	for _, text := range texts[:min(len(texts), takenMost)] {
+		out = append(out, byName.Replace(text))
+	}
+	if more := len(texts) - len(out); more > 0 {
+		out = append(out, fmt.Sprintf("and %d more", more))
+	}
+	return out
+}

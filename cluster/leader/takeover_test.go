@@ -1,0 +1,113 @@
+package leader_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/leader"
+	"weedd/volume"
+)
+
+// inherit gives a server the only copy of a volume that the masters do not know.
+func (l *lab) inherit(node volume.NodeID, id volume.ID) {
+	l.server(node).set(volume.CopyReport{Volume: id, Copy: volume.NewCopyID(), State: volume.CopyHealthy, Epoch: 3, MaxKey: 99})
+	l.within(time.Second, "the copy is reported", func() bool { return l.takeoverProblem().What != "" })
+}
+
+// takeoverProblem returns the problem that a takeover ends, if there is one.
+func (l *lab) takeoverProblem() cluster.ViewProblem {
+	v, _ := l.current().View()
+	if i := slices.IndexFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Type == "unknown-copy" }); i >= 0 {
+		return v.Problems[i]
+	}
+	return cluster.ViewProblem{}
+}
+
+// Rule R26.
+func TestANewClusterGivesOutNoIDsBeforeATakeover(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := newLab(t, "a", "b")
+		l.inherit("a", 5)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
+		defer cancel()
+		time.Sleep(10 * time.Second)
+		if _, err := l.current().Grow(ctx, leader.GrowRequest{}); !errors.Is(err, volume.ErrUnavailable) || !strings.Contains(err.Error(), "weedd takeover") {
+			t.Errorf("a volume was asked for: %v", err)
+		}
+		if _, err := l.current().Entry(ctx, 5); !errors.Is(err, volume.ErrUntold) {
+			t.Errorf("the volume is said not to exist: %v", err)
+		}
+		if p := l.takeoverProblem(); p.Severity != cluster.SeverityError || p.Command != "weedd takeover" || p.First != "" {
+			t.Errorf("%+v", p)
+		}
+		for _, op := range []cluster.TakeOver{{DryRun: true}, {}} {
+			if n := len(l.cat().Volumes()); n != 0 {
+				t.Fatalf("%d volumes that nobody asked for", n)
+			}
+			out, err := l.current().Operate(ctx, cluster.Operation{TakeOver: &op})
+			if err != nil || out.TakeOver.Volumes != 1 || out.TakeOver.Done == op.DryRun {
+				t.Fatalf("%+v, %v", out.TakeOver, err)
+			}
+		}
+		if p := l.takeoverProblem(); p.What != "" {
+			t.Errorf("afterwards: %+v", p)
+		}
+		if es, err := l.current().Grow(ctx, leader.GrowRequest{Count: 1}); err != nil || es[0].Volume < 1<<20 {
+			t.Errorf("afterwards: %v, %v", es, err)
+		}
+		if out, err := l.current().Operate(ctx, cluster.Operation{TakeOver: &cluster.TakeOver{}}); err != nil || !out.TakeOver.Nothing() {
+			t.Errorf("repeated: %+v, %v", out.TakeOver, err)
+		}
+	})
+}
+
+// The first volume would get a number that the node with the old disks is about to report.
+func TestTheFirstVolumeWaitsForTheNodesThatStartWithTheMasters(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := newLab(t, "empty")
+		l.gossip("old", func(*cluster.Node) {})
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		if es, err := l.current().Grow(ctx, leader.GrowRequest{}); err == nil {
+			t.Errorf("created %+v", es[0])
+		}
+	})
+}
+
+func TestADiskOfAnotherClusterDoesNotStopOneInUse(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a", "b")
+		l.inherit("a", 500)
+		if p := l.takeoverProblem(); p.Severity != cluster.SeverityWarn || p.Command != "weedd takeover" {
+			t.Errorf("%+v", p)
+		}
+		if es, err := l.current().Grow(context.Background(), leader.GrowRequest{Count: 1}); err != nil || es[0].Volume <= 500 {
+			t.Errorf("%v, %v", es, err)
+		}
+	})
+}
+
+func TestANodeIsNotTakenOverWithANumberThatBothClustersUsed(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "a")
+		l.gossip("b", func(n *cluster.Node) { n.ClusterID = "lost" })
+		l.start("b")
+		b := l.server("b")
+		b.mu.Lock()
+		b.foreign = true
+		b.mu.Unlock()
+		l.inherit("b", 1)
+		l.within(time.Second, "the takeover is refused", func() bool {
+			p := l.takeoverProblem()
+			return p.Command == "" && strings.Contains(p.First, "both have used the volume number 1")
+		})
+		if _, err := l.current().Operate(context.Background(), cluster.Operation{TakeOver: &cluster.TakeOver{}}); !errors.Is(err, volume.ErrBadRequest) {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,153 @@
+package placement
+
+import (
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"weedd/cluster/catalog"
+	"weedd/volume"
+)
+
+// Unknown returns the copies that weedd made of volumes which the catalog has never had. They
+// are those of another cluster, or of this one before it lost its masters' state.
+func Unknown(v View) (out []Stray) {
+	if len(v.Strays) == 0 {
+		return nil
+	}
+	known := make(map[volume.ID]bool, len(v.Volumes))
+	for i := range v.Volumes {
+		known[v.Volumes[i].Entry.Volume] = true
+	}
+	for _, s := range v.Strays {
+		if s.Report.Copy != 0 && !s.Deleted && !known[s.Report.Volume] {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// Lost is what an operator has declared permanently lost.
+type Lost struct {
+	Nodes []volume.NodeID // those that the leader knows; their healthy copies still count while they are up
+	Hosts int             // how many in all: the masters never meet a host that was lost before they started
+}
+
+// Takeover is the plan for the unknown copies.
+type Takeover struct {
+	Volumes []TakenVolume // by rising id
+	Waits   []string      // what is missing; the plan must not be carried out while there is any
+	Left    []string      // the volumes that cannot be taken over, and why
+}
+
+// TakenVolume is one volume of a Takeover.
+type TakenVolume struct {
+	catalog.Taken
+	Report *volume.CopyReport // of the copy that it continues from
+	Short  bool               // it lacks copies or shards
+}
+
+// TakeOver plans the entries for the unknown copies (rule R26). Each volume is settled like an
+// unsure one. No entry says which nodes have to report first. So it waits for every node in
+// sight, and until each volume has as many copies as its files ask for, or all its shards. Each
+// lost host excuses one missing copy.
+func TakeOver(v View, lost Lost) (t Takeover) {
+	p := newPlan(v, Settings{})
+	p.silent, p.waived, p.strays = nil, slices.Concat(v.Waived, lost.Nodes), map[volume.ID][]Stray{}
+	for _, s := range p.all {
+		if why := p.awaited(s); why != "" {
+			t.Waits = append(t.Waits, why)
+		}
+	}
+	ids := map[volume.ID]bool{}
+	for _, s := range Unknown(v) {
+		if ids[s.Report.Volume] = true; p.alive(volume.Holder{Node: s.Node}) {
+			p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		switch taken, waits, left := p.takeOver(id, lost.Hosts); {
+		case waits != "":
+			t.Waits = append(t.Waits, fmt.Sprintf("volume %d: %s", id, waits))
+		case left != "":
+			t.Left = append(t.Left, fmt.Sprintf("volume %d: %s", id, left))
+		default:
+			t.Volumes = append(t.Volumes, taken)
+		}
+	}
+	return t
+}
+
+// awaited says why a takeover waits for a node; "" if it does not. A node that is down counts
+// as back if another one is up at its address: that is its host, installed anew.
+func (p *plan) awaited(s *site) string {
+	back := func(o *site) bool { return o.Alive && o.URL != "" && o.URL == s.URL }
+	switch {
+	case s.Alive && s.Told && s.whole(), slices.Contains(p.waived, s.ID) && (!s.Alive || s.Told):
+		return ""
+	case !s.Alive && (s.Drain.Node || slices.ContainsFunc(p.all, back)):
+		return ""
+	case !s.Alive:
+		return fmt.Sprintf("node %s is down", s.ID)
+	case !s.Told:
+		return fmt.Sprintf("node %s has not reported its volumes yet", s.ID)
+	}
+	return fmt.Sprintf("node %s has a directory that cannot be used", s.ID)
+}
+
+// takeOver plans one volume, or says what it waits for, or why it is left as it is.
+func (p *plan) takeOver(id volume.ID, lostHosts int) (t TakenVolume, waits, left string) {
+	unsure := &volume.Entry{Volume: id, State: volume.StateOpen, Unsure: true}
+	vol := &Volume{Entry: unsure}
+	failed := func(s Stray) bool { return s.Report.State != volume.CopyHealthy }
+	if !slices.ContainsFunc(p.strays[id], func(s Stray) bool { return !failed(s) || !slices.Contains(p.waived, s.Node) }) {
+		return t, "", "no node that is up has a healthy copy of it"
+	}
+	best, others, why := p.newest(vol)
+	if why != "" {
+		return t, why, ""
+	}
+	if id > catalog.LastAdopted {
+		return t, "", fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.LastAdopted)
+	}
+	r, copies := best.report, append([]kept{best}, others...)
+	nodes := map[volume.NodeID]bool{}
+	for _, c := range copies {
+		if why := unlike(r, c.report); why != "" {
+			return t, "", fmt.Sprintf("the copies on node %s and node %s differ in their %s, so they come from two clusters", best.holder.Node, c.holder.Node, why)
+		}
+		nodes[c.holder.Node], t.MaxKey = true, max(t.MaxKey, c.report.MaxKey)
+	}
+	if unsure.Spec = r.Spec; r.ReadOnly { // only a node that has run since before the loss knows that
+		unsure.State = volume.StateReadOnly
+	}
+	if super, err := volume.ParsePlacement(r.Super); r.Super != "" && err == nil {
+		unsure.Super = &super
+	}
+	step, _ := p.settleUnsure(vol)
+	t.Entry, t.Report = step.Change.Next, r
+	t.Entry.Epoch, t.Entry.Unsure = step.Change.Sure, false
+	lacks, found := r.Spec.Placement.Copies()-len(nodes), fmt.Sprintf("%d of %d copies were found", len(nodes), r.Spec.Placement.Copies())
+	if t.Entry.Coding != nil {
+		fit := ofOne(copies)
+		lacks, found = lackingHolders(fit)
+		if lostHosts > 0 && !r.Shards.Enough(shardsOf(fit)) {
+			return t, "", fmt.Sprintf("%s, and reading needs %d", found, r.Shards.Data)
+		}
+	}
+	if t.Short = lacks > 0; lacks > lostHosts {
+		return t, found, ""
+	}
+	return t, "", ""
+}
+
+// lackingHolders estimates how many holders of shards are missing.
+func lackingHolders(copies []kept) (n int, found string) {
+	s, most := copies[0].report.Shards, 1
+	for _, c := range copies {
+		most = max(most, bits.OnesCount32(c.report.Shards.Here|c.report.Shards.Lost))
+	}
+	all, here := s.Data+s.Parity, bits.OnesCount32(shardsOf(copies))
+	return (all - here + most - 1) / most, fmt.Sprintf("%d of %d shards were found", here, all)
+}
