@@ -83,7 +83,7 @@ image: ## build the container image weedd with BUILDER (docker); podman and buil
 check-packages: packages ## check units, packages and what they do to a host; needs systemd, lintian, rpm
 	NFPM=$(NFPM) packaging/check
 
-# hashicorp/raft v1.8.0 reads the id of a member without its lock while its address
+# hashicorp/raft v1.7.3 reads the id of a member without its lock while its address
 # changes: harmless, and yet a race. So that test runs here, without the detector.
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input

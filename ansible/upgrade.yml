@@ -1,6 +1,6 @@
 ---
 # Installs another version, one host at a time, the leader last. It starts only if the cluster
-# is whole. To downgrade, give it an older package.
+# is whole. To downgrade, give it an older package; one that is too old for the cluster is refused.
 #   ansible-playbook upgrade.yml -e weedd_package=dist/weedd_VERSION_amd64.deb
 
 - name: Check the cluster

@@ -23,6 +23,9 @@ type View struct {
 	LeftOvers []ViewLeftOver `json:"left_overs,omitempty"`
 	// Adopting lists SeaweedFS's volumes whose adoption has yet to begin.
 	Adopting []volume.ID `json:"adopting,omitempty"`
+	// Oldest is the oldest release that can still run the cluster. It never goes back. Zero
+	// if the leader is of a release that does not report it.
+	Oldest Release `json:"oldest_release,omitzero"`
 }
 
 // ViewLeftOver is a copy in a data directory that no longer belongs to its volume. weedd

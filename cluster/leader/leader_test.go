@@ -518,6 +518,22 @@ func TestAMasterThatIsTooOldIsNamed(t *testing.T) {
 	})
 }
 
+func TestTheViewNamesTheOldestReleaseThatCanRunTheCluster(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := newLab(t)
+		for i, want := range []string{"2991e2b (protocol 1)", "e1fcede (protocol 2)", "this one (protocol 3)"} {
+			used, err := catalog.Read(strings.NewReader(fmt.Sprintf(`{"format":%d,"ceiling":1}`, i+1)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.log.set(used)
+			if v, err := l.current().View(); err != nil || !strings.HasPrefix(v.Oldest.String(), want) {
+				t.Errorf("the oldest release is %q, %v; want %q", v.Oldest, err, want)
+			}
+		}
+	})
+}
+
 func TestAnOlderHeartbeatOfANodeEndsWhenANewerBegins(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := newLab(t)

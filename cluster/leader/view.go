@@ -77,7 +77,7 @@ func (t *term) view() cluster.View {
 	if untold := t.topo.Untold(cat, now); len(untold) > 0 && now.Sub(t.began) >= t.opt.Warmup {
 		v.Problems = append(v.Problems, info(volumesUntold, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(untold, ", ")))
 	}
-	v.Adopting = t.toAdopt(pv)
+	v.Adopting, v.Oldest = t.toAdopt(pv), cluster.FirstRelease(cat.Version())
 	v.LeftOvers = viewLeftOvers(pv, t.opt.Placement)
 	v.Problems = append(v.Problems, leftOverProblems(v.LeftOvers)...)
 	v.Problems = append(v.Problems, t.keptProblems()...)

@@ -330,7 +330,7 @@ func restored(v cluster.View) error {
 	}
 	for _, vol := range v.Volumes {
 		e := vol.Entry
-		if len(e.InSync) != e.Spec.Placement.Copies() || len(e.Joining) > 0 || len(vol.Copies) != len(e.InSync) {
+		if len(e.InSync) != e.Copies() || len(e.Joining) > 0 || len(vol.Copies) != len(e.InSync) {
 			return fmt.Errorf("volume %d: %d copies in sync, %d joining", e.Volume, len(e.InSync), len(e.Joining))
 		}
 	}

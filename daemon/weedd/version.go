@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"weedd/cluster"
 )
 
 // version is set by the linker: -ldflags "-X main.version=1.2.3". Otherwise, as after "go
@@ -21,10 +23,13 @@ type versionInfo struct {
 	Time    string `json:"time,omitempty"`   // of the commit
 	Go      string `json:"go"`
 	System  string `json:"system"` // such as linux/amd64
+	// Protocol is the newest protocol version that the build speaks. It can run a cluster
+	// whose oldest release has this version or a lower one.
+	Protocol uint8 `json:"protocol"`
 }
 
 func readVersion() versionInfo {
-	v := versionInfo{Version: version, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH}
+	v := versionInfo{Version: version, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH, Protocol: cluster.ProtocolVersion}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
@@ -75,7 +80,7 @@ func newVersionCommand() *cobra.Command {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "commit %s of %s\n", v.Commit, v.Time)
 			}
 			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "built with %s for %s\n", v.Go, v.System)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "built with %s for %s\nprotocol %d\n", v.Go, v.System, v.Protocol)
 			}
 			return err
 		},

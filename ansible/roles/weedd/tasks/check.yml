@@ -77,7 +77,11 @@
           test ! -e weedd.deb || dpkg-deb --extract weedd.deb .
           head -c 32 /dev/urandom | base64 >cluster.key
           PATH=$PWD/usr/bin:$PATH weedd config check --config weedd.toml >&2
-          test ! -e weedd.deb || dpkg-deb --field weedd.deb Version
+          test -e weedd.deb || exit 0
+          # The first two releases do not print their protocol version. The second one brought "weedd balance".
+          usr/bin/weedd version | sed -n 's/^protocol //p' | grep . ||
+            if usr/bin/weedd balance --help >/dev/null 2>&1; then echo 2; else echo 1; fi
+          dpkg-deb --field weedd.deb Version
         chdir: "{{ weedd_try.path }}"
         executable: /bin/bash
       environment:
@@ -107,3 +111,26 @@
   vars:
     weedd_leader: "{{ ansible_play_hosts | map('extract', hostvars, 'weedd_cluster') | selectattr('json', 'defined')
       | map(attribute='json.Leader', default='') | select | first | default('') }}"
+
+- name: Check that the version to install is not too old for the cluster
+  when: weedd_install | bool and weedd_turn != 'off'
+  block:
+    - name: Read the state of the cluster
+      ansible.builtin.command:
+        argv: [weedd, status, --json, --master, "{{ weedd_ask }}"]
+      register: weedd_before
+      changed_when: false
+      failed_when: false
+      check_mode: false
+
+    # The first two releases do not report the oldest one, so nothing is refused while they run.
+    - name: Refuse a package that cannot run the cluster
+      ansible.builtin.assert:
+        that: weedd_good.stdout_lines[0] | int >= weedd_oldest.protocol | default(0)
+        fail_msg: >-
+          Version {{ weedd_good.stdout_lines[-1] }} speaks protocol {{ weedd_good.stdout_lines[0] }}, but the cluster has
+          used protocol {{ weedd_oldest.protocol | default(0) }}, so that version cannot run it. Nothing was changed.
+          "weedd status" shows the oldest release that can.
+        quiet: true
+      vars:
+        weedd_oldest: "{{ (weedd_before.stdout | default('{}', true) | from_json).oldest_release | default({}) }}"
