@@ -7,18 +7,19 @@ import "weedd/volume"
 // catalog; everything else is observation and may be some seconds old. Lists are sorted:
 // masters by address, nodes by id, volumes by number, problems by severity, errors first.
 type View struct {
-	ClusterID string        `json:"cluster_id"`
-	Leader    ViewLeader    `json:"leader"`         // zero while nobody leads
-	Term      uint64        `json:"term,omitempty"` // raft's, 0 when unknown
-	Masters   []ViewMaster  `json:"masters"`
-	Nodes     []ViewNode    `json:"nodes"`
-	Volumes   []ViewVolume  `json:"volumes"`
-	Foreign   []ViewForeign `json:"foreign,omitempty"`
-	Problems  []ViewProblem `json:"problems"`
-	Repair    ViewWork      `json:"repair"`
-	Balance   ViewBalance   `json:"balance"`
-	Drains    []ViewDrain   `json:"drains,omitempty"`
-	Coding    ViewCoding    `json:"coding"`
+	ClusterID   string        `json:"cluster_id"`
+	Leader      ViewLeader    `json:"leader"`         // zero while nobody leads
+	Term        uint64        `json:"term,omitempty"` // raft's, 0 when unknown
+	Masters     []ViewMaster  `json:"masters"`
+	Nodes       []ViewNode    `json:"nodes"`
+	Volumes     []ViewVolume  `json:"volumes"`
+	Foreign     []ViewForeign `json:"foreign,omitempty"`
+	Problems    []ViewProblem `json:"problems"`
+	Repair      ViewWork      `json:"repair"`
+	RepairWaits ViewWait      `json:"repair_waits,omitzero"`
+	Balance     ViewBalance   `json:"balance"`
+	Drains      []ViewDrain   `json:"drains,omitempty"`
+	Coding      ViewCoding    `json:"coding"`
 	// LeftOvers must be removed before the directories are given back to SeaweedFS.
 	LeftOvers []ViewLeftOver `json:"left_overs,omitempty"`
 	// Adopting lists SeaweedFS's volumes whose adoption has yet to begin.
@@ -45,6 +46,13 @@ type ViewWork struct {
 	Bytes   int64 `json:"bytes"`        // yet to be copied
 	Rate    int64 `json:"rate"`         // recent bytes per second, 0 while unknown
 	Seconds int64 `json:"seconds_left"` // at that rate; -1 while unknown
+}
+
+// ViewWait is the repair that has not begun, because nodes that are down may come back within
+// master.repair_after.
+type ViewWait struct {
+	Copies  int   `json:"copies"`       // on those nodes
+	Seconds int64 `json:"seconds_left"` // until the first of them count as lost
 }
 
 // ViewBalance shows how evenly the disks are filled, and which copies move to even them

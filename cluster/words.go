@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"weedd/volume"
 )
@@ -194,7 +195,17 @@ func (b ViewBalance) Even() string {
 	return strings.Join(parts, "; ")
 }
 
-// Health sums up the view in a few words.
+// String says what waits, and for how long.
+func (w ViewWait) String() string {
+	copies := fmt.Sprintf("%d copies are", w.Copies)
+	if w.Copies == 1 {
+		copies = "1 copy is"
+	}
+	return fmt.Sprintf("%s on servers that are down; repair waits %v for them", copies, time.Duration(w.Seconds)*time.Second)
+}
+
+// Health sums up the view in a few words. It says "healthy" only if every volume has the copies
+// that were asked for.
 func (v View) Health() string {
 	count := map[string]int{}
 	for _, p := range v.Problems {
@@ -211,6 +222,8 @@ func (v View) Health() string {
 		return number(SeverityError, "error")
 	case slices.ContainsFunc(v.Nodes, ViewNode.Unheard):
 		return "not known yet: the new leader is waiting for reports"
+	case count[SeverityWarn] > 0 && slices.ContainsFunc(v.Volumes, func(vol ViewVolume) bool { return vol.Entry.State != volume.StateNew && vol.Degraded() }):
+		return "degraded, " + number(SeverityWarn, "warning")
 	case count[SeverityWarn] > 0:
 		return "healthy, " + number(SeverityWarn, "warning")
 	}

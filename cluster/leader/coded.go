@@ -56,7 +56,8 @@ func codedProblem(id volume.ID, nodes []placement.Stray, alive map[volume.NodeID
 		out = append(out, warn(foreignShardsMissing, "%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, bits.OnesCount32(here)-made.Data, next))
 	}
 	if len(others) > 0 {
-		out = append(out, fail(foreignShardsMixed, "volume %d: the shards on %v come from a different encoding than those on node %s, and are not used with them", id, others, nodes[0].Node))
+		out = append(out, first(fail(foreignShardsMixed, "volume %d: the shards on %v come from a different encoding than those on node %s, and are not used with them", id, others, nodes[0].Node),
+			"move the shards of the older encoding out of their directories, and restart weedd there"))
 	}
 	if len(behind) > 0 {
 		out = append(out, warn(foreignShardsBehind, "volume %d is erasure-coded, and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))

@@ -27,6 +27,7 @@ type fakeLog struct {
 	changed   chan struct{}
 	proposals int
 	before    func(catalog.Command) // is called before a command is applied
+	waits     error                 // what Allows says of versions above 1
 }
 
 func newFakeLog() *fakeLog {
@@ -68,7 +69,14 @@ func (l *fakeLog) set(c *catalog.Catalog) {
 	l.cat = c
 }
 
-func (l *fakeLog) Allows(uint8) error { return nil }
+func (l *fakeLog) Allows(version uint8) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if version > 1 {
+		return l.waits
+	}
+	return nil
+}
 
 func (l *fakeLog) Applied() uint64 { return uint64(l.count()) }
 
@@ -307,6 +315,8 @@ type server struct {
 	size    int64  // of each copy
 	disk    int64  // size of its disk; 0: it does not report any
 	kick    chan struct{}
+
+	edit func(*volume.Report) // changes each report; nil for no change
 }
 
 func (s *server) run(ctx context.Context) {
@@ -369,6 +379,9 @@ func (s *server) report(full bool) volume.Report {
 	r.Gone, s.gone = s.gone, nil
 	if !s.old {
 		r.Knows = max(s.knows, 1)
+	}
+	if s.edit != nil {
+		s.edit(&r)
 	}
 	return r
 }

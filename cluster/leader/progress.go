@@ -24,6 +24,8 @@ type progress struct {
 	repair cluster.ViewWork
 	drains []cluster.ViewDrain
 	past   map[catalog.Drain][]left // the zero Drain is all repairs
+	waits  cluster.ViewWait
+	stalls stalls
 }
 
 // left is a sample of the bytes left to copy.
@@ -41,6 +43,9 @@ func (p *progress) look(view placement.View, set placement.Settings, drains []ca
 	}
 	p.looked = now
 	p.repair, p.drains = placement.Outstanding(view, set), placement.Drains(view, set, drains)
+	copies, soonest := placement.Postponed(view, set)
+	p.waits = cluster.ViewWait{Copies: copies, Seconds: int64(soonest.Seconds())}
+	p.stalls.look(placement.Chores(view, set), p.drains, now)
 	past := map[catalog.Drain][]left{}
 	estimate := func(key catalog.Drain, w *cluster.ViewWork) {
 		past[key] = remember(p.past[key], left{now, w.Bytes})
@@ -52,6 +57,13 @@ func (p *progress) look(view placement.View, set placement.Settings, drains []ca
 		estimate(catalog.Drain{Node: d.Node, Dir: d.Dir}, &d.Work)
 	}
 	p.past = past
+}
+
+// noteFailed must see every round, see stalls.noteFailed.
+func (p *progress) noteFailed(view placement.View) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stalls.noteFailed(view)
 }
 
 // remember adds what is left now. If that is more than before, work was added, and the
@@ -86,4 +98,13 @@ func (p *progress) shown() (repair cluster.ViewWork, drains []cluster.ViewDrain)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.repair, slices.Clone(p.drains)
+}
+
+// show adds what was counted last to v, and returns the problems of work that does not advance.
+func (p *progress) show(v *cluster.View) []cluster.ViewProblem {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v.Repair, v.RepairWaits, v.Drains = p.repair, p.waits, slices.Clone(p.drains)
+	settled := !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && !n.Ready })
+	return p.stalls.problems(p.drains, v.Names(), settled, p.looked)
 }

@@ -28,6 +28,8 @@ const (
 	clockWrong     problemType = "clock-wrong"
 	diskFull       problemType = "disk-full"
 	diskFailed     problemType = "disk-failed"
+	diskDrained    problemType = "disk-drained"
+	dropsStalled   problemType = "drops-stalled"
 	drainStuck     problemType = "drain-stuck"
 )
 
@@ -37,6 +39,10 @@ const (
 	volumeUnwritable problemType = "volume-unwritable"
 	volumeDegraded   problemType = "volume-degraded"
 	volumeReadOnly   problemType = "volume-read-only"
+	singleCopies     problemType = "single-copies"
+	copiesTogether   problemType = "copies-together"
+	repairStuck      problemType = "repair-stuck"
+	copyingStalled   problemType = "copying-stalled"
 	primaryDown      problemType = "primary-down"
 	volumesUnsure    problemType = "volumes-unsure"
 	volumesUntold    problemType = "volumes-untold"
@@ -84,24 +90,25 @@ func first(p cluster.ViewProblem, format string, args ...any) cluster.ViewProble
 	return p
 }
 
-const (
-	startDaemon = "systemctl start weedd"
-	lookInto    = "weedd doctor"
-)
+const startDaemon = "systemctl start weedd"
 
 // remedy adds to a problem the command that ends it. A command that can lose data never has
 // --yes. address is an address of the host to run it on; "" for any host with a master. The
 // arguments may be any text.
 func remedy(p cluster.ViewProblem, address, command string, arguments ...string) cluster.ViewProblem {
-	p.On = address
-	if host, _, err := net.SplitHostPort(address); err == nil {
-		p.On = host
-	}
+	p.On = hostOf(address)
 	for _, a := range arguments {
 		command += " " + shellWord(a)
 	}
 	p.Command = command
 	return p
+}
+
+func hostOf(address string) string {
+	if host, _, err := net.SplitHostPort(address); err == nil {
+		return host
+	}
+	return address
 }
 
 // shellWord quotes s so that a shell reads it as one word.

@@ -12,7 +12,7 @@ import (
 func TestProblemsComeWithTheCommandThatEndsThem(t *testing.T) {
 	t.Parallel()
 	node := func(url string, edit func(*cluster.ViewNode)) cluster.ViewNode {
-		n := cluster.ViewNode{Node: volume.Node{ID: "id", URL: url}, Alive: true, Ready: true}
+		n := cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(url), URL: url}, Alive: true, Ready: true}
 		edit(&n)
 		return n
 	}
@@ -24,12 +24,13 @@ func TestProblemsComeWithTheCommandThatEndsThem(t *testing.T) {
 		}),
 	}
 	var got [][2]string
-	for _, p := range nodeProblems(nodes, nil, cluster.Names{}) {
+	a := adviser{view: &cluster.View{Nodes: nodes}}
+	for _, p := range append(a.nodeProblems(cluster.Names{}), clockProblems(a.view, cluster.Names{})...) {
 		got = append(got, [2]string{p.On, p.Command})
 	}
 	want := [][2]string{
-		{"10.0.0.1", "systemctl start weedd"}, {"2001:db8::1", "timedatectl set-ntp true"},
-		{"", `weedd drain c:8080 '/mnt/it'\''s; rm -r $HOME'`}, {"", "weedd balance"},
+		{"10.0.0.1", "systemctl start weedd"}, {"", `weedd drain c:8080 '/mnt/it'\''s; rm -r $HOME'`}, {"", ""},
+		{"2001:db8::1", "timedatectl set-ntp true"},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)

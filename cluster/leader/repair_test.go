@@ -363,7 +363,7 @@ func TestAnOperatorMayHaveVolumesTakeNoWrites(t *testing.T) {
 		l.elect()
 		l.within(time.Minute, "the view says why", func() bool {
 			return slices.ContainsFunc(l.view().Problems, func(p cluster.ViewProblem) bool {
-				return strings.Contains(p.What, fmt.Sprintf("weedd readonly --undo %d", ids[0]))
+				return p.Severity == cluster.SeverityInfo && p.Command == fmt.Sprintf("weedd readonly --undo %d", ids[0])
 			})
 		})
 		are(volume.StateOpen, mark(true))

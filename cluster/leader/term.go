@@ -189,6 +189,7 @@ func (t *term) round(cat *catalog.Catalog) {
 	now := time.Now()
 	view := t.topo.View(cat, now)
 	steps := t.due(placement.Settle(view, t.opt.Placement), cat, now)
+	t.progress.noteFailed(view)
 	t.planning = time.Since(now)
 	wants := t.wants.take()
 	if len(steps) > 0 {

@@ -49,23 +49,25 @@ func (t *term) view() cluster.View {
 	v.Foreign = viewForeign(foreign)
 	v.Judge()
 	t.progress.look(pv, t.opt.Placement, cat.Drains(), now) // or a new leader would show no drain at first
-	v.Repair, v.Drains = t.progress.shown()
+	stalled := t.progress.show(&v)
 	t.lookAtMoves(pv, now)
 	v.Balance = t.viewBalance()
 	names := v.Names()
 	coding, stuck := t.codings.shown()
 	v.Coding = coding
-	v.Problems = append(nodeProblems(v.Nodes, v.Drains, names), masterProblems(v.Masters, cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
+	advise := adviser{seen: pv, set: t.opt.Placement, view: &v, paused: t.moves.isPaused(now)}
+	v.Problems = append(advise.nodeProblems(names), masterProblems(v.Masters, cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
+	v.Problems = slices.Concat(v.Problems, clockProblems(&v, names), stalled, exposedProblems(pv, &v))
 	for i, vol := range pv.Volumes {
 		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
-			v.Problems = append(v.Problems, remedy(p, "", "weedd explain", vol.Entry.Volume.String()))
+			v.Problems = append(v.Problems, advise.volume(p, vol))
 		}
 		for _, c := range vol.Copies {
-			v.Problems = append(v.Problems, damageProblems(c.Node, c.Report)...)
+			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report)...)
 		}
 	}
 	for _, s := range pv.Strays {
-		v.Problems = append(v.Problems, damageProblems(s.Node, s.Report)...)
+		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report)...)
 	}
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
@@ -81,7 +83,7 @@ func (t *term) view() cluster.View {
 	v.LeftOvers = viewLeftOvers(pv, t.opt.Placement)
 	v.Problems = append(v.Problems, leftOverProblems(v.LeftOvers)...)
 	v.Problems = append(v.Problems, t.keptProblems()...)
-	v.Problems = append(append(v.Problems, drainProblems(v.Drains)...), stuck...)
+	v.Problems = append(v.Problems, stuck...)
 	members, _ := t.opt.Gossip.Watch()
 	v.Problems = append(v.Problems, strangerProblems(members)...)
 	v.Problems = append(v.Problems, takeoverProblems(cat, pv, members)...)
@@ -149,15 +151,15 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	case e.State == volume.StateNew:
 		return cluster.ViewProblem{}, false
 	case n == 0:
-		return fail(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync", e.Volume, copies), true
+		return fail(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync; weedd explain %[1]d has the details", e.Volume, copies), true
 	case slices.ContainsFunc(shown.Copies, func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }):
 		return fail(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
 	case n < e.MinCopies():
 		return fail(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
 	case shown.Degraded():
 		return warn(volumeDegraded, "volume %d: %s", e.Volume, copies), true
-	case e.State == volume.StateReadOnly:
-		return warn(volumeReadOnly, "volume %d: %s", e.Volume, vol.WhyReadOnly()), true
+	case e.State == volume.StateReadOnly: // with all its copies, so it waits only for an operator
+		return remedy(info(volumeReadOnly, "volume %d is read-only", e.Volume), "", "weedd readonly --undo", e.Volume.String()), true
 	}
 	return cluster.ViewProblem{}, false
 }
@@ -181,7 +183,7 @@ func others(vol cluster.ViewVolume) string {
 
 // damageProblems reports files that a copy has lost: scrubbing found them damaged, and no
 // other copy could supply good bytes.
-func damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProblem {
+func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProblem {
 	if r == nil || r.Damaged == 0 {
 		return nil
 	}
@@ -189,59 +191,51 @@ func damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProb
 	if r.Damaged > 1 {
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
-	return []cluster.ViewProblem{fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired; /admin/scrub on that node has the details", r.Volume, records, node)}
+	p := fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired; /admin/scrub on that node has the details", r.Volume, records, node)
+	p = first(p, "delete the files that it names, or upload them again")
+	return []cluster.ViewProblem{remedy(p, a.address(node), "weedd volume check --server", a.address(node), "--volume", r.Volume.String())}
 }
 
-// clockOff is by how much the clock of a node may differ from the leader's. Files expire by
-// these clocks.
-const clockOff = 10 * time.Second
-
-// drainProblems reports drains that cannot go on.
-func drainProblems(drains []cluster.ViewDrain) (out []cluster.ViewProblem) {
-	for _, d := range drains {
-		if d.Stuck > 0 {
-			out = append(out, warn(drainStuck, "drain of %s: %d volumes cannot be moved; %s", catalog.Drain{Node: d.Node, Dir: d.Dir}, d.Stuck, d.Why))
-		}
-	}
-	return out
-}
-
-func nodeProblems(nodes []cluster.ViewNode, drains []cluster.ViewDrain, names cluster.Names) (out []cluster.ViewProblem) {
-	for _, n := range nodes {
+// nodeProblems reports volume servers and their disks.
+func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) {
+	for _, n := range a.view.Nodes {
 		name := names.Of(n.ID)
-		drained := slices.ContainsFunc(drains, func(d cluster.ViewDrain) bool { return d.Node == n.ID && d.Dir == "" && d.Work.Copies == 0 })
+		drain, drained := a.drain(n.ID, "")
+		drained = drained && drain.Work.Copies == 0
 		if !n.Alive && drained {
 			out = append(out, info(nodeDrained, "volume server %s is down and drained", name))
 			continue
 		}
 		if n.ReplacedBy != "" {
-			out = append(out, fail(nodeReplaced, "volume server %s was replaced by a new node at its address; its copies are rebuilt from the others", name))
+			out = append(out, fail(nodeReplaced, "volume server %s was replaced by a new one at its address; its copies are rebuilt from the others", name))
 			continue
 		}
 		if !n.Alive {
-			out = append(out, remedy(fail(nodeDown, "volume server %s %s", name, isDown(n.Stopped)), n.URL, startDaemon))
+			out = append(out, start(fail(nodeDown, "volume server %s %s", name, isDown(n.Stopped)), n))
 			continue
 		}
 		switch {
 		case n.Unheard():
 			out = append(out, warn(nodeUnheard, "volume server %s has not reported to this leader yet: its volumes are unknown", name))
 		case !n.Ready:
-			out = append(out, remedy(warn(nodeNotReady, "volume server %s is not ready", name), n.URL, lookInto))
-		}
-		if off := time.Duration(n.ClockMS) * time.Millisecond; off.Abs() > clockOff {
-			out = append(out, remedy(warn(clockWrong, "volume server %s: its clock is off by %v", name, off.Round(time.Second)), n.URL, "timedatectl set-ntp true"))
+			out = append(out, first(warn(nodeNotReady, "volume server %s is not ready", name), "unless it is starting or stopping, remove the cause that weedd doctor shows on its host"))
 		}
 		for _, d := range n.Disks {
-			switch trouble := d.Trouble(); {
-			case d.Full:
-				out = append(out, remedy(warn(diskFull, "volume server %s: %s", name, trouble), "", "weedd balance"))
-			case trouble != "":
-				out = append(out, remedy(fail(diskFailed, "volume server %s: %s", name, trouble), "", "weedd drain", cmp.Or(n.URL, string(n.ID)), d.Dir))
+			if d.Trouble() != "" {
+				out = append(out, a.disk(n.ID, name, d))
 			}
 		}
 		out = append(out, asideProblems(n, name)...)
 	}
 	return out
+}
+
+// start adds the command that starts a volume server.
+func start(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
+	if n.URL == "" {
+		p = first(p, "go to the host whose data directory has %s in the file node-id", n.ID)
+	}
+	return remedy(p, n.URL, startDaemon)
 }
 
 func isDown(planned bool) string {
@@ -250,6 +244,8 @@ func isDown(planned bool) string {
 	}
 	return "is down"
 }
+
+const reviewAside = "save what you need with weedd volume export, delete what was set aside, and restart weedd there"
 
 // asideProblems reports what is set aside on a node. Files that were moved there are kept
 // for an operator to look at, and may exist nowhere else. They share one line, and those
@@ -266,16 +262,17 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 			moved, last = moved+1, a
 			continue
 		}
-		out = append(out, fail(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason))
+		out = append(out, first(fail(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason),
+			"remove the cause, or move the volume's files out of that directory; then restart weedd there"))
 	}
 	if only > 0 {
-		out = append(out, warn(asideUnique, "volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason))
+		out = append(out, first(warn(asideUnique, "volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason), reviewAside))
 	}
 	switch {
 	case moved == 1:
-		out = append(out, warn(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason))
+		out = append(out, first(warn(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason), reviewAside))
 	case moved > 1:
-		out = append(out, warn(asideKept, "volume server %s: %d folders are set aside and not served; review and delete them; one is %s: %s", name, moved, last.Path, last.Reason))
+		out = append(out, first(warn(asideKept, "volume server %s: %d folders are set aside and not served; one is %s: %s", name, moved, last.Path, last.Reason), reviewAside))
 	}
 	return out
 }

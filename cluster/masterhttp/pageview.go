@@ -149,11 +149,6 @@ func lacking(volumes []cluster.ViewVolume) (none, fewer int) {
 	return none, fewer
 }
 
-// Away reports whether copies are missing because a host is down.
-func (d pageData) Away() bool {
-	return slices.ContainsFunc(d.View.Nodes, func(n cluster.ViewNode) bool { return !n.Alive })
-}
-
 // showDisks groups the directories of each node by file system, with the bytes that volumes use
 // there. Nodes that share a file system are on one host, so it counts only once in the total.
 func (d *pageData) showDisks(all []cluster.ViewVolume) {

@@ -74,10 +74,10 @@ func remedy(p cluster.ViewProblem) string {
 
 func printSummary(b *strings.Builder, v cluster.View) {
 	unheard := count(v.Nodes, cluster.ViewNode.Unheard)
-	ready, repair := "", workText(v.Repair)
+	ready, repair := "", repairText(v)
 	if unheard > 0 {
 		ready = fmt.Sprintf(", %d not heard yet", unheard)
-		if v.Repair.Copies == 0 {
+		if v.Repair.Copies+v.RepairWaits.Copies == 0 {
 			repair = notKnown
 		}
 	}
@@ -164,6 +164,18 @@ func printDiskTrouble(b *strings.Builder, nodes []cluster.ViewNode) {
 			fmt.Fprintf(b, "  %s: set aside: %s: %s\n", n.URL, a.Path, a.Reason)
 		}
 	}
+}
+
+// repairText describes what is being repaired, and what waits for master.repair_after.
+func repairText(v cluster.View) string {
+	if v.RepairWaits.Copies == 0 {
+		return workText(v.Repair)
+	}
+	waits := v.RepairWaits.String() + " (weedd repair starts now)"
+	if v.Repair.Copies == 0 {
+		return waits
+	}
+	return workText(v.Repair) + "; " + waits
 }
 
 // workText describes what is left to copy.

@@ -43,18 +43,24 @@ whether it is up and which leader it follows.
 With --whole, the cluster is healthy only if nothing is missing: every master and volume
 server is up, and every volume has all its copies available. One host can then stop
 without clients noticing, so check this before you stop a host and after it is back.
+The exception is a volume with replication 000: its single copy is all that was asked
+for, so --whole succeeds, although its files cannot be read while its host is down. On a
+cluster of several hosts a warning says so.
 --whole also fails if a directory has a leftover copy that is no longer part of its
 volume (left_overs in JSON), because SeaweedFS would serve that copy after a move back.
 
 Many problems that differ only in names and numbers are shown as one line. --problems
-and --json list them all.
+and --json list them all. The lines with an arrow say what ends a problem: what you must
+do first, if anything, and the command to type.
 
 A copy is in sync if the masters have recorded that it has every acknowledged write. It
 is available if its node is also up. A volume is degraded while it has fewer copies
 available than its replication requires.
 
-Exit codes: 0 if the cluster is healthy (there may be warnings), 1 if it has a problem
-of severity error, 2 if no master could be reached.`,
+Exit codes: 0 if the cluster has no problem of severity error (there may be warnings,
+as for volumes whose repair is under way), 1 if it has one, 2 if no master could be
+reached. A node that is down is an error, also after a planned stop. So is a repair or a
+drain that cannot go on.`,
 		Example: `  weedd status
   weedd status --master 192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333
   weedd status --volumes

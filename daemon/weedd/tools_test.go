@@ -357,7 +357,7 @@ func TestStatusShowsTheClusterAndExitsByIt(t *testing.T) {
 	if exitCode(err) != 0 {
 		t.Fatalf("a warning makes it fail: %v", err)
 	}
-	for _, part := range []string{"healthy, 1 warning", fake.Addrs()[0] + " (node n1)", "2 of 2 alive", "1 of 2 ready",
+	for _, part := range []string{"degraded, 1 warning", fake.Addrs()[0] + " (node n1)", "2 of 2 alive", "1 of 2 ready",
 		"host-a:8080", "3 of 8", "1.0 GiB of 4.0 GiB", "away", "pics", "001", "1 of 2", "9", "2.0 KiB", "3 copies to make or to catch up, 3.0 GiB at 64.0 MiB/s, about 48s", "host-b:8080: 1 volume to move, 2.0 KiB\n", "warn   volume 7: 1 of 2 copies available"} {
 		if !strings.Contains(out, part) {
 			t.Errorf("status does not show %q:\n%s", part, out)

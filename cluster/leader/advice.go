@@ -1,0 +1,172 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// adviser finds what ends the problems of disks and volumes, which depends on the rest of the
+// cluster. It serves one view.
+type adviser struct {
+	seen    placement.View
+	set     placement.Settings
+	view    *cluster.View                  // with its nodes, drains and moves
+	paused  bool                           // an operator has paused balancing
+	rescues map[volume.ID]placement.Rescue // nil until it is needed
+}
+
+// drain returns the drain that covers a directory of a node, or with dir "" the whole node.
+func (a *adviser) drain(node volume.NodeID, dir string) (cluster.ViewDrain, bool) {
+	for _, d := range a.view.Drains {
+		if d.Node == node && (d.Dir == "" || d.Dir == dir) {
+			return d, true
+		}
+	}
+	return cluster.ViewDrain{}, false
+}
+
+// address returns what names a node on a command line.
+func (a *adviser) address(id volume.NodeID) string {
+	for _, n := range a.view.Nodes {
+		if n.ID == id && n.URL != "" {
+			return n.URL
+		}
+	}
+	return string(id)
+}
+
+// disk returns the problem of a directory whose Trouble is not "". name is that of its node.
+func (a *adviser) disk(node volume.NodeID, name string, d volume.DiskReport) cluster.ViewProblem {
+	drain, draining := a.drain(node, d.Dir)
+	switch {
+	case draining && drain.Work.Copies == 0:
+		return first(info(diskDrained, "volume server %s: %s; it is drained", name, d.Trouble()),
+			"replace the disk and undo the drain, or remove it from volume.disks and restart weedd")
+	case d.Full:
+		return a.full(warn(diskFull, "volume server %s: %s", name, d.Trouble()), node, d.Dir)
+	}
+	p := fail(diskFailed, "volume server %s: %s", name, d.Trouble())
+	if draining {
+		p.What += "; it is being drained"
+		return p
+	}
+	p = remedy(p, "", "weedd drain", a.address(node), d.Dir)
+	if d.Missing {
+		return first(p, "mount the disk again, which is enough; or make sure that it is permanently lost")
+	}
+	if why := a.whyNotDrained(node, d.Dir); why != "" {
+		return first(p, "add a disk or a volume server that can take its copies (%s)", why)
+	}
+	return p
+}
+
+// whyNotDrained says why a drain of the directory would get stuck; "" if it would not.
+func (a *adviser) whyNotDrained(node volume.NodeID, dir string) string {
+	then := a.seen
+	then.Nodes = slices.Clone(then.Nodes)
+	for i := range then.Nodes {
+		if n := &then.Nodes[i]; n.ID == node {
+			n.Drain.Dirs = append(slices.Clip(n.Drain.Dirs), dir)
+		}
+	}
+	return placement.Drains(then, a.set, []catalog.Drain{{Node: node, Dir: dir}})[0].Why
+}
+
+// full advises on a full disk. The leader relieves it by itself wherever another disk has room,
+// so weedd balance helps only by ending a pause.
+func (a *adviser) full(p cluster.ViewProblem, node volume.NodeID, dir string) cluster.ViewProblem {
+	switch {
+	case !slices.ContainsFunc(a.view.Balance.Moves, func(m cluster.ViewMove) bool { return m.From == node && m.FromDir == dir }):
+		return first(p, "free space on that disk, or add a disk or a volume server")
+	case a.paused:
+		return remedy(p, "", "weedd balance")
+	}
+	p.What += "; volumes are being moved off it"
+	return p
+}
+
+// volume adds advice to the problem of a volume that lacks copies. Without any, repair is under
+// way, or another problem says why it is not.
+func (a *adviser) volume(p cluster.ViewProblem, vol placement.Volume) cluster.ViewProblem {
+	t, id := problemType(p.Type), vol.Entry.Volume
+	if t != volumeUnreadable && t != volumeUnwritable && t != volumeDegraded {
+		return p
+	}
+	holders := vol.Entry.InSync
+	if t != volumeUnreadable {
+		holders = slices.Concat(holders, vol.Entry.Joining)
+	}
+	for _, h := range holders {
+		if n, ok := a.expected(h.Node); ok {
+			return start(p, n)
+		}
+	}
+	if t != volumeUnreadable {
+		return p
+	}
+	if a.rescues == nil {
+		a.rescues = placement.Rescues(a.seen)
+	}
+	const lost = "bring back a disk or data directory that has a copy in sync, which is enough; or make sure that all are permanently lost, and add --yes once you have seen what is given up"
+	switch r := a.rescues[id]; {
+	case r.Promote != "":
+		return remedy(first(p, lost), "", "weedd promote", id.String(), a.address(r.Promote))
+	case r.Forget:
+		return remedy(first(p, lost), "", "weedd forget", id.String())
+	}
+	return first(p, "remove the cause and restart weedd on that host; if the copy stays unusable, save its files with weedd volume export, and stop weedd there to give it up")
+}
+
+// expected returns a node if it is down, and nothing says that it will stay so.
+func (a *adviser) expected(id volume.NodeID) (cluster.ViewNode, bool) {
+	i := slices.IndexFunc(a.view.Nodes, func(n cluster.ViewNode) bool { return n.ID == id })
+	if _, drained := a.drain(id, ""); i < 0 || drained {
+		return cluster.ViewNode{}, false
+	}
+	n := a.view.Nodes[i]
+	return n, !n.Alive && n.ReplacedBy == ""
+}
+
+// clockOff is by how much the clock of a node may differ from the others. Files expire by
+// these clocks.
+const clockOff = 10 * time.Second
+
+// clockProblems reports clocks that differ from most others. Nodes are measured against the
+// leader, but if most of them differ from it alike, its own clock is the wrong one.
+func clockProblems(v *cluster.View, names cluster.Names) (out []cluster.ViewProblem) {
+	type clock struct {
+		who, address string
+		ahead        time.Duration
+	}
+	clocks := []clock{{who: "master " + cmp.Or(v.Leader.Address, string(v.Leader.ID)), address: v.Leader.Address}}
+	for _, n := range v.Nodes {
+		c := clock{"volume server " + names.Of(n.ID), n.URL, time.Duration(n.ClockMS) * time.Millisecond}
+		if n.ID == v.Leader.ID {
+			clocks[0] = c
+		} else if n.Alive && !n.Unheard() {
+			clocks = append(clocks, c)
+		}
+	}
+	sorted := slices.SortedFunc(slices.Values(clocks), func(a, b clock) int { return cmp.Compare(a.ahead, b.ahead) })
+	right, agree := sorted[len(sorted)/2].ahead, 0
+	for _, c := range clocks {
+		if (c.ahead - right).Abs() <= clockOff {
+			agree++
+		}
+	}
+	if 2*agree <= len(clocks) {
+		right = 0
+	}
+	for _, c := range clocks {
+		if off := c.ahead - right; off.Abs() > clockOff {
+			out = append(out, remedy(warn(clockWrong, "%s: its clock is off by %v", c.who, off.Round(time.Second)), c.address, "timedatectl set-ntp true"))
+		}
+	}
+	return out
+}

@@ -1,0 +1,117 @@
+package leader
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// commandsMost is for how many collections one problem has commands.
+const commandsMost = 5
+
+// exposedProblems says in one line that files depend on a single host although their volumes
+// have all the copies that were asked for. A cluster on one host cannot do better.
+func exposedProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem {
+	hosts, staying := map[volume.NodeID]string{}, map[string]bool{}
+	for _, n := range seen.Nodes {
+		if hosts[n.ID] = cmp.Or(hostOf(n.URL), string(n.ID)); n.URL != "" && !n.Drain.Node {
+			staying[hosts[n.ID]] = true
+		}
+	}
+	if len(staying) < 2 {
+		return nil
+	}
+	single, together, collections := 0, 0, map[string]bool{}
+	for _, vol := range v.Volumes {
+		e, r := &vol.Entry, vol.Best()
+		switch {
+		case r == nil || r.Files <= r.Deleted || e.State == volume.StateExpired || len(e.InSync) < e.Copies() || !onOneHost(e, hosts):
+		case e.Spec.Placement.Copies() == 1:
+			single, collections[e.Spec.Collection] = single+1, true
+		default:
+			together++
+		}
+	}
+	switch {
+	case single > 0:
+		p := warn(singleCopies, "one host down would make files unreadable: %d volumes with files have replication 000, a single copy", single)
+		return []cluster.ViewProblem{replicateAll(p, seen, slices.Sorted(maps.Keys(collections)))}
+	case together > 0:
+		return []cluster.ViewProblem{first(warn(copiesTogether, "one host down would make files unreadable: %d volumes depend on volume servers that share a host", together),
+			"give each host a rack of its own (the key rack), and use weedd replication to put copies into different racks, as with 010")}
+	}
+	return nil
+}
+
+// onOneHost reports whether there is a host without which the volume cannot be read.
+func onOneHost(e *volume.Entry, hosts map[volume.NodeID]string) bool {
+	coded := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
+	return slices.ContainsFunc(e.InSync, func(down volume.Holder) bool {
+		copies, shards := 0, uint32(0)
+		for _, h := range e.InSync {
+			if hosts[h.Node] == hosts[down.Node] {
+				continue
+			}
+			if copies++; coded {
+				shards |= e.Coding.Shards(h.Copy)
+			}
+		}
+		return copies == 0 || coded && bits.OnesCount32(shards) < e.Coding.Data
+	})
+}
+
+// replicateAll adds to p the commands that give the collections a second copy.
+func replicateAll(p cluster.ViewProblem, seen placement.View, collections []string) cluster.ViewProblem {
+	var commands []string
+	for _, c := range collections[:min(len(collections), commandsMost)] {
+		command, err := replicateOne(seen, c)
+		if err != nil {
+			return first(p, "add a volume server that can take the second copies: %v", err)
+		}
+		commands = append(commands, command)
+	}
+	if more := len(collections) - len(commands); more > 0 {
+		p = first(p, "change the %d other collections with replication 000 in the same way", more)
+	}
+	return remedy(p, "", strings.Join(commands, " && "))
+}
+
+// replicateOne returns the command for one collection. It names volumes if the collection has
+// others with another replication, which must keep it.
+func replicateOne(seen placement.View, collection string) (command string, err error) {
+	var ids []string
+	disks, others := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
+	for _, vol := range seen.Volumes {
+		switch spec := vol.Entry.Spec; {
+		case spec.Collection != collection:
+		case spec.Placement.Copies() == 1:
+			ids, disks[spec.Disk] = append(ids, vol.Entry.Volume.String()), true
+		default:
+			others[spec.Placement] = true
+		}
+	}
+	for _, two := range []volume.Placement{1, 10, 100} { // on another host, rack, data center
+		var refused error
+		for _, disk := range slices.Sorted(maps.Keys(disks)) {
+			refused = cmp.Or(refused, placement.Replicable(seen, volume.Spec{Collection: collection, Placement: two, Disk: disk}))
+		}
+		if err = cmp.Or(err, refused); refused != nil {
+			continue
+		}
+		if delete(others, two); len(others) > 0 {
+			return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), two), nil
+		}
+		if strings.HasPrefix(collection, "-") {
+			return fmt.Sprintf("weedd replication -- %s %s", shellWord(collection), two), nil
+		}
+		return fmt.Sprintf("weedd replication %s %s", shellWord(cmp.Or(collection, "(default)")), two), nil
+	}
+	return "", err
+}

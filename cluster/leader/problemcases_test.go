@@ -1,0 +1,459 @@
+package leader_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/leader"
+	"weedd/volume"
+)
+
+// The cases of TestEveryProblemEndsAsItSays.
+
+var (
+	thisMaster  = cluster.ViewMaster{ID: "m1", Address: "m1:9333", Voter: true, Alive: true, Leader: true}
+	otherMaster = cluster.ViewMaster{ID: "m2", Address: "m2:9333", Voter: true, Alive: true, Version: cluster.ProtocolVersion}
+)
+
+func (l *lab) drain(node, dir string) {
+	l.operate(cluster.Operation{Drain: &cluster.Drain{Node: node, Dir: dir}})
+}
+
+// badDisk lets the directory of a server have the trouble that d has.
+func (l *lab) badDisk(id volume.NodeID, d volume.DiskReport) {
+	l.reports(id, func(r *volume.Report) {
+		r.Disks[0].Fenced, r.Disks[0].Full, r.Disks[0].Missing = d.Fenced, d.Full, d.Missing
+	})
+}
+
+// nearlyFull returns a lab in which a has a full disk, and b and c have room.
+func nearlyFull(t *testing.T, paused bool) *lab {
+	l := grown(t, 1, "a", "b")
+	if paused {
+		l.operate(cluster.Operation{Balance: &cluster.Balance{Pause: 3600}})
+	}
+	l.start("c")
+	l.disks(100_000, "b", "c")
+	l.disks(1250, "a")
+	l.reports("a", func(r *volume.Report) {
+		if d := &r.Disks[0]; d.FreeB < 100 {
+			d.Full, d.Fenced = true, "no room"
+		}
+	})
+	return l
+}
+
+// aside is the cause of a problem about what a server has set aside.
+func aside(a volume.SetAside) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.reports("a", func(r *volume.Report) { r.Aside = []volume.SetAside{a} })
+		return l, func() { l.kill("a"); l.reports("a", nil); l.start("a") }
+	}
+}
+
+// withFiles returns a lab whose volumes are not empty.
+func withFiles(t *testing.T, p volume.Placement, nodes ...volume.NodeID) *lab {
+	l := grown(t, p, nodes...)
+	for _, n := range nodes {
+		l.reportsCopies(n, func(c *volume.CopyReport) { c.Files = 1 })
+	}
+	return l
+}
+
+func (l *lab) grow(spec volume.Spec) {
+	l.t.Helper()
+	if _, err := l.current().Grow(context.Background(), leader.GrowRequest{Spec: spec, Count: 1}); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+var nodeCases = []problemCase{
+	{is: "node-down", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.kill("b")
+		return l, nil
+	}},
+	{is: "node-down", when: "as planned", says: "after a planned stop", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.gossip("b", func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
+		l.kill("b")
+		return l, nil
+	}},
+	{is: "node-drained", says: "down and drained", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b", "c")
+		l.kill("c")
+		l.drain("c", "")
+		return l, func() { l.start("c") }
+	}},
+	{is: "node-replaced", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.wipe("b", "fresh")
+		return l, nil
+	}},
+	{is: "node-unheard", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.elect()
+		return l, nil
+	}},
+	{is: "node-not-ready", says: "weedd doctor", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.gossip("a", func(n *cluster.Node) { n.Ready = false })
+		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Ready = true }) }
+	}},
+	{is: "master-down", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+		l, down := newLab(t), otherMaster
+		down.Alive = false
+		l.setMasters(thisMaster, down)
+		return l, nil
+	}},
+	{is: "master-unseen", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t)
+		l.setMasters(thisMaster, cluster.ViewMaster{Address: "m2:9332"})
+		return l, nil
+	}},
+	{is: "master-old", says: "upgrade it", cause: func(t *testing.T) (*lab, func()) {
+		l, behind := grown(t, 0, "a", "b"), otherMaster
+		l.operate(cluster.Operation{Replication: &cluster.Replication{Placement: new(volume.Placement(1))}})
+		behind.Version = 1
+		l.setMasters(thisMaster, behind)
+		return l, func() { l.setMasters(thisMaster, otherMaster) }
+	}},
+	{is: "upgrade-awaited", says: "waits for the upgrade of master m2", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t)
+		waits := func(e *cluster.UpgradeError) { l.log.mu.Lock(); defer l.log.mu.Unlock(); l.log.waits = e }
+		waits(&cluster.UpgradeError{Masters: []string{"m2", "m3"}, Unseen: []string{"m3"}})
+		return l, func() { waits(&cluster.UpgradeError{Masters: []string{"m3"}, Unseen: []string{"m3"}}) } // m3 is merely down
+	}},
+	{is: "strange-key", says: "need the same cluster_key", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.gossip("a", func(n *cluster.Node) { n.Stranger = "x" })
+		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Stranger = "" }) }
+	}},
+	{is: "clock-wrong", says: "volume server b:8080", command: "timedatectl", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a", "b")
+		l.reports("b", func(r *volume.Report) { r.Now = time.Now().Add(time.Hour) })
+		return l, nil
+	}},
+	{is: "clock-wrong", when: "at the leader", says: "master m1:9333: its clock is off by -1h", command: "timedatectl", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a", "b")
+		l.setMasters(thisMaster)
+		for _, n := range []volume.NodeID{"a", "b"} {
+			l.reports(n, func(r *volume.Report) { r.Now = time.Now().Add(time.Hour) })
+		}
+		return l, nil
+	}},
+	{is: "disk-full", when: "and no other has room", says: "free space on that disk", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.badDisk("a", volume.DiskReport{Full: true, Fenced: "no room"})
+		return l, func() { l.reports("a", nil) }
+	}},
+	{is: "disk-full", when: "and another has room", says: "being moved", cause: func(t *testing.T) (*lab, func()) {
+		l := nearlyFull(t, false)
+		l.with("c", func(s *server) { s.behind = true })
+		return l, func() { l.with("c", func(s *server) { s.behind = false }) }
+	}},
+	{is: "disk-full", when: "during a pause", command: "weedd balance", cause: func(t *testing.T) (*lab, func()) { return nearlyFull(t, true), nil }},
+	{is: "disk-failed", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b", "c")
+		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})
+		return l, nil
+	}},
+	{is: "disk-failed", when: "without a place for its copies", says: "add a disk or a volume server", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})
+		return l, func() { l.start("c") }
+	}},
+	{is: "disk-failed", when: "and missing", says: "permanently lost", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b", "c")
+		l.badDisk("a", volume.DiskReport{Missing: true, Fenced: "it is missing"})
+		return l, nil
+	}},
+	{is: "disk-drained", says: "replace the disk", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b", "c")
+		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})
+		l.drain("a", "/d")
+		return l, func() { l.reports("a", nil) }
+	}},
+	{is: "drain-stuck", says: "add a volume server", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.drain("a", "")
+		return l, func() { l.start("c") }
+	}},
+	{is: "drops-stalled", says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a", "b")
+		l.reports("a", func(r *volume.Report) { r.Gone = nil })
+		l.drain("a", "")
+		time.Sleep(9 * time.Minute)
+		return l, func() { l.kill("a"); l.start("a") }
+	}},
+	{is: "files-unusable", says: "remove the cause", cause: aside(volume.SetAside{Path: "/d/7.dat", Reason: "torn"})},
+	{is: "aside-kept", says: "delete what was set aside", cause: aside(volume.SetAside{Path: "/d/aside/7", Moved: true})},
+	{is: "aside-unique", says: "save what you need", cause: aside(volume.SetAside{Path: "/d/aside/7", Moved: true, Only: 2})},
+}
+
+var volumeCases = []problemCase{
+	{is: "volume-unreadable", when: "while its host is down", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.kill("a")
+		return l, nil
+	}},
+	{is: "volume-unreadable", when: "after its host was given up", says: "permanently lost", command: "weedd forget", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.kill("a")
+		l.drain("a", "")
+		return l, nil
+	}},
+	{is: "volume-unreadable", when: "after its host has lost its data directory", says: "permanently lost", command: "weedd promote", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.wipe("a", "fresh")
+		var kept []volume.CopyReport // a real node does not drop them, because no other copy confirms their bytes
+		for _, e := range l.cat().Volumes() {
+			kept = append(kept, volume.CopyReport{Volume: e.Volume, Copy: e.InSync[0].Copy, State: volume.CopyHealthy})
+		}
+		l.reports("fresh", func(r *volume.Report) { r.Copies = append(r.Copies, kept...) })
+		return l, nil
+	}},
+	{is: "volume-unreadable", when: "because its copy has failed", says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.reportsCopies("a", func(c *volume.CopyReport) { c.State = volume.CopyFailed })
+		return l, func() { l.reports("a", nil) }
+	}},
+	{is: "volume-unwritable", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 2, "a", "b", "c")
+		l.kill("b")
+		l.kill("c")
+		return l, nil
+	}},
+	{is: "volume-degraded", when: "while a host is down", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 2, "a", "b", "c")
+		l.kill("c")
+		return l, nil
+	}},
+	{is: "volume-degraded", when: "during a repair", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 2, "a", "b", "c")
+		l.wipe("c", "fresh")
+		return l, nil
+	}},
+	{is: "primary-down", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.log.mu.Lock()
+		l.log.before = func(catalog.Command) { time.Sleep(time.Second) }
+		l.log.mu.Unlock()
+		l.kill(l.cat().Volumes()[0].Primary)
+		return l, nil
+	}},
+	{is: "volume-read-only", command: "weedd readonly --undo", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{1}}})
+		if h := l.view().Health(); h != "healthy" {
+			t.Errorf("the cluster is %s", h)
+		}
+		return l, nil
+	}},
+	{is: "single-copies", command: "weedd replication '(default)' 001 && weedd replication docs 001", cause: func(t *testing.T) (*lab, func()) {
+		l := withFiles(t, 0, "a", "b")
+		l.grow(volume.Spec{Collection: "docs"})
+		return l, nil
+	}},
+	{is: "single-copies", when: "beside volumes with three", command: "weedd replication --volume 1,2,3,4,5,6,7 001", cause: func(t *testing.T) (*lab, func()) {
+		l := withFiles(t, 0, "a", "b", "c")
+		l.grow(volume.Spec{Placement: 2})
+		return l, nil
+	}},
+	{is: "single-copies", when: "in two racks", command: "weedd replication '(default)' 010", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a", "b")
+		l.gossip("b", func(n *cluster.Node) { n.Rack = "other" })
+		time.Sleep(time.Second)
+		l.reportsCopies("a", func(c *volume.CopyReport) { c.Files = 1 })
+		return l, nil
+	}},
+	{is: "copies-together", says: "a rack of its own", cause: func(t *testing.T) (*lab, func()) {
+		l := withFiles(t, 1, "a", "b")
+		l.gossip("b", func(n *cluster.Node) { n.VolumeHTTP = "a:8081" })
+		l.start("c")
+		return l, func() {
+			l.gossip("c", func(n *cluster.Node) { n.Rack = "c" })
+			time.Sleep(time.Second)
+			l.operate(cluster.Operation{Replication: &cluster.Replication{Placement: new(volume.Placement(10))}})
+		}
+	}},
+	{is: "repair-stuck", says: "a:8080 already has one; b:8080 already has one; add a volume server", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.kill("b")
+		time.Sleep(3 * time.Second)
+		if v := l.view(); v.RepairWaits.Copies+v.Repair.Copies != 6 || v.RepairWaits.Copies == 0 || v.RepairWaits.Seconds < 590 {
+			t.Errorf("before the repair: %+v, %+v", v.RepairWaits, v.Repair)
+		}
+		l.operate(cluster.Operation{Repair: &cluster.Repair{}})
+		return l, func() { l.start("c") }
+	}},
+	{is: "copying-stalled", when: "in a drain", says: "the copy on c:8080 is catching up", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.start("c")
+		l.with("c", func(s *server) { s.behind = true })
+		l.drain("a", "")
+		return l, func() { l.with("c", func(s *server) { s.behind = false }) }
+	}},
+	{is: "copying-stalled", when: "because new copies fail", says: "is failed (no room); remove the cause", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.wipe("b", "fresh")
+		l.with("fresh", func(s *server) { s.broken = true })
+		return l, func() { l.with("fresh", func(s *server) { s.broken = false }) }
+	}},
+	{is: "volumes-unsure", says: "no complete report from b:8080", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		next, err := l.cat().Recovered(nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.end()
+		l.kill("b")
+		l.log.set(next)
+		l.elect()
+		return l, func() { l.start("b") }
+	}},
+	{is: "volumes-untold", says: "run weedd drain on it", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.kill("b")
+		l.elect()
+		return l, func() { l.drain("b", "") }
+	}},
+	{is: "records-damaged", says: "delete the files", command: "weedd volume check --server a:8080 --volume 1", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.reportsCopies("a", func(c *volume.CopyReport) { c.Damaged = 1 })
+		return l, func() {}
+	}},
+	{is: "unknown-copy", command: "weedd takeover", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.inherit("a", 900)
+		return l, nil
+	}},
+	{is: "copy-left-over", says: "move it out of the data directory", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.start("b")
+		l.server("b").set(volume.CopyReport{Volume: 1, State: volume.CopyHealthy})
+		return l, func() { l.takeAway("b", 1) }
+	}},
+	{is: "compaction-off", says: "until the leader changes", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.memo(cluster.Memo{Vacuum: &cluster.Vacuum{Off: true}})
+		return l, l.elect
+	}},
+}
+
+// inShards returns a lab that puts its volumes into shards as soon as it can.
+func inShards(t *testing.T, nodes ...volume.NodeID) *lab {
+	l := coders(t, nodes...)
+	l.mu.Lock()
+	l.coding.After = time.Second
+	l.mu.Unlock()
+	return l
+}
+
+// startCoder starts a server that can keep shards.
+func (l *lab) startCoder(id volume.NodeID) {
+	l.start(id)
+	l.with(id, func(s *server) { s.codes = "yes" })
+	l.elect() // the new leader gets full reports
+}
+
+var shardCases = []problemCase{
+	{is: "coding-short", says: "need 3 nodes", cause: func(t *testing.T) (*lab, func()) {
+		l := inShards(t, "a", "b")
+		return l, func() { l.startCoder("c"); l.becomes("6 in shards, 0 on their way, 0 plain") }
+	}},
+	{is: "coding-failed", says: "punches no holes", cause: func(t *testing.T) (*lab, func()) {
+		l := inShards(t, "a", "b", "c")
+		l.with("b", func(s *server) { s.codes = "the file system punches no holes" })
+		return l, func() {
+			l.with("b", func(s *server) { s.codes = "yes" })
+			l.becomes("6 in shards, 0 on their way, 0 plain")
+		}
+	}},
+	{is: "shards-stuck", says: "add a node", cause: func(t *testing.T) (*lab, func()) {
+		l := inShards(t, "a", "b", "c")
+		l.becomes("6 in shards, 0 on their way, 0 plain")
+		l.kill("c")
+		l.drain("c", "")
+		return l, func() {
+			l.startCoder("d")
+			l.within(5*time.Minute, "c is drained", func() bool { return len(l.on("c")) == 0 })
+		}
+	}},
+}
+
+// seaweeds is the cause of a problem with the files of SeaweedFS's volume 500 on two servers.
+// The person makes the files as they are in after; none are left where that has none.
+func seaweeds(before, after []volume.CopyReport) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a", "b")
+		have := func(copies []volume.CopyReport) {
+			for i, n := range []volume.NodeID{"a", "b"} {
+				if i >= len(copies) {
+					l.takeAway(n, 500)
+					continue
+				}
+				c := copies[i]
+				c.Volume, c.State = 500, volume.CopyHealthy
+				l.server(n).set(c)
+			}
+		}
+		have(before)
+		if after == nil {
+			return l, nil
+		}
+		return l, func() { have(after) }
+	}
+}
+
+// shardsOf describes the copies that have these of SeaweedFS's shards.
+func shardsOf(shards ...volume.Shards) (copies []volume.CopyReport) {
+	for _, s := range shards {
+		s.Data, s.Parity = 10, 4
+		copies = append(copies, volume.CopyReport{Shards: s})
+	}
+	return copies
+}
+
+var (
+	allShards = shardsOf(volume.Shards{Here: 0x00ff}, volume.Shards{Here: 0x3f00})
+	adoptable = volume.CopyReport{Adoptable: true}
+)
+
+var seaweedCases = []problemCase{
+	{is: "not-adopted", says: "run weedd readonly --undo 500", cause: seaweeds([]volume.CopyReport{{Marked: true}}, []volume.CopyReport{adoptable})},
+	{is: "adoption-refused", says: "differ in their", cause: seaweeds([]volume.CopyReport{adoptable, {Adoptable: true, Spec: volume.Spec{Collection: "x"}}}, []volume.CopyReport{adoptable})},
+	{is: "adoption-runs", cause: func(t *testing.T) (*lab, func()) {
+		l, _ := seaweeds([]volume.CopyReport{adoptable}, nil)(t)
+		began := time.Now()
+		l.reports("a", func(r *volume.Report) {
+			if time.Since(began) < 10*time.Second {
+				r.Copies = slices.DeleteFunc(r.Copies, func(c volume.CopyReport) bool { return c.Copy != 0 })
+			}
+		})
+		return l, nil
+	}},
+	{is: "adoption-failed", says: "no room", cause: func(t *testing.T) (*lab, func()) {
+		l, _ := seaweeds([]volume.CopyReport{adoptable}, nil)(t)
+		l.reportsCopies("a", func(c *volume.CopyReport) {
+			if c.Copy != 0 {
+				c.State, c.Reason = volume.CopyFailed, "no room"
+			}
+		})
+		return l, func() { l.reports("a", nil) }
+	}},
+	{is: "files-changed", says: "move its data directory elsewhere", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.reportsCopies("a", func(c *volume.CopyReport) { c.State, c.Changed = volume.CopyLost, true })
+		return l, func() { l.end(); l.log.set(newFakeLog().cat); l.elect() }
+	}},
+	{is: "foreign-shards-lost", says: "bring back the disks", cause: seaweeds(allShards[:1], allShards)},
+	{is: "foreign-shards-missing", says: "unless the missing shards return", cause: seaweeds(shardsOf(volume.Shards{Here: 0x0fff}), allShards)},
+	{is: "foreign-shards-mixed", says: "move the shards of the older encoding", cause: seaweeds(shardsOf(volume.Shards{Here: 0x3fff, Run: 1}, volume.Shards{Here: 1, Run: 2}), shardsOf(volume.Shards{Here: 0x3fff, Run: 1}))},
+	{is: "foreign-shards-behind", says: "know yet", cause: seaweeds(shardsOf(volume.Shards{Here: 0x00ff, Deleted: 5}, volume.Shards{Here: 0x3f00}), allShards)},
+}

@@ -1,0 +1,237 @@
+package leader_test
+
+import (
+	"context"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// problemCase causes one problem in a lab, and follows its advice.
+type problemCase struct {
+	is   string // its type
+	when string
+	// cause returns the lab, and what a person does who has read the problem; nil if nobody
+	// has to do anything but type the command.
+	cause   func(t *testing.T) (l *lab, person func())
+	says    string // part of its text, or of what a person must do
+	command string // how its command begins; "" if it must have none
+}
+
+// A problem must end when its command is typed. If a person has to do something first, the
+// problem must say so. A problem without a command ends by itself, or by what its text asks for.
+// Package disasters types such commands into the real program.
+func TestEveryProblemEndsAsItSays(t *testing.T) {
+	t.Parallel()
+	cases := slices.Concat(nodeCases, volumeCases, shardCases, seaweedCases)
+	for _, is := range problemTypes(t) {
+		if !slices.ContainsFunc(cases, func(c problemCase) bool { return c.is == is }) {
+			t.Errorf("no case causes and ends a problem of the type %q", is)
+		}
+	}
+	for _, c := range cases {
+		t.Run(c.is+" "+c.when, func(t *testing.T) { in(t, c.run) })
+	}
+}
+
+func (c problemCase) run(t *testing.T) {
+	l, person := c.cause(t)
+	var p cluster.ViewProblem
+	l.sees("the problem appears", func(all []cluster.ViewProblem) bool {
+		i := slices.IndexFunc(all, func(p cluster.ViewProblem) bool {
+			return p.Type == c.is && strings.Contains(p.What+"; "+p.First, c.says) && strings.HasPrefix(p.Command, c.command) && (p.Command == "") == (c.command == "")
+		})
+		if i >= 0 {
+			p = all[i]
+		}
+		return i >= 0
+	})
+	switch {
+	case strings.Contains(p.Command, "--yes"):
+		t.Fatalf("the command loses data without asking: %+v", p)
+	case person != nil && p.Command != "" && p.First == "":
+		t.Fatalf("the command is not enough, and the problem does not say so: %+v", p)
+	case person != nil && p.Command == "" && c.says == "":
+		t.Fatalf("the case does not check that the problem says what to do: %+v", p)
+	case person != nil:
+		person()
+	}
+	for command := range strings.SplitSeq(p.Command, " && ") {
+		l.enter(p, command)
+	}
+	l.sees("the problem ends", func(all []cluster.ViewProblem) bool {
+		return !slices.ContainsFunc(all, func(o cluster.ViewProblem) bool {
+			return o.Type == p.Type && (!strings.HasPrefix(p.What, "volume ") || strings.Fields(o.What)[1] == strings.Fields(p.What)[1])
+		})
+	})
+}
+
+// sees waits until the problems are as wanted. Waits for master.repair_after are too long for it.
+func (l *lab) sees(what string, want func([]cluster.ViewProblem) bool) {
+	l.t.Helper()
+	for began := time.Now(); !want(l.view().Problems); time.Sleep(max(5*time.Millisecond, time.Since(began)/10)) {
+		if time.Since(began) > 5*time.Minute {
+			l.t.Fatalf("%s: no; there are %+v", what, l.view().Problems)
+		}
+	}
+}
+
+// enter does what the command of p does.
+func (l *lab) enter(p cluster.ViewProblem, command string) {
+	l.t.Helper()
+	words := strings.Fields(strings.ReplaceAll(command, "'", ""))
+	args := func(name string) ([]string, bool) {
+		n := len(strings.Fields(name))
+		return words[min(n, len(words)):], command == name || strings.HasPrefix(command, name+" ")
+	}
+	ids := func(list ...string) (out []volume.ID) {
+		for text := range strings.SplitSeq(strings.Join(list, ","), ",") {
+			id, err := volume.ParseID(text)
+			if err != nil {
+				l.t.Fatalf("%s: %v", command, err)
+			}
+			out = append(out, id)
+		}
+		return out
+	}
+	copies := func(text string) *volume.Placement {
+		p, err := volume.ParsePlacement(text)
+		if err != nil {
+			l.t.Fatalf("%s: %v", command, err)
+		}
+		return &p
+	}
+	dryRun, host := !strings.Contains(p.First, "--yes"), volume.NodeID(p.On)
+	for _, c := range []struct { // the first that fits counts
+		name string
+		do   func(a []string) cluster.Operation
+	}{
+		{"systemctl start weedd", func([]string) (none cluster.Operation) { l.startHost(host); return none }},
+		{"timedatectl set-ntp true", func([]string) (none cluster.Operation) { l.setClock(host); return none }},
+		{"weedd volume check --server", func([]string) (none cluster.Operation) { l.reports(host, nil); return none }},
+		{"weedd balance", func([]string) cluster.Operation { return cluster.Operation{Balance: &cluster.Balance{}} }},
+		{"weedd takeover", func([]string) cluster.Operation { return cluster.Operation{TakeOver: &cluster.TakeOver{}} }},
+		{"weedd drain", func(a []string) cluster.Operation {
+			return cluster.Operation{Drain: &cluster.Drain{Node: a[0], Dir: strings.Join(a[1:], "")}}
+		}},
+		{"weedd promote", func(a []string) cluster.Operation {
+			return cluster.Operation{Promote: &cluster.Promote{Volume: ids(a[0])[0], Node: a[1], DryRun: dryRun}}
+		}},
+		{"weedd forget", func(a []string) cluster.Operation {
+			return cluster.Operation{Forget: &cluster.Forget{Volumes: ids(a...), DryRun: dryRun}}
+		}},
+		{"weedd readonly --undo", func(a []string) cluster.Operation {
+			return cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids(a...), Undo: true}}
+		}},
+		{"weedd replication --volume", func(a []string) cluster.Operation {
+			return cluster.Operation{Replication: &cluster.Replication{Volumes: ids(a[0]), Placement: copies(a[1])}}
+		}},
+		{"weedd replication", func(a []string) cluster.Operation {
+			return cluster.Operation{Replication: &cluster.Replication{Collection: strings.TrimPrefix(a[0], "(default)"), Placement: copies(a[1])}}
+		}},
+	} {
+		if a, ok := args(c.name); ok {
+			if op := c.do(a); op != (cluster.Operation{}) {
+				if _, err := l.current().Operate(context.Background(), op); err != nil {
+					l.t.Fatalf("%s: %v", command, err)
+				}
+			}
+			return
+		}
+	}
+	if command != "" {
+		l.t.Fatalf("the lab does not know the command %q", command)
+	}
+}
+
+// startHost starts the volume server or the master on a host.
+func (l *lab) startHost(host volume.NodeID) {
+	if l.server(host) != nil {
+		l.start(host)
+		return
+	}
+	masters := slices.Clone(l.view().Masters)
+	for i := range masters {
+		masters[i].Alive = masters[i].Alive || strings.HasPrefix(masters[i].Address, string(host)+":")
+	}
+	l.setMasters(masters...)
+}
+
+// setClock sets the clock of a host right. If that is the leader's, all others agree with it again.
+func (l *lab) setClock(host volume.NodeID) {
+	for _, n := range l.view().Nodes {
+		if n.ID == host || host == "m1" {
+			l.reports(n.ID, func(r *volume.Report) { r.Now = time.Now() })
+		}
+	}
+}
+
+// with changes a server.
+func (l *lab) with(id volume.NodeID, change func(*server)) {
+	s := l.server(id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(s)
+}
+
+// reports lets edit change every report of a server from now on; nil ends that.
+func (l *lab) reports(id volume.NodeID, edit func(*volume.Report)) {
+	l.with(id, func(s *server) { s.edit = edit })
+}
+
+// reportsCopies is reports for each copy.
+func (l *lab) reportsCopies(id volume.NodeID, edit func(*volume.CopyReport)) {
+	l.reports(id, func(r *volume.Report) {
+		for i := range r.Copies {
+			edit(&r.Copies[i])
+		}
+	})
+}
+
+// takeAway removes the files of a volume from a server.
+func (l *lab) takeAway(id volume.NodeID, vol volume.ID) {
+	l.with(id, func(s *server) { delete(s.copies, vol); s.gone = append(s.gone, vol) })
+}
+
+// problemTypes finds the constants of the type problemType in the source of the package.
+func problemTypes(t *testing.T) (types []string) {
+	t.Helper()
+	names, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			switch n := node.(type) {
+			case *ast.ValueSpec:
+				if is, ok := n.Type.(*ast.Ident); ok && is.Name == "problemType" && len(n.Values) > 0 {
+					text, _ := strconv.Unquote(n.Values[0].(*ast.BasicLit).Value)
+					types = append(types, text)
+				}
+			case *ast.CallExpr:
+				if f, ok := n.Fun.(*ast.Ident); ok && slices.Contains([]string{"info", "warn", "fail"}, f.Name) {
+					if _, literal := n.Args[0].(*ast.BasicLit); literal {
+						t.Errorf("%s: the type of a problem must be a constant", name)
+					}
+				}
+			}
+		}
+	}
+	if len(types) == 0 {
+		t.Fatal("no types found")
+	}
+	return types
+}
