@@ -15,6 +15,7 @@ type Operation struct {
 	Explain  *volume.ID   `json:"explain,omitempty"`
 	Remove   *RemoveVoter `json:"remove,omitempty"`
 	Promote  *Promote     `json:"promote,omitempty"`
+	Merge    *Merge       `json:"merge,omitempty"`
 	Forget   *Forget      `json:"forget,omitempty"`
 	ReadOnly *ReadOnly    `json:"readonly,omitempty"`
 	Balance  *Balance     `json:"balance,omitempty"`
@@ -38,6 +39,7 @@ func (op Operation) kinds() []kind {
 		{"explain", op.Explain != nil, true},
 		{"remove", op.Remove != nil, false},
 		{"promote", op.Promote != nil, op.Promote != nil && op.Promote.DryRun},
+		{"merge", op.Merge != nil, op.Merge != nil && op.Merge.DryRun},
 		{"forget", op.Forget != nil, op.Forget != nil && op.Forget.DryRun},
 		{"readonly", op.ReadOnly != nil, false},
 		{"balance", op.Balance != nil, op.Balance != nil && op.Balance.DryRun},
@@ -102,6 +104,15 @@ type Promote struct {
 	Volume volume.ID `json:"volume"`
 	Node   string    `json:"node"` // as for Drain
 	DryRun bool      `json:"dry_run,omitempty"`
+}
+
+// Merge asks to merge the copies of volumes that took different writes (rule R25), or with Keep
+// to continue with one of them. It applies to all of the volumes or none. DryRun only reports
+// what would happen.
+type Merge struct {
+	Volumes []volume.ID `json:"volumes"`
+	Keep    string      `json:"keep,omitempty"` // a node, as for Drain
+	DryRun  bool        `json:"dry_run,omitempty"`
 }
 
 // Forget asks to delete volumes that have permanently lost every copy. It applies to all of

@@ -15,8 +15,9 @@ func (e Epoch) Overruled(now Epoch) bool { return now >= e+EpochsAhead/2 }
 // because one of them went back in time and then took writes alone (rule R25). The volume is
 // read-only, and all these copies are kept, until an operator merges them or chooses one.
 type Fork struct {
-	Copies []Holder `json:"copies"` // those that differ from the copies in sync; they stay listed as joining
-	State  State    `json:"state"`  // of the volume before, and afterwards
+	Copies []Holder `json:"copies"`          // those that differ from the copies in sync; they stay listed as joining
+	State  State    `json:"state"`           // of the volume before, and afterwards
+	Merge  bool     `json:"merge,omitempty"` // an operator has asked the primary to take over their records
 }
 
 // Has reports whether h is one of the copies that differ. f may be nil.

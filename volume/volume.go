@@ -265,7 +265,9 @@ type CopyReport struct {
 	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
 	Mended     int       `json:"mended,omitempty"`     // records found bad and repaired since the process started
 	Removed    Removed   `json:"removed,omitzero"`
-	Super      string    `json:"super,omitempty"` // the replication in its super block, if that is not the one in Spec; see Entry.Super
+	Super      string    `json:"super,omitempty"`     // the replication in its super block, if that is not the one in Spec; see Entry.Super
+	Contests   bool      `json:"contests,omitempty"`  // it has committed bytes that the primary lacks, or may lack (rule R25)
+	MergeErr   string    `json:"merge_err,omitempty"` // why this primary cannot merge the forked copies; "" if nothing is wrong
 	// Beside is another copy of the volume on this node, in another directory: the one that
 	// will replace this copy, or one that is left over.
 	Beside *CopyReport `json:"beside,omitempty"`
@@ -441,6 +443,8 @@ const (
 	AskCompact AskKind = "compact"
 	// AskFork: Copies and the primary each have committed records that the other lacks (rule R25).
 	AskFork AskKind = "fork"
+	// AskMerged: what only the forked Copies had is committed in the volume.
+	AskMerged AskKind = "merged"
 )
 
 // Ask is a request of the copy From to the leader. From must be in sync at Epoch.

@@ -65,8 +65,10 @@ func whyAsked(ask volume.Ask) string {
 		return fmt.Sprintf("the copy on node %s went back in time, as after a restore: node %s has committed data that it lacks", ask.From.Node, ask.Heir.Node)
 	case ask.Kind == volume.AskYield && ask.Heir.Node != "":
 		return fmt.Sprintf("the copy on node %s is longer", ask.Heir.Node)
+	case ask.Kind == volume.AskMerged:
+		return "its copies are merged"
 	case ask.Kind == volume.AskFork:
-		return fmt.Sprintf("its copies have different files, as after a restore; weedd merge %d joins them", ask.Volume)
+		return "its copies took different writes, as after a restore; see weedd status"
 	case ask.Kind == volume.AskYield && ask.NoRoom:
 		return fmt.Sprintf("the disk of node %s is full", ask.From.Node)
 	case ask.Kind == volume.AskRemove && ask.Unfit:

@@ -99,6 +99,8 @@ func (t *term) operate(ctx context.Context, op cluster.Operation) (cluster.Outco
 		return t.explain(*op.Explain)
 	case op.Promote != nil:
 		return t.promote(ctx, *op.Promote)
+	case op.Merge != nil:
+		return t.merge(ctx, *op.Merge)
 	case op.Forget != nil:
 		return t.forget(ctx, *op.Forget)
 	case op.ReadOnly != nil:

@@ -69,6 +69,7 @@ func (t *term) view() cluster.View {
 	for _, s := range pv.Strays {
 		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report)...)
 	}
+	v.Problems = append(v.Problems, forkProblems(pv.Volumes)...)
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
 		_, known := cat.Volume(s.Report.Volume)
@@ -144,7 +145,7 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	copies := fmt.Sprintf("%d of %d copies available%s", n, of, others(shown))
 	n += shown.Count(cluster.CopyUnheard) // not missed yet
 	switch {
-	case e.Unsure: // one line is for all of them
+	case e.Unsure, e.Fork != nil && n > 0: // one line is for all of them
 		return cluster.ViewProblem{}, false
 	case e.State == volume.StateNew && e.Adopted():
 		return adoptionProblem(vol)

@@ -41,6 +41,8 @@ func Answer(v View, vol Volume, ask volume.Ask) (catalog.Change, error) {
 		}
 	case volume.AskFork:
 		err = d.askFork(ask)
+	case volume.AskMerged:
+		err = d.askMerged(ask)
 	case volume.AskCompact:
 		ch.By = ask.From
 		err = d.askCompact(ask)

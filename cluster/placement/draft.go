@@ -282,7 +282,7 @@ func (d *draft) trim() {
 	}
 	surplus := func(h volume.Holder) bool {
 		switch {
-		case h.Node == d.next.Primary:
+		case h.Node == d.next.Primary, d.alive(h) && d.vol.contests(h):
 			return false
 		case d.overdue(h), d.goes(h):
 			d.because("a surplus copy is removed: %s", d.whyGone(h))

@@ -120,6 +120,11 @@ func (p *plan) waits(vol *Volume) (out []string) {
 		say("%s", why)
 		return out
 	}
+	if e.Fork != nil {
+		what, _ := vol.Merging()
+		say("%s; weedd merge %d ends that (rule R25)", what, e.Volume)
+		return out
+	}
 	if e.Adopting() {
 		say("node %s is adopting it from SeaweedFS's files, which serve reads meanwhile", e.Primary)
 		return out

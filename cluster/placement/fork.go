@@ -61,3 +61,114 @@ func (p *plan) settleForked(vol *Volume) (Step, bool) {
 	d.succeed()
 	return d.step()
 }
+
+// askMerged ends the fork of a volume whose primary has taken over the records of all forked copies.
+func (d *draft) askMerged(ask volume.Ask) error {
+	f := d.next.Fork
+	if f == nil || !f.Merge || !slices.Equal(f.Copies, ask.Copies) {
+		return fmt.Errorf("%w: volume %d: no merge of exactly these copies is under way", volume.ErrStale, d.next.Volume)
+	}
+	d.next.State, d.next.Fork = f.State, nil
+	return nil
+}
+
+// contests reports whether copy h says that it has committed bytes that its primary lacks.
+func (vol *Volume) contests(h volume.Holder) bool {
+	r := vol.own(h)
+	return r != nil && r.Contests
+}
+
+// recall lets a copy join again that was replaced while its node was down, and has committed bytes
+// that the volume lacks. The primary then finds out what they mean (rule R25).
+func (p *plan) recall(vol *Volume) (Step, bool) {
+	for _, s := range p.strays[vol.Entry.Volume] {
+		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}
+		if _, _, taken := vol.Entry.Holder(s.Node); s.Report.Contests && !taken && p.alive(h) && s.Report.Generation == vol.Entry.Generation {
+			d := p.draftOf(vol)
+			d.rejoin(h)
+			d.because("the former copy on node %s has committed data that the others lack", s.Node)
+			return d.step()
+		}
+	}
+	return Step{}, false
+}
+
+// Merging describes a forked volume, and says what keeps a merge that was asked for from getting on.
+func (vol *Volume) Merging() (what, stuck string) {
+	e := vol.Entry
+	what = fmt.Sprintf("its copies on %s and on %s took different writes, as after a host was restored from a snapshot; it accepts no writes, and some of its files cannot be read or are outdated",
+		join(nodesOf(e.InSync)), join(nodesOf(e.Fork.Copies)))
+	if r := vol.report(e.Primary); r != nil && e.Fork.Merge {
+		stuck = r.MergeErr
+	}
+	return what, stuck
+}
+
+// Unfork returns the steps by which an operator ends the forks of the volumes ids. Without keep,
+// the primaries are asked to merge the copies. With it, each volume continues with the copy on
+// that node as it is. If one volume is refused, all are.
+func Unfork(v View, ids []volume.ID, keep volume.NodeID) (out []Step, err error) {
+	p := newPlan(v, Settings{})
+	err = eachNamed(v, ids, func(vol *Volume) (why string) {
+		d := p.draftOf(vol)
+		switch {
+		case vol.Entry.Fork == nil:
+			return "its copies do not differ, so there is nothing to merge"
+		case vol.Entry.Unsure:
+			return "it has been waiting since the masters were recovered; weedd explain shows why"
+		case keep != "":
+			why = d.choose(keep)
+		default:
+			why = d.merge()
+		}
+		if s, ok := d.step(); ok {
+			if d.next.Primary != vol.Entry.Primary { // a copy that was not in sync
+				s.Change.Sure, s.Change.Lost = vol.Entry.Epoch, true
+			}
+			out = append(out, s)
+		}
+		return why
+	})
+	return out, err
+}
+
+// merge asks the primary to merge, or says why it cannot.
+func (d *draft) merge() (cannot string) {
+	f := *d.next.Fork
+	for _, h := range f.Copies {
+		if !d.live(h) {
+			return fmt.Sprintf("the copy on node %s cannot be read now; start that node, or if its copy is permanently lost, name another node with --keep", h.Node)
+		}
+	}
+	f.Merge = true
+	d.next.Fork = &f
+	d.because("node %s takes over the files and deletions that are newer on %s", d.next.Primary, join(nodesOf(f.Copies)))
+	return ""
+}
+
+// choose continues with the copy on node, or says why it cannot. All copies stay in the entry.
+// Those that differ find out that they were overruled, and are set aside and rebuilt.
+func (d *draft) choose(node volume.NodeID) (cannot string) {
+	e := d.vol.Entry
+	h, inSync, _ := e.Holder(node)
+	lost := e.Fork.Copies
+	switch {
+	case !inSync && !e.Fork.Has(h):
+		return fmt.Sprintf("node %s has none of the copies that differ", node)
+	case !d.live(h):
+		return fmt.Sprintf("the copy on node %s cannot be read now", node)
+	case !inSync && e.Coding != nil:
+		return fmt.Sprintf("it is in shards, and node %s alone has too few of them; merge the copies instead", node)
+	case !inSync:
+		lost = e.InSync
+		d.next.Primary, d.next.InSync = node, []volume.Holder{h}
+		d.next.Joining = slices.DeleteFunc(d.next.Joining, func(other volume.Holder) bool { return other == h })
+		for _, other := range lost {
+			d.rejoin(other)
+		}
+		d.next.Leaving = nil
+	}
+	d.next.State, d.next.Fork = e.Fork.State, nil
+	d.because("it continues with the copy on node %s; writes and deletes that only reached %s are lost", node, join(nodesOf(lost)))
+	return ""
+}

@@ -59,6 +59,8 @@ func leftOver(s Stray, e *volume.Entry) string {
 		return "its volume was deleted"
 	case e == nil || e.State == volume.StateNew: // it is all that there is, or is about to become ours
 		return ""
+	case s.Report.Contests && e.Coding == nil: // it is about to join again
+		return ""
 	case s.Report.Copy != 0:
 		return "the volume no longer needs this copy; it is dropped after it has been compared with the other copies"
 	case s.Report.Changed:

@@ -145,6 +145,9 @@ func (p *plan) settle(vol *Volume) (Step, bool) {
 	case vol.Entry.Coding != nil:
 		return p.settleCoded(vol)
 	}
+	if s, ok := p.recall(vol); ok {
+		return s, true
+	}
 	if p.calm(vol) || p.changed(vol) {
 		return Step{}, false
 	}

@@ -54,6 +54,8 @@ func nodeNames(op cluster.Operation, v cluster.View) (name *string, known []stri
 		name = &op.Drain.Node
 	case op.Promote != nil:
 		name = &op.Promote.Node
+	case op.Merge != nil && op.Merge.Keep != "":
+		name = &op.Merge.Keep
 	}
 	for _, n := range v.Nodes {
 		known = append(known, n.URL, string(n.ID))

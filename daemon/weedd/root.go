@@ -41,7 +41,7 @@ on volume files.`,
 		newRunCommand(runDaemon, thisHost()), newWeedCommand(runDaemon),
 		newConfigCommand(),
 		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newEventsCommand(), newDoctorCommand(thisHost(), lookApart), newBenchCommand(), newChaosCommand(),
-		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newExplainCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(), newPromoteCommand(), newForgetCommand(), newMasterCommand(), newRecoverCommand(), newTakeoverCommand(),
+		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newExplainCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(), newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newRecoverCommand(), newTakeoverCommand(),
 		newVolumeCommand(),
 		newVersionCommand(),
 	)

@@ -63,6 +63,8 @@ type Core struct {
 	asking    bool  // an AskLead is open whose answer may say so
 	compared  bool  // see Compared
 	behind    bool  // its last answer to a primary was CodeBehind
+	contests  bool  // see Contests
+	contested bool  // Contest has been called
 	announced int64 // the end in the last Hello that it accepted
 	yields    int   // to longer copies, since it last followed or committed
 
@@ -243,6 +245,7 @@ func (c *Core) settle() {
 	c.count()
 	c.advance()
 	c.compare()
+	c.keepForked()
 	for _, ask := range c.wanted() {
 		if !slices.ContainsFunc(c.asked, func(a volume.Ask) bool { return same(a, ask) }) {
 			c.asked = append(c.asked, ask)
@@ -292,7 +295,7 @@ func (c *Core) entered(epoch volume.Epoch) {
 	if c.entry.Epoch != epoch || !c.primary() {
 		return
 	}
-	c.led, c.holds, c.recent, c.behind = epoch, true, true, false
+	c.led, c.holds, c.recent, c.behind, c.contests = epoch, true, true, false, false
 	c.peers = map[volume.Holder]*peerState{}
 	for _, h := range c.Peers() {
 		c.emit(Reattach{h})

@@ -43,13 +43,16 @@ func (c *Core) attach(m Message, inSync bool, refuse refusal) (Adopt, *Message) 
 		return refuse(CodeDiverged, "%v", c.diverged)
 	}
 	epoch, at, ok := common(c.epochs, c.end, m.Epochs, m.End)
-	switch at = max(at, Origin); {
+	at = max(at, Origin)
+	more := c.hasMore(m, inSync, at)
+	c.contests = more && at < c.committed
+	switch {
 	case epoch == m.Entry.Epoch && c.end > m.End:
 		// Bytes of this epoch came from this primary. Either a later Hello
 		// overtook this one, or the primary lost its tail. Neither is a reason
 		// to cut.
 		return refuse(CodeAhead, "it has %d bytes of epoch %d, the primary announced only %d", c.end, epoch, m.End)
-	case c.hasMore(m, inSync, at):
+	case more:
 		_, no := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", at, c.end, c.committed)
 		no.Common, no.Committed = at, c.committed
 		return Adopt{}, no

@@ -257,7 +257,7 @@ func (c *Core) wanted() []volume.Ask {
 	}
 	if c.Failure() != nil && len(c.entry.InSync) > 1 {
 		a := ask(volume.AskYield)
-		a.Failed = true
+		a.Failed = c.failed != nil // else it is outdated, which is no reason to end the writes while the others are down
 		return []volume.Ask{a}
 	}
 	if !c.Leading() {

@@ -147,3 +147,31 @@ func (c *Core) Granted() {
 func (c *Core) mayEnter() bool {
 	return c.recent || len(c.entry.InSync)+len(c.entry.Joining) == 1
 }
+
+// Merges reports whether this copy is to take over the records of the copies that have forked.
+func (c *Core) Merges() bool {
+	return c.entry.Fork != nil && c.entry.Fork.Merge && c.Leading() && c.Failure() == nil && !c.Outdone()
+}
+
+// keepForked commits the whole log of a copy that has forked. It may not know that its last
+// records were acknowledged, and a merge takes only what is committed. An entry that is older than
+// the copy's own epoch is from before the end of the fork.
+func (c *Core) keepForked() {
+	if c.entry.Fork.Has(c.self) && c.Epoch() <= c.entry.Epoch && !c.busy() {
+		c.commit(c.durable)
+	}
+}
+
+// Contest reports that this copy is to be dropped, although the copies that stay lack some of its
+// committed bytes. It returns true if the copy must first be shown to the primary. That happens
+// once in a run of the process, because a copy that is merely damaged is dropped again afterwards.
+func (c *Core) Contest() bool {
+	if !c.contested && c.Failure() == nil {
+		c.contests, c.contested = true, true
+	}
+	return c.contests
+}
+
+// Contests reports whether this copy has committed bytes that its primary lacks, or may lack.
+// The leader keeps it in the entry then, or lets it join again.
+func (c *Core) Contests() bool { return c.contests }

@@ -151,6 +151,7 @@ type Options struct {
 const (
 	unanswered   = time.Second            // a batch without an answer for so long, while a write waits, makes its copy suspect
 	unreachable  = 300 * time.Millisecond // the same for a copy whose link broke or cannot be opened
+	starting     = 3 * time.Second        // nor is a copy suspect so soon after the primary has started: it may have more (rule R25)
 	slowest      = 32 << 20               // bytes a second that a copy should manage: it gets more time for more data
 	redialFirst  = 20 * time.Millisecond
 	redialLast   = time.Second

@@ -102,6 +102,9 @@ func (p *peer) lateLocked(r *Replica, since, now time.Time) bool {
 		if p.link != nil { // it is there but has not said welcome
 			limit = unanswered
 		}
+		if r.found && !r.core.Compared() && now.Sub(p.since) < starting {
+			return false
+		}
 		return now.Sub(begun) > limit
 	}
 	if p.asked.IsZero() {

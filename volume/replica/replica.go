@@ -58,6 +58,7 @@ type Replica struct {
 	leaving  bool         // is about to be stopped
 	quiet    volume.Epoch // the newest epoch in which putQuietly held up writes
 	needed   bool         // something has waited for this copy to lead
+	found    bool         // its files are from an earlier run of the process
 	resting  bool         // it has not asked to lead, see restsLocked
 
 	yieldsRoom bool       // the leader is being asked for a primary whose disk has space
@@ -109,6 +110,7 @@ func New(opts Options) *Replica {
 	r.moved.Store(&moved)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.core = Recover(opts.Self, opts.Volume, opts.Log)
+	r.found = r.core.Epoch() != 0
 	r.entry.Store(&volume.Entry{})
 	return r
 }
@@ -150,7 +152,7 @@ func (r *Replica) Report() volume.CopyReport {
 	rep := volume.CopyReport{
 		Volume: r.opts.Volume, Copy: r.opts.Self.Copy, Spec: r.opts.Log.Spec(), State: volume.CopyHealthy,
 		Epoch: r.core.Epoch(), Generation: r.core.Generation(), Leads: r.leadsLocked(), Committed: r.core.Committed(),
-		ReadOnly: r.core.Entry().State == volume.StateReadOnly,
+		ReadOnly: r.core.Entry().State == volume.StateReadOnly, Contests: r.core.Contests(),
 	}.With(stats)
 	if e := r.core.Entry(); e.Version != 0 { // the files may not say it yet
 		rep.Spec.Placement = e.Spec.Placement
@@ -193,7 +195,7 @@ func (r *Replica) effectsLocked() {
 	r.outdone.Store(outdone)
 	r.compared.Store(r.core.Compared())
 	r.settled.Store(r.core.Leading() && r.core.Committed() >= r.core.Base() && !outdone)
-	now := seen{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil, r.core.Compared(), r.core.Lacks()}
+	now := seen{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil, r.core.Compared(), r.core.Lacks(), r.core.Contests()}
 	if now != r.seen {
 		r.seen = now
 		e := r.core.Entry()
@@ -214,6 +216,7 @@ type seen struct {
 	failed   bool
 	compared bool
 	lacks    bool
+	contests bool
 }
 
 // Standing says whether a copy has every acknowledged write, as far as the copy

@@ -33,6 +33,7 @@ func (s *Server) Run(ctx context.Context) error {
 	work.Go(func() { s.adoptLoop(ctx) })
 	work.Go(func() { s.handOverLoop(ctx) })
 	work.Go(func() { s.replicationLoop(ctx) })
+	work.Go(func() { s.merger.run(ctx) })
 	work.Go(func() { s.scrubLoop(ctx) })
 	work.Go(func() { s.mendLoop(ctx) })
 	work.Go(func() { s.codedLoop(ctx) })
@@ -231,7 +232,7 @@ func (s *Server) reportOf(id volume.ID) (volume.CopyReport, bool) {
 		if v, err := s.opts.Store.Volume(id); err == nil {
 			rep = withSuper(rep, v)
 		}
-		rep.Beside = s.besideReport(id)
+		rep.Beside, rep.MergeErr = s.besideReport(id), s.merger.why(id)
 		return rep, true
 	}
 	if v, err := s.opts.Store.Volume(id); err == nil && foreign(v) {

@@ -159,7 +159,10 @@ func (s *Server) mayEnd(ctx context.Context, d volume.Drop, v *store.Volume) (e 
 		return ended(d.Volume), s.remove, nil
 	}
 	e, err = s.spare(ctx, d, v)
-	if OtherBytes(err) {
+	switch {
+	case OtherBytes(err) && s.contests(e, v):
+		return e, nil, fmt.Errorf("%w: it has committed data that the other copies lack, and is to join them again", volume.ErrStale)
+	case OtherBytes(err):
 		return e, s.putAside(err), nil
 	}
 	return e, s.remove, err
@@ -304,7 +307,8 @@ func (s *Sparing) Ask() []volume.Holder { return s.ask }
 
 // Heard takes the answer of one copy, or the error. A copy of another generation cannot be
 // compared and counts as one with other bytes: the copy here may have missed a compaction,
-// or come from another cluster that uses the same volume number.
+// or come from another cluster that uses the same volume number. So does one that is
+// too short.
 func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 	want := s.want
 	switch {
@@ -313,9 +317,9 @@ func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 	case s.left && got.Epoch >= want.Epoch:
 		s.need--
 		return
-	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):
+	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.Size != 0 && got.Size < want.Committed || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):
 		s.others++
-		err = fmt.Errorf("%w: node %s has %+v, expected %+v", errOther, h.Node, got, want)
+		err = fmt.Errorf("node %s has other bytes", h.Node)
 	case got.Epoch < want.Epoch || got.Committed < want.Committed || got.At != want.At:
 		err = fmt.Errorf("%w: node %s has %+v, expected %+v", volume.ErrStale, h.Node, got, want)
 	case got.Shed && s.coding == nil:
@@ -335,7 +339,7 @@ func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 func (s *Sparing) Verdict() error {
 	switch {
 	case s.need > 0 && s.others >= s.need:
-		return errors.Join(s.errs...)
+		return fmt.Errorf("%w; it has %d bytes of generation %d", errOther, s.want.Committed, s.want.Generation)
 	case s.need > 0:
 		return fmt.Errorf("%w: %d more copies must confirm that they have the same data: %v", volume.ErrUnavailable, s.need, errors.Join(s.errs...))
 	case s.coding != nil && s.whole > 0 && s.shards&s.coding.All() != s.coding.All():

@@ -137,7 +137,7 @@ func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyI
 		return Verification{}, fmt.Errorf("%w: volume %d: copy %s on this node is %s, %s", volume.ErrNoVolume, id, rep.Copy, rep.State, rep.Reason)
 	}
 	st := v.Coding()
-	out := Verification{Epoch: rep.Epoch, Generation: rep.Generation, Committed: rep.Committed, At: min(at, rep.Committed),
+	out := Verification{Epoch: rep.Epoch, Generation: rep.Generation, Committed: rep.Committed, Size: rep.Size, At: min(at, rep.Committed),
 		Shards: st.Here, Shed: st.End != 0 && !st.Whole}
 	if out.Checksum, err = v.Checksum(out.At); err != nil {
 		return Verification{}, fmt.Errorf("verify volume %d: %w", id, err)

@@ -7,6 +7,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/replica"
+	"weedd/volume/store"
 )
 
 // comparedWithin is how long after the start of the process readers wait for a copy to be
@@ -40,4 +41,16 @@ func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
 	default:
 		return s.patient.Err() == nil && r.Report().Spec.Placement.Copies() > 1
 	}
+}
+
+// contests reports whether the copy v, which is to be dropped and differs from the copies of e,
+// may prove that these went back in time (rule R25). It stays then, and the leader lets it join
+// again, so that the primary compares the two. A volume in shards has no place for it.
+func (s *Server) contests(e volume.Entry, v *store.Volume) bool {
+	r := s.copy(e.Volume)
+	if _, _, another := e.Holder(s.opts.Node); another || r == nil || r.Self().Copy != v.CopyID() || e.Coding != nil {
+		return false
+	}
+	ours := s.opts.Ledger.Ordered(e.Volume, v.CopyID()) // else it may be of another cluster
+	return ours && generation(v) == e.Generation && !newestEpoch(v).Overruled(e.Epoch) && r.Contest()
 }

@@ -112,6 +112,7 @@ type Verification struct {
 	Epoch      volume.Epoch `json:"epoch"` // the newest that it made durable
 	Generation uint32       `json:"generation"`
 	Committed  int64        `json:"committed"`
+	Size       int64        `json:"size,omitempty"` // of its log, pending records included; 0: an older build, which does not say
 	At         int64        `json:"at"`
 	Checksum   uint32       `json:"checksum"`
 	Shards     uint32       `json:"shards,omitempty"` // a bit for each shard that it has
@@ -164,6 +165,7 @@ type Server struct {
 	routes  routes
 	scrubs  *scrubs
 	codings *codings
+	merger  *merger
 	slow    slowNodes
 	pace    replica.Pace // of repairs
 	hold    atomic.Int64 // Options.Hold, in nanoseconds
@@ -224,7 +226,7 @@ func New(o Options) *Server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.patient, s.giveUp = context.WithCancel(s.ctx)
-	s.metrics = newMetrics(s)
+	s.metrics, s.merger = newMetrics(s), newMerger(s)
 	s.SetRepair(o.Repair)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
 	for _, v := range o.Store.Volumes() {
@@ -289,7 +291,7 @@ func (s *Server) open(v *store.Volume) (r *replica.Replica) {
 		},
 		Repair:    s.fetch,
 		Compacted: s.metrics.compacted,
-		Changed:   func() { s.touch(id); s.mendSoon(); s.learned(r); s.codings.soon() },
+		Changed:   func() { s.touch(id); s.mendSoon(); s.learned(r); s.merger.notice(r); s.codings.soon() },
 		SlowSync:  s.opts.SlowSync, Pace: &s.pace, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
 	})
 	return r

@@ -1,0 +1,65 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+)
+
+// mergeLimit is how long Merge waits for the copies in sync. Too few of them may be left.
+const mergeLimit = time.Minute
+
+// Merge appends records that only a forked copy has, with new append times, and returns when
+// every copy in sync has them (rule R25). They are the only writes that a forked volume takes,
+// and only after an operator has asked for them.
+func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
+	o := &op{done: make(chan result, 1)}
+	if err := r.appendMerged(o, records); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, mergeLimit)
+	defer cancel()
+	select {
+	case res := <-o.done:
+		return res.err
+	case <-ctx.Done():
+		return fmt.Errorf("%w: volume %d: %w", volume.ErrOutcomeUnknown, r.opts.Volume, context.Cause(ctx))
+	}
+}
+
+func (r *Replica) appendMerged(o *op, records []*needle.Needle) (err error) {
+	r.logMu.Lock()
+	defer r.logMu.Unlock()
+	r.mu.Lock()
+	may := !r.closed && r.core.Merges()
+	r.mu.Unlock()
+	if !may {
+		return fmt.Errorf("%w: volume %d: this copy does not lead a merge", volume.ErrStale, r.opts.Volume)
+	}
+	l, buf := r.opts.Log, []byte(nil)
+	for _, n := range records {
+		n.AppendedAt = l.NextAppendTime(r.opts.Now())
+		if buf, err = needle.Append(buf, n); err != nil {
+			return err
+		}
+	}
+	if err := l.Append(buf); err != nil {
+		o.refuse(fmt.Errorf("append: %w", err))
+	}
+	o.record, o.need = len(buf), l.End()
+	if r.register([]*op{o}, l.End(), l.Durable()) {
+		r.sync()
+	}
+	return nil
+}
+
+// Contest is Core.Contest.
+func (r *Replica) Contest() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer r.effectsLocked()
+	return r.core.Contest()
+}

@@ -1,0 +1,53 @@
+package store
+
+import (
+	"bytes"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"weedd/volume/vfs"
+	"weedd/volume/vfs/faultfs"
+)
+
+func TestATailIsKeptForAWeek(t *testing.T) {
+	t.Parallel()
+	fs, s, v := newVolume(t)
+	must(t, write(v, record(t, v, 1, []byte("committed"))))
+	from, tail := v.End(), record(t, v, 2, []byte("cut"))
+	must(t, v.Append(tail))
+
+	fs.SetFault(func(op faultfs.Op) error {
+		if op.Kind == faultfs.Write {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	v.KeepTail(from)
+	fs.SetFault(nil)
+	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 || v.Failed() != nil {
+		t.Fatalf("on a full disk it left %v, and the copy has the failure %v", names, v.Failed())
+	}
+
+	v.KeepTail(from)
+	must(t, v.Cut(from))
+	now := v.opts.Now()
+	if s, _ = reopen(t, fs, s); len(s.Aside()) > 0 {
+		t.Errorf("the tail is reported: %v", s.Aside())
+	}
+	must(t, removeOldTails(fs, "/d", now.Add(tailsKept-time.Hour)))
+	names, _ := fs.ReadDir("/d/cut")
+	if len(names) != 1 {
+		t.Fatalf("before the week is over, the tails are %v", names)
+	}
+	got, err := vfs.ReadFile(fs, filepath.Join("/d/cut", names[0], "7.dat"))
+	must(t, err)
+	if super := v.super.encode(); !bytes.Equal(got, append(super[:], tail...)) {
+		t.Errorf("the tail is %x, want the super block and %x", got, tail)
+	}
+	must(t, removeOldTails(fs, "/d", now.Add(tailsKept+time.Hour)))
+	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 {
+		t.Errorf("after a week, the tails are %v", names)
+	}
+}
