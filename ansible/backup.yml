@@ -1,7 +1,8 @@
 ---
 # Copies every volume once, from its primary to a directory on the same host, while the cluster
-# keeps running. The backup has everything that was acknowledged before it began. README.md
-# explains what it is for, and how to restore it.
+# keeps running. Of a volume in shards, each host saves its own shards. The backup has everything
+# that was acknowledged before it began. README.md explains what it is for, and how to
+# restore it.
 #   ansible-playbook backup.yml -e weedd_backup=/mnt/backup/weedd
 
 - name: Prepare the backup

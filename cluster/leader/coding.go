@@ -33,6 +33,9 @@ type codings struct {
 	tried map[volume.ID]attempt
 	seen  cluster.ViewCoding
 	stuck cluster.ViewProblem // of volumes whose lost shards have no other place; "" for none
+
+	running conversions
+	stalled []cluster.ViewProblem
 }
 
 // codeSettings returns the settings in effect.
@@ -59,6 +62,7 @@ func (t *term) code(view placement.View, now time.Time) {
 	}
 	found := placement.Recode(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.rests(id, now) })
 	c.look(view, found, now)
+	c.watch(placement.Conversions(view, t.opt.Placement, settings), now)
 	var steps []placement.Step
 	for _, s := range found.Steps {
 		if ch := *s.Change; t.opt.Log.Allows(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{ch}}}.Version()) == nil { // otherwise the view names the masters to upgrade first
@@ -140,6 +144,14 @@ func (c *codings) look(view placement.View, found placement.Recoding, now time.T
 	}
 }
 
+// watch notes which conversions have advanced.
+func (c *codings) watch(found []placement.Conversion, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running.look(now, found)
+	c.stalled = c.running.problems(now)
+}
+
 // shown returns what look saw last, and why volumes did not get into shards.
 func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem) {
 	c.mu.Lock()
@@ -157,7 +169,7 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 	if c.stuck.What != "" {
 		problems = append(problems, c.stuck)
 	}
-	return v, problems
+	return v, append(problems, c.stalled...)
 }
 
 // whyCopies says, for weedd explain, why a wanted conversion to or from shards has not

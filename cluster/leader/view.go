@@ -62,6 +62,7 @@ func (t *term) view() cluster.View {
 		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
 			v.Problems = append(v.Problems, advise.volume(p, vol))
 		}
+		v.Problems = append(v.Problems, partProblems(v.Volumes[i])...)
 		for _, c := range vol.Copies {
 			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report)...)
 		}

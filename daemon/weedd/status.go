@@ -162,6 +162,11 @@ func missing(view cluster.View) (problems []cluster.ViewProblem) {
 	for _, v := range view.Volumes {
 		if n, of := v.Available(); n < of {
 			lacks("volume %d has %d of %d copies available", v.Entry.Volume, n, of)
+		} else if n, ok := v.Shards(); ok && n.Have < n.Of {
+			lacks("volume %d has %d of %d shards available", v.Entry.Volume, n.Have, n.Of)
+		}
+		if slices.ContainsFunc(v.Copies, func(c cluster.ViewCopy) bool { return c.Report != nil && c.Report.Removed.Files != "" }) {
+			lacks("removed files of volume %d are not written back yet", v.Entry.Volume)
 		}
 	}
 	if n := len(view.Adopting); n > 0 {

@@ -96,26 +96,6 @@ func warnIfUsed(dir string, warn io.Writer) error {
 	return nil
 }
 
-// oneVolume finds one volume in a directory.
-func oneVolume(dir string, id volumeFlag, warn io.Writer) (store.Found, error) {
-	list, err := findVolumes([]string{dir}, id, warn)
-	if err == nil && len(list) > 1 {
-		err = fmt.Errorf("there are %d volumes with the number %d in %s: %s", len(list), id, dir, names(list))
-	}
-	if err != nil {
-		return store.Found{}, err
-	}
-	return list[0], nil
-}
-
-func names(list []store.Found) string {
-	var s []string
-	for _, f := range list {
-		s = append(s, f.Path())
-	}
-	return strings.Join(s, ", ")
-}
-
 func newVolumeListCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{

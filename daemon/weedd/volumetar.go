@@ -29,24 +29,29 @@ type exportOptions struct {
 func newVolumeExportCommand() *cobra.Command {
 	var opt exportOptions
 	cmd := &cobra.Command{
-		Use:   "export DIR --volume N",
+		Use:   "export DIR... --volume N",
 		Short: "Write the files of a volume to a tar file",
 		Long: `Write the files of a volume to a tar file. Each file is named after its file id and its
 stored name, plus .gz if it was stored compressed, and keeps its modification time. All
 other metadata goes into PAX records, so "weedd volume import" can recreate the volume.
 
+For a volume in shards, name the directories of its copies, or one into which you have
+copied their files. Any 4 of 4+2 shards are enough, or 10 of 10+4. Of several copies the
+newest says which files are deleted; in one directory, copy the newest last.
+
 Expired files are left out. Damaged files, and files with too few shards in the
-directory, are left out and reported. Files that are missing from the index are found
+directories, are left out and reported. Files that are missing from the index are found
 by scanning the data.
 
 Exit codes: 0 on success, 1 if the export finished but the volume has problems, 2 if
 the export failed.`,
 		Example: `  weedd volume export data/volumes --volume 7
   weedd volume export data/volumes --volume 7 --out - | tar tvf -
+  weedd volume export /mnt/host1 /mnt/host2 /mnt/host3 --volume 7
   weedd volume export /mnt/disk1 --volume 7 --newer-than 24h --out new.tar
   weedd volume export /mnt/disk1 --volume 7 --newer-than 2026-01-31T12:00:00Z --deleted`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return export(cmd.Context(), opt, args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
+			return export(cmd.Context(), opt, args, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
 	f := cmd.Flags()
@@ -82,7 +87,7 @@ type exportReport struct {
 	Problems []store.Finding `json:"problems"`
 }
 
-func export(ctx context.Context, opt exportOptions, dir string, stdout, stderr io.Writer) error {
+func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stderr io.Writer) error {
 	since, err := parseSince(opt.newer, time.Now())
 	if err == nil && opt.only == 0 {
 		err = errors.New("specify the volume with --volume N")
@@ -90,7 +95,11 @@ func export(ctx context.Context, opt exportOptions, dir string, stdout, stderr i
 	if err != nil {
 		return cannot(err)
 	}
-	f, err := oneVolume(dir, opt.only, stderr)
+	found, err := findVolumes(dirs, opt.only, stderr)
+	if err != nil {
+		return cannot(err)
+	}
+	f, err := store.Gather(vfs.OS{}, found)
 	if err != nil {
 		return cannot(err)
 	}

@@ -132,6 +132,9 @@ func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.File
 		if e := r.Entry(); e.Epoch != 0 && (!inSync || h.Copy != rep.Copy || rep.State == volume.CopyFailed) {
 			return nil, s.elsewhere(ctx, id.Volume, err)
 		}
+		if err := tooFewShards(ctx, s, r.Entry()); err != nil {
+			return nil, err
+		}
 		if !s.pause(ctx, id.Volume, &wait) {
 			return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id.Volume, err)
 		}

@@ -448,9 +448,9 @@ func (s *Server) codingReport(r *replica.Replica, rep volume.CopyReport) volume.
 	case rep.State == volume.CopyFailed:
 	case wrong != nil:
 		rep.State, rep.Reason = volume.CopyFailed, wrong.Error()
-	case rep.Reason != "" || j.version != e.Version:
+	case j.version != e.Version:
 	case j.runs && j.step.heavy():
-		rep.Reason = fmt.Sprintf("%s, %d %%", codingWords[j.step], min(j.done*10/max(e.Coding.End, 1), 10)*10)
+		rep.Reason = fmt.Sprintf("%s, %d %%", codingWords[j.step], min(j.done*100/max(e.Coding.End, 1), 100))
 	case j.err != nil:
 		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[j.step], j.err)
 		if j.step.heavy() && !waits(j.err) {

@@ -81,7 +81,7 @@ func (s *Server) codingEntry(id volume.ID) volume.Entry {
 // shardsHere returns the shards of a volume that are on this node, a bit for each.
 func (s *Server) shardsHere(id volume.ID) uint32 {
 	v, err := s.inShards(id)
-	if err != nil {
+	if err != nil || s.reach(id).Unread {
 		return 0
 	}
 	return v.Coding().Here

@@ -24,6 +24,7 @@ const (
 type joining struct {
 	copy   volume.Holder
 	beside bool // it will replace another copy of this node
+	apart  bool // an old copy stays on a fenced disk; its shards are still read if they can be
 	cancel context.CancelFunc
 
 	entry  volume.Entry // the newest that names it; guarded by Server.mu
@@ -41,7 +42,7 @@ func (s *Server) join(e volume.Entry, h volume.Holder) {
 	if j.beside {
 		err = s.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 	} else {
-		err = s.makeWay(e, h)
+		j.apart, err = s.makeWay(e, h)
 	}
 	if err != nil {
 		cancel()
@@ -190,7 +191,7 @@ func (s *Server) makeOfShards(ctx context.Context, j *joining) (*store.Volume, e
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return s.opts.Store.CreateCoded(ctx, e.Volume, e.Made(), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{s, j, e}, j.beside)
+	return s.opts.Store.CreateCoded(ctx, e.Volume, e.Made(), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{s, j, e}, j.beside || j.apart)
 }
 
 // fetchSeed asks the holders in sync, one after another, until one that has made its

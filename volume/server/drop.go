@@ -275,7 +275,7 @@ type Sparing struct {
 func NewSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verification) (*Sparing, error) {
 	_, _, here := e.Holder(self)
 	_, named := e.Names(volume.Holder{Node: self, Copy: d.Copy})
-	need, left := e.Spec.Placement.Copies(), d.Copy == 0
+	need, left := e.Wholes(), d.Copy == 0
 	if left { // the leader knows when there cannot be more copies
 		need = max(len(d.Keep), 1)
 	}

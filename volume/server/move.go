@@ -226,7 +226,7 @@ func (s *Server) besideReport(id volume.ID) *volume.CopyReport {
 		rep = withSuper(rep, v)
 		reach := v.Reach()
 		rep.Dir, rep.NoRoom = v.Dir(), reach.Full
-		if reach.Lost && rep.State == volume.CopyHealthy {
+		if reach.Lost { // also if it has failed: no drop could reach it
 			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
 		}
 		return &rep

@@ -191,7 +191,7 @@ func (s *Server) missing(e volume.Entry, h volume.Holder, inSync bool, v *store.
 	case blocked && !s.madeFrom(e, v):
 		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
 			Reason: "this node has another program's files for a volume with this id"})
-	case v != nil && v.Reach().Fenced != nil: // it cannot be moved out of the way
+	case v != nil && foreign(v) && v.Reach().Fenced != nil: // it cannot be moved out of the way
 		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
 	case v != nil && newestEpoch(v) > e.Epoch:
 		s.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
@@ -231,6 +231,7 @@ func (s *Server) notMade(e volume.Entry, h volume.Holder, err error) {
 // serveMade runs a copy that was made by order of e.
 func (s *Server) serveMade(e volume.Entry, fresh *store.Volume) {
 	s.log.Info("copy created", "volume", e.Volume, "copy", fresh.CopyID(), "epoch", e.Epoch)
+	s.opts.Store.Serve(e.Volume, fresh.CopyID()) // in place of an old copy that had to stay
 	s.forget(e)
 	r := s.open(fresh)
 	s.mu.Lock()
@@ -250,40 +251,19 @@ func (s *Server) serveMade(e volume.Entry, fresh *store.Volume) {
 
 // makeFiles makes the files of the copy h.
 func (s *Server) makeFiles(e volume.Entry, h volume.Holder) (*store.Volume, error) {
-	if err := s.makeWay(e, h); err != nil {
+	beside, err := s.makeWay(e, h)
+	if err != nil {
 		return nil, err
 	}
-	made, err := s.opts.Store.Create(e.Volume, e.Made(), h.Copy)
+	create := s.opts.Store.Create
+	if beside {
+		create = s.opts.Store.CreateBeside
+	}
+	made, err := create(e.Volume, e.Made(), h.Copy)
 	if err != nil {
 		return nil, fmt.Errorf("create copy %s of volume %d: %w", h.Copy, e.Volume, err)
 	}
 	return made, nil
-}
-
-// makeWay records the copy h in the ledger before it is made, and sets aside whatever is
-// in its place. Nothing is deleted. That can be the copy served until now, copies that the
-// store found and did not trust, and the foreign files that the volume was adopted from.
-// volume.ErrStale means that a later entry has ordered another copy.
-func (s *Server) makeWay(e volume.Entry, h volume.Holder) error {
-	if err := s.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
-		return err
-	}
-	s.endSuccessor(e.Volume)
-	if err := s.closeCopy(e.Volume); err != nil {
-		return err
-	}
-	why := fmt.Sprintf("replaced by copy %s at epoch %d, version %d of the volume", h.Copy, e.Epoch, e.Version)
-	ours, blocked := s.opts.Store.Here(e.Volume)
-	if blocked {
-		ours = append(ours, 0)
-	}
-	for _, old := range ours {
-		if err := s.opts.Store.SetAsideCopy(e.Volume, old, why); err != nil {
-			return fmt.Errorf("set aside copy %s of volume %d: %w", old, e.Volume, err)
-		}
-		s.log.Warn("copy set aside", "volume", e.Volume, "copy", old, "epoch", e.Epoch)
-	}
-	return nil
 }
 
 // closeCopy ends the runtime of a volume, if there is one.

@@ -26,6 +26,8 @@ type Found struct {
 	Base       string   // path without a suffix
 	Files      []string // names of its files
 	Dirs       []string // where more of its shards may be; nil for nowhere
+
+	shards map[int]string // paths of the shards of all its copies, by number; see Gather
 }
 
 // Path returns the path of the data file or, for a volume in SeaweedFS's shards,
@@ -149,6 +151,9 @@ var errLookOnly = errors.New("the volume is open for reading only")
 
 func look(fs vfs.FS, f Found) lookFS {
 	l := lookFS{fs, map[string]string{}}
+	for i, path := range f.shards {
+		l.names[f.Base+shardExt(i)] = path
+	}
 	if f.has(extCommit) {
 		for _, m := range [][2]string{{extNewDat, extDat}, {extNewIdx, extIdx}} {
 			if f.has(m[0]) {

@@ -29,6 +29,9 @@ func (v *Volume) lookShardsOf(f Found) (ext string, err error) {
 	if v.copy, _, err = readCopyFile(v.opts.FS, f); err == nil {
 		ext, err = v.loadShardsOf()
 	}
+	if err == nil {
+		err = v.lookGathered(f)
+	}
 	v.copy = 0 // for reading only
 	return ext, err
 }

@@ -204,6 +204,8 @@ func (v *Volume) readFailed(f *files, off int64, err error) error {
 		return fmt.Errorf("read volume %d: %w: its files were replaced", v.id, volume.ErrStale)
 	case errors.Is(err, os.ErrClosed):
 		return fmt.Errorf("read volume %d: %w", v.id, volume.ErrClosed)
+	case errors.Is(err, volume.ErrStale): // another node lacks a shard; Get would take that for a compaction, and try again at once
+		return fmt.Errorf("read volume %d at %d: %w: %v", v.id, off, volume.ErrUnavailable, err)
 	}
 	return fmt.Errorf("read volume %d at %d: %w", v.id, off, err)
 }

@@ -11,6 +11,8 @@
 # A volume file only grows, and a compaction replaces it with a new file. So a copy of a file in
 # use is the volume as it was at some moment, at worst with a partial record at the end.
 # The script truncates that record, rebuilds the index, and reads every record back.
+# A volume in shards is on no host as a whole, so each host saves its copy of it: first the files
+# that describe the log, then the log, which only grows.
 - name: Copy and verify the volumes
   ansible.builtin.shell:
     cmd: |
@@ -38,6 +40,19 @@
         weedd volume check .
         find . -type f ! -name '*.dat' ! -name '*.idx' ! -name '*.vif' -delete
       fi
+      part() { # DIRECTORY VOLUME
+        local mark base log
+        for mark in "$1/$2".wcode "$1"/*_"$2".wcode; do
+          [ -e "$mark" ] || continue
+          base=${mark%.wcode} log=${mark%.wcode}.wlog
+          [ -e "$log" ] || log=$base.dat
+          ionice -c 3 cp --reflink=auto --sparse=always -- "$base".{wcode,wcopy,wckpt,vif,idx} "$log" "$base".ec[0-9][0-9] .
+        done
+        weedd volume check . --volume "$2"
+      }
+      {% for copy in weedd_parts %}
+      part {{ copy.dir | quote }} {{ copy.volume }}
+      {% endfor %}
       sync --file-system .
       mv ../unfinished ../{{ weedd_stamp }}
     executable: /bin/bash
@@ -46,4 +61,4 @@
 
 - name: Show where the backup is
   ansible.builtin.debug:
-    msg: "{{ weedd_led | length }} volumes are in {{ weedd_backup }}/{{ weedd_stamp }}"
+    msg: "{{ weedd_led | length }} volumes, and this host's shards of {{ weedd_parts | length }} more, are in {{ weedd_backup }}/{{ weedd_stamp }}"

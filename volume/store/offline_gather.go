@@ -1,0 +1,90 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"weedd/volume/vfs"
+)
+
+// Gather makes one volume of what was found under its number, in one directory or in
+// several. Of our copies it takes the one with the newest log, which knows the most
+// deletions. If that has its beginning in shards, it gets the shards of the others, and those
+// that were copied next to it.
+func Gather(fs vfs.FS, list []Found) (Found, error) {
+	type candidate struct {
+		Found
+		generation, epoch uint64
+		size              int64
+	}
+	var all []candidate
+	var paths []string
+	for _, f := range list {
+		r := Inspect(fs, f)
+		all = append(all, candidate{f, uint64(r.Generation), uint64(r.Epoch), r.Size})
+		paths = append(paths, f.Path())
+	}
+	other := func(f Found) bool { return f.Collection != list[0].Collection }
+	ours := func(f Found) bool { return f.has(extCopy) }
+	inShards := func(f Found) bool { return !f.has(extDat) && f.has(extErasure) && !ours(f) } // SeaweedFS's are found through Dirs
+	if len(list) > 1 && (slices.ContainsFunc(list, other) || !every(list, ours) && !every(list, inShards)) {
+		return Found{}, fmt.Errorf("there are %d volumes with the number %d: %s", len(list), list[0].ID, strings.Join(paths, ", "))
+	}
+	best := slices.MaxFunc(all, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.size, b.size))
+	}).Found
+	sums := shardSums(fs, best)
+	if sums == nil {
+		return best, nil
+	}
+	best.shards = map[int]string{}
+	for _, f := range list {
+		if !bytes.Equal(shardSums(fs, f), sums) { // shards of other bytes (rule R17)
+			continue
+		}
+		for _, i := range shardList(^uint32(0)) {
+			if f.has(shardExt(i)) && (best.shards[i] == "" || f.Base == best.Base) {
+				best.shards[i] = f.Base + shardExt(i)
+			}
+		}
+	}
+	return best, nil
+}
+
+func every(list []Found, is func(Found) bool) bool {
+	return !slices.ContainsFunc(list, func(f Found) bool { return !is(f) })
+}
+
+// shardSums returns the checksums of the shards that f is made of; nil if it has none.
+func shardSums(fs vfs.FS, f Found) []byte {
+	b, err := vfs.ReadFile(fs, f.Base+extCode)
+	if err != nil {
+		return nil
+	}
+	m, err := decodeCodeMark(b)
+	if err != nil || m.sums == nil {
+		return nil
+	}
+	return m.sums.Encode()
+}
+
+// lookGathered makes a volume that is open for reading use all shards that Gather found.
+func (v *Volume) lookGathered(f Found) error {
+	own := v.coding.kept.Load()
+	if own == nil || own.keep == 0 || f.shards == nil {
+		return nil
+	}
+	m := own.codeMark
+	for i := range f.shards {
+		m.keep |= 1 << i & m.all()
+	}
+	k, err := v.openKept(m)
+	if err != nil {
+		return err
+	}
+	v.coding.kept.Store(k)
+	return own.file.Close()
+}
