@@ -53,6 +53,31 @@ func MayRun(path string) bool {
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil
 }
 
+// Temporary says where path is if that place does not last, as in "in a temporary directory";
+// otherwise it returns "". The path need not exist yet.
+func Temporary(path string) string {
+	path, _ = filepath.Abs(path) // "" is in no such place
+	var disk unix.Statfs_t
+	for unix.Statfs(path, &disk) != nil && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+	}
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		path = real
+	}
+	for _, temp := range []string{filepath.Clean(os.TempDir()), "/tmp", "/var/tmp"} {
+		if strings.HasPrefix(path+"/", temp+"/") {
+			return "in a temporary directory, which may be emptied at a reboot"
+		}
+	}
+	switch disk.Type {
+	case unix.TMPFS_MAGIC:
+		return "in memory, and is lost at a reboot"
+	case unix.OVERLAYFS_SUPER_MAGIC:
+		return "in a container's own file system, and is lost with the container"
+	}
+	return ""
+}
+
 // openDataDir opens path. It creates the directory and the node id if they are missing.
 func openDataDir(path string) (_ *dataDir, err error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {

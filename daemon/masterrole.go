@@ -160,7 +160,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 	d.open.push(m.master.Close)
 	m.ring = m.newRing(d)
 	m.api = masterhttp.New(masterhttp.Options{
-		Master: m.master, Group: m, Keys: m, Self: d.Self, Ready: d.Reasons, Disks: d.disks, Strangers: d.strangers, Events: m.events.Events, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Traffic: d.traffic,
+		Master: m.master, Group: m, Keys: m, Self: d.Self, Ready: d.Reasons, Disks: d.disks, Strangers: d.strangers, Events: m.events.Events, Known: m.known, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Traffic: d.traffic,
 		DefaultReplication: d.cfg.Master.DefaultReplication, GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit),
 		Access: d.access, Origins: d.cfg.Access.Origins, TLS: d.pair != nil, NoFiles: !d.cfg.Master.Files,
 		FileLimit: int64(d.cfg.Limits.FileSize), HeldRequests: d.cfg.Limits.HeldRequests, Uploads: d.uploads, DialFiles: d.dialHTTP,

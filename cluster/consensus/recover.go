@@ -29,7 +29,7 @@ func Recover(dir, addr string, machine Machine) (were []Member, err error) {
 		return nil, fmt.Errorf("read raft state in %s: %w", dir, err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "raft.db")); err != nil {
-		return nil, fmt.Errorf("%s has no raft state: this host was never a master of a cluster: %w", dir, err)
+		return nil, fmt.Errorf("%s has no raft state: this host was never a master of a cluster, or has lost its state (if all masters have, see weedd takeover --help): %w", dir, err)
 	}
 	bolt, err := openBolt(filepath.Join(dir, "raft.db"))
 	if err != nil {
@@ -46,7 +46,7 @@ func Recover(dir, addr string, machine Machine) (were []Member, err error) {
 		return nil, fmt.Errorf("look for raft state in %s: %w", dir, err)
 	}
 	if !known {
-		return nil, fmt.Errorf("%s has no raft state: this host was never a master of a cluster", dir)
+		return nil, fmt.Errorf("%s has no raft state: this host was never a master of a cluster, or has lost its state (if all masters have, see weedd takeover --help)", dir)
 	}
 	id, err := loadRaftID(dir, bolt)
 	if err != nil {

@@ -68,6 +68,7 @@ type Options struct {
 	Disks     func() []volume.DiskReport                 // of this node, for the notes of /readyz; may be nil
 	Strangers func() []string                            // hosts with another cluster key, also for those notes; may be nil
 	Events    func(q cluster.EventQuery) []cluster.Event // what the cluster did, newest last; may be nil
+	Known     func() cluster.View                        // the nodes that this master knows without a leader; may be nil
 	Log       *slog.Logger
 	Version   string
 	Metrics   http.Handler  // serves /metrics; nil for none
@@ -157,6 +158,7 @@ func (a *API) route() {
 	a.handle("/cluster/healthz", a.hasLeader, read)
 	a.handle("/cluster/gossip", a.gossip, read)
 	a.handle("/cluster/view", a.monitor(a.view), read)
+	a.handle("/cluster/known", a.monitor(a.known), read)
 	a.handle("/cluster/events", a.monitor(a.events), read)
 	a.handle("/cluster/traffic", a.monitor(a.traffic), read)
 	a.handle("/cluster/operation", asked(a.operate), []string{"POST"})
@@ -248,7 +250,7 @@ func (a *API) newRouter() *httprouter.Router {
 var forPages = map[string]bool{
 	"/dir/assign": true, "/dir/lookup": true, "/submit": true,
 	"/dir/status": true, "/vol/status": true, "/collection/info": true,
-	"/cluster/status": true, "/cluster/healthz": true, "/cluster/view": true, "/cluster/events": true, "/cluster/traffic": true, "/healthz": true, "/readyz": true,
+	"/cluster/status": true, "/cluster/healthz": true, "/cluster/view": true, "/cluster/known": true, "/cluster/events": true, "/cluster/traffic": true, "/healthz": true, "/readyz": true,
 }
 
 // noStore is set in every response: what a master says is true only now, and a file id belongs to

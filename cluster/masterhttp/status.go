@@ -64,3 +64,12 @@ func (a *API) view(w http.ResponseWriter, r *http.Request) error {
 	wire.JSON(w, r, http.StatusOK, v)
 	return nil
 }
+
+// known returns what this master itself knows, for `weedd status` while no master leads.
+func (a *API) known(w http.ResponseWriter, r *http.Request) error {
+	if a.opts.Known == nil {
+		return volume.ErrNotFound
+	}
+	wire.JSON(w, r, http.StatusOK, a.opts.Known())
+	return nil
+}

@@ -46,6 +46,14 @@ func (c *Client) Status(ctx context.Context) (cluster.View, error) {
 	return v, err
 }
 
+// Known asks one of Masters, without retries, which nodes it knows. That needs no leader. The
+// view has problems only if there is none.
+func (c *Client) Known(ctx context.Context, master string) (cluster.View, error) {
+	var v cluster.View
+	_, err := c.getJSON(ctx, master+"/cluster/known", &v)
+	return v, err
+}
+
 // Events returns the cluster's events since a time, the newest last, from the first
 // master that answers. volume 0 means all volumes.
 func (c *Client) Events(ctx context.Context, since time.Time, volume volume.ID) ([]cluster.Event, error) {

@@ -1,13 +1,20 @@
 package main
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster"
 	"weedd/daemon"
 	"weedd/daemon/config"
 	"weedd/volume"
@@ -29,28 +36,26 @@ The latest decisions of the lost masters may be lost with them. To be safe, file
 far ahead, and no volume gets a primary until every node that holds volumes has reported
 them. Each volume then continues from the longest copy of its newest epoch.
 
-If volume servers are permanently lost too, pass their node ids to --without;
-"weedd status" and the log show the ids. Data that was only on those servers is lost.
+If volume servers are permanently lost too, name them with --without: by an address that
+"weedd status" shows, by host, or by node id. Data that was only on those servers is lost.
 You can run the command again to add another server.
 
-  1. Choose a surviving master. If there are several, choose the one that was most
+  1. Run "weedd status" on a surviving master. It shows the nodes that are down.
+  2. Choose a surviving master. If there are several, choose the one that was most
      recently the leader or a follower. If there is no other, one with damaged raft files
      will do: the readable part is used, and the rest is set aside. On the other masters,
-     move the directory "raft" out of the data directory.
-  2. On the chosen host, stop the daemon, run "weedd recover --yes", and start the daemon.
-  3. Start the other hosts, or new ones, as masters. They join automatically.
-  4. Run "weedd status" to see what the volumes are still waiting for.
+     stop the daemon and move the directory "raft" out of the data directory.
+  3. On the chosen host, stop the daemon, run "weedd recover --yes", and start the daemon.
+  4. Start the other hosts, or new ones, as masters. They join automatically.
+  5. Run "weedd status" to see what the volumes are still waiting for.
 
-If no master survives, you can build a new cluster from the volume files. Stop all nodes,
-and move away the directories named by the keys data and volume.disks. For each volume,
-copy the .dat and .idx files from the node with the longest .dat into a new volume
-directory. Then start the nodes. The new cluster adopts the volumes, and file ids stay
-the same.
+If no master has its data directory any more, the volumes' disks are enough. Start all
+hosts with their disks as they are, and run "weedd takeover" instead of this command.
 
 Exit codes: 0 on success, 1 on failure (nothing was changed), 2 if the command line or
 the configuration is invalid, or --yes is missing.`,
 		Example: `  systemctl stop weedd && weedd recover --yes && systemctl start weedd
-  weedd recover --yes --without 9f86d081884c7d65,5feceb66ffc86f38
+  weedd recover --yes --without 192.168.100.172:8080,192.168.100.2:8080
   weedd recover --config /etc/weedd/weedd.toml --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
@@ -61,8 +66,13 @@ the configuration is invalid, or --yes is missing.`,
 				return err
 			}
 			var nodes []volume.NodeID
-			for _, n := range without {
-				nodes = append(nodes, volume.NodeID(n))
+			seen := daemon.SeenNodes(cfg.Data)
+			for _, name := range without {
+				ids, err := lostNodes(cmd.Context(), name, seen)
+				if err != nil {
+					return &toolError{exitUsage, fmt.Errorf("--without %s: %w", name, err)}
+				}
+				nodes = append(nodes, ids...)
 			}
 			done, err := daemon.Recover(cfg, nodes)
 			if err != nil {
@@ -75,10 +85,47 @@ the configuration is invalid, or --yes is missing.`,
 		},
 	}
 	addConfigFlag(cmd, &path)
-	cmd.Flags().StringSliceVar(&without, "without", nil, "node ids of volume servers that are permanently lost")
+	cmd.Flags().StringSliceVar(&without, "without", nil, "addresses or node ids of volume servers that are permanently lost")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that a majority of the masters is permanently lost")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
+}
+
+// lostNodes returns the ids of the nodes that name means: a node id, a public address of either
+// role, or a host with one node. A host that was installed anew has had several ids.
+func lostNodes(ctx context.Context, name string, seen []cluster.Node) (ids []volume.NodeID, err error) {
+	if _, err := strconv.ParseUint(name, 16, 64); err == nil && len(name) == 16 {
+		return []volume.NodeID{volume.NodeID(name)}, nil // the catalog may name a node that this master never met
+	}
+	var known, onHost []string
+	for _, n := range seen {
+		address := cmp.Or(n.VolumeHTTP, n.MasterHTTP)
+		if name != "" && (name == string(n.ID) || name == n.VolumeHTTP || name == n.MasterHTTP) {
+			ids = append(ids, n.ID)
+		}
+		if host, _, _ := net.SplitHostPort(address); host == name && !slices.Contains(onHost, address) {
+			onHost = append(onHost, address)
+		}
+		known = append(known, address)
+	}
+	switch {
+	case len(ids) > 0:
+		return ids, nil
+	case len(onHost) == 1:
+		return lostNodes(ctx, onHost[0], seen)
+	case len(onHost) > 1:
+		return nil, errors.New("that host has several nodes: " + strings.Join(onHost, ", "))
+	}
+	slices.Sort(known)
+	err = fmt.Errorf("this master has met no such node; it knows %q, and accepts any node id", slices.Compact(known))
+	if host, _, _ := net.SplitHostPort(name); net.ParseIP(cmp.Or(host, name)) != nil {
+		return nil, err
+	}
+	address, is := byHost(ctx, name, known)
+	if is != nil {
+		return nil, fmt.Errorf("%w; %w", err, is)
+	}
+	return lostNodes(ctx, address, seen)
 }
 
 func printRecovered(out io.Writer, r daemon.Recovered) error {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/cluster"
 	"weedd/daemon"
 	"weedd/daemon/config"
 )
@@ -175,6 +176,9 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 
 	version := readVersion().Version
 	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, "data", cfg.Data)
+	if place := daemon.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
+		p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
+	}
 	done := make(chan error, 1)
 	go func() {
 		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.ready(cfg) }, failing: func(err error) { failing <- err }, version: version})

@@ -59,8 +59,9 @@ available than its replication requires.
 
 Exit codes: 0 if the cluster has no problem of severity error (there may be warnings,
 as for volumes whose repair is under way), 1 if it has one, 2 if no master could be
-reached. A node that is down is an error, also after a planned stop. So is a repair or a
-drain that cannot go on.`,
+reached or none leads. A node that is down is an error, also after a planned stop. So is
+a repair or a drain that cannot go on. Without a leader, the command shows the nodes that
+one master knows, and what to do next.`,
 		Example: `  weedd status
   weedd status --master 192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333
   weedd status --volumes
@@ -111,6 +112,9 @@ func status(ctx context.Context, opt statusOptions, out io.Writer) error {
 	defer c.Close()
 	view, err := c.Status(ctx)
 	if err != nil {
+		if err := withoutLeader(ctx, c, opt.json, out); err != nil {
+			return err
+		}
 		return &toolError{exitUnreachable, errors.Join(append([]error{err}, unready(ctx, c)...)...)}
 	}
 	absent := cluster.SeverityWarn // severity of a master that does not answer

@@ -1,0 +1,136 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// This file is what a master can tell an operator while no master leads.
+
+// SeenNodes lists the nodes that the master with this data directory has met, with their ids and
+// public addresses. The master need not run.
+func SeenNodes(data string) []cluster.Node {
+	return openSeenNodes(&dataDir{path: data}, slog.New(slog.DiscardHandler)).all()
+}
+
+func (s *seenNodes) all() (nodes []cluster.Node) {
+	for _, n := range *s.nodes.Load() {
+		nodes = append(nodes, s.node(n.ID))
+	}
+	return nodes
+}
+
+// known returns the masters and volume servers that this master knows without a leader. While
+// there is none, its problems say what to do.
+func (m *masterRole) known() cluster.View {
+	v := cluster.View{ClusterID: m.clusterID(), Nodes: m.knownServers()}
+	if v.Masters, v.Term = m.viewMasters(); !m.group.HasState() {
+		for _, n := range m.mesh.Members() {
+			if n.Roles&cluster.RoleMaster != 0 {
+				v.Masters = append(v.Masters, cluster.ViewMaster{ID: n.ID, Address: n.MasterHTTP, Alive: n.Alive, Version: n.Version})
+			}
+		}
+	}
+	slices.SortFunc(v.Masters, func(a, b cluster.ViewMaster) int { return cmp.Compare(a.Address, b.Address) })
+	if i := slices.IndexFunc(v.Masters, func(m cluster.ViewMaster) bool { return m.Leader }); i >= 0 {
+		v.Leader = cluster.ViewLeader{ID: v.Masters[i].ID, Address: v.Masters[i].Address}
+		return v
+	}
+	self, _ := m.mesh.Node(m.self)
+	switch lost := m.genesis.Load().Leaderless(); {
+	case m.group.Trouble() != nil:
+		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.Trouble().Error()}}
+	case len(lost) > 0:
+		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, On: hostOf(self.MasterHTTP), Command: "weedd takeover",
+			What:  fmt.Sprintf("no master leads: nodes belong to cluster %s, and this master does not have its state", strings.Join(lost, " and ")),
+			First: "make sure that no master of that cluster has its data directory any more; if one has, start it instead"}}
+	case !m.group.HasState():
+		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.reasons(), "; ")}}
+	default:
+		v.Problems = quorumProblems(v, self.MasterHTTP)
+	}
+	return v
+}
+
+// knownServers lists the volume servers that gossip or the catalog has. After a restart the
+// catalog lacks the end of the log until a leader has committed it. Until then every server that
+// this master has ever met may be a holder.
+func (m *masterRole) knownServers() (servers []cluster.ViewNode) {
+	nodes := map[volume.NodeID]cluster.Node{}
+	cat, _ := m.data.Catalog()
+	for _, e := range cat.Volumes() {
+		for _, h := range slices.Concat(e.InSync, e.Joining) {
+			nodes[h.Node] = cluster.Node{ID: h.Node}
+		}
+	}
+	behind := m.group.Stats()["commit_index"] == "0"
+	for _, n := range m.seen.all() {
+		if _, holds := nodes[n.ID]; n.VolumeHTTP != "" && (holds || behind) {
+			nodes[n.ID] = n
+		}
+	}
+	for _, n := range m.mesh.Members() {
+		if n.Roles&cluster.RoleVolume != 0 {
+			nodes[n.ID] = n
+		}
+	}
+	for _, n := range nodes {
+		servers = append(servers, cluster.ViewNode{Node: n.Volume(), Alive: n.Alive, Ready: n.Alive && n.Ready, LastReportMS: -1})
+	}
+	slices.SortFunc(servers, func(a, b cluster.ViewNode) int { return cmp.Compare(a.ID, b.ID) })
+	return servers
+}
+
+// quorumProblems says why the masters of v elect nobody, and what the operator of the master at
+// the address self can do.
+func quorumProblems(v cluster.View, self string) []cluster.ViewProblem {
+	var down []cluster.ViewProblem
+	voters := 0
+	for _, m := range v.Masters {
+		if !m.Voter {
+			continue
+		}
+		if voters++; !m.Alive {
+			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is down", On: hostOf(m.Address), Command: "systemctl start weedd"})
+		}
+	}
+	up, needed := voters-len(down), voters/2+1
+	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf("no master leads: %d of %d masters are up, and electing a leader takes %d", up, voters, needed)}
+	if up >= needed {
+		p.First = "wait a moment for the election; if it does not end, weedd doctor on each master checks the disks and the network"
+		return append(down, p)
+	}
+	p.On, p.Command = hostOf(self), "weedd recover"
+	p.First = "start every host that can be started; only if the masters that are down are permanently lost, stop weedd on this one (see weedd recover --help)"
+	var without []string
+	for _, n := range v.Nodes {
+		shared := slices.ContainsFunc(v.Nodes, func(o cluster.ViewNode) bool { return o.Alive && o.URL == n.URL })
+		switch {
+		case n.Alive:
+		case n.URL == "" || shared:
+			without = append(without, string(n.ID))
+		default:
+			without = append(without, n.URL)
+		}
+	}
+	if slices.Sort(without); len(without) > 0 {
+		list := strings.Join(slices.Compact(without), ",")
+		if strings.Contains(list, "[") { // a shell reads an IPv6 address as a pattern
+			list = "'" + list + "'"
+		}
+		p.Command += " --without " + list
+	}
+	return append(down, p)
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
