@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"fmt"
 	"math/bits"
 	"slices"
 )
@@ -143,3 +144,13 @@ func (c *Coding) Named(id CopyID) *Coding {
 	}
 	return &next
 }
+
+// Rewrite says how a volume in shards is compacted into ordinary copies (rule R23).
+type Rewrite struct {
+	Copies []Holder `json:"copies"`         // the copies in sync that get the new files; the primary is one of them
+	Gone   uint32   `json:"gone,omitempty"` // shards that no available copy has, a bit for each
+}
+
+// ErrLost is the error for a read of a file that a rewrite could not read from damaged
+// shards. No other copy has the file. It is ErrCorrupt.
+var ErrLost = fmt.Errorf("%w: the file was lost with damaged shards; delete it, or upload it again", ErrCorrupt)

@@ -262,6 +262,10 @@ type CopyReport struct {
 	Damaged    int       `json:"damaged,omitempty"`    // records known to be bad that could not be repaired
 	Shards     Shards    `json:"shards,omitzero"`      // the shards on this node, if the beginning of the copy, or a foreign volume, is erasure-coded
 	Whole      uint64    `json:"whole,omitempty"`      // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it
+	Stalled    bool      `json:"stalled,omitempty"`    // its last attempt to make or fetch shards, or to restore the beginning, has failed
+	Spoiled    bool      `json:"spoiled,omitempty"`    // it cannot repair or rebuild shards, because they are damaged and too few others are left
+	Lost       int       `json:"lost,omitempty"`       // files that a rewrite could not read, and that were not deleted or replaced yet
+	LostFiles  string    `json:"lost_files,omitempty"` // the ids of the first of them, separated by blanks
 	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
 	Mended     int       `json:"mended,omitempty"`     // records found bad and repaired since the process started
 	Removed    Removed   `json:"removed,omitzero"`
@@ -395,6 +399,8 @@ type CompactOrder struct {
 	Volume ID        `json:"volume"`
 	Epoch  Epoch     `json:"epoch"`
 	Clock  time.Time `json:"clock"` // files that expired well before this time are left out; the same for all copies
+	// Rewrite is set for a volume in shards. Older builds refuse to compact those.
+	Rewrite *Rewrite `json:"rewrite,omitempty"`
 }
 
 // Drop is a committed order to delete one copy (rule R14).
@@ -509,4 +515,5 @@ type Compaction struct {
 	Generation uint32    `json:"generation"` // of the new files
 	At         int64     `json:"at"`         // a committed length of .dat, in bytes
 	Clock      time.Time `json:"clock"`
+	Gone       uint32    `json:"gone,omitempty"` // see Rewrite
 }

@@ -155,6 +155,9 @@ type Change struct {
 	// By is the copy that asked. Only the primary of the entry may have copies
 	// added to the in-sync set (rule R9), or the generation raised (rule R13).
 	By volume.Holder `json:"by,omitzero"`
+	// Rewrite takes a volume out of its shards, into the next generation. Next has only the
+	// copies that have its files ready (rule R23).
+	Rewrite bool `json:"rewrite,omitempty"`
 	// Renew begins a new epoch even if the sets do not change (rule R10).
 	Renew bool `json:"renew,omitempty"`
 	// Sure settles an entry that was Unsure (rule R3). It is the newest epoch that any copy
@@ -348,7 +351,11 @@ func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
 	if err := wellFormed(&next); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(allowed(old, &next, ch.By), keepsFork(old, &next)); err != nil {
+	check := allowed
+	if ch.Rewrite {
+		check = rewritten
+	}
+	if err := cmp.Or(check(old, &next, ch.By), keepsFork(old, &next)); err != nil {
 		return nil, err
 	}
 	if old.Fork != nil && next.Fork == nil { // an operator has decided: the copies that differ prove nothing any more

@@ -91,7 +91,7 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 		return nil
 	}
 	if next.Generation != old.Generation {
-		return refuse("R17", "a volume in shards cannot be compacted: it must return to whole copies first")
+		return refuse("R17", "a volume in shards gets a new generation only by a rewrite, which ends the shards")
 	}
 	switch {
 	case was == nil:
@@ -153,4 +153,22 @@ func codingEnds(old, next *volume.Entry, refuse func(rule, why string) error) er
 		return refuse("R23", "the volume must continue with exactly its whole copies")
 	}
 	return nil
+}
+
+// rewritten checks the step that replaces the shards of a volume by compacted copies. As
+// many copies in sync as the replication requires have the new files ready, and the volume
+// continues with only these.
+func rewritten(old, next *volume.Entry, by volume.Holder) error {
+	refuse := func(rule, why string) error {
+		return fmt.Errorf("%w: volume %d: %s (rule %s)", volume.ErrBadRequest, old.Volume, why, rule)
+	}
+	switch {
+	case old.Coding == nil || old.Coding.Stage == volume.CodingBegun || next.Coding != nil:
+		return refuse("R23", "a rewrite takes a volume that is in shards out of them")
+	case len(next.InSync) < old.Wholes() || slices.ContainsFunc(next.InSync, func(h volume.Holder) bool { return !slices.Contains(old.InSync, h) }):
+		return refuse("R23", fmt.Sprintf("%d copies in sync must have the new files", old.Wholes()))
+	}
+	rest := *old // what is left when the other copies are dropped
+	rest.InSync, rest.Joining = next.InSync, nil
+	return compacted(&rest, next, by, refuse)
 }

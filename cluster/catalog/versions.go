@@ -21,6 +21,9 @@ var later = []Later{
 	{"change.changes.next.coding", 2, "erasure-coding volumes", someNext(func(e volume.Entry) bool { return e.Coding != nil })},
 	{"change.changes.next.form", 2, "choosing between copies and shards for a volume", someNext(func(e volume.Entry) bool { return e.Form != "" })},
 	{"change.changes.next.leaving", 2, "moving volumes to disks with more free space", someNext(func(e volume.Entry) bool { return len(e.Leaving) > 0 })},
+	{"change.changes.rewrite", 3, "compacting volumes straight from their shards", func(c Command) bool {
+		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.Rewrite })
+	}},
 	{"replicate", 2, "changing how many copies volumes have", func(c Command) bool { return c.Replicate != nil }},
 	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
 	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},

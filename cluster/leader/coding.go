@@ -44,7 +44,7 @@ func (t *term) codeSettings() placement.CodeSettings {
 	if t.opt.Coding != nil {
 		code = t.opt.Coding()
 	}
-	code.Garbage = t.opt.GarbageThreshold
+	code.Garbage, code.Rewrites = t.opt.GarbageThreshold, t.mayRewrite() == nil
 	return code
 }
 

@@ -45,6 +45,8 @@ type compactions struct {
 	mu     sync.Mutex
 	runs   map[volume.ID]*compaction
 	byHand *vacuum // at most one at a time
+	// damaged has since when volumes with damaged shards could have been rewritten.
+	damaged map[volume.ID]time.Time
 }
 
 // compaction tracks one volume that is being compacted, or that is left alone for a while.
@@ -56,6 +58,7 @@ type compaction struct {
 	ordered time.Time     // zero when it is not under way
 	begun   bool          // the primary has reported that it is compacting
 	garbage float64       // share of garbage when it was ordered
+	tight   bool          // it is a rewrite, and a copy seemed to lack the space for it
 	pause   time.Duration // after a failure; 0 after a success
 	again   time.Time     // the earliest time for the next attempt
 }
@@ -122,6 +125,14 @@ func (t *term) compact(view placement.View, now time.Time) {
 		return
 	}
 	c.looked = now
+	if steps := t.orderCompactions(view, now); len(steps) > 0 {
+		t.takeSteps(steps)
+	}
+}
+
+// orderCompactions does the work of compact. It returns the steps that rewrites wait for.
+func (t *term) orderCompactions(view placement.View, now time.Time) []placement.Step {
+	c := &t.compactions
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	byID := map[volume.ID]*placement.Volume{}
@@ -139,14 +150,14 @@ func (t *term) compact(view placement.View, now time.Time) {
 			}
 		}
 	}
+	steps, left := t.rewriteLocked(view, now, busy, &under)
 	if v := c.byHand; v != nil {
-		left := 0
 		for _, vol := range placement.Compactable(view, v.what.Share) {
 			if v.tried[vol.Entry.Volume] || !v.what.Names(vol.Entry) {
 				continue
 			}
 			left++
-			if c.begin(vol, now, true, busy, &under) {
+			if c.begin(vol, vol.Entry.InSync, now, true, busy, &under) {
 				v.tried[vol.Entry.Volume] = true
 			}
 		}
@@ -158,10 +169,11 @@ func (t *term) compact(view placement.View, now time.Time) {
 	if t.opt.GarbageThreshold > 0 && t.memory.compactionOff(now) == "" {
 		for _, vol := range placement.Compactable(view, t.opt.GarbageThreshold/3) { // a third is enough where a disk is full
 			if vol.Entry.State == volume.StateNoRoom || vol.Garbage() >= t.opt.GarbageThreshold {
-				c.begin(vol, now, false, busy, &under)
+				c.begin(vol, vol.Entry.InSync, now, false, busy, &under)
 			}
 		}
 	}
+	return steps
 }
 
 func (c *compactions) underWay(ids map[volume.ID]bool) bool {
@@ -206,14 +218,15 @@ func (t *term) follow(run *compaction, vol *placement.Volume, now time.Time) (ov
 	return false
 }
 
-// begin orders one compaction, if its nodes have none under way.
-func (c *compactions) begin(vol placement.Volume, now time.Time, byHand bool, busy map[volume.NodeID]bool, under *int) bool {
+// begin orders one compaction, if the nodes of these copies have none under way. With
+// urgent, the volume need not have rested.
+func (c *compactions) begin(vol placement.Volume, copies []volume.Holder, now time.Time, urgent bool, busy map[volume.NodeID]bool, under *int) bool {
 	e := vol.Entry
 	run := c.runs[e.Volume]
-	if run != nil && (!run.ordered.IsZero() || !byHand && run.rests(&vol, now)) || *under >= compactAtOnce {
+	if run != nil && (!run.ordered.IsZero() || !urgent && run.rests(&vol, now)) || *under >= compactAtOnce {
 		return false
 	}
-	if slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return busy[h.Node] }) {
+	if slices.ContainsFunc(copies, func(h volume.Holder) bool { return busy[h.Node] }) {
 		return false
 	}
 	if run == nil {
@@ -222,7 +235,7 @@ func (c *compactions) begin(vol placement.Volume, now time.Time, byHand bool, bu
 	}
 	run.order, run.primary, run.ordered, run.begun = volume.CompactOrder{Volume: e.Volume, Epoch: e.Epoch, Clock: now}, e.Primary, now, false
 	run.holders, run.garbage = nil, vol.Garbage()
-	for _, h := range e.InSync {
+	for _, h := range copies {
 		run.holders = append(run.holders, h.Node)
 		busy[h.Node] = true
 	}

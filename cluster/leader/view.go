@@ -71,6 +71,7 @@ func (t *term) view() cluster.View {
 		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report)...)
 	}
 	v.Problems = append(v.Problems, forkProblems(pv.Volumes)...)
+	v.Problems = append(v.Problems, t.rewriteProblems(pv)...)
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
 		_, known := cat.Volume(s.Report.Volume)
@@ -186,7 +187,7 @@ func others(vol cluster.ViewVolume) string {
 // damageProblems reports files that a copy has lost: scrubbing found them damaged, and no
 // other copy could supply good bytes.
 func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProblem {
-	if r == nil || r.Damaged == 0 {
+	if r == nil || r.Damaged == 0 || r.Spoiled { // see rewriteProblems
 		return nil
 	}
 	records := "1 record"

@@ -45,7 +45,11 @@ func Answer(v View, vol Volume, ask volume.Ask) (catalog.Change, error) {
 		err = d.askMerged(ask)
 	case volume.AskCompact:
 		ch.By = ask.From
-		err = d.askCompact(ask)
+		if e.Coding != nil {
+			err = d.askRewrite(ask, &ch)
+		} else {
+			err = d.askCompact(ask)
+		}
 	default:
 		err = fmt.Errorf("%w: unknown request kind %q", volume.ErrBadRequest, ask.Kind)
 	}

@@ -75,7 +75,7 @@ func (c *sites) count(vol *Volume) {
 				continue
 			}
 			s.holds++
-			if i == 1 {
+			if i == 1 && !vol.spoiled() { // else it waits for a rewrite
 				s.joining++
 			}
 			if h.Node == e.Primary {

@@ -198,6 +198,17 @@ func (d *draft) wholes() []volume.CopyID {
 	slices.SortFunc(fit, func(a, b volume.Holder) int {
 		return cmp.Or(-cmp.Compare(d.ease(a), d.ease(b)), cmp.Compare(tie(d.next.Volume, a.Node), tie(d.next.Volume, b.Node)), cmp.Compare(a.Node, b.Node))
 	})
+	var ids []volume.CopyID
+	for _, h := range d.fitting(fit) {
+		ids = append(ids, h.Copy)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// fitting returns the first of these copies that can be all whole copies of the volume, by its
+// placement; nil if there are too few.
+func (d *draft) fitting(among []volume.Holder) []volume.Holder {
 	var choose func(chosen []volume.Holder, rest []volume.Holder) []volume.Holder
 	choose = func(chosen, rest []volume.Holder) []volume.Holder {
 		if len(chosen) == d.next.Wholes() {
@@ -214,12 +225,7 @@ func (d *draft) wholes() []volume.CopyID {
 		}
 		return nil
 	}
-	var ids []volume.CopyID
-	for _, h := range choose(nil, fit) {
-		ids = append(ids, h.Copy)
-	}
-	slices.Sort(ids)
-	return ids
+	return choose(nil, among)
 }
 
 // ease ranks a copy for wholes, by the free bytes on its disk.
@@ -231,8 +237,13 @@ func (d *draft) ease(h volume.Holder) uint64 {
 	if r.Whole > 0 {
 		return 1 << 63
 	}
+	return d.free(h)
+}
+
+// free returns the free bytes on the disk of a copy that was reported.
+func (d *draft) free(h volume.Holder) uint64 {
 	for _, disk := range d.byID[h.Node].Disks {
-		if disk.Dir == r.Dir {
+		if disk.Dir == d.vol.own(h).Dir {
 			return min(disk.FreeB, 1<<63-1)
 		}
 	}

@@ -21,6 +21,7 @@ type CodeSettings struct {
 	Collections  []string      // only for these; nil: for all
 	Data, Parity int           // 0: 10+4 if there are enough hosts, else 4+2
 	Garbage      float64       // share of garbage from which a volume is compacted, 0: never
+	Rewrites     bool          // the masters know rewrites, see Rewrite
 }
 
 // names reports whether volumes of a collection go into shards automatically.
@@ -54,7 +55,7 @@ type Recoding struct {
 
 // Recode returns the steps that put volumes into shards now, or take them out: a few at a
 // time, and those first that an operator asked for. No volume starts while copies are being
-// made, because repairs, drains and moves come first. rests reports for which volumes it is
+// made, because repairs, drains and moves come first. Work that is stuck does not count. rests reports for which volumes it is
 // too soon; it does not apply to those that an operator asked for.
 func Recode(v View, set Settings, code CodeSettings, rests func(volume.ID) bool) (out Recoding) {
 	p := newPlan(v, set)
@@ -64,11 +65,13 @@ func Recode(v View, set Settings, code CodeSettings, rests func(volume.ID) bool)
 		vol := &v.Volumes[i]
 		e := vol.Entry
 		if e.Coding != nil && e.Coding.Stage != volume.CodingDone {
-			for _, h := range slices.Concat(e.InSync, e.Joining) {
-				busy[h.Node]++
+			if !p.halted(vol) {
+				for _, h := range slices.Concat(e.InSync, e.Joining) {
+					busy[h.Node]++
+				}
 			}
 		} else if e.State != volume.StateNew {
-			repairs = repairs || p.ledBy(vol) && slices.ContainsFunc(e.Joining, p.alive) // without a primary they have nothing to copy from
+			repairs = repairs || p.ledBy(vol) && slices.ContainsFunc(e.Joining, func(h volume.Holder) bool { return p.alive(h) && !vol.stalled(h) }) // without a primary they have nothing to copy from
 			if e.Coding != nil {
 				if why := p.stuckShards(vol); why != "" {
 					out.Stuck++
@@ -107,6 +110,24 @@ func Recode(v View, set Settings, code CodeSettings, rests func(volume.ID) bool)
 		out.Steps = append(out.Steps, s)
 	}
 	return out
+}
+
+// stalled reports whether a copy does not get on with joining, or with its shards.
+func (vol *Volume) stalled(h volume.Holder) bool {
+	r := vol.own(h)
+	return vol.bad(h) || r != nil && (r.Stalled || r.CodingErr != "")
+}
+
+// halted reports whether a conversion cannot end by itself, so that others must not wait for it.
+// While shards are being made, it is normal that joining copies wait for those in sync.
+func (p *plan) halted(vol *Volume) bool {
+	e := vol.Entry
+	return !p.ledBy(vol) || slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), func(h volume.Holder) bool {
+		if !e.Coding.Keeps(h.Copy) {
+			return false
+		}
+		return !p.alive(h) || vol.stalled(h) && slices.Contains(e.InSync, h)
+	})
 }
 
 // wished ranks volumes that an operator asked for higher.
@@ -221,7 +242,10 @@ func (vol *Volume) stale(code CodeSettings) string {
 	if r == nil || r.Epoch != e.Epoch || code.Garbage == 0 || e.Coding.Stage != volume.CodingDone {
 		return ""
 	}
-	if vol.Garbage() >= max(garbageMost, code.Garbage) {
+	if code.Rewrites && (r.Compacting || vol.pressed(code.Garbage)) {
+		return "" // a rewrite needs less space
+	}
+	if vol.wasteful(code.Garbage) {
 		return fmt.Sprintf("%.0f%% of it is deleted and replaced files, so it needs compaction", 100*vol.Garbage())
 	}
 	// What was appended since is kept whole by each holder. There is no point in shards when that

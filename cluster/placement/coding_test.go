@@ -334,3 +334,55 @@ func TestShardsMoveWithTheirCopy(t *testing.T) {
 		}
 	}
 }
+
+// damagedShards is a volume on a, b and c whose copy on a cannot repair a shard.
+func damagedShards(t *testing.T) placement.View {
+	ns := coders("x/r/a", "x/r/b", "x/r/c")
+	v := quiet(ns, place(t, "002"))
+	v.Entry.Spec.Placement = place(t, "001")
+	v.Entry.Coding = &volume.Coding{Stage: volume.CodingDone, End: 30 << 30, Data: 4, Parity: 2}
+	for i, c := range v.Copies {
+		v.Entry.Coding.Parts = append(v.Entry.Coding.Parts, volume.Part{Copy: c.Report.Copy, Shards: 0b1001 << i})
+		c.Report.Shards = volume.Shards{Here: 0b1001 << i, Data: 4, Parity: 2, End: 30 << 30}
+	}
+	v.Copies[0].Report.Spoiled = true
+	return placement.View{Nodes: ns, Volumes: []placement.Volume{v}}
+}
+
+func TestARewriteWaitsForANodeThatIsOnlyAway(t *testing.T) {
+	t.Parallel()
+	v := damagedShards(t)
+	v.Nodes[2].Alive, v.Nodes[2].Away = false, time.Minute
+	if r := placement.Rewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || !strings.Contains(r[0].Waits, "may have good shards") {
+		t.Errorf("after a minute: %+v", r)
+	}
+	v.Nodes[2].Away = time.Hour
+	if r := placement.Rewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || r[0].Waits != "" || r[0].Order.Gone != 0b100100 || len(r[0].Order.Copies) != 2 {
+		t.Errorf("after an hour: %+v", r)
+	}
+}
+
+func TestStuckVolumesHoldBackNoConversion(t *testing.T) {
+	t.Parallel()
+	for name, stick := range map[string]func(*placement.Volume){
+		"its shards cannot be rebuilt": func(v *placement.Volume) {
+			v.Entry.InSync, v.Entry.Joining = v.Entry.InSync[:2], v.Entry.InSync[2:]
+			v.Copies[2].Report.Stalled = true
+		},
+		"it cannot be restored": func(v *placement.Volume) {
+			v.Entry.Coding.Stage, v.Entry.Coding.Whole = volume.CodingPlain, []volume.CopyID{1, 2}
+			v.Copies[0].Report.Stalled = true
+		},
+	} {
+		v := damagedShards(t)
+		v.Volumes = append(v.Volumes, damagedShards(t).Volumes[0], quiet(v.Nodes, place(t, "001")))
+		for i := range v.Volumes {
+			v.Volumes[i].Entry.Volume = volume.ID(i + 1)
+		}
+		stick(&v.Volumes[0])
+		stick(&v.Volumes[1])
+		if steps := placement.Recode(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps; len(steps) != 1 || steps[0].Volume != 3 {
+			t.Errorf("%s: %+v", name, steps)
+		}
+	}
+}

@@ -55,6 +55,8 @@ func sentinel(status int) error {
 		return nil
 	case status == http.StatusNotFound:
 		return volume.ErrNotFound
+	case status == http.StatusGone:
+		return volume.ErrLost
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return volume.ErrUnauthorized
 	case status == http.StatusNotAcceptable:

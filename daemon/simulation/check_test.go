@@ -26,6 +26,7 @@ type truth struct {
 	frozen   frozen
 	cut      shards                 // computed last
 	coded    bool                   // it has shards
+	shared   int                    // copies that it needs when it leaves its shards; 0 if it has none
 	adopting bool                   // it is being created from files of SeaweedFS: nothing is decided yet
 	members  map[volume.Holder]bool // all copies that it ever had
 	moving   map[volume.Holder]bool // copies that joined to replace one on their own node

@@ -86,6 +86,15 @@ func (r *run) takeStep(step server.CodingStep) {
 	r.disk.headed()
 }
 
+// rewrite starts a rewrite if this copy may.
+func (r *run) rewrite(o volume.Rewrite) {
+	if err := r.core.Rewrite(time.Unix(0, 0), o); err == nil {
+		r.trace("begins a rewrite at %d: %+v", r.core.Committed(), o)
+		r.compacted = r.node.w.now
+		r.effects()
+	}
+}
+
 // askToShed gives up the beginning that is in shards, if all holders confirm now that
 // they have theirs (rule R19).
 func (r *run) askToShed() {
@@ -179,12 +188,15 @@ func (f far) ReadShard(_ context.Context, p []byte, shard int, at int64, check b
 	if e.Coding == nil {
 		return volume.ErrUnavailable
 	}
+	errs := []error{fmt.Errorf("%w: shard %d", volume.ErrUnavailable, shard)}
 	for _, r := range f.holders(e) {
-		if r.log.ShardAt(p, shard, at, check) == nil {
+		err := r.log.ShardAt(p, shard, at, check)
+		if err == nil {
 			return nil
 		}
+		errs = append(errs, err)
 	}
-	return fmt.Errorf("%w: shard %d", volume.ErrUnavailable, shard)
+	return errors.Join(errs...)
 }
 
 // Rows implements store.Source.
@@ -268,6 +280,7 @@ func (n *node) makeOfShards(id volume.ID, j *making) {
 	case errors.Is(err, volume.ErrUnavailable) || errors.Is(err, volume.ErrStale):
 		n.w.trace("%s waits to make copy %d of v%d of shards: %v", n.id, j.copy.Copy, id, err)
 		j.due = n.w.now + joinAgain
+		n.absent(j)[id] = volume.CopyReport{Volume: id, Copy: j.copy.Copy, State: volume.CopyHealthy, Stalled: true, Spoiled: errors.Is(err, volume.ErrCorrupt)}
 	case err != nil:
 		n.w.trace("%s does not make copy %d of v%d: %v", n.id, j.copy.Copy, id, err)
 		n.absent(j)[id] = volume.CopyReport{Volume: id, Copy: j.copy.Copy, State: volume.CopyFailed}

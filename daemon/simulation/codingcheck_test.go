@@ -147,7 +147,7 @@ func (w *world) checkBeginning(e *volume.Entry) {
 		return
 	}
 	for _, h := range e.InSync {
-		if d := w.disk(e.Volume, h); d.holds(h.Copy) && d.head > 0 {
+		if d := w.disk(e.Volume, h); d.holds(h.Copy) && d.head > 0 && d.generation() == e.Generation { // else it has the files of a rewrite ready, see checkInSync
 			w.fail("R23: volume %d is in shards no more, and copy %d on node %s lacks its first %d bytes: %s", e.Volume, h.Copy, h.Node, d.head, show(*e))
 			return
 		}
@@ -180,7 +180,19 @@ func (t *truth) counts(w *world, e *volume.Entry) {
 	if done && !t.coded {
 		w.codings++
 	}
-	t.coded = done
+	if e.Coding == nil && t.shared > 0 && e.Generation > t.generation {
+		w.checkRewrite(e, t.shared)
+	}
+	if t.coded, t.shared = done, 0; e.Coding != nil {
+		t.shared = e.Wholes()
+	}
+}
+
+// checkRewrite checks a decision that replaces shards by new files (rule R23).
+func (w *world) checkRewrite(e *volume.Entry, need int) {
+	if w.rewrites++; len(e.InSync) < min(need, e.Wholes()) {
+		w.fail("R23: volume %d has left its shards with too few copies: %s", e.Volume, show(*e))
+	}
 }
 
 // wish is what an operator says now and then: that a volume is to be in shards, or not.
@@ -193,6 +205,8 @@ func (w *world) wish() {
 		w.lead.wish(id, volume.FormShards)
 	case w.chance(0.3):
 		w.lead.wish(id, volume.FormPlain)
+	case e.Coding != nil:
+		w.rewrite(id)
 	}
 }
 

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"math"
 	"slices"
 
 	"weedd/cluster/catalog"
@@ -29,6 +30,15 @@ func (l *leader) code() {
 	for _, s := range placement.Settle(view, set) {
 		if l.w.entry(s.Volume).Coding != nil {
 			l.take(s)
+		}
+	}
+	for _, r := range placement.Rewrites(view, set, 0, math.Inf(1)) {
+		switch primary := l.w.primary(r.Volume.Entry.Volume); {
+		case r.Waits != "" || primary == nil:
+		case r.Lead != nil:
+			l.take(*r.Lead)
+		default:
+			primary.rewrite(r.Order)
 		}
 	}
 	for _, v := range view.Volumes {
@@ -97,4 +107,21 @@ func (l *leader) whimCoded(e volume.Entry) (next volume.Entry, renew, ok bool) {
 		e.Coding = e.Coding.Also(h.Copy).Named(to.Copy)
 		return e, false, !moves && e.Coding.Stage == volume.CodingDone // while it is being coded or decoded, this copy may hold the only complete data
 	}
+}
+
+// rewrite orders a rewrite into any copies in sync, which may be too few. The rules must
+// hold anyway.
+func (w *world) rewrite(id volume.ID) {
+	r := w.client.anyPrimary(id)
+	if r == nil {
+		return
+	}
+	e := r.core.Entry()
+	others := without(e.InSync, r.self)
+	w.rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	n := e.Wholes() - 1
+	if w.chance(0.1) {
+		n = w.rng.IntN(len(others) + 1)
+	}
+	r.rewrite(volume.Rewrite{Copies: append(others[:min(n, len(others))], r.self)})
 }

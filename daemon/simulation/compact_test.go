@@ -100,6 +100,7 @@ func (r *run) switchOver(start volume.EpochStart) job {
 			return false
 		}
 		r.disk.agreed, r.disk.kept = 0, 0
+		r.disk.headed()
 		r.trace("is of generation %d from epoch %d on", start.Generation, start.Epoch)
 		r.core.Switched(r.log.Epochs(), r.log.End())
 		for _, q := range r.reads {

@@ -37,7 +37,7 @@ func (n *node) drop(d volume.Drop) {
 	if err != nil {
 		return
 	}
-	s, err := server.NewSparing(d, n.id, e, server.Verification{Generation: r.core.Generation(), Committed: committed, At: committed, Checksum: sum})
+	s, err := server.NewSparing(d, n.id, e, server.Verification{Generation: r.core.Generation(), Committed: committed, At: committed, Checksum: sum, Shed: r.log.Coding().End != 0})
 	if err != nil {
 		return
 	}

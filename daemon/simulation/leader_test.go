@@ -99,8 +99,13 @@ func (l *leader) bad(id volume.ID, h volume.Holder) bool {
 
 // propose applies next later, if the entry has not changed until then.
 func (l *leader) propose(e volume.Entry, next volume.Entry, by volume.Holder, renew bool, done func(applied bool)) {
+	l.change(catalog.Change{Version: e.Version, Next: next, By: by, Renew: renew}, done)
+}
+
+// change is propose for any change.
+func (l *leader) change(ch catalog.Change, done func(applied bool)) {
 	l.w.after(l.w.between(ms, 15*ms)+l.hold, func() {
-		res := l.w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: e.Version, Next: next, By: by, Renew: renew}}}})
+		res := l.w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{ch}}})
 		done(res.Errs[0] == nil)
 	})
 }
@@ -139,7 +144,7 @@ func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) 
 			reply(e, false)
 			return
 		}
-		l.propose(e, ch.Next, ch.By, ch.Renew, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
+		l.change(ch, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
 		return
 	}
 	next, ok := l.granted(e, a)

@@ -49,7 +49,7 @@ func TestSeeds(t *testing.T) {
 	if *seedFlag != 0 {
 		base, n = *seedFlag, 1
 	}
-	var next, ran, acks, moves, waiting, compactions, codings, sheds, freezes, drops, adoptions, left, unmerged atomic.Int64
+	var next, ran, acks, moves, waiting, compactions, codings, sheds, rewrites, freezes, drops, adoptions, left, unmerged atomic.Int64
 	var workers sync.WaitGroup
 	for range 2 {
 		workers.Go(func() {
@@ -70,6 +70,7 @@ func TestSeeds(t *testing.T) {
 				compactions.Add(int64(w.compactions))
 				codings.Add(int64(w.codings))
 				sheds.Add(int64(w.sheds))
+				rewrites.Add(int64(w.rewrites))
 				freezes.Add(int64(w.freezes))
 				drops.Add(int64(w.drops))
 				adoptions.Add(int64(w.adoptions))
@@ -79,8 +80,8 @@ func TestSeeds(t *testing.T) {
 		})
 	}
 	workers.Wait()
-	t.Logf("seeds %d to %d in %v: %d writes acknowledged; %d moves within a node; %d compactions; %d times in shards, %d beginnings given up; %d times read-only; %d surplus copies dropped; %d volumes adopted, %d copies of SeaweedFS moved aside later, %d left because copies contradict each other; %d volumes ended without a copy that may lead",
-		base, base+uint64(ran.Load())-1, time.Since(began).Round(time.Millisecond), acks.Load(), moves.Load(), compactions.Load(), codings.Load(), sheds.Load(), freezes.Load(), drops.Load(), adoptions.Load(), left.Load(), unmerged.Load(), waiting.Load())
+	t.Logf("seeds %d to %d in %v: %d writes acknowledged; %d moves within a node; %d compactions; %d times in shards, %d beginnings given up, %d rewrites; %d times read-only; %d surplus copies dropped; %d volumes adopted, %d copies of SeaweedFS moved aside later, %d left because copies contradict each other; %d volumes ended without a copy that may lead",
+		base, base+uint64(ran.Load())-1, time.Since(began).Round(time.Millisecond), acks.Load(), moves.Load(), compactions.Load(), codings.Load(), sheds.Load(), rewrites.Load(), freezes.Load(), drops.Load(), adoptions.Load(), left.Load(), unmerged.Load(), waiting.Load())
 }
 
 // A failing seed is useful only if it fails again.

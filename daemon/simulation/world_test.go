@@ -65,6 +65,7 @@ type world struct {
 	moves       int // completed moves between two directories of a node
 	compactions int
 	codings     int // volumes that were in shards
+	rewrites    int // volumes that were compacted straight from their shards
 	sheds       int // copies that gave up data that is in shards
 	freezes     int // volumes of which an operator was told that they no longer change
 	drops       int

@@ -272,6 +272,11 @@ func (f *File) compute(p []byte, shard int, at int64, without []int) error {
 	if have < int(f.data) {
 		return errors.Join(fmt.Errorf("%w: %d shards can be read at %d, and %d are needed", volume.ErrUnavailable, have, at, f.data), errors.Join(failed...))
 	}
+	return f.reconstruct(p, shard, at, shards)
+}
+
+// reconstruct computes p from the same bytes of enough other shards. It changes shards.
+func (f *File) reconstruct(p []byte, shard int, at int64, shards [][]byte) error {
 	wanted := make([]bool, len(f.shards))
 	wanted[shard] = true
 	shards[shard] = p[:0:len(p)] // computed in place

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"weedd/volume"
@@ -44,7 +45,13 @@ func (r *Replica) Compact(o volume.CompactOrder) error {
 		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, o.Volume)
 	}
 	r.needLocked()
-	if err := r.core.Compact(o.Clock); err != nil {
+	var err error
+	if o.Rewrite != nil {
+		err = r.core.Rewrite(o.Clock, *o.Rewrite)
+	} else {
+		err = r.core.Compact(o.Clock)
+	}
+	if err != nil {
 		return err
 	}
 	r.opts.Logger.Info("compaction started", "volume", o.Volume, "epoch", o.Epoch, "bytes", r.core.Committed())
@@ -112,7 +119,7 @@ func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
 	var repair func(offset, length int64) ([]byte, error)
 	if r.opts.Repair != nil {
 		repair = func(offset, length int64) ([]byte, error) {
-			return r.opts.Repair(ctx, r.Entry(), e.Compaction.Generation-1, offset, length)
+			return r.opts.Repair(ctx, withoutGone(r.Entry(), e.Compaction.Gone), e.Compaction.Generation-1, offset, length)
 		}
 	}
 	err := r.opts.Log.Compact(ctx, e.Compaction, repair)
@@ -122,6 +129,15 @@ func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
 	r.failedLocked(err)
 	r.core.Built(e.Build, err)
 	r.effectsLocked()
+}
+
+// withoutGone returns e without the copies in sync that a rewrite does not wait for, because
+// all their shards are gone.
+func withoutGone(e volume.Entry, gone uint32) volume.Entry {
+	if e.Coding != nil {
+		e.InSync = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return e.Coding.Shards(h.Copy)&^gone == 0 })
+	}
+	return e
 }
 
 // failedLocked ends this copy if err came from a log that has failed.

@@ -20,6 +20,9 @@ import (
 // it has learned of a newer epoch. The entry of that epoch is the decision: if it
 // names the next generation, every copy switches to its new files, otherwise it
 // drops them.
+//
+// A compaction of a volume in shards is a rewrite (rule R23). Only some copies take
+// part in it, and the decision drops all others.
 
 // phase is the state of one copy's new files.
 type phase byte
@@ -73,7 +76,9 @@ type attempt struct {
 	step   step
 	end    int64 // of the log, once all of it is committed
 	parts  map[volume.Holder]*part
-	renew  bool // the request got no response: only a new epoch ends the pause
+	others []volume.Holder // the keys of parts, in the order of the entry
+	shards bool            // it is a rewrite
+	renew  bool            // the request got no response: only a new epoch ends the pause
 }
 
 // part is what the primary knows of another copy's new files.
@@ -142,13 +147,27 @@ func (CompactionEnded) effect()  {}
 // before clock are left out. An error says why it cannot start now; nothing has
 // changed then.
 func (c *Core) Compact(clock time.Time) error {
-	if err := c.compactable(); err != nil {
+	return c.begin(&attempt{others: c.counted(), what: volume.Compaction{Clock: clock}})
+}
+
+// Rewrite is Compact for a volume in shards.
+func (c *Core) Rewrite(clock time.Time, r volume.Rewrite) error {
+	others := slices.DeleteFunc(c.counted(), func(h volume.Holder) bool { return !slices.Contains(r.Copies, h) })
+	if !slices.Contains(r.Copies, c.self) || len(others) != len(r.Copies)-1 {
+		return fmt.Errorf("%w: volume %d: a rewrite needs the primary, and only copies in sync", volume.ErrBadRequest, c.id)
+	}
+	return c.begin(&attempt{others: others, shards: true, what: volume.Compaction{Clock: clock, Gone: r.Gone}})
+}
+
+// begin fills in the rest of a, and starts it.
+func (c *Core) begin(a *attempt) error {
+	if err := c.compactable(a); err != nil {
 		return fmt.Errorf("compact volume %d: %w", c.id, err)
 	}
 	c.attempts++
-	a := &attempt{number: c.attempts, parts: map[volume.Holder]*part{},
-		what: volume.Compaction{Epoch: c.led, Generation: c.Generation() + 1, At: c.committed, Clock: clock}}
-	for _, h := range c.counted() {
+	a.number, a.parts = c.attempts, map[volume.Holder]*part{}
+	a.what.Epoch, a.what.Generation, a.what.At = c.led, c.Generation()+1, c.committed
+	for _, h := range a.others {
 		a.parts[h] = &part{stream: c.peers[h].stream}
 	}
 	c.attempt, c.aborted = a, nil
@@ -158,7 +177,7 @@ func (c *Core) Compact(clock time.Time) error {
 	return nil
 }
 
-func (c *Core) compactable() error {
+func (c *Core) compactable(a *attempt) error {
 	unavailable := func(format string, args ...any) error {
 		return fmt.Errorf("%w: "+format, append([]any{volume.ErrUnavailable}, args...)...)
 	}
@@ -171,22 +190,22 @@ func (c *Core) compactable() error {
 	case c.committed < c.Base():
 		return unavailable("some writes of earlier epochs are not committed yet")
 	}
-	for _, h := range c.counted() {
+	for _, h := range a.others {
 		if p := c.peers[h]; p == nil || !p.attached || p.suspect || p.refused != "" {
 			return unavailable("copy %s on node %s is not following the primary", h.Copy, h.Node)
 		}
 	}
-	return c.settled()
+	return c.settled(a)
 }
 
 // settled returns an error if the set of copies is changing: one of them would
 // be left with files of the old generation. The same holds for shards, which
-// are made from the old files.
-func (c *Core) settled() error {
-	if c.entry.Coding != nil {
-		return fmt.Errorf("%w: the volume is in shards, or is being coded or decoded", volume.ErrUnavailable)
+// are made from the old files. A rewrite drops the shards and the joining copies.
+func (c *Core) settled(a *attempt) error {
+	if coding := c.entry.Coding; a.shards != (coding != nil) || a.shards && coding.Stage == volume.CodingBegun {
+		return fmt.Errorf("%w: the volume has gone into shards or out of them", volume.ErrUnavailable)
 	}
-	if len(c.entry.Joining) > 0 || slices.ContainsFunc(c.counted(), c.adding) {
+	if len(c.entry.Joining) > 0 && !a.shards || slices.ContainsFunc(c.counted(), c.adding) {
 		return fmt.Errorf("%w: a copy is joining", volume.ErrUnavailable)
 	}
 	if c.yield {
@@ -303,7 +322,7 @@ func (c *Core) hindered(a *attempt) error {
 			return fmt.Errorf("%w: copy %s on node %s stopped following the primary", volume.ErrUnavailable, h.Copy, h.Node)
 		}
 	}
-	return c.settled()
+	return c.settled(a)
 }
 
 // Control returns the next message about a compaction for a follower, if there

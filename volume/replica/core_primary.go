@@ -287,7 +287,7 @@ func (c *Core) wanted() []volume.Ask {
 	case renew, a != nil && a.step == asking && a.renew:
 		asks = append(asks, ask(volume.AskLead))
 	case a != nil && a.step == asking:
-		q := ask(volume.AskCompact, c.counted()...)
+		q := ask(volume.AskCompact, a.others...)
 		q.Generation = a.what.Generation
 		asks = append(asks, q)
 	}

@@ -103,7 +103,7 @@ func (s *Server) behind(ctx context.Context, r *replica.Replica, id volume.ID) e
 // corrupt reports whether err says that the bytes of a file fail their check. If so it
 // logs that and has the file repaired.
 func (s *Server) corrupt(id volume.FileID, err error) bool {
-	if !errors.Is(err, volume.ErrCorrupt) {
+	if !errors.Is(err, volume.ErrCorrupt) || errors.Is(err, volume.ErrLost) {
 		return false
 	}
 	s.metrics.corrupt.Inc()

@@ -32,6 +32,8 @@ type shardStore interface {
 	Epochs() []volume.EpochStart
 	Coding() store.CodingState
 	DeletedByOthers() []volume.Key
+	FindLost() error
+	Lost() []volume.FileID
 	Code(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error
 	Shed() error
 	Restore(ctx context.Context, pace func(n int) error) error
@@ -72,6 +74,8 @@ func NextCoding(e volume.Entry, self volume.Holder, committed int64, st store.Co
 	switch {
 	case e.Version == 0 || e.Unsure || h != self:
 		return CodingRests, nil
+	case marked && !whole && st.Revision+1 == uint16(e.Generation):
+		return CodingRests, nil // the volume was rewritten: the copy switches to its new files, or says that it has none (rule R13)
 	case marked && !same && !whole:
 		return CodingRests, fmt.Errorf("%w: this node has the first %d bytes of volume %d only as shards, but the entry has no such shards", volume.ErrStale, st.End, e.Volume)
 	case marked && !same:
@@ -164,12 +168,8 @@ func (c *codings) end(id volume.ID, err error) (wait time.Duration) {
 	j := c.jobs[id]
 	j.runs, j.err = false, err
 	j.tries++
-	most := codingMost
-	if waits(err) {
-		most = codingWaits
-	}
 	if err != nil || j.tries > codingSteps {
-		wait = min(codingFirst<<min(j.tries, 10), most)
+		wait = codingPauseAfter(err, j.tries)
 	}
 	j.again = time.Now().Add(wait)
 	c.jobs[id] = j
@@ -264,6 +264,9 @@ func (s *Server) codingTurn(ctx context.Context, r *replica.Replica, heavy bool)
 		return 0
 	}
 	if !heavy {
+		if err := v.FindLost(); err != nil {
+			s.log.Debug("cannot check the volume for lost files yet", "volume", e.Volume, "err", err)
+		}
 		if wait := s.deleteOthers(ctx, v, e); wait > 0 {
 			return wait
 		}
@@ -432,11 +435,14 @@ func (s *Server) codingReport(r *replica.Replica, rep volume.CopyReport) volume.
 	if err != nil {
 		return rep
 	}
+	rep = reportLost(rep, v.Lost())
 	st := v.Coding()
 	if e.Coding == nil && st.End == 0 {
 		return rep
 	}
 	rep = ReportCoding(rep, e, st, sheds)
+	rep.Stalled = j.version == e.Version && j.err != nil && j.step.heavy()
+	rep.Spoiled = rep.Stalled && spoiled(j.err) || s.scrubs.hasBadShard(rep)
 	if e.Version == 0 { // the copy has not got its entry yet
 		if st.Whole { // after the masters lost their state, only this tells that the shards are not needed (rule R24)
 			rep.Whole = 1

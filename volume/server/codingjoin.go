@@ -27,9 +27,10 @@ type joining struct {
 	apart  bool // an old copy stays on a fenced disk; its shards are still read if they can be
 	cancel context.CancelFunc
 
-	entry  volume.Entry // the newest that names it; guarded by Server.mu
-	done   int64        // bytes fetched; used only by the goroutine that makes the copy, like looked
-	looked time.Time
+	entry   volume.Entry // the newest that names it; guarded by Server.mu
+	spoiled bool         // damaged shards have ended the last attempt; guarded by Server.mu
+	done    int64        // bytes fetched; used only by the goroutine that makes the copy, like looked
+	looked  time.Time
 }
 
 // join starts to make the copy h, which keeps shards by e. What is in its place is set
@@ -64,7 +65,7 @@ func (s *Server) join(e volume.Entry, h volume.Holder) {
 // runJoin makes the copy. It retries for as long as it has to wait for other nodes.
 func (s *Server) runJoin(ctx context.Context, j *joining) {
 	defer j.cancel()
-	for wait := codingFirst; ; wait = min(2*wait, codingWaits) {
+	for tries := 0; ; tries++ {
 		made, err := s.makeOfShards(ctx, j)
 		s.metrics.coded(CodingJoins, err)
 		if err == nil || ctx.Err() != nil || !waits(err) {
@@ -72,10 +73,12 @@ func (s *Server) runJoin(ctx context.Context, j *joining) {
 			return
 		}
 		s.tellJoin(j, err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-			s.lookJoin(ctx, j)
+		for wait := codingPauseAfter(err, tries); wait > 0 && ctx.Err() == nil; wait -= codingWaits {
+			select {
+			case <-ctx.Done():
+			case <-time.After(min(wait, codingWaits)):
+				s.lookJoin(ctx, j)
+			}
 		}
 	}
 }
@@ -167,6 +170,8 @@ func (s *Server) tellJoin(j *joining, err error) {
 	if err != nil {
 		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[CodingJoins], err)
 	}
+	j.spoiled = spoiled(err) || j.spoiled && err == nil
+	rep.Stalled, rep.Spoiled = err != nil || j.spoiled, j.spoiled
 	if s.joins[rep.Volume] == j && j.beside {
 		s.next[rep.Volume] = successor{lost: rep}
 	} else if s.joins[rep.Volume] == j {

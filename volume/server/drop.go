@@ -226,7 +226,7 @@ func (s *Server) spare(ctx context.Context, d volume.Drop, v *store.Volume) (e v
 			mine.Generation = r.Report().Generation
 		}
 	}
-	mine.At = mine.Committed
+	mine.At, mine.Shed = mine.Committed, v.Coding().End != 0 && s.opts.Ledger.Ordered(d.Volume, d.Copy)
 	if mine.Checksum, err = v.Checksum(mine.At); err != nil && !errors.Is(err, volume.ErrCorrupt) { // damaged bytes match no other copy, so the comparison below fails by itself
 		return e, fmt.Errorf("checksum of its first %d bytes: %w", mine.At, err)
 	}
@@ -308,7 +308,8 @@ func (s *Sparing) Ask() []volume.Holder { return s.ask }
 // Heard takes the answer of one copy, or the error. A copy of another generation cannot be
 // compared and counts as one with other bytes: the copy here may have missed a compaction,
 // or come from another cluster that uses the same volume number. So does one that is
-// too short.
+// too short. But a copy in shards that this node has made is replaced by any later
+// generation, since a rewrite drops it (rule R23).
 func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 	want := s.want
 	switch {
@@ -316,6 +317,9 @@ func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 		err = fmt.Errorf("node %s: %w", h.Node, err)
 	case s.left && got.Epoch >= want.Epoch:
 		s.need--
+		return
+	case want.Shed && got.Epoch >= want.Epoch && got.Generation > want.Generation && (!got.Shed || s.coding != nil):
+		s.confirmed(got)
 		return
 	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.Size != 0 && got.Size < want.Committed || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):
 		s.others++
@@ -325,13 +329,18 @@ func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 	case got.Shed && s.coding == nil:
 		err = fmt.Errorf("%w: node %s has the beginning of the volume only as shards", volume.ErrStale, h.Node)
 	default:
-		s.need--
-		if s.shards |= got.Shards; !got.Shed {
-			s.whole--
-		}
+		s.confirmed(got)
 		return
 	}
 	s.errs = append(s.errs, err)
+}
+
+// confirmed counts a copy that has everything of the one to be deleted.
+func (s *Sparing) confirmed(got Verification) {
+	s.need--
+	if s.shards |= got.Shards; !got.Shed {
+		s.whole--
+	}
 }
 
 // Verdict returns nil if the copy may be deleted. If OtherBytes is true of the error, the

@@ -38,7 +38,8 @@ type compactionBuild struct {
 	pos      int64  // offset in the old .dat up to which every record was copied or left out
 	last     uint64 // append time of the last record copied
 	rows     rowReader
-	walker   walker // over the old .dat
+	walker   walker    // over the old .dat
+	shards   *rewriter // reads what is only in shards; nil if nothing is
 
 	// Not set before everything live at At was copied: until then the memory is
 	// needed for the index as of At.
@@ -61,6 +62,9 @@ type compactionBuild struct {
 // happens without repair. Any other error ends Compact. A repaired record is
 // corrected in the old file as well. If the disk has no space the error is
 // volume.ErrNoSpace, and only the compaction ends.
+//
+// Records that are only in shards are read from those, without the ones in c.Gone. If
+// one cannot be read although all others respond, the new files mark it as lost.
 func (v *Volume) Compact(ctx context.Context, c Compaction, repair func(offset, length int64) ([]byte, error)) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -104,9 +108,9 @@ func (v *Volume) compactable(c Compaction) error {
 	v.mu.Lock()
 	committed, revision := v.committed, v.super.revision
 	v.mu.Unlock()
-	switch {
-	case v.coding.kept.Load() != nil:
-		return fmt.Errorf("%w: the volume has shards", volume.ErrStale)
+	switch k := v.coding.kept.Load(); {
+	case k != nil && (k.keep == 0 || c.At < k.end()):
+		return fmt.Errorf("%w: the shards of the volume are being made or removed, or end after offset %d", volume.ErrStale, c.At)
 	case uint16(c.Generation) != revision+1:
 		return fmt.Errorf("%w: generation %d does not follow revision %d", volume.ErrStale, c.Generation, revision)
 	case c.At < SuperBlockSize || c.At > committed:
@@ -133,6 +137,9 @@ func (v *Volume) begin(c Compaction) error {
 	super := v.super
 	v.mu.Unlock()
 	b := &compactionBuild{Compaction: c, pos: SuperBlockSize, rows: rowReader{v: v}, walker: walker{f: v.dat(), version: needle.V3}}
+	if b.shards, err = newRewriter(v, c.Gone); err != nil {
+		return err
+	}
 	v.build = b
 	v.built.Store(0)
 	const flag = os.O_RDWR | os.O_CREATE | os.O_TRUNC
@@ -152,27 +159,31 @@ func (v *Volume) begin(c Compaction) error {
 // nearly full disk a compaction is what frees space, so no more has to stay free than the
 // new files take.
 func (v *Volume) roomForNew() error {
-	space, err := v.opts.FS.Space(v.base + extDat)
+	space, err := v.opts.FS.Space(v.dir.Path)
 	if err != nil {
 		return err
 	}
 	v.mu.Lock()
 	need := max(v.end-v.counts.deletedBytes, 0)
 	v.mu.Unlock()
-	fits := func() bool { return uint64(need)+min(uint64(need), v.opts.MinFree) <= space.Free }
+	spare := func() uint64 { return min(uint64(need), v.opts.MinFree) }
+	fits := func() bool { return uint64(need)+spare() <= space.Free }
 	if fits() {
 		return nil
 	}
 	need = SuperBlockSize // without headers and tombstones of deleted files, which may be most of it
-	for _, p := range v.files.Load().index.all() {
-		if p.live() {
-			need += needle.Length(p.size(), needle.V3) + rowSize
-		}
+	for _, p := range v.files.Load().index.live() {
+		need += needle.Length(p.size(), needle.V3) + rowSize
 	}
 	if fits() {
 		return nil
 	}
-	return fmt.Errorf("%w: the new files need up to %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
+	return noSpaceFor("the new files", need, spare(), space.Free)
+}
+
+// noSpaceFor returns the error for files that do not fit, as spare bytes must stay free.
+func noSpaceFor(what string, need int64, spare, free uint64) error {
+	return fmt.Errorf("%w: %d bytes are needed (%d for %s, and %d that must stay free), but only %d are free", volume.ErrNoSpace, uint64(need)+spare, need, what, spare, free)
 }
 
 // takeLive copies what is live at b.At.
@@ -270,19 +281,11 @@ type repairer = func(offset, length int64) ([]byte, error)
 func (v *Volume) take(ctx context.Context, row indexRow, limit int64, repair repairer, pace *pacer) error {
 	b := v.build
 	w := &b.walker
-	length := row.end(needle.V3) - row.offset
-	w.pos, w.size = row.offset, limit
-	rec, err := w.peek(length)
-	if err == nil {
-		err = fits(&w.needle, row, rec)
+	rec, good, err := v.recordToTake(ctx, row, limit, repair)
+	if err != nil {
+		return err
 	}
-	good := err == nil
-	if !good {
-		w.buf = nil
-		if rec, good, err = v.repairForCompaction(&w.needle, row, rec, err, repair); err != nil {
-			return err
-		}
-	}
+	length := int64(len(rec))
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -291,6 +294,9 @@ func (v *Volume) take(ctx context.Context, row indexRow, limit int64, repair rep
 	}
 	if good {
 		b.last = w.needle.AppendedAt
+	}
+	if good && row.size >= 0 { // the mark of a lost file is shorter than the file was
+		row.size = needle.ParseHeader(rec).Size
 	}
 	row.offset = b.dat.size
 	v.dir.take(length+rowSize, v.opts.MinFree)
@@ -305,6 +311,26 @@ func (v *Volume) take(ctx context.Context, row indexRow, limit int64, repair rep
 		b.counts.enter(b.index, row)
 	}
 	return pace.wait(ctx, 2*length)
+}
+
+// recordToTake reads the record of row. If it is good, it is decoded into the needle of the
+// build's walker.
+func (v *Volume) recordToTake(ctx context.Context, row indexRow, limit int64, repair repairer) (rec []byte, good bool, err error) {
+	b := v.build
+	w := &b.walker
+	if b.shards.has(row) {
+		rec, err = b.shards.record(ctx, &w.needle, row, b.last, repair)
+		return rec, true, err
+	}
+	w.pos, w.size = row.offset, limit
+	if rec, err = w.peek(row.end(needle.V3) - row.offset); err == nil {
+		err = fits(&w.needle, row, rec)
+	}
+	if err == nil {
+		return rec, true, nil
+	}
+	w.buf = nil
+	return v.repairForCompaction(&w.needle, row, rec, err, repair)
 }
 
 // gone reports whether n expired so long before clock that no copy still serves

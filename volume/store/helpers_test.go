@@ -111,6 +111,9 @@ func checkIndex(v *Volume, index map[volume.Key]Row) error {
 			continue
 		}
 		n, err := v.Read(got)
+		if errors.Is(err, volume.ErrLost) {
+			continue
+		}
 		if err != nil {
 			return err
 		}

@@ -219,6 +219,38 @@ func (x *index) all() iter.Seq2[volume.Key, packedPlace] {
 	}
 }
 
+// live yields the keys of live files with their places, in no order. Unlike all, it may run
+// while the index is set; it may then miss the keys that change.
+func (x *index) live() iter.Seq2[volume.Key, packedPlace] {
+	return func(yield func(volume.Key, packedPlace) bool) {
+		v := x.view.Load()
+		var newer []*table
+		goOn := func(k volume.Key, p packedPlace) bool {
+			return !p.live() || slices.ContainsFunc(newer, func(t *table) bool { return t.get(k) != 0 }) || yield(k, p)
+		}
+		for _, t := range []*table{v.recent, v.merging} {
+			if t == nil {
+				break
+			}
+			for i := range t.slots {
+				if at := packedPlace(t.slots[i].at.Load()); !goOn(volume.Key(t.slots[i].key.Load()), at) {
+					return
+				}
+			}
+			newer = append(newer, t)
+		}
+		var run []entry
+		for i := range v.chunks {
+			run = v.unpacked(run[:0], i)
+			for _, e := range run {
+				if !goOn(e.key, e.at) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // union merges two sorted runs and appends them to out; of equal keys it takes
 // b's entry.
 func union(out, a, b []entry) []entry {

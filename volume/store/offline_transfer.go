@@ -43,10 +43,16 @@ func ReadFiles(ctx context.Context, fs vfs.FS, f Found, deleted bool, do func(n 
 		if p.offset() != sp.offset || size != sp.row.size || gone && (!deleted || size <= 0) || s.v.Expired(sp.needle, s.now) {
 			return nil
 		}
+		if sp.needle.Lost() {
+			if !gone {
+				bad = append(bad, Finding{Volume: f.ID, Path: f.Path(), Offset: sp.offset, Key: fmt.Sprintf("%x", uint64(sp.needle.Key)), What: "the file was lost with damaged shards"})
+			}
+			return nil
+		}
 		sp.needle.Tombstone = false
 		return do(sp.needle, gone)
 	})
-	bad = problems(check.Findings)
+	bad = append(problems(check.Findings), bad...)
 	if len(s.away) > 0 {
 		missing := s.notLookedAt()
 		missing.Note = false // do was not given them

@@ -220,7 +220,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 		}
 		size, err := f.Size()
 		if err == nil {
-			err = v.roomFor(size - from)
+			err = v.roomFor("the file", size-from)
 		}
 		if err == nil {
 			v.dir.take(size-from, v.opts.MinFree)

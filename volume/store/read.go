@@ -76,6 +76,10 @@ func (v *Volume) Read(r Row) (*needle.Needle, error) {
 			return nil, fmt.Errorf("volume %d: record at %d deletes its key: %w", v.id, r.Offset, volume.ErrNotFound)
 		}
 		n, err := v.readNeedle(r, nil, time.Time{})
+		if err == nil && n.Lost() {
+			n.Release()
+			return nil, volume.ErrLost
+		}
 		if err == nil {
 			n.Tombstone = false // an empty file with a checksum looks like one; the row knows better
 		}
@@ -245,8 +249,10 @@ func (v *Volume) getByRow(r Row, cookie volume.Cookie, now time.Time, readDelete
 	switch {
 	case n.Key != r.key:
 		err = v.corrupt(r.Offset, "key does not match the index")
-	case n.Cookie != cookie, v.Expired(n, now), deleted && n.Tombstone:
+	case n.Cookie != cookie, v.Expired(n, now), deleted && (n.Tombstone || n.Lost()):
 		err = volume.ErrNotFound
+	case n.Lost():
+		err = volume.ErrLost
 	}
 	if err != nil {
 		n.Release()

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -30,6 +31,7 @@ type CodingState struct {
 	Keep         uint32 // the shards that this copy has to have, a bit for each
 	Here         uint32 // those of them that it has
 	Length       int64  // of each shard
+	Revision     uint16 // of the .dat that they were made of
 	Whole        bool   // the beginning is still in .dat as well
 }
 
@@ -43,11 +45,12 @@ type Seed struct {
 
 // coding is a volume's state for its own shards.
 type coding struct {
-	work    sync.Mutex // held by Code, Shed, Restore and Uncode; taken before noteMu
+	work    sync.Mutex // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
 	deleted vfs.File   // .ecj, while the beginning is only in shards; guarded by idxMu
 	others  []byte     // keys that another program has deleted, as in .wecj; guarded by idxMu
 	kept    atomic.Pointer[kept]
-	stop    context.CancelFunc // ends Code and Restore; guarded by mu
+	lost    atomic.Pointer[lostFiles] // see FindLost
+	stop    context.CancelFunc        // ends Code and Restore; guarded by mu
 }
 
 // kept is the set of shards that a copy keeps; nil for most copies. While keep is 0, the
@@ -66,6 +69,7 @@ func (v *Volume) Coding() CodingState {
 	}
 	return CodingState{
 		End: k.end(), Data: k.data, Parity: k.parity, Keep: k.keep, Here: k.file.Here(), Length: k.file.Length(), Whole: v.isWhole(),
+		Revision: binary.BigEndian.Uint16(k.ckpt.super[4:]),
 	}
 }
 
@@ -105,9 +109,8 @@ func (v *Volume) beginCoding(ctx context.Context) (_ context.Context, done func(
 	}
 }
 
-// endCoding is called when a volume is closed. It ends work on the shards, and closes
-// them.
-func (v *Volume) endCoding() (err error) {
+// haltCoding ends work on the shards. None begins until the caller has called done.
+func (v *Volume) haltCoding() (done func()) {
 	v.mu.Lock()
 	stop := v.coding.stop
 	v.mu.Unlock()
@@ -115,7 +118,13 @@ func (v *Volume) endCoding() (err error) {
 		stop()
 	}
 	v.coding.work.Lock()
-	defer v.coding.work.Unlock()
+	return v.coding.work.Unlock
+}
+
+// endCoding is called when a volume is closed. It ends work on the shards, and closes
+// them.
+func (v *Volume) endCoding() (err error) {
+	defer v.haltCoding()()
 	if k := v.coding.kept.Load(); k != nil && k.file != nil {
 		err = k.file.Close()
 	}
@@ -159,7 +168,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 // addShards makes the missing shards, or none of them.
 func (v *Volume) addShards(ctx context.Context, k *kept, missing uint32, pace func(n int) error) (err error) {
 	var m codeMark
-	if err = v.roomFor(int64(bits.OnesCount32(missing)) * k.layout(v.opts).Length()); err == nil {
+	if err = v.roomFor("the shards", int64(bits.OnesCount32(missing))*k.layout(v.opts).Length()); err == nil {
 		m, err = v.makeShards(ctx, k, missing, pace)
 	}
 	if err == nil {

@@ -248,8 +248,8 @@ func TestCodingIsRefused(t *testing.T) {
 	if err := v.Code(t.Context(), c, 0b11, nil); !errors.Is(err, volume.ErrExists) {
 		t.Errorf("other counts: %v", err)
 	}
-	if err := ready(v); !errors.Is(err, volume.ErrStale) {
-		t.Errorf("a compaction: %v", err)
+	if err := v.Compact(t.Context(), Compaction{Generation: 1, At: SuperBlockSize}, nil); !errors.Is(err, volume.ErrStale) {
+		t.Errorf("a compaction that began before the shards: %v", err)
 	}
 	must(t, v.Shed())
 	if err := v.Uncode(); !errors.Is(err, volume.ErrStale) {

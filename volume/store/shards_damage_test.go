@@ -2,12 +2,18 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/erasure"
+	"weedd/volume/needle"
+	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -100,5 +106,235 @@ func TestBadBlocksMakeUpForEachOther(t *testing.T) {
 				t.Errorf("with damage in %v, copy %d cannot read the files %v", keys, i, got)
 			}
 		}
+	}
+}
+
+// prepare has v build the files of generation 1, without the shards in gone.
+func (s *sharded) prepare(t *testing.T, v *Volume, gone uint32) (EpochStart, uint32, error) {
+	t.Helper()
+	if err := v.Compact(t.Context(), Compaction{Epoch: 1, Generation: 1, At: v.Committed(), Clock: clock, Gone: gone}, nil); err != nil {
+		return EpochStart{}, 0, err
+	}
+	length, sum, err := v.FinishCompaction(v.End())
+	return EpochStart{Epoch: 2, Start: length, Generation: 1}, sum, err
+}
+
+// rewrite rewrites the first two copies, which must get the same files, and returns one.
+func (s *sharded) rewrite(t *testing.T, gone uint32) *Volume {
+	t.Helper()
+	start, sum, err := s.prepare(t, s.copies[0], gone)
+	must(t, err)
+	if other, otherSum, err := s.prepare(t, s.copies[1], gone); err != nil || other != start || otherSum != sum {
+		t.Fatalf("the new files differ: %+v and %+v, %v", start, other, err)
+	}
+	for i, v := range s.copies[:2] {
+		must(t, errors.Join(v.Switch(start), fullCheck(s.disks[i], v), noShardsOn(s.disks[i])))
+	}
+	return s.copies[0]
+}
+
+func noShardsOn(fs *faultfs.FS) error {
+	names, err := fs.ReadDir("/d")
+	for _, name := range names {
+		if strings.Contains(name, ".ec") || strings.HasSuffix(name, extCode) || strings.HasSuffix(name, extLog) {
+			return fmt.Errorf("%s is left", name)
+		}
+	}
+	if info, _ := readVif(fs, "/d/7"); info.datSize != 0 {
+		return errors.New("the volume info still describes shards")
+	}
+	return err
+}
+
+func keysOfLost(v *Volume) (keys []volume.Key) {
+	for _, id := range v.Lost() {
+		if id.Cookie == cookieOf(id.Key) {
+			keys = append(keys, id.Key)
+		}
+	}
+	return keys
+}
+
+// The files that a rewrite cannot read are named until they are deleted or replaced: also by
+// a copy that is made later, and after another compaction.
+func TestARewriteNamesTheFilesThatItLoses(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	s.spoil(t, s.offset(3)+100)
+	s.away[2] = true
+	v, want := s.rewrite(t, 0b100100), []volume.Key{3, 17}
+	if got := s.unreadable(t, v); !slices.Equal(got, want) || !slices.Equal(keysOfLost(v), want) || !errors.Is(has(v, 3, s.files[3]), volume.ErrLost) {
+		t.Fatalf("the files %v cannot be read, and %v are named; want %v", got, v.Lost(), want)
+	}
+
+	found, err := Find(s.disks[0], "/d")
+	must(t, errors.Join(err, v.Flush()))
+	exported := 0
+	bad, err := ReadFiles(t.Context(), s.disks[0], found[0], false, func(*needle.Needle, bool) error { exported++; return nil }, func(int64) {})
+	if err != nil || len(bad) != len(want) || exported != len(s.files)-len(want) {
+		t.Errorf("an export has %d files, and lacks %+v: %v", exported, bad, err)
+	}
+
+	_, _, later := newVolume(t)
+	must(t, errors.Join(later.SetEpochs(v.Epochs()), later.FindLost()))
+	all := make([]byte, v.End()-SuperBlockSize)
+	_, err = v.ReadAt(all, SuperBlockSize)
+	must(t, errors.Join(err, write(later, all), later.FindLost()))
+	if !slices.Equal(keysOfLost(later), want) {
+		t.Errorf("a new copy names %v", later.Lost())
+	}
+
+	must(t, errors.Join(write(v, tombstone(t, v, 1)), write(v, record(t, v, 3, s.files[3])), compact(v, 3)))
+	for range 2 {
+		if !slices.Equal(keysOfLost(v), want[1:]) {
+			t.Errorf("after an upload and a compaction it names %v", v.Lost())
+		}
+		must(t, v.FindLost())
+	}
+	must(t, write(v, tombstone(t, v, 17)))
+	if len(v.Lost()) > 0 {
+		t.Errorf("after a deletion it names %v", v.Lost())
+	}
+}
+
+// A file is not given up while a node that may have its bytes does not respond.
+func TestARewriteWaitsForEveryShardThatIsNotGone(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	s.spoil(t, s.offset(3)+100)
+	s.away[2] = true
+	if _, _, err := s.prepare(t, s.copies[0], 0); !errors.Is(err, volume.ErrUnavailable) {
+		t.Fatalf("without a node that is only away: %v", err)
+	}
+	s.away[2] = false
+	if v := s.rewrite(t, 0); len(s.unreadable(t, v)) > 0 {
+		t.Errorf("it has lost %v", v.Lost())
+	}
+}
+
+// A record has bytes that are not needed to prove its data, and shards make up for each other.
+func TestARewriteKeepsEveryFileWhoseDataItCanProve(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	r, _ := s.copies[0].Lookup(2)
+	clock := r.Offset + needle.HeaderSize + int64(r.Size) + 4
+	for _, off := range []int64{r.Offset + 5, r.Offset + 14, clock, r.End() - 1} { // key, size, time, padding
+		s.spoil(t, off)
+	}
+	for _, k := range []volume.Key{15, 16, 17} { // which are computed from those bytes
+		s.append(t, tombstone(t, s.copies[0], k))
+		s.files[k] = nil
+	}
+	s.away[2] = true
+	if v := s.rewrite(t, 0b100100); len(s.unreadable(t, v)) > 0 {
+		t.Errorf("with damage outside the data it has lost %v", v.Lost())
+	}
+
+	s = newSharded(t, 0b001001, 0b010010, 0b100100)
+	for _, k := range []volume.Key{3, 9, 20} {
+		s.spoil(t, s.offset(k)+3000)
+	}
+	if v := s.rewrite(t, 0); len(s.unreadable(t, v)) > 0 {
+		t.Errorf("with three bad blocks it has lost %v", v.Lost())
+	}
+}
+
+// badSector is a shard on another node of which one page cannot be read.
+type badSector struct {
+	erasure.Far
+	shard int
+	at    int64
+}
+
+func (b badSector) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
+	if shard == b.shard && at < b.at+4096 && at+int64(len(p)) > b.at {
+		return volume.ErrCorrupt
+	}
+	return b.Far.ReadShard(ctx, p, shard, at, check)
+}
+
+func TestASectorThatCannotBeReadCostsOnlyItsFiles(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	s.away[2] = true
+	v := s.copies[0]
+	v.opts.Far = func(volume.ID) erasure.Far { return badSector{s.holders, 1, 4096} }
+	start, _, err := s.prepare(t, v, 0b100100)
+	must(t, errors.Join(err, v.Switch(start)))
+	var lost []volume.Key
+	for _, id := range v.Lost() {
+		lost = append(lost, id.Key)
+	}
+	if want := []volume.Key{9, 10, 16, 17}; !slices.Equal(lost, want) {
+		t.Errorf("it has lost %v, want %v", lost, want)
+	}
+}
+
+// A rewrite needs space for the live files only, and says truly how much.
+func TestARewriteNeedsSpaceForTheLiveFilesOnly(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	s.append(t, tombstone(t, s.copies[0], shardedLong))
+	s.files[shardedLong] = nil
+	v := s.copies[0]
+	v.opts.MinFree = 64 << 20
+	s.disks[0].SetSpace(vfs.Space{All: 1 << 30, Free: 300_000})
+	_, _, tight := s.prepare(t, v, 0)
+	for _, err := range []error{tight, v.Restore(t.Context(), nil)} {
+		var need, files, spare, free int
+		_, text, _ := strings.Cut(strings.NewReplacer("the new files", "it", "the whole copy", "it").Replace(fmt.Sprint(err)), volume.ErrNoSpace.Error()+": ")
+		_, _ = fmt.Sscanf(text, "%d bytes are needed (%d for it, and %d that must stay free), but only %d are free", &need, &files, &spare, &free)
+		if need != files+spare || need <= free || free != 300_000 {
+			t.Errorf("on a full disk: %v", err)
+		}
+	}
+	s.disks[0].SetSpace(vfs.Space{All: 1 << 30, Free: 400_000})
+	if v := s.rewrite(t, 0); len(s.unreadable(t, v)) > 0 {
+		t.Errorf("it has lost %v", v.Lost())
+	}
+}
+
+// Whenever the power goes while a copy switches, it has its shards and the new files ready,
+// or only the new files.
+func TestARewriteCrashesAtEachOperationOfTheSwitch(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	s.append(t, tombstone(t, s.copies[0], shardedLong))
+	s.files[shardedLong] = nil
+	start, _, err := s.prepare(t, s.copies[0], 0)
+	must(t, err)
+	ready := s.disks[0].Crash(0)
+	open := func(fs *faultfs.FS) (*Store, *Volume) {
+		st := openStore(t, fs, func(o *Options) { o.Small = 32 << 10 })
+		v, err := st.Volume(7)
+		if err != nil {
+			t.Fatalf("%v: %+v", err, st.Aside())
+		}
+		return st, v
+	}
+	for i, done := 0, false; !done; i++ {
+		fs := ready.Crash(0)
+		st, v := open(fs)
+		left := i
+		fs.SetFault(func(op faultfs.Op) error {
+			if lasts(op.Kind) {
+				left--
+			}
+			if left < 0 {
+				return errPower
+			}
+			return nil
+		})
+		done = v.Switch(start) == nil
+		fs = fs.Crash(uint64(i % 3 * i))
+		_ = st.Close() // its disk is gone
+		st, v = open(fs)
+		if _, _, _, ok := v.Prepared(); ok != (v.Coding().Here == 0b001001) || done && ok {
+			t.Fatalf("operation %d: new files are ready: %v; shards: %+v", i, ok, v.Coding())
+		}
+		if err := errors.Join(v.Switch(start), noShardsOn(fs), fullCheck(fs, v)); err != nil || len(s.unreadable(t, v)) > 0 {
+			t.Fatalf("operation %d: %v", i, err)
+		}
+		must(t, st.Close())
 	}
 }

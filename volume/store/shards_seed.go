@@ -122,7 +122,7 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	if space, err := fs.Space(g.d.Path); err != nil {
 		return err
 	} else if uint64(need)+g.s.opts.MinFree > space.Free {
-		return fmt.Errorf("%w: its shards need %d bytes, and %d are free", volume.ErrNoSpace, need, space.Free)
+		return noSpaceFor("the shards", need, g.s.opts.MinFree, space.Free)
 	}
 	if err := vfs.Replace(fs, g.base+extCopy, encodeCopy(m.ckpt.volume, m.ckpt.copy, g.epochs)); err != nil {
 		return err

@@ -127,7 +127,7 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	if k == nil {
 		return nil
 	}
-	if err := errors.Join(v.dir.writable(v.opts.FS), v.roomFor(k.end())); err != nil {
+	if err := errors.Join(v.dir.writable(v.opts.FS), v.roomFor("the whole copy", k.end())); err != nil {
 		return err
 	}
 	err := v.fill(ctx, d, k, pace)
@@ -174,13 +174,13 @@ func (v *Volume) fill(ctx context.Context, d *data, k *kept, pace func(n int) er
 }
 
 // roomFor returns volume.ErrNoSpace if so many more bytes do not fit.
-func (v *Volume) roomFor(need int64) error {
+func (v *Volume) roomFor(what string, need int64) error {
 	if need == 0 {
 		return nil
 	}
 	space, err := v.opts.FS.Space(v.dir.Path)
 	if err == nil && uint64(need)+v.opts.MinFree > space.Free {
-		err = fmt.Errorf("%w: %d bytes are needed, and %d are free", volume.ErrNoSpace, need, space.Free)
+		err = noSpaceFor(what, need, v.opts.MinFree, space.Free)
 	}
 	return err
 }

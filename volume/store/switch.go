@@ -63,7 +63,7 @@ func decodeMark(b []byte) (*mark, error) {
 // the entry of the epoch that names their generation, e.Start the length of the
 // new .dat. It becomes the only entry of the epoch list. Reads may go on
 // meanwhile, but nothing else. If the volume has already switched to e, Switch
-// does nothing.
+// does nothing. Shards are removed with the old files.
 //
 // A crash at any point leaves either the old volume with new files that are
 // ready, or the new volume. An error other than volume.ErrStale may leave
@@ -71,6 +71,7 @@ func decodeMark(b []byte) (*mark, error) {
 func (v *Volume) Switch(e EpochStart) error {
 	v.work.Lock()
 	defer v.work.Unlock()
+	defer v.haltCoding()()
 	v.noteMu.Lock()
 	defer v.noteMu.Unlock()
 	if err := v.writable(); err != nil {
@@ -94,6 +95,12 @@ func (v *Volume) Switch(e EpochStart) error {
 	v.log.Info("volume was compacted", "volume", v.id, "generation", e.Generation, "bytes", m.end, "now", m.ckpt.committed)
 	if err := before.close(); err != nil {
 		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
+	}
+	if k := v.coding.kept.Swap(nil); k != nil {
+		k.close()
+		if err := v.FindLost(); err != nil { // so that no report of the new files lacks them
+			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
+		}
 	}
 	return nil
 }
@@ -146,12 +153,13 @@ func (v *Volume) putInPlace(epochs []EpochStart, m *mark) error {
 	if err := syncDirOf(fs, v.base); err != nil {
 		return err
 	}
-	return finishSwitch(fs, v.base, m)
+	return v.finishSwitch(m)
 }
 
 // finishSwitch does what follows the decision. It can be repeated after a
 // crash, when parts of it may already be done.
-func finishSwitch(fs vfs.FS, base string, m *mark) error {
+func (v *Volume) finishSwitch(m *mark) error {
+	fs, base := v.opts.FS, v.base
 	for _, names := range [][2]string{{extNewDat, extDat}, {extNewIdx, extIdx}} {
 		if err := fs.Rename(base+names[0], base+names[1]); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
@@ -161,6 +169,9 @@ func finishSwitch(fs vfs.FS, base string, m *mark) error {
 		return err
 	}
 	if err := vfs.Replace(fs, base+extCkpt, m.ckpt.encode()); err != nil {
+		return err
+	}
+	if err := v.removeOldShards(); err != nil {
 		return err
 	}
 	// The mark goes before the marker: a mark without a marker would mean that
@@ -252,7 +263,7 @@ func (v *Volume) resumeCompaction() error {
 	}
 	if decided {
 		v.log.Info("finishing an interrupted compaction", "volume", v.id, "generation", m.Generation)
-		return finishSwitch(fs, v.base, m)
+		return v.finishSwitch(m)
 	}
 	v.ready = m
 	return nil

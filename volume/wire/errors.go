@@ -32,6 +32,7 @@ var statuses = []struct {
 	{volume.ErrNoVolume, http.StatusNotFound},
 	{volume.ErrCookie, http.StatusInternalServerError},
 	{volume.ErrReadOnly, http.StatusInternalServerError},
+	{volume.ErrLost, http.StatusGone},
 	{volume.ErrCorrupt, http.StatusInternalServerError},
 	{volume.ErrNotLeader, http.StatusServiceUnavailable},
 	{volume.ErrNotPrimary, http.StatusServiceUnavailable},

@@ -1,0 +1,105 @@
+package erasure
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"weedd/volume"
+)
+
+// page is the least that a disk fails to read.
+const page = 4 << 10
+
+// errTooFew says that all shards were asked, and too few of them can be used.
+var errTooFew = errors.New("too few shards can be used")
+
+// Salvage reads the best bytes that the shards still have. It is for a reader that gives up
+// what it cannot read, so it never settles for less because a node is slow or away. Every
+// shard that it asks must respond with its bytes, or that these are damaged. For the same
+// shards it reads the same bytes on every node.
+//
+// It prefers blocks that pass their checksums, then uses those that do not, and fills with
+// zeros what no disk can read. The caller must check the result.
+type Salvage struct {
+	File *File
+	Gone uint32 // shards that are not asked, a bit for each
+}
+
+// ReadAt implements io.ReaderAt, for bytes of .dat.
+func (s Salvage) ReadAt(p []byte, off int64) (n int, err error) {
+	if off < 0 || int64(len(p)) > s.File.size-off {
+		return 0, io.ErrUnexpectedEOF
+	}
+	for n < len(p) {
+		shard, at, left := s.File.locate(off + int64(n))
+		part := p[n:min(int64(len(p)), int64(n)+min(left, piece))]
+		if err := s.best(part, shard, at); err != nil {
+			return n, err
+		}
+		n += len(part)
+	}
+	return n, nil
+}
+
+// best reads a piece of one shard.
+func (s Salvage) best(p []byte, shard int, at int64) error {
+	for _, check := range []bool{true, false} {
+		if err := s.read(p, shard, at, check); !errors.Is(err, errTooFew) {
+			return err
+		}
+	}
+	first, last := at/page, (at+int64(len(p))-1)/page
+	if first == last {
+		clear(p)
+		return nil
+	}
+	half := (first+last+1)/2*page - at
+	if err := s.best(p[:half], shard, at); err != nil {
+		return err
+	}
+	return s.best(p[half:], shard, at+half)
+}
+
+// read reads a piece of a shard, or else computes it from the first shards that can be used.
+func (s Salvage) read(p []byte, shard int, at int64, check bool) error {
+	if ok, err := s.ask(p, shard, at, check); ok || err != nil {
+		return err
+	}
+	shards, have := make([][]byte, len(s.File.shards)), int64(0)
+	for i := range shards {
+		if i == shard || have == s.File.data {
+			continue
+		}
+		b := make([]byte, len(p))
+		ok, err := s.ask(b, i, at, check)
+		if err != nil {
+			return err
+		}
+		if ok {
+			shards[i] = b
+			have++
+		}
+	}
+	if have < s.File.data {
+		return errTooFew
+	}
+	return s.File.reconstruct(p, shard, at, shards)
+}
+
+// ask reads from one shard, and reports whether it can be used. An error means that this is
+// not known.
+func (s Salvage) ask(p []byte, shard int, at int64, check bool) (ok bool, err error) {
+	switch f := s.File; {
+	case s.Gone>>shard&1 == 1:
+		return false, nil
+	case f.shards[shard] != nil || f.far == nil:
+		err = f.ReadShard(p, shard, at, check)
+	default:
+		err = f.far.ReadShard(f.ctx, p, shard, at, check)
+	}
+	if err != nil && !errors.Is(err, volume.ErrCorrupt) {
+		return false, fmt.Errorf("%w: shard %d may have good bytes at %d, but cannot be read: %w", volume.ErrUnavailable, shard, at, err)
+	}
+	return err == nil, nil
+}

@@ -1,0 +1,67 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+)
+
+// lostFiles lists the records of one .dat that mark a file as lost; see needle.MarkLost.
+type lostFiles struct {
+	in   uint64 // files.number
+	list []lostFile
+}
+
+type lostFile struct {
+	id     volume.FileID
+	offset int64
+}
+
+// FindLost looks for the files that a rewrite has marked as lost. Only a compaction writes
+// such marks, so it looks once in each generation, when the copy has all that the
+// generation began with. It reads only the records that have the size of a mark.
+func (v *Volume) FindLost() error {
+	v.mu.Lock()
+	f := v.files.Load()
+	due := v.super.revision > 0 && len(v.epochs) > 0 && v.committed >= v.epochs[0].Start
+	v.mu.Unlock()
+	if known := v.coding.lost.Load(); !due || known != nil && known.in == f.number {
+		return nil
+	}
+	found := &lostFiles{in: f.number}
+	buf := make([]byte, needle.Length(needle.LostSize, needle.V3))
+	var n needle.Needle
+	for key, p := range f.index.live() {
+		if p.size() != needle.LostSize {
+			continue
+		}
+		if err := v.readFull(f, buf, p.offset()); err != nil {
+			return fmt.Errorf("look for lost files: %w", err)
+		}
+		if n.Decode(buf, needle.V3) == nil && n.Lost() {
+			found.list = append(found.list, lostFile{volume.FileID{Volume: v.id, Key: key, Cookie: n.Cookie}, p.offset()})
+		}
+	}
+	slices.SortFunc(found.list, func(a, b lostFile) int { return cmp.Compare(a.id.Key, b.id.Key) })
+	v.coding.lost.Store(found)
+	return nil
+}
+
+// Lost lists the files that FindLost has found and that were neither deleted nor replaced
+// since, by rising key. It does no I/O.
+func (v *Volume) Lost() (ids []volume.FileID) {
+	known := v.coding.lost.Load()
+	if known == nil {
+		return nil
+	}
+	for _, l := range known.list {
+		r, ok := v.Lookup(l.id.Key)
+		if ok && r.Size == needle.LostSize && (r.Offset == l.offset || r.in.number != known.in) { // a compaction moves the mark
+			ids = append(ids, l.id)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,149 @@
+package store
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"weedd/volume"
+	"weedd/volume/erasure"
+	"weedd/volume/needle"
+)
+
+// A compaction of a copy in shards is a rewrite (rule R23). It reads the live records from
+// the shards, wherever these are, and its new files are those of an ordinary copy.
+
+// rewriter reads the records of a rewrite that are only in shards.
+type rewriter struct {
+	v      *Volume
+	kept   *kept
+	shards erasure.Salvage
+	walker walker
+}
+
+// newRewriter returns nil for a copy that has all of .dat. gone are the shards that are not
+// waited for.
+func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
+	k := v.files.Load().head()
+	if k == nil {
+		return nil, nil
+	}
+	// A record that differs from its row counts as damaged, so the rows must be right.
+	switch sum, err := v.sumRows(k.ckpt.rows); {
+	case err != nil:
+		return nil, err
+	case sum != k.rowsSum:
+		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
+	}
+	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.reader(), Gone: gone}}
+	r.walker = walker{f: r, version: needle.V3, size: k.end()}
+	return r, nil
+}
+
+// has reports whether the record of row is to be read by r, which may be nil.
+func (r *rewriter) has(row indexRow) bool { return r != nil && row.offset < r.kept.end() }
+
+// ReadAt implements io.ReaderAt. It tries the usual way first, which is faster.
+func (r *rewriter) ReadAt(p []byte, off int64) (int, error) {
+	if n, err := r.shards.File.Checked().ReadAt(p, off); err == nil {
+		return n, nil
+	}
+	return r.shards.ReadAt(p, off)
+}
+
+// record returns the record for the new files, and decodes it into n. It is the record of
+// row if its data can be read in any way, and else one that marks the file as lost. last is
+// the append time of the record before it.
+func (r *rewriter) record(ctx context.Context, n *needle.Needle, row indexRow, last uint64, repair repairer) ([]byte, error) {
+	r.walker.pos = row.offset
+	rec, err := r.walker.peek(row.end(needle.V3) - row.offset)
+	if err != nil {
+		return nil, fmt.Errorf("record at %d: %w", row.offset, err)
+	}
+	whole := fits(n, row, rec) == nil
+	if !whole {
+		if err := r.rescue(ctx, n, row, rec, repair); err != nil {
+			return nil, fmt.Errorf("record at %d: %w", row.offset, err)
+		}
+	}
+	// No checksum of the record covers its time, and other copies accept only rising ones.
+	if n.AppendedAt <= last || n.AppendedAt > r.kept.ckpt.appended {
+		n.AppendedAt, whole = last+1, false
+	}
+	if whole {
+		return rec, nil
+	}
+	return needle.Append(nil, n)
+}
+
+// rescue sets n to the file of row, whose record was read as bad, or to the mark that it is
+// lost.
+func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row indexRow, bad []byte, repair repairer) error {
+	rec := make([]byte, len(bad))
+	for _, from := range r.ways() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if _, err := from.ReadAt(rec, row.offset); err != nil {
+			return err
+		}
+		if proves(n, row, rec) {
+			return nil
+		}
+	}
+	if repair != nil { // a copy may still have all of .dat
+		rec, err := repair(row.offset, int64(len(bad)))
+		if err == nil && fits(n, row, rec) == nil {
+			return nil
+		}
+		if err != nil && !errors.Is(err, volume.ErrCorrupt) {
+			return fmt.Errorf("fetch it from another copy: %w", err)
+		}
+	}
+	cookie := max(needle.ParseHeader(bad).Cookie, r.kept.cookie(row.offset))
+	r.v.log.Error("a file cannot be read from the damaged shards; the rewrite marks it as lost", "volume", r.v.id, "key", row.key, "offset", row.offset)
+	n.Reset()
+	n.MarkLost(row.key, cookie)
+	return nil
+}
+
+// ways lists the ways to read a record: from all shards, then without each in turn if one
+// can be spared.
+func (r *rewriter) ways() []io.ReaderAt {
+	ways := []io.ReaderAt{r.shards}
+	left := shardList(r.kept.all() &^ r.shards.Gone)
+	if len(left) <= r.kept.data {
+		return ways
+	}
+	for _, shard := range left {
+		ways = append(ways, erasure.Salvage{File: r.shards.File, Gone: r.shards.Gone | 1<<shard})
+	}
+	return ways
+}
+
+// proves reports whether the checksum in rec proves the data of the file of row, and decodes
+// rec into n. It first corrects key and size in rec, which the row knows.
+func proves(n *needle.Needle, row indexRow, rec []byte) bool {
+	binary.BigEndian.PutUint64(rec[4:], uint64(row.key))
+	binary.BigEndian.PutUint32(rec[12:], uint32(row.size))
+	err := n.Decode(rec, needle.V3)
+	n.Tombstone = false // an empty file with a damaged checksum looks like one
+	return err == nil && (row.size == 0 || len(n.Data) > 0)
+}
+
+// removeOldShards removes the shards of the generation before, and the log that followed them,
+// once the files of a rewrite are in place. The mark goes last.
+func (v *Volume) removeOldShards() error {
+	if m, err := v.readCodeMark(); m == nil && err == nil {
+		return nil
+	}
+	if err := v.untellSeaweedFS(); err != nil {
+		return err
+	}
+	if err := errors.Join(v.removeDurably(extLog), v.removeShardFiles(^uint32(0))); err != nil {
+		return err
+	}
+	return v.removeDurably(extOthers, extCode)
+}
