@@ -152,8 +152,9 @@ type ViewMaster struct {
 	Voter   bool   `json:"voter"`
 	Alive   bool   `json:"alive"`
 	Leader  bool   `json:"leader"`
-	Version uint8  `json:"version,omitempty"` // its protocol version when last seen; 0 if it was never seen
-	Stopped bool   `json:"stopped,omitempty"` // it is down after a planned stop
+	Version uint8  `json:"version,omitempty"`  // its protocol version when last seen; 0 if it was never seen
+	Stopped bool   `json:"stopped,omitempty"`  // it is down after a planned stop
+	ClockMS int64  `json:"clock_ms,omitempty"` // milliseconds by which its clock is ahead of the masters' time
 }
 
 // ViewNode is one volume server.
@@ -165,7 +166,7 @@ type ViewNode struct {
 	Disks        []volume.DiskReport `json:"disks"`
 	Aside        []volume.SetAside   `json:"aside,omitempty"`
 	Version      string              `json:"version,omitempty"`
-	ClockMS      int64               `json:"clock_ms,omitempty"`    // milliseconds by which its clock was ahead of the leader's at its last report
+	ClockMS      int64               `json:"clock_ms,omitempty"`    // milliseconds by which its clock was ahead of the masters' time at its last report
 	Stopped      bool                `json:"stopped,omitempty"`     // it is down after a planned stop
 	ReplacedBy   NodeID              `json:"replaced_by,omitempty"` // it is down, and this node has its address now
 }

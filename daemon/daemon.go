@@ -29,6 +29,7 @@ import (
 	"google.golang.org/grpc"
 
 	"weedd/cluster"
+	"weedd/cluster/clock"
 	"weedd/cluster/clusterrpc"
 	"weedd/cluster/gossip"
 	"weedd/daemon/config"
@@ -56,7 +57,7 @@ type Options struct {
 	Cut func(addr string) bool
 	// Memory is how many bytes of memory the process may use; 0 means Memory().
 	Memory int64
-	// Now is the clock that decides when files expire, for tests; nil is time.Now.
+	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.
 	Now func() time.Time
 }
 
@@ -68,6 +69,7 @@ type Daemon struct {
 	open stack
 
 	dir     *dataDir
+	clock   *clock.Clock // the masters' time
 	trust   *internalnet.Trust
 	port    *internalnet.Port
 	pool    *internalnet.Pool
@@ -111,7 +113,7 @@ func (s *stack) Close() (err error) {
 // open.
 func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	d := &Daemon{cfg: cfg, opts: o, log: o.Log, metrics: prometheus.NewRegistry(), history: wire.NewHistory(),
-		fatal: make(chan error, 1), stopping: make(chan struct{})}
+		clock: clock.New(o.Now), fatal: make(chan error, 1), stopping: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, d.open.Close())
@@ -141,6 +143,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if d.access, err = openAccess(cfg); err != nil {
 		return nil, err
 	}
+	d.access.Clock = d.clock.Now
 	if err := d.openCertificates(); err != nil {
 		return nil, err
 	}
@@ -282,6 +285,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 	defer cancel()
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return ignoreClosed(d.rpc.Serve(d.port.GRPC())) })
+	changed := d.setClock(inner) // before any file is stamped or found expired
+	g.Go(func() error { d.keepClock(inner, changed); return nil })
 	if d.master != nil {
 		g.Go(func() error { return d.master.run(inner, d) })
 	}

@@ -108,7 +108,11 @@ func (m *masterRole) viewOf(mem consensus.Member) cluster.ViewMaster {
 
 func (m *masterRole) viewMasters() ([]cluster.ViewMaster, uint64) {
 	term, _ := strconv.ParseUint(m.group.Stats()["term"], 10, 64)
-	return m.masters(), term
+	masters := m.masters()
+	for i := range masters {
+		masters[i].ClockMS = m.clock.Off(masters[i].ID).Round(time.Second).Milliseconds()
+	}
+	return masters, term
 }
 
 // remove removes a dead master from the group. name is its node id, its public or

@@ -16,6 +16,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/cluster/clock"
 	"weedd/cluster/clusterrpc"
 	"weedd/cluster/consensus"
 	"weedd/cluster/events"
@@ -39,6 +40,7 @@ type masterRole struct {
 	grpc     *grpcServer // nil without the port
 	self     volume.NodeID
 	dir      *dataDir
+	clock    *clock.Clock
 	mesh     *gossip.Mesh
 	data     *replicated
 	events   *events.Log
@@ -65,7 +67,7 @@ const markStuckLimit = time.Second
 
 // listenMaster opens the public port.
 func (d *Daemon) listenMaster() (err error) {
-	m := &masterRole{self: d.dir.node, dir: d.dir}
+	m := &masterRole{self: d.dir.node, dir: d.dir, clock: d.clock}
 	if m.listener, err = d.listen(d.cfg.MasterAddr(), "public port of the master role"); err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 		Self: d.dir.node, Log: m.log, Gossip: d.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return d.trust.Probe(ctx, n.Internal) },
 		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Seen: m.seen.node, Logger: d.log,
 		GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), Collections: d.cfg.Master.Collections,
-		BalanceRests: m.balanceRests, Coding: m.coding.get,
+		BalanceRests: m.balanceRests, Coding: m.coding.get, Now: d.clock.Now,
 		Placement: placement.Settings{VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit), RepairAfter: d.cfg.Master.RepairAfter, RepairCopies: d.cfg.Master.RepairCopies,
 			Grow: growth(d.cfg.Master.WritableVolumes), NoAdopt: !d.cfg.Master.Adopt},
 	})

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"weedd/cluster"
-	"weedd/cluster/clusterrpc"
+	"weedd/cluster/clock"
 	"weedd/volume"
 	"weedd/volume/rpcwire"
 )
@@ -20,9 +20,7 @@ const nodeService = "weedd.Node"
 
 type (
 	pingRequest struct{}
-	pingAnswer  struct {
-		Now int64 `json:"now"` // ns since 1970
-	}
+	pingAnswer  = clock.Reading
 )
 
 func (d *Daemon) registerNode(r grpc.ServiceRegistrar) {
@@ -30,7 +28,8 @@ func (d *Daemon) registerNode(r grpc.ServiceRegistrar) {
 		ServiceName: nodeService, HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{
 			rpcwire.Unary(nodeService, "Ping", func(*Daemon, context.Context, *pingRequest) (*pingAnswer, error) {
-				return &pingAnswer{time.Now().UnixNano()}, nil
+				r := d.clock.Read()
+				return &r, nil
 			}),
 			rpcwire.Unary(nodeService, "History", (*Daemon).answerHistory),
 			rpcwire.Unary(nodeService, "State", (*Daemon).state),
@@ -52,13 +51,9 @@ func (d *Daemon) ping(ctx context.Context, target string, public func(cluster.No
 		if target == "" || public(n) != target {
 			continue
 		}
-		conn, err := conns{d.pool}.Conn(n.Internal, n.ID, clusterrpc.UseControl)
-		if err != nil {
-			return 0, err
-		}
 		ctx, cancel := context.WithTimeout(ctx, pingTime)
 		defer cancel()
-		a, err := rpcwire.Call[pingAnswer](ctx, conn, nodeService, "Ping", &pingRequest{})
+		a, err := d.readClock(ctx, n)
 		if errors.Is(err, rpcwire.ErrUnknownCall) { // an older release: it is alive, but does not send its time
 			return time.Now().UnixNano(), nil
 		}

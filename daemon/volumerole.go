@@ -8,7 +8,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
@@ -60,7 +59,7 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: vfs.OS{}, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: vfs.BootID(), Ledger: v.ledger, Opened: d.dir.addDisk, Far: v.far.Far, Log: d.log, Now: d.now,
+		FS: vfs.OS{}, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: vfs.BootID(), Ledger: v.ledger, Opened: d.dir.addDisk, Far: v.far.Far, Log: d.log, Now: d.clock.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
@@ -93,7 +92,7 @@ func (d *Daemon) startVolume(masters *clusterrpc.Client) {
 	v.server = server.New(server.Options{
 		Node: d.dir.node, Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.far,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
-		Logger: d.log, Tracer: d.tracer, Now: d.now, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
+		Logger: d.log, Tracer: d.tracer, Now: d.clock.Now, HostNow: d.clock.Host, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),
 	})
 	d.open.push(v.server.Close)
@@ -113,14 +112,6 @@ func (d *Daemon) startVolume(masters *clusterrpc.Client) {
 // dialHTTP connects to the HTTP API that volume servers have for other nodes.
 func (d *Daemon) dialHTTP(ctx context.Context, addr string) (net.Conn, error) {
 	return d.trust.Dial(ctx, internalnet.ProtoHTTP, addr, "")
-}
-
-// now returns the time by which files expire.
-func (d *Daemon) now() time.Time {
-	if d.opts.Now != nil {
-		return d.opts.Now()
-	}
-	return time.Now()
 }
 
 // run serves until ctx ends.

@@ -40,7 +40,8 @@ const (
 
 // compactions are the volumes that are being compacted, or were recently.
 type compactions struct {
-	looked time.Time // by the round loop
+	looked  time.Time // by the round loop
+	slowest time.Time // the slowest clock then, by which expired files are left out
 
 	mu     sync.Mutex
 	runs   map[volume.ID]*compaction
@@ -124,7 +125,7 @@ func (t *term) compact(view placement.View, now time.Time) {
 	if now.Sub(c.looked) < compactLook {
 		return
 	}
-	c.looked = now
+	c.looked, c.slowest = now, t.topo.Slowest(now)
 	if steps := t.orderCompactions(view, now); len(steps) > 0 {
 		t.takeSteps(steps)
 	}
@@ -233,7 +234,7 @@ func (c *compactions) begin(vol placement.Volume, copies []volume.Holder, now ti
 		run = &compaction{}
 		c.runs[e.Volume] = run
 	}
-	run.order, run.primary, run.ordered, run.begun = volume.CompactOrder{Volume: e.Volume, Epoch: e.Epoch, Clock: now}, e.Primary, now, false
+	run.order, run.primary, run.ordered, run.begun = volume.CompactOrder{Volume: e.Volume, Epoch: e.Epoch, Clock: c.slowest}, e.Primary, now, false
 	run.holders, run.garbage = nil, vol.Garbage()
 	for _, h := range copies {
 		run.holders = append(run.holders, h.Node)

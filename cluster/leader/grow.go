@@ -179,7 +179,7 @@ func (t *term) make(view placement.View, req GrowRequest, n int, plan planner) (
 	if err := t.newcomers.admit(cat, req.Spec.Collection, t.opt.Collections, time.Now()); err != nil {
 		return nil, err
 	}
-	cmd := catalog.Grow{Above: t.topo.HighestID(maxForeignID), Born: time.Now().Unix()}
+	cmd := catalog.Grow{Above: t.topo.HighestID(maxForeignID), Born: t.mastersTime().Unix()}
 	for i, nodes := range sets {
 		v := catalog.NewVolume{Spec: req.Spec, Primary: nodes[0]}
 		for _, node := range nodes {

@@ -95,6 +95,8 @@ type Options struct {
 	// Warmup is how long after an election a volume server that gossip has not
 	// met has to appear before it can count as down; default 1.5 s.
 	Warmup time.Duration
+	// Now returns the masters' time; nil is time.Now.
+	Now    func() time.Time
 	Logger *slog.Logger
 }
 

@@ -132,6 +132,7 @@ func (t *term) run() {
 	if t.opt.Foreign != nil {
 		t.topo.Expect(t.opt.Foreign())
 	}
+	t.noteClock()
 	close(t.ready)
 	wg.Go(t.proposeAsked)
 	wg.Go(t.countOn)
@@ -164,6 +165,7 @@ func (t *term) rounds() {
 		members, gossipChanged := t.opt.Gossip.Watch()
 		moved := t.moved.Wait()
 		t.topo.Members(members)
+		t.noteClock()
 		t.probeSilent(cat)
 		t.round(cat)
 		select {

@@ -26,7 +26,7 @@ func (t *term) vacate(view placement.View, req GrowRequest, err error) error {
 	}
 	cat, _ := t.opt.Log.Catalog()
 	now := time.Now()
-	steps, helps := placement.Vacate(t.topo.View(cat, now), req, now) // an earlier request of this round may have closed some
+	steps, helps := placement.Vacate(t.topo.View(cat, now), req, t.mastersTime()) // an earlier request of this round may have closed some
 	if !helps {
 		return err
 	}

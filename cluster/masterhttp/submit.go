@@ -101,7 +101,7 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := wire.UploadOptions{Limit: chunk, Total: maxChunks * chunk}
+	o := wire.UploadOptions{Limit: chunk, Total: maxChunks * chunk, Now: a.opts.Access.Now()}
 	if err := wire.CheckLength(r, o.Total); err != nil {
 		return nil, err
 	}

@@ -38,6 +38,7 @@ type Map struct {
 	passing map[volume.ID]passing         // volumes in a transient state
 	unfit   map[volume.ID][]volume.Holder // copies passed to Condemn
 	named   named
+	ahead   time.Duration // see Ahead
 }
 
 // passing records since when a volume has been seen in a transient state.
@@ -421,12 +422,7 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 // agesLocked returns Old and Idle of a volume. Files expire by these, so the slowest clock
 // counts: one that runs ahead must not make anything expire early.
 func (m *Map) agesLocked(vol *placement.Volume, now time.Time) (old, idle time.Duration) {
-	slowest := now.Round(0)
-	for _, n := range m.nodes {
-		if n.stream != 0 {
-			slowest = minTime(slowest, now.Round(0).Add(n.clock))
-		}
-	}
+	slowest := m.slowestLocked(now)
 	e := vol.Entry
 	if e.Born != 0 {
 		old = max(slowest.Sub(time.Unix(e.Born, 0)), 0)
@@ -440,15 +436,33 @@ func (m *Map) agesLocked(vol *placement.Volume, now time.Time) (old, idle time.D
 	return old, idle
 }
 
+// Ahead notes by how much the leader's clock is ahead of the masters' time.
+func (m *Map) Ahead(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.ahead = d
+}
+
+// Slowest returns the earliest of the masters' time, the leader's clock and the clocks of all
+// connected volume servers. Expired data is deleted by it.
+func (m *Map) Slowest(now time.Time) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.slowestLocked(now)
+}
+
+func (m *Map) slowestLocked(now time.Time) time.Time {
+	behind := min(0, -m.ahead)
+	for _, n := range m.nodes {
+		if n.stream != 0 {
+			behind = min(behind, n.clock)
+		}
+	}
+	return now.Round(0).Add(behind)
+}
+
 // emptyVolume is the length of a .dat without records: its super block.
 const emptyVolume = 8
-
-func minTime(a, b time.Time) time.Time {
-	if b.Before(a) {
-		return b
-	}
-	return a
-}
 
 // forgetLocked drops notes on volumes that have changed their state or holders since.
 func (m *Map) forgetLocked(cat *catalog.Catalog) {
@@ -595,12 +609,12 @@ func (m *Map) Nodes(now time.Time) []cluster.ViewNode {
 	for _, n := range m.nodes {
 		p := m.placementLocked(n, now)
 		v := cluster.ViewNode{Node: p.Node, Alive: p.Alive, Ready: p.Ready, LastReportMS: -1, Disks: n.disks, Aside: n.aside, Version: n.build,
-			ClockMS: n.clock.Milliseconds(), Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replaced}
+			Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replaced}
 		if v.URL == "" && n.earlier.URL != "" {
 			v.Node = n.earlier
 		}
 		if !n.reported.IsZero() {
-			v.LastReportMS = now.Sub(n.reported).Milliseconds()
+			v.LastReportMS, v.ClockMS = now.Sub(n.reported).Milliseconds(), (n.clock + m.ahead).Milliseconds()
 		}
 		out = append(out, v)
 	}

@@ -57,7 +57,8 @@ func (c *Cluster) now() time.Time { return time.Now().Add(time.Duration(c.ahead.
 // Node is one daemon of a Cluster, running or not.
 type Node struct {
 	Config config.Config
-	Self   cluster.Node // as announced in its last run
+	Self   cluster.Node  // as announced in its last run
+	Ahead  time.Duration // by how much its clock is wrong, from its next start on
 
 	cluster *Cluster
 	log     *testLog
@@ -146,7 +147,9 @@ func (n *Node) Start() {
 	t := n.cluster.T
 	t.Helper()
 	n.reload = make(chan func() config.Config)
-	d, err := daemon.Open(n.Config, daemon.Options{Log: slog.New(n.log), Version: "test", Cut: n.cut, Now: n.cluster.now, Reload: n.reload})
+	ahead := n.Ahead
+	now := func() time.Time { return n.cluster.now().Add(ahead) }
+	d, err := daemon.Open(n.Config, daemon.Options{Log: slog.New(n.log), Version: "test", Cut: n.cut, Now: now, Reload: n.reload})
 	if err != nil {
 		t.Fatalf("open daemon: %v", err)
 	}

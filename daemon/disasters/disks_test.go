@@ -6,8 +6,11 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/daemontest"
 	"weedd/volume"
@@ -68,5 +71,51 @@ func TestEmptiedVolumesTakeFilesAgainOrMakeWay(t *testing.T) {
 	}
 	if _, err := c.Nodes[1].Read(fid); err != nil {
 		t.Error(err)
+	}
+}
+
+// disksProblems returns the problems of one type.
+func disksProblems(c *daemontest.Cluster, kind string) (out []cluster.ViewProblem, err error) {
+	v, err := c.View()
+	for _, p := range v.Problems {
+		if p.Type == kind {
+			out = append(out, p)
+		}
+	}
+	return out, err
+}
+
+func TestOneWrongClockExpiresNoFile(t *testing.T) {
+	t.Parallel()
+	c := daemontest.Start(t, 3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 2 })
+	wrong, right := c.Nodes[2], c.Nodes[0]
+	fids := []string{disksPut(c, right, "ttl=1h", []byte("before"))}
+	for i, ahead := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
+		wrong.Stop()
+		wrong.Ahead = ahead
+		wrong.Start()
+		c.AwaitReady()
+		c.AwaitReported()
+		c.AwaitWhole()
+		fids = append(fids, disksPut(c, wrong, fmt.Sprint("ttl=1h&collection=c", i), []byte("after")))
+		for _, fid := range fids {
+			for _, n := range c.Nodes {
+				res, err := c.HTTP.Head("http://" + n.Self.VolumeHTTP + "/" + fid)
+				if err != nil {
+					t.Fatal(err)
+				}
+				res.Body.Close()
+				if at, _ := http.ParseTime(res.Header.Get("Last-Modified")); res.StatusCode != http.StatusOK || time.Since(at).Abs() > 30*time.Minute {
+					t.Errorf("one clock is ahead by %v: %s at %s: %s, modified %v", ahead, fid, n.Self.VolumeHTTP, res.Status, at)
+				}
+			}
+		}
+		c.Await("the status names the host, and no other", func() error {
+			ps, err := disksProblems(c, "clock-wrong")
+			if len(ps) != 1 || !strings.Contains(ps[0].What, wrong.Self.VolumeHTTP) {
+				return fmt.Errorf("%+v, %v", ps, err)
+			}
+			return nil
+		})
 	}
 }

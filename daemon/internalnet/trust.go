@@ -111,7 +111,7 @@ func (t *Trust) Renew() (from, until time.Time, err error) {
 	}
 	id := &identity{cert: cert, roots: roots}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if until, err = id.verify(cert.Leaf, chain, usage, ""); err != nil {
+		if until, err = id.verify(cert.Leaf, chain, usage, "", time.Now()); err != nil {
 			return from, until, fmt.Errorf("certificate %s, which is used as client and as server: %w", t.files.Cert, err)
 		}
 	}
@@ -194,15 +194,31 @@ func mint(ca *x509.Certificate, caKey ed25519.PrivateKey, node volume.NodeID) (t
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: priv}, nil
 }
 
+// checkedAt returns the time at which certs must be valid: now, unless the host's clock has
+// not been set. All that is known then is that this node's own certificate and certs have
+// been issued.
+func (id *identity) checkedAt(now time.Time, certs ...*x509.Certificate) time.Time {
+	if !now.Before(always) {
+		return now
+	}
+	for _, c := range append(certs, id.cert.Leaf) {
+		if c != nil && c.NotBefore.After(now) {
+			now = c.NotBefore
+		}
+	}
+	return now
+}
+
 // verify checks a certificate against the authorities and returns when it expires. It
 // does not check the host if that is "".
-func (id *identity) verify(leaf *x509.Certificate, chain []*x509.Certificate, usage x509.ExtKeyUsage, host string) (until time.Time, err error) {
+func (id *identity) verify(leaf *x509.Certificate, chain []*x509.Certificate, usage x509.ExtKeyUsage, host string, now time.Time) (until time.Time, err error) {
 	between := x509.NewCertPool()
 	for _, c := range chain {
 		between.AddCert(c)
 	}
 	ways, err := leaf.Verify(x509.VerifyOptions{
 		Roots: id.roots, Intermediates: between, DNSName: host, KeyUsages: []x509.ExtKeyUsage{usage},
+		CurrentTime: id.checkedAt(now, append(slices.Clip(chain), leaf)...),
 	})
 	if err != nil {
 		return until, fmt.Errorf("%w: %w", ErrPeer, err)
@@ -220,7 +236,7 @@ func (t *Trust) verifyConnection(cs tls.ConnectionState, usage x509.ExtKeyUsage,
 	if len(cs.PeerCertificates) == 0 {
 		return fmt.Errorf("%w: it presented no certificate", ErrPeer)
 	}
-	_, err := t.now.Load().verify(cs.PeerCertificates[0], cs.PeerCertificates[1:], usage, host)
+	_, err := t.now.Load().verify(cs.PeerCertificates[0], cs.PeerCertificates[1:], usage, host, time.Now())
 	return err
 }
 

@@ -451,7 +451,7 @@ func (r *Replica) makeRoom() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.core.Entry()
-	if len(e.InSync) < 2 || !r.core.Leading() || r.opts.Now().Before(r.cramped) {
+	if len(e.InSync) < 2 || !r.core.Leading() || time.Now().Before(r.cramped) {
 		return false
 	}
 	if r.yieldsRoom {
@@ -462,7 +462,7 @@ func (r *Replica) makeRoom() bool {
 		_, _ = r.askYield(e, true) // if the leader names no other, this copy goes on leading
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.yieldsRoom, r.cramped = false, r.opts.Now().Add(crampedFor)
+		r.yieldsRoom, r.cramped = false, time.Now().Add(crampedFor)
 		r.movedLocked() // callers of hold try again
 	})
 	return true

@@ -111,7 +111,7 @@ func (s *Server) nextAdoption() *adoption {
 		}
 	}()
 	for id, a := range s.adopting {
-		if !a.never && !s.underWay[id] && !s.reach(a.entry.Volume).Unread && !a.due.After(s.opts.Now()) && (next == nil || cmp.Or(a.due.Compare(next.due), cmp.Compare(a.entry.Volume, next.entry.Volume)) < 0) {
+		if !a.never && !s.underWay[id] && !s.reach(a.entry.Volume).Unread && !a.due.After(time.Now()) && (next == nil || cmp.Or(a.due.Compare(next.due), cmp.Compare(a.entry.Volume, next.entry.Volume)) < 0) {
 			next = a
 		}
 	}
@@ -131,7 +131,7 @@ func (s *Server) adoptOne(ctx context.Context, a *adoption) {
 	case err == nil && current:
 		delete(s.adopting, id)
 	case err != nil:
-		a.due, a.wait = s.opts.Now().Add(a.wait), min(2*a.wait, adoptAgainLast)
+		a.due, a.wait = time.Now().Add(a.wait), min(2*a.wait, adoptAgainLast)
 		h, _, _ := a.entry.Holder(s.opts.Node)
 		a.never = errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || s.opts.Ledger.Made(id, h.Copy)
 	}

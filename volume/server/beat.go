@@ -149,7 +149,7 @@ func (s *Server) fullReport() volume.Report {
 	knows := s.knows
 	s.mu.Unlock()
 	return volume.Report{Node: s.opts.Node, Run: s.opts.Run, Build: s.opts.Version, Full: true, Codes: true,
-		Copies: s.reports(), Disks: s.opts.Store.Disks(), Aside: s.aside(), Now: s.opts.Now(), Knows: knows}
+		Copies: s.reports(), Disks: s.opts.Store.Disks(), Aside: s.aside(), Now: s.opts.HostNow(), Knows: knows}
 }
 
 // changes reports the copies that differ from what was sent: of those that called touch
@@ -157,7 +157,7 @@ func (s *Server) fullReport() volume.Report {
 // made or has gone. Otherwise the leader would count a newly reported copy as part of the
 // old DiskReport.Used, and give its slot away again.
 func (s *Server) changes(sent map[volume.ID]volume.CopyReport, all bool) volume.Report {
-	rep := volume.Report{Node: s.opts.Node, Run: s.opts.Run, Now: s.opts.Now()}
+	rep := volume.Report{Node: s.opts.Node, Run: s.opts.Run, Now: s.opts.HostNow()}
 	s.mu.Lock()
 	dirty := s.dirty
 	s.dirty = map[volume.ID]bool{}

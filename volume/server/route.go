@@ -71,7 +71,7 @@ func (s *Server) target(ctx context.Context, id volume.ID, fresh bool) (target, 
 // it returns the last answer along with the error; but nothing if the error says that
 // there is no such volume.
 func (s *Server) locate(ctx context.Context, id volume.ID, fresh bool) (route, error) {
-	now := s.opts.Now()
+	now := time.Now()
 	known, doubted := s.routes.get(id)
 	if !fresh && now.Before(known.until) {
 		return known, nil

@@ -141,10 +141,11 @@ type Options struct {
 	SetClusterID func(string) error
 	LeaveCluster func() error // makes ClusterID "" again, see volume.Orders.Replaces
 	Logger       *slog.Logger
-	Tracer       *trace.Tracer // nil: no traces
-	Now          func() time.Time
-	Run          uint64 // differs for every run of the process
-	Version      string // of the program, for display
+	Tracer       *trace.Tracer    // nil: no traces
+	Now          func() time.Time // the masters' time, by which files are stamped and expire
+	HostNow      func() time.Time // this host's clock, for reports; nil: Now
+	Run          uint64           // differs for every run of the process
+	Version      string           // of the program, for display
 
 	Hold     time.Duration // how long a request is held for a primary; 0 is 10 s
 	Beat     time.Duration // between reports of sizes; 0 is 1 s
@@ -215,6 +216,9 @@ type Server struct {
 func New(o Options) *Server {
 	if o.Beat == 0 {
 		o.Beat = time.Second
+	}
+	if o.HostNow == nil {
+		o.HostNow = o.Now
 	}
 	s := &Server{
 		opts: o, log: o.Logger, changed: make(chan struct{}, 1), beatAnew: make(chan struct{}, 1), dropNow: make(chan struct{}, 1),

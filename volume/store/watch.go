@@ -179,7 +179,7 @@ func (s *Store) tell(d *dataDir, c *condition) bool {
 	if was == nil {
 		was = &condition{}
 	}
-	c.since = s.opts.Now()
+	c.since = time.Now()
 	if c.fence != nil {
 		if was.fence != nil {
 			c.since = was.since
@@ -193,7 +193,7 @@ func (s *Store) tell(d *dataDir, c *condition) bool {
 	c.full = c.space.Free < keep && c.space.All > 0
 	d.now.Store(c)
 	if c.same(was) {
-		return c.fence != nil && s.opts.Now().Sub(c.since) < 3*lostAfter // callers that wait for lostAfter have to look again
+		return c.fence != nil && time.Since(c.since) < 3*lostAfter // callers that wait for lostAfter have to look again
 	}
 	switch {
 	case c.fence != nil:
@@ -299,7 +299,7 @@ func (v *Volume) Reach() Reach {
 	}
 	if r.Fenced != nil {
 		r.Unread = c.gone || c.hangs
-		r.Lost = !c.hangs || v.opts.Now().Sub(c.since) >= lostAfter
+		r.Lost = !c.hangs || time.Since(c.since) >= lostAfter
 	}
 	return r
 }

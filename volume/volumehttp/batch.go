@@ -68,7 +68,7 @@ func (a *API) deleteBatch(x *exchange) error {
 			// A file in chunks is deleted on its own. So is a file whose primary runs an older
 			// release and cannot tell whether it is in chunks.
 			if _, known := wire.Status(d.Err); errors.Is(d.Err, volume.ErrManifest) || d.Err != nil && !known {
-				d.Size, d.Err = a.remove(ctx, ids[n], modifiedBy(q))
+				d.Size, d.Err = a.remove(ctx, ids[n], a.modifiedBy(q))
 			}
 			out[at[n]] = a.outcome(x.r, fids[at[n]], d)
 			return nil

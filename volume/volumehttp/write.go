@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"weedd/volume"
 	"weedd/volume/wire"
@@ -32,7 +31,7 @@ func (a *API) write(x *exchange) error {
 		return err
 	}
 	defer room.End()
-	up, err := wire.ParseUpload(x.r, wire.UploadOptions{Limit: limit, Room: room, Name: t.name, TypeName: t.last})
+	up, err := wire.ParseUpload(x.r, wire.UploadOptions{Limit: limit, Room: room, Name: t.name, TypeName: t.last, Now: a.opts.Access.Now()})
 	if err != nil {
 		return err
 	}
@@ -72,7 +71,7 @@ func (a *API) delete(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	size, err := a.remove(x.r.Context(), t.id, modifiedBy(q))
+	size, err := a.remove(x.r.Context(), t.id, a.modifiedBy(q))
 	if err != nil {
 		return err
 	}
@@ -81,11 +80,11 @@ func (a *API) delete(x *exchange) error {
 }
 
 // modifiedBy is the time of a deletion, in unix seconds.
-func modifiedBy(q url.Values) uint64 {
+func (a *API) modifiedBy(q url.Values) uint64 {
 	if ts, err := strconv.ParseUint(q.Get("ts"), 10, 40); err == nil && ts > 0 {
 		return ts
 	}
-	return uint64(time.Now().Unix())
+	return uint64(a.opts.Access.Now().Unix())
 }
 
 // remove deletes a file, after its chunks. Once it deletes chunks it goes on even if the

@@ -20,13 +20,22 @@ import (
 // Access says who may use an API. The zero value lets everybody do everything, except that
 // only callers from loopback may destroy data. Its fields do not change while it is used.
 type Access struct {
-	WriteKey, ReadKey   []byte         // sign the tokens for writes and deletes, and for reads; without a key no tokens are needed
-	WriteLife, ReadLife time.Duration  // of tokens given out; 0 is forever
-	Allow               []netip.Prefix // who may write at a volume server, and ask a master; everybody if empty
-	Admin               []netip.Prefix // who may destroy data, besides loopback
-	Monitor             []netip.Prefix // who else may see the state of the cluster; everybody if empty
-	Proxied             bool           // a proxy on this host forwards requests of others, so loopback proves nothing
-	Names               []string       // of this node, in lower case, in addition to its addresses; .example.org is all names there; any if empty
+	WriteKey, ReadKey   []byte           // sign the tokens for writes and deletes, and for reads; without a key no tokens are needed
+	WriteLife, ReadLife time.Duration    // of tokens given out; 0 is forever
+	Allow               []netip.Prefix   // who may write at a volume server, and ask a master; everybody if empty
+	Admin               []netip.Prefix   // who may destroy data, besides loopback
+	Monitor             []netip.Prefix   // who else may see the state of the cluster; everybody if empty
+	Proxied             bool             // a proxy on this host forwards requests of others, so loopback proves nothing
+	Names               []string         // of this node, in lower case, in addition to its addresses; .example.org is all names there; any if empty
+	Clock               func() time.Time // see Now; nil is time.Now
+}
+
+// Now returns the masters' time, by which tokens end and uploads are dated.
+func (a *Access) Now() time.Time {
+	if a.Clock == nil {
+		return time.Now()
+	}
+	return a.Clock()
 }
 
 // AdminFileID is the file id in tokens that allow their bearer to destroy data. No file
@@ -63,22 +72,22 @@ func (a *Access) Token(fid string, write bool) string {
 	if write {
 		return a.AssignedToken(fid, 1)
 	}
-	return sign(a.ReadKey, a.ReadLife, claims{FileID: BareFileID(fid)})
+	return a.sign(a.ReadKey, a.ReadLife, claims{FileID: BareFileID(fid)})
 }
 
 // AssignedToken is Token for writing count files that were given out together, of which
 // fid is the first.
 func (a *Access) AssignedToken(fid string, count uint64) string {
 	bare, first := splitFileID(fid)
-	return sign(a.WriteKey, a.WriteLife, claims{FileID: bare, First: first, Count: count})
+	return a.sign(a.WriteKey, a.WriteLife, claims{FileID: bare, First: first, Count: count})
 }
 
-func sign(key []byte, life time.Duration, c claims) string {
+func (a *Access) sign(key []byte, life time.Duration, c claims) string {
 	if len(key) == 0 {
 		return ""
 	}
 	if life > 0 {
-		c.ExpiresAt = jwt.NewNumericDate(time.Now().Add(life))
+		c.ExpiresAt = jwt.NewNumericDate(a.Now().Add(life))
 	}
 	s, err := jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(key)
 	if err != nil {
@@ -141,7 +150,7 @@ func (a *Access) Rights(r *http.Request, write bool) Rights {
 	var out Rights
 	for _, text := range presented(r) {
 		var c claims
-		if _, err := jwt.ParseWithClaims(text, &c, func(*jwt.Token) (any, error) { return key, nil }, methods); err == nil {
+		if _, err := jwt.ParseWithClaims(text, &c, func(*jwt.Token) (any, error) { return key, nil }, methods, jwt.WithTimeFunc(a.Now)); err == nil {
 			out.claims = append(out.claims, c)
 		}
 	}

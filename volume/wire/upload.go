@@ -32,11 +32,12 @@ const (
 
 // UploadOptions says how ParseUpload reads a body.
 type UploadOptions struct {
-	Limit    int64    // most bytes of the file, as sent and also decompressed if the client compressed it
-	Total    int64    // most bytes of a file that is read in pieces; 0 if it is not
-	Name     string   // name of the file if the body says none
-	TypeName string   // its extension gives the type if neither the body nor the name does
-	Room     *Holding // for the body; nil is no limit
+	Limit    int64     // most bytes of the file, as sent and also decompressed if the client compressed it
+	Total    int64     // most bytes of a file that is read in pieces; 0 if it is not
+	Name     string    // name of the file if the body says none
+	TypeName string    // its extension gives the type if neither the body nor the name does
+	Room     *Holding  // for the body; nil is no limit
+	Now      time.Time // the time of a file whose request names none; zero is time.Now
 }
 
 // most is the most bytes of the file.
@@ -123,7 +124,7 @@ func OpenUpload(r *http.Request, o UploadOptions) (*Incoming, error) {
 	}
 	in := &Incoming{o: o, about: needle.Needle{Flags: needle.FlagModified}}
 	n := &in.about
-	n.Modified = modified(q)
+	n.Modified = modified(q, o.Now)
 	if n.TTL, err = volume.ParseTTL(q.Get("ttl")); err != nil {
 		return nil, badRequest("%v", err)
 	}
@@ -342,13 +343,16 @@ func plainSize(data []byte, limit int64, digest io.Writer) (int64, error) {
 
 // modified reads the time of the file. If it is no number of seconds, or does not fit the
 // record, that means now.
-func modified(q url.Values) uint64 {
+func modified(q url.Values, now time.Time) uint64 {
 	if ts := q.Get("ts"); ts != "" {
 		if n, err := strconv.ParseUint(ts, 10, 64); err == nil && n > 0 && n <= maxModified {
 			return n
 		}
 	}
-	return uint64(time.Now().Unix())
+	if now.IsZero() {
+		now = time.Now()
+	}
+	return uint64(now.Unix())
 }
 
 // pairs returns the headers that are stored with the file and sent with it, as a JSON

@@ -1,0 +1,202 @@
+// Package clock keeps the masters' time on one node: the time by which files are stamped
+// and expire, and by which tokens end. It is the median of the masters' clocks, so one wrong
+// clock cannot move it, whichever host has it. Every node works it out for itself.
+//
+// Between two settings the time advances with the host's monotonic clock, so a jump of the
+// host's own clock does not show.
+package clock
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weedd/cluster"
+)
+
+const (
+	// enough is how many clocks it takes to outvote one.
+	enough = 3
+	// alike is by how much two clocks may differ and still agree.
+	alike = 10 * time.Second
+	// exact is the precision of a reading. A host whose clock is this close to the masters'
+	// time uses its own, which is steadier.
+	exact = time.Second
+)
+
+// unset is a time before any that a working clock shows. Hosts without a battery start in 1970.
+var unset = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// Reading is what a node tells others of the time, in ns since 1970.
+type Reading struct {
+	Now int64 `json:"now"` // its host's clock
+	// Agreed is the masters' time as it has it; 0 if no two clocks have confirmed that yet.
+	Agreed int64 `json:"agreed,omitempty"`
+}
+
+// Clock is the masters' time. Safe for concurrent use; only one call of Set may run at a time.
+type Clock struct {
+	host func() time.Time // nil: time.Now
+	set  atomic.Pointer[setting]
+}
+
+// setting is the outcome of Set. It is never changed.
+type setting struct {
+	at     time.Time // the host's clock, with its monotonic reading
+	time   time.Time // the masters' time then
+	agreed bool      // see Reading.Agreed
+	off    map[cluster.NodeID]time.Duration
+}
+
+// New returns a Clock that shows the host's time until it is set. host is for tests, and
+// nil otherwise.
+func New(host func() time.Time) *Clock {
+	c := &Clock{host: host}
+	now := c.Host()
+	c.set.Store(&setting{at: now, time: now.Round(0)})
+	return c
+}
+
+// Host returns the time of this host's own clock.
+func (c *Clock) Host() time.Time {
+	if c.host != nil {
+		return c.host()
+	}
+	return time.Now()
+}
+
+// Now returns the masters' time. It may jump, so it is not for measuring durations.
+func (c *Clock) Now() time.Time {
+	s := c.set.Load()
+	if c.host != nil {
+		return s.when(c.host())
+	}
+	return s.time.Add(time.Since(s.at)) // reads one clock of the kernel; time.Now reads two
+}
+
+func (s *setting) when(host time.Time) time.Time { return s.time.Add(host.Sub(s.at)) }
+
+// Agreed reports whether at least two clocks have confirmed the time since the start.
+func (c *Clock) Agreed() bool { return c.set.Load().agreed }
+
+// Off returns by how much the clock of a master was ahead at the last Set; 0 if that is not
+// known.
+func (c *Clock) Off(node cluster.NodeID) time.Duration { return c.set.Load().off[node] }
+
+// Read returns what other nodes are told.
+func (c *Clock) Read() Reading {
+	s, now := c.set.Load(), c.Host()
+	r := Reading{Now: now.UnixNano()}
+	if s.agreed {
+		r.Agreed = s.when(now).UnixNano()
+	}
+	return r
+}
+
+// Ask reads the time of another node.
+type Ask func(context.Context, cluster.Node) (Reading, error)
+
+// Set reads the clocks of the masters among members, and of other hosts if these are too few,
+// and sets c by them. self is this node. It returns within a second.
+func (c *Clock) Set(ctx context.Context, self cluster.NodeID, members []cluster.Node, ask Ask) {
+	ctx, cancel := context.WithTimeout(ctx, exact)
+	defer cancel()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	heard := map[cluster.NodeID]answer{}
+	asked := witnesses(members)
+	for _, n := range asked {
+		if n.ID == self {
+			continue
+		}
+		all.Go(func() {
+			began := c.Host()
+			r, err := ask(ctx, n)
+			if took := c.Host().Sub(began); err == nil && took.Abs() <= exact {
+				mu.Lock()
+				defer mu.Unlock()
+				heard[n.ID] = answer{r, began.Add(took / 2)}
+			}
+		})
+	}
+	all.Wait()
+	now := c.Host()
+	if len(heard) < enough || slices.ContainsFunc(asked, func(n cluster.Node) bool { return n.ID == self }) {
+		heard[self] = answer{Reading{Now: now.UnixNano()}, now}
+	}
+	c.set.Store(c.set.Load().next(now, heard))
+}
+
+// answer is a Reading, and when it was taken by this host's clock.
+type answer struct {
+	Reading
+	at time.Time
+}
+
+// next returns the setting that follows s at the time now of this host.
+func (s *setting) next(now time.Time, heard map[cluster.NodeID]answer) *setting {
+	next := &setting{at: now, time: s.when(now), agreed: s.agreed, off: map[cluster.NodeID]time.Duration{}}
+	shown := map[cluster.NodeID]time.Time{}
+	for id, a := range heard {
+		shown[id] = time.Unix(0, a.Now).Add(now.Sub(a.at))
+		if !next.agreed && a.Agreed != 0 {
+			next.time, next.agreed = time.Unix(0, a.Agreed).Add(now.Sub(a.at)), true
+		}
+	}
+	clocks := slices.DeleteFunc(slices.SortedFunc(maps.Values(shown), time.Time.Compare), unset.After)
+	own := now.Round(0)
+	near := slices.IndexFunc(clocks, func(t time.Time) bool { return t.Sub(next.time).Abs() <= alike })
+	switch n := len(clocks); {
+	case n >= enough || n == 2 && clocks[1].Sub(clocks[0]) <= alike:
+		next.time, next.agreed = clocks[(n-1)/2], true
+	case next.agreed && near >= 0:
+		next.time = clocks[near]
+	case next.agreed: // no clock confirms it, and none has the others' support
+	case own.Before(unset) && n > 0:
+		next.time = clocks[0]
+	default: // nobody can tell which is right, so each host goes by its own
+		next.time = own
+	}
+	if next.time.Sub(own).Abs() < exact {
+		next.time = own
+	}
+	for id, t := range shown {
+		next.off[id] = t.Sub(next.time)
+	}
+	return next
+}
+
+// witnesses returns the nodes whose clocks count: the masters that are alive and, while these
+// are too few, other nodes, from other hosts if possible. All nodes choose the same.
+func witnesses(members []cluster.Node) (chosen []cluster.Node) {
+	var others []cluster.Node
+	for _, n := range members {
+		switch {
+		case !n.Alive:
+		case n.Roles&cluster.RoleMaster != 0:
+			chosen = append(chosen, n)
+		default:
+			others = append(others, n)
+		}
+	}
+	slices.SortFunc(others, func(a, b cluster.Node) int { return cmp.Compare(a.ID, b.ID) })
+	elsewhere := func(n cluster.Node) bool {
+		return !slices.ContainsFunc(chosen, func(c cluster.Node) bool { return hostOf(c) == hostOf(n) })
+	}
+	for len(chosen) < enough && len(others) > 0 {
+		i := max(slices.IndexFunc(others, elsewhere), 0)
+		chosen = append(chosen, others[i])
+		others = slices.Delete(others, i, i+1)
+	}
+	return chosen
+}
+
+func hostOf(n cluster.Node) string {
+	host, _, _ := net.SplitHostPort(n.Internal)
+	return host
+}

@@ -1,0 +1,64 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/clock"
+	"weedd/cluster/clusterrpc"
+	"weedd/volume/rpcwire"
+)
+
+const (
+	// clockEvery is how often a node reads the masters' clocks. While no two clocks have
+	// agreed it does so sooner, and whenever it meets another node.
+	clockEvery = 5 * time.Second
+	clockSoon  = time.Second
+	// clockNoted is by how much this host's clock must be off to be worth a log line.
+	clockNoted = 10 * time.Second
+)
+
+// setClock sets the masters' time once. The channel is closed when the members change.
+func (d *Daemon) setClock(ctx context.Context) <-chan struct{} {
+	members, changed := d.mesh.Watch()
+	d.clock.Set(ctx, d.dir.node, members, d.readClock)
+	return changed
+}
+
+// keepClock keeps the masters' time set until ctx ends. changed is the result of the last
+// setClock.
+func (d *Daemon) keepClock(ctx context.Context, changed <-chan struct{}) {
+	for wrong := false; ; changed = d.setClock(ctx) {
+		if off := d.clock.Host().Sub(d.clock.Now()); wrong != (off.Abs() > clockNoted) {
+			if wrong = !wrong; wrong {
+				d.log.Warn("this host's clock is wrong; the masters' time is used instead", "ahead", off.Round(time.Second))
+			} else {
+				d.log.Info("this host's clock agrees with the masters' time again")
+			}
+		}
+		pause := clockSoon
+		if d.clock.Agreed() {
+			pause, changed = clockEvery, nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// readClock asks another node for its time.
+func (d *Daemon) readClock(ctx context.Context, n cluster.Node) (clock.Reading, error) {
+	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, clusterrpc.UseControl)
+	if err != nil {
+		return clock.Reading{}, err
+	}
+	r, err := rpcwire.Call[clock.Reading](ctx, conn, nodeService, "Ping", &pingRequest{})
+	if err != nil {
+		return clock.Reading{}, err
+	}
+	return *r, nil
+}
