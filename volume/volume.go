@@ -253,6 +253,7 @@ type CopyReport struct {
 	ReadOnly   bool      `json:"readonly,omitempty"`
 	Compacting bool      `json:"compacting,omitempty"` // the primary is running a compaction
 	Compaction string    `json:"compaction,omitempty"` // its progress, or why the last attempt was abandoned; for display only
+	Frozen     bool      `json:"frozen,omitempty"`     // with CopyFailed: its disk was read-only at the start; it is read, and may be well again
 	Blocked    bool      `json:"blocked,omitempty"`    // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
 	Adoptable  bool      `json:"adoptable,omitempty"`  // a foreign copy, Copy 0, that may become ours (rule R15)
 	Changed    bool      `json:"changed,omitempty"`    // it was a copy of ours, and another program has written to its files since

@@ -1,9 +1,7 @@
 package leader
 
 import (
-	"cmp"
 	"slices"
-	"time"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"

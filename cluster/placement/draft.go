@@ -63,7 +63,7 @@ func (d *draft) failed() bool {
 		return false
 	}
 	r := d.vol.report(d.next.Primary)
-	return d.vol.bad(d.next.InSync[0]) && r != nil && r.State == volume.CopyFailed
+	return d.vol.bad(d.next.InSync[0]) && r != nil && r.State == volume.CopyFailed && !r.Frozen
 }
 
 // led reports whether the primary is live.

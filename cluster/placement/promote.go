@@ -41,7 +41,9 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	switch {
 	case !ok || !p.alive(c.holder):
 		return refuse(volume.ErrNotFound, "node %s is down or has not reported a copy of it", node)
-	case c.report.State != volume.CopyHealthy:
+	case c.report.Frozen && slices.Contains(e.InSync, c.holder):
+		return refuse(volume.ErrBadRequest, "the copy on node %s is in sync, on a read-only disk; it moves by itself once that node has another directory with room", node)
+	case c.report.State != volume.CopyHealthy && (!c.report.Frozen || e.Coding != nil):
 		return refuse(volume.ErrBadRequest, "the copy on node %s is %s (%s)", node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
 	case c.report.Generation != e.Generation:
 		return refuse(volume.ErrBadRequest, "the copy on node %s missed a compaction: it is at generation %d, the volume at %d", node, c.report.Generation, e.Generation)

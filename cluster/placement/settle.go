@@ -167,7 +167,9 @@ func (p *plan) settle(vol *Volume) (Step, bool) {
 		}
 		d.full()
 		d.age()
-	} else if d.next.State == volume.StateOpen && vol.unusable() {
+		return d.step()
+	}
+	if d.rescue(); d.next.State == volume.StateOpen && vol.unusable() {
 		d.next.State = volume.StateNoRoom
 		d.because("none of its copies can be written now")
 	}

@@ -12,11 +12,12 @@ func (s *Server) disksChanged(found []*store.Volume) {
 	for _, v := range found {
 		s.serveFound(v)
 	}
+	thawed := s.thaw()
 	s.mu.Lock()
 	s.disks = true
 	s.mu.Unlock()
 	s.wake()
-	if len(found) > 0 {
+	if len(found) > 0 || thawed {
 		select {
 		case s.beatAnew <- struct{}{}:
 		default:
@@ -79,6 +80,9 @@ func (s *Server) reached(rep volume.CopyReport) volume.CopyReport {
 	}
 	if reach.Failed != nil && rep.State == volume.CopyHealthy { // an idle copy has not noticed
 		rep.State, rep.Reason = volume.CopyFailed, reach.Failed.Error()
+	}
+	if v, err := s.opts.Store.Volume(rep.Volume); err == nil && v.Frozen() && v.CopyID() == rep.Copy {
+		rep.Frozen, rep.Reason = true, frozenReason
 	}
 	return rep
 }

@@ -112,8 +112,9 @@ func (s *Server) follow(e volume.Entry) (toMake volume.Holder) {
 	if s.stale(e) {
 		return volume.Holder{}
 	}
+	s.showAll(e)
 	r := s.successor(e.Volume)
-	if r != nil && r.Self() == h {
+	if r != nil && r.Self() == h && s.stranded(e) == nil {
 		r.Learn(e)
 		return volume.Holder{}
 	}
@@ -124,6 +125,9 @@ func (s *Server) follow(e volume.Entry) (toMake volume.Holder) {
 		return volume.Holder{}
 	}
 	if v := s.beside(e.Volume, h.Copy); v != nil {
+		if s.stranded(e) != nil {
+			return h // to be filled
+		}
 		s.run(e, v)
 		return volume.Holder{}
 	}
@@ -156,18 +160,33 @@ func (s *Server) run(e volume.Entry, v *store.Volume) {
 
 // makeSuccessor makes the copy h, which e orders, in another directory than the one served.
 func (s *Server) makeSuccessor(e volume.Entry, h volume.Holder) {
+	v := s.beside(e.Volume, h.Copy)
+	if v == nil {
+		v = s.createSuccessor(e, h)
+	}
+	switch from := s.stranded(e); {
+	case v == nil:
+	case from != nil:
+		s.rescue(e, from, v)
+	default:
+		s.run(e, v)
+	}
+}
+
+// createSuccessor makes the files of the copy h; nil if that fails.
+func (s *Server) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
 	err := s.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 	if err != nil {
 		s.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
-		return
+		return nil
 	}
 	v, err := s.opts.Store.CreateBeside(e.Volume, e.Made(), h.Copy)
 	if err != nil {
 		s.loseSuccessor(e, h, volume.CopyFailed, err.Error())
-		return
+		return nil
 	}
 	s.log.Info("started moving the volume to another directory", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "dir", v.Dir())
-	s.run(e, v)
+	return v
 }
 
 // loseSuccessor notes that the copy h is not here, and why.

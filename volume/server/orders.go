@@ -191,7 +191,7 @@ func (s *Server) missing(e volume.Entry, h volume.Holder, inSync bool, v *store.
 	case blocked && !s.madeFrom(e, v):
 		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
 			Reason: "this node has another program's files for a volume with this id"})
-	case v != nil && foreign(v) && v.Reach().Fenced != nil: // it cannot be moved out of the way
+	case v != nil && foreign(v) && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
 		s.lose(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
 	case v != nil && newestEpoch(v) > e.Epoch:
 		s.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)

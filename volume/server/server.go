@@ -61,6 +61,9 @@ type Store interface {
 	SetAsideCopy(id volume.ID, copy volume.CopyID, why string) error
 	// SetAsideLeft is SetAsideCopy for SeaweedFS's files, with a list of what only they have.
 	SetAsideLeft(id volume.ID, why string, only []store.SurveyRow) error
+	// Thawed lists the frozen copies whose disks can be written again. Reopen replaces one.
+	Thawed() []*store.Volume
+	Reopen(*store.Volume) (*store.Volume, error)
 	// Bad delivers the damaged blocks of shards that reads have found.
 	Bad() <-chan store.BadPlace
 	// Adopt turns a foreign volume into a copy of ours.
@@ -285,7 +288,7 @@ func (s *Server) open(v *store.Volume) (r *replica.Replica) {
 			}
 			return s.opts.Remote.Dial(ctx, n)
 		},
-		Ask: s.opts.Master.Ask,
+		Ask: s.askFor(v),
 		Confirm: func(ctx context.Context, node volume.NodeID, id volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {
 			n, err := s.node(ctx, id, node)
 			if err != nil {

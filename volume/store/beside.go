@@ -54,6 +54,10 @@ func (s *Store) putBesideLocked(v *Volume) {
 	if other := s.volumes[v.id]; newestOf(v) > newestOf(other) {
 		s.volumes[v.id], v = v, other
 	}
+	s.addBesideLocked(v)
+}
+
+func (s *Store) addBesideLocked(v *Volume) {
 	s.beside = append(s.beside, v)
 	slices.SortStableFunc(s.beside, func(a, b *Volume) int { return cmp.Compare(a.id, b.id) })
 }

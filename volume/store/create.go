@@ -220,6 +220,9 @@ func (s *Store) doom(id volume.ID, copy volume.CopyID, reason string, only []str
 
 func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []string) error {
 	d, base, v, err := s.find(id, copy, reason != "")
+	if v != nil && v.frozen {
+		return s.retire(v)
+	}
 	if err == nil {
 		err = d.writable(s.opts.FS)
 	}

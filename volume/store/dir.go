@@ -90,12 +90,15 @@ func (d *dataDir) fill(fs vfs.FS, marker string) error {
 			id = string(b)
 			continue
 		}
-		if err := vfs.Write(fs, path, []byte(id)); err != nil {
+		if err := vfs.Write(fs, path, []byte(id)); err != nil && (path == marker || !readOnlyDisk(err)) {
 			return err
 		}
 	}
 	d.id = id
-	return fs.SyncDir(d.Path)
+	if err := fs.SyncDir(d.Path); !readOnlyDisk(err) {
+		return err
+	}
+	return nil
 }
 
 // newUUID makes a random UUID, version 4.

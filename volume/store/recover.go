@@ -84,7 +84,7 @@ func (v *Volume) openFiles(ext string) error {
 	if v.Foreign() {
 		flag = os.O_RDONLY
 	}
-	dat, err := v.opts.FS.OpenFile(v.base+ext, flag)
+	dat, err := v.openOrFreeze(ext, flag)
 	if err != nil {
 		return v.unmade(err)
 	}
@@ -96,7 +96,7 @@ func (v *Volume) openFiles(ext string) error {
 	}
 	v.files.Store(newFiles(dat, newIndex(0)))
 	if !v.Foreign() { // .idx is a cache and is made again if it is missing
-		if v.idx, err = v.opts.FS.OpenFile(v.base+extIdx, flag|os.O_CREATE); err != nil {
+		if v.idx, err = v.openOrFreeze(extIdx, flag|os.O_CREATE); err != nil {
 			return err
 		}
 	}

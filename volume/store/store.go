@@ -15,7 +15,8 @@
 // # Files of this package
 //
 //   - Directories: store.go and dir.go open them, watch.go and late.go track their
-//     health, and reserve.go keeps spare disk space.
+//     health, and reserve.go keeps spare disk space. readonlydisk.go is for disks that
+//     are read-only at the start.
 //   - Creating and removing copies: create.go, order.go, beside.go and ledger.go.
 //   - One copy: volume.go has the type, append.go writes, read.go reads (with hot.go
 //     and long.go), and snapshot.go gives a stable view.
@@ -117,8 +118,9 @@ type Store struct {
 	volumes map[volume.ID]*Volume
 	beside  []*Volume // by id; see CreateBeside
 	aside   []aside
-	stray   []aside  // shards without an index next to them; see isRead
-	avoided []string // directories that get no new volumes
+	stray   []aside   // shards without an index next to them; see isRead
+	retired []*Volume // frozen copies that were to be removed; see retire
+	avoided []string  // directories that get no new volumes
 	closed  bool
 }
 
@@ -215,7 +217,9 @@ func (s *Store) load(d *dataDir) (f dirContents) {
 	if err == nil {
 		err = s.finishTakes(d, names)
 	}
-	if err == nil {
+	if readOnlyDisk(err) {
+		names, err = withoutUnfinished(names), nil
+	} else if err == nil {
 		names, err = s.opts.FS.ReadDir(d.Path) // again, as names have changed
 	}
 	if err == nil {

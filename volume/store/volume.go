@@ -50,6 +50,7 @@ type Volume struct {
 	copy   volume.CopyID // 0 for a foreign one
 	ours   bool          // foreign now, but once a copy of ours
 	was    volume.CopyID // its copy id then
+	frozen bool          // see Frozen
 	dir    *dataDir
 	base   string // path without a suffix
 	opts   *Options

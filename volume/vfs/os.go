@@ -126,6 +126,11 @@ func spaceOf(st *unix.Statfs_t) Space {
 // Lock is flock.
 func (OS) Lock(path string) (io.Closer, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, newMode)
+	if errors.Is(err, unix.EROFS) {
+		if there, e := os.Open(path); e == nil { // flock needs no write access
+			f, err = there, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"weedd/volume/vfs"
@@ -61,18 +62,19 @@ type Op struct {
 
 // FS is the file system. Its root directory is "/". Safe for concurrent use.
 type FS struct {
-	mu      sync.Mutex
-	now     func() time.Time
-	rng     *rand.Rand
-	crashed bool
-	ops     int
-	fault   func(Op) error
-	hang    func(Op) <-chan struct{}
-	names   map[string]*node // what programs see
-	durable map[string]*node // what SyncDir has made durable
-	pending []change         // of names, not durable
-	locks   map[string]bool
-	space   vfs.Space
+	mu       sync.Mutex
+	now      func() time.Time
+	rng      *rand.Rand
+	crashed  bool
+	ops      int
+	fault    func(Op) error
+	hang     func(Op) <-chan struct{}
+	names    map[string]*node // what programs see
+	durable  map[string]*node // what SyncDir has made durable
+	pending  []change         // of names, not durable
+	locks    map[string]bool
+	space    vfs.Space
+	readOnly string // see SetReadOnly
 }
 
 // node is a file or directory.
@@ -121,6 +123,17 @@ func (fs *FS) SetSpace(s vfs.Space) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.space = s
+}
+
+// SetReadOnly makes everything in dir read-only, as ext4 does after errors; "" ends that.
+func (fs *FS) SetReadOnly(dir string) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.readOnly = dir
+}
+
+func (fs *FS) readOnlyLocked(path string) bool {
+	return fs.readOnly != "" && (path == fs.readOnly || filepath.Dir(path) == fs.readOnly)
 }
 
 // SetFault makes f decide, for each operation to come, whether it fails. A write
@@ -321,6 +334,9 @@ func (fs *FS) startLocked(kind Kind, path string) error {
 			}
 		}
 	}
+	if fs.readOnlyLocked(path) && slices.Contains([]Kind{Rename, Remove, Mkdir, SyncDir, Write, Truncate, Punch, Sync}, kind) {
+		return pathError(kind, path, syscall.EROFS)
+	}
 	if fs.fault != nil {
 		return fs.fault(op)
 	}
@@ -346,6 +362,8 @@ func (fs *FS) OpenFile(path string, flag int) (vfs.File, error) {
 	}
 	n := fs.names[path]
 	switch {
+	case flag != os.O_RDONLY && fs.readOnlyLocked(path):
+		return nil, pathError(Open, path, syscall.EROFS)
 	case n != nil && n.dir:
 		return nil, pathError(Open, path, errors.New("is a directory"))
 	case n != nil && flag&os.O_CREATE != 0 && flag&os.O_EXCL != 0:
@@ -502,6 +520,9 @@ func (fs *FS) Space(path string) (vfs.Space, error) {
 // Lock takes a lock; a crash frees it.
 func (fs *FS) Lock(path string) (io.Closer, error) {
 	f, err := fs.OpenFile(path, os.O_RDWR|os.O_CREATE)
+	if errors.Is(err, syscall.EROFS) {
+		f, err = fs.OpenFile(path, os.O_RDONLY)
+	}
 	if err != nil {
 		return nil, err
 	}

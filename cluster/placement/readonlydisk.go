@@ -1,0 +1,46 @@
+package placement
+
+import (
+	"slices"
+
+	"weedd/volume"
+)
+
+// frozen reports whether the disk of copy h was read-only when its node started. Such a copy
+// counts as failed, but only for as long as that lasts.
+func (vol *Volume) frozen(h volume.Holder) bool {
+	r := vol.own(h)
+	return r != nil && r.Frozen
+}
+
+// rescue moves a frozen copy in sync to another directory of its node, when no copy can lead.
+// The copy is named as the primary, which alone may ask for its successor to be added (rule
+// R9). Its node fills the successor from the files.
+func (d *draft) rescue() {
+	e := &d.next
+	usable := func(h volume.Holder) bool { return d.alive(h) && d.vol.frozen(h) }
+	if _, moves := e.Successor(e.Primary); moves {
+		if h, _, _ := e.Holder(e.Primary); usable(h) {
+			return
+		}
+	}
+	for _, h := range e.InSync {
+		if !usable(h) {
+			continue
+		}
+		if _, moves := e.Successor(h.Node); !moves {
+			s, disk := d.byID[h.Node], e.Spec.Disk
+			if !s.room(disk) || !s.fits(disk, d.vol.own(h).Size) || s.joining >= d.set.RepairCopies {
+				continue
+			}
+			s.free[disk]--
+			s.joining++
+			e.Joining = append(e.Joining, volume.Holder{Node: h.Node})
+		}
+		if e.Primary = h.Node; !slices.Contains(e.Leaving, h) {
+			e.Leaving = append(slices.Clip(e.Leaving), h)
+		}
+		d.because("no copy can lead, so the one on node %s moves off its read-only disk", h.Node)
+		return
+	}
+}
