@@ -78,6 +78,7 @@ func (t *term) view() cluster.View {
 		return known || s.Report.Copy != 0
 	}
 	v.Problems = append(v.Problems, codedProblems(slices.DeleteFunc(slices.Clone(pv.Strays), ours), alive, t.opt.Placement)...)
+	v.Problems = append(v.Problems, retypedProblems(pv)...)
 	v.Problems = append(v.Problems, changedProblems(pv.Volumes)...)
 	if untold := t.topo.Untold(cat, now); len(untold) > 0 && now.Sub(t.began) >= t.opt.Warmup {
 		v.Problems = append(v.Problems, info(volumesUntold, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(untold, ", ")))

@@ -44,10 +44,12 @@ type sites struct {
 	all  []*site // by id
 	byID map[volume.NodeID]*site
 	seed volume.ID
+
+	retyped map[volume.ID]volume.DiskType // see diskFor
 }
 
 func newSites(v View) *sites {
-	c := &sites{byID: map[volume.NodeID]*site{}, seed: volume.ID(len(v.Volumes))}
+	c := &sites{byID: map[volume.NodeID]*site{}, seed: volume.ID(len(v.Volumes)), retyped: map[volume.ID]volume.DiskType{}}
 	for _, n := range v.Nodes {
 		s := &site{Node: n, free: map[volume.DiskType]int{}}
 		for _, d := range n.Disks {
@@ -68,6 +70,9 @@ func newSites(v View) *sites {
 // reported takes a slot that the disk reports do not show yet.
 func (c *sites) count(vol *Volume) {
 	e := vol.Entry
+	if disk, ok := vol.retyped(); ok {
+		c.retyped[e.Volume] = disk
+	}
 	for i, hs := range [][]volume.Holder{e.InSync, e.Joining} {
 		for _, h := range hs {
 			s := c.byID[h.Node]
@@ -82,7 +87,7 @@ func (c *sites) count(vol *Volume) {
 				s.primaries++
 			}
 			if vol.report(h.Node) == nil {
-				s.free[e.Spec.Disk]--
+				s.free[c.diskOf(s, e)]--
 			}
 		}
 	}
@@ -274,7 +279,7 @@ func (c *sites) enoughAround(p volume.Placement, main volume.NodeID, usable func
 // follow, it prefers a node that leaves places for them.
 func (c *sites) extend(id volume.ID, spec volume.Spec, nodes []volume.NodeID, usable func(*site) bool) (volume.NodeID, bool) {
 	var best *site
-	last, open := len(nodes)+1 >= spec.Placement.Copies(), func(s *site) bool { return usable(s) && s.room(spec.Disk) }
+	last, open := len(nodes)+1 >= spec.Placement.Copies(), func(s *site) bool { return usable(s) && s.room(c.diskFor(s, id, spec.Disk)) }
 	ends := func(s *site) int {
 		if last || c.completes(spec.Placement, append(slices.Clip(nodes), s.ID), open) {
 			return 0
@@ -292,7 +297,7 @@ func (c *sites) extend(id volume.ID, spec volume.Spec, nodes []volume.NodeID, us
 			cmp.Compare(tie(id, a.ID), tie(id, b.ID)), cmp.Compare(a.ID, b.ID)) < 0
 	}
 	for _, s := range c.all {
-		if !usable(s) || !s.room(spec.Disk) || slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID) || !c.fits(spec.Placement, append(slices.Clip(nodes), s.ID)) {
+		if !open(s) || slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID) || !c.fits(spec.Placement, append(slices.Clip(nodes), s.ID)) {
 			continue
 		}
 		if best == nil || better(s, best) {

@@ -490,7 +490,7 @@ func (d *draft) shardHome(h volume.Holder, shards uint32) (best *site, busy bool
 	}
 	for _, s := range d.all {
 		taken := slices.ContainsFunc(holders, func(o volume.Holder) bool { return o.Node == s.ID && !(o == h && d.useless(h)) })
-		if taken || !d.keeps(s, &d.next) || !s.fits(d.next.Spec.Disk, each*int64(bits.OnesCount32(shards))) || !d.spreads(holders, parts, s, shards) {
+		if taken || !d.keeps(s, &d.next) || !s.fits(d.diskOf(s, &d.next), each*int64(bits.OnesCount32(shards))) || !d.spreads(holders, parts, s, shards) {
 			continue
 		}
 		if s.joining >= d.set.RepairCopies {

@@ -376,7 +376,7 @@ func (p *plan) spread(l *layout, e *volume.Entry, each int64) (why string) {
 	for {
 		l.deal(e.Spec.Placement)
 		more := l.survives(e.Spec.Placement, 1)
-		tight := slices.IndexFunc(l.nodes, func(s *site) bool { return !s.fits(e.Spec.Disk, int64(l.most())*each) })
+		tight := slices.IndexFunc(l.nodes, func(s *site) bool { return !s.fits(p.diskOf(s, e), int64(l.most())*each) })
 		switch {
 		case !l.survives(e.Spec.Placement, 0):
 			why = l.lacks(e.Spec.Placement, p)
@@ -406,7 +406,7 @@ func (p *plan) spread(l *layout, e *volume.Entry, each int64) (why string) {
 func (p *plan) keeps(s *site, e *volume.Entry) bool {
 	x, y, _ := e.Spec.Placement.Digits()
 	main := p.byID[e.Primary]
-	return s.Codes && s.room(e.Spec.Disk) && !slices.Contains(s.Blocked, e.Volume) && !p.blocked(s.ID, e) &&
+	return s.Codes && s.room(p.diskOf(s, e)) && !slices.Contains(s.Blocked, e.Volume) && !p.blocked(s.ID, e) &&
 		(x > 0 || main != nil && s.DataCenter == main.DataCenter && (y > 0 || s.Rack == main.Rack))
 }
 
@@ -565,7 +565,7 @@ func (p *plan) draftOf(vol *Volume) *draft {
 // join adds h to the joining copies. It is to be made on s.
 func (d *draft) join(h volume.Holder, s *site) {
 	d.next.Joining = append(d.next.Joining, h)
-	s.free[d.next.Spec.Disk]--
+	s.free[d.diskOf(s, &d.next)]--
 	s.holds++
 	s.joining++
 }

@@ -192,7 +192,7 @@ func (d *draft) replace() {
 		d.next.Joining = append(d.next.Joining, volume.Holder{Node: node})
 		kept = append(kept, node)
 		s := d.byID[node]
-		s.free[d.next.Spec.Disk]--
+		s.free[d.diskOf(s, &d.next)]--
 		s.holds++
 		s.joining++
 	}
@@ -226,7 +226,7 @@ func (d *draft) inPlaceOf(lost []volume.Holder) string {
 func (d *draft) within(kept []volume.NodeID) (old volume.Holder, ok bool) {
 	for _, h := range d.next.InSync {
 		s := d.byID[h.Node]
-		if d.beingDrained(d.vol, h) && s.room(d.next.Spec.Disk) && s.joining < d.set.RepairCopies && !slices.Contains(kept, h.Node) &&
+		if d.beingDrained(d.vol, h) && s.room(d.diskOf(s, &d.next)) && s.joining < d.set.RepairCopies && !slices.Contains(kept, h.Node) &&
 			!slices.ContainsFunc(d.next.Joining, func(j volume.Holder) bool { return j.Node == h.Node }) {
 			return h, true
 		}
@@ -244,7 +244,7 @@ func (d *draft) newHome(kept []volume.NodeID, holders []volume.Holder) (volume.N
 	usable := func(s *site) bool { return s.joining < d.set.RepairCopies && free(s) }
 	for _, node := range d.remade {
 		s := d.byID[node]
-		if s != nil && s.room(d.next.Spec.Disk) && usable(s) && !slices.Contains(kept, node) && d.fits(d.next.Spec.Placement, append(slices.Clip(kept), node)) {
+		if s != nil && s.room(d.diskOf(s, &d.next)) && usable(s) && !slices.Contains(kept, node) && d.fits(d.next.Spec.Placement, append(slices.Clip(kept), node)) {
 			return node, true
 		}
 	}

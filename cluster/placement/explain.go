@@ -216,8 +216,8 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 			reason = "has another program's files with this volume number"
 		case !d.fits(d.next.Spec.Placement, append(slices.Clip(kept), s.ID)):
 			reason = fmt.Sprintf("is in the wrong location (%s) for placement %s", s.zone(), d.next.Spec.Placement)
-		case !s.room(d.next.Spec.Disk):
-			reason = "has no space: " + s.whyFull(d.next.Spec.Disk)
+		case !s.room(d.diskOf(s, &d.next)):
+			reason = "has no space: " + s.whyFull(d.diskOf(s, &d.next))
 		case s.joining >= d.set.RepairCopies:
 			reason = fmt.Sprintf("is already building %d copies", s.joining)
 		default:

@@ -29,7 +29,8 @@ func (d *draft) rescue() {
 			continue
 		}
 		if _, moves := e.Successor(h.Node); !moves {
-			s, disk := d.byID[h.Node], e.Spec.Disk
+			s := d.byID[h.Node]
+			disk := d.diskOf(s, e)
 			if !s.room(disk) || !s.fits(disk, d.vol.own(h).Size) || s.joining >= d.set.RepairCopies {
 				continue
 			}

@@ -144,7 +144,7 @@ func (d *draft) arrange(copies []volume.Holder) (best []volume.Holder, ok bool) 
 			if _, _, holds := d.vol.Entry.Holder(s.ID); holds {
 				return slices.ContainsFunc(fit, func(h volume.Holder) bool { return h.Node == s.ID })
 			}
-			return s.room(d.next.Spec.Disk) && !slices.Contains(s.Blocked, d.next.Volume)
+			return s.room(d.diskOf(s, &d.next)) && !slices.Contains(s.Blocked, d.next.Volume)
 		}
 		better := !ok || len(fit) > len(best) || len(fit) == len(best) && len(fit) > 0 && fit[0] == copies[0] && best[0] != copies[0]
 		if better && d.enoughAround(p, main.ID, usable) {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -117,5 +118,38 @@ func TestOneWrongClockExpiresNoFile(t *testing.T) {
 			}
 			return nil
 		})
+	}
+}
+
+func TestVolumesOnRetypedDisksAreReportedAndRepaired(t *testing.T) {
+	t.Parallel()
+	c := daemontest.Start(t, 3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 2 })
+	fid := disksPut(c, c.Nodes[0], "", []byte("file"))
+	retype := func(disk volume.DiskType, problems int) {
+		t.Helper()
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		if disk != "" { // and one disk is replaced
+			c.Nodes[2].Config.Volume.Disks[0].Path = filepath.Join(t.TempDir(), "new")
+		}
+		for _, n := range c.Nodes {
+			n.Config.Volume.Disks[0].Type = disk
+			n.Start()
+		}
+		c.AwaitReady()
+		c.AwaitReported()
+		c.AwaitWhole()
+		c.Await("the status names the directories", func() error {
+			if ps, err := disksProblems(c, "disk-retyped"); err != nil || len(ps) != problems {
+				return fmt.Errorf("%+v, %v", ps, err)
+			}
+			return nil
+		})
+	}
+	retype("ssd", 3)
+	retype("", 0) // as the problem advises
+	if _, err := c.Nodes[2].Read(fid); err != nil {
+		t.Error(err)
 	}
 }

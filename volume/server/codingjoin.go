@@ -196,7 +196,7 @@ func (s *Server) makeOfShards(ctx context.Context, j *joining) (*store.Volume, e
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return s.opts.Store.CreateCoded(ctx, e.Volume, e.Made(), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{s, j, e}, j.beside || j.apart)
+	return s.opts.Store.CreateCoded(ctx, e.Volume, s.specHere(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{s, j, e}, j.beside || j.apart)
 }
 
 // fetchSeed asks the holders in sync, one after another, until one that has made its

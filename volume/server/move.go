@@ -180,7 +180,7 @@ func (s *Server) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume 
 		s.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return nil
 	}
-	v, err := s.opts.Store.CreateBeside(e.Volume, e.Made(), h.Copy)
+	v, err := s.opts.Store.CreateBeside(e.Volume, s.specHere(e), h.Copy)
 	if err != nil {
 		s.loseSuccessor(e, h, volume.CopyFailed, err.Error())
 		return nil

@@ -259,7 +259,7 @@ func (s *Server) makeFiles(e volume.Entry, h volume.Holder) (*store.Volume, erro
 	if beside {
 		create = s.opts.Store.CreateBeside
 	}
-	made, err := create(e.Volume, e.Made(), h.Copy)
+	made, err := create(e.Volume, s.specHere(e), h.Copy)
 	if err != nil {
 		return nil, fmt.Errorf("create copy %s of volume %d: %w", h.Copy, e.Volume, err)
 	}
