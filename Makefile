@@ -23,7 +23,7 @@ PROTOS = cluster/masterpb/master.proto volume/volumepb/volume.proto
 RACE := $(shell command -v $$($(GO) env CC) >/dev/null 2>&1 && echo -race)
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e seaweedfs e2e-seaweedfs e2e-hosts host-faults check-ansible chaos faults repair-load soak bench fuzz clean
+.PHONY: help run build test check generate packages image check-packages e2e seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures check-ansible chaos faults repair-load soak bench fuzz clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
@@ -100,6 +100,9 @@ seaweedfs: ## move in from a real SeaweedFS and back again, twice; WEED=/path/we
 e2e-seaweedfs: ## SeaweedFS's filer, S3 gateway, shell and tools on weedd; WEED=/path/weed is its program
 	@[ -x '$(WEED)' ] || { echo 'make e2e-seaweedfs WEED=/path/weed, a program of SeaweedFS 4' >&2; exit 1; }
 	WEED='$(abspath $(WEED))' $(GO) test -tags e2e -v -timeout 30m -count 1 -run 'TestAbove|TestFailover|TestTakeover' ./daemon/seaweedfs/
+
+host-procedures: ## follow the procedures of ansible/README.md that e2e-hosts leaves out; needs root
+	HOSTS_SLACK=3 ansible/lab/e2e -test.run TestProcedures
 
 check-ansible: ## lint playbooks and scripts; configs/ is what the playbooks give to the hosts
 	cd ansible && yamllint --strict . && ansible-lint --offline -p

@@ -39,9 +39,10 @@ func TestOperators(t *testing.T) {
 	tell(t, []part{
 		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
 		{"every host takes uploads at every address", (*story).uploadsEverywhere},
+		{"a volume goes into shards", (*story).shards},
 		{"a bad setting is refused before anything is changed", (*story).badSetting},
 		{"an upgrade and a changed setting cost no request", (*story).upgrade},
-		{"a host that is lost is replaced by one at another address", (*story).replace},
+		{"a follower's host is lost, and replaced by one at another address", (*story).replace},
 		{"a host joins, another one leaves, and a second run changes nothing", (*story).decommission},
 		{"a cluster that is lost comes back from a backup", (*story).restore},
 	})
@@ -74,7 +75,13 @@ func tell(t *testing.T, parts []part) {
 	l.Close()
 	x := newStory(t)
 	for _, part := range parts {
-		if !t.Run(part.name, func(t *testing.T) { x.t = t; part.do(x) }) {
+		if !t.Run(part.name, func(t *testing.T) {
+			x.t = t
+			if part.do(x); x.cold != nil {
+				x.cold.t = t
+				x.cold.check(addresses)
+			}
+		}) {
 			x.showLogs()
 			return // what follows would fail for the same reason
 		}
@@ -94,6 +101,7 @@ type story struct {
 	own       map[string]any // what the inventory says of a host, besides its address
 	lost      string         // the host that is out of the cluster
 	kept      kept
+	cold      *load // the files of a volume in shards; nil for none
 }
 
 func newStory(t *testing.T) *story {
@@ -378,7 +386,7 @@ func (x *story) copiesEqual() {
 	x.eventually(30*time.Second, "all copies are equal", func() error {
 		sums := map[string][]string{}
 		for _, h := range hosts {
-			for line := range strings.Lines(x.lab("exec", h, "bash", "-c", "cd /srv/data/weedd && sha256sum -- *.dat")) {
+			for line := range strings.Lines(x.lab("exec", h, "bash", "-c", `for d in /srv/data/weedd /var/lib/weedd/second; do ! cd $d 2>/dev/null || find . -maxdepth 1 -name '*.dat' -exec sha256sum {} +; done`)) {
 				sum, file, _ := strings.Cut(strings.TrimSpace(line), "  ")
 				sums[file] = append(sums[file], sum)
 			}

@@ -116,9 +116,9 @@ func (x *story) onlyThese() {
 }
 
 // replace loses a host with its disks; another one, at another address, takes its
-// place.
+// place. It is a follower's: the leader still has its last report then.
 func (x *story) replace() {
-	dead := hosts[x.leader()]
+	dead := hosts[(x.leader()+1)%len(hosts)]
 	stay := slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return h == dead })
 	x.goOn([]string{addressOf[stay[0]], addressOf[stay[1]]}, func(l *load) {
 		x.lab("powerloss", dead)
@@ -175,12 +175,15 @@ func (x *story) restore() {
 	}
 	for _, h := range hosts {
 		x.give(h, strings.NewReader(backups[h]), "mkdir -p /mnt/backup && tar -x -C /mnt/backup")
-		x.lab("exec", h, "bash", "-c", "cp -r /mnt/backup/*/. /srv/data/weedd/ && chown -R weedd:weedd /srv/data/weedd")
+		x.typed(h, `for f in /mnt/backup/*/*.idx; do [ -e "${f%%.idx}.wcode" ] || cp "${f%%.idx}".* /srv/data/weedd/; done`)
+		x.give(hosts[0], strings.NewReader(backups[h]), "mkdir /mnt/host-"+h+" && tar -x -C /mnt/host-"+h)
 	}
+	cold, _, _ := strings.Cut(x.cold.deleted[0], ",")
+	x.typed(hosts[0], "set -o pipefail; weedd volume export /mnt/host*/* --volume %s --out - | weedd volume import /srv/data/weedd --volume %[1]s -", cold)
 	for _, h := range hosts {
-		x.lab("exec", h, "systemctl", "start", "weedd")
+		x.typed(h, "chown -R weedd:weedd /srv/data/weedd && systemctl start weedd")
 	}
-	x.holds(volumes)
+	x.holds(volumes + 1)
 	l.check(addresses)
 	x.uploadsEverywhere()
 }

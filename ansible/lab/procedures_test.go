@@ -1,0 +1,194 @@
+//go:build e2e
+
+package lab
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+)
+
+// TestProcedures follows the procedures of README.md that TestOperators leaves out, with
+// the commands as they stand there. CI does not run it; "make host-procedures" does.
+func TestProcedures(t *testing.T) {
+	tell(t, []part{
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
+		{"a volume goes into shards", (*story).shards},
+		{"all masters lose their state", (*story).lostState},
+		{"a host comes back at its address with empty disks", (*story).wipedHost},
+		{"a disk that works is replaced", (*story).drainedDisk},
+		{"a dead disk is replaced", (*story).deadDisk},
+		{"a host gets another address", (*story).otherAddress},
+		{"two of three hosts are lost", (*story).lostQuorum},
+	})
+}
+
+// shards fills a volume, has it erasure-coded, and deletes one of its files. Every later
+// part of the story checks these files.
+func (x *story) shards() {
+	cold := &load{files: map[string][]byte{}}
+	var fid string
+	for range 8 { // a collection has one volume until its tenth file
+		data := make([]byte, 1<<20)
+		_, _ = rand.NewChaCha8([32]byte{byte(len(cold.files))}).Read(data)
+		code, body, err := attempt("POST", "http://"+masters()[0]+"/submit?collection=cold", "application/octet-stream", data)
+		var answer struct{ Fid string }
+		if err != nil || code != http.StatusCreated || json.Unmarshal(body, &answer) != nil {
+			x.t.Fatalf("an upload with nothing wrong: %d %s %v", code, body, err)
+		}
+		fid, cold.files[answer.Fid] = answer.Fid, data
+	}
+	id, _, _ := strings.Cut(fid, ",")
+	x.eventually(10*time.Second, "weedd code takes the volume", func() error { // the leader may not know its size yet
+		if out, err := labCommand("exec", hosts[0], "weedd", "code", id); err != nil {
+			return errors.New(out)
+		}
+		return nil
+	})
+	x.eventually(time.Minute, "the volume is in shards", func() error {
+		v, err := x.view(0)
+		if err == nil && v.Coding.Coded.Volumes == 0 {
+			err = fmt.Errorf("%+v", v.Coding)
+		}
+		return err
+	})
+	if code, body, err := attempt("DELETE", "http://"+ports("8080")[0]+"/"+fid, "", nil); err != nil || code != http.StatusAccepted {
+		x.t.Fatalf("a deletion with nothing wrong: %d %s %v", code, body, err)
+	}
+	delete(cold.files, fid)
+	cold.deleted = []string{fid}
+	x.cold = cold
+}
+
+// typed runs a command line in a root shell on a host.
+func (x *story) typed(host, line string, args ...any) string {
+	x.t.Helper()
+	return x.lab("exec", host, "bash", "-c", fmt.Sprintf(line, args...))
+}
+
+// twoDisks gives every host a second directory, on its system disk. Three hosts with 4+2
+// shards have no other place for the shards of a disk.
+func (x *story) twoDisks() {
+	x.extra = []string{"-e", "@" + x.labVars(map[string]any{"weedd_disks": []map[string]string{
+		{"path": "/srv/data/weedd", "mount": "/srv/data"}, {"path": "/var/lib/weedd/second"}}})}
+	x.mustPlay("site.yml")
+}
+
+// newDisk puts an empty data disk into a host, as "Replacing a disk" says.
+func (x *story) newDisk(host string) {
+	x.eventually(2*time.Minute, "there is nothing to repair", func() error {
+		if out, _ := labCommand("exec", host, "weedd", "status"); !slices.ContainsFunc(strings.Split(out, "\n"), func(line string) bool {
+			return strings.Join(strings.Fields(line), " ") == "repair nothing to do"
+		}) {
+			return errors.New(out)
+		}
+		return nil
+	})
+	x.typed(host, "systemctl stop weedd")
+	x.lab("stop", host)
+	x.lab("newdisk", host)
+	x.lab("start", host)
+	x.mustPlay("site.yml")
+}
+
+func (x *story) drainedDisk() {
+	x.twoDisks()
+	x.goOn(addresses[1:], func(*load) {
+		x.typed(hosts[0], "weedd drain --wait %s /srv/data/weedd", ports("8080")[0])
+		x.newDisk(hosts[0])
+		x.typed(hosts[0], "weedd drain --undo %s /srv/data/weedd", ports("8080")[0])
+	})
+}
+
+func (x *story) deadDisk() {
+	x.goOn(addresses[:2], func(*load) {
+		x.lab("eio", hosts[2])
+		x.fenced(map[string]int{"FIRST": 2, "SECOND": 0})
+		x.newDisk(hosts[2])
+	})
+}
+
+func (x *story) wipedHost() {
+	wiped := (x.leader() + 1) % len(hosts)
+	x.goOn(slices.Delete(slices.Clone(addresses), wiped, wiped+1), func(*load) {
+		x.lab("wipe", hosts[wiped])
+		x.lab("start", hosts[wiped])
+		x.mustPlay("site.yml")
+	})
+	x.onlyThese()
+}
+
+func (x *story) lostState() {
+	for _, h := range hosts {
+		x.typed(h, "systemctl stop weedd && find /var/lib/weedd -mindepth 1 -delete")
+	}
+	x.mustPlay("site.yml", "-e", "weedd_whole=false")
+	if out, err := labCommand("exec", hosts[0], "weedd", "status"); err == nil || !strings.Contains(out, "→ weedd takeover\n") {
+		x.t.Fatalf("the status does not lead to the takeover (%v):\n%s", err, out)
+	}
+	x.typed(hosts[0], "weedd takeover --yes")
+	x.mustPlay("site.yml")
+	x.uploadsEverywhere()
+}
+
+// lostQuorum loses the volume in shards, too: only two of its six shards are left. The lab
+// has one spare host, so the second new host gets the address of a dead one.
+func (x *story) lostQuorum() {
+	x.keep()
+	x.whole(hosts[0])
+	last, dead := hosts[0], slices.Clone(hosts[1:])
+	servers := ports("8080")[1:]
+	x.power("wipe", dead)
+	x.eventually(10*time.Second, "the status shows the lost servers", func() error {
+		if out, _ := labCommand("exec", last, "weedd", "status"); !strings.Contains(out, servers[0]) || !strings.Contains(out, "weedd recover") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	x.typed(last, "systemctl stop weedd && runuser -u weedd -- weedd recover --yes --without %s && systemctl start weedd", strings.Join(servers, ","))
+	for _, server := range servers {
+		x.eventually(10*time.Second, "a lost server is drained", func() error {
+			v, err := x.view(0)
+			if i := slices.IndexFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.URL == server }); i >= 0 {
+				_, err = labCommand("exec", last, "weedd", "drain", string(v.Nodes[i].ID))
+			}
+			return err
+		})
+	}
+	x.t.Log(x.typed(last, "weedd repair --dry-run"))
+	v, err := x.view(0)
+	if err != nil {
+		x.t.Fatal(err)
+	}
+	for _, vol := range v.Volumes {
+		if n, _ := vol.Available(); n == 0 || vol.Entry.Coding != nil {
+			x.typed(last, "weedd forget --yes %d", vol.Entry.Volume)
+		}
+	}
+	x.cold = nil
+	x.power("start", []string{dead[0], "weedd4"})
+	x.members([]string{last, dead[0], "weedd4"}, dead[1])
+	x.mustPlay("replace.yml")
+	x.onlyThese()
+	x.servesKept(0)
+	x.uploadsEverywhere()
+}
+
+func (x *story) otherAddress() {
+	const address = "192.168.100.45"
+	host := hosts[0]
+	x.lab("readdress", host, address)
+	addressOf[host] = address
+	x.members(hosts)
+	x.mustPlay("site.yml")
+	x.onlyThese()
+	x.uploadsEverywhere()
+}
