@@ -39,14 +39,17 @@ func (p *plan) mayHave(vol *Volume) string {
 			return fmt.Sprintf("node %s is up but has not reported its volumes yet; wait for it, or stop it", s.ID)
 		}
 	}
+	strays := slices.Clone(p.strays[e.Volume])
+	for _, c := range vol.Copies {
+		strays = append(strays, Stray{Node: c.Node, Report: c.Report})
+	}
+	if p.tooFewShards(vol, strays) {
+		return ""
+	}
 	for _, h := range e.InSync {
 		if p.alive(h) && !vol.lost(h) {
 			return fmt.Sprintf("node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first", h.Node, p.stateOf(vol, h))
 		}
-	}
-	strays := slices.Clone(p.strays[e.Volume])
-	for _, c := range vol.Copies {
-		strays = append(strays, Stray{Node: c.Node, Report: c.Report})
 	}
 	for _, s := range strays {
 		r := s.Report
@@ -56,6 +59,26 @@ func (p *plan) mayHave(vol *Volume) string {
 		}
 	}
 	return ""
+}
+
+// tooFewShards reports whether the copies on alive nodes have nothing but shards, and too few
+// of them to read the volume. Such copies do not keep a volume from being forgotten.
+func (p *plan) tooFewShards(vol *Volume, copies []Stray) bool {
+	if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.alive(h) && !vol.lost(h) && vol.own(h) == nil }) {
+		return false // not heard yet
+	}
+	var made volume.Shards
+	here := uint32(0)
+	for _, c := range copies {
+		switch r := c.Report; {
+		case r.State == volume.CopyLost || !p.alive(volume.Holder{Node: c.Node}):
+		case whole(r):
+			return false
+		default:
+			made, here = r.Shards, here|r.Shards.Here|r.Shards.Lost
+		}
+	}
+	return made.Data > 0 && !made.Enough(here)
 }
 
 // givenUp says what is lost with vol, as far as it is known.

@@ -69,3 +69,35 @@ func TestWhichVolumesMayBeForgottenByHand(t *testing.T) {
 		}
 	}
 }
+
+// The last host of three has two of six shards, and may be the last master, too: it cannot
+// be stopped so that the volume can be forgotten.
+func TestAVolumeWithTooFewShardsMayBeForgotten(t *testing.T) {
+	t.Parallel()
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateFull, Primary: "1", InSync: hs("1.1", "2.2", "3.3")}
+	for name, tt := range map[string]struct {
+		shards  []uint32 // of the nodes that are up
+		whole   uint64
+		allowed bool
+	}{
+		"two shards are left":             {[]uint32{0b11}, 0, true},
+		"four shards are left":            {[]uint32{0b11, 0b1100}, 0, false},
+		"two nodes have the same shards":  {[]uint32{0b11, 0b11}, 0, true},
+		"the last copy has the beginning": {[]uint32{0b11}, 1, false},
+	} {
+		v := placement.View{Volumes: []placement.Volume{vol(entry)}}
+		for i, id := range []volume.NodeID{"1", "2", "3"} {
+			n := node("a/r/"+string(id), 9)
+			if n.Told = true; i >= len(tt.shards) {
+				v.Nodes = append(v.Nodes, gone(n, time.Hour))
+				continue
+			}
+			c := rep(id, volume.CopyID(i+1), volume.CopyHealthy)
+			c.Report.Shards, c.Report.Whole = volume.Shards{Data: 4, Parity: 2, Here: tt.shards[i]}, tt.whole
+			v.Nodes, v.Volumes[0].Copies = append(v.Nodes, n), append(v.Volumes[0].Copies, c)
+		}
+		if _, err := placement.Forget(v, []volume.ID{1}); (err == nil) != tt.allowed {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
