@@ -59,10 +59,12 @@ func (t *term) merge(ctx context.Context, m cluster.Merge) (out cluster.Outcome,
 
 // forkProblems reports volumes whose copies took different writes (rule R25). Those that wait for
 // an operator share one line, because a restored host may have many.
-func forkProblems(volumes []placement.Volume) (out []cluster.ViewProblem) {
-	var ids []string
+func forkProblems(view placement.View) (out []cluster.ViewProblem) {
+	var ids []volume.ID
+	var names []string
 	var waiting cluster.ViewProblem
-	for _, vol := range volumes {
+	var down volume.NodeID // a primary of one of them
+	for _, vol := range view.Volumes {
 		e := vol.Entry
 		if e.Fork == nil {
 			continue
@@ -74,7 +76,10 @@ func forkProblems(volumes []placement.Volume) (out []cluster.ViewProblem) {
 		case e.Fork.Merge:
 			out = append(out, first(fail(volumeForked, "volume %d: %s; they are being merged", e.Volume, what), "wait for the merge"))
 		default:
-			if ids = append(ids, e.Volume.String()); len(ids) == 1 {
+			if !slices.ContainsFunc(view.Nodes, func(n placement.Node) bool { return n.ID == e.Primary && n.Alive }) {
+				down = e.Primary
+			}
+			if ids, names = append(ids, e.Volume), append(names, e.Volume.String()); len(ids) == 1 {
 				waiting = fail(volumeForked, "volume %d: %s", e.Volume, what)
 			}
 		}
@@ -82,8 +87,13 @@ func forkProblems(volumes []placement.Volume) (out []cluster.ViewProblem) {
 	if len(ids) > 1 {
 		waiting.What += fmt.Sprintf("; the same holds for %d more", len(ids)-1)
 	}
-	if len(ids) > 0 {
-		out = slices.Insert(out, 0, remedy(waiting, "", "weedd merge", ids...))
+	if len(ids) == 0 {
+		return out
 	}
-	return out
+	if _, err := placement.Unfork(view, ids, ""); err != nil {
+		waiting = first(waiting, "remove what prevents the merge (%v)", err)
+	} else if down != "" {
+		waiting = first(waiting, "start node %s, which has to do the merge; or if its copy is permanently lost, name another node with --keep", down)
+	}
+	return slices.Insert(out, 0, remedy(waiting, "", "weedd merge", names...))
 }

@@ -70,7 +70,7 @@ func (t *term) view() cluster.View {
 	for _, s := range pv.Strays {
 		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report)...)
 	}
-	v.Problems = append(v.Problems, forkProblems(pv.Volumes)...)
+	v.Problems = append(v.Problems, forkProblems(pv)...)
 	v.Problems = append(v.Problems, t.rewriteProblems(pv)...)
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
