@@ -1,11 +1,13 @@
 package leader_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -108,6 +110,7 @@ type lab struct {
 	servers map[volume.NodeID]*server
 
 	masters []cluster.ViewMaster
+	slow    time.Duration // by how much the leader's clock is behind the masters' time
 
 	doubt  error    // if set, Confirm fails with it
 	told   uint64   // what the other masters know
@@ -157,6 +160,7 @@ func (l *lab) elect() {
 	}
 	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, Confirm: l.confirm, Tell: l.tell,
 		Masters:   func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
+		Now:       func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
 		Remove:    func(context.Context, string) error { return nil },
 		Coding:    func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
 		Placement: placement.Settings{VolumeLimit: 1000}, GarbageThreshold: l.garbage, BalanceRests: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
@@ -309,12 +313,16 @@ type server struct {
 	drops   []volume.Drop
 	gone    []volume.ID // dropped, to be reported
 	drain   volume.DrainOrder
-	codes   string // whether it can keep shards: "yes", or why it cannot make them; "" for a build that cannot
-	old     bool   // its build does not confirm decisions
-	knows   uint64 // else the decision that it confirms
-	size    int64  // of each copy
-	disk    int64  // size of its disk; 0: it does not report any
+	codes   string   // whether it can keep shards: "yes", or why it cannot make them; "" for a build that cannot
+	old     bool     // its build does not confirm decisions
+	knows   uint64   // else the decision that it confirms
+	size    int64    // of each copy
+	disk    int64    // size of its disk; 0: it does not report any
+	lost    []string // ids of the files of volume 1 that a rewrite has lost
+	noMerge string   // why it cannot merge copies; "" if it can
 	kick    chan struct{}
+
+	diskType, configured volume.DiskType // of its directory: now, and after a restart
 
 	edit func(*volume.Report) // changes each report; nil for no change
 }
@@ -368,10 +376,14 @@ func (s *server) isFrozen() bool {
 func (s *server) report(full bool) volume.Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := volume.Report{Node: s.id, Full: full, Codes: s.codes != "", Disks: []volume.DiskReport{{Dir: "/d", Max: 100, Used: len(s.copies)}}}
+	r := volume.Report{Node: s.id, Full: full, Codes: s.codes != "", Disks: []volume.DiskReport{{Dir: "/d", Disk: s.diskType, Max: 100, Used: len(s.copies)}}}
 	free := s.disk
 	for _, c := range s.copies {
 		c.Dir, c.Size = "/d", max(c.Size, s.size)
+		if c.Volume == 1 {
+			c.Lost, c.LostFiles = len(s.lost), strings.Join(s.lost[:min(len(s.lost), 2)], " ")
+		}
+		c.MergeErr, c.Spec.Disk = s.noMerge, cmp.Or(s.diskType, c.Spec.Disk)
 		r.Copies = append(r.Copies, c)
 		free -= c.Size
 	}
@@ -432,8 +444,12 @@ func (s *server) obey(ctx context.Context, o volume.Orders) {
 				_, _ = s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
 			})
 		}
-		if e.Primary == s.id && len(e.Joining) > 0 {
+		switch {
+		case e.Primary != s.id:
+		case e.Fork == nil && len(e.Joining) > 0:
 			s.lab.wg.Go(func() { s.add(ctx, e) })
+		case e.Fork != nil && e.Fork.Merge:
+			s.lab.wg.Go(func() { s.merge(ctx, e) })
 		}
 	}
 	for _, y := range o.Yield {
@@ -482,6 +498,25 @@ func (s *server) add(ctx context.Context, e volume.Entry) {
 				if _, err := s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch, From: h0, Copies: []volume.Holder{h}}); err == nil || errors.Is(err, volume.ErrStale) {
 					return // another entry comes
 				}
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// merge ends the fork of a volume as soon as nothing prevents that.
+func (s *server) merge(ctx context.Context, e volume.Entry) {
+	from, _, _ := e.Holder(s.id)
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		able := s.noMerge == ""
+		s.mu.Unlock()
+		if able {
+			if _, err := s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskMerged, Volume: e.Volume, Epoch: e.Epoch, From: from, Copies: e.Fork.Copies}); err == nil || errors.Is(err, volume.ErrStale) {
+				return
 			}
 		}
 		select {

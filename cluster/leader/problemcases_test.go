@@ -141,9 +141,11 @@ var nodeCases = []problemCase{
 	}},
 	{is: "clock-wrong", when: "at the leader", says: "master m1:9333: its clock is off by -1h", command: "timedatectl", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a", "b")
-		l.setMasters(thisMaster)
-		for _, n := range []volume.NodeID{"a", "b"} {
-			l.reports(n, func(r *volume.Report) { r.Now = time.Now().Add(time.Hour) })
+		time.Sleep(time.Second) // until the nodes have reported
+		l.leaderBehind(time.Hour)
+		time.Sleep(5 * time.Second)
+		if all := l.view().Problems; len(all) != 1 {
+			t.Errorf("only the leader's clock is wrong: %+v", all)
 		}
 		return l, nil
 	}},
@@ -179,6 +181,13 @@ var nodeCases = []problemCase{
 		l.drain("a", "/d")
 		return l, func() { l.reports("a", nil) }
 	}},
+	{is: "disk-retyped", says: `set type = "hdd"`, command: "systemctl restart", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		configure := func(disk volume.DiskType) { l.with("a", func(s *server) { s.configured = disk }) }
+		configure("ssd")
+		l.restart("a")
+		return l, func() { configure("") }
+	}},
 	{is: "drain-stuck", says: "add a volume server", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.drain("a", "")
@@ -194,6 +203,15 @@ var nodeCases = []problemCase{
 	{is: "files-unusable", says: "remove the cause", cause: aside(volume.SetAside{Path: "/d/7.dat", Reason: "torn"})},
 	{is: "aside-kept", says: "delete what was set aside", cause: aside(volume.SetAside{Path: "/d/aside/7", Moved: true})},
 	{is: "aside-unique", says: "save what you need", cause: aside(volume.SetAside{Path: "/d/aside/7", Moved: true, Only: 2})},
+}
+
+// removedForGood returns a lab in which a cannot write back the files of its copies.
+func removedForGood(t *testing.T) *lab {
+	l := grown(t, 1, "a", "b", "c")
+	l.reportsCopies("a", func(c *volume.CopyReport) {
+		c.Removed = volume.Removed{Files: c.Volume.String() + ".dat", Err: "no space"}
+	})
+	return l
 }
 
 var volumeCases = []problemCase{
@@ -328,6 +346,23 @@ var volumeCases = []problemCase{
 		l.reportsCopies("a", func(c *volume.CopyReport) { c.Damaged = 1 })
 		return l, func() {}
 	}},
+	{is: "files-removed", says: "is writing them back", cause: func(t *testing.T) (*lab, func()) {
+		l, began := grown(t, 0, "a"), time.Now()
+		l.reportsCopies("a", func(c *volume.CopyReport) {
+			if time.Since(began) < 10*time.Second {
+				c.Removed.Files = c.Volume.String() + ".dat"
+			}
+		})
+		return l, nil
+	}},
+	{is: "files-removed", when: "from a full disk", says: "make space in /d", cause: func(t *testing.T) (*lab, func()) {
+		l := removedForGood(t)
+		return l, func() { l.reports("a", nil) }
+	}},
+	{is: "files-removed", when: "from a disk that is then drained", says: "drain that directory", cause: func(t *testing.T) (*lab, func()) {
+		l := removedForGood(t)
+		return l, func() { l.drain("a", "/d") }
+	}},
 	{is: "unknown-copy", command: "weedd takeover", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a")
 		l.inherit("a", 900)
@@ -343,6 +378,58 @@ var volumeCases = []problemCase{
 		l := grown(t, 0, "a")
 		l.memo(cluster.Memo{Vacuum: &cluster.Vacuum{Off: true}})
 		return l, l.elect
+	}},
+}
+
+// fork lets the primary of a volume find that the other copy took different writes.
+func (l *lab) fork(id volume.ID) (primary, other volume.NodeID) {
+	l.t.Helper()
+	e, _ := l.cat().Volume(id)
+	from, _, _ := e.Holder(e.Primary)
+	others := slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h == from })
+	if _, err := l.current().Ask(context.Background(), volume.Ask{Kind: volume.AskFork, Volume: id, Epoch: e.Epoch, From: from, Copies: others}); err != nil {
+		l.t.Fatal(err)
+	}
+	return e.Primary, others[0].Node
+}
+
+// stuckMerge returns a lab in which the primary of volume 1 cannot merge its copies.
+func stuckMerge(t *testing.T) (l *lab, primary volume.NodeID) {
+	l = grown(t, 1, "a", "b")
+	primary, _ = l.fork(1)
+	l.with(primary, func(s *server) { s.noMerge = "no space" })
+	l.operate(cluster.Operation{Merge: &cluster.Merge{Volumes: []volume.ID{1}}})
+	return l, primary
+}
+
+var forkCases = []problemCase{
+	{is: "volume-forked", command: "weedd merge 1 2", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.fork(1)
+		l.fork(2)
+		return l, nil
+	}},
+	{is: "volume-forked", when: "while the other host is down", says: "start that node", command: "weedd merge 1", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		_, other := l.fork(1)
+		l.kill(other)
+		return l, func() { l.start(other); time.Sleep(time.Second) }
+	}},
+	{is: "volume-forked", when: "while the primary is down", says: "which has to do the merge", command: "weedd merge 1", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		primary, _ := l.fork(1)
+		l.kill(primary)
+		return l, func() { l.start(primary); time.Sleep(time.Second) }
+	}},
+	{is: "volume-forked", when: "and the merge is stuck", says: "no space; remove the cause", cause: func(t *testing.T) (*lab, func()) {
+		l, primary := stuckMerge(t)
+		return l, func() { l.with(primary, func(s *server) { s.noMerge = "" }) }
+	}},
+	{is: "volume-forked", when: "and one copy is chosen", says: "weedd merge 1 --keep NODE", cause: func(t *testing.T) (*lab, func()) {
+		l, primary := stuckMerge(t)
+		return l, func() {
+			l.operate(cluster.Operation{Merge: &cluster.Merge{Volumes: []volume.ID{1}, Keep: string(primary)}})
+		}
 	}},
 }
 
@@ -362,7 +449,100 @@ func (l *lab) startCoder(id volume.NodeID) {
 	l.elect() // the new leader gets full reports
 }
 
+// coded returns a lab whose volumes are in shards on a, b and c.
+func coded(t *testing.T) *lab {
+	l := inShards(t, "a", "b", "c")
+	l.becomes("6 in shards, 0 on their way, 0 plain")
+	time.Sleep(2 * time.Second) // until the nodes have reported it
+	return l
+}
+
+// reportsFirst is reports for all copies of volume 1 in a lab that coded has made.
+func (l *lab) reportsFirst(edit func(*volume.CopyReport)) {
+	for _, n := range []volume.NodeID{"a", "b", "c"} {
+		l.reportsCopies(n, func(c *volume.CopyReport) {
+			if c.Volume == 1 && edit != nil {
+				edit(c)
+			}
+		})
+	}
+}
+
+// spoil damages the shards of volume 1 until it is rewritten.
+func (l *lab) spoil() {
+	l.reportsFirst(func(c *volume.CopyReport) { c.Spoiled = c.Generation == 0 })
+}
+
+// losing returns a lab in which a rewrite has lost these files of volume 1.
+func losing(t *testing.T, ids ...string) *lab {
+	l := grown(t, 0, "a")
+	l.with("a", func(s *server) { s.lost = ids })
+	return l
+}
+
+var decodeFirst = cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{1}, Undo: true}}
+
 var shardCases = []problemCase{
+	{is: "coding-stalled", says: "no space; remove that cause", cause: func(t *testing.T) (*lab, func()) {
+		l := coded(t)
+		l.reportsFirst(func(c *volume.CopyReport) {
+			if c.Whole > 0 { // it was told to restore the volume
+				c.Whole, c.CodingErr = 0, "no space"
+			}
+		})
+		l.operate(decodeFirst)
+		return l, func() { l.reportsFirst(nil); l.becomes("5 in shards, 0 on their way, 1 plain") }
+	}},
+	{is: "coding-waiting", says: "remove that cause", cause: func(t *testing.T) (*lab, func()) {
+		l := coded(t)
+		l.kill("b")
+		l.kill("c")
+		time.Sleep(3 * time.Second)
+		l.operate(decodeFirst)
+		time.Sleep(time.Minute)
+		return l, func() { l.start("b"); l.start("c"); l.becomes("5 in shards, 0 on their way, 1 plain") }
+	}},
+	{is: "shards-missing", says: "5 of 6 shards", cause: func(t *testing.T) (*lab, func()) {
+		l, began := coded(t), time.Now()
+		l.reportsFirst(func(c *volume.CopyReport) {
+			if time.Since(began) < 10*time.Second { // then its node has rebuilt it
+				c.Shards.Here &^= 1
+			}
+		})
+		return l, nil
+	}},
+	{is: "shards-too-few", says: "bring back the nodes or disks", cause: func(t *testing.T) (*lab, func()) {
+		l := coded(t)
+		l.kill("b")
+		l.kill("c")
+		return l, func() { l.start("b") }
+	}},
+	{is: "shards-damaged", says: "wait until that is done", cause: func(t *testing.T) (*lab, func()) {
+		l := coded(t)
+		l.spoil()
+		return l, nil
+	}},
+	{is: "shards-damaged", when: "while a host is down", says: "start the nodes of the volume", cause: func(t *testing.T) (*lab, func()) {
+		l := coded(t)
+		l.kill("c")
+		time.Sleep(3 * time.Second)
+		l.spoil()
+		return l, func() { l.start("c") }
+	}},
+	{is: "files-lost", says: "of which you have a backup", command: "weedd rm 1,01637037d6 1,02a1b2c3d4", cause: func(t *testing.T) (*lab, func()) {
+		return losing(t, "1,01637037d6", "1,02a1b2c3d4"), nil
+	}},
+	{is: "files-lost", when: "more than are named", says: "repeat both", command: "weedd rm 1,01637037d6 1,02a1b2c3d4", cause: func(t *testing.T) (*lab, func()) {
+		l := losing(t, "1,01637037d6", "1,02a1b2c3d4", "1,03a1b2c3d4")
+		return l, func() {
+			for _, command := range []string{"weedd rm 1,01637037d6 1,02a1b2c3d4", "weedd rm 1,03a1b2c3d4"} {
+				l.sees(command, func(all []cluster.ViewProblem) bool {
+					return slices.ContainsFunc(all, func(p cluster.ViewProblem) bool { return p.Command == command })
+				})
+				l.enter(cluster.ViewProblem{}, command)
+			}
+		}
+	}},
 	{is: "coding-short", says: "need 3 nodes", cause: func(t *testing.T) (*lab, func()) {
 		l := inShards(t, "a", "b")
 		return l, func() { l.startCoder("c"); l.becomes("6 in shards, 0 on their way, 0 plain") }
@@ -376,8 +556,7 @@ var shardCases = []problemCase{
 		}
 	}},
 	{is: "shards-stuck", says: "add a node", cause: func(t *testing.T) (*lab, func()) {
-		l := inShards(t, "a", "b", "c")
-		l.becomes("6 in shards, 0 on their way, 0 plain")
+		l := coded(t)
 		l.kill("c")
 		l.drain("c", "")
 		return l, func() {

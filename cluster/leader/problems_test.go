@@ -32,7 +32,7 @@ type problemCase struct {
 // Package disasters types such commands into the real program.
 func TestEveryProblemEndsAsItSays(t *testing.T) {
 	t.Parallel()
-	cases := slices.Concat(nodeCases, volumeCases, shardCases, seaweedCases)
+	cases := slices.Concat(nodeCases, volumeCases, forkCases, shardCases, seaweedCases)
 	for _, is := range problemTypes(t) {
 		if !slices.ContainsFunc(cases, func(c problemCase) bool { return c.is == is }) {
 			t.Errorf("no case causes and ends a problem of the type %q", is)
@@ -116,6 +116,11 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		do   func(a []string) cluster.Operation
 	}{
 		{"systemctl start weedd", func([]string) (none cluster.Operation) { l.startHost(host); return none }},
+		{"systemctl restart weedd", func([]string) (none cluster.Operation) { l.restart(host); return none }},
+		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},
+		{"weedd merge", func(a []string) cluster.Operation {
+			return cluster.Operation{Merge: &cluster.Merge{Volumes: ids(a...)}}
+		}},
 		{"timedatectl set-ntp true", func([]string) (none cluster.Operation) { l.setClock(host); return none }},
 		{"weedd volume check --server", func([]string) (none cluster.Operation) { l.reports(host, nil); return none }},
 		{"weedd balance", func([]string) cluster.Operation { return cluster.Operation{Balance: &cluster.Balance{}} }},
@@ -166,12 +171,42 @@ func (l *lab) startHost(host volume.NodeID) {
 	l.setMasters(masters...)
 }
 
-// setClock sets the clock of a host right. If that is the leader's, all others agree with it again.
-func (l *lab) setClock(host volume.NodeID) {
+// restart restarts a volume server, which then reads its configuration.
+func (l *lab) restart(host volume.NodeID) {
+	l.kill(host)
+	l.with(host, func(s *server) { s.diskType = s.configured })
+	l.start(host)
+}
+
+// deleteFiles deletes files, of which the servers know only those that are lost.
+func (l *lab) deleteFiles(ids []string) {
 	for _, n := range l.view().Nodes {
-		if n.ID == host || host == "m1" {
-			l.reports(n.ID, func(r *volume.Report) { r.Now = time.Now() })
-		}
+		l.with(n.ID, func(s *server) {
+			s.lost = slices.DeleteFunc(s.lost, func(id string) bool { return slices.Contains(ids, id) })
+		})
+	}
+}
+
+// setClock sets the clock of a host right. Fake time cannot be set, so for the leader's clock
+// the masters' time and all other clocks move instead.
+func (l *lab) setClock(host volume.NodeID) {
+	if host == "m1" {
+		l.leaderBehind(0)
+		return
+	}
+	l.reports(host, func(r *volume.Report) { r.Now = time.Now() })
+}
+
+// leaderBehind puts the leader's clock behind those of all other masters and servers.
+func (l *lab) leaderBehind(d time.Duration) {
+	self := thisMaster
+	self.ClockMS = -d.Milliseconds()
+	l.setMasters(self, otherMaster)
+	l.mu.Lock()
+	l.slow = d
+	l.mu.Unlock()
+	for _, n := range l.view().Nodes {
+		l.reports(n.ID, func(r *volume.Report) { r.Now = time.Now().Add(d) })
 	}
 }
 
