@@ -100,6 +100,12 @@ func TestShardsSpreadOverNodes(t *testing.T) {
 		wantStatus(t, n, http.MethodGet, codedFiles[0], http.StatusNotFound, "")
 		wantRead(t, n, codedFiles[1], content[codedFiles[1]])
 	}
+	c.Await("the node that was away has journalled the deletion", func() error {
+		if b, err := os.ReadFile(filepath.Join(dirs[2], "30.ecj")); err != nil || !bytes.HasPrefix(b, []byte{7: 1}) {
+			return fmt.Errorf("%x, %v", b, err)
+		}
+		return nil
+	})
 	resp, err := volumeClient(t, c.Nodes[3]).BatchDelete(t.Context(), &volumepb.BatchDeleteRequest{FileIds: codedFiles, SkipCookieCheck: true})
 	if err != nil || resp.Results[0].Status != http.StatusNotModified || resp.Results[1].Status != http.StatusAccepted || resp.Results[2].Status != http.StatusAccepted {
 		t.Errorf("deleted together: %v, %v", resp, err)
@@ -107,12 +113,6 @@ func TestShardsSpreadOverNodes(t *testing.T) {
 	for _, n := range c.Nodes {
 		wantStatus(t, n, http.MethodGet, codedFiles[1], http.StatusNotFound, "")
 	}
-	c.Await("the node that was away has journalled the deletion", func() error {
-		if b, err := os.ReadFile(filepath.Join(dirs[2], "30.ecj")); err != nil || !bytes.HasPrefix(b, []byte{7: 1}) {
-			return fmt.Errorf("%x, %v", b, err)
-		}
-		return nil
-	})
 }
 
 // If a host with shards is lost for good, the cluster adopts the volume, with two copies.
