@@ -33,8 +33,14 @@ func shardsOf(e volume.Entry, h volume.Holder, whole bool) store.CodingState {
 
 func (c *replica) committed() int64 { return int64(len(c.log)) * writeSize }
 
+// switches reports whether the copy has the files of e's generation ready, and has yet to use them.
+func (c *replica) switches(e *volume.Entry) bool { return c.ready > 0 && c.ready == e.Generation }
+
 // codeLocked takes the next step of a copy's work on shards.
 func (s *server) codeLocked(e volume.Entry, c *replica) {
+	if c.switches(&e) {
+		c.shards, c.ready = store.CodingState{}, 0
+	}
 	step, err := real.NextCoding(e, c.self, c.committed(), c.shards)
 	switch {
 	case err != nil || !s.full:
@@ -68,7 +74,7 @@ func (w *world) judgeShardsLocked(e *volume.Entry) {
 		if c == nil || c.self != h {
 			continue
 		}
-		whole := c.shards.End == 0 || c.shards.Whole
+		whole := c.shards.End == 0 || c.shards.Whole || c.switches(e)
 		switch {
 		case e.Coding == nil && i < len(e.InSync) && !whole:
 			w.fail("R23: volume %d has no shards, and the copy on %s, in sync by %+v, is not whole", e.Volume, h.Node, *e)

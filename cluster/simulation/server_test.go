@@ -43,6 +43,7 @@ type replica struct {
 	entered volume.Epoch
 	log     []int // writes
 	shards  store.CodingState
+	ready   uint32 // the generation whose files it has ready; 0 for none
 
 	// As primary, in this run:
 	renew    bool                   // it has restarted, and does not write in its old epoch (rule R10)
@@ -381,6 +382,9 @@ func (s *server) workLocked(ctx context.Context, id volume.ID, e volume.Entry, c
 	case n < 60:
 		s.addLocked(ctx, id, e, c)
 	case n < 61 && len(e.Joining) == 0 && len(c.asked) == 0 && s.allLocked(id, e.InSync, c):
+		for _, h := range e.InSync { // of a volume in shards, this is a rewrite
+			s.w.server(h.Node).copies[id].ready = e.Generation + 1
+		}
 		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskCompact, Copies: e.InSync, Generation: e.Generation + 1}, c)
 	case n < 62:
 		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskYield}, nil)
