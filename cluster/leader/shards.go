@@ -19,7 +19,7 @@ func partProblems(vol cluster.ViewVolume) (out []cluster.ViewProblem) {
 	case !ok || vol.Entry.Unsure:
 	case !n.Readable:
 		out = append(out, first(fail(shardsTooFew, "volume %d: only %d of %d shards are available, and reading needs %d, so many of its files cannot be read; the shards %v are missing%s",
-			id, n.Have, n.Of, n.Need, n.Missing, others(vol)), "bring back the nodes or disks that had them; if they are gone, restore the volume from a backup"))
+			id, n.Have, n.Of, n.Need, n.Missing, others(vol)), "bring back the nodes or disks that had them; if they are gone, weedd forget %d abandons the volume, and only a backup has its files", id))
 	case n.Have < n.Of && !vol.Degraded(): // or that is told already
 		out = append(out, warn(shardsMissing, "volume %d: %d of %d shards are available, and reading needs %d; the shards %v are rebuilt as soon as a node can take them", id, n.Have, n.Of, n.Need, n.Missing))
 	}
