@@ -243,7 +243,8 @@ func TestRulesThatAreCitedAreStated(t *testing.T) {
 	t.Parallel()
 	s := projectSource(t)
 	rules, stated := s.texts["cluster/RULES.md"], map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?ms)^\*\*(R\d+): .*?\n\n`).FindAllStringSubmatch(rules, -1) {
+	// A rule is one paragraph, or two with a list between them.
+	for _, m := range regexp.MustCompile(`(?ms)^\*\*(R\d+): .*?\n\n(?:\* .*?\n\n.*?\n\n)?`).FindAllStringSubmatch(rules, -1) {
 		stated[m[1]] = true
 		if !strings.Contains(m[0], "*Without it*") || !strings.Contains(m[0], "*Where:*") {
 			t.Errorf("%s does not say what goes wrong without it, or where it is enforced", m[1])
