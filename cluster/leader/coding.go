@@ -98,7 +98,11 @@ func (c *codings) gaveUp(steps []placement.Step, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range steps {
-		if a, ok := c.tried[s.Volume]; ok && s.Change != nil && s.Change.Next.Coding != nil && s.Change.Next.Coding.Stage == volume.CodingPlain {
+		switch a, ok := c.tried[s.Volume]; {
+		case !ok || s.Change == nil || s.Change.Next.Coding == nil:
+		case s.Change.Next.Coding.Stage == volume.CodingDone: // it may leave its shards again before the next look
+			delete(c.tried, s.Volume)
+		case s.Change.Next.Coding.Stage == volume.CodingPlain:
 			a.last, a.why = now, s.Reason
 			c.tried[s.Volume] = a
 		}
