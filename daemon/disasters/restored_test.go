@@ -262,6 +262,13 @@ func TestCopiesThatTookDifferentWritesAreMergedOrChosen(t *testing.T) {
 			only := c.write(old, 10, 5<<20)
 			c.verify(intact)
 			intact.Stop()
+			c.Await("the leader knows that the intact host is down", func() error { // or it would make that copy the primary
+				v, err := c.View()
+				if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == intact.Self.ID && n.Alive }) {
+					return errors.New("it seems alive")
+				}
+				return err
+			})
 			old.Kill()
 			restore()
 			old.Start()

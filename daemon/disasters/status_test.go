@@ -251,7 +251,9 @@ func (d *statusDesk) singleCopies() {
 	p = d.problem("weedd replication")
 	d.types("weedd status --whole --wait 60s && " + p.Command)
 	d.Await("the warning ends", func() error {
-		if v, err := d.View(); err != nil || len(v.Problems) > 0 {
+		// Three of these servers share a host, so the second copy may be there, too.
+		other := func(p cluster.ViewProblem) bool { return p.Type != "copies-together" }
+		if v, err := d.View(); err != nil || slices.ContainsFunc(v.Problems, other) {
 			return fmt.Errorf("%+v, %v", v.Problems, err)
 		}
 		return nil
