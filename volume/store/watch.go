@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,7 +140,8 @@ func (s *Store) look(d *dataDir) *condition {
 	}
 	d.looks++
 	if d.looks%writeEvery == 1 {
-		if err := errors.Join(d.writeProbe(s.opts.FS), d.reserve(s.opts.FS, c.space.Free, s.opts.MinFree)); err != nil && !noRoom(err) {
+		probe, reserve := d.writeProbe(s.opts.FS), d.reserve(s.opts.FS, c.space.Free, s.opts.MinFree)
+		if err := cmp.Or(probe, reserve); err != nil && !noRoom(probe) && !noRoom(reserve) {
 			c.fence = fmt.Errorf("a small test write failed: %w", err)
 		}
 	} else if was := d.now.Load(); was != nil && was.fence != nil && !was.gone && !was.hangs {
