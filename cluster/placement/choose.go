@@ -80,7 +80,7 @@ func (c *sites) count(vol *Volume) {
 				continue
 			}
 			s.holds++
-			if i == 1 && !vol.spoiled() { // else it waits for a rewrite
+			if i == 1 && !vol.spoiled() && !vol.bad(h) { // else it waits for a rewrite, or for another attempt
 				s.joining++
 			}
 			if h.Node == e.Primary {

@@ -180,6 +180,9 @@ func (p *plan) waits(vol *Volume) (out []string) {
 			say("no other node can take a copy: %s", d.noHome(kept, holders))
 		}
 	}
+	if r := vol.report(e.Primary); r != nil && r.Lost > 0 {
+		say("damaged shards have cost %d of its files, which stay marked as lost until they are deleted or uploaded again: %s", r.Lost, r.LostFiles)
+	}
 	if len(out) == 0 {
 		say(AllIsWell)
 	}

@@ -827,3 +827,28 @@ func TestANodeWithForeignFilesGetsNoCopyOfTheirVolume(t *testing.T) {
 		t.Errorf("steps without anything in the way: %+v", steps)
 	}
 }
+
+// The leader lets a volume whose new copy has failed wait before its next attempt.
+func TestVolumesWhoseNewCopiesFailHoldBackNoRepair(t *testing.T) {
+	t.Parallel()
+	v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}}
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1")}
+	failing := entry
+	failing.Joining = hs("2.2")
+	v.Volumes = []placement.Volume{vol(failing, rep("1", 1, volume.CopyHealthy), rep("2", 2, volume.CopyLost)), vol(entry, rep("1", 1, volume.CopyHealthy))}
+	v.Volumes[1].Entry.Volume = 2
+	steps := placement.Settle(v, placement.Settings{RepairCopies: 1})
+	if !slices.ContainsFunc(steps, func(s placement.Step) bool { return s.Volume == 2 && len(s.Change.Next.Joining) == 1 }) {
+		t.Errorf("volume 2 gets no new copy: %+v", steps)
+	}
+}
+
+func TestAVolumeWithLostFilesIsNotCalledHealthy(t *testing.T) {
+	t.Parallel()
+	one := vol(volume.Entry{Primary: "1", InSync: hs("1.1")}, rep("1", 1, volume.CopyHealthy))
+	one.Copies[0].Report.Lost, one.Copies[0].Report.LostFiles = 1, "1,01637037d6"
+	got, ok := placement.Explain(placement.View{Nodes: []placement.Node{node("a/r/1", 9)}, Volumes: []placement.Volume{one}}, placement.Settings{}, 1)
+	if !ok || len(got.Waits) != 1 || !strings.Contains(got.Waits[0], "1,01637037d6") {
+		t.Errorf("%+v, %v", got, ok)
+	}
+}

@@ -69,11 +69,18 @@ func Settle(v View, set Settings) []Step {
 	volumes := slices.Clone(v.Volumes)
 	slices.SortFunc(volumes, func(a, b Volume) int { return cmp.Compare(a.Entry.Volume, b.Entry.Volume) })
 	var out []Step
-	for i := range volumes {
-		if s, ok := p.settle(&volumes[i]); ok {
-			out = append(out, s)
+	// Volumes whose new copy has failed come last. Their next attempt may have to wait, and must
+	// not use up the copies that a node builds at a time.
+	for _, failed := range []bool{false, true} {
+		for i := range volumes {
+			if vol := &volumes[i]; slices.ContainsFunc(vol.Entry.Joining, vol.bad) == failed {
+				if s, ok := p.settle(vol); ok {
+					out = append(out, s)
+				}
+			}
 		}
 	}
+	slices.SortFunc(out, func(a, b Step) int { return cmp.Compare(a.Volume, b.Volume) })
 	return out
 }
 
