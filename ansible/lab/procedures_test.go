@@ -3,7 +3,6 @@
 package lab
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -35,16 +34,21 @@ func TestProcedures(t *testing.T) {
 // part of the story checks these files.
 func (x *story) shards() {
 	cold := &load{files: map[string][]byte{}}
+	var assigned struct{ Fid, URL string }
+	if err := getJSON("http://"+masters()[0]+"/dir/assign?collection=cold&count=8", &assigned); err != nil {
+		x.t.Fatal(err)
+	}
 	var fid string
-	for range 8 { // a collection has one volume until its tenth file
-		data := make([]byte, 1<<20)
-		_, _ = rand.NewChaCha8([32]byte{byte(len(cold.files))}).Read(data)
-		code, body, err := attempt("POST", "http://"+masters()[0]+"/submit?collection=cold", "application/octet-stream", data)
-		var answer struct{ Fid string }
-		if err != nil || code != http.StatusCreated || json.Unmarshal(body, &answer) != nil {
+	for i := range 8 { // just under two rows of 4+2 shards, so that these save space
+		data := make([]byte, 1_000_000)
+		_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(data)
+		if fid = assigned.Fid; i > 0 {
+			fid += fmt.Sprint("_", i)
+		}
+		if code, body, err := attempt("PUT", "http://"+assigned.URL+"/"+fid, "application/octet-stream", data); err != nil || code != http.StatusCreated {
 			x.t.Fatalf("an upload with nothing wrong: %d %s %v", code, body, err)
 		}
-		fid, cold.files[answer.Fid] = answer.Fid, data
+		cold.files[fid] = data
 	}
 	id, _, _ := strings.Cut(fid, ",")
 	x.eventually(10*time.Second, "weedd code takes the volume", func() error { // the leader may not know its size yet
