@@ -46,7 +46,8 @@
           [ -e "$mark" ] || continue
           base=${mark%.wcode} log=${mark%.wcode}.wlog
           [ -e "$log" ] || log=$base.dat
-          ionice -c 3 cp --reflink=auto --sparse=always -- "$base".{wcode,wcopy,wckpt,vif,idx} "$log" "$base".ec[0-9][0-9] .
+          ionice -c 3 cp --reflink=auto --sparse=always -- "$base".{wcode,wcopy,wckpt,vif,idx} \
+            "$log" "$base".ec[0-9][0-9] .
         done
         weedd volume check . --volume "$2"
       }
@@ -61,4 +62,5 @@
 
 - name: Show where the backup is
   ansible.builtin.debug:
-    msg: "{{ weedd_led | length }} volumes, and this host's shards of {{ weedd_parts | length }} more, are in {{ weedd_backup }}/{{ weedd_stamp }}"
+    msg: "{{ weedd_led | length }} volumes, and this host's shards of {{ weedd_parts | length }} more,
+      are in {{ weedd_backup }}/{{ weedd_stamp }}"

@@ -128,8 +128,8 @@
       ansible.builtin.assert:
         that: weedd_good.stdout_lines[0] | int >= weedd_oldest.protocol | default(0)
         fail_msg: >-
-          Version {{ weedd_good.stdout_lines[-1] }} speaks protocol {{ weedd_good.stdout_lines[0] }}, but the cluster has
-          used protocol {{ weedd_oldest.protocol | default(0) }}, so that version cannot run it. Nothing was changed.
+          Version {{ weedd_good.stdout_lines[-1] }} speaks protocol {{ weedd_good.stdout_lines[0] }}, but the cluster
+          has used protocol {{ weedd_oldest.protocol | default(0) }}, so that version cannot run it. Nothing was changed.
           "weedd status" shows the oldest release that can.
         quiet: true
       vars:

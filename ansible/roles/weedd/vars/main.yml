@@ -43,15 +43,18 @@ weedd_same: "{{ weedd_package | basename is match('weedd_' ~ (weedd_host.stdout_
 weedd_leaving_nodes: "{{ (weedd_view.stdout | from_json).nodes | selectattr('url', 'in', weedd_leavers
   | map(attribute='weedd_address') | product([':' ~ weedd_volume_port]) | map('join')) }}"
 
-# The volumes whose primary is on this host. In a whole cluster each volume that is not in shards is in exactly one host's list.
+# The volumes whose primary is on this host. In a whole cluster each volume that is not in shards
+# is in exactly one host's list.
 weedd_node: "{{ (weedd_view.stdout | from_json).nodes
   | selectattr('url', '==', weedd_address ~ ':' ~ weedd_volume_port) | map(attribute='id') | first | default('') }}"
-weedd_led: "{{ (weedd_view.stdout | from_json).volumes | reject('in', weedd_in_shards) | selectattr('entry.primary', '==', weedd_node)
+weedd_led: "{{ (weedd_view.stdout | from_json).volumes | reject('in', weedd_in_shards)
+  | selectattr('entry.primary', '==', weedd_node)
   | map(attribute='copies') | flatten | selectattr('node', '==', weedd_node) | map(attribute='report') }}"
 # The volumes that no copy need have whole, and this host's copies of them.
 weedd_in_shards: "{{ (weedd_view.stdout | from_json).volumes | selectattr('entry.coding', 'defined')
   | rejectattr('entry.coding.stage', '==', 'coding') | list }}"
-weedd_parts: "{{ weedd_in_shards | map(attribute='copies') | flatten | selectattr('node', '==', weedd_node) | map(attribute='report') }}"
+weedd_parts: "{{ weedd_in_shards | map(attribute='copies') | flatten
+  | selectattr('node', '==', weedd_node) | map(attribute='report') }}"
 
 # What happens to SeaweedFS's volumes, and the keys that its processes sign tokens with (after
 # seaweedfs.yml on all hosts).
