@@ -175,7 +175,7 @@ func (x *story) restore() {
 	}
 	for _, h := range hosts {
 		x.give(h, strings.NewReader(backups[h]), "mkdir -p /mnt/backup && tar -x -C /mnt/backup")
-		x.typed(h, `for f in /mnt/backup/*/*.dat; do [ -e "${f%%.dat}.wcode" ] || cp "${f%%.dat}".* /srv/data/weedd/; done`)
+		x.typed(h, `for f in $(find /mnt/backup -name '*.dat'); do [ -e "${f%%.dat}.wcode" ] || cp "${f%%.dat}".* /srv/data/weedd/; done`)
 		x.give(hosts[0], strings.NewReader(backups[h]), "mkdir /mnt/host-"+h+" && tar -x -C /mnt/host-"+h)
 	}
 	cold, _, _ := strings.Cut(x.cold.deleted[0], ",")
