@@ -129,8 +129,8 @@
         that: weedd_good.stdout_lines[0] | int >= weedd_oldest.protocol | default(0)
         fail_msg: >-
           Version {{ weedd_good.stdout_lines[-1] }} speaks protocol {{ weedd_good.stdout_lines[0] }}, but the cluster
-          has used protocol {{ weedd_oldest.protocol | default(0) }}, so that version cannot run it. Nothing was changed.
-          "weedd status" shows the oldest release that can.
+          has used protocol {{ weedd_oldest.protocol | default(0) }}, so that version cannot run it.
+          Nothing was changed. "weedd status" shows the oldest release that can.
         quiet: true
       vars:
         weedd_oldest: "{{ (weedd_before.stdout | default('{}', true) | from_json).oldest_release | default({}) }}"
