@@ -91,7 +91,7 @@ func tell(t *testing.T, parts []part) {
 // story is the cluster on the hosts, and what is told of it.
 type story struct {
 	t        *testing.T
-	packages string   // a directory: 1, 2 and broken are versions to roll out
+	packages string   // a directory: 1, 2, broken and old are versions to roll out
 	dir      string   // for what Ansible is told
 	extra    []string // variables for all runs
 	version  string   // the package to roll out

@@ -21,6 +21,7 @@ func TestProcedures(t *testing.T) {
 	tell(t, []part{
 		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
 		{"a volume goes into shards", (*story).shards},
+		{"a package that is too old is refused before anything is changed", (*story).tooOld},
 		{"all masters lose their state", (*story).lostState},
 		{"a host comes back at its address with empty disks", (*story).wipedHost},
 		{"a disk that works is replaced", (*story).drainedDisk},
@@ -128,6 +129,19 @@ func (x *story) wipedHost() {
 		x.mustPlay("site.yml")
 	})
 	x.onlyThese()
+}
+
+// tooOld tries to go back to the first release, which knows no shards.
+func (x *story) tooOld() {
+	before, good := x.state(), x.version
+	x.version = "old"
+	out, err := x.play("upgrade.yml")
+	if x.version = good; err == nil || !strings.Contains(out, "speaks protocol 1, but the cluster has used protocol 2") {
+		x.t.Errorf("the package was not refused as too old (%v):\n%s", err, out)
+	}
+	if after := x.state(); after != before {
+		x.t.Errorf("was\n%s\nis\n%s", before, after)
+	}
 }
 
 func (x *story) lostState() {
