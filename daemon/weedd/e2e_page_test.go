@@ -83,8 +83,8 @@ func pageOfThree(t *testing.T, binary string) {
 }
 
 func pageOfMany(t *testing.T, binary string) {
-	b := openBrowser(t)
 	n := loneNode(t, binary)
+	b := openBrowser(t) // after the node, so that it is closed first: its page keeps polling
 	full := filepath.Join(filepath.Dir(n.data), "full")
 	mount := []string{"unshare", "--mount", "--map-root-user", "sh", "-ec", `mkdir -p "$0"; mount -t tmpfs -o size=32m full "$0"; exec "$@"`, full}
 	if out, err := exec.Command(mount[0], append(mount[1:], "true")...).CombinedOutput(); err != nil {
