@@ -38,8 +38,8 @@ func pages(t *testing.T, binary string) {
 }
 
 func pageOfThree(t *testing.T, binary string) {
-	b := openBrowser(t)
 	nodes := threeHosts(t, binary)
+	b := openBrowser(t) // after the nodes, so that it is closed first: its page keeps polling
 	for _, n := range nodes {
 		n.start()
 	}
