@@ -101,6 +101,7 @@ func (x *story) newDisk(host string) {
 	x.lab("stop", host)
 	x.lab("newdisk", host)
 	x.lab("start", host)
+	x.typed(host, "systemctl stop weedd")
 	x.mustPlay("site.yml")
 }
 
