@@ -249,7 +249,7 @@ func (s *Server) deleteAnyCoded(ctx context.Context, v *store.Volume, files []vo
 }
 
 // deleteAtHolder forwards deletions to a node with shards of their volume. It reports
-// false if no node has any; then nothing was done.
+// false if no node has any now; then d lists the files that are left.
 func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err error) {
 	if s.copy(d.Volume) != nil {
 		return false, nil
@@ -265,6 +265,8 @@ func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err
 		switch {
 		case errors.Is(err, volume.ErrNoVolume): // not in shards, or not any more
 			continue
+		case errors.Is(err, volume.ErrNotPrimary) && unknown == nil: // it was adopted meanwhile
+			return false, nil
 		case errors.Is(err, volume.ErrOutcomeUnknown):
 			unknown = fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, d.Volume, err)
 		case !again(err):
