@@ -58,8 +58,11 @@ func TestTraffic(t *testing.T) {
 	}
 	lost := c.Nodes[2]
 	lost.Kill()
-	sum, traffic := sums(c.Nodes[0])
-	if !slices.Equal(traffic.Silent, []string{lost.Self.VolumeHTTP}) || len(traffic.Nodes) != 2 || sum.Reads != 2*files || sum.Writes != files || sum.Deletes != files {
-		t.Errorf("without node 3: %+v, silent %v, %v", sum, traffic.Silent, traffic.Nodes)
-	}
+	c.Await("only node 3 is silent", func() error { // on a busy machine, another may answer too late
+		sum, traffic := sums(c.Nodes[0])
+		if !slices.Equal(traffic.Silent, []string{lost.Self.VolumeHTTP}) || len(traffic.Nodes) != 2 || sum.Reads != 2*files || sum.Writes != files || sum.Deletes != files {
+			return fmt.Errorf("%+v, silent %v, %v", sum, traffic.Silent, traffic.Nodes)
+		}
+		return nil
+	})
 }
