@@ -259,20 +259,25 @@ func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err
 		return false, nil // the search for a primary returns the same error
 	}
 	var last, unknown error
+	adopted := known.entry.Adopting()
 	for _, n := range s.others(known.entry, known.nodes) {
 		res, err := s.opts.Remote.DeleteMany(ctx, n, d.Deletions)
 		err = d.settle(res, err, unknown != nil)
 		switch {
 		case errors.Is(err, volume.ErrNoVolume): // not in shards, or not any more
+			adopted = true
 			continue
-		case errors.Is(err, volume.ErrNotPrimary) && unknown == nil: // it was adopted meanwhile
-			return false, nil
+		case errors.Is(err, volume.ErrNotPrimary):
+			adopted = true
 		case errors.Is(err, volume.ErrOutcomeUnknown):
 			unknown = fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, d.Volume, err)
 		case !again(err):
 			return true, err
 		}
 		last = err
+	}
+	if adopted && unknown == nil { // the search for a primary waits for the adoption to end
+		return false, nil
 	}
 	return last != nil, cmp.Or(unknown, last)
 }
