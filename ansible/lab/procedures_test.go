@@ -5,6 +5,7 @@ package lab
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -190,6 +191,7 @@ func (x *story) lostQuorum() {
 	for _, vol := range v.Volumes {
 		if n, _ := vol.Available(); n == 0 || vol.Entry.Coding != nil {
 			x.typed(last, "weedd forget --yes %d", vol.Entry.Volume)
+			maps.DeleteFunc(x.kept, func(fid string, _ []byte) bool { return strings.HasPrefix(fid, vol.Entry.Volume.String()+",") })
 		}
 	}
 	x.cold = nil
