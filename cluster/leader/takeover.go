@@ -157,9 +157,14 @@ func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outco
 			out.Short++
 		}
 	}
-	for _, n := range members { // older builds neither report super blocks nor change clusters
+	for _, n := range members {
+		// Older builds neither report super blocks nor change clusters.
 		if n.Alive && n.Version < cmd.Version() && slices.Contains(e.nodes, n.ID) {
 			plan.Waits = append(plan.Waits, fmt.Sprintf("node %s runs an older version of weedd; upgrade it", n.ID))
+		}
+		// Gossip may not know yet that this master is dead. The node would stay in its cluster.
+		if n.Alive && n.ClusterID != "" && n.ClusterID != cat.ClusterID() && slices.Contains(e.nodes, n.ID) && cluster.Led(members, n.ClusterID) {
+			plan.Waits = append(plan.Waits, fmt.Sprintf("node %s belongs to cluster %s, which still seems to have a master", n.ID, n.ClusterID))
 		}
 	}
 	out.Clusters, out.Waits, out.Left = e.clusters, firstOf(plan.Waits, names), firstOf(plan.Left, names)
