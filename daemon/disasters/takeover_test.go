@@ -169,7 +169,17 @@ func TestTheDisksAloneAreEnough(t *testing.T) {
 	files.change(c, n, small[0], nil)
 	files.change(c, n, small[1], []byte("written after the shards"))
 	reinstall := func(lost ...string) (was cluster.View) {
-		was = takeoverHealthy(c)
+		since := time.Now()
+		c.Await("the leader has stopped creating volumes", func() error { // it goes by reports, which come every second
+			now := takeoverHealthy(c)
+			if len(now.Volumes) != len(was.Volumes) {
+				since = time.Now()
+			}
+			if was = now; time.Since(since) < 2*time.Second {
+				return fmt.Errorf("there are %d now", len(now.Volumes))
+			}
+			return nil
+		})
 		for _, n := range c.Nodes {
 			n.Kill()
 			takeoverWipe(t, n.Config.Data)
