@@ -148,7 +148,7 @@ func (a *API) collectionInfo(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case len(kinds) == 0:
 		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, clip(name))
-	case q.Get("detail") == "true":
+	case wire.Yes(q.Get("detail")):
 		for i := range kinds {
 			kinds[i].VolumeCount = 0
 		}

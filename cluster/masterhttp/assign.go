@@ -126,7 +126,7 @@ func (a *API) lookup(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	if fid != "" {
-		authorize(w, a.opts.Access.Token(fid, q.Get("read") != "yes"))
+		authorize(w, a.opts.Access.Token(fid, !wire.Yes(q.Get("read"))))
 	}
 	out := found{ID: text}
 	for _, n := range nodes {

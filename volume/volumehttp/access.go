@@ -1,9 +1,8 @@
 package volumehttp
 
 import (
-	"fmt"
+	"net/url"
 
-	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/trace"
 	"weedd/volume/wire"
@@ -53,17 +52,34 @@ func (a *API) mayRead(x *exchange, t target) error {
 	return a.opts.Access.Check(x.r, t.text, false)
 }
 
-// readPublic is read for the public port, which serves no deleted files.
-func (a *API) readPublic(x *exchange) error {
+// readQuery returns the parameters of a read. readDeleted counts only for a client that may
+// write the file, which could have kept a copy anyway. For others it is dropped and not
+// refused, because SeaweedFS's programs add it to ordinary reads.
+//
+// Other nodes do not check a read that is forwarded to them. So afterwards the request has
+// exactly readDeleted=true, or no such parameter, and they accept only that spelling: older
+// releases forward the others unchecked.
+func (a *API) readQuery(x *exchange) (url.Values, error) {
 	q, err := wire.Query(x.r)
-	if err != nil {
-		return err
+	if err != nil || x.inner || !q.Has(readDeleted) {
+		return q, err
 	}
-	if q.Get("readDeleted") == "true" {
-		return fmt.Errorf("%w: readDeleted does not work on this read-only port; use the url from /dir/lookup", volume.ErrUnauthorized)
+	allowed := wire.Yes(q.Get(readDeleted)) && !x.public
+	if allowed {
+		_, refused := a.mayWrite(x)
+		allowed = refused == nil
 	}
-	return a.read(x)
+	if q.Del(readDeleted); allowed {
+		q.Set(readDeleted, "true")
+	}
+	x.r.URL.RawQuery = q.Encode()
+	return q, nil
 }
+
+const readDeleted = "readDeleted"
+
+// wantsDeleted reports whether a result of readQuery asks for a deleted file, too.
+func wantsDeleted(q url.Values) bool { return q.Get(readDeleted) == "true" }
 
 // mayName checks that the client may use the chunks that a manifest names. This is the
 // only check: there is none when the file is read or deleted.

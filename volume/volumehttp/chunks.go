@@ -49,8 +49,8 @@ func (e *chunkError) Unwrap() error { return e.err }
 // assemble makes the body of x the file that the manifest n describes, unless the manifest
 // itself is wanted. A manifest that cannot be parsed is served as it is.
 func (a *API) assemble(x *exchange, n *needle.Needle, q url.Values) error {
-	if q.Get("cm") == "false" {
-		if q.Get("proxied") == "true" {
+	if wire.No(q.Get("cm")) {
+		if proxied(q) {
 			x.Put(headerFileStore, storeManifest)
 		}
 		return nil

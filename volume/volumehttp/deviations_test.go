@@ -93,6 +93,8 @@ var deviations = map[string]replay.Deviation{
 	"volume-delete/DELETE through the wrong server is not forwarded":       {Why: "delete-wrong-server", Status: 202, Body: replay.Text(`{"size":39}`)},
 	"volume-delete/still there":                                            {Why: "delete-wrong-server", Status: 404, Only: true, Body: replay.Text("")},
 	"volume-delete/DELETE on the right server":                             {Why: "delete-wrong-server", Status: 404, Body: replay.Text(`{"size":0}`)},
+	"volume-delete/readDeleted takes only the word true": {Why: "booleans", Status: 200, Body: replay.Text("to be deleted"), Headers: map[string]string{
+		"Accept-Ranges": "bytes", "Content-Disposition": "inline; filename=d.txt", "Content-Type": "text/plain", "Etag": `"7bcb56bd"`, "Last-Modified": "{{http_date}}"}},
 
 	"volume-fid/error: DELETE volume id not a number": badID,
 	"volume-fid/error: DELETE negative volume id":     badID,

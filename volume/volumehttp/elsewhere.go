@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,7 +47,7 @@ func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)
 // back and forth forever. That node is told to try another holder.
 func (a *API) elsewhere(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
 	switch {
-	case q.Get("proxied") == "true" || a.opts.ReadMode == ReadLocal && e.Behind:
+	case proxied(q) || a.opts.ReadMode == ReadLocal && e.Behind:
 		return fmt.Errorf("%w: %v", volume.ErrUnavailable, e)
 	case a.opts.ReadMode == ReadLocal || len(e.Nodes) == 0:
 		return e
@@ -60,6 +61,10 @@ func (a *API) elsewhere(x *exchange, t target, e *volume.ElsewhereError, q url.V
 	return a.proxy(x, t, e, q)
 }
 
+// proxied reports whether another node has forwarded or redirected a read. That node appends
+// the parameter, whatever the client has sent.
+func proxied(q url.Values) bool { return slices.ContainsFunc(q["proxied"], wire.Yes) }
+
 // Between two rounds over the holders of a volume.
 const (
 	nextRoundFirst = 20 * time.Millisecond
@@ -70,7 +75,7 @@ const (
 func (a *API) proxy(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
 	ask := func() (*needle.Needle, *passed, error) {
 		ctx, cancel := context.WithCancel(x.r.Context())
-		n, resp, err := a.fromHolders(ctx, t.id, q.Get("readDeleted") == "true", e,
+		n, resp, err := a.fromHolders(ctx, t.id, wantsDeleted(q), e,
 			func(host string) (*http.Request, error) { return passOnRequest(x.r, host) })
 		if resp == nil {
 			cancel()

@@ -11,9 +11,10 @@ import (
 // exchange is one request with its response.
 type exchange struct {
 	wire.Answer
-	r     *http.Request
-	inner bool    // the request comes from another node
-	body  content // of the response to a read
+	r      *http.Request
+	inner  bool    // the request comes from another node
+	public bool    // it came to the read-only port
+	body   content // of the response to a read
 }
 
 // forget drops the headers of a response that will not be given after all.

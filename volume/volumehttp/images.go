@@ -43,7 +43,7 @@ func newImages(memory int64) *images {
 // an image by its first bytes. The format stays the same, unless the extension in the path
 // names another one.
 func (a *API) edit(x *exchange, n *needle.Needle, t target, q url.Values) error {
-	if a.images.memory == 0 || len(q) == 0 || x.Header().Get(headerFileStore) == storeManifest || q.Get("cm") == "false" {
+	if a.images.memory == 0 || len(q) == 0 || x.Header().Get(headerFileStore) == storeManifest || wire.No(q.Get("cm")) {
 		return nil
 	}
 	e := picture.ParseEdit(q)

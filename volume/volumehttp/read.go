@@ -40,24 +40,18 @@ func (a *API) read(x *exchange) error {
 	if err := a.checkWorker(x.r); err != nil {
 		return err
 	}
-	q, err := wire.Query(x.r)
+	q, err := a.readQuery(x)
 	if err != nil {
 		return err
 	}
-	deleted := q.Get("readDeleted") == "true"
-	if deleted { // a client that may write could have kept a copy anyway
-		if _, err := a.mayWrite(x); err != nil {
-			return err
-		}
-	}
 	trace.From(x.r.Context()).File(t.id)
-	n, err := a.get(x.r.Context(), t.id, deleted, q.Get("proxied") == "true")
+	n, err := a.get(x.r.Context(), t.id, wantsDeleted(q), proxied(q))
 	if err != nil {
 		var e *volume.ElsewhereError
 		if errors.As(err, &e) {
 			return a.elsewhere(x, t, e, q)
 		}
-		if errors.Is(err, volume.ErrNoVolume) && q.Get("proxied") == "true" {
+		if errors.Is(err, volume.ErrNoVolume) && proxied(q) {
 			return fmt.Errorf("%w: %v", volume.ErrUnavailable, err) // the node that forwarded it knows that there is such a volume
 		}
 		return err
@@ -202,7 +196,7 @@ func (x *exchange) describe(name, typ string, q url.Values, body *content) {
 	}
 	if name != "" {
 		kind := "inline"
-		if dl := q.Get("dl"); dl == "1" || dl == "true" {
+		if wire.Yes(q.Get("dl")) {
 			kind = "attachment"
 		}
 		x.Put("Content-Disposition", x.disposition(kind, name))

@@ -487,6 +487,7 @@ func TestThePublicPortOnlyReads(t *testing.T) {
 	for request, status := range map[string]int{
 		"GET /1,01deadbeef": 200, "HEAD /1/01deadbeef/n.txt": 200, "OPTIONS /1,01deadbeef": 200, "OPTIONS /x": 200,
 		"PUT /1,01deadbeef": 405, "POST /1,02deadbeef": 405, "DELETE /1,01deadbeef": 405, "PATCH /1,01deadbeef": 405, "POST /admin/scrub": 405,
+		"GET /favicon.ico": 200, "HEAD /favicon.ico": 200, "PUT /favicon.ico": 405,
 		"GET /status": 400, "GET /healthz": 400, "GET /readyz": 400, "GET /metrics": 400, "GET /ui/index.html": 400, "GET /admin/scrub": 400,
 	} {
 		method, path, _ := strings.Cut(request, " ")

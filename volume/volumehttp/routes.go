@@ -27,13 +27,14 @@ func (t routes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // port is where requests come in: from clients, or from other nodes.
 type port struct {
-	api   *API
-	inner bool // requests come from other nodes
+	api    *API
+	inner  bool // requests come from other nodes
+	public bool // it is the read-only port
 }
 
 // routes builds the routes for clients, or those for other nodes.
 func (a *API) routes(inner bool) routes {
-	p := port{a, inner}
+	p := port{api: a, inner: inner}
 	t := routes{p.router(a.other), p.router(a.unnamed)}
 	p.handleFiles(t.files, wire.Read, a.read, "GET", "HEAD")
 	p.handleFiles(t.files, wire.Write, a.write, "POST", "PUT")
@@ -59,11 +60,14 @@ func (a *API) routes(inner bool) routes {
 }
 
 // publicRoutes builds the routes of the public port.
-func (a *API) publicRoutes() *httprouter.Router {
-	p := port{api: a}
-	r := p.router(a.readOnly)
-	p.handleFiles(r, wire.Read, a.readPublic, "GET", "HEAD")
-	return r
+func (a *API) publicRoutes() routes {
+	p := port{api: a, public: true}
+	t := routes{p.router(a.readOnly), p.router(a.readOnly)}
+	p.handleFiles(t.files, wire.Read, a.read, "GET", "HEAD")
+	for _, method := range []string{"GET", "HEAD"} {
+		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(wire.Favicon))
+	}
+	return t
 }
 
 // router makes a router that leaves requests without a route to other.
@@ -93,7 +97,7 @@ func (p port) handleKind(to *httprouter.Router, path string, kind wire.Kind, h h
 // run calls a handler, wrapped in what all requests have in common.
 func (p port) run(w http.ResponseWriter, r *http.Request, kind wire.Kind, h handler) {
 	a := p.api
-	x := &exchange{Answer: wire.Answer{ResponseWriter: w, Kind: kind}, r: r, inner: p.inner}
+	x := &exchange{Answer: wire.Answer{ResponseWriter: w, Kind: kind}, r: r, inner: p.inner, public: p.public}
 	header := w.Header()
 	header["Server"] = a.server
 	if r.Header["Origin"] != nil || len(a.opts.Origins) > 0 {

@@ -39,7 +39,7 @@ func (a *API) write(x *exchange) error {
 		return err
 	}
 	up.Needle.Key, up.Needle.Cookie = t.id.Key, t.id.Cookie
-	res, err := a.blobs.Put(x.r.Context(), t.id, &up.Needle, q.Get("create") == "true")
+	res, err := a.blobs.Put(x.r.Context(), t.id, &up.Needle, wire.Yes(q.Get("create")))
 	if err != nil {
 		return err
 	}

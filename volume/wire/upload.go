@@ -131,7 +131,7 @@ func OpenUpload(r *http.Request, o UploadOptions) (*Incoming, error) {
 	if !n.TTL.IsZero() {
 		n.Flags |= needle.FlagTTL
 	}
-	in.manifest = q != nil && isTrue(q.Get("cm"))
+	in.manifest = Yes(q.Get("cm"))
 	in.want = WantedDigest(slices.Concat(r.Header[HeaderWantReprDigest], r.Header[HeaderWantContentDigest]))
 	if in.f, err = openFile(r, o); err != nil {
 		return in, err
@@ -275,11 +275,6 @@ func (in *Incoming) Whole(data []byte) (*Upload, error) {
 		up.Digest = in.want.Format(sum.Sum(nil))
 	}
 	return up, up.pack(f, in.o.Limit)
-}
-
-func isTrue(s string) bool {
-	b, err := strconv.ParseBool(s)
-	return err == nil && b
 }
 
 // label sets flag and returns the bytes of text, unless it is too long to be kept. An
