@@ -82,9 +82,12 @@ func TestFindings(t *testing.T) {
 		"UDP dropped here": {func(f *Facts) {
 			f.Others[0].From[2].How, f.Others[0].To[2].How, f.Firewall.Role = WaySilent, WaySilent, true
 		}, fail, "from 10.0.0.2 to this host: 7946/udp", "nft add element"},
-		"firewalld":                 {func(f *Facts) { f.Others[0].To[0].How = WayBarred; f.Firewall.Firewalld = true }, fail, "firewall", "firewall-cmd --permanent --zone=trusted --add-source=10.0.0.2"},
-		"firewall of the role":      {func(f *Facts) { f.Others[0].To[0].How = WaySilent; f.Firewall.Role = true }, fail, "firewall", "nft add element inet weedd nodes '{ 10.0.0.2 }'"},
-		"firewall of its own":       {func(f *Facts) { f.Others[0].To[0].How = WaySilent; f.Firewall.Chains = []string{"ip x in"} }, fail, "firewall", "nft insert rule ip x in 'ip saddr 10.0.0.2 accept'"},
+		"firewalld":            {func(f *Facts) { f.Others[0].To[0].How = WayBarred; f.Firewall.Firewalld = true }, fail, "firewall", "firewall-cmd --permanent --zone=trusted --add-source=10.0.0.2"},
+		"firewall of the role": {func(f *Facts) { f.Others[0].To[0].How = WaySilent; f.Firewall.Role = true }, fail, "firewall", "nft add element inet weedd nodes '{ 10.0.0.2 }'"},
+		"firewall of its own": {func(f *Facts) {
+			f.Others[0].To[0].How = WaySilent
+			f.Firewall.Chains = []Chain{{"ip", "x", "in", false}}
+		}, fail, "firewall", "nft insert rule ip x in 'ip saddr 10.0.0.2 accept'"},
 		"wrong address":             {other(func(o *Other) { o.To = ways("10.0.0.9", []string{WayRefused}) }), fail, "connections from 10.0.0.2 to this host are refused", "address"},
 		"port closed by a firewall": {func(f *Facts) { f.Others[0].To[0].How, f.Firewall.Role = WayRefused, true }, fail, "firewall blocks traffic from 10.0.0.2 to this host: 9332/tcp", "nft"},
 		"not known to another":      {other(func(o *Other) { o.To = nil }), info, "10.0.0.2 reaches this host", ""},

@@ -65,7 +65,7 @@ func TestRulesThatMayRefuse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Firewall{Role: true, Chains: []string{"ip filter INPUT", "inet strict in"}}
+	want := Firewall{Role: true, Chains: []Chain{{"ip", "filter", "INPUT", false}, {"inet", "strict", "in", false}}}
 	if got := readRules(text); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -1,9 +1,7 @@
 package checkup
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -94,56 +92,6 @@ func readUnit(name string, show []byte) Unit {
 	u.Restarts, _ = strconv.Atoi(is["NRestarts"])
 	u.MaxFiles, _ = strconv.ParseUint(is["LimitNOFILE"], 10, 64) // not "infinity"
 	return u
-}
-
-// LookAtFirewall reads the firewall rules of this host, which only root may. For others
-// it returns the zero value.
-func LookAtFirewall(ctx context.Context) Firewall {
-	out, err := output(ctx, "nft", "--json", "list", "ruleset")
-	if err != nil {
-		return Firewall{}
-	}
-	return readRules(out)
-}
-
-func readRules(ruleset []byte) (w Firewall) {
-	type at struct {
-		Family, Table, Name, Chain, Hook, Policy string
-	}
-	var rules struct {
-		Nftables []struct {
-			Table, Chain *at
-			Rule         *struct {
-				at
-				Expr json.RawMessage
-			}
-		}
-	}
-	if json.Unmarshal(ruleset, &rules) != nil {
-		return w
-	}
-	var input []at
-	refuse := map[[2]string]bool{} // tables that refuse packets
-	for _, r := range rules.Nftables {
-		switch {
-		case r.Table != nil:
-			w.Firewalld = w.Firewalld || r.Table.Name == "firewalld"
-			w.Role = w.Role || r.Table.Family == "inet" && r.Table.Name == "weedd"
-		case r.Chain != nil && r.Chain.Hook == "input":
-			input = append(input, *r.Chain)
-			if r.Chain.Policy == "drop" {
-				refuse[[2]string{r.Chain.Family, r.Chain.Table}] = true
-			}
-		case r.Rule != nil && (bytes.Contains(r.Rule.Expr, []byte(`"drop"`)) || bytes.Contains(r.Rule.Expr, []byte(`"reject"`))):
-			refuse[[2]string{r.Rule.Family, r.Rule.Table}] = true
-		}
-	}
-	for _, c := range input {
-		if refuse[[2]string{c.Family, c.Table}] && !(c.Family == "inet" && c.Table == "weedd") {
-			w.Chains = append(w.Chains, strings.Join([]string{c.Family, c.Table, c.Name}, " "))
-		}
-	}
-	return w
 }
 
 // WhoHas returns the program that listens on a port, "" if unknown.
