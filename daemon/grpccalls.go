@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/encoding"
+	grpcproto "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	grpcstatus "google.golang.org/grpc/status"
@@ -27,12 +29,13 @@ import (
 	"weedd/volume/wire"
 )
 
-// grpcCalls wraps each call on the gRPC port of a role: access check, request id,
+// grpcCalls wraps each call on the gRPC port of a role: access check, memory, request id,
 // metrics, a log line at debug level, and recovery from panics. Safe for concurrent
 // use.
 type grpcCalls struct {
 	log     *slog.Logger
 	access  wire.Access
+	memory  *wire.CallBudget // may be replaced before the port serves
 	calls   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
 	running atomic.Int64
@@ -45,7 +48,7 @@ type grpcCalls struct {
 func newGRPCCalls(role string, access wire.Access, log *slog.Logger) *grpcCalls {
 	labels := prometheus.Labels{"api": role}
 	c := &grpcCalls{
-		log: log, access: access,
+		log: log, access: access, memory: wire.NewCallBudget(someMemory),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weedd_grpc_calls_total", ConstLabels: labels,
 			Help: "gRPC calls answered, by method and code.",
@@ -69,15 +72,21 @@ func (c *grpcCalls) collectors(role string) []prometheus.Collector {
 // options installs c in a gRPC server.
 func (c *grpcCalls) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.StreamInterceptor(c.stream), grpc.UnknownServiceHandler(refuse),
+		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.ChainStreamInterceptor(c.chargeStream, c.stream), grpc.UnknownServiceHandler(refuse),
+		grpc.ForceServerCodecV2(encodedAnswers{encoding.GetCodecV2(grpcproto.Name)}), grpc.StatsHandler(connectionEnds{}),
+		// The window of a call grows when it reads a longer message.
+		grpc.InitialWindowSize(wire.CallWindow), grpc.MaxHeaderListSize(grpcHeaders),
 	}
 }
 
-// admit checks the caller before any message is read.
+// admit checks the caller, and the number of calls, before any message is read.
 func (c *grpcCalls) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	err := c.check(ctx, info.FullMethodName)
 	if err == nil {
-		return ctx, nil
+		if err = c.memory.Admit(); err == nil {
+			return ctx, nil
+		}
+		err = memoryStatus(err)
 	}
 	c.count(info.FullMethodName, err)
 	if now, last := time.Now().Unix(), c.warned.Load(); now-last >= 60 && c.warned.CompareAndSwap(last, now) {

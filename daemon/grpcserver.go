@@ -13,6 +13,7 @@ import (
 	"weedd/cluster/mastergrpc"
 	"weedd/daemon/config"
 	"weedd/volume/volumegrpc"
+	"weedd/volume/wire"
 )
 
 // SeaweedFS's programs ping after 60 s of silence, and accept answers of 1 GiB: the
@@ -62,7 +63,7 @@ func newGRPC(calls *grpcCalls, clients *grpcTrust) *grpc.Server {
 	}
 	return grpc.NewServer(append(options,
 		grpc.MaxRecvMsgSize(grpcRequest), grpc.MaxSendMsgSize(grpcAnswer), grpc.MaxConcurrentStreams(grpcStreams),
-		grpc.InitialWindowSize(grpcWindow), grpc.InitialConnWindowSize(grpcWindow),
+		grpc.InitialConnWindowSize(grpcWindow),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: grpcPingAllowed, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: grpcPingEvery, Timeout: grpcPingTimeout}),
 		grpc.WaitForHandlers(true), // resources they use are closed afterwards
@@ -81,6 +82,10 @@ func (d *Daemon) openGRPC() (err error) {
 		if d.volume.grpc, err = d.listenGRPC("volume", d.cfg.VolumeGRPCAddr(), d.cfg.Volume.GRPC); err != nil {
 			return err
 		}
+	}
+	memory := wire.NewCallBudget(d.opts.Memory)
+	for _, s := range d.grpcServers() {
+		s.calls.memory = memory
 	}
 	d.mesh.SetSelf(func(n *cluster.Node) {
 		if d.master != nil {
@@ -150,7 +155,7 @@ func (m *masterRole) startGRPC(d *Daemon) {
 	mastergrpc.New(mastergrpc.Options{
 		Master: m.master, Masters: m.masters, Clients: clients{m}, Ping: d.pingFor, Log: d.log, Version: d.opts.Version, Access: d.access,
 		DefaultReplication: d.cfg.Master.DefaultReplication, VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit),
-	}).Register(m.grpc.Server)
+	}).Register(m.grpc.calls.charging(m.grpc.Server))
 }
 
 // startGRPC registers the role's gRPC service.
@@ -158,5 +163,5 @@ func (v *volumeRole) startGRPC(d *Daemon) {
 	if v.grpc == nil {
 		return
 	}
-	volumegrpc.New(v.optionsGRPC(d)).Register(v.grpc.Server)
+	volumegrpc.New(v.optionsGRPC(d)).Register(v.grpc.calls.charging(v.grpc.Server))
 }

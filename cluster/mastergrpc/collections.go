@@ -13,7 +13,7 @@ import (
 
 // CollectionList names the collections that have volumes of the kinds asked for.
 func (s *Service) CollectionList(ctx context.Context, q *masterpb.CollectionListRequest) (*masterpb.CollectionListResponse, error) {
-	v, err := s.opts.Master.Outline(ctx)
+	v, err := s.outline(ctx)
 	if err != nil {
 		return nil, s.failed("CollectionList", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterpb"
 	"weedd/volume"
+	"weedd/volume/wire"
 )
 
 const (
@@ -29,6 +30,9 @@ const (
 func (s *Service) LookupVolume(ctx context.Context, q *masterpb.LookupVolumeRequest) (*masterpb.LookupVolumeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
+	if err := wire.Reserve(ctx, int64(len(q.VolumeOrFileIds))*lookupCost); err != nil {
+		return nil, s.failed("LookupVolume", err)
+	}
 	out := &masterpb.LookupVolumeResponse{VolumeIdLocations: make([]*masterpb.LookupVolumeResponse_VolumeIdLocation, len(q.VolumeOrFileIds))}
 	errs := make([]error, len(q.VolumeOrFileIds))
 	var g errgroup.Group
@@ -74,7 +78,7 @@ func (s *Service) find(ctx context.Context, text string) (*masterpb.LookupVolume
 
 // LookupEcVolume returns the volume servers that have each shard of an erasure-coded volume.
 func (s *Service) LookupEcVolume(ctx context.Context, q *masterpb.LookupEcVolumeRequest) (*masterpb.LookupEcVolumeResponse, error) {
-	v, err := s.opts.Master.Outline(ctx)
+	v, err := s.outline(ctx)
 	if err != nil {
 		return nil, s.failed("LookupEcVolume", err)
 	}

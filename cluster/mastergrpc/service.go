@@ -60,4 +60,4 @@ type Service struct {
 func New(o Options) *Service { return &Service{opts: o} }
 
 // Register adds s to a server.
-func (s *Service) Register(srv *grpc.Server) { masterpb.RegisterSeaweedServer(srv, s) }
+func (s *Service) Register(srv grpc.ServiceRegistrar) { masterpb.RegisterSeaweedServer(srv, s) }

@@ -16,7 +16,7 @@ func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest)
 	if err != nil {
 		return nil, s.failed("Statistics", err)
 	}
-	v, err := s.opts.Master.View(ctx)
+	v, err := s.view(ctx)
 	if err != nil {
 		return nil, s.failed("Statistics", err)
 	}
@@ -43,7 +43,7 @@ func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest)
 
 // CollectionStatistics returns the size of each collection. S3 gateways use it for quotas.
 func (s *Service) CollectionStatistics(ctx context.Context, _ *masterpb.CollectionStatisticsRequest) (*masterpb.CollectionStatisticsResponse, error) {
-	v, err := s.opts.Master.View(ctx)
+	v, err := s.view(ctx)
 	if err != nil {
 		return nil, s.failed("CollectionStatistics", err)
 	}

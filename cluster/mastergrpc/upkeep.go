@@ -65,7 +65,7 @@ func (s *Service) EnableVacuum(ctx context.Context, q *masterpb.EnableVacuumRequ
 // this themselves. A caller that names one of ours wants something else, and must not believe that
 // it was done.
 func (s *Service) VolumeMarkReadonly(ctx context.Context, q *masterpb.VolumeMarkReadonlyRequest) (*masterpb.VolumeMarkReadonlyResponse, error) {
-	v, err := s.opts.Master.Outline(ctx)
+	v, err := s.outline(ctx)
 	if err != nil {
 		return nil, s.failed("VolumeMarkReadonly", err)
 	}

@@ -15,7 +15,7 @@ import (
 // VolumeList returns all volumes and where they are. It leaves out volume servers that are down,
 // because clients call every server in the list.
 func (s *Service) VolumeList(ctx context.Context, q *masterpb.VolumeListRequest) (*masterpb.VolumeListResponse, error) {
-	v, err := s.opts.Master.View(ctx)
+	v, err := s.view(ctx)
 	if err != nil {
 		return nil, s.failed("VolumeList", err)
 	}

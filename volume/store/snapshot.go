@@ -326,8 +326,9 @@ func (s *Snapshot) walkAfter(ctx context.Context, since uint64) (int64, error) {
 }
 
 // Needles calls do with the files that are live in s, in the order of .idx. A needle is
-// valid until do returns. Expired files are left out.
-func (s *Snapshot) Needles(ctx context.Context, do func(n *needle.Needle) error) error {
+// valid until do returns. Expired files are left out. reserve is called before a file is
+// read into memory.
+func (s *Snapshot) Needles(ctx context.Context, reserve func(size int64) error, do func(n *needle.Needle) error) error {
 	live := s.v.files.Load().index
 	if !s.v.Foreign() { // the index of the volume goes on changing
 		live = newIndex(int(s.Idx / rowSize))
@@ -346,6 +347,9 @@ func (s *Snapshot) Needles(ctx context.Context, do func(n *needle.Needle) error)
 		}
 		if !p.live() || p.offset()+page*farPage != r.offset || p.size() != r.size {
 			return ctx.Err()
+		}
+		if err := reserve(int64(r.size)); err != nil {
+			return err
 		}
 		n, buf := needle.Get(int(needle.Length(r.size, s.Version)))
 		defer n.Release()

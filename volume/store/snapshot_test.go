@@ -127,7 +127,7 @@ func TestASnapshotStaysWhatItWas(t *testing.T) {
 					t.Fatalf("a backup that was brought up to date from %d on has %d bytes, of %d", from, len(backup), len(dat))
 				}
 				files := held{}
-				must(t, snap.Needles(t.Context(), func(n *needle.Needle) error {
+				must(t, snap.Needles(t.Context(), func(int64) error { return nil }, func(n *needle.Needle) error {
 					if _, twice := files[n.Key]; twice {
 						return fmt.Errorf("key %d comes twice", n.Key)
 					}

@@ -17,6 +17,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/store"
 	"weedd/volume/volumepb"
+	"weedd/volume/wire"
 )
 
 // ReadVolumeFileStatus returns the lengths of a volume's files, as CopyFile sends them.
@@ -62,9 +63,21 @@ func (s *Service) snapshot(ctx context.Context, number uint32) (*store.Snapshot,
 	return v.Snapshot(), nil
 }
 
+// streamCost is the memory of a call that sends a file: the MiB that was read, its message,
+// and the message before, which may still be on its way.
+const streamCost = 3 << 20
+
+// toSend returns a settled copy, once the call has memory for sending its files.
+func (s *Service) toSend(ctx context.Context, id volume.ID) (*store.Volume, error) {
+	if err := wire.Reserve(ctx, streamCost); err != nil {
+		return nil, err
+	}
+	return s.opts.Files.Settled(ctx, id)
+}
+
 // open is snapshot with the files.
 func (s *Service) open(ctx context.Context, id volume.ID) (*store.Snapshot, error) {
-	v, err := s.opts.Files.Settled(ctx, id)
+	v, err := s.toSend(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +96,7 @@ func (s *Service) CopyFile(q *volumepb.CopyFileRequest, stream grpc.ServerStream
 		return status.Errorf(codes.InvalidArgument, "invalid file extension %.20q: expected one such as .dat", q.Ext)
 	}
 	out := &fileSender{s: s, stream: patient[volumepb.CopyFileResponse]{stream, patience}, left: q.StopOffset}
-	v, err := s.opts.Files.Settled(ctx, id)
+	v, err := s.toSend(ctx, id)
 	switch {
 	case err != nil:
 	case v.Coded() != q.IsEcVolume:
@@ -121,12 +134,18 @@ func copyWhole(v *store.Volume, q *volumepb.CopyFileRequest, out *fileSender) (e
 	return copySmall(v, q.Ext, out)
 }
 
+// keyCost is the memory for one file in a list or an index.
+const keyCost = 32
+
 func copyCoded(v *store.Volume, ext string, out *fileSender) error {
 	modified := v.Stats().Modified
 	switch ext {
 	case ".ecx":
 		return out.file(modified, v.ReadShardIndex)
 	case ".ecj":
+		if err := wire.Reserve(out.stream.Context(), streamCost+int64(v.Stats().Deleted)*keyCost); err != nil {
+			return err
+		}
 		var keys []byte
 		for _, key := range v.DeletedCoded(0, math.MaxInt) {
 			keys = binary.BigEndian.AppendUint64(keys, uint64(key))

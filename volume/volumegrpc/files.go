@@ -45,6 +45,8 @@ func fileError(id volume.ID, err error) error {
 		return status.Errorf(codes.Unknown, "not found volume id %d", id)
 	case errors.Is(err, volume.ErrUnavailable), errors.Is(err, volume.ErrClosed), errors.Is(err, volume.ErrStale):
 		return status.Error(codes.FailedPrecondition, fmt.Sprintf("%v; try again", err))
+	case errors.Is(err, volume.ErrBusy):
+		return status.Error(codes.ResourceExhausted, err.Error()+tryAgain)
 	case errors.Is(err, volume.ErrCorrupt):
 		return status.Error(codes.DataLoss, err.Error())
 	}

@@ -11,6 +11,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/volumepb"
+	"weedd/volume/wire"
 )
 
 // ReadNeedleBlob returns a whole record by its offset in .dat.
@@ -43,6 +44,9 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 	if err != nil {
 		return nil, nil, fileError(id, err)
 	}
+	if err := wire.Reserve(ctx, 2*min(int64(size), v.Committed())); err != nil { // the record, and its message
+		return nil, nil, fileError(id, err)
+	}
 	n, record, err := v.RecordAt(offset, size)
 	if errors.Is(err, volume.ErrNotFound) && !v.Coded() {
 		if v, err = s.opts.Files.Settled(ctx, id); err == nil {
@@ -56,6 +60,12 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 // VolumeNeedleStatus returns what is known of the newest file of a key.
 func (s *Service) VolumeNeedleStatus(ctx context.Context, q *volumepb.VolumeNeedleStatusRequest) (*volumepb.VolumeNeedleStatusResponse, error) {
 	id := volume.ID(q.VolumeId)
+	if v, err := s.opts.Files.Held(ctx, id); err == nil && (v.Coded() || v.Version() != needle.V3) { // their files are read whole
+		row, _ := v.Latest(volume.Key(q.NeedleId))
+		if err := wire.Reserve(ctx, int64(row.Size)); err != nil {
+			return nil, fileError(id, err)
+		}
+	}
 	n, row, err := s.opts.Files.Newest(ctx, id, volume.Key(q.NeedleId))
 	switch {
 	case errors.Is(err, volume.ErrNotFound) && row.Deleted():
@@ -90,7 +100,12 @@ func (s *Service) sendNeedles(number uint32, stream grpc.ServerStreamingServer[v
 		return err
 	}
 	defer func() { err = errors.Join(err, now.Close()) }()
-	return now.Needles(ctx, func(n *needle.Needle) error {
+	index := streamCost + int64(now.Files)*keyCost
+	if err := wire.Reserve(ctx, index); err != nil {
+		return err
+	}
+	reserve := func(size int64) error { return wire.Reserve(ctx, index+3*size) } // as in streamCost
+	return now.Needles(ctx, reserve, func(n *needle.Needle) error {
 		s.opts.Files.Paced(ctx, int64(len(n.Data)))
 		return stream.Send(&volumepb.ReadAllNeedlesResponse{
 			VolumeId: number, NeedleId: uint64(n.Key), Cookie: uint64(n.Cookie), NeedleBlob: n.Data, NeedleBlobCompressed: n.Has(needle.FlagGzip),

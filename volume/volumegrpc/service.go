@@ -53,4 +53,4 @@ type Service struct {
 func New(o Options) *Service { return &Service{opts: o} }
 
 // Register adds s to a server.
-func (s *Service) Register(srv *grpc.Server) { volumepb.RegisterVolumeServerServer(srv, s) }
+func (s *Service) Register(srv grpc.ServiceRegistrar) { volumepb.RegisterVolumeServerServer(srv, s) }
