@@ -33,11 +33,8 @@ type LockHolder struct {
 // Vacuum switches automatic compaction on or off. It is on by default.
 type Vacuum struct {
 	Off      bool `json:"off"`
-	ByPlugin bool `json:"by_plugin,omitempty"` // asked by a worker of SeaweedFS's admin, which compacts instead; see LockOfAdmin
+	ByPlugin bool `json:"by_plugin,omitempty"` // asked by weed admin for its workers, which cannot compact; older masters forward that, and it is ignored
 }
-
-// LockOfAdmin is the lock that SeaweedFS's admin holds while it runs.
-const LockOfAdmin = "admin-server"
 
 // Remembered is the response to a Memo.
 type Remembered struct {

@@ -49,7 +49,7 @@ func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 
 func (s service) Memo(ctx context.Context, memo cluster.Memo) (cluster.Remembered, error) {
 	out, err := s.Leader.Memo(ctx, memo)
-	if err == nil && memo.Vacuum != nil {
+	if err == nil && memo.Vacuum != nil && !memo.Vacuum.ByPlugin {
 		s.m.noteAsked(ctx, vacuumText(*memo.Vacuum))
 	}
 	return out, err

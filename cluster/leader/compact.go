@@ -167,7 +167,7 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 			c.byHand = nil
 		}
 	}
-	if t.opt.GarbageThreshold > 0 && t.memory.compactionOff(now) == "" {
+	if t.opt.GarbageThreshold > 0 && !t.memory.compactionOff() {
 		for _, vol := range placement.Compactable(view, t.opt.GarbageThreshold/3) { // a third is enough where a disk is full
 			if vol.Entry.State == volume.StateNoRoom || vol.Garbage() >= t.opt.GarbageThreshold {
 				c.begin(vol, vol.Entry.InSync, now, false, busy, &under)

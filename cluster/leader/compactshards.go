@@ -34,7 +34,7 @@ func (t *term) mayRewrite() error {
 func (t *term) rewriteLocked(view placement.View, now time.Time, busy map[volume.NodeID]bool, under *int) (steps []placement.Step, left int) {
 	c := &t.compactions
 	threshold, share := t.opt.GarbageThreshold, math.Inf(1)
-	if t.memory.compactionOff(now) != "" {
+	if t.memory.compactionOff() {
 		threshold = 0
 	}
 	if c.byHand != nil {

@@ -21,7 +21,6 @@ type memory struct {
 	mu       sync.Mutex
 	locks    map[string]cluster.LockHolder
 	operator bool // an operator has switched automatic compaction off
-	plugin   bool // a worker of SeaweedFS's admin has, and compacts instead
 }
 
 // Memo answers from the memory of this leader, or changes it.
@@ -57,7 +56,6 @@ func (m *memory) answer(q cluster.Memo, now time.Time) (out cluster.Remembered, 
 			delete(m.locks, name)
 		}
 	case q.Vacuum != nil && q.Vacuum.ByPlugin:
-		m.plugin = q.Vacuum.Off
 	case q.Vacuum != nil:
 		m.operator = q.Vacuum.Off
 	case q.Lock != nil:
@@ -85,19 +83,9 @@ func (m *memory) lease(l cluster.Lease, now time.Time) {
 	m.locks[l.Lock] = l.Wanted
 }
 
-// compactionOff says who has switched off automatic compaction; "" for nobody. A worker
-// does not count any more once its admin is gone.
-func (m *memory) compactionOff(now time.Time) string {
+// compactionOff reports whether an operator has switched off automatic compaction.
+func (m *memory) compactionOff() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now.Sub(time.Unix(0, m.locks[cluster.LockOfAdmin].Since)) >= lockLife {
-		m.plugin = false
-	}
-	switch {
-	case m.operator:
-		return "an operator"
-	case m.plugin:
-		return "a worker of weed admin"
-	}
-	return ""
+	return m.operator
 }

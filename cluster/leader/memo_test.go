@@ -73,7 +73,8 @@ func TestLocksOfOperators(t *testing.T) {
 	})
 }
 
-// Volumes are compacted again once whoever switched that off is gone, or switches it on.
+// Volumes are compacted again once an operator switches that on. weed admin has no say: its
+// workers cannot compact.
 func TestCompactionIsSwitchedOff(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
@@ -89,19 +90,19 @@ func TestCompactionIsSwitchedOff(t *testing.T) {
 				return strings.HasPrefix(p.What, "automatic compaction is off")
 			})
 		}
-		l.memo(cluster.Memo{Lease: &cluster.Lease{Lock: cluster.LockOfAdmin, Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: 1}}}})
+		l.memo(cluster.Memo{Lease: &cluster.Lease{Lock: "admin-server", Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: 1}}}})
 		vacuum(true, false)
-		vacuum(true, true)
+		vacuum(false, true)
 		l.litter(500)
 		time.Sleep(8 * time.Second)
-		vacuum(false, false)
-		time.Sleep(time.Second)
 		if n, _ := l.ordered(); n > 0 || !said() {
-			t.Errorf("%d volumes compacted while the plugin has switched that off; said: %t", n, said())
+			t.Errorf("%d volumes compacted while an operator has switched that off; said: %t", n, said())
 		}
-		l.within(time.Minute, "all volumes are compacted, for the admin is gone", func() bool { return l.compacted() == len(l.cat().Volumes()) })
+		vacuum(false, false)
+		vacuum(true, true)
 		if said() {
 			t.Error("it is said to be off")
 		}
+		l.within(time.Minute, "all volumes are compacted", func() bool { return l.compacted() == len(l.cat().Volumes()) })
 	})
 }

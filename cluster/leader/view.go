@@ -91,8 +91,8 @@ func (t *term) view() cluster.View {
 	members, _ := t.opt.Gossip.Watch()
 	v.Problems = append(v.Problems, strangerProblems(members)...)
 	v.Problems = append(v.Problems, takeoverProblems(cat, pv, members)...)
-	if who := t.memory.compactionOff(now); who != "" {
-		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: %s switched it off over gRPC", who))
+	if t.memory.compactionOff() {
+		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
 	if n, why := placement.Unsure(pv, t.opt.Placement); n > 0 {
 		v.Problems = append(v.Problems, fail(volumesUnsure, "%d volumes have been waiting since the masters were recovered: %s", n, why))

@@ -281,7 +281,12 @@ func TestUpkeep(t *testing.T) {
 	o, m := newTold(t, 0)
 	client, ctx := dial(t, o), t.Context()
 	_, err1 := client.VacuumVolume(ctx, &masterpb.VacuumVolumeRequest{GarbageThreshold: 0.25, VolumeId: 7, Collection: "c"})
-	_, err2 := client.DisableVacuum(ctx, &masterpb.DisableVacuumRequest{ByPlugin: true})
+	_, off := client.DisableVacuum(ctx, &masterpb.DisableVacuumRequest{ByPlugin: true})
+	_, on := client.EnableVacuum(ctx, &masterpb.EnableVacuumRequest{ByPlugin: true})
+	if off != nil || on != nil || len(m.asked) != 1 {
+		t.Fatalf("weed admin is not ignored: %v, %v, %+v", off, on, m.asked)
+	}
+	_, err2 := client.DisableVacuum(ctx, &masterpb.DisableVacuumRequest{})
 	_, err3 := client.EnableVacuum(ctx, &masterpb.EnableVacuumRequest{})
 	if err1 != nil || err2 != nil || err3 != nil {
 		t.Fatal(err1, err2, err3)
@@ -289,7 +294,7 @@ func TestUpkeep(t *testing.T) {
 	if _, err := client.VacuumVolume(ctx, &masterpb.VacuumVolumeRequest{GarbageThreshold: float32(math.NaN())}); status.Code(err) != codes.InvalidArgument {
 		t.Errorf("a share that is no number: %v", err)
 	}
-	if m.asked[0] != (cluster.Compact{Share: 0.25, Volume: 7, Collection: "c"}) || *m.asked[1].(cluster.Memo).Vacuum != (cluster.Vacuum{Off: true, ByPlugin: true}) || *m.asked[2].(cluster.Memo).Vacuum != (cluster.Vacuum{}) {
+	if m.asked[0] != (cluster.Compact{Share: 0.25, Volume: 7, Collection: "c"}) || *m.asked[1].(cluster.Memo).Vacuum != (cluster.Vacuum{Off: true}) || *m.asked[2].(cluster.Memo).Vacuum != (cluster.Vacuum{}) {
 		t.Errorf("asked %+v", m.asked)
 	}
 	for _, row := range []struct {

@@ -46,18 +46,28 @@ func (s *Service) VacuumVolume(ctx context.Context, q *masterpb.VacuumVolumeRequ
 // DisableVacuum stops automatic compaction until another master leads. To stop it permanently, set
 // master.garbage_threshold = 0.
 func (s *Service) DisableVacuum(ctx context.Context, q *masterpb.DisableVacuumRequest) (*masterpb.DisableVacuumResponse, error) {
-	if _, err := s.opts.Master.Memo(ctx, cluster.Memo{Vacuum: &cluster.Vacuum{Off: true, ByPlugin: q.ByPlugin}}); err != nil {
+	if err := s.switchVacuum(ctx, true, q.ByPlugin); err != nil {
 		return nil, s.failed("DisableVacuum", err)
 	}
 	return &masterpb.DisableVacuumResponse{}, nil
 }
 
-// EnableVacuum undoes DisableVacuum of the same caller.
+// EnableVacuum undoes DisableVacuum.
 func (s *Service) EnableVacuum(ctx context.Context, q *masterpb.EnableVacuumRequest) (*masterpb.EnableVacuumResponse, error) {
-	if _, err := s.opts.Master.Memo(ctx, cluster.Memo{Vacuum: &cluster.Vacuum{ByPlugin: q.ByPlugin}}); err != nil {
+	if err := s.switchVacuum(ctx, false, q.ByPlugin); err != nil {
 		return nil, s.failed("EnableVacuum", err)
 	}
 	return &masterpb.EnableVacuumResponse{}, nil
+}
+
+// switchVacuum ignores weed admin, which wants its workers to compact instead: volume servers
+// refuse them. After an error it would ask again every 30 s.
+func (s *Service) switchVacuum(ctx context.Context, off, byPlugin bool) error {
+	if byPlugin {
+		return nil
+	}
+	_, err := s.opts.Master.Memo(ctx, cluster.Memo{Vacuum: &cluster.Vacuum{Off: off}})
+	return err
 }
 
 // VolumeMarkReadonly is how SeaweedFS's volume servers tell their master that a copy accepts no more
