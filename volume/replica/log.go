@@ -40,6 +40,7 @@ type Log interface {
 	Read(row store.Row) (*needle.Needle, error)
 	ReadWithoutData(row store.Row) (*needle.Needle, error)
 	Get(key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error)
+	Memory(key volume.Key, readDeleted bool) int64
 	Expired(n *needle.Needle, now time.Time) bool
 	Stats() volume.Stats
 	Spec() volume.Spec

@@ -21,13 +21,21 @@ func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie,
 	// the check, the log finds it. In the other order it might be missed in
 	// between.
 	if !r.overtaken(key) {
-		n, err := r.opts.Log.Get(key, cookie, r.opts.Now(), readDeleted)
+		n, err := r.read(ctx, key, cookie, readDeleted)
 		if err == nil || !errors.Is(err, volume.ErrNotFound) {
 			return n, err
 		}
 	}
 	if err := r.CatchUp(ctx); err != nil {
 		return nil, fmt.Errorf("read file %d of volume %d: %w", key, r.opts.Volume, err)
+	}
+	return r.read(ctx, key, cookie, readDeleted)
+}
+
+// read reads a published file, once the caller has memory for it.
+func (r *Replica) read(ctx context.Context, key volume.Key, cookie volume.Cookie, readDeleted bool) (*needle.Needle, error) {
+	if err := needle.Reserve(ctx, r.opts.Log.Memory(key, readDeleted)); err != nil {
+		return nil, err
 	}
 	return r.opts.Log.Get(key, cookie, r.opts.Now(), readDeleted)
 }

@@ -151,6 +151,9 @@ func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted b
 	if err != nil || !foreign(v) || s.isLeft(ctx, id.Volume) {
 		return nil, s.elsewhere(ctx, id.Volume, nil)
 	}
+	if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
+		return nil, err
+	}
 	if v.Coded() {
 		n, err := s.getCoded(ctx, v, id, readDeleted)
 		s.corrupt(id, err)

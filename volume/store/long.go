@@ -31,18 +31,38 @@ type longID struct {
 	appended uint64
 }
 
-// readLong is readNeedle without the data. It returns nil if the data has to be in memory:
-// because it is short, compressed or a manifest, or the volume is of an old version or in
-// shards.
+// staysOnDisk reports whether the data of a record of that size is read while it is sent.
+// That is not possible in volumes of old versions, or in SeaweedFS's shards.
+func (v *Volume) staysOnDisk(size int32) bool {
+	return size > longFrom && v.super.version == needle.V3 && !v.Coded()
+}
+
+// Memory returns how many bytes Get takes for the file that is published under key now. It
+// neither waits nor allocates.
+func (v *Volume) Memory(key volume.Key, readDeleted bool) int64 {
+	r, ok := v.Lookup(key)
+	if ok && r.Deleted() && readDeleted {
+		r.Size = r.was
+	}
+	switch {
+	case !ok || r.Size < 0:
+		return 0
+	case v.staysOnDisk(r.Size):
+		return longPiece
+	}
+	return needle.BufferSize(needle.Length(r.Size, v.super.version))
+}
+
+// readLong is readNeedle without the data. It returns nil if the data has to be in memory.
 func (v *Volume) readLong(r Row) (*needle.Needle, error) {
-	if r.Size <= longFrom || v.super.version != needle.V3 || v.Coded() {
+	if !v.staysOnDisk(r.Size) {
 		return nil, nil
 	}
 	n, at, size, err := v.readEdges(r)
 	if err != nil {
 		return nil, err
 	}
-	if size < longPiece || n.Has(needle.FlagGzip) || n.Has(needle.FlagManifest) {
+	if size < longPiece {
 		n.Release()
 		return nil, nil
 	}

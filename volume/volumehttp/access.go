@@ -1,8 +1,11 @@
 package volumehttp
 
 import (
+	"cmp"
+	"fmt"
 	"net/url"
 
+	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/trace"
 	"weedd/volume/wire"
@@ -87,9 +90,13 @@ func (a *API) mayName(x *exchange, n *needle.Needle) error {
 	if x.inner || !n.Has(needle.FlagManifest) {
 		return nil
 	}
-	m, err := manifestIn(n)
-	if err != nil {
-		return err
+	room := a.checks.Room()
+	defer room.End()
+	m, err := manifestIn(x.r.Context(), &room, n)
+	if m == nil {
+		return cmp.Or(err, errNoManifest)
 	}
-	return a.opts.Access.CheckChunks(x.r, m)
+	return a.opts.Access.CheckChunks(x.r, *m)
 }
+
+var errNoManifest = fmt.Errorf("%w: the body is not a chunk manifest", volume.ErrBadRequest)

@@ -29,7 +29,7 @@ type Blobs interface {
 	// its bytes belong to Put until it returns, and are not changed after that.
 	Put(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error)
 	// Get returns the needle, whose Release must be called when done. The data of a long
-	// file may not be in memory: see needle.Long.
+	// file may not be in memory: see needle.Long. Get calls needle.Reserve before it reads.
 	// *volume.ElsewhereError when another node must be asked.
 	Get(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error)
 	// Delete returns the size of the record deleted. modified is the time of the tombstone
@@ -89,7 +89,7 @@ type Options struct {
 	DialPeer  func(ctx context.Context, addr string) (net.Conn, error)
 	Strangers func() []string // hosts with another cluster key, for the notes of /readyz; nil for none
 	Website   bool            // files may run scripts as pages of this server, and be service workers
-	Images    int64           // bytes of memory for images being edited, and a quarter more for results; 0 serves all as they are
+	Images    int64           // bytes of memory for images being edited, and three eighths more for files and results; 0 serves all as they are
 }
 
 func (o *Options) strangers() []string {
@@ -102,7 +102,7 @@ func (o *Options) strangers() []string {
 // Limits bound the requests of one API. The comments say what zero values mean.
 type Limits struct {
 	File      int64         // bytes of one file; 256 MiB
-	Downloads int64         // bytes of files of this node on their way to clients; no limit
+	Downloads int64         // bytes of memory for reads, and a quarter more for deletes; no limit
 	Hold      time.Duration // how long a read waits for Downloads (then 429), or for a holder of its volume to answer; 10 s
 }
 
@@ -116,6 +116,7 @@ type API struct {
 	images    *images
 	limits    atomic.Pointer[Limits]
 	downloads *wire.Gate
+	checks    *wire.Gate   // for what writes and deletes read; slow downloads must not hold them up
 	peers     *http.Client // fetches what other nodes hold
 }
 
@@ -134,7 +135,7 @@ func New(o Options) *API {
 		peers:    newPeerClient(o.DialPeer),
 		images:   newImages(o.Images),
 	}
-	a.downloads = wire.NewGate(0, 0, a.requests.Metrics)
+	a.downloads, a.checks = wire.NewGate(0, 0, a.requests.Metrics), wire.NewGate(0, 0, nil)
 	a.SetLimits(o.Limits)
 	return a
 }
@@ -149,6 +150,7 @@ func (a *API) SetLimits(l Limits) {
 	}
 	a.limits.Store(&l)
 	a.downloads.Set(l.Downloads, l.Hold)
+	a.checks.Set(l.Downloads/4, l.Hold)
 }
 
 // Handler is the whole API.
@@ -161,8 +163,8 @@ func (a *API) Public() http.Handler { return a.publicRoutes() }
 // reachable by anybody else.
 func (a *API) Inner() http.Handler { return a.routes(true) }
 
-// Waiting is how many reads wait for Limits.Downloads.
-func (a *API) Waiting() int64 { return a.downloads.Waiting() }
+// Waiting is how many reads and deletes wait for Limits.Downloads.
+func (a *API) Waiting() int64 { return a.downloads.Waiting() + a.checks.Waiting() }
 
 // Collectors is what the process registers with Prometheus.
 func (a *API) Collectors() []prometheus.Collector { return a.requests.Metrics.Collectors() }

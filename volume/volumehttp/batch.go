@@ -18,6 +18,8 @@ const (
 	batchForm = 64 << 10
 	// batchAtOnce is how many files in chunks are deleted in parallel.
 	batchAtOnce = 16
+	// batchEach is the memory for one file: its id, its way to the primary, and its outcome.
+	batchEach = 1 << 10
 )
 
 // batched is the outcome for one file of a batch. Status and error are those of DELETE.
@@ -42,6 +44,11 @@ func (a *API) deleteBatch(x *exchange) error {
 	fids := q["fid"]
 	if len(fids) == 0 || len(fids) > batchMost {
 		return fmt.Errorf("%w: %d file ids to delete; send 1 to %d, each as a fid parameter", volume.ErrBadRequest, len(fids), batchMost)
+	}
+	room := a.checks.Room()
+	defer room.End()
+	if err := room.Add(x.r.Context(), int64(len(fids))*batchEach); err != nil {
+		return err
 	}
 	targets := make([]target, len(fids))
 	for i, fid := range fids {
@@ -68,7 +75,7 @@ func (a *API) deleteBatch(x *exchange) error {
 			// A file in chunks is deleted on its own. So is a file whose primary runs an older
 			// release and cannot tell whether it is in chunks.
 			if _, known := wire.Status(d.Err); errors.Is(d.Err, volume.ErrManifest) || d.Err != nil && !known {
-				d.Size, d.Err = a.remove(ctx, ids[n], a.modifiedBy(q))
+				d.Size, d.Err = a.remove(ctx, room.Part(), ids[n], a.modifiedBy(q))
 			}
 			out[at[n]] = a.outcome(x.r, fids[at[n]], d)
 			return nil

@@ -1,8 +1,6 @@
 package volumehttp
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -46,50 +45,36 @@ func (e *chunkError) Error() string {
 }
 func (e *chunkError) Unwrap() error { return e.err }
 
-// assemble makes the body of x the file that the manifest n describes, unless the manifest
+// assemble makes the body of x the file that it describes as a manifest, unless the manifest
 // itself is wanted. A manifest that cannot be parsed is served as it is.
-func (a *API) assemble(x *exchange, n *needle.Needle, q url.Values) error {
+func (a *API) assemble(x *exchange, q url.Values) error {
 	if wire.No(q.Get("cm")) {
 		if proxied(q) {
 			x.Put(headerFileStore, storeManifest)
 		}
 		return nil
 	}
-	m, err := manifestIn(n)
-	if err != nil {
-		return nil
+	m, err := parseManifest(x.r.Context(), &x.room, x.body)
+	if m == nil {
+		return err
 	}
 	length, err := m.Length()
 	if err != nil {
 		return err
 	}
 	x.Put(headerFileStore, storeChunked)
-	x.body = content{size: length, name: m.Name, mime: m.Mime, sha256: m.SHA256, chunks: &chunked{api: a, ctx: x.r.Context(), list: m.Chunks}}
+	chunks := &chunked{api: a, slot: &slot{Context: x.r.Context(), room: &x.room}, list: m.Chunks}
+	x.body = content{size: length, name: m.Name, mime: m.Mime, sha256: m.SHA256, chunks: chunks}
 	return nil
-}
-
-// manifestIn reads the manifest that n holds.
-func manifestIn(n *needle.Needle) (wire.Manifest, error) {
-	data := n.Data
-	if n.Has(needle.FlagGzip) && isGzip(data) {
-		zr, err := gzip.NewReader(bytes.NewReader(data))
-		if err == nil {
-			data, err = io.ReadAll(io.LimitReader(zr, wire.MaxManifest+1))
-		}
-		if err != nil {
-			return wire.Manifest{}, fmt.Errorf("%w: chunk manifest: %v", volume.ErrCorrupt, err)
-		}
-	}
-	return wire.ParseManifest(data)
 }
 
 // chunked is content stored in chunks, which are fetched while it is sent. If parts are
 // sent in order, each chunk is read once, however many parts it has.
 type chunked struct {
 	api    *API
-	ctx    context.Context
+	slot   *slot        // for the chunk that is open
 	list   []wire.Chunk // one after the other
-	tag    string       // ETag that each chunk must have; "" for any
+	of     *original    // nil, unless the only chunk is the stored bytes of a long file
 	wanted []byteRange  // in order; what will be asked for, as far as it is known
 
 	index int    // of the chunk that was used last
@@ -187,18 +172,16 @@ func (c *counted) Write(b []byte) (n int, err error) {
 // piece is a part of a chunk, here or on its way from another node.
 type piece struct {
 	chunk  wire.Chunk
-	tag    string // ETag that the chunk must have; "" for any
-	off, n int64  // the range of the chunk that is left to read from resp
+	of     *original // see chunked
+	off, n int64     // the range of the chunk that is left to read from resp
 	needle *needle.Needle
-	gate   *wire.Gate // counts needle
-	body   content    // of needle
+	body   content // of needle
 	resp   *http.Response
 	cancel context.CancelFunc // ends resp
 }
 
 func (p *piece) close() {
 	if p.needle != nil {
-		p.gate.Add(-p.needle.Memory())
 		p.needle.Release()
 		return
 	}
@@ -254,26 +237,35 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // get opens n bytes of a chunk from off on. Errors are *chunkError.
 func (c *chunked) get(chunk wire.Chunk, off, n int64) (*piece, error) {
-	p := &piece{chunk: chunk, tag: c.tag, off: off, n: n}
-	err := c.api.fill(c.ctx, p)
-	if err != nil {
-		if volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, volume.ErrNoVolume, volume.ErrBadRequest) {
-			err = fmt.Errorf("%w: it is missing: %v", volume.ErrCorrupt, err)
+	for try := 1; ; try++ {
+		p := &piece{chunk: chunk, of: c.of, off: off, n: n}
+		err := c.api.fill(c.slot, p)
+		switch {
+		case err == nil:
+			return p, nil
+		case try < chunkTries && volume.IsAny(err, volume.ErrStale, volume.ErrClosed): // it moved while it was measured
+			continue
+		case volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, volume.ErrNoVolume, volume.ErrBadRequest):
+			err = errMissing
 		}
 		return nil, &chunkError{chunk.FileID, err}
 	}
-	return p, nil
 }
 
-func (a *API) fill(ctx context.Context, p *piece) error {
+func (a *API) fill(s *slot, p *piece) error {
 	id, err := volume.ParseFileID(p.chunk.FileID)
 	if err != nil {
 		return err
 	}
-	n, err := a.blobs.Get(ctx, id, false)
+	// That is enough for most chunks, so a response that has begun rarely waits.
+	if err := s.Reserve(s, needle.LongPiece); err != nil {
+		return err
+	}
+	n, err := a.blobs.Get(s, id, false)
 	var e *volume.ElsewhereError
 	if errors.As(err, &e) {
-		ctx, p.cancel = context.WithCancel(ctx)
+		var ctx context.Context
+		ctx, p.cancel = context.WithCancel(s)
 		n, p.resp, err = a.fromHolders(ctx, id, false, e, p.request(ctx, id))
 		if err != nil || n != nil {
 			p.cancel()
@@ -283,9 +275,7 @@ func (a *API) fill(ctx context.Context, p *piece) error {
 		return err
 	}
 	if n != nil {
-		p.gate = a.downloads
-		p.gate.Add(n.Memory())
-		err = p.here(ctx, n)
+		err = p.here(s, n)
 	} else {
 		err = p.there()
 	}
@@ -298,22 +288,40 @@ func (a *API) fill(ctx context.Context, p *piece) error {
 // request asks another node for the piece.
 func (p *piece) request(ctx context.Context, id volume.FileID) func(host string) (*http.Request, error) {
 	return func(host string) (*http.Request, error) {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+host+"/"+id.String()+"?cm=false&proxied=true", nil)
+		req, err := askStored(ctx, http.MethodGet, host, id)
 		if err != nil {
 			return nil, err
+		}
+		if p.whole() {
+			req.Header["Accept-Encoding"] = encodingGzip
+			return req, nil
 		}
 		req.Header["Range"] = []string{"bytes=" + strconv.FormatInt(p.off, 10) + "-" + strconv.FormatInt(p.off+p.n-1, 10)}
 		return req, nil
 	}
 }
 
+// askStored makes a request to another node for a file, or for its manifest if it is in chunks.
+func askStored(ctx context.Context, method, host string, id volume.FileID) (*http.Request, error) {
+	return http.NewRequestWithContext(ctx, method, "http://"+host+"/"+id.String()+"?cm=false&proxied=true", nil)
+}
+
+// whole reports whether another node has to send all of the chunk: there are no ranges of
+// compressed bytes.
+func (p *piece) whole() bool { return p.of != nil && p.of.packed }
+
 var errNested = fmt.Errorf("%w: it is itself a chunk manifest", volume.ErrCorrupt)
 
-func (p *piece) here(ctx context.Context, n *needle.Needle) error {
+func (p *piece) here(s *slot, n *needle.Needle) error {
 	p.needle = n
-	p.body = content{data: n.Data, long: n.Long, size: n.Len()}
-	if n.Has(needle.FlagGzip) && isGzip(n.Data) {
-		if err := p.body.unpack(ctx); err != nil {
+	if err := p.body.load(n, n.Long); err != nil {
+		return err
+	}
+	if p.of == nil {
+		if err := s.Reserve(s, n.Memory()+p.body.unpackMemory()); err != nil {
+			return err
+		}
+		if err := p.body.decode(s); err != nil {
 			return err
 		}
 	}
@@ -321,14 +329,18 @@ func (p *piece) here(ctx context.Context, n *needle.Needle) error {
 }
 
 func (p *piece) there() error {
-	switch p.resp.StatusCode {
-	case http.StatusPartialContent:
-		size, err := strconv.ParseInt(after(p.resp.Header.Get("Content-Range"), '/'), 10, 64)
+	h := p.resp.Header
+	switch status := p.resp.StatusCode; {
+	case status == http.StatusOK && p.whole():
+		p.off, p.n = 0, p.resp.ContentLength
+		return p.check(p.n, false, strings.Replace(h.Get("Etag"), packedTag, "", 1))
+	case status == http.StatusPartialContent:
+		size, err := strconv.ParseInt(after(h.Get("Content-Range"), '/'), 10, 64)
 		if err != nil {
 			return fmt.Errorf("%w: another node did not report its length: %v", volume.ErrUnavailable, err)
 		}
-		return p.check(size, p.resp.Header.Get(headerFileStore) != "", p.resp.Header.Get("Etag"))
-	case http.StatusNotFound:
+		return p.check(size, h.Get(headerFileStore) != "", h.Get("Etag"))
+	case status == http.StatusNotFound:
 		return volume.ErrNotFound
 	}
 	return fmt.Errorf("%w: status %d", volume.ErrCorrupt, p.resp.StatusCode)
@@ -346,70 +358,16 @@ func after(s string, c byte) string {
 func quotedTag(sum uint32) string { return `"` + wire.ETag(sum) + `"` }
 
 func (p *piece) check(size int64, nested bool, tag string) error {
-	if nested {
+	if p.of == nil && nested {
 		return errNested
 	}
-	if p.tag != "" && p.tag != tag {
-		return fmt.Errorf("%w: it was replaced while it was being sent", volume.ErrUnavailable)
+	if p.of != nil && p.of.tag != tag {
+		return errReplaced
 	}
 	if size != p.chunk.Size {
 		return fmt.Errorf("%w: it has %d bytes, but the manifest says %d", volume.ErrCorrupt, size, p.chunk.Size)
 	}
 	return nil
-}
-
-// manifest finds the manifest under id, nil if there is another file or none. An
-// error means that it is not known whether there is one.
-func (a *API) manifest(ctx context.Context, id volume.FileID) (*wire.Manifest, error) {
-	n, err := a.blobs.Get(ctx, id, false)
-	var e *volume.ElsewhereError
-	if errors.As(err, &e) {
-		return a.manifestElsewhere(ctx, id, e)
-	}
-	if err != nil {
-		return nil, nil // deleting it will tell why
-	}
-	defer n.Release()
-	if !n.Has(needle.FlagManifest) {
-		return nil, nil
-	}
-	m, err := manifestIn(n)
-	if err != nil {
-		return nil, nil // it names no chunks
-	}
-	return &m, nil
-}
-
-// manifestElsewhere asks for the headers first, as the file may be a large one and no
-// manifest.
-func (a *API) manifestElsewhere(ctx context.Context, id volume.FileID, e *volume.ElsewhereError) (*wire.Manifest, error) {
-	for _, method := range []string{http.MethodHead, http.MethodGet} {
-		n, resp, err := a.fromHolders(ctx, id, false, e, func(host string) (*http.Request, error) {
-			return http.NewRequestWithContext(ctx, method, "http://"+host+"/"+id.String()+"?cm=false&proxied=true", nil)
-		})
-		if err != nil {
-			return nil, err
-		}
-		if n != nil {
-			n.Release()
-			return a.manifest(ctx, id)
-		}
-		defer resp.Body.Close()
-		if resp.Header.Get(headerFileStore) != storeManifest {
-			return nil, nil
-		}
-		if method == http.MethodHead {
-			continue
-		}
-		data, err := io.ReadAll(io.LimitReader(resp.Body, wire.MaxManifest+1))
-		if err != nil {
-			return nil, fmt.Errorf("%w: read the manifest of %s: %v", volume.ErrUnavailable, id, err)
-		}
-		if m, err := wire.ParseManifest(data); err == nil {
-			return &m, nil
-		}
-	}
-	return nil, nil
 }
 
 // deleteChunks deletes the chunks of a file. It skips those that do not exist, and those

@@ -2,6 +2,7 @@ package volumehttp
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/binary"
@@ -20,14 +21,14 @@ import (
 const unpackLimit = 1 << 20
 
 // content is the form of a file that one response sends: its bytes as they are in
-// memory, or those that a gzip stream decompresses to.
+// memory or on disk, or those that a gzip stream decompresses to.
 type content struct {
 	data   []byte
 	long   needle.Long // if not nil, data is nil and this is the content
 	packed *unpacker   // if not nil, data is nil and the content is what this decompresses to
 	size   int64
-	coded  bool // data is gzip
-	plain  bool // data is decompressed before it is sent
+	coded  bool // data or long is gzip
+	plain  bool // it is decompressed before it is sent
 	varies bool // another Accept-Encoding would get another form
 
 	chunks *chunked // if not nil, data is nil and the content is fetched in chunks
@@ -37,50 +38,104 @@ type content struct {
 	edited string   // of an edited image: what its tag has in addition to that of the original
 }
 
-// choose makes c the form of n that r wants. Compressed content is only sent as it is if the
-// client accepts gzip, wants the whole file, and does not name the tag of the plain form.
-func (c *content) choose(n *needle.Needle, r *http.Request) {
-	c.data, c.long, c.size = n.Data, n.Long, n.Len()
-	if !n.Has(needle.FlagGzip) || !isGzip(n.Data) {
-		return
+// load makes c the stored bytes of n. long reads them if they are not in memory.
+func (c *content) load(n *needle.Needle, long needle.Long) error {
+	c.data, c.long, c.size = n.Data, long, n.Len()
+	if !n.Has(needle.FlagGzip) {
+		return nil
 	}
-	c.coded, c.varies = true, true
-	ranged := r.Method == http.MethodGet && r.Header["Range"] != nil
-	c.plain = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || namesPlain(r.Header, n.Checksum)
+	head := n.Data
+	if long != nil {
+		var b bytes.Buffer
+		if err := long.CopyTo(&b, 0, min(shortestGzip, c.size)); err != nil {
+			return err
+		}
+		head = b.Bytes()
+	}
+	c.coded = isGzip(head)
+	return nil
+}
+
+// choose decides which form r wants. Compressed content is only sent as it is if the
+// client accepts gzip, wants the whole file, and does not name the tag of the plain form.
+func (c *content) choose(r *http.Request, sum uint32) {
+	if c.varies = c.coded; c.coded {
+		ranged := r.Method == http.MethodGet && r.Header["Range"] != nil
+		c.plain = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || namesPlain(r.Header, sum)
+	}
 }
 
 // settle decompresses content that must be sent uncompressed. It is called when it is
-// certain that the content will be sent. An error is that of ctx.
+// certain that the content will be sent.
 func (c *content) settle(ctx context.Context) error {
-	if c.coded && c.plain {
-		c.coded = false
-		return c.unpack(ctx)
+	if c.plain {
+		return c.decode(ctx)
 	}
 	return nil
 }
 
+// decode decompresses c if it is compressed.
+func (c *content) decode(ctx context.Context) error {
+	if !c.coded {
+		return nil
+	}
+	c.coded = false
+	return c.unpack(ctx)
+}
+
+const shortestGzip = 18 // bytes
+
 // isGzip reports whether data begins like gzip. A writer may have said so and been wrong.
 func isGzip(data []byte) bool {
-	return len(data) >= 18 && data[0] == 0x1f && data[1] == 0x8b
+	return len(data) >= shortestGzip && data[0] == 0x1f && data[1] == 0x8b
+}
+
+// inflater is the memory of a gzip.Reader, with that of the buffer that it is copied through.
+const inflater = 80 << 10
+
+// unpackMemory returns how much memory decode takes.
+func (c *content) unpackMemory() int64 {
+	switch {
+	case !c.coded:
+		return 0
+	case c.long != nil:
+		return inflater + needle.LongPiece
+	}
+	size, _ := c.promised()
+	return inflater + size
+}
+
+// promised returns the plain size that the end of the stream states, if so much is
+// decompressed into memory. It is right for a single stream below 4 GiB.
+func (c *content) promised() (size int64, short bool) {
+	if c.long != nil {
+		return 0, false
+	}
+	if size = int64(binary.LittleEndian.Uint32(c.data[len(c.data)-4:])); size > unpackLimit {
+		return 0, false
+	}
+	return size, true
 }
 
 // unpack makes c the decompressed form of its data. Data that does not decompress stays as
-// it is: its writer said gzip and was wrong. An error is that of ctx.
+// it is: its writer said gzip and was wrong. An error is that of ctx, or of reading the data.
 func (c *content) unpack(ctx context.Context) error {
-	packed := c.data
-	promised := int64(binary.LittleEndian.Uint32(packed[len(packed)-4:])) // right for a single stream below 4 GiB
-	if promised <= unpackLimit {
-		if plain, ok := unpackExactly(packed, promised); ok {
-			c.data, c.size = plain, promised
+	if size, short := c.promised(); short {
+		if plain, ok := unpackExactly(c.data, size); ok {
+			c.data, c.size = plain, size
 			return nil
 		}
 	}
-	u := &unpacker{ctx: ctx, packed: packed}
+	u := c.unpacker(ctx)
 	size, err := u.length()
 	if err == nil {
-		c.data, c.packed, c.size = nil, u, size
+		c.data, c.long, c.packed, c.size = nil, nil, u, size
 	}
-	return ctx.Err()
+	return cmp.Or(u.pulled.err, ctx.Err())
+}
+
+func (c *content) unpacker(ctx context.Context) *unpacker {
+	return &unpacker{ctx: ctx, packed: c.data, pulled: pulled{long: c.long}}
 }
 
 // unpackExactly decompresses data. It reports false if that does not come to exactly size
@@ -103,9 +158,10 @@ func unpackExactly(packed []byte, size int64) ([]byte, bool) {
 // over the stream; going back to an earlier part starts another pass.
 type unpacker struct {
 	ctx    context.Context // ends it, as no write fails while bytes are only skipped
-	packed []byte
-	zr     *gzip.Reader // nil before the first part
-	pos    int64        // of zr, in plain bytes
+	packed []byte          // the stream, if it is in memory
+	pulled pulled          // or else
+	zr     *gzip.Reader    // nil before the first part
+	pos    int64           // of zr, in plain bytes
 }
 
 // Read returns the plain bytes from pos on.
@@ -119,9 +175,35 @@ func (u *unpacker) Read(b []byte) (int, error) {
 }
 
 func (u *unpacker) restart() (err error) {
-	u.pos = 0
-	u.zr, err = gzip.NewReader(bytes.NewReader(u.packed))
+	from := io.Reader(&u.pulled)
+	if u.pulled.long == nil {
+		from = bytes.NewReader(u.packed)
+	}
+	u.pos, u.pulled.off = 0, 0
+	u.pulled.piece.Reset()
+	u.zr, err = gzip.NewReader(from)
 	return err
+}
+
+// pulled reads a long file in order, with one piece of it in memory.
+type pulled struct {
+	long  needle.Long
+	off   int64        // of the next piece
+	piece bytes.Buffer // what is left of the present one
+	err   error        // of long
+}
+
+// Read implements io.Reader.
+func (p *pulled) Read(b []byte) (int, error) {
+	if n := min(needle.LongPiece, p.long.Len()-p.off); p.piece.Len() == 0 && n > 0 && p.err == nil {
+		p.piece.Reset()
+		p.err = p.long.CopyTo(&p.piece, p.off, n)
+		p.off += n
+	}
+	if p.err != nil {
+		return 0, p.err
+	}
+	return p.piece.Read(b)
 }
 
 // length decompresses everything, only to count it.
@@ -145,26 +227,14 @@ func (u *unpacker) copyTo(w io.Writer, off, n int64) error {
 	return err
 }
 
-// all returns the whole content in memory, as plain bytes; nil if there are more than
-// limit or they cannot be read.
-func (c *content) all(ctx context.Context, limit int64) []byte {
-	if c.coded {
-		c.coded, c.varies = false, true
-		if c.unpack(ctx) != nil {
-			return nil
-		}
-	}
-	if c.size > limit {
-		return nil
-	}
+// all returns the whole content in memory.
+func (c *content) all() ([]byte, error) {
 	if c.data != nil {
-		return c.data
+		return c.data, nil
 	}
 	b := bytes.NewBuffer(make([]byte, 0, c.size))
-	if c.copyTo(b, 0, c.size) != nil {
-		return nil
-	}
-	return b.Bytes()
+	err := c.copyTo(struct{ io.Writer }{b}, 0, c.size) // its ReadFrom would grow it
+	return b.Bytes(), err
 }
 
 // copyTo sends n bytes from off on.
@@ -184,25 +254,17 @@ func (c *content) copyTo(w io.Writer, off, n int64) error {
 
 // beginning returns the bytes that the type is guessed from.
 func (c *content) beginning() []byte {
-	if c.chunks != nil || c.long != nil {
-		var b bytes.Buffer
-		_ = c.copyTo(&b, 0, min(512, c.size)) // what there is will do for a guess
-		return b.Bytes()
+	const most = 512
+	if c.data != nil && !c.coded {
+		return c.data[:min(most, len(c.data))]
 	}
-	if c.packed == nil && !c.coded {
-		return c.data[:min(512, len(c.data))]
+	var b bytes.Buffer // after an error, what there is will do for a guess
+	if c.coded {
+		_ = c.unpacker(context.Background()).copyTo(&b, 0, most)
+	} else {
+		_ = c.copyTo(&b, 0, min(most, c.size))
 	}
-	packed := c.data
-	if c.packed != nil {
-		packed = c.packed.packed
-	}
-	zr, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		return nil
-	}
-	buf := make([]byte, 512)
-	n, _ := io.ReadFull(zr, buf) // what there is will do for a guess
-	return buf[:n]
+	return b.Bytes()
 }
 
 // acceptsGzip reads Accept-Encoding: gzip, or * without gzip, with a q above 0.
@@ -245,7 +307,6 @@ func (a *API) send(x *exchange, c *content, ranges []byteRange) error {
 		ranges = inOrder(ranges)
 	}
 	if err := c.openFirst(x.r.Method, ranges); err != nil {
-		x.forget()
 		return err
 	}
 	p := x.plan(c, ranges)

@@ -74,7 +74,7 @@ const (
 // proxy forwards a read to the holders of the volume.
 func (a *API) proxy(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
 	ask := func() (*needle.Needle, *passed, error) {
-		ctx, cancel := context.WithCancel(x.r.Context())
+		ctx, cancel := context.WithCancel(&x.file)
 		n, resp, err := a.fromHolders(ctx, t.id, wantsDeleted(q), e,
 			func(host string) (*http.Request, error) { return passOnRequest(x.r, host) })
 		if resp == nil {
@@ -282,6 +282,9 @@ func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) 
 			return errors.Join(err, e)
 		}
 		defer next.close()
+		if next.StatusCode == http.StatusNotFound {
+			return errDeleted
+		}
 		if !next.follows(first) {
 			return errors.Join(err, errOtherAnswer)
 		}

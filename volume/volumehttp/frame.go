@@ -12,9 +12,11 @@ import (
 type exchange struct {
 	wire.Answer
 	r      *http.Request
-	inner  bool    // the request comes from another node
-	public bool    // it came to the read-only port
-	body   content // of the response to a read
+	inner  bool      // the request comes from another node
+	public bool      // it came to the read-only port
+	body   content   // of the response to a read
+	room   wire.Room // for the memory of a read
+	file   slot      // for the file that it names
 }
 
 // forget drops the headers of a response that will not be given after all.

@@ -18,7 +18,8 @@ import (
 // use.
 type images struct {
 	memory int64
-	room   *semaphore.Weighted
+	room   *semaphore.Weighted // for decoding and scaling
+	files  *semaphore.Weighted // for files that are fetched or decompressed to be edited
 
 	mu    sync.Mutex
 	kept  map[string]*list.Element
@@ -36,7 +37,10 @@ type edited struct {
 const resultCost = 300
 
 func newImages(memory int64) *images {
-	return &images{memory: memory, room: semaphore.NewWeighted(memory), kept: map[string]*list.Element{}, order: list.New()}
+	return &images{
+		memory: memory, room: semaphore.NewWeighted(memory), files: semaphore.NewWeighted(memory / 8),
+		kept: map[string]*list.Element{}, order: list.New(),
+	}
 }
 
 // edit replaces the body of x by the edited image that the query asks for, if the body is
@@ -55,19 +59,34 @@ func (a *API) edit(x *exchange, n *needle.Needle, t target, q url.Values) error 
 	if err != nil || data == nil {
 		return err
 	}
+	if err := x.room.Add(x.r.Context(), int64(len(data))); err != nil { // the cache may drop it while it is sent
+		return err
+	}
 	f = picture.FormatOf(data)
 	x.body = content{data: data, size: int64(len(data)), name: x.body.name, mime: string(f), edited: e.String() + string(f[len("image/"):])}
 	return nil
 }
 
-// get returns the edited image, nil if it is served as it is. An error is that of ctx.
+// get returns the edited image, nil if it is served as it is.
 func (m *images) get(ctx context.Context, key string, e picture.Edit, f picture.Format, from *content) ([]byte, error) {
 	if r := m.find(key); r != nil {
 		return r.data, nil
 	}
-	data := from.all(ctx, m.memory/8)
-	if data == nil {
-		return nil, ctx.Err()
+	if err := from.decode(ctx); err != nil || from.size > m.memory/8 {
+		return nil, err
+	}
+	if from.data == nil {
+		if err := m.files.Acquire(ctx, from.size); err != nil {
+			return nil, err
+		}
+		defer m.files.Release(from.size)
+		if r := m.find(key); r != nil { // of a request that came just before
+			return r.data, nil
+		}
+	}
+	data, err := from.all()
+	if err != nil {
+		return nil, err
 	}
 	out := m.apply(ctx, data, e, f)
 	if ctx.Err() != nil {

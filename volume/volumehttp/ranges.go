@@ -142,38 +142,44 @@ func inOrder(ranges []byteRange) []byteRange {
 type byteranges struct {
 	boundary string
 	ranges   []byteRange
-	heads    []string // what comes before each range
-	tail     string
+	size     int64 // of the content
+	typ      string
 }
 
 func newByteranges(ranges []byteRange, size int64, typ string) *byteranges {
-	b := &byteranges{boundary: rand.Text(), ranges: ranges}
+	return &byteranges{boundary: rand.Text(), ranges: ranges, size: size, typ: typ}
+}
+
+// head returns what comes before range i, or after the last one. Heads are not kept, because
+// each repeats the type, which the query can make long.
+func (b *byteranges) head(i int) string {
 	open := "--" + b.boundary
-	for _, r := range ranges {
-		b.heads = append(b.heads, open+"\r\nContent-Range: "+r.contentRange(size)+"\r\nContent-Type: "+typ+"\r\n\r\n")
-		open = "\r\n--" + b.boundary
+	if i > 0 {
+		open = "\r\n" + open
 	}
-	b.tail = open + "--\r\n"
-	return b
+	if i == len(b.ranges) {
+		return open + "--\r\n"
+	}
+	return open + "\r\nContent-Range: " + b.ranges[i].contentRange(b.size) + "\r\nContent-Type: " + b.typ + "\r\n\r\n"
 }
 
 func (b *byteranges) length() int64 {
-	n := int64(len(b.tail))
+	n := int64(len(b.head(len(b.ranges))))
 	for i, r := range b.ranges {
-		n += int64(len(b.heads[i])) + r.length
+		n += int64(len(b.head(i))) + r.length
 	}
 	return n
 }
 
 func (b *byteranges) write(w io.Writer, c *content) error {
 	for i, r := range b.ranges {
-		if _, err := io.WriteString(w, b.heads[i]); err != nil {
+		if _, err := io.WriteString(w, b.head(i)); err != nil {
 			return err
 		}
 		if err := c.copyTo(w, r.start, r.length); err != nil {
 			return err
 		}
 	}
-	_, err := io.WriteString(w, b.tail)
+	_, err := io.WriteString(w, b.head(len(b.ranges)))
 	return err
 }

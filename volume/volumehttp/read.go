@@ -45,7 +45,10 @@ func (a *API) read(x *exchange) error {
 		return err
 	}
 	trace.From(x.r.Context()).File(t.id)
-	n, err := a.get(x.r.Context(), t.id, wantsDeleted(q), proxied(q))
+	x.room = a.downloads.Room()
+	defer x.room.End()
+	x.file = slot{Context: x.r.Context(), room: &x.room}
+	n, err := a.get(&x.file, t.id, wantsDeleted(q), proxied(q))
 	if err != nil {
 		var e *volume.ElsewhereError
 		if errors.As(err, &e) {
@@ -60,7 +63,7 @@ func (a *API) read(x *exchange) error {
 	return a.render(x, n, t, q)
 }
 
-// get waits until downloads are below their limit, and returns the needle. A forwarded read
+// get waits until there is memory for the file, and returns the needle. A forwarded read
 // waits only briefly: the node that forwarded it can ask other holders.
 func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) (*needle.Needle, error) {
 	if proxied {
@@ -68,33 +71,48 @@ func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) 
 		ctx, cancel = context.WithTimeout(ctx, proxiedHold)
 		defer cancel()
 	}
-	if err := a.downloads.Enter(ctx); err != nil {
-		return nil, err
-	}
 	return a.blobs.Get(ctx, id, deleted)
 }
 
 // render answers with a needle, in the form that is wanted.
 func (a *API) render(x *exchange, n *needle.Needle, t target, q url.Values) error {
-	downloads := a.downloads
-	downloads.Add(int64(len(n.Data)))
-	defer downloads.Add(-int64(len(n.Data)))
-	body := &x.body
-	body.choose(n, x.r)
-	if n.Long != nil {
-		rest := a.resumed(x.r.Context(), t.id, n)
+	body, long := &x.body, n.Long
+	if long != nil {
+		rest := a.resumed(&x.file, t.id, n)
 		defer rest.close()
-		body.long = rest
+		long = rest
 	}
-	if n.Has(needle.FlagManifest) {
-		if err := a.assemble(x, n, q); err != nil {
-			return err
-		}
+	err := x.open(n, long, q)
+	if err == nil && n.Has(needle.FlagManifest) {
+		err = a.assemble(x, q)
 		if chunks := body.chunks; chunks != nil {
 			defer chunks.close()
 		}
 	}
-	return a.answer(x, n, t, q)
+	if err == nil {
+		err = a.answer(x, n, t, q)
+	}
+	if err != nil {
+		x.forget()
+		return a.explain(x, t.id, n.Checksum, err)
+	}
+	return nil
+}
+
+// open makes n the body of x, and charges the memory that it takes.
+func (x *exchange) open(n *needle.Needle, long needle.Long, q url.Values) error {
+	body := &x.body
+	if err := x.file.Reserve(x.file.Context, n.Memory()); err != nil { // it may have grown since Get reserved
+		return err
+	}
+	if err := body.load(n, long); err != nil {
+		return err
+	}
+	body.choose(x.r, n.Checksum)
+	if !body.plain && long == nil && q == nil && !n.Has(needle.FlagManifest) {
+		return nil // nothing will decompress it
+	}
+	return x.room.Add(x.file.Context, body.unpackMemory())
 }
 
 // answer checks the preconditions of the request, sets the headers, and sends all or some

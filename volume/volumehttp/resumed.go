@@ -1,7 +1,6 @@
 package volumehttp
 
 import (
-	"context"
 	"io"
 
 	"weedd/volume"
@@ -14,14 +13,20 @@ import (
 // its new location or from another node.
 type resumed struct{ *chunked }
 
-func (a *API) resumed(ctx context.Context, id volume.FileID, n *needle.Needle) resumed {
+// original identifies the file that a response began with.
+type original struct {
+	tag    string
+	packed bool // it is stored with gzip
+}
+
+func (a *API) resumed(s *slot, id volume.FileID, n *needle.Needle) resumed {
 	all := wire.Chunk{FileID: id.String(), Size: n.Len()}
 	first := &piece{
-		chunk: all, gate: a.downloads, body: content{long: n.Long, size: all.Size},
+		chunk: all, body: content{long: n.Long, size: all.Size},
 		needle: &needle.Needle{Long: n.Long}, // n is released by who got it
 	}
-	a.downloads.Add(first.needle.Memory())
-	return resumed{&chunked{api: a, ctx: ctx, list: []wire.Chunk{all}, tag: quotedTag(n.Checksum), piece: first}}
+	of := &original{quotedTag(n.Checksum), n.Has(needle.FlagGzip)}
+	return resumed{&chunked{api: a, slot: s, list: []wire.Chunk{all}, of: of, piece: first}}
 }
 
 // Len implements needle.Long.

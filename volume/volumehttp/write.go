@@ -71,7 +71,7 @@ func (a *API) delete(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	size, err := a.remove(x.r.Context(), t.id, a.modifiedBy(q))
+	size, err := a.remove(x.r.Context(), a.checks.Room(), t.id, a.modifiedBy(q))
 	if err != nil {
 		return err
 	}
@@ -90,8 +90,9 @@ func (a *API) modifiedBy(q url.Values) uint64 {
 // remove deletes a file, after its chunks. Once it deletes chunks it goes on even if the
 // client hangs up: stopping would leave a file that cannot be read. If the node dies, the
 // manifest is still there, and a retry finishes the deletion.
-func (a *API) remove(ctx context.Context, id volume.FileID, modified uint64) (size int64, err error) {
-	m, err := a.manifest(ctx, id)
+func (a *API) remove(ctx context.Context, room wire.Room, id volume.FileID, modified uint64) (size int64, err error) {
+	defer room.End()
+	m, err := a.manifest(&slot{Context: ctx, room: &room}, id)
 	if err != nil {
 		return 0, err
 	}
@@ -102,6 +103,8 @@ func (a *API) remove(ctx context.Context, id volume.FileID, modified uint64) (si
 		if err := a.deleteChunks(ctx, m, modified); err != nil {
 			return 0, err
 		}
+	} else {
+		room.End() // the deletion may be held for long
 	}
 	size, err = a.blobs.Delete(ctx, id, modified)
 	if m != nil {

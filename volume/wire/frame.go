@@ -2,12 +2,15 @@ package wire
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"runtime/debug"
 	"strings"
 	"time"
+
+	"weedd/volume"
 )
 
 // Frame wraps the handler of each request of an API. It adds a request id, metrics and a
@@ -24,6 +27,7 @@ type Answer struct {
 	Kind   Kind // of the request
 	status int  // 0 until its header is sent
 	sent   int64
+	broken bool        // the client takes no more
 	body   countedBody // of the request
 
 	// What headers are made of, kept together so that they are few objects.
@@ -64,6 +68,7 @@ func (w *Answer) Write(b []byte) (int, error) {
 	w.status = cmp.Or(w.status, http.StatusOK)
 	n, err := w.ResponseWriter.Write(b)
 	w.sent += int64(n)
+	w.broken = err != nil
 	return n, err
 }
 
@@ -88,7 +93,8 @@ func (f *Frame) Run(w *Answer, r *http.Request, handle func() error, refuse func
 		refuse(err)
 		return
 	}
-	if r.Context().Err() == nil { // it was not the client who hung up
+	// No operator has to know that the client hung up, or that its file was deleted meanwhile.
+	if !w.broken && r.Context().Err() == nil && !errors.Is(err, volume.ErrNotFound) {
 		f.Log.Warn("response interrupted", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
 	panic(http.ErrAbortHandler) // which http.Server takes as the wish to cut the connection

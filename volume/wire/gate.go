@@ -10,74 +10,54 @@ import (
 	"weedd/volume"
 )
 
-// Gate limits the bytes of files that one API sends at a time. How much a request will
-// send is only known once its file was read. So a request is let in while less than the
-// limit is being sent, and then counts in full: the last ones let in may exceed the limit.
+// Gate limits the memory of requests that learn their needs step by step, such as reads. Each
+// has a Room, which is charged before the memory is allocated.
+//
+// A charge is granted while less than the limit is in use, so the last one may exceed the
+// limit, and no request is too large. Requests that wait for more could fill the gate with
+// what they hold already. So one of them at a time goes on beyond the limit until it ends.
 // Safe for concurrent use.
 type Gate struct {
 	bytes atomic.Int64 // 0 for no limit
 	hold  atomic.Int64 // how long a request may wait, in nanoseconds
-	sent  *atomic.Int64
+	used  *atomic.Int64
+	over  atomic.Bool // a Room may go beyond the limit
 
 	held atomic.Int64 // see Waiting
 
 	mu      sync.Mutex
-	below   chan struct{} // closed when sent falls below bytes; nil while nobody waits
+	below   chan struct{} // closed when a request that waits may go on; nil while nobody waits
 	waiting atomic.Bool   // below is not nil; set under mu
 }
 
 // NewGate makes a gate for that many bytes, 0 for no limit. A request waits there up to
-// hold (limits.hold).
+// hold (limits.hold). m shows the bytes in use as downloads; it may be nil.
 func NewGate(bytes int64, hold time.Duration, m *Metrics) *Gate {
-	g := &Gate{sent: &m.downloads}
+	g := &Gate{used: new(atomic.Int64)}
+	if m != nil {
+		g.used = &m.downloads
+	}
 	g.Set(bytes, hold)
 	return g
 }
 
-// Set changes what NewGate was given. Requests that wait already notice it when something
-// was sent.
+// Set changes what NewGate was given. Requests that wait already notice it when another
+// one ends.
 func (g *Gate) Set(bytes int64, hold time.Duration) {
 	g.bytes.Store(bytes)
 	g.hold.Store(int64(hold))
 }
 
-// Waiting returns how many requests wait until less is being sent.
+// Waiting returns how many requests wait for memory.
 func (g *Gate) Waiting() int64 { return g.held.Load() }
 
-// full reports whether the limit is reached.
-func (g *Gate) full() bool {
+// full reports whether used bytes reach the limit.
+func (g *Gate) full(used int64) bool {
 	bytes := g.bytes.Load()
-	return bytes > 0 && g.sent.Load() >= bytes
+	return bytes > 0 && used >= bytes
 }
 
-// Enter waits until less than the limit is being sent. Errors are volume.ErrBusy, and
-// those of ctx.
-func (g *Gate) Enter(ctx context.Context) error {
-	var late <-chan time.Time
-	for g.full() {
-		below := g.wake()
-		if !g.full() { // it fell before it was known that somebody waits
-			return nil
-		}
-		if late == nil {
-			t := time.NewTimer(time.Duration(g.hold.Load()))
-			defer t.Stop()
-			late = t.C
-			g.held.Add(1)
-			defer g.held.Add(-1)
-		}
-		select {
-		case <-below:
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-late:
-			return fmt.Errorf("%w: downloads in progress have reached the limit of %d bytes", volume.ErrBusy, g.bytes.Load())
-		}
-	}
-	return nil
-}
-
-// wake returns a channel that is closed when less than the limit is being sent.
+// wake returns a channel that is closed when a request that waits may go on.
 func (g *Gate) wake() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -88,9 +68,76 @@ func (g *Gate) wake() <-chan struct{} {
 	return g.below
 }
 
-// Add notes that n more (or fewer) bytes are being sent.
-func (g *Gate) Add(n int64) {
-	if g.sent.Add(n); g.full() || !g.waiting.Load() {
+// Room is one request's share of a Gate. It is used by one goroutine, which calls End.
+type Room struct {
+	gate  *Gate
+	held  int64
+	begun bool // the request holds memory while it waits
+	over  bool // it is the one that may go beyond the limit
+}
+
+// Room returns an empty room.
+func (g *Gate) Room() Room { return Room{gate: g} }
+
+// Part returns an empty room for another goroutine of the same request. r must have been
+// charged only once.
+func (r *Room) Part() Room { return Room{gate: r.gate, begun: true} }
+
+// Add waits until the request may take n more bytes. Errors are volume.ErrBusy, and those
+// of ctx.
+func (r *Room) Add(ctx context.Context, n int64) error {
+	if n <= 0 || r.take(n) {
+		return nil
+	}
+	g := r.gate
+	late := time.NewTimer(time.Duration(g.hold.Load()))
+	defer late.Stop()
+	g.held.Add(1)
+	defer g.held.Add(-1)
+	for {
+		below := g.wake()
+		if r.take(n) { // the gate may have opened before it was known that somebody waits
+			return nil
+		}
+		select {
+		case <-below:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-late.C:
+			return fmt.Errorf("%w: requests in progress have reached the memory limit of %d bytes", volume.ErrBusy, g.bytes.Load())
+		}
+	}
+}
+
+// take charges n bytes if that is possible now.
+func (r *Room) take(n int64) bool {
+	g := r.gate
+	for {
+		used := g.used.Load()
+		if g.full(used) && !r.over {
+			if r.over = r.begun && g.over.CompareAndSwap(false, true); !r.over {
+				return false
+			}
+		}
+		if g.used.CompareAndSwap(used, used+n) {
+			r.held, r.begun = r.held+n, true
+			return true
+		}
+	}
+}
+
+// End gives everything back.
+func (r *Room) End() {
+	g, held, over := r.gate, r.held, r.over
+	if held == 0 {
+		return
+	}
+	*r = Room{gate: g}
+	used := g.used.Add(-held)
+	if over {
+		g.over.Store(false)
+	}
+	if g.full(used) && !over || !g.waiting.Load() {
 		return
 	}
 	g.mu.Lock()

@@ -33,12 +33,21 @@ type Chunk struct {
 	Size   int64  `json:"size"`   // bytes of content
 }
 
+// ManifestMemory returns how much memory a manifest of n bytes of JSON takes, together with
+// the result of ParseManifest.
+func ManifestMemory(n int64) int64 { return 4 * n }
+
 // ParseManifest reads JSON and sorts the chunks. It does not look at them further:
 // see Check. Errors are volume.ErrBadRequest.
 func ParseManifest(data []byte) (m Manifest, err error) {
 	if len(data) > MaxManifest {
 		return m, badRequest("chunk manifest: more than %d bytes", MaxManifest)
 	}
+	commas := bytes.Count(data, []byte(","))
+	if commas > len(data)/8+1024 { // no list of chunks is so dense
+		return m, badRequest("chunk manifest: %d values in %d bytes", commas, len(data))
+	}
+	m.Chunks = make([]Chunk, 0, min(commas+1, bytes.Count(data, []byte("{"))))
 	if err := json.Unmarshal(data, &m); err != nil {
 		return m, badRequest("chunk manifest: %v", err)
 	}

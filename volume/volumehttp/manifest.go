@@ -1,0 +1,98 @@
+package volumehttp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/wire"
+)
+
+// parseManifest reads the manifest in c, and charges room for it. It returns nil if c is
+// none. The caller has charged c.unpackMemory.
+func parseManifest(ctx context.Context, room *wire.Room, c content) (*wire.Manifest, error) {
+	if err := c.decode(ctx); err != nil || c.size > wire.MaxManifest {
+		return nil, err
+	}
+	if err := room.Add(ctx, wire.ManifestMemory(c.size)); err != nil {
+		return nil, err
+	}
+	data, err := c.all()
+	if err != nil {
+		return nil, err
+	}
+	if m, err := wire.ParseManifest(data); err == nil {
+		return &m, nil
+	}
+	return nil, nil
+}
+
+// manifestIn is parseManifest for a needle.
+func manifestIn(ctx context.Context, room *wire.Room, n *needle.Needle) (*wire.Manifest, error) {
+	var c content
+	if err := c.load(n, n.Long); err != nil {
+		return nil, err
+	}
+	if err := room.Add(ctx, c.unpackMemory()); err != nil {
+		return nil, err
+	}
+	return parseManifest(ctx, room, c)
+}
+
+// manifest finds the manifest under id, nil if there is another file or none. An
+// error means that it is not known whether there is one.
+func (a *API) manifest(s *slot, id volume.FileID) (*wire.Manifest, error) {
+	n, err := a.blobs.Get(s, id, false)
+	var e *volume.ElsewhereError
+	if errors.As(err, &e) {
+		return a.manifestElsewhere(s, id, e)
+	}
+	if errors.Is(err, volume.ErrBusy) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, s.Err() // deleting it will tell why
+	}
+	defer n.Release()
+	if !n.Has(needle.FlagManifest) {
+		return nil, nil
+	}
+	return manifestIn(s, s.room, n)
+}
+
+// manifestElsewhere asks for the headers first, as the file may be a large one and no
+// manifest.
+func (a *API) manifestElsewhere(s *slot, id volume.FileID, e *volume.ElsewhereError) (*wire.Manifest, error) {
+	for _, method := range []string{http.MethodHead, http.MethodGet} {
+		n, resp, err := a.fromHolders(s, id, false, e, func(host string) (*http.Request, error) { return askStored(s, method, host, id) })
+		if err != nil {
+			return nil, err
+		}
+		if n != nil {
+			n.Release()
+			return a.manifest(s, id)
+		}
+		defer resp.Body.Close()
+		if resp.Header.Get(headerFileStore) != storeManifest || resp.ContentLength < 0 || resp.ContentLength > wire.MaxManifest {
+			return nil, nil
+		}
+		if method == http.MethodHead {
+			continue
+		}
+		if err := s.room.Add(s, wire.ManifestMemory(resp.ContentLength)); err != nil {
+			return nil, err
+		}
+		data := make([]byte, resp.ContentLength)
+		if _, err := io.ReadFull(resp.Body, data); err != nil {
+			return nil, fmt.Errorf("%w: read the manifest of %s: %v", volume.ErrUnavailable, id, err)
+		}
+		if m, err := wire.ParseManifest(data); err == nil {
+			return &m, nil
+		}
+	}
+	return nil, nil
+}

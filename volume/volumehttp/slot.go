@@ -1,0 +1,34 @@
+package volumehttp
+
+import (
+	"context"
+
+	"weedd/volume/needle"
+	"weedd/volume/wire"
+)
+
+// slot is the memory of a request for files that it reads one after another. It is as large
+// as the largest of them so far. As the context of Blobs.Get, it is charged before the file
+// is read.
+type slot struct {
+	context.Context // of the request
+	room            *wire.Room
+	size            int64
+}
+
+// Value implements context.Context.
+func (s *slot) Value(key any) any {
+	if _, ok := key.(needle.ReserverKey); ok {
+		return s
+	}
+	return s.Context.Value(key)
+}
+
+// Reserve implements needle.Reserver.
+func (s *slot) Reserve(ctx context.Context, n int64) error {
+	if err := s.room.Add(ctx, n-s.size); err != nil {
+		return err
+	}
+	s.size = max(s.size, n)
+	return nil
+}

@@ -1,0 +1,81 @@
+package volumehttp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"weedd/volume"
+)
+
+// A file may be deleted, replaced or expire while it is being sent. That is no damage.
+var (
+	errDeleted  = fmt.Errorf("%w: the file was deleted while it was being sent", volume.ErrNotFound)
+	errReplaced = fmt.Errorf("%w: the file was replaced while it was being sent", volume.ErrUnavailable)
+	errMissing  = missingError{}
+)
+
+// missingError says that a chunk does not exist. Clients get the status of damage.
+type missingError struct{}
+
+func (missingError) Error() string {
+	return "it is missing; it was deleted, has expired, or its volume is gone"
+}
+
+func (missingError) Is(target error) bool { return target == volume.ErrCorrupt }
+
+// manifestFollows is how long a reader that misses a chunk waits for the manifest to go,
+// too. A delete removes the manifest last.
+const manifestFollows = 500 * time.Millisecond
+
+// explain returns why the file with that id and checksum could not be sent: err, unless the
+// file itself has gone.
+func (a *API) explain(x *exchange, id volume.FileID, sum uint32, err error) error {
+	if !errors.Is(err, errMissing) {
+		return err
+	}
+	if x.body.chunks == nil { // the chunk was the file
+		return errDeleted
+	}
+	ctx, cancel := context.WithTimeout(&x.file, manifestFollows)
+	defer cancel()
+	for wait := nextRoundFirst; ; wait *= 2 {
+		switch tag, e := a.tagOf(ctx, id); {
+		case volume.IsAny(e, volume.ErrNotFound, volume.ErrNoVolume):
+			return errDeleted
+		case e == nil && tag != quotedTag(sum):
+			return errReplaced
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(wait):
+		}
+	}
+}
+
+// tagOf returns the tag that the plain form of a file has now.
+func (a *API) tagOf(ctx context.Context, id volume.FileID) (string, error) {
+	var resp *http.Response
+	n, err := a.blobs.Get(ctx, id, false)
+	if e, ok := errors.AsType[*volume.ElsewhereError](err); ok {
+		n, resp, err = a.fromHolders(ctx, id, false, e, func(host string) (*http.Request, error) { return askStored(ctx, http.MethodHead, host, id) })
+	}
+	if err != nil {
+		return "", err
+	}
+	if n != nil {
+		defer n.Release()
+		return quotedTag(n.Checksum), nil
+	}
+	resp.Body.Close()
+	switch resp.StatusCode {
+	case http.StatusOK:
+		return resp.Header.Get("Etag"), nil
+	case http.StatusNotFound:
+		return "", volume.ErrNotFound
+	}
+	return "", fmt.Errorf("%w: status %d", volume.ErrUnavailable, resp.StatusCode)
+}
