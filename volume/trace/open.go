@@ -7,7 +7,8 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
-	"sync/atomic"
+	"slices"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
@@ -29,16 +30,22 @@ type Tracer struct {
 }
 
 // Open returns a Tracer as configured by OpenTelemetry's environment variables, or nil if
-// they name no collector. The variables for the exporter, the sampler and the batches are
-// read by the OpenTelemetry library.
+// they name no collector or switch tracing off. The variables for the exporter, the sampler
+// and the batches are read by the OpenTelemetry library.
 func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error) {
 	name := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 	if os.Getenv(name) == "" {
 		name = "OTEL_EXPORTER_OTLP_ENDPOINT"
 	}
 	to := os.Getenv(name)
-	if to == "" {
+	if to == "" || strings.EqualFold(strings.TrimSpace(os.Getenv("OTEL_SDK_DISABLED")), "true") {
 		return nil, nil
+	}
+	switch wanted := strings.Fields(strings.ReplaceAll(strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER")), ",", " ")); {
+	case slices.Contains(wanted, "none"):
+		return nil, nil
+	case len(wanted) > 0 && !slices.Contains(wanted, "otlp"):
+		return nil, fmt.Errorf("OTEL_TRACES_EXPORTER is %q; it must be otlp or none", strings.Join(wanted, ","))
 	}
 	if u, err := url.Parse(to); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("%s is not the URL of a collector, such as http://localhost:4318", name)
@@ -64,7 +71,7 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 	}
 	out := &output{SpanExporter: exporter, log: log}
 	out.life, out.end = context.WithCancel(context.Background())
-	provider := sdk.NewTracerProvider(sdk.WithResource(about), sdk.WithBatcher(out))
+	provider := sdk.NewTracerProvider(sdk.WithResource(about), sdk.WithSpanProcessor(newQueue(out)))
 	tracers.Add(1)
 	return &Tracer{provider, provider.Tracer("weedd"), out}, nil
 }
@@ -79,42 +86,10 @@ func (t *Tracer) Close(ctx context.Context) error {
 		return nil
 	}
 	tracers.Add(-1)
-	if t.out.lost.Load() > 0 {
+	if t.out.down.Load() {
 		t.out.end()
 	}
 	defer context.AfterFunc(ctx, t.out.end)()
 	defer time.AfterFunc(lastBatch, t.out.end).Stop()
 	return t.provider.Shutdown(context.WithoutCancel(ctx)) // it is over soon after end
-}
-
-// output sends batches of spans, one at a time. The library drops spans that do not fit
-// into its queue, so a collector that is down or slow delays no request.
-type output struct {
-	sdk.SpanExporter
-	log    *slog.Logger
-	life   context.Context
-	end    context.CancelFunc
-	closed atomic.Bool
-	lost   atomic.Int64 // spans lost since the last successful export
-}
-
-// ExportSpans implements sdk.SpanExporter. It logs only once that the collector is
-// down.
-func (o *output) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(o.life, cancel)()
-	err := o.SpanExporter.ExportSpans(ctx, spans)
-	switch {
-	case o.life.Err() != nil:
-	case err != nil:
-		if o.lost.Add(int64(len(spans))) == int64(len(spans)) {
-			o.log.Warn("traces are lost: export to the collector failed", "err", err)
-		}
-	default:
-		if lost := o.lost.Swap(0); lost > 0 {
-			o.log.Info("the collector accepts traces again", "lost", lost)
-		}
-	}
-	return nil
 }

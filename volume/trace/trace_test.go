@@ -3,14 +3,17 @@ package trace
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.uber.org/goleak"
 
 	"weedd/volume"
@@ -87,9 +90,66 @@ func TestACollectorInTroubleDelaysNobody(t *testing.T) {
 			if err := tracer.Close(t.Context()); err != nil || time.Since(began) > 10*time.Second {
 				t.Errorf("closed after %v: %v", time.Since(began), err)
 			}
-			if n := strings.Count(said.String(), "\n"); n != 1 || !strings.Contains(said.String(), "traces are lost") {
+			if n := strings.Count(said.String(), "\n"); n > 2 || strings.Count(said.String(), "traces are lost") != 1 { // and that spans are dropped
 				t.Errorf("the log says %s", &said)
 			}
 		})
 	}
+}
+
+func TestTheEnvironmentSwitchesTracingOff(t *testing.T) {
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://localhost:4318")
+	for _, test := range []struct {
+		disabled, exporter string
+		on, refused        bool
+	}{
+		{"true", "", false, false}, {"TRUE", "otlp", false, false}, {"", "none", false, false}, {"", "zipkin", false, true},
+		{"false", "", true, false}, {"", "console, OTLP", true, false},
+	} {
+		t.Setenv("OTEL_SDK_DISABLED", test.disabled)
+		t.Setenv("OTEL_TRACES_EXPORTER", test.exporter)
+		tracer, err := Open("a", "1", slog.New(slog.DiscardHandler))
+		if (tracer != nil) != test.on || (err != nil) != test.refused {
+			t.Errorf("%+v: %v, %v", test, tracer, err)
+		}
+		_ = tracer.Close(t.Context())
+	}
+}
+
+// slowCollector takes a second for each batch.
+type slowCollector struct{ got atomic.Int64 }
+
+func (c *slowCollector) ExportSpans(_ context.Context, spans []sdk.ReadOnlySpan) error {
+	time.Sleep(time.Second)
+	c.got.Add(int64(len(spans)))
+	return nil
+}
+
+func (*slowCollector) Shutdown(context.Context) error { return nil }
+
+func TestSpansThatASlowCollectorLosesAreLoggedAndCounted(t *testing.T) {
+	t.Setenv("OTEL_BSP_MAX_QUEUE_SIZE", "10")
+	synctest.Test(t, func(t *testing.T) {
+		var said bytes.Buffer
+		var to slowCollector
+		provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(newQueue(&output{SpanExporter: &to, log: slog.New(slog.NewTextHandler(&said, nil)), life: t.Context()})))
+		const bursts, each = 5, 100
+		for range bursts {
+			for range each {
+				_, span := provider.Tracer("").Start(t.Context(), "work")
+				span.End()
+			}
+			time.Sleep(calm / 2)
+		}
+		time.Sleep(calm)
+		_, span := provider.Tracer("").Start(t.Context(), "work")
+		span.End()
+		if err := provider.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		lines := strings.Split(strings.TrimSpace(said.String()), "\n")
+		if lost := bursts*each + 1 - to.got.Load(); len(lines) != 2 || !strings.Contains(lines[0], "spans are dropped") || !strings.HasSuffix(lines[1], fmt.Sprint("lost=", lost)) {
+			t.Errorf("%d are lost, and the log says\n%s", lost, &said)
+		}
+	})
 }
