@@ -62,7 +62,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Files cannot be read: {{ $value }} volumes have no available copy"
+          summary: "Files cannot be read; volumes without an available copy: {{ $value }}"
           description: >-
             All nodes or disks with copies of these volumes are down. Bring one of them back.
           command: "weedd status; weedd explain VOLUME"
@@ -75,7 +75,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} copies are missing, and the number is not falling"
+          summary: "The number of missing copies, {{ $value }}, is not falling"
           description: >-
             Repair begins after master.repair_after and should have rebuilt some by now. There may be too few hosts
             or racks, or too little free space.
@@ -86,7 +86,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} damaged records on {{ $labels.instance }} cannot be repaired"
+          summary: "Damaged records on {{ $labels.instance }} that cannot be repaired: {{ $value }}"
           description: >-
             Their checksums are wrong, and no other copy has them intact. Upload these files again, and check the disk.
           command: "weedd status --problems"
@@ -160,6 +160,33 @@ groups:
             Clients get 5xx responses: 503 when a copy or a leader is missing, 507 when disks are full. The
             nodes' logs have the reason.
           command: "weedd status; journalctl -u weedd -p warning -n 50 # on the hosts"
+
+      # Unknown is also the code of "not found" and "already locked", so it counts only for assignments: there it
+      # means no space. A filer that names its rack gets it for up to half of them, and then asks for any rack.
+      - record: cluster_method:weedd_grpc_calls_failed:ratio
+        expr: |
+          sum by (cluster, method) (rate(weedd_grpc_calls_total{method!="other",
+              code=~"ResourceExhausted|Unavailable|DeadlineExceeded|Internal|DataLoss|PermissionDenied"}[5m]))
+            / sum by (cluster, method) (rate(weedd_grpc_calls_total[5m])) > 0.02
+          or sum by (cluster, method) (rate(weedd_grpc_calls_total{method=~"Assign|StreamAssign",code="Unknown"}[5m]))
+            / sum by (cluster, method) (rate(weedd_grpc_calls_total[5m])) > 0.6
+
+      # Filers, mounts and S3 gateways need these calls to store and read.
+      - alert: WeeddGRPCErrors
+        expr: cluster_method:weedd_grpc_calls_failed:ratio{method=~"Assign|StreamAssign|LookupVolume|KeepConnected"}
+        for: 10m
+        labels: {severity: critical}
+        annotations: &grpc
+          summary: "{{ $value | humanizePercentage }} of the gRPC calls of {{ $labels.method }} fail"
+          description: >-
+            SeaweedFS's programs get errors: a leader or a writable volume is missing, the disks are full, or [access]
+            refuses the caller. The label code of weedd_grpc_calls_total says which.
+          command: "weedd status; journalctl -u weedd -p warning -n 50 # on the hosts"
+      - alert: WeeddGRPCErrors
+        expr: cluster_method:weedd_grpc_calls_failed:ratio{method!~"Assign|StreamAssign|LookupVolume|KeepConnected"}
+        for: 10m
+        labels: {severity: warning}
+        annotations: *grpc
 
       - record: cluster_kind:weedd_request_duration_seconds:p99
         expr: |

@@ -279,6 +279,29 @@ tests:
         eval_time: 27m
         exp_samples: [{labels: '{alertname="WeeddErrors",cluster="x"}', value: 1}]
 
+  # x: 1 of 40 assignments finds no volume, among many pings. y: the disks are full. z: a filer's deletes are refused.
+  # well: a filer's rack has no volume, a lock is taken, and a program calls what weedd does not have.
+  - name: gRPC errors
+    interval: 1m
+    input_series:
+      - {series: 'weedd_grpc_calls_total{cluster="x",method="Assign",code="OK"}', values: "0+39x60"}
+      - {series: 'weedd_grpc_calls_total{cluster="x",method="Assign",code="ResourceExhausted"}', values: "0x10 1+1x50"}
+      - {series: 'weedd_grpc_calls_total{cluster="x",method="Ping",code="OK"}', values: "0+900x60"}
+      - {series: 'weedd_grpc_calls_total{cluster="y",method="Assign",code="Unknown"}', values: "0x10 9+9x50"}
+      - {series: 'weedd_grpc_calls_total{cluster="z",method="BatchDelete",code="PermissionDenied"}', values: "0x10 1+1x50"}
+      - {series: 'weedd_grpc_calls_total{cluster="well",method="Assign",code="OK"}', values: "0+9x60"}
+      - {series: 'weedd_grpc_calls_total{cluster="well",method="Assign",code="Unknown"}', values: "0+9x60"}
+      - {series: 'weedd_grpc_calls_total{cluster="well",method="LeaseAdminToken",code="Unknown"}', values: "0+9x60"}
+      - {series: 'weedd_grpc_calls_total{cluster="well",method="other",code="PermissionDenied"}', values: "0+9x60"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 20m, exp_samples: []}
+      - expr: 'count by (alertname, cluster, method, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 28m
+        exp_samples:
+          - {labels: '{alertname="WeeddGRPCErrors",cluster="x",method="Assign",severity="critical"}', value: 1}
+          - {labels: '{alertname="WeeddGRPCErrors",cluster="y",method="Assign",severity="critical"}', value: 1}
+          - {labels: '{alertname="WeeddGRPCErrors",cluster="z",method="BatchDelete",severity="warning"}', value: 1}
+
   # x was fast and is slow in the last half hour of 25; y has large files, and is always slow.
   - name: slow requests
     interval: 2m
