@@ -113,15 +113,18 @@ func TestFindings(t *testing.T) {
 		"disk that both find bad": {func(f *Facts) {
 			f.Self.Disks, f.Dirs[0].Lost = []string{"/srv/1 cannot be used: it fails"}, true
 		}, fail, "not mounted", "findmnt"},
-		"disk not mounted":      {disk(func(d *Dir) { d.Lost = true }), fail, "not mounted", "findmnt"},
-		"disk read-only":        {disk(func(d *Dir) { d.ReadOnly = true }), fail, "is read-only", "remount,rw /srv/1"},
-		"disk of another user":  {disk(func(d *Dir) { d.Denied = true }), info, "may not write", "sudo"},
-		"disk full":             {disk(func(d *Dir) { d.Free = 1 << 20 }), fail, "/srv/1 is full", "weedd drain"},
-		"disk nearly full":      {disk(func(d *Dir) { d.Free = 5 * gib }), warn, "5 GiB of 100 GiB are free", "weedd drain"},
-		"disk slow":             {disk(func(d *Dir) { d.Syncs = []time.Duration{ms, 80 * ms, 90 * ms} }), warn, "takes 80ms, at worst 90ms in 3 tries", "iostat"},
-		"disk slow at times":    {disk(func(d *Dir) { d.Syncs = []time.Duration{ms, ms, 2 * time.Second} }), warn, "at worst 2s", "smartctl"},
-		"disk of the system":    {disk(func(d *Dir) { d.Mount = "/" }), warn, "on the system disk", "mount a disk"},
-		"one disk twice":        {disk(func(d *Dir) { d.Disks = []string{"sda", "sdc"} }), warn, "/srv/1 and /srv/2 are on the same disk (sdc)", "disk of its own"},
+		"disk not mounted":     {disk(func(d *Dir) { d.Lost = true }), fail, "not mounted", "findmnt"},
+		"disk read-only":       {disk(func(d *Dir) { d.ReadOnly = true }), fail, "is read-only", "remount,rw /srv/1"},
+		"disk of another user": {disk(func(d *Dir) { d.Denied = true }), info, "may not write", "sudo"},
+		"disk full":            {disk(func(d *Dir) { d.Free = 1 << 20 }), fail, "/srv/1 is full", "weedd drain"},
+		"disk nearly full":     {disk(func(d *Dir) { d.Free = 5 * gib }), warn, "5 GiB of 100 GiB are free", "weedd drain"},
+		"disk slow":            {disk(func(d *Dir) { d.Syncs = []time.Duration{ms, 80 * ms, 90 * ms} }), warn, "takes 80ms, at worst 90ms in 3 tries", "iostat"},
+		"disk slow at times":   {disk(func(d *Dir) { d.Syncs = []time.Duration{ms, ms, 2 * time.Second} }), warn, "at worst 2s", "smartctl"},
+		"disk of the system":   {disk(func(d *Dir) { d.Mount = "/" }), warn, "on the system disk", "mount a disk"},
+		"one disk twice":       {disk(func(d *Dir) { d.Disks = []string{"sda", "sdc"} }), warn, "/srv/1 and /srv/2 are on the same disk (sdc)", "disk of its own"},
+		"two datasets of one pool": {func(f *Facts) {
+			f.Dirs[0].Pool, f.Dirs[1].Pool = "zfs:tank", "zfs:tank"
+		}, warn, "the same disk (/srv/2)", "disk of its own"},
 		"one file system twice": {disk(func(d *Dir) { d.Disks, d.Device = nil, 3 }), warn, "the same disk (/srv/2)", "disk of its own"},
 		"disk in memory":        {disk(func(d *Dir) { d.Kind = "tmpfs" }), fail, "in memory", "on a disk"},
 		"disk of a container":   {disk(func(d *Dir) { d.Kind = "overlay" }), warn, "in the container", "mount"},

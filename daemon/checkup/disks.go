@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ type Dir struct {
 	Kind     string   `json:"kind,omitempty"`  // of file system, such as ext4
 	Options  []string `json:"options,omitempty"`
 	Device   uint64   `json:"device,omitempty"` // device number of the file system
+	Pool     string   `json:"pool,omitempty"`   // see vfs.Mount.Pool
 	Disks    []string `json:"disks,omitempty"`  // physical disks below it, such as sda; none if unknown
 	All      uint64   `json:"all,omitempty"`
 	Free     uint64   `json:"free,omitempty"`
@@ -35,6 +37,9 @@ type Dir struct {
 	Punch  string          `json:"punch,omitempty"`  // why holes cannot be punched to free space, "" if they can
 	Lock   string          `json:"lock,omitempty"`   // why files cannot be locked, "" if they can
 }
+
+// fileSystem is the same for directories that share their free space.
+func (d Dir) fileSystem() string { return cmp.Or(d.Pool, fmt.Sprint(d.Device)) }
 
 func directories(f Facts, found *findings) {
 	defer func() { // other problems that the daemon has reported
@@ -71,12 +76,12 @@ const (
 )
 
 func room(f Facts, found *findings) {
-	var seen []uint64
+	var seen []string
 	for _, d := range f.Dirs {
-		if d.All == 0 || slices.Contains(seen, d.Device) {
+		if d.All == 0 || slices.Contains(seen, d.fileSystem()) {
 			continue
 		}
-		seen = append(seen, d.Device)
+		seen = append(seen, d.fileSystem())
 		more := "free some space, add a disk or a host, or move the volumes away: weedd drain NODE " + d.Path
 		if d.Home {
 			more = "free some space: du -xh --max-depth 2 " + d.Mount + " | sort -h | tail"
@@ -96,12 +101,12 @@ const (
 )
 
 func speed(f Facts, found *findings) {
-	var seen []uint64
+	var seen []string
 	for _, d := range f.Dirs {
-		if len(d.Syncs) == 0 || slices.Contains(seen, d.Device) {
+		if len(d.Syncs) == 0 || slices.Contains(seen, d.fileSystem()) {
 			continue
 		}
-		seen = append(seen, d.Device)
+		seen = append(seen, d.fileSystem())
 		median, worst := d.Syncs[len(d.Syncs)/2], d.Syncs[len(d.Syncs)-1]
 		took := fmt.Sprintf("fsync of 4 KiB in %s takes %v, at worst %v in %d tries", d.Path, median.Round(100*time.Microsecond), worst.Round(100*time.Microsecond), len(d.Syncs))
 		switch {
@@ -140,14 +145,14 @@ func (d Dir) shares(other Dir) string {
 			return " (" + disk + ")"
 		}
 	}
-	if d.Device != 0 && d.Device == other.Device {
+	if d.Device != 0 && d.fileSystem() == other.fileSystem() {
 		return " (" + d.Mount + ")"
 	}
 	return ""
 }
 
 func fileSystems(f Facts, found *findings) {
-	var seen []uint64
+	var seen []string
 	for _, d := range f.Dirs {
 		switch kind := d.Kind; {
 		case kind == "tmpfs" || kind == "ramfs":
@@ -163,10 +168,10 @@ func fileSystems(f Facts, found *findings) {
 		if d.Punch != "" && f.Coding && !d.Home {
 			found.warn(fmt.Sprintf("%s: %s", d.Path, d.Punch), "use another file system, such as ext4 or xfs, or do not set master.code_after")
 		}
-		if slices.Contains(seen, d.Device) {
+		if slices.Contains(seen, d.fileSystem()) {
 			continue
 		}
-		seen = append(seen, d.Device)
+		seen = append(seen, d.fileSystem())
 		for _, o := range d.Options {
 			if o == "nobarrier" || o == "barrier=0" {
 				found.fail(fmt.Sprintf("%s is mounted with %s: a power failure may lose acknowledged writes", d.Mount, o), "remove the option from /etc/fstab, then: mount -o remount,barrier "+d.Mount)

@@ -38,24 +38,16 @@ func TestADirectoryIsLookedAtAndLeftAsItWas(t *testing.T) {
 	}
 }
 
-func TestMountOfAPath(t *testing.T) {
+func TestABtrfsIsOnAllItsDisks(t *testing.T) {
 	t.Parallel()
-	const mounts = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw,errors=remount-ro
-30 22 8:17 / /srv/my\040disk rw,noatime - xfs /dev/sdb1 rw,nobarrier
-31 22 0:40 / /srv rw - tmpfs none rw
-32 22 8:33 /sub /srv ro master:1 propagate_from:2 - btrfs /dev/sdc1 rw
-`
-	for path, want := range map[string][3]string{
-		"/var/lib/weedd": {"/", "ext4", "rw relatime rw errors=remount-ro"},
-		"/srv/my disk/a": {"/srv/my disk", "xfs", "rw noatime rw nobarrier"},
-		"/srv/my disks":  {"/srv", "btrfs", "ro rw"}, // a later mount covers the earlier one
-		"/srv":           {"/srv", "btrfs", "ro rw"},
-		"/srv2":          {"/", "ext4", "rw relatime rw errors=remount-ro"},
-	} {
-		point, kind, options := mountOf(mounts, path)
-		if got := [3]string{point, kind, strings.Join(options, " ")}; got != want {
-			t.Errorf("%s: %q, want %q", path, got, want)
+	sys := t.TempDir()
+	for _, file := range []string{"one/devices/sdx", "one/devices/sdy", "two/devices/sdz"} {
+		if err := os.MkdirAll(filepath.Join(sys, "fs/btrfs", file), 0o755); err != nil {
+			t.Fatal(err)
 		}
+	}
+	if got := btrfsDisks(sys, "/dev/sdy"); !slices.Equal(got, []string{"sdx", "sdy"}) {
+		t.Errorf("the disks are %q", got)
 	}
 }
 

@@ -1,7 +1,6 @@
 package checkup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -71,20 +70,25 @@ func (d *Dir) lookAtMount(at string) error {
 	if err := unix.Statfs(at, &space); err != nil {
 		return fmt.Errorf("%s: %w", at, err)
 	}
-	unit := uint64(cmp.Or(space.Frsize, space.Bsize))
-	d.All, d.Free, d.ReadOnly = space.Blocks*unit, space.Bavail*unit, space.Flags&unix.ST_RDONLY != 0
+	room, err := vfs.OS{}.Space(at)
+	if err != nil {
+		return err
+	}
+	d.All, d.Free, d.ReadOnly = room.All, room.Free, space.Flags&unix.ST_RDONLY != 0
 	var st unix.Stat_t
 	if err := unix.Stat(at, &st); err != nil {
 		return fmt.Errorf("%s: %w", at, err)
 	}
 	d.Device = st.Dev
-	text, err := os.ReadFile("/proc/self/mountinfo")
+	m, err := vfs.MountOf(at)
 	if err != nil {
 		return err
 	}
-	d.Mount, d.Kind, d.Options = mountOf(string(text), at)
+	d.Mount, d.Kind, d.Options, d.Pool = m.Point, m.Kind, m.Options, m.Pool()
 	block := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(st.Dev), unix.Minor(st.Dev))
-	d.Disks = disksBelow(block)
+	if d.Disks = disksBelow(block); m.Kind == "btrfs" {
+		d.Disks = btrfsDisks("/sys", m.Source)
+	}
 	if name, err := os.Readlink(block); err == nil {
 		if n, err := os.ReadFile(filepath.Join("/sys/fs/ext4", filepath.Base(name), "errors_count")); err == nil {
 			d.Errors, _ = strconv.Atoi(strings.TrimSpace(string(n)))
@@ -93,25 +97,21 @@ func (d *Dir) lookAtMount(at string) error {
 	return nil
 }
 
-// mountOf finds the mount of a path in text like /proc/self/mountinfo.
-func mountOf(mountinfo, path string) (point, kind string, options []string) {
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	for line := range strings.Lines(mountinfo) {
-		left, right, _ := strings.Cut(line, " - ")
-		mount, file := strings.Fields(left), strings.Fields(right)
-		if len(mount) < 6 || len(file) < 1 {
-			continue
-		}
-		at := unescape.Replace(mount[4])
-		if len(at) < len(point) || path != at && !strings.HasPrefix(path, strings.TrimSuffix(at, "/")+"/") {
-			continue // a later mount covers earlier ones
-		}
-		point, kind, options = at, file[0], strings.Split(mount[5], ",")
-		if len(file) > 2 {
-			options = append(options, strings.Split(file[2], ",")...)
+// btrfsDisks returns the physical disks of the btrfs that has the device source. sys is where
+// sysfs is mounted.
+func btrfsDisks(sys, source string) (disks []string) {
+	if to, err := filepath.EvalSymlinks(source); err == nil { // such as /dev/mapper/root
+		source = to
+	}
+	found, _ := filepath.Glob(filepath.Join(globbed(sys), "fs/btrfs/*/devices", globbed(filepath.Base(source))))
+	for _, device := range found {
+		parts, _ := os.ReadDir(filepath.Dir(device))
+		for _, p := range parts {
+			disks = append(disks, disksBelow(filepath.Join(filepath.Dir(device), p.Name()))...)
 		}
 	}
-	return point, kind, options
+	slices.Sort(disks)
+	return slices.Compact(disks)
 }
 
 // disksBelow returns the physical disks below a device in /sys/dev/block; none if

@@ -131,8 +131,11 @@ func printNodes(b *strings.Builder, v cluster.View) {
 	for _, n := range v.Nodes {
 		var used, slots, bad int
 		var free, total uint64
-		for _, d := range n.Disks {
-			used, slots, free, total = used+d.Used, slots+d.Max, free+d.FreeB, total+d.AllB
+		for i, d := range n.Disks {
+			used, slots = used+d.Used, slots+d.Max
+			if d.Device == "" || !slices.ContainsFunc(n.Disks[:i], func(o volume.DiskReport) bool { return o.Device == d.Device }) {
+				free, total = free+d.FreeB, total+d.AllB
+			}
 			if d.Trouble() != "" {
 				bad++
 			}

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,7 +13,8 @@ import (
 // The reserve is a file that only occupies space. Other programs may fill a disk to its
 // last byte. That would leave no space for a deletion, nor for the small new files that a
 // compaction needs to free what was deleted. So the reserve is removed when the disk is
-// full, and recreated when it has free space again.
+// full, and recreated when it has free space again. Its bytes are random, because a file
+// system that compresses or deduplicates would store others in no space.
 const (
 	reserveName = ".weedd-reserve"
 	reserveStep = 1 << 20 // bytes written at each look, so that a busy disk does not seem to hang
@@ -27,9 +30,11 @@ func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
 		if err != nil {
 			return err
 		}
-		if d.reserved, err = f.Size(); err == nil && d.reserved < want {
+		if d.reserved, err = randomLength(f); err == nil && d.reserved < want {
+			b := make([]byte, min(want-d.reserved, reserveStep))
+			rand.Read(b) // never fails
 			var n int
-			n, err = f.WriteAt(make([]byte, min(want-d.reserved, reserveStep)), d.reserved)
+			n, err = f.WriteAt(b, d.reserved)
 			d.reserved += int64(n)
 		}
 		return errors.Join(err, f.Close())
@@ -40,4 +45,14 @@ func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
 		}
 	}
 	return nil
+}
+
+// randomLength returns the length of a reserve. One of zeros, as earlier releases wrote it, is
+// emptied first.
+func randomLength(f vfs.File) (int64, error) {
+	var first [8]byte
+	if n, _ := f.ReadAt(first[:], 0); n == len(first) && binary.BigEndian.Uint64(first[:]) == 0 {
+		return 0, f.Truncate(0)
+	}
+	return f.Size()
 }

@@ -138,6 +138,7 @@ func (s *Store) look(d *dataDir) *condition {
 	if c.space, c.fence = s.opts.FS.Space(d.Path); c.fence != nil {
 		return c
 	}
+	c.space.Free += s.aheadBeside(d, c.space)
 	d.looks++
 	if d.looks%writeEvery == 1 {
 		probe, reserve := d.writeProbe(s.opts.FS), d.reserve(s.opts.FS, c.space.Free, s.opts.MinFree)
@@ -148,6 +149,17 @@ func (s *Store) look(d *dataDir) *condition {
 		c.fence = was.fence // until a write goes through
 	}
 	return c
+}
+
+// aheadBeside returns the free space that the file system of d has allocated ahead of files
+// in the other directories on it.
+func (s *Store) aheadBeside(d *dataDir, own vfs.Space) (n uint64) {
+	for _, other := range s.directories() {
+		if c := other.now.Load(); other != d && c != nil && c.fence == nil && own.Device != "" && c.space.Device == own.Device {
+			n += c.space.Ahead
+		}
+	}
+	return min(n, own.All-min(own.Free, own.All))
 }
 
 // writeProbe tests whether d accepts a write and an fsync.

@@ -91,29 +91,23 @@ func (OS) Stat(path string) (Info, error) {
 	return Info{Size: fi.Size(), Modified: fi.ModTime(), Dir: fi.IsDir()}, nil
 }
 
-// Space is statfs.
+// Space is statfs, corrected for what XFS allocates ahead.
 func (OS) Space(path string) (Space, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(path, &st); err != nil {
 		return Space{}, fmt.Errorf("statfs %s: %w", path, err)
 	}
 	space := spaceOf(&st)
-	space.Device = device(path)
+	if st.Type == unix.XFS_SUPER_MAGIC && space.Free < aheadBelow {
+		space.Ahead = allocatedAhead(path)
+		space.Free = min(space.Free+space.Ahead, space.All)
+	}
+	space.Device = device(path, &st)
 	return space, nil
 }
 
 // bootID caches BootID.
 var bootID = sync.OnceValue(BootID)
-
-// device names the file system of path. The file system's own id would not do: it is the
-// same on hosts that were cloned from one image.
-func device(path string) string {
-	var st unix.Stat_t
-	if bootID() == "" || unix.Stat(path, &st) != nil {
-		return ""
-	}
-	return fmt.Sprintf("%s/%x", bootID(), st.Dev)
-}
 
 // spaceOf reads an answer of statfs as statvfs does: blocks are counted in fragments.
 // Bsize is the preferred size of a transfer, which on network file systems is some

@@ -77,6 +77,7 @@ type Info struct {
 // still use.
 type Space struct {
 	All, Free uint64
+	Ahead     uint64 // the part of Free that is allocated beyond the ends of the directory's files
 	Device    string // names the file system, everywhere; "" when that is not known
 }
 

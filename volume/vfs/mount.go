@@ -1,0 +1,85 @@
+package vfs
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Mount is a mounted file system.
+type Mount struct {
+	Point   string
+	Kind    string // such as ext4
+	Source  string // such as /dev/sda1, or a dataset of ZFS
+	Options []string
+
+	number string // major:minor; the same for all subvolumes of a btrfs
+}
+
+// MountOf finds the mount that path is on. The path must exist.
+func MountOf(path string) (Mount, error) {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	if err != nil {
+		return Mount{}, err
+	}
+	text, err := os.ReadFile("/proc/self/mountinfo")
+	return findMount(string(text), path), err
+}
+
+// findMount finds the mount of a path in text like /proc/self/mountinfo.
+func findMount(mountinfo, path string) (m Mount) {
+	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	for line := range strings.Lines(mountinfo) {
+		left, right, _ := strings.Cut(line, " - ")
+		mount, file := strings.Fields(left), strings.Fields(right)
+		if len(mount) < 6 || len(file) < 1 {
+			continue
+		}
+		at := unescape.Replace(mount[4])
+		if len(at) < len(m.Point) || path != at && !strings.HasPrefix(path, strings.TrimSuffix(at, "/")+"/") {
+			continue // a later mount covers earlier ones
+		}
+		m = Mount{Point: at, Kind: file[0], Options: strings.Split(mount[5], ","), number: mount[2]}
+		if len(file) > 2 {
+			m.Source, m.Options = unescape.Replace(file[1]), append(m.Options, strings.Split(file[2], ",")...)
+		}
+	}
+	return m
+}
+
+// Pool names the space that the subvolumes of a btrfs share, or the datasets of a ZFS pool,
+// on this host. Each of them has a device number of its own. It is "" for other file systems.
+func (m Mount) Pool() string {
+	switch m.Kind {
+	case "btrfs":
+		return "btrfs:" + m.number
+	case "zfs":
+		pool, _, _ := strings.Cut(m.Source, "/")
+		return "zfs:" + pool
+	}
+	return ""
+}
+
+// zfsMagic is the type that statfs reports for OpenZFS.
+const zfsMagic = 0x2fc12fc1
+
+// device names the file system of path. The file system's own id would not do: it is the
+// same on hosts that were cloned from one image.
+func device(path string, fs *unix.Statfs_t) string {
+	var st unix.Stat_t
+	if bootID() == "" || unix.Stat(path, &st) != nil {
+		return ""
+	}
+	if kind := uint32(fs.Type); kind == unix.BTRFS_SUPER_MAGIC || kind == zfsMagic {
+		if m, err := MountOf(path); err == nil && m.Pool() != "" {
+			return bootID() + "/" + m.Pool()
+		}
+	}
+	return fmt.Sprintf("%s/%x", bootID(), st.Dev)
+}
