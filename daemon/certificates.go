@@ -4,15 +4,18 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 )
 
@@ -100,8 +103,14 @@ func (d *Daemon) openCertificates() error {
 		d.certs = append(d.certs, &certificates{section: "pki", files: []string{d.cfg.PKI.CA, d.cfg.PKI.Cert, d.cfg.PKI.Key}, read: d.trust.Renew})
 	}
 	if d.cfg.TLS.Cert != "" {
-		d.pair = &publicPair{files: d.cfg.TLS}
-		d.certs = append(d.certs, &certificates{section: "tls", files: []string{d.cfg.TLS.Cert, d.cfg.TLS.Key}, read: d.pair.read})
+		d.pair = &publicPair{files: d.cfg.TLS, clients: map[cluster.Role]*clientAuthority{}}
+		files := []string{d.cfg.TLS.Cert, d.cfg.TLS.Key}
+		for _, role := range []cluster.Role{cluster.RoleMaster, cluster.RoleVolume} {
+			if path, key := d.cfg.TLS.Authority(role); path != "" && d.cfg.Has(role) {
+				d.pair.clients[role], files = &clientAuthority{key: key}, append(files, path)
+			}
+		}
+		d.certs = append(d.certs, &certificates{section: "tls", files: slices.Compact(files), read: d.pair.read})
 	}
 	if d.cfg.GRPC.CA != "" {
 		d.clients = &grpcTrust{files: d.cfg.GRPC}
@@ -136,10 +145,11 @@ func (d *Daemon) renewCertificates(ctx context.Context) {
 	}
 }
 
-// publicPair is the certificate of the public ports.
+// publicPair is the certificate of the public ports, with the authorities of their clients.
 type publicPair struct {
-	files config.TLS
-	now   atomic.Pointer[tls.Certificate]
+	files   config.TLS
+	clients map[cluster.Role]*clientAuthority // of the roles that have one
+	now     atomic.Pointer[tls.Certificate]
 }
 
 func (p *publicPair) read() (from, until time.Time, err error) {
@@ -149,6 +159,15 @@ func (p *publicPair) read() (from, until time.Time, err error) {
 	}
 	if p.now.Load() != nil && pair.Leaf.NotAfter.Before(time.Now()) {
 		return from, until, fmt.Errorf("tls.cert %s expired at %v", p.files.Cert, pair.Leaf.NotAfter)
+	}
+	pools := map[*clientAuthority]*x509.CertPool{}
+	for role, a := range p.clients {
+		if pools[a], err = p.files.LoadAuthority(role); err != nil {
+			return from, until, err
+		}
+	}
+	for a, pool := range pools {
+		a.pool.Store(pool)
 	}
 	p.now.Store(&pair)
 	return pair.Leaf.NotBefore, pair.Leaf.NotAfter, nil

@@ -154,6 +154,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		return nil, err
 	}
 	d.setLane(cfg)
+	d.demandCertificates()
 	return d, nil
 }
 

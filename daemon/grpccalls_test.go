@@ -48,7 +48,7 @@ var loaded = strings.Fields(`transport connection pipe eof timeout deadline canc
 	lookup again already found space`)
 
 // served starts a gRPC port without roles and returns a client for it.
-func served(t *testing.T, calls *grpcCalls, trust *grpcTrust, shows credentials.TransportCredentials) *grpc.ClientConn {
+func served(t *testing.T, calls *grpcCalls, trust *roleTrust, shows credentials.TransportCredentials) *grpc.ClientConn {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

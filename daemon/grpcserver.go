@@ -39,10 +39,11 @@ type grpcServer struct {
 
 // listenGRPC opens the gRPC port of a role; nil if it has none. If the port was not
 // configured explicitly and is taken, the node runs without it.
-func (d *Daemon) listenGRPC(role, addr string, port config.GRPC) (*grpcServer, error) {
+func (d *Daemon) listenGRPC(of cluster.Role, addr string, port config.GRPC) (*grpcServer, error) {
 	if addr == "" {
 		return nil, nil
 	}
+	role := of.String()
 	l, err := d.listen(addr, "gRPC port of the "+role+" role")
 	if err != nil && port.Auto() {
 		d.log.Warn("no gRPC port: SeaweedFS's programs cannot use this node; free the port, or set another one in "+role+".grpc", "err", err)
@@ -53,10 +54,10 @@ func (d *Daemon) listenGRPC(role, addr string, port config.GRPC) (*grpcServer, e
 	}
 	calls := newGRPCCalls(role, d.access, d.log)
 	d.metrics.MustRegister(calls.collectors(role)...)
-	return &grpcServer{listener: l, calls: calls, Server: newGRPC(calls, d.clients)}, nil
+	return &grpcServer{listener: l, calls: calls, Server: newGRPC(calls, d.clients.of(of))}, nil
 }
 
-func newGRPC(calls *grpcCalls, clients *grpcTrust) *grpc.Server {
+func newGRPC(calls *grpcCalls, clients *roleTrust) *grpc.Server {
 	options := calls.options()
 	if clients != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(clients.config())))
@@ -74,12 +75,12 @@ func newGRPC(calls *grpcCalls, clients *grpcTrust) *grpc.Server {
 // announces them to the other nodes.
 func (d *Daemon) openGRPC() (err error) {
 	if d.master != nil {
-		if d.master.grpc, err = d.listenGRPC("master", d.cfg.MasterGRPCAddr(), d.cfg.Master.GRPC); err != nil {
+		if d.master.grpc, err = d.listenGRPC(cluster.RoleMaster, d.cfg.MasterGRPCAddr(), d.cfg.Master.GRPC); err != nil {
 			return err
 		}
 	}
 	if d.volume != nil {
-		if d.volume.grpc, err = d.listenGRPC("volume", d.cfg.VolumeGRPCAddr(), d.cfg.Volume.GRPC); err != nil {
+		if d.volume.grpc, err = d.listenGRPC(cluster.RoleVolume, d.cfg.VolumeGRPCAddr(), d.cfg.Volume.GRPC); err != nil {
 			return err
 		}
 	}

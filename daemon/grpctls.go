@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 )
 
@@ -29,8 +30,22 @@ func (t *grpcTrust) read() (from, until time.Time, err error) {
 	return f.From, f.Until, nil
 }
 
+// of returns the trust of one role's port; nil if t is nil.
+func (t *grpcTrust) of(role cluster.Role) *roleTrust {
+	if t == nil {
+		return nil
+	}
+	return &roleTrust{t, role}
+}
+
+// roleTrust accepts only the names that one role allows.
+type roleTrust struct {
+	*grpcTrust
+	role cluster.Role
+}
+
 // config returns a server configuration that always uses the newest files.
-func (t *grpcTrust) config() *tls.Config {
+func (t *roleTrust) config() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS12,
 		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &t.now.Load().Cert, nil },
@@ -41,7 +56,7 @@ func (t *grpcTrust) config() *tls.Config {
 }
 
 // verify checks the certificate of a client.
-func (t *grpcTrust) verify(cs tls.ConnectionState) error {
+func (t *roleTrust) verify(cs tls.ConnectionState) error {
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("the client presented no certificate")
 	}
@@ -53,8 +68,9 @@ func (t *grpcTrust) verify(cs tls.ConnectionState) error {
 		return err
 	}
 	name := leaf.Subject.CommonName
-	if len(t.files.Names) > 0 && !slices.ContainsFunc(t.files.Names, func(n string) bool { return n == name || strings.HasPrefix(n, ".") && strings.HasSuffix(name, n) }) {
-		return fmt.Errorf("common name %q is not in grpc.names", name)
+	names, key := t.files.NamesOf(t.role)
+	if len(names) > 0 && !slices.ContainsFunc(names, func(n string) bool { return n == name || strings.HasPrefix(n, ".") && strings.HasSuffix(name, n) }) {
+		return fmt.Errorf("common name %q is not in %s", name, key)
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/volume/volumepb"
 	"weedd/volume/wire"
@@ -88,6 +89,7 @@ func TestClientsShowCertificates(t *testing.T) {
 	trust := &grpcTrust{files: config.GRPCTLS{
 		CA: writePEM(t, filepath.Join(dir, "ca"), "CERTIFICATE", ours.cert.Raw), Cert: writePEM(t, filepath.Join(dir, "cert"), "CERTIFICATE", cert.Raw),
 		Key: writePEM(t, filepath.Join(dir, "key"), "PRIVATE KEY", der), Names: []string{"filer", ".example.org"},
+		MasterNames: []string{"shell"},
 	}}
 	if _, _, err := trust.read(); err != nil {
 		t.Fatal(err)
@@ -98,6 +100,7 @@ func TestClientsShowCertificates(t *testing.T) {
 	}{
 		"a name in the list":             {ours.client(t, "filer"), true},
 		"a name in the domain":           {ours.client(t, "a.example.org", x509.ExtKeyUsageServerAuth), true},
+		"a name of the masters":          {ours.client(t, "shell"), false},
 		"another name":                   {ours.client(t, "filer2"), false},
 		"another authority":              {other.client(t, "filer"), false},
 		"no certificate":                 {credentials.NewTLS(&tls.Config{InsecureSkipVerify: true}), false},
@@ -106,7 +109,7 @@ func TestClientsShowCertificates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			conn := served(t, newGRPCCalls("volume", wire.Access{Proxied: true}, slog.New(slog.DiscardHandler)), trust, c.shows)
+			conn := served(t, newGRPCCalls("volume", wire.Access{Proxied: true}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleVolume), c.shows)
 			err := conn.Invoke(t.Context(), volumepb.VolumeServer_BatchDelete_FullMethodName, &emptypb.Empty{}, &emptypb.Empty{})
 			want := codes.Unavailable
 			if c.in { // it may do everything, but there is no role here
@@ -116,6 +119,12 @@ func TestClientsShowCertificates(t *testing.T) {
 				t.Errorf("%v, not %v", err, want)
 			}
 		})
+	}
+	for name, want := range map[string]codes.Code{"shell": codes.Unimplemented, "filer": codes.Unavailable} {
+		conn := served(t, newGRPCCalls("master", wire.Access{}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleMaster), ours.client(t, name))
+		if err := conn.Invoke(t.Context(), "/a/b", &emptypb.Empty{}, &emptypb.Empty{}); grpcstatus.Code(err) != want {
+			t.Errorf("%s at a master: %v, not %v", name, err, want)
+		}
 	}
 	writePEM(t, trust.files.CA, "CERTIFICATE", other.cert.Raw)
 	if _, _, err := trust.read(); err == nil || !strings.Contains(err.Error(), "checked against grpc.ca") {

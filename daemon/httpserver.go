@@ -17,7 +17,8 @@ type httpServer struct {
 	*http.Server
 	lane    *lane.Lane // serves plain requests before http.Server does
 	handler http.Handler
-	stall   time.Duration // a client that neither sends nor receives for this long is dropped
+	stall   time.Duration    // a client that neither sends nor receives for this long is dropped
+	clients *clientAuthority // nil if clients need no certificates
 	leaving atomic.Bool
 
 	running sync.RWMutex // held for reading by each handler
@@ -64,7 +65,9 @@ func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(r.Context())
 		r.Body = body
 	}
-	s.handler.ServeHTTP(w, r)
+	if s.clients == nil || s.clients.admit(w, r) {
+		s.handler.ServeHTTP(w, r)
+	}
 }
 
 // Shutdown closes the port and waits for requests in flight.

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"bytes"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
@@ -107,7 +106,7 @@ func (s *httpServer) serve(l net.Listener, c *publicPair) error {
 	if c == nil {
 		return ignoreClosed(s.Serve(s.lane.Listener(l)))
 	}
-	s.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: c.get}
+	s.TLSConfig = s.tlsConfig(c)
 	return ignoreClosed(s.ServeTLS(l, "", ""))
 }
 

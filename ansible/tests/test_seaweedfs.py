@@ -150,6 +150,7 @@ class Misfits(Directory):
             (["volume", "-dir=.", "-rack=r1"], "weedd_rack", {}),
             (["master"], "write_life: 30s", {"environ": {"WEED_JWT_SIGNING_KEY": "k", "WEED_JWT_SIGNING_EXPIRES_AFTER_SECONDS": "30"}}),
             (["master"], "certificate", {"environ": {"WEED_HTTPS_MASTER_CERT": "k"}}),
+            (["master"], "master_ca under tls", {"environ": {"WEED_HTTPS_MASTER_CA": "k", "WEED_JWT_SIGNING_KEY": "k"}}),
             (["server", "-dir=.", "-s3"], "also runs s3", {}),
         ]:
             said = self.misfits(args, disks=[disk], **more)

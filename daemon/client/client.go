@@ -11,9 +11,11 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +29,7 @@ import (
 type Options struct {
 	Masters  []string      // host or host:port, with or without http:// or https://, which then applies to volume servers, too; at least one
 	HTTP     *http.Client  // nil for a client that keeps connections to every server open
+	Security *Security     // nil for what the environment says, see ReadSecurity; its Config applies only without HTTP
 	Attempts int           // how often an operation is tried; 20
 	Patience time.Duration // no new attempt is started after this time; 1m. A running attempt may take longer
 	Stall    time.Duration // an attempt is aborted if no byte moves for this long; 20s, more than the 10s that servers hold requests
@@ -65,11 +68,18 @@ func New(opt Options) (*Client, error) {
 	setDefault(&c.opt.Patience, time.Minute)
 	setDefault(&c.opt.Stall, 20*time.Second)
 	setDefault(&c.opt.Remember, 10*time.Second)
+	if opt.Security == nil {
+		s, err := ReadSecurity(os.Getenv)
+		if err != nil {
+			return nil, err
+		}
+		opt.Security = &s
+	}
 	if c.http == nil {
-		c.http = &http.Client{Transport: newTransport()}
+		c.http = &http.Client{Transport: newTransport(opt.Security.Config)}
 	}
 	var err error
-	if c.masters, err = parseMasters(opt.Masters); err != nil {
+	if c.masters, err = parseMasters(opt.Masters, *opt.Security); err != nil {
 		return nil, err
 	}
 	c.scheme, _, _ = strings.Cut(c.masters[0], "://")
@@ -86,8 +96,9 @@ func setDefault[T comparable](v *T, def T) {
 // newTransport differs from the default transport in two ways: it keeps enough
 // connections for parallel tools, and does not decompress, so that Content-Length can be
 // checked.
-func newTransport() *http.Transport {
+func newTransport(secure *tls.Config) *http.Transport {
 	return &http.Transport{
+		TLSClientConfig:     secure,
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
 		TLSHandshakeTimeout: 5 * time.Second,

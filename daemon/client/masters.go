@@ -22,10 +22,10 @@ const masterPort = "9333"
 
 // parseMasters parses a list of addresses. Each string may hold several, separated by
 // commas or spaces.
-func parseMasters(given []string) (bases []string, err error) {
+func parseMasters(given []string, security Security) (bases []string, err error) {
 	between := func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }
 	for _, s := range strings.FieldsFunc(strings.Join(given, ","), between) {
-		base, err := BaseURL(s, masterPort)
+		base, err := BaseURL(security.Address(s), masterPort)
 		if err != nil {
 			return nil, fmt.Errorf("master %w", err)
 		}

@@ -4,8 +4,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -18,6 +20,11 @@ type TLSError struct {
 
 func (e *TLSError) Error() string { return e.Host + " " + e.Why }
 
+const (
+	usesTLS   = "uses TLS; prefix the address with https://"
+	usesNoTLS = "does not use TLS; prefix the address with http://"
+)
+
 // plainToTLS is the answer of a Go server with TLS to a plain HTTP request.
 const plainToTLS = "Client sent an HTTP request to an HTTPS server."
 
@@ -26,16 +33,19 @@ const plainToTLS = "Client sent an HTTP request to an HTTPS server."
 func CheckTLS(requested, answer string, err error) error {
 	var distrust *tls.CertificateVerificationError
 	var stranger x509.UnknownAuthorityError
+	var alert *net.OpError
 	why := ""
 	switch {
 	case strings.TrimSpace(answer) == plainToTLS:
-		why = "uses TLS; prefix the address with https://"
+		why = usesTLS
 	case errors.Is(err, http.ErrSchemeMismatch):
-		why = "does not use TLS; prefix the address with http://"
+		why = usesNoTLS
 	case errors.As(err, &stranger):
 		why = "has a certificate from an unknown authority; set SSL_CERT_FILE=FILE to trust your own authority"
 	case errors.As(err, &distrust):
 		why = "has an invalid certificate: " + strings.TrimPrefix(distrust.Err.Error(), "x509: ")
+	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate"): // the type of alerts is not exported
+		why = "does not accept the client certificate in " + variables + "CERT: " + strings.TrimPrefix(alert.Err.Error(), "tls: ")
 	default:
 		return nil
 	}
@@ -44,6 +54,17 @@ func CheckTLS(requested, answer string, err error) error {
 		return nil
 	}
 	return &TLSError{u.Host, why}
+}
+
+// OtherScheme reports whether a request to one of Masters failed only because of its
+// scheme, and Masters has the same address with the other one. Both are given while a
+// cluster changes to TLS.
+func (c *Client) OtherScheme(master string, err error) bool {
+	var e *TLSError
+	if !errors.As(err, &e) || e.Why != usesTLS && e.Why != usesNoTLS {
+		return false
+	}
+	return slices.ContainsFunc(c.masters, func(m string) bool { return m != master && strings.HasSuffix(m, "://"+e.Host) })
 }
 
 func isTLSError(err error) bool {

@@ -75,6 +75,10 @@ type PKI struct {
 type TLS struct {
 	Cert string `mapstructure:"cert"`
 	Key  string `mapstructure:"key"`
+
+	CA       string `mapstructure:"ca"`        // authority of the certificates that clients need; "" asks for none
+	MasterCA string `mapstructure:"master_ca"` // replaces CA for one role; see Authority
+	VolumeCA string `mapstructure:"volume_ca"`
 }
 
 // GRPCTLS names the PEM files for mutual TLS on the gRPC ports. Set all three or none;
@@ -84,6 +88,9 @@ type GRPCTLS struct {
 	Cert  string   `mapstructure:"cert"`
 	Key   string   `mapstructure:"key"`
 	Names []string `mapstructure:"names"` // accepted common names of client certificates, ".example.org" for all with that suffix; none accepts all
+
+	MasterNames []string `mapstructure:"master_names"` // replace Names for one role; see NamesOf
+	VolumeNames []string `mapstructure:"volume_names"`
 }
 
 // Access says who may use the public ports.

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
 	"time"
 )
 
@@ -17,13 +16,8 @@ type GRPCFiles struct {
 
 // Load reads the files. An error says what is wrong and in which file.
 func (g GRPCTLS) Load() (f GRPCFiles, err error) {
-	pem, err := os.ReadFile(g.CA)
-	if err != nil {
+	if f.CA, err = loadPool(g.CA); err != nil {
 		return f, fmt.Errorf("grpc.ca: %w", err)
-	}
-	f.CA = x509.NewCertPool()
-	if !f.CA.AppendCertsFromPEM(pem) {
-		return f, fmt.Errorf("grpc.ca: %s contains no certificate", g.CA)
 	}
 	if f.Cert, err = tls.LoadX509KeyPair(g.Cert, g.Key); err != nil {
 		return f, fmt.Errorf("grpc.cert %s with grpc.key %s: %w", g.Cert, g.Key, err)

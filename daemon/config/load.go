@@ -234,6 +234,7 @@ func (in *input) complete(cfg *Config) {
 	}
 	in.checkSecrets(*cfg)
 	in.checkGRPC(*cfg)
+	in.checkAuthorities(*cfg)
 	in.checkIndexes(*cfg)
 }
 

@@ -24,7 +24,7 @@ func onHost(addresses ...string) Loader {
 		"etc/weedd/cluster.key": {Mode: 0o640}, "creds/cluster.key": {Mode: 0o400},
 		"etc/weedd/ca.pem": {Mode: 0o644}, "etc/weedd/node.pem": {Mode: 0o644}, "etc/weedd/node.key": {Mode: 0o600},
 		"etc/weedd/grpc-ca.pem": {Mode: 0o644}, "etc/weedd/grpc.pem": {Mode: 0o644}, "etc/weedd/grpc.key": {Mode: 0o600}, "etc/weedd/public.pem": {Mode: 0o644}, "etc/weedd/public.key": {Mode: 0o600}, "etc/weedd/jwt-write.key": {Mode: 0o600}, "etc/weedd/jwt-read.key": {Mode: 0o600},
-		"creds/jwt-read.key": {Mode: 0o400},
+		"creds/jwt-read.key": {Mode: 0o400}, "etc/weedd/clients.pem": {Mode: 0o644},
 	}
 	return Loader{
 		Interfaces: func() (out []netip.Addr, err error) {
@@ -419,6 +419,8 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"pki.ca": {"/etc/weedd/ca.pem", "/etc/weedd/ca.pem"}, "pki.cert": {"/etc/weedd/node.pem", "/etc/weedd/node.pem"}, "pki.key": {"/etc/weedd/node.key", "/etc/weedd/node.key"},
 		"tls.cert": {"/etc/weedd/public.pem", "/etc/weedd/public.pem"}, "tls.key": {"/etc/weedd/public.key", "/etc/weedd/public.key"},
 		"grpc.ca": {"/etc/weedd/ca.pem", "/etc/weedd/ca.pem"}, "grpc.cert": {"/etc/weedd/node.pem", "/etc/weedd/node.pem"}, "grpc.key": {"/etc/weedd/node.key", "/etc/weedd/node.key"},
+		"tls.ca": {"/etc/weedd/ca.pem", "/etc/weedd/ca.pem"}, "tls.master_ca": {"/etc/weedd/ca.pem", "/etc/weedd/ca.pem"}, "tls.volume_ca": {"/etc/weedd/ca.pem", "/etc/weedd/ca.pem"},
+		"grpc.master_names": {"a,b", []string{"a", "b"}}, "grpc.volume_names": {"c", []string{"c"}},
 		"grpc.names":       {"filer1,.example.org", []string{"filer1", ".example.org"}},
 		"access.write_key": {"/k", "/k"}, "access.read_key": {"/v", "/v"}, "access.write_life": {"3s", 3 * time.Second}, "access.read_life": {"0s", time.Duration(0)},
 		"access.allow": {"10.0.0.0/8,::1", []string{"10.0.0.0/8", "::1"}}, "access.admin": {"10.0.0.1", []string{"10.0.0.1"}},
@@ -450,10 +452,10 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 			l.Env = []string{"WEEDD_PKI_CA=/etc/weedd/ca.pem", "WEEDD_PKI_CERT=/etc/weedd/node.pem", "WEEDD_PKI_KEY=/etc/weedd/node.key"}
 		}
 		if strings.HasPrefix(k.name, "tls.") {
-			l.Env = []string{"WEEDD_TLS_CERT=/etc/weedd/public.pem", "WEEDD_TLS_KEY=/etc/weedd/public.key"}
+			l.Env = []string{"WEEDD_TLS_CERT=/etc/weedd/public.pem", "WEEDD_TLS_KEY=/etc/weedd/public.key", l.Env[0]}
 		}
 		if strings.HasPrefix(k.name, "grpc.") {
-			l.Env = []string{"WEEDD_GRPC_CA=/etc/weedd/ca.pem", "WEEDD_GRPC_CERT=/etc/weedd/node.pem", "WEEDD_GRPC_KEY=/etc/weedd/node.key", "WEEDD_GRPC_NAMES=filer1,.example.org"}
+			l.Env = []string{"WEEDD_GRPC_CA=/etc/weedd/ca.pem", "WEEDD_GRPC_CERT=/etc/weedd/node.pem", "WEEDD_GRPC_KEY=/etc/weedd/node.key", l.Env[0]}
 		}
 		got, err := l.Parse("weedd.toml", []byte(twoRoles+"[master]\n[volume]\n"))
 		if err != nil {

@@ -51,6 +51,7 @@ func (c *check) all() {
 	c.values()
 	c.address()
 	c.trust()
+	c.clients()
 	c.paths()
 	c.access()
 	c.origins()
@@ -151,9 +152,6 @@ func (c *check) trust() {
 			c.complain(section, "needs all of ca, cert and key, or none of them")
 		}
 	}
-	if len(c.GRPC.Names) > 0 && c.GRPC.CA == "" {
-		c.complain("grpc.names", "has no effect without client certificates; also set ca, cert and key")
-	}
 }
 
 // paths requires absolute paths, because a service may start in any directory. A node on
@@ -189,11 +187,11 @@ func (c Config) files() []file {
 
 // credentials returns the files with keys and certificates.
 func (c Config) credentials() []file {
-	return []file{
+	return append([]file{
 		{"cluster_key", c.ClusterKey}, {"pki.ca", c.PKI.CA}, {"pki.cert", c.PKI.Cert}, {"pki.key", c.PKI.Key},
 		{"tls.cert", c.TLS.Cert}, {"tls.key", c.TLS.Key}, {"grpc.ca", c.GRPC.CA}, {"grpc.cert", c.GRPC.Cert}, {"grpc.key", c.GRPC.Key},
 		{"access.write_key", c.Access.WriteKey}, {"access.read_key", c.Access.ReadKey},
-	}
+	}, c.TLS.authorities()...)
 }
 
 // access checks the settings for access to the public ports.

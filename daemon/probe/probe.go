@@ -11,6 +11,7 @@ package probe
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -32,6 +33,7 @@ type Options struct {
 	Replication string
 	Seed        uint64              // for the random choice of requests
 	Progress    func(string)        // called with each step; may be nil
+	TLS         *tls.Config         // of the default client; may be nil
 	Client      func() *http.Client // makes the client; nil for the default
 }
 
@@ -64,7 +66,7 @@ func (o *Options) setDefaults() error {
 		o.Progress = func(string) {}
 	}
 	if o.Client == nil {
-		o.Client = func() *http.Client { return &http.Client{Transport: newTransport()} }
+		o.Client = func() *http.Client { return &http.Client{Transport: newTransport(o.TLS)} }
 	}
 	switch {
 	case len(o.Masters) == 0:

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster"
 	"weedd/daemon/config"
 )
 
@@ -29,7 +30,7 @@ allowed_commonNames = "filer,shell"
 [grpc.volume]
 cert = "ca.pem"
 key = "grpc.key"
-allowed_commonNames = "filer"
+allowed_commonNames = "filer,backup"
 `, 0o600)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -66,7 +67,9 @@ allowed_commonNames = "filer"
 	h.env = append(h.env, "WEED_GRPC_MASTER_KEY=own.key", "WEED_GRPC_VOLUME_KEY=own.key")
 	_, cfg := load(t, h, "server -dir=1 -disableHttp")
 	want := config.GRPCTLS{CA: h.dir + "/ca.pem", Cert: h.dir + "/ca.pem", Key: h.dir + "/own.key"}
-	if names := strings.Join(cfg.GRPC.Names, " "); names != ".example.org filer shell" || cfg.GRPC.CA != want.CA || cfg.GRPC.Cert != want.Cert || cfg.GRPC.Key != want.Key {
+	masters, _ := cfg.GRPC.NamesOf(cluster.RoleMaster)
+	volumes, _ := cfg.GRPC.NamesOf(cluster.RoleVolume)
+	if strings.Join(masters, " ") != ".example.org filer shell" || strings.Join(volumes, " ") != ".example.org backup filer" || cfg.GRPC.CA != want.CA || cfg.GRPC.Cert != want.Cert || cfg.GRPC.Key != want.Key {
 		t.Errorf("%+v", cfg.GRPC)
 	}
 	if cfg.Master.GRPC.Port != 19333 || !cfg.Volume.GRPC.Auto() { // -disableHttp does not affect gRPC

@@ -100,6 +100,7 @@ func (t *translation) secure() {
 		t.start.flags["access.allow"] = cmp.Or(t.given["whiteList"].name, from)
 	}
 	t.certificate(s)
+	t.authorities(s)
 	if !t.cfg.Master.Files && t.cfg.Master.GRPC.Auto() { // -disableHttp is for clusters that use only gRPC
 		t.cfg.Master.GRPC.Port = t.cfg.Master.HTTP.Port + grpcAbove
 	}
@@ -140,30 +141,24 @@ func (t *translation) sign(s settings, name, file, key string, path *string, lif
 // unusable, there are no gRPC ports.
 func (t *translation) grpc(s settings) {
 	tls := config.GRPCTLS{}
-	for _, role := range []struct {
-		name string
-		role cluster.Role
-	}{{"master", cluster.RoleMaster}, {"volume", cluster.RoleVolume}} {
+	var names [][]string // of each role
+	for _, role := range t.ownRoles() {
 		ca, _ := s.get("grpc.ca")
-		cert, _ := s.get("grpc." + role.name + ".cert")
-		key, _ := s.get("grpc." + role.name + ".key")
-		if !t.cfg.Has(role.role) || ca == "" || cert == "" || key == "" {
-			continue
-		}
-		if tls.CA == "" {
+		cert, _ := s.get("grpc." + role + ".cert")
+		key, _ := s.get("grpc." + role + ".key")
+		if tls.CA == "" && ca != "" && cert != "" && key != "" {
 			tls = config.GRPCTLS{CA: t.absolute(ca), Cert: t.absolute(cert), Key: t.absolute(key)}
 		}
-		names, _ := s.get("grpc." + role.name + ".allowed_commonnames")
-		tls.Names = append(tls.Names, words(names)...)
+		names = append(names, s.commonNames(role))
 	}
 	if tls.CA == "" {
 		return
 	}
-	if domain, _ := s.get("grpc.allowed_wildcard_domain"); domain != "" {
-		tls.Names = append(tls.Names, "."+strings.TrimLeft(domain, "*."))
+	if len(names) == 1 || slices.Equal(names[0], names[1]) {
+		tls.Names = names[0]
+	} else {
+		tls.MasterNames, tls.VolumeNames = names[0], names[1]
 	}
-	slices.Sort(tls.Names)
-	tls.Names = slices.Compact(tls.Names)
 	_, err := tls.Load()
 	if info, failed := t.stat(tls.Key); err == nil && failed == nil && info.Mode().Perm()&0o027 != 0 {
 		err = fmt.Errorf("other users have access to %s; run `chmod 600 %s`", tls.Key, tls.Key)
@@ -174,25 +169,40 @@ func (t *translation) grpc(s settings) {
 		return
 	}
 	t.cfg.GRPC = tls
+	if len(tls.MasterNames)+len(tls.VolumeNames) > 0 {
+		t.note("Each gRPC port accepts the allowed_commonNames of its own role, or all names if it has none. Earlier releases of weedd applied the names of both roles to both ports.")
+	}
+}
+
+// commonNames returns the names that a role accepts on its gRPC port; none for all.
+func (s settings) commonNames(role string) []string {
+	list, _ := s.get("grpc." + role + ".allowed_commonnames")
+	names := words(list)
+	if domain, _ := s.get("grpc.allowed_wildcard_domain"); domain != "" {
+		names = append(names, "."+strings.TrimLeft(domain, "*."))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// ownRoles returns the names of this node's roles, the master first.
+func (t *translation) ownRoles() (names []string) {
+	for _, role := range []cluster.Role{cluster.RoleMaster, cluster.RoleVolume} {
+		if t.cfg.Has(role) {
+			names = append(names, role.String())
+		}
+	}
+	return names
 }
 
 // certificate translates the certificate of the public ports, which both roles share.
 func (t *translation) certificate(s settings) {
 	served := 0
-	for _, role := range []struct {
-		name string
-		role cluster.Role
-	}{{"master", cluster.RoleMaster}, {"volume", cluster.RoleVolume}} {
-		if !t.cfg.Has(role.role) {
-			continue
-		}
-		cert, from := s.get("https." + role.name + ".cert")
-		key, _ := s.get("https." + role.name + ".key")
+	for _, role := range t.ownRoles() {
+		cert, from := s.get("https." + role + ".cert")
+		key, _ := s.get("https." + role + ".key")
 		if cert == "" || key == "" {
 			continue
-		}
-		if ca, from := s.get("https." + role.name + ".ca"); ca != "" && len(t.cfg.Access.Allow) == 0 && t.cfg.Access.WriteKey == "" {
-			t.faults.add(from, "requires client certificates, which weedd does not check on its HTTP ports; restrict writes with -whiteList or a key in [jwt.signing], and remove ca")
 		}
 		served++
 		if t.cfg.TLS == (config.TLS{}) {
@@ -203,4 +213,47 @@ func (t *translation) certificate(s settings) {
 	if served == 1 && t.cfg.Roles == cluster.RoleMaster|cluster.RoleVolume {
 		t.note("%s applies to both public ports: the master and the volume server both use HTTPS.", t.start.flags["tls.cert"])
 	}
+}
+
+// authorities translates the demand for client certificates, which each role has on its own.
+func (t *translation) authorities(s settings) {
+	to := map[string]*string{"master": &t.cfg.TLS.MasterCA, "volume": &t.cfg.TLS.VolumeCA}
+	var demands []string
+	for _, role := range t.ownRoles() {
+		switch ca, from := s.get("https." + role + ".ca"); {
+		case ca == "":
+		case t.cfg.TLS.Cert == "":
+			t.note("%s has no effect without cert and key: the port uses plain HTTP, and asks for no client certificates.", from)
+		default:
+			*to[role], t.start.flags["tls."+role+"_ca"] = t.absolute(ca), from
+			demands = append(demands, from)
+		}
+	}
+	if len(demands) > 0 {
+		t.note("HTTP clients need a client certificate, because of %s. Earlier releases of weedd ignored ca: clients that worked without a certificate now get 401. "+
+			"Give them one (weedd's commands take WEED_HTTPS_CLIENT_CERT and WEED_HTTPS_CLIENT_KEY), or remove ca. /healthz and /readyz need none.", strings.Join(demands, " and "))
+	}
+}
+
+// ClientVariables returns [https.client] of security.toml as the environment variables of
+// the same meaning, except those that are set already. flags are those before the command.
+// A file that cannot be read gives none: it may be meant only for the servers' user.
+func ClientVariables(flags []string) map[string]string {
+	return thisHost().clientVariables(flags)
+}
+
+func (h host) clientVariables(flags []string) map[string]string {
+	t := translation{host: h, command: "server", given: map[string]given{}, start: &Start{}}
+	_ = t.take(flags) // only -config_dir counts here
+	s, out := t.findSettings(), map[string]string{}
+	if enabled, _ := s.get("https.client.enabled"); enabled != "true" {
+		return nil
+	}
+	for _, name := range []string{"enabled", "cert", "key", "ca", "insecure_skip_verify"} {
+		variable := "WEED_HTTPS_CLIENT_" + strings.ToUpper(name)
+		if value := s.values["https.client."+name]; value != "" && h.variable(variable) == "" {
+			out[variable] = value
+		}
+	}
+	return out
 }

@@ -1,12 +1,17 @@
 package weed
 
 import (
+	"encoding/pem"
+	"maps"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"weedd/cluster"
 )
 
 func TestWhoMayUseTheClusterIsCarriedOver(t *testing.T) {
@@ -65,7 +70,7 @@ key = "of filers"
 	}
 	for text, want := range map[string]string{
 		"[jwt.signing\nkey = \"secret\"":                                           file + ": controls access to the cluster, but cannot be read: line 1: ",
-		"[https.volume]\ncert = \"cert.pem\"\nkey = \"cert.key\"\nca = \"ca.pem\"": "https.volume.ca in " + file + ": requires client certificates",
+		"[https.volume]\ncert = \"cert.pem\"\nkey = \"cert.key\"\nca = \"ca.pem\"": "https.volume.ca in " + file + ": " + h.dir + "/ca.pem: no such file",
 		"[jwt.signing]\nkey = \"secret\"\nexpires_after_seconds = \"soon\"":        "jwt.signing.expires_after_seconds in " + file + `: "soon" is not a number of seconds`,
 		"[guard]\nwhite_list = \"somebody\"":                                       "guard.white_list in " + file + `: "somebody" is neither an address nor a network`,
 	} {
@@ -129,5 +134,48 @@ func tryKey(t *testing.T, h host, s *Start, line, warning string) {
 	again, cfg := load(t, h, line)
 	if warning, err := again.Trust(cfg); cfg.ClusterKey != s.keyFile || warning != "" || err != nil {
 		t.Errorf("with the key: %q %s %v", cfg.ClusterKey, warning, err)
+	}
+}
+
+func TestEachRoleKeepsItsDemandForClientCertificates(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	server := httptest.NewTLSServer(nil) // for its certificate
+	server.Close()
+	put(t, h.dir+"/ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})), 0o644)
+	put(t, h.dir+"/cert.key", "", 0o600)
+	const pair, ca = "cert = 'ca.pem'\nkey = 'cert.key'\n", "ca = 'ca.pem'\n"
+	for text, want := range map[string]struct {
+		master, volume bool
+		note           string
+	}{
+		"[jwt.signing]\nkey = 'k'\n[https.master]\n" + pair + ca + "[https.volume]\n" + pair + ca: {true, true, "Earlier releases of weedd ignored ca"},
+		"[https.master]\n" + pair + ca + "[https.volume]\n" + pair:                                {true, false, "because of https.master.ca in"},
+		"[https.master]\n" + pair + "[https.volume]\n" + ca:                                       {false, true, "because of https.volume.ca in"},
+		"[https.master]\n" + ca: {false, false, "asks for no client certificates"},
+	} {
+		put(t, h.dir+"/etc/security.toml", text, 0o600)
+		s, cfg := load(t, h, "server -dir=1")
+		master, _ := cfg.TLS.Authority(cluster.RoleMaster)
+		volume, _ := cfg.TLS.Authority(cluster.RoleVolume)
+		if (master == h.dir+"/ca.pem") != want.master || (volume == h.dir+"/ca.pem") != want.volume || !strings.Contains(strings.Join(s.Notes, "\n"), want.note) {
+			t.Errorf("%s\nbecame %+v, with the notes %q", text, cfg.TLS, s.Notes)
+		}
+	}
+	put(t, h.dir+"/etc/security.toml", "[https.master]\n"+pair+"ca = 'cert.key'", 0o600)
+	if _, err := h.parse("master", []string{"-mdir=2"}); err == nil || !strings.Contains(err.Error(), "contains no certificate") {
+		t.Errorf("an empty authority: %v", err)
+	}
+}
+
+func TestToolsUseTheCertificateOfSecurityToml(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.env = append(h.env, "WEED_HTTPS_CLIENT_KEY=mine")
+	for enabled, want := range map[string]map[string]string{"true": {"WEED_HTTPS_CLIENT_ENABLED": "true", "WEED_HTTPS_CLIENT_CERT": "c"}, "false": nil} {
+		put(t, h.dir+"/own/security.toml", "[https.client]\ncert = 'c'\nkey = 'k'\nenabled = "+enabled, 0o600)
+		if got := h.clientVariables([]string{"-config_dir=own"}); !maps.Equal(got, want) {
+			t.Errorf("enabled = %s: %v", enabled, got)
+		}
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/client"
 	"weedd/daemon/probe"
 )
 
@@ -93,6 +95,14 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 	fault := probe.Fault{Name: opt.name, Inject: shell(opt.fault, stderr), Heal: shell(opt.heal, stderr)}
 	if fault.Name == "" {
 		fault.Name = opt.fault
+	}
+	security, err := client.ReadSecurity(os.Getenv)
+	if err != nil {
+		return err
+	}
+	opt.TLS = security.Config
+	for i, m := range opt.Masters {
+		opt.Masters[i] = security.Address(m)
 	}
 	r, err := probe.Run(ctx, opt.Options, fault)
 	if err != nil {

@@ -84,12 +84,17 @@ func absolute(path string) string {
 func (g guide) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "\nweedd is ready. Web page: %s\n\n", g.page())
+	curl := "curl"
+	if ca, _ := g.TLS.Authority(cluster.RoleMaster); ca != "" {
+		b.WriteString("  # clients need a certificate; name yours:\n  export WEED_HTTPS_CLIENT_CERT=FILE WEED_HTTPS_CLIENT_KEY=FILE\n\n")
+		curl += ` --cert "$WEED_HTTPS_CLIENT_CERT" --key "$WEED_HTTPS_CLIENT_KEY"`
+	}
 	if g.Has(cluster.RoleMaster) && g.Master.Files {
 		when := "store a file"
 		if !g.Has(cluster.RoleVolume) {
 			when = "store a file, once there is a volume server"
 		}
-		fmt.Fprintf(&b, "  # %s; read it back at the fileUrl in the response:\n  date | curl -F file=@- %s/submit\n\n", when, g.url(g.Master.HTTP))
+		fmt.Fprintf(&b, "  # %s; read it back at the fileUrl in the response:\n  date | %s -F file=@- %s/submit\n\n", when, curl, g.url(g.Master.HTTP))
 	}
 	if status := g.status(); status != "" {
 		fmt.Fprintf(&b, "  # show the nodes, the leader and any problems:\n  %s\n\n", status)

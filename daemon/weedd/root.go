@@ -40,7 +40,7 @@ on volume files.`,
 	root.AddCommand(
 		newRunCommand(runDaemon, thisHost()), newWeedCommand(runDaemon),
 		newConfigCommand(),
-		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newEventsCommand(), newDoctorCommand(thisHost(), lookApart), newBenchCommand(), newChaosCommand(),
+		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newReadyCommand(), newEventsCommand(), newDoctorCommand(thisHost(), lookApart), newBenchCommand(), newChaosCommand(),
 		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newExplainCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(), newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newRecoverCommand(), newTakeoverCommand(),
 		newVolumeCommand(),
 		newVersionCommand(),

@@ -193,6 +193,7 @@ func askMasters(ctx context.Context, c *client.Client, view cluster.View, severi
 	for _, m := range c.Masters() {
 		addr := m[strings.LastIndexByte(m, '/')+1:]
 		switch s, err := c.MasterStatus(ctx, m); {
+		case c.OtherScheme(m, err):
 		case err != nil:
 			add("master %s does not answer: %v", addr, err)
 		case s.Leader == "" && !s.IsLeader:

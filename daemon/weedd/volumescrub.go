@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,7 +24,13 @@ const scrubPoll = 200 * time.Millisecond
 // checkServer asks a running volume server to scrub its volumes, and waits until it has
 // finished.
 func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool, out, errOut io.Writer) error {
-	where, err := client.BaseURL(addr, strconv.Itoa(config.DefaultVolumePort))
+	security, err := client.ReadSecurity(os.Getenv)
+	if err != nil {
+		return cannot(err)
+	}
+	c := &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security.Config}}
+	defer c.CloseIdleConnections()
+	where, err := client.BaseURL(security.Address(addr), strconv.Itoa(config.DefaultVolumePort))
 	if err != nil {
 		return cannot(err)
 	}
@@ -32,7 +39,7 @@ func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool,
 	if only != 0 {
 		which = "?volume=" + only.String()
 	}
-	if err := askScrub(ctx, http.MethodPost, where+which, nil); err != nil {
+	if err := askScrub(ctx, c, http.MethodPost, where+which, nil); err != nil {
 		return cannot(err)
 	}
 	bar := newProgress(errOut, "checking", 0, true)
@@ -41,7 +48,7 @@ func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool,
 	defer tick.Stop()
 	for {
 		var list []server.ScrubReport
-		if err := askScrub(ctx, http.MethodGet, where, &list); err != nil {
+		if err := askScrub(ctx, c, http.MethodGet, where, &list); err != nil {
 			return cannot(err)
 		}
 		if only != 0 {
@@ -62,14 +69,14 @@ func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool,
 }
 
 // askScrub makes one call and decodes the answer into v, unless v is nil.
-func askScrub(ctx context.Context, method, where string, v any) error {
+func askScrub(ctx context.Context, c *http.Client, method, where string, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, where, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := c.Do(req)
 	if err != nil {
 		return cmp.Or(client.CheckTLS(where, "", err), err)
 	}

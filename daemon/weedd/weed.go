@@ -69,6 +69,11 @@ name, as in "weed status".`,
 			case "":
 				return cmd.Help()
 			}
+			for name, value := range weed.ClientVariables(before) {
+				if err := os.Setenv(name, value); err != nil {
+					return fmt.Errorf("[https.client] in security.toml: %w", err)
+				}
+			}
 			if code, known := weedTool(command, after, cmd.OutOrStdout(), cmd.ErrOrStderr()); known {
 				return exitWith(code)
 			}

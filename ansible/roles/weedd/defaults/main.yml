@@ -8,6 +8,9 @@ weedd_disks: []
 weedd_settings: {}
 weedd_firewall: true
 weedd_clients: []
+weedd_tls_ca: ""
+weedd_client_cert: ""
+weedd_client_key: ""
 weedd_wait: 600
 weedd_whole: true
 weedd_drain_wait: 86400

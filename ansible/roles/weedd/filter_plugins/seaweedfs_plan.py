@@ -39,9 +39,10 @@ def misfits(found, disks, roles, ports, settings, place, address=""):
                 out.append("Tokens are valid for %s: set %s_life: %s under access in weedd_settings." % (life, use, life))
         if {"https.master.cert", "https.volume.cert"} & {*p["others"]} and not settings.get("tls", {}).get("cert"):
             out.append("weed serves HTTPS: put a certificate on the hosts, and name it under tls in weedd_settings.")
-        if {"https.master.ca", "https.volume.ca"} & {*p["others"]} and not (access.get("allow") or p["signs"]):
-            out.append("weed requires client certificates, but weedd does not ask for them: restrict writes with allow under access in "
-                       "weedd_settings, or with signing keys.")
+        for role in roles:
+            if "https.%s.ca" % role in p["others"] and not any(settings.get("tls", {}).get(key) for key in ("ca", role + "_ca")):
+                out.append("weed requires client certificates (https.%s.ca), but weedd would not: put their authority on the hosts, "
+                           "and name it as %s_ca under tls in weedd_settings." % (role, role))
         if p["clients"]:
             out.append("weed server also runs %s, which weedd does not replace: start that as a separate process (weed %s -h), and weed server without it."
                        % (" and ".join(p["clients"]), p["clients"][0]))

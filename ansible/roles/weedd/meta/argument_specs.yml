@@ -71,6 +71,17 @@ argument_specs:
           - The read-only port (volume.public in weedd_settings) is always open to everybody.
         type: list
         elements: str
+      weedd_tls_ca:
+        description: File on the hosts with the authority of tls.cert. Empty means the authorities that the hosts trust.
+        type: str
+      weedd_client_cert:
+        description:
+          - File on the hosts with the certificate that the playbooks show to masters with tls.ca or tls.master_ca.
+          - Empty means the node's own, tls.cert.
+        type: str
+      weedd_client_key:
+        description: File on the hosts with the key of weedd_client_cert.
+        type: str
       weedd_wait:
         description: Seconds to wait for a node, and for the cluster to be whole.
         type: int

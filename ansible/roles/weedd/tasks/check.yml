@@ -38,6 +38,9 @@
 - name: Find the leader
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ weedd_master_port }}/cluster/status"
+    ca_path: "{{ weedd_tls_ca or omit }}"
+    client_cert: "{{ weedd_env.WEED_HTTPS_CLIENT_CERT or omit }}"
+    client_key: "{{ weedd_env.WEED_HTTPS_CLIENT_KEY or omit }}"
   register: weedd_cluster
   check_mode: false
   failed_when: false
@@ -118,6 +121,7 @@
     - name: Read the state of the cluster
       ansible.builtin.command:
         argv: [weedd, status, --json, --master, "{{ weedd_ask }}"]
+      environment: "{{ weedd_env }}"
       register: weedd_before
       changed_when: false
       failed_when: false

@@ -15,7 +15,8 @@
 
 - name: Turn all volumes in shards back into copies
   ansible.builtin.command:
-    argv: [weedd, code, --undo, --all, --json, --master, "localhost:{{ weedd_master_port }}"]
+    argv: [weedd, code, --undo, --all, --json, --master, "{{ weedd_here }}"]
+  environment: "{{ weedd_here_env }}"
   register: weedd_coded
   until: weedd_coded is succeeded and 'volumes' not in weedd_coded.stdout | from_json
   retries: "{{ (weedd_drain_wait / 5) | int }}"

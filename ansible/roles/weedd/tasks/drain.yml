@@ -17,7 +17,8 @@
 
 - name: Start draining the leaving nodes
   ansible.builtin.command:
-    argv: [weedd, drain, "{{ item.id }}", --master, "localhost:{{ weedd_master_port }}"]
+    argv: [weedd, drain, "{{ item.id }}", --master, "{{ weedd_here }}"]
+  environment: "{{ weedd_here_env }}"
   loop: "{{ weedd_leaving_nodes }}"
   loop_control:
     label: "{{ item.url }}"

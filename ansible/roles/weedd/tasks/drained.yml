@@ -4,7 +4,8 @@
 
 - name: Wait until the leaving nodes are drained
   ansible.builtin.command:
-    argv: [weedd, drain, --json, "{{ item.id }}", --master, "localhost:{{ weedd_master_port }}"]
+    argv: [weedd, drain, --json, "{{ item.id }}", --master, "{{ weedd_here }}"]
+  environment: "{{ weedd_here_env }}"
   loop: "{{ weedd_leaving_nodes }}"
   loop_control:
     label: "{{ item.url }}"

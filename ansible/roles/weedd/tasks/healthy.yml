@@ -2,6 +2,7 @@
 - name: Wait until the node is ready
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ item }}/readyz"
+    ca_path: "{{ weedd_tls_ca or omit }}"
   loop: "{{ weedd_public_ports }}"
   register: weedd_answer
   until: weedd_answer is succeeded

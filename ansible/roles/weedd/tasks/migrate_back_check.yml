@@ -17,7 +17,8 @@
 # SeaweedFS would treat a copy that is catching up as complete, and an outdated copy as current.
 - name: Pause balancing
   ansible.builtin.command:
-    argv: [weedd, balance, --pause, 15m, --master, "localhost:{{ weedd_master_port }}"]
+    argv: [weedd, balance, --pause, 15m, --master, "{{ weedd_here }}"]
+  environment: "{{ weedd_here_env }}"
   changed_when: false
   when: weedd_whole | bool and 'master' in weedd_roles
 

@@ -116,6 +116,7 @@
 - name: Wait until weedd responds
   ansible.builtin.uri:
     url: "{{ weedd_scheme }}://{{ weedd_address }}:{{ item }}/healthz"
+    ca_path: "{{ weedd_tls_ca or omit }}"
   loop: "{{ weedd_public_ports }}"
   register: weedd_answer
   until: weedd_answer is succeeded

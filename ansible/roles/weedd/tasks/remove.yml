@@ -5,7 +5,8 @@
 # Retried, because a master that was just stopped still counts as alive.
 - name: Remove the leaving hosts from the masters
   ansible.builtin.command:
-    argv: [weedd, master, remove, "{{ item }}", --master, "localhost:{{ weedd_master_port }}"]
+    argv: [weedd, master, remove, "{{ item }}", --master, "{{ weedd_here }}"]
+  environment: "{{ weedd_here_env }}"
   loop: "{{ weedd_leavers | map(attribute='weedd_address') | product([':' ~ weedd_master_port]) | map('join')
     | intersect((weedd_view.stdout | from_json).masters | map(attribute='address')) }}"
   register: weedd_removed

@@ -2,6 +2,7 @@
 - name: Run weedd status
   ansible.builtin.command:
     argv: [weedd, status, --json, --master, "{{ weedd_ask }}"]
+  environment: "{{ weedd_env }}"
   register: weedd_view
   changed_when: false
   failed_when: weedd_view.rc not in [0, 1]

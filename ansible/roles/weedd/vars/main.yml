@@ -9,6 +9,15 @@ weedd_masters: "{{ weedd_members | selectattr('weedd_roles', 'contains', 'master
 # The value for --master. With TLS it has both schemes, because some hosts may not have switched yet.
 weedd_ask: "{{ (['https://', ''] if weedd_scheme == 'https' else ['']) | product(weedd_masters)
   | map('join') | join(',') }}"
+# The certificate for masters that demand one, and the authority of the nodes' certificates.
+weedd_certified: "{{ weedd_settings.tls.ca | default('') != '' or weedd_settings.tls.master_ca | default('') != '' }}"
+weedd_env:
+  WEED_HTTPS_CLIENT_CA: "{{ weedd_tls_ca }}"
+  WEED_HTTPS_CLIENT_CERT: "{{ weedd_client_cert or (weedd_settings.tls.cert if weedd_certified | bool else '') }}"
+  WEED_HTTPS_CLIENT_KEY: "{{ weedd_client_key or (weedd_settings.tls.key if weedd_certified | bool else '') }}"
+# The same for the master on this host, which takes orders from localhost. Its certificate need not have that name.
+weedd_here: "{{ weedd_scheme }}://localhost:{{ weedd_master_port }}"
+weedd_here_env: "{{ weedd_env | combine({'WEED_HTTPS_CLIENT_INSECURE_SKIP_VERIFY': 'true'}) }}"
 
 # A port may be set as 9333 or as "10.0.0.5:9333".
 weedd_master_port: "{{ (weedd_settings.master.http | default(9333) | string).split(':') | last }}"

@@ -1,0 +1,63 @@
+package client
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// Security is how a client uses TLS. The zero value uses it for addresses with https://,
+// trusts the system's authorities, and shows no certificate.
+type Security struct {
+	Always bool        // also for addresses without a scheme
+	Config *tls.Config // may be nil
+}
+
+// variables begins the names of the environment variables for Security. They are those of
+// SeaweedFS's [https.client]. Names with WEEDD_ belong to the daemon, which refuses unknown
+// ones, and shares its environment with the commands in a container.
+const variables = "WEED_HTTPS_CLIENT_"
+
+// ReadSecurity reads the variables WEED_HTTPS_CLIENT_ENABLED, _CERT, _KEY, _CA and
+// _INSECURE_SKIP_VERIFY, and the files that they name.
+func ReadSecurity(getenv func(name string) string) (s Security, err error) {
+	s.Config = &tls.Config{MinVersion: tls.VersionTLS12}
+	for name, to := range map[string]*bool{"ENABLED": &s.Always, "INSECURE_SKIP_VERIFY": &s.Config.InsecureSkipVerify} {
+		if text := getenv(variables + name); text != "" {
+			if *to, err = strconv.ParseBool(text); err != nil {
+				return s, fmt.Errorf("%s%s: %q is neither true nor false", variables, name, text)
+			}
+		}
+	}
+	switch cert, key := getenv(variables+"CERT"), getenv(variables+"KEY"); {
+	case (cert == "") != (key == ""):
+		return s, fmt.Errorf("a client certificate needs both %sCERT and %[1]sKEY", variables)
+	case cert != "":
+		pair, err := tls.LoadX509KeyPair(cert, key)
+		if err != nil {
+			return s, fmt.Errorf("client certificate %s with the key %s: %w", cert, key, err)
+		}
+		s.Config.Certificates = []tls.Certificate{pair}
+	}
+	if path := getenv(variables + "CA"); path != "" {
+		pem, err := os.ReadFile(path)
+		if err != nil {
+			return s, fmt.Errorf("%sCA: %w", variables, err)
+		}
+		if s.Config.RootCAs = x509.NewCertPool(); !s.Config.RootCAs.AppendCertsFromPEM(pem) {
+			return s, fmt.Errorf("%sCA: %s contains no certificate", variables, path)
+		}
+	}
+	return s, nil
+}
+
+// Address puts https:// before an address without a scheme, if TLS is always used.
+func (s Security) Address(addr string) string {
+	if s.Always && !strings.Contains(addr, "://") {
+		return "https://" + addr
+	}
+	return addr
+}
