@@ -64,6 +64,9 @@ func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// to send to be worth reading.
 		r = r.WithContext(r.Context())
 		r.Body = body
+		s.handler.ServeHTTP(w, r)
+		s.linger(w, r, body)
+		return
 	}
 	if s.clients == nil || s.clients.admit(w, r) {
 		s.handler.ServeHTTP(w, r)

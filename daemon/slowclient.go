@@ -27,6 +27,7 @@ type slowBody struct {
 	conn    *http.ResponseController
 	stall   time.Duration
 	allowed time.Duration // how long reads may still take
+	ended   bool          // a read has failed, or reached the end
 }
 
 // await moves the connection's read deadline. http.Server clears it once the whole body
@@ -41,6 +42,7 @@ func (b *slowBody) Read(p []byte) (int, error) {
 	b.await()
 	began := time.Now()
 	n, err := b.ReadCloser.Read(p)
+	b.ended = b.ended || err != nil
 	b.allowed += time.Duration(n)*time.Second/slowest - time.Since(began)
 	return n, err
 }

@@ -10,10 +10,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -284,7 +287,13 @@ func (a *API) unknown(w http.ResponseWriter, r *http.Request) error {
 		return a.monitor(a.page)(w, r)
 	}
 	if a.opts.NoFiles || strings.LastIndexByte(r.URL.Path, '/') > 0 {
-		http.Error(w, "404 page not found", http.StatusNotFound)
+		const text = "404 page not found\n"
+		h := w.Header() // as by http.Error, but with a length, so that the response can precede the end of an upload
+		h.Set("Content-Type", "text/plain; charset=utf-8")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Content-Length", strconv.Itoa(len(text)))
+		w.WriteHeader(http.StatusNotFound)
+		_, _ = io.WriteString(w, text) // fails only if the client is gone
 		return nil
 	}
 	return a.monitor(a.redirect)(w, r)
@@ -293,20 +302,35 @@ func (a *API) unknown(w http.ResponseWriter, r *http.Request) error {
 // maxForm is the most bytes of a body that are read for its parameters.
 const maxForm = 64 << 10
 
-// params returns the parameters of a request, from its query and from a form-encoded body.
+// params returns the parameters of a request, from its query and from a form.
 func params(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 	if r.URL.RawQuery == "" && r.Method == http.MethodGet {
 		return nil, nil
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-	err := r.ParseForm()
+	err := wire.ParseForm(r, maxForm)
 	if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
 		return nil, fmt.Errorf("%w: the parameters exceed %d bytes", volume.ErrTooLarge, maxForm)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: parameters: %w", volume.ErrBadRequest, err)
 	}
+	if r.MultipartForm != nil {
+		return r.Form, agree(r.Form)
+	}
 	return r.Form, nil
+}
+
+// agree drops the empty values of parameters, and refuses those that are left with different
+// ones, as in the form of an upload.
+func agree(q url.Values) error {
+	for name, values := range q {
+		q[name] = slices.Compact(slices.DeleteFunc(values, func(v string) bool { return v == "" }))
+		if len(q[name]) > 1 && slices.Contains(submitParams, name) {
+			return wire.Twice(name)
+		}
+	}
+	return nil
 }
 
 // hold counts a request as waiting until release, and fails if too many are waiting already.

@@ -170,6 +170,9 @@ func (a *API) redirect(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	to := url.URL{Scheme: a.scheme(), Host: nodes[rand.IntN(len(nodes))].PublicURL, Path: r.URL.Path, RawQuery: r.URL.RawQuery}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		w.Header().Set("Content-Length", "0") // so that the response can precede the end of an upload
+	}
 	http.Redirect(w, r, to.String(), http.StatusTemporaryRedirect)
 	return nil
 }

@@ -30,7 +30,7 @@ const (
 )
 
 func (a *API) submit(w http.ResponseWriter, r *http.Request) error {
-	if r.Method != http.MethodPost && (r.Method != http.MethodPut || !wire.IsForm(r)) {
+	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		wire.ErrorStatus(w, r, http.StatusMethodNotAllowed, "Only submit via POST!")
 		return nil
 	}
@@ -90,18 +90,11 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := count(q); err != nil { // 400 here, but 406 at /dir/assign
-		return nil, fmt.Errorf("%w: %v", volume.ErrBadRequest, err)
-	}
-	req, err := a.request(q)
+	req, chunk, err := a.submission(q)
 	if err != nil {
 		return nil, err
 	}
-	chunk, err := chunkBytes(q, a.fileLimit.Load())
-	if err != nil {
-		return nil, err
-	}
-	o := wire.UploadOptions{Limit: chunk, Total: maxChunks * chunk, Now: a.opts.Access.Now()}
+	o := wire.UploadOptions{Limit: chunk, Total: maxChunks * chunk, Params: submitParams, Now: a.opts.Access.Now()}
 	if err := wire.CheckLength(r, o.Total); err != nil {
 		return nil, err
 	}
@@ -115,6 +108,14 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 	if err != nil {
 		return nil, err
 	}
+	if q := in.FormParams(); q != nil {
+		if req, chunk, err = a.submission(q); err != nil {
+			return nil, err
+		}
+		if err := in.UseFormParams(chunk); err != nil {
+			return nil, err
+		}
+	}
 	data, last, err := in.Next()
 	if err != nil {
 		return nil, err
@@ -127,6 +128,21 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 		return nil, err
 	}
 	return a.storeOne(r, req, up)
+}
+
+// submitParams are the parameters that submission uses.
+var submitParams = []string{"collection", "replication", "ttl", "disk", "dataCenter", "rack", "dataNode", "count", "maxMB"}
+
+// submission parses the parameters of an upload: where it goes, and the bytes of a chunk.
+func (a *API) submission(q url.Values) (req master.Request, chunk int64, err error) {
+	if _, err := count(q); err != nil { // 400 here, but 406 at /dir/assign
+		return req, 0, fmt.Errorf("%w: %v", volume.ErrBadRequest, err)
+	}
+	if req, err = a.request(q); err != nil {
+		return req, 0, err
+	}
+	chunk, err = chunkBytes(q, a.fileLimit.Load())
+	return req, chunk, err
 }
 
 // chunkBytes returns the size of a chunk, from maxMB if it is set.

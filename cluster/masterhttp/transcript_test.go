@@ -52,6 +52,12 @@ var (
 
 var nameless = taken("submit-name", `{"eTag":"4fe47aa7","fid":"{{fid}}","fileName":"","fileUrl":"{{host}}/{{fid}}","size":3}`)
 
+// storedBody is the response to a body of that size which the reference refuses.
+func storedBody(size string) replay.Deviation {
+	return replay.Deviation{Why: "submit-body", Status: 201,
+		Body: replay.Text(`{"eTag":"{{etag}}","fid":"{{fid}}","fileName":"","fileUrl":"{{host}}/{{fid}}","size":` + size + `}`)}
+}
+
 func because(why string, d replay.Deviation) replay.Deviation {
 	d.Why = why
 	return d
@@ -85,6 +91,12 @@ var deviations = map[string]replay.Deviation{
 	"master-submit/error: submit unknown data center (follower)":               refused("submit-status", 406),
 	"master-submit/submit raw body without a name is called submit":            nameless,
 	"master-submit/submit raw body without a name is called submit (follower)": nameless,
+	"master-submit/error: submit by PUT":                                       storedBody("1"),
+	"master-submit/error: submit by PUT (follower)":                            storedBody("1"),
+	"master-submit/error: submit without body or content type":                 storedBody("0"),
+	"master-submit/error: submit without body or content type (follower)":      storedBody("0"),
+	"master-submit/submit form fields after the file are ignored":              refused("submit-fields", 400),
+	"master-submit/submit form fields after the file are ignored (follower)":   refused("submit-fields", 400),
 	"master-submit/read it through any volume server":                          {Why: "submit-ts", Headers: map[string]string{"Last-Modified": "Fri, 14 Jul 2017 02:40:00 GMT"}},
 
 	"master-volumes/a collection name with dots climbs out of the data directory": refused("collection-name", 406),

@@ -321,9 +321,7 @@ func (x *importing) name(n *needle.Needle, h *tar.Header) error {
 	var b [4]byte
 	rand.Read(b[:]) // never fails
 	n.Cookie = volume.Cookie(binary.BigEndian.Uint32(b[:]))
-	if name := path.Base(h.Name); len(name) <= 255 {
-		n.Flags, n.Name = needle.FlagName, []byte(name)
-	}
+	n.Flags, n.Name = needle.FlagName, []byte(needle.FitName(path.Base(h.Name)))
 	if t := h.ModTime.Unix(); t > 0 && t < 1<<40 {
 		n.Flags |= needle.FlagModified
 		n.Modified = uint64(t)

@@ -92,7 +92,7 @@ func batchQuery(x *exchange) (url.Values, error) {
 		return nil, err
 	}
 	x.r.Body = http.MaxBytesReader(x.ResponseWriter, x.r.Body, batchForm)
-	err := x.r.ParseForm()
+	err := wire.ParseForm(x.r, batchForm)
 	if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
 		return nil, fmt.Errorf("%w: the form exceeds %d bytes", volume.ErrTooLarge, batchForm)
 	}

@@ -10,15 +10,14 @@ import (
 	"weedd/volume/wire"
 )
 
+// writeParams are the parameters of write that package wire does not know.
+var writeParams = []string{"create"}
+
 // write is POST and PUT. In addition to SeaweedFS's parameters it accepts
 // create=true: a file that is there already with other bytes is refused with 409 instead
 // of being replaced.
 func (a *API) write(x *exchange) error {
 	t, err := a.mayWrite(x)
-	if err != nil {
-		return err
-	}
-	q, err := wire.Query(x.r)
 	if err != nil {
 		return err
 	}
@@ -31,7 +30,7 @@ func (a *API) write(x *exchange) error {
 		return err
 	}
 	defer room.End()
-	up, err := wire.ParseUpload(x.r, wire.UploadOptions{Limit: limit, Room: room, Name: t.name, TypeName: t.last, Now: a.opts.Access.Now()})
+	up, err := wire.ParseUpload(x.r, wire.UploadOptions{Limit: limit, Params: writeParams, Room: room, Name: t.name, TypeName: t.last, Now: a.opts.Access.Now()})
 	if err != nil {
 		return err
 	}
@@ -39,7 +38,7 @@ func (a *API) write(x *exchange) error {
 		return err
 	}
 	up.Needle.Key, up.Needle.Cookie = t.id.Key, t.id.Cookie
-	res, err := a.blobs.Put(x.r.Context(), t.id, &up.Needle, wire.Yes(q.Get("create")))
+	res, err := a.blobs.Put(x.r.Context(), t.id, &up.Needle, wire.Yes(up.Params.Get("create")))
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ var MalformedRequests = []Malformed{
 	{Status: 400, Text: "query", Requests: []string{"PUT /1,02deadbeef?a=%zz | x", "PUT /1,02deadbeef?% | x", "PUT /1,02deadbeef?a;b | x", "DELETE /1,01deadbeef?%%", "PUT /1,02deadbeef?ttl=5m;ts=3 | x"}},
 	{Status: 400, Text: "ttl", Requests: []string{"PUT /1,02deadbeef?ttl=x | x", "PUT /1,02deadbeef?ttl=-5m | x", "PUT /1,02deadbeef?ttl=5s | x", "PUT /1,02deadbeef?ttl=m | x", "PUT /1,02deadbeef?ttl=256y | x",
 		"PUT /1,02deadbeef?ttl=5mm | x", "PUT /1,02deadbeef?ttl=1.5h | x", "PUT /1,02deadbeef?ttl=99999999999999999999 | x", "PUT /1,02deadbeef?ttl=%00 | x"}},
-	{Status: 400, Text: "isn't multipart/form-data", Requests: []string{"POST /1,02deadbeef | x", "POST /1,02deadbeef | x | Content-Type: form-data", "POST /1,02deadbeef | x | Content-Type: form-data;;;=",
+	{Status: 400, Text: "isn't multipart/form-data", Requests: []string{"POST /1,02deadbeef | x | Content-Type: form-data", "POST /1,02deadbeef | x | Content-Type: form-data;;;=",
 		"POST /1,02deadbeef | x | Content-Type: text/form-data; boundary=b", "POST /1,02deadbeef | x | Content-Type: multipart/form-data; boundary", "POST /1,02deadbeef | x | Content-Type: multipart/form-data; boundary="}},
 	{Status: 400, Text: "no multipart boundary", Requests: []string{"POST /1,02deadbeef | x | Content-Type: multipart/form-data",
 		`POST /1,02deadbeef | x | Content-Type: multipart/form-data; boundary=""`}},

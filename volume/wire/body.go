@@ -5,6 +5,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"weedd/volume"
@@ -35,11 +36,15 @@ type file struct {
 	sent  checks // of the content as it was sent
 }
 
-// IsForm reports whether the file of r is in a form. As in SeaweedFS, a POST without a
-// type counts as one.
+// IsForm reports whether the body of r is a form in parts.
 func IsForm(r *http.Request) bool {
-	ct := first(r.Header[headerType])
-	return ct == "" && r.Method == http.MethodPost || strings.Contains(strings.ToLower(ct), "form-data")
+	return strings.Contains(strings.ToLower(first(r.Header[headerType])), "form-data")
+}
+
+// isBare reports whether r is a POST that says nothing of a body, not even that it is empty.
+// Its sender has forgotten the file, and does not want to replace one with nothing.
+func isBare(r *http.Request) bool {
+	return r.ContentLength == 0 && r.Method == http.MethodPost && r.Header[headerType] == nil && r.Header[headerLength] == nil
 }
 
 // CheckLength refuses a body whose Content-Length alone says that its file is
@@ -60,19 +65,23 @@ func tooLarge(limit int64) error {
 }
 
 // openFile finds the file in the body of r and reads no more than needed for that.
-func openFile(r *http.Request, o UploadOptions) (f file, err error) {
+func openFile(r *http.Request, query url.Values, o UploadOptions) (f file, err error) {
+	if isBare(r) {
+		return f, badRequest("the request has no body; send the file as the body, or in a form")
+	}
 	checks, err := newChecks(r.Header)
 	if err != nil {
 		return f, err
 	}
 	if IsForm(r) {
-		if f, err = openForm(r, o, checks); err != nil {
+		if f, err = openForm(r, query, o, checks); err != nil {
 			return f, bodyError(err)
 		}
 	} else {
 		f = openRaw(r, o)
 		f.sent = checks
 	}
+	f.name = needle.FitName(f.name)
 	if md5 := first(r.Header[headerMD5]); md5 != "" {
 		f.md5 = md5
 	}

@@ -7,25 +7,27 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/http"
+	"net/url"
 	"strings"
 )
 
 // maxParts is how many parts a form may have.
 const maxParts = 1000
 
-// form is a body in parts. One of them is the file, others are fields, which are not
-// stored.
+// form is a body in parts. One of them is the file, others are fields. Fields that are
+// not known parameters are ignored.
 type form struct {
 	parts  *multipart.Reader
 	count  int
 	body   io.Reader // what parts reads
 	digest checks    // of all of it
-	unused bool      // a field for a file was left empty
+	params formParams
+	unused bool // a field for a file was left empty
 }
 
 // openForm finds the file in a form: the first part with a file name, else the first
-// part.
-func openForm(r *http.Request, o UploadOptions, digest checks) (file, error) {
+// part that is not a parameter.
+func openForm(r *http.Request, query url.Values, o UploadOptions, digest checks) (file, error) {
 	body := io.Reader(r.Body)
 	if len(digest) == 0 {
 		f, unread, ok := openPlain(r, o)
@@ -42,6 +44,7 @@ func openForm(r *http.Request, o UploadOptions, digest checks) (file, error) {
 		return file{}, badRequest("no multipart boundary param in Content-Type")
 	}
 	fm := &form{body: digest.through(&capped{r: body, left: o.most() + formSlack, limit: o.most()}), digest: digest}
+	fm.params = formParams{names: o.Params, values: query}
 	fm.parts = multipart.NewReader(fm.body, params["boundary"])
 	var first *file
 	for {
@@ -55,8 +58,14 @@ func openForm(r *http.Request, o UploadOptions, digest checks) (file, error) {
 		if err != nil {
 			return file{}, err
 		}
-		if !isFile && first != nil {
-			continue // a field that will not be the file
+		if !isFile {
+			known, err := fm.params.take(part, false)
+			if err != nil {
+				return file{}, err
+			}
+			if known || first != nil {
+				continue // a field that will not be the file
+			}
 		}
 		f, err := fm.open(part, content, r.ContentLength, o)
 		if err != nil || isFile {
@@ -121,11 +130,11 @@ func (fm *form) open(part *multipart.Part, content io.Reader, length int64, o Up
 	return f, err
 }
 
-// end reads what follows the file. It refuses the form if there is another file, which
-// would be lost.
+// end reads what follows the file. It refuses the form if there is another file or a
+// parameter, which would be lost.
 func (fm *form) end() error {
 	for {
-		_, _, isFile, err := fm.next()
+		part, _, isFile, err := fm.next()
 		if errors.Is(err, io.EOF) { // some clients leave the last boundary out
 			break
 		}
@@ -134,6 +143,9 @@ func (fm *form) end() error {
 		}
 		if isFile {
 			return badRequest("there are several files in the form; send one file per request")
+		}
+		if _, err := fm.params.take(part, true); err != nil {
+			return err
 		}
 	}
 	if len(fm.digest) > 0 {

@@ -21,7 +21,6 @@ import (
 )
 
 const (
-	maxName     = 255   // bytes of a name or type that a record holds; longer ones are dropped
 	maxPairs    = 65535 // bytes of pairs that a record holds; more are dropped
 	maxModified = 1<<40 - 1
 	pairPrefix  = "Seaweed-"
@@ -36,6 +35,7 @@ type UploadOptions struct {
 	Total    int64     // most bytes of a file that is read in pieces; 0 if it is not
 	Name     string    // name of the file if the body says none
 	TypeName string    // its extension gives the type if neither the body nor the name does
+	Params   []string  // parameters that a form may have, in addition to ts, ttl and cm
 	Room     *Holding  // for the body; nil is no limit
 	Now      time.Time // the time of a file whose request names none; zero is time.Now
 }
@@ -49,6 +49,7 @@ type Upload struct {
 	Size   int64         // bytes of the content before any compression
 	MD5    string        // as sent in Content-MD5, and found right; "" if not sent
 	Digest string        // of the content as it was sent, if the client wants to know; "" if not
+	Params url.Values    // of the query and the form
 }
 
 // Stored returns the response for an upload that was stored with the checksum sum.
@@ -77,12 +78,17 @@ func AppendETag(b []byte, sum uint32) []byte {
 // file, or it is the file. The body is held in memory once. Content is compressed if that
 // is worth it.
 //
-// Errors are volume.ErrBadRequest, ErrTooLarge and ErrDigest. Of the query only ts, ttl
-// and cm are read.
+// Errors are volume.ErrBadRequest, ErrTooLarge and ErrDigest. Of the parameters, in the query
+// or before the file in a form, only ts, ttl and cm are used.
 func ParseUpload(r *http.Request, o UploadOptions) (*Upload, error) {
 	in, err := OpenUpload(r, o)
 	if err != nil {
 		return nil, err
+	}
+	if in.FormParams() != nil {
+		if err := in.UseFormParams(o.Limit); err != nil {
+			return nil, err
+		}
 	}
 	data, last, err := in.Next()
 	if err != nil {
@@ -99,6 +105,7 @@ func ParseUpload(r *http.Request, o UploadOptions) (*Upload, error) {
 type Incoming struct {
 	o        UploadOptions
 	f        file
+	params   url.Values
 	about    needle.Needle // what the request says of the file, without content
 	manifest bool          // the content is a chunk manifest
 	want     Digest        // "" for none
@@ -110,7 +117,7 @@ type Incoming struct {
 	read     int64         // bytes of the content so far
 }
 
-// OpenUpload is ParseUpload without reading the content: see Next, Whole and Piece.
+// OpenUpload is ParseUpload without reading the content: see FormParams, Next, Whole and Piece.
 func OpenUpload(r *http.Request, o UploadOptions) (*Incoming, error) {
 	q, err := Query(r)
 	if err != nil {
@@ -123,23 +130,49 @@ func OpenUpload(r *http.Request, o UploadOptions) (*Incoming, error) {
 		return nil, badRequest("Content-Range: partial uploads are not supported; send the whole file in one request")
 	}
 	in := &Incoming{o: o, about: needle.Needle{Flags: needle.FlagModified}}
-	n := &in.about
-	n.Modified = modified(q, o.Now)
-	if n.TTL, err = volume.ParseTTL(q.Get("ttl")); err != nil {
-		return nil, badRequest("%v", err)
+	if err := in.use(q); err != nil {
+		return nil, err
 	}
-	if !n.TTL.IsZero() {
-		n.Flags |= needle.FlagTTL
-	}
-	in.manifest = Yes(q.Get("cm"))
 	in.want = WantedDigest(slices.Concat(r.Header[HeaderWantReprDigest], r.Header[HeaderWantContentDigest]))
-	if in.f, err = openFile(r, o); err != nil {
+	if in.f, err = openFile(r, q, o); err != nil {
 		return in, err
 	}
+	n := &in.about
 	if n.Pairs = pairs(r.Header, in.f.coding); n.Pairs != nil {
 		n.Flags |= needle.FlagPairs
 	}
 	return in, nil
+}
+
+// use applies the parameters that describe the file.
+func (in *Incoming) use(q url.Values) (err error) {
+	n := &in.about
+	n.Modified = modified(q, in.o.Now)
+	if n.TTL, err = volume.ParseTTL(q.Get("ttl")); err != nil {
+		return badRequest("%v", err)
+	}
+	if !n.TTL.IsZero() {
+		n.Flags |= needle.FlagTTL
+	}
+	in.params, in.manifest = q, Yes(q.Get("cm"))
+	return nil
+}
+
+// FormParams returns the query together with the parameters that came before the file in a
+// form; nil if the form adds none. Otherwise the caller checks them, and calls UseFormParams
+// before Next.
+func (in *Incoming) FormParams() url.Values {
+	if fm := in.f.form; fm != nil && fm.params.added {
+		return fm.params.values
+	}
+	return nil
+}
+
+// UseFormParams applies FormParams to the file. limit replaces UploadOptions.Limit, which may
+// depend on them.
+func (in *Incoming) UseFormParams(limit int64) error {
+	in.o.Limit = limit
+	return in.use(in.FormParams())
 }
 
 // Next reads the next UploadOptions.Limit bytes of the content, or all if there are
@@ -234,7 +267,7 @@ func (in *Incoming) Assembled(chunks []Chunk) (*Upload, error) {
 	if len(data) > MaxManifest {
 		return nil, fmt.Errorf("%w: %d chunks do not fit in a manifest; raise the chunk size with maxMB", volume.ErrTooLarge, len(chunks))
 	}
-	up := &Upload{Needle: in.about, Size: in.read, MD5: in.f.md5}
+	up := &Upload{Needle: in.about, Size: in.read, MD5: in.f.md5, Params: in.params}
 	n := &up.Needle
 	n.Data = data
 	n.Flags |= needle.FlagManifest
@@ -256,7 +289,7 @@ func (in *Incoming) Whole(data []byte) (*Upload, error) {
 	if err := f.finish(); err != nil {
 		return nil, err
 	}
-	up := &Upload{Needle: in.about}
+	up := &Upload{Needle: in.about, Params: in.params}
 	n := &up.Needle
 	n.Data, n.Frame = data, in.frame
 	if in.manifest {
@@ -280,7 +313,7 @@ func (in *Incoming) Whole(data []byte) (*Upload, error) {
 // label sets flag and returns the bytes of text, unless it is too long to be kept. An
 // empty one is kept too, as SeaweedFS does.
 func label(n *needle.Needle, flag needle.Flags, text string) []byte {
-	if len(text) > maxName {
+	if len(text) > needle.MaxName {
 		return nil
 	}
 	n.Flags |= flag
