@@ -2,10 +2,14 @@ package main
 
 import (
 	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
 	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -28,12 +32,18 @@ type versionInfo struct {
 	Protocol uint8 `json:"protocol"`
 }
 
-func readVersion() versionInfo {
-	v := versionInfo{Version: version, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH, Protocol: cluster.ProtocolVersion}
+var readVersion = sync.OnceValue(func() versionInfo {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
+	return versionOf(version, info, "/proc/self/exe")
+})
+
+// versionOf describes a program by the best that it knows of itself: the version from the
+// linker, that of its module, its commit, or the id of the build.
+func versionOf(linked string, info *debug.BuildInfo, program string) versionInfo {
+	v := versionInfo{Version: linked, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH, Protocol: cluster.ProtocolVersion}
 	for _, s := range info.Settings {
 		switch {
 		case s.Key == "vcs.revision":
@@ -44,10 +54,36 @@ func readVersion() versionInfo {
 			v.Time = s.Value
 		}
 	}
-	if v.Version == "" {
+	switch {
+	case linked != "":
+	case strings.HasPrefix(info.Main.Version, "v"):
 		v.Version = fromModule(info.Main.Version)
+	case v.Commit != "":
+		v.Version = fromModule("v0.0.0-" + strings.NewReplacer("-", "", "T", "", ":", "", "Z", "").Replace(v.Time) + "-" + v.Commit)
+	default:
+		v.Version = unnamed + buildMark(program)
 	}
 	return v
+}
+
+// unnamed begins the version of a build for which Go has recorded no commit.
+const unnamed = "devel"
+
+// buildMark tells unnamed builds apart, so that the status and the doctor show which nodes
+// run another one. It is "" if the program has no build id.
+func buildMark(program string) string {
+	f, err := os.Open(program)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	head := make([]byte, 32<<10) // the linker puts the ELF note with the id at the beginning
+	n, _ := io.ReadFull(f, head)
+	id := regexp.MustCompile(`Go\x00\x00(?:[\w-]+/)+([\w-]+)`).FindSubmatch(head[:n]) // the last part is a hash of the program
+	if id == nil {
+		return ""
+	}
+	return fmt.Sprintf(".%08x", crc32.ChecksumIEEE(id[1]))
 }
 
 // commit matches the timestamp and hash with which Go names a version that is no release.
@@ -56,9 +92,6 @@ var commit = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{7})[0-9a-f]*`)
 // fromModule converts a version from Go to the format of packaging/version. So all builds
 // of one commit have the same version, and versions sort correctly.
 func fromModule(v string) string {
-	if v == "" || v == "(devel)" {
-		return "devel"
-	}
 	v = strings.TrimPrefix(commit.ReplaceAllString(v, "-$1.g$2"), "v")
 	return strings.NewReplacer("0.0.0-", "0~", "-", "~", "+dirty", ".dirty").Replace(v)
 }
@@ -78,6 +111,9 @@ func newVersionCommand() *cobra.Command {
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "weedd %s\n", v.Version)
 			if v.Commit != "" && err == nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "commit %s of %s\n", v.Commit, v.Time)
+			}
+			if strings.HasPrefix(v.Version, unnamed) && err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), `commit unknown: Go recorded none; "make build" in a git clone gives the program its version`)
 			}
 			if err == nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "built with %s for %s\nprotocol %d\n", v.Go, v.System, v.Protocol)
