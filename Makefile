@@ -105,10 +105,10 @@ host-procedures: ## follow the procedures of ansible/README.md that e2e-hosts le
 	HOSTS_SLACK=3 ansible/lab/e2e -test.run TestProcedures
 
 check-ansible: ## lint playbooks and scripts; configs/ is what the playbooks give to the hosts
-	cd ansible && yamllint --strict . && ansible-lint --offline -p
+	python3 -B -m unittest discover --start-directory ansible/tests & \
+		(cd ansible && yamllint --strict . && ansible-lint --offline -p); linted=$$?; wait $$! && exit $$linted
 	cd ansible && for playbook in *.yml; do [ $$playbook = galaxy.yml ] || ansible-playbook --syntax-check $$playbook >/dev/null || exit 1; done
 	shellcheck ansible/lab/lab ansible/lab/e2e
-	python3 -B -m unittest discover --start-directory ansible/tests
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(HOST_CONFIGS)=$$dir >/dev/null && for file in $$dir/*; do \
 		cmp $$file configs/$${file##*/} || { echo 'configs/ is out of date: make generate' >&2; exit 1; }; done && \
 		$(HOST_CONFIGS)=$$dir -e '{"weedd_settings": {"access": {"allow": ["10.0.0.0/8"]}}}' >/dev/null && \

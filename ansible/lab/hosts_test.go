@@ -265,6 +265,8 @@ func (x *story) firstRollout() {
 		}
 	}
 	x.lab("exec", hosts[0], "grep", "-q", "alert: WeeddNodeDown", "/etc/prometheus/weedd/weedd.rules.yml")
+	x.typed(hosts[0], "systemctl reload weedd")
+	x.typed(hosts[0], "set -e; for step in start reload restart stop; do systemctl $step nftables; nft list table inet weedd; done")
 	// The internal port is for nodes, and the controller is none.
 	if c, err := net.DialTimeout("tcp", addresses[0]+":9332", time.Second); err == nil {
 		c.Close()

@@ -102,7 +102,7 @@ func (x *story) newDisk(host string) {
 	x.lab("stop", host)
 	x.lab("newdisk", host)
 	x.lab("start", host)
-	x.typed(host, "systemctl stop weedd")
+	x.typed(host, "systemctl start weedd") // waits for the start at boot
 	x.mustPlay("site.yml")
 }
 

@@ -1,6 +1,7 @@
 """Plans a migration from what the module seaweedfs found: what the inventory lacks, and what happens to each volume."""
 
 import ipaddress
+import posixpath
 import shlex
 from collections import defaultdict
 
@@ -10,7 +11,7 @@ SHOWN = 20  # the most volumes listed in one line
 def misfits(found, disks, roles, ports, settings, place, address=""):
     """Lists what a migration would lose or make unreachable on a host, each with the fix for the inventory."""
     out = []
-    by_path = {d["path"]: d for d in disks}
+    by_path = {posixpath.normpath(d["path"]): d for d in disks}
     access = settings.get("access", {})
     at = {"master": set(), "volume": set()}  # the ports of weed; there may be several servers on one host
     for p in found["processes"]:
@@ -21,7 +22,7 @@ def misfits(found, disks, roles, ports, settings, place, address=""):
                 out.append("weed keeps volumes in %s: put {%s} into weedd_disks of this host. If the directory is on a separate disk, "
                            "also set mount to its mount point." % (path, ", ".join("%s: %s" % item for item in wanted.items() if item[1])))
                 continue
-            if p["index"] not in ("", path, disk.get("index")):
+            if p["index"] not in ("", path, posixpath.normpath(disk.get("index") or "")):
                 out.append("weed keeps the indexes of %s in another directory: add index: %s to its entry in weedd_disks." % (path, p["index"]))
             if kind not in ("", "hdd", disk.get("type")):
                 out.append("weed uses %s as a disk of type %s: add type: %s to its entry in weedd_disks." % (path, kind, kind))

@@ -1,4 +1,5 @@
-#!/usr/bin/python3
+#!/usr/bin/python
+# Ansible replaces exactly that line with ansible_python_interpreter.
 """Finds, stops and starts the SeaweedFS processes of a host, one by one and by their own pids."""
 
 import json

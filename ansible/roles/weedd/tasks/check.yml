@@ -8,12 +8,25 @@
     fail_msg: There is no package; run "make packages", or name one with -e weedd_package=FILE.
     quiet: true
 
+# Ansible's own check accepts a string where a list or a dictionary belongs, but does not convert it.
+- name: Check that no list or dictionary is given as a string
+  ansible.builtin.assert:
+    that: weedd_strings | length == 0
+    fail_msg: >-
+      {{ weedd_strings | join(', ') }} must be a list or a dictionary. On the command line write JSON,
+      as in -e '{"weedd_clients": ["10.0.0.0/8"]}'.
+    quiet: true
+  vars:
+    weedd_strings: "{{ dict(weedd_roles=weedd_roles, weedd_disks=weedd_disks, weedd_settings=weedd_settings,
+      weedd_clients=weedd_clients, weedd_prometheus_labels=weedd_prometheus_labels)
+      | dict2items | selectattr('value', 'string') | selectattr('value') | map(attribute='key') }}"
+
 - name: Check that the address is IPv4, for the firewall
   ansible.builtin.assert:
     that: weedd_address is match('[0-9.]+$')
     fail_msg: The firewall needs an IPv4 address, not {{ weedd_address }}. Use one, or set weedd_firewall to false.
     quiet: true
-  when: weedd_firewall
+  when: weedd_firewall | bool
 
 - name: Inspect the host # noqa: command-instead-of-module
   ansible.builtin.shell:
@@ -29,7 +42,7 @@
       dpkg-query --show --showformat '${Version}\n' weedd 2>/dev/null || echo none
       test -d /etc/weedd && echo used || echo blank
       echo "address $(sed -n 's/^address = "\(.*\)"$/\1/p' /etc/weedd/weedd.toml 2>/dev/null)"
-      command -v nft || true
+      command -v nft && nft list table inet weedd >/dev/null 2>&1 && echo 'rules loaded'
       cd /etc/weedd 2>/dev/null && ls jwt-write.key jwt-read.key 2>/dev/null || true
   register: weedd_host
   changed_when: false

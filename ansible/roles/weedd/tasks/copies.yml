@@ -19,7 +19,7 @@
   environment: "{{ weedd_here_env }}"
   register: weedd_coded
   until: weedd_coded is succeeded and 'volumes' not in weedd_coded.stdout | from_json
-  retries: "{{ (weedd_drain_wait / 5) | int }}"
+  retries: "{{ weedd_drain_tries }}"
   delay: 5
   changed_when: false
   when: "'master' in weedd_roles and not ansible_check_mode"

@@ -12,7 +12,7 @@
     quiet: true
   vars:
     weedd_unknown: "{{ (weedd_view.stdout | from_json).nodes | selectattr('url', '==', '') | map(attribute='id')
-      | difference((weedd_view.stdout | from_json).drains | default([]) | map(attribute='node')) }}"
+      | reject('in', (weedd_view.stdout | from_json).drains | default([]) | map(attribute='node')) }}"
   when: weedd_leaving_nodes | length < weedd_leavers | selectattr('weedd_roles', 'contains', 'volume') | length
 
 - name: Start draining the leaving nodes

@@ -11,6 +11,6 @@
     label: "{{ item.url }}"
   register: weedd_drained
   until: weedd_drained is succeeded and (weedd_drained.stdout | from_json).drain.done
-  retries: "{{ (weedd_drain_wait / 5) | int }}"
+  retries: "{{ weedd_drain_tries }}"
   delay: 5
   changed_when: false

@@ -17,4 +17,10 @@
     state: absent
   loop:
     - /etc/systemd/system/weedd-firewall.service
+    - /etc/systemd/system/nftables.service.d/weedd.conf
     - /etc/weedd/firewall.nft
+
+- name: Make systemd forget them
+  ansible.builtin.systemd:
+    daemon_reload: true
+  when: weedd_rules_unit.stat.exists

@@ -4,13 +4,16 @@
     name: nftables
   when: weedd_host.stdout_lines | select('match', '/.*/nft$') | length == 0
 
-- name: Create /etc/weedd
+- name: Create the directories for the firewall
   ansible.builtin.file:
-    path: /etc/weedd
+    path: "{{ item }}"
     state: directory
     owner: root
     group: root
     mode: "0755"
+  loop:
+    - /etc/weedd
+    - /etc/systemd/system/nftables.service.d
 
 - name: Write the firewall rules
   ansible.builtin.template:
@@ -31,10 +34,19 @@
     mode: "0644"
   register: weedd_rules_unit
 
+- name: Write the drop-in for nftables
+  ansible.builtin.template:
+    src: nftables.conf.j2
+    dest: /etc/systemd/system/nftables.service.d/weedd.conf
+    owner: root
+    group: root
+    mode: "0644"
+  register: weedd_rules_dropin
+
 - name: Load the rules, now and at every boot
   ansible.builtin.systemd:
     name: weedd-firewall.service
     enabled: true
-    state: "{{ 'reloaded' if weedd_rules.changed else 'started' }}"
-    daemon_reload: "{{ weedd_rules_unit.changed }}"
+    state: "{{ 'reloaded' if weedd_rules.changed or 'rules loaded' not in weedd_host.stdout_lines else 'started' }}"
+    daemon_reload: "{{ weedd_rules_unit.changed or weedd_rules_dropin.changed }}"
   when: not (ansible_check_mode and weedd_rules_unit.changed)

@@ -6,7 +6,7 @@
   loop: "{{ weedd_public_ports }}"
   register: weedd_answer
   until: weedd_answer is succeeded
-  retries: "{{ weedd_wait }}"
+  retries: "{{ weedd_tries }}"
   delay: 1
   when: not ansible_check_mode
 

@@ -27,8 +27,8 @@
 
 - name: Look for volumes outside SeaweedFS's directories
   ansible.builtin.find:
-    paths: "{{ (weedd_disks | map(attribute='path') + ['/var/lib/weedd/volumes'])
-      | difference(weedd_weed.before | map(attribute='dirs') | flatten) }}"
+    paths: "{{ (weedd_disks | map(attribute='path') + ['/var/lib/weedd/volumes']) | map('regex_replace', '/+$', '')
+      | reject('in', weedd_weed.before | map(attribute='dirs') | flatten) }}"
     patterns: "*.dat"
   register: weedd_left
 

@@ -83,13 +83,20 @@
     state: stopped
   when: weedd_moved
 
-# The files are the program, the units, the configuration and the keys.
+# The files are the program, the units, the configuration and the keys. A directory is locked out if it did not exist
+# when weedd started: systemd lets the process write only to those that did.
 - name: Read when weedd started and when its files changed # noqa: command-instead-of-module
   ansible.builtin.shell:
     cmd: |
       systemctl show --timestamp=unix --property ActiveState,ExecMainStartTimestamp weedd.service
       stat --format 'changed=%Z' /usr/bin/weedd /usr/lib/systemd/system/weedd.service{,.d/10-common.conf} \
         /etc/systemd/system/weedd.service.d/*.conf /etc/weedd/weedd.toml /etc/weedd/*.key 2>/dev/null || true
+      root=/proc/$(systemctl show --value --property MainPID weedd.service)/root
+      for dir in {{ weedd_folders | map('quote') | join(' ') }}; do
+        if [ -d "$root/etc" ] && [ ! -w "$root$(realpath -m "$dir")" ] && { [ -w "$dir" ] || [ ! -e "$dir" ]; }; then
+          echo "locked out of $dir"
+        fi
+      done
     executable: /bin/bash
   register: weedd_process
   changed_when: false
@@ -98,13 +105,14 @@
 - name: Decide whether weedd needs a restart
   ansible.builtin.set_fact:
     weedd_runs: "{{ 'ActiveState=active' in weedd_process.stdout }}"
+    weedd_locked_out: "{{ 'locked out of ' in weedd_process.stdout }}"
     weedd_outdated: "{{ weedd_install or weedd_key.changed or weedd_toml.changed or weedd_dropin.changed
       or weedd_process.stdout | regex_findall('changed=(\\d+)') | map('int') | max
       > weedd_process.stdout | regex_search('StartTimestamp=@(\\d+)', '\\1') | default(['0'], true) | first | int }}"
 
 - name: Restart the node safely
   ansible.builtin.include_tasks: restart.yml
-  when: weedd_runs and weedd_outdated
+  when: weedd_runs and (weedd_outdated or weedd_locked_out)
 
 - name: Enable and start weedd
   ansible.builtin.systemd:
@@ -120,6 +128,6 @@
   loop: "{{ weedd_public_ports }}"
   register: weedd_answer
   until: weedd_answer is succeeded
-  retries: "{{ weedd_wait }}"
+  retries: "{{ weedd_tries }}"
   delay: 1
   when: not ansible_check_mode

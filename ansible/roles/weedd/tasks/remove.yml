@@ -8,7 +8,7 @@
     argv: [weedd, master, remove, "{{ item }}", --master, "{{ weedd_here }}"]
   environment: "{{ weedd_here_env }}"
   loop: "{{ weedd_leavers | map(attribute='weedd_address') | product([':' ~ weedd_master_port]) | map('join')
-    | intersect((weedd_view.stdout | from_json).masters | map(attribute='address')) }}"
+    | select('in', (weedd_view.stdout | from_json).masters | map(attribute='address')) }}"
   register: weedd_removed
   until: weedd_removed is succeeded
   retries: 30

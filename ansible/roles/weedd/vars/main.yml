@@ -1,7 +1,9 @@
 ---
 # Values derived from the inventory. Hosts in weedd_leaving do not count as members.
+# Lists must have the same order in every run, because a changed file restarts its node. Since ansible-core 2.16 the
+# filters for sets do not keep it. A setting from -e NAME=VALUE is a string, so convert it wherever it is used.
 weedd_leavers: "{{ groups['weedd_leaving'] | default([]) | map('extract', hostvars) }}"
-weedd_members: "{{ groups[weedd_group] | difference(groups['weedd_leaving'] | default([]))
+weedd_members: "{{ groups[weedd_group] | reject('in', groups['weedd_leaving'] | default([]))
   | map('extract', hostvars) }}"
 weedd_nodes: "{{ weedd_members | map(attribute='weedd_address') }}"
 weedd_masters: "{{ weedd_members | selectattr('weedd_roles', 'contains', 'master') | map(attribute='weedd_address')
@@ -38,9 +40,14 @@ weedd_grpc_volume: "{{ (weedd_settings.volume.grpc
 weedd_grpc_ports: "{{ {'master': weedd_grpc_master, 'volume': weedd_grpc_volume} | dict2items
   | selectattr('key', 'in', weedd_roles) | map(attribute='value') | reject('equalto', '0') | list }}"
 
-weedd_mounts: "{{ weedd_disks | selectattr('mount', 'defined') | map(attribute='mount') | unique }}"
+weedd_mounts: "{{ weedd_disks | selectattr('mount', 'defined') | map(attribute='mount')
+  | unique(case_sensitive=true) }}"
 weedd_folders: "{{ (weedd_disks | map(attribute='path') + weedd_disks | selectattr('index', 'defined')
-  | map(attribute='index')) | unique }}"
+  | map(attribute='index')) | unique(case_sensitive=true) }}"
+
+# How often a wait is repeated: every second, and every five seconds. With 0, Ansible would not look at the result.
+weedd_tries: "{{ [weedd_wait | int, 1] | max }}"
+weedd_drain_tries: "{{ [weedd_drain_wait | int // 5, 1] | max }}"
 
 # Where the package installs the alert rules on a node.
 weedd_alerts: /usr/share/weedd/prometheus/weedd.rules.yml
@@ -76,5 +83,5 @@ weedd_signing: "{{ ansible_play_hosts | map('extract', hostvars, 'weedd_weed_key
 # (after check.yml).
 weedd_token_keys: "{{ query('fileglob', (weedd_key_file | dirname) ~ '/jwt-write.key',
   (weedd_key_file | dirname) ~ '/jwt-read.key') }}"
-weedd_credentials: "{{ weedd_token_keys | map('basename')
-  | union(weedd_host.stdout_lines | select('match', 'jwt-')) | sort }}"
+weedd_credentials: "{{ (weedd_token_keys | map('basename') + weedd_host.stdout_lines | select('match', 'jwt-'))
+  | unique | sort }}"
