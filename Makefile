@@ -76,8 +76,9 @@ packages: ## build dist/*.deb and dist/*.rpm for ARCHES (amd64 arm64)
 
 image: ## build the container image weedd with BUILDER (docker); podman and buildah do, too
 	rm -rf dist/image
-	mkdir -p dist/image/data
-	GOOS=linux $(COMPILE) -o dist/image/weedd ./daemon/weedd
+	mkdir -p dist/image/data dist/image/root/tmp
+	GOOS=linux $(COMPILE) -o dist/image/root/weedd ./daemon/weedd
+	chmod 755 dist/image/root dist/image/root/weedd && chmod 1777 dist/image/root/tmp
 	BUILDAH_FORMAT=docker $(BUILDER) build --tag weedd --file packaging/Containerfile dist/image
 
 check-packages: packages ## check units, packages and what they do to a host; needs systemd, lintian, rpm

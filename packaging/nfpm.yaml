@@ -52,9 +52,18 @@ contents:
   - {src: packaging/lintian-overrides, dst: /usr/share/lintian/overrides/weedd, packager: deb, file_info: {mode: 0644}}
   - {src: dist/build/licences.gz, dst: /usr/share/doc/weedd/licences.gz, file_info: {mode: 0644}}
   - {src: dist/build/changelog.gz, dst: /usr/share/doc/weedd/changelog.gz, file_info: {mode: 0644}}
+
+  # All pages, and the files that they link to, in the same places as in the source tree.
   - {src: README.md, dst: /usr/share/doc/weedd/README.md, file_info: {mode: 0644}}
-  - {src: configs/README.md, dst: /usr/share/doc/weedd/configs/README.md, file_info: {mode: 0644}}
-  - {src: daemon/RUNNING.md, dst: /usr/share/doc/weedd/daemon/RUNNING.md, file_info: {mode: 0644}}
+  - {src: "ansible/*.md", dst: /usr/share/doc/weedd/ansible/, file_info: {mode: 0644}}
+  - {src: "cluster/*.md", dst: /usr/share/doc/weedd/cluster/, file_info: {mode: 0644}}
+  - {src: "cluster/masterhttp/testdata/page.png", dst: /usr/share/doc/weedd/cluster/masterhttp/testdata/, file_info: {mode: 0644}}
+  - {src: "configs/*.md", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
+  - {src: "configs/*.toml", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
+  - {src: "daemon/*.md", dst: /usr/share/doc/weedd/daemon/, file_info: {mode: 0644}}
+  - {src: "packaging/*.md", dst: /usr/share/doc/weedd/packaging/, file_info: {mode: 0644}}
+  - {src: "volume/*.md", dst: /usr/share/doc/weedd/volume/, file_info: {mode: 0644}}
+
   - {src: configs/default.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, file_info: {mode: 0644}}
   - {src: packaging/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, file_info: {mode: 0644}}
   - {src: packaging/systemd/disks.conf, dst: /usr/share/doc/weedd/examples/disks.conf, file_info: {mode: 0644}}
