@@ -6,6 +6,9 @@
   hosts: weedd
   connection: local
   gather_facts: false
+  vars:
+    # The Python of the hosts may not exist on the controller.
+    ansible_python_interpreter: "{{ ansible_playbook_python }}"
   tasks:
     - name: Write the configuration
       ansible.builtin.import_role:

@@ -53,6 +53,11 @@ class Site(Case):
         for path in [*ANSIBLE.glob("roles/weedd/*/*.yml"), *ANSIBLE.glob("roles/weedd/*/*.j2")]:
             self.assertEqual(re.findall(r"\| *(?:\w*difference|union|intersect)\b", path.read_text()), [], path)
 
+    def test_every_command_for_a_master_gets_the_certificates(self):
+        for path in ANSIBLE.glob("roles/weedd/tasks/*.yml"):
+            for task in path.read_text().split("- name: "):
+                self.assertTrue("--master" not in task or "environment: " in task, "%s: %s" % (path.name, task))
+
     def test_a_list_as_a_string_is_refused(self):
         run = Run("-e", "weedd_clients=10.0.0.0/8", parts=["check"])
         self.assertFalse(run.ok)

@@ -5,6 +5,7 @@
 - name: Wait until the other nodes are ready
   ansible.builtin.shell:
     cmd: weedd status --json --master {{ weedd_ask | quote }} || [ $? = 1 ]
+  environment: "{{ weedd_env }}"
   register: weedd_around
   changed_when: false
   check_mode: false
