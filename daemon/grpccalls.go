@@ -26,6 +26,7 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"weedd/cluster"
+	"weedd/volume/volumepb"
 	"weedd/volume/wire"
 )
 
@@ -41,6 +42,9 @@ type grpcCalls struct {
 	running atomic.Int64
 	warned  atomic.Int64 // when a refusal was last logged, in unix seconds
 
+	// The role may replace this before the port serves.
+	refusing func(method string) // an admin has called a method that is not offered
+
 	stopping context.Context // ends when endless streams should
 	stop     context.CancelFunc
 }
@@ -48,7 +52,7 @@ type grpcCalls struct {
 func newGRPCCalls(role string, access wire.Access, log *slog.Logger) *grpcCalls {
 	labels := prometheus.Labels{"api": role}
 	c := &grpcCalls{
-		log: log, access: access, memory: wire.NewCallBudget(someMemory),
+		log: log, access: access, memory: wire.NewCallBudget(someMemory), refusing: func(string) {},
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weedd_grpc_calls_total", ConstLabels: labels,
 			Help: "gRPC calls answered, by method and code.",
@@ -72,7 +76,7 @@ func (c *grpcCalls) collectors(role string) []prometheus.Collector {
 // options installs c in a gRPC server.
 func (c *grpcCalls) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.ChainStreamInterceptor(c.chargeStream, c.stream), grpc.UnknownServiceHandler(refuse),
+		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.ChainStreamInterceptor(c.chargeStream, c.stream), grpc.UnknownServiceHandler(c.refuse),
 		grpc.ForceServerCodecV2(encodedAnswers{encoding.GetCodecV2(grpcproto.Name)}), grpc.StatsHandler(connectionEnds{}),
 		// The window of a call grows when it reads a longer message.
 		grpc.InitialWindowSize(wire.CallWindow), grpc.MaxHeaderListSize(grpcHeaders),
@@ -190,9 +194,12 @@ func (c *grpcCalls) run(ctx context.Context, method, id string, handle func() er
 
 // refuse answers calls of unknown methods. For "unimplemented" no client retries or
 // closes its connection.
-func refuse(_ any, s grpc.ServerStream) error {
+func (c *grpcCalls) refuse(_ any, s grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(s)
 	if instead, ok := instead(method); ok {
+		if c.check(s.Context(), volumepb.VolumeServer_VolumeMarkWritable_FullMethodName) == nil { // only an admin can roll back
+			c.refusing(path.Base(method))
+		}
 		return grpcstatus.Errorf(codes.Unimplemented, "weedd does not offer %s to clients: %s", path.Base(method), instead)
 	}
 	return grpcstatus.Errorf(codes.Unimplemented, "weedd does not implement %s", method)

@@ -98,10 +98,7 @@ func (s *site) threeNodes(t *testing.T) (nodes []*process) {
 
 // TestAbove runs SeaweedFS's filer, S3 gateway and tools on weedd.
 func TestAbove(t *testing.T) {
-	binary := os.Getenv("WEED")
-	if binary == "" {
-		t.Skip("WEED names no binary of SeaweedFS")
-	}
+	binary := weedBinary(t)
 	s := newSite(t)
 	s.threeNodes(t)
 	a := startAbove(t, binary, s.dir, master(1)) // any one master is enough
@@ -116,3 +113,22 @@ func TestAbove(t *testing.T) {
 
 // bucket returns the address of an object at the S3 gateway.
 func bucket(name, key string) string { return fmt.Sprint(s3Address(), "/", name, "/", key) }
+
+// TestAboveReadOnly has a cluster of its own, because the shell's refused commands keep
+// volume.fsck from opening volumes for a minute.
+func TestAboveReadOnly(t *testing.T) {
+	binary := weedBinary(t)
+	s := newSite(t)
+	s.threeNodes(t)
+	startAbove(t, binary, s.dir, each(master)...).readOnlyStays(t, s)
+}
+
+// weedBinary returns SeaweedFS's program, or skips the test.
+func weedBinary(t *testing.T) string {
+	t.Helper()
+	binary := os.Getenv("WEED")
+	if binary == "" {
+		t.Skip("WEED names no binary of SeaweedFS")
+	}
+	return binary
+}

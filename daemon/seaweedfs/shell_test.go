@@ -52,3 +52,26 @@ func (a *above) shell(t *testing.T) {
 		}
 	}
 }
+
+// readOnlyStays runs commands that make a volume writable on their way.
+func (a *above) readOnlyStays(t *testing.T, s *site) {
+	var orphan struct{ FID, URL string }
+	if err := getJSON(master(0)+"/dir/assign?collection=orphans", &orphan); err != nil {
+		t.Fatal(err)
+	}
+	at, text := orphan.URL+"/"+orphan.FID, http.Header{"Content-Type": {"text/plain"}}
+	if status, said := send(t, http.MethodPut, at, text, []byte("unknown to the filer")); status != http.StatusCreated {
+		t.Fatalf("a file is put: %d %s", status, said)
+	}
+	id, _, _ := strings.Cut(orphan.FID, ",")
+	run(t, "", s.weedd, "readonly", "--master", master(0), id)
+	for _, command := range []string{"volume.fsck -reallyDeleteFromVolume -cutoffTimeAgo=0s -volumeId=", "ec.encode -force -fullPercent=0 -quietFor=0s -volumeId="} {
+		out := run(t, "lock\n"+command+id+"\nunlock\n", "sh", "-c", "timeout 60 "+a.binary+" shell -master="+master(2)+" 2>&1 || true")
+		if got, err := get(at); err != nil || got != gone {
+			t.Errorf("after %s%s the orphan is there: %+v, %v\n%s", command, id, got, err, out)
+		}
+		if status, _ := send(t, http.MethodPut, at, text, []byte("again")); status < http.StatusBadRequest {
+			t.Fatalf("after %s%s the volume is writable:\n%s", command, id, out)
+		}
+	}
+}

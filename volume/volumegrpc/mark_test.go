@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -22,7 +24,7 @@ import (
 func TestMarksAreDecidedOrRefused(t *testing.T) {
 	t.Parallel()
 	var decided []string
-	s := New(Options{ReadOnly: func(_ context.Context, id volume.ID, undo bool) error {
+	s := New(Options{Blobs: &role{}, ReadOnly: func(_ context.Context, id volume.ID, undo bool) error {
 		decided = append(decided, fmt.Sprintf("%d %v", id, undo))
 		if id == 9 {
 			return volume.ErrNoVolume
@@ -82,5 +84,48 @@ func TestAScrubNamesWhatIsBrokenStill(t *testing.T) {
 		if _, err := s.ScrubVolume(t.Context(), req); err == nil {
 			t.Errorf("%v was taken", req)
 		}
+	}
+}
+
+// The calls that the commands of weed shell make to the two holders of a volume.
+func TestToolsLeaveAVolumeAsItWas(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, calls string
+		from, to    bool // read-only
+	}{
+		{"volume.fsck", "a.thaw b.thaw b.freeze a.freeze", true, true},
+		{"volume.mark just after volume.fsck", "a.thaw b.thaw b.freeze a.freeze b.thaw a.thaw", true, false},
+		{"volume.fsck, if the copy has failed", "a.thaw a.freeze", false, false},
+		{"ec.encode", "a.shards b.shards a.thaw b.thaw", true, true},
+		{"ec.encode of a writable volume", "a.shards b.shards a.thaw b.thaw", false, false},
+		{"a tool that begins by freezing", "a.freeze b.freeze a.thaw b.thaw", true, true},
+		{"volume.mark a while after ec.encode", "a.shards wait a.thaw", true, false},
+		{"volume.move just after volume.mark", "a.thaw a.freeze a.thaw", true, false},
+		{"volume.tier.upload a while after volume.mark", "a.thaw wait a.freeze", true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &role{copies: map[volume.ID]volume.CopyReport{7: {Copy: 70, ReadOnly: c.from}}}
+			o := Options{Blobs: r, ReadOnly: func(_ context.Context, id volume.ID, undo bool) error {
+				r.copies[id] = volume.CopyReport{Copy: 70, ReadOnly: !undo}
+				return nil
+			}}
+			nodes := map[string]*Service{"a": New(o), "b": New(o)}
+			for call := range strings.FieldsSeq(c.calls) {
+				switch node, what, _ := strings.Cut(call, "."); what { // tools go on after errors
+				case "thaw":
+					_, _ = nodes[node].VolumeMarkWritable(t.Context(), &volumepb.VolumeMarkWritableRequest{VolumeId: 7})
+				case "freeze":
+					_, _ = nodes[node].VolumeMarkReadonly(t.Context(), &volumepb.VolumeMarkReadonlyRequest{VolumeId: 7})
+				case "shards":
+					nodes[node].NoteRefusal("VolumeEcShardsUnmount")
+				default:
+					time.Sleep(thawTime)
+				}
+			}
+			if got := r.copies[7].ReadOnly; got != c.to {
+				t.Errorf("%s: read-only: %t, and afterwards %t", c.name, c.from, got)
+			}
+		})
 	}
 }

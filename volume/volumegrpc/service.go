@@ -46,7 +46,8 @@ type Options struct {
 // Service answers calls. Safe for concurrent use.
 type Service struct {
 	volumepb.UnimplementedVolumeServerServer
-	opts Options
+	opts  Options
+	steps toolSteps
 }
 
 // New makes a Service. It starts nothing.
