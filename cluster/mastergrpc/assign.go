@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,12 +19,13 @@ const (
 	// a response before that is better for them.
 	assignTime = 8 * time.Second
 	// placeTime is the same for requests that name a place. If there is no volume there, a filer
-	// immediately asks for one anywhere.
+	// immediately asks for one anywhere. It asks for each chunk, so only the first request waits.
 	placeTime = time.Second
 )
 
 // Assign hands out file ids. The cluster decides how many volumes to make for them;
-// writable_volume_count is ignored.
+// writable_volume_count is ignored. The answer names no replicas: an S3 gateway would send the file
+// to each of them, and each would pass it to the primary, which makes the copies.
 func (s *Service) Assign(ctx context.Context, q *masterpb.AssignRequest) (*masterpb.AssignResponse, error) {
 	spec, err := s.spec(q)
 	if err != nil {
@@ -36,13 +36,7 @@ func (s *Service) Assign(ctx context.Context, q *masterpb.AssignRequest) (*maste
 		return nil, err
 	}
 	fid := a.ID.String()
-	out := &masterpb.AssignResponse{Fid: fid, Count: a.Count, Auth: bare(s.opts.Access.AssignedToken(fid, a.Count)), Location: location(a.Node)}
-	holders, err := s.opts.Master.Lookup(ctx, a.ID.Volume, "")
-	if err != nil {
-		return out, nil // clients write to the primary, and do not need the others
-	}
-	out.Replicas = locations(slices.DeleteFunc(holders, func(n volume.Node) bool { return n.ID == a.Node.ID }))
-	return out, nil
+	return &masterpb.AssignResponse{Fid: fid, Count: a.Count, Auth: bare(s.opts.Access.AssignedToken(fid, a.Count)), Location: location(a.Node)}, nil
 }
 
 // kind is the part of a request that describes the kind of volume.
@@ -61,13 +55,13 @@ func (s *Service) spec(q kind) (volume.Spec, error) {
 // statuses. Clients give up after Unknown, so only errors that no retry can cure have that code.
 func (s *Service) assign(ctx context.Context, req master.Request) (master.Assignment, error) {
 	placed := req.DataCenter != "" || req.Rack != "" || req.Node != ""
-	limit := assignTime
+	limit, ask := assignTime, s.opts.Master.Assign
 	if placed && s.leader() != "" {
-		limit = placeTime
+		limit, ask = placeTime, s.assignThere
 	}
 	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	a, err := s.opts.Master.Assign(short, req)
+	a, err := ask(short, req)
 	switch {
 	case err == nil:
 		return a, nil
@@ -79,6 +73,14 @@ func (s *Service) assign(ctx context.Context, req master.Request) (master.Assign
 	s.opts.Log.Debug("no writable volume", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
 	// The reason is not sent, because some words in it make clients close the connection.
 	return a, status.Errorf(codes.ResourceExhausted, "No writable volumes yet for collection %q, replication %s", req.Spec.Collection, req.Spec.Placement)
+}
+
+func (s *Service) assignThere(ctx context.Context, req master.Request) (master.Assignment, error) {
+	a, err := s.opts.Master.AssignThere(ctx, req, !s.missed.recent(req))
+	if passing(err) {
+		s.missed.note(req)
+	}
+	return a, err
 }
 
 // StreamAssign is Assign for a stream of requests. Temporary errors are part of the response, so

@@ -85,7 +85,7 @@ func TestABucketFromFirstToLast(t *testing.T) {
 		t.Fatal(err)
 	}
 	id, err := volume.ParseFileID(a.Fid)
-	if err != nil || a.Count != 3 || a.Error != "" || len(a.Replicas) != 1 {
+	if err != nil || a.Count != 3 || a.Error != "" || len(a.Replicas) != 0 {
 		t.Fatalf("assigned %v, %v", a, err)
 	}
 	cat, _ := c.Catalog()
@@ -93,8 +93,8 @@ func TestABucketFromFirstToLast(t *testing.T) {
 	if e.Spec != (volume.Spec{Collection: "photos", Placement: 10, TTL: volume.TTL{Count: 3, Unit: 3}}) {
 		t.Errorf("on a volume for %+v", e.Spec)
 	}
-	if at := string(e.Primary); a.Location.Url != at+":8080" || a.Location.PublicUrl != at+".example:80" || !strings.HasPrefix(a.Location.DataCenter, "dc") || a.Replicas[0].Url == a.Location.Url {
-		t.Errorf("the primary is %s, not at %v; others are %v", at, a.Location, a.Replicas)
+	if at := string(e.Primary); a.Location.Url != at+":8080" || a.Location.PublicUrl != at+".example:80" || !strings.HasPrefix(a.Location.DataCenter, "dc") {
+		t.Errorf("the primary is %s, not at %v", at, a.Location)
 	}
 	mayWrite(t, o.Access, a.Auth, a.Fid+"_2", true)
 	mayWrite(t, o.Access, a.Auth, a.Fid+"_3", false)
@@ -172,8 +172,8 @@ func TestAssignWhereThereIsNoVolume(t *testing.T) {
 		{"a kind that no volume can be of", &masterpb.AssignRequest{Replication: "x"}, false, false, codes.InvalidArgument, 0, 0},
 		{"more data centers than there are", &masterpb.AssignRequest{Replication: "200"}, false, false, codes.Unknown, 0, 0},
 		{"a data center that is not there", &masterpb.AssignRequest{DataCenter: "dc9"}, false, false, codes.Unknown, 0, 0},
-		{"a rack whose node is away", &masterpb.AssignRequest{Replication: "000", DataCenter: "dc2", Rack: "r1"}, true, false, codes.Unknown, 0, 1100 * time.Millisecond},
-		{"a node that is away", &masterpb.AssignRequest{Replication: "000", DataNode: "c:8080"}, true, false, codes.Unknown, 0, 1100 * time.Millisecond},
+		{"a rack whose node is away", &masterpb.AssignRequest{Replication: "000", DataCenter: "dc2", Rack: "r1"}, true, false, codes.Unknown, 0, 0},
+		{"a node that is away", &masterpb.AssignRequest{Replication: "000", DataNode: "c:8080"}, true, false, codes.Unknown, 0, 0},
 		{"nobody leads", &masterpb.AssignRequest{Collection: "new"}, false, true, codes.ResourceExhausted, 7 * time.Second, 8 * time.Second},
 		{"nobody leads, and the client wants a place", &masterpb.AssignRequest{Collection: "new", DataCenter: "dc1"}, false, true, codes.ResourceExhausted, 7 * time.Second, 8 * time.Second},
 	} {
@@ -193,6 +193,34 @@ func TestAssignWhereThereIsNoVolume(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node of the rack is up, but its volume cannot be written, and no other can be made.
+func TestOnlyTheFirstChunkWaitsForItsRack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		others := []cluster.Node{mastertest.Node("b", "dc1", "r2"), mastertest.Node("c", "dc1", "r3")}
+		c := mastertest.New(append(others, mastertest.Node("a", "dc1", "r1"))...)
+		c.Make(volume.Spec{Placement: 20}, "a", "b", "c")
+		for _, n := range others {
+			n.Alive = false
+			c.SetNode(n)
+		}
+		s := mastergrpc.New(options(t, c))
+		q := &masterpb.AssignRequest{Replication: "020", DataCenter: "dc1", Rack: "r1"}
+		for _, want := range []time.Duration{time.Second, 0, 0} {
+			began := time.Now()
+			if _, err := s.Assign(t.Context(), q); status.Code(err) != codes.Unknown || time.Since(began) != want {
+				t.Errorf("%v after %v, want %v", err, time.Since(began), want)
+			}
+		}
+		for _, n := range others {
+			c.SetNode(n)
+		}
+		if _, err := s.Assign(t.Context(), q); err != nil {
+			t.Errorf("with the nodes back: %v", err)
+		}
+	})
 }
 
 // Answers come in the order of the requests, and temporary errors do not end the stream.

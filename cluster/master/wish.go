@@ -1,0 +1,38 @@
+package master
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/volume"
+)
+
+// AssignThere is Assign for a client that goes elsewhere if the place in req has no writable
+// volume. It never waits for a place without a ready volume server, and otherwise only if patient.
+// In both cases the error is volume.ErrUnavailable.
+func (m *Master) AssignThere(ctx context.Context, req Request, patient bool) (Assignment, error) {
+	m.catchUp(ctx)
+	if err := m.resolve(ctx, &req.Node); err != nil {
+		return Assignment{}, err
+	}
+	c := m.choices()
+	switch asked := c.asked(req); {
+	case c.pick(asked, m.shunned(), nil) != nil:
+	case !c.anyReady(req):
+		return Assignment{}, fmt.Errorf("%w: no volume server is ready there", volume.ErrUnavailable)
+	case !patient:
+		m.grow(asked, c) // for later requests
+		return Assignment{}, fmt.Errorf("%w: no volume is writable there", volume.ErrUnavailable)
+	}
+	return m.Assign(ctx, req)
+}
+
+// anyReady reports whether a volume server is ready where the client wants a copy.
+func (c *choices) anyReady(req Request) bool {
+	for id, n := range c.nodes {
+		if n.Alive && n.Ready && c.fits(&volume.Entry{InSync: []volume.Holder{{Node: id}}}, req) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,43 @@
+package mastergrpc
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"weedd/cluster/master"
+)
+
+const (
+	// missTime is how long a place that had no volume is not waited for again.
+	missTime = time.Minute
+	// mostMisses limits their memory, as clients choose the names.
+	mostMisses = 1024
+)
+
+// misses lists the requests whose place had no writable volume a moment ago. Safe for concurrent
+// use.
+type misses struct {
+	mu   sync.Mutex
+	last map[master.Request]time.Time
+}
+
+func (m *misses) recent(req master.Request) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return time.Since(m.last[req]) < missTime
+}
+
+func (m *misses) note(req master.Request) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.last == nil {
+		m.last = map[master.Request]time.Time{}
+	}
+	if len(m.last) >= mostMisses {
+		maps.DeleteFunc(m.last, func(_ master.Request, at time.Time) bool { return time.Since(at) >= missTime })
+	}
+	if len(m.last) < mostMisses {
+		m.last[req] = time.Now()
+	}
+}
