@@ -317,6 +317,10 @@ type DiskReport struct {
 	Full    bool     `json:"full,omitempty"`   // Fenced only for lack of space: nothing new is put there, everything else continues
 }
 
+// SpareSlots is how many free slots a directory without a Max reports: enough
+// for the growth between two reports.
+const SpareSlots = 256
+
 // Trouble says what is wrong with the directory; "" if nothing is. Package events recognizes
 // these texts (toldElsewhere).
 func (d DiskReport) Trouble() string {

@@ -195,13 +195,13 @@ func TestSums(t *testing.T) {
 	t.Parallel()
 	o, _ := newTold(t, 5)
 	client := dial(t, o)
-	const room = 3 * (10 + 3 + 5) * 30000 << 20
+	const free = 3 * (300 + 10)
 	for _, row := range []struct {
 		q    *masterpb.StatisticsRequest
 		want *masterpb.StatisticsResponse
 	}{
-		{&masterpb.StatisticsRequest{Replication: "000"}, &masterpb.StatisticsResponse{TotalSize: room, UsedSize: 1400, FileCount: 50, LogicalUsedSize: 1500, LogicalTotalSize: 1500 + room - 1400}},
-		{&masterpb.StatisticsRequest{Replication: "001", Collection: "c"}, &masterpb.StatisticsResponse{TotalSize: room, UsedSize: 800, FileCount: 36, LogicalUsedSize: 400, LogicalTotalSize: 400 + (room-1400)/2}},
+		{&masterpb.StatisticsRequest{Replication: "000"}, &masterpb.StatisticsResponse{TotalSize: 1400 + free, UsedSize: 1400, FileCount: 50, LogicalUsedSize: 1500, LogicalTotalSize: 1500 + free}},
+		{&masterpb.StatisticsRequest{Replication: "001", Collection: "c"}, &masterpb.StatisticsResponse{TotalSize: 800 + free, UsedSize: 800, FileCount: 36, LogicalUsedSize: 400, LogicalTotalSize: 400 + free/2}},
 	} {
 		if got, err := client.Statistics(t.Context(), row.q); err != nil || !proto.Equal(got, row.want) {
 			t.Errorf("%v: %v, %v; not %v", row.q, got, err, row.want)
@@ -222,6 +222,29 @@ func TestSums(t *testing.T) {
 		}
 		if strings.Join(names, ",") != want {
 			t.Errorf("normal %t: %q, %v", kind, names, err)
+		}
+	}
+}
+
+// df on a mount shows what the disks can still take.
+func TestFreeSpace(t *testing.T) {
+	t.Parallel()
+	const open = 1 + volume.SpareSlots
+	for name, c := range map[string]struct {
+		disks []volume.DiskReport
+		want  uint64
+	}{
+		"more than the spare slots hold": {[]volume.DiskReport{{Dir: "/more", Used: 1, Max: open, FreeB: 1 << 40}}, 1 << 40},
+		"two volumes at most":            {[]volume.DiskReport{{Dir: "/more", Used: 1, Max: 2, FreeB: 1 << 40}}, 2*1000 - 100},
+		"one file system":                {[]volume.DiskReport{{Dir: "/a", Max: 9, FreeB: 700, Device: "x"}, {Dir: "/b", Max: 9, FreeB: 700, Device: "x"}}, 700},
+		"a full and a failed disk":       {[]volume.DiskReport{{Dir: "/a", Max: 9, FreeB: 5, Full: true, Fenced: "full"}, {Dir: "/b", Max: 9, FreeB: 700, Fenced: "I/O error"}}, 0},
+	} {
+		o, m := newTold(t, 1)
+		o.VolumeLimit = 1000
+		m.view.Nodes[0].Disks, m.view.Nodes[1].Disks, m.view.Nodes[2].Disks = c.disks, nil, nil
+		got, err := mastergrpc.New(o).Statistics(t.Context(), &masterpb.StatisticsRequest{Collection: "old"})
+		if err != nil || got.TotalSize-got.UsedSize != c.want {
+			t.Errorf("%s: %v, %v; want %d free", name, got, err, c.want)
 		}
 	}
 }

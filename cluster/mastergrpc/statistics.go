@@ -1,6 +1,7 @@
 package mastergrpc
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,7 +11,8 @@ import (
 	"weedd/volume"
 )
 
-// Statistics returns the total capacity, and how much of it one collection, or all, use.
+// Statistics returns what one collection, or all, use, and a total: that and the free space. df on a
+// mount shows the difference as available.
 func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest) (*masterpb.StatisticsResponse, error) {
 	spec, err := volume.ParseSpec(q.Replication, "", q.Collection, "", s.opts.DefaultReplication)
 	if err != nil {
@@ -20,25 +22,52 @@ func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest)
 	if err != nil {
 		return nil, s.failed("Statistics", err)
 	}
-	var room int64
-	for _, n := range v.Nodes {
-		if n.Alive {
-			room += int64(n.Slots()) * s.opts.VolumeLimit
-		}
-	}
-	var all, some cluster.Sum
+	var some cluster.Sum
 	for _, vol := range v.All() {
-		sum := vol.Sum()
-		all.Add(sum)
 		if q.Collection == "" || vol.Entry.Spec.Collection == q.Collection {
-			some.Add(sum)
+			some.Add(vol.Sum())
 		}
 	}
-	free := max(0, room-all.Physical) / int64(spec.Placement.Copies())
+	free := freeSpace(v, s.opts.VolumeLimit)
 	return &masterpb.StatisticsResponse{
-		TotalSize: uint64(room), UsedSize: uint64(some.Physical), FileCount: some.Files,
-		LogicalTotalSize: uint64(some.Size + free), LogicalUsedSize: uint64(some.Size),
+		TotalSize: uint64(some.Physical + free), UsedSize: uint64(some.Physical), FileCount: some.Files,
+		LogicalTotalSize: uint64(some.Size + free/int64(spec.Placement.Copies())), LogicalUsedSize: uint64(some.Size),
 	}, nil
+}
+
+// freeSpace returns how many more bytes the volume servers accept. Directories on one file system
+// share its space, and a directory with a maximum number of volumes gets no more than fits in them.
+func freeSpace(v cluster.View, volumeLimit int64) (free int64) {
+	type directory struct {
+		node volume.NodeID
+		path string
+	}
+	taken := map[directory]int64{}
+	for _, vol := range v.All() {
+		for _, c := range vol.Copies {
+			if c.Report != nil {
+				taken[directory{c.Node, c.Report.Dir}] += c.Report.Size
+			}
+		}
+	}
+	usable := map[string]int64{} // by file system
+	for _, n := range v.Nodes {
+		for _, d := range n.Disks {
+			if !n.Alive || d.Trouble() != "" {
+				continue
+			}
+			room := int64(d.FreeB)
+			if d.Max != d.Used+volume.SpareSlots {
+				room = max(0, int64(d.Max)*volumeLimit-taken[directory{n.ID, d.Dir}])
+			}
+			name := cmp.Or(d.Device, string(n.ID)+"\n"+d.Dir)
+			usable[name] = min(usable[name]+room, int64(d.FreeB))
+		}
+	}
+	for _, n := range usable {
+		free += n
+	}
+	return free
 }
 
 // CollectionStatistics returns the size of each collection. S3 gateways use it for quotas.

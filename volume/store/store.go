@@ -396,10 +396,6 @@ func (s *Store) Here(id volume.ID) (ours []volume.CopyID, foreign bool) {
 	return ours, foreign
 }
 
-// spareSlots is how many free slots a directory without a Max reports: enough
-// for the growth between two reports.
-const spareSlots = 256
-
 // Disks describes the directories as they are now.
 func (s *Store) Disks() []volume.DiskReport {
 	var list []volume.DiskReport
@@ -407,7 +403,7 @@ func (s *Store) Disks() []volume.DiskReport {
 	for _, d := range s.directories() {
 		r := volume.DiskReport{Dir: d.Path, Disk: d.Disk, Max: d.Max, Used: used[d], Fenced: d.problem, Missing: d.problem != ""}
 		if d.Max == 0 {
-			r.Max = r.Used + spareSlots
+			r.Max = r.Used + volume.SpareSlots
 		}
 		if !r.Missing {
 			d.report(s, &r)
