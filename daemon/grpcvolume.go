@@ -17,9 +17,7 @@ func (v *volumeRole) optionsGRPC(d *Daemon) volumegrpc.Options {
 			n, _ := d.mesh.Node(d.dir.node)
 			return n.Volume()
 		},
-		Ping: func(ctx context.Context, master string) (int64, error) {
-			return d.ping(ctx, master, func(n cluster.Node) string { return n.MasterHTTP })
-		},
+		Ping: d.pingFor,
 	}
 }
 

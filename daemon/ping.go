@@ -68,7 +68,7 @@ func (d *Daemon) ping(ctx context.Context, target string, public func(cluster.No
 // pingTime is how long a node may take to answer.
 const pingTime = 3 * time.Second
 
-// pingFor is ping for clients of a master, which name the kind of the target.
+// pingFor is ping for gRPC clients, which name the kind of the target.
 func (d *Daemon) pingFor(ctx context.Context, kind, target string) (int64, error) {
 	switch kind {
 	case "master":
@@ -76,5 +76,5 @@ func (d *Daemon) pingFor(ctx context.Context, kind, target string) (int64, error
 	case "volumeServer":
 		return d.ping(ctx, target, func(n cluster.Node) string { return n.VolumeHTTP })
 	}
-	return 0, fmt.Errorf("%w: a master pings only masters and volume servers, not a %.100q", volume.ErrNotFound, kind)
+	return 0, fmt.Errorf("%w: a node pings only masters and volume servers, not a %.100q", volume.ErrNotFound, kind)
 }

@@ -183,6 +183,9 @@ func TestAShellAsksAVolumeServer(t *testing.T) {
 		if p, err := client.Ping(t.Context(), &volumepb.PingRequest{Target: master, TargetType: "master"}); err != nil || p.StartTimeNs > p.RemoteTimeNs || p.RemoteTimeNs > p.StopTimeNs {
 			t.Errorf("ping a master: %v, %v", p, err)
 		}
+		if p, err := client.Ping(t.Context(), &volumepb.PingRequest{Target: c.Nodes[0].Self.VolumeHTTP, TargetType: "volumeServer"}); err != nil || p.RemoteTimeNs == 0 {
+			t.Errorf("ping a volume server: %v, %v", p, err)
+		}
 		if _, err := client.Ping(t.Context(), &volumepb.PingRequest{Target: "127.0.0.1:1", TargetType: "master"}); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("ping a stranger: %v", err)
 		}

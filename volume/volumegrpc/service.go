@@ -38,9 +38,9 @@ type Options struct {
 	// ReadOnly asks the masters to make a volume read-only or, with undo, writable
 	// again. It returns when all nodes have applied the decision.
 	ReadOnly func(ctx context.Context, id volume.ID, undo bool) error
-	// Ping asks a master at host:port, or host:port.grpcPort, for its time in ns since 1970.
-	// volume.ErrNotFound: there is no such master.
-	Ping func(ctx context.Context, address string) (int64, error)
+	// Ping asks a node at host:port, or host:port.grpcPort, for its time in ns since 1970. kind
+	// is "master" or "volumeServer". volume.ErrNotFound: the cluster has no such node.
+	Ping func(ctx context.Context, kind, address string) (int64, error)
 }
 
 // Service answers calls. Safe for concurrent use.

@@ -1,11 +1,9 @@
 package volumegrpc
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"runtime"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -66,19 +64,17 @@ func (s *Service) GetState(context.Context, *volumepb.GetStateRequest) (*volumep
 	return &volumepb.GetStateResponse{State: &volumepb.VolumeServerState{}}, nil
 }
 
-// Ping responds immediately, or after pinging the master that the request names.
+// Ping responds immediately, or after pinging the master or volume server that the request names.
 func (s *Service) Ping(ctx context.Context, req *volumepb.PingRequest) (*volumepb.PingResponse, error) {
 	resp := &volumepb.PingResponse{StartTimeNs: time.Now().UnixNano()}
 	if req.Target != "" {
-		err := volume.ErrNotFound
-		if req.TargetType == "master" {
-			resp.RemoteTimeNs, err = s.opts.Ping(ctx, req.Target)
-		}
+		var err error
+		resp.RemoteTimeNs, err = s.opts.Ping(ctx, req.TargetType, req.Target)
 		if errors.Is(err, volume.ErrNotFound) {
-			return nil, status.Errorf(codes.InvalidArgument, "%s %.100q is not a master of this cluster; a volume server pings only its masters", cmp.Or(req.TargetType, "target"), req.Target)
+			return nil, status.Error(codes.InvalidArgument, err.Error())
 		}
 		if err != nil {
-			return nil, status.Errorf(codes.Unknown, "ping master %s: %v", strings.ToValidUTF8(req.Target, "?"), err)
+			return nil, status.Errorf(codes.Unknown, "ping %s %s: %v", req.TargetType, req.Target, err)
 		}
 	}
 	resp.StopTimeNs = time.Now().UnixNano()
