@@ -359,6 +359,7 @@ type SetAside struct {
 	Reason string `json:"reason"`
 	Moved  bool   `json:"moved,omitempty"` // moved by order, for instance to make way for another copy: it blocks nothing
 	Only   int    `json:"only,omitempty"`  // files and deletions in it that its volume does not have; the folder has a list
+	Bare   bool   `json:"bare,omitempty"`  // only an index of shards, without any data
 }
 
 // Orders is what the leader sends to a volume server: the entries that name the

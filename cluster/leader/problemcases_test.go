@@ -201,6 +201,7 @@ var nodeCases = []problemCase{
 		return l, func() { l.kill("a"); l.start("a") }
 	}},
 	{is: "files-unusable", says: "remove the cause", cause: aside(volume.SetAside{Path: "/d/7.dat", Reason: "torn"})},
+	{is: "index-left-over", says: "move it, its .ecj and its .vif", cause: aside(volume.SetAside{Path: "/d/7.ecx", Bare: true})},
 	{is: "aside-kept", says: "delete what was set aside", cause: aside(volume.SetAside{Path: "/d/aside/7", Moved: true})},
 	{is: "aside-unique", says: "save what you need", cause: aside(volume.SetAside{Path: "/d/aside/7", Moved: true, Only: 2})},
 }

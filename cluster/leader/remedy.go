@@ -65,6 +65,7 @@ const (
 	adoptionRefused      problemType = "adoption-refused"
 	adoptionFailed       problemType = "adoption-failed"
 	filesChanged         problemType = "files-changed"
+	indexLeftOver        problemType = "index-left-over"
 	foreignShardsLost    problemType = "foreign-shards-lost"
 	foreignShardsMissing problemType = "foreign-shards-missing"
 	foreignShardsMixed   problemType = "foreign-shards-mixed"

@@ -266,6 +266,11 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 			moved, last = moved+1, a
 			continue
 		}
+		if a.Bare {
+			out = append(out, first(warn(indexLeftOver, "volume server %s: %s is not used: %s", name, a.Path, a.Reason),
+				"if its shards are on a disk that weedd was not given, add that disk; otherwise move it, its .ecj and its .vif out of that directory; then restart weedd there"))
+			continue
+		}
 		out = append(out, first(fail(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason),
 			"remove the cause, or move the volume's files out of that directory; then restart weedd there"))
 	}

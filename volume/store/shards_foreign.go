@@ -178,6 +178,9 @@ func (v *Volume) lookupFar(ctx context.Context, far erasure.Far, key volume.Key)
 	return r, ok
 }
 
+// errBareIndex is what SeaweedFS may leave when it moves or deletes the last shard of a node.
+var errBareIndex = errors.New("it is the index of an erasure-coded volume that has no shard on this node")
+
 // openShards opens the shards, in whichever directories of this node they are.
 func (v *Volume) openShards(vi vif) (err error) {
 	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.datSize, Small: v.opts.Small}, Shards: map[int]string{}, Far: vi.datSize > 0}
@@ -195,6 +198,9 @@ func (v *Volume) openShards(vi vif) (err error) {
 		if index && !slices.Contains(v.alien.places, base) {
 			v.alien.places = append(v.alien.places, base)
 		}
+	}
+	if len(o.Shards) == 0 && !o.Far {
+		return errBareIndex
 	}
 	b, err := vfs.ReadFile(v.opts.FS, v.base+extSums)
 	if err == nil {

@@ -132,7 +132,8 @@ type aside struct {
 	base   string
 	path   string // for display
 	reason string
-	only   int // number of files and deletions that exist nowhere else
+	only   int  // number of files and deletions that exist nowhere else
+	bare   bool // see errBareIndex
 }
 
 // Open opens every volume in every directory. A volume that cannot be trusted is set
@@ -321,8 +322,12 @@ func (s *Store) enter(d *dataDir, o opened) {
 		d, base = v.dir, v.base
 	}
 	if err != nil {
-		s.opts.Log.Warn("volume is set aside", "volume", id, "path", base+extDat, "err", err)
-		s.aside = append(s.aside, aside{id: id, copy: v.copy, dir: d, base: base, path: base + extDat, reason: err.Error()})
+		path := base + extDat
+		if len(v.alien.places) > 0 { // it is in shards
+			path = base + extErasure
+		}
+		s.opts.Log.Warn("volume is set aside", "volume", id, "path", path, "err", err)
+		s.aside = append(s.aside, aside{id: id, copy: v.copy, dir: d, base: base, path: path, reason: err.Error(), bare: errors.Is(err, errBareIndex)})
 		return
 	}
 	s.volumes[id] = v
@@ -351,7 +356,7 @@ func (s *Store) Aside() []volume.SetAside {
 	defer s.mu.Unlock()
 	var list []volume.SetAside
 	for _, a := range slices.Concat(s.aside, slices.DeleteFunc(slices.Clone(s.stray), s.isRead)) {
-		list = append(list, volume.SetAside{Path: a.path, Volume: a.number(), Reason: a.reason, Moved: a.id == 0, Only: a.only})
+		list = append(list, volume.SetAside{Path: a.path, Volume: a.number(), Reason: a.reason, Moved: a.id == 0, Only: a.only, Bare: a.bare})
 	}
 	return list
 }
