@@ -106,6 +106,7 @@ type Node struct {
 	DataCenter string
 	Rack       string
 	Stranger   string // a host whose gossip it receives, but with another cluster key or none; "" for no such host
+	Denied     string // a host whose deletes over gRPC it has refused lately; "" for no such host
 	Alive      bool   // set by the receiver: gossip does not suspect the node of being dead
 }
 

@@ -42,7 +42,8 @@ type grpcCalls struct {
 	running atomic.Int64
 	warned  atomic.Int64 // when a refusal was last logged, in unix seconds
 
-	// The role may replace this before the port serves.
+	// These may be replaced before the port serves.
+	denied   func(host string)   // a delete was refused
 	refusing func(method string) // an admin has called a method that is not offered
 
 	stopping context.Context // ends when endless streams should
@@ -52,7 +53,7 @@ type grpcCalls struct {
 func newGRPCCalls(role string, access wire.Access, log *slog.Logger) *grpcCalls {
 	labels := prometheus.Labels{"api": role}
 	c := &grpcCalls{
-		log: log, access: access, memory: wire.NewCallBudget(someMemory), refusing: func(string) {},
+		log: log, access: access, memory: wire.NewCallBudget(someMemory), denied: func(string) {}, refusing: func(string) {},
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weedd_grpc_calls_total", ConstLabels: labels,
 			Help: "gRPC calls answered, by method and code.",
@@ -129,6 +130,9 @@ func (c *grpcCalls) check(ctx context.Context, method string) error {
 	}
 	if key == "" {
 		return nil
+	}
+	if deletes[method] && addr.IsValid() {
+		c.denied(addr.String())
 	}
 	// Because of "try again", a filer keeps its list of files to delete until then
 	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s = ["%s"] under [access] in the configuration of every node (or set WEEDD_ACCESS_%s=%s there), restart them one at a time, and try again`,

@@ -379,7 +379,7 @@ func TestCloseTwice(t *testing.T) {
 func TestMetadataOfLaterBuildsIsRead(t *testing.T) {
 	t.Parallel()
 	want := cluster.Node{ID: "x", Gossip: "[::1]:7946", Internal: "[::1]:9332", VolumeHTTP: "[::1]:8080", PublicURL: "[::1]:8080",
-		MasterHTTP: "other:9333", MasterGRPC: 19333, VolumeGRPC: 18080, Ready: true, Expect: 3, Roles: 3, Version: 1, ClusterID: "c", RaftID: "r", DataCenter: "d", Rack: "k"}
+		MasterHTTP: "other:9333", MasterGRPC: 19333, VolumeGRPC: 18080, Ready: true, Expect: 3, Roles: 3, Version: 1, ClusterID: "c", RaftID: "r", DataCenter: "d", Rack: "k", Denied: "10.0.0.5"}
 	b, err := encodeMeta(want, 12345)
 	if err != nil {
 		t.Fatal(err)

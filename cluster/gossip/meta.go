@@ -35,6 +35,7 @@ const longestID = 40
 //	cluster id, raft id, data centre, rack                 texts
 //	a host with another key, if there is room              text
 //	gRPC ports of master and volume server, 0 for none     uvarints
+//	a host whose deletes are refused, if there is room     text
 //
 // A text is preceded by its length, as a uvarint. Addresses on the host of the gossip address omit
 // the host. A public URL equal to the volume HTTP address is "=".
@@ -74,7 +75,11 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	if len(b)+len(appendText(nil, n.Stranger))+len(ports) > maxMeta {
 		n.Stranger = ""
 	}
-	return append(appendText(b, n.Stranger), ports...), nil
+	b = append(appendText(b, n.Stranger), ports...)
+	if len(b)+len(appendText(nil, n.Denied)) > maxMeta {
+		return b, nil
+	}
+	return appendText(b, n.Denied), nil
 }
 
 // atLargest returns n with the longest ids and ports that it may get later.
@@ -151,6 +156,9 @@ func decodeMeta(id cluster.NodeID, gossipAddr string, b []byte) (n cluster.Node,
 	}
 	if len(r.b) > 0 { // else it comes from an older build
 		n.MasterGRPC, n.VolumeGRPC = int(r.number()&0xffff), int(r.number()&0xffff)
+	}
+	if len(r.b) > 0 { // else it comes from an older build, or there was no room
+		n.Denied = r.text()
 	}
 	return n, started, nil
 }

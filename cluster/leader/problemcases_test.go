@@ -134,6 +134,17 @@ var nodeCases = []problemCase{
 		l.gossip("a", func(n *cluster.Node) { n.Stranger = "x" })
 		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Stranger = "" }) }
 	}},
+	{is: "deletes-refused", says: `add admin = ["10.0.0.5", "10.0.0.6"] under [access]`, cause: func(t *testing.T) (*lab, func()) {
+		l, denied := newLab(t, "a", "b", "c"), map[volume.NodeID]string{"a": "10.0.0.6", "b": "10.0.0.5", "c": "10.0.0.6"}
+		for id, host := range denied {
+			l.gossip(id, func(n *cluster.Node) { n.Denied = host })
+		}
+		return l, func() { // a node that restarts has refused nobody yet
+			for id := range denied {
+				l.gossip(id, func(n *cluster.Node) { n.Denied = "" })
+			}
+		}
+	}},
 	{is: "clock-wrong", says: "volume server b:8080", command: "timedatectl", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a", "b")
 		l.reports("b", func(r *volume.Report) { r.Now = time.Now().Add(time.Hour) })

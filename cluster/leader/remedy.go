@@ -25,6 +25,7 @@ const (
 	masterOld      problemType = "master-old"
 	upgradeAwaited problemType = "upgrade-awaited"
 	strangeKey     problemType = "strange-key"
+	deletesRefused problemType = "deletes-refused"
 	clockWrong     problemType = "clock-wrong"
 	diskFull       problemType = "disk-full"
 	diskFailed     problemType = "disk-failed"

@@ -89,7 +89,7 @@ func (t *term) view() cluster.View {
 	v.Problems = append(v.Problems, t.keptProblems()...)
 	v.Problems = append(v.Problems, stuck...)
 	members, _ := t.opt.Gossip.Watch()
-	v.Problems = append(v.Problems, strangerProblems(members)...)
+	v.Problems = slices.Concat(v.Problems, strangerProblems(members), deniedProblems(members))
 	v.Problems = append(v.Problems, takeoverProblems(cat, pv, members)...)
 	if t.memory.compactionOff() {
 		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
