@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -49,6 +50,13 @@ func (w *wants) take() []want {
 	return list
 }
 
+// withdraw removes a request, unless the round loop has taken it.
+func (w *wants) withdraw(done chan<- madeVolumes) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.list = slices.DeleteFunc(w.list, func(o want) bool { return o.done == done })
+}
+
 func (w *wants) add(req GrowRequest, done chan<- madeVolumes) {
 	w.mu.Lock()
 	w.list = append(w.list, want{req, done})
@@ -61,32 +69,65 @@ func (w *wants) add(req GrowRequest, done chan<- madeVolumes) {
 
 // grow has volumes created and waits until they are open.
 func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
-	began := time.Now()
-	for {
-		moved := t.moved.Wait()
-		ids, err := t.want(ctx, req)
-		if err != nil {
-			if !t.patient(err, began) && !volume.IsAny(err, errRests, errVacates) {
-				return nil, err
-			}
-			select {
-			case <-ctx.Done():
-				return nil, err
-			case <-moved:
-			case <-time.After(tick): // gossip may have changed, or patience ended
-			}
-			continue
-		}
-		es, err := t.opened(ctx, req, ids)
-		if err == nil && req.Count > 0 {
-			if away := t.everywhere(ctx); len(away) > 0 {
-				t.log.Info("not all nodes know the new volumes yet", "volumes", len(es), "away", away)
-			}
-		} else if err == nil && t.opt.Confirm != nil {
+	if req.Count > 0 {
+		return t.growCount(ctx, req)
+	}
+	for began := time.Now(); ; {
+		es, err := t.growOnce(ctx, req, began)
+		if err == nil && t.opt.Confirm != nil {
 			_ = t.opt.Confirm(ctx) // one more entry: with it the master that asked learns that the volume is open
 		}
 		if err != nil || len(es) > 0 {
 			return es, err
+		}
+	}
+}
+
+// growBatch is how many volumes of one request are created at a time. Holders finish that many
+// long before they would be abandoned, and a request that ends leaves no more unfinished.
+const growBatch = 64
+
+// growCount is grow for a request that names a number.
+func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
+	if req.Token == 0 {
+		req.Token = rand.Uint64() | 1 // by which the next batch finds those before it
+	}
+	for began, open := time.Now(), 0; ; {
+		es, err := t.growOnce(ctx, req, began)
+		if err == nil && len(es) <= open {
+			err = fmt.Errorf("grow volumes: %w: some were deleted meanwhile", volume.ErrUnavailable)
+		}
+		if err != nil {
+			if es, _ := t.made(req); len(es) > 0 && !errors.Is(err, volume.ErrNotLeader) {
+				err = fmt.Errorf("%w; stopped after creating %d of %d", err, len(es), req.Count)
+			}
+			return nil, err
+		}
+		if open = len(es); open >= req.Count {
+			if away := t.everywhere(ctx); len(away) > 0 {
+				t.log.Info("not all nodes know the new volumes yet", "volumes", len(es), "away", away)
+			}
+			return es, nil
+		}
+	}
+}
+
+// growOnce has the round loop serve req, and waits for the volumes that it names.
+func (t *term) growOnce(ctx context.Context, req GrowRequest, began time.Time) ([]*volume.Entry, error) {
+	for {
+		moved := t.moved.Wait()
+		ids, err := t.want(ctx, req)
+		if err == nil {
+			return t.opened(ctx, req, ids)
+		}
+		if !t.patient(err, began) && !volume.IsAny(err, errRests, errVacates) {
+			return nil, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-moved:
+		case <-time.After(tick): // gossip may have changed, or patience ended
 		}
 	}
 }
@@ -112,6 +153,9 @@ func (t *term) want(ctx context.Context, req GrowRequest) ([]volume.ID, error) {
 	case <-t.ctx.Done():
 		return nil, &cluster.NotLeaderError{}
 	case <-ctx.Done():
+		if req.Count > 0 { // otherwise the next upload will want the same volume
+			t.wants.withdraw(done)
+		}
 		return nil, fmt.Errorf("grow volumes: %w: %w", volume.ErrUnavailable, ctx.Err())
 	}
 }
@@ -125,10 +169,7 @@ func (t *term) serveWant(view placement.View, req GrowRequest) ([]volume.ID, err
 		req.Spec.Placement = cat.Replication(req.Spec.Collection, req.Spec.Placement)
 	}
 	if req.Count > 0 {
-		if ids := t.made(req); len(ids) > 0 {
-			return ids, nil
-		}
-		return t.make(view, req, req.Count, placement.PlanAll)
+		return t.nextBatch(view, req)
 	}
 	if es := placement.Writable(view, req); len(es) > 0 {
 		return idsOf(es), nil
@@ -163,11 +204,9 @@ const maxForeignID = 1 << 31
 type planner func(v placement.View, req GrowRequest, n int) ([][]volume.NodeID, error)
 
 // make proposes n new volumes, or as many as plan finds space for. Their numbers
-// are above those of all volumes that any node has reported, whoever made them.
-func (t *term) make(view placement.View, req GrowRequest, n int, plan planner) ([]volume.ID, error) {
-	if n > maxGrow {
-		return nil, fmt.Errorf("%w: %d volumes in one request; the limit is %d", volume.ErrBadRequest, n, maxGrow)
-	}
+// are above those of all volumes that any node has reported, whoever made them. marks
+// are ids for their first copies; others get random ones.
+func (t *term) make(view placement.View, req GrowRequest, n int, plan planner, marks ...volume.CopyID) ([]volume.ID, error) {
 	cat, _ := t.opt.Log.Catalog()
 	if err := t.mayGrow(cat, view); err != nil {
 		return nil, err
@@ -185,8 +224,8 @@ func (t *term) make(view placement.View, req GrowRequest, n int, plan planner) (
 		for _, node := range nodes {
 			v.Holders = append(v.Holders, volume.Holder{Node: node, Copy: volume.NewCopyID()})
 		}
-		if req.Token != 0 {
-			v.Holders[0].Copy = copyFor(req.Token, i)
+		if i < len(marks) {
+			v.Holders[0].Copy = marks[i]
 		}
 		cmd.Volumes = append(cmd.Volumes, v)
 	}
@@ -206,23 +245,43 @@ func copyFor(token uint64, i int) volume.CopyID {
 	return volume.CopyID(binary.BigEndian.Uint64(sum[:]))
 }
 
-// made lists the volumes that an earlier leader, or an earlier call, has made for the
-// same request.
-func (t *term) made(req GrowRequest) (ids []volume.ID) {
-	if req.Token == 0 {
-		return nil
-	}
-	ours := map[volume.CopyID]bool{}
+// made lists the volumes that this leader, or an earlier one, has made for a request, and
+// the copy ids that are left for the others.
+func (t *term) made(req GrowRequest) (es []*volume.Entry, left []volume.CopyID) {
+	unused := map[volume.CopyID]bool{}
 	for i := range min(req.Count, maxGrow) {
-		ours[copyFor(req.Token, i)] = true
+		id := copyFor(req.Token, i)
+		left, unused[id] = append(left, id), true
 	}
 	cat, _ := t.opt.Log.Catalog()
 	for _, e := range cat.Volumes() {
-		if slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return ours[h.Copy] }) {
-			ids = append(ids, e.Volume)
+		for _, h := range slices.Concat(e.InSync, e.Joining) {
+			if unused[h.Copy] {
+				es, unused[h.Copy] = append(es, e), false
+			}
 		}
 	}
-	return ids
+	return es, slices.DeleteFunc(left, func(id volume.CopyID) bool { return !unused[id] })
+}
+
+// nextBatch returns the volumes of a request that names a number. If some are missing and all
+// others are open, it adds a batch, provided that all the missing ones fit.
+func (t *term) nextBatch(view placement.View, req GrowRequest) ([]volume.ID, error) {
+	if req.Count > maxGrow {
+		return nil, fmt.Errorf("%w: %d volumes in one request; the limit is %d", volume.ErrBadRequest, req.Count, maxGrow)
+	}
+	es, left := t.made(req)
+	if len(left) == 0 || slices.ContainsFunc(es, func(e *volume.Entry) bool { return e.State == volume.StateNew }) {
+		return idsOf(es), nil
+	}
+	ids, err := t.make(view, req, len(left), func(v placement.View, req GrowRequest, n int) ([][]volume.NodeID, error) {
+		sets, err := placement.PlanAll(v, req, n)
+		return sets[:min(len(sets), growBatch)], err
+	}, left...)
+	if err != nil {
+		return nil, err
+	}
+	return append(idsOf(es), ids...), nil
 }
 
 // opened waits for volumes to be open: all of them when the request names a
@@ -241,8 +300,8 @@ func (t *term) opened(ctx context.Context, req GrowRequest, ids []volume.ID) ([]
 			}
 		}
 		switch {
-		case pending == 0 && len(open) < req.Count:
-			return nil, fmt.Errorf("grow volumes: %w: %d of %d were abandoned because a holder could not create its copy", volume.ErrUnavailable, req.Count-len(open), req.Count)
+		case pending == 0 && req.Count > 0 && len(open) < len(ids):
+			return nil, fmt.Errorf("grow volumes: %w: %d of %d were abandoned because a holder could not create its copy", volume.ErrUnavailable, len(ids)-len(open), req.Count)
 		case pending == 0, req.Count == 0 && len(open) > 0:
 			return slices.Clip(open), nil
 		}

@@ -174,9 +174,9 @@ func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 	return res.Keys, nil
 }
 
-// Grow creates volumes and returns once they are open. If req names a Count, it creates
-// that many or none, and waits for all of them. Otherwise it waits for one, which may have
-// been there already. Errors are volume.ErrUnsatisfiable and volume.ErrNoSpace, which say
+// Grow creates volumes and returns once they are open. If req names a Count, it begins only if
+// that many fit, and stops when a holder fails or ctx ends. Otherwise it waits for one, which
+// may have been there already. Errors are volume.ErrUnsatisfiable and volume.ErrNoSpace, which say
 // what is missing, and volume.ErrUnavailable.
 func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
 	t, err := l.leading(ctx)

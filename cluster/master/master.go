@@ -13,8 +13,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	mathrand "math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,29 +168,6 @@ func (m *Master) start(f func(ctx context.Context)) {
 	if !m.closed {
 		m.work.Go(func() { f(m.ctx) })
 	}
-}
-
-// Grow makes volumes and returns them once they are open. Like other calls to the leader it waits
-// up to Options.Hold.
-func (m *Master) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
-	if req.Count > 0 && m.all(tokens) {
-		req.Token = mathrand.Uint64() | 1
-	}
-	ctx, cancel := m.deadline(ctx)
-	defer cancel()
-	if err := m.resolve(ctx, &req.Node); err != nil {
-		return nil, err
-	}
-	return m.opt.Leader.Grow(ctx, req)
-}
-
-// tokens is the first protocol version whose leaders use GrowRequest.Token.
-const tokens = 2
-
-// all reports whether every known master has at least this protocol version.
-func (m *Master) all(version uint8) bool {
-	nodes, _ := m.opt.Gossip.Watch()
-	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Roles&cluster.RoleMaster != 0 && n.Version < version })
 }
 
 // Compact has volumes compacted, and returns when that is done, however long it takes.

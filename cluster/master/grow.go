@@ -1,0 +1,99 @@
+package master
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// Grow makes volumes and returns once they are open. It waits for as long as they are being made,
+// and up to Options.Hold for that to begin or continue.
+func (m *Master) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
+	if req.Count > 0 && m.all(tokens) {
+		req.Token = rand.Uint64() | 1
+	}
+	held, release := m.deadline(ctx)
+	err := m.resolve(held, &req.Node)
+	release()
+	if err != nil {
+		return nil, err
+	}
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	cat, _ := m.opt.Log.Catalog()
+	watch.Go(func() { end(m.awaitStall(ctx, req.Spec.Collection, cat.MaxVolume())) })
+	es, err := m.opt.Leader.Grow(ctx, req)
+	if err != nil && ctx.Err() != nil {
+		return nil, gaveUp(ctx, err, "the leader has not finished creating volumes")
+	}
+	return es, err
+}
+
+// openTime is longer than a leader takes to open or abandon a new volume.
+const openTime = 15 * time.Second
+
+// awaitStall returns when the volumes of a collection with numbers above a given one have not
+// changed for too long, and says how far they got. It also returns when ctx or m ends.
+func (m *Master) awaitStall(ctx context.Context, collection string, above volume.ID) error {
+	hold := time.Duration(m.hold.Load())
+	stalled := time.NewTimer(hold)
+	defer stalled.Stop()
+	var last grown
+	for {
+		cat, changed := m.opt.Log.Catalog()
+		if now := grownIn(cat, collection, above); now != last {
+			if last = now; now.opening > 0 {
+				stalled.Reset(hold + openTime)
+			} else {
+				stalled.Reset(hold)
+			}
+		}
+		select {
+		case <-changed:
+		case <-stalled.C:
+			if last == (grown{}) {
+				return fmt.Errorf("waited %v", hold)
+			}
+			return fmt.Errorf("it stopped after creating %d, of which %d are open", last.open+last.opening, last.open)
+		case <-m.ctx.Done():
+			return context.Cause(m.ctx)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// grown counts new volumes.
+type grown struct{ open, opening int }
+
+func grownIn(cat *catalog.Catalog, collection string, above volume.ID) (g grown) {
+	for _, e := range cat.Volumes() {
+		switch {
+		case e.Volume <= above || e.Spec.Collection != collection || e.Adopted():
+		case e.State == volume.StateNew:
+			g.opening++
+		default:
+			g.open++
+		}
+	}
+	return g
+}
+
+// tokens is the first protocol version whose leaders use GrowRequest.Token.
+const tokens = 2
+
+// all reports whether every known master has at least this protocol version.
+func (m *Master) all(version uint8) bool {
+	nodes, _ := m.opt.Gossip.Watch()
+	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Roles&cluster.RoleMaster != 0 && n.Version < version })
+}
