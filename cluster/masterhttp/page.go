@@ -18,8 +18,12 @@ import (
 // master itself knows.
 const pageWait = 2 * time.Second
 
-// pageEvents is how many events the page shows; weedd events has more.
-const pageEvents = 30
+// pageEvents is how many events the page has; weedd events has more. All but the newest
+// pageNews are folded away.
+const (
+	pageEvents = 30
+	pageNews   = 6
+)
 
 var (
 	//go:embed page.html
@@ -31,7 +35,7 @@ var (
 )
 
 var pageTemplate = wire.NewPage(pageText, pageStyle, pageScript, template.FuncMap{
-	"gather": cluster.Gather, "size": size, "available": available, "percent": percent, "plural": plural, "number": number, "lasts": lasts, "state": pageState, "ago": ago,
+	"gather": cluster.Gather, "size": size, "available": available, "percent": percent, "plural": plural, "number": number, "lasts": lasts, "state": pageState,
 })
 
 // pageData is the data of the page.
@@ -53,12 +57,19 @@ type pageData struct {
 	Room              pageDisk       // all disks
 	Nodes             []pageNode
 	Listed            pageList
-	Traffic           *pageTraffic    // nil if not known
-	Events            []cluster.Event // newest first
-	File              *pageFile       // the file that was looked up; nil for none
-	NoFiles           bool            // this master does not store or find files
-	Refused           string          // the caller's address, if uploads from there are refused
-	WriteKey, ReadKey bool            // writes, and reads, need tokens
+	Traffic           *pageTraffic // nil if not known
+	Events            []pageEvent  // newest first
+	Earlier           []pageEvent  // those before Events
+	File              *pageFile    // the file that was looked up; nil for none
+	NoFiles           bool         // this master does not store or find files
+	Refused           string       // the caller's address, if uploads from there are refused
+	WriteKey, ReadKey bool         // writes, and reads, need tokens
+}
+
+// pageEvent is an event with its age.
+type pageEvent struct {
+	cluster.Event
+	Ago string
 }
 
 // page is the first page that an operator opens. It works with and without a leader.
@@ -84,8 +95,9 @@ func (a *API) page(w http.ResponseWriter, r *http.Request) error {
 		d.ViewErr = err.Error()
 	}
 	if a.opts.Events != nil {
-		d.Events = slices.Clone(a.opts.Events(cluster.EventQuery{Limit: pageEvents}))
-		slices.Reverse(d.Events)
+		for _, e := range slices.Backward(a.opts.Events(cluster.EventQuery{Limit: pageEvents})) {
+			d.Events = append(d.Events, pageEvent{e, ago(e.Time, d.Now)})
+		}
 	}
 	asked.Wait()
 	v.Nodes = cluster.ByPlace(v.Nodes)
@@ -94,6 +106,9 @@ func (a *API) page(w http.ResponseWriter, r *http.Request) error {
 	names := d.Names.Replacer()
 	for i := range d.Events {
 		d.Events[i].What = names.Replace(d.Events[i].What)
+	}
+	if len(d.Events) > pageNews {
+		d.Events, d.Earlier = d.Events[:pageNews], d.Events[pageNews:]
 	}
 	d.Others = others(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
 	d.show(q)

@@ -271,3 +271,30 @@ func TestThePageCallsAPlannedStopPlanned(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestThePercentageOfADiskIsWhatItsBarShows(t *testing.T) {
+	t.Parallel()
+	v := threeHosts(0, 1)
+	v.Nodes[0].Disks[0].AllB, v.Nodes[0].Disks[0].FreeB = 1000<<30, 130<<30 // filled by other data
+	s := newSingle(t, func(o *masterhttp.Options) { o.Master = viewer{o.Master, v} })
+	got := text(t, s.do("GET", "/", ""))
+	if !strings.Contains(got, `>87 %</b> used`) || !strings.Contains(got, `width="87.00%"`) || strings.Contains(got, "% full") {
+		t.Errorf("the page does not say 87 %% in text and bar, or has other percentages:\n%s", got)
+	}
+}
+
+func TestEarlierEventsAreFoldedAway(t *testing.T) {
+	t.Parallel()
+	s := newSingle(t, func(o *masterhttp.Options) {
+		o.Events = func(q cluster.EventQuery) (events []cluster.Event) {
+			for i := range q.Limit {
+				events = append(events, cluster.Event{ID: fmt.Sprint(i), Time: time.Now(), Severity: "info"})
+			}
+			return events
+		}
+	})
+	shown, folded, _ := strings.Cut(text(t, s.do("GET", "/", "")), `<details id="earlier">`)
+	if strings.Count(shown, "data-event=") != 6 || !strings.Contains(shown, `data-event="29"`) || strings.Count(folded, "data-event=") != 24 {
+		t.Errorf("%d events are shown, %d folded", strings.Count(shown, "data-event="), strings.Count(folded, "data-event="))
+	}
+}

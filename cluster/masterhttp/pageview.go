@@ -208,6 +208,11 @@ func (d *pageDisk) add(r volume.DiskReport, volumes uint64) {
 	d.Other = d.All - d.Free - d.Volumes
 }
 
+// Used returns the share of the disk that its bar fills, in whole percent.
+func (d *pageDisk) Used() string {
+	return fmt.Sprintf("%.0f %%", 100*float64(d.Volumes+d.Other)/float64(max(d.All, 1)))
+}
+
 func (c *pageCollection) add(v *cluster.ViewVolume, sum cluster.Sum, degraded bool) {
 	c.Volumes++
 	if degraded {

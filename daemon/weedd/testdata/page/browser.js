@@ -78,6 +78,12 @@ const commands = {
         const at = `${width} px, ${colorScheme}`;
         const wide = await page.evaluate(() => document.documentElement.scrollWidth);
         if (wide > width) found.add(`${at}: the page is ${wide} px wide`);
+        for (const wrong of await page.evaluate(() => [...document.querySelectorAll('[data-disk]:has(.used)')].flatMap(disk => {
+          const width = node => node.getBoundingClientRect().width;
+          const drawn = 100 * [...disk.querySelectorAll('.bar rect')].reduce((sum, part) => sum + width(part), 0) / width(disk.querySelector('.bar'));
+          const said = parseFloat(disk.querySelector('.used').textContent);
+          return Math.abs(drawn - said) <= 1 ? [] : [`the bar of ${disk.dataset.disk} shows ${drawn} %, its text ${said} %`];
+        }))) found.add(`${at}: ${wrong}`);
         await page.evaluate(axe.source);
         const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ['violations'] }));
         for (const { id, nodes } of violations) found.add(`${at}: ${id}: ${nodes[0].failureSummary} ${nodes[0].html}`);
