@@ -184,9 +184,12 @@ func shortTimes(text string) string {
 }
 
 // because returns the part of a leader's reason that an event shows, which is the first. It
-// leaves out that a new copy joins, because the event says so itself.
+// leaves out what the event says itself: that a new copy joins, or that shards are complete.
 func because(reason string) string {
 	first, _, _ := strings.Cut(reason, "; ")
+	if first == "all its shards are complete" {
+		return ""
+	}
 	if strings.HasPrefix(first, "a new copy joins on node ") {
 		_, first, _ = strings.Cut(first, ": ")
 	}

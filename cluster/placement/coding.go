@@ -314,6 +314,11 @@ func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 		}
 		d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Copy: h.Copy, Shards: l.parts[i]})
 	}
+	if e.Form == volume.FormShards {
+		d.because("it is marked for conversion")
+	} else {
+		d.because("it is full and has had no writes for %v", code.After)
+	}
 	d.because("it goes into %d+%d shards on %d nodes", l.data, l.parity, len(l.nodes))
 	s, _ = d.step()
 	return s, stay{}

@@ -386,3 +386,17 @@ func TestStuckVolumesHoldBackNoConversion(t *testing.T) {
 		}
 	}
 }
+
+// The event of a conversion shows the first reason, which must not repeat the event.
+func TestAConversionBeginsWithItsCause(t *testing.T) {
+	t.Parallel()
+	for form, want := range map[volume.Form]string{"": "it is full and has had no writes for 1h0m0s", volume.FormShards: "it is marked for conversion"} {
+		ns := coders("x/r/a", "x/r/b", "x/r/c")
+		v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
+		v.Volumes[0].Entry.Form = form
+		steps := placement.Recode(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps
+		if len(steps) != 1 || steps[0].Reason != want+"; it goes into 4+2 shards on 3 nodes" {
+			t.Errorf("%+v, want %q", steps, want)
+		}
+	}
+}
