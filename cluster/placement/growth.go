@@ -14,15 +14,18 @@ type demand struct {
 	tight    int // of these, with a copy on a disk that is nearly full
 	writable int // open, with enough copies in sync for writing
 	coming   int // new
+	absent   int // open and not whole, until a node is back or a copy is rebuilt
+	mending  int // of these, waiting for no node
 	bytes    int64
 	files    uint64
 }
 
 // Growth returns the volumes to make ahead of need. A spec in use has Settings.Grow
 // writable volumes, or fewer while it holds little (see beginning). It gets new ones when
-// fewer than half of them are whole, because some are full or nodes are down. If whole ones
-// cannot be made now, one that can be written will do. At most half of the free slots are
-// taken, so that one collection does not starve the next.
+// fewer than half of them are left. Volumes that will be whole again are not replaced, or
+// every restart would leave empty ones behind; but see exposed. If whole ones cannot be made
+// now, one that can be written will do. At most half of the free slots are taken, so that one
+// collection does not starve the next.
 func Growth(v View, set Settings) []GrowRequest {
 	set = set.WithDefaults()
 	c := newSites(v)
@@ -44,7 +47,11 @@ func Growth(v View, set Settings) []GrowRequest {
 		if e.State == volume.StateOpen {
 			d.open++
 		}
-		switch writable, whole := c.usable(&v.Volumes[i]); {
+		writable, whole := c.usable(&v.Volumes[i])
+		if !whole && e.State == volume.StateOpen && !e.Unsure {
+			c.countAbsent(d, &v.Volumes[i], set)
+		}
+		switch {
 		case e.State == volume.StateNew && !e.Unsure:
 			d.coming++
 		case whole:
@@ -70,12 +77,45 @@ func Growth(v View, set Settings) []GrowRequest {
 	return out
 }
 
+// countAbsent counts an open volume that is not whole, unless nothing is left to make it so.
+func (c *sites) countAbsent(d *demand, vol *Volume, set Settings) {
+	awaited := func(h volume.Holder) bool {
+		s := c.byID[h.Node]
+		return s != nil && !s.Alive && !s.givenUp(set)
+	}
+	source := func(h volume.Holder) bool {
+		s := c.byID[h.Node]
+		return s != nil && !s.givenUp(set) && !vol.bad(h)
+	}
+	e := vol.Entry
+	if !slices.ContainsFunc(e.InSync, source) {
+		return
+	}
+	d.absent++
+	if !slices.ContainsFunc(e.InSync, awaited) && !slices.ContainsFunc(e.Joining, awaited) {
+		d.mending++
+	}
+}
+
+// givenUp reports whether the node is down and no longer waited for.
+func (s *site) givenUp(set Settings) bool {
+	return !s.Alive && (s.Lost || s.Away > set.RepairAfter)
+}
+
+// exposed reports whether new files would get too few copies for long, so that a whole volume
+// is worth making. If no volume can be written at all, the next upload asks for one. A spec
+// that holds little is mended in a moment, and one with few files may never get another.
+func (d demand) exposed(holdsLittle bool) bool {
+	return d.whole+d.coming == 0 && d.writable > 0 && (!holdsLittle || d.files >= few && d.mending == 0)
+}
+
 // wanted returns how many volumes of spec to make now.
 func (c *sites) wanted(spec volume.Spec, d demand, set Settings) int {
 	target := set.target(spec)
 	least := (target + 1) / 2
-	if d.bytes < set.VolumeLimit/little {
-		target = min(target, c.beginning(spec, d.files))
+	holdsLittle := d.bytes < set.VolumeLimit/little
+	if holdsLittle {
+		target = min(target, c.beginning(spec, d.files, set))
 		least = 1
 		if d.open < target { // it has outgrown its first volume
 			least = target
@@ -85,18 +125,20 @@ func (c *sites) wanted(spec volume.Spec, d demand, set Settings) int {
 		d.whole -= d.tight // there are better places for new files
 	}
 	nodes, err := c.choose(GrowRequest{Spec: spec})
-	switch {
+	switch have := d.whole + d.absent + d.coming; {
 	case err != nil:
 		return 0
 	case len(nodes) < spec.Placement.Copies(): // nodes are down
-		if d.writable+d.coming > 0 {
+		if d.writable+have > 0 {
 			return 0
 		}
 		return 1
-	case d.whole+d.coming >= least:
-		return 0
+	case have < least:
+		return min(target-have, c.affordable(spec))
+	case d.exposed(holdsLittle):
+		return 1
 	}
-	return min(target-d.whole-d.coming, c.affordable(spec))
+	return 0
 }
 
 // A spec holds little if it has less than a volume's limit divided by little.
@@ -108,11 +150,16 @@ const few = 10
 // beginning returns how many volumes a spec has while it holds little, like most of a
 // thousand collections. That is one at first. Beyond few files it is the smallest number
 // with which some volume always has no copy on a lost node, whichever node is lost, if the
-// placement allows that.
-func (c *sites) beginning(spec volume.Spec, files uint64) int {
+// placement allows that. That number is not decided while a node is awaited or has not
+// reported: it would be wrong, and the volumes could not be spread over all nodes.
+func (c *sites) beginning(spec volume.Spec, files uint64, set Settings) int {
 	copies, nodes := spec.Placement.Copies(), 0
 	for _, s := range c.all {
-		if _, ok := s.free[spec.Disk]; ok && !s.Drain.Node { // one that is down counts: it comes back
+		switch _, ok := s.free[spec.Disk]; {
+		case s.Drain.Node || s.givenUp(set):
+		case !s.Alive || len(s.Disks) == 0:
+			return 1
+		case ok:
 			nodes++
 		}
 	}

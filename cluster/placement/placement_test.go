@@ -368,31 +368,6 @@ func checkLed(t *rapid.T, v placement.View, vol placement.Volume) {
 	}
 }
 
-func TestGrowthMakesWholeVolumesOnTheNodesThatAreLeft(t *testing.T) {
-	t.Parallel()
-	v := placement.View{Nodes: []placement.Node{node("a/r/1", 20), node("a/r/2", 20), node("a/r/3", 20)}}
-	spec := volume.Spec{Collection: "c", Placement: 1}
-	open := func(a, b volume.NodeID) {
-		v.Volumes = append(v.Volumes, placement.Volume{Entry: &volume.Entry{Volume: volume.ID(len(v.Volumes) + 1), Spec: spec, State: volume.StateOpen,
-			Primary: a, InSync: []volume.Holder{{Node: a, Copy: 1}, {Node: b, Copy: 1}}},
-			Copies: []placement.Copy{{Node: a, Report: &volume.CopyReport{Copy: 1, State: volume.CopyHealthy, Size: 1 << 30}}}})
-	}
-	if got := placement.Growth(v, placement.Settings{}); len(got) != 0 {
-		t.Errorf("an empty cluster grows %+v", got)
-	}
-	for _, p := range []string{"12", "23", "31", "21", "32", "13"} {
-		open(volume.NodeID(p[:1]), volume.NodeID(p[1:]))
-	}
-	if got := placement.Growth(v, placement.Settings{}); len(got) != 0 {
-		t.Errorf("six whole volumes grow %+v", got)
-	}
-	v.Nodes[2] = gone(v.Nodes[2], time.Second)
-	got := placement.Growth(v, placement.Settings{})
-	if len(got) != 1 || got[0].Spec != spec || got[0].Count != 4 {
-		t.Errorf("with a node away: %+v", got)
-	}
-}
-
 func TestACollectionBeginsWithFewVolumes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ nodes, copies, want, more int }{

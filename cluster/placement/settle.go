@@ -136,7 +136,7 @@ func (p *plan) beingDrained(vol *Volume, h volume.Holder) bool {
 // overdue reports whether h has been down for so long that it counts as lost.
 func (p *plan) overdue(h volume.Holder) bool {
 	s := p.byID[h.Node]
-	return s != nil && !s.Alive && (s.Lost || s.Away > p.set.RepairAfter)
+	return s != nil && s.givenUp(p.set)
 }
 
 func (p *plan) settle(vol *Volume) (Step, bool) {
