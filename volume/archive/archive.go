@@ -5,6 +5,10 @@
 // that a volume knows about a file is in PAX records such as WEEDD.fid. So a
 // volume made from a tar file of ours has the same files under the same keys and
 // cookies. The first header is a global one and describes the volume.
+//
+// Of a file in chunks the volume has only the list of chunks, which is exported as
+// NAME.chunks.json. The file itself follows at the end, if its chunks can be read.
+// Import ignores that entry.
 package archive
 
 import (
@@ -20,6 +24,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -38,6 +43,7 @@ const (
 	recTTL      = "WEEDD.ttl"      // as 3d
 	recAppended = "WEEDD.appended" // ns since 1970
 	recDeleted  = "WEEDD.deleted"  // 1: the file was deleted
+	recJoined   = "WEEDD.joined"   // instead of all others: the id of the file in chunks that this is
 	// In the global header, besides recTTL:
 	recCollection  = "WEEDD.collection"
 	recReplication = "WEEDD.replication"
@@ -49,7 +55,8 @@ type Entry struct {
 	FID     string `json:"fid"`
 	Size    int64  `json:"size"`
 	Deleted bool   `json:"deleted,omitempty"`
-	New     bool   `json:"new,omitempty"` // Import gave it a new id
+	New     bool   `json:"new,omitempty"`    // Import gave it a new id
+	Joined  bool   `json:"joined,omitempty"` // Export put it together from its chunks
 }
 
 // ExportOptions say what is exported.
@@ -58,6 +65,12 @@ type ExportOptions struct {
 	NewerThan time.Time   // files appended after that; zero: all
 	Each      func(Entry) // called for each file, if not nil
 	Progress  func(int64) // called with the bytes read of .dat, which is read twice; may be nil
+
+	// Volume finds a volume that has chunks, or returns volume.ErrNoVolume. If it is nil, only
+	// the lists of chunks are exported. Otherwise Incomplete is called for each file in chunks
+	// that cannot be put together.
+	Volume     func(volume.ID) (store.Found, error)
+	Incomplete func(Incomplete)
 }
 
 // Export writes the files of a volume to w. Files whose records are damaged are
@@ -72,6 +85,7 @@ func Export(ctx context.Context, w io.Writer, fs vfs.FS, f store.Found, o Export
 	if err != nil {
 		return nil, err
 	}
+	var inChunks []chunked
 	bad, err := store.ReadFiles(ctx, fs, f, o.Deleted, func(n *needle.Needle, deleted bool) error {
 		if !o.NewerThan.IsZero() && !appended(n).After(o.NewerThan) {
 			return nil
@@ -86,8 +100,14 @@ func Export(ctx context.Context, w io.Writer, fs vfs.FS, f store.Found, o Export
 		if o.Each != nil {
 			o.Each(Entry{Name: h.Name, FID: h.PAXRecords[recFID], Size: h.Size, Deleted: deleted})
 		}
+		if n.Has(needle.FlagManifest) && o.Volume != nil {
+			inChunks = append(inChunks, newChunked(h, n))
+		}
 		return nil
 	}, o.Progress)
+	if err == nil {
+		err = join(ctx, out, fs, inChunks, o)
+	}
 	if err != nil {
 		return bad, err
 	}
@@ -119,9 +139,9 @@ func header(id volume.ID, n *needle.Needle, deleted bool) *tar.Header {
 	set(recTTL, n.Has(needle.FlagTTL), n.TTL.String())
 	set(recAppended, n.AppendedAt != 0, strconv.FormatUint(n.AppendedAt, 10))
 	set(recDeleted, deleted, "1")
-	name := fid
-	if safe := fileName(string(n.Name)); safe != "" && n.Has(needle.FlagName) && !strings.HasPrefix(safe, fid) {
-		name += "_" + safe
+	name := entryName(fid, rec[recName])
+	if n.Has(needle.FlagManifest) {
+		name += ".chunks.json"
 	}
 	if n.Has(needle.FlagGzip) {
 		name += ".gz"
@@ -133,6 +153,14 @@ func header(id volume.ID, n *needle.Needle, deleted bool) *tar.Header {
 	return &tar.Header{Typeflag: tar.TypeReg, Name: name, Size: int64(len(n.Data)), Mode: 0o644, ModTime: at, PAXRecords: rec, Format: tar.FormatPAX}
 }
 
+// entryName names a file in a tar file.
+func entryName(fid, stored string) string {
+	if safe := fileName(stored); safe != "" && !strings.HasPrefix(safe, fid) {
+		return fid + "_" + safe
+	}
+	return fid
+}
+
 // fileName makes a stored name fit for a file system.
 func fileName(s string) string {
 	s = strings.ToValidUTF8(path.Base(strings.ReplaceAll(s, "\\", "/")), "_")
@@ -140,7 +168,7 @@ func fileName(s string) string {
 		return ""
 	}
 	return strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f {
+		if unicode.IsControl(r) {
 			return '_'
 		}
 		return r
@@ -212,6 +240,7 @@ func (x *importing) next(ctx context.Context) (*tar.Header, error) {
 			return nil, io.EOF
 		case err != nil:
 			return nil, fmt.Errorf("read the tar file: %w", err)
+		case h.PAXRecords[recJoined] != "": // the volume has only its list of chunks
 		case h.Typeflag == tar.TypeReg:
 			return h, nil
 		case h.Typeflag == tar.TypeXGlobalHeader:

@@ -1,0 +1,184 @@
+package archive
+
+import (
+	"archive/tar"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store"
+	"weedd/volume/vfs"
+	"weedd/volume/wire"
+)
+
+// Incomplete is a file in chunks of which only the list of chunks was exported.
+type Incomplete struct {
+	FID   string      `json:"fid"`
+	Name  string      `json:"name"`
+	Needs []volume.ID `json:"needs,omitempty"` // volumes with its chunks that were not found
+	Why   string      `json:"why,omitempty"`   // if it needs none: what is wrong
+}
+
+// chunked is a file in chunks whose list was exported.
+type chunked struct {
+	wire.Manifest
+	list *tar.Header
+	ids  []volume.FileID // of Chunks
+	bad  error           // of the list
+}
+
+func newChunked(list *tar.Header, n *needle.Needle) chunked {
+	c := chunked{list: list}
+	var text bytes.Buffer
+	if _, c.bad = writeContent(&text, n, wire.MaxManifest+1); c.bad == nil {
+		c.Manifest, c.bad = wire.ParseManifest(text.Bytes())
+	}
+	c.Name = cmp.Or(c.Name, string(n.Name))
+	for _, chunk := range c.Chunks {
+		id, err := volume.ParseFileID(chunk.FileID)
+		c.ids, c.bad = append(c.ids, id), cmp.Or(c.bad, err)
+	}
+	return c
+}
+
+// writeContent writes at most limit bytes of a file's content, as a reader would get it.
+func writeContent(w io.Writer, n *needle.Needle, limit int64) (int64, error) {
+	var r io.Reader = bytes.NewReader(n.Data)
+	if n.Has(needle.FlagGzip) {
+		if zr, err := gzip.NewReader(bytes.NewReader(n.Data)); err == nil { // its writer may have been wrong
+			r = zr
+		}
+	}
+	return io.Copy(w, io.LimitReader(r, limit))
+}
+
+// joiner puts files together from their chunks.
+type joiner struct {
+	open   map[volume.ID]*store.Picked
+	failed map[volume.ID]error // volume.ErrNoVolume for those that were not found
+}
+
+// join appends the files that can be had whole, and reports the others.
+func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunked, o ExportOptions) (err error) {
+	j := joiner{map[volume.ID]*store.Picked{}, map[volume.ID]error{}}
+	defer func() {
+		for _, p := range j.open {
+			err = errors.Join(err, p.Close())
+		}
+	}()
+	for id, keys := range chunkKeys(files) {
+		f, err := o.Volume(id)
+		var p *store.Picked
+		if err == nil {
+			p, err = store.OpenPicked(ctx, fs, f, keys)
+		}
+		if err != nil {
+			j.failed[id] = err
+		} else {
+			j.open[id] = p
+		}
+	}
+	for _, c := range files {
+		fid := c.list.PAXRecords[recFID]
+		size, lacks := j.try(ctx, c)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if lacks != nil {
+			lacks.FID, lacks.Name = fid, c.Name
+			o.Incomplete(*lacks)
+			continue
+		}
+		h := &tar.Header{Typeflag: tar.TypeReg, Name: entryName(fid, c.Name), Size: size, Mode: c.list.Mode, ModTime: c.list.ModTime,
+			PAXRecords: map[string]string{recJoined: fid}, Format: tar.FormatPAX}
+		if err = out.WriteHeader(h); err == nil {
+			err = j.copy(ctx, out, c)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", h.Name, err)
+		}
+		if o.Each != nil {
+			o.Each(Entry{Name: h.Name, FID: fid, Size: size, Deleted: c.list.PAXRecords[recDeleted] != "", Joined: true})
+		}
+	}
+	return nil
+}
+
+// chunkKeys returns the keys of all chunks that have content, by volume.
+func chunkKeys(files []chunked) map[volume.ID]map[volume.Key]bool {
+	keys := map[volume.ID]map[volume.Key]bool{}
+	for _, c := range files {
+		for i, id := range c.ids {
+			if c.bad != nil || c.Chunks[i].Size == 0 {
+				continue
+			}
+			if keys[id.Volume] == nil {
+				keys[id.Volume] = map[volume.Key]bool{}
+			}
+			keys[id.Volume][id.Key] = true
+		}
+	}
+	return keys
+}
+
+// try reads a file once without writing it, because an entry of a tar file cannot be taken back.
+func (j joiner) try(ctx context.Context, c chunked) (size int64, lacks *Incomplete) {
+	needs := map[volume.ID]bool{}
+	for _, id := range c.ids {
+		if errors.Is(j.failed[id.Volume], volume.ErrNoVolume) {
+			needs[id.Volume] = true
+		}
+	}
+	if len(needs) > 0 {
+		return 0, &Incomplete{Needs: slices.Sorted(maps.Keys(needs))}
+	}
+	size, err := c.Length()
+	sum := sha256.New()
+	if err = cmp.Or(c.bad, err); err == nil {
+		err = j.copy(ctx, sum, c)
+	}
+	if err == nil && c.SHA256 != nil && !bytes.Equal(sum.Sum(nil), c.SHA256) {
+		err = errors.New("its chunks do not have the sha256 that was stored with it")
+	}
+	if err != nil {
+		return 0, &Incomplete{Why: strings.ReplaceAll(err.Error(), "\n", "; ")}
+	}
+	return size, nil
+}
+
+func (j joiner) copy(ctx context.Context, w io.Writer, c chunked) error {
+	for i, id := range c.ids {
+		if size := c.Chunks[i].Size; size > 0 {
+			if err := cmp.Or(ctx.Err(), j.failed[id.Volume]); err != nil {
+				return fmt.Errorf("chunk %s: %w", id, err)
+			}
+			if err := copyChunk(w, j.open[id.Volume], id, size); err != nil {
+				return fmt.Errorf("chunk %s: %w", id, err)
+			}
+		}
+	}
+	return nil
+}
+
+func copyChunk(w io.Writer, from *store.Picked, id volume.FileID, size int64) error {
+	n, err := from.Read(id)
+	if err != nil {
+		return err
+	}
+	defer n.Release()
+	got, err := writeContent(w, n, size+1)
+	if err == nil && (got != size || n.Has(needle.FlagManifest)) {
+		err = errors.New("it is not the chunk that the list describes")
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/vfs"
+)
+
+// Picked reads some files of a volume in any order, without a Store. It changes nothing.
+type Picked struct {
+	v    *Volume
+	rows map[volume.Key]indexRow
+}
+
+// OpenPicked finds the last version of the files with these keys, also if they were deleted or have
+// expired since. It reads the whole volume only if the index lacks one. The caller must call
+// Close.
+func OpenPicked(ctx context.Context, fs vfs.FS, f Found, keys map[volume.Key]bool) (*Picked, error) {
+	s, err := openChecker(ctx, fs, f, &findings{found: f}, func(int64) {})
+	if err != nil {
+		return nil, err
+	}
+	p := &Picked{s.v, map[volume.Key]indexRow{}}
+	note := func(r indexRow) {
+		if keys[r.key] && r.offset > 0 && r.size > 0 {
+			p.rows[r.key] = r
+		}
+	}
+	for _, r := range s.rows {
+		note(r)
+	}
+	if len(p.rows) < len(keys) {
+		s.visit = func(_ *checker, sp *span, _ []indexRow) {
+			if sp.needle != nil {
+				note(sp.row)
+			}
+		}
+		if err := s.run(); err != nil {
+			return nil, errors.Join(err, p.Close())
+		}
+	}
+	return p, nil
+}
+
+// Read returns one of the files, after checking it. The caller must call Release on it.
+func (p *Picked) Read(id volume.FileID) (*needle.Needle, error) {
+	r, ok := p.rows[id.Key]
+	if !ok {
+		return nil, volume.ErrNotFound
+	}
+	n, err := p.v.readNeedle(Row{Offset: r.offset, Size: r.size, was: -1, key: r.key, in: p.v.files.Load()}, nil, time.Time{})
+	switch {
+	case err != nil:
+		return nil, err
+	case n.Lost():
+		err = volume.ErrLost
+	case n.Key != id.Key || n.Cookie != id.Cookie:
+		err = volume.ErrNotFound
+	default:
+		return n, nil
+	}
+	n.Release()
+	return nil, err
+}
+
+// Close closes the files of the volume.
+func (p *Picked) Close() error { return p.v.closeFiles() }
