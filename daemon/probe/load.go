@@ -106,9 +106,10 @@ func (p *prober) meet(ctx context.Context, address string) (volume string, err e
 		if err != nil {
 			return "", err
 		}
-		for _, master := range v.Masters {
+		own, _ := net.InterfaceAddrs() // without them, only the addresses that the cluster knows work
+		if id, ok := masterAt(ctx, address, v.Masters, own); ok {
 			for _, s := range v.Nodes {
-				if s.ID == master.ID && s.URL != "" && same(ctx, address, master.Address) {
+				if s.ID == id && s.URL != "" {
 					return s.URL, nil
 				}
 			}
@@ -122,15 +123,35 @@ func (p *prober) meet(ctx context.Context, address string) (volume string, err e
 	}
 }
 
-// same reports whether a typed address, which may contain a host name, is the known one.
-func same(ctx context.Context, typed, known string) bool {
-	host, port, err := net.SplitHostPort(typed)
-	knownHost, knownPort, err2 := net.SplitHostPort(known)
-	if err != nil || err2 != nil || port != knownPort {
-		return typed == known
+// masterAt finds the master at a typed address, which may contain a host name. A loopback
+// address also stands for a master that is known by another address of this host.
+func masterAt(ctx context.Context, typed string, masters []cluster.ViewMaster, own []net.Addr) (volume.NodeID, bool) {
+	host, port, _ := net.SplitHostPort(typed)
+	ips, _ := net.DefaultResolver.LookupHost(ctx, host) // it has answered, so this only fails behind a proxy
+	hosts := append([]string{host}, ips...)
+	if slices.ContainsFunc(ips, func(ip string) bool { return net.ParseIP(ip).IsLoopback() }) {
+		for _, a := range own {
+			if n, ok := a.(*net.IPNet); ok && !n.IP.IsLoopback() {
+				hosts = append(hosts, n.IP.String())
+			}
+		}
 	}
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	return host == knownHost || err == nil && slices.Contains(ips, knownHost)
+	for _, h := range hosts {
+		for _, m := range masters {
+			if m.Address == net.JoinHostPort(h, port) {
+				return m.ID, true
+			}
+		}
+	}
+	for _, m := range masters { // that are known by a name
+		if name, p, _ := net.SplitHostPort(m.Address); p == port && net.ParseIP(name) == nil {
+			is, _ := net.DefaultResolver.LookupHost(ctx, name)
+			if slices.ContainsFunc(is, func(ip string) bool { return slices.Contains(hosts, ip) }) {
+				return m.ID, true
+			}
+		}
+	}
+	return "", false
 }
 
 // load sends requests at the configured rate until ctx ends. It returns when all are
