@@ -18,6 +18,7 @@ type RequestError struct {
 	URL        string
 	Status     int           // 0 if there was no response
 	Text       string        // message in the response
+	ReadOnly   bool          // a delete was refused because the volume is read-only
 	RetryAfter time.Duration // how long the server asked to wait; 0 if it did not
 	Err        error         // why there was no response, or why it could not be read
 }
@@ -42,6 +43,9 @@ func (e *RequestError) Unwrap() []error {
 	var all []error
 	if s := sentinel(e.Status); s != nil {
 		all = append(all, s)
+	}
+	if e.ReadOnly {
+		all = append(all, volume.ErrReadOnly)
 	}
 	if e.Err != nil {
 		all = append(all, e.Err)
@@ -120,11 +124,12 @@ func (e *SourceError) Error() string { return e.Err.Error() }
 func (e *SourceError) Unwrap() error { return e.Err }
 
 // Temporary reports whether a retry may succeed, at another server or a little later.
-// That is the case if there was no response, or its status was 5xx, 408 or 429.
+// That is the case if there was no response, or its status was 5xx, 408 or 429, unless
+// a read-only volume refused a delete.
 func Temporary(err error) bool {
 	var source *SourceError
 	var request *RequestError
-	if errors.As(err, &source) || !errors.As(err, &request) {
+	if errors.As(err, &source) || !errors.As(err, &request) || request.ReadOnly {
 		return false
 	}
 	s := request.Status

@@ -137,6 +137,11 @@ type Object struct {
 	Chunked  bool   // the file is split into chunks, which are files of their own
 	From     string // base URL of the server
 	Body     io.Reader
+
+	// Only Stat sets these. Collection is nil if the server did not say, and Expires is then
+	// unknown as well. Otherwise a zero Expires means never.
+	Collection *string
+	Expires    time.Time
 }
 
 // Get passes a file to read. If one holder does not have it, or the transfer is aborted,
@@ -167,6 +172,9 @@ func (c *Client) get(ctx context.Context, method string, id volume.FileID, heade
 		ctx, stall := c.watch(ctx)
 		defer stall.stop()
 		where, all := base+"/"+id.String(), http.Header{}
+		if method == http.MethodHead {
+			where += "?stat=true"
+		}
 		maps.Copy(all, header)
 		maps.Copy(all, auth)
 		return c.do(ctx, request{method: method, url: where, header: all, stall: stall}, func(resp *http.Response) error {
@@ -192,6 +200,12 @@ func object(resp *http.Response, base string) Object {
 	}
 	if t, err := http.ParseTime(resp.Header.Get("Last-Modified")); err == nil {
 		o.Modified = t
+	}
+	if name := resp.Header.Get(volume.HeaderCollection); name != "" {
+		if o.Collection = new(string); name != volume.NoCollection {
+			*o.Collection = name
+		}
+		o.Expires, _ = http.ParseTime(resp.Header.Get(volume.HeaderExpires)) // zero without one
 	}
 	return o
 }

@@ -14,6 +14,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"weedd/volume"
 )
 
 // request is one HTTP request.
@@ -86,6 +88,7 @@ func (c *Client) do(ctx context.Context, r request, read func(*http.Response) er
 	failed.Status = resp.StatusCode
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		failed.Text = errorText(resp)
+		failed.ReadOnly = resp.Header.Get(volume.HeaderCode) == volume.Code(volume.ErrReadOnly)
 		failed.RetryAfter = retryAfter(resp.Header.Get("Retry-After"))
 		if err := CheckTLS(r.url, failed.Text, nil); err != nil {
 			failed.Status, failed.Text, failed.Err = 0, "", err

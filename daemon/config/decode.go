@@ -108,7 +108,7 @@ func (k key) read(s string) (any, error) {
 		l, err := parseListen(s)
 		return GRPC{Listen: l}, err
 	case *time.Duration:
-		return parseDuration(s)
+		return ParseDuration(s)
 	case *Size:
 		return parseSize(s)
 	case *Memory:

@@ -189,8 +189,8 @@ func parseSize(s string) (Size, error) {
 	return Size(n), nil
 }
 
-// parseDuration reads numbers with units, such as "1h30m", "10 min" or "7 days".
-func parseDuration(s string) (time.Duration, error) {
+// ParseDuration reads numbers with units, such as "1h30m", "10 min" or "7 days".
+func ParseDuration(s string) (time.Duration, error) {
 	if d, err := time.ParseDuration(s); err == nil {
 		return d, nil
 	}

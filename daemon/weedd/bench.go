@@ -266,7 +266,7 @@ func (b *benching) phase(ctx context.Context, name string, count int, op benchOp
 				mu.Lock()
 				p.note(moved, err)
 				if err != nil {
-					bar.describe(fmt.Sprintf("%s, %d errors", name, p.Errors))
+					bar.describe(fmt.Sprintf("%s, %s", name, plural(p.Errors, "error")))
 				}
 				mu.Unlock()
 				if err == nil {
@@ -332,7 +332,7 @@ func (o benchOptions) print(out io.Writer, phases []*benchPhase) error {
 		return printJSON(out, benchReport{Size: int64(o.size), Count: o.count, Concurrency: o.concurrency, Collection: o.spec.Collection,
 			Replication: o.spec.Replication, Seed: o.seed, Phases: phases})
 	}
-	fmt.Fprintf(out, "%d files of %s, %d at a time, replication %s, seed %d\n\n", o.count, formatBytes(int64(o.size)), o.concurrency,
+	fmt.Fprintf(out, "%s of %s, %d at a time, replication %s, seed %d\n\n", plural(o.count, "file"), formatBytes(int64(o.size)), o.concurrency,
 		cmp.Or(o.spec.Replication, "(default)"), o.seed)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "\tDONE\tERRORS\tPER SECOND\tBYTES PER SECOND\tMIN\tMEAN\tP50\tP90\tP99\tP99.9\tMAX MS\t")

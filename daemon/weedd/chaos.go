@@ -7,12 +7,14 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/client"
+	"weedd/daemon/config"
 	"weedd/daemon/probe"
 )
 
@@ -62,9 +64,16 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
     --fault "weedd drain --wait 192.168.100.2:8080" \
     --heal "weedd drain --undo 192.168.100.2:8080"
 
-  # load only, no fault:
-  weedd chaos --nodes localhost:9333`,
+  # load only, no fault, at the node of this host:
+  weedd chaos --collection chaos`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			for i, m := range opt.Masters {
+				base, err := client.BaseURL(m, strconv.Itoa(config.DefaultMasterPort))
+				if err != nil {
+					return &toolError{exitUsage, fmt.Errorf("--nodes: %w", err)}
+				}
+				opt.Masters[i] = strings.TrimPrefix(base, "http://")
+			}
 			opt.Size = int(opt.size)
 			opt.Progress = func(step string) {
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s %s\n", time.Now().Format("15:04:05.000"), step)

@@ -231,14 +231,14 @@ func (d *downloading) finish(stdout, stderr io.Writer) error {
 			return err
 		}
 	} else {
-		fmt.Fprintf(stderr, "fetched and verified %d files, %s, in %.1f s", r.Files, formatBytes(r.Bytes), r.Seconds)
+		fmt.Fprintf(stderr, "fetched and verified %s, %s, in %.1f s", plural(r.Files, "file"), formatBytes(r.Bytes), r.Seconds)
 		if r.Present > 0 {
 			fmt.Fprintf(stderr, "; %d already present", r.Present)
 		}
 		fmt.Fprintln(stderr)
 	}
 	if n := len(r.Failed); n > 0 {
-		return fmt.Errorf("%d files could not be fetched", n)
+		return fmt.Errorf("%s could not be fetched", plural(n, "file"))
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ line.
 Exit codes: 0 on success, 1 if the request was refused, 2 if no master could be reached.`,
 		Example: `  weedd events
   weedd events --since 2h
-  weedd events --since 168h --volume 7
+  weedd events --since 7d --volume 7
   weedd events --follow --master 192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333
   weedd events --json | jq -r 'select(.severity == "error") | .what'`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return printEvents(cmd, opt) },
@@ -55,7 +55,7 @@ Exit codes: 0 on success, 1 if the request was refused, 2 if no master could be 
 	opt.flags(cmd)
 	f := cmd.Flags()
 	f.Lookup("json").Usage = "print each event as a line of JSON"
-	f.DurationVar(&opt.since, "since", 24*time.Hour, "show only events newer than this; 0 for all")
+	f.DurationVar(&opt.since, "since", 24*time.Hour, "show only events newer than this, such as 2h or 7d; 0 for all")
 	f.Var(&opt.volume, "volume", "show only events of this volume")
 	f.BoolVar(&opt.follow, "follow", false, "keep printing new events")
 	return cmd
@@ -144,6 +144,7 @@ func printEvent(out io.Writer, e cluster.Event, asJSON bool) error {
 		_, err = fmt.Fprintf(out, "%s\n", b)
 		return err
 	}
+	inLines(&e)
 	by := ""
 	if e.By != "" {
 		by = " (requested by " + e.By + ")"

@@ -99,6 +99,9 @@ func explain(ctx context.Context, c *client.Client, id volume.FileID, err error)
 		_ = c.Await(ctx) // reports addresses that have no master
 	}
 	var said *client.RequestError
+	if errors.As(err, &said) && said.ReadOnly {
+		return fmt.Errorf("%s was not deleted: %s; weedd explain VOLUME says why, and what ends that", id, said.Text)
+	}
 	if !missing && errors.As(err, &said) {
 		missing = said.Method == http.MethodDelete && said.Status == http.StatusBadRequest // the key exists with another cookie
 	}
@@ -244,7 +247,7 @@ func (s *sink) wrong(format string, args ...any) error {
 
 // nameIn returns the name under which a file is saved in a directory if the user gave
 // none. The stored name is untrusted. It must not lead out of the directory, or
-// create a hidden file that some program may read.
+// create a hidden file that some program may read, or one whose name forges lines of a listing.
 func nameIn(o client.Object, id volume.FileID) (string, error) {
 	name := filepath.Base(o.Name)
 	switch {
@@ -253,7 +256,12 @@ func nameIn(o client.Object, id volume.FileID) (string, error) {
 	case strings.HasPrefix(name, "."):
 		return "", fmt.Errorf("the stored name %q would create a hidden file; name an output file", o.Name)
 	}
-	return name, nil
+	return strings.Map(func(r rune) rune {
+		if breaksLine(r) {
+			return '_'
+		}
+		return r
+	}, name), nil
 }
 
 // saveWhole creates a file that appears complete or not at all. It replaces an existing

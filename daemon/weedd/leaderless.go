@@ -31,6 +31,7 @@ func withoutLeader(ctx context.Context, c *client.Client, asJSON bool, out io.Wr
 
 // printKnown is printView for what one master knows. That includes nothing about volumes.
 func printKnown(out io.Writer, v cluster.View, master string) error {
+	inLines(&v)
 	var b strings.Builder
 	t := table(&b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", orDash(v.ClusterID), v.Health())

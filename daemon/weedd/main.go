@@ -31,7 +31,10 @@ const (
 func execute(args []string, stdout, stderr io.Writer) int {
 	stdout, stderr = printer{stdout}, printer{stderr}
 	root := newRoot()
-	root.SetArgs(args)
+	if len(args) > 0 {
+		root.SuggestionsMinimumDistance = typos(args[0])
+	}
+	root.SetArgs(withTwoDashes(root, args))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	began := noteBeginning(root)
@@ -52,7 +55,7 @@ func execute(args []string, stdout, stderr io.Writer) int {
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &faults):
-		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", faultCount(len(faults.Complaints)), indent(faults.Error()))
+		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", plural(len(faults.Complaints), "error"), indent(faults.Error()))
 		return exitUsage
 	case !*began:
 		fmt.Fprintf(stderr, "weedd: %v\nTry: %s --help\n", err, cmd.CommandPath())
@@ -91,13 +94,6 @@ func noteBeginning(root *cobra.Command) *bool {
 	}
 	visit(root)
 	return began
-}
-
-func faultCount(n int) string {
-	if n == 1 {
-		return "1 error"
-	}
-	return fmt.Sprintf("%d errors", n)
 }
 
 func indent(s string) string { return "  " + strings.ReplaceAll(s, "\n", "\n  ") }

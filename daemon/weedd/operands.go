@@ -55,11 +55,20 @@ func known(group *cobra.Command, args []string) error {
 		return nil
 	}
 	text := fmt.Sprintf("unknown command %q for %q", args[0], group.CommandPath())
-	group.SuggestionsMinimumDistance = 2
+	group.SuggestionsMinimumDistance = typos(args[0])
 	if like := group.SuggestionsFor(args[0]); len(like) > 0 {
 		text += "; did you mean " + strings.Join(like, " or ") + "?"
 	}
 	return errors.New(text)
+}
+
+// typos returns in how many letters a word may differ from a command that is suggested for it.
+// With two, any word of two letters would be rm.
+func typos(word string) int {
+	if len(word) <= 3 {
+		return 1
+	}
+	return 2
 }
 
 func complete(cmd *cobra.Command, args []string) error {

@@ -53,6 +53,9 @@ func (o *operator) do(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome
 	}
 	defer c.Close()
 	out, err := operate(cmd.Context(), c, op)
+	if !o.json {
+		inLines(&out)
+	}
 	var refused *client.RequestError
 	switch {
 	case err == nil && len(out.Away) > 0 && !o.json:
@@ -136,7 +139,7 @@ func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut i
 		}
 		there := false
 		for _, now := range v.Drains {
-			if now.Node == d.Node && now.Dir == d.Dir {
+			if now.Node == d.Node && inLine(now.Dir) == inLine(d.Dir) {
 				d, there, seen = now, true, true
 			}
 		}
@@ -157,6 +160,7 @@ func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut i
 
 // drainText describes the progress of a drain.
 func drainText(d cluster.ViewDrain, names cluster.Names) string {
+	inLines(&d)
 	what := names.Of(d.Node)
 	if d.Dir != "" {
 		what = d.Dir + " of " + what

@@ -55,13 +55,13 @@ func (p *progress) add(n int64) {
 // describe changes the text before the bar.
 func (p *progress) describe(what string) {
 	if p.bar != nil {
-		p.bar.Describe(harmless(what))
+		p.bar.Describe(inLine(what))
 	}
 }
 
-// linef prints a formatted line.
+// linef prints one line, whatever the arguments contain.
 func (p *progress) linef(format string, args ...any) {
-	p.over(func() { fmt.Fprintf(p.out, format+"\n", args...) })
+	p.over(func() { fmt.Fprintln(p.out, inLine(fmt.Sprintf(format, args...))) })
 }
 
 // over clears the bar, and then calls print.
@@ -74,7 +74,7 @@ func (p *progress) over(print func()) {
 	print()
 }
 
-// say prints a line unchanged.
+// say prints a line.
 func (p *progress) say(line string) { p.linef("%s", line) }
 
 // done removes the bar.

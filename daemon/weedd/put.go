@@ -82,7 +82,7 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 	defer c.Close()
 	for _, arg := range args {
 		if err := checkSource(arg); err != nil {
-			return fmt.Errorf("nothing was stored: %w", err)
+			return fmt.Errorf("nothing was stored: %w", inLineError{err})
 		}
 	}
 	for i, arg := range args {
@@ -107,10 +107,10 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 		case len(args) == 1:
 			_, err = fmt.Fprintf(stdout, "%s\t%s\n", st.ID, st.URL)
 		default:
-			_, err = fmt.Fprintf(stdout, "%s\t%s\t%s\n", st.ID, st.URL, src.Name)
+			_, err = fmt.Fprintf(stdout, "%s\t%s\t%s\n", st.ID, st.URL, inLine(src.Name))
 		}
 		if err != nil {
-			return fmt.Errorf("%s was stored as %s, but printing the id failed: %w", arg, st.ID, err)
+			return fmt.Errorf("%s was stored as %s, but printing the id failed: %w", inLine(arg), st.ID, err)
 		}
 	}
 	return nil
@@ -120,9 +120,9 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 // are not.
 func notStored(arg string, before int, err error) error {
 	if before > 0 {
-		return fmt.Errorf("%s and the files after it were not stored: %w", arg, err)
+		return fmt.Errorf("%s and the files after it were not stored: %w", inLine(arg), inLineError{err})
 	}
-	return fmt.Errorf("%s was not stored: %w", arg, err)
+	return fmt.Errorf("%s was not stored: %w", inLine(arg), inLineError{err})
 }
 
 // putOne stores one file through a master, and shows the progress.

@@ -14,13 +14,10 @@ import (
 	"weedd/volume"
 )
 
-// noCollection is how weedd status shows the collection without a name.
-const noCollection = "(default)"
-
 func newReplicationCommand() *cobra.Command {
 	var o operator
 	var volumes []string
-	var undo, dryRun, wait bool
+	var undo, dryRun, wait, yes bool
 	cmd := &cobra.Command{
 		Use:   "replication COLLECTION [REPLICATION]",
 		Short: "Show or change the replication of a collection",
@@ -36,6 +33,9 @@ Reads and writes continue during the change. A copy is removed only when the req
 number of copies have the whole volume. The masters carry out the change in the
 background, even if the leader changes. Clients that request a replication explicitly,
 as in /dir/assign?replication=000, still get it for new files.
+
+In a terminal, the command asks before it lowers the number of copies of any volume,
+unless you give --yes. In a script it does not ask.
 
 With --volume, change only the given volumes, in any collection. New volumes are not
 affected.
@@ -60,6 +60,11 @@ they are.` + fromMasters + operateExits,
 				return &toolError{exitUsage, err}
 			}
 			r.Undo, r.DryRun = undo, dryRun
+			if r.Placement != nil && !undo && !dryRun && !yes && attended(cmd) {
+				if err := o.confirmRemoval(cmd, r); err != nil {
+					return err
+				}
+			}
 			out, err := o.do(cmd, cluster.Operation{Replication: &r})
 			if err == nil && wait && !dryRun {
 				err = o.awaitReplication(cmd, r, &out)
@@ -81,7 +86,31 @@ they are.` + fromMasters + operateExits,
 	cmd.Flags().BoolVar(&undo, "undo", false, "use master.default_replication for new volumes again")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the change is complete")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before copies are removed")
 	return cmd
+}
+
+// confirmRemoval asks whether to go on if r leaves any volume with fewer copies.
+func (o *operator) confirmRemoval(cmd *cobra.Command, r cluster.Replication) error {
+	copies := r.Placement.Copies()
+	r.Placement = nil
+	now, err := o.do(cmd, cluster.Operation{Replication: &r})
+	if err != nil || now.Replication == nil {
+		return err
+	}
+	var b strings.Builder
+	for _, has := range now.Replication.Has {
+		if has.Placement.Copies() > copies {
+			fmt.Fprintf(&b, "%s will go from %d copies to %d.\n", plural(has.Volumes, "volume"), has.Placement.Copies(), copies)
+		}
+	}
+	if b.Len() == 0 {
+		return nil
+	}
+	if copies == 1 {
+		b.WriteString("With a single copy, files are lost when their disk fails.\n")
+	}
+	return confirm(cmd, b.String()+"Remove the other copies? [y/N] ")
 }
 
 // replicationAsked parses the arguments of the command.
@@ -91,7 +120,7 @@ func replicationAsked(args, volumes []string) (r cluster.Replication, err error)
 			return r, err
 		}
 	} else {
-		if args[0] != noCollection {
+		if args[0] != volume.NoCollection {
 			r.Collection = args[0]
 		}
 		args = args[1:]
@@ -135,7 +164,10 @@ func replicationText(r cluster.Replication, is cluster.Replicated) string {
 		if is.New != nil {
 			next = "replication " + is.New.String()
 		}
-		fmt.Fprintf(&b, "collection %s: new volumes get %s\n", cmp.Or(r.Collection, noCollection), next)
+		fmt.Fprintf(&b, "collection %s: new volumes get %s\n", cmp.Or(r.Collection, volume.NoCollection), next)
+	}
+	if len(r.Volumes) == 0 && len(is.Has) == 0 {
+		b.WriteString("it has no volumes; if you meant another collection, weedd status lists them\n")
 	}
 	for _, has := range is.Has {
 		fmt.Fprintf(&b, "%s %s replication %s\n", plural(has.Volumes, "volume"), verb(has.Volumes, "has", "have"), has.Placement)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
 
@@ -36,5 +37,53 @@ func TestReplicationIsAskedForAndTold(t *testing.T) {
 		if _, _, err := runTool(t, newRoot(), append([]string{"replication", "-m", m.addr}, strings.Fields(args)...)...); exitCode(err) != exitUsage {
 			t.Errorf("%q: exit code %d, %v", args, exitCode(err), err)
 		}
+	}
+}
+
+func TestReplicationAsksInATerminalBeforeItRemovesCopies(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		args, typed   string
+		script        bool
+		asks, changes bool
+	}{
+		{args: "pics 000", typed: "y\n", asks: true, changes: true},
+		{args: "pics 000", typed: "\n", asks: true},
+		{args: "--volume 7 000", typed: "no\n", asks: true},
+		{args: "pics 000 --yes", typed: "n\n", changes: true},
+		{args: "pics 000", typed: "n\n", script: true, changes: true},
+		{args: "pics 010", typed: "n\n", changes: true},
+		{args: "pics 000 --dry-run", typed: "n\n", changes: true},
+	} {
+		m := startMaster(t)
+		m.answers(200, cluster.Outcome{Replication: &cluster.Replicated{Has: []cluster.ReplicatedCount{{Placement: volume.Placement(1), Volumes: 12}}}})
+		screen, tty := openTerminal(t)
+		if _, err := screen.WriteString(tt.typed); err != nil {
+			t.Fatal(err)
+		}
+		cmd := newReplicationCommand()
+		cmd.SetArgs(append(strings.Fields(tt.args), "-m", m.addr))
+		if cmd.SetIn(tty); tt.script {
+			cmd.SetIn(strings.NewReader(tt.typed))
+		}
+		cmd.SetOut(printer{tty})
+		cmd.SetErr(printer{tty})
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		err := cmd.ExecuteContext(t.Context())
+		tty.Close()
+		seen, _ := io.ReadAll(screen) // reading from a terminal without a program ends with an error
+		asked, changed := strings.Contains(string(seen), "12 volumes will go from 2 copies to 1."), m.got().Replication.Placement != nil
+		if asked != tt.asks || changed != tt.changes || (err == nil) != tt.changes {
+			t.Errorf("%+v: changed %v, %v\n%s", tt, changed, err, seen)
+		}
+	}
+}
+
+func TestReplicationRemarksOnACollectionWithoutVolumes(t *testing.T) {
+	t.Parallel()
+	m := startMaster(t)
+	m.answers(200, cluster.Outcome{Replication: &cluster.Replicated{}})
+	if _, out, _ := weedd("replication", "-m", m.addr, "pcs", "000"); !strings.Contains(out, "it has no volumes") {
+		t.Error(out)
 	}
 }

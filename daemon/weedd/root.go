@@ -47,5 +47,6 @@ on volume files.`,
 	)
 	addCompletion(root)
 	checkOperands(root)
+	readDurations(root)
 	return root
 }

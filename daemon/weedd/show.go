@@ -21,6 +21,7 @@ type shown struct {
 
 // printView prints the view as text: a summary, tables, and problems last.
 func printView(out io.Writer, v cluster.View, more shown) error {
+	inLines(&v)
 	var b strings.Builder
 	printSummary(&b, v)
 	printMasters(&b, v)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/client"
+	"weedd/volume"
 )
 
 // fileStat is the output of stat --json.
@@ -22,6 +24,9 @@ type fileStat struct {
 	SHA256   string            `json:"sha256"`   // "" if the servers do not know it
 	Chunked  bool              `json:"chunked"`  // its content is in other files, of other volumes
 	Copies   []client.Location `json:"copies"`
+
+	Collection *string    `json:"collection"` // null if the server is of a release that does not say
+	Expires    *time.Time `json:"expires"`    // null for never, or if the collection is null
 }
 
 func newStatCommand() *cobra.Command {
@@ -29,7 +34,7 @@ func newStatCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "stat ID",
-		Short: "Show a file's size, name, type, time and locations",
+		Short: "Show a file's size, name, type, time, collection, expiry and locations",
 		Long: `Show the metadata of the file with this id or URL, and the volume servers that have a
 copy. For a large file that is stored in chunks, these are the servers that have the
 list of its chunks.`,
@@ -53,7 +58,10 @@ list of its chunks.`,
 			if err != nil {
 				return err
 			}
-			s := fileStat{FID: id.String(), Size: o.Size, Name: o.Name, Type: o.Type, SHA256: hex.EncodeToString(o.SHA256), Chunked: o.Chunked, Copies: at}
+			s := fileStat{FID: id.String(), Size: o.Size, Name: o.Name, Type: o.Type, SHA256: hex.EncodeToString(o.SHA256), Chunked: o.Chunked, Copies: at, Collection: o.Collection}
+			if !o.Expires.IsZero() {
+				s.Expires = &o.Expires
+			}
 			if !o.Modified.IsZero() {
 				s.Modified = &o.Modified
 			}
@@ -69,20 +77,30 @@ list of its chunks.`,
 }
 
 func (s fileStat) print(out io.Writer) error {
+	inLines(&s)
 	var b strings.Builder
 	t := table(&b)
-	fmt.Fprintf(t, "id\t%s\nname\t%s\nsize\t%d bytes", s.FID, orDash(s.Name), s.Size)
+	fmt.Fprintf(t, "id\t%s\nname\t%s\nsize\t%s", s.FID, orDash(s.Name), plural(s.Size, "byte"))
 	if s.Size >= 1<<10 {
 		fmt.Fprintf(t, " (%s)", formatBytes(s.Size))
 	}
 	if s.Chunked {
 		fmt.Fprint(t, ", in chunks")
 	}
+	const layout = time.DateTime + " -0700"
 	stored := "-"
 	if s.Modified != nil {
-		stored = s.Modified.Local().Format(time.DateTime + " -0700")
+		stored = s.Modified.Local().Format(layout)
 	}
 	fmt.Fprintf(t, "\ntype\t%s\ntime\t%s\nsha256\t%s\n", orDash(s.Type), stored, orDash(s.SHA256))
+	collection, expires := "-", "-"
+	if s.Collection != nil {
+		collection, expires = cmp.Or(*s.Collection, volume.NoCollection), "never"
+	}
+	if s.Expires != nil {
+		expires = s.Expires.Local().Format(layout)
+	}
+	fmt.Fprintf(t, "collection\t%s\nexpires\t%s\n", collection, expires)
 	for i, at := range s.Copies {
 		where := at.PublicURL
 		if at.URL != where && at.URL != "" {

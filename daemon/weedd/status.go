@@ -15,6 +15,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/client"
+	"weedd/volume"
 )
 
 type statusOptions struct {
@@ -35,8 +36,9 @@ const (
 func newStatusCommand() *cobra.Command {
 	var opt statusOptions
 	cmd := &cobra.Command{
-		Use:   "status",
-		Short: "Show the cluster's nodes, leader, volumes and problems",
+		Use:        "status",
+		SuggestFor: []string{"ls", "list"},
+		Short:      "Show the cluster's nodes, leader, volumes and problems",
 		Long: `Print a master's view of the cluster. Each master given with --master is also asked
 whether it is up and which leader it follows.
 
@@ -217,12 +219,4 @@ func count[T any](all []T, is func(T) bool) int {
 	return n
 }
 
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	if stem, ok := strings.CutSuffix(word, "py"); ok { // copy
-		return fmt.Sprintf("%d %spies", n, stem)
-	}
-	return fmt.Sprintf("%d %ss", n, word)
-}
+func plural[T int | int64](n T, noun string) string { return volume.Count(n, noun) }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -141,12 +140,7 @@ func (t *takeover) confirm(cmd *cobra.Command, found cluster.TakenOver) error {
 		_, err := io.WriteString(cmd.ErrOrStderr(), takeoverWarning)
 		return err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s\n%s%s", takeoverText(found), takeoverWarning, takeoverQuestion)
-	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // no answer is no consent
-	if slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
-		return nil
-	}
-	return &toolError{exitUsage, errors.New("not confirmed, so nothing was changed")}
+	return confirm(cmd, takeoverText(found)+"\n"+takeoverWarning+takeoverQuestion)
 }
 
 func takeoverText(t cluster.TakenOver) string {

@@ -190,7 +190,7 @@ func TestUploadRefusesWhatItWouldRegret(t *testing.T) {
 		"would both be x":                      {"--manifest", "-", src + "/a/x", src + "/b/x"},
 		"cannot both write to standard output": {"--manifest", "-", "--json", src + "/a"},
 		"--jobs 0":                             {"--manifest", "-", "--jobs", "0", src + "/a"},
-		"1 of 1 files could not":               {"--manifest", "-", src + "/missing"},
+		"1 of 1 file could not":                {"--manifest", "-", src + "/missing"},
 		`master address "localhost:x"`:         {"--manifest", "-", "-m", "localhost:x", src + "/a"},
 	} {
 		_, _, err := runTool(t, newUploadCommand(), append([]string{"-m", fake.Addrs()[0]}, args...)...)

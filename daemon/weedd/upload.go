@@ -339,7 +339,7 @@ func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
 			return errors.Join(err, unkept)
 		}
 	} else {
-		fmt.Fprintf(stderr, "stored %d files, %s, in %.1f s", r.Files, formatBytes(r.Bytes), r.Seconds)
+		fmt.Fprintf(stderr, "stored %s, %s, in %.1f s", plural(r.Files, "file"), formatBytes(r.Bytes), r.Seconds)
 		if r.Present > 0 {
 			fmt.Fprintf(stderr, "; %d already stored", r.Present)
 		}
@@ -353,7 +353,7 @@ func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
 	}
 	var failed error
 	if n := len(r.Failed); n > 0 {
-		failed = fmt.Errorf("%d of %d files could not be stored", n, n+r.Files+r.Present)
+		failed = fmt.Errorf("%d of %s could not be stored", n, plural(n+r.Files+r.Present, "file"))
 	}
 	err := errors.Join(unkept, failed, stopped)
 	if err != nil && place != "" {

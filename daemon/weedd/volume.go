@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,9 @@ func findVolumes(dirs []string, only volumeFlag, warn io.Writer) ([]store.Found,
 		if err != nil {
 			return nil, err
 		}
+		if inner := filepath.Join(dir, "volumes"); len(list) == 0 && hasVolumes(inner) {
+			fmt.Fprintf(warn, "warning: %s has no volumes, but %s has\n", dir, inner)
+		}
 		if only != 0 {
 			list = slices.DeleteFunc(list, func(f store.Found) bool { return f.ID != volume.ID(only) })
 		}
@@ -79,6 +83,24 @@ func findVolumes(dirs []string, only volumeFlag, warn io.Writer) ([]store.Found,
 		return nil, fmt.Errorf("there is no volume %d in %s", only, strings.Join(dirs, ", "))
 	}
 	return all, nil
+}
+
+func hasVolumes(dir string) bool {
+	list, _ := store.Find(vfs.OS{}, dir) // it is only for a hint
+	return len(list) > 0
+}
+
+// somethingToCheck refuses directories without any volume, because success would be taken for a
+// check of the data. A daemon's disk that is still empty is the right place, and passes.
+func somethingToCheck(found []store.Found, dirs []string) error {
+	isDisk := func(dir string) bool {
+		_, marked, _ := store.Marked(vfs.OS{}, dir) // findVolumes has reported errors
+		return marked
+	}
+	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
+		return nil
+	}
+	return fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
 }
 
 func warnIfUsed(dir string, warn io.Writer) error {
@@ -99,8 +121,9 @@ func warnIfUsed(dir string, warn io.Writer) error {
 func newVolumeListCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "list DIR...",
-		Short: "List the volumes in directories",
+		Use:        "list DIR...",
+		SuggestFor: []string{"ls"},
+		Short:      "List the volumes in directories",
 		Long: `List the volumes in directories. Only the index and the small metadata files are read,
 not the data.
 
@@ -153,8 +176,8 @@ func listVolumes(found []store.Found, asJSON bool, out io.Writer) error {
 		if v.Ours {
 			of, epoch = "weedd", strconv.FormatUint(uint64(v.Epoch), 10)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%d\t%d\t%.1f%%\t%s\t%s\t%d\t%s\t%s\t%s\n", v.Volume, orDash(v.Spec.Collection), v.Version, formatBytes(v.Size),
-			v.Files-min(v.Files, v.Deleted), v.Deleted, 100*v.Garbage, orDash(v.Spec.TTL.String()), v.Spec.Placement, v.Revision, of, epoch, stateText(v))
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%d\t%d\t%.1f%%\t%s\t%s\t%d\t%s\t%s\t%s\n", v.Volume, orDash(inLine(v.Spec.Collection)), v.Version, formatBytes(v.Size),
+			v.Files-min(v.Files, v.Deleted), v.Deleted, 100*v.Garbage, orDash(v.Spec.TTL.String()), v.Spec.Placement, v.Revision, of, epoch, inLine(stateText(v)))
 	}
 	if err := t.Flush(); err != nil {
 		return err

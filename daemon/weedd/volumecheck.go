@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/volume"
 	"weedd/volume/store"
 	"weedd/volume/vfs"
 )
@@ -31,7 +32,8 @@ from them. The number of shards stored elsewhere is reported, and is not a probl
 With --server, ask a running daemon on this host to scrub its volumes now instead of on
 its schedule. The daemon repairs bad data from other copies.
 
-Exit codes: 0 if there are no problems, 1 if there are, 2 if the check could not run.`,
+Exit codes: 0 if there are no problems, 1 if there are, 2 if the check could not run or
+the directories have no volumes. An empty disk of a daemon has no problems.`,
 		Example: `  weedd volume check data/volumes
   weedd volume check /mnt/disk1 --volume 7
   weedd volume check --server localhost:8080
@@ -45,6 +47,9 @@ Exit codes: 0 if there are no problems, 1 if there are, 2 if the check could not
 				return checkServer(cmd.Context(), server, only, asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
 			}
 			found, err := findVolumes(dirs, only, cmd.ErrOrStderr())
+			if err == nil {
+				err = somethingToCheck(found, dirs)
+			}
 			if err != nil {
 				return cannot(err)
 			}
@@ -88,14 +93,10 @@ func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, er
 	return nil
 }
 
-func verb(n int, one, many string) string {
-	if n == 1 {
-		return one
-	}
-	return many
-}
+func verb(n int, one, many string) string { return volume.Agree(n, one, many) }
 
 func printChecks(out io.Writer, results []store.CheckResult) error {
+	inLines(&results)
 	var b strings.Builder
 	for _, r := range results {
 		state := "good"
@@ -193,6 +194,9 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	found, err := findVolumes([]string{opt.directory}, opt.only, io.Discard) // we hold the lock
+	if err == nil {
+		err = somethingToCheck(found, []string{opt.directory})
+	}
 	if err != nil {
 		return cannot(err)
 	}
@@ -226,6 +230,7 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 }
 
 func printFixes(out io.Writer, results []store.FixResult, dry bool) error {
+	inLines(&results)
 	var b strings.Builder
 	for _, r := range results {
 		state := "repaired"

@@ -114,6 +114,7 @@ func printScrubs(list []server.ScrubReport, asJSON bool, out io.Writer) error {
 }
 
 func scrubText(list []server.ScrubReport) string {
+	inLines(&list)
 	var b strings.Builder
 	for _, r := range list {
 		state := "good"

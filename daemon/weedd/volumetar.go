@@ -1,17 +1,21 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/config"
 	"weedd/volume"
 	"weedd/volume/archive"
 	"weedd/volume/store"
@@ -23,6 +27,7 @@ type exportOptions struct {
 	out     string
 	newer   string
 	deleted bool
+	lists   bool
 	asJSON  bool
 }
 
@@ -39,12 +44,17 @@ For a volume in shards, name the directories of its copies, or one into which yo
 copied their files. Any 4 of 4+2 shards are enough, or 10 of 10+4. Of several copies the
 newest says which files are deleted; in one directory, copy the newest last.
 
+A large file is stored in chunks, which may be in other volumes. Its volume has only the
+list of them, which becomes NAME.chunks.json. The whole file is added if the directories
+have those volumes too. Otherwise the command says which volumes it needs. With
+--lists-only no such file is added; "weedd volume import" needs only the lists.
+
 Expired files are left out. Damaged files, and files with too few shards in the
 directories, are left out and reported. Files that are missing from the index are found
 by scanning the data.
 
-Exit codes: 0 on success, 1 if the export finished but the volume has problems, 2 if
-the export failed.`,
+Exit codes: 0 on success, also if other volumes are needed; 1 if the export finished but
+the volume has problems or a chunk cannot be read; 2 if the export failed.`,
 		Example: `  weedd volume export data/volumes --volume 7
   weedd volume export data/volumes --volume 7 --out - | tar tvf -
   weedd volume export /mnt/host1 /mnt/host2 /mnt/host3 --volume 7
@@ -59,6 +69,7 @@ the export failed.`,
 	f.StringVarP(&opt.out, "out", "o", "", "tar file to create (must not exist), or - for standard output (default: volume name + .tar)")
 	f.StringVar(&opt.newer, "newer-than", "", "export only files stored after this time (2026-01-31T12:00:00Z) or within this duration (24h)")
 	f.BoolVar(&opt.deleted, "deleted", false, "include deleted files that are still in the volume")
+	f.BoolVar(&opt.lists, "lists-only", false, "of files in chunks, export only the lists of their chunks")
 	f.BoolVar(&opt.asJSON, "json", false, "print a summary as JSON (to standard error with --out -)")
 	return cmd
 }
@@ -68,7 +79,7 @@ func parseSince(s string, now time.Time) (time.Time, error) {
 	if s == "" {
 		return time.Time{}, nil
 	}
-	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
+	if d, err := config.ParseDuration(s); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
 	t, err := time.Parse(time.RFC3339, s)
@@ -85,6 +96,9 @@ type exportReport struct {
 	Files    int             `json:"files"`
 	Bytes    int64           `json:"bytes"`
 	Problems []store.Finding `json:"problems"`
+
+	Joined     int                  `json:"joined"` // files in chunks that were added whole; not counted in Files and Bytes
+	Incomplete []archive.Incomplete `json:"incomplete"`
 }
 
 func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stderr io.Writer) error {
@@ -111,11 +125,19 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	}
 	bar := newProgress(stderr, "exporting", 2*sizeOf([]store.Found{f}), true)
 	defer bar.done()
-	report := exportReport{Volume: f.ID, Out: opt.out, Problems: []store.Finding{}}
+	report := exportReport{Volume: f.ID, Out: opt.out, Problems: []store.Finding{}, Incomplete: []archive.Incomplete{}}
 	o := archive.ExportOptions{Deleted: opt.deleted, NewerThan: since, Progress: bar.add, Each: func(e archive.Entry) {
+		if e.Joined {
+			report.Joined++
+			return
+		}
 		report.Files++
 		report.Bytes += e.Size
 	}}
+	if !opt.lists {
+		o.Volume = volumesIn(dirs)
+		o.Incomplete = func(i archive.Incomplete) { report.Incomplete = append(report.Incomplete, i) }
+	}
 	err = writeWhole(opt.out, stdout, func(w io.Writer) error {
 		bad, err := archive.Export(ctx, w, vfs.OS{}, f, o)
 		report.Problems = append(report.Problems, bad...)
@@ -123,9 +145,37 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	})
 	bar.done()
 	if err != nil {
-		return cannot(fmt.Errorf("export volume %d: %w", f.ID, err))
+		return cannot(fmt.Errorf("export volume %d: %w", f.ID, inLineError{err}))
 	}
 	return report.print(opt, stdout, stderr)
+}
+
+// volumesIn returns a function that finds a volume in directories, which it lists once.
+func volumesIn(dirs []string) func(volume.ID) (store.Found, error) {
+	list := sync.OnceValues(func() ([]store.Found, error) { return findVolumes(dirs, 0, io.Discard) })
+	return func(id volume.ID) (store.Found, error) {
+		all, err := list()
+		copies := slices.DeleteFunc(slices.Clone(all), func(f store.Found) bool { return f.ID != id })
+		if len(copies) == 0 {
+			return store.Found{}, cmp.Or(err, volume.ErrNoVolume)
+		}
+		return store.Gather(vfs.OS{}, copies)
+	}
+}
+
+// printChunked says what became of the files in chunks.
+func (r exportReport) printChunked(b *strings.Builder) {
+	if r.Joined > 0 {
+		fmt.Fprintf(b, "added %s that %s stored in chunks, whole\n", plural(r.Joined, "file"), verb(r.Joined, "is", "are"))
+	}
+	for _, f := range r.Incomplete {
+		why := f.Why
+		if n := len(f.Needs); n > 0 {
+			why = fmt.Sprintf("it needs %s %s; name %s as well", verb(n, "volume", "volumes"),
+				strings.ReplaceAll(strings.Trim(fmt.Sprint(f.Needs), "[]"), " ", ", "), verb(n, "a directory that has it", "directories that have them"))
+		}
+		fmt.Fprintf(b, "  of %s (%s) only the list of chunks was exported: %s\n", f.FID, orDash(f.Name), why)
+	}
 }
 
 func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
@@ -136,8 +186,10 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 		}
 		err = printJSON(stdout, r)
 	} else {
+		inLines(&r)
 		var b strings.Builder
-		fmt.Fprintf(&b, "wrote %s, %s, to %s\n", plural(r.Files, "file"), formatBytes(r.Bytes), opt.out)
+		fmt.Fprintf(&b, "wrote %s, %s, to %s\n", plural(r.Files, "file"), formatBytes(r.Bytes), r.Out)
+		r.printChunked(&b)
 		printFindings(&b, r.Problems)
 		_, err = io.WriteString(stderr, b.String())
 	}
@@ -146,6 +198,9 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 	}
 	if n := len(r.Problems); n > 0 {
 		return &toolError{exitProblems, fmt.Errorf("the volume has %s; any damaged files were left out", plural(n, "problem"))}
+	}
+	if n := count(r.Incomplete, func(f archive.Incomplete) bool { return f.Why != "" }); n > 0 {
+		return &toolError{exitProblems, fmt.Errorf("the chunks of %s cannot be read", plural(n, "file"))}
 	}
 	return nil
 }
@@ -262,7 +317,7 @@ func importVolume(ctx context.Context, opt importOptions, o archive.ImportOption
 	report.Path, err = archive.Import(ctx, &countedBody{ReadCloser: io.NopCloser(in), p: bar}, vfs.OS{}, dir, report.Volume, o)
 	bar.done()
 	if err != nil {
-		return fmt.Errorf("import volume %d: %w", opt.only, err)
+		return fmt.Errorf("import volume %d: %w", opt.only, inLineError{err})
 	}
 	return report.print(opt.asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
 }
@@ -274,7 +329,7 @@ func (r importReport) print(asJSON bool, stdout, stderr io.Writer) error {
 	var b strings.Builder
 	for _, f := range r.Files {
 		if f.New {
-			fmt.Fprintf(&b, "%s  %s\n", f.FID, f.Name)
+			fmt.Fprintf(&b, "%s  %s\n", f.FID, inLine(f.Name))
 		}
 	}
 	if _, err := io.WriteString(stdout, b.String()); err != nil {

@@ -225,7 +225,7 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 		failed := 0
 		err = filepath.WalkDir(home(*dir), func(file string, d fs.DirEntry, err error) error {
 			if err != nil {
-				return err
+				return inLineError{err}
 			}
 			if match, err := filepath.Match(*include, d.Name()); err != nil || d.IsDir() || !match && *include != "" {
 				return err
@@ -270,6 +270,9 @@ func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files [
 	b, err := json.Marshal(list)
 	if err == nil {
 		_, err = fmt.Fprintf(out, "%s\n", b)
+	}
+	if failed != nil {
+		failed = inLineError{failed}
 	}
 	return errors.Join(failed, err)
 }

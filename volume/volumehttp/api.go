@@ -77,6 +77,7 @@ type Options struct {
 	Metrics http.Handler  // serves /metrics; nil for none
 	History *wire.History // records the requests of clients; nil for none
 	Scrub   Scrubber      // for /admin/scrub; nil for none
+	About   About         // for reads with stat=true; nil for none
 
 	Limits   Limits
 	Uploads  *wire.Budget // limits the memory of uploads; nil is no limit

@@ -64,6 +64,9 @@ func (a *API) refuse(x *exchange, err error) {
 		return
 	}
 	wire.RetryLater(x.Header(), status)
+	if x.r.Method == http.MethodDelete && errors.Is(err, volume.ErrReadOnly) {
+		x.Put(volume.HeaderCode, volume.Code(volume.ErrReadOnly)) // its status asks for a retry
+	}
 	chunk := (*chunkError)(nil)
 	plain := status != http.StatusTooManyRequests && status != http.StatusUnauthorized && !errors.As(err, &chunk)
 	if plain && (x.r.Method == http.MethodGet || x.r.Method == http.MethodHead) {

@@ -152,6 +152,9 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 	x.describe(name, typ, q, body)
 	if q != nil {
 		overrides(x, q)
+		if q.Get("stat") == "true" {
+			a.opts.About.put(h, t.id.Volume, n)
+		}
 	}
 	return a.send(x, body, ranges)
 }
