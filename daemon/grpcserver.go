@@ -85,8 +85,10 @@ func (d *Daemon) openGRPC() (err error) {
 		}
 	}
 	memory := wire.NewCallBudget(d.opts.Memory)
+	denied := &deniedDeleter{announce: func(host string) { d.mesh.SetSelf(func(n *cluster.Node) { n.Denied = host }) }}
+	d.open.push(denied.Close)
 	for _, s := range d.grpcServers() {
-		s.calls.memory = memory
+		s.calls.memory, s.calls.denied = memory, denied.note
 	}
 	d.mesh.SetSelf(func(n *cluster.Node) {
 		if d.master != nil {
@@ -164,5 +166,7 @@ func (v *volumeRole) startGRPC(d *Daemon) {
 	if v.grpc == nil {
 		return
 	}
-	volumegrpc.New(v.optionsGRPC(d)).Register(v.grpc.calls.charging(v.grpc.Server))
+	service := volumegrpc.New(v.optionsGRPC(d))
+	v.grpc.calls.refusing = service.NoteRefusal
+	service.Register(v.grpc.calls.charging(v.grpc.Server))
 }

@@ -106,6 +106,7 @@ func TestAbove(t *testing.T) {
 	a.stop(t)
 	a.start(t, each(master)...)
 	t.Run("all masters are told", func(t *testing.T) { a.folders(t) })
+	t.Run("objects", a.objects)
 	t.Run("shell", func(t *testing.T) { a.shell(t) })
 	t.Run("admin", func(t *testing.T) { a.admin(t) })
 	t.Run("tools", func(t *testing.T) { a.tools(t, s) })

@@ -3,8 +3,10 @@
 package seaweedfs
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +22,35 @@ func (a *above) clients(t *testing.T) {
 	t.Run("rclone", func(t *testing.T) { a.rclone(t, tree) })
 	t.Run("restic", func(t *testing.T) { a.restic(t, tree) })
 	t.Run("AWS SDK for JavaScript", func(t *testing.T) { a.sdk(t) })
+}
+
+// objects uses the gateway without a client program, as none may be installed.
+func (a *above) objects(t *testing.T) {
+	data := make([]byte, 20<<20)                  // several chunks
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // it cannot fail
+	one, two := bucket("objects", "folder/one"), bucket("objects", "two")
+	for _, c := range []struct {
+		method, url string
+		header      http.Header
+		body, want  []byte
+		status      int
+	}{
+		{http.MethodPut, s3Address() + "/objects", nil, nil, nil, http.StatusOK},
+		{http.MethodPut, one, nil, data, nil, http.StatusOK},
+		{http.MethodGet, one, nil, nil, data, http.StatusOK},
+		{http.MethodGet, one, http.Header{"Range": {"bytes=8388000-8388999"}}, nil, data[8388000:8389000], http.StatusPartialContent},
+		{http.MethodGet, filerAddress() + "/buckets/objects/folder/one", nil, nil, data, http.StatusOK},
+		{http.MethodPut, two, http.Header{"X-Amz-Copy-Source": {"/objects/folder/one"}}, nil, nil, http.StatusOK},
+		{http.MethodDelete, one, nil, nil, nil, http.StatusNoContent},
+		{http.MethodGet, one, nil, nil, nil, http.StatusNotFound},
+		{http.MethodGet, two, nil, nil, data, http.StatusOK},
+		{http.MethodDelete, two, nil, nil, nil, http.StatusNoContent},
+		{http.MethodDelete, s3Address() + "/objects", nil, nil, nil, http.StatusNoContent},
+	} {
+		if status, said := send(t, c.method, c.url, c.header, c.body); status != c.status || c.want != nil && !bytes.Equal(said, c.want) {
+			t.Fatalf("%s %s %v: %d with %d bytes: %.300q", c.method, c.url, c.header, status, len(said), said)
+		}
+	}
 }
 
 // fillTree writes directories with files from 0 bytes to 20 MiB.

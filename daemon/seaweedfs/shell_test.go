@@ -13,6 +13,20 @@ import (
 // outcome, why.
 var shellRow = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| (works|not needed|refused) \\|")
 
+// firstChunk returns the file id at which a file of the filer begins.
+func firstChunk(t *testing.T, file string) string {
+	t.Helper()
+	var entry struct {
+		Chunks []struct {
+			FID string `json:"file_id"`
+		} `json:"chunks"`
+	}
+	if err := getJSON(file+"?metadata=true", &entry); err != nil || len(entry.Chunks) == 0 {
+		t.Fatalf("where the file is: %+v, %v", entry, err)
+	}
+	return entry.Chunks[0].FID
+}
+
 // shell runs every command of that table in SeaweedFS's shell.
 func (a *above) shell(t *testing.T) {
 	racks.add(t, master(0), kinds[0], "on all nodes") // a filer knows only nodes that have volumes
@@ -25,15 +39,7 @@ func (a *above) shell(t *testing.T) {
 			t.Fatalf("%s is made: %d %s", what, status, said)
 		}
 	}
-	var entry struct {
-		Chunks []struct {
-			FID string `json:"file_id"`
-		} `json:"chunks"`
-	}
-	if err := getJSON(file+"?metadata=true", &entry); err != nil || len(entry.Chunks) == 0 {
-		t.Fatalf("where the file is: %+v, %v", entry, err)
-	}
-	id, _, _ := strings.Cut(entry.Chunks[0].FID, ",")
+	id, _, _ := strings.Cut(firstChunk(t, file), ",")
 	var found struct{ Locations []struct{ URL string } }
 	if err := getJSON(master(0)+"/dir/lookup?volumeId="+id, &found); err != nil || len(found.Locations) != 2 {
 		t.Fatalf("where volume %s is: %+v, %v", id, found, err)

@@ -67,6 +67,17 @@ func (a *above) folders(t *testing.T) {
 		run(t, "", "mv", filepath.Join(dir, "tree"), filepath.Join(dir, "moved"))
 		sameTree(t, tree, filepath.Join(dir, "moved"))
 		run(t, "", "rm", "-r", filepath.Join(dir, "moved"))
+		text := bytes.Repeat([]byte("not in the mount's cache\n"), 1000)
+		if status, said := send(t, http.MethodPut, filerAddress()+"/mounted/other.txt", nil, text); status != http.StatusCreated {
+			t.Fatalf("a file is put: %d %s", status, said)
+		}
+		await(t, "the mount reads a file of another client", func() error {
+			got, err := os.ReadFile(filepath.Join(dir, "other.txt"))
+			if err == nil && !bytes.Equal(got, text) {
+				err = fmt.Errorf("it has %d other bytes", len(got))
+			}
+			return err
+		})
 		stop(t, p)
 	})
 }
