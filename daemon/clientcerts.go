@@ -27,11 +27,24 @@ func (d *Daemon) demandCertificates() {
 		return
 	}
 	if d.master != nil {
-		d.master.http.clients = d.pair.clients[cluster.RoleMaster]
+		d.master.http.demand(d.pair.clients[cluster.RoleMaster])
 	}
 	if d.volume != nil {
-		d.volume.http.clients = d.pair.clients[cluster.RoleVolume]
+		d.volume.http.demand(d.pair.clients[cluster.RoleVolume])
 	}
+}
+
+// demand makes a port that does not serve yet ask for certificates of a, unless a is nil.
+func (s *httpServer) demand(a *clientAuthority) {
+	if a == nil {
+		return
+	}
+	open := s.handler
+	s.clients, s.handler = a, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if a.admit(w, r) {
+			open.ServeHTTP(w, r)
+		}
+	})
 }
 
 // tlsConfig returns a configuration that always uses the newest files.

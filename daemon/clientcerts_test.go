@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,7 +31,7 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 	files := config.TLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"),
 		CA: writePEM(t, filepath.Join(dir, "ca"), "CERTIFICATE", volumes.cert.Raw), MasterCA: writePEM(t, filepath.Join(dir, "masters"), "CERTIFICATE", masters.cert.Raw)}
 	writePair(t, files, "node", time.Hour)
-	d := &Daemon{cfg: config.Config{TLS: files, Roles: cluster.RoleMaster | cluster.RoleVolume}, log: slog.New(slog.DiscardHandler), metrics: prometheus.NewRegistry()}
+	d := &Daemon{cfg: config.Config{TLS: files, Roles: cluster.RoleMaster | cluster.RoleVolume}, log: slog.New(slog.DiscardHandler), conns: &connectionLimit{}, metrics: prometheus.NewRegistry()}
 	if err := d.openCertificates(); err != nil {
 		t.Fatal(err)
 	}
@@ -88,6 +89,13 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 			for _, path := range []string{"/healthz", "/readyz", "/cluster/healthz", "/cluster/gossip"} {
 				expect("no certificate", nobody, l, path, http.StatusOK)
 			}
+		}
+		resp, err := nobody.Post("https://"+m.listener.Addr().String()+"/submit", "text/plain", strings.NewReader("file"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != http.StatusUnauthorized {
+			t.Errorf("an upload without a certificate: %s", resp.Status)
 		}
 		expect("no certificate at the read-only port", nobody, v.public, "/3,01637037d6", http.StatusOK)
 		expect("a master's client at a master", ofMasters, m.listener, "/", http.StatusOK)

@@ -57,6 +57,8 @@ type Options struct {
 	Cut func(addr string) bool
 	// Memory is how many bytes of memory the process may use; 0 means Memory().
 	Memory int64
+	// MaxFiles returns the limit on open files, for tests; nil is that of the process.
+	MaxFiles func() uint64
 	// Now is this host's clock, as far as the masters' time goes, for tests; nil is time.Now.
 	Now func() time.Time
 }
@@ -80,6 +82,7 @@ type Daemon struct {
 	history *wire.History
 	tracer  *trace.Tracer // nil without tracing
 	access  wire.Access
+	conns   *connectionLimit
 	certs   []*certificates
 	pair    *publicPair // nil for plain HTTP
 	clients *grpcTrust  // nil for plain gRPC
@@ -136,6 +139,10 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	}
 	d.open.push(d.dir.Close)
 	d.log = d.log.With("node", d.dir.node)
+	d.conns = &connectionLimit{log: d.log, read: maxFiles}
+	if o.MaxFiles != nil {
+		d.conns.read = o.MaxFiles
+	}
 	d.openTracer()
 	if d.trust, err = openTrust(cfg, d.dir.node); err != nil {
 		return nil, err
@@ -177,6 +184,10 @@ func clusterKey(cfg config.Config) (internalnet.Key, error) {
 	return internalnet.LoadKey(cfg.ClusterKey)
 }
 
+// nodeGreeting is how long another node may take to begin gRPC after the handshake of TLS.
+// A stop waits that long for a node that froze in between.
+const nodeGreeting = 5 * time.Second
+
 // openRoles opens ports and parts in order of their dependencies.
 func (d *Daemon) openRoles() (err error) {
 	if d.cfg.Has(cluster.RoleVolume) {
@@ -188,6 +199,7 @@ func (d *Daemon) openRoles() (err error) {
 		return fmt.Errorf("internal port: %w", err)
 	}
 	d.open.push(d.port.Close)
+	d.port.Limit(d.conns.admitNode)
 	d.pool = internalnet.NewPool(d.trust, d.tracingCalls()...)
 	d.open.push(d.pool.Close)
 	if d.cfg.Has(cluster.RoleMaster) {
@@ -201,7 +213,7 @@ func (d *Daemon) openRoles() (err error) {
 	if err := d.openGRPC(); err != nil {
 		return err
 	}
-	d.rpc = grpc.NewServer(append(internalnet.ServerOptions(), d.tracedCalls()...)...)
+	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), d.tracedCalls(), []grpc.ServerOption{grpc.ConnectionTimeout(nodeGreeting)})...)
 	d.registerNode(d.rpc)
 	if d.master != nil {
 		if err := d.openMaster(); err != nil {
@@ -239,7 +251,7 @@ func (d *Daemon) openGossip() error {
 	d.mesh, err = gossip.Open(gossip.Options{
 		Self: self, Bind: d.cfg.GossipAddr(), Key: key.Gossip(), Join: d.cfg.Join(),
 		PeersFile: filepath.Join(d.cfg.Data, peersFile), Log: d.log,
-		Cut: d.opts.Cut,
+		Cut: d.opts.Cut, Admit: d.conns.admitNode,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -500,7 +512,7 @@ func (d *Daemon) listen(addr, what string) (net.Listener, error) {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
 	d.open.push(func() error { return ignoreClosed(l.Close()) })
-	return l, nil
+	return limitedListener{l, d.conns}, nil
 }
 
 // fail stops the daemon because of err.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
@@ -28,12 +29,14 @@ const (
 	grpcPingAllowed = 10 * time.Second
 	grpcPingEvery   = time.Minute
 	grpcPingTimeout = 20 * time.Second
+	grpcGreeting    = 10 * time.Second // for the handshakes of TLS and HTTP/2
 )
 
 // grpcServer is the gRPC port of one role. nil means that the role has none.
 type grpcServer struct {
 	*grpc.Server
 	listener net.Listener
+	silent   newcomers
 	calls    *grpcCalls
 }
 
@@ -67,6 +70,7 @@ func newGRPC(calls *grpcCalls, clients *roleTrust) *grpc.Server {
 		grpc.InitialConnWindowSize(grpcWindow),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: grpcPingAllowed, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: grpcPingEvery, Timeout: grpcPingTimeout}),
+		grpc.ConnectionTimeout(grpcGreeting),
 		grpc.WaitForHandlers(true), // resources they use are closed afterwards
 	)...)
 }
@@ -125,12 +129,47 @@ func (s *grpcServer) serve() error {
 	if s == nil {
 		return nil
 	}
-	return ignoreClosed(s.Serve(s.listener))
+	return ignoreClosed(s.Serve(greetingListener{s.listener, &s.silent}))
+}
+
+// greetingListener knows the connections whose handshakes are not over. grpc.Server does
+// not: even its Stop waits for them.
+type greetingListener struct {
+	net.Listener
+	silent *newcomers
+}
+
+// Accept implements net.Listener.
+func (l greetingListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	control(c, func(fd uintptr) { // grpc.Server does this only for a bare *net.TCPConn
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(grpcPingTimeout.Milliseconds()))
+	})
+	l.silent.add(c)
+	return greetingConn{c, l.silent}, nil
+}
+
+type greetingConn struct {
+	net.Conn
+	silent *newcomers
+}
+
+// SetDeadline implements net.Conn. grpc.Server clears the deadline when the handshakes have
+// succeeded or failed (handleRawConn).
+func (c greetingConn) SetDeadline(t time.Time) error {
+	if t.IsZero() {
+		c.silent.remove(c.Conn)
+	}
+	return c.Conn.SetDeadline(t)
 }
 
 // Shutdown implements clientPort. Endless streams end at once.
 func (s *grpcServer) Shutdown(ctx context.Context) error {
 	s.calls.stop()
+	s.silent.dismiss()
 	done := make(chan struct{})
 	go func() { defer close(done); s.GracefulStop() }()
 	select {
@@ -145,6 +184,7 @@ func (s *grpcServer) Shutdown(ctx context.Context) error {
 func (s *grpcServer) Close() error {
 	if s != nil {
 		s.calls.stop()
+		s.silent.dismiss()
 		s.Stop()
 	}
 	return nil

@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,7 @@ type httpServer struct {
 	stall   time.Duration    // a client that neither sends nor receives for this long is dropped
 	clients *clientAuthority // nil if clients need no certificates
 	leaving atomic.Bool
+	silent  newcomers
 
 	running sync.RWMutex // held for reading by each handler
 	closed  bool         // guarded by running
@@ -32,6 +34,15 @@ func newHTTP(h http.Handler, log *slog.Logger) *httpServer {
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	s.lane = lane.New(s.Server)
+	tellLane := s.ConnState
+	s.ConnState = func(c net.Conn, state http.ConnState) {
+		tellLane(c, state)
+		if state == http.StateNew { // also while only the lane answers; it finishes its answer if it is closed
+			s.silent.add(c)
+		} else {
+			s.silent.remove(c)
+		}
+	}
 	return s
 }
 
@@ -68,13 +79,17 @@ func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.linger(w, r, body)
 		return
 	}
-	if s.clients == nil || s.clients.admit(w, r) {
-		s.handler.ServeHTTP(w, r)
-	}
+	s.handler.ServeHTTP(w, r)
 }
 
 // Shutdown closes the port and waits for requests in flight.
-func (s *httpServer) Shutdown(ctx context.Context) error { return s.lane.Shutdown(ctx) }
+func (s *httpServer) Shutdown(ctx context.Context) error {
+	defer time.AfterFunc(firstRequest, s.silent.dismiss).Stop()
+	return s.lane.Shutdown(ctx)
+}
+
+// firstRequest is how long Shutdown waits for the first request of a connection.
+const firstRequest = time.Second
 
 // Close closes all connections, which cancels the contexts of their requests,
 // and waits for the handlers.

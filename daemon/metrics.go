@@ -33,6 +33,9 @@ func (d *Daemon) registerMetrics() {
 			return count(nodes, func(n cluster.Node) bool { return memberState(n) == state })
 		})
 	}
+	d.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "weedd_connections_refused_total", Help: "Connections that were closed at once, because the process was near its limit on open files.",
+	}, func() float64 { return float64(d.conns.refused.Load()) }))
 	d.waiting("memory", d.uploads.Waiting)
 	if v := d.volume; v != nil {
 		d.waiting("primary", v.server.Waiting)

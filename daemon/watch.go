@@ -156,7 +156,9 @@ func (d *Daemon) answers(ctx context.Context, timeout time.Duration) bool {
 	// The certificate names the hosts that clients use, not the address used here.
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	for _, l := range listeners {
-		if err := healthy(ctx, client, scheme, l); err != nil {
+		refused := d.conns.refused.Load()
+		// A port that refuses connections at their limit works, and a restart would not help.
+		if err := healthy(ctx, client, scheme, l); err != nil && (ctx.Err() != nil || d.conns.refused.Load() == refused) {
 			d.log.Error("a port of this node does not answer; the watchdog is not fed", "port", l.Addr(), "err", err)
 			return false
 		}

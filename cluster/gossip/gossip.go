@@ -39,6 +39,8 @@ type Options struct {
 	// Cut makes this node drop what it sends to the addresses for which it currently returns true;
 	// for tests. nil drops nothing.
 	Cut func(addr string) bool
+	// Admit reports whether a TCP connection that was just accepted may stay. nil admits all.
+	Admit func(net.Conn) bool
 
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error) // for tests; nil asks the system
 }
@@ -113,7 +115,7 @@ func Open(o Options) (_ *Mesh, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = listen(cfg, o.Cut); err == nil {
+	if err = listen(cfg, o.Cut, o.Admit); err == nil {
 		m.list, err = memberlist.Create(cfg)
 	}
 	if err != nil {

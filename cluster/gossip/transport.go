@@ -39,6 +39,7 @@ type transport struct {
 	*memberlist.NetTransport
 	keyed   bool
 	cut     func(addr string) bool // see Options.Cut
+	admit   func(net.Conn) bool    // see Options.Admit
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	closed  chan struct{}
@@ -46,9 +47,9 @@ type transport struct {
 }
 
 // listen opens the ports that cfg names, and gives cfg the transport.
-func listen(cfg *memberlist.Config, cut func(addr string) bool) (err error) {
+func listen(cfg *memberlist.Config, cut func(addr string) bool, admit func(net.Conn) bool) (err error) {
 	const tries = 10 // a free TCP port may be taken for UDP
-	t := &transport{keyed: len(cfg.SecretKey) > 0, cut: cut,
+	t := &transport{keyed: len(cfg.SecretKey) > 0, cut: cut, admit: admit,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), closed: make(chan struct{})}
 	for range tries {
 		t.NetTransport, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{cfg.BindAddr}, BindPort: cfg.BindPort, Logger: cfg.Logger})
@@ -82,6 +83,10 @@ func (t *transport) forward() {
 			case <-t.closed:
 			}
 		case c := <-t.NetTransport.StreamCh():
+			if t.admit != nil && !t.admit(c) {
+				c.Close()
+				continue
+			}
 			select {
 			case t.streams <- &checkedConn{Conn: c}:
 			case <-t.closed:

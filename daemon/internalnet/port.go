@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weedd/volume"
@@ -56,6 +57,7 @@ type Port struct {
 	http     *protoListener
 	ctx      context.Context
 	stop     context.CancelFunc
+	limit    atomic.Pointer[func(net.Conn) bool]
 	wg       sync.WaitGroup // the accept loop and the handshakes
 
 	mu      sync.Mutex
@@ -78,6 +80,9 @@ func Listen(addr string, trust *Trust, log *slog.Logger) (*Port, error) {
 	p.wg.Go(p.accept)
 	return p, nil
 }
+
+// Limit makes the port close each new connection for which admit returns false.
+func (p *Port) Limit(admit func(net.Conn) bool) { p.limit.Store(&admit) }
 
 // Addr returns the bound address.
 func (p *Port) Addr() net.Addr { return p.listener.Addr() }
@@ -127,7 +132,7 @@ func (p *Port) accept() {
 			continue
 		}
 		host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-		if !p.admit(host) {
+		if limit := p.limit.Load(); limit != nil && !(*limit)(raw) || !p.admit(host) {
 			raw.Close()
 			continue
 		}

@@ -206,6 +206,9 @@ func (v *Volume) openShards(vi vif) (err error) {
 	if err == nil {
 		o.Sums, err = erasure.ParseSums(b)
 	}
+	if vfs.NoDescriptors(err) {
+		return err
+	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // it works without them
 		v.log.Warn("checksums of the shards cannot be used", "volume", v.id, "err", err)
 	}

@@ -181,6 +181,9 @@ func (v *Volume) journal(path string, keys []byte) (err error) {
 	if err = f.Sync(); err == nil { // its name may be as new as the key
 		err = syncDirOf(v.opts.FS, path)
 	}
+	if vfs.NoDescriptors(err) { // the next deletion syncs the directory
+		return typed(err)
+	}
 	if err != nil {
 		v.setFailed(err) // the next fsync would report success
 		v.log.Error("could not make a deletion durable; the volume accepts no more deletions", "volume", v.id, "err", err)

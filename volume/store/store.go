@@ -138,9 +138,9 @@ type aside struct {
 
 // Open opens every volume in every directory. A volume that cannot be trusted is set
 // aside; a directory that cannot be used is listed by Disks with the reason. Neither
-// makes Open fail, unless no directory at all can be used. Open does not wait for a
-// disk that does not answer: Watch takes it into use once it does. An Open that
-// fails leaves nothing open.
+// makes Open fail, unless no directory at all can be used, or descriptors run out. Open
+// does not wait for a disk that does not answer: Watch takes it into use once it does.
+// An Open that fails leaves nothing open.
 func Open(o Options) (*Store, error) {
 	if o.Sync == "" {
 		o.Sync = SyncGroup
@@ -178,6 +178,9 @@ func Open(o Options) (*Store, error) {
 		d.problem = err.Error()
 		o.Log.Error("data directory is not used", "dir", d.Path, "err", err)
 		refused = append(refused, err)
+	}
+	if i := slices.IndexFunc(refused, vfs.NoDescriptors); i >= 0 {
+		return nil, errors.Join(fmt.Errorf("%w; raise the limit with LimitNOFILE= or ulimit -n", refused[i]), s.Close())
 	}
 	if len(refused) == len(o.Dirs) {
 		return nil, errors.Join(errors.Join(refused...), s.Close())
@@ -248,6 +251,11 @@ func (s *Store) load(d *dataDir) (f dirContents) {
 		})
 	}
 	_ = g.Wait() // each error is of one volume
+	for _, o := range f.volumes {
+		if vfs.NoDescriptors(o.err) { // that is no reason to set it aside
+			f.err = o.err
+		}
+	}
 	return f
 }
 

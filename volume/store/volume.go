@@ -309,6 +309,8 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 	switch {
 	case err != nil && !renamed && passing(err) != nil:
 		return fmt.Errorf("replace epochs of volume %d: %w", v.id, typed(err))
+	case vfs.NoDescriptors(err): // no fsync has failed, but the new name is not durable
+		return v.failUntilReopened(fmt.Errorf("replace epochs: %w", err))
 	case err != nil:
 		return v.fail(fmt.Errorf("replace epochs: %w", err))
 	}

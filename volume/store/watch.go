@@ -112,7 +112,7 @@ func (s *Store) watchDir(ctx context.Context, d *dataDir, changed func()) {
 			changed()
 		}
 		short = false
-		if c.hangs {
+		if pending != nil { // it hangs
 			continue
 		}
 		select {
@@ -125,10 +125,27 @@ func (s *Store) watchDir(ctx context.Context, d *dataDir, changed func()) {
 	}
 }
 
-// look makes one look at a directory.
+// look makes one look at a directory. If the process lacks descriptors for it, the disk
+// is judged as before.
 func (s *Store) look(d *dataDir) *condition {
 	d.probe.Lock()
 	defer d.probe.Unlock()
+	c := s.examineLocked(d)
+	if !vfs.NoDescriptors(c.fence) {
+		return c
+	}
+	c = &condition{}
+	if was := d.now.Load(); was != nil {
+		*c = *was
+	}
+	if c.fence == nil {
+		c.taken = d.taken.Load()
+		c.space, c.fence = s.opts.FS.Space(d.Path)
+	}
+	return c
+}
+
+func (s *Store) examineLocked(d *dataDir) *condition {
 	c := &condition{}
 	if c.fence = d.present(s.opts.FS); c.fence != nil {
 		c.gone = true

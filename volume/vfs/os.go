@@ -74,7 +74,7 @@ func (OS) ReadDir(path string) ([]string, error) {
 
 // SyncDir fsyncs the directory.
 func (OS) SyncDir(path string) (err error) {
-	d, err := os.Open(path)
+	d, err := openSoon(path)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,33 @@
+package vfs
+
+import (
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Not parallel: it changes the limit of the process.
+func TestSyncDirWaitsForADescriptor(t *testing.T) {
+	dir := t.TempDir()
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	set := func(n uint64) {
+		if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: n, Max: limit.Max}); err != nil {
+			t.Error(err)
+		}
+	}
+	defer set(limit.Cur)
+	set(0)
+	synctest.Test(t, func(t *testing.T) {
+		if err := (OS{}).SyncDir(dir); !NoDescriptors(err) {
+			t.Errorf("without a descriptor: %v", err)
+		}
+		defer time.AfterFunc(descriptorWait/2, func() { set(limit.Cur) }).Stop()
+		if err := (OS{}).SyncDir(dir); err != nil {
+			t.Errorf("with one that comes late: %v", err)
+		}
+	})
+}
