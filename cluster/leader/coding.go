@@ -195,12 +195,41 @@ func (t *term) whyCopies(view placement.View, id volume.ID) string {
 	return "it will be converted to or from shards when other volumes are done"
 }
 
+// sizeTime is how long "weedd code" waits for a report of the latest uploads. Volume servers
+// report sizes every second, and a call to the leader may take three.
+const sizeTime = 1500 * time.Millisecond
+
+// awaitSizes waits while op names an open volume that seems too small for shards: uploads that
+// were acknowledged a moment ago may not be reported yet.
+func (t *term) awaitSizes(ctx context.Context, op cluster.Code) {
+	ctx, cancel := context.WithTimeout(ctx, sizeTime)
+	defer cancel()
+	small := func(vol placement.Volume) bool {
+		e := vol.Entry
+		named := slices.Contains(op.Volumes, e.Volume) || op.Collection != nil && *op.Collection == e.Spec.Collection
+		return named && e.State == volume.StateOpen && vol.TooSmallToCode(t.codeSettings())
+	}
+	for ctx.Err() == nil {
+		cat, _ := t.opt.Log.Catalog()
+		if !slices.ContainsFunc(t.topo.View(cat, time.Now()).Volumes, small) {
+			return
+		}
+		select {
+		case <-time.After(tick):
+		case <-ctx.Done():
+		}
+	}
+}
+
 // codeByHand proposes how an operator wants volumes to be kept, or for a dry run only reports
 // what would follow.
 func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome, error) {
 	adopted, err := t.decodeByHand(ctx, op)
 	if err != nil {
 		return cluster.Outcome{}, fmt.Errorf("code: %w", err)
+	}
+	if !op.Undo {
+		t.awaitSizes(ctx, op)
 	}
 	for {
 		cat, _ := t.opt.Log.Catalog()

@@ -132,6 +132,34 @@ func TestACollectionGoesIntoShardsAtOnceWhenAnOperatorSaysSo(t *testing.T) {
 	})
 }
 
+func TestCodeCountsUploadsThatAreNotReportedYet(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 1, "a", "b", "c")
+		e := l.cat().Volumes()[0]
+		report := func(size int64) {
+			s := l.server(e.Primary)
+			s.mu.Lock()
+			c := s.copies[e.Volume]
+			s.mu.Unlock()
+			c.Size, c.Committed = size, size
+			s.set(c)
+		}
+		code := func() error {
+			_, err := l.current().Operate(context.Background(), cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{e.Volume}, DryRun: true}})
+			return err
+		}
+		report(8)
+		time.Sleep(2 * time.Second)
+		if err := code(); err == nil || !strings.Contains(err.Error(), "so small") {
+			t.Errorf("an empty volume: %v", err)
+		}
+		time.AfterFunc(time.Second, func() { report(20 << 20) })
+		if err := code(); err != nil {
+			t.Errorf("a volume that was filled just now: %v", err)
+		}
+	})
+}
+
 func TestAVolumeWhoseShardsCannotBeMadeStaysPlainAndIsTriedAgainLater(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := coders(t, "a", "b", "c")

@@ -258,6 +258,13 @@ func (vol *Volume) stale(code CodeSettings) string {
 	return ""
 }
 
+// TooSmallToCode reports whether shards would save no space, at the size that the primary
+// reported last.
+func (vol *Volume) TooSmallToCode(code CodeSettings) bool {
+	r := vol.report(vol.Entry.Primary)
+	return r != nil && r.Size > 0 && !slices.ContainsFunc(code.shapes(), func(l layout) bool { return l.saves(vol.Entry, r.Size) })
+}
+
 // code puts a plain volume into shards, or says why not yet, or not at all.
 func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 	e, r := vol.Entry, vol.report(vol.Entry.Primary)
@@ -268,7 +275,7 @@ func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 		return s, stay{why: "its files have a time to live, and volumes that expire are not put into shards", never: true}
 	case e.Spec.Placement.Copies() == 1:
 		return s, stay{why: "it has only one copy, and shards would use more space", never: true}
-	case r != nil && r.Size > 0 && !slices.ContainsFunc(code.shapes(), func(l layout) bool { return l.saves(e, r.Size) }):
+	case vol.TooSmallToCode(code):
 		return s, stay{why: "it is so small that shards would not save space", never: true}
 	case e.State == volume.StateReadOnly:
 		return s, stay{why: "it is read-only; weedd readonly --undo makes it writable", never: true}
