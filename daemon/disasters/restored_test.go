@@ -108,6 +108,28 @@ func (c *restoredCase) snapshot(n *daemontest.Node) (restore func()) {
 	}
 }
 
+// restore kills nodes, puts their snapshots back, and starts them.
+func (c *restoredCase) restore(snapshots map[*daemontest.Node]func()) {
+	for n, restore := range snapshots {
+		n.Kill()
+		restore()
+	}
+	for n := range snapshots {
+		n.Start()
+	}
+}
+
+// awaitDown waits until the leader would not make a copy on n the primary.
+func (c *restoredCase) awaitDown(n *daemontest.Node) {
+	c.Await("the leader knows that the host is down", func() error {
+		v, err := c.View()
+		if slices.ContainsFunc(v.Nodes, func(seen cluster.ViewNode) bool { return seen.ID == n.Self.ID && seen.Alive }) {
+			return errors.New("it seems alive")
+		}
+		return err
+	})
+}
+
 // verify reads every file at every node. A node may be unable to answer yet, but must not give a
 // wrong answer even once.
 func (c *restoredCase) verify(nodes ...*daemontest.Node) {
@@ -246,32 +268,35 @@ func TestARestoredHostDoesNotServeADeletedFileAtItsStart(t *testing.T) {
 // Rule R25: the restored host takes writes while the intact one is down.
 func TestCopiesThatTookDifferentWritesAreMergedOrChosen(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"merged", "merged after the intact copy was replaced", "the intact one", "the restored one"} {
+	for _, name := range []string{"merged", "merged in shards", "merged after the intact copy was replaced", "the intact one", "the restored one"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := restoredStart(t)
-			old, intact := c.holders()
 			for key := range volume.Key(4) {
-				c.write(old, key, 100)
+				c.write(c.Nodes[0], key, 100)
 			}
-			restore, common := c.snapshot(old), c.files
+			inShards, large := strings.HasSuffix(name, "shards"), 5<<20
+			if inShards {
+				large = 1 << 20 // more would take it out of shards
+				c.write(c.Nodes[0], 4, 7<<20)
+				c.code()
+			}
+			old, intact := c.holders()
+			restores, common := map[*daemontest.Node]func(){}, c.files
+			for _, n := range c.Nodes {
+				if n == old || inShards && n != intact { // every host has shards, and so a copy
+					restores[n] = c.snapshot(n)
+				}
+			}
 			c.files = map[string][]byte{}
 			c.write(old, 0, 0)
 			c.write(old, 1, 200)
 			c.write(old, 2, 200)
-			only := c.write(old, 10, 5<<20)
+			only := c.write(old, 10, large)
 			c.verify(intact)
 			intact.Stop()
-			c.Await("the leader knows that the intact host is down", func() error { // or it would make that copy the primary
-				v, err := c.View()
-				if slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.ID == intact.Self.ID && n.Alive }) {
-					return errors.New("it seems alive")
-				}
-				return err
-			})
-			old.Kill()
-			restore()
-			old.Start()
+			c.awaitDown(intact)
+			c.restore(restores)
 			earlier := c.files
 			c.files = map[string][]byte{}
 			c.write(old, 2, 300)
@@ -318,9 +343,50 @@ func TestCopiesThatTookDifferentWritesAreMergedOrChosen(t *testing.T) {
 			c.problem("aside-kept")
 			c.AwaitWhole()
 			c.verify(c.Nodes...)
-			if e := c.entry(); e.Fork != nil || e.State != volume.StateOpen {
+			if e := c.entry(); e.Fork != nil || !e.State.Changeable() || !inShards && e.State != volume.StateOpen {
 				t.Errorf("the entry is %+v", e)
 			}
 		})
+	}
+}
+
+// Rule R25: two restored hosts take the volume out of its shards while the intact one is down. Its
+// copy cannot join them any more.
+func TestANewerCopyInOutdatedShardsIsSetAsideWithItsFiles(t *testing.T) {
+	t.Parallel()
+	c := restoredStart(t)
+	c.write(c.Nodes[0], 0, 7<<20)
+	c.code()
+	old, intact := c.holders()
+	restores := map[*daemontest.Node]func(){}
+	for _, n := range c.Nodes {
+		if n != intact {
+			restores[n] = c.snapshot(n)
+		}
+	}
+	only := c.write(old, 1, 100)
+	want := c.files[only]
+	delete(c.files, only)
+	intact.Stop()
+	c.awaitDown(intact)
+	c.restore(restores)
+	c.write(old, 2, 200)
+	c.Await("the volume has left its shards", func() error {
+		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{c.id}, Undo: true}})
+		if e := c.entry(); e.Coding != nil {
+			return errors.Join(err, fmt.Errorf("%+v", e.Coding))
+		}
+		return nil
+	})
+	intact.Start()
+	c.problem("aside-kept")
+	c.AwaitWhole()
+	c.verify(c.Nodes...)
+	kept, _ := filepath.Glob(filepath.Join(intact.Config.Volume.Disks[0].Path, "aside", "*", "*"))
+	if !slices.ContainsFunc(kept, func(path string) bool {
+		b, _ := os.ReadFile(path)
+		return bytes.Contains(b, want)
+	}) {
+		t.Errorf("the file that only the intact host had is in none of %q", kept)
 	}
 }

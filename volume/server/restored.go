@@ -45,10 +45,14 @@ func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
 
 // contests reports whether the copy v, which is to be dropped and differs from the copies of e,
 // may prove that these went back in time (rule R25). It stays then, and the leader lets it join
-// again, so that the primary compares the two. A volume in shards has no place for it.
+// again, so that the primary compares the two. A volume in shards has no place for it, and
+// a copy that has only shards of the beginning cannot join whole ones.
 func (s *Server) contests(e volume.Entry, v *store.Volume) bool {
 	r := s.copy(e.Volume)
 	if _, _, another := e.Holder(s.opts.Node); another || r == nil || r.Self().Copy != v.CopyID() || e.Coding != nil {
+		return false
+	}
+	if st := v.Coding(); st.End != 0 && !st.Whole {
 		return false
 	}
 	ours := s.opts.Ledger.Ordered(e.Volume, v.CopyID()) // else it may be of another cluster
