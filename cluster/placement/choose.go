@@ -38,6 +38,9 @@ func (s *site) room(disk volume.DiskType) bool { return s.open() && s.free[disk]
 // open reports whether the node takes new copies at all.
 func (s *site) open() bool { return s.Ready && !s.Drain.Node }
 
+// stays reports whether the node belongs to the cluster's future, even if it is down now.
+func (s *site) stays() bool { return !s.Drain.Node && !s.Replaced }
+
 // sites counts the load of every node of a view. All choices of one plan share it, so that
 // each takes the earlier ones into account.
 type sites struct {
@@ -128,7 +131,7 @@ func (c *sites) choose(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.layout(req, room); nodes != nil {
 		return nodes, nil
 	}
-	back := func(s *site) bool { return !s.Alive && !s.Drain.Node || room(s) }
+	back := func(s *site) bool { return !s.Alive && s.stays() || room(s) }
 	if c.layout(req, back) != nil {
 		if nodes := c.partial(req, room, back); nodes != nil {
 			return nodes, nil
@@ -351,7 +354,7 @@ func (c *sites) missing(req GrowRequest) error {
 			if req.allows(s) {
 				allowed++
 			}
-		case !s.Alive:
+		case !s.Alive && !s.Replaced:
 			away++
 		}
 	}
@@ -381,9 +384,9 @@ func (c *sites) missing(req GrowRequest) error {
 // shortage returns the kind of error for a request that layout cannot meet.
 func (c *sites) shortage(req GrowRequest) error {
 	disk := req.Spec.Disk
-	back := func(s *site) bool { return !s.Ready && !s.Drain.Node || s.room(disk) }
+	back := func(s *site) bool { return !s.Ready && s.stays() || s.room(disk) }
 	well := func(s *site) bool {
-		return !s.Ready || slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Disk == disk })
+		return !s.Replaced && (!s.Ready || slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Disk == disk }))
 	}
 	switch {
 	case len(c.all) == 0, slices.ContainsFunc(c.all, (*site).strange), c.layout(req, back) != nil:
@@ -396,7 +399,7 @@ func (c *sites) shortage(req GrowRequest) error {
 
 // strange reports whether the node is known only as a holder, so that it may be in any
 // rack.
-func (s *site) strange() bool { return !s.Alive && s.Node.Node == volume.Node{ID: s.ID} }
+func (s *site) strange() bool { return !s.Alive && !s.Replaced && s.Node.Node == volume.Node{ID: s.ID} }
 
 // whyFull says why a node has no space for a new volume.
 func (s *site) whyFull(disk volume.DiskType) string {

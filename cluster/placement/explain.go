@@ -209,6 +209,8 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 		switch {
 		case slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID }):
 			reason = "already has one"
+		case s.Replaced:
+			continue
 		case !s.Alive:
 			reason = "is down"
 		case s.Drain.Node:

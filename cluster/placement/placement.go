@@ -37,6 +37,8 @@ type Node struct {
 	Away  time.Duration       // for how long it has not been alive; 0 while it is alive
 	Lost  bool                // it is down, and an operator said not to wait for it
 	Disks []volume.DiskReport // from its last report
+	// Replaced says that another node has its address, so that it will not come back.
+	Replaced bool
 	// Blocked lists the volumes of which it cannot hold a copy, because it has foreign
 	// files with their numbers.
 	Blocked []volume.ID

@@ -56,6 +56,11 @@ func place(t interface{ Fatal(...any) }, s string) volume.Placement {
 
 func TestChoose(t *testing.T) {
 	t.Parallel()
+	replaced := func(name string) placement.Node {
+		n := gone(node(name, 9), 1)
+		n.Lost, n.Replaced = true, true
+		return n
+	}
 	tests := []struct {
 		name  string
 		nodes []placement.Node
@@ -88,6 +93,8 @@ func TestChoose(t *testing.T) {
 		{"a node that is not ready is passed over", append(nodes("a/r/1"), gone(node("a/r/2", 10), 1)), "000", placement.GrowRequest{}, "1", nil},
 		{"001 with one of two nodes away makes do with one", append(nodes("a/r/1"), gone(node("a/r/2", 0), 1)), "001", placement.GrowRequest{}, "1", nil},
 		{"001 makes do with one where the other will be", append(nodes("a/r/1", "a/s/3", "a/t/4", "b/r/5"), gone(node("a/r/2", 0), 1)), "001", placement.GrowRequest{}, "1", nil},
+		{"001 does not count on a node that was replaced", []placement.Node{node("a/r/1", 9), node("a/r/2", 0), replaced("a/r/3")}, "001", placement.GrowRequest{}, "does not fit", volume.ErrNoSpace},
+		{"a node that was replaced is no third one", append(nodes("a/r/1", "a/r/2"), replaced("a/r/3")), "002", placement.GrowRequest{}, "0 are down", volume.ErrUnsatisfiable},
 		{"002 with one of three away makes do with two", append(nodes("a/r/1", "a/r/2"), gone(node("a/r/3", 0), 1)), "002", placement.GrowRequest{}, "1 2", nil},
 		{"002 with two of three away cannot be written", append(nodes("a/r/1"), gone(node("a/r/2", 9), 1), gone(node("a/r/3", 9), 1)), "002", placement.GrowRequest{}, "2 are down", placement.ErrAway},
 	}

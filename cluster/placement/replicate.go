@@ -18,7 +18,7 @@ func Replicable(v View, spec volume.Spec) error {
 	c := newSites(v)
 	draining, zones := 0, map[zone]int{}
 	may := func(s *site) bool {
-		return !s.Drain.Node && (len(s.Disks) == 0 || slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Disk == spec.Disk }))
+		return s.stays() && (len(s.Disks) == 0 || slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Disk == spec.Disk }))
 	}
 	if slices.ContainsFunc(c.all, (*site).strange) || c.layout(GrowRequest{Spec: spec}, may) != nil {
 		return nil

@@ -331,6 +331,7 @@ func (m *Map) placementLocked(n *node, now time.Time) placement.Node {
 	p := placement.Node{Node: n.info.Volume(), Alive: m.timedLocked(n, now), Disks: n.disks}
 	if !p.Alive {
 		p.Away, p.Lost = max(now.Sub(n.away), 1), n.lost || n.replaced != "" // 0 would say that it is there
+		p.Replaced = n.replaced != ""
 	}
 	p.Blocked, p.Codes = slices.Clone(n.blocked), n.codes
 	p.Told = n.stream != 0 && n.known
