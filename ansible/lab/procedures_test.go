@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,6 +26,7 @@ func TestProcedures(t *testing.T) {
 		{"a package that is too old is refused before anything is changed", (*story).tooOld},
 		{"all masters lose their state", (*story).lostState},
 		{"a host comes back at its address with empty disks", (*story).wipedHost},
+		{"all disks are full, and space is freed", (*story).fullDisks},
 		{"a disk that works is replaced", (*story).drainedDisk},
 		{"a dead disk is replaced", (*story).deadDisk},
 		{"a host gets another address", (*story).otherAddress},
@@ -86,6 +88,52 @@ func (x *story) twoDisks() {
 	x.extra = []string{"-e", "@" + x.labVars(map[string]any{"weedd_disks": []map[string]string{
 		{"path": "/srv/data/weedd", "mount": "/srv/data"}, {"path": "/var/lib/weedd/second"}}})}
 	x.mustPlay("site.yml")
+}
+
+// fullDisks frees space in the three ways that "Full disks" names.
+func (x *story) fullDisks() {
+	bulk := make([]byte, 20<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(bulk)
+	upload := func() (int, []byte, error) {
+		return attempt("POST", "http://"+masters()[0]+"/submit?collection=bulk", "application/octet-stream", bulk)
+	}
+	var stored struct{ Fid string }
+	if code, body, err := upload(); err != nil || code != http.StatusCreated || json.Unmarshal(body, &stored) != nil {
+		x.t.Fatalf("an upload with nothing wrong: %d %s %v", code, body, err)
+	}
+	for i, h := range hosts {
+		x.lab("full", h)
+		x.fenced(map[string]int{"FIRST": i, "SECOND": 0})
+	}
+	if code, body, err := upload(); err != nil || code != http.StatusInsufficientStorage {
+		x.t.Errorf("an upload to full disks: %d %s %v", code, body, err)
+	}
+	if out, _ := labCommand("exec", hosts[0], "weedd", "status"); !strings.Contains(out, "full") {
+		x.t.Errorf("the status does not warn of full disks:\n%s", out)
+	}
+	x.cold.t = x.t
+	x.cold.check(addresses)
+
+	if code, body, err := attempt("DELETE", "http://"+ports("8080")[0]+"/"+stored.Fid, "", nil); err != nil || code != http.StatusAccepted {
+		x.t.Fatalf("a deletion on full disks: %d %s %v", code, body, err)
+	}
+	x.typed(hosts[0], "curl 'http://%s/vol/vacuum'", masters()[0])
+	x.eventually(2*time.Minute, "the deleted file takes no space", func() error {
+		for _, h := range hosts {
+			if large := x.typed(h, "find /srv/data/weedd -name 'bulk_*.dat' -size +1M"); large != "" {
+				return fmt.Errorf("%s has %s", h, large)
+			}
+		}
+		return nil
+	})
+
+	x.twoDisks()
+	x.uploadsEverywhere()
+	x.t.Log(x.typed(hosts[0], "weedd balance"))
+	for _, h := range hosts {
+		x.lab("free", h)
+	}
+	x.whole(hosts[0])
 }
 
 // newDisk puts an empty data disk into a host, as "Replacing a disk" says.
