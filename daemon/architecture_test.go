@@ -21,7 +21,7 @@ type layer struct {
 // further out connect them.
 var layers = []layer{
 	{"words", false, []string{"volume", "cluster"}},
-	{"pure parts", false, []string{"volume/needle", "volume/vfs", "volume/erasure", "volume/lazy", "volume/picture", "volume/wire", "volume/rpcwire", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
+	{"pure parts", false, []string{"volume/needle", "volume/vfs", "volume/erasure", "volume/lazy", "volume/progress", "volume/picture", "volume/wire", "volume/rpcwire", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{"engines", false, []string{"volume/store", "volume/archive", "volume/replica"}},
 	{"roles", true, []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
 	{"edges", true, []string{"volume/volumehttp", "volume/volumegrpc", "volume/volumerpc", "cluster/masterhttp", "cluster/mastergrpc", "cluster/clusterrpc", "cluster/events", "cluster/consensus", "cluster/gossip",

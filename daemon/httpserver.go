@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/daemon/lane"
+	"weedd/volume/progress"
 )
 
 // httpServer is a public port. Unlike http.Server's, its Close waits for handlers,
@@ -28,7 +29,7 @@ type httpServer struct {
 }
 
 func newHTTP(h http.Handler, log *slog.Logger) *httpServer {
-	s := &httpServer{handler: h, stall: time.Minute}
+	s := &httpServer{handler: progress.Handler(h), stall: time.Minute}
 	s.Server = &http.Server{
 		Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),

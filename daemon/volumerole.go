@@ -160,17 +160,13 @@ func (b scrubber) Scrubbed() any { return b.ScrubStatus() }
 func (b blobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
 
 // conns gives the RPC packages the pool of connections.
-type conns struct {
-	pool interface {
-		Conn(addr string, node volume.NodeID, use string) (*grpc.ClientConn, error)
-	}
-}
+type conns struct{ pool *internalnet.Pool }
 
 // Conn implements clusterrpc.Conns and volumerpc.Conns.
 func (c conns) Conn(addr string, node volume.NodeID, use string) (grpc.ClientConnInterface, error) {
 	conn, err := c.pool.Conn(addr, node, use)
 	if err != nil {
-		return nil, err // a nil *grpc.ClientConn would make an interface that is not nil
+		return nil, err // a nil pointer would make an interface that is not nil
 	}
 	return conn, nil
 }

@@ -62,7 +62,7 @@ func (c *Client) beat(ctx context.Context, m LeaderInfo, reports <-chan volume.R
 		defer close(sent)
 		pump(ctx, cancel, stream, reports)
 	}()
-	c.obey(ctx, cancel, m, orders, obey)
+	c.obey(ctx, cancel, m, rpcwire.PathOf(conn), orders, obey)
 	for range orders { // until the reader has ended
 	}
 	<-sent
@@ -89,7 +89,7 @@ func pump(ctx context.Context, cancel context.CancelCauseFunc, stream grpc.BidiS
 
 // obey passes orders on until ctx ends. It ends ctx itself when the leader is silent or no longer
 // leads.
-func (c *Client) obey(ctx context.Context, cancel context.CancelCauseFunc, m LeaderInfo, orders <-chan *volume.Orders, obey func(volume.Orders)) {
+func (c *Client) obey(ctx context.Context, cancel context.CancelCauseFunc, m LeaderInfo, path rpcwire.Path, orders <-chan *volume.Orders, obey func(volume.Orders)) {
 	tick := time.NewTicker(hintPoll)
 	defer tick.Stop()
 	heard := time.Now()
@@ -106,7 +106,7 @@ func (c *Client) obey(ctx context.Context, cancel context.CancelCauseFunc, m Lea
 				heard = time.Now() // carrying out orders may take long
 			}
 		case <-tick.C:
-			if time.Since(heard) > beatSilence {
+			if time.Since(heard) > beatSilence && time.Since(path.Received()) > beatSilence { // long orders may be arriving
 				cancel(fmt.Errorf("%w: master %s has sent nothing for %v", volume.ErrUnavailable, m.ID, beatSilence))
 			} else if c.opt.Hint != nil {
 				if h := c.opt.Hint(); h.ID != "" && h.ID != m.ID {

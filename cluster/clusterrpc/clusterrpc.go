@@ -143,8 +143,8 @@ type (
 	}
 )
 
-// pieceSize keeps messages well below the frame limit of 1 MiB.
-const pieceSize = 512 << 10
+// pieceSize is so small that each piece arrives within attemptTime on a slow link, too.
+const pieceSize = 32 << 10
 
 // Frame implements rpcwire.Framed.
 func (p *piece) Frame() (header, payload []byte) {

@@ -23,6 +23,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/lazy"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 )
 
 // Log provides the decisions, as far as this master knows them.
@@ -77,8 +78,8 @@ type Options struct {
 	Decisions Decisions
 	// Hold is how long a request may wait for what it needs; 10 s by default.
 	Hold time.Duration
-	// Attempt is how long one write of Submit to a volume server may take; 2.5 s by default, which
-	// is more than a volume needs to drop a dead copy.
+	// Attempt is how long one write of Submit to a volume server may make no progress; 2.5 s by
+	// default, which is more than a volume needs to drop a dead copy.
 	Attempt time.Duration
 }
 
@@ -132,13 +133,12 @@ func New(opt Options) *Master {
 // SetHold changes Options.Hold.
 func (m *Master) SetHold(d time.Duration) { m.hold.Store(int64(d)) }
 
-// deadline limits a request to Options.Hold, and to the lifetime of m.
+// deadline limits a request to Options.Hold without progress, and to the lifetime of m.
 func (m *Master) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		d := time.Duration(m.hold.Load())
 		ctx, cancelCause := context.WithCancelCause(ctx)
 		stop := context.AfterFunc(m.ctx, func() { cancelCause(context.Cause(m.ctx)) })
-		ctx, cancel := context.WithTimeoutCause(ctx, d, fmt.Errorf("waited %v", d))
+		ctx, cancel := progress.Limit(ctx, time.Duration(m.hold.Load()))
 		return ctx, func() {
 			stop()
 			cancel()

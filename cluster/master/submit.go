@@ -11,13 +11,14 @@ import (
 	"weedd/volume"
 	"weedd/volume/lazy"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/trace"
 )
 
 // Submit stores one file under a new id. It writes to the primary of a volume, which refuses ids
-// in use. If that fails, it tries another volume with another id, for up to Options.Hold. Abandoned
-// ids are deleted if anything may have been stored under them. Submit sets the key and
-// cookie of n.
+// in use. If that fails, it tries another volume with another id, for up to Options.Hold. A write
+// that makes progress has no time limit. Abandoned ids are deleted if anything may have been stored
+// under them. Submit sets the key and cookie of n.
 func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Assignment, volume.PutResult, error) {
 	ctx, cancel := m.deadline(ctx)
 	defer cancel()
@@ -43,6 +44,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		if hopeless(err) {
 			return Assignment{}, volume.PutResult{}, err
 		}
+		progress.Failed(ctx)
 		m.opt.Logger.Debug("upload attempt failed, retrying", "blob", a.ID, "node", a.Node.ID, "err", err)
 		if errors.Is(err, volume.ErrCookie) && skip < maxSkip {
 			// A client used this id without asking a master, and perhaps the following ones, too.
@@ -65,7 +67,7 @@ const maxSkip = 1 << 12
 
 func (m *Master) put(ctx context.Context, a Assignment, n *needle.Needle) (volume.PutResult, error) {
 	ctx, cancel := lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		return context.WithTimeout(ctx, m.opt.Attempt)
+		return progress.Limit(ctx, m.opt.Attempt)
 	})
 	defer cancel()
 	n.Key, n.Cookie = a.ID.Key, a.ID.Cookie
@@ -134,7 +136,7 @@ func (m *Master) deleteGivenUp(ctx context.Context, a Assignment) {
 				node = n.Volume()
 			}
 		}
-		once, cancel := context.WithTimeout(ctx, m.opt.Attempt)
+		once, cancel := progress.Limit(ctx, m.opt.Attempt)
 		_, err := m.opt.Volumes.Delete(once, node, a.ID)
 		cancel()
 		if err == nil || errors.Is(err, volume.ErrNotFound) || errors.Is(err, volume.ErrNoVolume) {

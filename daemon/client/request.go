@@ -13,9 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/progress"
 )
 
 // request is one HTTP request.
@@ -33,12 +35,14 @@ const (
 
 var errStalled = errors.New("no response")
 
-// stall ends an attempt in which no byte moves in either direction for too long. There is
-// no time limit for the whole attempt, because files may be large.
+// stall ends an attempt in which no byte moves in either direction for too long, unless the
+// server reports that it makes progress. There is no time limit for the whole attempt, because
+// files may be large.
 type stall struct {
-	after time.Duration
-	timer *time.Timer
-	stop  func()
+	after   time.Duration
+	timer   *time.Timer
+	inquiry atomic.Pointer[progress.Inquiry] // of the request under way
+	stop    func()
 }
 
 // watch returns a context that ends when no byte has moved for the client's Stall.
@@ -51,7 +55,12 @@ func (c *Client) watch(ctx context.Context) (context.Context, *stall) {
 }
 
 // moved records that bytes have moved.
-func (s *stall) moved() { s.timer.Reset(s.after) }
+func (s *stall) moved() {
+	s.timer.Reset(s.after)
+	if q := s.inquiry.Load(); q != nil {
+		q.Restart()
+	}
+}
 
 // do sends one request and passes a successful answer (2xx) to read. A failure on the way
 // is a *RequestError or a *SourceError. Errors of read are returned unchanged, unless
@@ -75,6 +84,10 @@ func (c *Client) do(ctx context.Context, r request, read func(*http.Response) er
 		req.ContentLength = r.body.size
 		req.GetBody = nil
 	}
+	inquiry := progress.Inquire(req, c.http.Do, r.stall.after/4, func() { r.stall.timer.Reset(r.stall.after) })
+	defer inquiry.Stop()
+	r.stall.inquiry.Store(inquiry)
+	defer r.stall.inquiry.Store(nil)
 	failed := &RequestError{Method: r.method, URL: r.url}
 	resp, err := c.http.Do(req)
 	if err != nil {

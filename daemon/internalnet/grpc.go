@@ -114,7 +114,7 @@ type poolKey struct {
 
 type pooled struct {
 	addr string
-	conn *grpc.ClientConn
+	conn *Channel
 }
 
 // NewPool returns a Pool that connects with trust.
@@ -127,7 +127,7 @@ func NewPool(trust *Trust, more ...grpc.DialOption) *Pool {
 // behind bulk copies. When a node's address changes, its old connection is closed, and
 // calls on it fail. The connection belongs to the Pool. After Close, the error is
 // volume.ErrClosed.
-func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*grpc.ClientConn, error) {
+func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*Channel, error) {
 	key := poolKey{node: node, use: use}
 	if node == "" {
 		key.addr = addr
@@ -141,8 +141,9 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*grpc.ClientCo
 	if ok && old.addr == addr {
 		return old.conn, nil
 	}
-	conn, err := grpc.NewClient("passthrough:///"+addr, p.options(node)...)
-	if err != nil {
+	conn := new(Channel)
+	var err error
+	if conn.ClientConn, err = grpc.NewClient("passthrough:///"+addr, p.options(node, conn)...); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
 	if ok {
@@ -152,9 +153,9 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*grpc.ClientCo
 	return conn, nil
 }
 
-func (p *Pool) options(node volume.NodeID) []grpc.DialOption {
+func (p *Pool) options(node volume.NodeID, c *Channel) []grpc.DialOption {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return p.trust.Dial(ctx, ProtoGRPC, addr, node)
+		return p.trust.dialTLS(ctx, ProtoGRPC, addr, node, c.dialed)
 	}
 	return append([]grpc.DialOption{
 		grpc.WithContextDialer(dial),

@@ -37,6 +37,11 @@ type liveConn struct {
 // lookEvery is how often the connection is checked.
 const lookEvery = lostAfter / 12
 
+// mostUnsent is how many bytes may wait in a socket, besides those on their way. The kernel would
+// take 4 MiB, and on a slow link every small message would wait for seconds behind them. In the
+// process, the calls on a connection take turns.
+const mostUnsent = 64 << 10
+
 // dialLive connects to addr.
 func dialLive(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: lostAfter, KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", addr)
@@ -50,17 +55,31 @@ func dialLive(ctx context.Context, addr string) (net.Conn, error) {
 func live(conn net.Conn) *liveConn {
 	c := &liveConn{Conn: conn}
 	c.socket, _ = conn.(*net.TCPConn).SyscallConn() // fails for nil only
+	_ = c.socket.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent) // the connection works without it
+	})
 	time.AfterFunc(lookEvery, c.look)
 	return c
 }
 
-// look runs until the connection is closed by either end.
-func (c *liveConn) look() {
-	var info *unix.TCPInfo
+// info returns the kernel's counters; nil if c is nil, or was closed by either end.
+func (c *liveConn) info() (info *unix.TCPInfo) {
+	if c == nil {
+		return nil
+	}
 	var err error
 	if cerr := c.socket.Control(func(fd uintptr) {
 		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 	}); cerr != nil || err != nil || info.State != unix.BPF_TCP_ESTABLISHED {
+		return nil
+	}
+	return info
+}
+
+// look runs until the connection is closed by either end.
+func (c *liveConn) look() {
+	info := c.info()
+	if info == nil {
 		return
 	}
 	c.silent++

@@ -300,10 +300,16 @@ func certNode(cs tls.ConnectionState) volume.NodeID {
 // node. ctx limits dialing and handshake. If the peer rejects our certificate, only the
 // first read shows it.
 func (t *Trust) Dial(ctx context.Context, proto Proto, addr string, node volume.NodeID) (net.Conn, error) {
+	return t.dialTLS(ctx, proto, addr, node, func(net.Conn) {})
+}
+
+// dialTLS is Dial. It passes the TCP connection to dialed before the handshake.
+func (t *Trust) dialTLS(ctx context.Context, proto Proto, addr string, node volume.NodeID, dialed func(net.Conn)) (net.Conn, error) {
 	raw, err := t.dial(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s at %s: %w", proto, addr, err)
 	}
+	dialed(raw)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn := tls.Client(raw, t.clientConfig(proto, addr, node))

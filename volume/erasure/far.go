@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"weedd/volume/progress"
 )
 
 // Far reads shards that are not here, for one read. Safe for concurrent use.
@@ -23,7 +25,7 @@ const (
 	// hedge is how long to wait for one shard elsewhere before others are asked
 	// as well.
 	hedge = 250 * time.Millisecond
-	// patience is how long to wait for it at all.
+	// patience is how long to wait for it while it makes no progress.
 	patience = 16 * hedge
 )
 
@@ -45,7 +47,7 @@ func (f *File) isFar(shard int, without []int) bool {
 // readFar reads from a shard elsewhere. If that fails or is slow, the bytes are also
 // computed from the other shards, and the first result is taken.
 func (f *File) readFar(p []byte, shard int, at int64, without []int) error {
-	ctx, cancel := context.WithTimeout(f.ctx, patience)
+	ctx, cancel := progress.Limit(f.ctx, patience)
 	defer cancel()
 	direct, read := make([]byte, len(p)), make(chan error, 1)
 	go func() { read <- f.far.ReadShard(ctx, direct, shard, at, f.check) }()

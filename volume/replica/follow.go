@@ -213,6 +213,7 @@ func (r *Replica) batches(f *following, m *Message, in <-chan *Message) error {
 	last, after, err := r.appendAll(f, m, in)
 	began := time.Now()
 	durable, serr := r.opts.Log.Sync()
+	r.disk.done()
 	ack := &Message{Kind: KindAck, Stream: last.Stream, Seq: last.Seq, Durable: durable}
 	if f.timed {
 		ack.Synced = time.Since(began)
@@ -309,6 +310,7 @@ func (r *Replica) appendFollowed(f *following, m *Message) error {
 		return err
 	}
 	if whole > 0 {
+		r.disk.add(whole)
 		if err := r.opts.Log.Append(part.Bytes); err != nil {
 			return err
 		}

@@ -136,6 +136,8 @@ type Options struct {
 	Compacted func(err error)
 	// Changed is called when Report has something new. It must not block.
 	Changed func()
+	// Hangs reports whether the disk is known to hang. It must not block, and may be nil.
+	Hangs func() bool
 	// SlowSync is how long an fsync may take before the primary asks to be
 	// replaced; 0 means 2 s.
 	SlowSync time.Duration
@@ -148,7 +150,7 @@ type Options struct {
 }
 
 // Timing of the links. Dead copies are detected by their streams, so these
-// figures bound how long a write waits for one.
+// figures bound how long a write waits for one. They count from the last progress.
 const (
 	unanswered   = time.Second            // a batch without an answer for so long, while a write waits, makes its copy suspect
 	unreachable  = 300 * time.Millisecond // the same for a copy whose link broke or cannot be opened

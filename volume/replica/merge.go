@@ -7,9 +7,11 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 )
 
-// mergeLimit is how long Merge waits for the copies in sync. Too few of them may be left.
+// mergeLimit is how long Merge waits for copies in sync that make no progress. Too
+// few of them may be left.
 const mergeLimit = time.Minute
 
 // Merge appends records that only a forked copy has, with new append times, and returns when
@@ -20,8 +22,9 @@ func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
 	if err := r.appendMerged(o, records); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, mergeLimit)
+	ctx, cancel := progress.Limit(ctx, mergeLimit)
 	defer cancel()
+	defer progress.Watch(ctx, r.Advanced)()
 	select {
 	case res := <-o.done:
 		return res.err

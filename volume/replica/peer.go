@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/progress"
 	"weedd/volume/trace"
 )
 
@@ -34,6 +35,8 @@ type peer struct {
 	filling  *trace.Span  // the trace of sending the backlog; usually nil
 	heard    atomic.Int64 // unix ns of the last message from it
 	asked    time.Time    // when the oldest unanswered message was sent; zero when all are answered
+	arriving time.Time    // when the link was last seen opening, or delivering what was sent
+	advanced time.Time    // when it last acknowledged something, or its disk was seen working; see Watched
 }
 
 // attachLocked makes sure that a goroutine serves the peer, and that it says
@@ -94,10 +97,7 @@ func (r *Replica) prunePeersLocked() {
 // wait at since.
 func (p *peer) lateLocked(r *Replica, since, now time.Time) bool {
 	if p.link == nil || !p.attached {
-		begun := p.since
-		if since.After(begun) {
-			begun = since
-		}
+		begun := progress.Latest(progress.Latest(p.since, since), p.arriving)
 		limit := unreachable
 		if p.link != nil { // it is there but has not said welcome
 			limit = unanswered
@@ -112,14 +112,14 @@ func (p *peer) lateLocked(r *Replica, since, now time.Time) bool {
 	}
 	// A large record has to arrive and be written before there is an answer.
 	limit := unanswered + time.Duration(max(p.next-p.durable, 0))*time.Second/slowest
-	return now.Sub(p.asked) > limit && now.Sub(since) > limit && now.UnixNano()-p.heard.Load() > int64(limit)
+	return now.Sub(p.asked) > limit && now.Sub(since) > limit && now.Sub(p.arriving) > limit && now.UnixNano()-p.heard.Load() > int64(limit)
 }
 
 // serve keeps a link to p for as long as it is a peer.
 func (r *Replica) serve(ctx context.Context, p *peer) {
-	wait := redialFirst
+	wait, first := redialFirst, true
 	for ctx.Err() == nil {
-		err := r.session(ctx, p)
+		err := r.session(ctx, p, first)
 		if ctx.Err() != nil {
 			return
 		}
@@ -127,7 +127,7 @@ func (r *Replica) serve(ctx context.Context, p *peer) {
 			r.opts.Logger.Debug("stream to copy ended", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
 		}
 		r.mu.Lock()
-		if p.answered {
+		if first = p.answered; first {
 			p.answered, wait = false, redialFirst
 		}
 		r.mu.Unlock()
@@ -140,9 +140,18 @@ func (r *Replica) serve(ctx context.Context, p *peer) {
 	}
 }
 
-// session is one link from its opening to its end.
-func (r *Replica) session(ctx context.Context, p *peer) (err error) {
-	link, err := r.opts.Dial(ctx, p.holder.Node)
+// session is one link from its opening to its end. Opening the first one counts as progress,
+// because a connection to a distant node takes several round trips.
+func (r *Replica) session(ctx context.Context, p *peer, first bool) (err error) {
+	opening := ctx
+	if first {
+		opening = progress.Notify(ctx, func(at time.Time) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			p.arriving = progress.Latest(p.arriving, at)
+		})
+	}
+	link, err := r.opts.Dial(opening, p.holder.Node)
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}
@@ -329,7 +338,7 @@ func (r *Replica) receive(p *peer, link Link) error {
 			r.mu.Lock()
 			if m.Stream == p.stream {
 				r.copiedLocked(p, m)
-				p.durable, p.asked, p.answered = m.Durable, time.Time{}, true
+				p.durable, p.asked, p.answered, p.advanced = m.Durable, time.Time{}, true, now
 				if p.durable >= p.backlog {
 					p.filledLocked(nil)
 				}

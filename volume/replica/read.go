@@ -8,6 +8,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 )
 
 // Get reads a file; the caller calls Release on it. Any copy answers a hit at
@@ -142,6 +143,9 @@ func (r *Replica) Confirm(ctx context.Context, epoch volume.Epoch, from volume.H
 	}
 	c := r.confirmLocked(r.core.Base(), time.Now(), func(err error) { answer <- err })
 	r.mu.Unlock()
+	if c != nil {
+		defer progress.Watch(ctx, r.Advanced)()
+	}
 	select {
 	case err := <-answer:
 		if err != nil {

@@ -36,6 +36,8 @@ type Replica struct {
 	unsynced bool                    // the writer has appended records that it has not synced yet; guarded by logMu
 	quick    atomic.Bool             // the last append was durable at once, as with sync "os"
 
+	disk diskWork
+
 	// settled says that this copy leads and has published everything
 	// acknowledged in earlier epochs. Reads then do without the locks that
 	// writes take.
@@ -65,6 +67,7 @@ type Replica struct {
 	cramped    time.Time  // no such request before then, because one was sent recently
 	refused    bool       // there was no space here for what the primary sent last
 	waiters    []*op      // appended, not yet acknowledged; sorted by need
+	committed  time.Time  // when a write was last acknowledged
 	confirms   []*confirm // decisions and reads that wait for a barrier
 	peers      map[volume.Holder]*peer
 	asks       map[askKey]bool // under way
@@ -549,7 +552,7 @@ func (r *Replica) suspectLocked(now time.Time) {
 		return
 	}
 	for _, p := range r.peers {
-		if late := p.lateLocked(r, since, now); late {
+		if p.inquireLocked(now); p.lateLocked(r, since, now) {
 			r.core.Suspect(p.holder)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/trace"
 )
 
@@ -135,6 +136,7 @@ func (r *Replica) submit(ctx context.Context, o *op) result {
 		return res
 	case <-r.patience.End():
 	}
+	defer progress.Watch(ctx, r.Advanced)()
 	select {
 	case res := <-o.done:
 		return res
@@ -274,6 +276,7 @@ func (r *Replica) writeSome(batch []*op) (rest []*op) {
 	buf, took := r.encode(batch, buf[:0])
 	ops := batch[:took]
 	if len(buf) > 0 {
+		r.disk.add(len(buf))
 		if err := l.Append(buf); err != nil {
 			r.appendEach(ops, buf, err)
 		}
@@ -288,6 +291,8 @@ func (r *Replica) writeSome(batch []*op) (rest []*op) {
 	}
 	if r.unsynced && (took == len(batch) || end-durable >= maxUnsynced) {
 		r.sync()
+	} else if !r.unsynced {
+		r.disk.done()
 	}
 	return batch[took:]
 }
@@ -299,6 +304,7 @@ func (r *Replica) sync() {
 	began, before := time.Now(), r.opts.Log.Durable()
 	durable, err := r.opts.Log.Sync()
 	slow.Stop()
+	r.disk.done()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
@@ -545,7 +551,8 @@ func (r *Replica) wakeLocked() {
 		i++
 	}
 	if i > 0 {
-		r.opts.Pace.wrote(time.Since(r.waiters[0].appended))
+		r.committed = time.Now()
+		r.opts.Pace.wrote(r.committed.Sub(r.waiters[0].appended))
 	}
 	left := copy(r.waiters, r.waiters[i:])
 	clear(r.waiters[left:])

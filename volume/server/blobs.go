@@ -8,6 +8,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/replica"
 )
 
@@ -72,6 +73,9 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 			return s.Get(ctx, id, readDeleted)
 		}
 		return nil, err
+	}
+	if r.Entry().Coding != nil && s.opts.Elsewhere != nil {
+		defer progress.Watch(ctx, s.opts.Elsewhere.lastArrived)()
 	}
 	n, err := r.Get(ctx, id.Key, id.Cookie, readDeleted)
 	if err != nil && again(err) {

@@ -12,6 +12,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/erasure"
+	"weedd/volume/progress"
 )
 
 const (
@@ -20,14 +21,26 @@ const (
 	// tested.
 	farSlow  = 200 * time.Millisecond
 	farAgain = time.Second
-	farLimit = 5 * time.Second // for any answer
+	farLimit = 5 * time.Second // without progress, for any answer
 	// farProbe is how much such a test reads.
 	farProbe = 4 << 10
 )
 
 // Elsewhere lets the volumes of a store read shards on other nodes. The store is opened
 // before the Server that can ask them; until New has run, there are no shards elsewhere.
-type Elsewhere struct{ server atomic.Pointer[Server] }
+type Elsewhere struct {
+	server  atomic.Pointer[Server]
+	arrived atomic.Pointer[time.Time] // see lastArrived
+}
+
+// lastArrived returns when a slow read of a shard on another node last made progress. It stands for
+// all reads, because the store does not tell for which request it reads.
+func (e *Elsewhere) lastArrived() time.Time {
+	if at := e.arrived.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
 
 // Far is store.Options.Far.
 func (e *Elsewhere) Far(id volume.ID) erasure.Far { return &far{from: e, id: id} }
@@ -64,6 +77,11 @@ func (f *far) ReadShard(ctx context.Context, p []byte, shard int, at int64, chec
 		return fmt.Errorf("%w: volume %d: the holders of its shards are not known", volume.ErrUnavailable, f.id)
 	}
 	s.metrics.far.Inc()
+	ctx = progress.Notify(ctx, func(at time.Time) {
+		if at.After(f.from.lastArrived()) {
+			f.from.arrived.Store(&at)
+		}
+	})
 	return s.readPart(ctx, e, p, shard, at, check)
 }
 
@@ -156,7 +174,7 @@ func (s *Server) askPart(ctx context.Context, h volume.Holder, ask PartAsk) (Par
 		return PartAnswer{}, err
 	}
 	began := time.Now()
-	asking, cancel := context.WithTimeout(ctx, farLimit)
+	asking, cancel := progress.Limit(ctx, farLimit)
 	defer cancel()
 	a, err := s.opts.Remote.Part(asking, n, ask)
 	if err != nil && ask.What == PartShard && (time.Since(began) > farSlow || ctx.Err() == nil && errors.Is(err, volume.ErrUnavailable)) {

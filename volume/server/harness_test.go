@@ -52,6 +52,7 @@ type cluster struct {
 	second bool          // nodes started from now on have another disk, at /data2
 	frozen atomic.Value  // volume.NodeID: takes writes that are passed on, and never answers
 	held   atomic.Int64  // writes that it took
+	link   slowLink      // between all nodes
 	parts  atomic.Int64  // pieces of shards that nodes asked for
 
 	mu    sync.Mutex
@@ -122,7 +123,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	if err != nil {
 		c.t.Fatalf("open store of %s: %v", id, err)
 	}
-	n := &node{id: id, fs: fs, disk: disk, listen: bufconn.Listen(1 << 20), conns: &conns{cluster: c, open: map[string]*grpc.ClientConn{}}}
+	n := &node{id: id, fs: fs, disk: disk, listen: bufconn.Listen(1 << 20), conns: &conns{cluster: c, open: map[string]*path{}}}
 	n.Server = server.New(server.Options{
 		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumerpc.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
@@ -200,7 +201,7 @@ func (c *cluster) Alive(id volume.NodeID) bool {
 type conns struct {
 	cluster *cluster
 	mu      sync.Mutex
-	open    map[string]*grpc.ClientConn
+	open    map[string]*path
 }
 
 // Conn implements volumerpc.Conns.
@@ -214,9 +215,15 @@ func (p *conns) Conn(addr string, id volume.NodeID, use string) (grpc.ClientConn
 		Backoff:           backoff.Config{BaseDelay: 10 * time.Millisecond, Multiplier: 1, MaxDelay: 10 * time.Millisecond},
 		MinConnectTimeout: 5 * time.Second,
 	}
-	c, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithConnectParams(fast),
+	c := new(path)
+	var err error
+	c.ClientConn, err = grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithConnectParams(fast),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			return p.cluster.node(id).listen.DialContext(ctx)
+			conn, err := p.cluster.node(id).listen.DialContext(ctx)
+			if err != nil {
+				return nil, err
+			}
+			return &slowConn{Conn: conn, link: &p.cluster.link, path: c, to: id, over: p.cluster.t.Context().Done()}, nil
 		}))
 	if err != nil {
 		return nil, err
@@ -293,6 +300,11 @@ type countingLink struct {
 func (l countingLink) Send(m *replica.Message) error {
 	l.c.sent.Add(int64(len(m.Bytes)))
 	return l.Link.Send(m)
+}
+
+// Progress implements replica.Watched.
+func (l countingLink) Progress() (arriving, advanced time.Time) {
+	return l.Link.(replica.Watched).Progress()
 }
 
 // fakeMaster is a catalog in memory with the rules that these tests need, and a

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -119,6 +120,14 @@ func (s *Server) ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epo
 		return 0, fmt.Errorf("%w: %w", volume.ErrUnavailable, err)
 	}
 	return r.Confirm(ctx, epoch, from)
+}
+
+// AdvancedHere returns when the requests that wait at the copy on this node last made progress.
+func (s *Server) AdvancedHere(id volume.ID) time.Time {
+	if r := s.copy(id); r != nil {
+		return r.Advanced()
+	}
+	return time.Time{}
 }
 
 // VerifyHere says how far a copy on this node has got, with the checksum of its bytes

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/progress"
 	"weedd/volume/replica"
 	"weedd/volume/trace"
 )
@@ -238,6 +239,7 @@ var errElsewhere = errors.New("the queried node has no copy")
 // pause waits until something changes for a volume, or for a while that doubles each time.
 // It reports false when the request's time is up.
 func (s *Server) pause(ctx context.Context, id volume.ID, wait *time.Duration) bool {
+	progress.Failed(ctx)
 	var moved <-chan struct{}
 	if r := s.copy(id); r != nil {
 		_, _, moved = r.Watch()

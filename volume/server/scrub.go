@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/progress"
 	"weedd/volume/store"
 )
 
@@ -506,7 +507,7 @@ func (s *Server) mendLoop(ctx context.Context) {
 }
 
 func (s *Server) mend(ctx context.Context, q store.BadPlace) {
-	ctx, cancel := context.WithTimeout(ctx, mendLimit)
+	ctx, cancel := progress.Limit(ctx, mendLimit)
 	defer cancel()
 	v, err := s.opts.Store.Volume(q.Volume)
 	if err != nil || v.Foreign() {

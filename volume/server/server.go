@@ -26,6 +26,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/lazy"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/replica"
 	"weedd/volume/store"
 	"weedd/volume/trace"
@@ -256,10 +257,10 @@ func (s *Server) SetRepair(rate int64) { s.pace.Set(rate) }
 func (s *Server) SetHold(d time.Duration) { s.hold.Store(int64(d)) }
 
 // deadline limits how long a request waits: by Options.Hold, counted from when it first has
-// to wait, and by GiveUp.
+// to wait or last made progress, and by GiveUp.
 func (s *Server) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(s.hold.Load()))
+		ctx, cancel := progress.Limit(ctx, time.Duration(s.hold.Load()))
 		done := context.AfterFunc(s.patient, cancel)
 		return ctx, func() { done(); cancel() }
 	})
@@ -278,6 +279,7 @@ func (s *Server) open(v *store.Volume) (r *replica.Replica) {
 	id := v.ID()
 	r = replica.New(replica.Options{
 		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,
+		Hangs: func() bool { return v.Reach().Fenced != nil },
 		Dial: func(ctx context.Context, node volume.NodeID) (replica.Link, error) {
 			if node == s.opts.Node {
 				return s.dialHere(id)

@@ -27,10 +27,9 @@ const (
 )
 
 const (
-	chunkTries   = 3                // how often the rest of a chunk is requested after an interrupted transfer
-	chunkStall   = 10 * time.Second // a transfer that delivers no byte for this long counts as interrupted
-	chunkDeletes = 64               // chunks of one file that are deleted at a time: those of one volume share syncs
-	deleteAlone  = time.Minute      // how long a delete of chunks that has begun goes on without its client
+	chunkTries   = 3           // how often the rest of a chunk is requested after an interrupted transfer
+	chunkDeletes = 64          // chunks of one file that are deleted at a time: those of one volume share syncs
+	deleteAlone  = time.Minute // how long a delete of chunks that has begun goes on without its client
 )
 
 // chunkError says that a chunk of a file cannot be read. Its text names no address and may
@@ -203,10 +202,8 @@ func (p *piece) copyTo(w io.Writer, off, n int64) error {
 		}
 		return nil
 	}
-	body, done := unstalled(p.resp.Body, p.cancel)
-	defer done()
 	from := readerFunc(func(b []byte) (int, error) {
-		n, err := body.Read(b)
+		n, err := p.resp.Body.Read(b)
 		p.off, p.n = p.off+int64(n), p.n-int64(n)
 		return n, err
 	})
@@ -218,17 +215,6 @@ func (p *piece) copyTo(w io.Writer, off, n int64) error {
 		return &chunkError{p.chunk.FileID, fmt.Errorf("%w: the transfer from another node was interrupted: %v", volume.ErrUnavailable, err)}
 	}
 	return nil
-}
-
-// unstalled reads what another node sends, and cancels that if no byte comes for
-// chunkStall. The caller calls done at the end.
-func unstalled(body io.Reader, cancel context.CancelFunc) (from io.Reader, done func()) {
-	stalled := time.AfterFunc(chunkStall, cancel)
-	return readerFunc(func(b []byte) (int, error) {
-		stalled.Reset(chunkStall)
-		defer stalled.Stop() // the time that the client takes is not the node's
-		return body.Read(b)
-	}), func() { stalled.Stop() }
 }
 
 type readerFunc func([]byte) (int, error)

@@ -19,12 +19,12 @@ import (
 	"weedd/volume/wire"
 )
 
-// newPeerClient makes the client that fetches from other nodes. If a node does not begin
-// to answer within a few seconds, the next one is asked.
+// newPeerClient makes the client that fetches from other nodes. If a node makes no
+// progress for a few seconds, the next one is asked.
 func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *http.Client {
 	dialer := &net.Dialer{Timeout: time.Second}
 	return &http.Client{
-		Transport: &http.Transport{
+		Transport: patient{&http.Transport{
 			DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				if dial == nil {
 					return dialer.DialContext(ctx, network, addr)
@@ -33,11 +33,10 @@ func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)
 				defer cancel()
 				return dial(ctx, addr)
 			},
-			ResponseHeaderTimeout: 5 * time.Second,
-			MaxIdleConnsPerHost:   64,
-			IdleConnTimeout:       30 * time.Second,
-			DisableCompression:    true, // Accept-Encoding and the response are forwarded unchanged
-		},
+			MaxIdleConnsPerHost: 64,
+			IdleConnTimeout:     30 * time.Second,
+			DisableCompression:  true, // Accept-Encoding and the response are forwarded unchanged
+		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -264,12 +263,10 @@ func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) 
 	x.WriteHeader(resp.StatusCode)
 	to := &counted{w: x}
 	for try := 1; ; try++ {
-		body, done := unstalled(resp.Body, resp.cancel)
-		_, err := io.CopyN(io.Discard, body, to.n)
+		_, err := io.CopyN(io.Discard, resp.Body, to.n)
 		if err == nil {
-			_, err = io.Copy(to, body)
+			_, err = io.Copy(to, resp.Body)
 		}
-		done()
 		if err == nil {
 			return nil
 		}

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/trace"
 	"weedd/volume/wire"
 )
@@ -68,7 +69,7 @@ func (a *API) read(x *exchange) error {
 func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) (*needle.Needle, error) {
 	if proxied {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, proxiedHold)
+		ctx, cancel = progress.Limit(ctx, proxiedHold)
 		defer cancel()
 	}
 	return a.blobs.Get(ctx, id, deleted)

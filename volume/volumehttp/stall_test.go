@@ -1,40 +1,68 @@
 package volumehttp
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/http"
-	"strings"
-	"sync/atomic"
 	"testing"
-	"testing/iotest"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/test/bufconn"
+
+	"weedd/volume/progress"
 )
 
-// A chunk on its way from another node is given up if that node stalls, but not if the
-// client is slow.
+// A read at another node is given up if that node makes no progress, but not if it is silent while
+// it fetches shards, or if the client is slow.
 func TestOnlyTheNodesTimeCounts(t *testing.T) {
 	t.Parallel()
 	for why, c := range map[string]struct {
-		node, client time.Duration // between two bytes
-		givenUp      bool
-	}{"both are well": {0, 0, false}, "a slow client": {0, 3 * chunkStall, false}, "a slow node": {chunkStall - 1, 0, false}, "a node that stalls": {2 * chunkStall, 0, true}} {
+		head, node, client time.Duration // before the response, and between two bytes
+		works              bool          // the node makes progress while it is silent
+		givenUp            time.Duration
+	}{
+		"both are well":               {},
+		"a slow client":               {client: 3 * bodyStall},
+		"a slow node":                 {head: headStall - 1, node: bodyStall - 1},
+		"a node that fetches shards":  {head: 3 * headStall, node: 3 * bodyStall, works: true},
+		"a node that does not answer": {head: 2 * headStall, givenUp: headStall},
+		"a node that stalls":          {node: 2 * bodyStall, givenUp: bodyStall},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			var givenUp atomic.Bool // each stall gives it up anew
-			bytes := iotest.OneByteReader(strings.NewReader("abc"))
-			p := &piece{n: 3, cancel: func() { givenUp.Store(true) }, resp: &http.Response{Body: io.NopCloser(readerFunc(func(b []byte) (int, error) {
-				time.Sleep(c.node)
-				return bytes.Read(b)
-			}))}}
+			holder := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if c.works {
+					defer progress.Watch(r.Context(), time.Now)()
+				}
+				for _, d := range []time.Duration{c.head, c.node, c.node} {
+					select {
+					case <-time.After(d):
+					case <-r.Context().Done():
+						return
+					}
+					_, _ = w.Write([]byte("x"))
+					w.(http.Flusher).Flush()
+				}
+			})
+			l := bufconn.Listen(1 << 10)
+			srv := &http.Server{Handler: progress.Handler(holder)}
+			go func() { _ = srv.Serve(l) }()
+			defer srv.Close()
+			peers := newPeerClient(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) })
+			defer peers.CloseIdleConnections()
+			began := time.Now()
 			to := &counted{w: writerFunc(func(b []byte) (int, error) {
 				time.Sleep(c.client)
 				return len(b), nil
 			})}
-			if err := p.copyTo(to, p.off, p.n); err != nil || to.n != 3 {
-				t.Errorf("%s: %d bytes, %v", why, to.n, err)
+			resp, err := peers.Get("http://holder/3,01637037d6")
+			if err == nil {
+				defer resp.Body.Close()
+				_, err = io.Copy(to, resp.Body)
 			}
-			if synctest.Wait(); givenUp.Load() != c.givenUp {
-				t.Errorf("%s: given up is %v", why, givenUp.Load())
+			if took := time.Since(began); c.givenUp == 0 && (err != nil || to.n != 3) || c.givenUp > 0 && (err == nil || took != c.givenUp) {
+				t.Errorf("%s: %d bytes after %v, %v", why, to.n, took, err)
 			}
 		})
 	}

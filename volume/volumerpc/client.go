@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/replica"
 	"weedd/volume/rpcwire"
 	"weedd/volume/server"
@@ -80,6 +81,7 @@ func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, da
 	if err != nil {
 		return writeAnswer{}, err
 	}
+	defer stream.watch(ctx, h.Volume)()
 	f := writeFrame{Header: h}
 	for { // a failed Send says only io.EOF; Recv says why
 		f.Data, data = data[:min(len(data), maxFrame)], data[min(len(data), maxFrame):]
@@ -106,8 +108,9 @@ func (c *Client) Confirm(ctx context.Context, node volume.Node, id volume.ID, ep
 		return 0, err
 	}
 	// A primary may have to wait for a copy that went away, and to drop it.
-	ctx, cancel := context.WithTimeout(ctx, 4*c.first)
+	ctx, cancel := progress.Limit(ctx, 4*c.first)
 	defer cancel()
+	defer (&inquiry{ctx: ctx, conn: conn, volume: id}).watch()()
 	a, err := rpcwire.Call[confirmAnswer](ctx, conn, service, "Confirm", &confirmRequest{Volume: id, Epoch: epoch, From: from})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -155,7 +158,7 @@ func (c *Client) Verify(ctx context.Context, node volume.Node, id volume.ID, cop
 func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p server.Piece) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := open[fetchRequest, writeFrame](ctx, c, node, "Fetch", useControl)
+	stream, err := open[fetchRequest, writeFrame](ctx, c, node, "Fetch", useStream)
 	if err != nil {
 		return nil, err
 	}
@@ -172,6 +175,7 @@ func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p se
 			return nil, fmt.Errorf("fetch from volume %d at node %s: %w", id, node.ID, rpcwire.Error(err))
 		}
 		b = append(b, f.Data...)
+		progress.Made(ctx)
 	}
 	return b, nil
 }
@@ -185,16 +189,25 @@ func (c *Client) Dial(ctx context.Context, node volume.Node) (replica.Link, erro
 		cancel()
 		return nil, err
 	}
-	return &clientLink{stream: stream, close: cancel}, nil
+	return &clientLink{stream: stream, close: cancel, inquiry: inquiry{ctx: life, conn: stream.conn, call: stream.number, sent: stream.sent.Load}}, nil
 }
 
 // clientLink is the primary's side of a stream.
 type clientLink struct {
-	stream grpc.BidiStreamingClient[replica.Message, replica.Message]
-	close  context.CancelFunc
+	stream  *call[replica.Message, replica.Message]
+	close   context.CancelFunc
+	inquiry inquiry
 }
 
-func (l *clientLink) Send(m *replica.Message) error { return rpcwire.Error(l.stream.Send(m)) }
+func (l *clientLink) Send(m *replica.Message) error {
+	if m.Kind == replica.KindHello {
+		l.inquiry.about(m.Entry.Volume)
+	}
+	return rpcwire.Error(l.stream.Send(m))
+}
+
+// Progress implements replica.Watched.
+func (l *clientLink) Progress() (arriving, advanced time.Time) { return l.inquiry.look() }
 
 func (l *clientLink) Recv() (*replica.Message, error) {
 	m, err := l.stream.Recv()
@@ -209,28 +222,4 @@ func (c *Client) conn(node volume.Node, use string) (grpc.ClientConnInterface, e
 		return nil, fmt.Errorf("%w: connect to node %s at %s: %w", volume.ErrUnavailable, node.ID, node.Internal, err)
 	}
 	return conn, nil
-}
-
-// open starts a stream and waits for its headers: the first sign of life. The
-// caller ends the stream by ending ctx.
-func open[Up, Down any](ctx context.Context, c *Client, node volume.Node, method, use string) (grpc.BidiStreamingClient[Up, Down], error) {
-	conn, err := c.conn(node, use)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	slow := time.AfterFunc(c.first, cancel)
-	stream, err := rpcwire.Open[Up, Down](ctx, conn, service, method)
-	if err == nil {
-		_, err = stream.Header()
-	}
-	if !slow.Stop() {
-		err = fmt.Errorf("no response within %v", c.first)
-	}
-	if err != nil {
-		cancel()
-		return nil, fmt.Errorf("%w: %s at node %s: %w", volume.ErrUnavailable, method, node.ID, rpcwire.Error(err))
-	}
-	context.AfterFunc(stream.Context(), cancel) // ends with the stream; frees ctx
-	return stream, nil
 }

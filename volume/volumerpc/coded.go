@@ -73,7 +73,7 @@ func (c *Client) Coded(ctx context.Context, node volume.Node, ask server.CodedAs
 	if err != nil {
 		return server.CodedAnswer{}, err
 	}
-	a, err := rpcwire.Call[codedAnswer](ctx, conn, service, "Coded", &ask)
+	a, err := rpcwire.Download[codedAnswer](ctx, conn, service, "Coded", &ask)
 	if err != nil {
 		return server.CodedAnswer{}, fmt.Errorf("query node %s about shards of volume %d: %w", node.ID, ask.Volume, err)
 	}

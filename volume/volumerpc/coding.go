@@ -47,7 +47,7 @@ func (c *Client) Part(ctx context.Context, node volume.Node, ask server.PartAsk)
 	if err != nil {
 		return server.PartAnswer{}, err
 	}
-	a, err := rpcwire.Call[partAnswer](ctx, conn, service, "Part", &ask)
+	a, err := rpcwire.Download[partAnswer](ctx, conn, service, "Part", &ask)
 	if err != nil {
 		return server.PartAnswer{}, fmt.Errorf("query node %s for its part of volume %d: %w", node.ID, ask.Volume, err)
 	}

@@ -135,6 +135,7 @@ func (c *Client) DeleteMany(ctx context.Context, node volume.Node, d volume.Dele
 	if err != nil {
 		return nil, err
 	}
+	defer stream.watch(ctx, d.Volume)()
 	_ = stream.Send(&deletions{d}) // if it fails Recv says why
 	answer, err := stream.Recv()
 	switch {

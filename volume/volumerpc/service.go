@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -34,6 +35,9 @@ type Node interface {
 	// ConfirmHere returns the committed length of epoch if a copy on this node
 	// leads in it, after making sure that it still does.
 	ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error)
+	// AdvancedHere returns when the requests that wait at the copy on this node last made
+	// progress; the zero time if they never did.
+	AdvancedHere(id volume.ID) time.Time
 	// VerifyHere returns the progress and checksum of the copy on this node.
 	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error)
 	// FetchHere reads one whole record of a copy of this node.
@@ -56,9 +60,10 @@ type Limits struct {
 
 // A Service serves other daemons.
 type Service struct {
-	node    Node
-	file    atomic.Int64 // Limits.File
-	uploads *wire.Budget
+	node     Node
+	file     atomic.Int64 // Limits.File
+	uploads  *wire.Budget
+	arrivals arrivals
 }
 
 // SetFileLimit changes Limits.File.
@@ -87,10 +92,11 @@ func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
 			rpcwire.Unary(service, "Part", (*Service).part),
 		},
 		Streams: []grpc.StreamDesc{
-			rpcwire.Stream("Replicate", (*Service).replicate),
-			rpcwire.Stream("Write", (*Service).write),
-			rpcwire.Stream("Delete", (*Service).delete),
-			rpcwire.Stream("Store", (*Service).store),
+			followed("Replicate", (*Service).replicate),
+			followed("Write", (*Service).write),
+			followed("Delete", (*Service).delete),
+			followed("Store", (*Service).store),
+			rpcwire.Stream("Progress", (*Service).progress),
 			rpcwire.Stream("Verify", (*Service).verify),
 			rpcwire.Stream("Fetch", (*Service).fetch),
 			rpcwire.Stream("Foreign", (*Service).foreign),

@@ -12,6 +12,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/lazy"
 	"weedd/volume/needle"
+	"weedd/volume/progress"
 	"weedd/volume/rpcwire"
 )
 
@@ -25,7 +26,7 @@ const (
 	mostAtOnce   = 1 << 10  // files of one Store that are stored at a time
 	reopenAfter  = time.Second
 	upgradeAfter = time.Minute     // a build that does not know Store may have been replaced by then
-	storeLimit   = 5 * time.Second // for one file; callers wait less
+	storeLimit   = 5 * time.Second // for one file that makes no progress; callers wait less
 )
 
 // errNoStore says that there is no Store to a node at the moment, and that
@@ -39,8 +40,8 @@ type storing struct {
 	wait    lazy.Patience
 
 	mu      sync.Mutex
-	stream  grpc.BidiStreamingClient[newFile, newAnswer] // nil while there is none
-	cancel  context.CancelFunc                           // of stream
+	stream  *call[newFile, newAnswer] // nil while there is none
+	cancel  context.CancelFunc        // of stream
 	opening bool
 	retry   time.Time // no new stream is opened before then
 	last    uint64    // number of a file
@@ -72,14 +73,13 @@ func (s *storing) put(ctx context.Context, node volume.Node, id volume.ID, n *ne
 	}
 	s.sending.Lock()
 	_ = stream.Send(f) // if it fails, run reports why
+	sent := stream.sent.Load()
 	s.sending.Unlock()
 	var a *newAnswer
 	select {
 	case a = <-answer:
 	case <-s.wait.End():
-		select {
-		case a = <-answer:
-		case <-ctx.Done():
+		if a = await(ctx, answer, &inquiry{conn: stream.conn, call: stream.number, volume: id, sent: func() int64 { return sent }}); a == nil {
 			s.giveUp(f.number())
 			a = &newAnswer{err: context.Cause(ctx)}
 		}
@@ -90,9 +90,24 @@ func (s *storing) put(ctx context.Context, node volume.Node, id volume.ID, n *ne
 	return a.put, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, id, a.err)
 }
 
+// await waits for an answer that takes long, and reports the progress that q finds. It returns nil
+// if ctx ends first.
+func await(ctx context.Context, answer <-chan *newAnswer, q *inquiry) *newAnswer {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	q.ctx = ctx
+	defer q.watch()()
+	select {
+	case a := <-answer:
+		return a
+	case <-ctx.Done():
+		return nil
+	}
+}
+
 // begin numbers f, and returns the channel for its answer and the stream to send it on. Both
 // are nil if there is no stream, or if it has been silent for too long.
-func (s *storing) begin(node volume.Node, f *newFile) (chan *newAnswer, grpc.BidiStreamingClient[newFile, newAnswer]) {
+func (s *storing) begin(node volume.Node, f *newFile) (chan *newAnswer, *call[newFile, newAnswer]) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,7 +216,7 @@ func (s *Service) putNew(ctx context.Context, f *newFile) (volume.PutResult, err
 		return volume.PutResult{}, fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, size, limit)
 	}
 	ctx, cancel := lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		return context.WithTimeout(ctx, storeLimit)
+		return progress.Limit(ctx, storeLimit)
 	})
 	defer cancel()
 	room, err := s.room(ctx, int64(len(n.Data)))

@@ -58,6 +58,8 @@ func (f fakeNode) DeleteManyHere(_ context.Context, d volume.Deletions) ([]volum
 	return out, nil
 }
 
+func (fakeNode) AdvancedHere(volume.ID) time.Time { return time.Time{} }
+
 func (f fakeNode) HasHere(context.Context, volume.FileID) error { return volume.ErrNotFound }
 
 func (f fakeNode) ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {

@@ -1,17 +1,18 @@
 // Package volumerpc connects the volume roles of different daemons: a gRPC service over
 // server.Server, and a Client for it.
 //
-// There are eleven methods. Replicate is the stream between two copies of one volume, opened by the
+// There are twelve methods. Replicate is the stream between two copies of one volume, opened by the
 // primary. Write forwards a write or deletion to the primary, Store many small new files, and
 // Delete many deletions. Confirm, Has and Verify ask a copy what it has, and Fetch reads one of its
 // records. Foreign reads SeaweedFS's files, to adopt them. Coded queries and reads the shards of a
 // volume that SeaweedFS erasure-coded; Part does the same for a volume that weedd coded.
+// Progress asks why another call takes long.
 //
 // Every call has a deadline for the first sign of life, because a process in trouble keeps its
 // sockets open. A server sends its headers before it does anything else, and Write sends its body
-// only after they have arrived. So a write that fails before that was certainly not done. The time
-// that the caller has left is sent as the deadline of the call, and requests that wait longer are
-// dropped.
+// only after they have arrived. So a write that fails before that was certainly not done. After
+// that, calls report their progress to the caller's context (package progress). A request whose
+// caller has given up is dropped.
 package volumerpc
 
 import (

@@ -1,0 +1,43 @@
+package internalnet
+
+import (
+	"crypto/tls"
+	"io"
+	"testing"
+	"time"
+)
+
+func TestAChannelSeesItsBytesMove(t *testing.T) {
+	t.Parallel()
+	var c Channel
+	if !c.Received().IsZero() || c.Backlog()() {
+		t.Error("bytes move without a connection")
+	}
+	dialed, accepted := ends(t)
+	c.dialed(dialed.(*tls.Conn).NetConn())
+	go func() { _, _ = dialed.Write(make([]byte, more)) }()
+	stuck(t, dialed)
+	if unsent := c.tcp.Load().info().Notsent_bytes; unsent > 3*mostUnsent {
+		t.Errorf("%d bytes wait in the socket, ahead of every small message", unsent)
+	}
+	draining := c.Backlog()
+	if draining() {
+		t.Error("the backlog drains although nobody reads")
+	}
+	if _, err := io.CopyN(io.Discard, accepted, more); err != nil {
+		t.Fatal(err)
+	}
+	if draining() {
+		t.Error("the backlog still drains after it has arrived")
+	}
+	before := time.Now().Add(-20 * time.Millisecond) // the kernel's clock is coarse
+	if _, err := accepted.Write([]byte("x")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := dialed.Read(make([]byte, 1)); err != nil || c.Received().Before(before) {
+		t.Errorf("last received at %v, want after %v: %v", c.Received(), before, err)
+	}
+	if dialed.(*tls.Conn).NetConn().Close(); !c.Received().IsZero() {
+		t.Error("a closed connection receives")
+	}
+}

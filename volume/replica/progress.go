@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"sync/atomic"
+	"time"
+
+	"weedd/volume/progress"
+)
+
+// Watched is a Link that can find out why the other copy does not answer. Without it, only
+// answers count as progress.
+type Watched interface {
+	// Progress returns when the messages sent were last known to be still arriving, and what
+	// Advanced last returned for the other copy. It must not block. It keeps finding out for as
+	// long as it is called.
+	Progress() (arriving, advanced time.Time)
+}
+
+// Advanced returns when the requests that wait at this copy last came closer to their end: a write
+// was committed, or everything that they wait for has moved. It is the zero time if they never did.
+func (r *Replica) Advanced() time.Time {
+	if r.opts.Hangs != nil && r.opts.Hangs() {
+		return time.Time{}
+	}
+	now := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	slowest, waits := now, r.disk.busy(now)
+	if !waits && len(r.waiters) > 0 && r.core.durable < r.waiters[0].need {
+		return r.committed // an fsync shows no progress
+	}
+	if r.core.Leading() {
+		for h := range r.core.eachCounted {
+			switch p := r.peers[h]; {
+			case p == nil:
+				return r.committed
+			case !p.attached || !p.asked.IsZero():
+				if at := p.advancedLocked(); at.Before(slowest) {
+					slowest = at
+				}
+				waits = true
+			}
+		}
+	}
+	if !waits {
+		return r.committed
+	}
+	return progress.Latest(r.committed, slowest)
+}
+
+// advancedLocked returns when p last came closer to answering.
+func (p *peer) advancedLocked() time.Time {
+	if !p.attached {
+		return p.arriving // what it says may be one refusal after another
+	}
+	return progress.Latest(p.arriving, p.advanced)
+}
+
+// inquireLocked has the link find out why p does not answer, once that has lasted for a while.
+func (p *peer) inquireLocked(now time.Time) {
+	if link, ok := p.link.(Watched); ok && !p.asked.IsZero() && now.Sub(p.asked) > inquireAfter {
+		arriving, advanced := link.Progress()
+		p.arriving, p.advanced = progress.Latest(p.arriving, arriving), progress.Latest(p.advanced, advanced)
+	}
+}
+
+const (
+	inquireAfter = 200 * time.Millisecond
+	// slowestDisk is how many bytes a second even a busy disk writes.
+	slowestDisk = 2 << 20
+)
+
+// diskWork stands in for the progress of a large write to the disk, of which the kernel shows
+// nothing. The write counts as advancing for as long as the slowest disk would need.
+type diskWork struct{ until atomic.Pointer[time.Time] }
+
+// add notes that n bytes are about to be appended. The caller holds Replica.logMu.
+func (d *diskWork) add(n int) {
+	if n < maxFrame {
+		return
+	}
+	from := time.Now()
+	if until := d.until.Load(); until != nil {
+		from = progress.Latest(from, *until)
+	}
+	until := from.Add(time.Duration(n) * time.Second / slowestDisk)
+	d.until.Store(&until)
+}
+
+// done notes that all of them are durable, or have failed.
+func (d *diskWork) done() {
+	if d.until.Load() != nil {
+		d.until.Store(nil)
+	}
+}
+
+func (d *diskWork) busy(now time.Time) bool {
+	until := d.until.Load()
+	return until != nil && now.Before(*until)
+}
