@@ -118,7 +118,7 @@ func (e Edit) Memory(data []byte) (int64, error) {
 		lines, w, h = p.from.Dx(), h, w
 	}
 	// The scaler works on the lines of the image at the width of the result, in floats.
-	n := decodedBytes(data, c) + 4*w*h
+	n := decodedBytes(data, c) + resultBytes*w*h
 	if p.scales() {
 		n += scalerBytes * w * int64(lines)
 	}
@@ -128,7 +128,14 @@ func (e Edit) Memory(data []byte) (int64, error) {
 	return n, nil
 }
 
-const scalerBytes = 32 // a pixel
+// Bytes a pixel.
+const (
+	scalerBytes = 32
+	resultBytes = 12 // the scaled image, its form for the format, and the file
+)
+
+// pngInterlace is where the header of a PNG says whether it is interlaced.
+const pngInterlace = 28
 
 // decodedBytes is how much an image takes while it is decoded.
 func decodedBytes(data []byte, c image.Config) int64 {
@@ -151,6 +158,12 @@ func decodedBytes(data []byte, c image.Config) int64 {
 		}
 		return n
 	}
+	switch f := FormatOf(data); {
+	case f == GIF:
+		return 5 * pixels // the frame, and the canvas around it
+	case f == PNG && !isWebP(data) && len(data) > pngInterlace && data[pngInterlace] != 0:
+		pixels *= 2 // the passes, and the image that they make
+	}
 	switch c.ColorModel {
 	case color.RGBA64Model, color.NRGBA64Model:
 		return 8 * pixels
@@ -163,9 +176,10 @@ func decodedBytes(data []byte, c image.Config) int64 {
 // Apply edits the image in data, and writes it in format f, or if that is "" in the one that
 // FormatOf returns; see Memory. Of an animation it takes the first picture. The edit applies to
 // the image as it is displayed, turned upright by its EXIF orientation; the result has no
-// orientation. A colour profile is kept, except in a GIF, which has no place for one.
+// orientation. A colour profile is kept, except in a GIF, which has no place for one. What is
+// transparent becomes white in a JPEG.
 func (e Edit) Apply(data []byte, f Format) ([]byte, error) {
-	img, _, err := image.Decode(bytes.NewReader(data))
+	img, err := decode(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrNotEdited, err)
 	}
@@ -182,8 +196,11 @@ func (e Edit) Apply(data []byte, f Format) ([]byte, error) {
 	var out bytes.Buffer
 	switch f {
 	case JPEG:
-		err = jpeg.Encode(&out, sized, &jpeg.Options{Quality: jpegQuality})
+		err = jpeg.Encode(&out, onWhite(sized), &jpeg.Options{Quality: jpegQuality})
 	case GIF:
+		if _, cropped := sized.(*image.Paletted); !cropped || FormatOf(data) != GIF { // else it keeps its colours
+			sized = forGIF(sized)
+		}
 		err = gif.Encode(&out, sized, nil)
 	default:
 		err = png.Encode(&out, sized)
