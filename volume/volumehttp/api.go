@@ -89,6 +89,7 @@ type Options struct {
 	// nil, peers are asked at their public address instead.
 	DialPeer  func(ctx context.Context, addr string) (net.Conn, error)
 	Strangers func() []string // hosts with another cluster key, for the notes of /readyz; nil for none
+	Place     func() Place    // for the page; nil if it is not known
 	Website   bool            // files may run scripts as pages of this server, and be service workers
 	Images    int64           // bytes of memory for images being edited, and three eighths more for files and results; 0 serves all as they are
 }

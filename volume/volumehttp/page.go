@@ -15,8 +15,16 @@ var pageText string
 
 var pageTemplate = wire.NewPage(pageText, "", "", nil)
 
+// Place is where a node is in its cluster.
+type Place struct {
+	Node    volume.Node
+	Masters []string // host:port of those that are up
+}
+
 // pageData is what the page shows.
 type pageData struct {
+	Place
+	Scheme  string
 	Version string
 	Reasons []string // why this node is not ready
 	Disks   []volume.DiskReport
@@ -32,7 +40,10 @@ func (a *API) hasPage() bool { return len(a.opts.Access.WriteKey) == 0 }
 // the page of any master.
 func (a *API) page(x *exchange) error {
 	st := a.blobs.Status()
-	d := pageData{Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: st.Disks, Volumes: wire.VolumeRecords(st.Copies)}
+	d := pageData{Scheme: a.scheme(), Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: st.Disks, Volumes: wire.VolumeRecords(st.Copies)}
+	if a.opts.Place != nil {
+		d.Place = a.opts.Place()
+	}
 	if d.More = max(0, len(d.Volumes)-pageVolumes); d.More > 0 {
 		d.Volumes = d.Volumes[:pageVolumes]
 	}

@@ -27,7 +27,9 @@ func TestThePageSaysHowANodeIs(t *testing.T) {
 	t.Parallel()
 	path, accept := "/ui/index.html", "*/*"
 	get := func(method string, a wire.Access) *httptest.ResponseRecorder {
-		api := volumehttp.New(volumehttp.Options{Blobs: inTrouble{&node{}}, Version: "1.2.3", Log: discard(), Access: a})
+		api := volumehttp.New(volumehttp.Options{Blobs: inTrouble{&node{}}, Version: "1.2.3", Log: discard(), Access: a, TLS: true, Place: func() volumehttp.Place {
+			return volumehttp.Place{Node: volume.Node{ID: "n7", URL: "10.0.0.7:8080", Rack: "r2"}, Masters: []string{"10.0.0.1:9333", "[fd00::2]:9333"}}
+		}})
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(method, path, nil)
 		r.Header.Set("Accept", accept)
@@ -36,7 +38,8 @@ func TestThePageSaysHowANodeIs(t *testing.T) {
 	}
 	w := get("GET", wire.Access{})
 	body := w.Body.String()
-	for _, part := range []string{"1.2.3", "no master leads", "/mnt/&lt;disk&gt;", "2 of 9", "1 GiB of 4 GiB", "it is slow", ">7</th>", "3 MiB", "readonly: by decision"} {
+	for _, part := range []string{"1.2.3", "no master leads", "/mnt/&lt;disk&gt;", "2 of 9", "1 GiB of 4 GiB", "it is slow", ">7</th>", "3 MiB", "readonly: by decision",
+		"<title>weedd 10.0.0.7:8080", "volume server 10.0.0.7:8080", "<code>n7</code>, rack r2", `href="https://10.0.0.1:9333/"`, `href="https://[fd00::2]:9333/"`} {
 		if !strings.Contains(body, part) {
 			t.Errorf("the page does not say %q:\n%s", part, body)
 		}
