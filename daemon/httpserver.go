@@ -22,6 +22,7 @@ type httpServer struct {
 	stall   time.Duration    // a client that neither sends nor receives for this long is dropped
 	clients *clientAuthority // nil if clients need no certificates
 	leaving atomic.Bool
+	half    *halfClosing
 	silent  newcomers
 
 	running sync.RWMutex // held for reading by each handler
@@ -29,7 +30,7 @@ type httpServer struct {
 }
 
 func newHTTP(h http.Handler, log *slog.Logger) *httpServer {
-	s := &httpServer{handler: progress.Handler(h), stall: time.Minute}
+	s := &httpServer{handler: progress.Handler(h), stall: time.Minute, half: newHalfClosing()}
 	s.Server = &http.Server{
 		Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
@@ -63,6 +64,8 @@ func (s *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.leaving.Load() {
 		w.Header().Set("Connection", "close")
 	}
+	r, done := s.half.allow(w, r)
+	defer done()
 	if r.ProtoMajor == 2 {
 		answer := &slowAnswer{ResponseWriter: w, stream: http.NewResponseController(w), stall: s.stall}
 		defer answer.await() // the last bytes are sent after the handler returns
@@ -96,6 +99,7 @@ const firstRequest = time.Second
 // and waits for the handlers.
 func (s *httpServer) Close() error {
 	err := s.lane.Close()
+	s.half.close()
 	s.running.Lock()
 	defer s.running.Unlock()
 	s.closed = true

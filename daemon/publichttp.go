@@ -114,5 +114,6 @@ func (s *httpServer) serve(l net.Listener, c *publicPair) error {
 // clients: the node that passes the answer on does. (It could not be done here anyway:
 // on a TLS connection, no write can follow one that ran into its deadline.)
 func (s *httpServer) serveNodes(l net.Listener) error {
+	s.half.nodes = true
 	return ignoreClosed(s.Serve(slowListener{l, 0}))
 }

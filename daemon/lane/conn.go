@@ -33,9 +33,10 @@ type conn struct {
 	to   int
 	head head
 
-	answer answer
-	state  atomic.Int32
-	waiter atomic.Pointer[waiter] // waits for the end of the current request
+	answer   answer
+	state    atomic.Int32
+	waiter   atomic.Pointer[waiter] // waits for the end of the current request
+	halfOpen atomic.Bool            // see AllowHalfClose
 }
 
 // States of a connection in the lane.

@@ -2,6 +2,7 @@ package lane
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -70,6 +71,16 @@ func (l *Lane) look() (any bool) {
 	return any
 }
 
+// AllowHalfClose lets the request that w answers go on if its client closes only its sending
+// side. It reports false if w is not a lane's.
+func AllowHalfClose(w http.ResponseWriter) bool {
+	a, ok := w.(*answer)
+	if ok {
+		a.conn.halfOpen.Store(true)
+	}
+	return ok
+}
+
 // gone reports whether the client has hung up. This is not noticed if the client has
 // already sent its next request; http.Server does not notice it either.
 func (c *conn) gone() (gone bool) {
@@ -79,7 +90,7 @@ func (c *conn) gone() (gone bool) {
 	err := c.raw.Control(func(fd uintptr) {
 		var b [1]byte
 		n, _, err := unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
-		gone = n == 0 && err == nil || err != nil && err != unix.EAGAIN && err != unix.EINTR
+		gone = n == 0 && err == nil && !c.halfOpen.Load() || err != nil && err != unix.EAGAIN && err != unix.EINTR
 	})
 	return gone || err != nil
 }

@@ -25,6 +25,7 @@ func (c *conn) respond() (again bool) {
 	asked := c.request(r)
 	a := &c.answer
 	a.ready(c, asked, &r.body)
+	c.halfOpen.Store(false)
 	c.state.Store(busy)
 	defer func() {
 		r.life.Cancel()
