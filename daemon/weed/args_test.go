@@ -74,7 +74,7 @@ func TestEveryFaultIsNamedByFlag(t *testing.T) {
 		"server -master=false -volume=false":            {"-master: both master and volume server are disabled"},
 		"server -master.port=8080":                      {"-master.port: port 8080 is also used by -volume.port; give each its own port"},
 		"volume -ip=three":                              {"-ip: cannot resolve three; write an IP address"},
-		"volume -ip=two":                                {"-ip: 192.168.100.172 is not an address of this host; it has 127.0.0.1 192.168.100.117"},
+		"server -ip=two -master.peers=two,a,b":          {"-ip: 192.168.100.172 is not an address of this host; it has 127.0.0.1 192.168.100.117. Masters must reach one another at their own addresses, without NAT: use those here and in -master.peers, and give clients the outer address with -volume.publicUrl"},
 		"volume -ip=0.0.0.0":                            {"-ip: 0.0.0.0 is a wildcard address"},
 		"volume -ip.bind=10.9.9.9":                      {"-ip.bind: 10.9.9.9 is not an address of this host"},
 		"volume -mserver=a:b,c/d,e:99999":               {`-mserver: "b" is not a port`, `-mserver: "c/d" is not a valid host`, `-mserver: "99999" is not a port`},

@@ -45,6 +45,9 @@ func Help(command string) string {
 -options=FILE reads flags from a file, one name=value per line.
 -clusterKey=FILE names the key that makes a cluster private. The default is cluster.key
 in the first directory, if it exists.
+-ip=NAME waits up to 2 minutes until DNS has the name, and clients get it in publicUrl.
+They also get an -ip that is not this host's, as behind NAT. Nodes must reach one another
+without NAT.
 
 Flags and the configuration keys they set (`+"`weedd config default`"+` explains the keys):
 

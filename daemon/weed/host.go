@@ -27,12 +27,15 @@ type host struct {
 	addresses func() ([]netip.Addr, error)
 	lookup    func(name string) []netip.Addr // none if unknown
 	route     func(to netip.Addr) netip.Addr // this host's address on the route to another; none if there is no route
+	nameWait  time.Duration                  // how long DNS may lack this host's name
+	say       func(line string)              // tells the user at once
 	read      func(path string) ([]byte, error)
 	stat      func(path string) (fs.FileInfo, error)
 }
 
 func thisHost() host {
 	h := host{temp: os.TempDir(), user: os.Getuid(), env: os.Environ(), addresses: config.HostAddresses, lookup: lookup, route: route, read: read, stat: stat}
+	h.nameWait, h.say = nameWait, func(line string) { fmt.Fprintln(os.Stderr, line) }
 	h.dir, _ = os.Getwd()     // otherwise paths stay relative, and are rejected where that matters
 	h.name, _ = os.Hostname() // otherwise only localhost means this host
 	if home := h.variable("HOME"); home != "" {

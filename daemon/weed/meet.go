@@ -63,13 +63,15 @@ func (t *translation) meet() {
 		id = "master"
 	}
 	ip := t.value("ip", "")
+	addr, notHere := netip.Addr{}, error(nil)
 	if ip != "" {
-		addr, err := t.address(ip)
-		if err != nil {
-			t.faults.add(t.name("ip"), "%v", err)
+		switch addr, notHere = t.address(ip); {
+		case notHere == nil:
+			t.cfg.Address = addr.String()
+		case !addr.IsGlobalUnicast():
+			t.faults.add(t.name("ip"), "%v", notHere)
 			return
 		}
-		t.cfg.Address = addr.String()
 	}
 	list := t.value(id, "")
 	if list == "none" {
@@ -86,7 +88,10 @@ func (t *translation) meet() {
 	}
 	if ip == "" {
 		t.findAddress(peers)
+	} else if notHere != nil {
+		peers = t.behind(addr, notHere, peers)
 	}
+	t.publish(ip)
 	if !t.cfg.Has(cluster.RoleMaster) && len(peers) == 0 {
 		p := peer{host: "localhost", port: config.DefaultMasterPort, here: loopback}
 		if t.command == "server" { // -master=false

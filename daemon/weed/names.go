@@ -55,7 +55,8 @@ func errNoHost(text string) error {
 	return fmt.Errorf("%q is not a valid host; write a name or an address", clip(text))
 }
 
-// address returns the address of this host that the user gave as an address or a name.
+// address returns the address of this host that the user gave as an address or a name. If
+// that is another host's, it is returned with the error.
 func (t *translation) address(text string) (netip.Addr, error) {
 	var ips []netip.Addr
 	if ip, err := netip.ParseAddr(text); err == nil {

@@ -95,6 +95,7 @@ func TestTrust(t *testing.T) {
 		"a key beside the state":          {line: "volume -dir=1 -ip=192.168.100.117", put: "1/weedd-volume/cluster.key"},
 		"a key by flag":                   {line: "volume -dir=1 -ip=8.8.4.4 -clusterKey=k", address: "8.8.4.4", put: "k"},
 		"a public address":                {line: "volume -dir=1 -ip=8.8.4.4", address: "8.8.4.4", refused: "-ip: 8.8.4.4 is not a private address, and the cluster has no key"},
+		"a public address behind NAT":     {line: "server -dir=1 -ip=8.8.4.4", refused: "-ip: 8.8.4.4 is not a private address, and the cluster has no key"},
 		"where there were certificates":   {line: "server -dir=1 -ip=192.168.100.117", put: "etc/security.toml", refused: "protects the traffic between SeaweedFS's nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {

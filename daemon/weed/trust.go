@@ -47,6 +47,9 @@ func (s *Start) Trust(cfg config.Config) (warning string, err error) {
 	if cfg.ClusterKey != "" || cfg.Loopback() {
 		return "", nil
 	}
+	if s.outer.IsValid() && !s.outer.IsPrivate() { // NAT may pass on all ports, as in clouds
+		ip = s.outer
+	}
 	steps := fmt.Sprintf(`  1. stop all nodes;
   2. create a key:  mkdir -p %s && (umask 077; head -c 32 /dev/urandom | base64 > %s)
   3. copy it to every node, as cluster.key in its first directory, or pass it with -clusterKey=FILE;

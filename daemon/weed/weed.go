@@ -24,8 +24,9 @@ type Start struct {
 	secrets map[string]string // content of files in State, by name; "" for none
 	temp    string            // directory for this user below the system's temporary one; "" if not used
 	user    int
-	certs   string // setting by which SeaweedFS required certificates from its nodes; "" if there is none
-	keyFile string // where a cluster key is looked for
+	certs   string     // setting by which SeaweedFS required certificates from its nodes; "" if there is none
+	outer   netip.Addr // what -ip names, if that is not an address of this host
+	keyFile string     // where a cluster key is looked for
 }
 
 // Parse reads the command line of "server", "master" or "volume". It accepts flags that
@@ -52,7 +53,7 @@ func (h host) parse(command string, args []string) (*Start, error) {
 	if err := t.take(args); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(){t.plain, t.roles, t.listen, t.directories, t.secure, t.meet, t.found, t.keys, t.ports} {
+	for _, step := range []func(){t.plain, t.roles, t.awaitNames, t.listen, t.directories, t.secure, t.meet, t.found, t.keys, t.ports} {
 		step()
 	}
 	if err := t.faults.err(); err != nil {

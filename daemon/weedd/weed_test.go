@@ -62,7 +62,7 @@ func TestFaultsOfCommandsOfSeaweedFSAreToldByFlag(t *testing.T) {
 	for want, args := range map[string][]string{
 		"-dri: ":                                 {"volume", "-dri=/a"},
 		"-volume.port: ":                         {"server", "-volume.port=9333"},
-		"-ip: ":                                  {"volume", "-ip=198.51.100.1"},
+		"-ip: ":                                  {"volume", "-ip=0.0.0.0"},
 		"commands are server, master and volume": {"help", "nothing"},
 	} {
 		cfg, _, _, err := typed(t, append(args, "-dir="+t.TempDir())...)
