@@ -1,20 +1,25 @@
 package daemon
 
 import (
+	"net/netip"
 	"path"
 
 	"weedd/cluster/mastergrpc"
 	"weedd/cluster/masterpb"
 	"weedd/volume/volumegrpc"
 	"weedd/volume/volumepb"
+	"weedd/volume/wire"
 )
 
 // right is what a caller needs for a gRPC method. These calls carry no tokens: only the
-// address counts, or a certificate, which allows everything.
+// address counts, or a certificate, which allows everything. A method needs what the same
+// request needs over HTTP.
 type right int
 
 const (
-	toChange right = iota // access.admin: deletes, changes, or reads files without their cookies
+	toChange right = iota // access.admin, like /cluster/operation: changes, or reads files without their cookies
+	toDelete              // access.admin and access.allow, like /col/delete
+	toUpkeep              // access.allow, and access.admin once admins or keys are set, like /vol/grow
 	toAsk                 // access.allow: writes new files and finds existing ones
 	toLook                // access.monitor: reads the state of the cluster
 	toHear                // everybody
@@ -37,10 +42,10 @@ var rights = map[string]right{
 	masterpb.Seaweed_VolumeListStream_FullMethodName:       toLook,
 	masterpb.Seaweed_GetAdminLockStatus_FullMethodName:     toLook,
 	masterpb.Seaweed_RaftListClusterServers_FullMethodName: toLook,
-	masterpb.Seaweed_CollectionDelete_FullMethodName:       toChange,
-	masterpb.Seaweed_VolumeGrow_FullMethodName:             toChange,
+	masterpb.Seaweed_CollectionDelete_FullMethodName:       toDelete,
+	masterpb.Seaweed_VolumeGrow_FullMethodName:             toUpkeep,
 	masterpb.Seaweed_VolumeMarkReadonly_FullMethodName:     toChange,
-	masterpb.Seaweed_VacuumVolume_FullMethodName:           toChange,
+	masterpb.Seaweed_VacuumVolume_FullMethodName:           toUpkeep,
 	masterpb.Seaweed_DisableVacuum_FullMethodName:          toChange,
 	masterpb.Seaweed_EnableVacuum_FullMethodName:           toChange,
 	masterpb.Seaweed_LeaseAdminToken_FullMethodName:        toChange,
@@ -52,7 +57,7 @@ var rights = map[string]right{
 	volumepb.VolumeServer_VolumeServerStatus_FullMethodName:    toLook,
 	volumepb.VolumeServer_ReadVolumeFileStatus_FullMethodName:  toLook,
 	volumepb.VolumeServer_VolumeSyncStatus_FullMethodName:      toLook,
-	volumepb.VolumeServer_BatchDelete_FullMethodName:           toChange,
+	volumepb.VolumeServer_BatchDelete_FullMethodName:           toDelete,
 	volumepb.VolumeServer_VolumeMarkReadonly_FullMethodName:    toChange,
 	volumepb.VolumeServer_VolumeMarkWritable_FullMethodName:    toChange,
 	volumepb.VolumeServer_ScrubVolume_FullMethodName:           toChange,
@@ -63,6 +68,23 @@ var rights = map[string]right{
 	volumepb.VolumeServer_ReadNeedleMeta_FullMethodName:        toChange,
 	volumepb.VolumeServer_VolumeNeedleStatus_FullMethodName:    toChange,
 	volumepb.VolumeServer_ReadAllNeedles_FullMethodName:        toChange,
+}
+
+// changes reports whether methods with this right change the cluster.
+func (r right) changes() bool { return r == toChange || r == toDelete || r == toUpkeep }
+
+// lacks returns the lists of [access] that a caller must be added to; none if it has the right.
+func (r right) lacks(a *wire.Access, addr netip.Addr) (lists []string) {
+	if (r == toChange || r == toDelete || r == toUpkeep && a.GuardsUpkeep()) && !a.Administers(addr) {
+		lists = append(lists, "admin")
+	}
+	if (r == toAsk || r == toDelete || r == toUpkeep) && !a.Allows(addr) {
+		lists = append(lists, "allow")
+	}
+	if r == toLook && !a.Monitors(addr) {
+		lists = append(lists, "monitor")
+	}
+	return lists
 }
 
 func rightFor(method string) right {

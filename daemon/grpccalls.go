@@ -113,30 +113,21 @@ func (c *grpcCalls) check(ctx context.Context, method string) error {
 	if tcp, ok := from.Addr.(*net.TCPAddr); ok {
 		addr = tcp.AddrPort().Addr().Unmap().WithZone("")
 	}
-	key := ""
-	switch rightFor(method) {
-	case toAsk:
-		if !c.access.Allows(addr) {
-			key = "allow"
-		}
-	case toLook:
-		if !c.access.Monitors(addr) {
-			key = "monitor"
-		}
-	case toChange:
-		if !c.access.Administers(addr) {
-			key = "admin"
-		}
-	}
-	if key == "" {
+	lists := rightFor(method).lacks(&c.access, addr)
+	if len(lists) == 0 {
 		return nil
 	}
-	if deletes[method] && addr.IsValid() {
+	if deletes[method] && addr.IsValid() && lists[0] == "admin" { // outside allow it cannot store files either
 		c.denied(addr.String())
 	}
+	var lines, variables []string
+	for _, key := range lists {
+		lines = append(lines, fmt.Sprintf(`%s = ["%s"]`, key, addr))
+		variables = append(variables, fmt.Sprintf("WEEDD_ACCESS_%s=%s", strings.ToUpper(key), addr))
+	}
 	// Because of "try again", a filer keeps its list of files to delete until then
-	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s = ["%s"] under [access] in the configuration of every node (or set WEEDD_ACCESS_%s=%s there), restart them one at a time, and try again`,
-		addr, path.Base(method), key, addr, strings.ToUpper(key), addr)
+	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s under [access] in the configuration of every node (or set %s there), restart them one at a time, and try again`,
+		addr, path.Base(method), strings.Join(lines, " and "), strings.Join(variables, " and "))
 }
 
 // certified reports whether the client has shown a certificate, which TLS has then
@@ -150,7 +141,7 @@ func (c *grpcCalls) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	defer func() {
 		c.seconds.WithLabelValues(label(info.FullMethod)).Observe(time.Since(began).Seconds())
 	}()
-	if from, ok := peer.FromContext(ctx); ok && rightFor(info.FullMethod) == toChange {
+	if from, ok := peer.FromContext(ctx); ok && rightFor(info.FullMethod).changes() {
 		host, _, _ := net.SplitHostPort(from.Addr.String())
 		ctx = cluster.AskedBy(ctx, host)
 	}

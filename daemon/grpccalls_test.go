@@ -117,7 +117,7 @@ func TestWhoMayCall(t *testing.T) {
 		may    string // assign, look at the cluster, delete
 	}{
 		{open, "127.0.0.1", "assign list delete"}, {open, "::1", "assign list delete"}, {open, "10.1.0.1", "assign list"},
-		{listed, "127.0.0.1", "list delete"}, {listed, "10.1.0.1", "assign list"}, {listed, "::ffff:10.2.0.1", "list delete"},
+		{listed, "127.0.0.1", "list"}, {listed, "10.1.0.1", "assign list"}, {listed, "::ffff:10.2.0.1", "list"}, {wire.Access{Admin: listed.Admin}, "::ffff:10.2.0.1", "assign list delete"},
 		{listed, "10.3.0.1", "list"}, {listed, "10.4.0.1", ""}, {proxied, "127.0.0.1", ""},
 	} {
 		calls := newGRPCCalls("master", c.access, slog.New(slog.DiscardHandler))

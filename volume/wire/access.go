@@ -231,10 +231,15 @@ func (a *Access) CheckAdmin(r *http.Request) error {
 // other sites and, if Admin or a key is set, everybody whom CheckAdmin refuses. The error
 // is volume.ErrUnauthorized.
 func (a *Access) CheckUpkeep(r *http.Request) error {
-	if len(a.Admin) > 0 || len(a.WriteKey) > 0 || len(a.ReadKey) > 0 {
+	if a.GuardsUpkeep() {
 		return a.CheckAdmin(r)
 	}
 	return a.checkSite(r)
+}
+
+// GuardsUpkeep reports whether only admins may have volumes made or compacted.
+func (a *Access) GuardsUpkeep() bool {
+	return len(a.Admin) > 0 || len(a.WriteKey) > 0 || len(a.ReadKey) > 0
 }
 
 // CheckMonitor refuses callers that may not see the state of the cluster. If Monitor is
