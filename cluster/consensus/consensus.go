@@ -87,7 +87,7 @@ type Options struct {
 
 	Heartbeat         time.Duration // a follower that hears nothing for this long, or up to twice as long, calls an election; 300 ms
 	Election          time.Duration // bounds one vote, likewise; 1 s
-	Lease             time.Duration // a leader steps down when it reaches no majority for this long; as Heartbeat, and never more
+	Lease             time.Duration // a leader steps down when it reaches no majority for this long, or up to Election if responses were late before; as Heartbeat, and never more
 	CheckEvery        time.Duration // the watchdog's interval; 0.5 s
 	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentRest; 1.5 s
 	SilentRest        time.Duration // 1 min
@@ -476,6 +476,7 @@ func (g *Group) Close() error {
 	select {
 	case err := <-stopped:
 		g.wg.Wait()
+		g.transport.leases.calls.Wait()
 		if err = errors.Join(err, g.closeStores()); err != nil {
 			return fmt.Errorf("close raft: %w", err)
 		}

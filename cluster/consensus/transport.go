@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with five additions:
+// transport is raft's network transport, with six additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -27,18 +27,20 @@ import (
 //   - A node in its quiet time does not stand for election.
 //   - A leader that cannot commit stops its heartbeats (see fallSilent).
 //   - A member that was away gets entries as soon as it is back (see awaitHeard).
+//   - A leader waits longer for a member that has been late before (see leases).
 type transport struct {
 	*raft.NetworkTransport
 	group      *Group
 	stream     *stream
 	progress   progress
 	tolerance  tolerance
+	leases     leases
 	quietUntil time.Time
 	silent     atomic.Bool // send neither heartbeats nor entries
 }
 
-// rpcTimeout bounds each call to another member. A follower syncs its disk
-// before it answers.
+// rpcTimeout is how long a call to another member may make no progress. A follower syncs its
+// disk before it answers.
 const rpcTimeout = 5 * time.Second
 
 func newTransport(g *Group, logger hclog.Logger) *transport {
@@ -78,6 +80,15 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if t.silent.Load() {
 		return errSilent
 	}
+	if !isHeartbeat(args) {
+		return t.appendEntries(id, addr, args, resp)
+	}
+	var err error
+	*resp, err = t.heartbeat(id, addr, *args)
+	return err
+}
+
+func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	began := time.Now()
 	err := t.heard(id, addr, t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp))
 	// A heartbeat succeeds on any log; it has neither entries nor predecessor.
@@ -310,6 +321,29 @@ func (s *stream) closeConns() {
 type outgoing struct {
 	net.Conn
 	stream *stream
+	stall  time.Duration // what SetDeadline last allowed; raft uses a connection from one goroutine at a time
+}
+
+// SetDeadline is called by raft before each call. Write moves that deadline.
+func (c *outgoing) SetDeadline(t time.Time) error {
+	c.stall = time.Until(t)
+	return c.Conn.SetDeadline(t)
+}
+
+// writePiece is how many bytes of a call count as progress.
+const writePiece = 32 << 10
+
+// Write restarts the call's time after each piece, so that long entries and snapshots cross a slow
+// link.
+func (c *outgoing) Write(b []byte) (n int, err error) {
+	for n < len(b) && err == nil {
+		var wrote int
+		wrote, err = c.Conn.Write(b[n:min(n+writePiece, len(b))])
+		if n += wrote; err == nil && wrote == writePiece && c.stall > 0 {
+			err = c.Conn.SetDeadline(time.Now().Add(c.stall))
+		}
+	}
+	return n, err
 }
 
 func (c *outgoing) Close() error {

@@ -114,6 +114,7 @@ type Master struct {
 	Files              bool             `mapstructure:"files"`               // the port assigns file ids, looks up volumes and takes uploads
 	Expect             int              `mapstructure:"expect"`              // masters that genesis waits for; 1 or another odd number
 	AloneAfter         time.Duration    `mapstructure:"alone_after"`         // how long a founder without other masters waits for a cluster that knows it
+	Lease              time.Duration    `mapstructure:"lease"`               // how long the masters wait for each other before they change the leader, at least
 	VolumeSizeLimit    Size             `mapstructure:"volume_size_limit"`   // a volume of this size gets no new ids
 	DefaultReplication volume.Placement `mapstructure:"default_replication"` // for requests that name none
 	WritableVolumes    int              `mapstructure:"writable_volumes"`    // open volumes kept ready for each kind in use
@@ -187,6 +188,7 @@ func Default() Config {
 			HTTP:            Listen{Port: DefaultMasterPort},
 			Files:           true,
 			Expect:          1,
+			Lease:           300 * time.Millisecond,
 			VolumeSizeLimit: 30 * GB,
 			WritableVolumes: 6, Collections: 20_000, Adopt: true,
 			RepairAfter: 10 * time.Minute, RepairCopies: 4,

@@ -126,6 +126,8 @@ var keys = []key{
 		doc: "How many masters start a new cluster together. For three masters, set 3 on each of them. With 1, a\nsingle master starts the cluster, and more can join later. It has no effect once the cluster\nexists."},
 	{name: "master.alone_after", max: int64(time.Hour), field: func(c *Config) any { return &c.Master.AloneAfter },
 		doc: "How long a single master (expect = 1) waits before it starts a new cluster, in case an existing\ncluster knows its address. A master that lost its data directory then rejoins that cluster instead\nof starting a second one."},
+	{name: "master.lease", min: int64(300 * time.Millisecond), max: int64(3 * time.Second), field: func(c *Config) any { return &c.Master.Lease },
+		doc: "How long masters wait for each other before they change the leader. After late responses they wait\nlonger, up to 1s. Raise it on all masters if their hosts stall and the leader keeps changing.\nReplacing a lost leader then takes that much longer."},
 	{name: "master.volume_size_limit", min: int64(MiB), max: maxDatSize, field: func(c *Config) any { return &c.Master.VolumeSizeLimit },
 		doc: "A volume that reaches this size gets no new files. Use the same value on every master."},
 	{name: "master.default_replication", field: func(c *Config) any { return &c.Master.DefaultReplication },

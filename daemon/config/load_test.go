@@ -426,7 +426,7 @@ func TestTheEnvironmentOverridesEveryKey(t *testing.T) {
 		"access.allow": {"10.0.0.0/8,::1", []string{"10.0.0.0/8", "::1"}}, "access.admin": {"10.0.0.1", []string{"10.0.0.1"}},
 		"access.monitor": {"10.0.0.0/8", []string{"10.0.0.0/8"}}, "access.loopback": {"false", false}, "access.names": {"a.example,b", []string{"a.example", "b"}},
 		"access.origins": {"https://a.example,http://b:81", []string{"https://a.example", "http://b:81"}}, "limits.downloads": {"9MiB", Memory{Bytes: 9 * MiB}},
-		"master.http": {"127.0.0.1:19333", Listen{"127.0.0.1", 19333}}, "master.grpc": {"0", GRPC{Off: true}}, "master.files": {"false", false}, "master.expect": {"5", 5}, "master.alone_after": {"5s", 5 * time.Second}, "master.volume_size_limit": {"1.5GiB", GiB + GiB/2},
+		"master.http": {"127.0.0.1:19333", Listen{"127.0.0.1", 19333}}, "master.grpc": {"0", GRPC{Off: true}}, "master.files": {"false", false}, "master.expect": {"5", 5}, "master.lease": {"1s", time.Second}, "master.alone_after": {"5s", 5 * time.Second}, "master.volume_size_limit": {"1.5GiB", GiB + GiB/2},
 		"master.default_replication": {"011", volume.Placement(11)}, "master.writable_volumes": {"9", 9}, "master.repair_after": {"90s", 90 * time.Second},
 		"master.repair_copies": {"8", 8}, "master.collections": {"70", 70}, "volume.repair_rate": {"5MiB", 5 * MiB}, "master.adopt": {"false", false}, "master.balance": {"22:00-06:00", Hours{From: 22 * 60, To: 6 * 60}}, "master.garbage_threshold": {"0.5", Share(0.5)},
 		"master.code_after": {"30 days", 30 * 24 * time.Hour}, "master.code_collections": {"photos,(default)", []string{"photos", "(default)"}}, "master.code_shards": {"4+2", Shards{4, 2}},

@@ -1,0 +1,100 @@
+package consensus
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// leases lets the leader's lease adapt like the followers' timeout. Raft cannot change the lease
+// while it runs, and refuses one that is longer than the heartbeat timeout. But it counts every
+// heartbeat that returns without an error as contact. So while a heartbeat is late, and its member
+// has been late before, the transport reports it as refused and goes on waiting for the response.
+//
+// Raft uses the response to a heartbeat only for the lease and for VerifyLeader, where a refusal
+// confirms nothing. Whatever must be sure of the leadership uses real responses (Confirm, and
+// progress.follows).
+type leases struct {
+	calls sync.WaitGroup // heartbeats under way
+
+	mu      sync.Mutex
+	members map[raft.ServerID]*lease
+}
+
+// lease is the heartbeats of one member in one term.
+type lease struct {
+	term      uint64
+	tolerance tolerance // of the pauses between responses
+
+	// turn is filled while a call uses the fields below. Raft has one goroutine for a member's
+	// heartbeats, but two for a moment if the member is removed and added again.
+	turn     chan struct{}
+	answered time.Time
+	late     chan heartbeat // gets the outcome of the heartbeat under way; nil if there is none
+}
+
+type heartbeat struct {
+	resp raft.AppendEntriesResponse
+	err  error
+}
+
+// of returns the lease of a member. A new term keeps what the last one learned.
+func (l *leases) of(id raft.ServerID, term uint64, least, most time.Duration) *lease {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old := l.members[id]
+	if old != nil && old.term == term {
+		return old
+	}
+	next := &lease{term: term, turn: make(chan struct{}, 1), answered: time.Now(), tolerance: tolerance{least: least, most: most}}
+	if old != nil {
+		old.tolerance.mu.Lock()
+		next.tolerance.pause, next.tolerance.paused = old.tolerance.pause, old.tolerance.paused
+		old.tolerance.mu.Unlock()
+	}
+	if l.members == nil {
+		l.members = map[raft.ServerID]*lease{}
+	}
+	l.members[id] = next
+	return next
+}
+
+// isHeartbeat reports whether raft's heartbeat goroutine made args.
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return args.PrevLogEntry == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
+}
+
+// heartbeat sends a heartbeat, or goes on waiting for the last one.
+func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args raft.AppendEntriesRequest) (raft.AppendEntriesResponse, error) {
+	opt := &t.group.opt
+	l := t.leases.of(id, args.Term, opt.Lease, opt.Election)
+	l.turn <- struct{}{}
+	defer func() { <-l.turn }()
+	if l.late == nil {
+		late := make(chan heartbeat, 1)
+		l.late = late
+		t.leases.calls.Go(func() { // ends with its connection
+			var h heartbeat
+			h.err = t.appendEntries(id, addr, &args, &h.resp)
+			late <- h
+		})
+	}
+	// Raft itself waits for a whole lease after each return.
+	var excused <-chan time.Time
+	if left := l.tolerance.timeout() - opt.Lease - time.Since(l.answered); left > 0 {
+		timer := time.NewTimer(min(left, opt.Lease/4))
+		defer timer.Stop()
+		excused = timer.C
+	}
+	select {
+	case <-excused:
+		return raft.AppendEntriesResponse{Term: args.Term}, nil
+	case h := <-l.late:
+		if l.late = nil; h.err == nil {
+			l.answered = time.Now()
+			l.tolerance.heard(args.Term, l.answered)
+		}
+		return h.resp, h.err
+	}
+}
