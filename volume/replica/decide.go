@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"fmt"
 	"time"
 
@@ -35,7 +34,7 @@ func (r *Replica) decidePut(o *op) (appends bool) {
 		o.res.err = fmt.Errorf("%w: file %d was stored with a different cookie", volume.ErrCookie, o.n.Key)
 		return false
 	}
-	same := row.Size >= 0 && r.same(o, row)
+	same, date := r.compare(o, row)
 	switch {
 	case o.after != 0 && row.Deleted() && !row.Pending:
 		// The index does not say when the file was deleted. If that was before the
@@ -49,21 +48,10 @@ func (r *Replica) decidePut(o *op) (appends bool) {
 	case later:
 		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.n.Data), Size: int64(len(o.n.Data))}
 	default:
+		o.n.Supersede(date, r.opts.Now())
 		return true
 	}
 	return false
-}
-
-// same reports whether the file stored at row is what o would store. Times are
-// not compared: a client that repeats a PUT sends it at another time.
-func (r *Replica) same(o *op, row store.Row) bool {
-	old, err := r.opts.Log.Read(row)
-	if err != nil {
-		return false // a bad record is best replaced
-	}
-	defer old.Release()
-	return old.Flags == o.n.Flags && old.TTL == o.n.TTL && bytes.Equal(old.Data, o.n.Data) &&
-		bytes.Equal(old.Name, o.n.Name) && bytes.Equal(old.Mime, o.n.Mime) && bytes.Equal(old.Pairs, o.n.Pairs)
 }
 
 // decideDelete looks at what is stored under the key of f, pending records included, and

@@ -24,6 +24,7 @@ var shown = map[string]string{
 	"images":              "volume/volumehttp TestImagesAreMadeSmallerWhateverTheyAreKeptIn",
 	"full disk":           "volume/volumehttp TestADeleteOnAFullDisk",
 	"uploads in flight":   "volume/volumehttp TestUploadsWaitForRoom",
+	"dates":               "volume/server TestAnOverwriteGetsADateOfItsOwn",
 	"downloads in flight": "volume/volumehttp TestDownloadsWaitForRoom",
 	"slow clients":        "daemon TestClientsThatStallAreDropped",
 	"digests":             "volume/volumehttp TestDigestsAreAnsweredWhenWanted",

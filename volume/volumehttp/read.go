@@ -133,7 +133,7 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 	name := x.fileName(n, t)
 	typ := x.statedType(n, t, name)
 	a.seal(h, cmp.Or(q.Get("response-content-type"), typ))
-	v := x.validate(n, body)
+	v := x.validate(n, body, a.opts.Access.Now)
 	if status := v.check(x.r.Header); status != 0 {
 		x.empty(status)
 		return nil
@@ -161,7 +161,7 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 }
 
 // validate sets Etag and Last-Modified and returns what they are made of.
-func (x *exchange) validate(n *needle.Needle, body *content) (v validators) {
+func (x *exchange) validate(n *needle.Needle, body *content, now func() time.Time) (v validators) {
 	var buf [64]byte
 	b := append(buf[:0], '"')
 	b = wire.AppendETag(b, n.Checksum)
@@ -175,7 +175,7 @@ func (x *exchange) validate(n *needle.Needle, body *content) (v validators) {
 	x.Put("Etag", v.tag)
 	if n.Has(needle.FlagModified) && n.Modified > 0 {
 		v.modified = time.Unix(int64(n.Modified), 0)
-		x.Put("Last-Modified", x.Text(wire.AppendTime(buf[:0], v.modified)))
+		x.Put("Last-Modified", x.Text(wire.AppendTime(buf[:0], time.Unix(int64(n.ShownDate(now)), 0))))
 	}
 	return v
 }

@@ -56,7 +56,7 @@ func (c *Client) Put(ctx context.Context, node volume.Node, id volume.FileID, n 
 	}
 	h := &writeHeader{
 		Volume: id.Volume, Key: id.Key, Cookie: id.Cookie, CreateOnly: createOnly, After: after, Flags: n.Flags, Name: n.Name, Mime: n.Mime,
-		Pairs: n.Pairs, Modified: n.Modified, TTL: n.TTL, Size: int64(len(n.Data)),
+		Pairs: n.Pairs, Modified: n.Modified, Stamped: n.Stamped, TTL: n.TTL, Size: int64(len(n.Data)),
 	}
 	n.Frame.Hold()
 	a, err := c.write(ctx, node, h, n.Data)

@@ -60,6 +60,7 @@ type writeHeader struct {
 	Mime       []byte        `json:"mime,omitempty"`
 	Pairs      []byte        `json:"pairs,omitempty"`
 	Modified   uint64        `json:"modified,omitempty"`
+	Stamped    bool          `json:"stamped,omitempty"`
 	TTL        volume.TTL    `json:"ttl"`
 	Size       int64         `json:"size"` // bytes of data in all frames
 }
@@ -107,7 +108,7 @@ func (f *writeFrame) Unframe(b []byte) error {
 // needle returns the needle that the header describes, without its data.
 func (h *writeHeader) needle() *needle.Needle {
 	return &needle.Needle{Key: h.Key, Cookie: h.Cookie, Flags: h.Flags, Name: h.Name, Mime: h.Mime, Pairs: h.Pairs,
-		Modified: h.Modified, TTL: h.TTL}
+		Modified: h.Modified, Stamped: h.Stamped, TTL: h.TTL}
 }
 
 func (h *writeHeader) id() volume.FileID {

@@ -147,7 +147,7 @@ func OpenUpload(r *http.Request, o UploadOptions) (*Incoming, error) {
 // use applies the parameters that describe the file.
 func (in *Incoming) use(q url.Values) (err error) {
 	n := &in.about
-	n.Modified = modified(q, in.o.Now)
+	n.Modified, n.Stamped = modified(q, in.o.Now)
 	if n.TTL, err = volume.ParseTTL(q.Get("ttl")); err != nil {
 		return badRequest("%v", err)
 	}
@@ -371,16 +371,16 @@ func plainSize(data []byte, limit int64, digest io.Writer) (int64, error) {
 
 // modified reads the time of the file. If it is no number of seconds, or does not fit the
 // record, that means now.
-func modified(q url.Values, now time.Time) uint64 {
+func modified(q url.Values, now time.Time) (_ uint64, stamped bool) {
 	if ts := q.Get("ts"); ts != "" {
 		if n, err := strconv.ParseUint(ts, 10, 64); err == nil && n > 0 && n <= maxModified {
-			return n
+			return n, false
 		}
 	}
 	if now.IsZero() {
 		now = time.Now()
 	}
-	return uint64(now.Unix())
+	return uint64(now.Unix()), true
 }
 
 // pairs returns the headers that are stored with the file and sent with it, as a JSON
