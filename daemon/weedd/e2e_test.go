@@ -738,6 +738,7 @@ func firstUpload(t *testing.T, binary string) {
 		t.Errorf("the first upload took %s from the start", took)
 	}
 	burst(t, n)
+	everyWayIn(t, n)
 	stop(t, n)
 }
 

@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -29,6 +30,8 @@ type Budget struct {
 	// take an eighth of the budget, one call at a time. nil leaves that to the runtime,
 	// which lets garbage grow to the size of the memory in use.
 	Collect func()
+
+	work *Gate // see borrow
 
 	mu      sync.Mutex
 	total   int64         // 0 for no limit
@@ -61,7 +64,7 @@ const (
 // NewBudget makes a budget of total bytes, 0 for no limit. A new upload waits up to hold
 // (limits.hold) for memory, and then gets volume.ErrBusy.
 func NewBudget(total int64, hold time.Duration) *Budget {
-	return &Budget{total: total, hold: hold}
+	return &Budget{total: total, hold: hold, work: NewGate(total/workShare, math.MaxInt64, nil)}
 }
 
 // Set changes what NewBudget was given. Uploads that have begun go on.
@@ -69,6 +72,7 @@ func (b *Budget) Set(total int64, hold time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.total, b.hold = total, hold
+	b.work.Set(total/workShare, math.MaxInt64)
 	b.settleLocked()
 }
 
@@ -78,6 +82,8 @@ const (
 	requestCost = 32 << 10
 	// firstPiece is how much of a body is in memory before more is asked for.
 	firstPiece = 64 << 10
+	// workShare is how many times the budget is larger than what uploads may borrow.
+	workShare = 8
 )
 
 // Holding is one upload's share of the budget; nil means no limit. It is used by one
@@ -149,6 +155,17 @@ func (h *Holding) Frame(data []byte, n int64) (*needle.Frame, []byte) {
 		}
 	}
 	return f, data
+}
+
+// borrow waits until there are n bytes for work on what has arrived, such as compressing it.
+// The caller waits for no client or node until it calls done, so this wait needs no time
+// limit. An error is that of the upload's context.
+func (h *Holding) borrow(n int64) (done func(), err error) {
+	if h == nil || n <= firstPiece {
+		return func() {}, nil
+	}
+	room := h.budget.work.Room()
+	return room.End, room.Add(h.ctx, n)
 }
 
 // Keep charges for n bytes of the present buffer, which stay in memory in addition to the

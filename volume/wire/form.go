@@ -17,7 +17,7 @@ const maxParts = 1000
 // form is a body in parts. One of them is the file, others are fields. Fields that are
 // not known parameters are ignored.
 type form struct {
-	parts  *multipart.Reader
+	parts  *partReader
 	count  int
 	body   io.Reader // what parts reads
 	digest checks    // of all of it
@@ -45,7 +45,7 @@ func openForm(r *http.Request, query url.Values, o UploadOptions, digest checks)
 	}
 	fm := &form{body: digest.through(&capped{r: body, left: o.most() + formSlack, limit: o.most()}), digest: digest}
 	fm.params = formParams{names: o.Params, values: query}
-	fm.parts = multipart.NewReader(fm.body, params["boundary"])
+	fm.parts = newPartReader(fm.body, params["boundary"])
 	var first *file
 	for {
 		part, content, isFile, err := fm.next()

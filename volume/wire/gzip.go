@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"weedd/volume"
+	"weedd/volume/needle"
 )
 
 // codings reads Content-Encoding. This server decompresses gzip for clients that do not
@@ -55,10 +56,11 @@ var packers = sync.Pool{New: func() any {
 var packing = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 // compress gzips data if its type is worth it, or if it looks like text and has no
-// type. It returns nil unless the result is shorter than nine tenths of data.
-func compress(data []byte, mime string) []byte {
-	room := len(data) * 9 / 10
-	if room < 24 { // no gzip stream of anything is shorter
+// type. It returns nil unless the result is shorter than nine tenths of data. The result
+// overwrites data, so that the upload holds no more than it was charged for.
+func compress(data []byte, mime string, h *Holding) []byte {
+	most := len(data) * 9 / 10
+	if most < 24 { // no gzip stream of anything is shorter
 		return nil
 	}
 	if mime == "" {
@@ -67,9 +69,15 @@ func compress(data []byte, mime string) []byte {
 	if !shrinks(mime) {
 		return nil
 	}
+	done, err := h.borrow(int64(most))
+	if err != nil {
+		return nil // the upload has ended
+	}
+	defer done()
 	packing <- struct{}{}
 	defer func() { <-packing }()
-	out := &bounded{buf: make([]byte, 0, room)}
+	out := &bounded{left: most}
+	defer out.release()
 	zw := packers.Get().(*gzip.Writer)
 	defer packers.Put(zw)
 	zw.Reset(out)
@@ -79,7 +87,11 @@ func compress(data []byte, mime string) []byte {
 	if err := zw.Close(); err != nil {
 		return nil
 	}
-	return out.buf
+	data = data[:0]
+	for _, piece := range out.pieces {
+		data = append(data, piece.Data...)
+	}
+	return data
 }
 
 // shrinks reports whether content of a type is worth compressing: text in one
@@ -103,16 +115,34 @@ func shrinks(mime string) bool {
 
 var errFull = errors.New("buffer is full")
 
-// bounded is a writer that fails rather than grow, so that compressing what does
-// not shrink ends early.
-type bounded struct{ buf []byte }
+// bounded is a writer that fails at a limit, so that compressing what does not shrink ends
+// early. It takes memory piece by piece, because most results stay far below the limit.
+type bounded struct {
+	left   int
+	pieces []*needle.Needle // only for their buffers, which are pooled
+	last   *needle.Needle
+}
 
 func (b *bounded) Write(p []byte) (int, error) {
-	if len(b.buf)+len(p) >= cap(b.buf) {
+	if len(p) >= b.left {
 		return 0, errFull
 	}
-	b.buf = append(b.buf, p...)
+	for rest := p; len(rest) > 0; {
+		if b.last == nil || len(b.last.Data) == cap(b.last.Data) {
+			n, buf := needle.Get(min(b.left, needle.LongPiece))
+			n.Data, b.last, b.pieces = buf[:0], n, append(b.pieces, n)
+		}
+		n := min(len(rest), cap(b.last.Data)-len(b.last.Data))
+		b.last.Data = append(b.last.Data, rest[:n]...)
+		rest, b.left = rest[n:], b.left-n
+	}
 	return len(p), nil
+}
+
+func (b *bounded) release() {
+	for _, n := range b.pieces {
+		n.Release()
+	}
 }
 
 // mostUnpacked is how many times its length a content may decompress to, beyond the first

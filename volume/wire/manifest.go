@@ -85,13 +85,27 @@ func (m Manifest) Length() (n int64, err error) {
 }
 
 // checkManifest checks the manifest in f.
-func checkManifest(f file) error {
-	data := f.data
+func checkManifest(f file, h *Holding) error {
+	data, size := f.data, int64(len(f.data))
+	var zr *gzip.Reader
 	if f.gzip {
-		if zr, err := gzip.NewReader(bytes.NewReader(data)); err == nil {
-			if data, err = io.ReadAll(io.LimitReader(zr, MaxManifest+1)); err != nil {
-				return badRequest("chunk manifest: %v", err)
-			}
+		zr, _ = gzip.NewReader(bytes.NewReader(data)) // nil if the writer said gzip and was wrong
+	}
+	var err error
+	if zr != nil {
+		if size, err = plainSize(data, MaxManifest, io.Discard); err != nil {
+			return badRequest("chunk manifest: %v", err)
+		}
+	}
+	done, err := h.borrow(ManifestMemory(min(size, MaxManifest)))
+	if err != nil {
+		return err
+	}
+	defer done()
+	if zr != nil {
+		data = make([]byte, size)
+		if _, err := io.ReadFull(zr, data); err != nil {
+			return badRequest("chunk manifest: %v", err)
 		}
 	}
 	m, err := ParseManifest(data)

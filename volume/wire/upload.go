@@ -229,7 +229,7 @@ func (in *Incoming) Unpack(first []byte) (data []byte, last bool, err error) {
 	return in.Next()
 }
 
-// Piece makes a separate file of data, the next piece of the content.
+// Piece makes a separate file of data, the next piece of the content. It may overwrite data.
 func (in *Incoming) Piece(data []byte) *needle.Needle {
 	if in.sha256 == nil {
 		in.sha256 = SHA256.New()
@@ -243,7 +243,7 @@ func (in *Incoming) Piece(data []byte) *needle.Needle {
 	}
 	in.f.plain.Write(data)
 	n := &needle.Needle{Data: data, Frame: in.frame, Modified: in.about.Modified, TTL: in.about.TTL, Flags: in.about.Flags &^ needle.FlagPairs}
-	if packed := compress(data, in.f.kind()); packed != nil {
+	if packed := compress(data, in.f.kind(), in.o.Room); packed != nil {
 		n.Data = packed
 		n.Flags |= needle.FlagGzip
 	}
@@ -272,7 +272,7 @@ func (in *Incoming) Assembled(chunks []Chunk) (*Upload, error) {
 	n.Data = data
 	n.Flags |= needle.FlagManifest
 	n.Name, n.Mime = label(n, needle.FlagName, in.f.name), label(n, needle.FlagMime, "")
-	if packed := compress(data, ""); packed != nil {
+	if packed := compress(data, "", in.o.Room); packed != nil {
 		n.Data = packed
 		n.Flags |= needle.FlagGzip
 	}
@@ -294,7 +294,7 @@ func (in *Incoming) Whole(data []byte) (*Upload, error) {
 	n.Data, n.Frame = data, in.frame
 	if in.manifest {
 		n.Flags |= needle.FlagManifest
-		if err := checkManifest(f); err != nil {
+		if err := checkManifest(f, in.o.Room); err != nil {
 			return nil, err
 		}
 		if f.inForm {
@@ -307,7 +307,7 @@ func (in *Incoming) Whole(data []byte) (*Upload, error) {
 		sum.Write(data)
 		up.Digest = in.want.Format(sum.Sum(nil))
 	}
-	return up, up.pack(f, in.o.Limit)
+	return up, up.pack(f, in.o.Limit, in.o.Room)
 }
 
 // label sets flag and returns the bytes of text, unless it is too long to be kept. An
@@ -322,7 +322,7 @@ func label(n *needle.Needle, flag needle.Flags, text string) []byte {
 
 // pack finds the plain size, checks the digest of the plain content, and compresses
 // what is worth it.
-func (u *Upload) pack(f file, limit int64) error {
+func (u *Upload) pack(f file, limit int64, room *Holding) error {
 	n := &u.Needle
 	u.Size, u.MD5 = int64(len(f.data)), f.md5
 	if f.gzip {
@@ -344,7 +344,7 @@ func (u *Upload) pack(f file, limit int64) error {
 		return err
 	}
 	if !f.gzip {
-		if packed := compress(f.data, f.kind()); packed != nil {
+		if packed := compress(f.data, f.kind(), room); packed != nil {
 			n.Data = packed
 			n.Flags |= needle.FlagGzip
 		}
