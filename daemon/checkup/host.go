@@ -50,7 +50,7 @@ func openFiles(f Facts, found *findings) {
 	}
 	switch {
 	case limit == 0:
-	case f.Self != nil && uint64(f.Self.Limits.Files) > limit/10*9:
+	case f.Self != nil && uint64(f.Self.Limits.Files) > limit/5*4: // from seven eighths on, connections are refused
 		found.fail(fmt.Sprintf("weedd has %d files and connections open, and its limit is %d", f.Self.Limits.Files, limit), raise)
 	case limit < need:
 		found.warn(fmt.Sprintf("weedd is limited to %d files and connections (%s); with %d volumes it may need %d", limit, where, volumes, need), raise)
