@@ -34,6 +34,7 @@ func restoredStart(t *testing.T) *restoredCase {
 	t.Helper()
 	c := &restoredCase{files: map[string][]byte{}, Cluster: daemontest.Start(t, 3, func(_ int, cfg *config.Config) {
 		cfg.Master.DefaultReplication, cfg.Master.WritableVolumes = 1, 1
+		cfg.Master.GarbageThreshold = 0 // a compaction by chance would leave a snapshot a generation behind
 	})}
 	c.Await("the first upload", func() (err error) {
 		c.first, err = c.Nodes[0].Submit("", []byte("first"))
