@@ -102,7 +102,7 @@ func quorumProblems(v cluster.View, self string) []cluster.ViewProblem {
 		}
 	}
 	up, needed := voters-len(down), voters/2+1
-	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf("no master leads: %d of %d masters are up, and electing a leader takes %d", up, voters, needed)}
+	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf("no master leads: %d of %s %s up, and electing a leader takes %d", up, volume.Count(voters, "master"), volume.Agree(up, "is", "are"), needed)}
 	if up >= needed {
 		p.First = "wait a moment for the election; if it does not end, weedd doctor on each master checks the disks and the network"
 		return append(down, p)

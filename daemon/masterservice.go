@@ -27,7 +27,7 @@ type service struct {
 func (s service) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
 	es, err := s.Leader.Grow(ctx, req)
 	if err == nil {
-		s.m.noteAsked(ctx, fmt.Sprintf("%d new volumes are open", len(es)))
+		s.m.noteAsked(ctx, fmt.Sprintf("%s %s open", volume.Count(len(es), "new volume"), volume.Agree(len(es), "is", "are")))
 	}
 	return es, err
 }

@@ -363,7 +363,7 @@ func (g *Genesis) founders(nodes []cluster.Node, p Proposal) (list []Founder, wh
 		list = append(list, Founder{n.ID, n.RaftID, n.Internal})
 	}
 	if len(list) != g.opt.Expect {
-		return nil, fmt.Sprintf("%d masters found, but a new cluster needs exactly %d", len(list), g.opt.Expect)
+		return nil, fmt.Sprintf("%s found, but a new cluster needs exactly %d", volume.Count(len(list), "master"), g.opt.Expect)
 	}
 	slices.SortFunc(list, func(a, b Founder) int { return cmp.Compare(a.Node, b.Node) })
 	return list, ""

@@ -200,6 +200,6 @@ func changedProblems(volumes []placement.Volume) []cluster.ViewProblem {
 	if n == 0 {
 		return nil
 	}
-	return []cluster.ViewProblem{warn(filesChanged, "another program, such as SeaweedFS, has written to the files of %d volumes since weedd last ran. To adopt them as they are now: "+
-		"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again", n)}
+	return []cluster.ViewProblem{warn(filesChanged, "another program, such as SeaweedFS, has written to the files of %s since weedd last ran. To adopt them as they are now: "+
+		"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again", volume.Count(n, "volume"))}
 }

@@ -41,10 +41,10 @@ func exposedProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem
 	}
 	switch {
 	case single > 0:
-		p := warn(singleCopies, "one host down would make files unreadable: %d volumes with files have replication 000, a single copy", single)
+		p := warn(singleCopies, "one host down would make files unreadable: %s with files %s replication 000, a single copy", volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
 		return []cluster.ViewProblem{replicateAll(p, seen, slices.Sorted(maps.Keys(collections)))}
 	case together > 0:
-		return []cluster.ViewProblem{first(warn(copiesTogether, "one host down would make files unreadable: %d volumes depend on volume servers that share a host", together),
+		return []cluster.ViewProblem{first(warn(copiesTogether, "one host down would make files unreadable: %s %s on volume servers that share a host", volume.Count(together, "volume"), volume.Agree(together, "depends", "depend")),
 			"give each host a rack of its own (the key rack), and use weedd replication to put copies into different racks, as with 010")}
 	}
 	return nil
@@ -78,7 +78,7 @@ func replicateAll(p cluster.ViewProblem, seen placement.View, collections []stri
 		commands = append(commands, command)
 	}
 	if more := len(collections) - len(commands); more > 0 {
-		p = first(p, "change the %d other collections with replication 000 in the same way", more)
+		p = first(p, "change the %s with replication 000 in the same way", volume.Count(more, "other collection"))
 	}
 	return remedy(p, "", strings.Join(commands, " && "))
 }

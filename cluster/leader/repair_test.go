@@ -231,7 +231,7 @@ func TestADrainWithoutAnotherPlaceSaysSo(t *testing.T) {
 		l.within(time.Minute, "the view tells", func() bool {
 			v := l.view()
 			return len(v.Drains) == 1 && v.Drains[0].Stuck == had && strings.Contains(v.Drains[0].Why, "no other node can take a copy") &&
-				slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "volumes cannot be moved") })
+				slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "cannot be moved") })
 		})
 		if !l.all(func(e *volume.Entry) bool { return len(e.InSync) == 2 }) {
 			t.Error("a copy went without another in its place")

@@ -120,10 +120,10 @@ func (s *stalls) problems(drains []cluster.ViewDrain, names cluster.Names, settl
 		}
 		return w.Blocked
 	}); n > 0 {
-		out = append(out, first(stuck(repairStuck, "repair: %d volumes cannot get the copies they lack; %s", n, why), addRoom))
+		out = append(out, first(stuck(repairStuck, "repair: %s cannot get the copies %s; %s", volume.Count(n, "volume"), volume.Agree(n, "it lacks", "they lack"), why), addRoom))
 	}
 	if n, why := s.count(func(w watched) string { return s.stalled(w, now) }); n > 0 {
-		out = append(out, first(fail(copyingStalled, "repairs and drains make no progress with %d volumes; %s", n, why),
+		out = append(out, first(fail(copyingStalled, "repairs and drains make no progress with %s; %s", volume.Count(n, "volume"), why),
 			"remove the cause, which the logs of that server and of the volume's primary show"))
 	}
 	for _, d := range drains {
@@ -132,11 +132,11 @@ func (s *stalls) problems(drains []cluster.ViewDrain, names cluster.Names, settl
 			place += " " + shellWord(d.Dir)
 		}
 		if d.Stuck > 0 {
-			out = append(out, first(stuck(drainStuck, "drain of %s: %d volumes cannot be moved; %s", key, d.Stuck, d.Why),
+			out = append(out, first(stuck(drainStuck, "drain of %s: %s cannot be moved; %s", key, volume.Count(d.Stuck, "volume"), d.Why),
 				"%s; or give up the drain with weedd drain --undo %s", addRoom, place))
 		}
 		if r, ok := s.dropping[key]; ok && now.Sub(r.since) >= dropStallAfter {
-			out = append(out, first(fail(dropsStalled, "drain of %s: all copies have moved, but %d old ones are not deleted", key, d.Dropping),
+			out = append(out, first(fail(dropsStalled, "drain of %s: all copies have moved, but %s %s not deleted", key, volume.Count(d.Dropping, "old one"), volume.Agree(d.Dropping, "is", "are")),
 				"remove the cause, which the log of %s shows (cannot drop a copy yet); if its disk is broken, take it out", names.Of(d.Node)))
 		}
 	}

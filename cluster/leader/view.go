@@ -95,7 +95,7 @@ func (t *term) view() cluster.View {
 		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
 	if n, why := placement.Unsure(pv, t.opt.Placement); n > 0 {
-		v.Problems = append(v.Problems, fail(volumesUnsure, "%d volumes have been waiting since the masters were recovered: %s", n, why))
+		v.Problems = append(v.Problems, fail(volumesUnsure, "%s %s been waiting since the masters were recovered: %s", volume.Count(n, "volume"), volume.Agree(n, "has", "have"), why))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
 		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is told above
@@ -145,7 +145,7 @@ func viewVolume(vol placement.Volume) cluster.ViewVolume {
 func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.ViewProblem, bool) {
 	e := vol.Entry
 	n, of := shown.Available()
-	copies := fmt.Sprintf("%d of %d copies available%s", n, of, others(shown))
+	copies := fmt.Sprintf("%d of %s available%s", n, volume.Count(of, "copy"), others(shown))
 	n += shown.Count(cluster.CopyUnheard) // not missed yet
 	switch {
 	case e.Unsure, e.Fork != nil && n > 0: // one line is for all of them

@@ -107,7 +107,8 @@ func (d *pageData) health() pageHealth {
 	case none > 0:
 		h.Effect = fmt.Sprintf("No copy of %s can be reached.", plural(none, "volume"))
 	case fewer > 0:
-		h.Effect = fmt.Sprintf("Every file can be read; %s of %d have fewer copies than they should.", plural(fewer, "volume"), len(v.Volumes))
+		h.Effect = fmt.Sprintf("Every file can be read; %s of %d %s.", plural(fewer, "volume"), len(v.Volumes),
+			volume.Agree(fewer, "has fewer copies than it should", "have fewer copies than they should"))
 	case slices.ContainsFunc(v.Nodes, cluster.ViewNode.Unheard):
 		h.Effect = "No copy is known to be missing so far."
 	default:

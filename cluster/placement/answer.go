@@ -108,7 +108,7 @@ func (d *draft) askRemove(ask volume.Ask) error {
 		d.rejoin(h)
 	}
 	if least := d.next.MinCopies(); len(d.next.InSync) < least && !ask.Unfit {
-		return fmt.Errorf("%w: volume %d: %d copies would be left in sync, writing needs %d", volume.ErrUnavailable, d.next.Volume, len(d.next.InSync), least)
+		return fmt.Errorf("%w: volume %d: %s would be left in sync, writing needs %d", volume.ErrUnavailable, d.next.Volume, volume.Count(len(d.next.InSync), "copy"), least)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (d *draft) askCompact(ask volume.Ask) error {
 	case ask.Generation != e.Generation+1:
 		return fmt.Errorf("%w: volume %d is at generation %d; %d is not the next one", volume.ErrBadRequest, e.Volume, e.Generation, ask.Generation)
 	case len(e.Joining) > 0:
-		return fmt.Errorf("%w: volume %d: %d copies are joining", volume.ErrUnavailable, e.Volume, len(e.Joining))
+		return fmt.Errorf("%w: volume %d: %s %s joining", volume.ErrUnavailable, e.Volume, volume.Count(len(e.Joining), "copy"), volume.Agree(len(e.Joining), "is", "are"))
 	}
 	for _, h := range e.InSync {
 		if h != ask.From && !slices.Contains(ask.Copies, h) {

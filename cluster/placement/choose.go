@@ -358,11 +358,11 @@ func (c *sites) missing(req GrowRequest) error {
 			away++
 		}
 	}
-	others := fmt.Sprintf("%d are down", away)
+	others := fmt.Sprintf("%d %s down", away, volume.Agree(away, "is", "are"))
 	if drained > 0 {
-		others += fmt.Sprintf(", %d are being drained", drained)
+		others += fmt.Sprintf(", %d %s being drained", drained, volume.Agree(drained, "is", "are"))
 	}
-	state := fmt.Sprintf("%d volume servers are ready in %d racks, %s", ready, len(zones), others)
+	state := fmt.Sprintf("%s %s ready in %s, %s", volume.Count(ready, "volume server"), volume.Agree(ready, "is", "are"), volume.Count(len(zones), "rack"), others)
 	kind := c.shortage(req)
 	switch {
 	case ready == 0:
@@ -433,12 +433,12 @@ func (r GrowRequest) where() string {
 
 func needs(p volume.Placement) string {
 	x, y, z := p.Digits()
-	s := fmt.Sprintf("%d nodes in one rack", 1+z)
+	s := volume.Count(1+z, "node") + " in one rack"
 	if y > 0 {
-		s += fmt.Sprintf(", %d more racks in the same data center", y)
+		s += fmt.Sprintf(", %s in the same data center", volume.Count(y, "more rack"))
 	}
 	if x > 0 {
-		s += fmt.Sprintf(", %d more data centers", x)
+		s += ", " + volume.Count(x, "more data center")
 	}
 	return s
 }
@@ -475,7 +475,7 @@ func Plan(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 func PlanAll(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
 	sets, err := Plan(v, req, n)
 	if err == nil && len(sets) < n {
-		return nil, fmt.Errorf("%w: only %d volumes left, not enough for %d", volume.ErrUnsatisfiable, len(sets), n)
+		return nil, fmt.Errorf("%w: only %s left, not enough for %d", volume.ErrUnsatisfiable, volume.Count(len(sets), "volume"), n)
 	}
 	return sets, err
 }

@@ -142,7 +142,8 @@ func (d *draft) finish() {
 func (d *draft) plain(why string) (cannot string) {
 	whole := d.wholes()
 	if whole == nil {
-		return fmt.Sprintf("%s; the conversion waits until %d copies are in sync on nodes that placement %s allows", why, d.next.Wholes(), d.next.Spec.Placement)
+		return fmt.Sprintf("%s; the conversion waits until %s %s in sync on nodes that placement %s allows", why,
+			volume.Count(d.next.Wholes(), "copy"), volume.Agree(d.next.Wholes(), "is", "are"), d.next.Spec.Placement)
 	}
 	d.next.Coding.Stage, d.next.Coding.Whole = volume.CodingPlain, whole
 	d.because("%s", why)

@@ -555,7 +555,7 @@ func (l *layout) lacks(p volume.Placement, plan *plan) string {
 	if x, y, _ := p.Digits(); x+y == 0 {
 		where = " in one rack"
 	}
-	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d are eligible", l.data, l.parity, need, where, len(l.nodes))
+	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d %s eligible", l.data, l.parity, need, where, len(l.nodes), volume.Agree(len(l.nodes), "is", "are"))
 	if slices.ContainsFunc(plan.all, func(s *site) bool { return s.Alive && !s.Codes }) {
 		why += ", and some nodes run a version that does not support shards"
 	}

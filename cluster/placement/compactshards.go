@@ -96,7 +96,7 @@ func (d *draft) rewrite(r *Rewrite) (waits string) {
 		return waits
 	}
 	if r.Order.Copies = d.fitting(d.rewriters()); r.Order.Copies == nil {
-		return fmt.Sprintf("it needs %d copies in sync on nodes that placement %s allows", e.Wholes(), e.Spec.Placement)
+		return fmt.Sprintf("it needs %s in sync on nodes that placement %s allows", volume.Count(e.Wholes(), "copy"), e.Spec.Placement)
 	}
 	r.Tight = slices.ContainsFunc(r.Order.Copies, func(h volume.Holder) bool { return d.free(h) <= d.vol.liveBytes() })
 	if !slices.Contains(nodesOf(r.Order.Copies), e.Primary) {

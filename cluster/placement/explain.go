@@ -175,7 +175,7 @@ func (p *plan) waits(vol *Volume) (out []string) {
 	}
 	if e.State != volume.StateExpired && len(kept) < e.Spec.Placement.Copies() {
 		if _, ok := d.newHome(kept, holders); ok {
-			say("a new copy joins when others are done: a node builds at most %d copies at a time", p.set.RepairCopies)
+			say("a new copy joins when others are done: a node builds at most %s at a time", volume.Count(p.set.RepairCopies, "copy"))
 		} else {
 			say("no other node can take a copy: %s", d.noHome(kept, holders))
 		}
@@ -224,7 +224,7 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 		case !s.room(d.diskOf(s, &d.next)):
 			reason = "has no space: " + s.whyFull(d.diskOf(s, &d.next))
 		case s.joining >= d.set.RepairCopies:
-			reason = fmt.Sprintf("is already building %d copies", s.joining)
+			reason = "is already building " + volume.Count(s.joining, "copy")
 		default:
 			continue
 		}

@@ -92,7 +92,7 @@ func (p *plan) givenUp(vol *Volume) string {
 	for _, c := range vol.Copies {
 		if c.Report.Size > last.Size {
 			last = *c.Report
-			had = fmt.Sprintf("at the last report it had %d files, %d bytes", last.Files-last.Deleted, last.Size)
+			had = fmt.Sprintf("at the last report it had %s, %d bytes", volume.Count(last.Files-last.Deleted, "file"), last.Size)
 		}
 	}
 	return fmt.Sprintf("all its data is abandoned, including %s; %s", strings.Join(copies, " and "), had)

@@ -53,8 +53,8 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	if refused := p.promoteCoding(vol, &next, c); refused != "" {
 		return refuse(volume.ErrBadRequest, "%s", refused)
 	}
-	why = fmt.Sprintf("the copies on %s are abandoned; the copy on node %s continues with the data it has: %d files, %d bytes, from epoch %d (the newest is %d). "+
-		"Writes and deletes made after it fell behind are lost", join(gone), node, c.report.Files-c.report.Deleted, c.report.Size, c.report.Epoch, e.Epoch)
+	why = fmt.Sprintf("the copies on %s are abandoned; the copy on node %s continues with the data it has: %s, %d bytes, from epoch %d (the newest is %d). "+
+		"Writes and deletes made after it fell behind are lost", join(gone), node, volume.Count(c.report.Files-c.report.Deleted, "file"), c.report.Size, c.report.Epoch, e.Epoch)
 	return catalog.Change{Version: e.Version, Next: next, Sure: max(c.report.Epoch, e.Epoch), Lost: true}, why, nil
 }
 

@@ -128,7 +128,7 @@ func (p *plan) takeOver(id volume.ID, lostHosts int) (t TakenVolume, waits, left
 	step, _ := p.settleUnsure(vol)
 	t.Entry, t.Report = step.Change.Next, r
 	t.Entry.Epoch, t.Entry.Unsure = step.Change.Sure, false
-	lacks, found := r.Spec.Placement.Copies()-len(nodes), fmt.Sprintf("%d of %d copies were found", len(nodes), r.Spec.Placement.Copies())
+	lacks, found := r.Spec.Placement.Copies()-len(nodes), fmt.Sprintf("%d of %s %s found", len(nodes), volume.Count(r.Spec.Placement.Copies(), "copy"), volume.Agree(len(nodes), "was", "were"))
 	if t.Entry.Coding != nil {
 		fit := ofOne(copies)
 		lacks, found = lackingHolders(fit)

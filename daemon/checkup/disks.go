@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"weedd/volume"
 )
 
 // A Dir is a directory in the configuration, with facts about its disk.
@@ -108,7 +110,7 @@ func speed(f Facts, found *findings) {
 		}
 		seen = append(seen, d.fileSystem())
 		median, worst := d.Syncs[len(d.Syncs)/2], d.Syncs[len(d.Syncs)-1]
-		took := fmt.Sprintf("fsync of 4 KiB in %s takes %v, at worst %v in %d tries", d.Path, median.Round(100*time.Microsecond), worst.Round(100*time.Microsecond), len(d.Syncs))
+		took := fmt.Sprintf("fsync of 4 KiB in %s takes %v, at worst %v in %s", d.Path, median.Round(100*time.Microsecond), worst.Round(100*time.Microsecond), volume.Count(len(d.Syncs), "try"))
 		switch {
 		case median > slowSync:
 			found.warn(fmt.Sprintf("%s: it should take less than %v, because every upload waits for an fsync on each copy", took, slowSync), "see what else uses the disk: iostat -x 1; or use a faster disk")
@@ -178,7 +180,7 @@ func fileSystems(f Facts, found *findings) {
 			}
 		}
 		if d.Errors > 0 {
-			found.fail(fmt.Sprintf("the kernel has counted %d errors in the file system at %s", d.Errors, d.Mount), "see them: sudo dmesg | grep -i error; stop weedd, unmount it, and check it: fsck")
+			found.fail(fmt.Sprintf("the kernel has counted %s in the file system at %s", volume.Count(d.Errors, "error"), d.Mount), "see them: sudo dmesg | grep -i error; stop weedd, unmount it, and check it: fsck")
 		}
 	}
 }

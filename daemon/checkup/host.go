@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"weedd/volume"
 )
 
 func certificates(f Facts, found *findings) {
@@ -53,7 +55,7 @@ func openFiles(f Facts, found *findings) {
 	case f.Self != nil && uint64(f.Self.Limits.Files) > limit/5*4: // from seven eighths on, connections are refused
 		found.fail(fmt.Sprintf("weedd has %d files and connections open, and its limit is %d", f.Self.Limits.Files, limit), raise)
 	case limit < need:
-		found.warn(fmt.Sprintf("weedd is limited to %d files and connections (%s); with %d volumes it may need %d", limit, where, volumes, need), raise)
+		found.warn(fmt.Sprintf("weedd is limited to %d files and connections (%s); with %s it may need %d", limit, where, volume.Count(volumes, "volume"), need), raise)
 	}
 }
 
@@ -90,7 +92,7 @@ func service(f Facts, found *findings) {
 	log := fmt.Sprintf("journalctl -u %s -n 50", u.Name)
 	switch {
 	case u.Active == "failed" || u.Active == "activating" && u.Restarts > 0:
-		found.fail(fmt.Sprintf("%s does not stay up (%s, %d restarts)", u.Name, u.Active, u.Restarts), "see why: "+log)
+		found.fail(fmt.Sprintf("%s does not stay up (%s, %s)", u.Name, u.Active, volume.Count(u.Restarts, "restart")), "see why: "+log)
 	case u.Active == "inactive" && f.Runs:
 		found.warn(fmt.Sprintf("weedd is running, but not as the service %s: nothing will restart it", u.Name), "stop it, then: systemctl enable --now "+u.Name)
 	case u.Active == "inactive":

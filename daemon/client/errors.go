@@ -104,7 +104,7 @@ func (e *OperationError) Error() string {
 	case said == "":
 		return fmt.Sprintf("%s: %v", e.What, e.Why)
 	}
-	return fmt.Sprintf("%s: %v after %d attempts in %s: %s", e.What, e.Why, e.Attempts, e.Took.Round(time.Millisecond), said)
+	return fmt.Sprintf("%s: %v after %s in %s: %s", e.What, e.Why, volume.Count(e.Attempts, "attempt"), e.Took.Round(time.Millisecond), said)
 }
 
 // Unwrap returns Why and all Answers.

@@ -67,7 +67,7 @@ func TestOneClusterInWhateverOrderMastersStart(t *testing.T) {
 				})
 				c.Await("the master is ready, or waits for others", func() error {
 					status, answer, err := n.Master(http.MethodGet, "/readyz")
-					if err == nil && status != http.StatusOK && !strings.Contains(string(answer), "waiting") && !strings.Contains(string(answer), "masters found") {
+					if err == nil && status != http.StatusOK && !strings.Contains(string(answer), "waiting") && !strings.Contains(string(answer), "found, but a new cluster") {
 						err = errors.New(string(answer))
 					}
 					return err

@@ -64,7 +64,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 			return err
 		}
 		for _, p := range v.Problems {
-			if p.Severity == cluster.SeverityError && strings.Contains(p.What, "have been waiting since the masters were recovered") && strings.Contains(p.What, gone.Self.VolumeHTTP) {
+			if p.Severity == cluster.SeverityError && strings.Contains(p.What, "been waiting since the masters were recovered") && strings.Contains(p.What, gone.Self.VolumeHTTP) {
 				return nil
 			}
 		}

@@ -173,7 +173,7 @@ func TestADiskThatIsMountedLaterIsUsedThen(t *testing.T) {
 			return err
 		}
 		for _, p := range v.Problems {
-			if strings.Contains(p.What, "0 of 1 copies available") {
+			if strings.Contains(p.What, "0 of 1 copy available") {
 				return nil
 			}
 		}

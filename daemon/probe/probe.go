@@ -16,6 +16,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"weedd/volume"
 )
 
 // Options says where and how hard to probe. The comments give the defaults for zero
@@ -119,7 +121,7 @@ func Run(ctx context.Context, opt Options, fault Fault) (*Report, error) {
 // through injects and heals the fault under load.
 func (p *prober) through(ctx context.Context, fault Fault) (r *Report, err error) {
 	r = &Report{Fault: fault.Name, Wrong: []string{}}
-	p.opt.Progress(fmt.Sprintf("%g requests per second to %d nodes, no fault, for %s", p.opt.Rate, len(p.nodes), p.opt.Steady))
+	p.opt.Progress(fmt.Sprintf("%g requests per second to %s, no fault, for %s", p.opt.Rate, volume.Count(len(p.nodes), "node"), p.opt.Steady))
 	if err := wait(ctx, p.opt.Steady); err != nil {
 		return nil, err
 	}

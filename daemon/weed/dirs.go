@@ -132,7 +132,7 @@ func (t *translation) each(id string, dirs []string) []string {
 	case len(dirs):
 		return values
 	default:
-		t.faults.add(t.name(id), "has %d values for %d directories; write one for all, or one for each", len(values), len(dirs))
+		t.faults.add(t.name(id), "has %d values for %s; write one for all, or one for each", len(values), volume.Count(len(dirs), "directory"))
 	}
 	return out
 }

@@ -93,7 +93,7 @@ func printSummary(b *strings.Builder, v cluster.View) {
 	fmt.Fprintf(t, "masters\t%d of %d alive\n", count(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
 	fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
 		count(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
-	fmt.Fprintf(t, "volumes\t%d, %s copies available\n", len(v.Volumes), all.available())
+	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", len(v.Volumes), all.available(), verb(all.asked, "copy", "copies"))
 	if n := len(v.Foreign); n > 0 {
 		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
 	}

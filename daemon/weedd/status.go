@@ -167,7 +167,7 @@ func missing(view cluster.View) (problems []cluster.ViewProblem) {
 	}
 	for _, v := range view.Volumes {
 		if n, of := v.Available(); n < of {
-			lacks("volume %d has %d of %d copies available", v.Entry.Volume, n, of)
+			lacks("volume %d has %d of %s available", v.Entry.Volume, n, plural(of, "copy"))
 		} else if n, ok := v.Shards(); ok && n.Have < n.Of {
 			lacks("volume %d has %d of %d shards available", v.Entry.Volume, n.Have, n.Of)
 		}

@@ -395,8 +395,8 @@ func (c *Core) Writable() error {
 	case c.paused():
 		return fmt.Errorf("%w: volume %d: writes are paused while a compaction finishes", volume.ErrUnavailable, c.id)
 	case !c.enough():
-		return fmt.Errorf("%w: volume %d has %d copies in sync and needs %d", volume.ErrUnavailable, c.id,
-			len(c.entry.InSync), c.entry.MinCopies())
+		return fmt.Errorf("%w: volume %d has %s in sync and needs %d", volume.ErrUnavailable, c.id,
+			volume.Count(len(c.entry.InSync), "copy"), c.entry.MinCopies())
 	}
 	return nil
 }

@@ -287,7 +287,7 @@ func NewSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verifica
 	case named, left && here:
 		return nil, fmt.Errorf("%w: the entry of epoch %d lists a copy on this node", volume.ErrStale, e.Epoch)
 	case len(e.InSync) < need:
-		return nil, fmt.Errorf("%w: %d copies in sync, %d needed", volume.ErrUnavailable, len(e.InSync), need)
+		return nil, fmt.Errorf("%w: %s in sync, %d needed", volume.ErrUnavailable, volume.Count(len(e.InSync), "copy"), need)
 	}
 	s := &Sparing{want: mine, left: left, need: need, whole: need}
 	if !left {
@@ -350,7 +350,7 @@ func (s *Sparing) Verdict() error {
 	case s.need > 0 && s.others >= s.need:
 		return fmt.Errorf("%w; it has %d bytes of generation %d", errOther, s.want.Committed, s.want.Generation)
 	case s.need > 0:
-		return fmt.Errorf("%w: %d more copies must confirm that they have the same data: %v", volume.ErrUnavailable, s.need, errors.Join(s.errs...))
+		return fmt.Errorf("%w: %s must confirm having the same data: %v", volume.ErrUnavailable, volume.Count(s.need, "more copy"), errors.Join(s.errs...))
 	case s.coding != nil && s.whole > 0 && s.shards&s.coding.All() != s.coding.All():
 		return fmt.Errorf("%w: no remaining copy confirmed that it has shards %v: %v", volume.ErrUnavailable,
 			volume.ShardNames(s.coding.All()&^s.shards), errors.Join(s.errs...))

@@ -65,5 +65,5 @@ func (s *Server) fetch(ctx context.Context, e volume.Entry, generation uint32, o
 	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, volume.ErrCorrupt) }) {
 		return nil, fmt.Errorf("%w: volume %d: cannot fetch the record at offset %d from any other copy: %v", volume.ErrUnavailable, e.Volume, offset, errors.Join(errs...))
 	}
-	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("none of the %d other copies has an intact record", len(errs))}
+	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("no other copy has an intact record (%d asked)", len(errs))}
 }

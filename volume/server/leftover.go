@@ -50,7 +50,8 @@ func (s *Server) leave(ctx context.Context, d volume.Drop, v *store.Volume) erro
 			why = "files that SeaweedFS wrote and the volume no longer uses; all their content is in the volume. Delete them by hand"
 		}
 		if len(only) > 0 {
-			why = fmt.Sprintf("files that SeaweedFS wrote and the volume no longer uses; %d files or deletions exist only here, listed in only-here.txt. Review them (weedd volume export), then delete the folder", len(only))
+			why = fmt.Sprintf("files that SeaweedFS wrote and the volume no longer uses; %d %s only here, listed in only-here.txt. Review them (weedd volume export), then delete the folder",
+				len(only), volume.Agree(len(only), "file or deletion exists", "files or deletions exist"))
 		}
 	}
 	k := s.keep(d.Volume)

@@ -103,7 +103,7 @@ func TestScrubRepairsFromAnotherHolder(t *testing.T) {
 		if n, err := c.node("a").ScrubNow(); err != nil || n != 1 {
 			t.Fatal(n, err)
 		}
-		if r := c.scrubbed("a", 7, since); r.Repaired != 0 || r.Bad == 0 || r.Problems[0].Key != "1" || r.Problems[0].Offset != 8 || !strings.Contains(r.Problems[0].Err, "other copies has an intact record") {
+		if r := c.scrubbed("a", 7, since); r.Repaired != 0 || r.Bad == 0 || r.Problems[0].Key != "1" || r.Problems[0].Offset != 8 || !strings.Contains(r.Problems[0].Err, "no other copy has an intact record") {
 			t.Errorf("bad on both: %+v", r)
 		}
 		if _, err := c.node("a").ScrubNow(8); !errors.Is(err, volume.ErrNoVolume) {

@@ -53,7 +53,7 @@ func (e *MergeError) add(key volume.Key, why string) {
 func (e *MergeError) Error() string {
 	s := "copies contradict each other: " + strings.Join(e.Conflicts, "; ")
 	if e.More > 0 {
-		s += fmt.Sprintf("; and %d more keys", e.More)
+		s += "; and " + volume.Count(e.More, "more key")
 	}
 	return s
 }

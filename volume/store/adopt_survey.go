@@ -137,7 +137,7 @@ func (s *surveyor) walk(ctx context.Context) error {
 	}
 	s.end = max(s.end, SuperBlockSize)
 	if s.missing > 0 {
-		return fmt.Errorf("%w: %d files are not where the index says", volume.ErrCorrupt, s.missing)
+		return fmt.Errorf("%w: %s %s not where the index says", volume.ErrCorrupt, volume.Count(s.missing, "file"), volume.Agree(s.missing, "is", "are"))
 	}
 	s.finish()
 	return nil

@@ -558,12 +558,12 @@ func (s *checker) compare() {
 	}
 	early := s.ours() && s.ckpt != nil && s.ckpt.rows == 0 // no row was written yet, as far as is known
 	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && !s.v.Coded() {
-		s.report.index(Finding{File: extIdx, madeUp: true, Offset: -1, What: fmt.Sprintf("is missing or empty; %s has %d records", extDat, len(s.noRow))})
+		s.report.index(Finding{File: extIdx, madeUp: true, Offset: -1, What: fmt.Sprintf("is missing or empty; %s has %s", extDat, volume.Count(len(s.noRow), "record"))})
 		return
 	}
 	if s.ours() && s.badRow == len(s.rows) {
 		if n := len(s.noRow); n > 0 {
-			s.report.index(Finding{File: extIdx, Offset: -1, Note: true, What: fmt.Sprintf("has no rows yet for the last %d records", n)})
+			s.report.index(Finding{File: extIdx, Offset: -1, Note: true, What: "has no rows yet for the last " + volume.Count(n, "record")})
 		}
 		return
 	}

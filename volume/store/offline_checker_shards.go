@@ -197,5 +197,6 @@ func (s *checker) feedHead(pos int64) bool {
 // notLookedAt reports files that are in shards elsewhere.
 func (s *checker) notLookedAt() Finding {
 	return Finding{Volume: s.found.ID, Path: s.found.Path(), File: extErasure, Offset: -1, Note: true,
-		What: fmt.Sprintf("%d of %d files were not checked: they are in shards on other nodes or disks", len(s.away), len(s.byOffset))}
+		What: fmt.Sprintf("%d of %s %s in shards on other nodes or disks", len(s.away), volume.Count(len(s.byOffset), "file"),
+			volume.Agree(len(s.away), "was not checked: it is", "were not checked: they are"))}
 }

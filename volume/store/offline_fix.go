@@ -153,7 +153,7 @@ func (x *fixing) foreign() error {
 	if !s.report.rows {
 		return nil
 	}
-	return x.do(x.reindex, "rebuild the index from the data, with %d rows", (len(x.rows)+len(s.unrecorded)*rowSize)/rowSize)
+	return x.do(x.reindex, "rebuild the index from the data, with %s", volume.Count((len(x.rows)+len(s.unrecorded)*rowSize)/rowSize, "row"))
 }
 
 // shards rewrites blocks of shards that fail their checksum, if the other shards
@@ -291,7 +291,7 @@ func (x *fixing) ours() error {
 			return err
 		}
 		return x.change(extIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * rowSize) })
-	}, "cut the index to its first %d rows; the daemon rebuilds the rest", s.badRow)
+	}, "cut the index to its first %s; the daemon rebuilds the rest", volume.Count(s.badRow, "row"))
 }
 
 // change opens a file of the volume, changes it and syncs it.

@@ -73,7 +73,7 @@ func TestHealthyShardsAreGood(t *testing.T) {
 					t.Fatalf("files %x, deleted %x", all, gone)
 				}
 			}
-			told := slices.ContainsFunc(bad, func(x Finding) bool { return strings.Contains(x.What, "not checked: they are in shards") })
+			told := slices.ContainsFunc(bad, func(x Finding) bool { return strings.Contains(x.What, "in shards on other nodes") })
 			if c.files > 0 && (!slices.Equal(files, all) || len(bad) > 0) || c.files == 0 && !told {
 				t.Errorf("exported %x, want %x; bad: %+v", files, all, bad)
 			}

@@ -13,7 +13,7 @@ const pageVolumes = 1000
 //go:embed page.html
 var pageText string
 
-var pageTemplate = wire.NewPage(pageText, "", "", nil)
+var pageTemplate = wire.NewPage(pageText, "", "", map[string]any{"count": volume.Count[int]})
 
 // Place is where a node is in its cluster.
 type Place struct {

@@ -6,7 +6,7 @@
 - name: Show how many volumes are in shards
   ansible.builtin.debug:
     msg: >-
-      {{ weedd_coding.coded.volumes }} volumes are in shards and will first be turned back into copies. This needs
+      The volumes in shards ({{ weedd_coding.coded.volumes }}) will first be turned back into copies. This needs
       {{ weedd_coding.coded.bytes | human_readable }} of free space for each copy. weedd status shows the progress.
   vars:
     weedd_coding: "{{ (weedd_view.stdout | from_json).coding }}"
