@@ -75,7 +75,7 @@ type pageList struct {
 func (d *pageData) show(q url.Values) {
 	all := d.View.All()
 	d.showDisks(all)
-	d.Listed = pageList{Query: strings.TrimSpace(q.Get("q")), All: q.Has("all")}
+	d.Listed = pageList{Query: strings.TrimSpace(q.Get("q")), All: q.Has("all") && !wire.No(q.Get("all"))}
 	d.list(all)
 	d.Health = d.health()
 }
