@@ -240,10 +240,11 @@ type CopyReport struct {
 	Reason     string    `json:"reason,omitempty"`
 	Epoch      Epoch     `json:"epoch"` // the newest epoch made durable by this copy
 	Generation uint32    `json:"generation"`
-	Leads      bool      `json:"leads"`     // it is the primary and accepts writes
-	Committed  int64     `json:"committed"` // bytes of .dat known durable on every in-sync copy
-	Size       int64     `json:"size"`      // bytes of .dat
-	Files      uint64    `json:"files"`     // files in the index, including overwritten and deleted ones
+	Leads      bool      `json:"leads"`               // it is the primary and accepts writes
+	Committed  int64     `json:"committed"`           // bytes of .dat known durable on every in-sync copy
+	Size       int64     `json:"size"`                // bytes of .dat
+	Receiving  int64     `json:"receiving,omitempty"` // bytes of a long record that have arrived, while the rest has not
+	Files      uint64    `json:"files"`               // files in the index, including overwritten and deleted ones
 	Deleted    uint64    `json:"deleted"`
 	DeletedB   int64     `json:"deleted_bytes"`
 	MaxKey     Key       `json:"max_key"`

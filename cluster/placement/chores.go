@@ -59,6 +59,9 @@ func (p *plan) chore(vol *Volume) (c Chore, ok bool) {
 	}
 	for _, h := range e.Joining {
 		c.Done += vol.size() - vol.lacks(h)
+		if r := vol.own(h); r != nil {
+			c.Done += r.Receiving // on a slow link, one file can take minutes
+		}
 		c.Patient = c.Patient || !p.alive(h)
 		if r := vol.own(h); r != nil && r.CodingErr != "" {
 			c.Why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"weedd/volume"
@@ -16,6 +17,7 @@ type following struct {
 	ended   chan struct{}
 	poke    chan struct{} // buffered: the core has something to say
 	partial []byte        // the beginning of a record whose rest has not arrived
+	kept    atomic.Int64  // the length of partial, for reports
 	timed   bool          // the primary wants to know how long syncs take
 }
 
@@ -174,7 +176,8 @@ func (r *Replica) hello(f *following, m *Message) error {
 func (r *Replica) attach(f *following, m *Message) (answer *Message, err error) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
-	f.partial, f.timed = nil, m.Timed
+	f.keep(nil)
+	f.timed = m.Timed
 	r.mu.Lock()
 	plan, refusal := r.core.OnHello(*m)
 	r.effectsLocked()
@@ -323,6 +326,7 @@ func (r *Replica) appendFollowed(f *following, m *Message) error {
 // all of it.
 func (f *following) keep(front []byte) {
 	length := int64(len(front))
+	f.kept.Store(length)
 	if length >= needle.HeaderSize {
 		length = needle.Length(needle.ParseHeader(front).Size, needle.V3)
 	}

@@ -160,6 +160,9 @@ func (r *Replica) Report() volume.CopyReport {
 	if e := r.core.Entry(); e.Version != 0 { // the files may not say it yet
 		rep.Spec.Placement = e.Spec.Placement
 	}
+	if r.follower != nil {
+		rep.Receiving = r.follower.kept.Load()
+	}
 	rep.Compaction, rep.Compacting = r.compactionShown()
 	if rep.ReadOnly {
 		rep.Reason = "set read-only by the masters; see weedd explain"

@@ -168,6 +168,23 @@ func TestANodeThatFreezesDuringATransferIsGivenUpInTime(t *testing.T) {
 	}
 }
 
+// The leader would call the repair stuck if it saw only whole files arrive.
+func TestACopyThatCatchesUpReportsPartsOfAFile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b")
+		c.master.grow(1, spec001, "a")
+		c.open(1, 1)
+		c.node("a").mustPut(t, fileID(1, 1), largeFile)
+		c.link.rate.Store(slowRate)
+		c.master.change(1, func(e *volume.Entry) { e.Joining = []volume.Holder{{Node: "b", Copy: volume.NewCopyID()}} })
+		c.eventually("half of the file is reported", func() bool { return c.master.report("b", 1).Receiving >= 2<<20 })
+		c.open(1, 2)
+		c.eventually("no part is left", func() bool { return c.master.report("b", 1).Receiving == 0 })
+		c.wantSame(1, "a", "b")
+	})
+}
+
 func TestShardsAreReadOverASlowLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/progress"
 	"weedd/volume/volumepb"
 	"weedd/volume/wire"
 )
 
-// deleteTime limits a BatchDelete. Clients have to repeat what is not done by then.
+// deleteTime is how long a BatchDelete may make no progress. Clients have to repeat what is not
+// done by then.
 const deleteTime = 30 * time.Second
 
 // tryAgain is appended to temporary errors. A filer abandons a deletion unless the error
@@ -23,7 +25,7 @@ const tryAgain = "; try again"
 // a volume for the same files. From the second call on the files are deleted already,
 // which is answered with 304.
 func (s *Service) BatchDelete(ctx context.Context, req *volumepb.BatchDeleteRequest) (*volumepb.BatchDeleteResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, deleteTime)
+	ctx, cancel := progress.Limit(ctx, deleteTime)
 	defer cancel()
 	rule := volume.DeletePlain
 	if req.SkipCookieCheck {

@@ -29,7 +29,7 @@ const (
 const (
 	chunkTries   = 3           // how often the rest of a chunk is requested after an interrupted transfer
 	chunkDeletes = 64          // chunks of one file that are deleted at a time: those of one volume share syncs
-	deleteAlone  = time.Minute // how long a delete of chunks that has begun goes on without its client
+	deleteAlone  = time.Minute // how long a delete of chunks that has begun goes on without its client and without progress
 )
 
 // chunkError says that a chunk of a file cannot be read. Its text names no address and may

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"weedd/volume"
+	"weedd/volume/progress"
 	"weedd/volume/wire"
 )
 
@@ -97,7 +98,7 @@ func (a *API) remove(ctx context.Context, room wire.Room, id volume.FileID, modi
 	}
 	if m != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), deleteAlone)
+		ctx, cancel = progress.Limit(context.WithoutCancel(ctx), deleteAlone)
 		defer cancel()
 		if err := a.deleteChunks(ctx, m, modified); err != nil {
 			return 0, err
