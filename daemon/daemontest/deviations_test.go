@@ -58,6 +58,7 @@ var deviations = map[string]replay.Deviation{
 	"limits/error: form file over the limit":                           {Why: "too-large-400", Status: 413},
 	"limits/replica writes are not limited":                            because("type-replicate", replay.Deviation{Status: 429, Body: replay.Text(`{"error":"{{any}}"}`), Headers: map[string]string{"Etag": "", "Retry-After": "1"}}),
 	"limits/reads are not limited by uploads":                          because("type-replicate", absent),
+	"limits/error: delete in a read-only volume":                       {Why: "read-only-code", Headers: map[string]string{"X-Error-Code": "read_only"}},
 	"limits/error: too many bytes being uploaded":                      {Why: "error-text", Headers: map[string]string{"Retry-After": "1"}},
 	"limits/error: too many bytes being downloaded":                    {Why: "error-text", Headers: map[string]string{"Retry-After": "1"}},
 	"limits/error: no slot for another collection":                     full,

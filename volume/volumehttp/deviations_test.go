@@ -20,6 +20,7 @@ var shown = map[string]string{
 	"forms":               "volume/volumehttp TestMalformedRequests",
 	"form-fields":         "volume/wire TestParametersInAForm",
 	"early refusals":      "daemon TestARefusalReachesAClientThatSendsEverythingFirst",
+	"read-only-code":      "daemon/daemontest TestTranscripts",
 	"status":              "daemon/daemontest TestADiskThatVanishesIsFencedAlone",
 	"images":              "volume/volumehttp TestImagesAreMadeSmallerWhateverTheyAreKeptIn",
 	"full disk":           "volume/volumehttp TestADeleteOnAFullDisk",
