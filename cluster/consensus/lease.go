@@ -12,9 +12,9 @@ import (
 // heartbeat that returns without an error as contact. So while a heartbeat is late, and its member
 // has been late before, the transport reports it as refused and goes on waiting for the response.
 //
-// Raft uses the response to a heartbeat only for the lease and for VerifyLeader, where a refusal
-// confirms nothing. Whatever must be sure of the leadership uses real responses (Confirm, and
-// progress.follows).
+// Raft uses the response to a heartbeat only for the lease and for VerifyLeader. Never call that:
+// a refusal would make the leader step down. Whatever must be sure of the leadership uses real
+// responses (Confirm, and progress.follows).
 type leases struct {
 	calls sync.WaitGroup // heartbeats under way
 
