@@ -17,6 +17,13 @@ func (s *Store) directories() []*dataDir {
 	return append([]*dataDir(nil), s.dirs...)
 }
 
+// addDir lists a directory. One whose disk hangs may be looking at the others meanwhile.
+func (s *Store) addDir(d *dataDir) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dirs = append(s.dirs, d)
+}
+
 // starting is a directory that is being opened and read. If its disk hangs this
 // goes on until the disk answers, and nobody waits for it.
 type starting struct {

@@ -164,12 +164,12 @@ func Open(o Options) (*Store, error) {
 	for i, at := range starts {
 		if hang[i] {
 			d := &dataDir{Dir: o.Dirs[i], late: at, problem: fmt.Sprintf("the disk of %s did not answer when the process started: it is used as soon as it does", o.Dirs[i].Path)}
-			s.dirs = append(s.dirs, d)
+			s.addDir(d)
 			o.Log.Error("data directory is not used", "dir", d.Path, "err", d.problem)
 			continue
 		}
 		d, f, _ := at.take()
-		s.dirs = append(s.dirs, d)
+		s.addDir(d)
 		if f.err == nil {
 			s.take(d, f)
 			continue
