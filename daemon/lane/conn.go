@@ -173,9 +173,9 @@ func (c *conn) next() (verdict, error) {
 }
 
 // Close implements net.Conn. If the lane is answering, the connection closes after the
-// answer.
+// answer, however often Close is called.
 func (c *conn) Close() error {
-	if c.state.CompareAndSwap(busy, ending) {
+	if c.state.CompareAndSwap(busy, ending) || c.state.Load() == ending {
 		return nil
 	}
 	defer c.lane.forget(c)

@@ -239,6 +239,9 @@ func TestTheEndOfTheServer(t *testing.T) {
 			if _, err := answer.ReadByte(); err != io.EOF {
 				t.Errorf("the idle connection: %v", err)
 			}
+			for _, c := range l.open() { // the server and its owner both take it for silent
+				_, _ = c.Close(), c.Close()
+			}
 			finish <- true
 			if got := hear(t, r); got != "done" || cut != nil {
 				t.Errorf("%q, %v", got, cut)
