@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -69,19 +70,17 @@ func garbage(v cluster.View) (bytes, size int64, oldest uint32) {
 }
 
 // awaitGarbage waits until the leader knows of the garbage.
-func awaitGarbage(c *daemontest.Cluster) (before int64) {
+func awaitGarbage(c *daemontest.Cluster) {
 	c.Await("garbage is reported", func() error {
 		v, err := c.View()
 		if err != nil {
 			return err
 		}
-		b, size, _ := garbage(v)
-		if before = size; b < 48*300 {
+		if b, _, _ := garbage(v); b < 48*300 {
 			return fmt.Errorf("%d bytes", b)
 		}
 		return nil
 	})
-	return before
 }
 
 func checkFiles(t *testing.T, c *daemontest.Cluster, left map[string][]byte, deleted []string) {
@@ -142,15 +141,15 @@ func TestVolumesAreCompactedByHandUnderALoad(t *testing.T) {
 	t.Parallel()
 	c := daemontest.Start(t, 3, quiet)
 	left, deleted := littered(t, c)
-	before := awaitGarbage(c)
+	awaitGarbage(c)
 	load := c.Load("replication=001")
 	load.Await(5)
 	vacuum(c, c.Nodes[1], "0.001") // garbage is a small share of what a fast machine writes meanwhile
 	load.Await(5)
-	added := int64(0)
-	for fid, data := range load.Stop() {
-		left[fid] = data
-		added += int64(len(data)) + 300
+	maps.Copy(left, load.Stop())
+	live := int64(0)
+	for _, data := range left {
+		live += int64(len(data)) + 300
 	}
 	checkFiles(t, c, left, deleted)
 	sameFiles(t, c)
@@ -160,8 +159,8 @@ func TestVolumesAreCompactedByHandUnderALoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, size, generation := garbage(v)
-	if b*10 > size || size >= before+added || generation < 1 {
-		t.Errorf("%d bytes of garbage in %d bytes, before %d and %d added; oldest generation %d", b, size, before, added, generation)
+	if b*10 > size || size > live || generation < 1 {
+		t.Errorf("%d bytes of garbage in %d bytes, of which the files need %d; oldest generation %d", b, size, live, generation)
 	}
 	for _, vol := range v.Volumes {
 		if len(vol.Entry.InSync) != 2 || len(vol.Entry.Joining) > 0 {
