@@ -153,7 +153,7 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 	x.describe(name, typ, q, body)
 	if q != nil {
 		overrides(x, q)
-		if q.Get("stat") == "true" {
+		if wire.Yes(q.Get("stat")) {
 			a.opts.About.put(h, t.id.Volume, n)
 		}
 	}
