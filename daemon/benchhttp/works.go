@@ -83,7 +83,7 @@ func choose(o options) (all []*series) {
 	for _, w := range works {
 		for _, d := range w.by {
 			all = append(all, &series{work: w, doer: d})
-			if o.old != "" && d.server != "bare" && d.server != "floor" {
+			if o.old != "" && d.server != "bare" && d.server != "floor" && w.name != "shards" { // its series are compared with each other
 				all = append(all, &series{work: w, doer: d.old()})
 			}
 		}
