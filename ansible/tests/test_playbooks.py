@@ -53,6 +53,12 @@ class Site(Case):
         for path in [*ANSIBLE.glob("roles/weedd/*/*.yml"), *ANSIBLE.glob("roles/weedd/*/*.j2")]:
             self.assertEqual(re.findall(r"\| *(?:\w*difference|union|intersect)\b", path.read_text()), [], path)
 
+    def test_no_task_is_delegated_to_an_empty_name(self):
+        """ansible-core 2.20 refuses that even for a task that it skips."""
+        for path in ANSIBLE.glob("roles/weedd/tasks/*.yml"):
+            for host in re.findall(r"delegate_to: (.*)", path.read_text()):
+                self.assertTrue(host.startswith("localhost") or " or inventory_hostname" in host, "%s: %s" % (path.name, host))
+
     def test_every_command_for_a_master_gets_the_certificates(self):
         for path in ANSIBLE.glob("roles/weedd/tasks/*.yml"):
             for task in path.read_text().split("- name: "):
@@ -136,9 +142,9 @@ class AllPlaybooks(Case):
     }
 
     def test_each_reaches_its_aim(self):
-        variables = {"weedd_disks": [{"path": "/srv/1/", "mount": "/srv"}], "weedd_prometheus": "localhost"}
+        variables = {"weedd_disks": [{"path": "/srv/1/", "mount": "/srv"}]}
         for line, aim, more in [
-            ("site.yml", "Write the targets", {}),
+            ("site.yml -e weedd_prometheus=localhost", "Write the targets", {}),
             ("site.yml --check --diff", "Install the package with apt", {"results": self.BLANK}),
             ("upgrade.yml -l a -e weedd_package=/weedd_2_amd64.deb", "Restart weedd", {"hosts": "abc"}),
             ("replace.yml", "Remove the leaving hosts from the masters", {"hosts": "ab", "leaving": "b"}),

@@ -16,19 +16,19 @@
         path: "{{ weedd_prometheus_dir }}"
         state: directory
         mode: "0755"
-      delegate_to: "{{ weedd_prometheus }}"
+      delegate_to: "{{ weedd_prometheus or inventory_hostname }}"
 
     - name: Write the targets
       ansible.builtin.template:
         src: targets.json.j2
         dest: "{{ weedd_prometheus_dir }}/targets.json"
         mode: "0644"
-      delegate_to: "{{ weedd_prometheus }}"
+      delegate_to: "{{ weedd_prometheus or inventory_hostname }}"
 
     - name: Write the alert rules
       ansible.builtin.copy:
         content: "{{ weedd_alerts_file.content | b64decode }}"
         dest: "{{ weedd_prometheus_dir }}/weedd.rules.yml"
         mode: "0644"
-      delegate_to: "{{ weedd_prometheus }}"
+      delegate_to: "{{ weedd_prometheus or inventory_hostname }}"
       when: weedd_alerts_file.content is defined
