@@ -31,6 +31,7 @@ class Prometheus(unittest.TestCase):
                 with open(os.path.join(tmp, name), "w", encoding="utf-8") as f:
                     f.write(content)
             more = {"weedd_prometheus": "localhost", "weedd_prometheus_dir": told, "weedd_prometheus_labels": {"cluster": "x"}, "weedd_alerts": RULES}
+            more["ansible_python_interpreter"] = "{{ ansible_playbook_python }}"  # discovery may find one that does not run
             run = subprocess.run(["ansible-playbook", "-i", "hosts.json", "-e", json.dumps(more), "play.yml"],
                                  cwd=tmp, capture_output=True, text=True, check=False)
             self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
