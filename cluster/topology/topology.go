@@ -312,7 +312,8 @@ func latest(times ...time.Time) (last time.Time) {
 
 // timedLocked is aliveLocked, and also records since when the node is down.
 func (m *Map) timedLocked(n *node, now time.Time) bool {
-	alive := m.aliveLocked(n, now)
+	// At the address of a replaced node, its successor answers. Only a heartbeat brings it back.
+	alive := m.aliveLocked(n, now) && (n.replaced == "" || n.stream != 0)
 	switch {
 	case alive:
 		n.away, n.lost, n.replaced = time.Time{}, false, ""

@@ -302,3 +302,24 @@ func TestTheHighestIDIsThatOfWhateverLiesThere(t *testing.T) {
 		t.Errorf("%d, below 900 %d", a, b)
 	}
 }
+
+func TestAReplacedNodeComesBackOnlyWithAHeartbeat(t *testing.T) {
+	t.Parallel()
+	m, cat := topology.New(topology.Settings{}, t0), two(t)
+	successor := member("s", true, true)
+	successor.VolumeHTTP = "n:8080"
+	m.Members([]cluster.Node{member("n", true, true), successor})
+	m.Refused("n", at(10))
+	m.Report(m.Attach("s", at(20)), volume.Report{Node: "s", Full: true}, at(20))
+	if n := node(t, m, cat, at(30)); !n.Replaced {
+		t.Fatalf("it is not replaced: %+v", n)
+	}
+	m.Answered("n", at(40))
+	if n := node(t, m, cat, at(50)); n.Alive || !n.Replaced {
+		t.Errorf("after an answer at its address: %+v", n)
+	}
+	m.Attach("n", at(60))
+	if n := node(t, m, cat, at(70)); !n.Alive || n.Replaced {
+		t.Errorf("after a heartbeat: %+v", n)
+	}
+}
