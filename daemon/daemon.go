@@ -36,6 +36,7 @@ import (
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/trace"
+	"weedd/volume/vfs"
 	"weedd/volume/wire"
 )
 
@@ -55,6 +56,11 @@ type Options struct {
 	// Cut is for tests: this node loses what it sends to internal and gossip addresses for
 	// which Cut currently returns true. nil cuts nothing.
 	Cut func(addr string) bool
+	// FS has the volumes and the small files of the data directory; nil is the host's file
+	// system. Raft's directory is always on the host's, because bbolt maps its file into memory.
+	FS vfs.FS
+	// Boot changes when FS may have lost what was not synced; "" is the kernel's boot id.
+	Boot string
 	// Memory is how many bytes of memory the process may use; 0 means Memory().
 	Memory int64
 	// MaxFiles returns the limit on open files, for tests; nil is that of the process.
@@ -126,6 +132,12 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		return nil, err
 	}
 	d.stopLimit.Store(int64(cfg.Limits.Stop))
+	if d.opts.FS == nil {
+		d.opts.FS = vfs.OS{}
+	}
+	if d.opts.Boot == "" {
+		d.opts.Boot = vfs.BootID()
+	}
 	if d.opts.Memory == 0 {
 		d.opts.Memory = Memory()
 	}
@@ -134,7 +146,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		runtime.GC() // pooled buffers are freed by the second GC
 		debug.FreeOSMemory()
 	}
-	if d.dir, err = openDataDir(cfg.Data); err != nil {
+	if d.dir, err = openDataDir(d.opts.FS, cfg.Data); err != nil {
 		return nil, err
 	}
 	d.open.push(d.dir.Close)

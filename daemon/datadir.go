@@ -3,7 +3,6 @@ package daemon
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +33,7 @@ const (
 // dataDir is the directory that holds a node's identity. It is locked against a second
 // process while open. Safe for concurrent use.
 type dataDir struct {
+	fs   vfs.FS // has all files but the lock and those of raft
 	path string
 	lock *os.File
 	node volume.NodeID
@@ -79,11 +79,11 @@ func Temporary(path string) string {
 }
 
 // openDataDir opens path. It creates the directory and the node id if they are missing.
-func openDataDir(path string) (_ *dataDir, err error) {
+func openDataDir(fs vfs.FS, path string) (_ *dataDir, err error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
-	d := &dataDir{path: path}
+	d := &dataDir{fs: fs, path: path}
 	if d.lock, err = os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o640); err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
@@ -115,8 +115,8 @@ func openDataDir(path string) (_ *dataDir, err error) {
 
 // read returns the text of a small file, "" if it does not exist.
 func (d *dataDir) read(name string) (string, error) {
-	b, err := os.ReadFile(filepath.Join(d.path, name))
-	if errors.Is(err, fs.ErrNotExist) {
+	b, err := vfs.ReadFile(d.fs, filepath.Join(d.path, name))
+	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
 	}
 	if err != nil {
@@ -126,7 +126,7 @@ func (d *dataDir) read(name string) (string, error) {
 }
 
 func (d *dataDir) write(name, text string) error {
-	if err := vfs.Replace(vfs.OS{}, filepath.Join(d.path, name), []byte(text+"\n")); err != nil {
+	if err := vfs.Replace(d.fs, filepath.Join(d.path, name), []byte(text+"\n")); err != nil {
 		return fmt.Errorf("write %s in data directory: %w", name, err)
 	}
 	return nil
@@ -199,12 +199,14 @@ func (d *dataDir) addDisk(path string) error {
 
 // takeStuck reports whether the last run ended stuck, and forgets it.
 func (d *dataDir) takeStuck() bool {
-	return os.Remove(filepath.Join(d.path, stuckFile)) == nil
+	return d.fs.Remove(filepath.Join(d.path, stuckFile)) == nil
 }
 
 // markStuck is best effort: the disk may be the very reason.
 func (d *dataDir) markStuck() {
-	_ = os.WriteFile(filepath.Join(d.path, stuckFile), nil, 0o640)
+	if f, err := d.fs.OpenFile(filepath.Join(d.path, stuckFile), os.O_RDWR|os.O_CREATE); err == nil {
+		_ = f.Close()
+	}
 }
 
 // Close unlocks the directory.

@@ -13,6 +13,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/checkup"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // These are a node's answers to `weedd doctor`, run on its own host or on another.
@@ -116,7 +117,7 @@ type Home struct {
 // LookHome reads a data directory without changing anything. It hangs if the disk does.
 func LookHome(path string) Home {
 	h := Home{Runs: MayRun(path)}
-	d := dataDir{path: path}
+	d := dataDir{fs: vfs.OS{}, path: path}
 	h.Node, _ = d.read(nodeFile)
 	h.ClusterID, _ = d.read(clusterFile)
 	h.Disks, _ = d.disks()

@@ -10,14 +10,15 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // This file is what a master can tell an operator while no master leads.
 
 // SeenNodes lists the nodes that the master with this data directory has met, with their ids and
 // public addresses. The master need not run.
-func SeenNodes(data string) []cluster.Node {
-	return openSeenNodes(&dataDir{path: data}, slog.New(slog.DiscardHandler)).all()
+func SeenNodes(fs vfs.FS, data string) []cluster.Node {
+	return openSeenNodes(&dataDir{fs: fs, path: data}, slog.New(slog.DiscardHandler)).all()
 }
 
 func (s *seenNodes) all() (nodes []cluster.Node) {

@@ -10,6 +10,7 @@ import (
 	"weedd/cluster/consensus"
 	"weedd/daemon/config"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // Recovered describes the result of Recover.
@@ -23,11 +24,11 @@ type Recovered struct {
 // Recover makes a stopped master the only master of its cluster (rule R3), for when a
 // majority is permanently lost. The nodes in without count as lost, too: volumes do not
 // wait for their copies.
-func Recover(cfg config.Config, without []volume.NodeID) (Recovered, error) {
+func Recover(fs vfs.FS, cfg config.Config, without []volume.NodeID) (Recovered, error) {
 	if !cfg.Has(cluster.RoleMaster) {
 		return Recovered{}, fmt.Errorf("this node is not configured as a master: run recover on the host of a surviving master")
 	}
-	dir, err := openDataDir(cfg.Data)
+	dir, err := openDataDir(fs, cfg.Data)
 	if err != nil {
 		return Recovered{}, err
 	}

@@ -19,7 +19,6 @@ import (
 	"weedd/volume"
 	"weedd/volume/server"
 	"weedd/volume/store"
-	"weedd/volume/vfs"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumerpc"
 )
@@ -51,7 +50,7 @@ func (d *Daemon) openVolume() (err error) {
 	if err != nil {
 		return err
 	}
-	if v.ledger, err = store.OpenLedger(vfs.OS{}, filepath.Join(d.dir.path, copiesFile)); err != nil {
+	if v.ledger, err = store.OpenLedger(d.opts.FS, filepath.Join(d.dir.path, copiesFile)); err != nil {
 		return err
 	}
 	var dirs []store.Dir
@@ -59,7 +58,7 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: vfs.OS{}, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: vfs.BootID(), Ledger: v.ledger, Opened: d.dir.addDisk, Far: v.far.Far, Log: d.log, Now: d.clock.Now,
+		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.addDisk, Far: v.far.Far, Log: d.log, Now: d.clock.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)

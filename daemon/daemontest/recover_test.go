@@ -14,6 +14,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/daemontest"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // Two of three masters are lost for good: one host with all its data, and the raft
@@ -35,7 +36,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 	}
 	c.AwaitWhole()
 	left, other, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	if _, err := daemon.Recover(left.Config, nil); err == nil || !strings.Contains(err.Error(), "in use by another weedd") {
+	if _, err := daemon.Recover(vfs.OS{}, left.Config, nil); err == nil || !strings.Contains(err.Error(), "in use by another weedd") {
 		t.Errorf("recovered while it runs: %v", err)
 	}
 	forget := func(n *daemontest.Node) {
@@ -48,7 +49,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 			n.Kill()
 		}
 		forget(other)
-		done, err := daemon.Recover(left.Config, without)
+		done, err := daemon.Recover(vfs.OS{}, left.Config, without)
 		if err != nil || done.Volumes == 0 || done.Cluster == "" || len(done.Was) == 0 {
 			t.Fatalf("%+v, %v", done, err)
 		}
@@ -127,7 +128,7 @@ func TestTheOnlyMasterHasDamagedRaftFiles(t *testing.T) {
 		return err
 	})
 	n.Kill()
-	if done, err := daemon.Recover(n.Config, nil); err != nil || done.Volumes == 0 {
+	if done, err := daemon.Recover(vfs.OS{}, n.Config, nil); err != nil || done.Volumes == 0 {
 		t.Fatalf("%+v, %v", done, err)
 	}
 	n.Start()

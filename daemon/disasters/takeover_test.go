@@ -21,6 +21,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/daemontest"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // takeoverFiles are the acknowledged files of a cluster, by id; nil for one that was deleted.
@@ -325,7 +326,7 @@ func TestTheLastMasterNamesTheLostNodes(t *testing.T) {
 	last, lost := c.Nodes[0], []string{c.Nodes[1].Self.VolumeHTTP, c.Nodes[2].Self.VolumeHTTP}
 	slices.Sort(lost)
 	c.Await("the master has met all nodes", func() error {
-		if seen := daemon.SeenNodes(last.Config.Data); len(seen) < 3 || slices.ContainsFunc(seen, func(n cluster.Node) bool { return n.RaftID == "" }) {
+		if seen := daemon.SeenNodes(vfs.OS{}, last.Config.Data); len(seen) < 3 || slices.ContainsFunc(seen, func(n cluster.Node) bool { return n.RaftID == "" }) {
 			return fmt.Errorf("%+v", seen)
 		}
 		return nil

@@ -18,6 +18,7 @@ import (
 	"weedd/daemon"
 	"weedd/daemon/config"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 func newRecoverCommand() *cobra.Command {
@@ -66,7 +67,7 @@ the configuration is invalid, or --yes is missing.`,
 				return err
 			}
 			var nodes []volume.NodeID
-			seen := daemon.SeenNodes(cfg.Data)
+			seen := daemon.SeenNodes(vfs.OS{}, cfg.Data)
 			for _, name := range without {
 				ids, err := lostNodes(cmd.Context(), name, seen)
 				if err != nil {
@@ -74,7 +75,7 @@ the configuration is invalid, or --yes is missing.`,
 				}
 				nodes = append(nodes, ids...)
 			}
-			done, err := daemon.Recover(cfg, nodes)
+			done, err := daemon.Recover(vfs.OS{}, cfg, nodes)
 			if err != nil {
 				return err
 			}
