@@ -12,7 +12,12 @@ ARCHES      ?= amd64 arm64
 BUILDER     ?= docker
 STATICCHECK  = honnef.co/go/tools/cmd/staticcheck@v0.7.0
 NFPM         = github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.41.1
-COMPILE      = CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X main.version=$(VERSION)'
+COMPILE      = $(GO) build -ldflags '-s -w -X main.version=$(VERSION)'
+
+# All targets, and the tests that build the program, share one compilation of the dependencies.
+# The race detector needs a second one. Only "make check" vets.
+export CGO_ENABLED := 0
+export GOFLAGS     := $(shell $(GO) env GOFLAGS) -trimpath -vet=off
 
 # Writes what the playbooks give to the hosts of the inventory into a directory, to be named.
 HOST_CONFIGS = ansible-playbook -i ansible/inventory/hosts.yml ansible/configs.yml -e weedd_configs
@@ -22,8 +27,12 @@ PROTOS = cluster/masterpb/master.proto volume/volumepb/volume.proto
 # The race detector needs a C compiler; without one the tests run all the same.
 RACE := $(shell command -v $$($(GO) env CC) >/dev/null 2>&1 && echo -race)
 
+# The race detector skips these packages: their goroutines, if any, share nothing. A file of
+# tests that gains nothing from the detector has the build constraint !race.
+SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/simulation volume volume/archive volume/picture
+
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures check-ansible chaos faults repair-load soak bench fuzz clean
+.PHONY: help run build test check generate packages image check-packages e2e drill seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures check-ansible chaos faults repair-load soak bench fuzz clean
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
@@ -35,13 +44,13 @@ build: ## build ./weedd, one static binary
 	$(COMPILE) -o weedd ./daemon/weedd
 
 # The package named first begins first: it takes the longest.
-test: ## run the tests, with the race detector where there is a C compiler
-ifeq ($(RACE),)
-	@echo 'no C compiler: testing without the race detector' >&2
+test: ## run the tests, and again with the race detector where there is a C compiler
 	$(GO) test -timeout 10m ./daemon/daemontest ./...
+ifeq ($(RACE),)
+	@echo 'no C compiler: the race detector was not used' >&2
 else
-	CGO_ENABLED=1 $(GO) test $(RACE) -timeout 10m ./daemon/daemontest ./...
-	$(GO) test -count 1 -timeout 5m -run TestSeeds ./daemon/simulation ./cluster/simulation
+	CGO_ENABLED=1 $(GO) test -race -timeout 10m ./daemon/daemontest \
+		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
 endif
 
 check: build ## gofmt, vet, staticcheck, build, generated files up to date
@@ -84,15 +93,15 @@ image: ## build the container image weedd with BUILDER (docker); podman and buil
 check-packages: packages ## check units, packages and what they do to a host; needs systemd, lintian, rpm
 	NFPM=$(NFPM) packaging/check
 
-# hashicorp/raft v1.7.3 reads the id of a member without its lock while its address
-# changes: harmless, and yet a race. So that test runs here, without the detector.
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
-	$(GO) test -count 1 -run TestAllMastersGetOtherAddresses ./daemon/daemontest/
 	$(GO) test -tags e2e ./daemon/benchhttp/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 4 ./daemon/disasters/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/weedd/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/seaweedfs/
+
+drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
+	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/drill
 
 seaweedfs: ## move in from a real SeaweedFS and back again, twice; WEED=/path/weed is its program
 	@[ -x '$(WEED)' ] || { echo 'make seaweedfs WEED=/path/weed, a program of SeaweedFS 4' >&2; exit 1; }
@@ -122,7 +131,7 @@ host-faults: ## what each fault of a host costs clients at the others, each for 
 	HOSTS_FAULT_TIME=$(FAULTTIME) ansible/lab/e2e -test.run 'TestFaults/(a_first|faults|one_host|all_hosts)'
 
 chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
-	WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -v -count 1 -timeout 30m -run TestChaos ./daemon/daemontest/
+	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -v -count 1 -timeout 30m -run TestChaos ./daemon/daemontest/
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/weedd/
@@ -130,9 +139,11 @@ faults: ## what each fault of a process costs clients at the others, each for FA
 repair-load: ## what clients notice of copies that are made under load
 	$(GO) test -tags e2e -v -timeout 10m -count 1 -run TestE2E/copies ./daemon/weedd/
 
-# Both at once, from a seed that no run before had.
-soak: ## simulated copies and masters, with other seeds each time, for SOAKTIME (10m)
-	$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/simulation ./cluster/simulation -sim.for $(SOAKTIME) -sim.base $$(date +%s)000
+# The seeds begin where no run before began. The drill runs even if a simulation has failed.
+soak: ## both simulations and then the drill, with new seeds, each for SOAKTIME (10m)
+	base=$$(date +%s)000; \
+		$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/simulation ./cluster/simulation -sim.for $(SOAKTIME) -sim.base $$base; simulated=$$?; \
+		$(GO) test -tags e2e -v -count 1 -timeout 0 -run TestStories ./daemon/drill -drill.for $(SOAKTIME) -drill.base $$base && exit $$simulated
 
 bench: build ## measure against a bare HTTP server, in turns; BENCH="-only GET", BENCH=-h tells more
 	$(GO) run -tags e2e ./daemon/benchhttp -weedd ./weedd $(BENCH)
