@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"weedd/volume/testkit"
 )
 
 // memoryOf returns the raft directory of a member with commands and snapshots.
@@ -26,7 +28,7 @@ func memoryOf(t *testing.T) string {
 	for i := range 60 {
 		propose(t, peers, fmt.Sprint("a command of some length, so that there are pages to damage, number ", i))
 	}
-	until(t, "two snapshots", func() bool {
+	testkit.AwaitTrue(t, "two snapshots", func() bool {
 		found, _ := filepath.Glob(filepath.Join(peers[0].opt.Dir, "snapshots", "*-*-*[0-9]"))
 		return len(found) == 2
 	})
@@ -66,7 +68,7 @@ func TestAMemberThatWasSentASnapshotIsWhole(t *testing.T) {
 			want = append(want, fmt.Sprint(i))
 			propose(t, rest, want[i+1])
 		}
-		until(t, "what the absent member lacks is in snapshots only", func() bool {
+		testkit.AwaitTrue(t, "what the absent member lacks is in snapshots only", func() bool {
 			return !slices.ContainsFunc(rest, func(p *peer) bool { index, _ := strconv.Atoi(p.Stats()["last_snapshot_index"]); return index < 40 })
 		})
 		away.opt.SnapshotEvery = time.Hour // its next snapshot would close the gap
@@ -402,11 +404,11 @@ func TestAMemberWithDamagedStateJoinsAnew(t *testing.T) {
 		}
 		propose(t, peers, "b")
 		agree(t, peers, "a", "b")
-		until(t, "the old member is out, the new one has a vote", func() bool {
+		testkit.AwaitTrue(t, "the old member is out, the new one has a vote", func() bool {
 			m := leaderOf(t, peers).Members()
 			return len(m) == 3 && slices.Contains(m, bad.seat())
 		})
-		until(t, "the damaged state is set aside", func() bool { return bad.Trouble() == nil })
+		testkit.AwaitTrue(t, "the damaged state is set aside", func() bool { return bad.Trouble() == nil })
 		id := bad.RaftID()
 		bad.stop()
 		bad.start()

@@ -24,6 +24,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -160,26 +161,9 @@ func newGroup(t *testing.T, n int, change ...func(*Options)) []*peer {
 	return peers
 }
 
-const patience = 30 * time.Second // for a busy machine; nothing here takes long by itself
-
-// until waits for a condition.
-func until(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waited in vain: %s", what)
-		}
-	}
-}
-
 func leaderOf(t *testing.T, peers []*peer) (leader *peer) {
 	t.Helper()
-	until(t, "a leader", func() bool {
+	testkit.AwaitTrue(t, "a leader", func() bool {
 		for _, p := range peers {
 			if p.Leading() {
 				leader = p
@@ -194,7 +178,7 @@ func leaderOf(t *testing.T, peers []*peer) (leader *peer) {
 // propose has the current leader commit the command, once.
 func propose(t *testing.T, peers []*peer, command string) (by *peer) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 	defer cancel()
 	for {
 		by = leaderOf(t, peers)
@@ -211,7 +195,7 @@ func propose(t *testing.T, peers []*peer, command string) (by *peer) {
 func agree(t *testing.T, peers []*peer, want ...string) {
 	t.Helper()
 	for i, p := range peers {
-		until(t, fmt.Sprintf("member %d has %v", i, want), func() bool { return slices.Equal(p.machine.all(), want) })
+		testkit.AwaitTrue(t, fmt.Sprintf("member %d has %v", i, want), func() bool { return slices.Equal(p.machine.all(), want) })
 	}
 }
 
@@ -270,7 +254,7 @@ func TestTheLeadIsConfirmedByAMajorityOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := newGroup(t, 3, func(o *Options) { o.Lease, o.Heartbeat, o.Election = time.Second, time.Second, time.Second })
 		leader := propose(t, peers, "a")
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		if err := leader.Confirm(ctx); err != nil {
 			t.Errorf("with all there: %v", err)
@@ -318,7 +302,7 @@ func TestACallWithEntriesFailsOnlyWhenTheMemberIsBack(t *testing.T) {
 			return n.(*atomic.Int64).Load()
 		}
 		before := tried()
-		until(t, "heartbeats", func() bool { return tried() > before+3 })
+		testkit.AwaitTrue(t, "heartbeats", func() bool { return tried() > before+3 })
 		select {
 		case err := <-failed:
 			t.Errorf("while the member is away: %v", err)
@@ -330,7 +314,7 @@ func TestACallWithEntriesFailsOnlyWhenTheMemberIsBack(t *testing.T) {
 			if err == nil {
 				t.Error("the call succeeded")
 			}
-		case <-time.After(patience):
+		case <-time.After(testkit.Patience):
 			t.Error("the member is back and its call is held still")
 		}
 		propose(t, peers, "b")
@@ -348,7 +332,7 @@ func TestSnapshotsRestoreAndReachNewMembers(t *testing.T) {
 			want = append(want, fmt.Sprint(i))
 			propose(t, peers, want[i])
 		}
-		until(t, "a snapshot", func() bool {
+		testkit.AwaitTrue(t, "a snapshot", func() bool {
 			found, _ := filepath.Glob(filepath.Join(peers[0].opt.Dir, "snapshots", "*-*"))
 			return len(found) > 0 && peers[0].Stats()["last_snapshot_index"] != "0"
 		})
@@ -357,7 +341,7 @@ func TestSnapshotsRestoreAndReachNewMembers(t *testing.T) {
 		agree(t, peers, want...)
 		leader := leaderOf(t, peers)
 		late := newPeer(t, few)
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		if err := leader.Admit(ctx, late.seat()); err != nil {
 			t.Fatal(err)
@@ -385,7 +369,7 @@ func TestLeadFollowsTheTerm(t *testing.T) {
 			})
 		}
 		first := <-began
-		within, stop := context.WithTimeout(ctx, patience)
+		within, stop := context.WithTimeout(ctx, testkit.Patience)
 		defer stop()
 		if err := first.TransferLeadership(within); err != nil {
 			t.Fatal(err)
@@ -407,7 +391,7 @@ func TestGrowingFromOneToThreeAndShrinking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := newGroup(t, 1)
 		propose(t, peers, "a")
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
 		for range 2 {
 			p := newPeer(t)
@@ -422,7 +406,7 @@ func TestGrowingFromOneToThreeAndShrinking(t *testing.T) {
 		}
 		want := []Member{peers[0].seat(), peers[1].seat(), peers[2].seat()}
 		slices.SortFunc(want, func(a, b Member) int { return strings.Compare(a.RaftID, b.RaftID) })
-		until(t, "all know three voters", func() bool {
+		testkit.AwaitTrue(t, "all know three voters", func() bool {
 			return !slices.ContainsFunc(peers, func(p *peer) bool { return !slices.Equal(p.Members(), want) })
 		})
 		leader := propose(t, peers, "b")
@@ -478,7 +462,7 @@ func TestWipedMemberDoesNotActAsItsOldSelf(t *testing.T) {
 		wiped.start()
 		third := without(without(peers, leader), wiped)[0]
 		third.stop()
-		until(t, "the leader has no majority", func() bool { return !leader.Leading() })
+		testkit.AwaitTrue(t, "the leader has no majority", func() bool { return !leader.Leading() })
 		third.start()
 		propose(t, peers, "b")
 		if wiped.RaftID() == old || wiped.HasState() {
@@ -496,7 +480,7 @@ func TestWipedMemberDoesNotActAsItsOldSelf(t *testing.T) {
 			wg.Go(func() { p.Lead(ctx, func(ctx context.Context) { p.AdmitLoop(ctx, "c", view) }) })
 		}
 		agree(t, peers, "a", "b")
-		until(t, "the old member is out, the new one has a vote", func() bool {
+		testkit.AwaitTrue(t, "the old member is out, the new one has a vote", func() bool {
 			m := leaderOf(t, peers).Members()
 			return len(m) == 3 && slices.Contains(m, wiped.seat())
 		})
@@ -517,9 +501,9 @@ func TestMemberWithAnotherAddressIsFoundAgain(t *testing.T) {
 		moved.stop()
 		moved.addr = ""
 		moved.start()
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
 		defer cancel()
-		until(t, "it is admitted under its new address", func() bool {
+		testkit.AwaitTrue(t, "it is admitted under its new address", func() bool {
 			return leaderOf(t, peers).Admit(ctx, moved.seat()) == nil
 		})
 		propose(t, peers, "b")
@@ -601,7 +585,7 @@ func TestWatchdogNoticesAHungDisk(t *testing.T) {
 		select {
 		case err := <-stuck:
 			t.Logf("after %v: %v", time.Since(start).Round(time.Millisecond), err)
-		case <-time.After(patience):
+		case <-time.After(testkit.Patience):
 			t.Error("nobody noticed")
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
@@ -651,7 +635,7 @@ func TestALeaderWhoseDiskHangsLetsAnotherLead(t *testing.T) {
 		propose(t, rest, "b")
 		t.Logf("another led after %v", time.Since(began).Round(time.Millisecond))
 		free()
-		until(t, "the old leader has stepped down", func() bool { return !old.Leading() })
+		testkit.AwaitTrue(t, "the old leader has stepped down", func() bool { return !old.Leading() })
 		agree(t, peers, "a", "b")
 	})
 }
@@ -709,15 +693,15 @@ func TestARemovedMemberIsLeftAlone(t *testing.T) {
 		old.Store(&away.addr)
 		away.stop()
 		propose(t, without(peers, away), "b")
-		until(t, "calls in vain", func() bool { return calls.Load() > 3 })
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		testkit.AwaitTrue(t, "calls in vain", func() bool { return calls.Load() > 3 })
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		leader = leaderOf(t, without(peers, away))
 		if err := leader.Remove(ctx, away.RaftID()); err != nil {
 			t.Fatal(err)
 		}
 		last, since := calls.Load(), time.Now()
-		until(t, "no call for a second", func() bool {
+		testkit.AwaitTrue(t, "no call for a second", func() bool {
 			if now := calls.Load(); now != last {
 				last, since = now, time.Now()
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // fullDisk is a disk that is sometimes full.
@@ -60,10 +61,10 @@ func TestAMemberWithoutRoomFollowsThroughElections(t *testing.T) {
 		agree(t, peers, "a")
 		full := without(peers, old)[0]
 		setFull(full, true)
-		within, cancel := context.WithTimeout(t.Context(), patience)
+		within, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 		defer cancel()
 		third := without(without(peers, old), full)[0]
-		until(t, "the third leads", func() bool {
+		testkit.AwaitTrue(t, "the third leads", func() bool {
 			leader := leaderOf(t, peers)
 			if leader == full {
 				t.Error("who cannot write leads")
@@ -71,7 +72,7 @@ func TestAMemberWithoutRoomFollowsThroughElections(t *testing.T) {
 			return leader == third || leader.TransferLeadership(within) == nil && third.Leading()
 		})
 		propose(t, peers, "b")
-		until(t, "it knows the new leader", func() bool { _, id, _ := full.Leader(); return id == third.RaftID() })
+		testkit.AwaitTrue(t, "it knows the new leader", func() bool { _, id, _ := full.Leader(); return id == third.RaftID() })
 		if got := full.machine.all(); len(got) != 1 {
 			t.Errorf("it has %q, without room", got)
 		}
@@ -101,7 +102,7 @@ func TestDecisionsWaitForRoom(t *testing.T) {
 		if _, err := leader.Propose(t.Context(), 1, []byte("c")); !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrNotLeader) {
 			t.Errorf("nobody has room: %v", err)
 		}
-		until(t, "nobody leads", func() bool { return !leader.Leading() })
+		testkit.AwaitTrue(t, "nobody leads", func() bool { return !leader.Leading() })
 		for _, p := range peers {
 			setFull(p, false)
 		}
