@@ -440,11 +440,11 @@ func uploadOutlivesLeader(t *testing.T, binary string) {
 
 	work := t.TempDir()
 	manifest := filepath.Join(work, "manifest.jsonl")
-	report := make(chan uploadReport, 1)
+	report := make(chan transferReport, 1)
 	go func() {
 		masters := others[0].master() + "," + others[1].master()
 		code, out, errOut := tool(t, binary, "upload", "--master", masters, "--replication", "001", "--manifest", manifest, "--json", tree)
-		var r uploadReport
+		var r transferReport
 		if err := json.Unmarshal([]byte(out), &r); err != nil || code != 0 {
 			t.Errorf("upload: exit code %d, %v\n%s", code, err, errOut[:min(len(errOut), 4000)])
 		}
@@ -452,8 +452,8 @@ func uploadOutlivesLeader(t *testing.T, binary string) {
 	}()
 	await(t, time.Minute, "a fifth is uploaded", func() error {
 		v, err := view(t.Context(), others[0])
-		if all := totals(v.Volumes); err == nil && all.files < int64(count/5) {
-			err = fmt.Errorf("%d files of %d", all.files, count)
+		if files := filesIn(v); err == nil && files < count/5 {
+			err = fmt.Errorf("%d files of %d", files, count)
 		}
 		return err
 	})
@@ -466,8 +466,8 @@ func uploadOutlivesLeader(t *testing.T, binary string) {
 	killed := time.Now()
 	leaderOf(t, others[0], nodes)
 	r := <-report
-	t.Logf("uploaded %d files, %s, in %.1f s, the last %s without the old leader; %d needed another attempt",
-		r.Files, formatBytes(r.Bytes), r.Seconds, time.Since(killed).Round(time.Second), r.Retried)
+	t.Logf("uploaded %d files, %d MiB, in %.1f s, the last %s without the old leader; %d needed another attempt",
+		r.Files, r.Bytes>>20, r.Seconds, time.Since(killed).Round(time.Second), r.Retried)
 	if r.Files != count || len(r.Failed) > 0 {
 		t.Fatalf("uploaded %d files of %d, %d failed", r.Files, count, len(r.Failed))
 	}
@@ -506,7 +506,7 @@ func downloadAndCompare(t *testing.T, n *node, manifest, tree string, count int)
 	began := time.Now()
 	back := t.TempDir()
 	code, out, errOut := tool(t, n.binary, "download", "--master", n.master(), "--json", manifest, back)
-	var r downloadReport
+	var r transferReport
 	if err := json.Unmarshal([]byte(out), &r); err != nil || code != 0 || r.Files != count {
 		t.Fatalf("download: exit code %d, %v, %d files\n%s", code, err, r.Files, errOut[:min(len(errOut), 4000)])
 	}

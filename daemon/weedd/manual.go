@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra/doc"
 
+	"weedd/daemon/cli"
 	"weedd/daemon/config"
 )
 
@@ -21,11 +22,11 @@ import (
 func main() {
 	if len(os.Args) != 2 {
 		fmt.Fprintln(os.Stderr, "usage: go run -tags docs ./daemon/weedd DIRECTORY")
-		os.Exit(exitUsage)
+		os.Exit(2)
 	}
 	if err := writeDocs(os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(exitError)
+		os.Exit(1)
 	}
 }
 
@@ -41,7 +42,7 @@ func writeDocs(dir string) error {
 			return err
 		}
 	}
-	root := newRoot()
+	root := cli.Commands()
 	root.DisableAutoGenTag = true
 	for _, f := range []struct {
 		path  string

@@ -1,0 +1,353 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"text/tabwriter"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/client"
+	"weedd/volume"
+)
+
+type benchOptions struct {
+	masters     []string
+	spec        client.Spec
+	size        byteSize
+	count       int
+	reads       int
+	concurrency int
+	seed        uint64
+	writeOnly   bool
+	keep        bool
+	json        bool
+}
+
+func newBenchCommand() *cobra.Command {
+	opt := benchOptions{size: 1 << 10}
+	cmd := &cobra.Command{
+		Use:   "bench",
+		Short: "Benchmark writes, random reads and deletes",
+		Long: `Write files, read them back in random order, and delete them. Each write works as in a
+client: it gets an id from a master, and sends the data to the assigned volume server.
+Each read compares every byte. The data is random, and the same for the same --seed.
+
+For each of the three phases, bench prints operations and bytes per second, latency
+percentiles (including retries), and errors.
+
+The exit code is 1 if any operation failed.`,
+		Example: `  weedd bench
+  weedd bench --count 100000 --concurrency 64 --replication 001
+  weedd bench --size 4MiB --count 500 --collection bench --json
+  weedd bench --master 192.168.100.117:9333,192.168.100.172:9333 --keep`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return bench(cmd.Context(), opt, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		},
+	}
+	addMasterFlag(cmd, &opt.masters)
+	addSpecFlags(cmd, &opt.spec)
+	f := cmd.Flags()
+	f.Var(&opt.size, "size", "size of each file")
+	f.IntVarP(&opt.count, "count", "n", 10000, "number of files to write")
+	f.IntVar(&opt.reads, "reads", 0, "number of reads (default: same as --count)")
+	f.IntVar(&opt.concurrency, "concurrency", 16, "number of parallel requests")
+	f.Uint64Var(&opt.seed, "seed", 1, "seed for the file contents and the order of reads")
+	f.BoolVar(&opt.keep, "keep", false, "leave the files in the cluster")
+	f.BoolVar(&opt.json, "json", false, "print the result as JSON")
+	return cmd
+}
+
+// benchPhase is the result of writing, reading or deleting.
+type benchPhase struct {
+	Name        string         `json:"name"`
+	Done        int64          `json:"done"`
+	Errors      int64          `json:"errors"`
+	Bytes       int64          `json:"bytes"`
+	Seconds     float64        `json:"seconds"`
+	PerSecond   float64        `json:"per_second"`
+	BytesPerSec float64        `json:"bytes_per_second"`
+	Latency     benchLatencies `json:"latency_ms"`
+	Examples    []string       `json:"error_examples,omitempty"`
+}
+
+// benchLatencies are latencies in milliseconds.
+type benchLatencies struct {
+	Min  float64 `json:"min"`
+	Mean float64 `json:"mean"`
+	P50  float64 `json:"p50"`
+	P90  float64 `json:"p90"`
+	P99  float64 `json:"p99"`
+	P999 float64 `json:"p99.9"`
+	Max  float64 `json:"max"`
+}
+
+// benchReport is what --json prints.
+type benchReport struct {
+	Size        int64         `json:"size"`
+	Count       int           `json:"count"`
+	Concurrency int           `json:"concurrency"`
+	Collection  string        `json:"collection,omitempty"`
+	Replication string        `json:"replication,omitempty"`
+	Seed        uint64        `json:"seed"`
+	Phases      []*benchPhase `json:"phases"`
+}
+
+// benching is one run of bench.
+type benching struct {
+	opt    benchOptions
+	client *client.Client
+	stderr io.Writer
+
+	mu    sync.Mutex
+	files []benchFile
+}
+
+// benchFile is a file that was written. Its content is derived from the number n.
+type benchFile struct {
+	n  int
+	id volume.FileID
+}
+
+func bench(ctx context.Context, opt benchOptions, stdout, stderr io.Writer) error {
+	phases, err := measure(ctx, &opt, stderr)
+	if err == nil {
+		err = opt.print(stdout, phases)
+	}
+	if err != nil {
+		return err
+	}
+	return outcome(ctx, phases)
+}
+
+// measure completes opt and runs the benchmark.
+func measure(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*benchPhase, error) {
+	opt.reads = cmp.Or(opt.reads, opt.count)
+	if opt.count < 1 || opt.reads < 1 || opt.concurrency < 1 {
+		return nil, errors.New("--count, --reads and --concurrency must be at least 1")
+	}
+	c, err := connect(opt.masters, stderr)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	if err := c.Await(ctx); err != nil {
+		return nil, err
+	}
+	b := &benching{opt: *opt, client: c, stderr: stderr}
+	return b.run(ctx), nil
+}
+
+// outcome returns an error if the run was interrupted or any operation failed.
+func outcome(ctx context.Context, phases []*benchPhase) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("stopped early: %w", context.Cause(ctx))
+	}
+	var failed int64
+	for _, p := range phases {
+		failed += p.Errors
+	}
+	if failed > 0 {
+		return fmt.Errorf("%s failed", plural(int(failed), "operation"))
+	}
+	return nil
+}
+
+// leastCleanup is the minimum time allowed for deleting files after an interruption.
+const leastCleanup = 30 * time.Second
+
+// run writes, reads and deletes files. It deletes them even if interrupted.
+func (b *benching) run(ctx context.Context) []*benchPhase {
+	phases := []*benchPhase{b.phase(ctx, "write", b.opt.count, b.write)}
+	if len(b.files) > 0 && ctx.Err() == nil && !b.opt.writeOnly {
+		phases = append(phases, b.phase(ctx, "read", b.opt.reads, b.read))
+	}
+	if len(b.files) == 0 || b.opt.keep {
+		return phases
+	}
+	if ctx.Err() != nil {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(context.WithoutCancel(ctx), leastCleanup)
+		defer stop()
+	}
+	return append(phases, b.phase(ctx, "delete", len(b.files), b.delete))
+}
+
+// content returns the bytes of file number n.
+func (b *benching) content(n int) []byte {
+	var seed [32]byte
+	binary.LittleEndian.PutUint64(seed[:], b.opt.seed)
+	binary.LittleEndian.PutUint64(seed[8:], uint64(n))
+	body := make([]byte, b.opt.size)
+	_, _ = rand.NewChaCha8(seed).Read(body) // never fails
+	return body
+}
+
+// A benchOp prepares operation number n. It returns the part to be timed, which returns
+// how many bytes it moved.
+type benchOp func(ctx context.Context, n int) func() (int64, error)
+
+func (b *benching) write(ctx context.Context, n int) func() (int64, error) {
+	body := b.content(n)
+	return func() (int64, error) {
+		st, err := b.client.Put(ctx, b.opt.spec, client.Source{Type: "application/octet-stream", Open: client.Bytes("", body).Open})
+		if err != nil {
+			return 0, err
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.files = append(b.files, benchFile{n, st.ID})
+		return st.Size, nil
+	}
+}
+
+func (b *benching) read(ctx context.Context, n int) func() (int64, error) {
+	f := b.files[rand.New(rand.NewPCG(b.opt.seed, uint64(n))).IntN(len(b.files))]
+	want := b.content(f.n)
+	return func() (int64, error) {
+		err := b.client.Get(ctx, f.id, func(o client.Object) error {
+			got, err := io.ReadAll(io.LimitReader(o.Body, int64(len(want))+1))
+			if err == nil && !bytes.Equal(got, want) {
+				return fmt.Errorf("%w: not the bytes that were written", volume.ErrCorrupt)
+			}
+			return err
+		})
+		return int64(len(want)), err
+	}
+}
+
+func (b *benching) delete(ctx context.Context, n int) func() (int64, error) {
+	return func() (int64, error) { return 0, b.client.Delete(ctx, b.files[n].id) }
+}
+
+const mostExamples = 5
+
+// phase runs and measures count operations, several at a time.
+func (b *benching) phase(ctx context.Context, name string, count int, op benchOp) *benchPhase {
+	var (
+		p       = &benchPhase{Name: name}
+		bar     = newProgress(b.stderr, name, int64(count), false)
+		all     = newHistogram()
+		next    atomic.Int64
+		mu      sync.Mutex // guards p and all
+		workers sync.WaitGroup
+		failing streak
+		stop    atomic.Bool
+	)
+	began := time.Now()
+	for range b.opt.concurrency {
+		workers.Go(func() {
+			own := newHistogram()
+			for !stop.Load() && ctx.Err() == nil {
+				n := int(next.Add(1)) - 1
+				if n >= count {
+					break
+				}
+				do := op(ctx, n)
+				start := time.Now()
+				moved, err := do()
+				took := time.Since(start)
+				if err != nil && ctx.Err() != nil {
+					break
+				}
+				if !failing.after(err) {
+					stop.Store(true)
+				}
+				mu.Lock()
+				p.note(moved, err)
+				if err != nil {
+					bar.describe(fmt.Sprintf("%s, %s", name, plural(p.Errors, "error")))
+				}
+				mu.Unlock()
+				if err == nil {
+					own.record(took)
+				}
+				bar.add(1)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all.Merge(own.Histogram)
+		})
+	}
+	workers.Wait()
+	bar.done()
+	p.sum(time.Since(began), all)
+	return p
+}
+
+func (p *benchPhase) note(moved int64, err error) {
+	if err == nil {
+		p.Done++
+		p.Bytes += moved
+		return
+	}
+	p.Errors++
+	if len(p.Examples) < mostExamples {
+		p.Examples = append(p.Examples, err.Error())
+	}
+}
+
+func (p *benchPhase) sum(took time.Duration, h histogram) {
+	p.Seconds = took.Seconds()
+	if p.Seconds > 0 {
+		p.PerSecond = float64(p.Done) / p.Seconds
+		p.BytesPerSec = float64(p.Bytes) / p.Seconds
+	}
+	if p.Done == 0 {
+		return
+	}
+	ms := func(us int64) float64 { return float64(us) / 1000 }
+	p.Latency = benchLatencies{
+		Min: ms(h.Min()), Mean: h.Mean() / 1000, P50: ms(h.ValueAtQuantile(50)), P90: ms(h.ValueAtQuantile(90)),
+		P99: ms(h.ValueAtQuantile(99)), P999: ms(h.ValueAtQuantile(99.9)), Max: ms(h.Max()),
+	}
+}
+
+// histogram counts latencies of up to ten minutes, in microseconds, with a precision of
+// three digits.
+type histogram struct{ *hdrhistogram.Histogram }
+
+const longestLatency = 10 * time.Minute
+
+func newHistogram() histogram {
+	return histogram{hdrhistogram.New(1, longestLatency.Microseconds(), 3)}
+}
+
+func (h histogram) record(d time.Duration) {
+	_ = h.RecordValue(min(d, longestLatency).Microseconds()) // in range, so it cannot fail
+}
+
+func (o benchOptions) print(out io.Writer, phases []*benchPhase) error {
+	if o.json {
+		return printJSON(out, benchReport{Size: int64(o.size), Count: o.count, Concurrency: o.concurrency, Collection: o.spec.Collection,
+			Replication: o.spec.Replication, Seed: o.seed, Phases: phases})
+	}
+	fmt.Fprintf(out, "%s of %s, %d at a time, replication %s, seed %d\n\n", plural(o.count, "file"), formatBytes(int64(o.size)), o.concurrency,
+		cmp.Or(o.spec.Replication, "(default)"), o.seed)
+	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintln(t, "\tDONE\tERRORS\tPER SECOND\tBYTES PER SECOND\tMIN\tMEAN\tP50\tP90\tP99\tP99.9\tMAX MS\t")
+	for _, p := range phases {
+		l := p.Latency
+		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t\n", p.Name, p.Done, p.Errors, p.PerSecond,
+			formatBytes(int64(p.BytesPerSec)), l.Min, l.Mean, l.P50, l.P90, l.P99, l.P999, l.Max)
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	for _, p := range phases {
+		for _, e := range p.Examples {
+			fmt.Fprintf(out, "%s: %s\n", p.Name, e)
+		}
+	}
+	return nil
+}

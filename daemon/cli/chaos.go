@@ -1,0 +1,144 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/client"
+	"weedd/daemon/config"
+	"weedd/daemon/probe"
+)
+
+type chaosOptions struct {
+	probe.Options
+	size   byteSize
+	fault  string
+	heal   string
+	name   string
+	asJSON bool
+}
+
+func newChaosCommand() *cobra.Command {
+	opt := chaosOptions{size: 1 << 10}
+	cmd := &cobra.Command{
+		Use:   "chaos",
+		Short: "Measure what clients notice while a node fails",
+		Long: `Measure what clients notice while part of the cluster fails.
+
+Chaos stores, reads, overwrites and deletes files at a steady rate, on the nodes that
+will stay up. It does not retry requests. After a while it runs the --fault command to
+cause a failure, and later the --heal command to end it. Both run in a shell on this
+host. It then waits until every volume has all its copies again, and reads every file
+from every copy.
+
+The report shows failed requests, the longest time without a successful write or read,
+the latency, and how long the cluster took to restore all copies. Every response is
+checked. WRONG counts what must never happen: a lost file, a deleted file that is back,
+wrong content, or an id assigned twice.
+
+Use it only on a cluster that you can afford to disturb. The files stay in the cluster,
+so put them in their own collection and delete it when you are done.
+
+The exit code is 1 if a request failed or WRONG is not 0.`,
+		Example: `  # kill the leader, and measure at the other two hosts:
+  weedd chaos --nodes 192.168.100.117:9333,192.168.100.172:9333 \
+    --fault "ssh 192.168.100.2 systemctl kill -s KILL weedd" \
+    --heal "ssh 192.168.100.2 systemctl start weedd" \
+    --replication 001 --collection chaos
+
+  # freeze a process:
+  weedd chaos --nodes 127.0.0.1:9333,127.0.0.2:9333 --name frozen \
+    --fault "kill -STOP $PID" --heal "kill -CONT $PID" --for 30s --json
+
+  # rebuild copies under load, without a failure; compare P99 with STEADY P99:
+  weedd chaos --nodes 192.168.100.117:9333,192.168.100.172:9333 --for 1s \
+    --fault "weedd drain --wait 192.168.100.2:8080" \
+    --heal "weedd drain --undo 192.168.100.2:8080"
+
+  # load only, no fault, at the node of this host:
+  weedd chaos --collection chaos`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			for i, m := range opt.Masters {
+				base, err := client.BaseURL(m, strconv.Itoa(config.DefaultMasterPort))
+				if err != nil {
+					return &toolError{exitUsage, fmt.Errorf("--nodes: %w", err)}
+				}
+				opt.Masters[i] = strings.TrimPrefix(base, "http://")
+			}
+			opt.Size = int(opt.size)
+			opt.Progress = func(step string) {
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s %s\n", time.Now().Format("15:04:05.000"), step)
+			}
+			return chaos(cmd.Context(), opt, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		},
+	}
+	f := cmd.Flags()
+	f.StringSliceVarP(&opt.Masters, "nodes", "n", []string{"localhost:9333"}, "master addresses of the nodes that will stay up, as host:port,...")
+	f.StringVar(&opt.fault, "fault", "", "shell command that causes the fault")
+	f.StringVar(&opt.heal, "heal", "", "shell command that ends the fault; runs even if chaos is interrupted")
+	f.StringVar(&opt.name, "name", "", "name of the fault in the report (default: its command)")
+	f.DurationVar(&opt.For, "for", 30*time.Second, "time from the fault until it is healed")
+	f.DurationVar(&opt.Steady, "steady", 5*time.Second, "how long to run the load before the fault")
+	f.DurationVar(&opt.Recover, "recover", 2*time.Minute, "how long the cluster may take to restore all copies")
+	f.DurationVar(&opt.Timeout, "timeout", 15*time.Second, "timeout for each request")
+	f.BoolVar(&opt.MoveOn, "move-on", false, "try the next node if a connection is refused (for rolling restarts)")
+	f.Float64Var(&opt.Rate, "rate", 40, "total requests per second")
+	f.Var(&opt.size, "size", "size of each file")
+	f.StringVarP(&opt.Collection, "collection", "c", "", "collection to store the files in")
+	f.StringVarP(&opt.Replication, "replication", "r", "", "replication of the files, such as 001 (default: the cluster's)")
+	f.Uint64Var(&opt.Seed, "seed", 1, "seed for the random choice of requests")
+	f.BoolVar(&opt.asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) error {
+	fault := probe.Fault{Name: opt.name, Inject: shell(opt.fault, stderr), Heal: shell(opt.heal, stderr)}
+	if fault.Name == "" {
+		fault.Name = opt.fault
+	}
+	security, err := client.ReadSecurity(os.Getenv)
+	if err != nil {
+		return err
+	}
+	opt.TLS = security.Config
+	for i, m := range opt.Masters {
+		opt.Masters[i] = security.Address(m)
+	}
+	r, err := probe.Run(ctx, opt.Options, fault)
+	if err != nil {
+		return err
+	}
+	if opt.asJSON {
+		err = printJSON(stdout, r)
+	} else {
+		err = probe.Print(stdout, r)
+	}
+	if err == nil && !r.Good() {
+		err = errors.New("requests failed or results were wrong; see above")
+	}
+	return err
+}
+
+// shell turns a command line into a step of a fault.
+func shell(line string, out io.Writer) func(context.Context) error {
+	if strings.TrimSpace(line) == "" {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		cmd := exec.CommandContext(ctx, "sh", "-c", line)
+		cmd.Stdout, cmd.Stderr = out, out
+		if err := cmd.Run(); err != nil {
+			return fmt.Errorf("%q: %w", line, err)
+		}
+		return nil
+	}
+}

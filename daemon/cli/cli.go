@@ -1,0 +1,105 @@
+// Package cli has the commands of weedd. It parses command lines, prints results and chooses
+// exit codes. The work is done in the packages daemon, daemon/config and daemon/client.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/config"
+)
+
+// Exit codes.
+const (
+	exitOK    = 0
+	exitError = 1 // the command was tried and failed
+	exitUsage = 2 // the command line or the configuration is wrong; nothing was tried
+)
+
+// Main runs the command line of this process.
+func Main(linked string) int {
+	version = linked
+	return execute(calledAs(os.Args[0], os.Args[1:]), os.Stdout, os.Stderr)
+}
+
+// Commands returns the root of all commands, for manual pages and completions.
+func Commands() *cobra.Command { return newRoot() }
+
+// execute runs one command line and returns the exit code.
+func execute(args []string, stdout, stderr io.Writer) int {
+	stdout, stderr = printer{stdout}, printer{stderr}
+	root := newRoot()
+	if len(args) > 0 {
+		root.SuggestionsMinimumDistance = typos(args[0])
+	}
+	root.SetArgs(withTwoDashes(root, args))
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	began := noteBeginning(root)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal kills the process
+	cmd, err := root.ExecuteContextC(ctx)
+
+	var faults *config.Error
+	var said *saidError
+	var code exitWith
+	var coded interface{ ExitCode() int }
+	switch {
+	case err == nil:
+		return exitOK
+	case errors.As(err, &said):
+		return exitError
+	case errors.As(err, &code):
+		return int(code)
+	case errors.As(err, &faults):
+		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", plural(len(faults.Complaints), "error"), indent(faults.Error()))
+		return exitUsage
+	case !*began:
+		fmt.Fprintf(stderr, "weedd: %v\nTry: %s --help\n", err, cmd.CommandPath())
+		return exitUsage
+	}
+	fmt.Fprintf(stderr, "weedd: %v\n", err)
+	if errors.As(err, &coded) {
+		return coded.ExitCode()
+	}
+	return exitError
+}
+
+// saidError is an error that was already shown to the user.
+type saidError struct{ error }
+
+// exitWith is the exit code of a nested command, which has already printed its errors.
+type exitWith int
+
+func (c exitWith) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
+
+// noteBeginning returns a flag that is set once a command's own code has begun. Errors
+// before that are cobra's complaints about flags and arguments.
+func noteBeginning(root *cobra.Command) *bool {
+	began := new(bool)
+	var visit func(*cobra.Command)
+	visit = func(c *cobra.Command) {
+		if run := c.RunE; run != nil {
+			c.RunE = func(c *cobra.Command, args []string) error {
+				*began = true
+				return run(c, args)
+			}
+		}
+		for _, sub := range c.Commands() {
+			visit(sub)
+		}
+	}
+	visit(root)
+	return began
+}
+
+func indent(s string) string { return "  " + strings.ReplaceAll(s, "\n", "\n  ") }

@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/client"
+)
+
+// completeWithin is how long completion may wait for a master after a press of the tab
+// key.
+var completeWithin = 500 * time.Millisecond
+
+// offer returns the candidates for an argument, after the words args. Text after a tab
+// describes a candidate.
+type offer func(v cluster.View, args []string) []string
+
+// offers maps the words in usage lines to their candidates.
+var offers = map[string]offer{
+	"NODE": offerNodes, "DIRECTORY": offerDirectories, "MASTER": offerMasters, "VOLUME": offerVolumes,
+	"COLLECTION": offerCollections, "REPLICATION": offerReplications,
+	"ID": func(cluster.View, []string) []string { return nil }, // no candidates, and no file names either
+}
+
+var flagValues = map[string]offer{"collection": offerCollections, "replication": offerReplications}
+
+// addCompletion adds completion of names in the cluster to all commands with the flag
+// --master.
+func addCompletion(cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		addCompletion(sub)
+	}
+	if cmd.Flags().Lookup("master") == nil {
+		return
+	}
+	if of := operandsOf(cmd); len(of.names) > 0 {
+		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			i := len(args)
+			if of.more {
+				i = min(i, len(of.names)-1)
+			}
+			if i >= len(of.names) {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			if o := offers[of.names[i]]; o != nil {
+				return answer(cmd, args, o)
+			}
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+	}
+	for name, o := range flagValues {
+		if cmd.Flags().Lookup(name) == nil {
+			continue
+		}
+		err := cmd.RegisterFlagCompletionFunc(name, func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return answer(cmd, args, o)
+		})
+		if err != nil {
+			panic(err) // only if the flag is missing or already has completion
+		}
+	}
+}
+
+// answer uses the first view that any master returns. Without one in time it offers
+// nothing.
+func answer(cmd *cobra.Command, args []string, o offer) ([]string, cobra.ShellCompDirective) {
+	masters, err := cmd.Flags().GetStringSlice("master")
+	if err != nil {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
+	defer cancel()
+	views := make(chan cluster.View, len(masters))
+	for _, m := range masters { // in parallel, because one that hangs would use up the time
+		c, err := client.New(client.Options{Masters: []string{m}})
+		if err != nil {
+			continue
+		}
+		go func() {
+			if v, err := c.Status(ctx); err == nil {
+				views <- v
+			}
+		}()
+	}
+	select {
+	case v := <-views:
+		return o(v, args), cobra.ShellCompDirectiveNoFileComp
+	case <-ctx.Done():
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func offerNodes(v cluster.View, _ []string) (all []string) {
+	for _, n := range v.Nodes {
+		is := map[bool]string{true: "up", false: "down"}[n.Alive]
+		all = append(all, fmt.Sprintf("%s\tnode %s, %s", n.URL, n.ID, is), fmt.Sprintf("%s\t%s, %s", n.ID, n.URL, is))
+	}
+	return all
+}
+
+// offerDirectories offers the directories of the node given before.
+func offerDirectories(v cluster.View, args []string) (all []string) {
+	for _, n := range v.Nodes {
+		if args[0] != n.URL && args[0] != string(n.ID) {
+			continue
+		}
+		for _, d := range n.Disks {
+			all = append(all, d.Dir)
+		}
+	}
+	return all
+}
+
+func offerMasters(v cluster.View, _ []string) (all []string) {
+	for _, m := range v.Masters {
+		is := map[bool]string{true: "up", false: "down"}[m.Alive]
+		all = append(all, fmt.Sprintf("%s\tnode %s, %s", m.Address, m.ID, is), fmt.Sprintf("%s\t%s, %s", m.ID, m.Address, is))
+	}
+	return all
+}
+
+func offerVolumes(v cluster.View, args []string) (all []string) {
+	for _, x := range v.Volumes {
+		if number := x.Entry.Volume.String(); !slices.Contains(args, number) {
+			all = append(all, fmt.Sprintf("%s\t%s, %s", number, orDash(x.Entry.Spec.Collection), x.Entry.Spec.Placement))
+		}
+	}
+	return all
+}
+
+func offerCollections(v cluster.View, _ []string) []string {
+	names := map[string]bool{}
+	for _, x := range v.Volumes {
+		if c := x.Entry.Spec.Collection; c != "" {
+			names[c] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+func offerReplications(v cluster.View, _ []string) []string {
+	codes := map[string]string{"000": "one copy", "001": "two copies on two hosts", "010": "two copies on two racks", "100": "two copies in two data centers"}
+	for _, x := range v.Volumes {
+		if p := x.Entry.Spec.Placement; codes[p.String()] == "" {
+			codes[p.String()] = plural(p.Copies(), "copy")
+		}
+	}
+	var all []string
+	for _, code := range slices.Sorted(maps.Keys(codes)) {
+		all = append(all, code+"\t"+codes[code])
+	}
+	return all
+}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon"
+	"weedd/daemon/config"
+)
+
+// addConfigFlag adds --config. configPath turns its value into the path to use.
+func addConfigFlag(cmd *cobra.Command, path *string) {
+	cmd.Flags().StringVarP(path, "config", "c", "", "configuration `file` (default $"+config.PathVariable+", else "+config.DefaultPath+")")
+	if err := cmd.MarkFlagFilename("config", "toml"); err != nil {
+		panic(err) // only if the flag is missing
+	}
+}
+
+func configPath(flag string) string {
+	if flag == "" {
+		flag = os.Getenv(config.PathVariable)
+	}
+	if flag == "" {
+		flag = config.DefaultPath
+	}
+	return flag
+}
+
+// takesFile lets cmd take its TOML file as an argument as well. The function that it
+// returns gives the file that was named, "" if none.
+func takesFile(cmd *cobra.Command) func(args []string) string {
+	var flag string
+	addConfigFlag(cmd, &flag)
+	cmd.Use += " [FILE]"
+	cmd.Args = func(_ *cobra.Command, args []string) error {
+		switch {
+		case len(args) > 1 || len(args) == 1 && flag != "":
+			return errors.New("more than one configuration file given")
+		case len(args) == 1 && args[0] == "":
+			return errors.New("the configuration file name is empty")
+		}
+		return nil
+	}
+	cmd.ValidArgsFunction = func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+		return []string{"toml"}, cobra.ShellCompDirectiveFilterFileExt
+	}
+	return func(args []string) string {
+		if len(args) > 0 {
+			return args[0]
+		}
+		return flag
+	}
+}
+
+func newConfigCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "config",
+		Short: "Check, show or generate a configuration",
+	}
+	cmd.AddCommand(newConfigCheck(), newConfigShow(), newConfigDefault())
+	return cmd
+}
+
+func newConfigCheck() *cobra.Command {
+	var named func(args []string) string
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check a configuration for errors",
+		Long: `Read the file and the environment as "weedd run" would on this host, without starting
+the daemon. All errors are reported together, each with its file and line.
+
+Two findings are only warnings: a token signing key that can be guessed, and a port
+that another process uses. Ports are not reported while this node is running.
+
+Exit codes: 0 if the configuration is valid, 2 if it is not.`,
+		Example: `  weedd config check
+  weedd config check configs/one-node.toml
+  WEEDD_MASTER_HTTP=9433 weedd config check`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := configPath(named(args))
+			cfg, err := config.Load(path, os.Environ())
+			if err != nil {
+				return err
+			}
+			notes, err := daemon.CheckSecrets(cfg)
+			for _, note := range notes {
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s\n", path, note)
+			}
+			if err != nil {
+				return &config.Error{Complaints: []config.Complaint{{Place: path, Text: err.Error()}}}
+			}
+			if err := busyPorts(cfg, nameOfKey); err != nil && !daemon.MayRun(cfg.Data) { // not an error in the file
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", path, err)
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid: %s at %s\n", path, strings.ReplaceAll(cfg.Roles.String(), "+", " and "), cfg.Address)
+			return err
+		},
+	}
+	named = takesFile(cmd)
+	return cmd
+}
+
+func newConfigShow() *cobra.Command {
+	var named func(args []string) string
+	cmd := &cobra.Command{
+		Use:   "show",
+		Short: "Print the effective configuration and the source of each value",
+		Long: `Print the configuration that "weedd run" would use on this host: the file, overridden
+by the environment, plus defaults and detected values such as the address. Each value
+that is not a default has a comment with its source. The output is itself a valid
+configuration file.`,
+		Example: `  weedd config show
+  weedd config show /etc/weedd/weedd.toml`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cfg, err := config.Loader{Env: os.Environ()}.Load(configPath(named(args)))
+			if err != nil {
+				return err
+			}
+			return cfg.Write(cmd.OutOrStdout())
+		},
+	}
+	named = takesFile(cmd)
+	return cmd
+}
+
+func newConfigDefault() *cobra.Command {
+	return &cobra.Command{
+		Use:   "default",
+		Short: "Print a default configuration that explains every key",
+		Example: `  weedd config default > /etc/weedd/weedd.toml
+  weedd config default | less`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return config.WriteDefault(cmd.OutOrStdout())
+		},
+	}
+}

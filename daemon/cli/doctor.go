@@ -1,0 +1,228 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon"
+	"weedd/daemon/checkup"
+	"weedd/daemon/config"
+	"weedd/volume/store"
+)
+
+type doctorOptions struct{ json, verbose bool }
+
+// A looker examines a directory, and gives up if that takes too long.
+type looker func(ctx context.Context, path string) (looked, error)
+
+func newDoctorCommand(here host, at looker) *cobra.Command {
+	var named func(args []string) string
+	var opt doctorOptions
+	var look string
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Check this host for problems and suggest fixes",
+		Long: `Check this host as a node of the cluster: ports, firewalls in both directions, clocks,
+disks, limits, keys, releases and the service. The other nodes are queried too, and
+try to connect to this host's ports. For the cluster as a whole, use "weedd status".
+
+Doctor reads the configuration as "weedd run" does, and changes nothing. It works
+whether or not the daemon is running, even before its first start. Run it as root;
+otherwise it skips some checks and reports which.
+
+Exit codes: 0 if there are no errors (there may be warnings), 1 if there are errors,
+2 if the configuration is invalid and nothing could be checked.`,
+		Example: `  sudo weedd doctor
+  weedd doctor --verbose
+  weedd doctor --json | jq '.findings'
+  weedd doctor configs/one-node.toml`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if look != "" {
+				return printJSON(cmd.OutOrStdout(), lookAt(look))
+			}
+			p, err := here.process(named(args), cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			cfg, err := p.load()
+			if err != nil {
+				return err
+			}
+			r := checkup.Judge(gather(cmd.Context(), cfg, p.path, at))
+			if opt.json {
+				err = printJSON(cmd.OutOrStdout(), r)
+			} else {
+				err = printReport(cmd.OutOrStdout(), r, opt.verbose)
+			}
+			if err == nil && r.Wrong() {
+				err = exitWith(exitProblems)
+			}
+			return err
+		},
+	}
+	named = takesFile(cmd)
+	f := cmd.Flags()
+	f.BoolVar(&opt.json, "json", false, "print the result as JSON")
+	f.BoolVar(&opt.verbose, "verbose", false, "also list the checks that passed")
+	f.StringVar(&look, "look", "", "print the facts about a directory as JSON")
+	if err := f.MarkHidden("look"); err != nil {
+		panic(err) // only if the flag is missing
+	}
+	return cmd
+}
+
+// printReport prints the findings and the number of checks that passed.
+func printReport(out io.Writer, r checkup.Report, verbose bool) error {
+	var b strings.Builder
+	for _, f := range r.Findings {
+		fmt.Fprintf(&b, "%-5s  %s\n", f.Severity, f.What)
+		if f.Do != "" {
+			fmt.Fprintf(&b, "       → %s\n", f.Do)
+		}
+	}
+	if verbose {
+		for _, name := range r.Good {
+			fmt.Fprintf(&b, "good   %s\n", name)
+		}
+	}
+	fmt.Fprintf(&b, "%d of %d checks passed\n", len(r.Good), r.Checks)
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+// looked holds everything known about a directory.
+type looked struct {
+	Dir  checkup.Dir
+	Home daemon.Home
+}
+
+func lookAt(path string) looked {
+	return looked{checkup.LookAt(path, store.MarkerName), daemon.LookHome(path)}
+}
+
+// lookTime is the timeout for examining a directory.
+const lookTime = 4 * time.Second
+
+// lookApart examines a directory in a separate process. If a disk hangs, a process that
+// waits for it cannot exit. So that process is left behind, and cleans up once the disk
+// answers.
+func lookApart(ctx context.Context, path string) (l looked, err error) {
+	program, err := os.Executable()
+	if err != nil {
+		return l, err
+	}
+	var out, complaint bytes.Buffer
+	cmd := exec.Command(program, "doctor", "--look", path)
+	cmd.Stdout, cmd.Stderr = &out, &complaint
+	if err := cmd.Start(); err != nil {
+		return l, err
+	}
+	done := make(chan error, 1)
+	go func() { done <- cmd.Wait() }()
+	select {
+	case err = <-done:
+		if err != nil {
+			return l, fmt.Errorf("%w: %s", err, bytes.TrimSpace(complaint.Bytes()))
+		}
+		return l, json.Unmarshal(out.Bytes(), &l)
+	case <-time.After(lookTime):
+	case <-ctx.Done():
+	}
+	return l, context.DeadlineExceeded
+}
+
+// lookAtDirs examines all directories of a node in parallel.
+func lookAtDirs(ctx context.Context, cfg config.Config, look looker) ([]checkup.Dir, daemon.Home) {
+	var dirs []checkup.Dir
+	if cfg.Has(cluster.RoleVolume) {
+		for _, d := range cfg.Volume.Disks {
+			dirs = append(dirs, checkup.Dir{Path: d.Path, Key: "volume.disks"})
+		}
+	}
+	dirs = append(dirs, checkup.Dir{Path: cfg.Data, Key: "data", Home: true})
+	var home daemon.Home
+	var all sync.WaitGroup
+	for i := range dirs {
+		all.Go(func() {
+			d := &dirs[i]
+			l, err := look(ctx, d.Path)
+			l.Dir.Path, l.Dir.Key, l.Dir.Home = d.Path, d.Key, d.Home
+			if l.Dir.Silent = errors.Is(err, context.DeadlineExceeded); err != nil && !l.Dir.Silent {
+				l.Dir.Err = err.Error()
+			}
+			if *d = l.Dir; d.Home {
+				home = l.Home
+			}
+		})
+	}
+	all.Wait()
+	return dirs, home
+}
+
+// gather collects all facts in parallel.
+func gather(ctx context.Context, cfg config.Config, path string, look looker) checkup.Facts {
+	f := daemon.AboutNode(cfg)
+	f.Release = readVersion().Version
+	var unseen error
+	var home daemon.Home
+	var all sync.WaitGroup
+	seen := make(chan struct{}) // closed once home is known
+	all.Go(func() {
+		defer close(seen)
+		f.Dirs, home = lookAtDirs(ctx, cfg, look)
+	})
+	all.Go(func() { f.Joins = daemon.LookAtJoins(ctx, cfg) })
+	all.Go(func() { f.Unit = checkup.LookAtUnit(ctx, absolute(path)) })
+	all.Go(func() { f.Firewall = checkup.LookAtFirewall(ctx) })
+	all.Go(func() {
+		unseen = daemon.AskCluster(ctx, cfg, func() daemon.Home { <-seen; return home }, &f)
+	})
+	all.Wait()
+	f.Ran, f.Start = home.Node != "", "weedd run"
+	if path != config.DefaultPath {
+		f.Start += " " + quoted(path)
+	}
+	f.NTP = checkup.LookAtClock()
+	for i, d := range f.Dirs {
+		if slices.Contains(home.Disks, d.Path) && !d.Marker && d.Err == "" && !d.Silent { // another disk was examined
+			f.Dirs[i] = checkup.Dir{Path: d.Path, Key: d.Key, Lost: true}
+		}
+	}
+	if unseen != nil {
+		f.Runs = home.Runs
+		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityInfo, Check: "nodes", What: "not examined: " + unseen.Error(), Do: "sudo weedd doctor"})
+	}
+	notes, err := daemon.CheckSecrets(cfg)
+	for _, n := range notes {
+		if f.Unasked && strings.HasPrefix(n, "not checked: ") {
+			continue // already reported as unasked
+		}
+		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityWarn, Check: "configuration", What: n})
+	}
+	if err != nil {
+		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityError, Check: "configuration", What: err.Error()})
+	}
+	if !f.Runs {
+		for _, p := range takenPorts(cfg) {
+			_, port, _ := net.SplitHostPort(p.addr)
+			n, _ := strconv.Atoi(port)
+			f.Taken = append(f.Taken, checkup.Port{Key: p.key, Addr: p.addr, By: checkup.WhoHas(n)})
+		}
+	}
+	return f
+}

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+)
+
+// A guide suggests the next commands to somebody who has just started a node.
+type guide struct {
+	config.Config
+	program string // as typed
+}
+
+// url returns the address of a public port, usable on this host and on those that can
+// reach it.
+func (g guide) url(l config.Listen) string {
+	host, port, _ := net.SplitHostPort(g.Reach(l, l.Port))
+	if host == "127.0.0.1" {
+		host = "localhost"
+	}
+	if g.TLS.Cert != "" {
+		return "https://" + net.JoinHostPort(host, port)
+	}
+	return "http://" + net.JoinHostPort(host, port)
+}
+
+// page returns the address of the web page.
+func (g guide) page() string {
+	at := g.Volume.HTTP
+	if g.Has(cluster.RoleMaster) {
+		at = g.Master.HTTP
+	}
+	return g.url(at) + "/"
+}
+
+// status returns the command that shows the cluster, "" if no master is known.
+func (g guide) status() string {
+	var masters []string
+	if g.Has(cluster.RoleMaster) {
+		masters = []string{g.url(g.Master.HTTP)}
+	} else {
+		for _, at := range g.Join() {
+			if strings.Contains(at, "://") {
+				masters = append(masters, at)
+			}
+		}
+	}
+	switch list := strings.ReplaceAll(strings.Join(masters, ","), "http://", ""); list {
+	case "":
+		return ""
+	case fmt.Sprintf("localhost:%d", config.DefaultMasterPort): // the default of the tools
+		return quoted(g.program) + " status"
+	default:
+		return quoted(g.program) + " status --master " + quoted(list)
+	}
+}
+
+// places returns the directories where files are stored.
+func (g guide) places() (dirs []string) {
+	if !g.Has(cluster.RoleVolume) || slices.Equal(g.Volume.Disks, []config.Disk{g.DefaultDisk()}) {
+		return []string{absolute(g.Data)}
+	}
+	for _, d := range g.Volume.Disks {
+		dirs = append(dirs, absolute(d.Path))
+	}
+	return dirs
+}
+
+// absolute returns the absolute form of a path.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
+}
+
+// text returns suggestions for what to type next.
+func (g guide) text() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nweedd is ready. Web page: %s\n\n", g.page())
+	curl := "curl"
+	if ca, _ := g.TLS.Authority(cluster.RoleMaster); ca != "" {
+		b.WriteString("  # clients need a certificate; name yours:\n  export WEED_HTTPS_CLIENT_CERT=FILE WEED_HTTPS_CLIENT_KEY=FILE\n\n")
+		curl += ` --cert "$WEED_HTTPS_CLIENT_CERT" --key "$WEED_HTTPS_CLIENT_KEY"`
+	}
+	if g.Has(cluster.RoleMaster) && g.Master.Files {
+		when := "store a file"
+		if !g.Has(cluster.RoleVolume) {
+			when = "store a file, once there is a volume server"
+		}
+		fmt.Fprintf(&b, "  # %s; read it back at the fileUrl in the response:\n  date | %s -F file=@- %s/submit\n\n", when, curl, g.url(g.Master.HTTP))
+	}
+	if status := g.status(); status != "" {
+		fmt.Fprintf(&b, "  # show the nodes, the leader and any problems:\n  %s\n\n", status)
+	}
+	fmt.Fprintf(&b, "Ctrl-C stops this node. Its data stays in %s.\n\n", strings.Join(g.places(), ", "))
+	return b.String()
+}
+
+// quoted quotes a word for the shell.
+func quoted(word string) string {
+	special := func(r rune) bool {
+		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-+.,:/@%", r))
+	}
+	if word != "" && strings.IndexFunc(word, special) < 0 {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}

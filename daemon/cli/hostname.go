@@ -1,0 +1,114 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/client"
+	"weedd/daemon/config"
+	"weedd/volume"
+)
+
+// Masters know nodes by ids and addresses. Host names, such as localhost, are resolved on
+// the host where the command is typed.
+
+// operate asks the cluster to carry out op. If the masters do not know the name of a
+// node, operate resolves it on this host and tries again.
+func operate(ctx context.Context, c *client.Client, op cluster.Operation) (cluster.Outcome, error) {
+	out, err := c.Operate(ctx, op)
+	var refused *client.RequestError
+	if !errors.Is(err, volume.ErrNotFound) || !errors.As(err, &refused) {
+		return out, err
+	}
+	v, unseen := c.Status(ctx)
+	name, known := nodeNames(op, v)
+	if unseen != nil || name == nil || slices.Contains(known, *name) { // the error is about something else
+		return out, err
+	}
+	address, is := byHost(ctx, *name, known)
+	if is != nil {
+		refused.Text += "; " + is.Error()
+		return out, err
+	}
+	*name = address
+	return c.Operate(ctx, op)
+}
+
+// nodeNames returns the field of an operation that names a node, nil if there is none,
+// and the names by which the masters know the possible nodes.
+func nodeNames(op cluster.Operation, v cluster.View) (name *string, known []string) {
+	switch {
+	case op.Remove != nil:
+		for _, m := range v.Masters {
+			known = append(known, m.Address, string(m.ID))
+		}
+		return &op.Remove.Master, known
+	case op.Drain != nil:
+		name = &op.Drain.Node
+	case op.Promote != nil:
+		name = &op.Promote.Node
+	case op.Merge != nil && op.Merge.Keep != "":
+		name = &op.Merge.Keep
+	}
+	for _, n := range v.Nodes {
+		known = append(known, n.URL, string(n.ID))
+	}
+	return name, known
+}
+
+// lookupTime is the timeout for resolving a name, which may also be a mistyped node id.
+const lookupTime = 5 * time.Second
+
+// byHost returns the one known address that matches typed, a host or host:port as
+// resolved on this host. The error says what typed resolves to.
+func byHost(ctx context.Context, typed string, known []string) (string, error) {
+	host, port, err := net.SplitHostPort(typed)
+	if err != nil {
+		host, port = strings.Trim(typed, "[]"), ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil || len(ips) == 0 {
+		return "", fmt.Errorf("%q does not resolve as a host name either", host)
+	}
+	if slices.ContainsFunc(ips, netip.Addr.IsLoopback) { // Debian's /etc/hosts maps the host's own name to loopback
+		own, err := config.HostAddresses()
+		if err != nil {
+			return "", err
+		}
+		ips = append(ips, own...)
+	}
+	return oneAt(ips, port, known)
+}
+
+// oneAt returns the one known address with one of these IPs, and with this port unless it
+// is "".
+func oneAt(ips []netip.Addr, port string, known []string) (string, error) {
+	var is, fit []string
+	for _, ip := range ips {
+		if text := ip.Unmap().String(); !slices.Contains(is, text) {
+			is = append(is, text)
+		}
+	}
+	for _, k := range known {
+		h, p, err := net.SplitHostPort(k)
+		if err == nil && slices.Contains(is, h) && (port == "" || port == p) && !slices.Contains(fit, k) {
+			fit = append(fit, k)
+		}
+	}
+	switch len(fit) {
+	case 1:
+		return fit[0], nil
+	case 0:
+		return "", errors.New("that name resolves to " + strings.Join(is, ", "))
+	}
+	return "", errors.New("that name matches several nodes: " + strings.Join(fit, ", "))
+}

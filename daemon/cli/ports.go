@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+)
+
+// nameOfKey returns the names by which a user sets a key: in the file or by a variable.
+func nameOfKey(key string) string {
+	return key + " or WEEDD_" + strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
+}
+
+// port is a port that a node needs.
+type port struct{ key, addr string }
+
+// takenPorts lists the node's ports that other processes use.
+func takenPorts(cfg config.Config) (taken []port) {
+	var ports []port
+	if cfg.Has(cluster.RoleMaster) {
+		ports = append(ports, port{"master.http", cfg.MasterAddr()})
+		if !cfg.Master.GRPC.Auto() { // if an automatic port is taken, the node runs without it
+			ports = append(ports, port{"master.grpc", cfg.MasterGRPCAddr()})
+		}
+	}
+	if cfg.Has(cluster.RoleVolume) {
+		ports = append(ports, port{"volume.http", cfg.VolumeAddr()}, port{"volume.public", cfg.PublicAddr()})
+		if !cfg.Volume.GRPC.Auto() {
+			ports = append(ports, port{"volume.grpc", cfg.VolumeGRPCAddr()})
+		}
+	}
+	for _, p := range append(ports, port{"internal.port", cfg.InternalAddr()}, port{"gossip.port", cfg.GossipAddr()}) {
+		if p.addr != "" && inUse(p.addr, p.key == "gossip.port") {
+			taken = append(taken, p)
+		}
+	}
+	return taken
+}
+
+// busyPorts returns an error that lists the node's ports used by other processes, each
+// with the key or flag that sets it; nil if all are free.
+func busyPorts(cfg config.Config, name func(key string) string) error {
+	var busy strings.Builder
+	for _, p := range takenPorts(cfg) {
+		fmt.Fprintf(&busy, "\n  %s: %s", name(p.key), p.addr)
+	}
+	if busy.Len() == 0 {
+		return nil
+	}
+	return fmt.Errorf("ports that this node needs are in use; choose other ports, or stop the processes that use them (ss -lntup lists them):%s", busy.String())
+}
+
+func inUse(addr string, packets bool) bool {
+	l, err := net.Listen("tcp", addr)
+	if err == nil {
+		l.Close()
+	}
+	if err == nil && packets {
+		var p net.PacketConn
+		if p, err = net.ListenPacket("udp", addr); err == nil {
+			p.Close()
+		}
+	}
+	return errors.Is(err, syscall.EADDRINUSE)
+}

@@ -1,0 +1,270 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon"
+	"weedd/daemon/config"
+)
+
+// hooks connect the running daemon with this package.
+type hooks struct {
+	reload  <-chan func() config.Config // each function reloads the configuration and returns it; only keys that need no restart may differ
+	opened  func() error                // to be called once, when the daemon has bound its ports; may be nil
+	ready   func()                      // to be called once, when requests are served
+	failing func(error)                 // to be called when the daemon has failed and is about to end
+	version string
+}
+
+// A daemonFunc runs a daemon until the context ends, and then stops it gracefully.
+type daemonFunc func(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error
+
+// heapFloor is unused memory that the garbage collector counts as live. The live heap of
+// a daemon is small, so the collector would run after every few MiB of requests; that
+// took a fifth of their processor time. The block is never written to, so it takes
+// address space but no memory. In return, garbage may grow by as much before it is
+// collected.
+const heapFloor = 32 << 20
+
+// limitMemory sets the garbage collector's limit to four fifths of the available memory,
+// unless GOMEMLIMIT is set. The rest is for the system and its file cache. It returns how
+// much memory is available.
+func limitMemory() int64 {
+	all := daemon.Memory()
+	if os.Getenv("GOMEMLIMIT") != "" {
+		return min(all, debug.SetMemoryLimit(-1)) // only reads the limit
+	}
+	debug.SetMemoryLimit(all / 5 * 4)
+	return all
+}
+
+// runDaemon runs the real daemon.
+func runDaemon(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error {
+	floor := make([]byte, heapFloor)
+	defer runtime.KeepAlive(floor)
+	d, err := daemon.Open(cfg, daemon.Options{Memory: limitMemory(), Log: log, Version: h.version, Reload: h.reload, Ready: h.ready, Failing: h.failing})
+	if err != nil {
+		return err
+	}
+	if h.opened != nil {
+		if err := h.opened(); err != nil {
+			return errors.Join(err, d.Close())
+		}
+	}
+	return errors.Join(d.Run(ctx), d.Close())
+}
+
+func newRunCommand(run daemonFunc, here host) *cobra.Command {
+	var named func(args []string) string
+	var hints bool
+	cmd := &cobra.Command{
+		Use:        "run",
+		Short:      "Run the daemon",
+		SuggestFor: []string{"start", "serve", "daemon"},
+		Long: `Run the daemon in the foreground, with the roles set in its configuration.
+
+The configuration is read from FILE, otherwise from $WEEDD_CONFIG, otherwise from
+/etc/weedd/weedd.toml. Environment variables override keys: WEEDD_MASTER_HTTP sets
+http in [master]. Unknown keys and invalid values are errors, and all errors are
+reported together.
+
+On a host that was never configured, run starts a single trial node that listens on
+127.0.0.1 only and keeps its data in ./weedd-data. It refuses to do so if /etc/weedd or
+/var/lib/weedd is not empty, or if any WEEDD_... variable is set: a host that has lost
+its configuration must not come up as a new, empty cluster.
+
+SIGTERM and SIGINT stop the daemon gracefully: it hands over leadership and finishes
+requests in flight. A second signal stops it immediately. If it has not stopped 15 s
+after limits.stop, for example because a disk hangs, the process exits anyway.
+
+SIGHUP reloads the configuration. The daemon applies the changes that need no restart,
+and logs the others.
+
+Exit codes: 0 after a requested stop, 1 after a failure, 2 if the command line or the
+configuration is invalid.`,
+		Example: `  weedd run
+  weedd run configs/one-node.toml
+  WEEDD_LOG_LEVEL=debug weedd run
+  kill -HUP $(pidof weedd)   # reload the configuration`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("hints") {
+				hints = isTerminal(cmd.OutOrStdout())
+			}
+			p, err := here.process(named(args), cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			return p.foreground(cmd, hints, run)
+		},
+	}
+	named = takesFile(cmd)
+	cmd.Flags().BoolVar(&hints, "hints", false, "suggest next steps when the daemon is ready (default: on a terminal)")
+	return cmd
+}
+
+// process returns the process to run with the named configuration file, if any.
+func (h host) process(named string, stderr io.Writer) (*process, error) {
+	path := configPath(named)
+	p := &process{path: path, name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, os.Environ()) }}
+	if path == config.DefaultPath && named == "" && !h.configured() {
+		return p, h.trial(p, stderr)
+	}
+	return p, nil
+}
+
+// A process runs one daemon and handles signals for it.
+type process struct {
+	path    string
+	load    func() (config.Config, error)
+	name    func(key string) string // returns the name by which the user sets a key, for messages
+	opened  func() error            // see hooks
+	signals <-chan os.Signal
+	deaf    func() // after it is called, a second signal kills the process
+	stderr  io.Writer
+	hints   io.Writer // nil for none
+
+	cfg     atomic.Pointer[config.Config] // in effect; changed by reloads
+	log     *slog.Logger
+	logging *logControl
+}
+
+// foreground runs the daemon as cmd, with the signals that this program receives.
+func (p *process) foreground(cmd *cobra.Command, hints bool, run daemonFunc) error {
+	signals := make(chan os.Signal, 8)
+	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
+	defer signal.Stop(signals)
+	p.signals, p.deaf, p.stderr = signals, func() { signal.Reset(syscall.SIGTERM, syscall.SIGINT) }, cmd.ErrOrStderr()
+	if hints {
+		p.hints = cmd.OutOrStdout()
+	}
+	return p.run(context.WithoutCancel(cmd.Context()), run) // p handles signals itself
+}
+
+func (p *process) run(ctx context.Context, serve daemonFunc) error {
+	cfg, err := p.load()
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(cfg.Data); errors.Is(err, fs.ErrNotExist) { // a new node that cannot start leaves no files behind
+		if err := busyPorts(cfg, p.name); err != nil {
+			return err
+		}
+	}
+	p.cfg.Store(&cfg)
+	p.log, p.logging = newLog(p.stderr, cfg.Log)
+	reload := make(chan func() config.Config, 1)
+	failing := make(chan error, 1)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	version := readVersion().Version
+	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, "data", cfg.Data)
+	if place := daemon.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
+		p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
+	}
+	done := make(chan error, 1)
+	go func() {
+		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.ready(cfg) }, failing: func(err error) { failing <- err }, version: version})
+	}()
+	var limit time.Duration // time limit of the stop; 0 for none
+	var late <-chan time.Time
+	for {
+		select {
+		case err := <-done:
+			said := p.end(ctx, err)
+			if said != nil && strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) { // gossip returns only the text of the error
+				return cmp.Or(busyPorts(cfg, p.name), said)
+			}
+			return said
+		case <-late:
+			return p.end(ctx, fmt.Errorf("the daemon did not stop within limits.stop (%v) plus %v, most likely because a disk hangs; exiting now; no acknowledged write is lost", limit, daemon.StopGrace))
+		case err := <-failing:
+			p.log.Error("stopping: this node cannot continue", "err", err)
+			late = time.After(daemon.StopGrace)
+		case s := <-p.signals:
+			if s == syscall.SIGHUP {
+				select {
+				case reload <- p.again:
+				default: // a pending reload will read the newest file
+				}
+				continue
+			}
+			p.log.Info("stopping; a second signal stops immediately", "signal", s.String())
+			p.deaf()
+			cancel()
+			limit = p.cfg.Load().Limits.Stop
+			late = time.After(limit + daemon.StopGrace)
+		}
+	}
+}
+
+// end reports how the daemon ended. The end of the context, after a signal, is no
+// failure.
+func (p *process) end(ctx context.Context, err error) error {
+	if err == nil || err == ctx.Err() {
+		p.log.Info("stopped")
+		return nil
+	}
+	p.log.Error("stopped by a failure", "err", err)
+	return &saidError{err}
+}
+
+// again reloads the configuration and returns the one now in effect. An invalid one
+// changes nothing.
+func (p *process) again() config.Config {
+	next, err := p.load()
+	if err != nil {
+		p.refuse(err)
+		return *p.cfg.Load()
+	}
+	old := *p.cfg.Load()
+	live, restart := config.Diff(old, next)
+	cfg := config.Live(old, next)
+	p.cfg.Store(&cfg)
+	p.logging.set(cfg.Log)
+	p.log.Info("configuration reloaded", "config", p.path, "changed", live)
+	if len(restart) > 0 {
+		p.log.Warn("some changes need a restart and are not in effect", "keys", restart)
+	}
+	return cfg
+}
+
+// refuse logs each error in a configuration.
+func (p *process) refuse(err error) {
+	var faults *config.Error
+	if !errors.As(err, &faults) {
+		p.log.Error("configuration not reloaded", "config", p.path, "err", err)
+		return
+	}
+	for _, c := range faults.Complaints {
+		p.log.Error("configuration not reloaded", "config", p.path, "fault", c.Error())
+	}
+}
+
+// ready prints suggestions for what to type next if hints are on; otherwise it logs the
+// address of the web page.
+func (p *process) ready(cfg config.Config) {
+	g := guide{cfg, os.Args[0]}
+	if p.hints == nil {
+		p.log.Info("ready", "page", g.page())
+		return
+	}
+	fmt.Fprint(p.hints, g.text())
+}

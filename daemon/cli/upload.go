@@ -1,0 +1,391 @@
+package cli
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"weedd/daemon/client"
+	"weedd/volume"
+)
+
+type uploadOptions struct {
+	masters  []string
+	spec     client.Spec
+	jobs     int
+	manifest string
+	anyName  bool // if the manifest exists, another name may be used
+	force    bool
+	json     bool
+}
+
+const defaultManifest = "weedd-manifest.jsonl"
+
+func newUploadCommand() *cobra.Command {
+	var opt uploadOptions
+	cmd := &cobra.Command{
+		Use:   "upload PATH...",
+		Short: "Store files and directories, and write a manifest",
+		Long: `Store the given files, and all files below the given directories.
+
+The result is a manifest for "weedd download": one line of JSON per stored file, with
+path, fid, size and sha256, sorted by path. Paths use slashes, and are relative to the
+parent of each argument: "weedd upload /srv/pics" records pics/a.jpg, whatever the
+current directory is. Two arguments with the same base name are therefore refused.
+
+Symbolic links and special files are skipped with a note, except links that are given
+as arguments. If a file cannot be stored, it is reported, the upload continues, and the
+exit code is 1.
+
+The manifest is created before the first file is sent, and gains a line for each stored
+file. Until the upload is complete, its first line marks it as unfinished. To resume an
+upload that ended early for any reason, run the same command again: it stores the files
+that are missing or have changed.
+
+An existing manifest is replaced only with --force. Without --manifest, the upload picks
+an unused name instead.`,
+		Example: `  weedd upload photo.jpg
+  weedd upload --master 192.168.100.117:9333,192.168.100.172:9333 --replication 001 /srv/pics
+  weedd upload --collection logs --ttl 30d --jobs 32 --manifest logs.jsonl /var/log/app
+  weedd upload --manifest - src docs > manifest.jsonl
+  weedd upload /srv/pics      # run it again to resume after Ctrl-C or a crash`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			opt.anyName = !cmd.Flags().Changed("manifest")
+			return upload(cmd.Context(), opt, args, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		},
+	}
+	addMasterFlag(cmd, &opt.masters)
+	addSpecFlags(cmd, &opt.spec)
+	f := cmd.Flags()
+	f.IntVarP(&opt.jobs, "jobs", "j", 16, "number of files to upload in parallel")
+	f.StringVar(&opt.manifest, "manifest", defaultManifest, "file to write the manifest to, or - for standard output")
+	f.BoolVar(&opt.force, "force", false, "replace an existing manifest")
+	f.BoolVar(&opt.json, "json", false, "print a summary as JSON")
+	return cmd
+}
+
+// fileProblem is a file that failed or was skipped, with the reason.
+type fileProblem struct {
+	Path  string `json:"path"`
+	Error string `json:"error"`
+}
+
+// uploadReport is the summary in JSON.
+type uploadReport struct {
+	Files    int           `json:"files"`
+	Bytes    int64         `json:"bytes"`
+	Present  int           `json:"present"` // stored by an earlier run, and unchanged since
+	Seconds  float64       `json:"seconds"`
+	Retried  int           `json:"retried"` // files that needed more than one attempt
+	Failed   []fileProblem `json:"failed"`
+	Skipped  []fileProblem `json:"skipped"`
+	Manifest string        `json:"manifest"` // "" if nothing was stored
+}
+
+// uploading is one run of upload.
+type uploading struct {
+	opt      uploadOptions
+	client   *client.Client
+	progress *progress
+	draft    *draft
+	spill    io.Writer // gets the manifest lines that cannot be written to the draft
+
+	mu      sync.Mutex
+	entries map[string]manifestEntry // by path
+	loose   []manifestEntry          // entries missing in the draft
+	report  uploadReport
+}
+
+func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stderr io.Writer) (err error) {
+	if err := opt.check(args); err != nil {
+		return err
+	}
+	began := time.Now()
+	u := &uploading{opt: opt, progress: &progress{out: stderr}, spill: stdout, entries: map[string]manifestEntry{}}
+	if opt.json || opt.manifest == "-" {
+		u.spill = stderr
+	}
+	u.report = uploadReport{Failed: []fileProblem{}, Skipped: []fileProblem{}}
+	u.client, err = client.New(client.Options{Masters: opt.masters, Notice: func(line string) { u.progress.say(line) }})
+	if err != nil {
+		return err
+	}
+	defer u.client.Close()
+	if err := u.client.Await(ctx); err != nil {
+		return err
+	}
+	if err := u.begin(ctx, args); err != nil {
+		return err
+	}
+	files := u.scan(args)
+	u.tellGone(files)
+	var total int64
+	for _, f := range files {
+		total += f.size
+	}
+	u.progress = newProgress(stderr, "uploading", total, true)
+	stopped := all(ctx, opt.jobs, "stored", files, u.one, func(f found, err error) { u.fail(f.file, err) })
+	u.progress.done()
+	u.report.Seconds = time.Since(began).Seconds()
+	return u.finish(stopped, stdout, stderr)
+}
+
+func (o uploadOptions) check(args []string) error {
+	if o.jobs < 1 {
+		return fmt.Errorf("--jobs %d: must be at least 1", o.jobs)
+	}
+	if o.json && o.manifest == "-" {
+		return errors.New("--json and --manifest - cannot both write to standard output")
+	}
+	if _, err := os.Lstat(o.manifest); err == nil && !o.force && !o.anyName && o.manifest != "-" && readMark(o.manifest) == (draftMark{}) {
+		return &takenError{name: o.manifest}
+	}
+	names := map[string]string{}
+	for _, a := range args {
+		name, err := baseName(a)
+		if err != nil {
+			return err
+		}
+		if other, again := names[name]; again {
+			return fmt.Errorf("%s and %s would both be %s in the manifest; upload them separately", other, a, name)
+		}
+		names[name] = a
+	}
+	return nil
+}
+
+// begin opens the draft. There is one even if the manifest goes to standard output, so
+// that a repeated command can continue. It may be missing if no file can be created.
+func (u *uploading) begin(ctx context.Context, args []string) error {
+	mark, err := markUpload(args, u.opt.spec)
+	if err != nil {
+		return err
+	}
+	here := func(entries []manifestEntry) bool { return u.areHere(ctx, entries) }
+	name, others := u.opt.manifest, u.opt.anyName || u.opt.force
+	if name == "-" {
+		name, others = defaultManifest, true
+	}
+	u.draft, err = openDraft(name, others, mark, here)
+	var taken *takenError
+	switch {
+	case errors.Is(err, errDraftBusy), errors.As(err, &taken):
+		return err
+	case err != nil && u.opt.manifest == "-":
+		u.draft = &draft{run: mark.Run}
+		u.progress.linef("cannot save progress here, so this upload cannot be resumed: %v", err)
+	case err != nil:
+		return fmt.Errorf("cannot write the manifest, so nothing was uploaded: %w; use --manifest to write it elsewhere", err)
+	}
+	maps.Copy(u.entries, u.draft.before)
+	if n := len(u.entries); n > 0 {
+		u.progress.linef("resuming %s, which already lists %s", u.draft.name, plural(n, "file"))
+	}
+	return nil
+}
+
+// areHere checks by a few files whether an earlier run stored to this cluster or to
+// another one.
+func (u *uploading) areHere(ctx context.Context, entries []manifestEntry) bool {
+	for i := 0; i < len(entries); i += max(1, len(entries)/3) {
+		id, err := volume.ParseFileID(entries[i].FID)
+		if err != nil {
+			continue
+		}
+		ctx, stop := context.WithTimeout(ctx, 3*time.Second)
+		err = u.client.Get(ctx, id, func(client.Object) error { return nil })
+		sure := ctx.Err() == nil
+		stop()
+		if !sure || !errors.Is(err, volume.ErrNotFound) {
+			return true
+		}
+	}
+	return len(entries) == 0
+}
+
+// tellGone reports files that are in the manifest but no longer on disk.
+func (u *uploading) tellGone(files []found) {
+	gone := maps.Clone(u.entries)
+	for _, f := range files {
+		delete(gone, f.path)
+	}
+	if n := len(gone); n > 0 {
+		u.progress.linef("%s from an earlier run, such as %s, can no longer be found; the manifest still lists them", plural(n, "file"), slices.Min(slices.Collect(maps.Keys(gone))))
+	}
+}
+
+func (u *uploading) fail(file string, err error) {
+	u.progress.linef("failed: %s: %v", file, err)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.report.Failed = append(u.report.Failed, fileProblem{file, err.Error()})
+}
+
+func (u *uploading) skip(file, why string) {
+	u.progress.linef("skipped: %s: %s", file, why)
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.report.Skipped = append(u.report.Skipped, fileProblem{file, why})
+}
+
+// one uploads a file, unless an earlier run has.
+func (u *uploading) one(ctx context.Context, f found) error {
+	src := client.File(f.file)
+	src.Open = counted(src.Open, u.progress)
+	old, again := u.draft.before[f.path]
+	if again {
+		if same, err := old.fits(ctx, src); err != nil || same {
+			u.mu.Lock()
+			defer u.mu.Unlock()
+			if err == nil {
+				u.report.Present++
+			}
+			return err
+		}
+	}
+	state := fileState(f.file)
+	src.Key = u.draft.key(f.path, state, old.FID)
+	st, err := u.client.Submit(ctx, u.opt.spec, src)
+	if err == nil && (st.Attempts > 1 || u.draft.before != nil) && fileState(f.file) != state {
+		src.Key = "" // the previous answer may be about an older version of the file
+		st, err = u.client.Submit(ctx, u.opt.spec, src)
+	}
+	if err != nil {
+		return err
+	}
+	if again {
+		u.progress.linef("changed since it was stored: %s; the old version is still stored as %s", f.file, old.FID)
+	}
+	u.keep(manifestEntry{Path: f.path, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.Attempts > 1)
+	return nil
+}
+
+// fileState returns a text that changes whenever the file does.
+func fileState(path string) string {
+	var st unix.Stat_t
+	err := unix.Stat(path, &st)
+	return fmt.Sprint(st.Dev, st.Ino, st.Size, st.Ctim.Nano(), err)
+}
+
+// keep records a stored file immediately, before anything else can fail.
+func (u *uploading) keep(e manifestEntry, retried bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.entries[e.Path] = e
+	u.report.Files++
+	u.report.Bytes += e.Size
+	if retried {
+		u.report.Retried++
+	}
+	err := u.draft.append(e)
+	if err == nil {
+		return
+	}
+	if u.loose = append(u.loose, e); len(u.loose) == 1 {
+		u.progress.linef("cannot write %s, printing its missing lines instead: %v", u.draft.name, err)
+	}
+	// If this cannot be printed either, only the end of the upload can still write it.
+	u.progress.over(func() { _ = encodeManifest(u.spill, []manifestEntry{e}) })
+}
+
+// counted moves the bar as a source is read, and back if it is read again.
+func counted(open func() (io.ReadCloser, int64, error), p *progress) func() (io.ReadCloser, int64, error) {
+	var last *countedBody
+	return func() (io.ReadCloser, int64, error) {
+		if last != nil {
+			p.add(-last.n)
+		}
+		r, size, err := open()
+		last = &countedBody{ReadCloser: r, p: p}
+		return last, size, err
+	}
+}
+
+type countedBody struct {
+	io.ReadCloser
+	p *progress
+	n int64
+}
+
+func (b *countedBody) Read(buf []byte) (int, error) {
+	n, err := b.ReadCloser.Read(buf)
+	b.n += int64(n)
+	b.p.add(int64(n))
+	return n, err
+}
+
+// finish puts the manifest in place and reports the result. stopped says why not every
+// file was tried.
+func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
+	r := &u.report
+	whole := stopped == nil && len(r.Failed) == 0
+	place, unkept := u.settle(whole, stdout)
+	if u.opt.manifest != "-" {
+		r.Manifest = place
+	}
+	if u.opt.json {
+		if err := printJSON(stdout, r); err != nil {
+			return errors.Join(err, unkept)
+		}
+	} else {
+		fmt.Fprintf(stderr, "stored %s, %s, in %.1f s", plural(r.Files, "file"), formatBytes(r.Bytes), r.Seconds)
+		if r.Present > 0 {
+			fmt.Fprintf(stderr, "; %d already stored", r.Present)
+		}
+		if len(r.Skipped) > 0 {
+			fmt.Fprintf(stderr, "; skipped %d", len(r.Skipped))
+		}
+		if place != "" {
+			fmt.Fprintf(stderr, "; manifest: %s", place)
+		}
+		fmt.Fprintln(stderr)
+	}
+	var failed error
+	if n := len(r.Failed); n > 0 {
+		failed = fmt.Errorf("%d of %s could not be stored", n, plural(n+r.Files+r.Present, "file"))
+	}
+	err := errors.Join(unkept, failed, stopped)
+	if err != nil && place != "" {
+		err = fmt.Errorf("%w\nRun the same command again to store the files missing from %s", err, place)
+	}
+	return err
+}
+
+// settle turns the draft into the final manifest, and returns where that is, "" if there
+// is none.
+func (u *uploading) settle(whole bool, stdout io.Writer) (place string, err error) {
+	entries := slices.SortedFunc(maps.Values(u.entries), func(a, b manifestEntry) int { return strings.Compare(a.Path, b.Path) })
+	if len(entries) == 0 {
+		return "", u.draft.remove()
+	}
+	if u.opt.manifest != "-" {
+		to := u.draft.name
+		if u.opt.force {
+			to = u.opt.manifest
+		}
+		place, err = u.draft.settle(to, entries, whole, u.loose)
+		if place == "" {
+			err = errors.Join(err, encodeManifest(u.spill, entries))
+		}
+		return place, err
+	}
+	err = encodeManifest(stdout, entries)
+	if err != nil && u.draft.file == nil {
+		return "", errors.Join(err, encodeManifest(u.spill, entries))
+	}
+	if err == nil && whole {
+		return "", u.draft.remove()
+	}
+	return u.draft.name, errors.Join(err, u.draft.close())
+}

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+)
+
+// version is set by the linker: -ldflags "-X main.version=1.2.3". Otherwise, as after "go
+// install", Go derives the version from the repository.
+var version string
+
+// versionInfo describes this build.
+type versionInfo struct {
+	Version string `json:"version"`
+	Commit  string `json:"commit,omitempty"` // with "+dirty" if files had been changed
+	Time    string `json:"time,omitempty"`   // of the commit
+	Go      string `json:"go"`
+	System  string `json:"system"` // such as linux/amd64
+	// Protocol is the newest protocol version that the build speaks. It can run a cluster
+	// whose oldest release has this version or a lower one.
+	Protocol uint8 `json:"protocol"`
+}
+
+var readVersion = sync.OnceValue(func() versionInfo {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		info = &debug.BuildInfo{}
+	}
+	return versionOf(version, info, "/proc/self/exe")
+})
+
+// versionOf describes a program by the best that it knows of itself: the version from the
+// linker, that of its module, its commit, or the id of the build.
+func versionOf(linked string, info *debug.BuildInfo, program string) versionInfo {
+	v := versionInfo{Version: linked, Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH, Protocol: cluster.ProtocolVersion}
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			v.Commit = s.Value + v.Commit
+		case s.Key == "vcs.modified" && s.Value == "true":
+			v.Commit += "+dirty"
+		case s.Key == "vcs.time":
+			v.Time = s.Value
+		}
+	}
+	switch {
+	case linked != "":
+	case strings.HasPrefix(info.Main.Version, "v"):
+		v.Version = fromModule(info.Main.Version)
+	case v.Commit != "":
+		v.Version = fromModule("v0.0.0-" + strings.NewReplacer("-", "", "T", "", ":", "", "Z", "").Replace(v.Time) + "-" + v.Commit)
+	default:
+		v.Version = unnamed + buildMark(program)
+	}
+	return v
+}
+
+// unnamed begins the version of a build for which Go has recorded no commit.
+const unnamed = "devel"
+
+// buildMark tells unnamed builds apart, so that the status and the doctor show which nodes
+// run another one. It is "" if the program has no build id.
+func buildMark(program string) string {
+	f, err := os.Open(program)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	head := make([]byte, 32<<10) // the linker puts the ELF note with the id at the beginning
+	n, _ := io.ReadFull(f, head)
+	id := regexp.MustCompile(`Go\x00\x00(?:[\w-]+/)+([\w-]+)`).FindSubmatch(head[:n]) // the last part is a hash of the program
+	if id == nil {
+		return ""
+	}
+	return fmt.Sprintf(".%08x", crc32.ChecksumIEEE(id[1]))
+}
+
+// commit matches the timestamp and hash with which Go names a version that is no release.
+var commit = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{7})[0-9a-f]*`)
+
+// fromModule converts a version from Go to the format of packaging/version. So all builds
+// of one commit have the same version, and versions sort correctly.
+func fromModule(v string) string {
+	v = strings.TrimPrefix(commit.ReplaceAllString(v, "-$1.g$2"), "v")
+	return strings.NewReplacer("0.0.0-", "0~", "-", "~", "+dirty", ".dirty").Replace(v)
+}
+
+func newVersionCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "version",
+		Short: "Print the version",
+		Example: `  weedd version
+  weedd version --json`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			v := readVersion()
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), v)
+			}
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "weedd %s\n", v.Version)
+			if v.Commit != "" && err == nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "commit %s of %s\n", v.Commit, v.Time)
+			}
+			if strings.HasPrefix(v.Version, unnamed) && err == nil {
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), `commit unknown: Go recorded none; "make build" in a git clone gives the program its version`)
+			}
+			if err == nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "built with %s for %s\nprotocol %d\n", v.Go, v.System, v.Protocol)
+			}
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}

@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/volume"
+	"weedd/volume/store"
+	"weedd/volume/vfs"
+)
+
+func newVolumeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "volume",
+		Short: "List, check, repair, export and import volume files",
+		Long: `Work directly on weedd's or SeaweedFS's volume files in a directory, without a daemon.
+
+list, check and export are read-only. They write nothing to the directory, not even a
+lock file, so you can use them while a daemon is running.
+
+fix and import change files. They refuse a directory that a running weedd uses, but
+cannot detect a running SeaweedFS.`,
+	}
+	cmd.AddCommand(newVolumeListCommand(), newVolumeCheckCommand(), newVolumeFixCommand(), newVolumeExportCommand(), newVolumeImportCommand())
+	return cmd
+}
+
+// exitCannot is the exit code of the volume commands if they could not do their work.
+const exitCannot = 2
+
+func cannot(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &toolError{exitCannot, err}
+}
+
+// volumeFlag is a flag for a volume number; 0 means none.
+type volumeFlag volume.ID
+
+func (v *volumeFlag) String() string { return strconv.FormatUint(uint64(*v), 10) }
+
+// Type is the name of the type in help texts.
+func (v *volumeFlag) Type() string { return "number" }
+
+// Set parses a volume number.
+func (v *volumeFlag) Set(s string) error {
+	id, err := volume.ParseID(s)
+	*v = volumeFlag(id)
+	return err
+}
+
+// findVolumes lists the volumes in directories, or only the given one. It warns of
+// directories in use.
+func findVolumes(dirs []string, only volumeFlag, warn io.Writer) ([]store.Found, error) {
+	var all []store.Found
+	for _, dir := range dirs {
+		list, err := store.Find(vfs.OS{}, dir)
+		if err != nil {
+			return nil, err
+		}
+		if inner := filepath.Join(dir, "volumes"); len(list) == 0 && hasVolumes(inner) {
+			fmt.Fprintf(warn, "warning: %s has no volumes, but %s has\n", dir, inner)
+		}
+		if only != 0 {
+			list = slices.DeleteFunc(list, func(f store.Found) bool { return f.ID != volume.ID(only) })
+		}
+		for i := range list {
+			list[i].Dirs = dirs // SeaweedFS may spread the shards of a volume over several disks
+		}
+		all = append(all, list...)
+		if err := warnIfUsed(dir, warn); err != nil {
+			return nil, err
+		}
+	}
+	if only != 0 && len(all) == 0 {
+		return nil, fmt.Errorf("there is no volume %d in %s", only, strings.Join(dirs, ", "))
+	}
+	return all, nil
+}
+
+func hasVolumes(dir string) bool {
+	list, _ := store.Find(vfs.OS{}, dir) // it is only for a hint
+	return len(list) > 0
+}
+
+// somethingToCheck refuses directories without any volume, because success would be taken for a
+// check of the data. A daemon's disk that is still empty is the right place, and passes.
+func somethingToCheck(found []store.Found, dirs []string) error {
+	isDisk := func(dir string) bool {
+		_, marked, _ := store.Marked(vfs.OS{}, dir) // findVolumes has reported errors
+		return marked
+	}
+	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
+		return nil
+	}
+	return fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
+}
+
+func warnIfUsed(dir string, warn io.Writer) error {
+	marker, marked, err := store.Marked(vfs.OS{}, dir)
+	if err != nil || !marked {
+		return err
+	}
+	used, err := vfs.OS{}.Locked(marker)
+	switch {
+	case err != nil:
+		fmt.Fprintf(warn, "warning: cannot determine whether a daemon uses %s: %v\n", dir, err)
+	case used:
+		fmt.Fprintf(warn, "warning: a running weedd uses %s; writes in progress may appear incomplete\n", dir)
+	}
+	return nil
+}
+
+func newVolumeListCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:        "list DIR...",
+		SuggestFor: []string{"ls"},
+		Short:      "List the volumes in directories",
+		Long: `List the volumes in directories. Only the index and the small metadata files are read,
+not the data.
+
+FILES counts the files that are not deleted. GARBAGE is the share of the volume that
+compaction would free. EPOCH, shown for copies of a weedd cluster, increases when the
+set of holders changes. If a volume could not be served, STATE shows why.
+
+Exit codes: 0 on success, 2 if a directory cannot be read.`,
+		Example: `  weedd volume list data/volumes
+  weedd volume list /mnt/disk1 /mnt/disk2
+  weedd volume list --json data/volumes | jq '.[] | select(.state != "healthy")'`,
+		RunE: func(cmd *cobra.Command, dirs []string) error {
+			found, err := findVolumes(dirs, 0, cmd.ErrOrStderr())
+			if err != nil {
+				return cannot(err)
+			}
+			return cannot(listVolumes(found, asJSON, cmd.OutOrStdout()))
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+// listedVolume is a volume in JSON output.
+type listedVolume struct {
+	Path string `json:"path"`
+	Ours bool   `json:"ours"` // belongs to a weedd cluster
+	volume.CopyReport
+	Garbage float64 `json:"garbage"` // fraction of Size, from 0 to 1
+}
+
+func listVolumes(found []store.Found, asJSON bool, out io.Writer) error {
+	list := []listedVolume{}
+	for _, f := range found {
+		r := store.Inspect(vfs.OS{}, f)
+		v := listedVolume{Path: f.Path(), Ours: r.Copy != 0, CopyReport: r}
+		if r.Size > 0 {
+			v.Garbage = float64(r.DeletedB) / float64(r.Size)
+		}
+		list = append(list, v)
+	}
+	if asJSON {
+		return printJSON(out, list)
+	}
+	var b strings.Builder
+	t := table(&b)
+	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tVERSION\tSIZE\tFILES\tDELETED\tGARBAGE\tTTL\tREPLICATION\tREVISION\tOWNER\tEPOCH\tSTATE")
+	for _, v := range list {
+		of, epoch := "SeaweedFS", "-"
+		if v.Ours {
+			of, epoch = "weedd", strconv.FormatUint(uint64(v.Epoch), 10)
+		}
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%d\t%d\t%.1f%%\t%s\t%s\t%d\t%s\t%s\t%s\n", v.Volume, orDash(inLine(v.Spec.Collection)), v.Version, formatBytes(v.Size),
+			v.Files-min(v.Files, v.Deleted), v.Deleted, 100*v.Garbage, orDash(v.Spec.TTL.String()), v.Spec.Placement, v.Revision, of, epoch, inLine(stateText(v)))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func stateText(v listedVolume) string {
+	if v.State == volume.CopyHealthy {
+		return "good" + map[bool]string{true: ": " + v.Reason}[v.Reason != ""]
+	}
+	return "bad: " + strings.ReplaceAll(v.Reason, "\n", "; ")
+}
+
+// sizeOf returns the total size of what will be read, for the progress bar.
+func sizeOf(list []store.Found) (total int64) {
+	for _, f := range list {
+		total += f.Size(vfs.OS{})
+	}
+	return total
+}

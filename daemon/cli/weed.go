@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/config"
+	"weedd/daemon/weed"
+)
+
+// calledAs adjusts the arguments if the program was started by another name. A link named
+// weed accepts SeaweedFS's commands.
+func calledAs(name string, args []string) []string {
+	if filepath.Base(name) == "weed" {
+		return append([]string{"weed"}, args...)
+	}
+	return args
+}
+
+func newWeedCommand(run daemonFunc) *cobra.Command {
+	return &cobra.Command{
+		Use:   "weed COMMAND [-FLAG=VALUE ...]",
+		Short: "Run SeaweedFS commands, such as weed server",
+		Long: `Run SeaweedFS command lines unchanged, as they are in your scripts and shell history.
+A link to weedd named weed does the same: ln -s weedd weed.
+
+    weed server   master and volume server in one process
+    weed master   a master
+    weed volume   a volume server
+
+These commands recognize all of SeaweedFS's flags, and report those that have no effect
+in weedd; "weed server -h" lists them. With -toml, they start nothing. Instead they print
+the equivalent configuration for "weedd run", and the steps to install it as a service.
+
+weed upload, download, benchmark, fix, export and version work too. SeaweedFS's other
+commands print what to use instead. All of weedd's own commands also work under this
+name, as in "weed status".`,
+		Example: `  # three nodes on one host; they find one another:
+  weed server -master.port=9333 -dir=./1 -volume.port=8080
+  weed server -master.port=9334 -dir=./2 -volume.port=8081 -master.peers=localhost:9333
+  weed server -master.port=9335 -dir=./3 -volume.port=8082 -master.peers=localhost:9334
+
+  # one of several hosts:
+  weed server -dir=/srv/weed -ip=192.168.100.117 -master.peers=192.168.100.117:9333,192.168.100.172:9333,192.168.100.2:9333`,
+		SuggestFor:            []string{"server", "filer", "shell"},
+		DisableFlagParsing:    true, // SeaweedFS's flags have a single dash
+		DisableFlagsInUseLine: true,
+		Args:                  cobra.ArbitraryArgs,
+		ValidArgs:             []string{"server", "master", "volume", "upload", "download", "benchmark", "fix", "export", "version"},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			before, command, after := weed.Split(args)
+			switch command {
+			case "server", "master", "volume":
+				return startWeed(cmd, command, slices.Concat(before, after), run)
+			case "help":
+				if len(after) > 0 {
+					if code, known := weedTool(after[0], []string{"-help"}, cmd.OutOrStdout(), cmd.ErrOrStderr()); known {
+						return exitWith(code)
+					}
+					return startWeed(cmd, after[0], []string{"-help"}, run)
+				}
+				return cmd.Help()
+			case "":
+				return cmd.Help()
+			}
+			for name, value := range weed.ClientVariables(before) {
+				if err := os.Setenv(name, value); err != nil {
+					return fmt.Errorf("[https.client] in security.toml: %w", err)
+				}
+			}
+			if code, known := weedTool(command, after, cmd.OutOrStdout(), cmd.ErrOrStderr()); known {
+				return exitWith(code)
+			}
+			return exitWith(execute(args, bare(cmd.OutOrStdout()), bare(cmd.ErrOrStderr())))
+		},
+	}
+}
+
+// startWeed runs the daemon described by a SeaweedFS command line.
+func startWeed(cmd *cobra.Command, command string, args []string, run daemonFunc) error {
+	start, err := weed.Parse(command, args)
+	if errors.Is(err, flag.ErrHelp) {
+		_, err := fmt.Fprint(cmd.OutOrStdout(), weed.Help(command))
+		return err
+	}
+	refuse := func(err error) error {
+		return &toolError{exitUsage, fmt.Errorf("cannot run `weed %s`:\n%s\nTry: weed %[1]s -h", command, indent(err.Error()))}
+	}
+	if err != nil {
+		return refuse(err)
+	}
+	if err := start.Prepare(); err != nil {
+		return err
+	}
+	load := func() (config.Config, error) { return start.Load(os.Environ()) }
+	cfg, err := load()
+	if err != nil {
+		return refuse(err)
+	}
+	warning, err := start.Trust(cfg)
+	if err != nil {
+		return refuse(err)
+	}
+	stderr := cmd.ErrOrStderr()
+	for _, note := range start.Notes {
+		fmt.Fprintln(stderr, note)
+	}
+	if warning != "" {
+		fmt.Fprintln(stderr, "Warning: "+warning)
+	}
+	if start.Print {
+		_, err := fmt.Fprint(cmd.OutOrStdout(), start.TOML, service(cfg, command))
+		return err
+	}
+	p := &process{path: "weed " + command, load: load, name: start.Flag, opened: start.Keep}
+	return p.foreground(cmd, isTerminal(cmd.OutOrStdout()), run)
+}

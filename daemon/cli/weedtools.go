@@ -1,0 +1,425 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+
+	"weedd/daemon/client"
+	"weedd/volume/store"
+	"weedd/volume/vfs"
+)
+
+// weedTool runs a SeaweedFS command that is not a daemon, or says what to use instead.
+// known is false if SeaweedFS has no such command.
+func weedTool(name string, args []string, stdout, stderr io.Writer) (code int, known bool) {
+	stdout, stderr = printer{bare(stdout)}, printer{bare(stderr)}
+	if instead := weedInstead[name]; instead != "" {
+		fmt.Fprintf(stderr, "weed %s: %s\n", name, instead)
+		return exitUsage, true
+	}
+	begin := weedTools[name]
+	if begin == nil {
+		return 0, false
+	}
+	f := &toolFlags{out: stdout, errOut: stderr}
+	f.Init("weed "+name, flag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	run := begin(f)
+	err := f.Parse(args)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		fmt.Fprintf(stdout, "Usage: weed %s %s\n", name, f.usage)
+		f.SetOutput(stdout)
+		f.PrintDefaults()
+		return exitOK, true
+	case err != nil:
+		fmt.Fprintf(stderr, "weed %s: %v\nTry: weed %[1]s -h\n", name, err)
+		return exitUsage, true
+	case len(f.refused) > 0:
+		for _, text := range f.refused {
+			fmt.Fprintf(stderr, "weed %s: %s\n", name, text)
+		}
+		return exitUsage, true
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal kills the process
+	err = run(ctx, f.Args())
+	if err == nil {
+		return exitOK, true
+	}
+	var coded interface{ ExitCode() int }
+	switch with := exitWith(0); {
+	case errors.As(err, &with):
+		return int(with), true
+	case errors.As(err, &coded):
+		code = coded.ExitCode()
+	default:
+		code = exitError
+	}
+	fmt.Fprintf(stderr, "weed %s: %v\n", name, err)
+	return code, true
+}
+
+// toolFlags are the flags of one command. Like SeaweedFS, package flag accepts one dash
+// or two, and = or a space before the value.
+type toolFlags struct {
+	flag.FlagSet
+	out, errOut io.Writer
+	usage       string
+	refused     []string
+}
+
+// not defines a flag that weedd does not support. The argument is holds the only accepted
+// value. Any other value fails the command with the message in instead.
+func (f *toolFlags) not(name, is, instead string) {
+	usage := strings.ReplaceAll(instead, "`", `"`) // package flag takes text in backquotes for the name of the value
+	f.Var(&refusal{f, name, is, instead}, name, "not supported: "+usage)
+}
+
+// idle defines flags that have no effect.
+func (f *toolFlags) idle(why string, names ...string) {
+	for _, name := range names {
+		f.Bool(name, false, "no effect: "+why)
+	}
+}
+
+type refusal struct {
+	f                 *toolFlags
+	name, is, instead string
+}
+
+func (r *refusal) String() string { return "" }
+
+// IsBoolFlag allows boolean flags without a value.
+func (r *refusal) IsBoolFlag() bool { return r.is == "true" || r.is == "false" }
+
+// Set implements flag.Value.
+func (r *refusal) Set(s string) error {
+	if s != r.is {
+		r.f.refused = append(r.f.refused, fmt.Sprintf("-%s: %s", r.name, r.instead))
+	}
+	return nil
+}
+
+// weedTools define their flags, and return the function that runs the command with its
+// arguments.
+var weedTools map[string]func(*toolFlags) func(context.Context, []string) error
+
+func init() { // avoids an initialisation cycle, because some commands run others
+	weedTools = map[string]func(*toolFlags) func(context.Context, []string) error{
+		"upload": weedUpload, "download": weedDownload, "version": weedVersion, "benchmark": weedBenchmark, "fix": weedFix, "export": weedExport,
+	}
+}
+
+const (
+	above   = "use SeaweedFS's own program, which works with weedd; run it by its full path and point it at any master, as in `/opt/seaweedfs/weed filer -master=HOST:9333`"
+	noQueue = "weedd has no message queues"
+)
+
+// weedInstead says what to use in place of all other commands.
+var weedInstead = map[string]string{
+	"admin":                  "use `weedd status` or the web page on any master's port; SeaweedFS's own program, run by its full path, works too",
+	"autocomplete":           "`weedd completion bash` prints a completion script; zsh and fish are supported too",
+	"autocomplete.uninstall": "remove the file that `weedd completion` was written to",
+	"backup":                 "on a host that has a copy, `weedd volume export DIR --volume N` writes the volume to a tar file, even while the daemon runs; SeaweedFS's own program, run by its full path, works too",
+	"compact":                "volumes are compacted automatically; to compact them now, run `curl http://MASTER:9333/vol/vacuum`",
+	"filer":                  above,
+	"filer.backup":           above,
+	"filer.cat":              above,
+	"filer.copy":             above,
+	"filer.meta.backup":      above,
+	"filer.meta.scan":        above,
+	"filer.meta.tail":        above,
+	"filer.remote.gateway":   above,
+	"filer.remote.sync":      above,
+	"filer.replicate":        above,
+	"filer.sync":             above,
+	"filer.sync.verify":      above,
+	"fuse":                   above,
+	"iam":                    above,
+	"master.follower":        "every master answers lookups; start another master with `weed master -peers=MASTER:9333`",
+	"mini":                   "`weed server -dir=DIR` starts a master and a volume server; weedd does not include mini's other services",
+	"mount":                  above,
+	"mq.agent":               noQueue,
+	"mq.broker":              noQueue,
+	"mq.kafka.gateway":       noQueue,
+	"s3":                     above,
+	"scaffold":               "`weedd config default` prints weedd's only configuration file, with every key explained",
+	"sftp":                   above,
+	"shell":                  above,
+	"update":                 "install a newer package, or replace this program with a newer one, and restart the hosts one at a time",
+	"webdav":                 above,
+	"worker":                 "the cluster maintains itself, without workers",
+}
+
+// weedMasters parses the value of -master. SeaweedFS may append the gRPC port after a
+// dot.
+func weedMasters(list string) []string {
+	masters := strings.Split(list, ",")
+	for i, m := range masters {
+		if colon := strings.LastIndexByte(m, ':'); colon >= 0 {
+			port, _, _ := strings.Cut(m[colon:], ".")
+			masters[i] = m[:colon] + port
+		}
+	}
+	return masters
+}
+
+// home expands a ~ that the shell has left, as in -dir=~/pics.
+func home(path string) string {
+	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || rest[0] == '/') {
+		if dir, err := os.UserHomeDir(); err == nil {
+			return dir + rest
+		}
+	}
+	return path
+}
+
+// weedStored is one file in the output of weed upload.
+type weedStored struct {
+	FileName string `json:"fileName,omitempty"`
+	URL      string `json:"url,omitempty"` // without a scheme
+	FID      string `json:"fid,omitempty"`
+	Size     int64  `json:"size,omitempty"`
+	Error    string `json:"error,omitempty"`
+}
+
+func weedUpload(f *toolFlags) func(context.Context, []string) error {
+	f.usage = "[-flag=value ...] FILE...\n       weed upload -dir=DIR [-include=*.pdf]"
+	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
+	dir := f.String("dir", "", "store all files below this `directory`, and print a line for each")
+	include := f.String("include", "", "with -dir, store only files whose names match, such as *.pdf")
+	var spec client.Spec
+	f.StringVar(&spec.Replication, "replication", "", "replication of the files, such as 001 (default: the cluster's)")
+	f.StringVar(&spec.Collection, "collection", "", "collection to store the files in")
+	f.StringVar(&spec.DataCenter, "dataCenter", "", "data center that must have a copy")
+	f.StringVar(&spec.Disk, "disk", "", "disk type")
+	f.StringVar(&spec.TTL, "ttl", "", "time until the files expire, such as 12h or 3d")
+	f.IntVar(&spec.MaxMB, "maxMB", 0, "split larger files into chunks of this many MiB (default: the cluster's)")
+	f.idle("uploads go through a master", "usePublicUrl")
+	f.idle("error messages already include all details", "debug")
+	return func(ctx context.Context, args []string) error {
+		if len(args) == 0 && *dir == "" {
+			return &toolError{exitUsage, errors.New("name files, or a directory with -dir")}
+		}
+		c, err := connect(weedMasters(*master), f.errOut)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		if len(args) > 0 {
+			return weedSubmit(ctx, c, spec, args, f.out)
+		}
+		failed := 0
+		err = filepath.WalkDir(home(*dir), func(file string, d fs.DirEntry, err error) error {
+			if err != nil {
+				return inLineError{err}
+			}
+			if match, err := filepath.Match(*include, d.Name()); err != nil || d.IsDir() || !match && *include != "" {
+				return err
+			}
+			err = weedSubmit(ctx, c, spec, []string{file}, f.out)
+			if clusterFails(ctx, err) {
+				return err
+			}
+			if err != nil {
+				failed++
+			}
+			return nil
+		})
+		if err == nil && failed > 0 {
+			err = fmt.Errorf("%s could not be stored", plural(failed, "file"))
+		}
+		return err
+	}
+}
+
+// weedSubmit stores files and prints the list of results on one line.
+func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files []string, out io.Writer) error {
+	list, failed := []weedStored{}, error(nil)
+	for _, file := range files {
+		src := client.File(file)
+		if failed != nil && clusterFails(ctx, failed) { // the next file would only wait as long again
+			list = append(list, weedStored{FileName: src.Name, Error: failed.Error()})
+			continue
+		}
+		if info, err := os.Stat(file); err == nil {
+			src.Modified = info.ModTime()
+		}
+		st, err := c.Submit(ctx, spec, src)
+		if err != nil {
+			failed = err
+			list = append(list, weedStored{FileName: src.Name, Error: err.Error()})
+			continue
+		}
+		_, url, _ := strings.Cut(st.URL, "://")
+		list = append(list, weedStored{FileName: src.Name, URL: url, FID: st.ID.String(), Size: st.Size})
+	}
+	b, err := json.Marshal(list)
+	if err == nil {
+		_, err = fmt.Fprintf(out, "%s\n", b)
+	}
+	if failed != nil {
+		failed = inLineError{failed}
+	}
+	return errors.Join(failed, err)
+}
+
+func weedDownload(f *toolFlags) func(context.Context, []string) error {
+	f.usage = "[-flag=value ...] ID..."
+	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
+	f.StringVar(master, "server", "localhost:9333", "same as -master")
+	dir := f.String("dir", ".", "`directory` to save the files in, under their stored names")
+	return func(ctx context.Context, args []string) error {
+		if info, err := os.Stat(home(*dir)); err != nil || !info.IsDir() {
+			return &toolError{exitUsage, fmt.Errorf("-dir: %s is not a directory", *dir)}
+		}
+		ids, err := parseFiles(args)
+		if err != nil {
+			return err
+		}
+		c, err := connect(weedMasters(*master), f.errOut)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		var failed []error
+		for _, id := range ids {
+			err := explain(ctx, c, id, getting{client: c, id: id, stderr: f.errOut}.to(ctx, home(*dir), true, f.out))
+			if err != nil {
+				failed = append(failed, err)
+			}
+			if clusterFails(ctx, err) {
+				break
+			}
+		}
+		return errors.Join(failed...)
+	}
+}
+
+func weedVersion(f *toolFlags) func(context.Context, []string) error {
+	return func(context.Context, []string) error {
+		_, err := fmt.Fprintf(f.out, "version weedd %s %s %s\n", readVersion().Version, runtime.GOOS, runtime.GOARCH)
+		return err
+	}
+}
+
+func weedFix(f *toolFlags) func(context.Context, []string) error {
+	f.usage = "[-volumeId=N] [-collection=NAME] DIR|FILE.dat..."
+	id := f.Uint("volumeId", 0, "repair only this volume")
+	collection := f.String("collection", "", "repair only volumes of this collection")
+	f.idle("an error in one volume never stops the repair of the others", "ignoreError")
+	f.not("includeDeleted", "true", "deletions are always kept in the index, so that the files stay deleted")
+	f.not("remoteFile", "false", "weedd supports only volumes in local directories")
+	for _, name := range []string{"ecx", "ecUnsafeIgnoreSidecar"} {
+		f.not(name, "false", "weedd's fix has no options for erasure-coded volumes")
+	}
+	for _, name := range []string{"ecDataShards", "ecParityShards"} {
+		f.not(name, "0", "weedd's fix has no options for erasure-coded volumes")
+	}
+	return func(_ context.Context, args []string) error {
+		if len(args) == 0 {
+			return &toolError{exitUsage, errors.New("name a directory, or a volume's .dat file")}
+		}
+		worst, any := 0, false
+		for _, arg := range args {
+			dir, file := home(arg), ""
+			if strings.HasSuffix(dir, ".dat") {
+				dir, file = filepath.Dir(dir), dir
+			}
+			found, err := store.Find(vfs.OS{}, dir)
+			if err != nil {
+				return err
+			}
+			for _, v := range found {
+				if *id != 0 && uint(v.ID) != *id || *collection != "" && v.Collection != *collection || file != "" && filepath.Base(v.Path()) != filepath.Base(file) {
+					continue
+				}
+				any = true
+				worst = max(worst, execute([]string{"volume", "fix", "--volume", v.ID.String(), "--", dir}, bare(f.out), bare(f.errOut)))
+			}
+		}
+		if !any {
+			return cannot(errors.New("there is no such volume"))
+		}
+		return exitWith(worst)
+	}
+}
+
+func weedExport(f *toolFlags) func(context.Context, []string) error {
+	f.usage = "-dir=DIR -volumeId=N -o=FILE.tar"
+	const command = "`weedd volume export DIR --volume N" // each use adds flags and the closing quote
+	dir := f.String("dir", ".", "`directory` with the volume")
+	id := f.Uint("volumeId", 0, "number of the volume")
+	f.String("collection", "", "no effect: volume numbers are unique")
+	to := f.String("o", "", "tar `file`, or - for standard output; files in it are named by id and name")
+	f.not("fileNameFormat", "", command+"` names files by id and name")
+	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z` selects files by the time they were stored")
+	f.not("deleted", "false", command+" --deleted` includes deleted files")
+	f.not("limit", "0", command+" --out - | tar t | head` lists the first files")
+	return func(context.Context, []string) error {
+		if *id == 0 || *to == "" {
+			return &toolError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv` lists the files")}
+		}
+		return exitWith(execute([]string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", home(*to), "--", home(*dir)}, bare(f.out), bare(f.errOut)))
+	}
+}
+
+func weedBenchmark(f *toolFlags) func(context.Context, []string) error {
+	f.usage = "[-flag=value ...]"
+	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
+	opt := benchOptions{size: 1 << 10, seed: 1, keep: true}
+	f.IntVar(&opt.concurrency, "c", 16, "number of parallel requests")
+	f.IntVar(&opt.count, "n", 1<<20, "number of files to write")
+	f.Var(&opt.size, "size", "size of each file")
+	f.StringVar(&opt.spec.Collection, "collection", "benchmark", "collection to store the files in")
+	f.StringVar(&opt.spec.Replication, "replication", "000", "replication of the files, such as 001")
+	f.StringVar(&opt.spec.Disk, "disk", "", "disk type")
+	f.BoolVar(&opt.writeOnly, "writeOnly", false, "skip the read phase")
+	f.idle("the cluster's volume.sync setting decides when files are synced", "fsync")
+	f.idle("error messages already include all details", "debug")
+	f.not("readOnly", "false", "a run reads only the files that it wrote; see `weedd bench --reads N`")
+	f.not("list", "", "the benchmark keeps no list of ids; `weedd put --json` and `weedd upload` do")
+	f.not("readSequentially", "false", "`weedd bench` reads in random order")
+	f.not("deletePercent", "0", "`weedd bench` deletes all files at the end, and measures the deletes")
+	f.not("cpuprofile", "", "weedd does not write profiles")
+	f.not("maxCpu", "0", "set GOMAXPROCS instead, as in `GOMAXPROCS=2 weedd bench`")
+	return func(ctx context.Context, _ []string) error {
+		opt.masters = weedMasters(*master)
+		phases, err := measure(ctx, &opt, f.errOut)
+		if err != nil {
+			return err
+		}
+		for _, p := range phases {
+			printLikeAB(f.out, opt.concurrency, p)
+			for _, e := range p.Examples {
+				fmt.Fprintf(f.errOut, "%s: %s\n", p.Name, e)
+			}
+		}
+		fmt.Fprintf(f.errOut, "The files stay in the cluster. To delete the whole collection: curl 'http://%s/col/delete?collection=%s'\n", opt.masters[0], opt.spec.Collection)
+		return outcome(ctx, phases)
+	}
+}
+
+// printLikeAB prints a phase in the format of ApacheBench, as SeaweedFS's benchmark does.
+func printLikeAB(out io.Writer, concurrency int, p *benchPhase) {
+	title := map[string]string{"write": "Writing Benchmark", "read": "Randomly Reading Benchmark"}[p.Name]
+	l := p.Latency
+	fmt.Fprintf(out, "\n------------ %s ----------\n\nConcurrency Level:      %d\nTime taken for tests:   %.3f seconds\nCompleted requests:      %d\nFailed requests:        %d\n",
+		title, concurrency, p.Seconds, p.Done, p.Errors)
+	fmt.Fprintf(out, "Total transferred:      %d bytes\nRequests per second:    %.2f [#/sec]\nTransfer rate:          %.2f [Kbytes/sec]\n", p.Bytes, p.PerSecond, p.BytesPerSec/1024)
+	fmt.Fprintf(out, "\nConnection Times (ms)\n              min      avg        max\nTotal:        %.1f      %.1f       %.1f\n", l.Min, l.Mean, l.Max)
+	fmt.Fprintf(out, "\nServed within (ms)\n   50%%    %5.1f ms\n   90%%    %5.1f ms\n   99%%    %5.1f ms\n  100%%    %5.1f ms\n", l.P50, l.P90, l.P99, l.Max)
+}
