@@ -136,7 +136,7 @@ func measure(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*bench
 	if opt.count < 1 || opt.reads < 1 || opt.concurrency < 1 {
 		return nil, errors.New("--count, --reads and --concurrency must be at least 1")
 	}
-	c, err := connect(opt.masters, stderr)
+	c, err := connect(ctx, opt.masters, stderr)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -105,11 +104,12 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 	if fault.Name == "" {
 		fault.Name = opt.fault
 	}
-	security, err := client.ReadSecurity(os.Getenv)
+	env := envOf(ctx)
+	security, err := client.ReadSecurity(env.getenv)
 	if err != nil {
 		return err
 	}
-	opt.TLS = security.Config
+	opt.TLS, opt.Dial = security.Config, env.Dial
 	for i, m := range opt.Masters {
 		opt.Masters[i] = security.Address(m)
 	}
@@ -135,7 +135,7 @@ func shell(line string, out io.Writer) func(context.Context) error {
 	}
 	return func(ctx context.Context) error {
 		cmd := exec.CommandContext(ctx, "sh", "-c", line)
-		cmd.Stdout, cmd.Stderr = out, out
+		cmd.Env, cmd.Stdout, cmd.Stderr = envOf(ctx).Environ, out, out
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("%q: %w", line, err)
 		}

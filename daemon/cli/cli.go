@@ -6,11 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -24,29 +20,28 @@ const (
 	exitUsage = 2 // the command line or the configuration is wrong; nothing was tried
 )
 
-// Main runs the command line of this process.
-func Main(linked string) int {
-	version = linked
-	return execute(calledAs(os.Args[0], os.Args[1:]), os.Stdout, os.Stderr)
+// Run runs one command line, without the program's name, and returns its exit code. The end of
+// the context interrupts the command. Several commands may run at once.
+func Run(ctx context.Context, env Env, args []string) (exitCode int) {
+	return execute(withEnv(ctx, env), calledAs(env.Program, args))
 }
 
 // Commands returns the root of all commands, for manual pages and completions.
-func Commands() *cobra.Command { return newRoot() }
+func Commands() *cobra.Command { return newRoot(Env{}) }
 
-// execute runs one command line and returns the exit code.
-func execute(args []string, stdout, stderr io.Writer) int {
-	stdout, stderr = printer{stdout}, printer{stderr}
-	root := newRoot()
+// execute is Run with the Env of the context. Commands call it to run others.
+func execute(ctx context.Context, args []string) int {
+	env := envOf(ctx)
+	stdout, stderr := printer{env.Stdout}, printer{env.Stderr}
+	root := newRoot(env)
 	if len(args) > 0 {
 		root.SuggestionsMinimumDistance = typos(args[0])
 	}
-	root.SetArgs(withTwoDashes(root, args))
+	root.SetArgs(append([]string{}, withTwoDashes(root, args)...)) // for nil, cobra reads os.Args
+	root.SetIn(env.Stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	began := noteBeginning(root)
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal kills the process
 	cmd, err := root.ExecuteContextC(ctx)
 
 	var faults *config.Error

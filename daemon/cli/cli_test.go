@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -16,7 +17,7 @@ import (
 // weedd runs a command line in this process.
 func weedd(args ...string) (code int, stdout, stderr string) {
 	var out, err strings.Builder
-	code = execute(args, &out, &err)
+	code = Run(context.Background(), Env{Stdout: &out, Stderr: &err}, args)
 	return code, out.String(), err.String()
 }
 
@@ -127,7 +128,7 @@ func commandLines(text string) (calls [][]string) {
 
 // understood returns what is wrong with the words after "weedd".
 func understood(call []string) error {
-	cmd, args, err := newRoot().Find(call)
+	cmd, args, err := Commands().Find(call)
 	if err == nil {
 		err = cmd.ParseFlags(args)
 	}
@@ -188,7 +189,7 @@ func TestEveryCommandExplainsItselfWithExamplesThatAreUnderstood(t *testing.T) {
 			visit(sub)
 		}
 	}
-	visit(newRoot())
+	visit(Commands())
 }
 
 func TestCompletionOffersFilesForConfig(t *testing.T) {

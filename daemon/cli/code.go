@@ -100,7 +100,7 @@ With --dry-run, print what would be done for each volume and why, and change not
 // names, or of all if op is nil. first describes the progress of converting the first
 // volume back to copies.
 func (o *operator) inShards(ctx context.Context, op *cluster.Code) (ids []volume.ID, first string, err error) {
-	c, err := o.client()
+	c, err := o.client(ctx)
 	if err != nil {
 		return nil, "", err
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -74,19 +75,22 @@ func answer(cmd *cobra.Command, args []string, o offer) ([]string, cobra.ShellCo
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+	var asking sync.WaitGroup
+	defer asking.Wait()
 	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
 	defer cancel()
 	views := make(chan cluster.View, len(masters))
 	for _, m := range masters { // in parallel, because one that hangs would use up the time
-		c, err := client.New(client.Options{Masters: []string{m}})
+		c, err := newClient(ctx, client.Options{Masters: []string{m}})
 		if err != nil {
 			continue
 		}
-		go func() {
+		asking.Go(func() {
+			defer c.Close()
 			if v, err := c.Status(ctx); err == nil {
 				views <- v
 			}
-		}()
+		})
 	}
 	select {
 	case v := <-views:

@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,9 +19,9 @@ func addConfigFlag(cmd *cobra.Command, path *string) {
 	}
 }
 
-func configPath(flag string) string {
+func (e Env) configPath(flag string) string {
 	if flag == "" {
-		flag = os.Getenv(config.PathVariable)
+		flag = e.getenv(config.PathVariable)
 	}
 	if flag == "" {
 		flag = config.DefaultPath
@@ -81,8 +80,9 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
   weedd config check configs/one-node.toml
   WEEDD_MASTER_HTTP=9433 weedd config check`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path := configPath(named(args))
-			cfg, err := config.Load(path, os.Environ())
+			env := envOf(cmd.Context())
+			path := env.configPath(named(args))
+			cfg, err := config.Load(path, env.Environ)
 			if err != nil {
 				return err
 			}
@@ -116,7 +116,8 @@ configuration file.`,
 		Example: `  weedd config show
   weedd config show /etc/weedd/weedd.toml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			cfg, err := config.Loader{Env: os.Environ()}.Load(configPath(named(args)))
+			env := envOf(cmd.Context())
+			cfg, err := config.Loader{Env: env.Environ}.Load(env.configPath(named(args)))
 			if err != nil {
 				return err
 			}

@@ -177,7 +177,7 @@ func lookAtDirs(ctx context.Context, cfg config.Config, look looker) ([]checkup.
 // gather collects all facts in parallel.
 func gather(ctx context.Context, cfg config.Config, path string, look looker) checkup.Facts {
 	f := daemon.AboutNode(cfg)
-	f.Release = readVersion().Version
+	f.Release = envOf(ctx).version().Version
 	var unseen error
 	var home daemon.Home
 	var all sync.WaitGroup

@@ -63,7 +63,7 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 		t.Errorf("something is wrong, so the exit code is 1: %v", err)
 	}
 	for _, want := range []string{
-		fmt.Sprintf("error  weedd.test (process %d) uses 127.0.0.1:%d, which this node needs (internal.port)\n       → stop it", os.Getpid(), internal),
+		fmt.Sprintf("error  cli.test (process %d) uses 127.0.0.1:%d, which this node needs (internal.port)\n       → stop it", os.Getpid(), internal),
 		"error  " + disk + " (volume.disks) does not answer", "\ngood   cluster key\n", "of 19 checks passed\n",
 	} {
 		if !strings.Contains(out, want) {

@@ -79,7 +79,7 @@ func download(ctx context.Context, opt downloadOptions, manifest, dir string, st
 		return fmt.Errorf("--jobs %d: must be at least 1", opt.jobs)
 	}
 	d := &downloading{opt: opt, progress: &progress{out: stderr}}
-	c, err := client.New(client.Options{Masters: opt.masters, Notice: func(line string) { d.progress.say(line) }})
+	c, err := newClient(ctx, client.Options{Masters: opt.masters, Notice: func(line string) { d.progress.say(line) }})
 	if err != nil {
 		return err
 	}

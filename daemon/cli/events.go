@@ -62,7 +62,7 @@ Exit codes: 0 on success, 1 if the request was refused, 2 if no master could be 
 }
 
 func printEvents(cmd *cobra.Command, opt eventsOptions) error {
-	c, err := opt.client()
+	c, err := opt.client(cmd.Context())
 	if err != nil {
 		return err
 	}

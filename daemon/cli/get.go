@@ -47,7 +47,7 @@ replaced only with --force.`,
 			if err != nil {
 				return err
 			}
-			c, err := connect(opt.masters, cmd.ErrOrStderr())
+			c, err := connect(cmd.Context(), opt.masters, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -12,7 +12,6 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/client"
-	"weedd/daemon/config"
 	"weedd/volume"
 )
 
@@ -75,16 +74,12 @@ func byHost(ctx context.Context, typed string, known []string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
-	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil || len(ips) == 0 {
-		return "", fmt.Errorf("%q does not resolve as a host name either", host)
+	ips, err := envOf(ctx).resolve(ctx, host)
+	if err != nil {
+		return "", err
 	}
-	if slices.ContainsFunc(ips, netip.Addr.IsLoopback) { // Debian's /etc/hosts maps the host's own name to loopback
-		own, err := config.HostAddresses()
-		if err != nil {
-			return "", err
-		}
-		ips = append(ips, own...)
+	if len(ips) == 0 {
+		return "", fmt.Errorf("%q does not resolve as a host name either", host)
 	}
 	return oneAt(ips, port, known)
 }

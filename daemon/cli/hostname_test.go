@@ -54,7 +54,7 @@ func TestOperationsTakeNamesOfHosts(t *testing.T) {
 		{"drain localhost:9334", "that name resolves to 127.0.0.1"},
 		{"drain n1 /nowhere", "no such thing"},
 	} {
-		_, _, err := runTool(t, newRoot(), append(strings.Fields(c.args), "-m", m.addr)...)
+		_, _, err := runTool(t, Commands(), append(strings.Fields(c.args), "-m", m.addr)...)
 		name, _ := nodeNames(m.got(), cluster.View{})
 		if err == nil && *name != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: asked for %s (%v), want %s", c.args, *name, err, c.want)

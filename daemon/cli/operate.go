@@ -40,14 +40,14 @@ const fromMasters = `
 To make changes, run this command on a master's host, or on a host listed in
 access.admin. Masters refuse changes from other addresses.`
 
-func (o *operator) client() (*client.Client, error) {
-	return client.New(client.Options{Masters: o.masters, Patience: o.timeout, Attempts: 3 * len(o.masters), Stall: o.timeout})
+func (o *operator) client(ctx context.Context) (*client.Client, error) {
+	return newClient(ctx, client.Options{Masters: o.masters, Patience: o.timeout, Attempts: 3 * len(o.masters), Stall: o.timeout})
 }
 
 // do requests one operation, and prints which nodes have not yet learned of it. The exit
 // code distinguishes a refusal from no answer.
 func (o *operator) do(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome, error) {
-	c, err := o.client()
+	c, err := o.client(cmd.Context())
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
@@ -124,7 +124,7 @@ const drainPoll = time.Second
 
 // awaitDrain waits until a drain is complete or was undone.
 func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut io.Writer) (*cluster.ViewDrain, error) {
-	c, err := o.client()
+	c, err := o.client(ctx)
 	if err != nil {
 		return nil, err
 	}

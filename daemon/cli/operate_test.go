@@ -106,7 +106,7 @@ func TestRefusedOperationsExitWith1AndUnansweredOnesWith2(t *testing.T) {
 	m.answers(401, map[string]string{"error": "ask on the host of a master"})
 	for _, args := range [][]string{{"drain", "x"}, {"repair"}, {"explain", "7"}, {"promote", "7", "x"}, {"forget", "7"}, {"readonly", "7"}, {"code", "7"}, {"replication", "x"}, {"master", "remove", "x"}} {
 		run := func(more ...string) error {
-			_, _, err := runTool(t, newRoot(), append(args, more...)...)
+			_, _, err := runTool(t, Commands(), append(args, more...)...)
 			return err
 		}
 		if err := run("-m", m.addr); exitCode(err) != 1 || err.Error() != "ask on the host of a master" {
@@ -177,7 +177,7 @@ func TestReadOnlySaysWhenAHostDoesNotKnowYet(t *testing.T) {
 	if !strings.HasSuffix(out, "volume 12 is readonly; node a has not said yet that it knows\n") || exitCode(err) != 1 || !m.got().ReadOnly.Undo {
 		t.Errorf("%q (%v), asked for %+v", out, err, m.got().ReadOnly)
 	}
-	if _, _, err := runTool(t, newRoot(), "readonly", "-m", m.addr, "x"); exitCode(err) != exitUsage {
+	if _, _, err := runTool(t, Commands(), "readonly", "-m", m.addr, "x"); exitCode(err) != exitUsage {
 		t.Errorf("exit code %d: %v", exitCode(err), err)
 	}
 }
@@ -198,7 +198,7 @@ func TestForgetTellsBeforeItDoes(t *testing.T) {
 		t.Errorf("with --yes: %+v, %v", m.got().Forget, err)
 	}
 	for _, args := range [][]string{{"7", "x"}, {"7,01637037d6"}} {
-		if _, _, err := runTool(t, newRoot(), append([]string{"forget", "-m", m.addr}, args...)...); exitCode(err) != exitUsage {
+		if _, _, err := runTool(t, Commands(), append([]string{"forget", "-m", m.addr}, args...)...); exitCode(err) != exitUsage {
 			t.Errorf("%q: exit code %d: %v", args, exitCode(err), err)
 		}
 	}

@@ -61,7 +61,7 @@ func projectSource(t *testing.T) *source {
 		t.Fatal(err)
 	}
 	s := *shared
-	s.commands = newRoot()
+	s.commands = Commands()
 	s.commands.InitDefaultHelpCmd()
 	s.commands.InitDefaultVersionFlag()
 	return &s

@@ -41,7 +41,7 @@ func TestNamesDoNotSteerTheTerminal(t *testing.T) {
 		{"download", "-m", "127.0.0.1:1", filepath.Join(dir, "m.jsonl"), filepath.Join(dir, name)}, {name},
 	} {
 		var out bytes.Buffer
-		execute(args, &out, &out)
+		Run(t.Context(), Env{Stdout: &out, Stderr: &out}, args)
 		if out.Len() == 0 || strings.ContainsAny(out.String(), "\x1b\u009b") {
 			t.Errorf("%q prints %q", args, out.String())
 		}

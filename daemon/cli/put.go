@@ -52,8 +52,8 @@ a list of many files, use "weedd upload".`,
 }
 
 // connect returns a client that waits for a master if none answers, and says so.
-func connect(masters []string, stderr io.Writer) (*client.Client, error) {
-	return client.New(client.Options{Masters: masters, Notice: func(line string) { fmt.Fprintln(stderr, line) }})
+func connect(ctx context.Context, masters []string, stderr io.Writer) (*client.Client, error) {
+	return newClient(ctx, client.Options{Masters: masters, Notice: func(line string) { fmt.Fprintln(stderr, line) }})
 }
 
 // clusterFails reports whether the next file would fail with the same error.
@@ -75,7 +75,7 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 	if strings.Contains(opt.name, "/") {
 		return &toolError{exitUsage, fmt.Errorf("--name %q: the name must not contain a slash", opt.name)}
 	}
-	c, err := connect(opt.masters, stderr)
+	c, err := connect(ctx, opt.masters, stderr)
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,8 @@ func askReady(ctx context.Context, addr string) (r readiness, err error) {
 	}
 	_, host, _ := strings.Cut(base, "://")
 	// The certificate names the hosts that clients use, not localhost. Nothing secret is sent.
-	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	c := &http.Client{Transport: &http.Transport{DialContext: envOf(ctx).Dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	defer c.CloseIdleConnections() // also ends a dial that hangs
 	get := func(scheme string) (*http.Response, error) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+host+"/readyz", nil)
 		if err != nil {

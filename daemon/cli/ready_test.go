@@ -58,8 +58,10 @@ func TestReadyAsksAPortTheWayItServes(t *testing.T) {
 	}
 }
 
-// The three kinds of commands each make their own connections. Not parallel: it sets variables.
+// The three kinds of commands each make their own connections.
 func TestCommandsShowTheCertificateOfTheEnvironment(t *testing.T) {
+	t.Parallel()
+	environ := []string{"WEED_HTTPS_CLIENT_ENABLED=true"}
 	shown := make(chan bool, 100)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -80,12 +82,11 @@ func TestCommandsShowTheCertificateOfTheEnvironment(t *testing.T) {
 		if err := os.WriteFile(path, pem.EncodeToMemory(b), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		t.Setenv("WEED_HTTPS_CLIENT_"+name, path)
+		environ = append(environ, "WEED_HTTPS_CLIENT_"+name+"="+path)
 	}
-	t.Setenv("WEED_HTTPS_CLIENT_ENABLED", "true")
 	for _, line := range []string{"events --master", "volume check --server", "chaos --nodes"} {
 		var out bytes.Buffer
-		execute(append(strings.Fields(line), s.Listener.Addr().String()), &out, &out)
+		Run(t.Context(), Env{Stdout: &out, Stderr: &out, Environ: environ}, append(strings.Fields(line), s.Listener.Addr().String()))
 		if len(shown) == 0 {
 			t.Errorf("%s: no request came: %s", line, &out)
 		}

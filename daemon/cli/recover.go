@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"weedd/daemon"
 	"weedd/daemon/config"
 	"weedd/volume"
-	"weedd/volume/vfs"
 )
 
 func newRecoverCommand() *cobra.Command {
@@ -62,12 +60,13 @@ the configuration is invalid, or --yes is missing.`,
 			if !yes {
 				return &toolError{exitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")}
 			}
-			cfg, err := config.Load(configPath(path), os.Environ())
+			env := envOf(cmd.Context())
+			cfg, err := config.Load(env.configPath(path), env.Environ)
 			if err != nil {
 				return err
 			}
 			var nodes []volume.NodeID
-			seen := daemon.SeenNodes(vfs.OS{}, cfg.Data)
+			seen := daemon.SeenNodes(env.FS, cfg.Data)
 			for _, name := range without {
 				ids, err := lostNodes(cmd.Context(), name, seen)
 				if err != nil {
@@ -75,7 +74,7 @@ the configuration is invalid, or --yes is missing.`,
 				}
 				nodes = append(nodes, ids...)
 			}
-			done, err := daemon.Recover(vfs.OS{}, cfg, nodes)
+			done, err := daemon.Recover(env.FS, cfg, nodes)
 			if err != nil {
 				return err
 			}

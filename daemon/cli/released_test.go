@@ -25,7 +25,7 @@ func offered() (lines []string) {
 			visit(sub)
 		}
 	}
-	visit(newRoot())
+	visit(Commands())
 	for _, key := range config.Keys() {
 		lines = append(lines, "key "+key)
 	}

@@ -24,7 +24,7 @@ func TestReplicationIsAskedForAndTold(t *testing.T) {
 		{"--volume 7", `{"collection":"","volumes":[7]}`, "1 volume has replication 000"},
 		{"pics --undo", `{"collection":"pics","undo":true}`, "collection pics: new volumes get replication 001"},
 	} {
-		out, _, err := runTool(t, newRoot(), append([]string{"replication", "-m", m.addr}, strings.Fields(tt.args)...)...)
+		out, _, err := runTool(t, Commands(), append([]string{"replication", "-m", m.addr}, strings.Fields(tt.args)...)...)
 		asked, _ := json.Marshal(m.got().Replication)
 		if err != nil || string(asked) != tt.asks || !strings.HasPrefix(out, tt.first+"\n") {
 			t.Errorf("%s: %v, asked for %s, want %s\n%s", tt.args, err, asked, tt.asks, out)
@@ -34,7 +34,7 @@ func TestReplicationIsAskedForAndTold(t *testing.T) {
 		}
 	}
 	for _, args := range []string{"pics 0x1", "--volume seven 001", "--volume 7 pics 001"} {
-		if _, _, err := runTool(t, newRoot(), append([]string{"replication", "-m", m.addr}, strings.Fields(args)...)...); exitCode(err) != exitUsage {
+		if _, _, err := runTool(t, Commands(), append([]string{"replication", "-m", m.addr}, strings.Fields(args)...)...); exitCode(err) != exitUsage {
 			t.Errorf("%q: exit code %d, %v", args, exitCode(err), err)
 		}
 	}

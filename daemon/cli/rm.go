@@ -23,7 +23,7 @@ code is 1. If the cluster itself fails, the remaining files are not tried.`,
 			if err != nil {
 				return err
 			}
-			c, err := connect(masters, cmd.ErrOrStderr())
+			c, err := connect(cmd.Context(), masters, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

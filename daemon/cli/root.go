@@ -7,7 +7,7 @@ import (
 )
 
 // newRoot returns the root of all commands.
-func newRoot() *cobra.Command {
+func newRoot(env Env) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "weedd",
 		Short: "A blob store without a single point of failure",
@@ -25,7 +25,7 @@ on volume files.`,
   weedd download weedd-manifest.jsonl copies/
   weedd status
   weedd bench`,
-		Version:       readVersion().Version,
+		Version:       env.version().Version,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
@@ -38,9 +38,9 @@ on volume files.`,
 	})
 	root.SetVersionTemplate("weedd {{.Version}}\n")
 	root.AddCommand(
-		newRunCommand(runDaemon, thisHost()), newWeedCommand(runDaemon),
+		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon),
 		newConfigCommand(),
-		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newReadyCommand(), newEventsCommand(), newDoctorCommand(thisHost(), lookApart), newBenchCommand(), newChaosCommand(),
+		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newReadyCommand(), newEventsCommand(), newDoctorCommand(thisHost(env), lookApart), newBenchCommand(), newChaosCommand(),
 		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newExplainCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(), newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newRecoverCommand(), newTakeoverCommand(),
 		newVolumeCommand(),
 		newVersionCommand(),

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -46,9 +45,9 @@ const heapFloor = 32 << 20
 // limitMemory sets the garbage collector's limit to four fifths of the available memory,
 // unless GOMEMLIMIT is set. The rest is for the system and its file cache. It returns how
 // much memory is available.
-func limitMemory() int64 {
+func limitMemory(env Env) int64 {
 	all := daemon.Memory()
-	if os.Getenv("GOMEMLIMIT") != "" {
+	if env.getenv("GOMEMLIMIT") != "" {
 		return min(all, debug.SetMemoryLimit(-1)) // only reads the limit
 	}
 	debug.SetMemoryLimit(all / 5 * 4)
@@ -59,7 +58,8 @@ func limitMemory() int64 {
 func runDaemon(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error {
 	floor := make([]byte, heapFloor)
 	defer runtime.KeepAlive(floor)
-	d, err := daemon.Open(cfg, daemon.Options{Memory: limitMemory(), Log: log, Version: h.version, Reload: h.reload, Ready: h.ready, Failing: h.failing})
+	env := envOf(ctx)
+	d, err := daemon.Open(cfg, daemon.Options{FS: env.FS, Memory: limitMemory(env), Log: log, Version: h.version, Reload: h.reload, Ready: h.ready, Failing: h.failing})
 	if err != nil {
 		return err
 	}
@@ -121,8 +121,8 @@ configuration is invalid.`,
 
 // process returns the process to run with the named configuration file, if any.
 func (h host) process(named string, stderr io.Writer) (*process, error) {
-	path := configPath(named)
-	p := &process{path: path, name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, os.Environ()) }}
+	path := Env{Environ: h.env}.configPath(named)
+	p := &process{path: path, name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, h.env) }}
 	if path == config.DefaultPath && named == "" && !h.configured() {
 		return p, h.trial(p, stderr)
 	}
@@ -136,7 +136,6 @@ type process struct {
 	name    func(key string) string // returns the name by which the user sets a key, for messages
 	opened  func() error            // see hooks
 	signals <-chan os.Signal
-	deaf    func() // after it is called, a second signal kills the process
 	stderr  io.Writer
 	hints   io.Writer // nil for none
 
@@ -147,14 +146,19 @@ type process struct {
 
 // foreground runs the daemon as cmd, with the signals that this program receives.
 func (p *process) foreground(cmd *cobra.Command, hints bool, run daemonFunc) error {
-	signals := make(chan os.Signal, 8)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	defer signal.Stop(signals)
-	p.signals, p.deaf, p.stderr = signals, func() { signal.Reset(syscall.SIGTERM, syscall.SIGINT) }, cmd.ErrOrStderr()
+	ctx := cmd.Context()
+	if listen := envOf(ctx).Signals; listen != nil {
+		p.signals = listen()
+		if ctx.Err() != nil { // a signal came before p could hear it
+			return context.Cause(ctx)
+		}
+		ctx = context.WithoutCancel(ctx) // p handles signals itself
+	}
+	p.stderr = cmd.ErrOrStderr()
 	if hints {
 		p.hints = cmd.OutOrStdout()
 	}
-	return p.run(context.WithoutCancel(cmd.Context()), run) // p handles signals itself
+	return p.run(ctx, run)
 }
 
 func (p *process) run(ctx context.Context, serve daemonFunc) error {
@@ -174,14 +178,14 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	version := readVersion().Version
+	version := envOf(ctx).version().Version
 	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, "data", cfg.Data)
 	if place := daemon.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
 		p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
 	}
 	done := make(chan error, 1)
 	go func() {
-		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.ready(cfg) }, failing: func(err error) { failing <- err }, version: version})
+		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.ready(guide{cfg, envOf(ctx).Program}) }, failing: func(err error) { failing <- err }, version: version})
 	}()
 	var limit time.Duration // time limit of the stop; 0 for none
 	var late <-chan time.Time
@@ -207,7 +211,6 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 				continue
 			}
 			p.log.Info("stopping; a second signal stops immediately", "signal", s.String())
-			p.deaf()
 			cancel()
 			limit = p.cfg.Load().Limits.Stop
 			late = time.After(limit + daemon.StopGrace)
@@ -260,8 +263,7 @@ func (p *process) refuse(err error) {
 
 // ready prints suggestions for what to type next if hints are on; otherwise it logs the
 // address of the web page.
-func (p *process) ready(cfg config.Config) {
-	g := guide{cfg, os.Args[0]}
+func (p *process) ready(g guide) {
 	if p.hints == nil {
 		p.log.Info("ready", "page", g.page())
 		return

@@ -59,8 +59,8 @@ func start(t *testing.T) *running {
 		path:    r.path,
 		name:    nameOfKey,
 		load:    func() (config.Config, error) { return config.Load(r.path, nil) },
-		signals: r.signals, deaf: func() {},
-		stderr: &r.stderr, hints: &r.hints,
+		signals: r.signals,
+		stderr:  &r.stderr, hints: &r.hints,
 	}
 	started := make(chan struct{})
 	go func() {
@@ -136,7 +136,7 @@ func TestADaemonThatDoesNotStopIsLeft(t *testing.T) {
 		var stderr lockedBuffer
 		signals, stuck := make(chan os.Signal, 1), make(chan struct{})
 		defer close(stuck)
-		p := &process{name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, nil) }, signals: signals, deaf: func() {}, stderr: &stderr}
+		p := &process{name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, nil) }, signals: signals, stderr: &stderr}
 		began := time.Now()
 		signals <- syscall.SIGTERM
 		err := p.run(t.Context(), func(context.Context, config.Config, *slog.Logger, hooks) error {
@@ -159,7 +159,7 @@ func TestADaemonThatFailsAndDoesNotEndIsLeftBehind(t *testing.T) {
 		var stderr lockedBuffer
 		stuck := make(chan struct{})
 		defer close(stuck)
-		p := &process{name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, nil) }, deaf: func() {}, stderr: &stderr}
+		p := &process{name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, nil) }, stderr: &stderr}
 		began := time.Now()
 		err := p.run(t.Context(), func(_ context.Context, _ config.Config, _ *slog.Logger, h hooks) error {
 			h.failing(errors.New("raft is stuck"))

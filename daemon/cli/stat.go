@@ -45,7 +45,7 @@ list of its chunks.`,
 			if err != nil {
 				return err
 			}
-			c, err := connect(masters, cmd.ErrOrStderr())
+			c, err := connect(cmd.Context(), masters, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

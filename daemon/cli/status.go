@@ -107,7 +107,7 @@ func statusWithin(ctx context.Context, opt statusOptions, out io.Writer) error {
 }
 
 func status(ctx context.Context, opt statusOptions, out io.Writer) error {
-	c, err := client.New(client.Options{Masters: opt.masters, Patience: opt.timeout, Attempts: 3 * len(opt.masters), Stall: opt.timeout})
+	c, err := newClient(ctx, client.Options{Masters: opt.masters, Patience: opt.timeout, Attempts: 3 * len(opt.masters), Stall: opt.timeout})
 	if err != nil {
 		return err
 	}

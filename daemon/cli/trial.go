@@ -31,7 +31,7 @@ type host struct {
 	env    []string
 }
 
-func thisHost() host { return host{config.DefaultPath, config.Default().Data, os.Environ()} }
+func thisHost(env Env) host { return host{config.DefaultPath, config.Default().Data, env.Environ} }
 
 // configured reports whether the configuration file exists, readable or not.
 func (h host) configured() bool {

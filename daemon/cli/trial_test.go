@@ -15,7 +15,7 @@ import (
 // runs calls weedd on host h, with a daemon that is ready at once and exits.
 func runs(t *testing.T, h host, args ...string) (cfg config.Config, started bool, stdout string, err error) {
 	t.Helper()
-	root := newRoot()
+	root := Commands()
 	run, _, _ := root.Find([]string{"run"})
 	root.RemoveCommand(run)
 	root.AddCommand(newRunCommand(func(_ context.Context, c config.Config, _ *slog.Logger, h hooks) error {
@@ -34,8 +34,7 @@ func runs(t *testing.T, h host, args ...string) (cfg config.Config, started bool
 func TestTheFirstExampleRunsInAnEmptyDirectory(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	t.Setenv(config.PathVariable, "")
-	example := commandLines(newRoot().Example)[0]
+	example := commandLines(Commands().Example)[0]
 	h := host{config: filepath.Join(dir, "etc", "weedd.toml"), data: filepath.Join(dir, "lib")}
 	cfg, started, out, err := runs(t, h, example...)
 	if err != nil || !started || !cfg.Loopback() || absolute(cfg.Data) != filepath.Join(dir, "weedd-data") || !strings.Contains(out, absolute(cfg.Data)) {

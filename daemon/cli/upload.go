@@ -117,7 +117,7 @@ func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stder
 		u.spill = stderr
 	}
 	u.report = uploadReport{Failed: []fileProblem{}, Skipped: []fileProblem{}}
-	u.client, err = client.New(client.Options{Masters: opt.masters, Notice: func(line string) { u.progress.say(line) }})
+	u.client, err = newClient(ctx, client.Options{Masters: opt.masters, Notice: func(line string) { u.progress.say(line) }})
 	if err != nil {
 		return err
 	}

@@ -9,16 +9,11 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
 )
-
-// version is set by the linker: -ldflags "-X main.version=1.2.3". Otherwise, as after "go
-// install", Go derives the version from the repository.
-var version string
 
 // versionInfo describes this build.
 type versionInfo struct {
@@ -32,13 +27,15 @@ type versionInfo struct {
 	Protocol uint8 `json:"protocol"`
 }
 
-var readVersion = sync.OnceValue(func() versionInfo {
+// version describes this build. Without e.Version, as after "go install", Go derives the
+// version from the repository.
+func (e Env) version() versionInfo {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
-	return versionOf(version, info, "/proc/self/exe")
-})
+	return versionOf(e.Version, info, "/proc/self/exe")
+}
 
 // versionOf describes a program by the best that it knows of itself: the version from the
 // linker, that of its module, its commit, or the id of the build.
@@ -104,7 +101,7 @@ func newVersionCommand() *cobra.Command {
 		Example: `  weedd version
   weedd version --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := readVersion()
+			v := envOf(cmd.Context()).version()
 			if asJSON {
 				return printJSON(cmd.OutOrStdout(), v)
 			}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,11 +23,16 @@ const scrubPoll = 200 * time.Millisecond
 // checkServer asks a running volume server to scrub its volumes, and waits until it has
 // finished.
 func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool, out, errOut io.Writer) error {
-	security, err := client.ReadSecurity(os.Getenv)
+	env := envOf(ctx)
+	security, err := client.ReadSecurity(env.getenv)
 	if err != nil {
 		return cannot(err)
 	}
-	c := &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: security.Config}}
+	transport := &http.Transport{DialContext: env.Dial, TLSClientConfig: security.Config}
+	if env.Dial == nil {
+		transport.Proxy = http.ProxyFromEnvironment
+	}
+	c := &http.Client{Transport: transport}
 	defer c.CloseIdleConnections()
 	where, err := client.BaseURL(security.Address(addr), strconv.Itoa(config.DefaultVolumePort))
 	if err != nil {

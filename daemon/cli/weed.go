@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -60,7 +59,7 @@ name, as in "weed status".`,
 				return startWeed(cmd, command, slices.Concat(before, after), run)
 			case "help":
 				if len(after) > 0 {
-					if code, known := weedTool(after[0], []string{"-help"}, cmd.OutOrStdout(), cmd.ErrOrStderr()); known {
+					if code, known := weedTool(cmd.Context(), after[0], []string{"-help"}); known {
 						return exitWith(code)
 					}
 					return startWeed(cmd, after[0], []string{"-help"}, run)
@@ -69,15 +68,16 @@ name, as in "weed status".`,
 			case "":
 				return cmd.Help()
 			}
+			env := envOf(cmd.Context())
+			env.Environ = slices.Clone(env.Environ)
 			for name, value := range weed.ClientVariables(before) {
-				if err := os.Setenv(name, value); err != nil {
-					return fmt.Errorf("[https.client] in security.toml: %w", err)
-				}
+				env.Environ = append(env.Environ, name+"="+value)
 			}
-			if code, known := weedTool(command, after, cmd.OutOrStdout(), cmd.ErrOrStderr()); known {
+			ctx := withEnv(cmd.Context(), env)
+			if code, known := weedTool(ctx, command, after); known {
 				return exitWith(code)
 			}
-			return exitWith(execute(args, bare(cmd.OutOrStdout()), bare(cmd.ErrOrStderr())))
+			return exitWith(execute(ctx, args))
 		},
 	}
 }
@@ -98,7 +98,7 @@ func startWeed(cmd *cobra.Command, command string, args []string, run daemonFunc
 	if err := start.Prepare(); err != nil {
 		return err
 	}
-	load := func() (config.Config, error) { return start.Load(os.Environ()) }
+	load := func() (config.Config, error) { return start.Load(envOf(cmd.Context()).Environ) }
 	cfg, err := load()
 	if err != nil {
 		return refuse(err)

@@ -9,21 +9,19 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 
 	"weedd/daemon/client"
 	"weedd/volume/store"
-	"weedd/volume/vfs"
 )
 
 // weedTool runs a SeaweedFS command that is not a daemon, or says what to use instead.
 // known is false if SeaweedFS has no such command.
-func weedTool(name string, args []string, stdout, stderr io.Writer) (code int, known bool) {
-	stdout, stderr = printer{bare(stdout)}, printer{bare(stderr)}
+func weedTool(ctx context.Context, name string, args []string) (code int, known bool) {
+	env := envOf(ctx)
+	stdout, stderr := printer{env.Stdout}, printer{env.Stderr}
 	if instead := weedInstead[name]; instead != "" {
 		fmt.Fprintf(stderr, "weed %s: %s\n", name, instead)
 		return exitUsage, true
@@ -52,9 +50,6 @@ func weedTool(name string, args []string, stdout, stderr io.Writer) (code int, k
 		}
 		return exitUsage, true
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal kills the process
 	err = run(ctx, f.Args())
 	if err == nil {
 		return exitOK, true
@@ -178,9 +173,9 @@ func weedMasters(list string) []string {
 }
 
 // home expands a ~ that the shell has left, as in -dir=~/pics.
-func home(path string) string {
+func home(ctx context.Context, path string) string {
 	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || rest[0] == '/') {
-		if dir, err := os.UserHomeDir(); err == nil {
+		if dir := envOf(ctx).getenv("HOME"); dir != "" {
 			return dir + rest
 		}
 	}
@@ -214,7 +209,7 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 		if len(args) == 0 && *dir == "" {
 			return &toolError{exitUsage, errors.New("name files, or a directory with -dir")}
 		}
-		c, err := connect(weedMasters(*master), f.errOut)
+		c, err := connect(ctx, weedMasters(*master), f.errOut)
 		if err != nil {
 			return err
 		}
@@ -223,7 +218,7 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 			return weedSubmit(ctx, c, spec, args, f.out)
 		}
 		failed := 0
-		err = filepath.WalkDir(home(*dir), func(file string, d fs.DirEntry, err error) error {
+		err = filepath.WalkDir(home(ctx, *dir), func(file string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return inLineError{err}
 			}
@@ -283,21 +278,21 @@ func weedDownload(f *toolFlags) func(context.Context, []string) error {
 	f.StringVar(master, "server", "localhost:9333", "same as -master")
 	dir := f.String("dir", ".", "`directory` to save the files in, under their stored names")
 	return func(ctx context.Context, args []string) error {
-		if info, err := os.Stat(home(*dir)); err != nil || !info.IsDir() {
+		if info, err := os.Stat(home(ctx, *dir)); err != nil || !info.IsDir() {
 			return &toolError{exitUsage, fmt.Errorf("-dir: %s is not a directory", *dir)}
 		}
 		ids, err := parseFiles(args)
 		if err != nil {
 			return err
 		}
-		c, err := connect(weedMasters(*master), f.errOut)
+		c, err := connect(ctx, weedMasters(*master), f.errOut)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
 		var failed []error
 		for _, id := range ids {
-			err := explain(ctx, c, id, getting{client: c, id: id, stderr: f.errOut}.to(ctx, home(*dir), true, f.out))
+			err := explain(ctx, c, id, getting{client: c, id: id, stderr: f.errOut}.to(ctx, home(ctx, *dir), true, f.out))
 			if err != nil {
 				failed = append(failed, err)
 			}
@@ -310,8 +305,8 @@ func weedDownload(f *toolFlags) func(context.Context, []string) error {
 }
 
 func weedVersion(f *toolFlags) func(context.Context, []string) error {
-	return func(context.Context, []string) error {
-		_, err := fmt.Fprintf(f.out, "version weedd %s %s %s\n", readVersion().Version, runtime.GOOS, runtime.GOARCH)
+	return func(ctx context.Context, _ []string) error {
+		_, err := fmt.Fprintf(f.out, "version weedd %s %s %s\n", envOf(ctx).version().Version, runtime.GOOS, runtime.GOARCH)
 		return err
 	}
 }
@@ -329,17 +324,17 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 	for _, name := range []string{"ecDataShards", "ecParityShards"} {
 		f.not(name, "0", "weedd's fix has no options for erasure-coded volumes")
 	}
-	return func(_ context.Context, args []string) error {
+	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
 			return &toolError{exitUsage, errors.New("name a directory, or a volume's .dat file")}
 		}
 		worst, any := 0, false
 		for _, arg := range args {
-			dir, file := home(arg), ""
+			dir, file := home(ctx, arg), ""
 			if strings.HasSuffix(dir, ".dat") {
 				dir, file = filepath.Dir(dir), dir
 			}
-			found, err := store.Find(vfs.OS{}, dir)
+			found, err := store.Find(envOf(ctx).FS, dir)
 			if err != nil {
 				return err
 			}
@@ -348,7 +343,7 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 					continue
 				}
 				any = true
-				worst = max(worst, execute([]string{"volume", "fix", "--volume", v.ID.String(), "--", dir}, bare(f.out), bare(f.errOut)))
+				worst = max(worst, execute(ctx, []string{"volume", "fix", "--volume", v.ID.String(), "--", dir}))
 			}
 		}
 		if !any {
@@ -369,11 +364,11 @@ func weedExport(f *toolFlags) func(context.Context, []string) error {
 	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z` selects files by the time they were stored")
 	f.not("deleted", "false", command+" --deleted` includes deleted files")
 	f.not("limit", "0", command+" --out - | tar t | head` lists the first files")
-	return func(context.Context, []string) error {
+	return func(ctx context.Context, _ []string) error {
 		if *id == 0 || *to == "" {
 			return &toolError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv` lists the files")}
 		}
-		return exitWith(execute([]string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", home(*to), "--", home(*dir)}, bare(f.out), bare(f.errOut)))
+		return exitWith(execute(ctx, []string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", home(ctx, *to), "--", home(ctx, *dir)}))
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -14,7 +15,7 @@ import (
 // runWeed runs a command of SeaweedFS.
 func runWeed(name string, args ...string) (code int, known bool, stdout, stderr string) {
 	var out, errOut strings.Builder
-	code, known = weedTool(name, args, &out, &errOut)
+	code, known = weedTool(withEnv(context.Background(), Env{Stdout: &out, Stderr: &errOut}), name, args)
 	return code, known, out.String(), errOut.String()
 }
 

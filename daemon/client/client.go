@@ -15,6 +15,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -39,6 +40,10 @@ type Options struct {
 	// With Notice, they wait until a master can be reached; without, they fail after some
 	// attempts.
 	Notice func(line string)
+
+	// Dial makes the connections, without a proxy; nil is the host's network. It applies only
+	// without HTTP.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Client is a client of one cluster. Safe for concurrent use.
@@ -76,7 +81,7 @@ func New(opt Options) (*Client, error) {
 		opt.Security = &s
 	}
 	if c.http == nil {
-		c.http = &http.Client{Transport: newTransport(opt.Security.Config)}
+		c.http = &http.Client{Transport: newTransport(opt.Security.Config, opt.Dial)}
 	}
 	var err error
 	if c.masters, err = parseMasters(opt.Masters, *opt.Security); err != nil {
@@ -96,11 +101,19 @@ func setDefault[T comparable](v *T, def T) {
 // newTransport differs from the default transport in two ways: it keeps enough
 // connections for parallel tools, and does not decompress, so that Content-Length can be
 // checked.
-func newTransport(secure *tls.Config) *http.Transport {
+func newTransport(secure *tls.Config, dial func(context.Context, string, string) (net.Conn, error)) *http.Transport {
+	var proxy func(*http.Request) (*url.URL, error)
+	if dial == nil {
+		dial, proxy = (&net.Dialer{KeepAlive: 15 * time.Second}).DialContext, http.ProxyFromEnvironment
+	}
 	return &http.Transport{
-		TLSClientConfig:     secure,
-		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         (&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second}).DialContext,
+		TLSClientConfig: secure,
+		Proxy:           proxy,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+			defer cancel()
+			return dial(ctx, network, addr)
+		},
 		TLSHandshakeTimeout: 5 * time.Second,
 		MaxIdleConnsPerHost: 128,
 		IdleConnTimeout:     30 * time.Second,

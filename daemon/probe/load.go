@@ -70,10 +70,13 @@ type op struct {
 
 func (p *prober) now() time.Duration { return time.Since(p.began) }
 
-func newTransport(secure *tls.Config) *http.Transport {
+func newTransport(secure *tls.Config, dial func(context.Context, string, string) (net.Conn, error)) *http.Transport {
+	if dial == nil {
+		dial = (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 5 * time.Second}).DialContext
+	}
 	return &http.Transport{
 		TLSClientConfig:     secure,
-		DialContext:         (&net.Dialer{Timeout: 5 * time.Second, KeepAlive: 5 * time.Second}).DialContext,
+		DialContext:         dial,
 		MaxIdleConnsPerHost: 256,
 		IdleConnTimeout:     30 * time.Second,
 	}

@@ -14,6 +14,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
@@ -37,6 +38,9 @@ type Options struct {
 	Progress    func(string)        // called with each step; may be nil
 	TLS         *tls.Config         // of the default client; may be nil
 	Client      func() *http.Client // makes the client; nil for the default
+
+	// Dial makes the connections of the default client; nil is the host's network.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Fault is what happens to the cluster. Inject and Heal return when they are done. During
@@ -68,7 +72,7 @@ func (o *Options) setDefaults() error {
 		o.Progress = func(string) {}
 	}
 	if o.Client == nil {
-		o.Client = func() *http.Client { return &http.Client{Transport: newTransport(o.TLS)} }
+		o.Client = func() *http.Client { return &http.Client{Transport: newTransport(o.TLS, o.Dial)} }
 	}
 	switch {
 	case len(o.Masters) == 0:

@@ -54,13 +54,9 @@ func manifestLines(t *testing.T, path string) (entries []manifestEntry) {
 // filesIn counts the files in all volumes.
 func filesIn(v cluster.View) (files int) {
 	for _, vol := range v.Volumes {
-		most := 0
-		for _, c := range vol.Copies {
-			if c.Report != nil {
-				most = max(most, int(c.Report.Files))
-			}
+		if r := vol.Best(); r != nil {
+			files += int(r.Files)
 		}
-		files += most
 	}
 	return files
 }
