@@ -6,6 +6,9 @@
 // may be torn between sectors. After a failed sync, the data that it should have made
 // durable may be gone even if a later sync succeeds. The same seed and the same calls
 // give the same results.
+//
+// An FS is one disk, and Mounts joins several into a host. No operation waits while it holds
+// a mutex, so whole daemons can run on them in a bubble of testing/synctest.
 package faultfs
 
 import (
@@ -62,35 +65,35 @@ type Op struct {
 
 // FS is the file system. Its root directory is "/". Safe for concurrent use.
 type FS struct {
-	mu       sync.Mutex
+	mu       *sync.Mutex // shared with the result of Kill, as the nodes are
 	now      func() time.Time
 	rng      *rand.Rand
 	crashed  bool
 	ops      int
 	fault    func(Op) error
 	hang     func(Op) <-chan struct{}
-	names    map[string]*node // what programs see
-	durable  map[string]*node // what SyncDir has made durable
-	pending  []change         // of names, not durable
-	locks    map[string]bool
+	delay    func(Op) time.Duration
+	waiting  map[chan struct{}]bool // one for each operation that waits; a crash closes them
+	names    map[string]*node       // what programs see
+	durable  map[string]*node       // what SyncDir has made durable
+	pending  []change               // of names, not durable
+	locks    map[*node]bool
+	open     int           // files
+	refs     map[*node]int // names and open files that lead to each node
+	used     int64         // bytes that the nodes in refs take
 	space    vfs.Space
+	sized    bool   // see SetSize
 	readOnly string // see SetReadOnly
 }
 
 // node is a file or directory.
 type node struct {
 	dir      bool
-	data     []byte // what programs see
-	durable  []byte // what Sync has made durable
+	seen     content // what programs see
+	durable  content // what Sync has made durable
 	pending  []write
+	synced   int // how many writes came before pending
 	modified time.Time
-}
-
-// write is a write, a punched hole or (with cut) a truncation that is not durable yet.
-type write struct {
-	off  int64
-	data []byte
-	cut  bool
 }
 
 // change is one atomic change of names; a nil node removes the name.
@@ -104,11 +107,21 @@ var _ vfs.FS = (*FS)(nil)
 
 // New returns an empty file system with 1 TiB of space.
 func New(seed uint64) *FS {
-	root := map[string]*node{"/": {dir: true}}
-	return &FS{
-		now: time.Now, rng: rand.New(rand.NewPCG(seed, 0)), names: root, durable: map[string]*node{"/": root["/"]},
-		locks: map[string]bool{}, space: vfs.Space{All: 1 << 40, Free: 1 << 40},
+	root := &node{dir: true}
+	fs := &FS{
+		mu: new(sync.Mutex), now: time.Now, rng: rand.New(rand.NewPCG(seed, 0)),
+		names: map[string]*node{"/": root}, durable: map[string]*node{"/": root}, space: vfs.Space{All: 1 << 40, Free: 1 << 40},
 	}
+	return fs.boot()
+}
+
+// boot prepares fs for its first operation.
+func (fs *FS) boot() *FS {
+	fs.waiting, fs.locks, fs.refs, fs.used = map[chan struct{}]bool{}, map[*node]bool{}, map[*node]int{}, 0
+	for _, n := range fs.names {
+		fs.refLocked(n)
+	}
+	return fs
 }
 
 // SetNow sets the clock of modification times. The default is time.Now.
@@ -118,14 +131,8 @@ func (fs *FS) SetNow(now func() time.Time) {
 	fs.now = now
 }
 
-// SetSpace sets the result of Space.
-func (fs *FS) SetSpace(s vfs.Space) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.space = s
-}
-
-// SetReadOnly makes everything in dir read-only, as ext4 does after errors; "" ends that.
+// SetReadOnly makes everything below dir read-only, as ext4 does after errors; "" ends that.
+// Kill keeps it, Crash ends it.
 func (fs *FS) SetReadOnly(dir string) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -133,7 +140,13 @@ func (fs *FS) SetReadOnly(dir string) {
 }
 
 func (fs *FS) readOnlyLocked(path string) bool {
-	return fs.readOnly != "" && (path == fs.readOnly || filepath.Dir(path) == fs.readOnly)
+	return fs.readOnly != "" && within(path, fs.readOnly)
+}
+
+// within reports whether path is dir or below it. Both must be clean.
+func within(path, dir string) bool {
+	rest, ok := strings.CutPrefix(path, dir)
+	return ok && (rest == "" || rest[0] == '/' || dir == "/")
 }
 
 // SetFault makes f decide, for each operation to come, whether it fails. A write
@@ -144,15 +157,6 @@ func (fs *FS) SetFault(f func(Op) error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.fault = f
-}
-
-// SetHang makes f decide, for each operation to come, whether it hangs: until the
-// channel that f returns is closed, or not at all if that is nil. f must not call
-// the file system. A nil f ends it for operations to come.
-func (fs *FS) SetHang(f func(Op) <-chan struct{}) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.hang = f
 }
 
 // FailAt makes the i-th operation from now fail with ErrInjected, i = 0 being
@@ -174,48 +178,6 @@ func (fs *FS) Ops() int {
 	return fs.ops
 }
 
-// Crash cuts the power. It returns the file system as the machine finds it when
-// it comes up again, and makes every later call on fs and its files fail. With
-// seed 0, everything that was not durable is lost; with any other, some of it
-// may survive.
-func (fs *FS) Crash(seed uint64) *FS {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.crashed = true
-	rng := rand.New(rand.NewPCG(seed, 1))
-	names := fs.durable
-	if seed != 0 { // changes of names reach the disk in order, as in a journal
-		for _, c := range fs.pending[:rng.IntN(len(fs.pending)+1)] {
-			c.apply(names)
-		}
-	}
-	up := New(seed)
-	up.now, up.space = fs.now, fs.space
-	made := map[*node]*node{}
-	for _, path := range sortedKeys(names) { // sorted, so that the random draws are the same each time
-		n := names[path]
-		if made[n] == nil {
-			data := n.afterCrash(seed, rng)
-			made[n] = &node{dir: n.dir, data: data, durable: slices.Clone(data), modified: n.modified}
-		}
-		up.names[path], up.durable[path] = made[n], made[n]
-	}
-	return up
-}
-
-// Kill ends the process but not the machine. It returns the file system as the
-// next process finds it: with everything that was written, synced or not, and
-// without locks. Every later call on fs and its files fails.
-func (fs *FS) Kill() *FS {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	fs.crashed = true
-	return &FS{
-		now: fs.now, rng: fs.rng, names: fs.names, durable: fs.durable, pending: fs.pending,
-		locks: map[string]bool{}, space: fs.space,
-	}
-}
-
 // Look returns what programs see of a file, and how much of it, from its
 // beginning, survives any crash. durable is nil if the name may change in a
 // crash; both are nil if there is no such file. Look is for checks: it does not
@@ -233,69 +195,15 @@ func (fs *FS) LookPast(path string, from int64) (seen, durable []byte) {
 		return nil, nil
 	}
 	if fs.durable[path] != n {
-		return n.data, nil
+		return n.seen.data, nil
 	}
-	sure := int64(len(n.durable))
+	sure := int64(len(n.durable.data))
 	for _, w := range n.pending {
 		if w.cut || w.off+int64(len(w.data)) > from {
 			sure = min(sure, w.off)
 		}
 	}
-	return n.data, n.durable[:sure]
-}
-
-func (n *node) afterCrash(seed uint64, rng *rand.Rand) []byte {
-	data := slices.Clone(n.durable)
-	if seed == 0 {
-		return data
-	}
-	for _, w := range n.pending {
-		data = w.tear(data, rng)
-	}
-	return data
-}
-
-// tear applies w to data completely, in part or not at all.
-func (w write) tear(data []byte, rng *rand.Rand) []byte {
-	switch rng.IntN(4) {
-	case 0:
-		return data
-	case 1: // the beginning only
-		if !w.cut {
-			w.data = w.data[:rng.IntN(len(w.data)+1)]
-		}
-	case 2: // the length, but not all of the bytes: a hole
-		if !w.cut && len(w.data) > 0 {
-			w.data = slices.Clone(w.data)
-			from := rng.IntN(len(w.data))
-			to := from + rng.IntN(len(w.data)-from) + 1
-			clear(w.data[w.border(from):w.border(to+sector-1)])
-		}
-	}
-	return w.apply(data)
-}
-
-// sector is the unit that a disk writes completely or not at all. Real sectors
-// have 512 bytes or more. Files in tests are small and should meet borders
-// often.
-const sector = 8
-
-// border returns the last border between two sectors up to at, an index into the
-// bytes of w, or the beginning or end of those bytes.
-func (w write) border(at int) int {
-	return min(max(at-int((w.off+int64(at))%sector), 0), len(w.data))
-}
-
-func (w write) apply(data []byte) []byte {
-	end := w.off + int64(len(w.data))
-	if w.cut && end < int64(len(data)) {
-		return data[:end]
-	}
-	if gap := w.off - int64(len(data)); gap > 0 {
-		data = append(data, make([]byte, gap)...)
-	}
-	n := copy(data[w.off:], w.data)
-	return append(data, w.data[n:]...)
+	return n.seen.data, n.durable.data[:sure]
 }
 
 func (c change) apply(names map[string]*node) {
@@ -308,15 +216,6 @@ func (c change) apply(names map[string]*node) {
 	}
 }
 
-func sortedKeys(m map[string]*node) []string {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
-}
-
 // startLocked starts an operation.
 func (fs *FS) startLocked(kind Kind, path string) error {
 	if fs.crashed {
@@ -324,17 +223,11 @@ func (fs *FS) startLocked(kind Kind, path string) error {
 	}
 	op := Op{N: fs.ops, Kind: kind, Path: path}
 	fs.ops++
-	if fs.hang != nil {
-		if wait := fs.hang(op); wait != nil {
-			fs.mu.Unlock()
-			<-wait
-			fs.mu.Lock()
-			if fs.crashed {
-				return ErrCrashed
-			}
-		}
+	if fs.waitLocked(op); fs.crashed {
+		return ErrCrashed
 	}
-	if fs.readOnlyLocked(path) && slices.Contains([]Kind{Rename, Remove, Mkdir, SyncDir, Write, Truncate, Punch, Sync}, kind) {
+	changes := slices.Contains([]Kind{Rename, Remove, SyncDir, Write, Truncate, Punch, Sync}, kind) || kind == Mkdir && fs.names[path] == nil
+	if changes && fs.readOnlyLocked(path) {
 		return pathError(kind, path, syscall.EROFS)
 	}
 	if fs.fault != nil {
@@ -344,6 +237,12 @@ func (fs *FS) startLocked(kind Kind, path string) error {
 }
 
 func (fs *FS) changeLocked(c change) {
+	for _, n := range c.nodes[:c.n] {
+		fs.refLocked(n)
+	}
+	for _, path := range slices.Compact(slices.Clone(c.paths[:c.n])) {
+		fs.unrefLocked(fs.names[path])
+	}
 	c.apply(fs.names)
 	fs.pending = append(fs.pending, c)
 }
@@ -362,10 +261,10 @@ func (fs *FS) OpenFile(path string, flag int) (vfs.File, error) {
 	}
 	n := fs.names[path]
 	switch {
-	case flag != os.O_RDONLY && fs.readOnlyLocked(path):
+	case flag != os.O_RDONLY && (n != nil || flag&os.O_CREATE != 0) && fs.readOnlyLocked(path):
 		return nil, pathError(Open, path, syscall.EROFS)
 	case n != nil && n.dir:
-		return nil, pathError(Open, path, errors.New("is a directory"))
+		return nil, pathError(Open, path, syscall.EISDIR)
 	case n != nil && flag&os.O_CREATE != 0 && flag&os.O_EXCL != 0:
 		return nil, pathError(Open, path, os.ErrExist)
 	case n == nil && flag&os.O_CREATE == 0:
@@ -378,8 +277,10 @@ func (fs *FS) OpenFile(path string, flag int) (vfs.File, error) {
 		fs.changeLocked(change{paths: [2]string{path}, nodes: [2]*node{n}, n: 1})
 	}
 	if flag&os.O_TRUNC != 0 {
-		n.writeLocked(write{cut: true}, fs.now())
+		fs.writeLocked(n, write{cut: true})
 	}
+	fs.open++
+	fs.refLocked(n)
 	return &file{fs: fs, node: n, path: path, writable: flag&(os.O_RDWR|os.O_WRONLY) != 0}, nil
 }
 
@@ -395,8 +296,8 @@ func (fs *FS) Rename(oldpath, newpath string) error {
 	if n == nil || parent == nil {
 		return pathError(Rename, oldpath, os.ErrNotExist)
 	}
-	if n.dir {
-		return pathError(Rename, oldpath, errors.New("is a directory"))
+	if there := fs.names[newpath]; n.dir || there != nil && there.dir {
+		return pathError(Rename, oldpath, syscall.EISDIR)
 	}
 	fs.changeLocked(change{paths: [2]string{oldpath, newpath}, nodes: [2]*node{nil, n}, n: 2})
 	return nil
@@ -415,7 +316,7 @@ func (fs *FS) Remove(path string) error {
 		return pathError(Remove, path, os.ErrNotExist)
 	}
 	if n.dir && len(fs.childrenLocked(path)) > 0 {
-		return pathError(Remove, path, errors.New("directory not empty"))
+		return pathError(Remove, path, syscall.ENOTEMPTY)
 	}
 	fs.changeLocked(change{paths: [2]string{path}, n: 1})
 	return nil
@@ -476,6 +377,11 @@ func (fs *FS) SyncDir(path string) error {
 	if n := fs.names[path]; n == nil || !n.dir {
 		return pathError(SyncDir, path, os.ErrNotExist)
 	}
+	fs.syncDirLocked(path)
+	return nil
+}
+
+func (fs *FS) syncDirLocked(path string) {
 	kept := fs.pending[:0]
 	for _, c := range fs.pending {
 		in := false
@@ -489,7 +395,6 @@ func (fs *FS) SyncDir(path string) error {
 		}
 	}
 	fs.pending = kept
-	return nil
 }
 
 // Stat describes a file or directory.
@@ -504,50 +409,31 @@ func (fs *FS) Stat(path string) (vfs.Info, error) {
 	if n == nil {
 		return vfs.Info{}, pathError(Stat, path, os.ErrNotExist)
 	}
-	return vfs.Info{Size: int64(len(n.data)), Modified: n.modified, Dir: n.dir}, nil
+	return vfs.Info{Size: int64(len(n.seen.data)), Modified: n.modified, Dir: n.dir}, nil
 }
 
-// Space returns what SetSpace was given.
-func (fs *FS) Space(path string) (vfs.Space, error) {
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if err := fs.startLocked(Space, path); err != nil {
-		return vfs.Space{}, err
-	}
-	return fs.space, nil
-}
-
-// Lock takes a lock; a crash frees it.
+// Lock takes a lock; a crash frees it. Like flock, it locks the file and not its name.
 func (fs *FS) Lock(path string) (io.Closer, error) {
-	f, err := fs.OpenFile(path, os.O_RDWR|os.O_CREATE)
+	opened, err := fs.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if errors.Is(err, syscall.EROFS) {
-		f, err = fs.OpenFile(path, os.O_RDONLY)
+		if there, e := fs.OpenFile(path, os.O_RDONLY); e == nil {
+			opened, err = there, nil
+		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	path = filepath.Clean(path)
-	if err := fs.startLocked(Lock, path); err != nil {
+	f := opened.(*file)
+	if err := f.lock(); err != nil {
+		_ = f.Close() // it is open
 		return nil, err
 	}
-	if fs.locks[path] {
-		return nil, pathError(Lock, path, vfs.ErrLocked)
-	}
-	fs.locks[path] = true
-	return &lock{fs: fs, path: path, file: f}, nil
+	return f, nil
 }
 
-type lock struct {
-	fs   *FS
-	path string
-	file vfs.File
-}
-
-func (l *lock) Close() error {
-	l.fs.mu.Lock()
-	delete(l.fs.locks, l.path)
-	l.fs.mu.Unlock()
-	return l.file.Close()
+// OpenFiles returns how many files are open. A lock counts as one.
+func (fs *FS) OpenFiles() int {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.open
 }

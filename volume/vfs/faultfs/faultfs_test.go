@@ -28,7 +28,7 @@ func TestFileSystemsAgree(t *testing.T) {
 	for name, c := range map[string]struct {
 		fs  vfs.FS
 		dir string
-	}{"os": {vfs.OS{}, t.TempDir()}, "memory": {faultfs.New(1), "/"}} {
+	}{"os": {vfs.OS{}, t.TempDir()}, "memory": {faultfs.New(1), "/"}, "mounted": {faultfs.Mounts{"/mnt/a": faultfs.New(1)}, "/mnt/a"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			agree(t, c.fs, c.dir)
