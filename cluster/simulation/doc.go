@@ -45,12 +45,12 @@
 // At the end of every run all faults end. Within 90 s all masters must be members, have the
 // same catalog and have one leader, and every volume must accept writes.
 //
-//	go test ./cluster/simulation -sim.seeds 500          500 seeds instead of 30 s
+//	go test ./cluster/simulation -sim.seeds 500          more seeds
 //	go test ./cluster/simulation -sim.seed 17 -count 20  one seed, again and again
 //
-// WEEDD_SIM_SEEDS does the same as -sim.seeds. A seed determines the faults, the delays and
-// raft's timeouts. If two goroutines wake at the same moment, Go's scheduler decides which
-// runs first, so a rare failure may need some repeats. A freeze delays what a process
-// sends, receives and writes, but not its timers. cluster/RULES.md lists the rules that
-// were removed from the code on purpose, and what failed then.
+// A seed determines the faults, the delays and raft's timeouts. If two goroutines wake at the
+// same moment, Go's scheduler decides which runs first, so a rare failure may need some
+// repeats. A freeze delays what a process sends, receives and writes, but not its timers.
+// cluster/RULES.md lists the rules that were removed from the code on purpose, and what
+// failed then.
 package simulation

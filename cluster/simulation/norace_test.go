@@ -2,7 +2,5 @@
 
 package simulation
 
-import "time"
-
-// usual is how long TestSeeds runs by default.
-const usual = 15 * time.Second
+// usual is how many seeds TestSeeds runs by default.
+const usual = 40

@@ -2,8 +2,6 @@
 
 package simulation
 
-import "time"
-
-// usual is how long TestSeeds runs by default. The race detector is slow, and sees the
+// usual is how many seeds TestSeeds runs by default. The race detector is slow, and sees the
 // same code with each seed.
-const usual = 5 * time.Second
+const usual = 8

@@ -7,38 +7,33 @@ import (
 	"fmt"
 	mathrand "math/rand"
 	"os"
-	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
 var (
-	seedsFlag = flag.Int("sim.seeds", 0, "how many seeds TestSeeds runs; 0 means WEEDD_SIM_SEEDS, or as many as fit into -sim.for")
+	seedsFlag = flag.Int("sim.seeds", usual, "how many seeds TestSeeds runs")
 	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed alone")
 	baseFlag  = flag.Uint64("sim.base", 1, "the first seed")
 	storyFlag = flag.String("sim.story", "", "write the story of the last seed to this file")
-	forFlag   = flag.Duration("sim.for", usual, "TestSeeds begins no seed after this time")
+	forFlag   = flag.Duration("sim.for", 0, "run seeds for this long instead of counting them, for make soak")
 )
 
 // TestSeeds runs random clusters with random faults. It runs one at a time, because
 // raft's timeouts come from one source for the whole process.
 func TestSeeds(t *testing.T) {
 	began := time.Now()
-	n := *seedsFlag
-	if s := os.Getenv("WEEDD_SIM_SEEDS"); n == 0 && s != "" {
-		var err error
-		if n, err = strconv.Atoi(s); err != nil || n < 1 {
-			t.Fatalf("WEEDD_SIM_SEEDS=%q is not a number of seeds", s)
-		}
-	}
-	base := *baseFlag
-	if *seedFlag != 0 {
-		base, n = *seedFlag, 1
+	base, n, soak := *baseFlag, *seedsFlag, *forFlag
+	switch {
+	case *seedFlag != 0:
+		base, n, soak = *seedFlag, 1, 0
+	case soak > 0:
+		n = 1
 	}
 	acks := map[string]int{}
 	seed := base
-	for ; !t.Failed() && (n == 0 && time.Since(began) < *forFlag || seed < base+uint64(n)); seed++ {
+	for ; !t.Failed() && (seed < base+uint64(n) || time.Since(began) < soak); seed++ {
 		synctest.Test(t, func(t *testing.T) {
 			w := trouble(seed)
 			for what, n := range w.acks {

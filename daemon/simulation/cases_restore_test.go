@@ -1,3 +1,5 @@
+//go:build !race
+
 package simulation
 
 import (
@@ -208,11 +210,7 @@ func (w *world) must(err error) {
 // compactions and shards. Nothing that was acknowledged may be lost.
 func TestRestoredSeeds(t *testing.T) {
 	t.Parallel()
-	base, n := *baseFlag, max(*seedsFlag, 8)
-	if *seedFlag != 0 {
-		base, n = *seedFlag, 1
-	}
-	for seed := base; seed < base+uint64(n); seed++ {
+	for seed := range seeds(8) {
 		if w := restored(seed); w.broken != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./daemon/simulation -run TestRestoredSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
 		}

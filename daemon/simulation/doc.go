@@ -76,6 +76,6 @@
 //	go test ./daemon/simulation -sim.seeds 5000          more seeds
 //	go test ./daemon/simulation -sim.seed 17 -v          one seed, with its trace on failure
 //
-// WEEDD_SIM_SEEDS does the same as -sim.seeds. cluster/RULES.md lists which case fails
-// when a rule is removed from the code.
+// The tests are not built with the race detector, which finds nothing in one goroutine.
+// cluster/RULES.md lists which case fails when a rule is removed from the code.
 package simulation

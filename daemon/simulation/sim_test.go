@@ -1,17 +1,16 @@
+//go:build !race
+
 package simulation
 
 import (
 	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
+	"iter"
 	"maps"
-	"math"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,69 +18,40 @@ import (
 )
 
 var (
-	seedsFlag = flag.Int("sim.seeds", 0, "how many seeds TestSeeds runs; 0 means WEEDD_SIM_SEEDS, or as many as fit into -sim.for")
-	forFlag   = flag.Duration("sim.for", usual, "TestSeeds begins no seed after this time, unless seeds are counted")
+	seedsFlag = flag.Int("sim.seeds", 0, "how many seeds to run instead of the usual number")
+	forFlag   = flag.Duration("sim.for", 0, "run seeds for this long instead of counting them, for make soak")
 	seedFlag  = flag.Uint64("sim.seed", 0, "run this seed alone")
 	baseFlag  = flag.Uint64("sim.base", 1, "the first seed")
 )
 
-// seeds returns how many seeds to run, and for how long to start new ones.
-func seeds(t *testing.T) (n int, atMost time.Duration) {
-	const always = 1000 * time.Hour
-	if *seedsFlag > 0 {
-		return *seedsFlag, always
-	}
-	if s := os.Getenv("WEEDD_SIM_SEEDS"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil || n < 1 {
-			t.Fatalf("WEEDD_SIM_SEEDS=%q is not a number of seeds", s)
+// seeds returns the seeds of a test: the usual number of them, unless flags ask for others.
+func seeds(usual int) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		if *seedFlag != 0 {
+			yield(*seedFlag)
+			return
 		}
-		return n, always
+		more := func(ran int) bool { return ran < cmp.Or(*seedsFlag, usual) }
+		if began := time.Now(); *forFlag > 0 {
+			more = func(ran int) bool { return ran == 0 || time.Since(began) < *forFlag }
+		}
+		for ran := 0; more(ran) && yield(*baseFlag+uint64(ran)); ran++ {
+		}
 	}
-	return math.MaxInt, *forFlag
 }
 
 // TestSeeds runs random worlds with random faults.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	base, began := *baseFlag, time.Now()
-	n, atMost := seeds(t)
-	if *seedFlag != 0 {
-		base, n = *seedFlag, 1
+	ran, acks, compactions, waiting := 0, 0, 0, 0
+	for seed := range seeds(40) {
+		w, stuck := trouble(seed)
+		if w.broken != nil {
+			t.Fatalf("seed %d: %v\nreplay: go test ./daemon/simulation -run TestSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
+		}
+		ran, acks, compactions, waiting = ran+1, acks+w.acks, compactions+w.compactions, waiting+stuck
 	}
-	var next, ran, acks, moves, waiting, compactions, codings, sheds, rewrites, freezes, drops, adoptions, left, unmerged atomic.Int64
-	var workers sync.WaitGroup
-	for range 2 {
-		workers.Go(func() {
-			for !t.Failed() && time.Since(began) < atMost {
-				i := next.Add(1) - 1
-				if i >= int64(n) {
-					return
-				}
-				ran.Add(1)
-				seed := base + uint64(i)
-				w, stuck := trouble(seed)
-				if w.broken != nil {
-					t.Errorf("seed %d: %v\nreplay: go test ./daemon/simulation -run TestSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
-				}
-				acks.Add(int64(w.acks))
-				moves.Add(int64(w.moves))
-				waiting.Add(int64(stuck))
-				compactions.Add(int64(w.compactions))
-				codings.Add(int64(w.codings))
-				sheds.Add(int64(w.sheds))
-				rewrites.Add(int64(w.rewrites))
-				freezes.Add(int64(w.freezes))
-				drops.Add(int64(w.drops))
-				adoptions.Add(int64(w.adoptions))
-				left.Add(int64(w.left))
-				unmerged.Add(int64(w.unmerged))
-			}
-		})
-	}
-	workers.Wait()
-	t.Logf("seeds %d to %d in %v: %d writes acknowledged; %d moves within a node; %d compactions; %d times in shards, %d beginnings given up, %d rewrites; %d times read-only; %d surplus copies dropped; %d volumes adopted, %d copies of SeaweedFS moved aside later, %d left because copies contradict each other; %d volumes ended without a copy that may lead",
-		base, base+uint64(ran.Load())-1, time.Since(began).Round(time.Millisecond), acks.Load(), moves.Load(), compactions.Load(), codings.Load(), sheds.Load(), rewrites.Load(), freezes.Load(), drops.Load(), adoptions.Load(), left.Load(), unmerged.Load(), waiting.Load())
+	t.Logf("%d seeds: %d writes acknowledged, %d compactions; %d volumes ended without a copy that may lead", ran, acks, compactions, waiting)
 }
 
 // A failing seed is useful only if it fails again.
