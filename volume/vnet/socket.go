@@ -1,0 +1,112 @@
+package vnet
+
+import (
+	"errors"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Socket is the kernel's side of a TCP connection. No method waits. The options are hints: a
+// connection works without them.
+type Socket interface {
+	// Descriptor returns the number of the file descriptor; 0 if there is none.
+	Descriptor() uint64
+	// Stats returns the counters. ok is false once either end has closed the connection.
+	Stats() (s Stats, ok bool)
+	// Peek returns the error that a read would return now. It consumes no data.
+	Peek() error
+	// Abort gives the connection up. Reads end with io.EOF after what has arrived, writes fail,
+	// and unsent data is discarded. The connection must still be closed.
+	Abort()
+	// SetUnsentLimit makes writes wait while about that many bytes are unsent (TCP_NOTSENT_LOWAT).
+	SetUnsentLimit(bytes int)
+	// SetUserTimeout fails the connection if data is unacknowledged for d (TCP_USER_TIMEOUT).
+	SetUserTimeout(d time.Duration)
+}
+
+// Stats are the counters of a TCP connection.
+type Stats struct {
+	Segments  uint32        // received, including acknowledgements and keep-alive probes
+	SinceData time.Duration // since data was last received, or the connection was made
+	Written   uint64        // bytes that the kernel has accepted
+	Acked     uint64        // bytes that the peer has acknowledged
+}
+
+// SocketOf returns the socket of c. A connection that is not the host's, or that wraps another,
+// provides it with a method Socket. Otherwise the result knows nothing and does nothing.
+func SocketOf(c net.Conn) Socket {
+	switch c := c.(type) {
+	case interface{ Socket() Socket }:
+		return c.Socket()
+	case syscall.Conn:
+		if raw, err := c.SyscallConn(); err == nil {
+			return osSocket{raw}
+		}
+	}
+	return osSocket{}
+}
+
+// osSocket is a Socket of the host's kernel.
+type osSocket struct {
+	raw syscall.RawConn // nil if there is no descriptor
+}
+
+// control calls f with the descriptor. It fails if that is closed.
+func (s osSocket) control(f func(fd int)) error {
+	if s.raw == nil {
+		return nil
+	}
+	return s.raw.Control(func(fd uintptr) { f(int(fd)) })
+}
+
+func (s osSocket) Descriptor() (number uint64) {
+	_ = s.control(func(fd int) { number = uint64(fd) })
+	return number
+}
+
+func (s osSocket) Stats() (stats Stats, ok bool) {
+	_ = s.control(func(fd int) {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if ok = err == nil && info.State == unix.BPF_TCP_ESTABLISHED; ok {
+			stats = Stats{Segments: info.Segs_in, SinceData: time.Duration(info.Last_data_recv) * time.Millisecond,
+				Written: info.Bytes_sent - info.Bytes_retrans + uint64(info.Notsent_bytes), Acked: info.Bytes_acked}
+		}
+	})
+	return stats, ok
+}
+
+func (s osSocket) Peek() (failed error) {
+	if err := s.control(func(fd int) {
+		var b [1]byte
+		switch n, _, err := unix.Recvfrom(fd, b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT); {
+		case err == nil && n == 0:
+			failed = io.EOF
+		case !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EINTR):
+			failed = err
+		}
+	}); err != nil {
+		return err
+	}
+	return failed
+}
+
+func (s osSocket) Abort() {
+	_ = s.control(func(fd int) {
+		_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		_ = unix.Shutdown(fd, unix.SHUT_RDWR)
+	})
+}
+
+func (s osSocket) SetUnsentLimit(bytes int) { s.setOption(unix.TCP_NOTSENT_LOWAT, bytes) }
+
+func (s osSocket) SetUserTimeout(d time.Duration) {
+	s.setOption(unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+}
+
+func (s osSocket) setOption(option, value int) {
+	_ = s.control(func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, option, value) })
+}
