@@ -19,7 +19,7 @@ func (m *masterRole) newRing(d *Daemon) *ring.Keeper {
 	return ring.New(ring.Options{
 		Self: m.self, Masters: m.ringMasters, Tell: d.client.HoldRing, Led: m.group.Led, Term: m.group.Term,
 		Gone: func(ctx context.Context, n cluster.Node) bool {
-			return errors.Is(d.trust.Probe(ctx, n.Internal), syscall.ECONNREFUSED)
+			return errors.Is(d.dialer().Probe(ctx, n.Internal), syscall.ECONNREFUSED)
 		},
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"weedd/volume/vnet"
 )
 
 // connectionLimit keeps the connections of all ports together from using up the process's
@@ -44,8 +46,7 @@ func (l *connectionLimit) admitNode(c net.Conn) bool { return l.admit(c, nodesBe
 
 // admit reports whether a connection that was just accepted may stay.
 func (l *connectionLimit) admit(c net.Conn, below func(files uint64) uint64) bool {
-	var number uint64
-	control(c, func(fd uintptr) { number = uint64(fd) })
+	number := vnet.SocketOf(c).Descriptor()
 	if number < below(l.files.Load()) {
 		return true
 	}
@@ -59,15 +60,6 @@ func (l *connectionLimit) admit(c net.Conn, below func(files uint64) uint64) boo
 			"limit", files, "port", c.LocalAddr().String(), "peer", c.RemoteAddr().String())
 	}
 	return false
-}
-
-// control calls f with the descriptor of a TCP connection.
-func control(c net.Conn, f func(fd uintptr)) {
-	if tcp, ok := c.(*net.TCPConn); ok {
-		if raw, err := tcp.SyscallConn(); err == nil {
-			_ = raw.Control(f) // fails only if it is closed
-		}
-	}
 }
 
 // limitedListener is a port for clients that closes connections beyond the limit at once,

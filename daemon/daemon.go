@@ -37,6 +37,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/trace"
 	"weedd/volume/vfs"
+	"weedd/volume/vnet"
 	"weedd/volume/wire"
 )
 
@@ -56,6 +57,9 @@ type Options struct {
 	// Cut is for tests: this node loses what it sends to internal and gossip addresses for
 	// which Cut currently returns true. nil cuts nothing.
 	Cut func(addr string) bool
+	// Net carries all that the node listens for and dials; nil is the host's network. Names
+	// are always looked up by the host, and traces are exported over its network.
+	Net vnet.Net
 	// FS has the volumes and the small files of the data directory; nil is the host's file
 	// system. Raft's directory is always on the host's, because bbolt maps its file into memory.
 	FS vfs.FS
@@ -132,6 +136,9 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		return nil, err
 	}
 	d.stopLimit.Store(int64(cfg.Limits.Stop))
+	if d.opts.Net == nil {
+		d.opts.Net = vnet.OS{}
+	}
 	if d.opts.FS == nil {
 		d.opts.FS = vfs.OS{}
 	}
@@ -189,6 +196,11 @@ func openTrust(cfg config.Config, node volume.NodeID) (*internalnet.Trust, error
 	return internalnet.NewTrust(key, node)
 }
 
+// dialer connects to the internal ports of other nodes.
+func (d *Daemon) dialer() internalnet.Dialer {
+	return internalnet.Dialer{Net: d.opts.Net, Trust: d.trust}
+}
+
 func clusterKey(cfg config.Config) (internalnet.Key, error) {
 	if cfg.ClusterKey == "" {
 		return internalnet.InsecureKey(), nil
@@ -207,12 +219,12 @@ func (d *Daemon) openRoles() (err error) {
 			return err
 		}
 	}
-	if d.port, err = internalnet.Listen(d.cfg.InternalAddr(), d.trust, d.log); err != nil {
+	if d.port, err = internalnet.Listen(d.opts.Net, d.cfg.InternalAddr(), d.trust, d.log); err != nil {
 		return fmt.Errorf("internal port: %w", err)
 	}
 	d.open.push(d.port.Close)
 	d.port.Limit(d.conns.admitNode)
-	d.pool = internalnet.NewPool(d.trust, d.tracingCalls()...)
+	d.pool = internalnet.NewPool(d.dialer(), d.tracingCalls()...)
 	d.open.push(d.pool.Close)
 	if d.cfg.Has(cluster.RoleMaster) {
 		if err := d.listenMaster(); err != nil {
@@ -263,7 +275,7 @@ func (d *Daemon) openGossip() error {
 	d.mesh, err = gossip.Open(gossip.Options{
 		Self: self, Bind: d.cfg.GossipAddr(), Key: key.Gossip(), Join: d.cfg.Join(),
 		PeersFile: filepath.Join(d.cfg.Data, peersFile), Log: d.log,
-		Cut: d.opts.Cut, Admit: d.conns.admitNode,
+		Net: d.opts.Net, FS: d.opts.FS, Cut: d.opts.Cut, Admit: d.conns.admitNode,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -519,7 +531,7 @@ func ignoreClosed(err error) error {
 
 // listen opens a public port.
 func (d *Daemon) listen(addr, what string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := d.opts.Net.Listen(addr, net.KeepAliveConfig{})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}

@@ -59,7 +59,7 @@ func (d *Daemon) reach(ctx context.Context, req *reachRequest) (*reachAnswer, er
 	if !ok {
 		return nil, fmt.Errorf("%w: no node has the id %.40q", volume.ErrNotFound, req.Node)
 	}
-	return &reachAnswer{tryPorts(ctx, memberOf(n), d.trust.Probe, func(ctx context.Context) error { return d.mesh.Ping(ctx, n) })}, nil
+	return &reachAnswer{tryPorts(ctx, memberOf(n), d.dialer().Probe, func(ctx context.Context) error { return d.mesh.Ping(ctx, n) })}, nil
 }
 
 // tryPorts connects to the ports of a member and hangs up. ping tries the gossip port

@@ -19,6 +19,7 @@ import (
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/rpcwire"
+	"weedd/volume/vnet"
 )
 
 // askTime is how long a node may take to report its state.
@@ -26,14 +27,19 @@ const askTime = 2 * time.Second
 
 // examiner asks the nodes of a cluster, using its key.
 type examiner struct {
-	cfg   config.Config
-	trust *internalnet.Trust
-	pool  *internalnet.Pool
+	cfg    config.Config
+	dialer internalnet.Dialer
+	pool   *internalnet.Pool
 }
 
 // AskCluster asks the daemon of this host and those of others for their state, has them
 // try one another's ports, and records the answers in f. home reads the data directory.
 func AskCluster(ctx context.Context, cfg config.Config, home func() Home, f *checkup.Facts) error {
+	return AskClusterOn(ctx, vnet.OS{}, cfg, home, f)
+}
+
+// AskClusterOn is AskCluster on the given network.
+func AskClusterOn(ctx context.Context, network vnet.Net, cfg config.Config, home func() Home, f *checkup.Facts) error {
 	trust, err := openTrust(cfg, "")
 	f.Unasked = err != nil
 	if errors.Is(err, fs.ErrPermission) {
@@ -42,7 +48,8 @@ func AskCluster(ctx context.Context, cfg config.Config, home func() Home, f *che
 	if err != nil {
 		return fmt.Errorf("this host's daemon and the other nodes: %w", err)
 	}
-	e := examiner{cfg, trust, internalnet.NewPool(trust)}
+	dialer := internalnet.Dialer{Net: network, Trust: trust}
+	e := examiner{cfg, dialer, internalnet.NewPool(dialer)}
 	defer e.pool.Close()
 	f.Self, err = e.state(ctx, cfg.InternalAddr(), "")
 	id, members := "", []checkup.Member(nil)
@@ -82,7 +89,7 @@ func (e examiner) state(ctx context.Context, addr, node string) (*checkup.State,
 func (e examiner) otherKey(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	conn, err := e.trust.Dial(ctx, internalnet.ProtoGRPC, addr, "")
+	conn, err := e.dialer.Dial(ctx, internalnet.ProtoGRPC, addr, "")
 	if err == nil {
 		conn.Close()
 	}
@@ -133,7 +140,7 @@ func (e examiner) examine(ctx context.Context, m checkup.Member, self bool, id s
 				return
 			}
 		}
-		o.From = tryPorts(ctx, m, e.trust.Probe, nil)
+		o.From = tryPorts(ctx, m, e.dialer.Probe, nil)
 	})
 	all.Go(func() {
 		state, err := e.state(ctx, m.Internal, m.ID)

@@ -5,7 +5,6 @@ import (
 	"net"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
@@ -13,6 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/mastergrpc"
 	"weedd/daemon/config"
+	"weedd/volume/vnet"
 	"weedd/volume/volumegrpc"
 	"weedd/volume/wire"
 )
@@ -145,9 +145,7 @@ func (l greetingListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	control(c, func(fd uintptr) { // grpc.Server does this only for a bare *net.TCPConn
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(grpcPingTimeout.Milliseconds()))
-	})
+	vnet.SocketOf(c).SetUserTimeout(grpcPingTimeout) // grpc.Server does this only for a bare *net.TCPConn
 	l.silent.add(c)
 	return greetingConn{c, l.silent}, nil
 }

@@ -88,7 +88,7 @@ func (d *Daemon) openMaster() (err error) {
 	o := consensus.Options{
 		Dir: filepath.Join(d.cfg.Data, raftDir), Advertise: d.port.Addr().String(), Listener: d.port.Raft(), Machine: m.data, Log: d.log,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			return d.trust.Dial(ctx, internalnet.ProtoRaft, addr, "")
+			return d.dialer().Dial(ctx, internalnet.ProtoRaft, addr, "")
 		},
 		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Heartbeat: d.cfg.Master.Lease,
 		Stuck: func(err error) {
@@ -148,7 +148,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 	m.coding.set(d.cfg.Master)
 	m.balance.Store(&d.cfg.Master.Balance)
 	m.leader = leader.New(leader.Options{
-		Self: d.dir.node, Log: m.log, Gossip: d.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return d.trust.Probe(ctx, n.Internal) },
+		Self: d.dir.node, Log: m.log, Gossip: d.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return d.dialer().Probe(ctx, n.Internal) },
 		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Seen: m.seen.node, Logger: d.log,
 		GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), Collections: d.cfg.Master.Collections,
 		BalanceRests: m.balanceRests, Coding: m.coding.get, Now: d.clock.Now,

@@ -8,10 +8,9 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"weedd/volume/vnet"
 )
 
 // slowest is how many bytes of a body a client must send per second, on average after
@@ -91,15 +90,7 @@ func (l slowListener) Accept() (net.Conn, error) {
 // trackReader makes a write return once the client has taken all but about a piece of
 // the data before. By default the kernel accepts more only when a third of its buffer
 // is free, which is megabytes: slow clients would seem to take nothing for minutes.
-func trackReader(c net.Conn) {
-	tcp, ok := c.(*net.TCPConn)
-	if !ok {
-		return
-	}
-	if raw, err := tcp.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, piece) })
-	}
-}
+func trackReader(c net.Conn) { vnet.SocketOf(c).SetUnsentLimit(piece) }
 
 // slowConn is a connection with cheap deadlines. http.Server sets a read deadline five
 // times a request, and each write has its own. Few ever pass, but each costs a timer.
@@ -115,13 +106,8 @@ type slowConn struct {
 	kept time.Time // read deadline of the connection: never after want
 }
 
-// SyscallConn implements syscall.Conn.
-func (c *slowConn) SyscallConn() (syscall.RawConn, error) {
-	if s, ok := c.Conn.(syscall.Conn); ok {
-		return s.SyscallConn()
-	}
-	return nil, errors.ErrUnsupported
-}
+// Socket is for vnet.SocketOf.
+func (c *slowConn) Socket() vnet.Socket { return vnet.SocketOf(c.Conn) }
 
 // rearm is how far ahead a read deadline is kept: no further than that for headers,
 // which is set once a request.

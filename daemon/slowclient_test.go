@@ -18,6 +18,7 @@ import (
 
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
+	"weedd/volume/vnet"
 )
 
 // impatient is how long a client may stall in tests about stalling. patient is the limit
@@ -278,7 +279,7 @@ func TestANodeMayTakeItsTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port, err := internalnet.Listen("127.0.0.1:0", trust, slog.New(slog.DiscardHandler))
+	port, err := internalnet.Listen(vnet.OS{}, "127.0.0.1:0", trust, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -287,7 +288,7 @@ func TestANodeMayTakeItsTime(t *testing.T) {
 	s.stall = impatient
 	ended := make(chan error, 1)
 	go func() { ended <- s.serveNodes(port.HTTP()) }()
-	conn, err := trust.Dial(t.Context(), internalnet.ProtoHTTP, port.Addr().String(), "")
+	conn, err := internalnet.Dialer{Net: vnet.OS{}, Trust: trust}.Dial(t.Context(), internalnet.ProtoHTTP, port.Addr().String(), "")
 	if err != nil {
 		t.Fatal(err)
 	}

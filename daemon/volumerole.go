@@ -110,7 +110,7 @@ func (d *Daemon) startVolume(masters *clusterrpc.Client) {
 
 // dialHTTP connects to the HTTP API that volume servers have for other nodes.
 func (d *Daemon) dialHTTP(ctx context.Context, addr string) (net.Conn, error) {
-	return d.trust.Dial(ctx, internalnet.ProtoHTTP, addr, "")
+	return d.dialer().Dial(ctx, internalnet.ProtoHTTP, addr, "")
 }
 
 // run serves until ctx ends.

@@ -13,6 +13,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume/vnet"
 )
 
 // How often the node checks itself: until it is first ready, and after that.
@@ -154,7 +155,8 @@ func (d *Daemon) answers(ctx context.Context, timeout time.Duration) bool {
 		scheme = "https"
 	}
 	// The certificate names the hosts that clients use, not the address used here.
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	client := &http.Client{Transport: &http.Transport{DialContext: vnet.DialFunc(d.opts.Net), DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	for _, l := range listeners {
 		refused := d.conns.refused.Load()
 		// A port that refuses connections at their limit works, and a restart would not help.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/volume/vnet"
 )
 
 // People know masters by their public ports. So an address to join may also be http://host:port:
@@ -64,7 +65,7 @@ func (m *Mesh) ask(ctx context.Context, url string, at []netip.AddrPort) (found 
 	answers, errs := make([]string, len(unknown)), make([]error, len(unknown))
 	var all sync.WaitGroup
 	for i, a := range unknown {
-		all.Go(func() { answers[i], errs[i] = askMaster(ctx, url, a) })
+		all.Go(func() { answers[i], errs[i] = askMaster(ctx, m.opts.Net, url, a) })
 	}
 	all.Wait()
 	m.mu.Lock()
@@ -108,13 +109,13 @@ const writeInstead = "write http://HOST:PORT with that master's master.http port
 
 // askMaster asks the master at one address of url for its gossip address. The answer need not be
 // trusted: a host with another cluster key cannot be joined.
-func askMaster(ctx context.Context, url string, at netip.AddrPort) (gossip string, err error) {
+func askMaster(ctx context.Context, network vnet.Net, url string, at netip.AddrPort) (gossip string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	elsewhere := false
 	transport := &http.Transport{ // ignores proxies from the environment, which are for clients
-		DialContext: func(_ context.Context, network, _ string) (net.Conn, error) { // its own context outlives the request
-			conn, err := new(net.Dialer).DialContext(ctx, network, at.String())
+		DialContext: func(_ context.Context, _, _ string) (net.Conn, error) { // its own context outlives the request
+			conn, err := network.Dial(ctx, at.String(), net.KeepAliveConfig{})
 			if err != nil {
 				return nil, err
 			}

@@ -25,6 +25,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"weedd/cluster"
+	"weedd/volume/vfs"
+	"weedd/volume/vnet"
 )
 
 // Options configure Open. Self, Bind and Log must be set.
@@ -36,6 +38,8 @@ type Options struct {
 	Join      []string     // host:port of any members (DefaultPort if there is no port), or http://host:port of masters
 	PeersFile string       // file in which members are remembered; "" for none
 	Log       *slog.Logger
+	Net       vnet.Net // nil is the host's network
+	FS        vfs.FS   // has PeersFile; nil is the host's file system
 	// Cut makes this node drop what it sends to the addresses for which it currently returns true;
 	// for tests. nil drops nothing.
 	Cut func(addr string) bool
@@ -95,6 +99,12 @@ const (
 // Open joins the pool, or starts one. It waits a moment for the members that it knows of. It fails
 // if one of them is another live process with the same node id, but not if nobody is there.
 func Open(o Options) (_ *Mesh, err error) {
+	if o.Net == nil {
+		o.Net = vnet.OS{}
+	}
+	if o.FS == nil {
+		o.FS = vfs.OS{}
+	}
 	m := &Mesh{opts: o, opened: time.Now(), twin: make(chan twin, 1), fatal: make(chan error, 1),
 		update: make(chan struct{}, 1), retry: make(chan struct{}, 1), slots: make(chan struct{}, joinsAtOnce),
 		trying: make(map[string]bool), own: make(map[string]bool), asked: make(map[string]string), complained: make(map[string]string),
@@ -104,7 +114,7 @@ func Open(o Options) (_ *Mesh, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if m.remembered, err = readPeers(o.PeersFile); err != nil {
+	if m.remembered, err = readPeers(o.FS, o.PeersFile); err != nil {
 		return nil, err
 	}
 	m.self.Alive = true
@@ -115,7 +125,7 @@ func Open(o Options) (_ *Mesh, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = listen(cfg, o.Cut, o.Admit); err == nil {
+	if err = listen(cfg, o); err == nil {
 		m.list, err = memberlist.Create(cfg)
 	}
 	if err != nil {
@@ -158,7 +168,9 @@ func (m *Mesh) config() (*memberlist.Config, error) {
 			return nil, fmt.Errorf("advertised gossip address %q: %w", m.opts.Advertise, err)
 		}
 		cfg.AdvertiseAddr, cfg.AdvertisePort = adv[0].Addr().String(), int(adv[0].Port())
-	} else if !bind[0].Addr().IsUnspecified() {
+	} else if bind[0].Addr().IsUnspecified() {
+		return nil, fmt.Errorf("gossip address %q: others cannot reach a wildcard address", m.opts.Bind)
+	} else {
 		cfg.AdvertiseAddr = cfg.BindAddr
 	}
 	cfg.Name = string(m.opts.Self.ID)

@@ -17,6 +17,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // memberlist does not wait for its last probe, which ends at its own deadline.
@@ -167,7 +168,7 @@ func TestRestartWithoutSeeds(t *testing.T) {
 	until(t, a, "both", alive(a, 1, 2))
 	deadline := time.Now().Add(patience)
 	for {
-		if got, err := readPeers(peers); err == nil && len(got) == 1 && got[0] == a.addr() {
+		if got, err := readPeers(vfs.OS{}, peers); err == nil && len(got) == 1 && got[0] == a.addr() {
 			break
 		}
 		if time.Now().After(deadline) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -217,16 +216,16 @@ func (m *Mesh) remember() {
 	if same {
 		return
 	}
-	if err := vfs.Replace(vfs.OS{}, m.opts.PeersFile, []byte(strings.Join(addrs, "\n")+"\n")); err != nil {
+	if err := vfs.Replace(m.opts.FS, m.opts.PeersFile, []byte(strings.Join(addrs, "\n")+"\n")); err != nil {
 		m.opts.Log.Warn("the list of members cannot be saved", "err", err)
 	}
 }
 
-func readPeers(path string) ([]string, error) {
+func readPeers(files vfs.FS, path string) ([]string, error) {
 	if path == "" {
 		return nil, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := vfs.ReadFile(files, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

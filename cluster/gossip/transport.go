@@ -1,9 +1,13 @@
 package gossip
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -27,8 +31,8 @@ const (
 // list of members, so this is enough for 1,500 nodes.
 const maxStream = 1 << 20
 
-// transport is memberlist's own transport, less the messages that memberlist v0.6.0 does not
-// check and that weedd never sends:
+// transport carries memberlist's packets and streams over a vnet.Net, less the messages that
+// memberlist v0.6.0 does not check and that weedd never sends:
 //
 //   - A user message or a compressed message on TCP. memberlist trusts their lengths, so a few
 //     stray bytes end a process that has no cluster key.
@@ -36,24 +40,29 @@ const maxStream = 1 << 20
 //     panics if the padding is not there.
 //   - A stream longer than maxStream. memberlist buffers 20 MiB before it checks the key.
 type transport struct {
-	*memberlist.NetTransport
-	keyed   bool
-	cut     func(addr string) bool // see Options.Cut
-	admit   func(net.Conn) bool    // see Options.Admit
+	opts    Options
+	tcp     net.Listener
+	udp     net.PacketConn
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	closed  chan struct{}
 	work    sync.WaitGroup
 }
 
+const (
+	maxPacket = 64 << 10
+	// packetBuffer is how many bytes of packets the kernel is asked to keep. It may keep fewer.
+	packetBuffer = 2 << 20
+	// errorPause is the pause after a port has failed, probably for lack of descriptors or memory.
+	errorPause = 50 * time.Millisecond
+)
+
 // listen opens the ports that cfg names, and gives cfg the transport.
-func listen(cfg *memberlist.Config, cut func(addr string) bool, admit func(net.Conn) bool) (err error) {
+func listen(cfg *memberlist.Config, o Options) (err error) {
 	const tries = 10 // a free TCP port may be taken for UDP
-	t := &transport{keyed: len(cfg.SecretKey) > 0, cut: cut, admit: admit,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), closed: make(chan struct{})}
+	t := &transport{opts: o, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), closed: make(chan struct{})}
 	for range tries {
-		t.NetTransport, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{cfg.BindAddr}, BindPort: cfg.BindPort, Logger: cfg.Logger})
-		if err == nil || cfg.BindPort != 0 {
+		if err = t.bind(net.JoinHostPort(cfg.BindAddr, strconv.Itoa(cfg.BindPort))); err == nil || cfg.BindPort != 0 {
 			break
 		}
 	}
@@ -61,39 +70,82 @@ func listen(cfg *memberlist.Config, cut func(addr string) bool, admit func(net.C
 		return err
 	}
 	if cfg.BindPort == 0 {
-		cfg.BindPort, cfg.AdvertisePort = t.GetAutoBindPort(), t.GetAutoBindPort()
+		cfg.BindPort = t.tcp.Addr().(*net.TCPAddr).Port
+		cfg.AdvertisePort = cfg.BindPort
 	}
-	t.work.Go(t.forward)
+	t.work.Go(func() { t.serve(t.acceptStream) })
+	buf := make([]byte, maxPacket)
+	t.work.Go(func() { t.serve(func() error { return t.readPacket(buf) }) })
 	cfg.Transport = t
 	return nil
 }
 
-// forward passes what arrives on to memberlist, until Shutdown.
-func (t *transport) forward() {
+// bind opens the same port for TCP and UDP, or neither.
+func (t *transport) bind(addr string) (err error) {
+	if t.tcp, err = t.opts.Net.Listen(addr, net.KeepAliveConfig{}); err != nil {
+		return err
+	}
+	if t.udp, err = t.opts.Net.ListenPacket(t.tcp.Addr().String()); err != nil {
+		return errors.Join(err, t.tcp.Close())
+	}
+	if udp, ok := t.udp.(*net.UDPConn); ok {
+		_ = udp.SetReadBuffer(packetBuffer) // gossip survives lost packets
+	}
+	return nil
+}
+
+// serve calls next until its port is closed.
+func (t *transport) serve(next func() error) {
 	for {
-		select {
-		case <-t.closed:
+		err := next()
+		if errors.Is(err, net.ErrClosed) {
 			return
-		case p := <-t.NetTransport.PacketCh():
-			if t.keyed && p.Buf[0] == paddedEncryption { // the transport passes on no empty packet
-				continue
-			}
+		}
+		if err != nil {
+			t.opts.Log.Debug("gossip: cannot receive", "err", err)
 			select {
-			case t.packets <- p:
+			case <-time.After(errorPause):
 			case <-t.closed:
-			}
-		case c := <-t.NetTransport.StreamCh():
-			if t.admit != nil && !t.admit(c) {
-				c.Close()
-				continue
-			}
-			select {
-			case t.streams <- &checkedConn{Conn: c}:
-			case <-t.closed:
-				c.Close()
 			}
 		}
 	}
+}
+
+// acceptStream passes the next connection on to memberlist.
+func (t *transport) acceptStream() error {
+	c, err := t.tcp.Accept()
+	if err != nil {
+		return err
+	}
+	if t.opts.Admit != nil && !t.opts.Admit(c) {
+		c.Close()
+		return nil
+	}
+	select {
+	case t.streams <- &checkedConn{Conn: c}:
+	case <-t.closed:
+		c.Close()
+	}
+	return nil
+}
+
+// readPacket passes the next packet on to memberlist.
+func (t *transport) readPacket(buf []byte) error {
+	n, from, err := t.udp.ReadFrom(buf)
+	if err != nil || n == 0 || len(t.opts.Key) > 0 && buf[0] == paddedEncryption {
+		return err
+	}
+	select {
+	case t.packets <- &memberlist.Packet{Buf: bytes.Clone(buf[:n]), From: from, Timestamp: time.Now()}:
+	case <-t.closed:
+	}
+	return nil
+}
+
+// FinalAdvertiseAddr implements memberlist.Transport. Mesh.config has always chosen an address.
+func (t *transport) FinalAdvertiseAddr(host string, port int) (net.IP, int, error) {
+	ip, err := netip.ParseAddr(host)
+	return ip.AsSlice(), port, err
 }
 
 // PacketCh implements memberlist.Transport.
@@ -102,21 +154,24 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown implements memberlist.Transport. memberlist calls it once, and reads both
-// channels until it returns.
+// Shutdown implements memberlist.Transport. memberlist calls it once.
 func (t *transport) Shutdown() error {
-	err := t.NetTransport.Shutdown()
 	close(t.closed)
+	err := errors.Join(t.tcp.Close(), t.udp.Close())
 	t.work.Wait()
 	return err
 }
 
-// WriteTo implements memberlist.Transport.
+// WriteTo implements memberlist.Transport. memberlist passes only IP addresses.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	if t.cut != nil && t.cut(addr) {
+	if t.opts.Cut != nil && t.opts.Cut(addr) {
 		return time.Now(), nil
 	}
-	return t.NetTransport.WriteTo(b, addr)
+	to, err := netip.ParseAddrPort(addr)
+	if err == nil {
+		_, err = t.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
+	}
+	return time.Now(), err
 }
 
 // WriteToAddress implements memberlist.NodeAwareTransport.
@@ -126,10 +181,12 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 
 // DialTimeout implements memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	if t.cut != nil && t.cut(addr) {
+	if t.opts.Cut != nil && t.opts.Cut(addr) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ETIMEDOUT}
 	}
-	c, err := t.NetTransport.DialTimeout(addr, timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	c, err := t.opts.Net.Dial(ctx, addr, net.KeepAliveConfig{})
 	if err != nil {
 		return nil, err
 	}

@@ -24,26 +24,24 @@ func (c *Channel) dialed(conn net.Conn) {
 
 // Received implements rpcwire.Path. A new connection counts as something received.
 func (c *Channel) Received() time.Time {
-	info := c.tcp.Load().info()
-	if info == nil {
+	stats, ok := c.tcp.Load().stats()
+	if !ok {
 		return time.Time{}
 	}
-	return time.Now().Add(-time.Duration(info.Last_data_recv) * time.Millisecond)
+	return time.Now().Add(-stats.SinceData)
 }
 
 // Backlog implements rpcwire.Path.
 func (c *Channel) Backlog() (draining func() bool) {
 	tcp := c.tcp.Load()
-	var acked, end uint64
-	if info := tcp.info(); info != nil {
-		acked, end = info.Bytes_acked, info.Bytes_sent-info.Bytes_retrans+uint64(info.Notsent_bytes)
-	}
+	stats, _ := tcp.stats()
+	acked, end := stats.Acked, stats.Written
 	return func() bool {
-		info := tcp.info()
-		if info == nil || info.Bytes_acked == acked {
+		stats, ok := tcp.stats()
+		if !ok || stats.Acked == acked {
 			return false
 		}
-		acked = info.Bytes_acked
+		acked = stats.Acked
 		return acked < end
 	}
 }

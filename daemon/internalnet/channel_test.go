@@ -17,7 +17,8 @@ func TestAChannelSeesItsBytesMove(t *testing.T) {
 	c.dialed(dialed.(*tls.Conn).NetConn())
 	go func() { _, _ = dialed.Write(make([]byte, more)) }()
 	stuck(t, dialed)
-	if unsent := c.tcp.Load().info().Notsent_bytes; unsent > 3*mostUnsent {
+	stats, ok := c.tcp.Load().stats()
+	if unsent := int64(stats.Written - stats.Acked); !ok || unsent <= 0 || unsent > 3*mostUnsent {
 		t.Errorf("%d bytes wait in the socket, ahead of every small message", unsent)
 	}
 	draining := c.Backlog()

@@ -21,15 +21,15 @@ func (t *Trust) SetCut(cut func(addr string) bool) { t.cut = cut }
 const resend = 20 * time.Millisecond
 
 // dial opens the TCP connection for Dial.
-func (t *Trust) dial(ctx context.Context, addr string) (net.Conn, error) {
-	if t.cut == nil {
-		return dialLive(ctx, addr)
+func (d Dialer) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if d.Trust.cut == nil {
+		return dialLive(ctx, d.Net, addr)
 	}
-	cut := func() bool { return t.cut(addr) }
+	cut := func() bool { return d.Trust.cut(addr) }
 	if !mended(cut, time.Now().Add(lostAfter), ctx.Done()) {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ETIMEDOUT}
 	}
-	conn, err := dialLive(ctx, addr)
+	conn, err := dialLive(ctx, d.Net, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -98,8 +98,8 @@ func ServerOptions() []grpc.ServerOption {
 // Pool keeps gRPC connections to other daemons. Conn never blocks: a missing connection
 // is made in the background.
 type Pool struct {
-	trust *Trust
-	more  []grpc.DialOption
+	dialer Dialer
+	more   []grpc.DialOption
 
 	mu     sync.Mutex
 	conns  map[poolKey]pooled
@@ -117,9 +117,9 @@ type pooled struct {
 	conn *Channel
 }
 
-// NewPool returns a Pool that connects with trust.
-func NewPool(trust *Trust, more ...grpc.DialOption) *Pool {
-	return &Pool{trust: trust, more: more, conns: make(map[poolKey]pooled)}
+// NewPool returns a Pool that connects with dialer.
+func NewPool(dialer Dialer, more ...grpc.DialOption) *Pool {
+	return &Pool{dialer: dialer, more: more, conns: make(map[poolKey]pooled)}
 }
 
 // Conn returns the connection to node at its internal address. It accepts no other node
@@ -155,7 +155,7 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*Channel, erro
 
 func (p *Pool) options(node volume.NodeID, c *Channel) []grpc.DialOption {
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		return p.trust.dialTLS(ctx, ProtoGRPC, addr, node, c.dialed)
+		return p.dialer.dialTLS(ctx, ProtoGRPC, addr, node, c.dialed)
 	}
 	return append([]grpc.DialOption{
 		grpc.WithContextDialer(dial),

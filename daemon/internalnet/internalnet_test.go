@@ -22,6 +22,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"weedd/volume"
+	"weedd/volume/vnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -43,9 +44,12 @@ func testTrust(t *testing.T, key Key, node volume.NodeID) *Trust {
 	return trust
 }
 
+// onHost returns a Dialer on the host's network.
+func onHost(trust *Trust) Dialer { return Dialer{Net: vnet.OS{}, Trust: trust} }
+
 func testPort(t *testing.T, trust *Trust) *Port {
 	t.Helper()
-	p, err := Listen("127.0.0.1:0", trust, slog.New(slog.DiscardHandler))
+	p, err := Listen(vnet.OS{}, "127.0.0.1:0", trust, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +155,7 @@ func TestProtocolsAreToldApartAndPeersKnown(t *testing.T) {
 	client := testTrust(t, key, nodeB)
 	for proto, l := range map[Proto]net.Listener{ProtoRaft: p.Raft(), ProtoGRPC: p.GRPC(), ProtoHTTP: p.HTTP()} {
 		peers := accepted(t, l)
-		conn, err := client.Dial(testContext(t), proto, p.Addr().String(), nodeA)
+		conn, err := onHost(client).Dial(testContext(t), proto, p.Addr().String(), nodeA)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +173,7 @@ func TestUnknownProtocolIsRefused(t *testing.T) {
 	t.Parallel()
 	key := NewKey()
 	p := testPort(t, testTrust(t, key, nodeA))
-	if _, err := testTrust(t, key, nodeB).Dial(testContext(t), "h2", p.Addr().String(), ""); err == nil {
+	if _, err := onHost(testTrust(t, key, nodeB)).Dial(testContext(t), "h2", p.Addr().String(), ""); err == nil {
 		t.Error("h2 was accepted")
 	}
 }
@@ -178,7 +182,7 @@ func TestWrongNodeIsRefused(t *testing.T) {
 	t.Parallel()
 	key := NewKey()
 	p := testPort(t, testTrust(t, key, nodeA))
-	_, err := testTrust(t, key, nodeB).Dial(testContext(t), ProtoGRPC, p.Addr().String(), "00000000000000cc")
+	_, err := onHost(testTrust(t, key, nodeB)).Dial(testContext(t), ProtoGRPC, p.Addr().String(), "00000000000000cc")
 	if !errors.Is(err, ErrPeer) || !strings.Contains(err.Error(), string(nodeA)) {
 		t.Errorf("got %v, want ErrPeer that names node %s", err, nodeA)
 	}
@@ -188,7 +192,7 @@ func TestStrangerIsRefusedOnBothSides(t *testing.T) {
 	t.Parallel()
 	p := testPort(t, testTrust(t, NewKey(), nodeA))
 	stranger := testTrust(t, NewKey(), nodeB)
-	if _, err := stranger.Dial(testContext(t), ProtoRaft, p.Addr().String(), ""); !errors.Is(err, ErrPeer) {
+	if _, err := onHost(stranger).Dial(testContext(t), ProtoRaft, p.Addr().String(), ""); !errors.Is(err, ErrPeer) {
 		t.Errorf("the client believes a stranger: %v", err)
 	}
 	peers := accepted(t, p.Raft())
@@ -237,7 +241,7 @@ func TestSlowHandshakesBlockNobody(t *testing.T) {
 	}
 	accepted(t, p.Raft())
 	// One after another, they would take 20 times handshakeTimeout.
-	conn, err := testTrust(t, key, nodeB).Dial(testContext(t), ProtoRaft, p.Addr().String(), nodeA)
+	conn, err := onHost(testTrust(t, key, nodeB)).Dial(testContext(t), ProtoRaft, p.Addr().String(), nodeA)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -282,7 +286,7 @@ func TestPool(t *testing.T) {
 	go func() { served <- srv.Serve(p.GRPC()) }()
 	t.Cleanup(func() { srv.Stop(); <-served })
 
-	pool := NewPool(testTrust(t, key, nodeB))
+	pool := NewPool(onHost(testTrust(t, key, nodeB)))
 	t.Cleanup(func() { pool.Close() })
 	conn, err := pool.Conn(p.Addr().String(), nodeA, "orders")
 	if err != nil {
@@ -336,7 +340,7 @@ func TestCut(t *testing.T) {
 	trust := testTrust(t, key, nodeB)
 	trust.SetCut(func(string) bool { return cut.Load() })
 	dial := func() net.Conn {
-		conn, err := trust.Dial(testContext(t), ProtoGRPC, port.Addr().String(), nodeA)
+		conn, err := onHost(trust).Dial(testContext(t), ProtoGRPC, port.Addr().String(), nodeA)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -356,7 +360,7 @@ func TestCut(t *testing.T) {
 	if _, err := short.Read(make([]byte, 4)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("an answer over a cut: %v", err)
 	}
-	if err := trust.Probe(shortContext(t), port.Addr().String()); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+	if err := onHost(trust).Probe(shortContext(t), port.Addr().String()); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("probe over a cut: %v", err)
 	}
 	cut.Store(false)

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"weedd/volume/vnet"
 )
 
 // lostAfter is how long a connection may receive nothing at all before it is given up and
@@ -28,7 +28,7 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: t
 // receive windows: they are silent, too, and would wait for each other for ever.
 type liveConn struct {
 	net.Conn
-	socket syscall.RawConn
+	socket vnet.Socket
 	heard  uint32 // segments received at the last look
 	silent int    // looks since any were received; a time when this host was suspended does not count
 	lost   atomic.Bool
@@ -43,8 +43,10 @@ const lookEvery = lostAfter / 12
 const mostUnsent = 64 << 10
 
 // dialLive connects to addr.
-func dialLive(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: lostAfter, KeepAliveConfig: keepAlive}).DialContext(ctx, "tcp", addr)
+func dialLive(ctx context.Context, network vnet.Net, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, lostAfter)
+	defer cancel()
+	conn, err := network.Dial(ctx, addr, keepAlive)
 	if err != nil {
 		return nil, err
 	}
@@ -53,48 +55,36 @@ func dialLive(ctx context.Context, addr string) (net.Conn, error) {
 
 // live starts to watch a connection whose ends both use keepAlive.
 func live(conn net.Conn) *liveConn {
-	c := &liveConn{Conn: conn}
-	c.socket, _ = conn.(*net.TCPConn).SyscallConn() // fails for nil only
-	_ = c.socket.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, mostUnsent) // the connection works without it
-	})
+	c := &liveConn{Conn: conn, socket: vnet.SocketOf(conn)}
+	c.socket.SetUnsentLimit(mostUnsent)
 	time.AfterFunc(lookEvery, c.look)
 	return c
 }
 
-// info returns the kernel's counters; nil if c is nil, or was closed by either end.
-func (c *liveConn) info() (info *unix.TCPInfo) {
+// stats returns the kernel's counters. ok is false if c is nil, or was closed by either end.
+func (c *liveConn) stats() (s vnet.Stats, ok bool) {
 	if c == nil {
-		return nil
+		return s, false
 	}
-	var err error
-	if cerr := c.socket.Control(func(fd uintptr) {
-		info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-	}); cerr != nil || err != nil || info.State != unix.BPF_TCP_ESTABLISHED {
-		return nil
-	}
-	return info
+	return c.socket.Stats()
 }
 
 // look runs until the connection is closed by either end.
 func (c *liveConn) look() {
-	info := c.info()
-	if info == nil {
+	stats, ok := c.stats()
+	if !ok {
 		return
 	}
 	c.silent++
-	if info.Segs_in != c.heard {
-		c.heard, c.silent = info.Segs_in, 0
+	if stats.Segments != c.heard {
+		c.heard, c.silent = stats.Segments, 0
 	}
 	if c.silent < int(lostAfter/lookEvery) {
 		time.AfterFunc(lookEvery, c.look)
 		return
 	}
 	c.lost.Store(true)
-	_ = c.socket.Control(func(fd uintptr) {
-		_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}) // discard unsent data: nobody is there to receive it
-		_ = unix.Shutdown(int(fd), unix.SHUT_RDWR)
-	})
+	c.socket.Abort()
 }
 
 // Read implements net.Conn.

@@ -25,7 +25,7 @@ func ends(t *testing.T) (dialed, accepted net.Conn) {
 		}
 		got <- conn
 	}()
-	dialed, err := testTrust(t, key, nodeB).Dial(testContext(t), ProtoHTTP, port.Addr().String(), nodeA)
+	dialed, err := onHost(testTrust(t, key, nodeB)).Dial(testContext(t), ProtoHTTP, port.Addr().String(), nodeA)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +40,11 @@ func control(t *testing.T, end net.Conn, f func(fd int) error) {
 	if c, ok := end.(*Conn); ok {
 		end = c.Conn
 	}
-	var err error
-	if cerr := end.(*tls.Conn).NetConn().(*liveConn).socket.Control(func(fd uintptr) { err = f(int(fd)) }); cerr != nil || err != nil {
+	socket, err := end.(*tls.Conn).NetConn().(*liveConn).Conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cerr := socket.Control(func(fd uintptr) { err = f(int(fd)) }); cerr != nil || err != nil {
 		t.Fatal(cerr, err)
 	}
 }

@@ -62,7 +62,7 @@ func TestPKI(t *testing.T) {
 	}
 	p := testPort(t, server)
 	peers := accepted(t, p.GRPC())
-	conn, err := client.Dial(testContext(t), ProtoGRPC, p.Addr().String(), nodeA)
+	conn, err := onHost(client).Dial(testContext(t), ProtoGRPC, p.Addr().String(), nodeA)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestPKI(t *testing.T) {
 		t.Errorf("a host name is taken for node %q", got)
 	}
 
-	wrong, err := client.Dial(testContext(t), ProtoRaft, p.Addr().String(), "00000000000000cc")
+	wrong, err := onHost(client).Dial(testContext(t), ProtoRaft, p.Addr().String(), "00000000000000cc")
 	if err == nil { // the server's refusal arrives with the first read
 		defer wrong.Close()
 		err = echo(wrong)
@@ -120,7 +120,7 @@ func TestPKIIsRenewed(t *testing.T) {
 		}
 	}()
 	talk := func(client *Trust) error {
-		conn, err := client.Dial(testContext(t), ProtoGRPC, p.Addr().String(), nodeA)
+		conn, err := onHost(client).Dial(testContext(t), ProtoGRPC, p.Addr().String(), nodeA)
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/vnet"
 )
 
 // A handshake takes two round trips and a few signatures, so a peer that exceeds the
@@ -67,8 +68,8 @@ type Port struct {
 
 // Listen opens the internal port at addr, a host:port where port 0 means any. Connections
 // wait until Raft, GRPC or HTTP is accepted from.
-func Listen(addr string, trust *Trust, log *slog.Logger) (*Port, error) {
-	listener, err := (&net.ListenConfig{KeepAliveConfig: keepAlive}).Listen(context.Background(), "tcp", addr)
+func Listen(network vnet.Net, addr string, trust *Trust, log *slog.Logger) (*Port, error) {
+	listener, err := network.Listen(addr, keepAlive)
 	if err != nil {
 		return nil, fmt.Errorf("open internal port: %w", err)
 	}
@@ -117,7 +118,7 @@ func (p *Port) accept() {
 	tlsConfig := p.trust.serverConfig()
 	for {
 		raw, err := p.listener.Accept()
-		if p.ctx.Err() != nil {
+		if p.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 			if err == nil {
 				raw.Close()
 			}

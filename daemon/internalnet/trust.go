@@ -1,7 +1,6 @@
 package internalnet
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
@@ -292,44 +291,4 @@ func certNode(cs tls.ConnectionState) volume.NodeID {
 		return ""
 	}
 	return volume.NodeID(cs.PeerCertificates[0].Subject.CommonName)
-}
-
-// Dial connects to the internal port at addr and speaks proto there. If node is given, no
-// other node is accepted. Under a PKI whose certificates do not name nodes, the
-// certificate must match the host in addr, and the peer itself refuses if it is another
-// node. ctx limits dialing and handshake. If the peer rejects our certificate, only the
-// first read shows it.
-func (t *Trust) Dial(ctx context.Context, proto Proto, addr string, node volume.NodeID) (net.Conn, error) {
-	return t.dialTLS(ctx, proto, addr, node, func(net.Conn) {})
-}
-
-// dialTLS is Dial. It passes the TCP connection to dialed before the handshake.
-func (t *Trust) dialTLS(ctx context.Context, proto Proto, addr string, node volume.NodeID, dialed func(net.Conn)) (net.Conn, error) {
-	raw, err := t.dial(ctx, addr)
-	if err != nil {
-		return nil, fmt.Errorf("dial %s at %s: %w", proto, addr, err)
-	}
-	dialed(raw)
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	conn := tls.Client(raw, t.clientConfig(proto, addr, node))
-	err = conn.HandshakeContext(ctx)
-	if err == nil && conn.ConnectionState().NegotiatedProtocol != string(proto) {
-		err = fmt.Errorf("%w: it does not speak %s", ErrPeer, proto)
-	}
-	if err != nil {
-		raw.Close()
-		return nil, fmt.Errorf("dial %s at %s: %w", proto, addr, err)
-	}
-	return conn, nil
-}
-
-// Probe connects to the internal port at addr and hangs up. syscall.ECONNREFUSED means
-// that no process listens there.
-func (t *Trust) Probe(ctx context.Context, addr string) error {
-	conn, err := t.dial(ctx, addr)
-	if err != nil {
-		return fmt.Errorf("probe %s: %w", addr, err)
-	}
-	return conn.Close()
 }

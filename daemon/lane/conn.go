@@ -6,8 +6,9 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"weedd/volume/vnet"
 )
 
 // conn is a connection that passes on to the server the requests that the lane does not
@@ -15,7 +16,7 @@ import (
 type conn struct {
 	net.Conn
 	lane   *Lane
-	raw    syscall.RawConn // nil if there is none
+	socket vnet.Socket
 	remote string
 	values context.Context                                             // parent context of all requests
 	derive func(context.Context) (context.Context, context.CancelFunc) // await

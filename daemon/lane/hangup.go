@@ -2,10 +2,10 @@ package lane
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net/http"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // waiter is the context of a request whose end somebody waits for. The request also ends
@@ -83,14 +83,7 @@ func AllowHalfClose(w http.ResponseWriter) bool {
 
 // gone reports whether the client has hung up. This is not noticed if the client has
 // already sent its next request; http.Server does not notice it either.
-func (c *conn) gone() (gone bool) {
-	if c.raw == nil {
-		return false
-	}
-	err := c.raw.Control(func(fd uintptr) {
-		var b [1]byte
-		n, _, err := unix.Recvfrom(int(fd), b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
-		gone = n == 0 && err == nil && !c.halfOpen.Load() || err != nil && err != unix.EAGAIN && err != unix.EINTR
-	})
-	return gone || err != nil
+func (c *conn) gone() bool {
+	err := c.socket.Peek()
+	return err != nil && !(errors.Is(err, io.EOF) && c.halfOpen.Load())
 }

@@ -29,7 +29,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
-	"syscall"
+
+	"weedd/volume/vnet"
 )
 
 // Lane answers plain requests for an http.Server.
@@ -80,12 +81,9 @@ func (l listener) Accept() (net.Conn, error) {
 }
 
 func (l *Lane) wrap(inner net.Conn) *conn {
-	c := &conn{Conn: inner, lane: l, remote: inner.RemoteAddr().String()}
+	c := &conn{Conn: inner, lane: l, socket: vnet.SocketOf(inner), remote: inner.RemoteAddr().String()}
 	c.values = context.WithValue(context.WithValue(context.Background(), http.ServerContextKey, l.server), http.LocalAddrContextKey, inner.LocalAddr())
 	c.derive = c.await
-	if s, ok := inner.(syscall.Conn); ok {
-		c.raw, _ = s.SyscallConn() // without it, a client that hangs up early is not noticed
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.conns[c] = struct{}{}
