@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/lazy"
 	"weedd/volume/needle"
 )
@@ -29,8 +30,8 @@ type Replica struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup // Add only under mu before closed, or under queueMu before queueClosed
 
-	logMu    sync.Mutex              // held by whoever changes the log
-	encodeMu sync.Mutex              // held while the writer reads the needles of callers
+	logMu    iolock.Mutex            // held by whoever changes the log
+	encodeMu iolock.Mutex            // held while the writer reads the needles of callers
 	keys     map[volume.Key]struct{} // of the writer, for one batch
 	framed   *needle.Frame           // holds the batch that the writer has encoded; usually nil
 	unsynced bool                    // the writer has appended records that it has not synced yet; guarded by logMu

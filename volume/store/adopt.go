@@ -115,16 +115,18 @@ func (s *Store) reopen(v *Volume) (*Volume, error) {
 		err = errors.Join(errUnfit, fresh.closeFiles())
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	if err != nil {
 		delete(s.volumes, v.id)
 		s.aside = append(s.aside, aside{id: v.id, copy: fresh.copy, dir: v.dir, base: v.base, path: v.base + extDat, reason: err.Error()})
+		s.mu.Unlock()
 		return nil, errors.Join(err, v.closeFiles())
 	}
 	if s.closed {
+		s.mu.Unlock()
 		return nil, errors.Join(volume.ErrClosed, fresh.closeFiles())
 	}
 	s.volumes[v.id] = fresh
+	s.mu.Unlock()
 	return fresh, v.closeFiles()
 }
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"sync"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/vfs"
 )
@@ -196,7 +196,7 @@ func (v *Volume) syncAppended() (int64, error) {
 // the copy (rule R5). The kernel reports bytes that it could not write only once for
 // each open file. A second fsync at the same time might therefore succeed although
 // bytes were lost, so it waits for the result of the first.
-func (v *Volume) syncFile(mu *sync.Mutex, f vfs.File) error {
+func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 	mu.Lock()
 	defer mu.Unlock()
 	if err := v.Failed(); err != nil {

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync"
 	"sync/atomic"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/needle"
 )
 
@@ -61,7 +61,7 @@ type image struct {
 // imageState tracks a volume's index image.
 type imageState struct {
 	saved atomic.Int64 // rows of the one on disk
-	mu    sync.Mutex   // held while it is written
+	mu    iolock.Mutex // held while it is written
 	due   *image       // to be written next, or nil; guarded by mu of the volume
 }
 

@@ -7,9 +7,9 @@ import (
 	"math"
 	"os"
 	"slices"
-	"sync"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/vfs"
 )
@@ -39,7 +39,7 @@ type Ledger struct {
 	fs   vfs.FS
 	path string
 
-	mu     sync.Mutex
+	mu     iolock.Mutex
 	copies map[volume.ID][]ledgerCopy // never empty lists
 	end    int64                      // of the file
 	torn   bool                       // it is uncertain what the disk has: the file is rewritten before the next record

@@ -92,9 +92,9 @@ func (s *Store) Reopen(v *Volume) (*Volume, error) {
 		return nil, fmt.Errorf("reopen volume %d: %w", v.id, err)
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	switch i := slices.Index(s.beside, v); {
 	case s.closed:
+		s.mu.Unlock()
 		return nil, errors.Join(volume.ErrClosed, fresh.closeFiles())
 	case i >= 0:
 		s.beside[i] = fresh
@@ -103,9 +103,12 @@ func (s *Store) Reopen(v *Volume) (*Volume, error) {
 	default:
 		s.addBesideLocked(fresh)
 	}
-	if i := slices.Index(s.retired, v); i >= 0 {
-		s.retired = slices.Delete(s.retired, i, i+1)
-	} else {
+	retired := slices.Index(s.retired, v)
+	if retired >= 0 {
+		s.retired = slices.Delete(s.retired, retired, retired+1)
+	}
+	s.mu.Unlock()
+	if retired < 0 {
 		_ = v.closeFiles() // they were only read
 	}
 	return fresh, nil

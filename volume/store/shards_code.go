@@ -8,11 +8,11 @@ import (
 	"math/bits"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"weedd/volume"
 	"weedd/volume/erasure"
+	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/vfs"
 )
@@ -45,9 +45,9 @@ type Seed struct {
 
 // coding is a volume's state for its own shards.
 type coding struct {
-	work    sync.Mutex // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
-	deleted vfs.File   // .ecj, while the beginning is only in shards; guarded by idxMu
-	others  []byte     // keys that another program has deleted, as in .wecj; guarded by idxMu
+	work    iolock.Mutex // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
+	deleted vfs.File     // .ecj, while the beginning is only in shards; guarded by idxMu
+	others  []byte       // keys that another program has deleted, as in .wecj; guarded by idxMu
 	kept    atomic.Pointer[kept]
 	lost    atomic.Pointer[lostFiles] // see FindLost
 	stop    context.CancelFunc        // ends Code and Restore; guarded by mu

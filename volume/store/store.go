@@ -52,6 +52,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/erasure"
+	"weedd/volume/iolock"
 	"weedd/volume/vfs"
 )
 
@@ -110,9 +111,9 @@ type Store struct {
 	opts  Options
 	syncs *prometheus.HistogramVec // how long fsyncs took, by directory
 
-	place sync.Mutex // held while a directory is chosen for a new volume; taken before mu
+	place iolock.Mutex // held while a directory is chosen for a new volume; taken before mu
 
-	mu      sync.Mutex           // guards the fields below; not held during I/O on data
+	mu      sync.Mutex           // guards the fields below; not held during I/O
 	orders  map[volume.ID]*order // under way
 	dirs    []*dataDir           // an element is replaced, not changed, when its disk turns up later
 	volumes map[volume.ID]*Volume
@@ -311,34 +312,47 @@ func (s *Store) enter(d *dataDir, o opened) {
 			return
 		}
 	}
+	if err == nil {
+		kept, spare := s.admit(v)
+		if spare == nil {
+			return
+		}
+		if spare == v && kept.isPart(v) {
+			if err := v.closeFiles(); err != nil {
+				s.opts.Log.Warn("could not close shards that were opened twice", "volume", id, "err", err)
+			}
+			return
+		}
+		v, d, base = spare, spare.dir, spare.base
+		err = errors.Join(fmt.Errorf("volume %d is also at %s", id, kept.base), v.closeFiles())
+	}
+	path := base + extDat
+	if len(v.alien.places) > 0 { // it is in shards
+		path = base + extErasure
+	}
+	s.opts.Log.Warn("volume is set aside", "volume", id, "path", path, "err", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if other := s.volumes[id]; err == nil && other != nil && other.isPart(v) {
-		if err := v.closeFiles(); err != nil {
-			s.opts.Log.Warn("could not close shards that were opened twice", "volume", id, "err", err)
-		}
-		return
-	} else if err == nil && other != nil && !other.Foreign() && !v.Foreign() {
+	s.aside = append(s.aside, aside{id: id, copy: v.copy, dir: d, base: base, path: path, reason: err.Error(), bare: errors.Is(err, errBareIndex)})
+}
+
+// admit serves v. If another volume has its id and only one of them can be served, it returns
+// the one that is, and the other.
+func (s *Store) admit(v *Volume) (kept, spare *Volume) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch other := s.volumes[v.id]; {
+	case other == nil:
+		s.volumes[v.id] = v
+	case other.isPart(v) || v.Foreign():
+		return other, v
+	case other.Foreign(): // ours is the one that the cluster knows
+		s.volumes[v.id] = v
+		return v, other
+	default:
 		s.putBesideLocked(v)
-		return
-	} else if err == nil && other != nil {
-		if other.Foreign() && !v.Foreign() { // ours is the one that the cluster knows
-			v, other = other, v
-			s.volumes[id] = other
-		}
-		err = errors.Join(fmt.Errorf("volume %d is also at %s", id, other.base), v.closeFiles())
-		d, base = v.dir, v.base
 	}
-	if err != nil {
-		path := base + extDat
-		if len(v.alien.places) > 0 { // it is in shards
-			path = base + extErasure
-		}
-		s.opts.Log.Warn("volume is set aside", "volume", id, "path", path, "err", err)
-		s.aside = append(s.aside, aside{id: id, copy: v.copy, dir: d, base: base, path: path, reason: err.Error(), bare: errors.Is(err, errBareIndex)})
-		return
-	}
-	s.volumes[id] = v
+	return v, nil
 }
 
 // Volume returns a volume, or volume.ErrNoVolume if it is not here.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/vfs"
 )
@@ -74,26 +75,26 @@ type Volume struct {
 	needle  needle.Needle
 	trusted trust // of a copy that failed in an earlier run
 
-	work  sync.Mutex       // held while new files are built, made ready, put in place or removed; taken before noteMu
+	work  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before noteMu
 	build *compactionBuild // guarded by work
 	built atomic.Int64     // bytes of .dat that the build has processed
 
 	image  imageState
 	long   longSums
 	coding coding
-	vifMu  sync.Mutex // held while the volume info is changed
+	vifMu  iolock.Mutex // held while the volume info is changed
 
-	noteMu    sync.Mutex // held while a checkpoint is made, or what it records changes other than by appends; taken before the locks below
-	saved     int64      // durable length of the checkpoint on disk
-	noted     int64      // committed length of that checkpoint; 0: Close must write a new one
-	idxSynced int64      // bytes of .idx that are on disk
-	boot      uint64     // see checkpoint.boot; Append reads it, too
+	noteMu    iolock.Mutex // held while a checkpoint is made, or what it records changes other than by appends; taken before the locks below
+	saved     int64        // durable length of the checkpoint on disk
+	noted     int64        // committed length of that checkpoint; 0: Close must write a new one
+	idxSynced int64        // bytes of .idx that are on disk
+	boot      uint64       // see checkpoint.boot; Append reads it, too
 
-	datSync sync.Mutex // held while .dat is synced; taken before mu
-	idxSync sync.Mutex // the same for .idx
-	idxMu   sync.Mutex // held while .idx is written; taken before mu
-	idx     vfs.File   // replaced under idxMu; nil for a foreign volume
-	idxSize int64      // guarded by idxMu
+	datSync iolock.Mutex // held while .dat is synced; taken before mu
+	idxSync iolock.Mutex // the same for .idx
+	idxMu   iolock.Mutex // held while .idx is written; taken before mu
+	idx     vfs.File     // replaced under idxMu; nil for a foreign volume
+	idxSize int64        // guarded by idxMu
 
 	mu        sync.Mutex // guards the fields below; not held during I/O
 	end       int64

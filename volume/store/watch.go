@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/vfs"
 )
 
@@ -53,9 +54,9 @@ type watched struct {
 	taken  atomic.Uint64
 	sooner chan struct{} // has an element when space has run short: look immediately
 
-	probe    sync.Mutex // held during a look; one at a time
-	looks    int        // guarded by probe
-	reserved int64      // bytes of the reserve that are known to be there; guarded by probe
+	probe    iolock.Mutex // held during a look; one at a time
+	looks    int          // guarded by probe
+	reserved int64        // bytes of the reserve that are known to be there; guarded by probe
 }
 
 // Watch looks at every directory until ctx ends: whether it is still there,

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"weedd/volume/iolock"
 )
 
 // Holder is an FS that remembers the name of each open file, through its own renames and
@@ -29,11 +31,11 @@ type Held struct {
 	fs   *Holder
 	file atomic.Pointer[File]
 
-	naming sync.Mutex // held while the name is changed or checked; taken before writing
-	path   string     // "" once the file has lost its name through fs; guarded by fs.mu
+	naming iolock.Mutex // held while the name is changed or checked; taken before writing
+	path   string       // "" once the file has lost its name through fs; guarded by fs.mu
 
-	writing sync.RWMutex // changes of the file share it; PutBack takes it for each of its steps
-	twin    *twin        // set while PutBack runs
+	writing iolock.RWMutex // changes of the file share it; PutBack takes it for each of its steps
+	twin    *twin          // set while PutBack runs
 }
 
 // twin is the copy that PutBack makes. It gets every change that the original gets.
