@@ -11,12 +11,20 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"weedd/volume/testkit"
+	"weedd/volume/vnet"
+	"weedd/volume/vnet/faultnet"
 )
 
 // public serves the public port of a master, and returns its URL with the host's name.
-func public(t *testing.T, secure bool, serve http.HandlerFunc) (url string) {
+func public(t *testing.T, network vnet.Net, secure bool, serve http.HandlerFunc) (url string) {
 	t.Helper()
-	s := httptest.NewUnstartedServer(serve)
+	l, err := network.Listen("127.0.0.1:0", net.KeepAliveConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: serve}}
 	if s.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0); secure {
 		s.StartTLS()
 	} else {
@@ -31,40 +39,46 @@ func public(t *testing.T, secure bool, serve http.HandlerFunc) (url string) {
 // in the list.
 func TestNodesAreJoinedByNamesAndFoundAgain(t *testing.T) {
 	t.Parallel()
-	for name, list := range map[string]func(t *testing.T, now *atomic.Pointer[Mesh]) string{
-		"gossip": func(_ *testing.T, now *atomic.Pointer[Mesh]) string {
+	for name, list := range map[string]func(t *testing.T, host vnet.Net, now *atomic.Pointer[Mesh]) string{
+		"gossip": func(_ *testing.T, _ vnet.Net, now *atomic.Pointer[Mesh]) string {
 			_, port, _ := net.SplitHostPort(now.Load().addr())
 			return "localhost:" + port
 		},
-		"http":  func(t *testing.T, now *atomic.Pointer[Mesh]) string { return public(t, false, told(now)) },
-		"https": func(t *testing.T, now *atomic.Pointer[Mesh]) string { return public(t, true, told(now)) },
+		"http": func(t *testing.T, host vnet.Net, now *atomic.Pointer[Mesh]) string {
+			return public(t, host, false, told(now))
+		},
+		"https": func(t *testing.T, host vnet.Net, now *atomic.Pointer[Mesh]) string {
+			return public(t, host, true, told(now))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var now atomic.Pointer[Mesh]
-			lookup := func(context.Context, string) ([]netip.Addr, error) { // nobody answers at ::1
-				host := netip.MustParseAddr("127.0.0.1")
-				if at, err := netip.ParseAddrPort(now.Load().addr()); err == nil && name == "gossip" {
-					host = at.Addr()
+			inBubble(t, func(t *testing.T, network *faultnet.Network, host *faultnet.Host) {
+				network.Host(netip.IPv6Loopback()) // it refuses
+				var now atomic.Pointer[Mesh]
+				lookup := func(context.Context, string) ([]netip.Addr, error) { // nobody answers at ::1
+					ip := netip.MustParseAddr("127.0.0.1")
+					if at, err := netip.ParseAddrPort(now.Load().addr()); err == nil && name == "gossip" {
+						ip = at.Addr()
+					}
+					return []netip.Addr{netip.IPv6Loopback(), ip}, nil
 				}
-				return []netip.Addr{netip.IPv6Loopback(), host}, nil
-			}
-			a := open(t, Options{Self: node(1), lookup: lookup})
-			now.Store(a)
-			join := []string{list(t, &now)}
-			a.SetJoin(join)
-			until(t, a, "knows its own address", func() bool { return !a.JoinsOthers() })
-			b := open(t, Options{Self: node(2), Join: join, lookup: lookup})
-			until(t, b, "both", alive(b, 1, 2))
-			if !b.JoinsOthers() {
-				t.Error("another node is taken for this one")
-			}
-			_, port, _ := net.SplitHostPort(a.addr())
-			now.Store(open(t, Options{Self: node(3), Bind: "127.0.0.2:" + port}))
-			if err := a.Close(); err != nil {
-				t.Fatal(err)
-			}
-			until(t, b, "who has that name now", alive(b, 2, 3))
+				a := open(t, Options{Net: host, Self: node(1), lookup: lookup})
+				now.Store(a)
+				join := []string{list(t, host, &now)}
+				a.SetJoin(join)
+				testkit.AwaitTrue(t, "it knows its own address", func() bool { return !a.JoinsOthers() })
+				b := open(t, Options{Net: host, Self: node(2), Join: join, lookup: lookup})
+				sees(t, b, 1, 2)
+				if !b.JoinsOthers() {
+					t.Error("another node is taken for this one")
+				}
+				_, port, _ := net.SplitHostPort(a.addr())
+				now.Store(open(t, Options{Net: network.Host(netip.MustParseAddr("127.0.0.2")), Self: node(3), Bind: "127.0.0.2:" + port}))
+				if err := a.Close(); err != nil {
+					t.Fatal(err)
+				}
+				sees(t, b, 2, 3)
+			})
 		})
 	}
 }
@@ -103,7 +117,7 @@ func TestWhatIsNoMasterIsNamedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			url, out := public(t, test.secure, test.serve), new(syncBuffer)
+			url, out := public(t, vnet.OS{}, test.secure, test.serve), new(syncBuffer)
 			if _, rest, _ := strings.Cut(url, ":"); test.write != "" {
 				url = test.write + ":" + rest
 			}

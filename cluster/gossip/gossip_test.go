@@ -6,26 +6,29 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/vfs"
+	"weedd/volume/testkit"
+	"weedd/volume/vfs/faultfs"
+	"weedd/volume/vnet/faultnet"
 )
 
 // memberlist does not wait for its last probe, which ends at its own deadline.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
-
-const patience = 30 * time.Second // the machine may be busy
 
 func node(i int) cluster.Node {
 	return cluster.Node{ID: cluster.NodeID(fmt.Sprintf("%016x", i)), Roles: cluster.RoleMaster, Version: 1, Internal: "127.0.0.1:9332"}
@@ -64,39 +67,36 @@ func (m *Mesh) addr() string {
 	return self.Gossip
 }
 
-// until waits for a condition on what m sees.
-func until(t *testing.T, m *Mesh, what string, ok func() bool) {
+// sees waits until exactly the nodes with these numbers are alive for m.
+func sees(t *testing.T, m *Mesh, numbers ...int) {
 	t.Helper()
-	deadline := time.After(patience)
-	for {
-		members, changed := m.Watch()
-		if ok() {
-			return
-		}
-		select {
-		case <-changed:
-		case <-deadline:
-			t.Fatalf("node %s waited in vain: %s; it sees %+v", m.opts.Self.ID, what, members)
-		}
+	var want []cluster.NodeID
+	for _, i := range numbers {
+		want = append(want, node(i).ID)
 	}
-}
-
-func alive(m *Mesh, ids ...int) func() bool {
-	return func() bool {
-		want := make(map[cluster.NodeID]bool)
-		for _, i := range ids {
-			want[node(i).ID] = true
-		}
+	testkit.Await(t, fmt.Sprintf("node %s sees the nodes %v", m.opts.Self.ID, numbers), func() error {
+		var got []cluster.NodeID
 		for _, n := range m.Members() {
 			if n.Alive {
-				if !want[n.ID] {
-					return false
-				}
-				delete(want, n.ID)
+				got = append(got, n.ID)
 			}
 		}
-		return len(want) == 0
-	}
+		if !slices.Equal(got, want) {
+			return fmt.Errorf("it sees %v", got)
+		}
+		return nil
+	})
+}
+
+// inBubble runs test in fake time. host is at 127.0.0.1, on a network in memory.
+func inBubble(t *testing.T, test func(t *testing.T, network *faultnet.Network, host *faultnet.Host)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(2 * tcpTimeout) }) // for memberlist's last probe
+		network, ip := faultnet.New(1), netip.MustParseAddr("127.0.0.1")
+		network.SetLink(ip, ip, faultnet.Link{Delay: time.Millisecond})
+		test(t, network, network.Host(ip))
+	})
 }
 
 func TestOneAddressIsEnough(t *testing.T) {
@@ -110,43 +110,43 @@ func TestOneAddressIsEnough(t *testing.T) {
 	b := open(t, Options{Self: node(2), Key: key}, a)
 	c := open(t, Options{Self: node(3), Key: key}, b)
 	for _, m := range []*Mesh{a, b, c} {
-		until(t, m, "all three", alive(m, 1, 2, 3))
+		sees(t, m, 1, 2, 3)
 	}
 	full.Gossip, full.Alive = a.addr(), true
 	if got, _ := c.Node(full.ID); got != full {
 		t.Errorf("got %+v\nwant %+v", got, full)
 	}
 	a.SetSelf(func(n *cluster.Node) { n.Ready, n.ClusterID, n.RaftID = true, "cluster", "raft" })
-	until(t, c, "news of a node", func() bool {
+	testkit.AwaitTrue(t, "the news has spread", func() bool {
 		n, _ := c.Node(full.ID)
 		return n.Ready && n.ClusterID == "cluster" && n.RaftID == "raft"
 	})
 }
 
 func TestDeathIsNoticedSoonAndTheDeadAreRemembered(t *testing.T) {
-	t.Parallel()
-	a := open(t, Options{Self: node(1)})
-	b := open(t, Options{Self: node(2)}, a)
-	c := open(t, Options{Self: node(3)}, a)
-	until(t, a, "all three", alive(a, 1, 2, 3))
-	until(t, b, "all three", alive(b, 1, 2, 3))
-	start := time.Now()
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	until(t, a, "one is gone", alive(a, 1, 2))
-	t.Logf("noticed after %v", time.Since(start).Round(10*time.Millisecond))
-	if time.Since(start) > 10*time.Second {
-		t.Error("that is no use to anybody")
-	}
-	if n, ok := a.Node(node(3).ID); !ok || n.Alive || n.Internal == "" {
-		t.Errorf("the dead one is %+v", n)
-	}
-	until(t, b, "one is gone", alive(b, 1, 2))
-	if err := b.Leave(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	until(t, a, "one has left", alive(a, 1))
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		a := open(t, Options{Net: host, Self: node(1)})
+		b := open(t, Options{Net: host, Self: node(2)}, a)
+		c := open(t, Options{Net: host, Self: node(3)}, a)
+		sees(t, a, 1, 2, 3)
+		sees(t, b, 1, 2, 3)
+		start := time.Now()
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		sees(t, a, 1, 2)
+		if took := time.Since(start); took > 3*time.Second {
+			t.Errorf("noticed after %v", took)
+		}
+		if n, ok := a.Node(node(3).ID); !ok || n.Alive || n.Internal == "" {
+			t.Errorf("the dead one is %+v", n)
+		}
+		sees(t, b, 1, 2)
+		if err := b.Leave(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+		sees(t, a, 1)
+	})
 }
 
 func TestSameJoinListOnEveryNode(t *testing.T) {
@@ -156,119 +156,107 @@ func TestSameJoinListOnEveryNode(t *testing.T) {
 	list := []string{a.addr(), b.addr(), "127.0.0.1:1", "no such host.invalid:7946"}
 	a.SetJoin(list)
 	b.SetJoin(list)
-	until(t, a, "both", alive(a, 1, 2))
-	until(t, b, "both", alive(b, 1, 2))
+	sees(t, a, 1, 2)
+	sees(t, b, 1, 2)
 }
 
 func TestRestartWithoutSeeds(t *testing.T) {
-	t.Parallel()
-	a := open(t, Options{Self: node(1)})
-	peers := filepath.Join(t.TempDir(), "peers")
-	b := open(t, Options{Self: node(2), PeersFile: peers}, a)
-	until(t, a, "both", alive(a, 1, 2))
-	deadline := time.Now().Add(patience)
-	for {
-		if got, err := readPeers(vfs.OS{}, peers); err == nil && len(got) == 1 && got[0] == a.addr() {
-			break
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		a := open(t, Options{Net: host, Self: node(1)})
+		files, peers := faultfs.New(1), "/peers"
+		b := open(t, Options{Net: host, Self: node(2), FS: files, PeersFile: peers}, a)
+		sees(t, a, 1, 2)
+		testkit.AwaitTrue(t, "the members are remembered", func() bool {
+			got, err := readPeers(files, peers)
+			return err == nil && slices.Equal(got, []string{a.addr()})
+		})
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatal("the members are not remembered")
-		}
-		_, changed := b.Watch()
-		select {
-		case <-changed:
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
-	again := open(t, Options{Self: node(2), PeersFile: peers}) // at another port, too
-	until(t, again, "both", alive(again, 1, 2))
-	until(t, a, "it came back at its new address", func() bool {
-		n, _ := a.Node(node(2).ID)
-		return n.Alive && n.Gossip == again.addr()
+		again := open(t, Options{Net: host, Self: node(2), FS: files, PeersFile: peers}) // at another port, too
+		sees(t, again, 1, 2)
+		testkit.AwaitTrue(t, "it came back at its new address", func() bool {
+			n, _ := a.Node(node(2).ID)
+			return n.Alive && n.Gossip == again.addr()
+		})
 	})
 }
 
 // A process that takes the place of a member receives single messages meant for that one, here
 // with the news of one node. It must ask for the rest.
 func TestWhoIsMetByChanceIsAskedForAllOthers(t *testing.T) {
-	t.Parallel()
-	a := open(t, Options{Self: node(1)})
-	b := open(t, Options{Self: node(2)}, a)
-	old := open(t, Options{Self: node(3)}, a)
-	until(t, a, "all three", alive(a, 1, 2, 3))
-	until(t, b, "all three", alive(b, 1, 2, 3))
-	if err := old.Close(); err != nil {
-		t.Fatal(err)
-	}
-	late := open(t, Options{Self: node(4), Bind: old.addr()})
-	told := func() bool {
-		late.mu.Lock()
-		defer late.mu.Unlock()
-		return late.told
-	}
-	for deadline := time.After(patience); !told(); {
-		a.SetSelf(func(n *cluster.Node) { n.Expect++ })
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-deadline:
-			t.Fatalf("it has only heard what came by chance: %+v", late.Members())
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		a := open(t, Options{Net: host, Self: node(1)})
+		b := open(t, Options{Net: host, Self: node(2)}, a)
+		old := open(t, Options{Net: host, Self: node(3)}, a)
+		sees(t, a, 1, 2, 3)
+		sees(t, b, 1, 2, 3)
+		if err := old.Close(); err != nil {
+			t.Fatal(err)
 		}
-	}
-	until(t, late, "the others", alive(late, 1, 2, 4))
+		late := open(t, Options{Net: host, Self: node(4), Bind: old.addr()})
+		testkit.AwaitTrue(t, "it has exchanged the full state", func() bool {
+			a.SetSelf(func(n *cluster.Node) { n.Expect++ })
+			late.mu.Lock()
+			defer late.mu.Unlock()
+			return late.told
+		})
+		sees(t, late, 1, 2, 4)
+	})
 }
 
 func TestSeedThatStartsLaterIsFound(t *testing.T) {
-	t.Parallel()
-	first := open(t, Options{Self: node(1)})
-	addr := first.addr()
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	b := open(t, Options{Self: node(2), Join: []string{addr}})
-	until(t, b, "only itself", alive(b, 2))
-	a := open(t, Options{Self: node(1), Bind: addr})
-	until(t, a, "both", alive(a, 1, 2))
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		first := open(t, Options{Net: host, Self: node(1)})
+		addr := first.addr()
+		if err := first.Close(); err != nil {
+			t.Fatal(err)
+		}
+		b := open(t, Options{Net: host, Self: node(2), Join: []string{addr}})
+		sees(t, b, 2)
+		a := open(t, Options{Net: host, Self: node(1), Bind: addr})
+		sees(t, a, 1, 2)
+	})
 }
 
 func TestSecondProcessWithOneNodeIDRefusesToStart(t *testing.T) {
-	t.Parallel()
-	a := open(t, Options{Self: node(1)})
-	b := open(t, Options{Self: node(2)}, a)
-	until(t, b, "both", alive(b, 1, 2))
-	// b knows of a and announces it; the new process is not told to join a itself.
-	_, err := tryOpen(Options{Self: node(1)}, b)
-	if err == nil || !strings.Contains(err.Error(), a.addr()) {
-		t.Errorf("got %v, want an error that names %s", err, a.addr())
-	}
-	select {
-	case err := <-a.Fatal():
-		t.Errorf("the first process gives way: %v", err)
-	default:
-	}
-	until(t, b, "both", alive(b, 1, 2))
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		a := open(t, Options{Net: host, Self: node(1)})
+		b := open(t, Options{Net: host, Self: node(2)}, a)
+		sees(t, b, 1, 2)
+		// b knows of a and announces it; the new process is not told to join a itself.
+		_, err := tryOpen(Options{Net: host, Self: node(1)}, b)
+		if err == nil || !strings.Contains(err.Error(), a.addr()) {
+			t.Errorf("got %v, want an error that names %s", err, a.addr())
+		}
+		select {
+		case err := <-a.Fatal():
+			t.Errorf("the first process gives way: %v", err)
+		default:
+		}
+		sees(t, b, 1, 2)
+	})
 }
 
 func TestSecondProcessThatMeetsTheFirstLaterGivesWay(t *testing.T) {
-	t.Parallel()
-	a := open(t, Options{Self: node(1)})
-	twin := open(t, Options{Self: node(1)})
-	twin.SetJoin([]string{a.addr()})
-	if a.started() == twin.started() && a.addr() > twin.addr() { // within one millisecond, the addresses decide
-		a, twin = twin, a
-	}
-	select {
-	case err := <-twin.Fatal():
-		if !strings.Contains(err.Error(), a.addr()) {
-			t.Errorf("it does not say where the other is: %v", err)
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		a := open(t, Options{Net: host, Self: node(1)})
+		twin := open(t, Options{Net: host, Self: node(1)})
+		twin.SetJoin([]string{a.addr()})
+		if a.started() == twin.started() && a.addr() > twin.addr() { // within one millisecond, the addresses decide
+			a, twin = twin, a
 		}
-	case err := <-a.Fatal():
-		t.Errorf("the first gives way: %v", err)
-	case <-time.After(patience):
-		t.Error("both go on")
-	}
+		select {
+		case err := <-twin.Fatal():
+			if !strings.Contains(err.Error(), a.addr()) {
+				t.Errorf("it does not say where the other is: %v", err)
+			}
+		case err := <-a.Fatal():
+			t.Errorf("the first gives way: %v", err)
+		case <-time.After(testkit.Patience):
+			t.Error("both go on")
+		}
+	})
 }
 
 func TestWhoGivesWay(t *testing.T) {
@@ -295,44 +283,25 @@ func TestWhoGivesWay(t *testing.T) {
 }
 
 func TestOtherKeyIsKeptOutAndSaidSo(t *testing.T) {
-	t.Parallel()
-	out := new(syncBuffer)
-	log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	a := open(t, Options{Self: node(1), Key: bytes.Repeat([]byte("a"), 32), Log: log})
-	b := open(t, Options{Self: node(2), Key: bytes.Repeat([]byte("b"), 32)}, a)
-	c := open(t, Options{Self: node(3)}, a)
-	deadline := time.Now().Add(patience)
-	for !strings.Contains(out.String(), "another cluster key") {
-		if time.Now().After(deadline) {
-			t.Fatalf("nothing is said: %s", out)
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		out := new(syncBuffer)
+		log := slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		a := open(t, Options{Net: host, Self: node(1), Key: bytes.Repeat([]byte("a"), 32), Log: log})
+		b := open(t, Options{Net: host, Self: node(2), Key: bytes.Repeat([]byte("b"), 32)}, a)
+		c := open(t, Options{Net: host, Self: node(3)}, a)
+		testkit.AwaitTrue(t, "the other key is logged", func() bool { return strings.Contains(out.String(), "another cluster key") })
+		sees(t, a, 1)
+		for _, m := range []*Mesh{a, b, c} {
+			if got := m.Strangers(); !slices.Equal(got, []string{"127.0.0.1"}) {
+				t.Errorf("node %s refuses %v", m.opts.Self.ID, got)
+			}
 		}
-		_, changed := a.Watch()
-		select {
-		case <-changed:
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-	if !alive(a, 1)() {
-		t.Error("let in")
-	}
-	for _, m := range []*Mesh{a, b, c} {
-		if got := m.Strangers(); !slices.Equal(got, []string{"127.0.0.1"}) {
-			t.Errorf("node %s refuses %v", m.opts.Self.ID, got)
-		}
-	}
-	friend := open(t, Options{Self: node(4), Key: a.opts.Key}, a)
-	for {
-		n, _ := friend.Node(a.opts.Self.ID)
-		_, changed := friend.Watch()
-		if n.Stranger == "127.0.0.1" {
-			break
-		}
-		select {
-		case <-changed:
-		case <-time.After(time.Until(deadline)):
-			t.Fatalf("a friend knows %+v", n)
-		}
-	}
+		friend := open(t, Options{Net: host, Self: node(4), Key: a.opts.Key}, a)
+		testkit.AwaitTrue(t, "a friend knows of the stranger", func() bool {
+			n, _ := friend.Node(a.opts.Self.ID)
+			return n.Stranger == "127.0.0.1"
+		})
+	})
 }
 
 type syncBuffer struct {
@@ -350,6 +319,35 @@ func (s *syncBuffer) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.b.String()
+}
+
+func TestPortsThatCannotBeOpened(t *testing.T) {
+	t.Parallel()
+	host := faultnet.New(1).Host(netip.MustParseAddr("127.0.0.1"))
+	if _, err := host.ListenPacket(":7946"); err != nil {
+		t.Fatal(err)
+	}
+	for bind, want := range map[string]string{"127.0.0.1:7946": "address already in use", "0.0.0.0:7947": "wildcard"} {
+		if _, err := tryOpen(Options{Net: host, Self: node(1), Bind: bind}); err == nil || !strings.Contains(err.Error(), want) || host.Sockets() != 1 {
+			t.Errorf("%s: %v, with %d sockets open", bind, err, host.Sockets())
+		}
+	}
+}
+
+func TestAConnectionThatIsNotAdmittedIsClosed(t *testing.T) {
+	inBubble(t, func(t *testing.T, _ *faultnet.Network, host *faultnet.Host) {
+		var admit atomic.Bool
+		a := open(t, Options{Net: host, Self: node(1), Admit: func(net.Conn) bool { return admit.Load() }})
+		b := open(t, Options{Net: host, Self: node(2)}, a)
+		time.Sleep(time.Minute)
+		sees(t, b, 2)
+		admit.Store(true)
+		sees(t, b, 1, 2)
+		if err := errors.Join(a.Close(), b.Close()); err != nil {
+			t.Error(err)
+		}
+		testkit.AwaitTrue(t, "all sockets are closed", func() bool { return host.Sockets() == 0 })
+	})
 }
 
 func TestWhatDoesNotFitIsRefused(t *testing.T) {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // markedAsPadded encrypts a message that has no padding, and marks it as padded. So does one
@@ -45,7 +47,7 @@ func TestMalformedMessagesDoNotEndAMember(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := open(t, Options{Self: node(1), Key: test.key})
-			c, err := net.DialTimeout(test.network, a.addr(), patience)
+			c, err := net.DialTimeout(test.network, a.addr(), testkit.Patience)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -54,7 +56,7 @@ func TestMalformedMessagesDoNotEndAMember(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.network == "tcp" {
-				if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+				if err := c.SetDeadline(time.Now().Add(testkit.Patience)); err != nil {
 					t.Fatal(err)
 				}
 				if _, err := io.Copy(io.Discard, c); err != nil {
@@ -62,7 +64,7 @@ func TestMalformedMessagesDoNotEndAMember(t *testing.T) {
 				}
 			}
 			b := open(t, Options{Self: node(2), Key: test.key}, a)
-			until(t, b, "both", alive(b, 1, 2))
+			sees(t, b, 1, 2)
 		})
 	}
 }
