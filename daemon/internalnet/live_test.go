@@ -4,12 +4,18 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
+	"net/netip"
+	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"weedd/volume/vnet/faultnet"
 )
 
 // ends returns the two ends of an internal connection.
@@ -137,5 +143,58 @@ func TestAHostThatVanishesIsNoticed(t *testing.T) {
 	}
 	if took := time.Since(vanished); took > patience { // TCP alone takes minutes
 		t.Errorf("noticed after %v", took)
+	}
+}
+
+// A connection is given up after lostAfter, and only if the peer's kernel is out of reach.
+func TestWhichFaultsEndAConnection(t *testing.T) {
+	t.Parallel()
+	ours, theirs := netip.MustParseAddr("127.9.0.1"), netip.MustParseAddr("127.9.0.2")
+	cut := faultnet.Link{Cut: true}
+	for name, test := range map[string]struct {
+		fault func(n *faultnet.Network, peer *faultnet.Host)
+		lost  bool
+	}{
+		"none":          {func(*faultnet.Network, *faultnet.Host) {}, false},
+		"a frozen peer": {func(_ *faultnet.Network, peer *faultnet.Host) { peer.Freeze(true) }, false},
+		"a short cut": {func(n *faultnet.Network, _ *faultnet.Host) {
+			n.SetDefault(cut)
+			time.AfterFunc(lostAfter/2, func() { n.SetDefault(faultnet.Link{}) })
+		}, false},
+		"a long cut":            {func(n *faultnet.Network, _ *faultnet.Host) { n.SetDefault(cut) }, true},
+		"a cut of the way back": {func(n *faultnet.Network, _ *faultnet.Host) { n.SetLink(theirs, ours, cut) }, true},
+		"a peer without power":  {func(_ *faultnet.Network, peer *faultnet.Host) { peer.PowerOff() }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				key, network := NewKey(), faultnet.New(1)
+				peer := network.Host(theirs)
+				port, err := Listen(peer, ":0", testTrust(t, key, nodeA), slog.New(slog.DiscardHandler))
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer port.Close()
+				conn, err := Dialer{network.Host(ours), testTrust(t, key, nodeB)}.Dial(t.Context(), ProtoHTTP, port.Addr().String(), nodeA)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer conn.Close()
+				if _, err := port.HTTP().Accept(); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute + lookEvery/2)
+				test.fault(network, peer)
+				began := time.Now()
+				if _, err := conn.Write([]byte("x")); err != nil { // the kernel alone would now wait for a quarter of an hour
+					t.Fatal(err)
+				}
+				_ = conn.SetReadDeadline(began.Add(time.Minute))
+				_, err = conn.Read(make([]byte, 1))
+				took := time.Since(began)
+				if test.lost && (!errors.Is(err, syscall.ETIMEDOUT) || (took-lostAfter).Abs() > lookEvery) || !test.lost && !errors.Is(err, os.ErrDeadlineExceeded) {
+					t.Errorf("after %v: %v", took, err)
+				}
+			})
+		})
 	}
 }
