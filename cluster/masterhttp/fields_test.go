@@ -10,6 +10,7 @@ import (
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/testkit"
 	"weedd/volume/wire"
 )
 
@@ -92,7 +93,7 @@ func TestAParameterAfterTheFileLeavesNothing(t *testing.T) {
 		t.Errorf("%d writes, want only the chunks of the long files", len(writes.ids))
 	}
 	for _, id := range writes.ids {
-		waitFor(t, id.String()+" is gone", func() bool {
+		testkit.AwaitTrue(t, id.String()+" is gone", func() bool {
 			n, err := s.Blobs.Get(context.Background(), id, false)
 			if err == nil {
 				n.Release()

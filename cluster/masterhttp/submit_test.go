@@ -13,16 +13,15 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/testkit"
 	"weedd/volume/wire"
 )
 
@@ -275,22 +274,13 @@ func TestAnUploadInChunksThatFailsLeavesNothing(t *testing.T) {
 			t.Errorf("%s: %d writes, want %d at least", c.why, len(writes.ids), c.writes)
 		}
 		for _, id := range writes.ids {
-			waitFor(t, c.why+": "+id.String()+" is gone", func() bool {
+			testkit.AwaitTrue(t, c.why+": "+id.String()+" is gone", func() bool {
 				n, err := s.Blobs.Get(context.Background(), id, false)
 				if err == nil {
 					n.Release()
 				}
 				return errors.Is(err, volume.ErrNotFound)
 			})
-		}
-	}
-}
-
-func waitFor(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not in time: %s", what)
 		}
 	}
 }
