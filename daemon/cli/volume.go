@@ -58,14 +58,14 @@ func (v *volumeFlag) Set(s string) error {
 
 // findVolumes lists the volumes in directories, or only the given one. It warns of
 // directories in use.
-func findVolumes(dirs []string, only volumeFlag, warn io.Writer) ([]store.Found, error) {
+func findVolumes(fsys vfs.FS, dirs []string, only volumeFlag, warn io.Writer) ([]store.Found, error) {
 	var all []store.Found
 	for _, dir := range dirs {
-		list, err := store.Find(vfs.OS{}, dir)
+		list, err := store.Find(fsys, dir)
 		if err != nil {
 			return nil, err
 		}
-		if inner := filepath.Join(dir, "volumes"); len(list) == 0 && hasVolumes(inner) {
+		if inner := filepath.Join(dir, "volumes"); len(list) == 0 && hasVolumes(fsys, inner) {
 			fmt.Fprintf(warn, "warning: %s has no volumes, but %s has\n", dir, inner)
 		}
 		if only != 0 {
@@ -75,7 +75,7 @@ func findVolumes(dirs []string, only volumeFlag, warn io.Writer) ([]store.Found,
 			list[i].Dirs = dirs // SeaweedFS may spread the shards of a volume over several disks
 		}
 		all = append(all, list...)
-		if err := warnIfUsed(dir, warn); err != nil {
+		if err := warnIfUsed(fsys, dir, warn); err != nil {
 			return nil, err
 		}
 	}
@@ -85,16 +85,16 @@ func findVolumes(dirs []string, only volumeFlag, warn io.Writer) ([]store.Found,
 	return all, nil
 }
 
-func hasVolumes(dir string) bool {
-	list, _ := store.Find(vfs.OS{}, dir) // it is only for a hint
+func hasVolumes(fsys vfs.FS, dir string) bool {
+	list, _ := store.Find(fsys, dir) // it is only for a hint
 	return len(list) > 0
 }
 
 // somethingToCheck refuses directories without any volume, because success would be taken for a
 // check of the data. A daemon's disk that is still empty is the right place, and passes.
-func somethingToCheck(found []store.Found, dirs []string) error {
+func somethingToCheck(fsys vfs.FS, found []store.Found, dirs []string) error {
 	isDisk := func(dir string) bool {
-		_, marked, _ := store.Marked(vfs.OS{}, dir) // findVolumes has reported errors
+		_, marked, _ := store.Marked(fsys, dir) // findVolumes has reported errors
 		return marked
 	}
 	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
@@ -103,12 +103,13 @@ func somethingToCheck(found []store.Found, dirs []string) error {
 	return fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
 }
 
-func warnIfUsed(dir string, warn io.Writer) error {
-	marker, marked, err := store.Marked(vfs.OS{}, dir)
-	if err != nil || !marked {
+func warnIfUsed(fsys vfs.FS, dir string, warn io.Writer) error {
+	marker, marked, err := store.Marked(fsys, dir)
+	host, onHost := fsys.(vfs.OS) // only the host can test a lock without holding it
+	if err != nil || !marked || !onHost {
 		return err
 	}
-	used, err := vfs.OS{}.Locked(marker)
+	used, err := host.Locked(marker)
 	switch {
 	case err != nil:
 		fmt.Fprintf(warn, "warning: cannot determine whether a daemon uses %s: %v\n", dir, err)
@@ -136,11 +137,12 @@ Exit codes: 0 on success, 2 if a directory cannot be read.`,
   weedd volume list /mnt/disk1 /mnt/disk2
   weedd volume list --json data/volumes | jq '.[] | select(.state != "healthy")'`,
 		RunE: func(cmd *cobra.Command, dirs []string) error {
-			found, err := findVolumes(dirs, 0, cmd.ErrOrStderr())
+			fsys := envOf(cmd.Context()).FS
+			found, err := findVolumes(fsys, dirs, 0, cmd.ErrOrStderr())
 			if err != nil {
 				return cannot(err)
 			}
-			return cannot(listVolumes(found, asJSON, cmd.OutOrStdout()))
+			return cannot(listVolumes(fsys, found, asJSON, cmd.OutOrStdout()))
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
@@ -155,10 +157,10 @@ type listedVolume struct {
 	Garbage float64 `json:"garbage"` // fraction of Size, from 0 to 1
 }
 
-func listVolumes(found []store.Found, asJSON bool, out io.Writer) error {
+func listVolumes(fsys vfs.FS, found []store.Found, asJSON bool, out io.Writer) error {
 	list := []listedVolume{}
 	for _, f := range found {
-		r := store.Inspect(vfs.OS{}, f)
+		r := store.Inspect(fsys, f)
 		v := listedVolume{Path: f.Path(), Ours: r.Copy != 0, CopyReport: r}
 		if r.Size > 0 {
 			v.Garbage = float64(r.DeletedB) / float64(r.Size)
@@ -194,9 +196,9 @@ func stateText(v listedVolume) string {
 }
 
 // sizeOf returns the total size of what will be read, for the progress bar.
-func sizeOf(list []store.Found) (total int64) {
+func sizeOf(fsys vfs.FS, list []store.Found) (total int64) {
 	for _, f := range list {
-		total += f.Size(vfs.OS{})
+		total += f.Size(fsys)
 	}
 	return total
 }

@@ -11,7 +11,6 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
-	"weedd/volume/vfs"
 )
 
 func newVolumeCheckCommand() *cobra.Command {
@@ -46,9 +45,10 @@ the directories have no volumes. An empty disk of a daemon has no problems.`,
 			if server != "" {
 				return checkServer(cmd.Context(), server, only, asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
 			}
-			found, err := findVolumes(dirs, only, cmd.ErrOrStderr())
+			fsys := envOf(cmd.Context()).FS
+			found, err := findVolumes(fsys, dirs, only, cmd.ErrOrStderr())
 			if err == nil {
-				err = somethingToCheck(found, dirs)
+				err = somethingToCheck(fsys, found, dirs)
 			}
 			if err != nil {
 				return cannot(err)
@@ -63,12 +63,13 @@ the directories have no volumes. An empty disk of a daemon has no problems.`,
 }
 
 func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, errOut io.Writer) error {
-	bar := newProgress(errOut, "checking", sizeOf(found), true)
+	fsys := envOf(ctx).FS
+	bar := newProgress(errOut, "checking", sizeOf(fsys, found), true)
 	defer bar.done()
 	results, bad := []store.CheckResult{}, 0
 	for _, f := range found {
 		bar.describe(fmt.Sprintf("checking volume %d", f.ID))
-		r, err := store.Check(ctx, vfs.OS{}, f, bar.add)
+		r, err := store.Check(ctx, fsys, f, bar.add)
 		if err != nil {
 			return cannot(fmt.Errorf("check volume %d: %w", f.ID, err))
 		}
@@ -188,24 +189,25 @@ Exit codes: 0 if no problems remain, 1 if some do, 2 if the command could not ru
 }
 
 func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err error) {
-	lock, err := store.LockDir(vfs.OS{}, opt.directory)
+	fsys := envOf(ctx).FS
+	lock, err := store.LockDir(fsys, opt.directory)
 	if err != nil {
 		return cannot(err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	found, err := findVolumes([]string{opt.directory}, opt.only, io.Discard) // we hold the lock
+	found, err := findVolumes(fsys, []string{opt.directory}, opt.only, io.Discard) // we hold the lock
 	if err == nil {
-		err = somethingToCheck(found, []string{opt.directory})
+		err = somethingToCheck(fsys, found, []string{opt.directory})
 	}
 	if err != nil {
 		return cannot(err)
 	}
-	bar := newProgress(errOut, "repairing", sizeOf(found), true)
+	bar := newProgress(errOut, "repairing", sizeOf(fsys, found), true)
 	defer bar.done()
 	results, left := []store.FixResult{}, 0
 	for _, f := range found {
 		bar.describe(fmt.Sprintf("repairing volume %d", f.ID))
-		r, err := store.Fix(ctx, vfs.OS{}, f, opt.dry, bar.add)
+		r, err := store.Fix(ctx, fsys, f, opt.dry, bar.add)
 		if err != nil {
 			return cannot(err)
 		}

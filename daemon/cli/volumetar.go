@@ -109,11 +109,12 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	if err != nil {
 		return cannot(err)
 	}
-	found, err := findVolumes(dirs, opt.only, stderr)
+	fsys := envOf(ctx).FS
+	found, err := findVolumes(fsys, dirs, opt.only, stderr)
 	if err != nil {
 		return cannot(err)
 	}
-	f, err := store.Gather(vfs.OS{}, found)
+	f, err := store.Gather(fsys, found)
 	if err != nil {
 		return cannot(err)
 	}
@@ -123,7 +124,7 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	if opt.out == "-" && isTerminal(stdout) {
 		return cannot(errors.New("refusing to write a tar file to a terminal; redirect it to a file or a pipe"))
 	}
-	bar := newProgress(stderr, "exporting", 2*sizeOf([]store.Found{f}), true)
+	bar := newProgress(stderr, "exporting", 2*sizeOf(fsys, []store.Found{f}), true)
 	defer bar.done()
 	report := exportReport{Volume: f.ID, Out: opt.out, Problems: []store.Finding{}, Incomplete: []archive.Incomplete{}}
 	o := archive.ExportOptions{Deleted: opt.deleted, NewerThan: since, Progress: bar.add, Each: func(e archive.Entry) {
@@ -135,11 +136,11 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 		report.Bytes += e.Size
 	}}
 	if !opt.lists {
-		o.Volume = volumesIn(dirs)
+		o.Volume = volumesIn(fsys, dirs)
 		o.Incomplete = func(i archive.Incomplete) { report.Incomplete = append(report.Incomplete, i) }
 	}
 	err = writeWhole(opt.out, stdout, func(w io.Writer) error {
-		bad, err := archive.Export(ctx, w, vfs.OS{}, f, o)
+		bad, err := archive.Export(ctx, w, fsys, f, o)
 		report.Problems = append(report.Problems, bad...)
 		return err
 	})
@@ -151,15 +152,15 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 }
 
 // volumesIn returns a function that finds a volume in directories, which it lists once.
-func volumesIn(dirs []string) func(volume.ID) (store.Found, error) {
-	list := sync.OnceValues(func() ([]store.Found, error) { return findVolumes(dirs, 0, io.Discard) })
+func volumesIn(fsys vfs.FS, dirs []string) func(volume.ID) (store.Found, error) {
+	list := sync.OnceValues(func() ([]store.Found, error) { return findVolumes(fsys, dirs, 0, io.Discard) })
 	return func(id volume.ID) (store.Found, error) {
 		all, err := list()
 		copies := slices.DeleteFunc(slices.Clone(all), func(f store.Found) bool { return f.ID != id })
 		if len(copies) == 0 {
 			return store.Found{}, cmp.Or(err, volume.ErrNoVolume)
 		}
-		return store.Gather(vfs.OS{}, copies)
+		return store.Gather(fsys, copies)
 	}
 }
 
@@ -292,7 +293,8 @@ type importReport struct {
 }
 
 func importVolume(ctx context.Context, opt importOptions, o archive.ImportOptions, dir, name string, cmd *cobra.Command) (err error) {
-	lock, err := store.LockDir(vfs.OS{}, dir)
+	fsys := envOf(ctx).FS
+	lock, err := store.LockDir(fsys, dir)
 	if err != nil {
 		return err
 	}
@@ -314,7 +316,7 @@ func importVolume(ctx context.Context, opt importOptions, o archive.ImportOption
 	report := importReport{Volume: volume.ID(opt.only), Files: []archive.Entry{}}
 	o.Each = func(e archive.Entry) { report.Files = append(report.Files, e) }
 	o.Skip = func(name, why string) { bar.linef("left out: %s: %s", name, why) }
-	report.Path, err = archive.Import(ctx, &countedBody{ReadCloser: io.NopCloser(in), p: bar}, vfs.OS{}, dir, report.Volume, o)
+	report.Path, err = archive.Import(ctx, &countedBody{ReadCloser: io.NopCloser(in), p: bar}, fsys, dir, report.Volume, o)
 	bar.done()
 	if err != nil {
 		return fmt.Errorf("import volume %d: %w", opt.only, inLineError{err})

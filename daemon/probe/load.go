@@ -91,6 +91,7 @@ func newProber(ctx context.Context, opt Options) (*prober, error) {
 		}
 		volume, err := p.meet(ctx, m)
 		if err != nil {
+			p.http.CloseIdleConnections()
 			return nil, err
 		}
 		p.nodes = append(p.nodes, node{master: m, volume: volume})
