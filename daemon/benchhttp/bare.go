@@ -112,7 +112,7 @@ func startBare(ctx context.Context, o options, dir string, args ...string) (*pro
 		return nil, err
 	}
 	defer r.Close()
-	p, err := spawn(dir, w, self, append(args, "-bare", dir, "-size", fmt.Sprint(o.size))...)
+	p, err := spawn(dir, w, append([]string{self, "-bare", dir, "-size", fmt.Sprint(o.size)}, args...)...)
 	w.Close()
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func startBare(ctx context.Context, o options, dir string, args ...string) (*pro
 	}
 	line, err := bufio.NewReader(r).ReadString('\n')
 	if err != nil {
-		return p, fmt.Errorf("bare server: %w\n%s", err, p.tail())
+		return p, fmt.Errorf("bare server: %w\n%s", err, p.Tail())
 	}
 	p.volume = strings.TrimSpace(line)
 	return p, ctx.Err()

@@ -27,7 +27,7 @@ func (p *process) members() (pids []int, err error) {
 		if notOne != nil {
 			continue
 		}
-		if group, gone := unix.Getpgid(pid); gone == nil && group == p.cmd.Process.Pid {
+		if group, gone := unix.Getpgid(pid); gone == nil && group == p.Pid() {
 			pids = append(pids, pid)
 		}
 	}
@@ -69,7 +69,7 @@ func (p *process) private() error {
 		for _, file := range files {
 			socket, err := os.Readlink(file)
 			if at, is := sockets[socket]; err == nil && is {
-				return fmt.Errorf("%s listens on %s, which other hosts can reach: configure it to use 127.0.0.1", p.cmd, at)
+				return fmt.Errorf("%s listens on %s, which other hosts can reach: configure it to use 127.0.0.1", p, at)
 			}
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"weedd/volume/testkit"
 )
 
 // node holds the settings in which the weedd processes differ.
@@ -43,7 +45,7 @@ func startNode(ctx context.Context, weedd, dir string, n node) (*process, error)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
-	ports, err := freePorts(4)
+	ports, err := testkit.FreePorts(4)
 	if err != nil {
 		return nil, err
 	}

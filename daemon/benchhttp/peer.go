@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"weedd/volume/testkit"
 )
 
 const peerUsage = `measure another server in the same rounds as weedd: NAME=COMMAND; may be given
@@ -62,7 +64,7 @@ func (p peer) start(ctx context.Context, dir string) (*process, error) {
 	if err := os.MkdirAll(files, 0o755); err != nil { // a server may read as another user
 		return nil, err
 	}
-	ports, err := freePorts(2 + strings.Count(p.command, "{port}"))
+	ports, err := testkit.FreePorts(2 + strings.Count(p.command, "{port}"))
 	if err != nil {
 		return nil, err
 	}

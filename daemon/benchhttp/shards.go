@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // The files read from volumes in shards: enough data to make shards worthwhile.
@@ -66,37 +68,28 @@ func (s *series) intoShards(ctx context.Context, o options) error {
 	if out, err := exec.CommandContext(ctx, o.weedd, "code", "--collection", s.doer.name, "--master", s.at[0].master).CombinedOutput(); err != nil {
 		return fmt.Errorf("weedd code: %w: %s", err, out)
 	}
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for began := time.Now(); ; {
-		whole := 0
+	_, err := testkit.Poll(time.Minute, func() error {
+		if ctx.Err() != nil {
+			return nil
+		}
 		for _, p := range s.at {
 			files, err := filepath.Glob(filepath.Join(p.dir(), s.doer.name+"_*.dat"))
-			for _, f := range files {
-				if info, gone := os.Stat(f); gone == nil && info.Size() >= shardLeast {
-					whole++
-				}
-			}
 			if err != nil {
 				return err
 			}
+			for _, f := range files {
+				if info, gone := os.Stat(f); gone == nil && info.Size() >= shardLeast {
+					return fmt.Errorf("%s is not in shards after a minute", f)
+				}
+			}
 		}
-		switch {
-		case whole == 0:
-			return nil
-		case time.Since(began) > time.Minute:
-			return fmt.Errorf("%d copies of collection %s are not in shards after a minute", whole, s.doer.name)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
+		return nil
+	})
+	return cmp.Or(ctx.Err(), err)
 }
 
 // dir is where a node of weedd has its volumes.
-func (p *process) dir() string { return filepath.Join(filepath.Dir(p.log), "data", "volumes") }
+func (p *process) dir() string { return filepath.Join(p.Dir, "data", "volumes") }
 
 // file is one of a volume on a node; "" if it is not there.
 func (s *series) file(p *process, id volume.ID, ext string) string {

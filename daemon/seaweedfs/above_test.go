@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // The programs of SeaweedFS that run on top of masters and volume servers: a filer, and
@@ -20,8 +22,8 @@ import (
 type above struct {
 	binary string
 	dir    string
-	filer  *process
-	s3     *process
+	filer  *testkit.Process
+	s3     *testkit.Process
 }
 
 // Their ports come after those of the hosts. The gRPC ports are 10000 above, as clients
@@ -74,7 +76,7 @@ func (a *above) stop(t *testing.T) {
 // awaitAnswer waits until a program answers with 200.
 func awaitAnswer(t *testing.T, url string) {
 	t.Helper()
-	await(t, url+" answers", func() error {
+	testkit.Await(t, url+" answers", func() error {
 		got, err := get(url)
 		if err == nil && got.Status != http.StatusOK {
 			err = errors.New(http.StatusText(got.Status))
@@ -84,7 +86,7 @@ func awaitAnswer(t *testing.T, url string) {
 }
 
 // threeNodes starts weedd with two copies of each file, and waits until all serve.
-func (s *site) threeNodes(t *testing.T) (nodes []*process) {
+func (s *site) threeNodes(t *testing.T) (nodes []*testkit.Process) {
 	t.Helper()
 	t.Setenv("WEEDD_MASTER_DEFAULT_REPLICATION", "001")
 	for host := range hosts {

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // admin opens the pages of SeaweedFS's admin interface that show masters and volume
@@ -23,7 +25,7 @@ func (a *above) admin(t *testing.T) {
 		"/storage/volumes":        {"shell"},
 		"/storage/collections":    {"shell"},
 	} {
-		await(t, path+" shows the cluster", func() error {
+		testkit.Await(t, path+" shows the cluster", func() error {
 			resp, err := web.Get("http://" + at + path)
 			if err != nil {
 				return err
@@ -41,10 +43,5 @@ func (a *above) admin(t *testing.T) {
 			return nil
 		})
 	}
-	select {
-	case <-p.exited:
-		t.Error("it has ended by itself")
-	default:
-	}
-	stop(t, p)
+	stop(t, p) // which fails if it has ended by itself
 }

@@ -5,12 +5,15 @@ package seaweedfs
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // below is the three hosts below a filer, running weedd or SeaweedFS's own servers.
@@ -71,22 +74,29 @@ func TestFailover(t *testing.T) {
 			}
 			startAllOf(t, b)
 			startAbove(t, binary, s.dir, each(master)...)
-			l := startLoad(t, "load")
+			if status, said := send(t, http.MethodPut, s3Address()+"/load", nil, nil); status != http.StatusOK {
+				t.Fatalf("make a bucket: %d %s", status, said)
+			}
+			gateway := testkit.Endpoint{Files: "http://" + bucket("load", "")}
+			l := testkit.StartLoad(t, testkit.LoadOptions{Endpoints: []testkit.Endpoint{gateway}, Clients: 4, MaxSize: 100_000, DeleteEvery: 5})
 			for _, f := range faults {
 				f.do(t, b)
 				b.ready(t)
 				rest(5 * time.Second)
-				got := l.suffered(t, f.name)
-				table = append(table, fmt.Sprintf("%-22s %-10s %8d %6d %7.1fs", f.name, name, got.requests, got.failed, got.longest.Seconds()))
-				if name == "weedd" && got.failed > 0 {
-					t.Errorf("%s: %d of %d requests failed", f.name, got.failed, got.requests)
+				got := l.Interval()
+				table = append(table, fmt.Sprintf("%-22s %-10s %8d %6d %7.1fs", f.name, name, got.Requests, len(got.Failures), got.Longest.Seconds()))
+				for _, err := range got.Failures[:min(len(got.Failures), 5)] {
+					t.Logf("%s: %v", f.name, err)
+				}
+				if name == "weedd" && len(got.Failures) > 0 {
+					t.Errorf("%s: %v", f.name, got)
 				}
 			}
 			if name == "weedd" {
-				l.end(t)
+				l.Verify(gateway)
 			} else {
-				l.cancel()
-				l.work.Wait()
+				l.Use() // SeaweedFS may fail requests up to the end
+				l.Interval()
 			}
 		})
 	}
@@ -96,7 +106,7 @@ func TestFailover(t *testing.T) {
 // weeddBelow is weedd, with both roles on each host.
 type weeddBelow struct {
 	*site
-	nodes [hosts]*process
+	nodes [hosts]*testkit.Process
 }
 
 func (b *weeddBelow) start(t *testing.T, host int) {
@@ -105,13 +115,10 @@ func (b *weeddBelow) start(t *testing.T, host int) {
 }
 
 func (b *weeddBelow) signal(host int, what syscall.Signal) {
-	_ = b.nodes[host].cmd.Process.Signal(what)
+	_ = b.nodes[host].Signal(what)
 }
 
-func (b *weeddBelow) kill(host int) {
-	b.signal(host, syscall.SIGKILL)
-	<-b.nodes[host].exited
-}
+func (b *weeddBelow) kill(host int) { b.nodes[host].Kill() }
 
 func (b *weeddBelow) stop(t *testing.T, host int) { stop(t, b.nodes[host]) }
 
@@ -126,7 +133,7 @@ func (b *weeddBelow) leader(t *testing.T) int { return leader(t) }
 // leader returns the host of the leading master.
 func leader(t *testing.T) (host int) {
 	t.Helper()
-	await(t, "somebody leads", func() (err error) {
+	testkit.Await(t, "somebody leads", func() (err error) {
 		for _, at := range each(master) {
 			var answer struct{ Leader string }
 			if err = getJSON(at+"/cluster/status", &answer); err != nil {
@@ -157,7 +164,7 @@ func getJSON(url string, answer any) error {
 type weedBelow struct {
 	*site
 	binary string
-	nodes  [hosts][2]*process
+	nodes  [hosts][2]*testkit.Process
 }
 
 func (b *weedBelow) start(t *testing.T, host int) {
@@ -167,7 +174,7 @@ func (b *weedBelow) start(t *testing.T, host int) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b.nodes[host] = [2]*process{
+	b.nodes[host] = [2]*testkit.Process{
 		start(t, b.dir, name, b.binary, "master", "-ip="+loopback, "-port="+port(host, 0), "-mdir="+dir, "-peers="+strings.Join(each(master), ","),
 			"-defaultReplication=001", "-volumeSizeLimitMB=100", "-telemetry=false"),
 		start(t, b.dir, fmt.Sprint("weed-volume-", host+1), b.binary, "volume", "-ip="+loopback, "-port="+port(host, 1), "-dir="+strings.Join(b.disks[host], ","),
@@ -177,28 +184,24 @@ func (b *weedBelow) start(t *testing.T, host int) {
 
 func (b *weedBelow) signal(host int, what syscall.Signal) {
 	for _, p := range b.nodes[host] {
-		_ = p.cmd.Process.Signal(what) // it may have ended
+		_ = p.Signal(what) // it may have ended
 	}
 }
 
 func (b *weedBelow) kill(host int) {
-	b.signal(host, syscall.SIGKILL)
 	for _, p := range b.nodes[host] {
-		<-p.exited
+		p.Kill()
 	}
 }
 
 func (b *weedBelow) stop(t *testing.T, host int) {
-	b.signal(host, syscall.SIGTERM)
-	for _, p := range b.nodes[host] {
-		<-p.exited
-	}
+	_ = testkit.Stop(b.nodes[host][:]...) // SeaweedFS may exit as it likes
 }
 
 // ready waits until the leader knows all volume servers.
 func (b *weedBelow) ready(t *testing.T) {
 	t.Helper()
-	await(t, "all volume servers of SeaweedFS are there", func() error {
+	testkit.Await(t, "all volume servers of SeaweedFS are there", func() error {
 		var status json.RawMessage
 		if err := getJSON(master(leader(t))+"/dir/status", &status); err != nil {
 			return err

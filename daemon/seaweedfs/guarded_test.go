@@ -20,6 +20,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // TestAboveGuarded runs filer, S3 gateway and mount with every guard switched on: tokens for
@@ -167,7 +169,7 @@ func (g *guards) deletes(t *testing.T) {
 	if status, said := send(t, http.MethodDelete, file, nil, nil); status != http.StatusNoContent {
 		t.Fatalf("a file is deleted: %d %s", status, said)
 	}
-	await(t, "both copies of the file are deleted", func() error {
+	testkit.Await(t, "both copies of the file are deleted", func() error {
 		deleted := 0
 		for _, at := range each(volume) {
 			resp, err := g.known.Get("https://" + at + "/status")

@@ -16,6 +16,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // TestE2EDirectories moves the directories in testdata to weedd, without SeaweedFS.
@@ -90,7 +92,7 @@ func (s *site) visit(t *testing.T, files []file) {
 	}
 }
 
-func (s *site) startAll(t *testing.T, files []file) (nodes []*process) {
+func (s *site) startAll(t *testing.T, files []file) (nodes []*testkit.Process) {
 	t.Helper()
 	for host := range hosts {
 		nodes = append(nodes, s.startWeedd(t, host))

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // TestTakeover replaces SeaweedFS's masters and volume servers by weedd below a running
@@ -30,7 +32,7 @@ func TestTakeover(t *testing.T) {
 		for i := range n {
 			at := bucket(fmt.Sprint("moves-", i%3), fmt.Sprint(text, i))
 			files[at] = strings.Repeat(at, 1+i*i%1000)
-			await(t, at+" is stored", func() error { // the filer must first find the new leader
+			testkit.Await(t, at+" is stored", func() error { // the filer must first find the new leader
 				status, said := send(t, http.MethodPut, at, nil, []byte(files[at]))
 				if status != http.StatusOK {
 					return fmt.Errorf("%d %s", status, said)
@@ -57,7 +59,7 @@ func TestTakeover(t *testing.T) {
 		}
 	}
 	store("old ", 1000)
-	await(t, "the volumes of a bucket are in shards", func() error { // once the master knows how long they are
+	testkit.Await(t, "the volumes of a bucket are in shards", func() error { // once the master knows how long they are
 		said := run(t, "lock\nec.encode -force -fullPercent=0 -quietFor=0s -collection=moves-0\nunlock\n", binary, "shell", "-master="+strings.Join(each(master), ","))
 		if found, _ := filepath.Glob(s.dir + "/disks/*/*.ec13"); len(found) == 0 {
 			return errors.New(said)

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // folders uses the filer by HTTP, WebDAV and a mount.
@@ -44,7 +46,7 @@ func (a *above) folders(t *testing.T) {
 	t.Run("WebDAV", func(t *testing.T) {
 		start(t, a.dir, "webdav", a.binary, "webdav", "-ip.bind="+loopback, "-port="+port(hosts, 2), "-filer="+filerAddress(), "-cacheDir="+a.dir)
 		at := address(hosts, 2)
-		await(t, "WebDAV answers", func() error { _, err := get(at + "/"); return err })
+		testkit.Await(t, "WebDAV answers", func() error { _, err := get(at + "/"); return err })
 		env := []string{"RCLONE_CONFIG=", "RCLONE_CONFIG_W_TYPE=webdav", "RCLONE_CONFIG_W_URL=http://" + at}
 		client(t, env, "rclone", "copy", tree, "w:webdav")
 		client(t, env, "rclone", "check", "--download", tree, "w:webdav")
@@ -61,7 +63,7 @@ func (a *above) folders(t *testing.T) {
 		}
 		p := start(t, a.dir, "mount", a.binary, "mount", "-filer="+filerAddress(), "-dir="+dir, "-filer.path=/mounted", "-cacheDir="+a.dir)
 		defer func() { _ = exec.Command("umount", "-l", dir).Run() }() // in case the program has not done so
-		await(t, "the filer is mounted", func() error { return exec.Command("mountpoint", "-q", dir).Run() })
+		testkit.Await(t, "the filer is mounted", func() error { return exec.Command("mountpoint", "-q", dir).Run() })
 		run(t, "", "cp", "-r", tree, dir+"/")
 		sameTree(t, tree, filepath.Join(dir, "tree"))
 		run(t, "", "mv", filepath.Join(dir, "tree"), filepath.Join(dir, "moved"))
@@ -71,7 +73,7 @@ func (a *above) folders(t *testing.T) {
 		if status, said := send(t, http.MethodPut, filerAddress()+"/mounted/other.txt", nil, text); status != http.StatusCreated {
 			t.Fatalf("a file is put: %d %s", status, said)
 		}
-		await(t, "the mount reads a file of another client", func() error {
+		testkit.Await(t, "the mount reads a file of another client", func() error {
 			got, err := os.ReadFile(filepath.Join(dir, "other.txt"))
 			if err == nil && !bytes.Equal(got, text) {
 				err = fmt.Errorf("it has %d other bytes", len(got))

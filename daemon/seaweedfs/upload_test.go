@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // kind is how a client uploads a file.
@@ -89,7 +91,7 @@ func (c collection) add(t *testing.T, master string, k kind, text string) file {
 	t.Helper()
 	query := url.Values{"collection": {c.name}, "replication": {c.replication}, "ttl": {c.ttl}}.Encode()
 	var id struct{ FID, URL string }
-	await(t, "there is a place for a file of "+c.name, func() error {
+	testkit.Await(t, "there is a place for a file of "+c.name, func() error {
 		status, said := send(t, http.MethodGet, master+"/dir/assign?"+query, nil, nil)
 		if err := json.Unmarshal(said, &id); err != nil || status != http.StatusOK {
 			return fmt.Errorf("%d %s", status, said)

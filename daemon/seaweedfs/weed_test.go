@@ -9,14 +9,16 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // seaweedfs is the real SeaweedFS: a master on the first host, a volume server on each.
 type seaweedfs struct {
 	*site
 	binary  string
-	master  *process
-	volumes [hosts]*process
+	master  *testkit.Process
+	volumes [hosts]*testkit.Process
 }
 
 func (w *seaweedfs) start(t *testing.T) {
@@ -52,7 +54,7 @@ func (w *seaweedfs) startVolume(t *testing.T, host int) {
 // awaitVolumes waits until the master knows the given number of volume servers.
 func (w *seaweedfs) awaitVolumes(t *testing.T, servers int) {
 	t.Helper()
-	await(t, fmt.Sprint(servers, " volume servers of SeaweedFS are there"), func() error {
+	testkit.Await(t, fmt.Sprint(servers, " volume servers of SeaweedFS are there"), func() error {
 		resp, err := web.Get("http://" + master(0) + "/dir/status")
 		if err != nil {
 			return err

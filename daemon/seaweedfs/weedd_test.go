@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // site is three hosts with their directories, on which SeaweedFS and weedd take turns.
@@ -27,9 +29,7 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	s := &site{dir: t.TempDir(), racks: [hosts]string{"r1", "r1", "r2"}}
-	s.weedd = filepath.Join(s.dir, "weedd")
-	run(t, "", "go", "build", "-o", s.weedd, "../weedd")
+	s := &site{weedd: testkit.Build(t, "weedd/daemon/weedd"), dir: t.TempDir(), racks: [hosts]string{"r1", "r1", "r2"}}
 	for host, names := range [hosts][]string{{"1a", "1b"}, {"2"}, {"3"}} {
 		for _, name := range names {
 			dir := filepath.Join(s.dir, "disks", name)
@@ -56,7 +56,7 @@ func (s *site) folders(host int) []string {
 	return append(slices.Clone(s.disks[host]), s.index[host])
 }
 
-func (s *site) startWeedd(t *testing.T, host int) *process {
+func (s *site) startWeedd(t *testing.T, host int) *testkit.Process {
 	t.Helper()
 	name := fmt.Sprintf("weedd-%d-%d", s.stays, host+1)
 	var text strings.Builder
@@ -80,7 +80,7 @@ func awaitReady(t *testing.T, files []file) {
 	t.Helper()
 	defer watch(t, files)()
 	for _, at := range append(each(master), each(volume)...) {
-		await(t, at+" is ready", func() error {
+		testkit.Await(t, at+" is ready", func() error {
 			got, err := get(at + "/readyz")
 			if err == nil && got.Status != http.StatusOK {
 				err = errors.New(http.StatusText(got.Status))

@@ -132,7 +132,7 @@ func (l *Load) flush() {
 }
 
 // Use changes the endpoints of a running load. When it returns, no request is in flight to
-// any other.
+// any other. Without endpoints, the clients pause.
 func (l *Load) Use(endpoints ...Endpoint) {
 	l.t.Helper()
 	l.mu.Lock()
@@ -275,8 +275,11 @@ func (c *loadClient) run(ctx context.Context) {
 	}
 }
 
-// round ends at its first failure, and reports whether there was none.
+// round ends at its first failure, and reports whether it succeeded.
 func (c *loadClient) round(round int) bool {
+	if len(c.at) == 0 {
+		return false
+	}
 	reads := c.at[0].Files != ""
 	if c.opt.Existing == nil {
 		if !c.upload(fmt.Sprintf("%d/%05d", c.number, round)) || reads && !c.read(c.own[len(c.own)-1]) {

@@ -137,8 +137,11 @@ func (p *Process) Kill() {
 	}
 }
 
-// Ended returns nil while the process runs, and then an error that says how it ended.
+// Ended returns nil until the process has ended, and then an error that says how.
 func (p *Process) Ended() error {
+	if p.run == nil {
+		return nil
+	}
 	select {
 	case <-p.run.exited:
 		return fmt.Errorf("%s has ended: %s", p, p.run.cmd.ProcessState)
