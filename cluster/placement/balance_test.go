@@ -1,16 +1,17 @@
 package placement_test
 
 import (
-	"time"
-
 	"fmt"
 	"math"
-	"pgregory.net/rapid"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"weedd/cluster"
+	"time"
 
+	"pgregory.net/rapid"
+
+	"weedd/cluster"
 	"weedd/cluster/placement"
 	"weedd/volume"
 )
@@ -340,4 +341,16 @@ func TestBalanceComesToRest(t *testing.T) {
 			made(t, v, m)
 		}
 	})
+}
+
+// The last report of a node that is down says nothing about the room that the cluster has.
+func TestANodeThatIsDownIsNoPartOfTheSpread(t *testing.T) {
+	t.Parallel()
+	v := placement.View{Nodes: []placement.Node{stock("a/r/1", 1000, 0), stock("a/r/2", 1000, 0)}}
+	stored(&v, 9, 30, 1, "1", "2")
+	want := placement.Balance(v, placement.Settings{})
+	v.Nodes = append(v.Nodes, gone(stock("a/r/3", 1000, 0), time.Minute))
+	if got := placement.Balance(v, placement.Settings{}); !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v; without that node %+v", got, want)
+	}
 }

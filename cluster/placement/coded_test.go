@@ -650,3 +650,99 @@ func TestShardsOutliveWhatCopiesDo(t *testing.T) {
 		}
 	}
 }
+
+// codedOnThree returns a world whose volume is in shards on three of four nodes, and a holder
+// that does not lead.
+func codedOnThree(t *testing.T) (*world, volume.Holder) {
+	t.Helper()
+	w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c", "x/r/d")
+	w.idle, w.code.Data, w.code.Parity = 2*time.Hour, 4, 2
+	w.want("coded: 2 2 2")
+	e := w.entry()
+	return w, e.InSync[slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return h.Node != e.Primary })]
+}
+
+func TestShardsAreOutstandingOnceTheirNodeIsGivenUp(t *testing.T) {
+	t.Parallel()
+	w, h := codedOnThree(t)
+	check := func(when string, copies int, size int64) {
+		t.Helper()
+		if got := placement.Outstanding(w.view(), placement.Settings{}); got.Copies != copies || got.Bytes != size {
+			t.Errorf("%s: %+v, want %d copies of %d bytes", when, got, copies, size)
+		}
+	}
+	w.away(h.Node, time.Minute)
+	check("while the node may come back", 0, 0)
+	w.away(h.Node, time.Hour)
+	check("when it is given up", 1, worldEnd/2)
+	s := placement.Settle(w.view(), placement.Settings{})[0]
+	w.propose(s.Reason, *s.Change)
+	check("while another node makes the shards", 1, worldEnd/2)
+	w.want("coded: 2 2 2")
+	check("afterwards", 0, 0)
+}
+
+// Nodes do not report how far they are with their shards, so only an error shows a stall.
+func TestARepairOfShardsStandsStillOnlyWithAnError(t *testing.T) {
+	t.Parallel()
+	w, h := codedOnThree(t)
+	w.away(h.Node, time.Hour)
+	s := placement.Settle(w.view(), placement.Settings{})[0]
+	w.propose(s.Reason, *s.Change)
+	w.obey()
+	if c := placement.Chores(w.view(), placement.Settings{}); len(c) != 1 || !c[0].Patient || c[0].Why != "" || c[0].Blocked != "" {
+		t.Errorf("while the shards are being made: %+v", c)
+	}
+	w.kept[w.entry().Joining[0]].whyNot = "no space"
+	if c := placement.Chores(w.view(), placement.Settings{}); len(c) != 1 || c[0].Patient || !strings.Contains(c[0].Why, "no space") {
+		t.Errorf("after an error: %+v", c)
+	}
+}
+
+// The shards end as soon as the whole copies are there, so new ones would be wasted work.
+func TestLostShardsAreNotRebuiltOnTheWayBackToCopies(t *testing.T) {
+	t.Parallel()
+	w, _ := codedOnThree(t)
+	w.wish(volume.FormPlain)
+	s := placement.Recode(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	w.propose(s.Reason, *s.Change)
+	e := w.entry()
+	spare := e.InSync[slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return !slices.Contains(e.Coding.Whole, h.Copy) })]
+	w.away(spare.Node, time.Hour)
+	for range 3 { // the nodes take long, so nobody obeys
+		for _, s := range placement.Settle(w.view(), placement.Settings{}) {
+			w.propose(s.Reason, *s.Change)
+		}
+	}
+	if e := w.entry(); len(e.InSync)+len(e.Joining) != 3 {
+		w.fail("a new copy joins")
+	}
+	w.want("plain on 2")
+}
+
+// A disk may have room for the live files, and not for the garbage among them.
+func TestAVolumeThatCannotBeRestoredWithItsGarbageIsRewritten(t *testing.T) {
+	t.Parallel()
+	w, h := codedOnThree(t)
+	pressed := func(garbage int64) bool {
+		v := w.view()
+		for _, c := range v.Volumes[0].Copies {
+			c.Report.DeletedB = garbage
+		}
+		r := placement.Rewrites(v, placement.Settings{}, 0.3, 0.3)
+		return len(r) == 1 && r[0].Pressed
+	}
+	w.wish(volume.FormPlain)
+	s := placement.Recode(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	w.propose(s.Reason, *s.Change)
+	if pressed(worldSize / 10) {
+		t.Error("it is rewritten though nothing has failed")
+	}
+	w.kept[h].whyNot = "no space"
+	if pressed(0) {
+		t.Error("it is rewritten though that saves no space")
+	}
+	if !pressed(worldSize / 10) {
+		t.Error("it is not rewritten")
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/cluster/catalog"
 	"weedd/cluster/placement"
 	"weedd/volume"
 )
@@ -24,6 +25,7 @@ func TestDecodings(t *testing.T) {
 	failed := on("a", 0x001f, func(r *volume.CopyReport) { r.Copy, r.State = 1, volume.CopyFailed })
 	other := func(r *volume.CopyReport) { r.Shards.Run = 4 }
 	old := func(r *volume.CopyReport) { r.Shards.Decodes = false }
+	huge := func(r *volume.CopyReport) { r.Volume = catalog.LastAdopted + 1 }
 	type nodes = func(id volume.NodeID, n *placement.Node)
 	for _, tt := range []struct {
 		name    string
@@ -60,6 +62,7 @@ func TestDecodings(t *testing.T) {
 			node: func(_ volume.NodeID, n *placement.Node) { n.Disks = nil }},
 		{name: "one has an old build", strays: []placement.Stray{on("a", 0x001f, old), b}, missing: time.Hour, holder: "b"},
 		{name: "two encodings", strays: []placement.Stray{a, on("b", 0x03e0, other)}, missing: time.Hour, problem: "different encodings"},
+		{name: "its number is too high", strays: []placement.Stray{on("a", 0x0fff, huge)}, missing: time.Hour, problem: "cannot be adopted"},
 		{name: "a .dat is there, too", strays: []placement.Stray{a, b, foreignStray("c", 5)}, missing: time.Hour},
 		{name: "it is being adopted", strays: []placement.Stray{a, b}, entry: adopting, missing: time.Hour},
 		{name: "that failed", strays: []placement.Stray{b}, entry: adopting, copies: []placement.Copy{{Node: "a", Report: failed.Report}}, holder: "b", version: 4},

@@ -834,3 +834,13 @@ func TestAVolumeWithLostFilesIsNotCalledHealthy(t *testing.T) {
 		t.Errorf("%+v, %v", got, ok)
 	}
 }
+
+func TestAVolumeThatTheViewLacksIsNotExplained(t *testing.T) {
+	t.Parallel()
+	v := placement.View{Nodes: nodes("a/r/1"), Volumes: []placement.Volume{vol(volume.Entry{Primary: "1", InSync: hs("1.1")})}}
+	for id, want := range map[volume.ID]bool{1: true, 2: false} {
+		if x, ok := placement.Explain(v, placement.Settings{}, id); ok != want {
+			t.Errorf("volume %d: %+v, %v", id, x, ok)
+		}
+	}
+}
