@@ -18,7 +18,7 @@ func (l *lab) disks(size int64, nodes ...volume.NodeID) {
 }
 
 func TestANewNodeTakesItsShareAndThenNothingMoves(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "a", "b")
 		l.disks(10_000, "a", "b")
 		l.start("c")
@@ -36,7 +36,7 @@ func TestANewNodeTakesItsShareAndThenNothingMoves(t *testing.T) {
 // After a restart, others lead what the node led before. When all has been well for a
 // while, it gets its share back, one volume after the other. Then no more are handed over.
 func TestNodesComeToLeadEquallyManyVolumes(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "a", "b", "c")
 		l.kill("a")
 		led := func() (n map[volume.NodeID]int) {

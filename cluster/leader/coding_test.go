@@ -2,6 +2,7 @@ package leader_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -161,7 +162,7 @@ func TestCodeCountsUploadsThatAreNotReportedYet(t *testing.T) {
 }
 
 func TestAVolumeWhoseShardsCannotBeMadeStaysPlainAndIsTriedAgainLater(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		l := coders(t, "a", "b", "c")
 		l.server("b").mu.Lock()
 		l.server("b").codes = "the file system punches no holes"
@@ -195,6 +196,27 @@ func TestVolumesStayPlainWhereNodesDoNotSufficeAndTheViewSaysWhy(t *testing.T) {
 		v := l.view()
 		if v.Coding.Short != 6 || !strings.Contains(fmt.Sprint(v.Problems), "volumes kept as copies because too few nodes can take their shards (6): 4+2 shards need 3 nodes") || v.Health() != "healthy" {
 			t.Errorf("%+v, %+v", v.Coding, v.Problems)
+		}
+	})
+}
+
+func TestSeaweedFSsShardsAreAdoptedByHandOnceEnoughAreThere(t *testing.T) {
+	in(t, func(t *testing.T) {
+		copies := shardsOf(volume.Shards{Here: 0x00ff, Decodes: true}, volume.Shards{Here: 0x3f00, Decodes: true})
+		l, addTheRest := seaweeds(copies[:1], copies)(t)
+		l.disks(10_000, "a", "b")
+		code := func() error {
+			time.Sleep(2 * time.Second) // until the nodes have reported
+			_, err := l.current().Operate(t.Context(), cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{500}}})
+			return err
+		}
+		if err := code(); !errors.Is(err, volume.ErrUnavailable) {
+			t.Errorf("with 8 of 14 shards: %v", err)
+		}
+		addTheRest()
+		err := code()
+		if _, begun := l.cat().Volume(500); err != nil || !begun {
+			t.Errorf("with all shards: begun: %v; %v", begun, err)
 		}
 	})
 }

@@ -116,7 +116,7 @@ func TestOnAFullDiskLessGarbageIsCompacted(t *testing.T) {
 }
 
 func TestACompactionThatCameToNothingIsTriedAgainMuchLater(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
 		l.noRoom, l.garbage = true, 0.3
 		l.elect()
@@ -141,7 +141,7 @@ func TestACompactionThatCameToNothingIsTriedAgainMuchLater(t *testing.T) {
 
 // A small volume whose only file is overwritten all the time is always half garbage.
 func TestAVolumeThatWasCompactedIsLeftAloneForAWhile(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
 		l.garbage = 0.3
 		l.elect()
@@ -232,5 +232,21 @@ func TestCompactionByHandReturnsWhenAllWereTried(t *testing.T) {
 		if orders, _ := l.ordered(); orders != 2*all {
 			t.Errorf("%d orders; each of %d volumes is tried once more", orders, all)
 		}
+	})
+}
+
+// The leader remembers a compaction for some minutes, to let the volume rest.
+func TestAVolumeMayBeDeletedSoonAfterItsCompaction(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "n1")
+		l.garbage = 0.3
+		l.elect()
+		l.littered(*l.cat().Volumes()[0], 500)
+		l.within(time.Minute, "the volume is compacted", func() bool { return l.compacted() == 1 })
+		if _, err := l.current().DeleteCollection(t.Context(), ""); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second)
+		l.grow(volume.Spec{})
 	})
 }

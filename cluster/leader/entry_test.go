@@ -59,6 +59,7 @@ func TestTheLeaderKnowsVolumesThatAreNotTheClusters(t *testing.T) {
 func TestAVolumeIsUnknownOnceEveryNodeHasTold(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := newLab(t, "a", "b")
+		l.repairSoon()
 		ctx := context.Background()
 		ask := func(id volume.ID) error { _, err := l.current().Entry(ctx, id); return err }
 		l.server("b").set(foreignCopy(500))
@@ -74,7 +75,7 @@ func TestAVolumeIsUnknownOnceEveryNodeHasTold(t *testing.T) {
 				t.Errorf("a new leader, which node b has told nothing: volume %d: %v", id, err)
 			}
 		}
-		time.Sleep(20 * time.Minute)
+		time.Sleep(2 * shortWait)
 		if err := ask(500); !errors.Is(err, volume.ErrUntold) {
 			t.Errorf("node b stays away: %v", err)
 		}

@@ -77,3 +77,17 @@ func TestTheNextLeaderMakesOnlyTheMissingVolumes(t *testing.T) {
 		}
 	})
 }
+
+func TestGrowthIsRefusedWhenAllSlotsHoldFiles(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "n1")
+		l.reports("n1", func(r *volume.Report) { r.Disks[0].Max = r.Disks[0].Used })
+		l.disks(10_000, "n1")
+		time.Sleep(time.Second) // until the node has reported
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := l.current().Grow(ctx, leader.GrowRequest{Spec: volume.Spec{Collection: "new"}}); !errors.Is(err, volume.ErrNoSpace) || ctx.Err() != nil {
+			t.Error(err, ctx.Err())
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	"weedd/cluster/leader"
 	"weedd/cluster/placement"
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // fakeLog is a raft group of one member. It applies a proposal after a moment.
@@ -117,14 +119,15 @@ type lab struct {
 	away   []string // masters that do not know it
 	warned warnings
 
-	garbage    float64 // GarbageThreshold of the next leader
-	coding     placement.CodeSettings
-	wrote      time.Time // when the volumes were last written to
-	rests      string    // why volumes must not move automatically
-	noRoom     bool      // compactions fail
-	compacting int       // volumes under way, on any node
-	most       int       // the most that were under way at a time
-	orders     int
+	repairAfter time.Duration // of the next leader; 0 for the default
+	garbage     float64       // GarbageThreshold of the next leader
+	coding      placement.CodeSettings
+	wrote       time.Time // when the volumes were last written to
+	rests       string    // why volumes must not move automatically
+	noRoom      bool      // compactions fail
+	compacting  int       // volumes under way, on any node
+	most        int       // the most that were under way at a time
+	orders      int
 }
 
 // warnings counts the warnings of the leader.
@@ -163,13 +166,23 @@ func (l *lab) elect() {
 		Now:       func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
 		Remove:    func(context.Context, string) error { return nil },
 		Coding:    func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
-		Placement: placement.Settings{VolumeLimit: 1000}, GarbageThreshold: l.garbage, BalanceRests: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		Placement: placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, BalanceRests: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 	ctx, cancel := context.WithCancel(context.Background())
 	l.mu.Lock()
 	l.leader, l.end = led, cancel
 	l.mu.Unlock()
 	l.wg.Go(func() { led.Run(ctx) })
 	synctest.Wait() // until it leads
+}
+
+// shortWait is master.repair_after for tests that outlast it, because idle minutes cost processor time.
+const shortWait = 40 * time.Second
+
+// repairSoon elects a leader that waits only shortWait for nodes that are down.
+func (l *lab) repairSoon() {
+	l.repairAfter = shortWait
+	l.elect()
+	time.Sleep(2 * time.Second) // until the nodes have reported to it
 }
 
 // stop ends everything; no goroutine is left.
@@ -557,14 +570,12 @@ func (l *lab) cat() *catalog.Catalog {
 // within waits at most d of fake time for cond, and returns the time that it took.
 func (l *lab) within(d time.Duration, what string, cond func() bool) time.Duration {
 	l.t.Helper()
-	began := time.Now()
-	for !cond() {
-		if time.Since(began) > d {
-			l.t.Fatalf("not within %v: %s", d, what)
+	return testkit.AwaitWithin(l.t, d, what, func() error {
+		if !cond() {
+			return errors.New("the condition is false")
 		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	return time.Since(began)
+		return nil
+	})
 }
 
 // grown starts a lab with some open volumes of placement p.
@@ -594,4 +605,14 @@ func in(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, f)
+}
+
+// inLong is in for a test that idles for many minutes, or has thousands of volumes. It runs
+// only without the race detector, which sees the same goroutines in the shorter tests.
+func inLong(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("runs without the race detector")
+	}
+	in(t, f)
 }

@@ -234,7 +234,7 @@ func TestALostCopyIsMadeAnewUnderAnotherID(t *testing.T) {
 }
 
 func TestACopyThatFailsAgainAndAgainIsTriedLessAndLess(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
 		s := l.server("n2")
 		s.mu.Lock()
@@ -570,7 +570,7 @@ func TestAnOlderHeartbeatOfANodeEndsWhenANewerBegins(t *testing.T) {
 }
 
 func TestLosingANodeOfThousandsOfVolumesCostsFewRaftWrites(t *testing.T) {
-	in(t, func(t *testing.T) {
+	inLong(t, func(t *testing.T) {
 		var nodes []volume.NodeID
 		for i := range 30 { // 100 slots each
 			nodes = append(nodes, volume.NodeID(fmt.Sprintf("n%02d", i)))

@@ -36,6 +36,7 @@ func (l *lab) metrics() map[string]float64 {
 func TestMetricsAreTheViewInNumbers(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := grown(t, 1, "a", "b", "c", "d")
+		l.repairSoon()
 		had := len(l.on("c"))
 		check := func(when string, missing, repaired int) {
 			t.Helper()
@@ -75,14 +76,13 @@ func TestMetricsAreTheViewInNumbers(t *testing.T) {
 		if l.metrics()["weedd_master_problems "+cluster.SeverityError] == 0 {
 			t.Error("it is no problem")
 		}
-		time.Sleep(9 * time.Minute)
 		l.within(3*time.Minute, "every volume is whole elsewhere", func() bool { return l.whole("c") })
 		check("its copies were made anew", 0, had)
 		l.server("a").mu.Lock()
 		l.server("a").broken = true
 		l.server("a").mu.Unlock()
 		l.kill("b")
-		time.Sleep(11 * time.Minute)
+		time.Sleep(2 * shortWait)
 		if l.metrics()["weedd_master_repairs_total failed"] == 0 {
 			t.Error("no copy has failed on a node that can make none")
 		}

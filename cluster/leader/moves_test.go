@@ -39,6 +39,9 @@ func TestVolumesMoveByHandThoughTheyAreNotToByThemselves(t *testing.T) {
 		if time.Sleep(50 * time.Second); len(l.on("c")) > 0 || !strings.HasPrefix(b.Rests, "paused until ") {
 			t.Fatalf("c has %v, %+v", l.on("c"), b)
 		}
+		l.mu.Lock()
+		l.rests = "it is noon"
+		l.mu.Unlock()
 		if b = l.operate(cluster.Operation{Balance: &cluster.Balance{}}).Balance; b.Rests != "" {
 			t.Errorf("it still waits: %s", b.Rests)
 		}

@@ -204,7 +204,7 @@ var nodeCases = []problemCase{
 		l.drain("a", "")
 		return l, func() { l.start("c") }
 	}},
-	{is: "drops-stalled", says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
+	{is: "drops-stalled", long: true, says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a", "b")
 		l.reports("a", func(r *volume.Report) { r.Gone = nil })
 		l.drain("a", "")
@@ -505,7 +505,7 @@ var shardCases = []problemCase{
 		l.operate(decodeFirst)
 		return l, func() { l.reportsFirst(nil); l.becomes("5 in shards, 0 on their way, 1 plain") }
 	}},
-	{is: "coding-waiting", says: "remove that cause", cause: func(t *testing.T) (*lab, func()) {
+	{is: "coding-waiting", long: true, says: "remove that cause", cause: func(t *testing.T) (*lab, func()) {
 		l := coded(t)
 		l.kill("b")
 		l.kill("c")
@@ -559,7 +559,7 @@ var shardCases = []problemCase{
 		l := inShards(t, "a", "b")
 		return l, func() { l.startCoder("c"); l.becomes("6 in shards, 0 on their way, 0 plain") }
 	}},
-	{is: "coding-failed", says: "punches no holes", cause: func(t *testing.T) (*lab, func()) {
+	{is: "coding-failed", long: true, says: "punches no holes", cause: func(t *testing.T) (*lab, func()) {
 		l := inShards(t, "a", "b", "c")
 		l.with("b", func(s *server) { s.codes = "the file system punches no holes" })
 		return l, func() {

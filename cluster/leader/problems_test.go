@@ -2,6 +2,7 @@ package leader_test
 
 import (
 	"context"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -14,6 +15,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // problemCase causes one problem in a lab, and follows its advice.
@@ -25,6 +27,7 @@ type problemCase struct {
 	cause   func(t *testing.T) (l *lab, person func())
 	says    string // part of its text, or of what a person must do
 	command string // how its command begins; "" if it must have none
+	long    bool   // it takes many minutes
 }
 
 // A problem must end when its command is typed. If a person has to do something first, the
@@ -39,7 +42,13 @@ func TestEveryProblemEndsAsItSays(t *testing.T) {
 		}
 	}
 	for _, c := range cases {
-		t.Run(c.is+" "+c.when, func(t *testing.T) { in(t, c.run) })
+		t.Run(c.is+" "+c.when, func(t *testing.T) {
+			if c.long {
+				inLong(t, c.run)
+			} else {
+				in(t, c.run)
+			}
+		})
 	}
 }
 
@@ -78,11 +87,12 @@ func (c problemCase) run(t *testing.T) {
 // sees waits until the problems are as wanted. Waits for master.repair_after are too long for it.
 func (l *lab) sees(what string, want func([]cluster.ViewProblem) bool) {
 	l.t.Helper()
-	for began := time.Now(); !want(l.view().Problems); time.Sleep(max(5*time.Millisecond, time.Since(began)/10)) {
-		if time.Since(began) > 5*time.Minute {
-			l.t.Fatalf("%s: no; there are %+v", what, l.view().Problems)
+	testkit.AwaitWithin(l.t, 5*time.Minute, what, func() error {
+		if all := l.view().Problems; !want(all) {
+			return fmt.Errorf("there are %+v", all)
 		}
-	}
+		return nil
+	})
 }
 
 // enter does what the command of p does.

@@ -54,12 +54,13 @@ func (l *lab) view() cluster.View {
 func TestAHostThatStaysAwayIsReplacedInEveryVolumeAndItsCopiesAreDroppedWhenItIsBack(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := grown(t, 1, "a", "b", "c", "d")
+		l.repairSoon()
 		had := l.on("c")
 		if len(had) == 0 {
 			t.Fatal("c has no volume")
 		}
 		l.kill("c")
-		time.Sleep(9 * time.Minute)
+		time.Sleep(shortWait - time.Second)
 		for _, id := range had { // other copies lead at once, and no copy is replaced yet
 			if e, _ := l.cat().Volume(id); len(e.InSync)+len(e.Joining) != 2 {
 				t.Fatalf("within the grace period: %+v", e)
@@ -132,7 +133,7 @@ func TestRepairByHandWaitsForNobodyAndADryRunDoesNothing(t *testing.T) {
 		l.start("c")
 		l.within(time.Minute, "c is back", func() bool { return len(l.view().Nodes) == 4 && l.view().Nodes[2].Ready })
 		l.kill("d")
-		time.Sleep(5 * time.Minute)
+		time.Sleep(time.Minute)
 		if n := len(l.on("d")); n == 0 {
 			t.Error("d was not waited for")
 		}
@@ -285,6 +286,7 @@ func TestWhatIsExplained(t *testing.T) {
 func TestAnOperatorMayForgetVolumesOfWhichNoCopyIsLeft(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := grown(t, 0, "a", "b")
+		l.repairSoon()
 		dead := l.on("b")
 		if len(dead) == 0 || len(l.on("a")) == 0 {
 			t.Fatalf("b has %v, a has %v", dead, l.on("a"))
@@ -301,7 +303,7 @@ func TestAnOperatorMayForgetVolumesOfWhichNoCopyIsLeft(t *testing.T) {
 		}
 		l.kill("b")
 		l.operate(cluster.Operation{Drain: &cluster.Drain{Node: "b"}})
-		time.Sleep(20 * time.Minute)
+		time.Sleep(2 * shortWait)
 		if err := forget(false, append(l.on("a"), dead...)...); !errors.Is(err, volume.ErrBadRequest) || len(l.on("b")) != len(dead) {
 			t.Errorf("with some that are there: %v; b has %v", err, l.on("b"))
 		}

@@ -52,9 +52,10 @@ func TestAWipedHostGetsItsCopiesBackAtOnce(t *testing.T) {
 func TestNoCopyOfAWipedHostIsForgotten(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := grown(t, 0, "a")
+		l.repairSoon()
 		had := l.cat().Volumes()
 		l.wipe("a", "fresh")
-		time.Sleep(20 * time.Minute)
+		time.Sleep(2 * shortWait)
 		for _, was := range had {
 			if e, ok := l.cat().Volume(was.Volume); !ok || !slices.Equal(e.InSync, was.InSync) {
 				t.Errorf("volume %d is now %+v", was.Volume, e)

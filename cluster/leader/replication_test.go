@@ -89,3 +89,26 @@ func TestVolumesThatAreMadeMeanwhileGetTheNewReplication(t *testing.T) {
 		})
 	})
 }
+
+func TestADryRunOfAReplicationNamesAnUnknownVolume(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "n1", "n2")
+		r := cluster.Replication{Volumes: []volume.ID{99}, Placement: new(volume.Placement(1)), DryRun: true}
+		if _, err := l.current().Operate(t.Context(), cluster.Operation{Replication: &r}); !errors.Is(err, volume.ErrNoVolume) {
+			t.Error(err)
+		}
+	})
+}
+
+// An undo changes no volume, so it does not depend on the volume servers.
+func TestAReplicationIsUndoneWhateverTheServersKnow(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := grown(t, 0, "n1", "n2")
+		l.operate(cluster.Operation{Replication: &cluster.Replication{Placement: new(volume.Placement(1))}})
+		l.gossip("n2", func(n *cluster.Node) { n.Version = 1 })
+		l.operate(cluster.Operation{Replication: &cluster.Replication{Undo: true}})
+		if left := l.cat().Replications(); len(left) > 0 {
+			t.Errorf("left: %+v", left)
+		}
+	})
+}

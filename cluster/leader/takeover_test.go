@@ -71,10 +71,12 @@ func TestTheFirstVolumeWaitsForTheNodesThatStartWithTheMasters(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := newLab(t, "empty")
 		l.gossip("old", func(*cluster.Node) {})
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 900*time.Millisecond) // it ends between two attempts
 		defer cancel()
 		if es, err := l.current().Grow(ctx, leader.GrowRequest{}); err == nil {
 			t.Errorf("created %+v", es[0])
+		} else if !strings.Contains(err.Error(), "not all volume servers have reported") {
+			t.Errorf("the reason is another: %v", err)
 		}
 	})
 }
