@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,11 +13,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/needle"
 	"weedd/volume/store"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
@@ -113,6 +116,81 @@ func TestShardsThatAreNotTheVolumeYet(t *testing.T) {
 		}
 		if _, err := c.node("a").Delete(t.Context(), volume.FileID{Volume: 30, Key: 1, Cookie: 0xec000001}, 0); !errors.Is(err, volume.ErrReadOnly) {
 			t.Errorf("delete: %v", err)
+		}
+	})
+}
+
+// onOneNode starts a node with the files of volume 30 in a folder of SeaweedFS's archive.
+// change may alter them before.
+func onOneNode(t *testing.T, folder string, change ...func(dir string)) *cluster {
+	t.Helper()
+	c := start(t, "a")
+	dir := volumetest.UnpackSome(t, filepath.Join(goldenPath, "ec-small", "files.tar.gz"), folder)
+	for _, f := range change {
+		f(dir)
+	}
+	c.lay("a", dir, func(string) bool { return true })
+	c.eventually("the volume is reported", func() bool { return c.master.report("a", 30).Files > 0 })
+	return c
+}
+
+// firstOf30 is a file of that volume.
+var firstOf30 = volume.FileID{Volume: 30, Key: 1, Cookie: 0xec000001}
+
+// reserver is a needle.Reserver that calls a function.
+type reserver func()
+
+func (r reserver) Reserve(context.Context, int64) error { r(); return nil }
+
+// A read has found SeaweedFS's files, and waits for memory. Meanwhile they are adopted and closed.
+func TestAReadOutlivesTheAdoptionOfItsVolume(t *testing.T) {
+	t.Parallel()
+	for _, folder := range []string{"source/", "encoded/"} {
+		t.Run(folder, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				w := &codedWorld{c: onOneNode(t, folder)}
+				adopt := sync.OnceFunc(func() { w.adopt("a"); w.adopted() })
+				n, err := w.c.node("a").Get(context.WithValue(t.Context(), needle.ReserverKey{}, reserver(adopt)), firstOf30, false)
+				if err != nil || !w.adopting {
+					t.Fatalf("adopted: %v; %v", w.adopting, err)
+				}
+				n.Release()
+			})
+		})
+	}
+}
+
+func TestShardsThatAreMarkedReadOnlyRefuseABatchOfDeletions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := onOneNode(t, "encoded/", func(dir string) {
+			path := filepath.Join(dir, "30.vif")
+			b, err := os.ReadFile(path)
+			b = bytes.Replace(b, []byte(`"readOnly": false`), []byte(`"readOnly": true`), 1)
+			if err = errors.Join(err, os.WriteFile(path, b, 0o644)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if d := c.node("a").DeleteMany(t.Context(), []volume.FileID{firstOf30}, volume.DeleteAny); !errors.Is(d[0].Err, volume.ErrReadOnly) {
+			t.Errorf("delete: %v", d[0].Err)
+		}
+		n, err := c.node("a").Get(t.Context(), firstOf30, false)
+		if err != nil {
+			t.Fatalf("the refused deletion was carried out: %v", err)
+		}
+		n.Release()
+	})
+}
+
+func TestANodeWithEnoughShardsWaitsForNoOther(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, files := spread(t, 2, [14]int{10: 1, 1, 1, 1})
+		c.frozen.Store(volume.NodeID("n1"))
+		began := time.Now()
+		if c.wantFile("n0", firstOf30, files[firstOf30]); time.Since(began) > 0 {
+			t.Errorf("the read took %v", time.Since(began))
 		}
 	})
 }

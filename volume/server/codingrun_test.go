@@ -23,15 +23,25 @@ type shardWorld struct {
 	files map[int]string // by key; "" for one that was deleted
 }
 
-// inShards makes volume 7 on nodes, with files, and no new ids.
+// inShards makes a full volume whose files reach into all four data shards.
 func inShards(t *testing.T, c *cluster, nodes ...volume.NodeID) *shardWorld {
 	t.Helper()
+	return fullVolume(c, [4]int{1, 100, 10_000, 90_000}, nodes...)
+}
+
+// smallFiles is for tests that read no file from shards.
+var smallFiles = [4]int{1, 10, 100, 1000}
+
+// fullVolume makes volume 7 on nodes, with no new ids. It has four files of each size, which
+// is given in tens of bytes.
+func fullVolume(c *cluster, sizes [4]int, nodes ...volume.NodeID) *shardWorld {
+	c.t.Helper()
 	w := &shardWorld{cluster: c, id: 7, files: map[int]string{}}
 	c.master.grow(w.id, spec001, nodes...)
 	c.open(w.id, len(nodes))
-	for key := 1; key <= 16; key++ { // in all four data shards
-		w.files[key] = strings.Repeat(fmt.Sprintf("file %3d. ", key), []int{1, 100, 10_000, 90_000}[key%4])
-		c.node(nodes[0]).mustPut(t, fileID(w.id, key), w.files[key])
+	for key := 1; key <= 16; key++ {
+		w.files[key] = strings.Repeat(fmt.Sprintf("file %3d. ", key), sizes[key%4])
+		c.node(nodes[0]).mustPut(c.t, fileID(w.id, key), w.files[key])
 	}
 	c.master.change(w.id, func(e *volume.Entry) { e.State = volume.StateFull })
 	return w
@@ -57,7 +67,11 @@ func (w *shardWorld) begin(join ...volume.Holder) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	end := v.Committed()
+	w.beginAt(v.Committed(), join...)
+}
+
+// beginAt is begin for shards of the first end bytes.
+func (w *shardWorld) beginAt(end int64, join ...volume.Holder) {
 	w.master.change(w.id, func(e *volume.Entry) {
 		e.Joining = append(e.Joining, join...)
 		e.Coding = &volume.Coding{Stage: volume.CodingBegun, End: end, Data: 4, Parity: 2}
@@ -420,6 +434,51 @@ func TestACopyInShardsThatMissedADeletionDoesNotServeTheFile(t *testing.T) {
 			if want != "" {
 				c.wantFile("a", fileID(w.id, key), want)
 			}
+		}
+	})
+}
+
+// A copy may get the entry before it knows that all bytes for the shards are committed.
+func TestShardsAreMadeSoonAfterTheirLastByteIsCommitted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b")
+		w := fullVolume(c, smallFiles, "a", "b")
+		v, err := c.node("a").disk.Volume(w.id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := v.Committed()
+		c.node("a").mustPut(t, fileID(w.id, 20), "last but one")
+		w.beginAt(2*v.Committed() - before) // after one more file of this length
+		time.Sleep(time.Second)
+		c.node("a").mustPut(t, fileID(w.id, 21), "the last one")
+		began := time.Now()
+		if w.complete(); time.Since(began) > 2*time.Second {
+			t.Errorf("the shards took %v", time.Since(began))
+		}
+	})
+}
+
+func TestANodeThatStopsWhileItMakesShardsLogsNoFailure(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b")
+		w := fullVolume(c, smallFiles, "a", "b")
+		b := c.node("b")
+		var stopped atomic.Bool
+		b.fs.SetFault(func(op faultfs.Op) error {
+			if op.Kind == faultfs.Open && strings.Contains(op.Path, ".ec0") {
+				b.cancel()
+				stopped.Store(true)
+			}
+			return nil
+		})
+		w.begin()
+		c.eventually("b begins its shards", stopped.Load)
+		c.halt("b")
+		if strings.Contains(b.log.String(), "erasure coding step") {
+			t.Error("the step that was interrupted is in the log")
 		}
 	})
 }

@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -26,13 +24,18 @@ import (
 	"weedd/volume/replica"
 	"weedd/volume/server"
 	"weedd/volume/store"
+	"weedd/volume/testkit"
 	"weedd/volume/vfs/faultfs"
+	"weedd/volume/volumehttp"
 	"weedd/volume/volumerpc"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const clusterID = "c1"
+
+// goldenPath has directories that SeaweedFS wrote.
+const goldenPath = "../store/testdata/vectors"
 
 // minFree is the room that the disks of nodes keep.
 const minFree = 1 << 20
@@ -54,6 +57,8 @@ type cluster struct {
 	held   atomic.Int64  // writes that it took
 	link   slowLink      // between all nodes
 	parts  atomic.Int64  // pieces of shards that nodes asked for
+	unseen atomic.Value  // volume.NodeID: gossip does not know it, and only the master has its address
+	verify atomic.Value  // func(): is called before a node asks another to confirm its bytes
 
 	mu    sync.Mutex
 	nodes map[volume.NodeID]*node
@@ -69,6 +74,8 @@ type node struct {
 	listen *bufconn.Listener
 	rpc    *grpc.Server
 	conns  *conns
+	log    *logBuffer
+	cancel func() // ends Run
 	run    func() // ends Run and waits
 	down   bool
 }
@@ -109,7 +116,8 @@ func (c *cluster) node(id volume.NodeID) *node {
 // boot starts a node over a disk.
 func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	c.t.Helper()
-	log := testLog(c.t).With("node", id)
+	lines := newLogBuffer(c.t)
+	log := lines.logger().With("node", id)
 	ledger, err := store.OpenLedger(c.home(id), "/copies")
 	if err != nil {
 		c.t.Fatal(err)
@@ -123,7 +131,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	if err != nil {
 		c.t.Fatalf("open store of %s: %v", id, err)
 	}
-	n := &node{id: id, fs: fs, disk: disk, listen: bufconn.Listen(1 << 20), conns: &conns{cluster: c, open: map[string]*path{}}}
+	n := &node{id: id, log: lines, fs: fs, disk: disk, listen: bufconn.Listen(32 << 10), conns: &conns{cluster: c, open: map[string]*path{}}}
 	n.Server = server.New(server.Options{
 		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumerpc.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
@@ -135,7 +143,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	work.Go(func() { _ = n.rpc.Serve(n.listen) })
 	ctx, cancel := context.WithCancel(context.Background())
 	work.Go(func() { _ = n.Run(ctx) })
-	n.run = func() { cancel(); n.rpc.Stop(); work.Wait() }
+	n.cancel, n.run = cancel, func() { cancel(); n.rpc.Stop(); work.Wait() }
 	c.mu.Lock()
 	c.nodes[id] = n
 	c.mu.Unlock()
@@ -186,7 +194,14 @@ func (c *cluster) kill(id volume.NodeID, killed chan struct{}) *faultfs.FS {
 
 // Node implements server.Peers.
 func (c *cluster) Node(id volume.NodeID) (volume.Node, bool) {
-	return volume.Node{ID: id, Internal: string(id), URL: string(id) + ":8080"}, c.node(id) != nil
+	if c.unseen.Load() == id {
+		return volume.Node{}, false
+	}
+	return address(id), c.node(id) != nil
+}
+
+func address(id volume.NodeID) volume.Node {
+	return volume.Node{ID: id, Internal: string(id), URL: string(id) + ":8080"}
 }
 
 // Alive implements server.Peers.
@@ -292,6 +307,14 @@ func (r counting) Part(ctx context.Context, n volume.Node, ask server.PartAsk) (
 	return r.Client.Part(ctx, n, ask)
 }
 
+// Verify implements server.Remote.
+func (r counting) Verify(ctx context.Context, n volume.Node, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error) {
+	if before, ok := r.c.verify.Load().(func()); ok {
+		before()
+	}
+	return r.Client.Verify(ctx, n, id, copy, at)
+}
+
 type countingLink struct {
 	replica.Link
 	c *cluster
@@ -338,6 +361,13 @@ func newFakeMaster(nodes []volume.NodeID) *fakeMaster {
 func (m *fakeMaster) notifyLocked() {
 	close(m.changed)
 	m.changed = make(chan struct{})
+}
+
+// watch returns a channel that is closed at the next decision or order.
+func (m *fakeMaster) watch() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.changed
 }
 
 // change replaces an entry, in a new epoch if the sets changed.
@@ -510,7 +540,11 @@ func (m masterOf) Locate(ctx context.Context, id volume.ID, _ uint64) (volume.En
 	if len(e.InSync) == 0 {
 		return e, nil, volume.ErrNoVolume
 	}
-	return e, nil, nil
+	var nodes []volume.Node
+	for _, h := range e.InSync {
+		nodes = append(nodes, address(h.Node))
+	}
+	return e, nodes, nil
 }
 
 // foreign makes the entry of a volume that is not in the catalog, from what nodes report.
@@ -529,19 +563,7 @@ func (m *fakeMaster) foreign(id volume.ID) volume.Entry {
 // eventually waits until f holds.
 func (c *cluster) eventually(what string, f func() bool) {
 	c.t.Helper()
-	eventually(c.t, what, f)
-}
-
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(15 * time.Second)
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for now := time.Now(); !f(); now = <-tick.C {
-		if now.After(deadline) {
-			t.Fatalf("it never came to this: %s", what)
-		}
-	}
+	testkit.AwaitTrue(c.t, what, f)
 }
 
 // open waits until a volume takes writes with so many copies in sync.
@@ -573,6 +595,11 @@ type client struct {
 func (cl client) Get(_ context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	return cl.c.get(cl.id, id, readDeleted)
 }
+
+// httpBlobs is a server as its HTTP API sees it.
+type httpBlobs struct{ *server.Server }
+
+func (b httpBlobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
 
 func fileID(vol volume.ID, key int) volume.FileID {
 	return volume.FileID{Volume: vol, Key: volume.Key(key), Cookie: 0x1234abcd}
@@ -627,19 +654,36 @@ func (c *cluster) wantSame(id volume.ID, nodes ...volume.NodeID) {
 	})
 }
 
-// testLog shows the log of a test that failed.
-func testLog(t *testing.T) *slog.Logger {
-	f, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	if err != nil {
-		t.Fatal(err)
-	}
+// logBuffer keeps a log in memory, and shows it if the test fails.
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func newLogBuffer(t *testing.T) *logBuffer {
+	b := new(logBuffer)
 	t.Cleanup(func() {
 		if t.Failed() {
-			if b, err := os.ReadFile(f.Name()); err == nil {
-				_, _ = io.WriteString(os.Stderr, "--- log of "+t.Name()+"\n"+string(b))
-			}
+			t.Logf("log:\n%s", b)
 		}
-		f.Close()
 	})
-	return slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	return b
 }
+
+func (b *logBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *logBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
+func (b *logBuffer) logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(b, &slog.HandlerOptions{Level: slog.LevelDebug}))
+}
+
+func testLog(t *testing.T) *slog.Logger { return newLogBuffer(t).logger() }

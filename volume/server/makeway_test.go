@@ -22,10 +22,13 @@ func TestACopyOnADeadDiskIsRebuiltOnAnotherOfItsNode(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c := startWide(t, "a", "b", "c")
-				w := inShards(t, c, "a", "b", "c")
+				var w *shardWorld
 				if form == "in shards" {
+					w = inShards(t, c, "a", "b", "c")
 					w.code()
 					w.shed()
+				} else {
+					w = fullVolume(c, smallFiles, "a", "b", "c")
 				}
 				b, old := c.node("b"), c.master.report("b", w.id)
 				b.fs.SetFault(func(op faultfs.Op) error {
@@ -76,7 +79,7 @@ func TestAnOldCopyInTheWayIsDeletedOnlyIfItCanBeSpared(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c := start(t, "a", "b", "c")
-				w := inShards(t, c, "a", "b", "c")
+				w := fullVolume(c, smallFiles, "a", "b", "c")
 				w.wantSame(w.id, "a", "b", "c")
 				if tc.away {
 					c.halt("b")
@@ -127,6 +130,27 @@ func TestAReadWithTooFewShardsIsNotHeld(t *testing.T) {
 		}
 		if failed == 0 || failed == len(w.files) {
 			t.Errorf("%d of %d files cannot be read", failed, len(w.files))
+		}
+	})
+}
+
+// A copy that still has all its bytes needs no shards, so a miss waits for a primary as in
+// any volume.
+func TestAReadAtAWholeCopyIsHeldHoweverFewShardsAreLeft(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const hold = time.Second
+		c := start(t, "a", "b", "c")
+		w := fullVolume(c, smallFiles, "a", "b", "c")
+		w.code()
+		c.halt("a")
+		c.halt("c")
+		w.stage(volume.CodingDone)
+		c.node("b").SetHold(hold)
+		time.Sleep(2 * hold) // until b no longer counts as starting
+		began := time.Now()
+		if _, err := c.node("b").Get(t.Context(), fileID(w.id, 404), false); !errors.Is(err, volume.ErrUnavailable) || time.Since(began) < hold/2 {
+			t.Errorf("after %v: %v", time.Since(began), err)
 		}
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"weedd/volume"
 )
@@ -52,59 +54,66 @@ func TestAVolumeMovesBetweenDirectories(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := startWide(t, tt.nodes...)
-			c.master.grow(1, tt.spec, tt.nodes...)
-			c.open(1, len(tt.nodes))
-			stop := make(chan struct{})
-			var done atomic.Int64
-			var work sync.WaitGroup
-			end := sync.OnceFunc(func() { close(stop); work.Wait() })
-			defer end()
-			for w := range 4 {
-				at := tt.nodes[w%len(tt.nodes)]
-				work.Go(func() {
-					for i := 0; ; i++ {
-						select {
-						case <-stop:
-							return
-						default:
-						}
-						id, data := fileID(1, 1+w+4*(i%50)), fmt.Sprint(w, i)
-						if _, err := c.node(at).Put(context.Background(), id, file(id, data), false); err != nil {
-							t.Errorf("put %s at %s: %v", id, at, err)
-							return
-						}
-						c.wantFile(at, id, data)
-						if i%7 == 0 {
-							if _, err := c.node(at).Delete(context.Background(), id, 0); err != nil {
-								t.Errorf("delete %s at %s: %v", id, at, err)
+			synctest.Test(t, func(t *testing.T) {
+				c := startWide(t, tt.nodes...)
+				c.master.grow(1, tt.spec, tt.nodes...)
+				c.open(1, len(tt.nodes))
+				stop := make(chan struct{})
+				var done atomic.Int64
+				var work sync.WaitGroup
+				end := sync.OnceFunc(func() { close(stop); work.Wait() })
+				defer end()
+				for w := range 4 {
+					at := tt.nodes[w%len(tt.nodes)]
+					work.Go(func() {
+						changed := c.master.watch()
+						for i := 1; ; i++ {
+							if i%30 == 0 { // each step of the move begins with a decision, and so does a burst
+								select {
+								case <-stop:
+									return
+								case <-changed:
+								case <-time.After(time.Second):
+								}
+								changed = c.master.watch()
 							}
-							if _, err := c.get(at, id, false); err == nil {
-								t.Errorf("file %s is there after it was deleted", id)
+							id, data := fileID(1, 1+w+4*(i%50)), fmt.Sprint(w, i)
+							if _, err := c.node(at).Put(context.Background(), id, file(id, data), false); err != nil {
+								t.Errorf("put %s at %s: %v", id, at, err)
+								return
 							}
+							c.wantFile(at, id, data)
+							if i%7 == 0 {
+								if _, err := c.node(at).Delete(context.Background(), id, 0); err != nil {
+									t.Errorf("delete %s at %s: %v", id, at, err)
+								}
+								if _, err := c.get(at, id, false); err == nil {
+									t.Errorf("file %s is there after it was deleted", id)
+								}
+							}
+							done.Add(1)
 						}
-						done.Add(1)
-					}
-				})
-			}
-			more := func() {
-				was := done.Load()
-				c.eventually("requests go on", func() bool { return done.Load() > was+20 || t.Failed() })
-			}
-			dir := c.master.report(tt.moves, 1).Dir
-			for range 2 {
-				more()
-				from, to := c.begin(1, tt.moves)
-				c.moved(1, from, to)
-				now := c.master.report(tt.moves, 1).Dir
-				if now == dir {
-					t.Errorf("the volume is still in %s", dir)
+					})
 				}
-				dir = now
-			}
-			more()
-			end()
-			c.wantSame(1, tt.nodes...)
+				more := func() {
+					was := done.Load()
+					c.eventually("requests go on", func() bool { return done.Load() > was+20 || t.Failed() })
+				}
+				dir := c.master.report(tt.moves, 1).Dir
+				for range 2 {
+					more()
+					from, to := c.begin(1, tt.moves)
+					c.moved(1, from, to)
+					now := c.master.report(tt.moves, 1).Dir
+					if now == dir {
+						t.Errorf("the volume is still in %s", dir)
+					}
+					dir = now
+				}
+				more()
+				end()
+				c.wantSame(1, tt.nodes...)
+			})
 		})
 	}
 }

@@ -33,6 +33,8 @@ func TestABadShardIsMendedFromOtherNodes(t *testing.T) {
 			}
 			if r := c.scrubbed(n, 7, since); r.Bad != 1 || r.Repaired != 1 {
 				t.Errorf("at %s: %+v", n, r)
+			} else if key := r.Problems[0].Key; n == "c" && key != "" {
+				t.Errorf("a block of parity is said to belong to the file %q", key)
 			}
 		}
 		if c.node("c").bytes(t, "/data/7.ec05") != parity || c.node("a").bytes(t, "/data/7.idx") != rows {

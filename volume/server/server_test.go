@@ -851,3 +851,40 @@ func (n *node) metric(t *testing.T, name string) float64 {
 	t.Fatalf("%s is missing, of %d", name, len(families))
 	return 0
 }
+
+// A deposed leader sends the order for a copy that a later entry has replaced already. The
+// copy that is here must not be reported as failed because of that.
+func TestAnOutdatedOrderForACopyIsIgnored(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b")
+		c.master.grow(1, spec001, "a")
+		c.open(1, 1)
+		c.halt("b")
+		joins := func(e *volume.Entry) { e.Joining = []volume.Holder{{Node: "b", Copy: volume.NewCopyID()}} }
+		outdated := c.master.change(1, joins)
+		c.master.change(1, joins)
+		b := c.boot("b", c.node("b").fs)
+		c.open(1, 2)
+		outdated.Epoch = c.master.entry(1).Epoch // so that only the ledger can tell
+		b.Obey(volume.Orders{Cluster: clusterID, Entries: []volume.Entry{outdated}})
+		synctest.Wait()
+		if r, lost := b.Lost(1); lost {
+			t.Errorf("b reports %+v", r)
+		}
+		c.node("a").mustPut(t, fileID(1, 1), "one")
+		c.wantSame(1, "a", "b")
+	})
+}
+
+func TestAWriteIsForwardedToANodeThatGossipDoesNotKnowYet(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b")
+		c.unseen.Store(volume.NodeID("a"))
+		c.master.grow(1, spec000, "a")
+		c.open(1, 1)
+		c.node("b").mustPut(t, fileID(1, 1), "one")
+		c.wantFile("a", fileID(1, 1), "one")
+	})
+}

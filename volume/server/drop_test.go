@@ -1,0 +1,63 @@
+package server_test
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weedd/volume"
+)
+
+// surplus returns a cluster in which the copy of volume 1 on c is no longer listed, and the
+// order to drop it.
+func surplus(t *testing.T) (*cluster, volume.Drop) {
+	c := start(t, "a", "b", "c")
+	c.master.grow(1, spec001, "a", "b", "c")
+	c.open(1, 3)
+	c.node("a").mustPut(t, fileID(1, 1), "kept")
+	c.wantSame(1, "a", "b", "c")
+	extra := c.master.entry(1).InSync[2]
+	e := c.master.change(1, func(e *volume.Entry) { e.InSync = e.InSync[:2] })
+	time.Sleep(time.Second) // until the others are in the new epoch
+	return c, volume.Drop{Volume: 1, Copy: extra.Copy, Epoch: e.Epoch, Keep: e.InSync}
+}
+
+// The masters name the copy again while its node compares it with the others (rule R14).
+func TestACopyThatIsListedAgainDuringItsDropStays(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		c.verify.Store(sync.OnceFunc(func() {
+			c.master.change(1, func(e *volume.Entry) { e.Joining = []volume.Holder{{Node: "c", Copy: d.Copy}} })
+			c.open(1, 3)
+		}))
+		if err := c.node("c").Drop(t.Context(), d); !errors.Is(err, volume.ErrStale) {
+			t.Errorf("drop: %v", err)
+		}
+		c.node("a").mustPut(t, fileID(1, 2), "later")
+		c.wantSame(1, "a", "b", "c")
+	})
+}
+
+// The leader repeats its order all the time, and a comparison of large copies takes long.
+func TestADropIsNotBegunAgainWhileItRuns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		var begun atomic.Int64
+		slow := make(chan struct{})
+		c.verify.Store(func() { begun.Add(1); <-slow })
+		for range 3 {
+			c.master.order("c", d)
+			time.Sleep(time.Second)
+		}
+		if n := begun.Load(); n != 1 {
+			t.Errorf("%d comparisons run at once", n)
+		}
+		close(slow)
+		c.eventually("the copy is gone", func() bool { _, there := c.node("c").Copy(1); return !there })
+	})
+}
