@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -614,4 +616,39 @@ func TestAPrimaryIsReplacedAtOnceWhileCopiesAreMadeWithPauses(t *testing.T) {
 		})
 		l.within(time.Minute, "another copy is made", whole(primary))
 	})
+}
+
+// The process must end, so that another master leads. A leader that hangs still has the
+// votes, and decides nothing.
+func TestAPanicInARoundIsNotHeldUp(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := newLab(t)
+		var broken atomic.Bool
+		led := leader.New(leader.Options{Self: "m2", Log: brokenLog{newFakeLog(), &broken}, Gossip: l, Logger: slog.New(slog.DiscardHandler)})
+		panicked := make(chan any, 1)
+		go func() {
+			defer func() { panicked <- recover() }()
+			led.Run(t.Context())
+		}()
+		time.Sleep(100 * time.Millisecond) // the next round comes before the next count
+		broken.Store(true)
+		select {
+		case <-panicked:
+		case <-time.After(time.Minute):
+			t.Error("the leader hangs")
+		}
+	})
+}
+
+// brokenLog panics once when broken is set.
+type brokenLog struct {
+	*fakeLog
+	broken *atomic.Bool
+}
+
+func (l brokenLog) Catalog() (*catalog.Catalog, <-chan struct{}) {
+	if l.broken.Swap(false) {
+		panic("a bug")
+	}
+	return l.fakeLog.Catalog()
 }

@@ -116,13 +116,22 @@ func newTerm(ctx context.Context, opt *Options) *term {
 	}
 }
 
+// run leads until the term's context ends. It waits for the other goroutines without defer.
+// They go on during a panic, so a deferred wait would keep a broken leader in office.
 func (t *term) run() {
 	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer t.endProbes()
-	if !t.barrier() {
-		return
+	if t.barrier() {
+		t.begin()
+		wg.Go(t.proposeAsked)
+		wg.Go(t.countOn)
+		t.rounds()
 	}
+	t.endProbes()
+	wg.Wait()
+}
+
+// begin gives the topology what is known of the nodes, and lets requests in.
+func (t *term) begin() {
 	members, _ := t.opt.Gossip.Watch()
 	t.topo.Members(members) // requests for volumes wait for the reports of these nodes
 	if t.opt.Seen != nil {
@@ -134,9 +143,6 @@ func (t *term) run() {
 	}
 	t.noteClock()
 	close(t.ready)
-	wg.Go(t.proposeAsked)
-	wg.Go(t.countOn)
-	t.rounds()
 }
 
 // barrier commits an empty command, and with it everything that older terms left in the
