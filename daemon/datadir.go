@@ -7,11 +7,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/vfs"
 )
 
@@ -38,8 +39,8 @@ type dataDir struct {
 	lock *os.File
 	node volume.NodeID
 
-	mu      sync.Mutex
-	cluster string
+	mu      iolock.Mutex           // held while files are changed
+	cluster atomic.Pointer[string] // set under mu; readers do not wait for the disk
 }
 
 // MayRun reports whether a running weedd holds the data directory, as far as this user
@@ -109,7 +110,8 @@ func openDataDir(fs vfs.FS, path string) (_ *dataDir, err error) {
 		}
 	}
 	d.node = volume.NodeID(id)
-	d.cluster, err = d.read(clusterFile)
+	cluster, err := d.read(clusterFile)
+	d.cluster.Store(&cluster)
 	return d, err
 }
 
@@ -133,26 +135,22 @@ func (d *dataDir) write(name, text string) error {
 }
 
 // ClusterID returns the cluster that the directory belongs to, "" if none yet.
-func (d *dataDir) ClusterID() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.cluster
-}
+func (d *dataDir) ClusterID() string { return *d.cluster.Load() }
 
 // SetClusterID records the cluster. Only leaveCluster lets it change afterwards.
 func (d *dataDir) SetClusterID(id string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case d.cluster == id:
+	switch own := d.ClusterID(); {
+	case own == id:
 		return nil
-	case d.cluster != "":
-		return fmt.Errorf("data directory %s belongs to cluster %s, not to %s; a node needs an empty data directory to join another cluster", d.path, d.cluster, id)
+	case own != "":
+		return fmt.Errorf("data directory %s belongs to cluster %s, not to %s; a node needs an empty data directory to join another cluster", d.path, own, id)
 	}
 	if err := d.write(clusterFile, id); err != nil {
 		return err
 	}
-	d.cluster = id
+	d.cluster.Store(&id)
 	return nil
 }
 
@@ -163,7 +161,7 @@ func (d *dataDir) leaveCluster() error {
 	if err := d.write(clusterFile, ""); err != nil {
 		return err
 	}
-	d.cluster = ""
+	d.cluster.Store(new(string))
 	return nil
 }
 

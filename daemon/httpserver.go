@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"weedd/daemon/lane"
+	"weedd/volume/iolock"
 	"weedd/volume/progress"
 )
 
@@ -25,8 +25,8 @@ type httpServer struct {
 	half    *halfClosing
 	silent  newcomers
 
-	running sync.RWMutex // held for reading by each handler
-	closed  bool         // guarded by running
+	running iolock.RWMutex // held for reading by each handler
+	closed  bool           // guarded by running
 }
 
 func newHTTP(h http.Handler, log *slog.Logger) *httpServer {

@@ -16,6 +16,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
+	"weedd/volume/iolock"
 )
 
 // Founder is a master that a new cluster begins with.
@@ -109,7 +110,7 @@ type GenesisOptions struct {
 type Genesis struct {
 	opt GenesisOptions
 
-	mu      sync.Mutex               // held while promise changes, and while bootstrapping
+	mu      iolock.Mutex             // held while promise changes, and while bootstrapping
 	promise atomic.Pointer[Proposal] // same as in the file; nil for none
 
 	said        atomic.Pointer[string] // what Genesis waits for

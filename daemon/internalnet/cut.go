@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"weedd/volume/iolock"
 )
 
 // SetCut makes this node lose what it sends to the addresses for which cut currently
@@ -60,7 +62,7 @@ type cutConn struct {
 	closed chan struct{}
 	once   sync.Once
 
-	mu     sync.Mutex
+	mu     iolock.Mutex
 	unsent []byte // lost, to be sent again
 
 	unread []byte                    // arrived while it was cut; the reader's own

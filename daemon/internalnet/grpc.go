@@ -132,6 +132,12 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*Channel, erro
 	if node == "" {
 		key.addr = addr
 	}
+	var replaced *Channel
+	defer func() { // without the lock: closing may wait for the peer
+		if replaced != nil {
+			replaced.Close()
+		}
+	}()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -146,10 +152,7 @@ func (p *Pool) Conn(addr string, node volume.NodeID, use string) (*Channel, erro
 	if conn.ClientConn, err = grpc.NewClient("passthrough:///"+addr, p.options(node, conn)...); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	if ok {
-		old.conn.Close()
-	}
-	p.conns[key] = pooled{addr, conn}
+	replaced, p.conns[key] = old.conn, pooled{addr, conn}
 	return conn, nil
 }
 
@@ -176,12 +179,12 @@ func (p *Pool) options(node volume.NodeID, c *Channel) []grpc.DialOption {
 // Close closes all connections; calls in flight fail. It may be called twice.
 func (p *Pool) Close() error {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.closed = true
+	conns := p.conns
+	p.closed, p.conns = true, nil
+	p.mu.Unlock()
 	var err error
-	for _, c := range p.conns {
+	for _, c := range conns {
 		err = errors.Join(err, c.conn.Close())
 	}
-	clear(p.conns)
 	return err
 }

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"net/textproto"
 	"net/url"
-	"sync"
 
+	"weedd/volume/iolock"
 	"weedd/volume/lazy"
 )
 
@@ -78,7 +78,7 @@ type body struct {
 	conn *conn
 	life *lazy.Later
 
-	mu     sync.Mutex
+	mu     iolock.Mutex
 	left   int64
 	err    error // read error, which ends the connection
 	closed bool

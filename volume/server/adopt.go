@@ -124,6 +124,8 @@ func (s *Server) adoptOne(ctx context.Context, a *adoption) {
 	if v, _ := s.opts.Store.Volume(id); err != nil && v != nil && !foreign(v) {
 		err = nil // by an older order, which was in its last step when this one came
 	}
+	h, _, _ := a.entry.Holder(s.opts.Node)
+	never := errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || s.opts.Ledger.Made(id, h.Copy)
 	s.mu.Lock()
 	current := s.adopting[id] == a
 	delete(s.underWay, id)
@@ -132,8 +134,7 @@ func (s *Server) adoptOne(ctx context.Context, a *adoption) {
 		delete(s.adopting, id)
 	case err != nil:
 		a.due, a.wait = time.Now().Add(a.wait), min(2*a.wait, adoptAgainLast)
-		h, _, _ := a.entry.Holder(s.opts.Node)
-		a.never = errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || s.opts.Ledger.Made(id, h.Copy)
+		a.never = never
 	}
 	s.mu.Unlock()
 	if err != nil && current && ctx.Err() == nil {

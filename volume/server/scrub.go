@@ -8,11 +8,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/progress"
 	"weedd/volume/store"
 )
@@ -59,7 +59,7 @@ type scrubs struct {
 
 	oldest atomic.Int64 // last scrub of the least recently scrubbed copy, in unix seconds; 0 for none
 
-	mu      sync.Mutex
+	mu      iolock.Mutex
 	running volume.ID
 	awaited bool // running was asked for
 	asked   []volume.ID

@@ -346,6 +346,7 @@ func (s *Server) wake() {
 
 // Ready returns the reasons why this node should get no requests; none when it should.
 func (s *Server) Ready() (reasons []string) {
+	disks := s.opts.Store.Disks() // it may wait for a disk
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
@@ -358,7 +359,7 @@ func (s *Server) Ready() (reasons []string) {
 		reasons = append(reasons, fmt.Sprintf("the masters belong to cluster %s, but the data belongs to cluster %s", s.foreign, s.opts.ClusterID()))
 	}
 	usable := func(d volume.DiskReport) bool { return (d.Fenced == "" || d.Full) && !d.Missing } // a full disk is read
-	if !slices.ContainsFunc(s.opts.Store.Disks(), usable) {
+	if !slices.ContainsFunc(disks, usable) {
 		reasons = append(reasons, "no disk can be used")
 	}
 	return reasons

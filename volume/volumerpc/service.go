@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/rpcwire"
@@ -260,7 +260,7 @@ type serverLink struct {
 	ctx    context.Context
 	close  context.CancelFunc
 	hello  *replica.Message // the first message, until Recv has returned it
-	sendMu sync.Mutex
+	sendMu iolock.Mutex
 }
 
 // Send implements replica.Link.

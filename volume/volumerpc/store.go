@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 	"weedd/volume/lazy"
 	"weedd/volume/needle"
 	"weedd/volume/progress"
@@ -36,7 +37,7 @@ var errNoStore = errors.New("no stream for new files")
 // storing is the client's side of a Store. While it is being opened, files are sent by Write.
 type storing struct {
 	client  *Client
-	sending sync.Mutex // held for Send
+	sending iolock.Mutex // held for Send
 	wait    lazy.Patience
 
 	mu      sync.Mutex
@@ -186,7 +187,7 @@ func (s *Service) store(stream grpc.BidiStreamingServer[newFile, newAnswer]) err
 	if err := alive(stream); err != nil {
 		return err
 	}
-	var sending sync.Mutex
+	var sending iolock.Mutex
 	var work sync.WaitGroup
 	defer work.Wait()
 	places := make(chan struct{}, mostAtOnce)

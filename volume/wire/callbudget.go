@@ -3,13 +3,13 @@ package wire
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"weedd/volume"
+	"weedd/volume/iolock"
 )
 
 const (
@@ -65,8 +65,8 @@ type Charge struct {
 	budget *CallBudget
 	users  atomic.Int64
 
-	mu            sync.Mutex // held while the call waits for memory
-	request, work int64      // bytes that the call needs
+	mu            iolock.Mutex // held while the call waits for memory
+	request, work int64        // bytes that the call needs
 	held          int64
 	large         bool
 }
