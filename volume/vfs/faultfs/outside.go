@@ -38,14 +38,15 @@ func (fs *FS) mkdirAllLocked(path string) error {
 	return nil
 }
 
-// Files returns a copy of every file as programs see it, by path.
+// Files returns every file as programs see it, by path. As with Look, the bytes must not be
+// changed, and are valid until the next operation.
 func (fs *FS) Files() map[string][]byte {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	files := map[string][]byte{}
 	for path, n := range fs.names {
 		if !n.dir {
-			files[path] = append([]byte{}, n.seen.data...)
+			files[path] = n.seen.data
 		}
 	}
 	return files
