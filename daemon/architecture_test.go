@@ -21,14 +21,15 @@ type layer struct {
 // further out connect them.
 var layers = []layer{
 	{"words", false, []string{"volume", "cluster"}},
-	{"pure parts", false, []string{"volume/needle", "volume/vfs", "volume/erasure", "volume/lazy", "volume/progress", "volume/picture", "volume/wire", "volume/rpcwire", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
+	{"pure parts", false, []string{"volume/needle", "volume/iolock", "volume/vfs", "volume/vnet", "volume/erasure", "volume/lazy", "volume/progress", "volume/picture", "volume/wire", "volume/rpcwire", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{"engines", false, []string{"volume/store", "volume/archive", "volume/replica"}},
 	{"roles", true, []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
 	{"edges", true, []string{"volume/volumehttp", "volume/volumegrpc", "volume/volumerpc", "cluster/masterhttp", "cluster/mastergrpc", "cluster/clusterrpc", "cluster/events", "cluster/consensus", "cluster/gossip",
 		"daemon/config", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/checkup"}},
 	{"the process", true, []string{"daemon", "daemon/weed"}},
+	{"commands", true, []string{"daemon/cli"}},
 	{"programs", true, []string{"daemon/weedd", "daemon/benchhttp", "volume/volumepb/generate"}},
-	{"for tests", false, []string{"volume/vfs/faultfs", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/disasters", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
+	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/disasters", "daemon/drill", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
 }
 
 // owners maps libraries that shape the code around them to the packages that may import
@@ -40,7 +41,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/memberlist":     {"cluster/gossip"},
 	"github.com/spf13/viper":              {"daemon/config"},
 	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weed"},
-	"github.com/spf13/cobra":              {"daemon/weedd"},
+	"github.com/spf13/cobra":              {"daemon/cli"},
 	"github.com/coreos/go-systemd/v22":    {"daemon"},
 	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/benchhttp"},
 	"github.com/golang-jwt/jwt/v5":        {"volume/wire"},

@@ -1,0 +1,414 @@
+//go:build e2e
+
+package drill
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+const (
+	// recoveryLimit is how long the cluster may take to become healthy, and to come to rest.
+	recoveryLimit = 5 * time.Minute
+	// An operator acts on advice that has stood for a while, and takes longer to make sure
+	// before a command that can lose data.
+	hesitation = 4 * time.Second
+	makingSure = 25 * time.Second
+)
+
+// followAdvice does what the status says, until it has nothing more to say.
+func (w *world) followAdvice() cluster.View {
+	since := map[string]time.Time{}
+	for began, good := time.Now(), 0; time.Since(began) < recoveryLimit; w.sleep(min(time.Second+time.Since(began)/20, 10*time.Second)) {
+		w.helpToStart()
+		view, healthy := w.statusOfAll()
+		view.Problems = slices.DeleteFunc(view.Problems, w.accepted)
+		if healthy && len(view.Problems) == 0 && !w.startForgotten() && !w.undoDrains(view) && w.showsAll(view) {
+			if good++; good == 3 {
+				return view
+			}
+			continue
+		}
+		good = 0
+		standing := map[string]time.Time{}
+		for _, p := range view.Problems {
+			key := p.Type + p.On + p.Command + numbers.ReplaceAllString(p.First, "")
+			if _, done := standing[key]; done {
+				continue
+			}
+			if standing[key] = since[key]; since[key].IsZero() {
+				standing[key] = time.Now()
+			}
+			if stood := time.Since(standing[key]); stood >= hesitation && (advice{w, view, p, stood}).follow() {
+				standing[key] = time.Now()
+			}
+		}
+		since = standing
+	}
+	view, _ := w.operator.status("--whole")
+	for _, v := range view.Volumes {
+		if v.Degraded() || v.Entry.Unsure {
+			w.operator.run("explain", v.Entry.Volume.String())
+		}
+	}
+	w.fail(checkAdvice, "the cluster is not healthy after %v:\n%s", recoveryLimit, w.operator.lastStatus())
+	return view
+}
+
+var numbers = regexp.MustCompile(`\d+`)
+
+// statusOfAll is the status with --whole. Without a leader the operator asks each master, and
+// starts those that do not respond.
+func (w *world) statusOfAll() (view cluster.View, healthy bool) {
+	if view, healthy = w.operator.status("--whole"); view.Leader.Address != "" {
+		return view, healthy
+	}
+	view.Problems = nil
+	for _, h := range w.present() {
+		if h.master && h.process != nil {
+			own, _ := w.operator.statusAt([]string{h.masterAddr()})
+			view.Problems = append(view.Problems, own.Problems...)
+		}
+	}
+	if !slices.ContainsFunc(view.Problems, func(p cluster.ViewProblem) bool { return strings.HasPrefix(p.Command, "systemctl") }) {
+		w.startForgotten()
+	}
+	return view, false
+}
+
+// showsAll reports whether the status lists every volume server. It cannot miss one that it has
+// never met, but the operator does.
+func (w *world) showsAll(view cluster.View) bool {
+	return !slices.ContainsFunc(w.present(), func(h *host) bool {
+		return h.server && !slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.URL == h.serverAddr() })
+	})
+}
+
+// helpToStart follows the error of a daemon that does not start because none of its disks can
+// be used.
+func (w *world) helpToStart() {
+	for _, h := range w.present() {
+		if h.process != nil || h.failure == nil || !strings.HasPrefix(h.failure.Error(), "open store: ") {
+			continue
+		}
+		w.journal.note("see to the disks of %s", h)
+		for _, d := range h.disks {
+			if d.unmounted = false; d.dead {
+				d.replace(h.seed())
+			}
+			if marked, _ := vfs.Exists(d.fs, marker); !marked {
+				w.must(vfs.Replace(d.fs, marker, nil))
+			}
+		}
+		h.failure = nil
+	}
+}
+
+const marker = "/.weedd-disk"
+
+// accepted reports whether an operator would live with a problem.
+func (w *world) accepted(p cluster.ViewProblem) bool {
+	return p.Type == "single-copies" || p.Severity == cluster.SeverityInfo && p.First == "" && p.Command == ""
+}
+
+// startForgotten starts the hosts that the status cannot know of, such as new ones, and reports
+// whether there were any.
+func (w *world) startForgotten() (any bool) {
+	for _, h := range w.present() {
+		if h.process == nil && h.retry.IsZero() {
+			w.journal.note("start %s", h)
+			h.start()
+		}
+		any = any || h.process == nil || h.nodeID() == ""
+	}
+	return any
+}
+
+// undoDrains ends the drains of the story whose --undo has failed.
+func (w *world) undoDrains(view cluster.View) (any bool) {
+	for _, d := range view.Drains {
+		if w.hostWithID(string(d.Node)) != nil {
+			any = true
+			w.operator.run(slices.DeleteFunc([]string{"drain", "--undo", string(d.Node), d.Dir}, func(s string) bool { return s == "" })...)
+		}
+	}
+	return any
+}
+
+func (w *world) hostWithID(id string) *host {
+	return find(w.present(), func(h *host) bool { return h.nodeID() == id })
+}
+
+func (w *world) hostAt(ip string) *host {
+	return find(w.present(), func(h *host) bool { return h.ip.String() == ip })
+}
+
+func find[T any](list []*T, is func(*T) bool) *T {
+	if i := slices.IndexFunc(list, is); i >= 0 {
+		return list[i]
+	}
+	return nil
+}
+
+// advice is a problem of the status, which has stood for a while.
+type advice struct {
+	*world
+	view cluster.View
+	cluster.ViewProblem
+	stood time.Duration
+}
+
+var (
+	addressPattern = regexp.MustCompile(`127\.9\.0\.\d+`)
+	diskPattern    = regexp.MustCompile(`/srv/disk\d`)
+	nodePattern    = regexp.MustCompile(`\b[0-9a-f]{16}\b`)
+	forgetPattern  = regexp.MustCompile(`weedd forget \d+`)
+)
+
+// subject returns the first host and disk that the problem names; nil for none.
+func (a advice) subject() (*host, *disk) {
+	h := a.hostAt(addressPattern.FindString(a.What))
+	if h == nil {
+		return nil, nil
+	}
+	return h, find(h.disks, func(d *disk) bool { return d.path == diskPattern.FindString(a.What) })
+}
+
+// sure reports whether the operator has made sure that what is missing is lost: everything that
+// exists has been running for a while.
+func (a advice) sure() bool {
+	if a.startForgotten() {
+		return false
+	}
+	for _, h := range a.present() {
+		for _, d := range h.disks {
+			if d.unmounted {
+				return false
+			}
+		}
+	}
+	return a.stood >= makingSure
+}
+
+// follow does what a person must do first, then types the command. It reports whether it did
+// anything.
+func (a advice) follow() bool {
+	says := func(text string) bool { return strings.Contains(a.First, text) }
+	h, d := a.subject()
+	switch {
+	case strings.HasPrefix(a.Command, "systemctl start"):
+		return a.startHost()
+	case strings.HasPrefix(a.Command, "timedatectl"):
+		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
+	case strings.HasPrefix(a.Command, "weedd recover"):
+		return a.sure() && a.recoverMaster()
+	case strings.HasPrefix(a.Command, "weedd takeover"):
+		return a.sure() && a.takeOver()
+	case strings.HasPrefix(a.Command, "weedd volume check"):
+		return a.deleteDamaged()
+	case says("mount the disk again") && d != nil && d.unmounted:
+		return a.restartWith(h, func(*host) { d.unmounted = false })
+	case says("replace the disk and undo the drain") && d != nil:
+		return a.replaceDisk(h, d)
+	case says("free space on that disk") && d != nil:
+		d.size = diskSize
+		d.apply()
+		return true
+	case says("give up the drain") && a.undoDrains(a.healthyDrains()):
+		return true
+	case says("add a volume server"), says("add a disk or a volume server"):
+		if a.startForgotten() || a.stood < 2*hesitation {
+			return false
+		}
+		addHost(a.world, nil, step{})
+	case says("delete what was set aside"):
+		return a.restartWith(h, func(h *host) {
+			a.exportAndRemove(h, func(_ *disk, name string) bool { return strings.HasPrefix(name, "/aside/") })
+		})
+	case says("move the volume's files out of that directory") && d != nil:
+		named := regexp.MustCompile(d.path + `(/\w+)`).FindStringSubmatch(a.What)
+		return a.sure() && named != nil && a.restartWith(h, func(h *host) {
+			a.exportAndRemove(h, func(on *disk, name string) bool { return on == d && baseOf(name) == named[1] })
+		})
+	case says("permanently lost, and add --yes"):
+		return a.sure() && a.typeIn(a.Command+" --yes")
+	case forgetPattern.MatchString(a.First):
+		return a.sure() && a.typeIn(forgetPattern.FindString(a.First)+" --yes")
+	case a.Command == "":
+		return false
+	}
+	a.typeIn(a.Command)
+	return true
+}
+
+// typeIn runs a command line of the status.
+func (a advice) typeIn(line string) bool {
+	a.blame(operated)
+	for command := range strings.SplitSeq(line, " && ") {
+		words := strings.Fields(strings.ReplaceAll(command, "'", ""))
+		if len(words) > 0 && (words[0] != "weedd" || !a.operator.run(words[1:]...)) {
+			break
+		}
+	}
+	return true
+}
+
+// healthyDrains returns the view with only those drains that the story has asked for.
+func (a advice) healthyDrains() cluster.View {
+	view := a.view
+	view.Drains = slices.DeleteFunc(slices.Clone(view.Drains), func(drain cluster.ViewDrain) bool {
+		return slices.ContainsFunc(view.Nodes, func(n cluster.ViewNode) bool {
+			return n.ID == drain.Node && slices.ContainsFunc(n.Disks, func(d volume.DiskReport) bool { return d.Dir == drain.Dir && d.Trouble() != "" })
+		})
+	})
+	return view
+}
+
+// startHost starts the host that the status asks for. If that no longer exists, the operator
+// follows "Replacing a host that is dead" of ansible/README.md.
+func (a advice) startHost() bool {
+	h := a.hostAt(a.On)
+	if a.On == "" {
+		h = a.hostWithID(nodePattern.FindString(a.First))
+	}
+	switch {
+	case h != nil && h.process == nil:
+		a.journal.note("start %s", h)
+		h.start()
+	case h != nil || a.view.Leader.Address == "" || !a.sure():
+		return false
+	case a.Type == "master-down":
+		a.typeIn("weedd master remove " + strings.Fields(a.What)[1])
+	case a.On == "":
+		a.typeIn("weedd drain " + nodePattern.FindString(a.First))
+	default:
+		a.typeIn("weedd drain " + a.On + ":8080")
+	}
+	return true
+}
+
+func (a advice) restartWith(h *host, change func(*host)) bool {
+	if h == nil {
+		return false
+	}
+	a.journal.note("restart %s to follow: %s", h, describe(a.ViewProblem))
+	a.blame(stopped)
+	h.stop()
+	change(h)
+	h.start()
+	return true
+}
+
+// replaceDisk follows "Replacing a disk" of ansible/README.md.
+func (a advice) replaceDisk(h *host, d *disk) bool {
+	a.restartWith(h, func(h *host) {
+		d.replace(h.seed())
+		a.must(vfs.Replace(d.fs, marker, nil))
+	})
+	return a.typeIn("weedd drain --undo " + h.nodeID() + " " + d.path)
+}
+
+// exportAndRemove removes files from the disks of h. The operator has exported their contents,
+// so the cluster no longer owes those that exist nowhere else.
+func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) bool) {
+	for _, d := range h.disks {
+		files := d.fs.Files()
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			if !selected(d, name) {
+				continue
+			}
+			d.fs.Unlink(name)
+			for dir := path.Dir(name); dir != "/" && d.fs.Remove(dir) == nil; {
+				dir = path.Dir(dir)
+			}
+		}
+	}
+	if a.chapter.has(restored | stateLost | damaged) {
+		a.files.assess()
+	}
+}
+
+// deleteDamaged deletes the files that a scrub cannot repair.
+func (a advice) deleteDamaged() bool {
+	stdout, _, _ := a.operator.exec(nil, append(strings.Fields(a.Command)[1:], "--json")...)
+	var reports []struct {
+		Volume   volume.ID
+		Problems []struct {
+			Key      string
+			Repaired bool
+		}
+	}
+	if a.journal.note("$ %s\n%s", a.Command, stdout); json.Unmarshal(stdout, &reports) != nil {
+		return false
+	}
+	for _, r := range reports {
+		for _, p := range r.Problems {
+			key, _ := strconv.ParseUint(p.Key, 16, 64)
+			if f := find(a.files.list(), func(f *file) bool { return f.id.Volume == r.Volume && f.id.Key == volume.Key(key) }); f != nil && !p.Repaired {
+				a.typeIn("weedd rm " + f.id.String())
+			}
+		}
+	}
+	return a.typeIn("")
+}
+
+// hasState reports whether a host has the raft state of a cluster.
+func (h *host) hasState() bool {
+	_, err := os.Stat(h.raftDir())
+	return h.master && err == nil && h.dataFile("cluster-id") != ""
+}
+
+// recoverMaster follows the help of weedd recover.
+func (a advice) recoverMaster() bool {
+	chosen := a.hostAt(a.On)
+	if chosen == nil {
+		return false
+	}
+	a.blame(stateLost | stopped)
+	var others []*host
+	for _, h := range a.present() {
+		if h != chosen && h.hasState() {
+			h.stop()
+			h.reap()
+			a.must(os.RemoveAll(h.raftDir()))
+			others = append(others, h)
+		}
+	}
+	a.restartWith(chosen, func(h *host) {
+		h.reap()
+		a.operator.runOn(h.fs(), append(strings.Fields(a.Command)[1:], "--yes", "--config", h.configFile())...)
+	})
+	for _, h := range others {
+		h.start()
+	}
+	return true
+}
+
+// takeOver runs weedd takeover, unless a master of the earlier cluster still has its state.
+func (a advice) takeOver() bool {
+	if a.view.Leader.Address == "" && slices.ContainsFunc(a.view.Problems, func(p cluster.ViewProblem) bool { return strings.HasPrefix(p.Command, "weedd recover") }) {
+		return false
+	}
+	args := []string{"takeover", "--yes", "--wait", "10s"}
+	if a.operator.run(args...) || !a.chapter.has(damaged|restored) {
+		return true
+	}
+	for _, h := range a.hosts { // what the running ones still have counts all the same
+		if h.server {
+			args = append(args, "--without", h.ip.String())
+		}
+	}
+	a.operator.run(args...)
+	return true
+}

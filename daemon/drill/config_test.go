@@ -1,0 +1,74 @@
+//go:build e2e
+
+package drill
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"weedd/daemon/config"
+)
+
+const (
+	chunkSize = 256 << 10 // limits.file_size
+	stopLimit = 10 * time.Second
+	tokenKey  = "the key that signs the tokens of the drill"
+)
+
+func (w *world) writeKeys() {
+	w.must(os.WriteFile(filepath.Join(w.dir, "cluster.key"), []byte(strings.Repeat("drill", 8)+"key=\n"), 0o600))
+	w.must(os.WriteFile(filepath.Join(w.dir, "token.key"), []byte(tokenKey), 0o600))
+}
+
+// reload writes the host's configuration file, and sends SIGHUP.
+func (h *host) reload() {
+	if cfg := h.configure(); h.process != nil && len(h.process.reload) == 0 {
+		h.process.reload <- func() config.Config { return cfg }
+	}
+}
+
+// configure writes the host's configuration file, and loads it.
+func (h *host) configure() config.Config {
+	w, s := h.w, h.w.shape
+	var text strings.Builder
+	add := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
+	var roles, join []string
+	if h.master {
+		roles = append(roles, `"master"`)
+	}
+	if h.server {
+		roles = append(roles, `"volume"`)
+	}
+	for _, other := range w.present() {
+		if other.master || strings.Count(s.hosts, "m") > 1 { // a single master that may join others founds no cluster
+			join = append(join, fmt.Sprintf("%q", other.ip))
+		}
+	}
+	add("data = %q\naddress = %q\nrack = \"rack%d\"", h.dataDir(), h.ip, h.rack)
+	add("roles = [%s]\ncluster_key = %q", strings.Join(roles, ", "), filepath.Join(w.dir, "cluster.key"))
+	add("[gossip]\njoin = [%s]", strings.Join(join, ", "))
+	add("[limits]\nfile_size = \"%dB\"\nstop = %q\nlane = %t", chunkSize, stopLimit, h.reloads%2 == 0)
+	if s.guards {
+		key := filepath.Join(w.dir, "token.key")
+		add("[access]\nwrite_key = %q\nread_key = %[1]q\nloopback = false", key)
+		add("allow = [%q, %q]\nadmin = [%[2]q]\nmonitor = [%[2]q]", clientIP, operatorIP)
+	}
+	if h.master {
+		add("[master]\nexpect = %d\ndefault_replication = %q", strings.Count(s.hosts, "m"), s.replication)
+		add("volume_size_limit = \"%dMiB\"\nwritable_volumes = %d\nrepair_after = %q", s.volumeMiB, s.writable, s.repairAfter)
+		add("code_after = %q\ncode_shards = %q\nbalance = %q", s.codeAfter, s.shards, []string{"on", "on", "off"}[h.reloads%3])
+	}
+	if h.server {
+		add("[volume]\nrepair_rate = %q", []string{"64MiB", "1MiB"}[h.reloads%2])
+		for _, d := range h.disks {
+			add("[[volume.disks]]\npath = %q\nmax = %d", d.path, s.slots)
+		}
+	}
+	w.must(os.WriteFile(h.configFile(), []byte(text.String()), 0o600))
+	cfg, err := config.Load(h.configFile(), nil)
+	w.must(err)
+	return cfg
+}

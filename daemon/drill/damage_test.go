@@ -1,0 +1,173 @@
+//go:build e2e
+
+package drill
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"testing/synctest"
+	"time"
+)
+
+// This file has the faults that destroy stored bytes. Each ends with assess, which finds the
+// files that no store could save.
+
+func loseDisk(w *world, h *host, s step) {
+	d := choose(s.pick, w.server(h).disks...)
+	d.dead = true
+	d.apply()
+	w.files.assess()
+}
+
+// wipeDisk leaves an empty file system in the place of a disk.
+func wipeDisk(w *world, h *host, s step) {
+	h = w.server(h)
+	h.powerOff()
+	choose(s.pick, h.disks...).replace(h.seed())
+	w.startLater(s.lasts, h)
+	w.files.assess()
+}
+
+// swapDisks exchanges two disks, of one host or of two.
+func swapDisks(w *world, h *host, s step) {
+	h = w.server(h)
+	other := w.server(choose(s.pick/3, w.present()...))
+	a, b := choose(s.pick, h.disks...), choose(s.pick+1, other.disks...)
+	for _, h := range []*host{h, other} {
+		h.kill()
+		w.startLater(s.lasts, h)
+	}
+	a.medium, b.medium = b.medium, a.medium
+}
+
+// volumeFiles returns the files of volumes on a disk that are not empty, and their names in order.
+func volumeFiles(d *disk) (files map[string][]byte, names []string) {
+	synctest.Wait() // the bytes stay as they are until time passes
+	files = d.fs.Files()
+	maps.DeleteFunc(files, func(name string, data []byte) bool {
+		_, ok := volumeOf(name)
+		return !ok || path.Dir(name) != "/" || len(data) == 0
+	})
+	return files, slices.Sorted(maps.Keys(files))
+}
+
+// removeFiles removes a volume's data, or all its files, from a disk.
+func removeFiles(w *world, h *host, s step) {
+	d := choose(s.pick, w.server(h).disks...)
+	_, names := volumeFiles(d)
+	if len(names) == 0 {
+		return
+	}
+	base := baseOf(choose(s.pick/6, names...))
+	for _, name := range names {
+		if baseOf(name) == base && (s.pick%5 == 0 || holdsRecords(name)) {
+			w.journal.note("rm %s%s", d.path, name)
+			d.fs.Unlink(name)
+		}
+	}
+	w.files.assess()
+}
+
+// flipByte damages a file's data in a log, a shard, or one of a volume's small files. It spares
+// the headers of records in a log, which no checksum of the format covers.
+func flipByte(w *world, h *host, s step) {
+	d := choose(s.pick, w.server(h).disks...)
+	files, names := volumeFiles(d)
+	if s.pick%5 != 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return !holdsRecords(name) })
+	}
+	if len(names) == 0 {
+		return
+	}
+	name := choose(s.pick/6, names...)
+	at := int64(s.pick*7919) % int64(len(files[name]))
+	switch {
+	case strings.HasSuffix(name, ".dat"), strings.HasSuffix(name, ".wlog"):
+		records := slices.DeleteFunc(parseLog(files[name]), func(r record) bool { return r.content == gone })
+		if len(records) == 0 {
+			return
+		}
+		r := choose(s.pick, records...)
+		at = r.dataAt + at%int64(r.content.size)
+	case !holdsRecords(name):
+		d.broken[baseOf(name)] = true
+	}
+	w.journal.note("flip byte %d of %s%s", at, d.path, name)
+	d.fs.Flip(name, at)
+	w.files.latent = true
+	w.files.assess()
+}
+
+// loseHost destroys h. The operator installs another host in its place, at a new address.
+func loseHost(w *world, h *host, s step) {
+	h.powerOff()
+	h.lost = true
+	roles := map[bool]string{true: "m"}[h.master] + map[bool]string{true: "v"}[h.server]
+	w.startLater(s.lasts, w.newHost(roles, h.rack))
+	if h.master {
+		w.blame(stateLost)
+	}
+	w.files.assess()
+}
+
+// wipeHost installs h anew, with empty disks.
+func wipeHost(w *world, h *host, s step) {
+	h.powerOff()
+	h.install()
+	w.startLater(s.lasts, h)
+	w.files.assess()
+}
+
+// loseDataDir installs h anew, and keeps the disks with its volumes.
+func loseDataDir(w *world, h *host, s step) {
+	h.powerOff()
+	h.emptyDataDir()
+	w.startLater(s.lasts, h)
+	w.files.assess()
+}
+
+// loseMasters is loseDataDir for all masters, all masters but h, or all hosts.
+func loseMasters(w *world, h *host, s step) {
+	for _, other := range w.present() {
+		if choose(s.pick, other.master, other.master && other != h, true) {
+			loseDataDir(w, other, step{lasts: min(s.lasts, 3*time.Second)})
+		}
+	}
+}
+
+// restoreHost puts h back to its snapshot. In half of the cases the others have a power cut
+// meanwhile, and return at the same time or later.
+func restoreHost(w *world, h *host, s step) {
+	if h.snapshot == nil {
+		return
+	}
+	if s.pick%2 == 0 {
+		for _, other := range w.present() {
+			if other != h {
+				powerCut(w, other, step{lasts: min(s.lasts, 20*time.Second)})
+			}
+		}
+		s.lasts = time.Second
+	}
+	h.powerOff()
+	h.reap()
+	h.root = h.snapshot.root.Snapshot(0)
+	w.must(copyDir(h.raftDir(), h.snapshot.raft))
+	for i := range h.disks {
+		h.restoreDisk(i)
+	}
+	w.startLater(s.lasts, h)
+	w.files.assess()
+}
+
+func restoreDisk(w *world, h *host, s step) {
+	if h.snapshot == nil || !h.server {
+		return
+	}
+	h.powerOff()
+	h.restoreDisk(s.pick % len(h.disks))
+	w.startLater(s.lasts, h)
+	w.files.assess()
+}

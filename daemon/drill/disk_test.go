@@ -1,0 +1,99 @@
+//go:build e2e
+
+package drill
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"syscall"
+	"testing/synctest"
+	"time"
+
+	"weedd/volume/vfs/faultfs"
+)
+
+const diskSize = 512 << 20
+
+// A disk is a mount point for volumes, with the file system that is there now.
+type disk struct {
+	path string
+	medium
+	unmounted bool
+}
+
+// A medium is a file system and its condition.
+type medium struct {
+	fs       *faultfs.FS
+	size     int64
+	failing  []faultfs.Kind // the operations that fail
+	readOnly bool
+	delay    time.Duration   // of each write and sync
+	dead     bool            // for good
+	broken   map[string]bool // copies whose small files the story has damaged, by the path without extension
+}
+
+// replace puts a new, empty disk there.
+func (d *disk) replace(seed uint64) {
+	d.medium, d.unmounted = medium{fs: faultfs.New(seed), size: diskSize, broken: map[string]bool{}}, false
+	d.apply()
+}
+
+// apply makes the file system behave as the condition says.
+func (m *medium) apply() {
+	dead, failing, delay := m.dead, m.failing, m.delay
+	m.fs.SetSize(m.size)
+	m.fs.SetFault(func(op faultfs.Op) error {
+		if dead || slices.Contains(failing, op.Kind) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	m.fs.SetDelay(func(op faultfs.Op) time.Duration {
+		switch op.Kind {
+		case faultfs.Sync, faultfs.SyncDir: // a crash can only hit what takes time
+			return max(delay, time.Millisecond)
+		case faultfs.Write:
+			return delay / 4
+		}
+		return 0
+	})
+	if m.readOnly {
+		m.fs.SetReadOnly("/")
+	} else {
+		m.fs.SetReadOnly("")
+	}
+}
+
+// A snapshot is all that a host stores, as a power cut would leave it.
+type snapshot struct {
+	root  *faultfs.FS
+	disks []*faultfs.FS
+	raft  string // a directory
+}
+
+func takeSnapshot(w *world, h *host, _ step) {
+	synctest.Wait() // no daemon is in the middle of a write to raft's directory
+	s := &snapshot{root: h.root.Snapshot(0), raft: h.dataDir() + ".snapshot"}
+	for _, d := range h.disks {
+		s.disks = append(s.disks, d.fs.Snapshot(0))
+	}
+	w.must(copyDir(s.raft, h.raftDir()))
+	h.snapshot = s
+}
+
+// copyDir makes to a copy of from, which may be missing.
+func copyDir(to, from string) error {
+	if _, err := os.Stat(from); err != nil {
+		return os.RemoveAll(to)
+	}
+	return errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from)))
+}
+
+// restoreDisk puts a disk of the snapshot in the place of the present one.
+func (h *host) restoreDisk(i int) {
+	d := h.disks[i]
+	d.replace(0)
+	d.fs = h.snapshot.disks[i].Snapshot(0)
+	d.apply()
+}

@@ -1,0 +1,7 @@
+// Package drill runs whole, real daemons through seeded disasters. Roles, gossip, raft, gRPC,
+// HTTP, the store and the operator's commands are those of the product. Time is fake
+// (testing/synctest), the network is faultnet, and the disks are faultfs.
+//
+// The package contains only tests. daemon/DRILL.md says what a story is, what is checked, and
+// how to repeat and shorten a story that fails.
+package drill

@@ -1,0 +1,98 @@
+//go:build e2e
+
+package drill
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+func oneOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
+
+// draw returns the story of a seed.
+func draw(seed uint64) story {
+	r := rand.New(rand.NewPCG(seed, 1))
+	s := story{shape: drawShape(r)}
+	s.shape.seed = seed
+	hosts := strings.Count(s.shape.hosts, ",") + 1
+
+	// Each story uses few of the verbs, so that these meet often.
+	var chosen []*verb
+	for range 2 + r.IntN(5) {
+		chosen = append(chosen, drawVerb(r))
+	}
+	if s.shape.replication != "000" && r.IntN(2) == 0 {
+		s.steps = append(s.steps, step{verb: "fill", pick: 1})
+	}
+	for chapter := range 1 + r.IntN(2) {
+		if chapter > 0 {
+			s.steps = append(s.steps, step{verb: "recover-by-advice", after: drawPause(r), pick: r.IntN(100)})
+		}
+		for range 2 + r.IntN(7) {
+			next := step{verb: oneOf(r, chosen...).name, after: drawPause(r), host: r.IntN(hosts + 1), pick: r.IntN(1000)}
+			next.lasts = oneOf(r, 100*time.Millisecond, time.Second, 3*time.Second, 8*time.Second, 20*time.Second, time.Hour)
+			if strings.HasPrefix(next.verb, "restore") {
+				next.host = 1 + r.IntN(hosts)
+				s.steps = slices.Insert(s.steps, r.IntN(len(s.steps)+1), step{verb: "snapshot", after: drawPause(r), host: next.host})
+				next.after += 2 * time.Second
+			}
+			if s.steps = append(s.steps, next); r.IntN(8) == 0 {
+				s.steps = append(s.steps, step{verb: "inspect"})
+			}
+		}
+	}
+	return s
+}
+
+func drawPause(r *rand.Rand) time.Duration {
+	return time.Duration(r.IntN(oneOf(r, 1, 50, 1000, 4000, 4000, 10000))) * time.Millisecond
+}
+
+func drawVerb(r *rand.Rand) *verb {
+	sum := 0
+	for _, v := range verbs {
+		sum += v.weight
+	}
+	n := r.IntN(sum)
+	for i := 0; ; i++ {
+		if n -= verbs[i].weight; n < 0 {
+			return &verbs[i]
+		}
+	}
+}
+
+func drawShape(r *rand.Rand) shape {
+	s := shape{
+		hosts: oneOf(r, "mv", "mv,v", "m,v,v", "mv,v,v", "mv,mv,mv", "mv,mv,mv", "mv,mv,mv", "mv,mv,mv", "mv,mv,mv,v", "mv,mv,mv,v",
+			"m,mv,mv,v,v", "mv,mv,mv,mv,mv", "m,m,m,v,v,v", "mv,mv,mv,v,v,v,v"),
+		disks:       oneOf(r, 1, 1, 2, 2, 3),
+		racks:       1,
+		replication: "000",
+		guards:      r.IntN(3) == 0,
+		volumeMiB:   oneOf(r, 1, 4, 8, 8),
+		slots:       oneOf(r, 3, 8, 30, 30, 30),
+		writable:    oneOf(r, 1, 1, 2, 3),
+		shards:      oneOf(r, "auto", "auto", "2+1"),
+		codeAfter:   oneOf(r, 0, 0, 0, 10*time.Second),
+		repairAfter: oneOf(r, 5*time.Second, 15*time.Second, 24*time.Hour),
+		tight:       r.IntN(4) == 0,
+	}
+	servers := strings.Count(s.hosts, "v")
+	type layout struct {
+		replication    string
+		racks, servers int
+	}
+	for {
+		l := oneOf(r, layout{"000", 1, 1}, layout{"001", 1, 2}, layout{"001", 1, 2}, layout{"001", 1, 2}, layout{"001", 1, 2}, layout{"002", 1, 3},
+			layout{"002", 1, 3}, layout{"010", 2, 2}, layout{"010", 3, 3}, layout{"020", 3, 3}, layout{"011", 2, 4})
+		if l.servers <= servers {
+			s.replication, s.racks = l.replication, l.racks
+			break
+		}
+	}
+	habits := slices.DeleteFunc([]string{"overwrite", "delete", "chunks", "ttl"}, func(string) bool { return r.IntN(4) == 0 })
+	s.clients = strings.Join(habits, ",")
+	return s
+}

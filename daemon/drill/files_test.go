@@ -1,0 +1,255 @@
+//go:build e2e
+
+package drill
+
+import (
+	"fmt"
+	"hash/crc32"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+)
+
+// content identifies the bytes of a file.
+type content struct {
+	size int
+	sum  uint32
+}
+
+var (
+	gone           = content{} // deleted, or never written; the clients store no empty files
+	damagedContent = content{size: 1}
+)
+
+func contentOf(data []byte) content { return content{len(data), crc32.Checksum(data, castagnoli)} }
+
+func (c content) String() string {
+	if c == gone {
+		return "no file"
+	}
+	return fmt.Sprintf("%d bytes (%08x)", c.size, c.sum)
+}
+
+// A file is what the clients know of one file id. One client at a time uses it.
+type file struct {
+	id         volume.FileID
+	collection string
+	chunks     []content // nil for a file in one piece
+	ttl        time.Duration
+
+	busy    bool
+	acked   content // the last acknowledged write or deletion
+	ackedAt time.Time
+	doubts  []content // of requests that failed or are under way: they may take effect at any time
+	past    []content // all that was ever sent
+	dropped bool      // its collection was deleted
+	// doomed says that faults have destroyed every copy of acked. The volumes of its chunks
+	// are in places, too.
+	doomed bool
+	places []volume.ID
+}
+
+// ttlSlack is how far from its time to live a file may expire: a request may be held, and
+// a stamp is cut to seconds.
+const ttlSlack = 30 * time.Second
+
+// valid returns the states that the file may have.
+func (f *file) valid() []content {
+	valid := append([]content{f.acked}, f.doubts...)
+	if f.ttl > 0 && time.Since(f.ackedAt) > f.ttl-ttlSlack {
+		valid = append(valid, gone)
+	}
+	return valid
+}
+
+// files is the model: what the cluster has promised. Safe for concurrent use.
+type files struct {
+	w *world
+	// latent says that a byte was damaged, which only a scrub can find. Only the goroutine of
+	// the steps uses it.
+	latent bool
+
+	mu      sync.Mutex
+	all     []*file
+	byID    map[volume.FileID]*file
+	damages int             // calls of assess
+	doubted map[string]bool // collections whose deletion failed or is under way
+	changed []*file         // acknowledged while a fault destroyed something
+}
+
+func newFiles(w *world) *files {
+	return &files{w: w, byID: map[volume.FileID]*file{}, doubted: map[string]bool{}}
+}
+
+// A change is a write or a deletion under way.
+type change struct {
+	to      content
+	damages int
+}
+
+// begin is called before the request is sent.
+func (m *files) begin(to content) change {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return change{to, m.damages}
+}
+
+// add records a file id that a master has given out. The file is busy.
+func (m *files) add(f *file) *file {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, other := range m.all {
+		if other.id.Volume == f.id.Volume && other.id.Key == f.id.Key && other.acked != gone && !other.doomed {
+			m.w.fail(checkFiles, "the key of %s was given out again, as %s", other.id, f.id)
+		}
+	}
+	f.busy, m.all, m.byID[f.id] = true, append(m.all, f), f
+	return f
+}
+
+// doubt records that a change may take effect from now on.
+func (m *files) doubt(f *file, c change) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f.doubts, f.past = append(f.doubts, c.to), append(f.past, c.to)
+}
+
+// acknowledge records that the change, which was the last one in doubt, has taken effect.
+func (m *files) acknowledge(f *file, c change) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	i := slices.Index(f.doubts, c.to)
+	f.acked, f.ackedAt, f.doubts = c.to, time.Now(), slices.Delete(f.doubts, i, i+1)
+	if m.doubted[f.collection] {
+		f.doubts = append(f.doubts, gone)
+	}
+	if c.damages != m.damages { // the only copy may have been destroyed before the response arrived
+		f.doomed = true
+	}
+}
+
+// claim returns a file that is not busy and satisfies ok, and makes it busy; nil for none.
+func (m *files) claim(from int, ok func(*file) bool) *file {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range m.all {
+		if f := m.all[(from+i)%len(m.all)]; !f.busy && ok(f) {
+			f.busy = true
+			return f
+		}
+	}
+	return nil
+}
+
+func (m *files) release(f *file) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	f.busy = false
+}
+
+func (m *files) list() []*file {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.all)
+}
+
+// dropCollection records the deletion of a collection, which request carries out.
+func (m *files) dropCollection(name string, request func() (acknowledged bool)) {
+	m.mu.Lock()
+	var before []*file
+	m.doubted[name] = true
+	for _, f := range m.all {
+		if f.collection == name {
+			f.doubts, f.dropped, before = append(f.doubts, gone), true, append(before, f)
+		}
+	}
+	m.mu.Unlock()
+	if !request() {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range before {
+		f.acked = gone
+	}
+}
+
+// assess marks the files that the disks no longer have.
+func (m *files) assess() {
+	disks := m.w.readDisks()
+	contents := disks.contents()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.damages++
+	doomed := 0
+	for _, f := range m.all {
+		if !f.doomed && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) {
+			f.doomed = true
+			doomed++
+		}
+	}
+	m.w.journal.note("the fault has destroyed the last copy of %d files", doomed)
+}
+
+// survives reports whether the disks still have the file's state. That a collection was
+// deleted is known only to the masters, who may have forgotten it.
+func (f *file) survives(disks stored, contents map[content]volume.ID, mastersForget bool) bool {
+	switch {
+	case f.acked == gone && f.dropped && !mastersForget:
+		return true
+	case f.chunks == nil:
+		return disks.holds(f.id, f.valid()...)
+	case f.acked == gone:
+		return disks.holds(f.id, gone)
+	}
+	for _, chunk := range f.chunks {
+		if _, ok := contents[chunk]; !ok {
+			return false
+		}
+	}
+	return slices.ContainsFunc(disks[f.id.Volume], func(c *storedCopy) bool {
+		return c.knows(f.id.Key) && !c.has(f.id.Key, gone, damagedContent)
+	})
+}
+
+// A reading is a node's response to a GET.
+type reading struct {
+	node    string
+	status  int // 0 if there was no whole response
+	content content
+	text    string // of an error
+}
+
+func (r reading) answered() bool { return r.status == http.StatusOK || r.status == http.StatusNotFound }
+
+func (r reading) String() string {
+	if r.answered() {
+		return fmt.Sprintf("%s at %s", r.content, r.node)
+	}
+	return fmt.Sprintf("status %d at %s: %s", r.status, r.node, r.text)
+}
+
+// judge checks a reading while faults may be in effect. Failed requests are in order then.
+func (m *files) judge(f *file, r reading) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	chapter, valid := &m.w.chapter, f.valid()
+	switch {
+	case r.content != gone && !slices.Contains(f.past, r.content):
+		m.w.fail(checkFiles, "%s has bytes that were never stored there: %s", f.id, r)
+	case f.doomed:
+	case !r.answered():
+		if !chapter.has(^operated) && len(valid) == 1 && !f.dropped {
+			m.w.fail(checkFiles, "a read of %s fails without any fault: %s", f.id, r)
+		}
+	case slices.Contains(valid, r.content), f.ttl > 0 && chapter.has(wrongClock):
+	case chapter.has(restored | stateLost): // a restored copy is all that there is until it meets the others
+	case r.content == gone:
+		m.w.fail(checkFiles, "%s is missing: %s, and %s was acknowledged %v ago", f.id, r, f.acked, time.Since(f.ackedAt))
+	case !chapter.mayServeOldFiles():
+		m.w.fail(checkFiles, "%s is outdated: %s, and %s was acknowledged %v ago", f.id, r, f.acked, time.Since(f.ackedAt))
+	}
+}

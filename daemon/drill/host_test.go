@@ -1,0 +1,233 @@
+//go:build e2e
+
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"weedd/daemon"
+	"weedd/daemon/config"
+	"weedd/volume/vfs"
+	"weedd/volume/vfs/faultfs"
+	"weedd/volume/vnet/faultnet"
+)
+
+// A host is a machine with weedd installed.
+type host struct {
+	w              *world
+	number         int
+	ip             netip.Addr
+	master, server bool
+	rack           int
+	root           *faultfs.FS // has the data directory, except raft's part
+	disks          []*disk
+	clockAhead     time.Duration
+	reloads        int // chooses the values of keys that change live
+	boots          int
+	lost           bool // for good, with its disks
+	frozen         bool
+	snapshot       *snapshot
+
+	process *process   // nil while weedd does not run
+	ended   []*process // whose goroutines may not have returned yet
+	failure error      // why weedd has last ended by itself
+	retry   time.Time  // when systemd starts weedd again; zero for never
+}
+
+// A process is one run of weedd.
+type process struct {
+	net    *faultnet.Host
+	end    context.CancelCauseFunc
+	reload chan func() config.Config
+	dead   atomic.Bool // what it still logs never happened
+	done   chan struct{}
+	err    error // valid after done
+}
+
+const restartSec = 2 * time.Second // as in the units
+
+func (w *world) newHost(roles string, rack int) *host {
+	h := &host{w: w, number: len(w.hosts) + 1, ip: w.newIP(), master: strings.Contains(roles, "m"), server: strings.Contains(roles, "v"), rack: rack}
+	if h.server {
+		for i := range w.shape.disks {
+			h.disks = append(h.disks, &disk{path: fmt.Sprintf("/srv/disk%d", i+1)})
+		}
+	}
+	h.install()
+	w.hosts = append(w.hosts, h)
+	w.announce()
+	return h
+}
+
+// newIP returns a loopback address, so that no packet could leave the machine even if a daemon
+// bypassed faultnet.
+func (w *world) newIP() netip.Addr {
+	w.lastIP++
+	return netip.AddrFrom4([4]byte{127, 9, 0, w.lastIP})
+}
+
+func (h *host) String() string     { return fmt.Sprintf("h%d", h.number) }
+func (h *host) masterAddr() string { return h.ip.String() + ":9333" }
+func (h *host) serverAddr() string { return h.ip.String() + ":8080" }
+func (h *host) dataDir() string    { return filepath.Join(h.w.dir, h.String()) }
+func (h *host) raftDir() string    { return filepath.Join(h.dataDir(), "raft") }
+func (h *host) configFile() string { return h.dataDir() + ".toml" }
+func (h *host) responsive() bool   { return h.process != nil && !h.frozen }
+
+// seed returns a number for the next random outcome on this host.
+func (h *host) seed() uint64 { return h.w.shape.seed<<16 + uint64(h.number<<8+h.boots) }
+
+// install gives the host an empty system and empty disks.
+func (h *host) install() {
+	h.emptyDataDir()
+	for _, d := range h.disks {
+		d.replace(h.seed())
+	}
+}
+
+func (h *host) emptyDataDir() {
+	h.reap()
+	h.root = faultfs.New(h.seed())
+	h.w.must(errors.Join(os.RemoveAll(h.dataDir()), h.root.MkdirAll(h.dataDir())))
+	for _, d := range h.disks {
+		h.w.must(h.root.MkdirAll(d.path))
+	}
+}
+
+// nodeID returns the id in the data directory; "" for none.
+func (h *host) nodeID() string { return h.dataFile("node-id") }
+
+func (h *host) dataFile(name string) string {
+	text, _ := h.root.Look(filepath.Join(h.dataDir(), name))
+	return strings.TrimSpace(string(text))
+}
+
+// fs returns the file systems as they are mounted now.
+func (h *host) fs() vfs.FS {
+	mounts := faultfs.Mounts{"/": h.root}
+	for _, d := range h.disks {
+		if !d.unmounted {
+			mounts[d.path] = d.fs
+		}
+	}
+	return mounts
+}
+
+// start starts weedd, unless it runs.
+func (h *host) start() {
+	if h.process != nil || h.lost {
+		return
+	}
+	h.reap()
+	cfg, ahead := h.configure(), h.clockAhead
+	ctx, end := context.WithCancelCause(context.Background())
+	p := &process{net: h.w.net.Host(h.ip), end: end, reload: make(chan func() config.Config, 1), done: make(chan struct{})}
+	o := daemon.Options{
+		Log: h.w.journal.logger(h.String(), &p.dead), Version: "drill", Memory: 1 << 30, Reload: p.reload,
+		Net: p.net, FS: h.fs(), Boot: fmt.Sprint(h.seed()), Now: func() time.Time { return time.Now().Add(ahead) },
+	}
+	h.process, h.retry = p, time.Time{}
+	go func() {
+		defer close(p.done)
+		var d *daemon.Daemon
+		if d, p.err = daemon.Open(cfg, o); p.err == nil {
+			p.err = errors.Join(d.Run(ctx), d.Close())
+		}
+		if p.err != nil {
+			o.Log.Error("stopped by a failure", "err", p.err)
+		}
+	}()
+}
+
+// supervise starts weedd again after it has failed, as systemd does.
+func (h *host) supervise() {
+	if !h.retry.IsZero() && time.Now().After(h.retry) {
+		h.start()
+	}
+	if h.process == nil {
+		return
+	}
+	select {
+	case <-h.process.done:
+		h.failure = h.process.err
+		h.kill()
+		h.w.blame(died)
+		h.retry = time.Now().Add(restartSec)
+	default:
+	}
+}
+
+// stop is a planned stop. A daemon that stops without an error must have closed everything.
+func (h *host) stop() {
+	if p := h.process; h.responsive() {
+		p.end(nil)
+		select {
+		case <-p.done:
+			if open := h.openFiles(); p.err == nil && open > 0 {
+				h.w.fail(checkRest, "%s has stopped, and left %d files open", h, open)
+			}
+		case <-time.After(stopLimit + daemon.StopGrace): // then the program exits
+		}
+	}
+	h.kill()
+}
+
+func (h *host) openFiles() int {
+	n := h.root.OpenFiles()
+	for _, d := range h.disks {
+		n += d.fs.OpenFiles()
+	}
+	return n
+}
+
+// kill ends the process at once. What it has written stays, synced or not.
+func (h *host) kill() {
+	h.halt((*faultnet.Host).Kill, (*faultfs.FS).Kill)
+}
+
+// powerOff silences the host at once. What was not synced may be lost.
+func (h *host) powerOff() {
+	h.boots++
+	h.w.net.Host(h.ip).PowerOff()
+	h.halt(func(*faultnet.Host) {}, func(fs *faultfs.FS) *faultfs.FS { return fs.Crash(h.seed() * uint64(h.boots%2)) })
+}
+
+// halt cuts the process off from network and disks. Go cannot end its goroutines, so they are
+// asked to return, and can affect nothing meanwhile.
+func (h *host) halt(disconnect func(*faultnet.Host), detach func(*faultfs.FS) *faultfs.FS) {
+	p := h.process
+	if p != nil {
+		p.dead.Store(true)
+		disconnect(p.net)
+	}
+	h.root = detach(h.root)
+	for _, d := range h.disks {
+		d.fs = detach(d.fs)
+		d.apply()
+	}
+	if p != nil {
+		p.end(daemon.ErrKilled)
+		h.ended = append(h.ended, p)
+	}
+	h.process, h.frozen, h.retry = nil, false, time.Time{}
+}
+
+// reap waits until the ended processes have let go of raft's directory.
+func (h *host) reap() {
+	for _, p := range h.ended {
+		select {
+		case <-p.done:
+		case <-time.After(time.Minute):
+			h.w.fail(checkRest, "the goroutines of %s do not return\n%s", h, stacks())
+		}
+	}
+	h.ended = nil
+}

@@ -1,0 +1,101 @@
+//go:build e2e
+
+package drill
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weedd/volume/testkit"
+)
+
+// The journal is the standard output of a story: its steps, the operator's commands and the
+// logs of all daemons, in the order of time. Lines with these marks are for the parent process.
+const (
+	verdictMark   = "FAILED: "
+	operationMark = "operation: "
+)
+
+// journal writes that output, and knows which warnings the faults so far explain.
+type journal struct {
+	began     time.Time
+	log       *testkit.Log
+	source    *testkit.Source
+	explained []func()     // each ends a declaration
+	lines     atomic.Int64 // of the daemons
+	second    atomic.Int64 // of the last line
+	burst     atomic.Int64 // lines in that second
+}
+
+// mostLines is how many lines all daemons together may log in one second.
+const mostLines = 2000
+
+func newJournal(t *testing.T) *journal {
+	log := testkit.NewLog(t)
+	return &journal{began: time.Now(), log: log, source: log.Source("daemon")}
+}
+
+func (j *journal) now() string { return fmt.Sprintf("%.3f", time.Since(j.began).Seconds()) }
+
+func (j *journal) note(format string, args ...any) {
+	fmt.Printf("%s >> %s\n", j.now(), strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "\n\t"))
+}
+
+// detail notes a request of a client.
+func (j *journal) detail(format string, args ...any) {
+	fmt.Printf("%s client %s\n", j.now(), fmt.Sprintf(format, args...))
+}
+
+// logger returns the log of a process, which is silent once the process is dead.
+func (j *journal) logger(name string, dead *atomic.Bool) *slog.Logger {
+	brief := func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey {
+			return slog.Attr{}
+		}
+		return a
+	}
+	return slog.New(slog.NewTextHandler(processLog{j, name, dead}, &slog.HandlerOptions{Level: logLevel, ReplaceAttr: brief}))
+}
+
+type processLog struct {
+	*journal
+	name string
+	dead *atomic.Bool
+}
+
+func (l processLog) Write(line []byte) (int, error) {
+	if l.dead.Load() {
+		return len(line), nil
+	}
+	l.lines.Add(1)
+	if second := time.Now().Unix(); l.second.Swap(second) != second {
+		l.burst.Store(0)
+	} else if l.burst.Add(1) > mostLines {
+		fmt.Printf("%s%s: a loop does not pause, and logs %s", verdictMark, checkRest, line)
+		os.Exit(1)
+	}
+	_, err := fmt.Fprintf(io.MultiWriter(os.Stdout, l.source), "%s %s %s", l.now(), l.name, line)
+	return len(line), err
+}
+
+// explain declares the warnings that causes explain.
+func (j *journal) explain(causes cause) {
+	for _, w := range warnings {
+		if w.causes&causes != 0 {
+			j.explained = append(j.explained, j.log.Expect(w.messages...))
+		}
+	}
+}
+
+func (j *journal) explainNothing() {
+	for _, end := range j.explained {
+		end()
+	}
+	j.explained = nil
+}

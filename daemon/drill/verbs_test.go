@@ -1,0 +1,86 @@
+//go:build e2e
+
+package drill
+
+import "slices"
+
+// A verb is a kind of step.
+type verb struct {
+	name   string
+	weight int // how often it is drawn; 0 for those that draw places itself
+	cause  cause
+	do     func(*world, *host, step)
+}
+
+// cause is a set of kinds of faults. They say which warnings are explained, and which answers
+// clients may get until the cluster has recovered.
+type cause uint
+
+const (
+	operated    cause = 1 << iota // an operator has given a command
+	stopped                       // a node was stopped as planned
+	died                          // a node has ended without warning
+	partitioned                   // nodes could not reach one another, or only slowly
+	diskTrouble                   // a disk was slow, full, read-only or failing
+	damaged                       // stored bytes were destroyed or misplaced
+	restored                      // a disk went back in time
+	stateLost                     // a data directory was lost
+	wrongClock
+)
+
+var verbs = []verb{
+	{"fill", 3, 0, fill},
+	{"delete-collection", 2, operated, deleteCollection},
+	{"delete-many", 2, 0, deleteMany},
+	{"vacuum", 3, operated, vacuum},
+
+	{"drain", 3, operated, drain},
+	{"repair", 1, operated, repair},
+	{"balance", 2, operated, balance},
+	{"readonly", 2, operated, makeReadOnly},
+	{"code", 4, operated, code},
+	{"replication", 3, operated, changeReplication},
+	{"ask", 2, operated, ask},
+	{"reload", 1, operated, reload},
+	{"restart", 3, stopped, restart},
+	{"add-host", 2, operated | stopped, addHost},
+	{"new-address", 2, stopped | partitioned, newAddress},
+
+	{"kill", 5, died, kill},
+	{"power-cut", 4, died | partitioned, powerCut},
+	{"power-cut-all", 3, died | partitioned, powerCutAll},
+	{"freeze", 2, partitioned, freeze},
+	{"isolate", 2, partitioned, isolate},
+	{"cut-link", 2, partitioned, cutLink},
+	{"slow-link", 2, partitioned, slowLink},
+	{"wrong-clock", 1, died | wrongClock, setWrongClock},
+
+	{"full-disk", 2, diskTrouble, fullDisk},
+	{"read-only-disk", 2, diskTrouble, readOnlyDisk},
+	{"failing-disk", 2, diskTrouble, failingDisk},
+	{"slow-disk", 2, diskTrouble, slowDisk},
+	{"unmount-disk", 1, died | diskTrouble, unmountDisk},
+
+	{"lose-disk", 2, diskTrouble | damaged, loseDisk},
+	{"wipe-disk", 2, died | diskTrouble | damaged, wipeDisk},
+	{"swap-disks", 1, died | diskTrouble | damaged, swapDisks},
+	{"remove-files", 2, damaged, removeFiles},
+	{"flip-byte", 3, damaged, flipByte},
+	{"lose-host", 2, died | partitioned | damaged, loseHost},
+	{"wipe-host", 2, died | partitioned | damaged | stateLost, wipeHost},
+	{"lose-data-dir", 1, died | stateLost, loseDataDir},
+	{"lose-masters", 1, died | stateLost, loseMasters},
+	{"restore-host", 3, died | partitioned | restored, restoreHost},
+	{"restore-disk", 1, died | partitioned | restored, restoreDisk},
+
+	{"snapshot", 0, 0, takeSnapshot},
+	{"inspect", 0, 0, inspect},
+	{"recover-by-advice", 0, 0, func(w *world, _ *host, s step) { w.recoverAndCheck(s.pick) }},
+}
+
+func verbNamed(name string) *verb {
+	if i := slices.IndexFunc(verbs, func(v verb) bool { return v.name == name }); i >= 0 {
+		return &verbs[i]
+	}
+	return nil
+}

@@ -1,0 +1,253 @@
+//go:build e2e
+
+package drill
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weedd/volume/vnet/faultnet"
+)
+
+// A world is one run of a story. One goroutine carries out the steps, and only it changes the
+// hosts. Clients and the operator's commands run beside it.
+type world struct {
+	shape    shape
+	dir      string // on the real file system: configuration files and raft's directories
+	net      *faultnet.Network
+	hosts    []*host // also those that are lost
+	journal  *journal
+	files    *files
+	clients  *clients
+	operator *operator
+
+	addresses atomic.Pointer[addresses]
+	lastIP    byte
+	endings   []ending
+	chapter   chapter
+}
+
+// addresses are the public ports that clients and the operator know.
+type addresses struct{ masters, servers []string }
+
+// A chapter is the time since the cluster was last found healthy.
+type chapter struct {
+	mu     sync.Mutex
+	causes cause
+	stops  int // of hosts, planned or not
+}
+
+// has reports whether the chapter has one of the causes.
+func (c *chapter) has(causes cause) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.causes&causes != 0
+}
+
+// mayServeOldFiles reports whether a copy may have missed writes and be unable to learn that.
+// It then serves the files that it has (R12).
+func (c *chapter) mayServeOldFiles() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.stops > 1 || c.causes&^(operated|stopped|died) != 0
+}
+
+// An ending is the end of a fault.
+type ending struct {
+	at   time.Time
+	what string
+	do   func()
+	// start marks the start of a host. When the story's faults end, that is left to the advice.
+	start bool
+}
+
+var (
+	clientIP   = netip.MustParseAddr("127.9.1.1")
+	operatorIP = netip.MustParseAddr("127.9.1.2")
+	lan        = faultnet.Link{Delay: 200 * time.Microsecond}
+)
+
+// play runs a story in the present bubble. It ends the process if a check fails.
+func play(t *testing.T, s story, dir string) {
+	w := &world{shape: s.shape, dir: dir, net: faultnet.New(s.shape.seed), journal: newJournal(t)}
+	w.net.SetDefault(lan)
+	if s.shape.slots < 30 {
+		w.journal.log.Expect("could not create a volume")
+	}
+	w.files, w.operator, w.clients = newFiles(w), newOperator(w), newClients(w)
+	w.found()
+	empty := w.measure()
+	w.clients.start()
+	w.sleep(2 * time.Second)
+	for _, step := range s.steps {
+		w.sleep(step.after)
+		v, h := verbNamed(step.verb), w.host(step.host)
+		w.journal.note("step: %s, on %s", step, h)
+		w.blame(v.cause)
+		v.do(w, h, step)
+	}
+	w.sleep(3 * time.Second)
+	w.recoverAndCheck(int(s.shape.seed % 100))
+	w.checkRest(empty)
+	w.close()
+}
+
+// found starts the hosts of the shape, and waits until they are a healthy cluster.
+func (w *world) found() {
+	w.writeKeys()
+	servers := 0
+	for roles := range strings.SplitSeq(w.shape.hosts, ",") {
+		if h := w.newHost(roles, servers%w.shape.racks); h.server {
+			servers++
+		}
+	}
+	for _, h := range w.hosts {
+		h.start()
+	}
+	for range 30 {
+		w.sleep(time.Second)
+		view, healthy := w.operator.status("--whole")
+		if healthy && len(view.Nodes) == servers && len(view.Problems) == 0 {
+			return
+		}
+	}
+	w.fail(checkAdvice, "the new cluster does not become healthy")
+}
+
+// close stops everything, and checks that the daemons have released what they had.
+func (w *world) close() {
+	w.checkLog()
+	w.clients.close()
+	for _, h := range w.hosts {
+		h.kill()
+	}
+	time.Sleep(time.Minute) // memberlist does not wait for its last probes
+	for _, h := range w.hosts {
+		h.reap()
+	}
+}
+
+// present returns the hosts that are not lost for good.
+func (w *world) present() []*host {
+	return slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return h.lost })
+}
+
+// host returns the host that a step names.
+func (w *world) host(number int) *host {
+	hosts := w.present()
+	if number > 0 {
+		return hosts[(number-1)%len(hosts)]
+	}
+	for _, h := range hosts {
+		if h.master && h.responsive() && w.clients.leads(h.masterAddr()) {
+			return h
+		}
+	}
+	return hosts[0]
+}
+
+// server returns h if it is a volume server, and otherwise one that is.
+func (w *world) server(h *host) *host {
+	if h.server {
+		return h
+	}
+	servers := slices.DeleteFunc(w.present(), func(h *host) bool { return !h.server })
+	return servers[h.number%len(servers)]
+}
+
+// announce tells clients, operator and the running daemons the addresses of the hosts.
+func (w *world) announce() {
+	var a addresses
+	for _, h := range w.present() {
+		if h.process != nil {
+			h.reload()
+		}
+		if h.master {
+			a.masters = append(a.masters, h.masterAddr())
+		}
+		if h.server {
+			a.servers = append(a.servers, h.serverAddr())
+		}
+	}
+	w.addresses.Store(&a)
+}
+
+// blame adds causes to the chapter.
+func (w *world) blame(causes cause) {
+	c := &w.chapter
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if causes&(stopped|died) != 0 {
+		c.stops++
+	}
+	w.journal.explain(causes &^ c.causes)
+	c.causes |= causes
+}
+
+// newChapter forgets the causes.
+func (w *world) newChapter() {
+	c := &w.chapter
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.causes, c.stops = 0, 0
+	w.journal.explainNothing()
+}
+
+// later ends a fault after d.
+func (w *world) later(d time.Duration, what string, do func()) {
+	w.endings = append(w.endings, ending{at: time.Now().Add(d), what: what, do: do})
+}
+
+// startLater starts a host after d.
+func (w *world) startLater(d time.Duration, h *host) {
+	w.endings = append(w.endings, ending{at: time.Now().Add(d), what: "start " + h.String(), do: h.start, start: true})
+}
+
+// sleep lets d pass. Meanwhile it ends the faults that are due, and does systemd's work.
+func (w *world) sleep(d time.Duration) {
+	for until := time.Now().Add(d); ; time.Sleep(min(time.Until(until), 100*time.Millisecond)) {
+		w.end(func(e ending) bool { return !e.at.After(time.Now()) })
+		for _, h := range w.hosts {
+			h.supervise()
+		}
+		if !time.Now().Before(until) {
+			return
+		}
+	}
+}
+
+func (w *world) end(due func(ending) bool) {
+	for i := slices.IndexFunc(w.endings, due); i >= 0; i = slices.IndexFunc(w.endings, due) {
+		e := w.endings[i]
+		w.endings = slices.Delete(w.endings, i, i+1)
+		w.journal.note("end of a fault: %s", e.what)
+		e.do()
+	}
+}
+
+// endFaults ends the faults that end by themselves. Hosts that are down stay down.
+func (w *world) endFaults() {
+	w.end(func(e ending) bool { return !e.start })
+	w.endings = nil
+}
+
+// fail ends the process with a verdict. Any goroutine may call it.
+func (w *world) fail(check, format string, args ...any) {
+	w.journal.note("the last status:\n%s", w.operator.lastStatus())
+	fmt.Printf("%s%s: %s\n", verdictMark, check, fmt.Sprintf(format, args...))
+	os.Exit(1)
+}
+
+// must fails for an error of the drill itself.
+func (w *world) must(err error) {
+	if err != nil {
+		w.fail("drill", "%v", err)
+	}
+}
