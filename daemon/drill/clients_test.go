@@ -83,6 +83,9 @@ func (c *clients) act(r *rand.Rand) {
 		return
 	}
 	defer m.release(f)
+	if f.acked.size > chunkSize/2 && f.chunks == nil && r.IntN(10) != 0 { // or volumes would leave their shards at once
+		action = "read"
+	}
 	server := oneOf(r, c.w.addresses.Load().servers...)
 	switch action {
 	case "read":

@@ -11,29 +11,42 @@ import (
 
 func oneOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
+// themes are verbs that are known to be dangerous together. Half of the stories take most of
+// their steps from one theme.
+var themes = [][]string{
+	{"flip-byte", "flip-byte", "wipe-host", "lose-host"},
+	{"lose-disk", "wipe-disk", "remove-files", "kill"},
+	{"restore-host", "restore-host", "restore-disk", "power-cut-all"},
+	{"lose-masters", "lose-data-dir", "wipe-host", "lose-host"},
+	{"replication", "replication", "code", "drain", "vacuum", "add-host"},
+	{"full-disk", "read-only-disk", "failing-disk", "delete-many", "vacuum"},
+}
+
 // draw returns the story of a seed.
 func draw(seed uint64) story {
 	r := rand.New(rand.NewPCG(seed, 1))
 	s := story{shape: drawShape(r)}
 	s.shape.seed = seed
 	hosts := strings.Count(s.shape.hosts, ",") + 1
-
-	// Each story uses few of the verbs, so that these meet often.
-	var chosen []*verb
-	for range 2 + r.IntN(5) {
-		chosen = append(chosen, drawVerb(r))
-	}
-	if s.shape.replication != "000" && r.IntN(2) == 0 {
+	chosen := drawVerbs(r)
+	if s.shape.replication != "000" && r.IntN(3) != 0 {
 		s.steps = append(s.steps, step{verb: "fill", pick: 1})
 	}
-	for chapter := range 1 + r.IntN(2) {
+	for chapter := range oneOf(r, 1, 1, 2) {
 		if chapter > 0 {
 			s.steps = append(s.steps, step{verb: "recover-by-advice", after: drawPause(r), pick: r.IntN(100)})
 		}
+		disasters := oneOf(r, 1, 2, 2, 3, 8) // if all is destroyed, little is left to check
 		for range 2 + r.IntN(7) {
-			next := step{verb: oneOf(r, chosen...).name, after: drawPause(r), host: r.IntN(hosts + 1), pick: r.IntN(1000)}
+			v := verbNamed(oneOf(r, chosen...))
+			if v.cause&disaster != 0 {
+				if disasters--; disasters < 0 {
+					continue
+				}
+			}
+			next := step{verb: v.name, after: drawPause(r), host: r.IntN(hosts + 1), pick: r.IntN(1000)}
 			next.lasts = oneOf(r, 100*time.Millisecond, time.Second, 3*time.Second, 8*time.Second, 20*time.Second, time.Hour)
-			if strings.HasPrefix(next.verb, "restore") {
+			if v.cause&restored != 0 {
 				next.host = 1 + r.IntN(hosts)
 				s.steps = slices.Insert(s.steps, r.IntN(len(s.steps)+1), step{verb: "snapshot", after: drawPause(r), host: next.host})
 				next.after += 2 * time.Second
@@ -44,6 +57,18 @@ func draw(seed uint64) story {
 		}
 	}
 	return s
+}
+
+// drawVerbs returns the few verbs that a story uses, so that these meet often.
+func drawVerbs(r *rand.Rand) (chosen []string) {
+	others := 2 + r.IntN(5)
+	if r.IntN(2) == 0 {
+		chosen, others = slices.Clone(oneOf(r, themes...)), 2
+	}
+	for range others {
+		chosen = append(chosen, drawVerb(r).name)
+	}
+	return chosen
 }
 
 func drawPause(r *rand.Rand) time.Duration {

@@ -139,7 +139,7 @@ func (o *operator) dial(ctx context.Context, network, addr string) (net.Conn, er
 // tappedConn prints the kind of each cluster.Operation that a command sends.
 type tappedConn struct{ net.Conn }
 
-var operationBody = regexp.MustCompile(`(?s)^POST /cluster/operation.*\r\n\r\n\{"(\w+)":`)
+var operationBody = regexp.MustCompile(`(?:^|\r\n\r\n)\{"(\w+)":`) // no other request has a body in JSON
 
 func (c tappedConn) Write(p []byte) (int, error) {
 	if m := operationBody.FindSubmatch(p); m != nil {
