@@ -74,6 +74,9 @@ type Options struct {
 	// Version returns the protocol version that a member had when it was last seen; less than 1
 	// counts as 1. If nil, all members count as having this build's.
 	Version func(raftID, addr string) uint8
+	// Stopped reports whether a member has announced a planned stop. Its silence is then no cause
+	// for a warning. May be nil.
+	Stopped func(raftID, addr string) bool
 	Machine Machine
 	Log     *slog.Logger
 	// Stuck is called once, when this node leads and cannot commit, most likely because its disk
@@ -138,6 +141,9 @@ func (o Options) withDefaults() Options {
 	if o.Version == nil {
 		o.Version = func(string, string) uint8 { return cluster.ProtocolVersion }
 	}
+	if o.Stopped == nil {
+		o.Stopped = func(string, string) bool { return false }
+	}
 	if o.Resolve == nil {
 		o.Resolve = func(string) (string, bool) { return "", false }
 	}
@@ -187,7 +193,7 @@ func Open(o Options) (_ *Group, err error) {
 	o = o.withDefaults()
 	g := &Group{opt: o, log: o.Log, dir: filepath.Clean(o.Dir), metrics: newMetrics()}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	g.logs = &logSink{log: o.Log}
+	g.logs = &logSink{log: o.Log, stopped: o.Stopped}
 	var undo []func() error
 	undo = append(undo, o.Listener.Close)
 	defer func() {

@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // repeatAfter is how long the same message is not logged again.
@@ -27,18 +30,41 @@ var perCall = map[string]bool{
 	"failed to start pipeline replication to": true,
 }
 
-// election are raft's warnings at every start and whenever a leader is gone. The daemon itself
-// reports that nobody leads.
-var election = map[string]bool{
+// routine are raft's warnings about steps of its protocol: at every start, and whenever the leader
+// changes. The daemon itself reports that nobody leads.
+var routine = map[string]bool{
 	"heartbeat timeout reached, starting election":  true,
 	"Election timeout reached, restarting election": true,
+	"new leader elected, stepping down":             true,
+	"peer has newer term, stopping replication":     true,
+	"duplicate requestVote from":                    true,
+
+	// A new member waits for the membership, and then for its vote.
+	"no known peers, aborting election":                   true,
+	"not part of stable configuration, aborting election": true,
+	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election": true,
+
+	// A new leader finds out where the log of a follower ends or differs.
+	"appendEntries rejected, sending older logs": true,
+	"previous log term mis-match":                true,
+	"clearing log suffix":                        true,
+}
+
+// isRoutine reports whether a warning of raft needs no operator.
+func isRoutine(msg string, args []any) bool {
+	// A follower is behind, or needs a snapshot. Any other error is one of the store.
+	if msg == "failed to get previous log" || msg == "failed to get log" {
+		return slices.Contains(args, any(raft.ErrLogNotFound))
+	}
+	return routine[msg] || strings.HasPrefix(msg, "rejecting vote request") || strings.HasPrefix(msg, "rejecting pre-vote request")
 }
 
 // logSink forwards raft's log to slog, at lower levels. Raft logs errors that it retries a moment
 // later, and none of them needs an operator, so they become warnings at most. Raft's information
 // becomes debug output: the Group itself logs who leads.
 type logSink struct {
-	log *slog.Logger
+	log     *slog.Logger
+	stopped func(raftID, addr string) bool // Options.Stopped
 
 	mu     sync.Mutex
 	said   map[string]time.Time
@@ -67,7 +93,7 @@ func (s *logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
 	switch {
 	case level < hclog.Warn || perCall[msg]:
-	case election[msg]:
+	case isRoutine(msg, args):
 		to = slog.LevelInfo
 	default:
 		to = slog.LevelWarn
@@ -124,6 +150,8 @@ func (s *logSink) heard(raftID, addr string, err error) {
 	s.mu.Unlock()
 	switch {
 	case closed || was == (err != nil):
+	case err != nil && s.stopped(raftID, addr):
+		s.log.Info("a master was stopped as planned", "raft", raftID, "peer", addr)
 	case err != nil:
 		s.log.Warn("a master does not answer", "raft", raftID, "peer", addr, "err", err)
 	default:

@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // Several calls a second fail to a member that is away, and raft logs each of them.
 func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	s := &logSink{log: slog.New(slog.NewTextHandler(&out, nil))}
+	s := &logSink{log: slog.New(slog.NewTextHandler(&out, nil)), stopped: func(raftID, _ string) bool { return raftID == "m4" }}
 	said := func() string {
 		defer out.Reset()
 		var lines []string
@@ -48,6 +49,15 @@ func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	s.Accept("", hclog.Warn, "heartbeat timeout reached, starting election")
 	if got := said(); got != `INFO msg="raft: heartbeat timeout reached, starting election"` {
 		t.Errorf("an election, as at every start: %s", got)
+	}
+	s.heard("m4", "h:3", refused)
+	if got := said(); got != `INFO msg="a master was stopped as planned" raft=m4 peer=h:3` {
+		t.Errorf("a planned stop: %s", got)
+	}
+	s.Accept("", hclog.Warn, "failed to get previous log", "from", "a", "error", raft.ErrLogNotFound)
+	s.Accept("", hclog.Warn, "failed to get previous log", "from", "b", "error", errors.New("input/output error"))
+	if got := said(); !strings.HasPrefix(got, "INFO") || !strings.Contains(got, "\nWARN") {
+		t.Errorf("a follower that is behind, and one whose store fails: %s", got)
 	}
 	s.hush()
 	s.heard("m2", "h:1", nil)
