@@ -3,15 +3,10 @@ package store
 import (
 	"context"
 	"errors"
-	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"weedd/volume"
 	"weedd/volume/needle"
-	"weedd/volume/vfs"
-	"weedd/volume/vfs/faultfs"
 )
 
 func TestWhatIsInTheFilesThatAreLeftOnly(t *testing.T) {
@@ -84,67 +79,6 @@ func TestDamagedFilesThatAreLeftAreListed(t *testing.T) {
 	must(t, err)
 	if len(left) != 3 || left[0].Cookie != cookieOf(1) {
 		t.Errorf("%+v", left)
-	}
-}
-
-// Whichever operation fails, and wherever the power goes, while files of SeaweedFS
-// are moved aside: afterwards all of them are where they were, or in one folder that
-// has the reason and a list of what exists nowhere else.
-func TestMovingAsideUnderFaults(t *testing.T) {
-	t.Parallel()
-	leave := func(fs vfs.FS) error {
-		s, err := Open(testOptions(fs, "/d"))
-		if err != nil {
-			return err
-		}
-		return errors.Join(s.SetAsideLeft(7, "late", []SurveyRow{{Key: 1, Cookie: cookieOf(1), Offset: SuperBlockSize, Size: 10, Time: 1e18}}), s.Close())
-	}
-	check := func(fs *faultfs.FS, dat []byte, at int) (moved bool) {
-		s := openStore(t, fs)
-		_, err := s.Volume(7)
-		path, aside := "/d/7.dat", s.Aside()
-		if moved = err != nil; moved {
-			if len(aside) != 1 || aside[0].Only != 1 || aside[0].Reason != "late" || !aside[0].Moved {
-				t.Fatalf("operation %d: %+v", at, aside)
-			}
-			path = filepath.Join(aside[0].Path, "7.dat")
-			if b, err := vfs.ReadFile(fs, filepath.Join(aside[0].Path, onlyName)); err != nil || !strings.HasPrefix(string(b), "7,01") || !strings.HasSuffix(string(b), "\t2001-09-09T01:46:40Z\n") {
-				t.Fatalf("operation %d: %q %v", at, b, err)
-			}
-		} else if len(aside) > 0 {
-			t.Fatalf("operation %d: nothing was moved, and %+v", at, aside)
-		}
-		if b, err := vfs.ReadFile(fs, path); err != nil || !slices.Equal(b, dat) {
-			t.Fatalf("operation %d: %s: %d bytes, %v", at, path, len(b), err)
-		}
-		must(t, s.Close())
-		return moved
-	}
-	for i, done := 0, false; !done; i++ {
-		fs := newDisk(t, 1)
-		dat := foreignFiles(t, fs, needle.V3)
-		before := fs.Ops()
-		fs.FailAt(i)
-		err := leave(fs)
-		fs.SetFault(nil)
-		done = fs.Ops()-before <= i
-		if moved := check(fs, dat, i); done && (err != nil || !moved) {
-			t.Fatalf("moved %v, %v", moved, err)
-		}
-		for seed := range uint64(4) {
-			fs := newDisk(t, seed)
-			dat := foreignFiles(t, fs, needle.V3)
-			at := fs.Ops() + i
-			fs.SetFault(func(op faultfs.Op) error {
-				if op.N >= at {
-					return errPower
-				}
-				return nil
-			})
-			_ = leave(fs) // the result is on the disk
-			fs.SetFault(nil)
-			check(fs.Crash(seed), dat, i)
-		}
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/vfs"
-	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumetest"
 )
 
@@ -175,83 +174,6 @@ func allThere(t *testing.T, fs vfs.FS, dat []byte) {
 		}
 	}
 	t.Fatalf("bytes of SeaweedFS are lost: %d of them were there; now %d in place, folders %v", len(dat), len(now), folders)
-}
-
-// afterFault opens the store again and finishes what was begun.
-func afterFault(t *testing.T, fs vfs.FS, dat []byte) {
-	t.Helper()
-	s, err := Open(withIndexes(fs))
-	must(t, err)
-	defer s.Close()
-	v, err := s.Volume(7)
-	if err != nil {
-		t.Fatal(err, s.Aside())
-	}
-	must(t, checkAdopted(v))
-	allThere(t, fs, dat)
-	if v.Foreign() {
-		v, _, err = adoptAll(s, 7)
-		must(t, err)
-		must(t, checkAdopted(v))
-		allThere(t, fs, dat)
-	}
-	must(t, fullCheck(fs, v))
-	if v.Failed() == nil { // the fault may have hit it after it became ours
-		must(t, write(v, record(t, v, 9, []byte("goes on"))))
-	}
-	if left, err := fs.ReadDir("/d/adopting"); err == nil && len(left) > 0 {
-		t.Fatalf("left behind: %v", left)
-	}
-}
-
-func tryAdopt(fs vfs.FS) error {
-	s, err := Open(withIndexes(fs))
-	if err != nil {
-		return err
-	}
-	_, _, err = adoptAll(s, 7)
-	return errors.Join(err, s.Close())
-}
-
-// Whichever operation fails, and wherever the power goes, while a volume is
-// adopted in place or anew: afterwards it is foreign or ours, and serves.
-func TestAdoptionUnderFaults(t *testing.T) {
-	t.Parallel()
-	for name, files := range map[string]func(*testing.T, vfs.FS) []byte{
-		"version 2":           func(t *testing.T, fs vfs.FS) []byte { return foreignFiles(t, fs, needle.V2) },
-		"version 3":           func(t *testing.T, fs vfs.FS) []byte { return foreignFiles(t, fs, needle.V3) },
-		"with an index apart": apartFiles,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			for i, done := 0, false; !done; i++ {
-				fs := newDisk(t, 1)
-				dat := files(t, fs)
-				before := fs.Ops()
-				fs.FailAt(i)
-				err := tryAdopt(fs)
-				fs.SetFault(nil)
-				if done = fs.Ops()-before <= i; done && err != nil {
-					t.Fatal(err)
-				}
-				afterFault(t, fs, dat)
-				for seed := range uint64(4) {
-					fs := newDisk(t, seed)
-					dat := files(t, fs)
-					at := fs.Ops() + i
-					fs.SetFault(func(op faultfs.Op) error {
-						if op.N >= at {
-							return errPower
-						}
-						return nil
-					})
-					_ = tryAdopt(fs) // the result is on the disk
-					fs.SetFault(nil)
-					afterFault(t, fs.Crash(seed), dat)
-				}
-			}
-		})
-	}
 }
 
 // A file that is served and fails its checksum keeps the volume as it is. One

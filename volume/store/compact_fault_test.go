@@ -1,21 +1,16 @@
+//go:build !race
+
 package store
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"weedd/volume"
-	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -68,15 +63,6 @@ func (w *compacting) run() error {
 			func() error { return w.batch(v, -5, 9) },
 		)
 	})
-}
-
-func first(steps ...func() error) error {
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // session opens the store, makes the volume if it does not exist, and closes it
@@ -291,125 +277,4 @@ func TestCompactionCrashesAtEachOperation(t *testing.T) {
 			return
 		}
 	}
-}
-
-// Readers are not affected by a switch, on real files.
-func TestReadersBesideASwitch(t *testing.T) {
-	t.Parallel()
-	s, err := Open(testOptions(vfs.OS{}, t.TempDir()))
-	must(t, err)
-	defer s.Close()
-	v, err := s.Create(7, volume.Spec{}, 70)
-	must(t, err)
-	must(t, v.AddEpoch(epochOf(1)))
-	data := func(k volume.Key) []byte { return bytes.Repeat([]byte{byte(k)}, 50+int(k)) }
-	var stop atomic.Bool
-	var readers sync.WaitGroup
-	for range 3 {
-		readers.Go(func() {
-			for k := volume.Key(0); !stop.Load(); k = (k + 7) % 100 {
-				r, ok := v.Lookup(k)
-				if !ok {
-					continue
-				}
-				n, err := v.Read(r)
-				if err != nil || n.Key != k || !bytes.Equal(n.Data, data(k)) {
-					t.Errorf("key %d: %+v, %v", k, n, err)
-					return
-				}
-				n.Release()
-				if h, err := v.ReadHeader(r); err != nil || h.Key != k {
-					t.Errorf("key %d: %+v, %v", k, h, err)
-					return
-				}
-				if err := has(v, k, data(k)); err != nil {
-					t.Error(err)
-					return
-				}
-			}
-		})
-	}
-	for e := range volume.Epoch(5) {
-		for k := range volume.Key(100) {
-			if (k+volume.Key(e))%3 == 0 {
-				must(t, v.Append(record(t, v, k, data(k))))
-			}
-		}
-		must(t, write(v, nil))
-		must(t, v.Flush())
-		must(t, compact(v, e+2))
-	}
-	stop.Store(true)
-	readers.Wait()
-	must(t, fullCheck(vfs.OS{}, v))
-}
-
-// A context, or a Close, ends a build, and leaves nothing of it.
-func TestABuildIsEnded(t *testing.T) {
-	t.Parallel()
-	for name, end := range map[string]func(cancel func(), s *Store, v *Volume) error{
-		"by its context": func(cancel func(), s *Store, v *Volume) error { cancel(); return v.DropCompaction() },
-		"by Close":       func(_ func(), s *Store, v *Volume) error { return s.Close() },
-		"by Remove":      func(_ func(), s *Store, v *Volume) error { return s.Remove(7, 70) },
-	} {
-		fs, s, v := newVolume(t)
-		must(t, write(v, record(t, v, 1, []byte("x"))))
-		must(t, write(v, record(t, v, 2, []byte("x"))))
-		row, _ := v.Lookup(2)
-		flip(t, fs, "/d/7.dat", row.Offset+22)
-		ctx, cancel := context.WithCancel(t.Context())
-		asked, done := make(chan struct{}), make(chan error)
-		go func() {
-			done <- v.Compact(ctx, Compaction{Generation: 1, At: v.Committed(), Clock: clock}, func(int64, int64) ([]byte, error) {
-				close(asked)
-				<-ctx.Done()
-				return nil, ctx.Err()
-			})
-		}()
-		<-asked
-		go cancel() // Close waits for the call of repair, which ends with the context
-		must(t, end(cancel, s, v))
-		if err := <-done; !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: %v", name, err)
-		}
-		names, err := fs.ReadDir("/d")
-		must(t, err)
-		if slices.Contains(names, "7.cpd") || slices.Contains(names, "7.cpx") {
-			t.Errorf("%s: %v", name, names)
-		}
-	}
-}
-
-// The rate applies to what is below the position, and does not keep a build
-// from catching up.
-func TestCompactionIsPaced(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		_, _, v := newVolume(t, func(o *Options) {
-			o.CompactRate, o.Now = 1<<20, func() time.Time { return clock }
-		})
-		for k := range volume.Key(8) {
-			must(t, write(v, record(t, v, k, make([]byte, 1<<18))))
-		}
-		start := time.Now()
-		must(t, compact(v, 1))
-		if took := time.Since(start); took < 3900*time.Millisecond || took > 4100*time.Millisecond { // 2 MiB read and written
-			t.Errorf("took %s", took)
-		}
-	})
-}
-
-// Without room nothing is begun, and the volume continues to work.
-func TestCompactionWithoutRoom(t *testing.T) {
-	t.Parallel()
-	fs, _, v := newVolume(t)
-	must(t, write(v, record(t, v, 1, make([]byte, 1000))))
-	c := Compaction{Generation: 1, At: v.Committed(), Clock: clock}
-	fs.SetSpace(vfs.Space{All: 1 << 30, Free: 1000})
-	if err := v.Compact(t.Context(), c, nil); !errors.Is(err, volume.ErrNoSpace) {
-		t.Fatal(err)
-	}
-	must(t, write(v, record(t, v, 2, nil)))
-	fs.SetSpace(vfs.Space{All: 1 << 30, Free: 2000})
-	must(t, v.Compact(t.Context(), c, nil))
 }

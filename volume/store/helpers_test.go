@@ -207,3 +207,12 @@ func flip(t testing.TB, fs vfs.FS, path string, off int64) {
 	must(t, f.Sync())
 	must(t, f.Close())
 }
+
+func first(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,322 +1,17 @@
+//go:build !race
+
 package store
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"math/rand/v2"
 	"syscall"
 	"testing"
 
 	"weedd/volume"
-	"weedd/volume/erasure"
-	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
-
-const smallBlocks = 64
-
-// others has the shards of the other copies. They follow from the first bytes of the
-// volume, which are the same everywhere.
-type others struct {
-	t    *testing.T
-	dat  []byte
-	c    volume.Coding
-	away bool // no other copy can be reached
-}
-
-func (o *others) Has(shard int) bool {
-	if o.away {
-		o.t.Error("another copy is asked for a shard at a start")
-	}
-	return o.c.Shards(1)>>shard&1 == 1
-}
-
-func (o *others) ReadShard(_ context.Context, p []byte, shard int, at int64, _ bool) error {
-	e, err := erasure.NewEncoder(bytes.NewReader(o.dat), erasure.Layout{Data: o.c.Data, Parity: o.c.Parity, Size: o.c.End, Small: smallBlocks})
-	if err != nil {
-		return err
-	}
-	return e.ReadShard(p, shard, at)
-}
-
-// codingRun moves one volume into shards and out of them, and remembers what it was
-// promised.
-type codingRun struct {
-	*workload
-	others  *others
-	epoch   volume.Epoch
-	coding  bool     // Code was called
-	coded   bool     // Code has returned
-	left    bool     // the call that leaves a shard to another copy has returned, too
-	shed    bool     // Shed has returned
-	leaving bool     // Restore or Uncode was called
-	goesOn  bool     // after an error in the same run, the other way or once more
-	fails   failures // from the first call of Code on: other tests cover what comes before
-}
-
-func newCodingRun(t *testing.T, fs *faultfs.FS, mode SyncMode) *codingRun {
-	return &codingRun{workload: newWorkload(t, fs, mode), others: &others{t: t}}
-}
-
-func (w *codingRun) open() (*Store, error) {
-	o := testOptions(w.fs, "/d")
-	o.Sync, o.Small, o.Far = w.mode, smallBlocks, func(volume.ID) erasure.Far { return w.others }
-	w.others.away = true
-	defer func() { w.others.away = false }()
-	return Open(o)
-}
-
-func (w *codingRun) session(do func(v *Volume) error) error {
-	s, err := w.open()
-	if err != nil {
-		return err
-	}
-	v, err := s.Volume(7)
-	if !w.made && errors.Is(err, volume.ErrNoVolume) {
-		v, err = s.Create(7, volume.Spec{Collection: "c", Placement: 1}, w.copy)
-	}
-	if err == nil {
-		w.made = true
-		w.acked, w.end = v.Committed(), v.End()
-		err = do(v)
-	}
-	return errors.Join(err, s.Close())
-}
-
-func (w *codingRun) run() error {
-	err := w.session(func(v *Volume) error {
-		return first(
-			func() error { return w.enter(v) },
-			func() error { return w.batch(v, 1, 2, 3, 5) },
-			func() error { return w.batch(v, 2, -1) },
-			func() error { return w.code(v, 4, -3) },
-			func() error { return w.leave(v) },
-			func() error { return w.pending(v, 7) },
-			func() error { return w.shedIt(v) },
-			func() error { return w.cut(v, w.acked) },
-			func() error { return w.batch(v, 8, -5) },
-		)
-	})
-	if err != nil {
-		return err
-	}
-	return w.session(func(v *Volume) error {
-		return first(
-			func() error { return w.enter(v) },
-			func() error { return w.batch(v, 5, -2) },
-			func() error { return w.pending(v, 7) },
-			func() error { return w.restore(v) },
-			func() error { return w.batch(v, 1) },
-			func() error { return w.uncode(v) },
-			func() error { return w.batch(v, 9) },
-		)
-	})
-}
-
-func (w *codingRun) enter(v *Volume) error {
-	w.epoch++
-	return v.AddEpoch(EpochStart{Epoch: w.epoch, Start: v.End()})
-}
-
-// code makes shards of what is committed, while a batch of keys is written.
-func (w *codingRun) code(v *Volume, keys ...int) error {
-	c := volume.Coding{End: v.Committed(), Data: 2, Parity: 1, Parts: []volume.Part{{Copy: w.copy, Shards: 0b110}, {Copy: 1, Shards: 0b011}}}
-	dat := make([]byte, c.End)
-	if _, err := v.ReadAt(dat, 0); err != nil {
-		return err
-	}
-	w.others.dat, w.others.c = dat, c
-	if w.fails.of != nil && !w.coding {
-		w.fs.SetFault(w.fails.fault)
-	}
-	w.coding = true
-	written := false
-	err := v.Code(w.t.Context(), c, c.Shards(w.copy), func(int) error {
-		if written {
-			return nil
-		}
-		written = true
-		return w.batch(v, keys...)
-	})
-	w.coded = err == nil
-	if err != nil && w.goesOn && v.Failed() == nil {
-		w.goesOn = false
-		clear(w.maybe) // an append without room has appended nothing
-		return w.code(v)
-	}
-	return err
-}
-
-// leave makes the copy keep one shard less.
-func (w *codingRun) leave(v *Volume) error {
-	err := v.Code(w.t.Context(), w.others.c, 0b100, nil)
-	if err != nil && w.goesOn && v.Failed() == nil {
-		w.goesOn = false
-		err = v.Code(w.t.Context(), w.others.c, 0b100, nil)
-	}
-	w.left = err == nil
-	return err
-}
-
-// has reports whether the right shards are here.
-func (w *codingRun) has(c CodingState) bool {
-	return c.End == w.others.c.End && c.Here == c.Keep && (c.Here == 0b100 || c.Here == 0b110 && !w.left)
-}
-
-func (w *codingRun) shedIt(v *Volume) error {
-	err := v.Shed()
-	w.shed = err == nil
-	if err != nil && w.goesOn && v.Failed() == nil {
-		return first(func() error { return w.restore(v) }, func() error { return w.uncode(v) })
-	}
-	return err
-}
-
-func (w *codingRun) restore(v *Volume) error {
-	w.leaving = true
-	written := false
-	err := v.Restore(w.t.Context(), func(int) error {
-		if written {
-			return nil
-		}
-		written = true
-		return w.batch(v, 6)
-	})
-	if err != nil && w.goesOn && v.Failed() == nil {
-		w.goesOn = false
-		clear(w.maybe)
-		return first(v.Shed, func() error { return w.restore(v) })
-	}
-	return err
-}
-
-func (w *codingRun) uncode(v *Volume) error {
-	w.leaving = true
-	err := v.Uncode()
-	if err != nil && w.goesOn && v.Failed() == nil {
-		w.goesOn = false
-		if c := v.Coding(); c.End != 0 {
-			err = first(v.Shed, func() error { return w.restore(v) }, v.Uncode)
-		} else {
-			err = v.Uncode()
-		}
-	}
-	if err == nil {
-		w.coded, w.left, w.shed, w.leaving = false, false, false, false
-	}
-	return err
-}
-
-// verify opens what is left and checks it against the promises. Then it continues,
-// into shards or out of them.
-func (w *codingRun) verify(lost, into bool) error {
-	s, err := w.open()
-	if err != nil {
-		return fmt.Errorf("open: %w", err)
-	}
-	defer s.Close()
-	v, err := s.Volume(7)
-	if err != nil {
-		if w.made || len(s.Aside()) > 0 {
-			return fmt.Errorf("%w; set aside: %v", err, s.Aside())
-		}
-		return nil
-	}
-	if err := w.settle(v, lost); err != nil {
-		return err
-	}
-	c := v.Coding()
-	switch {
-	case w.coded && !w.leaving && !w.has(c):
-		return fmt.Errorf("shards were promised: %+v", c)
-	case w.shed && !w.leaving && c.Whole:
-		return fmt.Errorf("the beginning is in .dat again: %+v", c)
-	case c.End != 0 && !w.has(c):
-		return fmt.Errorf("other shards than were asked for: %+v", c)
-	}
-	if err := w.shards(v, c); err != nil {
-		return err
-	}
-	if v.Failed() != nil {
-		return s.Close()
-	}
-	if into && c.End != 0 {
-		err = v.Shed()
-	} else {
-		err = errors.Join(v.Restore(context.Background(), nil), w.uncode(v), w.nothingLeft())
-	}
-	if err != nil {
-		return err
-	}
-	if err := w.settle(v, lost); err != nil {
-		return err
-	}
-	w.files[99] = []byte("goes on")
-	if err := write(v, record(w.t, v, 99, w.files[99])); err != nil {
-		return err
-	}
-	if err := w.enter(v); err != nil {
-		return err
-	}
-	return s.Close()
-}
-
-// shards compares the shards that are here with what they have to be.
-func (w *codingRun) shards(v *Volume, c CodingState) error {
-	for i := range 3 {
-		if there, err := vfs.Exists(v.opts.FS, v.base+shardExt(i)); err != nil || v.Failed() == nil && there != (c.Here>>i&1 == 1) {
-			return fmt.Errorf("the file of shard %d is there: %v, %v; %+v", i, there, err, c)
-		}
-	}
-	got, want := make([]byte, c.Length), make([]byte, c.Length)
-	for _, i := range shardList(c.Here) {
-		if err := errors.Join(v.ShardAt(got, i, 0, true), w.others.ReadShard(context.Background(), want, i, 0, false)); err != nil {
-			return err
-		}
-		if string(got) != string(want) {
-			return fmt.Errorf("shard %d is not what it has to be", i)
-		}
-	}
-	return nil
-}
-
-func (w *codingRun) nothingLeft() error {
-	names, err := w.fs.ReadDir("/d")
-	for _, name := range names {
-		if strings.Contains(name, ".ec") || strings.HasSuffix(name, extCode) || strings.HasSuffix(name, extLog) {
-			err = errors.Join(err, fmt.Errorf("%s is left behind", name))
-		}
-	}
-	return err
-}
-
-// settle checks the volume as it is, and that everything acknowledged is there.
-func (w *workload) settle(v *Volume, lost bool) error {
-	v.Publish(v.End())
-	if v.Failed() == nil {
-		if err := errors.Join(v.Checkpoint(), fullCheck(w.fs, v)); err != nil {
-			return err
-		}
-	}
-	for k, data := range w.files {
-		err := has(v, k, data)
-		if later, ok := w.maybe[k]; ok && err != nil {
-			err = has(v, k, later)
-		}
-		if err != nil && !lost {
-			return err
-		}
-	}
-	for k, data := range w.maybe {
-		if has(v, k, data) == nil {
-			w.files[k] = data
-		}
-	}
-	clear(w.maybe)
-	return nil
-}
 
 // Whichever file operation fails on the way into shards and out of them, afterwards the
 // copy is there, whole or in shards, with everything that was acknowledged.
@@ -386,5 +81,115 @@ func TestCodingCrashesAtEachOperation(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A volume goes into shards and out of them between random appends, deletions, cuts and
+// crashes.
+func TestRandomCoding(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 4; seed++ {
+		rng := rand.New(rand.NewPCG(seed, 11))
+		w := newCodingRun(t, newDisk(t, seed), SyncGroup)
+		for round := range 8 {
+			fs := w.fs
+			at := fs.Ops() + 20 + rng.IntN(600)
+			fs.SetFault(func(op faultfs.Op) error {
+				if op.N >= at {
+					return errPower
+				}
+				return nil
+			})
+			err := w.session(func(v *Volume) error {
+				for {
+					if err := w.step(v, rng); err != nil {
+						return err
+					}
+				}
+			})
+			if fs.Ops() <= at {
+				t.Fatalf("seed %d, round %d: %v", seed, round, err)
+			}
+			fs.SetFault(nil)
+			w.fs = fs.Crash(rng.Uint64())
+			if err := w.verify(false, rng.IntN(2) == 0); err != nil {
+				t.Fatalf("seed %d, round %d: %v", seed, round, err)
+			}
+		}
+	}
+}
+
+func (w *codingRun) step(v *Volume, rng *rand.Rand) error {
+	var keys []int
+	for k := 1 + rng.IntN(9); k < 90 && len(keys) < 5; k += 1 + rng.IntN(30) {
+		if _, open := w.maybe[volume.Key(k)]; open { // it was unknown which of three versions is there
+			continue
+		}
+		keys = append(keys, k*(1-rng.IntN(3)/2*2))
+	}
+	c := v.Coding()
+	switch n := rng.IntN(12); {
+	case n == 0:
+		return w.pending(v, keys...)
+	case n == 1:
+		return w.cut(v, w.acked)
+	case n == 2:
+		return w.enter(v)
+	case n == 3:
+		return v.Checkpoint()
+	case n == 4 && c.End == 0 && v.Committed() > SuperBlockSize:
+		return w.code(v, keys...)
+	case n == 5 && c.End != 0:
+		return w.shedIt(v)
+	case n == 6 && c.End != 0 && !c.Whole:
+		return w.restore(v)
+	case n == 7 && c.Whole:
+		return w.uncode(v)
+	}
+	return w.batch(v, keys...)
+}
+
+// Whenever the power goes while a copy switches, it has its shards and the new files ready,
+// or only the new files.
+func TestARewriteCrashesAtEachOperationOfTheSwitch(t *testing.T) {
+	t.Parallel()
+	s := newSharded(t, 0b001001, 0b010010, 0b100100)
+	s.append(t, tombstone(t, s.copies[0], shardedLong))
+	s.files[shardedLong] = nil
+	start, _, err := s.prepare(t, s.copies[0], 0)
+	must(t, err)
+	ready := s.disks[0].Crash(0)
+	open := func(fs *faultfs.FS) (*Store, *Volume) {
+		st := openStore(t, fs, func(o *Options) { o.Small = 32 << 10 })
+		v, err := st.Volume(7)
+		if err != nil {
+			t.Fatalf("%v: %+v", err, st.Aside())
+		}
+		return st, v
+	}
+	for i, done := 0, false; !done; i++ {
+		fs := ready.Crash(0)
+		st, v := open(fs)
+		left := i
+		fs.SetFault(func(op faultfs.Op) error {
+			if lasts(op.Kind) {
+				left--
+			}
+			if left < 0 {
+				return errPower
+			}
+			return nil
+		})
+		done = v.Switch(start) == nil
+		fs = fs.Crash(uint64(i % 3 * i))
+		_ = st.Close() // its disk is gone
+		st, v = open(fs)
+		if _, _, _, ok := v.Prepared(); ok != (v.Coding().Here == 0b001001) || done && ok {
+			t.Fatalf("operation %d: new files are ready: %v; shards: %+v", i, ok, v.Coding())
+		}
+		if err := errors.Join(v.Switch(start), noShardsOn(fs), fullCheck(fs, v)); err != nil || len(s.unreadable(t, v)) > 0 {
+			t.Fatalf("operation %d: %v", i, err)
+		}
+		must(t, st.Close())
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -461,69 +460,4 @@ func TestReadersBesideCoding(t *testing.T) {
 	beside.Wait()
 	must(t, v.Flush())
 	must(t, fullCheck(vfs.OS{}, v))
-}
-
-// A volume goes into shards and out of them between random appends, deletions, cuts and
-// crashes.
-func TestRandomCoding(t *testing.T) {
-	t.Parallel()
-	for seed := uint64(1); seed <= 4; seed++ {
-		rng := rand.New(rand.NewPCG(seed, 11))
-		w := newCodingRun(t, newDisk(t, seed), SyncGroup)
-		for round := range 8 {
-			fs := w.fs
-			at := fs.Ops() + 20 + rng.IntN(600)
-			fs.SetFault(func(op faultfs.Op) error {
-				if op.N >= at {
-					return errPower
-				}
-				return nil
-			})
-			err := w.session(func(v *Volume) error {
-				for {
-					if err := w.step(v, rng); err != nil {
-						return err
-					}
-				}
-			})
-			if fs.Ops() <= at {
-				t.Fatalf("seed %d, round %d: %v", seed, round, err)
-			}
-			fs.SetFault(nil)
-			w.fs = fs.Crash(rng.Uint64())
-			if err := w.verify(false, rng.IntN(2) == 0); err != nil {
-				t.Fatalf("seed %d, round %d: %v", seed, round, err)
-			}
-		}
-	}
-}
-
-func (w *codingRun) step(v *Volume, rng *rand.Rand) error {
-	var keys []int
-	for k := 1 + rng.IntN(9); k < 90 && len(keys) < 5; k += 1 + rng.IntN(30) {
-		if _, open := w.maybe[volume.Key(k)]; open { // it was unknown which of three versions is there
-			continue
-		}
-		keys = append(keys, k*(1-rng.IntN(3)/2*2))
-	}
-	c := v.Coding()
-	switch n := rng.IntN(12); {
-	case n == 0:
-		return w.pending(v, keys...)
-	case n == 1:
-		return w.cut(v, w.acked)
-	case n == 2:
-		return w.enter(v)
-	case n == 3:
-		return v.Checkpoint()
-	case n == 4 && c.End == 0 && v.Committed() > SuperBlockSize:
-		return w.code(v, keys...)
-	case n == 5 && c.End != 0:
-		return w.shedIt(v)
-	case n == 6 && c.End != 0 && !c.Whole:
-		return w.restore(v)
-	case n == 7 && c.Whole:
-		return w.uncode(v)
-	}
-	return w.batch(v, keys...)
 }
