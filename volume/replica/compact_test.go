@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // litter leaves garbage to be compacted on a: 40 files, half of them replaced, a
@@ -37,7 +38,7 @@ func litter(t *testing.T, a *node) map[volume.Key]string {
 // compact orders a compaction, and repeats the order until it has started.
 func (c *cluster) compact(n *node) {
 	c.t.Helper()
-	eventually(c.t, "a compaction begins", func() bool {
+	testkit.AwaitTrue(c.t, "a compaction begins", func() bool {
 		e := c.now()
 		return n.Compact(volume.CompactOrder{Volume: 1, Epoch: e.Epoch, Clock: time.Now()}) == nil && n.Report().Compacting
 	})
@@ -46,7 +47,7 @@ func (c *cluster) compact(n *node) {
 func (c *cluster) generation(want uint32, ids ...volume.NodeID) {
 	c.t.Helper()
 	for _, id := range ids {
-		eventually(c.t, fmt.Sprintf("%s reaches generation %d: %+v", id, want, c.nodes[id].Report()), func() bool {
+		testkit.AwaitTrue(c.t, fmt.Sprintf("%s reaches generation %d: %+v", id, want, c.nodes[id].Report()), func() bool {
 			r := c.nodes[id].Report()
 			return r.Generation == want && r.Revision == uint16(want)
 		})
@@ -64,7 +65,7 @@ func TestAVolumeIsCompactedUnderALoad(t *testing.T) {
 		l.run(a, 4, 1000, func(*rand.Rand) int { return 10 }, stop)
 		c.compact(a)
 		c.generation(1, "a", "b", "c")
-		eventually(t, "writes go on", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 20 || len(l.errs) > 0 })
+		testkit.AwaitTrue(t, "writes go on", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 20 || len(l.errs) > 0 })
 		close(stop)
 		l.work.Wait()
 		for _, err := range l.errs {
@@ -102,7 +103,7 @@ func TestACopyReturnsBetweenReadyAndTheDecision(t *testing.T) {
 		left := litter(t, a)
 		c.holdCompact = make(chan struct{})
 		c.compact(a)
-		eventually(t, "the leader is asked", func() bool {
+		testkit.AwaitTrue(t, "the leader is asked", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return len(c.asked) > 0 && c.asked[len(c.asked)-1] == volume.AskCompact
@@ -135,7 +136,7 @@ func TestACompactionEndsWhenACopyFallsSilent(t *testing.T) {
 		c.freeze("b")
 		c.compact(a)
 		a.mustWrite(t, 901, "goes on when b is dropped")
-		eventually(t, "the attempt has ended", func() bool { r := a.Report(); return !r.Compacting && r.Compaction != "" })
+		testkit.AwaitTrue(t, "the attempt has ended", func() bool { r := a.Report(); return !r.Compacting && r.Compaction != "" })
 		c.thaw("b")
 		c.await("b is back", inSync(2))
 		if g := c.now().Generation; g != 0 {

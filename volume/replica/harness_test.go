@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/testkit"
 	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumetest"
 )
@@ -385,20 +387,6 @@ func inSync(n int) func(volume.Entry) bool {
 	return func(e volume.Entry) bool { return len(e.InSync) == n }
 }
 
-// eventually waits for a condition that nothing announces.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(patience); !ok(); {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatal(what)
-		}
-	}
-}
-
 // identical waits until all copies have published everything, and compares
 // their bytes.
 func (c *cluster) identical(ids ...volume.NodeID) {
@@ -406,9 +394,9 @@ func (c *cluster) identical(ids ...volume.NodeID) {
 	first := c.nodes[ids[0]].log
 	for _, id := range ids {
 		l := c.nodes[id].log
-		eventually(c.t, fmt.Sprintf("copy of %s: committed %d, end %d; first copy ends at %d", id, l.Committed(), l.End(), first.End()),
+		testkit.AwaitTrue(c.t, fmt.Sprintf("copy of %s: committed %d, end %d; first copy ends at %d", id, l.Committed(), l.End(), first.End()),
 			func() bool { return l.Committed() == first.End() && l.End() == first.End() })
-		if !slices.Equal(contents(c.t, l), contents(c.t, first)) {
+		if !bytes.Equal(contents(c.t, l), contents(c.t, first)) {
 			c.t.Errorf("the copies of %s and %s differ", ids[0], id)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/testkit"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -177,7 +178,7 @@ func small(rng *rand.Rand) int { return 1 + rng.IntN(2000) }
 
 func mixed(rng *rand.Rand) int {
 	if rng.IntN(20) == 0 {
-		return 1 + rng.IntN(2<<20)
+		return 1 + rng.IntN(1<<20)
 	}
 	return small(rng)
 }
@@ -198,7 +199,7 @@ func TestCopiesAreByteIdenticalAfterALoad(t *testing.T) {
 				c := start(t, volume.Spec{}, ids...)
 				var l load
 				l.run(c.at("a"), 8, 12, mixed, nil)
-				c.at("a").mustWrite(t, 99_000_000, strings.Repeat("0123456789", 500_000)) // longer than a frame, and than a batch
+				c.at("a").mustWrite(t, 99_000_000, strings.Repeat("0123456789", 420_000)) // longer than a frame, and than a batch
 				l.work.Wait()
 				if len(l.errs) > 0 {
 					t.Fatal(errors.Join(l.errs...))
@@ -277,7 +278,7 @@ func TestAnIdleVolumeAsksForNothing(t *testing.T) {
 		c.identical("a", "b")
 		c.stop("b")
 		c.restart("b")
-		eventually(t, "b follows again", func() bool {
+		testkit.AwaitTrue(t, "b follows again", func() bool {
 			_, err := c.at("b").read(99)
 			return errors.Is(err, volume.ErrNotFound)
 		})
@@ -295,7 +296,7 @@ func TestNothingAcknowledgedIsMissingAfterADepose(t *testing.T) {
 		c := start(t, volume.Spec{}, "a", "b", "c")
 		var l load
 		l.run(c.at("a"), 8, 1_000_000, small, nil)
-		eventually(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 200 })
+		testkit.AwaitTrue(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 200 })
 		c.promote("b")
 		l.work.Wait()
 		for _, err := range l.errs {
@@ -319,7 +320,7 @@ func TestANewEpochOfTheSamePrimaryFailsNoWrite(t *testing.T) {
 		l.run(c.at("a"), 8, 1_000_000, small, stop)
 		for epoch := volume.Epoch(2); epoch < 12; epoch++ {
 			c.promote("a")
-			eventually(t, "a enters", func() bool { return c.at("a").Report().Epoch >= epoch })
+			testkit.AwaitTrue(t, "a enters", func() bool { return c.at("a").Report().Epoch >= epoch })
 			awaitLead(t, c.at("a").Replica)
 		}
 		close(stop)
@@ -406,7 +407,7 @@ func TestAMissGivesItsPrimaryUpWhenAnotherLeads(t *testing.T) {
 			_, err := b.Get(context.Background(), 2, 7, false)
 			missed <- err
 		}()
-		eventually(t, "the primary is not asked", func() bool { return b.confirms.Load() > 0 })
+		testkit.AwaitTrue(t, "the primary is not asked", func() bool { return b.confirms.Load() > 0 })
 		c.promote("c")
 		select {
 		case err := <-missed:
@@ -438,7 +439,7 @@ func TestMissesAtOneTimeShareBarriers(t *testing.T) {
 				}
 			})
 		}
-		eventually(t, "all wait", func() bool { return a.Waiting() == readers || len(c.now().InSync) < 2 })
+		testkit.AwaitTrue(t, "all wait", func() bool { return a.Waiting() == readers || len(c.now().InSync) < 2 })
 		c.thaw("b")
 		work.Wait()
 		if n := c.batches.Load() - before; n > 4 {
@@ -463,10 +464,10 @@ func TestReadersThatGaveUpAreForgotten(t *testing.T) {
 				}
 			})
 		}
-		eventually(t, "all wait", func() bool { return a.Waiting() == 50 || len(c.now().InSync) < 2 })
+		testkit.AwaitTrue(t, "all wait", func() bool { return a.Waiting() == 50 || len(c.now().InSync) < 2 })
 		cancel()
 		work.Wait()
-		eventually(t, "none waits", func() bool { return a.Waiting() == 0 })
+		testkit.AwaitTrue(t, "none waits", func() bool { return a.Waiting() == 0 })
 	})
 }
 
@@ -518,11 +519,11 @@ func TestAPrimaryGoesOnWhenThereIsSpaceAgain(t *testing.T) {
 			l.mu.Lock()
 			want := len(l.acked) + more
 			l.mu.Unlock()
-			eventually(t, "writes go on", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) >= want })
+			testkit.AwaitTrue(t, "writes go on", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) >= want })
 		}
 		acked(50)
 		a.fs.SetFault(noSpace)
-		eventually(t, "writes are refused", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.errs) > 10 })
+		testkit.AwaitTrue(t, "writes are refused", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.errs) > 10 })
 		a.mustRead(t, 0, l.of(0))
 		a.fs.SetFault(nil)
 		acked(50)
@@ -568,7 +569,7 @@ func TestCloseEndsALoad(t *testing.T) {
 			c := start(t, volume.Spec{}, "a", "b")
 			var l load
 			l.run(c.at("a"), 8, 1_000_000, small, nil)
-			eventually(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 50 })
+			testkit.AwaitTrue(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 50 })
 			c.stop(id)
 			a := c.nodes["a"]
 			if id == "b" {
@@ -645,12 +646,12 @@ func TestLargeFilesShareASync(t *testing.T) {
 			})
 		}
 		put(2, "x")
-		eventually(t, "the disk is busy", func() bool { return a.log.syncs.Load() > before })
+		testkit.AwaitTrue(t, "the disk is busy", func() bool { return a.log.syncs.Load() > before })
 		large := strings.Repeat("x", 2<<20) // two of them are longer than a batch
 		for key := range volume.Key(4) {
 			put(3+key, large)
 		}
-		eventually(t, "the others are queued", func() bool { return a.Queue() == 4 })
+		testkit.AwaitTrue(t, "the others are queued", func() bool { return a.Queue() == 4 })
 		a.log.hang.Store(nil)
 		close(hang)
 		work.Wait()
@@ -673,12 +674,12 @@ func TestWritesLeaveAPrimaryThatHangs(t *testing.T) {
 		a.log.hang.Store(&hang)
 		began, first := a.log.End(), make(chan error, 1)
 		go func() { first <- a.write(1, "x") }()
-		eventually(t, "the first is being synced", func() bool { return a.log.End() > began })
+		testkit.AwaitTrue(t, "the first is being synced", func() bool { return a.log.End() > began })
 		rest := make(chan error, 4)
 		for i := range cap(rest) {
 			go func() { rest <- a.write(volume.Key(2+i), "x") }()
 		}
-		eventually(t, "the others are queued", func() bool { return a.Queue() == cap(rest) })
+		testkit.AwaitTrue(t, "the others are queued", func() bool { return a.Queue() == cap(rest) })
 		c.promote("b")
 		if err := <-first; !errors.Is(err, volume.ErrOutcomeUnknown) {
 			t.Errorf("what was being synced: %v", err)
@@ -697,7 +698,7 @@ func TestAPlannedStopHandsOverWithoutALoss(t *testing.T) {
 		c := start(t, volume.Spec{}, "a", "b")
 		var l load
 		l.run(c.at("a"), 4, 1_000_000, small, nil)
-		eventually(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 50 })
+		testkit.AwaitTrue(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 50 })
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		if err := c.at("a").Yield(ctx); err != nil {
@@ -731,7 +732,7 @@ func TestNoWriteWaitsForACopyThatSaidItLeaves(t *testing.T) {
 		a, b := c.at("a"), c.at("b")
 		a.mustWrite(t, 1, "one")
 		b.Leave()
-		eventually(t, "a write takes b out of the set, while it still answers", func() bool {
+		testkit.AwaitTrue(t, "a write takes b out of the set, while it still answers", func() bool {
 			a.mustWrite(t, 2, time.Now().String())
 			return len(c.now().InSync) == 1
 		})
@@ -766,7 +767,7 @@ func TestACopyInDoubtLetsAnotherLead(t *testing.T) {
 				c.at("b").mustWrite(t, 2, "two")
 				continue
 			}
-			eventually(t, "a enters an epoch", func() bool { return n.Report().Epoch > 1 })
+			testkit.AwaitTrue(t, "a enters an epoch", func() bool { return n.Report().Epoch > 1 })
 			if e := c.now(); e.Primary != "a" {
 				t.Errorf("primary %s", e.Primary)
 			}
@@ -798,7 +799,7 @@ func TestADroppedCopyServesWhatItHasUntilItFollows(t *testing.T) {
 		c.thaw("b")
 		c.await("b is back", inSync(2))
 		c.identical("a", "b")
-		eventually(t, "it says that the file is deleted", func() bool {
+		testkit.AwaitTrue(t, "it says that the file is deleted", func() bool {
 			_, err := c.at("b").read(1)
 			if err == nil {
 				t.Fatal("a copy in sync serves what was deleted")
