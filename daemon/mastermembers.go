@@ -46,6 +46,11 @@ func (m *masterRole) nodeOf(raftID, addr string) volume.NodeID {
 	return n.ID
 }
 
+func (m *masterRole) stoppedAsPlanned(raftID, addr string) bool {
+	n, _ := m.memberNode(raftID, addr)
+	return n.Stopping
+}
+
 // versionOf returns the protocol version of a member when it was last seen; 0 if it
 // never was.
 func (m *masterRole) versionOf(raftID, addr string) uint8 {

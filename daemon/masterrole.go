@@ -90,7 +90,7 @@ func (d *Daemon) openMaster() (err error) {
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			return d.dialer().Dial(ctx, internalnet.ProtoRaft, addr, "")
 		},
-		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Heartbeat: d.cfg.Master.Lease,
+		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Stopped: m.stoppedAsPlanned, Heartbeat: d.cfg.Master.Lease,
 		Stuck: func(err error) {
 			marked := make(chan struct{})
 			go func() { defer close(marked); d.dir.markStuck() }()
