@@ -378,7 +378,11 @@ func (t *term) takeSteps(steps []placement.Step) {
 		if len(d.Volumes) == 0 {
 			continue
 		}
-		t.log.Warn("deleting volumes", "volumes", d.Volumes, "reason", why)
+		level := slog.LevelInfo // they are empty, or have expired
+		if d.Forget {
+			level = slog.LevelWarn
+		}
+		t.log.Log(t.ctx, level, "deleting volumes", "volumes", d.Volumes, "reason", why)
 		if res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &d}); cmp.Or(err, res.Err) != nil {
 			t.refused("delete volumes", cmp.Or(err, res.Err))
 			return
