@@ -239,7 +239,7 @@ func New(o Options) *Server {
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
 	for _, v := range o.Store.Volumes() {
 		if foreign(v) {
-			s.log.Warn("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
+			s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
 			continue
 		}
 		s.copies[v.ID()] = s.open(v)
