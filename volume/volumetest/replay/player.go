@@ -24,6 +24,8 @@ type Player struct {
 	// Setup does what an item says must happen before it. It may be nil where no item
 	// says anything.
 	Setup func(what string)
+	// Transport sends the requests. A test may change it before the first.
+	Transport *http.Transport
 
 	client *http.Client
 }
@@ -33,7 +35,7 @@ type Player struct {
 func NewPlayer(t *testing.T, hosts map[string]string) *Player {
 	tr := &http.Transport{DisableCompression: true}
 	t.Cleanup(tr.CloseIdleConnections)
-	return &Player{Hosts: hosts, FIDs: map[string]string{}, Auth: map[string]string{}, client: &http.Client{
+	return &Player{Hosts: hosts, FIDs: map[string]string{}, Auth: map[string]string{}, Transport: tr, client: &http.Client{
 		Transport:     tr,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

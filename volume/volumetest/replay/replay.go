@@ -84,6 +84,9 @@ type Table struct {
 	Deviations map[string]Deviation // by item
 	OutOfScope map[string]string    // items that are not sent, and why
 	Rules      []Rule               // differences that many responses share
+
+	// Around runs the test of one file, for example in fake time; nil calls it directly.
+	Around func(t *testing.T, test func(*testing.T))
 }
 
 // Rule is a deviation of many items. Edit reports whether it is one of this item.
@@ -107,7 +110,7 @@ func Run(t *testing.T, dir string, table Table, start func(t *testing.T, file st
 	t.Helper()
 	used := map[string]bool{}
 	for file, items := range read(t, dir) {
-		t.Run(file, func(t *testing.T) { // so that its servers end before the next begin
+		play := func(t *testing.T) {
 			p := start(t, file)
 			for i := range items {
 				it := &items[i]
@@ -123,6 +126,13 @@ func Run(t *testing.T, dir string, table Table, start func(t *testing.T, file st
 				for _, complaint := range p.replay(it) {
 					t.Errorf("%s/%s: %s", file, it.Name, complaint)
 				}
+			}
+		}
+		t.Run(file, func(t *testing.T) { // so that its servers end before the next begin
+			if table.Around == nil {
+				play(t)
+			} else {
+				table.Around(t, play)
 			}
 		})
 	}
