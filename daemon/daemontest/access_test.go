@@ -29,7 +29,7 @@ import (
 
 // closed starts a cluster whose public ports require TLS, and tokens for everything.
 func closed(t *testing.T) *Cluster {
-	c, dir := New(t), t.TempDir()
+	c, dir := New(t), TempDir(t)
 	write := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -41,8 +41,10 @@ func closed(t *testing.T) *Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.ParseIP(c.host)},
-		IsCA: true, BasicConstraintsValid: true}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true}
+	for i := range 3 {
+		template.IPAddresses = append(template.IPAddresses, net.ParseIP(c.Address(i)))
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
 		t.Fatal(err)
@@ -95,60 +97,62 @@ func (c *Cluster) ask(method, url, auth string, body []byte) (int, http.Header, 
 // nodes need none.
 func TestAClosedClusterServesThoseWhoHaveTokens(t *testing.T) {
 	t.Parallel()
-	c := closed(t)
-	long := bytes.Repeat([]byte("0123456789abcdef"), 5<<16) // five chunks
-	master := c.Nodes[0].Self.MasterHTTP
-	status, _, answer := c.ask("POST", master+"/submit?maxMB=1", "", long)
-	var out struct{ FID string }
-	if err := json.Unmarshal(answer, &out); status != 201 || err != nil {
-		t.Fatalf("submit: %d %s", status, answer)
-	}
-	_, header, _ := c.ask("GET", master+"/dir/lookup?read=yes&fileId="+out.FID, "", nil)
-	read := header.Get("Authorization")
-	_, header, _ = c.ask("GET", master+"/dir/lookup?fileId="+out.FID, "", nil)
-	write := header.Get("Authorization")
-	_, _, manifest := c.ask("GET", c.Nodes[0].Self.VolumeHTTP+"/"+out.FID+"?cm=false", read, nil)
-	var m struct{ Chunks []struct{ FID string } }
-	if err := json.Unmarshal(manifest, &m); err != nil || len(m.Chunks) != 5 {
-		t.Fatalf("manifest %s: %v", manifest, err)
-	}
-	for _, n := range c.Nodes {
-		at := n.Self.VolumeHTTP + "/" + out.FID
-		if status, _, got := c.ask("GET", at, read, nil); status != 200 || !bytes.Equal(got, long) {
-			t.Errorf("read at %s: %d, %d bytes of %d", at, status, len(got), len(long))
+	Run(t, func(t *testing.T) {
+		c := closed(t)
+		long := bytes.Repeat([]byte("0123456789abcdef"), 5<<16) // five chunks
+		master := c.Nodes[0].Self.MasterHTTP
+		status, _, answer := c.ask("POST", master+"/submit?maxMB=1", "", long)
+		var out struct{ FID string }
+		if err := json.Unmarshal(answer, &out); status != 201 || err != nil {
+			t.Fatalf("submit: %d %s", status, answer)
 		}
-		for why, auth := range map[string]string{"no token": "", "a write token": write, "rubbish": "Bearer x"} {
-			if status, _, _ := c.ask("GET", at, auth, nil); status != 401 {
-				t.Errorf("read with %s: %d", why, status)
+		_, header, _ := c.ask("GET", master+"/dir/lookup?read=yes&fileId="+out.FID, "", nil)
+		read := header.Get("Authorization")
+		_, header, _ = c.ask("GET", master+"/dir/lookup?fileId="+out.FID, "", nil)
+		write := header.Get("Authorization")
+		_, _, manifest := c.ask("GET", c.Nodes[0].Self.VolumeHTTP+"/"+out.FID+"?cm=false", read, nil)
+		var m struct{ Chunks []struct{ FID string } }
+		if err := json.Unmarshal(manifest, &m); err != nil || len(m.Chunks) != 5 {
+			t.Fatalf("manifest %s: %v", manifest, err)
+		}
+		for _, n := range c.Nodes {
+			at := n.Self.VolumeHTTP + "/" + out.FID
+			if status, _, got := c.ask("GET", at, read, nil); status != 200 || !bytes.Equal(got, long) {
+				t.Errorf("read at %s: %d, %d bytes of %d", at, status, len(got), len(long))
+			}
+			for why, auth := range map[string]string{"no token": "", "a write token": write, "rubbish": "Bearer x"} {
+				if status, _, _ := c.ask("GET", at, auth, nil); status != 401 {
+					t.Errorf("read with %s: %d", why, status)
+				}
+			}
+			if status, _, _ := c.ask("GET", n.Self.VolumeHTTP+"/"+m.Chunks[0].FID+"?proxied=true", "", nil); status != 401 {
+				t.Errorf("a chunk, as if passed on: %d", status)
+			}
+			if status, _, _ := c.ask("DELETE", at, read, nil); status != 401 {
+				t.Errorf("delete with a read token: %d", status)
 			}
 		}
-		if status, _, _ := c.ask("GET", n.Self.VolumeHTTP+"/"+m.Chunks[0].FID+"?proxied=true", "", nil); status != 401 {
-			t.Errorf("a chunk, as if passed on: %d", status)
+		if status, header, _ := c.ask("GET", master+"/"+out.FID, "", nil); status != 401 { // redirected to a volume server
+			t.Errorf("redirect: %d %v", status, header)
 		}
-		if status, _, _ := c.ask("DELETE", at, read, nil); status != 401 {
-			t.Errorf("delete with a read token: %d", status)
+		if status, _, answer := c.ask("DELETE", c.Nodes[1].Self.VolumeHTTP+"/"+out.FID, write, nil); status != 202 {
+			t.Errorf("delete: %d %s", status, answer)
 		}
-	}
-	if status, header, _ := c.ask("GET", master+"/"+out.FID, "", nil); status != 401 { // redirected to a volume server
-		t.Errorf("redirect: %d %v", status, header)
-	}
-	if status, _, answer := c.ask("DELETE", c.Nodes[1].Self.VolumeHTTP+"/"+out.FID, write, nil); status != 202 {
-		t.Errorf("delete: %d %s", status, answer)
-	}
-	for _, chunk := range m.Chunks {
-		_, header, _ := c.ask("GET", master+"/dir/lookup?read=yes&fileId="+chunk.FID, "", nil)
-		if status, _, _ := c.ask("GET", c.Nodes[2].Self.VolumeHTTP+"/"+chunk.FID, header.Get("Authorization"), nil); status != 404 {
-			t.Errorf("chunk %s is still there: %d", chunk.FID, status)
+		for _, chunk := range m.Chunks {
+			_, header, _ := c.ask("GET", master+"/dir/lookup?read=yes&fileId="+chunk.FID, "", nil)
+			if status, _, _ := c.ask("GET", c.Nodes[2].Self.VolumeHTTP+"/"+chunk.FID, header.Get("Authorization"), nil); status != 404 {
+				t.Errorf("chunk %s is still there: %d", chunk.FID, status)
+			}
 		}
-	}
-	toolsWork(t, c)
-	if resp, err := http.Get("http://" + master + "/cluster/status"); err == nil {
-		if resp.Body.Close(); resp.StatusCode != 400 {
-			t.Errorf("plain HTTP: %s", resp.Status)
+		toolsWork(t, c)
+		if resp, err := c.HTTP.Get("http://" + master + "/cluster/status"); err == nil {
+			if resp.Body.Close(); resp.StatusCode != 400 {
+				t.Errorf("plain HTTP: %s", resp.Status)
+			}
+		} else if !strings.Contains(fmt.Sprint(err), "malformed") {
+			t.Errorf("plain HTTP: %v", err)
 		}
-	} else if !strings.Contains(fmt.Sprint(err), "malformed") {
-		t.Errorf("plain HTTP: %v", err)
-	}
+	})
 }
 
 // toolsWork checks that the tools' client and the probe of weedd chaos fetch the tokens

@@ -70,65 +70,69 @@ func fidOf(id volume.ID, key volume.Key) string {
 // Copies that contradict each other stay unchanged.
 func TestDirectoriesOfSeaweedFSAreAdopted(t *testing.T) {
 	t.Parallel()
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
-	var goldens []*volumetest.Golden
-	for _, name := range []string{"v3-basic", "v3-collection", "v2-basic", "v1-basic"} {
-		goldens = append(goldens, volumetest.OpenGolden(t, "../../volume/store/testdata/vectors/"+name, dirs[0]))
-	}
-	one, two := seaweedFile{key: 1, at: 10, data: "one"}, seaweedFile{key: 2, at: 20, data: "two"}
-	// The first differ only in clocks and order. Then each lacks something, and each has the
-	// newer version of something.
-	seaweedVolume(t, dirs[0], 50, 1, one, two)
-	seaweedVolume(t, dirs[2], 50, 1, seaweedFile{key: 2, at: 9, data: "two"}, seaweedFile{key: 1, at: 30, data: "one"})
-	seaweedVolume(t, dirs[0], 51, 1, one, two, seaweedFile{key: 3, at: 30, data: "three"}, seaweedFile{key: 4, at: 40, data: "old"}, seaweedFile{key: 6, at: 41, data: "gone"})
-	seaweedVolume(t, dirs[1], 51, 1, one, two, seaweedFile{key: 4, at: 50, data: "new"}, seaweedFile{key: 5, at: 51, data: "five"}, seaweedFile{key: 6, at: 52, data: "-"})
-	seaweedVolume(t, dirs[1], 52, 1, one, two) // its other copy is lost
-	seaweedVolume(t, dirs[1], 60, 1, one)
-	seaweedVolume(t, dirs[2], 60, 1, seaweedFile{key: 1, at: 11, data: "one", cookie: 7})
-	before := volumetest.Files(t, dirs[2])
-	c := daemontest.Start(t, 3, func(i int, cfg *config.Config) { cfg.Volume.Disks = []config.Disk{{Path: dirs[i], Max: 60}} })
+	daemontest.Run(t, func(t *testing.T) {
+		dirs := []string{daemontest.TempDir(t), daemontest.TempDir(t), daemontest.TempDir(t)}
+		var goldens []*volumetest.Golden
+		for _, name := range []string{"v3-basic", "v3-collection", "v2-basic", "v1-basic"} {
+			goldens = append(goldens, volumetest.OpenGolden(t, "../../volume/store/testdata/vectors/"+name, dirs[0]))
+		}
+		one, two := seaweedFile{key: 1, at: 10, data: "one"}, seaweedFile{key: 2, at: 20, data: "two"}
+		// The first differ only in clocks and order. Then each lacks something, and each has the
+		// newer version of something.
+		seaweedVolume(t, dirs[0], 50, 1, one, two)
+		seaweedVolume(t, dirs[2], 50, 1, seaweedFile{key: 2, at: 9, data: "two"}, seaweedFile{key: 1, at: 30, data: "one"})
+		seaweedVolume(t, dirs[0], 51, 1, one, two, seaweedFile{key: 3, at: 30, data: "three"}, seaweedFile{key: 4, at: 40, data: "old"}, seaweedFile{key: 6, at: 41, data: "gone"})
+		seaweedVolume(t, dirs[1], 51, 1, one, two, seaweedFile{key: 4, at: 50, data: "new"}, seaweedFile{key: 5, at: 51, data: "five"}, seaweedFile{key: 6, at: 52, data: "-"})
+		seaweedVolume(t, dirs[1], 52, 1, one, two) // its other copy is lost
+		seaweedVolume(t, dirs[1], 60, 1, one)
+		seaweedVolume(t, dirs[2], 60, 1, seaweedFile{key: 1, at: 11, data: "one", cookie: 7})
+		before := volumetest.Files(t, dirs[2])
+		c := daemontest.New(t)
+		c.Expect("copy set aside", "keeping files that only some copies have", "copy is missing on this node", "SeaweedFS's files are not adopted")
+		c.Start(3, func(i int, cfg *config.Config) { cfg.Volume.Disks = []config.Disk{{Path: dirs[i], Max: 60}} })
 
-	adopted := []volume.ID{1, 3, 4, 20, 21, 50, 51, 52}
-	c.Await("the volumes are adopted and whole", func() error {
-		v, err := allAdopted(c, adopted)
-		if err != nil {
-			return err
+		adopted := []volume.ID{1, 3, 4, 20, 21, 50, 51, 52}
+		c.Await("the volumes are adopted and whole", func() error {
+			v, err := allAdopted(c, adopted)
+			if err != nil {
+				return err
+			}
+			if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
+				return strings.Contains(p.What, "volume 60 cannot be adopted") && strings.Contains(p.What, "cookies")
+			}) {
+				return fmt.Errorf("nothing is said of volume 60: %v", v.Problems)
+			}
+			return nil
+		})
+		want := map[string]string{
+			fidOf(50, 1): "one", fidOf(50, 2): "two", fidOf(51, 1): "one", fidOf(51, 2): "two", fidOf(51, 3): "three", fidOf(51, 4): "new",
+			fidOf(51, 5): "five", fidOf(51, 6): "", fidOf(52, 2): "two",
 		}
-		if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
-			return strings.Contains(p.What, "volume 60 cannot be adopted") && strings.Contains(p.What, "cookies")
-		}) {
-			return fmt.Errorf("nothing is said of volume 60: %v", v.Problems)
+		for _, n := range c.Nodes {
+			for fid, data := range want {
+				wantRead(t, n, fid, data)
+			}
+			for _, g := range goldens {
+				readAdopted(t, n, g)
+			}
 		}
-		return nil
+		wantRead(t, c.Nodes[1], fidOf(60, 1), "one") // still served unchanged
+		for name, was := range before {
+			if now := volumetest.Files(t, dirs[2])[name]; strings.HasPrefix(name, "60.") && now != was {
+				t.Errorf("%s was changed", name)
+			}
+		}
+		overwriteAndDelete(t, c)
+		noNewIDs(t, c, append(adopted, 60))
+
+		// An adopted volume is as safe as any other: it survives a kill.
+		c.Nodes[0].Kill()
+		c.Nodes[0].Start()
+		c.Await("the volumes are whole again", func() error { _, err := allAdopted(c, adopted); return err })
+		wantRead(t, c.Nodes[0], fidOf(50, 1), "another")
+		wantRead(t, c.Nodes[0], fidOf(51, 4), "new")
+		wantRead(t, c.Nodes[0], fidOf(51, 3), "")
 	})
-	want := map[string]string{
-		fidOf(50, 1): "one", fidOf(50, 2): "two", fidOf(51, 1): "one", fidOf(51, 2): "two", fidOf(51, 3): "three", fidOf(51, 4): "new",
-		fidOf(51, 5): "five", fidOf(51, 6): "", fidOf(52, 2): "two",
-	}
-	for _, n := range c.Nodes {
-		for fid, data := range want {
-			wantRead(t, n, fid, data)
-		}
-		for _, g := range goldens {
-			readAdopted(t, n, g)
-		}
-	}
-	wantRead(t, c.Nodes[1], fidOf(60, 1), "one") // still served unchanged
-	for name, was := range before {
-		if now := volumetest.Files(t, dirs[2])[name]; strings.HasPrefix(name, "60.") && now != was {
-			t.Errorf("%s was changed", name)
-		}
-	}
-	overwriteAndDelete(t, c)
-	noNewIDs(t, c, append(adopted, 60))
-
-	// An adopted volume is as safe as any other: it survives a kill.
-	c.Nodes[0].Kill()
-	c.Nodes[0].Start()
-	c.Await("the volumes are whole again", func() error { _, err := allAdopted(c, adopted); return err })
-	wantRead(t, c.Nodes[0], fidOf(50, 1), "another")
-	wantRead(t, c.Nodes[0], fidOf(51, 4), "new")
-	wantRead(t, c.Nodes[0], fidOf(51, 3), "")
 }
 
 func allAdopted(c *daemontest.Cluster, ids []volume.ID) (cluster.View, error) {
@@ -151,14 +155,6 @@ func adoptedWhole(v cluster.View, id volume.ID) error {
 		return fmt.Errorf("volume %d is %s: %v", id, v.Volumes[i].Entry.State, v.Problems)
 	}
 	return daemontest.Whole(v.Volumes[i])
-}
-
-func wantRead(t *testing.T, n *daemontest.Node, fid, data string) {
-	t.Helper()
-	status, body, err := n.Do(http.MethodGet, "/"+fid, nil)
-	if err != nil || data == "" && status != http.StatusNotFound || data != "" && (status != http.StatusOK || string(body) != data) {
-		t.Errorf("GET /%s: %d %q %v, want %q", fid, status, body, err, data)
-	}
 }
 
 // readAdopted checks that files are served as SeaweedFS served them.
@@ -221,46 +217,50 @@ func noNewIDs(t *testing.T, c *daemontest.Cluster, adopted []volume.ID) {
 // so the test need not change a clock.
 func TestVolumesEndByTheirTimeToLive(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	now := int(time.Now().Unix() - 1700000000)
-	for id, files := range map[volume.ID][]seaweedFile{
-		70: {{key: 1, at: now - 7300, data: "one"}, {key: 2, at: now - 7200, data: "two"}},
-		71: {{key: 1, at: now - 7200, data: "one"}, {key: 2, at: now, data: "two"}},
-	} {
-		seaweedVolume(t, dir, id, 0, files...)
-		f, err := os.OpenFile(filepath.Join(dir, id.String()+".dat"), os.O_RDWR, 0)
-		if err == nil {
-			_, err = f.WriteAt([]byte{1, 2}, 2) // an hour
+	daemontest.Run(t, func(t *testing.T) {
+		dir := daemontest.TempDir(t)
+		now := int(time.Now().Unix() - 1700000000)
+		for id, files := range map[volume.ID][]seaweedFile{
+			70: {{key: 1, at: now - 7300, data: "one"}, {key: 2, at: now - 7200, data: "two"}},
+			71: {{key: 1, at: now - 7200, data: "one"}, {key: 2, at: now, data: "two"}},
+		} {
+			seaweedVolume(t, dir, id, 0, files...)
+			f, err := os.OpenFile(filepath.Join(dir, id.String()+".dat"), os.O_RDWR, 0)
+			if err == nil {
+				_, err = f.WriteAt([]byte{1, 2}, 2) // an hour
+			}
+			if err := errors.Join(err, f.Close()); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := errors.Join(err, f.Close()); err != nil {
-			t.Fatal(err)
+		c := daemontest.New(t)
+		c.Expect("the TTL of an adopted volume has expired")
+		c.Start(1, func(i int, cfg *config.Config) { cfg.Volume.Disks = []config.Disk{{Path: dir, Max: 60}} })
+		n := c.Nodes[0]
+		c.Await("the volume whose time is over is deleted, the other adopted", func() error {
+			v, err := c.View()
+			if err == nil {
+				err = adoptedWhole(v, 71)
+			}
+			if err != nil {
+				return err
+			}
+			if slices.ContainsFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Volume == 70 }) {
+				return errors.New("the catalog has it")
+			}
+			if left, err := filepath.Glob(filepath.Join(dir, "70.*")); err != nil || len(left) > 0 {
+				return fmt.Errorf("left: %v %v", left, err)
+			}
+			if status, body, err := n.Master(http.MethodGet, "/dir/lookup?volumeId=70"); err != nil || status != http.StatusNotFound {
+				return fmt.Errorf("lookup: %d %s %v", status, body, err)
+			}
+			return nil
+		})
+		if !strings.Contains(n.Log(), "has expired; the volume will be deleted soon") {
+			t.Error("nothing was logged of the volume whose time was over when it was adopted")
 		}
-	}
-	c := daemontest.Start(t, 1, func(i int, cfg *config.Config) { cfg.Volume.Disks = []config.Disk{{Path: dir, Max: 60}} })
-	n := c.Nodes[0]
-	c.Await("the volume whose time is over is deleted, the other adopted", func() error {
-		v, err := c.View()
-		if err == nil {
-			err = adoptedWhole(v, 71)
-		}
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(v.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Volume == 70 }) {
-			return errors.New("the catalog has it")
-		}
-		if left, err := filepath.Glob(filepath.Join(dir, "70.*")); err != nil || len(left) > 0 {
-			return fmt.Errorf("left: %v %v", left, err)
-		}
-		if status, body, err := n.Master(http.MethodGet, "/dir/lookup?volumeId=70"); err != nil || status != http.StatusNotFound {
-			return fmt.Errorf("lookup: %d %s %v", status, body, err)
-		}
-		return nil
+		wantRead(t, n, fidOf(70, 2), "")
+		wantRead(t, n, fidOf(71, 1), "")
+		wantRead(t, n, fidOf(71, 2), "two")
 	})
-	if !strings.Contains(n.Log(), "has expired; the volume will be deleted soon") {
-		t.Error("nothing was logged of the volume whose time was over when it was adopted")
-	}
-	wantRead(t, n, fidOf(70, 2), "")
-	wantRead(t, n, fidOf(71, 1), "")
-	wantRead(t, n, fidOf(71, 2), "two")
 }

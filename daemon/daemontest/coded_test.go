@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -28,7 +30,7 @@ func overShards(t *testing.T, repairAfter time.Duration) (c *daemontest.Cluster,
 	t.Helper()
 	from := volumetest.UnpackSome(t, "../../volume/store/testdata/vectors/ec-small/files.tar.gz", "encoded/")
 	for i := range 4 {
-		dir := t.TempDir()
+		dir := daemontest.TempDir(t)
 		dirs = append(dirs, dir)
 		for name, f := range volumetest.Files(t, from) {
 			shard := i
@@ -54,65 +56,67 @@ func overShards(t *testing.T, repairAfter time.Duration) (c *daemontest.Cluster,
 // two nodes away, its files are not reported as missing.
 func TestShardsSpreadOverNodes(t *testing.T) {
 	t.Parallel()
-	c, dirs := overShards(t, time.Hour)
-	content := map[string]string{}
-	for i, n := range c.Nodes {
-		if n.Config.Roles&cluster.RoleMaster == 0 {
-		} else if status, body, err := n.Master(http.MethodGet, "/dir/lookup?volumeId=30"); err != nil || status != http.StatusOK || strings.Count(string(body), `"url"`) != 3 {
-			t.Errorf("node %d: lookup: %d %s %v", i+1, status, body, err)
-		}
-		for _, fid := range codedFiles {
-			b, err := n.Read(fid)
-			if was, ok := content[fid]; err != nil || ok && was != string(b) {
-				t.Errorf("node %d: %s: %d bytes, %v", i+1, fid, len(b), err)
+	daemontest.Run(t, func(t *testing.T) {
+		c, dirs := overShards(t, time.Hour)
+		content := map[string]string{}
+		for i, n := range c.Nodes {
+			if n.Config.Roles&cluster.RoleMaster == 0 {
+			} else if status, body, err := n.Master(http.MethodGet, "/dir/lookup?volumeId=30"); err != nil || status != http.StatusOK || strings.Count(string(body), `"url"`) != 3 {
+				t.Errorf("node %d: lookup: %d %s %v", i+1, status, body, err)
 			}
-			content[fid] = string(b)
+			for _, fid := range codedFiles {
+				b, err := n.Read(fid)
+				if was, ok := content[fid]; err != nil || ok && was != string(b) {
+					t.Errorf("node %d: %s: %d bytes, %v", i+1, fid, len(b), err)
+				}
+				content[fid] = string(b)
+			}
+			wantStatus(t, n, http.MethodGet, "30,ffec00000f", http.StatusNotFound, "")
+			wantStatus(t, n, http.MethodPut, codedFiles[0], http.StatusInternalServerError, "read-only")
 		}
-		wantStatus(t, n, http.MethodGet, "30,ffec00000f", http.StatusNotFound, "")
-		wantStatus(t, n, http.MethodPut, codedFiles[0], http.StatusInternalServerError, "read-only")
-	}
-	c.Nodes[2].Kill()
-	wantStatus(t, c.Nodes[3], http.MethodDelete, codedFiles[0], http.StatusAccepted, "")
-	for _, n := range c.Nodes {
-		if !n.Running() {
-			continue
+		c.Nodes[2].Kill()
+		wantStatus(t, c.Nodes[3], http.MethodDelete, codedFiles[0], http.StatusAccepted, "")
+		for _, n := range c.Nodes {
+			if !n.Running() {
+				continue
+			}
+			wantStatus(t, n, http.MethodGet, codedFiles[0], http.StatusNotFound, "")
+			for _, fid := range codedFiles[1:] {
+				wantRead(t, n, fid, content[fid])
+			}
 		}
-		wantStatus(t, n, http.MethodGet, codedFiles[0], http.StatusNotFound, "")
-		for _, fid := range codedFiles[1:] {
-			wantRead(t, n, fid, content[fid])
+		c.Await("status tells of the shards that are away", func() error {
+			v, err := c.View()
+			if !strings.Contains(fmt.Sprint(v.Problems), "4 of its 14 shards are missing") {
+				return fmt.Errorf("%v, %v", v.Problems, err)
+			}
+			return nil
+		})
+		c.Nodes[1].Kill()
+		for i, n := range []*daemontest.Node{c.Nodes[0], c.Nodes[3]} {
+			wantStatus(t, n, http.MethodGet, codedFiles[i], http.StatusServiceUnavailable, "")
 		}
-	}
-	c.Await("status tells of the shards that are away", func() error {
-		v, err := c.View()
-		if !strings.Contains(fmt.Sprint(v.Problems), "4 of its 14 shards are missing") {
-			return fmt.Errorf("%v, %v", v.Problems, err)
+		c.Nodes[1].Start()
+		c.Nodes[2].Start()
+		c.AwaitReady()
+		for _, n := range c.Nodes {
+			wantStatus(t, n, http.MethodGet, codedFiles[0], http.StatusNotFound, "")
+			wantRead(t, n, codedFiles[1], content[codedFiles[1]])
 		}
-		return nil
+		c.Await("the node that was away has journalled the deletion", func() error {
+			if b, err := os.ReadFile(filepath.Join(dirs[2], "30.ecj")); err != nil || !bytes.HasPrefix(b, []byte{7: 1}) {
+				return fmt.Errorf("%x, %v", b, err)
+			}
+			return nil
+		})
+		resp, err := volumeClient(c.Nodes[3]).BatchDelete(t.Context(), &volumepb.BatchDeleteRequest{FileIds: codedFiles, SkipCookieCheck: true})
+		if err != nil || resp.Results[0].Status != http.StatusNotModified || resp.Results[1].Status != http.StatusAccepted || resp.Results[2].Status != http.StatusAccepted {
+			t.Errorf("deleted together: %v, %v", resp, err)
+		}
+		for _, n := range c.Nodes {
+			wantStatus(t, n, http.MethodGet, codedFiles[1], http.StatusNotFound, "")
+		}
 	})
-	c.Nodes[1].Kill()
-	for i, n := range []*daemontest.Node{c.Nodes[0], c.Nodes[3]} {
-		wantStatus(t, n, http.MethodGet, codedFiles[i], http.StatusServiceUnavailable, "")
-	}
-	c.Nodes[1].Start()
-	c.Nodes[2].Start()
-	c.AwaitReady()
-	for _, n := range c.Nodes {
-		wantStatus(t, n, http.MethodGet, codedFiles[0], http.StatusNotFound, "")
-		wantRead(t, n, codedFiles[1], content[codedFiles[1]])
-	}
-	c.Await("the node that was away has journalled the deletion", func() error {
-		if b, err := os.ReadFile(filepath.Join(dirs[2], "30.ecj")); err != nil || !bytes.HasPrefix(b, []byte{7: 1}) {
-			return fmt.Errorf("%x, %v", b, err)
-		}
-		return nil
-	})
-	resp, err := volumeClient(t, c.Nodes[3]).BatchDelete(t.Context(), &volumepb.BatchDeleteRequest{FileIds: codedFiles, SkipCookieCheck: true})
-	if err != nil || resp.Results[0].Status != http.StatusNotModified || resp.Results[1].Status != http.StatusAccepted || resp.Results[2].Status != http.StatusAccepted {
-		t.Errorf("deleted together: %v, %v", resp, err)
-	}
-	for _, n := range c.Nodes {
-		wantStatus(t, n, http.MethodGet, codedFiles[1], http.StatusNotFound, "")
-	}
 }
 
 // If a host with shards is lost for good, the cluster adopts the volume, with two copies.
@@ -120,60 +124,56 @@ func TestShardsSpreadOverNodes(t *testing.T) {
 // returns.
 func TestAVolumeWithLostShardsBecomesTheClustersOwn(t *testing.T) {
 	t.Parallel()
-	c, _ := overShards(t, 2*time.Second)
-	content := map[string]string{}
-	var fids []string
-	for key := range 12 {
-		fid := fmt.Sprintf("30,%02xec0000%02x", key+1, key+1)
-		b, err := c.Nodes[3].Read(fid)
-		if err != nil {
-			t.Fatal(fid, err)
+	daemontest.Run(t, func(t *testing.T) {
+		c, _ := overShards(t, 2*time.Second)
+		c.Expect("copy set aside", "SeaweedFS's files set aside")
+		content := map[string]string{}
+		var fids []string
+		for key := range 12 {
+			fid := fmt.Sprintf("30,%02xec0000%02x", key+1, key+1)
+			b, err := c.Nodes[3].Read(fid)
+			if err != nil {
+				t.Fatal(fid, err)
+			}
+			fids, content[fid] = append(fids, fid), string(b)
 		}
-		fids, content[fid] = append(fids, fid), string(b)
-	}
-	c.Nodes[2].Kill()
-	there := c.Nodes[:2:2]
-	there = append(there, c.Nodes[3])
-	left := fids
-	c.Await("the volume has two copies", func() error {
-		v, err := c.View()
-		i := slices.IndexFunc(v.Volumes, func(vol cluster.ViewVolume) bool { return vol.Entry.Volume == 30 })
-		if len(left) == len(fids) || i >= 0 && len(left) > 4 { // before, and continuously from then on
-			wantStatus(t, there[len(left)%3], http.MethodDelete, left[0], http.StatusAccepted, "")
-			content[left[0]], left = "", left[1:]
-		}
-		if i < 0 {
-			return fmt.Errorf("it is not the cluster's yet: %v, %v", v.Problems, err)
-		}
-		if e := v.Volumes[i].Entry; e.State != volume.StateFull || len(e.InSync) != 2 || len(e.Joining) > 0 {
-			return fmt.Errorf("%+v", e)
-		}
-		return nil
-	})
-	check := func(nodes []*daemontest.Node) {
-		t.Helper()
-		for _, n := range nodes {
-			for _, fid := range fids {
-				wantRead(t, n, fid, content[fid])
+		c.Nodes[2].Kill()
+		there := c.Nodes[:2:2]
+		there = append(there, c.Nodes[3])
+		left := fids
+		c.Await("the volume has two copies", func() error {
+			v, err := c.View()
+			i := slices.IndexFunc(v.Volumes, func(vol cluster.ViewVolume) bool { return vol.Entry.Volume == 30 })
+			if len(left) == len(fids) || i >= 0 && len(left) > 4 { // before, and continuously from then on
+				wantStatus(t, there[len(left)%3], http.MethodDelete, left[0], http.StatusAccepted, "")
+				content[left[0]], left = "", left[1:]
+			}
+			if i < 0 {
+				return fmt.Errorf("it is not the cluster's yet: %v, %v", v.Problems, err)
+			}
+			if e := v.Volumes[i].Entry; e.State != volume.StateFull || len(e.InSync) != 2 || len(e.Joining) > 0 {
+				return fmt.Errorf("%+v", e)
+			}
+			return nil
+		})
+		check := func(nodes []*daemontest.Node) {
+			t.Helper()
+			for _, n := range nodes {
+				for _, fid := range fids {
+					wantRead(t, n, fid, content[fid])
+				}
 			}
 		}
-	}
-	check(there)
-	c.Nodes[2].Start()
-	c.AwaitReady()
-	c.Await("the old shards are aside", func() error {
-		v, err := c.View()
-		if err != nil || len(v.LeftOvers) > 0 || len(v.Foreign) > 0 {
-			return fmt.Errorf("%+v, %+v, %v", v.LeftOvers, v.Foreign, err)
-		}
-		return nil
+		check(there)
+		c.Nodes[2].Start()
+		c.AwaitReady()
+		c.Await("the old shards are aside", func() error {
+			v, err := c.View()
+			if err != nil || len(v.LeftOvers) > 0 || len(v.Foreign) > 0 {
+				return fmt.Errorf("%+v, %+v, %v", v.LeftOvers, v.Foreign, err)
+			}
+			return nil
+		})
+		check(c.Nodes)
 	})
-	check(c.Nodes)
-}
-
-func wantStatus(t *testing.T, n *daemontest.Node, method, fid string, want int, says string) {
-	t.Helper()
-	if status, body, err := n.Do(method, "/"+fid, nil); err != nil || status != want || !strings.Contains(string(body), says) {
-		t.Errorf("%s /%s at %s: %d %.200q %v, want %d", method, fid, n.Self.VolumeHTTP, status, body, err, want)
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -99,30 +98,6 @@ func checkFiles(t *testing.T, c *daemontest.Cluster, left map[string][]byte, del
 	}
 }
 
-// sameFiles compares the .dat files of all copies in sync.
-func sameFiles(t *testing.T, c *daemontest.Cluster) {
-	t.Helper()
-	for _, vol := range c.AwaitWhole().Volumes {
-		var first []byte
-		for i, h := range vol.Entry.InSync {
-			for _, n := range c.Nodes {
-				if n.Self.ID != h.Node {
-					continue
-				}
-				b, err := os.ReadFile(filepath.Join(n.Config.Volume.Disks[0].Path, fmt.Sprintf("%d.dat", vol.Entry.Volume)))
-				if err != nil {
-					t.Error(err)
-				}
-				if i == 0 {
-					first = b
-				} else if !bytes.Equal(first, b) {
-					t.Errorf("volume %d: copies of %d and %d bytes differ", vol.Entry.Volume, len(first), len(b))
-				}
-			}
-		}
-	}
-}
-
 func noNewFiles(c *daemontest.Cluster) {
 	c.Await("no new files are left over", func() error {
 		for _, n := range c.Nodes {
@@ -139,100 +114,106 @@ func noNewFiles(c *daemontest.Cluster) {
 // /vol/vacuum compacts volumes with garbage during uploads.
 func TestVolumesAreCompactedByHandUnderALoad(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3, quiet)
-	left, deleted := littered(t, c)
-	awaitGarbage(c)
-	load := c.Load("replication=001")
-	load.Await(5)
-	vacuum(c, c.Nodes[1], "0.001") // garbage is a small share of what a fast machine writes meanwhile
-	load.Await(5)
-	maps.Copy(left, load.Stop())
-	live := int64(0)
-	for _, data := range left {
-		live += int64(len(data)) + 300
-	}
-	checkFiles(t, c, left, deleted)
-	sameFiles(t, c)
-	noNewFiles(c)
-	v, err := c.View()
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, size, generation := garbage(v)
-	if b*10 > size || size > live || generation < 1 {
-		t.Errorf("%d bytes of garbage in %d bytes, of which the files need %d; oldest generation %d", b, size, live, generation)
-	}
-	for _, vol := range v.Volumes {
-		if len(vol.Entry.InSync) != 2 || len(vol.Entry.Joining) > 0 {
-			t.Errorf("%+v", vol.Entry)
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3, quiet)
+		left, deleted := littered(t, c)
+		awaitGarbage(c)
+		load := c.Load("replication=001")
+		load.Await(5)
+		vacuum(c, c.Nodes[1], "0.001") // garbage is a small share of what a fast machine writes meanwhile
+		load.Await(5)
+		maps.Copy(left, load.Stop())
+		live := int64(0)
+		for _, data := range left {
+			live += int64(len(data)) + 300
 		}
-	}
+		checkFiles(t, c, left, deleted)
+		sameFiles(t, c)
+		noNewFiles(c)
+		v, err := c.View()
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, size, generation := garbage(v)
+		if b*10 > size || size > live || generation < 1 {
+			t.Errorf("%d bytes of garbage in %d bytes, of which the files need %d; oldest generation %d", b, size, live, generation)
+		}
+		for _, vol := range v.Volumes {
+			if len(vol.Entry.InSync) != 2 || len(vol.Entry.Joining) > 0 {
+				t.Errorf("%+v", vol.Entry)
+			}
+		}
+	})
 }
 
 // Garbage is compacted automatically.
 func TestVolumesAreCompactedByThemselves(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3, quiet, func(_ int, cfg *config.Config) { cfg.Master.GarbageThreshold = 0.1 })
-	left, deleted := littered(t, c)
-	c.Await("no volume has much garbage that was not compacted", func() error {
-		v, err := c.View()
-		if err != nil {
-			return err
-		}
-		for _, vol := range v.Volumes {
-			if vol.Entry.Generation > 0 {
-				continue // it is not compacted again for a while, whatever was deleted since
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3, quiet, func(_ int, cfg *config.Config) { cfg.Master.GarbageThreshold = 0.1 })
+		left, deleted := littered(t, c)
+		c.Await("no volume has much garbage that was not compacted", func() error {
+			v, err := c.View()
+			if err != nil {
+				return err
 			}
-			for _, r := range vol.Copies {
-				if r.Report != nil && r.Report.DeletedB*10 > r.Report.Size {
-					return fmt.Errorf("volume %d: %d of %d bytes, %q", vol.Entry.Volume, r.Report.DeletedB, r.Report.Size, r.Report.Compaction)
+			for _, vol := range v.Volumes {
+				if vol.Entry.Generation > 0 {
+					continue // it is not compacted again for a while, whatever was deleted since
+				}
+				for _, r := range vol.Copies {
+					if r.Report != nil && r.Report.DeletedB*10 > r.Report.Size {
+						return fmt.Errorf("volume %d: %d of %d bytes, %q", vol.Entry.Volume, r.Report.DeletedB, r.Report.Size, r.Report.Compaction)
+					}
 				}
 			}
-		}
-		return nil
+			return nil
+		})
+		checkFiles(t, c, left, deleted)
+		sameFiles(t, c)
+		noNewFiles(c)
 	})
-	checkFiles(t, c, left, deleted)
-	sameFiles(t, c)
-	noNewFiles(c)
 }
 
 // Nodes die during compactions. Nothing is lost, and in the end everything is compacted.
 func TestNodesDieWhileVolumesAreCompacted(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3, quiet)
-	left, deleted := littered(t, c)
-	awaitGarbage(c)
-	for i, n := range c.Nodes {
-		asker := c.Nodes[(i+1)%3]
-		done := make(chan struct{})
-		go func() {
-			defer close(done)
-			_, _, _ = asker.Master(http.MethodGet, "/vol/vacuum?garbageThreshold=0.01") // the outcome is checked below
-		}()
-		compacting := func(r *volume.CopyReport) bool { return r != nil && r.Compacting }
-		for range 20 { // at a random moment of it; it may be over
-			v, err := c.View()
-			if err == nil && anyReport(v, compacting) {
-				break
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3, quiet)
+		left, deleted := littered(t, c)
+		awaitGarbage(c)
+		for i, n := range c.Nodes {
+			asker := c.Nodes[(i+1)%3]
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				_, _, _ = asker.Master(http.MethodGet, "/vol/vacuum?garbageThreshold=0.01") // the outcome is checked below
+			}()
+			compacting := func(r *volume.CopyReport) bool { return r != nil && r.Compacting }
+			for range 20 { // at a random moment of it; it may be over
+				v, err := c.View()
+				if err == nil && anyReport(v, compacting) {
+					break
+				}
+			}
+			n.Kill()
+			n.Start()
+			<-done
+			c.AwaitReady()
+			checkFiles(t, c, left, deleted)
+			for fid := range left { // more garbage for the next round
+				if status, _, err := asker.Do(http.MethodPut, "/"+fid, append(left[fid], byte(i))); err != nil || status != http.StatusCreated {
+					t.Fatalf("replace %s: %d, %v", fid, status, err)
+				}
+				left[fid] = append(left[fid], byte(i))
 			}
 		}
-		n.Kill()
-		n.Start()
-		<-done
-		c.AwaitReady()
+		c.AwaitWhole()
+		vacuum(c, c.Nodes[0], "0.01")
 		checkFiles(t, c, left, deleted)
-		for fid := range left { // more garbage for the next round
-			if status, _, err := asker.Do(http.MethodPut, "/"+fid, append(left[fid], byte(i))); err != nil || status != http.StatusCreated {
-				t.Fatalf("replace %s: %d, %v", fid, status, err)
-			}
-			left[fid] = append(left[fid], byte(i))
-		}
-	}
-	c.AwaitWhole()
-	vacuum(c, c.Nodes[0], "0.01")
-	checkFiles(t, c, left, deleted)
-	sameFiles(t, c)
-	noNewFiles(c)
+		sameFiles(t, c)
+		noNewFiles(c)
+	})
 }
 
 // vacuum requests compactions until no volume has so much garbage. On a busy machine the

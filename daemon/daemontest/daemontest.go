@@ -1,79 +1,144 @@
-// Package daemontest runs whole clusters in one test process: real daemons on loopback
-// that share only the process. They can be stopped, killed, restarted and cut off from
-// one another.
+// Package daemontest runs whole clusters in one test process: real daemons, each at its own
+// address of a network in memory, in fake time. They can be stopped, killed, restarted and cut
+// off from one another. Their directories are real.
+//
+// A warning or an error in the log of a daemon fails the test, unless a fault explains it. Kill
+// and Isolate declare what they explain, and a test declares the rest with Expect.
+//
+// Fake time passes only while all goroutines wait, and stops while one waits for a mutex, a real
+// socket or another process. Processor time grows with fake time, so tests shorten long waits by
+// configuration.
+//
+// The race detector makes a cluster several times as costly. It runs the tests in which clients,
+// faults and background work overlap most. The other files have the constraint !race.
 package daemontest
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
+	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"sync"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"weedd/cluster"
-	"weedd/daemon"
-	"weedd/daemon/client"
 	"weedd/daemon/config"
-	"weedd/volume"
+	"weedd/volume/testkit"
+	"weedd/volume/vfs"
+	"weedd/volume/vnet"
+	"weedd/volume/vnet/faultnet"
 )
 
-// patience is the timeout of every wait: long enough for a slow machine under -race,
-// short enough to find a hang.
-const patience = 60 * time.Second
+// startTime is when fake time begins. It is later than all files in test data.
+var startTime = time.Date(2030, time.March, 1, 12, 0, 0, 0, time.UTC)
+
+// Run runs a test in fake time, in a testing/synctest bubble. A goroutine that outlives the
+// test's clusters fails it.
+func Run(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(startTime))
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not wait for its last probe
+		test(t)
+	})
+}
+
+// Main is the TestMain of a package with clusters. Its tests are bound by the processor, and
+// frequent garbage collections would take a sixth of their time.
+func Main(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
+
+// TempDir is t.TempDir, but in memory if the machine has room there. No test here loses unsynced
+// data, so fsync would only cost time.
+func TempDir(t testing.TB) string {
+	t.Helper()
+	const memory, room = "/dev/shm", 2 << 30
+	var fs unix.Statfs_t
+	if unix.Statfs(memory, &fs) != nil || fs.Bavail*uint64(fs.Bsize) < room {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp(memory, "weedd-test-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+// link is between any two hosts, clients included. Because of its delay, faults hit requests
+// that are under way, and a client that never pauses still lets fake time pass.
+var link = faultnet.Link{Delay: 5 * time.Millisecond}
 
 // Cluster is a set of daemons that know one another.
 type Cluster struct {
 	T     testing.TB
 	Nodes []*Node
+	Net   vnet.Net // of the clients
 	HTTP  *http.Client
+	FS    vfs.FS // of the nodes that start from now on; nil is the host's
 
-	host string // address on which the nodes listen
-
-	mu   sync.Mutex
-	side map[string]*Node // internal and gossip addresses of all nodes
-	away map[*Node]bool   // isolated nodes
-
-	ahead atomic.Int64 // ns by which the clocks of all nodes are ahead
+	network *faultnet.Network // nil on loopback
+	subnet  [4]byte
+	log     *testkit.Log
+	ahead   atomic.Int64 // ns by which the clocks of all nodes are ahead
 }
 
-// Skip moves the clock forward for files and volumes that expire. It does not affect
-// timers in the nodes.
-func (c *Cluster) Skip(d time.Duration) { c.ahead.Add(int64(d)) }
+// New returns a cluster without nodes, on a network in memory. Call it within Run.
+func New(t testing.TB) *Cluster {
+	network := faultnet.New(1)
+	network.SetDefault(link)
+	clients := network.Host(netip.MustParseAddr("127.0.0.1"))
+	t.Cleanup(clients.Kill)
+	return newCluster(t, network, clients, [4]byte{127, 0, 1}, testkit.NewLog(t))
+}
 
-func (c *Cluster) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
+// NewOnLoopback returns a cluster without nodes, on the host's sockets. It is for tests in real
+// time, which run other programs or measure. Its addresses are random, so that nobody else takes
+// the ports of a stopped node.
+func NewOnLoopback(t testing.TB) *Cluster {
+	return newCluster(t, nil, vnet.OS{}, [4]byte{127, byte(1 + rand.IntN(254)), byte(rand.IntN(256))}, testkit.NewLog(t))
+}
 
-// Node is one daemon of a Cluster, running or not.
-type Node struct {
-	Config config.Config
-	Self   cluster.Node  // as announced in its last run
-	Ahead  time.Duration // by how much its clock is wrong, from its next start on
+// Neighbor returns another cluster without nodes, on the same network and with the same log.
+func (c *Cluster) Neighbor() *Cluster {
+	subnet := c.subnet
+	subnet[2]++
+	return newCluster(c.T, c.network, c.Net, subnet, c.log)
+}
 
-	cluster *Cluster
-	log     *testLog
-	daemon  *daemon.Daemon
-	reload  chan func() config.Config
-	kill    context.CancelCauseFunc
-	done    chan error
+func newCluster(t testing.TB, network *faultnet.Network, clients vnet.Net, subnet [4]byte, log *testkit.Log) *Cluster {
+	c := &Cluster{T: t, Net: clients, network: network, subnet: subnet, log: log}
+	c.HTTP = &http.Client{Transport: &http.Transport{DialContext: c.Dial, MaxIdleConnsPerHost: 16}, Timeout: 20 * time.Second}
+	t.Cleanup(c.HTTP.CloseIdleConnections)
+	return c
 }
 
 // Start runs n daemons with both roles, which found one cluster, and waits until all are
 // ready. They stop when the test ends. change may modify each configuration before the
-// first start.
+// first start. Call it within Run.
 func Start(t testing.TB, n int, change ...func(i int, c *config.Config)) *Cluster {
 	t.Helper()
-	c := New(t)
+	return New(t).Start(n, change...)
+}
+
+// Start is the function Start, for a cluster that has no nodes yet. A test can call Expect first.
+func (c *Cluster) Start(n int, change ...func(i int, c *config.Config)) *Cluster {
+	c.T.Helper()
 	for range n {
 		c.Add(n, change...)
 	}
@@ -82,396 +147,74 @@ func Start(t testing.TB, n int, change ...func(i int, c *config.Config)) *Cluste
 	return c
 }
 
-// AwaitReported waits until every volume server can be chosen for new volumes. A server
-// whose first report is late gets none of the volumes that the first upload creates, and
-// a test that needs it among their nodes would wait for ever.
-func (c *Cluster) AwaitReported() {
-	c.T.Helper()
-	c.Await("all volume servers have reported", func() error {
-		v, err := c.View()
-		if err != nil {
-			return err
-		}
-		reported := map[volume.NodeID]bool{}
-		for _, n := range v.Nodes {
-			reported[n.ID] = n.Ready && n.LastReportMS >= 0
-		}
-		for i, n := range c.Nodes {
-			if n.Config.Roles&cluster.RoleVolume != 0 && !reported[n.Self.ID] {
-				return fmt.Errorf("node %d has not", i+1)
-			}
-		}
-		return nil
-	})
-}
-
-// New returns a cluster without nodes. It has its own loopback address, so that nobody
-// else can take the ports of a stopped node.
-func New(t testing.TB) *Cluster {
-	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
-	c := &Cluster{T: t, host: host, side: map[string]*Node{}, away: map[*Node]bool{}, HTTP: &http.Client{Transport: &http.Transport{}, Timeout: 20 * time.Second}}
-	t.Cleanup(c.HTTP.CloseIdleConnections)
-	return c
-}
-
 // Add starts one more daemon, which joins the first running one. expect is the number of
 // masters that found the cluster. Add does not wait until the daemon is ready.
 func (c *Cluster) Add(expect int, change ...func(i int, c *config.Config)) *Node {
 	c.T.Helper()
 	cfg := config.Default()
-	dir := c.T.TempDir()
+	dir := TempDir(c.T)
 	cfg.Data = filepath.Join(dir, "data")
-	cfg.Address = c.host
+	cfg.Address = c.Address(len(c.Nodes))
 	cfg.Roles = cluster.RoleMaster | cluster.RoleVolume
-	cfg.Internal.Port, cfg.Gossip.Port, cfg.Master.HTTP.Port, cfg.Volume.HTTP.Port = 0, 0, 0, 0
+	if c.network == nil { // another program may listen at a default port of all addresses
+		cfg.Internal.Port, cfg.Gossip.Port, cfg.Master.HTTP.Port, cfg.Volume.HTTP.Port = 0, 0, 0, 0
+	}
 	cfg.Master.Expect = expect
 	cfg.Volume.Disks = []config.Disk{{Path: filepath.Join(dir, "volumes"), Max: 40}}
-	for _, n := range c.Nodes {
-		if n.daemon != nil {
-			cfg.Gossip.Join = []string{n.Self.Gossip}
-			break
-		}
+	if running := c.running(); len(running) > 0 {
+		cfg.Gossip.Join = []string{running[0].Self.Gossip}
 	}
 	for _, f := range change {
 		f(len(c.Nodes), &cfg)
 	}
-	n := &Node{Config: cfg, cluster: c, log: newTestLog(c.T, fmt.Sprintf("n%d", len(c.Nodes)+1))}
+	n := &Node{Config: cfg, cluster: c, log: c.log.Source(fmt.Sprintf("node %d (%s)", len(c.Nodes)+1, cfg.Address))}
 	c.Nodes = append(c.Nodes, n)
-	c.T.Cleanup(n.Kill) // before its directory is removed
+	c.T.Cleanup(c.end) // before its directory is removed
 	n.Start()
 	return n
 }
 
-// Start runs the daemon, with the same ports as in its last run.
-func (n *Node) Start() {
-	t := n.cluster.T
-	t.Helper()
-	n.reload = make(chan func() config.Config)
-	ahead := n.Ahead
-	now := func() time.Time { return n.cluster.now().Add(ahead) }
-	d, err := daemon.Open(n.Config, daemon.Options{Log: slog.New(n.log), Version: "test", Cut: n.cut, Now: now, Reload: n.reload})
-	if err != nil {
-		t.Fatalf("open daemon: %v", err)
+// end kills all nodes at the same moment, so that none misses another.
+func (c *Cluster) end() {
+	for _, n := range c.running() {
+		n.process.muted.Store(true)
 	}
-	n.Self = d.Self()
-	n.cluster.mu.Lock()
-	n.cluster.side[n.Self.Internal], n.cluster.side[n.Self.Gossip] = n, n
-	n.cluster.mu.Unlock()
-	for addr, port := range map[string]*int{n.Self.Internal: &n.Config.Internal.Port, n.Self.Gossip: &n.Config.Gossip.Port,
-		n.Self.MasterHTTP: &n.Config.Master.HTTP.Port, n.Self.VolumeHTTP: &n.Config.Volume.HTTP.Port} {
-		if _, p, err := net.SplitHostPort(addr); err == nil {
-			*port, _ = strconv.Atoi(p)
-		}
-	}
-	n.Config.Master.GRPC.Port, n.Config.Volume.GRPC.Port = n.Self.MasterGRPC, n.Self.VolumeGRPC
-	ctx, cancel := context.WithCancelCause(context.Background())
-	n.daemon, n.kill, n.done = d, cancel, make(chan error, 1)
-	go func() { n.done <- errors.Join(d.Run(ctx), d.Close()) }()
-}
-
-// Reload changes the configuration of the daemon while it runs, as SIGHUP does.
-func (n *Node) Reload(change func(*config.Config)) {
-	change(&n.Config)
-	for range 2 { // the second is accepted once the first is in effect
-		n.reload <- func() config.Config { return n.Config }
+	for _, n := range c.running() {
+		n.kill()
 	}
 }
 
-// Open opens the daemon as Start does, closes it again, and returns the error.
-func (n *Node) Open() error {
-	d, err := daemon.Open(n.Config, daemon.Options{Log: slog.New(n.log), Version: "test"})
-	if err != nil {
-		return err
-	}
-	return d.Close()
-}
-
-// Isolate cuts the node off from all others until Mend is called: everything sent in
-// either direction is lost. Clients still reach it.
-func (n *Node) Isolate() { n.setAway(true) }
-
-// Mend ends Isolate.
-func (n *Node) Mend() { n.setAway(false) }
-
-func (n *Node) setAway(away bool) {
-	n.cluster.mu.Lock()
-	defer n.cluster.mu.Unlock()
-	n.cluster.away[n] = away
-}
-
-// cut reports whether data from this node to addr is lost.
-func (n *Node) cut(addr string) bool {
-	n.cluster.mu.Lock()
-	defer n.cluster.mu.Unlock()
-	to := n.cluster.side[addr]
-	return to != n && (n.cluster.away[n] || n.cluster.away[to])
-}
-
-// Log returns the log of the daemon, over all its runs.
-func (n *Node) Log() string { return n.log.sink.text() }
-
-// Running reports whether the daemon is running.
-func (n *Node) Running() bool { return n.daemon != nil }
-
-// Stop carries out a planned stop. It fails the test if that takes too long or returns an
-// error.
-func (n *Node) Stop() { n.end(nil) }
-
-// Kill ends the daemon at once, without handing anything over.
-func (n *Node) Kill() { n.end(daemon.ErrKilled) }
-
-func (n *Node) end(cause error) {
-	t := n.cluster.T
-	t.Helper()
-	if n.daemon == nil {
-		return
-	}
-	n.kill(cause)
-	select {
-	case err := <-n.done:
-		if err != nil {
-			t.Errorf("daemon ended: %v", err)
-		}
-	case <-time.After(patience):
-		t.Fatalf("daemon does not end")
-	}
-	n.daemon = nil
-}
-
-// Await waits until f returns nil. If that takes too long, it fails the test with the
-// last error.
-func (c *Cluster) Await(what string, f func() error) {
-	c.T.Helper()
-	deadline := time.After(patience)
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		select {
-		case <-look.C:
-		case <-deadline:
-			c.T.Fatalf("%s: %v", what, err)
-		}
-	}
-}
-
-// AwaitReady waits until all running nodes report that they are ready.
-func (c *Cluster) AwaitReady() {
-	c.T.Helper()
-	for i, n := range c.Nodes {
-		if n.daemon == nil {
-			continue
-		}
-		c.Await(fmt.Sprintf("node %d is ready", i+1), func() error {
-			if why := n.daemon.Reasons(); len(why) > 0 {
-				return errors.New(strings.Join(why, "; "))
-			}
-			return nil
-		})
-	}
-}
-
-// Leader waits until a node leads the masters, and returns it.
-func (c *Cluster) Leader() (leader *Node) {
-	c.T.Helper()
-	c.Await("a master leads", func() error {
-		for _, n := range c.Nodes {
-			if n.daemon == nil {
-				continue
-			}
-			var s struct{ IsLeader bool }
-			if err := c.getJSON("http://"+n.Self.MasterHTTP+"/cluster/status", &s); err == nil && s.IsLeader {
-				leader = n
-				return nil
-			}
-		}
-		return errors.New("no node says that it leads")
-	})
-	return leader
-}
-
-// Submit stores data through /submit of the node's master, with a query such as
-// "replication=001", and returns the file id.
-func (n *Node) Submit(query string, data []byte) (fid string, err error) {
-	req, err := http.NewRequest(http.MethodPost, "http://"+n.Self.MasterHTTP+"/submit?"+query, bytes.NewReader(data))
-	if err != nil {
-		return "", err
-	}
-	req.Header.Set("Content-Type", "application/octet-stream")
-	res, err := n.cluster.HTTP.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer res.Body.Close()
-	body, err := io.ReadAll(res.Body)
-	if err != nil {
-		return "", err
-	}
-	if res.StatusCode != http.StatusCreated {
-		return "", fmt.Errorf("submit: %s: %s", res.Status, body)
-	}
-	var out struct {
-		FID string `json:"fid"`
-	}
-	if err := json.Unmarshal(body, &out); err != nil {
-		return "", err
-	}
-	return out.FID, nil
-}
-
-// Do sends a request to the node's volume server and returns status and body.
-func (n *Node) Do(method, path string, body []byte) (status int, answer []byte, err error) {
-	return n.request(method, n.Self.VolumeHTTP+path, body)
-}
-
-// Master sends a request to the node's master and returns status and body.
-func (n *Node) Master(method, path string) (status int, answer []byte, err error) {
-	return n.request(method, n.Self.MasterHTTP+path, nil)
-}
-
-func (n *Node) request(method, url string, body []byte) (status int, answer []byte, err error) {
-	req, err := http.NewRequest(method, "http://"+url, bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	if body != nil {
-		req.Header.Set("Content-Type", "application/octet-stream")
-	}
-	res, err := n.cluster.HTTP.Do(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer res.Body.Close()
-	answer, err = io.ReadAll(res.Body)
-	return res.StatusCode, answer, err
-}
-
-// Read reads a file through the node's volume server.
-func (n *Node) Read(fid string) ([]byte, error) {
-	status, body, err := n.Do(http.MethodGet, "/"+fid, nil)
-	if err != nil {
-		return nil, err
-	}
-	if status != http.StatusOK {
-		return nil, fmt.Errorf("read %s: status %d", fid, status)
-	}
-	return body, nil
-}
-
-func (c *Cluster) getJSON(url string, into any) error {
-	res, err := c.HTTP.Get(url)
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", url, res.Status)
-	}
-	return json.NewDecoder(res.Body).Decode(into)
-}
-
-// View returns the cluster view of any running master.
-func (c *Cluster) View() (v cluster.View, err error) {
-	err = errors.New("no node runs")
+func (c *Cluster) running() (nodes []*Node) {
 	for _, n := range c.Nodes {
-		if n.daemon == nil {
-			continue
-		}
-		if err = c.getJSON("http://"+n.Self.MasterHTTP+"/cluster/view", &v); err == nil {
-			return v, nil
+		if n.Running() {
+			nodes = append(nodes, n)
 		}
 	}
-	return v, err
+	return nodes
 }
 
-// Operate requests an operation, as the command line does.
-func (c *Cluster) Operate(op cluster.Operation) cluster.Outcome {
-	c.T.Helper()
-	out, err := c.TryOperate(op)
-	if err != nil {
-		c.T.Fatalf("%+v: %v", op, err)
-	}
-	return out
+// Address returns the IP address that Add gives to the node with index i.
+func (c *Cluster) Address(i int) string {
+	ip := c.subnet
+	ip[3] = byte(1 + i)
+	return netip.AddrFrom4(ip).String()
 }
 
-// TryOperate is Operate for operations that may be refused.
-func (c *Cluster) TryOperate(op cluster.Operation) (cluster.Outcome, error) {
-	var masters []string
-	for _, n := range c.Nodes {
-		if n.Running() && n.Self.MasterHTTP != "" {
-			masters = append(masters, n.Self.MasterHTTP)
-		}
+// Host returns the network of a new process at an address.
+func (c *Cluster) Host(address string) vnet.Net {
+	if c.network == nil {
+		return vnet.OS{}
 	}
-	tool, err := client.New(client.Options{Masters: masters})
-	if err != nil {
-		return cluster.Outcome{}, err
-	}
-	defer tool.Close()
-	return tool.Operate(context.Background(), op)
+	return c.network.Host(netip.MustParseAddr(address))
 }
 
-// AwaitInSync waits until every volume has all its copies in sync, even during writes.
-func (c *Cluster) AwaitInSync() {
-	c.T.Helper()
-	c.Await("all copies are in sync", func() error {
-		v, err := c.View()
-		if err != nil {
-			return err
-		}
-		for _, vol := range v.Volumes {
-			if err := inSync(vol.Entry); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+// Dial connects as a client.
+func (c *Cluster) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	return c.Net.Dial(ctx, addr, net.KeepAliveConfig{})
 }
 
-// AwaitWhole waits until every volume has all its copies in sync, on running nodes, and
-// committed to the same length.
-func (c *Cluster) AwaitWhole() cluster.View {
-	c.T.Helper()
-	var v cluster.View
-	c.Await("the cluster is whole", func() (err error) {
-		if v, err = c.View(); err != nil {
-			return err
-		}
-		for _, vol := range v.Volumes {
-			if err := Whole(vol); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return v
-}
+// Skip moves the clock forward for files and volumes that expire. It does not affect
+// timers in the nodes.
+func (c *Cluster) Skip(d time.Duration) { c.ahead.Add(int64(d)) }
 
-// Whole returns an error unless the volume has all copies in sync, committed to the same
-// length.
-func Whole(v cluster.ViewVolume) error {
-	e := v.Entry
-	if err := inSync(e); err != nil {
-		return err
-	}
-	for _, c := range v.Copies {
-		switch {
-		case c.Report == nil:
-			return fmt.Errorf("volume %d: node %s has not reported", e.Volume, c.Node)
-		case c.Report.Epoch != e.Epoch || c.Report.State != volume.CopyHealthy:
-			return fmt.Errorf("volume %d: node %s is %s in epoch %d, not %d", e.Volume, c.Node, c.Report.State, c.Report.Epoch, e.Epoch)
-		case c.Report.Committed != v.Copies[0].Report.Committed || c.Report.Committed != c.Report.Size:
-			return fmt.Errorf("volume %d: node %s has committed %d of %d", e.Volume, c.Node, c.Report.Committed, c.Report.Size)
-		}
-	}
-	return nil
-}
-
-func inSync(e volume.Entry) error {
-	if len(e.InSync) < e.Spec.Placement.Copies() || len(e.Joining) > 0 || e.State == volume.StateNew {
-		return fmt.Errorf("volume %d: %s, %d of %d copies in sync, %d joining", e.Volume, e.State, len(e.InSync), e.Spec.Placement.Copies(), len(e.Joining))
-	}
-	return nil
-}
+func (c *Cluster) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }

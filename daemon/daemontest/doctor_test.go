@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest
 
 import (
@@ -12,11 +14,12 @@ import (
 	"weedd/daemon/checkup"
 )
 
-// doctor returns what is wrong among the nodes, as seen from n, one line each.
+// doctor returns what is wrong among the nodes, as seen from n, one line each. It asks over the
+// clients' links, so it also reaches a node that is cut off.
 func doctor(n *Node) (wrong string) {
 	f := daemon.AboutNode(n.Config)
 	f.Release = "test"
-	if err := daemon.AskCluster(context.Background(), n.Config, func() daemon.Home { return daemon.LookHome(n.Config.Data) }, &f); err != nil {
+	if err := daemon.AskClusterOn(context.Background(), n.cluster.Net, n.Config, func() daemon.Home { return daemon.LookHome(n.Config.Data) }, &f); err != nil {
 		return err.Error()
 	}
 	if len(f.Others) != 2 {
@@ -32,34 +35,37 @@ func doctor(n *Node) (wrong string) {
 
 func TestDoctorNamesTheWayThatIsCut(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3)
-	c.Await("nothing is wrong", func() error {
-		if wrong := doctor(c.Nodes[0]); wrong != "" {
-			return errors.New(wrong)
-		}
-		return nil
-	})
-	lost := c.Nodes[1]
-	lost.Isolate()
-	_, internal, _ := strings.Cut(lost.Self.Internal, ":")
-	_, gossip, _ := strings.Cut(lost.Self.Gossip, ":")
-	for from, way := range map[*Node]string{c.Nodes[0]: "from here to ", lost: "to this host: "} {
-		c.Await("the way that is cut is named", func() error {
-			wrong := doctor(from)
-			for _, want := range []string{way, internal + "/tcp (internal.port)", gossip + "/tcp (gossip.port)"} {
-				if !strings.Contains(wrong, want) {
-					return fmt.Errorf("%q is missing in:\n%s", want, wrong)
-				}
+	Run(t, func(t *testing.T) {
+		c := Start(t, 3)
+		c.Await("nothing is wrong", func() error {
+			if wrong := doctor(c.Nodes[0]); wrong != "" {
+				return errors.New(wrong)
 			}
 			return nil
 		})
-	}
-	lost.Mend()
-	lost.Stop()
-	if wrong := doctor(c.Nodes[0]); strings.Contains(wrong, "firewall") {
-		t.Errorf("a node that does not run is no firewall:\n%s", wrong)
-	}
-	if strings.Contains(c.Nodes[0].Log()+c.Nodes[2].Log(), "another cluster key") {
-		t.Error("trying a port looks like a node with another key")
-	}
+		lost := c.Nodes[1]
+		lost.Isolate()
+		_, internal, _ := strings.Cut(lost.Self.Internal, ":")
+		_, gossip, _ := strings.Cut(lost.Self.Gossip, ":")
+		for from, other := range map[*Node]*Node{c.Nodes[0]: lost, lost: c.Nodes[0]} {
+			c.Await("the way that is cut is named", func() error {
+				wrong := doctor(from)
+				for _, want := range []string{other.Config.Address + " does not answer this host on any port", "to this host: ",
+					internal + "/tcp (internal.port)", gossip + "/tcp (gossip.port)"} {
+					if !strings.Contains(wrong, want) {
+						return fmt.Errorf("%q is missing in:\n%s", want, wrong)
+					}
+				}
+				return nil
+			})
+		}
+		lost.Reconnect()
+		lost.Stop()
+		if wrong := doctor(c.Nodes[0]); strings.Contains(wrong, "firewall") {
+			t.Errorf("a node that does not run is no firewall:\n%s", wrong)
+		}
+		if strings.Contains(c.Nodes[0].Log()+c.Nodes[2].Log(), "another cluster key") {
+			t.Error("trying a port looks like a node with another key")
+		}
+	})
 }

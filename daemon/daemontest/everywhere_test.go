@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -20,54 +22,56 @@ import (
 // does not use outdated state when it is back.
 func TestWhatAnOperationAnsweredHoldsAtEveryNode(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3)
-	for i := range 6 {
-		o := operations{t, c, c.Nodes[i%3], c.Nodes}
-		fid := o.store(fmt.Sprint("c", i), i%2)
-		if away := o.deleteCollection(fmt.Sprint("c", i)); away != "" {
-			t.Errorf("%s is named as away", away)
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3)
+		for i := range 6 {
+			o := operations{t, c, c.Nodes[i%3], c.Nodes}
+			fid := o.store(fmt.Sprint("c", i), i%2)
+			if away := o.deleteCollection(fmt.Sprint("c", i)); away != "" {
+				t.Errorf("%s is named as away", away)
+			}
+			o.isGone(fid)
+			o.isAnew(fmt.Sprint("c", i))
+			o.readOnly(fmt.Sprint("c", i))
+		}
+
+		leader := c.Leader()
+		var others []*daemontest.Node
+		for _, n := range c.Nodes {
+			if n != leader {
+				others = append(others, n)
+			}
+		}
+		gone, there := others[0], []*daemontest.Node{leader, others[1]}
+		fid := operations{t, c, leader, c.Nodes}.store("last", 1)
+		gone.Isolate()
+		o := operations{t, c, others[1], there}
+		began := time.Now()
+		if away := o.deleteCollection("last"); !strings.Contains(away, gone.Self.VolumeHTTP) || !strings.Contains(away, gone.Self.MasterHTTP) {
+			t.Errorf("away: %q; %s and %s are", away, gone.Self.MasterHTTP, gone.Self.VolumeHTTP)
+		}
+		if took := time.Since(began); took >= leader.Config.Limits.Hold {
+			t.Errorf("a node that is away was waited for for %v", took)
 		}
 		o.isGone(fid)
-		o.isAnew(fmt.Sprint("c", i))
-		o.readOnly(fmt.Sprint("c", i))
-	}
-
-	leader := c.Leader()
-	var others []*daemontest.Node
-	for _, n := range c.Nodes {
-		if n != leader {
-			others = append(others, n)
+		gone.Reconnect()
+		c.Await("the node that was away hears the leader", func() error {
+			var raft struct {
+				Contact string `json:"last_contact"`
+			}
+			_, body, err := gone.Master(http.MethodGet, "/raft/stats")
+			if err == nil {
+				err = json.Unmarshal(body, &raft)
+			}
+			if ago, e := time.ParseDuration(raft.Contact); err == nil && (e != nil || ago > 200*time.Millisecond) {
+				err = fmt.Errorf("%s", body)
+			}
+			return err
+		})
+		if status, body, err := gone.Master(http.MethodGet, "/dir/lookup?volumeId="+fid); err != nil || status != http.StatusNotFound {
+			t.Errorf("it looks up a deleted volume: %d %s, %v", status, body, err)
 		}
-	}
-	gone, there := others[0], []*daemontest.Node{leader, others[1]}
-	fid := operations{t, c, leader, c.Nodes}.store("last", 1)
-	gone.Isolate()
-	o := operations{t, c, others[1], there}
-	began := time.Now()
-	if away := o.deleteCollection("last"); !strings.Contains(away, gone.Self.VolumeHTTP) || !strings.Contains(away, gone.Self.MasterHTTP) {
-		t.Errorf("away: %q; %s and %s are", away, gone.Self.MasterHTTP, gone.Self.VolumeHTTP)
-	}
-	if took := time.Since(began); took >= leader.Config.Limits.Hold {
-		t.Errorf("a node that is away was waited for for %v", took)
-	}
-	o.isGone(fid)
-	gone.Mend()
-	c.Await("the node that was away hears the leader", func() error {
-		var raft struct {
-			Contact string `json:"last_contact"`
-		}
-		_, body, err := gone.Master(http.MethodGet, "/raft/stats")
-		if err == nil {
-			err = json.Unmarshal(body, &raft)
-		}
-		if ago, e := time.ParseDuration(raft.Contact); err == nil && (e != nil || ago > 200*time.Millisecond) {
-			err = fmt.Errorf("%s", body)
-		}
-		return err
 	})
-	if status, body, err := gone.Master(http.MethodGet, "/dir/lookup?volumeId="+fid); err != nil || status != http.StatusNotFound {
-		t.Errorf("it looks up a deleted volume: %d %s, %v", status, body, err)
-	}
 }
 
 // operations are requested at one node, and checked at all running ones.
@@ -98,7 +102,7 @@ func (o operations) store(collection string, copies int) (fid string) {
 
 func (o operations) deleteCollection(name string) (away string) {
 	o.t.Helper()
-	res, err := http.Post("http://"+o.by.Self.MasterHTTP+"/col/delete?collection="+name, "", nil)
+	res, err := o.c.HTTP.Post("http://"+o.by.Self.MasterHTTP+"/col/delete?collection="+name, "", nil)
 	if err != nil {
 		o.t.Fatal(err)
 	}
@@ -189,7 +193,7 @@ func (o operations) operate(op cluster.Operation) {
 	if err != nil {
 		o.t.Fatal(err)
 	}
-	res, err := http.Post("http://"+o.by.Self.MasterHTTP+"/cluster/operation", "application/json", bytes.NewReader(b))
+	res, err := o.c.HTTP.Post("http://"+o.by.Self.MasterHTTP+"/cluster/operation", "application/json", bytes.NewReader(b))
 	if err != nil {
 		o.t.Fatal(err)
 	}

@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -24,7 +26,7 @@ const markedFile = "6,03c0ffee03"
 // have 50.
 func overForeign(t *testing.T, adopt bool) *daemontest.Cluster {
 	t.Helper()
-	dirs := []string{volumetest.UnpackSome(t, "../../volume/store/testdata/vectors/read-only/files.tar.gz", "marked/"), t.TempDir(), t.TempDir()}
+	dirs := []string{volumetest.UnpackSome(t, "../../volume/store/testdata/vectors/read-only/files.tar.gz", "marked/"), daemontest.TempDir(t), daemontest.TempDir(t)}
 	for _, dir := range dirs[:2] {
 		if !adopt {
 			seaweedVolume(t, dir, 50, 1, seaweedFile{key: 1, at: 10, data: "one"}, seaweedFile{key: 2, at: 20, data: "two"}, seaweedFile{key: 2, at: 30, data: "-"})
@@ -43,14 +45,16 @@ func TestVolumesThatAreNotAdoptedAreServedByEveryNode(t *testing.T) {
 	for _, adopt := range []bool{true, false} {
 		t.Run(fmt.Sprintf("adopt=%v", adopt), func(t *testing.T) {
 			t.Parallel()
-			c := overForeign(t, adopt)
-			wantForeign(t, c, markedFile)
-			if !adopt {
-				wantForeign(t, c, fidOf(50, 1))
-				for _, n := range c.Nodes {
-					wantRead(t, n, fidOf(50, 2), "")
+			daemontest.Run(t, func(t *testing.T) {
+				c := overForeign(t, adopt)
+				wantForeign(t, c, markedFile)
+				if !adopt {
+					wantForeign(t, c, fidOf(50, 1))
+					for _, n := range c.Nodes {
+						wantRead(t, n, fidOf(50, 2), "")
+					}
 				}
-			}
+			})
 		})
 	}
 }
@@ -84,69 +88,71 @@ func wantForeign(t *testing.T, c *daemontest.Cluster, fid string) {
 // for a moment.
 func TestForeignFilesAreNeverUnknownWhileNodesRestart(t *testing.T) {
 	t.Parallel()
-	c := overForeign(t, false)
-	fid := fidOf(50, 1)
-	awaitRead := func(when string) {
-		t.Helper()
-		c.Await(when, func() error {
-			for _, n := range c.Nodes {
-				if _, err := n.Read(fid); err != nil {
-					return err
+	daemontest.Run(t, func(t *testing.T) {
+		c := overForeign(t, false)
+		fid := fidOf(50, 1)
+		awaitRead := func(when string) {
+			t.Helper()
+			c.Await(when, func() error {
+				for _, n := range c.Nodes {
+					if _, err := n.Read(fid); err != nil {
+						return err
+					}
+					if status, body, err := n.Master(http.MethodGet, "/dir/lookup?volumeId=50"); err != nil || status != http.StatusOK {
+						return fmt.Errorf("lookup: %d %s %v", status, body, err)
+					}
 				}
-				if status, body, err := n.Master(http.MethodGet, "/dir/lookup?volumeId=50"); err != nil || status != http.StatusOK {
-					return fmt.Errorf("lookup: %d %s %v", status, body, err)
-				}
+				return nil
+			})
+		}
+		stop := make(chan struct{})
+		var readers sync.WaitGroup
+		for i, n := range c.Nodes {
+			n := *n // a restart modifies the node; its addresses stay
+			for _, get := range []func() (int, []byte, error){
+				func() (int, []byte, error) { return n.Do(http.MethodGet, "/"+fid, nil) },
+				func() (int, []byte, error) { return n.Do(http.MethodGet, "/"+markedFile, nil) },
+				func() (int, []byte, error) { return n.Master(http.MethodGet, "/dir/lookup?volumeId=6") },
+				func() (int, []byte, error) { return n.Master(http.MethodGet, "/"+fid) },
+			} {
+				readers.Go(func() {
+					for {
+						select {
+						case <-stop:
+							return
+						case <-time.After(5 * time.Millisecond):
+						}
+						if status, body, err := get(); err == nil && status == http.StatusNotFound {
+							t.Errorf("node %d: 404 %s", i+1, body)
+							return
+						}
+					}
+				})
+			}
+		}
+		defer readers.Wait()
+		defer close(stop)
+		for range 2 { // the first node, which has the files, may be among them
+			leader := c.Leader()
+			leader.Kill()
+			leader.Start()
+			awaitRead("after a restart of the leader")
+		}
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		c.Nodes[1].Start()
+		c.Nodes[2].Start()
+		c.Await("two lead", func() error {
+			if status, body, err := c.Nodes[1].Master(http.MethodGet, "/cluster/view"); err != nil || status != http.StatusOK {
+				return fmt.Errorf("%d %s %v", status, body, err)
 			}
 			return nil
 		})
-	}
-	stop := make(chan struct{})
-	var readers sync.WaitGroup
-	for i, n := range c.Nodes {
-		n := *n // a restart modifies the node; its addresses stay
-		for _, get := range []func() (int, []byte, error){
-			func() (int, []byte, error) { return n.Do(http.MethodGet, "/"+fid, nil) },
-			func() (int, []byte, error) { return n.Do(http.MethodGet, "/"+markedFile, nil) },
-			func() (int, []byte, error) { return n.Master(http.MethodGet, "/dir/lookup?volumeId=6") },
-			func() (int, []byte, error) { return n.Master(http.MethodGet, "/"+fid) },
-		} {
-			readers.Go(func() {
-				for {
-					select {
-					case <-stop:
-						return
-					case <-time.After(5 * time.Millisecond):
-					}
-					if status, body, err := get(); err == nil && status == http.StatusNotFound {
-						t.Errorf("node %d: 404 %s", i+1, body)
-						return
-					}
-				}
-			})
-		}
-	}
-	defer readers.Wait()
-	defer close(stop)
-	for range 2 { // the first node, which has the files, may be among them
-		leader := c.Leader()
-		leader.Kill()
-		leader.Start()
-		awaitRead("after a restart of the leader")
-	}
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-	c.Nodes[1].Start()
-	c.Nodes[2].Start()
-	c.Await("two lead", func() error {
-		if status, body, err := c.Nodes[1].Master(http.MethodGet, "/cluster/view"); err != nil || status != http.StatusOK {
-			return fmt.Errorf("%d %s %v", status, body, err)
-		}
-		return nil
+		time.Sleep(2 * time.Second)
+		c.Nodes[0].Start()
+		awaitRead("after a restart of all")
 	})
-	time.Sleep(2 * time.Second)
-	c.Nodes[0].Start()
-	awaitRead("after a restart of all")
 }
 
 // A volume that is not adopted is shown with the reason. It is adopted once an operator
@@ -156,46 +162,48 @@ func TestAVolumeThatSeaweedFSMarkedReadOnlyIsAdoptedByHand(t *testing.T) {
 	for _, adopt := range []bool{true, false} {
 		t.Run(fmt.Sprintf("adopt=%v", adopt), func(t *testing.T) {
 			t.Parallel()
-			c := overForeign(t, adopt)
-			id := volume.ID(6)
-			why := "readonly --undo 6"
-			if !adopt {
-				why = "master.adopt"
-			}
-			if out := c.Operate(cluster.Operation{Explain: &id}); len(out.Volumes) != 1 || len(out.Volumes[0].Copies) != 1 || !strings.Contains(fmt.Sprint(out.Volumes[0].Waits), why) {
-				t.Errorf("explained as %+v", out)
-			}
-			for i, n := range c.Nodes {
-				for path, want := range map[string]string{"/cluster/view": why, "/dir/status": `"VolumeIds":" 6`, "/vol/status": `"Id":6,`} {
-					if status, body, err := n.Master(http.MethodGet, path); err != nil || status != http.StatusOK || !bytes.Contains(body, []byte(want)) {
-						t.Errorf("node %d: GET %s: %d %v, without %s: %s", i+1, path, status, err, want, body)
+			daemontest.Run(t, func(t *testing.T) {
+				c := overForeign(t, adopt)
+				id := volume.ID(6)
+				why := "readonly --undo 6"
+				if !adopt {
+					why = "master.adopt"
+				}
+				if out := c.Operate(cluster.Operation{Explain: &id}); len(out.Volumes) != 1 || len(out.Volumes[0].Copies) != 1 || !strings.Contains(fmt.Sprint(out.Volumes[0].Waits), why) {
+					t.Errorf("explained as %+v", out)
+				}
+				for i, n := range c.Nodes {
+					for path, want := range map[string]string{"/cluster/view": why, "/dir/status": `"VolumeIds":" 6`, "/vol/status": `"Id":6,`} {
+						if status, body, err := n.Master(http.MethodGet, path); err != nil || status != http.StatusOK || !bytes.Contains(body, []byte(want)) {
+							t.Errorf("node %d: GET %s: %d %v, without %s: %s", i+1, path, status, err, want, body)
+						}
 					}
 				}
-			}
-			if out := c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}}}); len(out.Volumes) != 1 || len(out.Volumes[0].Waits) > 0 {
-				t.Errorf("read-only already: %+v", out)
-			}
-			undo := cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}, Undo: true}}
-			out, err := c.TryOperate(undo)
-			if !adopt {
-				if err == nil || !strings.Contains(err.Error(), "master.adopt") {
-					t.Errorf("undone though nothing is adopted: %+v, %v", out, err)
+				if out := c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}}}); len(out.Volumes) != 1 || len(out.Volumes[0].Waits) > 0 {
+					t.Errorf("read-only already: %+v", out)
 				}
-				return
-			}
-			if err != nil || len(out.Volumes) != 1 || len(out.Volumes[0].Waits) > 0 {
-				t.Fatalf("undo: %+v, %v", out, err)
-			}
-			c.Await("it is adopted", func() error { _, err := allAdopted(c, []volume.ID{id}); return err })
-			for i, n := range c.Nodes {
-				data := fmt.Sprintf("written at node %d", i+1)
-				if status, body, err := n.Do(http.MethodPut, "/"+markedFile, []byte(data)); err != nil || status != http.StatusCreated {
-					t.Errorf("node %d: PUT: %d %s %v", i+1, status, body, err)
+				undo := cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}, Undo: true}}
+				out, err := c.TryOperate(undo)
+				if !adopt {
+					if err == nil || !strings.Contains(err.Error(), "master.adopt") {
+						t.Errorf("undone though nothing is adopted: %+v, %v", out, err)
+					}
+					return
 				}
-				for _, n := range c.Nodes {
-					wantRead(t, n, markedFile, data)
+				if err != nil || len(out.Volumes) != 1 || len(out.Volumes[0].Waits) > 0 {
+					t.Fatalf("undo: %+v, %v", out, err)
 				}
-			}
+				c.Await("it is adopted", func() error { _, err := allAdopted(c, []volume.ID{id}); return err })
+				for i, n := range c.Nodes {
+					data := fmt.Sprintf("written at node %d", i+1)
+					if status, body, err := n.Do(http.MethodPut, "/"+markedFile, []byte(data)); err != nil || status != http.StatusCreated {
+						t.Errorf("node %d: PUT: %d %s %v", i+1, status, body, err)
+					}
+					for _, n := range c.Nodes {
+						wantRead(t, n, markedFile, data)
+					}
+				}
+			})
 		})
 	}
 }

@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -6,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,20 +18,19 @@ import (
 	"weedd/daemon/daemontest"
 )
 
-// ports reserves free ports, for public ports that must be known in advance. To masters
-// that ask there, they look like those of starting daemons.
-func ports(t *testing.T, n int) (held []net.Listener, names []string) {
-	t.Helper()
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+// publicPorts opens the public ports of n masters that are not yet added, and returns them with
+// their URLs. To masters that ask there, they look like those of starting daemons.
+func publicPorts(c *daemontest.Cluster, n int) (held []net.Listener, urls []string) {
+	c.T.Helper()
+	for i := range n {
+		addr := net.JoinHostPort(c.Address(i), strconv.Itoa(config.Default().Master.HTTP.Port))
+		l, err := c.Host(c.Address(i)).Listen(addr, net.KeepAliveConfig{})
 		if err != nil {
-			t.Fatal(err)
+			c.T.Fatal(err)
 		}
-		t.Cleanup(func() { l.Close() })
-		held = append(held, l)
-		names = append(names, fmt.Sprintf("http://localhost:%d", l.Addr().(*net.TCPAddr).Port))
+		held, urls = append(held, l), append(urls, "http://"+addr)
 	}
-	return held, names
+	return held, urls
 }
 
 // Masters that know only one another's public ports found one cluster, in whatever order
@@ -55,45 +57,46 @@ func TestOneClusterInWhateverOrderMastersStart(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(test.name, test.order), func(t *testing.T) {
 			t.Parallel()
-			c := daemontest.New(t)
-			held, names := ports(t, len(test.order))
-			for _, i := range test.order {
-				port := held[i].Addr().(*net.TCPAddr).Port
-				held[i].Close()
-				n := c.Add(test.expect, func(_ int, cfg *config.Config) {
-					cfg.Roles, cfg.Volume.Disks = cluster.RoleMaster, nil
-					cfg.Master.HTTP, cfg.Master.AloneAfter = config.Listen{Host: "127.0.0.1", Port: port}, 10*time.Millisecond
-					cfg.Gossip.Join = test.join(names, i)
-				})
-				c.Await("the master is ready, or waits for others", func() error {
-					status, answer, err := n.Master(http.MethodGet, "/readyz")
-					if err == nil && status != http.StatusOK && !strings.Contains(string(answer), "waiting") && !strings.Contains(string(answer), "found, but a new cluster") {
-						err = errors.New(string(answer))
-					}
-					return err
-				})
-			}
-			c.AwaitReady()
-			awaitVoters(c)
-			if test.again == nil {
-				return
-			}
-			was, err := c.View()
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, n := range c.Nodes {
-				n.Kill()
-				n.Config.Gossip.Join = nil
-			}
-			for _, i := range test.again {
-				c.Nodes[slices.Index(test.order, i)].Start()
-			}
-			c.AwaitReady()
-			awaitVoters(c)
-			if now, err := c.View(); err != nil || now.ClusterID != was.ClusterID {
-				t.Errorf("cluster %s was %s, %v", now.ClusterID, was.ClusterID, err)
-			}
+			daemontest.Run(t, func(t *testing.T) {
+				c := daemontest.New(t)
+				held, names := publicPorts(c, len(test.order))
+				for _, i := range test.order {
+					held[i].Close()
+					n := c.Add(test.expect, func(_ int, cfg *config.Config) {
+						cfg.Roles, cfg.Volume.Disks = cluster.RoleMaster, nil
+						cfg.Address, cfg.Master.AloneAfter = c.Address(i), 10*time.Millisecond
+						cfg.Gossip.Join = test.join(names, i)
+					})
+					c.Await("the master is ready, or waits for others", func() error {
+						status, answer, err := n.Master(http.MethodGet, "/readyz")
+						if err == nil && status != http.StatusOK && !strings.Contains(string(answer), "waiting") && !strings.Contains(string(answer), "found, but a new cluster") {
+							err = errors.New(string(answer))
+						}
+						return err
+					})
+				}
+				c.AwaitReady()
+				awaitVoters(c)
+				if test.again == nil {
+					return
+				}
+				was, err := c.View()
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, n := range c.Nodes {
+					n.Kill()
+					n.Config.Gossip.Join = nil
+				}
+				for _, i := range test.again {
+					c.Nodes[slices.Index(test.order, i)].Start()
+				}
+				c.AwaitReady()
+				awaitVoters(c)
+				if now, err := c.View(); err != nil || now.ClusterID != was.ClusterID {
+					t.Errorf("cluster %s was %s, %v", now.ClusterID, was.ClusterID, err)
+				}
+			})
 		})
 	}
 }

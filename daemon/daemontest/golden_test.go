@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -19,40 +21,42 @@ import (
 // daemon has stopped, SeaweedFS's files are unchanged.
 func TestADaemonServesADirectoryOfSeaweedFS(t *testing.T) {
 	t.Parallel()
-	var goldens []*volumetest.Golden
-	dir := t.TempDir()
-	for _, name := range []string{"v3-basic", "v3-collection", "v2-basic", "v1-basic"} {
-		goldens = append(goldens, volumetest.OpenGolden(t, "../../volume/store/testdata/vectors/"+name, dir))
-	}
-	before := volumetest.Files(t, dir)
-	c := daemontest.Start(t, 1, func(_ int, cfg *config.Config) {
-		cfg.Volume.Disks, cfg.Master.Adopt = []config.Disk{{Path: dir, Max: 40}}, false
-	})
-	n := c.Nodes[0]
-	var fids []string
-	for range 5 {
-		fid, err := n.Submit("", []byte("new"))
-		if err != nil {
-			t.Fatal(err)
+	daemontest.Run(t, func(t *testing.T) {
+		var goldens []*volumetest.Golden
+		dir := daemontest.TempDir(t)
+		for _, name := range []string{"v3-basic", "v3-collection", "v2-basic", "v1-basic"} {
+			goldens = append(goldens, volumetest.OpenGolden(t, "../../volume/store/testdata/vectors/"+name, dir))
 		}
-		fids = append(fids, fid)
-	}
-	for run := range 2 { // in the second run the directory is already known
-		if run > 0 {
-			n.Start()
-			c.AwaitReady()
-		}
-		for _, g := range goldens {
-			readGolden(t, n, g)
-		}
-		for _, fid := range fids {
-			if got, err := n.Read(fid); err != nil || string(got) != "new" {
-				t.Errorf("%s: %q %v", fid, got, err)
+		before := volumetest.Files(t, dir)
+		c := daemontest.Start(t, 1, func(_ int, cfg *config.Config) {
+			cfg.Volume.Disks, cfg.Master.Adopt = []config.Disk{{Path: dir, Max: 40}}, false
+		})
+		n := c.Nodes[0]
+		var fids []string
+		for range 5 {
+			fid, err := n.Submit("", []byte("new"))
+			if err != nil {
+				t.Fatal(err)
 			}
+			fids = append(fids, fid)
 		}
-		n.Stop()
-		wantUntouched(t, before, volumetest.Files(t, dir))
-	}
+		for run := range 2 { // in the second run the directory is already known
+			if run > 0 {
+				n.Start()
+				c.AwaitReady()
+			}
+			for _, g := range goldens {
+				readGolden(t, n, g)
+			}
+			for _, fid := range fids {
+				if got, err := n.Read(fid); err != nil || string(got) != "new" {
+					t.Errorf("%s: %q %v", fid, got, err)
+				}
+			}
+			n.Stop()
+			wantUntouched(t, before, volumetest.Files(t, dir))
+		}
+	})
 }
 
 // wantUntouched checks that the existing files are unchanged, and that weedd added none

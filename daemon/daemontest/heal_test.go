@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -21,56 +23,59 @@ import (
 // without an operator, and the other bytes are kept aside.
 func TestACopyWithOtherBytesIsMadeEqualAgain(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3)
-	data := bytes.Repeat([]byte("right"), 1000)
-	fid, err := c.Nodes[0].Submit("replication=001", data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	id, err := volume.ParseFileID(fid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var e volume.Entry
-	for _, v := range c.AwaitWhole().Volumes {
-		if v.Entry.Volume == id.Volume {
-			e = v.Entry
-		}
-	}
-	bad := e.InSync[0]
-	if bad.Node == e.Primary {
-		bad = e.InSync[1]
-	}
-	var n *daemontest.Node
-	for _, other := range c.Nodes {
-		if other.Self.ID == bad.Node {
-			n = other
-		}
-	}
-	n.Stop()
-	dir := n.Config.Volume.Disks[0].Path
-	forge(t, dir, e.Volume)
-	n.Start()
-	c.Await("another copy in its place, and the old one set aside", func() error {
-		v, err := c.View()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3)
+		data := bytes.Repeat([]byte("right"), 1000)
+		fid, err := c.Nodes[0].Submit("replication=001", data)
 		if err != nil {
-			return err
+			t.Fatal(err)
 		}
-		for _, vol := range v.Volumes {
-			if h, _, ok := vol.Entry.Holder(bad.Node); vol.Entry.Volume == e.Volume && ok && h.Copy == bad.Copy {
-				return errors.New("the entry names it still")
+		id, err := volume.ParseFileID(fid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var e volume.Entry
+		for _, v := range c.AwaitWhole().Volumes {
+			if v.Entry.Volume == id.Volume {
+				e = v.Entry
 			}
 		}
-		kept, err := filepath.Glob(filepath.Join(dir, "aside", fmt.Sprintf("%d-%s-*", e.Volume, bad.Copy), "*.dat"))
-		if len(kept) != 1 {
-			return fmt.Errorf("set aside: %v, %v", kept, err)
+		bad := e.InSync[0]
+		if bad.Node == e.Primary {
+			bad = e.InSync[1]
 		}
-		return nil
+		var n *daemontest.Node
+		for _, other := range c.Nodes {
+			if other.Self.ID == bad.Node {
+				n = other
+			}
+		}
+		n.Stop()
+		dir := n.Config.Volume.Disks[0].Path
+		c.Expect(daemontest.CopyDiffers...)
+		forge(t, dir, e.Volume)
+		n.Start()
+		c.Await("another copy in its place, and the old one set aside", func() error {
+			v, err := c.View()
+			if err != nil {
+				return err
+			}
+			for _, vol := range v.Volumes {
+				if h, _, ok := vol.Entry.Holder(bad.Node); vol.Entry.Volume == e.Volume && ok && h.Copy == bad.Copy {
+					return errors.New("the entry names it still")
+				}
+			}
+			kept, err := filepath.Glob(filepath.Join(dir, "aside", fmt.Sprintf("%d-%s-*", e.Volume, bad.Copy), "*.dat"))
+			if len(kept) != 1 {
+				return fmt.Errorf("set aside: %v, %v", kept, err)
+			}
+			return nil
+		})
+		c.AwaitWhole()
+		if got, err := n.Read(fid); err != nil || !bytes.Equal(got, data) {
+			t.Errorf("read where the bytes were others: %.20q, %v", got, err)
+		}
 	})
-	c.AwaitWhole()
-	if got, err := n.Read(fid); err != nil || !bytes.Equal(got, data) {
-		t.Errorf("read where the bytes were others: %.20q, %v", got, err)
-	}
 }
 
 // forge replaces a copy by one with the same id, epochs and length, but other data in

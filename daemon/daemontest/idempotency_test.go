@@ -42,50 +42,52 @@ func repeat(t *testing.T, c *daemontest.Cluster, n *daemontest.Node, key, data s
 // work among them.
 func TestARepeatMayComeToAnyMaster(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3)
-	once := func(what, key string, nodes []*daemontest.Node) {
-		t.Helper()
-		fids := make([]string, 2*len(nodes))
-		var all sync.WaitGroup
-		for i := range fids {
-			all.Go(func() {
-				status, fid := repeat(t, c, nodes[i%len(nodes)], key, "data of "+key)
-				if fids[i] = fid; status != http.StatusCreated {
-					t.Errorf("%s: status %d", what, status)
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3)
+		once := func(what, key string, nodes []*daemontest.Node) {
+			t.Helper()
+			fids := make([]string, 2*len(nodes))
+			var all sync.WaitGroup
+			for i := range fids {
+				all.Go(func() {
+					status, fid := repeat(t, c, nodes[i%len(nodes)], key, "data of "+key)
+					if fids[i] = fid; status != http.StatusCreated {
+						t.Errorf("%s: status %d", what, status)
+					}
+				})
+			}
+			all.Wait()
+			for _, fid := range fids {
+				if fid != fids[0] {
+					t.Errorf("%s: key %s was stored as %v", what, key, fids)
+					break
 				}
-			})
-		}
-		all.Wait()
-		for _, fid := range fids {
-			if fid != fids[0] {
-				t.Errorf("%s: key %s was stored as %v", what, key, fids)
-				break
+			}
+			if status, _ := repeat(t, c, nodes[len(nodes)-1], key, "of another length, "+key); status != http.StatusUnprocessableEntity {
+				t.Errorf("%s: another upload with key %s: %d", what, key, status)
 			}
 		}
-		if status, _ := repeat(t, c, nodes[len(nodes)-1], key, "of another length, "+key); status != http.StatusUnprocessableEntity {
-			t.Errorf("%s: another upload with key %s: %d", what, key, status)
+		for i := range 6 { // so that each master remembers some of them
+			once("all are there", fmt.Sprint("key", i), c.Nodes)
 		}
-	}
-	for i := range 6 { // so that each master remembers some of them
-		once("all are there", fmt.Sprint("key", i), c.Nodes)
-	}
-	c.Nodes[2].Kill()
-	for i := range 6 {
-		status, _ := repeat(t, c, c.Nodes[i%2], fmt.Sprint("after", i), "data")
-		if status != http.StatusCreated {
-			t.Errorf("a master was killed just now: %d", status)
-		}
-	}
-	c.Await("the others know that it is dead", func() error {
-		v, err := c.View()
-		for _, m := range v.Masters {
-			if m.Alive == (m.ID == c.Nodes[2].Self.ID) {
-				err = fmt.Errorf("master %s: alive is %v", m.ID, m.Alive)
+		c.Nodes[2].Kill()
+		for i := range 6 {
+			status, _ := repeat(t, c, c.Nodes[i%2], fmt.Sprint("after", i), "data")
+			if status != http.StatusCreated {
+				t.Errorf("a master was killed just now: %d", status)
 			}
 		}
-		return err
+		c.Await("the others know that it is dead", func() error {
+			v, err := c.View()
+			for _, m := range v.Masters {
+				if m.Alive == (m.ID == c.Nodes[2].Self.ID) {
+					err = fmt.Errorf("master %s: alive is %v", m.ID, m.Alive)
+				}
+			}
+			return err
+		})
+		for i := range 4 {
+			once("one is dead", fmt.Sprint("later", i), c.Nodes[:2])
+		}
 	})
-	for i := range 4 {
-		once("one is dead", fmt.Sprint("later", i), c.Nodes[:2])
-	}
 }

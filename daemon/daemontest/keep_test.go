@@ -14,9 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-
 	"weedd/cluster/masterpb"
 	"weedd/daemon/daemontest"
 )
@@ -24,6 +21,7 @@ import (
 // keptFiler stays connected to the leader like SeaweedFS's clients. It tries the masters
 // in turn, follows redirects, and pauses for a second after each round.
 type keptFiler struct {
+	cluster *daemontest.Cluster
 	addr    string
 	masters []string // host:port of gRPC
 
@@ -62,7 +60,7 @@ func (f *keptFiler) run(ctx context.Context) {
 
 // stay keeps one stream open, and returns the master that it was redirected to.
 func (f *keptFiler) stay(ctx context.Context, m string) (next string) {
-	conn, err := grpc.NewClient(m, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := f.cluster.DialGRPC(m)
 	if err != nil {
 		return ""
 	}
@@ -115,83 +113,85 @@ func (f *keptFiler) take(do func()) {
 // in their lock ring.
 func TestFilersFollowTheLeader(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3, fewVolumes)
-	var masters []string
-	for _, n := range c.Nodes {
-		masters = append(masters, dial(n.Self.MasterHTTP+"."+strconv.Itoa(n.Self.MasterGRPC)))
-	}
-	var filers []*keptFiler
-	ctx, stop := context.WithCancel(t.Context())
-	var run sync.WaitGroup
-	defer run.Wait()
-	defer stop()
-	last, leave := context.WithCancel(ctx)
-	for i, ctx := range []context.Context{ctx, ctx, last} {
-		f := &keptFiler{addr: fmt.Sprintf("f%d:8888.18888", i), masters: masters}
-		filers = append(filers, f)
-		run.Go(func() { f.run(ctx) })
-	}
-	stands := func(what string, began time.Time, ring ...string) {
-		t.Helper()
-		c.Await(what, func() (err error) {
-			leader := c.Leader()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3, fewVolumes)
+		var masters []string
+		for _, n := range c.Nodes {
+			masters = append(masters, dial(n.Self.MasterHTTP+"."+strconv.Itoa(n.Self.MasterGRPC)))
+		}
+		var filers []*keptFiler
+		ctx, stop := context.WithCancel(t.Context())
+		var run sync.WaitGroup
+		defer run.Wait()
+		defer stop()
+		last, leave := context.WithCancel(ctx)
+		for i, ctx := range []context.Context{ctx, ctx, last} {
+			f := &keptFiler{cluster: c, addr: fmt.Sprintf("f%d:8888.18888", i), masters: masters}
+			filers = append(filers, f)
+			run.Go(func() { f.run(ctx) })
+		}
+		stands := func(what string, began time.Time, ring ...string) {
+			t.Helper()
+			c.Await(what, func() (err error) {
+				leader := c.Leader()
+				for _, f := range filers[:len(ring)] {
+					f.take(func() {
+						if want := dial(leader.Self.MasterHTTP + "." + strconv.Itoa(leader.Self.MasterGRPC)); f.at != want || !slices.Equal(f.ring, ring) {
+							err = errors.Join(err, fmt.Errorf("%s stands at %q, not %s, with ring %v", f.addr, f.at, want, f.ring))
+						}
+						err = errors.Join(err, f.wrong)
+					})
+				}
+				return err
+			})
 			for _, f := range filers[:len(ring)] {
-				f.take(func() {
-					if want := dial(leader.Self.MasterHTTP + "." + strconv.Itoa(leader.Self.MasterGRPC)); f.at != want || !slices.Equal(f.ring, ring) {
-						err = errors.Join(err, fmt.Errorf("%s stands at %q, not %s, with ring %v", f.addr, f.at, want, f.ring))
-					}
-					err = errors.Join(err, f.wrong)
-				})
+				t.Logf("%s: %s stood at the leader after %v", what, f.addr, f.since.Sub(began).Round(time.Millisecond))
 			}
-			return err
-		})
-		for _, f := range filers[:len(ring)] {
-			t.Logf("%s: %s stood at the leader after %v", what, f.addr, f.since.Sub(began).Round(time.Millisecond))
 		}
-	}
-	all := []string{filers[0].addr, filers[1].addr, filers[2].addr}
-	stands("all have come", time.Now(), all...)
-	since := func(n *daemontest.Node) (out []int64) {
-		a, err := masterpb.NewSeaweedClient(dialGRPC(t, n.Self.MasterHTTP, n.Self.MasterGRPC)).ListClusterNodes(t.Context(), &masterpb.ListClusterNodesRequest{ClientType: "filer"})
-		if err != nil {
-			t.Error(err)
+		all := []string{filers[0].addr, filers[1].addr, filers[2].addr}
+		stands("all have come", time.Now(), all...)
+		since := func(n *daemontest.Node) (out []int64) {
+			a, err := masterpb.NewSeaweedClient(n.MasterGRPC()).ListClusterNodes(t.Context(), &masterpb.ListClusterNodesRequest{ClientType: "filer"})
+			if err != nil {
+				t.Error(err)
+			}
+			for _, n := range a.GetClusterNodes() {
+				out = append(out, n.CreatedAtNs)
+			}
+			return out
 		}
-		for _, n := range a.GetClusterNodes() {
-			out = append(out, n.CreatedAtNs)
+		first := since(c.Nodes[0])
+		if len(first) != 3 {
+			t.Errorf("%d filers are known", len(first))
 		}
-		return out
-	}
-	first := since(c.Nodes[0])
-	if len(first) != 3 {
-		t.Errorf("%d filers are known", len(first))
-	}
-	for _, change := range []struct {
-		what       string
-		fail, heal func(*daemontest.Node)
-	}{
-		{"the leader stops", (*daemontest.Node).Stop, (*daemontest.Node).Start},
-		{"the leader dies", (*daemontest.Node).Kill, (*daemontest.Node).Start},
-		{"the leader is away", (*daemontest.Node).Isolate, (*daemontest.Node).Mend},
-	} {
-		old, began := c.Leader(), time.Now()
-		change.fail(old)
-		c.Await("another leads", func() error {
+		for _, change := range []struct {
+			what       string
+			fail, heal func(*daemontest.Node)
+		}{
+			{"the leader stops", (*daemontest.Node).Stop, (*daemontest.Node).Start},
+			{"the leader dies", (*daemontest.Node).Kill, (*daemontest.Node).Start},
+			{"the leader is away", (*daemontest.Node).Isolate, (*daemontest.Node).Reconnect},
+		} {
+			old, began := c.Leader(), time.Now()
+			change.fail(old)
+			c.Await("another leads", func() error {
+				for _, n := range c.Nodes {
+					if _, body, _ := n.Master(http.MethodGet, "/cluster/status"); n != old && n.Running() && bytes.Contains(body, []byte(`"IsLeader":true`)) {
+						return nil
+					}
+				}
+				return errors.New("none does")
+			})
+			stands(change.what, began, all...)
+			change.heal(old)
+			c.AwaitReady()
 			for _, n := range c.Nodes {
-				if _, body, _ := n.Master(http.MethodGet, "/cluster/status"); n != old && n.Running() && bytes.Contains(body, []byte(`"IsLeader":true`)) {
-					return nil
+				if got := since(n); !slices.Equal(got, first) {
+					t.Errorf("%s: filers came at %d, not %d", change.what, got, first)
 				}
 			}
-			return errors.New("none does")
-		})
-		stands(change.what, began, all...)
-		change.heal(old)
-		c.AwaitReady()
-		for _, n := range c.Nodes {
-			if got := since(n); !slices.Equal(got, first) {
-				t.Errorf("%s: filers came at %d, not %d", change.what, got, first)
-			}
 		}
-	}
-	leave()
-	stands("one has left", time.Now(), all[:2]...)
+		leave()
+		stands("one has left", time.Now(), all[:2]...)
+	})
 }

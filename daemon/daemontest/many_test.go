@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -19,8 +21,11 @@ import (
 // each on one node: the time to stop, the time from start to the first upload,
 // /dir/status, volumes and open files.
 func BenchmarkThousandCollections(b *testing.B) {
-	c := daemontest.Start(b, 1, func(_ int, cfg *config.Config) { cfg.Volume.Disks[0].Max = 0 })
-	n := c.Nodes[0]
+	c, dir := daemontest.NewOnLoopback(b), b.TempDir() // on a disk, because fsync is part of the cost
+	n := c.Add(1, func(_ int, cfg *config.Config) {
+		cfg.Data, cfg.Volume.Disks = filepath.Join(dir, "data"), []config.Disk{{Path: filepath.Join(dir, "volumes")}}
+	})
+	c.AwaitReady()
 	var g errgroup.Group
 	g.SetLimit(16)
 	for i := range 1000 {

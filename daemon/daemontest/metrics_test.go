@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -11,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
-	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
@@ -47,48 +48,50 @@ var notHere = []string{
 // follow Prometheus's rules.
 func TestThePageOfMetricsIsRight(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 1)
-	fid, err := c.Nodes[0].Submit("", []byte("hello"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Nodes[0].Read(fid); err != nil {
-		t.Fatal(err)
-	}
-	page, text := metricsOfPage(t), []byte(nil)
-	var families map[string]*dto.MetricFamily
-	c.Await("all metrics of the page", func() error { // some appear only when the leader has counted
-		if _, text, err = c.Nodes[0].Master("GET", "/metrics"); err != nil {
-			return err
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 1)
+		fid, err := c.Nodes[0].Submit("", []byte("hello"))
+		if err != nil {
+			t.Fatal(err)
 		}
+		if _, err := c.Nodes[0].Read(fid); err != nil {
+			t.Fatal(err)
+		}
+		page, text := metricsOfPage(t), []byte(nil)
+		c.Await("all metrics of the page", func() error { // some appear only when the leader has counted
+			if _, text, err = c.Nodes[0].Master("GET", "/metrics"); err != nil {
+				return err
+			}
+			for name := range page {
+				if !bytes.Contains(text, []byte("# TYPE "+name+" ")) && !slices.Contains(notHere, name) {
+					return fmt.Errorf("%s is not there", name)
+				}
+			}
+			return nil
+		})
 		parser := expfmt.NewTextParser(model.UTF8Validation)
-		if families, err = parser.TextToMetricFamilies(bytes.NewReader(text)); err != nil {
-			return err
+		families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
 		}
-		for name := range page {
-			if families[name] == nil && !slices.Contains(notHere, name) {
-				return fmt.Errorf("%s is not there", name)
+		for name, f := range families {
+			labels := map[string]bool{}
+			for _, m := range f.GetMetric() {
+				for _, l := range m.GetLabel() {
+					labels[l.GetName()] = true
+				}
+			}
+			is := fmt.Sprint(strings.ToLower(f.GetType().String()[:1]), slices.Sorted(maps.Keys(labels)))
+			if page[name] != is && (strings.HasPrefix(name, "weedd_") || page[name] != "") {
+				t.Errorf("%s is %s, and daemon/METRICS.md has %q", name, is, page[name])
 			}
 		}
-		return nil
+		problems, err := promlint.New(bytes.NewReader(text)).Lint()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range problems {
+			t.Errorf("%s: %s", p.Metric, p.Text)
+		}
 	})
-	for name, f := range families {
-		labels := map[string]bool{}
-		for _, m := range f.GetMetric() {
-			for _, l := range m.GetLabel() {
-				labels[l.GetName()] = true
-			}
-		}
-		is := fmt.Sprint(strings.ToLower(f.GetType().String()[:1]), slices.Sorted(maps.Keys(labels)))
-		if page[name] != is && (strings.HasPrefix(name, "weedd_") || page[name] != "") {
-			t.Errorf("%s is %s, and daemon/METRICS.md has %q", name, is, page[name])
-		}
-	}
-	problems, err := promlint.New(bytes.NewReader(text)).Lint()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range problems {
-		t.Errorf("%s: %s", p.Metric, p.Text)
-	}
 }

@@ -22,57 +22,59 @@ import (
 // operator undoes it, the volume accepts writes at once.
 func TestAVolumeIsReadOnlyByHandUnderWrites(t *testing.T) {
 	t.Parallel()
-	c := daemontest.Start(t, 3)
-	_, body, err := c.Nodes[0].Master(http.MethodGet, "/dir/assign?replication=001&count=9")
-	var assigned struct{ FID string }
-	if err != nil || json.Unmarshal(body, &assigned) != nil {
-		t.Fatalf("%s: %v", body, err)
-	}
-	id, err := volume.ParseFileID(assigned.FID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := held{t: t, c: c, id: id.Volume, fid: assigned.FID, last: make([]string, 9)}
-	var writers sync.WaitGroup
-	for k := range h.last {
-		writers.Go(func() { h.write(k) })
-	}
-	c.Await("writes are under way", func() error {
-		if n := h.stored.Load(); n < 50 {
-			return fmt.Errorf("%d", n)
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 3)
+		_, body, err := c.Nodes[0].Master(http.MethodGet, "/dir/assign?replication=001&count=9")
+		var assigned struct{ FID string }
+		if err != nil || json.Unmarshal(body, &assigned) != nil {
+			t.Fatalf("%s: %v", body, err)
 		}
-		return nil
+		id, err := volume.ParseFileID(assigned.FID)
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := held{t: t, c: c, id: id.Volume, fid: assigned.FID, last: make([]string, 9)}
+		var writers sync.WaitGroup
+		for k := range h.last {
+			writers.Go(func() { h.write(k) })
+		}
+		c.Await("writes are under way", func() error {
+			if n := h.stored.Load(); n < 50 {
+				return fmt.Errorf("%d", n)
+			}
+			return nil
+		})
+		out := c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{h.id}}})
+		h.frozen.Store(true)
+		size := h.sizes()
+		writers.Wait()
+		if len(out.Volumes) != 1 || out.Volumes[0].Entry.State != volume.StateReadOnly || len(out.Volumes[0].Waits) > 0 {
+			t.Fatalf("%+v", out)
+		}
+		h.check()
+		leader := c.Leader()
+		leader.Kill()
+		c.Leader()
+		h.check()
+		leader.Start()
+		c.AwaitReady()
+		c.AwaitWhole()
+		h.check()
+		if now := h.sizes(); now != size {
+			t.Errorf("the files were %s and are %s", size, now)
+		}
+		x := c.Operate(cluster.Operation{Explain: &h.id}).Volumes[0]
+		if x.Entry.State != volume.StateReadOnly || !strings.Contains(strings.Join(x.Waits, ";"), "an operator requested that") {
+			t.Errorf("%+v", x)
+		}
+		c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{h.id}, Undo: true}})
+		for i, n := range c.Nodes {
+			if status, body, err := n.Do(http.MethodPut, h.path(i), []byte("again")); err != nil || status != http.StatusCreated {
+				t.Errorf("undone: %d %s %v", status, body, err)
+			}
+		}
+		sameFiles(t, c)
 	})
-	out := c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{h.id}}})
-	h.frozen.Store(true)
-	size := h.sizes()
-	writers.Wait()
-	if len(out.Volumes) != 1 || out.Volumes[0].Entry.State != volume.StateReadOnly || len(out.Volumes[0].Waits) > 0 {
-		t.Fatalf("%+v", out)
-	}
-	h.check()
-	leader := c.Leader()
-	leader.Kill()
-	c.Leader()
-	h.check()
-	leader.Start()
-	c.AwaitReady()
-	c.AwaitWhole()
-	h.check()
-	if now := h.sizes(); now != size {
-		t.Errorf("the files were %s and are %s", size, now)
-	}
-	x := c.Operate(cluster.Operation{Explain: &h.id}).Volumes[0]
-	if x.Entry.State != volume.StateReadOnly || !strings.Contains(strings.Join(x.Waits, ";"), "an operator requested that") {
-		t.Errorf("%+v", x)
-	}
-	c.Operate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{h.id}, Undo: true}})
-	for i, n := range c.Nodes {
-		if status, body, err := n.Do(http.MethodPut, h.path(i), []byte("again")); err != nil || status != http.StatusCreated {
-			t.Errorf("undone: %d %s %v", status, body, err)
-		}
-	}
-	sameFiles(t, c)
 }
 
 // held is a volume that becomes read-only while clients write.

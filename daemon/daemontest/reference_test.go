@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -23,9 +25,10 @@ func TestTheReferenceWorksAsTyped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := daemontest.Start(t, 1)
+	c := daemontest.NewOnLoopback(t)
+	self := c.Add(1).Self
+	c.AwaitReady()
 	c.AwaitReported()
-	self := c.Nodes[0].Self
 	page := strings.NewReplacer("localhost:9333", self.MasterHTTP, "localhost:8080", self.VolumeHTTP).Replace(string(b))
 	dir := t.TempDir()
 	script := "curl() { command curl --silent --show-error --fail \"$@\"; }\n"

@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -33,68 +35,70 @@ type releasedFile struct {
 // roles, stopped in order.
 func TestDataOfTheReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	if out, err := exec.Command("tar", "-xzf", "testdata/released/data.tar.gz", "-C", dir).CombinedOutput(); err != nil {
-		t.Fatalf("unpack: %v: %s", err, out)
-	}
-	c := daemontest.New(t)
-	n := c.Add(1, func(_ int, cfg *config.Config) {
-		cfg.Data = filepath.Join(dir, "data")
-		cfg.Volume.Disks = []config.Disk{{Path: filepath.Join(dir, "data", "volumes"), Max: 8}}
-	})
-	c.AwaitReady()
-	text, err := os.ReadFile("testdata/released/files.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var files []releasedFile
-	if err := json.Unmarshal(text, &files); err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		req, err := http.NewRequest(http.MethodGet, "http://"+n.Self.VolumeHTTP+"/"+f.FID, nil)
+	daemontest.Run(t, func(t *testing.T) {
+		dir := daemontest.TempDir(t)
+		if out, err := exec.Command("tar", "-xzf", "testdata/released/data.tar.gz", "-C", dir).CombinedOutput(); err != nil {
+			t.Fatalf("unpack: %v: %s", err, out)
+		}
+		c := daemontest.New(t)
+		n := c.Add(1, func(_ int, cfg *config.Config) {
+			cfg.Data = filepath.Join(dir, "data")
+			cfg.Volume.Disks = []config.Disk{{Path: filepath.Join(dir, "data", "volumes"), Max: 8}}
+		})
+		c.AwaitReady()
+		text, err := os.ReadFile("testdata/released/files.json")
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Header.Set("Accept-Encoding", "identity") // a compressed answer has another tag
-		res, err := c.HTTP.Do(req)
-		if err != nil {
+		var files []releasedFile
+		if err := json.Unmarshal(text, &files); err != nil {
 			t.Fatal(err)
 		}
-		var body bytes.Buffer
-		_, err = body.ReadFrom(res.Body)
-		res.Body.Close()
-		sum := sha256.Sum256(body.Bytes())
-		if err != nil || res.StatusCode != f.Status || f.Status == http.StatusOK && hex.EncodeToString(sum[:]) != f.SHA256 {
-			t.Errorf("%s (%s): %d with %d bytes, %v", f.Name, f.FID, res.StatusCode, body.Len(), err)
-		}
-		for name, want := range f.Headers {
-			if got := res.Header.Get(name); got != want {
-				t.Errorf("%s (%s): %s is %q, was %q", f.Name, f.FID, name, got, want)
+		for _, f := range files {
+			req, err := http.NewRequest(http.MethodGet, "http://"+n.Self.VolumeHTTP+"/"+f.FID, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			req.Header.Set("Accept-Encoding", "identity") // a compressed answer has another tag
+			res, err := c.HTTP.Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var body bytes.Buffer
+			_, err = body.ReadFrom(res.Body)
+			res.Body.Close()
+			sum := sha256.Sum256(body.Bytes())
+			if err != nil || res.StatusCode != f.Status || f.Status == http.StatusOK && hex.EncodeToString(sum[:]) != f.SHA256 {
+				t.Errorf("%s (%s): %d with %d bytes, %v", f.Name, f.FID, res.StatusCode, body.Len(), err)
+			}
+			for name, want := range f.Headers {
+				if got := res.Header.Get(name); got != want {
+					t.Errorf("%s (%s): %s is %q, was %q", f.Name, f.FID, name, got, want)
+				}
 			}
 		}
-	}
-	if _, err := n.Submit("", []byte("new")); err != nil {
-		t.Errorf("the next upload: %v", err)
-	}
-	text, err = os.ReadFile("testdata/released/answers.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	released := strings.Split(strings.TrimSpace(string(text)), "\n")
-	var now []string
-	c.Await("what the release answered", func() error { // some of it comes with the first reports
-		now = inAnswers(t, n)
-		if lost := slices.DeleteFunc(slices.Clone(released), func(line string) bool { return slices.Contains(now, line) }); len(lost) > 0 {
-			return fmt.Errorf("no longer there: %q", lost)
+		if _, err := n.Submit("", []byte("new")); err != nil {
+			t.Errorf("the next upload: %v", err)
 		}
-		return nil
+		text, err = os.ReadFile("testdata/released/answers.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		released := strings.Split(strings.TrimSpace(string(text)), "\n")
+		var now []string
+		c.Await("what the release answered", func() error { // some of it comes with the first reports
+			now = inAnswers(t, n)
+			if lost := slices.DeleteFunc(slices.Clone(released), func(line string) bool { return slices.Contains(now, line) }); len(lost) > 0 {
+				return fmt.Errorf("no longer there: %q", lost)
+			}
+			return nil
+		})
+		for _, line := range now { // after a release, add these to the list
+			if !slices.Contains(released, line) {
+				t.Logf("not released yet: %s", line)
+			}
+		}
 	})
-	for _, line := range now { // after a release, add these to the list
-		if !slices.Contains(released, line) {
-			t.Logf("not released yet: %s", line)
-		}
-	}
 }
 
 // inAnswers lists the metrics of a node and the fields of its answers.

@@ -6,10 +6,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
@@ -18,6 +20,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/daemontest"
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // spans is a trace collector. It stores spans by id.
@@ -83,15 +86,44 @@ func (c *spans) tree(id, indent string, names map[string]string) string {
 	return strings.Join(below, "")
 }
 
+// slowSyncFS makes fsync take fake time. A follower's fsync that takes none gets no span.
+type slowSyncFS struct{ vfs.FS }
+
+func (fs slowSyncFS) OpenFile(name string, flag int) (vfs.File, error) {
+	f, err := fs.FS.OpenFile(name, flag)
+	if err != nil || filepath.Ext(name) != ".dat" {
+		return f, err
+	}
+	return slowSyncFile{f}, nil
+}
+
+type slowSyncFile struct{ vfs.File }
+
+func (f slowSyncFile) Sync() error {
+	time.Sleep(time.Millisecond)
+	return f.File.Sync()
+}
+
 // An upload is one trace across all nodes involved, below the client's span. So is a
 // read.
 func TestARequestIsOneTrace(t *testing.T) {
 	c := &spans{all: map[string]span{}}
-	to := httptest.NewServer(c)
+	// The exporter uses the host's network, so fake time stops during an export. An idle
+	// connection would stop it for ever.
+	to := httptest.NewUnstartedServer(c)
+	to.Config.SetKeepAlivesEnabled(false)
+	to.Start()
 	defer to.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", to.URL)
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Basic%20c2VjcmV0")
-	cl := daemontest.Start(t, 3, func(i int, cfg *config.Config) {
+	daemontest.Run(t, func(t *testing.T) { checkTraces(t, c) })
+}
+
+func checkTraces(t *testing.T, c *spans) {
+	cl := daemontest.New(t)
+	cl.FS = slowSyncFS{vfs.OS{}}
+	cl.Start(3, func(i int, cfg *config.Config) {
+		cfg.Log.Level = "debug"
 		if i == 0 {
 			cfg.Roles = cluster.RoleMaster
 		}
@@ -133,6 +165,7 @@ func TestARequestIsOneTrace(t *testing.T) {
 	cl.AwaitWhole()
 	do("DELETE", cl.Nodes[1].Self.VolumeHTTP+"/"+one, "", http.StatusAccepted)
 	do("GET", cl.Nodes[0].Self.MasterHTTP+"/vol/vacuum?garbageThreshold=0.01", "", http.StatusOK)
+	cl.Expect(daemontest.MajorityStopped...)
 	for _, n := range cl.Nodes {
 		n.Stop() // sends the remaining spans
 		if strings.Contains(n.Log(), "c2VjcmV0") {

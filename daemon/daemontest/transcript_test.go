@@ -1,3 +1,5 @@
+//go:build !race
+
 package daemontest_test
 
 import (
@@ -25,14 +27,14 @@ import (
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
 	reasons := replay.ReadReasons(t, "master", "volume")
-	replay.Run(t, "testdata/transcripts", replay.Table{Reasons: reasons, Deviations: deviations, OutOfScope: outOfScope, Rules: rules},
+	replay.Run(t, "testdata/transcripts", replay.Table{Reasons: reasons, Deviations: deviations, OutOfScope: outOfScope, Rules: rules, Around: daemontest.Run},
 		func(t *testing.T, file string) *replay.Player {
 			switch file {
 			case "limits", "readmode":
 				return limited(t)
 			case "nohttp":
 				c := daemontest.Start(t, 1, func(_ int, cfg *config.Config) { cfg.Roles, cfg.Master.Files = cluster.RoleMaster, false })
-				return replay.NewPlayer(t, map[string]string{"master": c.Nodes[0].Self.MasterHTTP})
+				return player(t, c, map[string]*daemontest.Node{"master": c.Nodes[0]})
 			}
 			return spread(t)
 		})
@@ -61,7 +63,7 @@ func spread(t *testing.T) *replay.Player {
 				cfg.DataCenter, cfg.Rack = places[i-3][0], places[i-3][1]
 			}
 			if i == 5 {
-				cfg.Volume.Public = config.Listen{Host: "127.0.0.1"}
+				cfg.Volume.Public = config.Listen{Host: cfg.Address}
 			}
 		})
 	}
@@ -97,6 +99,7 @@ func spread(t *testing.T) *replay.Player {
 // reference creates four volumes.
 func limited(t *testing.T) *replay.Player {
 	c := daemontest.New(t)
+	c.Expect("could not create a volume")
 	servers := map[string]*daemontest.Node{}
 	for _, s := range []struct {
 		name string
@@ -137,6 +140,7 @@ func player(t *testing.T, c *daemontest.Cluster, servers map[string]*daemontest.
 		}
 	}
 	p := replay.NewPlayer(t, hosts)
+	p.Transport.DialContext = c.Dial
 	s := &stage{c: c, servers: servers, p: p}
 	t.Cleanup(s.hangUp)
 	p.Setup = s.set
@@ -172,7 +176,7 @@ func (s *stage) set(what string) {
 	case "wait 63 seconds":
 		s.c.Skip(63 * time.Second)
 	case "the leader has been killed and no new one is elected yet":
-		s.hold("follower", 20*time.Second) // an election may take long on a busy machine
+		s.hold("follower", 20*time.Second) // longer than any election
 		s.servers["leader"].Kill()
 	case "a new leader is elected; for 15 s it waits for all volume servers", "15 s later": // here it is ready at once
 		s.c.Leader()
@@ -225,7 +229,7 @@ func (s *stage) set(what string) {
 // then does nothing more.
 func (s *stage) stall(server, request, status string) {
 	t := s.c.T
-	conn, err := net.Dial("tcp", s.p.Hosts[server])
+	conn, err := s.c.Dial(t.Context(), "tcp", s.p.Hosts[server])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build !race
 
 package disasters_test
 
@@ -100,9 +100,11 @@ func (c *restoredCase) write(at *daemontest.Node, key volume.Key, size int) (fid
 // snapshot copies the volumes of a running node, and returns the function that puts them back.
 func (c *restoredCase) snapshot(n *daemontest.Node) (restore func()) {
 	c.T.Helper()
-	dir, saved := n.Config.Volume.Disks[0].Path, filepath.Join(c.T.TempDir(), "snapshot")
+	dir, saved := n.Config.Volume.Disks[0].Path, filepath.Join(daemontest.TempDir(c.T), "snapshot")
 	c.Await("a snapshot", func() error { return errors.Join(os.RemoveAll(saved), os.CopyFS(saved, os.DirFS(dir))) })
 	return func() {
+		c.Expect(daemontest.CopyDiffers...)
+		c.Expect("copy is missing on this node")
 		if err := errors.Join(os.RemoveAll(dir), os.Rename(saved, dir)); err != nil {
 			c.T.Fatal(err)
 		}
@@ -207,38 +209,40 @@ func TestARestoredHostLosesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := restoredStart(t)
-			for key := range volume.Key(6) {
-				c.write(c.Nodes[0], key, 1<<20)
-			}
-			tt.before(c)
-			old, follower := c.holders()
-			if tt.follower {
-				old = follower
-			}
-			restore := c.snapshot(old)
-			c.write(old, 0, 0)
-			c.write(old, 10, 1<<20)
-			tt.after(c)
-			c.write(old, 1, 0)
-			c.write(old, 11, 100)
-			for _, n := range c.Nodes {
-				n.Kill()
-			}
-			restore()
-			for _, n := range c.Nodes {
-				if n != old {
-					n.Start()
+			daemontest.Run(t, func(t *testing.T) {
+				c := restoredStart(t)
+				for key := range volume.Key(6) {
+					c.write(c.Nodes[0], key, 1<<20)
 				}
-			}
-			old.Start()
-			c.verify(old)
-			c.write(old, 12, 100)
-			c.AwaitWhole()
-			c.verify(c.Nodes...)
-			if e := c.entry(); !e.State.Changeable() {
-				t.Errorf("the volume is %s", e.State)
-			}
+				tt.before(c)
+				old, follower := c.holders()
+				if tt.follower {
+					old = follower
+				}
+				restore := c.snapshot(old)
+				c.write(old, 0, 0)
+				c.write(old, 10, 1<<20)
+				tt.after(c)
+				c.write(old, 1, 0)
+				c.write(old, 11, 100)
+				for _, n := range c.Nodes {
+					n.Kill()
+				}
+				restore()
+				for _, n := range c.Nodes {
+					if n != old {
+						n.Start()
+					}
+				}
+				old.Start()
+				c.verify(old)
+				c.write(old, 12, 100)
+				c.AwaitWhole()
+				c.verify(c.Nodes...)
+				if e := c.entry(); !e.State.Changeable() {
+					t.Errorf("the volume is %s", e.State)
+				}
+			})
 		})
 	}
 }
@@ -246,24 +250,26 @@ func TestARestoredHostLosesNothing(t *testing.T) {
 // Rule R25: just after its start, a host does not trust files that no other copy has confirmed.
 func TestARestoredHostDoesNotServeADeletedFileAtItsStart(t *testing.T) {
 	t.Parallel()
-	c := restoredStart(t)
-	old, _ := c.holders()
-	fid := c.write(old, 0, 100)
-	old.Stop() // so that the snapshot knows that the file is committed
-	restore := c.snapshot(old)
-	other := c.Nodes[(slices.Index(c.Nodes, old)+1)%len(c.Nodes)]
-	c.write(other, 0, 0)
-	for _, n := range c.Nodes {
-		n.Kill()
-	}
-	restore()
-	old.Start()
-	impatient := http.Client{Timeout: 2 * time.Second}
-	if res, err := impatient.Get("http://" + old.Self.VolumeHTTP + "/" + fid); err == nil {
-		if res.Body.Close(); res.StatusCode == http.StatusOK {
-			t.Error("the deleted file was served")
+	daemontest.Run(t, func(t *testing.T) {
+		c := restoredStart(t)
+		old, _ := c.holders()
+		fid := c.write(old, 0, 100)
+		old.Stop() // so that the snapshot knows that the file is committed
+		restore := c.snapshot(old)
+		other := c.Nodes[(slices.Index(c.Nodes, old)+1)%len(c.Nodes)]
+		c.write(other, 0, 0)
+		for _, n := range c.Nodes {
+			n.Kill()
 		}
-	}
+		restore()
+		old.Start()
+		impatient := http.Client{Transport: c.HTTP.Transport, Timeout: 2 * time.Second}
+		if res, err := impatient.Get("http://" + old.Self.VolumeHTTP + "/" + fid); err == nil {
+			if res.Body.Close(); res.StatusCode == http.StatusOK {
+				t.Error("the deleted file was served")
+			}
+		}
+	})
 }
 
 // Rule R25: the restored host takes writes while the intact one is down.
@@ -272,81 +278,84 @@ func TestCopiesThatTookDifferentWritesAreMergedOrChosen(t *testing.T) {
 	for _, name := range []string{"merged", "merged in shards", "merged after the intact copy was replaced", "the intact one", "the restored one"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := restoredStart(t)
-			for key := range volume.Key(4) {
-				c.write(c.Nodes[0], key, 100)
-			}
-			inShards, large := strings.HasSuffix(name, "shards"), 5<<20
-			if inShards {
-				large = 1 << 20 // more would take it out of shards
-				c.write(c.Nodes[0], 4, 7<<20)
-				c.code()
-			}
-			old, intact := c.holders()
-			restores, common := map[*daemontest.Node]func(){}, c.files
-			for _, n := range c.Nodes {
-				if n == old || inShards && n != intact { // every host has shards, and so a copy
-					restores[n] = c.snapshot(n)
+			daemontest.Run(t, func(t *testing.T) {
+				c := restoredStart(t)
+				for key := range volume.Key(4) {
+					c.write(c.Nodes[0], key, 100)
 				}
-			}
-			c.files = map[string][]byte{}
-			c.write(old, 0, 0)
-			c.write(old, 1, 200)
-			c.write(old, 2, 200)
-			only := c.write(old, 10, large)
-			c.verify(intact)
-			intact.Stop()
-			c.awaitDown(intact)
-			c.restore(restores)
-			earlier := c.files
-			c.files = map[string][]byte{}
-			c.write(old, 2, 300)
-			c.write(old, 3, 0)
-			c.write(old, 11, 300)
-			later := c.files
-			if strings.HasSuffix(name, "replaced") {
-				c.Await("the intact copy is replaced", func() error {
-					_, err := c.TryOperate(cluster.Operation{Repair: &cluster.Repair{}})
-					if _, _, named := c.entry().Holder(intact.Self.ID); named {
-						return errors.Join(err, errors.New("it is still listed"))
+				inShards, large := strings.HasSuffix(name, "shards"), 5<<20
+				if inShards {
+					large = 1 << 20 // more would take it out of shards
+					c.write(c.Nodes[0], 4, 7<<20)
+					c.code()
+				}
+				old, intact := c.holders()
+				restores, common := map[*daemontest.Node]func(){}, c.files
+				for _, n := range c.Nodes {
+					if n == old || inShards && n != intact { // every host has shards, and so a copy
+						restores[n] = c.snapshot(n)
 					}
-					return nil
+				}
+				c.files = map[string][]byte{}
+				c.write(old, 0, 0)
+				c.write(old, 1, 200)
+				c.write(old, 2, 200)
+				only := c.write(old, 10, large)
+				c.verify(intact)
+				intact.Stop()
+				c.awaitDown(intact)
+				c.restore(restores)
+				earlier := c.files
+				c.files = map[string][]byte{}
+				c.write(old, 2, 300)
+				c.write(old, 3, 0)
+				c.write(old, 11, 300)
+				later := c.files
+				if strings.HasSuffix(name, "replaced") {
+					c.Await("the intact copy is replaced", func() error {
+						_, err := c.TryOperate(cluster.Operation{Repair: &cluster.Repair{}})
+						if _, _, named := c.entry().Holder(intact.Self.ID); named {
+							return errors.Join(err, errors.New("it is still listed"))
+						}
+						return nil
+					})
+				}
+				intact.Start()
+
+				if p := c.problem("volume-forked"); p.Severity != cluster.SeverityError || p.Command != "weedd merge "+c.id.String() {
+					t.Errorf("the problem is %+v", p)
+				}
+				if status, body, _ := old.Do(http.MethodPut, "/"+c.first, []byte("x")); status/100 == 2 {
+					t.Errorf("a write was accepted: %d %s", status, body)
+				}
+				if _, err := c.TryOperate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{c.id}, Undo: true}}); err == nil {
+					t.Error("the volume was made writable without a merge")
+				}
+
+				c.Expect("operator decided about copies that differ")
+				m, stays := cluster.Merge{Volumes: []volume.ID{c.id}}, []map[string][]byte{common, earlier, later}
+				switch name {
+				case "the intact one":
+					m.Keep, stays = intact.Self.VolumeHTTP, stays[:2]
+				case "the restored one":
+					m.Keep, stays = old.Self.VolumeHTTP, []map[string][]byte{{only: nil}, common, later}
+				}
+				c.Await("the operator's decision", func() error {
+					_, err := c.TryOperate(cluster.Operation{Merge: &m})
+					return err
 				})
-			}
-			intact.Start()
-
-			if p := c.problem("volume-forked"); p.Severity != cluster.SeverityError || p.Command != "weedd merge "+c.id.String() {
-				t.Errorf("the problem is %+v", p)
-			}
-			if status, body, _ := old.Do(http.MethodPut, "/"+c.first, []byte("x")); status/100 == 2 {
-				t.Errorf("a write was accepted: %d %s", status, body)
-			}
-			if _, err := c.TryOperate(cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{c.id}, Undo: true}}); err == nil {
-				t.Error("the volume was made writable without a merge")
-			}
-
-			m, stays := cluster.Merge{Volumes: []volume.ID{c.id}}, []map[string][]byte{common, earlier, later}
-			switch name {
-			case "the intact one":
-				m.Keep, stays = intact.Self.VolumeHTTP, stays[:2]
-			case "the restored one":
-				m.Keep, stays = old.Self.VolumeHTTP, []map[string][]byte{{only: nil}, common, later}
-			}
-			c.Await("the operator's decision", func() error {
-				_, err := c.TryOperate(cluster.Operation{Merge: &m})
-				return err
+				c.files = map[string][]byte{}
+				for _, files := range stays {
+					maps.Copy(c.files, files)
+				}
+				c.write(old, 12, 100)
+				c.problem("aside-kept")
+				c.AwaitWhole()
+				c.verify(c.Nodes...)
+				if e := c.entry(); e.Fork != nil || !e.State.Changeable() || !inShards && e.State != volume.StateOpen {
+					t.Errorf("the entry is %+v", e)
+				}
 			})
-			c.files = map[string][]byte{}
-			for _, files := range stays {
-				maps.Copy(c.files, files)
-			}
-			c.write(old, 12, 100)
-			c.problem("aside-kept")
-			c.AwaitWhole()
-			c.verify(c.Nodes...)
-			if e := c.entry(); e.Fork != nil || !e.State.Changeable() || !inShards && e.State != volume.StateOpen {
-				t.Errorf("the entry is %+v", e)
-			}
 		})
 	}
 }
@@ -355,39 +364,41 @@ func TestCopiesThatTookDifferentWritesAreMergedOrChosen(t *testing.T) {
 // copy cannot join them any more.
 func TestANewerCopyInOutdatedShardsIsSetAsideWithItsFiles(t *testing.T) {
 	t.Parallel()
-	c := restoredStart(t)
-	c.write(c.Nodes[0], 0, 7<<20)
-	c.code()
-	old, intact := c.holders()
-	restores := map[*daemontest.Node]func(){}
-	for _, n := range c.Nodes {
-		if n != intact {
-			restores[n] = c.snapshot(n)
+	daemontest.Run(t, func(t *testing.T) {
+		c := restoredStart(t)
+		c.write(c.Nodes[0], 0, 7<<20)
+		c.code()
+		old, intact := c.holders()
+		restores := map[*daemontest.Node]func(){}
+		for _, n := range c.Nodes {
+			if n != intact {
+				restores[n] = c.snapshot(n)
+			}
 		}
-	}
-	only := c.write(old, 1, 100)
-	want := c.files[only]
-	delete(c.files, only)
-	intact.Stop()
-	c.awaitDown(intact)
-	c.restore(restores)
-	c.write(old, 2, 200)
-	c.Await("the volume has left its shards", func() error {
-		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{c.id}, Undo: true}})
-		if e := c.entry(); e.Coding != nil {
-			return errors.Join(err, fmt.Errorf("%+v", e.Coding))
+		only := c.write(old, 1, 100)
+		want := c.files[only]
+		delete(c.files, only)
+		intact.Stop()
+		c.awaitDown(intact)
+		c.restore(restores)
+		c.write(old, 2, 200)
+		c.Await("the volume has left its shards", func() error {
+			_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{c.id}, Undo: true}})
+			if e := c.entry(); e.Coding != nil {
+				return errors.Join(err, fmt.Errorf("%+v", e.Coding))
+			}
+			return nil
+		})
+		intact.Start()
+		c.problem("aside-kept")
+		c.AwaitWhole()
+		c.verify(c.Nodes...)
+		kept, _ := filepath.Glob(filepath.Join(intact.Config.Volume.Disks[0].Path, "aside", "*", "*"))
+		if !slices.ContainsFunc(kept, func(path string) bool {
+			b, _ := os.ReadFile(path)
+			return bytes.Contains(b, want)
+		}) {
+			t.Errorf("the file that only the intact host had is in none of %q", kept)
 		}
-		return nil
 	})
-	intact.Start()
-	c.problem("aside-kept")
-	c.AwaitWhole()
-	c.verify(c.Nodes...)
-	kept, _ := filepath.Glob(filepath.Join(intact.Config.Volume.Disks[0].Path, "aside", "*", "*"))
-	if !slices.ContainsFunc(kept, func(path string) bool {
-		b, _ := os.ReadFile(path)
-		return bytes.Contains(b, want)
-	}) {
-		t.Errorf("the file that only the intact host had is in none of %q", kept)
-	}
 }

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build !race
 
 package disasters_test
 
@@ -104,68 +104,74 @@ func rewriteDelete(t *testing.T, n *daemontest.Node, fid string) {
 
 func TestABadByteAndALostHostCostTwoFiles(t *testing.T) {
 	t.Parallel()
-	c, files := rewriteCluster(t)
-	path := rewriteFiles(c.Nodes, "1.ec00")[0]
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, 50_000); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte{^b[0]}, 50_000); err != nil {
-		t.Fatal(err)
-	}
-	gone := slices.IndexFunc(c.Nodes, func(n *daemontest.Node) bool { return len(rewriteFiles([]*daemontest.Node{n}, "1.ec01")) > 0 })
-	c.Nodes[gone].Kill()
-	c.Add(3, rewriteSettings)
-	nodes := slices.Delete(slices.Clone(c.Nodes), gone, gone+1)
-	rewriteAwait(c, nodes)
+	daemontest.Run(t, func(t *testing.T) {
+		c, files := rewriteCluster(t)
+		c.Expect(daemontest.RecordDamaged...)
+		c.Expect("a file cannot be read from the damaged shards")
+		path := rewriteFiles(c.Nodes, "1.ec00")[0]
+		f, err := os.OpenFile(path, os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		b := make([]byte, 1)
+		if _, err := f.ReadAt(b, 50_000); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.WriteAt([]byte{^b[0]}, 50_000); err != nil {
+			t.Fatal(err)
+		}
+		gone := slices.IndexFunc(c.Nodes, func(n *daemontest.Node) bool { return len(rewriteFiles([]*daemontest.Node{n}, "1.ec01")) > 0 })
+		c.Nodes[gone].Kill()
+		c.Add(3, rewriteSettings)
+		nodes := slices.Delete(slices.Clone(c.Nodes), gone, gone+1)
+		rewriteAwait(c, nodes)
 
-	lost := rewriteLost(c, 2)
-	for fid, data := range files {
-		for _, n := range nodes {
-			status, got, err := n.Do(http.MethodGet, "/"+fid, nil)
-			if slices.Contains(lost, fid) && status != http.StatusGone || !slices.Contains(lost, fid) && !bytes.Equal(got, data) {
-				t.Errorf("%s: status %d, %d bytes, %v; lost are %v", fid, status, len(got), err, lost)
+		lost := rewriteLost(c, 2)
+		for fid, data := range files {
+			for _, n := range nodes {
+				status, got, err := n.Do(http.MethodGet, "/"+fid, nil)
+				if slices.Contains(lost, fid) && status != http.StatusGone || !slices.Contains(lost, fid) && !bytes.Equal(got, data) {
+					t.Errorf("%s: status %d, %d bytes, %v; lost are %v", fid, status, len(got), err, lost)
+				}
 			}
 		}
-	}
-	stranger := nodes[slices.IndexFunc(nodes, func(n *daemontest.Node) bool { return len(rewriteFiles([]*daemontest.Node{n}, "1.dat")) == 0 })]
-	rewriteDelete(t, stranger, lost[0])
-	if left := rewriteLost(c, 1); left[0] != lost[1] {
-		t.Errorf("%v are named after %s was deleted", left, lost[0])
-	}
-	if status, body, err := stranger.Do(http.MethodPut, "/"+lost[1], files[lost[1]]); status != http.StatusCreated {
-		t.Fatalf("upload %s again: %d %s %v", lost[1], status, body, err)
-	}
-	rewriteLost(c, 0)
+		stranger := nodes[slices.IndexFunc(nodes, func(n *daemontest.Node) bool { return len(rewriteFiles([]*daemontest.Node{n}, "1.dat")) == 0 })]
+		rewriteDelete(t, stranger, lost[0])
+		if left := rewriteLost(c, 1); left[0] != lost[1] {
+			t.Errorf("%v are named after %s was deleted", left, lost[0])
+		}
+		if status, body, err := stranger.Do(http.MethodPut, "/"+lost[1], files[lost[1]]); status != http.StatusCreated {
+			t.Fatalf("upload %s again: %d %s %v", lost[1], status, body, err)
+		}
+		rewriteLost(c, 0)
+	})
 }
 
 func TestVacuumCompactsAVolumeInShards(t *testing.T) {
 	t.Parallel()
-	c, files := rewriteCluster(t)
-	deleted := slices.Sorted(maps.Keys(files))[:7]
-	for _, fid := range deleted {
-		rewriteDelete(t, c.Nodes[0], fid)
-	}
-	for _, threshold := range []string{"0.3", "0.2"} {
-		if len(rewriteFiles(c.Nodes, "1.ec0?")) != 6 {
-			t.Fatal("a threshold above its garbage has compacted the volume")
+	daemontest.Run(t, func(t *testing.T) {
+		c, files := rewriteCluster(t)
+		deleted := slices.Sorted(maps.Keys(files))[:7]
+		for _, fid := range deleted {
+			rewriteDelete(t, c.Nodes[0], fid)
 		}
-		if status, body, err := c.Leader().Master(http.MethodPost, "/vol/vacuum?garbageThreshold="+threshold); status != http.StatusOK {
-			t.Fatalf("vacuum: %d %s %v", status, body, err)
-		}
-	}
-	rewriteAwait(c, c.Nodes)
-	for fid, data := range files {
-		for _, n := range c.Nodes {
-			status, got, err := n.Do(http.MethodGet, "/"+fid, nil)
-			if gone := slices.Contains(deleted, fid); gone && status != http.StatusNotFound || !gone && !bytes.Equal(got, data) {
-				t.Errorf("%s: status %d, %d bytes, %v", fid, status, len(got), err)
+		for _, threshold := range []string{"0.3", "0.2"} {
+			if len(rewriteFiles(c.Nodes, "1.ec0?")) != 6 {
+				t.Fatal("a threshold above its garbage has compacted the volume")
+			}
+			if status, body, err := c.Leader().Master(http.MethodPost, "/vol/vacuum?garbageThreshold="+threshold); status != http.StatusOK {
+				t.Fatalf("vacuum: %d %s %v", status, body, err)
 			}
 		}
-	}
+		rewriteAwait(c, c.Nodes)
+		for fid, data := range files {
+			for _, n := range c.Nodes {
+				status, got, err := n.Do(http.MethodGet, "/"+fid, nil)
+				if gone := slices.Contains(deleted, fid); gone && status != http.StatusNotFound || !gone && !bytes.Equal(got, data) {
+					t.Errorf("%s: status %d, %d bytes, %v", fid, status, len(got), err)
+				}
+			}
+		}
+	})
 }

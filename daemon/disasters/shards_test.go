@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build !race
 
 package disasters_test
 
@@ -27,7 +27,6 @@ type shardsCluster struct {
 }
 
 func shardsStart(t *testing.T) *shardsCluster {
-	t.Parallel()
 	c := &shardsCluster{files: map[string][]byte{}, Cluster: daemontest.Start(t, 3, func(_ int, c *config.Config) {
 		c.Master.WritableVolumes, c.Master.Balance = 1, config.Hours{Off: true}
 		c.Volume.Disks = append(c.Volume.Disks, config.Disk{Path: c.Volume.Disks[0].Path + "2", Max: 40})
@@ -132,88 +131,96 @@ func (c *shardsCluster) removeAShardEverywhere() {
 }
 
 func TestShardsThatAreRemovedUnderRunningNodesSurviveAPowerCut(t *testing.T) {
-	c := shardsStart(t)
-	c.removeAShardEverywhere()
-	c.Await("the shards are back", func() error {
-		if shards := c.glob("*.ec0?", c.Nodes...); len(shards) != 6 {
-			return fmt.Errorf("on the disks: %v", shards)
-		}
-		return nil
-	})
-	c.awaitWell()
-	c.powerCut(func() {})
-	c.awaitWell()
-	c.check()
-	for _, n := range c.Nodes {
-		for line := range strings.Lines(n.Log()) {
-			if strings.Contains(line, "is failed") || strings.Contains(line, "copy has failed") || strings.Contains(line, "copy failed") {
-				t.Errorf("a restart is no failure: %s", line)
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		c.Expect("files of a copy were removed or replaced while in use", "removed files of a copy were written back")
+		c.removeAShardEverywhere()
+		c.Await("the shards are back", func() error {
+			if shards := c.glob("*.ec0?", c.Nodes...); len(shards) != 6 {
+				return fmt.Errorf("on the disks: %v", shards)
 			}
-		}
-	}
+			return nil
+		})
+		c.awaitWell()
+		c.powerCut(func() {})
+		c.awaitWell()
+		c.check()
+	})
 }
 
 func TestTooFewShardsAreAnErrorUntilTheyAreBack(t *testing.T) {
-	c := shardsStart(t)
-	saved := map[string][]byte{}
-	for _, path := range c.glob("*.ec0?", c.Nodes...) {
-		b, err := os.ReadFile(path)
-		if saved[path] = b; err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.powerCut(c.removeAShardEverywhere)
-	c.Await("the status has an error", func() error {
-		v, err := c.View()
-		if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
-			return p.Severity == cluster.SeverityError && strings.Contains(p.What, "only 3 of 6 shards")
-		}) {
-			return fmt.Errorf("%v, %v", v.Problems, err)
-		}
-		return nil
-	})
-	c.powerCut(func() {
-		for path, b := range saved {
-			if err := os.WriteFile(path, b, 0o600); err != nil {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		saved := map[string][]byte{}
+		for _, path := range c.glob("*.ec0?", c.Nodes...) {
+			b, err := os.ReadFile(path)
+			if saved[path] = b; err != nil {
 				t.Fatal(err)
 			}
 		}
+		c.Expect("shards are lost")
+		c.powerCut(c.removeAShardEverywhere)
+		c.Await("the status has an error", func() error {
+			v, err := c.View()
+			if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
+				return p.Severity == cluster.SeverityError && strings.Contains(p.What, "only 3 of 6 shards")
+			}) {
+				return fmt.Errorf("%v, %v", v.Problems, err)
+			}
+			return nil
+		})
+		c.powerCut(func() {
+			for path, b := range saved {
+				if err := os.WriteFile(path, b, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		c.awaitWell()
+		c.check()
 	})
-	c.awaitWell()
-	c.check()
 }
 
 func TestShardsOfADeadDiskGoToTheOtherDiskOfItsHost(t *testing.T) {
-	c := shardsStart(t)
-	n := c.Nodes[1]
-	dir := filepath.Dir(c.glob("*.wlog", n)[0])
-	if err := os.Rename(dir, dir+".dead"); err != nil {
-		t.Fatal(err)
-	}
-	c.Await("the shards are rebuilt", func() error {
-		if shards := c.glob("*.ec0?", n); len(shards) != 2 {
-			return fmt.Errorf("on the disks: %v", shards)
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		n := c.Nodes[1]
+		dir := filepath.Dir(c.glob("*.wlog", n)[0])
+		c.Expect(daemontest.DiskGone...)
+		if err := os.Rename(dir, dir+".dead"); err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		c.Await("the shards are rebuilt", func() error {
+			if shards := c.glob("*.ec0?", n); len(shards) != 2 {
+				return fmt.Errorf("on the disks: %v", shards)
+			}
+			return nil
+		})
+		c.awaitWell("disk-failed")
+		c.Operate(cluster.Operation{Drain: &cluster.Drain{Node: string(n.Self.ID), Dir: dir}})
+		c.Await("the drain is done", func() error {
+			if v, err := c.View(); len(v.Drains) != 1 || !v.Drains[0].Done || len(v.LeftOvers) > 0 {
+				return fmt.Errorf("%+v, %+v, %v", v.Drains, v.LeftOvers, err)
+			}
+			return nil
+		})
+		c.Nodes[2].Stop()
+		c.check()
 	})
-	c.awaitWell("disk-failed")
-	c.Operate(cluster.Operation{Drain: &cluster.Drain{Node: string(n.Self.ID), Dir: dir}})
-	c.Await("the drain is done", func() error {
-		if v, err := c.View(); len(v.Drains) != 1 || !v.Drains[0].Done || len(v.LeftOvers) > 0 {
-			return fmt.Errorf("%+v, %+v, %v", v.Drains, v.LeftOvers, err)
-		}
-		return nil
-	})
-	c.Nodes[2].Stop()
-	c.check()
 }
 
 func TestMoreCopiesForAVolumeInShardsLeaveNothingAside(t *testing.T) {
-	c := shardsStart(t)
-	c.Operate(cluster.Operation{Replication: &cluster.Replication{Collection: "cold", Placement: new(volume.Placement(2))}})
-	c.awaitWell("aside-kept")
-	if left := c.glob("aside/*", c.Nodes...); len(left) > 0 {
-		t.Errorf("set aside: %v", left)
-	}
-	c.check()
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		c.Operate(cluster.Operation{Replication: &cluster.Replication{Collection: "cold", Placement: new(volume.Placement(2))}})
+		c.awaitWell("aside-kept")
+		if left := c.glob("aside/*", c.Nodes...); len(left) > 0 {
+			t.Errorf("set aside: %v", left)
+		}
+		c.check()
+	})
 }

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build !race
 
 package disasters_test
 
@@ -8,37 +8,31 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/cli"
 	"weedd/daemon/config"
 	"weedd/daemon/daemontest"
 	"weedd/volume"
 )
 
-// statusDesk is an operator's shell next to a cluster.
+// statusDesk is an operator's command line next to a cluster.
 type statusDesk struct {
 	*daemontest.Cluster
-	program string
-	files   map[string][]byte
+	files map[string][]byte
 }
 
 func statusSettings(_ int, c *config.Config) {
 	c.Master.VolumeSizeLimit, c.Master.WritableVolumes, c.Master.Balance = 4*config.MiB, 1, config.Hours{Off: true}
 }
 
-// The operator reads the status, and types what it says into the real program.
+// The operator reads the status, and types what it says into the real commands.
 func TestTheStatusLeadsOutOfTrouble(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "weedd")
-	if out, err := exec.Command("go", "build", "-o", program, "weedd/daemon/weedd").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
 	for name, story := range map[string]func(*statusDesk){
 		"a dead follower is replaced":     (*statusDesk).deadFollower,
 		"a host is wiped":                 (*statusDesk).wiped,
@@ -48,40 +42,49 @@ func TestTheStatusLeadsOutOfTrouble(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := &statusDesk{daemontest.Start(t, 3, statusSettings), program, map[string][]byte{}}
-			story(d)
-			d.readsAll()
+			daemontest.Run(t, func(t *testing.T) {
+				d := &statusDesk{daemontest.Start(t, 3, statusSettings), map[string][]byte{}}
+				story(d)
+				d.readsAll()
+			})
 		})
 	}
 }
 
-// sh runs a command line in which weedd asks the leader.
-func (d *statusDesk) sh(line string) (string, error) {
+// run runs a weedd command, which asks the leader.
+func (d *statusDesk) run(line string) (output string, exitCode int) {
 	ctx, cancel := context.WithTimeout(d.T.Context(), 90*time.Second)
 	defer cancel()
-	const weedd = `weedd() { if [ "$1" = volume ]; then "$WEEDD" "$@"; else "$WEEDD" "$@" --master "$MASTER"; fi; }; `
-	cmd := exec.CommandContext(ctx, "sh", "-c", weedd+line)
-	cmd.Env, cmd.WaitDelay = append(os.Environ(), "WEEDD="+d.program, "MASTER="+d.Leader().Self.MasterHTTP), time.Second
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	args := strings.Fields(line)[1:]
+	if args[0] != "volume" {
+		args = append(args, "--master", d.Leader().Self.MasterHTTP)
+	}
+	var out strings.Builder
+	exitCode = cli.Run(ctx, cli.Env{Stdout: &out, Stderr: &out, Dial: d.Dial}, args)
+	return out.String(), exitCode
 }
 
-func (d *statusDesk) types(line string) {
+// types runs commands that must succeed.
+func (d *statusDesk) types(lines ...string) {
 	d.T.Helper()
-	if out, err := d.sh(line); err != nil {
-		d.T.Fatalf("%s: %v\n%s", line, err, out)
+	for _, line := range lines {
+		if out, code := d.run(line); code != 0 {
+			d.T.Fatalf("%s: exit code %d\n%s", line, code, out)
+		}
 	}
 }
 
-// shows waits until a command prints all the texts.
-func (d *statusDesk) shows(line string, texts ...string) {
+// shows waits until a command prints all the texts, and returns its exit code.
+func (d *statusDesk) shows(line string, texts ...string) (exitCode int) {
 	d.T.Helper()
 	d.Await(fmt.Sprintf("%s shows %q", line, texts), func() error {
-		if out, _ := d.sh(line); slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(out, s) }) {
+		var out string
+		if out, exitCode = d.run(line); slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(out, s) }) {
 			return fmt.Errorf("it shows\n%s", out)
 		}
 		return nil
 	})
+	return exitCode
 }
 
 // problem waits for a problem whose command begins so.
@@ -172,11 +175,12 @@ func (d *statusDesk) deadFollower() {
 	d.types("weedd drain " + dead.Self.VolumeHTTP)
 	d.shows("weedd status", "cannot be moved", "add a volume server")
 	d.Add(3, statusSettings)
-	d.types("weedd drain --wait " + dead.Self.VolumeHTTP + " && weedd status --whole --wait 60s")
+	d.types("weedd drain --wait "+dead.Self.VolumeHTTP, "weedd status --whole --wait 60s")
 }
 
 // comesBackNew restarts a killed node without its data directory.
 func (d *statusDesk) comesBackNew(n *daemontest.Node) {
+	d.Expect(daemontest.RaftStateLost...)
 	d.remove(n.Config.Data)
 	n.Config.Gossip.Join = []string{d.Leader().Self.Gossip}
 	n.Start()
@@ -198,20 +202,23 @@ func (d *statusDesk) dataLost() {
 	v := d.AwaitWhole()
 	e := v.Volumes[slices.IndexFunc(v.Volumes, func(vol cluster.ViewVolume) bool { return vol.Entry.Volume == id })].Entry
 	n := d.Nodes[slices.IndexFunc(d.Nodes, func(n *daemontest.Node) bool { return n.Self.ID == e.Primary })]
+	d.Expect("operator promoted a copy", "copy set aside", "ignored an order to drop a copy")
 	n.Kill()
 	d.comesBackNew(n)
 	p := d.problem(fmt.Sprintf("weedd promote %d ", id))
-	if out, err := d.sh(p.Command); err == nil || !strings.Contains(p.First, "--yes") {
+	if out, code := d.run(p.Command); code == 0 || !strings.Contains(p.First, "--yes") {
 		d.T.Fatalf("%+v asks for nothing: %s", p, out)
 	}
-	d.types(p.Command + " --yes && weedd status --whole --wait 60s")
+	d.types(p.Command+" --yes", "weedd status --whole --wait 60s")
 }
 
 func (d *statusDesk) powerCut() {
 	d.put("replication=002&collection=docs", 1000)
 	gone := d.follower()
 	gone.Stop()
-	d.shows("weedd status; echo exit $?", "volume server "+gone.Self.VolumeHTTP+" is down after a planned stop", "exit 1")
+	if code := d.shows("weedd status", "volume server "+gone.Self.VolumeHTTP+" is down after a planned stop"); code != 1 {
+		d.T.Errorf("the status exits with %d", code)
+	}
 	d.shows("weedd events", gone.Self.VolumeHTTP+" was stopped as planned")
 	rest := slices.DeleteFunc(slices.Clone(d.Nodes), func(n *daemontest.Node) bool { return n == gone })
 	for _, n := range rest {
@@ -221,15 +228,20 @@ func (d *statusDesk) powerCut() {
 		n.Start()
 	}
 	d.shows("weedd status", "volume server "+gone.Self.VolumeHTTP+" is down", "master "+gone.Self.MasterHTTP+" is down")
-	d.types("weedd replication docs 001 && ! weedd status | grep upgrade")
+	d.types("weedd replication docs 001")
+	if out, _ := d.run("weedd status"); strings.Contains(out, "upgrade") {
+		d.T.Errorf("the status asks for an upgrade:\n%s", out)
+	}
 }
 
 func (d *statusDesk) singleCopies() {
 	fid, id := d.put("replication=000", 8000)
-	paths, _ := filepath.Glob(filepath.Join(filepath.Dir(filepath.Dir(d.Nodes[0].Config.Data)), "*", "volumes", id.String()+".dat"))
+	paths := rewriteFiles(d.Nodes, id.String()+".dat")
 	if len(paths) != 1 {
 		d.T.Fatalf("the copies of volume %d: %q", id, paths)
 	}
+	d.Expect(daemontest.RecordDamaged...)
+	d.Expect("request failed")
 	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)
 	if err != nil {
 		d.T.Fatal(err)
@@ -244,16 +256,14 @@ func (d *statusDesk) singleCopies() {
 		d.T.Fatalf("delete the damaged file: %d %s, %v", status, answer, err)
 	}
 	delete(d.files, fid)
-	d.types(p.Command + "; weedd status --wait 20s")
+	d.run(p.Command)
+	d.types("weedd status --wait 20s")
 
 	d.put("replication=000&collection=docs", 1000)
-	d.Add(3, statusSettings, func(_ int, c *config.Config) { c.Address = "127.0" + c.Address[strings.Index(c.Address[4:], ".")+4:] }) // a second host
 	p = d.problem("weedd replication")
-	d.types("weedd status --whole --wait 60s && " + p.Command)
+	d.types("weedd status --whole --wait 60s", p.Command)
 	d.Await("the warning ends", func() error {
-		// Three of these servers share a host, so the second copy may be there, too.
-		other := func(p cluster.ViewProblem) bool { return p.Type != "copies-together" }
-		if v, err := d.View(); err != nil || slices.ContainsFunc(v.Problems, other) {
+		if v, err := d.View(); err != nil || len(v.Problems) > 0 {
 			return fmt.Errorf("%+v, %v", v.Problems, err)
 		}
 		return nil

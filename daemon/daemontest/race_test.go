@@ -1,5 +1,0 @@
-//go:build race
-
-package daemontest_test
-
-func init() { raceDetector = true }

@@ -1,0 +1,181 @@
+package daemontest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"weedd/cluster"
+	"weedd/daemon/client"
+	"weedd/volume/testkit"
+)
+
+// Submit stores data through /submit of the node's master, with a query such as
+// "replication=001", and returns the file id.
+func (n *Node) Submit(query string, data []byte) (fid string, err error) {
+	req, err := http.NewRequest(http.MethodPost, "http://"+n.Self.MasterHTTP+"/submit?"+query, bytes.NewReader(data))
+	if err != nil {
+		return "", err
+	}
+	req.Header.Set("Content-Type", "application/octet-stream")
+	res, err := n.cluster.HTTP.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(res.Body)
+	if err != nil {
+		return "", err
+	}
+	if res.StatusCode != http.StatusCreated {
+		return "", fmt.Errorf("submit: %s: %s", res.Status, body)
+	}
+	var out struct {
+		FID string `json:"fid"`
+	}
+	if err := json.Unmarshal(body, &out); err != nil {
+		return "", err
+	}
+	return out.FID, nil
+}
+
+// Do sends a request to the node's volume server and returns status and body.
+func (n *Node) Do(method, path string, body []byte) (status int, answer []byte, err error) {
+	return n.request(method, n.Self.VolumeHTTP+path, body)
+}
+
+// Master sends a request to the node's master and returns status and body.
+func (n *Node) Master(method, path string) (status int, answer []byte, err error) {
+	return n.request(method, n.Self.MasterHTTP+path, nil)
+}
+
+func (n *Node) request(method, url string, body []byte) (status int, answer []byte, err error) {
+	req, err := http.NewRequest(method, "http://"+url, bytes.NewReader(body))
+	if err != nil {
+		return 0, nil, err
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/octet-stream")
+	}
+	res, err := n.cluster.HTTP.Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer res.Body.Close()
+	answer, err = io.ReadAll(res.Body)
+	return res.StatusCode, answer, err
+}
+
+// Read reads a file through the node's volume server.
+func (n *Node) Read(fid string) ([]byte, error) {
+	status, body, err := n.Do(http.MethodGet, "/"+fid, nil)
+	if err != nil {
+		return nil, err
+	}
+	if status != http.StatusOK {
+		return nil, fmt.Errorf("read %s: status %d", fid, status)
+	}
+	return body, nil
+}
+
+func (c *Cluster) getJSON(url string, into any) error {
+	res, err := c.HTTP.Get(url)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", url, res.Status)
+	}
+	return json.NewDecoder(res.Body).Decode(into)
+}
+
+// View returns the cluster view of any running master.
+func (c *Cluster) View() (v cluster.View, err error) {
+	err = errors.New("no node runs")
+	for _, n := range c.Nodes {
+		if !n.Running() {
+			continue
+		}
+		if err = c.getJSON("http://"+n.Self.MasterHTTP+"/cluster/view", &v); err == nil {
+			return v, nil
+		}
+	}
+	return v, err
+}
+
+// Operate requests an operation, as the command line does.
+func (c *Cluster) Operate(op cluster.Operation) cluster.Outcome {
+	c.T.Helper()
+	out, err := c.TryOperate(op)
+	if err != nil {
+		c.T.Fatalf("%+v: %v", op, err)
+	}
+	return out
+}
+
+// TryOperate is Operate for operations that may be refused.
+func (c *Cluster) TryOperate(op cluster.Operation) (cluster.Outcome, error) {
+	var masters []string
+	for _, n := range c.Nodes {
+		if n.Running() && n.Self.MasterHTTP != "" {
+			masters = append(masters, n.Self.MasterHTTP)
+		}
+	}
+	tool, err := client.New(client.Options{Masters: masters, Dial: c.Dial})
+	if err != nil {
+		return cluster.Outcome{}, err
+	}
+	defer tool.Close()
+	return tool.Operate(context.Background(), op)
+}
+
+// Load starts a client at each node, except those in without. They upload small files with a
+// query such as "replication=001", and read them. A failed request fails the test.
+func (c *Cluster) Load(query string, without ...*Node) *testkit.Load {
+	return testkit.StartLoad(c.T, testkit.LoadOptions{Endpoints: c.Endpoints(query, without...), Client: c.HTTP})
+}
+
+// Endpoints returns where a load reaches the nodes, except those in without.
+func (c *Cluster) Endpoints(query string, without ...*Node) (endpoints []testkit.Endpoint) {
+	for _, n := range c.Nodes {
+		if !slices.Contains(without, n) {
+			endpoints = append(endpoints, testkit.Endpoint{Submit: "http://" + n.Self.MasterHTTP + "/submit?" + query, Files: "http://" + n.Self.VolumeHTTP + "/"})
+		}
+	}
+	return endpoints
+}
+
+// DialGRPC returns a plain gRPC connection to a host:port, as SeaweedFS's programs make it.
+// The caller closes it.
+func (c *Cluster) DialGRPC(addr string) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return c.Dial(ctx, "tcp", addr) }))
+}
+
+// MasterGRPC connects to the gRPC port of the node's master, until the test ends.
+func (n *Node) MasterGRPC() *grpc.ClientConn { return n.dialGRPC(n.Self.MasterGRPC) }
+
+// VolumeGRPC connects to the gRPC port of the node's volume server, until the test ends.
+func (n *Node) VolumeGRPC() *grpc.ClientConn { return n.dialGRPC(n.Self.VolumeGRPC) }
+
+func (n *Node) dialGRPC(port int) *grpc.ClientConn {
+	t := n.cluster.T
+	t.Helper()
+	conn, err := n.cluster.DialGRPC(net.JoinHostPort(n.Config.Address, strconv.Itoa(port)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
