@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"sync"
@@ -13,33 +14,79 @@ import (
 	"weedd/volume/store"
 )
 
-// dropAgain is how often drops are retried whose conditions did not hold.
-const dropAgain = 10 * time.Second
+const (
+	// A drop that fails is retried after a pause that doubles. The first attempt fails in most
+	// moves, because the order arrives before the other copies have entered its epoch.
+	dropAgainFirst = 50 * time.Millisecond
+	dropAgainLast  = 10 * time.Second
+	// dropExpires is how long an order holds. The leader repeats a valid one sooner.
+	dropExpires = 25 * time.Second
+	// dropWarnAfter is how long a drop fails before each warning. It is longer than dropExpires,
+	// so that an outdated order causes none.
+	dropWarnAfter = 30 * time.Second
+)
+
+// pendingDrop is an order to drop that has not been carried out.
+type pendingDrop struct {
+	volume.Drop
+	ordered time.Time     // when the leader last sent it
+	quiet   time.Time     // failures before this time are not worth a warning
+	due     time.Time     // of the next attempt
+	pause   time.Duration // before due
+}
+
+// order returns the state after the leader has sent d. A repeated order keeps its pause.
+func (p pendingDrop) order(d volume.Drop, now time.Time) pendingDrop {
+	if p.ordered.IsZero() {
+		p.quiet = now.Add(dropWarnAfter)
+	}
+	if p.Copy != d.Copy || p.Epoch != d.Epoch || p.Ended() != d.Ended() {
+		p.due, p.pause = time.Time{}, 0
+	}
+	p.Drop, p.ordered = d, now
+	return p
+}
+
+// failed returns the state after a failed attempt, and the level at which to log it.
+func (p pendingDrop) failed(now time.Time) (pendingDrop, slog.Level) {
+	p.pause = min(max(2*p.pause, dropAgainFirst), dropAgainLast)
+	p.due = now.Add(p.pause)
+	if now.Before(p.quiet) {
+		return p, slog.LevelDebug
+	}
+	p.quiet = now.Add(dropWarnAfter)
+	return p, slog.LevelWarn
+}
+
+// expired reports whether the leader no longer wants the drop. The end of a volume is final.
+func (p pendingDrop) expired(now time.Time) bool {
+	return !p.Ended() && now.Sub(p.ordered) > dropExpires
+}
 
 // dropLoop carries out orders to delete, one at a time for each directory. Comparing
 // copies may take long and must not delay other orders. A disk that hangs must not delay
 // the drops on other disks.
 func (s *Server) dropLoop(ctx context.Context) {
-	tick := time.NewTicker(dropAgain)
-	defer tick.Stop()
 	var work sync.WaitGroup
 	defer work.Wait()
 	ended := make(chan string)
-	busy, missed := map[string]bool{}, false
+	busy := map[string]bool{}
+	var again <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.dropNow:
-		case <-tick.C:
+		case <-again:
 		case dir := <-ended:
-			if delete(busy, dir); !missed {
-				continue
-			}
+			delete(busy, dir)
 		}
-		missed = false
-		for dir, drops := range s.pendingDrops() {
-			if missed = missed || busy[dir]; busy[dir] {
+		due, next := s.pendingDrops(time.Now())
+		if again = nil; !next.IsZero() {
+			again = time.After(max(time.Until(next), dropAgainFirst))
+		}
+		for dir, drops := range due {
+			if busy[dir] {
 				continue
 			}
 			busy[dir] = true
@@ -61,37 +108,48 @@ func (s *Server) wakeDrops() {
 	}
 }
 
-// pendingDrops lists the orders that were not carried out, by the directory of the
-// copy; "" for copies that are not here.
-func (s *Server) pendingDrops() map[string][]volume.Drop {
+// pendingDrops lists the orders that are due, by the directory of the copy; "" for copies
+// that are not here. next is when the first of the others is due. Expired orders are discarded.
+func (s *Server) pendingDrops(now time.Time) (due map[string][]volume.Drop, next time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	pending := map[string][]volume.Drop{}
-	for _, d := range s.drops {
-		dir := ""
-		if v := s.beside(d.Volume, d.Copy); v != nil {
-			dir = v.Dir()
-		} else if v, err := s.opts.Store.Volume(d.Volume); err == nil {
-			dir = v.Dir()
+	due = map[string][]volume.Drop{}
+	for id, p := range s.drops {
+		switch {
+		case p.expired(now):
+			delete(s.drops, id)
+		case !p.due.After(now):
+			dir := s.dir(id)
+			if v := s.beside(id, p.Copy); v != nil {
+				dir = v.Dir()
+			}
+			due[dir] = append(due[dir], p.Drop)
+		case next.IsZero() || p.due.Before(next):
+			next = p.due
 		}
-		pending[dir] = append(pending[dir], d)
 	}
-	return pending
+	return due, next
 }
 
 func (s *Server) dropAll(ctx context.Context, drops []volume.Drop) {
 	for _, d := range drops {
-		if err := s.drop(ctx, d); err != nil {
-			if ctx.Err() == nil {
-				s.log.Warn("cannot drop a copy yet", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", err)
-			}
-			continue
+		err := s.drop(ctx, d)
+		if ctx.Err() != nil {
+			return
 		}
+		level := slog.LevelDebug
 		s.mu.Lock()
-		if now := s.drops[d.Volume]; now.Copy == d.Copy && now.Epoch == d.Epoch {
+		switch p, pending := s.drops[d.Volume]; {
+		case !pending || p.Copy != d.Copy || p.Epoch != d.Epoch: // the order has expired or was replaced
+		case err == nil:
 			delete(s.drops, d.Volume)
+		default:
+			s.drops[d.Volume], level = p.failed(time.Now())
 		}
 		s.mu.Unlock()
+		if err != nil {
+			s.log.Log(ctx, level, "cannot drop a copy yet", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", err)
+		}
 	}
 }
 

@@ -88,11 +88,7 @@ func (s *Server) replace(next *replica.Replica, e volume.Entry) bool {
 func (s *Server) learned(r *replica.Replica) {
 	s.mu.Lock()
 	next := s.next[r.Entry().Volume].copy
-	_, drops := s.drops[r.Entry().Volume]
 	s.mu.Unlock()
-	if drops { // the order to drop the old copy may have waited for this entry
-		s.wakeDrops()
-	}
 	if next == nil {
 		return
 	}

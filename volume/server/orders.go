@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/store"
@@ -44,7 +45,7 @@ func (s *Server) obey(o volume.Orders) {
 	if len(o.Drop) > 0 {
 		s.mu.Lock()
 		for _, d := range o.Drop {
-			s.drops[d.Volume] = d
+			s.drops[d.Volume] = s.drops[d.Volume].order(d, time.Now())
 			if j := s.joins[d.Volume]; j != nil && (d.Ended() || d.Copy == j.copy.Copy) {
 				j.cancel()
 			}

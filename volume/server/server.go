@@ -201,7 +201,7 @@ type Server struct {
 	disks    bool                           // the disks are to be reported
 	lost     map[volume.ID]volume.CopyReport
 	joins    map[volume.ID]*joining
-	drops    map[volume.ID]volume.Drop // ordered and not carried out
+	drops    map[volume.ID]pendingDrop // ordered and not carried out
 	adopting map[volume.ID]*adoption   // ordered and not carried out
 	underWay map[volume.ID]bool        // adoptions that are being carried out
 	kept     map[volume.ID]*keeping
@@ -227,7 +227,7 @@ func New(o Options) *Server {
 	s := &Server{
 		opts: o, log: o.Logger, changed: make(chan struct{}, 1), beatAnew: make(chan struct{}, 1), dropNow: make(chan struct{}, 1),
 		copies: map[volume.ID]*replica.Replica{}, next: map[volume.ID]successor{}, dirty: map[volume.ID]bool{}, lost: map[volume.ID]volume.CopyReport{}, joins: map[volume.ID]*joining{},
-		drops: map[volume.ID]volume.Drop{}, adopting: map[volume.ID]*adoption{}, taken: map[volume.ID]bool{},
+		drops: map[volume.ID]pendingDrop{}, adopting: map[volume.ID]*adoption{}, taken: map[volume.ID]bool{},
 		underWay: map[volume.ID]bool{}, kept: map[volume.ID]*keeping{}, making: make(chan struct{}, makers),
 		adoptNow: make(chan struct{}, 1), handOverNow: make(chan struct{}, 1), yields: map[volume.ID]volume.Epoch{}, surveying: make(chan struct{}, 1), scrubs: newScrubs(), codings: newCodings(),
 		told: make(chan struct{}), replicationNow: make(chan struct{}, 1), began: time.Now(),
