@@ -148,13 +148,8 @@ soak: ## both simulations and then the drill, with new seeds, each for SOAKTIME 
 bench: build ## measure against a bare HTTP server, in turns; BENCH="-only GET", BENCH=-h tells more
 	$(GO) run -tags e2e ./daemon/benchhttp -weedd ./weedd $(BENCH)
 
-# Before Go 1.27 a fuzz test that found nothing may end with "context deadline
-# exceeded" (go.dev/issue/75804). One that found something says where the input is.
 fuzz: ## fuzz every target for FUZZTIME (30s), FUZZERS (2) at once
-	@grep -r --include='*_test.go' '^func Fuzz' . | sed 's|^\(.*\)/[^/]*:func \([^(]*\).*|\1 \2|' | xargs -P $(FUZZERS) -L 1 sh -c 'log=$$(mktemp) && trap "rm -f $$log" EXIT; \
-		if $(GO) test -run "^$$" -fuzz "^$$1$$" -fuzztime $(FUZZTIME) -parallel 1 $$0 >$$log 2>&1 || \
-			{ grep -q "context deadline exceeded" $$log && ! grep -q "Failing input" $$log; }; \
-		then echo "ok $$0 $$1: $$(grep -c . $$log) lines"; else echo "FAILED $$0 $$1"; cat $$log; exit 1; fi'
+	GO='$(GO)' .ci/fuzz $(FUZZTIME) $(FUZZERS)
 
 clean: ## remove what was built; ./data is left alone
 	rm -rf weedd dist
