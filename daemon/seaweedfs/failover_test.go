@@ -60,10 +60,8 @@ func rest(d time.Duration) { <-time.After(d) }
 // request may fail. The results of SeaweedFS's own masters and volume servers are printed
 // for comparison.
 func TestFailover(t *testing.T) {
-	binary := os.Getenv("WEED")
-	if binary == "" {
-		t.Skip("WEED names no binary of SeaweedFS")
-	}
+	binary := weedBinary(t)
+	needs(t, tested, "failover below the S3 gateway", "4.18 sends a failed upload to no other volume (seaweedfs#10588)")
 	table := []string{fmt.Sprintf("%-22s %-10s %8s %6s %8s", "fault", "below", "requests", "failed", "longest")}
 	for _, name := range []string{"weedd", "SeaweedFS"} {
 		t.Run(name, func(t *testing.T) {

@@ -52,7 +52,7 @@ func (w *seaweedfs) fill(t *testing.T, times int) []file {
 		"volume.mark -readonly -node="+w.node(0)+" -volumeId="+id(readonly),
 		"volume.mark -readonly -node="+w.node(1)+" -volumeId="+id(readonly),
 		"volume.mark -readonly -node="+w.node(1)+" -volumeId="+id(marked)))
-	judge(t, "in SeaweedFS", each(volume), files)
+	w.judge(t, "in SeaweedFS", files)
 
 	w.change(t, files, behind, 0, "type=replicate")
 	w.change(t, files, marked, 0, "type=replicate")
@@ -68,6 +68,16 @@ func (w *seaweedfs) fill(t *testing.T, times int) []file {
 	w.stop(t)
 	run(t, "", "sh", "-c", "mv "+old+"/* "+w.disks[2][0])
 	return files
+}
+
+// judge checks the files at every volume server of SeaweedFS.
+func (w *seaweedfs) judge(t *testing.T, when string, files []file) {
+	t.Helper()
+	if olderThan(t, tested) {
+		t.Logf("%s SeaweedFS's own reads from shards need 4.%d: 4.18 fails some, and serves files that weedd has deleted", notChecked, tested)
+		files = slices.DeleteFunc(slices.Clone(files), func(f file) bool { return f.In == coded.name })
+	}
+	judge(t, when, each(volume), files)
 }
 
 // volumeOf returns the volume in which SeaweedFS put the files of a collection.

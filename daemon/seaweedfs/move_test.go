@@ -22,6 +22,9 @@ import (
 
 // TestE2EDirectories moves the directories in testdata to weedd, without SeaweedFS.
 func TestE2EDirectories(t *testing.T) {
+	if *keep {
+		writeTestdata(t)
+	}
 	s := newSite(t)
 	run(t, "", "tar", "-xzf", "testdata/disks.tar.gz", "-C", s.dir)
 	var files []file
@@ -38,10 +41,7 @@ func TestE2EDirectories(t *testing.T) {
 
 // TestSeaweedFS runs the real SeaweedFS before, between and after two stays on weedd.
 func TestSeaweedFS(t *testing.T) {
-	binary := os.Getenv("WEED")
-	if binary == "" {
-		t.Skip("WEED names no binary of SeaweedFS")
-	}
+	binary := weedBinary(t)
 	w := &seaweedfs{site: newSite(t), binary: binary}
 	files := w.fill(t, 3)
 	for move := range 2 {
@@ -50,7 +50,7 @@ func TestSeaweedFS(t *testing.T) {
 		back := fmt.Sprintf("after way back %d", move+1)
 		w.judgeDisks(t, back, files)
 		w.start(t)
-		judge(t, back, each(volume), files)
+		w.judge(t, back, files)
 		for _, c := range []collection{plain, racks, marked, behind, surplus, twice} {
 			w.change(t, files, c, w.holders(t, volumeOf(files, c))[0], "")
 		}
@@ -58,13 +58,10 @@ func TestSeaweedFS(t *testing.T) {
 	}
 }
 
-var keep = flag.Bool("keep", false, "write testdata anew, with the program that WEED names")
+var keep = flag.Bool("keep", false, "TestE2EDirectories first writes testdata anew, with the program that WEED names")
 
-func TestKeep(t *testing.T) {
-	if !*keep {
-		t.Skip("without -keep testdata stays")
-	}
-	w := &seaweedfs{site: newSite(t), binary: os.Getenv("WEED")}
+func writeTestdata(t *testing.T) {
+	w := &seaweedfs{site: newSite(t), binary: weedBinary(t)}
 	text, err := json.MarshalIndent(w.fill(t, 1), "", " ")
 	if err == nil {
 		err = os.WriteFile("testdata/files.json", append(text, '\n'), 0o644)

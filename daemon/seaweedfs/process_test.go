@@ -16,7 +16,7 @@ import (
 // share the public ones, as on hosts that migrate.
 const (
 	loopback  = "127.0.0.1"
-	firstPort = 26100
+	firstPort = 16100 // gRPC ports are 10000 higher, and must stay below those that the kernel gives to clients
 	hosts     = 3
 )
 

@@ -77,7 +77,7 @@ func fillTree(t *testing.T, dir string) {
 func client(t *testing.T, env []string, binary string, args ...string) string {
 	t.Helper()
 	if _, err := exec.LookPath(binary); err != nil {
-		t.Skip(binary, "is not installed")
+		t.Skip(notChecked, binary, "is not installed")
 	}
 	cmd := exec.CommandContext(t.Context(), "timeout", append([]string{"120", binary}, args...)...)
 	cmd.Dir = t.TempDir()
@@ -97,6 +97,7 @@ func sameTree(t *testing.T, want, got string) {
 }
 
 func (a *above) s3cmd(t *testing.T, tree string) {
+	needs(t, 40, "s3cmd", "older gateways fail on the ACLs of objects in folders (seaweedfs#10333)")
 	config := filepath.Join(t.TempDir(), "s3cfg")
 	text := fmt.Sprintf("[default]\naccess_key = %s\nsecret_key = %s\nhost_base = %[3]s\nhost_bucket = %[3]s\nuse_https = False\n", accessKey, secretKey, s3Address())
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
@@ -151,10 +152,10 @@ func (a *above) sdk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip("node is not installed")
+		t.Skip(notChecked, "the AWS SDK: node is not installed")
 	}
 	if exec.Command("node", "-e", "require('@aws-sdk/client-s3')").Run() != nil {
-		t.Skip("NODE_PATH names no folder with @aws-sdk/client-s3, lib-storage and s3-request-presigner")
+		t.Skip(notChecked, "the AWS SDK: NODE_PATH names no folder with @aws-sdk/client-s3, lib-storage and s3-request-presigner")
 	}
 	t.Log(client(t, nil, "node", script, "http://"+s3Address()))
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,10 +16,8 @@ import (
 // TestTakeover replaces SeaweedFS's masters and volume servers by weedd below a running
 // filer, and back again. The volumes of one bucket are erasure coded across the hosts.
 func TestTakeover(t *testing.T) {
-	binary := os.Getenv("WEED")
-	if binary == "" {
-		t.Skip("WEED names no binary of SeaweedFS")
-	}
+	binary := weedBinary(t)
+	needs(t, tested, "a takeover below a running filer", "on the way back 4.18 fails some reads from shards of which four are missing")
 	s := newSite(t)
 	s.index, s.racks = [hosts]string{}, [hosts]string{"r1", "r1", "r1"} // SeaweedFS's defaults
 	before, now := &weedBelow{site: s, binary: binary}, &weeddBelow{site: s}

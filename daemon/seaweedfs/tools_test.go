@@ -57,7 +57,7 @@ func (a *above) folders(t *testing.T) {
 			t.Fatal(err)
 		}
 		if f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0); err != nil {
-			t.Skip("no FUSE here:", err)
+			t.Skip(notChecked, "weed mount: no FUSE here:", err)
 		} else {
 			f.Close()
 		}
