@@ -20,6 +20,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/probe"
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // hostFault is one thing that happens to a host or between hosts. Its commands are
@@ -32,7 +33,7 @@ type hostFault struct {
 	replication  string        // 001 if empty
 	during       func(x *story, who map[string]int)
 	whole        time.Duration // within which the cluster has to be whole after it was healed; 0 for wholeWithin
-	process      bool          // make e2e does it to processes, so only make host-faults does it here
+	kernel       bool          // make e2e-hosts does it too, because tests without hosts have no such TCP or disk
 }
 
 func words(s string) []string { return strings.Fields(s) }
@@ -44,27 +45,27 @@ const (
 )
 
 var hostFaults = []hostFault{
-	{name: "systemctl stop, leader", inject: words("exec LEADER systemctl stop weedd"), heal: words("exec LEADER systemctl start weedd"), at: both, gap: time.Second, process: true},
-	{name: "systemctl stop, follower", inject: words("exec FIRST systemctl stop weedd"), heal: words("exec FIRST systemctl start weedd"), at: others, gap: time.Second, process: true},
-	{name: "kill -9, leader", inject: words("exec LEADER systemctl kill --signal KILL weedd"), at: both, gap: time.Second, process: true},
-	{name: "kill -9, follower", inject: words("exec FIRST systemctl kill --signal KILL weedd"), at: others, gap: time.Second, process: true},
-	{name: "cable out, leader", inject: words("unplug LEADER"), heal: words("plug LEADER"), at: both, gap: 3 * time.Second},
+	{name: "systemctl stop, leader", inject: words("exec LEADER systemctl stop weedd"), heal: words("exec LEADER systemctl start weedd"), at: both, gap: time.Second},
+	{name: "systemctl stop, follower", inject: words("exec FIRST systemctl stop weedd"), heal: words("exec FIRST systemctl start weedd"), at: others, gap: time.Second},
+	{name: "kill -9, leader", inject: words("exec LEADER systemctl kill --signal KILL weedd"), at: both, gap: time.Second},
+	{name: "kill -9, follower", inject: words("exec FIRST systemctl kill --signal KILL weedd"), at: others, gap: time.Second},
+	{name: "cable out, leader", inject: words("unplug LEADER"), heal: words("plug LEADER"), at: both, gap: 3 * time.Second, kernel: true},
 	{name: "cable out, follower", inject: words("unplug FIRST"), heal: words("plug FIRST"), at: others, gap: 3 * time.Second},
-	{name: "frozen, leader", inject: words("exec LEADER systemctl kill --signal STOP weedd"), heal: words("exec LEADER systemctl kill --signal CONT weedd"), at: both, gap: 3 * time.Second, process: true},
-	{name: "frozen, follower", inject: words("exec FIRST systemctl kill --signal STOP weedd"), heal: words("exec FIRST systemctl kill --signal CONT weedd"), at: others, gap: 3 * time.Second, process: true},
+	{name: "frozen, leader", inject: words("exec LEADER systemctl kill --signal STOP weedd"), heal: words("exec LEADER systemctl kill --signal CONT weedd"), at: both, gap: 3 * time.Second},
+	{name: "frozen, follower", inject: words("exec FIRST systemctl kill --signal STOP weedd"), heal: words("exec FIRST systemctl kill --signal CONT weedd"), at: others, gap: 3 * time.Second},
 	{name: "power lost, leader", inject: words("powerloss LEADER"), heal: words("start LEADER"), at: both, gap: 3 * time.Second},
 	{name: "power lost, three copies", inject: words("powerloss FIRST"), heal: words("start FIRST"), at: others, gap: 3 * time.Second, replication: "002"},
 	{name: "leader cut off from the others", inject: words("isolate LEADER"), heal: words("heal"), at: both, gap: 3 * time.Second, during: (*story).minority, whole: 5 * time.Second},
 	{name: "one way, leader to follower", inject: words("oneway LEADER FIRST"), heal: words("heal"), at: others, gap: 3 * time.Second},
 	{name: "one way, follower to leader", inject: words("oneway FIRST LEADER"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "30 % of packets lost, leader", inject: words("loss LEADER 30"), heal: words("heal"), at: both, gap: 3 * time.Second},
+	{name: "30 % of packets lost, leader", inject: words("loss LEADER 30"), heal: words("heal"), at: both, gap: 3 * time.Second, kernel: true},
 	{name: "30 % of packets lost, follower", inject: words("loss FIRST 30"), heal: words("heal"), at: others, gap: 3 * time.Second},
 	{name: "200 ms late, leader", inject: words("delay LEADER 200"), heal: words("heal"), at: both, gap: 3 * time.Second},
 	{name: "200 ms late, follower", inject: words("delay FIRST 200"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "raft's disk hangs, leader", inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads},
-	{name: "volume disk hangs", inject: words("slow FIRST 300 data"), heal: words("slow FIRST 0 data"), at: all, gap: 5 * time.Second, during: (*story).fenced},
-	{name: "volume disk full", inject: words("full FIRST data"), heal: words("free FIRST data"), at: all, gap: time.Second, during: (*story).fenced},
-	{name: "volume disk fails", inject: words("eio FIRST data"), heal: words("stop FIRST ; repair FIRST ; start FIRST"), at: others, gap: 3 * time.Second, during: (*story).fenced},
+	{name: "raft's disk hangs, leader", inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads, kernel: true},
+	{name: "volume disk hangs", inject: words("slow FIRST 300 data"), heal: words("slow FIRST 0 data"), at: all, gap: 5 * time.Second, during: (*story).fenced, kernel: true},
+	{name: "volume disk full", inject: words("full FIRST data"), heal: words("free FIRST data"), at: all, gap: time.Second, during: (*story).fenced, kernel: true},
+	{name: "volume disk fails", inject: words("eio FIRST data"), heal: words("stop FIRST ; repair FIRST ; start FIRST"), at: others, gap: 3 * time.Second, during: (*story).fenced, kernel: true},
 }
 
 // faults lets them happen one after the other under load. No request may fail at the
@@ -75,7 +76,7 @@ func (x *story) faults() {
 	var reports []*probe.Report
 	for i, f := range hostFaults {
 		only := os.Getenv("HOSTS_FAULTS")
-		if !strings.Contains(f.name, only) || f.process && only == "" && os.Getenv("HOSTS_FAULT_TIME") == "" {
+		if !strings.Contains(f.name, only) || !f.kernel && only == "" && os.Getenv("HOSTS_FAULT_TIME") == "" {
 			continue
 		}
 		if r := x.fault(f, uint64(i)); r != nil {
@@ -195,24 +196,14 @@ func labSteps(text []string, who map[string]int) error {
 	return nil
 }
 
-// eventually waits until cond does not fail any more, which is promised within limit,
-// and gives how long that took.
-func (x *story) eventually(limit time.Duration, what string, cond func() error) time.Duration {
-	began := time.Now()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := cond()
-		took := time.Since(began)
-		if err == nil {
-			x.t.Logf("%s: after %v", what, took.Round(10*time.Millisecond))
-			return took
-		}
-		if took > x.slack()*limit {
-			x.t.Errorf("%s: not within %v: %v", what, x.slack()*limit, err)
-			return took
-		}
-		<-tick.C
+// eventually waits until cond does not fail any more, which is promised within limit. The
+// story goes on if it still fails.
+func (x *story) eventually(limit time.Duration, what string, cond func() error) {
+	x.t.Helper()
+	if took, err := testkit.Poll(x.slack()*limit, cond); err != nil {
+		x.t.Errorf("%s: not within %v: %v", what, x.slack()*limit, err)
+	} else {
+		x.t.Logf("%s: after %v", what, took.Round(10*time.Millisecond))
 	}
 }
 
@@ -349,17 +340,15 @@ func (x *story) isWhole(host int) error {
 // allDown lets all hosts lose power under load. What was acknowledged is there
 // afterwards, and clients that go on trying notice a pause.
 func (x *story) allDown() {
-	x.underLoad(func(step func(string, func(*load))) {
-		step("all hosts lose power", func(*load) {
-			x.power("powerloss", hosts)
-			x.power("start", hosts[:2])
-			x.eventually(30*time.Second, "two hosts take uploads", func() error { return x.uploads(0) })
-			took := monotonic(x) - max(x.programStarted(hosts[0]), x.programStarted(hosts[1]))
-			x.t.Logf("that is %v after the second program started", took.Round(10*time.Millisecond))
-			x.inTime("from there to uploads", took, 3*time.Second)
-			x.lab("start", hosts[2])
-			x.whole(hosts[0])
-		})
+	x.underLoad(addresses, func(*testkit.Load) {
+		x.power("powerloss", hosts)
+		x.power("start", hosts[:2])
+		x.eventually(30*time.Second, "two hosts take uploads", func() error { return x.uploads(0) })
+		took := monotonic(x) - max(x.programStarted(hosts[0]), x.programStarted(hosts[1]))
+		x.t.Logf("that is %v after the second program started", took.Round(10*time.Millisecond))
+		x.inTime("from there to uploads", took, 3*time.Second)
+		x.lab("start", hosts[2])
+		x.whole(hosts[0])
 	})
 }
 

@@ -20,6 +20,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // hosts are those that run the cluster, by name and address; addresses has the
@@ -43,7 +45,7 @@ func TestOperators(t *testing.T) {
 		{"a bad setting is refused before anything is changed", (*story).badSetting},
 		{"an upgrade and a changed setting cost no request", (*story).upgrade},
 		{"a follower's host is lost, and replaced by one at another address", (*story).replace},
-		{"a host joins, another one leaves, and a second run changes nothing", (*story).decommission},
+		{"a second run changes nothing", (*story).secondRun},
 		{"a cluster that is lost comes back from a backup", (*story).restore},
 	})
 }
@@ -68,19 +70,12 @@ type part struct {
 
 // tell does the parts of one story: each begins with the cluster of the one before.
 func tell(t *testing.T, parts []part) {
-	l, err := net.Listen("tcp", controller+":0")
-	if err != nil {
-		t.Fatalf("not in the lab, and these addresses may be somebody else's: %v", err)
-	}
-	l.Close()
 	x := newStory(t)
 	for _, part := range parts {
 		if !t.Run(part.name, func(t *testing.T) {
 			x.t = t
-			if part.do(x); x.cold != nil {
-				x.cold.t = t
-				x.cold.check(addresses)
-			}
+			part.do(x)
+			x.checkCold()
 		}) {
 			x.showLogs()
 			return // what follows would fail for the same reason
@@ -101,10 +96,15 @@ type story struct {
 	own       map[string]any // what the inventory says of a host, besides its address
 	lost      string         // the host that is out of the cluster
 	kept      kept
-	cold      *load // the files of a volume in shards; nil for none
+	cold      *coldVolume // nil for none
 }
 
 func newStory(t *testing.T) *story {
+	l, err := net.Listen("tcp", controller+":0")
+	if err != nil {
+		t.Fatalf("not in the lab, and these addresses may be somebody else's: %v", err)
+	}
+	l.Close()
 	x := &story{t: t, packages: os.Getenv("HOSTS_PACKAGES"), dir: t.TempDir(), version: "1", inventory: "inventory/hosts.yml"}
 	if x.packages == "" {
 		t.Fatal("HOSTS_PACKAGES names no directory with packages; make e2e-hosts does")
@@ -289,6 +289,12 @@ func (x *story) uploadsEverywhere() {
 	}
 }
 
+// secondRun follows a change of the members: the inventory no longer names those that left.
+func (x *story) secondRun() {
+	x.members(hosts)
+	x.unchanged("site.yml", "--diff")
+}
+
 // unchanged wants a run that changes nothing.
 func (x *story) unchanged(playbook string, args ...string) {
 	x.t.Helper()
@@ -322,61 +328,32 @@ func (x *story) badSetting() {
 	}
 }
 
-// underLoad has clients work while the steps are done one after another. A request
-// fails when no address answers it as it should. At the end nothing acknowledged is
-// lost, and all copies are equal.
-func (x *story) underLoad(steps func(step func(name string, do func(*load)))) {
-	x.t.Helper()
-	l := startLoad(x.t, addresses)
-	defer l.stop()
-	l.await(50)
-	steps(func(name string, do func(*load)) {
-		x.t.Helper()
-		failed := l.failed()
-		began := time.Now()
-		do(l)
-		l.await(20) // and it goes on
-		x.t.Logf("%s: %v, %s", name, time.Since(began).Round(time.Second), l.summary())
-		if n := l.failed() - failed; n > 0 {
-			x.t.Errorf("%s: %d requests failed: %s", name, n, l.reason())
-		}
-	})
-	l.stop()
-	l.check(addresses)
-	x.copiesEqual()
-}
-
 // upgrade brings another version and another setting in one run.
 func (x *story) upgrade() {
-	x.underLoad(func(step func(string, func(*load))) {
-		step("upgrade", func(*load) {
-			x.version = "2"
-			x.set(`, "repair_after": "7m"`)
-			x.mustPlay("upgrade.yml", "--diff")
-			if !strings.Contains(x.told, "\n+repair_after = \"7m\"\n") {
-				x.t.Errorf("the run did not tell the changed setting:\n%s", x.told)
-			}
-			for _, h := range hosts {
-				if v := x.lab("exec", h, "curl", "--silent", "http://localhost:8080/status"); !strings.Contains(v, "e2e2") {
-					x.t.Errorf("%s runs another version: %.200s", h, v)
-				}
-				x.lab("exec", h, "grep", "-q", `^repair_after = "7m"$`, "/etc/weedd/weedd.toml")
-			}
-		})
+	x.underLoad(addresses, func(*testkit.Load) {
+		x.version = "2"
+		x.set(`, "repair_after": "7m"`)
+		x.mustPlay("upgrade.yml", "--diff")
 	})
+	if !strings.Contains(x.told, "\n+repair_after = \"7m\"\n") {
+		x.t.Errorf("the run did not tell the changed setting:\n%s", x.told)
+	}
+	for _, h := range hosts {
+		if v := x.lab("exec", h, "curl", "--silent", "http://localhost:8080/status"); !strings.Contains(v, "e2e2") {
+			x.t.Errorf("%s runs another version: %.200s", h, v)
+		}
+		x.lab("exec", h, "grep", "-q", `^repair_after = "7m"$`, "/etc/weedd/weedd.toml")
+	}
 }
 
 // mishaps are those that neither a rollout nor the faults bring.
 func (x *story) mishaps() {
-	x.underLoad(func(step func(string, func(*load))) {
-		step("kill", func(*load) {
-			x.lab("exec", hosts[0], "systemctl", "kill", "--signal", "KILL", "weedd")
-			x.whole(hosts[1])
-		})
-		step("reboot", func(*load) {
-			x.lab("reboot", hosts[1])
-			x.whole(hosts[0])
-		})
+	x.underLoad(addresses, func(l *testkit.Load) {
+		x.lab("exec", hosts[0], "systemctl", "kill", "--signal", "KILL", "weedd")
+		x.whole(hosts[1])
+		l.Await(roundsPerSecond)
+		x.lab("reboot", hosts[1])
+		x.whole(hosts[0])
 	})
 }
 
@@ -406,8 +383,7 @@ func (x *story) copiesEqual() {
 }
 
 func (x *story) badProgram() {
-	load := startLoad(x.t, addresses)
-	defer load.stop()
+	load := x.startLoad(addresses)
 	good := x.version
 	x.version = "broken"
 	out, err := x.play("upgrade.yml")
@@ -432,15 +408,10 @@ func (x *story) badProgram() {
 	if n := strings.Count(out, "leads: last"); n != 1 {
 		x.t.Errorf("%d hosts were to be the last:\n%s", n, out)
 	}
-	load.await(50)
+	load.Await(roundsPerSecond)
 	x.drift(fine)
 	x.whole(hosts[0])
-	load.stop()
-	x.t.Log(load.summary())
-	if load.failed() > 0 {
-		x.t.Errorf("%d requests failed: %s", load.failed(), load.reason())
-	}
-	load.check(addresses)
+	load.Verify(endpoints(addresses)...)
 }
 
 // drift changes two hosts by hand. The third one does not run, and all three are repaired.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/volume/testkit"
 )
 
 // addressOf has the spare host, too.
@@ -66,24 +67,6 @@ func (x *story) writeInventory(inventory any) {
 	}
 }
 
-// goOn has clients work at the addresses of some hosts, which stay, while
-// something is done to others; no request may fail, and nothing may be lost.
-func (x *story) goOn(at []string, do func(*load)) {
-	x.t.Helper()
-	l := startLoad(x.t, at)
-	defer l.stop()
-	l.await(50)
-	do(l)
-	l.await(50)
-	l.stop()
-	x.t.Log(l.summary())
-	if n := l.failed(); n > 0 {
-		x.t.Errorf("%d requests failed: %s", n, l.reason())
-	}
-	l.check(addresses)
-	x.copiesEqual()
-}
-
 // onlyThese wants the masters and volume servers of the hosts to be all that the
 // cluster counts on.
 func (x *story) onlyThese() {
@@ -120,11 +103,11 @@ func (x *story) onlyThese() {
 func (x *story) replace() {
 	dead := hosts[(x.leader()+1)%len(hosts)]
 	stay := slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return h == dead })
-	x.goOn([]string{addressOf[stay[0]], addressOf[stay[1]]}, func(l *load) {
+	x.underLoad([]string{addressOf[stay[0]], addressOf[stay[1]]}, func(l *testkit.Load) {
 		x.lab("powerloss", dead)
 		x.lab("wipe", dead)
 		x.lab("start", "weedd4")
-		l.await(50)
+		l.Await(roundsPerSecond)
 		x.members(slices.Concat(stay, []string{"weedd4"}), dead)
 		x.mustPlay("replace.yml")
 	})
@@ -140,7 +123,7 @@ func (x *story) decommission() {
 	x.members(slices.Concat(stay, []string{x.lost, "weedd4"}))
 	x.mustPlay("site.yml")
 	x.onlyThese()
-	x.goOn([]string{addressOf[stay[0]], addressOf[stay[1]], addressOf[x.lost]}, func(*load) {
+	x.underLoad([]string{addressOf[stay[0]], addressOf[stay[1]], addressOf[x.lost]}, func(*testkit.Load) {
 		x.members(slices.Concat(stay, []string{x.lost}), "weedd4")
 		x.mustPlay("decommission.yml")
 	})
@@ -149,18 +132,14 @@ func (x *story) decommission() {
 		x.t.Errorf("the host that left: %s", out)
 	}
 	x.lab("wipe", "weedd4")
-	slices.Sort(hosts)
-	x.members(hosts)
-	x.unchanged("site.yml", "--diff")
 }
 
 // restore loses the cluster as a whole, and goes back to a backup as README.md
 // says.
 func (x *story) restore() {
-	l := startLoad(x.t, addresses)
-	defer l.stop()
-	l.await(300)
-	l.stop()
+	l := x.startLoad(addresses)
+	l.Await(5 * roundsPerSecond)
+	l.Stop()
 	x.mustPlay("backup.yml", "-e", "weedd_backup=/var/backups/weedd")
 	backups, volumes := map[string]string{}, 0
 	for _, h := range hosts {
@@ -178,13 +157,13 @@ func (x *story) restore() {
 		x.typed(h, `for f in $(find /mnt/backup -name '*.dat'); do [ -e "${f%%.dat}.wcode" ] || cp "${f%%.dat}".* /srv/data/weedd/; done`)
 		x.give(hosts[0], strings.NewReader(backups[h]), "mkdir /mnt/host-"+h+" && tar -x -C /mnt/host-"+h)
 	}
-	cold, _, _ := strings.Cut(x.cold.deleted[0], ",")
+	cold, _, _ := strings.Cut(x.cold.deleted, ",")
 	x.typed(hosts[0], "set -o pipefail; weedd volume export /mnt/host*/* --volume %s --out - | weedd volume import /srv/data/weedd --volume %[1]s -", cold)
 	for _, h := range hosts {
 		x.typed(h, "chown -R weedd:weedd /srv/data/weedd && systemctl start weedd")
 	}
 	x.holds(volumes + 1)
-	l.check(addresses)
+	l.Verify(endpoints(addresses)...)
 	x.uploadsEverywhere()
 }
 

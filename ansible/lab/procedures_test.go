@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/volume/testkit"
 )
 
 // TestProcedures follows the procedures of README.md that TestOperators leaves out, with
@@ -34,10 +36,45 @@ func TestProcedures(t *testing.T) {
 	})
 }
 
+// TestDecommission adds a host and removes another. "make host-procedures" runs it, too.
+func TestDecommission(t *testing.T) {
+	tell(t, []part{
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
+		{"a volume goes into shards", (*story).shards},
+		{"a follower's host is lost, and replaced by one at another address", (*story).replace},
+		{"a host joins, and another one leaves", (*story).decommission},
+		{"a second run changes nothing", (*story).secondRun},
+	})
+}
+
+// coldVolume is the files of a volume in shards.
+type coldVolume struct {
+	files   kept
+	deleted string // the id of a file
+}
+
+// checkCold reads the files of the volume in shards, if there is one, at every address.
+func (x *story) checkCold() {
+	x.t.Helper()
+	if x.cold == nil {
+		return
+	}
+	for _, at := range ports("8080") {
+		for fid, want := range x.cold.files {
+			if code, b, err := attempt("GET", "http://"+at+"/"+fid, "", nil); err != nil || code != http.StatusOK || !bytes.Equal(b, want) {
+				x.t.Errorf("%s, which is in shards, at %s: %d, %d bytes of %d, %v", fid, at, code, len(b), len(want), err)
+			}
+		}
+		if code, _, err := attempt("GET", "http://"+at+"/"+x.cold.deleted, "", nil); err != nil || code != http.StatusNotFound {
+			x.t.Errorf("%s, which was deleted from shards, at %s: %d, %v", x.cold.deleted, at, code, err)
+		}
+	}
+}
+
 // shards fills a volume, has it erasure-coded, and deletes one of its files. Every later
 // part of the story checks these files.
 func (x *story) shards() {
-	cold := &load{files: map[string][]byte{}}
+	cold := &coldVolume{files: kept{}}
 	var assigned struct{ Fid, URL string }
 	if err := getJSON("http://"+masters()[0]+"/dir/assign?collection=cold&count=8", &assigned); err != nil {
 		x.t.Fatal(err)
@@ -72,7 +109,7 @@ func (x *story) shards() {
 		x.t.Fatalf("a deletion with nothing wrong: %d %s %v", code, body, err)
 	}
 	delete(cold.files, fid)
-	cold.deleted = []string{fid}
+	cold.deleted = fid
 	x.cold = cold
 }
 
@@ -111,8 +148,7 @@ func (x *story) fullDisks() {
 	if out, _ := labCommand("exec", hosts[0], "weedd", "status"); !strings.Contains(out, "full") {
 		x.t.Errorf("the status does not warn of full disks:\n%s", out)
 	}
-	x.cold.t = x.t
-	x.cold.check(addresses)
+	x.checkCold()
 
 	if code, body, err := attempt("DELETE", "http://"+ports("8080")[0]+"/"+stored.Fid, "", nil); err != nil || code != http.StatusAccepted {
 		x.t.Fatalf("a deletion on full disks: %d %s %v", code, body, err)
@@ -156,7 +192,7 @@ func (x *story) newDisk(host string) {
 
 func (x *story) drainedDisk() {
 	x.twoDisks()
-	x.goOn(addresses[1:], func(*load) {
+	x.underLoad(addresses[1:], func(*testkit.Load) {
 		x.typed(hosts[0], "weedd drain --wait %s /srv/data/weedd", ports("8080")[0])
 		x.newDisk(hosts[0])
 		x.typed(hosts[0], "weedd drain --undo %s /srv/data/weedd", ports("8080")[0])
@@ -164,7 +200,7 @@ func (x *story) drainedDisk() {
 }
 
 func (x *story) deadDisk() {
-	x.goOn(addresses[:2], func(*load) {
+	x.underLoad(addresses[:2], func(*testkit.Load) {
 		x.lab("eio", hosts[2])
 		x.fenced(map[string]int{"FIRST": 2, "SECOND": 0})
 		x.newDisk(hosts[2])
@@ -173,7 +209,7 @@ func (x *story) deadDisk() {
 
 func (x *story) wipedHost() {
 	wiped := (x.leader() + 1) % len(hosts)
-	x.goOn(slices.Delete(slices.Clone(addresses), wiped, wiped+1), func(*load) {
+	x.underLoad(slices.Delete(slices.Clone(addresses), wiped, wiped+1), func(*testkit.Load) {
 		x.lab("wipe", hosts[wiped])
 		x.lab("start", hosts[wiped])
 		x.mustPlay("site.yml")
