@@ -32,10 +32,10 @@ RACE := $(shell command -v $$($(GO) env CC) >/dev/null 2>&1 && echo -race)
 SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/simulation volume volume/archive volume/picture
 
 .DEFAULT_GOAL := help
-.PHONY: help run build test check generate packages image check-packages e2e drill seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures check-ansible chaos faults repair-load soak bench fuzz clean
+.PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench fuzz clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
+	@sed -n 's/^\([a-z0-9-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
 
 run: build ## build and start one node on loopback, data in ./data
 	./weedd run --hints --config $(CONFIG)
@@ -103,32 +103,42 @@ e2e: ## test the built program: three processes, kill -9, all of Go's source as 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
 	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/drill
 
-seaweedfs: ## move in from a real SeaweedFS and back again, twice; WEED=/path/weed is its program
-	@[ -x '$(WEED)' ] || { echo 'make seaweedfs WEED=/path/weed, a program of SeaweedFS 4' >&2; exit 1; }
-	WEED='$(abspath $(WEED))' $(GO) test -tags e2e -timeout 15m -count 1 -run TestSeaweedFS ./daemon/seaweedfs/
+# The targets with a real SeaweedFS were written for 4.44. With an older one some tests skip,
+# and print NOT CHECKED with the reason.
+override WEED := $(abspath $(WEED))
+export WEED
 
-e2e-seaweedfs: ## SeaweedFS's filer, S3 gateway, shell and tools on weedd; WEED=/path/weed is its program
-	@[ -x '$(WEED)' ] || { echo 'make e2e-seaweedfs WEED=/path/weed, a program of SeaweedFS 4' >&2; exit 1; }
-	WEED='$(abspath $(WEED))' $(GO) test -tags e2e -v -timeout 30m -count 1 -run 'TestAbove|TestFailover|TestTakeover' ./daemon/seaweedfs/
+weed:
+	@[ -x '$(WEED)' ] || { echo 'this target needs WEED=/path/weed, a program of SeaweedFS 4' >&2; exit 1; }
+
+seaweedfs: weed ## move in from a real SeaweedFS and back again, twice; WEED=/path/weed is its program
+	$(GO) test -tags e2e -v -timeout 15m -count 1 -run TestSeaweedFS ./daemon/seaweedfs/
+
+e2e-seaweedfs: weed ## SeaweedFS's filer, S3 gateway, shell and tools on weedd; WEED=/path/weed is its program
+	$(GO) test -tags e2e -v -timeout 30m -count 1 -run 'TestAbove|TestFailover|TestTakeover' ./daemon/seaweedfs/
 
 host-procedures: ## follow the procedures of ansible/README.md that e2e-hosts leaves out; needs root
-	HOSTS_SLACK=3 ansible/lab/e2e -test.run TestProcedures
+	HOSTS_SLACK=3 ansible/lab/e2e TestProcedures TestDecommission
+
+host-seaweedfs: weed ## migrate.yml and back, below SeaweedFS's running filer; needs root and WEED=/path/weed
+	HOSTS_SLACK=3 ansible/lab/e2e TestFiler
 
 check-ansible: ## lint playbooks and scripts; configs/ is what the playbooks give to the hosts
 	python3 -B -m unittest discover --start-directory ansible/tests & \
 		(cd ansible && yamllint --strict . && ansible-lint --offline -p); linted=$$?; wait $$! && exit $$linted
 	cd ansible && for playbook in *.yml; do [ $$playbook = galaxy.yml ] || ansible-playbook --syntax-check $$playbook >/dev/null || exit 1; done
-	shellcheck ansible/lab/lab ansible/lab/e2e
+	shellcheck ansible/lab/lab ansible/lab/e2e .ci/run .ci/fuzz
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(HOST_CONFIGS)=$$dir >/dev/null && for file in $$dir/*; do \
 		cmp $$file configs/$${file##*/} || { echo 'configs/ is out of date: make generate' >&2; exit 1; }; done && \
 		$(HOST_CONFIGS)=$$dir -e '{"weedd_settings": {"access": {"allow": ["10.0.0.0/8"]}}}' >/dev/null && \
 		grep -q '^allow = \["10.0.0.0/8"\]$$' $$dir/host-*.toml || { echo 'a section of weedd_settings is not in the file' >&2; exit 1; }
 
+# Exact times are checked by host-faults, which has the machine to itself.
 e2e-hosts: ## try the playbooks on three systemd hosts made on this machine (ansible/lab); needs root
-	ansible/lab/e2e
+	HOSTS_SLACK=$${HOSTS_SLACK:-3} ansible/lab/e2e TestOperators TestFaults
 
 host-faults: ## what each fault of a host costs clients at the others, each for FAULTTIME (30s); needs root
-	HOSTS_FAULT_TIME=$(FAULTTIME) ansible/lab/e2e -test.run 'TestFaults/(a_first|faults|one_host|all_hosts)'
+	HOSTS_FAULT_TIME=$(FAULTTIME) ansible/lab/e2e 'TestFaults/(a_first|faults|one_host|all_hosts)'
 
 chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -v -count 1 -timeout 30m -run TestChaos ./daemon/daemontest/

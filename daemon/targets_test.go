@@ -1,0 +1,148 @@
+package daemon_test
+
+import (
+	"go/build"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// selection is the tests that one command in the Makefile runs.
+type selection struct {
+	target   string
+	tags     []string
+	packages []string       // directories; "..." stands for all
+	run      *regexp.Regexp // for the names of top-level tests
+}
+
+// testFunc is a top-level test in the source.
+type testFunc struct{ dir, file, name string }
+
+var (
+	targetRE   = regexp.MustCompile(`^([a-z][\w-]*):`)
+	testFuncRE = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
+	ciStepRE   = regexp.MustCompile(`(?m)^ *(?:run|beside|by_hand) ([\w -]+)$`)
+)
+
+func projectFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(path.Join("..", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// selections finds the commands of a Makefile that run tests: go test and ansible/lab/e2e.
+func selections(makefile string) (all []selection) {
+	target := ""
+	for line := range strings.Lines(strings.ReplaceAll(makefile, "\\\n", " ")) {
+		if m := targetRE.FindStringSubmatch(line); m != nil {
+			target = m[1]
+		}
+		if !strings.HasPrefix(line, "\t") {
+			continue
+		}
+		for command := range strings.SplitSeq(line, ";") {
+			if _, args, ok := strings.Cut(command, "$(GO) test "); ok {
+				all = append(all, goTest(target, strings.Fields(args)))
+			} else if _, stories, ok := strings.Cut(command, " ansible/lab/e2e Test"); ok {
+				for story := range strings.FieldsSeq("Test" + stories) {
+					all = append(all, goTest(target, []string{"-tags", "e2e", "-run", story, "./ansible/lab"}))
+				}
+			}
+		}
+	}
+	return all
+}
+
+func goTest(target string, args []string) selection {
+	s := selection{target: target, run: regexp.MustCompile("")}
+	for i, arg := range args {
+		switch {
+		case arg == "-race":
+			s.tags = append(s.tags, "race")
+		case arg == "-tags":
+			s.tags = append(s.tags, strings.Split(args[i+1], ",")...)
+		case arg == "-run":
+			top, _, _ := strings.Cut(strings.Trim(args[i+1], "'"), "/")
+			s.run = regexp.MustCompile(top)
+		case strings.HasPrefix(arg, "./"):
+			s.packages = append(s.packages, path.Clean(arg))
+		}
+	}
+	return s
+}
+
+func (s selection) selects(t *testing.T, f testFunc) bool {
+	t.Helper()
+	if !s.run.MatchString(f.name) || !slices.Contains(s.packages, f.dir) && !slices.Contains(s.packages, "...") {
+		return false
+	}
+	linux := build.Default
+	linux.GOOS, linux.BuildTags, linux.ToolTags = "linux", s.tags, nil
+	built, err := linux.MatchFile(path.Join("..", f.dir), f.file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return built
+}
+
+// testFuncs returns all tests of the project, whatever their build constraints.
+func testFuncs(t *testing.T) (all []testFunc) {
+	t.Helper()
+	for _, tree := range []string{"ansible", "cluster", "daemon", "packaging", "volume"} {
+		err := fs.WalkDir(os.DirFS(".."), tree, func(name string, _ fs.DirEntry, err error) error {
+			if err == nil && strings.HasSuffix(name, "_test.go") {
+				for _, m := range testFuncRE.FindAllStringSubmatch(projectFile(t, name), -1) {
+					all = append(all, testFunc{path.Dir(name), path.Base(name), m[1]})
+				}
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return all
+}
+
+// A test that no target selects never fails, and neither does a target that selects nothing.
+func TestEveryTestBelongsToATarget(t *testing.T) {
+	commands, tests := selections(projectFile(t, "Makefile")), testFuncs(t)
+	for _, f := range tests {
+		if !slices.ContainsFunc(commands, func(s selection) bool { return s.selects(t, f) }) {
+			t.Errorf("no target of the Makefile selects %s in %s/%s", f.name, f.dir, f.file)
+		}
+	}
+	for _, s := range commands {
+		for _, dir := range s.packages { // go test itself refuses a package that does not exist
+			in := slices.DeleteFunc(slices.Clone(tests), func(f testFunc) bool { return f.dir != dir })
+			if len(in) > 0 && !slices.ContainsFunc(in, func(f testFunc) bool { return s.selects(t, f) }) {
+				t.Errorf("make %s selects no test in %s with -run %s and the tags %v", s.target, dir, s.run, s.tags)
+			}
+		}
+	}
+}
+
+func TestCIRunsOrNamesEveryTargetWithTests(t *testing.T) {
+	var known []string
+	for _, m := range ciStepRE.FindAllStringSubmatch(projectFile(t, ".ci/run"), -1) {
+		known = append(known, strings.Fields(m[1])...)
+	}
+	makefile := projectFile(t, "Makefile")
+	for _, s := range selections(makefile) {
+		if !slices.Contains(known, s.target) {
+			t.Errorf(".ci/run neither runs make %s nor names it with by_hand", s.target)
+		}
+	}
+	for _, target := range known {
+		if !strings.Contains(makefile, "\n"+target+":") {
+			t.Errorf(".ci/run names %s, which is no target of the Makefile", target)
+		}
+	}
+}
