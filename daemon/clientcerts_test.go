@@ -16,6 +16,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
+	"weedd/volume/vnet"
 )
 
 // namedAuthority returns an authority that has a name.
@@ -31,7 +32,7 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 	files := config.TLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"),
 		CA: writePEM(t, filepath.Join(dir, "ca"), "CERTIFICATE", volumes.cert.Raw), MasterCA: writePEM(t, filepath.Join(dir, "masters"), "CERTIFICATE", masters.cert.Raw)}
 	writePair(t, files, "node", time.Hour)
-	d := &Daemon{cfg: config.Config{TLS: files, Roles: cluster.RoleMaster | cluster.RoleVolume}, log: slog.New(slog.DiscardHandler), conns: &connectionLimit{}, metrics: prometheus.NewRegistry()}
+	d := &Daemon{opts: Options{Net: vnet.OS{}}, cfg: config.Config{TLS: files, Roles: cluster.RoleMaster | cluster.RoleVolume}, log: slog.New(slog.DiscardHandler), conns: &connectionLimit{}, metrics: prometheus.NewRegistry()}
 	if err := d.openCertificates(); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/daemon/config"
+	"weedd/volume/vnet"
 )
 
 // Otherwise a node with TLS on its public ports would be killed again and again.
@@ -27,7 +28,7 @@ func TestTheWatchdogAsksPortsTheWayTheyServe(t *testing.T) {
 		"TLS":                              {secure, config.TLS{Cert: "cert", Key: "key"}, true},
 		"plain, and yet TLS is configured": {plain, config.TLS{Cert: "cert", Key: "key"}, false},
 	} {
-		d := &Daemon{cfg: config.Config{TLS: tc.tls}, log: slog.New(slog.DiscardHandler), conns: &connectionLimit{}, master: &masterRole{listener: tc.server.Listener}}
+		d := &Daemon{opts: Options{Net: vnet.OS{}}, cfg: config.Config{TLS: tc.tls}, log: slog.New(slog.DiscardHandler), conns: &connectionLimit{}, master: &masterRole{listener: tc.server.Listener}}
 		if got := d.answers(t.Context(), 10*time.Second); got != tc.want {
 			t.Errorf("%s: answers is %v", name, got)
 		}
