@@ -54,9 +54,6 @@ type Options struct {
 	// Failing is called when something essential has failed, before the node stops:
 	// stopping may hang for ever on a disk that hangs. May be nil.
 	Failing func(error)
-	// Cut is for tests: this node loses what it sends to internal and gossip addresses for
-	// which Cut currently returns true. nil cuts nothing.
-	Cut func(addr string) bool
 	// Net carries all that the node listens for and dials; nil is the host's network. Names
 	// are always looked up by the host, and traces are exported over its network.
 	Net vnet.Net
@@ -173,9 +170,6 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if err := d.openCertificates(); err != nil {
 		return nil, err
 	}
-	if o.Cut != nil {
-		d.trust.SetCut(o.Cut)
-	}
 	if err := d.openRoles(); err != nil {
 		return nil, err
 	}
@@ -275,7 +269,7 @@ func (d *Daemon) openGossip() error {
 	d.mesh, err = gossip.Open(gossip.Options{
 		Self: self, Bind: d.cfg.GossipAddr(), Key: key.Gossip(), Join: d.cfg.Join(),
 		PeersFile: filepath.Join(d.cfg.Data, peersFile), Log: d.log,
-		Net: d.opts.Net, FS: d.opts.FS, Cut: d.opts.Cut, Admit: d.conns.admitNode,
+		Net: d.opts.Net, FS: d.opts.FS, Admit: d.conns.admitNode,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)

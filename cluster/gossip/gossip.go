@@ -40,9 +40,6 @@ type Options struct {
 	Log       *slog.Logger
 	Net       vnet.Net // nil is the host's network
 	FS        vfs.FS   // has PeersFile; nil is the host's file system
-	// Cut makes this node drop what it sends to the addresses for which it currently returns true;
-	// for tests. nil drops nothing.
-	Cut func(addr string) bool
 	// Admit reports whether a TCP connection that was just accepted may stay. nil admits all.
 	Admit func(net.Conn) bool
 

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -164,9 +163,6 @@ func (t *transport) Shutdown() error {
 
 // WriteTo implements memberlist.Transport. memberlist passes only IP addresses.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
-	if t.opts.Cut != nil && t.opts.Cut(addr) {
-		return time.Now(), nil
-	}
 	to, err := netip.ParseAddrPort(addr)
 	if err == nil {
 		_, err = t.udp.WriteTo(b, net.UDPAddrFromAddrPort(to))
@@ -181,9 +177,6 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 
 // DialTimeout implements memberlist.Transport.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	if t.opts.Cut != nil && t.opts.Cut(addr) {
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ETIMEDOUT}
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c, err := t.opts.Net.Dial(ctx, addr, net.KeepAliveConfig{})

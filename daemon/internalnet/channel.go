@@ -1,7 +1,6 @@
 package internalnet
 
 import (
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -15,12 +14,7 @@ type Channel struct {
 }
 
 // dialed notes the connection that the channel uses from now on.
-func (c *Channel) dialed(conn net.Conn) {
-	if cut, ok := conn.(*cutConn); ok {
-		conn = cut.Conn
-	}
-	c.tcp.Store(conn.(*liveConn))
-}
+func (c *Channel) dialed(conn *liveConn) { c.tcp.Store(conn) }
 
 // Received implements rpcwire.Path. A new connection counts as something received.
 func (c *Channel) Received() time.Time {

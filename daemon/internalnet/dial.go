@@ -22,12 +22,12 @@ type Dialer struct {
 // node. ctx limits dialing and handshake. If the peer rejects our certificate, only the
 // first read shows it.
 func (d Dialer) Dial(ctx context.Context, proto Proto, addr string, node volume.NodeID) (net.Conn, error) {
-	return d.dialTLS(ctx, proto, addr, node, func(net.Conn) {})
+	return d.dialTLS(ctx, proto, addr, node, func(*liveConn) {})
 }
 
 // dialTLS is Dial. It passes the TCP connection to dialed before the handshake.
-func (d Dialer) dialTLS(ctx context.Context, proto Proto, addr string, node volume.NodeID, dialed func(net.Conn)) (net.Conn, error) {
-	raw, err := d.dial(ctx, addr)
+func (d Dialer) dialTLS(ctx context.Context, proto Proto, addr string, node volume.NodeID, dialed func(*liveConn)) (net.Conn, error) {
+	raw, err := dialLive(ctx, d.Net, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s at %s: %w", proto, addr, err)
 	}
@@ -49,7 +49,7 @@ func (d Dialer) dialTLS(ctx context.Context, proto Proto, addr string, node volu
 // Probe connects to the internal port at addr and hangs up. syscall.ECONNREFUSED means
 // that no process listens there.
 func (d Dialer) Probe(ctx context.Context, addr string) error {
-	conn, err := d.dial(ctx, addr)
+	conn, err := dialLive(ctx, d.Net, addr)
 	if err != nil {
 		return fmt.Errorf("probe %s: %w", addr, err)
 	}

@@ -43,7 +43,7 @@ const lookEvery = lostAfter / 12
 const mostUnsent = 64 << 10
 
 // dialLive connects to addr.
-func dialLive(ctx context.Context, network vnet.Net, addr string) (net.Conn, error) {
+func dialLive(ctx context.Context, network vnet.Net, addr string) (*liveConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, lostAfter)
 	defer cancel()
 	conn, err := network.Dial(ctx, addr, keepAlive)

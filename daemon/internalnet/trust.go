@@ -50,8 +50,7 @@ type Trust struct {
 	node  volume.NodeID
 	files PKI // empty without a PKI
 	now   atomic.Pointer[identity]
-	named bool                   // certificates name node ids, not hosts
-	cut   func(addr string) bool // see SetCut; nil except in tests
+	named bool // certificates name node ids, not hosts
 }
 
 // identity is the certificate and the authorities used in handshakes.
