@@ -152,7 +152,7 @@ func TestThePrimaryDiesWhileItIsPaused(t *testing.T) {
 	w.asked(t, id)
 	w.unanswered(id, "a", 9, 300*ms)
 	w.kill("a")
-	w.lead.up, w.lead.settles = true, true
+	w.lead.up, w.lead.plans = true, true
 	w.until(2*time.Second, "b to lead", func() bool { return w.entry(id).Primary == "b" && w.primary(id) != nil })
 	w.generation(id, 0)
 	w.ack(id, "b", 10)
@@ -216,7 +216,7 @@ func TestACopyWithoutReadyFilesIsReplaced(t *testing.T) {
 		w.fail("%s", r)
 	}
 	w.lead.deafTo = ""
-	w.lead.settles = true
+	w.lead.plans = true
 	w.until(3*time.Second, "another copy", func() bool {
 		e := w.entry(id)
 		h, _, ok := e.Holder("b")
@@ -280,7 +280,7 @@ func TestACopyOfTheOldGenerationIsCopiedWhole(t *testing.T) {
 	if r := w.copy(id, "c"); w.broken == nil && r.core.Failure() == nil {
 		w.fail("c should know that it is of no use: %s", r)
 	}
-	w.lead.settles = true
+	w.lead.plans = true
 	w.until(3*time.Second, "another copy on c", func() bool {
 		h, inSync, _ := w.entry(id).Holder("c")
 		return inSync && h != c

@@ -137,10 +137,8 @@ func TestARestoredPrimaryDoesNotEnterAnEpochTwice(t *testing.T) {
 // forgive makes the log of a copy the truth, as when acknowledged writes are known to be missing.
 func (w *world) forgive(id volume.ID, n volume.NodeID) {
 	seen, _ := w.node(n).disks[id].data()
-	members := w.truths[id].members
 	w.truths[id] = newTruth()
 	w.truths[id].append(seen[len(w.truths[id].log):])
-	w.truths[id].members = members
 }
 
 // Rule R25: if both copies have committed different records, writes stop and both are kept,
@@ -191,7 +189,7 @@ func TestAPromotedCopyIsNotOverruled(t *testing.T) {
 	w.forgive(id, "b")
 	w.start("b")
 	w.run(2 * deadAfter)
-	ch, _, err := placement.Promote(w.lead.view(), id, "b")
+	ch, _, err := placement.Promote(w.lead.view(id), id, "b")
 	w.must(err)
 	ch.Next.Joining = []volume.Holder{a} // as after weedd recover
 	w.must(w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{ch}}}).Errs[0])
@@ -207,10 +205,10 @@ func (w *world) must(err error) {
 }
 
 // TestRestoredSeeds restores a node from a snapshot that was taken at some moment of a storm, with
-// compactions and shards. Nothing that was acknowledged may be lost.
+// compactions and rewrites. Nothing that was acknowledged may be lost.
 func TestRestoredSeeds(t *testing.T) {
 	t.Parallel()
-	for seed := range seeds(8) {
+	for seed := range seeds(16) {
 		if w := restored(seed); w.broken != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./daemon/simulation -run TestRestoredSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
 		}
@@ -230,7 +228,7 @@ func restored(seed uint64) *world {
 			r.compact()
 		}
 	})
-	w.every(600*ms, w.wish)
+	w.every(1200*ms, func() { w.code(w.anyVolume()) })
 	w.unleash()
 	w.run(w.between(100*ms, 1500*ms))
 	old := w.nodes[w.rng.IntN(2)].snapshot()
@@ -245,7 +243,7 @@ func restored(seed uint64) *world {
 	w.run(1600 * ms) // for messages that are slow
 	w.until(20*time.Second, "all copies in sync", func() bool {
 		return !slices.ContainsFunc(w.catalog().Volumes(), func(e *volume.Entry) bool {
-			return len(e.InSync) < e.Copies() || !w.isEqual(*e) || !w.readable(e, old.node)
+			return len(e.InSync) < e.Copies() || !w.isEqual(*e)
 		})
 	})
 	if w.chance(0.6) {
@@ -253,6 +251,6 @@ func restored(seed uint64) *world {
 	}
 	old.restore(w.chance(0.5))
 	w.reviveAll()
-	w.mend()
+	w.repair()
 	return w
 }

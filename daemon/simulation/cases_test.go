@@ -29,7 +29,7 @@ func calm(t *testing.T, nodes, copies int) (*world, volume.ID) {
 	}
 	id := w.grow(volume.Placement(copies-1), on...)
 	w.until(time.Second, "an open volume", func() bool { return w.primary(id) != nil })
-	w.lead.settles = false
+	w.lead.plans = false
 	w.ack(id, "a", 1)
 	w.report(t)
 	return w, id
@@ -66,6 +66,7 @@ func (w *world) decide(id volume.ID, by volume.Holder, change func(*volume.Entry
 	e := w.entry(id)
 	next := e
 	change(&next)
+	next = withShards(next)
 	res := w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Version: e.Version, Next: next, By: by}}}})
 	w.check()
 	return res.Errs[0]
@@ -93,8 +94,8 @@ func (w *world) start(nodes ...volume.NodeID) {
 // finish repairs all faults and waits until the volume is complete.
 func (w *world) finish(t *testing.T) {
 	t.Helper()
-	w.lead.settles = true
-	if stuck := w.mend(); stuck > 0 {
+	w.lead.plans = true
+	if stuck := w.repair(); stuck > 0 {
 		w.fail("%d volumes have no copy that may lead", stuck)
 	}
 	w.report(t)
@@ -112,25 +113,6 @@ func move(hs *[]volume.Holder, to *[]volume.Holder, node volume.NodeID) {
 			*to = append(slices.Clip(*to), h)
 		}
 	}
-}
-
-// Rule R1: a block of keys belongs to the run of the process that took it.
-func TestKeysAreHandedOutOnceByMastersThatRestart(t *testing.T) {
-	t.Parallel()
-	w, _ := calm(t, 1, 1)
-	w.drop = 0.3 // of the answers that carry a block
-	for range 300 {
-		m := w.masters[w.rng.IntN(3)]
-		m.assign()
-		if w.chance(0.1) {
-			m.restart()
-		}
-		w.run(10 * ms)
-	}
-	if len(w.handed) < 100 {
-		w.fail("only %d keys were handed out", len(w.handed))
-	}
-	w.report(t)
 }
 
 // Rule R5, at the primary: a write whose fsync fails is not acknowledged, and another
@@ -224,43 +206,7 @@ func TestALedgerThatCouldNotBeSyncedIsWrittenAnew(t *testing.T) {
 	}
 }
 
-// Rule R6, third interleaving: a holder returns with an empty disk under its old node id.
-// It hears of the volume from a master that lags so far behind that the volume is still
-// new there. It must not create its copy again: that would count as in sync, and could
-// lead.
-func TestADiskReplacedUnderTheSameNodeIsNotFilledAnew(t *testing.T) {
-	t.Parallel()
-	w, id := calm(t, 3, 2)
-	w.kill("a", "b")
-	w.node("b").disks = map[volume.ID]*disk{}
-	for _, m := range w.masters {
-		m.applied = 2 // found and grow
-	}
-	w.lag = 1 // masters advance only by chance from here on
-	w.cut[link{"", "b"}] = true
-	w.node("b").start()
-	for _, e := range w.history[2].Volumes() {
-		w.node("b").obey(*e)
-	}
-	if w.copy(id, "b") != nil {
-		w.fail("b made copy %d again", w.copy(id, "b").self.Copy)
-	}
-	w.check()
-	w.cut = map[link]bool{}
-	w.lead.settles = true
-	w.run(time.Second)
-	if e := w.entry(id); e.Primary != "a" {
-		w.fail("only a has the files: %s", show(e))
-	}
-	w.start("a")
-	w.until(5*time.Second, "a copy in place of the lost one", func() bool {
-		e := w.entry(id)
-		return e.Primary == "a" && len(e.InSync) == 2
-	})
-	w.finish(t)
-}
-
-// Rule R6, other half: reports about an old copy on the node do not count for a new one.
+// Rule R6: reports about an old copy on the node do not count for a new one.
 func TestAnOldCopyDoesNotAnswerForANewOne(t *testing.T) {
 	t.Parallel()
 	w, id := calm(t, 2, 2)
@@ -290,12 +236,12 @@ func TestAnOldDiskThatReturnsDoesNotLead(t *testing.T) {
 	was := old[id].volume().CopyID()
 	b.disks = map[volume.ID]*disk{}
 	w.start("b")
-	w.lead.settles = true
+	w.lead.plans = true
 	w.until(5*time.Second, "another copy on b", func() bool {
 		h, inSync, _ := w.entry(id).Holder("b")
 		return inSync && h.Copy != was
 	})
-	w.lead.settles = false
+	w.lead.plans = false
 	w.ack(id, "a", 2)
 	w.kill("a", "b")
 	b.disks = old
@@ -320,7 +266,7 @@ func TestAnOldDiskThatReturnsDoesNotLead(t *testing.T) {
 func TestANewVolumeTakesNoWrites(t *testing.T) {
 	t.Parallel()
 	w := newWorld(1, 2, faults{})
-	w.lead.settles = false
+	w.lead.plans = false
 	id := w.grow(1, "a", "b")
 	w.until(time.Second, "a to lead", func() bool { r := w.copy(id, "a"); return r != nil && r.core.Leading() })
 	w.unanswered(id, "a", 1, 300*ms)
@@ -336,7 +282,7 @@ func TestACopyThatMissedAcknowledgedWritesDoesNotLead(t *testing.T) {
 	w.ack(id, "a", 2) // c is dropped from the set for it
 	w.kill("a", "b")
 	w.start("c")
-	w.lead.settles = true
+	w.lead.plans = true
 	w.run(2 * time.Second)
 	if err := w.decide(id, volume.Holder{}, func(e *volume.Entry) { // even if somebody asks for it
 		e.InSync, e.Joining, e.Primary = e.Joining, e.InSync, "c"
@@ -384,8 +330,7 @@ func TestAnOldPrimaryIsRefusedAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.until(time.Second, "b to lead", func() bool { return w.primary(id) != nil })
-	w.ack(id, "b", 2)
-	w.kill("b")
+	w.kill("b")       // it has written nothing, so only its epoch speaks against a
 	w.run(20 * ms)    // no message of b is in transit any more
 	w.deaf("b", true) // it knows only what is on its disk
 	w.start("b")
@@ -440,7 +385,7 @@ func TestACopyWithOtherBytesIsMadeAnew(t *testing.T) {
 		return errors.Join(vfs.Write(fs, d.path(".dat"), append(dat[:replica.Origin], other...)), d.forget(fs))
 	})
 	w.start("b")
-	w.lead.settles = true
+	w.lead.plans = true
 	w.until(5*time.Second, "another copy on b", func() bool {
 		h, inSync, _ := w.entry(id).Holder("b")
 		return inSync && h.Copy != was

@@ -25,13 +25,7 @@ type truth struct {
 	known     map[volume.Key]int   // newest record of a key known to a client
 	deletions map[volume.Key][]int // of a key
 
-	frozen   frozen
-	cut      shards                 // computed last
-	coded    bool                   // it has shards
-	shared   int                    // copies that it needs when it leaves its shards; 0 if it has none
-	adopting bool                   // it is being created from files of SeaweedFS: nothing is decided yet
-	members  map[volume.Holder]bool // all copies that it ever had
-	moving   map[volume.Holder]bool // copies that joined to replace one on their own node
+	frozen frozen
 }
 
 // place is the end of a record in the log of a generation.
@@ -42,7 +36,7 @@ type place struct {
 
 func newTruth() *truth {
 	return &truth{log: make([]byte, replica.Origin), past: map[uint32][]byte{}, acked: replica.Origin, acks: map[place]uint32{},
-		order: map[uint32]int{}, ends: map[uint32]int64{}, known: map[volume.Key]int{}, deletions: map[volume.Key][]int{}, members: map[volume.Holder]bool{}, moving: map[volume.Holder]bool{}}
+		order: map[uint32]int{}, ends: map[uint32]int64{}, known: map[volume.Key]int{}, deletions: map[volume.Key][]int{}}
 }
 
 // of returns the log of a generation, nil if there is none yet.
@@ -71,7 +65,7 @@ func (t *truth) agrees(d *disk) (seen, durable int64) {
 	log := t.of(d.generation())
 	same := func(n *int64, dat []byte) int64 {
 		end := int64(min(len(dat), len(log)))
-		if *n = max(*n, replica.Origin, d.head); *n < end && bytes.Equal(dat[*n:end], log[*n:end]) {
+		if *n = max(*n, replica.Origin); *n < end && bytes.Equal(dat[*n:end], log[*n:end]) {
 			*n = end
 		}
 		for *n < end && dat[*n] == log[*n] {
@@ -99,10 +93,8 @@ func (t *truth) has(d *disk, e *volume.Entry) int64 {
 // claimed returns how many bytes the copy claims to be durable: now, or when it is
 // opened.
 func (d *disk) claimed() int64 {
-	for _, r := range []*run{d.node.running[d.id], d.node.beside[d.id]} {
-		if r != nil && r.disk == d {
-			return r.core.Durable()
-		}
+	if r := d.node.running[d.id]; r != nil && r.disk == d {
+		return r.core.Durable()
 	}
 	return d.volume().Durable()
 }
@@ -154,10 +146,8 @@ func (w *world) compacted(e *volume.Entry) {
 func (w *world) check() {
 	for _, e := range w.catalog().Volumes() {
 		for _, n := range w.nodes {
-			for _, r := range []*run{n.running[e.Volume], n.beside[e.Volume]} {
-				if r != nil {
-					w.checkCopy(n, e.Volume, r)
-				}
+			if r := n.running[e.Volume]; r != nil {
+				w.checkCopy(n, e.Volume, r)
 			}
 		}
 		w.checkInSync(e)
@@ -168,9 +158,6 @@ func (w *world) check() {
 // it must not claim more than it has.
 func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 	t, committed := w.truths[id], r.core.Committed()
-	if len(w.origins[id]) > 0 && (t == nil || t.adopting || !t.members[r.self]) {
-		return // an adoption replanned at its last moment leaves an unwanted copy
-	}
 	if r.disk.overruled {
 		return
 	}
@@ -179,7 +166,7 @@ func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 		w.fail("R5: node %s claims %d bytes of volume %d durable, and %d are", n.id, st, id, len(sure))
 		return
 	}
-	if len(seen) > replica.Origin && len(r.core.Epochs()) == 0 && len(w.origins[id]) == 0 {
+	if len(seen) > replica.Origin && len(r.core.Epochs()) == 0 {
 		w.fail("R11: node %s has %d bytes of generation %d of volume %d and no epoch that they belong to", n.id, len(seen), r.disk.generation(), id)
 		return
 	}
@@ -193,7 +180,7 @@ func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 			return
 		}
 	} else if from := int64(len(t.log)); committed > from {
-		if at := max(r.disk.head, replica.Origin); !bytes.Equal(t.log[at:], seen[at:from]) {
+		if !sameRecords(t.log, seen[:from]) {
 			w.fail("R12: node %s committed %d bytes of volume %d on top of others than the truth", n.id, committed, id)
 			return
 		}
@@ -208,10 +195,6 @@ func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 // newest entry has everything acknowledged. A copy whose disk is gone cannot lead.
 func (w *world) checkInSync(e *volume.Entry) {
 	t := w.truths[e.Volume]
-	if t.adopting {
-		return
-	}
-	w.checkBeginning(e)
 	for _, h := range e.InSync {
 		n := w.node(h.Node)
 		if !n.ledger.Made(e.Volume, h.Copy) && e.State != volume.StateNew && !n.restored {

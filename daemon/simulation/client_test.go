@@ -54,18 +54,13 @@ type read struct {
 // act starts one random operation.
 func (c *client) act() {
 	w := c.w
-	volumes := slices.DeleteFunc(slices.Clone(w.catalog().Volumes()), func(e *volume.Entry) bool { return e.Adopted() })
-	if c.stop || len(volumes) == 0 {
+	if c.stop {
 		return
 	}
-	f := fileKey{volume: volumes[w.rng.IntN(len(volumes))].Volume}
+	f := fileKey{w.anyVolume(), volume.Key(1 + len(c.keys))}
 	kind := put
 	switch n := w.rng.IntN(10); {
 	case n < 4 || len(c.keys) == 0:
-		var ok bool
-		if f.key, ok = w.masters[w.rng.IntN(len(w.masters))].assign(); !ok {
-			return
-		}
 		c.keys = append(c.keys, f)
 	case n < 6:
 		f = c.anyKey()
@@ -89,9 +84,6 @@ func (c *client) act() {
 // anyKey prefers recent keys, so that operations collide.
 func (c *client) anyKey() fileKey {
 	n := len(c.keys)
-	if len(c.w.origins) > 0 && c.w.chance(0.3) {
-		return c.keys[c.w.rng.IntN(n)]
-	}
 	return c.keys[n-1-c.w.rng.IntN(min(n, 12))]
 }
 
@@ -180,13 +172,13 @@ func (r *run) confirm(need int64, done func()) *read {
 
 // answered passes the result to the client, unless the process died during the read.
 func (r *run) answered(key volume.Key, known int, shows record) {
-	if !r.node.dying && !r.outside(shows) {
+	if !r.node.dying {
 		r.node.w.answered(r.id, key, known, shows)
 	}
 }
 
-// found returns the record for a row of the index, zero for none. It returns false if too
-// few shards with the data can be read now.
+// found returns the record for a row of the index, zero for none. It returns false if the
+// process died meanwhile.
 func (r *run) found(key volume.Key, row store.Row, ok bool) (record, bool) {
 	if !ok || row.Deleted() {
 		return record{}, true
@@ -198,7 +190,7 @@ func (r *run) found(key volume.Key, row store.Row, ok bool) (record, bool) {
 // content returns the record that a client gets from a file.
 func (r *run) content(key volume.Key, n *needle.Needle, err error) (record, bool) {
 	switch {
-	case r.node.dying, r.disk.head > 0 && errors.Is(err, volume.ErrUnavailable):
+	case r.node.dying:
 		return record{}, false
 	case errors.Is(err, volume.ErrNotFound):
 		return record{}, true

@@ -14,9 +14,17 @@ import (
 // compactLimit is how long a compaction may take before its primary abandons it.
 const compactLimit = 500 * ms
 
-// compact starts a compaction if this copy may.
+// compact starts a compaction if this copy may. For a volume in shards that is a rewrite.
 func (r *run) compact() bool {
-	if err := r.core.Compact(time.Unix(0, 0)); err != nil {
+	if r.core.Entry().Coding != nil {
+		return r.rewrite(r.anyCopies()...)
+	}
+	return r.began(r.core.Compact(time.Unix(0, 0)))
+}
+
+// began reports whether the core has started a compaction, and carries out its first steps.
+func (r *run) began(err error) bool {
+	if err != nil {
 		return false
 	}
 	r.trace("begins a compaction at %d", r.core.Committed())
@@ -102,7 +110,6 @@ func (r *run) switchOver(start volume.EpochStart) job {
 			return false
 		}
 		r.disk.agreed, r.disk.kept = 0, 0
-		r.disk.headed()
 		r.trace("is of generation %d from epoch %d on", start.Generation, start.Epoch)
 		r.core.Switched(r.log.Epochs(), r.log.End())
 		for _, q := range r.reads {

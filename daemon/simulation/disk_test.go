@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"weedd/volume"
-	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
@@ -96,13 +95,7 @@ type disk struct {
 	id    volume.ID
 	fs    *faultfs.FS
 	store *store.Store
-	dat   string // path of .dat
-
-	// The first head bytes of the log are only in shards. In their place, a file with another
-	// name has zeros. The generation of the copy cannot change then.
-	head  int64
-	coded uint32
-	lost  lost
+	dat   string // path of .dat, which every check needs
 
 	// How much of .dat was compared with the truth and found equal: as visible now, and as
 	// after any crash.
@@ -119,7 +112,6 @@ const dataDir = "/volumes"
 
 func (n *node) newDisk(id volume.ID) *disk {
 	d := &disk{node: n, id: id, fs: faultfs.New(n.w.rng.Uint64())}
-	d.dat = d.path(".dat")
 	d.fs.SetNow(n.now)
 	d.open()
 	return d
@@ -128,13 +120,11 @@ func (n *node) newDisk(id volume.ID) *disk {
 // open opens the store as a starting process does. It fails only if the process dies or
 // an fsync fails meanwhile.
 func (d *disk) open() {
-	d.agreed, d.kept = 0, 0
-	defer d.headed()
+	d.dat, d.agreed, d.kept = d.path(".dat"), 0, 0
 	d.fs.SetFault(d.node.fault)
 	failures := d.node.failures
 	s, err := store.Open(store.Options{
 		FS: d.fs, Dirs: []store.Dir{{Path: dataDir, Init: true}}, Ledger: d.node.ledger, Log: slog.New(slog.DiscardHandler), Now: d.node.now,
-		Far: func(id volume.ID) erasure.Far { return far{d.node, id} }, Small: smallBlock,
 	})
 	d.store = s
 	d.humble = d.humble || d.node.failures > failures
@@ -156,6 +146,9 @@ func (d *disk) trusted() {
 	}
 }
 
+// disk returns the disk on which a copy should be, nil if its node has none for the volume.
+func (w *world) disk(id volume.ID, h volume.Holder) *disk { return w.node(h.Node).disks[id] }
+
 // volume returns the copy on the disk, nil if there is none.
 func (d *disk) volume() *store.Volume {
 	if d == nil || d.store == nil {
@@ -176,18 +169,14 @@ func (d *disk) holds(id volume.CopyID) bool {
 
 func (d *disk) path(ext string) string { return fmt.Sprintf("%s/%d%s", dataDir, d.id, ext) }
 
-// data returns .dat as it is visible, and the part that exists after any crash. It does
-// not include what is only in shards.
-func (d *disk) data() (seen, durable []byte) { return d.fs.LookPast(d.dat, d.head) }
+// data returns .dat as it is visible, and the part that exists after any crash.
+func (d *disk) data() (seen, durable []byte) { return d.fs.Look(d.dat) }
 
 // shortened must be called when .dat was truncated.
 func (d *disk) shortened(end int64) { d.agreed, d.kept = min(d.agreed, end), min(d.kept, end) }
 
 // generation returns the generation of the copy.
 func (d *disk) generation() uint32 {
-	if d.head > 0 {
-		return d.coded
-	}
 	seen, _ := d.data()
 	return generation(seen)
 }
@@ -258,7 +247,6 @@ func (n *node) fault(op faultfs.Op) error {
 	case op.Kind == faultfs.Sync && n.w.client.failNext[n.id] && strings.HasSuffix(op.Path, n.failOnly):
 		delete(n.w.client.failNext, n.id)
 		n.failures++
-		n.mishap = n.w.now
 		n.dieIn = 0 // a process that dies before it has recorded the failure is beyond help
 		n.w.trace("%s: fsync FAILS of %s", n.id, op.Path)
 		return errFsync

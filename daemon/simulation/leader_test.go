@@ -16,14 +16,12 @@ const deadAfter = 200 * ms
 // leader makes the decisions of a leading master from reports that are late and
 // incomplete. Its proposals are applied some time later, to the catalog of that time.
 type leader struct {
-	w       *world
-	heard   map[volume.NodeID]*heard
-	up      bool
-	settles bool // makes decisions of its own; it always answers questions
-	hold    time.Duration
-	deafTo  volume.AskKind              // kind of question that it does not hear
-	seen    map[volume.ID]time.Duration // since when files of SeaweedFS are known
-	planned map[volume.ID]time.Duration // when their adoption may be planned again
+	w      *world
+	heard  map[volume.NodeID]*heard
+	up     bool
+	plans  bool // makes decisions of its own; it always answers questions
+	hold   time.Duration
+	deafTo volume.AskKind // kind of question that it does not hear
 }
 
 // report is a node's report about itself; heard is the last one.
@@ -47,23 +45,14 @@ func (l *leader) hear(n *node, rep report) {
 	}
 	l.heard[n.id] = &heard{rep, l.w.now}
 	cat := l.w.catalog()
-	var strays []placement.Stray
 	for _, c := range rep.copies {
 		l.obeyed(n.id, c)
-		if _, named := l.w.entry(c.Volume).Names(volume.Holder{Node: n.id, Copy: c.Copy}); !named {
-			strays = append(strays, placement.Stray{Node: n.id, Report: &c, Deleted: cat.Deleted(c.Volume)})
-		}
 	}
-	drops := append(placement.Drops(strays, cat.Volume), l.leftOvers(n.id)...)
 	l.w.carry("", n.id, func() {
 		n.after(0, func() {
 			for _, e := range cat.Volumes() {
 				n.obey(*e)
 			}
-			for _, d := range drops {
-				n.drop(d)
-			}
-			n.told = n.told || rep.life == n.lives
 		})
 	})
 }
@@ -80,16 +69,22 @@ func (l *leader) silent(id volume.NodeID) time.Duration {
 	return 0
 }
 
-// state returns what a copy's node reported about it, "" if nothing yet.
-func (l *leader) state(id volume.ID, h volume.Holder) volume.CopyState {
-	rep := l.heard[h.Node]
-	if rep == nil {
-		return ""
-	}
-	for _, c := range rep.copies {
-		if c.Volume == id && c.Copy == h.Copy {
-			return c.State
+// report returns the last report on a copy, nil if there is none.
+func (l *leader) report(id volume.ID, h volume.Holder) *volume.CopyReport {
+	if rep := l.heard[h.Node]; rep != nil {
+		for i, c := range rep.copies {
+			if c.Volume == id && c.Copy == h.Copy {
+				return &rep.copies[i]
+			}
 		}
+	}
+	return nil
+}
+
+// state returns the reported state of a copy, "" if there is none.
+func (l *leader) state(id volume.ID, h volume.Holder) volume.CopyState {
+	if c := l.report(id, h); c != nil {
+		return c.State
 	}
 	return ""
 }
@@ -106,6 +101,7 @@ func (l *leader) propose(e volume.Entry, next volume.Entry, by volume.Holder, re
 
 // change is propose for any change.
 func (l *leader) change(ch catalog.Change, done func(applied bool)) {
+	ch.Next = withShards(ch.Next)
 	l.w.after(l.w.between(ms, 15*ms)+l.hold, func() {
 		res := l.w.commit(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{ch}}})
 		done(res.Errs[0] == nil)
@@ -118,19 +114,6 @@ func without(hs []volume.Holder, gone ...volume.Holder) []volume.Holder {
 	return slices.DeleteFunc(slices.Clone(hs), func(h volume.Holder) bool { return slices.Contains(gone, h) })
 }
 
-// apart returns hs without those on the same node as one of the others.
-func apart(hs []volume.Holder, others ...volume.Holder) []volume.Holder {
-	return slices.DeleteFunc(slices.Clone(hs), func(h volume.Holder) bool {
-		return slices.ContainsFunc(others, func(o volume.Holder) bool { return o.Node == h.Node })
-	})
-}
-
-// rejoin returns joining with hs added, which were in sync before. A copy that was to
-// replace one of them is left out.
-func rejoin(joining []volume.Holder, hs ...volume.Holder) []volume.Holder {
-	return append(apart(joining, hs...), hs...)
-}
-
 // answer decides on a copy's question and replies with the resulting entry.
 func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) {
 	if !l.up || a.Kind == l.deafTo {
@@ -140,9 +123,10 @@ func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) 
 	if (a.Proven || a.Kind == volume.AskFork) && l.w.restores == 0 {
 		l.w.fail("R25: no disk was restored, and the primary of volume %d asks %+v", a.Volume, a)
 	}
-	if e.Coding != nil || a.Heir.Copy != 0 || a.Kind == volume.AskFork {
-		ch, ok := l.answerCoded(e, a)
-		if !ok {
+	if a.Heir.Copy != 0 || a.Kind == volume.AskFork || a.Kind == volume.AskCompact && e.Coding != nil {
+		view := l.view(a.Volume)
+		ch, err := placement.Answer(view, view.Volumes[0], a)
+		if err != nil {
 			reply(e, false)
 			return
 		}
@@ -157,6 +141,25 @@ func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) 
 	l.propose(e, next, a.From, a.Kind == volume.AskLead, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
 }
 
+// view is what package placement needs to know about one volume.
+func (l *leader) view(id volume.ID) (v placement.View) {
+	e := l.w.entry(id)
+	vol := placement.Volume{Entry: &e}
+	for _, n := range l.w.nodes {
+		alive := l.alive(n.id)
+		s := placement.Node{Node: volume.Node{ID: n.id}, Alive: alive, Ready: alive, Told: l.heard[n.id] != nil}
+		if !alive {
+			s.Away = l.silent(n.id)
+		}
+		v.Nodes = append(v.Nodes, s)
+		if h, _, named := e.Holder(n.id); named && l.report(id, h) != nil {
+			vol.Copies = append(vol.Copies, placement.Copy{Node: n.id, Report: l.report(id, h)})
+		}
+	}
+	v.Volumes = []placement.Volume{vol}
+	return v
+}
+
 func (l *leader) granted(e volume.Entry, a volume.Ask) (next volume.Entry, ok bool) {
 	next = e
 	switch {
@@ -169,13 +172,13 @@ func (l *leader) granted(e volume.Entry, a volume.Ask) (next volume.Entry, ok bo
 		return e, false
 	case a.Kind == volume.AskRemove:
 		next.InSync = without(e.InSync, a.Copies...)
-		next.Joining = rejoin(without(e.Joining, a.Copies...), without(e.InSync, next.InSync...)...)
+		next.Joining = append(without(e.Joining, a.Copies...), without(e.InSync, next.InSync...)...)
 		next.InSync, next.Joining = without(next.InSync, a.Replace...), without(next.Joining, a.Replace...)
 		fewer := len(next.InSync)+len(next.Joining) < len(e.InSync)+len(e.Joining)
 		return next, (fewer || len(next.InSync) < len(e.InSync)) && slices.Contains(next.InSync, a.From)
 	case a.Kind == volume.AskAdd:
 		add := slices.DeleteFunc(slices.Clone(a.Copies), func(h volume.Holder) bool { return !slices.Contains(e.Joining, h) })
-		next.InSync, next.Joining = slices.Concat(apart(e.InSync, add...), add), without(e.Joining, add...)
+		next.InSync, next.Joining = slices.Concat(e.InSync, add), without(e.Joining, add...)
 		return next, len(add) > 0
 	case a.Kind == volume.AskCompact:
 		next.Generation = a.Generation
@@ -201,27 +204,18 @@ func (l *leader) yielded(e volume.Entry, a volume.Ask) (volume.Entry, bool) {
 }
 
 func (l *leader) tick() {
-	if !l.up || !l.settles {
+	if !l.up || !l.plans {
 		return
 	}
-	l.adopt()
-	l.code()
 	for _, e := range l.w.catalog().Volumes() {
-		if next, renew, ok := l.settle(*e); ok {
+		if next, renew, ok := l.plan(*e); ok {
 			l.propose(*e, next, volume.Holder{}, renew, ignore)
 		}
 	}
 }
 
-// settle finds one change to make to a volume.
-func (l *leader) settle(e volume.Entry) (next volume.Entry, renew, ok bool) {
-	if e.Coding != nil {
-		return l.whimCoded(e)
-	}
-	if e.State == volume.StateNew && e.Adopted() {
-		next, ok = l.settleAdopted(e)
-		return next, false, ok
-	}
+// plan finds one change to make to a volume.
+func (l *leader) plan(e volume.Entry) (next volume.Entry, renew, ok bool) {
 	if l.w.chance(l.w.whims) {
 		return l.whim(e)
 	}
@@ -287,7 +281,7 @@ func (l *leader) succeed(e volume.Entry) (volume.Entry, bool) {
 		e.InSync = without(e.InSync, primary)
 	case l.w.chance(0.5):
 		e.InSync = without(e.InSync, primary)
-		e.Joining = rejoin(e.Joining, primary)
+		e.Joining = append(slices.Clip(e.Joining), primary)
 	}
 	return e, true
 }
@@ -311,7 +305,7 @@ func (l *leader) dropBad(e volume.Entry) (volume.Entry, bool) {
 
 // trim removes one copy if there are too many, but never the primary.
 func (l *leader) trim(e volume.Entry) (volume.Entry, bool) {
-	if len(e.InSync) <= e.Spec.Placement.Copies() {
+	if len(e.InSync) <= wanted(e) {
 		return e, false
 	}
 	for _, h := range e.InSync {
@@ -325,7 +319,7 @@ func (l *leader) trim(e volume.Entry) (volume.Entry, bool) {
 
 // fill adds a joining copy if there are too few.
 func (l *leader) fill(e volume.Entry) (volume.Entry, bool) {
-	if len(e.InSync)+len(e.Joining) >= e.Spec.Placement.Copies() {
+	if len(e.InSync)+len(e.Joining) >= wanted(e) {
 		return e, false
 	}
 	return l.join(e)
@@ -334,7 +328,7 @@ func (l *leader) fill(e volume.Entry) (volume.Entry, bool) {
 func (l *leader) join(e volume.Entry) (volume.Entry, bool) {
 	var free []volume.NodeID
 	for _, n := range l.w.nodes {
-		if _, _, named := e.Holder(n.id); !named && l.alive(n.id) && !l.blocked(n.id, e) {
+		if _, _, named := e.Holder(n.id); !named && l.alive(n.id) {
 			free = append(free, n.id)
 		}
 	}
@@ -349,7 +343,7 @@ func (l *leader) join(e volume.Entry) (volume.Entry, bool) {
 // whim makes a random decision without a reason. The rules must hold anyway.
 func (l *leader) whim(e volume.Entry) (next volume.Entry, renew, ok bool) {
 	others := slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h.Node == e.Primary })
-	switch l.w.rng.IntN(8) {
+	switch l.w.rng.IntN(6) {
 	case 0:
 		return e, true, true
 	case 1:
@@ -368,14 +362,10 @@ func (l *leader) whim(e volume.Entry) (next volume.Entry, renew, ok bool) {
 	case 4:
 		if len(others) > 0 {
 			h := others[l.w.rng.IntN(len(others))]
-			e.InSync, e.Joining = without(e.InSync, h), rejoin(e.Joining, h)
+			e.InSync, e.Joining = without(e.InSync, h), append(slices.Clip(e.Joining), h)
 			return e, false, true
 		}
-	case 5, 6:
-		next, ok = l.move(e)
-		return next, false, ok
-	case 7: // change the number of copies; fill and trim do the rest
-		l.w.replicated[e.Volume] = l.w.now
+	case 5: // change the number of copies; fill and trim do the rest
 		l.w.commit(catalog.Command{Replicate: &catalog.Replicate{Volumes: []volume.ID{e.Volume}, Placement: volume.Placement(l.w.rng.IntN(3))}})
 	}
 	return e, false, false

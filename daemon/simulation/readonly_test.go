@@ -14,7 +14,7 @@ func (l *leader) mark(e volume.Entry) (next volume.Entry, ok bool) {
 	switch held := e.State == volume.StateReadOnly; {
 	case held && !stop && l.w.chance(0.9), !held && (stop || l.w.chance(0.98)):
 		return e, false
-	case held && (e.Adopted() || e.Coding != nil):
+	case held && e.Coding != nil:
 		e.State = volume.StateFull
 	case held:
 		e.State = volume.StateOpen

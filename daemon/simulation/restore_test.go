@@ -15,22 +15,19 @@ import (
 
 // snapshot is what the disks of a node held at one moment.
 type snapshot struct {
-	node          *node
-	home          *faultfs.FS
-	disks, second map[volume.ID]*faultfs.FS
+	node  *node
+	home  *faultfs.FS
+	disks map[volume.ID]*faultfs.FS
 }
 
 // snapshot copies the disks of a node, which may be running.
 func (n *node) snapshot() snapshot {
-	all := func(disks map[volume.ID]*disk) map[volume.ID]*faultfs.FS {
-		copies := map[volume.ID]*faultfs.FS{}
-		for _, id := range slices.Sorted(maps.Keys(disks)) {
-			copies[id] = n.clone(disks[id].fs)
-		}
-		return copies
-	}
 	n.w.trace("a snapshot is taken of %s", n.id)
-	return snapshot{n, n.clone(n.home), all(n.disks), all(n.second)}
+	s := snapshot{n, n.clone(n.home), map[volume.ID]*faultfs.FS{}}
+	for _, id := range slices.Sorted(maps.Keys(n.disks)) {
+		s.disks[id] = n.clone(n.disks[id].fs)
+	}
+	return s
 }
 
 // clone returns a file system that durably has what is visible in fs.
@@ -68,22 +65,15 @@ func (s snapshot) restore(home bool) {
 	}
 	n.w.trace("%s is RESTORED, with its data directory: %v", n.id, home)
 	n.w.restores++
-	n.mishap = n.w.now
 	if home {
 		n.home, n.restored = s.home, true
 		n.openLedger()
 	}
-	all := func(from map[volume.ID]*faultfs.FS) map[volume.ID]*disk {
-		disks := map[volume.ID]*disk{}
-		for _, id := range slices.Sorted(maps.Keys(from)) {
-			d := &disk{node: n, id: id, fs: from[id], restored: true}
-			d.dat = d.path(".dat")
-			d.open()
-			disks[id] = d
-		}
-		return disks
+	n.disks = map[volume.ID]*disk{}
+	for _, id := range slices.Sorted(maps.Keys(s.disks)) {
+		n.disks[id] = &disk{node: n, id: id, fs: s.disks[id], restored: true}
+		n.disks[id].open()
 	}
-	n.disks, n.second = all(s.disks), all(s.second)
 }
 
 // blackout cuts the power of all nodes.

@@ -8,8 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"iter"
-	"maps"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,15 +41,17 @@ func seeds(usual int) iter.Seq[uint64] {
 // TestSeeds runs random worlds with random faults.
 func TestSeeds(t *testing.T) {
 	t.Parallel()
-	ran, acks, compactions, waiting := 0, 0, 0, 0
-	for seed := range seeds(40) {
+	var ran, acks, compactions, rewrites, freezes, waiting int
+	for seed := range seeds(64) {
 		w, stuck := trouble(seed)
 		if w.broken != nil {
 			t.Fatalf("seed %d: %v\nreplay: go test ./daemon/simulation -run TestSeeds -sim.seed %d\n%s\n%s", seed, w.broken, seed, w.story(), w.copiesNow())
 		}
-		ran, acks, compactions, waiting = ran+1, acks+w.acks, compactions+w.compactions, waiting+stuck
+		ran, acks, waiting = ran+1, acks+w.acks, waiting+stuck
+		compactions, rewrites, freezes = compactions+w.compactions, rewrites+w.rewrites, freezes+w.freezes
 	}
-	t.Logf("%d seeds: %d writes acknowledged, %d compactions; %d volumes ended without a copy that may lead", ran, acks, compactions, waiting)
+	t.Logf("%d seeds: %d writes acknowledged; %d compactions, %d of them rewrites; %d times read-only; %d volumes ended without a copy that may lead",
+		ran, acks, compactions, rewrites, freezes, waiting)
 }
 
 // A failing seed is useful only if it fails again.
@@ -79,19 +79,16 @@ func trouble(seed uint64) (w *world, stuck int) {
 	}
 	w.grow(1, "a", "b")
 	w.grow(2, "b", "c", "d")
-	for id := volume.ID(7); w.chance(0.4); id++ {
-		w.inherit(id, w.chance(0.7))
-	}
 	w.every(6*ms, func() { w.client.act() })
 	w.every(120*ms, func() {
 		if r := w.client.anyPrimary(w.anyVolume()); r != nil && !w.client.stop {
 			r.compact()
 		}
 	})
-	w.every(300*ms, w.wish)
+	w.every(600*ms, func() { w.code(w.anyVolume()) })
 	w.unleash()
 	w.run(4 * time.Second)
-	return w, w.mend()
+	return w, w.repair()
 }
 
 func (w *world) anyVolume() volume.ID {
@@ -137,7 +134,6 @@ func (w *world) unleash() {
 		w.after(w.between(50*ms, 700*ms), func() { w.part(a, b, false) })
 	})
 	w.often(&w.replace, func() { w.replaceDisk(any()) })
-	w.often(&w.replace, func() { w.loseShard(any()) })
 	w.often(&w.fsync, func() { w.failFsync(any()) })
 	w.often(&w.outage, func() {
 		w.lead.up = false
@@ -166,9 +162,6 @@ func (w *world) spare(n *node) bool {
 				return false
 			}
 		}
-		if !w.readable(e, n) {
-			return false
-		}
 	}
 	return true
 }
@@ -176,36 +169,19 @@ func (w *world) spare(n *node) bool {
 // whole reports whether a copy's disk exists and has not failed.
 func (w *world) whole(id volume.ID, h volume.Holder) bool {
 	d := w.disk(id, h)
-	return d.holds(h.Copy) && d.volume().Failed() == nil && !d.volume().Foreign()
+	return d.holds(h.Copy) && d.volume().Failed() == nil
 }
 
 func (w *world) replaceDisk(n *node) {
-	if !w.spare(n) || n.inherits() {
+	if !w.spare(n) {
 		return
 	}
 	if n.up {
 		n.crash()
 	}
 	w.trace("%s gets an empty disk", n.id)
-	switch n.mishap = w.now; {
-	case len(n.second) == 0 || w.chance(0.3):
-		n.disks, n.second = map[volume.ID]*disk{}, map[volume.ID]*disk{}
-	case w.chance(0.5):
-		n.disks = map[volume.ID]*disk{}
-	default:
-		n.second = map[volume.ID]*disk{}
-	}
+	n.disks = map[volume.ID]*disk{}
 	w.after(w.between(10*ms, 600*ms), n.revive)
-}
-
-// inherits reports whether a node may have the only files of a volume of SeaweedFS.
-func (n *node) inherits() bool {
-	for id := range n.disks {
-		if t := n.w.truths[id]; len(n.w.origins[id]) > 0 && (t == nil || t.adopting) || len(n.w.foreigners(id)) > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 func (w *world) failFsync(n *node) {
@@ -214,14 +190,14 @@ func (w *world) failFsync(n *node) {
 	}
 }
 
-// mend ends all faults and waits until every volume is complete again. It returns the
+// repair ends all faults and waits until every volume is complete again. It returns the
 // number of volumes for which that is impossible, because all copies that may lead are
 // gone (rule R7).
-func (w *world) mend() (stuck int) {
+func (w *world) repair() (stuck int) {
 	if w.broken != nil {
 		return 0
 	}
-	w.trace("MEND")
+	w.trace("REPAIR")
 	w.faults = faults{}
 	w.cut = map[link]bool{}
 	w.client.failNext = map[volume.NodeID]bool{}
@@ -234,34 +210,14 @@ func (w *world) mend() (stuck int) {
 		m.applied = len(w.history) - 1
 	}
 	w.client.stop = true
-	w.endAdoptions()
 	for _, e := range w.catalog().Volumes() {
-		switch {
-		case w.truths[e.Volume].adopting:
-		case w.hopeless(e.Volume):
+		if w.hopeless(e.Volume) {
 			stuck++
-		default:
+		} else {
 			w.heal(e.Volume)
 		}
 	}
-	w.noStrays()
-	w.noLeftOvers()
-	w.checkOrigins()
 	return stuck
-}
-
-// endAdoptions waits until every volume of SeaweedFS is adopted, except those whose
-// copies contradict each other.
-func (w *world) endAdoptions() {
-	for _, id := range slices.Sorted(maps.Keys(w.origins)) {
-		w.until(20*time.Second, fmt.Sprintf("volume %d adopted, or left as it is", id), func() bool {
-			t := w.truths[id]
-			return t != nil && (!t.adopting || w.stand(w.entry(id)))
-		})
-		if t := w.truths[id]; t != nil && t.adopting {
-			w.unmerged++
-		}
-	}
 }
 
 func (w *world) hopeless(id volume.ID) bool {
@@ -352,7 +308,7 @@ func (w *world) lastReads(id volume.ID) {
 
 func (w *world) isWhole(id volume.ID) bool {
 	e := w.entry(id)
-	if e.State != volume.StateOpen && e.State != volume.StateFull || e.Coding != nil || len(e.InSync) != w.room(e) {
+	if e.State != volume.StateOpen && e.State != volume.StateFull || e.Coding != nil || len(e.InSync) != wanted(e) {
 		return false
 	}
 	return w.isEqual(e)
@@ -375,23 +331,11 @@ func (w *world) isEqual(e volume.Entry) bool {
 		}
 		mine, _ := r.disk.data()
 		theirs, _ := primary.disk.data()
-		if from := max(r.disk.head, primary.disk.head); !bytes.Equal(mine[from:], theirs[from:]) {
+		if !bytes.Equal(mine, theirs) {
 			return false
 		}
 	}
 	return int64(len(w.truths[id].log)) == primary.log.End()
-}
-
-// room returns how many copies of a volume are possible. None is put on a node with files
-// of SeaweedFS that appeared too late to be merged.
-func (w *world) room(e volume.Entry) int {
-	free := 0
-	for _, n := range w.nodes {
-		if _, foreign := n.foreign(e.Volume); !foreign || n.madeFrom(e) {
-			free++
-		}
-	}
-	return min(e.Spec.Placement.Copies(), free)
 }
 
 // isTidy reports whether no copy of a volume has leftovers of a compaction.

@@ -7,7 +7,6 @@ import (
 	"container/heap"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -45,49 +44,37 @@ type world struct {
 
 	history []*catalog.Catalog // after each command; the last is the newest
 
-	replicated map[volume.ID]time.Duration // when an order changed the number of copies of a volume
-	nodes      []*node
-	masters    []*master
-	lead       *leader
-	truths     map[volume.ID]*truth
-	origins    map[volume.ID][]*origin           // files left by SeaweedFS
-	madeFrom   map[volume.CopyID][]volume.Source // origins of each of our copies, also of unfinished ones
-	highest    volume.Key                        // in an adopted volume
-	handed     map[volume.Key]string             // every assigned key, and by whom
-	client     *client
-	cut        map[link]bool // directed; the leader is node ""
-	fifo       map[link]time.Duration
-	streams    uint64
-	copies     uint64
+	nodes   []*node
+	masters []*master
+	lead    *leader
+	truths  map[volume.ID]*truth
+	client  *client
+	cut     map[link]bool // directed; the leader is node ""
+	fifo    map[link]time.Duration
+	streams uint64
+	copies  uint64
 
 	broken error // the first broken rule
 	lines  []string
 	acks   int
 
-	moves       int // completed moves between two directories of a node
 	compactions int
-	codings     int // volumes that were in shards
-	rewrites    int // volumes that were compacted straight from their shards
-	sheds       int // copies that gave up data that is in shards
+	rewrites    int // compactions of volumes in shards
 	freezes     int // volumes of which an operator was told that they no longer change
-	drops       int
 	restores    int // of a node from a snapshot
-	adoptions   int
-	left        int // copies of SeaweedFS that were moved aside because their volume does not need them
-	unmerged    int // because copies contradict each other
 }
 
 type link struct{ from, to volume.NodeID }
 
 func newWorld(seed uint64, nodes int, f faults) *world {
 	w := &world{
-		faults: f, rng: rand.New(rand.NewPCG(seed, 0x5eed)), history: []*catalog.Catalog{catalog.New()}, replicated: map[volume.ID]time.Duration{},
-		truths: map[volume.ID]*truth{}, origins: map[volume.ID][]*origin{}, madeFrom: map[volume.CopyID][]volume.Source{}, handed: map[volume.Key]string{}, cut: map[link]bool{}, fifo: map[link]time.Duration{},
+		faults: f, rng: rand.New(rand.NewPCG(seed, 0x5eed)), history: []*catalog.Catalog{catalog.New()},
+		truths: map[volume.ID]*truth{}, cut: map[link]bool{}, fifo: map[link]time.Duration{},
 	}
-	w.lead = &leader{w: w, heard: map[volume.NodeID]*heard{}, up: true, settles: true, seen: map[volume.ID]time.Duration{}, planned: map[volume.ID]time.Duration{}}
+	w.lead = &leader{w: w, heard: map[volume.NodeID]*heard{}, up: true, plans: true}
 	w.client = &client{w: w, failNext: map[volume.NodeID]bool{}}
-	for i := range 3 {
-		w.masters = append(w.masters, &master{w: w, name: fmt.Sprintf("m%d", i)})
+	for range 3 {
+		w.masters = append(w.masters, &master{w: w})
 	}
 	for i := range nodes {
 		w.nodes = append(w.nodes, w.newNode(volume.NodeID('a'+rune(i))))
@@ -279,41 +266,24 @@ func (w *world) commit(cmd catalog.Command) catalog.Result {
 			why = res.Errs[i].Error()
 		}
 		w.trace("COMMIT v%d %s %s", e.Volume, show(*e), why)
-		w.decided(e)
-	}
-	if cmd.Adopt != nil && res.Err == nil {
-		w.highest = max(w.highest, cmd.Adopt.MaxKey)
+		w.decided(before, e)
 	}
 	return res
 }
 
-// decided handles a new entry.
-func (w *world) decided(e *volume.Entry) {
-	w.truths[e.Volume].thaw(e)
-	w.truths[e.Volume].counts(w, e)
-	switch t := w.truths[e.Volume]; {
-	case e.Adopted() && e.State == volume.StateNew:
-		t.adopting, t.generation = true, e.Generation
+// decided handles an entry that a command has left.
+func (w *world) decided(before *catalog.Catalog, e *volume.Entry) {
+	t := w.truths[e.Volume]
+	t.thaw(e)
+	if e.Generation == t.generation {
 		return
-	case t.adopting:
-		w.founded(e)
-	case e.Generation > t.generation:
-		w.compacted(e)
 	}
-	for _, h := range e.InSync {
-		if t := w.truths[e.Volume]; t.moving[h] {
-			delete(t.moving, h)
-			w.moves++
+	if old, _ := before.Volume(e.Volume); old.Coding != nil && old.Generation < e.Generation {
+		if w.rewrites++; len(e.InSync) < old.Wholes() {
+			w.fail("R23: volume %d has left its shards with too few copies: %s", e.Volume, show(*e))
 		}
 	}
-	for _, h := range e.Joining {
-		if next, moves := e.Successor(h.Node); moves {
-			w.truths[e.Volume].moving[next] = true
-		}
-	}
-	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		w.truths[e.Volume].members[h] = true
-	}
+	w.compacted(e)
 }
 
 func (w *world) entry(id volume.ID) volume.Entry {
@@ -353,22 +323,15 @@ func show(e volume.Entry) string {
 	}
 	shards := ""
 	if c := e.Coding; c != nil {
-		shards = fmt.Sprintf(" %s %d+%d of %d bytes, whole %d, with", c.Stage, c.Data, c.Parity, c.End, c.Whole)
-		for _, p := range c.Parts {
-			shards += fmt.Sprintf(" %d: %v", uint64(p.Copy), volume.ShardNames(p.Shards))
-		}
+		shards = " shards " + string(c.Stage)
 	}
 	return fmt.Sprintf("epoch %d version %d generation %d %s primary %s in sync [%s] joining [%s]%s", e.Epoch, e.Version, e.Generation, e.State, e.Primary, hs(e.InSync), hs(e.Joining), shards)
 }
 
-// master assigns keys from blocks, and knows the catalog up to some command.
+// master knows the catalog up to some command.
 type master struct {
 	w       *world
-	name    string
-	run     int
 	applied int // commands
-	block   catalog.Block
-	asking  bool
 }
 
 // advance applies more of the log, perhaps not all.
@@ -381,48 +344,5 @@ func (m *master) advance() {
 	m.applied = newest
 }
 
-// assign returns a key. Without a block it requests one and returns no key.
-func (m *master) assign() (volume.Key, bool) {
-	if m.block.From == m.block.To {
-		m.wantBlock()
-		return 0, false
-	}
-	k := m.block.From
-	m.block.From++
-	if by, twice := m.w.handed[k]; twice {
-		m.w.fail("R1: key %d handed out by %s was handed out by %s before", k, m.name, by)
-	}
-	m.w.handed[k] = fmt.Sprintf("%s run %d", m.name, m.run)
-	return k, true
-}
-
-// wantBlock proposes to take a block. Only this run may use the answer.
-func (m *master) wantBlock() {
-	if m.asking || !m.w.lead.up {
-		return
-	}
-	m.asking = true
-	run := m.run
-	m.w.after(m.w.between(ms, 20*ms), func() {
-		res := m.w.commit(catalog.Command{Keys: &catalog.Keys{Count: 1 + m.w.rng.Uint64N(4)}})
-		if res.Keys.From <= m.w.highest {
-			m.w.fail("R1: keys from %d on are handed out, and an adopted volume has key %d", res.Keys.From, m.w.highest)
-		}
-		m.w.after(m.w.between(ms, 20*ms), func() {
-			if m.run != run {
-				return
-			}
-			m.asking = false
-			if !m.w.chance(m.w.drop) { // otherwise the answer was lost, and the block with it
-				m.block = res.Keys
-			}
-		})
-	})
-}
-
-// restart forgets everything that is not in the log.
-func (m *master) restart() {
-	m.run++
-	m.block, m.asking = catalog.Block{}, false
-	m.applied = m.w.rng.IntN(len(m.w.history))
-}
+// restart makes the master apply its log again, from some earlier point.
+func (m *master) restart() { m.applied = m.w.rng.IntN(len(m.w.history)) }
