@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,6 +21,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store"
 	"weedd/volume/vfs"
+	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumetest"
 )
 
@@ -43,16 +43,23 @@ func spread(t *testing.T, nodes int, of [14]int) (*cluster, map[volume.FileID]st
 	for i := range nodes {
 		ids = append(ids, volume.NodeID(fmt.Sprint("n", i)))
 	}
-	c := start(t, ids...)
-	from := volumetest.UnpackSome(t, filepath.Join(goldenPath, "ec-small", "files.tar.gz"), "encoded/")
+	c := startLarge(t, ids...)
+	from := ecSmall(t, "encoded/")
 	for i, id := range ids {
-		c.lay(id, from, func(name string) bool {
+		own := maps.Clone(from)
+		maps.DeleteFunc(own, func(name, _ string) bool {
 			shard := 0
 			n, _ := fmt.Sscanf(filepath.Ext(name), ".ec%02d", &shard)
-			return n == 0 || of[shard] == i
+			return n == 1 && of[shard] != i
 		})
+		c.lay(id, own)
 	}
-	whole, err := store.Open(store.Options{FS: vfs.OS{}, Dirs: []store.Dir{{Path: from, Init: true}}, Log: testLog(t), Now: time.Now})
+	fs := faultfs.New(1)
+	if err := fs.Mkdir("/data"); err != nil {
+		t.Fatal(err)
+	}
+	writeFiles(t, fs, from)
+	whole, err := store.Open(store.Options{FS: fs, Dirs: []store.Dir{{Path: "/data", Init: true}}, Log: testLog(t), Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,22 +85,48 @@ func spread(t *testing.T, nodes int, of [14]int) (*cluster, map[volume.FileID]st
 	return c, files
 }
 
-// lay starts a node anew over some of the files in a directory.
-func (c *cluster) lay(id volume.NodeID, from string, some func(name string) bool) {
-	c.t.Helper()
-	c.halt(id)
-	fs := c.node(id).fs
-	for name, f := range volumetest.Files(c.t, from) {
-		if some(name) {
-			if err := vfs.Write(fs, filepath.Join("/data", name), []byte(f.Data)); err != nil {
-				c.t.Fatal(err)
-			}
+// unpacked keeps SeaweedFS's archive of volume 30, which takes long to unpack.
+var unpacked struct {
+	once  sync.Once
+	files map[string]volumetest.DirFile
+}
+
+// ecSmall returns the content of the files in one folder of that archive, by name.
+func ecSmall(t *testing.T, folder string) map[string]string {
+	t.Helper()
+	unpacked.once.Do(func() {
+		dir := t.TempDir()
+		volumetest.Unpack(t, filepath.Join(goldenPath, "ec-small", "files.tar.gz"), dir)
+		unpacked.files = volumetest.Files(t, dir)
+	})
+	files := map[string]string{}
+	for path, f := range unpacked.files {
+		if name, ok := strings.CutPrefix(path, folder); ok {
+			files[name] = f.Data
+		}
+	}
+	return files
+}
+
+// writeFiles durably puts files into /data.
+func writeFiles(t *testing.T, fs *faultfs.FS, files map[string]string) {
+	t.Helper()
+	for name, data := range files {
+		if err := vfs.Write(fs, filepath.Join("/data", name), []byte(data)); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if err := fs.SyncDir("/data"); err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
-	c.boot(id, fs)
+}
+
+// lay starts a node anew over these files.
+func (c *cluster) lay(id volume.NodeID, files map[string]string) {
+	c.t.Helper()
+	c.halt(id)
+	writeFiles(c.t, c.node(id).fs, files)
+	c.boot(id, c.node(id).fs)
 }
 
 // SeaweedFS was stopped while it spread shards: the volume is still the .dat on another
@@ -101,10 +134,10 @@ func (c *cluster) lay(id volume.NodeID, from string, some func(name string) bool
 func TestShardsThatAreNotTheVolumeYet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		archive := filepath.Join(goldenPath, "ec-small", "files.tar.gz")
-		c := start(t, "a", "b")
-		c.lay("a", volumetest.UnpackSome(t, archive, "encoded/"), func(name string) bool { return name < "30.ec05" || name > "30.ec13" })
-		c.lay("b", volumetest.UnpackSome(t, archive, "source/"), func(string) bool { return true })
+		c, first := startLarge(t, "a", "b"), ecSmall(t, "encoded/")
+		maps.DeleteFunc(first, func(name, _ string) bool { return name >= "30.ec05" && name <= "30.ec13" })
+		c.lay("a", first)
+		c.lay("b", ecSmall(t, "source/"))
 		c.eventually("both have told", func() bool {
 			return c.master.report("a", 30).Shards.Here == 0x1f && c.master.report("b", 30).Files > 0
 		})
@@ -120,16 +153,11 @@ func TestShardsThatAreNotTheVolumeYet(t *testing.T) {
 	})
 }
 
-// onOneNode starts a node with the files of volume 30 in a folder of SeaweedFS's archive.
-// change may alter them before.
-func onOneNode(t *testing.T, folder string, change ...func(dir string)) *cluster {
+// onOneNode starts a node over files of volume 30.
+func onOneNode(t *testing.T, files map[string]string) *cluster {
 	t.Helper()
-	c := start(t, "a")
-	dir := volumetest.UnpackSome(t, filepath.Join(goldenPath, "ec-small", "files.tar.gz"), folder)
-	for _, f := range change {
-		f(dir)
-	}
-	c.lay("a", dir, func(string) bool { return true })
+	c := startLarge(t, "a")
+	c.lay("a", files)
 	c.eventually("the volume is reported", func() bool { return c.master.report("a", 30).Files > 0 })
 	return c
 }
@@ -149,8 +177,13 @@ func TestAReadOutlivesTheAdoptionOfItsVolume(t *testing.T) {
 		t.Run(folder, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				w := &codedWorld{c: onOneNode(t, folder)}
-				adopt := sync.OnceFunc(func() { w.adopt("a"); w.adopted() })
+				w := &codedWorld{c: onOneNode(t, ecSmall(t, folder))}
+				adopt := func() {
+					if !w.adopting {
+						w.adopt("a")
+						w.adopted()
+					}
+				}
 				n, err := w.c.node("a").Get(context.WithValue(t.Context(), needle.ReserverKey{}, reserver(adopt)), firstOf30, false)
 				if err != nil || !w.adopting {
 					t.Fatalf("adopted: %v; %v", w.adopting, err)
@@ -164,14 +197,9 @@ func TestAReadOutlivesTheAdoptionOfItsVolume(t *testing.T) {
 func TestShardsThatAreMarkedReadOnlyRefuseABatchOfDeletions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := onOneNode(t, "encoded/", func(dir string) {
-			path := filepath.Join(dir, "30.vif")
-			b, err := os.ReadFile(path)
-			b = bytes.Replace(b, []byte(`"readOnly": false`), []byte(`"readOnly": true`), 1)
-			if err = errors.Join(err, os.WriteFile(path, b, 0o644)); err != nil {
-				t.Fatal(err)
-			}
-		})
+		files := ecSmall(t, "encoded/")
+		files["30.vif"] = strings.Replace(files["30.vif"], `"readOnly": false`, `"readOnly": true`, 1)
+		c := onOneNode(t, files)
 		if d := c.node("a").DeleteMany(t.Context(), []volume.FileID{firstOf30}, volume.DeleteAny); !errors.Is(d[0].Err, volume.ErrReadOnly) {
 			t.Errorf("delete: %v", d[0].Err)
 		}

@@ -23,25 +23,20 @@ type shardWorld struct {
 	files map[int]string // by key; "" for one that was deleted
 }
 
-// inShards makes a full volume whose files reach into all four data shards.
+// inShards makes volume 7 on nodes, with no new ids, and with files that reach into all four
+// data shards.
 func inShards(t *testing.T, c *cluster, nodes ...volume.NodeID) *shardWorld {
 	t.Helper()
-	return fullVolume(c, [4]int{1, 100, 10_000, 90_000}, nodes...)
-}
-
-// smallFiles is for tests that read no file from shards.
-var smallFiles = [4]int{1, 10, 100, 1000}
-
-// fullVolume makes volume 7 on nodes, with no new ids. It has four files of each size, which
-// is given in tens of bytes.
-func fullVolume(c *cluster, sizes [4]int, nodes ...volume.NodeID) *shardWorld {
-	c.t.Helper()
+	sizes := []int{1, 100, 1000, 5000} // in tens of bytes
+	if c.block == 0 {
+		sizes = []int{1, 100, 10_000, 90_000}
+	}
 	w := &shardWorld{cluster: c, id: 7, files: map[int]string{}}
 	c.master.grow(w.id, spec001, nodes...)
 	c.open(w.id, len(nodes))
 	for key := 1; key <= 16; key++ {
 		w.files[key] = strings.Repeat(fmt.Sprintf("file %3d. ", key), sizes[key%4])
-		c.node(nodes[0]).mustPut(c.t, fileID(w.id, key), w.files[key])
+		c.node(nodes[0]).mustPut(t, fileID(w.id, key), w.files[key])
 	}
 	c.master.change(w.id, func(e *volume.Entry) { e.State = volume.StateFull })
 	return w
@@ -147,7 +142,7 @@ func (w *shardWorld) check(n volume.NodeID) {
 func TestAVolumeGoesIntoShardsAndBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, "a", "b", "c")
+		c := startLarge(t, "a", "b", "c")
 		w := inShards(t, c, "a", "b", "c")
 		w.remove("b", 3)
 		w.code()
@@ -212,7 +207,7 @@ func TestAVolumeGoesIntoShardsAndBack(t *testing.T) {
 func TestShardsOfOtherNodesAreReadInOneHop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, "a", "b", "c")
+		c := startLarge(t, "a", "b", "c")
 		w := inShards(t, c, "a", "b", "c")
 		w.code()
 		w.shed()
@@ -443,7 +438,7 @@ func TestShardsAreMadeSoonAfterTheirLastByteIsCommitted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, "a", "b")
-		w := fullVolume(c, smallFiles, "a", "b")
+		w := inShards(t, c, "a", "b")
 		v, err := c.node("a").disk.Volume(w.id)
 		if err != nil {
 			t.Fatal(err)
@@ -464,7 +459,7 @@ func TestANodeThatStopsWhileItMakesShardsLogsNoFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := start(t, "a", "b")
-		w := fullVolume(c, smallFiles, "a", "b")
+		w := inShards(t, c, "a", "b")
 		b := c.node("b")
 		var stopped atomic.Bool
 		b.fs.SetFault(func(op faultfs.Op) error {

@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"errors"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -30,10 +29,11 @@ func TestACopyThatIsListedAgainDuringItsDropStays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, d := surplus(t)
-		c.verify.Store(sync.OnceFunc(func() {
+		c.verify.Store(func() {
+			c.verify.Store(func() {})
 			c.master.change(1, func(e *volume.Entry) { e.Joining = []volume.Holder{{Node: "c", Copy: d.Copy}} })
 			c.open(1, 3)
-		}))
+		})
 		if err := c.node("c").Drop(t.Context(), d); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("drop: %v", err)
 		}

@@ -40,6 +40,9 @@ const goldenPath = "../store/testdata/vectors"
 // minFree is the room that the disks of nodes keep.
 const minFree = 1 << 20
 
+// smallBlock is a size for the blocks of shards that lets small volumes fill all data shards.
+const smallBlock = 64 << 10
+
 var (
 	spec001 = volume.Spec{Placement: 1}
 	spec000 = volume.Spec{}
@@ -52,6 +55,7 @@ type cluster struct {
 	master *fakeMaster
 	sent   atomic.Int64  // bytes of records in batches between copies
 	scrub  time.Duration // of nodes started from now on
+	block  int64         // size of the blocks of shards; 0 for the real one, 1 MiB
 	second bool          // nodes started from now on have another disk, at /data2
 	frozen atomic.Value  // volume.NodeID: takes writes that are passed on, and never answers
 	held   atomic.Int64  // writes that it took
@@ -82,21 +86,24 @@ type node struct {
 
 func start(t *testing.T, ids ...volume.NodeID) *cluster {
 	t.Helper()
-	c := &cluster{t: t, nodes: map[volume.NodeID]*node{}, homes: map[volume.NodeID]*faultfs.FS{}, master: newFakeMaster(ids)}
-	c.start(ids...)
-	return c
+	return (&cluster{t: t, block: smallBlock}).start(ids...)
+}
+
+// startLarge is start with blocks of the real size, which SeaweedFS's shards have too.
+func startLarge(t *testing.T, ids ...volume.NodeID) *cluster {
+	t.Helper()
+	return (&cluster{t: t}).start(ids...)
 }
 
 // startWide is start with two disks in each node.
 func startWide(t *testing.T, ids ...volume.NodeID) *cluster {
 	t.Helper()
-	c := &cluster{t: t, nodes: map[volume.NodeID]*node{}, homes: map[volume.NodeID]*faultfs.FS{}, master: newFakeMaster(ids), second: true}
-	c.start(ids...)
-	return c
+	return (&cluster{t: t, block: smallBlock, second: true}).start(ids...)
 }
 
-func (c *cluster) start(ids ...volume.NodeID) {
+func (c *cluster) start(ids ...volume.NodeID) *cluster {
 	c.t.Helper()
+	c.nodes, c.homes, c.master = map[volume.NodeID]*node{}, map[volume.NodeID]*faultfs.FS{}, newFakeMaster(ids)
 	for i, id := range ids {
 		c.boot(id, faultfs.New(uint64(i)))
 	}
@@ -105,6 +112,7 @@ func (c *cluster) start(ids ...volume.NodeID) {
 			c.halt(id)
 		}
 	})
+	return c
 }
 
 func (c *cluster) node(id volume.NodeID) *node {
@@ -127,7 +135,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 		dirs = append(dirs, store.Dir{Path: "/data2", Max: 100, Init: true})
 	}
 	far := new(server.Elsewhere)
-	disk, err := store.Open(store.Options{FS: fs, Dirs: dirs, Ledger: ledger, MinFree: minFree, Far: far.Far, Log: log, Now: time.Now})
+	disk, err := store.Open(store.Options{FS: fs, Dirs: dirs, Ledger: ledger, MinFree: minFree, Small: c.block, Far: far.Far, Log: log, Now: time.Now})
 	if err != nil {
 		c.t.Fatalf("open store of %s: %v", id, err)
 	}
@@ -135,7 +143,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	n.Server = server.New(server.Options{
 		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumerpc.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
-		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), Beat: 20 * time.Millisecond, Scrub: c.scrub,
+		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), Beat: 200 * time.Millisecond, Scrub: c.scrub,
 	})
 	n.rpc = grpc.NewServer(grpc.MaxRecvMsgSize(16 << 20))
 	volumerpc.Register(n.rpc, n.Server, volumerpc.Limits{})

@@ -22,13 +22,10 @@ func TestACopyOnADeadDiskIsRebuiltOnAnotherOfItsNode(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c := startWide(t, "a", "b", "c")
-				var w *shardWorld
+				w := inShards(t, c, "a", "b", "c")
 				if form == "in shards" {
-					w = inShards(t, c, "a", "b", "c")
 					w.code()
 					w.shed()
-				} else {
-					w = fullVolume(c, smallFiles, "a", "b", "c")
 				}
 				b, old := c.node("b"), c.master.report("b", w.id)
 				b.fs.SetFault(func(op faultfs.Op) error {
@@ -79,7 +76,7 @@ func TestAnOldCopyInTheWayIsDeletedOnlyIfItCanBeSpared(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c := start(t, "a", "b", "c")
-				w := fullVolume(c, smallFiles, "a", "b", "c")
+				w := inShards(t, c, "a", "b", "c")
 				w.wantSame(w.id, "a", "b", "c")
 				if tc.away {
 					c.halt("b")
@@ -141,7 +138,7 @@ func TestAReadAtAWholeCopyIsHeldHoweverFewShardsAreLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const hold = time.Second
 		c := start(t, "a", "b", "c")
-		w := fullVolume(c, smallFiles, "a", "b", "c")
+		w := inShards(t, c, "a", "b", "c")
 		w.code()
 		c.halt("a")
 		c.halt("c")

@@ -68,7 +68,7 @@ func TestAVolumeMovesBetweenDirectories(t *testing.T) {
 					work.Go(func() {
 						changed := c.master.watch()
 						for i := 1; ; i++ {
-							if i%30 == 0 { // each step of the move begins with a decision, and so does a burst
+							if i%15 == 0 { // each step of the move begins with a decision, and so does a burst
 								select {
 								case <-stop:
 									return

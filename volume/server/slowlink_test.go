@@ -188,7 +188,7 @@ func TestACopyThatCatchesUpReportsPartsOfAFile(t *testing.T) {
 func TestShardsAreReadOverASlowLink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := start(t, "a", "b", "c")
+		c := startLarge(t, "a", "b", "c")
 		w := inShards(t, c, "a", "b", "c")
 		w.code()
 		w.shed()
