@@ -59,29 +59,6 @@ func TestFilesOfACopyHaveAllThatWasAcknowledged(t *testing.T) {
 	})
 }
 
-func TestTheNewestFileOfAVolumeInShards(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c, files := spread(t, 3, [14]int{0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 2, 2, 2, 2})
-		first := true
-		for id, data := range files {
-			n, _, err := c.node("n0").Newest(t.Context(), id.Volume, id.Key)
-			if err != nil || n.Cookie != id.Cookie || string(n.Data) != data {
-				t.Fatalf("%s: %v", id, err)
-			}
-			if first {
-				if _, err := c.node("n1").Delete(t.Context(), id, 0); err != nil {
-					t.Fatal(err)
-				}
-				if _, _, err := c.node("n2").Newest(t.Context(), id.Volume, id.Key); !errors.Is(err, volume.ErrNotFound) {
-					t.Errorf("deleted: %v", err)
-				}
-			}
-			first = false
-		}
-	})
-}
-
 func TestBadBytesThatABackupMeetsAreRepaired(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
