@@ -23,6 +23,7 @@ import (
 	"weedd/daemon/checkup"
 	"weedd/daemon/config"
 	"weedd/volume/store"
+	"weedd/volume/vnet"
 )
 
 type doctorOptions struct{ json, verbose bool }
@@ -190,7 +191,7 @@ func gather(ctx context.Context, cfg config.Config, path string, look looker) ch
 	all.Go(func() { f.Unit = checkup.LookAtUnit(ctx, absolute(path)) })
 	all.Go(func() { f.Firewall = checkup.LookAtFirewall(ctx) })
 	all.Go(func() {
-		unseen = daemon.AskCluster(ctx, cfg, func() daemon.Home { <-seen; return home }, &f)
+		unseen = daemon.AskCluster(ctx, vnet.OS{}, cfg, func() daemon.Home { <-seen; return home }, &f)
 	})
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"

@@ -19,7 +19,7 @@ import (
 func doctor(n *Node) (wrong string) {
 	f := daemon.AboutNode(n.Config)
 	f.Release = "test"
-	if err := daemon.AskClusterOn(context.Background(), n.cluster.Net, n.Config, func() daemon.Home { return daemon.LookHome(n.Config.Data) }, &f); err != nil {
+	if err := daemon.AskCluster(context.Background(), n.cluster.Net, n.Config, func() daemon.Home { return daemon.LookHome(n.Config.Data) }, &f); err != nil {
 		return err.Error()
 	}
 	if len(f.Others) != 2 {
