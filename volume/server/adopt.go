@@ -148,7 +148,7 @@ func (s *Server) loseAdoption(e volume.Entry, why error) {
 	h, _, _ := e.Holder(s.opts.Node)
 	rep := volume.CopyReport{}
 	if v, err := s.opts.Store.Volume(e.Volume); err == nil && foreign(v) {
-		rep = ForeignReport(v)
+		rep = foreignReport(v)
 	}
 	rep.State, rep.Reason = volume.CopyFailed, why.Error()
 	if s.opts.Ledger.Made(e.Volume, h.Copy) {
@@ -159,7 +159,7 @@ func (s *Server) loseAdoption(e volume.Entry, why error) {
 
 // madeFrom reports whether the volume of e was adopted from the foreign copy v.
 func (s *Server) madeFrom(e volume.Entry, v *store.Volume) bool {
-	return v != nil && foreign(v) && e.From(s.opts.Node, ForeignReport(v))
+	return v != nil && foreign(v) && e.From(s.opts.Node, foreignReport(v))
 }
 
 // adopt makes the copy that e orders, out of the files here and on the other
@@ -241,7 +241,7 @@ func (s *Server) merge(ctx context.Context, e volume.Entry, v *store.Volume, sou
 // sources lists the sources of e, beginning with the files v on this node. These must not
 // have changed since e was planned.
 func (s *Server) sources(e volume.Entry, v *store.Volume) ([]volume.Source, error) {
-	own := volume.Source{Node: s.opts.Node, Print: ForeignReport(v).Print()}
+	own := volume.Source{Node: s.opts.Node, Print: foreignReport(v).Print()}
 	if !slices.Contains(e.Sources, own) {
 		return nil, fmt.Errorf("%w: the files of volume %d on this node differ from those reported", volume.ErrStale, e.Volume)
 	}
@@ -326,7 +326,7 @@ func (s *Server) foreignHere(id volume.ID, print uint64) (*store.Volume, error) 
 	switch {
 	case err != nil:
 		return nil, err
-	case !foreign(v) || ForeignReport(v).Print() != print:
+	case !foreign(v) || foreignReport(v).Print() != print:
 		return nil, fmt.Errorf("%w: volume %d on this node is not the requested foreign copy", volume.ErrStale, id)
 	}
 	return v, nil

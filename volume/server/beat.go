@@ -236,7 +236,7 @@ func (s *Server) reportOf(id volume.ID) (volume.CopyReport, bool) {
 		return rep, true
 	}
 	if v, err := s.opts.Store.Volume(id); err == nil && foreign(v) {
-		rep := ForeignReport(v)
+		rep := foreignReport(v)
 		rep.Damaged, rep.Mended = s.damaged(rep)
 		return rep, true
 	}
@@ -271,8 +271,8 @@ func (s *Server) foreignVolumes() []*store.Volume {
 
 func foreign(v *store.Volume) bool { return v.Foreign() || v.CopyID() == 0 }
 
-// ForeignReport describes a volume that is only read. It has no copy id.
-func ForeignReport(v *store.Volume) volume.CopyReport {
+// foreignReport describes a volume that is only read. It has no copy id.
+func foreignReport(v *store.Volume) volume.CopyReport {
 	stats := v.Stats()
 	return volume.CopyReport{
 		Volume: v.ID(), Spec: v.Spec(), State: volume.CopyHealthy, Reason: readOnlyReason(v), Committed: stats.Size,

@@ -218,9 +218,9 @@ func (s *Server) mayEnd(ctx context.Context, d volume.Drop, v *store.Volume) (e 
 	}
 	e, err = s.spare(ctx, d, v)
 	switch {
-	case OtherBytes(err) && s.contests(e, v):
+	case otherBytes(err) && s.contests(e, v):
 		return e, nil, fmt.Errorf("%w: it has committed data that the other copies lack, and is to join them again", volume.ErrStale)
-	case OtherBytes(err):
+	case otherBytes(err):
 		return e, s.putAside(err), nil
 	}
 	return e, s.remove, err
@@ -288,7 +288,7 @@ func (s *Server) spare(ctx context.Context, d volume.Drop, v *store.Volume) (e v
 	if mine.Checksum, err = v.Checksum(mine.At); err != nil && !errors.Is(err, volume.ErrCorrupt) { // damaged bytes match no other copy, so the comparison below fails by itself
 		return e, fmt.Errorf("checksum of its first %d bytes: %w", mine.At, err)
 	}
-	sparing, err := NewSparing(d, s.opts.Node, e, mine)
+	sparing, err := newSparing(d, s.opts.Node, e, mine)
 	if err != nil {
 		return e, err
 	}
@@ -310,12 +310,12 @@ func (s *Server) verifyAt(ctx context.Context, id volume.ID, h volume.Holder, at
 	return s.opts.Remote.Verify(ctx, n, id, h.Copy, at)
 }
 
-// Sparing decides whether a node may delete one of its copies (rule R14). The entry must be
+// sparing decides whether a node may delete one of its copies (rule R14). The entry must be
 // of the order's epoch or later, and must not name the copy. As many copies in sync as the
 // placement requires must confirm now that they have reached that epoch and have the same
 // bytes. They must be whole copies or, if the volume is in shards, have every shard between
-// them. Sparing does no I/O, and is not safe for concurrent use.
-type Sparing struct {
+// them. sparing does no I/O, and is not safe for concurrent use.
+type sparing struct {
 	want   Verification
 	left   bool // the copy consists of SeaweedFS's files, whose bytes are not compared
 	ask    []volume.Holder
@@ -327,10 +327,10 @@ type Sparing struct {
 	errs   []error
 }
 
-// NewSparing begins the decision on the order d to node self, by the newest entry known.
+// newSparing begins the decision on the order d to node self, by the newest entry known.
 // mine describes all committed bytes of the copy there. An error means that it may not be
 // deleted now, whatever the other copies say.
-func NewSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verification) (*Sparing, error) {
+func newSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verification) (*sparing, error) {
 	_, _, here := e.Holder(self)
 	_, named := e.Names(volume.Holder{Node: self, Copy: d.Copy})
 	need, left := e.Wholes(), d.Copy == 0
@@ -347,7 +347,7 @@ func NewSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verifica
 	case len(e.InSync) < need:
 		return nil, fmt.Errorf("%w: %s in sync, %d needed", volume.ErrUnavailable, volume.Count(len(e.InSync), "copy"), need)
 	}
-	s := &Sparing{want: mine, left: left, need: need, whole: need}
+	s := &sparing{want: mine, left: left, need: need, whole: need}
 	if !left {
 		s.coding = e.Coding
 	}
@@ -361,14 +361,14 @@ func NewSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verifica
 }
 
 // Ask lists the copies to ask for a Verification up to the committed length.
-func (s *Sparing) Ask() []volume.Holder { return s.ask }
+func (s *sparing) Ask() []volume.Holder { return s.ask }
 
 // Heard takes the answer of one copy, or the error. A copy of another generation cannot be
 // compared and counts as one with other bytes: the copy here may have missed a compaction,
 // or come from another cluster that uses the same volume number. So does one that is
 // too short. But a copy in shards that this node has made is replaced by any later
 // generation, since a rewrite drops it (rule R23).
-func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
+func (s *sparing) Heard(h volume.Holder, got Verification, err error) {
 	want := s.want
 	switch {
 	case err != nil:
@@ -394,16 +394,16 @@ func (s *Sparing) Heard(h volume.Holder, got Verification, err error) {
 }
 
 // confirmed counts a copy that has everything of the one to be deleted.
-func (s *Sparing) confirmed(got Verification) {
+func (s *sparing) confirmed(got Verification) {
 	s.need--
 	if s.shards |= got.Shards; !got.Shed {
 		s.whole--
 	}
 }
 
-// Verdict returns nil if the copy may be deleted. If OtherBytes is true of the error, the
+// Verdict returns nil if the copy may be deleted. If otherBytes is true of the error, the
 // copy is set aside instead; after any other error the order waits.
-func (s *Sparing) Verdict() error {
+func (s *sparing) Verdict() error {
 	switch {
 	case s.need > 0 && s.others >= s.need:
 		return fmt.Errorf("%w; it has %d bytes of generation %d", errOther, s.want.Committed, s.want.Generation)
@@ -416,6 +416,6 @@ func (s *Sparing) Verdict() error {
 	return nil
 }
 
-// OtherBytes reports whether a Verdict says that enough copies are healthy, and have other
+// otherBytes reports whether a Verdict says that enough copies are healthy, and have other
 // bytes than the copy to be deleted.
-func OtherBytes(err error) bool { return errors.Is(err, errOther) }
+func otherBytes(err error) bool { return errors.Is(err, errOther) }

@@ -74,7 +74,7 @@ func (s *Server) spareLeft(ctx context.Context, d volume.Drop) (volume.Entry, er
 	if err != nil {
 		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
-	sparing, err := NewSparing(d, s.opts.Node, e, Verification{})
+	sparing, err := newSparing(d, s.opts.Node, e, Verification{})
 	if err != nil {
 		return e, err
 	}

@@ -80,7 +80,7 @@ func (c clearing) spared(d volume.Drop) bool {
 	defer cancel()
 	for {
 		_, err := c.s.spare(ctx, d, v)
-		if err == nil || OtherBytes(err) {
+		if err == nil || otherBytes(err) {
 			return err == nil
 		}
 		select {

@@ -1,11 +1,10 @@
-package server_test
+package server
 
 import (
 	"errors"
 	"testing"
 
 	"weedd/volume"
-	"weedd/volume/server"
 )
 
 // Rule R14, by the answers of the copies that stay.
@@ -14,31 +13,31 @@ func TestACopyIsSparedOnlyForEnoughThatHaveItsBytes(t *testing.T) {
 	b, c := volume.Holder{Node: "b", Copy: 2}, volume.Holder{Node: "c", Copy: 3}
 	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Keep: []volume.Holder{b, c}}
 	e := volume.Entry{Volume: 7, Epoch: 5, Spec: volume.Spec{Placement: 1}, InSync: []volume.Holder{b, c}}
-	mine := server.Verification{Generation: 1, Committed: 96, At: 96, Checksum: 11}
-	same := server.Verification{Epoch: 5, Generation: 1, Committed: 200, At: 96, Checksum: 11}
-	with := func(v server.Verification, change func(*server.Verification)) server.Verification {
+	mine := Verification{Generation: 1, Committed: 96, At: 96, Checksum: 11}
+	same := Verification{Epoch: 5, Generation: 1, Committed: 200, At: 96, Checksum: 11}
+	with := func(v Verification, change func(*Verification)) Verification {
 		change(&v)
 		return v
 	}
 	away := errors.New("it is away")
-	other := with(same, func(v *server.Verification) { v.Checksum++ })
+	other := with(same, func(v *Verification) { v.Checksum++ })
 	for name, tt := range map[string]struct {
-		b, c       server.Verification
+		b, c       Verification
 		bErr, cErr error
 		drop       bool
 		aside      bool
 	}{
 		"both have it":                         {b: same, c: same, drop: true},
 		"one is away":                          {b: same, cErr: away},
-		"one is in an earlier epoch":           {b: same, c: with(same, func(v *server.Verification) { v.Epoch-- })},
-		"one has less":                         {b: same, c: with(same, func(v *server.Verification) { v.Committed, v.At = 90, 90 })},
+		"one is in an earlier epoch":           {b: same, c: with(same, func(v *Verification) { v.Epoch-- })},
+		"one has less":                         {b: same, c: with(same, func(v *Verification) { v.Committed, v.At = 90, 90 })},
 		"both have other bytes":                {b: other, c: other, aside: true},
-		"both are of another generation":       {b: with(same, func(v *server.Verification) { v.Generation++ }), c: with(same, func(v *server.Verification) { v.Generation++ }), aside: true},
+		"both are of another generation":       {b: with(same, func(v *Verification) { v.Generation++ }), c: with(same, func(v *Verification) { v.Generation++ }), aside: true},
 		"one has other bytes, one has it":      {b: same, c: other, aside: true},
 		"one has other bytes and one is away":  {b: other, cErr: away},
-		"other bytes, but of an earlier epoch": {b: same, c: with(other, func(v *server.Verification) { v.Epoch-- })},
+		"other bytes, but of an earlier epoch": {b: same, c: with(other, func(v *Verification) { v.Epoch-- })},
 	} {
-		s, err := server.NewSparing(d, "a", e, mine)
+		s, err := newSparing(d, "a", e, mine)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -48,18 +47,18 @@ func TestACopyIsSparedOnlyForEnoughThatHaveItsBytes(t *testing.T) {
 		s.Heard(b, tt.b, tt.bErr)
 		s.Heard(c, tt.c, tt.cErr)
 		err = s.Verdict()
-		if (err == nil) != tt.drop || server.OtherBytes(err) != tt.aside {
+		if (err == nil) != tt.drop || otherBytes(err) != tt.aside {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	coded := e
 	coded.Coding = &volume.Coding{Stage: volume.CodingDone, End: 90, Data: 2, Parity: 2, Parts: []volume.Part{{Copy: 2, Shards: 3}, {Copy: 3, Shards: 12}}}
-	shards := func(some uint32) server.Verification {
-		return with(same, func(v *server.Verification) { v.Shards, v.Shed = some, true })
+	shards := func(some uint32) Verification {
+		return with(same, func(v *Verification) { v.Shards, v.Shed = some, true })
 	}
 	for name, tt := range map[string]struct {
 		e    volume.Entry
-		b, c server.Verification
+		b, c Verification
 		drop bool
 	}{
 		"all shards are there":                   {coded, shards(3), shards(12), true},
@@ -68,13 +67,13 @@ func TestACopyIsSparedOnlyForEnoughThatHaveItsBytes(t *testing.T) {
 		"enough copies are whole":                {coded, same, same, true},
 		"the volume is in shards no more":        {e, same, shards(12), false},
 	} {
-		s, err := server.NewSparing(d, "a", tt.e, mine)
+		s, err := newSparing(d, "a", tt.e, mine)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		s.Heard(b, tt.b, nil)
 		s.Heard(c, tt.c, nil)
-		if err := s.Verdict(); (err == nil) != tt.drop || server.OtherBytes(err) {
+		if err := s.Verdict(); (err == nil) != tt.drop || otherBytes(err) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -85,7 +84,7 @@ func TestACopyIsSparedOnlyForEnoughThatHaveItsBytes(t *testing.T) {
 	older := e
 	older.Epoch--
 	for name, e := range map[string]volume.Entry{"an entry that names it": named, "too few in sync": few, "an older entry": older} {
-		if _, err := server.NewSparing(d, "a", e, mine); err == nil {
+		if _, err := newSparing(d, "a", e, mine); err == nil {
 			t.Errorf("%s: it may go", name)
 		}
 	}
@@ -98,21 +97,21 @@ func TestFilesOfSeaweedFSGoOnlyWhenTheVolumeIsWell(t *testing.T) {
 	d := volume.Drop{Volume: 7, Epoch: 5, Keep: []volume.Holder{b, c}}
 	e := volume.Entry{Volume: 7, Epoch: 5, Spec: volume.Spec{Placement: 1}, InSync: []volume.Holder{b, c}, Sources: []volume.Source{{Node: "b"}}}
 	for name, tt := range map[string]struct {
-		c    server.Verification
+		c    Verification
 		cErr error
 		ok   bool
 	}{
-		"both are there":              {c: server.Verification{Epoch: 6, Generation: 9, Committed: 8, Checksum: 7}, ok: true},
-		"one is in an earlier epoch":  {c: server.Verification{Epoch: 4}},
+		"both are there":              {c: Verification{Epoch: 6, Generation: 9, Committed: 8, Checksum: 7}, ok: true},
+		"one is in an earlier epoch":  {c: Verification{Epoch: 4}},
 		"one is away, or not healthy": {cErr: errors.New("away")},
 	} {
-		s, err := server.NewSparing(d, "a", e, server.Verification{})
+		s, err := newSparing(d, "a", e, Verification{})
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		s.Heard(b, server.Verification{Epoch: 5}, nil)
+		s.Heard(b, Verification{Epoch: 5}, nil)
 		s.Heard(c, tt.c, tt.cErr)
-		if err := s.Verdict(); (err == nil) != tt.ok || server.OtherBytes(err) {
+		if err := s.Verdict(); (err == nil) != tt.ok || otherBytes(err) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -120,7 +119,7 @@ func TestFilesOfSeaweedFSGoOnlyWhenTheVolumeIsWell(t *testing.T) {
 	named.Joining = []volume.Holder{{Node: "a", Copy: 1}}
 	few.InSync = few.InSync[:1]
 	for name, e := range map[string]volume.Entry{"a copy is made in its place": named, "one left the set meanwhile": few} {
-		if _, err := server.NewSparing(d, "a", e, server.Verification{}); err == nil {
+		if _, err := newSparing(d, "a", e, Verification{}); err == nil {
 			t.Errorf("%s: they may go", name)
 		}
 	}

@@ -183,11 +183,7 @@ func (fs *FS) Ops() int {
 // crash; both are nil if there is no such file. Look is for checks: it does not
 // count as an operation, so no fault hits it. The bytes must not be changed, and
 // are valid until the next operation.
-func (fs *FS) Look(path string) (seen, durable []byte) { return fs.LookPast(path, 0) }
-
-// LookPast is Look for a file whose bytes below from do not matter: changes of these do
-// not count.
-func (fs *FS) LookPast(path string, from int64) (seen, durable []byte) {
+func (fs *FS) Look(path string) (seen, durable []byte) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	n := fs.names[path]
@@ -199,9 +195,7 @@ func (fs *FS) LookPast(path string, from int64) (seen, durable []byte) {
 	}
 	sure := int64(len(n.durable.data))
 	for _, w := range n.pending {
-		if w.cut || w.off+int64(len(w.data)) > from {
-			sure = min(sure, w.off)
-		}
+		sure = min(sure, w.off)
 	}
 	return n.seen.data, n.durable.data[:sure]
 }
