@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/daemon/probe"
+	"weedd/volume/testkit"
 )
 
 // sharing adds a fourth node to three with data, under load, and measures what clients
@@ -38,7 +39,7 @@ func sharing(t *testing.T, binary string) {
 		Inject: func(ctx context.Context) error {
 			n.start()
 			awaitReady(t, n)
-			await(t, wholeWithin, "the fourth node has its share", func() error { return shared(ctx, n) })
+			testkit.AwaitWithin(t, wholeWithin, "the fourth node has its share", func() error { return shared(ctx, n) })
 			return nil
 		},
 	})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weedd/daemon/probe"
+	"weedd/volume/testkit"
 )
 
 // faultTime returns the time from a fault until it is healed: E2E_FAULT_TIME, or a short
@@ -40,34 +41,23 @@ type processFault struct {
 	heal   func(ctx context.Context, victim *node) error
 }
 
-func signalled(s syscall.Signal) func(context.Context, *node) error {
-	return func(_ context.Context, n *node) error { return n.cmd.Process.Signal(s) }
+func frozen(_ context.Context, n *node) error {
+	n.logs.Expect(unreachable...)
+	return n.Signal(syscall.SIGSTOP)
 }
 
-// ended sends a signal that ends the process, and waits for the end.
-func ended(s syscall.Signal) func(context.Context, *node) error {
-	return func(ctx context.Context, n *node) error {
-		if err := n.cmd.Process.Signal(s); err != nil {
-			return err
-		}
-		select {
-		case <-n.exited:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
+func thawed(_ context.Context, n *node) error  { return n.Signal(syscall.SIGCONT) }
+func stopped(_ context.Context, n *node) error { stop(n.t, n); return nil }
+func killed(_ context.Context, n *node) error  { err := n.Ended(); n.kill(); return err }
 func started(_ context.Context, n *node) error { n.start(); return nil }
 
 var processFaults = []processFault{
-	{"SIGTERM, leader", true, ended(syscall.SIGTERM), started},
-	{"SIGTERM, follower", false, ended(syscall.SIGTERM), started},
-	{"kill -9, leader", true, ended(syscall.SIGKILL), started},
-	{"kill -9, follower", false, ended(syscall.SIGKILL), started},
-	{"SIGSTOP, leader", true, signalled(syscall.SIGSTOP), signalled(syscall.SIGCONT)},
-	{"SIGSTOP, follower", false, signalled(syscall.SIGSTOP), signalled(syscall.SIGCONT)},
+	{"SIGTERM, leader", true, stopped, started},
+	{"SIGTERM, follower", false, stopped, started},
+	{"kill -9, leader", true, killed, started},
+	{"kill -9, follower", false, killed, started},
+	{"SIGSTOP, leader", true, frozen, thawed},
+	{"SIGSTOP, follower", false, frozen, thawed},
 }
 
 // faults injects one fault after another into three processes, under load at the other
@@ -108,8 +98,8 @@ func faults(t *testing.T, binary string) {
 	compareCopies(t, v, nodes)
 }
 
-// copying measures what clients notice while copies are made under load. A node with some
-// hundred MiB is drained, which is like a repair without a failure.
+// copying measures what clients notice while copies are made under load. A node with about
+// 170 MiB is drained, which is like a repair without a failure.
 func copying(t *testing.T, binary string) {
 	nodes := threeHosts(t, binary)
 	for _, n := range nodes {
@@ -124,10 +114,10 @@ func copying(t *testing.T, binary string) {
 		}
 		return nil
 	}
-	if err := weedd(t.Context(), "bench", "--keep", "--replication", "001", "--size", "1MiB", "--count", "500", "--reads", "1", "--concurrency", "4"); err != nil {
+	if err := weedd(t.Context(), "bench", "--keep", "--replication", "001", "--size", "1MiB", "--count", "256", "--reads", "1", "--concurrency", "4"); err != nil {
 		t.Fatal(err)
 	}
-	opt := probe.Options{Masters: []string{leader.master(), others[1].master()}, Rate: 100, Replication: "001", For: time.Millisecond, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
+	opt := probe.Options{Masters: []string{leader.master(), others[1].master()}, Rate: 100, Replication: "001", Steady: 3 * time.Second, For: time.Millisecond, Recover: wholeWithin, Progress: func(step string) { t.Log(step) }}
 	r := probed(t, opt, probe.Fault{
 		Name:   "drain",
 		Inject: func(ctx context.Context) error { return weedd(ctx, "drain", "--wait", others[0].volume()) },
@@ -142,12 +132,12 @@ func copying(t *testing.T, binary string) {
 // copies again.
 func rolling(ctx context.Context, nodes [3]*node) error {
 	for _, n := range nodes {
-		if err := ended(syscall.SIGTERM)(ctx, n); err != nil {
+		if err := stopped(ctx, n); err != nil {
 			return err
 		}
 		n.start()
 		awaitReady(n.t, n)
-		await(n.t, wholeWithin, "all copies are in sync under load", func() error {
+		testkit.AwaitWithin(n.t, wholeWithin, "all copies are in sync under load", func() error {
 			v, err := view(ctx, n)
 			return errors.Join(err, restored(v))
 		})

@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // kept is a client's persistent connection. It never resends a request, while http.Client
@@ -31,7 +33,7 @@ func keep(addr string) (*kept, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &kept{c, bufio.NewReader(c)}, c.SetDeadline(time.Now().Add(readyWithin))
+	return &kept{c, bufio.NewReader(c)}, c.SetDeadline(time.Now().Add(testkit.Patience))
 }
 
 // answer reads one answer, and reports whether it is the last on the connection.
@@ -150,7 +152,7 @@ func laneUnderLoad(t *testing.T, binary string) {
 	}
 	more := func() {
 		want := k.stored.Load() + 100
-		await(t, readyWithin, "100 files more are stored", func() error {
+		testkit.Await(t, "100 files more are stored", func() error {
 			if have := k.stored.Load(); have < want {
 				return fmt.Errorf("%d of %d", have, want)
 			}
@@ -165,10 +167,10 @@ func laneUnderLoad(t *testing.T, binary string) {
 		if err := os.WriteFile(n.config, fmt.Appendf(config, "\n[limits]\nlane = %v\n", on), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := n.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		await(t, readyWithin, fmt.Sprintf("the lane is switched to %v", on), func() error {
+		testkit.Await(t, fmt.Sprintf("the lane is switched to %v", on), func() error {
 			if lane, err := takesLane(n); err != nil || lane != on {
 				return fmt.Errorf("it is %v, %v", lane, err)
 			}
@@ -198,7 +200,7 @@ func laneUnderLoad(t *testing.T, binary string) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := n.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	if err := idle.ended(); err != nil {
@@ -211,12 +213,7 @@ func laneUnderLoad(t *testing.T, binary string) {
 		t.Errorf("a request that had begun: %v, and its connection ends: %v", err, last)
 	}
 	workers.Wait()
-	select {
-	case <-n.exited:
-	case <-time.After(stopWithin):
-		t.Fatalf("the process is there after %s", stopWithin)
-	}
-	if took := time.Since(began); n.cmd.ProcessState.ExitCode() != 0 || took > 8*time.Second { // uploads that wait in vain take 10 s
-		t.Errorf("%s after %s", n.cmd.ProcessState, took)
+	if err := n.Wait(); err != nil || time.Since(began) > 8*time.Second { // uploads that wait in vain take 10 s
+		t.Errorf("the process ended after %s: %v", time.Since(began), err)
 	}
 }

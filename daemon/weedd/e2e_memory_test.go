@@ -104,7 +104,7 @@ func burst(t *testing.T, n *node) {
 		})
 	}
 	wg.Wait()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.Pid()))
 	peak := regexp.MustCompile(`VmHWM:\s*(\d+) kB`).FindSubmatch(status)
 	if err != nil || peak == nil {
 		t.Fatalf("the process is gone: %v", err)

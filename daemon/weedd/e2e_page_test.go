@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/cluster"
+	"weedd/volume/testkit"
 )
 
 // pages checks clusters in a real browser: a healthy one that loses its leader, and one
@@ -39,11 +40,11 @@ func pages(t *testing.T, binary string) {
 
 func pageOfThree(t *testing.T, binary string) {
 	nodes := threeHosts(t, binary)
-	b := openBrowser(t) // after the nodes, so that it is closed first: its page keeps polling
 	for _, n := range nodes {
 		n.start()
 	}
 	awaitReady(t, nodes[:]...)
+	b := openBrowser(t) // after the nodes, so that it is closed first: its page keeps polling
 	leader, others := leaderOf(t, nodes[0], nodes)
 	at := others[0]
 	b.do("open", "http://"+at.master()+"/", nil)
@@ -84,7 +85,6 @@ func pageOfThree(t *testing.T, binary string) {
 
 func pageOfMany(t *testing.T, binary string) {
 	n := loneNode(t, binary)
-	b := openBrowser(t) // after the node, so that it is closed first: its page keeps polling
 	full := filepath.Join(filepath.Dir(n.data), "full")
 	mount := []string{"unshare", "--mount", "--map-root-user", "sh", "-ec", `mkdir -p "$0"; mount -t tmpfs -o size=32m full "$0"; exec "$@"`, full}
 	if out, err := exec.Command(mount[0], append(mount[1:], "true")...).CombinedOutput(); err != nil {
@@ -100,8 +100,10 @@ func pageOfMany(t *testing.T, binary string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.logs.Expect("data directory is full")
 	n.start()
 	awaitReady(t, n)
+	b := openBrowser(t) // after the node, so that it is closed first: its page keeps polling
 	var grown errgroup.Group
 	grown.SetLimit(8)
 	for i := range 100 {
@@ -257,7 +259,7 @@ func (b *browser) compare(n *node) (page pageShows) {
 		}
 		return v
 	}
-	await(b.t, readyWithin, "the page is as the status", func() error {
+	testkit.Await(b.t, "the page is as the status", func() error {
 		before := status()
 		b.do("open", "http://"+n.master()+"/?all=1", nil)
 		page = pageShows{}

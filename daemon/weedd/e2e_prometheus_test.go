@@ -15,9 +15,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 var noting sync.Mutex // held while dist/not-checked is written
@@ -42,7 +43,6 @@ func notChecked(t *testing.T, what string) {
 // raise no alert. The death of the leader must raise its alert in time, and no other.
 // Then every panel of the dashboard must show something.
 func alerting(t *testing.T, binary string) {
-	t.Parallel()
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		notChecked(t, "alerts of a real Prometheus: prometheus is not installed")
 	}
@@ -53,26 +53,26 @@ func alerting(t *testing.T, binary string) {
 	awaitReady(t, nodes[:]...)
 	p := startPrometheus(t, nodes[:])
 	work(t, nodes[0])
-	await(t, readyWithin, "all nodes are scraped", func() error { return p.shows(`count(up == 1) == 3 and max(weedd_raft_leading) == 1`) })
+	testkit.Await(t, "all nodes are scraped", func() error { return p.shows(`count(up == 1) == 3 and max(weedd_raft_leading) == 1`) })
 
 	leader, others := leaderOf(t, nodes[0], nodes)
 	stopped := others[1]
 	stop(t, stopped)
-	await(t, readyWithin, "the planned stop is seen", func() error {
+	testkit.Await(t, "the planned stop is seen", func() error {
 		return p.shows(`count(up == 0) == 1 and max(weedd_gossip_members{state="stopped"}) == 1`)
 	})
-	await(t, readyWithin, "and has been for some time", func() error { return p.shows(`count(count_over_time((up == 0)[1m:1s]) > 4)`) })
+	testkit.Await(t, "and has been for some time", func() error { return p.shows(`count(count_over_time((up == 0)[1m:1s]) > 4)`) })
 	if err := p.shows(`ALERTS{alertname="WeeddNodeDown"}`); err == nil {
 		t.Error("a planned stop begins an alert")
 	}
 	stopped.start()
 	awaitReady(t, stopped)
-	await(t, readyWithin, "it is back", func() error { return p.shows(`count(up == 1) == 3`) })
+	testkit.Await(t, "it is back", func() error { return p.shows(`count(up == 1) == 3`) })
 
 	died := time.Now()
 	leader.kill()
 	work(t, stopped)
-	await(t, 90*time.Second, "the alert fires", func() error { return p.shows(`ALERTS{alertname="WeeddNodeDown",alertstate="firing"}`) })
+	testkit.AwaitWithin(t, 90*time.Second, "the alert fires", func() error { return p.shows(`ALERTS{alertname="WeeddNodeDown",alertstate="firing"}`) })
 	if took := time.Since(died); took < 55*time.Second {
 		t.Errorf("the alert fires %s after the death: a restart would do the same", took)
 	}
@@ -132,21 +132,10 @@ func startPrometheus(t *testing.T, nodes []*node) prometheus {
 		t.Fatal(err)
 	}
 	address := nodes[0].addr + ":9090" // used by no other program, like the nodes' own addresses
-	cmd := exec.Command("prometheus", "--config.file="+file, "--storage.tsdb.path="+filepath.Join(dir, "data"), "--web.listen-address="+address, "--log.level=warn")
-	var log strings.Builder
-	cmd.Stderr = &log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("prometheus said:\n%s", log.String())
-		}
-	})
-	await(t, readyWithin, "prometheus is ready", func() error { return getOK("http://" + address + "/-/ready") })
+	server := testkit.Process{LogFile: filepath.Join(dir, "prometheus.log"),
+		Command: []string{"prometheus", "--config.file=" + file, "--storage.tsdb.path=" + filepath.Join(dir, "data"), "--web.listen-address=" + address, "--log.level=warn"}}
+	server.Start(t)
+	testkit.Await(t, "prometheus is ready", func() error { return getOK("http://" + address + "/-/ready") })
 	return prometheus(address)
 }
 

@@ -31,7 +31,6 @@ type transferReport struct {
 type manifestEntry struct {
 	Path   string `json:"path"`
 	FID    string `json:"fid"`
-	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 }
 

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,46 +20,44 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"weedd/cluster"
 	"weedd/daemon/client"
 	"weedd/volume"
+	"weedd/volume/testkit"
 )
 
 // These tests run the real program as an operator does: built, started three times from
 // the three host files in configs/, killed, stopped, and started again. Each node has its
 // own loopback address, so that even the ports are those in the files.
 //
+// A warning or an error in a daemon's log fails a test, unless the test names it for one of
+// its faults.
+//
 // E2E_TREE names the directory to upload, $(go env GOROOT)/src by default.
 
-const (
-	readyWithin = 30 * time.Second
-	wholeWithin = 90 * time.Second
-	stopWithin  = 45 * time.Second
-)
+const wholeWithin = 90 * time.Second
 
 // hosts are the addresses in configs/.
 var hosts = [3]string{"192.168.100.117", "192.168.100.172", "192.168.100.2"}
 
 // node is one daemon.
 type node struct {
+	testkit.Process // start sets its command and environment
+
 	t      *testing.T
+	logs   *testkit.Log // of its cluster
 	binary string
 	addr   string
 	ports  [2]string // of master and volume server; "" for a role that it does not have
 	config string
 	data   string
-	log    string
 
 	env   []string // in addition to the test's own
 	under []string // a command that starts the daemon; nil for none
 	typed string   // command for a shell in data, in place of "weedd run"
-
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended
 }
 
 // usual are the ports in the files in configs/.
@@ -67,37 +66,69 @@ var usual = [2]string{"9333", "8080"}
 func (n *node) master() string { return n.addr + ":" + n.ports[0] }
 func (n *node) volume() string { return n.addr + ":" + n.ports[1] }
 
-// build builds the program under test.
-func build(t *testing.T) string {
-	t.Helper()
-	if alone() {
-		return "weedd"
+// endpoint returns where a load reaches the node.
+func (n *node) endpoint() testkit.Endpoint {
+	return testkit.Endpoint{Submit: "http://" + n.master() + "/submit", Files: "http://" + n.volume() + "/"}
+}
+
+func endpoints(nodes []*node) (all []testkit.Endpoint) {
+	for _, n := range nodes {
+		all = append(all, n.endpoint())
 	}
-	binary := filepath.Join(t.TempDir(), "weedd")
-	if out, err := exec.Command("go", "build", "-o", binary, ".").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
-	return binary
+	return all
+}
+
+// The warnings that a kind of fault explains, at any node.
+var (
+	// unreachable is for a node that is killed or frozen.
+	unreachable = []string{"a master does not answer", "raft: failed to contact quorum of nodes", "raft: failed to decode incoming command", "raft: failed to flush response",
+		"could not create a volume", "volume not compacted", "cannot drop a copy yet", "erasure coding step failed"}
+	// allStop is for nodes that stop together: nobody is left to take their work.
+	allStop = []string{"raft: failed to contact quorum of nodes", "not all volumes could be handed over", "leadership of the masters could not be handed over"}
+)
+
+// newLog returns the log of a cluster whose data is in a temporary directory.
+func newLog(t *testing.T) *testkit.Log {
+	logs := testkit.NewLog(t)
+	logs.Expect("this master's state is")
+	return logs
 }
 
 // TestE2E builds the program once for all tests.
 func TestE2E(t *testing.T) {
-	binary := build(t)
-	t.Run("mistakes are refused at start", func(t *testing.T) { mistakes(t, binary) })
-	t.Run("one node takes the first upload within two seconds, and bears a burst", func(t *testing.T) { firstUpload(t, binary) })
-	t.Run("systemd is told what it waits for", func(t *testing.T) { systemd(t, binary) })
-	t.Run("no fault of one process costs a request", func(t *testing.T) { faults(t, binary) })
-	t.Run("an upgrade costs no request, nor going back", func(t *testing.T) { upgrading(t, binary) })
-	t.Run("copies that are made cost no request", func(t *testing.T) { copying(t, binary) })
-	t.Run("a node that joins takes its share", func(t *testing.T) { sharing(t, binary) })
-	t.Run("volumes go into shards, and outlive a host there", func(t *testing.T) { coding(t, binary) })
-	t.Run("other people's programs are served", func(t *testing.T) { otherPrograms(t, binary) })
-	t.Run("the tools fetch the tokens they need", func(t *testing.T) { toolsWithTokens(t, binary) })
-	t.Run("the lane is switched, and left, without a lost request", func(t *testing.T) { laneUnderLoad(t, binary) })
-	t.Run("commands of SeaweedFS work as typed", func(t *testing.T) { typing(t, binary) })
-	t.Run("the page, in a browser", func(t *testing.T) { pages(t, binary) })
-	t.Run("an upload outlives the leader", func(t *testing.T) { uploadOutlivesLeader(t, binary) })
-	t.Run("Prometheus tells that a node died, and nothing else", func(t *testing.T) { alerting(t, binary) })
+	binary := "weedd"
+	if !alone() {
+		binary = testkit.Build(t, "weedd/daemon/weedd")
+	}
+	run := func(name string, test func(*testing.T, string)) {
+		t.Run(name, func(t *testing.T) { test(t, binary) })
+	}
+	// This one waits a minute for an alert, beside the others.
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { run("Prometheus tells that a node died, and nothing else", alerting) })
+
+	// These wait for most of their time, and count failures. They run together.
+	var waiting sync.WaitGroup
+	waiting.Go(func() { run("no fault of one process costs a request", faults) })
+	waiting.Go(func() { run("an upgrade costs no request, nor going back", upgrading) })
+	run("mistakes are refused at start", mistakes)
+	run("systemd is told what it waits for", systemd)
+	waiting.Wait()
+
+	// These measure, or need all processors. They run one at a time.
+	run("one node takes the first upload within two seconds, and bears a burst", firstUpload)
+	run("copies that are made cost no request", copying)
+	run("a node that joins takes its share", sharing)
+	run("an upload outlives the leader", uploadOutlivesLeader)
+
+	// These call t.Parallel, and run last.
+	run("volumes go into shards, and outlive a host there", coding)
+	run("the tools fetch the tokens they need", toolsWithTokens)
+	run("other people's programs are served", otherPrograms)
+	run("the lane is switched, and left, without a lost request", laneUnderLoad)
+	run("commands of SeaweedFS work as typed", typing)
+	run("the page, in a browser", pages)
 }
 
 // threeHosts prepares three nodes from configs/, but does not start them.
@@ -109,10 +140,11 @@ func threeHosts(t *testing.T, binary string) [3]*node {
 		t.Fatal(err)
 	}
 	network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(255)) // used by no other test
+	logs := newLog(t)
 	var nodes [3]*node
 	for i, host := range hosts {
-		n := &node{t: t, binary: binary, addr: fmt.Sprint(network, i+1), ports: usual, data: filepath.Join(dir, host, "data")}
-		n.config, n.log = filepath.Join(dir, host+".toml"), filepath.Join(dir, host+".log")
+		n := &node{t: t, logs: logs, binary: binary, addr: fmt.Sprint(network, i+1), ports: usual, data: filepath.Join(dir, host, "data")}
+		n.config = filepath.Join(dir, host+".toml")
 		text, err := os.ReadFile("../../configs/host-" + host + ".toml")
 		if err != nil {
 			t.Fatal(err)
@@ -129,82 +161,44 @@ func threeHosts(t *testing.T, binary string) [3]*node {
 		}
 		nodes[i] = n
 	}
-	t.Cleanup(func() { cleanUp(t, nodes[:]...) })
 	return nodes
 }
 
-// cleanUp kills the remaining processes, and prints the logs if the test failed.
-func cleanUp(t *testing.T, nodes ...*node) {
-	for _, n := range nodes {
-		n.kill()
-		if b, err := os.ReadFile(n.log); t.Failed() && err == nil {
-			t.Logf("the end of the log of %s:\n%s", n.addr, b[max(0, len(b)-8000):])
-		}
-	}
-}
-
-// start starts the daemon, which appends to its log.
+// start starts the daemon.
 func (n *node) start() {
 	n.t.Helper()
-	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		n.t.Fatal(err)
+	if n.Log == nil {
+		n.Log = n.logs.Source(cmp.Or(n.typed, n.addr))
 	}
-	defer log.Close()
-	command := []string{n.binary, "run", "--config", n.config}
 	if n.typed != "" {
-		command = []string{"bash", "-c", n.typed}
-	}
-	command = append(slices.Clone(n.under), command...)
-	n.cmd = exec.Command(command[0], command[1:]...)
-	n.cmd.Stderr = log
-	n.cmd.Env = os.Environ()
-	if n.typed != "" {
-		n.cmd.Dir = n.data
+		n.Command, n.Dir, n.Env = slices.Concat(n.under, []string{"bash", "-c", n.typed}), n.data, n.env
 	} else { // the three share a file system, and a volume of the default size needs 30 GB of it
-		n.cmd.Env = append(n.cmd.Env, "WEEDD_MASTER_VOLUME_SIZE_LIMIT=1GiB")
+		n.Command = slices.Concat(n.under, []string{n.binary, "run", "--config", n.config})
+		n.Env = append([]string{"WEEDD_MASTER_VOLUME_SIZE_LIMIT=1GiB"}, n.env...)
 	}
-	n.cmd.Env = append(n.cmd.Env, n.env...)
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // in case the test itself is killed
-	if err := n.cmd.Start(); err != nil {
-		n.t.Fatal(err)
-	}
-	n.exited = make(chan struct{})
-	go func(cmd *exec.Cmd, exited chan struct{}) {
-		_ = cmd.Wait() // ProcessState has the result
-		close(exited)
-	}(n.cmd, n.exited)
+	n.Start(n.t)
 }
 
-// kill kills the process, as a power cut would, and waits until it is gone.
+// kill kills the daemon, as a power cut would.
 func (n *node) kill() {
-	if n.cmd == nil {
-		return
-	}
-	_ = n.cmd.Process.Kill() // it may have ended before
-	<-n.exited
+	n.logs.Expect(unreachable...)
+	n.Kill()
 }
 
-// stop stops processes, all at once, like a service manager.
+// stop stops nodes, all at once. Each must exit with 0.
 func stop(t *testing.T, nodes ...*node) {
 	t.Helper()
-	began := time.Now()
-	for _, n := range nodes {
-		if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Fatalf("stop %s: %v", n.addr, err)
-		}
+	nodes[0].logs.Expect("volume not compacted") // a stop may interrupt a compaction
+	if len(nodes) > 1 {
+		defer nodes[0].logs.Expect(allStop...)()
 	}
+	var processes []*testkit.Process
 	for _, n := range nodes {
-		select {
-		case <-n.exited:
-		case <-time.After(stopWithin):
-			t.Fatalf("%s did not stop within %s", n.addr, stopWithin)
-		}
-		if code := n.cmd.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("%s: exit code %d after SIGTERM, want 0", n.addr, code)
-		}
+		processes = append(processes, &n.Process)
 	}
-	t.Logf("stopped after %s", time.Since(began).Round(10*time.Millisecond))
+	if err := testkit.Stop(processes...); err != nil {
+		t.Error(err)
+	}
 }
 
 // awaitReady waits until all given nodes report that they are ready.
@@ -216,11 +210,9 @@ func awaitReady(t *testing.T, nodes ...*node) {
 				continue
 			}
 			at := n.addr + ":" + port
-			await(t, readyWithin, at+" is ready", func() error {
-				select {
-				case <-n.exited:
-					t.Fatalf("%s ended: %s", n.addr, n.cmd.ProcessState)
-				default:
+			testkit.Await(t, at+" is ready", func() error {
+				if err := n.Ended(); err != nil {
+					t.Fatal(err)
 				}
 				return getOK("http://" + at + "/readyz")
 			})
@@ -239,25 +231,6 @@ func getOK(url string) error {
 		return fmt.Errorf("%s: %s", resp.Status, b)
 	}
 	return nil
-}
-
-// await polls until ask returns no error.
-func await(t *testing.T, within time.Duration, what string, ask func() error) {
-	t.Helper()
-	began := time.Now()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := ask()
-		if err == nil {
-			t.Logf("%s after %s", what, time.Since(began).Round(10*time.Millisecond))
-			return
-		}
-		if time.Since(began) > within {
-			t.Fatalf("waited %s in vain until %s: %v", within, what, err)
-		}
-		<-tick.C
-	}
 }
 
 // tool runs the program until it exits.
@@ -289,7 +262,7 @@ func view(ctx context.Context, n *node) (cluster.View, error) {
 // leaderOf returns the leading node, as known by n.
 func leaderOf(t *testing.T, n *node, nodes [3]*node) (leader *node, others []*node) {
 	t.Helper()
-	await(t, readyWithin, "a leader is known", func() error {
+	testkit.Await(t, "a leader is known", func() error {
 		v, err := view(t.Context(), n)
 		leader, others = nil, nil
 		for _, n := range nodes {
@@ -312,7 +285,7 @@ func leaderOf(t *testing.T, n *node, nodes [3]*node) (leader *node, others []*no
 func awaitWhole(t *testing.T, n *node) cluster.View {
 	t.Helper()
 	var v cluster.View
-	await(t, wholeWithin, "the cluster is whole", func() error {
+	testkit.AwaitWithin(t, wholeWithin, "the cluster is whole", func() error {
 		code, out, errOut := tool(t, n.binary, "status", "--master", n.master(), "--json")
 		v = cluster.View{}
 		if err := json.Unmarshal([]byte(out), &v); err != nil || code != 0 {
@@ -450,7 +423,7 @@ func uploadOutlivesLeader(t *testing.T, binary string) {
 		}
 		report <- r
 	}()
-	await(t, time.Minute, "a fifth is uploaded", func() error {
+	testkit.Await(t, "a fifth is uploaded", func() error {
 		v, err := view(t.Context(), others[0])
 		if files := filesIn(v); err == nil && files < count/5 {
 			err = fmt.Errorf("%d files of %d", files, count)
@@ -600,103 +573,6 @@ func serves(t *testing.T, n *node, nodes [3]*node) {
 	}
 }
 
-// load stores and reads files at some nodes while it runs, and tolerates no failed
-// request.
-type load struct {
-	quit    chan struct{}
-	workers sync.WaitGroup
-
-	mu      sync.Mutex
-	stored  map[string]string // bodies by file id
-	failed  []error
-	slowest time.Duration
-}
-
-func startLoad(t *testing.T, nodes []*node) *load {
-	l := &load{quit: make(chan struct{}), stored: map[string]string{}}
-	t.Cleanup(func() { l.end() })
-	for w := range 4 {
-		l.workers.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-l.quit:
-					return
-				default:
-					l.once(nodes[(w+i)%len(nodes)], nodes[i%len(nodes)], fmt.Sprintf("body %d of worker %d", i, w))
-				}
-			}
-		})
-	}
-	return l
-}
-
-// once stores a file at one node and reads it at another.
-func (l *load) once(at, from *node, body string) {
-	began := time.Now()
-	fid, err := submit(at.master(), "f", []byte(body))
-	took := time.Since(began)
-	if err == nil {
-		var status int
-		var got []byte
-		status, got, err = request(http.MethodGet, "http://"+from.volume()+"/"+fid)
-		if err == nil && (status != http.StatusOK || string(got) != body) {
-			err = fmt.Errorf("GET %s at %s: %d with %q", fid, from.addr, status, got)
-		}
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.slowest = max(l.slowest, took)
-	if err != nil {
-		l.failed = append(l.failed, err)
-		return
-	}
-	if other, again := l.stored[fid]; again {
-		l.failed = append(l.failed, fmt.Errorf("%q and %q have the same id %s", other, body, fid))
-	}
-	l.stored[fid] = body
-}
-
-// awaitMore waits for n more files.
-func (l *load) awaitMore(t *testing.T, n int) {
-	t.Helper()
-	count := func() int {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(l.stored)
-	}
-	want := count() + n
-	await(t, readyWithin, fmt.Sprintf("%d files more are stored", n), func() error {
-		if have := count(); have < want {
-			return fmt.Errorf("%d files of %d", have, want)
-		}
-		return nil
-	})
-}
-
-func (l *load) end() {
-	select {
-	case <-l.quit:
-	default:
-		close(l.quit)
-	}
-	l.workers.Wait()
-}
-
-// stop ends the load and fails the test if a request failed.
-func (l *load) stop(t *testing.T) {
-	t.Helper()
-	l.end()
-	t.Logf("%d files stored and read meanwhile, the slowest in %s", len(l.stored), l.slowest.Round(time.Millisecond))
-	for i, err := range l.failed {
-		if i < 5 {
-			t.Errorf("a client at the other nodes noticed: %v", err)
-		}
-	}
-	if n := len(l.failed); n > 5 {
-		t.Errorf("and %d times more", n-5)
-	}
-}
-
 func mistakes(t *testing.T, binary string) {
 	nodes := threeHosts(t, binary)
 	n := nodes[0]
@@ -709,7 +585,7 @@ func mistakes(t *testing.T, binary string) {
 		t.Errorf("wrong key: exit code %d\n%s", code, said)
 	}
 	n.start()
-	await(t, readyWithin, "the first process serves", func() error { return getOK("http://" + n.master() + "/healthz") })
+	testkit.Await(t, "the first process serves", func() error { return getOK("http://" + n.master() + "/healthz") })
 	code, _, said = tool(t, binary, "run", "--config", n.config)
 	if code != exitError || !strings.Contains(said, n.data+" is in use by another weedd") {
 		t.Errorf("second process on one data directory: exit code %d\n%s", code, said)
@@ -720,14 +596,13 @@ func mistakes(t *testing.T, binary string) {
 	stop(t, n)
 }
 
-// firstUpload checks the first upload to an empty
-// cluster.
+// firstUpload checks the first upload to an empty cluster.
 func firstUpload(t *testing.T, binary string) {
 	n := loneNode(t, binary)
 	capMemory(t, n)
 	began := time.Now()
 	n.start()
-	await(t, 10*time.Second, "the first upload succeeds", func() error {
+	testkit.AwaitWithin(t, 10*time.Second, "the first upload succeeds", func() error {
 		fid, err := submit(n.master(), "first.txt", []byte("first"))
 		if err == nil {
 			_, err = volume.ParseFileID(fid)
@@ -745,9 +620,9 @@ func firstUpload(t *testing.T, binary string) {
 // loneNode prepares a node from configs/ that forms a cluster alone.
 func loneNode(t *testing.T, binary string) *node {
 	t.Helper()
-	n := &node{t: t, binary: binary, addr: fmt.Sprintf("127.%d.%d.9", 1+rand.IntN(254), rand.IntN(255)), ports: usual}
+	n := &node{t: t, logs: newLog(t), binary: binary, addr: fmt.Sprintf("127.%d.%d.9", 1+rand.IntN(254), rand.IntN(255)), ports: usual}
 	dir := t.TempDir()
-	n.config, n.log, n.data = filepath.Join(dir, "weedd.toml"), filepath.Join(dir, "log"), filepath.Join(dir, "data")
+	n.config, n.data = filepath.Join(dir, "weedd.toml"), filepath.Join(dir, "data")
 	text, err := os.ReadFile("../../configs/one-node.toml")
 	if err != nil {
 		t.Fatal(err)
@@ -756,6 +631,5 @@ func loneNode(t *testing.T, binary string) *node {
 	if err := os.WriteFile(n.config, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { cleanUp(t, n) })
 	return n
 }

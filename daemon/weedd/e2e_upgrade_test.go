@@ -3,64 +3,68 @@
 package main
 
 import (
+	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"weedd/cluster"
 	"weedd/daemon/probe"
+	"weedd/volume/testkit"
 )
 
 // buildRelease builds a released program from this repository. It uses today's versions of
-// the modules, because the releases name a version of raft that is not approved.
+// the modules, because the releases name a version of raft that is not approved. The build
+// yields to the daemons of other tests.
 func buildRelease(t *testing.T, release string) string {
 	t.Helper()
 	if out, err := exec.Command("git", "cat-file", "-e", release+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("commit %s, a release, is not in this clone: %s", release, out)
 	}
 	dir := t.TempDir()
-	script := `cd "$(git rev-parse --show-toplevel)" && git archive "$1" | tar -x -C "$2" && cp go.mod go.sum "$2" && cd "$2" && go build -o released ./daemon/weedd`
+	script := `cd "$(git rev-parse --show-toplevel)" && git archive "$1" | tar -x -C "$2" && cp go.mod go.sum "$2" && cd "$2" && nice go build -o released ./daemon/weedd`
 	if out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "-", release, dir).CombinedOutput(); err != nil {
 		t.Fatalf("build %s: %v\n%s", release, err, out)
 	}
 	return filepath.Join(dir, "released")
 }
 
-// newConnections returns a client that uses each connection only once. The first
-// release closes persistent connections as soon as it has handed over its volumes and
-// leadership. A request sent at that very moment is lost. The current program gives
-// clients time to leave.
+// newConnections returns a client that uses each connection only once. A release that stops
+// closes the persistent connections that remain, and a request sent at that very moment is lost.
 func newConnections() *http.Client {
-	return &http.Client{Transport: resetIsRefused{&http.Transport{DisableKeepAlives: true}}}
+	return &http.Client{Transport: closedIsRefused{&http.Transport{DisableKeepAlives: true}}}
 }
 
-// resetIsRefused treats a reset as a refused connection. If a program closes its port
-// while new connections wait there, the kernel resets them.
-type resetIsRefused struct{ http.RoundTripper }
+// closedIsRefused treats a new connection that ends without an answer as a refused one. A release
+// that closes its port ends the connections whose first request it has not begun.
+type closedIsRefused struct{ http.RoundTripper }
 
-func (t resetIsRefused) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t closedIsRefused) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(r)
-	if errors.Is(err, syscall.ECONNRESET) {
+	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) {
 		err = fmt.Errorf("%w: %w", syscall.ECONNREFUSED, err)
 	}
 	return resp, err
 }
 
-// upgrading tries every release.
+// upgrading tries every release, all at once.
 func upgrading(t *testing.T, binary string) {
+	var all sync.WaitGroup
+	defer all.Wait()
 	for protocol := uint8(1); protocol < cluster.ProtocolVersion; protocol++ {
 		release := cluster.FirstRelease(protocol)
-		t.Run(release.Name, func(t *testing.T) { upgradingFrom(t, release, binary) })
+		all.Go(func() { t.Run(release.Name, func(t *testing.T) { upgradingFrom(t, release, binary) }) })
 	}
 }
 
@@ -70,14 +74,16 @@ func upgrading(t *testing.T, binary string) {
 func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	released := buildRelease(t, release.Name)
 	nodes := threeHosts(t, released)
+	// The releases warn of every election and every planned stop.
+	nodes[0].logs.Expect("raft: ", "a master does not answer")
 	for _, n := range nodes {
 		n.start()
 	}
 	awaitReady(t, nodes[:]...)
 	files := filled(t, nodes[0], 1, 256<<10)
 	if release.Protocol > 1 {
-		await(t, readyWithin, "weedd code takes the volume", func() error {
-			id, _, _ := strings.Cut(files[0].FID, ",")
+		testkit.Await(t, "weedd code takes the volume", func() error {
+			id, _, _ := strings.Cut(slices.Min(slices.Collect(maps.Keys(files))), ",")
 			if code, _, said := tool(t, released, "code", "--master", nodes[0].master(), id); code != 0 {
 				return errors.New(said)
 			}
@@ -91,19 +97,19 @@ func upgradingFrom(t *testing.T, release cluster.Release, binary string) {
 	for _, to := range []struct{ name, binary string }{{"upgrade", binary}, {"back", released}} {
 		for i, n := range nodes {
 			n.binary = to.binary
-			if opt.Client = nil; to.binary == binary && release.Protocol == 1 {
+			if opt.Client = nil; to.binary == binary { // a release stops
 				opt.Client = newConnections
 			}
 			reports = append(reports, probed(t, opt, probe.Fault{
 				Name:   fmt.Sprintf("%s of node %d", to.name, i+1),
-				Inject: func(ctx context.Context) error { return ended(syscall.SIGTERM)(ctx, n) },
+				Inject: func(ctx context.Context) error { return stopped(ctx, n) },
 				Heal:   func(ctx context.Context) error { return started(ctx, n) },
 			}))
 			serves(t, n, nodes)
-			for _, f := range files {
-				status, b, err := request(http.MethodGet, "http://"+n.volume()+"/"+f.FID)
-				if sum := sha256.Sum256(b); err != nil || hex.EncodeToString(sum[:]) != f.SHA256 {
-					t.Errorf("%s of node %d: %s, which the release stored: %d, %v", to.name, i+1, f.FID, status, err)
+			for fid, want := range files {
+				status, b, err := request(http.MethodGet, "http://"+n.volume()+"/"+fid)
+				if err != nil || !bytes.Equal(b, want) {
+					t.Errorf("%s of node %d: %s, which the release stored: %d, %v", to.name, i+1, fid, status, err)
 				}
 			}
 		}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"weedd/volume/testkit"
 )
 
 // typings are commands as users of SeaweedFS know them, each typed in its own terminal,
@@ -126,9 +129,10 @@ func terminals(t *testing.T, lines string) []*node {
 	sh(`mount --bind "$0" /tmp; mkdir /tmp/empty; head -c 100000 /dev/urandom >/tmp/1.jpg
 		ip link set lo up; ip link add switch type bridge; ip link set switch up; ip addr add 192.168.100.1/24 dev switch`, os.Getenv("E2E_ALONE"))
 	hosts := map[string][]string{}
+	logs := newLog(t)
 	var nodes []*node
-	for i, line := range strings.Split(strings.TrimSpace(lines), "\n") {
-		n := &node{t: t, typed: line, addr: "127.0.0.1", data: "/tmp/empty", log: fmt.Sprintf("/tmp/log%d", i)}
+	for _, line := range strings.Split(strings.TrimSpace(lines), "\n") {
+		n := &node{t: t, logs: logs, typed: line, addr: "127.0.0.1", data: "/tmp/empty"}
 		flags := map[string]string{}
 		for _, word := range strings.Fields(line)[2:] {
 			name, value, _ := strings.Cut(word, "=")
@@ -150,7 +154,6 @@ func terminals(t *testing.T, lines string) []*node {
 		}
 		nodes = append(nodes, n)
 	}
-	t.Cleanup(func() { cleanUp(t, nodes...) })
 	return nodes
 }
 
@@ -189,19 +192,18 @@ func threeMasters(t *testing.T, nodes []*node) {
 		n.start()
 	}
 	awaitReady(t, nodes...)
-	files := map[string]string{}
+	files := map[string][]byte{}
 	masters := withRole(nodes, 0)
 	for _, n := range masters {
 		files[curl(t, n, curlLine)] = photo(t)
 	}
 	leader, _ := leaderOf(t, masters[0], [3]*node(masters))
 	leader.kill()
-	l := startLoad(t, clients(nodes, leader))
+	load := testkit.StartLoad(t, testkit.LoadOptions{Endpoints: clients(nodes, leader), Clients: 4})
 	next := masters[(slices.Index(masters, leader)+1)%3]
 	leaderOf(t, next, [3]*node(masters))
-	l.awaitMore(t, 50)
-	l.stop(t)
-	maps.Copy(files, l.stored)
+	load.Await(50)
+	maps.Copy(files, load.Stop())
 
 	stop(t, slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == leader })...)
 	slices.Reverse(nodes)
@@ -226,9 +228,10 @@ func oneAfterAnother(t *testing.T, nodes []*node) {
 	second.start()
 	awaitReady(t, nodes...)
 	id := together(t, nodes, "")
-	files := map[string]string{curl(t, first, strings.Replace(curlLine, "submit", "submit?replication=001", 1)): photo(t)}
+	files := map[string][]byte{curl(t, first, strings.Replace(curlLine, "submit", "submit?replication=001", 1)): photo(t)}
 
 	first.kill()
+	first.logs.Expect("a raft connection meant for another member was refused")
 	if err := os.RemoveAll("/tmp/empty/1"); err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +247,7 @@ func oneAfterAnother(t *testing.T, nodes []*node) {
 func together(t *testing.T, nodes []*node, id string) string {
 	t.Helper()
 	for _, n := range nodes {
-		await(t, readyWithin, n.master()+" is with the others", func() error {
+		testkit.Await(t, n.master()+" is with the others", func() error {
 			v, err := view(t.Context(), n)
 			if err != nil {
 				return err
@@ -261,13 +264,13 @@ func together(t *testing.T, nodes []*node, id string) string {
 	return id
 }
 
-func photo(t *testing.T) string {
+func photo(t *testing.T) []byte {
 	t.Helper()
 	b, err := os.ReadFile("/tmp/1.jpg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(b)
+	return b
 }
 
 // withRole returns the nodes that are masters (0) or volume servers (1).
@@ -277,11 +280,11 @@ func withRole(nodes []*node, role int) []*node {
 
 // clients pairs each master with the volume server typed next to it, without the one that
 // is gone.
-func clients(nodes []*node, gone *node) (pairs []*node) {
+func clients(nodes []*node, gone *node) (pairs []testkit.Endpoint) {
 	volumes := withRole(nodes, 1)
 	for i, m := range withRole(nodes, 0) {
 		if m != gone {
-			pairs = append(pairs, &node{addr: m.addr, ports: [2]string{m.ports[0], volumes[i].ports[1]}})
+			pairs = append(pairs, testkit.Endpoint{Submit: m.endpoint().Submit, Files: volumes[i].endpoint().Files})
 		}
 	}
 	return pairs
@@ -289,12 +292,12 @@ func clients(nodes []*node, gone *node) (pairs []*node) {
 
 // readAll reads every file at every master, which redirects to a volume server that has
 // it.
-func readAll(t *testing.T, nodes []*node, files map[string]string) {
+func readAll(t *testing.T, nodes []*node, files map[string][]byte) {
 	t.Helper()
 	for id, want := range files {
 		for _, n := range withRole(nodes, 0) {
 			status, got, err := request(http.MethodGet, "http://"+n.master()+"/"+id)
-			if err != nil || status != http.StatusOK || string(got) != want {
+			if err != nil || status != http.StatusOK || !bytes.Equal(got, want) {
 				t.Errorf("%s at %s: %d, %d bytes of %d, %v", id, n.master(), status, len(got), len(want), err)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // manager stands for systemd: a socket that receives notifications.
@@ -22,7 +24,7 @@ type manager struct {
 // message may have the line not.
 func (m manager) await(not string, lines ...string) (message string) {
 	m.t.Helper()
-	if err := m.conn.SetReadDeadline(time.Now().Add(readyWithin)); err != nil {
+	if err := m.conn.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
 		m.t.Fatal(err)
 	}
 	buf := make([]byte, 4096)
@@ -59,6 +61,7 @@ func systemd(t *testing.T, binary string) {
 	m := manager{t, conn}
 	n := loneNode(t, binary)
 	n.env = []string{"NOTIFY_SOCKET=" + path, "WATCHDOG_USEC=600000"}
+	n.logs.Expect("the watchdog is not fed") // a busy machine may miss so short a limit
 	n.start()
 	m.await("WATCHDOG=1", "READY=1")
 	m.await("", "STATUS=serving")
@@ -71,7 +74,7 @@ func systemd(t *testing.T, binary string) {
 	if err := os.WriteFile(n.config, []byte(string(text)+"\n[limits]\nstop = \"7m\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+	if err := n.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
 	m.await("READY=1", "RELOADING=1", "MONOTONIC_USEC=")
