@@ -80,6 +80,8 @@ func (k *Keeper) Lead(ctx context.Context) {
 	defer k.begin(nil, nil)
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // or the wait would hold up a panic
 	telling := map[volume.NodeID]bool{}
 	for ctx.Err() == nil {
 		var ids []volume.NodeID

@@ -66,6 +66,8 @@ func (s *Server) adoptLoop(ctx context.Context) {
 	defer tick.Stop()
 	var work sync.WaitGroup
 	defer work.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // or the wait would hold up a panic
 	for {
 		for a := s.nextAdoption(); a != nil && ctx.Err() == nil; a = s.nextAdoption() {
 			ended := make(chan struct{})

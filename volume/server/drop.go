@@ -69,6 +69,8 @@ func (p pendingDrop) expired(now time.Time) bool {
 func (s *Server) dropLoop(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // or the wait would hold up a panic
 	ended := make(chan string)
 	busy := map[string]bool{}
 	var again <-chan time.Time
