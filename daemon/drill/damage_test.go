@@ -53,10 +53,26 @@ func volumeFiles(d *disk) (files map[string][]byte, names []string) {
 	return files, slices.Sorted(maps.Keys(files))
 }
 
-// removeFiles removes a volume's data, or all its files, from a disk.
+// victim returns a disk of h with its files, and the names among which a fault chooses: in half
+// of the cases those of shards, if h has any.
+func victim(h *host, pick int) (d *disk, files map[string][]byte, names []string) {
+	for i := range h.disks {
+		d = choose(pick/2+i, h.disks...)
+		files, names = volumeFiles(d)
+		if pick%2 == 1 {
+			return d, files, names
+		}
+		if shards := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !shardFile.MatchString(name) }); len(shards) > 0 {
+			return d, files, shards
+		}
+	}
+	return d, files, names
+}
+
+// removeFiles removes a volume's shards, its data or all its files from a disk. In a third of the
+// cases the daemon is killed before it can write them back.
 func removeFiles(w *world, h *host, s step) {
-	d := choose(s.pick, w.server(h).disks...)
-	_, names := volumeFiles(d)
+	d, _, names := victim(w.server(h), s.pick)
 	if len(names) == 0 {
 		return
 	}
@@ -67,14 +83,17 @@ func removeFiles(w *world, h *host, s step) {
 			d.fs.Unlink(name)
 		}
 	}
+	if s.pick%3 == 0 {
+		w.blame(died)
+		kill(w, w.server(h), step{lasts: time.Second})
+	}
 	w.files.assess()
 }
 
 // flipByte damages a file's data in a log, a shard, or one of a volume's small files. It spares
 // the headers of records in a log, which no checksum of the format covers.
 func flipByte(w *world, h *host, s step) {
-	d := choose(s.pick, w.server(h).disks...)
-	files, names := volumeFiles(d)
+	d, files, names := victim(w.server(h), s.pick)
 	if s.pick%5 != 0 {
 		names = slices.DeleteFunc(names, func(name string) bool { return !holdsRecords(name) })
 	}

@@ -11,25 +11,32 @@ import (
 
 func oneOf[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 
-// themes are verbs that are known to be dangerous together. Half of the stories take most of
-// their steps from one theme.
-var themes = [][]string{
-	{"flip-byte", "flip-byte", "wipe-host", "lose-host"},
-	{"lose-disk", "wipe-disk", "remove-files", "kill"},
-	{"restore-host", "restore-host", "restore-disk", "power-cut-all"},
-	{"lose-masters", "lose-data-dir", "wipe-host", "lose-host"},
-	{"replication", "replication", "code", "drain", "vacuum", "add-host"},
-	{"full-disk", "read-only-disk", "failing-disk", "delete-many", "vacuum"},
+// A theme is verbs that are known to be dangerous together.
+type theme struct {
+	verbs  []string
+	shards bool // the story starts with a volume in shards, on hosts with two disks
+}
+
+// Half of the stories take most of their steps from one of these.
+var themes = []theme{
+	{[]string{"flip-byte", "flip-byte", "wipe-host", "lose-host"}, true},
+	{[]string{"lose-disk", "lose-disk", "remove-files", "remove-files", "wipe-disk"}, true},
+	{[]string{"replication", "replication", "code", "drain", "vacuum"}, true},
+	{[]string{"restore-host", "restore-host", "restore-disk", "power-cut-all"}, false},
+	{[]string{"lose-masters", "lose-data-dir", "wipe-host", "lose-host"}, false},
+	{[]string{"full-disk", "read-only-disk", "failing-disk", "delete-many", "vacuum"}, false},
 }
 
 // draw returns the story of a seed.
 func draw(seed uint64) story {
 	r := rand.New(rand.NewPCG(seed, 1))
-	s := story{shape: drawShape(r)}
+	s, theme := story{shape: drawShape(r)}, drawTheme(r)
+	for theme.shards && (s.shape.replication != "001" || strings.Count(s.shape.hosts, "v") < 3 || s.shape.disks != 2) {
+		s.shape = drawShape(r)
+	}
 	s.shape.seed = seed
 	hosts := strings.Count(s.shape.hosts, ",") + 1
-	chosen := drawVerbs(r)
-	if s.shape.replication != "000" && r.IntN(3) != 0 {
+	if theme.shards || s.shape.replication != "000" && r.IntN(2) == 0 {
 		s.steps = append(s.steps, step{verb: "fill", pick: 1})
 	}
 	for chapter := range oneOf(r, 1, 1, 2) {
@@ -38,7 +45,7 @@ func draw(seed uint64) story {
 		}
 		disasters := oneOf(r, 1, 2, 2, 3, 8) // if all is destroyed, little is left to check
 		for range 2 + r.IntN(7) {
-			v := verbNamed(oneOf(r, chosen...))
+			v := verbNamed(oneOf(r, theme.verbs...))
 			if v.cause&disaster != 0 {
 				if disasters--; disasters < 0 {
 					continue
@@ -59,16 +66,16 @@ func draw(seed uint64) story {
 	return s
 }
 
-// drawVerbs returns the few verbs that a story uses, so that these meet often.
-func drawVerbs(r *rand.Rand) (chosen []string) {
+// drawTheme returns the few verbs that a story uses, so that these meet often.
+func drawTheme(r *rand.Rand) (t theme) {
 	others := 2 + r.IntN(5)
 	if r.IntN(2) == 0 {
-		chosen, others = slices.Clone(oneOf(r, themes...)), 2
+		t, others = oneOf(r, themes...), 2
 	}
 	for range others {
-		chosen = append(chosen, drawVerb(r).name)
+		t.verbs = append(slices.Clip(t.verbs), drawVerb(r).name)
 	}
-	return chosen
+	return t
 }
 
 func drawPause(r *rand.Rand) time.Duration {

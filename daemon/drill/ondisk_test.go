@@ -25,6 +25,7 @@ import (
 var (
 	volumeName = regexp.MustCompile(`(?:^|_)(\d+)\.[a-z0-9]+$`)
 	recordFile = regexp.MustCompile(`\.(dat|wlog|ec\d\d)$`)
+	shardFile  = regexp.MustCompile(`\.ec\d\d$`)
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
