@@ -192,6 +192,7 @@ func (s *Server) drop(ctx context.Context, d volume.Drop) error {
 		return err
 	}
 	if err := end(d); err != nil {
+		s.serveKept(v) // only a copy that runs is reported, and the leader must keep ordering its drop
 		return err
 	}
 	s.forget(e)

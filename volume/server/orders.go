@@ -216,8 +216,12 @@ func (s *Server) makeCopy(e volume.Entry, h volume.Holder) {
 	s.serveMade(e, fresh)
 }
 
-// notMade reports why the copy h could not be made.
+// notMade reports why the copy h could not be made. An old copy that could not make way runs
+// again, so that it is reported, and dropped later.
 func (s *Server) notMade(e volume.Entry, h volume.Holder, err error) {
+	if old, err := s.opts.Store.Volume(e.Volume); err == nil && old.CopyID() != h.Copy {
+		s.serveKept(old)
+	}
 	if errors.Is(err, volume.ErrStale) {
 		s.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return
