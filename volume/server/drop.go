@@ -253,7 +253,7 @@ func (s *Server) putAside(why error) func(volume.Drop) error {
 // to be dropped.
 var errOther = errors.New("this copy differs from the remaining copies")
 
-// errFound says that this node did not make its copy of a deleted volume. The copy came
+// errFound says that no entry has named this node's copy of a deleted volume. The copy came
 // with a disk, perhaps from another cluster that uses the same volume number.
 var errFound = errors.New("the volume was deleted, and this copy was not created on this node")
 

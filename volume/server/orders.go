@@ -22,6 +22,11 @@ func (s *Server) obey(o volume.Orders) {
 	if o.Drain != nil {
 		s.drain(*o.Drain)
 	}
+	if len(o.Entries) > 0 { // a sign of life must not wait for the ledger's disk
+		if err := s.opts.Ledger.Named(o.Entries); err != nil {
+			s.log.Warn("cannot write the ledger of copies", "err", err)
+		}
+	}
 	for _, e := range o.Entries {
 		s.obeyEntry(e)
 	}

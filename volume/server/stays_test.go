@@ -45,3 +45,28 @@ func TestACopyThatCannotBeRemovedIsStillReported(t *testing.T) {
 		})
 	}
 }
+
+// The node has lost its ledger with its data directory, as before many a takeover.
+func TestAFoundCopyThatAnEntryHasNamedIsDeletedWithItsVolume(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a")
+		c.master.grow(1, spec000, "a")
+		c.open(1, 1)
+		c.node("a").mustPut(t, fileID(1, 1), "ours")
+		h := c.master.entry(1).InSync[0]
+		c.halt("a")
+		delete(c.homes, "a")
+		c.boot("a", c.node("a").fs).mustPut(t, fileID(1, 2), "ours too")
+		c.halt("a")
+		c.master.mu.Lock()
+		delete(c.master.entries, 1)
+		c.master.mu.Unlock()
+		c.master.order("a", volume.Drop{Volume: 1, Copy: h.Copy, Deleted: true})
+		a := c.boot("a", c.node("a").fs)
+		c.eventually("the copy is gone", func() bool { return len(a.disk.Volumes()) == 0 })
+		if aside := a.disk.Aside(); len(aside) > 0 {
+			t.Errorf("set aside: %v", aside)
+		}
+	})
+}

@@ -48,7 +48,7 @@ type Ledger struct {
 // ledgerCopy is what is known of one copy.
 type ledgerCopy struct {
 	id      volume.CopyID
-	version uint64 // of the entry that ordered it; 0 if it was found on a disk
+	version uint64 // of the entry that ordered it; 0 if it was found on a disk, and 1 once an entry has named it
 	failed  bool
 	upto    trust // when it failed
 	gone    bool  // it can never be named again
@@ -237,8 +237,8 @@ func (l *Ledger) Made(id volume.ID, copy volume.CopyID) bool {
 	return l.findLocked(id, copy) != nil
 }
 
-// Ordered reports whether a copy was made on this node by order of an entry,
-// rather than found on a disk.
+// Ordered reports whether a copy is known to be of this cluster: it was made on this node
+// by order of an entry, or was found on a disk and then named by one.
 func (l *Ledger) Ordered(id volume.ID, copy volume.CopyID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,6 +259,26 @@ func (l *Ledger) Found(volumes []*Volume) error {
 		}
 	}
 	if !added {
+		return nil
+	}
+	return l.rewriteLocked()
+}
+
+// Named notes which of the copies that were found on a disk these entries name, on any node.
+// Copy ids are random, so such a copy is of this cluster. It gets the oldest version, which
+// makes no order stale. After an error the note is written with the next record.
+func (l *Ledger) Named(entries []volume.Entry) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	changed := false
+	for _, e := range entries {
+		for _, h := range slices.Concat(e.InSync, e.Joining) {
+			if c := l.findLocked(e.Volume, h.Copy); c != nil && c.version == 0 {
+				c.version, changed = 1, true
+			}
+		}
+	}
+	if !changed {
 		return nil
 	}
 	return l.rewriteLocked()
