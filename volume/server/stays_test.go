@@ -70,3 +70,20 @@ func TestAFoundCopyThatAnEntryHasNamedIsDeletedWithItsVolume(t *testing.T) {
 		}
 	})
 }
+
+// A copy that stays has damage that no read or scrub has met, and so cannot confirm the drop.
+func TestDamageThatHoldsUpADropIsRepaired(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		c.node("a").mustPut(t, fileID(1, 2), "later")
+		c.wantSame(1, "a", "b")
+		if _, err := c.node("b").Scrub(t.Context(), 1); err != nil {
+			t.Fatal(err)
+		}
+		c.node("b").flipAt(t, "/data/1.dat", 8+16+4+1)
+		c.master.order("c", d)
+		c.eventually("the copy is gone", func() bool { return len(c.node("c").disk.Volumes()) == 0 })
+		c.wantSame(1, "a", "b")
+	})
+}

@@ -307,7 +307,7 @@ func (v *Volume) ReadAt(p []byte, off int64) (int, error) {
 // Checksum returns the CRC-32C of the first upto bytes of .dat as they were
 // appended. It reads at most one MiB (everything in a foreign volume). If what
 // it reads is not what was appended the error is a volume.CorruptError: this
-// copy must then not be used to judge another.
+// copy must then not be used to judge another, and is scrubbed.
 func (v *Volume) Checksum(upto int64) (uint32, error) {
 	s, err := v.sumsTo(upto)
 	if err != nil {
@@ -329,7 +329,21 @@ func (v *Volume) sumsTo(upto int64) (sums, error) {
 		var whole sums
 		if whole, err = part.cut(dat, min((upto/sumBlock+1)*sumBlock, s.end)); err == nil && whole.last != s.at(whole.end) {
 			err = &volume.CorruptError{Volume: v.id, Offset: upto / sumBlock * sumBlock, Reason: "the MiB that starts there differs from what was written"}
+			v.askForScrub(upto / sumBlock * sumBlock)
 		}
 	}
 	return part, err
+}
+
+// askForScrub has the volume scrubbed because the MiB at offset is damaged. Until the repair
+// this copy can neither attach another one nor confirm a drop. Damage that stays makes the
+// volume due only once.
+func (v *Volume) askForScrub(offset int64) {
+	if !v.mismatch.Swap(true) {
+		v.setScrubState(ScrubState{Pos: SuperBlockSize}, false)
+	}
+	select {
+	case v.opts.bad <- BadPlace{v.id, Place{Offset: offset}}:
+	default: // the volume is due for a scrub anyway
+	}
 }

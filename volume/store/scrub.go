@@ -324,7 +324,9 @@ func (s *scrubPass) mend(ctx context.Context, row indexRow, why string) {
 	if err != nil {
 		d.Err = err.Error()
 	}
-	if d.Repaired = err == nil; !d.Repaired {
+	if d.Repaired = err == nil; d.Repaired {
+		s.v.mismatch.Store(false)
+	} else {
 		s.lame = append(s.lame, row)
 	}
 	s.walker.buf = nil // it has the old bytes

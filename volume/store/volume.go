@@ -66,6 +66,7 @@ type Volume struct {
 	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.Replicate
 
 	scrubbed atomic.Pointer[ScrubState] // nil until it is first asked for
+	mismatch atomic.Bool                // Checksum has found damage since the last repair
 
 	removed atomic.Pointer[volume.Removed] // nil while all its files have their names
 
