@@ -253,6 +253,10 @@ func (s *Server) putAside(why error) func(volume.Drop) error {
 // to be dropped.
 var errOther = errors.New("this copy differs from the remaining copies")
 
+// missedCompaction tells an operator whether such a copy is worth keeping.
+const missedCompaction = "it missed a compaction, so its bytes cannot be compared. The volume has all its files, " +
+	"unless data was restored from a snapshot or given up by a command while this copy was away, or the disk is from another cluster"
+
 // errFound says that no entry has named this node's copy of a deleted volume. The copy came
 // with a disk, perhaps from another cluster that uses the same volume number.
 var errFound = errors.New("the volume was deleted, and this copy was not created on this node")
@@ -278,7 +282,7 @@ func (s *Server) spare(ctx context.Context, d volume.Drop, v *store.Volume) (e v
 	if err != nil {
 		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
-	mine := Verification{Committed: v.Committed(), Generation: generation(v)}
+	mine := Verification{Committed: v.Committed(), Size: v.End(), Generation: generation(v)}
 	if r := s.copy(d.Volume); r != nil {
 		if known := r.Entry(); known.Version > e.Version {
 			e = known
@@ -328,6 +332,8 @@ type sparing struct {
 	whole  int    // how many more of them must have the beginning whole; with coding, all shards together do as well
 	others int    // copies that answered and have other bytes
 	errs   []error
+
+	compacted bool // one of the others is of a later generation
 }
 
 // newSparing begins the decision on the order d to node self, by the newest entry known.
@@ -370,7 +376,7 @@ func (s *sparing) Ask() []volume.Holder { return s.ask }
 // compared and counts as one with other bytes: the copy here may have missed a compaction,
 // or come from another cluster that uses the same volume number. So does one that is
 // too short. But a copy in shards that this node has made is replaced by any later
-// generation, since a rewrite drops it (rule R23).
+// generation, since a rewrite drops it (rule R23). And every copy has all that an empty one has.
 func (s *sparing) Heard(h volume.Holder, got Verification, err error) {
 	want := s.want
 	switch {
@@ -379,11 +385,12 @@ func (s *sparing) Heard(h volume.Holder, got Verification, err error) {
 	case s.left && got.Epoch >= want.Epoch:
 		s.need--
 		return
-	case want.Shed && got.Epoch >= want.Epoch && got.Generation > want.Generation && (!got.Shed || s.coding != nil):
+	case (want.Shed && got.Generation > want.Generation || want.Size == store.SuperBlockSize) && got.Epoch >= want.Epoch && (!got.Shed || s.coding != nil):
 		s.confirmed(got)
 		return
 	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.Size != 0 && got.Size < want.Committed || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):
 		s.others++
+		s.compacted = s.compacted || got.Generation > want.Generation
 		err = fmt.Errorf("node %s has other bytes", h.Node)
 	case got.Epoch < want.Epoch || got.Committed < want.Committed || got.At != want.At:
 		err = fmt.Errorf("%w: node %s has %+v, expected %+v", volume.ErrStale, h.Node, got, want)
@@ -408,6 +415,8 @@ func (s *sparing) confirmed(got Verification) {
 // copy is set aside instead; after any other error the order waits.
 func (s *sparing) Verdict() error {
 	switch {
+	case s.need > 0 && s.others >= s.need && s.compacted:
+		return fmt.Errorf("%w: %s", errOther, missedCompaction)
 	case s.need > 0 && s.others >= s.need:
 		return fmt.Errorf("%w; it has %d bytes of generation %d", errOther, s.want.Committed, s.want.Generation)
 	case s.need > 0:
