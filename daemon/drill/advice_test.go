@@ -319,14 +319,22 @@ func (a advice) replaceDisk(h *host, d *disk) bool {
 	return a.typeIn("weedd drain --undo " + h.nodeID() + " " + d.path)
 }
 
-// exportAndRemove removes files from the disks of h. The operator has exported their contents,
-// so the cluster no longer owes those that exist nowhere else.
+// exportAndRemove removes files from the disks of h. The cluster should have no use for them. But
+// after masters have lost their state, or a restore that a copy could not prove (R25), files may
+// exist only there. The operator has exported those, so the cluster no longer owes them.
 func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) bool) {
+	serving, unproven := a.readDisks(), map[volume.ID]bool{}
 	for _, d := range h.disks {
 		files := d.fs.Files()
 		for _, name := range slices.Sorted(maps.Keys(files)) {
 			if !selected(d, name) {
 				continue
+			}
+			if id, _ := volumeOf(name); path.Ext(name) == ".wckpt" {
+				old := readCopy(files, baseOf(name), map[string]*shardSet{})
+				unproven[id] = unproven[id] || old.shards != nil || !slices.ContainsFunc(serving[id], func(c *storedCopy) bool {
+					return c.generation == old.generation && c.shards == nil
+				})
 			}
 			d.fs.Unlink(name)
 			for dir := path.Dir(name); dir != "/" && d.fs.Remove(dir) == nil; {
@@ -334,9 +342,9 @@ func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) boo
 			}
 		}
 	}
-	if a.chapter.has(restored | stateLost | damaged) {
-		a.files.assess()
-	}
+	a.files.assessSome(func(f *file) bool {
+		return a.chapter.has(stateLost) || a.chapter.has(restored) && (unproven[f.id.Volume] || f.chunks != nil)
+	})
 }
 
 // deleteDamaged deletes the files that a scrub cannot repair.

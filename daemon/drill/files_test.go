@@ -178,7 +178,9 @@ func (m *files) dropCollection(name string, request func() (acknowledged bool)) 
 }
 
 // assess marks the files that the disks no longer have.
-func (m *files) assess() {
+func (m *files) assess() { m.assessSome(func(*file) bool { return true }) }
+
+func (m *files) assessSome(some func(*file) bool) {
 	disks := m.w.readDisks()
 	contents := disks.contents()
 	m.mu.Lock()
@@ -186,12 +188,12 @@ func (m *files) assess() {
 	m.damages++
 	doomed := 0
 	for _, f := range m.all {
-		if !f.doomed && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) {
+		if !f.doomed && some(f) && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) {
 			f.doomed = true
 			doomed++
 		}
 	}
-	m.w.journal.note("the fault has destroyed the last copy of %d files", doomed)
+	m.w.journal.note("the last copy of %d files is gone", doomed)
 }
 
 // survives reports whether the disks still have the file's state. That a collection was

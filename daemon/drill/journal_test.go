@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"log/slog"
@@ -80,12 +81,21 @@ func (l processLog) Write(line []byte) (int, error) {
 		fmt.Printf("%s%s: a loop does not pause, and logs %s", verdictMark, checkRest, line)
 		os.Exit(1)
 	}
+	if bytes.Contains(line, []byte(" is failed")) { // the leader logs its reasons as information
+		fmt.Fprintf(l.source, "level=WARN msg=%q: %s %s %s", failedCopy, l.now(), l.name, line)
+	}
 	_, err := fmt.Fprintf(io.MultiWriter(os.Stdout, l.source), "%s %s %s", l.now(), l.name, line)
 	return len(line), err
 }
 
+// failedCopy stands for every line that calls a copy failed.
+const failedCopy = "a copy counts as failed"
+
 // explain declares the warnings that causes explain.
 func (j *journal) explain(causes cause) {
+	if causes&(diskTrouble|disaster) != 0 {
+		j.explained = append(j.explained, j.log.Expect(failedCopy))
+	}
 	for _, w := range warnings {
 		if w.causes&causes != 0 {
 			j.explained = append(j.explained, j.log.Expect(w.messages...))
