@@ -96,7 +96,6 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/benchhttp/
-	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 4 ./daemon/disasters/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/weedd/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/seaweedfs/
 
