@@ -1,6 +1,8 @@
 package leader
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"time"
 
@@ -46,4 +48,30 @@ func (n *newcomers) admit(cat *catalog.Catalog, name string, most int, now time.
 	}
 	n.room--
 	return nil
+}
+
+// deleteVolumesOf deletes the volumes of a collection. No volume is created meanwhile, and none
+// later for an upload that has asked before.
+func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.ID, err error) {
+	select {
+	case t.replicating <- struct{}{}:
+	case <-ctx.Done():
+		return nil, fmt.Errorf("delete collection %q: %w: %w", name, volume.ErrUnavailable, ctx.Err())
+	}
+	defer func() { <-t.replicating }()
+	cat, _ := t.opt.Log.Catalog()
+	for _, e := range cat.Volumes() {
+		if e.Spec.Collection == name {
+			ids = append(ids, e.Volume)
+		}
+	}
+	if len(ids) == 0 {
+		return nil, fmt.Errorf("%w: collection %s does not exist", volume.ErrNotFound, name)
+	}
+	res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: ids}})
+	t.wants.noteDeletion(name) // a proposal that has timed out may still be decided
+	if err := cmp.Or(err, res.Err); err != nil {
+		return nil, fmt.Errorf("delete collection %q: %w", name, err)
+	}
+	return ids, nil
 }

@@ -28,12 +28,41 @@ const patience = 3 * time.Second
 type wants struct {
 	wake chan struct{} // buffered, 1
 
-	mu   sync.Mutex
-	list []want
+	mu      sync.Mutex
+	list    []want
+	deleted map[string]int // how often each collection was deleted in this term
 }
 
+// growth is a request for volumes that is under way.
+type growth struct {
+	GrowRequest
+	began     time.Time
+	deletions int // of its collection, when it began
+}
+
+func (w *wants) begin(req GrowRequest) growth {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return growth{req, time.Now(), w.deleted[req.Spec.Collection]}
+}
+
+func (w *wants) noteDeletion(collection string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.deleted[collection]++
+}
+
+// outdated reports whether the collection of g was deleted after g began.
+func (w *wants) outdated(g growth) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.deleted[g.Spec.Collection] != g.deletions
+}
+
+var errOutdated = errors.New("the collection was deleted meanwhile")
+
 type want struct {
-	req  GrowRequest
+	req  growth
 	done chan<- madeVolumes // buffered, 1
 }
 
@@ -57,7 +86,7 @@ func (w *wants) withdraw(done chan<- madeVolumes) {
 	w.list = slices.DeleteFunc(w.list, func(o want) bool { return o.done == done })
 }
 
-func (w *wants) add(req GrowRequest, done chan<- madeVolumes) {
+func (w *wants) add(req growth, done chan<- madeVolumes) {
 	w.mu.Lock()
 	w.list = append(w.list, want{req, done})
 	w.mu.Unlock()
@@ -72,8 +101,11 @@ func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, erro
 	if req.Count > 0 {
 		return t.growCount(ctx, req)
 	}
-	for began := time.Now(); ; {
-		es, err := t.growOnce(ctx, req, began)
+	for g := t.wants.begin(req); ; {
+		es, err := t.growOnce(ctx, g)
+		if errors.Is(err, errOutdated) {
+			return nil, nil // the master asks again if an upload still waits
+		}
 		if err == nil && t.opt.Confirm != nil {
 			_ = t.opt.Confirm(ctx) // one more entry: with it the master that asked learns that the volume is open
 		}
@@ -92,8 +124,8 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 	if req.Token == 0 {
 		req.Token = rand.Uint64() | 1 // by which the next batch finds those before it
 	}
-	for began, open := time.Now(), 0; ; {
-		es, err := t.growOnce(ctx, req, began)
+	for g, open := t.wants.begin(req), 0; ; {
+		es, err := t.growOnce(ctx, g)
 		if err == nil && len(es) <= open {
 			err = fmt.Errorf("grow volumes: %w: some were deleted meanwhile", volume.ErrUnavailable)
 		}
@@ -112,15 +144,15 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 	}
 }
 
-// growOnce has the round loop serve req, and waits for the volumes that it names.
-func (t *term) growOnce(ctx context.Context, req GrowRequest, began time.Time) ([]*volume.Entry, error) {
+// growOnce has the round loop serve g, and waits for the volumes that it names.
+func (t *term) growOnce(ctx context.Context, g growth) ([]*volume.Entry, error) {
 	for {
 		moved := t.moved.Wait()
-		ids, err := t.want(ctx, req)
+		ids, err := t.want(ctx, g)
 		if err == nil {
-			return t.opened(ctx, req, ids)
+			return t.opened(ctx, g.GrowRequest, ids)
 		}
-		if !t.patient(err, began) && !volume.IsAny(err, errRests, errVacates) {
+		if !t.patient(err, g.began) && !volume.IsAny(err, errRests, errVacates) {
 			return nil, err
 		}
 		select {
@@ -144,7 +176,7 @@ func (t *term) patient(err error, began time.Time) bool {
 }
 
 // want passes a request to the round loop and waits for the outcome.
-func (t *term) want(ctx context.Context, req GrowRequest) ([]volume.ID, error) {
+func (t *term) want(ctx context.Context, req growth) ([]volume.ID, error) {
 	done := make(chan madeVolumes, 1)
 	t.wants.add(req, done)
 	select {
@@ -161,9 +193,13 @@ func (t *term) want(ctx context.Context, req GrowRequest) ([]volume.ID, error) {
 }
 
 // serveWant finds or makes the volumes of one request.
-func (t *term) serveWant(view placement.View, req GrowRequest) ([]volume.ID, error) {
+func (t *term) serveWant(view placement.View, g growth) ([]volume.ID, error) {
 	t.replicating <- struct{}{}
 	defer func() { <-t.replicating }()
+	req := g.GrowRequest
+	if req.Count == 0 && t.wants.outdated(g) { // its upload may have ended long ago, in another volume
+		return nil, errOutdated
+	}
 	if req.Usual {
 		cat, _ := t.opt.Log.Catalog()
 		req.Spec.Placement = cat.Replication(req.Spec.Collection, req.Spec.Placement)

@@ -176,8 +176,8 @@ func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 
 // Grow creates volumes and returns once they are open. If req names a Count, it begins only if
 // that many fit, and stops when a holder fails or ctx ends. Otherwise it waits for one, which
-// may have been there already. Errors are volume.ErrUnsatisfiable and volume.ErrNoSpace, which say
-// what is missing, and volume.ErrUnavailable.
+// may have been there already, and returns none if the collection is deleted meanwhile. Errors are
+// volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
 func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
 	t, err := l.leading(ctx)
 	if err != nil {
@@ -207,20 +207,11 @@ func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []stri
 	if err != nil {
 		return nil, err
 	}
+	ids, err := t.deleteVolumesOf(ctx, name)
+	if err != nil {
+		return nil, err
+	}
 	cat, _ := t.opt.Log.Catalog()
-	var ids []volume.ID
-	for _, e := range cat.Volumes() {
-		if e.Spec.Collection == name {
-			ids = append(ids, e.Volume)
-		}
-	}
-	if len(ids) == 0 {
-		return nil, fmt.Errorf("%w: collection %s does not exist", volume.ErrNotFound, name)
-	}
-	res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: ids}})
-	if err := cmp.Or(err, res.Err); err != nil {
-		return nil, fmt.Errorf("delete collection %q: %w", name, err)
-	}
 	if slices.ContainsFunc(cat.Replications(), func(r catalog.Replication) bool { return r.Collection == name }) { // a later collection of that name starts afresh
 		if _, err := t.replicate(ctx, catalog.Replicate{Collection: name, Undo: true}); err != nil {
 			return nil, fmt.Errorf("delete collection %q: %w", name, err)

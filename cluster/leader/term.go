@@ -84,7 +84,7 @@ type term struct {
 	newcomers newcomers
 	probes    sync.WaitGroup
 
-	replicating chan struct{} // buffered, 1: a lock, held while volumes are created or a replication is decided
+	replicating chan struct{} // buffered, 1: a lock, held while volumes are created, a replication is decided or a collection is deleted
 
 	mu      sync.Mutex
 	probing map[volume.NodeID]chan struct{} // closed when the probe has ended
@@ -99,7 +99,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		topo:   topology.New(topology.Settings{Warmup: opt.Warmup}, now),
 		ready:  make(chan struct{}),
 		asked:  batcher{wake: make(chan struct{}, 1)},
-		wants:  wants{wake: make(chan struct{}, 1)},
+		wants:  wants{wake: make(chan struct{}, 1), deleted: map[string]int{}},
 		grown:  map[volume.Spec]time.Time{},
 		failed: map[volume.Spec]attempt{},
 		joined: map[volume.ID]attempt{},
