@@ -61,7 +61,7 @@ func (t *term) code(view placement.View, now time.Time) {
 		settings.After = 0
 	}
 	found := placement.Recode(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.rests(id, now) })
-	c.look(view, found, now)
+	c.look(view, settings, found, now)
 	c.watch(placement.Conversions(view, t.opt.Placement, settings), now)
 	var steps []placement.Step
 	for _, s := range found.Steps {
@@ -110,7 +110,7 @@ func (c *codings) gaveUp(steps []placement.Step, now time.Time) {
 }
 
 // look counts the volumes kept as copies and in shards.
-func (c *codings) look(view placement.View, found placement.Recoding, now time.Time) {
+func (c *codings) look(view placement.View, settings placement.CodeSettings, found placement.Recoding, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	seen := cluster.ViewCoding{Short: found.Short, Why: found.Why}
@@ -124,6 +124,10 @@ func (c *codings) look(view placement.View, found placement.Recoding, now time.T
 			seen.Plain.Add(shown)
 			if e.Form == volume.FormShards {
 				seen.Waiting++
+			}
+			if a := c.tried[e.Volume]; a.why != "" && (e.Form != "" || view.Volumes[i].NeverCoded(settings) != "") {
+				a.why = "" // the failure is no longer what keeps it as copies
+				c.tried[e.Volume] = a
 			}
 			continue
 		case e.Coding.Stage == volume.CodingBegun:
@@ -163,7 +167,8 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 	v = c.seen
 	for id, a := range c.tried {
 		if a.why != "" {
-			problems = append(problems, warn(codingFailed, "volume %d is kept as copies: %s", id, a.why))
+			p := first(warn(codingFailed, "volume %d is kept as copies: %s", id, a.why), "remove that cause, if it lasts")
+			problems = append(problems, remedy(p, "", "weedd code", id.String()))
 		}
 	}
 	slices.SortFunc(problems, func(a, b cluster.ViewProblem) int { return strings.Compare(a.What, b.What) })

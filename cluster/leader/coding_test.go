@@ -220,3 +220,19 @@ func TestSeaweedFSsShardsAreAdoptedByHandOnceEnoughAreThere(t *testing.T) {
 		}
 	})
 }
+
+func TestARequestForShardsEndsWhenTheVolumeHasBecomeTooSmall(t *testing.T) {
+	in(t, func(t *testing.T) {
+		l := coders(t, "a", "b") // too few for shards
+		time.Sleep(3 * time.Second)
+		l.operate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{1}}})
+		marked := func() bool { e, _ := l.cat().Volume(1); return e.Form == volume.FormShards }
+		if time.Sleep(3 * time.Second); !marked() {
+			t.Fatal("the request does not wait for more nodes")
+		}
+		for _, n := range []volume.NodeID{"a", "b"} {
+			l.reportsCopies(n, func(c *volume.CopyReport) { c.Size, c.Committed = 8, 8 })
+		}
+		l.within(5*time.Second, "the mark is removed", func() bool { return !marked() })
+	})
+}

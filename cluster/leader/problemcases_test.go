@@ -559,13 +559,10 @@ var shardCases = []problemCase{
 		l := inShards(t, "a", "b")
 		return l, func() { l.startCoder("c"); l.becomes("6 in shards, 0 on their way, 0 plain") }
 	}},
-	{is: "coding-failed", long: true, says: "punches no holes", cause: func(t *testing.T) (*lab, func()) {
+	{is: "coding-failed", long: true, says: "punches no holes", command: "weedd code", cause: func(t *testing.T) (*lab, func()) {
 		l := inShards(t, "a", "b", "c")
 		l.with("b", func(s *server) { s.codes = "the file system punches no holes" })
-		return l, func() {
-			l.with("b", func(s *server) { s.codes = "yes" })
-			l.becomes("6 in shards, 0 on their way, 0 plain")
-		}
+		return l, func() { l.with("b", func(s *server) { s.codes = "yes" }) }
 	}},
 	{is: "shards-stuck", says: "add a node", cause: func(t *testing.T) (*lab, func()) {
 		l := coded(t)

@@ -144,6 +144,9 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"weedd forget", func(a []string) cluster.Operation {
 			return cluster.Operation{Forget: &cluster.Forget{Volumes: ids(a...), DryRun: dryRun}}
 		}},
+		{"weedd code", func(a []string) cluster.Operation {
+			return cluster.Operation{Code: &cluster.Code{Volumes: ids(a...)}}
+		}},
 		{"weedd readonly --undo", func(a []string) cluster.Operation {
 			return cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids(a...), Undo: true}}
 		}},

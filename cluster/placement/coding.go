@@ -95,6 +95,9 @@ func Recode(v View, set Settings, code CodeSettings, rests func(volume.ID) bool)
 			out.Short++
 			out.Why = cmp.Or(out.Why, stays.why)
 		}
+		if stays.never && e.Form == volume.FormShards && e.Coding == nil && e.State.Changeable() {
+			out.Steps = append(out.Steps, unmark(vol, stays.why))
+		}
 		if stays.why != "" {
 			continue
 		}
@@ -110,6 +113,14 @@ func Recode(v View, set Settings, code CodeSettings, rests func(volume.ID) bool)
 		out.Steps = append(out.Steps, s)
 	}
 	return out
+}
+
+// unmark ends a request for shards that can no longer be met. The mark would keep the volume
+// closed to new files.
+func unmark(vol *Volume, why string) Step {
+	next := *vol.Entry
+	next.Form = ""
+	return Step{Volume: next.Volume, Change: &catalog.Change{Version: next.Version, Next: next}, Reason: "it is no longer marked for conversion: " + why}
 }
 
 // stalled reports whether a copy does not get on with joining, or with its shards.
@@ -265,20 +276,29 @@ func (vol *Volume) TooSmallToCode(code CodeSettings) bool {
 	return r != nil && r.Size > 0 && !slices.ContainsFunc(code.shapes(), func(l layout) bool { return l.saves(vol.Entry, r.Size) })
 }
 
+// NeverCoded says why a plain volume cannot go into shards, however long it waits; "" if it may.
+func (vol *Volume) NeverCoded(code CodeSettings) string {
+	switch e := vol.Entry; {
+	case !e.Spec.TTL.IsZero():
+		return "its files have a time to live, and volumes that expire are not put into shards"
+	case e.Spec.Placement.Copies() == 1:
+		return "it has only one copy, and shards would use more space"
+	case vol.TooSmallToCode(code):
+		return "it is so small that shards would not save space"
+	case e.State == volume.StateReadOnly:
+		return "it is read-only; weedd readonly --undo makes it writable"
+	}
+	return ""
+}
+
 // code puts a plain volume into shards, or says why not yet, or not at all.
 func (p *plan) code(vol *Volume, code CodeSettings) (s Step, stays stay) {
 	e, r := vol.Entry, vol.report(vol.Entry.Primary)
 	leaves := func(h volume.Holder) bool { return p.leaving(vol, h) }
 	ignorant := func(h volume.Holder) bool { return p.byID[h.Node] == nil || !p.byID[h.Node].Codes }
-	switch {
-	case !e.Spec.TTL.IsZero():
-		return s, stay{why: "its files have a time to live, and volumes that expire are not put into shards", never: true}
-	case e.Spec.Placement.Copies() == 1:
-		return s, stay{why: "it has only one copy, and shards would use more space", never: true}
-	case vol.TooSmallToCode(code):
-		return s, stay{why: "it is so small that shards would not save space", never: true}
-	case e.State == volume.StateReadOnly:
-		return s, stay{why: "it is read-only; weedd readonly --undo makes it writable", never: true}
+	switch never := vol.NeverCoded(code); {
+	case never != "":
+		return s, stay{why: never, never: true}
 	case r == nil:
 		return s, stay{why: "its primary has not reported it yet"}
 	case (e.State == volume.StateOpen || e.State == volume.StateNoRoom) && e.Form == volume.FormShards && p.ledBy(vol):
@@ -556,6 +576,9 @@ func (l *layout) lacks(p volume.Placement, plan *plan) string {
 		where = " in one rack"
 	}
 	why := fmt.Sprintf("%d+%d shards need %d nodes%s; %d %s eligible", l.data, l.parity, need, where, len(l.nodes), volume.Agree(len(l.nodes), "is", "are"))
+	if len(l.nodes) >= need {
+		why = fmt.Sprintf("%d+%d shards would not survive the failures that placement %s survives: the %d eligible nodes are in too few racks or data centers", l.data, l.parity, p, len(l.nodes))
+	}
 	if slices.ContainsFunc(plan.all, func(s *site) bool { return s.Alive && !s.Codes }) {
 		why += ", and some nodes run a version that does not support shards"
 	}

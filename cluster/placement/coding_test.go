@@ -83,7 +83,7 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 		"six do with 4+2":                                  {many(6), "002", placement.CodeSettings{}, "4+2: a1 b1 c1 1 1 1"},
 		"five will not do":                                 {many(5), "002", placement.CodeSettings{}, "need 6 nodes"},
 		"racks: each of three has two":                     {coders("x/r/a", "x/s/b", "x/t/c"), "010", placement.CodeSettings{}, "4+2: a2 b2 c2"},
-		"racks: two of them will not do":                   {coders("x/r/a", "x/s/b", "x/r/c", "x/s/d", "x/r/e"), "010", placement.CodeSettings{}, "4+2 shards need 3 nodes, spread as placement"},
+		"racks: two of them will not do":                   {coders("x/r/a", "x/s/b", "x/r/c", "x/s/d", "x/r/e"), "010", placement.CodeSettings{}, "the 5 eligible nodes are in too few racks"},
 		"racks: a rack has no more for having more hosts":  {coders("x/r/a", "x/s/b", "x/r/c", "x/s/d", "x/t/e"), "010", placement.CodeSettings{}, "4+2: a2 b2 e2"},
 		"data centers":                                     {coders("x/r/a", "y/r/b", "x/s/c", "z/r/d"), "100", placement.CodeSettings{}, "4+2: a2 b2 d2"},
 		"copies of 001 are in one rack, and so are shards": {coders("x/r/a", "x/r/b", "x/s/c", "y/r/d"), "001", placement.CodeSettings{}, "2 are eligible"},
@@ -187,7 +187,7 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 		}, "so small"},
 		"and is not closed for nothing": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
 			v.Entry.State, v.Entry.Form, report(v).Size = volume.StateOpen, volume.FormShards, 9000
-		}, "so small"},
+		}, "open"}, // it only loses its mark
 		"nor one for whose shards there are no nodes": {func(v *placement.Volume, w *placement.View, _ *placement.CodeSettings) {
 			v.Entry.State, v.Entry.Form, w.Nodes[2].Codes = volume.StateOpen, volume.FormShards, false
 		}, "need 3 nodes"},
