@@ -2,6 +2,7 @@ package leader
 
 import (
 	"slices"
+	"strings"
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
@@ -111,14 +112,40 @@ func (a *adviser) volume(p cluster.ViewProblem, vol placement.Volume) cluster.Vi
 	if a.rescues == nil {
 		a.rescues = placement.Rescues(a.seen)
 	}
-	const lost = "bring back a disk or data directory that has a copy in sync, which is enough; or make sure that all are permanently lost, and add --yes once you have seen what is given up"
 	switch r := a.rescues[id]; {
 	case r.Promote != "":
-		return remedy(first(p, lost), "", "weedd promote", id.String(), a.address(r.Promote))
+		return remedy(first(p, allLost), "", "weedd promote", id.String(), a.address(r.Promote))
 	case r.Forget:
-		return remedy(first(p, lost), "", "weedd forget", id.String())
+		return remedy(first(p, allLost), "", "weedd forget", id.String())
 	}
 	return first(p, "remove the cause and restart weedd on that host; if the copy stays unusable, save its files with weedd volume export, and stop weedd there to give it up")
+}
+
+const allLost = "bring back a disk or data directory that has a copy in sync, which is enough; or make sure that all are permanently lost, and add --yes once you have seen what is given up"
+
+// forgetMost bounds the volumes that one advised command names.
+const forgetMost = 20
+
+// unsure returns the problem of the volumes that wait since the masters were recovered.
+func (a *adviser) unsure(w placement.Waiting) cluster.ViewProblem {
+	p := fail(volumesUnsure, "%s %s been waiting since the masters were recovered: %s", volume.Count(w.Count, "volume"), volume.Agree(w.Count, "has", "have"), w.Why)
+	var names []string
+	switch {
+	case len(w.Without) > 0:
+		for _, id := range w.Without {
+			names = append(names, string(id)) // an address may belong to another node by now
+		}
+		p = first(p, "start those nodes with all their disks, which is enough; only if what they lack is permanently lost, stop weedd on this host (see weedd recover --help)")
+		return remedy(p, a.view.Leader.Address, "weedd recover --without", strings.Join(names, ","))
+	case len(w.Forget) > 0:
+		for _, id := range w.Forget[:min(len(w.Forget), forgetMost)] {
+			names = append(names, id.String())
+		}
+		return remedy(first(p, allLost), "", "weedd forget", names...)
+	case w.Behind != 0:
+		return first(p, "bring back a disk that has a newer copy of volume %d; or save its files with weedd volume export, stop weedd on the nodes that have a copy, and run weedd forget %[1]d", w.Behind)
+	}
+	return p
 }
 
 // expected returns a node if it is down, and nothing says that it will stay so.

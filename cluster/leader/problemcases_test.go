@@ -335,17 +335,25 @@ var volumeCases = []problemCase{
 		l.with("fresh", func(s *server) { s.broken = true })
 		return l, func() { l.with("fresh", func(s *server) { s.broken = false }) }
 	}},
-	{is: "volumes-unsure", says: "no complete report from b:8080", cause: func(t *testing.T) (*lab, func()) {
+	{is: "volumes-unsure", says: "no complete report from b:8080", command: "weedd recover --without b", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
-		next, err := l.cat().Recovered(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		l.end()
 		l.kill("b")
-		l.log.set(next)
-		l.elect()
-		return l, func() { l.start("b") }
+		l.recoverWithout()
+		return l, nil
+	}},
+	{is: "volumes-unsure", when: "because a copy has failed", says: "may be the only complete one", command: "weedd recover --without b", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.end()
+		l.reportsCopies("b", func(c *volume.CopyReport) { c.State = volume.CopyFailed })
+		l.recoverWithout()
+		return l, nil
+	}},
+	{is: "volumes-unsure", when: "because no copy is left", says: "add --yes", command: "weedd forget 1", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.kill("a")
+		l.kill("b")
+		l.recoverWithout("a", "b")
+		return l, nil
 	}},
 	{is: "volumes-untold", says: "run weedd drain on it", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")

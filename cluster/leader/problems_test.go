@@ -127,6 +127,7 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 	}{
 		{"systemctl start weedd", func([]string) (none cluster.Operation) { l.startHost(host); return none }},
 		{"systemctl restart weedd", func([]string) (none cluster.Operation) { l.restart(host); return none }},
+		{"weedd recover --without", func(a []string) (none cluster.Operation) { l.recoverWithout(volume.NodeID(a[0])); return none }},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},
 		{"weedd merge", func(a []string) cluster.Operation {
 			return cluster.Operation{Merge: &cluster.Merge{Volumes: ids(a...)}}
@@ -182,6 +183,17 @@ func (l *lab) startHost(host volume.NodeID) {
 		masters[i].Alive = masters[i].Alive || strings.HasPrefix(masters[i].Address, string(host)+":")
 	}
 	l.setMasters(masters...)
+}
+
+// recoverWithout does what weedd recover does.
+func (l *lab) recoverWithout(lost ...volume.NodeID) {
+	l.end()
+	next, err := l.cat().Recovered(lost)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	l.log.set(next)
+	l.elect()
 }
 
 // restart restarts a volume server, which then reads its configuration.

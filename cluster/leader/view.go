@@ -94,8 +94,8 @@ func (t *term) view() cluster.View {
 	if t.memory.compactionOff() {
 		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
-	if n, why := placement.Unsure(pv, t.opt.Placement); n > 0 {
-		v.Problems = append(v.Problems, fail(volumesUnsure, "%s %s been waiting since the masters were recovered: %s", volume.Count(n, "volume"), volume.Agree(n, "has", "have"), why))
+	if w := placement.Unsure(pv, t.opt.Placement); w.Count > 0 {
+		v.Problems = append(v.Problems, advise.unsure(w))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
 		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is told above

@@ -75,12 +75,8 @@ type kept struct {
 	report *volume.CopyReport
 }
 
-// newest returns the copy to go on with and the other usable ones, or why says what is
-// waited for. If it returns neither a copy nor a reason, the volume is to be deleted.
-func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
-	if len(p.silent) > 0 {
-		return best, nil, fmt.Sprintf("recent decisions may be lost, so every node must report its copies; no complete report from %s (weedd recover --without declares a node permanently lost)", join(p.silent))
-	}
+// reported lists the copies of an unsure volume that count, the newest first.
+func (p *plan) reported(vol *Volume) []kept {
 	var all []kept
 	for _, c := range vol.Copies {
 		all = append(all, kept{volume.Holder{Node: c.Node, Copy: c.Report.Copy}, c.Report})
@@ -91,11 +87,20 @@ func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
 	all = slices.DeleteFunc(all, func(c kept) bool {
 		return c.report.Copy == 0 || slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
 	})
-	slices.SortFunc(all, func(a, b kept) int { // the newest first
+	slices.SortFunc(all, func(a, b kept) int {
 		return cmp.Or(-cmp.Compare(a.report.Epoch, b.report.Epoch), -cmp.Compare(a.report.Size, b.report.Size),
 			cmp.Compare(a.holder.Node, b.holder.Node), cmp.Compare(a.holder.Copy, b.holder.Copy))
 	})
-	all = slices.CompactFunc(all, func(a, b kept) bool { return a.holder == b.holder })
+	return slices.CompactFunc(all, func(a, b kept) bool { return a.holder == b.holder })
+}
+
+// newest returns the copy to go on with and the other usable ones, or why says what is
+// waited for. If it returns neither a copy nor a reason, the volume is to be deleted.
+func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
+	if len(p.silent) > 0 {
+		return best, nil, fmt.Sprintf("recent decisions may be lost, so every node must report its copies; no complete report from %s (weedd recover --without declares a node permanently lost)", join(p.silent))
+	}
+	all := p.reported(vol)
 	for _, c := range all {
 		if c.report.State != volume.CopyHealthy {
 			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
@@ -112,18 +117,55 @@ func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
 	return all[0], all[1:], ""
 }
 
-// Unsure counts the volumes that wait since the masters were recovered, and says
-// what the first of them waits for.
-func Unsure(v View, set Settings) (n int, why string) {
+// Waiting describes the volumes that wait since the masters were recovered. At most one of the
+// last three fields is set: it says what an operator can do for the first of them.
+type Waiting struct {
+	Count   int
+	Why     string          // what the first waits for; "" if it is about to be settled
+	Without []volume.NodeID // nodes to declare lost, sorted
+	Forget  []volume.ID     // volumes of which no node has a copy
+	Behind  volume.ID       // a volume whose newest copy has missed a compaction
+}
+
+// Unsure returns the volumes that wait since the masters were recovered.
+func Unsure(v View, set Settings) (w Waiting) {
 	p := newPlan(v, set)
+	var without []volume.NodeID
+	var forget []volume.ID
+	first, blocked, lost := volume.ID(0), false, false
 	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; vol.Entry.Unsure {
-			if n++; why == "" {
-				_, _, why = p.newest(vol)
+		vol := &v.Volumes[i]
+		if !vol.Entry.Unsure {
+			continue
+		}
+		w.Count++
+		_, _, why := p.newest(vol)
+		if why == "" {
+			continue
+		}
+		copies, nodes := p.reported(vol), slices.Clone(p.silent)
+		for _, c := range copies {
+			if c.report.State != volume.CopyHealthy {
+				nodes = append(nodes, c.holder.Node)
 			}
 		}
+		if w.Why == "" {
+			first, w.Why, blocked, lost = vol.Entry.Volume, why, len(nodes) > 0, len(copies) == 0
+		}
+		if without = append(without, nodes...); len(copies) == 0 && p.mayHave(vol) == "" {
+			forget = append(forget, vol.Entry.Volume)
+		}
 	}
-	return n, why
+	switch {
+	case blocked:
+		slices.Sort(without)
+		w.Without = slices.Compact(without)
+	case lost:
+		w.Forget = forget
+	default:
+		w.Behind = first
+	}
+	return w
 }
 
 func join(ids []volume.NodeID) string {

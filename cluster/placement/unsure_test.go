@@ -71,10 +71,10 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 			if got != tt.want || epoch != tt.epoch {
 				t.Errorf("%q above epoch %d, want %q above %d", got, epoch, tt.want, tt.epoch)
 			}
-			n, why := placement.Unsure(v, placement.Settings{})
+			w := placement.Unsure(v, placement.Settings{})
 			x, _ := placement.Explain(v, placement.Settings{}, 1)
-			if n != 1 || !strings.Contains(why, tt.why) || tt.why != "" && !strings.Contains(strings.Join(x.Waits, ";"), tt.why) {
-				t.Errorf("%d wait: %q; %q", n, why, x.Waits)
+			if w.Count != 1 || !strings.Contains(w.Why, tt.why) || tt.why != "" && !strings.Contains(strings.Join(x.Waits, ";"), tt.why) {
+				t.Errorf("%d wait: %q; %q", w.Count, w.Why, x.Waits)
 			}
 		})
 	}
