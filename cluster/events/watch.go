@@ -130,7 +130,8 @@ func (l *Log) Ends(master, section string, until time.Time) {
 // toldElsewhere matches problems that have events of their own, or follow from such events.
 var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
 	`|^volume server .*: .* (cannot be used|accepts no new files|accepts no writes)` +
-	`|^master .* (is down|is down after a planned stop|has not been seen by this leader yet)$`)
+	`|^master .* (is down|is down after a planned stop|has not been seen by this leader yet)$` +
+	`|^(volume server|master) .* is down.*; if it is permanently lost, `)
 
 // Look notes problems that the leader sees, and their end. before are the problems it saw last
 // time: a problem seen only once is not noted.

@@ -17,6 +17,7 @@ type adviser struct {
 	set     placement.Settings
 	view    *cluster.View                  // with its nodes, drains and moves
 	paused  bool                           // an operator has paused balancing
+	absent  map[volume.NodeID]bool         // for so long that they may be lost
 	rescues map[volume.ID]placement.Rescue // nil until it is needed
 }
 

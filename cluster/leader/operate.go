@@ -176,7 +176,7 @@ func (n found) hasDir(d cluster.Drain, cat *catalog.Catalog) error {
 
 // findNode finds a volume server by its id, by one of its public addresses, or by its host
 // if no other one is there. An address that several have had belongs to the one that is
-// alive now. A drain may be undone for a node that has not been seen for long.
+// alive now, or else to the one that was not replaced. A drain may be undone for a node that has not been seen for long.
 func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (found, error) {
 	var at, there, loosely []found
 	nodes := t.topo.Nodes(time.Now())
@@ -198,6 +198,8 @@ func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (found, er
 	fit := loosely
 	if len(there) == 1 {
 		fit = there
+	} else if last := slices.DeleteFunc(slices.Clone(at), func(n found) bool { return n.ReplacedBy != "" }); len(last) == 1 {
+		fit = last
 	} else if len(at) > 0 {
 		fit = at
 	}

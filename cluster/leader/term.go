@@ -61,6 +61,7 @@ type term struct {
 
 	decided decision
 
+	absences    absences
 	unmark      unmark
 	compactions compactions
 	codings     codings
@@ -108,6 +109,7 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		lacking: map[volume.ID]time.Time{},
 		kept:    map[volume.ID]string{},
 
+		absences:    absences{seen: map[volume.NodeID]time.Time{}},
 		unmark:      unmark{ids: map[volume.ID]map[volume.NodeID]time.Time{}},
 		compactions: compactions{runs: map[volume.ID]*compaction{}},
 		codings:     codings{tried: map[volume.ID]attempt{}},
@@ -171,6 +173,7 @@ func (t *term) rounds() {
 		members, gossipChanged := t.opt.Gossip.Watch()
 		moved := t.moved.Wait()
 		t.topo.Members(members)
+		t.absences.note(members, time.Now())
 		t.noteClock()
 		t.probeSilent(cat)
 		t.round(cat)

@@ -55,8 +55,8 @@ func (t *term) view() cluster.View {
 	names := v.Names()
 	coding, stuck := t.codings.shown()
 	v.Coding = coding
-	advise := adviser{seen: pv, set: t.opt.Placement, view: &v, paused: t.moves.isPaused(now)}
-	v.Problems = append(advise.nodeProblems(names), masterProblems(v.Masters, cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
+	advise := adviser{seen: pv, set: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.long(&v, t.began, now)}
+	v.Problems = append(advise.nodeProblems(names), advise.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
 	v.Problems = slices.Concat(v.Problems, clockProblems(&v, names), stalled, exposedProblems(pv, &v))
 	for i, vol := range pv.Volumes {
 		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
@@ -204,9 +204,8 @@ func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport) []clu
 func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) {
 	for _, n := range a.view.Nodes {
 		name := names.Of(n.ID)
-		drain, drained := a.drain(n.ID, "")
-		drained = drained && drain.Work.Copies == 0
-		if !n.Alive && drained {
+		drain, draining := a.drain(n.ID, "")
+		if !n.Alive && draining && drain.Work.Copies == 0 {
 			out = append(out, info(nodeDrained, "volume server %s is down and drained", name))
 			continue
 		}
@@ -215,7 +214,11 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 			continue
 		}
 		if !n.Alive {
-			out = append(out, start(fail(nodeDown, "volume server %s %s", name, isDown(n.Stopped)), n))
+			p := fail(nodeDown, "volume server %s %s", name, isDown(n.Stopped))
+			if a.absent[n.ID] && !draining {
+				p = orGiveUp(p, "weedd drain", a.address(n.ID))
+			}
+			out = append(out, start(p, n))
 			continue
 		}
 		switch {
@@ -288,14 +291,18 @@ func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) 
 
 // masterProblems reports masters that are down, or too old for the commands that were used.
 // early means that the leader is new, so that gossip may not have met them yet.
-func masterProblems(masters []cluster.ViewMaster, used uint8, early bool) (out []cluster.ViewProblem) {
-	for _, m := range masters {
+func (a *adviser) masterProblems(used uint8, early bool) (out []cluster.ViewProblem) {
+	for _, m := range a.view.Masters {
 		name := cmp.Or(m.Address, string(m.ID))
 		switch {
 		case m.ID == "" && early:
 			out = append(out, warn(masterUnseen, "master %s has not been seen by this leader yet", name))
 		case !m.Alive:
-			out = append(out, remedy(fail(masterDown, "master %s %s", name, isDown(m.Stopped)), m.Address, startDaemon))
+			p := fail(masterDown, "master %s %s", name, isDown(m.Stopped))
+			if a.absent[m.ID] {
+				p = orGiveUp(p, "weedd master remove", name)
+			}
+			out = append(out, remedy(p, m.Address, startDaemon))
 		case m.Version < used && m.Version > 0:
 			out = append(out, fail(masterOld, "master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, used))
 		}

@@ -1,0 +1,53 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+)
+
+// longAbsence is how long a host is down before the status says how to give it up. A reboot
+// takes less.
+const longAbsence = 5 * time.Minute
+
+// absences times the nodes that gossip does not see. It is safe for concurrent use.
+type absences struct {
+	mu   sync.Mutex
+	seen map[volume.NodeID]time.Time // when each was last alive
+}
+
+func (a *absences) note(members []cluster.Node, now time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, n := range members {
+		if n.Alive {
+			a.seen[n.ID] = now
+		}
+	}
+}
+
+// long returns the nodes and masters of v that have been absent for long, in a term that began
+// at began.
+func (a *absences) long(v *cluster.View, began, now time.Time) map[volume.NodeID]bool {
+	if now.Sub(began) < longAbsence {
+		return nil
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	out := map[volume.NodeID]bool{}
+	for _, n := range v.Nodes {
+		out[n.ID] = now.Sub(a.seen[n.ID]) >= longAbsence
+	}
+	for _, m := range v.Masters {
+		out[m.ID] = now.Sub(a.seen[m.ID]) >= longAbsence
+	}
+	return out
+}
+
+// orGiveUp adds to the problem of a host that is down the command that gives it up.
+func orGiveUp(p cluster.ViewProblem, command, name string) cluster.ViewProblem {
+	p.What += "; if it is permanently lost, run " + command + " " + shellWord(name)
+	return p
+}
