@@ -213,6 +213,8 @@ func (a advice) follow() bool {
 		return a.restartWith(a.hostAt(a.On), func(h *host) { h.clockAhead = 0 }) // fake time has no monotonic clock
 	case strings.HasPrefix(a.Command, "weedd recover"):
 		return a.sure() && a.recoverMaster()
+	case says("bring back the missing disks") && a.mountDisks():
+		return true
 	case strings.HasPrefix(a.Command, "weedd takeover"):
 		return a.sure() && a.takeOver()
 	case strings.HasPrefix(a.Command, "weedd volume check"):
@@ -308,6 +310,17 @@ func (a advice) restartWith(h *host, change func(*host)) bool {
 	change(h)
 	h.start()
 	return true
+}
+
+// mountDisks mounts the disks that no daemon misses, because its data directory is new. It reports
+// whether there were any.
+func (a advice) mountDisks() (any bool) {
+	for _, h := range a.present() {
+		if d := find(h.disks, func(d *disk) bool { return d.unmounted }); d != nil {
+			any = a.restartWith(h, func(*host) { d.unmounted = false })
+		}
+	}
+	return any
 }
 
 // replaceDisk follows "Replacing a disk" of ansible/README.md.
