@@ -113,9 +113,10 @@ type Genesis struct {
 	mu      iolock.Mutex             // held while promise changes, and while bootstrapping
 	promise atomic.Pointer[Proposal] // same as in the file; nil for none
 
-	said        atomic.Pointer[string] // what Genesis waits for
-	began       time.Time              // used only by Run, like the fields below
-	lastConfirm time.Time
+	said         atomic.Pointer[string] // what Genesis waits for
+	began        time.Time              // used only by Run, like the fields below
+	lastConfirm  time.Time
+	missingSince time.Time // since when gossip lacks the proposer; zero while it is alive
 }
 
 // OpenGenesis reads this node's promise from disk, if there is one.
@@ -385,18 +386,31 @@ func foreign(nodes []cluster.Node, self cluster.NodeID, p Proposal, but string) 
 // still stands.
 const confirmEvery = time.Second
 
+// missingLimit is how long the proposer may be missing without a warning. Its call can arrive
+// before gossip has told of it.
+const missingLimit = 5 * time.Second
+
 func (g *Genesis) confirm(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	if time.Since(g.lastConfirm) < confirmEvery {
 		return nil
 	}
 	g.lastConfirm = time.Now()
 	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.ID == p.Proposer })
-	if i < 0 || !nodes[i].Alive {
+	alive := i >= 0 && nodes[i].Alive
+	if alive {
+		g.missingSince = time.Time{}
+	} else if g.missingSince.IsZero() {
+		g.missingSince = time.Now()
+	}
+	if !alive && time.Since(g.missingSince) >= missingLimit {
 		g.say(slog.LevelWarn, fmt.Sprintf("this master has promised itself to node %s for cluster %s, and that node is down; "+
 			"if that node's data is permanently lost, stop this daemon, delete %s and start it again", p.Proposer, p.ClusterID, g.opt.Dir))
 		return nil
 	}
 	g.say(slog.LevelInfo, fmt.Sprintf("waiting for node %s to found cluster %s", p.Proposer, p.ClusterID))
+	if !alive {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	if err := g.opt.Promiser.Promise(ctx, nodes[i], p); !errors.Is(err, volume.ErrExists) {

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -65,4 +67,19 @@ func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	if got := said(); got != "" {
 		t.Errorf("when it closes: %s", got)
 	}
+}
+
+// The call of a proposer can arrive before gossip has told of that node.
+func TestAProposerIsCalledDownOnlyAfterAWhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		g := &Genesis{opt: GenesisOptions{Log: slog.New(slog.NewTextHandler(&out, nil))}}
+		for _, want := range []bool{false, true} {
+			if err := g.confirm(t.Context(), nil, Proposal{Proposer: "n2"}); err != nil || strings.Contains(out.String(), "level=WARN") != want {
+				t.Errorf("want a warning: %v; got %v and the log\n%s", want, err, &out)
+			}
+			time.Sleep(missingLimit)
+		}
+	})
 }
