@@ -299,11 +299,28 @@ func (s *Server) spare(ctx context.Context, d volume.Drop, v *store.Volume) (e v
 	if err != nil {
 		return e, err
 	}
-	for _, h := range sparing.Ask() {
-		got, err := s.verifyAt(ctx, d.Volume, h, mine.At)
-		sparing.Heard(h, got, err)
+	got, errs := make([]Verification, len(sparing.Ask())), make([]error, len(sparing.Ask()))
+	for i, h := range sparing.Ask() {
+		if got[i], errs[i] = s.verifyAt(ctx, d.Volume, h, mine.At); errs[i] == nil && compactedFrom(got[i], mine, v) {
+			sparing.compactedTo = got[i].Generation
+		}
+	}
+	for i, h := range sparing.Ask() {
+		sparing.Heard(h, got[i], errs[i])
 	}
 	return e, sparing.Verdict()
+}
+
+// compactedFrom reports whether the files of another copy were compacted from a log that had
+// all committed bytes of v, which mine describes.
+func compactedFrom(other, mine Verification, v *store.Volume) bool {
+	return slices.ContainsFunc(other.Former, func(p store.Prefix) bool {
+		if p.Generation != mine.Generation || p.Length < mine.Committed {
+			return false
+		}
+		sum, err := v.Checksum(p.Length) // it fails if v is shorter
+		return err == nil && sum == p.Checksum
+	})
 }
 
 func (s *Server) verifyAt(ctx context.Context, id volume.ID, h volume.Holder, at int64) (Verification, error) {
@@ -333,7 +350,8 @@ type sparing struct {
 	others int    // copies that answered and have other bytes
 	errs   []error
 
-	compacted bool // one of the others is of a later generation
+	compactedTo uint32 // a generation that was compacted from the copy's bytes; 0 if none is known
+	compacted   bool   // one of the others is of a later generation
 }
 
 // newSparing begins the decision on the order d to node self, by the newest entry known.
@@ -372,20 +390,26 @@ func newSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verifica
 // Ask lists the copies to ask for a Verification up to the committed length.
 func (s *sparing) Ask() []volume.Holder { return s.ask }
 
-// Heard takes the answer of one copy, or the error. A copy of another generation cannot be
-// compared and counts as one with other bytes: the copy here may have missed a compaction,
-// or come from another cluster that uses the same volume number. So does one that is
-// too short. But a copy in shards that this node has made is replaced by any later
-// generation, since a rewrite drops it (rule R23). And every copy has all that an empty one has.
+// replacedBy reports whether a copy of this generation has everything of the one to be
+// deleted, without a comparison of their bytes. A copy in shards that this node has made is
+// replaced by any later generation, since a rewrite drops it (rule R23).
+func (s *sparing) replacedBy(generation uint32) bool {
+	return s.want.Size == store.SuperBlockSize || s.compactedTo != 0 && generation == s.compactedTo || s.want.Shed && generation > s.want.Generation
+}
+
+// Heard takes the answer of one copy, or the error. Unless replacedBy holds, a copy of another
+// generation counts as one with other bytes: the copy here may have writes that it lacks, or
+// come from another cluster that uses the same volume number. So does one that is too short.
 func (s *sparing) Heard(h volume.Holder, got Verification, err error) {
 	want := s.want
+	got.Former = nil // too long for an error
 	switch {
 	case err != nil:
 		err = fmt.Errorf("node %s: %w", h.Node, err)
 	case s.left && got.Epoch >= want.Epoch:
 		s.need--
 		return
-	case (want.Shed && got.Generation > want.Generation || want.Size == store.SuperBlockSize) && got.Epoch >= want.Epoch && (!got.Shed || s.coding != nil):
+	case s.replacedBy(got.Generation) && got.Epoch >= want.Epoch && (!got.Shed || s.coding != nil):
 		s.confirmed(got)
 		return
 	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.Size != 0 && got.Size < want.Committed || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):

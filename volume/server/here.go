@@ -11,6 +11,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/replica"
+	"weedd/volume/store"
 )
 
 // The methods in this file answer other nodes. None forwards a request, as it was
@@ -147,7 +148,7 @@ func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyI
 	}
 	st := v.Coding()
 	out := Verification{Epoch: rep.Epoch, Generation: rep.Generation, Committed: rep.Committed, Size: rep.Size, At: min(at, rep.Committed),
-		Shards: st.Here, Shed: st.End != 0 && !st.Whole}
+		Shards: st.Here, Shed: st.End != 0 && !st.Whole, Former: store.FormerPrefixes(v)}
 	if out.Checksum, err = v.Checksum(out.At); err != nil {
 		return Verification{}, fmt.Errorf("verify volume %d: %w", id, err)
 	}

@@ -121,6 +121,8 @@ type Verification struct {
 	Checksum   uint32       `json:"checksum"`
 	Shards     uint32       `json:"shards,omitempty"` // a bit for each shard that it has
 	Shed       bool         `json:"shed,omitempty"`   // it has the beginning only in shards, and not whole
+
+	Former []store.Prefix `json:"former,omitempty"` // see store.FormerPrefixes
 }
 
 // Status lists what this node has, sorted by volume.

@@ -472,6 +472,7 @@ func (v *Volume) shrinkLocked(end int64) {
 	}
 	v.end, v.sums, v.durable = end, v.sumsAtLocked(end, sum), min(v.durable, end)
 	v.cuts++
+	v.prefixes = v.prefixes.cut(v.super.revision, end)
 }
 
 // sumsAtLocked returns the sums as they were when .dat had end bytes with this

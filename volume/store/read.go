@@ -329,7 +329,7 @@ func (v *Volume) sumsTo(upto int64) (sums, error) {
 		var whole sums
 		if whole, err = part.cut(dat, min((upto/sumBlock+1)*sumBlock, s.end)); err == nil && whole.last != s.at(whole.end) {
 			err = &volume.CorruptError{Volume: v.id, Offset: upto / sumBlock * sumBlock, Reason: "the MiB that starts there differs from what was written"}
-			v.askForScrub(upto / sumBlock * sumBlock)
+			askForScrub(v, upto/sumBlock*sumBlock)
 		}
 	}
 	return part, err
@@ -338,7 +338,7 @@ func (v *Volume) sumsTo(upto int64) (sums, error) {
 // askForScrub has the volume scrubbed because the MiB at offset is damaged. Until the repair
 // this copy can neither attach another one nor confirm a drop. Damage that stays makes the
 // volume due only once.
-func (v *Volume) askForScrub(offset int64) {
+func askForScrub(v *Volume, offset int64) {
 	if !v.mismatch.Swap(true) {
 		v.setScrubState(ScrubState{Pos: SuperBlockSize}, false)
 	}

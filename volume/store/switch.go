@@ -204,6 +204,9 @@ func (v *Volume) install(b *compactionBuild, m *mark, e EpochStart, skipped int)
 	before := replaced{v.dat(), v.idx}
 	v.idx, v.idxSize, v.idxSynced = b.idx.f, b.idx.size, b.idx.size
 	v.ready = nil
+	if v.coding.kept.Load() != nil { // a rewrite may have lost files
+		v.prefixes = nil
+	}
 	v.image.due = nil
 	v.image.saved.Store(0) // the image on disk is of the old files
 	v.super.revision = uint16(e.Generation)

@@ -112,6 +112,7 @@ type Volume struct {
 	rows      []byte                  // rows of published records, not yet in .idx
 	epochs    []volume.EpochStart     // never changed in place
 	skipped   int                     // entries of earlier generations in front of them in .wcopy
+	prefixes  prefixes                // of this log, and of those that compactions have replaced
 	ready     *mark                   // set while the new files of a compaction are ready
 	stop      context.CancelFunc      // ends Compact
 	modified  time.Time
@@ -381,6 +382,10 @@ func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.epochs, v.skipped = epochs, skipped
+	if n := len(epochs); n > 0 {
+		generation := epochs[n-1].Generation
+		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.shown}).with(Prefix{generation, v.end, v.sums.last})
+	}
 	if v.doubtful {
 		v.doubtful, v.boot, v.noted = false, 0, 0
 	}

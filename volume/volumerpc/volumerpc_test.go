@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"reflect"
 	"slices"
 	"sync"
 	"testing"
@@ -73,7 +74,7 @@ func (f fakeNode) VerifyHere(_ context.Context, id volume.ID, copy volume.CopyID
 	if copy == 0 {
 		return server.Verification{}, volume.ErrNoVolume
 	}
-	return server.Verification{Epoch: 3, Committed: 99, At: at, Checksum: 7}, nil
+	return server.Verification{Epoch: 3, Committed: 99, At: at, Checksum: 7, Former: []store.Prefix{{Generation: 1, Length: 48, Checksum: 5}}}, nil
 }
 
 func (f fakeNode) FetchHere(_ volume.ID, p server.Piece) ([]byte, error) {
@@ -289,8 +290,8 @@ func TestQuestionsAreAnswered(t *testing.T) {
 	if n, err := c.Confirm(ctx, peer, 2, 3, volume.Holder{}); err != nil || n != 203 {
 		t.Errorf("confirm: %d, %v", n, err)
 	}
-	want := server.Verification{Epoch: 3, Committed: 99, At: 50, Checksum: 7}
-	if v, err := c.Verify(ctx, peer, 1, 2, 50); err != nil || v != want {
+	want := server.Verification{Epoch: 3, Committed: 99, At: 50, Checksum: 7, Former: []store.Prefix{{Generation: 1, Length: 48, Checksum: 5}}}
+	if v, err := c.Verify(ctx, peer, 1, 2, 50); err != nil || !reflect.DeepEqual(v, want) {
 		t.Errorf("verify: %+v, %v", v, err)
 	}
 }

@@ -1,0 +1,39 @@
+package store
+
+import "slices"
+
+// Prefix identifies the first Length bytes of the log of one generation.
+type Prefix struct {
+	Generation uint32 `json:"generation"`
+	Length     int64  `json:"length"`
+	Checksum   uint32 `json:"checksum"`
+}
+
+// maxPrefixes is how many prefixes a copy remembers.
+const maxPrefixes = 32
+
+// prefixes are the newest prefixes of a copy's log at which it entered an epoch. A copy that
+// left the in-sync set then has the bytes of one of them, and has committed no more. They are
+// kept only in memory: without them a left-over copy is set aside, which is safe.
+type prefixes []Prefix
+
+// with adds p, unless it is known or has no record.
+func (list prefixes) with(p Prefix) prefixes {
+	if p.Length <= SuperBlockSize || slices.Contains(list, p) {
+		return list
+	}
+	return append(list[max(0, len(list)+1-maxPrefixes):], p)
+}
+
+// cut removes the prefixes that a log no longer has after a cut to end.
+func (list prefixes) cut(revision uint16, end int64) prefixes {
+	return slices.DeleteFunc(list, func(p Prefix) bool { return uint16(p.Generation) == revision && p.Length > end })
+}
+
+// FormerPrefixes returns some prefixes of the logs that compactions of v have replaced. The files
+// of v have every record of these that still counts (rule R14).
+func FormerPrefixes(v *Volume) []Prefix {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.Clone(v.prefixes).cut(v.super.revision, 0)
+}
