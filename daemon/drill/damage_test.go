@@ -3,7 +3,9 @@
 package drill
 
 import (
+	"errors"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -104,12 +106,17 @@ func flipByte(w *world, h *host, s step) {
 	at := int64(s.pick*7919) % int64(len(files[name]))
 	switch {
 	case strings.HasSuffix(name, ".dat"), strings.HasSuffix(name, ".wlog"):
-		records := slices.DeleteFunc(parseLog(files[name]), func(r record) bool { return r.content == gone })
+		records := parseLog(files[name])
+		records = records[:min(len(records), len(files[baseOf(name)+".idx"])/rowSize)]
+		records = slices.DeleteFunc(records, func(r record) bool { return r.content == gone })
 		if len(records) == 0 {
 			return
 		}
 		r := choose(s.pick, records...)
 		at = r.dataAt + at%int64(r.content.size)
+		if !writeBack(d, baseOf(name)+".idx") {
+			return
+		}
 	case !holdsRecords(name):
 		d.broken[baseOf(name)] = true
 	}
@@ -117,6 +124,19 @@ func flipByte(w *world, h *host, s step) {
 	d.fs.Flip(name, at)
 	w.files.latent = true
 	w.files.assess()
+}
+
+// rowSize is the length of a row of .idx.
+const rowSize = 16
+
+// writeBack syncs an index, as the kernel does within half a minute. Bytes decay later than that.
+// Without its row, recovery cannot tell a damaged record from a torn one (R4).
+func writeBack(d *disk, index string) bool {
+	if d.failing != nil || d.delay > 0 {
+		return false
+	}
+	f, err := d.fs.OpenFile(index, os.O_RDONLY)
+	return err == nil && errors.Join(f.Sync(), f.Close()) == nil
 }
 
 // loseHost destroys h. The operator installs another host in its place, at a new address.
