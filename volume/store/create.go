@@ -182,6 +182,16 @@ func (s *Store) writeNew(base string, id volume.ID, spec volume.Spec, copy volum
 	return vfs.Replace(fs, base+extCkpt, c.encode())
 }
 
+// removeUnbegun removes what writeNew has left of a copy whose first file never got its name.
+// Nothing else would find such a file. It is small, so errors do not matter.
+func removeUnbegun(fs vfs.FS, dir string, names []string) {
+	for _, name := range names {
+		if strings.HasSuffix(name, extCopy+".tmp") {
+			_ = fs.Remove(filepath.Join(dir, name))
+		}
+	}
+}
+
 // Removing or moving the files of a copy takes several steps, and half of a
 // copy could be taken for something else. So a doom file is written first. It
 // holds the name of the folder that the files are moved to, or is empty if they

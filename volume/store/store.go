@@ -225,6 +225,7 @@ func (s *Store) load(d *dataDir) (f dirContents) {
 	if readOnlyDisk(err) {
 		names, err = withoutUnfinished(names), nil
 	} else if err == nil {
+		removeUnbegun(s.opts.FS, d.Path, names)
 		names, err = s.opts.FS.ReadDir(d.Path) // again, as names have changed
 	}
 	if err == nil {
