@@ -14,7 +14,7 @@ import (
 
 const (
 	chunkSize = 256 << 10 // limits.file_size
-	stopLimit = 10 * time.Second
+	stopLimit = 30 * time.Second
 	tokenKey  = "the key that signs the tokens of the drill"
 )
 

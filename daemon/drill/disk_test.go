@@ -29,6 +29,7 @@ type medium struct {
 	failing  []faultfs.Kind // the operations that fail
 	readOnly bool
 	delay    time.Duration   // of each write and sync
+	littered bool            // it has failed, so it may have files that only the next start removes
 	dead     bool            // for good
 	broken   map[string]bool // copies whose small files the story has damaged, by the path without extension
 }

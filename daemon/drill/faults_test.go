@@ -121,7 +121,7 @@ func fullDisk(w *world, h *host, s step) {
 
 // readOnlyDisk restarts the host in half of the cases, so that it finds the disk like that.
 func readOnlyDisk(w *world, h *host, s step) {
-	h = w.trouble(h, s, func(m *medium) { m.readOnly = true }, func(m *medium) { m.readOnly = false })
+	h = w.trouble(h, s, func(m *medium) { m.readOnly, m.littered = true, true }, func(m *medium) { m.readOnly = false })
 	if s.pick/6%2 == 0 {
 		w.blame(died)
 		kill(w, h, step{lasts: time.Second})
@@ -131,7 +131,7 @@ func readOnlyDisk(w *world, h *host, s step) {
 func failingDisk(w *world, h *host, s step) {
 	kinds := choose(s.pick/6, []faultfs.Kind{faultfs.Sync}, []faultfs.Kind{faultfs.Write}, []faultfs.Kind{faultfs.Read},
 		[]faultfs.Kind{faultfs.Write, faultfs.Sync, faultfs.SyncDir, faultfs.Rename, faultfs.Remove, faultfs.Truncate})
-	w.trouble(h, s, func(m *medium) { m.failing = kinds }, func(m *medium) { m.failing = nil })
+	w.trouble(h, s, func(m *medium) { m.failing, m.littered = kinds, true }, func(m *medium) { m.failing = nil })
 }
 
 func slowDisk(w *world, h *host, s step) {

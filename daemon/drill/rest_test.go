@@ -96,6 +96,14 @@ func (w *world) checkRest(empty usage) {
 		}
 		return nil
 	})
+	for _, h := range w.present() {
+		if slices.ContainsFunc(h.disks, func(d *disk) bool { return d.littered }) {
+			w.blame(stopped)
+			h.stop()
+			h.start()
+			w.followAdvice()
+		}
+	}
 	w.await("all is deleted, and this is left", func() error { return errors.Join(w.leftovers(), w.measure().exceeds(empty)) })
 }
 
