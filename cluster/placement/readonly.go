@@ -68,7 +68,7 @@ func (p *plan) marked(vol *Volume, undo bool) catalog.Change {
 	switch {
 	case !undo:
 		d.next.State = volume.StateReadOnly
-	case vol.Entry.Adopted():
+	case vol.Entry.Adopted(), vol.Entry.Coding != nil:
 		d.next.State = volume.StateFull
 	default:
 		d.next.State = volume.StateOpen
