@@ -273,7 +273,22 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	if v != nil {
 		err = v.closeFiles()
 	}
-	return errors.Join(err, s.finishDoom(d, base))
+	if err = errors.Join(err, s.finishDoom(d, base)); err == nil && copy != 0 {
+		removeUnfilled(s.opts.FS, d, base, copy)
+	}
+	return err
+}
+
+// removeUnfilled removes the folders that failed attempts to set a copy aside have left. What
+// it cannot remove goes at the next start.
+func removeUnfilled(fs vfs.FS, d *dataDir, base string, copy volume.CopyID) {
+	parent, prefix := filepath.Join(d.Path, asideName), fmt.Sprintf("%s-%s-", filepath.Base(base), copy)
+	names, _ := fs.ReadDir(parent)
+	for _, name := range names {
+		if strings.HasPrefix(name, prefix) {
+			neverFilled(fs, filepath.Join(parent, name))
+		}
+	}
 }
 
 // find looks for a copy among those served and those set aside. foreign says
