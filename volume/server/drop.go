@@ -63,6 +63,12 @@ func (p pendingDrop) expired(now time.Time) bool {
 	return !p.Ended() && now.Sub(p.ordered) > dropExpires
 }
 
+// revokedBy reports whether e, which the leader has sent after the order, names the copy again.
+func (p pendingDrop) revokedBy(e volume.Entry, self volume.NodeID) bool {
+	_, named := e.Names(volume.Holder{Node: self, Copy: p.Copy})
+	return named && !p.Ended()
+}
+
 // dropLoop carries out orders to delete, one at a time for each directory. Comparing
 // copies may take long and must not delay other orders. A disk that hangs must not delay
 // the drops on other disks.

@@ -68,3 +68,25 @@ func TestADropThatKeepsFailing(t *testing.T) {
 		})
 	}
 }
+
+func TestADropEndsWhenItsCopyIsListedAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		d.Keep = d.Keep[:1]
+		c.master.order("c", d)
+		c.repeat(20 * time.Second)
+		c.master.mu.Lock()
+		c.master.notifyLocked()
+		c.master.mu.Unlock()
+		synctest.Wait()
+		c.master.mu.Lock()
+		clear(c.master.drops)
+		c.master.mu.Unlock()
+		c.master.change(1, func(e *volume.Entry) { e.Joining = []volume.Holder{{Node: "c", Copy: d.Copy}} })
+		time.Sleep(25 * time.Second)
+		if n := c.dropWarnings(); n > 0 {
+			t.Errorf("%d warnings", n)
+		}
+	})
+}

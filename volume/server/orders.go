@@ -28,6 +28,11 @@ func (s *Server) obey(o volume.Orders) {
 		}
 	}
 	for _, e := range o.Entries {
+		s.mu.Lock()
+		if p, ok := s.drops[e.Volume]; ok && p.revokedBy(e, s.opts.Node) {
+			delete(s.drops, e.Volume)
+		}
+		s.mu.Unlock()
 		s.obeyEntry(e)
 	}
 	for _, y := range o.Yield {
