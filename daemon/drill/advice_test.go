@@ -51,7 +51,10 @@ func (w *world) followAdvice() cluster.View {
 				standing[key] = time.Now()
 			}
 			if stood := time.Since(standing[key]); stood >= hesitation && (advice{w, view, p, stood}).follow() {
-				standing[key] = time.Now()
+				if standing[key] = time.Now(); strings.HasPrefix(p.Command, "weedd recover") {
+					clear(standing) // the other masters gave the same advice before this one followed it
+					break
+				}
 			}
 		}
 		since = standing
