@@ -388,6 +388,11 @@ var volumeCases = []problemCase{
 		l.inherit("a", 900)
 		return l, nil
 	}},
+	{is: "unknown-copy", when: "with too few shards", says: "900.dat on a:8080 cannot be taken over (volume 900: 2 of 6 shards", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.server("a").set(volume.CopyReport{Volume: 900, Copy: 1, State: volume.CopyHealthy, Epoch: 3, Shards: volume.Shards{Data: 4, Parity: 2, End: 1 << 20, Here: 3}})
+		return l, func() { l.takeAway("a", 900) }
+	}},
 	{is: "copy-left-over", says: "move it out of the data directory", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.start("b")

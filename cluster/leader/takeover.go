@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strings"
@@ -94,9 +95,16 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 		p = warn(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
 	}
 	plan := placement.TakeOver(view, placement.Lost{})
+	rest := placement.TakeOver(view, placement.Lost{Hosts: math.MaxInt}) // if all that is missing were lost
 	switch err := clash(cat, view, members, e); {
 	case err != nil:
 		return []cluster.ViewProblem{first(p, "%v", err)}
+	case len(e.clusters)+len(rest.Volumes)+len(rest.Waits) == 0: // the command would change nothing
+		unknown := placement.Unknown(view)
+		s := unknown[slices.IndexFunc(unknown, func(s placement.Stray) bool { return s.Node == e.nodes[0] })]
+		why := rest.Left[slices.IndexFunc(rest.Left, func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) })]
+		p.What += fmt.Sprintf("; %s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
+		return []cluster.ViewProblem{first(p, "bring back the missing disks, if there are any; or move the volume's files out of that directory, and restart weedd there")}
 	case len(plan.Waits) > 0:
 		p = first(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])
 	case len(plan.Left) > 0:

@@ -38,7 +38,7 @@ func LeftOvers(v View, set Settings) (out []LeftOver) {
 			vol = &Volume{}
 		}
 		if why := leftOver(s, vol.Entry); why != "" {
-			l := LeftOver{Stray: s, Path: pathOf(s.Report), Why: why}
+			l := LeftOver{Stray: s, Path: s.Path(), Why: why}
 			if s.Report.Copy == 0 && !s.Deleted && (source(s.Report) && vol.Entry.Adopted() || vol.Entry.From(s.Node, *s.Report) || s.Report.Changed) {
 				l.Drop = p.leave(vol)
 			}
@@ -92,8 +92,9 @@ func (p *plan) leave(vol *Volume) *volume.Drop {
 	return &volume.Drop{Volume: e.Volume, Epoch: e.Epoch, Keep: e.InSync}
 }
 
-// pathOf returns the path of a copy's .dat, which is named as in SeaweedFS.
-func pathOf(r *volume.CopyReport) string {
+// Path returns the path of its .dat.
+func (s Stray) Path() string {
+	r := s.Report
 	name := fmt.Sprintf("%d.dat", r.Volume)
 	if c := r.Spec.Collection; c != "" {
 		name = c + "_" + name
