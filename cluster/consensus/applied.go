@@ -72,3 +72,13 @@ func (g *Group) Led() time.Time {
 	slices.SortFunc(times, func(a, b time.Time) int { return b.Compare(a) })
 	return times[len(times)/2]
 }
+
+// checkTruncation ends this member if the leader lacks commands that are applied here. Raft rules
+// that out, unless a member has gone back in time. The Machine would differ from all others.
+func (g *Group) checkTruncation(from uint64) {
+	if applied := g.Applied(); from <= applied {
+		err := fmt.Errorf("the leader lacks the decisions %d to %d, which this master has applied: a master was probably restored from a snapshot; this one follows the leader once it is restarted", from, applied)
+		g.log.Error("decisions of the masters were lost", "err", err)
+		g.opt.Stuck(err)
+	}
+}

@@ -79,9 +79,10 @@ type Options struct {
 	Stopped func(raftID, addr string) bool
 	Machine Machine
 	Log     *slog.Logger
-	// Stuck is called once, when this node leads and cannot commit, most likely because its disk
-	// hangs. The process should exit, since nothing else makes raft give up the leadership. Stuck
-	// must not call the Group.
+	// Stuck is called when this node leads and cannot commit, most likely because its disk
+	// hangs. The process should exit, since nothing else makes raft give up the leadership. It is
+	// also called if a leader undoes commands that are applied here: only a new process can forget
+	// them. Stuck must not call the Group.
 	Stuck func(error)
 	// Quiet is how long after Open this node does not stand for election if there are other
 	// members: after an exit by Stuck, somebody else should lead. It still votes, and can be
@@ -167,6 +168,7 @@ type Group struct {
 	taken      atomic.Bool // the other masters have admitted it as a new member
 
 	raft        *raft.Raft
+	started     chan struct{} // closed once raft is set; its goroutines begin earlier
 	memory      *memory
 	transport   *transport
 	closeStores func() error
@@ -191,7 +193,7 @@ type Group struct {
 // bootstrapped, or admitted by others.
 func Open(o Options) (_ *Group, err error) {
 	o = o.withDefaults()
-	g := &Group{opt: o, log: o.Log, dir: filepath.Clean(o.Dir), metrics: newMetrics()}
+	g := &Group{opt: o, log: o.Log, dir: filepath.Clean(o.Dir), metrics: newMetrics(), started: make(chan struct{})}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.logs = &logSink{log: o.Log, stopped: o.Stopped}
 	var undo []func() error
@@ -325,6 +327,7 @@ func (g *Group) Dir() string {
 
 func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.memory = newMemory(stores, g.logs, g.metrics.write)
+	g.memory.truncating = g.checkTruncation
 	logs, err := raft.NewLogCache(512, g.memory)
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)
@@ -347,6 +350,7 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("start raft in %s: %w", g.opt.Dir, err)
 	}
+	close(g.started)
 	g.wg.Go(func() { g.follow(notify) })
 	g.wg.Go(func() { g.lead(g.ctx, g.watch) })
 	g.wg.Go(g.bePatient)

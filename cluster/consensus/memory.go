@@ -25,6 +25,8 @@ type memory struct {
 	raft.StableStore
 	logs *logSink
 	took prometheus.Observer // of writes of entries
+	// truncating is called before the entries from an index on make way for the leader's. May be nil.
+	truncating func(from uint64)
 
 	saving chan struct{} // has one element while the term is written; not a mutex, because that may take long
 
@@ -195,6 +197,9 @@ func (m *memory) DeleteRange(from, to uint64) error {
 	last, err := m.LastIndex()
 	if err != nil {
 		return err
+	}
+	if from > first && to >= last && m.truncating != nil {
+		m.truncating(from)
 	}
 	lost := map[uint64]*raft.Log{}
 	for i := from; from > first && to >= last && i <= to; i++ {

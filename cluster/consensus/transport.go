@@ -19,7 +19,7 @@ import (
 	"weedd/cluster"
 )
 
-// transport is raft's network transport, with six additions:
+// transport is raft's network transport, with seven additions:
 //
 //   - The target's raft id is passed with its address to the stream layer, which has
 //     the other side check it (see stream).
@@ -28,6 +28,7 @@ import (
 //   - A leader that cannot commit stops its heartbeats (see fallSilent).
 //   - A member that was away gets entries as soon as it is back (see awaitHeard).
 //   - A leader waits longer for a member that has been late before (see leases).
+//   - After an outage a candidate yields to a member with a newer log (see preVotes).
 type transport struct {
 	*raft.NetworkTransport
 	group      *Group
@@ -35,6 +36,7 @@ type transport struct {
 	progress   progress
 	tolerance  tolerance
 	leases     leases
+	preVotes   preVotes
 	quietUntil time.Time
 	silent     atomic.Bool // send neither heartbeats nor entries
 }
@@ -50,6 +52,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 	}
 	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.Quiet), tolerance: tolerance{least: g.opt.Heartbeat, most: g.opt.Election}}
 	t.progress.members = make(map[string]memberProgress)
+	t.preVotes.members = make(map[string]preVote)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Logger: logger, Stream: s, MaxPool: 3, Timeout: rpcTimeout,
 		MaxRPCsInFlight:         1, // no pipeline: all acknowledgements pass through AppendEntries
@@ -147,7 +150,13 @@ func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 	if err := t.group.memory.writable(); err != nil {
 		return fmt.Errorf("this node cannot write, so it does not stand for election: %w", err)
 	}
-	return t.heard(id, addr, t.NetworkTransport.RequestPreVote(id, target(id, addr), args, resp))
+	began := time.Now()
+	err := t.heard(id, addr, t.NetworkTransport.RequestPreVote(id, target(id, addr), args, resp))
+	t.preVotes.note(string(id), resp.Granted, err)
+	if err == nil && resp.Granted && t.yields(string(id), began) {
+		resp.Granted = false
+	}
+	return err
 }
 
 func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {

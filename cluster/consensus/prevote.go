@@ -1,0 +1,108 @@
+package consensus
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/cluster"
+)
+
+const (
+	// outage is how long a member has had no leader before it heeds every refusal. Ordinary
+	// failovers end sooner, and no host is restored in that time.
+	outage = 3 * time.Second
+	// yieldFor is how long it then leaves the election to a member that refuses. That member may be
+	// unable to win.
+	yieldFor = 5 * time.Second
+)
+
+// preVotes lets the member with the newest log win the election after an outage. Raft elects any
+// member whose log is as new as those of a majority. But a member that was restored from a
+// snapshot of its host has forgotten entries that it acknowledged. With one that was behind, it is
+// a majority that would undo committed entries. So a candidate waits a moment for all responses to
+// its pre-vote, and counts no grant while a member refuses. That only delays elections.
+type preVotes struct {
+	mu      sync.Mutex
+	members map[string]preVote // by raft id
+	changed cluster.Signal
+}
+
+// preVote is the outcome of the last request to one member.
+type preVote struct {
+	ended    time.Time
+	refused  bool
+	withheld time.Time // since when its grants have not counted; zero if they do
+}
+
+// note records the outcome of a request.
+func (p *preVotes) note(raftID string, granted bool, err error) {
+	p.mu.Lock()
+	v := p.members[raftID]
+	if v.ended, v.refused = time.Now(), err == nil && !granted; err != nil {
+		v.withheld = time.Time{} // it may be restored before it responds again
+	}
+	p.members[raftID] = v
+	p.mu.Unlock()
+	p.changed.Raise()
+}
+
+// since reports whether the requests to all voters have ended since then, and whether one was
+// refused.
+func (p *preVotes) since(then time.Time, voters []Member) (all, refused bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all = true
+	for _, m := range voters {
+		v := p.members[m.RaftID]
+		all, refused = all && v.ended.After(then), refused || v.refused && v.ended.After(then)
+	}
+	return all, refused
+}
+
+// refusal waits for the responses to the requests that began at about that time, and reports
+// whether one is a refusal.
+func (p *preVotes) refusal(ctx context.Context, voters []Member, began time.Time, wait time.Duration) bool {
+	ctx, cancel := context.WithDeadline(ctx, began.Add(wait))
+	defer cancel()
+	for {
+		changed := p.changed.Wait()
+		if all, refused := p.since(began.Add(-wait), voters); all || refused || ctx.Err() != nil {
+			return refused
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// withhold reports whether the grant of a member may still be ignored. led is when this node last
+// had a leader.
+func (p *preVotes) withhold(raftID string, led time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	v := p.members[raftID]
+	if !v.withheld.After(led) {
+		v.withheld = time.Now()
+		p.members[raftID] = v
+	}
+	return time.Since(v.withheld) < yieldFor
+}
+
+// yields reports whether this candidate ignores the grant of a member, see preVotes.
+func (t *transport) yields(raftID string, began time.Time) bool {
+	g := t.group
+	select {
+	case <-g.started:
+	case <-g.ctx.Done():
+		return false
+	}
+	led := g.raft.LastContact()
+	if time.Since(led) < outage {
+		return false
+	}
+	voters := slices.DeleteFunc(g.Members(), func(m Member) bool { return !m.Voter || m.RaftID == g.raftID })
+	return t.preVotes.refusal(g.ctx, voters, began, min(g.opt.Heartbeat, g.opt.Election/3)) && t.preVotes.withhold(raftID, led)
+}
