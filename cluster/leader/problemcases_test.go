@@ -355,6 +355,11 @@ var volumeCases = []problemCase{
 		l.recoverWithout("a", "b")
 		return l, nil
 	}},
+	{is: "decisions-lost", says: "the first of volume 1", command: "weedd recover", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.reportsCopies("b", func(c *volume.CopyReport) { c.Epoch = max(c.Epoch, 9) })
+		return l, nil
+	}},
 	{is: "volumes-untold", says: "run weedd drain on it", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.kill("b")

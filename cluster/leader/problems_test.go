@@ -128,6 +128,7 @@ func (l *lab) enter(p cluster.ViewProblem, command string) {
 		{"systemctl start weedd", func([]string) (none cluster.Operation) { l.startHost(host); return none }},
 		{"systemctl restart weedd", func([]string) (none cluster.Operation) { l.restart(host); return none }},
 		{"weedd recover --without", func(a []string) (none cluster.Operation) { l.recoverWithout(volume.NodeID(a[0])); return none }},
+		{"weedd recover", func([]string) (none cluster.Operation) { l.recoverWithout(); return none }},
 		{"weedd rm", func(a []string) (none cluster.Operation) { l.deleteFiles(a); return none }},
 		{"weedd merge", func(a []string) cluster.Operation {
 			return cluster.Operation{Merge: &cluster.Merge{Volumes: ids(a...)}}

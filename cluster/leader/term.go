@@ -62,6 +62,7 @@ type term struct {
 	decided decision
 
 	absences    absences
+	undone      undone
 	unmark      unmark
 	compactions compactions
 	codings     codings
@@ -201,6 +202,7 @@ func (t *term) round(cat *catalog.Catalog) {
 	view := t.topo.View(cat, now)
 	steps := t.due(placement.Settle(view, t.opt.Placement), cat, now)
 	t.progress.noteFailed(view)
+	t.undone.look(view, now)
 	t.planning = time.Since(now)
 	wants := t.wants.take()
 	if len(steps) > 0 {

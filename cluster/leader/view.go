@@ -57,7 +57,7 @@ func (t *term) view() cluster.View {
 	v.Coding = coding
 	advise := adviser{seen: pv, set: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.long(&v, t.began, now)}
 	v.Problems = append(advise.nodeProblems(names), advise.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
-	v.Problems = slices.Concat(v.Problems, clockProblems(&v, names), stalled, exposedProblems(pv, &v))
+	v.Problems = slices.Concat(v.Problems, t.undone.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, exposedProblems(pv, &v))
 	for i, vol := range pv.Volumes {
 		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
 			v.Problems = append(v.Problems, advise.volume(p, vol))

@@ -95,4 +95,7 @@ var warnings = []struct {
 		"a raft connection",
 		"orders refused",
 	}},
+	{restored, []string{
+		"decisions of the masters were lost",
+	}},
 }
