@@ -101,6 +101,7 @@ func BenchmarkLock(b *testing.B) {
 		b.Run("alone/"+c.name, func(b *testing.B) {
 			for b.Loop() {
 				c.lock.Lock()
+				//lint:ignore SA2001 the benchmark measures the lock alone
 				c.lock.Unlock()
 			}
 		})
@@ -120,6 +121,7 @@ func BenchmarkLock(b *testing.B) {
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
 					c.lock.Lock()
+					//lint:ignore SA2001 the benchmark measures the lock alone
 					c.lock.Unlock()
 				}
 			})
