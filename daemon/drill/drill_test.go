@@ -147,8 +147,10 @@ func TestShorten(t *testing.T) {
 		}
 		return false
 	}
-	if !fails(s) && !fails(s) && !fails(s) {
-		t.Fatal("the story has passed six times")
+	for tries := 1; !fails(s); tries++ {
+		if tries == 3 {
+			t.Fatal("the story has passed six times")
+		}
 	}
 	s = shorten(s, fails)
 	t.Logf("%.3000s\n\n%s\nkept as %s", last.verdict, s, keep(t, fmt.Sprint("short-", s.shape.seed), s, last))

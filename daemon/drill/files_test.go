@@ -77,7 +77,6 @@ type files struct {
 	byID    map[volume.FileID]*file
 	damages int             // calls of assess
 	doubted map[string]bool // collections whose deletion failed or is under way
-	changed []*file         // acknowledged while a fault destroyed something
 }
 
 func newFiles(w *world) *files {

@@ -52,7 +52,7 @@ type process struct {
 	err    error // valid after done
 }
 
-const restartSec = 2 * time.Second // as in the units
+const restartPause = 2 * time.Second // RestartSec of the units
 
 func (w *world) newHost(roles string, rack int) *host {
 	h := &host{w: w, number: len(w.hosts) + 1, ip: w.newIP(), master: strings.Contains(roles, "m"), server: strings.Contains(roles, "v"), rack: rack}
@@ -160,7 +160,7 @@ func (h *host) supervise() {
 		h.failure = h.process.err
 		h.kill()
 		h.w.blame(died)
-		h.retry = time.Now().Add(restartSec)
+		h.retry = time.Now().Add(restartPause)
 	default:
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing/synctest"
 	"time"
+
+	"weedd/volume"
 )
 
 // This file checks that the cluster comes to rest, and gives back what it no longer needs.
@@ -160,9 +162,24 @@ func (w *world) deleteFiles() {
 		return nil
 	})
 	w.setFreeSpace(diskSize)
+	if w.chapter.ever&(stateLost|restored) == 0 { // a volume that was taken over may get no new ids (R26)
+		w.await("emptied volumes take no files", w.emptiedAreOpen)
+	}
 	w.await("an emptied cluster takes no files", func() error {
 		return w.clients.submit(a.masters[0], "collection=hot", &file{collection: "hot"}, []byte("a new beginning"))
 	})
+}
+
+// emptiedAreOpen returns an error for a volume that compaction has emptied, and that is still full.
+func (w *world) emptiedAreOpen() error {
+	view, _ := w.operator.status()
+	for _, v := range view.Volumes {
+		e := v.Entry
+		if e.State == volume.StateFull && e.Generation > 0 && e.Spec.TTL.IsZero() && e.Coding == nil && v.Sum().Size < chunkSize {
+			return fmt.Errorf("volume %d has %d bytes", e.Volume, v.Sum().Size)
+		}
+	}
+	return nil
 }
 
 func (w *world) setFreeSpace(free int64) {

@@ -41,7 +41,8 @@ type addresses struct{ masters, servers []string }
 type chapter struct {
 	mu     sync.Mutex
 	causes cause
-	stops  int // of hosts, planned or not
+	ever   cause // also of earlier chapters
+	stops  int   // of hosts, planned or not
 }
 
 // has reports whether the chapter has one of the causes.
@@ -188,7 +189,7 @@ func (w *world) blame(causes cause) {
 		c.stops++
 	}
 	w.journal.explain(causes &^ c.causes)
-	c.causes |= causes
+	c.causes, c.ever = c.causes|causes, c.ever|causes
 }
 
 // newChapter forgets the causes.
