@@ -127,7 +127,7 @@ type Entry struct {
 	Epoch      Epoch    `json:"epoch"`
 	Version    uint64   `json:"version"` // rises with every change of this entry, across epochs
 	Generation uint32   `json:"generation"`
-	Compacted  Epoch    `json:"compacted,omitempty"` // the epoch that began with the files of Generation; 0 while they are the first
+	Compacted  Epoch    `json:"compacted,omitempty"` // the epoch that began with the files of Generation; 0 while they are the first, and after a return to older ones
 	Primary    NodeID   `json:"primary"`
 	InSync     []Holder `json:"in_sync"`           // the primary is one of them
 	Joining    []Holder `json:"joining,omitempty"` // copies that are catching up, and not in sync yet
@@ -254,7 +254,7 @@ type CopyReport struct {
 	ReadOnly   bool      `json:"readonly,omitempty"`
 	Compacting bool      `json:"compacting,omitempty"` // the primary is running a compaction
 	Compaction string    `json:"compaction,omitempty"` // its progress, or why the last attempt was abandoned; for display only
-	Frozen     bool      `json:"frozen,omitempty"`     // with CopyFailed: its disk was read-only at the start; it is read, and may be well again
+	Frozen     bool      `json:"frozen,omitempty"`     // with CopyFailed: its disk accepts no writes; it is read, and may be well again
 	Blocked    bool      `json:"blocked,omitempty"`    // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
 	Adoptable  bool      `json:"adoptable,omitempty"`  // a foreign copy, Copy 0, that may become ours (rule R15)
 	Changed    bool      `json:"changed,omitempty"`    // it was a copy of ours, and another program has written to its files since

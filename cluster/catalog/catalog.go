@@ -168,6 +168,9 @@ type Change struct {
 	// Next has one copy in sync, which was not one of them and continues with the data it
 	// has (rule R7).
 	Lost bool `json:"lost,omitempty"`
+	// Rewind, with Lost, continues with files that the volume has left behind, as after a
+	// restore. The copy may have been in sync, and may be of an older generation.
+	Rewind bool `json:"rewind,omitempty"`
 }
 
 // Delete deletes volumes permanently. Unknown ids are ignored.

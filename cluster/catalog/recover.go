@@ -62,15 +62,18 @@ func surely(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	keepReplication(old, &next)
 	next.Epoch, next.Version, next.Compacted = max(old.Epoch, ch.Sure)+epochsAhead, old.Version+1, old.Compacted
 	next.InSync, next.Joining, next.Coding = sortHolders(next.InSync), sortHolders(next.Joining), sortCoding(next.Coding)
+	rewind := ch.Lost && ch.Rewind
 	if ch.Lost {
-		if len(next.InSync) != 1 || slices.Contains(old.InSync, next.InSync[0]) || old.State == volume.StateNew {
+		if len(next.InSync) != 1 || slices.Contains(old.InSync, next.InSync[0]) && !rewind || old.State == volume.StateNew {
 			return nil, fmt.Errorf("%w: volume %d: exactly one copy must replace the lost copies, and it cannot be one of them (rule R7)", volume.ErrBadRequest, old.Volume)
 		}
 	}
-	if next.Generation < old.Generation {
+	switch {
+	case next.Generation < old.Generation && !rewind:
 		return nil, fmt.Errorf("%w: volume %d: generation %d cannot follow %d (rule R13)", volume.ErrBadRequest, old.Volume, next.Generation, old.Generation)
-	}
-	if next.Generation != old.Generation {
+	case next.Generation < old.Generation:
+		next.Compacted = 0 // the epoch is unknown, and the entry names no copy of another generation
+	case next.Generation > old.Generation:
 		next.Compacted = max(old.Epoch, ch.Sure) // it began then, or before
 	}
 	if next.State == volume.StateNew || old.Adopted() && next.State == volume.StateOpen {

@@ -24,6 +24,9 @@ var later = []Later{
 	{"change.changes.rewrite", 3, "compacting volumes straight from their shards", func(c Command) bool {
 		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.Rewrite })
 	}},
+	{"change.changes.rewind", 3, "promoting a copy that missed a compaction", func(c Command) bool {
+		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.Rewind })
+	}},
 	{"replicate", 2, "changing how many copies volumes have", func(c Command) bool { return c.Replicate != nil }},
 	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
 	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},

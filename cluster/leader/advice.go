@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -114,12 +115,18 @@ func (a *adviser) volume(p cluster.ViewProblem, vol placement.Volume) cluster.Vi
 		a.rescues = placement.Rescues(a.seen)
 	}
 	switch r := a.rescues[id]; {
+	case r.Failed:
+		instead := "weedd forget " + id.String()
+		if r.Promote != "" {
+			instead = fmt.Sprintf("weedd promote %d %s", id, shellWord(a.address(r.Promote)))
+		}
+		return first(p, "repair the disk of the failed copy, or give its node another directory; the copy then continues by itself, at the latest after a restart of weedd there. If it cannot, save its files with weedd volume export, and give it up with %s", instead)
 	case r.Promote != "":
 		return remedy(first(p, allLost), "", "weedd promote", id.String(), a.address(r.Promote))
 	case r.Forget:
 		return remedy(first(p, allLost), "", "weedd forget", id.String())
 	}
-	return first(p, "remove the cause and restart weedd on that host; if the copy stays unusable, save its files with weedd volume export, and stop weedd there to give it up")
+	return first(p, "save the files of the copies that are left with weedd volume export; then stop weedd on their hosts, give the volume up with weedd forget %d, and start weedd again", id)
 }
 
 const allLost = "bring back a disk or data directory that has a copy in sync, which is enough; or make sure that all are permanently lost, and add --yes once you have seen what is given up"

@@ -251,6 +251,9 @@ func (t *term) promote(ctx context.Context, p cluster.Promote) (cluster.Outcome,
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
+	if err := t.opt.Log.Allows(versionOf([]placement.Step{{Change: &ch}})); err != nil {
+		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
+	}
 	e, _ := placement.Explain(view, t.opt.Placement, p.Volume)
 	e.Next, e.Why, e.Waits = &ch.Next, why, nil
 	if p.DryRun {

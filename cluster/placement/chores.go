@@ -107,6 +107,7 @@ func Postponed(v View, set Settings) (copies int, soonest time.Duration) {
 type Rescue struct {
 	Promote volume.NodeID // the node with the best copy that Promote accepts; "" for none
 	Forget  bool          // there is no such copy, and Forget accepts the volume
+	Failed  bool          // a copy in sync has all files, and waits for its disk to work
 }
 
 // Rescues returns them for the volumes that have no usable copy in sync on a node that is up.
@@ -118,7 +119,11 @@ func Rescues(v View) map[volume.ID]Rescue {
 			continue
 		}
 		heir := p.bestLeft(vol)
-		out[vol.Entry.Volume] = Rescue{Promote: heir, Forget: heir == "" && p.mayHave(vol) == ""}
+		out[vol.Entry.Volume] = Rescue{Promote: heir, Forget: heir == "" && p.mayHave(vol) == "",
+			Failed: slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool {
+				r := vol.own(h)
+				return p.alive(h) && r != nil && r.State == volume.CopyFailed && !vol.outgrew(r)
+			})}
 	}
 	return out
 }
@@ -128,10 +133,10 @@ func (p *plan) bestLeft(vol *Volume) volume.NodeID {
 	var best kept
 	for _, s := range p.all {
 		c, ok := p.copyOn(vol, s.ID)
-		if !ok || !s.Alive || c.report.State != volume.CopyHealthy || c.report.Generation != vol.Entry.Generation {
+		if !ok || !s.Alive {
 			continue
 		}
-		if next := *vol.Entry; p.promoteCoding(vol, &next, c) != "" {
+		if _, refused := p.promoted(vol, c); refused != "" {
 			continue
 		}
 		if best.report == nil || cmp.Or(cmp.Compare(c.report.Epoch, best.report.Epoch), cmp.Compare(c.report.Size, best.report.Size)) > 0 {

@@ -72,9 +72,6 @@ func codeAs(next *volume.Entry, copies []kept) {
 // Joining copies keep their shards: they were not in sync, so they are not dropped. It
 // refuses if too few shards would be left to read the volume.
 func (p *plan) promoteCoding(vol *Volume, next *volume.Entry, lead kept) (refused string) {
-	if vol.Entry.Coding == nil {
-		return ""
-	}
 	if next.Coding = nil; whole(lead.report) {
 		return ""
 	}

@@ -11,8 +11,8 @@ import (
 
 // Forget reports what is lost with the volumes ids, by rising id. An operator has declared
 // every copy of them permanently lost. It refuses, with a reason for each, volumes that do
-// not exist, that may have a copy on an alive node, or that the masters settle by
-// themselves.
+// not exist, that may have a usable copy on an alive node, or that the masters settle by
+// themselves. The nodes set the files of failed copies aside.
 func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	p := newPlan(v, Settings{})
 	err = eachNamed(v, ids, func(vol *Volume) (why string) {
@@ -27,7 +27,7 @@ func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	return out, nil
 }
 
-// mayHave says why vol may not be forgotten; "" if no node that is there has a copy.
+// mayHave says why vol may not be forgotten; "" if no node that is there has a usable copy.
 func (p *plan) mayHave(vol *Volume) string {
 	e := vol.Entry
 	fresh := e.State == volume.StateNew && !e.Unsure
@@ -47,13 +47,13 @@ func (p *plan) mayHave(vol *Volume) string {
 		return ""
 	}
 	for _, h := range e.InSync {
-		if p.alive(h) && !vol.lost(h) {
+		if p.alive(h) && !vol.bad(h) {
 			return fmt.Sprintf("node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first", h.Node, p.stateOf(vol, h))
 		}
 	}
 	for _, s := range strays {
 		r := s.Report
-		is := r.State != volume.CopyLost && !r.Blocked && (r.Copy != 0 || fresh) // a fresh volume is made from SeaweedFS's files, so these count
+		is := r.State == volume.CopyHealthy && (r.Copy != 0 || fresh) // a fresh volume is made from SeaweedFS's files, so these count
 		if is && p.alive(volume.Holder{Node: s.Node}) {
 			return fmt.Sprintf("node %s is up and has a copy, which is %s: weedd promote may be able to use it; to abandon that copy too, stop weedd on that node first", s.Node, r.State)
 		}

@@ -12,7 +12,7 @@ import (
 // Promote returns the change that makes the copy on node the primary of volume id although
 // it was not in sync. An operator has declared all copies in sync permanently lost; why
 // says what is lost. It refuses while one of these is alive and usable, and if the copy on
-// node is missing or unhealthy.
+// node is missing or cannot continue.
 func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why string, err error) {
 	refuse := func(sentinel error, format string, args ...any) (catalog.Change, string, error) {
 		return catalog.Change{}, "", fmt.Errorf("%w: promote a copy of volume %d: %s", sentinel, id, fmt.Sprintf(format, args...))
@@ -38,24 +38,47 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 		gone = append(gone, h.Node)
 	}
 	c, ok := p.copyOn(vol, node)
-	switch {
-	case !ok || !p.alive(c.holder):
+	if !ok || !p.alive(c.holder) {
 		return refuse(volume.ErrNotFound, "node %s is down or has not reported a copy of it", node)
-	case c.report.Frozen && slices.Contains(e.InSync, c.holder):
-		return refuse(volume.ErrBadRequest, "the copy on node %s is in sync, on a read-only disk; it moves by itself once that node has another directory with room", node)
-	case c.report.State != volume.CopyHealthy && (!c.report.Frozen || e.Coding != nil):
-		return refuse(volume.ErrBadRequest, "the copy on node %s is %s (%s)", node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
-	case c.report.Generation != e.Generation:
-		return refuse(volume.ErrBadRequest, "the copy on node %s missed a compaction: it is at generation %d, the volume at %d", node, c.report.Generation, e.Generation)
 	}
-	next := *e
-	next.Primary, next.InSync, next.Joining = node, []volume.Holder{c.holder}, nil
-	if refused := p.promoteCoding(vol, &next, c); refused != "" {
+	next, refused := p.promoted(vol, c)
+	if refused != "" {
 		return refuse(volume.ErrBadRequest, "%s", refused)
 	}
-	why = fmt.Sprintf("the copies on %s are abandoned; the copy on node %s continues with the data it has: %s, %d bytes, from epoch %d (the newest is %d). "+
-		"Writes and deletes made after it fell behind are lost", join(gone), node, volume.Count(c.report.Files-c.report.Deleted, "file"), c.report.Size, c.report.Epoch, e.Epoch)
-	return catalog.Change{Version: e.Version, Next: next, Sure: max(c.report.Epoch, e.Epoch), Lost: true}, why, nil
+	why = fmt.Sprintf("the copy on node %s continues with the data it has: %s, %d bytes, from epoch %d (the newest is %d). "+
+		"Writes and deletes made after it fell behind are lost", node, volume.Count(c.report.Files-c.report.Deleted, "file"), c.report.Size, c.report.Epoch, e.Epoch)
+	if slices.Contains(e.InSync, c.holder) {
+		gone = slices.DeleteFunc(gone, func(n volume.NodeID) bool { return n == node })
+	}
+	if len(gone) > 0 {
+		why = fmt.Sprintf("the copies on %s are abandoned; %s", join(gone), why)
+	}
+	return catalog.Change{Version: e.Version, Next: next, Sure: max(c.report.Epoch, e.Epoch), Lost: true, Rewind: vol.outgrew(c.report)}, why, nil
+}
+
+// promoted returns the entry in which copy c continues the volume, or says why it cannot. A
+// copy that has failed is revived by its node once it is in sync (rule R5).
+func (p *plan) promoted(vol *Volume, c kept) (next volume.Entry, refused string) {
+	e, r, node := vol.Entry, c.report, c.holder.Node
+	switch inSync := slices.Contains(e.InSync, c.holder) && !vol.outgrew(r); {
+	case inSync && r.Frozen:
+		return next, fmt.Sprintf("the copy on node %s is in sync, on a read-only disk; it moves by itself once that node has another directory with room", node)
+	case inSync && r.State == volume.CopyFailed:
+		return next, fmt.Sprintf("the copy on node %s is in sync and has failed; it continues by itself once its disk works", node)
+	case r.State == volume.CopyLost, r.State == volume.CopyFailed && r.Size == 0, r.Frozen && e.Coding != nil:
+		return next, fmt.Sprintf("the copy on node %s is %s (%s)", node, r.State, cmp.Or(r.Reason, "no reason given"))
+	case r.Generation > e.Generation:
+		return next, fmt.Sprintf("the copy on node %s is at generation %d, the volume only at %d", node, r.Generation, e.Generation)
+	}
+	next = *e
+	next.Primary, next.InSync, next.Joining, next.Generation = node, []volume.Holder{c.holder}, nil, r.Generation
+	return next, p.promoteCoding(vol, &next, c)
+}
+
+// outgrew reports whether the volume has left the files of a copy behind: it was compacted, or
+// taken out of its shards. A copy in sync has such files only after a restore.
+func (vol *Volume) outgrew(r *volume.CopyReport) bool {
+	return r.Size > 0 && (r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !whole(r))
 }
 
 // copyOn finds the copy of vol that a node reports, named by the entry or not.

@@ -101,7 +101,7 @@ func (vol *Volume) Obeys() string {
 func (vol *Volume) WhyReadOnly() string {
 	e := vol.Entry
 	if h, _, _ := e.Holder(e.Primary); vol.bad(h) {
-		return fmt.Sprintf("it is read-only: its primary copy on node %s is %s; weedd volume export can read its files on that node", e.Primary, vol.wrong(h))
+		return fmt.Sprintf("it is read-only: its primary copy on node %s is %s; it continues once its disk works, and weedd volume export can read its files on that node", e.Primary, vol.wrong(h))
 	}
 	return fmt.Sprintf("it is read-only: an operator requested that, or its last copy failed earlier; weedd readonly --undo %d makes it writable again", e.Volume)
 }

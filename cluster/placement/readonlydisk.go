@@ -6,8 +6,8 @@ import (
 	"weedd/volume"
 )
 
-// frozen reports whether the disk of copy h was read-only when its node started. Such a copy
-// counts as failed, but only for as long as that lasts.
+// frozen reports whether the disk of copy h accepts no writes, and can still be read. Such a
+// copy counts as failed, but only for as long as that lasts.
 func (vol *Volume) frozen(h volume.Holder) bool {
 	r := vol.own(h)
 	return r != nil && r.Frozen

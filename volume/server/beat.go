@@ -34,6 +34,7 @@ func (s *Server) Run(ctx context.Context) error {
 	work.Go(func() { s.handOverLoop(ctx) })
 	work.Go(func() { s.replicationLoop(ctx) })
 	work.Go(func() { s.merger.run(ctx) })
+	work.Go(func() { (&reviver{s: s}).run(ctx) })
 	work.Go(func() { s.scrubLoop(ctx) })
 	work.Go(func() { s.mendLoop(ctx) })
 	work.Go(func() { s.codedLoop(ctx) })

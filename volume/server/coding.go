@@ -443,10 +443,10 @@ func (s *Server) codingReport(r *replica.Replica, rep volume.CopyReport) volume.
 	rep = ReportCoding(rep, e, st, sheds)
 	rep.Stalled = j.version == e.Version && j.err != nil && j.step.heavy()
 	rep.Spoiled = rep.Stalled && spoiled(j.err) || s.scrubs.hasBadShard(rep)
+	if e.Coding == nil && st.Whole { // after a recovery or a restore, only this tells that the shards are not needed (rule R24)
+		rep.Whole = 1
+	}
 	if e.Version == 0 { // the copy has not got its entry yet
-		if st.Whole { // after the masters lost their state, only this tells that the shards are not needed (rule R24)
-			rep.Whole = 1
-		}
 		return rep
 	}
 	_, _, wrong := s.codingStep(e)

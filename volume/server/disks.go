@@ -74,7 +74,7 @@ func (s *Server) reached(rep volume.CopyReport) volume.CopyReport {
 	rep.Removed = reach.Removed
 	if reach.Fenced != nil {
 		rep.Leads = false
-		if reach.Lost && rep.State == volume.CopyHealthy {
+		if reach.Lost && (rep.State == volume.CopyHealthy || rep.State == volume.CopyFailed && reach.Unread) {
 			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
 		}
 	}
@@ -83,6 +83,10 @@ func (s *Server) reached(rep volume.CopyReport) volume.CopyReport {
 	}
 	if v, err := s.opts.Store.Volume(rep.Volume); err == nil && v.Frozen() && v.CopyID() == rep.Copy {
 		rep.Frozen, rep.Reason = true, frozenReason
+	}
+	if reach.Failed != nil && reach.Fenced != nil && !reach.Unread { // it cannot be revived in place, so it moves like a frozen one
+		r := s.copy(rep.Volume)
+		rep.Frozen = rep.Frozen || r != nil && r.Self().Copy == rep.Copy && s.stranded(r.Entry()) != nil
 	}
 	return rep
 }

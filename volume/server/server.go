@@ -65,6 +65,8 @@ type Store interface {
 	// Thawed lists the frozen copies whose disks can be written again. Reopen replaces one.
 	Thawed() []*store.Volume
 	Reopen(*store.Volume) (*store.Volume, error)
+	// Revive replaces a failed copy by one that can be written again.
+	Revive(*store.Volume) (*store.Volume, error)
 	// Bad delivers the damaged blocks of shards that reads have found.
 	Bad() <-chan store.BadPlace
 	// Adopt turns a foreign volume into a copy of ours.

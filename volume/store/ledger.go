@@ -320,6 +320,19 @@ func (l *Ledger) fail(id volume.ID, copy volume.CopyID, t trust) error {
 	return l.appendLocked(failedRow(id, copy, t))
 }
 
+// revive durably notes that a copy no longer counts as failed. Without a ledger it does nothing.
+func (l *Ledger) revive(id volume.ID, copy volume.CopyID) error {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.findLocked(id, copy); c != nil {
+		c.failed, c.upto = false, trust{}
+	}
+	return l.rewriteLocked()
+}
+
 // anyFailed reports whether any known copy of a volume has failed.
 func (l *Ledger) anyFailed(id volume.ID) bool {
 	if l == nil {

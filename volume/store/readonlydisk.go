@@ -87,6 +87,11 @@ func (s *Store) Reopen(v *Volume) (*Volume, error) {
 	if !slices.Contains(s.Thawed(), v) {
 		return nil, fmt.Errorf("reopen volume %d: %w", v.id, volume.ErrStale)
 	}
+	return s.replaceFailed(v)
+}
+
+// replaceFailed opens the files of v, which accepts no writes, and puts the result in its place.
+func (s *Store) replaceFailed(v *Volume) (*Volume, error) {
 	fresh, err := openVolume(v.dir, v.base, v.id, v.spec.Collection, &s.opts)
 	if err != nil {
 		return nil, fmt.Errorf("reopen volume %d: %w", v.id, err)

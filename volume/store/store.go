@@ -22,7 +22,7 @@
 //     and long.go), and snapshot.go gives a stable view.
 //   - The index in memory: index.go, chunk.go and image.go.
 //   - File formats: files.go, vif.go, replicate.go, sums.go and walk.go.
-//   - Crashes and damage: recover.go, damaged.go, fail.go, scrub.go and putback.go.
+//   - Crashes and damage: recover.go, damaged.go, fail.go, revive.go, scrub.go and putback.go.
 //   - Compaction: compact.go builds the new files, switch.go puts them in place.
 //   - foreign.go and apart.go read SeaweedFS's volumes as they are.
 //   - adopt*.go turn those volumes into copies of ours: they survey, merge or decode

@@ -1,0 +1,93 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+const (
+	// reviveAfter is how long a failed copy waits at least. The masters replace it sooner if
+	// another copy in sync can lead.
+	reviveAfter = 5 * time.Second
+	// reviveAgain is the pause after an attempt that has failed.
+	reviveAgain = time.Minute
+)
+
+// reviver takes failed copies into use again that the masters cannot replace, once their
+// disks work (rule R5).
+type reviver struct {
+	s   *Server
+	due map[*store.Volume]time.Time
+}
+
+func (r *reviver) run(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-r.s.told: // earlier entries may lack a successor that was ordered
+	}
+	for tick := time.Tick(reviveAfter); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			r.round()
+		}
+	}
+}
+
+// round revives the copies that were needed in the round before, too.
+func (r *reviver) round() {
+	was := r.due
+	r.due = map[*store.Volume]time.Time{}
+	for _, v := range r.s.opts.Store.Volumes() {
+		if !r.needed(v) {
+			continue
+		}
+		due, seen := was[v]
+		if seen && !time.Now().Before(due) {
+			if err := r.revive(v); err != nil {
+				r.s.log.Warn("cannot write a failed copy again yet", "volume", v.ID(), "copy", v.CopyID(), "err", err)
+			}
+			due = time.Now().Add(reviveAgain)
+		}
+		r.due[v] = due
+	}
+}
+
+// needed reports whether v has failed, is still in sync, and has a disk that works. A copy
+// with a successor must never get a record that the successor lacks, so it stays failed.
+func (r *reviver) needed(v *store.Volume) bool {
+	if v.Failed() == nil || v.Frozen() || v.Reach().Fenced != nil {
+		return false
+	}
+	c := r.s.copy(v.ID())
+	if c == nil || c.Self().Copy != v.CopyID() {
+		return false
+	}
+	e := c.Entry()
+	_, moves := e.Successor(r.s.opts.Node)
+	return slices.Contains(e.InSync, c.Self()) && !moves && e.State != volume.StateNew
+}
+
+func (r *reviver) revive(v *store.Volume) error {
+	s, id := r.s, v.ID()
+	k := s.keep(id)
+	defer s.free(id, k)
+	if !r.needed(v) {
+		return nil
+	}
+	e := s.copy(id).Entry()
+	fresh, err := s.opts.Store.Revive(v)
+	if err != nil {
+		return err
+	}
+	err = s.closeCopy(id)
+	s.serveKept(fresh)
+	s.log.Info("a failed copy was written again and is back in use", "volume", id, "copy", v.CopyID(), "bytes", fresh.End())
+	s.obeyEntry(e) // once the volume is unlocked
+	return err
+}

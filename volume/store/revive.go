@@ -1,0 +1,100 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// After a failure the page cache may hold bytes that the disk lacks, and no fsync writes them
+// (rule R5). Writing them again makes them dirty. Once that is synced, the files are as after
+// a crash, and the usual recovery applies (rule R4).
+
+// pageSize is the unit in which a failed fsync loses bytes.
+const pageSize = 4096
+
+// Revive ends the failure of v. It durably rewrites all that its checkpoint does not cover,
+// and returns the copy as a restart would open it. After an error v stays in use, as failed.
+func (s *Store) Revive(v *Volume) (*Volume, error) {
+	if err := s.clearFailure(v); err != nil {
+		return nil, fmt.Errorf("revive volume %d: %w", v.id, err)
+	}
+	return s.replaceFailed(v)
+}
+
+func (s *Store) clearFailure(v *Volume) error {
+	fs := v.opts.FS
+	if v.Failed() == nil || v.frozen || v.Foreign() || v.closed.Load() {
+		return volume.ErrStale
+	}
+	if err := v.dir.writable(fs); err != nil {
+		return err
+	}
+	size, err := v.dat().Size()
+	if err != nil {
+		return err
+	}
+	if size < v.Durable() || len(s.opts.keeper.orphans(v)) > 0 {
+		return errors.New("its files were cut or removed; a restart of weedd continues with what is left of them")
+	}
+	if err := rewriteUnproven(fs, v.base); err != nil {
+		return err
+	}
+	if err := v.removeDurably(extFail); err != nil {
+		return err
+	}
+	return v.opts.Ledger.revive(v.id, v.copy)
+}
+
+// rewriteUnproven durably rewrites the small files at base, and what the checkpoint does not
+// cover of the large ones.
+func rewriteUnproven(fs vfs.FS, base string) error {
+	var proven checkpoint
+	for _, ext := range []string{extCopy, extCkpt} {
+		b, err := vfs.ReadFile(fs, base+ext)
+		if ext == extCkpt && errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := vfs.Replace(fs, base+ext, b); err != nil {
+			return err
+		}
+		if c, err := decodeCheckpoint(b); err == nil {
+			proven = *c
+		}
+	}
+	return errors.Join(rewriteFrom(fs, base+extDat, proven.durable), rewriteFrom(fs, base+extLog, proven.durable),
+		rewriteFrom(fs, base+extIdx, proven.rows*rowSize))
+}
+
+// rewriteFrom writes a file over itself, from the page of offset from on, and syncs it. The
+// file need not exist.
+func rewriteFrom(fs vfs.FS, path string, from int64) (err error) {
+	f, err := fs.OpenFile(path, os.O_RDWR)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	buf := make([]byte, sumBlock)
+	for at := from - from%pageSize; ; at += sumBlock {
+		n, err := f.ReadAt(buf, at)
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		if n == 0 {
+			return f.Sync()
+		}
+		if _, err := f.WriteAt(buf[:n], at); err != nil {
+			return err
+		}
+	}
+}
