@@ -252,24 +252,26 @@ type CopyReport struct {
 	Revision   uint16    `json:"revision"`          // compaction revision of the super block
 	Version    int       `json:"version,omitempty"` // of the records, if they are not of version 3
 	ReadOnly   bool      `json:"readonly,omitempty"`
-	Compacting bool      `json:"compacting,omitempty"` // the primary is running a compaction
-	Compaction string    `json:"compaction,omitempty"` // its progress, or why the last attempt was abandoned; for display only
-	Frozen     bool      `json:"frozen,omitempty"`     // with CopyFailed: its disk accepts no writes; it is read, and may be well again
-	Blocked    bool      `json:"blocked,omitempty"`    // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
-	Adoptable  bool      `json:"adoptable,omitempty"`  // a foreign copy, Copy 0, that may become ours (rule R15)
-	Changed    bool      `json:"changed,omitempty"`    // it was a copy of ours, and another program has written to its files since
-	Marked     bool      `json:"marked,omitempty"`     // a foreign copy marked read-only in SeaweedFS: it may be merged into another one that is Adoptable
-	Dir        string    `json:"dir,omitempty"`        // directory of its files; "" when there are none
-	NoRoom     bool      `json:"no_room,omitempty"`    // its disk has too little space for new files
-	Damaged    int       `json:"damaged,omitempty"`    // records known to be bad that could not be repaired
-	Shards     Shards    `json:"shards,omitzero"`      // the shards on this node, if the beginning of the copy, or a foreign volume, is erasure-coded
-	Whole      uint64    `json:"whole,omitempty"`      // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it
-	Stalled    bool      `json:"stalled,omitempty"`    // its last attempt to make or fetch shards, or to restore the beginning, has failed
-	Spoiled    bool      `json:"spoiled,omitempty"`    // it cannot repair or rebuild shards, because they are damaged and too few others are left
-	Lost       int       `json:"lost,omitempty"`       // files that a rewrite could not read, and that were not deleted or replaced yet
-	LostFiles  string    `json:"lost_files,omitempty"` // the ids of the first of them, separated by blanks
-	CodingErr  string    `json:"coding_err,omitempty"` // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
-	Mended     int       `json:"mended,omitempty"`     // records found bad and repaired since the process started
+	Compacting bool      `json:"compacting,omitempty"`  // the primary is running a compaction
+	Compaction string    `json:"compaction,omitempty"`  // its progress, or why the last attempt was abandoned; for display only
+	Frozen     bool      `json:"frozen,omitempty"`      // with CopyFailed: its disk accepts no writes; it is read, and may be well again
+	Blocked    bool      `json:"blocked,omitempty"`     // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
+	Adoptable  bool      `json:"adoptable,omitempty"`   // a foreign copy, Copy 0, that may become ours (rule R15)
+	Changed    bool      `json:"changed,omitempty"`     // it was a copy of ours, and another program has written to its files since
+	Marked     bool      `json:"marked,omitempty"`      // a foreign copy marked read-only in SeaweedFS: it may be merged into another one that is Adoptable
+	Dir        string    `json:"dir,omitempty"`         // directory of its files; "" when there are none
+	NoRoom     bool      `json:"no_room,omitempty"`     // its disk has too little space for new files
+	Damaged    int       `json:"damaged,omitempty"`     // records known to be bad that could not be repaired
+	BadFiles   string    `json:"bad_files,omitempty"`   // the ids of the first of them that no copy can repair, separated by blanks
+	DeadDamage int       `json:"dead_damage,omitempty"` // such records of deleted or replaced files, not counted in Damaged; a compaction removes them
+	Shards     Shards    `json:"shards,omitzero"`       // the shards on this node, if the beginning of the copy, or a foreign volume, is erasure-coded
+	Whole      uint64    `json:"whole,omitempty"`       // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it
+	Stalled    bool      `json:"stalled,omitempty"`     // its last attempt to make or fetch shards, or to restore the beginning, has failed
+	Spoiled    bool      `json:"spoiled,omitempty"`     // it cannot repair or rebuild shards, because they are damaged and too few others are left
+	Lost       int       `json:"lost,omitempty"`        // files that a rewrite could not read, and that were not deleted or replaced yet
+	LostFiles  string    `json:"lost_files,omitempty"`  // the ids of the first of them, separated by blanks
+	CodingErr  string    `json:"coding_err,omitempty"`  // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
+	Mended     int       `json:"mended,omitempty"`      // records found bad and repaired since the process started
 	Removed    Removed   `json:"removed,omitzero"`
 	Super      string    `json:"super,omitempty"`     // the replication in its super block, if that is not the one in Spec; see Entry.Super
 	Contests   bool      `json:"contests,omitempty"`  // it has committed bytes that the primary lacks, or may lack (rule R25)

@@ -167,11 +167,14 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 			c.byHand = nil
 		}
 	}
-	if t.opt.GarbageThreshold > 0 && !t.memory.compactionOff() {
-		for _, vol := range placement.Compactable(view, t.opt.GarbageThreshold/3) { // a third is enough where a disk is full
-			if vol.Entry.State == volume.StateNoRoom || vol.Garbage() >= t.opt.GarbageThreshold {
-				c.begin(vol, vol.Entry.InSync, now, false, busy, &under)
-			}
+	threshold := t.opt.GarbageThreshold
+	if threshold == 0 || t.memory.compactionOff() {
+		return steps
+	}
+	for _, vol := range placement.Compactable(view, threshold/3) { // a third is enough where a disk is full
+		if vol.DeadDamage() || vol.Entry.State == volume.StateNoRoom || vol.Garbage() >= threshold {
+			run := c.runs[vol.Entry.Volume]
+			c.begin(vol, vol.Entry.InSync, now, vol.DeadDamage() && run != nil && run.pause == 0, busy, &under)
 		}
 	}
 	return steps

@@ -120,11 +120,13 @@ func damagedProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
 	return first(p, "wait until that is done")
 }
 
+const uploadOrRemove = "upload the files of which you have a backup again under their ids, and leave those out of the command"
+
 // lostProblem names the lost files in the report of a primary.
 func lostProblem(r *volume.CopyReport) cluster.ViewProblem {
 	ids := strings.Fields(r.LostFiles)
 	p := fail(filesLost, "volume %d: damaged shards have cost %d of its files: %s", r.Volume, r.Lost, strings.Join(ids, " "))
-	p = first(p, "upload the files of which you have a backup again under their ids, and leave those out of the command")
+	p = first(p, uploadOrRemove)
 	if more := r.Lost - len(ids); more > 0 {
 		p.What += fmt.Sprintf(", and %d more that are named once these are deleted", more)
 		p.First += "; repeat both with the files that are named next"

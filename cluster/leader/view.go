@@ -64,11 +64,11 @@ func (t *term) view() cluster.View {
 		}
 		v.Problems = append(v.Problems, partProblems(v.Volumes[i])...)
 		for _, c := range vol.Copies {
-			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report)...)
+			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report, true)...)
 		}
 	}
 	for _, s := range pv.Strays {
-		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report)...)
+		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report, false)...)
 	}
 	v.Problems = append(v.Problems, forkProblems(pv)...)
 	v.Problems = append(v.Problems, t.rewriteProblems(pv)...)
@@ -186,8 +186,8 @@ func others(vol cluster.ViewVolume) string {
 }
 
 // damageProblems reports files that a copy has lost: scrubbing found them damaged, and no
-// other copy could supply good bytes.
-func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport) []cluster.ViewProblem {
+// other copy could supply good bytes. Only a copy that is listed in the entry has asked all others.
+func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport, listed bool) []cluster.ViewProblem {
 	if r == nil || r.Damaged == 0 || r.Spoiled { // see rewriteProblems
 		return nil
 	}
@@ -195,7 +195,12 @@ func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport) []clu
 	if r.Damaged > 1 {
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
-	p := fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired; /admin/scrub on that node has the details", r.Volume, records, node)
+	p := fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, records, node)
+	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && listed {
+		p.What += "; no copy has good bytes of " + r.BadFiles
+		return []cluster.ViewProblem{remedy(first(p, uploadOrRemove), "", "weedd rm", ids...)}
+	}
+	p.What += "; /admin/scrub on that node has the details"
 	p = first(p, "delete the files that it names, or upload them again")
 	return []cluster.ViewProblem{remedy(p, a.address(node), "weedd volume check --server", a.address(node), "--volume", r.Volume.String())}
 }

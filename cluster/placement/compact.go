@@ -17,12 +17,37 @@ func (vol *Volume) Garbage() float64 {
 	return min(float64(r.DeletedB)/float64(r.Size), 1)
 }
 
+// DeadDamage reports whether the primary has a damaged record that no copy can repair and no
+// file needs. Other copies refuse such a record, so none can join until a compaction has
+// removed it.
+func (vol *Volume) DeadDamage() bool {
+	r := vol.report(vol.Entry.Primary)
+	return r != nil && r.DeadDamage > 0 && r.Generation == vol.Entry.Generation
+}
+
+// holdJoins removes the joining copies of a volume with DeadDamage, which would prevent its
+// compaction. It reports whether new ones have to wait, too.
+func (d *draft) holdJoins() bool {
+	if !d.vol.DeadDamage() {
+		return false
+	}
+	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
+		if d.vol.contests(h) {
+			return false
+		}
+		d.because("the copy on node %s cannot catch up until a compaction has removed a damaged record", h.Node)
+		return true
+	})
+	return true
+}
+
 // Compactable lists the volumes that have at least that share of garbage and may be
 // compacted now, those with the most garbage first. All copies asked for must be in sync,
 // alive, healthy and in the present epoch. None may be joining, because a copy that misses
 // a compaction has to be copied whole (rule R13). A copy that has yet to be dropped, for
 // example after a move, is waited for: it could not be compared with the new files, and
-// would be set aside.
+// would be set aside. A volume with DeadDamage needs no share of garbage, no missing copy and
+// no drop, because these may wait for its compaction.
 func Compactable(v View, share float64) []Volume {
 	s := newSites(v)
 	left := map[volume.ID]bool{}
@@ -33,7 +58,7 @@ func Compactable(v View, share float64) []Volume {
 	}
 	var out []Volume
 	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; vol.Garbage() >= share && vol.Garbage() > 0 && !left[vol.Entry.Volume] && vol.restful(s) {
+		if vol := &v.Volumes[i]; (vol.DeadDamage() || vol.Garbage() >= share && vol.Garbage() > 0 && !left[vol.Entry.Volume]) && vol.restful(s) {
 			out = append(out, *vol)
 		}
 	}
@@ -46,7 +71,7 @@ func Compactable(v View, share float64) []Volume {
 // restful reports whether all copies wanted are there and at rest.
 func (vol *Volume) restful(s *sites) bool {
 	e := vol.Entry
-	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || len(e.InSync) < e.Spec.Placement.Copies() {
+	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || len(e.InSync) < e.Spec.Placement.Copies() && !vol.DeadDamage() {
 		return false
 	}
 	for _, h := range e.InSync {

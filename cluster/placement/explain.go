@@ -173,7 +173,9 @@ func (p *plan) waits(vol *Volume) (out []string) {
 			say("node %s has not created its copy yet", h.Node)
 		}
 	}
-	if e.State != volume.StateExpired && len(kept) < e.Spec.Placement.Copies() {
+	if vol.DeadDamage() {
+		say("a deleted file has a damaged record; no copy can join until a compaction has removed it; if automatic compaction is off, use /vol/vacuum")
+	} else if e.State != volume.StateExpired && len(kept) < e.Spec.Placement.Copies() {
 		if _, ok := d.newHome(kept, holders); ok {
 			say("a new copy joins when others are done: a node builds at most %s at a time", volume.Count(p.set.RepairCopies, "copy"))
 		} else {

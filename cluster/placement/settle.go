@@ -166,7 +166,7 @@ func (p *plan) settle(vol *Volume) (Step, bool) {
 	d.dropBad()
 	d.succeed()
 	if d.led() {
-		if d.next.State != volume.StateExpired { // an expired volume gets no new copies
+		if d.next.State != volume.StateExpired && !d.holdJoins() { // an expired volume gets no new copies
 			d.refit()
 			d.replace()
 			d.trim()

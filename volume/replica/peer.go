@@ -27,6 +27,7 @@ type peer struct {
 	epoch    volume.Epoch // that stream was offered in
 	attached bool
 	answered bool  // it has acknowledged something on the last link
+	blocked  bool  // its last welcome could not be checked, which was logged
 	next     int64 // offset of the next byte to send
 	backlog  int64 // end of what it lacked when it attached; everything up to here is sent at the pace of repairs
 	durable  int64 // the last length that it reported as durable
@@ -368,6 +369,7 @@ func (r *Replica) receive(p *peer, link Link) error {
 // welcomed compares what both copies have up to the follower's end, and begins
 // to send from there.
 func (r *Replica) welcomed(p *peer, m *Message) {
+	r.checkRefused(p, m.End)
 	sum, err := r.opts.Log.Checksum(m.End)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -376,10 +378,14 @@ func (r *Replica) welcomed(p *peer, m *Message) {
 	}
 	p.asked = time.Time{}
 	if err != nil {
-		r.opts.Logger.Error("cannot compute the checksum to compare with a follower", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
+		if !p.blocked {
+			r.opts.Logger.Error("cannot compute the checksum to compare with a follower", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
+		}
+		p.blocked = true
 		p.link.Close()
 		return
 	}
+	p.blocked = false
 	same := sum == m.Checksum
 	if !same {
 		r.opts.Logger.Warn("a copy differs and will be rebuilt", "volume", r.opts.Volume, "peer", p.holder.Node, "upto", m.End)
@@ -392,4 +398,17 @@ func (r *Replica) welcomed(p *peer, m *Message) {
 	}
 	r.effectsLocked()
 	p.pokeNow()
+}
+
+// checkRefused checks the bytes that p was sent on its last link, if it has taken none of them.
+// A follower refuses a damaged record, and the log starts a repair when Checksum finds one.
+func (r *Replica) checkRefused(p *peer, end int64) {
+	r.mu.Lock()
+	sent, stuck := p.next, p.durable == end && !p.blocked
+	r.mu.Unlock()
+	for at := end; stuck && at < sent; at += maxFrame {
+		if _, err := r.opts.Log.Checksum(min(at+maxFrame, sent) - 1); err != nil {
+			return
+		}
+	}
 }

@@ -237,9 +237,7 @@ func (s *Server) reportOf(id volume.ID) (volume.CopyReport, bool) {
 		return rep, true
 	}
 	if v, err := s.opts.Store.Volume(id); err == nil && foreign(v) {
-		rep := foreignReport(v)
-		rep.Damaged, rep.Mended = s.damaged(rep)
-		return rep, true
+		return s.damaged(foreignReport(v)), true
 	}
 	return volume.CopyReport{}, false
 }

@@ -70,7 +70,7 @@ func (s *Server) dir(id volume.ID) string {
 func (s *Server) reached(rep volume.CopyReport) volume.CopyReport {
 	reach := s.reach(rep.Volume)
 	rep.Dir, rep.NoRoom = s.dir(rep.Volume), reach.Full
-	rep.Damaged, rep.Mended = s.damaged(rep)
+	rep = s.damaged(rep)
 	rep.Removed = reach.Removed
 	if reach.Fenced != nil {
 		rep.Leads = false

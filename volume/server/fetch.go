@@ -46,10 +46,16 @@ func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
 	return b, nil
 }
 
-// fetch reads a record from another copy in sync by e; see replica.Options.
+// fetch reads a record from another copy in sync by e; see replica.Options. Joining copies
+// are asked last: one that was away may have the only good bytes, and cannot join without
+// the repair.
 func (s *Server) fetch(ctx context.Context, e volume.Entry, generation uint32, offset, length int64) ([]byte, error) {
 	var errs []error
-	for _, h := range e.InSync {
+	holders := e.InSync
+	if e.Fork == nil && e.Coding == nil {
+		holders = slices.Concat(holders, e.Joining)
+	}
+	for i, h := range holders {
 		if h.Node == s.opts.Node {
 			continue
 		}
@@ -59,6 +65,9 @@ func (s *Server) fetch(ctx context.Context, e volume.Entry, generation uint32, o
 			if b, err = s.opts.Remote.Fetch(ctx, n, e.Volume, Piece{h.Copy, generation, offset, length}); err == nil {
 				return b, nil
 			}
+		}
+		if i >= len(e.InSync) && volume.IsAny(err, volume.ErrStale, volume.ErrNoVolume) { // it has not got that far
+			continue
 		}
 		errs = append(errs, fmt.Errorf("node %s: %w", h.Node, err))
 	}

@@ -69,14 +69,13 @@ type scrubs struct {
 	mending map[store.BadPlace]bool
 }
 
-// badPlaces are the places of one copy with damage that could not be repaired. The value
-// says whether a retry makes sense, as it does for a record or a shard. A place stays in
+// badPlaces are the places of one copy with damage that could not be repaired. A place stays in
 // the list until it is repaired, or until a whole pass does not find it any more. Offsets
 // are only valid within one generation.
 type badPlaces struct {
 	copy       volume.CopyID
 	generation uint32
-	at         map[store.Place]bool
+	at         map[store.Place]badPlace
 	mended     int // places that were repaired
 }
 
@@ -90,7 +89,8 @@ func (s *Server) generation(id volume.ID) uint32 {
 
 // note records damage at one place, or its repair, and has it reported.
 func (s *Server) note(v *store.Volume, d store.Damage) {
-	now, c := badPlaces{copy: v.CopyID(), generation: s.generation(v.ID()), at: map[store.Place]bool{}}, s.scrubs
+	now, c := badPlaces{copy: v.CopyID(), generation: s.generation(v.ID()), at: map[store.Place]badPlace{}}, s.scrubs
+	place := badPlaceOf(v, d)
 	c.mu.Lock()
 	if was := c.bad[v.ID()]; was.copy == now.copy && was.generation == now.generation && was.at != nil {
 		now = was
@@ -100,7 +100,7 @@ func (s *Server) note(v *store.Volume, d store.Damage) {
 		delete(now.at, d.Place)
 		now.mended++
 	} else {
-		now.at[d.Place] = d.Key != 0 || d.File != ""
+		now.at[d.Place] = place
 	}
 	c.bad[v.ID()] = now
 	c.mu.Unlock()
@@ -110,14 +110,18 @@ func (s *Server) note(v *store.Volume, d store.Damage) {
 	}
 }
 
-// damaged returns how many places of a copy are bad, and how many were repaired.
-func (s *Server) damaged(rep volume.CopyReport) (bad, mended int) {
+// damaged adds to a report which places of the copy are bad, and how many were repaired.
+func (s *Server) damaged(rep volume.CopyReport) volume.CopyReport {
+	v, err := s.opts.Store.Volume(rep.Volume)
+	if err != nil {
+		return rep
+	}
 	s.scrubs.mu.Lock()
 	defer s.scrubs.mu.Unlock()
 	if b := s.scrubs.bad[rep.Volume]; b.copy == rep.Copy && b.generation == rep.Generation {
-		return len(b.at), b.mended
+		return b.report(rep, v)
 	}
-	return 0, 0
+	return rep
 }
 
 func newScrubs() *scrubs {
@@ -331,7 +335,7 @@ func (s *Server) scrub(ctx context.Context, v *store.Volume, asked bool) {
 	c.running = 0
 	delete(c.failed, id)
 	if err == nil && asked { // it was a whole pass
-		maps.DeleteFunc(c.bad[id].at, func(at store.Place, _ bool) bool { return !met[at] })
+		maps.DeleteFunc(c.bad[id].at, func(at store.Place, _ badPlace) bool { return !met[at] })
 	}
 	if err == nil || ctx.Err() != nil {
 		return
@@ -377,8 +381,8 @@ func (s *Server) badRecords() (list []store.BadPlace) {
 			continue
 		}
 		s.scrubs.mu.Lock()
-		for at, again := range b.at {
-			if again {
+		for at, p := range b.at {
+			if p.retry {
 				list = append(list, store.BadPlace{Volume: id, Place: at})
 			}
 		}

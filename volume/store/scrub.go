@@ -43,6 +43,8 @@ type Damage struct {
 	Repaired bool       `json:"repaired"`
 	Err      string     `json:"error,omitempty"` // why it was not repaired
 	Removed  bool       `json:"-"`               // whole files are missing; Reach tells when they are back
+	// Everywhere means that no other copy has good bytes of the record either.
+	Everywhere bool `json:"-"`
 }
 
 // ScrubState is the progress of scrubbing a volume. For a copy of ours it survives a
@@ -318,7 +320,7 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 func (s *scrubPass) mend(ctx context.Context, row indexRow, why string) {
 	d := Damage{Place: Place{Offset: row.offset}, Key: row.key, What: why}
 	rec, err := s.good(ctx, row)
-	if err == nil {
+	if d.Everywhere = errors.Is(err, volume.ErrCorrupt); err == nil {
 		err = s.v.Repair(row.offset, rec)
 	}
 	if err != nil {

@@ -1,0 +1,59 @@
+package server
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// badPlace is damage that could not be repaired.
+type badPlace struct {
+	retry bool          // it is a record or a shard, so a repair may succeed later
+	file  volume.FileID // of a record of which no copy has good bytes; else zero
+}
+
+// badPlaceOf describes the damage d in v. It may read the disk.
+func badPlaceOf(v *store.Volume, d store.Damage) badPlace {
+	p := badPlace{retry: d.Key != 0 || d.File != ""}
+	if !d.Everywhere {
+		return p
+	}
+	id := volume.FileID{Volume: v.ID(), Key: d.Key}
+	if row, ok := v.Lookup(d.Key); ok && !row.Deleted() {
+		h, err := v.ReadHeader(row)
+		if err != nil {
+			return p
+		}
+		id.Cookie = h.Cookie
+	}
+	p.file = id
+	return p
+}
+
+// report adds the damage of the copy v to its report. A record whose file was deleted or
+// replaced costs no file, so it is counted apart.
+func (b badPlaces) report(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
+	var files []volume.FileID
+	rep.Mended = b.mended
+	for at, p := range b.at {
+		switch row, ok := v.Lookup(p.file.Key); {
+		case p.file.Key == 0:
+			rep.Damaged++
+		case ok && !row.Deleted() && row.Offset == at.Offset:
+			rep.Damaged++
+			files = append(files, p.file)
+		default:
+			rep.DeadDamage++
+		}
+	}
+	slices.SortFunc(files, func(a, b volume.FileID) int { return cmp.Compare(a.Key, b.Key) })
+	var names []string
+	for _, id := range files[:min(len(files), lostNamed)] {
+		names = append(names, id.String())
+	}
+	rep.BadFiles = strings.Join(names, " ")
+	return rep
+}
