@@ -95,12 +95,13 @@ func TestACopyIsPromotedByHandInPlaceOfThoseThatAreLost(t *testing.T) {
 		change func(*catalog.Change)
 		err    error
 	}{
-		"one that was not in sync": {func(*catalog.Change) {}, nil},
-		"two":                      {func(ch *catalog.Change) { ch.Next.InSync = holders("y8 z7") }, volume.ErrBadRequest},
-		"one of those in sync":     {func(ch *catalog.Change) { ch.Next.Primary, ch.Next.InSync = e.Primary, e.InSync[:1] }, volume.ErrBadRequest},
-		"without an operator":      {func(ch *catalog.Change) { ch.Lost = false }, volume.ErrUnavailable},
-		"without an epoch":         {func(ch *catalog.Change) { ch.Sure = 0 }, volume.ErrBadRequest},
-		"planned on another":       {func(ch *catalog.Change) { ch.Version++ }, volume.ErrStale},
+		"one that was not in sync":   {func(*catalog.Change) {}, nil},
+		"two":                        {func(ch *catalog.Change) { ch.Next.InSync = holders("y8 z7") }, volume.ErrBadRequest},
+		"one of those in sync":       {func(ch *catalog.Change) { ch.Next.Primary, ch.Next.InSync = e.Primary, e.InSync[:1] }, volume.ErrBadRequest},
+		"one in sync that went back": {func(ch *catalog.Change) { ch.Next.Primary, ch.Next.InSync, ch.Rewind = e.Primary, e.InSync[:1], true }, nil},
+		"without an operator":        {func(ch *catalog.Change) { ch.Lost = false }, volume.ErrUnavailable},
+		"without an epoch":           {func(ch *catalog.Change) { ch.Sure = 0 }, volume.ErrBadRequest},
+		"planned on another":         {func(ch *catalog.Change) { ch.Version++ }, volume.ErrStale},
 	} {
 		next, res := c.Apply(changeCommand(lost(tt.change)))
 		if !errors.Is(res.Errs[0], tt.err) || (res.Errs[0] == nil) != (tt.err == nil) {

@@ -120,7 +120,7 @@ func (a *adviser) volume(p cluster.ViewProblem, vol placement.Volume) cluster.Vi
 		if r.Promote != "" {
 			instead = fmt.Sprintf("weedd promote %d %s", id, shellWord(a.address(r.Promote)))
 		}
-		return first(p, "repair the disk of the failed copy, or give its node another directory; the copy then continues by itself, at the latest after a restart of weedd there. If it cannot, save its files with weedd volume export, and give it up with %s", instead)
+		return first(p, "repair the disk of the failed copy, or add a directory on that host; the copy then continues by itself, at the latest after a restart of weedd there. If it cannot, save its files with weedd volume export, and give it up with %s", instead)
 	case r.Promote != "":
 		return remedy(first(p, allLost), "", "weedd promote", id.String(), a.address(r.Promote))
 	case r.Forget:

@@ -248,7 +248,7 @@ var volumeCases = []problemCase{
 		l.reports("fresh", func(r *volume.Report) { r.Copies = append(r.Copies, kept...) })
 		return l, nil
 	}},
-	{is: "volume-unreadable", when: "because its copy has failed", says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
+	{is: "volume-unreadable", when: "because its copy has failed", says: "repair the disk", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.reportsCopies("a", func(c *volume.CopyReport) { c.State = volume.CopyFailed })
 		return l, func() { l.reports("a", nil) }

@@ -45,7 +45,7 @@ func TestWhichVolumesMayBeForgottenByHand(t *testing.T) {
 		"the masters were recovered":                  {away, vol(unsure), nil, ""},
 		"an adoption whose files burned":              {away, vol(adopting), nil, ""},
 		"its copy in sync is there":                   {there, vol(entry, rep("1", 1, volume.CopyHealthy)), nil, "node 1 is up, and its copy in sync is available"},
-		"it has failed":                               {there, vol(entry, rep("1", 1, volume.CopyFailed)), nil, "node 1 is up, and its copy in sync is unusable: failed"},
+		"it has failed":                               {there, vol(entry, rep("1", 1, volume.CopyFailed)), nil, ""},
 		"it was not reported yet":                     {there, vol(entry), nil, "node 1 is up, and its copy in sync is not heard yet"},
 		"a copy that joined is there":                 {away, vol(entry, rep("2", 2, volume.CopyHealthy)), nil, "weedd promote"},
 		"one that the entry does not name":            {away, vol(entry), stray("3", 7), "node 3 is up and has a copy"},

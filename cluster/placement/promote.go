@@ -65,8 +65,10 @@ func (p *plan) promoted(vol *Volume, c kept) (next volume.Entry, refused string)
 		return next, fmt.Sprintf("the copy on node %s is in sync, on a read-only disk; it moves by itself once that node has another directory with room", node)
 	case inSync && r.State == volume.CopyFailed:
 		return next, fmt.Sprintf("the copy on node %s is in sync and has failed; it continues by itself once its disk works", node)
-	case r.State == volume.CopyLost, r.State == volume.CopyFailed && r.Size == 0, r.Frozen && e.Coding != nil:
+	case r.State == volume.CopyLost, r.State == volume.CopyFailed && r.Size == 0 && !r.Frozen, r.Frozen && e.Coding != nil:
 		return next, fmt.Sprintf("the copy on node %s is %s (%s)", node, r.State, cmp.Or(r.Reason, "no reason given"))
+	case e.Coding != nil && r.Size == 0 && r.Epoch == 0:
+		return next, fmt.Sprintf("the copy on node %s has not been built from the shards yet", node)
 	case r.Generation > e.Generation:
 		return next, fmt.Sprintf("the copy on node %s is at generation %d, the volume only at %d", node, r.Generation, e.Generation)
 	}
@@ -78,7 +80,7 @@ func (p *plan) promoted(vol *Volume, c kept) (next volume.Entry, refused string)
 // outgrew reports whether the volume has left the files of a copy behind: it was compacted, or
 // taken out of its shards. A copy in sync has such files only after a restore.
 func (vol *Volume) outgrew(r *volume.CopyReport) bool {
-	return r.Size > 0 && (r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !whole(r))
+	return r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !whole(r)
 }
 
 // copyOn finds the copy of vol that a node reports, named by the entry or not.

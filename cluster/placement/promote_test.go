@@ -9,7 +9,7 @@ import (
 	"weedd/volume"
 )
 
-// Only an alive and healthy copy may be promoted, and only if no copy with all of the
+// Only a copy with files on an alive node may be promoted, and only if no copy with all of the
 // volume can still become the primary by itself.
 func TestWhichCopyMayBePromotedByHand(t *testing.T) {
 	t.Parallel()
@@ -31,24 +31,25 @@ func TestWhichCopyMayBePromotedByHand(t *testing.T) {
 		want  string // as sets writes it
 		why   string // of a refusal
 	}{
-		"one that joined":                  {away, vol(entry, at("2", 2, volume.CopyHealthy, 2)), "2", "2: 2.2 |  open", ""},
-		"one that the entry does not name": {away, vol(entry), "3", "3: 3.3 |  open", ""},
-		"the one in sync has failed":       {there, vol(entry, at("1", 1, volume.CopyFailed, 2), at("2", 2, volume.CopyHealthy, 2)), "2", "2: 2.2 |  open", ""},
-		"the one in sync is there":         {there, vol(entry, at("1", 1, volume.CopyHealthy, 2), at("2", 2, volume.CopyHealthy, 2)), "2", "", "node 1 is up"},
-		"it has failed itself":             {away, vol(entry, at("2", 2, volume.CopyFailed, 2)), "2", "", "is failed"},
-		"there is none":                    {away, vol(entry), "2", "", "has not reported a copy"},
-		"its node is away":                 {away, vol(entry, at("1", 1, volume.CopyHealthy, 2)), "1", "", "has not reported a copy"},
-		"files of SeaweedFS are no copy":   {away, vol(entry, at("2", 0, volume.CopyHealthy, 2)), "2", "", "has not reported a copy"},
-		"it missed a compaction":           {away, vol(entry, at("2", 2, volume.CopyHealthy, 1)), "2", "", "missed a compaction"},
-		"the masters were recovered":       {away, vol(with(func(e *volume.Entry) { e.Unsure = true }), at("2", 2, volume.CopyHealthy, 2)), "2", "", "weedd recover"},
-		"a new volume":                     {away, vol(with(func(e *volume.Entry) { e.State = volume.StateNew }), at("2", 2, volume.CopyHealthy, 2)), "2", "", "is new"},
+		"one that joined":                      {away, vol(entry, at("2", 2, volume.CopyHealthy, 2)), "2", "2: 2.2 |  open", ""},
+		"one that the entry does not name":     {away, vol(entry), "3", "3: 3.3 |  open", ""},
+		"the one in sync has failed":           {there, vol(entry, at("1", 1, volume.CopyFailed, 2), at("2", 2, volume.CopyHealthy, 2)), "2", "2: 2.2 |  open", ""},
+		"the one in sync is there":             {there, vol(entry, at("1", 1, volume.CopyHealthy, 2), at("2", 2, volume.CopyHealthy, 2)), "2", "", "node 1 is up"},
+		"it could not be made":                 {away, vol(entry, at("2", 2, volume.CopyFailed, 2)), "2", "", "is failed"},
+		"there is none":                        {away, vol(entry), "2", "", "has not reported a copy"},
+		"its node is away":                     {away, vol(entry, at("1", 1, volume.CopyHealthy, 2)), "1", "", "has not reported a copy"},
+		"files of SeaweedFS are no copy":       {away, vol(entry, at("2", 0, volume.CopyHealthy, 2)), "2", "", "has not reported a copy"},
+		"it missed a compaction":               {away, vol(entry, at("2", 2, volume.CopyHealthy, 1)), "2", "2: 2.2 |  open", ""},
+		"it is in sync and waits for its disk": {there, vol(entry, at("1", 1, volume.CopyFailed, 2)), "1", "", "continues by itself"},
+		"the masters were recovered":           {away, vol(with(func(e *volume.Entry) { e.Unsure = true }), at("2", 2, volume.CopyHealthy, 2)), "2", "", "weedd recover"},
+		"a new volume":                         {away, vol(with(func(e *volume.Entry) { e.State = volume.StateNew }), at("2", 2, volume.CopyHealthy, 2)), "2", "", "is new"},
 	} {
 		v := placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{tt.vol}, Strays: []placement.Stray{{Node: "3", Report: stray.Report}}}
 		ch, why, err := placement.Promote(v, 1, tt.on)
 		switch {
 		case tt.why != "" && (err == nil || !strings.Contains(err.Error(), tt.why)):
 			t.Errorf("%s: %v", name, err)
-		case tt.why == "" && (err != nil || sets(ch.Next) != tt.want || !ch.Lost || ch.Sure != 4 || !strings.Contains(why, "node 1 are abandoned")):
+		case tt.why == "" && (err != nil || sets(ch.Next) != tt.want || !ch.Lost || ch.Sure != 4 || ch.Rewind != (ch.Next.Generation == 1) || !strings.Contains(why, "node 1 are abandoned")):
 			t.Errorf("%s: %q, %+v, %v: %s", name, sets(ch.Next), ch, err, why)
 		}
 	}

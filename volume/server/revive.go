@@ -13,16 +13,19 @@ const (
 	// reviveAfter is how long a failed copy waits at least. The masters replace it sooner if
 	// another copy in sync can lead.
 	reviveAfter = 5 * time.Second
-	// reviveAgain is the pause after an attempt that has failed.
-	reviveAgain = time.Minute
+	// reviveAgainLast is the longest pause after an attempt that has failed.
+	reviveAgainLast = 5 * time.Minute
 )
 
 // reviver takes failed copies into use again that the masters cannot replace, once their
 // disks work (rule R5).
 type reviver struct {
 	s   *Server
-	due map[*store.Volume]time.Time
+	due map[*store.Volume]revival
 }
+
+// revival says since when a copy could be revived, and when that is tried next.
+type revival struct{ since, next time.Time }
 
 func (r *reviver) run(ctx context.Context) {
 	select {
@@ -42,17 +45,19 @@ func (r *reviver) run(ctx context.Context) {
 // round revives the copies that were needed in the round before, too.
 func (r *reviver) round() {
 	was := r.due
-	r.due = map[*store.Volume]time.Time{}
+	r.due = map[*store.Volume]revival{}
 	for _, v := range r.s.opts.Store.Volumes() {
 		if !r.needed(v) {
 			continue
 		}
 		due, seen := was[v]
-		if seen && !time.Now().Before(due) {
+		if !seen {
+			due.since = time.Now()
+		} else if !time.Now().Before(due.next) {
 			if err := r.revive(v); err != nil {
 				r.s.log.Warn("cannot write a failed copy again yet", "volume", v.ID(), "copy", v.CopyID(), "err", err)
 			}
-			due = time.Now().Add(reviveAgain)
+			due.next = time.Now().Add(min(time.Since(due.since), reviveAgainLast))
 		}
 		r.due[v] = due
 	}
