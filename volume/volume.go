@@ -262,7 +262,7 @@ type CopyReport struct {
 	Dir        string    `json:"dir,omitempty"`         // directory of its files; "" when there are none
 	NoRoom     bool      `json:"no_room,omitempty"`     // its disk has too little space for new files
 	Damaged    int       `json:"damaged,omitempty"`     // records known to be bad that could not be repaired
-	BadFiles   string    `json:"bad_files,omitempty"`   // the ids of the first of them that no copy can repair, separated by blanks
+	BadFiles   string    `json:"bad_files,omitempty"`   // the ids of the first of them that no copy which is up can repair, separated by blanks
 	DeadDamage int       `json:"dead_damage,omitempty"` // such records of deleted or replaced files, not counted in Damaged; a compaction removes them
 	Shards     Shards    `json:"shards,omitzero"`       // the shards on this node, if the beginning of the copy, or a foreign volume, is erasure-coded
 	Whole      uint64    `json:"whole,omitempty"`       // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it

@@ -107,7 +107,7 @@ func TestACopyIsPromotedByHandInPlaceOfThoseThatAreLost(t *testing.T) {
 		if !errors.Is(res.Errs[0], tt.err) || (res.Errs[0] == nil) != (tt.err == nil) {
 			t.Errorf("%s: %v", name, res.Errs[0])
 		}
-		if now, _ := next.Volume(1); tt.err == nil && (now.Epoch != e.Epoch+1<<16 || now.Primary != "z" || len(now.InSync) != 1) {
+		if now, _ := next.Volume(1); tt.err == nil && (now.Epoch != e.Epoch+1<<16 || now.Primary != lost(tt.change).Next.Primary || len(now.InSync) != 1) {
 			t.Errorf("%s: %+v", name, now)
 		}
 	}

@@ -64,11 +64,11 @@ func (t *term) view() cluster.View {
 		}
 		v.Problems = append(v.Problems, partProblems(v.Volumes[i])...)
 		for _, c := range vol.Copies {
-			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report, true)...)
+			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report, vol.Entry)...)
 		}
 	}
 	for _, s := range pv.Strays {
-		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report, false)...)
+		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report, nil)...)
 	}
 	v.Problems = append(v.Problems, forkProblems(pv)...)
 	v.Problems = append(v.Problems, t.rewriteProblems(pv)...)
@@ -186,8 +186,8 @@ func others(vol cluster.ViewVolume) string {
 }
 
 // damageProblems reports files that a copy has lost: scrubbing found them damaged, and no
-// other copy could supply good bytes. Only a copy that is listed in the entry has asked all others.
-func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport, listed bool) []cluster.ViewProblem {
+// other copy could supply good bytes. e is the entry that lists the copy; nil for a stray.
+func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport, e *volume.Entry) []cluster.ViewProblem {
 	if r == nil || r.Damaged == 0 || r.Spoiled { // see rewriteProblems
 		return nil
 	}
@@ -196,7 +196,12 @@ func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport, liste
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
 	p := fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, records, node)
-	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && listed {
+	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil {
+		for _, h := range slices.Concat(e.InSync, e.Joining) {
+			if n, ok := a.expected(h.Node); ok { // its copy may have good bytes
+				return []cluster.ViewProblem{start(p, n)}
+			}
+		}
 		p.What += "; no copy has good bytes of " + r.BadFiles
 		return []cluster.ViewProblem{remedy(first(p, uploadOrRemove), "", "weedd rm", ids...)}
 	}

@@ -25,11 +25,17 @@ func (vol *Volume) DeadDamage() bool {
 	return r != nil && r.DeadDamage > 0 && r.Generation == vol.Entry.Generation
 }
 
-// holdJoins removes the joining copies of a volume with DeadDamage, which would prevent its
-// compaction. It reports whether new ones have to wait, too.
+// holdJoins removes the copies that would prevent the compaction of a volume with DeadDamage:
+// those that join, and those that count as lost. It reports whether new ones have to wait. A
+// node that may still come back is waited for, because its copy may repair the record.
 func (d *draft) holdJoins() bool {
-	if !d.vol.DeadDamage() {
+	awaited := func(h volume.Holder) bool { return !d.alive(h) && !d.overdue(h) }
+	if !d.vol.DeadDamage() || slices.ContainsFunc(slices.Concat(d.next.InSync, d.next.Joining), awaited) {
 		return false
+	}
+	if left := slices.DeleteFunc(slices.Clone(d.next.InSync), d.overdue); len(left) < len(d.next.InSync) && len(left) >= d.next.MinCopies() {
+		d.next.InSync = left
+		d.because("a compaction has to remove a damaged record, and cannot wait for copies that count as lost")
 	}
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
 		if d.vol.contests(h) {

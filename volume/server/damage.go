@@ -12,7 +12,7 @@ import (
 // badPlace is damage that could not be repaired.
 type badPlace struct {
 	retry bool          // it is a record or a shard, so a repair may succeed later
-	file  volume.FileID // of a record of which no copy has good bytes; else zero
+	file  volume.FileID // of a record of which no copy that is up has good bytes; else zero
 }
 
 // badPlaceOf describes the damage d in v. It may read the disk.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"weedd/volume"
+	"weedd/volume/store"
 )
 
 // Piece names one record of one copy: Length bytes of .dat at Offset, padding included.
@@ -51,7 +52,7 @@ func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
 // the repair.
 func (s *Server) fetch(ctx context.Context, e volume.Entry, generation uint32, offset, length int64) ([]byte, error) {
 	var errs []error
-	holders := e.InSync
+	unavailable, holders := store.ErrOthersDown, e.InSync
 	if e.Fork == nil && e.Coding == nil {
 		holders = slices.Concat(holders, e.Joining)
 	}
@@ -69,10 +70,13 @@ func (s *Server) fetch(ctx context.Context, e volume.Entry, generation uint32, o
 		if i >= len(e.InSync) && volume.IsAny(err, volume.ErrStale, volume.ErrNoVolume) { // it has not got that far
 			continue
 		}
+		if !errors.Is(err, volume.ErrCorrupt) && s.opts.Peers.Alive(h.Node) {
+			unavailable = volume.ErrUnavailable
+		}
 		errs = append(errs, fmt.Errorf("node %s: %w", h.Node, err))
 	}
 	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, volume.ErrCorrupt) }) {
-		return nil, fmt.Errorf("%w: volume %d: cannot fetch the record at offset %d from any other copy: %v", volume.ErrUnavailable, e.Volume, offset, errors.Join(errs...))
+		return nil, fmt.Errorf("%w: volume %d: cannot fetch the record at offset %d from any other copy: %v", unavailable, e.Volume, offset, errors.Join(errs...))
 	}
 	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("no other copy has an intact record (%d asked)", len(errs))}
 }

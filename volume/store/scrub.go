@@ -29,6 +29,9 @@ type Scrub struct {
 	Read  func(n int64)
 }
 
+// ErrOthersDown is the error of Scrub.Repair if only copies that are down may have good bytes.
+var ErrOthersDown = fmt.Errorf("%w: the other copies are down", volume.ErrUnavailable)
+
 // Place is a position in the files of a volume.
 type Place struct {
 	File   string `json:"file,omitempty"` // suffix of a shard; "" is .dat
@@ -43,7 +46,7 @@ type Damage struct {
 	Repaired bool       `json:"repaired"`
 	Err      string     `json:"error,omitempty"` // why it was not repaired
 	Removed  bool       `json:"-"`               // whole files are missing; Reach tells when they are back
-	// Everywhere means that no other copy has good bytes of the record either.
+	// Everywhere means that no other copy that is up has good bytes of the record either.
 	Everywhere bool `json:"-"`
 }
 
@@ -320,7 +323,7 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 func (s *scrubPass) mend(ctx context.Context, row indexRow, why string) {
 	d := Damage{Place: Place{Offset: row.offset}, Key: row.key, What: why}
 	rec, err := s.good(ctx, row)
-	if d.Everywhere = errors.Is(err, volume.ErrCorrupt); err == nil {
+	if d.Everywhere = volume.IsAny(err, volume.ErrCorrupt, ErrOthersDown); err == nil {
 		err = s.v.Repair(row.offset, rec)
 	}
 	if err != nil {
