@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"weedd/cluster"
 	"weedd/volume"
@@ -63,11 +64,27 @@ func (g *Genesis) Refound(ctx context.Context, dryRun bool) error {
 	if err := g.propose(have, p); err != nil {
 		return err
 	}
-	if err := g.ask(ctx, nodes, p); err != nil {
+	if err := g.askPatiently(ctx, nodes, p); err != nil {
 		return errors.Join(fmt.Errorf("%w: not all masters agree to found a cluster: %v; %s", volume.ErrBadRequest, err, recoverThere),
 			g.replaceOwn(p, nil, "a founder did not promise"))
 	}
 	return nil
+}
+
+// askPatiently is ask for founders that may be bound to a proposal which p replaces. Its proposer
+// gives way when it is asked, and they learn of that within confirmEvery.
+func (g *Genesis) askPatiently(ctx context.Context, nodes []cluster.Node, p Proposal) error {
+	for began := time.Now(); ; {
+		err := g.ask(ctx, nodes, p)
+		if !errors.Is(err, volume.ErrExists) || time.Since(began) > 3*confirmEvery {
+			return err
+		}
+		select {
+		case <-time.After(g.opt.Retry):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 const recoverThere = "if a master still has its raft state, run weedd recover there instead"

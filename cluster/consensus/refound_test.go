@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"weedd/cluster"
 )
@@ -62,4 +64,25 @@ func TestMastersRefoundOnlyAClusterThatIsLost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Only one master remembers the lost cluster, and refuses the proposal on which the others agree.
+func TestATakeoverReplacesAProposalThatIsStuck(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		v := newVillage(t, 3, 3)
+		asked := v.houses[2]
+		asked.opt.DirCluster, asked.opt.Leave = "old", func() error { return nil }
+		asked.restart()
+		if v.settle(3); len(v.founded) > 0 || v.houses[1].genesis.ClusterID() == "" {
+			t.Fatal("the proposal is not stuck")
+		}
+		time.AfterFunc(confirmEvery*3/4, v.houses[1].step)
+		if err := asked.genesis.Refound(t.Context(), false); err != nil {
+			t.Fatal(err)
+		}
+		if v.settle(3); !v.founded[asked.genesis.ClusterID()] {
+			t.Errorf("founded %v", v.founded)
+		}
+	})
 }
