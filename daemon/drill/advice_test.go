@@ -425,6 +425,10 @@ func (a advice) takeOver() bool {
 		return false
 	}
 	args := []string{"takeover", "--yes", "--wait", "10s"}
+	if h := a.hostAt(a.On); h != nil { // the other masters may not know of the earlier cluster
+		a.operator.runOn(nil, append(args, "--master", h.masterAddr())...)
+		return true
+	}
 	if a.operator.run(args...) || !a.chapter.has(damaged|restored) {
 		return true
 	}

@@ -58,6 +58,9 @@ func (h *host) configure() config.Config {
 	}
 	if h.master {
 		add("[master]\nexpect = %d\ndefault_replication = %q", strings.Count(s.hosts, "m"), s.replication)
+		if w.chapter.has(stateLost) { // as the key's help advises for a single master
+			add(`alone_after = "5s"`)
+		}
 		add("volume_size_limit = \"%dMiB\"\nwritable_volumes = %d\nrepair_after = %q", s.volumeMiB, s.writable, s.repairAfter)
 		add("code_after = %q\ncode_shards = %q\nbalance = %q", s.codeAfter, s.shards, []string{"on", "on", "off"}[h.reloads%3])
 	}
