@@ -79,8 +79,8 @@ var (
 func play(t *testing.T, s story, dir string) {
 	w := &world{shape: s.shape, dir: dir, net: faultnet.New(s.shape.seed), journal: newJournal(t)}
 	w.net.SetDefault(lan)
-	if s.shape.slots < 30 {
-		w.journal.log.Expect("could not create a volume")
+	if s.shape.slots < 30 { // the last slot may go to another copy after the leader has chosen it
+		w.journal.log.Expect("could not create a volume", "copy is missing on this node", "ignored an order to drop", "deleting volumes", failedCopy)
 	}
 	w.files, w.operator, w.clients = newFiles(w), newOperator(w), newClients(w)
 	w.found()
