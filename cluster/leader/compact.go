@@ -53,6 +53,7 @@ type compactions struct {
 // compaction tracks one volume that is being compacted, or that is left alone for a while.
 type compaction struct {
 	order   volume.CompactOrder
+	version uint64 // of the entry when it was ordered
 	primary volume.NodeID
 	holders []volume.NodeID
 	before  int64         // bytes of .dat
@@ -216,9 +217,24 @@ func (t *term) follow(run *compaction, vol *placement.Volume, now time.Time) (ov
 	case e.Epoch == run.order.Epoch && !run.begun && now.Sub(run.ordered) < orderLost:
 		return false
 	}
+	// A compaction has failed if the primary gives a reason, or ignores the order. Otherwise it gave
+	// way to a change of the volume.
+	failed := !report.Compacting && report.Compaction != "" || !run.begun && e.Version == run.version
+	run.ordered = time.Time{}
+	if !failed && !run.begun { // no work was wasted, so it may be ordered again at once
+		if v := t.compactions.byHand; v != nil {
+			delete(v.tried, e.Volume)
+		}
+		run.again = now
+		return false
+	}
 	run.pause = min(max(2*run.pause, compactPause), compactPauseMost)
-	run.ordered, run.again = time.Time{}, now.Add(run.pause)
-	t.log.Warn("volume not compacted", "volume", e.Volume, "peer", run.primary, "again", run.pause, "reason", report.Compaction)
+	run.again = now.Add(run.pause)
+	if failed || run.pause == compactPauseMost {
+		t.log.Warn("volume not compacted", "volume", e.Volume, "peer", run.primary, "again", run.pause, "reason", cmp.Or(report.Compaction, "its primary did not begin, or was interrupted each time"))
+	} else {
+		t.log.Info("compaction postponed", "volume", e.Volume, "peer", run.primary, "again", run.pause)
+	}
 	return false
 }
 
@@ -238,7 +254,7 @@ func (c *compactions) begin(vol placement.Volume, copies []volume.Holder, now ti
 		c.runs[e.Volume] = run
 	}
 	run.order, run.primary, run.ordered, run.begun = volume.CompactOrder{Volume: e.Volume, Epoch: e.Epoch, Clock: c.slowest}, e.Primary, now, false
-	run.holders, run.garbage = nil, vol.Garbage()
+	run.version, run.holders, run.garbage = e.Version, nil, vol.Garbage()
 	for _, h := range copies {
 		run.holders = append(run.holders, h.Node)
 		busy[h.Node] = true

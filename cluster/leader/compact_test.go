@@ -24,7 +24,7 @@ func (s *server) compact(ctx context.Context, o volume.CompactOrder) {
 	l.orders++
 	l.compacting++
 	l.most = max(l.most, l.compacting)
-	noRoom := l.noRoom
+	noRoom, reason := l.noRoom, l.abandoned
 	l.mu.Unlock()
 	r.Compacting = true
 	s.set(r)
@@ -33,7 +33,7 @@ func (s *server) compact(ctx context.Context, o volume.CompactOrder) {
 	l.compacting--
 	l.mu.Unlock()
 	if noRoom {
-		r.Compacting, r.Compaction = false, "came to nothing: no room"
+		r.Compacting, r.Compaction = false, reason
 		s.set(r)
 		return
 	}
@@ -118,7 +118,7 @@ func TestOnAFullDiskLessGarbageIsCompacted(t *testing.T) {
 func TestACompactionThatCameToNothingIsTriedAgainMuchLater(t *testing.T) {
 	inLong(t, func(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
-		l.noRoom, l.garbage = true, 0.3
+		l.noRoom, l.abandoned, l.garbage = true, "abandoned: no room", 0.3
 		l.elect()
 		l.littered(*l.cat().Volumes()[0], 500)
 		time.Sleep(50 * time.Second)
@@ -249,4 +249,22 @@ func TestAVolumeMayBeDeletedSoonAfterItsCompaction(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		l.grow(volume.Spec{})
 	})
+}
+
+func TestOnlyACompactionThatFailsIsAWarning(t *testing.T) {
+	for reason, warnings := range map[string]int64{"": 0, "abandoned: no room": 1} {
+		t.Run(reason, func(t *testing.T) {
+			in(t, func(t *testing.T) {
+				l := grown(t, 1, "n1", "n2")
+				l.noRoom, l.abandoned, l.garbage = true, reason, 0.3
+				l.elect()
+				before := l.warned.Load()
+				l.littered(*l.cat().Volumes()[0], 500)
+				time.Sleep(10 * time.Second)
+				if n := l.warned.Load() - before; n != warnings {
+					t.Errorf("%d warnings for the reason %q", n, reason)
+				}
+			})
+		})
+	}
 }

@@ -125,6 +125,7 @@ type lab struct {
 	wrote       time.Time // when the volumes were last written to
 	rests       string    // why volumes must not move automatically
 	noRoom      bool      // compactions fail
+	abandoned   string    // the reason that the primary reports then
 	compacting  int       // volumes under way, on any node
 	most        int       // the most that were under way at a time
 	orders      int

@@ -107,6 +107,8 @@ func (r *Replica) endedLocked(e CompactionEnded) {
 	case e.Err == nil:
 		r.opts.Logger.Info("compaction decided", "volume", id, "generation", e.Compaction.Generation)
 	case r.closed:
+	case errors.As(e.Err, &gaveWay{}):
+		r.opts.Logger.Info("compaction postponed", "volume", id, "generation", e.Compaction.Generation, "reason", e.Err)
 	default:
 		r.opts.Logger.Warn("compaction abandoned", "volume", id, "generation", e.Compaction.Generation, "err", e.Err)
 	}
@@ -242,13 +244,13 @@ func (r *Replica) watchCompaction() {
 	}
 }
 
-// compactionShown returns the compaction state for Report.
+// compactionShown returns the compaction state for Report. An attempt that gave way leaves no text.
 func (r *Replica) compactionShown() (text string, underWay bool) {
 	doing, last := r.core.Compacting()
 	switch {
 	case doing != "":
 		return doing, true
-	case last != nil:
+	case last != nil && !errors.As(last, &gaveWay{}):
 		return "abandoned: " + last.Error(), false
 	}
 	return "", false

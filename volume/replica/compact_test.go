@@ -136,7 +136,10 @@ func TestACompactionEndsWhenACopyFallsSilent(t *testing.T) {
 		c.freeze("b")
 		c.compact(a)
 		a.mustWrite(t, 901, "goes on when b is dropped")
-		testkit.AwaitTrue(t, "the attempt has ended", func() bool { r := a.Report(); return !r.Compacting && r.Compaction != "" })
+		testkit.AwaitTrue(t, "the attempt has ended", func() bool { return !a.Report().Compacting })
+		if why := a.Report().Compaction; why != "" {
+			t.Errorf("it gave way, and is reported as a failure: %s", why)
+		}
 		c.thaw("b")
 		c.await("b is back", inSync(2))
 		if g := c.now().Generation; g != 0 {

@@ -253,7 +253,7 @@ func (c *Core) decided(e volume.Entry) {
 	}
 	c.attempt = nil
 	if e.Generation < a.what.Generation {
-		c.aborted = fmt.Errorf("%w: volume %d: epoch %d began with the old files", volume.ErrStale, c.id, e.Epoch)
+		c.aborted = gaveWay{fmt.Errorf("%w: volume %d: epoch %d began with the old files", volume.ErrStale, c.id, e.Epoch)}
 	}
 	c.emit(CompactionEnded{Compaction: a.what, Err: c.aborted})
 }
@@ -269,8 +269,12 @@ func (c *Core) advance() {
 	if a == nil || a.step == asking {
 		return
 	}
+	if c.failed != nil {
+		c.abort(c.failed)
+		return
+	}
 	if err := c.hindered(a); err != nil {
-		c.abort(err)
+		c.abort(gaveWay{err})
 		return
 	}
 	all := func(ok func(*part) bool) bool {
@@ -307,11 +311,15 @@ func (c *Core) advance() {
 	}
 }
 
-// hindered returns why an attempt cannot go on, or nil.
+// gaveWay is the error of an attempt that has ended because the volume or its copies changed, as
+// in a move, a restart or an operator's command. Nothing is wrong with the compaction.
+type gaveWay struct{ error }
+
+func (e gaveWay) Unwrap() error { return e.error }
+
+// hindered returns the change that an attempt must give way to, or nil.
 func (c *Core) hindered(a *attempt) error {
 	switch {
-	case c.failed != nil:
-		return c.failed
 	case !c.Leading() || c.entry.Epoch != a.what.Epoch:
 		return fmt.Errorf("%w: epoch %d has passed", volume.ErrStale, a.what.Epoch)
 	case !c.entry.State.Changeable():
