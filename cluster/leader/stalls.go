@@ -3,6 +3,7 @@ package leader
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"weedd/cluster"
@@ -46,9 +47,9 @@ type watched struct {
 
 // failure is the last new copy of a volume that has failed, and how many have.
 type failure struct {
-	copy  volume.CopyID
-	why   string
-	count int
+	copies []volume.CopyID // that have failed and were still in the entry then
+	why    string
+	count  int
 }
 
 // noteFailed records new copies that have failed. It must see every round, because the round
@@ -56,13 +57,20 @@ type failure struct {
 func (s *stalls) noteFailed(view placement.View) {
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
+		was := s.failed[vol.Entry.Volume]
+		now := failure{count: was.count + 1} // copies that fail together count once
 		for _, h := range vol.Entry.Joining {
-			if bad, was := vol.Bad(h), s.failed[vol.Entry.Volume]; bad != "" && h.Copy != was.copy {
-				if s.failed == nil {
-					s.failed = map[volume.ID]failure{}
+			if bad := vol.Bad(h); bad != "" {
+				if now.copies = append(now.copies, h.Copy); !slices.Contains(was.copies, h.Copy) {
+					now.why = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
 				}
-				s.failed[vol.Entry.Volume] = failure{h.Copy, fmt.Sprintf("the last, on node %s, is %s", h.Node, bad), was.count + 1}
 			}
+		}
+		if now.why != "" {
+			if s.failed == nil {
+				s.failed = map[volume.ID]failure{}
+			}
+			s.failed[vol.Entry.Volume] = now
 		}
 	}
 }
