@@ -83,15 +83,19 @@ func (vol *Volume) outgrew(r *volume.CopyReport) bool {
 	return r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !whole(r)
 }
 
-// copyOn finds the copy of vol that a node reports, named by the entry or not.
-func (p *plan) copyOn(vol *Volume, node volume.NodeID) (kept, bool) {
-	if r := vol.report(node); r != nil && r.Copy != 0 {
-		return kept{volume.Holder{Node: node, Copy: r.Copy}, r}, true
-	}
-	for _, s := range p.strays[vol.Entry.Volume] {
-		if s.Node == node && s.Report.Copy != 0 {
-			return kept{volume.Holder{Node: node, Copy: s.Report.Copy}, s.Report}, true
+// copyOn finds the copy of vol that a node reports, named by the entry or not. It prefers a
+// healthy one: a node that got the disk of another has lost its own copy, and has that node's.
+func (p *plan) copyOn(vol *Volume, node volume.NodeID) (c kept, ok bool) {
+	consider := func(r *volume.CopyReport) {
+		if r != nil && r.Copy != 0 && (!ok || c.report.State != volume.CopyHealthy && !c.report.Frozen && r.State == volume.CopyHealthy) {
+			c, ok = kept{volume.Holder{Node: node, Copy: r.Copy}, r}, true
 		}
 	}
-	return kept{}, false
+	consider(vol.report(node))
+	for _, s := range p.strays[vol.Entry.Volume] {
+		if s.Node == node {
+			consider(s.Report)
+		}
+	}
+	return c, ok
 }

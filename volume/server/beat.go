@@ -226,7 +226,10 @@ func (s *Server) reportOf(id volume.ID) (volume.CopyReport, bool) {
 	s.mu.Unlock()
 	switch {
 	case isLost:
-		lost.Beside = s.besideReport(id)
+		if lost.Beside = s.besideReport(id); lost.Beside == nil && r != nil && r.Self().Copy != lost.Copy {
+			other := s.reached(s.codingReport(r, r.Report())) // it may be the last one, on a disk from another node
+			lost.Beside = &other
+		}
 		return lost, true
 	case r != nil:
 		rep := s.reached(s.codingReport(r, r.Report()))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store"
 )
 
 const (
@@ -32,11 +33,14 @@ func (s *Server) makeWay(e volume.Entry, h volume.Holder) (beside bool, err erro
 	if err := s.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
 		return false, err
 	}
+	c := clearing{s, e, fmt.Sprintf("replaced by copy %s at epoch %d, version %d of the volume", h.Copy, e.Epoch, e.Version)}
+	if c.mayBeLast() {
+		return false, errors.New("this node keeps its old copy, because no copy in sync responds")
+	}
 	s.endSuccessor(e.Volume)
 	if err := s.closeCopy(e.Volume); err != nil && s.reach(e.Volume).Fenced == nil {
 		return false, err
 	}
-	c := clearing{s, e, fmt.Sprintf("replaced by copy %s at epoch %d, version %d of the volume", h.Copy, e.Epoch, e.Version)}
 	ours, blocked := s.opts.Store.Here(e.Volume)
 	if blocked {
 		ours = append(ours, 0)
@@ -51,6 +55,35 @@ func (s *Server) makeWay(e volume.Entry, h volume.Holder) (beside bool, err erro
 		}
 	}
 	return beside, nil
+}
+
+// mayBeLast reports whether the copy that is served here has records, and no copy in sync responds.
+// The leader may not know yet that their nodes are gone. No new copy can be filled then, and the
+// old one may be all that is left to promote.
+func (c clearing) mayBeLast() bool {
+	r := c.s.copy(c.e.Volume)
+	if r == nil || c.e.State == volume.StateNew {
+		return false
+	}
+	if rep := c.s.reached(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= store.SuperBlockSize {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(c.s.ctx, spareLimit)
+	defer cancel()
+	for {
+		for _, h := range c.e.InSync {
+			asking, stop := context.WithTimeout(ctx, spareLimit/time.Duration(len(c.e.InSync)))
+			_, err := c.s.verifyAt(asking, c.e.Volume, h, 0)
+			if stop(); err == nil {
+				return false
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return true
+		case <-time.After(spareAgain):
+		}
+	}
 }
 
 // clear deletes an old copy if it can be spared, and else sets it aside.
