@@ -21,7 +21,7 @@ func (p *plan) settleCoded(vol *Volume) (Step, bool) {
 	if d.demote(); len(d.reasons) > 0 || !d.led() {
 		return d.step()
 	}
-	for _, do := range []func(){d.bear, d.finish, d.regain, d.tidy, d.rehome} {
+	for _, do := range []func(){d.recallShards, d.bear, d.finish, d.regain, d.tidy, d.rehome} {
 		if do(); len(d.reasons) > 0 {
 			return d.step()
 		}
@@ -419,6 +419,9 @@ func (d *draft) spare(h volume.Holder) bool {
 // can still be read. So it stays until all others have their shards, or another copy has
 // the whole volume.
 func (d *draft) useless(h volume.Holder) bool {
+	if d.needed(h) && d.vol.own(h).State != volume.CopyFailed { // it differs from the primary, but only after its shards
+		return false
+	}
 	if r := d.vol.own(h); !d.vol.bad(h) || r == nil || r.State != volume.CopyFailed || r.Shards.Here == 0 {
 		return d.vol.bad(h)
 	}
@@ -489,9 +492,10 @@ func (d *draft) shardHome(h volume.Holder, shards uint32) (best *site, busy bool
 		}
 		return cmp.Or(cmp.Compare(again(a), again(b)), cmp.Compare(a.holds, b.holds), cmp.Compare(tie(d.next.Volume, a.ID), tie(d.next.Volume, b.ID)), cmp.Compare(a.ID, b.ID)) < 0
 	}
+	reserved := d.reserved()
 	for _, s := range d.all {
 		taken := slices.ContainsFunc(holders, func(o volume.Holder) bool { return o.Node == s.ID && !(o == h && d.useless(h)) })
-		if taken || !d.keeps(s, &d.next) || !s.fits(d.diskOf(s, &d.next), each*int64(bits.OnesCount32(shards))) || !d.spreads(holders, parts, s, shards) {
+		if taken || slices.Contains(reserved, s.ID) || !d.keeps(s, &d.next) || !s.fits(d.diskOf(s, &d.next), each*int64(bits.OnesCount32(shards))) || !d.spreads(holders, parts, s, shards) {
 			continue
 		}
 		if s.joining >= d.set.RepairCopies {

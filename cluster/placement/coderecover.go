@@ -69,8 +69,9 @@ func codeAs(next *volume.Entry, copies []kept) {
 }
 
 // promoteCoding plans how a volume in shards goes on with a promoted copy, see Promote.
-// Joining copies keep their shards: they were not in sync, so they are not dropped. It
-// refuses if too few shards would be left to read the volume.
+// Joining copies keep their shards: they were not in sync, so they are not dropped. Copies
+// that the entry does not name join with theirs. It refuses if too few shards would be left to
+// read the volume.
 func (p *plan) promoteCoding(vol *Volume, next *volume.Entry, lead kept) (refused string) {
 	if next.Coding = nil; whole(lead.report) {
 		return ""
@@ -81,7 +82,7 @@ func (p *plan) promoteCoding(vol *Volume, next *volume.Entry, lead kept) (refuse
 			copies = append(copies, kept{h, r})
 		}
 	}
-	copies = ofOne(copies)
+	copies = ofOne(append(copies, p.strayShards(vol)...))
 	if here := shardsOf(copies); !lead.report.Shards.Enough(here) {
 		return fmt.Sprintf("it is in shards, and only %d of them would be left; reading needs %d", bits.OnesCount32(here), lead.report.Shards.Data)
 	}

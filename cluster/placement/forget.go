@@ -72,10 +72,11 @@ func (p *plan) tooFewShards(vol *Volume, copies []Stray) bool {
 	for _, c := range copies {
 		switch r := c.Report; {
 		case r.State == volume.CopyLost || !p.alive(volume.Holder{Node: c.Node}):
+		case r.Copy != 0 && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0: // it waits for shards to be built from
 		case whole(r):
 			return false
 		default:
-			made, here = r.Shards, here|r.Shards.Here|r.Shards.Lost
+			made, here = r.Shards, here|r.Shards.Here
 		}
 	}
 	return made.Data > 0 && !made.Enough(here)

@@ -1,0 +1,101 @@
+package placement_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"weedd/cluster/placement"
+	"weedd/volume"
+)
+
+// moveDisks puts the copy of each node in to on the other node that it names, all at once.
+func (w *world) moveDisks(to map[volume.NodeID]volume.NodeID) {
+	kept := map[volume.Holder]*piece{}
+	for h, p := range w.kept {
+		if other, moves := to[h.Node]; moves {
+			h.Node = other
+		}
+		if h.Node != "" {
+			kept[h], w.made[h] = p, true
+		}
+	}
+	w.kept = kept
+}
+
+// decide lets the masters take steps while the nodes do nothing.
+func (w *world) decide() {
+	for range 10 {
+		for _, s := range placement.Settle(w.view(), placement.Settings{}) {
+			w.propose(s.Reason, *s.Change)
+		}
+	}
+}
+
+func TestShardsOnTheWrongNodeAreUsed(t *testing.T) {
+	t.Parallel()
+	type moves = map[volume.NodeID]volume.NodeID
+	for name, happen := range map[string]func(w *world, a, b volume.NodeID){
+		"two disks are swapped": func(w *world, a, b volume.NodeID) { w.moveDisks(moves{a: b, b: a}) },
+		"a disk takes the place of a broken one, and is replaced by an empty one": func(w *world, a, b volume.NodeID) {
+			w.moveDisks(moves{a: b, b: ""})
+		},
+		"two hosts lose their ids, which is noticed one after the other": func(w *world, a, b volume.NodeID) {
+			w.add("x/r/d")
+			w.add("x/r/e")
+			w.moveDisks(moves{a: "d", b: "e"})
+			w.made[holderOn(w, b)] = false // it says nothing
+			w.away(a, time.Hour)
+			w.decide()
+			w.away(b, time.Hour)
+		},
+		"one host is wiped, and another loses its id": func(w *world, a, b volume.NodeID) {
+			w.add("x/r/d")
+			w.moveDisks(moves{a: "", b: "d"})
+			w.made[holderOn(w, b)] = false
+			w.away(a, time.Hour)
+			w.decide()
+			w.add("x/r/e")
+			w.away(b, time.Hour)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
+			w.wish(volume.FormShards)
+			w.want("coded: 2 2 2")
+			others := slices.DeleteFunc([]volume.NodeID{"a", "b", "c"}, func(id volume.NodeID) bool { return id == w.entry().Primary })
+			happen(w, others[0], others[1])
+			w.decide()
+			for h := range w.kept {
+				if _, named := w.entry().Names(h); !named {
+					w.fail("the copy %v is not used", h)
+				}
+			}
+			w.want("coded: 2 2 2")
+		})
+	}
+}
+
+func holderOn(w *world, node volume.NodeID) volume.Holder {
+	h, _, _ := w.entry().Holder(node)
+	return h
+}
+
+func TestCopiesThatWaitForShardsDoNotKeepAVolumeFromBeingForgotten(t *testing.T) {
+	t.Parallel()
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateFull, Primary: "1", InSync: hs("1.1"), Joining: hs("2.2")}
+	for _, tt := range []struct {
+		size int64 // of the joining copy
+		want error
+	}{{0, nil}, {4096, volume.ErrBadRequest}} {
+		last, joins := rep("1", 1, volume.CopyHealthy), rep("2", 2, volume.CopyHealthy)
+		last.Report.Shards = volume.Shards{Data: 4, Parity: 2, Here: 0b11, Lost: 0b1100}
+		joins.Report.Epoch, joins.Report.Size = 0, tt.size
+		v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}, Volumes: []placement.Volume{vol(entry, last, joins)}}
+		v.Nodes[0].Told, v.Nodes[1].Told = true, true
+		if _, err := placement.Forget(v, []volume.ID{1}); !errors.Is(err, tt.want) {
+			t.Errorf("the joining copy has %d bytes: %v", tt.size, err)
+		}
+	}
+}
