@@ -18,6 +18,9 @@ var warnings = []struct {
 		"a master does not answer",
 		"not all volumes could be handed over",
 		"leadership of the masters could not be handed over",
+		"cannot settle volumes", // the leader has lost its majority
+		"cannot delete volumes",
+		"a master could not be admitted yet",
 	}},
 	{died | partitioned | diskTrouble | disaster, []string{
 		"raft: ",
@@ -57,9 +60,13 @@ var warnings = []struct {
 		"cannot write",
 		"cannot keep the records that are cut off",
 		"cannot compute the checksum",
-		"volume cannot be scrubbed",
+		"cannot reopen a copy whose disk is writable again",
+		"not searching for shards on a disk that does not answer",
 	}},
 	{diskTrouble | disaster, []string{
+		"volume cannot be scrubbed",
+		"could not check the new files for lost ones",
+		"could not finish interrupted work on a volume's shards",
 		"copy failed and accepts no more writes",
 		"copy accepts no more writes until it is reopened",
 		"copy is missing on this node",
@@ -84,6 +91,10 @@ var warnings = []struct {
 		"removed files of a copy were written back",
 		"checkpoint cannot be used",
 		"records near the end of the volume are damaged",
+		"new files of a compaction cannot be used",
+		"new files of a compaction are gone",
+		"volume is served for reads only", // its data no longer matches its checkpoint
+		"checksums of the shards cannot be used",
 	}},
 	{disaster, []string{
 		"operator decided about copies that differ",
@@ -94,6 +105,7 @@ var warnings = []struct {
 		"this node has left its cluster",
 		"a raft connection",
 		"orders refused",
+		"this master has promised itself to node",
 	}},
 	{restored, []string{
 		"decisions of the masters were lost",
