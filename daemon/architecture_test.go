@@ -28,8 +28,8 @@ var layers = []layer{
 		"daemon/config", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/checkup"}},
 	{"the process", true, []string{"daemon", "daemon/weed"}},
 	{"commands", true, []string{"daemon/cli"}},
-	{"programs", true, []string{"daemon/weedd", "daemon/benchhttp", "volume/volumepb/generate"}},
-	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/disasters", "daemon/drill", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
+	{"programs", true, []string{"daemon/weedd", "volume/volumepb/generate"}},
+	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/disasters", "daemon/drill", "daemon/benchhttp", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
 }
 
 // owners maps libraries that shape the code around them to the packages that may import
@@ -47,7 +47,7 @@ var owners = map[string][]string{
 	"github.com/golang-jwt/jwt/v5":        {"volume/wire"},
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/trace"},
-	"google.golang.org/grpc": {"cluster/clusterrpc", "volume/volumerpc", "volume/rpcwire", "daemon/internalnet", "daemon",
+	"google.golang.org/grpc": {"cluster/clusterrpc", "volume/volumerpc", "volume/rpcwire", "daemon/internalnet", "daemon", "daemon/daemontest",
 		"cluster/mastergrpc", "cluster/masterpb", "volume/volumegrpc", "volume/volumepb"},
 }
 
