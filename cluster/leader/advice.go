@@ -32,6 +32,12 @@ func (a *adviser) drain(node volume.NodeID, dir string) (cluster.ViewDrain, bool
 	return cluster.ViewDrain{}, false
 }
 
+// drained reports whether a whole node is being drained.
+func (a *adviser) drained(node volume.NodeID) bool {
+	_, ok := a.drain(node, "")
+	return ok
+}
+
 // address returns what names a node on a command line.
 func (a *adviser) address(id volume.NodeID) string {
 	for _, n := range a.view.Nodes {
@@ -159,7 +165,7 @@ func (a *adviser) unsure(w placement.Waiting) cluster.ViewProblem {
 // expected returns a node if it is down, and nothing says that it will stay so.
 func (a *adviser) expected(id volume.NodeID) (cluster.ViewNode, bool) {
 	i := slices.IndexFunc(a.view.Nodes, func(n cluster.ViewNode) bool { return n.ID == id })
-	if _, drained := a.drain(id, ""); i < 0 || drained {
+	if i < 0 || a.drained(id) {
 		return cluster.ViewNode{}, false
 	}
 	n := a.view.Nodes[i]

@@ -79,10 +79,10 @@ func (c *compaction) failed(r placement.Rewrite, now time.Time) bool {
 }
 
 // rewriteProblems reports damaged shards, and the files that they have cost.
-func (t *term) rewriteProblems(view placement.View) (out []cluster.ViewProblem) {
+func (t *term) rewriteProblems(view placement.View, advise *adviser) (out []cluster.ViewProblem) {
 	for _, r := range placement.Rewrites(view, t.opt.Placement, 0, math.Inf(1)) {
 		if r.Damaged {
-			out = append(out, damagedProblem(r, t.mayRewrite()))
+			out = append(out, advise.damagedProblem(r, t.mayRewrite()))
 		}
 	}
 	for _, vol := range view.Volumes {
@@ -104,12 +104,15 @@ func primaryReport(vol placement.Volume) *volume.CopyReport {
 
 // damagedProblem says how far the rewrite of a volume with damaged shards is. refused is the
 // error of mayRewrite.
-func damagedProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
+func (a *adviser) damagedProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
 	p := fail(shardsDamaged, "volume %d: its shards are damaged, and too few others are left to repair them; its readable files are to be written into ordinary copies", r.Volume.Entry.Volume)
 	switch lead := primaryReport(r.Volume); {
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
 		return first(p, "upgrade all masters")
+	case r.Awaits != "" && a.drained(r.Awaits):
+		p.What += ", but " + r.Waits
+		return remedy(first(p, "start that node, which is enough; or make sure that all nodes that are down are permanently lost"), "", "weedd repair")
 	case r.Waits != "":
 		p.What += ", but " + r.Waits
 		return first(p, "start the nodes of the volume that are down, and make it writable if it is read-only")

@@ -71,7 +71,7 @@ func (t *term) view() cluster.View {
 		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report, nil)...)
 	}
 	v.Problems = append(v.Problems, forkProblems(pv)...)
-	v.Problems = append(v.Problems, t.rewriteProblems(pv)...)
+	v.Problems = append(v.Problems, t.rewriteProblems(pv, &advise)...)
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
 		_, known := cat.Volume(s.Report.Volume)

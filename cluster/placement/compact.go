@@ -29,11 +29,12 @@ func (vol *Volume) DeadDamage() bool {
 // those that join, and those that count as lost. It reports whether new ones have to wait. A
 // node that may still come back is waited for, because its copy may repair the record.
 func (d *draft) holdJoins() bool {
-	awaited := func(h volume.Holder) bool { return !d.alive(h) && !d.overdue(h) }
+	lost := func(h volume.Holder) bool { return d.overdue(h) || !d.alive(h) && d.beingDrained(d.vol, h) }
+	awaited := func(h volume.Holder) bool { return !d.alive(h) && !lost(h) }
 	if !d.vol.DeadDamage() || slices.ContainsFunc(slices.Concat(d.next.InSync, d.next.Joining), awaited) {
 		return false
 	}
-	if left := slices.DeleteFunc(slices.Clone(d.next.InSync), d.overdue); len(left) < len(d.next.InSync) && len(left) >= d.next.MinCopies() {
+	if left := slices.DeleteFunc(slices.Clone(d.next.InSync), lost); len(left) < len(d.next.InSync) && len(left) >= d.next.MinCopies() {
 		d.next.InSync = left
 		d.because("a compaction has to remove a damaged record, and cannot wait for copies that count as lost")
 	}

@@ -23,6 +23,8 @@ type Rewrite struct {
 	Tight bool
 	Lead  *Step  // makes one of the chosen copies the primary first; nil if one is
 	Waits string // why it cannot begin now; "" if it can
+	// Awaits is the node that is down, if that is the reason.
+	Awaits volume.NodeID
 }
 
 // Rewrites plans a rewrite for each volume in shards that is damaged or pressed, or has at
@@ -92,7 +94,7 @@ func (d *draft) rewrite(r *Rewrite) (waits string) {
 	case !d.led() || lead == nil || !lead.Leads && !lead.Compacting:
 		return "it has no primary that accepts writes"
 	}
-	if r.Order.Gone, waits = d.givenUp(); waits != "" {
+	if r.Order.Gone, waits = d.givenUp(r); waits != "" {
 		return waits
 	}
 	if r.Order.Copies = d.fitting(d.rewriters()); r.Order.Copies == nil {
@@ -110,13 +112,14 @@ func (d *draft) rewrite(r *Rewrite) (waits string) {
 
 // givenUp returns the shards that a rewrite does without. A node that is only away may have
 // what the others lack, and a copy that is joining may soon, so the rewrite waits for both.
-func (d *draft) givenUp() (gone uint32, waits string) {
+func (d *draft) givenUp(plan *Rewrite) (gone uint32, waits string) {
 	e, c := d.vol.Entry, d.vol.Entry.Coding
 	gone = c.All()
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch r := d.vol.own(h); {
 		case d.overdue(h):
 		case !d.alive(h):
+			plan.Awaits = h.Node
 			return 0, fmt.Sprintf("node %s may have good shards, and has been down for %v; after %v the rewrite does without it", h.Node, d.away(h).Round(time.Second), d.set.RepairAfter)
 		case r == nil:
 			return 0, fmt.Sprintf("node %s has not reported its copy yet", h.Node)
