@@ -54,7 +54,8 @@ func (p *plan) mayHave(vol *Volume) string {
 	for _, s := range strays {
 		r := s.Report
 		is := r.State == volume.CopyHealthy && (r.Copy != 0 || fresh) // a fresh volume is made from SeaweedFS's files, so these count
-		if is && p.alive(volume.Holder{Node: s.Node}) {
+		// A copy that has missed a compaction cannot be promoted (rule R13). It will be set aside.
+		if is && r.Generation >= e.Generation && p.alive(volume.Holder{Node: s.Node}) {
 			return fmt.Sprintf("node %s is up and has a copy, which is %s: weedd promote may be able to use it; to abandon that copy too, stop weedd on that node first", s.Node, r.State)
 		}
 	}

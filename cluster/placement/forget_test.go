@@ -48,6 +48,7 @@ func TestWhichVolumesMayBeForgottenByHand(t *testing.T) {
 		"it has failed":                               {there, vol(entry, rep("1", 1, volume.CopyFailed)), nil, ""},
 		"it was not reported yet":                     {there, vol(entry), nil, "node 1 is up, and its copy in sync is not heard yet"},
 		"a copy that joined is there":                 {away, vol(entry, rep("2", 2, volume.CopyHealthy)), nil, "weedd promote"},
+		"one that has missed a compaction":            {away, vol(with(func(e *volume.Entry) { e.Generation = 1 })), stray("3", 7), ""},
 		"one that the entry does not name":            {away, vol(entry), stray("3", 7), "node 3 is up and has a copy"},
 		"after a recovery, one that it does not name": {away, vol(unsure), stray("3", 7), "node 3 is up and has a copy"},
 		"files that may be adopted are there":         {away, vol(adopting), stray("3", 0), "node 3 is up and has a copy"},

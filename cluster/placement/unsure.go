@@ -123,7 +123,7 @@ type Waiting struct {
 	Count   int
 	Why     string          // what the first waits for; "" if it is about to be settled
 	Without []volume.NodeID // nodes to declare lost, sorted
-	Forget  []volume.ID     // volumes of which no node has a copy
+	Forget  []volume.ID     // volumes of which no node has a usable copy
 	Behind  volume.ID       // a volume whose newest copy has missed a compaction
 }
 
@@ -149,10 +149,11 @@ func Unsure(v View, set Settings) (w Waiting) {
 				nodes = append(nodes, c.holder.Node)
 			}
 		}
+		useless := len(nodes) == 0 && p.mayHave(vol) == ""
 		if w.Why == "" {
-			first, w.Why, blocked, lost = vol.Entry.Volume, why, len(nodes) > 0, len(copies) == 0
+			first, w.Why, blocked, lost = vol.Entry.Volume, why, len(nodes) > 0, useless || len(copies) == 0
 		}
-		if without = append(without, nodes...); len(copies) == 0 && p.mayHave(vol) == "" {
+		if without = append(without, nodes...); useless {
 			forget = append(forget, vol.Entry.Volume)
 		}
 	}

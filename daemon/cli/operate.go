@@ -395,9 +395,9 @@ are lost, and their numbers are never reused. If a copy returns later, it is not
 its files are set aside on its host, where "weedd volume export" can read them.
 
 The command is refused while a running node has not reported its volumes yet, or has a
-copy of one of these volumes in any condition. "weedd promote" may be able to use that
-copy. To abandon it too, first stop the daemon on that node. Shards that are too few to
-read the volume do not count as a copy.
+healthy copy of one of these volumes. "weedd promote" may be able to use that copy. To
+abandon it too, first stop the daemon on that node. Shards that are too few to read the
+volume do not count, nor does a copy that has missed a compaction: they are set aside.
 
 Without --yes, only print what would be lost.` + fromMasters + operateExits,
 		Example: `  weedd repair --dry-run
