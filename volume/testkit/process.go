@@ -46,7 +46,8 @@ type run struct {
 	reaped bool // the process id may belong to somebody else
 }
 
-// Start starts the process. It is killed at the end of the test that started it first.
+// Start starts the process. It is killed at the end of the test that started it first, which
+// also ends the check of the Log.
 // A failed test prints the end of LogFile.
 func (p *Process) Start(t testing.TB) {
 	t.Helper()
@@ -58,6 +59,9 @@ func (p *Process) Start(t testing.TB) {
 		return
 	}
 	t.Cleanup(func() {
+		if p.Log != nil {
+			p.Log.log.Expect("") // the processes that are killed later notice
+		}
 		p.Kill()
 		if t.Failed() && p.LogFile != "" {
 			t.Logf("the end of %s:\n%s", filepath.Base(p.LogFile), p.Tail())
