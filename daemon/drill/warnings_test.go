@@ -21,6 +21,11 @@ var warnings = []struct {
 		"cannot settle volumes", // the leader has lost its majority
 		"cannot delete volumes",
 		"a master could not be admitted yet",
+		"copy set aside", // it was replaced, and has missed a compaction that nobody remembers (R14)
+	}},
+	{died, []string{ // between noting a new copy in the ledger and creating its files
+		"copy is missing on this node",
+		"ignored an order",
 	}},
 	{died | partitioned | diskTrouble | disaster, []string{
 		"raft: ",

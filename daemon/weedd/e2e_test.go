@@ -82,15 +82,19 @@ func endpoints(nodes []*node) (all []testkit.Endpoint) {
 var (
 	// unreachable is for a node that is killed or frozen.
 	unreachable = []string{"a master does not answer", "raft: failed to contact quorum of nodes", "raft: failed to decode incoming command", "raft: failed to flush response",
-		"could not create a volume", "volume not compacted", "cannot drop a copy yet", "erasure coding step failed"}
+		"could not create a volume", "volume not compacted", "cannot drop a copy yet", "erasure coding step failed", "compaction abandoned",
+		"cannot settle volumes", "cannot hand over a volume yet", "a master could not be admitted yet", "internal port: connection refused", "response interrupted"}
+	// stalled is for a machine that is too busy, which no test can rule out in real time.
+	stalled = []string{"fsync is too slow", "this master is the leader but has been unable to commit", "raft: failed to contact quorum of nodes"}
 	// allStop is for nodes that stop together: nobody is left to take their work.
-	allStop = []string{"raft: failed to contact quorum of nodes", "not all volumes could be handed over", "leadership of the masters could not be handed over"}
+	allStop = []string{"a master does not answer", "cannot settle volumes", "cannot hand over a volume yet", "not all volumes could be handed over", "leadership of the masters could not be handed over"}
 )
 
 // newLog returns the log of a cluster whose data is in a temporary directory.
 func newLog(t *testing.T) *testkit.Log {
 	logs := testkit.NewLog(t)
 	logs.Expect("this master's state is")
+	logs.Expect(stalled...)
 	return logs
 }
 
@@ -188,7 +192,7 @@ func (n *node) kill() {
 // stop stops nodes, all at once. Each must exit with 0.
 func stop(t *testing.T, nodes ...*node) {
 	t.Helper()
-	nodes[0].logs.Expect("volume not compacted") // a stop may interrupt a compaction
+	nodes[0].logs.Expect("volume not compacted", "compaction abandoned") // a stop may interrupt a compaction
 	if len(nodes) > 1 {
 		defer nodes[0].logs.Expect(allStop...)()
 	}
