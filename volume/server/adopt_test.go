@@ -356,11 +356,12 @@ func (a *adoption) runWithCrashes(rng *rand.Rand, nodes []volume.NodeID, done fu
 
 // dieInRecovery opens the store of a node that is down, and dies in the n-th operation of that.
 func (c *cluster) dieInRecovery(id volume.NodeID, fs *faultfs.FS, n int) *faultfs.FS {
-	ledger, err := store.OpenLedger(c.home(id), "/copies")
+	home := c.home(id)
+	ledger, err := store.OpenLedger(home, "/copies")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	death := dieIn(n, fs)
+	death := dieIn(n, fs, home)
 	s, err := store.Open(store.Options{FS: fs, Dirs: []store.Dir{{Path: "/data", Init: true}}, Ledger: ledger, Log: slog.New(slog.DiscardHandler), Now: time.Now})
 	if err != nil && !death.dead() {
 		c.t.Fatalf("open store of %s: %v", id, err)

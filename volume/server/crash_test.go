@@ -45,6 +45,7 @@ func (c *cluster) dieIn(id volume.NodeID, n int) *countdown {
 // crash kills a node and returns its disk. With power, the disk loses what the seed picks of
 // its unsynced data.
 func (c *cluster) crash(id volume.NodeID, power bool, seed uint64) *faultfs.FS {
+	c.home(id) // a dead process does not record in its ledger that its disk is gone
 	fs := c.kill(id, make(chan struct{}))
 	c.master.mu.Lock()
 	delete(c.master.reports, id) // a dead process does not report what failed as it died
