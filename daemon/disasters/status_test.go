@@ -251,13 +251,12 @@ func (d *statusDesk) singleCopies() {
 		d.T.Fatal(err)
 	}
 	_, _ = d.Nodes[0].Read(fid) // finds the damage
-	p := d.problem("weedd volume check")
-	if status, answer, err := d.Nodes[0].Do(http.MethodDelete, "/"+fid, nil); err != nil || status != http.StatusAccepted {
-		d.T.Fatalf("delete the damaged file: %d %s, %v", status, answer, err)
+	p := d.problem("weedd rm " + fid)
+	d.types(p.Command, "weedd status --wait 20s")
+	if status, answer, err := d.Nodes[0].Do(http.MethodGet, "/"+fid, nil); err != nil || status != http.StatusNotFound {
+		d.T.Errorf("read the deleted file: %d %s, %v", status, answer, err)
 	}
 	delete(d.files, fid)
-	d.run(p.Command)
-	d.types("weedd status --wait 20s")
 
 	d.put("replication=000&collection=docs", 1000)
 	p = d.problem("weedd replication")
