@@ -10,7 +10,15 @@ var (
 		"raft: failed to contact quorum of nodes",
 		"raft: failed to decode incoming command",
 		"raft: failed to flush response",
+		"this master is the leader but has been unable to commit",
+		"a master could not be admitted yet",
+		"cannot settle volumes",
+		"cannot delete volumes",
 		"could not create a volume",
+		"response interrupted",
+		"cannot hand over a volume yet",
+		"not all volumes could be handed over",
+		"leadership of the masters could not be handed over",
 		"cannot drop a copy yet",
 		"compaction abandoned",
 		"volume not compacted",
@@ -19,6 +27,8 @@ var (
 	// MajorityStopped is for planned stops that leave the masters without a majority.
 	MajorityStopped = []string{
 		"raft: failed to contact quorum of nodes",
+		"cannot settle volumes",
+		"cannot hand over a volume yet",
 		"not all volumes could be handed over",
 		"leadership of the masters could not be handed over",
 	}
@@ -32,12 +42,20 @@ var (
 		"copy set aside",
 	}
 	// RecordDamaged is for wrong bytes in a volume.
-	RecordDamaged = []string{"cannot read a file from this copy", "damage was repaired", "damage could not be repaired"}
+	RecordDamaged = []string{
+		"cannot read a file from this copy",
+		"cannot compute the checksum",
+		"damage was repaired",
+		"damage could not be repaired",
+		"a damaged record is kept as it is",
+	}
 	// DiskGone is for a directory that vanishes, or is empty at a start.
 	DiskGone = []string{
 		"data directory is fenced",
 		"data directory is not used",
 		"copy is missing on this node",
+		"could not create a volume",
+		"cannot drop a copy yet",
 		"an old copy stays on a disk that cannot be used",
 	}
 )
