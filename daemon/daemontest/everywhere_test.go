@@ -54,6 +54,9 @@ func TestWhatAnOperationAnsweredHoldsAtEveryNode(t *testing.T) {
 			t.Errorf("a node that is away was waited for for %v", took)
 		}
 		o.isGone(fid)
+		// A master waits only 2 s for the leader's decisions. TCP retransmits them 1.4 and 3 s after
+		// the cut, so the cut ends shortly before the latter.
+		time.Sleep(time.Until(began.Add(2700 * time.Millisecond)))
 		gone.Reconnect()
 		c.Await("the node that was away hears the leader", func() error {
 			var raft struct {
