@@ -151,7 +151,11 @@ func TestAVolumeWithLostShardsBecomesTheClustersOwn(t *testing.T) {
 			if i < 0 {
 				return fmt.Errorf("it is not the cluster's yet: %v, %v", v.Problems, err)
 			}
-			if e := v.Volumes[i].Entry; e.State != volume.StateFull || len(e.InSync) != 2 || len(e.Joining) > 0 {
+			e, holders := v.Volumes[i].Entry, 2
+			if e.Coding != nil { // it may go into shards again at once, on all three nodes
+				holders = 3
+			}
+			if e.State != volume.StateFull || e.Spec.Placement.Copies() != 2 || len(e.InSync) != holders || len(e.Joining) > 0 {
 				return fmt.Errorf("%+v", e)
 			}
 			return nil
