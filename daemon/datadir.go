@@ -50,7 +50,7 @@ func MayRun(path string) bool {
 	if err != nil {
 		return !errors.Is(err, os.ErrNotExist)
 	}
-	defer f.Close()
+	defer vfs.LockedFile{File: f}.Close()
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) != nil
 }
 
@@ -208,4 +208,4 @@ func (d *dataDir) markStuck() {
 }
 
 // Close unlocks the directory.
-func (d *dataDir) Close() error { return d.lock.Close() }
+func (d *dataDir) Close() error { return vfs.LockedFile{File: d.lock}.Close() }

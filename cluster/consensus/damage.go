@@ -15,6 +15,8 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"weedd/volume/vfs"
 )
 
 // damagedError says which part of a member's state is certainly damaged. A disk that returns
@@ -148,7 +150,7 @@ func checksum(command []byte) []byte {
 
 // pagesFile is a raft.db that nobody writes to while it is open.
 type pagesFile struct {
-	*os.File
+	vfs.LockedFile
 	size int64
 }
 
@@ -171,7 +173,7 @@ func openPages(dir string) (*pagesFile, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("read %s: %w", f.Name(), err), f.Close())
 	}
-	return &pagesFile{f, info.Size()}, nil
+	return &pagesFile{vfs.LockedFile{File: f}, info.Size()}, nil
 }
 
 func (f *pagesFile) read(each func(bucket string, key, value []byte) error) error {

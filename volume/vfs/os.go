@@ -135,7 +135,17 @@ func (OS) Lock(path string) (io.Closer, error) {
 		}
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
-	return f, nil
+	return LockedFile{f}, nil
+}
+
+// LockedFile is a file that may hold a flock.
+type LockedFile struct{ *os.File }
+
+// Close releases the lock and closes the file. Closing alone would leave the lock with a child
+// process that is just starting, which shares all open files until its exec.
+func (f LockedFile) Close() error {
+	_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // if this fails, closing releases the lock
+	return f.File.Close()
 }
 
 // Locked reports whether somebody holds the Lock of a file. It creates and
@@ -148,7 +158,7 @@ func (OS) Locked(path string) (locked bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
+	defer func() { err = errors.Join(err, LockedFile{f}.Close()) }()
 	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		return true, nil

@@ -89,3 +89,23 @@ func blocks(t *testing.T, path string) int64 {
 	}
 	return st.Blocks
 }
+
+// A child process has a duplicate of every descriptor between its fork and its exec.
+func TestALockEndsAlthoughItsDescriptorIsShared(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lock")
+	lock, err := OS{}.Lock(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared, err := unix.Dup(int(lock.(LockedFile).Fd()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(shared)
+	if err := lock.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if locked, err := (OS{}).Locked(path); locked || err != nil {
+		t.Errorf("locked after Close: %v, %v", locked, err)
+	}
+}
