@@ -44,6 +44,7 @@ func (w *world) recoverAndCheck(pick int) {
 	w.checkRedundancy(view)
 	w.stopOneHost(view, pick/2)
 	clear(w.files.doubted)
+	clear(w.files.broken)
 	w.newChapter()
 	w.clients.start()
 }

@@ -118,7 +118,9 @@ func flipByte(w *world, h *host, s step) {
 			return
 		}
 	case !holdsRecords(name):
+		id, _ := volumeOf(name)
 		d.broken[baseOf(name)] = true
+		w.files.breakCopy(id)
 	}
 	w.journal.note("flip byte %d of %s%s", at, d.path, name)
 	d.fs.Flip(name, at)

@@ -75,12 +75,13 @@ type files struct {
 	mu      sync.Mutex
 	all     []*file
 	byID    map[volume.FileID]*file
-	damages int             // calls of assess
-	doubted map[string]bool // collections whose deletion failed or is under way
+	damages int                // calls of assess
+	broken  map[volume.ID]bool // a copy of these takes writes, and will not open again
+	doubted map[string]bool    // collections whose deletion failed or is under way
 }
 
 func newFiles(w *world) *files {
-	return &files{w: w, byID: map[volume.FileID]*file{}, doubted: map[string]bool{}}
+	return &files{w: w, byID: map[volume.FileID]*file{}, broken: map[volume.ID]bool{}, doubted: map[string]bool{}}
 }
 
 // A change is a write or a deletion under way.
@@ -126,6 +127,9 @@ func (m *files) acknowledge(f *file, c change) {
 		f.doubts = append(f.doubts, gone)
 	}
 	if c.damages != m.damages { // the only copy may have been destroyed before the response arrived
+		f.doomed = true
+	}
+	if m.broken[f.id.Volume] || f.chunks != nil && len(m.broken) > 0 {
 		f.doomed = true
 	}
 }
@@ -174,6 +178,13 @@ func (m *files) dropCollection(name string, request func() (acknowledged bool)) 
 	for _, f := range before {
 		f.acked = gone
 	}
+}
+
+// breakCopy records that a small file of a copy is damaged, which shows only at the next start.
+func (m *files) breakCopy(id volume.ID) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.broken[id] = true
 }
 
 // assess marks the files that the disks no longer have.
