@@ -2,12 +2,14 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -16,6 +18,10 @@ import (
 
 // repeatAfter is how long the same message is not logged again.
 const repeatAfter = 30 * time.Second
+
+// oldConns is at least the number of connections that a member's restart leaves closed: those in
+// the transport's pool, and those in use.
+const oldConns = 6
 
 // perCall are raft's messages about single failed calls to a member, several a second while it is
 // away. The transport reports such a member once (logSink.heard).
@@ -69,6 +75,7 @@ type logSink struct {
 	mu     sync.Mutex
 	said   map[string]time.Time
 	away   map[string]bool // members, by raft id, that did not answer the last call
+	hungUp map[string]int  // calls in a row, by raft id, that found their connection closed
 	closed bool
 }
 
@@ -137,15 +144,24 @@ func (s *logSink) repeats(msg string, args []any) bool {
 }
 
 // heard notes whether a call to a member succeeded. It logs only changes: once when the member is
-// away, once when it is back.
+// away, once when it is back. A closed connection may date from before a restart, so it is left to
+// the next call to tell.
 func (s *logSink) heard(raftID, addr string, err error) {
 	s.mu.Lock()
 	was, closed := s.away[raftID], s.closed
 	if s.away == nil {
-		s.away = map[string]bool{}
+		s.away, s.hungUp = map[string]bool{}, map[string]int{}
 	}
-	if s.away[raftID] = true; err == nil {
+	switch {
+	case err == nil:
 		delete(s.away, raftID)
+		delete(s.hungUp, raftID)
+	case isHangUp(err) && s.hungUp[raftID] < oldConns:
+		s.hungUp[raftID]++
+		s.mu.Unlock()
+		return
+	default:
+		s.away[raftID] = true
 	}
 	s.mu.Unlock()
 	switch {
@@ -157,4 +173,9 @@ func (s *logSink) heard(raftID, addr string, err error) {
 	default:
 		s.log.Info("a master answers again", "raft", raftID, "peer", addr)
 	}
+}
+
+// isHangUp reports whether err says that the peer has closed the connection.
+func isHangUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.EPIPE) || errors.Is(err, syscall.ECONNRESET)
 }

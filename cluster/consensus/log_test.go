@@ -3,6 +3,7 @@ package consensus
 import (
 	"bytes"
 	"errors"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
@@ -51,6 +52,19 @@ func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	s.Accept("", hclog.Warn, "heartbeat timeout reached, starting election")
 	if got := said(); got != `INFO msg="raft: heartbeat timeout reached, starting election"` {
 		t.Errorf("an election, as at every start: %s", got)
+	}
+	for range oldConns {
+		s.heard("m3", "h:2", io.EOF)
+	}
+	s.heard("m3", "h:2", nil)
+	if got := said(); got != "" {
+		t.Errorf("connections from before a restart: %s", got)
+	}
+	for range oldConns + 1 {
+		s.heard("m3", "h:2", io.EOF)
+	}
+	if got := said(); got != `WARN msg="a master does not answer" raft=m3 peer=h:2 err=EOF` {
+		t.Errorf("a member that closes every connection: %s", got)
 	}
 	s.heard("m4", "h:3", refused)
 	if got := said(); got != `INFO msg="a master was stopped as planned" raft=m4 peer=h:3` {
