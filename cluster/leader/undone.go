@@ -17,9 +17,9 @@ const decisionsLost problemType = "decisions-lost"
 // decision a moment before this master applies it, or learns that it no longer leads.
 const undoneAfter = 3 * time.Second
 
-// undone finds copies that have entered an epoch which the catalog has not reached. So the masters
-// have lost decisions, as when they were restored from snapshots. Such a copy ignores its entry.
-// It is safe for concurrent use.
+// undone finds copies that have entered an epoch or a generation which the catalog has not reached.
+// So the masters have lost decisions, as when they were restored from snapshots. Such a copy
+// cannot obey its entry. It is safe for concurrent use.
 type undone struct {
 	mu    sync.Mutex
 	since map[volume.ID]time.Time
@@ -32,7 +32,7 @@ func (u *undone) look(view placement.View, now time.Time) {
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
 		for _, c := range view.Volumes[i].Copies {
-			if c.Report.Epoch <= e.Epoch || e.Unsure {
+			if c.Report.Epoch <= e.Epoch && c.Report.Generation <= e.Generation || e.Unsure {
 				continue
 			}
 			if _, named := e.Names(volume.Holder{Node: c.Node, Copy: c.Report.Copy}); named {
@@ -54,7 +54,7 @@ func (u *undone) problems(leader string, now time.Time) []cluster.ViewProblem {
 	if len(ids) == 0 {
 		return nil
 	}
-	p := fail(decisionsLost, "the masters have lost decisions, probably because one was restored from a snapshot: copies of %s are in a later epoch than the masters know, the first of volume %d; writes may hang, and file ids may be given out twice",
+	p := fail(decisionsLost, "the masters have lost decisions, probably because one was restored from a snapshot: copies of %s are newer than the masters know, the first of volume %d; writes may hang, and file ids may be given out twice",
 		volume.Count(len(ids), "volume"), ids[0])
 	p = first(p, "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)")
 	return []cluster.ViewProblem{remedy(p, leader, "weedd recover")}

@@ -20,6 +20,9 @@ func Answer(v View, vol Volume, ask volume.Ask) (catalog.Change, error) {
 	if e.Unsure {
 		return catalog.Change{}, fmt.Errorf("%w: volume %d: the recovery of the masters is waiting for reports on its copies (rule R3)", volume.ErrUnavailable, e.Volume)
 	}
+	if vol.outrun() {
+		return catalog.Change{}, fmt.Errorf("%w: volume %d: a copy is of a later generation than the masters know, and waits for weedd recover (rule R3)", volume.ErrUnavailable, e.Volume)
+	}
 	d := &draft{plan: &plan{sites: newSites(v)}, vol: &vol, next: *e}
 	d.next.InSync, d.next.Joining = slices.Clone(e.InSync), slices.Clone(e.Joining)
 	ch := catalog.Change{Version: e.Version}

@@ -43,6 +43,11 @@ func (p *plan) mayHave(vol *Volume) string {
 	for _, c := range vol.Copies {
 		strays = append(strays, Stray{Node: c.Node, Report: c.Report})
 	}
+	for _, s := range strays {
+		if s.Report.Generation > e.Generation && p.alive(volume.Holder{Node: s.Node}) {
+			return fmt.Sprintf("node %s has a copy that is newer than the masters' decisions; weedd recover makes it usable", s.Node)
+		}
+	}
 	if p.tooFewShards(vol, strays) {
 		return ""
 	}

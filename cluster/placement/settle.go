@@ -55,6 +55,19 @@ func (vol *Volume) wrong(h volume.Holder) string {
 	return fmt.Sprintf("%s (%s)", r.State, cmp.Or(r.Reason, "no reason given"))
 }
 
+// outrun reports whether a copy has gone through a compaction that the entry does not know, so the
+// masters have lost decisions. The entry must stay as it is: a copy fails for good when it is told
+// to enter a new epoch with an old generation.
+func (vol *Volume) outrun() bool {
+	return slices.ContainsFunc(vol.Copies, func(c Copy) bool {
+		if c.Report.Generation <= vol.Entry.Generation {
+			return false
+		}
+		_, named := vol.Entry.Names(volume.Holder{Node: c.Node, Copy: c.Report.Copy})
+		return named
+	})
+}
+
 // healthy reports whether its node reports h as healthy.
 func (vol *Volume) healthy(h volume.Holder) bool {
 	r := vol.of(h)
@@ -143,6 +156,8 @@ func (p *plan) settle(vol *Volume) (Step, bool) {
 	switch {
 	case vol.Entry.Unsure:
 		return p.settleUnsure(vol)
+	case vol.outrun():
+		return Step{}, false
 	case vol.Entry.State == volume.StateNew && vol.Entry.Adopted():
 		return p.settleAdopted(vol)
 	case vol.Entry.State == volume.StateNew:
