@@ -20,6 +20,7 @@ var warnings = []struct {
 		"leadership of the masters could not be handed over",
 		"cannot settle volumes", // the leader has lost its majority
 		"cannot delete volumes",
+		"raft: failed to contact quorum",
 		"a master could not be admitted yet",
 		"copy set aside", // it was replaced, and has missed a compaction that nobody remembers (R14)
 	}},
