@@ -170,3 +170,22 @@ func TestOrdersToCompactThatHavePassedMeanNothing(t *testing.T) {
 		}
 	})
 }
+
+// Masters that were restored from a snapshot may begin an epoch with an old generation.
+func TestACopyIgnoresMastersThatHaveForgottenItsCompaction(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, volume.Spec{}, "a", "b")
+		a := c.at("a")
+		litter(t, a)
+		c.compact(a)
+		c.generation(1, "a", "b")
+		e := c.now()
+		e.Version, e.Epoch, e.Generation, e.Compacted = e.Version+1, e.Epoch+1, 0, 0
+		a.Learn(e)
+		time.Sleep(time.Second)
+		if r := a.Report(); r.State != volume.CopyHealthy || r.Generation != 1 {
+			t.Errorf("the copy is %s (%s), of generation %d", r.State, r.Reason, r.Generation)
+		}
+	})
+}

@@ -193,8 +193,13 @@ func (c *Core) emit(e Effect) { c.effects = append(c.effects, e) }
 
 // Learn takes an entry that is known to be committed: from a master's catalog,
 // from the answer to an Ask, or from another copy. Older entries are ignored.
+// So are entries of masters that have forgotten a compaction of this copy: it would
+// fail if it entered their epoch, and must stay intact for weedd recover (rule R3).
 func (c *Core) Learn(e volume.Entry) {
 	if e.Volume != c.id || e.Version <= c.entry.Version {
+		return
+	}
+	if e.Generation < c.Generation() && slices.Contains(e.InSync, c.self) {
 		return
 	}
 	old := c.entry
