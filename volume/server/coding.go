@@ -297,6 +297,8 @@ func (s *Server) codingTurn(ctx context.Context, r *replica.Replica, heavy bool)
 		s.codings.soon() // there may be a next step
 	case waits(err):
 		s.log.Debug("erasure coding step is waiting", "volume", e.Volume, "what", codingWords[step], "err", err)
+	case errors.Is(err, context.Canceled), errors.Is(err, volume.ErrClosed): // the store has ended the step, as when the copy is dropped
+		s.log.Info("erasure coding step is no longer needed", "volume", e.Volume, "what", codingWords[step])
 	default:
 		s.log.Warn("erasure coding step failed", "volume", e.Volume, "what", codingWords[step], "err", err)
 		s.mendLater(e.Volume, err) // it may be damage
