@@ -429,10 +429,11 @@ func (a advice) takeOver() bool {
 		a.operator.runOn(nil, append(args, "--master", h.masterAddr())...)
 		return true
 	}
-	if a.operator.run(args...) || !a.chapter.has(damaged|restored) {
+	if a.operator.run(args...) {
 		return true
 	}
-	for _, h := range a.hosts { // what the running ones still have counts all the same
+	// Copies were destroyed, or never made. What the running hosts have counts all the same.
+	for _, h := range a.hosts {
 		if h.server {
 			args = append(args, "--without", h.ip.String())
 		}
