@@ -259,7 +259,7 @@ func (d *statusDesk) singleCopies() {
 	delete(d.files, fid)
 
 	d.put("replication=000&collection=docs", 1000)
-	p = d.problem("weedd replication")
+	p = d.problem("weedd replication docs ") // an older report may still count the deleted file
 	d.types("weedd status --whole --wait 60s", p.Command)
 	d.Await("the warning ends", func() error {
 		if v, err := d.View(); err != nil || len(v.Problems) > 0 {
