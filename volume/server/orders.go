@@ -193,6 +193,7 @@ func (s *Server) missing(e volume.Entry, h volume.Holder, inSync bool, v *store.
 	}
 	_, blocked := s.opts.Store.Here(e.Volume)
 	switch {
+	case inSync && s.stale(e) && s.beside(e.Volume, h.Copy) != nil: // its successor has taken over since
 	case inSync && e.State != volume.StateNew:
 		s.lose(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "no copy with this id is on this node"})
 		s.learn(e)
