@@ -4,6 +4,7 @@ package seaweedfs
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weedd/volume/testkit"
 )
 
 // The state of a SeaweedFS cluster after years of use. Hosts 1 and 2 are in one rack, so
@@ -48,10 +51,10 @@ func (w *seaweedfs) fill(t *testing.T, times int) []file {
 		w.change(t, files, c, w.holders(t, id(c))[0], "")
 	}
 	t.Log(w.shell(t, "volume.vacuum -garbageThreshold=0.0001 -volumeId="+id(vacuumed),
-		"ec.encode -force -fullPercent=0 -quietFor=0s -collection="+coded.name,
 		"volume.mark -readonly -node="+w.node(0)+" -volumeId="+id(readonly),
 		"volume.mark -readonly -node="+w.node(1)+" -volumeId="+id(readonly),
 		"volume.mark -readonly -node="+w.node(1)+" -volumeId="+id(marked)))
+	w.encode(t, id(coded))
 	w.judge(t, "in SeaweedFS", files)
 
 	w.change(t, files, behind, 0, "type=replicate")
@@ -68,6 +71,21 @@ func (w *seaweedfs) fill(t *testing.T, times int) []file {
 	w.stop(t)
 	run(t, "", "sh", "-c", "mv "+old+"/* "+w.disks[2][0])
 	return files
+}
+
+// encode puts the collection coded into shards. ec.encode passes over a volume until a heartbeat
+// has told the master its size.
+func (w *seaweedfs) encode(t *testing.T, id string) {
+	t.Helper()
+	testkit.AwaitWithin(t, 3*time.Minute, "volume "+id+" is in shards", func() error {
+		said := w.shell(t, "ec.encode -force -fullPercent=0 -quietFor=0s -collection="+coded.name)
+		for _, disk := range slices.Concat(w.disks[:]...) {
+			if shards, _ := filepath.Glob(filepath.Join(disk, coded.name+"_"+id+".ec0*")); len(shards) > 0 {
+				return nil
+			}
+		}
+		return errors.New(said)
+	})
 }
 
 // judge checks the files at every volume server of SeaweedFS.
