@@ -118,7 +118,7 @@ func (d *draft) recalled(copies []kept) bool {
 	}
 	for _, c := range copies {
 		displaced := func(h volume.Holder) bool { return h.Node == c.holder.Node || h.Copy == c.holder.Copy }
-		if slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), func(h volume.Holder) bool { return displaced(h) && (d.live(h) || d.needed(h)) }) {
+		if slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), func(h volume.Holder) bool { return displaced(h) && (d.live(h) || d.alive(h) && d.needed(h)) }) {
 			return false
 		}
 		next.InSync = slices.DeleteFunc(slices.Clone(next.InSync), displaced)

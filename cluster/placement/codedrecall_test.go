@@ -3,6 +3,7 @@ package placement_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,5 +98,35 @@ func TestCopiesThatWaitForShardsDoNotKeepAVolumeFromBeingForgotten(t *testing.T)
 		if _, err := placement.Forget(v, []volume.ID{1}); !errors.Is(err, tt.want) {
 			t.Errorf("the joining copy has %d bytes: %v", tt.size, err)
 		}
+	}
+}
+
+// The leader keeps the last report of a node that is down. It still shows the shards, which
+// have moved on.
+func TestShardsOfTwoLostNodesAreRecalledFromNewOnes(t *testing.T) {
+	w, _ := codedOnThree(t)
+	reports := w.view().Volumes[0].Copies
+	var last []placement.Copy
+	for i, c := range slices.DeleteFunc(reports, func(c placement.Copy) bool { return c.Node == w.entry().Primary }) {
+		name := []string{"e", "f"}[i]
+		w.add("x/r/" + name)
+		w.kept[volume.Holder{Node: volume.NodeID(name), Copy: c.Report.Copy}] = w.kept[volume.Holder{Node: c.Node, Copy: c.Report.Copy}]
+		w.away(c.Node, time.Second)
+		last = append(last, c)
+	}
+	e := *w.entry() // as after a failover
+	e.InSync, e.Joining = nil, nil
+	for _, h := range w.entry().InSync {
+		if h.Node == e.Primary {
+			e.InSync = append(e.InSync, h)
+		} else {
+			e.Joining = append(e.Joining, h)
+		}
+	}
+	v := w.view()
+	v.Volumes[0].Entry, v.Volumes[0].Copies = &e, append(v.Volumes[0].Copies, last...)
+	steps := placement.Settle(v, placement.Settings{RepairAfter: time.Hour})
+	if len(steps) != 1 || strings.Count(steps[0].Reason, "were found") != 2 {
+		t.Errorf("%+v", steps)
 	}
 }
