@@ -326,8 +326,14 @@ func (a advice) mountDisks() (any bool) {
 	return any
 }
 
-// replaceDisk follows "Replacing a disk" of ansible/README.md.
+// replaceDisk follows "Replacing a disk" of ansible/README.md. That waits for the repairs, which
+// the host's other disks can take.
 func (a advice) replaceDisk(h *host, d *disk) bool {
+	others := slices.ContainsFunc(h.disks, func(other *disk) bool { return other != d && !other.dead })
+	stuck := slices.ContainsFunc(a.view.Problems, func(p cluster.ViewProblem) bool { return p.Type == "repair-stuck" })
+	if a.view.Repair.Copies > 0 && others && !stuck {
+		return false
+	}
 	a.restartWith(h, func(h *host) {
 		d.replace(h.seed())
 		a.must(vfs.Replace(d.fs, marker, nil))
