@@ -382,6 +382,9 @@ func (s *server) workLocked(ctx context.Context, id volume.ID, e volume.Entry, c
 	case n < 60:
 		s.addLocked(ctx, id, e, c)
 	case n < 61 && len(e.Joining) == 0 && len(c.asked) == 0 && s.allLocked(id, e.InSync, c):
+		if slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return s.w.server(h.Node).copies[id].switches(&e) }) {
+			return // a real copy switches to its new files before it enters their epoch
+		}
 		for _, h := range e.InSync { // of a volume in shards, this is a rewrite
 			s.w.server(h.Node).copies[id].ready = e.Generation + 1
 		}
