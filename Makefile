@@ -43,13 +43,14 @@ run: build ## build and start one node on loopback, data in ./data
 build: ## build ./weedd, one static binary
 	$(COMPILE) -o weedd ./daemon/weedd
 
-# The package named first begins first: it takes the longest.
+# The package named first begins first: it takes the longest. The race detector gets one processor
+# for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 test: ## run the tests, and again with the race detector where there is a C compiler
 	$(GO) test -timeout 10m ./daemon/daemontest ./...
 ifeq ($(RACE),)
 	@echo 'no C compiler: the race detector was not used' >&2
 else
-	CGO_ENABLED=1 $(GO) test -race -timeout 10m ./daemon/daemontest \
+	CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 10m ./daemon/daemontest \
 		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
 endif
 
@@ -140,7 +141,7 @@ host-faults: ## what each fault of a host costs clients at the others, each for 
 	HOSTS_FAULT_TIME=$(FAULTTIME) ansible/lab/e2e 'TestFaults/(a_first|faults|one_host|all_hosts)'
 
 chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
-	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -v -count 1 -timeout 30m -run TestChaos ./daemon/daemontest/
+	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -cpu 1 -v -count 1 -timeout 30m -run TestChaos ./daemon/daemontest/
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/weedd/
