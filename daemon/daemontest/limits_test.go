@@ -43,6 +43,7 @@ func TestLimitsChangeLive(t *testing.T) {
 		}
 		write(201)
 		holder.Kill()
+		time.Sleep(100 * time.Millisecond) // a write sent before the reset arrives has an unknown outcome
 		began := time.Now()
 		write(503)
 		if took := time.Since(began); took >= 10*time.Second { // the default
