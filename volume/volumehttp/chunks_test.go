@@ -317,7 +317,9 @@ func TestTheRestOfAFileComesFromAnotherHolder(t *testing.T) {
 		reader := &twoHolders{one.node, []volume.Node{{URL: strings.TrimPrefix(faulty.URL, "http://")}, good}}
 		srv := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: reader, Limits: volumehttp.Limits{Hold: time.Second}, Log: discard()}).Handler())
 		short := false
-		for i := 0; i < 100 && !broken.Load(); i++ { // holders are asked in random order
+		// Holders are asked in random order, and a slow one may be overtaken by the other.
+		for i := 0; i < 100 && (!broken.Load() || !c.whole && !short); i++ {
+			broken.Store(false)
 			req, err := http.NewRequest("GET", srv.URL+"/2,02deadbeef", nil)
 			if err != nil {
 				t.Fatal(err)
