@@ -206,74 +206,76 @@ func TestDecisionsAreToldInAnOperatorsWords(t *testing.T) {
 
 func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 	t.Parallel()
-	m := newMaster(t)
-	node := func(alive bool, build string, disk volume.DiskReport) func(*cluster.View) {
-		return func(v *cluster.View) {
-			v.Nodes[0].Alive, v.Nodes[0].Version, v.Nodes[0].Disks = alive, build, []volume.DiskReport{disk}
-		}
-	}
-	fine := volume.DiskReport{Dir: "/mnt/a"}
-	problem := func(severity, what string) func(*cluster.View) {
-		return func(v *cluster.View) { v.Problems = []cluster.ViewProblem{{Severity: severity, What: what}} }
-	}
-	damaged := func(mended int) func(*cluster.View) {
-		return func(v *cluster.View) {
-			v.Volumes = []cluster.ViewVolume{{Entry: volume.Entry{Volume: 7}, Copies: []cluster.ViewCopy{{Node: "b", Report: &volume.CopyReport{Mended: mended}}}}}
-		}
-	}
-	view := cluster.View{Nodes: []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "10.0.0.1:8080"}}}}
-	var before []cluster.ViewProblem
-	for _, s := range []struct {
-		name string
-		edit func(*cluster.View)
-		want string
-	}{
-		{"a node is met", node(true, "1.2", fine), "10.0.0.1:8080 is up"},
-		{"a disk fails", node(true, "1.2", volume.DiskReport{Dir: "/mnt/a", Fenced: "input/output error"}), "10.0.0.1:8080: /mnt/a accepts no writes: input/output error"},
-		{"and is replaced", node(true, "1.2", fine), "10.0.0.1:8080: /mnt/a is in use again"},
-		{"the node goes", node(false, "1.2", fine), "10.0.0.1:8080 is down"},
-		{"it is back with another release", node(true, "1.3", fine), "10.0.0.1:8080 is back\n10.0.0.1:8080 now runs weedd 1.3 instead of 1.2"},
-		{"it is stopped", func(v *cluster.View) { v.Nodes[0].Alive, v.Nodes[0].Stopped = false, true }, "10.0.0.1:8080 was stopped as planned"},
-		{"the next leader does not know why", func(v *cluster.View) { v.Nodes[0].Stopped = false }, ""},
-		{"its host is wiped", func(v *cluster.View) { v.Nodes[0].ReplacedBy = "z" }, "10.0.0.1:8080 has come back as a new node, without its data directory"},
-		{"a problem has to last", problem("error", "volume 7: 0 of 2 copies available"), ""},
-		{"then it is told", problem("error", "volume 7: 0 of 2 copies available"), "Volume 7: 0 of 2 copies available"},
-		{"once", problem("error", "volume 7: 1 of 3 copies available"), ""},
-		{"its end has to last", problem("error", "volume server 10.0.0.1:8080 is down"), ""},
-		{"then that is told", problem("warn", "volume 8: 1 of 2 copies available"), "Resolved: volume 7: 0 of 2 copies available"},
-		{"what follows from others is not", problem("warn", "volume 8: 1 of 2 copies available"), ""},
-		{"problems of disks begin", func(v *cluster.View) {
-			for _, d := range []volume.DiskReport{{Dir: "/a", Missing: true}, {Dir: "/b", Fenced: "x", Full: true}, {Dir: "/c", Fenced: "x"}} {
-				v.Problems = append(v.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "volume server 10.0.0.1:8080: " + d.Trouble()})
+	synctest.Test(t, func(t *testing.T) {
+		m := newMaster(t)
+		node := func(alive bool, build string, disk volume.DiskReport) func(*cluster.View) {
+			return func(v *cluster.View) {
+				v.Nodes[0].Alive, v.Nodes[0].Version, v.Nodes[0].Disks = alive, build, []volume.DiskReport{disk}
 			}
-		}, ""},
-		{"they last, and have events of their own", func(*cluster.View) {}, ""},
-		{"a drain goes on", func(v *cluster.View) { v.Drains = []cluster.ViewDrain{{Node: "b", Dir: "/mnt/b"}} }, ""},
-		{"a drain is done", func(v *cluster.View) { v.Drains[0].Done = true }, `"/mnt/b" on 10.0.0.2:8080 is drained and can be removed`},
-		{"scrubbing mends", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
-		{"the process starts anew", damaged(1), ""},
-		{"and mends more", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
-	} {
-		s.edit(&view)
-		known := len(m.told())
-		for again := range 2 { // the second time as another leader, or after a restart
-			if again == 1 {
-				m.close()
-				m.open()
+		}
+		fine := volume.DiskReport{Dir: "/mnt/a"}
+		problem := func(severity, what string) func(*cluster.View) {
+			return func(v *cluster.View) { v.Problems = []cluster.ViewProblem{{Severity: severity, What: what}} }
+		}
+		damaged := func(mended int) func(*cluster.View) {
+			return func(v *cluster.View) {
+				v.Volumes = []cluster.ViewVolume{{Entry: volume.Entry{Volume: 7}, Copies: []cluster.ViewCopy{{Node: "b", Report: &volume.CopyReport{Mended: mended}}}}}
 			}
-			m.log.Leads("10.0.0.9:9333")
-			m.log.Watch(view.Nodes, nil)
-			m.log.Look(before, view)
 		}
-		before = slices.Clone(view.Problems)
-		got := slices.DeleteFunc(m.told()[known:], func(line string) bool { return strings.Contains(line, "is now the leading master") })
-		slices.Sort(got) // some are from the same millisecond
-		if strings.Join(got, "\n") != s.want {
-			t.Errorf("%s: %q, want %q", s.name, got, s.want)
+		view := cluster.View{Nodes: []cluster.ViewNode{{Node: volume.Node{ID: "a", URL: "10.0.0.1:8080"}}}}
+		var before []cluster.ViewProblem
+		for _, s := range []struct {
+			name string
+			edit func(*cluster.View)
+			want string
+		}{
+			{"a node is met", node(true, "1.2", fine), "10.0.0.1:8080 is up"},
+			{"a disk fails", node(true, "1.2", volume.DiskReport{Dir: "/mnt/a", Fenced: "input/output error"}), "10.0.0.1:8080: /mnt/a accepts no writes: input/output error"},
+			{"and is replaced", node(true, "1.2", fine), "10.0.0.1:8080: /mnt/a is in use again"},
+			{"the node goes", node(false, "1.2", fine), "10.0.0.1:8080 is down"},
+			{"it is back with another release", node(true, "1.3", fine), "10.0.0.1:8080 is back\n10.0.0.1:8080 now runs weedd 1.3 instead of 1.2"},
+			{"it is stopped", func(v *cluster.View) { v.Nodes[0].Alive, v.Nodes[0].Stopped = false, true }, "10.0.0.1:8080 was stopped as planned"},
+			{"the next leader does not know why", func(v *cluster.View) { v.Nodes[0].Stopped = false }, ""},
+			{"its host is wiped", func(v *cluster.View) { v.Nodes[0].ReplacedBy = "z" }, "10.0.0.1:8080 has come back as a new node, without its data directory"},
+			{"a problem has to last", problem("error", "volume 7: 0 of 2 copies available"), ""},
+			{"then it is told", problem("error", "volume 7: 0 of 2 copies available"), "Volume 7: 0 of 2 copies available"},
+			{"once", problem("error", "volume 7: 1 of 3 copies available"), ""},
+			{"its end has to last", problem("error", "volume server 10.0.0.1:8080 is down"), ""},
+			{"then that is told", problem("warn", "volume 8: 1 of 2 copies available"), "Resolved: volume 7: 0 of 2 copies available"},
+			{"what follows from others is not", problem("warn", "volume 8: 1 of 2 copies available"), ""},
+			{"problems of disks begin", func(v *cluster.View) {
+				for _, d := range []volume.DiskReport{{Dir: "/a", Missing: true}, {Dir: "/b", Fenced: "x", Full: true}, {Dir: "/c", Fenced: "x"}} {
+					v.Problems = append(v.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "volume server 10.0.0.1:8080: " + d.Trouble()})
+				}
+			}, ""},
+			{"they last, and have events of their own", func(*cluster.View) {}, ""},
+			{"a drain goes on", func(v *cluster.View) { v.Drains = []cluster.ViewDrain{{Node: "b", Dir: "/mnt/b"}} }, ""},
+			{"a drain is done", func(v *cluster.View) { v.Drains[0].Done = true }, `"/mnt/b" on 10.0.0.2:8080 is drained and can be removed`},
+			{"scrubbing mends", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
+			{"the process starts anew", damaged(1), ""},
+			{"and mends more", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
+		} {
+			s.edit(&view)
+			known := len(m.told())
+			for again := range 2 { // the second time as another leader, or after a restart
+				if again == 1 {
+					m.close()
+					m.open()
+				}
+				m.log.Leads("10.0.0.9:9333")
+				m.log.Watch(view.Nodes, nil)
+				m.log.Look(before, view)
+			}
+			before = slices.Clone(view.Problems)
+			got := slices.DeleteFunc(m.told()[known:], func(line string) bool { return strings.Contains(line, "is now the leading master") })
+			slices.Sort(got) // some are from the same millisecond
+			if strings.Join(got, "\n") != s.want {
+				t.Errorf("%s: %q, want %q", s.name, got, s.want)
+			}
+			time.Sleep(time.Millisecond) // ids have a resolution of milliseconds
 		}
-		time.Sleep(time.Millisecond) // ids have a resolution of milliseconds
-	}
-	m.close()
+		m.close()
+	})
 }
 
 // After a restart raft replays commands. Nothing is noted twice and nothing is lost, whatever a
