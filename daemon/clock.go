@@ -6,8 +6,8 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/clock"
-	"weedd/cluster/clusterrpc"
-	"weedd/volume/rpcwire"
+	"weedd/cluster/masterpeer"
+	"weedd/volume/peercall"
 )
 
 const (
@@ -52,11 +52,11 @@ func (d *Daemon) keepClock(ctx context.Context, changed <-chan struct{}) {
 
 // readClock asks another node for its time.
 func (d *Daemon) readClock(ctx context.Context, n cluster.Node) (clock.Reading, error) {
-	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, clusterrpc.UseControl)
+	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, masterpeer.UseControl)
 	if err != nil {
 		return clock.Reading{}, err
 	}
-	r, err := rpcwire.Call[clock.Reading](ctx, conn, nodeService, "Ping", &pingRequest{})
+	r, err := peercall.Call[clock.Reading](ctx, conn, nodeService, "Ping", &pingRequest{})
 	if err != nil {
 		return clock.Reading{}, err
 	}

@@ -30,8 +30,8 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/clock"
-	"weedd/cluster/clusterrpc"
 	"weedd/cluster/gossip"
+	"weedd/cluster/masterpeer"
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
@@ -84,7 +84,7 @@ type Daemon struct {
 	pool    *internalnet.Pool
 	mesh    *gossip.Mesh
 	rpc     *grpc.Server
-	client  *clusterrpc.Client // to the leading master
+	client  *masterpeer.Client // to the leading master
 	metrics *prometheus.Registry
 	history *wire.History
 	tracer  *trace.Tracer // nil without tracing

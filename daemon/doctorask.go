@@ -18,7 +18,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
-	"weedd/volume/rpcwire"
+	"weedd/volume/peercall"
 	"weedd/volume/vnet"
 )
 
@@ -51,7 +51,7 @@ func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home f
 	if f.Self != nil {
 		f.Runs, f.ClusterID, id, members = true, f.Self.ClusterID, f.Self.Node, f.Self.Members
 	} else {
-		f.Old, f.OtherKey = errors.Is(err, rpcwire.ErrUnknownCall), e.otherKey(ctx, cfg.InternalAddr())
+		f.Old, f.OtherKey = errors.Is(err, peercall.ErrUnknownCall), e.otherKey(ctx, cfg.InternalAddr())
 		h := home()
 		f.Runs, f.ClusterID, id = h.Runs || f.Old, h.ClusterID, h.Node
 		members = e.find(ctx, h.Members)
@@ -73,7 +73,7 @@ func call[Resp, Req any](ctx context.Context, e examiner, addr, node, method str
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return rpcwire.Call[Resp](ctx, conn, nodeService, method, req)
+	return peercall.Call[Resp](ctx, conn, nodeService, method, req)
 }
 
 func (e examiner) state(ctx context.Context, addr, node string) (*checkup.State, error) {
@@ -139,7 +139,7 @@ func (e examiner) examine(ctx context.Context, m checkup.Member, self bool, id s
 	})
 	all.Go(func() {
 		state, err := e.state(ctx, m.Internal, m.ID)
-		o.State, o.Old = state, errors.Is(err, rpcwire.ErrUnknownCall)
+		o.State, o.Old = state, errors.Is(err, peercall.ErrUnknownCall)
 		if state == nil && !o.Old {
 			o.Key = e.otherKey(ctx, m.Internal)
 			return

@@ -5,20 +5,20 @@ import (
 	"slices"
 
 	"weedd/cluster"
-	"weedd/cluster/clusterrpc"
+	"weedd/cluster/masterpeer"
 	"weedd/volume"
 )
 
 // clusterClient creates the client for the leading master, wherever it is.
-func (d *Daemon) clusterClient() *clusterrpc.Client {
-	o := clusterrpc.ClientOptions{Conns: conns{d.pool}, Masters: func() []cluster.Node {
+func (d *Daemon) clusterClient() *masterpeer.Client {
+	o := masterpeer.ClientOptions{Conns: conns{d.pool}, Masters: func() []cluster.Node {
 		members, _ := d.mesh.Watch()
 		return mastersByNearness(members, d.dir.node)
 	}}
 	if d.master != nil {
 		o.Hint = d.master.hint
 	}
-	return clusterrpc.NewClient(o)
+	return masterpeer.NewClient(o)
 }
 
 // mastersByNearness returns the masters in the order to ask them: the one in this

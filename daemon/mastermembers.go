@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/clusterrpc"
 	"weedd/cluster/consensus"
 	"weedd/cluster/master"
+	"weedd/cluster/masterpeer"
 	"weedd/volume"
 )
 
@@ -61,16 +61,16 @@ func (m *masterRole) versionOf(raftID, addr string) uint8 {
 }
 
 // hint names the leader as this member of the group knows it.
-func (m *masterRole) hint() clusterrpc.LeaderInfo {
+func (m *masterRole) hint() masterpeer.LeaderInfo {
 	addr, raftID, ok := m.group.Leader()
 	if !ok {
-		return clusterrpc.LeaderInfo{}
+		return masterpeer.LeaderInfo{}
 	}
 	id := m.nodeOf(raftID, addr)
 	if raftID == m.group.RaftID() {
 		id = m.self
 	}
-	return clusterrpc.LeaderInfo{ID: id, Internal: addr}
+	return masterpeer.LeaderInfo{ID: id, Internal: addr}
 }
 
 // Status implements masterhttp.Group.

@@ -17,13 +17,13 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/catalog"
 	"weedd/cluster/clock"
-	"weedd/cluster/clusterrpc"
 	"weedd/cluster/consensus"
 	"weedd/cluster/events"
 	"weedd/cluster/gossip"
 	"weedd/cluster/leader"
 	"weedd/cluster/master"
 	"weedd/cluster/masterhttp"
+	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/daemon/config"
@@ -50,7 +50,7 @@ type masterRole struct {
 	seen     *seenNodes
 	genesis  atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
 	leader   *leader.Leader
-	client   *clusterrpc.Client
+	client   *masterpeer.Client
 	master   *master.Master
 	ring     *ring.Keeper
 	api      *masterhttp.API
@@ -142,7 +142,7 @@ func (d *Daemon) openGenesis() error {
 }
 
 // startMaster starts the role and registers its routes.
-func (d *Daemon) startMaster(client *clusterrpc.Client) {
+func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
 	m.client = client
 	m.coding.set(d.cfg.Master)
@@ -167,7 +167,7 @@ func (d *Daemon) startMaster(client *clusterrpc.Client) {
 		Access: d.access, Origins: d.cfg.Access.Origins, TLS: d.pair != nil, NoFiles: !d.cfg.Master.Files,
 		FileLimit: int64(d.cfg.Limits.FileSize), HeldRequests: d.cfg.Limits.HeldRequests, Uploads: d.uploads, DialFiles: d.dialHTTP,
 	})
-	clusterrpc.Register(d.rpc, service{m.leader, m})
+	masterpeer.Register(d.rpc, service{m.leader, m})
 	m.http = newHTTP(d.traced(m.api.Handler(), false), d.log)
 	m.startGRPC(d)
 }

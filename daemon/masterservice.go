@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"weedd/cluster"
-	"weedd/cluster/clusterrpc"
 	"weedd/cluster/consensus"
 	"weedd/cluster/leader"
 	"weedd/cluster/masterhttp"
+	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/volume"
@@ -71,10 +71,10 @@ func (s service) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volu
 	return e, nodes, nil
 }
 
-func (s service) Claim(ctx context.Context, key, print string) (c clusterrpc.Claim, end func(answer []byte), err error) {
+func (s service) Claim(ctx context.Context, key, print string) (c masterpeer.Claim, end func(answer []byte), err error) {
 	c.Answer, end, err = s.m.api.Claim(ctx, key, print)
 	if errors.Is(err, masterhttp.ErrKeyReused) {
-		return clusterrpc.Claim{Reused: true}, nil, nil
+		return masterpeer.Claim{Reused: true}, nil, nil
 	}
 	return c, end, err
 }
@@ -91,7 +91,7 @@ func (s service) Notes(_ context.Context, ask cluster.NotesAsk) (cluster.Notes, 
 	return s.m.events.Tell(ask), nil
 }
 
-func (s service) WhoLeads() clusterrpc.LeaderInfo { return s.m.hint() }
+func (s service) WhoLeads() masterpeer.LeaderInfo { return s.m.hint() }
 
 func (s service) Promise(_ context.Context, proposal json.RawMessage) error {
 	var p consensus.Proposal

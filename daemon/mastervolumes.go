@@ -8,7 +8,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/server"
-	"weedd/volume/volumerpc"
+	"weedd/volume/volumepeer"
 )
 
 // volumes is how the master role writes files: within the process if the primary is
@@ -16,7 +16,7 @@ import (
 type volumes struct {
 	self   volume.NodeID
 	local  *server.Server // nil without the volume role
-	remote *volumerpc.Client
+	remote *volumepeer.Client
 }
 
 func (d *Daemon) volumes() master.Volumes {
@@ -24,7 +24,7 @@ func (d *Daemon) volumes() master.Volumes {
 	if d.volume != nil {
 		v.local, v.remote = d.volume.server, d.volume.remote
 	} else {
-		v.remote = volumerpc.NewClient(conns{d.pool}, 0)
+		v.remote = volumepeer.NewClient(conns{d.pool}, 0)
 	}
 	return v
 }

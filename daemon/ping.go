@@ -12,7 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/clock"
 	"weedd/volume"
-	"weedd/volume/rpcwire"
+	"weedd/volume/peercall"
 )
 
 // nodeService answers other nodes, whatever the roles of this one.
@@ -27,13 +27,13 @@ func (d *Daemon) registerNode(r grpc.ServiceRegistrar) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: nodeService, HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{
-			rpcwire.Unary(nodeService, "Ping", func(*Daemon, context.Context, *pingRequest) (*pingAnswer, error) {
+			peercall.Unary(nodeService, "Ping", func(*Daemon, context.Context, *pingRequest) (*pingAnswer, error) {
 				r := d.clock.Read()
 				return &r, nil
 			}),
-			rpcwire.Unary(nodeService, "History", (*Daemon).answerHistory),
-			rpcwire.Unary(nodeService, "State", (*Daemon).state),
-			rpcwire.Unary(nodeService, "Reach", (*Daemon).reach),
+			peercall.Unary(nodeService, "History", (*Daemon).answerHistory),
+			peercall.Unary(nodeService, "State", (*Daemon).state),
+			peercall.Unary(nodeService, "Reach", (*Daemon).reach),
 		},
 	}, d)
 }
@@ -54,7 +54,7 @@ func (d *Daemon) ping(ctx context.Context, target string, public func(cluster.No
 		ctx, cancel := context.WithTimeout(ctx, pingTime)
 		defer cancel()
 		a, err := d.readClock(ctx, n)
-		if errors.Is(err, rpcwire.ErrUnknownCall) { // an older release: it is alive, but does not send its time
+		if errors.Is(err, peercall.ErrUnknownCall) { // an older release: it is alive, but does not send its time
 			return time.Now().UnixNano(), nil
 		}
 		if err != nil {

@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"weedd/cluster"
-	"weedd/cluster/clusterrpc"
+	"weedd/cluster/masterpeer"
 )
 
 // refounding is the leader as this master's clients see it. A takeover cannot reach a leader
 // while the nodes of a lost cluster keep the masters from founding one. It then has them found
 // one first (rule R26).
 type refounding struct {
-	*clusterrpc.Client
+	*masterpeer.Client
 	m *masterRole
 }
 

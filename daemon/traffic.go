@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/clusterrpc"
-	"weedd/volume/rpcwire"
+	"weedd/cluster/masterpeer"
+	"weedd/volume/peercall"
 	"weedd/volume/wire"
 )
 
@@ -48,11 +48,11 @@ func (d *Daemon) traffic(ctx context.Context, last time.Duration) cluster.Traffi
 }
 
 func (d *Daemon) askHistory(ctx context.Context, n cluster.Node, q *wire.HistoryQuery) *historyAnswer {
-	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, clusterrpc.UseControl)
+	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, masterpeer.UseControl)
 	if err != nil {
 		return nil
 	}
-	a, err := rpcwire.Call[historyAnswer](ctx, conn, nodeService, "History", q)
+	a, err := peercall.Call[historyAnswer](ctx, conn, nodeService, "History", q)
 	if err != nil {
 		return nil
 	}

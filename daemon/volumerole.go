@@ -12,15 +12,15 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"weedd/cluster/clusterrpc"
 	"weedd/cluster/gossip"
+	"weedd/cluster/masterpeer"
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/server"
 	"weedd/volume/store"
 	"weedd/volume/volumehttp"
-	"weedd/volume/volumerpc"
+	"weedd/volume/volumepeer"
 )
 
 // volumeRole is the volume role of one daemon.
@@ -35,8 +35,8 @@ type volumeRole struct {
 	store    *store.Store
 	far      server.Elsewhere // how store reads from other nodes
 	server   *server.Server
-	service  *volumerpc.Service
-	remote   *volumerpc.Client
+	service  *volumepeer.Service
+	remote   *volumepeer.Client
 	api      *volumehttp.API
 }
 
@@ -85,9 +85,9 @@ func (d *Daemon) openVolume() (err error) {
 }
 
 // startVolume starts the copies and registers the routes.
-func (d *Daemon) startVolume(masters *clusterrpc.Client) {
+func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v := d.volume
-	v.remote = volumerpc.NewClient(conns{d.pool}, 0)
+	v.remote = volumepeer.NewClient(conns{d.pool}, 0)
 	v.server = server.New(server.Options{
 		Node: d.dir.node, Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.far,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
@@ -95,7 +95,7 @@ func (d *Daemon) startVolume(masters *clusterrpc.Client) {
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),
 	})
 	d.open.push(v.server.Close)
-	v.service = volumerpc.Register(d.rpc, v.server, volumerpc.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
+	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
 		Blobs: blobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
 		Access: d.access, TLS: d.pair != nil, Strangers: d.strangers, Place: d.place, About: v.store.About,

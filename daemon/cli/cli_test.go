@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weedd/daemon/weed"
+	"weedd/daemon/weedflags"
 )
 
 // weedd runs a command line in this process.
@@ -136,7 +136,7 @@ func understood(call []string) error {
 		err = cmd.ValidateArgs(cmd.Flags().Args())
 	}
 	if cmd.DisableFlagParsing {
-		if _, unknown := weed.Parse(args[0], args[1:]); unknown != nil && strings.Contains(unknown.Error(), "no such flag") {
+		if _, unknown := weedflags.Parse(args[0], args[1:]); unknown != nil && strings.Contains(unknown.Error(), "no such flag") {
 			err = unknown
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/config"
-	"weedd/daemon/weed"
+	"weedd/daemon/weedflags"
 )
 
 // calledAs adjusts the arguments if the program was started by another name. A link named
@@ -53,7 +53,7 @@ name, as in "weed status".`,
 		Args:                  cobra.ArbitraryArgs,
 		ValidArgs:             []string{"server", "master", "volume", "upload", "download", "benchmark", "fix", "export", "version"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			before, command, after := weed.Split(args)
+			before, command, after := weedflags.Split(args)
 			switch command {
 			case "server", "master", "volume":
 				return startWeed(cmd, command, slices.Concat(before, after), run)
@@ -70,7 +70,7 @@ name, as in "weed status".`,
 			}
 			env := envOf(cmd.Context())
 			env.Environ = slices.Clone(env.Environ)
-			for name, value := range weed.ClientVariables(before) {
+			for name, value := range weedflags.ClientVariables(before) {
 				env.Environ = append(env.Environ, name+"="+value)
 			}
 			ctx := withEnv(cmd.Context(), env)
@@ -84,9 +84,9 @@ name, as in "weed status".`,
 
 // startWeed runs the daemon described by a SeaweedFS command line.
 func startWeed(cmd *cobra.Command, command string, args []string, run daemonFunc) error {
-	start, err := weed.Parse(command, args)
+	start, err := weedflags.Parse(command, args)
 	if errors.Is(err, flag.ErrHelp) {
-		_, err := fmt.Fprint(cmd.OutOrStdout(), weed.Help(command))
+		_, err := fmt.Fprint(cmd.OutOrStdout(), weedflags.Help(command))
 		return err
 	}
 	refuse := func(err error) error {

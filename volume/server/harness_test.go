@@ -27,7 +27,7 @@ import (
 	"weedd/volume/testkit"
 	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumehttp"
-	"weedd/volume/volumerpc"
+	"weedd/volume/volumepeer"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -141,12 +141,12 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	}
 	n := &node{id: id, log: lines, fs: fs, disk: disk, listen: bufconn.Listen(32 << 10), conns: &conns{cluster: c, open: map[string]*path{}}}
 	n.Server = server.New(server.Options{
-		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumerpc.NewClient(n.conns, 0), c}, Elsewhere: far,
+		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
 		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), Beat: 200 * time.Millisecond, Scrub: c.scrub,
 	})
 	n.rpc = grpc.NewServer(grpc.MaxRecvMsgSize(16 << 20))
-	volumerpc.Register(n.rpc, n.Server, volumerpc.Limits{})
+	volumepeer.Register(n.rpc, n.Server, volumepeer.Limits{})
 	var work sync.WaitGroup
 	work.Go(func() { _ = n.rpc.Serve(n.listen) })
 	ctx, cancel := context.WithCancel(context.Background())
@@ -264,7 +264,7 @@ func (p *conns) Close() (err error) {
 
 // counting counts the bytes that copies send each other, and lets nodes freeze.
 type counting struct {
-	*volumerpc.Client
+	*volumepeer.Client
 	c *cluster
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/progress"
-	"weedd/volume/volumerpc"
+	"weedd/volume/volumepeer"
 )
 
 // slowLink is the network between the nodes of a cluster.
@@ -83,7 +83,7 @@ var largeFile = strings.Repeat("4 Mi", 1<<20)
 const attempt = 2500 * time.Millisecond
 
 // submit stores a file at a's volume 1 as a master on c does.
-func submit(t *testing.T, remote *volumerpc.Client, key int, data string) error {
+func submit(t *testing.T, remote *volumepeer.Client, key int, data string) error {
 	ctx, cancel := progress.Limit(t.Context(), attempt)
 	defer cancel()
 	_, err := remote.Put(ctx, volume.Node{ID: "a", Internal: "a"}, fileID(1, key), file(fileID(1, key), data), true, 0)
@@ -91,11 +91,11 @@ func submit(t *testing.T, remote *volumerpc.Client, key int, data string) error 
 }
 
 // twoSites returns a cluster whose volume 1 is on a and b, and a client on c.
-func twoSites(t *testing.T) (*cluster, *volumerpc.Client) {
+func twoSites(t *testing.T) (*cluster, *volumepeer.Client) {
 	c := start(t, "a", "b", "c")
 	c.master.grow(1, spec001, "a", "b")
 	c.open(1, 2)
-	remote := volumerpc.NewClient(c.node("c").conns, 0)
+	remote := volumepeer.NewClient(c.node("c").conns, 0)
 	if err := submit(t, remote, 1, "opens the stream for small files"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,530 @@
+package masterpeer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/volume"
+	"weedd/volume/peercall"
+)
+
+// Conns provides connections to the internal ports of nodes. Each use has its own connection, so
+// that one use does not delay another.
+type Conns interface {
+	Conn(internalAddr string, node volume.NodeID, use string) (grpc.ClientConnInterface, error)
+}
+
+// What this package uses connections for.
+const (
+	UseControl = "control" // short calls
+	UseBeat    = "beat"    // heartbeat streams
+)
+
+// ClientOptions configure a Client. Conns and Masters are needed.
+type ClientOptions struct {
+	Conns Conns
+	// Masters lists the masters in sight, this daemon's own included, in the order in which they
+	// are asked where a volume is. While Hint does not know the leader, they are asked who leads.
+	Masters func() []cluster.Node
+	// Hint returns the leader as this daemon itself knows it, as a member of raft; the zero value
+	// for none. May be nil.
+	Hint func() LeaderInfo
+}
+
+// Client calls the current leader, and any master. Its methods are safe for concurrent use. While
+// there is no leader, calls wait for one as long as their context allows.
+type Client struct {
+	opt  ClientOptions
+	turn time.Duration // turnTime
+
+	mu   sync.Mutex
+	last LeaderInfo // the leader according to the last answers
+	next time.Time  // when waiting calls may next ask the masters who leads
+}
+
+// NewClient makes a Client. It does not connect yet.
+func NewClient(opt ClientOptions) *Client { return &Client{opt: opt, turn: turnTime} }
+
+const (
+	// attemptTime limits the wait for one answer: a process in trouble keeps its connections open
+	// and sends nothing.
+	attemptTime = 3 * time.Second
+	// whoTime limits the question who leads.
+	whoTime = time.Second
+	// hintPoll is how often a waiting call checks whether another master leads now.
+	hintPoll = 100 * time.Millisecond
+	// lookEvery is the shortest pause between two such questions to the masters, by a node that is
+	// no master itself and has calls waiting.
+	lookEvery = 300 * time.Millisecond
+	// maxAnswer limits an answer that comes in pieces, in bytes.
+	maxAnswer = 1 << 30
+	retryMin  = 20 * time.Millisecond
+	retryMax  = 250 * time.Millisecond
+)
+
+// Ask sends a copy's question to the leader. It returns the current entry, also with errors such
+// as volume.ErrStale. The entry is zero if no leader answered.
+func (c *Client) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
+	var e volume.Entry
+	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[askAnswer](ctx, conn, ServiceName, "Ask", &ask)
+		if err != nil {
+			return err
+		}
+		if e = a.Entry; a.Text != "" {
+			return &answered{volume.FromCode(a.Code, a.Text)}
+		}
+		return nil
+	})
+	if err != nil {
+		err = fmt.Errorf("ask the leader (%s) about volume %d: %w", ask.Kind, ask.Volume, err)
+	}
+	return e, err
+}
+
+// Keys reserves a block of count keys. If the answer is lost, so is the block.
+func (c *Client) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
+	var b catalog.Block
+	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[catalog.Block](ctx, conn, ServiceName, "Keys", &keysRequest{count})
+		if err == nil {
+			b = *a
+		}
+		return err
+	})
+	if err != nil {
+		return b, fmt.Errorf("reserve %d keys: %w", count, err)
+	}
+	return b, nil
+}
+
+// Grow makes volumes and returns once they are open. With a Count and no Token it is not repeated
+// if the outcome is unknown.
+func (c *Client) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
+	again := always
+	if req.Count > 0 && req.Token == 0 {
+		again = onlyUnheard
+	}
+	var es []*volume.Entry
+	err := c.toLeader(ctx, 0, again, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[growAnswer](ctx, conn, ServiceName, "Grow", &req)
+		if err != nil {
+			return err
+		}
+		if es = a.Entries; a.Refusal != "" {
+			return &answered{volume.FromCode(volume.Code(volume.ErrUnavailable), a.Refusal)}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("grow volumes: %w", err)
+	}
+	return es, nil
+}
+
+// DeleteCollection deletes all volumes of a collection, and returns the nodes that may not know
+// yet. If a leader dies or freezes during the call, the next one is asked. It is no error then if
+// that one finds nothing left.
+func (c *Client) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
+	tried := false // a leader was asked and did not answer
+	again := func(err error) bool {
+		more := always(err)
+		tried = tried || more && !onlyUnheard(err)
+		return more
+	}
+	err = c.toLeader(ctx, 0, again, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[collection](ctx, conn, ServiceName, "DeleteCollection", &collection{Name: name})
+		if err == nil {
+			away = a.Away
+		}
+		return err
+	})
+	if err != nil && !(tried && errors.Is(err, volume.ErrNotFound)) {
+		return nil, fmt.Errorf("delete collection %q: %w", name, err)
+	}
+	return away, nil
+}
+
+// Compact has volumes compacted, and returns when that is done. It is not repeated if the outcome
+// is unknown.
+func (c *Client) Compact(ctx context.Context, what cluster.Compact) error {
+	err := c.toLeader(ctx, 0, onlyUnheard, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := peercall.Call[nothing](ctx, conn, ServiceName, "Compact", &what)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("compact volumes: %w", err)
+	}
+	return nil
+}
+
+// Operate has the leader do what an operator asks. All operations are idempotent.
+func (c *Client) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
+	var out cluster.Outcome
+	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[cluster.Outcome](ctx, conn, ServiceName, "Operate", &op)
+		if err == nil {
+			out = *a
+		}
+		return err
+	})
+	return out, err
+}
+
+// View returns the leader's view of the cluster.
+func (c *Client) View(ctx context.Context) (cluster.View, error) { return c.view(ctx, viewRequest{}) }
+
+// Outline is View without volumes, work and problems.
+func (c *Client) Outline(ctx context.Context) (cluster.View, error) {
+	v, err := c.view(ctx, viewRequest{Outline: true})
+	v.Volumes, v.Problems = nil, nil
+	return v, err
+}
+
+func (c *Client) view(ctx context.Context, req viewRequest) (cluster.View, error) {
+	var v cluster.View
+	err := c.toLeader(ctx, 0, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		ctx, cancel := context.WithCancel(ctx) // ends the stream, whatever was read
+		defer cancel()
+		late := time.AfterFunc(attemptTime, cancel) // limits the wait for each piece; all of them may take longer
+		defer late.Stop()
+		stream, err := peercall.Open[viewRequest, piece](ctx, conn, ServiceName, "View")
+		if err == nil {
+			err = stream.Send(&req)
+		}
+		if err != nil {
+			return peercall.Error(err)
+		}
+		return peercall.Error(recvPieces(func() (*piece, error) {
+			p, err := stream.Recv()
+			late.Reset(attemptTime)
+			return p, err
+		}, &v, maxAnswer))
+	})
+	if err != nil {
+		return v, fmt.Errorf("ask the leader for its view: %w", err)
+	}
+	return v, nil
+}
+
+// Entry asks the leader for the entry of a volume. volume.ErrNoVolume means that there is no such
+// volume, volume.ErrUnavailable that no leader answered.
+func (c *Client) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
+	var e volume.Entry
+	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[volume.Entry](ctx, conn, ServiceName, "Entry", &locateRequest{id})
+		if err == nil {
+			e = *a
+		}
+		return err
+	})
+	if err != nil {
+		return e, fmt.Errorf("ask the leader for volume %d: %w", id, err)
+	}
+	return e, nil
+}
+
+// Know returns nil once a master has applied the decision with that number. It returns nil at once
+// if the master's build does not support the call.
+func (c *Client) Know(ctx context.Context, m cluster.Node, decided uint64) error {
+	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, 0, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := peercall.Call[nothing](ctx, conn, ServiceName, "Know", &decision{Decided: decided})
+		return err
+	})
+	if err != nil && !errors.Is(err, peercall.ErrUnknownCall) {
+		return fmt.Errorf("ask master %s for decision %d: %w", m.ID, decided, err)
+	}
+	return nil
+}
+
+// Decided asks the leader for its newest decision. That one includes everything decided up to ago
+// before now. Both results are 0 if the leader's build does not support the call.
+func (c *Client) Decided(ctx context.Context) (decided uint64, ago time.Duration, err error) {
+	err = c.toLeader(ctx, whoTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[decision](ctx, conn, ServiceName, "Decided", &nothing{})
+		if err == nil {
+			decided, ago = a.Decided, a.Ago
+		}
+		return err
+	})
+	if errors.Is(err, peercall.ErrUnknownCall) {
+		err = nil
+	}
+	return decided, ago, err
+}
+
+// Promise asks one master for its promise to a genesis proposal.
+func (c *Client) Promise(ctx context.Context, m cluster.Node, proposal json.RawMessage) error {
+	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, attemptTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := peercall.Call[nothing](ctx, conn, ServiceName, "Promise", &promiseRequest{proposal})
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("ask master %s for its promise: %w", m.ID, err)
+	}
+	return nil
+}
+
+// WhoLeads asks one master who leads; the zero value for nobody.
+func (c *Client) WhoLeads(ctx context.Context, m cluster.Node) (LeaderInfo, error) {
+	return c.whoLeads(ctx, LeaderInfo{m.ID, m.Internal})
+}
+
+func (c *Client) whoLeads(ctx context.Context, m LeaderInfo) (LeaderInfo, error) {
+	var info LeaderInfo
+	err := c.call(ctx, m, whoTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[LeaderInfo](ctx, conn, ServiceName, "WhoLeads", &nothing{})
+		if err == nil {
+			info = *a
+		}
+		return err
+	})
+	if err != nil {
+		return info, fmt.Errorf("ask master %s who leads: %w", m.ID, err)
+	}
+	return info, nil
+}
+
+// call makes one attempt at one master. timeout 0 means none.
+func (c *Client) call(ctx context.Context, m LeaderInfo, timeout time.Duration, f func(context.Context, grpc.ClientConnInterface) error) error {
+	conn, err := c.opt.Conns.Conn(m.Internal, m.ID, UseControl)
+	if err != nil {
+		return &unheard{fmt.Errorf("connect to %s: %w", m.Internal, err)}
+	}
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
+	sent := &sentConn{ClientConnInterface: conn}
+	if err = unwire(f(ctx, sent)); err != nil && sent.failed {
+		return &unheard{err}
+	}
+	return err
+}
+
+// sentConn records whether a call failed before anything was sent, for example because nobody
+// accepts connections there.
+type sentConn struct {
+	grpc.ClientConnInterface
+	failed bool
+}
+
+func (c *sentConn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
+	var to peer.Peer // set once the call has a connection
+	err := c.ClientConnInterface.Invoke(ctx, method, args, reply, append(opts, grpc.Peer(&to))...)
+	c.failed = err != nil && to.Addr == nil
+	return err
+}
+
+// unheard marks the error of a call that was never sent; answered marks an error that the leader
+// itself returned. Neither leaves this package.
+type (
+	unheard  struct{ error }
+	answered struct{ error }
+)
+
+func (e *unheard) Unwrap() error  { return e.error }
+func (e *answered) Unwrap() error { return e.error }
+
+// always and onlyUnheard report whether a call that failed with err may be repeated at the leader.
+func always(err error) bool {
+	var word *answered
+	return !errors.As(err, &word) && !errors.Is(err, volume.ErrUntold) && (onlyUnheard(err) || errors.Is(err, volume.ErrUnavailable) ||
+		errors.Is(err, volume.ErrOutcomeUnknown) || errors.Is(err, volume.ErrClosed) ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
+}
+
+func onlyUnheard(err error) bool {
+	var lost *unheard
+	return errors.As(err, &lost) || errors.Is(err, volume.ErrNotLeader)
+}
+
+// toLeader calls the leader, and repeats the call until it is answered, again refuses the error,
+// or ctx ends.
+func (c *Client) toLeader(ctx context.Context, timeout time.Duration, again func(error) bool, f func(context.Context, grpc.ClientConnInterface) error) error {
+	ctx = withAsker(ctx)
+	pause := retryMin
+	var last error
+	for {
+		err := error(&cluster.NotLeaderError{})
+		m, ok := c.leader(ctx)
+		if ok {
+			err = c.watched(ctx, m, timeout, f)
+		}
+		var word *answered
+		switch {
+		case err == nil:
+			c.note(m)
+			return nil
+		case errors.As(err, &word):
+			c.note(m)
+			return word.error
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w: %w (%w)", volume.ErrUnavailable, ctx.Err(), cmpErr(last, err))
+		case !again(err):
+			return err
+		}
+		last = err
+		var nl *cluster.NotLeaderError
+		if errors.As(err, &nl) && nl.Internal != "" && nl.Leader != m.ID {
+			c.note(LeaderInfo{nl.Leader, nl.Internal})
+		} else {
+			c.forget(m)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+			pause = min(2*pause, retryMax)
+		}
+	}
+}
+
+// cmpErr prefers the error from before the context ended.
+func cmpErr(last, err error) error {
+	if last != nil {
+		return last
+	}
+	return err
+}
+
+// watched makes one attempt, and abandons it early when another master leads.
+func (c *Client) watched(ctx context.Context, m LeaderInfo, timeout time.Duration, f func(context.Context, grpc.ClientConnInterface) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	defer func() { cancel(); <-done }()
+	go func() {
+		defer close(done)
+		c.awaitAnother(ctx, m)
+		cancel()
+	}()
+	return c.call(ctx, m, timeout, f)
+}
+
+// awaitAnother returns once a leader other than m is known, or ctx ends. A node that is no master
+// has to ask the masters, because a frozen leader accepts calls and says nothing.
+func (c *Client) awaitAnother(ctx context.Context, m LeaderInfo) {
+	tick := time.NewTicker(hintPoll)
+	defer tick.Stop()
+	for first := true; ; first = false {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if c.opt.Hint != nil {
+			if h := c.opt.Hint(); h.ID != "" && h.ID != m.ID {
+				return
+			}
+			continue
+		}
+		if !first && c.mayLook() { // by the second tick most calls have been answered
+			c.askAll(ctx, m)
+		}
+		if l := c.known(); l.ID != "" && l.ID != m.ID {
+			return
+		}
+	}
+}
+
+// mayLook reports whether it is time to ask the masters who leads. One call asks for all that
+// wait.
+func (c *Client) mayLook() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	if now.Before(c.next) {
+		return false
+	}
+	c.next = now.Add(lookEvery)
+	return true
+}
+
+func (c *Client) known() LeaderInfo {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.last
+}
+
+// leader returns the leader: as this daemon knows it, else from the last answer, else from any
+// master.
+func (c *Client) leader(ctx context.Context) (LeaderInfo, bool) {
+	if c.opt.Hint != nil {
+		if h := c.opt.Hint(); h.ID != "" && h.Internal != "" {
+			return h, true
+		}
+	}
+	if last := c.known(); last.ID != "" {
+		return last, true
+	}
+	return c.askAll(ctx, LeaderInfo{})
+}
+
+// Led reports whether any master in sight currently knows a leader.
+func (c *Client) Led(ctx context.Context) bool {
+	_, ok := c.askAll(ctx, LeaderInfo{})
+	return ok
+}
+
+// askAll asks all masters except but at once, and takes the first answer that names a leader other
+// than but, which may have failed.
+func (c *Client) askAll(ctx context.Context, but LeaderInfo) (LeaderInfo, bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	masters := slices.DeleteFunc(c.masters(), func(m LeaderInfo) bool { return m == but })
+	found := make(chan LeaderInfo, len(masters))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	for _, m := range masters {
+		wg.Go(func() {
+			info, err := c.whoLeads(ctx, m)
+			if err != nil {
+				info = LeaderInfo{} // other masters may know the leader
+			}
+			found <- info
+		})
+	}
+	for range masters {
+		if info := <-found; info.ID != "" && info.Internal != "" && info.ID != but.ID {
+			c.note(info)
+			return info, true
+		}
+	}
+	return LeaderInfo{}, false
+}
+
+func (c *Client) masters() []LeaderInfo {
+	var out []LeaderInfo
+	for _, n := range c.opt.Masters() {
+		if n.Roles&cluster.RoleMaster != 0 && n.Internal != "" {
+			out = append(out, LeaderInfo{n.ID, n.Internal})
+		}
+	}
+	return out
+}
+
+func (c *Client) note(m LeaderInfo) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = m
+}
+
+// forget drops m, unless another leader has become known meanwhile.
+func (c *Client) forget(m LeaderInfo) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.last == m {
+		c.last = LeaderInfo{}
+	}
+}

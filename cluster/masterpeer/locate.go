@@ -1,0 +1,101 @@
+package masterpeer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"weedd/volume"
+	"weedd/volume/peercall"
+)
+
+// turnTime is how long a master may take to say where a volume is before the next one is asked,
+// too: a master that is frozen or cut off must not delay the answer.
+const turnTime = 200 * time.Millisecond
+
+// entryTime is how long the leader may take to say that there is no volume: it waits for nodes
+// that have not reported what they have.
+const entryTime = 900 * time.Millisecond
+
+// located is the answer of one master.
+type located struct {
+	entry volume.Entry
+	nodes []volume.Node
+	err   error
+}
+
+// Locate asks the masters, in order, for the entry of a volume and the nodes that hold it. The
+// next master is asked, too, if one fails, says nothing for a moment, or knows no version above
+// past, because it may lag behind. The result is the first entry above past, else the newest.
+//
+// Only the leader can say that there is no such volume (volume.ErrNoVolume), that this is not
+// known yet (volume.ErrUntold), or that the volume is foreign. An entry that comes from the leader
+// comes without nodes. volume.ErrUnavailable means that no master knew.
+func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.Entry, []volume.Node, error) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	masters := c.masters()
+	answers := make(chan located, len(masters))
+	leaderAsked := new(atomic.Bool)
+	best := located{err: errors.New("no master is known")}
+	turn := time.NewTimer(0)
+	defer turn.Stop()
+	for asked, answered := 0, 0; answered < len(masters); {
+		select {
+		case a := <-answers:
+			if a.err == nil && (a.entry.Version > past || a.entry.Foreign()) || errors.Is(a.err, volume.ErrNoVolume) || errors.Is(a.err, volume.ErrUntold) {
+				return a.entry, a.nodes, a.err
+			}
+			if best.err != nil || a.err == nil && a.entry.Version > best.entry.Version {
+				best = a
+			}
+			answered++
+			turn.Reset(0)
+		case <-turn.C:
+			if asked == len(masters) {
+				if best.err == nil { // all masters have had their time
+					return best.entry, best.nodes, nil
+				}
+				continue
+			}
+			m := masters[asked]
+			asked++
+			work.Go(func() { answers <- c.locateAt(ctx, m, id, leaderAsked) })
+			turn.Reset(c.turn)
+		}
+	}
+	if best.err != nil {
+		return volume.Entry{}, nil, fmt.Errorf("%w: locate volume %d: %v", volume.ErrUnavailable, id, best.err)
+	}
+	return best.entry, best.nodes, nil
+}
+
+// locateAt asks one master. If that one does not know the volume, it asks the leader, but only
+// once for the whole Locate.
+func (c *Client) locateAt(ctx context.Context, m LeaderInfo, id volume.ID, leaderAsked *atomic.Bool) located {
+	var a located
+	a.err = c.call(ctx, m, whoTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		said, err := peercall.Call[locateAnswer](ctx, conn, ServiceName, "Locate", &locateRequest{id})
+		if err == nil {
+			a.entry, a.nodes = said.Entry, said.Nodes
+		}
+		return err
+	})
+	if !errors.Is(a.err, volume.ErrNoVolume) {
+		return a
+	}
+	if !leaderAsked.CompareAndSwap(false, true) {
+		return located{err: errors.New(a.err.Error())} // counts as no answer
+	}
+	ctx, cancel := context.WithTimeout(ctx, entryTime)
+	defer cancel()
+	a.entry, a.err = c.Entry(ctx, id)
+	return a
+}

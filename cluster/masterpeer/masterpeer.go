@@ -1,0 +1,256 @@
+// Package masterpeer carries the masters' internal calls: those that any node makes to the leader,
+// and those that any master answers. On the server side, Register adds a Service to a gRPC server.
+// On the other side, a Client finds the leader and calls it.
+//
+// The package depends neither on the leader nor on raft; daemon connects them. Messages are plain
+// structs (package rpcwire). Errors keep their identity: errors.Is works for the sentinels of
+// package volume, and errors.As for *cluster.NotLeaderError.
+package masterpeer
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/placement"
+	"weedd/cluster/ring"
+	"weedd/volume"
+)
+
+// ServiceName is the gRPC service of the masters.
+const ServiceName = "weedd.Cluster"
+
+// Service is what a master answers. Only the leader answers the methods before Locate. Any other
+// master returns an error that matches volume.ErrNotLeader, and this package fills in who leads,
+// from WhoLeads.
+type Service interface {
+	// Ask returns the current entry, even with an error.
+	Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error)
+	Keys(ctx context.Context, count uint64) (catalog.Block, error)
+	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
+	DeleteCollection(ctx context.Context, name string) (away []string, err error)
+	// Compact returns when all volumes named have been compacted, or tried.
+	Compact(ctx context.Context, what cluster.Compact) error
+	// Operate does what an operator asks.
+	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
+	// Memo reads or changes the memory of the leader.
+	Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error)
+	// Beat serves one heartbeat stream. recv fails once Beat has returned.
+	Beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error
+	View() (cluster.View, error)
+	// Outline is View without volumes, work and problems.
+	Outline() (cluster.View, error)
+	// Entry returns the leader's entry of a volume; volume.ErrNoVolume if there is none.
+	Entry(ctx context.Context, id volume.ID) (volume.Entry, error)
+	// Clients lists the connected clients of a type and group.
+	Clients(ctx context.Context, kind, group string) ([]ring.Client, error)
+
+	// Decided returns a decision that includes everything decided up to ago before now.
+	Decided(ctx context.Context) (decided uint64, ago time.Duration, err error)
+
+	// Locate answers from the catalog of this master, whoever leads.
+	Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, error)
+	// Claim looks an idempotency key up in the memory of this master. If the claim has no answer
+	// and is not refused, end is called with the answer of the upload, or nil if it failed, at the
+	// latest when ctx ends.
+	Claim(ctx context.Context, key, print string) (c Claim, end func(answer []byte), err error)
+	// Know returns nil once the decision with that number is applied at this master.
+	Know(ctx context.Context, decided uint64) error
+	// HoldRing takes what a leader tells this master, and returns what the master holds now.
+	HoldRing(ctx context.Context, told ring.Held) (ring.Held, error)
+	// Notes returns what this master has noted about events in the cluster.
+	Notes(ctx context.Context, ask cluster.NotesAsk) (cluster.Notes, error)
+	// WhoLeads returns the leader as this master knows it; the zero value for none.
+	WhoLeads() LeaderInfo
+	// Promise answers a genesis proposal (rule R2). This package does not read the proposal.
+	Promise(ctx context.Context, proposal json.RawMessage) error
+}
+
+// LeaderInfo names the leader and its address.
+type LeaderInfo struct {
+	ID       volume.NodeID `json:"id,omitempty"`
+	Internal string        `json:"internal,omitempty"`
+}
+
+// Claim is what a master remembers of an upload with an idempotency key.
+type Claim struct {
+	Answer json.RawMessage `json:"answer,omitempty"` // of the first upload with the key; empty if there was none
+	Reused bool            `json:"reused,omitempty"` // the first was another upload
+}
+
+// Messages that are not types of other packages.
+type (
+	askAnswer struct {
+		Entry volume.Entry `json:"entry"`
+		Code  string       `json:"code,omitempty"` // of the error that comes with the entry
+		Text  string       `json:"text,omitempty"`
+	}
+	keysRequest struct {
+		Count uint64 `json:"count"`
+	}
+	growAnswer struct {
+		Entries []*volume.Entry `json:"entries"`
+		Refusal string          `json:"refusal,omitempty"` // text of a volume.ErrUnavailable that the leader itself returned, so the call is not repeated
+	}
+	collection struct {
+		Name string   `json:"name,omitempty"`
+		Away []string `json:"away,omitempty"` // nodes that may not know of the deletion yet
+	}
+	locateRequest struct {
+		Volume volume.ID `json:"volume"`
+	}
+	locateAnswer struct {
+		Entry volume.Entry  `json:"entry"`
+		Nodes []volume.Node `json:"nodes"`
+	}
+	// claimUp is first the question, then the outcome of the upload.
+	claimUp struct {
+		Key    string          `json:"key,omitempty"`
+		Print  string          `json:"print,omitempty"`
+		Answer json.RawMessage `json:"answer,omitempty"` // of the upload; empty if it failed
+	}
+	// claimDown is a sign of life, or the claim.
+	claimDown struct {
+		Claim *Claim `json:"claim,omitempty"`
+	}
+	decision struct {
+		Decided uint64        `json:"decided"`
+		Ago     time.Duration `json:"ago,omitempty"`
+	}
+	promiseRequest struct {
+		Proposal json.RawMessage `json:"proposal"`
+	}
+	nothing struct{}
+	// viewRequest asks for the whole view, or its outline. A leader that does not know the field
+	// returns the whole view.
+	viewRequest struct {
+		Outline bool `json:"outline,omitempty"`
+	}
+	// down is one message of the leader on a heartbeat stream. Without orders it is only a sign of
+	// life.
+	down struct {
+		Orders *volume.Orders `json:"orders,omitempty"`
+	}
+	// piece is a part of an answer too large for one message: a byte, which is 1 if more pieces
+	// follow, and the data.
+	piece struct {
+		data []byte
+		more bool
+	}
+)
+
+// pieceSize is so small that each piece arrives within attemptTime on a slow link, too.
+const pieceSize = 32 << 10
+
+// Frame implements rpcwire.Framed.
+func (p *piece) Frame() (header, payload []byte) {
+	if p.more {
+		return []byte{1}, p.data
+	}
+	return []byte{0}, p.data
+}
+
+// Unframe implements rpcwire.Framed.
+func (p *piece) Unframe(b []byte) error {
+	if len(b) == 0 || b[0] > 1 {
+		return fmt.Errorf("%w: a piece of a response lacks a valid first byte", volume.ErrBadRequest)
+	}
+	p.data, p.more = b[1:], b[0] == 1
+	return nil
+}
+
+// entriesPerMessage and copiesPerMessage keep messages below the frame limit.
+const (
+	entriesPerMessage = 500
+	copiesPerMessage  = 500
+)
+
+// sendOrders sends orders in parts. Nothing follows from what a message leaves out, so each part
+// can be handled like a whole message.
+func sendOrders(send func(*down) error, o volume.Orders) error {
+	if !o.Full && len(o.Entries) == 0 && len(o.Drop) == 0 && len(o.Compact) == 0 && len(o.Yield) == 0 && o.Drain == nil && len(o.Unmark) == 0 && o.Decided == 0 {
+		return send(&down{}) // only a sign of life
+	}
+	for first := true; first || len(o.Entries) > 0 || len(o.Drop) > 0; first = false {
+		part := o
+		part.Full = o.Full && first
+		part.Entries = o.Entries[:min(entriesPerMessage, len(o.Entries))]
+		part.Drop = o.Drop[:min(entriesPerMessage, len(o.Drop))]
+		o.Entries, o.Drop = o.Entries[len(part.Entries):], o.Drop[len(part.Drop):]
+		if len(o.Entries) > 0 || len(o.Drop) > 0 {
+			part.Decided = 0 // only the last part completes the orders up to Decided
+		}
+		if err := send(&down{&part}); err != nil {
+			return err
+		}
+		o.Compact, o.Yield, o.Drain, o.Unmark = nil, nil, nil, nil // a few, all in the first part
+	}
+	return nil
+}
+
+// sendReport sends a report in parts, the first of which may be full.
+func sendReport(send func(*volume.Report) error, r volume.Report) error {
+	for first := true; first || len(r.Copies) > 0; first = false {
+		part := volume.Report{Node: r.Node, Run: r.Run}
+		if first {
+			part = r
+		}
+		part.Copies = r.Copies[:min(copiesPerMessage, len(r.Copies))]
+		r.Copies = r.Copies[len(part.Copies):]
+		part.More = len(r.Copies) > 0
+		if err := send(&part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sendPieces(stream interface{ Send(*piece) error }, v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("encode %T: %w", v, err)
+	}
+	for first := true; first || len(b) > 0; first = false {
+		n := min(pieceSize, len(b))
+		p := piece{data: b[:n], more: len(b) > n}
+		b = b[n:]
+		if err := stream.Send(&p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func recvPieces(recv func() (*piece, error), v any, limit int) error {
+	var b []byte
+	for more := true; more; {
+		p, err := recv()
+		if err != nil {
+			return err
+		}
+		if len(b)+len(p.data) > limit {
+			return fmt.Errorf("%w: the message exceeds %d bytes", volume.ErrTooLarge, limit)
+		}
+		b, more = append(b, p.data...), p.more
+	}
+	if err := json.Unmarshal(b, v); err != nil {
+		return fmt.Errorf("decode %T: %w", v, err)
+	}
+	return nil
+}
+
+// unwire restores the error of a call.
+func unwire(err error) error {
+	if err == nil || !errors.Is(err, volume.ErrNotLeader) {
+		return err
+	}
+	var info LeaderInfo
+	if json.Unmarshal([]byte(err.Error()), &info) != nil {
+		return &cluster.NotLeaderError{} // the master sent only the sentinel
+	}
+	return &cluster.NotLeaderError{Leader: info.ID, Internal: info.Internal}
+}

@@ -1,0 +1,138 @@
+package weedflags
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"weedd/daemon/config"
+)
+
+// A host is the machine on which a command line is run. Tests use a fake one.
+type host struct {
+	dir       string // working directory
+	temp      string // the system's temporary directory
+	name      string
+	user      int
+	env       []string
+	settings  []string // directories where SeaweedFS looks for security.toml, after dir
+	addresses func() ([]netip.Addr, error)
+	lookup    func(name string) []netip.Addr // none if unknown
+	route     func(to netip.Addr) netip.Addr // this host's address on the route to another; none if there is no route
+	nameWait  time.Duration                  // how long DNS may lack this host's name
+	say       func(line string)              // tells the user at once
+	read      func(path string) ([]byte, error)
+	stat      func(path string) (fs.FileInfo, error)
+}
+
+func thisHost() host {
+	h := host{temp: os.TempDir(), user: os.Getuid(), env: os.Environ(), addresses: config.HostAddresses, lookup: lookup, route: route, read: read, stat: stat}
+	h.nameWait, h.say = nameWait, func(line string) { fmt.Fprintln(os.Stderr, line) }
+	h.dir, _ = os.Getwd()     // otherwise paths stay relative, and are rejected where that matters
+	h.name, _ = os.Hostname() // otherwise only localhost means this host
+	if home := h.variable("HOME"); home != "" {
+		h.settings = append(h.settings, filepath.Join(home, ".seaweedfs"))
+	}
+	h.settings = append(h.settings, "/usr/local/etc/seaweedfs", "/etc/seaweedfs")
+	return h
+}
+
+// lookupLimit is the timeout for resolving host names.
+const lookupLimit = 2 * time.Second
+
+func lookup(name string) []netip.Addr {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupLimit)
+	defer cancel()
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // a host that does not exist yet is no error
+	for i, ip := range ips {
+		ips[i] = ip.Unmap()
+	}
+	return ips
+}
+
+// route asks the system for the route. Connecting a UDP socket sends nothing.
+func route(to netip.Addr) netip.Addr {
+	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, config.DefaultMasterPort)))
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer c.Close()
+	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
+}
+
+// largest is the size limit for settings files.
+const largest = 1 << 20
+
+func read(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, plainly(err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, largest+1))
+	if err == nil && len(data) > largest {
+		err = fmt.Errorf("%s is larger than 1 MiB", path)
+	}
+	return data, plainly(err)
+}
+
+// patience is how long a disk may take to answer. The daemon runs without a disk that
+// hangs.
+const patience = 2 * time.Second
+
+func stat(path string) (fs.FileInfo, error) {
+	answer := make(chan func() (fs.FileInfo, error), 1)
+	go func() {
+		info, err := os.Stat(path)
+		answer <- func() (fs.FileInfo, error) { return info, err }
+	}()
+	select {
+	case a := <-answer:
+		return a()
+	case <-time.After(patience):
+		return nil, fmt.Errorf("%s does not answer", path)
+	}
+}
+
+// plainly removes the name of the system call from an error.
+func plainly(err error) error {
+	var pe *fs.PathError
+	if errors.As(err, &pe) {
+		return fmt.Errorf("%s: %w", pe.Path, pe.Err)
+	}
+	return err
+}
+
+// variable returns an environment variable.
+func (h host) variable(name string) string {
+	for _, pair := range h.env {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// absolute resolves a path as the shell would.
+func (h host) absolute(path string) string {
+	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || rest[0] == '/') && h.variable("HOME") != "" {
+		path = filepath.Join(h.variable("HOME"), rest)
+	}
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(h.dir, path)
+}
+
+func (h host) exists(path string) bool {
+	_, err := h.stat(path)
+	return err == nil
+}

@@ -1,0 +1,225 @@
+package volumepeer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/peercall"
+	"weedd/volume/progress"
+	"weedd/volume/replica"
+	"weedd/volume/server"
+	"weedd/volume/trace"
+)
+
+// Conns provides connections to other daemons: the same one for the same node
+// and use, made when first needed. Safe for concurrent use.
+type Conns interface {
+	Conn(internalAddr string, node volume.NodeID, use string) (grpc.ClientConnInterface, error)
+}
+
+// Client calls the volume roles of other daemons. It implements server.Remote.
+// Safe for concurrent use.
+type Client struct {
+	conns Conns
+	first time.Duration
+
+	mu     sync.Mutex
+	stores map[volume.NodeID]*storing
+}
+
+// NewClient returns a Client. firstAnswer is how long a daemon may take to show
+// any sign of life; 0 is one second.
+func NewClient(conns Conns, firstAnswer time.Duration) *Client {
+	if firstAnswer == 0 {
+		firstAnswer = time.Second
+	}
+	return &Client{conns: conns, first: firstAnswer, stores: map[volume.NodeID]*storing{}}
+}
+
+// Put asks node to write n, which it does if it leads the volume. Unless the
+// error is volume.ErrOutcomeUnknown, nothing was written.
+func (c *Client) Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
+	if createOnly && after == 0 && len(n.Data) > 0 && len(n.Data) <= smallFile && trace.From(ctx) == nil { // a Store carries no trace
+		if res, err := c.storeAt(node.ID).put(ctx, node, id.Volume, n); err != errNoStore {
+			return res, err
+		}
+	}
+	h := &writeHeader{
+		Volume: id.Volume, Key: id.Key, Cookie: id.Cookie, CreateOnly: createOnly, After: after, Flags: n.Flags, Name: n.Name, Mime: n.Mime,
+		Pairs: n.Pairs, Modified: n.Modified, Stamped: n.Stamped, TTL: n.TTL, Size: int64(len(n.Data)),
+	}
+	n.Frame.Hold()
+	a, err := c.write(ctx, node, h, n.Data)
+	if err == nil { // else some of it may still be on its way
+		n.Frame.Release()
+	}
+	return a.Put, err
+}
+
+// Delete asks node to delete a file, which it does if it leads the volume.
+// Unless the error is volume.ErrOutcomeUnknown, nothing was deleted.
+func (c *Client) Delete(ctx context.Context, node volume.Node, id volume.FileID, after volume.Epoch) (size int64, err error) {
+	h := &writeHeader{Volume: id.Volume, Key: id.Key, Cookie: id.Cookie, Delete: true, After: after}
+	a, err := c.write(ctx, node, h, nil)
+	return a.Deleted, err
+}
+
+func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, data []byte) (writeAnswer, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := open[writeFrame, writeAnswer](ctx, c, node, "Write", useWrite)
+	if err != nil {
+		return writeAnswer{}, err
+	}
+	defer stream.watch(ctx, h.Volume)()
+	f := writeFrame{Header: h}
+	for { // a failed Send says only io.EOF; Recv says why
+		f.Data, data = data[:min(len(data), maxFrame)], data[min(len(data), maxFrame):]
+		if err := stream.Send(&f); err != nil || len(data) == 0 {
+			break
+		}
+		f = writeFrame{}
+	}
+	answer, err := stream.Recv()
+	switch {
+	case err == nil:
+		return *answer, nil
+	case status.Code(err) == codes.Aborted: // an error of the other side itself
+		return writeAnswer{}, peercall.Error(err)
+	}
+	return writeAnswer{}, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, h.Volume, peercall.Error(err))
+}
+
+// Confirm asks the copy on node, as the primary in epoch, for its committed
+// length. from is the copy that asks.
+func (c *Client) Confirm(ctx context.Context, node volume.Node, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error) {
+	conn, err := c.conn(node, useControl)
+	if err != nil {
+		return 0, err
+	}
+	// A primary may have to wait for a copy that went away, and to drop it.
+	ctx, cancel := progress.Limit(ctx, 4*c.first)
+	defer cancel()
+	defer (&inquiry{ctx: ctx, conn: conn, volume: id}).watch()()
+	a, err := peercall.Call[confirmAnswer](ctx, conn, service, "Confirm", &confirmRequest{Volume: id, Epoch: epoch, From: from})
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return 0, fmt.Errorf("%w: node %s did not confirm volume %d in time", volume.ErrUnavailable, node.ID, id)
+	case err != nil:
+		return 0, fmt.Errorf("confirm volume %d at node %s: %w", id, node.ID, err)
+	}
+	return a.Committed, nil
+}
+
+// Has returns nil if the copy on node has a file, and volume.ErrNotFound if there
+// certainly is none. After any other error it is unknown; older builds do not support
+// this request.
+func (c *Client) Has(ctx context.Context, node volume.Node, id volume.FileID) error {
+	conn, err := c.conn(node, useControl)
+	if err != nil {
+		return err
+	}
+	if _, err := peercall.Call[struct{}](ctx, conn, service, "Has", &hasRequest{id}); err != nil {
+		return fmt.Errorf("look for file %s at node %s: %w", id, node.ID, err)
+	}
+	return nil
+}
+
+// Verify asks one copy on node how far it is, and for the checksum of its bytes
+// below at. That may take long: ctx bounds it.
+func (c *Client) Verify(ctx context.Context, node volume.Node, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := open[verifyRequest, server.Verification](ctx, c, node, "Verify", useControl)
+	if err != nil {
+		return server.Verification{}, err
+	}
+	if err := stream.Send(&verifyRequest{Volume: id, Copy: copy, At: at}); err != nil && !errors.Is(err, io.EOF) {
+		return server.Verification{}, peercall.Error(err)
+	}
+	v, err := stream.Recv()
+	if err != nil {
+		return server.Verification{}, fmt.Errorf("verify volume %d at node %s: %w", id, node.ID, peercall.Error(err))
+	}
+	return *v, nil
+}
+
+// Fetch reads one record of a copy on node; see server.Server.FetchHere.
+func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p server.Piece) ([]byte, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := open[fetchRequest, writeFrame](ctx, c, node, "Fetch", useStream)
+	if err != nil {
+		return nil, err
+	}
+	if err := stream.Send(&fetchRequest{Volume: id, Piece: p}); err != nil && !errors.Is(err, io.EOF) {
+		return nil, peercall.Error(err)
+	}
+	b := make([]byte, 0, p.Length)
+	for int64(len(b)) < p.Length {
+		f, err := stream.Recv()
+		if err == nil && (len(f.Data) == 0 || int64(len(b)+len(f.Data)) > p.Length) {
+			err = fmt.Errorf("%w: unexpected frame of %d bytes after %d of %d bytes", volume.ErrBadRequest, len(f.Data), len(b), p.Length)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("fetch from volume %d at node %s: %w", id, node.ID, peercall.Error(err))
+		}
+		b = append(b, f.Data...)
+		progress.Made(ctx)
+	}
+	return b, nil
+}
+
+// Dial opens a stream to the copy on node. ctx bounds only the opening.
+func (c *Client) Dial(ctx context.Context, node volume.Node) (replica.Link, error) {
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+	stream, err := open[replica.Message, replica.Message](life, c, node, "Replicate", useStream)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return &clientLink{stream: stream, close: cancel, inquiry: inquiry{ctx: life, conn: stream.conn, call: stream.number, sent: stream.sent.Load}}, nil
+}
+
+// clientLink is the primary's side of a stream.
+type clientLink struct {
+	stream  *call[replica.Message, replica.Message]
+	close   context.CancelFunc
+	inquiry inquiry
+}
+
+func (l *clientLink) Send(m *replica.Message) error {
+	if m.Kind == replica.KindHello {
+		l.inquiry.about(m.Entry.Volume)
+	}
+	return peercall.Error(l.stream.Send(m))
+}
+
+// Progress implements replica.Watched.
+func (l *clientLink) Progress() (arriving, advanced time.Time) { return l.inquiry.look() }
+
+func (l *clientLink) Recv() (*replica.Message, error) {
+	m, err := l.stream.Recv()
+	return m, peercall.Error(err)
+}
+
+func (l *clientLink) Close() { l.close() }
+
+func (c *Client) conn(node volume.Node, use string) (grpc.ClientConnInterface, error) {
+	conn, err := c.conns.Conn(node.Internal, node.ID, use)
+	if err != nil {
+		return nil, fmt.Errorf("%w: connect to node %s at %s: %w", volume.ErrUnavailable, node.ID, node.Internal, err)
+	}
+	return conn, nil
+}

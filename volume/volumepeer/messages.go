@@ -1,0 +1,144 @@
+// Package volumepeer connects the volume roles of different daemons: a gRPC service over
+// server.Server, and a Client for it.
+//
+// There are twelve methods. Replicate is the stream between two copies of one volume, opened by the
+// primary. Write forwards a write or deletion to the primary, Store many small new files, and
+// Delete many deletions. Confirm, Has and Verify ask a copy what it has, and Fetch reads one of its
+// records. Foreign reads SeaweedFS's files, to adopt them. Coded queries and reads the shards of a
+// volume that SeaweedFS erasure-coded; Part does the same for a volume that weedd coded.
+// Progress asks why another call takes long.
+//
+// Every call has a deadline for the first sign of life, because a process in trouble keeps its
+// sockets open. A server sends its headers before it does anything else, and Write sends its body
+// only after they have arrived. So a write that fails before that was certainly not done. After
+// that, calls report their progress to the caller's context (package progress). A request whose
+// caller has given up is dropped.
+package volumepeer
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/server"
+)
+
+// service is the name of the gRPC service.
+const service = "weedd.Volume"
+
+// maxFrame is the most bytes of data in one message.
+const maxFrame = 1 << 20
+
+// Each use has a connection of its own, so that bulk data does not delay
+// small requests.
+const (
+	useStream  = "copies"
+	useWrite   = "writes"
+	useControl = "control"
+)
+
+// writeFrame is one message of a Write: the first has the header and the
+// beginning of the data, others only data. On the wire it is the length of the
+// header (4 bytes, big endian; 0 for none), the header as JSON, and the data.
+type writeFrame struct {
+	Header *writeHeader
+	Data   []byte
+}
+
+// writeHeader says what to write or delete.
+type writeHeader struct {
+	Volume     volume.ID     `json:"volume"`
+	Key        volume.Key    `json:"key"`
+	Cookie     volume.Cookie `json:"cookie"`
+	CreateOnly bool          `json:"create_only,omitempty"`
+	After      volume.Epoch  `json:"after,omitempty"` // the epoch of an earlier attempt with an unknown outcome
+	Delete     bool          `json:"delete,omitempty"`
+	Flags      needle.Flags  `json:"flags,omitempty"`
+	Name       []byte        `json:"name,omitempty"`
+	Mime       []byte        `json:"mime,omitempty"`
+	Pairs      []byte        `json:"pairs,omitempty"`
+	Modified   uint64        `json:"modified,omitempty"`
+	Stamped    bool          `json:"stamped,omitempty"`
+	TTL        volume.TTL    `json:"ttl"`
+	Size       int64         `json:"size"` // bytes of data in all frames
+}
+
+// writeAnswer is the result of a Write.
+type writeAnswer struct {
+	Put     volume.PutResult `json:"put"`
+	Deleted int64            `json:"deleted,omitempty"`
+}
+
+// Frame implements rpcwire.Framed.
+func (f *writeFrame) Frame() (header, payload []byte) {
+	header = make([]byte, 4)
+	if f.Header != nil {
+		b, err := json.Marshal(f.Header)
+		if err != nil {
+			panic(fmt.Sprintf("volumerpc: cannot encode a header: %v", err))
+		}
+		binary.BigEndian.PutUint32(header, uint32(len(b)))
+		header = append(header, b...)
+	}
+	return header, f.Data
+}
+
+// Unframe implements rpcwire.Framed.
+func (f *writeFrame) Unframe(b []byte) error {
+	if len(b) < 4 {
+		return fmt.Errorf("%w: truncated frame (%d bytes)", volume.ErrBadRequest, len(b))
+	}
+	n, b := binary.BigEndian.Uint32(b), b[4:]
+	if uint64(n) > uint64(len(b)) {
+		return fmt.Errorf("%w: a header of %d bytes does not fit into a frame of %d bytes", volume.ErrBadRequest, n, len(b))
+	}
+	*f = writeFrame{Data: b[n:]}
+	if n == 0 {
+		return nil
+	}
+	f.Header = new(writeHeader)
+	if err := json.Unmarshal(b[:n], f.Header); err != nil {
+		return fmt.Errorf("%w: header of a write: %w", volume.ErrBadRequest, err)
+	}
+	return nil
+}
+
+// needle returns the needle that the header describes, without its data.
+func (h *writeHeader) needle() *needle.Needle {
+	return &needle.Needle{Key: h.Key, Cookie: h.Cookie, Flags: h.Flags, Name: h.Name, Mime: h.Mime, Pairs: h.Pairs,
+		Modified: h.Modified, Stamped: h.Stamped, TTL: h.TTL}
+}
+
+func (h *writeHeader) id() volume.FileID {
+	return volume.FileID{Volume: h.Volume, Key: h.Key, Cookie: h.Cookie}
+}
+
+// confirmRequest asks the primary for the committed length of an epoch.
+type confirmRequest struct {
+	Volume volume.ID     `json:"volume"`
+	Epoch  volume.Epoch  `json:"epoch"`
+	From   volume.Holder `json:"from"` // the copy that asks
+}
+
+type confirmAnswer struct {
+	Committed int64 `json:"committed"`
+}
+
+// fetchRequest asks a copy for one record.
+type fetchRequest struct {
+	Volume volume.ID    `json:"volume"`
+	Piece  server.Piece `json:"piece"`
+}
+
+// recordMost is the most that a record has in addition to its data: header,
+// name, pairs.
+const recordMost = 128 << 10
+
+// verifyRequest asks a copy for the checksum of its bytes below At.
+type verifyRequest struct {
+	Volume volume.ID     `json:"volume"`
+	Copy   volume.CopyID `json:"copy"`
+	At     int64         `json:"at"`
+}

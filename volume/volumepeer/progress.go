@@ -1,0 +1,259 @@
+package volumepeer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"weedd/volume"
+	"weedd/volume/peercall"
+	"weedd/volume/progress"
+)
+
+// A caller that gets no response cannot tell a frozen node from a slow link. So when it has waited
+// for a while, it sends the call Progress, again and again. The node responds whether the caller's
+// messages are still arriving, and when the volume's writes last advanced. A frozen node does not
+// respond, and an older build does not know the call; then the caller's time runs out.
+//
+// The question takes the same connection as the messages, and so proves that the connection works.
+// It is all in the headers, because these do not wait for their turn among the streams.
+
+const (
+	callHeader     = "weedd-call"     // of a stream: its number, which the caller chooses at random
+	questionHeader = "weedd-progress" // of Progress: that number, the messages sent, and the volume
+	// askEvery is the pause between a response and the next question.
+	askEvery = 250 * time.Millisecond
+)
+
+// progressAnswer is the response to Progress.
+type progressAnswer struct {
+	Arriving bool           `json:"arriving,omitempty"` // the node is reading the stream, and lacks some of the messages
+	Ago      *time.Duration `json:"ago,omitempty"`      // since the volume's writes last advanced; nil if they never did
+}
+
+// call is the caller's side of a stream that can be asked about.
+type call[Up, Down any] struct {
+	grpc.BidiStreamingClient[Up, Down]
+	conn   grpc.ClientConnInterface
+	number uint64
+	sent   atomic.Int64 // messages, including one that is being sent
+}
+
+// Send counts m and sends it.
+func (c *call[Up, Down]) Send(m *Up) error {
+	c.sent.Add(1)
+	return c.BidiStreamingClient.Send(m)
+}
+
+// watch reports the progress of the stream and of the writes to a volume, until stop is called.
+// The caller ends ctx afterwards.
+func (c *call[Up, Down]) watch(ctx context.Context, id volume.ID) (stop func()) {
+	q := &inquiry{ctx: ctx, conn: c.conn, call: c.number, volume: id, sent: c.sent.Load}
+	return q.watch()
+}
+
+// open starts a stream and waits for its headers: the first sign of life. The caller ends the
+// stream by ending ctx.
+func open[Up, Down any](ctx context.Context, c *Client, node volume.Node, method, use string) (*call[Up, Down], error) {
+	conn, err := c.conn(node, use)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	waiting, done := progress.Limit(ctx, c.first)
+	defer done()
+	inTime := context.AfterFunc(waiting, cancel)
+	path := peercall.PathOf(conn)
+	sending := peercall.Sending(path)
+	defer progress.Watch(waiting, func() time.Time { return progress.Latest(sending(), path.Received()) })()
+	number := rand.Uint64() | 1
+	stream, err := peercall.Open[Up, Down](metadata.AppendToOutgoingContext(ctx, callHeader, strconv.FormatUint(number, 10)), conn, service, method)
+	if err == nil {
+		_, err = stream.Header()
+	}
+	if !inTime() && errors.Is(waiting.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("no response within %v", c.first)
+	} else if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
+		cancel()
+		return nil, fmt.Errorf("%w: %s at node %s: %w", volume.ErrUnavailable, method, node.ID, peercall.Error(err))
+	}
+	context.AfterFunc(stream.Context(), cancel) // ends with the stream; frees ctx
+	return &call[Up, Down]{BidiStreamingClient: stream, conn: conn, number: number}, nil
+}
+
+// inquiry asks a node about one call, for as long as somebody looks.
+type inquiry struct {
+	ctx  context.Context // ends a question that gets no response
+	conn grpc.ClientConnInterface
+	call uint64       // 0 to ask only about the volume
+	sent func() int64 // how many messages the response depends on; nil without a call
+
+	mu       sync.Mutex
+	volume   volume.ID
+	asking   bool
+	next     time.Time        // no question before then
+	older    bool             // the node does not know Progress
+	idle     bool             // the last response showed no progress
+	sending  func() time.Time // of the question under way; nil if its way does not count
+	arriving time.Time
+	advanced time.Time
+}
+
+// watch reports what the inquiry finds as progress of its context, until stop is called.
+func (q *inquiry) watch() (stop func()) {
+	q.next = time.Now().Add(askEvery)
+	return progress.Watch(q.ctx, func() time.Time { return progress.Latest(q.look()) })
+}
+
+// about sets the volume.
+func (q *inquiry) about(id volume.ID) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.volume = id
+}
+
+// look returns when messages were last known to be arriving, and when the volume's writes last
+// advanced. It sends the next question if that is due.
+func (q *inquiry) look() (arriving, advanced time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.asking && !q.older && !time.Now().Before(q.next) {
+		if time.Since(q.next) > time.Second { // nobody has looked: this is about other messages
+			q.idle = false
+		}
+		// The question may wait behind much data. That counts as progress, but not for ever: a node
+		// whose disk hangs could sit behind a busy link.
+		if q.asking = true; !q.idle {
+			q.sending = peercall.Sending(peercall.PathOf(q.conn))
+		}
+		go q.ask(q.volume)
+	}
+	if q.sending != nil {
+		q.arriving = progress.Latest(q.arriving, q.sending())
+	}
+	return q.arriving, q.advanced
+}
+
+func (q *inquiry) ask(id volume.ID) {
+	ctx, cancel := context.WithCancel(q.ctx)
+	defer cancel()
+	sent := int64(0)
+	if q.sent != nil {
+		sent = q.sent()
+	}
+	ctx = metadata.AppendToOutgoingContext(ctx, questionHeader, fmt.Sprintf("%d %d %d", q.call, sent, uint32(id)))
+	var a *progressAnswer
+	stream, err := peercall.Open[struct{}, progressAnswer](ctx, q.conn, service, "Progress")
+	if err == nil {
+		a, err = stream.Recv()
+	}
+	now := time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.asking, q.sending, q.next, q.idle = false, nil, now.Add(askEvery), true
+	if err != nil {
+		q.older = errors.Is(peercall.Error(err), peercall.ErrUnknownCall)
+		return
+	}
+	if a.Arriving {
+		q.arriving, q.idle = now, false
+	}
+	if a.Ago != nil {
+		q.advanced = now.Add(-max(*a.Ago, 0))
+		q.idle = q.idle && *a.Ago > askEvery
+	}
+}
+
+// arrivals are the streams that this node serves and may be asked about.
+type arrivals struct {
+	mu    sync.Mutex
+	calls map[uint64]*arrival
+}
+
+// arrival is how far the messages of one stream have arrived.
+type arrival struct {
+	received atomic.Int64
+	reading  atomic.Bool
+}
+
+// counted is the server's side of a stream that can be asked about.
+type counted[Up, Down any] struct {
+	grpc.BidiStreamingServer[Up, Down]
+	arrival
+}
+
+// Recv receives a message and counts it.
+func (c *counted[Up, Down]) Recv() (*Up, error) {
+	c.reading.Store(true)
+	defer c.reading.Store(false)
+	defer c.received.Add(1)
+	return c.BidiStreamingServer.Recv()
+}
+
+// followed describes a method whose streams can be asked about.
+func followed[Up, Down any](method string, serve func(*Service, grpc.BidiStreamingServer[Up, Down]) error) grpc.StreamDesc {
+	return peercall.Stream(method, func(s *Service, stream grpc.BidiStreamingServer[Up, Down]) error {
+		number, err := strconv.ParseUint(header(stream, callHeader), 10, 64)
+		if err != nil { // an older build
+			return serve(s, stream)
+		}
+		c := &counted[Up, Down]{BidiStreamingServer: stream}
+		s.arrivals.set(number, &c.arrival)
+		defer s.arrivals.set(number, nil)
+		return serve(s, c)
+	})
+}
+
+// header returns a header of the call, or "".
+func header(stream grpc.ServerStream, name string) string {
+	if values := metadata.ValueFromIncomingContext(stream.Context(), name); len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// set adds a stream, or removes it if a is nil.
+func (l *arrivals) set(number uint64, a *arrival) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.calls == nil {
+		l.calls = map[uint64]*arrival{}
+	}
+	if l.calls[number] = a; a == nil {
+		delete(l.calls, number)
+	}
+}
+
+// arriving reports whether a stream is being read, and has received fewer messages than were sent.
+func (l *arrivals) arriving(number uint64, sent int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a := l.calls[number]
+	return a != nil && a.reading.Load() && a.received.Load() < sent
+}
+
+func (s *Service) progress(stream grpc.BidiStreamingServer[struct{}, progressAnswer]) error {
+	var number uint64
+	var sent int64
+	var id uint32
+	if _, err := fmt.Sscanf(header(stream, questionHeader), "%d %d %d", &number, &sent, &id); err != nil {
+		return fmt.Errorf("%w: malformed question about progress: %w", volume.ErrBadRequest, err)
+	}
+	a := &progressAnswer{Arriving: s.arrivals.arriving(number, sent)}
+	if at := s.node.AdvancedHere(volume.ID(id)); !at.IsZero() {
+		ago := time.Since(at)
+		a.Ago = &ago
+	}
+	return stream.Send(a)
+}

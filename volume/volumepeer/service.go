@@ -1,0 +1,287 @@
+package volumepeer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"weedd/volume"
+	"weedd/volume/iolock"
+	"weedd/volume/needle"
+	"weedd/volume/peercall"
+	"weedd/volume/replica"
+	"weedd/volume/server"
+	"weedd/volume/store"
+	"weedd/volume/wire"
+)
+
+// Node is the volume role as the other daemons need it. None of its methods
+// forwards a request to yet another node. Safe for concurrent use.
+type Node interface {
+	// Follow serves the follower's side of a stream until it ends.
+	Follow(ctx context.Context, id volume.ID, link replica.Link) error
+	// PutHere, DeleteHere and DeleteManyHere write if the primary is on this node; else
+	// *volume.NotPrimaryError, or volume.ErrNoVolume without a copy.
+	PutHere(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error)
+	DeleteHere(ctx context.Context, id volume.FileID, after volume.Epoch) (size int64, err error)
+	DeleteManyHere(ctx context.Context, d volume.Deletions) ([]volume.Deleted, error)
+	// HasHere returns nil if the copy on this node has a file, volume.ErrNotFound if not.
+	HasHere(ctx context.Context, id volume.FileID) error
+	// ConfirmHere returns the committed length of epoch if a copy on this node
+	// leads in it, after making sure that it still does.
+	ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error)
+	// AdvancedHere returns when the requests that wait at the copy on this node last made
+	// progress; the zero time if they never did.
+	AdvancedHere(id volume.ID) time.Time
+	// VerifyHere returns the progress and checksum of the copy on this node.
+	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error)
+	// FetchHere reads one whole record of a copy of this node.
+	FetchHere(id volume.ID, p server.Piece) ([]byte, error)
+	// SurveyHere and RecordHere read the foreign copy with this print.
+	SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error)
+	RecordHere(id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
+	// CodedHere answers about the shards of an erasure-coded volume.
+	CodedHere(ask server.CodedAsk) (server.CodedAnswer, error)
+	// PartHere returns what this node has of a volume whose beginning is in
+	// shards.
+	PartHere(ask server.PartAsk) (server.PartAnswer, error)
+}
+
+// Limits bound how much memory the requests of other nodes may take here.
+type Limits struct {
+	File    int64        // bytes of one file; 0 is 256 MiB
+	Uploads *wire.Budget // for the memory of writes that are passed on to this node; nil is no limit
+}
+
+// A Service serves other daemons.
+type Service struct {
+	node     Node
+	file     atomic.Int64 // Limits.File
+	uploads  *wire.Budget
+	arrivals arrivals
+}
+
+// SetFileLimit changes Limits.File.
+func (s *Service) SetFileLimit(n int64) { s.file.Store(n) }
+
+// Register adds the service to a gRPC server. The server's own limit on the size
+// of a message must be above 2 MiB.
+func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
+	if l.File == 0 {
+		l.File = 256 << 20
+	}
+	if l.Uploads == nil {
+		l.Uploads = wire.NewBudget(0, 0)
+	}
+	s := &Service{node: n, uploads: l.Uploads}
+	s.SetFileLimit(l.File)
+	r.RegisterService(&grpc.ServiceDesc{
+		ServiceName: service,
+		HandlerType: (*any)(nil),
+		Methods: []grpc.MethodDesc{
+			peercall.Unary(service, "Confirm", (*Service).confirm),
+			peercall.Unary(service, "Has", func(s *Service, ctx context.Context, r *hasRequest) (*struct{}, error) {
+				return &struct{}{}, s.node.HasHere(ctx, r.File)
+			}),
+			peercall.Unary(service, "Coded", (*Service).coded),
+			peercall.Unary(service, "Part", (*Service).part),
+		},
+		Streams: []grpc.StreamDesc{
+			followed("Replicate", (*Service).replicate),
+			followed("Write", (*Service).write),
+			followed("Delete", (*Service).delete),
+			followed("Store", (*Service).store),
+			peercall.Stream("Progress", (*Service).progress),
+			peercall.Stream("Verify", (*Service).verify),
+			peercall.Stream("Fetch", (*Service).fetch),
+			peercall.Stream("Foreign", (*Service).foreign),
+		},
+	}, s)
+	return s
+}
+
+// room waits until n bytes of memory are available. The caller calls End on
+// the result.
+func (s *Service) room(ctx context.Context, n int64) (*wire.Holding, error) {
+	room, err := s.uploads.AdmitWhole(ctx, n)
+	if err != nil {
+		return nil, fmt.Errorf("%w: no memory available for %d bytes", volume.ErrBusy, n)
+	}
+	return room, nil
+}
+
+type hasRequest struct {
+	File volume.FileID `json:"file"`
+}
+
+func (s *Service) confirm(ctx context.Context, req *confirmRequest) (*confirmAnswer, error) {
+	committed, err := s.node.ConfirmHere(ctx, req.Volume, req.Epoch, req.From)
+	return &confirmAnswer{Committed: committed}, err
+}
+
+// alive sends the headers, by which the caller sees that this process runs.
+func alive(stream grpc.ServerStream) error {
+	if err := stream.SendHeader(nil); err != nil {
+		return fmt.Errorf("send headers: %w", err)
+	}
+	return nil
+}
+
+func (s *Service) verify(stream grpc.BidiStreamingServer[verifyRequest, server.Verification]) error {
+	if err := alive(stream); err != nil {
+		return err
+	}
+	req, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	v, err := s.node.VerifyHere(stream.Context(), req.Volume, req.Copy, req.At)
+	if err != nil {
+		return err
+	}
+	return stream.Send(&v)
+}
+
+// fetch sends a record in frames. Its memory counts against the budget for
+// writes.
+func (s *Service) fetch(stream grpc.BidiStreamingServer[fetchRequest, writeFrame]) error {
+	if err := alive(stream); err != nil {
+		return err
+	}
+	req, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	if req.Piece.Length < 0 || req.Piece.Length > s.file.Load()+recordMost {
+		return fmt.Errorf("%w: a record of %d bytes", volume.ErrTooLarge, req.Piece.Length)
+	}
+	room, err := s.room(stream.Context(), req.Piece.Length)
+	if err != nil {
+		return err
+	}
+	defer room.End()
+	b, err := s.node.FetchHere(req.Volume, req.Piece)
+	for err == nil && len(b) > 0 {
+		n := min(len(b), maxFrame)
+		err = stream.Send(&writeFrame{Data: b[:n]})
+		b = b[n:]
+	}
+	return err
+}
+
+func (s *Service) write(stream grpc.BidiStreamingServer[writeFrame, writeAnswer]) error {
+	if err := alive(stream); err != nil {
+		return err
+	}
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	h, limit := first.Header, s.file.Load()
+	switch {
+	case h == nil || h.Size < 0 || int64(len(first.Data)) > h.Size:
+		return fmt.Errorf("%w: the write does not begin with a valid header", volume.ErrBadRequest)
+	case h.Size > limit:
+		return fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, h.Size, limit)
+	}
+	ctx := stream.Context()
+	room, err := s.room(ctx, h.Size)
+	if err != nil {
+		return err
+	}
+	defer room.End()
+	if h.Delete {
+		size, err := s.node.DeleteHere(ctx, h.id(), h.After)
+		if err != nil {
+			return err
+		}
+		return stream.Send(&writeAnswer{Deleted: size})
+	}
+	n := h.needle()
+	if err := readData(stream, room, n, h.Size, first.Data); err != nil {
+		return err
+	}
+	res, err := s.node.PutHere(ctx, h.id(), n, h.CreateOnly, h.After)
+	if err != nil {
+		return err
+	}
+	return stream.Send(&writeAnswer{Put: res})
+}
+
+// readData reads the data of n. first is the part that has already arrived; if it is
+// everything, it is used without a copy.
+func readData(stream grpc.BidiStreamingServer[writeFrame, writeAnswer], room *wire.Holding, n *needle.Needle, size int64, first []byte) error {
+	if n.Data = first; int64(len(first)) == size {
+		return nil
+	}
+	frame, data := room.Frame(first, size)
+	for int64(len(data)) < size {
+		f, err := stream.Recv()
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		if err != nil {
+			return err
+		}
+		if f.Header != nil || len(f.Data) == 0 || int64(len(data)+len(f.Data)) > size {
+			return fmt.Errorf("%w: unexpected frame of %d bytes after %d of %d bytes", volume.ErrBadRequest, len(f.Data), len(data), size)
+		}
+		data = append(data, f.Data...)
+	}
+	n.Data, n.Frame = data, frame
+	return nil
+}
+
+func (s *Service) replicate(stream grpc.BidiStreamingServer[replica.Message, replica.Message]) error {
+	if err := alive(stream); err != nil {
+		return err
+	}
+	hello, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	if hello.Kind != replica.KindHello {
+		return fmt.Errorf("%w: the stream does not begin with a hello", volume.ErrBadRequest)
+	}
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	return s.node.Follow(ctx, hello.Entry.Volume, &serverLink{stream: stream, ctx: ctx, close: cancel, hello: hello})
+}
+
+// serverLink is the follower's side of a stream. In gRPC, a server can end a Recv
+// only by returning from its handler.
+type serverLink struct {
+	stream grpc.BidiStreamingServer[replica.Message, replica.Message]
+	ctx    context.Context
+	close  context.CancelFunc
+	hello  *replica.Message // the first message, until Recv has returned it
+	sendMu iolock.Mutex
+}
+
+// Send implements replica.Link.
+func (l *serverLink) Send(m *replica.Message) error {
+	l.sendMu.Lock()
+	defer l.sendMu.Unlock()
+	if err := l.ctx.Err(); err != nil {
+		return fmt.Errorf("send on a closed stream: %w", err)
+	}
+	return peercall.Error(l.stream.Send(m))
+}
+
+// Recv implements replica.Link.
+func (l *serverLink) Recv() (*replica.Message, error) {
+	if m := l.hello; m != nil {
+		l.hello = nil
+		return m, nil
+	}
+	m, err := l.stream.Recv()
+	return m, peercall.Error(err)
+}
+
+// Close implements replica.Link.
+func (l *serverLink) Close() { l.close() }
