@@ -29,7 +29,7 @@ RACE := $(shell command -v $$($(GO) env CC) >/dev/null 2>&1 && echo -race)
 
 # The race detector skips these packages: their goroutines, if any, share nothing. A file of
 # tests that gains nothing from the detector has the build constraint !race.
-SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/simulation volume volume/archive volume/picture
+SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/tests/copysim volume volume/archive volume/picture
 
 .DEFAULT_GOAL := help
 .PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench fuzz clean
@@ -46,11 +46,11 @@ build: ## build ./weedd, one static binary
 # The package named first begins first: it takes the longest. The race detector gets one processor
 # for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 test: ## run the tests, and again with the race detector where there is a C compiler
-	$(GO) test -timeout 10m ./daemon/daemontest ./...
+	$(GO) test -timeout 10m ./daemon/tests/daemontest ./...
 ifeq ($(RACE),)
 	@echo 'no C compiler: the race detector was not used' >&2
 else
-	CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 10m ./daemon/daemontest \
+	CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 10m ./daemon/tests/daemontest \
 		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
 endif
 
@@ -96,12 +96,12 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
-	$(GO) test -tags e2e ./daemon/benchhttp/
+	$(GO) test -tags e2e ./daemon/tests/bench/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/weedd/
-	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/seaweedfs/
+	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
-	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/drill
+	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/tests/drill
 
 # The targets with a real SeaweedFS were written for 4.44. With an older one some tests skip,
 # and print NOT CHECKED with the reason.
@@ -112,10 +112,10 @@ weed:
 	@[ -x '$(WEED)' ] || { echo 'this target needs WEED=/path/weed, a program of SeaweedFS 4' >&2; exit 1; }
 
 seaweedfs: weed ## move in from a real SeaweedFS and back again, twice; WEED=/path/weed is its program
-	$(GO) test -tags e2e -v -timeout 15m -count 1 -run TestSeaweedFS ./daemon/seaweedfs/
+	$(GO) test -tags e2e -v -timeout 15m -count 1 -run TestSeaweedFS ./daemon/tests/interop/
 
 e2e-seaweedfs: weed ## SeaweedFS's filer, S3 gateway, shell and tools on weedd; WEED=/path/weed is its program
-	$(GO) test -tags e2e -v -timeout 30m -count 1 -run 'TestAbove|TestFailover|TestTakeover' ./daemon/seaweedfs/
+	$(GO) test -tags e2e -v -timeout 30m -count 1 -run 'TestAbove|TestFailover|TestTakeover' ./daemon/tests/interop/
 
 host-procedures: ## follow the procedures of ansible/README.md that e2e-hosts leaves out; needs root
 	HOSTS_SLACK=3 ansible/lab/e2e TestProcedures TestDecommission
@@ -141,7 +141,7 @@ host-faults: ## what each fault of a host costs clients at the others, each for 
 	HOSTS_FAULT_TIME=$(FAULTTIME) ansible/lab/e2e 'TestFaults/(a_first|faults|one_host|all_hosts)'
 
 chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
-	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -cpu 1 -v -count 1 -timeout 30m -run TestChaos ./daemon/daemontest/
+	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -cpu 1 -v -count 1 -timeout 30m -run TestChaos ./daemon/tests/daemontest/
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
 	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/weedd/
@@ -152,11 +152,11 @@ repair-load: ## what clients notice of copies that are made under load
 # The seeds begin where no run before began. The drill runs even if a simulation has failed.
 soak: ## both simulations and then the drill, with new seeds, each for SOAKTIME (10m)
 	base=$$(date +%s)000; \
-		$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/simulation ./cluster/simulation -sim.for $(SOAKTIME) -sim.base $$base; simulated=$$?; \
-		$(GO) test -tags e2e -v -count 1 -timeout 0 -run TestStories ./daemon/drill -drill.for $(SOAKTIME) -drill.base $$base && exit $$simulated
+		$(GO) test -v -count 1 -timeout 0 -run TestSeeds ./daemon/tests/copysim ./daemon/tests/mastersim -sim.for $(SOAKTIME) -sim.base $$base; simulated=$$?; \
+		$(GO) test -tags e2e -v -count 1 -timeout 0 -run TestStories ./daemon/tests/drill -drill.for $(SOAKTIME) -drill.base $$base && exit $$simulated
 
 bench: build ## measure against a bare HTTP server, in turns; BENCH="-only GET", BENCH=-h tells more
-	$(GO) run -tags e2e ./daemon/benchhttp -weedd ./weedd $(BENCH)
+	$(GO) run -tags e2e ./daemon/tests/bench -weedd ./weedd $(BENCH)
 
 fuzz: ## fuzz every target for FUZZTIME (30s), FUZZERS (2) at once
 	GO='$(GO)' .ci/fuzz $(FUZZTIME) $(FUZZERS)

@@ -29,7 +29,7 @@ var layers = []layer{
 	{"the process", true, []string{"daemon", "daemon/weed"}},
 	{"commands", true, []string{"daemon/cli"}},
 	{"programs", true, []string{"daemon/weedd", "volume/volumepb/generate"}},
-	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/daemontest", "daemon/disasters", "daemon/drill", "daemon/benchhttp", "daemon/simulation", "cluster/simulation", "daemon/seaweedfs", "ansible/lab"}},
+	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/tests/daemontest", "daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/mastersim", "daemon/tests/interop", "ansible/lab"}},
 }
 
 // owners maps libraries that shape the code around them to the packages that may import
@@ -43,11 +43,11 @@ var owners = map[string][]string{
 	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weed"},
 	"github.com/spf13/cobra":              {"daemon/cli"},
 	"github.com/coreos/go-systemd/v22":    {"daemon"},
-	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/benchhttp"},
+	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/tests/bench"},
 	"github.com/golang-jwt/jwt/v5":        {"volume/wire"},
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/trace"},
-	"google.golang.org/grpc": {"cluster/clusterrpc", "volume/volumerpc", "volume/rpcwire", "daemon/internalnet", "daemon", "daemon/daemontest",
+	"google.golang.org/grpc": {"cluster/clusterrpc", "volume/volumerpc", "volume/rpcwire", "daemon/internalnet", "daemon", "daemon/tests/daemontest",
 		"cluster/mastergrpc", "cluster/masterpb", "volume/volumegrpc", "volume/volumepb"},
 }
 

@@ -18,14 +18,14 @@ func TestTranscripts(t *testing.T) {
 
 // shown names the tests for differences that the transcripts do not show, or not here.
 var shown = map[string]string{
-	"no-room":                  "daemon/daemontest TestTranscripts",
-	"collections":              "daemon/daemontest TestNewCollectionsAreRefusedWithTheReason",
-	"degraded":                 "daemon/daemontest TestTranscripts",
-	"data-size":                "daemon/daemontest TestTranscripts",
-	"no-leader-status":         "daemon/daemontest TestTranscripts",
-	"proxy-502":                "daemon/daemontest TestTranscripts",
-	"col-delete-default":       "daemon/daemontest TestTranscripts",
-	"lookup-mints-write-token": "daemon/daemontest TestAClosedClusterServesThoseWhoHaveTokens",
+	"no-room":                  "daemon/tests/daemontest TestTranscripts",
+	"collections":              "daemon/tests/daemontest TestNewCollectionsAreRefusedWithTheReason",
+	"degraded":                 "daemon/tests/daemontest TestTranscripts",
+	"data-size":                "daemon/tests/daemontest TestTranscripts",
+	"no-leader-status":         "daemon/tests/daemontest TestTranscripts",
+	"proxy-502":                "daemon/tests/daemontest TestTranscripts",
+	"col-delete-default":       "daemon/tests/daemontest TestTranscripts",
+	"lookup-mints-write-token": "daemon/tests/daemontest TestAClosedClusterServesThoseWhoHaveTokens",
 	"col-delete-get":           "cluster/masterhttp TestWhoMayDestroy",
 	"pages":                    "cluster/masterhttp TestPagesThatAreListed",
 	"redirect-fid":             "cluster/masterhttp TestRoutes",

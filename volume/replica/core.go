@@ -2,7 +2,7 @@
 //
 // It has two layers. Core is the protocol as a plain value: events go in, and
 // effects to carry out come out. It does no I/O, starts no goroutines and reads
-// no clock, so daemon/simulation can drive it through crashes and bad networks.
+// no clock, so daemon/tests/copysim can drive it through crashes and bad networks.
 // Replica is the runtime around it: one writer, links to the other copies, and
 // a Log on disk.
 //

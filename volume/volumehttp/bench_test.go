@@ -14,7 +14,7 @@ import (
 )
 
 // What this package adds to a request for 1 KiB: no network, and nothing that keeps files.
-// The whole is measured by benchhttp.
+// The whole is measured by daemon/tests/bench.
 
 var kilobyte = strings.Repeat("\x01\x80", 512)
 

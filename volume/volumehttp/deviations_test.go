@@ -8,10 +8,10 @@ import (
 
 // shown are the tests of what the transcripts do not show, or not here.
 var shown = map[string]string{
-	"redirect-drops":      "daemon/daemontest TestTranscripts",
-	"too-large-400":       "daemon/daemontest TestTranscripts",
-	"type-replicate":      "daemon/daemontest TestTranscripts",
-	"no-rollback":         "daemon/daemontest TestTranscripts",
+	"redirect-drops":      "daemon/tests/daemontest TestTranscripts",
+	"too-large-400":       "daemon/tests/daemontest TestTranscripts",
+	"type-replicate":      "daemon/tests/daemontest TestTranscripts",
+	"no-rollback":         "daemon/tests/daemontest TestTranscripts",
 	"white-list":          "cluster/masterhttp TestTranscripts",
 	"token-order":         "cluster/masterhttp TestTranscripts",
 	"reads elsewhere":     "volume/volumehttp TestReadModes",
@@ -20,8 +20,8 @@ var shown = map[string]string{
 	"forms":               "volume/volumehttp TestMalformedRequests",
 	"form-fields":         "volume/wire TestParametersInAForm",
 	"early refusals":      "daemon TestARefusalReachesAClientThatSendsEverythingFirst",
-	"read-only-code":      "daemon/daemontest TestTranscripts",
-	"status":              "daemon/daemontest TestADiskThatVanishesIsFencedAlone",
+	"read-only-code":      "daemon/tests/daemontest TestTranscripts",
+	"status":              "daemon/tests/daemontest TestADiskThatVanishesIsFencedAlone",
 	"images":              "volume/volumehttp TestImagesAreMadeSmallerWhateverTheyAreKeptIn",
 	"full disk":           "volume/volumehttp TestADeleteOnAFullDisk",
 	"uploads in flight":   "volume/volumehttp TestUploadsWaitForRoom",

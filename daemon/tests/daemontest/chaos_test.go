@@ -1,0 +1,86 @@
+package daemontest_test
+
+import (
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"weedd/daemon/tests/daemontest"
+	"weedd/volume/testkit"
+)
+
+// longest is the limit for every answer at unaffected nodes. A failure is noticed and
+// another copy leads within 3 s. Gossip needs 0.4 s for a probe and 0.8 s of suspicion.
+// The masters need 0.6 s to miss their leader, and the next one believes gossip after 1
+// s. Held requests check for news four times a second. An upload waits longer if its
+// primary fails during its first attempt of 2.5 s, and the second one meets the rest of
+// the failure: a split vote costs 2 s more. So two attempts must be enough. The limit
+// finds requests that wait until their hold of 10 s ends, or until a connection is found
+// dead.
+const longest = 5 * time.Second
+
+// TestChaos makes one node after another fail while clients work at the others. The seed
+// determines the schedule, but not what the clients see. WEEDD_CHAOS_TIME sets for how much fake
+// time faults are injected, and draws a new seed. WEEDD_CHAOS_SEED repeats a schedule.
+func TestChaos(t *testing.T) {
+	t.Parallel()
+	seed, length := uint64(1), 8*time.Second
+	var err error
+	if s := os.Getenv("WEEDD_CHAOS_TIME"); s != "" {
+		seed = rand.Uint64()
+		if length, err = time.ParseDuration(s); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if s := os.Getenv("WEEDD_CHAOS_SEED"); s != "" {
+		if seed, err = strconv.ParseUint(s, 10, 64); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Logf("seed %d", seed)
+	daemontest.Run(t, func(t *testing.T) {
+		const query = "replication=001"
+		c, rng := daemontest.Start(t, 3), rand.New(rand.NewPCG(seed, 0))
+		c.Expect("request failed") // a deletion whose primary fails has an unknown outcome
+		all := c.Endpoints(query)
+		load := testkit.StartLoad(t, testkit.LoadOptions{Endpoints: all, Client: c.HTTP, Pause: 50 * time.Millisecond, DeleteEvery: 4})
+		load.Await(10)
+		whole := true // otherwise the last fault still has effects, and a volume may lose both copies
+		for end := time.Now().Add(length); time.Now().Before(end) && !t.Failed(); {
+			n, fault := c.Nodes[rng.IntN(len(c.Nodes))], chaosFaults[rng.IntN(len(chaosFaults))]
+			if rng.IntN(4) == 0 {
+				n = c.Leader()
+			}
+			lasts := time.Duration(rng.IntN(3)*rng.IntN(1500)) * time.Millisecond
+			t.Logf("%s: %s %s for %v", time.Now().Format("15:04:05.000"), fault.name, n.Config.Address, lasts)
+			load.Use(c.Endpoints(query, n)...)
+			fault.begin(n)
+			time.Sleep(lasts)
+			fault.end(n)
+			c.AwaitReady()
+			load.Use(all...)
+			if seen := load.Interval(); whole && (len(seen.Failures) > 0 || seen.Longest > longest) {
+				t.Errorf("one failure at a time: %v: %v", seen, seen.Failures)
+			}
+			if whole = rng.IntN(2) == 0; whole {
+				c.AwaitInSync()
+			}
+			load.Await(rng.IntN(10))
+		}
+		c.AwaitInSync()
+		load.Await(10)
+		load.Verify(all...)
+		sameFiles(t, c)
+	})
+}
+
+var chaosFaults = []struct {
+	name       string
+	begin, end func(*daemontest.Node)
+}{
+	{"kill", (*daemontest.Node).Kill, (*daemontest.Node).Start},
+	{"stop", (*daemontest.Node).Stop, (*daemontest.Node).Start},
+	{"isolate", (*daemontest.Node).Isolate, (*daemontest.Node).Reconnect},
+}

@@ -1,0 +1,97 @@
+//go:build !race
+
+package daemontest_test
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"weedd/daemon/tests/daemontest"
+)
+
+var metricRow = regexp.MustCompile("(?m)^\\| `(\\w+)` \\| ([cgh]) \\| ([^|]*)\\|")
+
+// metricsOfPage returns the type and labels of each metric in daemon/METRICS.md.
+func metricsOfPage(t *testing.T) map[string]string {
+	t.Helper()
+	b, err := os.ReadFile("../../METRICS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := map[string]string{}
+	for _, row := range metricRow.FindAllStringSubmatch(string(b), -1) {
+		labels := strings.FieldsFunc(row[3], func(r rune) bool { return strings.ContainsRune(" ,`", r) })
+		slices.Sort(labels)
+		page[row[1]] = fmt.Sprint(row[2], labels)
+	}
+	return page
+}
+
+// notHere lists metrics that a node shows only with certificates, drains, shards, or gRPC
+// clients.
+var notHere = []string{
+	"weedd_certificates_end_seconds", "weedd_grpc_call_seconds", "weedd_grpc_calls_total",
+	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
+}
+
+// daemon/METRICS.md lists exactly the metrics of a node with both roles. Their names
+// follow Prometheus's rules.
+func TestThePageOfMetricsIsRight(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 1)
+		fid, err := c.Nodes[0].Submit("", []byte("hello"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Nodes[0].Read(fid); err != nil {
+			t.Fatal(err)
+		}
+		page, text := metricsOfPage(t), []byte(nil)
+		c.Await("all metrics of the page", func() error { // some appear only when the leader has counted
+			if _, text, err = c.Nodes[0].Master("GET", "/metrics"); err != nil {
+				return err
+			}
+			for name := range page {
+				if !bytes.Contains(text, []byte("# TYPE "+name+" ")) && !slices.Contains(notHere, name) {
+					return fmt.Errorf("%s is not there", name)
+				}
+			}
+			return nil
+		})
+		parser := expfmt.NewTextParser(model.UTF8Validation)
+		families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name, f := range families {
+			labels := map[string]bool{}
+			for _, m := range f.GetMetric() {
+				for _, l := range m.GetLabel() {
+					labels[l.GetName()] = true
+				}
+			}
+			is := fmt.Sprint(strings.ToLower(f.GetType().String()[:1]), slices.Sorted(maps.Keys(labels)))
+			if page[name] != is && (strings.HasPrefix(name, "weedd_") || page[name] != "") {
+				t.Errorf("%s is %s, and daemon/METRICS.md has %q", name, is, page[name])
+			}
+		}
+		problems, err := promlint.New(bytes.NewReader(text)).Lint()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range problems {
+			t.Errorf("%s: %s", p.Metric, p.Text)
+		}
+	})
+}

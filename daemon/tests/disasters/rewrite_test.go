@@ -1,0 +1,177 @@
+//go:build !race
+
+package disasters_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+	"weedd/volume"
+)
+
+func rewriteSettings(_ int, c *config.Config) {
+	c.Master.WritableVolumes, c.Master.RepairAfter, c.Master.Balance = 1, time.Second, config.Hours{Off: true}
+}
+
+// rewriteCluster has one volume of 28 files in 4+2 shards on three nodes.
+func rewriteCluster(t *testing.T) (*daemontest.Cluster, map[string][]byte) {
+	t.Helper()
+	c, files := daemontest.Start(t, 3, rewriteSettings), map[string][]byte{}
+	for range 28 {
+		data := make([]byte, 128<<10)
+		rand.Read(data)
+		fid, err := c.Nodes[0].Submit("replication=001", data)
+		if err != nil || !strings.HasPrefix(fid, "1,") {
+			t.Fatalf("%s: %v", fid, err)
+		}
+		files[fid] = data
+	}
+	c.Await("the volume may go into shards", func() error {
+		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{1}}})
+		return err
+	})
+	c.Await("the volume is only in shards", func() error {
+		if logs := rewriteFiles(c.Nodes, "1.wlog"); len(logs) != 3 {
+			return fmt.Errorf("only %v", logs)
+		}
+		return nil
+	})
+	return c, files
+}
+
+// rewriteFiles lists the files on the nodes' disks that match a pattern.
+func rewriteFiles(nodes []*daemontest.Node, pattern string) (paths []string) {
+	for _, n := range nodes {
+		some, _ := filepath.Glob(filepath.Join(n.Config.Volume.Disks[0].Path, pattern))
+		paths = append(paths, some...)
+	}
+	return paths
+}
+
+// rewriteAwait waits until the volume has two ordinary copies, and the nodes have nothing else of it.
+func rewriteAwait(c *daemontest.Cluster, nodes []*daemontest.Node) {
+	c.T.Helper()
+	c.Await("the volume is rewritten", func() error {
+		left := slices.Concat(rewriteFiles(nodes, "1.ec*"), rewriteFiles(nodes, "1.wlog"), rewriteFiles(nodes, "aside/*"))
+		if copies := rewriteFiles(nodes, "1.dat"); len(left) > 0 || len(copies) != 2 {
+			return fmt.Errorf("there are %v and %v", copies, left)
+		}
+		v, err := c.View()
+		if err != nil {
+			return err
+		}
+		return daemontest.Whole(v.Volumes[0])
+	})
+}
+
+// rewriteLost waits until the status names so many lost files, and returns them.
+func rewriteLost(c *daemontest.Cluster, n int) (ids []string) {
+	c.T.Helper()
+	c.Await("the status names the lost files", func() error {
+		v, err := c.View()
+		ids = nil
+		for _, p := range v.Problems {
+			if p.Type == "files-lost" {
+				ids = strings.Fields(strings.TrimPrefix(p.Command, "weedd rm"))
+			}
+		}
+		if err == nil && len(ids) != n {
+			err = fmt.Errorf("%+v", v.Problems)
+		}
+		return err
+	})
+	return ids
+}
+
+func rewriteDelete(t *testing.T, n *daemontest.Node, fid string) {
+	t.Helper()
+	if status, body, err := n.Do(http.MethodDelete, "/"+fid, nil); status != http.StatusAccepted {
+		t.Fatalf("delete %s: %d %s %v", fid, status, body, err)
+	}
+}
+
+func TestABadByteAndALostHostCostTwoFiles(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c, files := rewriteCluster(t)
+		c.Expect(daemontest.RecordDamaged...)
+		c.Expect("a file cannot be read from the damaged shards")
+		path := rewriteFiles(c.Nodes, "1.ec00")[0]
+		f, err := os.OpenFile(path, os.O_RDWR, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		b := make([]byte, 1)
+		if _, err := f.ReadAt(b, 50_000); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.WriteAt([]byte{^b[0]}, 50_000); err != nil {
+			t.Fatal(err)
+		}
+		gone := slices.IndexFunc(c.Nodes, func(n *daemontest.Node) bool { return len(rewriteFiles([]*daemontest.Node{n}, "1.ec01")) > 0 })
+		c.Nodes[gone].Kill()
+		c.Add(3, rewriteSettings)
+		nodes := slices.Delete(slices.Clone(c.Nodes), gone, gone+1)
+		rewriteAwait(c, nodes)
+
+		lost := rewriteLost(c, 2)
+		for fid, data := range files {
+			for _, n := range nodes {
+				status, got, err := n.Do(http.MethodGet, "/"+fid, nil)
+				if slices.Contains(lost, fid) && status != http.StatusGone || !slices.Contains(lost, fid) && !bytes.Equal(got, data) {
+					t.Errorf("%s: status %d, %d bytes, %v; lost are %v", fid, status, len(got), err, lost)
+				}
+			}
+		}
+		stranger := nodes[slices.IndexFunc(nodes, func(n *daemontest.Node) bool { return len(rewriteFiles([]*daemontest.Node{n}, "1.dat")) == 0 })]
+		rewriteDelete(t, stranger, lost[0])
+		if left := rewriteLost(c, 1); left[0] != lost[1] {
+			t.Errorf("%v are named after %s was deleted", left, lost[0])
+		}
+		if status, body, err := stranger.Do(http.MethodPut, "/"+lost[1], files[lost[1]]); status != http.StatusCreated {
+			t.Fatalf("upload %s again: %d %s %v", lost[1], status, body, err)
+		}
+		rewriteLost(c, 0)
+	})
+}
+
+func TestVacuumCompactsAVolumeInShards(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c, files := rewriteCluster(t)
+		deleted := slices.Sorted(maps.Keys(files))[:7]
+		for _, fid := range deleted {
+			rewriteDelete(t, c.Nodes[0], fid)
+		}
+		for _, threshold := range []string{"0.3", "0.2"} {
+			if len(rewriteFiles(c.Nodes, "1.ec0?")) != 6 {
+				t.Fatal("a threshold above its garbage has compacted the volume")
+			}
+			if status, body, err := c.Leader().Master(http.MethodPost, "/vol/vacuum?garbageThreshold="+threshold); status != http.StatusOK {
+				t.Fatalf("vacuum: %d %s %v", status, body, err)
+			}
+		}
+		rewriteAwait(c, c.Nodes)
+		for fid, data := range files {
+			for _, n := range c.Nodes {
+				status, got, err := n.Do(http.MethodGet, "/"+fid, nil)
+				if gone := slices.Contains(deleted, fid); gone && status != http.StatusNotFound || !gone && !bytes.Equal(got, data) {
+					t.Errorf("%s: status %d, %d bytes, %v", fid, status, len(got), err)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,226 @@
+//go:build !race
+
+package disasters_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+	"weedd/daemon/tests/daemontest"
+	"weedd/volume"
+)
+
+// shardsCluster is three hosts with two disks each, and one volume that is only in shards.
+type shardsCluster struct {
+	*daemontest.Cluster
+	id    volume.ID
+	files map[string][]byte
+}
+
+func shardsStart(t *testing.T) *shardsCluster {
+	c := &shardsCluster{files: map[string][]byte{}, Cluster: daemontest.Start(t, 3, func(_ int, c *config.Config) {
+		c.Master.WritableVolumes, c.Master.Balance = 1, config.Hours{Off: true}
+		c.Volume.Disks = append(c.Volume.Disks, config.Disk{Path: c.Volume.Disks[0].Path + "2", Max: 40})
+	})}
+	for i := range 14 {
+		data := bytes.Repeat(fmt.Appendf(nil, "%8d", i), 32<<10)
+		fid, err := c.Nodes[0].Submit("replication=001&collection=cold", data)
+		id, parsed := volume.ParseFileID(fid)
+		if err = errors.Join(err, parsed); err != nil {
+			t.Fatal(err)
+		}
+		c.files[fid], c.id = data, id.Volume
+	}
+	c.Await("its size is known", func() error {
+		_, err := c.TryOperate(cluster.Operation{Code: &cluster.Code{Volumes: []volume.ID{c.id}}})
+		return err
+	})
+	c.Await("the volume is only in shards", func() error {
+		if logs := c.glob("*.wlog", c.Nodes...); len(logs) != 3 {
+			return fmt.Errorf("released: %v", logs)
+		}
+		return nil
+	})
+	c.awaitWell()
+	return c
+}
+
+// glob lists files in the directories of nodes.
+func (c *shardsCluster) glob(pattern string, nodes ...*daemontest.Node) (paths []string) {
+	for _, n := range nodes {
+		for _, d := range n.Config.Volume.Disks {
+			found, _ := filepath.Glob(filepath.Join(d.Path, pattern))
+			paths = append(paths, found...)
+		}
+	}
+	return paths
+}
+
+// awaitWell waits until the volume has all copies and shards, and there are no problems but
+// those of the given types.
+func (c *shardsCluster) awaitWell(but ...string) {
+	c.T.Helper()
+	c.Await("all is well", func() error {
+		v, err := c.View()
+		if err != nil {
+			return err
+		}
+		for _, vol := range v.Volumes {
+			if n, ok := vol.Shards(); ok && n.Have < n.Of || vol.Entry.Before != nil {
+				return fmt.Errorf("%+v of %+v", n, vol.Entry)
+			}
+			err = errors.Join(err, daemontest.Whole(vol))
+		}
+		for _, p := range v.Problems {
+			if p.Severity != cluster.SeverityInfo && !slices.Contains(but, p.Type) {
+				err = errors.Join(err, errors.New(p.What))
+			}
+		}
+		return err
+	})
+}
+
+// check deletes a file, and reads the others at every node that runs.
+func (c *shardsCluster) check() {
+	c.T.Helper()
+	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *daemontest.Node) bool { return !n.Running() })
+	for fid := range c.files {
+		if status, answer, err := nodes[0].Do(http.MethodDelete, "/"+fid, nil); status != http.StatusAccepted {
+			c.T.Errorf("delete %s: %d %s, %v", fid, status, answer, err)
+		}
+		delete(c.files, fid)
+		break
+	}
+	for fid, data := range c.files {
+		for _, n := range nodes {
+			if got, err := n.Read(fid); !bytes.Equal(got, data) {
+				c.T.Fatalf("%s: %d bytes, %v", fid, len(got), err)
+			}
+		}
+	}
+}
+
+// powerCut ends all nodes at once, calls meanwhile, and starts them.
+func (c *shardsCluster) powerCut(meanwhile func()) {
+	for _, n := range c.Nodes {
+		n.Kill()
+	}
+	meanwhile()
+	for _, n := range c.Nodes {
+		n.Start()
+	}
+	c.AwaitReady()
+	c.AwaitReported()
+}
+
+func (c *shardsCluster) removeAShardEverywhere() {
+	for _, n := range c.Nodes {
+		if err := os.Remove(c.glob("*.ec0?", n)[0]); err != nil {
+			c.T.Fatal(err)
+		}
+	}
+}
+
+func TestShardsThatAreRemovedUnderRunningNodesSurviveAPowerCut(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		c.Expect("files of a copy were removed or replaced while in use", "removed files of a copy were written back")
+		c.removeAShardEverywhere()
+		c.Await("the shards are back", func() error {
+			if shards := c.glob("*.ec0?", c.Nodes...); len(shards) != 6 {
+				return fmt.Errorf("on the disks: %v", shards)
+			}
+			return nil
+		})
+		c.awaitWell()
+		c.powerCut(func() {})
+		c.awaitWell()
+		c.check()
+	})
+}
+
+func TestTooFewShardsAreAnErrorUntilTheyAreBack(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		saved := map[string][]byte{}
+		for _, path := range c.glob("*.ec0?", c.Nodes...) {
+			b, err := os.ReadFile(path)
+			if saved[path] = b; err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.Expect("shards are lost")
+		c.powerCut(c.removeAShardEverywhere)
+		c.Await("the status has an error", func() error {
+			v, err := c.View()
+			if !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool {
+				return p.Severity == cluster.SeverityError && strings.Contains(p.What, "only 3 of 6 shards")
+			}) {
+				return fmt.Errorf("%v, %v", v.Problems, err)
+			}
+			return nil
+		})
+		c.powerCut(func() {
+			for path, b := range saved {
+				if err := os.WriteFile(path, b, 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		c.awaitWell()
+		c.check()
+	})
+}
+
+func TestShardsOfADeadDiskGoToTheOtherDiskOfItsHost(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		n := c.Nodes[1]
+		dir := filepath.Dir(c.glob("*.wlog", n)[0])
+		c.Expect(daemontest.DiskGone...)
+		if err := os.Rename(dir, dir+".dead"); err != nil {
+			t.Fatal(err)
+		}
+		c.Await("the shards are rebuilt", func() error {
+			if shards := c.glob("*.ec0?", n); len(shards) != 2 {
+				return fmt.Errorf("on the disks: %v", shards)
+			}
+			return nil
+		})
+		c.awaitWell("disk-failed")
+		c.Operate(cluster.Operation{Drain: &cluster.Drain{Node: string(n.Self.ID), Dir: dir}})
+		c.Await("the drain is done", func() error {
+			if v, err := c.View(); len(v.Drains) != 1 || !v.Drains[0].Done || len(v.LeftOvers) > 0 {
+				return fmt.Errorf("%+v, %+v, %v", v.Drains, v.LeftOvers, err)
+			}
+			return nil
+		})
+		c.Nodes[2].Stop()
+		c.check()
+	})
+}
+
+func TestMoreCopiesForAVolumeInShardsLeaveNothingAside(t *testing.T) {
+	t.Parallel()
+	daemontest.Run(t, func(t *testing.T) {
+		c := shardsStart(t)
+		c.Operate(cluster.Operation{Replication: &cluster.Replication{Collection: "cold", Placement: new(volume.Placement(2))}})
+		c.awaitWell("aside-kept")
+		if left := c.glob("aside/*", c.Nodes...); len(left) > 0 {
+			t.Errorf("set aside: %v", left)
+		}
+		c.check()
+	})
+}

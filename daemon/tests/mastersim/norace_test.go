@@ -1,0 +1,6 @@
+//go:build !race
+
+package mastersim
+
+// usual is how many seeds TestSeeds runs by default.
+const usual = 40
