@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// daemon/HTTP.md has an entry for each route with its methods, and no others. daemontest runs its
+// daemon/docs/HTTP.md has an entry for each route with its methods, and no others. daemontest runs its
 // examples.
 func TestTheReferenceHasEveryRoute(t *testing.T) {
 	t.Parallel()
-	b, err := os.ReadFile("../../daemon/HTTP.md")
+	b, err := os.ReadFile("../../daemon/docs/HTTP.md")
 	if err != nil {
 		t.Fatal(err)
 	}

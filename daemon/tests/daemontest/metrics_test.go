@@ -21,10 +21,10 @@ import (
 
 var metricRow = regexp.MustCompile("(?m)^\\| `(\\w+)` \\| ([cgh]) \\| ([^|]*)\\|")
 
-// metricsOfPage returns the type and labels of each metric in daemon/METRICS.md.
+// metricsOfPage returns the type and labels of each metric in daemon/docs/METRICS.md.
 func metricsOfPage(t *testing.T) map[string]string {
 	t.Helper()
-	b, err := os.ReadFile("../../METRICS.md")
+	b, err := os.ReadFile("../../docs/METRICS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ var notHere = []string{
 	"weedd_master_drain_bytes", "weedd_master_drain_copies", "weedd_master_drain_done", "weedd_volume_coding_total",
 }
 
-// daemon/METRICS.md lists exactly the metrics of a node with both roles. Their names
+// daemon/docs/METRICS.md lists exactly the metrics of a node with both roles. Their names
 // follow Prometheus's rules.
 func TestThePageOfMetricsIsRight(t *testing.T) {
 	t.Parallel()
@@ -83,7 +83,7 @@ func TestThePageOfMetricsIsRight(t *testing.T) {
 			}
 			is := fmt.Sprint(strings.ToLower(f.GetType().String()[:1]), slices.Sorted(maps.Keys(labels)))
 			if page[name] != is && (strings.HasPrefix(name, "weedd_") || page[name] != "") {
-				t.Errorf("%s is %s, and daemon/METRICS.md has %q", name, is, page[name])
+				t.Errorf("%s is %s, and daemon/docs/METRICS.md has %q", name, is, page[name])
 			}
 		}
 		problems, err := promlint.New(bytes.NewReader(text)).Lint()
