@@ -1,4 +1,4 @@
-package cli
+package repo
 
 import (
 	"fmt"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/cli"
 	"weedd/daemon/config"
 )
 
@@ -27,8 +28,8 @@ type source struct {
 
 var readSource = sync.OnceValues(func() (*source, error) {
 	s := &source{paths: map[string]bool{}, texts: map[string]string{}, suffixes: map[string]bool{}, tests: map[string]bool{}}
-	root := os.DirFS("../..")
-	return s, fs.WalkDir(root, ".", func(name string, d fs.DirEntry, err error) error {
+	tree := os.DirFS(root)
+	return s, fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -42,7 +43,7 @@ var readSource = sync.OnceValues(func() (*source, error) {
 		if ext := path.Ext(name); ext != ".md" && ext != ".go" && name != "Makefile" {
 			return nil
 		}
-		b, err := fs.ReadFile(root, name)
+		b, err := fs.ReadFile(tree, name)
 		s.texts[name] = string(b)
 		if strings.HasSuffix(name, "_test.go") {
 			for _, test := range matches(testFuncRE, string(b)) {
@@ -61,7 +62,7 @@ func projectSource(t *testing.T) *source {
 		t.Fatal(err)
 	}
 	s := *shared
-	s.commands = Commands()
+	s.commands = cli.Commands()
 	s.commands.InitDefaultHelpCmd()
 	s.commands.InitDefaultVersionFlag()
 	return &s

@@ -1,7 +1,6 @@
-package daemon_test
+package repo
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,16 +19,9 @@ var (
 // METRICS.md lists the metrics used by alerts and dashboard. Another test compares it
 // with a node.
 func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
-	read := func(path string) string {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(b)
-	}
 	metrics := map[string][]string{}                                // labels by name
 	all := []string{"cluster", "instance", "job", "le", "severity"} // the first three are labels of targets
-	for _, row := range metricRow.FindAllStringSubmatch(read("docs/METRICS.md"), -1) {
+	for _, row := range metricRow.FindAllStringSubmatch(projectFile(t, "daemon/docs/METRICS.md"), -1) {
 		var labels []string
 		for _, m := range quotedRE.FindAllStringSubmatch(row[3], -1) {
 			labels = append(labels, m[1])
@@ -41,11 +33,11 @@ func TestAlertsAndDashboardNameMetricsThatExist(t *testing.T) {
 			metrics[row[1]+"_sum"], metrics[row[1]+"_count"], metrics[row[1]+"_bucket"] = labels, labels, append(labels, "le")
 		}
 	}
-	rules := read("../packaging/prometheus/weedd.rules.yml")
+	rules := projectFile(t, "packaging/prometheus/weedd.rules.yml")
 	for _, m := range recordRE.FindAllStringSubmatch(rules, -1) {
 		metrics[m[1]] = all
 	}
-	for name, text := range map[string]string{"rules": rules, "dashboard": strings.ReplaceAll(read("../packaging/grafana/weedd.json"), `\"`, `"`)} {
+	for name, text := range map[string]string{"rules": rules, "dashboard": strings.ReplaceAll(projectFile(t, "packaging/grafana/weedd.json"), `\"`, `"`)} {
 		found := 0
 		for _, m := range selectorRE.FindAllStringSubmatch(text, -1) {
 			if !strings.HasPrefix(m[1], "weedd_") && !strings.HasPrefix(m[1], "process_") && !strings.Contains(strings.Trim(m[1], ":"), ":") {

@@ -1,4 +1,4 @@
-package daemon_test
+package repo
 
 import (
 	"go/build"
@@ -23,14 +23,17 @@ type selection struct {
 type testFunc struct{ dir, file, name string }
 
 var (
-	targetRE   = regexp.MustCompile(`^([a-z][\w-]*):`)
-	testFuncRE = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
-	ciStepRE   = regexp.MustCompile(`(?m)^ *(?:run|beside|by_hand) ([\w -]+)$`)
+	targetRE  = regexp.MustCompile(`^([a-z][\w-]*):`)
+	topTestRE = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
+	ciStepRE  = regexp.MustCompile(`(?m)^ *(?:run|beside|by_hand) ([\w -]+)$`)
 )
+
+// root is the root of the repository.
+const root = "../../.."
 
 func projectFile(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(path.Join("..", name))
+	text, err := os.ReadFile(path.Join(root, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +88,7 @@ func (s selection) selects(t *testing.T, f testFunc) bool {
 	}
 	linux := build.Default
 	linux.GOOS, linux.BuildTags, linux.ToolTags = "linux", s.tags, nil
-	built, err := linux.MatchFile(path.Join("..", f.dir), f.file)
+	built, err := linux.MatchFile(path.Join(root, f.dir), f.file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,9 +99,9 @@ func (s selection) selects(t *testing.T, f testFunc) bool {
 func testFuncs(t *testing.T) (all []testFunc) {
 	t.Helper()
 	for _, tree := range []string{"ansible", "cluster", "daemon", "packaging", "volume"} {
-		err := fs.WalkDir(os.DirFS(".."), tree, func(name string, _ fs.DirEntry, err error) error {
+		err := fs.WalkDir(os.DirFS(root), tree, func(name string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(name, "_test.go") {
-				for _, m := range testFuncRE.FindAllStringSubmatch(projectFile(t, name), -1) {
+				for _, m := range topTestRE.FindAllStringSubmatch(projectFile(t, name), -1) {
 					all = append(all, testFunc{path.Dir(name), path.Base(name), m[1]})
 				}
 			}

@@ -1,4 +1,4 @@
-package daemon_test
+package repo
 
 import (
 	"encoding/json"
@@ -21,15 +21,15 @@ type layer struct {
 // further out connect them.
 var layers = []layer{
 	{"words", false, []string{"volume", "cluster"}},
-	{"pure parts", false, []string{"volume/needle", "volume/iolock", "volume/vfs", "volume/vnet", "volume/erasure", "volume/lazy", "volume/progress", "volume/picture", "volume/wire", "volume/rpcwire", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
+	{"pure parts", false, []string{"volume/needle", "volume/iolock", "volume/vfs", "volume/vnet", "volume/erasure", "volume/lazy", "volume/progress", "volume/picture", "volume/wire", "volume/peercall", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{"engines", false, []string{"volume/store", "volume/archive", "volume/replica"}},
 	{"roles", true, []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
-	{"edges", true, []string{"volume/volumehttp", "volume/volumegrpc", "volume/volumerpc", "cluster/masterhttp", "cluster/mastergrpc", "cluster/clusterrpc", "cluster/events", "cluster/consensus", "cluster/gossip",
+	{"edges", true, []string{"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "cluster/masterhttp", "cluster/mastergrpc", "cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip",
 		"daemon/config", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/checkup"}},
-	{"the process", true, []string{"daemon", "daemon/weed"}},
+	{"the process", true, []string{"daemon", "daemon/weedflags"}},
 	{"commands", true, []string{"daemon/cli"}},
 	{"programs", true, []string{"daemon/weedd", "volume/volumepb/generate"}},
-	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/tests/daemontest", "daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/mastersim", "daemon/tests/interop", "ansible/lab"}},
+	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/tests/daemontest", "daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/mastersim", "daemon/tests/interop", "daemon/tests/repo", "ansible/lab"}},
 }
 
 // owners maps libraries that shape the code around them to the packages that may import
@@ -40,14 +40,14 @@ var owners = map[string][]string{
 	"go.etcd.io/bbolt":                    {"cluster/consensus"},
 	"github.com/hashicorp/memberlist":     {"cluster/gossip"},
 	"github.com/spf13/viper":              {"daemon/config"},
-	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weed"},
+	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weedflags"},
 	"github.com/spf13/cobra":              {"daemon/cli"},
 	"github.com/coreos/go-systemd/v22":    {"daemon"},
 	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/tests/bench"},
 	"github.com/golang-jwt/jwt/v5":        {"volume/wire"},
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/trace"},
-	"google.golang.org/grpc": {"cluster/clusterrpc", "volume/volumerpc", "volume/rpcwire", "daemon/internalnet", "daemon", "daemon/tests/daemontest",
+	"google.golang.org/grpc": {"cluster/masterpeer", "volume/volumepeer", "volume/peercall", "daemon/internalnet", "daemon", "daemon/tests/daemontest",
 		"cluster/mastergrpc", "cluster/masterpb", "volume/volumegrpc", "volume/volumepb"},
 }
 
