@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"weedd/cluster"
-	"weedd/volume/wire"
+	"weedd/volume/web/respond"
 )
 
 // clientAuthority signs the certificates that the clients of one role's HTTP port need.
@@ -73,7 +73,7 @@ func (a *clientAuthority) admit(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	w.Header().Set("Connection", "close") // only a new handshake can bring a certificate
-	wire.ErrorStatus(w, r, http.StatusUnauthorized, "this port needs a client certificate from the authority in "+a.key+
+	respond.ErrorStatus(w, r, http.StatusUnauthorized, "this port needs a client certificate from the authority in "+a.key+
 		"; weedd's commands take one from WEED_HTTPS_CLIENT_CERT and WEED_HTTPS_CLIENT_KEY, and curl from --cert and --key")
 	return false
 }

@@ -22,7 +22,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/config"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // runAlone runs a node whose limit on open files is what files returns. It returns the
@@ -177,7 +177,7 @@ func TestAStopFinishesAGRPCCallInFlight(t *testing.T) {
 		t.Fatal(err)
 	}
 	running, goOn := make(chan struct{}), make(chan struct{})
-	s := &grpcServer{listener: l, calls: newGRPCCalls("master", wire.Access{}, slog.New(slog.DiscardHandler)),
+	s := &grpcServer{listener: l, calls: newGRPCCalls("master", access.Rules{}, slog.New(slog.DiscardHandler)),
 		Server: grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 			close(running)
 			<-goOn

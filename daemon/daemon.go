@@ -35,10 +35,12 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/trace"
 	"weedd/volume/vfs"
 	"weedd/volume/vnet"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
+	"weedd/volume/web/traffic"
 )
 
 // Options are what the surrounding program passes to a Daemon.
@@ -86,9 +88,9 @@ type Daemon struct {
 	rpc     *grpc.Server
 	client  *masterpeer.Client // to the leading master
 	metrics *prometheus.Registry
-	history *wire.History
+	history *traffic.History
 	tracer  *trace.Tracer // nil without tracing
-	access  wire.Access
+	access  access.Rules
 	conns   *connectionLimit
 	certs   []*certificates
 	pair    *publicPair // nil for plain HTTP
@@ -96,8 +98,8 @@ type Daemon struct {
 	master  *masterRole // nil without the role
 	volume  *volumeRole // nil without the role
 
-	stopLimit atomic.Int64 // Limits.Stop in effect, in nanoseconds
-	uploads   *wire.Budget // shared memory budget of all uploads
+	stopLimit atomic.Int64       // Limits.Stop in effect, in nanoseconds
+	uploads   *membudget.Uploads // shared memory budget of all uploads
 
 	fatal    chan error // errors that the process cannot survive
 	stopping chan struct{}
@@ -122,7 +124,7 @@ func (s *stack) Close() (err error) {
 // need to find this one. Nothing is served before Run. If Open fails, it leaves nothing
 // open.
 func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
-	d := &Daemon{cfg: cfg, opts: o, log: o.Log, metrics: prometheus.NewRegistry(), history: wire.NewHistory(),
+	d := &Daemon{cfg: cfg, opts: o, log: o.Log, metrics: prometheus.NewRegistry(), history: traffic.NewHistory(),
 		clock: clock.New(o.Now), fatal: make(chan error, 1), stopping: make(chan struct{})}
 	defer func() {
 		if err != nil {
@@ -145,7 +147,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if d.opts.Memory == 0 {
 		d.opts.Memory = Memory()
 	}
-	d.uploads = wire.NewBudget(d.uploadMemory(cfg), cfg.Limits.Hold)
+	d.uploads = membudget.NewUploads(d.uploadMemory(cfg), cfg.Limits.Hold)
 	d.uploads.Collect = func() {
 		runtime.GC() // pooled buffers are freed by the second GC
 		debug.FreeOSMemory()

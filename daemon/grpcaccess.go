@@ -8,7 +8,7 @@ import (
 	"weedd/cluster/masterpb"
 	"weedd/volume/volumegrpc"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // right is what a caller needs for a gRPC method. These calls carry no tokens: only the
@@ -74,7 +74,7 @@ var rights = map[string]right{
 func (r right) changes() bool { return r == toChange || r == toDelete || r == toUpkeep }
 
 // lacks returns the lists of [access] that a caller must be added to; none if it has the right.
-func (r right) lacks(a *wire.Access, addr netip.Addr) (lists []string) {
+func (r right) lacks(a *access.Rules, addr netip.Addr) (lists []string) {
 	if (r == toChange || r == toDelete || r == toUpkeep && a.GuardsUpkeep()) && !a.Administers(addr) {
 		lists = append(lists, "admin")
 	}

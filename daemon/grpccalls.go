@@ -26,8 +26,10 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"weedd/cluster"
+	"weedd/volume/membudget"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
+	"weedd/volume/web/respond"
 )
 
 // grpcCalls wraps each call on the gRPC port of a role: access check, memory, request id,
@@ -35,8 +37,8 @@ import (
 // use.
 type grpcCalls struct {
 	log     *slog.Logger
-	access  wire.Access
-	memory  *wire.CallBudget // may be replaced before the port serves
+	access  access.Rules
+	memory  *membudget.Calls // may be replaced before the port serves
 	calls   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
 	running atomic.Int64
@@ -50,10 +52,10 @@ type grpcCalls struct {
 	stop     context.CancelFunc
 }
 
-func newGRPCCalls(role string, access wire.Access, log *slog.Logger) *grpcCalls {
+func newGRPCCalls(role string, access access.Rules, log *slog.Logger) *grpcCalls {
 	labels := prometheus.Labels{"api": role}
 	c := &grpcCalls{
-		log: log, access: access, memory: wire.NewCallBudget(someMemory), denied: func(string) {}, refusing: func(string) {},
+		log: log, access: access, memory: membudget.NewCalls(someMemory), denied: func(string) {}, refusing: func(string) {},
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weedd_grpc_calls_total", ConstLabels: labels,
 			Help: "gRPC calls answered, by method and code.",
@@ -80,7 +82,7 @@ func (c *grpcCalls) options() []grpc.ServerOption {
 		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.ChainStreamInterceptor(c.chargeStream, c.stream), grpc.UnknownServiceHandler(c.refuse),
 		grpc.ForceServerCodecV2(encodedAnswers{encoding.GetCodecV2(grpcproto.Name)}), grpc.StatsHandler(connectionEnds{}),
 		// The window of a call grows when it reads a longer message.
-		grpc.InitialWindowSize(wire.CallWindow), grpc.MaxHeaderListSize(grpcHeaders),
+		grpc.InitialWindowSize(membudget.CallWindow), grpc.MaxHeaderListSize(grpcHeaders),
 	}
 }
 
@@ -212,7 +214,7 @@ func requestID(ctx context.Context) string {
 	if ids := metadata.ValueFromIncomingContext(ctx, grpcRequestID); len(ids) > 0 {
 		return ids[0]
 	}
-	return wire.NewRequestID()
+	return respond.NewRequestID()
 }
 
 // endlessStream is a stream that ends for its handler when ctx does.

@@ -26,7 +26,7 @@ import (
 
 	"weedd/cluster/masterpb"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // reference lists the services of SeaweedFS with their methods.
@@ -67,7 +67,7 @@ func served(t *testing.T, calls *grpcCalls, trust *roleTrust, shows credentials.
 
 func TestEveryMethodIsServedOrTellsWhatToDoInstead(t *testing.T) {
 	t.Parallel()
-	conn := served(t, newGRPCCalls("volume", wire.Access{Proxied: true}, slog.New(slog.DiscardHandler)), nil, insecure.NewCredentials())
+	conn := served(t, newGRPCCalls("volume", access.Rules{Proxied: true}, slog.New(slog.DiscardHandler)), nil, insecure.NewCredentials())
 	known := map[string]bool{}
 	for service, names := range reference {
 		for name := range strings.FieldsSeq(names) {
@@ -108,16 +108,16 @@ func TestEveryMethodIsServedOrTellsWhatToDoInstead(t *testing.T) {
 func TestWhoMayCall(t *testing.T) {
 	t.Parallel()
 	prefix := func(s string) []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix(s)} }
-	open, listed := wire.Access{}, wire.Access{Allow: prefix("10.1.0.0/16"), Admin: prefix("10.2.0.0/16"), Monitor: prefix("10.3.0.0/16")}
+	open, listed := access.Rules{}, access.Rules{Allow: prefix("10.1.0.0/16"), Admin: prefix("10.2.0.0/16"), Monitor: prefix("10.3.0.0/16")}
 	proxied := listed
 	proxied.Proxied = true
 	for _, c := range []struct {
-		access wire.Access
+		access access.Rules
 		from   string
 		may    string // assign, look at the cluster, delete
 	}{
 		{open, "127.0.0.1", "assign list delete"}, {open, "::1", "assign list delete"}, {open, "10.1.0.1", "assign list"},
-		{listed, "127.0.0.1", "list"}, {listed, "10.1.0.1", "assign list"}, {listed, "::ffff:10.2.0.1", "list"}, {wire.Access{Admin: listed.Admin}, "::ffff:10.2.0.1", "assign list delete"},
+		{listed, "127.0.0.1", "list"}, {listed, "10.1.0.1", "assign list"}, {listed, "::ffff:10.2.0.1", "list"}, {access.Rules{Admin: listed.Admin}, "::ffff:10.2.0.1", "assign list delete"},
 		{listed, "10.3.0.1", "list"}, {listed, "10.4.0.1", ""}, {proxied, "127.0.0.1", ""},
 	} {
 		calls := newGRPCCalls("master", c.access, slog.New(slog.DiscardHandler))
@@ -140,7 +140,7 @@ func TestWhoMayCall(t *testing.T) {
 // only fails one call.
 func TestWhatIsRoundACall(t *testing.T) {
 	t.Parallel()
-	calls := newGRPCCalls("volume", wire.Access{Proxied: true}, slog.New(slog.DiscardHandler))
+	calls := newGRPCCalls("volume", access.Rules{Proxied: true}, slog.New(slog.DiscardHandler))
 	conn := served(t, calls, nil, insecure.NewCredentials())
 	if err := conn.Invoke(t.Context(), volumepb.VolumeServer_BatchDelete_FullMethodName, &emptypb.Empty{}, &emptypb.Empty{}); grpcstatus.Code(err) != codes.PermissionDenied {
 		t.Errorf("refused: %v", err)
@@ -168,7 +168,7 @@ func TestWhatIsRoundACall(t *testing.T) {
 func TestClientsThatPingStayConnected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, srv := bufconn.Listen(1<<16), newGRPC(newGRPCCalls("master", wire.Access{}, slog.New(slog.DiscardHandler)), nil)
+		l, srv := bufconn.Listen(1<<16), newGRPC(newGRPCCalls("master", access.Rules{}, slog.New(slog.DiscardHandler)), nil)
 		go func() { _ = srv.Serve(l) }()
 		defer srv.Stop()
 		dials := 0
@@ -192,7 +192,7 @@ func TestClientsThatPingStayConnected(t *testing.T) {
 // it.
 func TestEndlessStreamsEndWithThePort(t *testing.T) {
 	t.Parallel()
-	calls := newGRPCCalls("master", wire.Access{}, slog.New(slog.DiscardHandler))
+	calls := newGRPCCalls("master", access.Rules{}, slog.New(slog.DiscardHandler))
 	for method, want := range map[string]error{masterpb.Seaweed_KeepConnected_FullMethodName: nil, masterpb.Seaweed_VolumeListStream_FullMethodName: io.ErrUnexpectedEOF} {
 		silent := silentStream{ctx: t.Context(), end: make(chan struct{})}
 		ended := make(chan error, 1)

@@ -13,7 +13,7 @@ import (
 
 	"weedd/cluster/masterpb"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 func TestRefusedDeletesAreAnnouncedForAnHour(t *testing.T) {
@@ -22,7 +22,7 @@ func TestRefusedDeletesAreAnnouncedForAnHour(t *testing.T) {
 		told := make(chan string, 10)
 		denied := &deniedDeleter{announce: func(host string) { told <- host }}
 		defer denied.Close()
-		calls := newGRPCCalls("volume", wire.Access{}, slog.New(slog.DiscardHandler))
+		calls := newGRPCCalls("volume", access.Rules{}, slog.New(slog.DiscardHandler))
 		calls.denied = denied.note
 		call := func(from, method string) {
 			_, _ = calls.admit(peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(from)}}), &tap.Info{FullMethodName: method})

@@ -20,11 +20,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/membudget"
 )
 
-// This file charges gRPC calls to a wire.CallBudget: a request before it is read, an answer
-// until it has been sent. Handlers add what they allocate themselves, with wire.Reserve.
+// This file charges gRPC calls to a membudget.Calls: a request before it is read, an answer
+// until it has been sent. Handlers add what they allocate themselves, with membudget.Reserve.
 
 // A request costs its bytes several times: as frames, in one piece, parsed, and repeated in
 // the answer. Each field, such as a file id, also gets a result.
@@ -104,7 +104,7 @@ func (s chargedStream) SendMsg(m any) error {
 
 type chargedCall struct {
 	ctx    context.Context
-	charge *wire.Charge
+	charge *membudget.CallCharge
 }
 
 func (c *grpcCalls) begin(ctx context.Context) chargedCall {

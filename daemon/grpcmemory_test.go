@@ -22,8 +22,9 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
+	"weedd/volume/membudget"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // thrifty is the gRPC port of a node with 10 MiB, of which calls get one. Its deletes wait
@@ -39,8 +40,8 @@ type thrifty struct {
 
 func newThrifty(t *testing.T) *thrifty {
 	p := &thrifty{t: t, listener: bufconn.Listen(1 << 20), proceed: make(chan struct{})}
-	calls := newGRPCCalls("volume", wire.Access{}, slog.New(slog.DiscardHandler))
-	calls.memory = wire.NewCallBudget(10 << 20)
+	calls := newGRPCCalls("volume", access.Rules{}, slog.New(slog.DiscardHandler))
+	calls.memory = membudget.NewCalls(10 << 20)
 	srv := newGRPC(calls, nil)
 	volumepb.RegisterVolumeServerServer(calls.charging(srv), p)
 	go func() { _ = srv.Serve(thriftyListener{p.listener, &p.received}) }()
@@ -66,7 +67,7 @@ func (p *thrifty) Ping(context.Context, *volumepb.PingRequest) (*volumepb.PingRe
 }
 
 func (p *thrifty) CopyFile(_ *volumepb.CopyFileRequest, stream grpc.ServerStreamingServer[volumepb.CopyFileResponse]) error {
-	if err := wire.Reserve(stream.Context(), 1<<20); err != nil {
+	if err := membudget.Reserve(stream.Context(), 1<<20); err != nil {
 		return err
 	}
 	return stream.Send(&volumepb.CopyFileResponse{FileContent: make([]byte, 1<<20)})
@@ -125,7 +126,7 @@ func TestBatchesWaitForMemoryBeforeTheyAreRead(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if n, bytes := p.deleting.Load(), p.received.Load(); n != 1 || bytes > 310_000+9*wire.CallWindow {
+		if n, bytes := p.deleting.Load(), p.received.Load(); n != 1 || bytes > 310_000+9*membudget.CallWindow {
 			t.Errorf("%d batches are being deleted and %d bytes were received, with memory for one", n, bytes)
 		}
 		if _, err := client.Ping(t.Context(), &volumepb.PingRequest{}); err != nil || p.deleting.Load() != 1 {

@@ -12,9 +12,9 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/mastergrpc"
 	"weedd/daemon/config"
+	"weedd/volume/membudget"
 	"weedd/volume/vnet"
 	"weedd/volume/volumegrpc"
-	"weedd/volume/wire"
 )
 
 // SeaweedFS's programs ping after 60 s of silence, and accept answers of 1 GiB: the
@@ -88,7 +88,7 @@ func (d *Daemon) openGRPC() (err error) {
 			return err
 		}
 	}
-	memory := wire.NewCallBudget(d.opts.Memory)
+	memory := membudget.NewCalls(d.opts.Memory)
 	denied := &deniedDeleter{announce: func(host string) { d.mesh.SetSelf(func(n *cluster.Node) { n.Denied = host }) }}
 	d.open.push(denied.Close)
 	for _, s := range d.grpcServers() {

@@ -25,7 +25,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // authority signs certificates.
@@ -109,7 +109,7 @@ func TestClientsShowCertificates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			conn := served(t, newGRPCCalls("volume", wire.Access{Proxied: true}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleVolume), c.shows)
+			conn := served(t, newGRPCCalls("volume", access.Rules{Proxied: true}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleVolume), c.shows)
 			err := conn.Invoke(t.Context(), volumepb.VolumeServer_BatchDelete_FullMethodName, &emptypb.Empty{}, &emptypb.Empty{})
 			want := codes.Unavailable
 			if c.in { // it may do everything, but there is no role here
@@ -121,7 +121,7 @@ func TestClientsShowCertificates(t *testing.T) {
 		})
 	}
 	for name, want := range map[string]codes.Code{"shell": codes.Unimplemented, "filer": codes.Unavailable} {
-		conn := served(t, newGRPCCalls("master", wire.Access{}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleMaster), ours.client(t, name))
+		conn := served(t, newGRPCCalls("master", access.Rules{}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleMaster), ours.client(t, name))
 		if err := conn.Invoke(t.Context(), "/a/b", &emptypb.Empty{}, &emptypb.Empty{}); grpcstatus.Code(err) != want {
 			t.Errorf("%s at a master: %v, not %v", name, err, want)
 		}

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
-	"weedd/volume/wire"
+	"weedd/volume/web/respond"
 )
 
 func refuseEarly(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/later" {
 		_, _ = io.CopyN(io.Discard, r.Body, 100<<10)
 	}
-	wire.ErrorStatus(w, r, http.StatusRequestEntityTooLarge, "too large")
+	respond.ErrorStatus(w, r, http.StatusRequestEntityTooLarge, "too large")
 }
 
 func TestARefusalReachesAClientThatSendsEverythingFirst(t *testing.T) {

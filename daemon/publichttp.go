@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"weedd/daemon/config"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // openAccess loads the access rules of the public ports.
-func openAccess(cfg config.Config) (a wire.Access, err error) {
-	a = wire.Access{WriteLife: cfg.Access.WriteLife, ReadLife: cfg.Access.ReadLife}
+func openAccess(cfg config.Config) (a access.Rules, err error) {
+	a = access.Rules{WriteLife: cfg.Access.WriteLife, ReadLife: cfg.Access.ReadLife}
 	if a.WriteKey, err = signingKey("access.write_key", cfg.Access.WriteKey); err != nil {
 		return a, err
 	}
@@ -37,7 +37,7 @@ func openAccess(cfg config.Config) (a wire.Access, err error) {
 
 func prefixes(list []string) (out []netip.Prefix, err error) {
 	for _, s := range list {
-		p, err := wire.ParsePrefix(s)
+		p, err := access.ParsePrefix(s)
 		if err != nil {
 			return nil, fmt.Errorf("%s %w", s, err) // config has checked it
 		}

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"weedd/volume/trace"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpparam"
 )
 
 // openTracer configures tracing from the environment. If that fails, the node runs
@@ -48,7 +48,7 @@ func (d *Daemon) traced(next http.Handler, passedOn bool) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		route := ""
-		if wire.IsFilePath(r.URL.Path) {
+		if httpparam.IsFilePath(r.URL.Path) {
 			route = "/:fid" // the path may contain the file's name
 		} else if tracedWords[r.URL.Path] {
 			route = r.URL.Path

@@ -9,7 +9,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterpeer"
 	"weedd/volume/peercall"
-	"weedd/volume/wire"
+	"weedd/volume/web/traffic"
 )
 
 // trafficTime is how long nodes have to report their traffic.
@@ -17,11 +17,11 @@ const trafficTime = 200 * time.Millisecond
 
 // historyAnswer is a node's report of the requests it served.
 type historyAnswer struct {
-	Points map[int]*wire.HistoryPoint `json:"points"`
+	Points map[int]*traffic.HistoryPoint `json:"points"`
 }
 
 // answerHistory reports this node's client requests to another node.
-func (d *Daemon) answerHistory(_ context.Context, q *wire.HistoryQuery) (*historyAnswer, error) {
+func (d *Daemon) answerHistory(_ context.Context, q *traffic.HistoryQuery) (*historyAnswer, error) {
 	return &historyAnswer{d.history.Ask(*q)}, nil
 }
 
@@ -47,7 +47,7 @@ func (d *Daemon) traffic(ctx context.Context, last time.Duration) cluster.Traffi
 	return addUp(q, nodes, answers)
 }
 
-func (d *Daemon) askHistory(ctx context.Context, n cluster.Node, q *wire.HistoryQuery) *historyAnswer {
+func (d *Daemon) askHistory(ctx context.Context, n cluster.Node, q *traffic.HistoryQuery) *historyAnswer {
 	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, masterpeer.UseControl)
 	if err != nil {
 		return nil
@@ -61,27 +61,27 @@ func (d *Daemon) askHistory(ctx context.Context, n cluster.Node, q *wire.History
 
 // historyQuery asks for completed steps: of ten seconds for up to an hour, else of a
 // minute.
-func historyQuery(now time.Time, last time.Duration) wire.HistoryQuery {
-	step := wire.HistoryStep
+func historyQuery(now time.Time, last time.Duration) traffic.HistoryQuery {
+	step := traffic.HistoryStep
 	if last > time.Hour {
 		step = time.Minute
 	}
-	points := int64(min(max(last, step), wire.HistoryLength) / step)
+	points := int64(min(max(last, step), traffic.HistoryLength) / step)
 	seconds := int64(step / time.Second)
-	return wire.HistoryQuery{Now: now.UnixNano(), From: (now.Unix()/seconds - points) * seconds, Step: seconds, Points: int(points)}
+	return traffic.HistoryQuery{Now: now.UnixNano(), From: (now.Unix()/seconds - points) * seconds, Step: seconds, Points: int(points)}
 }
 
 // addUp sums up the nodes' answers.
-func addUp(q wire.HistoryQuery, nodes []cluster.Node, answers []*historyAnswer) cluster.Traffic {
+func addUp(q traffic.HistoryQuery, nodes []cluster.Node, answers []*historyAnswer) cluster.Traffic {
 	t := cluster.Traffic{Step: int(q.Step), Points: make([]cluster.TrafficPoint, q.Points), Nodes: []cluster.TrafficNode{}}
-	all := make([]wire.HistoryPoint, q.Points)
+	all := make([]traffic.HistoryPoint, q.Points)
 	minute := min(60/int(q.Step), q.Points) // the points of the last one
 	for i, n := range nodes {
 		if answers[i] == nil {
 			t.Silent = append(t.Silent, cmp.Or(n.VolumeHTTP, n.MasterHTTP, n.Internal))
 			continue
 		}
-		var lately wire.HistoryPoint
+		var lately traffic.HistoryPoint
 		for at, p := range answers[i].Points {
 			if p == nil || at < 0 || at >= len(all) {
 				continue
@@ -103,7 +103,7 @@ func addUp(q wire.HistoryQuery, nodes []cluster.Node, answers []*historyAnswer) 
 	return t
 }
 
-func nodeTraffic(id cluster.NodeID, p wire.HistoryPoint, seconds float64) cluster.TrafficNode {
+func nodeTraffic(id cluster.NodeID, p traffic.HistoryPoint, seconds float64) cluster.TrafficNode {
 	requests := p.All()
 	return cluster.TrafficNode{
 		Node: id, Requests: float64(requests.Requests()) / seconds, Errors: float64(p.Errors) / seconds,

@@ -24,7 +24,7 @@ import (
 	"weedd/cluster/mastergrpc"
 	"weedd/cluster/masterpb"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // options configure a service over three volume servers that keep two copies.
@@ -33,7 +33,7 @@ func options(t testing.TB, c *mastertest.Cluster) mastergrpc.Options {
 	t.Cleanup(func() { _ = m.Close() })
 	return mastergrpc.Options{
 		Master: m, Log: slog.New(slog.DiscardHandler), Version: "1.2.3", DefaultReplication: 1, VolumeLimit: 30000 << 20,
-		Access: wire.Access{WriteKey: []byte("key"), WriteLife: time.Minute},
+		Access: access.Rules{WriteKey: []byte("key"), WriteLife: time.Minute},
 		Masters: func() []cluster.ViewMaster {
 			return []cluster.ViewMaster{
 				{ID: "m1", Address: "m1:9333", Voter: true, Alive: true, Leader: c.Leading()},
@@ -149,7 +149,7 @@ func collections(t *testing.T, client masterpb.SeaweedClient, normal bool) (name
 	return names
 }
 
-func mayWrite(t *testing.T, a wire.Access, token, fid string, want bool) {
+func mayWrite(t *testing.T, a access.Rules, token, fid string, want bool) {
 	t.Helper()
 	r := httptest.NewRequest(http.MethodPost, "/"+fid, nil)
 	r.Header.Set("Authorization", "Bearer "+token)

@@ -14,7 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterpb"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/membudget"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 func (s *Service) LookupVolume(ctx context.Context, q *masterpb.LookupVolumeRequest) (*masterpb.LookupVolumeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
-	if err := wire.Reserve(ctx, int64(len(q.VolumeOrFileIds))*lookupCost); err != nil {
+	if err := membudget.Reserve(ctx, int64(len(q.VolumeOrFileIds))*lookupCost); err != nil {
 		return nil, s.failed("LookupVolume", err)
 	}
 	out := &masterpb.LookupVolumeResponse{VolumeIdLocations: make([]*masterpb.LookupVolumeResponse_VolumeIdLocation, len(q.VolumeOrFileIds))}

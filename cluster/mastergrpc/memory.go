@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"weedd/cluster"
-	"weedd/volume/wire"
+	"weedd/volume/membudget"
 )
 
 const (
@@ -36,5 +36,5 @@ func (s *Service) reserveView(ctx context.Context) error {
 	for _, p := range s.opts.Master.Places().ByURL {
 		copies += len(p.Volumes)
 	}
-	return wire.Reserve(ctx, int64(copies)*copyCost)
+	return membudget.Reserve(ctx, int64(copies)*copyCost)
 }

@@ -16,7 +16,7 @@ import (
 	"weedd/cluster/masterpb"
 	"weedd/cluster/placement"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // Master is the master role as this API needs it. *master.Master is one. Safe for
@@ -45,7 +45,7 @@ type Options struct {
 	Ping    func(ctx context.Context, kind, target string) (now int64, err error)
 	Log     *slog.Logger
 	Version string
-	Access  wire.Access // for the tokens in responses
+	Access  access.Rules // for the tokens in responses
 
 	DefaultReplication volume.Placement
 	VolumeLimit        int64 // bytes of a full volume

@@ -9,7 +9,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/masterpb"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/nodestatus"
 )
 
 // VolumeList returns all volumes and where they are. It leaves out volume servers that are down,
@@ -179,7 +179,7 @@ func (n *node) add(e *volume.Entry, r *volume.CopyReport, named bool) {
 		}
 		return
 	}
-	rec := wire.NewVolumeRecord(*r)
+	rec := nodestatus.NewVolume(*r)
 	disk.VolumeCount++
 	if !rec.ReadOnly {
 		disk.ActiveVolumeCount++

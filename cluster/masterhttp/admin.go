@@ -12,7 +12,9 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/placement"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/nodestatus"
+	"weedd/volume/web/respond"
 )
 
 // grown is the response of /vol/grow. Count counts copies, because clients add it up like that.
@@ -46,7 +48,7 @@ func (a *API) grow(w http.ResponseWriter, r *http.Request) error {
 			out.Volumes = append(out.Volumes, e.Volume)
 		}
 	}
-	wire.JSON(w, r, http.StatusOK, out)
+	respond.JSON(w, r, http.StatusOK, out)
 	return nil
 }
 
@@ -148,13 +150,13 @@ func (a *API) collectionInfo(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case len(kinds) == 0:
 		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, clip(name))
-	case wire.Yes(q.Get("detail")):
+	case httpparam.Yes(q.Get("detail")):
 		for i := range kinds {
 			kinds[i].VolumeCount = 0
 		}
-		wire.JSON(w, r, http.StatusOK, kinds)
+		respond.JSON(w, r, http.StatusOK, kinds)
 	default:
-		wire.JSON(w, r, http.StatusOK, all)
+		respond.JSON(w, r, http.StatusOK, all)
 	}
 	return nil
 }
@@ -214,7 +216,7 @@ func (a *API) dirStatus(w http.ResponseWriter, r *http.Request) error {
 		rk.DataNodes = append(rk.DataNodes, dn)
 	}
 	t.Layouts = layouts(v)
-	wire.JSON(w, r, http.StatusOK, struct {
+	respond.JSON(w, r, http.StatusOK, struct {
 		Topology   topology
 		TopologyId string //nolint:stylecheck // the name is part of the API
 		Version    string
@@ -277,18 +279,18 @@ func (a *API) volStatus(w http.ResponseWriter, r *http.Request) error {
 	type volumes struct {
 		Max         int
 		Free        int
-		DataCenters map[string]map[string]map[string][]wire.VolumeRecord
+		DataCenters map[string]map[string]map[string][]nodestatus.Volume
 	}
-	out := volumes{DataCenters: map[string]map[string]map[string][]wire.VolumeRecord{}}
+	out := volumes{DataCenters: map[string]map[string]map[string][]nodestatus.Volume{}}
 	all := v.All()
 	for _, n := range v.Nodes {
 		dc := out.DataCenters[n.DataCenter]
 		if dc == nil {
-			dc = map[string]map[string][]wire.VolumeRecord{}
+			dc = map[string]map[string][]nodestatus.Volume{}
 			out.DataCenters[n.DataCenter] = dc
 		}
 		if dc[n.Rack] == nil {
-			dc[n.Rack] = map[string][]wire.VolumeRecord{}
+			dc[n.Rack] = map[string][]nodestatus.Volume{}
 		}
 		var copies []volume.CopyReport
 		for _, vol := range all {
@@ -298,12 +300,12 @@ func (a *API) volStatus(w http.ResponseWriter, r *http.Request) error {
 				}
 			}
 		}
-		records := wire.VolumeRecords(copies)
+		records := nodestatus.Volumes(copies)
 		out.Max += n.Slots()
 		out.Free += max(n.Slots()-len(records), 0)
 		dc[n.Rack][n.URL] = records
 	}
-	wire.JSON(w, r, http.StatusOK, struct {
+	respond.JSON(w, r, http.StatusOK, struct {
 		Version string
 		Volumes volumes
 	}{a.version, out})

@@ -28,8 +28,15 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
+	"weedd/volume/web/htmlpage"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/middleware"
+	"weedd/volume/web/respond"
+	"weedd/volume/web/traffic"
+	"weedd/volume/web/upload"
 )
 
 // Master is the master role as this API needs it. *master.Master is one. Safe
@@ -74,8 +81,8 @@ type Options struct {
 	Known     func() cluster.View                        // the nodes that this master knows without a leader; may be nil
 	Log       *slog.Logger
 	Version   string
-	Metrics   http.Handler  // serves /metrics; nil for none
-	History   *wire.History // records the requests of clients; may be nil
+	Metrics   http.Handler     // serves /metrics; nil for none
+	History   *traffic.History // records the requests of clients; may be nil
 	// Traffic returns the recent requests of clients to all nodes, within 200 ms. May be nil.
 	Traffic func(ctx context.Context, last time.Duration) cluster.Traffic
 	// DialFiles connects to volume.Node.Internal for HTTP, to ask for the metadata of a file. If
@@ -83,22 +90,22 @@ type Options struct {
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
 
 	DefaultReplication volume.Placement
-	GarbageThreshold   float64      // default for /vol/vacuum; 0 is 0.3
-	VolumeLimit        int64        // bytes of a full volume, for /collection/info; 0 is 30 GiB
-	FileLimit          int64        // bytes of one file; 0 is 256 MiB
-	Uploads            *wire.Budget // limits the memory of /submit; nil is no limit
-	HeldRequests       int          // requests that may wait at once; 0 is 1024
-	Access             wire.Access  // who may use the API, and the tokens in its responses
-	Origins            wire.Origins // web pages that may use the API
-	TLS                bool         // redirects to volume servers use https
-	NoFiles            bool         // serve only the state of the cluster and operations: no file ids, lookups or uploads
+	GarbageThreshold   float64            // default for /vol/vacuum; 0 is 0.3
+	VolumeLimit        int64              // bytes of a full volume, for /collection/info; 0 is 30 GiB
+	FileLimit          int64              // bytes of one file; 0 is 256 MiB
+	Uploads            *membudget.Uploads // limits the memory of /submit; nil is no limit
+	HeldRequests       int                // requests that may wait at once; 0 is 1024
+	Access             access.Rules       // who may use the API, and the tokens in its responses
+	Origins            access.Origins     // web pages that may use the API
+	TLS                bool               // redirects to volume servers use https
+	NoFiles            bool               // serve only the state of the cluster and operations: no file ids, lookups or uploads
 }
 
 // API answers requests. Safe for concurrent use.
 type API struct {
 	opts         Options
 	version      string // as shown in responses
-	requests     wire.Frame
+	requests     middleware.Frame
 	repeats      *repeats
 	fileLimit    atomic.Int64 // Options.FileLimit
 	heldRequests atomic.Int64 // Options.HeldRequests
@@ -117,7 +124,7 @@ func New(o Options) *API {
 		o.HeldRequests = 1024
 	}
 	if o.Uploads == nil {
-		o.Uploads = wire.NewBudget(0, 0)
+		o.Uploads = membudget.NewUploads(0, 0)
 	}
 	if o.GarbageThreshold == 0 {
 		o.GarbageThreshold = 0.3
@@ -126,7 +133,7 @@ func New(o Options) *API {
 		o.VolumeLimit = 30 << 30
 	}
 	a := &API{
-		opts: o, version: "weedd " + o.Version, requests: wire.Frame{Log: o.Log, Metrics: wire.NewMetrics("master", wire.Submit, wire.Assign, wire.Lookup), History: o.History},
+		opts: o, version: "weedd " + o.Version, requests: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("master", traffic.Submit, traffic.Assign, traffic.Lookup), History: o.History},
 	}
 	a.repeats = newRepeats(a.gone)
 	a.volumes = askFiles(o.DialFiles)
@@ -171,7 +178,7 @@ func (a *API) route() {
 	a.handle("/healthz", a.healthz, read)
 	a.handle("/readyz", a.readyz, read)
 	for _, method := range read {
-		a.words.Handler(method, "/favicon.ico", a.requests.Uncounted(wire.Favicon))
+		a.words.Handler(method, "/favicon.ico", a.requests.Uncounted(htmlpage.Favicon))
 		if a.opts.Metrics != nil {
 			a.words.Handler(method, "/metrics", a.requests.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
 		}
@@ -192,20 +199,20 @@ func (a *API) routeFiles() {
 	a.handle("/collection/info", a.listed(a.collectionInfo), read)
 	a.handle("/submit", a.listed(a.forPage(a.submit)), []string{"GET", "HEAD", "POST", "PUT", "DELETE"})
 	for _, m := range []string{"GET", "HEAD", "POST", "PUT", "DELETE"} {
-		a.files.Handle(m, "/:fid", a.frame(wire.Lookup, a.monitor(a.redirect)))
+		a.files.Handle(m, "/:fid", a.frame(traffic.Lookup, a.monitor(a.redirect)))
 	}
 }
 
-// kinds are the routes with counters of their own; all others count as wire.Other.
-var kinds = map[string]wire.Kind{"/submit": wire.Submit, "/dir/assign": wire.Assign, "/dir/lookup": wire.Lookup}
+// kinds are the routes with counters of their own; all others count as traffic.Other.
+var kinds = map[string]traffic.Kind{"/submit": traffic.Submit, "/dir/assign": traffic.Assign, "/dir/lookup": traffic.Lookup}
 
 func (a *API) handle(path string, h handler, methods []string) {
 	for _, m := range methods {
 		a.words.Handle(m, path, a.frame(kinds[path], h))
 	}
-	a.words.Handle(http.MethodOptions, path, a.frame(wire.Other, func(w http.ResponseWriter, r *http.Request) error {
-		if w.Header()[wire.HeaderAllowOrigin] != nil {
-			wire.Preflight(w.Header(), r, methods...)
+	a.words.Handle(http.MethodOptions, path, a.frame(traffic.Other, func(w http.ResponseWriter, r *http.Request) error {
+		if w.Header()[access.HeaderAllowOrigin] != nil {
+			access.Preflight(w.Header(), r, methods...)
 		}
 		w.WriteHeader(http.StatusNoContent)
 		return nil
@@ -235,14 +242,14 @@ func only(check func(*http.Request) error, h handler) handler {
 
 func (a *API) newRouter() *httprouter.Router {
 	framed := func(h handler) http.HandlerFunc {
-		handle := a.frame(wire.Other, h)
+		handle := a.frame(traffic.Other, h)
 		return func(w http.ResponseWriter, r *http.Request) { handle(w, r, nil) }
 	}
 	return &httprouter.Router{
 		HandleMethodNotAllowed: true,
 		NotFound:               framed(a.unknown),
 		MethodNotAllowed: framed(func(w http.ResponseWriter, _ *http.Request) error {
-			wire.Empty(w, http.StatusMethodNotAllowed)
+			respond.Empty(w, http.StatusMethodNotAllowed)
 			return nil
 		}),
 	}
@@ -266,7 +273,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	if len(a.opts.Origins) > 0 && forPages[r.URL.Path] {
 		a.opts.Origins.Admit(w.Header(), r)
 	}
-	if wire.IsFilePath(r.URL.Path) {
+	if httpparam.IsFilePath(r.URL.Path) {
 		a.files.ServeHTTP(w, r)
 		return
 	}
@@ -274,16 +281,16 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 }
 
 // frame wraps a handler in what all requests have in common.
-func (a *API) frame(kind wire.Kind, h handler) httprouter.Handle {
+func (a *API) frame(kind traffic.Kind, h handler) httprouter.Handle {
 	return func(rw http.ResponseWriter, r *http.Request, _ httprouter.Params) {
-		w := &wire.Answer{ResponseWriter: rw, Kind: kind}
-		a.requests.Run(w, r, func() error { return h(w, r) }, func(err error) { wire.Error(w, r, a.opts.Log, err) })
+		w := &middleware.Writer{ResponseWriter: rw, Kind: kind}
+		a.requests.Run(w, r, func() error { return h(w, r) }, func(err error) { respond.Error(w, r, a.opts.Log, err) })
 	}
 }
 
 // unknown answers paths without a route. A single segment is treated as a file id.
 func (a *API) unknown(w http.ResponseWriter, r *http.Request) error {
-	if wire.AsksPage(r) {
+	if htmlpage.Requested(r) {
 		return a.monitor(a.page)(w, r)
 	}
 	if a.opts.NoFiles || strings.LastIndexByte(r.URL.Path, '/') > 0 {
@@ -308,7 +315,7 @@ func params(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 		return nil, nil
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
-	err := wire.ParseForm(r, maxForm)
+	err := httpparam.ParseForm(r, maxForm)
 	if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
 		return nil, fmt.Errorf("%w: the parameters exceed %d bytes", volume.ErrTooLarge, maxForm)
 	}
@@ -327,7 +334,7 @@ func agree(q url.Values) error {
 	for name, values := range q {
 		q[name] = slices.Compact(slices.DeleteFunc(values, func(v string) bool { return v == "" }))
 		if len(q[name]) > 1 && slices.Contains(submitParams, name) {
-			return wire.Twice(name)
+			return upload.ConflictingParam(name)
 		}
 	}
 	return nil

@@ -12,7 +12,8 @@ import (
 
 	"weedd/cluster/master"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/respond"
 )
 
 // assigned is the response of /dir/assign.
@@ -33,7 +34,7 @@ func (a *API) assign(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if r.Method == http.MethodHead { // a HEAD response has no body, so it must not use up an id
-		wire.JSON(w, r, http.StatusOK, assigned{})
+		respond.JSON(w, r, http.StatusOK, assigned{})
 		return nil
 	}
 	if err := a.hold(); err != nil {
@@ -46,7 +47,7 @@ func (a *API) assign(w http.ResponseWriter, r *http.Request) error {
 	}
 	fid := as.ID.String()
 	authorize(w, a.opts.Access.AssignedToken(fid, as.Count))
-	wire.JSON(w, r, http.StatusOK, assigned{fid, as.Node.URL, as.Node.PublicURL, as.Count})
+	respond.JSON(w, r, http.StatusOK, assigned{fid, as.Node.URL, as.Node.PublicURL, as.Count})
 	return nil
 }
 
@@ -120,19 +121,19 @@ func (a *API) lookup(w http.ResponseWriter, r *http.Request) error {
 	text = clip(text)
 	nodes, err := a.find(r.Context(), text, q.Get("collection"))
 	if err != nil {
-		status, _ := wire.Status(err)
-		wire.RetryLater(w.Header(), status)
-		wire.JSON(w, r, status, found{ID: text, Error: err.Error()})
+		status, _ := respond.StatusOf(err)
+		respond.RetryLater(w.Header(), status)
+		respond.JSON(w, r, status, found{ID: text, Error: err.Error()})
 		return nil
 	}
 	if fid != "" {
-		authorize(w, a.opts.Access.Token(fid, !wire.Yes(q.Get("read"))))
+		authorize(w, a.opts.Access.Token(fid, !httpparam.Yes(q.Get("read"))))
 	}
 	out := found{ID: text}
 	for _, n := range nodes {
 		out.Locations = append(out.Locations, location{n.URL, n.PublicURL, n.DataCenter})
 	}
-	wire.JSON(w, r, http.StatusOK, out)
+	respond.JSON(w, r, http.StatusOK, out)
 	return nil
 }
 

@@ -11,8 +11,8 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
-	"weedd/volume/wire"
 )
 
 // BenchmarkMaster measures what this package adds to a request, without network and volume
@@ -27,7 +27,7 @@ func BenchmarkMaster(b *testing.B) {
 				"Content-Type: application/octet-stream\r\n\r\n" + kilobyte + "\r\n--------------------------6c0a1bd7d5ba2d3c--\r\n"},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			h := masterhttp.New(masterhttp.Options{Master: &constant{}, Log: slog.New(slog.DiscardHandler), Uploads: wire.NewBudget(1<<20, 0)}).Handler()
+			h := masterhttp.New(masterhttp.Options{Master: &constant{}, Log: slog.New(slog.DiscardHandler), Uploads: membudget.NewUploads(1<<20, 0)}).Handler()
 			r := httptest.NewRequest(c.method, c.path, nil)
 			if c.kind != "" {
 				r.Header.Set("Content-Type", c.kind)

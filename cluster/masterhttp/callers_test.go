@@ -21,7 +21,8 @@ import (
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
 	"weedd/volume/volumehttp"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
+	"weedd/volume/web/htmlpage"
 )
 
 // This test checks the table in volume/DESIGN.md that says who may do what. Each of its callers
@@ -80,14 +81,14 @@ const (
 type walk struct {
 	*testing.T
 	apis   map[string][]http.Handler // by role and settings
-	access wire.Access
+	access access.Rules
 	walked map[string]bool // role, method and path
 }
 
 func newWalk(t *testing.T) *walk {
 	w := &walk{T: t, apis: map[string][]http.Handler{}, walked: map[string]bool{}}
 	for settings := range closed + 1 {
-		a, origins := wire.Access{Names: []string{"weedd.example"}}, wire.Origins(nil)
+		a, origins := access.Rules{Names: []string{"weedd.example"}}, access.Origins(nil)
 		if settings == closed {
 			nets := func(list ...string) (out []netip.Prefix) {
 				for _, s := range list {
@@ -97,14 +98,14 @@ func newWalk(t *testing.T) *walk {
 			}
 			a.WriteKey, a.ReadKey, a.WriteLife = []byte("write"), []byte("read"), time.Hour
 			a.Allow, a.Admin, a.Monitor = nets("10.1.0.0/16"), nets(inAdmin+"/32", inBoth+"/32"), nets("10.3.0.0/16")
-			w.access, origins = a, wire.Origins{listedPage}
+			w.access, origins = a, access.Origins{listedPage}
 		}
 		c := mastertest.New(mastertest.Node("a", "dc1", "r1"))
 		for range 3 {
 			c.Make(volume.Spec{}, "a")
 		}
 		o := options(t, c, &group{c, "m1:9333", []string{"m1:9333"}})
-		o.Access, o.Origins, o.Metrics = a, origins, wire.Favicon
+		o.Access, o.Origins, o.Metrics = a, origins, htmlpage.Favicon
 		vol := volumehttp.New(volumehttp.Options{Blobs: blobs{c}, Log: slog.New(slog.DiscardHandler), Access: a, Origins: origins, Metrics: o.Metrics, Scrub: scrubber{}})
 		t.Cleanup(func() {
 			if err := vol.Close(); err != nil {
@@ -142,7 +143,7 @@ func (w *walk) send(role string, settings int, from, tokens, page, method, path,
 	for i, name := range strings.Fields(tokens) {
 		fid := fileInTable
 		if name == "`*`" {
-			fid = wire.AdminFileID
+			fid = access.AdminFileID
 		}
 		if value := w.access.Token(fid, name != "read"); i == 0 {
 			r.Header.Set("Authorization", value)

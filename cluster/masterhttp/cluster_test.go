@@ -23,7 +23,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest/replay"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -166,13 +166,13 @@ func newCluster(t *testing.T, file string) *replay.Player {
 }
 
 // accessOf has the access settings of the servers in some transcripts.
-var accessOf = map[string]wire.Access{
+var accessOf = map[string]access.Rules{
 	"jwt":       {WriteKey: []byte("test-write-key"), ReadKey: []byte("test-read-key"), WriteLife: 10 * time.Second, ReadLife: time.Minute},
 	"whitelist": {Allow: []netip.Prefix{netip.MustParsePrefix("10.9.8.7/32"), netip.MustParsePrefix("192.168.0.0/16")}},
 }
 
 // newPair makes one master and one volume server.
-func newPair(t *testing.T, a wire.Access) *replay.Player {
+func newPair(t *testing.T, a access.Rules) *replay.Player {
 	c := mastertest.New()
 	vol := volumehttp.New(volumehttp.Options{Blobs: blobs{c}, Log: slog.New(slog.DiscardHandler), Access: a})
 	t.Cleanup(func() {

@@ -9,7 +9,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/respond"
 )
 
 // defaultEvents is the number of events in a response if the request sets no limit.
@@ -25,7 +25,7 @@ func (a *API) events(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Events != nil {
 		list = append(list, a.opts.Events(q)...)
 	}
-	wire.JSON(w, r, http.StatusOK, struct {
+	respond.JSON(w, r, http.StatusOK, struct {
 		Events []cluster.Event `json:"events"`
 	}{list})
 	return nil

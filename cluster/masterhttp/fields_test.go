@@ -9,9 +9,9 @@ import (
 
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
 	"weedd/volume/testkit"
-	"weedd/volume/wire"
 )
 
 var formType = []string{"Content-Type", "multipart/form-data; boundary=b"}
@@ -48,7 +48,7 @@ func TestFieldsBeforeTheFileAreParameters(t *testing.T) {
 		out := s.submit("?replication=010", formOf("collection=pics", "title=x", "ttl=1d", "ts=1500000000", "maxMB=1", "@"+strings.Repeat("x", size), "note=y"), formType...)
 		fids := []string{out.FID}
 		if n, content := s.get(out.FID); n.Has(needle.FlagManifest) {
-			m, err := wire.ParseManifest([]byte(content))
+			m, err := chunked.ParseManifest([]byte(content))
 			if err != nil {
 				t.Fatal(err)
 			}

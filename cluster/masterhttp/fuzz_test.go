@@ -15,9 +15,9 @@ import (
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
 	"weedd/volume/volumetest"
-	"weedd/volume/wire"
 )
 
 // fuzzed sends a request with any path and query, and fails if the answer is one that no client
@@ -123,7 +123,7 @@ func FuzzSubmit(f *testing.F) {
 			return
 		}
 		n, got := s.get(out.FID)
-		if m, err := wire.ParseManifest([]byte(got)); n.Has(needle.FlagManifest) && len(body) > 100 && err == nil {
+		if m, err := chunked.ParseManifest([]byte(got)); n.Has(needle.FlagManifest) && len(body) > 100 && err == nil {
 			got = ""
 			for _, chunk := range m.Chunks {
 				_, piece := s.get(chunk.FileID)

@@ -4,14 +4,14 @@ import (
 	"net/http"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/respond"
 )
 
 // gossip returns the address at which other nodes join this one. People know its public port, but
 // nodes join by gossip. The address is no secret: the cluster key decides who may join.
 func (a *API) gossip(w http.ResponseWriter, r *http.Request) error {
 	self := a.opts.Self()
-	wire.JSON(w, r, http.StatusOK, struct {
+	respond.JSON(w, r, http.StatusOK, struct {
 		Gossip string        `json:"gossip"`
 		Node   volume.NodeID `json:"node"`
 	}{self.Gossip, self.ID})

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpdigest"
 )
 
 const (
@@ -225,7 +225,7 @@ func idempotencyKey(r *http.Request) (string, error) {
 // form may differ.
 func fingerprint(r *http.Request) string {
 	parts := []string{r.URL.RawQuery, fmt.Sprint(r.ContentLength)}
-	for _, name := range []string{"Content-Md5", wire.HeaderContentDigest, wire.HeaderReprDigest, "Content-Disposition", "Content-Encoding"} {
+	for _, name := range []string{"Content-Md5", httpdigest.HeaderContent, httpdigest.HeaderRepr, "Content-Disposition", "Content-Encoding"} {
 		parts = append(parts, strings.Join(r.Header[name], ","))
 	}
 	return strings.Join(parts, "\n")

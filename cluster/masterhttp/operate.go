@@ -9,7 +9,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/respond"
 )
 
 // operate reads a cluster.Operation in JSON and returns a cluster.Outcome. It insists on the
@@ -42,6 +42,6 @@ func (a *API) operate(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	wire.JSON(w, r, http.StatusOK, out)
+	respond.JSON(w, r, http.StatusOK, out)
 	return nil
 }

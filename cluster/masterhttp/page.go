@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/volume/wire"
+	"weedd/volume/web/htmlpage"
 )
 
 // pageWait is how long the page waits for the leader's view. After that it shows only what this
@@ -34,7 +34,7 @@ var (
 	pageScript string
 )
 
-var pageTemplate = wire.NewPage(pageText, pageStyle, pageScript, template.FuncMap{
+var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript, template.FuncMap{
 	"gather": cluster.Gather, "size": size, "available": available, "percent": percent, "plural": plural, "number": number, "lasts": lasts, "state": pageState,
 })
 
@@ -112,7 +112,7 @@ func (a *API) page(w http.ResponseWriter, r *http.Request) error {
 	}
 	d.Others = others(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
 	d.show(q)
-	return pageTemplate.Answer(w, r, d)
+	return pageTemplate.Send(w, r, d)
 }
 
 // scheme returns the URL scheme of the public ports.

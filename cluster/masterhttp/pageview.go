@@ -14,7 +14,8 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/htmlpage"
+	"weedd/volume/web/httpparam"
 )
 
 // The most rows in the lists of the page. A filter finds the rest, and /cluster/view has
@@ -75,7 +76,7 @@ type pageList struct {
 func (d *pageData) show(q url.Values) {
 	all := d.View.All()
 	d.showDisks(all)
-	d.Listed = pageList{Query: strings.TrimSpace(q.Get("q")), All: q.Has("all") && !wire.No(q.Get("all"))}
+	d.Listed = pageList{Query: strings.TrimSpace(q.Get("q")), All: q.Has("all") && !httpparam.No(q.Get("all"))}
 	d.list(all)
 	d.Health = d.health()
 }
@@ -318,7 +319,7 @@ func size(v *cluster.ViewVolume) string {
 	if largest < 0 {
 		return "-"
 	}
-	return wire.Bytes(largest)
+	return htmlpage.FormatBytes(largest)
 }
 
 // percent returns part in percent of of, for the width of a bar.

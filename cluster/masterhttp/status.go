@@ -4,14 +4,15 @@ import (
 	"net/http"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/nodestatus"
+	"weedd/volume/web/respond"
 )
 
 // clusterStatus is the response of /cluster/status. It has only what this master itself knows, so it
 // works with and without a leader.
 func (a *API) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 	leader, self, peers, maxVolume := a.opts.Group.Status()
-	wire.JSON(w, r, http.StatusOK, struct {
+	respond.JSON(w, r, http.StatusOK, struct {
 		IsLeader    bool      `json:",omitempty"`
 		Leader      string    `json:",omitempty"`
 		Peers       []string  `json:",omitempty"`
@@ -22,16 +23,16 @@ func (a *API) clusterStatus(w http.ResponseWriter, r *http.Request) error {
 
 func (a *API) hasLeader(w http.ResponseWriter, _ *http.Request) error {
 	if leader, _, _, _ := a.opts.Group.Status(); leader == "" {
-		wire.RetryLater(w.Header(), http.StatusServiceUnavailable)
-		wire.Empty(w, http.StatusServiceUnavailable)
+		respond.RetryLater(w.Header(), http.StatusServiceUnavailable)
+		respond.Empty(w, http.StatusServiceUnavailable)
 		return nil
 	}
-	wire.Empty(w, http.StatusOK)
+	respond.Empty(w, http.StatusOK)
 	return nil
 }
 
 func (a *API) healthz(w http.ResponseWriter, _ *http.Request) error {
-	wire.Empty(w, http.StatusOK)
+	respond.Empty(w, http.StatusOK)
 	return nil
 }
 
@@ -44,14 +45,14 @@ func (a *API) readyz(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Strangers != nil {
 		strangers = a.opts.Strangers()
 	}
-	status, answer := wire.Readiness(a.opts.Ready(), disks, strangers)
-	wire.RetryLater(w.Header(), status)
-	wire.JSON(w, r, status, answer)
+	status, answer := nodestatus.Readiness(a.opts.Ready(), disks, strangers)
+	respond.RetryLater(w.Header(), status)
+	respond.JSON(w, r, status, answer)
 	return nil
 }
 
 func (a *API) raftStats(w http.ResponseWriter, r *http.Request) error {
-	wire.JSON(w, r, http.StatusOK, a.opts.Group.Stats())
+	respond.JSON(w, r, http.StatusOK, a.opts.Group.Stats())
 	return nil
 }
 
@@ -61,7 +62,7 @@ func (a *API) view(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	wire.JSON(w, r, http.StatusOK, v)
+	respond.JSON(w, r, http.StatusOK, v)
 	return nil
 }
 
@@ -70,6 +71,6 @@ func (a *API) known(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Known == nil {
 		return volume.ErrNotFound
 	}
-	wire.JSON(w, r, http.StatusOK, a.opts.Known())
+	respond.JSON(w, r, http.StatusOK, a.opts.Known())
 	return nil
 }

@@ -10,7 +10,11 @@ import (
 
 	"weedd/cluster/master"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/chunked"
+	"weedd/volume/web/conditional"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/respond"
+	"weedd/volume/web/upload"
 )
 
 // submitted is the response of /submit. Its members are always present, except the digest.
@@ -31,7 +35,7 @@ const (
 
 func (a *API) submit(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
-		wire.ErrorStatus(w, r, http.StatusMethodNotAllowed, "Only submit via POST!")
+		respond.ErrorStatus(w, r, http.StatusMethodNotAllowed, "Only submit via POST!")
 		return nil
 	}
 	key, err := idempotencyKey(r)
@@ -58,7 +62,7 @@ func (a *API) storeOnce(w http.ResponseWriter, r *http.Request, key string) erro
 	out, end, err := a.begin(r.Context(), key, fingerprint(r))
 	switch {
 	case errors.Is(err, ErrKeyReused):
-		wire.ErrorStatus(w, r, http.StatusUnprocessableEntity, err.Error())
+		respond.ErrorStatus(w, r, http.StatusUnprocessableEntity, err.Error())
 		return nil
 	case err != nil:
 		return err
@@ -81,12 +85,12 @@ func stored(w http.ResponseWriter, r *http.Request, out *submitted) {
 		http.Redirect(w, r, "/ui/index.html?fid="+url.QueryEscape(out.FileID)+"#files", http.StatusSeeOther)
 		return
 	}
-	wire.JSON(w, r, http.StatusCreated, out)
+	respond.JSON(w, r, http.StatusCreated, out)
 }
 
 // store stores the file in the body of r, in chunks if it is large.
 func (a *API) store(r *http.Request) (*submitted, error) {
-	q, err := wire.Query(r)
+	q, err := httpparam.Query(r)
 	if err != nil {
 		return nil, err
 	}
@@ -94,17 +98,17 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := wire.UploadOptions{Limit: chunk, Total: maxChunks * chunk, Params: submitParams, Now: a.opts.Access.Now()}
-	if err := wire.CheckLength(r, o.Total); err != nil {
+	o := upload.Options{Limit: chunk, Total: maxChunks * chunk, Params: submitParams, Now: a.opts.Access.Now()}
+	if err := upload.CheckLength(r, o.Total); err != nil {
 		return nil, err
 	}
-	room, err := a.opts.Uploads.Admit(r, chunk, a.requests.Metrics)
+	room, err := a.opts.Uploads.Admit(r, chunk, &a.requests.Metrics.UploadBytes)
 	if err != nil {
 		return nil, err
 	}
 	defer room.End()
-	o.Room = room
-	in, err := wire.OpenUpload(r, o)
+	o.Charge = room
+	in, err := upload.Open(r, o)
 	if err != nil {
 		return nil, err
 	}
@@ -158,21 +162,21 @@ func chunkBytes(q url.Values, most int64) (int64, error) {
 	return min(n<<20, most), nil
 }
 
-func (a *API) storeOne(r *http.Request, req master.Request, up *wire.Upload) (*submitted, error) {
+func (a *API) storeOne(r *http.Request, req master.Request, up *upload.File) (*submitted, error) {
 	as, res, err := a.opts.Master.Submit(r.Context(), req, &up.Needle)
 	if err != nil {
 		return nil, err
 	}
 	fid := as.ID.String()
 	return &submitted{
-		ETag: wire.ETag(res.Checksum), FileID: fid, FileName: string(up.Needle.Name),
+		ETag: conditional.ETag(res.Checksum), FileID: fid, FileName: string(up.Needle.Name),
 		FileURL: as.Node.PublicURL + "/" + fid, Size: up.Size, Digest: up.Digest,
 	}, nil
 }
 
 // storeChunks stores a file, of which data is the first piece, in chunks, and then its manifest.
 // If it fails, it deletes the chunks stored so far.
-func (a *API) storeChunks(r *http.Request, req master.Request, in *wire.Incoming, data []byte) (out *submitted, err error) {
+func (a *API) storeChunks(r *http.Request, req master.Request, in *upload.Incoming, data []byte) (out *submitted, err error) {
 	last := false
 	if in.Packed() {
 		if data, last, err = in.Unpack(data); err != nil {
@@ -187,7 +191,7 @@ func (a *API) storeChunks(r *http.Request, req master.Request, in *wire.Incoming
 	}()
 	one := req
 	one.Count = 1
-	var chunks []wire.Chunk
+	var chunks []chunked.Chunk
 	var offset int64
 	for {
 		as, _, err := a.opts.Master.Submit(r.Context(), one, in.Piece(data))
@@ -195,7 +199,7 @@ func (a *API) storeChunks(r *http.Request, req master.Request, in *wire.Incoming
 			return nil, fmt.Errorf("chunk at %d: %w", offset, err)
 		}
 		stored = append(stored, as)
-		chunks = append(chunks, wire.Chunk{FileID: as.ID.String(), Offset: offset, Size: int64(len(data))})
+		chunks = append(chunks, chunked.Chunk{FileID: as.ID.String(), Offset: offset, Size: int64(len(data))})
 		if offset += int64(len(data)); last {
 			break
 		}

@@ -20,9 +20,10 @@ import (
 	"weedd/cluster/master/mastertest"
 	"weedd/cluster/masterhttp"
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
 	"weedd/volume/testkit"
-	"weedd/volume/wire"
+	"weedd/volume/web/conditional"
 )
 
 type submitted struct {
@@ -106,9 +107,9 @@ func TestALargeBodyIsStoredInChunks(t *testing.T) {
 			plain = long[:4*kib]
 		}
 		n, text := s.get(out.FID)
-		m, err := wire.ParseManifest([]byte(text))
+		m, err := chunked.ParseManifest([]byte(text))
 		if err != nil || !n.Has(needle.FlagManifest) || m.Check() != nil || out.Size != int64(len(plain)) || m.Size != out.Size || !bytes.Equal(m.SHA256, sha(plain)) ||
-			m.Name != c.name || out.FileName != c.name || m.Mime != c.mime || len(m.Chunks) != c.chunks || out.ETag != wire.ETag(n.Checksum) {
+			m.Name != c.name || out.FileName != c.name || m.Mime != c.mime || len(m.Chunks) != c.chunks || out.ETag != conditional.ETag(n.Checksum) {
 			t.Errorf("%s: %+v %v %+v", c.why, out, err, m)
 			continue
 		}
@@ -168,7 +169,7 @@ func TestALargePackedBodyIsStoredInChunks(t *testing.T) {
 		"a form": s.submit("", form, "Content-Type", "multipart/form-data; boundary=b", "Want-Content-Digest", "sha-256=1"),
 	} {
 		_, text := s.get(out.FID)
-		m, err := wire.ParseManifest([]byte(text))
+		m, err := chunked.ParseManifest([]byte(text))
 		if err != nil || m.Check() != nil || m.Size != int64(len(plain)) || out.Size != m.Size || !bytes.Equal(m.SHA256, sha(plain)) || len(m.Chunks) != 10 || out.Digest != contentDigest(packed) {
 			t.Errorf("%s: %+v %v %+v", why, out, err, m)
 		}

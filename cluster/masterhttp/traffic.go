@@ -7,12 +7,13 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/respond"
 )
 
 // traffic returns the requests of clients to all nodes, for the period in the parameter last.
 func (a *API) traffic(w http.ResponseWriter, r *http.Request) error {
-	q, err := wire.Query(r)
+	q, err := httpparam.Query(r)
 	if err != nil {
 		return err
 	}
@@ -26,6 +27,6 @@ func (a *API) traffic(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Traffic != nil {
 		t = a.opts.Traffic(r.Context(), last)
 	}
-	wire.JSON(w, r, http.StatusOK, t)
+	respond.JSON(w, r, http.StatusOK, t)
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // Validate checks each value and how the values fit together on this host. The error is
@@ -209,7 +209,7 @@ func (c *check) access() {
 		list []string
 	}{{"access.allow", c.Access.Allow}, {"access.admin", c.Access.Admin}, {"access.monitor", c.Access.Monitor}} {
 		for _, s := range l.list {
-			if _, err := wire.ParsePrefix(s); err != nil {
+			if _, err := access.ParsePrefix(s); err != nil {
 				c.complain(l.key, "%q %v", clip(s), err)
 			}
 		}

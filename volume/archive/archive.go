@@ -85,7 +85,7 @@ func Export(ctx context.Context, w io.Writer, fs vfs.FS, f store.Found, o Export
 	if err != nil {
 		return nil, err
 	}
-	var inChunks []chunked
+	var inChunks []chunkedFile
 	bad, err := store.ReadFiles(ctx, fs, f, o.Deleted, func(n *needle.Needle, deleted bool) error {
 		if !o.NewerThan.IsZero() && !appended(n).After(o.NewerThan) {
 			return nil

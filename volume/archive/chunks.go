@@ -15,10 +15,10 @@ import (
 	"strings"
 
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
 	"weedd/volume/store"
 	"weedd/volume/vfs"
-	"weedd/volume/wire"
 )
 
 // Incomplete is a file in chunks of which only the list of chunks was exported.
@@ -29,19 +29,19 @@ type Incomplete struct {
 	Why   string      `json:"why,omitempty"`   // if it needs none: what is wrong
 }
 
-// chunked is a file in chunks whose list was exported.
-type chunked struct {
-	wire.Manifest
+// chunkedFile is a file in chunks whose list was exported.
+type chunkedFile struct {
+	chunked.Manifest
 	list *tar.Header
 	ids  []volume.FileID // of Chunks
 	bad  error           // of the list
 }
 
-func newChunked(list *tar.Header, n *needle.Needle) chunked {
-	c := chunked{list: list}
+func newChunked(list *tar.Header, n *needle.Needle) chunkedFile {
+	c := chunkedFile{list: list}
 	var text bytes.Buffer
-	if _, c.bad = writeContent(&text, n, wire.MaxManifest+1); c.bad == nil {
-		c.Manifest, c.bad = wire.ParseManifest(text.Bytes())
+	if _, c.bad = writeContent(&text, n, chunked.MaxManifest+1); c.bad == nil {
+		c.Manifest, c.bad = chunked.ParseManifest(text.Bytes())
 	}
 	c.Name = cmp.Or(c.Name, string(n.Name))
 	for _, chunk := range c.Chunks {
@@ -69,7 +69,7 @@ type joiner struct {
 }
 
 // join appends the files that can be had whole, and reports the others.
-func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunked, o ExportOptions) (err error) {
+func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunkedFile, o ExportOptions) (err error) {
 	j := joiner{map[volume.ID]*store.Picked{}, map[volume.ID]error{}}
 	defer func() {
 		for _, p := range j.open {
@@ -115,7 +115,7 @@ func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunked, o Ex
 }
 
 // chunkKeys returns the keys of all chunks that have content, by volume.
-func chunkKeys(files []chunked) map[volume.ID]map[volume.Key]bool {
+func chunkKeys(files []chunkedFile) map[volume.ID]map[volume.Key]bool {
 	keys := map[volume.ID]map[volume.Key]bool{}
 	for _, c := range files {
 		for i, id := range c.ids {
@@ -132,7 +132,7 @@ func chunkKeys(files []chunked) map[volume.ID]map[volume.Key]bool {
 }
 
 // try reads a file once without writing it, because an entry of a tar file cannot be taken back.
-func (j joiner) try(ctx context.Context, c chunked) (size int64, lacks *Incomplete) {
+func (j joiner) try(ctx context.Context, c chunkedFile) (size int64, lacks *Incomplete) {
 	needs := map[volume.ID]bool{}
 	for _, id := range c.ids {
 		if errors.Is(j.failed[id.Volume], volume.ErrNoVolume) {
@@ -156,7 +156,7 @@ func (j joiner) try(ctx context.Context, c chunked) (size int64, lacks *Incomple
 	return size, nil
 }
 
-func (j joiner) copy(ctx context.Context, w io.Writer, c chunked) error {
+func (j joiner) copy(ctx context.Context, w io.Writer, c chunkedFile) error {
 	for i, id := range c.ids {
 		if size := c.Chunks[i].Size; size > 0 {
 			if err := cmp.Or(ctx.Err(), j.failed[id.Volume]); err != nil {

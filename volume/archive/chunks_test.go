@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
 	"weedd/volume/store"
 	"weedd/volume/vfs"
-	"weedd/volume/wire"
 )
 
 func build(t *testing.T, dir string, id volume.ID, list ...*needle.Needle) {
@@ -43,7 +43,7 @@ func inChunks(t *testing.T, sum [sha256.Size]byte) (dir string) {
 	dir = t.TempDir()
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	list, err := json.Marshal(wire.Manifest{Name: "big.bin", SHA256: sum[:], Chunks: []wire.Chunk{
+	list, err := json.Marshal(chunked.Manifest{Name: "big.bin", SHA256: sum[:], Chunks: []chunked.Chunk{
 		{FileID: "3,0400000001", Offset: 8, Size: 5}, {FileID: "1,0200000001", Size: 4}, {FileID: "2,0300000001", Offset: 4, Size: 4},
 	}})
 	if _, e := w.Write([]byte("two ")); errors.Join(err, e, w.Close()) != nil {

@@ -36,7 +36,8 @@ import (
 	"weedd/volume/vfs"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
-	"weedd/volume/wire"
+	"weedd/volume/web/nodestatus"
+	"weedd/volume/web/respond"
 )
 
 // goldens are the directories that SeaweedFS 4.44 wrote and whose answers were
@@ -152,7 +153,7 @@ func (n *goldenNode) do(method, path, encoding string, body io.Reader) served {
 		n.t.Fatalf("%s %s: %v", method, path, err)
 	}
 	for name, values := range res.Header {
-		if name != "Date" && name != "Server" && name != wire.HeaderRequestID {
+		if name != "Date" && name != "Server" && name != respond.HeaderRequestID {
 			s.headers[name] = strings.Join(values, ", ")
 		}
 	}
@@ -456,8 +457,8 @@ type goldenStatus struct {
 	Volumes []struct {
 		ID               volume.ID
 		Collection       string
-		ReplicaPlacement wire.Placement
-		TTL              wire.TTL
+		ReplicaPlacement nodestatus.Placement
+		TTL              nodestatus.TTL
 		Size             int64
 		FileCount        uint64
 		DeleteCount      uint64
@@ -494,7 +495,7 @@ func TestGoldenVolumesAreShownAsReadOnly(t *testing.T) {
 			}
 			dcs, racks, nodes := placement.Digits()
 			if got.ID != w.ID || got.Collection != w.Collection || got.Version != w.Version || got.Size != w.Size || got.CompactRevision != w.Revision ||
-				got.ReplicaPlacement != (wire.Placement{Node: nodes, Rack: racks, DC: dcs}) || got.TTL != (wire.TTL{Count: ttl.Count, Unit: ttl.Unit}) {
+				got.ReplicaPlacement != (nodestatus.Placement{Node: nodes, Rack: racks, DC: dcs}) || got.TTL != (nodestatus.TTL{Count: ttl.Count, Unit: ttl.Unit}) {
 				t.Errorf("%s: %+v, want %+v", name, got, w)
 			}
 			// Deletes of empty files are counted after a reload only.
@@ -543,7 +544,7 @@ func (n *goldenNode) wantRefusals(name string, v volumetest.GoldenVolume) {
 		{http.MethodPut, fresh + "?create=true"}, {http.MethodDelete, there}, {http.MethodDelete, there + "?type=replicate"},
 	} {
 		got := n.do(r.method, "/"+r.path, "", strings.NewReader("not to be stored"))
-		var e wire.ErrorBody
+		var e respond.ErrorBody
 		err := json.Unmarshal(got.body, &e)
 		if got.status != http.StatusInternalServerError || err != nil || !strings.Contains(e.Error, "read-only") || !strings.Contains(e.Error, v.ID.String()) {
 			n.t.Errorf("%s: %s /%s: %d %q, want a refusal that says why", name, r.method, r.path, got.status, got.body)

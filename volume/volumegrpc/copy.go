@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/store"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
 )
 
 // ReadVolumeFileStatus returns the lengths of a volume's files, as CopyFile sends them.
@@ -69,7 +69,7 @@ const streamCost = 3 << 20
 
 // toSend returns a settled copy, once the call has memory for sending its files.
 func (s *Service) toSend(ctx context.Context, id volume.ID) (*store.Volume, error) {
-	if err := wire.Reserve(ctx, streamCost); err != nil {
+	if err := membudget.Reserve(ctx, streamCost); err != nil {
 		return nil, err
 	}
 	return s.opts.Files.Settled(ctx, id)
@@ -143,7 +143,7 @@ func copyCoded(v *store.Volume, ext string, out *fileSender) error {
 	case ".ecx":
 		return out.file(modified, v.ReadShardIndex)
 	case ".ecj":
-		if err := wire.Reserve(out.stream.Context(), streamCost+int64(v.Stats().Deleted)*keyCost); err != nil {
+		if err := membudget.Reserve(out.stream.Context(), streamCost+int64(v.Stats().Deleted)*keyCost); err != nil {
 			return err
 		}
 		var keys []byte

@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"weedd/volume/membudget"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
 )
 
 // sink is a stream whose client accepts everything.
@@ -44,7 +44,7 @@ func TestCallsReserveWhatTheyRead(t *testing.T) {
 		}},
 	} {
 		with := func(mib int64) error {
-			ctx, charge := wire.NewCallBudget(2 * mib << 20).Begin(t.Context()) // a call may have half
+			ctx, charge := membudget.NewCalls(2 * mib << 20).Begin(t.Context()) // a call may have half
 			defer charge.End()
 			return c.call(ctx)
 		}

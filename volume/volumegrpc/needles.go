@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/volumepb"
-	"weedd/volume/wire"
 )
 
 // ReadNeedleBlob returns a whole record by its offset in .dat.
@@ -44,7 +44,7 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 	if err != nil {
 		return nil, nil, fileError(id, err)
 	}
-	if err := wire.Reserve(ctx, 2*min(int64(size), v.Committed())); err != nil { // the record, and its message
+	if err := membudget.Reserve(ctx, 2*min(int64(size), v.Committed())); err != nil { // the record, and its message
 		return nil, nil, fileError(id, err)
 	}
 	n, record, err := v.RecordAt(offset, size)
@@ -62,7 +62,7 @@ func (s *Service) VolumeNeedleStatus(ctx context.Context, q *volumepb.VolumeNeed
 	id := volume.ID(q.VolumeId)
 	if v, err := s.opts.Files.Held(ctx, id); err == nil && (v.Coded() || v.Version() != needle.V3) { // their files are read whole
 		row, _ := v.Latest(volume.Key(q.NeedleId))
-		if err := wire.Reserve(ctx, int64(row.Size)); err != nil {
+		if err := membudget.Reserve(ctx, int64(row.Size)); err != nil {
 			return nil, fileError(id, err)
 		}
 	}
@@ -101,10 +101,10 @@ func (s *Service) sendNeedles(number uint32, stream grpc.ServerStreamingServer[v
 	}
 	defer func() { err = errors.Join(err, now.Close()) }()
 	index := streamCost + int64(now.Files)*keyCost
-	if err := wire.Reserve(ctx, index); err != nil {
+	if err := membudget.Reserve(ctx, index); err != nil {
 		return err
 	}
-	reserve := func(size int64) error { return wire.Reserve(ctx, index+3*size) } // as in streamCost
+	reserve := func(size int64) error { return membudget.Reserve(ctx, index+3*size) } // as in streamCost
 	return now.Needles(ctx, reserve, func(n *needle.Needle) error {
 		s.opts.Files.Paced(ctx, int64(len(n.Data)))
 		return stream.Send(&volumepb.ReadAllNeedlesResponse{

@@ -8,7 +8,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/trace"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpparam"
 )
 
 // mayWrite parses the target of a write or delete, and checks the client's permission.
@@ -63,11 +63,11 @@ func (a *API) mayRead(x *exchange, t target) error {
 // exactly readDeleted=true, or no such parameter, and they accept only that spelling: older
 // releases forward the others unchecked.
 func (a *API) readQuery(x *exchange) (url.Values, error) {
-	q, err := wire.Query(x.r)
+	q, err := httpparam.Query(x.r)
 	if err != nil || x.inner || !q.Has(readDeleted) {
 		return q, err
 	}
-	allowed := wire.Yes(q.Get(readDeleted)) && !x.public
+	allowed := httpparam.Yes(q.Get(readDeleted)) && !x.public
 	if allowed {
 		_, refused := a.mayWrite(x)
 		allowed = refused == nil
@@ -90,7 +90,7 @@ func (a *API) mayName(x *exchange, n *needle.Needle) error {
 	if x.inner || !n.Has(needle.FlagManifest) {
 		return nil
 	}
-	room := a.checks.Room()
+	room := a.checks.NewCharge()
 	defer room.End()
 	m, err := manifestIn(x.r.Context(), &room, n)
 	if m == nil {

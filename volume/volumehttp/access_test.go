@@ -12,28 +12,28 @@ import (
 	"weedd/volume"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // Until its volume is compacted, a deleted file can be read by clients that may write. Others
 // get what they would get without asking for it, also from a node that forwards the read.
 func TestDeletedFilesAreForWhoMayWrite(t *testing.T) {
 	t.Parallel()
-	keys := wire.Access{WriteKey: []byte("w"), ReadKey: []byte("r"), WriteLife: time.Minute}
+	keys := access.Rules{WriteKey: []byte("w"), ReadKey: []byte("r"), WriteLife: time.Minute}
 	write, read := keys.Token("1,01deadbeef", true), keys.Token("1,01deadbeef", false)
 	for _, c := range []struct {
 		why    string
-		access wire.Access
+		access access.Rules
 		auth   string
 		query  string
 		status int
 	}{
-		{"without keys", wire.Access{}, "", "", 200},
-		{"a caller that is listed", wire.Access{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}, "", "", 200},
-		{"a caller that is not", wire.Access{Allow: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}, "", "", 404},
+		{"without keys", access.Rules{}, "", "", 200},
+		{"a caller that is listed", access.Rules{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}}, "", "", 200},
+		{"a caller that is not", access.Rules{Allow: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}, "", "", 404},
 		{"with a token for reading", keys, read, "", 404},
-		{"without a token for writing", wire.Access{WriteKey: keys.WriteKey}, "", "", 404},
-		{"saying that a node forwards it", wire.Access{WriteKey: keys.WriteKey}, "", "&proxied=false&readDeleted=true", 404},
+		{"without a token for writing", access.Rules{WriteKey: keys.WriteKey}, "", "", 404},
+		{"saying that a node forwards it", access.Rules{WriteKey: keys.WriteKey}, "", "&proxied=false&readDeleted=true", 404},
 		{"with both tokens", keys, write, "&jwt=" + strings.TrimPrefix(read, "Bearer "), 200},
 	} {
 		s := newSingle(t, volumehttp.Options{})

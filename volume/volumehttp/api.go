@@ -18,8 +18,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
+	"weedd/volume/web/middleware"
+	"weedd/volume/web/traffic"
 )
 
 // Blobs is the volume role as this API needs it. Safe for concurrent use.
@@ -73,18 +76,18 @@ const (
 type Options struct {
 	Blobs   Blobs
 	Log     *slog.Logger
-	Version string        // of weedd, as in "1.2.3"
-	Metrics http.Handler  // serves /metrics; nil for none
-	History *wire.History // records the requests of clients; nil for none
-	Scrub   Scrubber      // for /admin/scrub; nil for none
-	About   About         // for reads with stat=true; nil for none
+	Version string           // of weedd, as in "1.2.3"
+	Metrics http.Handler     // serves /metrics; nil for none
+	History *traffic.History // records the requests of clients; nil for none
+	Scrub   Scrubber         // for /admin/scrub; nil for none
+	About   About            // for reads with stat=true; nil for none
 
 	Limits   Limits
-	Uploads  *wire.Budget // limits the memory of uploads; nil is no limit
-	ReadMode ReadMode     // "" is ReadProxy
-	Access   wire.Access  // who may use it
-	Origins  wire.Origins // who may use it from web pages, with cookies; none is all, without cookies
-	TLS      bool         // redirects use https
+	Uploads  *membudget.Uploads // limits the memory of uploads; nil is no limit
+	ReadMode ReadMode           // "" is ReadProxy
+	Access   access.Rules       // who may use it
+	Origins  access.Origins     // who may use it from web pages, with cookies; none is all, without cookies
+	TLS      bool               // redirects use https
 	// DialPeer connects to the internal address of a node, where Inner is served. If
 	// nil, peers are asked at their public address instead.
 	DialPeer  func(ctx context.Context, addr string) (net.Conn, error)
@@ -114,18 +117,18 @@ type API struct {
 	log       *slog.Logger
 	opts      Options
 	server    []string // value of the Server header
-	requests  wire.Frame
+	requests  middleware.Frame
 	images    *images
 	limits    atomic.Pointer[Limits]
-	downloads *wire.Gate
-	checks    *wire.Gate   // for what writes and deletes read; slow downloads must not hold them up
-	peers     *http.Client // fetches what other nodes hold
+	downloads *membudget.Gate
+	checks    *membudget.Gate // for what writes and deletes read; slow downloads must not hold them up
+	peers     *http.Client    // fetches what other nodes hold
 }
 
 // New makes an API. It starts nothing; Close drops its idle connections.
 func New(o Options) *API {
 	if o.Uploads == nil {
-		o.Uploads = wire.NewBudget(0, 0)
+		o.Uploads = membudget.NewUploads(0, 0)
 	}
 	if o.ReadMode == "" {
 		o.ReadMode = ReadProxy
@@ -133,11 +136,11 @@ func New(o Options) *API {
 	a := &API{
 		blobs: o.Blobs, log: o.Log, opts: o,
 		server:   []string{"weedd/" + o.Version},
-		requests: wire.Frame{Log: o.Log, Metrics: wire.NewMetrics("volume", wire.Read, wire.Write, wire.Delete, wire.Peer), History: o.History},
+		requests: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("volume", traffic.Read, traffic.Write, traffic.Delete, traffic.Peer), History: o.History},
 		peers:    newPeerClient(o.DialPeer),
 		images:   newImages(o.Images),
 	}
-	a.downloads, a.checks = wire.NewGate(0, 0, a.requests.Metrics), wire.NewGate(0, 0, nil)
+	a.downloads, a.checks = membudget.NewGate(0, 0, &a.requests.Metrics.DownloadBytes), membudget.NewGate(0, 0, nil)
 	a.SetLimits(o.Limits)
 	return a
 }

@@ -9,7 +9,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/respond"
 )
 
 const (
@@ -45,7 +47,7 @@ func (a *API) deleteBatch(x *exchange) error {
 	if len(fids) == 0 || len(fids) > batchMost {
 		return fmt.Errorf("%w: %d file ids to delete; send 1 to %d, each as a fid parameter", volume.ErrBadRequest, len(fids), batchMost)
 	}
-	room := a.checks.Room()
+	room := a.checks.NewCharge()
 	defer room.End()
 	if err := room.Add(x.r.Context(), int64(len(fids))*batchEach); err != nil {
 		return err
@@ -62,10 +64,10 @@ func (a *API) deleteBatch(x *exchange) error {
 	var at []int // places of ids in out
 	for i, t := range targets {
 		// Each file needs its own token, unless the request has one for the file id *.
-		if rights.Cover(t.text) || rights.Cover(wire.AdminFileID) {
+		if rights.Cover(t.text) || rights.Cover(access.AdminFileID) {
 			ids, at = append(ids, t.id), append(at, i)
 		} else {
-			out[i] = a.outcome(x.r, fids[i], volume.Deleted{Err: wire.ErrWrongToken})
+			out[i] = a.outcome(x.r, fids[i], volume.Deleted{Err: access.ErrWrongToken})
 		}
 	}
 	g, ctx := errgroup.WithContext(x.r.Context())
@@ -74,7 +76,7 @@ func (a *API) deleteBatch(x *exchange) error {
 		g.Go(func() error {
 			// A file in chunks is deleted on its own. So is a file whose primary runs an older
 			// release and cannot tell whether it is in chunks.
-			if _, known := wire.Status(d.Err); errors.Is(d.Err, volume.ErrManifest) || d.Err != nil && !known {
+			if _, known := respond.StatusOf(d.Err); errors.Is(d.Err, volume.ErrManifest) || d.Err != nil && !known {
 				d.Size, d.Err = a.remove(ctx, room.Part(), ids[n], a.modifiedBy(q))
 			}
 			out[at[n]] = a.outcome(x.r, fids[at[n]], d)
@@ -88,11 +90,11 @@ func (a *API) deleteBatch(x *exchange) error {
 
 // batchQuery reads the query, and a form after it.
 func batchQuery(x *exchange) (url.Values, error) {
-	if _, err := wire.Query(x.r); err != nil {
+	if _, err := httpparam.Query(x.r); err != nil {
 		return nil, err
 	}
 	x.r.Body = http.MaxBytesReader(x.ResponseWriter, x.r.Body, batchForm)
-	err := wire.ParseForm(x.r, batchForm)
+	err := httpparam.ParseForm(x.r, batchForm)
 	if tooLong := new(http.MaxBytesError); errors.As(err, &tooLong) {
 		return nil, fmt.Errorf("%w: the form exceeds %d bytes", volume.ErrTooLarge, batchForm)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weedd/volume/volumehttp"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // Each file of a batch has the outcome that a DELETE of it would have, in the order of
@@ -46,18 +46,18 @@ func TestFilesAreDeletedTogether(t *testing.T) {
 // If there is a key, a batch needs the tokens of its files, or the one for all files.
 func TestABatchNeedsTokens(t *testing.T) {
 	t.Parallel()
-	access := wire.Access{WriteKey: []byte("k"), WriteLife: time.Minute}
-	s := newSingle(t, volumehttp.Options{Access: access})
+	rules := access.Rules{WriteKey: []byte("k"), WriteLife: time.Minute}
+	s := newSingle(t, volumehttp.Options{Access: rules})
 	put := func(fid string) {
-		if resp, body := s.do("PUT", "/"+fid, "x", "Authorization", access.Token(fid, true)); resp.StatusCode/100 != 2 {
+		if resp, body := s.do("PUT", "/"+fid, "x", "Authorization", rules.Token(fid, true)); resp.StatusCode/100 != 2 {
 			t.Fatalf("%d %s", resp.StatusCode, body)
 		}
 	}
 	for _, c := range []struct{ token, want string }{
 		{"", "[{401} {401} {401}]"},
-		{access.Token("1,01deadbeef", true), "[{202} {401} {401}]"},
-		{access.AssignedToken("1,01deadbeef", 2), "[{202} {202} {401}]"},
-		{access.Token(wire.AdminFileID, true), "[{202} {202} {202}]"},
+		{rules.Token("1,01deadbeef", true), "[{202} {401} {401}]"},
+		{rules.AssignedToken("1,01deadbeef", 2), "[{202} {202} {401}]"},
+		{rules.Token(access.AdminFileID, true), "[{202} {202} {202}]"},
 	} {
 		for _, fid := range []string{"1,01deadbeef", "1,01deadbeef_1", "1,07deadbeef"} {
 			put(fid)

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/volumehttp"
-	"weedd/volume/wire"
 )
 
 // What this package adds to a request for 1 KiB: no network, and nothing that keeps files.
@@ -48,7 +48,7 @@ func BenchmarkPut(b *testing.B) {
 
 // bench has the same request answered again and again.
 func bench(b *testing.B, node *constant, r *http.Request, content string, status int) {
-	h := volumehttp.New(volumehttp.Options{Blobs: node, Log: discard(), Uploads: wire.NewBudget(1<<20, 0)}).Handler()
+	h := volumehttp.New(volumehttp.Options{Blobs: node, Log: discard(), Uploads: membudget.NewUploads(1<<20, 0)}).Handler()
 	w, sent := &discarded{header: http.Header{}}, &body{}
 	r.Body, r.ContentLength = sent, int64(len(content))
 	b.ReportAllocs()

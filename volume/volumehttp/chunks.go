@@ -14,8 +14,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
-	"weedd/volume/wire"
+	"weedd/volume/web/conditional"
+	"weedd/volume/web/httpparam"
 )
 
 // headerFileStore says that a file is kept in chunks. Between nodes it also says that the
@@ -47,7 +49,7 @@ func (e *chunkError) Unwrap() error { return e.err }
 // assemble makes the body of x the file that it describes as a manifest, unless the manifest
 // itself is wanted. A manifest that cannot be parsed is served as it is.
 func (a *API) assemble(x *exchange, q url.Values) error {
-	if wire.No(q.Get("cm")) {
+	if httpparam.No(q.Get("cm")) {
 		if proxied(q) {
 			x.Put(headerFileStore, storeManifest)
 		}
@@ -62,19 +64,19 @@ func (a *API) assemble(x *exchange, q url.Values) error {
 		return err
 	}
 	x.Put(headerFileStore, storeChunked)
-	chunks := &chunked{api: a, slot: &slot{Context: x.r.Context(), room: &x.room}, list: m.Chunks}
+	chunks := &chunkReader{api: a, slot: &slot{Context: x.r.Context(), room: &x.room}, list: m.Chunks}
 	x.body = content{size: length, name: m.Name, mime: m.Mime, sha256: m.SHA256, chunks: chunks}
 	return nil
 }
 
-// chunked is content stored in chunks, which are fetched while it is sent. If parts are
+// chunkReader is content stored in chunks, which are fetched while it is sent. If parts are
 // sent in order, each chunk is read once, however many parts it has.
-type chunked struct {
+type chunkReader struct {
 	api    *API
-	slot   *slot        // for the chunk that is open
-	list   []wire.Chunk // one after the other
-	of     *original    // nil, unless the only chunk is the stored bytes of a long file
-	wanted []byteRange  // in order; what will be asked for, as far as it is known
+	slot   *slot           // for the chunk that is open
+	list   []chunked.Chunk // one after the other
+	of     *original       // nil, unless the only chunk is the stored bytes of a long file
+	wanted []byteRange     // in order; what will be asked for, as far as it is known
 
 	index int    // of the chunk that was used last
 	begin int64  // of that chunk, in the content
@@ -82,7 +84,7 @@ type chunked struct {
 }
 
 // find goes to the chunk with the byte at off.
-func (c *chunked) find(off int64) wire.Chunk {
+func (c *chunkReader) find(off int64) chunked.Chunk {
 	if off < c.begin {
 		c.index, c.begin = 0, 0
 	}
@@ -94,7 +96,7 @@ func (c *chunked) find(off int64) wire.Chunk {
 }
 
 // open makes n bytes from off on, which are in one chunk, ready to be read.
-func (c *chunked) open(off, n int64) (err error) {
+func (c *chunkReader) open(off, n int64) (err error) {
 	chunk := c.find(off)
 	if c.piece != nil && c.piece.has(chunk, off-c.begin, n) {
 		return nil
@@ -111,14 +113,14 @@ func (c *chunked) open(off, n int64) (err error) {
 }
 
 // close releases the piece that is open.
-func (c *chunked) close() {
+func (c *chunkReader) close() {
 	if c.piece != nil {
 		c.piece.close()
 		c.piece = nil
 	}
 }
 
-func (c *chunked) copyTo(w io.Writer, off, n int64) error {
+func (c *chunkReader) copyTo(w io.Writer, off, n int64) error {
 	for n > 0 {
 		chunk := c.find(off)
 		part := min(n, c.begin+chunk.Size-off)
@@ -132,7 +134,7 @@ func (c *chunked) copyTo(w io.Writer, off, n int64) error {
 
 // copyPart sends n bytes from off on, which are in one chunk. If the transfer is
 // interrupted, another node is asked for the rest.
-func (c *chunked) copyPart(w io.Writer, off, n int64) error {
+func (c *chunkReader) copyPart(w io.Writer, off, n int64) error {
 	to := &counted{w: w}
 	for try := 1; ; try++ {
 		at, left := off+to.n, n-to.n
@@ -170,8 +172,8 @@ func (c *counted) Write(b []byte) (n int, err error) {
 
 // piece is a part of a chunk, here or on its way from another node.
 type piece struct {
-	chunk  wire.Chunk
-	of     *original // see chunked
+	chunk  chunked.Chunk
+	of     *original // see chunkReader
 	off, n int64     // the range of the chunk that is left to read from resp
 	needle *needle.Needle
 	body   content // of needle
@@ -189,7 +191,7 @@ func (p *piece) close() {
 }
 
 // has reports whether n bytes of a chunk from off on can be read from p.
-func (p *piece) has(chunk wire.Chunk, off, n int64) bool {
+func (p *piece) has(chunk chunked.Chunk, off, n int64) bool {
 	return p.chunk == chunk && (p.needle != nil || off >= p.off && off+n <= p.off+p.n)
 }
 
@@ -222,7 +224,7 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // get opens n bytes of a chunk from off on. Errors are *chunkError.
-func (c *chunked) get(chunk wire.Chunk, off, n int64) (*piece, error) {
+func (c *chunkReader) get(chunk chunked.Chunk, off, n int64) (*piece, error) {
 	for try := 1; ; try++ {
 		p := &piece{chunk: chunk, of: c.of, off: off, n: n}
 		err := c.api.fill(c.slot, p)
@@ -341,7 +343,7 @@ func after(s string, c byte) string {
 	return ""
 }
 
-func quotedTag(sum uint32) string { return `"` + wire.ETag(sum) + `"` }
+func quotedTag(sum uint32) string { return `"` + conditional.ETag(sum) + `"` }
 
 func (p *piece) check(size int64, nested bool, tag string) error {
 	if p.of == nil && nested {
@@ -358,7 +360,7 @@ func (p *piece) check(size int64, nested bool, tag string) error {
 
 // deleteChunks deletes the chunks of a file. It skips those that do not exist, and those
 // whose id is invalid or has a wrong cookie.
-func (a *API) deleteChunks(ctx context.Context, m *wire.Manifest, modified uint64) error {
+func (a *API) deleteChunks(ctx context.Context, m *chunked.Manifest, modified uint64) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(chunkDeletes)
 	for _, chunk := range m.Chunks {

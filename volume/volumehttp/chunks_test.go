@@ -16,7 +16,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
-	"weedd/volume/wire"
+	"weedd/volume/web/access"
 )
 
 // pair is two nodes: one has volume 1 and two has volume 2.
@@ -149,7 +149,7 @@ func TestDeletingAFileSparesWhatIsNotItsOwn(t *testing.T) {
 // file takes only one token.
 func TestAManifestNeedsTheTokensOfItsChunks(t *testing.T) {
 	t.Parallel()
-	access := wire.Access{WriteKey: []byte("k"), WriteLife: time.Minute}
+	access := access.Rules{WriteKey: []byte("k"), WriteLife: time.Minute}
 	s := newSingle(t, volumehttp.Options{Access: access})
 	other, own := access.Token("1,01deadbeef", true), access.Token("1,02deadbeef", true)
 	s.must(201, "PUT", "/1,01deadbeef", "another's", "Authorization", other)

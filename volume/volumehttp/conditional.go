@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"weedd/volume/wire"
+	"weedd/volume/web/conditional"
 )
 
 // validators are what conditional requests compare with.
@@ -49,7 +49,7 @@ func namesPlain(h http.Header, sum uint32) bool {
 	if fields == nil {
 		return false
 	}
-	tag := wire.ETag(sum)
+	tag := conditional.ETag(sum)
 	plain, packed := validators{tag: `"` + tag + `"`}, validators{tag: `"` + tag + packedTag + `"`}
 	return plain.matches(fields, weak) && !packed.matches(fields, weak)
 }

@@ -31,11 +31,11 @@ type content struct {
 	plain  bool // it is decompressed before it is sent
 	varies bool // another Accept-Encoding would get another form
 
-	chunks *chunked // if not nil, data is nil and the content is fetched in chunks
-	name   string   // of a file in chunks, as its manifest says
-	mime   string   // of a file in chunks, and of an image that was edited
-	sha256 []byte   // as the manifest says; nil when not known
-	edited string   // of an edited image: what its tag has in addition to that of the original
+	chunks *chunkReader // if not nil, data is nil and the content is fetched in chunks
+	name   string       // of a file in chunks, as its manifest says
+	mime   string       // of a file in chunks, and of an image that was edited
+	sha256 []byte       // as the manifest says; nil when not known
+	edited string       // of an edited image: what its tag has in addition to that of the original
 }
 
 // load makes c the stored bytes of n. long reads them if they are not in memory.

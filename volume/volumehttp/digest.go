@@ -3,7 +3,7 @@ package volumehttp
 import (
 	"io"
 
-	"weedd/volume/wire"
+	"weedd/volume/web/httpdigest"
 )
 
 // digests sets the digests of RFC 9530 that the client wants: of the content of this
@@ -11,21 +11,21 @@ import (
 // both are the same. For a file in chunks there is only the digest in its manifest, as
 // computing another one would mean to fetch the whole file twice.
 func (x *exchange) digests(c *content, send func(io.Writer) error, whole bool) {
-	if d := wire.WantedDigest(x.r.Header[wire.HeaderWantReprDigest]); d != "" {
+	if d := httpdigest.Wanted(x.r.Header[httpdigest.HeaderWantRepr]); d != "" {
 		if s := digest(c, d, func(w io.Writer) error { return c.copyTo(w, 0, c.size) }, true); s != "" {
-			x.Put(wire.HeaderReprDigest, s)
+			x.Put(httpdigest.HeaderRepr, s)
 		}
 	}
-	if d := wire.WantedDigest(x.r.Header[wire.HeaderWantContentDigest]); d != "" {
+	if d := httpdigest.Wanted(x.r.Header[httpdigest.HeaderWantContent]); d != "" {
 		if s := digest(c, d, send, whole); s != "" {
-			x.Put(wire.HeaderContentDigest, s)
+			x.Put(httpdigest.HeaderContent, s)
 		}
 	}
 }
 
-func digest(c *content, d wire.Digest, send func(io.Writer) error, whole bool) string {
+func digest(c *content, d httpdigest.Algorithm, send func(io.Writer) error, whole bool) string {
 	if c.chunks != nil {
-		if d != wire.SHA256 || c.sha256 == nil || !whole {
+		if d != httpdigest.SHA256 || c.sha256 == nil || !whole {
 			return ""
 		}
 		return d.Format(c.sha256)

@@ -16,7 +16,8 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/trace"
-	"weedd/volume/wire"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/respond"
 )
 
 // newPeerClient makes the client that fetches from other nodes. If a node makes no
@@ -62,7 +63,7 @@ func (a *API) elsewhere(x *exchange, t target, e *volume.ElsewhereError, q url.V
 
 // proxied reports whether another node has forwarded or redirected a read. That node appends
 // the parameter, whatever the client has sent.
-func proxied(q url.Values) bool { return slices.ContainsFunc(q["proxied"], wire.Yes) }
+func proxied(q url.Values) bool { return slices.ContainsFunc(q["proxied"], httpparam.Yes) }
 
 // Between two rounds over the holders of a volume.
 const (
@@ -255,7 +256,7 @@ func (p *passed) follows(before *passed) bool {
 func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) error {
 	defer first.close()
 	resp, h := first, x.Header()
-	for _, own := range [...]string{"Server", "Date", wire.HeaderRequestID} {
+	for _, own := range [...]string{"Server", "Date", respond.HeaderRequestID} {
 		delete(resp.Header, own)
 	}
 	a.seal(h, resp.Header.Get("Content-Type"))

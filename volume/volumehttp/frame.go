@@ -5,36 +5,40 @@ import (
 	"net/http"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/membudget"
+	"weedd/volume/web/access"
+	"weedd/volume/web/middleware"
+	"weedd/volume/web/nodestatus"
+	"weedd/volume/web/respond"
 )
 
 // exchange is one request with its response.
 type exchange struct {
-	wire.Answer
+	middleware.Writer
 	r      *http.Request
-	inner  bool      // the request comes from another node
-	public bool      // it came to the read-only port
-	body   content   // of the response to a read
-	room   wire.Room // for the memory of a read
-	file   slot      // for the file that it names
+	inner  bool                 // the request comes from another node
+	public bool                 // it came to the read-only port
+	body   content              // of the response to a read
+	room   membudget.GateCharge // for the memory of a read
+	file   slot                 // for the file that it names
 }
 
 // forget drops the headers of a response that will not be given after all.
 func (x *exchange) forget() {
 	for name := range x.Header() {
 		switch name {
-		case "Server", wire.HeaderRequestID, wire.HeaderAllowOrigin, wire.HeaderAllowCredentials, wire.HeaderExpose:
+		case "Server", respond.HeaderRequestID, access.HeaderAllowOrigin, access.HeaderAllowCredentials, access.HeaderExpose:
 		default:
 			delete(x.Header(), name)
 		}
 	}
 }
 
-func (x *exchange) json(status int, v any) { wire.JSON(x, x.r, status, v) }
+func (x *exchange) json(status int, v any) { respond.JSON(x, x.r, status, v) }
 
-func (x *exchange) empty(status int) { wire.Empty(x, status) }
+func (x *exchange) empty(status int) { respond.Empty(x, status) }
 
-func (x *exchange) error(status int, text string) { wire.ErrorStatus(x, x.r, status, text) }
+func (x *exchange) error(status int, text string) { respond.ErrorStatus(x, x.r, status, text) }
 
 // anyOrigin is in many responses; nobody changes it in place.
 var anyOrigin = []string{"*"}
@@ -43,7 +47,7 @@ var anyOrigin = []string{"*"}
 // without cookies, or only those in Options.Origins.
 func (a *API) origin(h http.Header, r *http.Request) {
 	if len(a.opts.Origins) == 0 {
-		h[wire.HeaderAllowOrigin] = anyOrigin
+		h[access.HeaderAllowOrigin] = anyOrigin
 		return
 	}
 	a.opts.Origins.Admit(h, r)
@@ -51,7 +55,7 @@ func (a *API) origin(h http.Header, r *http.Request) {
 
 // preflight answers OPTIONS.
 func (x *exchange) preflight(methods ...string) {
-	wire.Preflight(x.Header(), x.r, methods...)
+	access.Preflight(x.Header(), x.r, methods...)
 	x.empty(http.StatusOK)
 }
 
@@ -63,7 +67,7 @@ func (a *API) refuse(x *exchange, err error) {
 		x.json(status, deleted{})
 		return
 	}
-	wire.RetryLater(x.Header(), status)
+	respond.RetryLater(x.Header(), status)
 	if x.r.Method == http.MethodDelete && errors.Is(err, volume.ErrReadOnly) {
 		x.Put(volume.HeaderCode, volume.Code(volume.ErrReadOnly)) // its status asks for a retry
 	}
@@ -79,7 +83,7 @@ func (a *API) refuse(x *exchange, err error) {
 // refusal returns the status and text for a request of that method that failed. It logs
 // errors that an operator should look at.
 func (a *API) refusal(method string, r *http.Request, err error) (status int, text string) {
-	status, known := wire.Status(err)
+	status, known := respond.StatusOf(err)
 	text = err.Error()
 	switch method {
 	case http.MethodGet, http.MethodHead:
@@ -113,16 +117,16 @@ func theirs(err error) bool {
 
 // statusAnswer is the response of /status.
 type statusAnswer struct {
-	DiskStatuses []wire.DiskStatus
+	DiskStatuses []nodestatus.Disk
 	Version      string
-	Volumes      []wire.VolumeRecord // null for none
+	Volumes      []nodestatus.Volume // null for none
 }
 
 func (a *API) status(x *exchange) error {
 	st := a.blobs.Status()
-	answer := statusAnswer{DiskStatuses: []wire.DiskStatus{}, Version: a.opts.Version, Volumes: wire.VolumeRecords(st.Copies)}
+	answer := statusAnswer{DiskStatuses: []nodestatus.Disk{}, Version: a.opts.Version, Volumes: nodestatus.Volumes(st.Copies)}
 	for _, d := range st.Disks {
-		answer.DiskStatuses = append(answer.DiskStatuses, wire.NewDiskStatus(d))
+		answer.DiskStatuses = append(answer.DiskStatuses, nodestatus.NewDisk(d))
 	}
 	x.json(http.StatusOK, answer)
 	return nil
@@ -135,8 +139,8 @@ func (a *API) healthz(x *exchange) error {
 }
 
 func (a *API) readyz(x *exchange) error {
-	status, answer := wire.Readiness(a.blobs.Ready(), a.blobs.Status().Disks, a.opts.strangers())
-	wire.RetryLater(x.Header(), status)
+	status, answer := nodestatus.Readiness(a.blobs.Ready(), a.blobs.Status().Disks, a.opts.strangers())
+	respond.RetryLater(x.Header(), status)
 	x.json(status, answer)
 	return nil
 }

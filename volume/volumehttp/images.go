@@ -11,7 +11,8 @@ import (
 
 	"weedd/volume/needle"
 	"weedd/volume/picture"
-	"weedd/volume/wire"
+	"weedd/volume/web/conditional"
+	"weedd/volume/web/httpparam"
 )
 
 // images limits the memory for editing images, and caches the results. Safe for concurrent
@@ -47,7 +48,7 @@ func newImages(memory int64) *images {
 // an image by its first bytes. The format stays the same, unless the extension in the path
 // names another one.
 func (a *API) edit(x *exchange, n *needle.Needle, t target, q url.Values) error {
-	if a.images.memory == 0 || len(q) == 0 || x.Header().Get(headerFileStore) == storeManifest || wire.No(q.Get("cm")) {
+	if a.images.memory == 0 || len(q) == 0 || x.Header().Get(headerFileStore) == storeManifest || httpparam.No(q.Get("cm")) {
 		return nil
 	}
 	e := picture.ParseEdit(q)
@@ -55,7 +56,7 @@ func (a *API) edit(x *exchange, n *needle.Needle, t target, q url.Values) error 
 		return nil
 	}
 	f := picture.FormatByName(t.last)
-	data, err := a.images.get(x.r.Context(), fmt.Sprintf("%s %s %s", t.id, wire.ETag(n.Checksum), e.String()+string(f)), e, f, &x.body)
+	data, err := a.images.get(x.r.Context(), fmt.Sprintf("%s %s %s", t.id, conditional.ETag(n.Checksum), e.String()+string(f)), e, f, &x.body)
 	if err != nil || data == nil {
 		return err
 	}

@@ -8,31 +8,32 @@ import (
 	"net/http"
 
 	"weedd/volume"
+	"weedd/volume/chunked"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
-	"weedd/volume/wire"
 )
 
 // parseManifest reads the manifest in c, and charges room for it. It returns nil if c is
 // none. The caller has charged c.unpackMemory.
-func parseManifest(ctx context.Context, room *wire.Room, c content) (*wire.Manifest, error) {
-	if err := c.decode(ctx); err != nil || c.size > wire.MaxManifest {
+func parseManifest(ctx context.Context, room *membudget.GateCharge, c content) (*chunked.Manifest, error) {
+	if err := c.decode(ctx); err != nil || c.size > chunked.MaxManifest {
 		return nil, err
 	}
-	if err := room.Add(ctx, wire.ManifestMemory(c.size)); err != nil {
+	if err := room.Add(ctx, chunked.ManifestMemory(c.size)); err != nil {
 		return nil, err
 	}
 	data, err := c.all()
 	if err != nil {
 		return nil, err
 	}
-	if m, err := wire.ParseManifest(data); err == nil {
+	if m, err := chunked.ParseManifest(data); err == nil {
 		return &m, nil
 	}
 	return nil, nil
 }
 
 // manifestIn is parseManifest for a needle.
-func manifestIn(ctx context.Context, room *wire.Room, n *needle.Needle) (*wire.Manifest, error) {
+func manifestIn(ctx context.Context, room *membudget.GateCharge, n *needle.Needle) (*chunked.Manifest, error) {
 	var c content
 	if err := c.load(n, n.Long); err != nil {
 		return nil, err
@@ -45,7 +46,7 @@ func manifestIn(ctx context.Context, room *wire.Room, n *needle.Needle) (*wire.M
 
 // manifest finds the manifest under id, nil if there is another file or none. An
 // error means that it is not known whether there is one.
-func (a *API) manifest(s *slot, id volume.FileID) (*wire.Manifest, error) {
+func (a *API) manifest(s *slot, id volume.FileID) (*chunked.Manifest, error) {
 	n, err := a.blobs.Get(s, id, false)
 	var e *volume.ElsewhereError
 	if errors.As(err, &e) {
@@ -66,7 +67,7 @@ func (a *API) manifest(s *slot, id volume.FileID) (*wire.Manifest, error) {
 
 // manifestElsewhere asks for the headers first, as the file may be a large one and no
 // manifest.
-func (a *API) manifestElsewhere(s *slot, id volume.FileID, e *volume.ElsewhereError) (*wire.Manifest, error) {
+func (a *API) manifestElsewhere(s *slot, id volume.FileID, e *volume.ElsewhereError) (*chunked.Manifest, error) {
 	for _, method := range []string{http.MethodHead, http.MethodGet} {
 		n, resp, err := a.fromHolders(s, id, false, e, func(host string) (*http.Request, error) { return askStored(s, method, host, id) })
 		if err != nil {
@@ -77,20 +78,20 @@ func (a *API) manifestElsewhere(s *slot, id volume.FileID, e *volume.ElsewhereEr
 			return a.manifest(s, id)
 		}
 		defer resp.Body.Close()
-		if resp.Header.Get(headerFileStore) != storeManifest || resp.ContentLength < 0 || resp.ContentLength > wire.MaxManifest {
+		if resp.Header.Get(headerFileStore) != storeManifest || resp.ContentLength < 0 || resp.ContentLength > chunked.MaxManifest {
 			return nil, nil
 		}
 		if method == http.MethodHead {
 			continue
 		}
-		if err := s.room.Add(s, wire.ManifestMemory(resp.ContentLength)); err != nil {
+		if err := s.room.Add(s, chunked.ManifestMemory(resp.ContentLength)); err != nil {
 			return nil, err
 		}
 		data := make([]byte, resp.ContentLength)
 		if _, err := io.ReadFull(resp.Body, data); err != nil {
 			return nil, fmt.Errorf("%w: read the manifest of %s: %v", volume.ErrUnavailable, id, err)
 		}
-		if m, err := wire.ParseManifest(data); err == nil {
+		if m, err := chunked.ParseManifest(data); err == nil {
 			return &m, nil
 		}
 	}

@@ -4,7 +4,8 @@ import (
 	_ "embed"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/htmlpage"
+	"weedd/volume/web/nodestatus"
 )
 
 // pageVolumes is how many volumes the page lists; /status has them all.
@@ -13,7 +14,7 @@ const pageVolumes = 1000
 //go:embed page.html
 var pageText string
 
-var pageTemplate = wire.NewPage(pageText, "", "", map[string]any{"count": volume.Count[int]})
+var pageTemplate = htmlpage.New(pageText, "", "", map[string]any{"count": volume.Count[int]})
 
 // Place is where a node is in its cluster.
 type Place struct {
@@ -28,7 +29,7 @@ type pageData struct {
 	Version string
 	Reasons []string // why this node is not ready
 	Disks   []volume.DiskReport
-	Volumes []wire.VolumeRecord
+	Volumes []nodestatus.Volume
 	More    int // volumes not listed
 }
 
@@ -40,12 +41,12 @@ func (a *API) hasPage() bool { return len(a.opts.Access.WriteKey) == 0 }
 // the page of any master.
 func (a *API) page(x *exchange) error {
 	st := a.blobs.Status()
-	d := pageData{Scheme: a.scheme(), Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: st.Disks, Volumes: wire.VolumeRecords(st.Copies)}
+	d := pageData{Scheme: a.scheme(), Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: st.Disks, Volumes: nodestatus.Volumes(st.Copies)}
 	if a.opts.Place != nil {
 		d.Place = a.opts.Place()
 	}
 	if d.More = max(0, len(d.Volumes)-pageVolumes); d.More > 0 {
 		d.Volumes = d.Volumes[:pageVolumes]
 	}
-	return pageTemplate.Answer(x, x.r, d)
+	return pageTemplate.Send(x, x.r, d)
 }

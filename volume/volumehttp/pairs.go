@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"weedd/volume/wire"
+	"weedd/volume/web/respond"
+	"weedd/volume/web/upload"
 )
 
 // putPairs sets the headers that were stored with the file. They come from
@@ -17,7 +18,7 @@ func putPairs(h http.Header, pairs []byte) {
 		return // they are an extra; the file is what was asked for
 	}
 	for name, value := range kept {
-		if name = http.CanonicalHeaderKey(name); pairAllowed(name) || name == "Content-Encoding" && wire.IsCoding(value) {
+		if name = http.CanonicalHeaderKey(name); pairAllowed(name) || name == "Content-Encoding" && upload.IsCoding(value) {
 			h[name] = []string{value}
 		}
 	}
@@ -39,7 +40,7 @@ var ofAFile = []string{"Cache-Control", "Content-Language", "Expires", "Pragma",
 var withMeaning = []string{
 	// The connection, and who answers.
 	"Age", "Allow", "Connection", "Date", "Forwarded", "Http2-Settings", "Keep-Alive", "Location", "Mime-Version", "Priority", "Refresh", "Retry-After",
-	"Server", "Status", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "Via", "Warning", headerFileStore, wire.HeaderRequestID,
+	"Server", "Status", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "Via", "Warning", headerFileStore, respond.HeaderRequestID,
 	// Which form of which file it is.
 	"Accept-Ranges", "Delta-Base", "Dictionary-Id", "Digest", "Etag", "Im", "Last-Modified", "No-Vary-Search", "Repr-Digest", "Signature", "Signature-Input",
 	"Use-As-Dictionary", "Vary",

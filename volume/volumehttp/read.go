@@ -16,7 +16,9 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/progress"
 	"weedd/volume/trace"
-	"weedd/volume/wire"
+	"weedd/volume/web/conditional"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/mediatype"
 )
 
 // Header values that are the same in every response; nobody changes them in place.
@@ -46,7 +48,7 @@ func (a *API) read(x *exchange) error {
 		return err
 	}
 	trace.From(x.r.Context()).File(t.id)
-	x.room = a.downloads.Room()
+	x.room = a.downloads.NewCharge()
 	defer x.room.End()
 	x.file = slot{Context: x.r.Context(), room: &x.room}
 	n, err := a.get(&x.file, t.id, wantsDeleted(q), proxied(q))
@@ -153,7 +155,7 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 	x.describe(name, typ, q, body)
 	if q != nil {
 		overrides(x, q)
-		if wire.Yes(q.Get("stat")) {
+		if httpparam.Yes(q.Get("stat")) {
 			a.opts.About.put(h, t.id.Volume, n)
 		}
 	}
@@ -164,7 +166,7 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 func (x *exchange) validate(n *needle.Needle, body *content, now func() time.Time) (v validators) {
 	var buf [64]byte
 	b := append(buf[:0], '"')
-	b = wire.AppendETag(b, n.Checksum)
+	b = conditional.AppendETag(b, n.Checksum)
 	if body.coded && !body.plain {
 		b = append(b, packedTag...)
 	}
@@ -175,7 +177,7 @@ func (x *exchange) validate(n *needle.Needle, body *content, now func() time.Tim
 	x.Put("Etag", v.tag)
 	if n.Has(needle.FlagModified) && n.Modified > 0 {
 		v.modified = time.Unix(int64(n.Modified), 0)
-		x.Put("Last-Modified", x.Text(wire.AppendTime(buf[:0], time.Unix(int64(n.ShownDate(now)), 0))))
+		x.Put("Last-Modified", x.Text(conditional.AppendTime(buf[:0], time.Unix(int64(n.ShownDate(now)), 0))))
 	}
 	return v
 }
@@ -198,10 +200,10 @@ func (x *exchange) statedType(n *needle.Needle, t target, name string) string {
 	if typ == "" && x.body.chunks == nil {
 		typ = x.Text(n.Mime)
 	}
-	typ = wire.TypeOf(typ, name)
+	typ = mediatype.Of(typ, name)
 	// Many clients say octet-stream for everything that they send without a name. SeaweedFS
 	// names such a file by its id.
-	if typ == wire.OctetStream && (name == "" || name == t.id.String()) {
+	if typ == mediatype.OctetStream && (name == "" || name == t.id.String()) {
 		return ""
 	}
 	return typ
@@ -211,14 +213,14 @@ func (x *exchange) statedType(n *needle.Needle, t target, name string) string {
 // stated, and name.
 func (x *exchange) describe(name, typ string, q url.Values, body *content) {
 	if typ == "" && body.size > 0 {
-		typ = wire.GuessType(body.beginning()) // never one that runs scripts
+		typ = mediatype.Guess(body.beginning()) // never one that runs scripts
 	}
 	if typ != "" {
 		x.Put("Content-Type", typ)
 	}
 	if name != "" {
 		kind := "inline"
-		if wire.Yes(q.Get("dl")) {
+		if httpparam.Yes(q.Get("dl")) {
 			kind = "attachment"
 		}
 		x.Put("Content-Disposition", x.disposition(kind, name))

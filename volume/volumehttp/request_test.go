@@ -17,10 +17,11 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/chunked"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
-	"weedd/volume/wire"
 )
 
 // single is one node with volume 1 and a client for it.
@@ -231,7 +232,7 @@ func TestTypes(t *testing.T) {
 			func(id volume.FileID) {
 				chunk := volume.FileID{Volume: 1, Key: id.Key + 1000, Cookie: 1}
 				s.do("PUT", "/"+chunk.String(), c.data)
-				m, err := json.Marshal(wire.Manifest{Name: c.name, Mime: c.said, Chunks: []wire.Chunk{{FileID: chunk.String(), Size: int64(len(c.data))}}})
+				m, err := json.Marshal(chunked.Manifest{Name: c.name, Mime: c.said, Chunks: []chunked.Chunk{{FileID: chunk.String(), Size: int64(len(c.data))}}})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -382,7 +383,7 @@ func TestLargePackedContent(t *testing.T) {
 
 func TestUploadsWaitForRoom(t *testing.T) {
 	t.Parallel()
-	s := newSingle(t, volumehttp.Options{Uploads: wire.NewBudget(80_000, time.Millisecond)})
+	s := newSingle(t, volumehttp.Options{Uploads: membudget.NewUploads(80_000, time.Millisecond)})
 	conn, err := net.Dial("tcp", strings.TrimPrefix(s.base, "http://"))
 	if err != nil {
 		t.Fatal(err)

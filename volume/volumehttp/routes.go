@@ -7,7 +7,10 @@ import (
 	"github.com/julienschmidt/httprouter"
 
 	"weedd/volume"
-	"weedd/volume/wire"
+	"weedd/volume/web/htmlpage"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/middleware"
+	"weedd/volume/web/traffic"
 )
 
 type handler func(x *exchange) error
@@ -18,7 +21,7 @@ type routes struct{ files, words *httprouter.Router }
 
 // ServeHTTP implements http.Handler.
 func (t routes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if wire.IsFilePath(r.URL.Path) {
+	if httpparam.IsFilePath(r.URL.Path) {
 		t.files.ServeHTTP(w, r)
 		return
 	}
@@ -36,22 +39,22 @@ type port struct {
 func (a *API) routes(inner bool) routes {
 	p := port{api: a, inner: inner}
 	t := routes{p.router(a.other), p.router(a.unnamed)}
-	p.handleFiles(t.files, wire.Read, a.read, "GET", "HEAD")
-	p.handleFiles(t.files, wire.Write, a.write, "POST", "PUT")
-	p.handleFiles(t.files, wire.Delete, a.delete, "DELETE")
+	p.handleFiles(t.files, traffic.Read, a.read, "GET", "HEAD")
+	p.handleFiles(t.files, traffic.Write, a.write, "POST", "PUT")
+	p.handleFiles(t.files, traffic.Delete, a.delete, "DELETE")
 	p.handle(t.words, "/status", a.monitor(a.status), "GET", "HEAD")
 	p.handle(t.words, "/healthz", a.healthz, "GET", "HEAD", "POST", "PUT", "DELETE")
 	p.handle(t.words, "/readyz", a.readyz, "GET", "HEAD", "POST", "PUT", "DELETE")
 	if a.hasPage() {
 		p.handle(t.words, "/ui/index.html", a.monitor(a.page), "GET", "HEAD")
 	}
-	p.handleKind(t.words, "/delete", wire.Delete, a.deleteBatch, "POST", "DELETE")
+	p.handleKind(t.words, "/delete", traffic.Delete, a.deleteBatch, "POST", "DELETE")
 	if a.opts.Scrub != nil {
 		p.handle(t.words, "/admin/scrub", a.scrubbed, "GET", "HEAD")
 		p.handle(t.words, "/admin/scrub", a.scrub, "POST", "PUT")
 	}
 	for _, method := range []string{"GET", "HEAD"} {
-		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(wire.Favicon))
+		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(htmlpage.Favicon))
 		if a.opts.Metrics != nil {
 			t.words.Handler(method, "/metrics", a.requests.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
 		}
@@ -63,31 +66,31 @@ func (a *API) routes(inner bool) routes {
 func (a *API) publicRoutes() routes {
 	p := port{api: a, public: true}
 	t := routes{p.router(a.readOnly), p.router(a.readOnly)}
-	p.handleFiles(t.files, wire.Read, a.read, "GET", "HEAD")
+	p.handleFiles(t.files, traffic.Read, a.read, "GET", "HEAD")
 	for _, method := range []string{"GET", "HEAD"} {
-		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(wire.Favicon))
+		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(htmlpage.Favicon))
 	}
 	return t
 }
 
 // router makes a router that leaves requests without a route to other.
 func (p port) router(other handler) *httprouter.Router {
-	return &httprouter.Router{NotFound: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.run(w, r, wire.Other, other) })}
+	return &httprouter.Router{NotFound: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.run(w, r, traffic.Other, other) })}
 }
 
-func (p port) handleFiles(to *httprouter.Router, kind wire.Kind, h handler, methods ...string) {
+func (p port) handleFiles(to *httprouter.Router, kind traffic.Kind, h handler, methods ...string) {
 	for _, path := range []string{"/:fid", "/:fid/:key", "/:fid/:key/:name"} {
 		p.handleKind(to, path, kind, h, methods...)
 	}
 }
 
 func (p port) handle(to *httprouter.Router, path string, h handler, methods ...string) {
-	p.handleKind(to, path, wire.Other, h, methods...)
+	p.handleKind(to, path, traffic.Other, h, methods...)
 }
 
-func (p port) handleKind(to *httprouter.Router, path string, kind wire.Kind, h handler, methods ...string) {
+func (p port) handleKind(to *httprouter.Router, path string, kind traffic.Kind, h handler, methods ...string) {
 	if p.inner {
-		kind = wire.Peer
+		kind = traffic.Peer
 	}
 	for _, method := range methods {
 		to.Handle(method, path, func(w http.ResponseWriter, r *http.Request, _ httprouter.Params) { p.run(w, r, kind, h) })
@@ -95,21 +98,21 @@ func (p port) handleKind(to *httprouter.Router, path string, kind wire.Kind, h h
 }
 
 // run calls a handler, wrapped in what all requests have in common.
-func (p port) run(w http.ResponseWriter, r *http.Request, kind wire.Kind, h handler) {
+func (p port) run(w http.ResponseWriter, r *http.Request, kind traffic.Kind, h handler) {
 	a := p.api
-	x := &exchange{Answer: wire.Answer{ResponseWriter: w, Kind: kind}, r: r, inner: p.inner, public: p.public}
+	x := &exchange{Writer: middleware.Writer{ResponseWriter: w, Kind: kind}, r: r, inner: p.inner, public: p.public}
 	header := w.Header()
 	header["Server"] = a.server
 	if r.Header["Origin"] != nil || len(a.opts.Origins) > 0 {
 		a.origin(header, r)
 	}
-	a.requests.Run(&x.Answer, r, func() error { return h(x) }, func(err error) { a.refuse(x, err) })
+	a.requests.Run(&x.Writer, r, func() error { return h(x) }, func(err error) { a.refuse(x, err) })
 }
 
 // unnamed answers a path without a route. If a person has typed it to see the page, that
 // is the response.
 func (a *API) unnamed(x *exchange) error {
-	if a.hasPage() && wire.AsksPage(x.r) {
+	if a.hasPage() && htmlpage.Requested(x.r) {
 		return a.monitor(a.page)(x)
 	}
 	return a.other(x)

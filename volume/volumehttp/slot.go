@@ -3,8 +3,8 @@ package volumehttp
 import (
 	"context"
 
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
-	"weedd/volume/wire"
 )
 
 // slot is the memory of a request for files that it reads one after another. It is as large
@@ -12,7 +12,7 @@ import (
 // is read.
 type slot struct {
 	context.Context // of the request
-	room            *wire.Room
+	room            *membudget.GateCharge
 	size            int64
 }
 

@@ -7,8 +7,11 @@ import (
 	"strconv"
 
 	"weedd/volume"
+	"weedd/volume/membudget"
 	"weedd/volume/progress"
-	"weedd/volume/wire"
+	"weedd/volume/web/conditional"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/upload"
 )
 
 // writeParams are the parameters of write that package wire does not know.
@@ -23,15 +26,15 @@ func (a *API) write(x *exchange) error {
 		return err
 	}
 	limit := a.limits.Load().File
-	if err := wire.CheckLength(x.r, limit); err != nil {
+	if err := upload.CheckLength(x.r, limit); err != nil {
 		return err
 	}
-	room, err := a.opts.Uploads.Admit(x.r, limit, a.requests.Metrics)
+	room, err := a.opts.Uploads.Admit(x.r, limit, &a.requests.Metrics.UploadBytes)
 	if err != nil {
 		return err
 	}
 	defer room.End()
-	up, err := wire.ParseUpload(x.r, wire.UploadOptions{Limit: limit, Params: writeParams, Room: room, Name: t.name, TypeName: t.last, Now: a.opts.Access.Now()})
+	up, err := upload.Parse(x.r, upload.Options{Limit: limit, Params: writeParams, Charge: room, Name: t.name, TypeName: t.last, Now: a.opts.Access.Now()})
 	if err != nil {
 		return err
 	}
@@ -39,11 +42,11 @@ func (a *API) write(x *exchange) error {
 		return err
 	}
 	up.Needle.Key, up.Needle.Cookie = t.id.Key, t.id.Cookie
-	res, err := a.blobs.Put(x.r.Context(), t.id, &up.Needle, wire.Yes(up.Params.Get("create")))
+	res, err := a.blobs.Put(x.r.Context(), t.id, &up.Needle, httpparam.Yes(up.Params.Get("create")))
 	if err != nil {
 		return err
 	}
-	x.Put("Etag", `"`+wire.ETag(res.Checksum)+`"`)
+	x.Put("Etag", `"`+conditional.ETag(res.Checksum)+`"`)
 	if up.MD5 != "" {
 		x.Put("Content-Md5", up.MD5)
 	}
@@ -51,7 +54,7 @@ func (a *API) write(x *exchange) error {
 		x.empty(http.StatusNoContent)
 		return nil
 	}
-	x.json(http.StatusCreated, up.Stored(res.Checksum))
+	x.json(http.StatusCreated, up.Response(res.Checksum))
 	return nil
 }
 
@@ -67,11 +70,11 @@ func (a *API) delete(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	q, err := wire.Query(x.r)
+	q, err := httpparam.Query(x.r)
 	if err != nil {
 		return err
 	}
-	size, err := a.remove(x.r.Context(), a.checks.Room(), t.id, a.modifiedBy(q))
+	size, err := a.remove(x.r.Context(), a.checks.NewCharge(), t.id, a.modifiedBy(q))
 	if err != nil {
 		return err
 	}
@@ -90,7 +93,7 @@ func (a *API) modifiedBy(q url.Values) uint64 {
 // remove deletes a file, after its chunks. Once it deletes chunks it goes on even if the
 // client hangs up: stopping would leave a file that cannot be read. If the node dies, the
 // manifest is still there, and a retry finishes the deletion.
-func (a *API) remove(ctx context.Context, room wire.Room, id volume.FileID, modified uint64) (size int64, err error) {
+func (a *API) remove(ctx context.Context, room membudget.GateCharge, id volume.FileID, modified uint64) (size int64, err error) {
 	defer room.End()
 	m, err := a.manifest(&slot{Context: ctx, room: &room}, id)
 	if err != nil {

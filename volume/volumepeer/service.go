@@ -12,12 +12,12 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/iolock"
+	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/peercall"
 	"weedd/volume/replica"
 	"weedd/volume/server"
 	"weedd/volume/store"
-	"weedd/volume/wire"
 )
 
 // Node is the volume role as the other daemons need it. None of its methods
@@ -54,15 +54,15 @@ type Node interface {
 
 // Limits bound how much memory the requests of other nodes may take here.
 type Limits struct {
-	File    int64        // bytes of one file; 0 is 256 MiB
-	Uploads *wire.Budget // for the memory of writes that are passed on to this node; nil is no limit
+	File    int64              // bytes of one file; 0 is 256 MiB
+	Uploads *membudget.Uploads // for the memory of writes that are passed on to this node; nil is no limit
 }
 
 // A Service serves other daemons.
 type Service struct {
 	node     Node
 	file     atomic.Int64 // Limits.File
-	uploads  *wire.Budget
+	uploads  *membudget.Uploads
 	arrivals arrivals
 }
 
@@ -76,7 +76,7 @@ func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
 		l.File = 256 << 20
 	}
 	if l.Uploads == nil {
-		l.Uploads = wire.NewBudget(0, 0)
+		l.Uploads = membudget.NewUploads(0, 0)
 	}
 	s := &Service{node: n, uploads: l.Uploads}
 	s.SetFileLimit(l.File)
@@ -107,7 +107,7 @@ func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
 
 // room waits until n bytes of memory are available. The caller calls End on
 // the result.
-func (s *Service) room(ctx context.Context, n int64) (*wire.Holding, error) {
+func (s *Service) room(ctx context.Context, n int64) (*membudget.UploadCharge, error) {
 	room, err := s.uploads.AdmitWhole(ctx, n)
 	if err != nil {
 		return nil, fmt.Errorf("%w: no memory available for %d bytes", volume.ErrBusy, n)
@@ -215,7 +215,7 @@ func (s *Service) write(stream grpc.BidiStreamingServer[writeFrame, writeAnswer]
 
 // readData reads the data of n. first is the part that has already arrived; if it is
 // everything, it is used without a copy.
-func readData(stream grpc.BidiStreamingServer[writeFrame, writeAnswer], room *wire.Holding, n *needle.Needle, size int64, first []byte) error {
+func readData(stream grpc.BidiStreamingServer[writeFrame, writeAnswer], room *membudget.UploadCharge, n *needle.Needle, size int64, first []byte) error {
 	if n.Data = first; int64(len(first)) == size {
 		return nil
 	}

@@ -1,0 +1,148 @@
+package membudget
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+)
+
+// Gate limits the memory of requests that learn their needs step by step, such as reads. Each
+// has a Room, which is charged before the memory is allocated.
+//
+// A charge is granted while less than the limit is in use, so the last one may exceed the
+// limit, and no request is too large. Requests that wait for more could fill the gate with
+// what they hold already. So one of them at a time goes on beyond the limit until it ends.
+// Safe for concurrent use.
+type Gate struct {
+	bytes atomic.Int64 // 0 for no limit
+	hold  atomic.Int64 // how long a request may wait, in nanoseconds
+	used  *atomic.Int64
+	over  atomic.Bool // a Room may go beyond the limit
+
+	held atomic.Int64 // see Waiting
+
+	mu      sync.Mutex
+	below   chan struct{} // closed when a request that waits may go on; nil while nobody waits
+	waiting atomic.Bool   // below is not nil; set under mu
+}
+
+// NewGate makes a gate for that many bytes, 0 for no limit. A request waits there up to
+// hold (limits.hold). The gate counts the bytes in use in gauge, which may be nil.
+func NewGate(bytes int64, hold time.Duration, gauge *atomic.Int64) *Gate {
+	g := &Gate{used: cmp.Or(gauge, new(atomic.Int64))}
+	g.Set(bytes, hold)
+	return g
+}
+
+// Set changes what NewGate was given. Requests that wait already notice it when another
+// one ends.
+func (g *Gate) Set(bytes int64, hold time.Duration) {
+	g.bytes.Store(bytes)
+	g.hold.Store(int64(hold))
+}
+
+// Waiting returns how many requests wait for memory.
+func (g *Gate) Waiting() int64 { return g.held.Load() }
+
+// full reports whether used bytes reach the limit.
+func (g *Gate) full(used int64) bool {
+	bytes := g.bytes.Load()
+	return bytes > 0 && used >= bytes
+}
+
+// wake returns a channel that is closed when a request that waits may go on.
+func (g *Gate) wake() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.below == nil {
+		g.below = make(chan struct{})
+		g.waiting.Store(true)
+	}
+	return g.below
+}
+
+// GateCharge is one request's share of a Gate. It is used by one goroutine, which calls End.
+type GateCharge struct {
+	gate  *Gate
+	held  int64
+	begun bool // the request holds memory while it waits
+	over  bool // it is the one that may go beyond the limit
+}
+
+// NewCharge returns an empty room.
+func (g *Gate) NewCharge() GateCharge { return GateCharge{gate: g} }
+
+// Part returns an empty room for another goroutine of the same request. r must have been
+// charged only once.
+func (r *GateCharge) Part() GateCharge { return GateCharge{gate: r.gate, begun: true} }
+
+// Add waits until the request may take n more bytes. Errors are volume.ErrBusy, and those
+// of ctx.
+func (r *GateCharge) Add(ctx context.Context, n int64) error {
+	if n <= 0 || r.take(n) {
+		return nil
+	}
+	g := r.gate
+	late := time.NewTimer(time.Duration(g.hold.Load()))
+	defer late.Stop()
+	g.held.Add(1)
+	defer g.held.Add(-1)
+	for {
+		below := g.wake()
+		if r.take(n) { // the gate may have opened before it was known that somebody waits
+			return nil
+		}
+		select {
+		case <-below:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-late.C:
+			return fmt.Errorf("%w: requests in progress have reached the memory limit of %d bytes", volume.ErrBusy, g.bytes.Load())
+		}
+	}
+}
+
+// take charges n bytes if that is possible now.
+func (r *GateCharge) take(n int64) bool {
+	g := r.gate
+	for {
+		used := g.used.Load()
+		if g.full(used) && !r.over {
+			if r.over = r.begun && g.over.CompareAndSwap(false, true); !r.over {
+				return false
+			}
+		}
+		if g.used.CompareAndSwap(used, used+n) {
+			r.held, r.begun = r.held+n, true
+			return true
+		}
+	}
+}
+
+// End gives everything back.
+func (r *GateCharge) End() {
+	g, held, over := r.gate, r.held, r.over
+	if held == 0 {
+		return
+	}
+	*r = GateCharge{gate: g}
+	used := g.used.Add(-held)
+	if over {
+		g.over.Store(false)
+	}
+	if g.full(used) && !over || !g.waiting.Load() {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.below != nil {
+		close(g.below)
+		g.below = nil
+		g.waiting.Store(false)
+	}
+}

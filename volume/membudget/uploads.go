@@ -1,0 +1,426 @@
+// Package membudget limits the memory that requests in progress may use. Uploads is the budget
+// of uploads, a Gate that of reads or deletes, and Calls that of gRPC calls. A request is
+// charged before it allocates.
+package membudget
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+)
+
+// Uploads limits the memory of the uploads that one process receives and stores at the same
+// time: those of clients, at either role, and those that other nodes forward. An upload is
+// charged for its buffer, which grows as its bytes arrive.
+//
+// A quarter is reserved for other nodes. Without that two nodes could wait for each other,
+// as each forwards writes of its clients to the other. Half of the rest is given out step
+// by step to any upload. Beyond that, an upload gets memory only if all that it still
+// needs is available, so that it can finish and free it. An upload of unknown length cannot
+// promise that: if all wait for one another, the slowest is aborted.
+//
+// An upload that needs over half of the budget is charged half of it, and only one such
+// runs at a time. Safe for concurrent use.
+type Uploads struct {
+	// Collect frees the memory of large buffers that are garbage. It is called when they may
+	// take an eighth of the budget, one call at a time. nil leaves that to the runtime,
+	// which lets garbage grow to the size of the memory in use.
+	Collect func()
+
+	work *Gate // see Borrow
+
+	mu      sync.Mutex
+	total   int64           // 0 for no limit
+	hold    time.Duration   // how long a new upload may wait for memory
+	used    [2]int64        // by Source
+	begun   int             // uploads of clients that hold memory
+	large   *UploadCharge   // the one that needs over half
+	waiting []*UploadCharge // longest waiting first
+
+	garbage    int64 // bytes of buffers released since Collect was last called
+	collecting bool
+}
+
+// Waiting is how many uploads wait for memory.
+func (b *Uploads) Waiting() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int64(len(b.waiting))
+}
+
+// Source is who sends an upload.
+type Source int
+
+// The sources.
+const (
+	FromClient Source = iota
+	FromNode          // with the whole length of the upload as its first piece
+)
+
+// NewUploads makes a budget of total bytes, 0 for no limit. A new upload waits up to hold
+// (limits.hold) for memory, and then gets volume.ErrBusy.
+func NewUploads(total int64, hold time.Duration) *Uploads {
+	return &Uploads{total: total, hold: hold, work: NewGate(total/workShare, math.MaxInt64, nil)}
+}
+
+// Set changes what NewUploads was given. Uploads that have begun go on.
+func (b *Uploads) Set(total int64, hold time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.total, b.hold = total, hold
+	b.work.Set(total/workShare, math.MaxInt64)
+	b.settleLocked()
+}
+
+const (
+	// requestCost is what an upload takes in addition to its bytes: buffers of its
+	// connection, a stack, small things.
+	requestCost = 32 << 10
+	// FirstPiece is how much of a body is in memory before more is asked for.
+	FirstPiece = 64 << 10
+	// workShare is how many times the budget is larger than what uploads may borrow.
+	workShare = 8
+)
+
+// UploadCharge is one upload's share of the budget; nil means no limit. It is used by one
+// goroutine.
+type UploadCharge struct {
+	budget *Uploads
+	ctx    context.Context // of the upload
+	source Source
+	gauge  *atomic.Int64 // shows the bytes held; nil for none
+	began  time.Time
+	idle   time.Duration // time spent waiting for memory
+	kept   int64         // bytes that stay in memory in addition to the buffer
+	frame  *needle.Frame // the buffer; nil for a small one
+
+	// Guarded by budget.mu.
+	held   int64
+	next   int64      // while it waits: the smallest buffer that lets it continue, in bytes
+	all    int64      // while it waits: the buffer that lets it finish
+	speed  float64    // bytes received per second, up to when it began to wait
+	answer chan int64 // size of the buffer that it may have; 0: the upload has to end
+}
+
+// Admit waits until there is memory for the first piece of the body of r. most is how many
+// bytes of the body are in memory at a time. gauge shows the bytes held; it may be nil. The
+// caller calls End.
+func (b *Uploads) Admit(r *http.Request, most int64, gauge *atomic.Int64) (*UploadCharge, error) {
+	first, all := int64(FirstPiece), int64(FirstPiece)
+	if r.ContentLength >= 0 {
+		all = min(r.ContentLength, most) + 1 // the end is seen without growing
+		first = min(first, all)
+	}
+	return b.begin(r.Context(), FromClient, first, all, gauge)
+}
+
+// AdmitWhole waits until there is memory for all n bytes of an upload that another node
+// forwards.
+func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error) {
+	return b.begin(ctx, FromNode, n+1, n+1, nil)
+}
+
+func (b *Uploads) begin(ctx context.Context, from Source, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
+	h := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, began: time.Now()}
+	if _, err := h.ask(first, all, 0); err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// Grow waits until there is memory for a buffer of next bytes or of all bytes, and returns
+// which. all is enough for the rest of the upload, if that is known, and else the same as
+// next. read is how many bytes have arrived so far. An error is volume.ErrBusy, or that of
+// the upload's context.
+func (h *UploadCharge) Grow(next, all, read int64) (int64, error) {
+	if h == nil {
+		return all, nil
+	}
+	return h.ask(next, all, read)
+}
+
+// Frame moves data to a buffer for n bytes, which Grow has allowed. The buffer is reused
+// after the next Frame, Restart or End.
+func (h *UploadCharge) Frame(data []byte, n int64) (*needle.Frame, []byte) {
+	f, again := needle.NewFrame(n)
+	data = append(f.Data(), data...)
+	if h != nil {
+		h.frame.Release()
+		h.frame = f
+		if again {
+			h.budget.reuse(n)
+		}
+	}
+	return f, data
+}
+
+// Borrow waits until there are n bytes for work on what has arrived, such as compressing it.
+// The caller waits for no client or node until it calls done, so this wait needs no time
+// limit. An error is that of the upload's context.
+func (h *UploadCharge) Borrow(n int64) (done func(), err error) {
+	if h == nil || n <= FirstPiece {
+		return func() {}, nil
+	}
+	room := h.budget.work.NewCharge()
+	return room.End, room.Add(h.ctx, n)
+}
+
+// Keep charges for n bytes of the present buffer, which stay in memory in addition to the
+// next one.
+func (h *UploadCharge) Keep(n int64) {
+	if h != nil {
+		h.kept += n
+		h.frame = nil
+	}
+}
+
+// Restart frees the buffer, as another one will be read.
+func (h *UploadCharge) Restart() {
+	if h == nil {
+		return
+	}
+	h.frame.Release()
+	h.frame = nil
+	if first := requestCost + FirstPiece + h.kept; first < h.held {
+		h.shrink(first)
+	}
+}
+
+// End gives everything back.
+func (h *UploadCharge) End() {
+	h.frame.Release()
+	h.frame = nil
+	h.shrink(0)
+}
+
+func (h *UploadCharge) shrink(to int64) {
+	b := h.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.large == h {
+		b.large = nil
+	}
+	b.holdLocked(h, to)
+	b.settleLocked()
+}
+
+func (h *UploadCharge) ask(next, all, read int64) (int64, error) {
+	b := h.budget
+	b.mu.Lock()
+	h.next, h.all = next, max(next, all)
+	begun := h.held > 0
+	if begun || !b.queuedLocked(h.source) {
+		if n := b.grantLocked(h); n > 0 {
+			b.mu.Unlock()
+			return n, nil
+		}
+	}
+	since := time.Now()
+	h.speed = float64(read) / max(since.Sub(h.began)-h.idle, 1).Seconds()
+	h.answer = make(chan int64, 1)
+	b.waiting = append(b.waiting, h)
+	hold := b.hold
+	b.settleLocked()
+	b.mu.Unlock()
+	n, err := h.await(begun, hold)
+	h.idle += time.Since(since)
+	return n, err
+}
+
+// await waits for the budget's decision. An upload that has begun waits until its client
+// hangs up.
+func (h *UploadCharge) await(begun bool, hold time.Duration) (n int64, err error) {
+	var late <-chan time.Time
+	if !begun && h.source == FromClient {
+		t := time.NewTimer(hold)
+		defer t.Stop()
+		late = t.C
+	}
+	select {
+	case n = <-h.answer:
+	case <-late:
+		n, err = h.leave(), fmt.Errorf("%w: not enough memory for another upload", volume.ErrBusy)
+	case <-h.ctx.Done():
+		n, err = h.leave(), h.ctx.Err()
+	}
+	if n > 0 {
+		return n, nil
+	}
+	if err == nil {
+		err = fmt.Errorf("%w: all uploads were waiting for memory, so the slowest was aborted", volume.ErrBusy)
+	}
+	return 0, err
+}
+
+// leave ends the wait. A decision that came meanwhile counts.
+func (h *UploadCharge) leave() int64 {
+	b := h.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if i := slices.Index(b.waiting, h); i >= 0 {
+		b.waiting = slices.Delete(b.waiting, i, i+1)
+		b.settleLocked()
+		return 0
+	}
+	return <-h.answer
+}
+
+// holdLocked sets what h holds to n bytes.
+func (b *Uploads) holdLocked(h *UploadCharge, n int64) {
+	if h.source == FromClient {
+		switch {
+		case h.held == 0 && n > 0:
+			b.begun++
+		case h.held > 0 && n == 0:
+			b.begun--
+		}
+	}
+	if n != h.held && h.held > largeBuffer { // a buffer that grows is replaced by a new one
+		b.discardLocked(h.held)
+	}
+	b.used[h.source] += n - h.held
+	if h.gauge != nil {
+		h.gauge.Add(n - h.held)
+	}
+	h.held = n
+}
+
+// largeBuffer is the size from which on it pays to collect a buffer early.
+const largeBuffer = 1 << 20
+
+// reuse notes that n bytes of garbage are used again.
+func (b *Uploads) reuse(n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.garbage = max(b.garbage-n, 0)
+}
+
+// discardLocked notes that a large buffer is garbage now.
+func (b *Uploads) discardLocked(n int64) {
+	b.garbage += n
+	if b.Collect == nil || b.collecting || !b.litteredLocked() {
+		return
+	}
+	b.collecting = true
+	go func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		for b.litteredLocked() { // more may come meanwhile
+			b.garbage = 0
+			b.mu.Unlock()
+			b.Collect()
+			b.mu.Lock()
+		}
+		b.collecting = false
+	}()
+}
+
+func (b *Uploads) litteredLocked() bool { return b.total > 0 && b.garbage >= b.total/8 }
+
+// grantLocked gives h what it asks for if memory is free, and returns the length of its
+// buffer; 0 if there is none.
+func (b *Uploads) grantLocked(h *UploadCharge) int64 {
+	for _, n := range []int64{h.next, h.all} {
+		cost := requestCost + n + h.kept
+		if large := b.total > 0 && cost > b.total/2; large {
+			if b.large != nil && b.large != h {
+				return 0
+			}
+			cost = b.total / 2
+		}
+		if more := cost - h.held; b.total == 0 || more <= 0 || b.freeLocked(h.source, more, n < h.all) {
+			if b.total > 0 && cost == b.total/2 {
+				b.large = h
+			}
+			b.holdLocked(h, max(cost, h.held))
+			return n
+		}
+	}
+	return 0
+}
+
+// freeLocked reports whether the budget allows more bytes, which are a step of an
+// upload or all that it still needs.
+func (b *Uploads) freeLocked(from Source, more int64, step bool) bool {
+	nodes, clients := b.used[FromNode], b.used[FromClient]
+	switch {
+	case from == FromNode && nodes+more <= b.total/4:
+		return true
+	case nodes+clients+more > b.total:
+		return false
+	case from == FromNode:
+		return b.stuckLocked() == 0
+	case step:
+		return clients+more <= (b.total-b.total/4)/2
+	}
+	return clients+more <= b.total-b.total/4
+}
+
+// stuckLocked counts the uploads that have begun and wait.
+func (b *Uploads) stuckLocked() (n int) {
+	for _, h := range b.waiting {
+		if h.held > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// queuedLocked reports whether a new upload has to wait behind others: those that have
+// begun go first.
+func (b *Uploads) queuedLocked(from Source) bool {
+	return slices.ContainsFunc(b.waiting, func(h *UploadCharge) bool { return h.source == from })
+}
+
+// settleLocked resumes the waiting uploads that now fit. Those that have begun
+// come first, and may overtake each other. New ones keep their order. New ones of clients
+// only start when none that has begun is waiting.
+func (b *Uploads) settleLocked() {
+	if len(b.waiting) == 0 {
+		return
+	}
+	b.answerLocked(func(h *UploadCharge) bool { return h.held > 0 })
+	b.answerLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromNode })
+	switch stuck := b.stuckLocked(); {
+	case stuck == 0:
+		b.answerLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromClient })
+	case stuck == b.begun && b.used[FromNode] <= b.total/4: // nobody will give anything back
+		b.endSlowestLocked()
+	}
+}
+
+func (b *Uploads) endSlowestLocked() {
+	slowest := -1
+	for i, h := range b.waiting {
+		if h.held > 0 && (slowest < 0 || h.speed < b.waiting[slowest].speed) {
+			slowest = i
+		}
+	}
+	b.waiting[slowest].answer <- 0
+	b.waiting = slices.Delete(b.waiting, slowest, slowest+1)
+}
+
+// answerLocked goes through the waiting uploads of a kind, in their order.
+func (b *Uploads) answerLocked(kind func(*UploadCharge) bool) {
+	full := false
+	b.waiting = slices.DeleteFunc(b.waiting, func(h *UploadCharge) bool {
+		if !kind(h) || full && h.held == 0 {
+			return false
+		}
+		n := b.grantLocked(h)
+		if n == 0 {
+			full = true
+			return false
+		}
+		h.answer <- n
+		return true
+	})
+}

@@ -1,0 +1,328 @@
+// Package access decides who may use the public APIs of a node: by token, by address, or by
+// the web page that sends the request.
+package access
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"weedd/volume"
+	"weedd/volume/chunked"
+	"weedd/volume/web/respond"
+)
+
+// Rules says who may use an API. The zero value lets everybody do everything, except that
+// only callers from loopback may destroy data. Its fields do not change while it is used.
+type Rules struct {
+	WriteKey, ReadKey   []byte           // sign the tokens for writes and deletes, and for reads; without a key no tokens are needed
+	WriteLife, ReadLife time.Duration    // of tokens given out; 0 is forever
+	Allow               []netip.Prefix   // who may write at a volume server, and ask a master; everybody if empty
+	Admin               []netip.Prefix   // who may destroy data, besides loopback
+	Monitor             []netip.Prefix   // who else may see the state of the cluster; everybody if empty
+	Proxied             bool             // a proxy on this host forwards requests of others, so loopback proves nothing
+	Names               []string         // of this node, in lower case, in addition to its addresses; .example.org is all names there; any if empty
+	Clock               func() time.Time // see Now; nil is time.Now
+}
+
+// Now returns the masters' time, by which tokens end and uploads are dated.
+func (a *Rules) Now() time.Time {
+	if a.Clock == nil {
+		return time.Now()
+	}
+	return a.Clock()
+}
+
+// AdminFileID is the file id in tokens that allow their bearer to destroy data. No file
+// has this id.
+const AdminFileID = "*"
+
+// ErrWrongToken is the one error for every refused token, so that probing reveals nothing.
+// It is volume.ErrUnauthorized.
+var ErrWrongToken = fmt.Errorf("%w: wrong jwt: the request needs an unexpired token for this file; /dir/assign and /dir/lookup?fileId= return one in the Authorization header", volume.ErrUnauthorized)
+
+// claims are the claims of SeaweedFS's tokens, plus the range of files that a token covers.
+type claims struct {
+	FileID string `json:"fid"` // without _N
+	jwt.RegisteredClaims
+	First uint64 `json:"first,omitempty"` // the N of the first file
+	Count uint64 `json:"count,omitempty"` // how many from there on; 0, as with SeaweedFS, is all that follow
+}
+
+// covers reports whether the token is for a file. Ids are compared as text.
+func (c *claims) covers(fid string) bool {
+	bare, n := splitFileID(fid)
+	switch {
+	case c.FileID != bare:
+		return false
+	case bare == AdminFileID:
+		return c.ExpiresAt != nil
+	}
+	return c.Count == 0 || n >= c.First && n-c.First < c.Count
+}
+
+// Token returns the value of an Authorization header that lets its bearer write the file,
+// or read it and those that follow it by _1, _2 and so on; "" if no token is needed.
+func (a *Rules) Token(fid string, write bool) string {
+	if write {
+		return a.AssignedToken(fid, 1)
+	}
+	return a.sign(a.ReadKey, a.ReadLife, claims{FileID: BareFileID(fid)})
+}
+
+// AssignedToken is Token for writing count files that were given out together, of which
+// fid is the first.
+func (a *Rules) AssignedToken(fid string, count uint64) string {
+	bare, first := splitFileID(fid)
+	return a.sign(a.WriteKey, a.WriteLife, claims{FileID: bare, First: first, Count: count})
+}
+
+func (a *Rules) sign(key []byte, life time.Duration, c claims) string {
+	if len(key) == 0 {
+		return ""
+	}
+	if life > 0 {
+		c.ExpiresAt = jwt.NewNumericDate(a.Now().Add(life))
+	}
+	s, err := jwt.NewWithClaims(jwt.SigningMethodHS256, c).SignedString(key)
+	if err != nil {
+		panic(fmt.Sprintf("sign token: %v", err)) // HMAC takes any key, and the claims are ours
+	}
+	return "Bearer " + s
+}
+
+// BareFileID cuts an extension and a _N off the text of a file id.
+func BareFileID(fid string) string {
+	bare, _ := splitFileID(fid)
+	return bare
+}
+
+// splitFileID is BareFileID, and also returns the N. An N that is not a number, which no
+// valid id has, counts as the largest one.
+func splitFileID(fid string) (bare string, n uint64) {
+	comma := strings.IndexByte(fid, ',')
+	if dot := strings.LastIndexByte(fid, '.'); dot > comma {
+		fid = fid[:dot]
+	}
+	delta := strings.LastIndexByte(fid, '_')
+	if delta <= comma {
+		return fid, 0
+	}
+	if text := fid[delta+1:]; text != "" {
+		var err error
+		if n, err = strconv.ParseUint(text, 10, 64); err != nil {
+			n = math.MaxUint64
+		}
+	}
+	return fid[:delta], n
+}
+
+// Check refuses a request that needs a token for the file and has no valid one. Ids are
+// compared as text. The error is ErrWrongToken.
+func (a *Rules) Check(r *http.Request, fid string, write bool) error {
+	if !a.Rights(r, write).Cover(fid) {
+		return ErrWrongToken
+	}
+	return nil
+}
+
+// Rights are the files for which a request has tokens.
+type Rights struct {
+	all    bool // no tokens are needed
+	claims []claims
+}
+
+// Rights reads the tokens of a request. A request that names a thousand files needs that
+// only once.
+func (a *Rules) Rights(r *http.Request, write bool) Rights {
+	key := a.ReadKey
+	if write {
+		key = a.WriteKey
+	}
+	if len(key) == 0 {
+		return Rights{all: true}
+	}
+	var out Rights
+	for _, text := range presented(r) {
+		var c claims
+		if _, err := jwt.ParseWithClaims(text, &c, func(*jwt.Token) (any, error) { return key, nil }, methods, jwt.WithTimeFunc(a.Now)); err == nil {
+			out.claims = append(out.claims, c)
+		}
+	}
+	return out
+}
+
+// Cover reports whether the file is one of them.
+func (rs Rights) Cover(fid string) bool {
+	return rs.all || slices.ContainsFunc(rs.claims, func(c claims) bool { return c.covers(fid) })
+}
+
+// methods are the accepted ways of signing: those with a shared key.
+var methods = jwt.WithValidMethods([]string{"HS256", "HS384", "HS512"})
+
+// presented finds the tokens of a request: in the query, the header, and the cookie.
+func presented(r *http.Request) []string {
+	out := r.URL.Query()["jwt"]
+	const bearer = "bearer "
+	if h := r.Header.Get("Authorization"); len(h) > len(bearer) && strings.EqualFold(h[:len(bearer)], bearer) {
+		out = append(out, h[len(bearer):])
+	}
+	if c, err := r.Cookie("AT"); err == nil {
+		out = append(out, c.Value)
+	}
+	return out
+}
+
+// CheckChunks refuses a manifest that names chunks for which the request has no token, if
+// tokens are needed: whoever has a token for a file can read and delete its chunks with
+// it. Callers that Allow lists may name any chunks. The error is volume.ErrUnauthorized.
+func (a *Rules) CheckChunks(r *http.Request, m chunked.Manifest) error {
+	if listed(caller(r), a.Allow) {
+		return nil
+	}
+	rights := a.Rights(r, len(a.WriteKey) > 0)
+	if rights.Cover(AdminFileID) {
+		return nil
+	}
+	for _, c := range m.Chunks {
+		if !rights.Cover(c.FileID) {
+			return fmt.Errorf("%w: chunk manifest: no token for %.64s: send one for each chunk in a jwt parameter, or add this address to access.allow", volume.ErrUnauthorized, c.FileID)
+		}
+	}
+	return nil
+}
+
+// ErrNotListed is for a caller whose address is not in the list. It is
+// volume.ErrUnauthorized.
+var ErrNotListed = fmt.Errorf("%w: this address is not in access.allow", volume.ErrUnauthorized)
+
+// CheckAddress refuses callers that are not listed: only the address at the other
+// end of the connection counts. The error is ErrNotListed.
+func (a *Rules) CheckAddress(r *http.Request) error {
+	if a.Allows(caller(r)) {
+		return nil
+	}
+	return ErrNotListed
+}
+
+// CheckAdmin refuses callers that may not destroy data. Allowed are calls from loopback,
+// from an address listed in Admin, or with a token for AdminFileID that is signed with the
+// write key and expires. Web pages of other sites may never call. Without a token, the
+// request must also be sent to a name of this node. The error is volume.ErrUnauthorized.
+func (a *Rules) CheckAdmin(r *http.Request) error {
+	if err := a.checkSite(r); err != nil {
+		return err
+	}
+	if a.bearsAdmin(r) {
+		return nil
+	}
+	if addr := caller(r); !a.Administers(addr) {
+		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopback(), AdminFileID)
+	}
+	return a.checkHost(r)
+}
+
+// CheckUpkeep refuses callers that may not have volumes made or compacted: web pages of
+// other sites and, if Admin or a key is set, everybody whom CheckAdmin refuses. The error
+// is volume.ErrUnauthorized.
+func (a *Rules) CheckUpkeep(r *http.Request) error {
+	if a.GuardsUpkeep() {
+		return a.CheckAdmin(r)
+	}
+	return a.checkSite(r)
+}
+
+// GuardsUpkeep reports whether only admins may have volumes made or compacted.
+func (a *Rules) GuardsUpkeep() bool {
+	return len(a.Admin) > 0 || len(a.WriteKey) > 0 || len(a.ReadKey) > 0
+}
+
+// CheckMonitor refuses callers that may not see the state of the cluster. If Monitor is
+// set, only callers from loopback, in any of the lists, or with a token for AdminFileID
+// may. The error is volume.ErrUnauthorized.
+func (a *Rules) CheckMonitor(r *http.Request) error {
+	if a.Monitors(caller(r)) || a.bearsAdmin(r) {
+		return nil
+	}
+	return fmt.Errorf("%w: this address is not in access.monitor", volume.ErrUnauthorized)
+}
+
+// Monitored restricts h to callers that CheckMonitor accepts.
+func (a *Rules) Monitored(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := a.CheckMonitor(r); err != nil {
+			respond.ErrorStatus(w, r, http.StatusUnauthorized, err.Error())
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// Allows reports whether a caller at addr may write at a volume server, and ask a master.
+func (a *Rules) Allows(addr netip.Addr) bool { return len(a.Allow) == 0 || listed(addr, a.Allow) }
+
+// Administers reports whether a caller at addr may destroy data.
+func (a *Rules) Administers(addr netip.Addr) bool {
+	return addr.IsLoopback() && !a.Proxied || listed(addr, a.Admin)
+}
+
+// Monitors reports whether a caller at addr may see the state of the cluster.
+func (a *Rules) Monitors(addr netip.Addr) bool {
+	return len(a.Monitor) == 0 || listed(addr, a.Monitor) || listed(addr, a.Allow) || a.Administers(addr)
+}
+
+func (a *Rules) bearsAdmin(r *http.Request) bool {
+	return len(a.WriteKey) > 0 && a.Check(r, AdminFileID, true) == nil
+}
+
+// loopback returns the words in CheckAdmin's error that mention loopback, if it is trusted.
+func (a *Rules) loopback() string {
+	if a.Proxied {
+		return ""
+	}
+	return "loopback, "
+}
+
+// caller returns the address at the other end of the connection. If that is not an IP
+// address it returns the zero value, which is in no list.
+func caller(r *http.Request) netip.Addr {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		return netip.Addr{}
+	}
+	addr, err := netip.ParseAddr(host)
+	if err != nil {
+		return netip.Addr{}
+	}
+	return addr.Unmap().WithZone("")
+}
+
+func listed(addr netip.Addr, list []netip.Prefix) bool {
+	for _, p := range list {
+		if p.Contains(addr) {
+			return true
+		}
+	}
+	return false
+}
+
+// ParsePrefix reads an address, or a network such as 192.168.0.0/16.
+func ParsePrefix(s string) (netip.Prefix, error) {
+	if addr, err := netip.ParseAddr(s); err == nil {
+		return netip.PrefixFrom(addr.Unmap().WithZone(""), addr.Unmap().BitLen()), nil
+	}
+	p, err := netip.ParsePrefix(s)
+	if err != nil {
+		return p, errors.New("is neither an address nor a network such as 192.168.0.0/16")
+	}
+	return p.Masked(), nil
+}

@@ -1,0 +1,17 @@
+// Package conditional evaluates conditional requests against the validators of a file: its entity
+// tag and its date.
+package conditional
+
+// ETag returns the entity tag for the checksum of stored bytes, without quotes.
+func ETag(sum uint32) string {
+	return string(AppendETag(make([]byte, 0, 8), sum))
+}
+
+// AppendETag appends what ETag returns.
+func AppendETag(b []byte, sum uint32) []byte {
+	const digits = "0123456789abcdef"
+	for shift := 28; shift >= 0; shift -= 4 {
+		b = append(b, digits[sum>>shift&15])
+	}
+	return b
+}

@@ -1,0 +1,159 @@
+// Package httpdigest handles the digests of content in HTTP headers: those of RFC 9530, and
+// Content-MD5.
+package httpdigest
+
+import (
+	"bytes"
+	"crypto/md5"
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/base64"
+	"fmt"
+	"hash"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"weedd/volume"
+)
+
+// Header names of RFC 9530, as net/http spells them.
+const (
+	HeaderContent     = "Content-Digest"
+	HeaderRepr        = "Repr-Digest"
+	HeaderWantContent = "Want-Content-Digest"
+	HeaderWantRepr    = "Want-Repr-Digest"
+)
+
+// Algorithm is an algorithm of RFC 9530: "sha-256" or "sha-512". Others are ignored: they are
+// broken, or catch no errors that TCP does not.
+type Algorithm string
+
+// SHA256 is used if the client does not name one.
+const SHA256 Algorithm = "sha-256"
+
+// New makes an empty hash, nil for an algorithm that is not known.
+func (d Algorithm) New() hash.Hash {
+	switch d {
+	case SHA256:
+		return sha256.New()
+	case "sha-512":
+		return sha512.New()
+	}
+	return nil
+}
+
+// Format returns sum in the form that headers have.
+func (d Algorithm) Format(sum []byte) string {
+	return string(d) + "=:" + base64.StdEncoding.EncodeToString(sum) + ":"
+}
+
+// Wanted reads Want-Content-Digest or Want-Repr-Digest, and returns the known
+// algorithm that is wanted most, "" for none. What cannot be read is ignored.
+func Wanted(fields []string) (best Algorithm) {
+	most := 0
+	for name, value := range members(fields) {
+		weight, err := strconv.Atoi(value)
+		if d := Algorithm(name); err == nil && weight > most && weight <= 10 && d.New() != nil {
+			best, most = d, weight
+		}
+	}
+	return best
+}
+
+// members walks through a dictionary of structured fields whose values have no
+// commas in them, and leaves their parameters out.
+func members(fields []string) func(yield func(name, value string) bool) {
+	return func(yield func(name, value string) bool) {
+		for _, field := range fields {
+			for item := range strings.SplitSeq(field, ",") {
+				item, _, _ = strings.Cut(item, ";")
+				if item = strings.TrimSpace(item); item == "" {
+					continue
+				}
+				name, value, _ := strings.Cut(item, "=")
+				if !yield(name, value) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Checks are the digests that a client sent, each with the hash of the bytes so far.
+type Checks []check
+
+type check struct {
+	header, sent string
+	want         []byte
+	hash         hash.Hash
+}
+
+// NewChecks reads Content-Digest and Repr-Digest. In a request they mean the same, as it
+// has the whole file.
+func NewChecks(h http.Header) (cs Checks, err error) {
+	for _, header := range []string{HeaderContent, HeaderRepr} {
+		for name, value := range members(h[header]) {
+			d := Algorithm(name)
+			if d.New() == nil {
+				continue
+			}
+			text, ok := strings.CutPrefix(value, ":")
+			text, closed := strings.CutSuffix(text, ":")
+			sum, err := base64.StdEncoding.DecodeString(text)
+			if !ok || !closed || err != nil || len(sum) != d.New().Size() {
+				return nil, fmt.Errorf("%w: %s: %s=%.128s must be %d bytes in base64, between colons", volume.ErrBadRequest, header, name, value, d.New().Size())
+			}
+			cs = append(cs, check{header, name + "=" + value, sum, d.New()})
+		}
+	}
+	return cs, nil
+}
+
+// AddMD5 adds the digest in a Content-MD5, unless that is empty.
+func (cs *Checks) AddMD5(text string) error {
+	if text == "" {
+		return nil
+	}
+	sum, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(sum) != md5.Size {
+		return fmt.Errorf("%w: Content-MD5: %.64s must be %d bytes in base64", volume.ErrBadRequest, text, md5.Size)
+	}
+	*cs = append(*cs, check{"Content-MD5", text, sum, md5.New()})
+	return nil
+}
+
+// Write implements io.Writer; it never fails.
+func (cs Checks) Write(b []byte) (int, error) {
+	for _, c := range cs {
+		c.hash.Write(b)
+	}
+	return len(b), nil
+}
+
+// Reset forgets what was written.
+func (cs Checks) Reset() {
+	for _, c := range cs {
+		c.hash.Reset()
+	}
+}
+
+// Verify compares what was written with the digests that the client sent.
+func (cs Checks) Verify() error {
+	for _, c := range cs {
+		if got := c.hash.Sum(nil); !bytes.Equal(got, c.want) {
+			return fmt.Errorf("%w: %s did not match what was received: expected [%.128s] received [%s]",
+				volume.ErrDigest, c.header, c.sent, base64.StdEncoding.EncodeToString(got))
+		}
+	}
+	return nil
+}
+
+// Tee wraps r so that everything read is also hashed.
+func (cs Checks) Tee(r io.Reader) io.Reader {
+	if len(cs) == 0 {
+		return r
+	}
+	return io.TeeReader(r, cs)
+}

@@ -1,0 +1,166 @@
+// Package middleware wraps the handler of every HTTP request, so that the request gets an id,
+// is counted, is logged, and cannot crash the process.
+package middleware
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/web/respond"
+	"weedd/volume/web/traffic"
+)
+
+// Frame wraps the handler of each request of an API. It adds a request id, metrics and a
+// debug line in the log, and recovers from panics. Safe for concurrent use.
+type Frame struct {
+	Log     *slog.Logger
+	Metrics *traffic.Metrics
+	History *traffic.History // nil for none
+}
+
+// Writer is the writer of one answer, which remembers its status.
+type Writer struct {
+	http.ResponseWriter
+	Kind   traffic.Kind // of the request
+	status int          // 0 until its header is sent
+	sent   int64
+	broken bool        // the client takes no more
+	body   countedBody // of the request
+
+	// What headers are made of, kept together so that they are few objects.
+	values [10]string
+	used   int
+	text   strings.Builder
+}
+
+// Put sets a header to one value. key must be spelled canonically.
+func (w *Writer) Put(key, value string) {
+	if w.used == len(w.values) {
+		w.Header()[key] = []string{value}
+		return
+	}
+	w.values[w.used] = value
+	w.Header()[key] = w.values[w.used : w.used+1 : w.used+1]
+	w.used++
+}
+
+// Text makes b a string for headers.
+func (w *Writer) Text(b []byte) string {
+	if w.text.Cap() == 0 {
+		w.text.Grow(160) // enough for most answers
+	}
+	begin := w.text.Len()
+	w.text.Write(b)
+	return w.text.String()[begin:]
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (w *Writer) WriteHeader(status int) {
+	w.status = cmp.Or(w.status, status)
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (w *Writer) Write(b []byte) (int, error) {
+	w.status = cmp.Or(w.status, http.StatusOK)
+	n, err := w.ResponseWriter.Write(b)
+	w.sent += int64(n)
+	w.broken = err != nil
+	return n, err
+}
+
+// Run calls handle to answer r. If that returns an error, refuse answers it. But if a part
+// of an answer was sent already, the connection is cut, so that the client does not take
+// half an answer for a whole one.
+func (f *Frame) Run(w *Writer, r *http.Request, handle func() error, refuse func(error)) {
+	began := time.Now()
+	f.Metrics.Begin()
+	defer f.end(w, r, began)
+	if r.ContentLength != 0 {
+		w.body.ReadCloser = r.Body
+		r.Body = &w.body
+	}
+	var id [24]byte
+	w.Put(respond.HeaderRequestID, w.Text(respond.AppendRequestID(id[:0], began)))
+	err := handle()
+	if err == nil {
+		return
+	}
+	if w.status == 0 {
+		refuse(err)
+		return
+	}
+	// No operator has to know that the client hung up, or that its file was deleted meanwhile.
+	if !w.broken && r.Context().Err() == nil && !errors.Is(err, volume.ErrNotFound) {
+		f.Log.Warn("response interrupted", "method", r.Method, "path", r.URL.Path, "err", err)
+	}
+	panic(http.ErrAbortHandler) // which http.Server takes as the wish to cut the connection
+}
+
+// end counts and logs a request, also one whose handler panicked.
+func (f *Frame) end(w *Writer, r *http.Request, began time.Time) {
+	v := recover()
+	if v != nil {
+		v = f.panicked(w, r, v)
+	}
+	done := traffic.Served{Kind: w.Kind, Status: cmp.Or(w.status, http.StatusOK), In: w.body.read, Out: w.sent, Took: time.Since(began)}
+	f.Metrics.End(r.Method, done)
+	f.History.Add(done, began.Add(done.Took))
+	f.log(w, r, done.Took)
+	if v != nil {
+		panic(v)
+	}
+}
+
+// Uncounted wraps a handler whose requests are logged but left out of the metrics, such as
+// the scrapes of those metrics.
+func (f *Frame) Uncounted(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		began, w := time.Now(), &Writer{ResponseWriter: rw}
+		h.ServeHTTP(w, r)
+		f.log(w, r, time.Since(began))
+	})
+}
+
+// log writes the debug line of a request.
+func (f *Frame) log(w *Writer, r *http.Request, took time.Duration) {
+	if ctx := r.Context(); f.Log.Enabled(ctx, slog.LevelDebug) {
+		f.Log.DebugContext(ctx, "request", "method", r.Method, "path", r.URL.Path, "status", cmp.Or(w.status, http.StatusOK),
+			"took", took, "peer", r.RemoteAddr, "id", w.Header().Get(respond.HeaderRequestID))
+	}
+}
+
+// panicked answers for a handler that panicked, if nothing was sent yet. Else it returns
+// the value to panic with, which cuts the connection.
+func (f *Frame) panicked(w *Writer, r *http.Request, v any) any {
+	if v != http.ErrAbortHandler {
+		f.Log.Error("request panicked", "method", r.Method, "path", r.URL.Path, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
+		if w.status == 0 {
+			respond.ErrorStatus(w, r, http.StatusInternalServerError, "internal error")
+			return nil
+		}
+	}
+	w.status = respond.StatusClientGone
+	return http.ErrAbortHandler
+}
+
+// countedBody counts what is read of a body.
+type countedBody struct {
+	io.ReadCloser
+	read int64
+}
+
+// Read implements io.Reader.
+func (b *countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.read += int64(n)
+	return n, err
+}

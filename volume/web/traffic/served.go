@@ -1,0 +1,34 @@
+// Package traffic counts the requests that a node has answered: as Metrics for Prometheus,
+// and as a History for the status page.
+package traffic
+
+import "time"
+
+// Kind classifies a request for metrics.
+type Kind uint8
+
+// The kinds. At a master, uploads are Submit, and file ids Assign.
+const (
+	Other Kind = iota
+	Read
+	Write
+	Delete
+	Peer // forwarded by another node, which counts the client's request
+	Submit
+	Assign
+	Lookup
+	kinds // how many there are
+)
+
+// String is the label of metrics.
+func (k Kind) String() string {
+	return [kinds]string{other, "read", "write", "delete", "peer", "submit", "assign", "lookup"}[k]
+}
+
+// Served is a request that was answered.
+type Served struct {
+	Kind    Kind
+	Status  int
+	In, Out int64 // bytes of the bodies: of the request, as far as it was read, and of the response
+	Took    time.Duration
+}

@@ -1,0 +1,232 @@
+package upload
+
+import (
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"weedd/volume"
+	"weedd/volume/membudget"
+	"weedd/volume/needle"
+	"weedd/volume/web/httpdigest"
+	"weedd/volume/web/httpparam"
+	"weedd/volume/web/mediatype"
+)
+
+const (
+	// formSlack is how much longer than its file a form may be: boundaries, part
+	// headers, and small fields before the file.
+	formSlack = 1 << 20
+)
+
+// file is the file in a request body, with its metadata. Its content is read
+// from a Reader, in one piece or in several.
+type file struct {
+	from   io.Reader // nil: all of it is in data
+	expect int64     // bytes that the content is likely to have at most; -1 when not known
+	data   []byte
+	name   string
+	mime   string
+	gzip   bool   // the client says that it is compressed
+	coding string // other codings, which readers have to undo; see codings
+	inForm bool   // else the whole body is the file
+	form   *form  // nil if nothing is left to be read of one
+
+	md5   string            // as sent
+	plain httpdigest.Checks // of the content, decompressed if the client compressed it
+	sent  httpdigest.Checks // of the content as it was sent
+}
+
+// isBare reports whether r is a POST that says nothing of a body, not even that it is empty.
+// Its sender has forgotten the file, and does not want to replace one with nothing.
+func isBare(r *http.Request) bool {
+	return r.ContentLength == 0 && r.Method == http.MethodPost && r.Header[headerType] == nil && r.Header[headerLength] == nil
+}
+
+// CheckLength refuses a body whose Content-Length alone says that its file is
+// over limit, so that it need not be read. The error is volume.ErrTooLarge.
+func CheckLength(r *http.Request, limit int64) error {
+	most := limit
+	if httpparam.IsForm(r) {
+		most += formSlack
+	}
+	if r.ContentLength > most {
+		return tooLarge(limit)
+	}
+	return nil
+}
+
+func tooLarge(limit int64) error {
+	return fmt.Errorf("%w: file over the limited %d bytes", volume.ErrTooLarge, limit)
+}
+
+// openFile finds the file in the body of r and reads no more than needed for that.
+func openFile(r *http.Request, query url.Values, o Options) (f file, err error) {
+	if isBare(r) {
+		return f, badRequest("the request has no body; send the file as the body, or in a form")
+	}
+	checks, err := httpdigest.NewChecks(r.Header)
+	if err != nil {
+		return f, err
+	}
+	if httpparam.IsForm(r) {
+		if f, err = openForm(r, query, o, checks); err != nil {
+			return f, bodyError(err)
+		}
+	} else {
+		f = openRaw(r, o)
+		f.sent = checks
+	}
+	f.name = needle.FitName(f.name)
+	if md5 := first(r.Header[headerMD5]); md5 != "" {
+		f.md5 = md5
+	}
+	if err := f.plain.AddMD5(f.md5); err != nil {
+		return f, err
+	}
+	f.from = f.sent.Tee(f.from)
+	return f, nil
+}
+
+// openRaw takes the whole body as the file.
+func openRaw(r *http.Request, o Options) (f file) {
+	f.mime = first(r.Header[headerType])
+	f.gzip, f.coding = codings(first(r.Header[headerEncoding]))
+	if f.name = dispositionName(first(r.Header["Content-Disposition"])); f.name == "" {
+		f.name = o.Name
+	}
+	if f.mime != mediatype.OctetStream { // that is kept whatever the name, as SeaweedFS does
+		f.mime = mediatype.Of(f.mime, f.name, o.TypeName)
+	}
+	f.from, f.expect = r.Body, r.ContentLength
+	return f
+}
+
+// kind returns the type that decides whether compression is worth it. In forms, much text
+// is sent as mediatype.OctetStream, so there that counts as not known.
+func (f *file) kind() string {
+	if f.coding != "" {
+		return mediatype.OctetStream
+	}
+	if f.inForm && f.mime == mediatype.OctetStream {
+		return ""
+	}
+	return f.mime
+}
+
+// finish reads what follows the content, and checks all digests but those of the
+// plain content.
+func (f *file) finish() error {
+	if f.form != nil {
+		if err := f.form.end(); err != nil {
+			return bodyError(err)
+		}
+	}
+	return f.sent.Verify()
+}
+
+// dispositionName finds the name in a Content-Disposition, which some clients
+// send without its first word.
+func dispositionName(v string) string {
+	if v == "" {
+		return ""
+	}
+	_, params, err := mime.ParseMediaType(v)
+	if err != nil {
+		if _, params, err = mime.ParseMediaType("attachment; " + v); err != nil {
+			return ""
+		}
+	}
+	if params["filename"] != "" {
+		return baseName(params["filename"])
+	}
+	return baseName(params["name"])
+}
+
+// baseName cuts a path, of Windows too, to its last element.
+func baseName(name string) string {
+	name = name[strings.LastIndexAny(name, `/\`)+1:]
+	if name == "." || name == ".." {
+		return ""
+	}
+	return name
+}
+
+// readUpTo reads all of r into one buffer, which grows as bytes arrive and the budget allows.
+// frame is that buffer, unless it is small. expect is how many bytes there are likely to
+// be at most, -1 if not known. More than limit is volume.ErrTooLarge.
+func readUpTo(r io.Reader, expect, limit int64, room *membudget.UploadCharge) (buf []byte, frame *needle.Frame, err error) {
+	all := limit + 1 // one more, so that the end is seen without growing
+	if expect >= 0 {
+		all = min(all, expect+1)
+	}
+	size := max(512, min(all, membudget.FirstPiece))
+	if expect < 0 {
+		size = 4 << 10
+	}
+	buf = make([]byte, 0, size)
+	for {
+		if have := int64(len(buf)); have == int64(cap(buf)) {
+			next := 4 * have
+			if expect < 0 || have >= all { // the length is not known
+				next = min(2*have, limit+1)
+				all = next
+			}
+			next, err := room.Grow(min(next, all), all, have)
+			if err != nil {
+				return nil, nil, err
+			}
+			frame, buf = room.Frame(buf, next)
+		}
+		n, err := r.Read(buf[len(buf):cap(buf)])
+		buf = buf[:len(buf)+n]
+		if int64(len(buf)) > limit {
+			return nil, nil, tooLarge(limit)
+		}
+		if err == io.EOF {
+			return buf, frame, nil
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// bodyError turns a failure to read a body into a mistake of the client: it hung up,
+// stalled, or sent a broken form.
+func bodyError(err error) error {
+	if err == nil || volume.IsAny(err, volume.ErrTooLarge, volume.ErrBusy, volume.ErrBadRequest, volume.ErrDigest) {
+		return err
+	}
+	return badRequest("%v", err)
+}
+
+// capped is a reader that refuses to go beyond left bytes.
+type capped struct {
+	r           io.Reader
+	left, limit int64
+}
+
+func (c *capped) Read(b []byte) (int, error) {
+	if c.left <= 0 {
+		return 0, tooLarge(c.limit)
+	}
+	n, err := c.r.Read(b[:min(int64(len(b)), c.left)])
+	c.left -= int64(n)
+	return n, err
+}
+
+// first is http.Header.Get for a header whose name is spelled canonically.
+func first(fields []string) string {
+	if len(fields) == 0 {
+		return ""
+	}
+	return fields[0]
+}
+
+func badRequest(format string, args ...any) error {
+	return fmt.Errorf("%w: "+format, append([]any{volume.ErrBadRequest}, args...)...)
+}

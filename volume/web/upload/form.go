@@ -1,0 +1,160 @@
+package upload
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"mime"
+	"mime/multipart"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"weedd/volume/web/httpdigest"
+	"weedd/volume/web/mediatype"
+)
+
+// maxParts is how many parts a form may have.
+const maxParts = 1000
+
+// form is a body in parts. One of them is the file, others are fields. Fields that are
+// not known parameters are ignored.
+type form struct {
+	parts  *partReader
+	count  int
+	body   io.Reader         // what parts reads
+	digest httpdigest.Checks // of all of it
+	params formParams
+	unused bool // a field for a file was left empty
+}
+
+// openForm finds the file in a form: the first part with a file name, else the first
+// part that is not a parameter.
+func openForm(r *http.Request, query url.Values, o Options, digest httpdigest.Checks) (file, error) {
+	body := io.Reader(r.Body)
+	if len(digest) == 0 {
+		f, unread, ok := openPlain(r, o)
+		if ok {
+			return f, nil
+		}
+		body = unread
+	}
+	mt, params, err := mime.ParseMediaType(r.Header.Get(headerType))
+	if err != nil || !strings.HasPrefix(mt, "multipart/") {
+		return file{}, badRequest("request Content-Type isn't multipart/form-data")
+	}
+	if params["boundary"] == "" {
+		return file{}, badRequest("no multipart boundary param in Content-Type")
+	}
+	fm := &form{body: digest.Tee(&capped{r: body, left: o.most() + formSlack, limit: o.most()}), digest: digest}
+	fm.params = formParams{names: o.Params, values: query}
+	fm.parts = newPartReader(fm.body, params["boundary"])
+	var first *file
+	for {
+		part, content, isFile, err := fm.next()
+		if err == io.EOF {
+			if first == nil || fm.unused {
+				return file{}, badRequest("there is no file in the form")
+			}
+			return *first, nil
+		}
+		if err != nil {
+			return file{}, err
+		}
+		if !isFile {
+			known, err := fm.params.take(part, false)
+			if err != nil {
+				return file{}, err
+			}
+			if known || first != nil {
+				continue // a field that will not be the file
+			}
+		}
+		f, err := fm.open(part, content, r.ContentLength, o)
+		if err != nil || isFile {
+			return f, err
+		}
+		data, _, err := readUpTo(io.LimitReader(part, o.Limit+1), -1, o.Limit+1, o.Charge)
+		if err != nil {
+			return file{}, err
+		}
+		o.Charge.Keep(int64(len(data)))
+		if f.from = bytes.NewReader(data); int64(len(data)) > o.Limit { // too long to look behind it
+			f.from = io.MultiReader(f.from, part)
+			return f, nil
+		}
+		f.expect = int64(len(data))
+		first = &f
+	}
+}
+
+// next returns the next part, with its content. It skips parts with neither file name nor
+// content, which browsers send for a file field that was left empty. At the end of the
+// form the error is io.EOF.
+func (fm *form) next() (part *multipart.Part, content io.Reader, isFile bool, err error) {
+	for fm.count < maxParts {
+		fm.count++
+		if part, err = fm.parts.NextPart(); err != nil {
+			return nil, nil, false, err
+		}
+		if isFile = saysFileName(part); !isFile || part.FileName() != "" {
+			return part, part, isFile, nil
+		}
+		one := make([]byte, 1)
+		if _, err = io.ReadFull(part, one); err == nil {
+			return part, io.MultiReader(bytes.NewReader(one), part), true, nil
+		}
+		if err != io.EOF {
+			return nil, nil, false, err
+		}
+		fm.unused = true
+	}
+	return nil, nil, false, badRequest("the form has more than %d parts", maxParts)
+}
+
+// saysFileName reports whether a part is a file, as it has a file name. That may be empty,
+// or in an unknown character set.
+func saysFileName(part *multipart.Part) bool {
+	disposition := strings.ReplaceAll(part.Header.Get("Content-Disposition"), " ", "")
+	return strings.Contains(strings.ToLower(disposition), ";filename")
+}
+
+// open makes the file of a part.
+func (fm *form) open(part *multipart.Part, content io.Reader, length int64, o Options) (f file, err error) {
+	f.inForm, f.form, f.from, f.expect = true, fm, content, length
+	f.name = baseName(part.FileName())
+	if f.name == "" {
+		f.name = o.Name
+	}
+	f.mime = mediatype.Of(part.Header.Get(headerType), f.name, o.TypeName)
+	f.md5 = part.Header.Get(headerMD5)
+	f.gzip, f.coding = codings(part.Header.Get(headerEncoding))
+	f.sent, err = httpdigest.NewChecks(http.Header(part.Header))
+	return f, err
+}
+
+// end reads what follows the file. It refuses the form if there is another file or a
+// parameter, which would be lost.
+func (fm *form) end() error {
+	for {
+		part, _, isFile, err := fm.next()
+		if errors.Is(err, io.EOF) { // some clients leave the last boundary out
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if isFile {
+			return badRequest("there are several files in the form; send one file per request")
+		}
+		if _, err := fm.params.take(part, true); err != nil {
+			return err
+		}
+	}
+	if len(fm.digest) > 0 {
+		if _, err := io.Copy(io.Discard, fm.body); err != nil {
+			return err
+		}
+	}
+	return fm.digest.Verify()
+}

@@ -1,0 +1,187 @@
+package upload
+
+import (
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime"
+	"strings"
+	"sync"
+
+	"weedd/volume"
+	"weedd/volume/membudget"
+	"weedd/volume/needle"
+)
+
+// codings reads Content-Encoding. This server decompresses gzip for clients that do not
+// accept it. Any other coding is kept with the file, and readers have to undo it. A value
+// that is not a coding, such as a character set, is ignored.
+func codings(field string) (gzip bool, other string) {
+	var list []string
+	for c := range strings.SplitSeq(strings.ToLower(field), ",") {
+		switch c = strings.TrimSpace(c); c {
+		case "", "identity":
+		case "gzip", "x-gzip":
+			list = append(list, "gzip")
+		case "br", "zstd", "deflate", "compress":
+			list = append(list, c)
+		default:
+			return false, ""
+		}
+	}
+	if len(list) == 1 && list[0] == "gzip" {
+		return true, ""
+	}
+	return false, strings.Join(list, ", ")
+}
+
+// IsCoding reports whether a file may be kept with value as its Content-Encoding.
+func IsCoding(value string) bool {
+	_, other := codings(value)
+	return other != "" && other == value
+}
+
+// packers keeps gzip writers, of some 800 KB each, between uploads.
+var packers = sync.Pool{New: func() any {
+	zw, err := gzip.NewWriterLevel(nil, gzip.BestSpeed)
+	if err != nil {
+		panic(err) // the level is a constant that gzip knows
+	}
+	return zw
+}}
+
+// packing limits compression to one writer for each processor: more would only take
+// memory.
+var packing = make(chan struct{}, runtime.GOMAXPROCS(0))
+
+// compress gzips data if its type is worth it, or if it looks like text and has no
+// type. It returns nil unless the result is shorter than nine tenths of data. The result
+// overwrites data, so that the upload holds no more than it was charged for.
+func compress(data []byte, mime string, h *membudget.UploadCharge) []byte {
+	most := len(data) * 9 / 10
+	if most < 24 { // no gzip stream of anything is shorter
+		return nil
+	}
+	if mime == "" {
+		mime = http.DetectContentType(data)
+	}
+	if !shrinks(mime) {
+		return nil
+	}
+	done, err := h.Borrow(int64(most))
+	if err != nil {
+		return nil // the upload has ended
+	}
+	defer done()
+	packing <- struct{}{}
+	defer func() { <-packing }()
+	out := &bounded{left: most}
+	defer out.release()
+	zw := packers.Get().(*gzip.Writer)
+	defer packers.Put(zw)
+	zw.Reset(out)
+	if _, err := zw.Write(data); err != nil {
+		return nil
+	}
+	if err := zw.Close(); err != nil {
+		return nil
+	}
+	data = data[:0]
+	for _, piece := range out.pieces {
+		data = append(data, piece.Data...)
+	}
+	return data
+}
+
+// shrinks reports whether content of a type is worth compressing: text in one
+// form or another, and plain sound. Pictures, JSON and archives are not compressed,
+// as in SeaweedFS.
+func shrinks(mime string) bool {
+	mime, _, _ = strings.Cut(mime, ";")
+	mime = strings.TrimSpace(mime)
+	if strings.HasPrefix(mime, "text/") {
+		return true
+	}
+	if sub, ok := strings.CutPrefix(mime, "application/"); ok {
+		return strings.HasSuffix(sub, "xml") || strings.HasSuffix(sub, "script")
+	}
+	switch mime {
+	case "audio/wav", "audio/wave", "audio/x-wav", "audio/x-pn-wav":
+		return true
+	}
+	return false
+}
+
+var errFull = errors.New("buffer is full")
+
+// bounded is a writer that fails at a limit, so that compressing what does not shrink ends
+// early. It takes memory piece by piece, because most results stay far below the limit.
+type bounded struct {
+	left   int
+	pieces []*needle.Needle // only for their buffers, which are pooled
+	last   *needle.Needle
+}
+
+func (b *bounded) Write(p []byte) (int, error) {
+	if len(p) >= b.left {
+		return 0, errFull
+	}
+	for rest := p; len(rest) > 0; {
+		if b.last == nil || len(b.last.Data) == cap(b.last.Data) {
+			n, buf := needle.Get(min(b.left, needle.LongPiece))
+			n.Data, b.last, b.pieces = buf[:0], n, append(b.pieces, n)
+		}
+		n := min(len(rest), cap(b.last.Data)-len(b.last.Data))
+		b.last.Data = append(b.last.Data, rest[:n]...)
+		rest, b.left = rest[n:], b.left-n
+	}
+	return len(p), nil
+}
+
+func (b *bounded) release() {
+	for _, n := range b.pieces {
+		n.Release()
+	}
+}
+
+// mostUnpacked is how many times its length a content may decompress to, beyond the first
+// MiB. Without a limit a few MiB could fill a disk.
+const mostUnpacked = 100
+
+// unpacker decompresses a gzip stream. If the output exceeds mostUnpacked, the error is
+// volume.ErrTooLarge.
+type unpacker struct {
+	zr     *gzip.Reader
+	packed counter
+	plain  int64
+}
+
+func newUnpacker(from io.Reader) (io.Reader, error) {
+	u := &unpacker{packed: counter{from: from}}
+	var err error
+	u.zr, err = gzip.NewReader(&u.packed)
+	return u, err
+}
+
+// Read implements io.Reader.
+func (u *unpacker) Read(b []byte) (int, error) {
+	n, err := u.zr.Read(b)
+	if u.plain += int64(n); u.plain > 1<<20+mostUnpacked*u.packed.n {
+		return n, fmt.Errorf("%w: the content decompresses to more than %d times its length; send it uncompressed", volume.ErrTooLarge, mostUnpacked)
+	}
+	return n, err
+}
+
+type counter struct {
+	from io.Reader
+	n    int64
+}
+
+// Read implements io.Reader.
+func (c *counter) Read(b []byte) (int, error) {
+	n, err := c.from.Read(b)
+	c.n += int64(n)
+	return n, err
+}

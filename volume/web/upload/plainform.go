@@ -1,0 +1,107 @@
+package upload
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"strings"
+
+	"weedd/volume/membudget"
+	"weedd/volume/web/mediatype"
+)
+
+// openPlain finds the file in the form that most clients send, as curl -F file=@NAME does:
+// one part, a file with a name, in a body of up to membudget.FirstPiece bytes. It reads the body in
+// one piece, which takes a tenth of the time that package multipart needs.
+//
+// If anything is unusual it reports false. Then f is of no use, and body is to be read in
+// place of r.Body.
+func openPlain(r *http.Request, o Options) (f file, body io.Reader, ok bool) {
+	boundary, ok := strings.CutPrefix(first(r.Header[headerType]), "multipart/form-data; boundary=")
+	if !ok || !isPlainBoundary(boundary) || r.ContentLength <= 0 || r.ContentLength > min(membudget.FirstPiece, o.Limit) {
+		return f, r.Body, false
+	}
+	b := make([]byte, r.ContentLength)
+	if n, err := io.ReadFull(r.Body, b); err != nil {
+		return f, io.MultiReader(bytes.NewReader(b[:n]), r.Body), false
+	}
+	name, kind, data, ok := parsePlain(b, boundary)
+	if !ok {
+		return f, bytes.NewReader(b), false
+	}
+	if f.name = baseName(name); f.name == "" {
+		f.name = o.Name
+	}
+	f.mime = mediatype.Of(kind, f.name, o.TypeName)
+	f.inForm, f.data = true, data
+	return f, nil, true
+}
+
+// isPlainBoundary reports whether s needs no quotes, and is not longer than the standard
+// allows.
+func isPlainBoundary(s string) bool {
+	for i := range len(s) {
+		if c := s[i] | 0x20; (c < 'a' || c > 'z') && (s[i] < '0' || s[i] > '9') && s[i] != '-' && s[i] != '_' {
+			return false
+		}
+	}
+	return s != "" && len(s) <= 70
+}
+
+// parsePlain parses a plain form.
+func parsePlain(form []byte, boundary string) (name, kind string, data []byte, ok bool) {
+	var room [80]byte
+	line := append(append(room[:0], "--"...), boundary...)
+	rest, ok := bytes.CutPrefix(form, line)
+	rest, begun := bytes.CutPrefix(rest, newline)
+	if !ok || !begun {
+		return "", "", nil, false
+	}
+	for {
+		field, after, ok := bytes.Cut(rest, newline)
+		if rest = after; !ok {
+			return "", "", nil, false
+		}
+		if len(field) == 0 {
+			break
+		}
+		if value, is := bytes.CutPrefix(field, []byte("Content-Disposition: form-data; name=\"")); is && name == "" {
+			name, ok = plainFileName(value)
+		} else if value, is = bytes.CutPrefix(field, []byte("Content-Type: ")); is && kind == "" {
+			kind = string(value)
+			ok = isPlainText(value) && value[0] != ' ' && value[len(value)-1] != ' '
+		} else {
+			ok = false
+		}
+		if !ok {
+			return "", "", nil, false
+		}
+	}
+	rest = bytes.TrimSuffix(rest, newline)
+	rest, closed := bytes.CutSuffix(rest, []byte("--"))
+	rest, ended := bytes.CutSuffix(rest, line)
+	data, apart := bytes.CutSuffix(rest, newline)
+	return name, kind, data, name != "" && closed && ended && apart && !bytes.Contains(data, line)
+}
+
+var newline = []byte("\r\n")
+
+// plainFileName reads the rest of a Content-Disposition, from the value of name on. There
+// may only be that value and a file name, with nothing escaped in them.
+func plainFileName(b []byte) (string, bool) {
+	field, b, _ := bytes.Cut(b, []byte("\"; filename=\""))
+	name, after, closed := bytes.Cut(b, []byte(`"`))
+	ok := closed && len(after) == 0 && isPlainText(name) && (len(field) == 0 || isPlainText(field)) &&
+		bytes.IndexByte(field, '"') < 0 && bytes.IndexByte(name, '/') < 0
+	return string(name), ok
+}
+
+// isPlainText reports whether b is a text in one line in which nothing is escaped.
+func isPlainText(b []byte) bool {
+	for _, c := range b {
+		if c < ' ' || c == 0x7f || c == '\\' {
+			return false
+		}
+	}
+	return len(b) > 0
+}
