@@ -54,10 +54,11 @@ else
 		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
 endif
 
-check: build ## gofmt, vet, staticcheck, build, generated files up to date
+check: build ## gofmt, vet, staticcheck, build, the released Go API, generated files up to date
 	@files="$$(gofmt -l .)"; if [ -n "$$files" ]; then echo "not formatted (gofmt -w):" >&2; echo "$$files" >&2; exit 1; fi
 	$(GO) vet -tags e2e ./...
 	$(GO) run $(STATICCHECK) -tags e2e ./...
+	$(GO) test -tags e2e -count 1 -v ./daemon/tests/goapi
 	@./weedd config default | cmp - configs/default.toml || { echo 'configs/default.toml is out of date: make generate' >&2; exit 1; }
 	@dir=$$(mktemp -d) && trap 'rm -rf $$dir' EXIT && $(GO) run ./volume/volumepb/generate $$dir $(PROTOS) && for file in $$(cd $$dir && find * -type f); do \
 		cmp $$dir/$$file $$file || { echo 'the code of .proto files is out of date: make generate' >&2; exit 1; }; done
