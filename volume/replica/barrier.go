@@ -8,38 +8,38 @@ import (
 	"weedd/volume"
 )
 
-// confirm is a response that is only valid if this copy is still the primary, such
+// barrierWaiter is a response that is only valid if this copy is still the primary, such
 // as a 204, a 404, a wrong cookie or a read's miss. It is held back until that is
 // certain, and until the records it depends on are committed (rule R12).
-type confirm struct {
-	seq    uint64 // the barrier that it waits for; 0: the next one
-	need   int64
-	since  time.Time
-	gone   bool // nobody waits for it any more
-	finish func(err error)
+type barrierWaiter struct {
+	seq            uint64 // the barrier that it waits for; 0: the next one
+	needsCommitted int64
+	since          time.Time
+	abandoned      bool // nobody waits for it any more
+	finish         func(err error)
 }
 
-// confirmLocked calls finish once this copy is known to lead still and need is
+// awaitBarrierLocked calls finish once this copy is known to lead still and need is
 // committed, or with an error if it has stopped leading. It returns nil if it
 // called finish at once.
 //
 // Only one barrier is under way at a time, and everything that arrives
 // meanwhile shares the next. So a thousand misses at once cost two empty
 // batches.
-func (r *Replica) confirmLocked(need int64, now time.Time, finish func(error)) *confirm {
+func (r *Replica) awaitBarrierLocked(need int64, now time.Time, finish func(error)) *barrierWaiter {
 	if !r.core.Leading() || r.closed {
-		finish(r.notPrimaryLocked())
+		finish(r.errNotPrimaryLocked())
 		return nil
 	}
-	if r.core.incomplete() {
-		finish(r.core.errOutdone())
+	if r.core.mayLackFiles() {
+		finish(r.core.errPeerHasMore())
 		return nil
 	}
-	if r.aloneLocked() && r.core.Committed() >= need {
+	if r.isOnlyCopyLocked() && r.core.Committed() >= need {
 		finish(nil)
 		return nil
 	}
-	c := &confirm{need: need, since: now, finish: finish}
+	c := &barrierWaiter{needsCommitted: need, since: now, finish: finish}
 	switch {
 	case r.barrier == 0:
 		r.beginBarrierLocked(now)
@@ -47,56 +47,56 @@ func (r *Replica) confirmLocked(need int64, now time.Time, finish func(error)) *
 	case r.core.seq < r.barrier: // under way, and no batch has carried it yet
 		c.seq = r.barrier
 	}
-	r.confirms = append(r.confirms, c)
-	r.tickLocked()
+	r.barrierWaiters = append(r.barrierWaiters, c)
+	r.startWatchdogLocked()
 	return c
 }
 
-// aloneLocked reports whether no other copy counts.
-func (r *Replica) aloneLocked() bool { return r.core.Confirmed(math.MaxUint64) }
+// isOnlyCopyLocked reports whether no other copy counts.
+func (r *Replica) isOnlyCopyLocked() bool { return r.core.Confirmed(math.MaxUint64) }
 
 func (r *Replica) beginBarrierLocked(now time.Time) {
 	r.barrier, r.barrierSince = r.core.Barrier(), now
-	r.pokeLocked()
+	r.wakePeersLocked()
 }
 
-// wakeConfirmsLocked answers what is confirmed, forgets callers that are gone,
+// releaseBarrierWaitersLocked answers what is confirmed, forgets callers that are gone,
 // and starts the next barrier if the last one is over and something waits for
 // it.
-func (r *Replica) wakeConfirmsLocked() {
+func (r *Replica) releaseBarrierWaitersLocked() {
 	if r.barrier != 0 && r.core.Confirmed(r.barrier) {
 		r.barrier = 0
 	}
-	committed, kept, next := r.core.Committed(), r.confirms[:0], false
-	for _, c := range r.confirms {
+	committed, remaining, needsBarrier := r.core.Committed(), r.barrierWaiters[:0], false
+	for _, c := range r.barrierWaiters {
 		switch {
-		case c.gone:
+		case c.abandoned:
 			continue
 		case c.seq == 0:
-			next = true
-		case committed >= c.need && r.core.Confirmed(c.seq):
+			needsBarrier = true
+		case committed >= c.needsCommitted && r.core.Confirmed(c.seq):
 			c.finish(nil)
 			continue
 		}
-		kept = append(kept, c)
+		remaining = append(remaining, c)
 	}
-	clear(r.confirms[len(kept):])
-	r.confirms = kept
-	if !next || r.barrier != 0 || !r.core.Leading() {
+	clear(r.barrierWaiters[len(remaining):])
+	r.barrierWaiters = remaining
+	if !needsBarrier || r.barrier != 0 || !r.core.Leading() {
 		return
 	}
 	r.beginBarrierLocked(time.Now())
-	for _, c := range r.confirms {
+	for _, c := range r.barrierWaiters {
 		if c.seq == 0 {
 			c.seq = r.barrier
 		}
 	}
-	if r.aloneLocked() { // the other copies were dropped meanwhile: nobody will answer
-		r.wakeConfirmsLocked()
+	if r.isOnlyCopyLocked() { // the other copies were dropped meanwhile: nobody will answer
+		r.releaseBarrierWaitersLocked()
 	}
 }
 
-func (r *Replica) notPrimaryLocked() error {
+func (r *Replica) errNotPrimaryLocked() error {
 	e := r.core.Entry()
 	switch {
 	case r.closed:

@@ -14,18 +14,18 @@ import (
 // compactor is the runtime state of a compaction, empty while none is under way.
 // Fields are guarded by Replica.mu.
 type compactor struct {
-	stop     context.CancelFunc // ends the build under way
-	built    chan struct{}      // closed when it has ended; nil for none
-	watching bool
+	stopBuild context.CancelFunc // ends the build under way
+	buildDone chan struct{}      // closed when it has ended; nil for none
+	watching  bool
 }
 
 // Time limits of a compaction. They end an attempt that makes no progress, not
 // one that is merely large.
 const (
-	buildStuck  = 2 * time.Minute // no copy has made progress for this long
-	buildSlow   = 1 << 20         // bytes a second that another copy should manage; buildStuck comes on top
-	pauseLimit  = 5 * time.Second // the longest that writes wait for the new files before the leader is asked
-	compactTick = 100 * time.Millisecond
+	buildStallLimit = 2 * time.Minute // no copy has made progress for this long
+	minBuildRate    = 1 << 20         // bytes a second that another copy should manage; buildStallLimit comes on top
+	maxWritePause   = 5 * time.Second // the longest that writes wait for the new files before the leader is asked
+	compactTick     = 100 * time.Millisecond
 )
 
 // Compact carries out an order to compact the volume, if this copy leads it in
@@ -35,16 +35,16 @@ const (
 func (r *Replica) Compact(o volume.CompactOrder) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	doing, _ := r.core.Compacting()
+	stage, _ := r.core.Compacting()
 	switch {
 	case r.closed:
 		return volume.ErrClosed
-	case doing != "" || o.Epoch != r.core.Entry().Epoch || r.core.Entry().Primary != r.opts.Self.Node:
+	case stage != "" || o.Epoch != r.core.Entry().Epoch || r.core.Entry().Primary != r.opts.Self.Node:
 		return nil
-	case r.yielding:
+	case r.handingOver:
 		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, o.Volume)
 	}
-	r.needLocked()
+	r.demandLeadLocked()
 	var err error
 	if o.Rewrite != nil {
 		err = r.core.Rewrite(o.Clock, *o.Rewrite)
@@ -55,18 +55,18 @@ func (r *Replica) Compact(o volume.CompactOrder) error {
 		return err
 	}
 	r.opts.Logger.Info("compaction started", "volume", o.Volume, "epoch", o.Epoch, "bytes", r.core.Committed())
-	r.effectsLocked()
+	r.applyEffectsLocked()
 	r.watchCompactionLocked()
 	return nil
 }
 
-// compactionLocked carries out the core's effects on compactions.
-func (r *Replica) compactionLocked(e Effect) {
+// applyCompactionEffectLocked carries out the core's effects on compactions.
+func (r *Replica) applyCompactionEffectLocked(e Effect) {
 	switch e := e.(type) {
 	case BuildCompaction:
 		ctx, stop := context.WithCancel(r.ctx)
 		built := make(chan struct{})
-		r.compactor.stop, r.compactor.built = stop, built
+		r.compactor.stopBuild, r.compactor.buildDone = stop, built
 		r.goLocked(func() {
 			defer close(built)
 			defer stop()
@@ -75,9 +75,9 @@ func (r *Replica) compactionLocked(e Effect) {
 	case FinishCompaction:
 		r.goLocked(func() { r.finishCompaction(e) })
 	case DropCompaction:
-		built := r.compactor.built
+		built := r.compactor.buildDone
 		if built != nil {
-			r.compactor.stop()
+			r.compactor.stopBuild()
 		}
 		r.goLocked(func() { r.dropCompaction(built) })
 	case SwitchGeneration:
@@ -89,31 +89,31 @@ func (r *Replica) compactionLocked(e Effect) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.core.Paused(e.Number)
-			r.effectsLocked()
+			r.applyEffectsLocked()
 		})
 	case Speak:
-		r.pokeLocked()
+		r.wakePeersLocked()
 		if r.follower != nil {
-			r.follower.pokeNow()
+			r.follower.wake()
 		}
 	case CompactionEnded:
-		r.endedLocked(e)
+		r.compactionEndedLocked(e)
 	}
 }
 
-func (r *Replica) endedLocked(e CompactionEnded) {
+func (r *Replica) compactionEndedLocked(e CompactionEnded) {
 	id := r.opts.Volume
 	switch {
 	case e.Err == nil:
 		r.opts.Logger.Info("compaction decided", "volume", id, "generation", e.Compaction.Generation)
 	case r.closed:
-	case errors.As(e.Err, &gaveWay{}):
+	case errors.As(e.Err, &interruptedError{}):
 		r.opts.Logger.Info("compaction postponed", "volume", id, "generation", e.Compaction.Generation, "reason", e.Err)
 	default:
 		r.opts.Logger.Warn("compaction abandoned", "volume", id, "generation", e.Compaction.Generation, "err", e.Err)
 	}
 	r.opts.Compacted(e.Err)
-	r.movedLocked()
+	r.notifyChangedLocked()
 }
 
 func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
@@ -121,29 +121,29 @@ func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
 	var repair func(offset, length int64) ([]byte, error)
 	if r.opts.Repair != nil {
 		repair = func(offset, length int64) ([]byte, error) {
-			return r.opts.Repair(ctx, withoutGone(r.Entry(), e.Compaction.Gone), e.Compaction.Generation-1, offset, length)
+			return r.opts.Repair(ctx, withoutMissingShards(r.Entry(), e.Compaction.Gone), e.Compaction.Generation-1, offset, length)
 		}
 	}
 	err := r.opts.Log.Compact(ctx, e.Compaction, repair)
 	span.Number(trace.Volume, int64(r.opts.Volume)).End(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.failedLocked(err)
+	r.failIfLogFailedLocked(err)
 	r.core.Built(e.Build, err)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
-// withoutGone returns e without the copies in sync that a rewrite does not wait for, because
+// withoutMissingShards returns e without the copies in sync that a rewrite does not wait for, because
 // all their shards are gone.
-func withoutGone(e volume.Entry, gone uint32) volume.Entry {
+func withoutMissingShards(e volume.Entry, gone uint32) volume.Entry {
 	if e.Coding != nil {
 		e.InSync = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return e.Coding.Shards(h.Copy)&^gone == 0 })
 	}
 	return e
 }
 
-// failedLocked ends this copy if err came from a log that has failed.
-func (r *Replica) failedLocked(err error) {
+// failIfLogFailedLocked ends this copy if err came from a log that has failed.
+func (r *Replica) failIfLogFailedLocked(err error) {
 	if err != nil && r.opts.Log.Failed() != nil {
 		r.failLocked(err)
 	}
@@ -153,9 +153,9 @@ func (r *Replica) finishCompaction(e FinishCompaction) {
 	length, sum, err := r.opts.Log.FinishCompaction(e.End)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.failedLocked(err)
+	r.failIfLogFailedLocked(err)
 	r.core.Finished(e.Build, length, sum, err)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
 // dropCompaction removes new files once nothing writes to them any more. Files
@@ -171,9 +171,9 @@ func (r *Replica) dropCompaction(built <-chan struct{}) {
 	if err != nil && r.core.failed == nil {
 		r.opts.Logger.Warn("cannot remove the new files of a compaction", "volume", r.opts.Volume, "err", err)
 	}
-	r.failedLocked(err)
+	r.failIfLogFailedLocked(err)
 	r.core.Dropped()
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
 // switchGeneration replaces the old files by the new ones. Nothing else may use
@@ -188,32 +188,32 @@ func (r *Replica) switchGeneration(start volume.EpochStart) {
 		r.failLocked(fmt.Errorf("switch to generation %d: %w", start.Generation, err))
 		return
 	}
-	for _, c := range r.confirms {
-		c.need = 0 // an offset of the old files, all of which were committed
+	for _, c := range r.barrierWaiters {
+		c.needsCommitted = 0 // an offset of the old files, all of which were committed
 	}
 	r.core.Switched(r.opts.Log.Epochs(), r.opts.Log.End())
-	r.effectsLocked()
+	r.applyEffectsLocked()
 	r.opts.Logger.Debug("volume switched to the compacted files", "volume", r.opts.Volume, "generation", start.Generation, "epoch", start.Epoch, "bytes", start.Start)
 }
 
 // watchCompactionLocked starts a watch over the attempt that this copy leads.
 func (r *Replica) watchCompactionLocked() {
-	if doing, _ := r.core.Compacting(); doing == "" || r.compactor.watching || r.closed {
+	if stage, _ := r.core.Compacting(); stage == "" || r.compactor.watching || r.closed {
 		return
 	}
 	r.compactor.watching = true
 	r.goLocked(r.watchCompaction)
 }
 
-var errCompactionLate = errors.New("it took too long")
+var errCompactionTimeout = errors.New("it took too long")
 
 // watchCompaction gives up an attempt that makes no progress.
 func (r *Replica) watchCompaction() {
 	tick := time.NewTicker(compactTick)
 	defer tick.Stop()
 	size := r.opts.Log.End()
-	limit := buildStuck + time.Duration(size/buildSlow)*time.Second
-	was, since, done := "", time.Now(), int64(0)
+	limit := buildStallLimit + time.Duration(size/minBuildRate)*time.Second
+	lastStage, since, lastBytes := "", time.Now(), int64(0)
 	for {
 		select {
 		case <-r.ctx.Done():
@@ -221,36 +221,36 @@ func (r *Replica) watchCompaction() {
 		case <-tick.C:
 		}
 		r.mu.Lock()
-		doing, _ := r.core.Compacting()
-		if doing == "" {
+		stage, _ := r.core.Compacting()
+		if stage == "" {
 			r.compactor.watching = false
 			r.mu.Unlock()
 			return
 		}
 		now := time.Now()
-		if n := r.opts.Log.Compacted(); doing != was || n != done {
-			was, since, done = doing, now, n
+		if n := r.opts.Log.Compacted(); stage != lastStage || n != lastBytes {
+			lastStage, since, lastBytes = stage, now, n
 			r.opts.Changed() // Report shows the progress
 		}
-		most := limit
-		if r.core.paused() {
-			most = pauseLimit
+		timeout := limit
+		if r.core.writesPaused() {
+			timeout = maxWritePause
 		}
-		if now.Sub(since) > most {
-			r.core.AbortCompaction(errCompactionLate)
-			r.effectsLocked()
+		if now.Sub(since) > timeout {
+			r.core.AbortCompaction(errCompactionTimeout)
+			r.applyEffectsLocked()
 		}
 		r.mu.Unlock()
 	}
 }
 
-// compactionShown returns the compaction state for Report. An attempt that gave way leaves no text.
-func (r *Replica) compactionShown() (text string, underWay bool) {
-	doing, last := r.core.Compacting()
+// compactionStatusLocked returns the compaction state for Report. An attempt that gave way leaves no text.
+func (r *Replica) compactionStatusLocked() (text string, underWay bool) {
+	stage, last := r.core.Compacting()
 	switch {
-	case doing != "":
-		return doing, true
-	case last != nil && !errors.As(last, &gaveWay{}):
+	case stage != "":
+		return stage, true
+	case last != nil && !errors.As(last, &interruptedError{}):
 		return "abandoned: " + last.Error(), false
 	}
 	return "", false

@@ -45,34 +45,34 @@ type Core struct {
 	failed    error // permanent
 	diverged  error // in the current epoch; cleared by the next one
 
-	entering volume.EpochStart // EnterEpoch was emitted, and Entered was not called yet
-	plan     *plan             // OnHello returned an Adopt, and Adopted was not called yet
-	inFlight int64             // end of the log with the bytes that OnBatch accepted; 0 once Followed was called
+	entering    volume.EpochStart // EnterEpoch was emitted, and Entered was not called yet
+	attaching   *pendingAttach    // OnHello returned an Adopt, and Adopted was not called yet
+	acceptedEnd int64             // end of the log with the bytes that OnBatch accepted; 0 once Followed was called
 
-	led    volume.Epoch // the newest epoch entered as primary by this run of the process
-	holds  bool         // pending writes may wait here: this copy led and was not deposed since, though it may be entering another epoch of its own
-	peers  map[volume.Holder]*peerState
-	seq    uint64 // of the last batch
-	asked  []volume.Ask
-	yield  bool
-	waits  uint64 // the newest barrier issued
-	follow stream
+	ledEpoch      volume.Epoch // the newest epoch entered as primary by this run of the process
+	holdsWrites   bool         // pending writes may wait here: this copy led and was not deposed since, though it may be entering another epoch of its own
+	peers         map[volume.Holder]*peerState
+	seq           uint64 // of the last batch
+	openRequests  []volume.Ask
+	wantsHandOver bool
+	barrierSeq    uint64 // the newest barrier issued
+	followed      stream
 
 	// For rule R25, see core_restored.go.
-	recent    bool  // epochs that it learns of from now on began after this run of the process did
-	asking    bool  // an AskLead is open whose answer may say so
-	compared  bool  // see Compared
-	behind    bool  // its last answer to a primary was CodeBehind
-	contests  bool  // see Contests
-	contested bool  // Contest has been called
-	announced int64 // the end in the last Hello that it accepted
-	yields    int   // to longer copies, since it last followed or committed
+	trustsNewEpochs bool  // epochs that it learns of from now on began after this run of the process did
+	leadRequested   bool  // an AskLead is open whose answer may say so
+	compared        bool  // see Compared
+	behind          bool  // its last answer to a primary was CodeBehind
+	contests        bool  // see Contests
+	contested       bool  // Contest has been called
+	announcedEnd    int64 // the end in the last Hello that it accepted
+	handOvers       int   // to longer copies, since it last followed or committed
 
-	work     work
-	attempt  *attempt // under way
-	attempts uint64   // counts them
-	aborted  error    // why the last attempt was abandoned
-	answers  []Message
+	files       newFiles
+	attempt     *compactionAttempt // under way
+	attempts    uint64             // counts them
+	abortReason error              // why the last attempt was abandoned
+	responses   []Message
 
 	effects []Effect
 }
@@ -90,21 +90,21 @@ type CoreState struct {
 
 // peerState is what the primary knows of another copy in the current epoch.
 type peerState struct {
-	stream   uint64 // of the last Hello; messages of other streams are ignored (rule R8)
-	attached bool   // it answered that Hello with a Welcome
-	durable  int64
-	acked    uint64 // highest sequence number acknowledged
-	adding   bool   // the leader was asked to add it to the copies in sync; it counts until a newer epoch (rule R9)
-	suspect  bool
-	leaving  bool   // it announced that it is about to stop, and has not come back since
-	refused  Code   // why it is unfit to follow this log; "" if it is fit
-	abort    uint64 // an abandoned compaction attempt that it has not been notified of; 0 for none
-	claim    claim  // for the rest of the epoch
-	has      int64  // with a claim: the end of its log
+	stream         uint64 // of the last Hello; messages of other streams are ignored (rule R8)
+	attached       bool   // it answered that Hello with a Welcome
+	durable        int64
+	ackedSeq       uint64 // highest sequence number acknowledged
+	adding         bool   // the leader was asked to add it to the copies in sync; it counts until a newer epoch (rule R9)
+	suspect        bool
+	leaving        bool   // it announced that it is about to stop, and has not come back since
+	refused        Code   // why it is unfit to follow this log; "" if it is fit
+	abortedAttempt uint64 // an abandoned compaction attempt that it has not been notified of; 0 for none
+	claim          claim  // for the rest of the epoch
+	claimedEnd     int64  // with a claim: the end of its log
 }
 
-// plan is an Adopt under way.
-type plan struct {
+// pendingAttach is an Adopt under way.
+type pendingAttach struct {
 	stream uint64
 	epoch  volume.Epoch
 	epochs []volume.EpochStart
@@ -161,7 +161,7 @@ func (Unfollow) effect()       {}
 // index to Cut and fsyncs them, unless Cut is -1. Then it replaces its epoch
 // list by Epochs, durably and atomically, and calls Core.Adopted. The order
 // matters: a copy that had the list before the cut would claim its own bytes
-// for the primary's epochs. If there was no space, it calls Core.NotAdopted;
+// for the primary's epochs. If there was no space, it calls Core.NotAttached;
 // after any other error, Core.Fail.
 type Adopt struct {
 	Stream uint64
@@ -174,10 +174,10 @@ func NewCore(self volume.Holder, id volume.ID, st CoreState) *Core {
 	c := &Core{
 		self: self, id: id, epochs: slices.Clone(st.Epochs),
 		end: st.End, durable: min(st.Durable, st.End), committed: min(st.Committed, st.Durable),
-		peers: map[volume.Holder]*peerState{}, recent: len(st.Epochs) == 0,
+		peers: map[volume.Holder]*peerState{}, trustsNewEpochs: len(st.Epochs) == 0,
 	}
 	if p := st.Prepared; p != nil {
-		c.work = work{phase: ready, job: job{what: p.Compaction}, length: p.Length, sum: p.Checksum}
+		c.files = newFiles{phase: phaseReady, job: compactionJob{compaction: p.Compaction}, length: p.Length, checksum: p.Checksum}
 	}
 	return c
 }
@@ -205,69 +205,69 @@ func (c *Core) Learn(e volume.Entry) {
 	old := c.entry
 	c.entry = e
 	if e.Epoch > old.Epoch {
-		c.asked, c.yield, c.diverged = nil, false, nil
-		c.decided(e)
-		if !c.primary() {
+		c.openRequests, c.wantsHandOver, c.diverged = nil, false, nil
+		c.endAttempt(e)
+		if !c.isPrimary() {
 			c.depose()
 		}
-		if c.follow.id != 0 && e.Epoch > c.follow.epoch {
-			c.emit(Unfollow{c.follow.id})
-			c.follow = stream{}
+		if c.followed.id != 0 && e.Epoch > c.followed.epoch {
+			c.emit(Unfollow{c.followed.id})
+			c.followed = stream{}
 		}
 	}
 	if c.Leading() {
-		c.newPeers(old)
+		c.updatePeers(old)
 	}
-	c.settle()
+	c.reconcile()
 }
 
-// newPeers attaches to copies that began to join within the epoch, and forgets
+// updatePeers attaches to copies that began to join within the epoch, and forgets
 // copies that the entry no longer names. A copy that the leader was asked to
 // add is kept, because that question may still arrive.
-func (c *Core) newPeers(old volume.Entry) {
-	now := c.Peers()
+func (c *Core) updatePeers(old volume.Entry) {
+	peers := c.Peers()
 	for h, p := range c.peers {
-		if !slices.Contains(now, h) && !p.adding {
+		if !slices.Contains(peers, h) && !p.adding {
 			delete(c.peers, h)
 		}
 	}
-	for _, h := range now {
+	for _, h := range peers {
 		if !slices.Contains(old.InSync, h) && !slices.Contains(old.Joining, h) {
 			c.emit(Reattach{h})
 		}
 	}
 }
 
-// settle starts what the state now calls for: entering an epoch, or questions
+// reconcile starts what the state now calls for: entering an epoch, or questions
 // to the leader. Every method that changes the state ends with it.
-func (c *Core) settle() {
-	c.advance()
-	c.outcome()
-	if c.primary() && c.failed == nil && !c.busy() && c.entry.Epoch > newest(c.epochs) && !c.outdated() && c.mayEnter() {
+func (c *Core) reconcile() {
+	c.advanceAttempt()
+	c.reconcileNewFiles()
+	if c.isPrimary() && c.failed == nil && !c.logChangePending() && c.entry.Epoch > newestEpoch(c.epochs) && !c.missedCompaction() && c.mayEnterEpoch() {
 		c.entering = volume.EpochStart{Epoch: c.entry.Epoch, Start: c.end, Generation: c.entry.Generation}
 		c.emit(EnterEpoch(c.entering))
 	}
-	c.count()
-	c.advance()
-	c.compare()
-	c.keepForked()
-	for _, ask := range c.wanted() {
-		if !slices.ContainsFunc(c.asked, func(a volume.Ask) bool { return same(a, ask) }) {
-			c.asked = append(c.asked, ask)
-			c.asking = c.asking || ask.Kind == volume.AskLead
-			c.emit(AskLeader{ask})
+	c.advanceCommit()
+	c.advanceAttempt()
+	c.updateCompared()
+	c.commitForkedLog()
+	for _, req := range c.neededRequests() {
+		if !slices.ContainsFunc(c.openRequests, func(a volume.Ask) bool { return sameRequest(a, req) }) {
+			c.openRequests = append(c.openRequests, req)
+			c.leadRequested = c.leadRequested || req.Kind == volume.AskLead
+			c.emit(AskLeader{req})
 		}
 	}
 }
 
-// busy reports whether a change of the log is under way whose result was not
+// logChangePending reports whether a change of the log is under way whose result was not
 // reported yet.
-func (c *Core) busy() bool {
-	return c.entering.Epoch != 0 || c.plan != nil || c.inFlight != 0 || c.work.phase == finishing || c.work.phase == switching
+func (c *Core) logChangePending() bool {
+	return c.entering.Epoch != 0 || c.attaching != nil || c.acceptedEnd != 0 || c.files.phase == phaseFinishing || c.files.phase == phaseSwitching
 }
 
-// primary reports whether the newest entry makes this very copy the primary.
-func (c *Core) primary() bool {
+// isPrimary reports whether the newest entry makes this very copy the primary.
+func (c *Core) isPrimary() bool {
 	return c.entry.Primary == c.self.Node && slices.Contains(c.entry.InSync, c.self)
 }
 
@@ -280,8 +280,8 @@ func (c *Core) Entered(epoch volume.Epoch) {
 	c.epochs = append(slices.Clip(c.epochs), c.entering)
 	c.durable = max(c.durable, c.entering.Start)
 	c.entering = volume.EpochStart{}
-	c.entered(epoch)
-	c.settle()
+	c.startLeading(epoch)
+	c.reconcile()
 }
 
 // NotEntered reports that EnterEpoch changed nothing because there was no space.
@@ -291,16 +291,16 @@ func (c *Core) NotEntered(epoch volume.Epoch) {
 		return
 	}
 	c.entering = volume.EpochStart{}
-	c.settle()
+	c.reconcile()
 }
 
-// entered starts to lead in an epoch that has just become durable, unless the
+// startLeading starts to lead in an epoch that has just become durable, unless the
 // entry has moved on or names another primary.
-func (c *Core) entered(epoch volume.Epoch) {
-	if c.entry.Epoch != epoch || !c.primary() {
+func (c *Core) startLeading(epoch volume.Epoch) {
+	if c.entry.Epoch != epoch || !c.isPrimary() {
 		return
 	}
-	c.led, c.holds, c.recent, c.behind, c.contests = epoch, true, true, false, false
+	c.ledEpoch, c.holdsWrites, c.trustsNewEpochs, c.behind, c.contests = epoch, true, true, false, false
 	c.peers = map[volume.Holder]*peerState{}
 	for _, h := range c.Peers() {
 		c.emit(Reattach{h})
@@ -313,7 +313,7 @@ func (c *Core) Appended(end int64) {
 		return
 	}
 	c.end = max(c.end, end)
-	c.settle()
+	c.reconcile()
 }
 
 // Synced reports that everything up to durable has been fsynced.
@@ -322,7 +322,7 @@ func (c *Core) Synced(durable int64) {
 		return
 	}
 	c.durable = min(max(c.durable, durable), c.end)
-	c.settle()
+	c.reconcile()
 }
 
 // Fail reports that the log can never be written again (rule R5). What was
@@ -333,24 +333,24 @@ func (c *Core) Fail(err error) {
 	}
 	c.failed = err
 	c.end = c.durable
-	c.entering, c.plan, c.inFlight = volume.EpochStart{}, nil, 0
-	if c.work.phase == switching {
-		c.work.phase = idle
+	c.entering, c.attaching, c.acceptedEnd = volume.EpochStart{}, nil, 0
+	if c.files.phase == phaseSwitching {
+		c.files.phase = phaseIdle
 	}
-	if c.follow.id != 0 {
-		c.emit(Unfollow{c.follow.id})
-		c.follow = stream{}
+	if c.followed.id != 0 {
+		c.emit(Unfollow{c.followed.id})
+		c.followed = stream{}
 	}
 	c.depose()
-	c.settle()
+	c.reconcile()
 }
 
 // depose ends pending writes. A copy may lose the lead while it enters a second
 // epoch of its own. Writes that have been pending since the first are void
 // then, too.
 func (c *Core) depose() {
-	if c.holds {
-		c.holds = false
+	if c.holdsWrites {
+		c.holdsWrites = false
 		c.emit(Depose{})
 	}
 }
@@ -358,23 +358,23 @@ func (c *Core) depose() {
 // Yield asks the leader for another primary, as before a planned stop or when
 // the disk is slow. This copy goes on leading until it learns of a newer epoch.
 func (c *Core) Yield() {
-	c.yield = true
-	c.settle()
+	c.wantsHandOver = true
+	c.reconcile()
 }
 
 // Retry repeats all questions that have no outcome yet.
 func (c *Core) Retry() {
-	c.asked, c.asking = nil, false
-	if c.attempt != nil && c.attempt.step == asking {
-		c.attempt.renew = true
+	c.openRequests, c.leadRequested = nil, false
+	if c.attempt != nil && c.attempt.step == stepRequested {
+		c.attempt.needsNewEpoch = true
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // Leading reports whether the newest entry known makes this copy primary, and
 // this run of the process has entered its epoch.
 func (c *Core) Leading() bool {
-	return c.led != 0 && c.led == c.entry.Epoch && c.primary()
+	return c.ledEpoch != 0 && c.ledEpoch == c.entry.Epoch && c.isPrimary()
 }
 
 // Writable returns nil if this copy may take writes, and otherwise the reason
@@ -383,34 +383,34 @@ func (c *Core) Writable() error {
 	switch {
 	case c.failed != nil:
 		return fmt.Errorf("%w: volume %d: the copy on this node failed: %w", volume.ErrReadOnly, c.id, c.failed)
-	case !c.primary():
+	case !c.isPrimary():
 		return &volume.NotPrimaryError{Volume: c.id, Primary: c.entry.Primary}
 	case !c.Leading():
 		return fmt.Errorf("%w: volume %d: this copy has not started as the primary of epoch %d yet", volume.ErrUnavailable, c.id, c.entry.Epoch)
 	case c.entry.Fork != nil:
 		return fmt.Errorf("%w: volume %d: its copies have different files; see weedd status", volume.ErrReadOnly, c.id)
 	case c.Outdone():
-		return c.errOutdone()
+		return c.errPeerHasMore()
 	case c.entry.State == volume.StateReadOnly || c.entry.State == volume.StateExpired:
 		return &volume.ReadOnlyError{Volume: c.id, State: c.entry.State}
 	case c.entry.State == volume.StateNew:
 		// The files of a new volume may still be created again (rule R6), so no
 		// write may be acknowledged in it.
 		return fmt.Errorf("%w: volume %d is new, and not all of its copies exist yet", volume.ErrUnavailable, c.id)
-	case c.paused():
+	case c.writesPaused():
 		return fmt.Errorf("%w: volume %d: writes are paused while a compaction finishes", volume.ErrUnavailable, c.id)
-	case !c.enough():
+	case !c.hasMinCopies():
 		return fmt.Errorf("%w: volume %d has %s in sync and needs %d", volume.ErrUnavailable, c.id,
 			volume.Count(len(c.entry.InSync), "copy"), c.entry.MinCopies())
 	}
 	return nil
 }
 
-// enough reports whether enough copies are in sync to acknowledge a write.
-func (c *Core) enough() bool { return len(c.entry.InSync) >= c.entry.MinCopies() }
+// hasMinCopies reports whether enough copies are in sync to acknowledge a write.
+func (c *Core) hasMinCopies() bool { return len(c.entry.InSync) >= c.entry.MinCopies() }
 
 // Following returns the stream that this copy acknowledges.
-func (c *Core) Following() (stream uint64, ok bool) { return c.follow.id, c.follow.id != 0 }
+func (c *Core) Following() (stream uint64, ok bool) { return c.followed.id, c.followed.id != 0 }
 
 // Committed is how many bytes are known durable on every copy that counts.
 func (c *Core) Committed() int64 { return c.committed }
@@ -425,7 +425,7 @@ func (c *Core) Entry() volume.Entry { return c.entry }
 func (c *Core) Epochs() []volume.EpochStart { return c.epochs }
 
 // Epoch is the newest epoch made durable by this copy, 0 for none.
-func (c *Core) Epoch() volume.Epoch { return newest(c.epochs) }
+func (c *Core) Epoch() volume.Epoch { return newestEpoch(c.epochs) }
 
 // Generation returns the generation of this copy's files.
 func (c *Core) Generation() uint32 {
@@ -445,8 +445,8 @@ func (c *Core) Failure() error {
 	return c.diverged
 }
 
-// Asking reports whether a question to the leader is still open.
-func (c *Core) Asking() bool { return len(c.asked) > 0 }
+// HasOpenRequests reports whether a question to the leader is still open.
+func (c *Core) HasOpenRequests() bool { return len(c.openRequests) > 0 }
 
 // Status is a snapshot of a Core, for display.
 type Status struct {
@@ -473,7 +473,7 @@ type PeerStatus struct {
 
 // Status returns a snapshot of the current state.
 func (c *Core) Status() Status {
-	s := Status{Entry: c.entry, Epoch: c.Epoch(), Leading: c.Leading(), Following: c.follow.id != 0,
+	s := Status{Entry: c.entry, Epoch: c.Epoch(), Leading: c.Leading(), Following: c.followed.id != 0,
 		End: c.end, Durable: c.durable, Committed: c.committed, Failure: c.Failure()}
 	if s.Leading {
 		for _, h := range slices.SortedFunc(maps.Keys(c.peers), compareHolders) {

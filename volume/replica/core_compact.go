@@ -24,70 +24,70 @@ import (
 // A compaction of a volume in shards is a rewrite (rule R23). Only some copies take
 // part in it, and the decision drops all others.
 
-// phase is the state of one copy's new files.
-type phase byte
+// filesPhase is the state of one copy's new files.
+type filesPhase byte
 
 const (
-	idle      phase = iota
-	building        // BuildCompaction was emitted
-	built           // up to what was committed when the attempt began
-	finishing       // FinishCompaction was emitted: the log must not change
-	ready           // durably, so it survives a restart; ended by an entry of a newer epoch, or by the primary
-	dropping        // DropCompaction was emitted
-	switching       // SwitchGeneration was emitted: the log changes
+	phaseIdle      filesPhase = iota
+	phaseBuilding             // BuildCompaction was emitted
+	phaseBuilt                // up to what was committed when the attempt began
+	phaseFinishing            // FinishCompaction was emitted: the log must not change
+	phaseReady                // durably, so it survives a restart; ended by an entry of a newer epoch, or by the primary
+	phaseDropping             // DropCompaction was emitted
+	phaseSwitching            // SwitchGeneration was emitted: the log changes
 )
 
-// work is the state of a compaction on one copy.
-type work struct {
-	phase  phase
-	job    job
-	build  uint64 // counts the builds of this copy, and names the newest
-	doomed bool   // to be dropped once FinishCompaction has ended
-	length int64
-	sum    uint32 // of the new .dat, when ready
-	next   *job   // started once the present new files are dropped
+// newFiles is the state of a compaction on one copy.
+type newFiles struct {
+	phase       filesPhase
+	job         compactionJob
+	build       uint64 // counts the builds of this copy, and names the newest
+	dropPending bool   // to be dropped once FinishCompaction has ended
+	length      int64
+	checksum    uint32         // of the new .dat, when ready
+	nextJob     *compactionJob // started once the present new files are dropped
 
-	epoch  volume.Epoch // of the newest attempt heard of,
-	newest uint64       // and its number; earlier attempts are ignored
+	newestEpoch   volume.Epoch // of the newest attempt heard of,
+	newestAttempt uint64       // and its number; earlier attempts are ignored
 }
 
-// job is one attempt, as announced to one copy.
-type job struct {
-	number uint64 // counted by the primary; 0 after a restart
-	stream uint64 // by which the primary announced it; 0 on the primary itself
-	what   volume.Compaction
+// compactionJob is one attempt, as announced to one copy.
+type compactionJob struct {
+	number     uint64 // counted by the primary; 0 after a restart
+	stream     uint64 // by which the primary announced it; 0 on the primary itself
+	compaction volume.Compaction
 }
 
-// step is the progress of an attempt.
-type step byte
+// attemptStep is the progress of an attempt.
+type attemptStep byte
 
 const (
-	copiesBuild step = iota
-	pausing          // PauseWrites was emitted
-	committing       // nothing is appended any more; the rest is being committed
-	copiesFinish
-	asking // the leader was asked: the outcome is open until a newer epoch is known
+	stepBuilding   attemptStep = iota
+	stepPausing                // PauseWrites was emitted
+	stepCommitting             // nothing is appended any more; the rest is being committed
+	stepFinishing
+	stepRequested // the leader was asked: the outcome is open until a newer epoch is known
 )
 
-// attempt is the state of a compaction on the primary.
-type attempt struct {
-	number uint64
-	what   volume.Compaction
-	step   step
-	end    int64 // of the log, once all of it is committed
-	parts  map[volume.Holder]*part
-	others []volume.Holder // the keys of parts, in the order of the entry
-	shards bool            // it is a rewrite
-	renew  bool            // the request got no response: only a new epoch ends the pause
+// compactionAttempt is the state of a compaction on the primary.
+type compactionAttempt struct {
+	number        uint64
+	compaction    volume.Compaction
+	step          attemptStep
+	end           int64 // of the log, once all of it is committed
+	participants  map[volume.Holder]*participant
+	others        []volume.Holder // the keys of parts, in the order of the entry
+	isRewrite     bool            // it is a rewrite
+	needsNewEpoch bool            // the request got no response: only a new epoch ends the pause
 }
 
-// part is what the primary knows of another copy's new files.
-type part struct {
-	stream       uint64 // if it ends, so does the attempt
-	told, finish bool   // it was sent Compact, Finish
-	built, ready bool
-	length       int64
-	sum          uint32
+// participant is what the primary knows of another copy's new files.
+type participant struct {
+	stream                  uint64 // if it ends, so does the attempt
+	sentCompact, sentFinish bool   // it was sent Compact, Finish
+	built, ready            bool
+	length                  int64
+	checksum                uint32
 }
 
 // Prepared describes new files that recovery found ready.
@@ -147,37 +147,37 @@ func (CompactionEnded) effect()  {}
 // before clock are left out. An error says why it cannot start now; nothing has
 // changed then.
 func (c *Core) Compact(clock time.Time) error {
-	return c.begin(&attempt{others: c.counted(), what: volume.Compaction{Clock: clock}})
+	return c.beginAttempt(&compactionAttempt{others: c.requiredPeers(), compaction: volume.Compaction{Clock: clock}})
 }
 
 // Rewrite is Compact for a volume in shards.
 func (c *Core) Rewrite(clock time.Time, r volume.Rewrite) error {
-	others := slices.DeleteFunc(c.counted(), func(h volume.Holder) bool { return !slices.Contains(r.Copies, h) })
+	others := slices.DeleteFunc(c.requiredPeers(), func(h volume.Holder) bool { return !slices.Contains(r.Copies, h) })
 	if !slices.Contains(r.Copies, c.self) || len(others) != len(r.Copies)-1 {
 		return fmt.Errorf("%w: volume %d: a rewrite needs the primary, and only copies in sync", volume.ErrBadRequest, c.id)
 	}
-	return c.begin(&attempt{others: others, shards: true, what: volume.Compaction{Clock: clock, Gone: r.Gone}})
+	return c.beginAttempt(&compactionAttempt{others: others, isRewrite: true, compaction: volume.Compaction{Clock: clock, Gone: r.Gone}})
 }
 
-// begin fills in the rest of a, and starts it.
-func (c *Core) begin(a *attempt) error {
-	if err := c.compactable(a); err != nil {
+// beginAttempt fills in the rest of a, and starts it.
+func (c *Core) beginAttempt(a *compactionAttempt) error {
+	if err := c.checkCompactable(a); err != nil {
 		return fmt.Errorf("compact volume %d: %w", c.id, err)
 	}
 	c.attempts++
-	a.number, a.parts = c.attempts, map[volume.Holder]*part{}
-	a.what.Epoch, a.what.Generation, a.what.At = c.led, c.Generation()+1, c.committed
+	a.number, a.participants = c.attempts, map[volume.Holder]*participant{}
+	a.compaction.Epoch, a.compaction.Generation, a.compaction.At = c.ledEpoch, c.Generation()+1, c.committed
 	for _, h := range a.others {
-		a.parts[h] = &part{stream: c.peers[h].stream}
+		a.participants[h] = &participant{stream: c.peers[h].stream}
 	}
-	c.attempt, c.aborted = a, nil
-	c.work.next = &job{number: a.number, what: a.what}
+	c.attempt, c.abortReason = a, nil
+	c.files.nextJob = &compactionJob{number: a.number, compaction: a.compaction}
 	c.emit(Speak{})
-	c.settle()
+	c.reconcile()
 	return nil
 }
 
-func (c *Core) compactable(a *attempt) error {
+func (c *Core) checkCompactable(a *compactionAttempt) error {
 	unavailable := func(format string, args ...any) error {
 		return fmt.Errorf("%w: "+format, append([]any{volume.ErrUnavailable}, args...)...)
 	}
@@ -185,7 +185,7 @@ func (c *Core) compactable(a *attempt) error {
 		return err
 	}
 	switch {
-	case c.attempt != nil || c.work.phase != idle:
+	case c.attempt != nil || c.files.phase != phaseIdle:
 		return unavailable("a compaction is running or being cleaned up")
 	case c.committed < c.Base():
 		return unavailable("some writes of earlier epochs are not committed yet")
@@ -195,20 +195,20 @@ func (c *Core) compactable(a *attempt) error {
 			return unavailable("copy %s on node %s is not following the primary", h.Copy, h.Node)
 		}
 	}
-	return c.settled(a)
+	return c.checkCopiesStable(a)
 }
 
-// settled returns an error if the set of copies is changing: one of them would
+// checkCopiesStable returns an error if the set of copies is changing: one of them would
 // be left with files of the old generation. The same holds for shards, which
 // are made from the old files. A rewrite drops the shards and the joining copies.
-func (c *Core) settled(a *attempt) error {
-	if coding := c.entry.Coding; a.shards != (coding != nil) || a.shards && coding.Stage == volume.CodingBegun {
+func (c *Core) checkCopiesStable(a *compactionAttempt) error {
+	if coding := c.entry.Coding; a.isRewrite != (coding != nil) || a.isRewrite && coding.Stage == volume.CodingBegun {
 		return fmt.Errorf("%w: the volume has gone into shards or out of them", volume.ErrUnavailable)
 	}
-	if len(c.entry.Joining) > 0 && !a.shards || slices.ContainsFunc(c.counted(), c.adding) {
+	if len(c.entry.Joining) > 0 && !a.isRewrite || slices.ContainsFunc(c.requiredPeers(), c.isBeingAdded) {
 		return fmt.Errorf("%w: a copy is joining", volume.ErrUnavailable)
 	}
-	if c.yield {
+	if c.wantsHandOver {
 		return fmt.Errorf("%w: another copy is about to become the primary", volume.ErrUnavailable)
 	}
 	return nil
@@ -217,120 +217,120 @@ func (c *Core) settled(a *attempt) error {
 // Paused reports that no append is under way. None starts as long as Writable
 // returns an error.
 func (c *Core) Paused(number uint64) {
-	if a := c.attempt; a != nil && a.number == number && a.step == pausing {
-		a.step = committing
+	if a := c.attempt; a != nil && a.number == number && a.step == stepPausing {
+		a.step = stepCommitting
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // AbortCompaction gives up the attempt under way. It does nothing once the
 // leader was asked, because a timeout is not an outcome.
 func (c *Core) AbortCompaction(why error) {
-	c.abort(why)
-	c.settle()
+	c.abortAttempt(why)
+	c.reconcile()
 }
 
-func (c *Core) abort(why error) {
+func (c *Core) abortAttempt(why error) {
 	a := c.attempt
-	if a == nil || a.step == asking {
+	if a == nil || a.step == stepRequested {
 		return
 	}
-	c.attempt, c.aborted = nil, why
-	for h, part := range a.parts {
-		if p := c.peers[h]; p != nil && part.told && p.stream == part.stream {
-			p.abort = a.number
+	c.attempt, c.abortReason = nil, why
+	for h, part := range a.participants {
+		if p := c.peers[h]; p != nil && part.sentCompact && p.stream == part.stream {
+			p.abortedAttempt = a.number
 		}
 	}
 	c.emit(Speak{})
-	c.emit(CompactionEnded{Compaction: a.what, Err: why})
+	c.emit(CompactionEnded{Compaction: a.compaction, Err: why})
 }
 
-// decided ends the attempt: e, the entry of a newer epoch, is the decision.
-func (c *Core) decided(e volume.Entry) {
+// endAttempt ends the attempt: e, the entry of a newer epoch, is the decision.
+func (c *Core) endAttempt(e volume.Entry) {
 	a := c.attempt
 	if a == nil {
 		return
 	}
 	c.attempt = nil
-	if e.Generation < a.what.Generation {
-		c.aborted = gaveWay{fmt.Errorf("%w: volume %d: epoch %d began with the old files", volume.ErrStale, c.id, e.Epoch)}
+	if e.Generation < a.compaction.Generation {
+		c.abortReason = interruptedError{fmt.Errorf("%w: volume %d: epoch %d began with the old files", volume.ErrStale, c.id, e.Epoch)}
 	}
-	c.emit(CompactionEnded{Compaction: a.what, Err: c.aborted})
+	c.emit(CompactionEnded{Compaction: a.compaction, Err: c.abortReason})
 }
 
-// paused reports whether a compaction keeps the log from being changed.
-func (c *Core) paused() bool {
-	return c.work.phase == finishing || c.attempt != nil && c.attempt.step >= committing
+// writesPaused reports whether a compaction keeps the log from being changed.
+func (c *Core) writesPaused() bool {
+	return c.files.phase == phaseFinishing || c.attempt != nil && c.attempt.step >= stepCommitting
 }
 
-// advance moves the attempt forward as far as it can go now.
-func (c *Core) advance() {
+// advanceAttempt moves the attempt forward as far as it can go now.
+func (c *Core) advanceAttempt() {
 	a := c.attempt
-	if a == nil || a.step == asking {
+	if a == nil || a.step == stepRequested {
 		return
 	}
 	if c.failed != nil {
-		c.abort(c.failed)
+		c.abortAttempt(c.failed)
 		return
 	}
-	if err := c.hindered(a); err != nil {
-		c.abort(gaveWay{err})
+	if err := c.checkInterrupted(a); err != nil {
+		c.abortAttempt(interruptedError{err})
 		return
 	}
-	all := func(ok func(*part) bool) bool {
-		for _, p := range a.parts {
+	allCopies := func(ok func(*participant) bool) bool {
+		for _, p := range a.participants {
 			if !ok(p) {
 				return false
 			}
 		}
-		return c.work.job.number == a.number
+		return c.files.job.number == a.number
 	}
 	switch a.step {
-	case copiesBuild:
-		if c.work.phase == built && all(func(p *part) bool { return p.built }) {
-			a.step = pausing
+	case stepBuilding:
+		if c.files.phase == phaseBuilt && allCopies(func(p *participant) bool { return p.built }) {
+			a.step = stepPausing
 			c.emit(PauseWrites{a.number})
 		}
-	case committing:
+	case stepCommitting:
 		if c.committed == c.end && c.durable == c.end {
-			a.step, a.end = copiesFinish, c.end
-			c.finish(c.end)
+			a.step, a.end = stepFinishing, c.end
+			c.finishNewFiles(c.end)
 			c.emit(Speak{})
 		}
-	case copiesFinish:
-		if c.work.phase != ready || !all(func(p *part) bool { return p.ready }) {
+	case stepFinishing:
+		if c.files.phase != phaseReady || !allCopies(func(p *participant) bool { return p.ready }) {
 			return
 		}
-		for h, p := range a.parts {
-			if p.length != c.work.length || p.sum != c.work.sum {
-				c.abort(fmt.Errorf("%w: volume %d: the new files of copy %s on node %s differ from the primary's", volume.ErrCorrupt, c.id, h.Copy, h.Node))
+		for h, p := range a.participants {
+			if p.length != c.files.length || p.checksum != c.files.checksum {
+				c.abortAttempt(fmt.Errorf("%w: volume %d: the new files of copy %s on node %s differ from the primary's", volume.ErrCorrupt, c.id, h.Copy, h.Node))
 				return
 			}
 		}
-		a.step = asking
+		a.step = stepRequested
 	}
 }
 
-// gaveWay is the error of an attempt that has ended because the volume or its copies changed, as
+// interruptedError is the error of an attempt that has ended because the volume or its copies changed, as
 // in a move, a restart or an operator's command. Nothing is wrong with the compaction.
-type gaveWay struct{ error }
+type interruptedError struct{ error }
 
-func (e gaveWay) Unwrap() error { return e.error }
+func (e interruptedError) Unwrap() error { return e.error }
 
-// hindered returns the change that an attempt must give way to, or nil.
-func (c *Core) hindered(a *attempt) error {
+// checkInterrupted returns the change that an attempt must give way to, or nil.
+func (c *Core) checkInterrupted(a *compactionAttempt) error {
 	switch {
-	case !c.Leading() || c.entry.Epoch != a.what.Epoch:
-		return fmt.Errorf("%w: epoch %d has passed", volume.ErrStale, a.what.Epoch)
+	case !c.Leading() || c.entry.Epoch != a.compaction.Epoch:
+		return fmt.Errorf("%w: epoch %d has passed", volume.ErrStale, a.compaction.Epoch)
 	case !c.entry.State.Changeable():
 		return fmt.Errorf("%w: the volume is %s", volume.ErrReadOnly, c.entry.State)
 	}
-	for h, part := range a.parts {
+	for h, part := range a.participants {
 		if p := c.peers[h]; p == nil || !p.attached || p.stream != part.stream || p.suspect || p.refused != "" {
 			return fmt.Errorf("%w: copy %s on node %s stopped following the primary", volume.ErrUnavailable, h.Copy, h.Node)
 		}
 	}
-	return c.settled(a)
+	return c.checkCopiesStable(a)
 }
 
 // Control returns the next message about a compaction for a follower, if there
@@ -340,21 +340,21 @@ func (c *Core) Control(to volume.Holder) (Message, bool) {
 	if p == nil || !p.attached || !c.Leading() {
 		return Message{}, false
 	}
-	if p.abort != 0 {
-		m := Message{Kind: KindAbortCompaction, Stream: p.stream, Attempt: p.abort}
-		p.abort = 0
+	if p.abortedAttempt != 0 {
+		m := Message{Kind: KindAbortCompaction, Stream: p.stream, Attempt: p.abortedAttempt}
+		p.abortedAttempt = 0
 		return m, true
 	}
 	a := c.attempt
-	if a == nil || a.step == asking || a.parts[to] == nil || a.parts[to].stream != p.stream {
+	if a == nil || a.step == stepRequested || a.participants[to] == nil || a.participants[to].stream != p.stream {
 		return Message{}, false
 	}
-	switch part := a.parts[to]; {
-	case !part.told:
-		part.told = true
-		return Message{Kind: KindCompact, Stream: p.stream, Attempt: a.number, Compaction: a.what, Committed: a.what.At}, true
-	case a.step == copiesFinish && !part.finish:
-		part.finish = true
+	switch part := a.participants[to]; {
+	case !part.sentCompact:
+		part.sentCompact = true
+		return Message{Kind: KindCompact, Stream: p.stream, Attempt: a.number, Compaction: a.compaction, Committed: a.compaction.At}, true
+	case a.step == stepFinishing && !part.sentFinish:
+		part.sentFinish = true
 		return Message{Kind: KindFinishCompaction, Stream: p.stream, Attempt: a.number, End: a.end}, true
 	}
 	return Message{}, false
@@ -363,27 +363,27 @@ func (c *Core) Control(to volume.Holder) (Message, bool) {
 // Answered handles what a follower says about its new files.
 func (c *Core) Answered(from volume.Holder, m Message) {
 	a := c.attempt
-	if c.current(from, m.Stream) == nil || a == nil || a.number != m.Attempt || a.parts[from] == nil {
+	if c.currentPeer(from, m.Stream) == nil || a == nil || a.number != m.Attempt || a.participants[from] == nil {
 		return
 	}
-	p := a.parts[from]
+	p := a.participants[from]
 	switch m.Kind {
 	case KindBuilt:
 		p.built = true
 	case KindReady:
-		if a.step == copiesFinish {
-			p.ready, p.length, p.sum = true, m.End, m.Checksum
+		if a.step == stepFinishing {
+			p.ready, p.length, p.checksum = true, m.End, m.Checksum
 		}
 	case KindCompactionFailed:
-		c.abort(fmt.Errorf("copy %s on node %s: %s", from.Copy, from.Node, m.Reason))
+		c.abortAttempt(fmt.Errorf("copy %s on node %s: %s", from.Copy, from.Node, m.Reason))
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // OnCompaction handles what the primary says about a compaction. Answers
 // returns the replies.
 func (c *Core) OnCompaction(m Message) {
-	if c.follow.id == 0 || m.Stream != c.follow.id {
+	if c.followed.id == 0 || m.Stream != c.followed.id {
 		return
 	}
 	switch m.Kind {
@@ -394,225 +394,225 @@ func (c *Core) OnCompaction(m Message) {
 	case KindAbortCompaction:
 		c.onAbort(m)
 	}
-	c.settle()
+	c.reconcile()
 }
 
 func (c *Core) onCompact(m Message) {
-	w := &c.work
-	if m.Compaction.Epoch != c.follow.epoch || w.epoch == m.Compaction.Epoch && m.Attempt <= w.newest {
+	w := &c.files
+	if m.Compaction.Epoch != c.followed.epoch || w.newestEpoch == m.Compaction.Epoch && m.Attempt <= w.newestAttempt {
 		return
 	}
-	w.epoch, w.newest = m.Compaction.Epoch, m.Attempt
-	next := job{number: m.Attempt, stream: m.Stream, what: m.Compaction}
-	c.commit(min(m.Committed, c.durable))
+	w.newestEpoch, w.newestAttempt = m.Compaction.Epoch, m.Attempt
+	next := compactionJob{number: m.Attempt, stream: m.Stream, compaction: m.Compaction}
+	c.commitUpTo(min(m.Committed, c.durable))
 	if c.committed < m.Compaction.At || m.Compaction.Generation != c.Generation()+1 {
-		c.answer(next, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("it is not where the compaction starts: it has committed %d bytes of generation %d", c.committed, c.Generation())})
+		c.queueResponse(next, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("it is not where the compaction starts: it has committed %d bytes of generation %d", c.committed, c.Generation())})
 		return
 	}
-	w.next = &next
-	w.doomed = w.phase == finishing
-	if w.phase == building || w.phase == built || w.phase == ready {
-		c.drop() // of an earlier attempt, which the primary has given up
+	w.nextJob = &next
+	w.dropPending = w.phase == phaseFinishing
+	if w.phase == phaseBuilding || w.phase == phaseBuilt || w.phase == phaseReady {
+		c.dropNewFiles() // of an earlier attempt, which the primary has given up
 	}
 }
 
 func (c *Core) onFinish(m Message) {
-	w := &c.work
-	if w.phase != built || w.job.number != m.Attempt || w.job.stream != m.Stream {
+	w := &c.files
+	if w.phase != phaseBuilt || w.job.number != m.Attempt || w.job.stream != m.Stream {
 		return
 	}
-	if c.busy() || c.end != m.End || c.durable != m.End {
-		c.answer(w.job, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("its log ends at %d, expected %d", c.end, m.End)})
-		c.drop()
+	if c.logChangePending() || c.end != m.End || c.durable != m.End {
+		c.queueResponse(w.job, Message{Kind: KindCompactionFailed, Reason: fmt.Sprintf("its log ends at %d, expected %d", c.end, m.End)})
+		c.dropNewFiles()
 		return
 	}
-	c.commit(m.End)
-	c.finish(m.End)
+	c.commitUpTo(m.End)
+	c.finishNewFiles(m.End)
 }
 
 func (c *Core) onAbort(m Message) {
-	w := &c.work
-	if w.next != nil && w.next.number == m.Attempt {
-		w.next = nil
+	w := &c.files
+	if w.nextJob != nil && w.nextJob.number == m.Attempt {
+		w.nextJob = nil
 	}
 	if w.job.number != m.Attempt || w.job.stream != m.Stream {
 		return
 	}
 	switch w.phase {
-	case building, built, ready:
-		c.drop()
-	case finishing:
-		w.doomed = true
+	case phaseBuilding, phaseBuilt, phaseReady:
+		c.dropNewFiles()
+	case phaseFinishing:
+		w.dropPending = true
 	}
 }
 
-func (c *Core) finish(end int64) {
-	c.work.phase = finishing
-	c.emit(FinishCompaction{c.work.build, end})
+func (c *Core) finishNewFiles(end int64) {
+	c.files.phase = phaseFinishing
+	c.emit(FinishCompaction{c.files.build, end})
 }
 
-func (c *Core) drop() {
-	c.work.phase = dropping
+func (c *Core) dropNewFiles() {
+	c.files.phase = phaseDropping
 	c.emit(DropCompaction{})
 }
 
-// answer queues a message for the primary that announced j.
-func (c *Core) answer(j job, m Message) {
+// queueResponse queues a message for the primary that announced j.
+func (c *Core) queueResponse(j compactionJob, m Message) {
 	if j.stream != 0 {
 		m.Stream, m.Attempt = j.stream, j.number
-		c.answers = append(c.answers, m)
+		c.responses = append(c.responses, m)
 		c.emit(Speak{})
 	}
 }
 
 // Answers returns the queued messages for the primary, and clears the queue.
 func (c *Core) Answers() []Message {
-	out := slices.DeleteFunc(c.answers, func(m Message) bool { return m.Stream != c.follow.id })
-	c.answers = nil
+	out := slices.DeleteFunc(c.responses, func(m Message) bool { return m.Stream != c.followed.id })
+	c.responses = nil
 	return out
 }
 
 // Built reports that BuildCompaction is done, or why it failed.
 func (c *Core) Built(build uint64, err error) {
-	w := &c.work
-	if w.phase != building || w.build != build {
+	w := &c.files
+	if w.phase != phaseBuilding || w.build != build {
 		return
 	}
-	w.phase = built
+	w.phase = phaseBuilt
 	if err == nil {
-		c.answer(w.job, Message{Kind: KindBuilt})
+		c.queueResponse(w.job, Message{Kind: KindBuilt})
 	} else {
-		c.unbuilt(err)
+		c.failNewFiles(err)
 	}
-	c.settle()
+	c.reconcile()
 }
 
-// unbuilt gives up the new files because of err.
-func (c *Core) unbuilt(err error) {
-	c.answer(c.work.job, Message{Kind: KindCompactionFailed, Reason: err.Error()})
-	if a := c.attempt; a != nil && a.number == c.work.job.number && c.work.job.stream == 0 {
-		c.abort(err)
+// failNewFiles gives up the new files because of err.
+func (c *Core) failNewFiles(err error) {
+	c.queueResponse(c.files.job, Message{Kind: KindCompactionFailed, Reason: err.Error()})
+	if a := c.attempt; a != nil && a.number == c.files.job.number && c.files.job.stream == 0 {
+		c.abortAttempt(err)
 	}
-	c.drop()
+	c.dropNewFiles()
 }
 
 // Finished reports that FinishCompaction is done, or why it failed. If err is
 // nil, the new files are durable, and so is the mark that they are ready. length
 // and sum are those of the new .dat.
 func (c *Core) Finished(build uint64, length int64, sum uint32, err error) {
-	w := &c.work
-	if w.phase != finishing || w.build != build {
+	w := &c.files
+	if w.phase != phaseFinishing || w.build != build {
 		return
 	}
-	w.phase, w.length, w.sum = ready, length, sum
+	w.phase, w.length, w.checksum = phaseReady, length, sum
 	switch {
 	case err != nil:
-		c.unbuilt(err)
-	case w.doomed:
-		c.drop()
+		c.failNewFiles(err)
+	case w.dropPending:
+		c.dropNewFiles()
 	default:
-		c.answer(w.job, Message{Kind: KindReady, End: length, Checksum: sum})
+		c.queueResponse(w.job, Message{Kind: KindReady, End: length, Checksum: sum})
 	}
-	w.doomed = false
-	c.settle()
+	w.dropPending = false
+	c.reconcile()
 }
 
 // Dropped reports that DropCompaction is done.
 func (c *Core) Dropped() {
-	if c.work.phase == dropping {
-		c.work.phase = idle
+	if c.files.phase == phaseDropping {
+		c.files.phase = phaseIdle
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // Switched reports that SwitchGeneration is done. The copy now consists of the
 // new files: all their bytes are committed, and epochs is their list of epochs.
 func (c *Core) Switched(epochs []volume.EpochStart, end int64) {
-	if c.work.phase != switching {
+	if c.files.phase != phaseSwitching {
 		return
 	}
-	c.work.phase = idle
+	c.files.phase = phaseIdle
 	c.epochs = slices.Clone(epochs)
 	c.end, c.durable, c.committed = end, end, end
-	c.entered(newest(epochs))
-	c.settle()
+	c.startLeading(newestEpoch(epochs))
+	c.reconcile()
 }
 
-// outcome handles the new files as the newest entry calls for: it builds, drops
+// reconcileNewFiles handles the new files as the newest entry calls for: it builds, drops
 // or switches to them.
-func (c *Core) outcome() {
-	switch w := &c.work; w.phase {
-	case idle:
-		if next := w.next; next != nil {
-			w.next = nil
-			if c.engaged(*next) {
-				w.phase, w.job, w.doomed = building, *next, false
+func (c *Core) reconcileNewFiles() {
+	switch w := &c.files; w.phase {
+	case phaseIdle:
+		if next := w.nextJob; next != nil {
+			w.nextJob = nil
+			if c.jobActive(*next) {
+				w.phase, w.job, w.dropPending = phaseBuilding, *next, false
 				w.build++
-				c.emit(BuildCompaction{w.build, next.what})
+				c.emit(BuildCompaction{w.build, next.compaction})
 			}
 		}
-	case building, built:
-		if !c.engaged(w.job) {
-			c.drop()
+	case phaseBuilding, phaseBuilt:
+		if !c.jobActive(w.job) {
+			c.dropNewFiles()
 		}
-	case ready:
+	case phaseReady:
 		switch {
 		case c.failed != nil:
-		case c.entry.Epoch <= w.job.what.Epoch:
-			if w.job.stream == 0 && c.Leading() && !c.engaged(w.job) {
-				c.drop() // this run of the process gave the attempt up before it asked the leader
+		case c.entry.Epoch <= w.job.compaction.Epoch:
+			if w.job.stream == 0 && c.Leading() && !c.jobActive(w.job) {
+				c.dropNewFiles() // this run of the process gave the attempt up before it asked the leader
 			}
-		case c.entry.Generation != w.job.what.Generation || c.entry.Compacted != w.job.what.Epoch+1 || c.Generation()+1 != c.entry.Generation:
-			c.drop()
-		case !c.busy():
-			w.phase = switching
+		case c.entry.Generation != w.job.compaction.Generation || c.entry.Compacted != w.job.compaction.Epoch+1 || c.Generation()+1 != c.entry.Generation:
+			c.dropNewFiles()
+		case !c.logChangePending():
+			w.phase = phaseSwitching
 			c.emit(SwitchGeneration{volume.EpochStart{Epoch: c.entry.Compacted, Start: w.length, Generation: c.entry.Generation}})
 		}
 	}
-	if c.outdated() && c.work.phase <= built && c.diverged == nil {
+	if c.missedCompaction() && c.files.phase <= phaseBuilt && c.diverged == nil {
 		c.diverged = fmt.Errorf("volume %d: copy %s has the files of generation %d and no prepared files of generation %d", c.id, c.self.Copy, c.Generation(), c.entry.Generation)
 	}
 }
 
-// engaged reports whether attempt j is still under way, as far as this copy can
+// jobActive reports whether attempt j is still under way, as far as this copy can
 // see.
-func (c *Core) engaged(j job) bool {
+func (c *Core) jobActive(j compactionJob) bool {
 	switch {
-	case c.failed != nil || c.entry.Epoch != j.what.Epoch:
+	case c.failed != nil || c.entry.Epoch != j.compaction.Epoch:
 		return false
 	case j.stream != 0:
-		return c.follow.id == j.stream
+		return c.followed.id == j.stream
 	}
 	return c.attempt != nil && c.attempt.number == j.number
 }
 
-// outdated reports whether this copy's files are of an older generation than the
+// missedCompaction reports whether this copy's files are of an older generation than the
 // entry's: the volume was compacted after the newest epoch that they know.
-func (c *Core) outdated() bool {
+func (c *Core) missedCompaction() bool {
 	h, _, ok := c.entry.Holder(c.self.Node)
-	return ok && h == c.self && len(c.epochs) > 0 && c.entry.Compacted > newest(c.epochs)
+	return ok && h == c.self && len(c.epochs) > 0 && c.entry.Compacted > newestEpoch(c.epochs)
 }
 
 // Compacting describes the progress of a compaction that this copy leads, "" for
 // none, and says why the last one that it started was given up.
-func (c *Core) Compacting() (doing string, last error) {
+func (c *Core) Compacting() (stage string, last error) {
 	a := c.attempt
 	if a == nil {
-		return "", c.aborted
+		return "", c.abortReason
 	}
 	switch a.step {
-	case copiesBuild:
+	case stepBuilding:
 		n := 0
-		for _, p := range a.parts {
+		for _, p := range a.participants {
 			if p.built {
 				n++
 			}
 		}
-		if c.work.phase == built {
+		if c.files.phase == phaseBuilt {
 			n++
 		}
-		return fmt.Sprintf("building new files, %d of %d copies have them", n, len(a.parts)+1), nil
-	case asking:
+		return fmt.Sprintf("building new files, %d of %d copies have them", n, len(a.participants)+1), nil
+	case stepRequested:
 		return "asking the masters to accept the new files", nil
 	}
 	return "finishing the new files; writes are paused", nil

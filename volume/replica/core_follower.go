@@ -18,34 +18,34 @@ func (c *Core) OnHello(m Message) (Adopt, *Message) {
 	}
 	c.Learn(m.Entry)
 	switch inSync, ok := m.Entry.Names(c.self); {
-	case m.Entry.Version < c.entry.Version || m.Entry.Epoch < newest(c.epochs):
+	case m.Entry.Version < c.entry.Version || m.Entry.Epoch < newestEpoch(c.epochs):
 		return refuse(CodeStale, "entry version %d of epoch %d is outdated", m.Entry.Version, m.Entry.Epoch)
 	case !ok:
 		return refuse(CodeWrongCopy, "the entry does not list copy %s on node %s", c.self.Copy, c.self.Node)
-	case m.From.Node != m.Entry.Primary || !slices.Contains(m.Entry.InSync, m.From) || m.From == c.self || newest(m.Epochs) != m.Entry.Epoch || !plausible(m.Epochs):
+	case m.From.Node != m.Entry.Primary || !slices.Contains(m.Entry.InSync, m.From) || m.From == c.self || newestEpoch(m.Epochs) != m.Entry.Epoch || !validEpochs(m.Epochs):
 		return refuse(CodeStale, "the primary of epoch %d is not copy %s on node %s", m.Entry.Epoch, m.From.Copy, m.From.Node)
 	case c.failed != nil:
 		return refuse(CodeFailed, "%v", c.failed)
-	case c.busy():
+	case c.logChangePending():
 		return refuse(CodeBusy, "its files are being changed")
 	default:
-		return c.attach(m, inSync, refuse)
+		return c.planAttach(m, inSync, refuse)
 	}
 }
 
-type refusal func(code Code, format string, args ...any) (Adopt, *Message)
+type refuseFunc func(code Code, format string, args ...any) (Adopt, *Message)
 
-// attach finds the common end of both copies, and what this copy has to do to
+// planAttach finds the common end of both copies, and what this copy has to do to
 // get there (rule R11).
-func (c *Core) attach(m Message, inSync bool, refuse refusal) (Adopt, *Message) {
+func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Adopt, *Message) {
 	diverged := func(why string) (Adopt, *Message) {
 		c.diverged = fmt.Errorf("volume %d: copy %s cannot follow node %s in epoch %d: %s", c.id, c.self.Copy, m.From.Node, m.Entry.Epoch, why)
 		return refuse(CodeDiverged, "%v", c.diverged)
 	}
-	epoch, at, ok := common(c.epochs, c.end, m.Epochs, m.End)
-	at = max(at, Origin)
-	more := c.hasMore(m, inSync, at)
-	c.contests = more && at < c.committed
+	epoch, commonEnd, ok := commonPrefix(c.epochs, c.end, m.Epochs, m.End)
+	commonEnd = max(commonEnd, Origin)
+	more := c.mustNotTruncate(m, inSync, commonEnd)
+	c.contests = more && commonEnd < c.committed
 	switch {
 	case epoch == m.Entry.Epoch && c.end > m.End:
 		// Bytes of this epoch came from this primary. Either a later Hello
@@ -53,38 +53,38 @@ func (c *Core) attach(m Message, inSync bool, refuse refusal) (Adopt, *Message) 
 		// to cut.
 		return refuse(CodeAhead, "it has %d bytes of epoch %d, the primary announced only %d", c.end, epoch, m.End)
 	case more:
-		_, no := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", at, c.end, c.committed)
-		no.Common, no.Committed = at, c.committed
-		return Adopt{}, no
+		_, refusal := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", commonEnd, c.end, c.committed)
+		refusal.Common, refusal.Committed = commonEnd, c.committed
+		return Adopt{}, refusal
 	case !ok && c.end > Origin:
 		return diverged("no epoch in common")
 	}
-	if at < c.committed {
-		return diverged(fmt.Sprintf("the logs match only up to offset %d, but %d bytes are committed", at, c.committed))
+	if commonEnd < c.committed {
+		return diverged(fmt.Sprintf("the logs match only up to offset %d, but %d bytes are committed", commonEnd, c.committed))
 	}
-	if c.behind = inSync && at < m.Committed; c.behind {
-		return refuse(CodeBehind, "the logs match only up to offset %d, but %d bytes are committed", at, m.Committed)
+	if c.behind = inSync && commonEnd < m.Committed; c.behind {
+		return refuse(CodeBehind, "the logs match only up to offset %d, but %d bytes are committed", commonEnd, m.Committed)
 	}
-	cut := int64(-1)
-	if at < c.end {
-		cut = at
+	truncateTo := int64(-1)
+	if commonEnd < c.end {
+		truncateTo = commonEnd
 	}
-	c.follow = stream{} // whatever was followed before
-	c.end, c.durable = at, min(c.durable, at)
-	c.recent, c.announced, c.yields = true, m.End, 0
-	c.plan = &plan{stream: m.Stream, epoch: m.Entry.Epoch, epochs: m.Epochs}
-	return Adopt{Stream: m.Stream, Cut: cut, Epochs: m.Epochs}, nil
+	c.followed = stream{} // whatever was followed before
+	c.end, c.durable = commonEnd, min(c.durable, commonEnd)
+	c.trustsNewEpochs, c.announcedEnd, c.handOvers = true, m.End, 0
+	c.attaching = &pendingAttach{stream: m.Stream, epoch: m.Entry.Epoch, epochs: m.Epochs}
+	return Adopt{Stream: m.Stream, Cut: truncateTo, Epochs: m.Epochs}, nil
 }
 
 // Adopted reports that the Adopt of stream was carried out durably, and that
 // the copy now ends at end. It follows the stream from there, unless it has
 // learned of a newer epoch meanwhile.
 func (c *Core) Adopted(streamID uint64, end int64) {
-	p := c.plan
+	p := c.attaching
 	if p == nil || p.stream != streamID {
 		return
 	}
-	c.plan = nil
+	c.attaching = nil
 	// Nothing is published yet. The primary still has to check that both copies
 	// hold the same bytes. Its first batch then says how many of them are
 	// committed.
@@ -92,21 +92,21 @@ func (c *Core) Adopted(streamID uint64, end int64) {
 	if c.entry.Epoch > p.epoch {
 		c.emit(Unfollow{streamID})
 	} else {
-		c.follow = stream{streamID, p.epoch}
+		c.followed = stream{streamID, p.epoch}
 	}
-	c.settle()
+	c.reconcile()
 }
 
-// NotAdopted reports that there was no room to carry out the Adopt of stream.
+// NotAttached reports that there was no room to carry out the Adopt of stream.
 // The log may or may not have been cut: it ends at end, and is durable up to
 // durable. Its list of epochs is unchanged.
-func (c *Core) NotAdopted(streamID uint64, end, durable int64) {
-	if c.plan == nil || c.plan.stream != streamID {
+func (c *Core) NotAttached(streamID uint64, end, durable int64) {
+	if c.attaching == nil || c.attaching.stream != streamID {
 		return
 	}
-	c.plan = nil
+	c.attaching = nil
 	c.end, c.durable = end, min(durable, end)
-	c.settle()
+	c.reconcile()
 }
 
 // OnBatch decides whether to accept a batch. If it returns nil, the caller
@@ -114,53 +114,53 @@ func (c *Core) NotAdopted(streamID uint64, end, durable int64) {
 // happens meanwhile. Several batches may be accepted before that call. After an
 // error the stream is of no more use.
 func (c *Core) OnBatch(m Message) error {
-	at := max(c.end, c.inFlight)
+	at := max(c.end, c.acceptedEnd)
 	switch {
-	case c.follow.id == 0 || m.Stream != c.follow.id:
+	case c.followed.id == 0 || m.Stream != c.followed.id:
 		return fmt.Errorf("%w: volume %d: this copy does not follow stream %x", volume.ErrStale, c.id, m.Stream)
 	case len(m.Bytes) == 0 && m.Offset <= at:
 		return nil
 	case m.Offset != at:
 		return fmt.Errorf("%w: volume %d: received a batch at offset %d, but the copy ends at %d", volume.ErrBadRequest, c.id, m.Offset, at)
 	}
-	if len(m.Bytes) > 0 && c.work.phase == finishing {
+	if len(m.Bytes) > 0 && c.files.phase == phaseFinishing {
 		return fmt.Errorf("%w: volume %d: its new files are being finished", volume.ErrUnavailable, c.id)
 	}
-	if len(m.Bytes) > 0 && c.work.phase == ready && c.work.job.what.Epoch == c.follow.epoch {
-		c.drop() // a primary that had asked for the new files would append nothing more in this epoch
+	if len(m.Bytes) > 0 && c.files.phase == phaseReady && c.files.job.compaction.Epoch == c.followed.epoch {
+		c.dropNewFiles() // a primary that had asked for the new files would append nothing more in this epoch
 	}
-	c.inFlight = at + int64(len(m.Bytes))
+	c.acceptedEnd = at + int64(len(m.Bytes))
 	return nil
 }
 
 // Followed reports the state of the log after batches: where it ends, how much
 // of it is durable, and how much the primary says is committed.
 func (c *Core) Followed(end, durable, committed int64) {
-	c.inFlight = 0
+	c.acceptedEnd = 0
 	if c.failed != nil {
 		return
 	}
 	c.end = max(c.end, end)
 	c.durable = min(max(c.durable, durable), c.end)
-	if c.follow.id != 0 {
-		c.commit(min(committed, c.durable))
+	if c.followed.id != 0 {
+		c.commitUpTo(min(committed, c.durable))
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // Told reports how much the primary has committed, when this was learned
 // outside the stream.
 func (c *Core) Told(committed int64) {
-	if c.follow.id != 0 {
-		c.commit(min(committed, c.durable))
+	if c.followed.id != 0 {
+		c.commitUpTo(min(committed, c.durable))
 	}
 }
 
 // Unfollowed reports that the link of stream ended. An Adopt under way must
-// still be completed, with Adopted, NotAdopted or Fail.
+// still be completed, with Adopted, NotAttached or Fail.
 func (c *Core) Unfollowed(streamID uint64) {
-	if c.follow.id == streamID {
-		c.follow = stream{}
+	if c.followed.id == streamID {
+		c.followed = stream{}
 	}
-	c.settle()
+	c.reconcile()
 }

@@ -25,13 +25,13 @@ func (c *Core) Hello(to volume.Holder, stream uint64) (Message, bool) {
 	if !slices.Contains(c.Peers(), to) {
 		return Message{}, false
 	}
-	p := c.peer(to)
+	p := c.ensurePeer(to)
 	p.stream, p.attached = stream, false
 	return Message{Kind: KindHello, Stream: stream, Entry: c.entry, From: c.self, To: to,
-		Epochs: c.epochs, End: c.end, Committed: c.committed, Yields: c.yields < maxYields || p.claim != noClaim}, true
+		Epochs: c.epochs, End: c.end, Committed: c.committed, Yields: c.handOvers < maxHandOvers || p.claim != noClaim}, true
 }
 
-func (c *Core) peer(h volume.Holder) *peerState {
+func (c *Core) ensurePeer(h volume.Holder) *peerState {
 	p := c.peers[h]
 	if p == nil {
 		p = &peerState{}
@@ -40,9 +40,9 @@ func (c *Core) peer(h volume.Holder) *peerState {
 	return p
 }
 
-// current returns the peer that sent a message, or nil if this copy does not
+// currentPeer returns the peer that sent a message, or nil if this copy does not
 // lead or the message belongs to an earlier stream.
-func (c *Core) current(h volume.Holder, stream uint64) *peerState {
+func (c *Core) currentPeer(h volume.Holder, stream uint64) *peerState {
 	p := c.peers[h]
 	if p == nil || p.stream != stream || stream == 0 || !c.Leading() {
 		return nil
@@ -54,13 +54,13 @@ func (c *Core) current(h volume.Holder, stream uint64) *peerState {
 // before m.End have the checksum that the peer sent. If not, one of the two
 // copies is damaged, and the peer is to be replaced.
 func (c *Core) Welcomed(from volume.Holder, m Message, sameChecksum bool) {
-	p := c.current(from, m.Stream)
+	p := c.currentPeer(from, m.Stream)
 	switch {
 	case p == nil:
 		return
 	case p.attached: // a repeated hello was answered, perhaps after a restart
 		p.leaving = m.Leaving
-		c.settle()
+		c.reconcile()
 		return
 	}
 	counts := p.adding || slices.Contains(c.entry.InSync, from)
@@ -70,15 +70,15 @@ func (c *Core) Welcomed(from volume.Holder, m Message, sameChecksum bool) {
 	case counts && m.End < p.durable:
 		p.refused = CodeBehind // it has lost what it acknowledged in this epoch
 	default:
-		*p = peerState{stream: p.stream, attached: true, durable: m.End, acked: p.acked, adding: p.adding, leaving: m.Leaving}
+		*p = peerState{stream: p.stream, attached: true, durable: m.End, ackedSeq: p.ackedSeq, adding: p.adding, leaving: m.Leaving}
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // Refused handles a Refusal.
 func (c *Core) Refused(from volume.Holder, m Message) {
 	c.Learn(m.Entry)
-	p := c.current(from, m.Stream)
+	p := c.currentPeer(from, m.Stream)
 	if p == nil {
 		return
 	}
@@ -87,17 +87,17 @@ func (c *Core) Refused(from volume.Holder, m Message) {
 	case CodeWrongCopy, CodeDiverged, CodeBehind, CodeFailed:
 		p.refused = m.Code
 	case CodeMore:
-		c.outdone(from, p, m)
+		c.recordClaim(from, p, m)
 	case CodeAhead:
 		if m.End > c.end {
 			// Only this copy writes in this epoch. If another copy has more of
 			// it, this one has lost its tail without noticing, and must not go
 			// on (rule R10).
 			c.Fail(fmt.Errorf("volume %d: copy %s on node %s has %d bytes of epoch %d, but this copy, the primary of that epoch, has only %d",
-				c.id, from.Copy, from.Node, m.End, c.led, c.end))
+				c.id, from.Copy, from.Node, m.End, c.ledEpoch, c.end))
 		}
 	}
-	c.settle()
+	c.reconcile()
 }
 
 // NextSeq returns the number of the next batch. Numbers rise across all peers
@@ -109,16 +109,16 @@ func (c *Core) NextSeq() uint64 {
 
 // BarrierSeq returns the newest number that Barrier issued. Each peer has to be
 // sent a batch with that number or a higher one, empty if need be.
-func (c *Core) BarrierSeq() uint64 { return c.waits }
+func (c *Core) BarrierSeq() uint64 { return c.barrierSeq }
 
 // Acked handles an acknowledgement.
 func (c *Core) Acked(from volume.Holder, m Message) {
-	p := c.current(from, m.Stream)
+	p := c.currentPeer(from, m.Stream)
 	if p == nil || !p.attached || m.Durable > c.end || m.Seq > c.seq {
 		return
 	}
-	p.durable, p.acked, p.suspect = max(p.durable, m.Durable), max(p.acked, m.Seq), false
-	c.settle()
+	p.durable, p.ackedSeq, p.suspect = max(p.durable, m.Durable), max(p.ackedSeq, m.Seq), false
+	c.reconcile()
 }
 
 // Leaving handles a copy's notice that it is about to be stopped. From then on,
@@ -126,18 +126,18 @@ func (c *Core) Acked(from volume.Holder, m Message) {
 // while it still answers. If nobody writes to the volume, the copy stays in sync
 // (rule R9).
 func (c *Core) Leaving(from volume.Holder, m Message) {
-	if p := c.current(from, m.Stream); p != nil {
+	if p := c.currentPeer(from, m.Stream); p != nil {
 		p.leaving = true
-		c.settle()
+		c.reconcile()
 	}
 }
 
 // Detached reports that the link of stream broke. Answers still wait for the
 // peer, and what it made durable still counts.
 func (c *Core) Detached(from volume.Holder, stream uint64) {
-	if p := c.current(from, stream); p != nil {
+	if p := c.currentPeer(from, stream); p != nil {
 		p.stream, p.attached = 0, false
-		c.settle()
+		c.reconcile()
 	}
 }
 
@@ -145,27 +145,27 @@ func (c *Core) Detached(from volume.Holder, stream uint64) {
 // than it may hold up a write or a barrier. It does nothing when nothing waits:
 // an idle volume keeps its copies while one of them restarts (rule R9).
 func (c *Core) Suspect(h volume.Holder) {
-	if !c.Leading() || !c.waiting() || (!slices.Contains(c.entry.InSync, h) && !c.adding(h)) || h == c.self {
+	if !c.Leading() || !c.awaitsPeers() || (!slices.Contains(c.entry.InSync, h) && !c.isBeingAdded(h)) || h == c.self {
 		return
 	}
-	c.peer(h).suspect = true
-	c.settle()
+	c.ensurePeer(h).suspect = true
+	c.reconcile()
 }
 
-func (c *Core) adding(h volume.Holder) bool {
+func (c *Core) isBeingAdded(h volume.Holder) bool {
 	p := c.peers[h]
 	return p != nil && p.adding
 }
 
-func (c *Core) waiting() bool { return c.committed < c.end || !c.passed(c.waits) }
+func (c *Core) awaitsPeers() bool { return c.committed < c.end || !c.barrierAcked(c.barrierSeq) }
 
-// counted lists the other copies that every answer waits for: those in sync in
+// requiredPeers lists the other copies that every answer waits for: those in sync in
 // the epoch led, and those that the leader was asked to add (rule R9).
-func (c *Core) counted() []volume.Holder { return slices.Collect(c.eachCounted) }
+func (c *Core) requiredPeers() []volume.Holder { return slices.Collect(c.eachRequiredPeer) }
 
-// eachCounted iterates over the copies that counted lists. It allocates no slice,
+// eachRequiredPeer iterates over the copies that counted lists. It allocates no slice,
 // because it runs several times for every batch.
-func (c *Core) eachCounted(yield func(volume.Holder) bool) {
+func (c *Core) eachRequiredPeer(yield func(volume.Holder) bool) {
 	for _, h := range c.entry.InSync {
 		if h != c.self && !yield(h) {
 			return
@@ -178,26 +178,26 @@ func (c *Core) eachCounted(yield func(volume.Holder) bool) {
 	}
 }
 
-// count works out how much is committed, and which joining copies have
+// advanceCommit works out how much is committed, and which joining copies have
 // everything that was ever acknowledged. What this epoch acknowledged is
 // committed here. What earlier epochs acknowledged lies before the start of
 // this one. This copy may not know that it is committed: it may have learned
 // its predecessor's committed length late, or lost it in a restart.
-func (c *Core) count() {
+func (c *Core) advanceCommit() {
 	if !c.Leading() {
 		return
 	}
 	n := c.durable
-	for h := range c.eachCounted {
-		n = min(n, c.peer(h).durable)
+	for h := range c.eachRequiredPeer {
+		n = min(n, c.ensurePeer(h).durable)
 	}
-	if c.enough() {
-		c.commit(n)
+	if c.hasMinCopies() {
+		c.commitUpTo(n)
 	}
-	all := max(c.committed, c.Base())
+	acknowledged := max(c.committed, c.Base())
 	for _, h := range c.entry.Joining {
 		p := c.peers[h]
-		if p != nil && p.attached && p.refused == "" && !p.adding && !p.leaving && p.durable >= all {
+		if p != nil && p.attached && p.refused == "" && !p.adding && !p.leaving && p.durable >= acknowledged {
 			p.adding = true
 		}
 	}
@@ -214,9 +214,9 @@ func (c *Core) Base() int64 {
 	return c.epochs[len(c.epochs)-1].Start
 }
 
-func (c *Core) commit(n int64) {
+func (c *Core) commitUpTo(n int64) {
 	if n > c.committed {
-		c.committed, c.yields = n, 0
+		c.committed, c.handOvers = n, 0
 		c.emit(CommitAdvanced{n})
 	}
 }
@@ -226,84 +226,84 @@ func (c *Core) commit(n int64) {
 // in a newer epoch when Barrier was called: its primary would be one of these
 // copies, and would not have acknowledged.
 func (c *Core) Barrier() (seq uint64) {
-	c.waits = c.seq + 1
-	return c.waits
+	c.barrierSeq = c.seq + 1
+	return c.barrierSeq
 }
 
 // Confirmed reports whether a barrier was passed. It returns false if this copy
 // does not lead. Barriers of an earlier leadership are void; Depose has ended
 // them. It also returns false while another copy has what this one lacks (rule R25).
-func (c *Core) Confirmed(seq uint64) bool { return c.passed(seq) && !c.incomplete() }
+func (c *Core) Confirmed(seq uint64) bool { return c.barrierAcked(seq) && !c.mayLackFiles() }
 
-func (c *Core) passed(seq uint64) bool {
+func (c *Core) barrierAcked(seq uint64) bool {
 	if !c.Leading() {
 		return false
 	}
-	for h := range c.eachCounted {
-		if c.peer(h).acked < seq {
+	for h := range c.eachRequiredPeer {
+		if c.ensurePeer(h).ackedSeq < seq {
 			return false
 		}
 	}
 	return true
 }
 
-// wanted lists the questions that the current state calls for.
-func (c *Core) wanted() []volume.Ask {
-	if !c.primary() {
+// neededRequests lists the questions that the current state calls for.
+func (c *Core) neededRequests() []volume.Ask {
+	if !c.isPrimary() {
 		return nil
 	}
-	ask := func(kind volume.AskKind, copies ...volume.Holder) volume.Ask {
+	req := func(kind volume.AskKind, copies ...volume.Holder) volume.Ask {
 		return volume.Ask{Kind: kind, Volume: c.id, Epoch: c.entry.Epoch, From: c.self, Copies: copies}
 	}
 	if c.Failure() != nil && len(c.entry.InSync) > 1 {
-		a := ask(volume.AskYield)
+		a := req(volume.AskYield)
 		a.Failed = c.failed != nil // else it is outdated, which is no reason to end the writes while the others are down
 		return []volume.Ask{a}
 	}
 	if !c.Leading() {
-		if c.Failure() != nil || c.entering.Epoch != 0 || c.entry.Epoch > newest(c.epochs) && (c.mayEnter() || c.asking) {
+		if c.Failure() != nil || c.entering.Epoch != 0 || c.entry.Epoch > newestEpoch(c.epochs) && (c.mayEnterEpoch() || c.leadRequested) {
 			return nil // it leads as soon as it has entered
 		}
-		return []volume.Ask{ask(volume.AskLead)} // rule R10: an earlier run of the process led in this epoch
+		return []volume.Ask{req(volume.AskLead)} // rule R10: an earlier run of the process led in this epoch
 	}
-	if a, ok := c.concede(); ok {
+	if a, ok := c.claimRequest(); ok {
 		return []volume.Ask{a}
 	}
-	var asks []volume.Ask
-	unfit, silent, replace := c.removable()
+	var requests []volume.Ask
+	unfit, silent, replace := c.peersToRemove()
 	if len(unfit)+len(silent)+len(replace) > 0 {
-		a := ask(volume.AskRemove, silent...)
+		a := req(volume.AskRemove, silent...)
 		if len(unfit) > 0 {
 			a.Copies, a.Unfit = unfit, true
 		}
 		a.Replace = replace
-		asks = append(asks, a)
+		requests = append(requests, a)
 	}
-	add, renew := c.addable()
+	add, renew := c.peersToAdd()
 	if len(add) > 0 {
-		asks = append(asks, ask(volume.AskAdd, add...))
+		requests = append(requests, req(volume.AskAdd, add...))
 	}
 	switch a := c.attempt; {
-	case renew, a != nil && a.step == asking && a.renew:
-		asks = append(asks, ask(volume.AskLead))
-	case a != nil && a.step == asking:
-		q := ask(volume.AskCompact, a.others...)
-		q.Generation = a.what.Generation
-		asks = append(asks, q)
+	case renew, a != nil && a.step == stepRequested && a.needsNewEpoch:
+		requests = append(requests, req(volume.AskLead))
+	case a != nil && a.step == stepRequested:
+		q := req(volume.AskCompact, a.others...)
+		q.Generation = a.compaction.Generation
+		requests = append(requests, q)
 	}
-	if c.yield && len(c.entry.InSync) > 1 {
-		asks = append(asks, ask(volume.AskYield))
+	if c.wantsHandOver && len(c.entry.InSync) > 1 {
+		requests = append(requests, req(volume.AskYield))
 	}
-	return asks
+	return requests
 }
 
-// removable lists the copies that should leave the set in sync. Unfit copies do
+// peersToRemove lists the copies that should leave the set in sync. Unfit copies do
 // not hold what is committed and go at once, however few are left. Silent copies
 // hold up a write or a barrier, and go only as long as enough are left to write.
 // Copies to replace, in sync or joining, can never follow under their present
 // ids.
-func (c *Core) removable() (unfit, silent, replace []volume.Holder) {
-	least := c.entry.MinCopies()
+func (c *Core) peersToRemove() (unfit, silent, replace []volume.Holder) {
+	minCopies := c.entry.MinCopies()
 	for _, h := range c.entry.InSync {
 		p := c.peers[h]
 		switch {
@@ -313,7 +313,7 @@ func (c *Core) removable() (unfit, silent, replace []volume.Holder) {
 			if p.refused != CodeBehind {
 				replace = append(replace, h)
 			}
-		case p.holdsUp() && c.waiting() && len(c.entry.InSync)-len(silent) > least:
+		case p.blocksWrites() && c.awaitsPeers() && len(c.entry.InSync)-len(silent) > minCopies:
 			silent = append(silent, h)
 		}
 	}
@@ -327,20 +327,20 @@ func (c *Core) removable() (unfit, silent, replace []volume.Holder) {
 	return unfit, silent, replace
 }
 
-// holdsUp reports whether the peer is suspect or leaving, so that writes should not
+// blocksWrites reports whether the peer is suspect or leaving, so that writes should not
 // wait for it.
-func (p *peerState) holdsUp() bool { return p.suspect || p.leaving }
+func (p *peerState) blocksWrites() bool { return p.suspect || p.leaving }
 
-// addable lists the joining copies that the leader is to add. renew reports
+// peersToAdd lists the joining copies that the leader is to add. renew reports
 // whether a new epoch with the old set is needed. This is the case when the
 // leader was asked to add a copy that has since fallen silent or stopped
 // joining. It may have been added all the same, so only a new epoch ends the
 // wait for it.
-func (c *Core) addable() (add []volume.Holder, renew bool) {
+func (c *Core) peersToAdd() (add []volume.Holder, renew bool) {
 	for h, p := range c.peers {
 		switch {
 		case !p.adding:
-		case !slices.Contains(c.entry.Joining, h), p.refused != "", p.holdsUp() && c.waiting():
+		case !slices.Contains(c.entry.Joining, h), p.refused != "", p.blocksWrites() && c.awaitsPeers():
 			renew = true
 		default:
 			add = append(add, h)
@@ -354,7 +354,7 @@ func compareHolders(a, b volume.Holder) int {
 	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Copy, b.Copy))
 }
 
-func same(a, b volume.Ask) bool {
+func sameRequest(a, b volume.Ask) bool {
 	return a.Kind == b.Kind && a.Epoch == b.Epoch && slices.Equal(a.Copies, b.Copies) && a.Failed == b.Failed &&
 		a.Heir == b.Heir && a.Proven == b.Proven && a.Unfit == b.Unfit && slices.Equal(a.Replace, b.Replace)
 }

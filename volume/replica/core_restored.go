@@ -18,18 +18,18 @@ import (
 type claim int
 
 const (
-	noClaim claim = iota
-	forked        // each has committed bytes that the other lacks
-	longer        // it is in sync and continues this log; its tail may have been acknowledged
-	proven        // it has committed bytes that this copy lacks, and everything that this copy acknowledged
+	noClaim     claim = iota
+	claimForked       // each has committed bytes that the other lacks
+	claimLonger       // it is in sync and continues this log; its tail may have been acknowledged
+	claimProven       // it has committed bytes that this copy lacks, and everything that this copy acknowledged
 )
 
-// maxYields is how often in a row a primary makes way for a copy that is merely longer. The lead
+// maxHandOvers is how often in a row a primary makes way for a copy that is merely longer. The lead
 // comes back if the leader cannot reach that copy, or is too old to know which one is meant.
-const maxYields = 3
+const maxHandOvers = 3
 
-// hasMore reports whether this copy must not cut its log to at for the sender of the Hello m.
-func (c *Core) hasMore(m Message, inSync bool, at int64) bool {
+// mustNotTruncate reports whether this copy must not cut its log to at for the sender of the Hello m.
+func (c *Core) mustNotTruncate(m Message, inSync bool, at int64) bool {
 	theirs := m.Epochs[len(m.Epochs)-1]
 	if len(c.epochs) == 0 || c.Generation() != theirs.Generation || c.Epoch().Overruled(theirs.Epoch) {
 		return false
@@ -37,52 +37,52 @@ func (c *Core) hasMore(m Message, inSync bool, at int64) bool {
 	return at < c.committed || m.Yields && inSync && at < c.end && at >= max(theirs.Start, m.Committed)
 }
 
-// outdone judges the refusal m of the peer p, which has more than the common end.
-func (c *Core) outdone(from volume.Holder, p *peerState, m Message) {
+// recordClaim judges the refusal m of the peer p, which has more than the common end.
+func (c *Core) recordClaim(from volume.Holder, p *peerState, m Message) {
 	// A copy in sync has everything that was acknowledged without a restore. A joining one may
 	// lack anything before this epoch, whether or not this copy knows that it is committed.
 	inSync, acknowledged := slices.Contains(c.entry.InSync, from), c.committed
 	if !inSync {
 		acknowledged = max(acknowledged, c.Base())
 	}
-	switch p.has = m.End; {
+	switch p.claimedEnd = m.End; {
 	case m.Committed <= m.Common:
 		if p.claim == noClaim {
-			c.yields++
+			c.handOvers++
 		}
-		p.claim = longer
+		p.claim = claimLonger
 	case acknowledged > m.Common:
-		p.claim = forked
+		p.claim = claimForked
 	default:
-		p.claim, p.adding = proven, !inSync // from now on nothing is committed without it (rule R9)
+		p.claim, p.adding = claimProven, !inSync // from now on nothing is committed without it (rule R9)
 	}
 }
 
-// strongest returns the peer whose claim is to be settled first, nil if there is none.
-func (c *Core) strongest() (from volume.Holder, best *peerState) {
-	if !c.Leading() || c.claims() == noClaim {
+// strongestClaimant returns the peer whose claim is to be settled first, nil if there is none.
+func (c *Core) strongestClaimant() (from volume.Holder, best *peerState) {
+	if !c.Leading() || c.highestClaim() == noClaim {
 		return from, nil
 	}
 	for _, h := range slices.SortedFunc(maps.Keys(c.peers), compareHolders) {
-		if p := c.peers[h]; best == nil || cmp.Or(cmp.Compare(p.claim, best.claim), cmp.Compare(p.has, best.has)) > 0 {
+		if p := c.peers[h]; best == nil || cmp.Or(cmp.Compare(p.claim, best.claim), cmp.Compare(p.claimedEnd, best.claimedEnd)) > 0 {
 			from, best = h, p
 		}
 	}
 	return from, best
 }
 
-// claims returns the highest claim of any peer.
-func (c *Core) claims() (highest claim) {
+// highestClaim returns the highest claim of any peer.
+func (c *Core) highestClaim() (highest claim) {
 	for _, p := range c.peers {
 		highest = max(highest, p.claim)
 	}
 	return highest
 }
 
-// concede returns the question that settles the strongest claim, and false if there is none.
+// claimRequest returns the question that settles the strongest claim, and false if there is none.
 // Nothing else is asked meanwhile: above all, that copy is not removed for being silent.
-func (c *Core) concede() (volume.Ask, bool) {
-	h, p := c.strongest()
+func (c *Core) claimRequest() (volume.Ask, bool) {
+	h, p := c.strongestClaimant()
 	if p == nil {
 		return volume.Ask{}, false
 	}
@@ -90,10 +90,10 @@ func (c *Core) concede() (volume.Ask, bool) {
 	switch inSync, named := c.entry.Names(h); {
 	case !named:
 		a.Kind = volume.AskLead // only a new epoch ends the wait for it (rule R9)
-	case p.claim == forked:
+	case p.claim == claimForked:
 		a.Kind, a.Copies = volume.AskFork, []volume.Holder{h}
 	case inSync:
-		a.Kind, a.Heir, a.Proven = volume.AskYield, h, p.claim == proven
+		a.Kind, a.Heir, a.Proven = volume.AskYield, h, p.claim == claimProven
 	default: // only a copy in sync may lead (rule R7); it repeats its claim in the next epoch
 		a.Kind, a.Copies = volume.AskAdd, []volume.Holder{h}
 	}
@@ -102,63 +102,63 @@ func (c *Core) concede() (volume.Ask, bool) {
 
 // Outdone reports whether this copy leads, and another one has shown that it has more. Until
 // the masters have decided, this copy takes no writes and answers no reads.
-func (c *Core) Outdone() bool { return c.Leading() && c.claims() != noClaim }
+func (c *Core) Outdone() bool { return c.Leading() && c.highestClaim() != noClaim }
 
-func (c *Core) errOutdone() error {
+func (c *Core) errPeerHasMore() error {
 	return fmt.Errorf("%w: volume %d: another copy has data that the primary lacks; see weedd status", volume.ErrUnavailable, c.id)
 }
 
-// incomplete reports whether files that this primary does not have may exist all the same.
-func (c *Core) incomplete() bool { return c.entry.Fork != nil || c.Outdone() }
+// mayLackFiles reports whether files that this primary does not have may exist all the same.
+func (c *Core) mayLackFiles() bool { return c.entry.Fork != nil || c.Outdone() }
 
 // Compared reports whether this run of the process has compared the copy with the others, and
 // found that it lacks nothing. Before that, it may have been restored from a snapshot.
 func (c *Core) Compared() bool { return c.compared }
 
-// compare notes when that is so: a follower has what its primary announced, and a primary has
+// updateCompared notes when that is so: a follower has what its primary announced, and a primary has
 // been welcomed by every other copy in sync.
-func (c *Core) compare() {
+func (c *Core) updateCompared() {
 	if c.compared {
 		return
 	}
 	if !c.Leading() {
-		c.compared = c.follow.id != 0 && c.end >= c.announced
+		c.compared = c.followed.id != 0 && c.end >= c.announcedEnd
 		return
 	}
-	c.compared = c.claims() == noClaim && !slices.ContainsFunc(c.entry.InSync, func(h volume.Holder) bool {
+	c.compared = c.highestClaim() == noClaim && !slices.ContainsFunc(c.entry.InSync, func(h volume.Holder) bool {
 		return h != c.self && (c.peers[h] == nil || !c.peers[h].attached)
 	})
 }
 
-// Lacks reports whether this copy has found out that it lacks committed records, whatever the
+// LacksCommitted reports whether this copy has found out that it lacks committed records, whatever the
 // entry says.
-func (c *Core) Lacks() bool { return c.behind || c.diverged != nil }
+func (c *Core) LacksCommitted() bool { return c.behind || c.diverged != nil }
 
 // Granted reports that the leader granted an AskLead of this run. Learn must have got the
 // resulting entry before.
 func (c *Core) Granted() {
-	c.recent = true
-	c.settle()
+	c.trustsNewEpochs = true
+	c.reconcile()
 }
 
-// mayEnter reports whether the epoch of the entry is new to this copy, if its list lacks it. A
+// mayEnterEpoch reports whether the epoch of the entry is new to this copy, if its list lacks it. A
 // restored copy may have led in that epoch before, from the same start. What it appended now
 // could not be told from what the others got then (rule R10).
-func (c *Core) mayEnter() bool {
-	return c.recent || len(c.entry.InSync)+len(c.entry.Joining) == 1
+func (c *Core) mayEnterEpoch() bool {
+	return c.trustsNewEpochs || len(c.entry.InSync)+len(c.entry.Joining) == 1
 }
 
-// Merges reports whether this copy is to take over the records of the copies that have forked.
-func (c *Core) Merges() bool {
+// LeadsMerge reports whether this copy is to take over the records of the copies that have forked.
+func (c *Core) LeadsMerge() bool {
 	return c.entry.Fork != nil && c.entry.Fork.Merge && c.Leading() && c.Failure() == nil && !c.Outdone()
 }
 
-// keepForked commits the whole log of a copy that has forked. It may not know that its last
+// commitForkedLog commits the whole log of a copy that has forked. It may not know that its last
 // records were acknowledged, and a merge takes only what is committed. An entry that is older than
 // the copy's own epoch is from before the end of the fork.
-func (c *Core) keepForked() {
-	if c.entry.Fork.Has(c.self) && c.Epoch() <= c.entry.Epoch && !c.busy() {
-		c.commit(c.durable)
+func (c *Core) commitForkedLog() {
+	if c.entry.Fork.Has(c.self) && c.Epoch() <= c.entry.Epoch && !c.logChangePending() {
+		c.commitUpTo(c.durable)
 	}
 }
 

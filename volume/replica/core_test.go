@@ -40,14 +40,14 @@ func TestTwoCopiesFindTheirCommonEnd(t *testing.T) {
 		"nothing in common":               {list(1, 8), 100, list(2, 8), 100, 0},
 		"an empty list":                   {nil, 100, list(1, 8), 100, 0},
 	} {
-		_, end, ok := common(tt.mine, tt.myEnd, tt.theirs, tt.end)
+		_, end, ok := commonPrefix(tt.mine, tt.myEnd, tt.theirs, tt.end)
 		if ok != (tt.want != 0) || end != tt.want {
 			t.Errorf("%s: common end %d, %v; want %d", name, end, ok, tt.want)
 		}
 	}
 	mine, theirs := list(1, 8), list(1, 8, 2, 100)
 	theirs[1].Generation = 1
-	if _, _, ok := common(mine, 100, theirs, 200); ok {
+	if _, _, ok := commonPrefix(mine, 100, theirs, 200); ok {
 		t.Error("copies of two generations have nothing in common")
 	}
 }

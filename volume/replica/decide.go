@@ -14,13 +14,13 @@ import (
 
 // decidePut looks at what is stored under the key of o, pending records included,
 // and reports whether o appends a record. If not, o.res is the answer.
-func (r *Replica) decidePut(o *op) (appends bool) {
-	row, ok := r.opts.Log.Latest(o.n.Key)
+func (r *Replica) decidePut(o *writeOp) (appends bool) {
+	row, ok := r.opts.Log.Latest(o.needle.Key)
 	if !ok {
 		return true
 	}
-	o.need = row.End()
-	later, err := r.changedAfter(o.after, row)
+	o.needsCommitted = row.End()
+	overwritten, err := r.changedAfter(o.after, row)
 	if err != nil {
 		o.res.err = err
 		return false
@@ -30,25 +30,25 @@ func (r *Replica) decidePut(o *op) (appends bool) {
 		o.res.err = err
 		return false
 	}
-	if h.Cookie != o.n.Cookie {
-		o.res.err = fmt.Errorf("%w: file %d was stored with a different cookie", volume.ErrCookie, o.n.Key)
+	if h.Cookie != o.needle.Cookie {
+		o.res.err = fmt.Errorf("%w: file %d was stored with a different cookie", volume.ErrCookie, o.needle.Key)
 		return false
 	}
-	same, date := r.compare(o, row)
+	same, date := r.compareWithStored(o, row)
 	switch {
 	case o.after != 0 && row.Deleted() && !row.Pending:
 		// The index does not say when the file was deleted. If that was before the
 		// first attempt, the write is to be done; if it was after, the file must not
 		// come back.
-		o.res.err = fmt.Errorf("%w: file %d was deleted before or during the write", volume.ErrNotFound, o.n.Key)
+		o.res.err = fmt.Errorf("%w: file %d was deleted before or during the write", volume.ErrNotFound, o.needle.Key)
 	case o.createOnly && !same:
-		o.res.err = fmt.Errorf("%w: file %d", volume.ErrExists, o.n.Key)
-	case same && (o.createOnly || o.after != 0 || r.opts.Log.Spec().TTL.IsZero() && o.n.TTL.IsZero() && len(o.n.Data) > 0):
-		o.res.put = volume.PutResult{Unchanged: true, Checksum: needle.Checksum(o.n.Data), Size: int64(len(o.n.Data))}
-	case later:
-		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.n.Data), Size: int64(len(o.n.Data))}
+		o.res.err = fmt.Errorf("%w: file %d", volume.ErrExists, o.needle.Key)
+	case same && (o.createOnly || o.after != 0 || r.opts.Log.Spec().TTL.IsZero() && o.needle.TTL.IsZero() && len(o.needle.Data) > 0):
+		o.res.put = volume.PutResult{Unchanged: true, Checksum: needle.Checksum(o.needle.Data), Size: int64(len(o.needle.Data))}
+	case overwritten:
+		o.res.put = volume.PutResult{Checksum: needle.Checksum(o.needle.Data), Size: int64(len(o.needle.Data))}
 	default:
-		o.n.Supersede(date, r.opts.Now())
+		o.needle.Supersede(date, r.opts.Now())
 		return true
 	}
 	return false
@@ -56,16 +56,16 @@ func (r *Replica) decidePut(o *op) (appends bool) {
 
 // decideDelete looks at what is stored under the key of f, pending records included, and
 // reports whether a tombstone must be appended. res receives the outcome.
-func (r *Replica) decideDelete(o *op, f *doomed, res *volume.Deleted, now time.Time) (appends bool) {
+func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted, now time.Time) (appends bool) {
 	row, ok := r.opts.Log.Latest(f.Key)
 	if !ok {
 		res.Err = volume.ErrNotFound
 		return false
 	}
-	o.need = max(o.need, row.End())
-	later, err := r.changedAfter(o.after, row)
+	o.needsCommitted = max(o.needsCommitted, row.End())
+	overwritten, err := r.changedAfter(o.after, row)
 	if err == nil && !row.Deleted() && f.row != row {
-		err = r.look(f, row, now)
+		err = r.readTarget(f, row, now)
 	}
 	switch {
 	case err != nil:
@@ -80,13 +80,13 @@ func (r *Replica) decideDelete(o *op, f *doomed, res *volume.Deleted, now time.T
 		return true
 	case o.rule != volume.DeleteAny && f.cookie != f.Cookie:
 		res.Err = volume.ErrCookie
-	case f.expired && !later:
+	case f.expired && !overwritten:
 		res.Err = volume.ErrNotFound
 	case o.rule == volume.DeletePlain && f.manifest:
 		res.Err = volume.ErrManifest
 	default:
 		res.Size = int64(row.Size)
-		return !later
+		return !overwritten
 	}
 	return false
 }

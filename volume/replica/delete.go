@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	lookers  = 16  // readers of files that are to be deleted together
-	lookEach = 256 // files that are worth another reader; also the most that are refused together if there is no room
+	prefetchReaders = 16  // readers of files that are to be deleted together
+	filesPerReader  = 256 // files that are worth another reader; also the most that are refused together if there is no room
 )
 
-// doomed is a file to delete, with what is known about it.
-type doomed struct {
+// deleteTarget is a file to delete, with what is known about it.
+type deleteTarget struct {
 	volume.Deletion
 	row      store.Row // where the rest was read; none yet if it is zero
 	cookie   volume.Cookie
@@ -35,20 +35,20 @@ func (r *Replica) Delete(ctx context.Context, d volume.Deletions) ([]volume.Dele
 	if len(d.Files) == 0 {
 		return nil, nil
 	}
-	files := make([]doomed, len(d.Files))
+	files := make([]deleteTarget, len(d.Files))
 	for i, f := range d.Files {
 		files[i].Deletion = f
 	}
-	r.lookAhead(ctx, files)
+	r.prefetchTargets(ctx, files)
 	traced, span := trace.Start(ctx, "delete")
-	res := r.hold(traced, func() *op {
-		return &op{
-			key: files[0].Key, many: len(files) > 1, length: int64(len(files)) * needle.Length(0, needle.V3), after: d.After, rule: d.Rule, doomed: files,
-			done: make(chan result, 1), span: span,
+	res := r.submitHolding(traced, func() *writeOp {
+		return &writeOp{
+			key: files[0].Key, multiDelete: len(files) > 1, length: int64(len(files)) * needle.Length(0, needle.V3), after: d.After, rule: d.Rule, targets: files,
+			done: make(chan writeResult, 1), span: span,
 		}
 	})
 	span.Number(trace.Volume, int64(r.opts.Volume)).Number("weedd.files", int64(len(files))).End(res.err)
-	if len(files) <= lookEach || !errors.Is(res.err, volume.ErrNoSpace) {
+	if len(files) <= filesPerReader || !errors.Is(res.err, volume.ErrNoSpace) {
 		return res.deleted, res.err
 	}
 	// Some may fit, and make room by being deleted.
@@ -65,18 +65,18 @@ func (r *Replica) Delete(ctx context.Context, d volume.Deletions) ([]volume.Dele
 	return append(done, more...), nil
 }
 
-// lookAhead reads in advance what the writer must know about many files, so that other
+// prefetchTargets reads in advance what the writer must know about many files, so that other
 // writes need not wait for the disk.
-func (r *Replica) lookAhead(ctx context.Context, files []doomed) {
+func (r *Replica) prefetchTargets(ctx context.Context, files []deleteTarget) {
 	if len(files) == 1 || r.Entry().Primary != r.opts.Self.Node {
 		return
 	}
 	now := r.opts.Now()
 	var work sync.WaitGroup
-	for part := range slices.Chunk(files, max(lookEach, (len(files)+lookers-1)/lookers)) {
+	for part := range slices.Chunk(files, max(filesPerReader, (len(files)+prefetchReaders-1)/prefetchReaders)) {
 		work.Go(func() {
 			for i := range part {
-				if row, ok := r.opts.Log.Latest(part[i].Key); ok && !row.Deleted() && ctx.Err() == nil && r.look(&part[i], row, now) != nil {
+				if row, ok := r.opts.Log.Latest(part[i].Key); ok && !row.Deleted() && ctx.Err() == nil && r.readTarget(&part[i], row, now) != nil {
 					part[i].row = store.Row{} // the writer will see
 				}
 			}
@@ -85,9 +85,9 @@ func (r *Replica) lookAhead(ctx context.Context, files []doomed) {
 	work.Wait()
 }
 
-// look reads what the deletion of the file at row depends on. A damaged file can be
+// readTarget reads what the deletion of the file at row depends on. A damaged file can be
 // deleted as long as its header is readable.
-func (r *Replica) look(f *doomed, row store.Row, now time.Time) error {
+func (r *Replica) readTarget(f *deleteTarget, row store.Row, now time.Time) error {
 	f.row = row
 	n, err := r.opts.Log.ReadWithoutData(row)
 	if err != nil {
@@ -101,16 +101,16 @@ func (r *Replica) look(f *doomed, row store.Row, now time.Time) error {
 }
 
 // encodeDeletes decides o and appends a tombstone to buf for each file that goes.
-func (r *Replica) encodeDeletes(o *op, buf []byte, now time.Time) []byte {
-	o.res.deleted = make([]volume.Deleted, len(o.doomed))
-	var gone map[volume.Key]bool // by this op: the log does not know yet
-	if len(o.doomed) > 1 {
-		gone = make(map[volume.Key]bool, len(o.doomed))
+func (r *Replica) encodeDeletes(o *writeOp, buf []byte, now time.Time) []byte {
+	o.res.deleted = make([]volume.Deleted, len(o.targets))
+	var deleted map[volume.Key]bool // by this op: the log does not know yet
+	if len(o.targets) > 1 {
+		deleted = make(map[volume.Key]bool, len(o.targets))
 	}
 	start := len(buf)
-	for i := range o.doomed {
-		f, res := &o.doomed[i], &o.res.deleted[i]
-		if gone[f.Key] {
+	for i := range o.targets {
+		f, res := &o.targets[i], &o.res.deleted[i]
+		if deleted[f.Key] {
 			res.Err = volume.ErrNotFound
 			continue
 		}
@@ -121,10 +121,10 @@ func (r *Replica) encodeDeletes(o *op, buf []byte, now time.Time) []byte {
 		buf, _ = needle.Append(buf, &needle.Needle{
 			Key: f.Key, Cookie: f.cookie, Checksum: f.checksum, Tombstone: true, AppendedAt: r.opts.Log.NextAppendTime(now),
 		})
-		if gone != nil {
-			gone[f.Key] = true
+		if deleted != nil {
+			deleted[f.Key] = true
 		}
 	}
-	o.record = len(buf) - start
+	o.recordBytes = len(buf) - start
 	return buf
 }

@@ -6,21 +6,21 @@ import (
 	"weedd/volume"
 )
 
-// endOf returns the offset up to which a copy with these epochs and this end
+// epochEnd returns the offset up to which a copy with these epochs and this end
 // has the bytes of epochs[i]: up to where any later epoch begins.
 //
 // Starts need not rise along a list. A follower takes the primary's whole list
 // before it has the primary's bytes. If it is made primary then, its own epoch
 // begins below the start of the one before. Hence the smallest start of all
 // later epochs counts, not that of the next.
-func endOf(epochs []volume.EpochStart, i int, end int64) int64 {
+func epochEnd(epochs []volume.EpochStart, i int, end int64) int64 {
 	for _, later := range epochs[i+1:] {
 		end = min(end, later.Start)
 	}
 	return end
 }
 
-// common returns the newest epoch that both lists have with equal start, and
+// commonPrefix returns the newest epoch that both lists have with equal start, and
 // the end up to which both copies therefore hold the same bytes (rule R11). An
 // epoch has one primary, which begins it once, at one start, and never writes
 // in it again after a restart. So what two copies hold of the same epoch are
@@ -28,7 +28,7 @@ func endOf(epochs []volume.EpochStart, i int, end int64) int64 {
 //
 // Epochs of any other generation than the newest belong to other files, and do
 // not count.
-func common(mine []volume.EpochStart, myEnd int64, theirs []volume.EpochStart, theirEnd int64) (epoch volume.Epoch, end int64, ok bool) {
+func commonPrefix(mine []volume.EpochStart, myEnd int64, theirs []volume.EpochStart, theirEnd int64) (epoch volume.Epoch, end int64, ok bool) {
 	if len(mine) == 0 || len(theirs) == 0 {
 		return 0, 0, false
 	}
@@ -40,7 +40,7 @@ func common(mine []volume.EpochStart, myEnd int64, theirs []volume.EpochStart, t
 	for i >= 0 && j >= 0 {
 		switch a, b := mine[i], theirs[j]; {
 		case a == b && a.Generation == generation:
-			return a.Epoch, min(endOf(mine, i, myEnd), endOf(theirs, j, theirEnd)), true
+			return a.Epoch, min(epochEnd(mine, i, myEnd), epochEnd(theirs, j, theirEnd)), true
 		case a.Epoch == b.Epoch:
 			i, j = i-1, j-1
 		case a.Epoch > b.Epoch:
@@ -52,17 +52,17 @@ func common(mine []volume.EpochStart, myEnd int64, theirs []volume.EpochStart, t
 	return 0, 0, false
 }
 
-// newest is the newest epoch of a list, 0 for none.
-func newest(epochs []volume.EpochStart) volume.Epoch {
+// newestEpoch is the newest epoch of a list, 0 for none.
+func newestEpoch(epochs []volume.EpochStart) volume.Epoch {
 	if len(epochs) == 0 {
 		return 0
 	}
 	return epochs[len(epochs)-1].Epoch
 }
 
-// plausible reports whether a received list can be a list of epochs: epochs
+// validEpochs reports whether a received list can be a list of epochs: epochs
 // rise, and no start lies before the first record.
-func plausible(epochs []volume.EpochStart) bool {
+func validEpochs(epochs []volume.EpochStart) bool {
 	var last volume.Epoch
 	for _, e := range epochs {
 		if e.Epoch <= last || e.Start < Origin || e.Start == math.MaxInt64 {

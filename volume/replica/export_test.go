@@ -11,7 +11,7 @@ import (
 func (r *Replica) Waiting() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.confirms)
+	return len(r.barrierWaiters)
 }
 
 // DeleteOne deletes a single file.
@@ -24,7 +24,7 @@ func (r *Replica) DeleteOne(ctx context.Context, key volume.Key, cookie volume.C
 }
 
 // Wrote tells a Pace what a write took.
-func (p *Pace) Wrote(took time.Duration) { p.wrote(took) }
+func (p *Pace) Wrote(took time.Duration) { p.observeWrite(took) }
 
 // Queue returns how many writes the writer has not started with.
 func (r *Replica) Queue() int {

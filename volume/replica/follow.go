@@ -11,25 +11,25 @@ import (
 	"weedd/volume/needle"
 )
 
-// following is the follower's side of one stream.
-type following struct {
-	link    Link
-	ended   chan struct{}
-	poke    chan struct{} // buffered: the core has something to say
-	partial []byte        // the beginning of a record whose rest has not arrived
-	kept    atomic.Int64  // the length of partial, for reports
-	timed   bool          // the primary wants to know how long syncs take
+// followerStream is the follower's side of one stream.
+type followerStream struct {
+	link          Link
+	ended         chan struct{}
+	wakeup        chan struct{} // buffered: the core has something to say
+	partial       []byte        // the beginning of a record whose rest has not arrived
+	partialLength atomic.Int64  // the length of partial, for reports
+	timed         bool          // the primary wants to know how long syncs take
 }
 
 // Serve runs the follower's side of a link that a primary opened. It returns
 // when the link ends, or a newer one takes its place.
 func (r *Replica) Serve(ctx context.Context, link Link) error {
-	f := &following{link: link, ended: make(chan struct{}), poke: make(chan struct{}, 1)}
+	f := &followerStream{link: link, ended: make(chan struct{}), wakeup: make(chan struct{}, 1)}
 	defer link.Close()
-	if err := r.takeOver(ctx, f); err != nil {
+	if err := r.replaceStream(ctx, f); err != nil {
 		return err
 	}
-	defer r.work.Done()
+	defer r.goroutines.Done()
 	defer close(f.ended)
 	defer r.unfollow(f)
 	in := make(chan *Message, 16)
@@ -55,24 +55,24 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 			return ctx.Err()
 		case <-r.ctx.Done():
 			return volume.ErrClosed
-		case <-f.poke:
-			if err := r.speak(f); err != nil {
+		case <-f.wakeup:
+			if err := r.sendResponses(f); err != nil {
 				return err
 			}
 		case m, ok := <-in:
 			if !ok {
 				return nil
 			}
-			if err := r.followed(f, m, in); err != nil {
+			if err := r.handlePrimaryMessage(f, m, in); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// takeOver first ends the previous stream, so that only one at a time writes.
+// replaceStream first ends the previous stream, so that only one at a time writes.
 // From then on Close waits for the new one.
-func (r *Replica) takeOver(ctx context.Context, f *following) error {
+func (r *Replica) replaceStream(ctx context.Context, f *followerStream) error {
 	for {
 		r.mu.Lock()
 		if r.closed {
@@ -82,7 +82,7 @@ func (r *Replica) takeOver(ctx context.Context, f *following) error {
 		old := r.follower
 		if old == nil {
 			r.follower = f
-			r.work.Add(1)
+			r.goroutines.Add(1)
 			r.mu.Unlock()
 			return nil
 		}
@@ -97,7 +97,7 @@ func (r *Replica) takeOver(ctx context.Context, f *following) error {
 	}
 }
 
-func (r *Replica) unfollow(f *following) {
+func (r *Replica) unfollow(f *followerStream) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.follower != f {
@@ -106,50 +106,50 @@ func (r *Replica) unfollow(f *following) {
 	r.follower = nil
 	if stream, ok := r.core.Following(); ok {
 		r.core.Unfollowed(stream)
-		r.effectsLocked()
+		r.applyEffectsLocked()
 	}
 }
 
-// followed handles one message and whatever batches came with it.
-func (r *Replica) followed(f *following, m *Message, in <-chan *Message) error {
+// handlePrimaryMessage handles one message and whatever batches came with it.
+func (r *Replica) handlePrimaryMessage(f *followerStream, m *Message, in <-chan *Message) error {
 	switch m.Kind {
 	case KindHello:
-		return r.hello(f, m)
+		return r.handleHello(f, m)
 	case KindBatch:
 		if !r.follows(m.Stream) {
 			return nil // of an epoch that has passed; the next hello may come by this link
 		}
-		return r.batches(f, m, in)
+		return r.handleBatches(f, m, in)
 	case KindCompact, KindFinishCompaction, KindAbortCompaction:
 		r.mu.Lock()
 		r.core.OnCompaction(*m)
-		r.effectsLocked()
+		r.applyEffectsLocked()
 		r.mu.Unlock()
 		return nil
 	}
 	return fmt.Errorf("%w: unexpected %s from the primary", volume.ErrBadRequest, m.Kind)
 }
 
-// speak sends the replies about a compaction, and the notice that this copy is
+// sendResponses sends the replies about a compaction, and the notice that this copy is
 // about to be stopped.
-func (r *Replica) speak(f *following) error {
+func (r *Replica) sendResponses(f *followerStream) error {
 	r.mu.Lock()
-	answers := r.core.Answers()
+	responses := r.core.Answers()
 	if stream, ok := r.core.Following(); ok && r.leaving {
-		answers = append(answers, Message{Kind: KindLeaving, Stream: stream})
+		responses = append(responses, Message{Kind: KindLeaving, Stream: stream})
 	}
 	r.mu.Unlock()
-	for i := range answers {
-		if err := f.link.Send(&answers[i]); err != nil {
+	for i := range responses {
+		if err := f.link.Send(&responses[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *following) pokeNow() {
+func (f *followerStream) wake() {
 	select {
-	case f.poke <- struct{}{}:
+	case f.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -162,25 +162,25 @@ func (r *Replica) follows(stream uint64) bool {
 	return ok && now == stream
 }
 
-// hello cuts the log to the end that it has in common with the primary's, makes
+// handleHello cuts the log to the end that it has in common with the primary's, makes
 // the primary's list of epochs durable, and only then answers with a Welcome
 // (rule R11).
-func (r *Replica) hello(f *following, m *Message) error {
-	answer, err := r.attach(f, m)
-	if answer == nil || err != nil {
+func (r *Replica) handleHello(f *followerStream, m *Message) error {
+	response, err := r.attachToPrimary(f, m)
+	if response == nil || err != nil {
 		return err
 	}
-	return f.link.Send(answer)
+	return f.link.Send(response)
 }
 
-func (r *Replica) attach(f *following, m *Message) (answer *Message, err error) {
+func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Message, err error) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
-	f.keep(nil)
+	f.bufferPartial(nil)
 	f.timed = m.Timed
 	r.mu.Lock()
 	plan, refusal := r.core.OnHello(*m)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 	r.mu.Unlock()
 	if refusal != nil {
 		return refusal, nil
@@ -189,31 +189,31 @@ func (r *Replica) attach(f *following, m *Message) (answer *Message, err error) 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case short(err): // the link ends, and the primary offers the same on the next one
-		r.refused = true
-		r.standLocked()
-		r.core.NotAdopted(plan.Stream, r.opts.Log.End(), r.opts.Log.Durable())
-		r.effectsLocked()
+	case isRetryable(err): // the link ends, and the primary offers the same on the next one
+		r.refusedForSpace = true
+		r.updateSyncStateLocked()
+		r.core.NotAttached(plan.Stream, r.opts.Log.End(), r.opts.Log.Durable())
+		r.applyEffectsLocked()
 		return nil, err
 	case err != nil:
 		r.failLocked(fmt.Errorf("follow: %w", err))
 		return nil, err
 	}
 	r.core.Adopted(plan.Stream, end)
-	r.refused = false
-	r.standLocked()
-	r.effectsLocked()
+	r.refusedForSpace = false
+	r.updateSyncStateLocked()
+	r.applyEffectsLocked()
 	if stream, ok := r.core.Following(); !ok || stream != plan.Stream {
 		return nil, nil // a newer epoch came meanwhile, and its hello will follow
 	}
 	return &Message{Kind: KindWelcome, Stream: plan.Stream, End: end, Checksum: sum, Leaving: r.leaving}, nil
 }
 
-// batches appends m and the batches that wait behind it, syncs once, and
+// handleBatches appends m and the batches that wait behind it, syncs once, and
 // acknowledges the last.
-func (r *Replica) batches(f *following, m *Message, in <-chan *Message) error {
+func (r *Replica) handleBatches(f *followerStream, m *Message, in <-chan *Message) error {
 	r.logMu.Lock()
-	last, after, err := r.appendAll(f, m, in)
+	last, next, err := r.appendQueuedBatches(f, m, in)
 	began := time.Now()
 	durable, serr := r.opts.Log.Sync()
 	r.disk.done()
@@ -229,41 +229,41 @@ func (r *Replica) batches(f *following, m *Message, in <-chan *Message) error {
 		r.failLocked(fmt.Errorf("fsync: %w", serr))
 		err = serr
 	case errors.Is(err, volume.ErrNoSpace): // soon writes are acknowledged without this copy
-		r.refused = true
-		r.standLocked()
+		r.refusedForSpace = true
+		r.updateSyncStateLocked()
 	}
 	r.core.Followed(r.opts.Log.End(), durable, last.Committed)
 	stream, ok := r.core.Following()
-	r.effectsLocked()
+	r.applyEffectsLocked()
 	r.mu.Unlock()
 	r.logMu.Unlock()
 	switch {
 	case serr == nil && (!ok || stream != m.Stream): // an epoch passed meanwhile; the next hello may come by this link
-		return r.next(f, after, in)
+		return r.handleIfAny(f, next, in)
 	case err != nil:
 		return err
 	}
 	if err := f.link.Send(ack); err != nil {
 		return err
 	}
-	return r.next(f, after, in)
+	return r.handleIfAny(f, next, in)
 }
 
-// next handles the message that came behind batches, if there was one.
-func (r *Replica) next(f *following, m *Message, in <-chan *Message) error {
+// handleIfAny handles the message that came behind batches, if there was one.
+func (r *Replica) handleIfAny(f *followerStream, m *Message, in <-chan *Message) error {
 	if m == nil {
 		return nil
 	}
-	return r.followed(f, m, in)
+	return r.handlePrimaryMessage(f, m, in)
 }
 
-// appendAll appends m and the batches that wait behind it. It returns the last
+// appendQueuedBatches appends m and the batches that wait behind it. It returns the last
 // batch that it appended (empty if none), and the first message after it that
 // is not a batch, if one has arrived.
-func (r *Replica) appendAll(f *following, m *Message, in <-chan *Message) (last, after *Message, err error) {
+func (r *Replica) appendQueuedBatches(f *followerStream, m *Message, in <-chan *Message) (last, trailing *Message, err error) {
 	last = new(Message)
 	for size := 0; ; {
-		if err := r.appendFollowed(f, m); err != nil {
+		if err := r.appendBatch(f, m); err != nil {
 			return last, nil, err
 		}
 		last = m
@@ -285,13 +285,13 @@ func (r *Replica) appendAll(f *following, m *Message, in <-chan *Message) (last,
 	}
 }
 
-// appendFollowed appends the complete records of one batch. A record longer
+// appendBatch appends the complete records of one batch. A record longer
 // than a frame comes in several batches: its beginning is kept until the rest
 // has arrived.
 //
 // A disk without room does not end the copy: nothing was appended, the link
 // ends, and the primary offers the same bytes on the next one.
-func (r *Replica) appendFollowed(f *following, m *Message) error {
+func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 	end := r.opts.Log.End()
 	if want := end + int64(len(f.partial)); m.Offset != want {
 		return fmt.Errorf("%w: volume %d: received a batch at offset %d, but this copy ends at %d", volume.ErrStale, r.opts.Volume, m.Offset, want)
@@ -300,48 +300,48 @@ func (r *Replica) appendFollowed(f *following, m *Message) error {
 	if len(f.partial) > 0 {
 		records = append(f.partial, records...)
 	}
-	whole, err := wholeRecords(records)
+	complete, err := completeRecordsLength(records)
 	if err != nil {
 		return fmt.Errorf("volume %d: batch at offset %d: %w", r.opts.Volume, m.Offset, err)
 	}
 	part := *m
-	part.Offset, part.Bytes = end, records[:whole]
+	part.Offset, part.Bytes = end, records[:complete]
 	r.mu.Lock()
 	err = r.core.OnBatch(part)
 	r.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if whole > 0 {
-		r.disk.add(whole)
+	if complete > 0 {
+		r.disk.add(complete)
 		if err := r.opts.Log.Append(part.Bytes); err != nil {
 			return err
 		}
 	}
-	f.keep(records[whole:])
+	f.bufferPartial(records[complete:])
 	return nil
 }
 
-// keep keeps the beginning of a record, in a buffer that is large enough for
+// bufferPartial keeps the beginning of a record, in a buffer that is large enough for
 // all of it.
-func (f *following) keep(front []byte) {
-	length := int64(len(front))
-	f.kept.Store(length)
+func (f *followerStream) bufferPartial(prefix []byte) {
+	length := int64(len(prefix))
+	f.partialLength.Store(length)
 	if length >= needle.HeaderSize {
-		length = needle.Length(needle.ParseHeader(front).Size, needle.V3)
+		length = needle.Length(needle.ParseHeader(prefix).Size, needle.V3)
 	}
 	switch {
 	case length == 0:
 		f.partial = nil
-	case len(f.partial) > 0 && &front[0] == &f.partial[0]: // it is in such a buffer already
-		f.partial = front
+	case len(f.partial) > 0 && &prefix[0] == &f.partial[0]: // it is in such a buffer already
+		f.partial = prefix
 	default:
-		f.partial = append(make([]byte, 0, length), front...)
+		f.partial = append(make([]byte, 0, length), prefix...)
 	}
 }
 
-// wholeRecords returns the length of the complete records that b begins with.
-func wholeRecords(b []byte) (n int, err error) {
+// completeRecordsLength returns the length of the complete records that b begins with.
+func completeRecordsLength(b []byte) (n int, err error) {
 	for len(b)-n >= needle.HeaderSize {
 		h := needle.ParseHeader(b[n:])
 		if h.Size < 0 {

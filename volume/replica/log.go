@@ -152,17 +152,17 @@ type Options struct {
 // Timing of the links. Dead copies are detected by their streams, so these
 // figures bound how long a write waits for one. They count from the last progress.
 const (
-	unanswered   = time.Second            // a batch without an answer for so long, while a write waits, makes its copy suspect
-	unreachable  = 300 * time.Millisecond // the same for a copy whose link broke or cannot be opened
-	starting     = 3 * time.Second        // nor is a copy suspect so soon after the primary has started: it may have more (rule R25)
-	slowest      = 32 << 20               // bytes a second that a copy should manage: it gets more time for more data
-	redialFirst  = 20 * time.Millisecond
-	redialLast   = time.Second
-	askAgain     = 500 * time.Millisecond
-	noticeDelay  = 5 * time.Millisecond // an idle stream sends a new committed length after this delay
-	maxFrame     = 1 << 20              // bytes of records in one message
-	maxBatch     = 4 << 20              // bytes of records in one append
-	maxBatchOps  = 4096
-	maxUnsynced  = 32 << 20 // bytes of records that share a sync, if one batch does not hold them
-	watchdogTick = 50 * time.Millisecond
+	ackTimeout        = time.Second            // a batch without an answer for so long, while a write waits, makes its copy suspect
+	linkTimeout       = 300 * time.Millisecond // the same for a copy whose link broke or cannot be opened
+	startupGrace      = 3 * time.Second        // nor is a copy suspect so soon after the primary has started: it may have more (rule R25)
+	minFollowerRate   = 32 << 20               // bytes a second that a copy should manage: it gets more time for more data
+	minRedialDelay    = 20 * time.Millisecond
+	maxRedialDelay    = time.Second
+	requestRetryDelay = 500 * time.Millisecond
+	commitNoticeDelay = 5 * time.Millisecond // an idle stream sends a new committed length after this delay
+	maxFrame          = 1 << 20              // bytes of records in one message
+	maxBatch          = 4 << 20              // bytes of records in one append
+	maxBatchOps       = 4096
+	maxUnsynced       = 32 << 20 // bytes of records that share a sync, if one batch does not hold them
+	watchdogTick      = 50 * time.Millisecond
 )

@@ -10,19 +10,19 @@ import (
 	"weedd/volume/progress"
 )
 
-// mergeLimit is how long Merge waits for copies in sync that make no progress. Too
+// mergeTimeout is how long Merge waits for copies in sync that make no progress. Too
 // few of them may be left.
-const mergeLimit = time.Minute
+const mergeTimeout = time.Minute
 
 // Merge appends records that only a forked copy has, with new append times, and returns when
 // every copy in sync has them (rule R25). They are the only writes that a forked volume takes,
 // and only after an operator has asked for them.
 func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
-	o := &op{done: make(chan result, 1)}
+	o := &writeOp{done: make(chan writeResult, 1)}
 	if err := r.appendMerged(o, records); err != nil {
 		return err
 	}
-	ctx, cancel := progress.Limit(ctx, mergeLimit)
+	ctx, cancel := progress.Limit(ctx, mergeTimeout)
 	defer cancel()
 	defer progress.Watch(ctx, r.Advanced)()
 	select {
@@ -33,11 +33,11 @@ func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
 	}
 }
 
-func (r *Replica) appendMerged(o *op, records []*needle.Needle) (err error) {
+func (r *Replica) appendMerged(o *writeOp, records []*needle.Needle) (err error) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
 	r.mu.Lock()
-	may := !r.closed && r.core.Merges()
+	may := !r.closed && r.core.LeadsMerge()
 	r.mu.Unlock()
 	if !may {
 		return fmt.Errorf("%w: volume %d: this copy does not lead a merge", volume.ErrStale, r.opts.Volume)
@@ -52,9 +52,9 @@ func (r *Replica) appendMerged(o *op, records []*needle.Needle) (err error) {
 	if err := l.Append(buf); err != nil {
 		o.refuse(fmt.Errorf("append: %w", err))
 	}
-	o.record, o.need = len(buf), l.End()
-	if r.register([]*op{o}, l.End(), l.Durable()) {
-		r.sync()
+	o.recordBytes, o.needsCommitted = len(buf), l.End()
+	if r.registerOps([]*writeOp{o}, l.End(), l.Durable()) {
+		r.syncLog()
 	}
 	return nil
 }
@@ -63,6 +63,6 @@ func (r *Replica) appendMerged(o *op, records []*needle.Needle) (err error) {
 func (r *Replica) Contest() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer r.effectsLocked()
+	defer r.applyEffectsLocked()
 	return r.core.Contest()
 }

@@ -18,48 +18,48 @@ import (
 // from where that copy ends, whether the copy is catching up or in sync.
 // Fields are guarded by Replica.mu unless noted.
 type peer struct {
-	holder   volume.Holder
-	cancel   context.CancelFunc
-	poke     chan struct{} // buffered: look again for something to send
-	link     Link          // nil while there is none
-	since    time.Time     // when the last link on which it answered was lost; at first, when we began to serve it
-	stream   uint64
-	epoch    volume.Epoch // that stream was offered in
-	attached bool
-	answered bool  // it has acknowledged something on the last link
-	blocked  bool  // its last welcome could not be checked, which was logged
-	next     int64 // offset of the next byte to send
-	backlog  int64 // end of what it lacked when it attached; everything up to here is sent at the pace of repairs
-	durable  int64 // the last length that it reported as durable
-	sentSeq  uint64
-	told     int64        // committed length last told
-	filling  *trace.Span  // the trace of sending the backlog; usually nil
-	heard    atomic.Int64 // unix ns of the last message from it
-	asked    time.Time    // when the oldest unanswered message was sent; zero when all are answered
-	arriving time.Time    // when the link was last seen opening, or delivering what was sent
-	advanced time.Time    // when it last acknowledged something, or its disk was seen working; see Watched
+	holder         volume.Holder
+	cancel         context.CancelFunc
+	wakeup         chan struct{} // buffered: look again for something to send
+	link           Link          // nil while there is none
+	detachedAt     time.Time     // when the last link on which it answered was lost; at first, when we began to serve it
+	stream         uint64
+	epoch          volume.Epoch // that stream was offered in
+	attached       bool
+	ackedOnLink    bool  // it has acknowledged something on the last link
+	checksumFailed bool  // its last welcome could not be checked, which was logged
+	nextOffset     int64 // offset of the next byte to send
+	backlogEnd     int64 // end of what it lacked when it attached; everything up to here is sent at the pace of repairs
+	durable        int64 // the last length that it reported as durable
+	sentSeq        uint64
+	sentCommitted  int64        // committed length last told
+	catchUpSpan    *trace.Span  // the trace of sending the backlog; usually nil
+	lastMessageAt  atomic.Int64 // unix ns of the last message from it
+	unackedSince   time.Time    // when the oldest unanswered message was sent; zero when all are answered
+	deliveredAt    time.Time    // when the link was last seen opening, or delivering what was sent
+	progressedAt   time.Time    // when it last acknowledged something, or its disk was seen working; see Watched
 }
 
-// attachLocked makes sure that a goroutine serves the peer, and that it says
+// attachPeerLocked makes sure that a goroutine serves the peer, and that it says
 // hello in the current epoch.
-func (r *Replica) attachLocked(h volume.Holder) {
+func (r *Replica) attachPeerLocked(h volume.Holder) {
 	if r.closed {
 		return
 	}
 	if p := r.peers[h]; p != nil {
 		p.attached, p.epoch = false, 0
-		p.pokeNow()
+		p.wake()
 		return
 	}
 	ctx, cancel := context.WithCancel(r.ctx)
-	p := &peer{holder: h, cancel: cancel, poke: make(chan struct{}, 1), since: time.Now()}
+	p := &peer{holder: h, cancel: cancel, wakeup: make(chan struct{}, 1), detachedAt: time.Now()}
 	r.peers[h] = p
-	r.goLocked(func() { r.serve(ctx, p) })
+	r.goLocked(func() { r.runPeer(ctx, p) })
 }
 
-func (p *peer) pokeNow() {
+func (p *peer) wake() {
 	select {
-	case p.poke <- struct{}{}:
+	case p.wakeup <- struct{}{}:
 	default:
 	}
 }
@@ -71,10 +71,10 @@ func (p *peer) closeLocked() {
 	}
 }
 
-// pokeLocked makes all peers look for something to send.
-func (r *Replica) pokeLocked() {
+// wakePeersLocked makes all peers look for something to send.
+func (r *Replica) wakePeersLocked() {
 	for _, p := range r.peers {
-		p.pokeNow()
+		p.wake()
 	}
 }
 
@@ -82,7 +82,7 @@ func (r *Replica) pokeLocked() {
 // two epochs of its own this copy has no peers, and keeps the links for the
 // second.
 func (r *Replica) prunePeersLocked() {
-	if len(r.peers) == 0 || r.core.holds && !r.core.Leading() && !r.closed {
+	if len(r.peers) == 0 || r.core.holdsWrites && !r.core.Leading() && !r.closed {
 		return
 	}
 	wanted := r.core.Peers()
@@ -94,33 +94,33 @@ func (r *Replica) prunePeersLocked() {
 	}
 }
 
-// lateLocked reports whether the peer takes too long over a write that began to
+// timedOutLocked reports whether the peer takes too long over a write that began to
 // wait at since.
-func (p *peer) lateLocked(r *Replica, since, now time.Time) bool {
+func (p *peer) timedOutLocked(r *Replica, since, now time.Time) bool {
 	if p.link == nil || !p.attached {
-		begun := progress.Latest(progress.Latest(p.since, since), p.arriving)
-		limit := unreachable
+		begun := progress.Latest(progress.Latest(p.detachedAt, since), p.deliveredAt)
+		limit := linkTimeout
 		if p.link != nil { // it is there but has not said welcome
-			limit = unanswered
+			limit = ackTimeout
 		}
-		if r.found && !r.core.Compared() && now.Sub(p.since) < starting {
+		if r.reopened && !r.core.Compared() && now.Sub(p.detachedAt) < startupGrace {
 			return false
 		}
 		return now.Sub(begun) > limit
 	}
-	if p.asked.IsZero() {
+	if p.unackedSince.IsZero() {
 		return false
 	}
 	// A large record has to arrive and be written before there is an answer.
-	limit := unanswered + time.Duration(max(p.next-p.durable, 0))*time.Second/slowest
-	return now.Sub(p.asked) > limit && now.Sub(since) > limit && now.Sub(p.arriving) > limit && now.UnixNano()-p.heard.Load() > int64(limit)
+	limit := ackTimeout + time.Duration(max(p.nextOffset-p.durable, 0))*time.Second/minFollowerRate
+	return now.Sub(p.unackedSince) > limit && now.Sub(since) > limit && now.Sub(p.deliveredAt) > limit && now.UnixNano()-p.lastMessageAt.Load() > int64(limit)
 }
 
-// serve keeps a link to p for as long as it is a peer.
-func (r *Replica) serve(ctx context.Context, p *peer) {
-	wait, first := redialFirst, true
+// runPeer keeps a link to p for as long as it is a peer.
+func (r *Replica) runPeer(ctx context.Context, p *peer) {
+	wait, first := minRedialDelay, true
 	for ctx.Err() == nil {
-		err := r.session(ctx, p, first)
+		err := r.runLink(ctx, p, first)
 		if ctx.Err() != nil {
 			return
 		}
@@ -128,8 +128,8 @@ func (r *Replica) serve(ctx context.Context, p *peer) {
 			r.opts.Logger.Debug("stream to copy ended", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
 		}
 		r.mu.Lock()
-		if first = p.answered; first {
-			p.answered, wait = false, redialFirst
+		if first = p.ackedOnLink; first {
+			p.ackedOnLink, wait = false, minRedialDelay
 		}
 		r.mu.Unlock()
 		select {
@@ -137,19 +137,19 @@ func (r *Replica) serve(ctx context.Context, p *peer) {
 			return
 		case <-time.After(wait + rand.N(wait/4+1)): // else all volumes of a lost node would dial at once
 		}
-		wait = min(2*wait, redialLast)
+		wait = min(2*wait, maxRedialDelay)
 	}
 }
 
-// session is one link from its opening to its end. Opening the first one counts as progress,
+// runLink is one link from its opening to its end. Opening the first one counts as progress,
 // because a connection to a distant node takes several round trips.
-func (r *Replica) session(ctx context.Context, p *peer, first bool) (err error) {
+func (r *Replica) runLink(ctx context.Context, p *peer, first bool) (err error) {
 	opening := ctx
 	if first {
 		opening = progress.Notify(ctx, func(at time.Time) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			p.arriving = progress.Latest(p.arriving, at)
+			p.deliveredAt = progress.Latest(p.deliveredAt, at)
 		})
 	}
 	link, err := r.opts.Dial(opening, p.holder.Node)
@@ -162,19 +162,19 @@ func (r *Replica) session(ctx context.Context, p *peer, first bool) (err error) 
 		r.mu.Unlock()
 		return ctx.Err()
 	}
-	p.link, p.attached, p.epoch, p.asked = link, false, 0, time.Time{}
+	p.link, p.attached, p.epoch, p.unackedSince = link, false, 0, time.Time{}
 	r.mu.Unlock()
 	received := make(chan error, 1)
 	linked, ended := context.WithCancel(ctx)
 	defer ended()
-	r.work.Add(1)
+	r.goroutines.Add(1)
 	go func() {
-		defer r.work.Done()
+		defer r.goroutines.Done()
 		defer ended()
-		received <- r.receive(p, link)
-		p.pokeNow()
+		received <- r.receiveLoop(p, link)
+		p.wake()
 	}()
-	err = r.send(ctx, linked, p, link, received)
+	err = r.sendLoop(ctx, linked, p, link, received)
 	link.Close()
 	if rerr := <-received; rerr != nil && err == nil {
 		err = rerr
@@ -183,23 +183,23 @@ func (r *Replica) session(ctx context.Context, p *peer, first bool) (err error) 
 	defer r.mu.Unlock()
 	if p.link == link {
 		r.core.Detached(p.holder, p.stream)
-		p.filledLocked(errLinkEnded)
+		p.endCatchUpSpanLocked(errLinkEnded)
 		p.link, p.attached = nil, false
-		if p.answered { // one that welcomes us and then does nothing is out of reach, too
-			p.since = time.Now()
+		if p.ackedOnLink { // one that welcomes us and then does nothing is out of reach, too
+			p.detachedAt = time.Now()
 		}
-		r.effectsLocked()
+		r.applyEffectsLocked()
 	}
 	return err
 }
 
-// send sends what there is to send until the link ends; linked ends with it.
-func (r *Replica) send(ctx, linked context.Context, p *peer, link Link, received chan error) error {
+// sendLoop sends what there is to send until the link ends; linked ends with it.
+func (r *Replica) sendLoop(ctx, linked context.Context, p *peer, link Link, received chan error) error {
 	idle := time.NewTimer(time.Hour)
 	defer idle.Stop()
 	for {
-		r.opts.Pace.Wait(linked, r.owed(p))
-		m, notice, err := r.nextMessage(p)
+		r.opts.Pace.Wait(linked, r.throttledBytes(p))
+		m, commitUnsent, err := r.nextMessage(p)
 		if err != nil {
 			return err
 		}
@@ -210,8 +210,8 @@ func (r *Replica) send(ctx, linked context.Context, p *peer, link Link, received
 			continue
 		}
 		idle.Reset(time.Hour)
-		if notice {
-			idle.Reset(noticeDelay)
+		if commitUnsent {
+			idle.Reset(commitNoticeDelay)
 		}
 		select {
 		case <-ctx.Done():
@@ -219,11 +219,11 @@ func (r *Replica) send(ctx, linked context.Context, p *peer, link Link, received
 		case err := <-received:
 			received <- nil
 			return err
-		case <-p.poke:
+		case <-p.wakeup:
 		case <-idle.C:
 			r.mu.Lock()
-			if p.attached && p.told < r.core.Committed() {
-				m = r.batchLocked(p, nil)
+			if p.attached && p.sentCommitted < r.core.Committed() {
+				m = r.nextBatchLocked(p, nil)
 			}
 			r.mu.Unlock()
 			if m != nil {
@@ -235,22 +235,22 @@ func (r *Replica) send(ctx, linked context.Context, p *peer, link Link, received
 	}
 }
 
-// owed returns how many bytes of the next message for p are repair traffic. A
+// throttledBytes returns how many bytes of the next message for p are repair traffic. A
 // copy in sync is never held back, because writes wait for it. Records appended
 // after a copy attached are not held back either, or it would never catch up
 // with a volume that is written faster than the pace.
-func (r *Replica) owed(p *peer) int64 {
+func (r *Replica) throttledBytes(p *peer) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !p.attached || slices.Contains(r.core.Entry().InSync, p.holder) {
 		return 0
 	}
-	return min(p.backlog-p.next, maxFrame)
+	return min(p.backlogEnd-p.nextOffset, maxFrame)
 }
 
 // nextMessage returns the next message for p: a hello in a new epoch, a batch,
 // or nil. notice says that p has yet to be told a committed length.
-func (r *Replica) nextMessage(p *peer) (m *Message, notice bool, err error) {
+func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error) {
 	r.mu.Lock()
 	if r.peers[p.holder] != p {
 		// Another peer took its place, for instance because this copy lost the
@@ -269,7 +269,7 @@ func (r *Replica) nextMessage(p *peer) (m *Message, notice bool, err error) {
 		// sentSeq starts at 0 again, because a batch that carried a barrier may
 		// have been lost with the previous link.
 		hello.Timed = trace.On()
-		p.stream, p.epoch, p.attached, p.asked, p.sentSeq = stream, epoch, false, time.Now(), 0
+		p.stream, p.epoch, p.attached, p.unackedSince, p.sentSeq = stream, epoch, false, time.Now(), 0
 		return &hello, false, nil
 	}
 	if !p.attached || !r.core.Leading() {
@@ -282,12 +282,12 @@ func (r *Replica) nextMessage(p *peer) (m *Message, notice bool, err error) {
 	}
 	// Send only up to the end that the core knows: it ignores acknowledgements
 	// of bytes that it has not heard of yet.
-	stream, from, end, barrier := p.stream, p.next, r.core.end, r.core.BarrierSeq() > p.sentSeq
+	stream, from, end, barrier := p.stream, p.nextOffset, r.core.end, r.core.BarrierSeq() > p.sentSeq
 	r.mu.Unlock()
 	if from >= end && !barrier {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return nil, p.told < r.core.Committed(), nil
+		return nil, p.sentCommitted < r.core.Committed(), nil
 	}
 	// A buffer of its own for each message: the connection may use it after Send.
 	buf := make([]byte, min(max(end-from, 0), maxFrame))
@@ -304,61 +304,61 @@ func (r *Replica) nextMessage(p *peer) (m *Message, notice bool, err error) {
 		// the read.
 		return nil, false, nil
 	}
-	return r.batchLocked(p, buf), false, nil
+	return r.nextBatchLocked(p, buf), false, nil
 }
 
-func (r *Replica) batchLocked(p *peer, records []byte) *Message {
-	m := &Message{Kind: KindBatch, Stream: p.stream, Seq: r.core.NextSeq(), Offset: p.next, Bytes: records, Committed: r.core.Committed()}
-	p.next += int64(len(records))
-	p.sentSeq, p.told = m.Seq, m.Committed
-	if p.asked.IsZero() {
-		p.asked = time.Now()
+func (r *Replica) nextBatchLocked(p *peer, records []byte) *Message {
+	m := &Message{Kind: KindBatch, Stream: p.stream, Seq: r.core.NextSeq(), Offset: p.nextOffset, Bytes: records, Committed: r.core.Committed()}
+	p.nextOffset += int64(len(records))
+	p.sentSeq, p.sentCommitted = m.Seq, m.Committed
+	if p.unackedSince.IsZero() {
+		p.unackedSince = time.Now()
 	}
 	return m
 }
 
-// receive takes the answers of p until the link ends.
-func (r *Replica) receive(p *peer, link Link) error {
+// receiveLoop takes the answers of p until the link ends.
+func (r *Replica) receiveLoop(p *peer, link Link) error {
 	for {
 		m, err := link.Recv()
 		if err != nil {
 			return fmt.Errorf("receive: %w", err)
 		}
 		now := time.Now()
-		p.heard.Store(now.UnixNano())
+		p.lastMessageAt.Store(now.UnixNano())
 		switch m.Kind {
 		case KindWelcome:
-			r.welcomed(p, m)
+			r.handleWelcome(p, m)
 		case KindRefusal:
 			r.mu.Lock()
 			r.core.Refused(p.holder, *m)
-			r.effectsLocked()
+			r.applyEffectsLocked()
 			r.mu.Unlock()
 			return fmt.Errorf("refused: %s: %s", m.Code, m.Reason)
 		case KindAck:
 			r.mu.Lock()
 			if m.Stream == p.stream {
-				r.copiedLocked(p, m)
-				p.durable, p.asked, p.answered, p.advanced = m.Durable, time.Time{}, true, now
-				if p.durable >= p.backlog {
-					p.filledLocked(nil)
+				r.traceAckLocked(p, m)
+				p.durable, p.unackedSince, p.ackedOnLink, p.progressedAt = m.Durable, time.Time{}, true, now
+				if p.durable >= p.backlogEnd {
+					p.endCatchUpSpanLocked(nil)
 				}
 				if m.Seq < p.sentSeq {
-					p.asked = now // the next one is being worked on
+					p.unackedSince = now // the next one is being worked on
 				}
 			}
 			r.core.Acked(p.holder, *m)
-			r.effectsLocked()
+			r.applyEffectsLocked()
 			r.mu.Unlock()
 		case KindLeaving:
 			r.mu.Lock()
 			r.core.Leaving(p.holder, *m)
-			r.effectsLocked()
+			r.applyEffectsLocked()
 			r.mu.Unlock()
 		case KindBuilt, KindReady, KindCompactionFailed:
 			r.mu.Lock()
 			r.core.Answered(p.holder, *m)
-			r.effectsLocked()
+			r.applyEffectsLocked()
 			r.mu.Unlock()
 		default:
 			return fmt.Errorf("%w: unexpected %s from a follower", volume.ErrBadRequest, m.Kind)
@@ -366,45 +366,45 @@ func (r *Replica) receive(p *peer, link Link) error {
 	}
 }
 
-// welcomed compares what both copies have up to the follower's end, and begins
+// handleWelcome compares what both copies have up to the follower's end, and begins
 // to send from there.
-func (r *Replica) welcomed(p *peer, m *Message) {
-	r.checkRefused(p, m.End)
+func (r *Replica) handleWelcome(p *peer, m *Message) {
+	r.verifyRefusedBytes(p, m.End)
 	sum, err := r.opts.Log.Checksum(m.End)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if m.Stream != p.stream {
 		return
 	}
-	p.asked = time.Time{}
+	p.unackedSince = time.Time{}
 	if err != nil {
-		if !p.blocked {
+		if !p.checksumFailed {
 			r.opts.Logger.Error("cannot compute the checksum to compare with a follower", "volume", r.opts.Volume, "peer", p.holder.Node, "err", err)
 		}
-		p.blocked = true
+		p.checksumFailed = true
 		p.link.Close()
 		return
 	}
-	p.blocked = false
+	p.checksumFailed = false
 	same := sum == m.Checksum
 	if !same {
 		r.opts.Logger.Warn("a copy differs and will be rebuilt", "volume", r.opts.Volume, "peer", p.holder.Node, "upto", m.End)
 	}
 	r.core.Welcomed(p.holder, *m, same)
 	if same {
-		p.attached, p.next, p.durable, p.told = true, m.End, m.End, 0
-		p.backlog = r.core.end
-		r.fillsLocked(p)
+		p.attached, p.nextOffset, p.durable, p.sentCommitted = true, m.End, m.End, 0
+		p.backlogEnd = r.core.end
+		r.startCatchUpSpanLocked(p)
 	}
-	r.effectsLocked()
-	p.pokeNow()
+	r.applyEffectsLocked()
+	p.wake()
 }
 
-// checkRefused checks the bytes that p was sent on its last link, if it has taken none of them.
+// verifyRefusedBytes checks the bytes that p was sent on its last link, if it has taken none of them.
 // A follower refuses a damaged record, and the log starts a repair when Checksum finds one.
-func (r *Replica) checkRefused(p *peer, end int64) {
+func (r *Replica) verifyRefusedBytes(p *peer, end int64) {
 	r.mu.Lock()
-	sent, stuck := p.next, p.durable == end && !p.blocked
+	sent, stuck := p.nextOffset, p.durable == end && !p.checksumFailed
 	r.mu.Unlock()
 	for at := end; stuck && at < sent; at += maxFrame {
 		if _, err := r.opts.Log.Checksum(min(at+maxFrame, sent) - 1); err != nil {

@@ -25,57 +25,57 @@ func (r *Replica) Advanced() time.Time {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	slowest, waits := now, r.disk.busy(now)
-	if !waits && len(r.waiters) > 0 && r.core.durable < r.waiters[0].need {
-		return r.committed // an fsync shows no progress
+	slowest, waiting := now, r.disk.busy(now)
+	if !waiting && len(r.waiters) > 0 && r.core.durable < r.waiters[0].needsCommitted {
+		return r.lastAckAt // an fsync shows no progress
 	}
 	if r.core.Leading() {
-		for h := range r.core.eachCounted {
+		for h := range r.core.eachRequiredPeer {
 			switch p := r.peers[h]; {
 			case p == nil:
-				return r.committed
-			case !p.attached || !p.asked.IsZero():
-				if at := p.advancedLocked(); at.Before(slowest) {
+				return r.lastAckAt
+			case !p.attached || !p.unackedSince.IsZero():
+				if at := p.lastProgressLocked(); at.Before(slowest) {
 					slowest = at
 				}
-				waits = true
+				waiting = true
 			}
 		}
 	}
-	if !waits {
-		return r.committed
+	if !waiting {
+		return r.lastAckAt
 	}
-	return progress.Latest(r.committed, slowest)
+	return progress.Latest(r.lastAckAt, slowest)
 }
 
-// advancedLocked returns when p last came closer to answering.
-func (p *peer) advancedLocked() time.Time {
+// lastProgressLocked returns when p last came closer to answering.
+func (p *peer) lastProgressLocked() time.Time {
 	if !p.attached {
-		return p.arriving // what it says may be one refusal after another
+		return p.deliveredAt // what it says may be one refusal after another
 	}
-	return progress.Latest(p.arriving, p.advanced)
+	return progress.Latest(p.deliveredAt, p.progressedAt)
 }
 
-// inquireLocked has the link find out why p does not answer, once that has lasted for a while.
-func (p *peer) inquireLocked(now time.Time) {
-	if link, ok := p.link.(Watched); ok && !p.asked.IsZero() && now.Sub(p.asked) > inquireAfter {
+// pollProgressLocked has the link find out why p does not answer, once that has lasted for a while.
+func (p *peer) pollProgressLocked(now time.Time) {
+	if link, ok := p.link.(Watched); ok && !p.unackedSince.IsZero() && now.Sub(p.unackedSince) > pollProgressAfter {
 		arriving, advanced := link.Progress()
-		p.arriving, p.advanced = progress.Latest(p.arriving, arriving), progress.Latest(p.advanced, advanced)
+		p.deliveredAt, p.progressedAt = progress.Latest(p.deliveredAt, arriving), progress.Latest(p.progressedAt, advanced)
 	}
 }
 
 const (
-	inquireAfter = 200 * time.Millisecond
-	// slowestDisk is how many bytes a second even a busy disk writes.
-	slowestDisk = 2 << 20
+	pollProgressAfter = 200 * time.Millisecond
+	// minDiskRate is how many bytes a second even a busy disk writes.
+	minDiskRate = 2 << 20
 )
 
-// diskWork stands in for the progress of a large write to the disk, of which the kernel shows
+// diskProgress stands in for the progress of a large write to the disk, of which the kernel shows
 // nothing. The write counts as advancing for as long as the slowest disk would need.
-type diskWork struct{ until atomic.Pointer[time.Time] }
+type diskProgress struct{ until atomic.Pointer[time.Time] }
 
 // add notes that n bytes are about to be appended. The caller holds Replica.logMu.
-func (d *diskWork) add(n int) {
+func (d *diskProgress) add(n int) {
 	if n < maxFrame {
 		return
 	}
@@ -83,18 +83,18 @@ func (d *diskWork) add(n int) {
 	if until := d.until.Load(); until != nil {
 		from = progress.Latest(from, *until)
 	}
-	until := from.Add(time.Duration(n) * time.Second / slowestDisk)
+	until := from.Add(time.Duration(n) * time.Second / minDiskRate)
 	d.until.Store(&until)
 }
 
 // done notes that all of them are durable, or have failed.
-func (d *diskWork) done() {
+func (d *diskProgress) done() {
 	if d.until.Load() != nil {
 		d.until.Store(nil)
 	}
 }
 
-func (d *diskWork) busy(now time.Time) bool {
+func (d *diskProgress) busy(now time.Time) bool {
 	until := d.until.Load()
 	return until != nil && now.Before(*until)
 }

@@ -21,8 +21,8 @@ func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie,
 	// First check whether a newer record is pending: if it is published after
 	// the check, the log finds it. In the other order it might be missed in
 	// between.
-	if !r.overtaken(key) {
-		n, err := r.read(ctx, key, cookie, readDeleted)
+	if !r.mayBeStale(key) {
+		n, err := r.readPublished(ctx, key, cookie, readDeleted)
 		if err == nil || !errors.Is(err, volume.ErrNotFound) {
 			return n, err
 		}
@@ -30,25 +30,25 @@ func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie,
 	if err := r.CatchUp(ctx); err != nil {
 		return nil, fmt.Errorf("read file %d of volume %d: %w", key, r.opts.Volume, err)
 	}
-	return r.read(ctx, key, cookie, readDeleted)
+	return r.readPublished(ctx, key, cookie, readDeleted)
 }
 
-// read reads a published file, once the caller has memory for it.
-func (r *Replica) read(ctx context.Context, key volume.Key, cookie volume.Cookie, readDeleted bool) (*needle.Needle, error) {
+// readPublished reads a published file, once the caller has memory for it.
+func (r *Replica) readPublished(ctx context.Context, key volume.Key, cookie volume.Cookie, readDeleted bool) (*needle.Needle, error) {
 	if err := needle.Reserve(ctx, r.opts.Log.Memory(key, readDeleted)); err != nil {
 		return nil, err
 	}
 	return r.opts.Log.Get(key, cookie, r.opts.Now(), readDeleted)
 }
 
-// overtaken reports whether a follower has a record of key that the primary may
+// mayBeStale reports whether a follower has a record of key that the primary may
 // have acknowledged already and this copy does not show yet. On the primary
 // itself nothing is acknowledged before it is shown, unless it went back in time.
-func (r *Replica) overtaken(key volume.Key) bool {
-	if r.settled.Load() {
+func (r *Replica) mayBeStale(key volume.Key) bool {
+	if r.readsAreCurrent.Load() {
 		return false
 	}
-	if r.outdone.Load() {
+	if r.peerHasMore.Load() {
 		return true
 	}
 	if r.opts.Log.End() == r.opts.Log.Committed() {
@@ -71,7 +71,7 @@ func (r *Replica) CatchUp(ctx context.Context) error {
 	epoch := r.core.Epoch()
 	_, following := r.core.Following()
 	if !leading {
-		r.needLocked()
+		r.demandLeadLocked()
 	}
 	r.mu.Unlock()
 	if leading {
@@ -81,7 +81,7 @@ func (r *Replica) CatchUp(ctx context.Context) error {
 	if !inSync || !following || r.opts.Confirm == nil {
 		return fmt.Errorf("%w: this copy is not in sync or not connected to the primary", volume.ErrUnavailable)
 	}
-	ctx, cancel := r.within(ctx, epoch)
+	ctx, cancel := r.untilNewerEpoch(ctx, epoch)
 	defer cancel()
 	committed, err := r.opts.Confirm(ctx, e.Primary, e.Volume, epoch, r.opts.Self)
 	if err != nil {
@@ -93,28 +93,28 @@ func (r *Replica) CatchUp(ctx context.Context) error {
 		return fmt.Errorf("%w: this copy lost its connection to the primary", volume.ErrUnavailable)
 	}
 	r.core.Told(committed)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 	if r.core.Committed() < committed {
 		return fmt.Errorf("%w: this copy is behind the primary", volume.ErrUnavailable)
 	}
 	return nil
 }
 
-// within returns a context that ends when a newer epoch is known, so that
+// untilNewerEpoch returns a context that ends when a newer epoch is known, so that
 // nobody waits for a frozen or unreachable primary once another one leads.
-func (r *Replica) within(ctx context.Context, epoch volume.Epoch) (context.Context, func()) {
+func (r *Replica) untilNewerEpoch(ctx context.Context, epoch volume.Epoch) (context.Context, func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
 		for {
-			e, _, moved := r.Watch()
+			e, _, changed := r.Watch()
 			if e.Epoch > epoch {
 				cancel()
 				return
 			}
 			select {
-			case <-moved:
+			case <-changed:
 			case <-ctx.Done():
 				return
 			}
@@ -129,11 +129,11 @@ func (r *Replica) within(ctx context.Context, epoch volume.Epoch) (context.Conte
 // error: it may have been found to hold other bytes, and would show them as
 // committed.
 func (r *Replica) Confirm(ctx context.Context, epoch volume.Epoch, from volume.Holder) (committed int64, err error) {
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	r.mu.Lock()
 	if !r.core.Leading() || r.core.Epoch() != epoch {
-		r.needLocked()
-		err := r.notPrimaryLocked()
+		r.demandLeadLocked()
+		err := r.errNotPrimaryLocked()
 		r.mu.Unlock()
 		return 0, err
 	}
@@ -141,20 +141,20 @@ func (r *Replica) Confirm(ctx context.Context, epoch volume.Epoch, from volume.H
 		r.mu.Unlock()
 		return 0, fmt.Errorf("%w: copy %s is not in sync", volume.ErrUnavailable, from.Copy)
 	}
-	c := r.confirmLocked(r.core.Base(), time.Now(), func(err error) { answer <- err })
+	c := r.awaitBarrierLocked(r.core.Base(), time.Now(), func(err error) { response <- err })
 	r.mu.Unlock()
 	if c != nil {
 		defer progress.Watch(ctx, r.Advanced)()
 	}
 	select {
-	case err := <-answer:
+	case err := <-response:
 		if err != nil {
 			return 0, err
 		}
 	case <-ctx.Done():
 		r.mu.Lock()
 		if c != nil {
-			c.gone = true
+			c.abandoned = true
 		}
 		r.mu.Unlock()
 		return 0, fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, context.Cause(ctx))

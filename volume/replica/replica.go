@@ -25,74 +25,74 @@ import (
 // the switch to compacted files, or the follower's side of a link. It is taken
 // before encodeMu and mu, and is not held during network I/O either.
 type Replica struct {
-	opts   Options
-	ctx    context.Context // ends at Close
-	cancel context.CancelFunc
-	work   sync.WaitGroup // Add only under mu before closed, or under queueMu before queueClosed
+	opts       Options
+	ctx        context.Context // ends at Close
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup // Add only under mu before closed, or under queueMu before queueClosed
 
-	logMu    iolock.Mutex            // held by whoever changes the log
-	encodeMu iolock.Mutex            // held while the writer reads the needles of callers
-	keys     map[volume.Key]struct{} // of the writer, for one batch
-	framed   *needle.Frame           // holds the batch that the writer has encoded; usually nil
-	unsynced bool                    // the writer has appended records that it has not synced yet; guarded by logMu
-	quick    atomic.Bool             // the last append was durable at once, as with sync "os"
+	logMu             iolock.Mutex            // held by whoever changes the log
+	encodeMu          iolock.Mutex            // held while the writer reads the needles of callers
+	batchKeys         map[volume.Key]struct{} // of the writer, for one batch
+	batchFrame        *needle.Frame           // holds the batch that the writer has encoded; usually nil
+	unsynced          bool                    // the writer has appended records that it has not synced yet; guarded by logMu
+	appendsAreDurable atomic.Bool             // the last append was durable at once, as with sync "os"
 
-	disk diskWork
+	disk diskProgress
 
-	// settled says that this copy leads and has published everything
+	// readsAreCurrent says that this copy leads and has published everything
 	// acknowledged in earlier epochs. Reads then do without the locks that
 	// writes take.
-	settled atomic.Bool // set under mu
+	readsAreCurrent atomic.Bool // set under mu
 
-	outdone  atomic.Bool // see Core.Outdone; set under mu
-	compared atomic.Bool // see Core.Compared; set under mu
+	peerHasMore atomic.Bool // see Core.Outdone; set under mu
+	compared    atomic.Bool // see Core.Compared; set under mu
 
-	standing atomic.Int32                 // a Standing; set under mu
-	entry    atomic.Pointer[volume.Entry] // the newest known, for readers without mu; set under mu
+	syncState atomic.Int32                 // a Standing; set under mu
+	entry     atomic.Pointer[volume.Entry] // the newest known, for readers without mu; set under mu
 
-	// moved holds a channel that is closed and replaced, under mu, when
+	// changed holds a channel that is closed and replaced, under mu, when
 	// leadership, epoch or state changed.
-	moved atomic.Pointer[chan struct{}]
+	changed atomic.Pointer[chan struct{}]
 
-	mu       sync.Mutex
-	core     *Core
-	closed   bool
-	yielding bool         // accepts no new writes: it is handing over to another copy
-	leaving  bool         // is about to be stopped
-	quiet    volume.Epoch // the newest epoch in which putQuietly held up writes
-	needed   bool         // something has waited for this copy to lead
-	found    bool         // its files are from an earlier run of the process
-	resting  bool         // it has not asked to lead, see restsLocked
+	mu           sync.Mutex
+	core         *Core
+	closed       bool
+	handingOver  bool         // accepts no new writes: it is handing over to another copy
+	leaving      bool         // is about to be stopped
+	drainedEpoch volume.Epoch // the newest epoch in which sendRequestDrained held up writes
+	leadNeeded   bool         // something has waited for this copy to lead
+	reopened     bool         // its files are from an earlier run of the process
+	dormant      bool         // it has not asked to lead, see mayStayDormantLocked
 
-	yieldsRoom bool       // the leader is being asked for a primary whose disk has space
-	cramped    time.Time  // no such request before then, because one was sent recently
-	refused    bool       // there was no space here for what the primary sent last
-	waiters    []*op      // appended, not yet acknowledged; sorted by need
-	committed  time.Time  // when a write was last acknowledged
-	confirms   []*confirm // decisions and reads that wait for a barrier
-	peers      map[volume.Holder]*peer
-	asks       map[askKey]bool // under way
-	ticking    bool
-	follower   *following // the stream followed now
+	diskFullRequestOpen   bool             // the leader is being asked for a primary whose disk has space
+	nextDiskFullRequestAt time.Time        // no such request before then, because one was sent recently
+	refusedForSpace       bool             // there was no space here for what the primary sent last
+	waiters               []*writeOp       // appended, not yet acknowledged; sorted by need
+	lastAckAt             time.Time        // when a write was last acknowledged
+	barrierWaiters        []*barrierWaiter // decisions and reads that wait for a barrier
+	peers                 map[volume.Holder]*peer
+	openRequests          map[requestKey]bool // under way
+	watchdogRunning       bool
+	follower              *followerStream // the stream followed now
 
-	compactor compactor
-	seen      seen // by watchers, when they were last woken
+	compactor   compactor
+	lastWatched watchedState // by watchers, when they were last woken
 
 	barrier      uint64 // under way; 0 for none
 	barrierSince time.Time
 
 	queueMu     sync.Mutex // no other lock is taken under it
-	queue       []*op
+	queue       []*writeOp
 	queueClosed bool
 	writing     bool // a writer is running
 
-	patience lazy.Patience
+	quickWait lazy.Patience
 }
 
-// askKey identifies a request to the leader. Requests with different keys may run at
+// requestKey identifies a request to the leader. Requests with different keys may run at
 // the same time, so a request from a past epoch does not delay the same request in the
 // next epoch.
-type askKey struct {
+type requestKey struct {
 	kind  volume.AskKind
 	epoch volume.Epoch
 }
@@ -109,12 +109,12 @@ func New(opts Options) *Replica {
 	if opts.Compacted == nil {
 		opts.Compacted = func(error) {}
 	}
-	r := &Replica{opts: opts, peers: map[volume.Holder]*peer{}, asks: map[askKey]bool{}, keys: map[volume.Key]struct{}{}}
-	moved := make(chan struct{})
-	r.moved.Store(&moved)
+	r := &Replica{opts: opts, peers: map[volume.Holder]*peer{}, openRequests: map[requestKey]bool{}, batchKeys: map[volume.Key]struct{}{}}
+	changed := make(chan struct{})
+	r.changed.Store(&changed)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.core = Recover(opts.Self, opts.Volume, opts.Log)
-	r.found = r.core.Epoch() != 0
+	r.reopened = r.core.Epoch() != 0
 	r.entry.Store(&volume.Entry{})
 	return r
 }
@@ -129,7 +129,7 @@ func (r *Replica) Learn(e volume.Entry) {
 		return
 	}
 	r.core.Learn(e)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
 // Entry is the newest entry known. It takes no locks.
@@ -143,7 +143,7 @@ func (r *Replica) Self() volume.Holder { return r.opts.Self }
 func (r *Replica) Watch() (e volume.Entry, leads bool, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.core.Entry(), r.core.Writable() == nil, *r.moved.Load()
+	return r.core.Entry(), r.core.Writable() == nil, *r.changed.Load()
 }
 
 // Report describes this copy to the leader.
@@ -155,16 +155,16 @@ func (r *Replica) Report() volume.CopyReport {
 	stats := r.opts.Log.Stats()
 	rep := volume.CopyReport{
 		Volume: r.opts.Volume, Copy: r.opts.Self.Copy, Spec: r.opts.Log.Spec(), State: volume.CopyHealthy,
-		Epoch: r.core.Epoch(), Generation: r.core.Generation(), Leads: r.leadsLocked(), Committed: r.core.Committed(),
+		Epoch: r.core.Epoch(), Generation: r.core.Generation(), Leads: r.acceptsWritesLocked(), Committed: r.core.Committed(),
 		ReadOnly: r.core.Entry().State == volume.StateReadOnly, Contests: r.core.Contests(),
 	}.With(stats)
 	if e := r.core.Entry(); e.Version != 0 { // the files may not say it yet
 		rep.Spec.Placement = e.Spec.Placement
 	}
 	if r.follower != nil {
-		rep.Receiving = r.follower.kept.Load()
+		rep.Receiving = r.follower.partialLength.Load()
 	}
-	rep.Compaction, rep.Compacting = r.compactionShown()
+	rep.Compaction, rep.Compacting = r.compactionStatusLocked()
 	if rep.ReadOnly {
 		rep.Reason = "set read-only by the masters; see weedd explain"
 	}
@@ -174,91 +174,91 @@ func (r *Replica) Report() volume.CopyReport {
 	return rep
 }
 
-// effectsLocked carries out the core's effects: cheap ones at once, those that
+// applyEffectsLocked carries out the core's effects: cheap ones at once, those that
 // touch disk or network in goroutines.
-func (r *Replica) effectsLocked() {
-	r.riseLocked()
+func (r *Replica) applyEffectsLocked() {
+	r.endDormancyLocked()
 	for _, e := range r.core.Effects() {
 		switch e := e.(type) {
 		case EnterEpoch:
-			r.goLocked(func() { r.enter(e) })
+			r.goLocked(func() { r.enterEpoch(e) })
 		case AskLeader:
-			if r.resting = e.Ask.Kind == volume.AskLead && r.restsLocked(); !r.resting {
-				r.askLocked(e.Ask)
+			if r.dormant = e.Ask.Kind == volume.AskLead && r.mayStayDormantLocked(); !r.dormant {
+				r.startRequestLocked(e.Ask)
 			}
 		case CommitAdvanced:
 			r.opts.Log.Publish(e.Committed)
-			r.pokeLocked()
+			r.wakePeersLocked()
 		case Depose:
 			r.deposeLocked()
 		case Reattach:
-			r.attachLocked(e.Peer)
+			r.attachPeerLocked(e.Peer)
 		case Unfollow: // the link stays: the next hello may come by it
 		default:
-			r.compactionLocked(e)
+			r.applyCompactionEffectLocked(e)
 		}
 	}
 	outdone := r.core.Outdone()
-	r.outdone.Store(outdone)
+	r.peerHasMore.Store(outdone)
 	r.compared.Store(r.core.Compared())
-	r.settled.Store(r.core.Leading() && r.core.Committed() >= r.core.Base() && !outdone)
-	now := seen{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil, r.core.Compared(), r.core.Lacks(), r.core.Contests()}
-	if now != r.seen {
-		r.seen = now
+	r.readsAreCurrent.Store(r.core.Leading() && r.core.Committed() >= r.core.Base() && !outdone)
+	now := watchedState{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil, r.core.Compared(), r.core.LacksCommitted(), r.core.Contests()}
+	if now != r.lastWatched {
+		r.lastWatched = now
 		e := r.core.Entry()
 		r.entry.Store(&e)
-		r.standLocked()
+		r.updateSyncStateLocked()
 		r.prunePeersLocked()
-		r.movedLocked()
+		r.notifyChangedLocked()
 	}
-	r.wakeLocked()
-	r.tickLocked()
+	r.releaseWaitersLocked()
+	r.startWatchdogLocked()
 }
 
-// seen is the part of the core's state that Watch and Report show.
-type seen struct {
-	version  uint64
-	epoch    volume.Epoch
-	writable bool
-	failed   bool
-	compared bool
-	lacks    bool
-	contests bool
+// watchedState is the part of the core's state that Watch and Report show.
+type watchedState struct {
+	version        uint64
+	epoch          volume.Epoch
+	writable       bool
+	failed         bool
+	compared       bool
+	lacksCommitted bool
+	contests       bool
 }
 
-// Standing says whether a copy has every acknowledged write, as far as the copy
+// SyncState says whether a copy has every acknowledged write, as far as the copy
 // itself knows.
-type Standing int32
+type SyncState int32
 
 // The standings of a copy.
 const (
-	Unknown Standing = iota // no entry was learned yet
-	Current                 // it is in sync, or was when it was last in touch
-	Behind                  // it may lack what was acknowledged
+	Unknown     SyncState = iota // no entry was learned yet
+	SyncCurrent                  // it is in sync, or was when it was last in touch
+	Behind                       // it may lack what was acknowledged
 )
 
 // Standing says whether this copy has everything that was acknowledged, as far
 // as it knows. It takes no locks.
-func (r *Replica) Standing() Standing { return Standing(r.standing.Load()) }
+func (r *Replica) Standing() SyncState { return SyncState(r.syncState.Load()) }
 
 // Compared is Core.Compared. It takes no locks.
 func (r *Replica) Compared() bool { return r.compared.Load() }
 
-func (r *Replica) standLocked() {
-	now := Current
+func (r *Replica) updateSyncStateLocked() {
+	now := SyncCurrent
 	switch h, inSync, _ := r.core.Entry().Holder(r.opts.Self.Node); {
 	case r.core.Entry().Version == 0:
 		now = Unknown
-	case !inSync || h != r.opts.Self || r.core.Lacks() || r.refused && !r.core.Leading():
+	case !inSync || h != r.opts.Self || r.core.LacksCommitted() || r.refusedForSpace && !r.core.Leading():
 		now = Behind
 	}
-	r.standing.Store(int32(now))
+	r.syncState.Store(int32(now))
 }
 
-// movedLocked wakes all watchers.
-func (r *Replica) movedLocked() {
+// notifyChangedLocked wakes all watchers.
+func (r *Replica) notifyChangedLocked() {
 	next := make(chan struct{})
-	close(*r.moved.Swap(&next))
+	close(*r.changed.Swap(&next))
 	r.opts.Changed()
 }
 
@@ -267,46 +267,46 @@ func (r *Replica) goLocked(f func()) {
 	if r.closed {
 		return
 	}
-	r.work.Add(1)
+	r.goroutines.Add(1)
 	go func() {
-		defer r.work.Done()
+		defer r.goroutines.Done()
 		f()
 	}()
 }
 
-// enter makes a new epoch durable: first everything appended so far, then the
+// enterEpoch makes a new epoch durable: first everything appended so far, then the
 // epoch in the list (rules R8, R11). The core leads only after that.
-func (r *Replica) enter(e EnterEpoch) {
-	if r.opts.Log.Doubtful() && !r.makeWay() {
+func (r *Replica) enterEpoch(e EnterEpoch) {
+	if r.opts.Log.Doubtful() && !r.handOverUntilDecided() {
 		return
 	}
-	for said := ""; ; {
-		err := r.tryEnter(e)
-		if !short(err) {
+	for logged := ""; ; {
+		err := r.tryEnterEpoch(e)
+		if !isRetryable(err) {
 			return
 		}
-		if err.Error() != said { // it is tried again twice a second
-			said = err.Error()
+		if err.Error() != logged { // it is tried again twice a second
+			logged = err.Error()
 			r.opts.Logger.Warn("cannot start the epoch yet", "volume", r.opts.Volume, "epoch", e.Epoch, "err", err)
 		}
-		r.handOver(askAgain)
+		r.tryHandOver(requestRetryDelay)
 		if r.ctx.Err() != nil || r.Entry().Epoch != e.Epoch {
 			r.mu.Lock()
 			r.core.NotEntered(e.Epoch)
-			r.effectsLocked()
+			r.applyEffectsLocked()
 			r.mu.Unlock()
 			return
 		}
 	}
 }
 
-// tryEnter returns an error only if there was no room and nothing has changed;
-// see short.
-func (r *Replica) tryEnter(e EnterEpoch) error {
+// tryEnterEpoch returns an error only if there was no room and nothing has changed;
+// see isRetryable.
+func (r *Replica) tryEnterEpoch(e EnterEpoch) error {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
 	durable, err := e.Apply(r.opts.Log)
-	if short(err) {
+	if isRetryable(err) {
 		return err
 	}
 	r.mu.Lock()
@@ -317,48 +317,48 @@ func (r *Replica) tryEnter(e EnterEpoch) error {
 	}
 	r.core.Synced(durable)
 	r.core.Entered(e.Epoch)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 	r.opts.Logger.Debug("copy is now the primary", "volume", r.opts.Volume, "epoch", e.Epoch, "start", e.Start)
 	return nil
 }
 
-// short reports whether err means that there was no room, or that too many files
+// isRetryable reports whether err means that there was no room, or that too many files
 // are open, and that nothing has changed. The log has not failed then, and the
 // caller may retry.
-func short(err error) bool {
+func isRetryable(err error) bool {
 	return errors.Is(err, volume.ErrNoSpace) || errors.Is(err, volume.ErrUnavailable)
 }
 
-// handOver asks for another primary, if another copy is in sync, and waits a
+// tryHandOver asks for another primary, if another copy is in sync, and waits a
 // while unless a new epoch begins.
-func (r *Replica) handOver(wait time.Duration) {
+func (r *Replica) tryHandOver(wait time.Duration) {
 	if e := r.Entry(); e.Primary == r.opts.Self.Node && len(e.InSync) > 1 {
-		next, err := r.askYield(e, false)
+		next, err := r.requestHandOver(e, false)
 		if err == nil && next.Epoch > e.Epoch {
 			return
 		}
 	}
-	r.pause(wait)
+	r.sleep(wait)
 }
 
-// makeWay keeps this copy, which may lack writes that it acknowledged, from
+// handOverUntilDecided keeps this copy, which may lack writes that it acknowledged, from
 // leading while another copy can. It asks for another primary until one is
 // named, or the leader says that there is none. It returns false if the replica
 // was closed.
-func (r *Replica) makeWay() bool {
+func (r *Replica) handOverUntilDecided() bool {
 	for {
 		e := r.Entry()
 		if e.Primary != r.opts.Self.Node || len(e.InSync) < 2 {
 			return true
 		}
-		next, err := r.askYield(e, false)
+		decided, err := r.requestHandOver(e, false)
 		switch {
 		case r.ctx.Err() != nil:
 			return false
 		case errors.Is(err, volume.ErrUnsatisfiable):
 			return true
-		case next.Epoch <= e.Epoch:
-			r.pause(askAgain)
+		case decided.Epoch <= e.Epoch:
+			r.sleep(requestRetryDelay)
 		}
 	}
 }
@@ -370,116 +370,116 @@ func (r *Replica) failLocked(err error) {
 	}
 	r.opts.Logger.Error("copy failed and accepts no more writes", "volume", r.opts.Volume, "copy", r.opts.Self.Copy, "err", err)
 	r.core.Fail(err)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
-// askLocked puts a question to the leader, one of a kind at a time, and learns
+// startRequestLocked puts a question to the leader, one of a kind at a time, and learns
 // the entry that comes back. If there is no outcome, the core asks again after
 // a pause.
-func (r *Replica) askLocked(ask volume.Ask) {
-	key := askKey{ask.Kind, ask.Epoch}
-	if r.asks[key] {
+func (r *Replica) startRequestLocked(req volume.Ask) {
+	key := requestKey{req.Kind, req.Epoch}
+	if r.openRequests[key] {
 		return
 	}
-	r.asks[key] = true
+	r.openRequests[key] = true
 	r.goLocked(func() {
-		if ask.Kind == volume.AskLead && r.opts.Log.Doubtful() {
-			r.makeWay()
+		if req.Kind == volume.AskLead && r.opts.Log.Doubtful() {
+			r.handOverUntilDecided()
 		}
-		put := r.put
-		if r.succeededBy(ask) {
-			put = r.putQuietly
+		put := r.sendRequest
+		if r.addsLocalSuccessor(req) {
+			put = r.sendRequestDrained
 		}
-		e, err := put(ask)
+		e, err := put(req)
 		if err != nil && r.ctx.Err() == nil {
-			r.opts.Logger.Debug("request to the leader failed", "volume", ask.Volume, "ask", ask.Kind, "epoch", ask.Epoch, "err", err)
+			r.opts.Logger.Debug("request to the leader failed", "volume", req.Volume, "ask", req.Kind, "epoch", req.Epoch, "err", err)
 		}
-		r.answered(ask, e, err)
-		if r.Entry().Epoch <= ask.Epoch {
-			r.pause(askAgain)
+		r.handleLeaderResponse(req, e, err)
+		if r.Entry().Epoch <= req.Epoch {
+			r.sleep(requestRetryDelay)
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		delete(r.asks, key)
+		delete(r.openRequests, key)
 		if !r.closed {
 			r.core.Retry()
-			r.effectsLocked()
+			r.applyEffectsLocked()
 		}
 	})
 }
 
-// answered learns the entry with which the leader answered ask.
-func (r *Replica) answered(ask volume.Ask, e volume.Entry, err error) {
+// handleLeaderResponse learns the entry with which the leader answered ask.
+func (r *Replica) handleLeaderResponse(req volume.Ask, e volume.Entry, err error) {
 	r.Learn(e)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ask.Kind == volume.AskLead && err == nil && !r.closed {
+	if req.Kind == volume.AskLead && err == nil && !r.closed {
 		r.core.Granted()
-		r.effectsLocked()
+		r.applyEffectsLocked()
 	}
 }
 
-// succeededBy reports whether ask is to replace this copy, which leads, by another copy on
+// addsLocalSuccessor reports whether ask is to replace this copy, which leads, by another copy on
 // the same node.
-func (r *Replica) succeededBy(ask volume.Ask) bool {
-	return ask.Kind == volume.AskAdd && slices.ContainsFunc(ask.Copies, func(h volume.Holder) bool { return h.Node == r.opts.Self.Node })
+func (r *Replica) addsLocalSuccessor(req volume.Ask) bool {
+	return req.Kind == volume.AskAdd && slices.ContainsFunc(req.Copies, func(h volume.Holder) bool { return h.Node == r.opts.Self.Node })
 }
 
-// quietLimit bounds how long writes are held up while the lead passes to another copy on
+// maxWriteDrain bounds how long writes are held up while the lead passes to another copy on
 // this node. Writes that are still under way after that are repeated there.
-const quietLimit = time.Second
+const maxWriteDrain = time.Second
 
-// putQuietly puts a question to the leader while no write is under way, so that the
+// sendRequestDrained puts a question to the leader while no write is under way, so that the
 // decision interrupts none. Only the first attempt in an epoch holds up writes.
-func (r *Replica) putQuietly(ask volume.Ask) (volume.Entry, error) {
+func (r *Replica) sendRequestDrained(req volume.Ask) (volume.Entry, error) {
 	r.mu.Lock()
-	first := r.quiet < ask.Epoch
-	r.quiet = ask.Epoch
+	first := r.drainedEpoch < req.Epoch
+	r.drainedEpoch = req.Epoch
 	r.mu.Unlock()
 	if !first {
-		return r.put(ask)
+		return r.sendRequest(req)
 	}
-	r.setYielding(true)
-	defer r.setYielding(false)
-	limit := time.NewTimer(quietLimit)
+	r.setHandingOver(true)
+	defer r.setHandingOver(false)
+	limit := time.NewTimer(maxWriteDrain)
 	defer limit.Stop()
-	for over := false; !over; {
+	for timedOut := false; !timedOut; {
 		r.mu.Lock()
-		busy, moved := len(r.waiters) > 0, *r.moved.Load()
+		busy, changed := len(r.waiters) > 0, *r.changed.Load()
 		r.mu.Unlock()
-		if !busy && !r.queued() {
+		if !busy && !r.writerBusy() {
 			break
 		}
 		select {
-		case <-moved:
+		case <-changed:
 		case <-limit.C:
-			over = true
+			timedOut = true
 		case <-r.ctx.Done():
-			over = true
+			timedOut = true
 		}
 	}
-	goOn := time.AfterFunc(quietLimit, func() { r.setYielding(false) })
-	defer goOn.Stop()
-	return r.put(ask)
+	resume := time.AfterFunc(maxWriteDrain, func() { r.setHandingOver(false) })
+	defer resume.Stop()
+	return r.sendRequest(req)
 }
 
-// askYield asks for another copy to lead e, and learns the leader's answer. With noRoom, it
+// requestHandOver asks for another copy to lead e, and learns the leader's answer. With noRoom, it
 // asks for a copy whose disk has room.
-func (r *Replica) askYield(e volume.Entry, noRoom bool) (next volume.Entry, err error) {
-	next, err = r.put(volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, NoRoom: noRoom})
+func (r *Replica) requestHandOver(e volume.Entry, noRoom bool) (next volume.Entry, err error) {
+	next, err = r.sendRequest(volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, NoRoom: noRoom})
 	r.Learn(next)
 	return next, err
 }
 
-// put puts a question to the leader, with a timeout.
-func (r *Replica) put(ask volume.Ask) (volume.Entry, error) {
+// sendRequest puts a question to the leader, with a timeout.
+func (r *Replica) sendRequest(req volume.Ask) (volume.Entry, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, 10*time.Second)
 	defer cancel()
-	return r.opts.Ask(ctx, ask)
+	return r.opts.Ask(ctx, req)
 }
 
-// pause waits, unless the replica is closed first.
-func (r *Replica) pause(d time.Duration) {
+// sleep waits, unless the replica is closed first.
+func (r *Replica) sleep(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -491,31 +491,31 @@ func (r *Replica) pause(d time.Duration) {
 // deposeLocked ends everything that only a primary may do.
 func (r *Replica) deposeLocked() {
 	for _, o := range r.waiters {
-		o.finish(result{err: r.lostLocked()})
+		o.finish(writeResult{err: r.errOutcomeUnknownLocked()})
 	}
 	r.waiters = nil
-	for _, o := range r.unqueue() { // the writer may hang with the ops that it took before
-		o.finish(result{err: r.notPrimaryLocked()})
+	for _, o := range r.popQueue() { // the writer may hang with the ops that it took before
+		o.finish(writeResult{err: r.errNotPrimaryLocked()})
 	}
-	for _, c := range r.confirms {
-		c.finish(r.notPrimaryLocked())
+	for _, c := range r.barrierWaiters {
+		c.finish(r.errNotPrimaryLocked())
 	}
-	r.confirms, r.barrier = nil, 0
+	r.barrierWaiters, r.barrier = nil, 0
 	r.prunePeersLocked()
 }
 
-// tickLocked runs a watchdog as long as something waits. An idle volume costs
+// startWatchdogLocked runs a watchdog as long as something waits. An idle volume costs
 // nothing.
-func (r *Replica) tickLocked() {
-	if r.ticking || r.closed || len(r.peers) == 0 || (len(r.waiters) == 0 && len(r.confirms) == 0) {
+func (r *Replica) startWatchdogLocked() {
+	if r.watchdogRunning || r.closed || len(r.peers) == 0 || (len(r.waiters) == 0 && len(r.barrierWaiters) == 0) {
 		return
 	}
-	r.ticking = true
-	r.goLocked(r.watch)
+	r.watchdogRunning = true
+	r.goLocked(r.runWatchdog)
 }
 
-// watch looks for copies that hold up a write, until nothing waits any more.
-func (r *Replica) watch() {
+// runWatchdog looks for copies that hold up a write, until nothing waits any more.
+func (r *Replica) runWatchdog() {
 	tick := time.NewTicker(watchdogTick)
 	defer tick.Stop()
 	for {
@@ -524,10 +524,10 @@ func (r *Replica) watch() {
 			return
 		case now := <-tick.C:
 			r.mu.Lock()
-			r.suspectLocked(now)
-			r.effectsLocked()
-			if len(r.peers) == 0 || (len(r.waiters) == 0 && len(r.confirms) == 0) {
-				r.ticking = false
+			r.suspectSlowPeersLocked(now)
+			r.applyEffectsLocked()
+			if len(r.peers) == 0 || (len(r.waiters) == 0 && len(r.barrierWaiters) == 0) {
+				r.watchdogRunning = false
 				r.mu.Unlock()
 				return
 			}
@@ -536,15 +536,15 @@ func (r *Replica) watch() {
 	}
 }
 
-// suspectLocked tells the core which copies have held up the oldest waiting
+// suspectSlowPeersLocked tells the core which copies have held up the oldest waiting
 // write for too long.
-func (r *Replica) suspectLocked(now time.Time) {
+func (r *Replica) suspectSlowPeersLocked(now time.Time) {
 	var since time.Time
 	if len(r.waiters) > 0 {
-		since = r.waiters[0].appended
+		since = r.waiters[0].appendedAt
 	}
-	if len(r.confirms) > 0 {
-		first := r.confirms[0].since
+	if len(r.barrierWaiters) > 0 {
+		first := r.barrierWaiters[0].since
 		if r.barrier != 0 && r.barrierSince.Before(first) { // readers that gave up do not restart the clock
 			first = r.barrierSince
 		}
@@ -556,7 +556,7 @@ func (r *Replica) suspectLocked(now time.Time) {
 		return
 	}
 	for _, p := range r.peers {
-		if p.inquireLocked(now); p.lateLocked(r, since, now) {
+		if p.pollProgressLocked(now); p.timedOutLocked(r, since, now) {
 			r.core.Suspect(p.holder)
 		}
 	}
@@ -568,11 +568,11 @@ func (r *Replica) suspectLocked(now time.Time) {
 // over to, or when ctx ends. If this copy is still the primary then, it accepts
 // writes again.
 func (r *Replica) Yield(ctx context.Context) error {
-	r.setYielding(true)
-	defer r.setYielding(false)
+	r.setHandingOver(true)
+	defer r.setHandingOver(false)
 	for {
 		r.mu.Lock()
-		e, busy, moved, closed := r.core.Entry(), len(r.waiters) > 0, *r.moved.Load(), r.closed
+		e, busy, changed, closed := r.core.Entry(), len(r.waiters) > 0, *r.changed.Load(), r.closed
 		r.mu.Unlock()
 		if closed {
 			return volume.ErrClosed
@@ -580,24 +580,24 @@ func (r *Replica) Yield(ctx context.Context) error {
 		if e.Primary != r.opts.Self.Node || len(e.InSync) < 2 {
 			return nil
 		}
-		if !busy && !r.queued() {
+		if !busy && !r.writerBusy() {
 			next, err := r.opts.Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self})
 			r.Learn(next)
 			if errors.Is(err, volume.ErrUnsatisfiable) {
 				return nil // no other copy is there to lead: this one takes writes to the end
 			}
-			moved = *r.moved.Load()
+			changed = *r.changed.Load()
 			if r.Entry().Epoch > e.Epoch {
 				continue
 			}
 		}
-		timer := time.NewTimer(askAgain)
+		timer := time.NewTimer(requestRetryDelay)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
 			return fmt.Errorf("hand over volume %d: %w", e.Volume, context.Cause(ctx))
 		case <-r.ctx.Done():
-		case <-moved:
+		case <-changed:
 		case <-timer.C:
 		}
 		timer.Stop()
@@ -612,15 +612,15 @@ func (r *Replica) Leave() {
 	defer r.mu.Unlock()
 	r.leaving = true
 	if r.follower != nil {
-		r.follower.pokeNow()
+		r.follower.wake()
 	}
 }
 
-func (r *Replica) setYielding(yes bool) {
+func (r *Replica) setHandingOver(yes bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.yielding = yes
-	r.movedLocked()
+	r.handingOver = yes
+	r.notifyChangedLocked()
 }
 
 // Close ends all goroutines and links, including Serve. Writes that were
@@ -639,6 +639,6 @@ func (r *Replica) Close() error {
 	}
 	r.mu.Unlock()
 	r.cancel()
-	r.work.Wait()
+	r.goroutines.Wait()
 	return nil
 }

@@ -8,36 +8,36 @@ import "weedd/volume"
 // must not wait for all the others. So a copy rests if it has no other copy to
 // attach to and nothing pending: it asks for the epoch only when it is needed.
 
-// restsLocked reports whether this copy need not lead now.
-func (r *Replica) restsLocked() bool {
+// mayStayDormantLocked reports whether this copy need not lead now.
+func (r *Replica) mayStayDormantLocked() bool {
 	e, l := r.core.Entry(), r.opts.Log
-	if r.needed || r.core.Leading() || e.Epoch > r.core.Epoch() || e.Primary != r.opts.Self.Node || len(e.InSync) != 1 || len(e.Joining) > 0 || l.End() != l.Committed() {
+	if r.leadNeeded || r.core.Leading() || e.Epoch > r.core.Epoch() || e.Primary != r.opts.Self.Node || len(e.InSync) != 1 || len(e.Joining) > 0 || l.End() != l.Committed() {
 		return false
 	}
 	s := l.Stats()
 	return s.DeletedB <= s.Size/8 // with more garbage it may be compacted soon
 }
 
-// needLocked ends the rest: if this copy is primary, it now asks to lead.
-func (r *Replica) needLocked() {
-	if r.needed = true; r.resting {
-		r.effectsLocked()
+// demandLeadLocked ends the rest: if this copy is primary, it now asks to lead.
+func (r *Replica) demandLeadLocked() {
+	if r.leadNeeded = true; r.dormant {
+		r.applyEffectsLocked()
 	}
 }
 
-// riseLocked asks the questions that were held back while this copy rested, once it
+// endDormancyLocked asks the questions that were held back while this copy rested, once it
 // no longer rests.
-func (r *Replica) riseLocked() {
-	if r.resting && !r.closed && !r.restsLocked() {
-		r.resting = false
+func (r *Replica) endDormancyLocked() {
+	if r.dormant && !r.closed && !r.mayStayDormantLocked() {
+		r.dormant = false
 		r.core.Retry()
 	}
 }
 
-// leadsLocked reports whether this copy takes writes, at once or after asking
+// acceptsWritesLocked reports whether this copy takes writes, at once or after asking
 // for a new epoch.
-func (r *Replica) leadsLocked() bool {
-	if !r.resting || r.core.Failure() != nil {
+func (r *Replica) acceptsWritesLocked() bool {
+	if !r.dormant || r.core.Failure() != nil {
 		return r.core.Writable() == nil
 	}
 	s := r.core.Entry().State

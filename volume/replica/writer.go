@@ -16,54 +16,54 @@ import (
 	"weedd/volume/trace"
 )
 
-// op is one write under way. The writer decides it and appends its records. It
+// writeOp is one write under way. The writer decides it and appends its records. It
 // is finished when every copy that counts has what the result depends on.
-type op struct {
-	key        volume.Key
-	many       bool  // it deletes several files, of which key is one
-	length     int64 // of the records that it may append
-	createOnly bool
-	rule       volume.DeleteRule
-	after      volume.Epoch // 0, or see Put
-	done       chan result  // one result, buffered
-	span       *trace.Span  // nil without a trace
+type writeOp struct {
+	key         volume.Key
+	multiDelete bool  // it deletes several files, of which key is one
+	length      int64 // of the records that it may append
+	createOnly  bool
+	rule        volume.DeleteRule
+	after       volume.Epoch     // 0, or see Put
+	done        chan writeResult // one result, buffered
+	span        *trace.Span      // nil without a trace
 
-	// taken is set by the writer or by a caller that gives up, whichever comes
+	// claimed is set by the writer or by a caller that gives up, whichever comes
 	// first. Only that one may use n, and drops it when done: an op may stay
 	// for as long as a disk hangs, and must not keep its data in memory.
-	taken  atomic.Bool
-	n      *needle.Needle
-	doomed []doomed // files to delete; then there is no n
+	claimed atomic.Bool
+	needle  *needle.Needle
+	targets []deleteTarget // files to delete; then there is no n
 
-	record   int   // bytes appended for it; 0 for none
-	refused  bool  // res is an error that depends on no record
-	need     int64 // the committed length that the result depends on
-	appended time.Time
-	res      result
+	recordBytes    int   // bytes appended for it; 0 for none
+	refused        bool  // res is an error that depends on no record
+	needsCommitted int64 // the committed length that the result depends on
+	appendedAt     time.Time
+	res            writeResult
 }
 
-type result struct {
+type writeResult struct {
 	put     volume.PutResult
 	deleted []volume.Deleted
 	err     error
-	notYet  bool // nothing was done, and this copy is about to accept writes
+	retry   bool // nothing was done, and this copy is about to accept writes
 }
 
-func newOp(n *needle.Needle) *op {
-	return &op{n: n, key: n.Key, length: n.RecordLength(), done: make(chan result, 1)}
+func newPutOp(n *needle.Needle) *writeOp {
+	return &writeOp{needle: n, key: n.Key, length: n.RecordLength(), done: make(chan writeResult, 1)}
 }
 
-func (o *op) finish(res result) {
+func (o *writeOp) finish(res writeResult) {
 	select {
 	case o.done <- res:
 	default: // finished already
 	}
 }
 
-// drop releases the data of the op.
-func (o *op) drop() { o.n, o.doomed = nil, nil }
+// releaseData releases the data of the op.
+func (o *writeOp) releaseData() { o.needle, o.targets = nil, nil }
 
-func (o *op) refuse(err error) { o.res, o.refused = result{err: err}, true }
+func (o *writeOp) refuse(err error) { o.res, o.refused = writeResult{err: err}, true }
 
 // Put stores n under n.Key and n.Cookie. It returns when every copy in sync has the record durably.
 // n must not change before that. Its Data is copied, unless it lies in a needle.Frame.
@@ -83,8 +83,8 @@ func (r *Replica) Put(ctx context.Context, n *needle.Needle, createOnly bool, af
 		return volume.PutResult{}, fmt.Errorf("%w: a record of %d bytes", volume.ErrTooLarge, size)
 	}
 	ctx, span := trace.Start(ctx, "write")
-	res := r.hold(ctx, func() *op {
-		o := newOp(n)
+	res := r.submitHolding(ctx, func() *writeOp {
+		o := newPutOp(n)
 		o.createOnly, o.after, o.span = createOnly, after, span
 		return o
 	})
@@ -92,25 +92,25 @@ func (r *Replica) Put(ctx context.Context, n *needle.Needle, createOnly bool, af
 	return res.put, res.err
 }
 
-// holdNew is how long a write waits for a copy that is about to lead. Masters
+// holdForLead is how long a write waits for a copy that is about to lead. Masters
 // give out ids on a volume as soon as it is open, and its primary may learn of
 // that a moment later.
-const holdNew = time.Second
+const holdForLead = time.Second
 
-// hold submits an op, and retries as long as this copy is about to take writes.
-func (r *Replica) hold(ctx context.Context, next func() *op) result {
+// submitHolding submits an op, and retries as long as this copy is about to take writes.
+func (r *Replica) submitHolding(ctx context.Context, next func() *writeOp) writeResult {
 	var limit <-chan time.Time
 	for {
-		moved := *r.moved.Load()
+		changed := *r.changed.Load()
 		res := r.submit(ctx, next())
-		if !res.notYet {
+		if !res.retry {
 			return res
 		}
 		if limit == nil {
-			limit = time.After(holdNew)
+			limit = time.After(holdForLead)
 		}
 		select {
-		case <-moved:
+		case <-changed:
 		case <-limit:
 			return res
 		case <-ctx.Done():
@@ -119,12 +119,12 @@ func (r *Replica) hold(ctx context.Context, next func() *op) result {
 	}
 }
 
-func (r *Replica) submit(ctx context.Context, o *op) result {
+func (r *Replica) submit(ctx context.Context, o *writeOp) writeResult {
 	if err := ctx.Err(); err != nil {
-		return result{err: fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, err)}
+		return writeResult{err: fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, err)}
 	}
 	if !r.enqueue(o) {
-		return result{err: volume.ErrClosed}
+		return writeResult{err: volume.ErrClosed}
 	}
 	select {
 	case res := <-o.done: // the usual case if appends do not wait for the disk
@@ -134,16 +134,16 @@ func (r *Replica) submit(ctx context.Context, o *op) result {
 	select {
 	case res := <-o.done: // the usual case if they do
 		return res
-	case <-r.patience.End():
+	case <-r.quickWait.End():
 	}
 	defer progress.Watch(ctx, r.Advanced)()
 	select {
 	case res := <-o.done:
 		return res
 	case <-ctx.Done():
-		if o.taken.CompareAndSwap(false, true) {
-			o.drop()
-			return result{err: fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, context.Cause(ctx))}
+		if o.claimed.CompareAndSwap(false, true) {
+			o.releaseData()
+			return writeResult{err: fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, context.Cause(ctx))}
 		}
 	}
 	// The writer has taken the op. Wait until it has copied what it needs of n,
@@ -154,14 +154,14 @@ func (r *Replica) submit(ctx context.Context, o *op) result {
 	case res := <-o.done:
 		return res
 	default:
-		return result{err: fmt.Errorf("%w: volume %d: %w", volume.ErrOutcomeUnknown, r.opts.Volume, context.Cause(ctx))}
+		return writeResult{err: fmt.Errorf("%w: volume %d: %w", volume.ErrOutcomeUnknown, r.opts.Volume, context.Cause(ctx))}
 	}
 }
 
 // enqueue hands o to the writer, and starts one if none is running. If appends
 // do not wait for the disk, the caller itself is the writer for one batch,
 // which is faster than starting a goroutine. It returns false after Close.
-func (r *Replica) enqueue(o *op) bool {
+func (r *Replica) enqueue(o *writeOp) bool {
 	r.queueMu.Lock()
 	if r.queueClosed {
 		r.queueMu.Unlock()
@@ -171,27 +171,27 @@ func (r *Replica) enqueue(o *op) bool {
 	start := !r.writing
 	if start {
 		r.writing = true
-		r.work.Add(1)
+		r.goroutines.Add(1)
 	}
 	r.queueMu.Unlock()
 	switch {
-	case start && r.quick.Load():
-		r.write(1)
+	case start && r.appendsAreDurable.Load():
+		r.runWriter(1)
 	case start:
-		go r.write(math.MaxInt)
+		go r.runWriter(math.MaxInt)
 	}
 	return true
 }
 
-// queued reports whether the writer still has work.
-func (r *Replica) queued() bool {
+// writerBusy reports whether the writer still has work.
+func (r *Replica) writerBusy() bool {
 	r.queueMu.Lock()
 	defer r.queueMu.Unlock()
 	return r.writing
 }
 
-// unqueue removes and returns the ops that the writer has not started with.
-func (r *Replica) unqueue() []*op {
+// popQueue removes and returns the ops that the writer has not started with.
+func (r *Replica) popQueue() []*writeOp {
 	r.queueMu.Lock()
 	defer r.queueMu.Unlock()
 	queue := r.queue
@@ -206,16 +206,16 @@ func (r *Replica) closeQueue() {
 	r.queue, r.queueClosed = nil, true
 	r.queueMu.Unlock()
 	for _, o := range queue {
-		o.finish(result{err: volume.ErrClosed})
+		o.finish(writeResult{err: volume.ErrClosed})
 	}
 }
 
-// write is the writer. It takes all queued ops, appends their records with one
+// runWriter is the writer. It takes all queued ops, appends their records with one
 // write and syncs once, until the queue is empty. After the given number of
 // times it leaves the rest to a new goroutine.
-func (r *Replica) write(times int) {
-	for ; ; times-- {
-		if times > 1 { // a goroutine of its own
+func (r *Replica) runWriter(batches int) {
+	for ; ; batches-- {
+		if batches > 1 { // a goroutine of its own
 			runtime.Gosched() // lets callers that are about to queue a write share the sync
 		}
 		r.queueMu.Lock()
@@ -223,58 +223,58 @@ func (r *Replica) write(times int) {
 		if len(batch) == 0 {
 			r.writing = false
 			r.queueMu.Unlock()
-			r.written()
-			r.work.Done()
+			r.notifyWriterIdle()
+			r.goroutines.Done()
 			return
 		}
-		if times == 0 {
+		if batches == 0 {
 			r.queueMu.Unlock()
-			go r.write(math.MaxInt)
+			go r.runWriter(math.MaxInt)
 			return
 		}
 		r.queue = nil
 		r.queueMu.Unlock()
 		for len(batch) > 0 {
-			batch = r.writeSome(batch)
+			batch = r.writeBatch(batch)
 		}
 	}
 }
 
-// written wakes a Yield that waits for the writer to end.
-func (r *Replica) written() {
+// notifyWriterIdle wakes a Yield that waits for the writer to end.
+func (r *Replica) notifyWriterIdle() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.yielding {
-		r.movedLocked()
+	if r.handingOver {
+		r.notifyChangedLocked()
 	}
 }
 
-// writeSome appends the front of batch and returns the rest. It syncs at the end of the
+// writeBatch appends the front of batch and returns the rest. It syncs at the end of the
 // batch, or earlier if much was appended. The other copies work at the same time;
-// wakeLocked answers the callers.
-func (r *Replica) writeSome(batch []*op) (rest []*op) {
+// releaseWaitersLocked answers the callers.
+func (r *Replica) writeBatch(batch []*writeOp) (rest []*writeOp) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
 	r.mu.Lock()
-	err := r.writableLocked()
-	notYet := errors.Is(err, volume.ErrUnavailable) && !r.yielding
+	err := r.checkWritableLocked()
+	notYet := errors.Is(err, volume.ErrUnavailable) && !r.handingOver
 	if notYet {
-		r.needLocked()
+		r.demandLeadLocked()
 	}
 	r.mu.Unlock()
 	if err != nil {
 		for _, o := range batch {
-			o.finish(result{err: err, notYet: notYet})
+			o.finish(writeResult{err: err, retry: notYet})
 		}
 		if r.unsynced {
-			r.sync()
+			r.syncLog()
 		}
 		return nil
 	}
 	l := r.opts.Log
-	pooled, buf := needle.Get(int(bufferFor(batch)))
-	buf, took := r.encode(batch, buf[:0])
-	ops := batch[:took]
+	pooled, buf := needle.Get(int(bufferSizeFor(batch)))
+	buf, count := r.encodeBatch(batch, buf[:0])
+	ops := batch[:count]
 	if len(buf) > 0 {
 		r.disk.add(len(buf))
 		if err := l.Append(buf); err != nil {
@@ -282,25 +282,25 @@ func (r *Replica) writeSome(batch []*op) (rest []*op) {
 		}
 	}
 	pooled.Release()
-	r.framed.Release()
-	r.framed = nil
+	r.batchFrame.Release()
+	r.batchFrame = nil
 	end, durable := l.End(), l.Durable()
-	r.quick.Store(durable >= end)
-	if r.register(ops, end, durable) && durable < end {
+	r.appendsAreDurable.Store(durable >= end)
+	if r.registerOps(ops, end, durable) && durable < end {
 		r.unsynced = true
 	}
-	if r.unsynced && (took == len(batch) || end-durable >= maxUnsynced) {
-		r.sync()
+	if r.unsynced && (count == len(batch) || end-durable >= maxUnsynced) {
+		r.syncLog()
 	} else if !r.unsynced {
 		r.disk.done()
 	}
-	return batch[took:]
+	return batch[count:]
 }
 
-// sync makes what was appended durable.
-func (r *Replica) sync() {
+// syncLog makes what was appended durable.
+func (r *Replica) syncLog() {
 	r.unsynced = false
-	slow := time.AfterFunc(r.opts.SlowSync, r.slowSync)
+	slow := time.AfterFunc(r.opts.SlowSync, r.handleSlowSync)
 	began, before := time.Now(), r.opts.Log.Durable()
 	durable, err := r.opts.Log.Sync()
 	slow.Stop()
@@ -311,28 +311,28 @@ func (r *Replica) sync() {
 		r.failLocked(fmt.Errorf("fsync: %w", err))
 		return
 	}
-	r.syncedLocked(began, before, durable)
+	r.traceSyncLocked(began, before, durable)
 	r.core.Synced(durable)
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
-func (r *Replica) writableLocked() error {
+func (r *Replica) checkWritableLocked() error {
 	if r.closed {
 		return volume.ErrClosed
 	}
 	if err := r.core.Writable(); err != nil {
 		return err
 	}
-	if r.yielding {
+	if r.handingOver {
 		return fmt.Errorf("%w: volume %d: another copy is about to become the primary", volume.ErrUnavailable, r.opts.Volume)
 	}
 	return nil
 }
 
-// bufferFor returns the buffer size that encode may need for the front of batch. It
+// bufferSizeFor returns the buffer size that encode may need for the front of batch. It
 // is 0 if the first record is longer than a whole batch: such a record gets a buffer
 // of its own.
-func bufferFor(batch []*op) int64 {
+func bufferSizeFor(batch []*writeOp) int64 {
 	if batch[0].length > maxBatch {
 		return 0
 	}
@@ -345,67 +345,67 @@ func bufferFor(batch []*op) int64 {
 	return min(size, maxBatch)
 }
 
-// encode decides the ops at the front of batch and encodes those that append
+// encodeBatch decides the ops at the front of batch and encodes those that append
 // into buf. It stops before a key that it has already seen, since the log knows
 // a record only once it was appended, and before buf gets too large.
-func (r *Replica) encode(batch []*op, buf []byte) (_ []byte, took int) {
+func (r *Replica) encodeBatch(batch []*writeOp, buf []byte) (_ []byte, count int) {
 	r.encodeMu.Lock()
 	defer r.encodeMu.Unlock()
 	now, start := r.opts.Now(), r.opts.Log.End()
-	clear(r.keys)
-	for took < len(batch) && took < maxBatchOps && (len(buf) == 0 || int64(len(buf))+batch[took].length <= maxBatch) {
-		o := batch[took]
-		if took > 0 && (o.many || batch[took-1].many) {
+	clear(r.batchKeys)
+	for count < len(batch) && count < maxBatchOps && (len(buf) == 0 || int64(len(buf))+batch[count].length <= maxBatch) {
+		o := batch[count]
+		if count > 0 && (o.multiDelete || batch[count-1].multiDelete) {
 			break // they may have keys in common
 		}
-		if len(batch) > 1 && !o.many {
-			if _, ok := r.keys[o.key]; ok {
+		if len(batch) > 1 && !o.multiDelete {
+			if _, ok := r.batchKeys[o.key]; ok {
 				break
 			}
-			r.keys[o.key] = struct{}{}
+			r.batchKeys[o.key] = struct{}{}
 		}
-		took++
-		if !o.taken.CompareAndSwap(false, true) {
+		count++
+		if !o.claimed.CompareAndSwap(false, true) {
 			o.refuse(volume.ErrUnavailable) // the caller gave up and has returned an error itself
 			continue
 		}
-		if o.n != nil {
+		if o.needle != nil {
 			buf = r.encodePut(o, buf, now)
 		} else {
 			buf = r.encodeDeletes(o, buf, now)
 		}
-		if o.record > 0 {
-			o.need = start + int64(len(buf))
+		if o.recordBytes > 0 {
+			o.needsCommitted = start + int64(len(buf))
 		}
-		o.drop()
+		o.releaseData()
 	}
-	return buf, took
+	return buf, count
 }
 
 // encodePut decides o and appends its record to buf if it has one.
-func (r *Replica) encodePut(o *op, buf []byte, now time.Time) []byte {
+func (r *Replica) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
 	if !r.decidePut(o) {
 		return buf
 	}
 	if err := r.opts.Log.Room(int64(len(buf)) + o.length); err != nil {
-		r.crowded(o, err)
+		r.refuseForSpace(o, err)
 		return buf
 	}
 	if len(buf) == 0 && o.length > int64(cap(buf)) {
-		if buf = o.n.TakeFrame(); buf != nil {
-			r.framed = o.n.Frame
+		if buf = o.needle.TakeFrame(); buf != nil {
+			r.batchFrame = o.needle.Frame
 		} else {
 			buf = make([]byte, 0, o.length)
 		}
 	}
-	o.n.AppendedAt = r.opts.Log.NextAppendTime(now)
-	next, err := needle.Append(buf, o.n)
+	o.needle.AppendedAt = r.opts.Log.NextAppendTime(now)
+	next, err := needle.Append(buf, o.needle)
 	if err != nil {
 		o.refuse(err)
 		return buf
 	}
-	o.record = len(next) - len(buf)
-	o.res.put = volume.PutResult{Checksum: o.n.Checksum, Size: int64(len(o.n.Data))}
+	o.recordBytes = len(next) - len(buf)
+	o.res.put = volume.PutResult{Checksum: o.needle.Checksum, Size: int64(len(o.needle.Data))}
 	return next
 }
 
@@ -413,70 +413,72 @@ func (r *Replica) encodePut(o *op, buf []byte, now time.Time) []byte {
 // all of them together. A deletion still fits into a full volume, and a small
 // file onto a disk that has no room for a large one. After any other failure all
 // ops are refused.
-func (r *Replica) appendEach(ops []*op, buf []byte, err error) {
-	single := errors.Is(err, volume.ErrNoSpace) && r.opts.Log.Failed() == nil
+func (r *Replica) appendEach(ops []*writeOp, buf []byte, err error) {
+	oneByOne := errors.Is(err, volume.ErrNoSpace) && r.opts.Log.Failed() == nil
 	for _, o := range ops {
-		if o.record == 0 {
+		if o.recordBytes == 0 {
 			continue
 		}
-		record := buf[:o.record]
-		buf = buf[o.record:]
-		if single {
+		record := buf[:o.recordBytes]
+		buf = buf[o.recordBytes:]
+		if oneByOne {
 			err = r.opts.Log.Append(record)
 		}
 		switch {
-		case single && full(err):
-			r.crowded(o, err)
+		case oneByOne && isDiskFull(err):
+			r.refuseForSpace(o, err)
 			continue
-		case !single || err != nil:
+		case !oneByOne || err != nil:
 			o.refuse(fmt.Errorf("append: %w", err))
 			continue
 		}
-		o.need = r.opts.Log.End()
+		o.needsCommitted = r.opts.Log.End()
 	}
 }
 
-// full reports whether err means that the disk is full, not the volume.
-func full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
-
-// crowded refuses an op for which this disk has no room. The caller retries it
-// while a copy on a disk with room may take over.
-func (r *Replica) crowded(o *op, err error) {
-	o.refuse(fmt.Errorf("append: %w", err))
-	o.res.notYet = r.makeRoom()
+// isDiskFull reports whether err means that the disk is full, not the volume.
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// crampedFor is how long a copy on a full disk waits before it asks for another
+// refuseForSpace refuses an op for which this disk has no room. The caller retries it
+// while a copy on a disk with room may take over.
+func (r *Replica) refuseForSpace(o *writeOp, err error) {
+	o.refuse(fmt.Errorf("append: %w", err))
+	o.res.retry = r.requestPrimaryWithSpace()
+}
+
+// diskFullRetryDelay is how long a copy on a full disk waits before it asks for another
 // primary again. There may be none, or its disk may be full as well, so that it
 // asks in turn.
-const crampedFor = 10 * time.Second
+const diskFullRetryDelay = 10 * time.Second
 
-// makeRoom asks for a primary whose disk has room, unless one is asked for already,
+// requestPrimaryWithSpace asks for a primary whose disk has room, unless one is asked for already,
 // and reports whether there may be one.
-func (r *Replica) makeRoom() bool {
+func (r *Replica) requestPrimaryWithSpace() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.core.Entry()
-	if len(e.InSync) < 2 || !r.core.Leading() || time.Now().Before(r.cramped) {
+	if len(e.InSync) < 2 || !r.core.Leading() || time.Now().Before(r.nextDiskFullRequestAt) {
 		return false
 	}
-	if r.yieldsRoom {
+	if r.diskFullRequestOpen {
 		return true
 	}
-	r.yieldsRoom = true
+	r.diskFullRequestOpen = true
 	r.goLocked(func() {
-		_, _ = r.askYield(e, true) // if the leader names no other, this copy goes on leading
+		_, _ = r.requestHandOver(e, true) // if the leader names no other, this copy goes on leading
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.yieldsRoom, r.cramped = false, time.Now().Add(crampedFor)
-		r.movedLocked() // callers of hold try again
+		r.diskFullRequestOpen, r.nextDiskFullRequestAt = false, time.Now().Add(diskFullRetryDelay)
+		r.notifyChangedLocked() // callers of hold try again
 	})
 	return true
 }
 
-// register tells the core what was appended, and has each op wait for what its
+// registerOps tells the core what was appended, and has each op wait for what its
 // result depends on. It returns false if this copy has lost the lead.
-func (r *Replica) register(ops []*op, end, durable int64) bool {
+func (r *Replica) registerOps(ops []*writeOp, end, durable int64) bool {
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -486,34 +488,34 @@ func (r *Replica) register(ops []*op, end, durable int64) bool {
 	r.core.Appended(end)
 	// Writes go on if this copy is to lead in the new epoch as well and has not
 	// entered it yet: what was appended is in its log.
-	holds := r.core.holds && !r.closed
+	stillLeads := r.core.holdsWrites && !r.closed
 	for _, o := range ops {
 		switch {
 		case o.refused:
 			o.finish(o.res)
-		case o.record == 0:
-			r.confirmLocked(o.need, now, func(err error) {
+		case o.recordBytes == 0:
+			r.awaitBarrierLocked(o.needsCommitted, now, func(err error) {
 				if err != nil {
-					o.res = result{err: err}
+					o.res = writeResult{err: err}
 				}
 				o.finish(o.res)
 			})
-		case holds:
-			o.appended = now
+		case stillLeads:
+			o.appendedAt = now
 			r.waiters = append(r.waiters, o)
 		default:
-			o.finish(result{err: r.lostLocked()})
+			o.finish(writeResult{err: r.errOutcomeUnknownLocked()})
 		}
 	}
 	r.core.Synced(durable)
-	r.effectsLocked()
-	r.pokeLocked()
-	return holds
+	r.applyEffectsLocked()
+	r.wakePeersLocked()
+	return stillLeads
 }
 
-// lostLocked returns the error for a write that was appended and not yet
+// errOutcomeUnknownLocked returns the error for a write that was appended and not yet
 // acknowledged when this copy stopped leading.
-func (r *Replica) lostLocked() error {
+func (r *Replica) errOutcomeUnknownLocked() error {
 	why := "another copy is now the primary"
 	if r.closed {
 		why = "this copy was closed"
@@ -523,8 +525,8 @@ func (r *Replica) lostLocked() error {
 	return fmt.Errorf("%w: volume %d: %s", volume.ErrOutcomeUnknown, r.opts.Volume, why)
 }
 
-// slowSync asks for another primary, on a healthier disk.
-func (r *Replica) slowSync() {
+// handleSlowSync asks for another primary, on a healthier disk.
+func (r *Replica) handleSlowSync() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.core.Entry()
@@ -533,31 +535,31 @@ func (r *Replica) slowSync() {
 	}
 	r.opts.Logger.Warn("fsync is too slow; requesting another primary", "volume", e.Volume, "limit", r.opts.SlowSync)
 	r.core.Yield()
-	r.effectsLocked()
+	r.applyEffectsLocked()
 }
 
-// wakeLocked answers all callers whose results are committed and confirmed by
+// releaseWaitersLocked answers all callers whose results are committed and confirmed by
 // now.
-func (r *Replica) wakeLocked() {
-	if len(r.confirms) > 0 {
-		r.wakeConfirmsLocked()
+func (r *Replica) releaseWaitersLocked() {
+	if len(r.barrierWaiters) > 0 {
+		r.releaseBarrierWaitersLocked()
 	}
 	if len(r.waiters) == 0 {
 		return
 	}
 	committed, i := r.core.Committed(), 0
-	for i < len(r.waiters) && r.waiters[i].need <= committed {
+	for i < len(r.waiters) && r.waiters[i].needsCommitted <= committed {
 		r.waiters[i].finish(r.waiters[i].res)
 		i++
 	}
 	if i > 0 {
-		r.committed = time.Now()
-		r.opts.Pace.wrote(r.committed.Sub(r.waiters[0].appended))
+		r.lastAckAt = time.Now()
+		r.opts.Pace.observeWrite(r.lastAckAt.Sub(r.waiters[0].appendedAt))
 	}
 	left := copy(r.waiters, r.waiters[i:])
 	clear(r.waiters[left:])
 	r.waiters = r.waiters[:left]
-	if left == 0 && r.yielding {
-		r.movedLocked()
+	if left == 0 && r.handingOver {
+		r.notifyChangedLocked()
 	}
 }
