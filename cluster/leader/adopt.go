@@ -27,7 +27,7 @@ func (t *term) adopt(view placement.View, now time.Time) (done bool) {
 	t.lookAtForeign(view, now)
 	kept := map[volume.ID]string{}
 	begun := 0
-	for _, a := range append(placement.Adoptions(view, func(id volume.ID) time.Duration { return now.Sub(t.seen[id]) }, t.opt.Placement), t.decodings(view, now)...) {
+	for _, a := range append(placement.PlanAdoptions(view, func(id volume.ID) time.Duration { return now.Sub(t.seen[id]) }, t.opt.Placement), t.decodings(view, now)...) {
 		switch {
 		case a.Adopt == nil:
 			kept[a.Volume] = a.Problem
@@ -86,7 +86,7 @@ func (t *term) decodings(view placement.View, now time.Time) []placement.Adoptio
 	if t.opt.Log.Allows(formVersion) != nil {
 		return nil
 	}
-	return placement.Decodings(view, t.opt.Placement, func(id volume.ID, missing bool) time.Duration {
+	return placement.PlanShardAdoptions(view, t.opt.Placement, func(id volume.ID, missing bool) time.Duration {
 		switch {
 		case !missing:
 			delete(t.lacking, id)
@@ -108,7 +108,7 @@ func (t *term) decodeByHand(ctx context.Context, op cluster.Code) (adopted []clu
 	var ids []volume.ID
 	for _, f := range t.foreign(cat) {
 		e := f.Entry
-		if f.Coded() && (slices.Contains(op.Volumes, e.Volume) || op.Collection != nil && *op.Collection == e.Spec.Collection) {
+		if f.OnlyInShards() && (slices.Contains(op.Volumes, e.Volume) || op.Collection != nil && *op.Collection == e.Spec.Collection) {
 			ids = append(ids, e.Volume)
 			adopted = append(adopted, cluster.Explanation{Entry: *e, Next: e, Why: placement.AdoptedFirst})
 		}
@@ -122,7 +122,7 @@ func (t *term) decodeByHand(ctx context.Context, op cluster.Code) (adopted []clu
 	if err := t.opt.Log.Allows(formVersion); err != nil {
 		return nil, fmt.Errorf("volumes %v, which SeaweedFS has erasure-coded: %w", ids, err)
 	}
-	for _, a := range placement.Decodings(t.topo.View(cat, time.Now()), t.opt.Placement, func(volume.ID, bool) time.Duration { return 0 }, ids...) {
+	for _, a := range placement.PlanShardAdoptions(t.topo.View(cat, time.Now()), t.opt.Placement, func(volume.ID, bool) time.Duration { return 0 }, ids...) {
 		err := fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, a.Volume, a.Problem)
 		if a.Adopt != nil {
 			err = t.proposeAdopt(ctx, a.Adopt)

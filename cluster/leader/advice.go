@@ -82,7 +82,7 @@ func (a *adviser) whyNotDrained(node volume.NodeID, dir string) string {
 			n.Drain.Dirs = append(slices.Clip(n.Drain.Dirs), dir)
 		}
 	}
-	return placement.Drains(then, a.set, []catalog.Drain{{Node: node, Dir: dir}})[0].Why
+	return placement.DrainProgress(then, a.set, []catalog.Drain{{Node: node, Dir: dir}})[0].Why
 }
 
 // full advises on a full disk. The leader relieves it by itself wherever another disk has room,
@@ -141,7 +141,7 @@ const allLost = "bring back a disk or data directory that has a copy in sync, wh
 const forgetMost = 20
 
 // unsure returns the problem of the volumes that wait since the masters were recovered.
-func (a *adviser) unsure(w placement.Waiting) cluster.ViewProblem {
+func (a *adviser) unsure(w placement.UnsureStatus) cluster.ViewProblem {
 	p := fail(volumesUnsure, "%s %s been waiting since the masters were recovered: %s", volume.Count(w.Count, "volume"), volume.Agree(w.Count, "has", "have"), w.Why)
 	var names []string
 	switch {

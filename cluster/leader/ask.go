@@ -28,7 +28,7 @@ func (t *term) ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
 		if !ok {
 			return volume.Entry{}, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, ask.Volume)
 		}
-		if len(ask.Replace) > 0 && placement.Entitled(e, ask) == nil {
+		if len(ask.Replace) > 0 && placement.CheckRequester(e, ask) == nil {
 			t.condemn(ask)
 			if len(ask.Copies) == 0 {
 				return *e, nil

@@ -72,7 +72,7 @@ func (b *balance) planLocked(view placement.View, set placement.Settings, now ti
 		if len(vol.Entry.Leaving) > 0 {
 			b.rests[id] = now.Add(moveRest)
 		}
-		vol.Rests = now.Before(b.rests[id])
+		vol.MovedRecently = now.Before(b.rests[id])
 	}
 	for id, until := range b.rests {
 		if !now.Before(until) {
@@ -80,7 +80,7 @@ func (b *balance) planLocked(view placement.View, set placement.Settings, now ti
 		}
 	}
 	began := time.Now()
-	b.last = placement.Balance(view, set)
+	b.last = placement.PlanBalance(view, set)
 	b.planned, b.took = now, time.Since(began)
 	return b.last
 }
@@ -99,7 +99,7 @@ func (t *term) balanceNow(view placement.View, now time.Time) {
 		}
 		return
 	}
-	repair, drain := placement.Unsettled(view, t.opt.Placement)
+	repair, drain := placement.PendingWork(view, t.opt.Placement)
 	if t.moves.yield(repair, drain); repair {
 		return
 	}

@@ -190,7 +190,7 @@ func (s *stream) entries(cat *catalog.Catalog) []volume.Entry {
 // drops lists the orders to drop, except those that the node got a moment ago.
 func (s *stream) drops(cat *catalog.Catalog, now time.Time) []volume.Drop {
 	var out []volume.Drop
-	for _, d := range placement.Drops(s.t.topo.Strays(cat, s.node), cat.Volume) {
+	for _, d := range placement.PlanDrops(s.t.topo.Strays(cat, s.node), cat.Volume) {
 		key := dropKey{d.Volume, d.Copy, d.Epoch}
 		if last, ok := s.dropped[key]; ok && now.Sub(last) < dropAgain {
 			continue

@@ -44,7 +44,7 @@ func (t *term) codeSettings() placement.CodeSettings {
 	if t.opt.Coding != nil {
 		code = t.opt.Coding()
 	}
-	code.Garbage, code.Rewrites = t.opt.GarbageThreshold, t.mayRewrite() == nil
+	code.GarbageThreshold, code.CanRewrite = t.opt.GarbageThreshold, t.mayRewrite() == nil
 	return code
 }
 
@@ -60,7 +60,7 @@ func (t *term) code(view placement.View, now time.Time) {
 	if t.moves.isPaused(now) { // an operator wants volumes to stay as they are for now
 		settings.After = 0
 	}
-	found := placement.Recode(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.rests(id, now) })
+	found := placement.PlanConversions(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.rests(id, now) })
 	c.look(view, settings, found, now)
 	c.watch(placement.Conversions(view, t.opt.Placement, settings), now)
 	var steps []placement.Step
@@ -110,10 +110,10 @@ func (c *codings) gaveUp(steps []placement.Step, now time.Time) {
 }
 
 // look counts the volumes kept as copies and in shards.
-func (c *codings) look(view placement.View, settings placement.CodeSettings, found placement.Recoding, now time.Time) {
+func (c *codings) look(view placement.View, settings placement.CodeSettings, found placement.ConversionPlan, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seen := cluster.ViewCoding{Short: found.Short, Why: found.Why}
+	seen := cluster.ViewCoding{Short: found.Short, Why: found.WhyShort}
 	there := map[volume.ID]bool{}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
@@ -125,7 +125,7 @@ func (c *codings) look(view placement.View, settings placement.CodeSettings, fou
 			if e.Form == volume.FormShards {
 				seen.Waiting++
 			}
-			if a := c.tried[e.Volume]; a.why != "" && (e.Form != "" || view.Volumes[i].NeverCoded(settings) != "") {
+			if a := c.tried[e.Volume]; a.why != "" && (e.Form != "" || view.Volumes[i].WhyNeverInShards(settings) != "") {
 				a.why = "" // the failure is no longer what keeps it as copies
 				c.tried[e.Volume] = a
 			}
@@ -148,7 +148,7 @@ func (c *codings) look(view placement.View, settings placement.CodeSettings, fou
 	}
 	c.seen, c.stuck = seen, cluster.ViewProblem{}
 	if found.Stuck > 0 {
-		c.stuck = warn(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.Lacks)
+		c.stuck = warn(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.WhyStuck)
 	}
 }
 
@@ -184,7 +184,7 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 // whyCopies says, for weedd explain, why a wanted conversion to or from shards has not
 // begun; "" if none is wanted.
 func (t *term) whyCopies(view placement.View, id volume.ID) string {
-	why, wanted := placement.WhyNotRecoded(view, t.opt.Placement, t.codeSettings(), id)
+	why, wanted := placement.WhyNotConverted(view, t.opt.Placement, t.codeSettings(), id)
 	t.codings.mu.Lock()
 	a, tried := t.codings.tried[id]
 	t.codings.mu.Unlock()
@@ -212,7 +212,7 @@ func (t *term) awaitSizes(ctx context.Context, op cluster.Code) {
 	small := func(vol placement.Volume) bool {
 		e := vol.Entry
 		named := slices.Contains(op.Volumes, e.Volume) || op.Collection != nil && *op.Collection == e.Spec.Collection
-		return named && e.State == volume.StateOpen && vol.TooSmallToCode(t.codeSettings())
+		return named && e.State == volume.StateOpen && vol.TooSmallForShards(t.codeSettings())
 	}
 	for ctx.Err() == nil {
 		cat, _ := t.opt.Log.Catalog()
@@ -257,7 +257,7 @@ func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome
 				return slices.ContainsFunc(adopted, func(x cluster.Explanation) bool { return x.Entry.Volume == id })
 			})
 		}
-		changes, volumes, err := placement.Wish(t.topo.View(cat, time.Now()), t.opt.Placement, t.codeSettings(), ids, op.Undo, op.Collection != nil)
+		changes, volumes, err := placement.SetForm(t.topo.View(cat, time.Now()), t.opt.Placement, t.codeSettings(), ids, op.Undo, op.Collection != nil)
 		if err != nil {
 			return cluster.Outcome{}, fmt.Errorf("code: %w", err)
 		}

@@ -46,11 +46,11 @@ func (cs *conversions) look(now time.Time, found []placement.Conversion) {
 	busy := map[volume.NodeID]bool{}
 	for _, f := range found {
 		c := was[f.Volume]
-		if c == nil || c.Wished != f.Wished {
+		if c == nil || c.Requested != f.Requested {
 			c = &converting{seen: map[string]bool{}, since: now}
 		}
 		c.Conversion = f
-		for _, mark := range f.Marks {
+		for _, mark := range f.ProgressMarks {
 			if !c.seen[mark] {
 				c.seen[mark], c.since, c.trouble = true, now, ""
 				for _, n := range f.Nodes {
@@ -58,7 +58,7 @@ func (cs *conversions) look(now time.Time, found []placement.Conversion) {
 				}
 			}
 		}
-		c.trouble = cmp.Or(f.Trouble, c.trouble)
+		c.trouble = cmp.Or(f.Error, c.trouble)
 		cs.list = append(cs.list, c)
 	}
 	for _, c := range cs.list {
@@ -75,7 +75,7 @@ func (cs *conversions) problems(now time.Time) (out []cluster.ViewProblem) {
 		case c.trouble != "" && still >= troubledAfter:
 			out = append(out, first(fail(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.trouble), cure))
 		case still < stillAfter:
-		case c.Wished:
+		case c.Requested:
 			out = append(out, first(warn(codingWaiting, "volume %d: %s has not begun: %s", c.Volume, c.What, c.Waits), cure))
 		default:
 			out = append(out, first(fail(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.Waits), cure))

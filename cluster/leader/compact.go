@@ -69,7 +69,7 @@ type compaction struct {
 // full, or if the last compaction failed and the volume has much more garbage by now. Most
 // failures come from too little space for the new files.
 func (c *compaction) rests(vol *placement.Volume, now time.Time) bool {
-	soon := c.pause > 0 && vol.Garbage() >= c.garbage+compactMore || c.pause == 0 && vol.Entry.State == volume.StateNoRoom
+	soon := c.pause > 0 && vol.GarbageShare() >= c.garbage+compactMore || c.pause == 0 && vol.Entry.State == volume.StateNoRoom
 	if soon {
 		return now.Before(c.again.Add(compactPause - cmp.Or(c.pause, compactRest)))
 	}
@@ -173,9 +173,9 @@ func (t *term) orderCompactions(view placement.View, now time.Time) []placement.
 		return steps
 	}
 	for _, vol := range placement.Compactable(view, threshold/3) { // a third is enough where a disk is full
-		if vol.DeadDamage() || vol.Entry.State == volume.StateNoRoom || vol.Garbage() >= threshold {
+		if vol.HasDeadDamage() || vol.Entry.State == volume.StateNoRoom || vol.GarbageShare() >= threshold {
 			run := c.runs[vol.Entry.Volume]
-			c.begin(vol, vol.Entry.InSync, now, vol.DeadDamage() && run != nil && run.pause == 0, busy, &under)
+			c.begin(vol, vol.Entry.InSync, now, vol.HasDeadDamage() && run != nil && run.pause == 0, busy, &under)
 		}
 	}
 	return steps
@@ -254,7 +254,7 @@ func (c *compactions) begin(vol placement.Volume, copies []volume.Holder, now ti
 		c.runs[e.Volume] = run
 	}
 	run.order, run.primary, run.ordered, run.begun = volume.CompactOrder{Volume: e.Volume, Epoch: e.Epoch, Clock: c.slowest}, e.Primary, now, false
-	run.version, run.holders, run.garbage = e.Version, nil, vol.Garbage()
+	run.version, run.holders, run.garbage = e.Version, nil, vol.GarbageShare()
 	for _, h := range copies {
 		run.holders = append(run.holders, h.Node)
 		busy[h.Node] = true

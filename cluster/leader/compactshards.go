@@ -42,28 +42,28 @@ func (t *term) rewriteLocked(view placement.View, now time.Time, busy map[volume
 	}
 	was := c.damaged
 	c.damaged = map[volume.ID]time.Time{}
-	for _, r := range placement.Rewrites(view, t.opt.Placement, threshold, share) {
+	for _, r := range placement.PlanRewrites(view, t.opt.Placement, threshold, share) {
 		e := r.Volume.Entry
 		if r.Waits != "" || t.mayRewrite() != nil {
 			continue
 		}
-		due := r.Pressed
+		due := r.NeedsSpace
 		if r.Damaged {
 			c.damaged[e.Volume] = cmp.Or(was[e.Volume], now)
 			due = due || now.Sub(c.damaged[e.Volume]) >= damagedFor
 		}
 		run, v := c.runs[e.Volume], c.byHand
-		asked := v != nil && !v.tried[e.Volume] && v.what.Names(e) && (r.Damaged || r.Volume.Garbage() >= share)
+		asked := v != nil && !v.tried[e.Volume] && v.what.Names(e) && (r.Damaged || r.Volume.GarbageShare() >= share)
 		if asked {
 			left++
 		}
 		switch {
 		case !asked && (!due || run.failed(r, now)), run != nil && !run.ordered.IsZero():
-		case r.Lead != nil:
-			steps = append(steps, *r.Lead)
+		case r.PrimaryStep != nil:
+			steps = append(steps, *r.PrimaryStep)
 		case c.begin(r.Volume, r.Order.Copies, now, true, busy, under):
 			run = c.runs[e.Volume]
-			run.order.Rewrite, run.tight = &r.Order, r.Tight
+			run.order.Rewrite, run.tight = &r.Order, r.MayNotFit
 			if asked {
 				v.tried[e.Volume] = true
 			}
@@ -75,12 +75,12 @@ func (t *term) rewriteLocked(view placement.View, now time.Time, busy map[volume
 // failed reports whether it is too soon to repeat a rewrite that has failed. It is not if
 // there was too little space then, and there is enough now. c may be nil.
 func (c *compaction) failed(r placement.Rewrite, now time.Time) bool {
-	return c != nil && c.pause > 0 && c.rests(&r.Volume, now) && (!c.tight || r.Tight)
+	return c != nil && c.pause > 0 && c.rests(&r.Volume, now) && (!c.tight || r.MayNotFit)
 }
 
 // rewriteProblems reports damaged shards, and the files that they have cost.
 func (t *term) rewriteProblems(view placement.View, advise *adviser) (out []cluster.ViewProblem) {
-	for _, r := range placement.Rewrites(view, t.opt.Placement, 0, math.Inf(1)) {
+	for _, r := range placement.PlanRewrites(view, t.opt.Placement, 0, math.Inf(1)) {
 		if r.Damaged {
 			out = append(out, advise.damagedProblem(r, t.mayRewrite()))
 		}
@@ -110,7 +110,7 @@ func (a *adviser) damagedProblem(r placement.Rewrite, refused error) cluster.Vie
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
 		return first(p, "upgrade all masters")
-	case r.Awaits != "" && a.drained(r.Awaits):
+	case r.AwaitedNode != "" && a.drained(r.AwaitedNode):
 		p.What += ", but " + r.Waits
 		return remedy(first(p, "start that node, which is enough; or make sure that all nodes that are down are permanently lost"), "", "weedd repair")
 	case r.Waits != "":

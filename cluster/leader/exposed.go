@@ -100,7 +100,7 @@ func replicateOne(seen placement.View, collection string) (command string, err e
 	for _, two := range []volume.Placement{1, 10, 100} { // on another host, rack, data center
 		var refused error
 		for _, disk := range slices.Sorted(maps.Keys(disks)) {
-			refused = cmp.Or(refused, placement.Replicable(seen, volume.Spec{Collection: collection, Placement: two, Disk: disk}))
+			refused = cmp.Or(refused, placement.CheckReplication(seen, volume.Spec{Collection: collection, Placement: two, Disk: disk}))
 		}
 		if err = cmp.Or(err, refused); refused != nil {
 			continue

@@ -19,7 +19,7 @@ import (
 func (t *term) foreign(cat *catalog.Catalog) []placement.NotAdopted {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return placement.Foreign(t.topo.AllStrays(cat), cat.Volume, t.opt.Placement, t.kept)
+	return placement.ListNotAdopted(t.topo.AllStrays(cat), cat.Volume, t.opt.Placement, t.kept)
 }
 
 // foreignByID is foreign as a map.

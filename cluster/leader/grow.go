@@ -207,16 +207,16 @@ func (t *term) serveWant(view placement.View, g growth) ([]volume.ID, error) {
 	if req.Count > 0 {
 		return t.nextBatch(view, req)
 	}
-	if es := placement.Writable(view, req); len(es) > 0 {
+	if es := placement.WritableVolumes(view, req); len(es) > 0 {
 		return idsOf(es), nil
 	}
-	if es := placement.Coming(view, req); len(es) > 0 {
+	if es := placement.NewVolumes(view, req); len(es) > 0 {
 		return idsOf(es), nil
 	}
 	if err := t.growthRests(req.Spec, time.Now()); err != nil {
 		return nil, err
 	}
-	ids, err := t.make(view, req, 1, placement.Plan) // the caller waits for it; Growth creates more if they are needed
+	ids, err := t.make(view, req, 1, placement.PlaceVolumes) // the caller waits for it; Growth creates more if they are needed
 	return ids, t.vacate(view, req, err)
 }
 
@@ -311,7 +311,7 @@ func (t *term) nextBatch(view placement.View, req GrowRequest) ([]volume.ID, err
 		return idsOf(es), nil
 	}
 	ids, err := t.make(view, req, len(left), func(v placement.View, req GrowRequest, n int) ([][]volume.NodeID, error) {
-		sets, err := placement.PlanAll(v, req, n)
+		sets, err := placement.PlaceAllVolumes(v, req, n)
 		return sets[:min(len(sets), growBatch)], err
 	}, left...)
 	if err != nil {

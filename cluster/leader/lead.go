@@ -42,9 +42,9 @@ func (t *term) evenLeads(view placement.View, now time.Time) (done bool) {
 	}
 	l.wished = time.Time{}
 	maps.DeleteFunc(l.rests, func(_ volume.ID, until time.Time) bool { return !now.Before(until) })
-	next, ok := placement.EvenLeads(view, t.opt.Placement, func(id volume.ID) bool { _, rests := l.rests[id]; return rests })
+	next, ok := placement.BalancePrimaries(view, t.opt.Placement, func(id volume.ID) bool { _, rests := l.rests[id]; return rests })
 	if ok {
-		repair, drain := placement.Unsettled(view, t.opt.Placement)
+		repair, drain := placement.PendingWork(view, t.opt.Placement)
 		ok = !repair && !drain
 	}
 	switch {

@@ -28,7 +28,7 @@ func (t *term) merge(ctx context.Context, m cluster.Merge) (out cluster.Outcome,
 		}
 	}
 	for ids := m.Volumes; len(ids) > 0; cat, _ = t.opt.Log.Catalog() {
-		steps, err := placement.Unfork(t.topo.View(cat, time.Now()), ids, keep.ID)
+		steps, err := placement.ResolveForks(t.topo.View(cat, time.Now()), ids, keep.ID)
 		if err != nil {
 			return out, fmt.Errorf("merge: %w", err)
 		}
@@ -69,7 +69,7 @@ func forkProblems(view placement.View) (out []cluster.ViewProblem) {
 		if e.Fork == nil {
 			continue
 		}
-		switch what, stuck := vol.Merging(); {
+		switch what, stuck := vol.ForkStatus(); {
 		case stuck != "":
 			out = append(out, first(fail(volumeForked, "volume %d: %s; the merge is stuck: %s", e.Volume, what, stuck),
 				"remove the cause, and the merge goes on; or choose one of the copies with weedd merge %d --keep NODE", e.Volume))
@@ -90,7 +90,7 @@ func forkProblems(view placement.View) (out []cluster.ViewProblem) {
 	if len(ids) == 0 {
 		return out
 	}
-	if _, err := placement.Unfork(view, ids, ""); err != nil {
+	if _, err := placement.ResolveForks(view, ids, ""); err != nil {
 		waiting = first(waiting, "remove what prevents the merge (%v)", err)
 	} else if down != "" {
 		waiting = first(waiting, "start node %s, which has to do the merge; or if its copy is permanently lost, name another node with --keep", down)

@@ -114,7 +114,7 @@ func (t *term) lookAtMoves(view placement.View, now time.Time) {
 	if now.Sub(m.looked) < balanceLook {
 		return
 	}
-	plan, under := t.balance.plan(view, t.opt.Placement, now), placement.Moving(view)
+	plan, under := t.balance.plan(view, t.opt.Placement, now), placement.MovesUnderWay(view)
 	m.looked, m.spread, m.shown = now, plan.Spread, under
 	for _, move := range plan.Moves {
 		if !slices.ContainsFunc(under, func(u cluster.ViewMove) bool { return u.Volume == move.Volume }) { // it began after the plan was made

@@ -148,7 +148,7 @@ func (t *term) drain(ctx context.Context, d cluster.Drain) (cluster.Outcome, err
 	}
 	cat, _ = t.opt.Log.Catalog()
 	cmd.Undo = false
-	for _, v := range placement.Drains(t.topo.View(cat, time.Now()), t.opt.Placement, []catalog.Drain{cmd}) {
+	for _, v := range placement.DrainProgress(t.topo.View(cat, time.Now()), t.opt.Placement, []catalog.Drain{cmd}) {
 		return cluster.Outcome{Drain: &v}, nil
 	}
 	return cluster.Outcome{}, nil
@@ -301,10 +301,10 @@ func (t *term) explain(id volume.ID) (cluster.Outcome, error) {
 		return cluster.Outcome{}, fmt.Errorf("%w: volume %d is not in the catalog", volume.ErrNotFound, id)
 	}
 	if why := t.toMove(id); why != "" {
-		e.Waits = append(slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.AllIsWell }), why)
+		e.Waits = append(slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.NothingToDo }), why)
 	}
 	if why := t.whyCopies(view, id); why != "" {
-		e.Waits = append(slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.AllIsWell }), why)
+		e.Waits = append(slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.NothingToDo }), why)
 	}
 	t.mu.Lock()
 	a, again := t.joined[id]

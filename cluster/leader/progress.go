@@ -42,10 +42,10 @@ func (p *progress) look(view placement.View, set placement.Settings, drains []ca
 		return
 	}
 	p.looked = now
-	p.repair, p.drains = placement.Outstanding(view, set), placement.Drains(view, set, drains)
-	copies, soonest := placement.Postponed(view, set)
+	p.repair, p.drains = placement.OutstandingRepairs(view, set), placement.DrainProgress(view, set, drains)
+	copies, soonest := placement.PostponedRepairs(view, set)
 	p.waits = cluster.ViewWait{Copies: copies, Seconds: int64(soonest.Seconds())}
-	p.stalls.look(placement.Chores(view, set), p.drains, now)
+	p.stalls.look(placement.CopyTasks(view, set), p.drains, now)
 	past := map[catalog.Drain][]left{}
 	estimate := func(key catalog.Drain, w *cluster.ViewWork) {
 		past[key] = remember(p.past[key], left{now, w.Bytes})

@@ -36,7 +36,7 @@ func (t *term) readOnly(ctx context.Context, r cluster.ReadOnly) error {
 func (t *term) mark(ctx context.Context, ids []volume.ID, undo bool) error {
 	for {
 		cat, _ := t.opt.Log.Catalog()
-		changes, err := placement.ReadOnly(t.topo.View(cat, time.Now()), t.opt.Placement, ids, undo)
+		changes, err := placement.SetReadOnly(t.topo.View(cat, time.Now()), t.opt.Placement, ids, undo)
 		if err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ func (t *term) replication(ctx context.Context, r cluster.Replication) (cluster.
 		}
 		cat = next
 	}
-	out := placement.Replicated(t.topo.View(cat, time.Now()), t.opt.Placement, r)
+	out := placement.ReplicationStatus(t.topo.View(cat, time.Now()), t.opt.Placement, r)
 	for _, w := range cat.Replications() {
 		if w.Collection == r.Collection && len(r.Volumes) == 0 {
 			out.New = &w.Placement
@@ -62,7 +62,7 @@ func (t *term) replicable(cat *catalog.Catalog, cmd catalog.Replicate, r cluster
 	}
 	for spec, asked := range kinds {
 		if asked {
-			if err := placement.Replicable(view, spec); err != nil {
+			if err := placement.CheckReplication(view, spec); err != nil {
 				return nil, err
 			}
 		}

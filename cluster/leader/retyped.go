@@ -23,7 +23,7 @@ func retypedProblems(v placement.View) (out []cluster.ViewProblem) {
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		for _, c := range vol.Copies {
-			if vol.Retyped(c) {
+			if vol.IsRetyped(c) {
 				copies[place{c.Node, c.Report.Dir, cmp.Or(c.Report.Spec.Disk, "hdd"), cmp.Or(vol.Entry.Spec.Disk, "hdd")}]++
 			}
 		}

@@ -41,7 +41,7 @@ func (r reading) next(value int64, now time.Time) reading {
 
 // watched is a chore with its history.
 type watched struct {
-	placement.Chore
+	placement.CopyTask
 	done reading
 }
 
@@ -60,7 +60,7 @@ func (s *stalls) noteFailed(view placement.View) {
 		was := s.failed[vol.Entry.Volume]
 		now := failure{count: was.count + 1} // copies that fail together count once
 		for _, h := range vol.Entry.Joining {
-			if bad := vol.Bad(h); bad != "" {
+			if bad := vol.WhyBad(h); bad != "" {
 				if now.copies = append(now.copies, h.Copy); !slices.Contains(was.copies, h.Copy) {
 					now.why = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
 				}
@@ -75,7 +75,7 @@ func (s *stalls) noteFailed(view placement.View) {
 	}
 }
 
-func (s *stalls) look(chores []placement.Chore, drains []cluster.ViewDrain, now time.Time) {
+func (s *stalls) look(chores []placement.CopyTask, drains []cluster.ViewDrain, now time.Time) {
 	was := map[volume.ID]watched{}
 	for _, w := range s.chores {
 		was[w.Volume] = w
@@ -84,7 +84,7 @@ func (s *stalls) look(chores []placement.Chore, drains []cluster.ViewDrain, now 
 	s.chores = nil
 	for _, c := range chores {
 		w := was[c.Volume]
-		if w.Chore, w.done = c, w.done.next(c.Done, now); c.Patient || c.Blocked != "" {
+		if w.CopyTask, w.done = c, w.done.next(c.Progress, now); c.MayStall || c.Blocked != "" {
 			w.done.since = now
 		}
 		if f, ok := s.failed[c.Volume]; ok {

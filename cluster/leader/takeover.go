@@ -21,7 +21,7 @@ import (
 // held reports whether the cluster must neither create nor adopt volumes: it is newly founded,
 // and nodes have copies that it does not know. Its numbers and keys would be theirs.
 func held(cat *catalog.Catalog, view placement.View) bool {
-	return cat.Unused() && len(placement.Unknown(view)) > 0
+	return cat.Unused() && len(placement.UnknownCopies(view)) > 0
 }
 
 // mayGrow returns nil unless the first volumes of a cluster have to wait: for a takeover, or a
@@ -57,7 +57,7 @@ type estate struct {
 // estateIn finds it. A cluster that has a ready master is not lost.
 func estateIn(cat *catalog.Catalog, view placement.View, members []cluster.Node) (e estate) {
 	ids := map[volume.ID]bool{}
-	for _, s := range placement.Unknown(view) {
+	for _, s := range placement.UnknownCopies(view) {
 		ids[s.Report.Volume], e.nodes = true, append(e.nodes, s.Node)
 	}
 	for _, n := range members {
@@ -94,13 +94,13 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 	default:
 		p = warn(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
 	}
-	plan := placement.TakeOver(view, placement.Lost{})
-	rest := placement.TakeOver(view, placement.Lost{Hosts: math.MaxInt}) // if all that is missing were lost
+	plan := placement.PlanTakeover(view, placement.Lost{})
+	rest := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt}) // if all that is missing were lost
 	switch err := clash(cat, view, members, e); {
 	case err != nil:
 		return []cluster.ViewProblem{first(p, "%v", err)}
 	case len(e.clusters)+len(rest.Volumes)+len(rest.Waits) == 0: // the command would change nothing
-		unknown := placement.Unknown(view)
+		unknown := placement.UnknownCopies(view)
 		s := unknown[slices.IndexFunc(unknown, func(s placement.Stray) bool { return s.Node == e.nodes[0] })]
 		why := rest.Left[slices.IndexFunc(rest.Left, func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) })]
 		p.What += fmt.Sprintf("; %s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
@@ -122,7 +122,7 @@ func clash(cat *catalog.Catalog, view placement.View, members []cluster.Node, e 
 		theirs[n.ID] = slices.Contains(e.clusters, n.ClusterID)
 	}
 	unknown := map[volume.ID]bool{}
-	for _, s := range placement.Unknown(view) {
+	for _, s := range placement.UnknownCopies(view) {
 		unknown[s.Report.Volume] = true
 	}
 	for _, s := range view.Strays {
@@ -153,7 +153,7 @@ func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outco
 		out.Servers = append(out.Servers, names.Of(id))
 	}
 	slices.Sort(out.Servers)
-	plan := placement.TakeOver(view, lostOf(op.Without, view.Nodes))
+	plan := placement.PlanTakeover(view, lostOf(op.Without, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{Clusters: e.clusters, Above: t.topo.HighestID(maxForeignID), Born: time.Now().Unix()}}
 	for _, v := range plan.Volumes {
 		cmd.TakeOver.Volumes = append(cmd.TakeOver.Volumes, v.Taken)

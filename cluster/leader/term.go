@@ -200,7 +200,7 @@ func (t *term) rounds() {
 func (t *term) round(cat *catalog.Catalog) {
 	now := time.Now()
 	view := t.topo.View(cat, now)
-	steps := t.due(placement.Settle(view, t.opt.Placement), cat, now)
+	steps := t.due(placement.Reconcile(view, t.opt.Placement), cat, now)
 	t.progress.noteFailed(view)
 	t.undone.look(view, now)
 	t.planning = time.Since(now)
@@ -246,12 +246,12 @@ func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Tim
 	if newer, _ := t.opt.Log.Catalog(); newer != cat {
 		view = t.topo.View(newer, now)
 	}
-	for _, req := range placement.Growth(view, t.opt.Placement) {
+	for _, req := range placement.PlanGrowth(view, t.opt.Placement) {
 		if now.Sub(t.grown[req.Spec]) < growPause || t.growthRests(req.Spec, now) != nil {
 			continue
 		}
 		t.grown[req.Spec] = now
-		if _, err := t.make(view, req, req.Count, placement.Plan); err != nil {
+		if _, err := t.make(view, req, req.Count, placement.PlaceVolumes); err != nil {
 			t.log.Debug("cannot create volumes ahead of need", "collection", req.Spec.Collection, "placement", req.Spec.Placement, "err", err)
 		}
 		return // the next one with the load of this one counted

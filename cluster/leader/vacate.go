@@ -21,12 +21,12 @@ func (t *term) vacate(view placement.View, req GrowRequest, err error) error {
 	if !errors.Is(err, volume.ErrNoSpace) && !errors.Is(err, placement.ErrAway) {
 		return err
 	}
-	if _, fits := placement.Choose(view, req); fits == nil { // it was refused for another reason
+	if _, fits := placement.ChooseNodes(view, req); fits == nil { // it was refused for another reason
 		return err
 	}
 	cat, _ := t.opt.Log.Catalog()
 	now := time.Now()
-	steps, helps := placement.Vacate(t.topo.View(cat, now), req, t.mastersTime()) // an earlier request of this round may have closed some
+	steps, helps := placement.FreeSlots(t.topo.View(cat, now), req, t.mastersTime()) // an earlier request of this round may have closed some
 	if !helps {
 		return err
 	}

@@ -94,7 +94,7 @@ func (t *term) view() cluster.View {
 	if t.memory.compactionOff() {
 		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
-	if w := placement.Unsure(pv, t.opt.Placement); w.Count > 0 {
+	if w := placement.UnsureVolumes(pv, t.opt.Placement); w.Count > 0 {
 		v.Problems = append(v.Problems, advise.unsure(w))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
@@ -128,7 +128,7 @@ func viewVolume(vol placement.Volume) cluster.ViewVolume {
 	out := cluster.ViewVolume{Entry: *vol.Entry}
 	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
 		for _, h := range hs {
-			c := cluster.ViewCopy{Node: h.Node, InSync: i == 0, Bad: vol.Bad(h)}
+			c := cluster.ViewCopy{Node: h.Node, InSync: i == 0, Bad: vol.WhyBad(h)}
 			for _, r := range vol.Copies {
 				if r.Node == h.Node && (c.Report == nil || r.Report.Copy == h.Copy) {
 					c.Report = r.Report

@@ -18,25 +18,25 @@ type Adoption struct {
 	Problem string
 }
 
-// Adoptions returns the foreign volumes to adopt now (rules R15, R16), by rising id. Copies
+// PlanAdoptions returns the foreign volumes to adopt now (rules R15, R16), by rising id. Copies
 // on several nodes become one volume. So it waits until every node in sight has reported
 // everything and as many copies are known as their super blocks ask for; waited tells for
 // how long a volume has been seen. After Settings.AdoptWait the known copies suffice. A
 // fifth of that time always passes, because servers that start together do not appear at
 // once. A node that is down and may have a copy is waited for until Settings.RepairAfter.
-func Adoptions(v View, waited func(volume.ID) time.Duration, set Settings) []Adoption {
-	set = set.WithDefaults()
-	p := &plan{sites: newSites(v), set: set}
-	told := !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told })
+func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settings) []Adoption {
+	settings = settings.WithDefaults()
+	p := &planner{candidates: newCandidates(v), settings: settings}
+	allReported := !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told })
 	known := map[volume.ID]*Volume{}
 	for i := range v.Volumes {
 		known[v.Volumes[i].Entry.Volume] = &v.Volumes[i]
 	}
-	found := map[volume.ID]*foreign{}
+	found := map[volume.ID]*foreignCopies{}
 	for _, s := range v.Strays {
 		id := s.Report.Volume
 		if found[id] == nil {
-			found[id] = &foreign{}
+			found[id] = &foreignCopies{}
 		}
 		found[id].add(s)
 	}
@@ -44,7 +44,7 @@ func Adoptions(v View, waited func(volume.ID) time.Duration, set Settings) []Ado
 		for _, c := range vol.Copies {
 			if vol.Entry.Adopted() && vol.Entry.State == volume.StateNew && c.Report.Copy != 0 && c.Report.Adoptable {
 				if found[id] == nil {
-					found[id] = &foreign{}
+					found[id] = &foreignCopies{}
 				}
 				found[id].copies = append(found[id].copies, Stray{Node: c.Node, Report: c.Report})
 			}
@@ -52,11 +52,11 @@ func Adoptions(v View, waited func(volume.ID) time.Duration, set Settings) []Ado
 	}
 	var out []Adoption
 	for id, f := range found {
-		if len(f.copies) == 0 && len(f.made) == 0 {
+		if len(f.copies) == 0 && len(f.ours) == 0 {
 			continue
 		}
 		a := Adoption{Volume: id}
-		a.Adopt, a.Problem = p.adoption(id, f, known[id], told && waited(id) >= set.AdoptWait/5, waited(id) >= set.AdoptWait)
+		a.Adopt, a.Problem = p.planAdoption(id, f, known[id], allReported && waited(id) >= settings.AdoptWait/5, waited(id) >= settings.AdoptWait)
 		if a.Adopt != nil || a.Problem != "" {
 			out = append(out, a)
 		}
@@ -65,53 +65,53 @@ func Adoptions(v View, waited func(volume.ID) time.Duration, set Settings) []Ado
 	return out
 }
 
-// foreign holds the strays of one volume id.
-type foreign struct {
-	copies  []Stray // that may be adopted, or merged into one that is
-	made    []Stray // copies of ours that nothing explains
-	cut     []Stray // in shards, from which files were deleted
-	deleted bool
+// foreignCopies holds the strays of one volume id.
+type foreignCopies struct {
+	copies            []Stray // that may be adopted, or merged into one that is
+	ours              []Stray // copies of ours that nothing explains
+	shardsWithDeletes []Stray // in shards, from which files were deleted
+	deleted           bool
 }
 
-func (f *foreign) add(s Stray) {
+func (f *foreignCopies) add(s Stray) {
 	f.deleted = f.deleted || s.Deleted
 	switch {
 	case s.Report.Copy != 0:
-		f.made = append(f.made, s)
-	case source(s.Report):
+		f.ours = append(f.ours, s)
+	case canBeSource(s.Report):
 		f.copies = append(f.copies, s)
 	case s.Report.Shards.Deleted != 0:
-		f.cut = append(f.cut, s)
+		f.shardsWithDeletes = append(f.shardsWithDeletes, s)
 	}
 }
 
-// source reports whether a volume of ours can be made from a foreign copy.
-func source(r *volume.CopyReport) bool { return r.Adoptable || r.Marked && r.Shards.Data == 0 }
+// canBeSource reports whether a volume of ours can be made from a foreign copy.
+func canBeSource(r *volume.CopyReport) bool { return r.Adoptable || r.Marked && r.Shards.Data == 0 }
 
-// adoption decides about one volume id; vol is nil if the catalog has no such volume. told
+// planAdoption decides about one volume id; vol is nil if the catalog has no such volume. told
 // means that every node in sight has reported all its copies, and late that the time to
 // wait for more is over.
-func (p *plan) adoption(id volume.ID, f *foreign, vol *Volume, told, late bool) (*catalog.Adopt, string) {
-	f.copies = slices.DeleteFunc(f.copies, p.left)
+func (p *planner) planAdoption(id volume.ID, f *foreignCopies, vol *Volume, allReported, waitOver bool) (*catalog.Adopt, string) {
+	f.copies = slices.DeleteFunc(f.copies, p.strayOverdue)
 	switch {
-	case p.set.NoAdopt:
+	case p.settings.NoAdopt:
 		return nil, ""
-	case vol != nil && vol.Entry.Adopted() && vol.Entry.State == volume.StateNew && slices.ContainsFunc(f.made, p.of(vol.Entry)):
-		return p.finished(f, vol), ""
+	case vol != nil && vol.Entry.Adopted() && vol.Entry.State == volume.StateNew && slices.ContainsFunc(f.ours, p.onAwaitedSource(vol.Entry)):
+		return p.adoptFinishedCopy(f, vol), ""
 	case !slices.ContainsFunc(f.copies, func(s Stray) bool { return s.Report.Adoptable }):
 		return nil, ""
 	case f.deleted, vol != nil && (!vol.Entry.Adopted() || vol.Entry.State != volume.StateNew): // see LeftOvers
 		return nil, ""
 	case id > catalog.LastAdopted:
 		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.LastAdopted)
-	case vol == nil && len(f.made) > 0:
+	case vol == nil && len(f.ours) > 0:
 		return nil, "another node has a copy with this volume number that weedd created, but that is not in the catalog"
-	case vol == nil && len(f.cut) > 0:
-		return nil, fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; move either the shards or the .dat out of the data directory", f.cut[0].Node)
+	case vol == nil && len(f.shardsWithDeletes) > 0:
+		return nil, fmt.Sprintf("node %s has it erasure-coded, with deletions that the .dat on another node lacks; move either the shards or the .dat out of the data directory", f.shardsWithDeletes[0].Node)
 	}
-	base := f.base()
+	base := f.mergeTarget()
 	for _, s := range f.copies {
-		if why := unlike(base.Report, s.Report); why != "" {
+		if why := mergeConflict(base.Report, s.Report); why != "" {
 			return nil, fmt.Sprintf("the files on nodes %s and %s differ in their %s", base.Node, s.Node, why)
 		}
 		if n := p.byID[s.Node]; n == nil || !n.Ready {
@@ -124,59 +124,59 @@ func (p *plan) adoption(id volume.ID, f *foreign, vol *Volume, told, late bool) 
 		cmd.MaxKey = max(cmd.MaxKey, s.Report.MaxKey)
 	}
 	if vol != nil {
-		if !p.stuck(vol) || f.same(vol.Entry) && !vol.lost(vol.Entry.InSync[0]) {
+		if !p.adoptionStuck(vol) || f.matchesSources(vol.Entry) && !vol.isLost(vol.Entry.InSync[0]) {
 			return nil, ""
 		}
 		cmd.Version = vol.Entry.Version
 		return cmd, ""
 	}
-	if !late && (!told || len(f.copies) < cmd.Spec.Placement.Copies()) {
+	if !waitOver && (!allReported || len(f.copies) < cmd.Spec.Placement.Copies()) {
 		return nil, ""
 	}
-	if node := p.missed(); node != "" && len(f.copies) < max(2, cmd.Spec.Placement.Copies()) { // even a volume of one copy may be there twice
-		return nil, fmt.Sprintf("node %s is down and may have another copy with newer files; adoption waits for it for up to %v", node, p.set.RepairAfter)
+	if node := p.awaitedDownNode(); node != "" && len(f.copies) < max(2, cmd.Spec.Placement.Copies()) { // even a volume of one copy may be there twice
+		return nil, fmt.Sprintf("node %s is down and may have another copy with newer files; adoption waits for it for up to %v", node, p.settings.RepairAfter)
 	}
 	return cmd, ""
 }
 
-// missed returns a node that is down and still waited for; "" if there is none.
-func (p *plan) missed() volume.NodeID {
+// awaitedDownNode returns a node that is down and still waited for; "" if there is none.
+func (p *planner) awaitedDownNode() volume.NodeID {
 	for _, s := range p.all {
-		if !s.Alive && !p.overdue(volume.Holder{Node: s.ID}) {
+		if !s.Alive && !p.isOverdue(volume.Holder{Node: s.ID}) {
 			return s.ID
 		}
 	}
 	return ""
 }
 
-// left reports whether the node of s has been down for so long that its copy is no longer
+// strayOverdue reports whether the node of s has been down for so long that its copy is no longer
 // waited for. If the copy turns up later, LeftOvers deals with it.
-func (p *plan) left(s Stray) bool {
-	return p.overdue(volume.Holder{Node: s.Node})
+func (p *planner) strayOverdue(s Stray) bool {
+	return p.isOverdue(volume.Holder{Node: s.Node})
 }
 
-// of returns a function that reports whether a copy is on a node with sources of e, and
+// onAwaitedSource returns a function that reports whether a copy is on a node with sources of e, and
 // that node is there or may come back. Other copies are not waited for.
-func (p *plan) of(e *volume.Entry) func(Stray) bool {
-	return func(s Stray) bool { return sourceOn(e, s.Node) >= 0 && !p.left(s) }
+func (p *planner) onAwaitedSource(e *volume.Entry) func(Stray) bool {
+	return func(s Stray) bool { return sourceIndex(e, s.Node) >= 0 && !p.strayOverdue(s) }
 }
 
-// sourceOn returns the index of node in e.Sources, or -1.
-func sourceOn(e *volume.Entry, node volume.NodeID) int {
+// sourceIndex returns the index of node in e.Sources, or -1.
+func sourceIndex(e *volume.Entry, node volume.NodeID) int {
 	return slices.IndexFunc(e.Sources, func(s volume.Source) bool { return s.Node == node })
 }
 
-// finished plans an adoption again with a copy that was made for an entry just as that entry
+// adoptFinishedCopy plans an adoption again with a copy that was made for an entry just as that entry
 // was replaced. The node cannot make another copy, because the files there are ours now. It
 // is not known which files of other nodes the copy contains, so those stay where they are.
-func (p *plan) finished(f *foreign, vol *Volume) *catalog.Adopt {
+func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adopt {
 	e := vol.Entry
-	for _, s := range f.made {
-		own := sourceOn(e, s.Node)
-		if own < 0 || s.Report.State != volume.CopyHealthy || !p.alive(volume.Holder{Node: s.Node}) {
+	for _, s := range f.ours {
+		own := sourceIndex(e, s.Node)
+		if own < 0 || s.Report.State != volume.CopyHealthy || !p.isAlive(volume.Holder{Node: s.Node}) {
 			continue
 		}
-		if s.Node != e.InSync[0].Node && !p.stuck(vol) {
+		if s.Node != e.InSync[0].Node && !p.adoptionStuck(vol) {
 			continue // the holder may be about to make its copy
 		}
 		return &catalog.Adopt{Volume: e.Volume, Version: e.Version, Spec: e.Spec, Generation: uint32(s.Report.Revision),
@@ -185,18 +185,18 @@ func (p *plan) finished(f *foreign, vol *Volume) *catalog.Adopt {
 	return nil
 }
 
-// base chooses the copy that the others are merged into: the one with the most files among
+// mergeTarget chooses the copy that the others are merged into: the one with the most files among
 // those that may become ours.
-func (f *foreign) base() Stray {
-	free := map[bool]int{true: 1}
+func (f *foreignCopies) mergeTarget() Stray {
+	rank := map[bool]int{true: 1}
 	return slices.MaxFunc(f.copies, func(a, b Stray) int {
 		live := func(s Stray) uint64 { return s.Report.Files - s.Report.Deleted }
-		return cmp.Or(cmp.Compare(free[a.Report.Adoptable], free[b.Report.Adoptable]), cmp.Compare(live(a), live(b)), cmp.Compare(a.Report.Size, b.Report.Size), cmp.Compare(b.Node, a.Node))
+		return cmp.Or(cmp.Compare(rank[a.Report.Adoptable], rank[b.Report.Adoptable]), cmp.Compare(live(a), live(b)), cmp.Compare(a.Report.Size, b.Report.Size), cmp.Compare(b.Node, a.Node))
 	})
 }
 
-// unlike names what keeps two copies from being merged (rule R16).
-func unlike(a, b *volume.CopyReport) string {
+// mergeConflict names what keeps two copies from being merged (rule R16).
+func mergeConflict(a, b *volume.CopyReport) string {
 	switch {
 	case a.Spec.Collection != b.Spec.Collection:
 		return "collection"
@@ -208,36 +208,36 @@ func unlike(a, b *volume.CopyReport) string {
 	return ""
 }
 
-// stuck reports whether an adoption under way cannot succeed as planned.
-func (p *plan) stuck(vol *Volume) bool {
+// adoptionStuck reports whether an adoption under way cannot succeed as planned.
+func (p *planner) adoptionStuck(vol *Volume) bool {
 	h := vol.Entry.InSync[0]
-	return vol.bad(h) || p.overdue(h)
+	return vol.isBad(h) || p.isOverdue(h)
 }
 
-// lost reports whether copy h is lost, so that its copy id is used up. A copy that another
+// isLost reports whether copy h is lost, so that its copy id is used up. A copy that another
 // program has changed does not count.
-func (vol *Volume) lost(h volume.Holder) bool {
-	r := vol.report(h.Node)
+func (vol *Volume) isLost(h volume.Holder) bool {
+	r := vol.reportFrom(h.Node)
 	return r != nil && r.Copy == h.Copy && r.State == volume.CopyLost && !r.Changed
 }
 
-// changed reports whether another program has written to a copy in sync, and no copy in
+// writtenByOtherProgram reports whether another program has written to a copy in sync, and no copy in
 // sync is known to be healthy. Then nothing is rebuilt: after SeaweedFS has run on the
 // files, all copies are like that, and their files are the only ones there are.
-func (p *plan) changed(vol *Volume) bool {
+func (p *planner) writtenByOtherProgram(vol *Volume) bool {
 	some := false
 	for _, h := range vol.Entry.InSync {
-		if p.alive(h) && vol.healthy(h) {
+		if p.isAlive(h) && vol.isHealthy(h) {
 			return false
 		}
-		r := vol.report(h.Node)
+		r := vol.reportFrom(h.Node)
 		some = some || r != nil && r.Copy == h.Copy && r.Changed
 	}
 	return some
 }
 
-// same reports whether e was planned on these copies.
-func (f *foreign) same(e *volume.Entry) bool {
+// matchesSources reports whether e was planned on these copies.
+func (f *foreignCopies) matchesSources(e *volume.Entry) bool {
 	for _, s := range f.copies {
 		if !e.From(s.Node, *s.Report) {
 			return false
@@ -246,25 +246,25 @@ func (f *foreign) same(e *volume.Entry) bool {
 	return len(f.copies) == len(e.Sources)
 }
 
-// settleAdopted puts an adopted volume into use, without new ids, once its first copy is
+// reconcileAdopted puts an adopted volume into use, without new ids, once its first copy is
 // there. It never deletes the volume, because its files belong to users.
-func (p *plan) settleAdopted(vol *Volume) (Step, bool) {
+func (p *planner) reconcileAdopted(vol *Volume) (Step, bool) {
 	e := vol.Entry
-	if h := e.InSync[0]; !p.alive(h) || !vol.healthy(h) {
+	if h := e.InSync[0]; !p.isAlive(h) || !vol.isHealthy(h) {
 		return Step{}, false
 	}
 	next := *e
 	next.State = volume.StateFull
-	if e.Form != volume.FormPlain && p.inShards(vol) {
-		next.Form = p.recoded(vol)
+	if e.Form != volume.FormPlain && p.hasForeignShards(vol) {
+		next.Form = p.formAfterAdoption(vol)
 	}
 	return Step{Volume: e.Volume, Change: &catalog.Change{Version: e.Version, Next: next}, Reason: "adopted from SeaweedFS's files"}, true
 }
 
-// blocked reports whether node has files of this volume number that are not among the
+// blockedByForeign reports whether node has files of this volume number that are not among the
 // sources of e. Those are never moved out of the way.
-func (p *plan) blocked(node volume.NodeID, e *volume.Entry) bool {
+func (p *planner) blockedByForeign(node volume.NodeID, e *volume.Entry) bool {
 	return slices.ContainsFunc(p.strays[e.Volume], func(s Stray) bool {
-		return s.Node == node && s.Report.Copy == 0 && source(s.Report) && !e.From(node, *s.Report)
+		return s.Node == node && s.Report.Copy == 0 && canBeSource(s.Report) && !e.From(node, *s.Report)
 	})
 }

@@ -113,7 +113,7 @@ func TestAdoptions(t *testing.T) {
 			}
 			check := func(v placement.View) {
 				t.Helper()
-				out := placement.Adoptions(v, func(volume.ID) time.Duration { return tt.waited }, placement.Settings{NoAdopt: tt.keep})
+				out := placement.PlanAdoptions(v, func(volume.ID) time.Duration { return tt.waited }, placement.Settings{NoAdopt: tt.keep})
 				switch {
 				case tt.holder == "" && tt.problem == "":
 					if len(out) > 0 {

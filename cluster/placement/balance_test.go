@@ -177,7 +177,7 @@ func TestBalance(t *testing.T) {
 			t.Parallel()
 			var v placement.View
 			tt.fill(&v)
-			if got := moves(placement.Balance(v, placement.Settings{})); got != tt.want {
+			if got := moves(placement.PlanBalance(v, placement.Settings{})); got != tt.want {
 				t.Errorf("%q, want %q", got, tt.want)
 			}
 		})
@@ -194,7 +194,7 @@ func TestNewFilesKeepAwayFromADiskThatIsNearlyFull(t *testing.T) {
 		v.Volumes[i].Entry.State = volume.StateOpen
 	}
 	states := func() (out string) {
-		for _, s := range placement.Settle(v, placement.Settings{}) {
+		for _, s := range placement.Reconcile(v, placement.Settings{}) {
 			out += fmt.Sprint(s.Volume, s.Change.Next.State, " ")
 		}
 		return out
@@ -202,11 +202,11 @@ func TestNewFilesKeepAwayFromADiskThatIsNearlyFull(t *testing.T) {
 	if got := states(); got != "" {
 		t.Errorf("without any other volume: %s", got)
 	}
-	grow := placement.Growth(v, placement.Settings{})
+	grow := placement.PlanGrowth(v, placement.Settings{})
 	if len(grow) != 1 {
 		t.Fatalf("growth: %+v", grow)
 	}
-	sets, err := placement.Plan(v, grow[0], grow[0].Count)
+	sets, err := placement.PlaceVolumes(v, grow[0], grow[0].Count)
 	if err != nil || slices.ContainsFunc(sets, func(nodes []volume.NodeID) bool { return nodes[0] == "1" }) {
 		t.Errorf("new volumes come to %v, %v", sets, err)
 	}
@@ -250,7 +250,7 @@ func uneven(t *rapid.T) (v placement.View) {
 		part := v
 		part.Nodes = slices.Clone(v.Nodes[:few])
 		slices.SortFunc(part.Nodes, func(a, b placement.Node) int { return rapid.IntRange(-1, 1).Draw(t, "order") })
-		on, err := placement.Choose(part, placement.GrowRequest{Spec: volume.Spec{Placement: p}})
+		on, err := placement.ChooseNodes(part, placement.GrowRequest{Spec: volume.Spec{Placement: p}})
 		if err != nil {
 			break
 		}
@@ -286,7 +286,7 @@ func made(t *rapid.T, v placement.View, m cluster.ViewMove) {
 	if e.Primary == m.From {
 		e.Primary = m.To
 	}
-	vol.Entry, vol.Rests = &e, true // the leader remembers this
+	vol.Entry, vol.MovedRecently = &e, true // the leader remembers this
 	for j := range vol.Copies {
 		if c := &vol.Copies[j]; c.Node == m.From {
 			r := *c.Report
@@ -319,7 +319,7 @@ func TestBalanceComesToRest(t *testing.T) {
 		moved := map[volume.ID]bool{}
 		apart := math.Inf(1)
 		for {
-			plan := placement.Balance(v, placement.Settings{})
+			plan := placement.PlanBalance(v, placement.Settings{})
 			if len(plan.Spread) > 0 {
 				now := plan.Spread[0].Disks.Most.Full - plan.Spread[0].Disks.Least.Full
 				if now > apart+1e-9 {
@@ -348,9 +348,9 @@ func TestANodeThatIsDownIsNoPartOfTheSpread(t *testing.T) {
 	t.Parallel()
 	v := placement.View{Nodes: []placement.Node{stock("a/r/1", 1000, 0), stock("a/r/2", 1000, 0)}}
 	stored(&v, 9, 30, 1, "1", "2")
-	want := placement.Balance(v, placement.Settings{})
+	want := placement.PlanBalance(v, placement.Settings{})
 	v.Nodes = append(v.Nodes, gone(stock("a/r/3", 1000, 0), time.Minute))
-	if got := placement.Balance(v, placement.Settings{}); !reflect.DeepEqual(got, want) {
+	if got := placement.PlanBalance(v, placement.Settings{}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v; without that node %+v", got, want)
 	}
 }

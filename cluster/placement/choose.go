@@ -20,60 +20,62 @@ func (z zone) String() string {
 	return fmt.Sprintf("data center %q, rack %q", z.dc, z.rack)
 }
 
-// site is a node with its load, as a candidate for copies.
-type site struct {
+// candidate is a node with its load, as a candidate for copies.
+type candidate struct {
 	Node
-	free      map[volume.DiskType]int // free slots, less those already planned for
-	primaries int                     // volumes of which it is the primary
-	holds     int                     // copies it has
-	joining   int                     // copies it is making now
-	kind      int                     // copies of open volumes of the planned spec, including those planned here
+	freeSlots  map[volume.DiskType]int // freeSlots slots, less those already planned for
+	primaries  int                     // volumes of which it is the primary
+	copies     int                     // copies it has
+	joining    int                     // copies it is making now
+	specCopies int                     // copies of open volumes of the planned spec, including those planned here
 }
 
-func (s *site) zone() zone { return zone{s.DataCenter, s.Rack} }
+func (s *candidate) zone() zone { return zone{s.DataCenter, s.Rack} }
 
-// room reports whether a new copy may be put there.
-func (s *site) room(disk volume.DiskType) bool { return s.open() && s.free[disk] > 0 }
+// hasFreeSlot reports whether a new copy may be put there.
+func (s *candidate) hasFreeSlot(disk volume.DiskType) bool {
+	return s.acceptsCopies() && s.freeSlots[disk] > 0
+}
 
-// open reports whether the node takes new copies at all.
-func (s *site) open() bool { return s.Ready && !s.Drain.Node }
+// acceptsCopies reports whether the node takes new copies at all.
+func (s *candidate) acceptsCopies() bool { return s.Ready && !s.Drain.Node }
 
-// stays reports whether the node belongs to the cluster's future, even if it is down now.
-func (s *site) stays() bool { return !s.Drain.Node && !s.Replaced }
+// isStaying reports whether the node belongs to the cluster's future, even if it is down now.
+func (s *candidate) isStaying() bool { return !s.Drain.Node && !s.Replaced }
 
-// sites counts the load of every node of a view. All choices of one plan share it, so that
+// candidates counts the load of every node of a view. All choices of one plan share it, so that
 // each takes the earlier ones into account.
-type sites struct {
-	all  []*site // by id
-	byID map[volume.NodeID]*site
+type candidates struct {
+	all  []*candidate // by id
+	byID map[volume.NodeID]*candidate
 	seed volume.ID
 
-	retyped map[volume.ID]volume.DiskType // see diskFor
+	retyped map[volume.ID]volume.DiskType // see diskTypeFor
 }
 
-func newSites(v View) *sites {
-	c := &sites{byID: map[volume.NodeID]*site{}, seed: volume.ID(len(v.Volumes)), retyped: map[volume.ID]volume.DiskType{}}
+func newCandidates(v View) *candidates {
+	c := &candidates{byID: map[volume.NodeID]*candidate{}, seed: volume.ID(len(v.Volumes)), retyped: map[volume.ID]volume.DiskType{}}
 	for _, n := range v.Nodes {
-		s := &site{Node: n, free: map[volume.DiskType]int{}}
+		s := &candidate{Node: n, freeSlots: map[volume.DiskType]int{}}
 		for _, d := range n.Disks {
 			if d.Fenced == "" && !d.Missing && !n.Drain.Has(d.Dir) {
-				s.free[d.Disk] += d.Max - d.Used
+				s.freeSlots[d.Disk] += d.Max - d.Used
 			}
 		}
 		c.all, c.byID[n.ID] = append(c.all, s), s
 	}
-	slices.SortFunc(c.all, func(a, b *site) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(c.all, func(a, b *candidate) int { return cmp.Compare(a.ID, b.ID) })
 	for i := range v.Volumes {
-		c.count(&v.Volumes[i])
+		c.countVolume(&v.Volumes[i])
 	}
 	return c
 }
 
-// count adds one volume to the load of its holders. A copy that is decided but not yet
+// countVolume adds one volume to the load of its holders. A copy that is decided but not yet
 // reported takes a slot that the disk reports do not show yet.
-func (c *sites) count(vol *Volume) {
+func (c *candidates) countVolume(vol *Volume) {
 	e := vol.Entry
-	if disk, ok := vol.retyped(); ok {
+	if disk, ok := vol.retypedDiskType(); ok {
 		c.retyped[e.Volume] = disk
 	}
 	for i, hs := range [][]volume.Holder{e.InSync, e.Joining} {
@@ -82,35 +84,35 @@ func (c *sites) count(vol *Volume) {
 			if s == nil {
 				continue
 			}
-			s.holds++
-			if i == 1 && !vol.spoiled() && !vol.bad(h) { // else it waits for a rewrite, or for another attempt
+			s.copies++
+			if i == 1 && !vol.hasUnrepairableShards() && !vol.isBad(h) { // else it waits for a rewrite, or for another attempt
 				s.joining++
 			}
 			if h.Node == e.Primary {
 				s.primaries++
 			}
-			if vol.report(h.Node) == nil {
-				s.free[c.diskOf(s, e)]--
+			if vol.reportFrom(h.Node) == nil {
+				s.freeSlots[c.diskTypeOf(s, e)]--
 			}
 		}
 	}
 }
 
-// take notes that nodes, the first as primary, are to get a new volume.
-func (c *sites) take(nodes []volume.NodeID, disk volume.DiskType) {
+// reserveVolume notes that nodes, the first as primary, are to get a new volume.
+func (c *candidates) reserveVolume(nodes []volume.NodeID, disk volume.DiskType) {
 	c.seed++
 	for i, id := range nodes {
 		s := c.byID[id]
-		s.free[disk]--
-		s.holds++
-		s.kind++
+		s.freeSlots[disk]--
+		s.copies++
+		s.specCopies++
 		if i == 0 {
 			s.primaries++
 		}
 	}
 }
 
-// Choose picks the nodes for one new volume, the primary first. With placement xyz the
+// ChooseNodes picks the nodes for one new volume, the primary first. With placement xyz the
 // primary's rack holds 1+z copies, y other racks of its data center and x other data
 // centers one each, every one on another node. The primary is where req says, on the node
 // with the fewest primaries; the others go to the nodes with the fewest copies.
@@ -119,53 +121,53 @@ func (c *sites) take(nodes []volume.NodeID, disk volume.DiskType) {
 // as the placement needs to take writes. Otherwise the error is ErrAway, volume.ErrNoSpace
 // or volume.ErrUnsatisfiable, see missing, and says what is missing. Disks that are nearly
 // full are used when there are no others.
-func Choose(v View, req GrowRequest) ([]volume.NodeID, error) {
-	return newSites(v).choose(req)
+func ChooseNodes(v View, req GrowRequest) ([]volume.NodeID, error) {
+	return newCandidates(v).chooseNodes(req)
 }
 
-func (c *sites) choose(req GrowRequest) ([]volume.NodeID, error) {
-	if nodes := c.layout(req, func(s *site) bool { return s.roomy(req.Spec.Disk) }); nodes != nil {
+func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
+	if nodes := c.findFullLayout(req, func(s *candidate) bool { return s.hasSpareSpace(req.Spec.Disk) }); nodes != nil {
 		return nodes, nil
 	}
-	room := func(s *site) bool { return s.room(req.Spec.Disk) }
-	if nodes := c.layout(req, room); nodes != nil {
+	hasSlot := func(s *candidate) bool { return s.hasFreeSlot(req.Spec.Disk) }
+	if nodes := c.findFullLayout(req, hasSlot); nodes != nil {
 		return nodes, nil
 	}
-	back := func(s *site) bool { return !s.Alive && s.stays() || room(s) }
-	if c.layout(req, back) != nil {
-		if nodes := c.partial(req, room, back); nodes != nil {
+	availableLater := func(s *candidate) bool { return !s.Alive && s.isStaying() || hasSlot(s) }
+	if c.findFullLayout(req, availableLater) != nil {
+		if nodes := c.findPartialLayout(req, hasSlot, availableLater); nodes != nil {
 			return nodes, nil
 		}
 	}
-	return nil, c.missing(req)
+	return nil, c.errNoLayout(req)
 }
 
-// layout finds a full set of nodes that usable allows, nil if there is none.
-func (c *sites) layout(req GrowRequest, usable func(*site) bool) []volume.NodeID {
+// findFullLayout finds a full set of nodes that usable allows, nil if there is none.
+func (c *candidates) findFullLayout(req GrowRequest, usable func(*candidate) bool) []volume.NodeID {
 	x, y, z := req.Spec.Placement.Digits()
-	var candidates []*site
+	var usableNodes []*candidate
 	for _, s := range c.all {
 		if usable(s) {
-			candidates = append(candidates, s)
+			usableNodes = append(usableNodes, s)
 		}
 	}
-	c.sort(candidates, leadsLess)
-	mains := slices.Clone(candidates)
-	if i := slices.IndexFunc(mains, func(s *site) bool { return s.ID == req.From }); i > 0 &&
-		(leadsLess(mains[0], mains[i]) == 0 || mains[0].kind == mains[i].kind && len(mains) == req.Spec.Placement.Copies()) {
-		mains = slices.Insert(slices.Delete(mains, i, i+1), 0, candidates[i])
+	c.sortNodes(usableNodes, compareForPrimary)
+	primaries := slices.Clone(usableNodes)
+	if i := slices.IndexFunc(primaries, func(s *candidate) bool { return s.ID == req.From }); i > 0 &&
+		(compareForPrimary(primaries[0], primaries[i]) == 0 || primaries[0].specCopies == primaries[i].specCopies && len(primaries) == req.Spec.Placement.Copies()) {
+		primaries = slices.Insert(slices.Delete(primaries, i, i+1), 0, usableNodes[i])
 	}
-	c.sort(candidates, holdsLess)
-	for _, main := range mains {
-		if !req.allows(main) {
+	c.sortNodes(usableNodes, compareForCopy)
+	for _, anchor := range primaries {
+		if !req.allowsPrimary(anchor) {
 			continue
 		}
-		nodes := []volume.NodeID{main.ID}
-		same := c.pick(candidates, z, func(s *site) (any, bool) { return s.ID, s.ID != main.ID && s.zone() == main.zone() })
-		racks := c.pick(candidates, y, func(s *site) (any, bool) {
-			return s.Rack, s.DataCenter == main.DataCenter && s.Rack != main.Rack
+		nodes := []volume.NodeID{anchor.ID}
+		same := c.pickDistinct(usableNodes, z, func(s *candidate) (any, bool) { return s.ID, s.ID != anchor.ID && s.zone() == anchor.zone() })
+		racks := c.pickDistinct(usableNodes, y, func(s *candidate) (any, bool) {
+			return s.Rack, s.DataCenter == anchor.DataCenter && s.Rack != anchor.Rack
 		})
-		dcs := c.pick(candidates, x, func(s *site) (any, bool) { return s.DataCenter, s.DataCenter != main.DataCenter })
+		dcs := c.pickDistinct(usableNodes, x, func(s *candidate) (any, bool) { return s.DataCenter, s.DataCenter != anchor.DataCenter })
 		nodes = slices.Concat(nodes, same, racks, dcs)
 		if len(nodes) == req.Spec.Placement.Copies() {
 			return nodes
@@ -174,10 +176,10 @@ func (c *sites) layout(req GrowRequest, usable func(*site) bool) []volume.NodeID
 	return nil
 }
 
-// pick takes the first n candidates that want accepts, one for each key.
-func (c *sites) pick(candidates []*site, n int, want func(*site) (key any, ok bool)) (ids []volume.NodeID) {
+// pickDistinct takes the first n candidates that want accepts, one for each key.
+func (c *candidates) pickDistinct(among []*candidate, n int, want func(*candidate) (key any, ok bool)) (ids []volume.NodeID) {
 	seen := map[any]bool{}
-	for _, s := range candidates {
+	for _, s := range among {
 		if len(ids) == n {
 			break
 		}
@@ -189,21 +191,21 @@ func (c *sites) pick(candidates []*site, n int, want func(*site) (key any, ok bo
 	return ids
 }
 
-// partial finds as many nodes as possible for a volume while others are down; nil if they
+// findPartialLayout finds as many nodes as possible for a volume while others are down; nil if they
 // are too few for writing. Together with the nodes that will be back they make a full
 // layout.
-func (c *sites) partial(req GrowRequest, usable, back func(*site) bool) []volume.NodeID {
+func (c *candidates) findPartialLayout(req GrowRequest, usable, availableLater func(*candidate) bool) []volume.NodeID {
 	var nodes []volume.NodeID
 	p := req.Spec.Placement
 	fits := func(nodes []volume.NodeID) bool {
-		return slices.ContainsFunc(nodes, func(main volume.NodeID) bool {
-			return c.fitsAround(p, nodes, main) && c.enoughAround(p, main, back)
+		return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool {
+			return c.fitsAround(p, nodes, anchor) && c.hasLayoutAround(p, anchor, availableLater)
 		})
 	}
-	candidates := slices.Clone(c.all)
-	c.sort(candidates, leadsLess)
-	for _, s := range candidates {
-		if usable(s) && (len(nodes) > 0 || req.allows(s)) && fits(append(nodes, s.ID)) {
+	nodesByLoad := slices.Clone(c.all)
+	c.sortNodes(nodesByLoad, compareForPrimary)
+	for _, s := range nodesByLoad {
+		if usable(s) && (len(nodes) > 0 || req.allowsPrimary(s)) && fits(append(nodes, s.ID)) {
 			nodes = append(nodes, s.ID)
 		}
 	}
@@ -213,15 +215,15 @@ func (c *sites) partial(req GrowRequest, usable, back func(*site) bool) []volume
 	return nodes
 }
 
-// fits reports whether nodes can be part of a full layout of p.
-func (c *sites) fits(p volume.Placement, nodes []volume.NodeID) bool {
-	return slices.ContainsFunc(nodes, func(main volume.NodeID) bool { return c.fitsAround(p, nodes, main) })
+// fitsPlacement reports whether nodes can be part of a full layout of p.
+func (c *candidates) fitsPlacement(p volume.Placement, nodes []volume.NodeID) bool {
+	return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool { return c.fitsAround(p, nodes, anchor) })
 }
 
 // fitsAround is fits with a given node in the rack that holds 1+z copies.
-func (c *sites) fitsAround(p volume.Placement, nodes []volume.NodeID, main volume.NodeID) bool {
+func (c *candidates) fitsAround(p volume.Placement, nodes []volume.NodeID, anchor volume.NodeID) bool {
 	x, y, z := p.Digits()
-	m := c.byID[main]
+	m := c.byID[anchor]
 	if m == nil {
 		return false
 	}
@@ -252,18 +254,18 @@ func (c *sites) fitsAround(p volume.Placement, nodes []volume.NodeID, main volum
 	return same <= 1+z && len(racks) <= y && len(dcs) <= x
 }
 
-// completes reports whether other usable nodes make a full layout of p with nodes.
-func (c *sites) completes(p volume.Placement, nodes []volume.NodeID, usable func(*site) bool) bool {
-	return slices.ContainsFunc(c.all, func(main *site) bool {
-		return c.fitsAround(p, nodes, main.ID) && c.enoughAround(p, main.ID, func(s *site) bool { return slices.Contains(nodes, s.ID) || usable(s) })
+// canCompleteLayout reports whether other usable nodes make a full layout of p with nodes.
+func (c *candidates) canCompleteLayout(p volume.Placement, nodes []volume.NodeID, usable func(*candidate) bool) bool {
+	return slices.ContainsFunc(c.all, func(anchor *candidate) bool {
+		return c.fitsAround(p, nodes, anchor.ID) && c.hasLayoutAround(p, anchor.ID, func(s *candidate) bool { return slices.Contains(nodes, s.ID) || usable(s) })
 	})
 }
 
-// enoughAround reports whether usable nodes make a full layout of p with main in the rack
+// hasLayoutAround reports whether usable nodes make a full layout of p with main in the rack
 // that holds 1+z copies.
-func (c *sites) enoughAround(p volume.Placement, main volume.NodeID, usable func(*site) bool) bool {
+func (c *candidates) hasLayoutAround(p volume.Placement, anchor volume.NodeID, usable func(*candidate) bool) bool {
 	x, y, z := p.Digits()
-	m, same, racks, dcs := c.byID[main], 0, map[string]bool{}, map[string]bool{}
+	m, same, racks, dcs := c.byID[anchor], 0, map[string]bool{}, map[string]bool{}
 	for _, s := range c.all {
 		switch {
 		case !usable(s):
@@ -278,29 +280,29 @@ func (c *sites) enoughAround(p volume.Placement, main volume.NodeID, usable func
 	return same >= 1+z && len(racks) >= y && len(dcs) >= x
 }
 
-// extend finds a node for one more copy in addition to those on nodes. If others are to
+// chooseExtraNode finds a node for one more copy in addition to those on nodes. If others are to
 // follow, it prefers a node that leaves places for them.
-func (c *sites) extend(id volume.ID, spec volume.Spec, nodes []volume.NodeID, usable func(*site) bool) (volume.NodeID, bool) {
-	var best *site
-	last, open := len(nodes)+1 >= spec.Placement.Copies(), func(s *site) bool { return usable(s) && s.room(c.diskFor(s, id, spec.Disk)) }
-	ends := func(s *site) int {
-		if last || c.completes(spec.Placement, append(slices.Clip(nodes), s.ID), open) {
+func (c *candidates) chooseExtraNode(id volume.ID, spec volume.Spec, nodes []volume.NodeID, usable func(*candidate) bool) (volume.NodeID, bool) {
+	var best *candidate
+	last, eligible := len(nodes)+1 >= spec.Placement.Copies(), func(s *candidate) bool { return usable(s) && s.hasFreeSlot(c.diskTypeFor(s, id, spec.Disk)) }
+	deadEnd := func(s *candidate) int {
+		if last || c.canCompleteLayout(spec.Placement, append(slices.Clip(nodes), s.ID), eligible) {
 			return 0
 		}
 		return 1
 	}
-	tight := func(s *site) int {
-		if s.roomy(spec.Disk) {
+	nearlyFull := func(s *candidate) int {
+		if s.hasSpareSpace(spec.Disk) {
 			return 0
 		}
 		return 1
 	}
-	better := func(a, b *site) bool {
-		return cmp.Or(cmp.Compare(ends(a), ends(b)), cmp.Compare(tight(a), tight(b)), cmp.Compare(a.holds, b.holds),
-			cmp.Compare(tie(id, a.ID), tie(id, b.ID)), cmp.Compare(a.ID, b.ID)) < 0
+	better := func(a, b *candidate) bool {
+		return cmp.Or(cmp.Compare(deadEnd(a), deadEnd(b)), cmp.Compare(nearlyFull(a), nearlyFull(b)), cmp.Compare(a.copies, b.copies),
+			cmp.Compare(tieBreak(id, a.ID), tieBreak(id, b.ID)), cmp.Compare(a.ID, b.ID)) < 0
 	}
 	for _, s := range c.all {
-		if !open(s) || slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID) || !c.fits(spec.Placement, append(slices.Clip(nodes), s.ID)) {
+		if !eligible(s) || slices.Contains(s.Blocked, id) || slices.Contains(nodes, s.ID) || !c.fitsPlacement(spec.Placement, append(slices.Clip(nodes), s.ID)) {
 			continue
 		}
 		if best == nil || better(s, best) {
@@ -313,34 +315,34 @@ func (c *sites) extend(id volume.ID, spec volume.Spec, nodes []volume.NodeID, us
 	return best.ID, true
 }
 
-func (c *sites) sort(list []*site, compare func(a, b *site) int) {
-	slices.SortFunc(list, func(a, b *site) int {
-		return cmp.Or(compare(a, b), cmp.Compare(tie(c.seed, a.ID), tie(c.seed, b.ID)), cmp.Compare(a.ID, b.ID))
+func (c *candidates) sortNodes(list []*candidate, compare func(a, b *candidate) int) {
+	slices.SortFunc(list, func(a, b *candidate) int {
+		return cmp.Or(compare(a, b), cmp.Compare(tieBreak(c.seed, a.ID), tieBreak(c.seed, b.ID)), cmp.Compare(a.ID, b.ID))
 	})
 }
 
-// leadsLess orders nodes for a primary. Spreading the volumes of one spec comes first, or a
+// compareForPrimary orders nodes for a primary. Spreading the volumes of one spec comes first, or a
 // spec with few volumes would have them all on the least loaded node.
-func leadsLess(a, b *site) int {
-	return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.primaries, b.primaries), cmp.Compare(a.holds, b.holds))
+func compareForPrimary(a, b *candidate) int {
+	return cmp.Or(cmp.Compare(a.specCopies, b.specCopies), cmp.Compare(a.primaries, b.primaries), cmp.Compare(a.copies, b.copies))
 }
 
-// holdsLess orders nodes for another copy. Of two nodes that hold equally many, the one
+// compareForCopy orders nodes for another copy. Of two nodes that hold equally many, the one
 // with more primaries comes first: the other will get the next primary, and would hold more
 // then.
-func holdsLess(a, b *site) int {
-	return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.holds, b.holds), cmp.Compare(b.primaries, a.primaries))
+func compareForCopy(a, b *candidate) int {
+	return cmp.Or(cmp.Compare(a.specCopies, b.specCopies), cmp.Compare(a.copies, b.copies), cmp.Compare(b.primaries, a.primaries))
 }
 
-// allows reports whether the primary may be there.
-func (r GrowRequest) allows(s *site) bool {
+// allowsPrimary reports whether the primary may be there.
+func (r GrowRequest) allowsPrimary(s *candidate) bool {
 	return (r.Node == "" || r.Node == s.ID) && (r.DataCenter == "" || r.DataCenter == s.DataCenter) && (r.Rack == "" || r.Rack == s.Rack)
 }
 
-// missing returns an error that says why layout found nothing. It is ErrAway if the
+// errNoLayout returns an error that says why layout found nothing. It is ErrAway if the
 // shortage is temporary, volume.ErrNoSpace if somebody has to delete files or add a disk or
 // a node, and volume.ErrUnsatisfiable if even all nodes, alive and well, would not do.
-func (c *sites) missing(req GrowRequest) error {
+func (c *candidates) errNoLayout(req GrowRequest) error {
 	p := req.Spec.Placement
 	ready, away, allowed, drained := 0, 0, 0, 0
 	zones := map[zone]int{}
@@ -351,7 +353,7 @@ func (c *sites) missing(req GrowRequest) error {
 		case s.Ready:
 			ready++
 			zones[s.zone()]++
-			if req.allows(s) {
+			if req.allowsPrimary(s) {
 				allowed++
 			}
 		case !s.Alive && !s.Replaced:
@@ -363,46 +365,48 @@ func (c *sites) missing(req GrowRequest) error {
 		others += fmt.Sprintf(", %d %s being drained", drained, volume.Agree(drained, "is", "are"))
 	}
 	state := fmt.Sprintf("%s %s ready in %s, %s", volume.Count(ready, "volume server"), volume.Agree(ready, "is", "are"), volume.Count(len(zones), "rack"), others)
-	kind := c.shortage(req)
+	kind := c.shortageKind(req)
 	switch {
 	case ready == 0:
 		return fmt.Errorf("%w: no volume server is ready (%s)", kind, others)
 	case allowed == 0:
-		return fmt.Errorf("%w: no volume server is ready in %s; %s", kind, req.where(), state)
-	case c.layout(req, (*site).open) == nil:
-		return fmt.Errorf("%w: placement %s needs %s; %s", kind, p, needs(p), state)
+		return fmt.Errorf("%w: no volume server is ready in %s; %s", kind, req.describeLocation(), state)
+	case c.findFullLayout(req, (*candidate).acceptsCopies) == nil:
+		return fmt.Errorf("%w: placement %s needs %s; %s", kind, p, describePlacement(p), state)
 	}
 	var full []string
 	for _, s := range c.all {
-		if s.open() && !s.room(req.Spec.Disk) {
+		if s.acceptsCopies() && !s.hasFreeSlot(req.Spec.Disk) {
 			full = append(full, fmt.Sprintf("node %s: %s", s.ID, s.whyFull(req.Spec.Disk)))
 		}
 	}
 	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s", kind, p, strings.Join(full, "; "))
 }
 
-// shortage returns the kind of error for a request that layout cannot meet.
-func (c *sites) shortage(req GrowRequest) error {
+// shortageKind returns the kind of error for a request that layout cannot meet.
+func (c *candidates) shortageKind(req GrowRequest) error {
 	disk := req.Spec.Disk
-	back := func(s *site) bool { return !s.Ready && s.stays() || s.room(disk) }
-	well := func(s *site) bool {
+	availableLater := func(s *candidate) bool { return !s.Ready && s.isStaying() || s.hasFreeSlot(disk) }
+	hasDiskType := func(s *candidate) bool {
 		return !s.Replaced && (!s.Ready || slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Disk == disk }))
 	}
 	switch {
-	case len(c.all) == 0, slices.ContainsFunc(c.all, (*site).strange), c.layout(req, back) != nil:
+	case len(c.all) == 0, slices.ContainsFunc(c.all, (*candidate).locationUnknown), c.findFullLayout(req, availableLater) != nil:
 		return ErrAway
-	case c.layout(req, well) != nil:
+	case c.findFullLayout(req, hasDiskType) != nil:
 		return volume.ErrNoSpace
 	}
 	return volume.ErrUnsatisfiable
 }
 
-// strange reports whether the node is known only as a holder, so that it may be in any
+// locationUnknown reports whether the node is known only as a holder, so that it may be in any
 // rack.
-func (s *site) strange() bool { return !s.Alive && !s.Replaced && s.Node.Node == volume.Node{ID: s.ID} }
+func (s *candidate) locationUnknown() bool {
+	return !s.Alive && !s.Replaced && s.Node.Node == volume.Node{ID: s.ID}
+}
 
 // whyFull says why a node has no space for a new volume.
-func (s *site) whyFull(disk volume.DiskType) string {
+func (s *candidate) whyFull(disk volume.DiskType) string {
 	var why []string
 	for _, d := range s.Disks {
 		switch {
@@ -421,7 +425,7 @@ func (s *site) whyFull(disk volume.DiskType) string {
 	return strings.Join(why, ", ")
 }
 
-func (r GrowRequest) where() string {
+func (r GrowRequest) describeLocation() string {
 	var parts []string
 	for _, p := range []struct{ what, name string }{{"data center", r.DataCenter}, {"rack", r.Rack}, {"node", string(r.Node)}} {
 		if p.name != "" {
@@ -431,7 +435,7 @@ func (r GrowRequest) where() string {
 	return strings.Join(parts, ", ")
 }
 
-func needs(p volume.Placement) string {
+func describePlacement(p volume.Placement) string {
 	x, y, z := p.Digits()
 	s := volume.Count(1+z, "node") + " in one rack"
 	if y > 0 {
@@ -443,37 +447,37 @@ func needs(p volume.Placement) string {
 	return s
 }
 
-// Plan chooses the nodes for up to n new volumes, each with regard to those before. It
+// PlaceVolumes chooses the nodes for up to n new volumes, each with regard to those before. It
 // fails only when not even one can be placed.
-func Plan(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
-	c := newSites(v)
+func PlaceVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
+	c := newCandidates(v)
 	for i := range v.Volumes {
 		if e := v.Volumes[i].Entry; e.Spec == req.Spec && e.State == volume.StateOpen {
 			for _, h := range e.InSync {
 				if s := c.byID[h.Node]; s != nil {
-					s.kind++
+					s.specCopies++
 				}
 			}
 		}
 	}
 	var out [][]volume.NodeID
 	for len(out) < n {
-		nodes, err := c.choose(req)
+		nodes, err := c.chooseNodes(req)
 		if err != nil && len(out) == 0 {
 			return nil, err
 		}
 		if err != nil {
 			break
 		}
-		c.take(nodes, req.Spec.Disk)
+		c.reserveVolume(nodes, req.Spec.Disk)
 		out = append(out, nodes)
 	}
 	return out, nil
 }
 
-// PlanAll is Plan, but fails unless all n volumes can be placed.
-func PlanAll(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
-	sets, err := Plan(v, req, n)
+// PlaceAllVolumes is PlaceVolumes, but fails unless all n volumes can be placed.
+func PlaceAllVolumes(v View, req GrowRequest, n int) ([][]volume.NodeID, error) {
+	sets, err := PlaceVolumes(v, req, n)
 	if err == nil && len(sets) < n {
 		return nil, fmt.Errorf("%w: only %s left, not enough for %d", volume.ErrUnsatisfiable, volume.Count(len(sets), "volume"), n)
 	}

@@ -10,91 +10,91 @@ import (
 	"weedd/volume"
 )
 
-// Chore is a volume that a repair or a drain has to work on, and that has a primary to copy
+// CopyTask is a volume that a repair or a drain has to work on, and that has a primary to copy
 // from. The leader compares one look with the next to notice work that stands still.
-type Chore struct {
+type CopyTask struct {
 	Volume  volume.ID
 	Drained volume.NodeID // the node whose copy a drain removes; "" for a repair
 	Blocked string        // why no node can take a copy; "" if one can
-	// Patient says that standing still means nothing: the volume waits for its turn or for a
+	// MayStall says that standing still means nothing: the volume waits for its turn or for a
 	// node that is down, or shards are being built, whose progress is not reported.
-	Patient bool
-	Done    int64  // changes whenever the work advances
-	Why     string // what the volume waits for, unless it is Blocked or Patient
+	MayStall bool
+	Progress int64  // changes whenever the work advances
+	Why      string // what the volume waits for, unless it is Blocked or MayStall
 }
 
-// Chores lists them, in the order of v.Volumes.
-func Chores(v View, set Settings) (out []Chore) {
-	p := newPlan(v, set)
+// CopyTasks lists them, in the order of v.Volumes.
+func CopyTasks(v View, settings Settings) (out []CopyTask) {
+	p := newPlanner(v, settings)
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		e := vol.Entry
-		if e.State == volume.StateNew || e.State == volume.StateExpired || e.Unsure || e.Fork != nil || p.calm(vol) || !p.ledBy(vol) {
+		if e.State == volume.StateNew || e.State == volume.StateExpired || e.Unsure || e.Fork != nil || p.needsNothing(vol) || !p.hasLivePrimary(vol) {
 			continue
 		}
 		if e.Coding != nil && e.Coding.Stage != volume.CodingDone { // a conversion
 			continue
 		}
-		if c, ok := p.chore(vol); ok {
+		if c, ok := p.copyTask(vol); ok {
 			out = append(out, c)
 		}
 	}
 	return out
 }
 
-func (p *plan) chore(vol *Volume) (c Chore, ok bool) {
+func (p *planner) copyTask(vol *Volume) (c CopyTask, ok bool) {
 	e := vol.Entry
-	c = Chore{Volume: e.Volume, Done: int64(len(e.InSync))}
-	var kept []volume.NodeID
+	c = CopyTask{Volume: e.Volume, Progress: int64(len(e.InSync))}
+	var staying []volume.NodeID
 	for _, h := range e.InSync {
 		switch {
 		case p.beingDrained(vol, h):
 			c.Drained = h.Node
-		case !vol.bad(h) && !p.overdue(h):
-			kept = append(kept, h.Node)
+		case !vol.isBad(h) && !p.isOverdue(h):
+			staying = append(staying, h.Node)
 		}
 	}
-	if len(kept) >= e.Copies() && c.Drained == "" {
+	if len(staying) >= e.Copies() && c.Drained == "" {
 		return c, false
 	}
 	for _, h := range e.Joining {
-		c.Done += vol.size() - vol.lacks(h)
-		if r := vol.own(h); r != nil {
-			c.Done += r.Receiving // on a slow link, one file can take minutes
+		c.Progress += vol.size() - vol.bytesToCatchUp(h)
+		if r := vol.exactReport(h); r != nil {
+			c.Progress += r.Receiving // on a slow link, one file can take minutes
 		}
-		c.Patient = c.Patient || !p.alive(h)
-		if r := vol.own(h); r != nil && r.CodingErr != "" {
+		c.MayStall = c.MayStall || !p.isAlive(h)
+		if r := vol.exactReport(h); r != nil && r.CodingErr != "" {
 			c.Why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)
 		}
 	}
 	if e.Coding != nil { // the leader reports shards without a place among the problems of coding
-		c.Patient = c.Why == ""
+		c.MayStall = c.Why == ""
 		return c, true
 	}
-	c.Blocked = p.stuckAt(vol)
-	if len(e.Joining) == 0 && len(kept) < e.Copies() {
-		c.Patient = slices.ContainsFunc(p.all, func(s *site) bool { return s.joining >= p.set.RepairCopies })
+	c.Blocked = p.whyNoDestination(vol)
+	if len(e.Joining) == 0 && len(staying) < e.Copies() {
+		c.MayStall = slices.ContainsFunc(p.all, func(s *candidate) bool { return s.joining >= p.settings.RepairCopies })
 	}
-	if c.Why == "" && !c.Patient && c.Blocked == "" {
-		c.Why = cmp.Or(strings.Join(slices.DeleteFunc(p.waits(vol), func(w string) bool { return w == AllIsWell }), "; "), "no new copy has begun")
+	if c.Why == "" && !c.MayStall && c.Blocked == "" {
+		c.Why = cmp.Or(strings.Join(slices.DeleteFunc(p.waitReasons(vol), func(w string) bool { return w == NothingToDo }), "; "), "no new copy has begun")
 	}
 	return c, true
 }
 
-// Postponed counts the copies in sync whose repair waits for RepairAfter, because their nodes
+// PostponedRepairs counts the copies in sync whose repair waits for RepairAfter, because their nodes
 // may come back. soonest is when the first of these waits ends.
-func Postponed(v View, set Settings) (copies int, soonest time.Duration) {
-	p := newPlan(v, set)
+func PostponedRepairs(v View, settings Settings) (copies int, soonest time.Duration) {
+	p := newPlanner(v, settings)
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		if e := vol.Entry; e.State == volume.StateNew || e.State == volume.StateExpired {
 			continue
 		}
 		for _, h := range vol.Entry.InSync {
-			if p.alive(h) || p.overdue(h) || p.leaving(vol, h) {
+			if p.isAlive(h) || p.isOverdue(h) || p.isLeaving(vol, h) {
 				continue
 			}
-			if left := p.set.RepairAfter - p.away(h); copies == 0 || left < soonest {
+			if left := p.settings.RepairAfter - p.awayFor(h); copies == 0 || left < soonest {
 				soonest = left
 			}
 			copies++
@@ -112,31 +112,31 @@ type Rescue struct {
 
 // Rescues returns them for the volumes that have no usable copy in sync on a node that is up.
 func Rescues(v View) map[volume.ID]Rescue {
-	p, out := newPlan(v, Settings{}), map[volume.ID]Rescue{}
+	p, out := newPlanner(v, Settings{}), map[volume.ID]Rescue{}
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
-		if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.alive(h) && !vol.bad(h) }) {
+		if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.isAlive(h) && !vol.isBad(h) }) {
 			continue
 		}
-		heir := p.bestLeft(vol)
-		out[vol.Entry.Volume] = Rescue{Promote: heir, Forget: heir == "" && p.mayHave(vol) == "",
+		best := p.bestPromotable(vol)
+		out[vol.Entry.Volume] = Rescue{Promote: best, Forget: best == "" && p.whyNotForgettable(vol) == "",
 			Failed: slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool {
-				r := vol.own(h)
-				return p.alive(h) && r != nil && r.State == volume.CopyFailed && !vol.outgrew(r)
+				r := vol.exactReport(h)
+				return p.isAlive(h) && r != nil && r.State == volume.CopyFailed && !vol.isObsoleteCopy(r)
 			})}
 	}
 	return out
 }
 
-// bestLeft returns the node with the newest copy of vol that can be promoted; "" for none.
-func (p *plan) bestLeft(vol *Volume) volume.NodeID {
-	var best kept
+// bestPromotable returns the node with the newest copy of vol that can be promoted; "" for none.
+func (p *planner) bestPromotable(vol *Volume) volume.NodeID {
+	var best reportedCopy
 	for _, s := range p.all {
 		c, ok := p.copyOn(vol, s.ID)
 		if !ok || !s.Alive {
 			continue
 		}
-		if _, refused := p.promoted(vol, c); refused != "" {
+		if _, refused := p.promotedEntry(vol, c); refused != "" {
 			continue
 		}
 		if best.report == nil || cmp.Or(cmp.Compare(c.report.Epoch, best.report.Epoch), cmp.Compare(c.report.Size, best.report.Size)) > 0 {

@@ -42,9 +42,9 @@ type piece struct {
 }
 
 func newWorld(t *testing.T, p string, where ...string) *world {
-	w := &world{t: t, nodes: coders(where...), kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{After: time.Hour, Garbage: 0.3}, idle: time.Minute}
+	w := &world{t: t, nodes: coders(where...), kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{After: time.Hour, GarbageThreshold: 0.3}, idle: time.Minute}
 	spec := volume.Spec{Placement: place(t, p)}
-	sets, err := placement.Plan(placement.View{Nodes: w.nodes}, placement.GrowRequest{Spec: spec}, 1)
+	sets, err := placement.PlaceVolumes(placement.View{Nodes: w.nodes}, placement.GrowRequest{Spec: spec}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ const worldEnd, worldSize = 30 << 30, 30<<30 + 80
 func (w *world) view() placement.View {
 	v := placement.View{Nodes: w.nodes}
 	e := w.entry()
-	out := placement.Volume{Entry: e, Idle: w.idle}
+	out := placement.Volume{Entry: e, SinceLastWrite: w.idle}
 	for h, p := range w.kept {
 		r := &volume.CopyReport{Volume: 1, Copy: h.Copy, State: volume.CopyHealthy, Epoch: p.epoch, Size: worldSize, Committed: worldSize, Leads: h.Node == e.Primary, Dir: "/d", CodingErr: p.whyNot}
 		if p.failed {
@@ -215,9 +215,9 @@ func (w *world) ask(kind volume.AskKind, h volume.Holder) {
 func (w *world) round() bool {
 	before := len(w.log)
 	v := w.view()
-	steps := placement.Settle(v, placement.Settings{})
+	steps := placement.Reconcile(v, placement.Settings{})
 	if len(steps) == 0 {
-		steps = placement.Recode(v, placement.Settings{}, w.code, never).Steps
+		steps = placement.PlanConversions(v, placement.Settings{}, w.code, never).Steps
 	}
 	for _, s := range steps {
 		w.propose(s.Reason, *s.Change)
@@ -239,7 +239,7 @@ func (w *world) round() bool {
 		}
 	}
 	v = w.view()
-	for _, d := range placement.Drops(v.Strays, w.cat.Volume) {
+	for _, d := range placement.PlanDrops(v.Strays, w.cat.Volume) {
 		for h := range w.kept {
 			if h.Copy == d.Copy && (w.entry().Coding == nil || w.othersHave(volume.Holder{})) {
 				delete(w.kept, h)
@@ -373,8 +373,8 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			if !strings.Contains(strings.Join(x.Waits, "; "), "no node can take the shards") {
 				w.fail("it waits for %q", x.Waits)
 			}
-			if r := placement.Recode(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 || !strings.Contains(r.Lacks, "volume 1: no node can take the shards") {
-				w.fail("%d are stuck: %q", r.Stuck, r.Lacks)
+			if r := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never); r.Stuck != 1 || !strings.Contains(r.WhyStuck, "volume 1: no node can take the shards") {
+				w.fail("%d are stuck: %q", r.Stuck, r.WhyStuck)
 			}
 			w.add("x/r/d")
 			w.want("coded: 2 2 2")
@@ -550,7 +550,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			n := w.node(w.entry().Primary)
 			n.Drain.Node = true
 			w.want("coded: 2 2 2")
-			if d := placement.Drains(w.view(), placement.Settings{}, []catalog.Drain{{Node: n.ID}})[0]; d.Work.Copies+d.Dropping > 0 {
+			if d := placement.DrainProgress(w.view(), placement.Settings{}, []catalog.Drain{{Node: n.ID}})[0]; d.Work.Copies+d.Dropping > 0 {
 				w.fail("left there: %+v", d)
 			}
 		},
@@ -645,7 +645,7 @@ func TestShardsOutliveWhatCopiesDo(t *testing.T) {
 		if x, _ := placement.Explain(w.view(), placement.Settings{}, 1); w.entry().Coding.Stage != volume.CodingDone || len(w.entry().Joining) > 0 || x.Waits[0] != "nothing to do: the volume is healthy" {
 			w.fail("%s, and waits for %v", w.form(), x.Waits)
 		}
-		if odd, _ := placement.ExplainAll(w.view(), placement.Settings{}, 9); len(odd) > 0 || placement.Outstanding(w.view(), placement.Settings{}).Copies > 0 {
+		if odd, _ := placement.ExplainAll(w.view(), placement.Settings{}, 9); len(odd) > 0 || placement.OutstandingRepairs(w.view(), placement.Settings{}).Copies > 0 {
 			w.fail("all is well, and yet there is %+v", odd)
 		}
 	}
@@ -667,7 +667,7 @@ func TestShardsAreOutstandingOnceTheirNodeIsGivenUp(t *testing.T) {
 	w, h := codedOnThree(t)
 	check := func(when string, copies int, size int64) {
 		t.Helper()
-		if got := placement.Outstanding(w.view(), placement.Settings{}); got.Copies != copies || got.Bytes != size {
+		if got := placement.OutstandingRepairs(w.view(), placement.Settings{}); got.Copies != copies || got.Bytes != size {
 			t.Errorf("%s: %+v, want %d copies of %d bytes", when, got, copies, size)
 		}
 	}
@@ -675,7 +675,7 @@ func TestShardsAreOutstandingOnceTheirNodeIsGivenUp(t *testing.T) {
 	check("while the node may come back", 0, 0)
 	w.away(h.Node, time.Hour)
 	check("when it is given up", 1, worldEnd/2)
-	s := placement.Settle(w.view(), placement.Settings{})[0]
+	s := placement.Reconcile(w.view(), placement.Settings{})[0]
 	w.propose(s.Reason, *s.Change)
 	check("while another node makes the shards", 1, worldEnd/2)
 	w.want("coded: 2 2 2")
@@ -687,14 +687,14 @@ func TestARepairOfShardsStandsStillOnlyWithAnError(t *testing.T) {
 	t.Parallel()
 	w, h := codedOnThree(t)
 	w.away(h.Node, time.Hour)
-	s := placement.Settle(w.view(), placement.Settings{})[0]
+	s := placement.Reconcile(w.view(), placement.Settings{})[0]
 	w.propose(s.Reason, *s.Change)
 	w.obey()
-	if c := placement.Chores(w.view(), placement.Settings{}); len(c) != 1 || !c[0].Patient || c[0].Why != "" || c[0].Blocked != "" {
+	if c := placement.CopyTasks(w.view(), placement.Settings{}); len(c) != 1 || !c[0].MayStall || c[0].Why != "" || c[0].Blocked != "" {
 		t.Errorf("while the shards are being made: %+v", c)
 	}
 	w.kept[w.entry().Joining[0]].whyNot = "no space"
-	if c := placement.Chores(w.view(), placement.Settings{}); len(c) != 1 || c[0].Patient || !strings.Contains(c[0].Why, "no space") {
+	if c := placement.CopyTasks(w.view(), placement.Settings{}); len(c) != 1 || c[0].MayStall || !strings.Contains(c[0].Why, "no space") {
 		t.Errorf("after an error: %+v", c)
 	}
 }
@@ -704,13 +704,13 @@ func TestLostShardsAreNotRebuiltOnTheWayBackToCopies(t *testing.T) {
 	t.Parallel()
 	w, _ := codedOnThree(t)
 	w.wish(volume.FormPlain)
-	s := placement.Recode(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	e := w.entry()
 	spare := e.InSync[slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return !slices.Contains(e.Coding.Whole, h.Copy) })]
 	w.away(spare.Node, time.Hour)
 	for range 3 { // the nodes take long, so nobody obeys
-		for _, s := range placement.Settle(w.view(), placement.Settings{}) {
+		for _, s := range placement.Reconcile(w.view(), placement.Settings{}) {
 			w.propose(s.Reason, *s.Change)
 		}
 	}
@@ -729,11 +729,11 @@ func TestAVolumeThatCannotBeRestoredWithItsGarbageIsRewritten(t *testing.T) {
 		for _, c := range v.Volumes[0].Copies {
 			c.Report.DeletedB = garbage
 		}
-		r := placement.Rewrites(v, placement.Settings{}, 0.3, 0.3)
-		return len(r) == 1 && r[0].Pressed
+		r := placement.PlanRewrites(v, placement.Settings{}, 0.3, 0.3)
+		return len(r) == 1 && r[0].NeedsSpace
 	}
 	w.wish(volume.FormPlain)
-	s := placement.Recode(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	if pressed(worldSize / 10) {
 		t.Error("it is rewritten though nothing has failed")

@@ -11,8 +11,8 @@ import (
 // wrong hosts, or a host has lost its data directory and with it its id. Their copies join again
 // where they are now (rule R21). The other shards may be too few to rebuild them.
 
-// shardsIn returns the shards of vol that a report shows. A whole copy can supply all of them.
-func (vol *Volume) shardsIn(r *volume.CopyReport) uint32 {
+// shardsInReport returns the shards of vol that a report shows. A whole copy can supply all of them.
+func (vol *Volume) shardsInReport(r *volume.CopyReport) uint32 {
 	c := vol.Entry.Coding
 	switch {
 	case r.State == volume.CopyLost || r.Generation != vol.Entry.Generation:
@@ -25,14 +25,14 @@ func (vol *Volume) shardsIn(r *volume.CopyReport) uint32 {
 	return r.Shards.Here
 }
 
-// available returns the shards that the holders on alive nodes have, apart from except. A holder
+// availableShards returns the shards that the holders on alive nodes have, apart from except. A holder
 // that has not reported yet counts with its part.
-func (d *draft) available(except volume.Holder) (here uint32) {
+func (d *draft) availableShards(except volume.Holder) (here uint32) {
 	for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
-		switch r := d.vol.own(h); {
-		case h == except || !d.alive(h):
+		switch r := d.vol.exactReport(h); {
+		case h == except || !d.isAlive(h):
 		case r != nil:
-			here |= d.vol.shardsIn(r)
+			here |= d.vol.shardsInReport(r)
 		case slices.Contains(d.next.InSync, h):
 			here |= d.next.Coding.Shards(h.Copy)
 		}
@@ -40,24 +40,24 @@ func (d *draft) available(except volume.Holder) (here uint32) {
 	return here
 }
 
-// enough reports whether these shards suffice to read the volume, and to rebuild the others.
-func (d *draft) enough(shards uint32) bool {
+// enoughShards reports whether these shards suffice to read the volume, and to rebuild the others.
+func (d *draft) enoughShards(shards uint32) bool {
 	return d.next.Coding.Stage == volume.CodingBegun || bits.OnesCount32(shards) >= d.next.Coding.Data
 }
 
-// needed reports whether the volume has too few shards without those of h.
-func (d *draft) needed(h volume.Holder) bool {
-	r, others := d.vol.own(h), d.available(h)
-	return r != nil && d.vol.shardsIn(r)&^others != 0 && !d.enough(others)
+// shardsNeeded reports whether the volume has too few shards without those of h.
+func (d *draft) shardsNeeded(h volume.Holder) bool {
+	r, others := d.vol.exactReport(h), d.availableShards(h)
+	return r != nil && d.vol.shardsInReport(r)&^others != 0 && !d.enoughShards(others)
 }
 
 // strayShards lists the healthy copies on alive nodes that the entry does not name there, and that
 // have shards of vol.
-func (p *plan) strayShards(vol *Volume) (out []kept) {
+func (p *planner) strayShards(vol *Volume) (out []reportedCopy) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h, r := volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report
-		if h.Copy != 0 && p.alive(h) && r.State == volume.CopyHealthy && vol.shardsIn(r)&r.Shards.Here != 0 {
-			out = append(out, kept{h, r})
+		if h.Copy != 0 && p.isAlive(h) && r.State == volume.CopyHealthy && vol.shardsInReport(r)&r.Shards.Here != 0 {
+			out = append(out, reportedCopy{h, r})
 		}
 	}
 	return out
@@ -65,26 +65,26 @@ func (p *plan) strayShards(vol *Volume) (out []kept) {
 
 // wantedStrays lists those of strayShards that have shards which would have to be rebuilt, or
 // which are missing while too few are available.
-func (d *draft) wantedStrays() []kept {
+func (d *draft) wantedStrays() []reportedCopy {
 	strays := d.strayShards(d.vol)
 	if len(strays) == 0 || d.next.Coding.Stage == volume.CodingBegun {
 		return nil
 	}
-	there := d.available(volume.Holder{})
-	if d.enough(there) {
-		there = 0
+	covered := d.availableShards(volume.Holder{})
+	if d.enoughShards(covered) {
+		covered = 0
 		for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
-			if !d.vol.bad(h) && !d.overdue(h) {
-				there |= d.next.Coding.Shards(h.Copy)
+			if !d.vol.isBad(h) && !d.isOverdue(h) {
+				covered |= d.next.Coding.Shards(h.Copy)
 			}
 		}
 	}
-	return slices.DeleteFunc(strays, func(c kept) bool { return c.report.Shards.Here&^there == 0 })
+	return slices.DeleteFunc(strays, func(c reportedCopy) bool { return c.report.Shards.Here&^covered == 0 })
 }
 
-// reserved lists the nodes that must get no new copy, because it would set such shards aside. That
+// reservedNodes lists the nodes that must get no new copy, because it would set such shards aside. That
 // includes copies that the entry names on another node, which may not be known to be gone yet.
-func (d *draft) reserved() (nodes []volume.NodeID) {
+func (d *draft) reservedNodes() (nodes []volume.NodeID) {
 	wanted := d.wantedStrays()
 	for _, c := range d.strayShards(d.vol) {
 		if d.next.Coding.Shards(c.holder.Copy) != 0 || slices.Contains(wanted, c) {
@@ -94,31 +94,31 @@ func (d *draft) reserved() (nodes []volume.NodeID) {
 	return nodes
 }
 
-// recallShards lets the copies of wantedStrays join. It tries all at once, because disks may have changed
+// rejoinStrayShards lets the copies of wantedStrays join. It tries all at once, because disks may have changed
 // places, and then each alone.
-func (d *draft) recallShards() {
+func (d *draft) rejoinStrayShards() {
 	strays := d.wantedStrays()
-	if len(strays) == 0 || d.recalled(strays) {
+	if len(strays) == 0 || d.tryRejoin(strays) {
 		return
 	}
 	for i := range strays {
-		if d.recalled(strays[i : i+1]) {
+		if d.tryRejoin(strays[i : i+1]) {
 			return
 		}
 	}
 }
 
-// recalled lets all of copies join, or none. An entry names each node and each copy id once, so a
+// tryRejoin lets all of copies join, or none. An entry names each node and each copy id once, so a
 // copy displaces the holders with its node or its id. These must have nothing to offer. If
 // that leaves shards without a holder, a new copy must take them (rule R19).
-func (d *draft) recalled(copies []kept) bool {
+func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	next, parts := d.next, map[volume.CopyID]uint32{}
 	for _, p := range next.Coding.Parts {
 		parts[p.Copy] = p.Shards
 	}
 	for _, c := range copies {
 		displaced := func(h volume.Holder) bool { return h.Node == c.holder.Node || h.Copy == c.holder.Copy }
-		if slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), func(h volume.Holder) bool { return displaced(h) && (d.live(h) || d.alive(h) && d.needed(h)) }) {
+		if slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), func(h volume.Holder) bool { return displaced(h) && (d.isLive(h) || d.isAlive(h) && d.shardsNeeded(h)) }) {
 			return false
 		}
 		next.InSync = slices.DeleteFunc(slices.Clone(next.InSync), displaced)
@@ -130,22 +130,22 @@ func (d *draft) recalled(copies []kept) bool {
 	for _, h := range slices.Concat(next.InSync, next.Joining) {
 		next.Coding.Parts = append(next.Coding.Parts, volume.Part{Copy: h.Copy, Shards: parts[h.Copy]})
 	}
-	after := draft{plan: d.plan, vol: d.vol, next: next}
+	after := draft{planner: d.planner, vol: d.vol, next: next}
 	for _, c := range copies {
-		after.because("the missing shards %v were found on node %s", volume.ShardNames(c.report.Shards.Here), c.holder.Node)
+		after.addReason("the missing shards %v were found on node %s", volume.ShardNames(c.report.Shards.Here), c.holder.Node)
 	}
-	if left := assigned(d.next.Coding) &^ assigned(next.Coding); left != 0 {
-		if s, _ := after.shardHome(volume.Holder{}, left); s == nil {
+	if unassigned := assignedShards(d.next.Coding) &^ assignedShards(next.Coding); unassigned != 0 {
+		if s, _ := after.chooseNodeForShards(volume.Holder{}, unassigned); s == nil {
 			return false
 		}
-		after.replaceHolder(volume.Holder{}, left)
+		after.addShardHolder(volume.Holder{}, unassigned)
 	}
 	d.next, d.reasons = after.next, after.reasons
 	return true
 }
 
-// assigned returns the shards that have a holder.
-func assigned(c *volume.Coding) (shards uint32) {
+// assignedShards returns the shards that have a holder.
+func assignedShards(c *volume.Coding) (shards uint32) {
 	for _, p := range c.Parts {
 		shards |= p.Shards
 	}

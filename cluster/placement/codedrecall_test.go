@@ -28,7 +28,7 @@ func (w *world) moveDisks(to map[volume.NodeID]volume.NodeID) {
 // decide lets the masters take steps while the nodes do nothing.
 func (w *world) decide() {
 	for range 10 {
-		for _, s := range placement.Settle(w.view(), placement.Settings{}) {
+		for _, s := range placement.Reconcile(w.view(), placement.Settings{}) {
 			w.propose(s.Reason, *s.Change)
 		}
 	}
@@ -125,7 +125,7 @@ func TestShardsOfTwoLostNodesAreRecalledFromNewOnes(t *testing.T) {
 	}
 	v := w.view()
 	v.Volumes[0].Entry, v.Volumes[0].Copies = &e, append(v.Volumes[0].Copies, last...)
-	steps := placement.Settle(v, placement.Settings{RepairAfter: time.Hour})
+	steps := placement.Reconcile(v, placement.Settings{RepairAfter: time.Hour})
 	if len(steps) != 1 || strings.Count(steps[0].Reason, "were found") != 2 {
 		t.Errorf("%+v", steps)
 	}

@@ -13,7 +13,7 @@ import (
 // volume without shards.
 func (w *world) plannedStage() volume.CodingStage {
 	next := *w.entry()
-	for _, s := range placement.Settle(w.view(), placement.Settings{}) {
+	for _, s := range placement.Reconcile(w.view(), placement.Settings{}) {
 		next = s.Change.Next
 	}
 	if next.Coding == nil {

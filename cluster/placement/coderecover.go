@@ -9,24 +9,24 @@ import (
 	"weedd/volume"
 )
 
-// whole reports whether a copy has the beginning of its volume.
-func whole(r *volume.CopyReport) bool { return r.Shards.Data == 0 || r.Whole > 0 }
+// hasPrefix reports whether a copy has the beginning of its volume.
+func hasPrefix(r *volume.CopyReport) bool { return r.Shards.Data == 0 || r.Whole > 0 }
 
-// ofOne returns the copies whose shards were made from the same bytes as those of the
+// sameEncoding returns the copies whose shards were made from the same bytes as those of the
 // first. An entry names each node and each copy id once, so of two only the newer counts.
-func ofOne(copies []kept) (fit []kept) {
+func sameEncoding(copies []reportedCopy) (matching []reportedCopy) {
 	first := copies[0].report
 	for i, c := range copies {
 		s := c.report.Shards
-		twice := slices.ContainsFunc(fit, func(o kept) bool { return o.holder.Node == c.holder.Node || o.holder.Copy == c.holder.Copy })
+		twice := slices.ContainsFunc(matching, func(o reportedCopy) bool { return o.holder.Node == c.holder.Node || o.holder.Copy == c.holder.Copy })
 		if i == 0 || !twice && s.Here != 0 && s.Data == first.Shards.Data && s.Parity == first.Shards.Parity && s.End == first.Shards.End && c.report.Generation == first.Generation {
-			fit = append(fit, c)
+			matching = append(matching, c)
 		}
 	}
-	return fit
+	return matching
 }
 
-func shardsOf(copies []kept) (here uint32) {
+func shardsOf(copies []reportedCopy) (here uint32) {
 	for _, c := range copies {
 		here |= c.report.Shards.Here
 	}
@@ -38,23 +38,23 @@ func shardsOf(copies []kept) (here uint32) {
 // are there, the volume stays in shards, because a copy may be giving up its beginning just
 // now. Otherwise the volume is plain if the first copy has all of it, and copies that lack
 // the beginning are rebuilt.
-func recoverCoding(next *volume.Entry, copies []kept) {
+func recoverCoding(next *volume.Entry, copies []reportedCopy) {
 	next.Coding = nil
-	first, fit := copies[0].report, ofOne(copies)
-	if first.Shards.Data > 0 && (!whole(first) || shardsOf(fit) == first.Shards.All()) {
-		codeAs(next, fit)
+	first, matching := copies[0].report, sameEncoding(copies)
+	if first.Shards.Data > 0 && (!hasPrefix(first) || shardsOf(matching) == first.Shards.All()) {
+		setCodingFrom(next, matching)
 		return
 	}
 	next.Joining = slices.DeleteFunc(next.Joining, func(h volume.Holder) bool {
-		return slices.ContainsFunc(copies, func(c kept) bool { return c.holder == h && !whole(c.report) })
+		return slices.ContainsFunc(copies, func(c reportedCopy) bool { return c.holder == h && !hasPrefix(c.report) })
 	})
 }
 
-// codeAs puts the volume into the shards that the copies have. The first copy is in sync,
+// setCodingFrom puts the volume into the shards that the copies have. The first copy is in sync,
 // the others join.
-func codeAs(next *volume.Entry, copies []kept) {
-	made := copies[0].report.Shards
-	next.Coding = &volume.Coding{Stage: volume.CodingDone, End: made.End, Data: made.Data, Parity: made.Parity}
+func setCodingFrom(next *volume.Entry, copies []reportedCopy) {
+	encoding := copies[0].report.Shards
+	next.Coding = &volume.Coding{Stage: volume.CodingDone, End: encoding.End, Data: encoding.Data, Parity: encoding.Parity}
 	next.InSync, next.Joining = []volume.Holder{copies[0].holder}, nil
 	for i, c := range copies {
 		part := cmp.Or(c.report.Shards.Here, c.report.Shards.Lost, 1) // the first may have lost all of its own
@@ -68,24 +68,24 @@ func codeAs(next *volume.Entry, copies []kept) {
 	}
 }
 
-// promoteCoding plans how a volume in shards goes on with a promoted copy, see Promote.
+// planPromotedCoding plans how a volume in shards goes on with a promoted copy, see Promote.
 // Joining copies keep their shards: they were not in sync, so they are not dropped. Copies
 // that the entry does not name join with theirs. It refuses if too few shards would be left to
 // read the volume.
-func (p *plan) promoteCoding(vol *Volume, next *volume.Entry, lead kept) (refused string) {
-	if next.Coding = nil; whole(lead.report) {
+func (p *planner) planPromotedCoding(vol *Volume, next *volume.Entry, lead reportedCopy) (refused string) {
+	if next.Coding = nil; hasPrefix(lead.report) {
 		return ""
 	}
-	copies := []kept{lead}
+	copies := []reportedCopy{lead}
 	for _, h := range vol.Entry.Joining {
-		if r := vol.own(h); h != lead.holder && r != nil && p.alive(h) && !vol.bad(h) {
-			copies = append(copies, kept{h, r})
+		if r := vol.exactReport(h); h != lead.holder && r != nil && p.isAlive(h) && !vol.isBad(h) {
+			copies = append(copies, reportedCopy{h, r})
 		}
 	}
-	copies = ofOne(append(copies, p.strayShards(vol)...))
+	copies = sameEncoding(append(copies, p.strayShards(vol)...))
 	if here := shardsOf(copies); !lead.report.Shards.Enough(here) {
 		return fmt.Sprintf("it is in shards, and only %d of them would be left; reading needs %d", bits.OnesCount32(here), lead.report.Shards.Data)
 	}
-	codeAs(next, copies)
+	setCodingFrom(next, copies)
 	return ""
 }

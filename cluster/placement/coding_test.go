@@ -17,7 +17,7 @@ import (
 func coders(where ...string) []placement.Node {
 	out := nodes(where...)
 	for i := range out {
-		out[i].Codes = true
+		out[i].SupportsShards = true
 	}
 	return out
 }
@@ -34,7 +34,7 @@ func quiet(ns []placement.Node, p volume.Placement) placement.Volume {
 		v.InSync = append(v.InSync, volume.Holder{Node: n.ID, Copy: volume.CopyID(i + 1)})
 	}
 	out := vol(v, reports...)
-	out.Idle = 24 * time.Hour
+	out.SinceLastWrite = 24 * time.Hour
 	return out
 }
 
@@ -68,7 +68,7 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 	tight := coders("x/r/a", "x/r/b", "x/r/c")
 	tight[2].Disks[0].AllB, tight[2].Disks[0].FreeB = 100<<30, 10<<30
 	old := coders("x/r/a", "x/r/b", "x/r/c")
-	old[2].Codes = false
+	old[2].SupportsShards = false
 	for name, tt := range map[string]struct {
 		nodes []placement.Node
 		p     string
@@ -99,7 +99,7 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 			tt.set.After = time.Hour
 			v := placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{quiet(tt.nodes, place(t, tt.p))}}
 			got := reason(v, tt.set)
-			if steps := placement.Recode(v, placement.Settings{}, tt.set, never).Steps; len(steps) == 1 && got == "" {
+			if steps := placement.PlanConversions(v, placement.Settings{}, tt.set, never).Steps; len(steps) == 1 && got == "" {
 				got = spreadOf(steps[0].Change.Next)
 			}
 			if !matches(got, tt.want) {
@@ -112,7 +112,7 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 func never(volume.ID) bool { return false }
 
 func reason(v placement.View, code placement.CodeSettings) string {
-	why, _ := placement.WhyNotRecoded(v, placement.Settings{}, code, 1)
+	why, _ := placement.WhyNotConverted(v, placement.Settings{}, code, 1)
 	return why
 }
 
@@ -143,10 +143,12 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 		do   func(*placement.Volume, *placement.View, *placement.CodeSettings)
 		want string // the next stage, or part of the reason why there is none
 	}{
-		"a quiet one goes":    {nil, "coding"},
-		"not before its time": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) { v.Idle = 59 * time.Minute }, "last write was 59m0s ago; it goes into shards after 1h0m0s without writes"},
+		"a quiet one goes": {nil, "coding"},
+		"not before its time": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
+			v.SinceLastWrite = 59 * time.Minute
+		}, "last write was 59m0s ago; it goes into shards after 1h0m0s without writes"},
 		"but at once if an operator says so": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
-			v.Idle, v.Entry.Form = 1, volume.FormShards
+			v.SinceLastWrite, v.Entry.Form = 1, volume.FormShards
 		}, "coding"},
 		"none if nobody says so": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) { c.After = 0 }, "master.code_after does not apply"},
 		"of other collections none": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) {
@@ -189,7 +191,7 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 			v.Entry.State, v.Entry.Form, report(v).Size = volume.StateOpen, volume.FormShards, 9000
 		}, "open"}, // it only loses its mark
 		"nor one for whose shards there are no nodes": {func(v *placement.Volume, w *placement.View, _ *placement.CodeSettings) {
-			v.Entry.State, v.Entry.Form, w.Nodes[2].Codes = volume.StateOpen, volume.FormShards, false
+			v.Entry.State, v.Entry.Form, w.Nodes[2].SupportsShards = volume.StateOpen, volume.FormShards, false
 		}, "need 3 nodes"},
 		"repairs come first": {func(_ *placement.Volume, w *placement.View, _ *placement.CodeSettings) {
 			w.Volumes = append(w.Volumes, placement.Volume{Entry: &volume.Entry{Volume: 2, State: volume.StateFull, Primary: "a", InSync: hs("a.7"), Joining: hs("b.8")}})
@@ -217,13 +219,13 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns, code := coders("x/r/a", "x/r/b", "x/r/c"), placement.CodeSettings{After: time.Hour, Garbage: 0.3}
+			ns, code := coders("x/r/a", "x/r/b", "x/r/c"), placement.CodeSettings{After: time.Hour, GarbageThreshold: 0.3}
 			v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
 			if tt.do != nil {
 				tt.do(&v.Volumes[0], &v, &code)
 			}
 			got := reason(v, code)
-			for _, s := range placement.Recode(v, placement.Settings{}, code, never).Steps {
+			for _, s := range placement.PlanConversions(v, placement.Settings{}, code, never).Steps {
 				if got = string(s.Change.Next.State); s.Change.Next.Coding != nil {
 					got = string(s.Change.Next.Coding.Stage)
 				}
@@ -241,12 +243,12 @@ func TestAFewVolumesGoIntoShardsAtATime(t *testing.T) {
 	v := placement.View{Nodes: ns}
 	for id := range volume.ID(5) {
 		vol := quiet(ns, 1)
-		vol.Entry.Volume, vol.Idle = id+1, vol.Idle+time.Duration(id)
+		vol.Entry.Volume, vol.SinceLastWrite = id+1, vol.SinceLastWrite+time.Duration(id)
 		v.Volumes = append(v.Volumes, vol)
 	}
 	v.Volumes[1].Entry.Form = volume.FormShards
 	recode := func(skip volume.ID) (ids []volume.ID) {
-		for _, s := range placement.Recode(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, func(id volume.ID) bool { return id == skip }).Steps {
+		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, func(id volume.ID) bool { return id == skip }).Steps {
 			ids = append(ids, s.Volume)
 		}
 		return ids
@@ -291,7 +293,7 @@ func TestTheMastersLearnFromCopiesHowAVolumeIsKept(t *testing.T) {
 					v.Strays = []placement.Stray{{Node: c.Node, Report: c.Report}}
 				}
 			}
-			steps := placement.Settle(v, placement.Settings{})
+			steps := placement.Reconcile(v, placement.Settings{})
 			if len(steps) != 1 {
 				t.Fatalf("%+v", steps)
 			}
@@ -307,7 +309,7 @@ func TestTheMastersLearnFromCopiesHowAVolumeIsKept(t *testing.T) {
 }
 
 // On three hosts a directory can be drained only into another one of the same node. A move
-// planned by Balance takes the shards along, too.
+// planned by PlanBalance takes the shards along, too.
 func TestShardsMoveWithTheirCopy(t *testing.T) {
 	t.Parallel()
 	ns := coders("x/r/a", "x/r/b", "x/r/c")
@@ -322,7 +324,7 @@ func TestShardsMoveWithTheirCopy(t *testing.T) {
 		reports = append(reports, c)
 	}
 	v := placement.View{Nodes: ns, Volumes: []placement.Volume{vol(e, reports...)}}
-	steps := placement.Settle(v, placement.Settings{})
+	steps := placement.Reconcile(v, placement.Settings{})
 	if len(steps) != 1 {
 		t.Fatalf("%+v", steps)
 	}
@@ -353,11 +355,11 @@ func TestARewriteWaitsForANodeThatIsOnlyAway(t *testing.T) {
 	t.Parallel()
 	v := damagedShards(t)
 	v.Nodes[2].Alive, v.Nodes[2].Away = false, time.Minute
-	if r := placement.Rewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || !strings.Contains(r[0].Waits, "may have good shards") {
+	if r := placement.PlanRewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || !strings.Contains(r[0].Waits, "may have good shards") {
 		t.Errorf("after a minute: %+v", r)
 	}
 	v.Nodes[2].Away = time.Hour
-	if r := placement.Rewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || r[0].Waits != "" || r[0].Order.Gone != 0b100100 || len(r[0].Order.Copies) != 2 {
+	if r := placement.PlanRewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || r[0].Waits != "" || r[0].Order.Gone != 0b100100 || len(r[0].Order.Copies) != 2 {
 		t.Errorf("after an hour: %+v", r)
 	}
 }
@@ -381,7 +383,7 @@ func TestStuckVolumesHoldBackNoConversion(t *testing.T) {
 		}
 		stick(&v.Volumes[0])
 		stick(&v.Volumes[1])
-		if steps := placement.Recode(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps; len(steps) != 1 || steps[0].Volume != 3 {
+		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps; len(steps) != 1 || steps[0].Volume != 3 {
 			t.Errorf("%s: %+v", name, steps)
 		}
 	}
@@ -394,7 +396,7 @@ func TestAConversionBeginsWithItsCause(t *testing.T) {
 		ns := coders("x/r/a", "x/r/b", "x/r/c")
 		v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
 		v.Volumes[0].Entry.Form = form
-		steps := placement.Recode(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps
+		steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps
 		if len(steps) != 1 || steps[0].Reason != want+"; it goes into 4+2 shards on 3 nodes" {
 			t.Errorf("%+v, want %q", steps, want)
 		}

@@ -7,42 +7,42 @@ import (
 	"weedd/volume"
 )
 
-// Garbage returns the share of a volume's bytes that replaced and deleted files take, from
+// GarbageShare returns the share of a volume's bytes that replaced and deleted files take, from
 // 0 to 1, as its primary reports it.
-func (vol *Volume) Garbage() float64 {
-	r := vol.report(vol.Entry.Primary)
+func (vol *Volume) GarbageShare() float64 {
+	r := vol.reportFrom(vol.Entry.Primary)
 	if r == nil || r.Size <= 0 {
 		return 0
 	}
 	return min(float64(r.DeletedB)/float64(r.Size), 1)
 }
 
-// DeadDamage reports whether the primary has a damaged record that no copy can repair and no
+// HasDeadDamage reports whether the primary has a damaged record that no copy can repair and no
 // file needs. Other copies refuse such a record, so none can join until a compaction has
 // removed it.
-func (vol *Volume) DeadDamage() bool {
-	r := vol.report(vol.Entry.Primary)
+func (vol *Volume) HasDeadDamage() bool {
+	r := vol.reportFrom(vol.Entry.Primary)
 	return r != nil && r.DeadDamage > 0 && r.Generation == vol.Entry.Generation
 }
 
-// holdJoins removes the copies that would prevent the compaction of a volume with DeadDamage:
+// holdJoinsForCompaction removes the copies that would prevent the compaction of a volume with HasDeadDamage:
 // those that join, and those that count as lost. It reports whether new ones have to wait. A
 // node that may still come back is waited for, because its copy may repair the record.
-func (d *draft) holdJoins() bool {
-	lost := func(h volume.Holder) bool { return d.overdue(h) || !d.alive(h) && d.beingDrained(d.vol, h) }
-	awaited := func(h volume.Holder) bool { return !d.alive(h) && !lost(h) }
-	if !d.vol.DeadDamage() || slices.ContainsFunc(slices.Concat(d.next.InSync, d.next.Joining), awaited) {
+func (d *draft) holdJoinsForCompaction() bool {
+	lost := func(h volume.Holder) bool { return d.isOverdue(h) || !d.isAlive(h) && d.beingDrained(d.vol, h) }
+	awaited := func(h volume.Holder) bool { return !d.isAlive(h) && !lost(h) }
+	if !d.vol.HasDeadDamage() || slices.ContainsFunc(slices.Concat(d.next.InSync, d.next.Joining), awaited) {
 		return false
 	}
 	if left := slices.DeleteFunc(slices.Clone(d.next.InSync), lost); len(left) < len(d.next.InSync) && len(left) >= d.next.MinCopies() {
 		d.next.InSync = left
-		d.because("a compaction has to remove a damaged record, and cannot wait for copies that count as lost")
+		d.addReason("a compaction has to remove a damaged record, and cannot wait for copies that count as lost")
 	}
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
 		if d.vol.contests(h) {
 			return false
 		}
-		d.because("the copy on node %s cannot catch up until a compaction has removed a damaged record", h.Node)
+		d.addReason("the copy on node %s cannot catch up until a compaction has removed a damaged record", h.Node)
 		return true
 	})
 	return true
@@ -53,39 +53,39 @@ func (d *draft) holdJoins() bool {
 // alive, healthy and in the present epoch. None may be joining, because a copy that misses
 // a compaction has to be copied whole (rule R13). A copy that has yet to be dropped, for
 // example after a move, is waited for: it could not be compared with the new files, and
-// would be set aside. A volume with DeadDamage needs no share of garbage, no missing copy and
+// would be set aside. A volume with HasDeadDamage needs no share of garbage, no missing copy and
 // no drop, because these may wait for its compaction.
 func Compactable(v View, share float64) []Volume {
-	s := newSites(v)
-	left := map[volume.ID]bool{}
+	s := newCandidates(v)
+	awaitsDrop := map[volume.ID]bool{}
 	for _, c := range v.Strays {
 		if n := s.byID[c.Node]; n != nil && n.Alive && c.Report.Copy != 0 && c.Report.State == volume.CopyHealthy {
-			left[c.Report.Volume] = true
+			awaitsDrop[c.Report.Volume] = true
 		}
 	}
 	var out []Volume
 	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; (vol.DeadDamage() || vol.Garbage() >= share && vol.Garbage() > 0 && !left[vol.Entry.Volume]) && vol.restful(s) {
+		if vol := &v.Volumes[i]; (vol.HasDeadDamage() || vol.GarbageShare() >= share && vol.GarbageShare() > 0 && !awaitsDrop[vol.Entry.Volume]) && vol.allCopiesStable(s) {
 			out = append(out, *vol)
 		}
 	}
 	slices.SortFunc(out, func(a, b Volume) int {
-		return cmp.Or(-cmp.Compare(a.Garbage(), b.Garbage()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
+		return cmp.Or(-cmp.Compare(a.GarbageShare(), b.GarbageShare()), cmp.Compare(a.Entry.Volume, b.Entry.Volume))
 	})
 	return out
 }
 
-// restful reports whether all copies wanted are there and at rest.
-func (vol *Volume) restful(s *sites) bool {
+// allCopiesStable reports whether all copies wanted are there and at rest.
+func (vol *Volume) allCopiesStable(s *candidates) bool {
 	e := vol.Entry
-	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || len(e.InSync) < e.Spec.Placement.Copies() && !vol.DeadDamage() {
+	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || len(e.InSync) < e.Spec.Placement.Copies() && !vol.HasDeadDamage() {
 		return false
 	}
 	for _, h := range e.InSync {
-		n, r := s.byID[h.Node], vol.report(h.Node)
-		if n == nil || !n.Alive || !vol.healthy(h) || r.Epoch != e.Epoch || r.Generation != e.Generation || r.Compacting {
+		n, r := s.byID[h.Node], vol.reportFrom(h.Node)
+		if n == nil || !n.Alive || !vol.isHealthy(h) || r.Epoch != e.Epoch || r.Generation != e.Generation || r.Compacting {
 			return false
 		}
 	}
-	return vol.report(e.Primary).Leads
+	return vol.reportFrom(e.Primary).Leads
 }

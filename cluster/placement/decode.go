@@ -11,18 +11,18 @@ import (
 	"weedd/volume"
 )
 
-// decodesAtOnce bounds how many volumes one node rebuilds from SeaweedFS's shards at a
+// maxDecodesPerNode bounds how many volumes one node rebuilds from SeaweedFS's shards at a
 // time.
-const decodesAtOnce = 2
+const maxDecodesPerNode = 2
 
-// Decodings returns the volumes erasure-coded by SeaweedFS that are to be adopted now, by
+// PlanShardAdoptions returns the volumes erasure-coded by SeaweedFS that are to be adopted now, by
 // rising id. The others stay in its shards. Lost shards of these are not rebuilt, so a
 // volume is adopted when some have been lost for Settings.RepairAfter, when a node or
 // directory with some is drained, or when an operator asked for it. lacks is called for
 // each volume with whether shards are missing, and returns for how long that has been so.
-func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time.Duration, asked ...volume.ID) (out []Adoption) {
-	p := newPlan(v, set)
-	if p.set.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told }) {
+func PlanShardAdoptions(v View, settings Settings, missingFor func(id volume.ID, missing bool) time.Duration, requested ...volume.ID) (out []Adoption) {
+	p := newPlanner(v, settings)
+	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told }) {
 		return nil
 	}
 	busy := map[volume.NodeID]int{}
@@ -33,11 +33,11 @@ func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time
 			busy[vol.Entry.Primary]++
 		}
 	}
-	found := map[volume.ID]*encoding{}
+	found := map[volume.ID]*foreignShards{}
 	add := func(s Stray) {
 		id := s.Report.Volume
 		if found[id] == nil {
-			found[id] = &encoding{}
+			found[id] = &foreignShards{}
 		}
 		found[id].add(s)
 	}
@@ -58,23 +58,23 @@ func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time
 	slices.Sort(ids)
 	for _, id := range ids {
 		f, vol := found[id], known[id]
-		if len(f.nodes) == 0 || f.other || vol != nil && !vol.Entry.Adopting() {
+		if len(f.nodes) == 0 || f.conflicting || vol != nil && !vol.Entry.Adopting() {
 			continue
 		}
-		wanted := slices.Contains(asked, id)
+		wanted := slices.Contains(requested, id)
 		if vol == nil {
-			missing := f.missing(p)
-			long := lacks(id, missing != 0) > p.set.RepairAfter
-			wanted = wanted || missing != 0 && (long || slices.ContainsFunc(f.nodes, p.left)) || slices.ContainsFunc(f.nodes, p.strayBeingDrained)
+			missing := f.missingShards(p)
+			long := missingFor(id, missing != 0) > p.settings.RepairAfter
+			wanted = wanted || missing != 0 && (long || slices.ContainsFunc(f.nodes, p.strayOverdue)) || slices.ContainsFunc(f.nodes, p.strayBeingDrained)
 		} else {
-			wanted = p.stuck(vol)
+			wanted = p.adoptionStuck(vol)
 		}
 		if !wanted {
 			continue
 		}
 		a := Adoption{Volume: id}
-		a.Adopt, a.Problem = p.decoding(id, f, vol, busy)
-		if a.Adopt != nil && vol == nil && busy[a.Adopt.Holder.Node] >= decodesAtOnce && !slices.Contains(asked, id) {
+		a.Adopt, a.Problem = p.planShardAdoption(id, f, vol, busy)
+		if a.Adopt != nil && vol == nil && busy[a.Adopt.Holder.Node] >= maxDecodesPerNode && !slices.Contains(requested, id) {
 			continue
 		}
 		if a.Adopt != nil {
@@ -87,25 +87,25 @@ func Decodings(v View, set Settings, lacks func(id volume.ID, missing bool) time
 	return out
 }
 
-// encoding lists the nodes that have shards of one volume.
-type encoding struct {
-	nodes []Stray
-	other bool // there is something else of that number
+// foreignShards lists the nodes that have shards of one volume.
+type foreignShards struct {
+	nodes       []Stray
+	conflicting bool // there is something else of that number
 }
 
-func (f *encoding) add(s Stray) {
+func (f *foreignShards) add(s Stray) {
 	if s.Deleted || s.Report.Shards.Data == 0 || s.Report.Copy != 0 && !s.Report.Shards.Decodes {
-		f.other = true
+		f.conflicting = true
 		return
 	}
 	f.nodes = append(f.nodes, s)
 }
 
-// missing returns the shards that no alive node has.
-func (f *encoding) missing(p *plan) uint32 {
+// missingShards returns the shards that no alive node has.
+func (f *foreignShards) missingShards(p *planner) uint32 {
 	here := uint32(0)
 	for _, s := range f.nodes {
-		if p.alive(volume.Holder{Node: s.Node}) {
+		if p.isAlive(volume.Holder{Node: s.Node}) {
 			here |= s.Report.Shards.Here
 		}
 	}
@@ -113,19 +113,19 @@ func (f *encoding) missing(p *plan) uint32 {
 }
 
 // strayBeingDrained reports whether s is on a node, or in a directory, that is being drained.
-func (p *plan) strayBeingDrained(s Stray) bool {
+func (p *planner) strayBeingDrained(s Stray) bool {
 	n := p.byID[s.Node]
 	return n != nil && (n.Drain.Node || n.Drain.Has(s.Report.Dir))
 }
 
-// decoding plans the adoption of a volume in shards. A node that has some of them, and
+// planShardAdoption plans the adoption of a volume in shards. A node that has some of them, and
 // enough space, makes an ordinary volume from all of them. Drained nodes are the last
 // choice.
-func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.NodeID]int) (*catalog.Adopt, string) {
+func (p *planner) planShardAdoption(id volume.ID, f *foreignShards, vol *Volume, busy map[volume.NodeID]int) (*catalog.Adopt, string) {
 	if id > catalog.LastAdopted {
 		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.LastAdopted)
 	}
-	var fit []Stray
+	var eligible []Stray
 	here := uint32(0)
 	for _, s := range f.nodes {
 		r, n := s.Report, p.byID[s.Node]
@@ -143,13 +143,13 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 		}
 		i := slices.IndexFunc(n.Disks, func(d volume.DiskReport) bool { return d.Dir == r.Dir })
 		if i >= 0 && n.Disks[i].Fenced == "" && n.Disks[i].FreeB > uint64(r.Size) {
-			fit = append(fit, s)
+			eligible = append(eligible, s)
 		}
 	}
 	switch {
 	case !f.nodes[0].Report.Shards.Enough(here):
 		return nil, "" // codedProblems reports it
-	case len(fit) == 0:
+	case len(eligible) == 0:
 		return nil, fmt.Sprintf("none of the nodes with its shards has space for all of its %d bytes", f.nodes[0].Report.Size)
 	}
 	failed := func(s Stray) int {
@@ -164,12 +164,12 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 		}
 		return 0
 	}
-	base := slices.MinFunc(fit, func(a, b Stray) int {
+	base := slices.MinFunc(eligible, func(a, b Stray) int {
 		return cmp.Or(cmp.Compare(failed(a), failed(b)), cmp.Compare(drained(a), drained(b)), cmp.Compare(busy[a.Node], busy[b.Node]),
-			cmp.Compare(bits.OnesCount32(b.Report.Shards.Here), bits.OnesCount32(a.Report.Shards.Here)), cmp.Compare(tie(id, a.Node), tie(id, b.Node)))
+			cmp.Compare(bits.OnesCount32(b.Report.Shards.Here), bits.OnesCount32(a.Report.Shards.Here)), cmp.Compare(tieBreak(id, a.Node), tieBreak(id, b.Node)))
 	})
 	cmd := &catalog.Adopt{Volume: id, Spec: base.Report.Spec, Holder: volume.Holder{Node: base.Node}}
-	cmd.Spec.Placement = p.apart(cmd.Spec.Placement, base.Node)
+	cmd.Spec.Placement = p.redundantPlacement(cmd.Spec.Placement, base.Node)
 	if vol != nil {
 		cmd.Version = vol.Entry.Version
 	}
@@ -180,38 +180,38 @@ func (p *plan) decoding(id volume.ID, f *encoding, vol *Volume, busy map[volume.
 	return cmd, ""
 }
 
-// inShards reports whether nodes have SeaweedFS's shards of an adopted volume.
-func (p *plan) inShards(vol *Volume) bool {
+// hasForeignShards reports whether nodes have SeaweedFS's shards of an adopted volume.
+func (p *planner) hasForeignShards(vol *Volume) bool {
 	return slices.ContainsFunc(p.strays[vol.Entry.Volume], func(s Stray) bool { return s.Report.Copy == 0 && s.Report.Shards.Data > 0 })
 }
 
-// recoded returns the form by which a volume goes into shards again, or "" if it never can.
-func (p *plan) recoded(vol *Volume) volume.Form {
+// formAfterAdoption returns the form by which a volume goes into shards again, or "" if it never can.
+func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 	as, e := *vol, *vol.Entry
 	e.State, e.Form, as.Entry = volume.StateFull, volume.FormShards, &e
-	if _, stays := p.code(&as, CodeSettings{}); stays.never {
+	if _, blocker := p.planEncoding(&as, CodeSettings{}); blocker.permanent {
 		return ""
 	}
 	return volume.FormShards
 }
 
-// decodes reports whether SeaweedFS's shards make way for a volume of ours, or are about to.
-func (p *plan) decodes(v View, s Stray) bool {
+// shardsAwaitAdoption reports whether SeaweedFS's shards make way for a volume of ours, or are about to.
+func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == s.Report.Volume })
-	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.set.NoAdopt && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))
+	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.settings.NoAdopt && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))
 }
 
-// apart returns the placement for a volume that was in shards. SeaweedFS codes volumes of
+// redundantPlacement returns the placement for a volume that was in shards. SeaweedFS codes volumes of
 // one copy, whose shards survive the loss of a host. So the volume gets two copies, as near
 // to each other as possible.
-func (p *plan) apart(placement volume.Placement, node volume.NodeID) volume.Placement {
+func (p *planner) redundantPlacement(placement volume.Placement, node volume.NodeID) volume.Placement {
 	at := p.byID[node]
 	if placement.Copies() > 1 {
 		return placement
 	}
 	best := placement
 	for _, s := range p.all {
-		if s.ID == node || !s.open() {
+		if s.ID == node || !s.acceptsCopies() {
 			continue
 		}
 		with := volume.Placement(100)

@@ -88,7 +88,7 @@ func TestDecodings(t *testing.T) {
 			}
 			return tt.missing
 		}
-		out := placement.Decodings(v, placement.Settings{NoAdopt: tt.keep}, lacks, asked...)
+		out := placement.PlanShardAdoptions(v, placement.Settings{NoAdopt: tt.keep}, lacks, asked...)
 		var got placement.Adoption
 		if len(out) > 0 {
 			got = out[0]

@@ -13,220 +13,220 @@ import (
 
 // draft is the next entry of one volume while it is being planned.
 type draft struct {
-	*plan
+	*planner
 	vol     *Volume
 	next    volume.Entry
 	reasons []string
-	remade  []volume.NodeID // nodes whose copy was dropped as lost
+	lostOn  []volume.NodeID // nodes whose copy was dropped as lost
 	renew   bool            // a new epoch begins even if the sets do not change
 }
 
-func (d *draft) because(format string, args ...any) {
+func (d *draft) addReason(format string, args ...any) {
 	d.reasons = append(d.reasons, fmt.Sprintf(format, args...))
 }
 
-// goes reports whether copy h is to leave its place.
-func (d *draft) goes(h volume.Holder) bool {
+// isLeavingNext reports whether copy h is to leave its place.
+func (d *draft) isLeavingNext(h volume.Holder) bool {
 	return slices.Contains(d.next.Leaving, h) || d.beingDrained(d.vol, h)
 }
 
-// live reports whether h can be the primary, or be copied from.
-func (d *draft) live(h volume.Holder) bool { return d.alive(h) && !d.vol.bad(h) }
+// isLive reports whether h can be the primary, or be copied from.
+func (d *draft) isLive(h volume.Holder) bool { return d.isAlive(h) && !d.vol.isBad(h) }
 
-// dropBad removes lost and failed copies. One in sync goes only if another copy in sync is
+// dropBadCopies removes lost and failed copies. One in sync goes only if another copy in sync is
 // live, because that one has everything acknowledged. If the only copy in sync has failed,
 // it stays and the volume becomes read-only. If it is lost, the volume waits.
-func (d *draft) dropBad() {
+func (d *draft) dropBadCopies() {
 	drop := func(h volume.Holder) bool {
-		if !d.vol.bad(h) {
+		if !d.vol.isBad(h) {
 			return false
 		}
-		d.because("the copy on node %s is %s", h.Node, d.vol.wrong(h))
-		if r := d.vol.report(h.Node); r == nil || r.State != volume.CopyFailed { // a new copy may fail there, too, so the node of a failed one is not preferred
-			d.remade = append(d.remade, h.Node)
+		d.addReason("the copy on node %s is %s", h.Node, d.vol.describeBad(h))
+		if r := d.vol.reportFrom(h.Node); r == nil || r.State != volume.CopyFailed { // a new copy may fail there, too, so the node of a failed one is not preferred
+			d.lostOn = append(d.lostOn, h.Node)
 		}
 		return true
 	}
 	switch {
-	case slices.ContainsFunc(d.next.InSync, d.live):
+	case slices.ContainsFunc(d.next.InSync, d.isLive):
 		d.next.InSync = slices.DeleteFunc(d.next.InSync, drop)
-	case d.next.State != volume.StateReadOnly && d.failed():
+	case d.next.State != volume.StateReadOnly && d.lastCopyFailed():
 		d.next.State = volume.StateReadOnly
-		d.because("its last copy has failed")
+		d.addReason("its last copy has failed")
 	}
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, drop)
 }
 
-// failed reports whether the primary's copy has failed and no other is in sync.
-func (d *draft) failed() bool {
+// lastCopyFailed reports whether the primary's copy has failed and no other is in sync.
+func (d *draft) lastCopyFailed() bool {
 	if len(d.next.InSync) != 1 {
 		return false
 	}
-	r := d.vol.report(d.next.Primary)
-	return d.vol.bad(d.next.InSync[0]) && r != nil && r.State == volume.CopyFailed && !r.Frozen
+	r := d.vol.reportFrom(d.next.Primary)
+	return d.vol.isBad(d.next.InSync[0]) && r != nil && r.State == volume.CopyFailed && !r.Frozen
 }
 
-// led reports whether the primary is live.
-func (d *draft) led() bool {
+// primaryIsLive reports whether the primary is live.
+func (d *draft) primaryIsLive() bool {
 	h, ok, _ := d.next.Holder(d.next.Primary)
-	return ok && d.live(h)
+	return ok && d.isLive(h)
 }
 
-// ledBy is led for the present entry of vol.
-func (p *plan) ledBy(vol *Volume) bool {
+// hasLivePrimary is led for the present entry of vol.
+func (p *planner) hasLivePrimary(vol *Volume) bool {
 	h, ok, _ := vol.Entry.Holder(vol.Entry.Primary)
-	return ok && p.alive(h) && !vol.bad(h)
+	return ok && p.isAlive(h) && !vol.isBad(h)
 }
 
-// succeed makes another live copy in sync the primary if the primary is gone. Copies that
+// failOver makes another live copy in sync the primary if the primary is gone. Copies that
 // are down join again when they are back. If no copy in sync is live, the volume waits:
 // only a copy in sync may become the primary (rule R7), however much data the others have.
-func (d *draft) succeed() {
-	if d.led() {
+func (d *draft) failOver() {
+	if d.primaryIsLive() {
 		return
 	}
-	heir, ok := d.heir(d.next.InSync, "")
+	successor, ok := d.choosePrimary(d.next.InSync, "")
 	if !ok {
 		return
 	}
-	d.because("the primary on node %s is unavailable; node %s is in sync", d.next.Primary, heir.Node)
-	d.lead(heir)
+	d.addReason("the primary on node %s is unavailable; node %s is in sync", d.next.Primary, successor.Node)
+	d.makePrimary(successor)
 }
 
-// heir chooses the next primary. It prefers a copy that stays and is reported healthy, then
+// choosePrimary chooses the next primary. It prefers a copy that stays and is reported healthy, then
 // the node with the fewest primaries.
-func (d *draft) heir(among []volume.Holder, not volume.NodeID) (heir volume.Holder, ok bool) {
+func (d *draft) choosePrimary(among []volume.Holder, except volume.NodeID) (successor volume.Holder, ok bool) {
 	id := d.next.Volume
 	rank := func(h volume.Holder) int {
 		switch {
-		case d.goes(h):
+		case d.isLeavingNext(h):
 			return 2
-		case !d.vol.healthy(h):
+		case !d.vol.isHealthy(h):
 			return 1
 		}
 		return 0
 	}
 	better := func(a, b volume.Holder) bool {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(d.byID[a.Node].primaries, d.byID[b.Node].primaries),
-			cmp.Compare(tie(id, a.Node), tie(id, b.Node)), cmp.Compare(a.Node, b.Node)) < 0
+			cmp.Compare(tieBreak(id, a.Node), tieBreak(id, b.Node)), cmp.Compare(a.Node, b.Node)) < 0
 	}
 	for _, h := range among {
-		if h.Node != not && d.live(h) && (!ok || better(h, heir)) {
-			heir, ok = h, true
+		if h.Node != except && d.isLive(h) && (!ok || better(h, successor)) {
+			successor, ok = h, true
 		}
 	}
-	return heir, ok
+	return successor, ok
 }
 
-// lead makes h the primary and moves copies that are not live out of sync.
-func (d *draft) lead(h volume.Holder) {
+// makePrimary makes h the primary and moves copies that are not live out of sync.
+func (d *draft) makePrimary(h volume.Holder) {
 	if s := d.byID[d.next.Primary]; s != nil {
 		s.primaries--
 	}
 	d.byID[h.Node].primaries++
 	d.next.Primary = h.Node
-	var stay []volume.Holder
+	var inSync []volume.Holder
 	for _, h := range d.next.InSync {
-		if d.live(h) {
-			stay = append(stay, h)
+		if d.isLive(h) {
+			inSync = append(inSync, h)
 		} else {
-			d.rejoin(h)
+			d.moveToJoining(h)
 		}
 	}
-	d.next.InSync = stay
+	d.next.InSync = inSync
 }
 
-// stay cancels moves whose new copy is gone: the old copy stays. Another destination was
+// cancelOrphanedMoves cancels moves whose new copy is gone: the old copy stays. Another destination was
 // not planned, and may be worse than the present place.
-func (d *draft) stay() {
+func (d *draft) cancelOrphanedMoves() {
 	if d.next.Before != nil { // refit decides then
 		return
 	}
-	kept := 0
+	staying := 0
 	for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
-		if !d.overdue(h) && !d.goes(h) {
-			kept++
+		if !d.isOverdue(h) && !d.isLeavingNext(h) {
+			staying++
 		}
 	}
-	stays := func(h volume.Holder) bool {
-		if kept >= d.next.Spec.Placement.Copies() || !slices.Contains(d.next.InSync, h) || d.overdue(h) || d.beingDrained(d.vol, h) {
+	cancel := func(h volume.Holder) bool {
+		if staying >= d.next.Spec.Placement.Copies() || !slices.Contains(d.next.InSync, h) || d.isOverdue(h) || d.beingDrained(d.vol, h) {
 			return false
 		}
-		d.because("the copy on node %s stays, because its replacement is gone", h.Node)
-		kept++
+		d.addReason("the copy on node %s stays, because its replacement is gone", h.Node)
+		staying++
 		return true
 	}
-	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), stays)
+	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancel)
 }
 
-// replace lets new copies join for missing ones, for holders that count as lost, and for
+// addMissingCopies lets new copies join for missing ones, for holders that count as lost, and for
 // those that are to leave their place.
-func (d *draft) replace() {
-	d.stay()
+func (d *draft) addMissingCopies() {
+	d.cancelOrphanedMoves()
 	holders := slices.Concat(d.next.InSync, d.next.Joining)
-	var kept []volume.NodeID
-	var lost []volume.Holder
+	var staying []volume.NodeID
+	var replaced []volume.Holder
 	for _, h := range holders {
-		if d.overdue(h) || d.goes(h) {
-			lost = append(lost, h)
+		if d.isOverdue(h) || d.isLeavingNext(h) {
+			replaced = append(replaced, h)
 		} else {
-			kept = append(kept, h.Node)
+			staying = append(staying, h.Node)
 		}
 	}
-	for missing := d.next.Spec.Placement.Copies() - len(kept); missing > 0; missing-- {
-		node, ok := d.newHome(kept, holders)
+	for missing := d.next.Spec.Placement.Copies() - len(staying); missing > 0; missing-- {
+		node, ok := d.chooseNodeForCopy(staying, holders)
 		if !ok {
-			old, moves := d.within(kept)
+			old, moves := d.findMoveWithinNode(staying)
 			if !moves {
 				return
 			}
 			node, d.next.Leaving = old.Node, append(slices.Clip(d.next.Leaving), old)
 		}
-		if i := slices.IndexFunc(lost, func(h volume.Holder) bool { return slices.Contains(d.next.Joining, h) }); i >= 0 {
-			gone := lost[i]
-			lost = slices.Delete(lost, i, i+1)
-			d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool { return h == gone })
-			d.because("%s", d.whyGone(gone))
+		if i := slices.IndexFunc(replaced, func(h volume.Holder) bool { return slices.Contains(d.next.Joining, h) }); i >= 0 {
+			dropped := replaced[i]
+			replaced = slices.Delete(replaced, i, i+1)
+			d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool { return h == dropped })
+			d.addReason("%s", d.whyReplaced(dropped))
 		}
-		d.because("a new copy joins on node %s%s", node, d.inPlaceOf(lost))
+		d.addReason("a new copy joins on node %s%s", node, d.replacementReason(replaced))
 		d.next.Joining = append(d.next.Joining, volume.Holder{Node: node})
-		kept = append(kept, node)
+		staying = append(staying, node)
 		s := d.byID[node]
-		s.free[d.diskOf(s, &d.next)]--
-		s.holds++
+		s.freeSlots[d.diskTypeOf(s, &d.next)]--
+		s.copies++
 		s.joining++
 	}
 }
 
-// whyGone says why copy h does not count any more.
-func (d *draft) whyGone(h volume.Holder) string {
+// whyReplaced says why copy h does not count any more.
+func (d *draft) whyReplaced(h volume.Holder) string {
 	switch {
 	case d.beingDrained(d.vol, h):
 		return fmt.Sprintf("node %s is being drained", h.Node)
-	case d.goes(h) && d.next.Before != nil:
+	case d.isLeavingNext(h) && d.next.Before != nil:
 		return fmt.Sprintf("replication %s does not allow the copy on node %s", d.next.Spec.Placement, h.Node)
-	case d.goes(h):
+	case d.isLeavingNext(h):
 		return fmt.Sprintf("the copy on node %s is being moved", h.Node)
 	}
-	return fmt.Sprintf("node %s has been down for %v", h.Node, d.away(h).Round(time.Second))
+	return fmt.Sprintf("node %s has been down for %v", h.Node, d.awayFor(h).Round(time.Second))
 }
 
-// inPlaceOf says why a new copy replaces one that is still in sync; "" if it replaces none.
-func (d *draft) inPlaceOf(lost []volume.Holder) string {
-	for _, h := range lost {
+// replacementReason says why a new copy replaces one that is still in sync; "" if it replaces none.
+func (d *draft) replacementReason(replaced []volume.Holder) string {
+	for _, h := range replaced {
 		if slices.Contains(d.next.InSync, h) {
-			return ": " + d.whyGone(h)
+			return ": " + d.whyReplaced(h)
 		}
 	}
 	return ""
 }
 
-// within finds a copy in sync whose directory is being drained and whose node has space in
+// findMoveWithinNode finds a copy in sync whose directory is being drained and whose node has space in
 // another one. If no other node can take the copy, it moves there.
-func (d *draft) within(kept []volume.NodeID) (old volume.Holder, ok bool) {
+func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, ok bool) {
 	for _, h := range d.next.InSync {
 		s := d.byID[h.Node]
-		if d.beingDrained(d.vol, h) && s.room(d.diskOf(s, &d.next)) && s.joining < d.set.RepairCopies && !slices.Contains(kept, h.Node) &&
+		if d.beingDrained(d.vol, h) && s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && s.joining < d.settings.RepairCopies && !slices.Contains(staying, h.Node) &&
 			!slices.ContainsFunc(d.next.Joining, func(j volume.Holder) bool { return j.Node == h.Node }) {
 			return h, true
 		}
@@ -234,24 +234,24 @@ func (d *draft) within(kept []volume.NodeID) (old volume.Holder, ok bool) {
 	return old, false
 }
 
-// newHome finds a node for a new copy in addition to those on kept. It prefers the node
+// chooseNodeForCopy finds a node for a new copy in addition to those on kept. It prefers the node
 // that lost its copy, then one with files that the volume was adopted from (they make
 // room), then any that fits. Nodes that still hold a copy are excluded.
-func (d *draft) newHome(kept []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
-	free := func(s *site) bool {
-		return !d.blocked(s.ID, &d.next) && !slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID })
+func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
+	holdsNone := func(s *candidate) bool {
+		return !d.blockedByForeign(s.ID, &d.next) && !slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID })
 	}
-	usable := func(s *site) bool { return s.joining < d.set.RepairCopies && free(s) }
-	for _, node := range d.remade {
+	usable := func(s *candidate) bool { return s.joining < d.settings.RepairCopies && holdsNone(s) }
+	for _, node := range d.lostOn {
 		s := d.byID[node]
-		if s != nil && s.room(d.diskOf(s, &d.next)) && usable(s) && !slices.Contains(kept, node) && d.fits(d.next.Spec.Placement, append(slices.Clip(kept), node)) {
+		if s != nil && s.hasFreeSlot(d.diskTypeOf(s, &d.next)) && usable(s) && !slices.Contains(staying, node) && d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(staying), node)) {
 			return node, true
 		}
 	}
 	busy := false
 	for _, src := range d.next.Sources {
 		s := d.byID[src.Node]
-		if s == nil || !s.open() || !free(s) || slices.Contains(kept, src.Node) || !d.fits(d.next.Spec.Placement, append(slices.Clip(kept), src.Node)) {
+		if s == nil || !s.acceptsCopies() || !holdsNone(s) || slices.Contains(staying, src.Node) || !d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(staying), src.Node)) {
 			continue
 		}
 		if usable(s) {
@@ -262,48 +262,48 @@ func (d *draft) newHome(kept []volume.NodeID, holders []volume.Holder) (volume.N
 	if busy { // making other copies: wait, because a copy on any other node would leave the old files in place
 		return "", false
 	}
-	return d.extend(d.next.Volume, d.next.Spec, kept, usable)
+	return d.chooseExtraNode(d.next.Volume, d.next.Spec, staying, usable)
 }
 
-// trim removes surplus copies once enough copies that stay are live and in sync. First go
+// removeSurplusCopies removes surplus copies once enough copies that stay are live and in sync. First go
 // copies that have been down for long, are to leave or still join, then any but the
 // primary. A primary that is to leave goes after it has handed over. Its own node sees to
 // that, so that no write is cut off.
-func (d *draft) trim() {
+func (d *draft) removeSurplusCopies() {
 	want := d.next.Spec.Placement.Copies()
-	stay := 0
+	staying := 0
 	for _, h := range d.next.InSync {
-		if d.live(h) && !d.goes(h) {
-			stay++
+		if d.isLive(h) && !d.isLeavingNext(h) {
+			staying++
 		}
 	}
-	if stay < want || len(d.next.InSync)+len(d.next.Joining) <= want {
+	if staying < want || len(d.next.InSync)+len(d.next.Joining) <= want {
 		return
 	}
 	surplus := func(h volume.Holder) bool {
 		switch {
-		case h.Node == d.next.Primary, d.alive(h) && d.vol.contests(h):
+		case h.Node == d.next.Primary, d.isAlive(h) && d.vol.contests(h):
 			return false
-		case d.overdue(h), d.goes(h):
-			d.because("a surplus copy is removed: %s", d.whyGone(h))
+		case d.isOverdue(h), d.isLeavingNext(h):
+			d.addReason("a surplus copy is removed: %s", d.whyReplaced(h))
 			return true
 		case slices.Contains(d.next.Joining, h):
-			d.because("node %s is no longer needed", h.Node)
+			d.addReason("node %s is no longer needed", h.Node)
 			return true
 		}
 		return false
 	}
 	d.next.InSync = slices.DeleteFunc(d.next.InSync, surplus)
 	d.next.Joining = slices.DeleteFunc(d.next.Joining, surplus)
-	for i := len(d.next.InSync) - 1; i >= 0 && stay > want; i-- {
+	for i := len(d.next.InSync) - 1; i >= 0 && staying > want; i-- {
 		h := d.next.InSync[i]
 		rest := slices.Delete(slices.Clone(d.next.InSync), i, i+1)
-		if h.Node == d.next.Primary || !d.live(h) || !d.fits(d.next.Spec.Placement, nodesOf(rest)) {
+		if h.Node == d.next.Primary || !d.isLive(h) || !d.fitsPlacement(d.next.Spec.Placement, nodesOf(rest)) {
 			continue
 		}
-		d.because("it has more copies than required; the copy on node %s is removed", h.Node)
+		d.addReason("it has more copies than required; the copy on node %s is removed", h.Node)
 		d.next.InSync = rest
-		stay--
+		staying--
 	}
 }
 
@@ -314,27 +314,27 @@ func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
 	return ids
 }
 
-// full closes a volume to new ids when it has reached its limit, and for as long
+// updateSpaceState closes a volume to new ids when it has reached its limit, and for as long
 // as the disk of a copy has no space. It opens the volume again when there is room.
-func (d *draft) full() {
-	switch room := d.room(d.vol); {
-	case d.next.State == volume.StateOpen && room < 0:
+func (d *draft) updateSpaceState() {
+	switch space := d.spaceForNewFiles(d.vol); {
+	case d.next.State == volume.StateOpen && space < 0:
 		d.next.State = volume.StateNoRoom
-		d.because("the disk of a copy is full or nearly full")
-	case d.next.State == volume.StateNoRoom && room > 0:
+		d.addReason("the disk of a copy is full or nearly full")
+	case d.next.State == volume.StateNoRoom && space > 0:
 		d.next.State = volume.StateOpen
-		d.because("all of its copies can accept new files again")
-	case d.next.State == volume.StateFull && d.reopens(d.vol):
+		d.addReason("all of its copies can accept new files again")
+	case d.next.State == volume.StateFull && d.shouldReopen(d.vol):
 		d.next.State = volume.StateOpen
-		d.because("compaction has made room for new files")
+		d.addReason("compaction has made room for new files")
 	}
-	if d.next.State == volume.StateOpen && d.over(d.vol) {
+	if d.next.State == volume.StateOpen && d.reachedSizeLimit(d.vol) {
 		d.next.State = volume.StateFull
-		d.because("its file has reached the limit of %d bytes", d.set.VolumeLimit)
+		d.addReason("its file has reached the limit of %d bytes", d.settings.VolumeLimit)
 	}
 }
 
-func (d *draft) step() (Step, bool) {
+func (d *draft) toStep() (Step, bool) {
 	e := d.vol.Entry
 	if len(d.reasons) == 0 {
 		return Step{}, false

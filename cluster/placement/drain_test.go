@@ -70,7 +70,7 @@ func TestADrainedNodeIsEmptiedStepByStep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got := ""
-			for _, s := range placement.Settle(placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{tt.vol}}, placement.Settings{}) {
+			for _, s := range placement.Reconcile(placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{tt.vol}}, placement.Settings{}) {
 				if got = sets(s.Change.Next); s.Reason == "" {
 					t.Error("no reason")
 				}
@@ -106,7 +106,7 @@ func TestADrainIsDoneWhenItIsKnownThatNothingIsLeft(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := placement.Drains(placement.View{Nodes: []placement.Node{tt.node}, Volumes: []placement.Volume{tt.vol}}, placement.Settings{}, []catalog.Drain{{Node: "2", Dir: tt.dir}})[0]
+			d := placement.DrainProgress(placement.View{Nodes: []placement.Node{tt.node}, Volumes: []placement.Volume{tt.vol}}, placement.Settings{}, []catalog.Drain{{Node: "2", Dir: tt.dir}})[0]
 			if d.Work.Copies != tt.left || d.Done != tt.done {
 				t.Errorf("%+v, want %d, %v", d, tt.left, tt.done)
 			}
@@ -118,13 +118,13 @@ func TestNewVolumesKeepAwayFromWhatIsDrained(t *testing.T) {
 	t.Parallel()
 	v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), drained(node("a/r/2", 9)), drained(node("a/r/3", 9), "/d"), drained(node("a/r/4", 9), "/e")}}
 	for range 3 {
-		got, err := placement.Choose(v, placement.GrowRequest{Spec: volume.Spec{Placement: 1}})
+		got, err := placement.ChooseNodes(v, placement.GrowRequest{Spec: volume.Spec{Placement: 1}})
 		if slices.Sort(got); err != nil || !slices.Equal(got, []volume.NodeID{"1", "4"}) {
 			t.Fatalf("%v, %v", got, err)
 		}
 	}
 	v.Nodes = v.Nodes[:2]
-	if _, err := placement.Choose(v, placement.GrowRequest{Spec: volume.Spec{Placement: 1}}); err == nil {
+	if _, err := placement.ChooseNodes(v, placement.GrowRequest{Spec: volume.Spec{Placement: 1}}); err == nil {
 		t.Error("a node being drained was chosen")
 	}
 }
@@ -171,7 +171,7 @@ func (m *decisions) there(e *volume.Entry) (out []volume.Holder) {
 	i := slices.IndexFunc(m.v.Volumes, func(v placement.Volume) bool { return v.Entry.Volume == e.Volume })
 	for _, h := range e.InSync {
 		j := slices.IndexFunc(m.v.Nodes, func(n placement.Node) bool { return n.ID == h.Node })
-		if m.v.Nodes[j].Alive && m.v.Volumes[i].Bad(h) == "" {
+		if m.v.Nodes[j].Alive && m.v.Volumes[i].WhyBad(h) == "" {
 			out = append(out, h)
 		}
 	}
@@ -234,7 +234,7 @@ func (m *decisions) entries() {
 }
 
 func (m *decisions) settle() {
-	for _, s := range placement.Settle(m.v, placement.Settings{}) {
+	for _, s := range placement.Reconcile(m.v, placement.Settings{}) {
 		if s.Delete() {
 			m.t.Fatalf("volume %d is to be deleted: %s", s.Volume, s.Reason)
 		}
@@ -263,7 +263,7 @@ func (m *decisions) ask() {
 }
 
 func (m *decisions) drops() {
-	for _, d := range placement.Drops(m.old, m.cat.Volume) {
+	for _, d := range placement.PlanDrops(m.old, m.cat.Volume) {
 		e, _ := m.cat.Volume(d.Volume)
 		named := slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), func(h volume.Holder) bool { return h.Copy == d.Copy && h.Node != "" })
 		if d.Deleted || named || d.Epoch != e.Epoch || len(d.Keep) < e.Spec.Placement.Copies() || !slices.Equal(d.Keep, e.InSync) {

@@ -7,16 +7,16 @@ import (
 	"weedd/volume"
 )
 
-// Drops returns which of a node's strays it may delete (rule R14). These are copies of
+// PlanDrops returns which of a node's strays it may delete (rule R14). These are copies of
 // deleted volumes, and copies that an entry with enough copies in sync does not name.
 // Copies of forgotten volumes are set aside instead. entry returns the newest entry of a
 // volume. The node checks again before it deletes. SeaweedFS's files are only ever set
 // aside: here if their volume was deleted, else by LeftOvers.
-func Drops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []volume.Drop {
+func PlanDrops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []volume.Drop {
 	var out []volume.Drop
 	for _, s := range strays {
 		r := s.Report
-		if r.Copy == 0 && !(s.Deleted && (source(r) || r.Changed)) {
+		if r.Copy == 0 && !(s.Deleted && (canBeSource(r) || r.Changed)) {
 			continue
 		}
 		if s.Deleted {
@@ -24,7 +24,7 @@ func Drops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []volume
 			continue
 		}
 		e, ok := entry(r.Volume)
-		if !ok || e.Unsure || e.State == volume.StateNew || len(e.InSync) < e.Spec.Placement.Copies() || !spares(e) {
+		if !ok || e.Unsure || e.State == volume.StateNew || len(e.InSync) < e.Spec.Placement.Copies() || !allShardsInSync(e) {
 			continue
 		}
 		if _, named := e.Names(volume.Holder{Node: s.Node, Copy: r.Copy}); named {

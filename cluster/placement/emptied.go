@@ -10,57 +10,57 @@ import (
 )
 
 const (
-	// superBlock is the length of a .dat without records.
-	superBlock = 8
-	// proofTime is how long the copies of a closed volume have to prove that they are empty.
-	proofTime = 10 * time.Second
-	// firstUse is how long a new volume is kept for the upload that it was made for.
-	firstUse = 10 * time.Second
+	// superBlockSize is the length of a .dat without records.
+	superBlockSize = 8
+	// emptyProofTimeout is how long the copies of a closed volume have to prove that they are empty.
+	emptyProofTimeout = 10 * time.Second
+	// firstUseGrace is how long a new volume is kept for the upload that it was made for.
+	firstUseGrace = 10 * time.Second
 )
 
-// reopens reports whether vol is full, but has shrunk in a compaction and can take new files
+// shouldReopen reports whether vol is full, but has shrunk in a compaction and can take new files
 // again. A quarter of the limit must be free, so that it stays open for a while.
-func (p *plan) reopens(vol *Volume) bool {
+func (p *planner) shouldReopen(vol *Volume) bool {
 	e := vol.Entry
 	if e.State != volume.StateFull || e.Generation == 0 || e.Adopted() || e.Coding != nil || e.Form == volume.FormShards {
 		return false
 	}
 	h, _, _ := e.Holder(e.Primary)
-	r := vol.own(h)
+	r := vol.exactReport(h)
 	return r != nil && r.State == volume.CopyHealthy && r.Generation == e.Generation &&
-		r.Size <= p.set.VolumeLimit/4*3 && vol.young() && p.room(vol) > 0
+		r.Size <= p.settings.VolumeLimit/4*3 && vol.farFromExpiry() && p.spaceForNewFiles(vol) > 0
 }
 
-// empty reports whether the copy h is healthy and has no record.
-func (vol *Volume) empty(h volume.Holder) bool {
-	r := vol.own(h)
-	return r != nil && !vol.bad(h) && r.Size == superBlock && r.Generation == vol.Entry.Generation
+// isEmptyCopy reports whether the copy h is healthy and has no record.
+func (vol *Volume) isEmptyCopy(h volume.Holder) bool {
+	r := vol.exactReport(h)
+	return r != nil && !vol.isBad(h) && r.Size == superBlockSize && r.Generation == vol.Entry.Generation
 }
 
-// vacant reports whether all the copies that vol should have are in sync and empty.
-func (vol *Volume) vacant() bool {
+// allCopiesEmpty reports whether all the copies that vol should have are in sync and empty.
+func (vol *Volume) allCopiesEmpty() bool {
 	e := vol.Entry
 	return len(e.Joining) == 0 && len(e.InSync) >= e.Spec.Placement.Copies() &&
-		!slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return !vol.empty(h) })
+		!slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return !vol.isEmptyCopy(h) })
 }
 
-// vacating reports whether vol was closed because it is empty, not because its files expired.
-func (vol *Volume) vacating() bool {
+// closedAsEmpty reports whether vol was closed because it is empty, not because its files expired.
+func (vol *Volume) closedAsEmpty() bool {
 	e := vol.Entry
 	h, _, _ := e.Holder(e.Primary)
-	return e.State == volume.StateExpired && (e.Spec.TTL.IsZero() || vol.empty(h))
+	return e.State == volume.StateExpired && (e.Spec.TTL.IsZero() || vol.isEmptyCopy(h))
 }
 
-// vacated is aging for a volume that Vacate has closed. The volume is deleted once every copy
+// emptyTransition is aging for a volume that FreeSlots has closed. The volume is deleted once every copy
 // reports that it is empty in the epoch that accepts no writes. Earlier reports prove
 // nothing, because a write may have followed them. Without that proof it goes on.
-func (vol *Volume) vacated() (next volume.State, end bool, why string) {
+func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string) {
 	e := vol.Entry
 	earlier := func(c Copy) bool { return c.Report.Epoch != e.Epoch }
 	switch {
-	case vol.vacant() && vol.resting() && !slices.ContainsFunc(vol.Copies, earlier):
+	case vol.allCopiesEmpty() && vol.primaryStoppedWrites() && !slices.ContainsFunc(vol.Copies, earlier):
 		return e.State, true, "it is empty, and another volume needs its slots"
-	case vol.Age < proofTime && vol.size() <= superBlock:
+	case vol.InStateFor < emptyProofTimeout && vol.size() <= superBlockSize:
 		return e.State, false, ""
 	case e.Adopted():
 		next = volume.StateFull
@@ -70,36 +70,36 @@ func (vol *Volume) vacated() (next volume.State, end bool, why string) {
 	return next, false, "not all of its copies have confirmed that they are empty"
 }
 
-// Vacate frees slots for one volume of req, which does not fit now. It returns steps that
-// close as few empty volumes as it takes; Settle deletes those. It returns no steps and true
+// FreeSlots frees slots for one volume of req, which does not fit now. It returns steps that
+// close as few empty volumes as it takes; Reconcile deletes those. It returns no steps and true
 // if enough slots are about to be free, and false if empty volumes would not help. now is
 // the masters' time.
-func Vacate(v View, req GrowRequest, now time.Time) (steps []Step, helps bool) {
-	freed, all := soonFree(v), soonFree(v)
-	if _, err := freed.choose(req); err == nil {
+func FreeSlots(v View, req GrowRequest, now time.Time) (steps []Step, helps bool) {
+	freed, all := candidatesAfterDeletes(v), candidatesAfterDeletes(v)
+	if _, err := freed.chooseNodes(req); err == nil {
 		return nil, true
 	}
-	spare := all.spareVolumes(v, now)
-	for _, vol := range spare {
-		all.release(vol)
+	deletable := all.deletableEmptyVolumes(v, now)
+	for _, vol := range deletable {
+		all.releaseSlots(vol)
 	}
-	nodes, err := all.choose(req)
+	nodes, err := all.chooseNodes(req)
 	if err != nil {
 		return nil, false
 	}
-	for _, vol := range spare {
+	for _, vol := range deletable {
 		frees := func(c Copy) bool {
 			s := freed.byID[c.Node]
-			return slices.Contains(nodes, c.Node) && !s.room(req.Spec.Disk) && c.Report.Spec.Disk == req.Spec.Disk && s.takes(c.Report.Dir)
+			return slices.Contains(nodes, c.Node) && !s.hasFreeSlot(req.Spec.Disk) && c.Report.Spec.Disk == req.Spec.Disk && s.dirUsable(c.Report.Dir)
 		}
 		if !slices.ContainsFunc(vol.Copies, frees) {
 			continue
 		}
-		freed.release(vol)
+		freed.releaseSlots(vol)
 		d := &draft{vol: vol, next: *vol.Entry, renew: true}
 		d.next.State = volume.StateExpired
-		d.because("it is empty, and a new volume%s needs its slots", inCollection(req.Spec.Collection))
-		s, _ := d.step()
+		d.addReason("it is empty, and a new volume%s needs its slots", inCollection(req.Spec.Collection))
+		s, _ := d.toStep()
 		steps = append(steps, s)
 	}
 	return steps, true
@@ -112,25 +112,25 @@ func inCollection(name string) string {
 	return fmt.Sprintf(" of collection %q", name)
 }
 
-// soonFree is newSites, with the slots of volumes that are being deleted counted as free.
-func soonFree(v View) *sites {
-	c := newSites(v)
+// candidatesAfterDeletes is newCandidates, with the slots of volumes that are being deleted counted as free.
+func candidatesAfterDeletes(v View) *candidates {
+	c := newCandidates(v)
 	for _, s := range v.Strays {
 		if s.Deleted && s.Report.Copy != 0 {
-			c.releaseCopy(Copy{s.Node, s.Report})
+			c.releaseSlot(Copy{s.Node, s.Report})
 		}
 	}
 	for i := range v.Volumes {
-		if vol := &v.Volumes[i]; vol.vacating() && vol.vacant() {
-			c.release(vol)
+		if vol := &v.Volumes[i]; vol.closedAsEmpty() && vol.allCopiesEmpty() {
+			c.releaseSlots(vol)
 		}
 	}
 	return c
 }
 
-// spareVolumes lists the empty volumes that may be deleted, first those that get no new file
+// deletableEmptyVolumes lists the empty volumes that may be deleted, first those that get no new file
 // ids.
-func (c *sites) spareVolumes(v View, now time.Time) (spare []*Volume) {
+func (c *candidates) deletableEmptyVolumes(v View, now time.Time) (spare []*Volume) {
 	others := map[volume.ID]bool{} // files that no entry names may hold data
 	for _, s := range v.Strays {
 		others[s.Report.Volume] = true
@@ -140,9 +140,9 @@ func (c *sites) spareVolumes(v View, now time.Time) (spare []*Volume) {
 		vol := &v.Volumes[i]
 		e := vol.Entry
 		switch {
-		case !vol.vacant() || slices.ContainsFunc(e.InSync, down) || e.Unsure || e.Coding != nil:
+		case !vol.allCopiesEmpty() || slices.ContainsFunc(e.InSync, down) || e.Unsure || e.Coding != nil:
 		case !e.State.Changeable() || others[e.Volume]:
-		case e.Generation > 0 || now.Sub(time.Unix(e.Born, 0)).Abs() > firstUse:
+		case e.Generation > 0 || now.Sub(time.Unix(e.Born, 0)).Abs() > firstUseGrace:
 			spare = append(spare, vol)
 		}
 	}
@@ -158,20 +158,20 @@ func (c *sites) spareVolumes(v View, now time.Time) (spare []*Volume) {
 	return spare
 }
 
-// release counts the slots of a volume as free.
-func (c *sites) release(vol *Volume) {
+// releaseSlots counts the slots of a volume as free.
+func (c *candidates) releaseSlots(vol *Volume) {
 	for _, held := range vol.Copies {
-		c.releaseCopy(held)
+		c.releaseSlot(held)
 	}
 }
 
-func (c *sites) releaseCopy(held Copy) {
-	if s := c.byID[held.Node]; s != nil && s.takes(held.Report.Dir) {
-		s.free[held.Report.Spec.Disk]++
+func (c *candidates) releaseSlot(held Copy) {
+	if s := c.byID[held.Node]; s != nil && s.dirUsable(held.Report.Dir) {
+		s.freeSlots[held.Report.Spec.Disk]++
 	}
 }
 
-// takes reports whether a free slot in the directory could be used.
-func (s *site) takes(dir string) bool {
+// dirUsable reports whether a free slot in the directory could be used.
+func (s *candidate) dirUsable(dir string) bool {
 	return !s.Drain.Has(dir) && slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Dir == dir && d.Fenced == "" && !d.Missing })
 }

@@ -20,10 +20,10 @@ func emptied(id volume.ID, state volume.State, on ...volume.NodeID) placement.Vo
 	return v
 }
 
-// nextState returns the state that Settle gives v, "delete", or "" for no step.
+// nextState returns the state that Reconcile gives v, "delete", or "" for no step.
 func nextState(v placement.Volume) (got string) {
 	view := placement.View{Nodes: nodes("a/r/1", "a/r/2"), Volumes: []placement.Volume{v}}
-	for _, s := range placement.Settle(view, placement.Settings{VolumeLimit: 1000}) {
+	for _, s := range placement.Reconcile(view, placement.Settings{VolumeLimit: 1000}) {
 		if got = "delete"; !s.Delete() {
 			got = string(s.Change.Next.State)
 		}
@@ -34,7 +34,9 @@ func nextState(v placement.Volume) (got string) {
 func TestAVolumeThatCompactionHasShrunkIsOpenedAgain(t *testing.T) {
 	t.Parallel()
 	aged := func(old, idle time.Duration) func(*placement.Volume) {
-		return func(v *placement.Volume) { v.Entry.Spec.TTL, v.Old, v.Idle = volume.TTL{Count: 2, Unit: 2}, old, idle }
+		return func(v *placement.Volume) {
+			v.Entry.Spec.TTL, v.SinceCreated, v.SinceLastWrite = volume.TTL{Count: 2, Unit: 2}, old, idle
+		}
 	}
 	for name, tt := range map[string]struct {
 		change func(*placement.Volume)
@@ -85,7 +87,7 @@ func TestAClosedVolumeIsDeletedOnlyIfEveryCopyIsProvedEmpty(t *testing.T) {
 		if got := nextState(v); got != tt.want {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
 		}
-		if v.Age = time.Minute; tt.want == "" && nextState(v) != "open" {
+		if v.InStateFor = time.Minute; tt.want == "" && nextState(v) != "open" {
 			t.Errorf("%s: it stays closed", name)
 		}
 	}
@@ -119,7 +121,7 @@ func TestEmptyVolumesGiveUpTheirSlots(t *testing.T) {
 			Volumes: []placement.Volume{emptied(1, volume.StateOpen, "1", "2"), emptied(2, volume.StateFull, "1", "2")}}
 		view.Nodes[0].Disks[0].Used, view.Nodes[1].Disks[0].Used = 2, 2
 		tt.change(&view)
-		steps, helps := placement.Vacate(view, placement.GrowRequest{Spec: volume.Spec{Collection: "other", Placement: 1}}, now)
+		steps, helps := placement.FreeSlots(view, placement.GrowRequest{Spec: volume.Spec{Collection: "other", Placement: 1}}, now)
 		closed := []volume.ID{}
 		for _, s := range steps {
 			if closed = append(closed, s.Volume); s.Delete() || !s.Change.Renew || s.Change.Next.State != volume.StateExpired {

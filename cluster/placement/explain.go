@@ -14,34 +14,34 @@ import (
 	"weedd/volume"
 )
 
-// Explain reports what the leader sees of a volume, what Settle proposes now, and what the
+// Explain reports what the leader sees of a volume, what Reconcile proposes now, and what the
 // volume waits for. It returns false if v does not show the volume.
-func Explain(v View, set Settings, id volume.ID) (cluster.Explanation, bool) {
+func Explain(v View, settings Settings, id volume.ID) (cluster.Explanation, bool) {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
 	if i < 0 {
 		return cluster.Explanation{}, false
 	}
 	var step *Step
-	for _, s := range Settle(v, set) {
+	for _, s := range Reconcile(v, settings) {
 		if s.Volume == id {
 			step = &s
 		}
 	}
-	return newPlan(v, set).explain(&v.Volumes[i], step), true
+	return newPlanner(v, settings).explain(&v.Volumes[i], step), true
 }
 
 // ExplainAll is Explain for the volumes that are not as they should be, by rising id. It
 // returns at most limit of them, and how many more there are.
-func ExplainAll(v View, set Settings, limit int) (out []cluster.Explanation, more int) {
+func ExplainAll(v View, settings Settings, limit int) (out []cluster.Explanation, more int) {
 	steps := map[volume.ID]*Step{}
-	for _, s := range Settle(v, set) {
+	for _, s := range Reconcile(v, settings) {
 		steps[s.Volume] = &s
 	}
 	volumes := slices.Clone(v.Volumes)
 	slices.SortFunc(volumes, func(a, b Volume) int { return cmp.Compare(a.Entry.Volume, b.Entry.Volume) })
-	p := newPlan(v, set)
+	p := newPlanner(v, settings)
 	for i := range volumes {
-		if steps[volumes[i].Entry.Volume] == nil && p.calm(&volumes[i]) {
+		if steps[volumes[i].Entry.Volume] == nil && p.needsNothing(&volumes[i]) {
 			continue
 		}
 		if len(out) == limit {
@@ -53,7 +53,7 @@ func ExplainAll(v View, set Settings, limit int) (out []cluster.Explanation, mor
 	return out, more
 }
 
-func (p *plan) explain(vol *Volume, step *Step) cluster.Explanation {
+func (p *planner) explain(vol *Volume, step *Step) cluster.Explanation {
 	e := cluster.Explanation{Entry: *vol.Entry}
 	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
 		for _, h := range hs {
@@ -64,7 +64,7 @@ func (p *plan) explain(vol *Volume, step *Step) cluster.Explanation {
 			case i == 1:
 				role = "joining"
 			}
-			e.Copies = append(e.Copies, cluster.ExplainedCopy{Holder: h, Role: role, State: p.stateOf(vol, h)})
+			e.Copies = append(e.Copies, cluster.ExplainedCopy{Holder: h, Role: role, State: p.describeCopy(vol, h)})
 		}
 	}
 	switch {
@@ -74,20 +74,20 @@ func (p *plan) explain(vol *Volume, step *Step) cluster.Explanation {
 		next := step.Change.Next
 		e.Next, e.Why = &next, step.Reason
 	default:
-		e.Waits = p.waits(vol)
+		e.Waits = p.waitReasons(vol)
 	}
 	return e
 }
 
-// stateOf describes in words what is seen of copy h.
-func (p *plan) stateOf(vol *Volume, h volume.Holder) string {
-	r, bad := vol.of(h), vol.Bad(h)
+// describeCopy describes in words what is seen of copy h.
+func (p *planner) describeCopy(vol *Volume, h volume.Holder) string {
+	r, bad := vol.reportFor(h), vol.WhyBad(h)
 	inSync, _ := vol.Entry.Names(h)
-	state := cluster.JudgeCopy(h, inSync, p.alive(h), bad, r)
+	state := cluster.JudgeCopy(h, inSync, p.isAlive(h), bad, r)
 	parts := []string{string(state)}
 	switch {
 	case state == cluster.CopyAway:
-		parts[0] += fmt.Sprintf(" for %v", p.away(h).Round(time.Second))
+		parts[0] += fmt.Sprintf(" for %v", p.awayFor(h).Round(time.Second))
 	case state == cluster.CopyUnusable:
 		parts[0] += ": " + bad
 	case r != nil && r.Copy == h.Copy:
@@ -102,91 +102,91 @@ func (p *plan) stateOf(vol *Volume, h volume.Holder) string {
 	switch {
 	case p.beingDrained(vol, h):
 		parts = append(parts, "being drained")
-	case p.leaving(vol, h):
+	case p.isLeaving(vol, h):
 		parts = append(parts, "being moved")
 	}
 	return strings.Join(parts, "; ")
 }
 
-// AllIsWell is the text for a volume that waits for nothing.
-const AllIsWell = "nothing to do: the volume is healthy"
+// NothingToDo is the text for a volume that waits for nothing.
+const NothingToDo = "nothing to do: the volume is healthy"
 
-// waits says why nothing is proposed for a volume.
-func (p *plan) waits(vol *Volume) (out []string) {
-	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+// waitReasons says why nothing is proposed for a volume.
+func (p *planner) waitReasons(vol *Volume) (out []string) {
+	addf := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	e := vol.Entry
 	if e.Unsure {
-		_, _, why := p.newest(vol)
-		say("%s", why)
+		_, _, why := p.newestCopy(vol)
+		addf("%s", why)
 		return out
 	}
 	if e.Fork != nil {
-		what, _ := vol.Merging()
-		say("%s; weedd merge %d ends that (rule R25)", what, e.Volume)
+		what, _ := vol.ForkStatus()
+		addf("%s; weedd merge %d ends that (rule R25)", what, e.Volume)
 		return out
 	}
 	if e.Adopting() {
-		say("node %s is adopting it from SeaweedFS's files, which serve reads meanwhile", e.Primary)
+		addf("node %s is adopting it from SeaweedFS's files, which serve reads meanwhile", e.Primary)
 		return out
 	}
 	if e.State == volume.StateNew {
-		say("it is new and opens when all its holders have reported their copies")
+		addf("it is new and opens when all its holders have reported their copies")
 		return out
 	}
 	if e.State == volume.StateReadOnly {
-		say("%s", vol.WhyReadOnly())
+		addf("%s", vol.WhyReadOnly())
 	}
-	if !p.ledBy(vol) {
-		say("no copy in sync can be reached, and no other copy may become the primary, however much data it has (rule R7), so the volume waits; if all copies in sync are permanently lost, weedd promote continues with another copy and shows what is lost; if there is no other copy, weedd forget deletes the volume")
+	if !p.hasLivePrimary(vol) {
+		addf("no copy in sync can be reached, and no other copy may become the primary, however much data it has (rule R7), so the volume waits; if all copies in sync are permanently lost, weedd promote continues with another copy and shows what is lost; if there is no other copy, weedd forget deletes the volume")
 		return out
 	}
 	if e.Coding != nil {
-		return append(out, p.waitsCoded(vol)...)
+		return append(out, p.shardWaitReasons(vol)...)
 	}
-	d := &draft{plan: p, vol: vol, next: *e}
+	d := &draft{planner: p, vol: vol, next: *e}
 	if e.Before != nil {
-		say("%s", d.changing())
+		addf("%s", d.describeReplicationChange())
 	}
 	holders := slices.Concat(e.InSync, e.Joining)
-	var kept []volume.NodeID
-	stay := 0
+	var staying []volume.NodeID
+	stayingInSync := 0
 	for _, h := range holders {
 		inSync, _ := e.Names(h)
 		switch {
-		case p.overdue(h):
-		case p.leaving(vol, h):
+		case p.isOverdue(h):
+		case p.isLeaving(vol, h):
 			if h.Node == e.Primary {
-				say("%s; that copy is the primary, and hands over once enough other copies are in sync", d.whyGone(h))
+				addf("%s; that copy is the primary, and hands over once enough other copies are in sync", d.whyReplaced(h))
 			}
 		default:
-			kept = append(kept, h.Node)
+			staying = append(staying, h.Node)
 			if inSync {
-				stay++
+				stayingInSync++
 			}
 		}
-		switch r := vol.report(h.Node); {
-		case !p.alive(h) && !p.overdue(h) && !p.leaving(vol, h):
-			say("node %s has been down for %v; after %v its copy is rebuilt elsewhere", h.Node, p.away(h).Round(time.Second), p.set.RepairAfter)
-		case !inSync && p.alive(h) && r != nil && r.Copy == h.Copy:
-			say("the copy on node %s is catching up: %d of %d bytes", h.Node, r.Size, vol.size())
-		case !inSync && p.alive(h):
-			say("node %s has not created its copy yet", h.Node)
+		switch r := vol.reportFrom(h.Node); {
+		case !p.isAlive(h) && !p.isOverdue(h) && !p.isLeaving(vol, h):
+			addf("node %s has been down for %v; after %v its copy is rebuilt elsewhere", h.Node, p.awayFor(h).Round(time.Second), p.settings.RepairAfter)
+		case !inSync && p.isAlive(h) && r != nil && r.Copy == h.Copy:
+			addf("the copy on node %s is catching up: %d of %d bytes", h.Node, r.Size, vol.size())
+		case !inSync && p.isAlive(h):
+			addf("node %s has not created its copy yet", h.Node)
 		}
 	}
-	if vol.DeadDamage() {
-		say("a deleted file has a damaged record; no copy can join until a compaction has removed it; if automatic compaction is off, use /vol/vacuum")
-	} else if e.State != volume.StateExpired && len(kept) < e.Spec.Placement.Copies() {
-		if _, ok := d.newHome(kept, holders); ok {
-			say("a new copy joins when others are done: a node builds at most %s at a time", volume.Count(p.set.RepairCopies, "copy"))
+	if vol.HasDeadDamage() {
+		addf("a deleted file has a damaged record; no copy can join until a compaction has removed it; if automatic compaction is off, use /vol/vacuum")
+	} else if e.State != volume.StateExpired && len(staying) < e.Spec.Placement.Copies() {
+		if _, ok := d.chooseNodeForCopy(staying, holders); ok {
+			addf("a new copy joins when others are done: a node builds at most %s at a time", volume.Count(p.settings.RepairCopies, "copy"))
 		} else {
-			say("no other node can take a copy: %s", d.noHome(kept, holders))
+			addf("no other node can take a copy: %s", d.whyNoNodeFits(staying, holders))
 		}
 	}
-	if r := vol.report(e.Primary); r != nil && r.Lost > 0 {
-		say("damaged shards have cost %d of its files, which stay marked as lost until they are deleted or uploaded again: %s", r.Lost, r.LostFiles)
+	if r := vol.reportFrom(e.Primary); r != nil && r.Lost > 0 {
+		addf("damaged shards have cost %d of its files, which stay marked as lost until they are deleted or uploaded again: %s", r.Lost, r.LostFiles)
 	}
 	if len(out) == 0 {
-		say(AllIsWell)
+		addf(NothingToDo)
 	}
 	return out
 }
@@ -194,7 +194,7 @@ func (p *plan) waits(vol *Volume) (out []string) {
 // size returns the length of the volume as its primary reports it, or else the greatest
 // that any copy reports.
 func (vol *Volume) size() (n int64) {
-	if r := vol.report(vol.Entry.Primary); r != nil && r.Size > 0 {
+	if r := vol.reportFrom(vol.Entry.Primary); r != nil && r.Size > 0 {
 		return r.Size
 	}
 	for _, c := range vol.Copies {
@@ -203,8 +203,8 @@ func (vol *Volume) size() (n int64) {
 	return n
 }
 
-// noHome says for each node why it cannot take a copy in addition to those on kept.
-func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
+// whyNoNodeFits says for each node why it cannot take a copy in addition to those on kept.
+func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) string {
 	var why []string
 	for _, s := range d.all {
 		reason := ""
@@ -219,13 +219,13 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 			reason = "is being drained"
 		case !s.Ready:
 			reason = "is not ready"
-		case slices.Contains(s.Blocked, d.next.Volume) || d.blocked(s.ID, &d.next):
+		case slices.Contains(s.Blocked, d.next.Volume) || d.blockedByForeign(s.ID, &d.next):
 			reason = "has another program's files with this volume number"
-		case !d.fits(d.next.Spec.Placement, append(slices.Clip(kept), s.ID)):
+		case !d.fitsPlacement(d.next.Spec.Placement, append(slices.Clip(staying), s.ID)):
 			reason = fmt.Sprintf("is in the wrong location (%s) for placement %s", s.zone(), d.next.Spec.Placement)
-		case !s.room(d.diskOf(s, &d.next)):
-			reason = "has no space: " + s.whyFull(d.diskOf(s, &d.next))
-		case s.joining >= d.set.RepairCopies:
+		case !s.hasFreeSlot(d.diskTypeOf(s, &d.next)):
+			reason = "has no space: " + s.whyFull(d.diskTypeOf(s, &d.next))
+		case s.joining >= d.settings.RepairCopies:
 			reason = "is already building " + volume.Count(s.joining, "copy")
 		default:
 			continue
@@ -238,24 +238,24 @@ func (d *draft) noHome(kept []volume.NodeID, holders []volume.Holder) string {
 	return strings.Join(why, "; ")
 }
 
-// Outstanding returns what has yet to be copied until every volume has as many copies in
+// OutstandingRepairs returns what has yet to be copied until every volume has as many copies in
 // sync as asked for, on nodes where they may stay. It counts neither copies on nodes that
-// have been down for less than RepairAfter, nor what Moving lists.
-func Outstanding(v View, set Settings) (w cluster.ViewWork) {
-	p := newPlan(v, set)
+// have been down for less than RepairAfter, nor what MovesUnderWay lists.
+func OutstandingRepairs(v View, settings Settings) (w cluster.ViewWork) {
+	p := newPlanner(v, settings)
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		e := vol.Entry
-		if e.State == volume.StateNew || e.State == volume.StateExpired || p.calm(vol) {
+		if e.State == volume.StateNew || e.State == volume.StateExpired || p.needsNothing(vol) {
 			continue
 		}
 		if e.Coding != nil {
-			w.Copies, w.Bytes = p.unmade(vol, w.Copies, w.Bytes)
+			w.Copies, w.Bytes = p.addMissingShards(vol, w.Copies, w.Bytes)
 			continue
 		}
 		need := e.Spec.Placement.Copies()
 		for _, h := range e.InSync {
-			if !vol.bad(h) && !p.overdue(h) && !p.beingDrained(vol, h) {
+			if !vol.isBad(h) && !p.isOverdue(h) && !p.beingDrained(vol, h) {
 				need--
 			}
 		}
@@ -265,7 +265,7 @@ func Outstanding(v View, set Settings) (w cluster.ViewWork) {
 			}
 			need--
 			w.Copies++
-			w.Bytes += vol.lacks(h)
+			w.Bytes += vol.bytesToCatchUp(h)
 		}
 		w.Copies += max(need, 0)
 		w.Bytes += int64(max(need, 0)) * vol.size()
@@ -274,61 +274,61 @@ func Outstanding(v View, set Settings) (w cluster.ViewWork) {
 	return w
 }
 
-// Moving lists the copies that are on their way from one disk to another.
-func Moving(v View) (out []cluster.ViewMove) {
+// MovesUnderWay lists the copies that are on their way from one disk to another.
+func MovesUnderWay(v View) (out []cluster.ViewMove) {
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		e := vol.Entry
 		for i, from := range e.Leaving {
-			m := cluster.ViewMove{Volume: e.Volume, From: from.Node, FromDir: vol.dir(from), UnderWay: true}
+			m := cluster.ViewMove{Volume: e.Volume, From: from.Node, FromDir: vol.dirOf(from), UnderWay: true}
 			to := e.InSync[len(e.InSync)-1] // it joined last, and the other has yet to leave
 			if i < len(e.Joining) {
 				to = e.Joining[i]
-				m.Bytes = vol.lacks(to)
+				m.Bytes = vol.bytesToCatchUp(to)
 			}
-			m.To, m.ToDir = to.Node, vol.dir(to)
+			m.To, m.ToDir = to.Node, vol.dirOf(to)
 			out = append(out, m)
 		}
 	}
 	return out
 }
 
-// dir returns the directory of copy h, or "" if it is not known.
-func (vol *Volume) dir(h volume.Holder) string {
-	if r := vol.of(h); r != nil && r.Copy == h.Copy {
+// dirOf returns the directory of copy h, or "" if it is not known.
+func (vol *Volume) dirOf(h volume.Holder) string {
+	if r := vol.reportFor(h); r != nil && r.Copy == h.Copy {
 		return r.Dir
 	}
 	return ""
 }
 
-// lacks returns how many bytes the joining copy h still needs.
-func (vol *Volume) lacks(h volume.Holder) int64 {
-	if r := vol.of(h); r != nil && r.Copy == h.Copy && r.Generation == vol.Entry.Generation {
+// bytesToCatchUp returns how many bytes the joining copy h still needs.
+func (vol *Volume) bytesToCatchUp(h volume.Holder) int64 {
+	if r := vol.reportFor(h); r != nil && r.Copy == h.Copy && r.Generation == vol.Entry.Generation {
 		return max(vol.size()-r.Size, 0)
 	}
 	return vol.size()
 }
 
-// Drains returns the progress of the drains.
-func Drains(v View, set Settings, drains []catalog.Drain) (out []cluster.ViewDrain) {
+// DrainProgress returns the progress of the drains.
+func DrainProgress(v View, settings Settings, drains []catalog.Drain) (out []cluster.ViewDrain) {
 	for _, w := range drains {
-		out = append(out, newPlan(v, set).drained(v, w))
+		out = append(out, newPlanner(v, settings).drainProgress(v, w))
 	}
 	return out
 }
 
-func (p *plan) drained(v View, w catalog.Drain) cluster.ViewDrain {
+func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 	d := cluster.ViewDrain{Node: w.Node, Dir: w.Dir}
-	there := func(r *volume.CopyReport) bool { return w.Dir == "" || r.Dir == w.Dir }
+	inDrain := func(r *volume.CopyReport) bool { return w.Dir == "" || r.Dir == w.Dir }
 	for i := range v.Volumes {
 		vol := &v.Volumes[i]
 		h, _, ok := vol.Entry.Holder(w.Node)
-		if !ok || w.Dir != "" && vol.elsewhere(h, w.Dir) {
+		if !ok || w.Dir != "" && vol.isOutsideDir(h, w.Dir) {
 			continue
 		}
 		d.Work.Copies++
-		d.Work.Bytes += vol.kept(h)
-		if why := p.stuckAt(vol); why != "" {
+		d.Work.Bytes += vol.expectedBytes(h)
+		if why := p.whyNoDestination(vol); why != "" {
 			if d.Stuck++; d.Why == "" {
 				d.Why = fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
 			}
@@ -336,8 +336,8 @@ func (p *plan) drained(v View, w catalog.Drain) cluster.ViewDrain {
 	}
 	for _, s := range v.Strays {
 		switch {
-		case s.Node != w.Node || !there(s.Report):
-		case p.decodes(v, s): // it goes when the volume is whole without it
+		case s.Node != w.Node || !inDrain(s.Report):
+		case p.shardsAwaitAdoption(v, s): // it goes when the volume is whole without it
 			d.Work.Copies++
 			d.Work.Bytes += s.Report.Shards.Length * int64(bits.OnesCount32(s.Report.Shards.Here))
 		case s.Report.Copy == 0:
@@ -347,51 +347,51 @@ func (p *plan) drained(v View, w catalog.Drain) cluster.ViewDrain {
 		}
 	}
 	d.Work.Seconds = -1
-	d.Done = d.Work.Copies == 0 && d.Dropping == 0 && p.tells(w)
+	d.Done = d.Work.Copies == 0 && d.Dropping == 0 && p.drainStateKnown(w)
 	return d
 }
 
-// elsewhere reports whether the copy of h is known not to be in dir.
-func (vol *Volume) elsewhere(h volume.Holder, dir string) bool {
-	r := vol.report(h.Node)
+// isOutsideDir reports whether the copy of h is known not to be in dir.
+func (vol *Volume) isOutsideDir(h volume.Holder, dir string) bool {
+	r := vol.reportFrom(h.Node)
 	return r != nil && (r.Dir != dir || r.Copy != h.Copy)
 }
 
-// tells reports whether it is known what is left in the place that w drains, because the
+// drainStateKnown reports whether it is known what is left in the place that w drains, because the
 // node has reported to this leader. If w drains a whole node that is down, nothing there is
 // waited for.
-func (p *plan) tells(w catalog.Drain) bool {
+func (p *planner) drainStateKnown(w catalog.Drain) bool {
 	n := p.byID[w.Node]
 	return n != nil && n.Told || w.Dir == "" && (n == nil || !n.Alive)
 }
 
-// stuckAt says why a copy that is to be replaced has no other place; "" if it has one, or
+// whyNoDestination says why a copy that is to be replaced has no other place; "" if it has one, or
 // will have one when other copies are done.
-func (p *plan) stuckAt(vol *Volume) string {
+func (p *planner) whyNoDestination(vol *Volume) string {
 	e := vol.Entry
 	holders := slices.Concat(e.InSync, e.Joining)
-	var kept []volume.NodeID
+	var staying []volume.NodeID
 	for _, h := range holders {
-		if !p.overdue(h) && !p.leaving(vol, h) {
-			kept = append(kept, h.Node)
+		if !p.isOverdue(h) && !p.isLeaving(vol, h) {
+			staying = append(staying, h.Node)
 		}
 	}
 	switch {
 	case e.Coding != nil:
-		return p.stuckShards(vol)
-	case e.State == volume.StateNew || len(kept) >= e.Spec.Placement.Copies():
+		return p.whyShardsStuck(vol)
+	case e.State == volume.StateNew || len(staying) >= e.Spec.Placement.Copies():
 		return ""
-	case !p.ledBy(vol):
+	case !p.hasLivePrimary(vol):
 		return "no copy in sync can be reached"
 	}
-	patient := *p
-	patient.set.RepairCopies = math.MaxInt // a busy node will be free later
-	d := &draft{plan: &patient, vol: vol, next: *e}
-	if _, ok := d.newHome(kept, holders); ok {
+	unlimited := *p
+	unlimited.settings.RepairCopies = math.MaxInt // a busy node will be free later
+	d := &draft{planner: &unlimited, vol: vol, next: *e}
+	if _, ok := d.chooseNodeForCopy(staying, holders); ok {
 		return ""
 	}
-	if _, ok := d.within(kept); ok {
+	if _, ok := d.findMoveWithinNode(staying); ok {
 		return ""
 	}
-	return "no other node can take a copy: " + d.noHome(kept, holders)
+	return "no other node can take a copy: " + d.whyNoNodeFits(staying, holders)
 }

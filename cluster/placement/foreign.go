@@ -15,9 +15,9 @@ type NotAdopted struct {
 	Refused bool   // Adoptions refused it
 }
 
-// Foreign lists the volumes that are not adopted, by rising id. entry looks a volume up in
-// the catalog, and refused has the reasons for which Adoptions refused volumes.
-func Foreign(strays []Stray, entry func(volume.ID) (*volume.Entry, bool), set Settings, refused map[volume.ID]string) (out []NotAdopted) {
+// ListNotAdopted lists the volumes that are not adopted, by rising id. entry looks a volume up in
+// the catalog, and refused has the reasons for which PlanAdoptions refused volumes.
+func ListNotAdopted(strays []Stray, entry func(volume.ID) (*volume.Entry, bool), settings Settings, refused map[volume.ID]string) (out []NotAdopted) {
 	found := map[volume.ID]*Volume{}
 	for _, s := range strays {
 		r := s.Report
@@ -33,24 +33,24 @@ func Foreign(strays []Stray, entry func(volume.ID) (*volume.Entry, bool), set Se
 		vol.Copies = append(vol.Copies, Copy{s.Node, r})
 	}
 	for id, vol := range found {
-		out = append(out, NotAdopted{*vol, vol.whyForeign(set, refused[id]), refused[id] != ""})
+		out = append(out, NotAdopted{*vol, vol.whyNotAdopted(settings, refused[id]), refused[id] != ""})
 	}
 	slices.SortFunc(out, func(a, b NotAdopted) int { return cmp.Compare(a.Entry.Volume, b.Entry.Volume) })
 	return out
 }
 
-// Coded reports whether the volume exists only as shards.
-func (vol *Volume) Coded() bool {
+// OnlyInShards reports whether the volume exists only as shards.
+func (vol *Volume) OnlyInShards() bool {
 	return !slices.ContainsFunc(vol.Copies, func(c Copy) bool { return c.Report.Shards.Data == 0 })
 }
 
-// whyForeign says why a volume is not adopted, and how to get it adopted.
-func (vol *Volume) whyForeign(set Settings, refused string) string {
+// whyNotAdopted says why a volume is not adopted, and how to get it adopted.
+func (vol *Volume) whyNotAdopted(settings Settings, refused string) string {
 	marked := slices.ContainsFunc(vol.Copies, func(c Copy) bool { return c.Report.Marked })
 	switch {
-	case refused == "" && vol.Coded():
+	case refused == "" && vol.OnlyInShards():
 		return "SeaweedFS has erasure-coded it, and it stays in those shards while none is missing; every node can read and delete its files"
-	case set.NoAdopt:
+	case settings.NoAdopt:
 		return "master.adopt is false, so it is read-only; to adopt it, set master.adopt = true on all masters and restart them"
 	case refused != "":
 		return refused

@@ -28,7 +28,7 @@ func TestWhyVolumesAreNotAdopted(t *testing.T) {
 		false: {"about to be adopted", "weedd readonly --undo 2", "erasure-coded", "cookies differ"},
 		true:  {"master.adopt", "master.adopt", "erasure-coded", "master.adopt"},
 	} {
-		got := Foreign(strays, entry, Settings{NoAdopt: keep}, refused)
+		got := ListNotAdopted(strays, entry, Settings{NoAdopt: keep}, refused)
 		if len(got) != len(want) {
 			t.Fatalf("%d volumes: %+v", len(got), got)
 		}

@@ -14,10 +14,10 @@ import (
 // not exist, that may have a usable copy on an alive node, or that the masters settle by
 // themselves. The nodes set the files of failed copies aside.
 func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
-	p := newPlan(v, Settings{})
-	err = eachNamed(v, ids, func(vol *Volume) (why string) {
-		if why = p.mayHave(vol); why == "" {
-			out = append(out, p.explain(vol, &Step{Volume: vol.Entry.Volume, Reason: p.givenUp(vol)}))
+	p := newPlanner(v, Settings{})
+	err = forEachVolume(v, ids, func(vol *Volume) (why string) {
+		if why = p.whyNotForgettable(vol); why == "" {
+			out = append(out, p.explain(vol, &Step{Volume: vol.Entry.Volume, Reason: p.describeLoss(vol)}))
 		}
 		return why
 	})
@@ -27,11 +27,11 @@ func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	return out, nil
 }
 
-// mayHave says why vol may not be forgotten; "" if no node that is there has a usable copy.
-func (p *plan) mayHave(vol *Volume) string {
+// whyNotForgettable says why vol may not be forgotten; "" if no node that is there has a usable copy.
+func (p *planner) whyNotForgettable(vol *Volume) string {
 	e := vol.Entry
-	fresh := e.State == volume.StateNew && !e.Unsure
-	if fresh && !e.Adopted() {
+	isNew := e.State == volume.StateNew && !e.Unsure
+	if isNew && !e.Adopted() {
 		return "it is new and has no files; the masters open or delete it automatically"
 	}
 	for _, s := range p.all {
@@ -44,7 +44,7 @@ func (p *plan) mayHave(vol *Volume) string {
 		strays = append(strays, Stray{Node: c.Node, Report: c.Report})
 	}
 	for _, s := range strays {
-		if s.Report.Generation > e.Generation && p.alive(volume.Holder{Node: s.Node}) {
+		if s.Report.Generation > e.Generation && p.isAlive(volume.Holder{Node: s.Node}) {
 			return fmt.Sprintf("node %s has a copy that is newer than the masters' decisions; weedd recover makes it usable", s.Node)
 		}
 	}
@@ -52,15 +52,15 @@ func (p *plan) mayHave(vol *Volume) string {
 		return ""
 	}
 	for _, h := range e.InSync {
-		if p.alive(h) && !vol.bad(h) {
-			return fmt.Sprintf("node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first", h.Node, p.stateOf(vol, h))
+		if p.isAlive(h) && !vol.isBad(h) {
+			return fmt.Sprintf("node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first", h.Node, p.describeCopy(vol, h))
 		}
 	}
 	for _, s := range strays {
 		r := s.Report
-		is := r.State == volume.CopyHealthy && (r.Copy != 0 || fresh) // a fresh volume is made from SeaweedFS's files, so these count
+		usable := r.State == volume.CopyHealthy && (r.Copy != 0 || isNew) // a fresh volume is made from SeaweedFS's files, so these count
 		// A copy that has missed a compaction cannot be promoted (rule R13). It will be set aside.
-		if is && r.Generation >= e.Generation && p.alive(volume.Holder{Node: s.Node}) {
+		if usable && r.Generation >= e.Generation && p.isAlive(volume.Holder{Node: s.Node}) {
 			return fmt.Sprintf("node %s is up and has a copy, which is %s: weedd promote may be able to use it; to abandon that copy too, stop weedd on that node first", s.Node, r.State)
 		}
 	}
@@ -69,30 +69,30 @@ func (p *plan) mayHave(vol *Volume) string {
 
 // tooFewShards reports whether the copies on alive nodes have nothing but shards, and too few
 // of them to read the volume. Such copies do not keep a volume from being forgotten.
-func (p *plan) tooFewShards(vol *Volume, copies []Stray) bool {
-	if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.alive(h) && !vol.lost(h) && vol.own(h) == nil }) {
+func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
+	if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.isAlive(h) && !vol.isLost(h) && vol.exactReport(h) == nil }) {
 		return false // not heard yet
 	}
-	var made volume.Shards
+	var encoding volume.Shards
 	here := uint32(0)
 	for _, c := range copies {
 		switch r := c.Report; {
-		case r.State == volume.CopyLost || !p.alive(volume.Holder{Node: c.Node}):
+		case r.State == volume.CopyLost || !p.isAlive(volume.Holder{Node: c.Node}):
 		case r.Copy != 0 && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0: // it waits for shards to be built from
-		case whole(r):
+		case hasPrefix(r):
 			return false
 		default:
-			made, here = r.Shards, here|r.Shards.Here
+			encoding, here = r.Shards, here|r.Shards.Here
 		}
 	}
-	return made.Data > 0 && !made.Enough(here)
+	return encoding.Data > 0 && !encoding.Enough(here)
 }
 
-// givenUp says what is lost with vol, as far as it is known.
-func (p *plan) givenUp(vol *Volume) string {
+// describeLoss says what is lost with vol, as far as it is known.
+func (p *planner) describeLoss(vol *Volume) string {
 	var copies []string
 	for _, h := range vol.Entry.InSync {
-		copies = append(copies, fmt.Sprintf("the copy on node %s (%s)", h.Node, p.stateOf(vol, h)))
+		copies = append(copies, fmt.Sprintf("the copy on node %s (%s)", h.Node, p.describeCopy(vol, h)))
 	}
 	had := "its contents are unknown"
 	var last volume.CopyReport

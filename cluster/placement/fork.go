@@ -7,44 +7,44 @@ import (
 	"weedd/volume"
 )
 
-// askHeir makes the copy the primary that has more than the present one (rule R25). A primary
+// grantYieldToLonger makes the copy the primary that has more than the present one (rule R25). A primary
 // that is proven to lack committed records leaves the copies in sync.
 //
 // If the heir is down, the volume waits for it: briefly if it is merely longer, and else until
 // it counts as lost. Then renew says that the primary goes on in a new epoch.
-func (d *draft) askHeir(ask volume.Ask) (renew bool, err error) {
-	d.set = d.set.WithDefaults()
-	switch h := ask.Heir; {
-	case h == ask.From || !slices.Contains(d.next.InSync, h):
+func (d *draft) grantYieldToLonger(req volume.Ask) (renew bool, err error) {
+	d.settings = d.settings.WithDefaults()
+	switch h := req.Heir; {
+	case h == req.From || !slices.Contains(d.next.InSync, h):
 		return false, fmt.Errorf("%w: volume %d: copy %s on node %s is not another copy in sync", volume.ErrBadRequest, d.next.Volume, h.Copy, h.Node)
-	case d.live(h):
-	case d.vol.bad(h), d.overdue(h), !ask.Proven && d.away(h) > d.set.NewTimeout:
+	case d.isLive(h):
+	case d.vol.isBad(h), d.isOverdue(h), !req.Proven && d.awayFor(h) > d.settings.NewTimeout:
 		return true, nil
 	default:
 		return false, fmt.Errorf("%w: volume %d: node %s has more of it, and appears to be down", volume.ErrUnavailable, d.next.Volume, h.Node)
 	}
-	d.next.Primary = ask.Heir.Node
-	if ask.Proven {
-		d.next.InSync = slices.DeleteFunc(d.next.InSync, func(h volume.Holder) bool { return h == ask.From })
-		d.rejoin(ask.From)
+	d.next.Primary = req.Heir.Node
+	if req.Proven {
+		d.next.InSync = slices.DeleteFunc(d.next.InSync, func(h volume.Holder) bool { return h == req.From })
+		d.moveToJoining(req.From)
 	}
 	return false, nil
 }
 
-// askFork stops the writes to a volume, and notes the copies that must be kept.
-func (d *draft) askFork(ask volume.Ask) error {
+// grantFork stops the writes to a volume, and notes the copies that must be kept.
+func (d *draft) grantFork(req volume.Ask) error {
 	f := volume.Fork{State: d.next.State}
 	if d.next.Fork != nil {
 		f = *d.next.Fork
 	}
-	for _, h := range ask.Copies {
+	for _, h := range req.Copies {
 		inSync, named := d.next.Names(h)
-		if !named || h == ask.From {
+		if !named || h == req.From {
 			return fmt.Errorf("%w: volume %d: copy %s on node %s is not another copy of it", volume.ErrBadRequest, d.next.Volume, h.Copy, h.Node)
 		}
 		if inSync {
 			d.next.InSync = slices.DeleteFunc(d.next.InSync, func(other volume.Holder) bool { return other == h })
-			d.rejoin(h)
+			d.moveToJoining(h)
 		}
 		if !f.Has(h) {
 			f.Copies = append(slices.Clip(f.Copies), h)
@@ -54,18 +54,18 @@ func (d *draft) askFork(ask volume.Ask) error {
 	return nil
 }
 
-// settleForked only sees to it that a volume whose copies differ has a primary. All else waits
+// reconcileForked only sees to it that a volume whose copies differ has a primary. All else waits
 // for the operator.
-func (p *plan) settleForked(vol *Volume) (Step, bool) {
+func (p *planner) reconcileForked(vol *Volume) (Step, bool) {
 	d := p.draftOf(vol)
-	d.succeed()
-	return d.step()
+	d.failOver()
+	return d.toStep()
 }
 
-// askMerged ends the fork of a volume whose primary has taken over the records of all forked copies.
-func (d *draft) askMerged(ask volume.Ask) error {
+// grantMerged ends the fork of a volume whose primary has taken over the records of all forked copies.
+func (d *draft) grantMerged(req volume.Ask) error {
 	f := d.next.Fork
-	if f == nil || !f.Merge || !slices.Equal(f.Copies, ask.Copies) {
+	if f == nil || !f.Merge || !slices.Equal(f.Copies, req.Copies) {
 		return fmt.Errorf("%w: volume %d: no merge of exactly these copies is under way", volume.ErrStale, d.next.Volume)
 	}
 	d.next.State, d.next.Fork = f.State, nil
@@ -74,42 +74,42 @@ func (d *draft) askMerged(ask volume.Ask) error {
 
 // contests reports whether copy h says that it has committed bytes that its primary lacks.
 func (vol *Volume) contests(h volume.Holder) bool {
-	r := vol.own(h)
+	r := vol.exactReport(h)
 	return r != nil && r.Contests
 }
 
-// recall lets a copy join again that was replaced while its node was down, and has committed bytes
+// rejoinContestingCopy lets a copy join again that was replaced while its node was down, and has committed bytes
 // that the volume lacks. The primary then finds out what they mean (rule R25).
-func (p *plan) recall(vol *Volume) (Step, bool) {
+func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}
-		if _, _, taken := vol.Entry.Holder(s.Node); s.Report.Contests && !taken && p.alive(h) && s.Report.Generation == vol.Entry.Generation {
+		if _, _, taken := vol.Entry.Holder(s.Node); s.Report.Contests && !taken && p.isAlive(h) && s.Report.Generation == vol.Entry.Generation {
 			d := p.draftOf(vol)
-			d.rejoin(h)
-			d.because("the former copy on node %s has committed data that the others lack", s.Node)
-			return d.step()
+			d.moveToJoining(h)
+			d.addReason("the former copy on node %s has committed data that the others lack", s.Node)
+			return d.toStep()
 		}
 	}
 	return Step{}, false
 }
 
-// Merging describes a forked volume, and says what keeps a merge that was asked for from getting on.
-func (vol *Volume) Merging() (what, stuck string) {
+// ForkStatus describes a forked volume, and says what keeps a merge that was asked for from getting on.
+func (vol *Volume) ForkStatus() (what, stuck string) {
 	e := vol.Entry
 	what = fmt.Sprintf("its copies on %s and on %s took different writes, as after a host was restored from a snapshot; it accepts no writes, and some of its files cannot be read or are outdated",
-		join(nodesOf(e.InSync)), join(nodesOf(e.Fork.Copies)))
-	if r := vol.report(e.Primary); r != nil && e.Fork.Merge {
+		describeNodes(nodesOf(e.InSync)), describeNodes(nodesOf(e.Fork.Copies)))
+	if r := vol.reportFrom(e.Primary); r != nil && e.Fork.Merge {
 		stuck = r.MergeErr
 	}
 	return what, stuck
 }
 
-// Unfork returns the steps by which an operator ends the forks of the volumes ids. Without keep,
+// ResolveForks returns the steps by which an operator ends the forks of the volumes ids. Without keep,
 // the primaries are asked to merge the copies. With it, each volume continues with the copy on
 // that node as it is. If one volume is refused, all are.
-func Unfork(v View, ids []volume.ID, keep volume.NodeID) (out []Step, err error) {
-	p := newPlan(v, Settings{})
-	err = eachNamed(v, ids, func(vol *Volume) (why string) {
+func ResolveForks(v View, ids []volume.ID, keep volume.NodeID) (out []Step, err error) {
+	p := newPlanner(v, Settings{})
+	err = forEachVolume(v, ids, func(vol *Volume) (why string) {
 		d := p.draftOf(vol)
 		switch {
 		case vol.Entry.Fork == nil:
@@ -117,11 +117,11 @@ func Unfork(v View, ids []volume.ID, keep volume.NodeID) (out []Step, err error)
 		case vol.Entry.Unsure:
 			return "it has been waiting since the masters were recovered; weedd explain shows why"
 		case keep != "":
-			why = d.choose(keep)
+			why = d.keepOneSide(keep)
 		default:
-			why = d.merge()
+			why = d.beginMerge()
 		}
-		if s, ok := d.step(); ok {
+		if s, ok := d.toStep(); ok {
 			if d.next.Primary != vol.Entry.Primary { // a copy that was not in sync
 				s.Change.Sure, s.Change.Lost = vol.Entry.Epoch, true
 			}
@@ -132,30 +132,30 @@ func Unfork(v View, ids []volume.ID, keep volume.NodeID) (out []Step, err error)
 	return out, err
 }
 
-// merge asks the primary to merge, or says why it cannot.
-func (d *draft) merge() (cannot string) {
+// beginMerge asks the primary to merge, or says why it cannot.
+func (d *draft) beginMerge() (cannot string) {
 	f := *d.next.Fork
 	for _, h := range f.Copies {
-		if !d.live(h) {
+		if !d.isLive(h) {
 			return fmt.Sprintf("the copy on node %s cannot be read now; start that node, or if its copy is permanently lost, name another node with --keep", h.Node)
 		}
 	}
 	f.Merge = true
 	d.next.Fork = &f
-	d.because("node %s takes over the files and deletions that are newer on %s", d.next.Primary, join(nodesOf(f.Copies)))
+	d.addReason("node %s takes over the files and deletions that are newer on %s", d.next.Primary, describeNodes(nodesOf(f.Copies)))
 	return ""
 }
 
-// choose continues with the copy on node, or says why it cannot. All copies stay in the entry.
+// keepOneSide continues with the copy on node, or says why it cannot. All copies stay in the entry.
 // Those that differ find out that they were overruled, and are set aside and rebuilt.
-func (d *draft) choose(node volume.NodeID) (cannot string) {
+func (d *draft) keepOneSide(node volume.NodeID) (cannot string) {
 	e := d.vol.Entry
 	h, inSync, _ := e.Holder(node)
 	lost := e.Fork.Copies
 	switch {
 	case !inSync && !e.Fork.Has(h):
 		return fmt.Sprintf("node %s has none of the copies that differ", node)
-	case !d.live(h):
+	case !d.isLive(h):
 		return fmt.Sprintf("the copy on node %s cannot be read now", node)
 	case !inSync && e.Coding != nil:
 		return fmt.Sprintf("it is in shards, and node %s alone has too few of them; merge the copies instead", node)
@@ -164,11 +164,11 @@ func (d *draft) choose(node volume.NodeID) (cannot string) {
 		d.next.Primary, d.next.InSync = node, []volume.Holder{h}
 		d.next.Joining = slices.DeleteFunc(d.next.Joining, func(other volume.Holder) bool { return other == h })
 		for _, other := range lost {
-			d.rejoin(other)
+			d.moveToJoining(other)
 		}
 		d.next.Leaving = nil
 	}
 	d.next.State, d.next.Fork = e.Fork.State, nil
-	d.because("it continues with the copy on node %s; writes and deletes that only reached %s are lost", node, join(nodesOf(lost)))
+	d.addReason("it continues with the copy on node %s; writes and deletes that only reached %s are lost", node, describeNodes(nodesOf(lost)))
 	return ""
 }

@@ -9,55 +9,55 @@ import (
 
 // demand counts the volumes of one spec that accept new files, or are about to.
 type demand struct {
-	open     int
-	whole    int // open, with all copies asked for alive and in sync
-	tight    int // of these, with a copy on a disk that is nearly full
-	writable int // open, with enough copies in sync for writing
-	coming   int // new
-	absent   int // open and not whole, until a node is back or a copy is rebuilt
-	mending  int // of these, waiting for no node
-	bytes    int64
-	files    uint64
+	open       int
+	complete   int // open, with all copies asked for alive and in sync
+	nearlyFull int // of these, with a copy on a disk that is nearly full
+	writable   int // open, with enough copies in sync for writing
+	creating   int // new
+	degraded   int // open and not whole, until a node is back or a copy is rebuilt
+	repairing  int // of these, waiting for no node
+	bytes      int64
+	files      uint64
 }
 
-// Growth returns the volumes to make ahead of need. A spec in use has Settings.Grow
-// writable volumes, or fewer while it holds little (see beginning). It gets new ones when
+// PlanGrowth returns the volumes to make ahead of need. A spec in use has Settings.Grow
+// writable volumes, or fewer while it holds little (see initialVolumeCount). It gets new ones when
 // fewer than half of them are left. Volumes that will be whole again are not replaced, or
-// every restart would leave empty ones behind; but see exposed. If whole ones cannot be made
+// every restart would leave empty ones behind; but see needsCompleteVolume. If whole ones cannot be made
 // now, one that can be written will do. At most half of the free slots are taken, so that one
 // collection does not starve the next.
-func Growth(v View, set Settings) []GrowRequest {
-	set = set.WithDefaults()
-	c := newSites(v)
-	use := map[volume.Spec]*demand{}
+func PlanGrowth(v View, settings Settings) []GrowRequest {
+	settings = settings.WithDefaults()
+	c := newCandidates(v)
+	demands := map[volume.Spec]*demand{}
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
-		if e.Adopted() || !v.asked(e) {
+		if e.Adopted() || !v.specMayGrow(e) {
 			continue // nobody has asked for new files of that kind yet
 		}
-		d := use[e.Spec]
+		d := demands[e.Spec]
 		if d == nil {
 			d = &demand{}
-			use[e.Spec] = d
+			demands[e.Spec] = d
 		}
-		if r := v.Volumes[i].report(e.Primary); r != nil {
+		if r := v.Volumes[i].reportFrom(e.Primary); r != nil {
 			d.bytes += r.Size
 			d.files += r.Files
 		}
 		if e.State == volume.StateOpen {
 			d.open++
 		}
-		writable, whole := c.usable(&v.Volumes[i])
-		if !whole && e.State == volume.StateOpen && !e.Unsure {
-			c.countAbsent(d, &v.Volumes[i], set)
+		writable, complete := c.writability(&v.Volumes[i])
+		if !complete && e.State == volume.StateOpen && !e.Unsure {
+			c.countDegraded(d, &v.Volumes[i], settings)
 		}
 		switch {
 		case e.State == volume.StateNew && !e.Unsure:
-			d.coming++
-		case whole:
-			d.whole++
-			if c.tight(&v.Volumes[i], pressed) {
-				d.tight++
+			d.creating++
+		case complete:
+			d.complete++
+			if c.hasCopyAbove(&v.Volumes[i], highWatermark) {
+				d.nearlyFull++
 			}
 			fallthrough
 		case writable:
@@ -65,8 +65,8 @@ func Growth(v View, set Settings) []GrowRequest {
 		}
 	}
 	var out []GrowRequest
-	for spec, d := range use {
-		if n := c.wanted(spec, *d, set); n > 0 {
+	for spec, d := range demands {
+		if n := c.volumesToCreate(spec, *d, settings); n > 0 {
 			out = append(out, GrowRequest{Spec: spec, Count: n})
 		}
 	}
@@ -77,55 +77,55 @@ func Growth(v View, set Settings) []GrowRequest {
 	return out
 }
 
-// countAbsent counts an open volume that is not whole, unless nothing is left to make it so.
-func (c *sites) countAbsent(d *demand, vol *Volume, set Settings) {
+// countDegraded counts an open volume that is not whole, unless nothing is left to make it so.
+func (c *candidates) countDegraded(d *demand, vol *Volume, settings Settings) {
 	awaited := func(h volume.Holder) bool {
 		s := c.byID[h.Node]
-		return s != nil && !s.Alive && !s.givenUp(set)
+		return s != nil && !s.Alive && !s.countsAsLost(settings)
 	}
-	source := func(h volume.Holder) bool {
+	usableSource := func(h volume.Holder) bool {
 		s := c.byID[h.Node]
-		return s != nil && !s.givenUp(set) && !vol.bad(h)
+		return s != nil && !s.countsAsLost(settings) && !vol.isBad(h)
 	}
 	e := vol.Entry
-	if !slices.ContainsFunc(e.InSync, source) {
+	if !slices.ContainsFunc(e.InSync, usableSource) {
 		return
 	}
-	d.absent++
+	d.degraded++
 	if !slices.ContainsFunc(e.InSync, awaited) && !slices.ContainsFunc(e.Joining, awaited) {
-		d.mending++
+		d.repairing++
 	}
 }
 
-// givenUp reports whether the node is down and no longer waited for.
-func (s *site) givenUp(set Settings) bool {
-	return !s.Alive && (s.Lost || s.Away > set.RepairAfter)
+// countsAsLost reports whether the node is down and no longer waited for.
+func (s *candidate) countsAsLost(settings Settings) bool {
+	return !s.Alive && (s.Lost || s.Away > settings.RepairAfter)
 }
 
-// exposed reports whether new files would get too few copies for long, so that a whole volume
+// needsCompleteVolume reports whether new files would get too few copies for long, so that a whole volume
 // is worth making. If no volume can be written at all, the next upload asks for one. A spec
 // that holds little is mended in a moment, and one with few files may never get another.
-func (d demand) exposed(holdsLittle bool) bool {
-	return d.whole+d.coming == 0 && d.writable > 0 && (!holdsLittle || d.files >= few && d.mending == 0)
+func (d demand) needsCompleteVolume(small bool) bool {
+	return d.complete+d.creating == 0 && d.writable > 0 && (!small || d.files >= fewFiles && d.repairing == 0)
 }
 
-// wanted returns how many volumes of spec to make now.
-func (c *sites) wanted(spec volume.Spec, d demand, set Settings) int {
-	target := set.target(spec)
-	least := (target + 1) / 2
-	holdsLittle := d.bytes < set.VolumeLimit/little
-	if holdsLittle {
-		target = min(target, c.beginning(spec, d.files, set))
-		least = 1
+// volumesToCreate returns how many volumes of spec to make now.
+func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settings) int {
+	target := settings.writableTarget(spec)
+	minimum := (target + 1) / 2
+	small := d.bytes < settings.VolumeLimit/smallSpecDivisor
+	if small {
+		target = min(target, c.initialVolumeCount(spec, d.files, settings))
+		minimum = 1
 		if d.open < target { // it has outgrown its first volume
-			least = target
+			minimum = target
 		}
 	}
-	if d.tight > 0 && c.layout(GrowRequest{Spec: spec}, func(s *site) bool { return s.roomy(spec.Disk) }) != nil {
-		d.whole -= d.tight // there are better places for new files
+	if d.nearlyFull > 0 && c.findFullLayout(GrowRequest{Spec: spec}, func(s *candidate) bool { return s.hasSpareSpace(spec.Disk) }) != nil {
+		d.complete -= d.nearlyFull // there are better places for new files
 	}
-	nodes, err := c.choose(GrowRequest{Spec: spec})
-	switch have := d.whole + d.absent + d.coming; {
+	nodes, err := c.chooseNodes(GrowRequest{Spec: spec})
+	switch have := d.complete + d.degraded + d.creating; {
 	case err != nil:
 		return 0
 	case len(nodes) < spec.Placement.Copies(): // nodes are down
@@ -133,62 +133,62 @@ func (c *sites) wanted(spec volume.Spec, d demand, set Settings) int {
 			return 0
 		}
 		return 1
-	case have < least:
-		return min(target-have, c.affordable(spec))
-	case d.exposed(holdsLittle):
+	case have < minimum:
+		return min(target-have, c.affordableVolumes(spec))
+	case d.needsCompleteVolume(small):
 		return 1
 	}
 	return 0
 }
 
 // A spec holds little if it has less than a volume's limit divided by little.
-const little = 256
+const smallSpecDivisor = 256
 
-// few is how many files a spec may have before it gets more than one volume.
-const few = 10
+// fewFiles is how many files a spec may have before it gets more than one volume.
+const fewFiles = 10
 
-// beginning returns how many volumes a spec has while it holds little, like most of a
+// initialVolumeCount returns how many volumes a spec has while it holds little, like most of a
 // thousand collections. That is one at first. Beyond few files it is the smallest number
 // with which some volume always has no copy on a lost node, whichever node is lost, if the
 // placement allows that. That number is not decided while a node is awaited or has not
 // reported: it would be wrong, and the volumes could not be spread over all nodes.
-func (c *sites) beginning(spec volume.Spec, files uint64, set Settings) int {
+func (c *candidates) initialVolumeCount(spec volume.Spec, files uint64, settings Settings) int {
 	copies, nodes := spec.Placement.Copies(), 0
 	for _, s := range c.all {
-		switch _, ok := s.free[spec.Disk]; {
-		case s.Drain.Node || s.givenUp(set):
+		switch _, ok := s.freeSlots[spec.Disk]; {
+		case s.Drain.Node || s.countsAsLost(settings):
 		case !s.Alive || len(s.Disks) == 0:
 			return 1
 		case ok:
 			nodes++
 		}
 	}
-	if files < few || nodes <= copies {
+	if files < fewFiles || nodes <= copies {
 		return 1
 	}
 	return (nodes + nodes - copies - 1) / (nodes - copies) // each leaves out nodes-copies of them, together all
 }
 
-// affordable returns how many volumes of spec fit into half of the free slots, at least 1.
-func (c *sites) affordable(spec volume.Spec) int {
+// affordableVolumes returns how many volumes of spec fit into half of the free slots, at least 1.
+func (c *candidates) affordableVolumes(spec volume.Spec) int {
 	free := 0
 	for _, s := range c.all {
-		if s.open() {
-			free += max(0, s.free[spec.Disk])
+		if s.acceptsCopies() {
+			free += max(0, s.freeSlots[spec.Disk])
 		}
 	}
 	return max(1, free/2/spec.Placement.Copies())
 }
 
-// usable reports whether new ids may be given out in a volume now, and whether
+// writability reports whether new ids may be given out in a volume now, and whether
 // all its copies are there.
-func (c *sites) usable(vol *Volume) (writable, whole bool) {
+func (c *candidates) writability(vol *Volume) (writable, complete bool) {
 	e := vol.Entry
 	if e.State != volume.StateOpen || e.Unsure {
 		return false, false
 	}
 	for _, h := range e.InSync {
-		if s := c.byID[h.Node]; s == nil || !s.Alive || vol.bad(h) {
+		if s := c.byID[h.Node]; s == nil || !s.Alive || vol.isBad(h) {
 			return false, false // a write would wait for it
 		}
 	}
@@ -196,17 +196,17 @@ func (c *sites) usable(vol *Volume) (writable, whole bool) {
 	return n >= e.MinCopies(), n >= e.Spec.Placement.Copies()
 }
 
-// Writable lists the open volumes of view that can be given new ids now and
+// WritableVolumes lists the open volumes of view that can be given new ids now and
 // whose primary is where req asks for it, by rising id.
-func Writable(v View, req GrowRequest) []*volume.Entry {
-	c := newSites(v)
+func WritableVolumes(v View, req GrowRequest) []*volume.Entry {
+	c := newCandidates(v)
 	var out []*volume.Entry
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
 		if e.Spec != req.Spec {
 			continue
 		}
-		if ok, _ := c.usable(&v.Volumes[i]); ok && req.allows(c.byID[e.Primary]) {
+		if ok, _ := c.writability(&v.Volumes[i]); ok && req.allowsPrimary(c.byID[e.Primary]) {
 			out = append(out, e)
 		}
 	}
@@ -214,13 +214,13 @@ func Writable(v View, req GrowRequest) []*volume.Entry {
 	return out
 }
 
-// Coming lists the volumes in StateNew that will serve req, by rising id.
-func Coming(v View, req GrowRequest) []*volume.Entry {
-	c := newSites(v)
+// NewVolumes lists the volumes in StateNew that will serve req, by rising id.
+func NewVolumes(v View, req GrowRequest) []*volume.Entry {
+	c := newCandidates(v)
 	var out []*volume.Entry
 	for i := range v.Volumes {
 		e := v.Volumes[i].Entry
-		if s := c.byID[e.Primary]; e.State == volume.StateNew && !e.Unsure && !e.Adopted() && e.Spec == req.Spec && s != nil && req.allows(s) {
+		if s := c.byID[e.Primary]; e.State == volume.StateNew && !e.Unsure && !e.Adopted() && e.Spec == req.Spec && s != nil && req.allowsPrimary(s) {
 			out = append(out, e)
 		}
 	}

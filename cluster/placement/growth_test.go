@@ -70,7 +70,7 @@ func TestGrowthReplacesOnlyWhatDoesNotComeBack(t *testing.T) {
 			v.Volumes = append(v.Volumes, placement.Volume{Entry: e, Copies: []placement.Copy{held}})
 		}
 		got := 0
-		for _, req := range placement.Growth(v, placement.Settings{}) {
+		for _, req := range placement.PlanGrowth(v, placement.Settings{}) {
 			got += req.Count
 		}
 		if got != c.want {

@@ -22,7 +22,7 @@ type LeftOver struct {
 
 // LeftOvers lists all of them, by volume and node. SeaweedFS's files are moved aside once
 // their volume is whole (rule R14).
-func LeftOvers(v View, set Settings) (out []LeftOver) {
+func LeftOvers(v View, settings Settings) (out []LeftOver) {
 	if len(v.Strays) == 0 {
 		return nil
 	}
@@ -30,17 +30,17 @@ func LeftOvers(v View, set Settings) (out []LeftOver) {
 	for i := range v.Volumes {
 		volumes[v.Volumes[i].Entry.Volume] = &v.Volumes[i]
 	}
-	set.RepairCopies = math.MaxInt // a busy node will take copies later
-	p := newPlan(v, set)
+	settings.RepairCopies = math.MaxInt // a busy node will take copies later
+	p := newPlanner(v, settings)
 	for _, s := range v.Strays {
 		vol := volumes[s.Report.Volume]
 		if vol == nil {
 			vol = &Volume{}
 		}
-		if why := leftOver(s, vol.Entry); why != "" {
+		if why := whyLeftOver(s, vol.Entry); why != "" {
 			l := LeftOver{Stray: s, Path: s.Path(), Why: why}
-			if s.Report.Copy == 0 && !s.Deleted && (source(s.Report) && vol.Entry.Adopted() || vol.Entry.From(s.Node, *s.Report) || s.Report.Changed) {
-				l.Drop = p.leave(vol)
+			if s.Report.Copy == 0 && !s.Deleted && (canBeSource(s.Report) && vol.Entry.Adopted() || vol.Entry.From(s.Node, *s.Report) || s.Report.Changed) {
+				l.Drop = p.setAsideOrder(vol)
 			}
 			out = append(out, l)
 		}
@@ -51,9 +51,9 @@ func LeftOvers(v View, set Settings) (out []LeftOver) {
 	return out
 }
 
-// leftOver says why s is a left-over; "" if it is none. e is nil while the catalog
+// whyLeftOver says why s is a left-over; "" if it is none. e is nil while the catalog
 // has no volume of that number.
-func leftOver(s Stray, e *volume.Entry) string {
+func whyLeftOver(s Stray, e *volume.Entry) string {
 	switch {
 	case s.Deleted:
 		return "its volume was deleted"
@@ -69,23 +69,23 @@ func leftOver(s Stray, e *volume.Entry) string {
 		return "it is a different volume with the same number as one of the cluster's; inspect it and move it out of the data directory"
 	case e.From(s.Node, *s.Report):
 		return "its files are in the cluster's volume; it is set aside once that volume has all its copies"
-	case !source(s.Report):
+	case !canBeSource(s.Report):
 		return "the volume was adopted without it, and the two cannot be compared; inspect it and move it out of the data directory"
 	}
 	return "it was found after the volume was adopted from other nodes; once the volume has all its copies, it is set aside with a list of the files that only it has"
 }
 
-// leave returns the order to move SeaweedFS's files aside, or nil while they have to stay.
+// setAsideOrder returns the order to move SeaweedFS's files aside, or nil while they have to stay.
 // They stay while fewer copies than asked for are in sync and more can be made without
 // moving them.
-func (p *plan) leave(vol *Volume) *volume.Drop {
+func (p *planner) setAsideOrder(vol *Volume) *volume.Drop {
 	e := vol.Entry
 	if e.Unsure {
 		return nil
 	}
 	if holders := slices.Concat(e.InSync, e.Joining); len(e.InSync) < e.Spec.Placement.Copies() {
-		d := &draft{plan: p, vol: vol, next: *e}
-		if _, more := d.newHome(nodesOf(holders), holders); more || len(e.Joining) > 0 || !p.ledBy(vol) {
+		d := &draft{planner: p, vol: vol, next: *e}
+		if _, more := d.chooseNodeForCopy(nodesOf(holders), holders); more || len(e.Joining) > 0 || !p.hasLivePrimary(vol) {
 			return nil
 		}
 	}

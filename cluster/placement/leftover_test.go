@@ -62,7 +62,7 @@ func TestABusyNodeWithOldFilesIsWaitedFor(t *testing.T) {
 		v.Strays = append(v.Strays, old)
 		v.Volumes = append(v.Volumes, placement.Volume{Entry: e, Copies: []placement.Copy{{Node: "a", Report: &volume.CopyReport{Volume: id, Copy: 1, State: volume.CopyHealthy}}}})
 	}
-	steps := placement.Settle(v, placement.Settings{RepairCopies: 4})
+	steps := placement.Reconcile(v, placement.Settings{RepairCopies: 4})
 	for _, s := range steps {
 		if j := s.Change.Next.Joining; len(j) != 1 || j[0].Node != "b" {
 			t.Errorf("volume %d joins on %+v", s.Volume, j)
@@ -122,11 +122,11 @@ func TestCopiesThatAnotherProgramWroteToAreLeftAlone(t *testing.T) {
 	for _, id := range []volume.NodeID{"a", "b", "c"} {
 		v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Told: true, Disks: []volume.DiskReport{{Max: 9}}})
 	}
-	if steps := placement.Settle(v, placement.Settings{}); len(steps) > 0 {
+	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) > 0 {
 		t.Errorf("%+v", steps)
 	}
 	v.Volumes[0].Copies = append(v.Volumes[0].Copies, placement.Copy{Node: "b", Report: &volume.CopyReport{Volume: 7, Copy: 2, State: volume.CopyHealthy}})
-	if steps := placement.Settle(v, placement.Settings{}); len(steps) != 1 || steps[0].Change.Next.Primary != "b" {
+	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 1 || steps[0].Change.Next.Primary != "b" {
 		t.Errorf("%+v", steps)
 	}
 }

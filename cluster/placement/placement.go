@@ -41,25 +41,25 @@ type Node struct {
 	Replaced bool
 	// Blocked lists the volumes of which it cannot hold a copy, because it has foreign
 	// files with their numbers.
-	Blocked []volume.ID
-	Drain   volume.DrainOrder // what is being drained on it
-	Codes   bool              // its build can keep shards
-	Told    bool              // all its copies are known: it has a heartbeat that began with a full report
+	Blocked        []volume.ID
+	Drain          volume.DrainOrder // what is being drained on it
+	SupportsShards bool              // its build can keep shards
+	Told           bool              // all its copies are known: it has a heartbeat that began with a full report
 }
 
 // Volume is one volume of the catalog with what its holders report.
 type Volume struct {
-	Entry  *volume.Entry
-	Copies []Copy        // of holders that have reported a copy, whatever its id
-	Age    time.Duration // how long it has been seen in StateNew, or in StateExpired; 0 in other states
+	Entry      *volume.Entry
+	Copies     []Copy        // of holders that have reported a copy, whatever its id
+	InStateFor time.Duration // how long it has been seen in StateNew, or in StateExpired; 0 in other states
 	// Unfit lists copies that the primary has reported as different from its own, so that
 	// they can never follow it. They do not know that themselves.
 	Unfit []volume.Holder
-	// Old is the time since the volume was made, 0 when that is not known. Idle is
+	// SinceCreated is the time since the volume was made, 0 when that is not known. Idle is
 	// the time since the newest record in it was appended, 0 when that is not
 	// known or there is none. Both are by the slowest clock of the cluster.
-	Old, Idle time.Duration
-	Rests     bool // it has moved recently, so Balance leaves it in place
+	SinceCreated, SinceLastWrite time.Duration
+	MovedRecently                bool // it has moved recently, so PlanBalance leaves it in place
 }
 
 // Copy is one node's report on a volume.
@@ -100,8 +100,8 @@ func (s Settings) WithDefaults() Settings {
 	return s
 }
 
-// target returns how many writable volumes a spec should have.
-func (s Settings) target(spec volume.Spec) int {
+// writableTarget returns how many writable volumes a spec should have.
+func (s Settings) writableTarget(spec volume.Spec) int {
 	return s.Grow[min(spec.Placement.Copies(), len(s.Grow))-1]
 }
 
@@ -138,9 +138,9 @@ type Step struct {
 // Delete reports whether the step deletes the volume.
 func (s Step) Delete() bool { return s.Change == nil }
 
-// tie breaks ties between nodes: in the same way in every run, and differently for every
+// tieBreak breaks ties between nodes: in the same way in every run, and differently for every
 // volume.
-func tie(id volume.ID, node volume.NodeID) uint64 {
+func tieBreak(id volume.ID, node volume.NodeID) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte{byte(id >> 24), byte(id >> 16), byte(id >> 8), byte(id)})
 	h.Write([]byte(node))

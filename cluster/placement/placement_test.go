@@ -102,7 +102,7 @@ func TestChoose(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			tt.req.Spec.Placement = place(t, tt.p)
-			got, err := placement.Choose(placement.View{Nodes: tt.nodes}, tt.req)
+			got, err := placement.ChooseNodes(placement.View{Nodes: tt.nodes}, tt.req)
 			if !errors.Is(err, tt.err) || (err == nil) != (tt.err == nil) {
 				t.Fatalf("%v, %v", got, err)
 			}
@@ -127,7 +127,7 @@ func TestTheNodeThatUploadsWaitForLeads(t *testing.T) {
 	two := nodes("a/r/1", "a/r/2")
 	led := volume.Entry{Volume: 1, State: volume.StateOpen, Primary: "1", InSync: []volume.Holder{{Node: "1", Copy: 1}}}
 	for from, want := range map[volume.NodeID]volume.NodeID{"": "2", "1": "1", "2": "2"} {
-		got, err := placement.Choose(placement.View{Nodes: two, Volumes: []placement.Volume{{Entry: &led}}}, placement.GrowRequest{Spec: volume.Spec{Placement: 1}, From: from})
+		got, err := placement.ChooseNodes(placement.View{Nodes: two, Volumes: []placement.Volume{{Entry: &led}}}, placement.GrowRequest{Spec: volume.Spec{Placement: 1}, From: from})
 		if err != nil || got[0] != want {
 			t.Errorf("uploads at %q: %v, %v; want %s to lead", from, got, err, want)
 		}
@@ -139,7 +139,7 @@ func TestPlanSpreadsPrimariesAndCopies(t *testing.T) {
 	for try := range 20 { // ties are broken by the names
 		three := []string{fmt.Sprint("a/r/x", try), fmt.Sprint("a/r/y", try), fmt.Sprint("a/r/z", try)}
 		from := volume.NodeID(fmt.Sprint("y", try)) // leads the first, and no more than others
-		sets, err := placement.Plan(placement.View{Nodes: nodes(three...)}, placement.GrowRequest{Spec: volume.Spec{Placement: 1}, From: from}, 6)
+		sets, err := placement.PlaceVolumes(placement.View{Nodes: nodes(three...)}, placement.GrowRequest{Spec: volume.Spec{Placement: 1}, From: from}, 6)
 		if err != nil || len(sets) != 6 || sets[0][0] != from {
 			t.Fatalf("uploads at %s: %v, %v", from, sets, err)
 		}
@@ -156,7 +156,7 @@ func TestPlanSpreadsPrimariesAndCopies(t *testing.T) {
 			}
 		}
 	}
-	sets, err := placement.Plan(placement.View{Nodes: []placement.Node{node("a/r/1", 3)}}, placement.GrowRequest{}, 6)
+	sets, err := placement.PlaceVolumes(placement.View{Nodes: []placement.Node{node("a/r/1", 3)}}, placement.GrowRequest{}, 6)
 	if err != nil || len(sets) != 3 {
 		t.Errorf("%d volumes in three slots, %v", len(sets), err)
 	}
@@ -164,7 +164,7 @@ func TestPlanSpreadsPrimariesAndCopies(t *testing.T) {
 
 var placements = []string{"000", "001", "002", "010", "011", "100", "110", "200"}
 
-// cluster is a random view whose volumes were placed by Plan.
+// cluster is a random view whose volumes were placed by PlaceVolumes.
 func randomView(t *rapid.T) placement.View {
 	var v placement.View
 	n := rapid.IntRange(1, 9).Draw(t, "nodes")
@@ -173,7 +173,7 @@ func randomView(t *rapid.T) placement.View {
 		v.Nodes = append(v.Nodes, node(where, rapid.IntRange(0, 6).Draw(t, "slots")))
 	}
 	spec := volume.Spec{Placement: place(t, rapid.SampledFrom(placements).Draw(t, "placement"))}
-	sets, _ := placement.Plan(v, placement.GrowRequest{Spec: spec}, rapid.IntRange(0, 5).Draw(t, "volumes"))
+	sets, _ := placement.PlaceVolumes(v, placement.GrowRequest{Spec: spec}, rapid.IntRange(0, 5).Draw(t, "volumes"))
 	for i, set := range sets {
 		e := &volume.Entry{Volume: volume.ID(i + 1), Spec: spec, State: volume.StateOpen, Epoch: 1, Version: 1, Primary: set[0]}
 		vol := placement.Volume{Entry: e}
@@ -220,7 +220,7 @@ func TestChosenNodesAreApartAsAskedForAndHaveRoom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := randomView(t)
 		for _, p := range []string{"000", "001", "002", "010", "011", "020", "100", "101", "200"} {
-			got, err := placement.Choose(v, placement.GrowRequest{Spec: volume.Spec{Placement: place(t, p)}})
+			got, err := placement.ChooseNodes(v, placement.GrowRequest{Spec: volume.Spec{Placement: place(t, p)}})
 			if err != nil {
 				if !errors.Is(err, volume.ErrUnsatisfiable) && !errors.Is(err, volume.ErrNoSpace) {
 					t.Fatalf("placement %s: %v", p, err)
@@ -263,7 +263,7 @@ func TestNothingMovesWithoutNeed(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		v := randomView(t)
-		if steps := placement.Settle(v, placement.Settings{}); len(steps) > 0 {
+		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) > 0 {
 			t.Fatalf("volume %d: %s", steps[0].Volume, steps[0].Reason)
 		}
 		// Holders that lead nothing may go for a while.
@@ -276,7 +276,7 @@ func TestNothingMovesWithoutNeed(t *testing.T) {
 				v.Nodes[i] = gone(n, time.Minute)
 			}
 		}
-		if steps := placement.Settle(v, placement.Settings{}); len(steps) > 0 {
+		if steps := placement.Reconcile(v, placement.Settings{}); len(steps) > 0 {
 			t.Fatalf("volume %d, whose primary is there: %s", steps[0].Volume, steps[0].Reason)
 		}
 	})
@@ -291,15 +291,15 @@ func TestTheOrderOfInputIsNothing(t *testing.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		rng.Shuffle(len(w.Nodes), func(i, j int) { w.Nodes[i], w.Nodes[j] = w.Nodes[j], w.Nodes[i] })
 		rng.Shuffle(len(w.Volumes), func(i, j int) { w.Volumes[i], w.Volumes[j] = w.Volumes[j], w.Volumes[i] })
-		if a, b := placement.Settle(v, placement.Settings{}), placement.Settle(w, placement.Settings{}); !reflect.DeepEqual(a, b) {
+		if a, b := placement.Reconcile(v, placement.Settings{}), placement.Reconcile(w, placement.Settings{}); !reflect.DeepEqual(a, b) {
 			t.Fatalf("Settle:\n%+v\n%+v", a, b)
 		}
-		if a, b := placement.Growth(v, placement.Settings{}), placement.Growth(w, placement.Settings{}); !reflect.DeepEqual(a, b) {
+		if a, b := placement.PlanGrowth(v, placement.Settings{}), placement.PlanGrowth(w, placement.Settings{}); !reflect.DeepEqual(a, b) {
 			t.Fatalf("Growth:\n%+v\n%+v", a, b)
 		}
 		req := placement.GrowRequest{Spec: volume.Spec{Placement: 1}}
-		a, _ := placement.Choose(v, req)
-		b, _ := placement.Choose(w, req)
+		a, _ := placement.ChooseNodes(v, req)
+		b, _ := placement.ChooseNodes(w, req)
 		if !slices.Equal(a, b) {
 			t.Fatalf("Choose: %v, %v", a, b)
 		}
@@ -330,7 +330,7 @@ func TestEveryStepIsAllowedLeavesALiveLeaderAndComesToRest(t *testing.T) {
 		cat := catalogOf(t, &v)
 		copies := volume.CopyID(1000)
 		for round := 0; ; round++ {
-			steps := placement.Settle(v, placement.Settings{})
+			steps := placement.Reconcile(v, placement.Settings{})
 			if len(steps) == 0 {
 				break
 			}
@@ -392,7 +392,7 @@ func TestACollectionBeginsWithFewVolumes(t *testing.T) {
 		}
 		first := len(v.Volumes)
 		grow := func(n int) {
-			sets, err := placement.Plan(v, placement.GrowRequest{Spec: spec}, n)
+			sets, err := placement.PlaceVolumes(v, placement.GrowRequest{Spec: spec}, n)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -407,7 +407,7 @@ func TestACollectionBeginsWithFewVolumes(t *testing.T) {
 		wanted := func(files uint64, bytes int64) (n int) {
 			r := v.Volumes[first].Copies[0].Report
 			r.Files, r.Size = files, bytes
-			for _, req := range placement.Growth(v, placement.Settings{}) {
+			for _, req := range placement.PlanGrowth(v, placement.Settings{}) {
 				if req.Spec == spec {
 					n = req.Count
 				}
@@ -530,7 +530,7 @@ func TestSettle(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			steps := placement.Settle(placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{tt.vol}}, placement.Settings{})
+			steps := placement.Reconcile(placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{tt.vol}}, placement.Settings{})
 			got := ""
 			if len(steps) > 0 {
 				got = "delete"
@@ -553,10 +553,10 @@ func TestAVolumeOverItsLimitIsFull(t *testing.T) {
 	v := vol(volume.Entry{Primary: "1", InSync: hs("1.1")}, rep("1", 1, "healthy"))
 	v.Copies[0].Report.Size = 100
 	view := placement.View{Nodes: nodes("a/r/1"), Volumes: []placement.Volume{v}}
-	if steps := placement.Settle(view, placement.Settings{VolumeLimit: 101}); len(steps) != 0 {
+	if steps := placement.Reconcile(view, placement.Settings{VolumeLimit: 101}); len(steps) != 0 {
 		t.Errorf("%+v", steps)
 	}
-	steps := placement.Settle(view, placement.Settings{VolumeLimit: 100})
+	steps := placement.Reconcile(view, placement.Settings{VolumeLimit: 100})
 	if len(steps) != 1 || steps[0].Change.Next.State != volume.StateFull {
 		t.Errorf("%+v", steps)
 	}
@@ -681,7 +681,7 @@ func TestDropsAreOrderedOnlyForDeletedVolumesAndSurplusCopies(t *testing.T) {
 	stray := func(id volume.ID, node volume.NodeID, deleted bool) placement.Stray {
 		return placement.Stray{Node: node, Report: &volume.CopyReport{Volume: id, Copy: 9}, Deleted: deleted}
 	}
-	got := placement.Drops([]placement.Stray{
+	got := placement.PlanDrops([]placement.Stray{
 		stray(5, "3", true), // deleted
 		{Node: "3", Report: &volume.CopyReport{Volume: 6, Copy: 9}, Deleted: true, Forgotten: true},
 		stray(1, "3", false), // surplus
@@ -701,7 +701,7 @@ func BenchmarkSettle(b *testing.B) {
 	v := large(10_000)
 	b.ReportAllocs()
 	for b.Loop() {
-		placement.Settle(v, placement.Settings{})
+		placement.Reconcile(v, placement.Settings{})
 	}
 }
 
@@ -710,7 +710,7 @@ func BenchmarkSettleWithANodeGone(b *testing.B) {
 	v.Nodes[0] = gone(v.Nodes[0], time.Second)
 	b.ReportAllocs()
 	for b.Loop() {
-		if n := len(placement.Settle(v, placement.Settings{})); n < 1000 {
+		if n := len(placement.Reconcile(v, placement.Settings{})); n < 1000 {
 			b.Fatalf("%d steps", n)
 		}
 	}
@@ -720,7 +720,7 @@ func BenchmarkGrowth(b *testing.B) {
 	v := large(10_000)
 	b.ReportAllocs()
 	for b.Loop() {
-		placement.Growth(v, placement.Settings{})
+		placement.PlanGrowth(v, placement.Settings{})
 	}
 }
 
@@ -783,7 +783,7 @@ func TestAVolumeGetsNoNewFilesWhileADiskOfItsCopiesIsFull(t *testing.T) {
 		"the disks of both copies are so": {view(volume.StateOpen, rep(1, true), rep(2, true)), volume.StateNoRoom},
 	} {
 		got := volume.State("")
-		for _, s := range placement.Settle(c.view, placement.Settings{}) {
+		for _, s := range placement.Reconcile(c.view, placement.Settings{}) {
 			got = s.Change.Next.State
 		}
 		if got != c.want {
@@ -801,11 +801,11 @@ func TestANodeWithForeignFilesGetsNoCopyOfTheirVolume(t *testing.T) {
 		{Node: volume.Node{ID: "a"}, Alive: true, Ready: true, Disks: disks},
 		{Node: volume.Node{ID: "b"}, Alive: true, Ready: true, Disks: disks, Blocked: []volume.ID{6, 7}},
 	}}
-	if steps := placement.Settle(v, placement.Settings{}); len(steps) != 0 {
+	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
 		t.Errorf("steps: %+v", steps)
 	}
 	v.Nodes[1].Blocked = []volume.ID{6}
-	if steps := placement.Settle(v, placement.Settings{}); len(steps) != 1 || steps[0].Change.Next.Joining[0].Node != "b" {
+	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 1 || steps[0].Change.Next.Joining[0].Node != "b" {
 		t.Errorf("steps without anything in the way: %+v", steps)
 	}
 }
@@ -819,7 +819,7 @@ func TestVolumesWhoseNewCopiesFailHoldBackNoRepair(t *testing.T) {
 	failing.Joining = hs("2.2")
 	v.Volumes = []placement.Volume{vol(failing, rep("1", 1, volume.CopyHealthy), rep("2", 2, volume.CopyLost)), vol(entry, rep("1", 1, volume.CopyHealthy))}
 	v.Volumes[1].Entry.Volume = 2
-	steps := placement.Settle(v, placement.Settings{RepairCopies: 1})
+	steps := placement.Reconcile(v, placement.Settings{RepairCopies: 1})
 	if !slices.ContainsFunc(steps, func(s placement.Step) bool { return s.Volume == 2 && len(s.Change.Next.Joining) == 1 }) {
 		t.Errorf("volume 2 gets no new copy: %+v", steps)
 	}

@@ -17,7 +17,7 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	refuse := func(sentinel error, format string, args ...any) (catalog.Change, string, error) {
 		return catalog.Change{}, "", fmt.Errorf("%w: promote a copy of volume %d: %s", sentinel, id, fmt.Sprintf(format, args...))
 	}
-	p := newPlan(v, Settings{})
+	p := newPlanner(v, Settings{})
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
 	if i < 0 {
 		return refuse(volume.ErrNotFound, "there is no such volume")
@@ -30,37 +30,37 @@ func Promote(v View, id volume.ID, node volume.NodeID) (ch catalog.Change, why s
 	case e.State == volume.StateNew:
 		return refuse(volume.ErrBadRequest, "it is new and has no files")
 	}
-	var gone []volume.NodeID
+	var abandoned []volume.NodeID
 	for _, h := range e.InSync {
-		if p.alive(h) && !vol.bad(h) {
+		if p.isAlive(h) && !vol.isBad(h) {
 			return refuse(volume.ErrBadRequest, "node %s is up and has a copy in sync, with every acknowledged write", h.Node)
 		}
-		gone = append(gone, h.Node)
+		abandoned = append(abandoned, h.Node)
 	}
 	c, ok := p.copyOn(vol, node)
-	if !ok || !p.alive(c.holder) {
+	if !ok || !p.isAlive(c.holder) {
 		return refuse(volume.ErrNotFound, "node %s is down or has not reported a copy of it", node)
 	}
-	next, refused := p.promoted(vol, c)
+	next, refused := p.promotedEntry(vol, c)
 	if refused != "" {
 		return refuse(volume.ErrBadRequest, "%s", refused)
 	}
 	why = fmt.Sprintf("the copy on node %s continues with the data it has: %s, %d bytes, from epoch %d (the newest is %d). "+
 		"Writes and deletes made after it fell behind are lost", node, volume.Count(c.report.Files-c.report.Deleted, "file"), c.report.Size, c.report.Epoch, e.Epoch)
 	if slices.Contains(e.InSync, c.holder) {
-		gone = slices.DeleteFunc(gone, func(n volume.NodeID) bool { return n == node })
+		abandoned = slices.DeleteFunc(abandoned, func(n volume.NodeID) bool { return n == node })
 	}
-	if len(gone) > 0 {
-		why = fmt.Sprintf("the copies on %s are abandoned; %s", join(gone), why)
+	if len(abandoned) > 0 {
+		why = fmt.Sprintf("the copies on %s are abandoned; %s", describeNodes(abandoned), why)
 	}
-	return catalog.Change{Version: e.Version, Next: next, Sure: max(c.report.Epoch, e.Epoch), Lost: true, Rewind: vol.outgrew(c.report)}, why, nil
+	return catalog.Change{Version: e.Version, Next: next, Sure: max(c.report.Epoch, e.Epoch), Lost: true, Rewind: vol.isObsoleteCopy(c.report)}, why, nil
 }
 
-// promoted returns the entry in which copy c continues the volume, or says why it cannot. A
+// promotedEntry returns the entry in which copy c continues the volume, or says why it cannot. A
 // copy that has failed is revived by its node once it is in sync (rule R5).
-func (p *plan) promoted(vol *Volume, c kept) (next volume.Entry, refused string) {
+func (p *planner) promotedEntry(vol *Volume, c reportedCopy) (next volume.Entry, refused string) {
 	e, r, node := vol.Entry, c.report, c.holder.Node
-	switch inSync := slices.Contains(e.InSync, c.holder) && !vol.outgrew(r); {
+	switch inSync := slices.Contains(e.InSync, c.holder) && !vol.isObsoleteCopy(r); {
 	case inSync && r.Frozen:
 		return next, fmt.Sprintf("the copy on node %s is in sync, on a read-only disk; it moves by itself once that node has another directory with room", node)
 	case inSync && r.State == volume.CopyFailed:
@@ -74,24 +74,24 @@ func (p *plan) promoted(vol *Volume, c kept) (next volume.Entry, refused string)
 	}
 	next = *e
 	next.Primary, next.InSync, next.Joining, next.Generation = node, []volume.Holder{c.holder}, nil, r.Generation
-	return next, p.promoteCoding(vol, &next, c)
+	return next, p.planPromotedCoding(vol, &next, c)
 }
 
-// outgrew reports whether the volume has left the files of a copy behind: it was compacted, or
+// isObsoleteCopy reports whether the volume has left the files of a copy behind: it was compacted, or
 // taken out of its shards. A copy in sync has such files only after a restore.
-func (vol *Volume) outgrew(r *volume.CopyReport) bool {
-	return r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !whole(r)
+func (vol *Volume) isObsoleteCopy(r *volume.CopyReport) bool {
+	return r.Generation < vol.Entry.Generation || vol.Entry.Coding == nil && !hasPrefix(r)
 }
 
 // copyOn finds the copy of vol that a node reports, named by the entry or not. It prefers a
 // healthy one: a node that got the disk of another has lost its own copy, and has that node's.
-func (p *plan) copyOn(vol *Volume, node volume.NodeID) (c kept, ok bool) {
+func (p *planner) copyOn(vol *Volume, node volume.NodeID) (c reportedCopy, ok bool) {
 	consider := func(r *volume.CopyReport) {
 		if r != nil && r.Copy != 0 && (!ok || c.report.State != volume.CopyHealthy && !c.report.Frozen && r.State == volume.CopyHealthy) {
-			c, ok = kept{volume.Holder{Node: node, Copy: r.Copy}, r}, true
+			c, ok = reportedCopy{volume.Holder{Node: node, Copy: r.Copy}, r}, true
 		}
 	}
-	consider(vol.report(node))
+	consider(vol.reportFrom(node))
 	for _, s := range p.strays[vol.Entry.Volume] {
 		if s.Node == node {
 			consider(s.Report)

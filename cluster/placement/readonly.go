@@ -9,16 +9,16 @@ import (
 	"weedd/volume"
 )
 
-// ReadOnly returns the changes by which an operator makes the volumes ids read-only, or
+// SetReadOnly returns the changes by which an operator makes the volumes ids read-only, or
 // with undo writable again. Volumes that are in that state already need no change.
 // Read-only begins a new epoch, so a primary that reports this epoch knows that it accepts
 // no writes. If one volume is refused, all are, with a reason for each: it does not exist,
 // is new, is about to be deleted or, with undo, cannot be written.
-func ReadOnly(v View, set Settings, ids []volume.ID, undo bool) (out []catalog.Change, err error) {
-	p := newPlan(v, set)
-	err = eachNamed(v, ids, func(vol *Volume) (why string) {
-		if why = p.unmarkable(vol, undo); why == "" && undo == (vol.Entry.State == volume.StateReadOnly) {
-			out = append(out, p.marked(vol, undo))
+func SetReadOnly(v View, settings Settings, ids []volume.ID, undo bool) (out []catalog.Change, err error) {
+	p := newPlanner(v, settings)
+	err = forEachVolume(v, ids, func(vol *Volume) (why string) {
+		if why = p.whyCannotSetReadOnly(vol, undo); why == "" && undo == (vol.Entry.State == volume.StateReadOnly) {
+			out = append(out, p.readOnlyChange(vol, undo))
 		}
 		return why
 	})
@@ -28,9 +28,9 @@ func ReadOnly(v View, set Settings, ids []volume.ID, undo bool) (out []catalog.C
 	return out, nil
 }
 
-// eachNamed calls do with each of the volumes ids, by rising id, and joins the reasons for
+// forEachVolume calls do with each of the volumes ids, by rising id, and joins the reasons for
 // which some are refused.
-func eachNamed(v View, ids []volume.ID, do func(*Volume) (why string)) error {
+func forEachVolume(v View, ids []volume.ID, do func(*Volume) (why string)) error {
 	var refused []error
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
@@ -43,9 +43,9 @@ func eachNamed(v View, ids []volume.ID, do func(*Volume) (why string)) error {
 	return errors.Join(refused...)
 }
 
-// unmarkable says why an operator cannot make vol read-only, or undo that; "" if it is
+// whyCannotSetReadOnly says why an operator cannot make vol read-only, or undo that; "" if it is
 // possible.
-func (p *plan) unmarkable(vol *Volume, undo bool) string {
+func (p *planner) whyCannotSetReadOnly(vol *Volume, undo bool) string {
 	e := vol.Entry
 	primary, _, _ := e.Holder(e.Primary)
 	switch {
@@ -55,16 +55,16 @@ func (p *plan) unmarkable(vol *Volume, undo bool) string {
 		return "it is new and has no files yet; the masters open or delete it automatically"
 	case e.State == volume.StateExpired:
 		return "it has expired, accepts no writes, and is about to be deleted"
-	case undo && vol.bad(primary):
-		return fmt.Sprintf("it cannot be written: its primary copy on node %s is %s; weedd volume export can read its files on that node", e.Primary, vol.wrong(primary))
+	case undo && vol.isBad(primary):
+		return fmt.Sprintf("it cannot be written: its primary copy on node %s is %s; weedd volume export can read its files on that node", e.Primary, vol.describeBad(primary))
 	}
 	return ""
 }
 
-// marked returns the change that makes vol read-only, or undoes that. Then the volume takes
+// readOnlyChange returns the change that makes vol read-only, or undoes that. Then the volume takes
 // writes, and new ids if it has space.
-func (p *plan) marked(vol *Volume, undo bool) catalog.Change {
-	d := &draft{plan: p, vol: vol, next: *vol.Entry}
+func (p *planner) readOnlyChange(vol *Volume, undo bool) catalog.Change {
+	d := &draft{planner: p, vol: vol, next: *vol.Entry}
 	switch {
 	case !undo:
 		d.next.State = volume.StateReadOnly
@@ -72,7 +72,7 @@ func (p *plan) marked(vol *Volume, undo bool) catalog.Change {
 		d.next.State = volume.StateFull
 	default:
 		d.next.State = volume.StateOpen
-		d.full()
+		d.updateSpaceState()
 	}
 	return catalog.Change{Version: vol.Entry.Version, Next: d.next, Renew: !undo}
 }
@@ -85,9 +85,9 @@ func (p *plan) marked(vol *Volume, undo bool) catalog.Change {
 func (vol *Volume) Obeys() string {
 	e := vol.Entry
 	h, _, _ := e.Holder(e.Primary)
-	r := vol.report(e.Primary)
+	r := vol.reportFrom(e.Primary)
 	switch {
-	case vol.bad(h):
+	case vol.isBad(h):
 		return "" // it is not written, whatever is decided
 	case r == nil || r.Copy != h.Copy || r.Epoch != e.Epoch || r.ReadOnly != (e.State == volume.StateReadOnly):
 		return fmt.Sprintf("the primary on node %s has not confirmed the change yet", e.Primary)
@@ -100,8 +100,8 @@ func (vol *Volume) Obeys() string {
 // WhyReadOnly says why vol accepts no writes, and how to end that.
 func (vol *Volume) WhyReadOnly() string {
 	e := vol.Entry
-	if h, _, _ := e.Holder(e.Primary); vol.bad(h) {
-		return fmt.Sprintf("it is read-only: its primary copy on node %s is %s; it continues once its disk works, and weedd volume export can read its files on that node", e.Primary, vol.wrong(h))
+	if h, _, _ := e.Holder(e.Primary); vol.isBad(h) {
+		return fmt.Sprintf("it is read-only: its primary copy on node %s is %s; it continues once its disk works, and weedd volume export can read its files on that node", e.Primary, vol.describeBad(h))
 	}
 	return fmt.Sprintf("it is read-only: an operator requested that, or its last copy failed earlier; weedd readonly --undo %d makes it writable again", e.Volume)
 }

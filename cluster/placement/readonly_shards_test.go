@@ -10,7 +10,7 @@ import (
 func TestAVolumeInShardsBecomesWritableAgainWithoutNewIDs(t *testing.T) {
 	w, _ := codedOnThree(t)
 	for _, want := range []volume.State{volume.StateReadOnly, volume.StateFull} {
-		changes, err := placement.ReadOnly(w.view(), placement.Settings{VolumeLimit: 1 << 50}, []volume.ID{w.entry().Volume}, want == volume.StateFull)
+		changes, err := placement.SetReadOnly(w.view(), placement.Settings{VolumeLimit: 1 << 50}, []volume.ID{w.entry().Volume}, want == volume.StateFull)
 		if err != nil || len(changes) != 1 {
 			t.Fatalf("%+v, %v", changes, err)
 		}

@@ -48,7 +48,7 @@ func TestWhichVolumesMayBeReadOnlyByHand(t *testing.T) {
 		"undone when another copy has led": {vol(held, rep("1", 9, volume.CopyFailed)), true, volume.StateOpen, ""},
 	} {
 		v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}, Volumes: []placement.Volume{tt.vol}}
-		got, err := placement.ReadOnly(v, placement.Settings{}, []volume.ID{1, 1}, tt.undo)
+		got, err := placement.SetReadOnly(v, placement.Settings{}, []volume.ID{1, 1}, tt.undo)
 		switch {
 		case tt.why != "":
 			if !errors.Is(err, volume.ErrBadRequest) || !strings.Contains(err.Error(), tt.why) || got != nil {
@@ -61,7 +61,7 @@ func TestWhichVolumesMayBeReadOnlyByHand(t *testing.T) {
 		case err != nil || len(got) != 1 || got[0].Next.State != tt.next || got[0].Renew == tt.undo || got[0].Version != 5:
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
-		if got, err := placement.ReadOnly(v, placement.Settings{}, []volume.ID{1, 4}, tt.undo); !errors.Is(err, volume.ErrNotFound) || got != nil {
+		if got, err := placement.SetReadOnly(v, placement.Settings{}, []volume.ID{1, 4}, tt.undo); !errors.Is(err, volume.ErrNotFound) || got != nil {
 			t.Errorf("%s, and one that is not there: %+v, %v", name, got, err)
 		}
 	}
@@ -111,7 +111,7 @@ func TestAReadOnlyVolumeIsRepairedAndSaysWhy(t *testing.T) {
 	e := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateReadOnly, Primary: "1", InSync: hs("1.1", "2.2")}
 	nodes := []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9), node("a/r/3", 9)}
 	v := placement.View{Nodes: nodes, Volumes: []placement.Volume{vol(e)}}
-	steps := placement.Settle(v, placement.Settings{})
+	steps := placement.Reconcile(v, placement.Settings{})
 	if len(steps) != 1 || sets(steps[0].Change.Next) != "2: 2.2 | 3.0 readonly" {
 		t.Errorf("%+v", steps)
 	}

@@ -6,19 +6,19 @@ import (
 	"weedd/volume"
 )
 
-// frozen reports whether the disk of copy h accepts no writes, and can still be read. Such a
+// isFrozen reports whether the disk of copy h accepts no writes, and can still be read. Such a
 // copy counts as failed, but only for as long as that lasts.
-func (vol *Volume) frozen(h volume.Holder) bool {
-	r := vol.own(h)
+func (vol *Volume) isFrozen(h volume.Holder) bool {
+	r := vol.exactReport(h)
 	return r != nil && r.Frozen
 }
 
-// rescue moves a frozen copy in sync to another directory of its node, when no copy can lead.
+// moveFrozenCopy moves a frozen copy in sync to another directory of its node, when no copy can lead.
 // The copy is named as the primary, which alone may ask for its successor to be added (rule
 // R9). Its node fills the successor from the files.
-func (d *draft) rescue() {
+func (d *draft) moveFrozenCopy() {
 	e := &d.next
-	usable := func(h volume.Holder) bool { return d.alive(h) && d.vol.frozen(h) }
+	usable := func(h volume.Holder) bool { return d.isAlive(h) && d.vol.isFrozen(h) }
 	if _, moves := e.Successor(e.Primary); moves {
 		if h, _, _ := e.Holder(e.Primary); usable(h) {
 			return
@@ -30,18 +30,18 @@ func (d *draft) rescue() {
 		}
 		if _, moves := e.Successor(h.Node); !moves {
 			s := d.byID[h.Node]
-			disk := d.diskOf(s, e)
-			if !s.room(disk) || !s.fits(disk, d.vol.own(h).Size) || s.joining >= d.set.RepairCopies {
+			disk := d.diskTypeOf(s, e)
+			if !s.hasFreeSlot(disk) || !s.hasFreeBytes(disk, d.vol.exactReport(h).Size) || s.joining >= d.settings.RepairCopies {
 				continue
 			}
-			s.free[disk]--
+			s.freeSlots[disk]--
 			s.joining++
 			e.Joining = append(e.Joining, volume.Holder{Node: h.Node})
 		}
 		if e.Primary = h.Node; !slices.Contains(e.Leaving, h) {
 			e.Leaving = append(slices.Clip(e.Leaving), h)
 		}
-		d.because("no copy can lead, so the one on node %s moves off its read-only disk", h.Node)
+		d.addReason("no copy can lead, so the one on node %s moves off its read-only disk", h.Node)
 		return
 	}
 }

@@ -32,7 +32,7 @@ func TestACopyOnAReadOnlyDiskMovesOnlyIfNoOtherCanLead(t *testing.T) {
 		"it leaves the copies in sync if another can lead":   {[]placement.Node{none, node("a/r/2", 10)}, two, sets(volume.Entry{Primary: "2", InSync: hs("2.2"), State: volume.StateOpen})},
 	} {
 		got := ""
-		for _, s := range placement.Settle(placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{vol(tt.entry, frozenCopy("1", 1))}}, placement.Settings{}) {
+		for _, s := range placement.Reconcile(placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{vol(tt.entry, frozenCopy("1", 1))}}, placement.Settings{}) {
 			got = sets(s.Change.Next)
 		}
 		if got != tt.want {
@@ -53,7 +53,7 @@ func TestACopyOnAReadOnlyDiskCanBePromoted(t *testing.T) {
 	if _, _, err := placement.Promote(view, 1, "1"); !errors.Is(err, volume.ErrBadRequest) {
 		t.Errorf("promoted twice: %v", err)
 	}
-	if steps := placement.Settle(view, placement.Settings{}); len(steps) != 1 || len(steps[0].Change.Next.Leaving) != 1 {
+	if steps := placement.Reconcile(view, placement.Settings{}); len(steps) != 1 || len(steps[0].Change.Next.Leaving) != 1 {
 		t.Errorf("it does not move: %+v", steps)
 	}
 }

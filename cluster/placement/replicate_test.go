@@ -58,7 +58,7 @@ func TestAChangedReplicationIsReached(t *testing.T) {
 		var p volume.Placement
 		for range rapid.IntRange(1, 3).Draw(t, "changes") {
 			p = place(t, rapid.SampledFrom(placements).Draw(t, "to"))
-			if placement.Replicable(m.v, volume.Spec{Placement: p}) != nil {
+			if placement.CheckReplication(m.v, volume.Spec{Placement: p}) != nil {
 				return
 			}
 			m.replicate(p)
@@ -67,7 +67,7 @@ func TestAChangedReplicationIsReached(t *testing.T) {
 				m.work()
 			}
 		}
-		for round := 0; len(placement.Settle(m.v, placement.Settings{})) > 0 || slices.ContainsFunc(m.v.Volumes, func(vol placement.Volume) bool { return vol.Entry.Before != nil }); round++ {
+		for round := 0; len(placement.Reconcile(m.v, placement.Settings{})) > 0 || slices.ContainsFunc(m.v.Volumes, func(vol placement.Volume) bool { return vol.Entry.Before != nil }); round++ {
 			if round == 20 {
 				x, _ := placement.Explain(m.v, placement.Settings{}, m.v.Volumes[0].Entry.Volume)
 				t.Fatalf("no rest: %+v\n%s %s", x.Entry, x.Why, x.Waits)
@@ -126,7 +126,7 @@ func TestAReplicationThatNoNodesAllowIsRefused(t *testing.T) {
 		{"all disks are full", []placement.Node{node("a/r/1", 0), node("a/r/2", 0)}, "001", "", ""},
 		{"no disk of that type", three, "000", "ssd", "ssd"},
 	} {
-		err := placement.Replicable(placement.View{Nodes: tt.nodes}, volume.Spec{Placement: place(t, tt.p), Disk: tt.disk})
+		err := placement.CheckReplication(placement.View{Nodes: tt.nodes}, volume.Spec{Placement: place(t, tt.p), Disk: tt.disk})
 		if (err == nil) != (tt.want == "") || err != nil && (!errors.Is(err, volume.ErrUnsatisfiable) || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s: %v", tt.name, err)
 		}
@@ -139,11 +139,11 @@ func TestGrowthFollowsTheCollection(t *testing.T) {
 	super := volume.Placement(1) // it had another in between
 	v := placement.View{Nodes: nodes("a/r/1", "a/r/2"), Volumes: []placement.Volume{vol(volume.Entry{
 		Spec: volume.Spec{Placement: 1}, Super: &super, State: volume.StateFull, Primary: "1", InSync: hs("1.1", "2.2")})}}
-	if got := placement.Growth(v, placement.Settings{}); len(got) != 0 {
+	if got := placement.PlanGrowth(v, placement.Settings{}); len(got) != 0 {
 		t.Errorf("%+v", got)
 	}
 	v.Replications = []catalog.Replication{{Placement: 1}}
-	if got := placement.Growth(v, placement.Settings{}); len(got) != 1 || got[0].Spec.Placement != 1 {
+	if got := placement.PlanGrowth(v, placement.Settings{}); len(got) != 1 || got[0].Spec.Placement != 1 {
 		t.Errorf("%+v", got)
 	}
 }

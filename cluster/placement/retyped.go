@@ -9,25 +9,25 @@ import (
 // A volume keeps the disk type that it was created with. If an operator changes the type of a
 // directory, the copies in it are *retyped*: they lie on another type than their volume's.
 
-// retyped returns the type of the directory of a copy of vol that is retyped.
-func (vol *Volume) retyped() (volume.DiskType, bool) {
+// retypedDiskType returns the type of the directory of a copy of vol that is retyped.
+func (vol *Volume) retypedDiskType() (volume.DiskType, bool) {
 	for _, c := range vol.Copies {
-		if vol.Retyped(c) {
+		if vol.IsRetyped(c) {
 			return c.Report.Spec.Disk, true
 		}
 	}
 	return "", false
 }
 
-// Retyped reports whether c lies in a directory of another type than its volume has.
-func (vol *Volume) Retyped(c Copy) bool {
+// IsRetyped reports whether c lies in a directory of another type than its volume has.
+func (vol *Volume) IsRetyped(c Copy) bool {
 	return c.Report.Dir != "" && c.Report.Spec.Disk != vol.Entry.Spec.Disk
 }
 
-// diskFor returns the type of directory that would take a new copy of a volume on s. That is
+// diskTypeFor returns the type of directory that would take a new copy of a volume on s. That is
 // the volume's type, unless s has no such directory and other copies are retyped: redundancy
 // matters more than the type.
-func (c *sites) diskFor(s *site, id volume.ID, disk volume.DiskType) volume.DiskType {
+func (c *candidates) diskTypeFor(s *candidate, id volume.ID, disk volume.DiskType) volume.DiskType {
 	other, ok := c.retyped[id]
 	if !ok || slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Disk == disk }) {
 		return disk
@@ -35,7 +35,7 @@ func (c *sites) diskFor(s *site, id volume.ID, disk volume.DiskType) volume.Disk
 	return other
 }
 
-// diskOf is diskFor for the volume of e.
-func (c *sites) diskOf(s *site, e *volume.Entry) volume.DiskType {
-	return c.diskFor(s, e.Volume, e.Spec.Disk)
+// diskTypeOf is diskTypeFor for the volume of e.
+func (c *candidates) diskTypeOf(s *candidate, e *volume.Entry) volume.DiskType {
+	return c.diskTypeFor(s, e.Volume, e.Spec.Disk)
 }

@@ -18,7 +18,7 @@ func TestARetypedVolumeIsRepairedOnTheNewType(t *testing.T) {
 		v := placement.View{Nodes: nodes("a/r/1", "a/r/2", "a/r/3"), Volumes: []placement.Volume{vol(e, left)}}
 		v.Nodes[0].Disks[0].Disk, v.Nodes[2].Disks[0].Disk = disk, "ssd"
 		v.Nodes[1] = gone(v.Nodes[1], time.Hour)
-		steps := placement.Settle(v, placement.Settings{})
+		steps := placement.Reconcile(v, placement.Settings{})
 		if joins := len(steps) == 1 && len(steps[0].Change.Next.Joining) == 1 && steps[0].Change.Next.Joining[0].Node == "3"; joins != repaired {
 			t.Errorf("with the other copy on type %q: %+v", disk, steps)
 		}

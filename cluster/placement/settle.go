@@ -10,8 +10,8 @@ import (
 	"weedd/volume"
 )
 
-// report returns the node's report on its copy, or nil if there is none.
-func (vol *Volume) report(node volume.NodeID) *volume.CopyReport {
+// reportFrom returns the node's report on its copy, or nil if there is none.
+func (vol *Volume) reportFrom(node volume.NodeID) *volume.CopyReport {
 	for _, c := range vol.Copies {
 		if c.Node == node {
 			return c.Report
@@ -20,45 +20,45 @@ func (vol *Volume) report(node volume.NodeID) *volume.CopyReport {
 	return nil
 }
 
-// of returns the report on copy h, or else on another copy on its node.
-func (vol *Volume) of(h volume.Holder) *volume.CopyReport {
+// reportFor returns the report on copy h, or else on another copy on its node.
+func (vol *Volume) reportFor(h volume.Holder) *volume.CopyReport {
 	for _, c := range vol.Copies {
 		if c.Node == h.Node && c.Report.Copy == h.Copy {
 			return c.Report
 		}
 	}
-	return vol.report(h.Node)
+	return vol.reportFrom(h.Node)
 }
 
-// bad reports whether copy h can never be used again: it is lost (rule R6), has failed
+// isBad reports whether copy h can never be used again: it is lost (rule R6), has failed
 // (rule R5), or differs from the primary's, whatever it says of itself. A report on another
 // copy id says nothing about h.
-func (vol *Volume) bad(h volume.Holder) bool {
-	r := vol.of(h)
+func (vol *Volume) isBad(h volume.Holder) bool {
+	r := vol.reportFor(h)
 	return r != nil && r.Copy == h.Copy && (r.State == volume.CopyLost || r.State == volume.CopyFailed) || slices.Contains(vol.Unfit, h)
 }
 
-// Bad says why copy h can never be used again; "" if it can, as far as is known.
-func (vol *Volume) Bad(h volume.Holder) string {
-	if !vol.bad(h) {
+// WhyBad says why copy h can never be used again; "" if it can, as far as is known.
+func (vol *Volume) WhyBad(h volume.Holder) string {
+	if !vol.isBad(h) {
 		return ""
 	}
-	return vol.wrong(h)
+	return vol.describeBad(h)
 }
 
-// wrong says what is wrong with a bad copy.
-func (vol *Volume) wrong(h volume.Holder) string {
-	r := vol.of(h)
+// describeBad says what is wrong with a bad copy.
+func (vol *Volume) describeBad(h volume.Holder) string {
+	r := vol.reportFor(h)
 	if r == nil || r.Copy != h.Copy || r.State == volume.CopyHealthy {
 		return "different from the primary's"
 	}
 	return fmt.Sprintf("%s (%s)", r.State, cmp.Or(r.Reason, "no reason given"))
 }
 
-// outrun reports whether a copy has gone through a compaction that the entry does not know, so the
+// hasNewerGeneration reports whether a copy has gone through a compaction that the entry does not know, so the
 // masters have lost decisions. The entry must stay as it is: a copy fails for good when it is told
 // to enter a new epoch with an old generation.
-func (vol *Volume) outrun() bool {
+func (vol *Volume) hasNewerGeneration() bool {
 	return slices.ContainsFunc(vol.Copies, func(c Copy) bool {
 		if c.Report.Generation <= vol.Entry.Generation {
 			return false
@@ -68,17 +68,17 @@ func (vol *Volume) outrun() bool {
 	})
 }
 
-// healthy reports whether its node reports h as healthy.
-func (vol *Volume) healthy(h volume.Holder) bool {
-	r := vol.of(h)
+// isHealthy reports whether its node reports h as healthy.
+func (vol *Volume) isHealthy(h volume.Holder) bool {
+	r := vol.reportFor(h)
 	return r != nil && r.Copy == h.Copy && r.State == volume.CopyHealthy
 }
 
-// Settle returns the entries that should change: at most one step for each volume, by
+// Reconcile returns the entries that should change: at most one step for each volume, by
 // rising id. A volume whose primary is alive is left alone until RepairAfter even if other
 // holders are down. Its primary asks to remove them when a write waits for them (rule R9).
-func Settle(v View, set Settings) []Step {
-	p := newPlan(v, set)
+func Reconcile(v View, settings Settings) []Step {
+	p := newPlanner(v, settings)
 	volumes := slices.Clone(v.Volumes)
 	slices.SortFunc(volumes, func(a, b Volume) int { return cmp.Compare(a.Entry.Volume, b.Entry.Volume) })
 	var out []Step
@@ -86,8 +86,8 @@ func Settle(v View, set Settings) []Step {
 	// not use up the copies that a node builds at a time.
 	for _, failed := range []bool{false, true} {
 		for i := range volumes {
-			if vol := &volumes[i]; slices.ContainsFunc(vol.Entry.Joining, vol.bad) == failed {
-				if s, ok := p.settle(vol); ok {
+			if vol := &volumes[i]; slices.ContainsFunc(vol.Entry.Joining, vol.isBad) == failed {
+				if s, ok := p.reconcile(vol); ok {
 					out = append(out, s)
 				}
 			}
@@ -97,140 +97,140 @@ func Settle(v View, set Settings) []Step {
 	return out
 }
 
-type plan struct {
-	*sites
-	set    Settings
-	strays map[volume.ID][]Stray
-	waived []volume.NodeID
-	others map[volume.Spec]bool // see spared
-	silent []volume.NodeID      // nodes that some volume names, that are not waived, and that have not reported everything
+type planner struct {
+	*candidates
+	settings     Settings
+	strays       map[volume.ID][]Stray
+	waived       []volume.NodeID
+	specHasSpace map[volume.Spec]bool // see specsWithSpace
+	unreported   []volume.NodeID      // nodes that some volume names, that are not waived, and that have not reported everything
 }
 
-func newPlan(v View, set Settings) *plan {
-	p := &plan{sites: newSites(v), set: set.WithDefaults(), strays: map[volume.ID][]Stray{}, waived: v.Waived}
+func newPlanner(v View, settings Settings) *planner {
+	p := &planner{candidates: newCandidates(v), settings: settings.WithDefaults(), strays: map[volume.ID][]Stray{}, waived: v.Waived}
 	for _, s := range v.Strays {
 		p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
 	}
-	p.others = p.spared(v)
+	p.specHasSpace = p.specsWithSpace(v)
 	if slices.ContainsFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Unsure }) {
-		p.silent = p.untold(v)
+		p.unreported = p.unreportedNodes(v)
 	}
 	return p
 }
 
-func (p *plan) alive(h volume.Holder) bool {
+func (p *planner) isAlive(h volume.Holder) bool {
 	s := p.byID[h.Node]
 	return s != nil && s.Alive
 }
 
-func (p *plan) away(h volume.Holder) time.Duration {
+func (p *planner) awayFor(h volume.Holder) time.Duration {
 	if s := p.byID[h.Node]; s != nil {
 		return s.Away
 	}
 	return 0 // never heard of since the term began
 }
 
-// leaving reports whether copy h is to leave its place: because the entry says so, or
+// isLeaving reports whether copy h is to leave its place: because the entry says so, or
 // because its node or directory is being drained.
-func (p *plan) leaving(vol *Volume, h volume.Holder) bool {
+func (p *planner) isLeaving(vol *Volume, h volume.Holder) bool {
 	return slices.Contains(vol.Entry.Leaving, h) || p.beingDrained(vol, h)
 }
 
 // beingDrained reports whether the node or the directory of copy h is being drained.
-func (p *plan) beingDrained(vol *Volume, h volume.Holder) bool {
+func (p *planner) beingDrained(vol *Volume, h volume.Holder) bool {
 	s := p.byID[h.Node]
 	if s == nil || !s.Drain.Node && len(s.Drain.Dirs) == 0 {
 		return false
 	}
-	r := vol.of(h)
+	r := vol.reportFor(h)
 	return s.Drain.Node || r != nil && r.Copy == h.Copy && s.Drain.Has(r.Dir)
 }
 
-// overdue reports whether h has been down for so long that it counts as lost.
-func (p *plan) overdue(h volume.Holder) bool {
+// isOverdue reports whether h has been down for so long that it counts as lost.
+func (p *planner) isOverdue(h volume.Holder) bool {
 	s := p.byID[h.Node]
-	return s != nil && s.givenUp(p.set)
+	return s != nil && s.countsAsLost(p.settings)
 }
 
-func (p *plan) settle(vol *Volume) (Step, bool) {
+func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	switch {
 	case vol.Entry.Unsure:
-		return p.settleUnsure(vol)
-	case vol.outrun():
+		return p.reconcileUnsure(vol)
+	case vol.hasNewerGeneration():
 		return Step{}, false
 	case vol.Entry.State == volume.StateNew && vol.Entry.Adopted():
-		return p.settleAdopted(vol)
+		return p.reconcileAdopted(vol)
 	case vol.Entry.State == volume.StateNew:
-		return p.settleNew(vol)
+		return p.reconcileNew(vol)
 	case vol.Entry.Fork != nil:
-		return p.settleForked(vol)
+		return p.reconcileForked(vol)
 	case vol.Entry.Coding != nil:
-		return p.settleCoded(vol)
+		return p.reconcileInShards(vol)
 	}
-	if s, ok := p.recall(vol); ok {
+	if s, ok := p.rejoinContestingCopy(vol); ok {
 		return s, true
 	}
-	if p.calm(vol) || p.changed(vol) {
+	if p.needsNothing(vol) || p.writtenByOtherProgram(vol) {
 		return Step{}, false
 	}
-	if _, end, why := vol.aging(); end && p.ledBy(vol) {
+	if _, remove, why := vol.ttlTransition(); remove && p.hasLivePrimary(vol) {
 		return Step{Volume: vol.Entry.Volume, Reason: why}, true
 	}
-	d := &draft{plan: p, vol: vol, next: *vol.Entry}
+	d := &draft{planner: p, vol: vol, next: *vol.Entry}
 	d.next.InSync, d.next.Joining = slices.Clone(d.next.InSync), slices.Clone(d.next.Joining)
-	d.dropBad()
-	d.succeed()
-	if d.led() {
-		if d.next.State != volume.StateExpired && !d.holdJoins() { // an expired volume gets no new copies
-			d.refit()
-			d.replace()
-			d.trim()
-			d.refitted()
+	d.dropBadCopies()
+	d.failOver()
+	if d.primaryIsLive() {
+		if d.next.State != volume.StateExpired && !d.holdJoinsForCompaction() { // an expired volume gets no new copies
+			d.markMisplacedCopies()
+			d.addMissingCopies()
+			d.removeSurplusCopies()
+			d.finishReplicationChange()
 		}
-		d.full()
-		d.age()
-		return d.step()
+		d.updateSpaceState()
+		d.applyTTL()
+		return d.toStep()
 	}
-	if d.rescue(); d.next.State == volume.StateOpen && vol.unusable() {
+	if d.moveFrozenCopy(); d.next.State == volume.StateOpen && vol.allInSyncBad() {
 		d.next.State = volume.StateNoRoom
-		d.because("none of its copies can be written now")
+		d.addReason("none of its copies can be written now")
 	}
-	return d.step()
+	return d.toStep()
 }
 
-// unusable reports whether no copy in sync can be written, as their nodes say.
-func (vol *Volume) unusable() bool {
-	return !slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return !vol.bad(h) })
+// allInSyncBad reports whether no copy in sync can be written, as their nodes say.
+func (vol *Volume) allInSyncBad() bool {
+	return !slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return !vol.isBad(h) })
 }
 
-// calm is a quick check that a volume needs nothing, which is true of nearly all volumes
+// needsNothing is a quick check that a volume needs nothing, which is true of nearly all volumes
 // nearly always.
-func (p *plan) calm(vol *Volume) bool {
+func (p *planner) needsNothing(vol *Volume) bool {
 	e := vol.Entry
 	switch {
 	case e.Unsure || e.Before != nil:
 		return false
 	case e.Coding != nil:
-		return p.calmCoded(vol)
+		return p.shardsNeedNothing(vol)
 	}
 	for _, h := range e.InSync {
-		if !p.alive(h) || vol.bad(h) || p.leaving(vol, h) {
+		if !p.isAlive(h) || vol.isBad(h) || p.isLeaving(vol, h) {
 			return false
 		}
 	}
-	room := p.room(vol)
-	full := e.State == volume.StateOpen && (p.over(vol) || room < 0) || e.State == volume.StateNoRoom && room > 0 || p.reopens(vol)
-	state, end, _ := vol.aging()
-	return len(e.InSync) == e.Spec.Placement.Copies() && len(e.Joining) == 0 && !full && state == e.State && !end
+	space := p.spaceForNewFiles(vol)
+	stateChanges := e.State == volume.StateOpen && (p.reachedSizeLimit(vol) || space < 0) || e.State == volume.StateNoRoom && space > 0 || p.shouldReopen(vol)
+	state, remove, _ := vol.ttlTransition()
+	return len(e.InSync) == e.Spec.Placement.Copies() && len(e.Joining) == 0 && !stateChanges && state == e.State && !remove
 }
 
-// room returns less than 0 if the disk of a copy in sync is full, more than 0 if all copies
+// spaceState returns less than 0 if the disk of a copy in sync is full, more than 0 if all copies
 // in sync report free space, and else 0.
-func (vol *Volume) room() int {
+func (vol *Volume) spaceState() int {
 	known := 1
 	for _, h := range vol.Entry.InSync {
-		switch r := vol.report(h.Node); {
-		case r == nil || r.Copy != h.Copy || vol.bad(h):
+		switch r := vol.reportFrom(h.Node); {
+		case r == nil || r.Copy != h.Copy || vol.isBad(h):
 			known = 0
 		case r.NoRoom:
 			return -1
@@ -239,31 +239,31 @@ func (vol *Volume) room() int {
 	return known
 }
 
-// over reports whether the primary's file has reached the limit.
-func (p *plan) over(vol *Volume) bool {
-	r := vol.report(vol.Entry.Primary)
-	return r != nil && r.Size >= p.set.VolumeLimit
+// reachedSizeLimit reports whether the primary's file has reached the limit.
+func (p *planner) reachedSizeLimit(vol *Volume) bool {
+	r := vol.reportFrom(vol.Entry.Primary)
+	return r != nil && r.Size >= p.settings.VolumeLimit
 }
 
-// settleNew opens a new volume once every holder has reported its copy, and deletes it if
+// reconcileNew opens a new volume once every holder has reported its copy, and deletes it if
 // one of them cannot make its copy. No file id was given out for it, so nothing is lost.
-func (p *plan) settleNew(vol *Volume) (Step, bool) {
+func (p *planner) reconcileNew(vol *Volume) (Step, bool) {
 	e := vol.Entry
 	ready := true
 	for _, h := range e.InSync {
 		why := ""
 		switch {
-		case vol.bad(h):
-			why = fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.wrong(h))
-		case !p.alive(h) && p.away(h) > p.set.NewTimeout:
+		case vol.isBad(h):
+			why = fmt.Sprintf("node %s could not create its copy: %s", h.Node, vol.describeBad(h))
+		case !p.isAlive(h) && p.awayFor(h) > p.settings.NewTimeout:
 			why = fmt.Sprintf("node %s went down before the volume was opened", h.Node)
-		case vol.Age > 5*p.set.NewTimeout && !vol.healthy(h):
-			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*p.set.NewTimeout)
+		case vol.InStateFor > 5*p.settings.NewTimeout && !vol.isHealthy(h):
+			why = fmt.Sprintf("node %s has not created its copy within %v", h.Node, 5*p.settings.NewTimeout)
 		}
 		if why != "" {
 			return Step{Volume: e.Volume, Reason: why}, true
 		}
-		ready = ready && p.alive(h) && vol.healthy(h)
+		ready = ready && p.isAlive(h) && vol.isHealthy(h)
 	}
 	if !ready {
 		return Step{}, false

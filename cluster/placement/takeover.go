@@ -10,9 +10,9 @@ import (
 	"weedd/volume"
 )
 
-// Unknown returns the copies that weedd made of volumes which the catalog has never had. They
+// UnknownCopies returns the copies that weedd made of volumes which the catalog has never had. They
 // are those of another cluster, or of this one before it lost its masters' state.
-func Unknown(v View) (out []Stray) {
+func UnknownCopies(v View) (out []Stray) {
 	if len(v.Strays) == 0 {
 		return nil
 	}
@@ -48,26 +48,26 @@ type TakenVolume struct {
 	Short  bool               // it lacks copies or shards
 }
 
-// TakeOver plans the entries for the unknown copies (rule R26). Each volume is settled like an
+// PlanTakeover plans the entries for the unknown copies (rule R26). Each volume is settled like an
 // unsure one. No entry says which nodes have to report first. So it waits for every node in
 // sight, and until each volume has as many copies as its files ask for, or all its shards. Each
 // lost host excuses one missing copy.
-func TakeOver(v View, lost Lost) (t Takeover) {
-	p := newPlan(v, Settings{})
-	p.silent, p.waived, p.strays = nil, slices.Concat(v.Waived, lost.Nodes), map[volume.ID][]Stray{}
+func PlanTakeover(v View, lost Lost) (t Takeover) {
+	p := newPlanner(v, Settings{})
+	p.unreported, p.waived, p.strays = nil, slices.Concat(v.Waived, lost.Nodes), map[volume.ID][]Stray{}
 	for _, s := range p.all {
-		if why := p.awaited(s); why != "" {
+		if why := p.whyTakeoverWaits(s); why != "" {
 			t.Waits = append(t.Waits, why)
 		}
 	}
 	ids := map[volume.ID]bool{}
-	for _, s := range Unknown(v) {
-		if ids[s.Report.Volume] = true; p.alive(volume.Holder{Node: s.Node}) {
+	for _, s := range UnknownCopies(v) {
+		if ids[s.Report.Volume] = true; p.isAlive(volume.Holder{Node: s.Node}) {
 			p.strays[s.Report.Volume] = append(p.strays[s.Report.Volume], s)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(ids)) {
-		switch taken, waits, left := p.takeOver(id, lost.Hosts); {
+		switch taken, waits, left := p.planVolumeTakeover(id, lost.Hosts); {
 		case waits != "":
 			t.Waits = append(t.Waits, fmt.Sprintf("volume %d: %s", id, waits))
 		case left != "":
@@ -79,12 +79,12 @@ func TakeOver(v View, lost Lost) (t Takeover) {
 	return t
 }
 
-// awaited says why a takeover waits for a node; "" if it does not. A node that is down counts
+// whyTakeoverWaits says why a takeover waits for a node; "" if it does not. A node that is down counts
 // as back if another one is up at its address: that is its host, installed anew.
-func (p *plan) awaited(s *site) string {
-	back := func(o *site) bool { return o.Alive && o.URL != "" && o.URL == s.URL }
+func (p *planner) whyTakeoverWaits(s *candidate) string {
+	back := func(o *candidate) bool { return o.Alive && o.URL != "" && o.URL == s.URL }
 	switch {
-	case s.Alive && s.Told && s.whole(), slices.Contains(p.waived, s.ID) && (!s.Alive || s.Told):
+	case s.Alive && s.Told && s.allDirsUsable(), slices.Contains(p.waived, s.ID) && (!s.Alive || s.Told):
 		return ""
 	case !s.Alive && (s.Drain.Node || slices.ContainsFunc(p.all, back)):
 		return ""
@@ -96,25 +96,25 @@ func (p *plan) awaited(s *site) string {
 	return fmt.Sprintf("node %s has a directory that cannot be used", s.ID)
 }
 
-// takeOver plans one volume, or says what it waits for, or why it is left as it is.
-func (p *plan) takeOver(id volume.ID, lostHosts int) (t TakenVolume, waits, left string) {
+// planVolumeTakeover plans one volume, or says what it waits for, or why it is left as it is.
+func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume, waits, left string) {
 	unsure := &volume.Entry{Volume: id, State: volume.StateOpen, Unsure: true}
 	vol := &Volume{Entry: unsure}
 	failed := func(s Stray) bool { return s.Report.State != volume.CopyHealthy }
 	if !slices.ContainsFunc(p.strays[id], func(s Stray) bool { return !failed(s) || !slices.Contains(p.waived, s.Node) }) {
 		return t, "", "no node that is up has a healthy copy of it"
 	}
-	best, others, why := p.newest(vol)
+	best, others, why := p.newestCopy(vol)
 	if why != "" {
 		return t, why, ""
 	}
 	if id > catalog.LastAdopted {
 		return t, "", fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.LastAdopted)
 	}
-	r, copies := best.report, append([]kept{best}, others...)
+	r, copies := best.report, append([]reportedCopy{best}, others...)
 	nodes := map[volume.NodeID]bool{}
 	for _, c := range copies {
-		if why := unlike(r, c.report); why != "" {
+		if why := mergeConflict(r, c.report); why != "" {
 			return t, "", fmt.Sprintf("the copies on node %s and node %s differ in their %s, so they come from two clusters", best.holder.Node, c.holder.Node, why)
 		}
 		nodes[c.holder.Node], t.MaxKey = true, max(t.MaxKey, c.report.MaxKey)
@@ -125,25 +125,25 @@ func (p *plan) takeOver(id volume.ID, lostHosts int) (t TakenVolume, waits, left
 	if super, err := volume.ParsePlacement(r.Super); r.Super != "" && err == nil {
 		unsure.Super = &super
 	}
-	step, _ := p.settleUnsure(vol)
+	step, _ := p.reconcileUnsure(vol)
 	t.Entry, t.Report = step.Change.Next, r
 	t.Entry.Epoch, t.Entry.Unsure = step.Change.Sure, false
-	lacks, found := r.Spec.Placement.Copies()-len(nodes), fmt.Sprintf("%d of %s %s found", len(nodes), volume.Count(r.Spec.Placement.Copies(), "copy"), volume.Agree(len(nodes), "was", "were"))
+	missing, found := r.Spec.Placement.Copies()-len(nodes), fmt.Sprintf("%d of %s %s found", len(nodes), volume.Count(r.Spec.Placement.Copies(), "copy"), volume.Agree(len(nodes), "was", "were"))
 	if t.Entry.Coding != nil {
-		fit := ofOne(copies)
-		lacks, found = lackingHolders(fit)
-		if lostHosts > 0 && !r.Shards.Enough(shardsOf(fit)) {
+		matching := sameEncoding(copies)
+		missing, found = missingHolders(matching)
+		if lostHosts > 0 && !r.Shards.Enough(shardsOf(matching)) {
 			return t, "", fmt.Sprintf("%s, and reading needs %d", found, r.Shards.Data)
 		}
 	}
-	if t.Short = lacks > 0; lacks > lostHosts {
+	if t.Short = missing > 0; missing > lostHosts {
 		return t, found, ""
 	}
 	return t, "", ""
 }
 
-// lackingHolders estimates how many holders of shards are missing.
-func lackingHolders(copies []kept) (n int, found string) {
+// missingHolders estimates how many holders of shards are missing.
+func missingHolders(copies []reportedCopy) (n int, found string) {
 	s, most := copies[0].report.Shards, 1
 	for _, c := range copies {
 		most = max(most, bits.OnesCount32(c.report.Shards.Here|c.report.Shards.Lost))

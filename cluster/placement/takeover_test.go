@@ -64,7 +64,7 @@ func TestATakeoverWaitsForAllDisks(t *testing.T) {
 		"too few shards to read":        {all, strays{at("1", 1, 4, 100, shards(3))}, one, "left: volume 1: 2 of 6 shards were found, and reading needs 4"},
 		"shards were being made":        {all, strays{at("1", 1, 4, 100, shards(3), whole), at("2", 2, 4, 100)}, none, "1: 1.1 | 2.2 open"},
 	} {
-		plan := placement.TakeOver(placement.View{Nodes: tt.nodes, Strays: tt.strays}, tt.lost)
+		plan := placement.PlanTakeover(placement.View{Nodes: tt.nodes, Strays: tt.strays}, tt.lost)
 		got := ""
 		switch {
 		case len(plan.Waits) > 0:

@@ -44,10 +44,10 @@ func TestAVolumeWithATimeToLiveIsLedToItsEnd(t *testing.T) {
 			t.Parallel()
 			v := vol(volume.Entry{Spec: volume.Spec{TTL: tt.ttl}, State: tt.state, Primary: "1", InSync: hs("1.1")}, rep("1", 1, "healthy"))
 			v.Copies[0].Report.Epoch, v.Copies[0].Report.Leads = tt.epoch, tt.leads
-			v.Old, v.Idle, v.Age = tt.old, tt.idle, tt.age
+			v.SinceCreated, v.SinceLastWrite, v.InStateFor = tt.old, tt.idle, tt.age
 			view := placement.View{Nodes: nodes("a/r/1"), Volumes: []placement.Volume{v}}
 			got := ""
-			for _, s := range placement.Settle(view, placement.Settings{}) {
+			for _, s := range placement.Reconcile(view, placement.Settings{}) {
 				if got = "delete"; !s.Delete() {
 					got = string(s.Change.Next.State)
 					if s.Change.Renew != (s.Change.Next.State == volume.StateExpired) {
@@ -59,7 +59,7 @@ func TestAVolumeWithATimeToLiveIsLedToItsEnd(t *testing.T) {
 				t.Errorf("%q, want %q", got, tt.want)
 			}
 			view.Nodes[0] = gone(view.Nodes[0], time.Minute)
-			if steps := placement.Settle(view, placement.Settings{}); len(steps) > 0 {
+			if steps := placement.Reconcile(view, placement.Settings{}); len(steps) > 0 {
 				t.Errorf("without its primary: %+v", steps)
 			}
 		})
@@ -69,7 +69,7 @@ func TestAVolumeWithATimeToLiveIsLedToItsEnd(t *testing.T) {
 func TestNothingIsMadeAnewOfAVolumeThatEnds(t *testing.T) {
 	t.Parallel()
 	v := vol(volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateExpired, Primary: "1", InSync: hs("1.1")}, rep("1", 1, "healthy"))
-	if steps := placement.Settle(placement.View{Nodes: nodes("a/r/1", "a/r/2"), Volumes: []placement.Volume{v}}, placement.Settings{}); len(steps) > 0 {
+	if steps := placement.Reconcile(placement.View{Nodes: nodes("a/r/1", "a/r/2"), Volumes: []placement.Volume{v}}, placement.Settings{}); len(steps) > 0 {
 		t.Errorf("%+v", steps)
 	}
 }
@@ -78,13 +78,13 @@ func TestPlanAllPlacesAllOrNone(t *testing.T) {
 	t.Parallel()
 	view := placement.View{Nodes: nodes("a/r/1")}
 	view.Nodes[0].Disks = []volume.DiskReport{{Max: 3}}
-	if sets, err := placement.PlanAll(view, placement.GrowRequest{}, 3); err != nil || len(sets) != 3 {
+	if sets, err := placement.PlaceAllVolumes(view, placement.GrowRequest{}, 3); err != nil || len(sets) != 3 {
 		t.Errorf("%v, %v", sets, err)
 	}
-	if sets, err := placement.PlanAll(view, placement.GrowRequest{}, 4); !errors.Is(err, volume.ErrUnsatisfiable) || sets != nil {
+	if sets, err := placement.PlaceAllVolumes(view, placement.GrowRequest{}, 4); !errors.Is(err, volume.ErrUnsatisfiable) || sets != nil {
 		t.Errorf("%v, %v", sets, err)
 	}
-	if sets, err := placement.Plan(view, placement.GrowRequest{}, 4); err != nil || len(sets) != 3 {
+	if sets, err := placement.PlaceVolumes(view, placement.GrowRequest{}, 4); err != nil || len(sets) != 3 {
 		t.Errorf("as many as there is room for: %v, %v", sets, err)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"weedd/volume"
 )
 
-// untold lists the nodes that have yet to report before an unsure volume gets a primary.
+// unreportedNodes lists the nodes that have yet to report before an unsure volume gets a primary.
 // Every node that any volume names must report, because the volume's own entry may be too
 // old to name the node with the newest copy.
-func (p *plan) untold(v View) (out []volume.NodeID) {
+func (p *planner) unreportedNodes(v View) (out []volume.NodeID) {
 	named := map[volume.NodeID]bool{}
 	for i := range v.Volumes {
 		for _, h := range slices.Concat(v.Volumes[i].Entry.InSync, v.Volumes[i].Entry.Joining) {
@@ -21,7 +21,7 @@ func (p *plan) untold(v View) (out []volume.NodeID) {
 		}
 	}
 	for id := range named {
-		if s := p.byID[id]; (s == nil || !s.Told || !s.whole()) && !slices.Contains(v.Waived, id) {
+		if s := p.byID[id]; (s == nil || !s.Told || !s.allDirsUsable()) && !slices.Contains(v.Waived, id) {
 			out = append(out, id)
 		}
 	}
@@ -29,21 +29,21 @@ func (p *plan) untold(v View) (out []volume.NodeID) {
 	return out
 }
 
-// whole reports whether all directories of the node are usable. Reports on copies in a
+// allDirsUsable reports whether all directories of the node are usable. Reports on copies in a
 // missing or failing directory cannot be relied on.
-func (s *site) whole() bool {
+func (s *candidate) allDirsUsable() bool {
 	return !slices.ContainsFunc(s.Disks, func(d volume.DiskReport) bool { return d.Missing || d.Fenced != "" && !d.Full })
 }
 
-// settleUnsure gives a primary to a volume whose newest decision may be lost, once every
+// reconcileUnsure gives a primary to a volume whose newest decision may be lost, once every
 // node has reported (rule R3). It chooses the longest of the copies that entered the newest
 // epoch. An epoch has one primary, which entered it before anything was acknowledged. All
 // others cut their log to a beginning of the primary's before they entered. So the longest
 // copy has everything acknowledged, while copies of older epochs may lack some. All other
 // copies join again. If the volume was new and no node has a copy, it never got one, or
 // lost it with nodes that were declared lost. Then it is deleted.
-func (p *plan) settleUnsure(vol *Volume) (Step, bool) {
-	best, others, why := p.newest(vol)
+func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
+	best, others, why := p.newestCopy(vol)
 	if best.report == nil && why == "" {
 		return Step{Volume: vol.Entry.Volume, Forget: true, Reason: "recovered: it was new, and no node has a copy of it"}, true
 	}
@@ -58,7 +58,7 @@ func (p *plan) settleUnsure(vol *Volume) (Step, bool) {
 			next.Joining = append(next.Joining, c.holder)
 		}
 	}
-	recoverCoding(&next, append([]kept{best}, others...))
+	recoverCoding(&next, append([]reportedCopy{best}, others...))
 	switch {
 	case next.State == volume.StateNew && next.Adopted():
 		next.State = volume.StateFull
@@ -69,38 +69,38 @@ func (p *plan) settleUnsure(vol *Volume) (Step, bool) {
 		Reason: fmt.Sprintf("recovered: the copy on node %s is the longest in epoch %d, the newest epoch of any copy", best.holder.Node, best.report.Epoch)}, true
 }
 
-// kept is a copy on some node, and the report on it.
-type kept struct {
+// reportedCopy is a copy on some node, and the report on it.
+type reportedCopy struct {
 	holder volume.Holder
 	report *volume.CopyReport
 }
 
-// reported lists the copies of an unsure volume that count, the newest first.
-func (p *plan) reported(vol *Volume) []kept {
-	var all []kept
+// copiesNewestFirst lists the copies of an unsure volume that count, the newest first.
+func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
+	var all []reportedCopy
 	for _, c := range vol.Copies {
-		all = append(all, kept{volume.Holder{Node: c.Node, Copy: c.Report.Copy}, c.Report})
+		all = append(all, reportedCopy{volume.Holder{Node: c.Node, Copy: c.Report.Copy}, c.Report})
 	}
 	for _, s := range p.strays[vol.Entry.Volume] {
-		all = append(all, kept{volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report})
+		all = append(all, reportedCopy{volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report})
 	}
-	all = slices.DeleteFunc(all, func(c kept) bool {
+	all = slices.DeleteFunc(all, func(c reportedCopy) bool {
 		return c.report.Copy == 0 || slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
 	})
-	slices.SortFunc(all, func(a, b kept) int {
+	slices.SortFunc(all, func(a, b reportedCopy) int {
 		return cmp.Or(-cmp.Compare(a.report.Epoch, b.report.Epoch), -cmp.Compare(a.report.Size, b.report.Size),
 			cmp.Compare(a.holder.Node, b.holder.Node), cmp.Compare(a.holder.Copy, b.holder.Copy))
 	})
-	return slices.CompactFunc(all, func(a, b kept) bool { return a.holder == b.holder })
+	return slices.CompactFunc(all, func(a, b reportedCopy) bool { return a.holder == b.holder })
 }
 
-// newest returns the copy to go on with and the other usable ones, or why says what is
+// newestCopy returns the copy to go on with and the other usable ones, or why says what is
 // waited for. If it returns neither a copy nor a reason, the volume is to be deleted.
-func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
-	if len(p.silent) > 0 {
-		return best, nil, fmt.Sprintf("recent decisions may be lost, so every node must report its copies; no complete report from %s (weedd recover --without declares a node permanently lost)", join(p.silent))
+func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedCopy, why string) {
+	if len(p.unreported) > 0 {
+		return best, nil, fmt.Sprintf("recent decisions may be lost, so every node must report its copies; no complete report from %s (weedd recover --without declares a node permanently lost)", describeNodes(p.unreported))
 	}
-	all := p.reported(vol)
+	all := p.copiesNewestFirst(vol)
 	for _, c := range all {
 		if c.report.State != volume.CopyHealthy {
 			return best, nil, fmt.Sprintf("the copy on node %s is %s (%s), and may be the only complete one", c.holder.Node, c.report.State, cmp.Or(c.report.Reason, "no reason given"))
@@ -117,9 +117,9 @@ func (p *plan) newest(vol *Volume) (best kept, others []kept, why string) {
 	return all[0], all[1:], ""
 }
 
-// Waiting describes the volumes that wait since the masters were recovered. At most one of the
+// UnsureStatus describes the volumes that wait since the masters were recovered. At most one of the
 // last three fields is set: it says what an operator can do for the first of them.
-type Waiting struct {
+type UnsureStatus struct {
 	Count   int
 	Why     string          // what the first waits for; "" if it is about to be settled
 	Without []volume.NodeID // nodes to declare lost, sorted
@@ -127,9 +127,9 @@ type Waiting struct {
 	Behind  volume.ID       // a volume whose newest copy has missed a compaction
 }
 
-// Unsure returns the volumes that wait since the masters were recovered.
-func Unsure(v View, set Settings) (w Waiting) {
-	p := newPlan(v, set)
+// UnsureVolumes returns the volumes that wait since the masters were recovered.
+func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
+	p := newPlanner(v, settings)
 	var without []volume.NodeID
 	var forget []volume.ID
 	first, blocked, lost := volume.ID(0), false, false
@@ -139,17 +139,17 @@ func Unsure(v View, set Settings) (w Waiting) {
 			continue
 		}
 		w.Count++
-		_, _, why := p.newest(vol)
+		_, _, why := p.newestCopy(vol)
 		if why == "" {
 			continue
 		}
-		copies, nodes := p.reported(vol), slices.Clone(p.silent)
+		copies, nodes := p.copiesNewestFirst(vol), slices.Clone(p.unreported)
 		for _, c := range copies {
 			if c.report.State != volume.CopyHealthy {
 				nodes = append(nodes, c.holder.Node)
 			}
 		}
-		useless := len(nodes) == 0 && p.mayHave(vol) == ""
+		useless := len(nodes) == 0 && p.whyNotForgettable(vol) == ""
 		if w.Why == "" {
 			first, w.Why, blocked, lost = vol.Entry.Volume, why, len(nodes) > 0, useless || len(copies) == 0
 		}
@@ -169,7 +169,7 @@ func Unsure(v View, set Settings) (w Waiting) {
 	return w
 }
 
-func join(ids []volume.NodeID) string {
+func describeNodes(ids []volume.NodeID) string {
 	var s []string
 	for _, id := range ids {
 		s = append(s, "node "+string(id))

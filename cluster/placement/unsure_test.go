@@ -61,7 +61,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 			t.Parallel()
 			v := placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{tt.vol}, Strays: tt.strays, Waived: tt.waived}
 			got, epoch := "", volume.Epoch(0)
-			for _, s := range placement.Settle(v, placement.Settings{}) {
+			for _, s := range placement.Reconcile(v, placement.Settings{}) {
 				if s.Delete() && s.Forget {
 					got = "ends"
 					continue
@@ -71,7 +71,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 			if got != tt.want || epoch != tt.epoch {
 				t.Errorf("%q above epoch %d, want %q above %d", got, epoch, tt.want, tt.epoch)
 			}
-			w := placement.Unsure(v, placement.Settings{})
+			w := placement.UnsureVolumes(v, placement.Settings{})
 			x, _ := placement.Explain(v, placement.Settings{}, 1)
 			if w.Count != 1 || !strings.Contains(w.Why, tt.why) || tt.why != "" && !strings.Contains(strings.Join(x.Waits, ";"), tt.why) {
 				t.Errorf("%d wait: %q; %q", w.Count, w.Why, x.Waits)
@@ -79,7 +79,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 		})
 	}
 	entry := func(volume.ID) (*volume.Entry, bool) { e := vol(two).Entry; return e, true }
-	if d := placement.Drops([]placement.Stray{stray(at("3", 3, 4, 1))}, entry); len(d) != 0 {
+	if d := placement.PlanDrops([]placement.Stray{stray(at("3", 3, 4, 1))}, entry); len(d) != 0 {
 		t.Errorf("dropped while nobody knows which copy is the newest: %+v", d)
 	}
 	a := volume.Ask{Kind: volume.AskLead, Epoch: 4, From: hs("1.1")[0]}
@@ -91,7 +91,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	other := vol(volume.Entry{Primary: "9", InSync: hs("9.9")})
 	other.Entry.Volume = 2
 	v := placement.View{Nodes: all, Volumes: []placement.Volume{vol(two, at("1", 1, 4, 100), at("2", 2, 4, 200)), other}}
-	if steps := placement.Settle(v, placement.Settings{}); len(steps) != 0 {
+	if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
 		t.Errorf("node 9 was not waited for: %+v", steps)
 	}
 }

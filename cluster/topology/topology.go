@@ -334,7 +334,7 @@ func (m *Map) placementLocked(n *node, now time.Time) placement.Node {
 		p.Away, p.Lost = max(now.Sub(n.away), 1), n.lost || n.replaced != "" // 0 would say that it is there
 		p.Replaced = n.replaced != ""
 	}
-	p.Blocked, p.Codes = slices.Clone(n.blocked), n.codes
+	p.Blocked, p.SupportsShards = slices.Clone(n.blocked), n.codes
 	p.Told = n.stream != 0 && n.known
 	p.Ready = p.Alive && n.stream != 0 && n.known && n.info.Ready
 	return p
@@ -413,10 +413,10 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 			p = passing{e.State, now}
 			m.passing[e.Volume] = p
 		}
-		vol.Age = now.Sub(p.since)
+		vol.InStateFor = now.Sub(p.since)
 	}
 	if !e.Spec.TTL.IsZero() || e.State == volume.StateFull { // a full volume goes into shards when it has been idle for long
-		vol.Old, vol.Idle = m.agesLocked(&vol, now)
+		vol.SinceCreated, vol.SinceLastWrite = m.agesLocked(&vol, now)
 	}
 	return vol
 }

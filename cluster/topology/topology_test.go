@@ -192,7 +192,7 @@ func TestTheViewJoinsReportsWithDecisions(t *testing.T) {
 	m.Report(s, volume.Report{Node: "o", Full: true, Copies: copies}, at(0))
 	m.View(cat, at(500))
 	v := m.View(cat, at(1500))
-	if len(v.Volumes) != 1 || len(v.Volumes[0].Copies) != 1 || v.Volumes[0].Copies[0].Node != "o" || v.Volumes[0].Age != time.Second {
+	if len(v.Volumes) != 1 || len(v.Volumes[0].Copies) != 1 || v.Volumes[0].Copies[0].Node != "o" || v.Volumes[0].InStateFor != time.Second {
 		t.Errorf("volumes %+v", v.Volumes)
 	}
 	if len(v.Strays) != 1 || v.Strays[0].Report.Volume != 8 || v.Strays[0].Deleted {
@@ -250,14 +250,14 @@ func TestAgesAreByTheSlowestClock(t *testing.T) {
 		}
 		m.Report(m.Attach(node, at(100_000)), r, at(100_000))
 	}
-	idle := func() time.Duration { return m.View(cat, at(100_000)).Volumes[0].Idle }
+	idle := func() time.Duration { return m.View(cat, at(100_000)).Volumes[0].SinceLastWrite }
 	tell("n", 0, 8)
 	if got := idle(); got != 0 {
 		t.Errorf("empty: idle for %v", got)
 	}
 	tell("n", time.Hour, 9)
-	if got := m.View(cat, at(100_000)).Volumes[0]; got.Idle != 90*time.Second || got.Old != 100*time.Second {
-		t.Errorf("one clock is ahead: idle for %v, old %v", got.Idle, got.Old)
+	if got := m.View(cat, at(100_000)).Volumes[0]; got.SinceLastWrite != 90*time.Second || got.SinceCreated != 100*time.Second {
+		t.Errorf("one clock is ahead: idle for %v, old %v", got.SinceLastWrite, got.SinceCreated)
 	}
 	tell("o", -30*time.Second, 9)
 	if got := idle(); got != time.Minute {

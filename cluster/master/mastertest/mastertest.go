@@ -192,10 +192,10 @@ func (c *Cluster) Grow(ctx context.Context, req placement.GrowRequest) ([]*volum
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	view := c.placementLocked()
-	n, plan := req.Count, placement.PlanAll
+	n, plan := req.Count, placement.PlaceAllVolumes
 	if n == 0 {
-		plan = placement.Plan
-		if es := placement.Writable(view, req); len(es) > 0 {
+		plan = placement.PlaceVolumes
+		if es := placement.WritableVolumes(view, req); len(es) > 0 {
 			return es, nil
 		}
 		n = 1
