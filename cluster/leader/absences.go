@@ -14,23 +14,23 @@ const longAbsence = 5 * time.Minute
 
 // absences times the nodes that gossip does not see. It is safe for concurrent use.
 type absences struct {
-	mu   sync.Mutex
-	seen map[volume.NodeID]time.Time // when each was last alive
+	mu          sync.Mutex
+	lastAliveAt map[volume.NodeID]time.Time // when each was last alive
 }
 
-func (a *absences) note(members []cluster.Node, now time.Time) {
+func (a *absences) noteAlive(members []cluster.Node, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, n := range members {
 		if n.Alive {
-			a.seen[n.ID] = now
+			a.lastAliveAt[n.ID] = now
 		}
 	}
 }
 
-// long returns the nodes and masters of v that have been absent for long, in a term that began
+// longAbsent returns the nodes and masters of v that have been absent for long, in a term that began
 // at began.
-func (a *absences) long(v *cluster.View, began, now time.Time) map[volume.NodeID]bool {
+func (a *absences) longAbsent(v *cluster.View, began, now time.Time) map[volume.NodeID]bool {
 	if now.Sub(began) < longAbsence {
 		return nil
 	}
@@ -38,16 +38,16 @@ func (a *absences) long(v *cluster.View, began, now time.Time) map[volume.NodeID
 	defer a.mu.Unlock()
 	out := map[volume.NodeID]bool{}
 	for _, n := range v.Nodes {
-		out[n.ID] = now.Sub(a.seen[n.ID]) >= longAbsence
+		out[n.ID] = now.Sub(a.lastAliveAt[n.ID]) >= longAbsence
 	}
 	for _, m := range v.Masters {
-		out[m.ID] = now.Sub(a.seen[m.ID]) >= longAbsence
+		out[m.ID] = now.Sub(a.lastAliveAt[m.ID]) >= longAbsence
 	}
 	return out
 }
 
-// orGiveUp adds to the problem of a host that is down the command that gives it up.
-func orGiveUp(p cluster.ViewProblem, command, name string) cluster.ViewProblem {
-	p.What += "; if it is permanently lost, run " + command + " " + shellWord(name)
+// withGiveUpHint adds to the problem of a host that is down the command that gives it up.
+func withGiveUpHint(p cluster.ViewProblem, command, name string) cluster.ViewProblem {
+	p.What += "; if it is permanently lost, run " + command + " " + shellQuote(name)
 	return p
 }

@@ -14,99 +14,99 @@ import (
 	"weedd/volume"
 )
 
-// adoptAtOnce bounds the adoptions that one round begins: each is a separate command, and
+// maxAdoptionsPerRound bounds the adoptions that one round begins: each is a separate command, and
 // thousands must not delay the round.
-const adoptAtOnce = 50
+const maxAdoptionsPerRound = 50
 
-// adopt begins the adoption of foreign volumes (rules R15, R16) and reports
+// startAdoptions begins the adoption of foreign volumes (rules R15, R16) and reports
 // whether it did. What is not adopted is logged when the reason changes.
-func (t *term) adopt(view placement.View, now time.Time) (done bool) {
-	if len(view.Strays) == 0 && len(t.seen) == 0 {
+func (t *term) startAdoptions(view placement.View, now time.Time) (started bool) {
+	if len(view.Strays) == 0 && len(t.foreignSeenAt) == 0 {
 		return false
 	}
-	t.lookAtForeign(view, now)
-	kept := map[volume.ID]string{}
+	t.trackForeign(view, now)
+	refused := map[volume.ID]string{}
 	begun := 0
-	for _, a := range append(placement.PlanAdoptions(view, func(id volume.ID) time.Duration { return now.Sub(t.seen[id]) }, t.opt.Placement), t.decodings(view, now)...) {
+	for _, a := range append(placement.PlanAdoptions(view, func(id volume.ID) time.Duration { return now.Sub(t.foreignSeenAt[id]) }, t.opt.Placement), t.planShardAdoptions(view, now)...) {
 		switch {
 		case a.Adopt == nil:
-			kept[a.Volume] = a.Problem
-		case begun < adoptAtOnce && t.mayAdopt(a.Adopt, now):
+			refused[a.Volume] = a.Problem
+		case begun < maxAdoptionsPerRound && t.admitAdoption(a.Adopt, now):
 			begun++
 			if err := t.proposeAdopt(t.ctx, a.Adopt); err != nil {
-				kept[a.Volume] = err.Error()
+				refused[a.Volume] = err.Error()
 				continue
 			}
-			done = true
+			started = true
 		}
 	}
 	t.mu.Lock()
-	was := t.kept
-	t.kept = kept
+	was := t.notAdopted
+	t.notAdopted = refused
 	t.mu.Unlock()
-	for id, why := range kept {
+	for id, why := range refused {
 		if was[id] != why {
 			t.log.Warn("SeaweedFS's files are not adopted", "volume", id, "reason", why)
 		}
 	}
-	return done
+	return started
 }
 
-// mayAdopt reports whether it is time for an adoption. The first attempt begins
+// admitAdoption reports whether it is time for an adoption. The first attempt begins
 // immediately; each later one waits longer.
-func (t *term) mayAdopt(cmd *catalog.Adopt, now time.Time) bool {
-	a, again := t.joined[cmd.Volume]
-	if again && now.Sub(a.last) < a.pause {
+func (t *term) admitAdoption(cmd *catalog.Adopt, now time.Time) bool {
+	a, again := t.rebuildBackoff[cmd.Volume]
+	if again && now.Sub(a.lastAt) < a.delay {
 		return false
 	}
 	if cmd.Version != 0 {
-		t.joined[cmd.Volume] = a.next(now, joinPause, joinPauseMost, "")
+		t.rebuildBackoff[cmd.Volume] = a.next(now, minRebuildBackoff, maxRebuildBackoff, "")
 	}
 	return true
 }
 
-// lookAtForeign notes since when foreign volumes are seen.
-func (t *term) lookAtForeign(view placement.View, now time.Time) {
-	here := map[volume.ID]bool{}
+// trackForeign notes since when foreign volumes are seen.
+func (t *term) trackForeign(view placement.View, now time.Time) {
+	present := map[volume.ID]bool{}
 	for _, s := range view.Strays {
 		if id := s.Report.Volume; s.Report.Copy == 0 {
-			here[id] = true
-			if t.seen[id].IsZero() {
-				t.seen[id] = now
+			present[id] = true
+			if t.foreignSeenAt[id].IsZero() {
+				t.foreignSeenAt[id] = now
 			}
 		}
 	}
-	maps.DeleteFunc(t.seen, func(id volume.ID, _ time.Time) bool { return !here[id] })
-	maps.DeleteFunc(t.lacking, func(id volume.ID, _ time.Time) bool { return !here[id] })
+	maps.DeleteFunc(t.foreignSeenAt, func(id volume.ID, _ time.Time) bool { return !present[id] })
+	maps.DeleteFunc(t.shardsMissingSince, func(id volume.ID, _ time.Time) bool { return !present[id] })
 }
 
-// decodings returns the adoptions of volumes that SeaweedFS has erasure-coded. These go
+// planShardAdoptions returns the adoptions of volumes that SeaweedFS has erasure-coded. These go
 // into shards again, so they wait until all masters know volume.Entry.Form.
-func (t *term) decodings(view placement.View, now time.Time) []placement.Adoption {
+func (t *term) planShardAdoptions(view placement.View, now time.Time) []placement.Adoption {
 	if t.opt.Log.Allows(formVersion) != nil {
 		return nil
 	}
 	return placement.PlanShardAdoptions(view, t.opt.Placement, func(id volume.ID, missing bool) time.Duration {
 		switch {
 		case !missing:
-			delete(t.lacking, id)
+			delete(t.shardsMissingSince, id)
 			return 0
-		case t.lacking[id].IsZero():
-			t.lacking[id] = now
+		case t.shardsMissingSince[id].IsZero():
+			t.shardsMissingSince[id] = now
 		}
-		return now.Sub(t.lacking[id])
+		return now.Sub(t.shardsMissingSince[id])
 	})
 }
 
 // formVersion is the protocol version of masters that know volume.Entry.Form.
 var formVersion = catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Next: volume.Entry{Form: volume.FormShards}}}}}.Version()
 
-// decodeByHand begins to adopt the volumes that op names and SeaweedFS has erasure-coded.
+// adoptForeignShards begins to adopt the volumes that op names and SeaweedFS has erasure-coded.
 // It returns an explanation for each.
-func (t *term) decodeByHand(ctx context.Context, op cluster.Code) (adopted []cluster.Explanation, err error) {
+func (t *term) adoptForeignShards(ctx context.Context, op cluster.Code) (adopted []cluster.Explanation, err error) {
 	cat, _ := t.opt.Log.Catalog()
 	var ids []volume.ID
-	for _, f := range t.foreign(cat) {
+	for _, f := range t.foreignVolumes(cat) {
 		e := f.Entry
 		if f.OnlyInShards() && (slices.Contains(op.Volumes, e.Volume) || op.Collection != nil && *op.Collection == e.Spec.Collection) {
 			ids = append(ids, e.Volume)
@@ -152,14 +152,14 @@ func (t *term) proposeAdopt(ctx context.Context, cmd *catalog.Adopt) error {
 	return nil
 }
 
-// toAdopt lists the volumes whose adoption has not begun, and is not refused.
-func (t *term) toAdopt(view placement.View) (ids []volume.ID) {
+// pendingAdoptions lists the volumes whose adoption has not begun, and is not refused.
+func (t *term) pendingAdoptions(view placement.View) (ids []volume.ID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	cat, _ := t.opt.Log.Catalog()
 	for _, s := range view.Strays {
 		id := s.Report.Volume
-		if _, there := cat.Volume(id); s.Report.Copy == 0 && s.Report.Adoptable && !there && !s.Deleted && t.kept[id] == "" && !t.opt.Placement.NoAdopt {
+		if _, inCatalog := cat.Volume(id); s.Report.Copy == 0 && s.Report.Adoptable && !inCatalog && !s.Deleted && t.notAdopted[id] == "" && !t.opt.Placement.NoAdopt {
 			ids = append(ids, id)
 		}
 	}
@@ -167,12 +167,12 @@ func (t *term) toAdopt(view placement.View) (ids []volume.ID) {
 	return slices.Compact(ids)
 }
 
-// keptProblems tells an operator what is not adopted, and why.
-func (t *term) keptProblems() (out []cluster.ViewProblem) {
+// notAdoptedProblems tells an operator what is not adopted, and why.
+func (t *term) notAdoptedProblems() (out []cluster.ViewProblem) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(t.kept)) {
-		out = append(out, warn(adoptionRefused, "volume %d: SeaweedFS's files are served read-only and not adopted: %s", id, t.kept[id]))
+	for _, id := range slices.Sorted(maps.Keys(t.notAdopted)) {
+		out = append(out, warnProblem(adoptionRefused, "volume %d: SeaweedFS's files are served read-only and not adopted: %s", id, t.notAdopted[id]))
 	}
 	return out
 }
@@ -182,15 +182,15 @@ func adoptionProblem(vol placement.Volume) (cluster.ViewProblem, bool) {
 	h := vol.Entry.InSync[0]
 	for _, c := range vol.Copies {
 		if c.Node == h.Node && c.Report.Copy == h.Copy && c.Report.State != volume.CopyHealthy {
-			return fail(adoptionFailed, "volume %d cannot be adopted from SeaweedFS's files: node %s: %s", vol.Entry.Volume, h.Node, c.Report.Reason), true
+			return errorProblem(adoptionFailed, "volume %d cannot be adopted from SeaweedFS's files: node %s: %s", vol.Entry.Volume, h.Node, c.Report.Reason), true
 		}
 	}
-	return warn(adoptionRuns, "volume %d is being adopted from SeaweedFS's files on node %s", vol.Entry.Volume, h.Node), true
+	return warnProblem(adoptionRuns, "volume %d is being adopted from SeaweedFS's files on node %s", vol.Entry.Volume, h.Node), true
 }
 
-// changedProblems says what to do when another program has written to copies that the
+// changedFilesProblems says what to do when another program has written to copies that the
 // cluster counts on, for example after SeaweedFS has run on the files.
-func changedProblems(volumes []placement.Volume) []cluster.ViewProblem {
+func changedFilesProblems(volumes []placement.Volume) []cluster.ViewProblem {
 	n := 0
 	for _, vol := range volumes {
 		if slices.ContainsFunc(vol.Copies, func(c placement.Copy) bool { return c.Report.Changed && c.Report.State == volume.CopyLost }) {
@@ -200,6 +200,6 @@ func changedProblems(volumes []placement.Volume) []cluster.ViewProblem {
 	if n == 0 {
 		return nil
 	}
-	return []cluster.ViewProblem{warn(filesChanged, "another program, such as SeaweedFS, has written to the files of %s since weedd last ran. To adopt them as they are now: "+
+	return []cluster.ViewProblem{warnProblem(filesChanged, "another program, such as SeaweedFS, has written to the files of %s since weedd last ran. To adopt them as they are now: "+
 		"stop weedd on all hosts, move its data directory elsewhere, delete the *.wcopy files next to the volumes, and start weedd again", volume.Count(n, "volume"))}
 }

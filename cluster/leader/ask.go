@@ -14,83 +14,83 @@ import (
 	"weedd/volume"
 )
 
-// ask answers one request of a copy. If another change of the same volume comes first, the
+// handleRequest answers one request of a copy. If another change of the same volume comes first, the
 // request is considered again, unless the epoch has changed.
-func (t *term) ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
-	t.topo.Heard(ask.From.Node, time.Now())
-	if ask.Kind == volume.AskRemove && !t.reaches(ctx, ask.From.Node) {
+func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry, error) {
+	t.topo.Heard(req.From.Node, time.Now())
+	if req.Kind == volume.AskRemove && !t.canReach(ctx, req.From.Node) {
 		// It would be left as the only copy in sync, and never hear of it.
-		return t.inForce(ask.Volume, fmt.Errorf("%w: volume %d: node %s cannot be reached by the leader, so it may not remove other copies", volume.ErrUnavailable, ask.Volume, ask.From.Node))
+		return t.currentEntryWith(req.Volume, fmt.Errorf("%w: volume %d: node %s cannot be reached by the leader, so it may not remove other copies", volume.ErrUnavailable, req.Volume, req.From.Node))
 	}
 	for {
 		cat, _ := t.opt.Log.Catalog()
-		e, ok := cat.Volume(ask.Volume)
+		e, ok := cat.Volume(req.Volume)
 		if !ok {
-			return volume.Entry{}, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, ask.Volume)
+			return volume.Entry{}, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, req.Volume)
 		}
-		if len(ask.Replace) > 0 && placement.CheckRequester(e, ask) == nil {
-			t.condemn(ask)
-			if len(ask.Copies) == 0 {
+		if len(req.Replace) > 0 && placement.CheckRequester(e, req) == nil {
+			t.markUnfit(req)
+			if len(req.Copies) == 0 {
 				return *e, nil
 			}
 		}
-		if ask.Kind == volume.AskYield {
-			ask.Copies = t.leads.heir(e)
+		if req.Kind == volume.AskYield {
+			req.Copies = t.primaries.chosenSuccessor(e)
 		}
 		view, vol := t.topo.Look(cat, e, time.Now())
-		ch, err := placement.Answer(view, vol, ask)
+		ch, err := placement.Answer(view, vol, req)
 		if err != nil {
 			return *e, err
 		}
-		next, err := t.propose(cluster.Because(ctx, cluster.Causes{0: {Why: whyAsked(ask)}}), ch)
+		next, err := t.proposeChange(cluster.Because(ctx, cluster.Causes{0: {Why: requestReason(req)}}), ch)
 		switch {
 		case err == nil:
-			t.log.Info("request of a copy granted", "ask", ask.Kind, "volume", ask.Volume, "peer", ask.From.Node, "epoch", next.Epoch, "failed", ask.Failed)
-			t.noteRepairs(e, next)
-			t.dropped(ctx, e, next)
+			t.log.Info("request of a copy granted", "ask", req.Kind, "volume", req.Volume, "peer", req.From.Node, "epoch", next.Epoch, "failed", req.Failed)
+			t.countRepairs(e, next)
+			t.propagateRemoval(ctx, e, next)
 			return *next, nil
 		case errors.Is(err, volume.ErrStale):
 			continue // the version has changed, but perhaps not the epoch
 		}
-		return t.inForce(ask.Volume, err)
+		return t.currentEntryWith(req.Volume, err)
 	}
 }
 
-// whyAsked says why a copy made a request; "" if the request explains itself.
-func whyAsked(ask volume.Ask) string {
+// requestReason says why a copy made a request; "" if the request explains itself.
+func requestReason(req volume.Ask) string {
 	switch {
-	case ask.Kind == volume.AskYield && ask.Failed:
-		return fmt.Sprintf("the copy on node %s has failed", ask.From.Node)
-	case ask.Kind == volume.AskYield && ask.Proven:
-		return fmt.Sprintf("the copy on node %s went back in time, as after a restore: node %s has committed data that it lacks", ask.From.Node, ask.Heir.Node)
-	case ask.Kind == volume.AskYield && ask.Heir.Node != "":
-		return fmt.Sprintf("the copy on node %s is longer", ask.Heir.Node)
-	case ask.Kind == volume.AskMerged:
+	case req.Kind == volume.AskYield && req.Failed:
+		return fmt.Sprintf("the copy on node %s has failed", req.From.Node)
+	case req.Kind == volume.AskYield && req.Proven:
+		return fmt.Sprintf("the copy on node %s went back in time, as after a restore: node %s has committed data that it lacks", req.From.Node, req.Heir.Node)
+	case req.Kind == volume.AskYield && req.Heir.Node != "":
+		return fmt.Sprintf("the copy on node %s is longer", req.Heir.Node)
+	case req.Kind == volume.AskMerged:
 		return "its copies are merged"
-	case ask.Kind == volume.AskFork:
+	case req.Kind == volume.AskFork:
 		return "its copies took different writes, as after a restore; see weedd status"
-	case ask.Kind == volume.AskYield && ask.NoRoom:
-		return fmt.Sprintf("the disk of node %s is full", ask.From.Node)
-	case ask.Kind == volume.AskRemove && ask.Unfit:
+	case req.Kind == volume.AskYield && req.NoRoom:
+		return fmt.Sprintf("the disk of node %s is full", req.From.Node)
+	case req.Kind == volume.AskRemove && req.Unfit:
 		return "it lacks committed data"
-	case ask.Kind == volume.AskRemove:
-		return fmt.Sprintf("node %s cannot reach it", ask.From.Node)
+	case req.Kind == volume.AskRemove:
+		return fmt.Sprintf("node %s cannot reach it", req.From.Node)
 	}
 	return ""
 }
 
-// condemn notes copies that differ from the primary's. The round loop lets others join in
+// markUnfit notes copies that differ from the primary's. The round loop lets others join in
 // their place at its own pace, so that copies that fail again and again do not cause a
 // storm.
-func (t *term) condemn(ask volume.Ask) {
-	if t.topo.Condemn(ask.Volume, ask.Replace) {
-		t.log.Warn("copies differ from the primary's and will be rebuilt", "volume", ask.Volume, "peer", ask.From.Node, "copies", ask.Replace)
-		t.moved.Raise()
+func (t *term) markUnfit(req volume.Ask) {
+	if t.topo.Condemn(req.Volume, req.Replace) {
+		t.log.Warn("copies differ from the primary's and will be rebuilt", "volume", req.Volume, "peer", req.From.Node, "copies", req.Replace)
+		t.observed.Raise()
 	}
 }
 
-// inForce returns err with the entry in effect, or with none if the term is over.
-func (t *term) inForce(id volume.ID, err error) (volume.Entry, error) {
+// currentEntryWith returns err with the entry in effect, or with none if the term is over.
+func (t *term) currentEntryWith(id volume.ID, err error) (volume.Entry, error) {
 	if errors.Is(err, volume.ErrNotLeader) || t.ctx.Err() != nil {
 		return volume.Entry{}, err
 	}
@@ -105,7 +105,7 @@ func (t *term) inForce(id volume.ID, err error) (volume.Entry, error) {
 // batcher gathers changes while the previous proposal is under way, so that a thousand
 // simultaneous requests of copies cost a few raft entries.
 type batcher struct {
-	wake chan struct{} // buffered, 1
+	wakeup chan struct{} // buffered, 1
 
 	mu     sync.Mutex
 	queued []queuedChange
@@ -114,22 +114,22 @@ type batcher struct {
 type queuedChange struct {
 	change catalog.Change
 	cause  cluster.Cause
-	done   chan<- changed // buffered, 1
+	done   chan<- changeResult // buffered, 1
 }
 
-type changed struct {
+type changeResult struct {
 	entry *volume.Entry
 	err   error
 }
 
-// propose proposes one change, batched with others, and returns the new entry.
-func (t *term) propose(ctx context.Context, ch catalog.Change) (*volume.Entry, error) {
-	done := make(chan changed, 1)
-	t.asked.mu.Lock()
-	t.asked.queued = append(t.asked.queued, queuedChange{ch, cluster.CausesIn(ctx)[0], done})
-	t.asked.mu.Unlock()
+// proposeChange proposes one change, batched with others, and returns the new entry.
+func (t *term) proposeChange(ctx context.Context, ch catalog.Change) (*volume.Entry, error) {
+	done := make(chan changeResult, 1)
+	t.batcher.mu.Lock()
+	t.batcher.queued = append(t.batcher.queued, queuedChange{ch, cluster.CausesIn(ctx)[0], done})
+	t.batcher.mu.Unlock()
 	select {
-	case t.asked.wake <- struct{}{}:
+	case t.batcher.wakeup <- struct{}{}:
 	default: // it is awake already
 	}
 	select {
@@ -142,19 +142,19 @@ func (t *term) propose(ctx context.Context, ch catalog.Change) (*volume.Entry, e
 	}
 }
 
-func (t *term) proposeAsked() {
+func (t *term) runBatcher() {
 	for {
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-t.asked.wake:
+		case <-t.batcher.wakeup:
 		}
-		t.asked.mu.Lock()
-		queued := t.asked.queued
-		t.asked.queued = nil
-		t.asked.mu.Unlock()
+		t.batcher.mu.Lock()
+		queued := t.batcher.queued
+		t.batcher.queued = nil
+		t.batcher.mu.Unlock()
 		for len(queued) > 0 {
-			n := min(len(queued), perCommand)
+			n := min(len(queued), maxChangesPerCommand)
 			t.proposeBatch(queued[:n])
 			queued = queued[n:]
 		}
@@ -171,9 +171,9 @@ func (t *term) proposeBatch(queued []queuedChange) {
 	err = cmp.Or(err, res.Err)
 	for i, q := range queued {
 		if err != nil {
-			q.done <- changed{err: err}
+			q.done <- changeResult{err: err}
 		} else {
-			q.done <- changed{res.Entries[i], res.Errs[i]}
+			q.done <- changeResult{res.Entries[i], res.Errs[i]}
 		}
 	}
 }

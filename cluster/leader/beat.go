@@ -14,27 +14,27 @@ import (
 )
 
 const (
-	// lifeSign is how often a volume server hears something from its leader.
-	lifeSign = 500 * time.Millisecond
-	// dropAgain is how soon an order to drop that was not obeyed is repeated: the node may
+	// keepAliveInterval is how often a volume server hears something from its leader.
+	keepAliveInterval = 500 * time.Millisecond
+	// dropRetryInterval is how soon an order to drop that was not obeyed is repeated: the node may
 	// have found that a copy it must ask was not reachable.
-	dropAgain = 10 * time.Second
+	dropRetryInterval = 10 * time.Second
 )
 
-// beat serves one heartbeat stream.
-func (t *term) beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
-	over := make(chan struct{})
-	defer close(over)
-	reports, broken := read(recv, over)
-	s := &stream{t: t, send: send, dropped: map[dropKey]time.Time{}, compact: map[volume.ID]time.Time{}}
-	defer s.end()
-	ticker := time.NewTicker(lifeSign)
+// serveHeartbeat serves one heartbeat stream.
+func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
+	done := make(chan struct{})
+	defer close(done)
+	reports, broken := receiveReports(recv, done)
+	s := &heartbeatStream{t: t, send: send, dropSentAt: map[dropKey]time.Time{}, compactSentAt: map[volume.ID]time.Time{}}
+	defer s.detach()
+	ticker := time.NewTicker(keepAliveInterval)
 	defer ticker.Stop()
 	for {
-		asked := t.decided.raised.Wait()
-		decided := t.decided.index.Load() // before the catalog, which then has it
+		confirmWanted := t.toConfirm.raised.Wait()
+		decided := t.toConfirm.index.Load() // before the catalog, which then has it
 		cat, changed := t.opt.Log.Catalog()
-		if err := s.push(cat, decided); err != nil {
+		if err := s.sendOrders(cat, decided); err != nil {
 			return fmt.Errorf("send orders to node %s: %w", s.node, err)
 		}
 		select {
@@ -45,20 +45,20 @@ func (t *term) beat(ctx context.Context, recv func() (volume.Report, error), sen
 		case err := <-broken:
 			return fmt.Errorf("heartbeat of node %s: %w", s.node, err)
 		case r := <-reports:
-			if err := s.report(r); err != nil {
+			if err := s.handleReport(r); err != nil {
 				return err
 			}
 		case <-changed:
-		case <-asked:
+		case <-confirmWanted:
 		case <-ticker.C:
-			s.due = true
+			s.keepAliveDue = true
 		}
 	}
 }
 
-// read turns recv into channels. Its goroutine ends when recv fails, at the
+// receiveReports turns recv into channels. Its goroutine ends when recv fails, at the
 // latest when the stream is over.
-func read(recv func() (volume.Report, error), over <-chan struct{}) (<-chan volume.Report, <-chan error) {
+func receiveReports(recv func() (volume.Report, error), done <-chan struct{}) (<-chan volume.Report, <-chan error) {
 	reports, broken := make(chan volume.Report), make(chan error, 1)
 	go func() {
 		for {
@@ -69,7 +69,7 @@ func read(recv func() (volume.Report, error), over <-chan struct{}) (<-chan volu
 			}
 			select {
 			case reports <- r:
-			case <-over:
+			case <-done:
 				return
 			}
 		}
@@ -77,20 +77,20 @@ func read(recv func() (volume.Report, error), over <-chan struct{}) (<-chan volu
 	return reports, broken
 }
 
-// stream is the leader's side of one heartbeat. One goroutine uses it.
-type stream struct {
+// heartbeatStream is the leader's side of one heartbeat. One goroutine uses it.
+type heartbeatStream struct {
 	t    *term
 	send func(volume.Orders) error
 	node volume.NodeID // "" until the first report
 	id   uint64        // of topology
 
-	sent    *catalog.Catalog // the catalog that the node was last told of
-	decided uint64           // the last decision that it was asked to confirm
-	news    bool             // it has reported something since its strays were looked at
-	due     bool             // a sign of life is due
-	looked  time.Time        // when its strays were looked at
-	dropped map[dropKey]time.Time
-	compact map[volume.ID]time.Time // when it was last told to compact a volume
+	sentCatalog     *catalog.Catalog // the catalog that the node was last told of
+	sentDecided     uint64           // the last decision that it was asked to confirm
+	hasNewReport    bool             // it has reported something since its strays were looked at
+	keepAliveDue    bool             // a sign of life is due
+	straysCheckedAt time.Time        // when its strays were looked at
+	dropSentAt      map[dropKey]time.Time
+	compactSentAt   map[volume.ID]time.Time // when it was last told to compact a volume
 }
 
 // dropKey identifies an order to drop. An order for a newer epoch is a new one.
@@ -100,8 +100,8 @@ type dropKey struct {
 	epoch  volume.Epoch
 }
 
-// report handles one report. The first one names the node of the stream.
-func (s *stream) report(r volume.Report) error {
+// handleReport handles one report. The first one names the node of the stream.
+func (s *heartbeatStream) handleReport(r volume.Report) error {
 	now := time.Now()
 	switch {
 	case s.node == "" && (r.Node == "" || !r.Full):
@@ -117,51 +117,51 @@ func (s *stream) report(r volume.Report) error {
 		return fmt.Errorf("heartbeat of node %s: %w: the node has opened a newer stream", s.node, volume.ErrStale)
 	}
 	if news {
-		s.news = true
-		s.t.moved.Raise()
+		s.hasNewReport = true
+		s.t.observed.Raise()
 	}
 	return nil
 }
 
-// push sends what the node has not been told yet.
-func (s *stream) push(cat *catalog.Catalog, decided uint64) error {
+// sendOrders sends what the node has not been told yet.
+func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error {
 	if s.node == "" {
 		return nil
 	}
-	o := volume.Orders{Full: s.sent == nil, Cluster: cat.ClusterID(), Replaces: cat.Inherited().Clusters, Limit: s.t.opt.Placement.VolumeLimit}
-	if s.sent != cat {
-		o.Entries = s.entries(cat)
+	o := volume.Orders{Full: s.sentCatalog == nil, Cluster: cat.ClusterID(), Replaces: cat.Inherited().Clusters, Limit: s.t.opt.Placement.VolumeLimit}
+	if s.sentCatalog != cat {
+		o.Entries = s.changedEntries(cat)
 	}
 	now := time.Now()
-	if s.sent != cat || s.news || now.Sub(s.looked) > dropAgain {
-		o.Drop = s.drops(cat, now)
-		s.looked, s.news = now, false
+	if s.sentCatalog != cat || s.hasNewReport || now.Sub(s.straysCheckedAt) > dropRetryInterval {
+		o.Drop = s.dropOrders(cat, now)
+		s.straysCheckedAt, s.hasNewReport = now, false
 	}
-	o.Drop = append(o.Drop, s.t.leftOvers.orders(s.node, now, s.dropped)...)
-	o.Compact = s.t.compactions.orders(s.node, now, s.compact)
-	o.Yield = s.t.leads.orders(s.node)
-	if d := topology.Draining(cat, s.node); s.sent == nil || !reflect.DeepEqual(d, topology.Draining(s.sent, s.node)) {
+	o.Drop = append(o.Drop, s.t.leftOvers.ordersFor(s.node, now, s.dropSentAt)...)
+	o.Compact = s.t.compactions.ordersFor(s.node, now, s.compactSentAt)
+	o.Yield = s.t.primaries.ordersFor(s.node)
+	if d := topology.Draining(cat, s.node); s.sentCatalog == nil || !reflect.DeepEqual(d, topology.Draining(s.sentCatalog, s.node)) {
 		o.Drain = &d
 	}
-	o.Unmark = s.t.unmark.orders(s.t.topo, s.node, now)
-	s.sent = cat
-	if decided > s.decided {
-		o.Decided, s.decided = decided, decided
+	o.Unmark = s.t.unmark.ordersFor(s.t.topo, s.node, now)
+	s.sentCatalog = cat
+	if decided > s.sentDecided {
+		o.Decided, s.sentDecided = decided, decided
 	}
-	if !o.Full && o.Decided == 0 && !s.due && len(o.Entries) == 0 && len(o.Drop) == 0 && len(o.Compact) == 0 && len(o.Yield) == 0 && o.Drain == nil && len(o.Unmark) == 0 {
+	if !o.Full && o.Decided == 0 && !s.keepAliveDue && len(o.Entries) == 0 && len(o.Drop) == 0 && len(o.Compact) == 0 && len(o.Yield) == 0 && o.Drain == nil && len(o.Unmark) == 0 {
 		return nil
 	}
-	s.due = false
+	s.keepAliveDue = false
 	return s.send(o)
 }
 
-// entries lists the entries that changed since the last catalog sent, for volumes that the
+// changedEntries lists the entries that changed since the last catalog sent, for volumes that the
 // node holds, held before, or reports. Catalogs share equal entries, so comparing pointers
 // is enough.
-func (s *stream) entries(cat *catalog.Catalog) []volume.Entry {
+func (s *heartbeatStream) changedEntries(cat *catalog.Catalog) []volume.Entry {
 	var old []*volume.Entry
-	if s.sent != nil {
-		old = s.sent.Volumes()
+	if s.sentCatalog != nil {
+		old = s.sentCatalog.Volumes()
 	}
 	var out []volume.Entry
 	for _, e := range cat.Volumes() {
@@ -187,32 +187,32 @@ func (s *stream) entries(cat *catalog.Catalog) []volume.Entry {
 	return out
 }
 
-// drops lists the orders to drop, except those that the node got a moment ago.
-func (s *stream) drops(cat *catalog.Catalog, now time.Time) []volume.Drop {
+// dropOrders lists the orders to drop, except those that the node got a moment ago.
+func (s *heartbeatStream) dropOrders(cat *catalog.Catalog, now time.Time) []volume.Drop {
 	var out []volume.Drop
 	for _, d := range placement.PlanDrops(s.t.topo.Strays(cat, s.node), cat.Volume) {
 		key := dropKey{d.Volume, d.Copy, d.Epoch}
-		if last, ok := s.dropped[key]; ok && now.Sub(last) < dropAgain {
+		if last, ok := s.dropSentAt[key]; ok && now.Sub(last) < dropRetryInterval {
 			continue
 		}
-		s.dropped[key] = now
+		s.dropSentAt[key] = now
 		s.t.log.Info("drop ordered", "peer", s.node, "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "deleted", d.Deleted, "forgotten", d.Forgotten)
 		out = append(out, d)
 	}
-	for key, last := range s.dropped {
-		if now.Sub(last) >= 2*dropAgain {
-			delete(s.dropped, key)
+	for key, last := range s.dropSentAt {
+		if now.Sub(last) >= 2*dropRetryInterval {
+			delete(s.dropSentAt, key)
 		}
 	}
 	return out
 }
 
-// end notes that the stream is over, and probes the node at once.
-func (s *stream) end() {
+// detach notes that the stream is over, and probes the node at once.
+func (s *heartbeatStream) detach() {
 	if s.node == "" || !s.t.topo.Detach(s.node, s.id) || s.t.ctx.Err() != nil {
 		return
 	}
 	s.t.log.Info("volume server disconnected", "peer", s.node)
-	s.t.moved.Raise()
+	s.t.observed.Raise()
 	s.t.probe(s.t.topo.Node(s.node))
 }

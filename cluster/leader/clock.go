@@ -22,14 +22,14 @@ func (t *term) noteClock() {
 	t.topo.Ahead(time.Now().Round(0).Sub(t.mastersTime()).Round(time.Millisecond))
 }
 
-// clockOff is by how much the clock of a node may differ from the masters' time.
-const clockOff = 10 * time.Second
+// maxClockOffset is by how much the clock of a node may differ from the masters' time.
+const maxClockOffset = 10 * time.Second
 
 // clockProblems reports wrong clocks, once for each node.
 func clockProblems(v *cluster.View, names cluster.Names) (out []cluster.ViewProblem) {
 	check := func(who, address string, ms int64) {
-		if off := time.Duration(ms) * time.Millisecond; off.Abs() > clockOff {
-			out = append(out, remedy(warn(clockWrong, "%s: its clock is off by %v", who, off.Round(time.Second)), address, "timedatectl set-ntp true"))
+		if off := time.Duration(ms) * time.Millisecond; off.Abs() > maxClockOffset {
+			out = append(out, withCommand(warnProblem(clockWrong, "%s: its clock is off by %v", who, off.Round(time.Second)), address, "timedatectl set-ntp true"))
 		}
 	}
 	for _, n := range v.Nodes {

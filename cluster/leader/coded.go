@@ -11,10 +11,10 @@ import (
 	"weedd/volume"
 )
 
-// codedProblems reports problems of volumes that SeaweedFS erasure-coded and that are not
+// foreignShardProblems reports problems of volumes that SeaweedFS erasure-coded and that are not
 // adopted, from the reports of the nodes that are alive. Missing shards of these are not
 // rebuilt.
-func codedProblems(strays []placement.Stray, alive map[volume.NodeID]bool, set placement.Settings) (out []cluster.ViewProblem) {
+func foreignShardProblems(strays []placement.Stray, alive map[volume.NodeID]bool, settings placement.Settings) (out []cluster.ViewProblem) {
 	volumes := map[volume.ID][]placement.Stray{}
 	for _, s := range strays {
 		if s.Report.Copy == 0 && !s.Deleted && s.Report.Shards.Data > 0 {
@@ -22,45 +22,45 @@ func codedProblems(strays []placement.Stray, alive map[volume.NodeID]bool, set p
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(volumes)) {
-		out = append(out, codedProblem(id, volumes[id], alive, set.WithDefaults())...)
+		out = append(out, foreignVolumeShardProblems(id, volumes[id], alive, settings.WithDefaults())...)
 	}
 	return out
 }
 
-func codedProblem(id volume.ID, nodes []placement.Stray, alive map[volume.NodeID]bool, set placement.Settings) (out []cluster.ViewProblem) {
-	made, here := nodes[0].Report.Shards, uint32(0)
+func foreignVolumeShardProblems(id volume.ID, nodes []placement.Stray, alive map[volume.NodeID]bool, settings placement.Settings) (out []cluster.ViewProblem) {
+	encoding, here := nodes[0].Report.Shards, uint32(0)
 	var behind, others []volume.NodeID
 	for _, n := range nodes {
 		s := n.Report.Shards
 		switch {
 		case !alive[n.Node]:
 			continue
-		case !s.Fits(made):
+		case !s.Fits(encoding):
 			others = append(others, n.Node)
 			continue
-		case s.Deleted != made.Deleted:
+		case s.Deleted != encoding.Deleted:
 			behind = append(behind, n.Node)
 		}
 		here |= s.Here
 	}
-	missing := made.All() &^ here
-	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)", id, bits.OnesCount32(missing), made.Data+made.Parity, volume.ShardNames(missing))
+	missing := encoding.All() &^ here
+	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)", id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNames(missing))
 	switch {
-	case !made.Enough(here):
-		out = append(out, fail(foreignShardsLost, "%s: its files cannot be read until %d shards are available; bring back the disks that had them", what, made.Data))
+	case !encoding.Enough(here):
+		out = append(out, errorProblem(foreignShardsLost, "%s: its files cannot be read until %d shards are available; bring back the disks that had them", what, encoding.Data))
 	case missing != 0:
-		next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; weedd code %d does that immediately", set.RepairAfter, id)
-		if set.NoAdopt {
+		next := fmt.Sprintf("unless the missing shards return within %v, the volume is adopted and gets copies; weedd code %d does that immediately", settings.RepairAfter, id)
+		if settings.NoAdopt {
 			next = "bring back the disks that had them, or set master.adopt = true so that the volume gets copies"
 		}
-		out = append(out, warn(foreignShardsMissing, "%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, bits.OnesCount32(here)-made.Data, next))
+		out = append(out, warnProblem(foreignShardsMissing, "%s: its files are read from the other shards, and it can survive the loss of %d more; %s", what, bits.OnesCount32(here)-encoding.Data, next))
 	}
 	if len(others) > 0 {
-		out = append(out, first(fail(foreignShardsMixed, "volume %d: the shards on %v come from a different encoding than those on node %s, and are not used with them", id, others, nodes[0].Node),
+		out = append(out, withFirstStep(errorProblem(foreignShardsMixed, "volume %d: the shards on %v come from a different encoding than those on node %s, and are not used with them", id, others, nodes[0].Node),
 			"move the shards of the older encoding out of their directories, and restart weedd there"))
 	}
 	if len(behind) > 0 {
-		out = append(out, warn(foreignShardsBehind, "volume %d is erasure-coded, and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))
+		out = append(out, warnProblem(foreignShardsBehind, "volume %d is erasure-coded, and not all of its nodes know yet which files are deleted; do not give their disks back to SeaweedFS", id))
 	}
 	return out
 }

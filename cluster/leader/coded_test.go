@@ -28,7 +28,7 @@ func TestWhatIsWrongWithShards(t *testing.T) {
 		"not all deletions":   {[]placement.Stray{on("a", volume.Shards{Here: 0x00ff, Deleted: 5}), on("b", volume.Shards{Here: 0x3f00})}, cluster.SeverityWarn, "do not give their disks back"},
 		"another foreign one": {[]placement.Stray{{Node: "a", Report: &volume.CopyReport{Volume: 41}}}, "", ""},
 	} {
-		got := codedProblems(c.strays, map[volume.NodeID]bool{"a": true, "b": true}, placement.Settings{})
+		got := foreignShardProblems(c.strays, map[volume.NodeID]bool{"a": true, "b": true}, placement.Settings{})
 		switch {
 		case c.says == "" && len(got) > 0:
 			t.Errorf("%s: %v", name, got)

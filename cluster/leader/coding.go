@@ -16,25 +16,25 @@ import (
 )
 
 const (
-	// codingLook is how often the leader looks for volumes to put into shards, or back; less
+	// conversionInterval is how often the leader looks for volumes to put into shards, or back; less
 	// often where that takes long.
-	codingLook = time.Second
-	// codingPause is how long a volume is left alone after the first failed attempt to put
-	// it into shards. The pause doubles up to codingPauseMost.
-	codingPause     = 10 * time.Minute
-	codingPauseMost = 24 * time.Hour
+	conversionInterval = time.Second
+	// minEncodeBackoff is how long a volume is left alone after the first failed attempt to put
+	// it into shards. The pause doubles up to maxEncodeBackoff.
+	minEncodeBackoff = 10 * time.Minute
+	maxEncodeBackoff = 24 * time.Hour
 )
 
-// codings holds the leader's summary of volumes in shards, and the attempts that failed.
-type codings struct {
-	next time.Time // when the round loop looks again
+// conversionState holds the leader's summary of volumes in shards, and the attempts that failed.
+type conversionState struct {
+	nextCheckAt time.Time // when the round loop looks again
 
-	mu    sync.Mutex
-	tried map[volume.ID]attempt
-	seen  cluster.ViewCoding
-	stuck cluster.ViewProblem // of volumes whose lost shards have no other place; "" for none
+	mu       sync.Mutex
+	backoffs map[volume.ID]backoff
+	summary  cluster.ViewCoding
+	stuck    cluster.ViewProblem // of volumes whose lost shards have no other place; "" for none
 
-	running conversions
+	monitor conversionMonitor
 	stalled []cluster.ViewProblem
 }
 
@@ -44,136 +44,136 @@ func (t *term) codeSettings() placement.CodeSettings {
 	if t.opt.Coding != nil {
 		code = t.opt.Coding()
 	}
-	code.GarbageThreshold, code.CanRewrite = t.opt.GarbageThreshold, t.mayRewrite() == nil
+	code.GarbageThreshold, code.CanRewrite = t.opt.GarbageThreshold, t.checkRewriteSupported() == nil
 	return code
 }
 
-// code begins to put volumes into shards, or to take them out. Settle does the rest.
-func (t *term) code(view placement.View, now time.Time) {
-	c := &t.codings
-	if now.Before(c.next) {
+// startConversions begins to put volumes into shards, or to take them out. Settle does the rest.
+func (t *term) startConversions(view placement.View, now time.Time) {
+	c := &t.conversions
+	if now.Before(c.nextCheckAt) {
 		return
 	}
 	began := time.Now()
-	defer func() { c.next = now.Add(max(codingLook, 20*time.Since(began))) }()
+	defer func() { c.nextCheckAt = now.Add(max(conversionInterval, 20*time.Since(began))) }()
 	settings := t.codeSettings()
 	if t.moves.isPaused(now) { // an operator wants volumes to stay as they are for now
 		settings.After = 0
 	}
-	found := placement.PlanConversions(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.rests(id, now) })
-	c.look(view, settings, found, now)
-	c.watch(placement.Conversions(view, t.opt.Placement, settings), now)
+	found := placement.PlanConversions(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.inBackoff(id, now) })
+	c.updateSummary(view, settings, found, now)
+	c.updateStalls(placement.Conversions(view, t.opt.Placement, settings), now)
 	var steps []placement.Step
 	for _, s := range found.Steps {
 		if ch := *s.Change; t.opt.Log.Allows(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{ch}}}.Version()) == nil { // otherwise the view names the masters to upgrade first
 			steps = append(steps, s)
-			c.begins(ch.Next, now)
+			c.noteAttempt(ch.Next, now)
 		}
 	}
 	if len(steps) > 0 {
-		t.takeSteps(steps)
+		t.proposeSteps(steps)
 	}
 }
 
-// rests reports whether it is too soon for another attempt.
-func (c *codings) rests(id volume.ID, now time.Time) bool {
+// inBackoff reports whether it is too soon for another attempt.
+func (c *conversionState) inBackoff(id volume.ID, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	a, ok := c.tried[id]
-	return ok && now.Sub(a.last) < a.pause
+	a, ok := c.backoffs[id]
+	return ok && now.Sub(a.lastAt) < a.delay
 }
 
-// begins notes an attempt. look forgets it if it succeeds.
-func (c *codings) begins(next volume.Entry, now time.Time) {
+// noteAttempt notes an attempt. look forgets it if it succeeds.
+func (c *conversionState) noteAttempt(next volume.Entry, now time.Time) {
 	if next.Coding == nil || next.Coding.Stage != volume.CodingBegun {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tried[next.Volume] = c.tried[next.Volume].next(now, codingPause, codingPauseMost, "")
+	c.backoffs[next.Volume] = c.backoffs[next.Volume].next(now, minEncodeBackoff, maxEncodeBackoff, "")
 }
 
-// gaveUp notes why volumes did not get into shards.
-func (c *codings) gaveUp(steps []placement.Step, now time.Time) {
+// noteOutcomes notes why volumes did not get into shards.
+func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range steps {
-		switch a, ok := c.tried[s.Volume]; {
+		switch a, ok := c.backoffs[s.Volume]; {
 		case !ok || s.Change == nil || s.Change.Next.Coding == nil:
 		case s.Change.Next.Coding.Stage == volume.CodingDone: // it may leave its shards again before the next look
-			delete(c.tried, s.Volume)
+			delete(c.backoffs, s.Volume)
 		case s.Change.Next.Coding.Stage == volume.CodingPlain:
-			a.last, a.why = now, s.Reason
-			c.tried[s.Volume] = a
+			a.lastAt, a.why = now, s.Reason
+			c.backoffs[s.Volume] = a
 		}
 	}
 }
 
-// look counts the volumes kept as copies and in shards.
-func (c *codings) look(view placement.View, settings placement.CodeSettings, found placement.ConversionPlan, now time.Time) {
+// updateSummary counts the volumes kept as copies and in shards.
+func (c *conversionState) updateSummary(view placement.View, settings placement.CodeSettings, found placement.ConversionPlan, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seen := cluster.ViewCoding{Short: found.Short, Why: found.WhyShort}
-	there := map[volume.ID]bool{}
+	summary := cluster.ViewCoding{Short: found.Short, Why: found.WhyShort}
+	exists := map[volume.ID]bool{}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
-		there[e.Volume] = true
+		exists[e.Volume] = true
 		shown := viewVolume(view.Volumes[i])
 		switch {
 		case e.Coding == nil:
-			seen.Plain.Add(shown)
+			summary.Plain.Add(shown)
 			if e.Form == volume.FormShards {
-				seen.Waiting++
+				summary.Waiting++
 			}
-			if a := c.tried[e.Volume]; a.why != "" && (e.Form != "" || view.Volumes[i].WhyNeverInShards(settings) != "") {
+			if a := c.backoffs[e.Volume]; a.why != "" && (e.Form != "" || view.Volumes[i].WhyNeverInShards(settings) != "") {
 				a.why = "" // the failure is no longer what keeps it as copies
-				c.tried[e.Volume] = a
+				c.backoffs[e.Volume] = a
 			}
 			continue
 		case e.Coding.Stage == volume.CodingBegun:
-			seen.Into = append(seen.Into, e.Volume)
-			seen.Plain.Add(shown)
+			summary.Into = append(summary.Into, e.Volume)
+			summary.Plain.Add(shown)
 		case e.Coding.Stage == volume.CodingPlain:
-			seen.Out = append(seen.Out, e.Volume)
-			seen.Coded.Add(shown)
+			summary.Out = append(summary.Out, e.Volume)
+			summary.Coded.Add(shown)
 		default:
-			delete(c.tried, e.Volume)
-			seen.Coded.Add(shown)
+			delete(c.backoffs, e.Volume)
+			summary.Coded.Add(shown)
 		}
 	}
-	for id, a := range c.tried {
-		if !there[id] || a.over(now) {
-			delete(c.tried, id)
+	for id, a := range c.backoffs {
+		if !exists[id] || a.expired(now) {
+			delete(c.backoffs, id)
 		}
 	}
-	c.seen, c.stuck = seen, cluster.ViewProblem{}
+	c.summary, c.stuck = summary, cluster.ViewProblem{}
 	if found.Stuck > 0 {
-		c.stuck = warn(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.WhyStuck)
+		c.stuck = warnProblem(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.WhyStuck)
 	}
 }
 
-// watch notes which conversions have advanced.
-func (c *codings) watch(found []placement.Conversion, now time.Time) {
+// updateStalls notes which conversions have advanced.
+func (c *conversionState) updateStalls(found []placement.Conversion, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.running.look(now, found)
-	c.stalled = c.running.problems(now)
+	c.monitor.update(now, found)
+	c.stalled = c.monitor.problems(now)
 }
 
-// shown returns what look saw last, and why volumes did not get into shards.
-func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem) {
+// status returns what look saw last, and why volumes did not get into shards.
+func (c *conversionState) status() (v cluster.ViewCoding, problems []cluster.ViewProblem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v = c.seen
-	for id, a := range c.tried {
+	v = c.summary
+	for id, a := range c.backoffs {
 		if a.why != "" {
-			p := first(warn(codingFailed, "volume %d is kept as copies: %s", id, a.why), "remove that cause, if it lasts")
-			problems = append(problems, remedy(p, "", "weedd code", id.String()))
+			p := withFirstStep(warnProblem(codingFailed, "volume %d is kept as copies: %s", id, a.why), "remove that cause, if it lasts")
+			problems = append(problems, withCommand(p, "", "weedd code", id.String()))
 		}
 	}
 	slices.SortFunc(problems, func(a, b cluster.ViewProblem) int { return strings.Compare(a.What, b.What) })
 	if v.Short > 0 {
-		problems = append(problems, info(codingShort, "volumes kept as copies because too few nodes can take their shards (%d): %s", v.Short, v.Why))
+		problems = append(problems, infoProblem(codingShort, "volumes kept as copies because too few nodes can take their shards (%d): %s", v.Short, v.Why))
 	}
 	if c.stuck.What != "" {
 		problems = append(problems, c.stuck)
@@ -181,14 +181,14 @@ func (c *codings) shown() (v cluster.ViewCoding, problems []cluster.ViewProblem)
 	return v, append(problems, c.stalled...)
 }
 
-// whyCopies says, for weedd explain, why a wanted conversion to or from shards has not
+// whyNotConverted says, for weedd explain, why a wanted conversion to or from shards has not
 // begun; "" if none is wanted.
-func (t *term) whyCopies(view placement.View, id volume.ID) string {
+func (t *term) whyNotConverted(view placement.View, id volume.ID) string {
 	why, wanted := placement.WhyNotConverted(view, t.opt.Placement, t.codeSettings(), id)
-	t.codings.mu.Lock()
-	a, tried := t.codings.tried[id]
-	t.codings.mu.Unlock()
-	left := (a.pause - time.Since(a.last)).Round(time.Second)
+	t.conversions.mu.Lock()
+	a, tried := t.conversions.backoffs[id]
+	t.conversions.mu.Unlock()
+	left := (a.delay - time.Since(a.lastAt)).Round(time.Second)
 	switch {
 	case !wanted:
 		return ""
@@ -200,14 +200,14 @@ func (t *term) whyCopies(view placement.View, id volume.ID) string {
 	return "it will be converted to or from shards when other volumes are done"
 }
 
-// sizeTime is how long "weedd code" waits for a report of the latest uploads. Volume servers
+// sizeReportTimeout is how long "weedd code" waits for a report of the latest uploads. Volume servers
 // report sizes every second, and a call to the leader may take three.
-const sizeTime = 1500 * time.Millisecond
+const sizeReportTimeout = 1500 * time.Millisecond
 
 // awaitSizes waits while op names an open volume that seems too small for shards: uploads that
 // were acknowledged a moment ago may not be reported yet.
 func (t *term) awaitSizes(ctx context.Context, op cluster.Code) {
-	ctx, cancel := context.WithTimeout(ctx, sizeTime)
+	ctx, cancel := context.WithTimeout(ctx, sizeReportTimeout)
 	defer cancel()
 	small := func(vol placement.Volume) bool {
 		e := vol.Entry
@@ -220,16 +220,16 @@ func (t *term) awaitSizes(ctx context.Context, op cluster.Code) {
 			return
 		}
 		select {
-		case <-time.After(tick):
+		case <-time.After(roundInterval):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// codeByHand proposes how an operator wants volumes to be kept, or for a dry run only reports
+// handleCode proposes how an operator wants volumes to be kept, or for a dry run only reports
 // what would follow.
-func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome, error) {
-	adopted, err := t.decodeByHand(ctx, op)
+func (t *term) handleCode(ctx context.Context, op cluster.Code) (cluster.Outcome, error) {
+	adopted, err := t.adoptForeignShards(ctx, op)
 	if err != nil {
 		return cluster.Outcome{}, fmt.Errorf("code: %w", err)
 	}
@@ -262,8 +262,8 @@ func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome
 			return cluster.Outcome{}, fmt.Errorf("code: %w", err)
 		}
 		stale := false
-		for ; len(changes) > 0 && !op.DryRun; changes = changes[min(len(changes), perCommand):] {
-			res, err := t.opt.Log.Propose(ctx, catalog.Command{Change: &catalog.Batch{Changes: changes[:min(len(changes), perCommand)]}})
+		for ; len(changes) > 0 && !op.DryRun; changes = changes[min(len(changes), maxChangesPerCommand):] {
+			res, err := t.opt.Log.Propose(ctx, catalog.Command{Change: &catalog.Batch{Changes: changes[:min(len(changes), maxChangesPerCommand)]}})
 			if err = errors.Join(err, res.Err); err != nil {
 				return cluster.Outcome{}, fmt.Errorf("code: %w", err)
 			}
@@ -283,7 +283,7 @@ func (t *term) codeByHand(ctx context.Context, op cluster.Code) (cluster.Outcome
 		if op.DryRun {
 			volumes = append(volumes, adopted...)
 		}
-		shown := min(len(volumes), explainMost)
+		shown := min(len(volumes), maxExplained)
 		return cluster.Outcome{Volumes: volumes[:shown], More: len(volumes) - shown}, nil
 	}
 }

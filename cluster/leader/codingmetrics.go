@@ -9,8 +9,8 @@ import (
 // codingMetrics exports how much data is kept as copies and how much in shards. Only the
 // leader exports anything.
 type codingMetrics struct {
-	leader                        *Leader
-	volumes, bytes, disk, way, no *prometheus.Desc
+	leader                                *Leader
+	volumes, bytes, disk, changing, short *prometheus.Desc
 }
 
 func newCodingMetrics(l *Leader) *codingMetrics {
@@ -18,18 +18,18 @@ func newCodingMetrics(l *Leader) *codingMetrics {
 		return prometheus.NewDesc("weedd_master_coding_"+name, help, labels, nil)
 	}
 	return &codingMetrics{
-		leader:  l,
-		volumes: desc("volumes", "Volumes by how they are kept: copies or shards.", "kept"),
-		bytes:   desc("bytes", "Size of the volumes in bytes, counting one copy of each.", "kept"),
-		disk:    desc("disk_bytes", "Disk space in bytes used by all copies or shards of the volumes.", "kept"),
-		way:     desc("changing", "Volumes being converted to shards, or back to copies.", "to"),
-		no:      desc("short", "Volumes kept as copies because too few nodes can take their shards."),
+		leader:   l,
+		volumes:  desc("volumes", "Volumes by how they are kept: copies or shards.", "kept"),
+		bytes:    desc("bytes", "Size of the volumes in bytes, counting one copy of each.", "kept"),
+		disk:     desc("disk_bytes", "Disk space in bytes used by all copies or shards of the volumes.", "kept"),
+		changing: desc("changing", "Volumes being converted to shards, or back to copies.", "to"),
+		short:    desc("short", "Volumes kept as copies because too few nodes can take their shards."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m *codingMetrics) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.volumes, m.bytes, m.disk, m.way, m.no} {
+	for _, d := range []*prometheus.Desc{m.volumes, m.bytes, m.disk, m.changing, m.short} {
 		out <- d
 	}
 }
@@ -45,7 +45,7 @@ func (m *codingMetrics) Collect(out chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	seen, _ := t.codings.shown()
+	seen, _ := t.conversions.status()
 	for _, of := range []struct {
 		label string
 		k     cluster.ViewKept
@@ -54,7 +54,7 @@ func (m *codingMetrics) Collect(out chan<- prometheus.Metric) {
 		gauge(m.volumes, float64(of.k.Volumes), of.label)
 		gauge(m.bytes, float64(of.k.Bytes), of.label)
 		gauge(m.disk, float64(of.k.Disk), of.label)
-		gauge(m.way, float64(of.way), of.label)
+		gauge(m.changing, float64(of.way), of.label)
 	}
-	gauge(m.no, float64(seen.Short))
+	gauge(m.short, float64(seen.Short))
 }

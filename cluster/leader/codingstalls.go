@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// troubledAfter is how long a conversion may stand still after a step of it has failed.
-	troubledAfter = time.Minute
-	// stillAfter is how long it may without that. Nodes report each hundredth of a volume.
-	stillAfter = 5 * time.Minute
+	// stallAfterError is how long a conversion may stand still after a step of it has failed.
+	stallAfterError = time.Minute
+	// conversionStallAfter is how long it may without that. Nodes report each hundredth of a volume.
+	conversionStallAfter = 5 * time.Minute
 )
 
 // Problems of conversions.
@@ -23,22 +23,22 @@ const (
 	codingWaiting problemType = "coding-waiting"
 )
 
-// conversions notices work on shards that makes no progress. It is not safe for concurrent
+// conversionMonitor notices work on shards that makes no progress. It is not safe for concurrent
 // use.
-type conversions struct {
-	list []*converting // in the order of the volumes
+type conversionMonitor struct {
+	list []*trackedConversion // in the order of the volumes
 }
 
-// converting is a conversion with its history.
-type converting struct {
+// trackedConversion is a conversion with its history.
+type trackedConversion struct {
 	placement.Conversion
-	seen    map[string]bool // marks
-	since   time.Time       // of its last progress
-	trouble string          // the last that was seen since then
+	seenMarks    map[string]bool // marks
+	progressedAt time.Time       // of its last progress
+	lastError    string          // the last that was seen since then
 }
 
-func (cs *conversions) look(now time.Time, found []placement.Conversion) {
-	was := map[volume.ID]*converting{}
+func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion) {
+	was := map[volume.ID]*trackedConversion{}
 	for _, c := range cs.list {
 		was[c.Volume] = c
 	}
@@ -47,38 +47,38 @@ func (cs *conversions) look(now time.Time, found []placement.Conversion) {
 	for _, f := range found {
 		c := was[f.Volume]
 		if c == nil || c.Requested != f.Requested {
-			c = &converting{seen: map[string]bool{}, since: now}
+			c = &trackedConversion{seenMarks: map[string]bool{}, progressedAt: now}
 		}
 		c.Conversion = f
 		for _, mark := range f.ProgressMarks {
-			if !c.seen[mark] {
-				c.seen[mark], c.since, c.trouble = true, now, ""
+			if !c.seenMarks[mark] {
+				c.seenMarks[mark], c.progressedAt, c.lastError = true, now, ""
 				for _, n := range f.Nodes {
 					busy[n] = true
 				}
 			}
 		}
-		c.trouble = cmp.Or(f.Error, c.trouble)
+		c.lastError = cmp.Or(f.Error, c.lastError)
 		cs.list = append(cs.list, c)
 	}
 	for _, c := range cs.list {
-		if c.trouble == "" && slices.ContainsFunc(c.Nodes, func(n volume.NodeID) bool { return busy[n] }) {
-			c.since = now // it may be waiting for its turn
+		if c.lastError == "" && slices.ContainsFunc(c.Nodes, func(n volume.NodeID) bool { return busy[n] }) {
+			c.progressedAt = now // it may be waiting for its turn
 		}
 	}
 }
 
-func (cs *conversions) problems(now time.Time) (out []cluster.ViewProblem) {
-	const cure = "remove that cause; the work then goes on by itself"
+func (cs *conversionMonitor) problems(now time.Time) (out []cluster.ViewProblem) {
+	const advice = "remove that cause; the work then goes on by itself"
 	for _, c := range cs.list {
-		switch still := now.Sub(c.since); {
-		case c.trouble != "" && still >= troubledAfter:
-			out = append(out, first(fail(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.trouble), cure))
-		case still < stillAfter:
+		switch stalledFor := now.Sub(c.progressedAt); {
+		case c.lastError != "" && stalledFor >= stallAfterError:
+			out = append(out, withFirstStep(errorProblem(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.lastError), advice))
+		case stalledFor < conversionStallAfter:
 		case c.Requested:
-			out = append(out, first(warn(codingWaiting, "volume %d: %s has not begun: %s", c.Volume, c.What, c.Waits), cure))
+			out = append(out, withFirstStep(warnProblem(codingWaiting, "volume %d: %s has not begun: %s", c.Volume, c.What, c.Waits), advice))
 		default:
-			out = append(out, first(fail(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.Waits), cure))
+			out = append(out, withFirstStep(errorProblem(codingStalled, "volume %d: %s makes no progress: %s", c.Volume, c.What, c.Waits), advice))
 		}
 	}
 	return out

@@ -10,43 +10,43 @@ import (
 	"weedd/volume"
 )
 
-// newcomers limits the number of collections, and how fast new ones appear. Anyone who may
+// collectionLimiter limits the number of collections, and how fast new ones appear. Anyone who may
 // ask for a file id creates a collection by naming it. Used by the round loop alone.
-type newcomers struct {
-	room int // how many more may be created right now
-	last time.Time
+type collectionLimiter struct {
+	tokens     int // how many more may be created right now
+	refilledAt time.Time
 }
 
-// In one minute, 1/perMinute of the allowed number of collections may be created.
-const perMinute = 10
+// In one minute, 1/newCollectionsDivisor of the allowed number of collections may be created.
+const newCollectionsDivisor = 10
 
 // admit refuses a new collection if there are too many (volume.ErrNoSpace), or too many new
 // ones (volume.ErrBusy). most is the limit, 0 for none.
-func (n *newcomers) admit(cat *catalog.Catalog, name string, most int, now time.Time) error {
-	if name == "" || most == 0 {
+func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, now time.Time) error {
+	if name == "" || limit == 0 {
 		return nil
 	}
-	there := map[string]struct{}{}
+	existing := map[string]struct{}{}
 	for _, e := range cat.Volumes() {
 		if e.Spec.Collection == name {
 			return nil
 		}
-		there[e.Spec.Collection] = struct{}{}
+		existing[e.Spec.Collection] = struct{}{}
 	}
-	delete(there, "")
-	if len(there) >= most {
-		return fmt.Errorf("%w: there are %d collections, and master.collections allows no more", volume.ErrNoSpace, len(there))
+	delete(existing, "")
+	if len(existing) >= limit {
+		return fmt.Errorf("%w: there are %d collections, and master.collections allows no more", volume.ErrNoSpace, len(existing))
 	}
-	rate := max(most/perMinute, 1)
-	if since := now.Sub(n.last); since >= time.Minute {
-		n.room, n.last = rate, now
-	} else if more := int(int64(rate) * int64(since) / int64(time.Minute)); more > 0 {
-		n.room, n.last = min(n.room+more, rate), now
+	rate := max(limit/newCollectionsDivisor, 1)
+	if since := now.Sub(n.refilledAt); since >= time.Minute {
+		n.tokens, n.refilledAt = rate, now
+	} else if refill := int(int64(rate) * int64(since) / int64(time.Minute)); refill > 0 {
+		n.tokens, n.refilledAt = min(n.tokens+refill, rate), now
 	}
-	if n.room == 0 {
+	if n.tokens == 0 {
 		return fmt.Errorf("%w: more than %d new collections in a minute; the limit is a tenth of master.collections", volume.ErrBusy, rate)
 	}
-	n.room--
+	n.tokens--
 	return nil
 }
 
@@ -54,11 +54,11 @@ func (n *newcomers) admit(cat *catalog.Catalog, name string, most int, now time.
 // later for an upload that has asked before.
 func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.ID, err error) {
 	select {
-	case t.replicating <- struct{}{}:
+	case t.growLock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, fmt.Errorf("delete collection %q: %w: %w", name, volume.ErrUnavailable, ctx.Err())
 	}
-	defer func() { <-t.replicating }()
+	defer func() { <-t.growLock }()
 	cat, _ := t.opt.Log.Catalog()
 	for _, e := range cat.Volumes() {
 		if e.Spec.Collection == name {
@@ -69,7 +69,7 @@ func (t *term) deleteVolumesOf(ctx context.Context, name string) (ids []volume.I
 		return nil, fmt.Errorf("%w: collection %s does not exist", volume.ErrNotFound, name)
 	}
 	res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &catalog.Delete{Volumes: ids}})
-	t.wants.noteDeletion(name) // a proposal that has timed out may still be decided
+	t.growQueue.noteDeletion(name) // a proposal that has timed out may still be decided
 	if err := cmp.Or(err, res.Err); err != nil {
 		return nil, fmt.Errorf("delete collection %q: %w", name, err)
 	}

@@ -22,7 +22,7 @@ func TestNewCollectionsAreBounded(t *testing.T) {
 		}
 	}
 	grow("")
-	var n newcomers
+	var n collectionLimiter
 	now := time.Now()
 	const most = 50 // and 5 in a minute
 	for i := range most {

@@ -20,74 +20,74 @@ const (
 	filesLost     problemType = "files-lost"
 )
 
-// damagedFor is how long shards must stay damaged, with nothing to wait for, before the
+// rewriteDamagedAfter is how long shards must stay damaged, with nothing to wait for, before the
 // volume is rewritten. A node that has just come back may have what repairs them in place.
-const damagedFor = 5 * time.Second
+const rewriteDamagedAfter = 5 * time.Second
 
-// mayRewrite returns nil if all masters know the decision that ends a rewrite.
-func (t *term) mayRewrite() error {
+// checkRewriteSupported returns nil if all masters know the decision that ends a rewrite.
+func (t *term) checkRewriteSupported() error {
 	return t.opt.Log.Allows(catalog.Command{Change: &catalog.Batch{Changes: []catalog.Change{{Rewrite: true}}}}.Version())
 }
 
-// rewriteLocked orders the rewrites that are due. It returns the steps that have to come first,
+// orderRewritesLocked orders the rewrites that are due. It returns the steps that have to come first,
 // and how many of the volumes that an operator has asked for were still to be tried.
-func (t *term) rewriteLocked(view placement.View, now time.Time, busy map[volume.NodeID]bool, under *int) (steps []placement.Step, left int) {
+func (t *term) orderRewritesLocked(view placement.View, now time.Time, busy map[volume.NodeID]bool, running *int) (steps []placement.Step, untried int) {
 	c := &t.compactions
 	threshold, share := t.opt.GarbageThreshold, math.Inf(1)
-	if t.memory.compactionOff() {
+	if t.volatile.compactionOff() {
 		threshold = 0
 	}
-	if c.byHand != nil {
-		share = c.byHand.what.Share
+	if c.manual != nil {
+		share = c.manual.request.Share
 	}
-	was := c.damaged
-	c.damaged = map[volume.ID]time.Time{}
+	was := c.damagedSince
+	c.damagedSince = map[volume.ID]time.Time{}
 	for _, r := range placement.PlanRewrites(view, t.opt.Placement, threshold, share) {
 		e := r.Volume.Entry
-		if r.Waits != "" || t.mayRewrite() != nil {
+		if r.Waits != "" || t.checkRewriteSupported() != nil {
 			continue
 		}
 		due := r.NeedsSpace
 		if r.Damaged {
-			c.damaged[e.Volume] = cmp.Or(was[e.Volume], now)
-			due = due || now.Sub(c.damaged[e.Volume]) >= damagedFor
+			c.damagedSince[e.Volume] = cmp.Or(was[e.Volume], now)
+			due = due || now.Sub(c.damagedSince[e.Volume]) >= rewriteDamagedAfter
 		}
-		run, v := c.runs[e.Volume], c.byHand
-		asked := v != nil && !v.tried[e.Volume] && v.what.Names(e) && (r.Damaged || r.Volume.GarbageShare() >= share)
-		if asked {
-			left++
+		run, v := c.runs[e.Volume], c.manual
+		requested := v != nil && !v.tried[e.Volume] && v.request.Names(e) && (r.Damaged || r.Volume.GarbageShare() >= share)
+		if requested {
+			untried++
 		}
 		switch {
-		case !asked && (!due || run.failed(r, now)), run != nil && !run.ordered.IsZero():
+		case !requested && (!due || run.rewriteInBackoff(r, now)), run != nil && !run.orderedAt.IsZero():
 		case r.PrimaryStep != nil:
 			steps = append(steps, *r.PrimaryStep)
-		case c.begin(r.Volume, r.Order.Copies, now, true, busy, under):
+		case c.tryOrder(r.Volume, r.Order.Copies, now, true, busy, running):
 			run = c.runs[e.Volume]
-			run.order.Rewrite, run.tight = &r.Order, r.MayNotFit
-			if asked {
+			run.order.Rewrite, run.mayNotFit = &r.Order, r.MayNotFit
+			if requested {
 				v.tried[e.Volume] = true
 			}
 		}
 	}
-	return steps, left
+	return steps, untried
 }
 
-// failed reports whether it is too soon to repeat a rewrite that has failed. It is not if
+// rewriteInBackoff reports whether it is too soon to repeat a rewrite that has failed. It is not if
 // there was too little space then, and there is enough now. c may be nil.
-func (c *compaction) failed(r placement.Rewrite, now time.Time) bool {
-	return c != nil && c.pause > 0 && c.rests(&r.Volume, now) && (!c.tight || r.MayNotFit)
+func (c *compaction) rewriteInBackoff(r placement.Rewrite, now time.Time) bool {
+	return c != nil && c.backoff > 0 && c.inCooldown(&r.Volume, now) && (!c.mayNotFit || r.MayNotFit)
 }
 
 // rewriteProblems reports damaged shards, and the files that they have cost.
-func (t *term) rewriteProblems(view placement.View, advise *adviser) (out []cluster.ViewProblem) {
+func (t *term) rewriteProblems(view placement.View, adv *adviser) (out []cluster.ViewProblem) {
 	for _, r := range placement.PlanRewrites(view, t.opt.Placement, 0, math.Inf(1)) {
 		if r.Damaged {
-			out = append(out, advise.damagedProblem(r, t.mayRewrite()))
+			out = append(out, adv.damagedShardsProblem(r, t.checkRewriteSupported()))
 		}
 	}
 	for _, vol := range view.Volumes {
 		if r := primaryReport(vol); r != nil && r.Lost > 0 {
-			out = append(out, lostProblem(r))
+			out = append(out, lostFilesProblem(r))
 		}
 	}
 	return out
@@ -102,37 +102,37 @@ func primaryReport(vol placement.Volume) *volume.CopyReport {
 	return vol.Copies[i].Report
 }
 
-// damagedProblem says how far the rewrite of a volume with damaged shards is. refused is the
-// error of mayRewrite.
-func (a *adviser) damagedProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
-	p := fail(shardsDamaged, "volume %d: its shards are damaged, and too few others are left to repair them; its readable files are to be written into ordinary copies", r.Volume.Entry.Volume)
+// damagedShardsProblem says how far the rewrite of a volume with damaged shards is. refused is the
+// error of checkRewriteSupported.
+func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) cluster.ViewProblem {
+	p := errorProblem(shardsDamaged, "volume %d: its shards are damaged, and too few others are left to repair them; its readable files are to be written into ordinary copies", r.Volume.Entry.Volume)
 	switch lead := primaryReport(r.Volume); {
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
-		return first(p, "upgrade all masters")
-	case r.AwaitedNode != "" && a.drained(r.AwaitedNode):
+		return withFirstStep(p, "upgrade all masters")
+	case r.AwaitedNode != "" && a.isDraining(r.AwaitedNode):
 		p.What += ", but " + r.Waits
-		return remedy(first(p, "start that node, which is enough; or make sure that all nodes that are down are permanently lost"), "", "weedd repair")
+		return withCommand(withFirstStep(p, "start that node, which is enough; or make sure that all nodes that are down are permanently lost"), "", "weedd repair")
 	case r.Waits != "":
 		p.What += ", but " + r.Waits
-		return first(p, "start the nodes of the volume that are down, and make it writable if it is read-only")
+		return withFirstStep(p, "start the nodes of the volume that are down, and make it writable if it is read-only")
 	case lead != nil && !lead.Compacting && lead.Compaction != "":
 		p.What += "; the last attempt was " + lead.Compaction
-		return first(p, "remove the cause of that failure; the leader tries again by itself")
+		return withFirstStep(p, "remove the cause of that failure; the leader tries again by itself")
 	}
-	return first(p, "wait until that is done")
+	return withFirstStep(p, "wait until that is done")
 }
 
-const uploadOrRemove = "upload the files of which you have a backup again under their ids, and leave those out of the command"
+const reuploadAdvice = "upload the files of which you have a backup again under their ids, and leave those out of the command"
 
-// lostProblem names the lost files in the report of a primary.
-func lostProblem(r *volume.CopyReport) cluster.ViewProblem {
+// lostFilesProblem names the lost files in the report of a primary.
+func lostFilesProblem(r *volume.CopyReport) cluster.ViewProblem {
 	ids := strings.Fields(r.LostFiles)
-	p := fail(filesLost, "volume %d: damaged shards have cost %d of its files: %s", r.Volume, r.Lost, strings.Join(ids, " "))
-	p = first(p, uploadOrRemove)
+	p := errorProblem(filesLost, "volume %d: damaged shards have cost %d of its files: %s", r.Volume, r.Lost, strings.Join(ids, " "))
+	p = withFirstStep(p, reuploadAdvice)
 	if more := r.Lost - len(ids); more > 0 {
 		p.What += fmt.Sprintf(", and %d more that are named once these are deleted", more)
 		p.First += "; repeat both with the files that are named next"
 	}
-	return remedy(p, "", "weedd rm", ids...)
+	return withCommand(p, "", "weedd rm", ids...)
 }

@@ -8,9 +8,9 @@ import (
 	"weedd/cluster"
 )
 
-// deniedProblems reports hosts whose deletes over gRPC are refused. A filer tells its clients that
+// deniedDeleteProblems reports hosts whose deletes over gRPC are refused. A filer tells its clients that
 // their files are deleted all the same.
-func deniedProblems(members []cluster.Node) []cluster.ViewProblem {
+func deniedDeleteProblems(members []cluster.Node) []cluster.ViewProblem {
 	denied := map[string]bool{}
 	for _, n := range members {
 		if n.Alive && n.Denied != "" {
@@ -21,8 +21,8 @@ func deniedProblems(members []cluster.Node) []cluster.ViewProblem {
 		return nil
 	}
 	hosts := slices.Sorted(maps.Keys(denied))
-	return []cluster.ViewProblem{first(
-		warn(deletesRefused, "deletes over gRPC from %s were refused within the last hour, so the files that a filer there deletes keep their space", strings.Join(hosts, ", ")),
+	return []cluster.ViewProblem{withFirstStep(
+		warnProblem(deletesRefused, "deletes over gRPC from %s were refused within the last hour, so the files that a filer there deletes keep their space", strings.Join(hosts, ", ")),
 		`if that is your filer, add admin = ["%s"] under [access] on every node (or set WEEDD_ACCESS_ADMIN=%s), keeping the admins that are listed, and restart the nodes one at a time; otherwise block its access to the gRPC ports`,
 		strings.Join(hosts, `", "`), strings.Join(hosts, ","))}
 }

@@ -9,13 +9,13 @@ import (
 	"weedd/volume"
 )
 
-// ledFor is how recently a majority must have followed this node for it to answer about a
+// leaseValidity is how recently a majority must have followed this node for it to answer about a
 // foreign volume: no other leader can have been elected since and adopted the volume.
-const ledFor = 300 * time.Millisecond
+const leaseValidity = 300 * time.Millisecond
 
-// untoldTime is how long a lookup of an unknown volume waits for the nodes that have not
+// unreportedTimeout is how long a lookup of an unknown volume waits for the nodes that have not
 // reported what they have. Callers wait for a second.
-const untoldTime = 700 * time.Millisecond
+const unreportedTimeout = 700 * time.Millisecond
 
 // Entry returns the entry of a volume, or what volume servers report about one that the
 // catalog does not have, see volume.Entry.Foreign. The error is volume.ErrNoVolume if there
@@ -24,57 +24,57 @@ const untoldTime = 700 * time.Millisecond
 // volumes. The error is volume.ErrUntold while the volume may be on a node that has not
 // reported what it has, or waits for a takeover. Other masters may lag behind the leader.
 func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return volume.Entry{}, err
 	}
-	e, sure := t.entry(id)
-	var untold []string
+	e, sure := t.lookupEntry(id)
+	var unreported []string
 	if !sure {
-		untold = append(t.awaitTold(ctx, id), t.untaken(id)...)
+		unreported = append(t.awaitReports(ctx, id), t.copiesAwaitingTakeover(id)...)
 		if t.opt.Confirm != nil {
 			if err := t.opt.Confirm(ctx); err != nil {
 				return volume.Entry{}, err
 			}
 		}
-		e, sure = t.entry(id)
+		e, sure = t.lookupEntry(id)
 	}
 	switch {
 	case e.Volume != 0:
 		return e, nil
-	case sure || len(untold) == 0:
+	case sure || len(unreported) == 0:
 		return e, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, id)
 	}
-	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUntold, id, strings.Join(untold, ", "))
+	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUntold, id, strings.Join(unreported, ", "))
 }
 
-// awaitTold waits for a moment until something is known about a volume, or every node has
+// awaitReports waits for a moment until something is known about a volume, or every node has
 // reported what it has. It returns the nodes that have not.
-func (t *term) awaitTold(ctx context.Context, id volume.ID) (untold []string) {
-	late := time.NewTimer(untoldTime)
+func (t *term) awaitReports(ctx context.Context, id volume.ID) (unreported []string) {
+	late := time.NewTimer(unreportedTimeout)
 	defer late.Stop()
 	for {
-		moved := t.moved.Wait()
+		observed := t.observed.Wait()
 		cat, _ := t.opt.Log.Catalog()
-		untold = t.topo.Untold(cat, time.Now())
-		if e, sure := t.entry(id); e.Volume != 0 || sure || len(untold) == 0 {
-			return untold
+		unreported = t.topo.Untold(cat, time.Now())
+		if e, sure := t.lookupEntry(id); e.Volume != 0 || sure || len(unreported) == 0 {
+			return unreported
 		}
 		select {
-		case <-moved:
+		case <-observed:
 		case <-late.C:
-			return untold
+			return unreported
 		case <-t.ctx.Done():
-			return untold
+			return unreported
 		case <-ctx.Done():
-			return untold
+			return unreported
 		}
 	}
 }
 
-// entry returns what this term knows about a volume, zero for nothing. sure means that no
+// lookupEntry returns what this term knows about a volume, zero for nothing. sure means that no
 // other leader can know better.
-func (t *term) entry(id volume.ID) (e volume.Entry, sure bool) {
+func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 	cat, _ := t.opt.Log.Catalog()
 	if e, ok := cat.Volume(id); ok {
 		return *e, true
@@ -83,5 +83,5 @@ func (t *term) entry(id volume.ID) (e volume.Entry, sure bool) {
 		return volume.Entry{}, true
 	}
 	e, ok := t.topo.Foreign(id)
-	return e, ok && (t.opt.Led == nil || time.Since(t.opt.Led()) < ledFor)
+	return e, ok && (t.opt.Led == nil || time.Since(t.opt.Led()) < leaseValidity)
 }

@@ -9,75 +9,75 @@ import (
 	"weedd/volume"
 )
 
-// knowTime bounds how long an operation waits for the masters, and then for the volume
+// propagationTimeout bounds how long an operation waits for the masters, and then for the volume
 // servers, to confirm its decision. Both together take less time than a call to the leader
 // may. Nodes are told at once; those that do not confirm in time are named.
-const knowTime = time.Second
+const propagationTimeout = time.Second
 
-// everywhere returns once all nodes in sight know everything decided by now. So the
+// propagateDecisions returns once all nodes in sight know everything decided by now. So the
 // response to an operation holds for the next request, at any node and by any client. It
 // returns the nodes that are down or have not confirmed in time.
 //
 // Masters come first: a volume server that has been told asks them again where volumes
 // are.
-func (t *term) everywhere(ctx context.Context) (away []string) {
-	return t.spread(ctx, knowTime)
+func (t *term) propagateDecisions(ctx context.Context) (away []string) {
+	return t.propagateWithin(ctx, propagationTimeout)
 }
 
-// dropTime is knowTime for the removal of a copy: a write waits meanwhile.
-const dropTime = 150 * time.Millisecond
+// removalPropagationTimeout is propagationTimeout for the removal of a copy: a write waits meanwhile.
+const removalPropagationTimeout = 150 * time.Millisecond
 
-// dropped returns once the nodes in sight know that some copies are no longer in sync, or
+// propagateRemoval returns once the nodes in sight know that some copies are no longer in sync, or
 // after a moment. Those copies may be cut off and still serve what they have, which the
 // waiting write is about to replace. So no client must be sent there any more.
-func (t *term) dropped(ctx context.Context, before, after *volume.Entry) {
-	var gone []volume.NodeID
+func (t *term) propagateRemoval(ctx context.Context, before, after *volume.Entry) {
+	var removed []volume.NodeID
 	for _, h := range before.InSync {
 		if _, inSync, _ := after.Holder(h.Node); !inSync {
-			gone = append(gone, h.Node)
+			removed = append(removed, h.Node)
 		}
 	}
-	if len(gone) > 0 {
-		t.spread(ctx, dropTime, gone...)
+	if len(removed) > 0 {
+		t.propagateWithin(ctx, removalPropagationTimeout, removed...)
 	}
 }
 
-// spread is everywhere with a limit for the masters, and then for the volume servers. It
+// propagateWithin is everywhere with a limit for the masters, and then for the volume servers. It
 // does not wait for the nodes named.
-func (t *term) spread(ctx context.Context, limit time.Duration, but ...volume.NodeID) (away []string) {
+func (t *term) propagateWithin(ctx context.Context, limit time.Duration, except ...volume.NodeID) (away []string) {
 	decided := t.opt.Log.Applied()
 	if t.opt.Tell != nil {
 		ctx, cancel := context.WithTimeout(ctx, limit)
-		away = t.opt.Tell(ctx, decided, but)
+		away = t.opt.Tell(ctx, decided, except)
 		cancel()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	t.decided.raise(decided)
+	t.toConfirm.raise(decided)
 	for {
-		moved := t.moved.Wait()
-		late, gone := t.topo.Unaware(decided, time.Now(), but...)
+		observed := t.observed.Wait()
+		late, down := t.topo.Unaware(decided, time.Now(), except...)
 		if len(late) == 0 {
-			return append(away, gone...)
+			return append(away, down...)
 		}
 		select {
-		case <-moved:
-		case <-time.After(tick): // a node may count as down by now
+		case <-observed:
+		case <-time.After(roundInterval): // a node may count as down by now
 		case <-t.ctx.Done():
-			return append(away, append(gone, late...)...)
+			return append(away, append(down, late...)...)
 		case <-ctx.Done():
-			return append(away, append(gone, late...)...)
+			return append(away, append(down, late...)...)
 		}
 	}
 }
 
-// decision is the newest decision that volume servers are asked to confirm.
-type decision struct {
+// decisionToConfirm is the newest decision that volume servers are asked to confirm.
+type decisionToConfirm struct {
 	index  atomic.Uint64 // in the log of the masters
 	raised cluster.Signal
 }
 
-func (d *decision) raise(index uint64) {
+func (d *decisionToConfirm) raise(index uint64) {
 	for {
 		was := d.index.Load()
 		if was >= index || d.index.CompareAndSwap(was, index) {

@@ -13,12 +13,12 @@ import (
 	"weedd/volume"
 )
 
-// commandsMost is for how many collections one problem has commands.
-const commandsMost = 5
+// maxAdvisedCollections is for how many collections one problem has commands.
+const maxAdvisedCollections = 5
 
-// exposedProblems says in one line that files depend on a single host although their volumes
+// singleHostProblems says in one line that files depend on a single host although their volumes
 // have all the copies that were asked for. A cluster on one host cannot do better.
-func exposedProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem {
+func singleHostProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem {
 	hosts, staying := map[volume.NodeID]string{}, map[string]bool{}
 	for _, n := range seen.Nodes {
 		if hosts[n.ID] = cmp.Or(hostOf(n.URL), string(n.ID)); n.URL != "" && !n.Drain.Node {
@@ -32,7 +32,7 @@ func exposedProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem
 	for _, vol := range v.Volumes {
 		e, r := &vol.Entry, vol.Best()
 		switch {
-		case r == nil || r.Files <= r.Deleted || e.State == volume.StateExpired || len(e.InSync) < e.Copies() || !onOneHost(e, hosts):
+		case r == nil || r.Files <= r.Deleted || e.State == volume.StateExpired || len(e.InSync) < e.Copies() || !dependsOnOneHost(e, hosts):
 		case e.Spec.Placement.Copies() == 1:
 			single, collections[e.Spec.Collection] = single+1, true
 		default:
@@ -41,51 +41,51 @@ func exposedProblems(seen placement.View, v *cluster.View) []cluster.ViewProblem
 	}
 	switch {
 	case single > 0:
-		p := warn(singleCopies, "one host down would make files unreadable: %s with files %s replication 000, a single copy", volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
-		return []cluster.ViewProblem{replicateAll(p, seen, slices.Sorted(maps.Keys(collections)))}
+		p := warnProblem(singleCopies, "one host down would make files unreadable: %s with files %s replication 000, a single copy", volume.Count(single, "volume"), volume.Agree(single, "has", "have"))
+		return []cluster.ViewProblem{withReplicationCommands(p, seen, slices.Sorted(maps.Keys(collections)))}
 	case together > 0:
-		return []cluster.ViewProblem{first(warn(copiesTogether, "one host down would make files unreadable: %s %s on volume servers that share a host", volume.Count(together, "volume"), volume.Agree(together, "depends", "depend")),
+		return []cluster.ViewProblem{withFirstStep(warnProblem(copiesTogether, "one host down would make files unreadable: %s %s on volume servers that share a host", volume.Count(together, "volume"), volume.Agree(together, "depends", "depend")),
 			"give each host a rack of its own (the key rack), and use weedd replication to put copies into different racks, as with 010")}
 	}
 	return nil
 }
 
-// onOneHost reports whether there is a host without which the volume cannot be read.
-func onOneHost(e *volume.Entry, hosts map[volume.NodeID]string) bool {
-	coded := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
+// dependsOnOneHost reports whether there is a host without which the volume cannot be read.
+func dependsOnOneHost(e *volume.Entry, hosts map[volume.NodeID]string) bool {
+	inShards := e.Coding != nil && e.Coding.Stage != volume.CodingBegun
 	return slices.ContainsFunc(e.InSync, func(down volume.Holder) bool {
 		copies, shards := 0, uint32(0)
 		for _, h := range e.InSync {
 			if hosts[h.Node] == hosts[down.Node] {
 				continue
 			}
-			if copies++; coded {
+			if copies++; inShards {
 				shards |= e.Coding.Shards(h.Copy)
 			}
 		}
-		return copies == 0 || coded && bits.OnesCount32(shards) < e.Coding.Data
+		return copies == 0 || inShards && bits.OnesCount32(shards) < e.Coding.Data
 	})
 }
 
-// replicateAll adds to p the commands that give the collections a second copy.
-func replicateAll(p cluster.ViewProblem, seen placement.View, collections []string) cluster.ViewProblem {
+// withReplicationCommands adds to p the commands that give the collections a second copy.
+func withReplicationCommands(p cluster.ViewProblem, seen placement.View, collections []string) cluster.ViewProblem {
 	var commands []string
-	for _, c := range collections[:min(len(collections), commandsMost)] {
-		command, err := replicateOne(seen, c)
+	for _, c := range collections[:min(len(collections), maxAdvisedCollections)] {
+		command, err := replicationCommand(seen, c)
 		if err != nil {
-			return first(p, "add a volume server that can take the second copies: %v", err)
+			return withFirstStep(p, "add a volume server that can take the second copies: %v", err)
 		}
 		commands = append(commands, command)
 	}
 	if more := len(collections) - len(commands); more > 0 {
-		p = first(p, "change the %s with replication 000 in the same way", volume.Count(more, "other collection"))
+		p = withFirstStep(p, "change the %s with replication 000 in the same way", volume.Count(more, "other collection"))
 	}
-	return remedy(p, "", strings.Join(commands, " && "))
+	return withCommand(p, "", strings.Join(commands, " && "))
 }
 
-// replicateOne returns the command for one collection. It names volumes if the collection has
+// replicationCommand returns the command for one collection. It names volumes if the collection has
 // others with another replication, which must keep it.
-func replicateOne(seen placement.View, collection string) (command string, err error) {
+func replicationCommand(seen placement.View, collection string) (command string, err error) {
 	var ids []string
 	disks, others := map[volume.DiskType]bool{}, map[volume.Placement]bool{}
 	for _, vol := range seen.Volumes {
@@ -97,21 +97,21 @@ func replicateOne(seen placement.View, collection string) (command string, err e
 			others[spec.Placement] = true
 		}
 	}
-	for _, two := range []volume.Placement{1, 10, 100} { // on another host, rack, data center
+	for _, twoCopies := range []volume.Placement{1, 10, 100} { // on another host, rack, data center
 		var refused error
 		for _, disk := range slices.Sorted(maps.Keys(disks)) {
-			refused = cmp.Or(refused, placement.CheckReplication(seen, volume.Spec{Collection: collection, Placement: two, Disk: disk}))
+			refused = cmp.Or(refused, placement.CheckReplication(seen, volume.Spec{Collection: collection, Placement: twoCopies, Disk: disk}))
 		}
 		if err = cmp.Or(err, refused); refused != nil {
 			continue
 		}
-		if delete(others, two); len(others) > 0 {
-			return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), two), nil
+		if delete(others, twoCopies); len(others) > 0 {
+			return fmt.Sprintf("weedd replication --volume %s %s", strings.Join(ids, ","), twoCopies), nil
 		}
 		if strings.HasPrefix(collection, "-") {
-			return fmt.Sprintf("weedd replication -- %s %s", shellWord(collection), two), nil
+			return fmt.Sprintf("weedd replication -- %s %s", shellQuote(collection), twoCopies), nil
 		}
-		return fmt.Sprintf("weedd replication %s %s", shellWord(cmp.Or(collection, "(default)")), two), nil
+		return fmt.Sprintf("weedd replication %s %s", shellQuote(cmp.Or(collection, "(default)")), twoCopies), nil
 	}
 	return "", err
 }

@@ -15,17 +15,17 @@ import (
 	"weedd/volume"
 )
 
-// foreign lists the volumes that are not adopted.
-func (t *term) foreign(cat *catalog.Catalog) []placement.NotAdopted {
+// foreignVolumes lists the volumes that are not adopted.
+func (t *term) foreignVolumes(cat *catalog.Catalog) []placement.NotAdopted {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return placement.ListNotAdopted(t.topo.AllStrays(cat), cat.Volume, t.opt.Placement, t.kept)
+	return placement.ListNotAdopted(t.topo.AllStrays(cat), cat.Volume, t.opt.Placement, t.notAdopted)
 }
 
 // foreignByID is foreign as a map.
 func (t *term) foreignByID(cat *catalog.Catalog) map[volume.ID]placement.NotAdopted {
 	out := map[volume.ID]placement.NotAdopted{}
-	for _, f := range t.foreign(cat) {
+	for _, f := range t.foreignVolumes(cat) {
 		out[f.Entry.Volume] = f
 	}
 	return out
@@ -47,17 +47,17 @@ func foreignProblems(all []placement.NotAdopted) (out []cluster.ViewProblem) {
 	}
 	for _, f := range all {
 		switch same := byWhy[f.Why]; {
-		case f.Refused || same[0].Entry != f.Entry: // keptProblems reports those
+		case f.Refused || same[0].Entry != f.Entry: // notAdoptedProblems reports those
 		case len(same) == 1:
-			out = append(out, info(notAdopted, "volume %d on %s is not adopted: %s", f.Entry.Volume, nodesOf(f), f.Why))
+			out = append(out, infoProblem(notAdopted, "volume %d on %s is not adopted: %s", f.Entry.Volume, describeHolders(f), f.Why))
 		default:
-			out = append(out, info(notAdopted, "%d volumes are not adopted (the first is %d on %s): %s", len(same), f.Entry.Volume, nodesOf(f), f.Why))
+			out = append(out, infoProblem(notAdopted, "%d volumes are not adopted (the first is %d on %s): %s", len(same), f.Entry.Volume, describeHolders(f), f.Why))
 		}
 	}
 	return out
 }
 
-func nodesOf(f placement.NotAdopted) string {
+func describeHolders(f placement.NotAdopted) string {
 	var ids []string
 	for _, c := range f.Copies {
 		ids = append(ids, "node "+string(c.Node))
@@ -75,27 +75,27 @@ func explainForeign(f placement.NotAdopted) cluster.Explanation {
 	return x
 }
 
-// unmark lists the volumes that SeaweedFS marked read-only and an operator wants adopted.
-type unmark struct {
-	mu  sync.Mutex
-	ids map[volume.ID]map[volume.NodeID]time.Time // when nodes were told
+// unmarkRequests lists the volumes that SeaweedFS marked read-only and an operator wants adopted.
+type unmarkRequests struct {
+	mu     sync.Mutex
+	sentAt map[volume.ID]map[volume.NodeID]time.Time // when nodes were told
 }
 
-func (u *unmark) want(ids []volume.ID) {
+func (u *unmarkRequests) add(ids []volume.ID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, id := range ids {
-		u.ids[id] = map[volume.NodeID]time.Time{}
+		u.sentAt[id] = map[volume.NodeID]time.Time{}
 	}
 }
 
-// orders lists those that a node still has to unmark.
-func (u *unmark) orders(topo *topology.Map, node volume.NodeID, now time.Time) (out []volume.ID) {
+// ordersFor lists those that a node still has to unmark.
+func (u *unmarkRequests) ordersFor(topo *topology.Map, node volume.NodeID, now time.Time) (out []volume.ID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	for id, told := range u.ids {
-		if topo.Marked(node, id) && now.Sub(told[node]) > time.Second {
-			told[node] = now
+	for id, sentAt := range u.sentAt {
+		if topo.Marked(node, id) && now.Sub(sentAt[node]) > time.Second {
+			sentAt[node] = now
 			out = append(out, id)
 		}
 	}
@@ -103,20 +103,20 @@ func (u *unmark) orders(topo *topology.Map, node volume.NodeID, now time.Time) (
 	return out
 }
 
-// unadopted separates the foreign volumes from the others, for an operator who wants
+// splitForeign separates the foreign volumes from the others, for an operator who wants
 // volumes read-only, or with undo writable. Foreign volumes are read-only already. To
 // become writable they have to be adopted; it fails if that is not possible.
-func (t *term) unadopted(ids []volume.ID, undo bool) (foreign, rest []volume.ID, err error) {
+func (t *term) splitForeign(ids []volume.ID, undo bool) (foreign, rest []volume.ID, err error) {
 	cat, _ := t.opt.Log.Catalog()
 	all := t.foreignByID(cat)
 	var refused []error
 	for _, id := range ids {
 		f, ok := all[id]
-		can := func(c placement.Copy) bool { return c.Report.Marked || c.Report.Adoptable }
+		adoptable := func(c placement.Copy) bool { return c.Report.Marked || c.Report.Adoptable }
 		switch {
 		case !ok:
 			rest = append(rest, id)
-		case undo && (t.opt.Placement.NoAdopt || f.Refused || !slices.ContainsFunc(f.Copies, can)):
+		case undo && (t.opt.Placement.NoAdopt || f.Refused || !slices.ContainsFunc(f.Copies, adoptable)):
 			refused = append(refused, fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, id, f.Why))
 		default:
 			foreign = append(foreign, id)
@@ -125,9 +125,9 @@ func (t *term) unadopted(ids []volume.ID, undo bool) (foreign, rest []volume.ID,
 	return foreign, rest, errors.Join(refused...)
 }
 
-// stillMarked reports how far the change of a foreign volume to read-only or writable has
+// explainForeignReadOnly reports how far the change of a foreign volume to read-only or writable has
 // come.
-func (t *term) stillMarked(f placement.NotAdopted, undo bool) cluster.Explanation {
+func (t *term) explainForeignReadOnly(f placement.NotAdopted, undo bool) cluster.Explanation {
 	x := explainForeign(f)
 	x.Waits = nil
 	if !undo {

@@ -131,8 +131,8 @@ func (l *Leader) setTerm(t *term) {
 	l.term = t
 }
 
-// leading returns the term once its catalog is known to be the newest.
-func (l *Leader) leading(ctx context.Context) (*term, error) {
+// readyTerm returns the term once its catalog is known to be the newest.
+func (l *Leader) readyTerm(ctx context.Context) (*term, error) {
 	l.mu.Lock()
 	t := l.term
 	l.mu.Unlock()
@@ -153,17 +153,17 @@ func (l *Leader) leading(ctx context.Context) (*term, error) {
 // volume.ErrStale if the request was planned on another entry, and volume.ErrUnavailable if
 // it cannot be granted at the moment. The entry is zero if this node does not lead or there
 // is no such volume (volume.ErrNoVolume).
-func (l *Leader) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
-	t, err := l.leading(ctx)
+func (l *Leader) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) {
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return volume.Entry{}, err
 	}
-	return t.ask(ctx, ask)
+	return t.handleRequest(ctx, req)
 }
 
 // Keys reserves a block of count keys (rule R1).
 func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return catalog.Block{}, err
 	}
@@ -179,7 +179,7 @@ func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 // may have been there already, and returns none if the collection is deleted meanwhile. Errors are
 // volume.ErrUnsatisfiable and volume.ErrNoSpace, which say what is missing, and volume.ErrUnavailable.
 func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +189,7 @@ func (l *Leader) Grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, er
 // Decided returns the number of a decision, and an age. A master that has applied that
 // decision knows everything that was decided until then, that long ago.
 func (l *Leader) Decided(ctx context.Context) (decided uint64, ago time.Duration, err error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -201,9 +201,9 @@ func (l *Leader) Decided(ctx context.Context) (decided uint64, ago time.Duration
 
 // DeleteCollection permanently deletes all volumes of a collection. The error is
 // volume.ErrNotFound if there are none. away names the nodes that may not know of it yet,
-// see everywhere. The files are deleted when the volume servers carry out the order.
+// see propagateDecisions. The files are deleted when the volume servers carry out the order.
 func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -213,11 +213,11 @@ func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []stri
 	}
 	cat, _ := t.opt.Log.Catalog()
 	if slices.ContainsFunc(cat.Replications(), func(r catalog.Replication) bool { return r.Collection == name }) { // a later collection of that name starts afresh
-		if _, err := t.replicate(ctx, catalog.Replicate{Collection: name, Undo: true}); err != nil {
+		if _, err := t.proposeReplication(ctx, catalog.Replicate{Collection: name, Undo: true}); err != nil {
 			return nil, fmt.Errorf("delete collection %q: %w", name, err)
 		}
 	}
-	away = t.everywhere(ctx)
+	away = t.propagateDecisions(ctx)
 	t.log.Info("collection deleted", "collection", name, "volumes", len(ids), "away", away)
 	return away, nil
 }
@@ -228,26 +228,26 @@ func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []stri
 // so it must fail once Beat has returned. send is called by one goroutine at a time. Empty
 // orders are signs of life.
 func (l *Leader) Beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return err
 	}
-	return t.beat(ctx, recv, send)
+	return t.serveHeartbeat(ctx, recv, send)
 }
 
 // View returns what the leader knows about the cluster.
-func (l *Leader) View() (cluster.View, error) { return l.see((*term).view) }
+func (l *Leader) View() (cluster.View, error) { return l.viewWith((*term).view) }
 
 // Nodes returns the part of View about volume servers.
 func (l *Leader) Nodes() ([]cluster.ViewNode, error) {
-	v, err := l.see(func(t *term) cluster.View { return cluster.View{Nodes: t.topo.Nodes(time.Now())} })
+	v, err := l.viewWith(func(t *term) cluster.View { return cluster.View{Nodes: t.topo.Nodes(time.Now())} })
 	return v.Nodes, err
 }
 
 // Outline is View without volumes, work and problems.
-func (l *Leader) Outline() (cluster.View, error) { return l.see((*term).outline) }
+func (l *Leader) Outline() (cluster.View, error) { return l.viewWith((*term).outline) }
 
-func (l *Leader) see(view func(*term) cluster.View) (cluster.View, error) {
+func (l *Leader) viewWith(view func(*term) cluster.View) (cluster.View, error) {
 	l.mu.Lock()
 	t := l.term
 	l.mu.Unlock()

@@ -10,15 +10,15 @@ import (
 	"weedd/volume"
 )
 
-// leftOvers are SeaweedFS's files that may be set aside, by node.
-type leftOvers struct {
+// leftOverDrops are SeaweedFS's files that may be set aside, by node.
+type leftOverDrops struct {
 	mu    sync.Mutex
 	drops map[volume.NodeID][]volume.Drop
 }
 
-func (l *leftOvers) look(v placement.View, set placement.Settings) {
+func (l *leftOverDrops) update(v placement.View, settings placement.Settings) {
 	drops := map[volume.NodeID][]volume.Drop{}
-	for _, left := range placement.LeftOvers(v, set) {
+	for _, left := range placement.LeftOvers(v, settings) {
 		if left.Drop != nil {
 			drops[left.Node] = append(drops[left.Node], *left.Drop)
 		}
@@ -28,22 +28,22 @@ func (l *leftOvers) look(v placement.View, set placement.Settings) {
 	l.drops = drops
 }
 
-// orders lists the drops for a node, except those that it got a moment ago.
-func (l *leftOvers) orders(node volume.NodeID, now time.Time, told map[dropKey]time.Time) []volume.Drop {
+// ordersFor lists the drops for a node, except those that it got a moment ago.
+func (l *leftOverDrops) ordersFor(node volume.NodeID, now time.Time, sentAt map[dropKey]time.Time) []volume.Drop {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(l.drops[node]), func(d volume.Drop) bool {
 		key := dropKey{d.Volume, d.Copy, d.Epoch}
-		if last, ok := told[key]; ok && now.Sub(last) < dropAgain {
+		if last, ok := sentAt[key]; ok && now.Sub(last) < dropRetryInterval {
 			return true
 		}
-		told[key] = now
+		sentAt[key] = now
 		return false
 	})
 }
 
-func viewLeftOvers(v placement.View, set placement.Settings) (out []cluster.ViewLeftOver) {
-	for _, l := range placement.LeftOvers(v, set) {
+func viewLeftOvers(v placement.View, settings placement.Settings) (out []cluster.ViewLeftOver) {
+	for _, l := range placement.LeftOvers(v, settings) {
 		out = append(out, cluster.ViewLeftOver{Volume: l.Report.Volume, Node: l.Node, Path: l.Path, Why: l.Why, Ours: l.Report.Copy != 0})
 	}
 	return out
@@ -53,16 +53,16 @@ func viewLeftOvers(v placement.View, set placement.Settings) (out []cluster.View
 // volumes. All share one line, because there may be thousands for some seconds. Copies of
 // ours are left over whenever a volume has moved, so they are no reason to warn.
 func leftOverProblems(all []cluster.ViewLeftOver) []cluster.ViewProblem {
-	tell := warn
+	problem := warnProblem
 	if !slices.ContainsFunc(all, func(l cluster.ViewLeftOver) bool { return !l.Ours }) {
-		tell = info
+		problem = infoProblem
 	}
 	switch len(all) {
 	case 0:
 		return nil
 	case 1:
-		return []cluster.ViewProblem{tell(copyLeftOver, "volume %d: %s on node %s is left over and not served: %s", all[0].Volume, all[0].Path, all[0].Node, all[0].Why)}
+		return []cluster.ViewProblem{problem(copyLeftOver, "volume %d: %s on node %s is left over and not served: %s", all[0].Volume, all[0].Path, all[0].Node, all[0].Why)}
 	}
-	return []cluster.ViewProblem{tell(copyLeftOver, "%d copies are left over in data directories and not served; the first is %s of volume %d on node %s: %s",
+	return []cluster.ViewProblem{problem(copyLeftOver, "%d copies are left over in data directories and not served; the first is %s of volume %d on node %s: %s",
 		len(all), all[0].Path, all[0].Volume, all[0].Node, all[0].Why)}
 }

@@ -10,22 +10,22 @@ import (
 	"weedd/volume"
 )
 
-// lockLife is how long a lease lasts without renewal. Clients renew theirs every 4 s.
-const lockLife = 10 * time.Second
+// leaseDuration is how long a lease lasts without renewal. Clients renew theirs every 4 s.
+const leaseDuration = 10 * time.Second
 
-// memory holds client state that is not worth storing in the raft log. A new leader begins
+// volatileState holds client state that is not worth storing in the raft log. A new leader begins
 // without any. The first client to ask for a lock gets it, which is usually the last
 // holder, and automatic compaction is on again. If it stayed off after a change of the
 // leader, people would forget it, and disks would fill up.
-type memory struct {
-	mu       sync.Mutex
-	locks    map[string]cluster.LockHolder
-	operator bool // an operator has switched automatic compaction off
+type volatileState struct {
+	mu                sync.Mutex
+	locks             map[string]cluster.LockHolder
+	autoCompactionOff bool // an operator has switched automatic compaction off
 }
 
 // Memo answers from the memory of this leader, or changes it.
 func (l *Leader) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return cluster.Remembered{}, err
 	}
@@ -34,14 +34,14 @@ func (l *Leader) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, 
 			return cluster.Remembered{}, err
 		}
 	}
-	return t.memory.answer(m, time.Now())
+	return t.volatile.handle(m, time.Now())
 }
 
-func (m *memory) answer(q cluster.Memo, now time.Time) (out cluster.Remembered, err error) {
+func (m *volatileState) handle(q cluster.Memo, now time.Time) (out cluster.Remembered, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, h := range m.locks {
-		if now.Sub(time.Unix(0, h.Since)) >= lockLife {
+		if now.Sub(time.Unix(0, h.Since)) >= leaseDuration {
 			delete(m.locks, name)
 		}
 	}
@@ -49,7 +49,7 @@ func (m *memory) answer(q cluster.Memo, now time.Time) (out cluster.Remembered, 
 	switch {
 	case q.Lease != nil:
 		name = q.Lease.Lock
-		m.lease(*q.Lease, now)
+		m.grantLease(*q.Lease, now)
 	case q.Release != nil:
 		name = q.Release.Lock
 		if m.locks[name].LockProof == q.Release.Had {
@@ -57,7 +57,7 @@ func (m *memory) answer(q cluster.Memo, now time.Time) (out cluster.Remembered, 
 		}
 	case q.Vacuum != nil && q.Vacuum.ByPlugin:
 	case q.Vacuum != nil:
-		m.operator = q.Vacuum.Off
+		m.autoCompactionOff = q.Vacuum.Off
 	case q.Lock != nil:
 		name = *q.Lock
 	default:
@@ -69,9 +69,9 @@ func (m *memory) answer(q cluster.Memo, now time.Time) (out cluster.Remembered, 
 	return out, nil
 }
 
-// lease grants a lock if it is free or the caller already holds it. The same request may
+// grantLease grants a lock if it is free or the caller already holds it. The same request may
 // come again when its answer was lost.
-func (m *memory) lease(l cluster.Lease, now time.Time) {
+func (m *volatileState) grantLease(l cluster.Lease, now time.Time) {
 	h, held := m.locks[l.Lock]
 	if held && h.LockProof != l.Had || h.Token == l.Wanted.Token {
 		return
@@ -84,8 +84,8 @@ func (m *memory) lease(l cluster.Lease, now time.Time) {
 }
 
 // compactionOff reports whether an operator has switched off automatic compaction.
-func (m *memory) compactionOff() bool {
+func (m *volatileState) compactionOff() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.operator
+	return m.autoCompactionOff
 }

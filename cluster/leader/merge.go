@@ -14,14 +14,14 @@ import (
 
 const volumeForked problemType = "volume-forked"
 
-// merge ends the forks of volumes as an operator asks, or for a dry run reports what would
+// handleMerge ends the forks of volumes as an operator asks, or for a dry run reports what would
 // happen. A merge itself is left to the primaries, which find it in their entries.
-func (t *term) merge(ctx context.Context, m cluster.Merge) (out cluster.Outcome, err error) {
+func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Outcome, err error) {
 	if len(m.Volumes) == 0 {
 		return out, fmt.Errorf("%w: merge: name at least one volume", volume.ErrBadRequest)
 	}
 	cat, _ := t.opt.Log.Catalog()
-	var keep found
+	var keep namedNode
 	if m.Keep != "" {
 		if keep, err = t.findNode(m.Keep, false, cat); err != nil {
 			return out, err
@@ -37,14 +37,14 @@ func (t *term) merge(ctx context.Context, m cluster.Merge) (out cluster.Outcome,
 			e, _ := cat.Volume(s.Volume)
 			next := &s.Change.Next
 			if !m.DryRun {
-				next, err = t.propose(cluster.Because(ctx, cluster.Causes{0: {Why: "an operator ran weedd merge"}}), *s.Change)
+				next, err = t.proposeChange(cluster.Because(ctx, cluster.Causes{0: {Why: "an operator ran weedd merge"}}), *s.Change)
 			}
 			switch {
 			case errors.Is(err, volume.ErrStale):
 				ids = append(ids, s.Volume)
 			case err != nil:
 				return out, fmt.Errorf("merge: %w", err)
-			case len(out.Volumes) == explainMost:
+			case len(out.Volumes) == maxExplained:
 				out.More++
 			default:
 				out.Volumes = append(out.Volumes, cluster.Explanation{Entry: *e, Next: next, Why: s.Reason})
@@ -71,16 +71,16 @@ func forkProblems(view placement.View) (out []cluster.ViewProblem) {
 		}
 		switch what, stuck := vol.ForkStatus(); {
 		case stuck != "":
-			out = append(out, first(fail(volumeForked, "volume %d: %s; the merge is stuck: %s", e.Volume, what, stuck),
+			out = append(out, withFirstStep(errorProblem(volumeForked, "volume %d: %s; the merge is stuck: %s", e.Volume, what, stuck),
 				"remove the cause, and the merge goes on; or choose one of the copies with weedd merge %d --keep NODE", e.Volume))
 		case e.Fork.Merge:
-			out = append(out, first(fail(volumeForked, "volume %d: %s; they are being merged", e.Volume, what), "wait for the merge"))
+			out = append(out, withFirstStep(errorProblem(volumeForked, "volume %d: %s; they are being merged", e.Volume, what), "wait for the merge"))
 		default:
 			if !slices.ContainsFunc(view.Nodes, func(n placement.Node) bool { return n.ID == e.Primary && n.Alive }) {
 				down = e.Primary
 			}
 			if ids, names = append(ids, e.Volume), append(names, e.Volume.String()); len(ids) == 1 {
-				waiting = fail(volumeForked, "volume %d: %s", e.Volume, what)
+				waiting = errorProblem(volumeForked, "volume %d: %s", e.Volume, what)
 			}
 		}
 	}
@@ -91,9 +91,9 @@ func forkProblems(view placement.View) (out []cluster.ViewProblem) {
 		return out
 	}
 	if _, err := placement.ResolveForks(view, ids, ""); err != nil {
-		waiting = first(waiting, "remove what prevents the merge (%v)", err)
+		waiting = withFirstStep(waiting, "remove what prevents the merge (%v)", err)
 	} else if down != "" {
-		waiting = first(waiting, "start node %s, which has to do the merge; or if its copy is permanently lost, name another node with --keep", down)
+		waiting = withFirstStep(waiting, "start node %s, which has to do the merge; or if its copy is permanently lost, name another node with --keep", down)
 	}
-	return slices.Insert(out, 0, remedy(waiting, "", "weedd merge", names...))
+	return slices.Insert(out, 0, withCommand(waiting, "", "weedd merge", names...))
 }

@@ -69,7 +69,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	repair, drains := t.progress.shown()
+	repair, drains := t.progress.status()
 	gauge(m.copies, float64(repair.Copies))
 	gauge(m.bytes, float64(repair.Bytes))
 	gauge(m.seconds, float64(repair.Seconds))
@@ -81,14 +81,14 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 	gauge(m.toMove, float64(balance.Work.Copies))
 	gauge(m.toMoveBytes, float64(balance.Work.Bytes))
-	count, bytes := t.moves.sums()
+	count, bytes := t.moves.totals()
 	out <- prometheus.MustNewConstMetric(m.moved, prometheus.CounterValue, float64(count))
 	out <- prometheus.MustNewConstMetric(m.movedBytes, prometheus.CounterValue, float64(bytes))
 	for result, n := range map[string]int64{"done": t.repairs.done.Load(), "failed": t.repairs.failed.Load()} {
 		out <- prometheus.MustNewConstMetric(m.repairs, prometheus.CounterValue, float64(n), result)
 	}
-	if n := t.numbers.Load(); n != nil {
-		m.collectNumbers(n, gauge)
+	if n := t.stats.Load(); n != nil {
+		m.collectStats(n, gauge)
 	}
 	for _, d := range drains {
 		done := 0.0
@@ -101,7 +101,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func (m *metrics) collectNumbers(n *numbers, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
+func (m *metrics) collectStats(n *viewStats, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
 	for severity, count := range n.problems {
 		gauge(m.problems, float64(count), severity)
 	}

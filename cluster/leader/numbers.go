@@ -8,9 +8,9 @@ import (
 	"weedd/volume"
 )
 
-// numbers sums up the view for metrics, so that reading them does not wait for the view of
+// viewStats sums up the view for metrics, so that reading them does not wait for the view of
 // a large cluster.
-type numbers struct {
+type viewStats struct {
 	problems map[string]int // by severity
 	nodes    map[string]int // by state
 	clocks   map[string]time.Duration
@@ -21,29 +21,29 @@ type numbers struct {
 }
 
 const (
-	// numbersEvery is how often the leader counts.
-	numbersEvery = 2 * time.Second
-	// With very many volumes, counting takes at most about 1/numbersShare of one core.
-	numbersShare = 50
+	// statsInterval is how often the leader counts.
+	statsInterval = 2 * time.Second
+	// With very many volumes, counting takes at most about 1/statsCPUDivisor of one core.
+	statsCPUDivisor = 50
 )
 
-// countOn counts until the term ends.
-func (t *term) countOn() {
+// runStats counts until the term ends.
+func (t *term) runStats() {
 	for {
 		began := time.Now()
-		t.numbers.Store(count(t.view()))
+		t.stats.Store(computeStats(t.view()))
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-time.After(max(numbersEvery, numbersShare*time.Since(began))):
+		case <-time.After(max(statsInterval, statsCPUDivisor*time.Since(began))):
 		}
 	}
 }
 
-// count counts as weedd status does: a copy that the leader has not heard of yet is not
+// computeStats counts as weedd status does: a copy that the leader has not heard of yet is not
 // missing, and a volume that is being created lacks none.
-func count(v cluster.View) *numbers {
-	n := &numbers{
+func computeStats(v cluster.View) *viewStats {
+	n := &viewStats{
 		volumes:  len(v.Volumes),
 		problems: map[string]int{cluster.SeverityError: 0, cluster.SeverityWarn: 0, cluster.SeverityInfo: 0},
 		nodes:    map[string]int{"ready": 0, "not ready": 0, "not heard yet": 0, "away": 0},
@@ -76,17 +76,17 @@ func count(v cluster.View) *numbers {
 	return n
 }
 
-// repairs counts copies made for volumes that lacked some, or to replace lost copies. done
+// repairCounters counts copies made for volumes that lacked some, or to replace lost copies. done
 // counts those that got in sync, failed those that failed first.
-type repairs struct{ done, failed atomic.Int64 }
+type repairCounters struct{ done, failed atomic.Int64 }
 
-// noteRepairs counts the repairs that a decision ends.
-func (t *term) noteRepairs(was, now *volume.Entry) {
+// countRepairs counts the repairs that a decision ends.
+func (t *term) countRepairs(was, next *volume.Entry) {
 	if was.State == volume.StateNew || len(was.Leaving) > 0 {
 		return // the volume is being made, or moves
 	}
 	for _, h := range was.Joining {
-		switch inSync, named := now.Names(h); {
+		switch inSync, named := next.Names(h); {
 		case inSync:
 			t.repairs.done.Add(1)
 		case !named:

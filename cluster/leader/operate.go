@@ -16,24 +16,24 @@ import (
 	"weedd/volume"
 )
 
-// explainMost bounds the volumes of one answer, which is one message.
-const explainMost = 200
+// maxExplained bounds the volumes of one answer, which is one message.
+const maxExplained = 200
 
 // Operate does what an operator asks. When it returns, the decision holds at every node,
-// see everywhere. Errors are volume.ErrBadRequest, volume.ErrNotFound for a node or volume
+// see propagateDecisions. Errors are volume.ErrBadRequest, volume.ErrNotFound for a node or volume
 // that is not known, and those of a proposal.
 func (l *Leader) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
-	t, err := l.leading(ctx)
+	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	out, err := t.carryOut(ctx, op)
-	return t.byName(out, err)
+	out, err := t.operateAndPropagate(ctx, op)
+	return t.withNodeNames(out, err)
 }
 
-// byName replaces node ids in the texts of an outcome or error with the names that people
+// withNodeNames replaces node ids in the texts of an outcome or error with the names that people
 // use.
-func (t *term) byName(out cluster.Outcome, err error) (cluster.Outcome, error) {
+func (t *term) withNodeNames(out cluster.Outcome, err error) (cluster.Outcome, error) {
 	names := cluster.View{Nodes: t.topo.Nodes(time.Now())}.Names()
 	texts := names.Replacer()
 	if err != nil {
@@ -73,53 +73,53 @@ type namedError struct {
 func (e *namedError) Error() string { return e.text }
 func (e *namedError) Unwrap() error { return e.error }
 
-func (t *term) carryOut(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
-	out, err := t.operate(ctx, op)
+func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
+	out, err := t.dispatchOperation(ctx, op)
 	if err != nil || op.Tells() || out.TakeOver != nil && !out.TakeOver.Done || op.Repair != nil || op.Balance != nil { // Repair and Balance change only what this leader keeps in memory
 		return out, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*knowTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*propagationTimeout)
 	defer cancel()
-	out.Away = t.everywhere(ctx)
+	out.Away = t.propagateDecisions(ctx)
 	if op.ReadOnly != nil {
-		out.Volumes, err = t.obeyed(ctx, *op.ReadOnly)
+		out.Volumes, err = t.awaitReadOnlyConfirmed(ctx, *op.ReadOnly)
 	}
 	return out, err
 }
 
-func (t *term) operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
+func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	switch {
 	case op.Drain != nil:
-		return t.drain(ctx, *op.Drain)
+		return t.handleDrain(ctx, *op.Drain)
 	case op.Repair != nil:
-		return t.repair(*op.Repair), nil
+		return t.handleRepair(*op.Repair), nil
 	case op.Balance != nil:
-		return t.balanceByHand(*op.Balance), nil
+		return t.handleBalance(*op.Balance), nil
 	case op.Explain != nil:
-		return t.explain(*op.Explain)
+		return t.handleExplain(*op.Explain)
 	case op.Promote != nil:
-		return t.promote(ctx, *op.Promote)
+		return t.handlePromote(ctx, *op.Promote)
 	case op.Merge != nil:
-		return t.merge(ctx, *op.Merge)
+		return t.handleMerge(ctx, *op.Merge)
 	case op.Forget != nil:
-		return t.forget(ctx, *op.Forget)
+		return t.handleForget(ctx, *op.Forget)
 	case op.ReadOnly != nil:
-		return cluster.Outcome{}, t.readOnly(ctx, *op.ReadOnly)
+		return cluster.Outcome{}, t.handleReadOnly(ctx, *op.ReadOnly)
 	case op.Replication != nil:
-		return t.replication(ctx, *op.Replication)
+		return t.handleReplication(ctx, *op.Replication)
 	case op.Code != nil:
-		return t.codeByHand(ctx, *op.Code)
+		return t.handleCode(ctx, *op.Code)
 	case op.TakeOver != nil:
-		return t.takeOver(ctx, *op.TakeOver)
+		return t.handleTakeOver(ctx, *op.TakeOver)
 	case op.Remove != nil && t.opt.Remove != nil:
-		return cluster.Outcome{}, t.remove(ctx, op.Remove.Master)
+		return cluster.Outcome{}, t.removeMaster(ctx, op.Remove.Master)
 	}
 	return cluster.Outcome{}, fmt.Errorf("%w: unknown operation, from a newer version; upgrade the masters", volume.ErrBadRequest)
 }
 
-// remove takes a master out of the group. Members are not in the catalog, so an empty
+// removeMaster takes a master out of the group. Members are not in the catalog, so an empty
 // command follows: a master that has applied it knows the new members.
-func (t *term) remove(ctx context.Context, master string) error {
+func (t *term) removeMaster(ctx context.Context, master string) error {
 	if err := t.opt.Remove(ctx, master); err != nil {
 		return err
 	}
@@ -127,14 +127,14 @@ func (t *term) remove(ctx context.Context, master string) error {
 	return err
 }
 
-// drain proposes the drain. The round loop of this leader, or of the next, does the rest.
-func (t *term) drain(ctx context.Context, d cluster.Drain) (cluster.Outcome, error) {
+// handleDrain proposes the drain. The round loop of this leader, or of the next, does the rest.
+func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	node, err := t.findNode(d.Node, d.Undo, cat)
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	if err := node.hasDir(d, cat); err != nil {
+	if err := node.checkDir(d, cat); err != nil {
 		return cluster.Outcome{}, err
 	}
 	cmd := catalog.Drain{Node: node.ID, Dir: d.Dir, Undo: d.Undo}
@@ -154,13 +154,13 @@ func (t *term) drain(ctx context.Context, d cluster.Drain) (cluster.Outcome, err
 	return cluster.Outcome{}, nil
 }
 
-// found is a volume server that an operator named.
-type found struct{ cluster.ViewNode }
+// namedNode is a volume server that an operator named.
+type namedNode struct{ cluster.ViewNode }
 
-// hasDir refuses a directory that the node does not have. After a typing error a new drain
+// checkDir refuses a directory that the node does not have. After a typing error a new drain
 // would look finished at once, and one to be undone would go on. The directory of a drain
 // that is undone may be gone.
-func (n found) hasDir(d cluster.Drain, cat *catalog.Catalog) error {
+func (n namedNode) checkDir(d cluster.Drain, cat *catalog.Catalog) error {
 	if d.Dir == "" || d.Undo && slices.Contains(cat.Drains(), catalog.Drain{Node: n.ID, Dir: d.Dir}) {
 		return nil
 	}
@@ -177,49 +177,49 @@ func (n found) hasDir(d cluster.Drain, cat *catalog.Catalog) error {
 // findNode finds a volume server by its id, by one of its public addresses, or by its host
 // if no other one is there. An address that several have had belongs to the one that is
 // alive now, or else to the one that was not replaced. A drain may be undone for a node that has not been seen for long.
-func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (found, error) {
-	var at, there, loosely []found
+func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (namedNode, error) {
+	var byURL, aliveByURL, byHost []namedNode
 	nodes := t.topo.Nodes(time.Now())
 	for _, n := range nodes {
 		host, _, _ := net.SplitHostPort(n.URL)
 		switch {
 		case name == "":
 		case string(n.ID) == name:
-			return found{n}, nil
+			return namedNode{n}, nil
 		case n.URL == name:
-			at = append(at, found{n})
+			byURL = append(byURL, namedNode{n})
 			if n.Alive {
-				there = append(there, found{n})
+				aliveByURL = append(aliveByURL, namedNode{n})
 			}
 		case n.PublicURL == name || host == name:
-			loosely = append(loosely, found{n})
+			byHost = append(byHost, namedNode{n})
 		}
 	}
-	fit := loosely
-	if len(there) == 1 {
-		fit = there
-	} else if last := slices.DeleteFunc(slices.Clone(at), func(n found) bool { return n.ReplacedBy != "" }); len(last) == 1 {
-		fit = last
-	} else if len(at) > 0 {
-		fit = at
+	matches := byHost
+	if len(aliveByURL) == 1 {
+		matches = aliveByURL
+	} else if last := slices.DeleteFunc(slices.Clone(byURL), func(n namedNode) bool { return n.ReplacedBy != "" }); len(last) == 1 {
+		matches = last
+	} else if len(byURL) > 0 {
+		matches = byURL
 	}
-	if len(fit) == 1 {
-		return fit[0], nil
+	if len(matches) == 1 {
+		return matches[0], nil
 	}
 	if undo && slices.ContainsFunc(cat.Drains(), func(d catalog.Drain) bool { return string(d.Node) == name }) {
-		return found{cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(name)}}}, nil
+		return namedNode{cluster.ViewNode{Node: volume.Node{ID: volume.NodeID(name)}}}, nil
 	}
 	known := slices.Sorted(maps.Values(cluster.View{Nodes: nodes}.Names()))
 	what := "no volume server"
-	if len(fit) > 1 {
+	if len(matches) > 1 {
 		what = "more than one volume server"
 	}
-	return found{}, fmt.Errorf("%w: %s is named %q; known servers: %s", volume.ErrNotFound, what, name, strings.Join(known, ", "))
+	return namedNode{}, fmt.Errorf("%w: %s is named %q; known servers: %s", volume.ErrNotFound, what, name, strings.Join(known, ", "))
 }
 
-// repair reports what the round loop would do if it did not wait for nodes that are down.
+// handleRepair reports what the round loop would do if it did not wait for nodes that are down.
 // Unless it is a dry run, it ends that wait.
-func (t *term) repair(r cluster.Repair) (out cluster.Outcome) {
+func (t *term) handleRepair(r cluster.Repair) (out cluster.Outcome) {
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
 	var away []volume.NodeID
@@ -229,18 +229,18 @@ func (t *term) repair(r cluster.Repair) (out cluster.Outcome) {
 			away = append(away, n.ID)
 		}
 	}
-	out.Volumes, out.More = placement.ExplainAll(view, t.opt.Placement, explainMost)
+	out.Volumes, out.More = placement.ExplainAll(view, t.opt.Placement, maxExplained)
 	if !r.DryRun {
 		t.log.Info("operator requested repair", "away", away, "volumes", len(out.Volumes)+out.More)
 		t.topo.Lose(away)
-		t.moved.Raise()
+		t.observed.Raise()
 	}
 	return out
 }
 
-// promote makes a copy that is not in sync the primary, or for a dry run reports what would
+// handlePromote makes a copy that is not in sync the primary, or for a dry run reports what would
 // be lost.
-func (t *term) promote(ctx context.Context, p cluster.Promote) (cluster.Outcome, error) {
+func (t *term) handlePromote(ctx context.Context, p cluster.Promote) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	node, err := t.findNode(p.Node, false, cat)
 	if err != nil {
@@ -251,7 +251,7 @@ func (t *term) promote(ctx context.Context, p cluster.Promote) (cluster.Outcome,
 	if err != nil {
 		return cluster.Outcome{}, err
 	}
-	if err := t.opt.Log.Allows(versionOf([]placement.Step{{Change: &ch}})); err != nil {
+	if err := t.opt.Log.Allows(commandVersion([]placement.Step{{Change: &ch}})); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
 	e, _ := placement.Explain(view, t.opt.Placement, p.Volume)
@@ -259,15 +259,15 @@ func (t *term) promote(ctx context.Context, p cluster.Promote) (cluster.Outcome,
 	if p.DryRun {
 		return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
 	}
-	if e.Next, err = t.propose(ctx, ch); err != nil {
+	if e.Next, err = t.proposeChange(ctx, ch); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("promote: %w", err)
 	}
 	t.log.Warn("operator promoted a copy", "volume", p.Volume, "peer", node.ID, "epoch", e.Next.Epoch, "reason", why)
 	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil
 }
 
-// forget deletes volumes that have no copy left, or for a dry run reports what would be lost.
-func (t *term) forget(ctx context.Context, f cluster.Forget) (out cluster.Outcome, err error) {
+// handleForget deletes volumes that have no copy left, or for a dry run reports what would be lost.
+func (t *term) handleForget(ctx context.Context, f cluster.Forget) (out cluster.Outcome, err error) {
 	cat, _ := t.opt.Log.Catalog()
 	if out.Volumes, err = placement.Forget(t.topo.View(cat, time.Now()), f.Volumes); err != nil {
 		return cluster.Outcome{}, err
@@ -281,13 +281,13 @@ func (t *term) forget(ctx context.Context, f cluster.Forget) (out cluster.Outcom
 			t.log.Warn("volume forgotten at an operator's request", "volume", e.Entry.Volume, "reason", e.Why)
 		}
 	}
-	shown := min(len(out.Volumes), explainMost)
+	shown := min(len(out.Volumes), maxExplained)
 	out.Volumes, out.More = out.Volumes[:shown], len(out.Volumes)-shown
 	return out, nil
 }
 
-// explain reports what the round loop sees of one volume, and what it does.
-func (t *term) explain(id volume.ID) (cluster.Outcome, error) {
+// handleExplain reports what the round loop sees of one volume, and what it does.
+func (t *term) handleExplain(id volume.ID) (cluster.Outcome, error) {
 	cat, _ := t.opt.Log.Catalog()
 	view := t.topo.View(cat, time.Now())
 	e, ok := placement.Explain(view, t.opt.Placement, id)
@@ -300,16 +300,16 @@ func (t *term) explain(id volume.ID) (cluster.Outcome, error) {
 	case !ok:
 		return cluster.Outcome{}, fmt.Errorf("%w: volume %d is not in the catalog", volume.ErrNotFound, id)
 	}
-	if why := t.toMove(id); why != "" {
+	if why := t.describePlannedMove(id); why != "" {
 		e.Waits = append(slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.NothingToDo }), why)
 	}
-	if why := t.whyCopies(view, id); why != "" {
+	if why := t.whyNotConverted(view, id); why != "" {
 		e.Waits = append(slices.DeleteFunc(e.Waits, func(w string) bool { return w == placement.NothingToDo }), why)
 	}
 	t.mu.Lock()
-	a, again := t.joined[id]
+	a, again := t.rebuildBackoff[id]
 	t.mu.Unlock()
-	if left := a.pause - time.Since(a.last); again && left > 0 {
+	if left := a.delay - time.Since(a.lastAt); again && left > 0 {
 		e.Waits = append(e.Waits, fmt.Sprintf("one of its copies was rebuilt recently; the next rebuild starts in %v at the earliest", left.Round(time.Second)))
 	}
 	return cluster.Outcome{Volumes: []cluster.Explanation{e}}, nil

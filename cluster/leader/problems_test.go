@@ -283,7 +283,7 @@ func problemTypes(t *testing.T) (types []string) {
 					types = append(types, text)
 				}
 			case *ast.CallExpr:
-				if f, ok := n.Fun.(*ast.Ident); ok && slices.Contains([]string{"info", "warn", "fail"}, f.Name) {
+				if f, ok := n.Fun.(*ast.Ident); ok && slices.Contains([]string{"infoProblem", "warnProblem", "errorProblem"}, f.Name) {
 					if _, literal := n.Args[0].(*ast.BasicLit); literal {
 						t.Errorf("%s: the type of a problem must be a constant", name)
 					}

@@ -11,76 +11,76 @@ import (
 )
 
 const (
-	// progressLook is how often the leader counts what is left to copy.
-	progressLook = 2 * time.Second
-	// progressOver is the time over which the speed is measured.
-	progressOver = time.Minute
+	// progressInterval is how often the leader counts what is left to copy.
+	progressInterval = 2 * time.Second
+	// rateWindow is the time over which the speed is measured.
+	rateWindow = time.Minute
 )
 
-// progress remembers how much was left to copy, to estimate how long it will take.
-type progress struct {
-	mu     sync.Mutex
-	looked time.Time
-	repair cluster.ViewWork
-	drains []cluster.ViewDrain
-	past   map[catalog.Drain][]left // the zero Drain is all repairs
-	waits  cluster.ViewWait
-	stalls stalls
+// progressTracker remembers how much was left to copy, to estimate how long it will take.
+type progressTracker struct {
+	mu        sync.Mutex
+	checkedAt time.Time
+	repair    cluster.ViewWork
+	drains    []cluster.ViewDrain
+	samples   map[catalog.Drain][]byteSample // the zero Drain is all repairs
+	postponed cluster.ViewWait
+	stalls    stallMonitor
 }
 
-// left is a sample of the bytes left to copy.
-type left struct {
+// byteSample is a sample of the bytes left to copy.
+type byteSample struct {
 	at    time.Time
 	bytes int64
 }
 
-// look counts again, if it is time.
-func (p *progress) look(view placement.View, set placement.Settings, drains []catalog.Drain, now time.Time) {
+// update counts again, if it is time.
+func (p *progressTracker) update(view placement.View, settings placement.Settings, drains []catalog.Drain, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now.Sub(p.looked) < progressLook {
+	if now.Sub(p.checkedAt) < progressInterval {
 		return
 	}
-	p.looked = now
-	p.repair, p.drains = placement.OutstandingRepairs(view, set), placement.DrainProgress(view, set, drains)
-	copies, soonest := placement.PostponedRepairs(view, set)
-	p.waits = cluster.ViewWait{Copies: copies, Seconds: int64(soonest.Seconds())}
-	p.stalls.look(placement.CopyTasks(view, set), p.drains, now)
-	past := map[catalog.Drain][]left{}
+	p.checkedAt = now
+	p.repair, p.drains = placement.OutstandingRepairs(view, settings), placement.DrainProgress(view, settings, drains)
+	copies, soonest := placement.PostponedRepairs(view, settings)
+	p.postponed = cluster.ViewWait{Copies: copies, Seconds: int64(soonest.Seconds())}
+	p.stalls.update(placement.CopyTasks(view, settings), p.drains, now)
+	past := map[catalog.Drain][]byteSample{}
 	estimate := func(key catalog.Drain, w *cluster.ViewWork) {
-		past[key] = remember(p.past[key], left{now, w.Bytes})
-		w.Rate, w.Seconds = rate(past[key])
+		past[key] = appendSample(p.samples[key], byteSample{now, w.Bytes})
+		w.Rate, w.Seconds = estimateRate(past[key])
 	}
 	estimate(catalog.Drain{}, &p.repair)
 	for i := range p.drains {
 		d := &p.drains[i]
 		estimate(catalog.Drain{Node: d.Node, Dir: d.Dir}, &d.Work)
 	}
-	p.past = past
+	p.samples = past
 }
 
-// noteFailed must see every round, see stalls.noteFailed.
-func (p *progress) noteFailed(view placement.View) {
+// noteFailedCopies must see every round, see stalls.noteFailedCopies.
+func (p *progressTracker) noteFailedCopies(view placement.View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stalls.noteFailed(view)
+	p.stalls.noteFailedCopies(view)
 }
 
-// remember adds what is left now. If that is more than before, work was added, and the
+// appendSample adds what is left now. If that is more than before, work was added, and the
 // speed is measured afresh.
-func remember(past []left, now left) []left {
+func appendSample(past []byteSample, now byteSample) []byteSample {
 	if n := len(past); now.bytes == 0 || n > 0 && now.bytes > past[n-1].bytes {
 		past = nil
 	}
-	for len(past) > 1 && now.at.Sub(past[0].at) > progressOver {
+	for len(past) > 1 && now.at.Sub(past[0].at) > rateWindow {
 		past = past[1:]
 	}
 	return append(past, now)
 }
 
-// rate returns the bytes copied per second, and the seconds that the rest will take; -1 if
+// estimateRate returns the bytes copied per second, and the seconds that the rest will take; -1 if
 // no progress is seen.
-func rate(past []left) (perSecond, seconds int64) {
+func estimateRate(past []byteSample) (perSecond, seconds int64) {
 	first, last := past[0], past[len(past)-1]
 	if last.bytes == 0 {
 		return 0, 0
@@ -93,18 +93,18 @@ func rate(past []left) (perSecond, seconds int64) {
 	return perSecond, (last.bytes + perSecond - 1) / perSecond
 }
 
-// shown returns what was counted last.
-func (p *progress) shown() (repair cluster.ViewWork, drains []cluster.ViewDrain) {
+// status returns what was counted last.
+func (p *progressTracker) status() (repair cluster.ViewWork, drains []cluster.ViewDrain) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.repair, slices.Clone(p.drains)
 }
 
-// show adds what was counted last to v, and returns the problems of work that does not advance.
-func (p *progress) show(v *cluster.View) []cluster.ViewProblem {
+// fillView adds what was counted last to v, and returns the problems of work that does not advance.
+func (p *progressTracker) fillView(v *cluster.View) []cluster.ViewProblem {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v.Repair, v.RepairWaits, v.Drains = p.repair, p.waits, slices.Clone(p.drains)
-	settled := !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && !n.Ready })
-	return p.stalls.problems(p.drains, v.Names(), settled, p.looked)
+	v.Repair, v.RepairWaits, v.Drains = p.repair, p.postponed, slices.Clone(p.drains)
+	nodesStable := !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && !n.Ready })
+	return p.stalls.problems(p.drains, v.Names(), nodesStable, p.checkedAt)
 }

@@ -12,52 +12,52 @@ import (
 	"weedd/volume"
 )
 
-// readOnly makes volumes read-only, or writable again.
-func (t *term) readOnly(ctx context.Context, r cluster.ReadOnly) error {
-	if len(r.Volumes) == 0 || len(r.Volumes) > explainMost {
-		return fmt.Errorf("%w: %d volumes in one request; name between 1 and %d", volume.ErrBadRequest, len(r.Volumes), explainMost)
+// handleReadOnly makes volumes read-only, or writable again.
+func (t *term) handleReadOnly(ctx context.Context, r cluster.ReadOnly) error {
+	if len(r.Volumes) == 0 || len(r.Volumes) > maxExplained {
+		return fmt.Errorf("%w: %d volumes in one request; name between 1 and %d", volume.ErrBadRequest, len(r.Volumes), maxExplained)
 	}
-	foreign, ids, err := t.unadopted(slices.Compact(slices.Sorted(slices.Values(r.Volumes))), r.Undo)
+	foreign, ids, err := t.splitForeign(slices.Compact(slices.Sorted(slices.Values(r.Volumes))), r.Undo)
 	if err == nil && len(ids) > 0 {
-		err = t.mark(ctx, ids, r.Undo)
+		err = t.proposeReadOnly(ctx, ids, r.Undo)
 	}
 	if err != nil {
 		return fmt.Errorf("readonly: %w", err)
 	}
 	if r.Undo {
-		t.unmark.want(foreign)
+		t.unmark.add(foreign)
 	}
 	t.log.Info("operator changed the read-only state", "volumes", r.Volumes, "undo", r.Undo)
 	return nil
 }
 
-// mark proposes the new states of volumes. It tries again for those that have changed in
+// proposeReadOnly proposes the new states of volumes. It tries again for those that have changed in
 // between.
-func (t *term) mark(ctx context.Context, ids []volume.ID, undo bool) error {
+func (t *term) proposeReadOnly(ctx context.Context, ids []volume.ID, undo bool) error {
 	for {
 		cat, _ := t.opt.Log.Catalog()
 		changes, err := placement.SetReadOnly(t.topo.View(cat, time.Now()), t.opt.Placement, ids, undo)
 		if err != nil {
 			return err
 		}
-		var passed []volume.ID
+		var stale []volume.ID
 		for _, ch := range changes {
-			switch _, err := t.propose(ctx, ch); {
+			switch _, err := t.proposeChange(ctx, ch); {
 			case errors.Is(err, volume.ErrStale):
-				passed = append(passed, ch.Next.Volume)
+				stale = append(stale, ch.Next.Volume)
 			case err != nil:
 				return err
 			}
 		}
-		if ids = passed; len(ids) == 0 {
+		if ids = stale; len(ids) == 0 {
 			return nil
 		}
 	}
 }
 
-// obeyed waits until the primaries of the volumes confirm the new state, and reports which
+// awaitReadOnlyConfirmed waits until the primaries of the volumes confirm the new state, and reports which
 // have not done so in time.
-func (t *term) obeyed(ctx context.Context, r cluster.ReadOnly) (out []cluster.Explanation, err error) {
+func (t *term) awaitReadOnlyConfirmed(ctx context.Context, r cluster.ReadOnly) (out []cluster.Explanation, err error) {
 	for {
 		out = nil
 		cat, _ := t.opt.Log.Catalog()
@@ -65,7 +65,7 @@ func (t *term) obeyed(ctx context.Context, r cluster.ReadOnly) (out []cluster.Ex
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(r.Volumes))) {
 			e, ok := cat.Volume(id)
 			if f, is := foreign[id]; !ok && is {
-				x := t.stillMarked(f, r.Undo)
+				x := t.explainForeignReadOnly(f, r.Undo)
 				late = late || len(x.Waits) > 0
 				out = append(out, x)
 			}
@@ -86,7 +86,7 @@ func (t *term) obeyed(ctx context.Context, r cluster.ReadOnly) (out []cluster.Ex
 			return out, fmt.Errorf("%w: leadership ended: %w", volume.ErrOutcomeUnknown, &cluster.NotLeaderError{})
 		case <-ctx.Done():
 			return out, nil
-		case <-time.After(gather):
+		case <-time.After(minRoundDelay):
 		}
 	}
 }

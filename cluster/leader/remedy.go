@@ -15,48 +15,48 @@ type problemType string
 
 // Problems of nodes and their disks.
 const (
-	nodeDown       problemType = "node-down"
-	nodeDrained    problemType = "node-drained"
-	nodeReplaced   problemType = "node-replaced"
-	nodeUnheard    problemType = "node-unheard"
-	nodeNotReady   problemType = "node-not-ready"
-	masterDown     problemType = "master-down"
-	masterUnseen   problemType = "master-unseen"
-	masterOld      problemType = "master-old"
-	upgradeAwaited problemType = "upgrade-awaited"
-	strangeKey     problemType = "strange-key"
-	deletesRefused problemType = "deletes-refused"
-	clockWrong     problemType = "clock-wrong"
-	diskFull       problemType = "disk-full"
-	diskFailed     problemType = "disk-failed"
-	diskDrained    problemType = "disk-drained"
-	dropsStalled   problemType = "drops-stalled"
-	drainStuck     problemType = "drain-stuck"
+	nodeDown        problemType = "node-down"
+	nodeDrained     problemType = "node-drained"
+	nodeReplaced    problemType = "node-replaced"
+	nodeUnheard     problemType = "node-unheard"
+	nodeNotReady    problemType = "node-not-ready"
+	masterDown      problemType = "master-down"
+	masterUnseen    problemType = "master-unseen"
+	masterOld       problemType = "master-old"
+	upgradeAwaited  problemType = "upgrade-awaited"
+	wrongClusterKey problemType = "strange-key"
+	deletesRefused  problemType = "deletes-refused"
+	clockWrong      problemType = "clock-wrong"
+	diskFull        problemType = "disk-full"
+	diskFailed      problemType = "disk-failed"
+	diskDrained     problemType = "disk-drained"
+	dropsStalled    problemType = "drops-stalled"
+	drainStuck      problemType = "drain-stuck"
 )
 
 // Problems of volumes and their copies.
 const (
-	volumeUnreadable problemType = "volume-unreadable"
-	volumeUnwritable problemType = "volume-unwritable"
-	volumeDegraded   problemType = "volume-degraded"
-	volumeReadOnly   problemType = "volume-read-only"
-	singleCopies     problemType = "single-copies"
-	copiesTogether   problemType = "copies-together"
-	repairStuck      problemType = "repair-stuck"
-	copyingStalled   problemType = "copying-stalled"
-	primaryDown      problemType = "primary-down"
-	volumesUnsure    problemType = "volumes-unsure"
-	volumesUntold    problemType = "volumes-untold"
-	recordsDamaged   problemType = "records-damaged"
-	unknownCopy      problemType = "unknown-copy"
-	copyLeftOver     problemType = "copy-left-over"
-	filesUnusable    problemType = "files-unusable"
-	asideKept        problemType = "aside-kept"
-	asideUnique      problemType = "aside-unique"
-	compactionOff    problemType = "compaction-off"
-	shardsStuck      problemType = "shards-stuck"
-	codingFailed     problemType = "coding-failed"
-	codingShort      problemType = "coding-short"
+	volumeUnreadable  problemType = "volume-unreadable"
+	volumeUnwritable  problemType = "volume-unwritable"
+	volumeDegraded    problemType = "volume-degraded"
+	volumeReadOnly    problemType = "volume-read-only"
+	singleCopies      problemType = "single-copies"
+	copiesTogether    problemType = "copies-together"
+	repairStuck       problemType = "repair-stuck"
+	copyingStalled    problemType = "copying-stalled"
+	primaryDown       problemType = "primary-down"
+	volumesUnsure     problemType = "volumes-unsure"
+	volumesUnreported problemType = "volumes-untold"
+	recordsDamaged    problemType = "records-damaged"
+	unknownCopy       problemType = "unknown-copy"
+	copyLeftOver      problemType = "copy-left-over"
+	filesUnusable     problemType = "files-unusable"
+	asideKept         problemType = "aside-kept"
+	asideUnique       problemType = "aside-unique"
+	compactionOff     problemType = "compaction-off"
+	shardsStuck       problemType = "shards-stuck"
+	codingFailed      problemType = "coding-failed"
+	codingShort       problemType = "coding-short"
 )
 
 // Problems of SeaweedFS's files.
@@ -73,34 +73,34 @@ const (
 	foreignShardsBehind  problemType = "foreign-shards-behind"
 )
 
-func info(t problemType, format string, args ...any) cluster.ViewProblem {
+func infoProblem(t problemType, format string, args ...any) cluster.ViewProblem {
 	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityInfo, What: fmt.Sprintf(format, args...)}
 }
 
-func warn(t problemType, format string, args ...any) cluster.ViewProblem {
+func warnProblem(t problemType, format string, args ...any) cluster.ViewProblem {
 	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityWarn, What: fmt.Sprintf(format, args...)}
 }
 
-func fail(t problemType, format string, args ...any) cluster.ViewProblem {
+func errorProblem(t problemType, format string, args ...any) cluster.ViewProblem {
 	return cluster.ViewProblem{Type: string(t), Severity: cluster.SeverityError, What: fmt.Sprintf(format, args...)}
 }
 
-// first adds to a problem what a person must do: before its command if it has one, or else to
+// withFirstStep adds to a problem what a person must do: before its command if it has one, or else to
 // end it.
-func first(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {
+func withFirstStep(p cluster.ViewProblem, format string, args ...any) cluster.ViewProblem {
 	p.First = fmt.Sprintf(format, args...)
 	return p
 }
 
-const startDaemon = "systemctl start weedd"
+const startCommand = "systemctl start weedd"
 
-// remedy adds to a problem the command that ends it. A command that can lose data never has
+// withCommand adds to a problem the command that ends it. A command that can lose data never has
 // --yes. address is an address of the host to run it on; "" for any host with a master. The
 // arguments may be any text.
-func remedy(p cluster.ViewProblem, address, command string, arguments ...string) cluster.ViewProblem {
+func withCommand(p cluster.ViewProblem, address, command string, arguments ...string) cluster.ViewProblem {
 	p.On = hostOf(address)
 	for _, a := range arguments {
-		command += " " + shellWord(a)
+		command += " " + shellQuote(a)
 	}
 	p.Command = command
 	return p
@@ -113,8 +113,8 @@ func hostOf(address string) string {
 	return address
 }
 
-// shellWord quotes s so that a shell reads it as one word.
-func shellWord(s string) string {
+// shellQuote quotes s so that a shell reads it as one word.
+func shellQuote(s string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-/:,@+=", r)
 	}

@@ -12,9 +12,9 @@ import (
 	"weedd/volume"
 )
 
-// replication changes how many copies volumes have, or reports how far such a change has
+// handleReplication changes how many copies volumes have, or reports how far such a change has
 // come. The round loop of this leader, or of the next, does the rest.
-func (t *term) replication(ctx context.Context, r cluster.Replication) (cluster.Outcome, error) {
+func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cluster.Outcome, error) {
 	if _, err := volume.ParseCollection(r.Collection); err != nil {
 		return cluster.Outcome{}, err
 	}
@@ -24,9 +24,9 @@ func (t *term) replication(ctx context.Context, r cluster.Replication) (cluster.
 		if r.Placement != nil {
 			cmd.Placement = *r.Placement
 		}
-		next, err := t.replicable(cat, cmd, r)
+		next, err := t.checkReplication(cat, cmd, r)
 		if err == nil && !r.DryRun {
-			next, err = t.replicate(ctx, cmd)
+			next, err = t.proposeReplication(ctx, cmd)
 		}
 		if err != nil {
 			return cluster.Outcome{}, fmt.Errorf("replication: %w", err)
@@ -42,9 +42,9 @@ func (t *term) replication(ctx context.Context, r cluster.Replication) (cluster.
 	return cluster.Outcome{Replication: &out}, nil
 }
 
-// replicable returns the catalog as it would be after cmd, or the reason why that is not
+// checkReplication returns the catalog as it would be after cmd, or the reason why that is not
 // possible.
-func (t *term) replicable(cat *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication) (*catalog.Catalog, error) {
+func (t *term) checkReplication(cat *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication) (*catalog.Catalog, error) {
 	if cmd.Undo && (r.Placement != nil || len(cmd.Volumes) > 0) {
 		return nil, fmt.Errorf("%w: undo applies only to new volumes of a collection; it accepts neither a replication nor volumes", volume.ErrBadRequest)
 	}
@@ -53,47 +53,47 @@ func (t *term) replicable(cat *catalog.Catalog, cmd catalog.Replicate, r cluster
 		return next, res.Err
 	}
 	view := t.topo.View(next, time.Now())
-	kinds := map[volume.Spec]bool{{Collection: cmd.Collection, Placement: cmd.Placement}: len(cmd.Volumes) == 0}
+	specs := map[volume.Spec]bool{{Collection: cmd.Collection, Placement: cmd.Placement}: len(cmd.Volumes) == 0}
 	for _, e := range next.Volumes() {
 		if spec := e.Spec; r.Names(e) {
 			spec.TTL = volume.TTL{}
-			kinds[spec] = true
+			specs[spec] = true
 		}
 	}
-	for spec, asked := range kinds {
-		if asked {
+	for spec, affected := range specs {
+		if affected {
 			if err := placement.CheckReplication(view, spec); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return next, t.knownToServers()
+	return next, t.checkServerVersions()
 }
 
-// knownToServers returns nil if all volume servers in sight know that a volume may have
+// checkServerVersions returns nil if all volume servers in sight know that a volume may have
 // another replication than its super block says, and that copies may be leaving. Older
 // servers would make copies that cannot follow, and would not hand over their primaries.
-func (t *term) knownToServers() error {
+func (t *term) checkServerVersions() error {
 	members, _ := t.opt.Gossip.Watch()
 	for _, n := range members {
-		if n.Roles&cluster.RoleVolume != 0 && n.Version < replicates {
+		if n.Roles&cluster.RoleVolume != 0 && n.Version < replicationChangeVersion {
 			return fmt.Errorf("%w: the change waits for the upgrade of volume server %s (node %s)", volume.ErrUnavailable, n.VolumeHTTP, n.ID)
 		}
 	}
 	return nil
 }
 
-// replicates is the first protocol version whose volume servers obey volume.Entry.Super and
+// replicationChangeVersion is the first protocol version whose volume servers obey volume.Entry.Super and
 // Leaving.
-const replicates = 2
+const replicationChangeVersion = 2
 
-func (t *term) replicate(ctx context.Context, cmd catalog.Replicate) (*catalog.Catalog, error) {
+func (t *term) proposeReplication(ctx context.Context, cmd catalog.Replicate) (*catalog.Catalog, error) {
 	select {
-	case t.replicating <- struct{}{}:
+	case t.growLock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	defer func() { <-t.replicating }()
+	defer func() { <-t.growLock }()
 	res, err := t.opt.Log.Propose(ctx, catalog.Command{Replicate: &cmd})
 	if err := cmp.Or(err, res.Err); err != nil {
 		return nil, err

@@ -36,10 +36,10 @@ func retypedProblems(v placement.View) (out []cluster.ViewProblem) {
 		if i < 0 {
 			continue
 		}
-		p := warn(diskRetyped, "volume server %s: %s has type %s, but holds volumes of type %s (%d); it gets no new volumes for uploads of type %[4]s",
+		p := warnProblem(diskRetyped, "volume server %s: %s has type %s, but holds volumes of type %s (%d); it gets no new volumes for uploads of type %[4]s",
 			at.node, at.dir, at.is, at.was, copies[at])
-		p = first(p, "set type = %q for that directory in the configuration, because a volume keeps its type", at.was)
-		out = append(out, remedy(p, v.Nodes[i].URL, "systemctl restart weedd"))
+		p = withFirstStep(p, "set type = %q for that directory in the configuration, because a volume keeps its type", at.was)
+		out = append(out, withCommand(p, v.Nodes[i].URL, "systemctl restart weedd"))
 	}
 	return out
 }

@@ -11,25 +11,25 @@ const (
 	filesRemoved  problemType = "files-removed"
 )
 
-// partProblems reports shards and files that a volume lacks. Counting copies does not show
+// missingPartProblems reports shards and files that a volume lacks. Counting copies does not show
 // them: a copy that has lost some still follows its primary.
-func partProblems(vol cluster.ViewVolume) (out []cluster.ViewProblem) {
+func missingPartProblems(vol cluster.ViewVolume) (out []cluster.ViewProblem) {
 	id := vol.Entry.Volume
 	switch n, ok := vol.Shards(); {
 	case !ok || vol.Entry.Unsure:
 	case !n.Readable:
-		out = append(out, first(fail(shardsTooFew, "volume %d: only %d of %d shards are available, and reading needs %d, so many of its files cannot be read; the shards %v are missing%s",
-			id, n.Have, n.Of, n.Need, n.Missing, others(vol)), "bring back the nodes or disks that had them; if they are gone, weedd forget %d abandons the volume, and only a backup has its files", id))
+		out = append(out, withFirstStep(errorProblem(shardsTooFew, "volume %d: only %d of %d shards are available, and reading needs %d, so many of its files cannot be read; the shards %v are missing%s",
+			id, n.Have, n.Of, n.Need, n.Missing, describeUnavailable(vol)), "bring back the nodes or disks that had them; if they are gone, weedd forget %d abandons the volume, and only a backup has its files", id))
 	case n.Have < n.Of && !vol.Degraded(): // or that is told already
-		out = append(out, warn(shardsMissing, "volume %d: %d of %d shards are available, and reading needs %d; the shards %v are rebuilt as soon as a node can take them", id, n.Have, n.Of, n.Need, n.Missing))
+		out = append(out, warnProblem(shardsMissing, "volume %d: %d of %d shards are available, and reading needs %d; the shards %v are rebuilt as soon as a node can take them", id, n.Have, n.Of, n.Need, n.Missing))
 	}
 	for _, c := range vol.Copies {
 		switch r := c.Report; {
 		case r == nil || r.Removed.Files == "" || c.State == cluster.CopyAway:
 		case r.Removed.Err == "":
-			out = append(out, warn(filesRemoved, "volume %d: another program has removed or replaced %s on node %s, which is writing them back; do not stop it meanwhile", id, r.Removed.Files, c.Node))
+			out = append(out, warnProblem(filesRemoved, "volume %d: another program has removed or replaced %s on node %s, which is writing them back; do not stop it meanwhile", id, r.Removed.Files, c.Node))
 		default:
-			out = append(out, first(fail(filesRemoved, "volume %d: another program has removed or replaced %s on node %s, which has them open but cannot write them back: %s", id, r.Removed.Files, c.Node, r.Removed.Err),
+			out = append(out, withFirstStep(errorProblem(filesRemoved, "volume %d: another program has removed or replaced %s on node %s, which has them open but cannot write them back: %s", id, r.Removed.Files, c.Node, r.Removed.Err),
 				"do not stop that node; make space in %s or remove the other cause, or drain that directory", r.Dir))
 		}
 	}

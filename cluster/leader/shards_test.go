@@ -70,7 +70,7 @@ func TestShardsAreCountedNotCopies(t *testing.T) {
 			v.Nodes = append(v.Nodes, cluster.ViewNode{Node: n.Node, Alive: n.ID != tc.down})
 		}
 		v.Judge()
-		if got := summaryOf(partProblems(v.Volumes[0])); !strings.HasPrefix(got, tc.want) || tc.want == "" && got != "" {
+		if got := summaryOf(missingPartProblems(v.Volumes[0])); !strings.HasPrefix(got, tc.want) || tc.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
@@ -84,12 +84,12 @@ func TestAConversionWithoutProgressIsAProblem(t *testing.T) {
 		want  string
 	}{
 		"it is slow":      {look: func(i int, _ *placement.View, r *volume.CopyReport) { percent(r, i/20) }},
-		"it stands still": {func(_ int, _ *placement.View, r *volume.CopyReport) { percent(r, 40) }, stillAfter, "node a: restoring, 40 %"},
+		"it stands still": {func(_ int, _ *placement.View, r *volume.CopyReport) { percent(r, 40) }, conversionStallAfter, "node a: restoring, 40 %"},
 		"it fails and starts over": {func(i int, _ *placement.View, r *volume.CopyReport) {
 			percent(r, 0)
 			r.CodingErr = []string{"", fmt.Sprint("no space: ", i, " bytes are free")}[i%2]
-		}, troubledAfter, "node a reports: no space"},
-		"a node is down": {func(_ int, v *placement.View, _ *volume.CopyReport) { v.Nodes[1].Alive = false }, stillAfter, "node b has been down"},
+		}, stallAfterError, "node a reports: no space"},
+		"a node is down": {func(_ int, v *placement.View, _ *volume.CopyReport) { v.Nodes[1].Alive = false }, conversionStallAfter, "node b has been down"},
 		"it waits for its turn": {look: func(i int, v *placement.View, _ *volume.CopyReport) {
 			_, other := volumeInShards()
 			other.Entry.Volume = 8
@@ -102,9 +102,9 @@ func TestAConversionWithoutProgressIsAProblem(t *testing.T) {
 		"it cannot begin": {func(_ int, v *placement.View, _ *volume.CopyReport) {
 			e := v.Volumes[0].Entry
 			e.Form, e.Coding.Stage, v.Nodes[1].Alive, v.Nodes[2].Alive = volume.FormPlain, volume.CodingDone, false, false
-		}, stillAfter, "has not begun"},
+		}, conversionStallAfter, "has not begun"},
 	} {
-		var c codings
+		var c conversionState
 		var after time.Duration
 		got := ""
 		for i := 0; i < 100 && got == ""; i++ {
@@ -112,8 +112,8 @@ func TestAConversionWithoutProgressIsAProblem(t *testing.T) {
 			vol.Entry.Coding.Stage, vol.Entry.Coding.Whole = volume.CodingPlain, []volume.CopyID{1, 2}
 			tc.look(i, &v, vol.Copies[0].Report)
 			after = time.Duration(i) * 10 * time.Second
-			c.watch(placement.Conversions(v, placement.Settings{}, placement.CodeSettings{}), time.Unix(1e9, 0).Add(after))
-			_, problems := c.shown()
+			c.updateStalls(placement.Conversions(v, placement.Settings{}, placement.CodeSettings{}), time.Unix(1e9, 0).Add(after))
+			_, problems := c.status()
 			got = summaryOf(problems)
 		}
 		if tc.want == "" && got != "" || tc.want != "" && (!strings.Contains(got, tc.want) || after != tc.after) {

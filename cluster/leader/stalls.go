@@ -13,103 +13,103 @@ import (
 )
 
 const (
-	// stallAfter is how long a copy may stand still before that is a problem.
-	stallAfter = 2 * time.Minute
+	// copyStallAfter is how long a copy may stand still before that is a problem.
+	copyStallAfter = 2 * time.Minute
 	// dropStallAfter is the same for deleting an old copy, which is first read and compared.
 	dropStallAfter = 10 * time.Minute
 )
 
-// stalls notices repairs and drains that make no progress. It is not safe for concurrent use.
-type stalls struct {
-	chores   []watched // in the order of the volumes
-	failed   map[volume.ID]failure
-	dropping map[catalog.Drain]reading
+// stallMonitor notices repairs and drains that make no progress. It is not safe for concurrent use.
+type stallMonitor struct {
+	tasks    []trackedTask // in the order of the volumes
+	failed   map[volume.ID]copyFailures
+	dropping map[catalog.Drain]progressReading
 }
 
-// reading is a measure of progress, and since when it has had its value.
-type reading struct {
+// progressReading is a measure of progress, and since when it has had its value.
+type progressReading struct {
 	value int64
 	since time.Time
 }
 
-func (r reading) next(value int64, now time.Time) reading {
+func (r progressReading) updated(value int64, now time.Time) progressReading {
 	if r.since.IsZero() || value != r.value {
-		return reading{value, now}
+		return progressReading{value, now}
 	}
 	return r
 }
 
-// watched is a chore with its history.
-type watched struct {
+// trackedTask is a chore with its history.
+type trackedTask struct {
 	placement.CopyTask
-	done reading
+	progress progressReading
 }
 
-// failure is the last new copy of a volume that has failed, and how many have.
-type failure struct {
+// copyFailures is the last new copy of a volume that has failed, and how many have.
+type copyFailures struct {
 	copies []volume.CopyID // that have failed and were still in the entry then
 	why    string
 	count  int
 }
 
-// noteFailed records new copies that have failed. It must see every round, because the round
+// noteFailedCopies records new copies that have failed. It must see every round, because the round
 // removes them.
-func (s *stalls) noteFailed(view placement.View) {
+func (s *stallMonitor) noteFailedCopies(view placement.View) {
 	for i := range view.Volumes {
 		vol := &view.Volumes[i]
 		was := s.failed[vol.Entry.Volume]
-		now := failure{count: was.count + 1} // copies that fail together count once
+		current := copyFailures{count: was.count + 1} // copies that fail together count once
 		for _, h := range vol.Entry.Joining {
 			if bad := vol.WhyBad(h); bad != "" {
-				if now.copies = append(now.copies, h.Copy); !slices.Contains(was.copies, h.Copy) {
-					now.why = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
+				if current.copies = append(current.copies, h.Copy); !slices.Contains(was.copies, h.Copy) {
+					current.why = fmt.Sprintf("the last, on node %s, is %s", h.Node, bad)
 				}
 			}
 		}
-		if now.why != "" {
+		if current.why != "" {
 			if s.failed == nil {
-				s.failed = map[volume.ID]failure{}
+				s.failed = map[volume.ID]copyFailures{}
 			}
-			s.failed[vol.Entry.Volume] = now
+			s.failed[vol.Entry.Volume] = current
 		}
 	}
 }
 
-func (s *stalls) look(chores []placement.CopyTask, drains []cluster.ViewDrain, now time.Time) {
-	was := map[volume.ID]watched{}
-	for _, w := range s.chores {
+func (s *stallMonitor) update(tasks []placement.CopyTask, drains []cluster.ViewDrain, now time.Time) {
+	was := map[volume.ID]trackedTask{}
+	for _, w := range s.tasks {
 		was[w.Volume] = w
 	}
-	failed := map[volume.ID]failure{}
-	s.chores = nil
-	for _, c := range chores {
+	failed := map[volume.ID]copyFailures{}
+	s.tasks = nil
+	for _, c := range tasks {
 		w := was[c.Volume]
-		if w.CopyTask, w.done = c, w.done.next(c.Progress, now); c.MayStall || c.Blocked != "" {
-			w.done.since = now
+		if w.CopyTask, w.progress = c, w.progress.updated(c.Progress, now); c.MayStall || c.Blocked != "" {
+			w.progress.since = now
 		}
 		if f, ok := s.failed[c.Volume]; ok {
 			failed[c.Volume] = f
 		}
-		s.chores = append(s.chores, w)
+		s.tasks = append(s.tasks, w)
 	}
-	dropping := map[catalog.Drain]reading{}
+	dropping := map[catalog.Drain]progressReading{}
 	for _, d := range drains {
 		if key := (catalog.Drain{Node: d.Node, Dir: d.Dir}); d.Work.Copies == 0 && d.Dropping > 0 {
-			dropping[key] = s.dropping[key].next(int64(d.Dropping), now)
+			dropping[key] = s.dropping[key].updated(int64(d.Dropping), now)
 		}
 	}
 	s.failed, s.dropping = failed, dropping
 }
 
-// stalled says why the chore makes no progress; "" if it does. A failed copy is replaced
+// whyStalled says why the chore makes no progress; "" if it does. A failed copy is replaced
 // without a word, and so is the next.
-func (s *stalls) stalled(w watched, now time.Time) string {
+func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 	switch f := s.failed[w.Volume]; {
 	case w.Blocked != "":
 		return ""
 	case f.count > 2:
 		return fmt.Sprintf("%d new copies have failed; %s", f.count, f.why)
-	case now.Sub(w.done.since) >= stallAfter:
+	case now.Sub(w.progress.since) >= copyStallAfter:
 		return w.Why
 	}
 	return ""
@@ -117,46 +117,46 @@ func (s *stalls) stalled(w watched, now time.Time) string {
 
 // problems reports what was seen last. settled is false while a volume server is starting or
 // stopping: it may be the destination that is missing.
-func (s *stalls) problems(drains []cluster.ViewDrain, names cluster.Names, settled bool, now time.Time) (out []cluster.ViewProblem) {
-	stuck := fail
-	if !settled {
-		stuck = warn
+func (s *stallMonitor) problems(drains []cluster.ViewDrain, names cluster.Names, nodesStable bool, now time.Time) (out []cluster.ViewProblem) {
+	stuck := errorProblem
+	if !nodesStable {
+		stuck = warnProblem
 	}
-	if n, why := s.count(func(w watched) string {
+	if n, why := s.countReasons(func(w trackedTask) string {
 		if w.Drained != "" {
 			return ""
 		}
 		return w.Blocked
 	}); n > 0 {
-		out = append(out, first(stuck(repairStuck, "repair: %s cannot get the copies %s; %s", volume.Count(n, "volume"), volume.Agree(n, "it lacks", "they lack"), why), addRoom))
+		out = append(out, withFirstStep(stuck(repairStuck, "repair: %s cannot get the copies %s; %s", volume.Count(n, "volume"), volume.Agree(n, "it lacks", "they lack"), why), addSpaceAdvice))
 	}
-	if n, why := s.count(func(w watched) string { return s.stalled(w, now) }); n > 0 {
-		out = append(out, first(fail(copyingStalled, "repairs and drains make no progress with %s; %s", volume.Count(n, "volume"), why),
+	if n, why := s.countReasons(func(w trackedTask) string { return s.whyStalled(w, now) }); n > 0 {
+		out = append(out, withFirstStep(errorProblem(copyingStalled, "repairs and drains make no progress with %s; %s", volume.Count(n, "volume"), why),
 			"remove the cause, which the logs of that server and of the volume's primary show"))
 	}
 	for _, d := range drains {
-		key, place := catalog.Drain{Node: d.Node, Dir: d.Dir}, shellWord(string(d.Node))
+		key, place := catalog.Drain{Node: d.Node, Dir: d.Dir}, shellQuote(string(d.Node))
 		if d.Dir != "" {
-			place += " " + shellWord(d.Dir)
+			place += " " + shellQuote(d.Dir)
 		}
 		if d.Stuck > 0 {
-			out = append(out, first(stuck(drainStuck, "drain of %s: %s cannot be moved; %s", key, volume.Count(d.Stuck, "volume"), d.Why),
-				"%s; or give up the drain with weedd drain --undo %s", addRoom, place))
+			out = append(out, withFirstStep(stuck(drainStuck, "drain of %s: %s cannot be moved; %s", key, volume.Count(d.Stuck, "volume"), d.Why),
+				"%s; or give up the drain with weedd drain --undo %s", addSpaceAdvice, place))
 		}
 		if r, ok := s.dropping[key]; ok && now.Sub(r.since) >= dropStallAfter {
-			out = append(out, first(fail(dropsStalled, "drain of %s: all copies have moved, but %s %s not deleted", key, volume.Count(d.Dropping, "old one"), volume.Agree(d.Dropping, "is", "are")),
+			out = append(out, withFirstStep(errorProblem(dropsStalled, "drain of %s: all copies have moved, but %s %s not deleted", key, volume.Count(d.Dropping, "old one"), volume.Agree(d.Dropping, "is", "are")),
 				"remove the cause, which the log of %s shows (cannot drop a copy yet); if its disk is broken, take it out", names.Of(d.Node)))
 		}
 	}
 	return out
 }
 
-// addRoom is what a person can do when no node can take a copy.
-const addRoom = "add a volume server, or bring back or make room on one that is named here"
+// addSpaceAdvice is what a person can do when no node can take a copy.
+const addSpaceAdvice = "add a volume server, or bring back or make room on one that is named here"
 
-// count returns for how many chores why has a reason, and the first reason with its volume.
-func (s *stalls) count(why func(watched) string) (n int, reason string) {
-	for _, w := range s.chores {
+// countReasons returns for how many chores why has a reason, and the first reason with its volume.
+func (s *stallMonitor) countReasons(why func(trackedTask) string) (n int, reason string) {
+	for _, w := range s.tasks {
 		if text := why(w); text != "" {
 			n, reason = n+1, cmp.Or(reason, fmt.Sprintf("volume %d: %s", w.Volume, text))
 		}

@@ -18,27 +18,27 @@ import (
 
 // This file is about the volumes of a cluster that has lost its masters' state (rule R26).
 
-// held reports whether the cluster must neither create nor adopt volumes: it is newly founded,
+// awaitsTakeover reports whether the cluster must neither create nor adopt volumes: it is newly founded,
 // and nodes have copies that it does not know. Its numbers and keys would be theirs.
-func held(cat *catalog.Catalog, view placement.View) bool {
+func awaitsTakeover(cat *catalog.Catalog, view placement.View) bool {
 	return cat.Unused() && len(placement.UnknownCopies(view)) > 0
 }
 
-// mayGrow returns nil unless the first volumes of a cluster have to wait: for a takeover, or a
+// checkMayGrow returns nil unless the first volumes of a cluster have to wait: for a takeover, or a
 // moment for the nodes that started with the masters to report what they have.
-func (t *term) mayGrow(cat *catalog.Catalog, view placement.View) error {
-	untold := func(n placement.Node) bool { return n.Alive && !n.Told }
+func (t *term) checkMayGrow(cat *catalog.Catalog, view placement.View) error {
+	unreported := func(n placement.Node) bool { return n.Alive && !n.Told }
 	switch {
-	case held(cat, view):
+	case awaitsTakeover(cat, view):
 		return fmt.Errorf("%w: the disks hold volumes of an earlier cluster, and no file ids are given out until an operator runs weedd takeover", volume.ErrUnavailable)
-	case cat.Unused() && time.Since(t.began) < patience && slices.ContainsFunc(view.Nodes, untold):
+	case cat.Unused() && time.Since(t.began) < startupGrace && slices.ContainsFunc(view.Nodes, unreported):
 		return fmt.Errorf("%w: not all volume servers have reported their volumes yet", placement.ErrAway)
 	}
 	return nil
 }
 
-// untaken names the nodes that have a copy of a volume which the catalog does not know.
-func (t *term) untaken(id volume.ID) (why []string) {
+// copiesAwaitingTakeover names the nodes that have a copy of a volume which the catalog does not know.
+func (t *term) copiesAwaitingTakeover(id volume.ID) (why []string) {
 	for _, n := range t.topo.Nodes(time.Now()) {
 		if t.topo.Has(n.ID, id) {
 			why = append(why, fmt.Sprintf("%s has a copy that waits for weedd takeover", cmp.Or(n.URL, string(n.ID))))
@@ -47,15 +47,15 @@ func (t *term) untaken(id volume.ID) (why []string) {
 	return why
 }
 
-// estate is what lost clusters have left behind.
-type estate struct {
+// orphans is what lost clusters have left behind.
+type orphans struct {
 	nodes    []volume.NodeID // sorted; they have unknown copies, or belong to one of the clusters
 	clusters []string        // sorted
 	volumes  int
 }
 
-// estateIn finds it. A cluster that has a ready master is not lost.
-func estateIn(cat *catalog.Catalog, view placement.View, members []cluster.Node) (e estate) {
+// findOrphans finds it. A cluster that has a ready master is not lost.
+func findOrphans(cat *catalog.Catalog, view placement.View, members []cluster.Node) (e orphans) {
 	ids := map[volume.ID]bool{}
 	for _, s := range placement.UnknownCopies(view) {
 		ids[s.Report.Volume], e.nodes = true, append(e.nodes, s.Node)
@@ -68,14 +68,14 @@ func estateIn(cat *catalog.Catalog, view placement.View, members []cluster.Node)
 	}
 	slices.Sort(e.nodes)
 	slices.Sort(e.clusters)
-	return estate{slices.Compact(e.nodes), slices.Compact(e.clusters), len(ids)}
+	return orphans{slices.Compact(e.nodes), slices.Compact(e.clusters), len(ids)}
 }
 
 // takeoverProblems reports what waits for a takeover. That is an error where the volumes are
 // probably all that the cluster has had. In a cluster with volumes of its own they came with
 // somebody's disk.
 func takeoverProblems(cat *catalog.Catalog, view placement.View, members []cluster.Node) []cluster.ViewProblem {
-	e := estateIn(cat, view, members)
+	e := findOrphans(cat, view, members)
 	if len(e.nodes) == 0 {
 		return nil
 	}
@@ -86,37 +86,37 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 	var p cluster.ViewProblem
 	switch {
 	case e.volumes == 0:
-		p = warn(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s", strings.Join(e.clusters, " and "), where)
+		p = warnProblem(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s", strings.Join(e.clusters, " and "), where)
 	case cat.Unused():
-		p = fail(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; this cluster is new, and gives out no file ids until it has taken them over", where, e.volumes)
+		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; this cluster is new, and gives out no file ids until it has taken them over", where, e.volumes)
 	case cat.Inherited().Founding():
-		p = fail(unknownCopy, "the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all", where, e.volumes)
+		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all", where, e.volumes)
 	default:
-		p = warn(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
+		p = warnProblem(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
 	}
 	plan := placement.PlanTakeover(view, placement.Lost{})
-	rest := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt}) // if all that is missing were lost
-	switch err := clash(cat, view, members, e); {
+	ifAllLost := placement.PlanTakeover(view, placement.Lost{Hosts: math.MaxInt}) // if all that is missing were lost
+	switch err := checkNumberClash(cat, view, members, e); {
 	case err != nil:
-		return []cluster.ViewProblem{first(p, "%v", err)}
-	case len(e.clusters)+len(rest.Volumes)+len(rest.Waits) == 0: // the command would change nothing
+		return []cluster.ViewProblem{withFirstStep(p, "%v", err)}
+	case len(e.clusters)+len(ifAllLost.Volumes)+len(ifAllLost.Waits) == 0: // the command would change nothing
 		unknown := placement.UnknownCopies(view)
 		s := unknown[slices.IndexFunc(unknown, func(s placement.Stray) bool { return s.Node == e.nodes[0] })]
-		why := rest.Left[slices.IndexFunc(rest.Left, func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) })]
+		why := ifAllLost.Left[slices.IndexFunc(ifAllLost.Left, func(why string) bool { return strings.HasPrefix(why, fmt.Sprintf("volume %d:", s.Report.Volume)) })]
 		p.What += fmt.Sprintf("; %s on node %s cannot be taken over (%s)", s.Path(), s.Node, why)
-		return []cluster.ViewProblem{first(p, "bring back the missing disks, if there are any; or move the volume's files out of that directory, and restart weedd there")}
+		return []cluster.ViewProblem{withFirstStep(p, "bring back the missing disks, if there are any; or move the volume's files out of that directory, and restart weedd there")}
 	case len(plan.Waits) > 0:
-		p = first(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])
+		p = withFirstStep(p, "bring back the missing disks, or name their hosts with --without (%s)", plan.Waits[0])
 	case len(plan.Left) > 0:
-		p = first(p, "move the files that cannot be taken over out of the volume directories (%s)", plan.Left[0])
+		p = withFirstStep(p, "move the files that cannot be taken over out of the volume directories (%s)", plan.Left[0])
 	}
-	return []cluster.ViewProblem{remedy(p, "", "weedd takeover")}
+	return []cluster.ViewProblem{withCommand(p, "", "weedd takeover")}
 }
 
-// clash returns an error if a node of a lost cluster has a volume whose number this cluster has
+// checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has
 // used itself. Once that node obeyed this cluster, its copy would be dropped as a left-over.
 // A cluster that began with a takeover shares its numbers with the nodes that come late.
-func clash(cat *catalog.Catalog, view placement.View, members []cluster.Node, e estate) error {
+func checkNumberClash(cat *catalog.Catalog, view placement.View, members []cluster.Node, e orphans) error {
 	theirs := map[volume.NodeID]bool{}
 	for _, n := range members {
 		theirs[n.ID] = slices.Contains(e.clusters, n.ClusterID)
@@ -133,19 +133,19 @@ func clash(cat *catalog.Catalog, view placement.View, members []cluster.Node, e 
 	return nil
 }
 
-// takenMost bounds the lists in the outcome of a takeover.
-const takenMost = 10
+// maxTakeoverLines bounds the lists in the outcome of a takeover.
+const maxTakeoverLines = 10
 
-// takeOver takes the unknown copies over, unless it has to wait.
-func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outcome, error) {
-	t.replicating <- struct{}{} // no volume is created between the plan and the command
-	defer func() { <-t.replicating }()
+// handleTakeOver takes the unknown copies over, unless it has to wait.
+func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outcome, error) {
+	t.growLock <- struct{}{} // no volume is created between the plan and the command
+	defer func() { <-t.growLock }()
 	cat, _ := t.opt.Log.Catalog()
 	members, _ := t.opt.Gossip.Watch()
 	t.topo.Members(members)
 	view := t.topo.View(cat, time.Now())
-	e, out := estateIn(cat, view, members), &cluster.TakenOver{}
-	if err := clash(cat, view, members, e); err != nil {
+	e, out := findOrphans(cat, view, members), &cluster.TakenOver{}
+	if err := checkNumberClash(cat, view, members, e); err != nil {
 		return cluster.Outcome{}, fmt.Errorf("%w: %w", volume.ErrBadRequest, err)
 	}
 	names := cluster.View{Nodes: t.topo.Nodes(time.Now())}.Names()
@@ -153,7 +153,7 @@ func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outco
 		out.Servers = append(out.Servers, names.Of(id))
 	}
 	slices.Sort(out.Servers)
-	plan := placement.PlanTakeover(view, lostOf(op.Without, view.Nodes))
+	plan := placement.PlanTakeover(view, resolveLostHosts(op.Without, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{Clusters: e.clusters, Above: t.topo.HighestID(maxForeignID), Born: time.Now().Unix()}}
 	for _, v := range plan.Volumes {
 		cmd.TakeOver.Volumes = append(cmd.TakeOver.Volumes, v.Taken)
@@ -175,7 +175,7 @@ func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outco
 			plan.Waits = append(plan.Waits, fmt.Sprintf("node %s belongs to cluster %s, which still seems to have a master", n.ID, n.ClusterID))
 		}
 	}
-	out.Clusters, out.Waits, out.Left = e.clusters, firstOf(plan.Waits, names), firstOf(plan.Left, names)
+	out.Clusters, out.Waits, out.Left = e.clusters, firstLinesByName(plan.Waits, names), firstLinesByName(plan.Left, names)
 	if op.DryRun || out.Nothing() || len(out.Waits) > 0 {
 		return cluster.Outcome{TakeOver: out}, nil
 	}
@@ -188,8 +188,8 @@ func (t *term) takeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outco
 	return cluster.Outcome{TakeOver: out}, nil
 }
 
-// lostOf finds the nodes that an operator named. A name that fits none counts as one host.
-func lostOf(without []string, nodes []placement.Node) (lost placement.Lost) {
+// resolveLostHosts finds the nodes that an operator named. A name that fits none counts as one host.
+func resolveLostHosts(without []string, nodes []placement.Node) (lost placement.Lost) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(without))) {
 		known := false
 		for _, n := range nodes {
@@ -208,10 +208,10 @@ func lostOf(without []string, nodes []placement.Node) (lost placement.Lost) {
 	return lost
 }
 
-// firstOf returns the first texts, with the names of nodes in place of their ids.
-func firstOf(texts []string, names cluster.Names) (out []string) {
+// firstLinesByName returns the first texts, with the names of nodes in place of their ids.
+func firstLinesByName(texts []string, names cluster.Names) (out []string) {
 	byName := names.Replacer()
-	for _, text := range texts[:min(len(texts), takenMost)] {
+	for _, text := range texts[:min(len(texts), maxTakeoverLines)] {
 		out = append(out, byName.Replace(text))
 	}
 	if more := len(texts) - len(out); more > 0 {

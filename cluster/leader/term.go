@@ -21,101 +21,101 @@ import (
 )
 
 const (
-	// tick is how often a round begins without a signal, to notice who has been silent for
+	// roundInterval is how often a round begins without a signal, to notice who has been silent for
 	// too long. Everything else raises a signal.
-	tick = 250 * time.Millisecond
-	// gather is how long a round waits for more signals: what happens together
+	roundInterval = 250 * time.Millisecond
+	// minRoundDelay is how long a round waits for more signals: what happens together
 	// is decided together.
-	gather = 5 * time.Millisecond
-	// gatherMost bounds that wait when planning takes long, see rounds.
-	gatherMost = 250 * time.Millisecond
-	// probeTime bounds a probe. A refusal comes at once. A node that does not answer in
+	minRoundDelay = 5 * time.Millisecond
+	// maxRoundDelay bounds that wait when planning takes long, see runRounds.
+	maxRoundDelay = 250 * time.Millisecond
+	// probeTimeout bounds a probe. A refusal comes at once. A node that does not answer in
 	// this time has missed the probe.
-	probeTime = 500 * time.Millisecond
-	// growPause is how long growth ahead of need waits between two attempts, so that a node
+	probeTimeout = 500 * time.Millisecond
+	// minGrowBackoff is how long growth ahead of need waits between two attempts, so that a node
 	// that fails to create volumes does not cause a storm of attempts. After volumes were
-	// abandoned the pause doubles, up to growPauseMost, and holds for requests, too.
-	growPause     = time.Second
-	growPauseMost = 10 * time.Second
-	// joinPause is the same for rebuilding copies of one volume: the first pause,
-	// which doubles from one attempt to the next, up to joinPauseMost.
-	joinPause     = 5 * time.Second
-	joinPauseMost = 10 * time.Minute
-	// perCommand bounds the changes of one raft entry.
-	perCommand = 1000
+	// abandoned the pause doubles, up to maxGrowBackoff, and holds for requests, too.
+	minGrowBackoff = time.Second
+	maxGrowBackoff = 10 * time.Second
+	// minRebuildBackoff is the same for rebuilding copies of one volume: the first pause,
+	// which doubles from one attempt to the next, up to maxRebuildBackoff.
+	minRebuildBackoff = 5 * time.Second
+	maxRebuildBackoff = 10 * time.Minute
+	// maxChangesPerCommand bounds the changes of one raft entry.
+	maxChangesPerCommand = 1000
 )
 
 // term is one term of leadership. Its goroutines are the round loop, which plans and
 // proposes what follows from observations and creates all volumes; the batcher, which
 // proposes what copies ask for; and probes. run waits for all of them.
 type term struct {
-	opt   *Options
-	ctx   context.Context
-	log   *slog.Logger
-	began time.Time
-	topo  *topology.Map
-	ready chan struct{}  // closed when everything decided before this term is in the catalog
-	moved cluster.Signal // an observation has changed
-	asked batcher
-	wants wants
+	opt       *Options
+	ctx       context.Context
+	log       *slog.Logger
+	began     time.Time
+	topo      *topology.Map
+	ready     chan struct{}  // closed when everything decided before this term is in the catalog
+	observed  cluster.Signal // an observation has changed
+	batcher   batcher
+	growQueue growQueue
 
-	decided decision
+	toConfirm decisionToConfirm
 
-	absences    absences
-	undone      undone
-	unmark      unmark
-	compactions compactions
-	codings     codings
-	progress    progress
-	balance     balance
-	leads       leads
-	moves       moves
-	leftOvers   leftOvers
-	memory      memory
-	numbers     atomic.Pointer[numbers] // nil until they are counted for the first time
-	repairs     repairs
+	absences      absences
+	lostDecisions lostDecisionMonitor
+	unmark        unmarkRequests
+	compactions   compactions
+	conversions   conversionState
+	progress      progressTracker
+	balancer      balancer
+	primaries     primaryBalancer
+	moves         moveTracker
+	leftOvers     leftOverDrops
+	volatile      volatileState
+	stats         atomic.Pointer[viewStats] // nil until they are counted for the first time
+	repairs       repairCounters
 
 	// Used by the round loop alone.
-	nextProbe time.Time
-	planning  time.Duration // what the last plan took
-	grown     map[volume.Spec]time.Time
-	failed    map[volume.Spec]attempt // growth that was abandoned
-	seen      map[volume.ID]time.Time // when foreign volumes were first seen
-	lacking   map[volume.ID]time.Time // since when shards of foreign volumes are missing
-	vacated   time.Time               // when a request last waited for slots
-	newcomers newcomers
-	probes    sync.WaitGroup
+	nextProbe          time.Time
+	planDuration       time.Duration // what the last plan took
+	grownAt            map[volume.Spec]time.Time
+	growBackoff        map[volume.Spec]backoff // growth that was abandoned
+	foreignSeenAt      map[volume.ID]time.Time // when foreign volumes were first seen
+	shardsMissingSince map[volume.ID]time.Time // since when shards of foreign volumes are missing
+	slotsFreedAt       time.Time               // when a request last waited for slots
+	newCollections     collectionLimiter
+	probes             sync.WaitGroup
 
-	replicating chan struct{} // buffered, 1: a lock, held while volumes are created, a replication is decided or a collection is deleted
+	growLock chan struct{} // buffered, 1: a lock, held while volumes are created, a replication is decided or a collection is deleted
 
-	mu      sync.Mutex
-	probing map[volume.NodeID]chan struct{} // closed when the probe has ended
-	joined  map[volume.ID]attempt           // set by the round loop alone
-	kept    map[volume.ID]string            // foreign volumes that are not adopted, and why
+	mu             sync.Mutex
+	probing        map[volume.NodeID]chan struct{} // closed when the probe has ended
+	rebuildBackoff map[volume.ID]backoff           // set by the round loop alone
+	notAdopted     map[volume.ID]string            // foreign volumes that are not adopted, and why
 }
 
 func newTerm(ctx context.Context, opt *Options) *term {
 	now := time.Now()
 	return &term{
 		opt: opt, ctx: ctx, log: opt.Logger, began: now,
-		topo:   topology.New(topology.Settings{Warmup: opt.Warmup}, now),
-		ready:  make(chan struct{}),
-		asked:  batcher{wake: make(chan struct{}, 1)},
-		wants:  wants{wake: make(chan struct{}, 1), deleted: map[string]int{}},
-		grown:  map[volume.Spec]time.Time{},
-		failed: map[volume.Spec]attempt{},
-		joined: map[volume.ID]attempt{},
-		seen:   map[volume.ID]time.Time{},
+		topo:           topology.New(topology.Settings{Warmup: opt.Warmup}, now),
+		ready:          make(chan struct{}),
+		batcher:        batcher{wakeup: make(chan struct{}, 1)},
+		growQueue:      growQueue{wakeup: make(chan struct{}, 1), deletions: map[string]int{}},
+		grownAt:        map[volume.Spec]time.Time{},
+		growBackoff:    map[volume.Spec]backoff{},
+		rebuildBackoff: map[volume.ID]backoff{},
+		foreignSeenAt:  map[volume.ID]time.Time{},
 
-		lacking: map[volume.ID]time.Time{},
-		kept:    map[volume.ID]string{},
+		shardsMissingSince: map[volume.ID]time.Time{},
+		notAdopted:         map[volume.ID]string{},
 
-		absences:    absences{seen: map[volume.NodeID]time.Time{}},
-		unmark:      unmark{ids: map[volume.ID]map[volume.NodeID]time.Time{}},
+		absences:    absences{lastAliveAt: map[volume.NodeID]time.Time{}},
+		unmark:      unmarkRequests{sentAt: map[volume.ID]map[volume.NodeID]time.Time{}},
 		compactions: compactions{runs: map[volume.ID]*compaction{}},
-		codings:     codings{tried: map[volume.ID]attempt{}},
+		conversions: conversionState{backoffs: map[volume.ID]backoff{}},
 		probing:     map[volume.NodeID]chan struct{}{},
-		replicating: make(chan struct{}, 1),
+		growLock:    make(chan struct{}, 1),
 	}
 }
 
@@ -123,13 +123,13 @@ func newTerm(ctx context.Context, opt *Options) *term {
 // They go on during a panic, so a deferred wait would keep a broken leader in office.
 func (t *term) run() {
 	var wg sync.WaitGroup
-	if t.barrier() {
+	if t.commitBarrier() {
 		t.begin()
-		wg.Go(t.proposeAsked)
-		wg.Go(t.countOn)
-		t.rounds()
+		wg.Go(t.runBatcher)
+		wg.Go(t.runStats)
+		t.runRounds()
 	}
-	t.endProbes()
+	t.awaitProbes()
 	wg.Wait()
 }
 
@@ -148,9 +148,9 @@ func (t *term) begin() {
 	close(t.ready)
 }
 
-// barrier commits an empty command, and with it everything that older terms left in the
+// commitBarrier commits an empty command, and with it everything that older terms left in the
 // log. Without it, orders to drop copies could come from an outdated catalog.
-func (t *term) barrier() bool {
+func (t *term) commitBarrier() bool {
 	for {
 		_, err := t.opt.Log.Propose(t.ctx, catalog.Command{Change: &catalog.Batch{}})
 		if err == nil {
@@ -160,177 +160,177 @@ func (t *term) barrier() bool {
 		select {
 		case <-t.ctx.Done():
 			return false
-		case <-time.After(gather):
+		case <-time.After(minRoundDelay):
 		}
 	}
 }
 
-// rounds runs a round whenever something has changed.
-func (t *term) rounds() {
-	ticker := time.NewTicker(tick)
+// runRounds runs a round whenever something has changed.
+func (t *term) runRounds() {
+	ticker := time.NewTicker(roundInterval)
 	defer ticker.Stop()
 	for {
 		cat, catalogChanged := t.opt.Log.Catalog()
 		members, gossipChanged := t.opt.Gossip.Watch()
-		moved := t.moved.Wait()
+		observed := t.observed.Wait()
 		t.topo.Members(members)
-		t.absences.note(members, time.Now())
+		t.absences.noteAlive(members, time.Now())
 		t.noteClock()
 		t.probeSilent(cat)
-		t.round(cat)
+		t.runRound(cat)
 		select {
 		case <-t.ctx.Done():
 			return
 		case <-catalogChanged:
 		case <-gossipChanged:
-		case <-moved:
-		case <-t.wants.wake:
+		case <-observed:
+		case <-t.growQueue.wakeup:
 		case <-ticker.C:
 		}
 		select {
 		case <-t.ctx.Done():
 			return
-		case <-time.After(min(max(gather, 4*t.planning), gatherMost)): // so that planning takes a fifth of one core at most
+		case <-time.After(min(max(minRoundDelay, 4*t.planDuration), maxRoundDelay)): // so that planning takes a fifth of one core at most
 		}
 	}
 }
 
-// round settles what is wrong, creates the volumes that somebody waits for, and then those
+// runRound settles what is wrong, creates the volumes that somebody waits for, and then those
 // that will be needed.
-func (t *term) round(cat *catalog.Catalog) {
+func (t *term) runRound(cat *catalog.Catalog) {
 	now := time.Now()
 	view := t.topo.View(cat, now)
-	steps := t.due(placement.Reconcile(view, t.opt.Placement), cat, now)
-	t.progress.noteFailed(view)
-	t.undone.look(view, now)
-	t.planning = time.Since(now)
-	wants := t.wants.take()
+	steps := t.deferRebuilds(placement.Reconcile(view, t.opt.Placement), cat, now)
+	t.progress.noteFailedCopies(view)
+	t.lostDecisions.update(view, now)
+	t.planDuration = time.Since(now)
+	queued := t.growQueue.popAll()
 	if len(steps) > 0 {
-		t.noteGivenUp(steps, cat, now)
-		t.codings.gaveUp(steps, now)
-		t.takeSteps(steps)
+		t.noteAbandonedVolumes(steps, cat, now)
+		t.conversions.noteOutcomes(steps, now)
+		t.proposeSteps(steps)
 		cat, _ = t.opt.Log.Catalog()
 		view = t.topo.View(cat, now)
 	}
-	if !held(cat, view) && t.adopt(view, now) {
+	if !awaitsTakeover(cat, view) && t.startAdoptions(view, now) {
 		cat, _ = t.opt.Log.Catalog()
 		view = t.topo.View(cat, now)
 	}
-	for _, w := range wants {
-		made, err := t.serveWant(view, w.req)
-		w.done <- madeVolumes{made, err}
-		if len(made) > 0 {
+	for _, w := range queued {
+		ids, err := t.serveGrow(view, w.req)
+		w.done <- growResult{ids, err}
+		if len(ids) > 0 {
 			cat, _ = t.opt.Log.Catalog()
 			view = t.topo.View(cat, now)
 		}
 	}
-	t.compact(view, now)
-	t.code(view, now)
+	t.scheduleCompactions(view, now)
+	t.startConversions(view, now)
 	if len(steps) == 0 {
-		t.balanceNow(view, now)
+		t.startMoves(view, now)
 	}
-	t.progress.look(view, t.opt.Placement, cat.Drains(), now)
-	t.lookAtMoves(view, now)
-	t.leftOvers.look(view, t.opt.Placement)
+	t.progress.update(view, t.opt.Placement, cat.Drains(), now)
+	t.trackMoves(view, now)
+	t.leftOvers.update(view, t.opt.Placement)
 	t.growAhead(cat, view, now)
 }
 
 // growAhead creates the volumes that will be needed. It reads the catalog again, because
 // volumes created with an outdated replication would keep it.
 func (t *term) growAhead(cat *catalog.Catalog, view placement.View, now time.Time) {
-	if now.Sub(t.vacated) < slotsKept {
+	if now.Sub(t.slotsFreedAt) < freedSlotsReservedFor {
 		return
 	}
-	t.replicating <- struct{}{}
-	defer func() { <-t.replicating }()
+	t.growLock <- struct{}{}
+	defer func() { <-t.growLock }()
 	if newer, _ := t.opt.Log.Catalog(); newer != cat {
 		view = t.topo.View(newer, now)
 	}
 	for _, req := range placement.PlanGrowth(view, t.opt.Placement) {
-		if now.Sub(t.grown[req.Spec]) < growPause || t.growthRests(req.Spec, now) != nil {
+		if now.Sub(t.grownAt[req.Spec]) < minGrowBackoff || t.checkGrowBackoff(req.Spec, now) != nil {
 			continue
 		}
-		t.grown[req.Spec] = now
-		if _, err := t.make(view, req, req.Count, placement.PlaceVolumes); err != nil {
+		t.grownAt[req.Spec] = now
+		if _, err := t.createVolumes(view, req, req.Count, placement.PlaceVolumes); err != nil {
 			t.log.Debug("cannot create volumes ahead of need", "collection", req.Spec.Collection, "placement", req.Spec.Placement, "err", err)
 		}
 		return // the next one with the load of this one counted
 	}
 }
 
-// attempt records the last try of something that did not last, such as a rebuilt copy or
+// backoff records the last try of something that did not last, such as a rebuilt copy or
 // new volumes that were abandoned, and how long the next try has to wait.
-type attempt struct {
-	last  time.Time
-	pause time.Duration
-	why   string
+type backoff struct {
+	lastAt time.Time
+	delay  time.Duration
+	why    string
 }
 
 // next returns the attempt that follows a at the time now. The pause doubles, within the
 // two bounds.
-func (a attempt) next(now time.Time, least, most time.Duration, why string) attempt {
-	return attempt{now, min(max(2*a.pause, least), most), why}
+func (a backoff) next(now time.Time, minDelay, maxDelay time.Duration, why string) backoff {
+	return backoff{now, min(max(2*a.delay, minDelay), maxDelay), why}
 }
 
-// over reports whether a is so long ago that a new failure counts as a new problem.
-func (a attempt) over(now time.Time) bool { return now.Sub(a.last) > 2*a.pause }
+// expired reports whether a is so long ago that a new failure counts as a new problem.
+func (a backoff) expired(now time.Time) bool { return now.Sub(a.lastAt) > 2*a.delay }
 
-// noteGivenUp notes the specs of new volumes that steps abandon. More of them would
+// noteAbandonedVolumes notes the specs of new volumes that steps abandon. More of them would
 // probably fail as well if they were created immediately.
-func (t *term) noteGivenUp(steps []placement.Step, cat *catalog.Catalog, now time.Time) {
-	maps.DeleteFunc(t.failed, func(_ volume.Spec, a attempt) bool { return a.over(now) })
+func (t *term) noteAbandonedVolumes(steps []placement.Step, cat *catalog.Catalog, now time.Time) {
+	maps.DeleteFunc(t.growBackoff, func(_ volume.Spec, a backoff) bool { return a.expired(now) })
 	for _, s := range steps {
 		e, ok := cat.Volume(s.Volume)
 		if !ok || !s.Delete() || e.State != volume.StateNew {
 			continue
 		}
-		if a := t.failed[e.Spec]; a.last != now {
-			t.failed[e.Spec] = a.next(now, growPause, growPauseMost, s.Reason)
+		if a := t.growBackoff[e.Spec]; a.lastAt != now {
+			t.growBackoff[e.Spec] = a.next(now, minGrowBackoff, maxGrowBackoff, s.Reason)
 		}
 	}
 }
 
-var errRests = fmt.Errorf("grow volumes: %w: new volumes were just abandoned", volume.ErrUnavailable)
+var errGrowBackoff = fmt.Errorf("grow volumes: %w: new volumes were just abandoned", volume.ErrUnavailable)
 
-// growthRests is nil unless new volumes of spec were abandoned just now.
-func (t *term) growthRests(spec volume.Spec, now time.Time) error {
-	if a := t.failed[spec]; now.Sub(a.last) < a.pause {
-		return fmt.Errorf("%w: %s", errRests, a.why)
+// checkGrowBackoff is nil unless new volumes of spec were abandoned just now.
+func (t *term) checkGrowBackoff(spec volume.Spec, now time.Time) error {
+	if a := t.growBackoff[spec]; now.Sub(a.lastAt) < a.delay {
+		return fmt.Errorf("%w: %s", errGrowBackoff, a.why)
 	}
 	return nil
 }
 
-// due leaves out new copies that have to wait. A volume waits for some time after its last
+// deferRebuilds leaves out new copies that have to wait. A volume waits for some time after its last
 // new copy, or copies that fail immediately would be made in an endless loop. It also waits
 // while some master does not know the command. The rest of such a step is taken without
 // delay, above all another primary.
-func (t *term) due(steps []placement.Step, cat *catalog.Catalog, now time.Time) []placement.Step {
+func (t *term) deferRebuilds(steps []placement.Step, cat *catalog.Catalog, now time.Time) []placement.Step {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for id, a := range t.joined {
-		if a.over(now) {
-			delete(t.joined, id)
+	for id, a := range t.rebuildBackoff {
+		if a.expired(now) {
+			delete(t.rebuildBackoff, id)
 		}
 	}
 	var out []placement.Step
 	for _, s := range steps {
-		if anew(s) {
-			a, again := t.joined[s.Volume]
-			if again && now.Sub(a.last) < a.pause || t.opt.Log.Allows(versionOf([]placement.Step{s})) != nil {
-				if s, more := withoutNew(s, cat); more {
+		if addsNewCopy(s) {
+			a, again := t.rebuildBackoff[s.Volume]
+			if again && now.Sub(a.lastAt) < a.delay || t.opt.Log.Allows(commandVersion([]placement.Step{s})) != nil {
+				if s, more := withoutNewCopies(s, cat); more {
 					out = append(out, s)
 				}
 				continue
 			}
-			t.joined[s.Volume] = a.next(now, joinPause, joinPauseMost, s.Reason)
+			t.rebuildBackoff[s.Volume] = a.next(now, minRebuildBackoff, maxRebuildBackoff, s.Reason)
 		}
 		out = append(out, s)
 	}
 	return out
 }
 
-// withoutNew returns s without its new copies, and whether what is left cannot wait.
-func withoutNew(s placement.Step, cat *catalog.Catalog) (placement.Step, bool) {
+// withoutNewCopies returns s without its new copies, and whether what is left cannot wait.
+func withoutNewCopies(s placement.Step, cat *catalog.Catalog) (placement.Step, bool) {
 	ch := *s.Change
 	ch.Next.Joining = slices.DeleteFunc(slices.Clone(ch.Next.Joining), func(h volume.Holder) bool { return h.Copy == 0 })
 	s.Change = &ch
@@ -341,8 +341,8 @@ func withoutNew(s placement.Step, cat *catalog.Catalog) (placement.Step, bool) {
 	return s, ok && (ch.Renew || ch.Next.Primary != e.Primary || ch.Next.State != e.State || !slices.Equal(ch.Next.InSync, e.InSync))
 }
 
-// anew reports whether a step adds a new copy.
-func anew(s placement.Step) bool {
+// addsNewCopy reports whether a step adds a new copy.
+func addsNewCopy(s placement.Step) bool {
 	if s.Change == nil {
 		return false
 	}
@@ -354,9 +354,9 @@ func anew(s placement.Step) bool {
 	return false
 }
 
-// takeSteps proposes steps, in as few commands as they fit in.
-func (t *term) takeSteps(steps []placement.Step) {
-	var doomed, forgotten []volume.ID
+// proposeSteps proposes steps, in as few commands as they fit in.
+func (t *term) proposeSteps(steps []placement.Step) {
+	var deleted, forgotten []volume.ID
 	var why string
 	var changes []placement.Step
 	for _, s := range steps {
@@ -364,7 +364,7 @@ func (t *term) takeSteps(steps []placement.Step) {
 			if s.Forget {
 				forgotten = append(forgotten, s.Volume)
 			} else {
-				doomed = append(doomed, s.Volume)
+				deleted = append(deleted, s.Volume)
 			}
 			why = s.Reason
 			continue
@@ -379,7 +379,7 @@ func (t *term) takeSteps(steps []placement.Step) {
 		changes = append(changes, s)
 	}
 	ctx := cluster.Because(t.ctx, cluster.Causes{0: {Why: why}})
-	for _, d := range []catalog.Delete{{Volumes: doomed}, {Volumes: forgotten, Forget: true}} {
+	for _, d := range []catalog.Delete{{Volumes: deleted}, {Volumes: forgotten, Forget: true}} {
 		if len(d.Volumes) == 0 {
 			continue
 		}
@@ -389,18 +389,18 @@ func (t *term) takeSteps(steps []placement.Step) {
 		}
 		t.log.Log(t.ctx, level, "deleting volumes", "volumes", d.Volumes, "reason", why)
 		if res, err := t.opt.Log.Propose(ctx, catalog.Command{Delete: &d}); cmp.Or(err, res.Err) != nil {
-			t.refused("delete volumes", cmp.Or(err, res.Err))
+			t.logProposalError("delete volumes", cmp.Or(err, res.Err))
 			return
 		}
 	}
 	for len(changes) > 0 {
-		n := min(len(changes), perCommand)
-		t.takeChanges(changes[:n])
+		n := min(len(changes), maxChangesPerCommand)
+		t.proposeStepBatch(changes[:n])
 		changes = changes[n:]
 	}
 }
 
-func (t *term) takeChanges(steps []placement.Step) {
+func (t *term) proposeStepBatch(steps []placement.Step) {
 	batch, causes := catalog.Batch{}, cluster.Causes{}
 	for _, s := range steps {
 		batch.Changes = append(batch.Changes, *s.Change)
@@ -409,7 +409,7 @@ func (t *term) takeChanges(steps []placement.Step) {
 	before, _ := t.opt.Log.Catalog()
 	res, err := t.opt.Log.Propose(cluster.Because(t.ctx, causes), catalog.Command{Change: &batch})
 	if err := cmp.Or(err, res.Err); err != nil {
-		t.refused("settle volumes", err)
+		t.logProposalError("settle volumes", err)
 		return
 	}
 	for i, s := range steps {
@@ -419,7 +419,7 @@ func (t *term) takeChanges(steps []placement.Step) {
 			continue
 		}
 		if was, ok := before.Volume(s.Volume); ok {
-			t.noteRepairs(was, res.Entries[i])
+			t.countRepairs(was, res.Entries[i])
 		}
 		level := slog.LevelInfo
 		if len(steps) > 20 {
@@ -433,8 +433,8 @@ func (t *term) takeChanges(steps []placement.Step) {
 	}
 }
 
-// refused logs a proposal that failed, unless it failed because the term is over.
-func (t *term) refused(what string, err error) {
+// logProposalError logs a proposal that failed, unless it failed because the term is over.
+func (t *term) logProposalError(what string, err error) {
 	if t.ctx.Err() == nil && !errors.Is(err, volume.ErrNotLeader) {
 		t.log.Warn("cannot "+what, "err", err)
 	}
@@ -446,7 +446,7 @@ func (t *term) probeSilent(cat *catalog.Catalog) {
 	if now.Before(t.nextProbe) {
 		return
 	}
-	t.nextProbe = now.Add(tick)
+	t.nextProbe = now.Add(roundInterval)
 	for _, n := range t.topo.Silent(cat) {
 		t.probe(n)
 	}
@@ -466,7 +466,7 @@ func (t *term) probe(n cluster.Node) (done chan struct{}) {
 	done = make(chan struct{})
 	t.probing[n.ID] = done
 	t.probes.Go(func() {
-		ctx, cancel := context.WithTimeout(t.ctx, probeTime)
+		ctx, cancel := context.WithTimeout(t.ctx, probeTimeout)
 		defer cancel()
 		began := time.Now()
 		err := t.opt.Probe(ctx, n)
@@ -480,23 +480,23 @@ func (t *term) probe(n cluster.Node) (done chan struct{}) {
 }
 
 func (t *term) noteProbe(id volume.NodeID, began time.Time, err error) {
-	news := false
+	changed := false
 	switch {
 	case err == nil:
 		t.topo.Answered(id, time.Now())
 	case errors.Is(err, syscall.ECONNREFUSED):
-		news = t.topo.Refused(id, began)
+		changed = t.topo.Refused(id, began)
 	case t.ctx.Err() == nil:
-		news = t.topo.Missed(id)
+		changed = t.topo.Missed(id)
 	}
-	if news {
-		t.moved.Raise()
+	if changed {
+		t.observed.Raise()
 	}
 }
 
-// reaches reports whether the leader can reach a node that asks something, to tell it the
+// canReach reports whether the leader can reach a node that asks something, to tell it the
 // outcome.
-func (t *term) reaches(ctx context.Context, id volume.NodeID) bool {
+func (t *term) canReach(ctx context.Context, id volume.NodeID) bool {
 	done := t.probe(t.topo.Node(id))
 	if done == nil || id == t.opt.Self {
 		return true
@@ -508,8 +508,8 @@ func (t *term) reaches(ctx context.Context, id volume.NodeID) bool {
 	return t.topo.Reached(id)
 }
 
-// endProbes waits for the probes under way once the term's context has ended.
-func (t *term) endProbes() {
+// awaitProbes waits for the probes under way once the term's context has ended.
+func (t *term) awaitProbes() {
 	t.mu.Lock() // whoever starts one after this sees that the term is over
 	//lint:ignore SA2001 only the order counts
 	t.mu.Unlock()

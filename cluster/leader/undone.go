@@ -13,19 +13,19 @@ import (
 
 const decisionsLost problemType = "decisions-lost"
 
-// undoneAfter is how long a copy may be ahead of the leader's catalog. A node may hear of a
+// lostDecisionAfter is how long a copy may be ahead of the leader's catalog. A node may hear of a
 // decision a moment before this master applies it, or learns that it no longer leads.
-const undoneAfter = 3 * time.Second
+const lostDecisionAfter = 3 * time.Second
 
-// undone finds copies that have entered an epoch or a generation which the catalog has not reached.
+// lostDecisionMonitor finds copies that have entered an epoch or a generation which the catalog has not reached.
 // So the masters have lost decisions, as when they were restored from snapshots. Such a copy
 // cannot obey its entry. It is safe for concurrent use.
-type undone struct {
-	mu    sync.Mutex
-	since map[volume.ID]time.Time
+type lostDecisionMonitor struct {
+	mu         sync.Mutex
+	aheadSince map[volume.ID]time.Time
 }
 
-func (u *undone) look(view placement.View, now time.Time) {
+func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	since := map[volume.ID]time.Time{}
@@ -36,26 +36,26 @@ func (u *undone) look(view placement.View, now time.Time) {
 				continue
 			}
 			if _, named := e.Names(volume.Holder{Node: c.Node, Copy: c.Report.Copy}); named {
-				if since[e.Volume] = u.since[e.Volume]; since[e.Volume].IsZero() {
+				if since[e.Volume] = u.aheadSince[e.Volume]; since[e.Volume].IsZero() {
 					since[e.Volume] = now
 				}
 			}
 		}
 	}
-	u.since = since
+	u.aheadSince = since
 }
 
 // problems advises a recovery on the host of leader, because only that ends the use of old epochs,
 // versions, keys and volume ids (rule R3).
-func (u *undone) problems(leader string, now time.Time) []cluster.ViewProblem {
+func (u *lostDecisionMonitor) problems(leader string, now time.Time) []cluster.ViewProblem {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(u.since)), func(id volume.ID) bool { return now.Sub(u.since[id]) < undoneAfter })
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(u.aheadSince)), func(id volume.ID) bool { return now.Sub(u.aheadSince[id]) < lostDecisionAfter })
 	if len(ids) == 0 {
 		return nil
 	}
-	p := fail(decisionsLost, "the masters have lost decisions, probably because one was restored from a snapshot: copies of %s are newer than the masters know, the first of volume %d; writes may hang, and file ids may be given out twice",
+	p := errorProblem(decisionsLost, "the masters have lost decisions, probably because one was restored from a snapshot: copies of %s are newer than the masters know, the first of volume %d; writes may hang, and file ids may be given out twice",
 		volume.Count(len(ids), "volume"), ids[0])
-	p = first(p, "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)")
-	return []cluster.ViewProblem{remedy(p, leader, "weedd recover")}
+	p = withFirstStep(p, "stop weedd on all masters, and move the directory raft away on all but this one (see weedd recover --help)")
+	return []cluster.ViewProblem{withCommand(p, leader, "weedd recover")}
 }

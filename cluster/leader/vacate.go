@@ -9,15 +9,15 @@ import (
 	"weedd/volume"
 )
 
-// slotsKept is how long no volumes are created ahead of need after a request had to wait
+// freedSlotsReservedFor is how long no volumes are created ahead of need after a request had to wait
 // for slots. They would take the slots that are freed for that request.
-const slotsKept = 5 * time.Second
+const freedSlotsReservedFor = 5 * time.Second
 
-var errVacates = fmt.Errorf("grow volumes: %w: all slots are used, and empty volumes are being deleted", volume.ErrUnavailable)
+var errFreeingSlots = fmt.Errorf("grow volumes: %w: all slots are used, and empty volumes are being deleted", volume.ErrUnavailable)
 
-// vacate has empty volumes deleted for a request that was refused with err. It returns
-// errVacates if the request will fit then, and else err.
-func (t *term) vacate(view placement.View, req GrowRequest, err error) error {
+// freeSlotsFor has empty volumes deleted for a request that was refused with err. It returns
+// errFreeingSlots if the request will fit then, and else err.
+func (t *term) freeSlotsFor(view placement.View, req GrowRequest, err error) error {
 	if !errors.Is(err, volume.ErrNoSpace) && !errors.Is(err, placement.ErrAway) {
 		return err
 	}
@@ -30,11 +30,11 @@ func (t *term) vacate(view placement.View, req GrowRequest, err error) error {
 	if !helps {
 		return err
 	}
-	trial := t.newcomers // the collection counts as new only when its volume is created
+	trial := t.newCollections // the collection counts as new only when its volume is created
 	if err := trial.admit(cat, req.Spec.Collection, t.opt.Collections, now); err != nil {
 		return err
 	}
-	t.vacated = now
-	t.takeSteps(steps)
-	return errVacates
+	t.slotsFreedAt = now
+	t.proposeSteps(steps)
+	return errFreeingSlots
 }

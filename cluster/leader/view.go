@@ -18,14 +18,14 @@ import (
 // outline is the part of view that does not grow with the number of the cluster's volumes.
 func (t *term) outline() cluster.View {
 	cat, _ := t.opt.Log.Catalog()
-	return cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(time.Now()), Foreign: viewForeign(t.foreign(cat))}
+	return cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(time.Now()), Foreign: viewForeign(t.foreignVolumes(cat))}
 }
 
 // view renders what the leader knows, for people and for GET /cluster/view.
 func (t *term) view() cluster.View {
 	now := time.Now()
 	cat, _ := t.opt.Log.Catalog()
-	pv := t.topo.View(cat, now)
+	observed := t.topo.View(cat, now)
 	v := cluster.View{ClusterID: cat.ClusterID(), Leader: cluster.ViewLeader{ID: t.opt.Self}, Nodes: t.topo.Nodes(now)}
 	if t.opt.Masters != nil {
 		v.Masters, v.Term = t.opt.Masters()
@@ -42,73 +42,73 @@ func (t *term) view() cluster.View {
 	v.Nodes = slices.DeleteFunc(v.Nodes, func(n cluster.ViewNode) bool { // nothing is left of it
 		return n.ReplacedBy != "" && !t.topo.Holds(cat, n.ID) && !topology.Draining(cat, n.ID).Node
 	})
-	for _, vol := range pv.Volumes {
+	for _, vol := range observed.Volumes {
 		v.Volumes = append(v.Volumes, viewVolume(vol))
 	}
-	foreign := t.foreign(cat)
+	foreign := t.foreignVolumes(cat)
 	v.Foreign = viewForeign(foreign)
 	v.Judge()
-	t.progress.look(pv, t.opt.Placement, cat.Drains(), now) // or a new leader would show no drain at first
-	stalled := t.progress.show(&v)
-	t.lookAtMoves(pv, now)
+	t.progress.update(observed, t.opt.Placement, cat.Drains(), now) // or a new leader would show no drain at first
+	stalled := t.progress.fillView(&v)
+	t.trackMoves(observed, now)
 	v.Balance = t.viewBalance()
 	names := v.Names()
-	coding, stuck := t.codings.shown()
+	coding, stuck := t.conversions.status()
 	v.Coding = coding
-	advise := adviser{seen: pv, set: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.long(&v, t.began, now)}
-	v.Problems = append(advise.nodeProblems(names), advise.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
-	v.Problems = slices.Concat(v.Problems, t.undone.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, exposedProblems(pv, &v))
-	for i, vol := range pv.Volumes {
+	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now)}
+	v.Problems = append(adv.nodeProblems(names), adv.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
+	v.Problems = slices.Concat(v.Problems, t.lostDecisions.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, singleHostProblems(observed, &v))
+	for i, vol := range observed.Volumes {
 		if p, ok := volumeProblem(vol, v.Volumes[i]); ok {
-			v.Problems = append(v.Problems, advise.volume(p, vol))
+			v.Problems = append(v.Problems, adv.adviseOnVolume(p, vol))
 		}
-		v.Problems = append(v.Problems, partProblems(v.Volumes[i])...)
+		v.Problems = append(v.Problems, missingPartProblems(v.Volumes[i])...)
 		for _, c := range vol.Copies {
-			v.Problems = append(v.Problems, advise.damageProblems(c.Node, c.Report, vol.Entry)...)
+			v.Problems = append(v.Problems, adv.damagedRecordProblems(c.Node, c.Report, vol.Entry)...)
 		}
 	}
-	for _, s := range pv.Strays {
-		v.Problems = append(v.Problems, advise.damageProblems(s.Node, s.Report, nil)...)
+	for _, s := range observed.Strays {
+		v.Problems = append(v.Problems, adv.damagedRecordProblems(s.Node, s.Report, nil)...)
 	}
-	v.Problems = append(v.Problems, forkProblems(pv)...)
-	v.Problems = append(v.Problems, t.rewriteProblems(pv, &advise)...)
+	v.Problems = append(v.Problems, forkProblems(observed)...)
+	v.Problems = append(v.Problems, t.rewriteProblems(observed, &adv)...)
 	v.Problems = append(v.Problems, foreignProblems(foreign)...)
 	ours := func(s placement.Stray) bool {
 		_, known := cat.Volume(s.Report.Volume)
 		return known || s.Report.Copy != 0
 	}
-	v.Problems = append(v.Problems, codedProblems(slices.DeleteFunc(slices.Clone(pv.Strays), ours), alive, t.opt.Placement)...)
-	v.Problems = append(v.Problems, retypedProblems(pv)...)
-	v.Problems = append(v.Problems, changedProblems(pv.Volumes)...)
-	if untold := t.topo.Untold(cat, now); len(untold) > 0 && now.Sub(t.began) >= t.opt.Warmup {
-		v.Problems = append(v.Problems, info(volumesUntold, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(untold, ", ")))
+	v.Problems = append(v.Problems, foreignShardProblems(slices.DeleteFunc(slices.Clone(observed.Strays), ours), alive, t.opt.Placement)...)
+	v.Problems = append(v.Problems, retypedProblems(observed)...)
+	v.Problems = append(v.Problems, changedFilesProblems(observed.Volumes)...)
+	if unreported := t.topo.Untold(cat, now); len(unreported) > 0 && now.Sub(t.began) >= t.opt.Warmup {
+		v.Problems = append(v.Problems, infoProblem(volumesUnreported, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(unreported, ", ")))
 	}
-	v.Adopting, v.Oldest = t.toAdopt(pv), cluster.FirstRelease(cat.Version())
-	v.LeftOvers = viewLeftOvers(pv, t.opt.Placement)
+	v.Adopting, v.Oldest = t.pendingAdoptions(observed), cluster.FirstRelease(cat.Version())
+	v.LeftOvers = viewLeftOvers(observed, t.opt.Placement)
 	v.Problems = append(v.Problems, leftOverProblems(v.LeftOvers)...)
-	v.Problems = append(v.Problems, t.keptProblems()...)
+	v.Problems = append(v.Problems, t.notAdoptedProblems()...)
 	v.Problems = append(v.Problems, stuck...)
 	members, _ := t.opt.Gossip.Watch()
-	v.Problems = slices.Concat(v.Problems, strangerProblems(members), deniedProblems(members))
-	v.Problems = append(v.Problems, takeoverProblems(cat, pv, members)...)
-	if t.memory.compactionOff() {
-		v.Problems = append(v.Problems, info(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
+	v.Problems = slices.Concat(v.Problems, wrongKeyProblems(members), deniedDeleteProblems(members))
+	v.Problems = append(v.Problems, takeoverProblems(cat, observed, members)...)
+	if t.volatile.compactionOff() {
+		v.Problems = append(v.Problems, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}
-	if w := placement.UnsureVolumes(pv, t.opt.Placement); w.Count > 0 {
-		v.Problems = append(v.Problems, advise.unsure(w))
+	if w := placement.UnsureVolumes(observed, t.opt.Placement); w.Count > 0 {
+		v.Problems = append(v.Problems, adv.unsureProblem(w))
 	}
 	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
 		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is told above
-			v.Problems = append(v.Problems, info(upgradeAwaited, "%s %v", w.What, e))
+			v.Problems = append(v.Problems, infoProblem(upgradeAwaited, "%s %v", w.What, e))
 		}
 	}
 	slices.SortStableFunc(v.Problems, func(a, b cluster.ViewProblem) int { return cmp.Compare(a.Rank(), b.Rank()) })
-	rename(&v, names.Replacer())
+	replaceNodeIDs(&v, names.Replacer())
 	return v
 }
 
-// rename replaces node ids in the texts of the view with the names that people use.
-func rename(v *cluster.View, names *strings.Replacer) {
+// replaceNodeIDs replaces node ids in the texts of the view with the names that people use.
+func replaceNodeIDs(v *cluster.View, names *strings.Replacer) {
 	for i := range v.Problems {
 		v.Problems[i].What = names.Replace(v.Problems[i].What)
 		v.Problems[i].First = names.Replace(v.Problems[i].First)
@@ -145,7 +145,7 @@ func viewVolume(vol placement.Volume) cluster.ViewVolume {
 func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.ViewProblem, bool) {
 	e := vol.Entry
 	n, of := shown.Available()
-	copies := fmt.Sprintf("%d of %s available%s", n, volume.Count(of, "copy"), others(shown))
+	copies := fmt.Sprintf("%d of %s available%s", n, volume.Count(of, "copy"), describeUnavailable(shown))
 	n += shown.Count(cluster.CopyUnheard) // not missed yet
 	switch {
 	case e.Unsure, e.Fork != nil && n > 0: // one line is for all of them
@@ -155,21 +155,21 @@ func volumeProblem(vol placement.Volume, shown cluster.ViewVolume) (cluster.View
 	case e.State == volume.StateNew:
 		return cluster.ViewProblem{}, false
 	case n == 0:
-		return fail(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync; weedd explain %[1]d has the details", e.Volume, copies), true
+		return errorProblem(volumeUnreadable, "volume %d: %s; waiting for a copy that is in sync; weedd explain %[1]d has the details", e.Volume, copies), true
 	case slices.ContainsFunc(shown.Copies, func(c cluster.ViewCopy) bool { return c.Node == e.Primary && c.State == cluster.CopyAway }):
-		return fail(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
+		return errorProblem(primaryDown, "volume %d: %s; node %s is its primary", e.Volume, copies, e.Primary), true
 	case n < e.MinCopies():
-		return fail(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
+		return errorProblem(volumeUnwritable, "volume %d: %s; writing needs %d", e.Volume, copies, e.MinCopies()), true
 	case shown.Degraded():
-		return warn(volumeDegraded, "volume %d: %s", e.Volume, copies), true
+		return warnProblem(volumeDegraded, "volume %d: %s", e.Volume, copies), true
 	case e.State == volume.StateReadOnly: // with all its copies, so it waits only for an operator
-		return remedy(info(volumeReadOnly, "volume %d is read-only", e.Volume), "", "weedd readonly --undo", e.Volume.String()), true
+		return withCommand(infoProblem(volumeReadOnly, "volume %d is read-only", e.Volume), "", "weedd readonly --undo", e.Volume.String()), true
 	}
 	return cluster.ViewProblem{}, false
 }
 
-// others describes the copies that are not available.
-func others(vol cluster.ViewVolume) string {
+// describeUnavailable describes the copies that are not available.
+func describeUnavailable(vol cluster.ViewVolume) string {
 	var out []string
 	for _, c := range vol.Copies {
 		if c.State != cluster.CopyAvailable {
@@ -185,9 +185,9 @@ func others(vol cluster.ViewVolume) string {
 	return " (" + strings.Join(out, ", ") + ")"
 }
 
-// damageProblems reports files that a copy has lost: scrubbing found them damaged, and no
+// damagedRecordProblems reports files that a copy has lost: scrubbing found them damaged, and no
 // other copy could supply good bytes. e is the entry that lists the copy; nil for a stray.
-func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport, e *volume.Entry) []cluster.ViewProblem {
+func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport, e *volume.Entry) []cluster.ViewProblem {
 	if r == nil || r.Damaged == 0 || r.Spoiled { // see rewriteProblems
 		return nil
 	}
@@ -195,51 +195,51 @@ func (a *adviser) damageProblems(node volume.NodeID, r *volume.CopyReport, e *vo
 	if r.Damaged > 1 {
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
-	p := fail(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, records, node)
+	p := errorProblem(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, records, node)
 	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil {
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
-			if n, ok := a.expected(h.Node); ok { // its copy may have good bytes
-				return []cluster.ViewProblem{start(p, n)}
+			if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
+				return []cluster.ViewProblem{withStartCommand(p, n)}
 			}
 		}
 		p.What += "; no copy has good bytes of " + r.BadFiles
-		return []cluster.ViewProblem{remedy(first(p, uploadOrRemove), "", "weedd rm", ids...)}
+		return []cluster.ViewProblem{withCommand(withFirstStep(p, reuploadAdvice), "", "weedd rm", ids...)}
 	}
 	p.What += "; /admin/scrub on that node has the details"
-	p = first(p, "delete the files that it names, or upload them again")
-	return []cluster.ViewProblem{remedy(p, a.address(node), "weedd volume check --server", a.address(node), "--volume", r.Volume.String())}
+	p = withFirstStep(p, "delete the files that it names, or upload them again")
+	return []cluster.ViewProblem{withCommand(p, a.address(node), "weedd volume check --server", a.address(node), "--volume", r.Volume.String())}
 }
 
 // nodeProblems reports volume servers and their disks.
 func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) {
 	for _, n := range a.view.Nodes {
 		name := names.Of(n.ID)
-		drain, draining := a.drain(n.ID, "")
+		drain, draining := a.coveringDrain(n.ID, "")
 		if !n.Alive && draining && drain.Work.Copies == 0 {
-			out = append(out, info(nodeDrained, "volume server %s is down and drained", name))
+			out = append(out, infoProblem(nodeDrained, "volume server %s is down and drained", name))
 			continue
 		}
 		if n.ReplacedBy != "" {
-			out = append(out, fail(nodeReplaced, "volume server %s was replaced by a new one at its address; its copies are rebuilt from the others", name))
+			out = append(out, errorProblem(nodeReplaced, "volume server %s was replaced by a new one at its address; its copies are rebuilt from the others", name))
 			continue
 		}
 		if !n.Alive {
-			p := fail(nodeDown, "volume server %s %s", name, isDown(n.Stopped))
+			p := errorProblem(nodeDown, "volume server %s %s", name, describeDown(n.Stopped))
 			if a.absent[n.ID] && !draining {
-				p = orGiveUp(p, "weedd drain", a.address(n.ID))
+				p = withGiveUpHint(p, "weedd drain", a.address(n.ID))
 			}
-			out = append(out, start(p, n))
+			out = append(out, withStartCommand(p, n))
 			continue
 		}
 		switch {
 		case n.Unheard():
-			out = append(out, warn(nodeUnheard, "volume server %s has not reported to this leader yet: its volumes are unknown", name))
+			out = append(out, warnProblem(nodeUnheard, "volume server %s has not reported to this leader yet: its volumes are unknown", name))
 		case !n.Ready:
-			out = append(out, first(warn(nodeNotReady, "volume server %s is not ready", name), "unless it is starting or stopping, remove the cause that weedd doctor shows on its host"))
+			out = append(out, withFirstStep(warnProblem(nodeNotReady, "volume server %s is not ready", name), "unless it is starting or stopping, remove the cause that weedd doctor shows on its host"))
 		}
 		for _, d := range n.Disks {
 			if d.Trouble() != "" {
-				out = append(out, a.disk(n.ID, name, d))
+				out = append(out, a.diskProblem(n.ID, name, d))
 			}
 		}
 		out = append(out, asideProblems(n, name)...)
@@ -247,74 +247,74 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 	return out
 }
 
-// start adds the command that starts a volume server.
-func start(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
+// withStartCommand adds the command that starts a volume server.
+func withStartCommand(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
 	if n.URL == "" {
-		p = first(p, "go to the host whose data directory has %s in the file node-id", n.ID)
+		p = withFirstStep(p, "go to the host whose data directory has %s in the file node-id", n.ID)
 	}
-	return remedy(p, n.URL, startDaemon)
+	return withCommand(p, n.URL, startCommand)
 }
 
-func isDown(planned bool) string {
+func describeDown(planned bool) string {
 	if planned {
 		return "is down after a planned stop"
 	}
 	return "is down"
 }
 
-const reviewAside = "save what you need with weedd volume export, delete what was set aside, and restart weedd there"
+const asideAdvice = "save what you need with weedd volume export, delete what was set aside, and restart weedd there"
 
 // asideProblems reports what is set aside on a node. Files that were moved there are kept
 // for an operator to look at, and may exist nowhere else. They share one line, and those
 // known to exist nowhere else share another.
 func asideProblems(n cluster.ViewNode, name string) (out []cluster.ViewProblem) {
-	moved, only := 0, 0
-	var last, lone volume.SetAside
+	movedCount, uniqueCount := 0, 0
+	var last, unique volume.SetAside
 	for _, a := range n.Aside {
 		if a.Only > 0 {
-			only, lone = only+1, a
+			uniqueCount, unique = uniqueCount+1, a
 			continue
 		}
 		if a.Moved {
-			moved, last = moved+1, a
+			movedCount, last = movedCount+1, a
 			continue
 		}
 		if a.Bare {
-			out = append(out, first(warn(indexLeftOver, "volume server %s: %s is not used: %s", name, a.Path, a.Reason),
+			out = append(out, withFirstStep(warnProblem(indexLeftOver, "volume server %s: %s is not used: %s", name, a.Path, a.Reason),
 				"if its shards are on a disk that weedd was not given, add that disk; otherwise move it, its .ecj and its .vif out of that directory; then restart weedd there"))
 			continue
 		}
-		out = append(out, first(fail(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason),
+		out = append(out, withFirstStep(errorProblem(filesUnusable, "volume server %s: %s is set aside: %s", name, a.Path, a.Reason),
 			"remove the cause, or move the volume's files out of that directory; then restart weedd there"))
 	}
-	if only > 0 {
-		out = append(out, first(warn(asideUnique, "volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, only, lone.Path, lone.Reason), reviewAside))
+	if uniqueCount > 0 {
+		out = append(out, withFirstStep(warnProblem(asideUnique, "volume server %s: %d of the folders set aside have files that exist nowhere else; one is %s: %s", name, uniqueCount, unique.Path, unique.Reason), asideAdvice))
 	}
 	switch {
-	case moved == 1:
-		out = append(out, first(warn(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason), reviewAside))
-	case moved > 1:
-		out = append(out, first(warn(asideKept, "volume server %s: %d folders are set aside and not served; one is %s: %s", name, moved, last.Path, last.Reason), reviewAside))
+	case movedCount == 1:
+		out = append(out, withFirstStep(warnProblem(asideKept, "volume server %s: %s is set aside: %s", name, last.Path, last.Reason), asideAdvice))
+	case movedCount > 1:
+		out = append(out, withFirstStep(warnProblem(asideKept, "volume server %s: %d folders are set aside and not served; one is %s: %s", name, movedCount, last.Path, last.Reason), asideAdvice))
 	}
 	return out
 }
 
 // masterProblems reports masters that are down, or too old for the commands that were used.
 // early means that the leader is new, so that gossip may not have met them yet.
-func (a *adviser) masterProblems(used uint8, early bool) (out []cluster.ViewProblem) {
+func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.ViewProblem) {
 	for _, m := range a.view.Masters {
 		name := cmp.Or(m.Address, string(m.ID))
 		switch {
 		case m.ID == "" && early:
-			out = append(out, warn(masterUnseen, "master %s has not been seen by this leader yet", name))
+			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
 		case !m.Alive:
-			p := fail(masterDown, "master %s %s", name, isDown(m.Stopped))
+			p := errorProblem(masterDown, "master %s %s", name, describeDown(m.Stopped))
 			if a.absent[m.ID] {
-				p = orGiveUp(p, "weedd master remove", name)
+				p = withGiveUpHint(p, "weedd master remove", name)
 			}
-			out = append(out, remedy(p, m.Address, startDaemon))
-		case m.Version < used && m.Version > 0:
-			out = append(out, fail(masterOld, "master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, used))
+			out = append(out, withCommand(p, m.Address, startCommand))
+		case m.Version < usedVersion && m.Version > 0:
+			out = append(out, errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, usedVersion))
 		}
 	}
 	return out

@@ -148,7 +148,7 @@ func (p *planner) planShardAdoption(id volume.ID, f *foreignShards, vol *Volume,
 	}
 	switch {
 	case !f.nodes[0].Report.Shards.Enough(here):
-		return nil, "" // codedProblems reports it
+		return nil, "" // foreignShardProblems reports it
 	case len(eligible) == 0:
 		return nil, fmt.Sprintf("none of the nodes with its shards has space for all of its %d bytes", f.nodes[0].Report.Size)
 	}
