@@ -27,13 +27,13 @@ const (
 	// LastAdopted is the highest volume number that is adopted. New volumes are numbered
 	// above the adopted ones, so a number near the end would use up all others.
 	LastAdopted = volume.ID(1) << 31
-	// lastRaising is the highest key for which the ceiling of keys is raised. The reason is
+	// LastRaisingKey is the highest key for which the ceiling of keys is raised. The reason is
 	// the same: clients of SeaweedFS may choose their keys.
-	lastRaising = volume.Key(1)<<63 - 1
+	LastRaisingKey = volume.Key(1)<<63 - 1
 )
 
 // adopt makes or replaces the entry of one adopted volume. It raises the ceiling of keys
-// and the highest volume id above those of the volume (rule R1). Keys above lastRaising do
+// and the highest volume id above those of the volume (rule R1). Keys above LastRaisingKey do
 // not raise the ceiling. That is safe: an adopted volume gets no new ids, so even a key
 // that is given out again is never twice in one volume.
 func (c *Catalog) adopt(cmd Adopt) Result {
@@ -65,7 +65,7 @@ func (c *Catalog) adopt(cmd Adopt) Result {
 		c.volumes = slices.Insert(c.volumes, i, e)
 	}
 	c.maxVolume = max(c.maxVolume, cmd.Volume)
-	if cmd.MaxKey <= lastRaising {
+	if cmd.MaxKey <= LastRaisingKey {
 		c.ceiling = max(c.ceiling, cmd.MaxKey+1)
 	}
 	return Result{Entries: []*volume.Entry{e}}

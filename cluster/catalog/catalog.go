@@ -57,6 +57,10 @@ func (c *Catalog) ClusterID() string { return c.cluster }
 // Ceiling is the lowest key never given out.
 func (c *Catalog) Ceiling() volume.Key { return c.ceiling }
 
+// KeyFloor is the lowest key that a master may still give out. Blocks below it were granted before
+// the ceiling jumped, and may overlap grants that the masters had forgotten (rule R1).
+func (c *Catalog) KeyFloor() volume.Key { return max(c.ceiling, keysAhead) - keysAhead }
+
 // MaxVolume is the highest volume id ever used.
 func (c *Catalog) MaxVolume() volume.ID { return c.maxVolume }
 
@@ -122,6 +126,9 @@ type Found struct {
 // Keys reserves a block of Count keys (rule R1).
 type Keys struct {
 	Count uint64 `json:"count"`
+	// Above is a key that a volume has, though the catalog has not granted it. The ceiling first
+	// jumps far ahead of it, as after a recovery, because other grants may be forgotten, too.
+	Above volume.Key `json:"above,omitempty"`
 }
 
 // Grow creates volumes in state new at epoch 1. Apply assigns their ids.
@@ -288,6 +295,13 @@ func (c *Catalog) found(cmd Found) Result {
 const maxKeyBlock = 1 << 32
 
 func (c *Catalog) takeKeys(cmd Keys) Result {
+	if cmd.Above != 0 {
+		from := max(c.ceiling, cmd.Above+1)
+		if cmd.Above > LastRaisingKey || from+keysAhead < from {
+			return Result{Err: fmt.Errorf("%w: cannot skip the keys up to %d", volume.ErrBadRequest, cmd.Above)}
+		}
+		c.ceiling = from + keysAhead
+	}
 	if cmd.Count == 0 || cmd.Count > maxKeyBlock || uint64(c.ceiling)+cmd.Count < cmd.Count {
 		return Result{Err: fmt.Errorf("%w: cannot reserve a block of %d keys", volume.ErrBadRequest, cmd.Count)}
 	}

@@ -60,7 +60,7 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 	unused, highest := c.ceiling == 1, cmd.Above
 	for _, v := range cmd.Volumes {
 		highest = max(highest, v.Entry.Volume)
-		if v.MaxKey <= lastRaising {
+		if v.MaxKey <= LastRaisingKey {
 			c.ceiling = max(c.ceiling, v.MaxKey+keysAhead)
 		}
 	}

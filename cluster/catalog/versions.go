@@ -31,6 +31,7 @@ var later = []Later{
 	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
 	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},
 	{"change.changes.next.fork", 3, "merging copies that differ after a host was restored", someNext(func(e volume.Entry) bool { return e.Fork != nil })},
+	{"keys.above", 3, "skipping keys that a restored master has forgotten", func(c Command) bool { return c.Keys != nil && c.Keys.Above != 0 }},
 	{"take_over", 3, "taking over the volumes of a lost cluster", func(c Command) bool { return c.TakeOver != nil }},
 }
 

@@ -112,6 +112,9 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	case s.node != r.Node:
 		return fmt.Errorf("%w: received a report from node %s on the heartbeat of node %s", volume.ErrBadRequest, r.Node, s.node)
 	}
+	if r.Full {
+		s.t.skipUngrantedKeys(r)
+	}
 	news, current := s.t.topo.Report(s.id, r, now)
 	if !current {
 		return fmt.Errorf("heartbeat of node %s: %w: the node has opened a newer stream", s.node, volume.ErrStale)

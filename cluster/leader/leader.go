@@ -11,7 +11,6 @@
 package leader
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -167,11 +166,10 @@ func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 	if err != nil {
 		return catalog.Block{}, err
 	}
-	res, err := t.opt.Log.Propose(ctx, catalog.Command{Keys: &catalog.Keys{Count: count}})
-	if err := cmp.Or(err, res.Err); err != nil {
-		return catalog.Block{}, fmt.Errorf("reserve a block of %d keys: %w", count, err)
+	if err := t.awaitFirstReports(ctx); err != nil {
+		return catalog.Block{}, err
 	}
-	return res.Keys, nil
+	return t.keys.grant(ctx, count)
 }
 
 // Grow creates volumes and returns once they are open. If req names a Count, it begins only if

@@ -61,6 +61,7 @@ type term struct {
 
 	toConfirm decisionToConfirm
 
+	keys          keyBlocks
 	absences      absences
 	lostDecisions lostDecisionMonitor
 	unmark        unmarkRequests
@@ -96,7 +97,7 @@ type term struct {
 
 func newTerm(ctx context.Context, opt *Options) *term {
 	now := time.Now()
-	return &term{
+	t := &term{
 		opt: opt, ctx: ctx, log: opt.Logger, began: now,
 		topo:           topology.New(topology.Settings{Warmup: opt.Warmup}, now),
 		ready:          make(chan struct{}),
@@ -117,6 +118,8 @@ func newTerm(ctx context.Context, opt *Options) *term {
 		probing:     map[volume.NodeID]chan struct{}{},
 		growLock:    make(chan struct{}, 1),
 	}
+	t.keys.log, t.keys.now = opt.Log, t.mastersTime
+	return t
 }
 
 // run leads until the term's context ends. It waits for the other goroutines without defer.

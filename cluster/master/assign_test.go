@@ -97,6 +97,20 @@ func TestLostBlockIsWasted(t *testing.T) {
 	})
 }
 
+func TestBlocksFromBeforeAJumpAreDiscarded(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := three()
+		m := open(t, c, 10*time.Second)
+		used := assign(t, m, master.Request{Count: 10000}).ID.Key + 20000 // in the block that is in reserve
+		synctest.Wait()
+		jumped := c.Apply(catalog.Command{Keys: &catalog.Keys{Count: 1, Above: used}})
+		if a := assign(t, m, master.Request{}); jumped.Err != nil || a.ID.Key < jumped.Keys.To || a.ID.Key <= used {
+			t.Errorf("key %d follows a jump to %+v", a.ID.Key, jumped)
+		}
+	})
+}
+
 func TestAssignGoesOnWithoutLeaderWhileKeysLast(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 type keys struct {
 	fetch func(ctx context.Context, count uint64) (catalog.Block, error)
 	start func(f func(ctx context.Context))
+	floor func() volume.Key // see catalog.KeyFloor
 
 	mu       sync.Mutex
 	now      catalog.Block // in use
@@ -45,6 +46,12 @@ func (k *keys) tryTake(count uint64) (first volume.Key, ok bool) {
 }
 
 func (k *keys) takeLocked(count uint64) (first volume.Key, ok bool) {
+	if floor := k.floor(); k.now.From < floor {
+		k.now = catalog.Block{}
+		if k.next.From < floor {
+			k.next = catalog.Block{}
+		}
+	}
 	if left(k.now) < count && left(k.next) >= count {
 		k.now, k.next = k.next, catalog.Block{} // the rest of the old block is never used
 	}

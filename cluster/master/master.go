@@ -123,7 +123,7 @@ func New(opt Options) *Master {
 	m := &Master{opt: opt, current: newCurrent(), growing: map[growth]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.SetHold(opt.Hold)
-	m.keys = keys{fetch: opt.Leader.Keys, start: m.start}
+	m.keys = keys{fetch: opt.Leader.Keys, start: m.start, floor: func() volume.Key { return m.choices().cat.KeyFloor() }}
 	if opt.Decisions != nil {
 		m.start(m.stayCurrent)
 	}

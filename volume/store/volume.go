@@ -253,6 +253,9 @@ func (v *Volume) Stats() volume.Stats {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	c := v.counts
+	for _, r := range v.pending { // after a power cut these may have been acknowledged
+		c.maxKey = max(c.maxKey, r.key)
+	}
 	return volume.Stats{
 		Files: c.files, Deleted: c.deleted, DeletedB: c.deletedBytes, MaxKey: c.maxKey,
 		Size: v.end, Modified: v.modified, Revision: v.super.revision,

@@ -128,7 +128,7 @@ func (c *Cluster) Apply(cmd catalog.Command) catalog.Result {
 func (c *Cluster) applyLocked(cmd catalog.Command) catalog.Result {
 	next, res := c.cat.Apply(cmd)
 	c.cat = next
-	if cmd.Keys == nil { // masters do not see the reservation of a block
+	if cmd.Keys == nil || cmd.Keys.Above != 0 { // a mere reservation must not wake requests that wait
 		close(c.catChanged)
 		c.catChanged = make(chan struct{})
 	}

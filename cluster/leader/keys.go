@@ -1,0 +1,103 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"weedd/cluster/catalog"
+	"weedd/volume"
+)
+
+// keyBlocks grants blocks of keys during one term (rule R1). Masters that were restored from a
+// snapshot have forgotten their last grants. The keys in the copies reveal that, and the ceiling
+// then jumps ahead. It is safe for concurrent use.
+type keyBlocks struct {
+	log Log
+	now func() time.Time // the masters' time
+
+	mu      sync.Mutex
+	first   volume.Key // of the first block since the term began or the ceiling jumped; 0: none yet
+	firstAt time.Time  // when that block was granted
+}
+
+func (k *keyBlocks) grant(ctx context.Context, count uint64) (catalog.Block, error) {
+	res, err := k.log.Propose(ctx, catalog.Command{Keys: &catalog.Keys{Count: count}})
+	if err := cmp.Or(err, res.Err); err != nil {
+		return catalog.Block{}, fmt.Errorf("reserve a block of %d keys: %w", count, err)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.first == 0 {
+		k.first, k.firstAt = res.Keys.From, k.now()
+	}
+	return res.Keys, nil
+}
+
+// highestUngranted returns the highest key in the copies that the catalog had not granted when
+// it was written; 0 if there is none. Only volumes that get new file ids count.
+func (k *keyBlocks) highestUngranted(copies []volume.CopyReport) (highest volume.Key) {
+	cat, _ := k.log.Catalog()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, c := range copies {
+		if e, ok := cat.Volume(c.Volume); !ok || e.Adopted() || c.Copy == 0 || c.MaxKey > catalog.LastRaisingKey {
+			continue
+		}
+		if c.MaxKey >= cat.Ceiling() || k.first != 0 && c.MaxKey >= k.first && c.Modified.Before(k.firstAt) {
+			highest = max(highest, c.MaxKey)
+		}
+	}
+	return highest
+}
+
+// jump raises the ceiling far above key. Masters then discard the blocks that they have.
+func (k *keyBlocks) jump(ctx context.Context, key volume.Key) error {
+	res, err := k.log.Propose(ctx, catalog.Command{Keys: &catalog.Keys{Count: 1, Above: key}})
+	if err := cmp.Or(err, res.Err); err != nil {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.first = 0
+	return nil
+}
+
+// skipUngrantedKeys examines a node's full report. The node is ready for uploads only once
+// it gets a response to that report, so it gets no key that it already has.
+func (t *term) skipUngrantedKeys(r volume.Report) {
+	key := t.keys.highestUngranted(r.Copies)
+	if key == 0 {
+		return
+	}
+	if err := t.keys.jump(t.ctx, key); err != nil { // the next leader gets the same report
+		t.log.Debug("cannot skip keys", "err", err)
+		return
+	}
+	t.log.Info("a volume has keys that the masters did not give out, or have forgotten; new file ids skip ahead", "peer", r.Node, "key", key)
+}
+
+// awaitFirstReports delays the first keys of a single master. Volume servers that ran while it was
+// restored are still ready, and have not reported their keys yet.
+func (t *term) awaitFirstReports(ctx context.Context) error {
+	if t.opt.Masters == nil || time.Since(t.began) >= startupGrace {
+		return nil
+	}
+	if masters, _ := t.opt.Masters(); len(masters) > 1 {
+		return nil
+	}
+	for {
+		observed := t.observed.Wait()
+		if t.topo.Warm() || time.Since(t.began) >= startupGrace {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%w: not all volume servers have reported yet: %w", volume.ErrUnavailable, ctx.Err())
+		case <-observed:
+		case <-time.After(roundInterval): // gossip may have changed
+		}
+	}
+}
