@@ -77,6 +77,7 @@ func (w *world) scrub() bool {
 func (w *world) checkFiles() {
 	servers := w.addresses.Load().servers
 	places := w.readDisks().contents()
+	w.files.assessTails()
 	for _, f := range w.files.list() {
 		if f.chunks != nil && (f.doomed || len(f.doubts) > 0) { // a deletion that failed halfway has to be repeated
 			w.clients.delete(servers[0], f)

@@ -72,12 +72,13 @@ type files struct {
 	// the steps uses it.
 	latent bool
 
-	mu      sync.Mutex
-	all     []*file
-	byID    map[volume.FileID]*file
-	damages int                // calls of assess
-	broken  map[volume.ID]bool // a copy of these takes writes, and will not open again
-	doubted map[string]bool    // collections whose deletion failed or is under way
+	mu               sync.Mutex
+	all              []*file
+	byID             map[volume.FileID]*file
+	damages          int                // calls of assess
+	acksAfterRestore int                // writes and deletions that were acknowledged after something was restored
+	broken           map[volume.ID]bool // a copy of these takes writes, and will not open again
+	doubted          map[string]bool    // collections whose deletion failed or is under way
 }
 
 func newFiles(w *world) *files {
@@ -123,6 +124,9 @@ func (m *files) acknowledge(f *file, c change) {
 	defer m.mu.Unlock()
 	i := slices.Index(f.doubts, c.to)
 	f.acked, f.ackedAt, f.doubts = c.to, time.Now(), slices.Delete(f.doubts, i, i+1)
+	if m.w.chapter.has(restored) {
+		m.acksAfterRestore++
+	}
 	if m.doubted[f.collection] {
 		f.doubts = append(f.doubts, gone)
 	}
@@ -132,6 +136,12 @@ func (m *files) acknowledge(f *file, c change) {
 	if m.broken[f.id.Volume] || f.chunks != nil && len(m.broken) > 0 {
 		f.doomed = true
 	}
+}
+
+func (m *files) countAcksAfterRestore() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.acksAfterRestore
 }
 
 // claim returns a file that is not busy and satisfies ok, and makes it busy; nil for none.
@@ -204,6 +214,23 @@ func (m *files) assessSome(some func(*file) bool) {
 		}
 	}
 	m.w.journal.note("the last copy of %d files is gone", doomed)
+}
+
+// assessTails marks the files that are only in a tail which R25 allows to be cut. After a power cut
+// a copy may not know that its last records were committed. If a restored copy has taken other
+// writes meanwhile, these records must be in cut/.
+func (m *files) assessTails() {
+	if !m.w.chapter.has(restored) {
+		return
+	}
+	tails := m.w.readTails(func(h *host) bool { return h.missedAcks })
+	contents := tails.contents()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, f := range m.all {
+		f.doomed = f.doomed || slices.ContainsFunc(f.chunks, func(c content) bool { return contents[c] != 0 }) ||
+			slices.ContainsFunc(tails[f.id.Volume], func(c *storedCopy) bool { return c.has(f.id.Key, f.acked) || f.chunks != nil && c.knows(f.id.Key) })
+	}
 }
 
 // survives reports whether the disks still have the file's state. That a collection was

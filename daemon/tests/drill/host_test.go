@@ -35,6 +35,9 @@ type host struct {
 	lost           bool // for good, with its disks
 	frozen         bool
 	snapshot       *snapshot
+	unpowered      bool // it has not started since a power cut
+	acksAtCut      int  // files.acksAfterRestore at that power cut
+	missedAcks     bool // after a restore, writes were acknowledged while it had no power
 
 	process *process   // nil while weedd does not run
 	ended   []*process // whose goroutines may not have returned yet
@@ -127,6 +130,8 @@ func (h *host) start() {
 		return
 	}
 	h.reap()
+	h.missedAcks = h.missedAcks || h.unpowered && h.w.files.countAcksAfterRestore() > h.acksAtCut
+	h.unpowered = false
 	cfg, ahead := h.configure(), h.clockAhead
 	ctx, end := context.WithCancelCause(context.Background())
 	p := &process{net: h.w.net.Host(h.ip), end: end, reload: make(chan func() config.Config, 1), done: make(chan struct{})}
@@ -196,6 +201,9 @@ func (h *host) kill() {
 // powerOff silences the host at once. What was not synced may be lost.
 func (h *host) powerOff() {
 	h.boots++
+	if !h.unpowered {
+		h.unpowered, h.acksAtCut = true, h.w.files.countAcksAfterRestore()
+	}
 	h.w.net.Host(h.ip).PowerOff()
 	h.halt(func(*faultnet.Host) {}, func(fs *faultfs.FS) *faultfs.FS { return fs.Crash(h.seed() * uint64(h.boots%2)) })
 }

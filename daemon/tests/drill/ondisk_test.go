@@ -121,6 +121,21 @@ func (w *world) readDisks() stored {
 	return all
 }
 
+// readTails reads the records in cut/ on some hosts.
+func (w *world) readTails(some func(*host) bool) stored {
+	all := stored{}
+	for _, h := range w.present() {
+		for _, d := range h.disks {
+			for name, data := range d.fs.Files() {
+				if id, ok := volumeOf(name); ok && some(h) && strings.HasPrefix(name, "/cut/") {
+					all[id] = append(all[id], &storedCopy{host: h, latest: []map[volume.Key]content{latestOf(parseLog(data))}})
+				}
+			}
+		}
+	}
+	return all
+}
+
 func readCopy(files map[string][]byte, base string, sets map[string]*shardSet) *storedCopy {
 	c := &storedCopy{log: files[base+".wlog"]}
 	if dat := files[base+".dat"]; len(dat) >= 8 {
