@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Alike is a group of problems that differ only in names and numbers.
-type Alike []ViewProblem
+// ProblemGroup is a group of problems that differ only in names and numbers.
+type ProblemGroup []ViewProblem
 
-// fewProblems is how many problems of one kind are still shown one by one.
-const fewProblems = 3
+// maxUngrouped is how many problems of one kind are still shown one by one.
+const maxUngrouped = 3
 
 // Kind returns severity and text, with every word that contains a digit masked. Problems
 // that differ only in names and numbers have the same kind.
@@ -23,9 +23,9 @@ func (p ViewProblem) Kind() string {
 	return p.Severity + " " + strings.Join(words, " ")
 }
 
-// Gather groups the problems of one kind if there are more than fewProblems of them. It
+// Gather groups the problems of one kind if there are more than maxUngrouped of them. It
 // keeps their order.
-func Gather(problems []ViewProblem) (out []Alike) {
+func Gather(problems []ViewProblem) (out []ProblemGroup) {
 	count, at := map[string]int{}, map[string]int{}
 	for _, p := range problems {
 		count[p.Kind()]++
@@ -33,17 +33,17 @@ func Gather(problems []ViewProblem) (out []Alike) {
 	for _, p := range problems {
 		k := p.Kind()
 		i, again := at[k]
-		if again && count[k] > fewProblems {
+		if again && count[k] > maxUngrouped {
 			out[i] = append(out[i], p)
 			continue
 		}
 		at[k] = len(out)
-		out = append(out, Alike{p})
+		out = append(out, ProblemGroup{p})
 	}
 	return out
 }
 
-func (a Alike) String() string {
+func (a ProblemGroup) String() string {
 	if len(a) == 1 {
 		return a[0].What
 	}
@@ -51,4 +51,4 @@ func (a Alike) String() string {
 }
 
 // Severity returns the severity that all of them share.
-func (a Alike) Severity() string { return a[0].Severity }
+func (a ProblemGroup) Severity() string { return a[0].Severity }

@@ -62,18 +62,18 @@ func (c Causes) Of(id volume.ID) Cause {
 
 type causesKey struct{}
 
-// Because attaches causes to everything proposed with the returned context. Only the event
+// WithCauses attaches causes to everything proposed with the returned context. Only the event
 // log uses them; they affect no decision.
-func Because(ctx context.Context, causes Causes) context.Context {
+func WithCauses(ctx context.Context, causes Causes) context.Context {
 	return context.WithValue(ctx, causesKey{}, causes)
 }
 
-// AskedBy is Because with the address of whoever asked, and no reason.
+// AskedBy is WithCauses with the address of whoever asked, and no reason.
 func AskedBy(ctx context.Context, address string) context.Context {
-	return Because(ctx, Causes{0: {By: address}})
+	return WithCauses(ctx, Causes{0: {By: address}})
 }
 
-// CausesIn returns the causes that Because attached.
+// CausesIn returns the causes that WithCauses attached.
 func CausesIn(ctx context.Context) Causes {
 	causes, _ := ctx.Value(causesKey{}).(Causes)
 	return causes

@@ -25,15 +25,15 @@ type Operation struct {
 	TakeOver    *TakeOver    `json:"takeover,omitempty"`
 }
 
-// kind is one kind of operation.
-type kind struct {
-	name  string // member name in JSON
-	asked bool
-	tells bool // it changes nothing
+// operationKind is one kind of operation.
+type operationKind struct {
+	name      string // member name in JSON
+	requested bool
+	readOnly  bool // it changes nothing
 }
 
-func (op Operation) kinds() []kind {
-	return []kind{
+func (op Operation) kinds() []operationKind {
+	return []operationKind{
 		{"drain", op.Drain != nil, false},
 		{"repair", op.Repair != nil, op.Repair != nil && op.Repair.DryRun},
 		{"explain", op.Explain != nil, true},
@@ -55,7 +55,7 @@ func (op Operation) Check() error {
 	n := 0
 	for _, k := range op.kinds() {
 		names = append(names, k.name)
-		if k.asked {
+		if k.requested {
 			n++
 		}
 	}
@@ -67,7 +67,7 @@ func (op Operation) Check() error {
 
 // Tells reports whether op is read-only.
 func (op Operation) Tells() bool {
-	return slices.ContainsFunc(op.kinds(), func(k kind) bool { return k.asked && k.tells })
+	return slices.ContainsFunc(op.kinds(), func(k operationKind) bool { return k.requested && k.readOnly })
 }
 
 // Drain asks to move all copies off a node, or off one of its directories. It stays in

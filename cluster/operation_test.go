@@ -24,7 +24,7 @@ func TestAnOperationKnowsAllItsKinds(t *testing.T) {
 			t.Errorf("%s: %v", b, err)
 		}
 		for _, k := range op.kinds() {
-			if k.asked && !strings.HasPrefix(string(b), `{"`+k.name+`":`) {
+			if k.requested && !strings.HasPrefix(string(b), `{"`+k.name+`":`) {
 				t.Errorf("%s is called %q", b, k.name)
 			}
 		}

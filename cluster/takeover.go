@@ -32,9 +32,9 @@ type TakenOver struct {
 // Nothing reports whether there is nothing to take over.
 func (t TakenOver) Nothing() bool { return !t.Founds && len(t.Servers) == 0 }
 
-// Led reports whether a ready master of the cluster is among the nodes. A master is ready only
+// HasLeader reports whether a ready master of the cluster is among the nodes. A master is ready only
 // while it knows a leader.
-func Led(nodes []Node, clusterID string) bool {
+func HasLeader(nodes []Node, clusterID string) bool {
 	return slices.ContainsFunc(nodes, func(n Node) bool {
 		return n.ClusterID == clusterID && n.Alive && n.Ready && n.Roles&RoleMaster != 0
 	})

@@ -34,9 +34,9 @@ const (
 	CopyAway      CopyState = "away"          // its node is down
 )
 
-// JudgeCopy returns the state of copy h. alive is about its node, bad says why the copy can
+// CopyStateOf returns the state of copy h. alive is about its node, bad says why the copy can
 // never be used again ("" if it can), and r is what the node reports.
-func JudgeCopy(h volume.Holder, inSync, alive bool, bad string, r *volume.CopyReport) CopyState {
+func CopyStateOf(h volume.Holder, inSync, alive bool, bad string, r *volume.CopyReport) CopyState {
 	switch {
 	case !alive:
 		return CopyAway
@@ -58,14 +58,14 @@ func (v *View) Judge() {
 		alive[n.ID] = n.Alive
 	}
 	for i := range v.Volumes {
-		v.Volumes[i].judge(alive)
+		v.Volumes[i].fillCopyStates(alive)
 	}
 	for i := range v.Foreign {
-		v.Foreign[i].judge(alive)
+		v.Foreign[i].fillCopyStates(alive)
 	}
 }
 
-func (v *ViewVolume) judge(alive map[NodeID]bool) {
+func (v *ViewVolume) fillCopyStates(alive map[NodeID]bool) {
 	for i := range v.Copies {
 		c := &v.Copies[i]
 		h, _, _ := v.Entry.Holder(c.Node)
@@ -75,7 +75,7 @@ func (v *ViewVolume) judge(alive map[NodeID]bool) {
 		if r := c.Report; c.Bad == "" && r != nil && r.Copy == h.Copy && (r.State == volume.CopyFailed || r.State == volume.CopyLost) {
 			c.Bad = string(r.State)
 		}
-		c.State = JudgeCopy(h, c.InSync, alive[c.Node], c.Bad, c.Report)
+		c.State = CopyStateOf(h, c.InSync, alive[c.Node], c.Bad, c.Report)
 	}
 }
 

@@ -24,9 +24,9 @@ type Adopt struct {
 }
 
 const (
-	// LastAdopted is the highest volume number that is adopted. New volumes are numbered
+	// MaxAdoptedID is the highest volume number that is adopted. New volumes are numbered
 	// above the adopted ones, so a number near the end would use up all others.
-	LastAdopted = volume.ID(1) << 31
+	MaxAdoptedID = volume.ID(1) << 31
 	// LastRaisingKey is the highest key for which the ceiling of keys is raised. The reason is
 	// the same: clients of SeaweedFS may choose their keys.
 	LastRaisingKey = volume.Key(1)<<63 - 1
@@ -37,29 +37,29 @@ const (
 // not raise the ceiling. That is safe: an adopted volume gets no new ids, so even a key
 // that is given out again is never twice in one volume.
 func (c *Catalog) adopt(cmd Adopt) Result {
-	i, there := c.find(cmd.Volume)
+	i, exists := c.find(cmd.Volume)
 	e := &volume.Entry{
 		Volume: cmd.Volume, Spec: cmd.Spec, State: volume.StateNew, Epoch: 1, Version: 1, Generation: cmd.Generation,
 		Primary: cmd.Holder.Node, InSync: []volume.Holder{cmd.Holder}, Sources: sortSources(cmd.Sources),
 	}
-	if there && cmd.Version != 0 {
+	if exists && cmd.Version != 0 {
 		was := c.volumes[i]
 		if was.Before != nil { // an operator's setting overrides that in the files
-			e = replicated(e, was.Spec.Placement)
+			e = withPlacement(e, was.Spec.Placement)
 		}
 		e.Epoch, e.Version = was.Epoch+1, was.Version+1
 	}
-	if there && c.volumes[i].Unsure {
+	if exists && c.volumes[i].Unsure {
 		return Result{Err: fmt.Errorf("%w: volume %d: the contents of its copies are not known yet (rule R3)", volume.ErrUnavailable, cmd.Volume)}
 	}
-	if err := c.adoptable(cmd); err != nil {
+	if err := c.checkAdoptable(cmd); err != nil {
 		return Result{Err: err}
 	}
-	if err := wellFormed(e); err != nil {
+	if err := checkEntry(e); err != nil {
 		return Result{Err: err}
 	}
 	c.volumes = slices.Clone(c.volumes)
-	if there {
+	if exists {
 		c.volumes[i] = e
 	} else {
 		c.volumes = slices.Insert(c.volumes, i, e)
@@ -71,25 +71,25 @@ func (c *Catalog) adopt(cmd Adopt) Result {
 	return Result{Entries: []*volume.Entry{e}}
 }
 
-// adoptable returns nil if the volume may be adopted, else the reason why not.
-func (c *Catalog) adoptable(cmd Adopt) error {
+// checkAdoptable returns nil if the volume may be adopted, else the reason why not.
+func (c *Catalog) checkAdoptable(cmd Adopt) error {
 	refuse := func(sentinel error, why string) error {
 		return fmt.Errorf("%w: adopt volume %d: %s (rule R15)", sentinel, cmd.Volume, why)
 	}
-	old, there := c.Volume(cmd.Volume)
+	old, exists := c.Volume(cmd.Volume)
 	ours := func(s volume.Source) bool { return s.Node == cmd.Holder.Node }
 	switch {
-	case cmd.Volume == 0 || cmd.Volume > LastAdopted:
-		return refuse(volume.ErrBadRequest, fmt.Sprintf("volume numbers above %d cannot be adopted", LastAdopted))
+	case cmd.Volume == 0 || cmd.Volume > MaxAdoptedID:
+		return refuse(volume.ErrBadRequest, fmt.Sprintf("volume numbers above %d cannot be adopted", MaxAdoptedID))
 	case !slices.ContainsFunc(cmd.Sources, ours):
 		return refuse(volume.ErrBadRequest, fmt.Sprintf("node %s has no files of this volume", cmd.Holder.Node))
 	case c.Deleted(cmd.Volume):
 		return refuse(volume.ErrExists, "this number belonged to a volume that was deleted")
-	case cmd.Version == 0 && there:
+	case cmd.Version == 0 && exists:
 		return refuse(volume.ErrExists, "a volume with this number exists")
 	case cmd.Version == 0:
 		return nil
-	case !there:
+	case !exists:
 		return refuse(volume.ErrNoVolume, "the volume no longer exists")
 	case old.Version != cmd.Version:
 		return refuse(volume.ErrStale, fmt.Sprintf("the entry is at version %d, expected %d", old.Version, cmd.Version))

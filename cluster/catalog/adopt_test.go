@@ -86,7 +86,7 @@ func TestAdoptionIsRefused(t *testing.T) {
 	}{
 		{"a free number", c, adoptCommand(2), nil},
 		{"number 0", c, adoptCommand(0), volume.ErrBadRequest},
-		{"a number that would use all others up", c, adoptCommand(catalog.LastAdopted + 1), volume.ErrBadRequest},
+		{"a number that would use all others up", c, adoptCommand(catalog.MaxAdoptedID + 1), volume.ErrBadRequest},
 		{"a volume of ours", c, adoptCommand(1), volume.ErrExists},
 		{"one that is being adopted", c, adoptCommand(40), volume.ErrExists},
 		{"one that was deleted", c, adoptCommand(41), volume.ErrExists},

@@ -78,14 +78,14 @@ func (c *Catalog) Volume(id volume.ID) (*volume.Entry, bool) {
 
 // Deleted reports whether id belonged to a volume that was deleted.
 func (c *Catalog) Deleted(id volume.ID) bool {
-	return within(c.deleted, id) || c.Forgotten(id)
+	return inRanges(c.deleted, id) || c.Forgotten(id)
 }
 
 // Forgotten reports whether id was deleted because an operator declared all its copies
 // lost. A copy that turns up later is set aside, not deleted.
-func (c *Catalog) Forgotten(id volume.ID) bool { return within(c.forgotten, id) }
+func (c *Catalog) Forgotten(id volume.ID) bool { return inRanges(c.forgotten, id) }
 
-func within(ranges []idRange, id volume.ID) bool {
+func inRanges(ranges []idRange, id volume.ID) bool {
 	return slices.ContainsFunc(ranges, func(r idRange) bool { return id >= r.From && id <= r.To })
 }
 
@@ -215,7 +215,7 @@ var ErrNewer = errors.New("the catalog was changed by a newer version of weedd, 
 
 // Decode reads what Encode wrote.
 func Decode(b []byte) (Command, error) {
-	cmd, err := decode[Command](b)
+	cmd, err := decodeStrict[Command](b)
 	if err != nil {
 		return cmd, fmt.Errorf("decode command: %w", err)
 	}
@@ -231,9 +231,9 @@ func Decode(b []byte) (Command, error) {
 	return cmd, nil
 }
 
-// decode refuses fields that T does not have, at any depth. An ignored field would be a
+// decodeStrict refuses fields that T does not have, at any depth. An ignored field would be a
 // decision that other masters apply and this one does not.
-func decode[T any](b []byte) (v T, err error) {
+func decodeStrict[T any](b []byte) (v T, err error) {
 	var some T
 	if err := json.Unmarshal(b, &some); err != nil {
 		return v, err
@@ -259,11 +259,11 @@ func (c *Catalog) Apply(cmd Command) (*Catalog, Result) {
 	case cmd.Found != nil:
 		res = next.found(*cmd.Found)
 	case cmd.Keys != nil:
-		res = next.takeKeys(*cmd.Keys)
+		res = next.reserveKeys(*cmd.Keys)
 	case cmd.Grow != nil:
 		res = next.grow(*cmd.Grow)
 	case cmd.Change != nil:
-		res = next.change(*cmd.Change)
+		res = next.applyBatch(*cmd.Change)
 	case cmd.Delete != nil:
 		next.delete(*cmd.Delete)
 	case cmd.Adopt != nil:
@@ -294,7 +294,7 @@ func (c *Catalog) found(cmd Found) Result {
 // maxKeyBlock bounds a block, so that no mistake uses up the key space.
 const maxKeyBlock = 1 << 32
 
-func (c *Catalog) takeKeys(cmd Keys) Result {
+func (c *Catalog) reserveKeys(cmd Keys) Result {
 	if cmd.Above != 0 {
 		from := max(c.ceiling, cmd.Above+1)
 		if cmd.Above > LastRaisingKey || from+keysAhead < from {
@@ -311,7 +311,7 @@ func (c *Catalog) takeKeys(cmd Keys) Result {
 }
 
 func (c *Catalog) grow(cmd Grow) Result {
-	var made []*volume.Entry
+	var created []*volume.Entry
 	c.maxVolume = max(c.maxVolume, cmd.Above)
 	for _, v := range cmd.Volumes {
 		e := &volume.Entry{Volume: c.maxVolume + 1, Spec: v.Spec, State: volume.StateNew, Epoch: 1, Version: 1,
@@ -319,21 +319,21 @@ func (c *Catalog) grow(cmd Grow) Result {
 		if e.Volume == 0 {
 			return Result{Err: fmt.Errorf("%w: all volume ids are used up", volume.ErrNoSpace)}
 		}
-		if err := wellFormed(e); err != nil {
+		if err := checkEntry(e); err != nil {
 			return Result{Err: err}
 		}
 		c.maxVolume = e.Volume
-		made = append(made, e)
+		created = append(created, e)
 	}
-	c.volumes = append(slices.Clip(c.volumes), made...) // ids only rise, so the order holds
-	return Result{Entries: made}
+	c.volumes = append(slices.Clip(c.volumes), created...) // ids only rise, so the order holds
+	return Result{Entries: created}
 }
 
-func (c *Catalog) change(cmd Batch) Result {
+func (c *Catalog) applyBatch(cmd Batch) Result {
 	var res Result
 	c.volumes = slices.Clone(c.volumes)
 	for _, ch := range cmd.Changes {
-		e, err := c.changed(ch)
+		e, err := c.applyChange(ch)
 		if err == nil {
 			i, _ := c.find(e.Volume)
 			c.volumes[i] = e
@@ -344,8 +344,8 @@ func (c *Catalog) change(cmd Batch) Result {
 	return res
 }
 
-// changed checks one change against the rules and returns the resulting entry.
-func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
+// applyChange checks one change against the rules and returns the resulting entry.
+func (c *Catalog) applyChange(ch Change) (*volume.Entry, error) {
 	old, ok := c.Volume(ch.Next.Volume)
 	if !ok {
 		return nil, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, ch.Next.Volume)
@@ -354,25 +354,25 @@ func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
 		return nil, fmt.Errorf("%w: volume %d is at version %d, epoch %d; expected version %d", volume.ErrStale, old.Volume, old.Version, old.Epoch, ch.Version)
 	}
 	if old.Unsure || ch.Sure != 0 {
-		ch.Next = overrule(ch.Next)
-		return surely(old, ch)
+		ch.Next = withoutFork(ch.Next)
+		return resolveUnsure(old, ch)
 	}
 	next := ch.Next
 	next.Unsure = false
 	next.Born, next.Sources = old.Born, old.Sources
-	keepReplication(old, &next)
+	carryOverReplication(old, &next)
 	next.Epoch, next.Version, next.Compacted = old.Epoch, old.Version+1, old.Compacted
 	next.InSync, next.Joining = sortHolders(next.InSync), sortHolders(next.Joining)
 	next.Leaving = sortHolders(slices.DeleteFunc(slices.Clone(next.Leaving), func(h volume.Holder) bool { return !slices.Contains(next.InSync, h) }))
 	next.Coding = sortCoding(next.Coding)
-	if err := wellFormed(&next); err != nil {
+	if err := checkEntry(&next); err != nil {
 		return nil, err
 	}
-	check := allowed
+	check := checkTransition
 	if ch.Rewrite {
-		check = rewritten
+		check = checkRewrite
 	}
-	if err := cmp.Or(check(old, &next, ch.By), keepsFork(old, &next)); err != nil {
+	if err := cmp.Or(check(old, &next, ch.By), checkForkUnchanged(old, &next)); err != nil {
 		return nil, err
 	}
 	if old.Fork != nil && next.Fork == nil { // an operator has decided: the copies that differ prove nothing any more
@@ -388,31 +388,31 @@ func (c *Catalog) changed(ch Change) (*volume.Entry, error) {
 }
 
 func (c *Catalog) delete(cmd Delete) {
-	gone := map[volume.ID]bool{}
+	deleted := map[volume.ID]bool{}
 	for _, id := range cmd.Volumes {
 		if _, ok := c.find(id); ok {
-			gone[id] = true
+			deleted[id] = true
 		}
 	}
-	var kept []*volume.Entry
-	var ended []idRange
+	var remaining []*volume.Entry
+	var ranges []idRange
 	for _, e := range c.volumes {
-		if gone[e.Volume] {
-			ended = append(ended, idRange{e.Volume, e.Volume})
+		if deleted[e.Volume] {
+			ranges = append(ranges, idRange{e.Volume, e.Volume})
 		} else {
-			kept = append(kept, e)
+			remaining = append(remaining, e)
 		}
 	}
-	c.volumes = kept
+	c.volumes = remaining
 	if cmd.Forget {
-		c.forgotten = merge(c.forgotten, ended)
+		c.forgotten = mergeRanges(c.forgotten, ranges)
 	} else {
-		c.deleted = merge(c.deleted, ended)
+		c.deleted = mergeRanges(c.deleted, ranges)
 	}
 }
 
-// merge adds ranges to sorted ones, in a new slice.
-func merge(ranges, more []idRange) []idRange {
+// mergeRanges adds ranges to sorted ones, in a new slice.
+func mergeRanges(ranges, more []idRange) []idRange {
 	all := slices.Concat(ranges, more)
 	slices.SortFunc(all, func(a, b idRange) int { return cmp.Compare(a.From, b.From) })
 	var out []idRange
@@ -439,8 +439,8 @@ func sortHolders(hs []volume.Holder) []volume.Holder {
 	return hs
 }
 
-// wellFormed checks what holds for every entry, whatever the entry before it was.
-func wellFormed(e *volume.Entry) error {
+// checkEntry checks what holds for every entry, whatever the entry before it was.
+func checkEntry(e *volume.Entry) error {
 	seen := map[volume.NodeID]volume.Holder{}
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
 		if h.Node == "" || h.Copy == 0 {
@@ -452,25 +452,25 @@ func wellFormed(e *volume.Entry) error {
 		}
 		seen[h.Node] = h
 	}
-	if !holds(e.InSync, e.Primary) {
+	if !hasNode(e.InSync, e.Primary) {
 		return fmt.Errorf("%w: volume %d: primary %q is not in sync", volume.ErrBadRequest, e.Volume, e.Primary)
 	}
 	switch e.State {
 	case volume.StateNew, volume.StateOpen, volume.StateFull, volume.StateNoRoom, volume.StateReadOnly, volume.StateExpired:
-		return codingFormed(e)
+		return checkCoding(e)
 	}
 	return fmt.Errorf("%w: volume %d: unknown state %q", volume.ErrBadRequest, e.Volume, e.State)
 }
 
-// allowed checks the step from old to next. If a volume moves between two directories of a
+// checkTransition checks the step from old to next. If a volume moves between two directories of a
 // node, the copy that joined takes the place of the old one under the rule for any added
 // copy (R9). If the old copy was the primary, the new one becomes the primary.
 // volume/DESIGN.md explains why that is safe.
-func allowed(old, next *volume.Entry, by volume.Holder) error {
+func checkTransition(old, next *volume.Entry, by volume.Holder) error {
 	refuse := func(rule, why string) error {
 		return fmt.Errorf("%w: volume %d: %s (rule %s)", volume.ErrBadRequest, old.Volume, why, rule)
 	}
-	if !holds(old.InSync, next.Primary) {
+	if !hasNode(old.InSync, next.Primary) {
 		return refuse("R7", fmt.Sprintf("node %s was not in sync and cannot become the primary", next.Primary))
 	}
 	grown := false
@@ -495,15 +495,15 @@ func allowed(old, next *volume.Entry, by volume.Holder) error {
 	if old.Adopted() && next.State == volume.StateOpen {
 		return refuse("R15", "an adopted volume cannot be opened for new file ids")
 	}
-	if err := coded(old, next, refuse); err != nil || next.Generation == old.Generation {
+	if err := checkCodingTransition(old, next, refuse); err != nil || next.Generation == old.Generation {
 		return err
 	}
-	return compacted(old, next, by, refuse)
+	return checkCompaction(old, next, by, refuse)
 }
 
-// compacted checks the switch to compacted files. These are of the next generation, all
+// checkCompaction checks the switch to compacted files. These are of the next generation, all
 // copies in sync have them ready, and nothing else changes in the same step.
-func compacted(old, next *volume.Entry, by volume.Holder, refuse func(rule, why string) error) error {
+func checkCompaction(old, next *volume.Entry, by volume.Holder, refuse func(rule, why string) error) error {
 	primary, _, _ := old.Holder(old.Primary)
 	switch {
 	case by != primary:
@@ -518,7 +518,7 @@ func compacted(old, next *volume.Entry, by volume.Holder, refuse func(rule, why 
 	return nil
 }
 
-func holds(hs []volume.Holder, node volume.NodeID) bool {
+func hasNode(hs []volume.Holder, node volume.NodeID) bool {
 	return slices.ContainsFunc(hs, func(h volume.Holder) bool { return h.Node == node })
 }
 
@@ -557,7 +557,7 @@ func Read(r io.Reader) (*Catalog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read catalog snapshot: %w", err)
 	}
-	s, err := decode[snapshot](b)
+	s, err := decodeStrict[snapshot](b)
 	if s.Format > cluster.ProtocolVersion {
 		err = fmt.Errorf("%w: the catalog uses protocol version %d, this build supports up to %d", ErrNewer, s.Format, cluster.ProtocolVersion)
 	}
@@ -584,7 +584,7 @@ func (s *snapshot) check() error {
 		if e == nil || e.Volume <= last || e.Volume > s.MaxVolume {
 			return fmt.Errorf("volumes out of order after volume %d, or above the highest volume id %d", last, s.MaxVolume)
 		}
-		if err := wellFormed(e); err != nil {
+		if err := checkEntry(e); err != nil {
 			return err
 		}
 		last = e.Volume

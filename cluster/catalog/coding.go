@@ -22,12 +22,12 @@ func sortCoding(c *volume.Coding) *volume.Coding {
 	return &next
 }
 
-// mostShards is the maximum number of shards: volume.Part has a bit for each.
-const mostShards = 32
+// maxShards is the maximum number of shards: volume.Part has a bit for each.
+const maxShards = 32
 
-// codingFormed checks what holds for the coding of every entry, whatever the entry before
+// checkCoding checks what holds for the coding of every entry, whatever the entry before
 // it was: each copy that the entry names keeps some shards, and no other copy does.
-func codingFormed(e *volume.Entry) error {
+func checkCoding(e *volume.Entry) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("%w: volume %d: %s", volume.ErrBadRequest, e.Volume, fmt.Sprintf(format, args...))
 	}
@@ -41,7 +41,7 @@ func codingFormed(e *volume.Entry) error {
 	switch {
 	case !slices.Contains([]volume.CodingStage{volume.CodingBegun, volume.CodingDone, volume.CodingPlain}, c.Stage):
 		return refuse("unknown coding stage %q", c.Stage)
-	case c.Data < 1 || c.Parity < 1 || c.Data > mostShards || c.Parity > mostShards-c.Data || c.End <= 0:
+	case c.Data < 1 || c.Parity < 1 || c.Data > maxShards || c.Parity > maxShards-c.Data || c.End <= 0:
 		return refuse("invalid coding: %d+%d shards of %d bytes", c.Data, c.Parity, c.End)
 	case e.State != volume.StateFull && e.State != volume.StateReadOnly && e.State != volume.StateExpired:
 		return refuse("a volume in shards gets no new file ids, so its state cannot be %s", e.State)
@@ -49,15 +49,15 @@ func codingFormed(e *volume.Entry) error {
 		return refuse("no whole copies may be listed in stage %q", c.Stage)
 	}
 	holders := copiesOf(slices.Concat(e.InSync, e.Joining))
-	var keep []volume.CopyID
+	var withShards []volume.CopyID
 	for _, p := range c.Parts {
 		if p.Shards == 0 || p.Shards&^c.All() != 0 {
 			return refuse("copy %s has the invalid shard mask %#x for %d shards", p.Copy, p.Shards, c.Data+c.Parity)
 		}
-		keep = append(keep, p.Copy)
+		withShards = append(withShards, p.Copy)
 	}
-	if slices.Sort(keep); !slices.Equal(keep, holders) || len(slices.Compact(keep)) < len(holders) {
-		return refuse("shards are assigned to copies %v, but the holders have copies %v", keep, holders)
+	if slices.Sort(withShards); !slices.Equal(withShards, holders) || len(slices.Compact(withShards)) < len(holders) {
+		return refuse("shards are assigned to copies %v, but the holders have copies %v", withShards, holders)
 	}
 	for _, id := range c.Whole {
 		if !slices.Contains(holders, id) {
@@ -75,17 +75,17 @@ func copiesOf(hs []volume.Holder) (ids []volume.CopyID) {
 	return ids
 }
 
-// kept returns the shards that some copy keeps, one bit each.
-func kept(c *volume.Coding) (shards uint32) {
+// assignedShards returns the shards that some copy keeps, one bit each.
+func assignedShards(c *volume.Coding) (shards uint32) {
 	for _, p := range c.Parts {
 		shards |= p.Shards
 	}
 	return shards
 }
 
-// coded checks a step of a volume that goes into shards, is in shards, or goes back to
+// checkCodingTransition checks a step of a volume that goes into shards, is in shards, or goes back to
 // copies.
-func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
+func checkCodingTransition(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	was, is := old.Coding, next.Coding
 	if was == nil && is == nil {
 		return nil
@@ -95,13 +95,13 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	}
 	switch {
 	case was == nil:
-		return codingBegins(old, next, refuse)
+		return checkCodingStart(old, next, refuse)
 	case is == nil:
-		return codingEnds(old, next, refuse)
+		return checkCodingEnd(old, next, refuse)
 	case is.End != was.End || is.Data != was.Data || is.Parity != was.Parity:
 		return refuse("R17", fmt.Sprintf("its coding (%d+%d shards of the first %d bytes) cannot change", was.Data, was.Parity, was.End))
-	case kept(was)&^kept(is) != 0:
-		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNames(kept(was)&^kept(is))))
+	case assignedShards(was)&^assignedShards(is) != 0:
+		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNames(assignedShards(was)&^assignedShards(is))))
 	case is.Stage == was.Stage && slices.Equal(is.Whole, was.Of(next.InSync, next.Joining).Whole):
 		return nil // at most, copies in Whole have left the entry
 	}
@@ -109,7 +109,7 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	case volume.CodingBegun:
 		return refuse("R19", "coding cannot begin again: copies may have dropped the beginning of the volume")
 	case volume.CodingDone:
-		if len(next.Joining) > 0 || kept(is) != is.All() {
+		if len(next.Joining) > 0 || assignedShards(is) != is.All() {
 			return refuse("R19", "not every shard is on a copy in sync")
 		}
 	case volume.CodingPlain:
@@ -123,9 +123,9 @@ func coded(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	return nil
 }
 
-// codingBegins checks the step that starts making shards. Copies that join in this step get
+// checkCodingStart checks the step that starts making shards. Copies that join in this step get
 // their shards from copies that have the whole volume.
-func codingBegins(old, next *volume.Entry, refuse func(rule, why string) error) error {
+func checkCodingStart(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	switch {
 	case next.Coding.Stage != volume.CodingBegun:
 		return refuse("R17", "coding must start at its first stage")
@@ -135,15 +135,15 @@ func codingBegins(old, next *volume.Entry, refuse func(rule, why string) error) 
 		return refuse("R17", "not all of its copies are in sync")
 	case next.Primary != old.Primary || !slices.Equal(next.InSync, old.InSync):
 		return refuse("R17", "the primary and the copies in sync must not change when coding begins")
-	case kept(next.Coding) != next.Coding.All():
+	case assignedShards(next.Coding) != next.Coding.All():
 		return refuse("R17", "a shard has no holder")
 	}
 	return nil
 }
 
-// codingEnds checks the step that makes a volume plain again. It continues with exactly the
+// checkCodingEnd checks the step that makes a volume plain again. It continues with exactly the
 // whole copies.
-func codingEnds(old, next *volume.Entry, refuse func(rule, why string) error) error {
+func checkCodingEnd(old, next *volume.Entry, refuse func(rule, why string) error) error {
 	switch {
 	case old.Coding.Stage != volume.CodingPlain:
 		return refuse("R23", "whole copies must be rebuilt before coding ends")
@@ -155,10 +155,10 @@ func codingEnds(old, next *volume.Entry, refuse func(rule, why string) error) er
 	return nil
 }
 
-// rewritten checks the step that replaces the shards of a volume by compacted copies. As
+// checkRewrite checks the step that replaces the shards of a volume by compacted copies. As
 // many copies in sync as the replication requires have the new files ready, and the volume
 // continues with only these.
-func rewritten(old, next *volume.Entry, by volume.Holder) error {
+func checkRewrite(old, next *volume.Entry, by volume.Holder) error {
 	refuse := func(rule, why string) error {
 		return fmt.Errorf("%w: volume %d: %s (rule %s)", volume.ErrBadRequest, old.Volume, why, rule)
 	}
@@ -170,5 +170,5 @@ func rewritten(old, next *volume.Entry, by volume.Holder) error {
 	}
 	rest := *old // what is left when the other copies are dropped
 	rest.InSync, rest.Joining = next.InSync, nil
-	return compacted(&rest, next, by, refuse)
+	return checkCompaction(&rest, next, by, refuse)
 }

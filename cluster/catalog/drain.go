@@ -31,18 +31,18 @@ func compareDrains(a, b Drain) int {
 // repeated when the leader changes.
 func (c *Catalog) drain(cmd Drain) Result {
 	d := Drain{Node: cmd.Node, Dir: cmd.Dir}
-	i, holds := slices.BinarySearchFunc(c.drains, d, compareDrains)
+	i, exists := slices.BinarySearchFunc(c.drains, d, compareDrains)
 	switch {
 	case d.Node == "":
 		return Result{Err: fmt.Errorf("%w: a drain must name a node", volume.ErrBadRequest)}
-	case cmd.Undo && holds:
+	case cmd.Undo && exists:
 		c.drains = slices.Delete(slices.Clone(c.drains), i, i+1)
 		if len(c.drains) == 0 {
 			c.drains = nil // as a snapshot reads back
 		}
-	case !cmd.Undo && !holds && len(c.drains) >= maxDrains:
+	case !cmd.Undo && !exists && len(c.drains) >= maxDrains:
 		return Result{Err: fmt.Errorf("%w: %d nodes and directories are already being drained, which is the limit", volume.ErrBadRequest, maxDrains)}
-	case !cmd.Undo && !holds:
+	case !cmd.Undo && !exists:
 		c.drains = slices.Insert(slices.Clone(c.drains), i, d)
 	}
 	return Result{}

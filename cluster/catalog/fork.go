@@ -7,16 +7,16 @@ import (
 	"weedd/volume"
 )
 
-// keepsFork checks a step of a volume whose copies have committed different records (rule R25).
+// checkForkUnchanged checks a step of a volume whose copies have committed different records (rule R25).
 // Nothing may write to it, rewrite it or take one of these copies away.
-func keepsFork(old, next *volume.Entry) error {
+func checkForkUnchanged(old, next *volume.Entry) error {
 	f := next.Fork
 	if f == nil {
 		return nil
 	}
-	gone := func(h volume.Holder) bool { return !slices.Contains(next.Joining, h) }
+	dropped := func(h volume.Holder) bool { return !slices.Contains(next.Joining, h) }
 	switch {
-	case len(f.Copies) == 0 || slices.ContainsFunc(f.Copies, gone) || old.Fork != nil && slices.ContainsFunc(old.Fork.Copies, gone):
+	case len(f.Copies) == 0 || slices.ContainsFunc(f.Copies, dropped) || old.Fork != nil && slices.ContainsFunc(old.Fork.Copies, dropped):
 	case next.State != volume.StateReadOnly || next.Generation != old.Generation || (next.Coding == nil) != (old.Coding == nil):
 	default:
 		return nil
@@ -24,8 +24,8 @@ func keepsFork(old, next *volume.Entry) error {
 	return fmt.Errorf("%w: volume %d: its copies have different files, so it stays as it is until weedd merge %d (rule R25)", volume.ErrBadRequest, old.Volume, old.Volume)
 }
 
-// overrule ends the fork of an entry, if it has one, for a decision that chooses one of its copies.
-func overrule(e volume.Entry) volume.Entry {
+// withoutFork ends the fork of an entry, if it has one, for a decision that chooses one of its copies.
+func withoutFork(e volume.Entry) volume.Entry {
 	if e.Fork != nil {
 		e.State, e.Fork = e.Fork.State, nil
 	}

@@ -49,17 +49,17 @@ func (c *Catalog) Recovered(waived []volume.NodeID) (*Catalog, error) {
 // Waived lists the nodes whose reports on unsure volumes are not waited for.
 func (c *Catalog) Waived() []volume.NodeID { return c.waived }
 
-// surely settles an entry that is unsure, or whose copies in sync are all lost. The new
+// resolveUnsure settles an entry that is unsure, or whose copies in sync are all lost. The new
 // primary was chosen by what the copies have on disk, so the rules about who was in sync do
 // not apply. The new epoch is above every epoch that any copy has entered, so no older
 // primary can go on.
-func surely(old *volume.Entry, ch Change) (*volume.Entry, error) {
+func resolveUnsure(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	if old.Unsure == ch.Lost || ch.Sure == 0 {
 		return nil, fmt.Errorf("%w: volume %d: recent decisions may be lost, and the contents of its copies are not known yet (rule R3)", volume.ErrUnavailable, old.Volume)
 	}
 	next := ch.Next
 	next.Born, next.Sources, next.Unsure = old.Born, old.Sources, false
-	keepReplication(old, &next)
+	carryOverReplication(old, &next)
 	next.Epoch, next.Version, next.Compacted = max(old.Epoch, ch.Sure)+epochsAhead, old.Version+1, old.Compacted
 	next.InSync, next.Joining, next.Coding = sortHolders(next.InSync), sortHolders(next.Joining), sortCoding(next.Coding)
 	rewind := ch.Lost && ch.Rewind
@@ -79,7 +79,7 @@ func surely(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	if next.State == volume.StateNew || old.Adopted() && next.State == volume.StateOpen {
 		return nil, fmt.Errorf("%w: volume %d: state %q is not allowed after a recovery", volume.ErrBadRequest, old.Volume, next.State)
 	}
-	if err := wellFormed(&next); err != nil {
+	if err := checkEntry(&next); err != nil {
 		return nil, err
 	}
 	return &next, nil

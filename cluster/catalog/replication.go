@@ -54,24 +54,24 @@ func (c *Catalog) replicate(cmd Replicate) Result {
 		}
 	}
 	if len(cmd.Volumes) == 0 {
-		if err := c.wish(cmd); err != nil || cmd.Undo {
+		if err := c.setCollectionReplication(cmd); err != nil || cmd.Undo {
 			return Result{Err: err}
 		}
 	}
 	c.volumes = slices.Clone(c.volumes)
 	for i, e := range c.volumes {
 		if slices.Contains(cmd.Volumes, e.Volume) || len(cmd.Volumes) == 0 && e.Spec.Collection == cmd.Collection {
-			c.volumes[i] = replicated(e, cmd.Placement)
+			c.volumes[i] = withPlacement(e, cmd.Placement)
 		}
 	}
 	return Result{}
 }
 
-// wish sets what new volumes of a collection get, or ends that setting. It is idempotent,
+// setCollectionReplication sets what new volumes of a collection get, or ends that setting. It is idempotent,
 // because an operator's request may be repeated.
-func (c *Catalog) wish(cmd Replicate) error {
-	i, holds := c.findReplication(cmd.Collection)
-	if !holds && !cmd.Undo && len(c.replications) >= maxReplications {
+func (c *Catalog) setCollectionReplication(cmd Replicate) error {
+	i, exists := c.findReplication(cmd.Collection)
+	if !exists && !cmd.Undo && len(c.replications) >= maxReplications {
 		return fmt.Errorf("%w: %d collections already have their own replication, which is the limit", volume.ErrBadRequest, maxReplications)
 	}
 	var now []Replication
@@ -79,7 +79,7 @@ func (c *Catalog) wish(cmd Replicate) error {
 		now = []Replication{{cmd.Collection, cmd.Placement}}
 	}
 	end := i
-	if holds {
+	if exists {
 		end++
 	}
 	if c.replications = slices.Concat(c.replications[:i], now, c.replications[end:]); len(c.replications) == 0 {
@@ -88,9 +88,9 @@ func (c *Catalog) wish(cmd Replicate) error {
 	return nil
 }
 
-// replicated returns e with placement p. It does not change the holders; the leader does
+// withPlacement returns e with placement p. It does not change the holders; the leader does
 // that later. Moves to other nodes that are under way are reconsidered.
-func replicated(e *volume.Entry, p volume.Placement) *volume.Entry {
+func withPlacement(e *volume.Entry, p volume.Placement) *volume.Entry {
 	if e.Spec.Placement == p {
 		return e
 	}
@@ -100,14 +100,14 @@ func replicated(e *volume.Entry, p volume.Placement) *volume.Entry {
 		before = *e.Before
 	}
 	next.Spec.Placement, next.Super, next.Before = p, &super, &before
-	next.Leaving = sortHolders(slices.DeleteFunc(slices.Clone(e.Leaving), func(h volume.Holder) bool { return !holds(e.Joining, h.Node) }))
+	next.Leaving = sortHolders(slices.DeleteFunc(slices.Clone(e.Leaving), func(h volume.Holder) bool { return !hasNode(e.Joining, h.Node) }))
 	next.Version++
 	return &next
 }
 
-// keepReplication copies to next what only a Replicate may change. By clearing Before, next
+// carryOverReplication copies to next what only a Replicate may change. By clearing Before, next
 // may end a change that is under way.
-func keepReplication(old, next *volume.Entry) {
+func carryOverReplication(old, next *volume.Entry) {
 	next.Spec, next.Super = old.Spec, old.Super
 	if next.Before != nil {
 		next.Before = old.Before

@@ -11,7 +11,7 @@ import (
 // TakeOver creates the entries of volumes whose copies were made by a cluster that has lost
 // its masters' state (rule R26). It takes all of them or none.
 type TakeOver struct {
-	Volumes []Taken `json:"volumes,omitempty"`
+	Volumes []TakenVolume `json:"volumes,omitempty"`
 	// Clusters are the ids of the lost clusters, as far as volume servers still know them.
 	Clusters []string `json:"clusters,omitempty"`
 	// Above is the highest volume id that any node reports.
@@ -20,8 +20,8 @@ type TakeOver struct {
 	Born int64 `json:"born,omitempty"`
 }
 
-// Taken is one volume of a TakeOver.
-type Taken struct {
+// TakenVolume is one volume of a TakeOver.
+type TakenVolume struct {
 	// Entry is planned like that of an unsure volume (rule R3). Its Epoch is the newest that
 	// any copy has entered.
 	Entry  volume.Entry `json:"entry"`
@@ -37,8 +37,8 @@ type Inherited struct {
 	FirstKey volume.Key `json:"first_key"`
 }
 
-// Founding reports whether the cluster began with a takeover, before it gave out any key.
-func (i Inherited) Founding() bool { return i.FirstKey > 1 }
+// BeganWithTakeover reports whether the cluster began with a takeover, before it gave out any key.
+func (i Inherited) BeganWithTakeover() bool { return i.FirstKey > 1 }
 
 // Inherited returns what the catalog remembers of lost clusters.
 func (c *Catalog) Inherited() Inherited { return c.inherited }
@@ -52,8 +52,8 @@ const (
 	// end with an epoch that is epochsAhead higher. versionsPerJump leaves room for an
 	// operator who repeats a recovery many times before it ends.
 	versionsPerJump = versionsAhead << 8
-	// lastTaken is the highest epoch for which that version can be represented.
-	lastTaken = volume.Epoch(1) << 39
+	// maxTakeoverEpoch is the highest epoch for which that version can be represented.
+	maxTakeoverEpoch = volume.Epoch(1) << 39
 )
 
 func (c *Catalog) takeOver(cmd TakeOver) Result {
@@ -64,8 +64,8 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 			c.ceiling = max(c.ceiling, v.MaxKey+keysAhead)
 		}
 	}
-	if highest > LastAdopted {
-		return Result{Err: fmt.Errorf("%w: volume numbers above %d cannot be taken over", volume.ErrBadRequest, LastAdopted)}
+	if highest > MaxAdoptedID {
+		return Result{Err: fmt.Errorf("%w: volume numbers above %d cannot be taken over", volume.ErrBadRequest, MaxAdoptedID)}
 	}
 	c.ceiling, c.maxVolume = max(c.ceiling, keysAhead), max(c.maxVolume, highest+volumesAhead)
 	c.inherited.FirstKey = max(c.inherited.FirstKey, 1)
@@ -73,31 +73,31 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 		c.inherited.FirstKey = c.ceiling
 	}
 	c.inherited.Clusters = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.inherited.Clusters, cmd.Clusters))))
-	var made []*volume.Entry
+	var created []*volume.Entry
 	for i, v := range cmd.Volumes {
 		if i > 0 && v.Entry.Volume <= cmd.Volumes[i-1].Entry.Volume {
 			return Result{Err: fmt.Errorf("%w: the volumes to take over are out of order", volume.ErrBadRequest)}
 		}
-		e, err := c.taken(v, cmd.Born)
+		e, err := c.takenOverEntry(v, cmd.Born)
 		if err != nil {
 			return Result{Err: err}
 		}
-		made = append(made, e)
+		created = append(created, e)
 	}
-	c.volumes = slices.Concat(c.volumes, made)
+	c.volumes = slices.Concat(c.volumes, created)
 	slices.SortFunc(c.volumes, func(a, b *volume.Entry) int { return cmp.Compare(a.Volume, b.Volume) })
-	return Result{Entries: made}
+	return Result{Entries: created}
 }
 
-// taken returns the entry of one volume: an unsure entry that is settled at once. Masters may
+// takenOverEntry returns the entry of one volume: an unsure entry that is settled at once. Masters may
 // hold blocks with any key from FirstKey on. A volume that has such keys already counts as
 // adopted, so that it never gets new file ids (rule R1).
-func (c *Catalog) taken(v Taken, born int64) (*volume.Entry, error) {
+func (c *Catalog) takenOverEntry(v TakenVolume, born int64) (*volume.Entry, error) {
 	next := v.Entry
-	if _, there := c.find(next.Volume); there || c.Deleted(next.Volume) {
+	if _, exists := c.find(next.Volume); exists || c.Deleted(next.Volume) {
 		return nil, fmt.Errorf("%w: take over volume %d: this cluster has used the number itself (rule R26)", volume.ErrExists, next.Volume)
 	}
-	if next.Volume == 0 || next.Epoch > lastTaken {
+	if next.Volume == 0 || next.Epoch > maxTakeoverEpoch {
 		return nil, fmt.Errorf("%w: volume %d at epoch %d cannot be taken over", volume.ErrBadRequest, next.Volume, next.Epoch)
 	}
 	unsure := volume.Entry{Volume: next.Volume, Spec: next.Spec, Super: next.Super, Born: born, Unsure: true,
@@ -108,5 +108,5 @@ func (c *Catalog) taken(v Taken, born int64) (*volume.Entry, error) {
 			next.State = volume.StateFull
 		}
 	}
-	return surely(&unsure, Change{Next: next, Sure: max(next.Epoch, 1)})
+	return resolveUnsure(&unsure, Change{Next: next, Sure: max(next.Epoch, 1)})
 }

@@ -10,11 +10,11 @@ import (
 	"weedd/volume"
 )
 
-func taken(id volume.ID, epoch volume.Epoch, maxKey volume.Key) catalog.Taken {
-	return catalog.Taken{MaxKey: maxKey, Entry: volume.Entry{Volume: id, State: volume.StateOpen, Epoch: epoch, Primary: "a", InSync: holders("a1")}}
+func taken(id volume.ID, epoch volume.Epoch, maxKey volume.Key) catalog.TakenVolume {
+	return catalog.TakenVolume{MaxKey: maxKey, Entry: volume.Entry{Volume: id, State: volume.StateOpen, Epoch: epoch, Primary: "a", InSync: holders("a1")}}
 }
 
-func takeOver(volumes ...catalog.Taken) catalog.Command {
+func takeOver(volumes ...catalog.TakenVolume) catalog.Command {
 	return catalog.Command{TakeOver: &catalog.TakeOver{Volumes: volumes, Clusters: []string{"lost"}}}
 }
 
@@ -83,7 +83,7 @@ func TestATakeoverIsRefusedAsAWhole(t *testing.T) {
 	headless := taken(4, 1, 1)
 	headless.Entry.InSync = nil
 	for name, tt := range map[string]struct {
-		second catalog.Taken
+		second catalog.TakenVolume
 		err    error
 	}{
 		"a number in use":   {taken(2, 1, 1), volume.ErrExists},

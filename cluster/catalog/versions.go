@@ -6,21 +6,21 @@ import (
 	"weedd/volume"
 )
 
-// Later is a kind of command, or a field of one, that was added after protocol version 1.
+// Feature is a kind of command, or a field of one, that was added after protocol version 1.
 // Older masters stop when they read it, so it is proposed only once all masters know it.
-type Later struct {
+type Feature struct {
 	Name    string             // as JSON has it: "drain", "grow.born"
 	Version uint8              // the protocol version that introduced it
 	What    string             // what waits for it, for people: "draining a node"
-	In      func(Command) bool // reports whether a command has it
+	UsedBy  func(Command) bool // reports whether a command has it
 }
 
-// later lists all of them. Version 1 knows everything else; a test checks that against the
+// laterFeatures lists all of them. Version 1 knows everything else; a test checks that against the
 // names that version 1 had. cluster/DESIGN.md explains how to add something.
-var later = []Later{
-	{"change.changes.next.coding", 2, "erasure-coding volumes", someNext(func(e volume.Entry) bool { return e.Coding != nil })},
-	{"change.changes.next.form", 2, "choosing between copies and shards for a volume", someNext(func(e volume.Entry) bool { return e.Form != "" })},
-	{"change.changes.next.leaving", 2, "moving volumes to disks with more free space", someNext(func(e volume.Entry) bool { return len(e.Leaving) > 0 })},
+var laterFeatures = []Feature{
+	{"change.changes.next.coding", 2, "erasure-coding volumes", anyNextEntry(func(e volume.Entry) bool { return e.Coding != nil })},
+	{"change.changes.next.form", 2, "choosing between copies and shards for a volume", anyNextEntry(func(e volume.Entry) bool { return e.Form != "" })},
+	{"change.changes.next.leaving", 2, "moving volumes to disks with more free space", anyNextEntry(func(e volume.Entry) bool { return len(e.Leaving) > 0 })},
 	{"change.changes.rewrite", 3, "compacting volumes straight from their shards", func(c Command) bool {
 		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.Rewrite })
 	}},
@@ -28,15 +28,15 @@ var later = []Later{
 		return c.Change != nil && slices.ContainsFunc(c.Change.Changes, func(ch Change) bool { return ch.Rewind })
 	}},
 	{"replicate", 2, "changing how many copies volumes have", func(c Command) bool { return c.Replicate != nil }},
-	{"change.changes.next.super", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Super != nil })},
-	{"change.changes.next.before", 2, "changing how many copies volumes have", someNext(func(e volume.Entry) bool { return e.Before != nil })},
-	{"change.changes.next.fork", 3, "merging copies that differ after a host was restored", someNext(func(e volume.Entry) bool { return e.Fork != nil })},
+	{"change.changes.next.super", 2, "changing how many copies volumes have", anyNextEntry(func(e volume.Entry) bool { return e.Super != nil })},
+	{"change.changes.next.before", 2, "changing how many copies volumes have", anyNextEntry(func(e volume.Entry) bool { return e.Before != nil })},
+	{"change.changes.next.fork", 3, "merging copies that differ after a host was restored", anyNextEntry(func(e volume.Entry) bool { return e.Fork != nil })},
 	{"keys.above", 3, "skipping keys that a restored master has forgotten", func(c Command) bool { return c.Keys != nil && c.Keys.Above != 0 }},
 	{"take_over", 3, "taking over the volumes of a lost cluster", func(c Command) bool { return c.TakeOver != nil }},
 }
 
-// someNext returns a function that reports whether has holds for any entry in a Change.
-func someNext(has func(volume.Entry) bool) func(Command) bool {
+// anyNextEntry returns a function that reports whether has holds for any entry in a Change.
+func anyNextEntry(has func(volume.Entry) bool) func(Command) bool {
 	return func(cmd Command) bool {
 		return cmd.Change != nil && slices.ContainsFunc(cmd.Change.Changes, func(ch Change) bool { return has(ch.Next) })
 	}
@@ -45,20 +45,20 @@ func someNext(has func(volume.Entry) bool) func(Command) bool {
 // Version returns the lowest protocol version that knows all of cmd.
 func (cmd Command) Version() uint8 {
 	v := uint8(1)
-	for _, l := range later {
-		if l.Version > v && l.In(cmd) {
+	for _, l := range laterFeatures {
+		if l.Version > v && l.UsedBy(cmd) {
 			v = l.Version
 		}
 	}
 	return v
 }
 
-// Waiting lists the features that cannot be used yet, each once. allows returns an error
+// BlockedFeatures lists the features that cannot be used yet, each once. allows returns an error
 // for a version that cannot be used.
-func Waiting(allows func(version uint8) error) (waits []Later) {
-	for _, l := range later {
-		told := slices.ContainsFunc(waits, func(w Later) bool { return w.What == l.What })
-		if !told && allows(l.Version) != nil {
+func BlockedFeatures(allows func(version uint8) error) (waits []Feature) {
+	for _, l := range laterFeatures {
+		listed := slices.ContainsFunc(waits, func(w Feature) bool { return w.What == l.What })
+		if !listed && allows(l.Version) != nil {
 			waits = append(waits, l)
 		}
 	}

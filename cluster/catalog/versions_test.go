@@ -47,7 +47,7 @@ func version1(t testing.TB) []string {
 func TestWhatCameLaterIsListedWithItsVersion(t *testing.T) {
 	known, listed := version1(t), catalog.Listed()
 	for _, name := range names("", reflect.TypeFor[catalog.Command]()) {
-		i := slices.IndexFunc(listed, func(l catalog.Later) bool { return strings.HasPrefix(name+".", l.Name+".") })
+		i := slices.IndexFunc(listed, func(l catalog.Feature) bool { return strings.HasPrefix(name+".", l.Name+".") })
 		if !slices.Contains(known, name) && i < 0 {
 			t.Errorf("%s is not in the table of what came after version 1: masters of that version stop at it", name)
 		}
@@ -167,8 +167,8 @@ func namesIn(v any, prefix string) (out []string) {
 // This test takes drains for a new command and forgetting for a new field.
 func TestWhatIsNewMarksTheCatalog(t *testing.T) {
 	catalog.Pretend(t,
-		catalog.Later{Name: "drain", Version: cluster.ProtocolVersion, What: "draining", In: func(c catalog.Command) bool { return c.Drain != nil }},
-		catalog.Later{Name: "delete.forget", Version: cluster.ProtocolVersion + 1, What: "forgetting", In: func(c catalog.Command) bool { return c.Delete != nil && c.Delete.Forget }})
+		catalog.Feature{Name: "drain", Version: cluster.ProtocolVersion, What: "draining", UsedBy: func(c catalog.Command) bool { return c.Drain != nil }},
+		catalog.Feature{Name: "delete.forget", Version: cluster.ProtocolVersion + 1, What: "forgetting", UsedBy: func(c catalog.Command) bool { return c.Delete != nil && c.Delete.Forget }})
 	forget := catalog.Command{Delete: &catalog.Delete{Forget: true}}
 	drain := catalog.Command{Drain: &catalog.Drain{Node: "a"}}
 	for cmd, want := range map[*catalog.Command]uint8{&drain: cluster.ProtocolVersion, &forget: cluster.ProtocolVersion + 1,
@@ -177,7 +177,7 @@ func TestWhatIsNewMarksTheCatalog(t *testing.T) {
 			t.Errorf("%s is of version %d, not %d", cmd.Encode(), got, want)
 		}
 	}
-	waits := catalog.Waiting(func(version uint8) error {
+	waits := catalog.BlockedFeatures(func(version uint8) error {
 		if version > cluster.ProtocolVersion {
 			return &cluster.UpgradeError{Version: version, Masters: []string{"m1"}}
 		}

@@ -20,17 +20,17 @@ import (
 )
 
 const (
-	// enough is how many clocks it takes to outvote one.
-	enough = 3
-	// alike is by how much two clocks may differ and still agree.
-	alike = 10 * time.Second
-	// exact is the precision of a reading. A host whose clock is this close to the masters'
+	// minClocks is how many clocks it takes to outvote one.
+	minClocks = 3
+	// maxDisagreement is by how much two clocks may differ and still agree.
+	maxDisagreement = 10 * time.Second
+	// precision is the precision of a reading. A host whose clock is this close to the masters'
 	// time uses its own, which is steadier.
-	exact = time.Second
+	precision = time.Second
 )
 
-// unset is a time before any that a working clock shows. Hosts without a battery start in 1970.
-var unset = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+// earliestValid is a time before any that a working clock shows. Hosts without a battery start in 1970.
+var earliestValid = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Reading is what a node tells others of the time, in ns since 1970.
 type Reading struct {
@@ -47,10 +47,10 @@ type Clock struct {
 
 // setting is the outcome of Set. It is never changed.
 type setting struct {
-	at     time.Time // the host's clock, with its monotonic reading
-	time   time.Time // the masters' time then
-	agreed bool      // see Reading.Agreed
-	off    map[cluster.NodeID]time.Duration
+	at      time.Time // the host's clock, with its monotonic reading
+	time    time.Time // the masters' time then
+	agreed  bool      // see Reading.Agreed
+	offsets map[cluster.NodeID]time.Duration
 }
 
 // New returns a Clock that shows the host's time until it is set. host is for tests, and
@@ -74,106 +74,106 @@ func (c *Clock) Host() time.Time {
 func (c *Clock) Now() time.Time {
 	s := c.set.Load()
 	if c.host != nil {
-		return s.when(c.host())
+		return s.timeAt(c.host())
 	}
 	return s.time.Add(time.Since(s.at)) // reads one clock of the kernel; time.Now reads two
 }
 
-func (s *setting) when(host time.Time) time.Time { return s.time.Add(host.Sub(s.at)) }
+func (s *setting) timeAt(host time.Time) time.Time { return s.time.Add(host.Sub(s.at)) }
 
 // Agreed reports whether at least two clocks have confirmed the time since the start.
 func (c *Clock) Agreed() bool { return c.set.Load().agreed }
 
 // Off returns by how much the clock of a master was ahead at the last Set; 0 if that is not
 // known.
-func (c *Clock) Off(node cluster.NodeID) time.Duration { return c.set.Load().off[node] }
+func (c *Clock) Off(node cluster.NodeID) time.Duration { return c.set.Load().offsets[node] }
 
 // Read returns what other nodes are told.
 func (c *Clock) Read() Reading {
 	s, now := c.set.Load(), c.Host()
 	r := Reading{Now: now.UnixNano()}
 	if s.agreed {
-		r.Agreed = s.when(now).UnixNano()
+		r.Agreed = s.timeAt(now).UnixNano()
 	}
 	return r
 }
 
-// Ask reads the time of another node.
-type Ask func(context.Context, cluster.Node) (Reading, error)
+// ReadFunc reads the time of another node.
+type ReadFunc func(context.Context, cluster.Node) (Reading, error)
 
 // Set reads the clocks of the masters among members, and of other hosts if these are too few,
 // and sets c by them. self is this node. It returns within a second.
-func (c *Clock) Set(ctx context.Context, self cluster.NodeID, members []cluster.Node, ask Ask) {
-	ctx, cancel := context.WithTimeout(ctx, exact)
+func (c *Clock) Set(ctx context.Context, self cluster.NodeID, members []cluster.Node, read ReadFunc) {
+	ctx, cancel := context.WithTimeout(ctx, precision)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	heard := map[cluster.NodeID]answer{}
-	asked := witnesses(members)
+	readings := map[cluster.NodeID]timedReading{}
+	asked := referenceNodes(members)
 	for _, n := range asked {
 		if n.ID == self {
 			continue
 		}
 		all.Go(func() {
 			began := c.Host()
-			r, err := ask(ctx, n)
-			if took := c.Host().Sub(began); err == nil && took.Abs() <= exact {
+			r, err := read(ctx, n)
+			if took := c.Host().Sub(began); err == nil && took.Abs() <= precision {
 				mu.Lock()
 				defer mu.Unlock()
-				heard[n.ID] = answer{r, began.Add(took / 2)}
+				readings[n.ID] = timedReading{r, began.Add(took / 2)}
 			}
 		})
 	}
 	all.Wait()
 	now := c.Host()
-	if len(heard) < enough || slices.ContainsFunc(asked, func(n cluster.Node) bool { return n.ID == self }) {
-		heard[self] = answer{Reading{Now: now.UnixNano()}, now}
+	if len(readings) < minClocks || slices.ContainsFunc(asked, func(n cluster.Node) bool { return n.ID == self }) {
+		readings[self] = timedReading{Reading{Now: now.UnixNano()}, now}
 	}
-	c.set.Store(c.set.Load().next(now, heard))
+	c.set.Store(c.set.Load().next(now, readings))
 }
 
-// answer is a Reading, and when it was taken by this host's clock.
-type answer struct {
+// timedReading is a Reading, and when it was taken by this host's clock.
+type timedReading struct {
 	Reading
 	at time.Time
 }
 
 // next returns the setting that follows s at the time now of this host.
-func (s *setting) next(now time.Time, heard map[cluster.NodeID]answer) *setting {
-	next := &setting{at: now, time: s.when(now), agreed: s.agreed, off: map[cluster.NodeID]time.Duration{}}
+func (s *setting) next(now time.Time, readings map[cluster.NodeID]timedReading) *setting {
+	next := &setting{at: now, time: s.timeAt(now), agreed: s.agreed, offsets: map[cluster.NodeID]time.Duration{}}
 	shown := map[cluster.NodeID]time.Time{}
-	for id, a := range heard {
+	for id, a := range readings {
 		shown[id] = time.Unix(0, a.Now).Add(now.Sub(a.at))
 		if !next.agreed && a.Agreed != 0 {
 			next.time, next.agreed = time.Unix(0, a.Agreed).Add(now.Sub(a.at)), true
 		}
 	}
-	clocks := slices.DeleteFunc(slices.SortedFunc(maps.Values(shown), time.Time.Compare), unset.After)
+	clocks := slices.DeleteFunc(slices.SortedFunc(maps.Values(shown), time.Time.Compare), earliestValid.After)
 	own := now.Round(0)
-	near := slices.IndexFunc(clocks, func(t time.Time) bool { return t.Sub(next.time).Abs() <= alike })
+	near := slices.IndexFunc(clocks, func(t time.Time) bool { return t.Sub(next.time).Abs() <= maxDisagreement })
 	switch n := len(clocks); {
-	case n >= enough || n == 2 && clocks[1].Sub(clocks[0]) <= alike:
+	case n >= minClocks || n == 2 && clocks[1].Sub(clocks[0]) <= maxDisagreement:
 		next.time, next.agreed = clocks[(n-1)/2], true
 	case next.agreed && near >= 0:
 		next.time = clocks[near]
 	case next.agreed: // no clock confirms it, and none has the others' support
-	case own.Before(unset) && n > 0:
+	case own.Before(earliestValid) && n > 0:
 		next.time = clocks[0]
 	default: // nobody can tell which is right, so each host goes by its own
 		next.time = own
 	}
-	if next.time.Sub(own).Abs() < exact {
+	if next.time.Sub(own).Abs() < precision {
 		next.time = own
 	}
 	for id, t := range shown {
-		next.off[id] = t.Sub(next.time)
+		next.offsets[id] = t.Sub(next.time)
 	}
 	return next
 }
 
-// witnesses returns the nodes whose clocks count: the masters that are alive and, while these
+// referenceNodes returns the nodes whose clocks count: the masters that are alive and, while these
 // are too few, other nodes, from other hosts if possible. All nodes choose the same.
-func witnesses(members []cluster.Node) (chosen []cluster.Node) {
+func referenceNodes(members []cluster.Node) (chosen []cluster.Node) {
 	var others []cluster.Node
 	for _, n := range members {
 		switch {
@@ -188,7 +188,7 @@ func witnesses(members []cluster.Node) (chosen []cluster.Node) {
 	elsewhere := func(n cluster.Node) bool {
 		return !slices.ContainsFunc(chosen, func(c cluster.Node) bool { return hostOf(c) == hostOf(n) })
 	}
-	for len(chosen) < enough && len(others) > 0 {
+	for len(chosen) < minClocks && len(others) > 0 {
 		i := max(slices.IndexFunc(others, elsewhere), 0)
 		chosen = append(chosen, others[i])
 		others = slices.Delete(others, i, i+1)

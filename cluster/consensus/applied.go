@@ -21,14 +21,14 @@ type applied struct {
 	changed cluster.Signal
 }
 
-// counted is an fsm that keeps applied up to date.
-type counted struct {
+// countingFSM is an fsm that keeps applied up to date.
+type countingFSM struct {
 	fsm
 	applied *applied
 	took    prometheus.Observer
 }
 
-func (c counted) Apply(l *raft.Log) any {
+func (c countingFSM) Apply(l *raft.Log) any {
 	began := time.Now()
 	result := c.fsm.Apply(l)
 	c.took.Observe(time.Since(began).Seconds())
@@ -66,7 +66,7 @@ func (g *Group) Led() time.Time {
 	times := []time.Time{time.Now()} // this node's own vote
 	for _, m := range g.Members() {
 		if m.Voter && m.RaftID != g.raftID {
-			times = append(times, g.transport.progress.of(m.RaftID).follows)
+			times = append(times, g.transport.progress.of(m.RaftID).followedAt)
 		}
 	}
 	slices.SortFunc(times, func(a, b time.Time) int { return b.Compare(a) })

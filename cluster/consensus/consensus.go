@@ -93,8 +93,8 @@ type Options struct {
 	Election          time.Duration // bounds one vote, likewise; 1 s
 	Lease             time.Duration // a leader steps down when it reaches no majority for this long, or up to Election if responses were late before; as Heartbeat, and never more
 	CheckEvery        time.Duration // the watchdog's interval; 0.5 s
-	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentRest; 1.5 s
-	SilentRest        time.Duration // 1 min
+	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentCooldown; 1.5 s
+	SilentCooldown    time.Duration // 1 min
 	StuckAfter        time.Duration // 10 s
 	SnapshotEvery     time.Duration // how often to look whether a snapshot is due; 2 min
 	SnapshotThreshold uint64        // commands since the last one that make it due; 8192
@@ -124,7 +124,7 @@ func (o Options) withDefaults() Options {
 	set(&o.Lease, o.Heartbeat)
 	set(&o.CheckEvery, 500*time.Millisecond)
 	set(&o.SilentAfter, 1500*time.Millisecond)
-	set(&o.SilentRest, time.Minute)
+	set(&o.SilentCooldown, time.Minute)
 	set(&o.StuckAfter, 10*time.Second)
 	set(&o.SnapshotEvery, 2*time.Minute)
 	if o.SnapshotThreshold == 0 {
@@ -164,12 +164,12 @@ type Group struct {
 
 	dir        string      // the directory in use
 	damagedDir string      // the damaged directory next to it, "" for none
-	trouble    error       // what is wrong with the directory that this member had before
-	taken      atomic.Bool // the other masters have admitted it as a new member
+	stateErr   error       // what is wrong with the directory that this member had before
+	readmitted atomic.Bool // the other masters have admitted it as a new member
 
 	raft        *raft.Raft
 	started     chan struct{} // closed once raft is set; its goroutines begin earlier
-	memory      *memory
+	stores      *guardedStores
 	transport   *transport
 	closeStores func() error
 	logs        *logSink
@@ -209,34 +209,34 @@ func Open(o Options) (_ *Group, err error) {
 	logger := g.logs.logger()
 	stores := o.Stores
 	if g.closeStores = func() error { return nil }; stores == nil {
-		if stores, g.closeStores, err = g.openMemory(logger); err != nil {
+		if stores, g.closeStores, err = g.openState(logger); err != nil {
 			return nil, err
 		}
 	}
 	undo = append(undo, g.closeStores)
 	g.raftID = stores.RaftID
-	if err = undoFounding(stores); err != nil {
+	if err = undoPartialBootstrap(stores); err != nil {
 		return nil, fmt.Errorf("look for raft state in %s: %w", o.Dir, err)
 	}
 	if g.hadState, err = raft.HasExistingState(stores.Logs, stores.Stable, stores.Snapshots); err != nil {
 		return nil, fmt.Errorf("look for raft state in %s: %w", o.Dir, err)
 	}
 	g.transport = newTransport(g, logger)
-	undo = append(undo, g.transport.shut)
+	undo = append(undo, g.transport.closeAll)
 	if err := g.start(stores, logger); err != nil {
 		return nil, err
 	}
 	return g, nil
 }
 
-// openMemory opens the directory of this member. If that is damaged, the member starts empty in a
+// openState opens the directory of this member. If that is damaged, the member starts empty in a
 // directory next to it, until the other masters have admitted it. If the disk returns errors, this
 // node has neither a directory nor a seat.
-func (g *Group) openMemory(logger hclog.Logger) (_ *Stores, shut func() error, err error) {
-	if err := takePlace(g.dir); err != nil {
+func (g *Group) openState(logger hclog.Logger) (_ *Stores, shut func() error, err error) {
+	if err := promoteNewDir(g.dir); err != nil {
 		return nil, nil, fmt.Errorf("open raft directory: %w", err)
 	}
-	err = checkMemory(g.dir)
+	err = checkState(g.dir)
 	switch {
 	case err == nil:
 		if err := os.RemoveAll(g.dir + newSuffix); err != nil {
@@ -245,22 +245,22 @@ func (g *Group) openMemory(logger hclog.Logger) (_ *Stores, shut func() error, e
 	case errors.Is(err, errInUse):
 		return nil, nil, err
 	case isDamage(err):
-		g.trouble = fmt.Errorf("its raft state is damaged (%w): it will rejoin the other masters as a new member once they have a leader; "+
+		g.stateErr = fmt.Errorf("its raft state is damaged (%w): it will rejoin the other masters as a new member once they have a leader; "+
 			"if they cannot elect one, see weedd recover", err)
 		g.damagedDir, g.dir = g.dir, g.dir+newSuffix
-		if err := checkMemory(g.dir); isDamage(err) {
+		if err := checkState(g.dir); isDamage(err) {
 			if err := os.RemoveAll(g.dir); err != nil {
 				return nil, nil, fmt.Errorf("open raft directory: %w", err)
 			}
 		}
 	default:
-		g.trouble = fmt.Errorf("its raft state cannot be read (%w): it cannot act as a master; "+
+		g.stateErr = fmt.Errorf("its raft state cannot be read (%w): it cannot act as a master; "+
 			"replace the disk, and see weedd recover if no other master is left", err)
 	}
-	if g.trouble != nil {
-		g.log.Error("this master has no usable raft state", "dir", g.opt.Dir, "err", g.trouble)
+	if g.stateErr != nil {
+		g.log.Error("this master has no usable raft state", "dir", g.opt.Dir, "err", g.stateErr)
 	}
-	if g.trouble != nil && g.damagedDir == "" {
+	if g.stateErr != nil && g.damagedDir == "" {
 		none := raft.NewInmemStore()
 		return &Stores{Logs: none, Stable: none, Snapshots: raft.NewInmemSnapshotStore()}, func() error { return nil }, nil
 	}
@@ -281,7 +281,7 @@ func openStores(dir string, logger hclog.Logger) (_ *Stores, shut func() error, 
 			bolt.Close()
 		}
 	}()
-	reserve(filepath.Join(dir, "raft.db"))
+	preallocate(filepath.Join(dir, "raft.db"))
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, logger)
 	if err != nil {
 		return nil, nil, fmt.Errorf("open snapshots in %s: %w", dir, err)
@@ -304,17 +304,17 @@ func (g *Group) replaceDamaged() {
 		g.log.Error("this master's damaged raft state could not be set aside", "err", err)
 		return
 	}
-	g.taken.Store(true)
+	g.readmitted.Store(true)
 	g.log.Warn("this master has rejoined as a new member; its damaged raft state was set aside", "aside", aside)
 }
 
 // Trouble says why this master cannot continue as the member it was. It is nil if it can, or if it
 // was admitted as a new member.
 func (g *Group) Trouble() error {
-	if g.taken.Load() {
+	if g.readmitted.Load() {
 		return nil
 	}
-	return g.trouble
+	return g.stateErr
 }
 
 // Dir is the directory with this member's durable state, "" for none.
@@ -326,9 +326,9 @@ func (g *Group) Dir() string {
 }
 
 func (g *Group) start(stores *Stores, logger hclog.Logger) error {
-	g.memory = newMemory(stores, g.logs, g.metrics.write)
-	g.memory.truncating = g.checkTruncation
-	logs, err := raft.NewLogCache(512, g.memory)
+	g.stores = newGuardedStores(stores, g.logs, g.metrics.write)
+	g.stores.truncating = g.checkTruncation
+	logs, err := raft.NewLogCache(512, g.stores)
 	if err != nil {
 		return fmt.Errorf("open raft log: %w", err)
 	}
@@ -345,15 +345,15 @@ func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	conf.NotifyCh = notify
 	conf.Logger = logger
 	conf.NoLegacyTelemetry = true
-	machine := counted{fsm{g.opt.Machine, sync.OnceFunc(g.replaceDamaged)}, &g.applied, g.metrics.apply}
-	g.raft, err = raft.NewRaft(conf, machine, logs, g.memory, stores.Snapshots, g.transport)
+	machine := countingFSM{fsm{g.opt.Machine, sync.OnceFunc(g.replaceDamaged)}, &g.applied, g.metrics.apply}
+	g.raft, err = raft.NewRaft(conf, machine, logs, g.stores, stores.Snapshots, g.transport)
 	if err != nil {
 		return fmt.Errorf("start raft in %s: %w", g.opt.Dir, err)
 	}
 	close(g.started)
-	g.wg.Go(func() { g.follow(notify) })
-	g.wg.Go(func() { g.lead(g.ctx, g.watch) })
-	g.wg.Go(g.bePatient)
+	g.wg.Go(func() { g.trackLeadership(notify) })
+	g.wg.Go(func() { g.lead(g.ctx, g.runWatchdog) })
+	g.wg.Go(g.adaptHeartbeatTimeout)
 	return nil
 }
 
@@ -385,7 +385,7 @@ const (
 // what it has promised. So the name in the log's database takes precedence, and a new name is
 // written there first.
 func loadRaftID(dir string, stable raft.StableStore) (string, error) {
-	inFile, err := readName(dir)
+	inFile, err := readRaftIDFile(dir)
 	if err != nil {
 		return "", err
 	}
@@ -407,8 +407,8 @@ func loadRaftID(dir string, stable raft.StableStore) (string, error) {
 	return id, nil
 }
 
-// readName returns the name in the file, "" for none.
-func readName(dir string) (string, error) {
+// readRaftIDFile returns the name in the file, "" for none.
+func readRaftIDFile(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, idFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return "", fmt.Errorf("read raft id: %w", err)
@@ -446,10 +446,10 @@ func (g *Group) Bootstrap(members []Member) error {
 	return nil
 }
 
-// undoFounding removes what a crash during Bootstrap leaves behind. Raft writes term 1 first, then
+// undoPartialBootstrap removes what a crash during Bootstrap leaves behind. Raft writes term 1 first, then
 // the members, and refuses to bootstrap a store that has a term. That is safe, because nobody
 // votes in term 1: the first election is for term 2.
-func undoFounding(s *Stores) error {
+func undoPartialBootstrap(s *Stores) error {
 	last, err := s.Logs.LastIndex()
 	if err != nil || last > 0 {
 		return err
@@ -478,9 +478,9 @@ func (g *Group) Close() error {
 	// first.
 	waitFor(&g.pending, 500*time.Millisecond)
 	g.cancel()
-	g.logs.hush()
+	g.logs.silence()
 	// Without connections nothing waits for the network, and raft can stop.
-	g.transport.shut()
+	g.transport.closeAll()
 	stopped := make(chan error, 1)
 	go func() { stopped <- g.raft.Shutdown().Error() }()
 	select {
@@ -505,8 +505,8 @@ func waitFor(wg *sync.WaitGroup, atMost time.Duration) {
 	}
 }
 
-// enter counts a proposal as under way, unless the Group is closed.
-func (g *Group) enter() error {
+// beginProposal counts a proposal as under way, unless the Group is closed.
+func (g *Group) beginProposal() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -518,12 +518,12 @@ func (g *Group) enter() error {
 
 // fsm is raft's view of the Machine.
 type fsm struct {
-	machine Machine
-	heard   func() // called before each committed command or snapshot is applied
+	machine     Machine
+	beforeApply func() // called before each committed command or snapshot is applied
 }
 
 func (f fsm) Apply(l *raft.Log) any {
-	f.heard()
+	f.beforeApply()
 	if len(l.Data) == 0 {
 		return nil
 	}
@@ -533,7 +533,7 @@ func (f fsm) Apply(l *raft.Log) any {
 func (f fsm) Snapshot() (raft.FSMSnapshot, error) { return fsmSnapshot{f.machine.Snapshot()}, nil }
 
 func (f fsm) Restore(r io.ReadCloser) error {
-	f.heard()
+	f.beforeApply()
 	return errors.Join(f.machine.Restore(r), r.Close())
 }
 

@@ -47,8 +47,8 @@ func setAside(dir string) (aside string, err error) {
 	return aside, nil
 }
 
-// takePlace renames the new directory of a member to dir once the damaged one is gone.
-func takePlace(dir string) error {
+// promoteNewDir renames the new directory of a member to dir once the damaged one is gone.
+func promoteNewDir(dir string) error {
 	_, err := os.Stat(dir)
 	_, newErr := os.Stat(dir + newSuffix)
 	if !errors.Is(err, os.ErrNotExist) || newErr != nil {
@@ -57,15 +57,15 @@ func takePlace(dir string) error {
 	return errors.Join(os.Rename(dir+newSuffix, dir), syncDir(filepath.Dir(dir)))
 }
 
-// checkMemory checks that the durable state of a member is there and intact. The directory of a
+// checkState checks that the durable state of a member is there and intact. The directory of a
 // node that was never a member counts as intact. The error is a *damagedError if something is
 // lost.
-func checkMemory(dir string) error {
+func checkState(dir string) error {
 	index, err := checkSnapshots(dir)
 	if err != nil {
 		return err
 	}
-	name, err := readName(dir)
+	name, err := readRaftIDFile(dir)
 	if err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func checkMemory(dir string) error {
 		return err
 	}
 	defer file.Close()
-	m := memoryCheck{last: index}
-	if err := errors.Join(file.read(m.take), m.bad); err != nil {
+	m := stateCheck{last: index}
+	if err := errors.Join(file.read(m.visit), m.damage); err != nil {
 		return err
 	}
 	switch {
@@ -92,26 +92,26 @@ func checkMemory(dir string) error {
 	return nil
 }
 
-// memoryCheck collects what raft.db contains.
-type memoryCheck struct {
+// stateCheck collects what raft.db contains.
+type stateCheck struct {
 	last     uint64 // no entry is missing up to this index; at first, the end of the newest snapshot
 	entries  bool
 	hasVoted bool // or seen a term
 	id       string
-	bad      error
+	damage   error
 }
 
-func (m *memoryCheck) empty() bool { return !m.entries && !m.hasVoted }
+func (m *stateCheck) empty() bool { return !m.entries && !m.hasVoted }
 
-func (m *memoryCheck) take(bucket string, key, value []byte) error {
+func (m *stateCheck) visit(bucket string, key, value []byte) error {
 	if bucket == "logs" {
 		log, err := decodeEntry(key, value)
 		switch {
-		case m.bad != nil:
+		case m.damage != nil:
 		case err != nil:
-			m.bad = damaged("raft.db: entry %x: %v", key, err)
+			m.damage = damaged("raft.db: entry %x: %v", key, err)
 		case log.Index > m.last+1:
-			m.bad = damaged("raft.db: entries %d to %d are missing", m.last+1, log.Index-1)
+			m.damage = damaged("raft.db: entries %d to %d are missing", m.last+1, log.Index-1)
 		}
 		// Entries that a snapshot covers may be missing: after a snapshot from the leader, raft
 		// continues behind it and keeps the entries that it had before.
@@ -124,7 +124,7 @@ func (m *memoryCheck) take(bucket string, key, value []byte) error {
 	case idKey:
 		m.id = string(value)
 	default:
-		m.bad = damaged("raft.db: unexpected key %q in bucket %q", key, bucket)
+		m.damage = damaged("raft.db: unexpected key %q in bucket %q", key, bucket)
 	}
 	return nil
 }

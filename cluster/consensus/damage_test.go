@@ -80,7 +80,7 @@ func TestAMemberThatWasSentASnapshotIsWhole(t *testing.T) {
 		}
 		for range 2 {
 			away.stop()
-			if err := checkMemory(away.opt.Dir); err != nil {
+			if err := checkState(away.opt.Dir); err != nil {
 				t.Errorf("a healthy member: %v", err)
 			}
 			away.start()
@@ -161,7 +161,7 @@ func TestWhatIsDamagedRaftState(t *testing.T) {
 			if err := tt.damage(dir); err != nil {
 				t.Fatal(err)
 			}
-			if err := checkMemory(dir); tt.whole && err != nil || !tt.whole && !isDamage(err) {
+			if err := checkState(dir); tt.whole && err != nil || !tt.whole && !isDamage(err) {
 				t.Error(err)
 			}
 		})
@@ -232,7 +232,7 @@ func TestAWrongByteIsDamageOrDoesNoHarm(t *testing.T) {
 		if err := os.WriteFile(dir+"/raft.db", b, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := checkMemory(dir)
+		err := checkState(dir)
 		if err != nil && !isDamage(err) {
 			t.Fatalf("byte %d: %v", at, err)
 		}

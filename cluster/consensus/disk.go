@@ -50,21 +50,21 @@ func syncDir(path string) error {
 	return nil
 }
 
-// reserved is the size that raft.db has from the start. It is enough for thousands of decisions,
+// preallocatedSize is the size that raft.db has from the start. It is enough for thousands of decisions,
 // so that masters can elect and decide while the disk is otherwise full: freeing space may need a
 // decision.
-const reserved = 8 << 20
+const preallocatedSize = 8 << 20
 
-// reserve allocates that space. Errors are ignored: some file systems cannot do it, and a full one
+// preallocate allocates that space. Errors are ignored: some file systems cannot do it, and a full one
 // has no space left.
-func reserve(path string) {
+func preallocate(path string) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return
 	}
 	defer f.Close()
 	var s unix.Stat_t
-	if unix.Fstat(int(f.Fd()), &s) == nil && s.Blocks*512 < max(s.Size, reserved) {
-		_ = unix.Fallocate(int(f.Fd()), 0, 0, max(s.Size, reserved))
+	if unix.Fstat(int(f.Fd()), &s) == nil && s.Blocks*512 < max(s.Size, preallocatedSize) {
+		_ = unix.Fallocate(int(f.Fd()), 0, 0, max(s.Size, preallocatedSize))
 	}
 }

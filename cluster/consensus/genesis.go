@@ -53,8 +53,8 @@ type Promiser interface {
 	Promise(ctx context.Context, node cluster.Node, p Proposal) error
 }
 
-// Seat is the part of a Group that Genesis needs.
-type Seat interface {
+// RaftMember is the part of a Group that Genesis needs.
+type RaftMember interface {
 	RaftID() string
 	HasState() bool
 	Bootstrap([]Member) error
@@ -64,7 +64,7 @@ type Seat interface {
 // GenesisOptions configure a Genesis.
 type GenesisOptions struct {
 	Dir    string // of the raft group; the promise is kept in genesis.json
-	Seat   Seat
+	Seat   RaftMember
 	Self   cluster.NodeID
 	Addr   string // this node's internal address
 	Expect int    // how many masters found the cluster
@@ -113,7 +113,7 @@ type Genesis struct {
 	mu      iolock.Mutex             // held while promise changes, and while bootstrapping
 	promise atomic.Pointer[Proposal] // same as in the file; nil for none
 
-	said         atomic.Pointer[string] // what Genesis waits for
+	waitsFor     atomic.Pointer[string] // what Genesis waits for
 	began        time.Time              // used only by Run, like the fields below
 	lastConfirm  time.Time
 	missingSince time.Time // since when gossip lacks the proposer; zero while it is alive
@@ -203,22 +203,22 @@ func (g *Genesis) Promise(p Proposal) error {
 	me := Founder{g.opt.Self, g.opt.Seat.RaftID(), g.opt.Addr}
 	switch {
 	case p.Proposer == me.Node && !slices.ContainsFunc(p.Founders, func(f Founder) bool { return f.RaftID == me.RaftID }):
-		return g.refusal("no proposal from before its raft directory was lost")
+		return g.errBound("no proposal from before its raft directory was lost")
 	case have == nil && g.opt.Seat.HasState():
 		return fmt.Errorf("promise: %w: node %s has raft state already", volume.ErrUnavailable, g.opt.Self)
 	case have == nil && p.Proposer == g.opt.Self:
-		return g.refusal("no proposal, although it is named as the proposer")
+		return g.errBound("no proposal, although it is named as the proposer")
 	case have != nil && have.ClusterID == p.ClusterID && have.Proposer == p.Proposer && have.Round > p.Round:
 		return fmt.Errorf("promise: %w: got round %d, but round %d is already promised", volume.ErrStale, p.Round, have.Round)
 	case have != nil && !g.mayReplace(*have, p):
-		return g.refusal("cluster " + have.ClusterID + " of node " + string(have.Proposer))
+		return g.errBound("cluster " + have.ClusterID + " of node " + string(have.Proposer))
 	case !p.admits(g.opt.DirCluster):
-		return g.refusal("cluster " + g.opt.DirCluster + ", according to its data directory")
+		return g.errBound("cluster " + g.opt.DirCluster + ", according to its data directory")
 	}
 	if len(p.Founders) != g.opt.Expect || !slices.Contains(p.Founders, me) {
 		return fmt.Errorf("promise: %w: node %s expects %d masters and is %v", volume.ErrBadRequest, g.opt.Self, g.opt.Expect, me)
 	}
-	if foreign(nodes, g.opt.Self, p, g.ClusterID()) != "" || p.revived(nodes) != "" {
+	if otherClusterID(nodes, g.opt.Self, p, g.ClusterID()) != "" || p.revivedCluster(nodes) != "" {
 		return fmt.Errorf("promise: %w: node %s sees a cluster", volume.ErrUnavailable, g.opt.Self)
 	}
 	if err := g.recordLocked(&p); err != nil {
@@ -240,7 +240,7 @@ func (g *Genesis) mayReplace(have, p Proposal) bool {
 	return have.Proposer == g.opt.Self && (p.Proposer < g.opt.Self || slices.Contains(p.Replaces, have.ClusterID))
 }
 
-func (g *Genesis) refusal(held string) error {
+func (g *Genesis) errBound(held string) error {
 	return fmt.Errorf("promise: %w: node %s is bound to %s", volume.ErrExists, g.opt.Self, held)
 }
 
@@ -260,7 +260,7 @@ func (g *Genesis) Run(ctx context.Context) error {
 			return nil
 		}
 		if err := g.step(ctx, nodes); err != nil { // the disk may have space later
-			g.say(slog.LevelWarn, "cannot write to disk: "+err.Error())
+			g.logWait(slog.LevelWarn, "cannot write to disk: "+err.Error())
 		}
 		if g.opt.Seat.HasState() {
 			return nil
@@ -280,34 +280,34 @@ func (g *Genesis) step(ctx context.Context, nodes []cluster.Node) error {
 	have := g.promise.Load()
 	switch {
 	case have == nil:
-		return g.begin(nodes)
+		return g.proposeIfFirst(nodes)
 	case have.Proposer != g.opt.Self:
-		return g.confirm(ctx, nodes, *have)
+		return g.confirmPromise(ctx, nodes, *have)
 	default:
-		return g.pursue(ctx, nodes, *have)
+		return g.advanceProposal(ctx, nodes, *have)
 	}
 }
 
 // Waits says what this node waits for, in the words of the log; "" for nothing yet.
 func (g *Genesis) Waits() string {
-	if g == nil || g.said.Load() == nil {
+	if g == nil || g.waitsFor.Load() == nil {
 		return ""
 	}
-	return *g.said.Load()
+	return *g.waitsFor.Load()
 }
 
-// say logs what genesis waits for, if that has changed.
-func (g *Genesis) say(level slog.Level, why string) {
+// logWait logs what genesis waits for, if that has changed.
+func (g *Genesis) logWait(level slog.Level, why string) {
 	if why != g.Waits() {
-		g.said.Store(&why)
+		g.waitsFor.Store(&why)
 		g.opt.Log.Log(context.Background(), level, "genesis: "+why)
 	}
 }
 
-// begin makes a proposal, if it is this node's turn.
-func (g *Genesis) begin(nodes []cluster.Node) error {
-	if id := cmp.Or(g.opt.DirCluster, foreign(nodes, g.opt.Self, Proposal{}, "")); id != "" {
-		g.say(slog.LevelInfo, g.admission(nodes, id))
+// proposeIfFirst makes a proposal, if it is this node's turn.
+func (g *Genesis) proposeIfFirst(nodes []cluster.Node) error {
+	if id := cmp.Or(g.opt.DirCluster, otherClusterID(nodes, g.opt.Self, Proposal{}, "")); id != "" {
+		g.logWait(slog.LevelInfo, g.describeAdmission(nodes, id))
 		return nil
 	}
 	founders, why := g.founders(nodes, Proposal{})
@@ -315,7 +315,7 @@ func (g *Genesis) begin(nodes []cluster.Node) error {
 		why = fmt.Sprintf("waiting for node %s to propose a cluster", founders[0].Node)
 	}
 	if why != "" {
-		g.say(slog.LevelInfo, why)
+		g.logWait(slog.LevelInfo, why)
 		return nil
 	}
 	g.mu.Lock()
@@ -326,9 +326,9 @@ func (g *Genesis) begin(nodes []cluster.Node) error {
 	return g.recordLocked(&Proposal{ClusterID: randomID(), Proposer: g.opt.Self, Round: 1, Founders: founders})
 }
 
-// admission says what this node needs to be admitted to an existing cluster.
-func (g *Genesis) admission(nodes []cluster.Node, id string) string {
-	if cluster.Led(nodes, id) {
+// describeAdmission says what this node needs to be admitted to an existing cluster.
+func (g *Genesis) describeAdmission(nodes []cluster.Node, id string) string {
+	if cluster.HasLeader(nodes, id) {
 		return "cluster " + id + " exists; waiting to be admitted by its leader"
 	}
 	by := "its data directory"
@@ -371,9 +371,9 @@ func (g *Genesis) founders(nodes []cluster.Node, p Proposal) (list []Founder, wh
 	return list, ""
 }
 
-// foreign returns the id of a cluster in sight other than but and those that p admits, "" for none.
+// otherClusterID returns the id of a cluster in sight other than but and those that p admits, "" for none.
 // Dead nodes count: the members of that cluster may only be away.
-func foreign(nodes []cluster.Node, self cluster.NodeID, p Proposal, but string) string {
+func otherClusterID(nodes []cluster.Node, self cluster.NodeID, p Proposal, but string) string {
 	for _, n := range nodes {
 		if n.ID != self && !p.admits(n.ClusterID) && n.ClusterID != but {
 			return n.ClusterID
@@ -390,7 +390,7 @@ const confirmEvery = time.Second
 // before gossip has told of it.
 const missingLimit = 5 * time.Second
 
-func (g *Genesis) confirm(ctx context.Context, nodes []cluster.Node, p Proposal) error {
+func (g *Genesis) confirmPromise(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	if time.Since(g.lastConfirm) < confirmEvery {
 		return nil
 	}
@@ -403,11 +403,11 @@ func (g *Genesis) confirm(ctx context.Context, nodes []cluster.Node, p Proposal)
 		g.missingSince = time.Now()
 	}
 	if !alive && time.Since(g.missingSince) >= missingLimit {
-		g.say(slog.LevelWarn, fmt.Sprintf("this master has promised itself to node %s for cluster %s, and that node is down; "+
+		g.logWait(slog.LevelWarn, fmt.Sprintf("this master has promised itself to node %s for cluster %s, and that node is down; "+
 			"if that node's data is permanently lost, stop this daemon, delete %s and start it again", p.Proposer, p.ClusterID, g.opt.Dir))
 		return nil
 	}
-	g.say(slog.LevelInfo, fmt.Sprintf("waiting for node %s to found cluster %s", p.Proposer, p.ClusterID))
+	g.logWait(slog.LevelInfo, fmt.Sprintf("waiting for node %s to found cluster %s", p.Proposer, p.ClusterID))
 	if !alive {
 		return nil
 	}
@@ -418,38 +418,38 @@ func (g *Genesis) confirm(ctx context.Context, nodes []cluster.Node, p Proposal)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.opt.Seat.HasState() || !g.holds(p) {
+	if g.opt.Seat.HasState() || !g.isPromised(p) {
 		return nil
 	}
 	g.opt.Log.Info("genesis: promise released, the proposer has abandoned its proposal", "cluster", p.ClusterID, "proposer", p.Proposer)
 	return g.recordLocked(nil)
 }
 
-func (g *Genesis) holds(p Proposal) bool {
+func (g *Genesis) isPromised(p Proposal) bool {
 	have := g.promise.Load()
 	return have != nil && have.equal(p)
 }
 
-// pursue continues this node's own proposal: it asks the others, and bootstraps when all have
+// advanceProposal continues this node's own proposal: it asks the others, and bootstraps when all have
 // promised.
-func (g *Genesis) pursue(ctx context.Context, nodes []cluster.Node, p Proposal) error {
-	if id := p.revived(nodes); id != "" {
+func (g *Genesis) advanceProposal(ctx context.Context, nodes []cluster.Node, p Proposal) error {
+	if id := p.revivedCluster(nodes); id != "" {
 		return g.replaceOwn(p, nil, "cluster "+id+" has a leader again")
 	}
-	if id := foreign(nodes, g.opt.Self, p, ""); id != "" && lives(nodes, id) {
+	if id := otherClusterID(nodes, g.opt.Self, p, ""); id != "" && isRunning(nodes, id) {
 		return g.replaceOwn(p, nil, "cluster "+id+" is running")
 	}
 	if list, why := g.founders(nodes, p); why == "" && !slices.Equal(list, p.Founders) {
 		next := Proposal{ClusterID: p.ClusterID, Proposer: p.Proposer, Round: p.Round + 1, Founders: list, Replaces: p.Replaces}
 		return g.replaceOwn(p, &next, "the founders have changed")
 	}
-	if err := g.ask(ctx, nodes, p); err != nil {
-		g.say(slog.LevelInfo, "not all founders have promised yet: "+err.Error())
+	if err := g.collectPromises(ctx, nodes, p); err != nil {
+		g.logWait(slog.LevelInfo, "not all founders have promised yet: "+err.Error())
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.holds(p) {
+	if !g.isPromised(p) {
 		return nil
 	}
 	members := make([]Member, len(p.Founders))
@@ -463,25 +463,25 @@ func (g *Genesis) pursue(ctx context.Context, nodes []cluster.Node, p Proposal) 
 	return nil
 }
 
-// lives reports whether clusterID is a running cluster, with members that serve, and not just a
+// isRunning reports whether clusterID is a running cluster, with members that serve, and not just a
 // proposal. When two proposers see each other, the one with the higher id gives way when it is
 // asked.
-func lives(nodes []cluster.Node, clusterID string) bool {
+func isRunning(nodes []cluster.Node, clusterID string) bool {
 	return slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.ClusterID == clusterID && n.Alive && n.Ready })
 }
 
 func (g *Genesis) replaceOwn(p Proposal, next *Proposal, why string) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.opt.Seat.HasState() || !g.holds(p) {
+	if g.opt.Seat.HasState() || !g.isPromised(p) {
 		return nil
 	}
 	g.opt.Log.Info("genesis: own proposal replaced", "cluster", p.ClusterID, "round", p.Round, "reason", why)
 	return g.recordLocked(next)
 }
 
-// ask collects the promises of all founders.
-func (g *Genesis) ask(ctx context.Context, nodes []cluster.Node, p Proposal) error {
+// collectPromises collects the promises of all founders.
+func (g *Genesis) collectPromises(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	errs := make([]error, len(p.Founders))

@@ -23,9 +23,9 @@ type term struct {
 	joining []Member // being admitted: they will get the whole log
 }
 
-// follow keeps the current term and the known leader up to date by raft's events, until the Group
+// trackLeadership keeps the current term and the known leader up to date by raft's events, until the Group
 // closes. Raft blocks while nobody reads notify, so follow does nothing slow.
-func (g *Group) follow(notify <-chan bool) {
+func (g *Group) trackLeadership(notify <-chan bool) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
@@ -120,7 +120,7 @@ func (g *Group) lead(ctx context.Context, f func(context.Context)) {
 // await runs start and waits for its result, but only until ctx ends or the Group closes. Raft may
 // still finish the request after that.
 func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future F, err error) {
-	if err := g.enter(); err != nil {
+	if err := g.beginProposal(); err != nil {
 		return future, err
 	}
 	type answer struct {
@@ -143,17 +143,17 @@ func await[F raft.Future](g *Group, ctx context.Context, start func() F) (future
 	}
 }
 
-// watch is the watchdog. Raft itself does not notice that its disk hangs, and keeps sending
+// runWatchdog is the watchdog. Raft itself does not notice that its disk hangs, and keeps sending
 // heartbeats. So watch commits empty commands, which pass the disks of a majority and the
 // machine's queue. If that takes long, raft can neither hand over nor step down, because all of it
 // waits for the disk. But it can stop its heartbeats, and then the others elect another leader.
-func (g *Group) watch(ctx context.Context) {
+func (g *Group) runWatchdog(ctx context.Context) {
 	beat := time.NewTicker(g.opt.CheckEvery)
 	defer beat.Stop()
 	for {
-		err := g.commitNothing(ctx)
-		if ctx.Err() == nil && isStuck(err) && !g.othersFail() {
-			g.stuck()
+		err := g.commitNoop(ctx)
+		if ctx.Err() == nil && isStuck(err) && !g.followersCannotStore() {
+			g.reportStuck()
 			return
 		}
 		g.transport.silent.Store(false) // the command has been committed, or the term is over
@@ -168,8 +168,8 @@ func (g *Group) watch(ctx context.Context) {
 	}
 }
 
-// commitNothing commits an empty command, and waits StuckAfter at most.
-func (g *Group) commitNothing(ctx context.Context) (err error) {
+// commitNoop commits an empty command, and waits StuckAfter at most.
+func (g *Group) commitNoop(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, g.opt.StuckAfter)
 	defer cancel()
 	done := make(chan struct{})
@@ -184,8 +184,8 @@ func (g *Group) commitNothing(ctx context.Context) (err error) {
 		return err
 	case <-slow.C:
 	}
-	if g.memory.hangs() > g.opt.SilentAfter/2 { // else the others are slow, or this whole machine is: no other leader would do better
-		g.fallSilent()
+	if g.stores.writePendingFor() > g.opt.SilentAfter/2 { // else the others are slow, or this whole machine is: no other leader would do better
+		g.stopHeartbeats()
 	}
 	<-done
 	return err
@@ -206,17 +206,17 @@ func isStuck(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// othersFail reports whether this leader has written its whole log, but a majority of the others
+// followersCannotStore reports whether this leader has written its whole log, but a majority of the others
 // does not store it, for example because their disks are full. No other leader would do better.
-func (g *Group) othersFail() bool {
-	return g.memory.hangs() == 0 && g.raft.CommitIndex() < g.raft.LastIndex()
+func (g *Group) followersCannotStore() bool {
+	return g.stores.writePendingFor() == 0 && g.raft.CommitIndex() < g.raft.LastIndex()
 }
 
-// fallSilent stops the heartbeats of a leader that cannot commit. It does so at most once per
-// SilentRest, so that a majority with slow disks does not change its leader all the time.
-func (g *Group) fallSilent() {
+// stopHeartbeats stops the heartbeats of a leader that cannot commit. It does so at most once per
+// SilentCooldown, so that a majority with slow disks does not change its leader all the time.
+func (g *Group) stopHeartbeats() {
 	now := time.Now()
-	if now.Sub(g.silentAt) < g.opt.SilentRest || len(g.successors()) == 0 {
+	if now.Sub(g.silentAt) < g.opt.SilentCooldown || len(g.successors()) == 0 {
 		return
 	}
 	g.silentAt = now
@@ -224,7 +224,7 @@ func (g *Group) fallSilent() {
 	g.transport.silent.Store(true)
 }
 
-func (g *Group) stuck() {
+func (g *Group) reportStuck() {
 	err := fmt.Errorf("this master is the leader but could not commit for %v: the disk of %s hangs, or the disks of a majority do", g.opt.StuckAfter, g.opt.Dir)
 	g.log.Error("raft is stuck", "err", err)
 	g.opt.Stuck(err)
@@ -271,7 +271,7 @@ func (g *Group) Term() uint64 {
 	return term
 }
 
-func (g *Group) notLeader() error {
+func (g *Group) errNotLeader() error {
 	addr, id, ok := g.Leader()
 	if !ok || id == g.raftID {
 		return &cluster.NotLeaderError{}
@@ -292,7 +292,7 @@ func (g *Group) Propose(ctx context.Context, version uint8, command []byte) (any
 		return nil, fmt.Errorf("propose: %w: %w", volume.ErrUnavailable, err)
 	}
 	if g.raft.State() != raft.Leader {
-		return nil, g.notLeader()
+		return nil, g.errNotLeader()
 	}
 	if err := g.useVersion(version); err != nil {
 		return nil, fmt.Errorf("propose: %w", err)
@@ -311,11 +311,11 @@ func (g *Group) proposeError(err error) error {
 	case errors.Is(err, volume.ErrClosed):
 		return err
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return g.notLeader()
+		return g.errNotLeader()
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return fmt.Errorf("%w: %w", volume.ErrUnavailable, err)
 	case !errors.Is(err, raft.ErrLeadershipLost) && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, context.Canceled) &&
-		!errors.Is(err, context.DeadlineExceeded) && g.memory.full():
+		!errors.Is(err, context.DeadlineExceeded) && g.stores.diskFull():
 		return fmt.Errorf("%w: the leader's disk has no space for the raft log: %w", volume.ErrUnavailable, err)
 	default: // leadership lost, ctx over, closed, log store failed: the entry may be on some disk
 		return fmt.Errorf("%w: %w", volume.ErrOutcomeUnknown, err)

@@ -14,7 +14,7 @@ import (
 //
 // Raft uses the response to a heartbeat only for the lease and for VerifyLeader. Never call that:
 // a refusal would make the leader step down. Whatever must be sure of the leadership uses real
-// responses (Confirm, and progress.follows).
+// responses (Confirm, and progress.noteFollows).
 type leases struct {
 	calls sync.WaitGroup // heartbeats under way
 
@@ -25,13 +25,13 @@ type leases struct {
 // lease is the heartbeats of one member in one term.
 type lease struct {
 	term      uint64
-	tolerance tolerance // of the pauses between responses
+	tolerance adaptiveTimeout // of the pauses between responses
 
 	// turn is filled while a call uses the fields below. Raft has one goroutine for a member's
 	// heartbeats, but two for a moment if the member is removed and added again.
-	turn     chan struct{}
-	answered time.Time
-	late     chan heartbeat // gets the outcome of the heartbeat under way; nil if there is none
+	turn        chan struct{}
+	respondedAt time.Time
+	pending     chan heartbeat // gets the outcome of the heartbeat under way; nil if there is none
 }
 
 type heartbeat struct {
@@ -47,10 +47,10 @@ func (l *leases) of(id raft.ServerID, term uint64, least, most time.Duration) *l
 	if old != nil && old.term == term {
 		return old
 	}
-	next := &lease{term: term, turn: make(chan struct{}, 1), answered: time.Now(), tolerance: tolerance{least: least, most: most}}
+	next := &lease{term: term, turn: make(chan struct{}, 1), respondedAt: time.Now(), tolerance: adaptiveTimeout{minTimeout: least, maxTimeout: most}}
 	if old != nil {
 		old.tolerance.mu.Lock()
-		next.tolerance.pause, next.tolerance.paused = old.tolerance.pause, old.tolerance.paused
+		next.tolerance.pause, next.tolerance.pausedAt = old.tolerance.pause, old.tolerance.pausedAt
 		old.tolerance.mu.Unlock()
 	}
 	if l.members == nil {
@@ -71,9 +71,9 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args ra
 	l := t.leases.of(id, args.Term, opt.Lease, opt.Election)
 	l.turn <- struct{}{}
 	defer func() { <-l.turn }()
-	if l.late == nil {
+	if l.pending == nil {
 		late := make(chan heartbeat, 1)
-		l.late = late
+		l.pending = late
 		t.leases.calls.Go(func() { // ends with its connection
 			var h heartbeat
 			h.err = t.appendEntries(id, addr, &args, &h.resp)
@@ -82,7 +82,7 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args ra
 	}
 	// Raft itself waits for a whole lease after each return.
 	var excused <-chan time.Time
-	if left := l.tolerance.timeout() - opt.Lease - time.Since(l.answered); left > 0 {
+	if left := l.tolerance.timeout() - opt.Lease - time.Since(l.respondedAt); left > 0 {
 		timer := time.NewTimer(min(left, opt.Lease/4))
 		defer timer.Stop()
 		excused = timer.C
@@ -90,10 +90,10 @@ func (t *transport) heartbeat(id raft.ServerID, addr raft.ServerAddress, args ra
 	select {
 	case <-excused:
 		return raft.AppendEntriesResponse{Term: args.Term}, nil
-	case h := <-l.late:
-		if l.late = nil; h.err == nil {
-			l.answered = time.Now()
-			l.tolerance.heard(args.Term, l.answered)
+	case h := <-l.pending:
+		if l.pending = nil; h.err == nil {
+			l.respondedAt = time.Now()
+			l.tolerance.noteHeartbeat(args.Term, l.respondedAt)
 		}
 		return h.resp, h.err
 	}

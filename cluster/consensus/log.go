@@ -19,12 +19,12 @@ import (
 // repeatAfter is how long the same message is not logged again.
 const repeatAfter = 30 * time.Second
 
-// oldConns is at least the number of connections that a member's restart leaves closed: those in
+// maxStaleConns is at least the number of connections that a member's restart leaves closed: those in
 // the transport's pool, and those in use.
-const oldConns = 6
+const maxStaleConns = 6
 
 // perCall are raft's messages about single failed calls to a member, several a second while it is
-// away. The transport reports such a member once (logSink.heard).
+// away. The transport reports such a member once (logSink.noteCall).
 var perCall = map[string]bool{
 	"failed to heartbeat to":                  true,
 	"failed to appendEntries to":              true,
@@ -72,11 +72,11 @@ type logSink struct {
 	log     *slog.Logger
 	stopped func(raftID, addr string) bool // Options.Stopped
 
-	mu     sync.Mutex
-	said   map[string]time.Time
-	away   map[string]bool // members, by raft id, that did not answer the last call
-	hungUp map[string]int  // calls in a row, by raft id, that found their connection closed
-	closed bool
+	mu       sync.Mutex
+	loggedAt map[string]time.Time
+	away     map[string]bool // members, by raft id, that did not answer the last call
+	hungUp   map[string]int  // calls in a row, by raft id, that found their connection closed
+	closed   bool
 }
 
 func (s *logSink) logger() hclog.Logger {
@@ -85,8 +85,8 @@ func (s *logSink) logger() hclog.Logger {
 	return l
 }
 
-// hush turns all later messages into debug output: when we close, connections break.
-func (s *logSink) hush() {
+// silence turns all later messages into debug output: when we close, connections break.
+func (s *logSink) silence() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -109,7 +109,7 @@ func (s *logSink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 }
 
 func (s *logSink) write(level slog.Level, msg string, args ...any) {
-	if level > slog.LevelDebug && s.repeats(msg, args) {
+	if level > slog.LevelDebug && s.isRepeat(msg, args) {
 		level = slog.LevelDebug
 	}
 	if !s.log.Enabled(context.Background(), level) {
@@ -123,7 +123,7 @@ func (s *logSink) write(level slog.Level, msg string, args ...any) {
 	s.log.Log(context.Background(), level, "raft: "+msg, args...)
 }
 
-func (s *logSink) repeats(msg string, args []any) bool {
+func (s *logSink) isRepeat(msg string, args []any) bool {
 	key := msg
 	for i := 0; i+1 < len(args); i += 2 {
 		if args[i] == "peer" || args[i] == "from" {
@@ -133,20 +133,20 @@ func (s *logSink) repeats(msg string, args []any) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if s.closed || now.Sub(s.said[key]) < repeatAfter {
+	if s.closed || now.Sub(s.loggedAt[key]) < repeatAfter {
 		return true
 	}
-	if s.said == nil || len(s.said) > 1000 {
-		s.said = make(map[string]time.Time)
+	if s.loggedAt == nil || len(s.loggedAt) > 1000 {
+		s.loggedAt = make(map[string]time.Time)
 	}
-	s.said[key] = now
+	s.loggedAt[key] = now
 	return false
 }
 
-// heard notes whether a call to a member succeeded. It logs only changes: once when the member is
+// noteCall notes whether a call to a member succeeded. It logs only changes: once when the member is
 // away, once when it is back. A closed connection may date from before a restart, so it is left to
 // the next call to tell.
-func (s *logSink) heard(raftID, addr string, err error) {
+func (s *logSink) noteCall(raftID, addr string, err error) {
 	s.mu.Lock()
 	was, closed := s.away[raftID], s.closed
 	if s.away == nil {
@@ -156,7 +156,7 @@ func (s *logSink) heard(raftID, addr string, err error) {
 	case err == nil:
 		delete(s.away, raftID)
 		delete(s.hungUp, raftID)
-	case isHangUp(err) && s.hungUp[raftID] < oldConns:
+	case isHangUp(err) && s.hungUp[raftID] < maxStaleConns:
 		s.hungUp[raftID]++
 		s.mu.Unlock()
 		return

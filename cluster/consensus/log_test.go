@@ -30,21 +30,21 @@ func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	}
 	refused := errors.New("refused")
 	for range 3 {
-		s.heard("m2", "h:1", refused)
+		s.noteCall("m2", "h:1", refused)
 		s.Accept("", hclog.Error, "failed to heartbeat to", "peer", "h:1")
 		s.Accept("", hclog.Warn, "failed to contact", "server-id", "m2")
 	}
 	if got := said(); got != `WARN msg="a master does not answer" raft=m2 peer=h:1 err=refused` {
 		t.Errorf("away: %s", got)
 	}
-	s.heard("m3", "h:2", nil)
+	s.noteCall("m3", "h:2", nil)
 	for range 2 {
-		s.heard("m2", "h:1", nil)
+		s.noteCall("m2", "h:1", nil)
 	}
 	if got := said(); got != `INFO msg="a master answers again" raft=m2 peer=h:1` {
 		t.Errorf("back: %s", got)
 	}
-	s.heard("m2", "h:1", refused)
+	s.noteCall("m2", "h:1", refused)
 	s.Accept("", hclog.Warn, "failed to contact quorum of nodes, stepping down")
 	if got := said(); strings.Count(got, "WARN") != 2 {
 		t.Errorf("away again, and no quorum: %s", got)
@@ -53,20 +53,20 @@ func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	if got := said(); got != `INFO msg="raft: heartbeat timeout reached, starting election"` {
 		t.Errorf("an election, as at every start: %s", got)
 	}
-	for range oldConns {
-		s.heard("m3", "h:2", io.EOF)
+	for range maxStaleConns {
+		s.noteCall("m3", "h:2", io.EOF)
 	}
-	s.heard("m3", "h:2", nil)
+	s.noteCall("m3", "h:2", nil)
 	if got := said(); got != "" {
 		t.Errorf("connections from before a restart: %s", got)
 	}
-	for range oldConns + 1 {
-		s.heard("m3", "h:2", io.EOF)
+	for range maxStaleConns + 1 {
+		s.noteCall("m3", "h:2", io.EOF)
 	}
 	if got := said(); got != `WARN msg="a master does not answer" raft=m3 peer=h:2 err=EOF` {
 		t.Errorf("a member that closes every connection: %s", got)
 	}
-	s.heard("m4", "h:3", refused)
+	s.noteCall("m4", "h:3", refused)
 	if got := said(); got != `INFO msg="a master was stopped as planned" raft=m4 peer=h:3` {
 		t.Errorf("a planned stop: %s", got)
 	}
@@ -75,9 +75,9 @@ func TestAMemberThatIsAwayIsToldOfOnce(t *testing.T) {
 	if got := said(); !strings.HasPrefix(got, "INFO") || !strings.Contains(got, "\nWARN") {
 		t.Errorf("a follower that is behind, and one whose store fails: %s", got)
 	}
-	s.hush()
-	s.heard("m2", "h:1", nil)
-	s.heard("m2", "h:1", refused)
+	s.silence()
+	s.noteCall("m2", "h:1", nil)
+	s.noteCall("m2", "h:1", refused)
 	if got := said(); got != "" {
 		t.Errorf("when it closes: %s", got)
 	}
@@ -90,7 +90,7 @@ func TestAProposerIsCalledDownOnlyAfterAWhile(t *testing.T) {
 		var out bytes.Buffer
 		g := &Genesis{opt: GenesisOptions{Log: slog.New(slog.NewTextHandler(&out, nil))}}
 		for _, want := range []bool{false, true} {
-			if err := g.confirm(t.Context(), nil, Proposal{Proposer: "n2"}); err != nil || strings.Contains(out.String(), "level=WARN") != want {
+			if err := g.confirmPromise(t.Context(), nil, Proposal{Proposer: "n2"}); err != nil || strings.Contains(out.String(), "level=WARN") != want {
 				t.Errorf("want a warning: %v; got %v and the log\n%s", want, err, &out)
 			}
 			time.Sleep(missingLimit)

@@ -77,7 +77,7 @@ func (g *Group) Admit(ctx context.Context, m Member) error {
 	if ok && have.Voter && have.Addr == m.Addr {
 		return nil
 	}
-	done, err := g.join(m)
+	done, err := g.addJoining(m)
 	if err != nil {
 		return fmt.Errorf("admit %s at %s: %w", m.RaftID, m.Addr, err)
 	}
@@ -85,7 +85,7 @@ func (g *Group) Admit(ctx context.Context, m Member) error {
 	g.transport.progress.forget(m.RaftID) // it may have lost what it acknowledged in another term
 	if !ok || have.Addr != m.Addr {
 		// A voter gets the new address and keeps its vote.
-		index, err := g.change(ctx, func() raft.IndexFuture {
+		index, err := g.changeMembership(ctx, func() raft.IndexFuture {
 			return g.raft.AddNonvoter(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr), 0, queueTimeout)
 		})
 		if err != nil {
@@ -100,10 +100,10 @@ func (g *Group) Admit(ctx context.Context, m Member) error {
 }
 
 func (g *Group) promote(ctx context.Context, m Member, index uint64) error {
-	if err := g.caughtUp(ctx, m.RaftID, index); err != nil {
+	if err := g.awaitCaughtUp(ctx, m.RaftID, index); err != nil {
 		return fmt.Errorf("wait for %s at %s to catch up: %w", m.RaftID, m.Addr, err)
 	}
-	_, err := g.change(ctx, func() raft.IndexFuture {
+	_, err := g.changeMembership(ctx, func() raft.IndexFuture {
 		return g.raft.AddVoter(raft.ServerID(m.RaftID), raft.ServerAddress(m.Addr), 0, queueTimeout)
 	})
 	if err != nil {
@@ -112,15 +112,15 @@ func (g *Group) promote(ctx context.Context, m Member, index uint64) error {
 	return nil
 }
 
-// caughtUp waits until the member has acknowledged the entry at index.
-func (g *Group) caughtUp(ctx context.Context, raftID string, index uint64) error {
+// awaitCaughtUp waits until the member has acknowledged the entry at index.
+func (g *Group) awaitCaughtUp(ctx context.Context, raftID string, index uint64) error {
 	for {
 		changed, leadership := g.transport.progress.changed.Wait(), g.changed.Wait()
 		if g.transport.progress.of(raftID).match >= index {
 			return nil
 		}
 		if !g.Leading() {
-			return g.notLeader()
+			return g.errNotLeader()
 		}
 		select {
 		case <-changed:
@@ -138,7 +138,7 @@ func (g *Group) Remove(ctx context.Context, raftID string) error {
 	if _, ok := g.member(raftID); !ok && g.Leading() {
 		return nil
 	}
-	_, err := g.change(ctx, func() raft.IndexFuture {
+	_, err := g.changeMembership(ctx, func() raft.IndexFuture {
 		return g.raft.RemoveServer(raft.ServerID(raftID), 0, queueTimeout)
 	})
 	if err != nil {
@@ -148,10 +148,10 @@ func (g *Group) Remove(ctx context.Context, raftID string) error {
 	return nil
 }
 
-// change has a change of membership committed, and returns its index.
-func (g *Group) change(ctx context.Context, start func() raft.IndexFuture) (uint64, error) {
+// changeMembership has a change of membership committed, and returns its index.
+func (g *Group) changeMembership(ctx context.Context, start func() raft.IndexFuture) (uint64, error) {
 	if g.raft.State() != raft.Leader {
-		return 0, g.notLeader()
+		return 0, g.errNotLeader()
 	}
 	future, err := await(g, ctx, start)
 	if err != nil {
@@ -199,7 +199,7 @@ func Admissions(clusterID string, used uint8, self string, members []Member, nod
 			continue
 		}
 		if max(n.Version, 1) < used {
-			steps = append(steps, Step{StepRefuse, want, n.ID, tooOld(n.Version, used).Error()})
+			steps = append(steps, Step{StepRefuse, want, n.ID, errTooOld(n.Version, used).Error()})
 			continue
 		}
 		if slices.Contains(members, want) {
@@ -232,11 +232,11 @@ const admitTimeout = 10 * time.Second
 // known by then.
 func (g *Group) AdmitLoop(ctx context.Context, clusterID string, view View) {
 	was := make(map[cluster.NodeID]string)
-	said := make(map[cluster.NodeID]string)
-	say := func(msg string, s Step, err error) {
+	logged := make(map[cluster.NodeID]string)
+	logOnce := func(msg string, s Step, err error) {
 		text := fmt.Sprint(msg, s.Member, s.Reason, err)
-		if said[s.Node] != text {
-			said[s.Node] = text
+		if logged[s.Node] != text {
+			logged[s.Node] = text
 			g.log.Warn(msg, "node", s.Node, "peer", s.Member.Addr, "reason", s.Reason, "err", err)
 		}
 	}
@@ -247,14 +247,14 @@ func (g *Group) AdmitLoop(ctx context.Context, clusterID string, view View) {
 		members := g.Members()
 		for _, s := range Admissions(clusterID, g.opt.Machine.Version(), g.raftID, members, nodes, was) {
 			if s.Kind == StepRefuse {
-				say("a master is not admitted", s, nil)
+				logOnce("a master is not admitted", s, nil)
 				continue
 			}
 			if err := g.admissionStep(ctx, s); err != nil {
 				if ctx.Err() != nil {
 					return
 				}
-				say("a master could not be admitted yet", s, err)
+				logOnce("a master could not be admitted yet", s, err)
 			}
 		}
 		noteMembers(was, g.Members(), nodes)

@@ -13,38 +13,38 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// memory wraps the stores of a member, so that it survives a disk that fails writes, most often
+// guardedStores wraps the stores of a member, so that it survives a disk that fails writes, most often
 // a full one. Raft ends the process when it cannot write the term. But a term alone promises
 // nothing. Only votes and stored entries do, and the term is written before each of these. Until
 // that succeeds the member follows, and neither votes nor stores entries.
 //
 // bbolt maps its file into memory. If the disk cannot read a page, the result is an error here,
 // and not the end of the process.
-type memory struct {
+type guardedStores struct {
 	raft.LogStore
 	raft.StableStore
-	logs *logSink
-	took prometheus.Observer // of writes of entries
+	logs      *logSink
+	writeTime prometheus.Observer // of writes of entries
 	// truncating is called before the entries from an index on make way for the leader's. May be nil.
 	truncating func(from uint64)
 
 	saving chan struct{} // has one element while the term is written; not a mutex, because that may take long
 
-	mu      sync.Mutex
-	term    uint64               // not written yet; 0 for none
-	lost    map[uint64]*raft.Log // deleted to be replaced by entries that could not be written: raft continues as if these were still there
-	failed  error                // error of the last write; nil if it succeeded
-	storing time.Time            // when the current write of entries began; zero for none
+	mu           sync.Mutex
+	unsavedTerm  uint64               // not written yet; 0 for none
+	truncated    map[uint64]*raft.Log // deleted to be replaced by entries that could not be written: raft continues as if these were still there
+	failed       error                // error of the last write; nil if it succeeded
+	storingSince time.Time            // when the current write of entries began; zero for none
 }
 
-func newMemory(s *Stores, logs *logSink, took prometheus.Observer) *memory {
-	return &memory{LogStore: s.Logs, StableStore: s.Stable, logs: logs, took: took, saving: make(chan struct{}, 1)}
+func newGuardedStores(s *Stores, logs *logSink, took prometheus.Observer) *guardedStores {
+	return &guardedStores{LogStore: s.Logs, StableStore: s.Stable, logs: logs, writeTime: took, saving: make(chan struct{}, 1)}
 }
 
 var termKey = []byte("CurrentTerm")
 
-// safely turns a fault in the mapped file, or a panic of bbolt, into an error.
-func safely(f func() error) (err error) {
+// recoverFaults turns a fault in the mapped file, or a panic of bbolt, into an error.
+func recoverFaults(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if v := recover(); v != nil {
@@ -55,10 +55,10 @@ func safely(f func() error) (err error) {
 }
 
 // write writes the term if that is still to do, and then runs f.
-func (m *memory) write(f func() error) error {
+func (m *guardedStores) write(f func() error) error {
 	err := m.saveTerm()
 	if err == nil {
-		err = safely(f)
+		err = recoverFaults(f)
 	}
 	m.mu.Lock()
 	was := m.failed
@@ -73,28 +73,28 @@ func (m *memory) write(f func() error) error {
 	return err
 }
 
-func (m *memory) saveTerm() error {
+func (m *guardedStores) saveTerm() error {
 	m.saving <- struct{}{}
 	defer func() { <-m.saving }()
 	m.mu.Lock()
-	term := m.term
+	term := m.unsavedTerm
 	m.mu.Unlock()
 	if term == 0 {
 		return nil
 	}
-	if err := safely(func() error { return m.StableStore.SetUint64(termKey, term) }); err != nil {
+	if err := recoverFaults(func() error { return m.StableStore.SetUint64(termKey, term) }); err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.term == term {
-		m.term = 0
+	if m.unsavedTerm == term {
+		m.unsavedTerm = 0
 	}
 	return nil
 }
 
 // SetUint64 implements raft.StableStore.
-func (m *memory) SetUint64(key []byte, value uint64) error {
+func (m *guardedStores) SetUint64(key []byte, value uint64) error {
 	if string(key) != string(termKey) {
 		return m.write(func() error { return m.StableStore.SetUint64(key, value) })
 	}
@@ -102,20 +102,20 @@ func (m *memory) SetUint64(key []byte, value uint64) error {
 		return nil // as at each start
 	}
 	m.mu.Lock()
-	m.term = value
+	m.unsavedTerm = value
 	m.mu.Unlock()
 	_ = m.write(func() error { return nil }) // tried again before anything that depends on it
 	return nil
 }
 
 // Set implements raft.StableStore.
-func (m *memory) Set(key, value []byte) error {
+func (m *guardedStores) Set(key, value []byte) error {
 	return m.write(func() error { return m.StableStore.Set(key, value) })
 }
 
-// writable tests whether the disk takes writes again, if the last one failed.
-func (m *memory) writable() error {
-	if m.trouble() == nil {
+// probeWritable tests whether the disk takes writes again, if the last one failed.
+func (m *guardedStores) probeWritable() error {
+	if m.lastWriteError() == nil {
 		return nil
 	}
 	return m.write(func() error {
@@ -127,58 +127,58 @@ func (m *memory) writable() error {
 	})
 }
 
-func (m *memory) trouble() error {
+func (m *guardedStores) lastWriteError() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.failed
 }
 
-// full reports whether the last write failed because the disk was full.
-func (m *memory) full() bool {
-	err := m.trouble()
+// diskFull reports whether the last write failed because the disk was full.
+func (m *guardedStores) diskFull() bool {
+	err := m.lastWriteError()
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // StoreLog implements raft.LogStore.
-func (m *memory) StoreLog(log *raft.Log) error { return m.StoreLogs([]*raft.Log{log}) }
+func (m *guardedStores) StoreLog(log *raft.Log) error { return m.StoreLogs([]*raft.Log{log}) }
 
 // StoreLogs implements raft.LogStore.
-func (m *memory) StoreLogs(logs []*raft.Log) error {
+func (m *guardedStores) StoreLogs(logs []*raft.Log) error {
 	began := time.Now()
 	m.mu.Lock()
-	m.storing = began
+	m.storingSince = began
 	var all []*raft.Log
-	for i := logs[0].Index - 1; m.lost[i] != nil; i-- {
-		all = append([]*raft.Log{m.lost[i]}, all...)
+	for i := logs[0].Index - 1; m.truncated[i] != nil; i-- {
+		all = append([]*raft.Log{m.truncated[i]}, all...)
 	}
 	m.mu.Unlock()
 	err := m.write(func() error { return m.LogStore.StoreLogs(append(all, logs...)) })
-	m.took.Observe(time.Since(began).Seconds())
+	m.writeTime.Observe(time.Since(began).Seconds())
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.storing = (time.Time{}); err == nil {
-		m.lost = nil
+	if m.storingSince = (time.Time{}); err == nil {
+		m.truncated = nil
 	}
 	return err
 }
 
-// hangs returns how long the current write of entries has taken; 0 if there is none.
-func (m *memory) hangs() time.Duration {
+// writePendingFor returns how long the current write of entries has taken; 0 if there is none.
+func (m *guardedStores) writePendingFor() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.storing.IsZero() {
+	if m.storingSince.IsZero() {
 		return 0
 	}
-	return time.Since(m.storing)
+	return time.Since(m.storingSince)
 }
 
 // GetLog implements raft.LogStore.
-func (m *memory) GetLog(index uint64, log *raft.Log) error {
-	err := safely(func() error { return m.LogStore.GetLog(index, log) })
+func (m *guardedStores) GetLog(index uint64, log *raft.Log) error {
+	err := recoverFaults(func() error { return m.LogStore.GetLog(index, log) })
 	if errors.Is(err, raft.ErrLogNotFound) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if l := m.lost[index]; l != nil {
+		if l := m.truncated[index]; l != nil {
 			*log = *l
 			return nil
 		}
@@ -189,7 +189,7 @@ func (m *memory) GetLog(index uint64, log *raft.Log) error {
 // DeleteRange implements raft.LogStore. Raft deletes the end of the log to put other entries
 // there. If those cannot be written, raft assumes that the old ones are still there, and would
 // refuse all new entries until the next start. So memory keeps the old ones.
-func (m *memory) DeleteRange(from, to uint64) error {
+func (m *guardedStores) DeleteRange(from, to uint64) error {
 	first, err := m.FirstIndex()
 	if err != nil {
 		return err
@@ -212,19 +212,19 @@ func (m *memory) DeleteRange(from, to uint64) error {
 	if len(lost) > 0 {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.lost = lost
+		m.truncated = lost
 	}
 	return err
 }
 
 // FirstIndex implements raft.LogStore.
-func (m *memory) FirstIndex() (index uint64, err error) {
-	err = safely(func() (err error) { index, err = m.LogStore.FirstIndex(); return err })
+func (m *guardedStores) FirstIndex() (index uint64, err error) {
+	err = recoverFaults(func() (err error) { index, err = m.LogStore.FirstIndex(); return err })
 	return index, err
 }
 
 // LastIndex implements raft.LogStore.
-func (m *memory) LastIndex() (index uint64, err error) {
-	err = safely(func() (err error) { index, err = m.LogStore.LastIndex(); return err })
+func (m *guardedStores) LastIndex() (index uint64, err error) {
+	err = recoverFaults(func() (err error) { index, err = m.LogStore.LastIndex(); return err })
 	return index, err
 }

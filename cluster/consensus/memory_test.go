@@ -115,7 +115,7 @@ func TestDecisionsWaitForRoom(t *testing.T) {
 func TestEntriesThatCouldNotBeReplacedAreStillThere(t *testing.T) {
 	t.Parallel()
 	d := &fullDisk{InmemStore: raft.NewInmemStore()}
-	m := newMemory(&Stores{Logs: d, Stable: d}, &logSink{log: slog.New(slog.DiscardHandler)}, prometheus.ObserverFunc(func(float64) {}))
+	m := newGuardedStores(&Stores{Logs: d, Stable: d}, &logSink{log: slog.New(slog.DiscardHandler)}, prometheus.ObserverFunc(func(float64) {}))
 	entry := func(index, term uint64) *raft.Log { return &raft.Log{Index: index, Term: term} }
 	term := func(index uint64) uint64 {
 		var l raft.Log

@@ -10,17 +10,17 @@ import (
 	"math"
 )
 
-// pages reads a bbolt file with plain reads, and trusts nothing in it. bbolt itself maps the file
+// pageReader reads a bbolt file with plain reads, and trusts nothing in it. bbolt itself maps the file
 // and follows any number in it, also in goroutines of its own: one wrong byte, or one that the
 // disk cannot read, would end the process. The layout is that of bbolt's internal/common: page.go,
 // meta.go and bucket.go.
-type pages struct {
-	file io.ReaderAt
-	size uint64          // of a page
-	end  uint64          // number of pages in use
-	used map[uint64]bool // pages read so far
-	each func(bucket string, key, value []byte) error
-	bad  error // the first damage; reading continues
+type pageReader struct {
+	file   io.ReaderAt
+	size   uint64          // of a page
+	end    uint64          // number of pages in use
+	used   map[uint64]bool // pages read so far
+	each   func(bucket string, key, value []byte) error
+	damage error // the first damage; reading continues
 }
 
 var native = binary.NativeEndian
@@ -39,34 +39,34 @@ const (
 // still called for everything that can be read. An error of the disk, or of each, ends the
 // reading.
 func readPages(file io.ReaderAt, length int64, each func(bucket string, key, value []byte) error) error {
-	p := &pages{file: file, used: map[uint64]bool{}, each: each}
-	root, freelist, err := p.newest()
+	p := &pageReader{file: file, used: map[uint64]bool{}, each: each}
+	root, freelist, err := p.readMeta()
 	if err != nil {
 		return err
 	}
 	if p.end > uint64(length)/p.size {
-		p.note("truncated to %d bytes, expected at least %d", length, p.end*p.size)
+		p.noteDamage("truncated to %d bytes, expected at least %d", length, p.end*p.size)
 	}
-	if err := p.tree("", root, nil, nil); err != nil {
+	if err := p.readTree("", root, nil, nil); err != nil {
 		return err
 	}
-	if err := p.free(freelist); err != nil {
+	if err := p.checkFreelist(freelist); err != nil {
 		return err
 	}
-	return p.bad
+	return p.damage
 }
 
-func (p *pages) note(format string, args ...any) {
-	if p.bad == nil {
-		p.bad = damaged("raft.db: "+format, args...)
+func (p *pageReader) noteDamage(format string, args ...any) {
+	if p.damage == nil {
+		p.damage = damaged("raft.db: "+format, args...)
 	}
 }
 
 // read fills b. If the file ends before that, it is damaged.
-func (p *pages) read(b []byte, at uint64) (ok bool, err error) {
+func (p *pageReader) read(b []byte, at uint64) (ok bool, err error) {
 	_, err = p.file.ReadAt(b, int64(at))
 	if errors.Is(err, io.EOF) {
-		p.note("the file ends before byte %d", at+uint64(len(b)))
+		p.noteDamage("the file ends before byte %d", at+uint64(len(b)))
 		return false, nil
 	}
 	if err != nil {
@@ -75,9 +75,9 @@ func (p *pages) read(b []byte, at uint64) (ok bool, err error) {
 	return true, nil
 }
 
-// newest reads the two meta pages at the start of the file, and uses the newer intact one, which
+// readMeta reads the two meta pages at the start of the file, and uses the newer intact one, which
 // says where everything is.
-func (p *pages) newest() (root, freelist uint64, err error) {
+func (p *pageReader) readMeta() (root, freelist uint64, err error) {
 	var newest uint64
 	for _, at := range []uint64{0, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14, 1 << 15, 1 << 16} {
 		b := make([]byte, headerSize+metaSize)
@@ -96,16 +96,16 @@ func (p *pages) newest() (root, freelist uint64, err error) {
 		}
 		newest, p.size, root, freelist, p.end = count, size, native.Uint64(m[16:]), native.Uint64(m[32:]), native.Uint64(m[40:])
 	}
-	if p.bad = nil; p.size == 0 {
+	if p.damage = nil; p.size == 0 {
 		return 0, 0, damaged("raft.db: no valid database header")
 	}
 	return root, freelist, nil
 }
 
-// page returns a page together with its overflow pages, nil if it is damaged.
-func (p *pages) page(id uint64) ([]byte, error) {
+// readPage returns a page together with its overflow pages, nil if it is damaged.
+func (p *pageReader) readPage(id uint64) ([]byte, error) {
 	if id < 2 || id >= p.end {
-		p.note("page %d is out of range, the file has %d pages", id, p.end)
+		p.noteDamage("page %d is out of range, the file has %d pages", id, p.end)
 		return nil, nil
 	}
 	b := make([]byte, p.size)
@@ -114,12 +114,12 @@ func (p *pages) page(id uint64) ([]byte, error) {
 	}
 	more := uint64(native.Uint32(b[12:]))
 	if native.Uint64(b) != id || more >= p.end-id {
-		p.note("page %d has a bad header: page id %d, %d overflow pages", id, native.Uint64(b), more)
+		p.noteDamage("page %d has a bad header: page id %d, %d overflow pages", id, native.Uint64(b), more)
 		return nil, nil
 	}
 	for i := id; i <= id+more; i++ {
 		if p.used[i] {
-			p.note("page %d is used twice", i)
+			p.noteDamage("page %d is used twice", i)
 			return nil, nil
 		}
 		p.used[i] = true
@@ -134,19 +134,19 @@ func (p *pages) page(id uint64) ([]byte, error) {
 	return b, nil
 }
 
-// tree reads the subtree of page id, whose keys must lie in [from, to); nil is no limit.
-func (p *pages) tree(bucket string, id uint64, from, to []byte) error {
-	b, err := p.page(id)
+// readTree reads the subtree of page id, whose keys must lie in [from, to); nil is no limit.
+func (p *pageReader) readTree(bucket string, id uint64, from, to []byte) error {
+	b, err := p.readPage(id)
 	if b == nil {
 		return err
 	}
-	return p.elements(bucket, id, b, from, to)
+	return p.readElements(bucket, id, b, from, to)
 }
 
-func (p *pages) elements(bucket string, id uint64, b, from, to []byte) error {
+func (p *pageReader) readElements(bucket string, id uint64, b, from, to []byte) error {
 	kind, count := native.Uint16(b[8:]), int(native.Uint16(b[10:]))
 	if kind != branchPage && kind != leafPage || kind == branchPage && count == 0 || headerSize*(1+count) > len(b) {
-		p.note("page %d has kind %d and %d elements", id, kind, count)
+		p.noteDamage("page %d has kind %d and %d elements", id, kind, count)
 		return nil
 	}
 	keys, rest := make([][]byte, count+1), make([][]byte, count)
@@ -160,12 +160,12 @@ func (p *pages) elements(bucket string, id uint64, b, from, to []byte) error {
 		}
 		begin := uint64(at) + pos
 		if ksize == 0 || begin < uint64(headerSize*(1+count)) || begin+ksize+vsize > uint64(len(b)) {
-			p.note("element %d of page %d is out of bounds", i, id)
+			p.noteDamage("element %d of page %d is out of bounds", i, id)
 			return nil
 		}
 		keys[i], rest[i] = b[begin:begin+ksize], b[begin+ksize:begin+ksize+vsize]
 		if i == 0 && bytes.Compare(keys[i], from) < 0 || i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0 || to != nil && bytes.Compare(keys[i], to) >= 0 {
-			p.note("element %d of page %d is out of order", i, id)
+			p.noteDamage("element %d of page %d is out of order", i, id)
 			return nil
 		}
 	}
@@ -174,13 +174,13 @@ func (p *pages) elements(bucket string, id uint64, b, from, to []byte) error {
 		var err error
 		switch flags := native.Uint32(e); {
 		case kind == branchPage:
-			err = p.tree(bucket, native.Uint64(e[8:]), keys[i], keys[i+1])
+			err = p.readTree(bucket, native.Uint64(e[8:]), keys[i], keys[i+1])
 		case bucket == "" && flags == bucketFlag && len(rest[i]) >= headerSize:
-			err = p.bucket(string(keys[i]), id, rest[i])
+			err = p.readBucket(string(keys[i]), id, rest[i])
 		case bucket != "" && flags == 0:
 			err = p.each(bucket, keys[i], rest[i])
 		default:
-			p.note("element %d of page %d has flags %x", i, id, flags)
+			p.noteDamage("element %d of page %d has flags %x", i, id, flags)
 		}
 		if err != nil {
 			return err
@@ -189,21 +189,21 @@ func (p *pages) elements(bucket string, id uint64, b, from, to []byte) error {
 	return nil
 }
 
-// bucket reads a bucket. A small one has its only page inside its parent's.
-func (p *pages) bucket(name string, id uint64, b []byte) error {
+// readBucket reads a bucket. A small one has its only page inside its parent's.
+func (p *pageReader) readBucket(name string, id uint64, b []byte) error {
 	if root := native.Uint64(b); root != 0 {
-		return p.tree(name, root, nil, nil)
+		return p.readTree(name, root, nil, nil)
 	}
 	if b = b[headerSize:]; len(b) < headerSize || native.Uint16(b[8:]) != leafPage {
-		p.note("bucket %q in page %d is invalid", name, id)
+		p.noteDamage("bucket %q in page %d is invalid", name, id)
 		return nil
 	}
-	return p.elements(name, id, b, nil, nil)
+	return p.readElements(name, id, b, nil, nil)
 }
 
-// free checks the list of free pages, because bbolt will write to them.
-func (p *pages) free(id uint64) error {
-	b, err := p.page(id)
+// checkFreelist checks the list of free pages, because bbolt will write to them.
+func (p *pageReader) checkFreelist(id uint64) error {
+	b, err := p.readPage(id)
 	if b == nil {
 		return err
 	}
@@ -212,13 +212,13 @@ func (p *pages) free(id uint64) error {
 		count, list = native.Uint64(list), list[8:]
 	}
 	if native.Uint16(b[8:]) != freelistPage || count > uint64(len(list))/8 {
-		p.note("page %d is not a valid list of %d free pages", id, count)
+		p.noteDamage("page %d is not a valid list of %d free pages", id, count)
 		return nil
 	}
 	for i := range count {
 		free := native.Uint64(list[8*i:])
 		if free < 2 || free >= p.end || p.used[free] {
-			p.note("free page %d of %d is out of range, in use or listed twice", free, p.end)
+			p.noteDamage("free page %d of %d is out of range, in use or listed twice", free, p.end)
 			return nil
 		}
 		p.used[free] = true

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// outage is how long a member has had no leader before it heeds every refusal. Ordinary
+	// outageAfter is how long a member has had no leader before it heeds every refusal. Ordinary
 	// failovers end sooner, and no host is restored in that time.
-	outage = 3 * time.Second
-	// yieldFor is how long it then leaves the election to a member that refuses. That member may be
+	outageAfter = 3 * time.Second
+	// deferElectionFor is how long it then leaves the election to a member that refuses. That member may be
 	// unable to win.
-	yieldFor = 5 * time.Second
+	deferElectionFor = 5 * time.Second
 )
 
 // preVotes lets the member with the newest log win the election after an outage. Raft elects any
@@ -48,9 +48,9 @@ func (p *preVotes) note(raftID string, granted bool, err error) {
 	p.changed.Raise()
 }
 
-// since reports whether the requests to all voters have ended since then, and whether one was
+// outcomeSince reports whether the requests to all voters have ended since then, and whether one was
 // refused.
-func (p *preVotes) since(then time.Time, voters []Member) (all, refused bool) {
+func (p *preVotes) outcomeSince(then time.Time, voters []Member) (all, refused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all = true
@@ -61,14 +61,14 @@ func (p *preVotes) since(then time.Time, voters []Member) (all, refused bool) {
 	return all, refused
 }
 
-// refusal waits for the responses to the requests that began at about that time, and reports
+// awaitRefusal waits for the responses to the requests that began at about that time, and reports
 // whether one is a refusal.
-func (p *preVotes) refusal(ctx context.Context, voters []Member, began time.Time, wait time.Duration) bool {
+func (p *preVotes) awaitRefusal(ctx context.Context, voters []Member, began time.Time, wait time.Duration) bool {
 	ctx, cancel := context.WithDeadline(ctx, began.Add(wait))
 	defer cancel()
 	for {
 		changed := p.changed.Wait()
-		if all, refused := p.since(began.Add(-wait), voters); all || refused || ctx.Err() != nil {
+		if all, refused := p.outcomeSince(began.Add(-wait), voters); all || refused || ctx.Err() != nil {
 			return refused
 		}
 		select {
@@ -88,11 +88,11 @@ func (p *preVotes) withhold(raftID string, led time.Time) bool {
 		v.withheld = time.Now()
 		p.members[raftID] = v
 	}
-	return time.Since(v.withheld) < yieldFor
+	return time.Since(v.withheld) < deferElectionFor
 }
 
-// yields reports whether this candidate ignores the grant of a member, see preVotes.
-func (t *transport) yields(raftID string, began time.Time) bool {
+// ignoresGrant reports whether this candidate ignores the grant of a member, see preVotes.
+func (t *transport) ignoresGrant(raftID string, began time.Time) bool {
 	g := t.group
 	select {
 	case <-g.started:
@@ -100,9 +100,9 @@ func (t *transport) yields(raftID string, began time.Time) bool {
 		return false
 	}
 	led := g.raft.LastContact()
-	if time.Since(led) < outage {
+	if time.Since(led) < outageAfter {
 		return false
 	}
 	voters := slices.DeleteFunc(g.Members(), func(m Member) bool { return !m.Voter || m.RaftID == g.raftID })
-	return t.preVotes.refusal(g.ctx, voters, began, min(g.opt.Heartbeat, g.opt.Election/3)) && t.preVotes.withhold(raftID, led)
+	return t.preVotes.awaitRefusal(g.ctx, voters, began, min(g.opt.Heartbeat, g.opt.Election/3)) && t.preVotes.withhold(raftID, led)
 }

@@ -18,10 +18,10 @@ import (
 // committed; entries that only the lost members had are lost. If the directory is damaged, Recover
 // continues with what can be read and sets the rest aside. It returns the former members.
 func Recover(dir, addr string, machine Machine) (were []Member, err error) {
-	if err := takePlace(dir); err != nil {
+	if err := promoteNewDir(dir); err != nil {
 		return nil, fmt.Errorf("open raft directory: %w", err)
 	}
-	err = checkMemory(dir)
+	err = checkState(dir)
 	if isDamage(err) {
 		err = salvage(dir)
 	}

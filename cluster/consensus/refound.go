@@ -22,7 +22,7 @@ func (g *Genesis) Leaderless() (ids []string) {
 		if n.ClusterID == "" || n.ClusterID == g.ClusterID() {
 			continue
 		}
-		if cluster.Led(nodes, n.ClusterID) {
+		if cluster.HasLeader(nodes, n.ClusterID) {
 			return nil
 		}
 		ids = append(ids, n.ClusterID)
@@ -55,7 +55,7 @@ func (g *Genesis) Refound(ctx context.Context, dryRun bool) error {
 	for _, n := range nodes {
 		founder := slices.ContainsFunc(p.Founders, func(f Founder) bool { return f.Node == n.ID })
 		if n.Alive && n.Roles&cluster.RoleMaster != 0 && slices.Contains(lost, n.ClusterID) && !founder {
-			return fmt.Errorf("%w: master %s still belongs to cluster %s; %s, and otherwise stop it", volume.ErrBadRequest, n.MasterHTTP, n.ClusterID, recoverThere)
+			return fmt.Errorf("%w: master %s still belongs to cluster %s; %s, and otherwise stop it", volume.ErrBadRequest, n.MasterHTTP, n.ClusterID, recoverAdvice)
 		}
 	}
 	if dryRun {
@@ -64,18 +64,18 @@ func (g *Genesis) Refound(ctx context.Context, dryRun bool) error {
 	if err := g.propose(have, p); err != nil {
 		return err
 	}
-	if err := g.askPatiently(ctx, nodes, p); err != nil {
-		return errors.Join(fmt.Errorf("%w: not all masters agree to found a cluster: %v; %s", volume.ErrBadRequest, err, recoverThere),
+	if err := g.collectPromisesWithRetry(ctx, nodes, p); err != nil {
+		return errors.Join(fmt.Errorf("%w: not all masters agree to found a cluster: %v; %s", volume.ErrBadRequest, err, recoverAdvice),
 			g.replaceOwn(p, nil, "a founder did not promise"))
 	}
 	return nil
 }
 
-// askPatiently is ask for founders that may be bound to a proposal which p replaces. Its proposer
+// collectPromisesWithRetry is ask for founders that may be bound to a proposal which p replaces. Its proposer
 // gives way when it is asked, and they learn of that within confirmEvery.
-func (g *Genesis) askPatiently(ctx context.Context, nodes []cluster.Node, p Proposal) error {
+func (g *Genesis) collectPromisesWithRetry(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	for began := time.Now(); ; {
-		err := g.ask(ctx, nodes, p)
+		err := g.collectPromises(ctx, nodes, p)
 		if !errors.Is(err, volume.ErrExists) || time.Since(began) > 3*confirmEvery {
 			return err
 		}
@@ -87,7 +87,7 @@ func (g *Genesis) askPatiently(ctx context.Context, nodes []cluster.Node, p Prop
 	}
 }
 
-const recoverThere = "if a master still has its raft state, run weedd recover there instead"
+const recoverAdvice = "if a master still has its raft state, run weedd recover there instead"
 
 // propose records p in place of have, unless the promise has changed meanwhile.
 func (g *Genesis) propose(have *Proposal, p Proposal) error {
@@ -99,10 +99,10 @@ func (g *Genesis) propose(have *Proposal, p Proposal) error {
 	return g.recordLocked(&p)
 }
 
-// revived returns a cluster that p replaces and that has a leader after all; "" for none.
-func (p Proposal) revived(nodes []cluster.Node) string {
+// revivedCluster returns a cluster that p replaces and that has a leader after all; "" for none.
+func (p Proposal) revivedCluster(nodes []cluster.Node) string {
 	for _, id := range p.Replaces {
-		if cluster.Led(nodes, id) {
+		if cluster.HasLeader(nodes, id) {
 			return id
 		}
 	}

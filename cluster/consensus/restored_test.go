@@ -34,7 +34,7 @@ func afterRestore(t *testing.T, change ...func(*Options)) (intact *peer, others 
 	if err := os.Rename(snapshot, restored.opt.Dir); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(outage)
+	time.Sleep(outageAfter)
 	return intact, others
 }
 
@@ -74,7 +74,7 @@ func TestAMemberEndsWhenTheLeaderLacksWhatItHasApplied(t *testing.T) {
 		}
 		select {
 		case <-stuck:
-		case <-time.After(2 * yieldFor):
+		case <-time.After(2 * deferElectionFor):
 			t.Error("it goes on with a command that the others do not have")
 		}
 	})

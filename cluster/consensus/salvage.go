@@ -32,7 +32,7 @@ func salvage(dir string) error {
 	if _, err := setAside(dir); err != nil {
 		return err
 	}
-	return takePlace(dir)
+	return promoteNewDir(dir)
 }
 
 // salvageSnapshot copies the newest intact snapshot, and returns the entry that it ends with; the

@@ -9,27 +9,27 @@ import (
 	"weedd/cluster"
 )
 
-// tolerance determines how long a follower waits for a heartbeat before it calls an election. If
+// adaptiveTimeout determines how long a follower waits for a heartbeat before it calls an election. If
 // this machine or the leader's is busy, heartbeats are late although the leader is alive, and an
 // election does not help. So the limit is three times the longest pause between two heartbeats of
-// one leader within pauseCounts, kept between least and most. Where heartbeats are on
+// one leader within pauseWindow, kept between least and most. Where heartbeats are on
 // time, a lost leader is noticed as fast as ever.
-type tolerance struct {
-	least, most time.Duration
-	changed     cluster.Signal
+type adaptiveTimeout struct {
+	minTimeout, maxTimeout time.Duration
+	changed                cluster.Signal
 
-	mu     sync.Mutex
-	term   uint64
-	last   time.Time     // last heartbeat of that term
-	pause  time.Duration // the longest recent one
-	paused time.Time     // when it ended
+	mu       sync.Mutex
+	term     uint64
+	last     time.Time     // last heartbeat of that term
+	pause    time.Duration // the longest recent one
+	pausedAt time.Time     // when it ended
 }
 
-// pauseCounts is how long a pause is remembered.
-const pauseCounts = time.Minute
+// pauseWindow is how long a pause is remembered.
+const pauseWindow = time.Minute
 
-// heard notes a heartbeat.
-func (p *tolerance) heard(term uint64, now time.Time) {
+// noteHeartbeat notes a heartbeat.
+func (p *adaptiveTimeout) noteHeartbeat(term uint64, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	pause := now.Sub(p.last)
@@ -37,34 +37,34 @@ func (p *tolerance) heard(term uint64, now time.Time) {
 		p.term = term // the change of leader does not count as a pause
 		return
 	}
-	if pause > p.pause || now.Sub(p.paused) > pauseCounts {
-		more := 3*pause > p.least || p.pause > pause
-		if p.pause, p.paused = pause, now; more {
+	if pause > p.pause || now.Sub(p.pausedAt) > pauseWindow {
+		more := 3*pause > p.minTimeout || p.pause > pause
+		if p.pause, p.pausedAt = pause, now; more {
 			p.changed.Raise()
 		}
 	}
 }
 
-func (p *tolerance) timeout() time.Duration {
+func (p *adaptiveTimeout) timeout() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return min(max(p.least, 3*p.pause), p.most)
+	return min(max(p.minTimeout, 3*p.pause), p.maxTimeout)
 }
 
 // SetHeartbeatHandler implements raft.Transport.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if beat, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-			t.tolerance.heard(beat.Term, time.Now())
+			t.tolerance.noteHeartbeat(beat.Term, time.Now())
 		}
 		handle(rpc)
 	})
 }
 
-// bePatient keeps raft's heartbeat timeout at what tolerance says, until the Group closes. A
+// adaptHeartbeatTimeout keeps raft's heartbeat timeout at what tolerance says, until the Group closes. A
 // leader derives its heartbeat interval from the same setting, so while this node leads it stays
 // at Heartbeat.
-func (g *Group) bePatient() {
+func (g *Group) adaptHeartbeatTimeout() {
 	p := &g.transport.tolerance
 	for {
 		changed, leadership := p.changed.Wait(), g.changed.Wait()

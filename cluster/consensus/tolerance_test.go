@@ -8,7 +8,7 @@ import (
 func TestLateHeartbeatsMakePatient(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
-	p := &tolerance{least: 300 * ms, most: time.Second}
+	p := &adaptiveTimeout{minTimeout: 300 * ms, maxTimeout: time.Second}
 	now := time.Now()
 	for _, beat := range []struct {
 		after time.Duration
@@ -25,13 +25,13 @@ func TestLateHeartbeatsMakePatient(t *testing.T) {
 		{50 * ms, 2, time.Second, "in time"},
 	} {
 		now = now.Add(beat.after)
-		if p.heard(beat.term, now); p.timeout() != beat.want {
+		if p.noteHeartbeat(beat.term, now); p.timeout() != beat.want {
 			t.Errorf("%s: %v, want %v", beat.why, p.timeout(), beat.want)
 		}
 	}
 	for range 1300 {
 		now = now.Add(50 * ms)
-		p.heard(2, now)
+		p.noteHeartbeat(2, now)
 	}
 	if got := p.timeout(); got != 300*ms {
 		t.Errorf("after a quiet minute: %v", got)

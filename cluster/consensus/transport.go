@@ -25,8 +25,8 @@ import (
 //     the other side check it (see stream).
 //   - It records what each member has acknowledged, because raft does not publish that.
 //   - A node in its quiet time does not stand for election.
-//   - A leader that cannot commit stops its heartbeats (see fallSilent).
-//   - A member that was away gets entries as soon as it is back (see awaitHeard).
+//   - A leader that cannot commit stops its heartbeats (see stopHeartbeats).
+//   - A member that was away gets entries as soon as it is back (see awaitResponse).
 //   - A leader waits longer for a member that has been late before (see leases).
 //   - After an outage a candidate yields to a member with a newer log (see preVotes).
 type transport struct {
@@ -34,7 +34,7 @@ type transport struct {
 	group      *Group
 	stream     *stream
 	progress   progress
-	tolerance  tolerance
+	tolerance  adaptiveTimeout
 	leases     leases
 	preVotes   preVotes
 	quietUntil time.Time
@@ -50,7 +50,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 		Listener: g.opt.Listener, addr: advertised(g.opt.Advertise), dial: g.opt.Dial, resolve: g.opt.Resolve,
 		raftID: g.raftID, clusterID: g.opt.ClusterID, ctx: g.ctx, logs: g.logs, conns: make(map[net.Conn]struct{}),
 	}
-	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.Quiet), tolerance: tolerance{least: g.opt.Heartbeat, most: g.opt.Election}}
+	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.Quiet), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
 	t.progress.members = make(map[string]memberProgress)
 	t.preVotes.members = make(map[string]preVote)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -61,17 +61,17 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 	return t
 }
 
-// shut closes all connections and the accept loop; calls under way fail.
-func (t *transport) shut() error {
+// closeAll closes all connections and the accept loop; calls under way fail.
+func (t *transport) closeAll() error {
 	err := t.NetworkTransport.Close()
 	t.NetworkTransport.CloseStreams()
 	t.stream.closeConns()
 	return err
 }
 
-// heard notes whether a call succeeded, and returns its error.
-func (t *transport) heard(id raft.ServerID, addr raft.ServerAddress, err error) error {
-	t.stream.logs.heard(string(id), string(addr), err)
+// noteCall notes whether a call succeeded, and returns its error.
+func (t *transport) noteCall(id raft.ServerID, addr raft.ServerAddress, err error) error {
+	t.stream.logs.noteCall(string(id), string(addr), err)
 	return err
 }
 
@@ -93,37 +93,37 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 
 func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	began := time.Now()
-	err := t.heard(id, addr, t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp))
+	err := t.noteCall(id, addr, t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp))
 	// A heartbeat succeeds on any log; it has neither entries nor predecessor.
 	last := args.PrevLogEntry + uint64(len(args.Entries))
 	if err == nil {
 		t.progress.note(string(id), last, resp.Success)
 		if resp.Term == args.Term {
-			t.progress.follows(string(id), began)
+			t.progress.noteFollows(string(id), began)
 		}
 	} else if last > 0 {
-		t.awaitHeard(string(id), began)
+		t.awaitResponse(string(id), began)
 	}
 	return err
 }
 
 var errSilent = errors.New("this node cannot commit, and is letting another master take over")
 
-// awaitHeard waits until a member has answered a call made after since (a heartbeat, in practice),
+// awaitResponse waits until a member has answered a call made after since (a heartbeat, in practice),
 // is no longer a member, or this node no longer leads. After each failure in a row to send entries
 // raft pauses longer, up to 10 s. So a member that comes back after half a minute would have a
 // leader at once, but old decisions for up to 10 s. Because failed calls are held here until they
 // can succeed, there are few failures in a row.
-func (t *transport) awaitHeard(id string, since time.Time) {
+func (t *transport) awaitResponse(id string, since time.Time) {
 	term := t.group.currentTerm()
 	if term == nil {
 		return
 	}
-	t.progress.await(1)
-	defer t.progress.await(-1)
+	t.progress.addWaiting(1)
+	defer t.progress.addWaiting(-1)
 	for {
 		changed := t.progress.changed.Wait()
-		if t.progress.of(id).heard.After(since) {
+		if t.progress.of(id).respondedAt.After(since) {
 			return
 		}
 		if _, ok := t.group.member(id); !ok {
@@ -138,29 +138,29 @@ func (t *transport) awaitHeard(id string, since time.Time) {
 }
 
 func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.heard(id, addr, t.NetworkTransport.RequestVote(id, target(id, addr), args, resp))
+	return t.noteCall(id, addr, t.NetworkTransport.RequestVote(id, target(id, addr), args, resp))
 }
 
-var errQuiet = errors.New("this node does not stand for election so soon after it was stuck")
+var errNotStanding = errors.New("this node does not stand for election so soon after it was stuck")
 
 func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if time.Now().Before(t.quietUntil) {
-		return errQuiet
+		return errNotStanding
 	}
-	if err := t.group.memory.writable(); err != nil {
+	if err := t.group.stores.probeWritable(); err != nil {
 		return fmt.Errorf("this node cannot write, so it does not stand for election: %w", err)
 	}
 	began := time.Now()
-	err := t.heard(id, addr, t.NetworkTransport.RequestPreVote(id, target(id, addr), args, resp))
+	err := t.noteCall(id, addr, t.NetworkTransport.RequestPreVote(id, target(id, addr), args, resp))
 	t.preVotes.note(string(id), resp.Granted, err)
-	if err == nil && resp.Granted && t.yields(string(id), began) {
+	if err == nil && resp.Granted && t.ignoresGrant(string(id), began) {
 		resp.Granted = false
 	}
 	return err
 }
 
 func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return t.heard(id, addr, t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data))
+	return t.noteCall(id, addr, t.NetworkTransport.InstallSnapshot(id, target(id, addr), args, resp, data))
 }
 
 func (t *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
@@ -175,18 +175,18 @@ type progress struct {
 	changed cluster.Signal
 }
 
-// await counts the calls that wait for members to be heard.
-func (p *progress) await(more int) {
+// addWaiting counts the calls that wait for members to be heard.
+func (p *progress) addWaiting(more int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting += more
 }
 
 type memberProgress struct {
-	match   uint64 // index of the last entry known to be on its disk
-	contact time.Time
-	heard   time.Time // last answer, even a refusal
-	follows time.Time // it accepted this node as the leader at this time or later
+	match       uint64 // index of the last entry known to be on its disk
+	contact     time.Time
+	respondedAt time.Time // last answer, even a refusal
+	followedAt  time.Time // it accepted this node as the leader at this time or later
 }
 
 // note records an answer: if ok, the member has entries up to match; else it refused them.
@@ -194,7 +194,7 @@ func (p *progress) note(raftID string, match uint64, ok bool) {
 	p.mu.Lock()
 	m, now := p.members[raftID], time.Now()
 	news := p.waiting > 0
-	if m.heard = now; ok {
+	if m.respondedAt = now; ok {
 		news = news || match > m.match
 		m.match, m.contact = max(m.match, match), now
 	}
@@ -205,13 +205,13 @@ func (p *progress) note(raftID string, match uint64, ok bool) {
 	}
 }
 
-// follows records that a member accepted this node as the leader, in a call that began at that
+// noteFollows records that a member accepted this node as the leader, in a call that began at that
 // time. The time of arrival would not do: a process that was frozen finds old answers.
-func (p *progress) follows(raftID string, began time.Time) {
+func (p *progress) noteFollows(raftID string, began time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.members[raftID]
-	m.follows = began
+	m.followedAt = began
 	p.members[raftID] = m
 }
 
@@ -373,7 +373,7 @@ func (c *incoming) Close() error {
 func (c *incoming) Read(b []byte) (int, error) {
 	if !c.begun {
 		c.SetReadDeadline(time.Now().Add(rpcTimeout))
-		if err := c.stream.check(c.Conn); err != nil {
+		if err := c.stream.checkPreamble(c.Conn); err != nil {
 			return 0, err
 		}
 		c.SetReadDeadline(time.Time{})
@@ -382,8 +382,8 @@ func (c *incoming) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// check reads the preamble and refuses connections meant for another member.
-func (s *stream) check(conn net.Conn) error {
+// checkPreamble reads the preamble and refuses connections meant for another member.
+func (s *stream) checkPreamble(conn net.Conn) error {
 	id, clusterID, err := readPreamble(conn)
 	if err != nil {
 		return err

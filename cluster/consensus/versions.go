@@ -76,9 +76,9 @@ func (g *Group) useVersion(version uint8) error {
 	return err
 }
 
-// join counts m among the members from now on, until done is called: by then raft lists it, or it
+// addJoining counts m among the members from now on, until done is called: by then raft lists it, or it
 // was not admitted.
-func (g *Group) join(m Member) (done func(), err error) {
+func (g *Group) addJoining(m Member) (done func(), err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	t := g.term
@@ -86,7 +86,7 @@ func (g *Group) join(m Member) (done func(), err error) {
 		return nil, &cluster.NotLeaderError{}
 	}
 	if has, used := g.versionOf(m), g.usedLocked(); has < used {
-		return nil, tooOld(has, used)
+		return nil, errTooOld(has, used)
 	}
 	t.joining = append(t.joining, m)
 	return func() {
@@ -96,6 +96,6 @@ func (g *Group) join(m Member) (done func(), err error) {
 	}, nil
 }
 
-func tooOld(has, used uint8) error {
+func errTooOld(has, used uint8) error {
 	return fmt.Errorf("%w: it supports protocol version %d, but the masters have used version %d: upgrade it", volume.ErrUnavailable, max(has, 1), used)
 }

@@ -104,7 +104,7 @@ func TestNobodyOldIsAdmittedWhileSomethingNewIsProposed(t *testing.T) {
 		leaderOf(t, []*peer{p})
 		b.see(p, 2)
 		old := Member{RaftID: "old", Addr: "127.0.0.1:1", Voter: true}
-		done, err := p.join(old)
+		done, err := p.addJoining(old)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -120,7 +120,7 @@ func TestNobodyOldIsAdmittedWhileSomethingNewIsProposed(t *testing.T) {
 		if _, err := p.Propose(ctx, 2, []byte("version 2: dance")); err == nil {
 			t.Fatal("proposed without time")
 		}
-		if _, err := p.join(old); err == nil {
+		if _, err := p.addJoining(old); err == nil {
 			t.Error("an old member joins though something new may be in the log")
 		}
 	})

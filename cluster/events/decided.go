@@ -9,30 +9,30 @@ import (
 	"weedd/volume"
 )
 
-// decided describes what a command has changed. Changes that read the same are one note, however
+// describeCommand describes what a command has changed. Changes that read the same are one note, however
 // many volumes they concern.
-func decided(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note {
-	s := story{}
+func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note {
+	s := noteBuilder{}
 	switch {
 	case cmd.Found != nil && before.ClusterID() != after.ClusterID():
-		s.say(cluster.EventLeader, cluster.SeverityInfo, "The masters created cluster %s", after.ClusterID())
+		s.addNote(cluster.EventLeader, cluster.SeverityInfo, "The masters created cluster %s", after.ClusterID())
 	case cmd.Grow != nil:
 		for _, e := range after.Volumes()[len(before.Volumes()):] {
-			s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "created"+of(e.Spec.Collection)+" on", nodesOf(e.InSync)...)
+			s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "created"+inCollection(e.Spec.Collection)+" on", nodesOf(e.InSync)...)
 		}
 	case cmd.Change != nil:
 		for _, ch := range cmd.Change.Changes {
 			old, _ := before.Volume(ch.Next.Volume)
 			if next, _ := after.Volume(ch.Next.Volume); old != next {
-				s.changed(old, next, ch.Lost)
+				s.describeChange(old, next, ch.Lost)
 			}
 		}
 	case cmd.Delete != nil:
-		s.deleted(before, after, *cmd.Delete)
+		s.describeDeletion(before, after, *cmd.Delete)
 	case cmd.Adopt != nil:
 		if e, there := after.Volume(cmd.Adopt.Volume); there {
 			if old, _ := before.Volume(e.Volume); old != e {
-				s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "adopted from SeaweedFS's files on", nodesOf(e.InSync)...)
+				s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, "adopted from SeaweedFS's files on", nodesOf(e.InSync)...)
 			}
 		}
 	case cmd.Drain != nil && len(before.Drains()) != len(after.Drains()):
@@ -40,33 +40,33 @@ func decided(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note
 		if cmd.Drain.Undo {
 			end = "is no longer being drained"
 		}
-		s.say(cluster.EventDrain, cluster.SeverityInfo, "%s %s", place(cmd.Drain.Node, cmd.Drain.Dir), end).Nodes = []volume.NodeID{cmd.Drain.Node}
+		s.addNote(cluster.EventDrain, cluster.SeverityInfo, "%s %s", describePlace(cmd.Drain.Node, cmd.Drain.Dir), end).Nodes = []volume.NodeID{cmd.Drain.Node}
 	case cmd.TakeOver != nil:
 		for _, v := range cmd.TakeOver.Volumes {
 			if old, _ := before.Volume(v.Entry.Volume); old == nil && len(after.Volumes()) > len(before.Volumes()) {
-				s.volume(v.Entry.Volume, cluster.EventVolume, cluster.SeverityWarn, "taken over from an earlier cluster on", v.Entry.Primary)
+				s.addVolumeNote(v.Entry.Volume, cluster.EventVolume, cluster.SeverityWarn, "taken over from an earlier cluster on", v.Entry.Primary)
 			}
 		}
 	case cmd.Replicate != nil:
-		s.replicated(before, after, *cmd.Replicate)
+		s.describeReplication(before, after, *cmd.Replicate)
 	}
 	for i, n := range s.notes {
-		s.notes[i] = bounded(n)
+		s.notes[i] = normalized(n)
 	}
 	return s.notes
 }
 
-// story collects the notes about one command.
-type story struct{ notes []cluster.Note }
+// noteBuilder collects the notes about one command.
+type noteBuilder struct{ notes []cluster.Note }
 
-// say adds a note that is not about volumes.
-func (s *story) say(kind, severity, format string, args ...any) *cluster.Note {
+// addNote adds a note that is not about volumes.
+func (s *noteBuilder) addNote(kind, severity, format string, args ...any) *cluster.Note {
 	s.notes = append(s.notes, cluster.Note{Kind: kind, Severity: severity, What: fmt.Sprintf(format, args...)})
 	return &s.notes[len(s.notes)-1]
 }
 
-// volume adds what happened to a volume. The nodes end the sentence.
-func (s *story) volume(id volume.ID, kind, severity, what string, nodes ...volume.NodeID) {
+// addVolumeNote adds what happened to a volume. The nodes end the sentence.
+func (s *noteBuilder) addVolumeNote(id volume.ID, kind, severity, what string, nodes ...volume.NodeID) {
 	n := cluster.Note{Kind: kind, Severity: severity, What: what, Volumes: []volume.ID{id}, Nodes: nodes}
 	for i, old := range s.notes {
 		if old.Kind == kind && old.Severity == severity && old.What == what && len(old.Volumes) > 0 {
@@ -77,11 +77,11 @@ func (s *story) volume(id volume.ID, kind, severity, what string, nodes ...volum
 	s.notes = append(s.notes, n)
 }
 
-// changed describes how the entry of a volume has changed.
-func (s *story) changed(old, next *volume.Entry, promoted bool) {
+// describeChange describes how the entry of a volume has changed.
+func (s *noteBuilder) describeChange(old, next *volume.Entry, promoted bool) {
 	id := next.Volume
 	about := func(severity, what string, nodes ...volume.NodeID) {
-		s.volume(id, cluster.EventVolume, severity, what, nodes...)
+		s.addVolumeNote(id, cluster.EventVolume, severity, what, nodes...)
 	}
 	switch {
 	case promoted:
@@ -91,7 +91,7 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 		about(cluster.SeverityInfo, "in use again after the masters were recovered, with the primary on", next.Primary)
 		return
 	}
-	s.copies(old, next)
+	s.describeCopies(old, next)
 	if next.Generation != old.Generation {
 		about(cluster.SeverityInfo, "compacted")
 	}
@@ -103,7 +103,7 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 			about(cluster.SeverityInfo, "marked to be kept as whole copies")
 		}
 	}
-	if what := recoded(old.Coding, next.Coding); what != "" {
+	if what := describeCodingChange(old.Coding, next.Coding); what != "" {
 		about(cluster.SeverityInfo, what)
 	}
 	if old.State == next.State || old.State == volume.StateNew {
@@ -131,27 +131,27 @@ func (s *story) changed(old, next *volume.Entry, promoted bool) {
 	}
 }
 
-// copies describes which nodes now hold a volume or no longer do, and which one is its
+// describeCopies describes which nodes now hold a volume or no longer do, and which one is its
 // primary.
-func (s *story) copies(old, next *volume.Entry) {
+func (s *noteBuilder) describeCopies(old, next *volume.Entry) {
 	about := func(severity, what string, nodes ...volume.NodeID) {
 		if len(nodes) > 0 {
-			s.volume(next.Volume, cluster.EventCopy, severity, what, nodes...)
+			s.addVolumeNote(next.Volume, cluster.EventCopy, severity, what, nodes...)
 		}
 	}
 	were, are := slices.Concat(old.InSync, old.Joining), slices.Concat(next.InSync, next.Joining)
-	made, gone := without(are, were), without(were, are)
+	created, removed := without(are, were), without(were, are)
 	leaving := without(next.Leaving, old.Leaving)
 	switch {
-	case len(made) > 0 && next.Coding != nil && old.Coding == nil: // reported together with the shards
-	case len(made) > 0 && len(leaving) > 0 && leaving[0].Node == made[0].Node:
-		about(cluster.SeverityInfo, "moving to another disk of", nodesOf(made)...)
-	case len(made) > 0 && len(leaving) > 0:
-		about(cluster.SeverityInfo, fmt.Sprintf("moving from node %s to", leaving[0].Node), nodesOf(made)...)
-	case len(made) > 0:
-		about(cluster.SeverityInfo, "creating a copy on", nodesOf(made)...)
-	case len(gone) > 0 && len(next.InSync) < next.Copies():
-		about(cluster.SeverityWarn, "lost the copy on", nodesOf(gone)...)
+	case len(created) > 0 && next.Coding != nil && old.Coding == nil: // reported together with the shards
+	case len(created) > 0 && len(leaving) > 0 && leaving[0].Node == created[0].Node:
+		about(cluster.SeverityInfo, "moving to another disk of", nodesOf(created)...)
+	case len(created) > 0 && len(leaving) > 0:
+		about(cluster.SeverityInfo, fmt.Sprintf("moving from node %s to", leaving[0].Node), nodesOf(created)...)
+	case len(created) > 0:
+		about(cluster.SeverityInfo, "creating a copy on", nodesOf(created)...)
+	case len(removed) > 0 && len(next.InSync) < next.Copies():
+		about(cluster.SeverityWarn, "lost the copy on", nodesOf(removed)...)
 	}
 	about(cluster.SeverityInfo, "the copy is complete on", nodesOf(without(next.InSync, old.InSync))...)
 	if next.Primary != old.Primary {
@@ -167,8 +167,8 @@ func (s *story) copies(old, next *volume.Entry) {
 	about(cluster.SeverityInfo, "writes continue without the copy on", nodesOf(behind)...)
 }
 
-// recoded describes a step into shards, or out of them; "" for none.
-func recoded(old, next *volume.Coding) string {
+// describeCodingChange describes a step into shards, or out of them; "" for none.
+func describeCodingChange(old, next *volume.Coding) string {
 	switch {
 	case old == nil && next == nil:
 	case old == nil:
@@ -183,8 +183,8 @@ func recoded(old, next *volume.Coding) string {
 	return ""
 }
 
-// deleted describes deleted volumes.
-func (s *story) deleted(before, after *catalog.Catalog, cmd catalog.Delete) {
+// describeDeletion describes deleted volumes.
+func (s *noteBuilder) describeDeletion(before, after *catalog.Catalog, cmd catalog.Delete) {
 	left := map[string]bool{}
 	for _, name := range after.Collections() {
 		left[name] = true
@@ -194,33 +194,33 @@ func (s *story) deleted(before, after *catalog.Catalog, cmd catalog.Delete) {
 		switch {
 		case !there:
 		case cmd.Forget:
-			s.volume(id, cluster.EventVolume, cluster.SeverityError, "forgotten: no copy is left, and the data is lost")
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityError, "forgotten: no copy is left, and the data is lost")
 		case e.State == volume.StateNew:
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted before first use")
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityInfo, "deleted before first use")
 		case e.State == volume.StateExpired && e.Spec.TTL.IsZero():
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: it had no files")
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: it had no files")
 		case e.State == volume.StateExpired || e.Spec.TTL != (volume.TTL{}) && left[e.Spec.Collection]:
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: all files have expired")
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityInfo, "deleted: all files have expired")
 		case left[e.Spec.Collection]:
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted")
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityInfo, "deleted")
 		default:
-			s.volume(id, cluster.EventVolume, cluster.SeverityInfo, "deleted with the whole collection"+quoted(e.Spec.Collection))
+			s.addVolumeNote(id, cluster.EventVolume, cluster.SeverityInfo, "deleted with the whole collection"+quoted(e.Spec.Collection))
 		}
 	}
 }
 
-// replicated describes a change of the number of copies.
-func (s *story) replicated(before, after *catalog.Catalog, cmd catalog.Replicate) {
+// describeReplication describes a change of the number of copies.
+func (s *noteBuilder) describeReplication(before, after *catalog.Catalog, cmd catalog.Replicate) {
 	switch {
 	case slices.Equal(before.Replications(), after.Replications()):
 	case cmd.Undo:
-		s.say(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s get the default replication again", of(cmd.Collection))
+		s.addNote(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s get the default replication again", inCollection(cmd.Collection))
 	default:
-		s.say(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s now get replication %s", of(cmd.Collection), cmd.Placement)
+		s.addNote(cluster.EventVolume, cluster.SeverityInfo, "New volumes%s now get replication %s", inCollection(cmd.Collection), cmd.Placement)
 	}
 	for _, e := range after.Volumes() {
 		if old, there := before.Volume(e.Volume); there && old.Spec.Placement != e.Spec.Placement {
-			s.volume(e.Volume, cluster.EventVolume, cluster.SeverityInfo, fmt.Sprintf("replication is now %s instead of %s", e.Spec.Placement, old.Spec.Placement))
+			s.addVolumeNote(e.Volume, cluster.EventVolume, cluster.SeverityInfo, fmt.Sprintf("replication is now %s instead of %s", e.Spec.Placement, old.Spec.Placement))
 		}
 	}
 }
@@ -237,16 +237,16 @@ func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
 	return ids
 }
 
-// place names a node, or a directory on it.
-func place(node volume.NodeID, dir string) string {
+// describePlace names a node, or a directory on it.
+func describePlace(node volume.NodeID, dir string) string {
 	if dir == "" {
 		return fmt.Sprintf("node %s", node)
 	}
 	return fmt.Sprintf("%q on node %s", dir, node)
 }
 
-// of returns the words that name a collection.
-func of(collection string) string {
+// inCollection returns the words that name a collection.
+func inCollection(collection string) string {
 	if collection == "" {
 		return ""
 	}

@@ -27,22 +27,22 @@ import (
 
 // Options configure a Log.
 type Options struct {
-	FS   vfs.FS
-	Path string // of the file; the previous file has the same name with ".old"
-	Most int64  // maximum bytes of each of the two; 0 is 2 MiB
-	Log  *slog.Logger
+	FS       vfs.FS
+	Path     string // of the file; the previous file has the same name with ".old"
+	MaxBytes int64  // maximum bytes of each of the two; 0 is 2 MiB
+	Log      *slog.Logger
 }
 
-// heldFor is how long a decision proposed by another master is held back, because the reason comes
+// holdBackFor is how long a decision proposed by another master is held back, because the reason comes
 // from there.
-const heldFor = 4 * time.Second
+const holdBackFor = 4 * time.Second
 
 // note is a line of the file. It does not change after it was added to a Log.
 type note struct {
 	cluster.Note
-	Index uint64    `json:"index,omitempty"` // of the command behind it, if that was applied here
-	held  time.Time // held back until then
-	same  uint64    // see sameness
+	Index      uint64    `json:"index,omitempty"` // of the command behind it, if that was applied here
+	heldUntil  time.Time // heldUntil back until then
+	similarity uint64    // see similarityHash
 }
 
 // topic is the last noted state of something.
@@ -73,16 +73,16 @@ type Log struct {
 // Open reads the existing files. It never fails: if there is no file, notes are kept only in
 // memory.
 func Open(opt Options) *Log {
-	opt.Most = cmp.Or(opt.Most, 2<<20)
+	opt.MaxBytes = cmp.Or(opt.MaxBytes, 2<<20)
 	l := &Log{opt: opt, run: random(), at: map[string]int{}, topics: map[string]topic{}, nodes: map[volume.NodeID]string{}, causes: map[string]cluster.Causes{}}
-	_, err := load(opt.FS, opt.Path+oldSuffix, l.read)
+	_, err := load(opt.FS, opt.Path+oldSuffix, l.loadLine)
 	l.older = len(l.notes)
-	end, err2 := load(opt.FS, opt.Path, l.read)
+	end, err2 := load(opt.FS, opt.Path, l.loadLine)
 	if err := errors.Join(err, err2); err != nil {
 		opt.Log.Warn("cannot read the event log; earlier events are missing", "err", err)
 	}
-	l.nameLocked()
-	l.file = newFile(opt, end, l.rolled)
+	l.updateNamesLocked()
+	l.file = newFile(opt, end, l.onRotate)
 	return l
 }
 
@@ -101,8 +101,8 @@ func idOf(at time.Time, index uint64, n int) string {
 	return fmt.Sprintf("%011x-%010x-%02x", max(at.UnixMilli(), 0), index, n)
 }
 
-// observed is the lowest index in the id of a note that does not come from a command.
-const observed = 1 << 39
+// firstObservedIndex is the lowest index in the id of a note that does not come from a command.
+const firstObservedIndex = 1 << 39
 
 // Expect provides the reasons for a command that is about to be proposed. They are added to its
 // notes if it is applied before done is called.
@@ -130,17 +130,17 @@ func (l *Log) Decided(index uint64, at time.Time, before, after *catalog.Catalog
 	}
 	l.upTo = index
 	causes, ours := l.causes[string(command)]
-	for i, n := range decided(before, after, cmd) {
+	for i, n := range describeCommand(before, after, cmd) {
 		n.ID, n.Time = idOf(at, index, i), at.UTC().Truncate(time.Millisecond)
 		var first volume.ID
 		if len(n.Volumes) > 0 {
 			first = n.Volumes[0]
 		}
 		cause := causes.Of(first)
-		n.Why, n.By = because(cause.Why), cause.By
+		n.Why, n.By = firstReason(cause.Why), cause.By
 		entry := note{Note: n, Index: index}
 		if !ours {
-			entry.held = time.Now().Add(heldFor)
+			entry.heldUntil = time.Now().Add(holdBackFor)
 		}
 		l.addLocked(entry)
 	}
@@ -155,21 +155,21 @@ func (l *Log) Note(n cluster.Note) {
 
 func (l *Log) noteLocked(n cluster.Note) {
 	now := time.Now()
-	n.ID, n.Time = idOf(now, observed|random()%observed, 0), now.UTC().Truncate(time.Millisecond)
+	n.ID, n.Time = idOf(now, firstObservedIndex|random()%firstObservedIndex, 0), now.UTC().Truncate(time.Millisecond)
 	l.addLocked(note{Note: n})
 }
 
 // Observe notes that something has changed its state since any master last noted it. tell gets
 // that last state, "" if there is none. If it returns a note without text, only the state is
 // stored.
-func (l *Log) Observe(about, state string, tell func(was string) cluster.Note) {
+func (l *Log) Observe(about, state string, describe func(was string) cluster.Note) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := l.topics[about].State
 	if was == state {
 		return
 	}
-	n := tell(was)
+	n := describe(was)
 	n.Topic, n.State = about, state
 	if n.What == "" {
 		l.topics[about] = topic{idOf(time.Now(), 0, 0), state}
@@ -188,30 +188,30 @@ func (l *Log) Learn(from cluster.Notes) {
 			l.addLocked(note{Note: n})
 		}
 	}
-	l.meetLocked(from.Names, false)
+	l.recordAddressesLocked(from.Names, false)
 }
 
 // Meet records the addresses of volume servers.
 func (l *Log) Meet(addresses map[volume.NodeID]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.meetLocked(addresses, true)
+	l.recordAddressesLocked(addresses, true)
 }
 
-func (l *Log) meetLocked(addresses map[volume.NodeID]string, sure bool) {
+func (l *Log) recordAddressesLocked(addresses map[volume.NodeID]string, overwrite bool) {
 	news := false
 	for id, addr := range addresses {
-		if known := l.nodes[id]; addr != "" && addr != known && (sure || known == "") {
+		if known := l.nodes[id]; addr != "" && addr != known && (overwrite || known == "") {
 			l.nodes[id], news = addr, true
 		}
 	}
 	if news {
-		l.nameLocked()
+		l.updateNamesLocked()
 		l.file.write(line{Nodes: l.nodes})
 	}
 }
 
-func (l *Log) nameLocked() {
+func (l *Log) updateNamesLocked() {
 	var v cluster.View
 	for id, addr := range l.nodes {
 		v.Nodes = append(v.Nodes, cluster.ViewNode{Node: volume.Node{ID: id, URL: addr}})
@@ -231,13 +231,13 @@ func (l *Log) addLocked(n note) {
 		n.Index = max(n.Index, old.Index)
 		l.notes[i-int(l.first)] = nil // the new one is appended, so that other masters get it
 	}
-	l.keepLocked(n)
+	l.appendLocked(n)
 	l.file.write(line{Note: &n})
 }
 
-func (l *Log) keepLocked(n note) {
+func (l *Log) appendLocked(n note) {
 	l.at[n.ID] = int(l.first) + len(l.notes)
-	n.same = sameness(n.Note)
+	n.similarity = similarityHash(n.Note)
 	l.notes = append(l.notes, &n)
 	l.upTo = max(l.upTo, n.Index)
 	if n.Topic != "" && l.topics[n.Topic].ID < n.ID {
@@ -245,13 +245,13 @@ func (l *Log) keepLocked(n note) {
 	}
 }
 
-// read adds a line of the file.
-func (l *Log) read(ln line) {
+// loadLine adds a line of the file.
+func (l *Log) loadLine(ln line) {
 	if n := ln.Note; n != nil && n.ID != "" {
 		if i, known := l.at[n.ID]; known {
 			l.notes[i-int(l.first)] = nil
 		}
-		l.keepLocked(*n)
+		l.appendLocked(*n)
 	}
 	maps.Copy(l.nodes, ln.Nodes)
 	for about, t := range ln.Topics {
@@ -261,9 +261,9 @@ func (l *Log) read(ln line) {
 	}
 }
 
-// rolled is called when a new file begins. It drops the notes of the oldest file, which is gone,
+// onRotate is called when a new file begins. It drops the notes of the oldest file, which is gone,
 // and returns the first line of the new one.
-func (l *Log) rolled() line {
+func (l *Log) onRotate() line {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, n := range l.notes[:l.older] {
@@ -278,19 +278,19 @@ func (l *Log) rolled() line {
 	return line{Nodes: maps.Clone(l.nodes), Topics: maps.Clone(l.topics)}
 }
 
-// tellMost is the approximate size limit of one response to another master, in bytes.
-const tellMost = 256 << 10
+// maxResponseBytes is the approximate size limit of one response to another master, in bytes.
+const maxResponseBytes = 256 << 10
 
 // Tell answers another master that asks for notes.
-func (l *Log) Tell(ask cluster.NotesAsk) cluster.Notes {
+func (l *Log) Tell(req cluster.NotesAsk) cluster.Notes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := cluster.Notes{Run: l.run, Next: max(ask.Next, l.first)}
+	out := cluster.Notes{Run: l.run, Next: max(req.Next, l.first)}
 	since := time.Time{}
-	if ask.Run != l.run {
-		out.Next, since, out.Names = l.first, ask.Since, maps.Clone(l.nodes)
+	if req.Run != l.run {
+		out.Next, since, out.Names = l.first, req.Since, maps.Clone(l.nodes)
 	}
-	for size := 0; int(out.Next-l.first) < len(l.notes) && size < tellMost; out.Next++ {
+	for size := 0; int(out.Next-l.first) < len(l.notes) && size < maxResponseBytes; out.Next++ {
 		n := l.notes[out.Next-l.first]
 		if n == nil || n.Time.Before(since) {
 			continue
@@ -320,7 +320,7 @@ func (l *Log) Events(q cluster.EventQuery) []cluster.Event {
 	names, texts := l.names, l.texts
 	notes := make([]*note, 0, len(l.notes))
 	for _, n := range l.notes {
-		if n == nil || now.Before(n.held) {
+		if n == nil || now.Before(n.heldUntil) {
 			continue
 		}
 		if q.Volume != 0 {
@@ -337,7 +337,7 @@ func (l *Log) Events(q cluster.EventQuery) []cluster.Event {
 	byID := func(a, b *note) int { return cmp.Compare(a.ID, b.ID) }
 	slices.SortFunc(notes, byID)
 	if q.Volume == 0 {
-		notes = gather(notes, now)
+		notes = mergeSimilar(notes, now)
 		slices.SortFunc(notes, byID)
 	}
 	notes = slices.DeleteFunc(notes, func(n *note) bool { return n.ID <= q.After || n.Time.Before(q.Since) })
@@ -346,7 +346,7 @@ func (l *Log) Events(q cluster.EventQuery) []cluster.Event {
 	}
 	out := make([]cluster.Event, 0, len(notes))
 	for _, n := range notes {
-		out = append(out, tell(n.Note, names, texts))
+		out = append(out, formatEvent(n.Note, names, texts))
 	}
 	return out
 }

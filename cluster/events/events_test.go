@@ -39,7 +39,7 @@ func newMaster(t *testing.T) *master {
 }
 
 func (m *master) open() {
-	m.log = Open(Options{FS: m.fs, Path: "/d/events", Most: fileMost, Log: slog.New(slog.NewTextHandler(m.warns, nil))})
+	m.log = Open(Options{FS: m.fs, Path: "/d/events", MaxBytes: fileMost, Log: slog.New(slog.NewTextHandler(m.warns, nil))})
 	m.log.Meet(map[volume.NodeID]string{"a": "10.0.0.1:8080", "b": "10.0.0.2:8080", "c": "10.0.0.3:8080", "d": "10.0.0.4:8080"})
 }
 
@@ -366,7 +366,7 @@ func TestFilesAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m := newMaster(t)
-		m.log.Observe("node a", away, func(string) cluster.Note { return cluster.Note{What: "node a is down"} })
+		m.log.Observe("node a", stateAway, func(string) cluster.Note { return cluster.Note{What: "node a is down"} })
 		text := strings.Repeat("x", 500)
 		for range 150 {
 			m.log.Note(cluster.Note{Kind: cluster.EventOperator, What: text})
@@ -386,7 +386,7 @@ func TestFilesAreBounded(t *testing.T) {
 		if got := m.told(); len(got) < len(known) || len(got) > len(known)+1 { // the first line of a file may be dropped with the file before
 			t.Errorf("after a restart %d events are known, want %d", len(got), len(known))
 		}
-		m.log.Observe("node a", away, func(string) cluster.Note {
+		m.log.Observe("node a", stateAway, func(string) cluster.Note {
 			t.Error("it is forgotten how a node was")
 			return cluster.Note{}
 		})
@@ -411,8 +411,8 @@ func TestMastersTellTheSameStory(t *testing.T) {
 			leader.cat = next
 			time.Sleep(30 * time.Second)
 		}
-		leader.log.Observe("node b", away, func(string) cluster.Note { return cluster.Note{What: "node b is down"} })
-		leader.log.Observe("node b", away, func(string) cluster.Note { return cluster.Note{What: "node b is still down"} })
+		leader.log.Observe("node b", stateAway, func(string) cluster.Note { return cluster.Note{What: "node b is down"} })
+		leader.log.Observe("node b", stateAway, func(string) cluster.Note { return cluster.Note{What: "node b is still down"} })
 		var asks [2]cluster.NotesAsk
 		for range 3 {
 			for i, pair := range [][2]*master{{leader, other}, {other, leader}} {
@@ -424,7 +424,7 @@ func TestMastersTellTheSameStory(t *testing.T) {
 		if notes := leader.log.Tell(asks[0]); len(notes.Notes) > 0 {
 			t.Errorf("%d notes go back and forth", len(notes.Notes))
 		}
-		time.Sleep(gatherMost)
+		time.Sleep(maxMergeSpan)
 		got, want := other.log.Events(cluster.EventQuery{}), leader.log.Events(cluster.EventQuery{})
 		if !slices.Equal(got, want) || !slices.IsSortedFunc(got, func(a, b cluster.Event) int { return a.Time.Compare(b.Time) }) {
 			t.Errorf("the masters tell %v and %v", got, want)

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// queueMost limits the bytes that wait for the disk.
-	queueMost = 1 << 20
-	// closeTime is how long the process waits for the disk when it ends.
-	closeTime = time.Second
+	// maxQueueBytes limits the bytes that wait for the disk.
+	maxQueueBytes = 1 << 20
+	// closeTimeout is how long the process waits for the disk when it ends.
+	closeTimeout = time.Second
 	// retryEvery is the shortest pause before a failed write is repeated.
 	retryEvery = time.Minute
 	oldSuffix  = ".old"
@@ -74,7 +74,7 @@ func (f *file) write(ln line) {
 	text := encode(ln)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.queue)+len(text) > queueMost {
+	if len(f.queue)+len(text) > maxQueueBytes {
 		return
 	}
 	f.queue = append(f.queue, text...)
@@ -131,7 +131,7 @@ func (f *file) flush() {
 }
 
 func (f *file) append(text []byte) (err error) {
-	if f.end > 0 && f.end+int64(len(text)) > f.opt.Most {
+	if f.end > 0 && f.end+int64(len(text)) > f.opt.MaxBytes {
 		if err := f.opt.FS.Rename(f.opt.Path, f.opt.Path+oldSuffix); err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (f *file) close() error {
 	select {
 	case <-f.done:
 		return nil
-	case <-time.After(closeTime):
+	case <-time.After(closeTimeout):
 		return fmt.Errorf("%s: the disk does not respond", f.opt.Path)
 	}
 }

@@ -12,75 +12,75 @@ import (
 )
 
 const (
-	// few is how many notes that say the same about different volumes stay separate events.
-	few = 3
+	// maxUnmerged is how many notes that say the same about different volumes stay separate events.
+	maxUnmerged = 3
 	// The notes after these are gathered into one. It is complete when no more have come for
-	// gatherGap, or after gatherMost.
-	gatherGap  = 2 * time.Minute
-	gatherMost = 10 * time.Minute
+	// mergeGap, or after maxMergeSpan.
+	mergeGap     = 2 * time.Minute
+	maxMergeSpan = 10 * time.Minute
 )
 
-// group gathers notes that say the same about different volumes.
-type group struct {
-	alone       int // notes that stayed separate events
+// noteGroup gathers notes that say the same about different volumes.
+type noteGroup struct {
+	unmerged    int // notes that stayed separate events
 	first, last time.Time
-	all         *note // the others; nil for none yet
+	merged      *note // the others; nil for none yet
 }
 
 // end returns when the gathered note is complete.
-func (g *group) end() time.Time {
-	if end := g.first.Add(gatherMost); end.Before(g.last.Add(gatherGap)) {
+func (g *noteGroup) end() time.Time {
+	if end := g.first.Add(maxMergeSpan); end.Before(g.last.Add(mergeGap)) {
 		return end
 	}
-	return g.last.Add(gatherGap)
+	return g.last.Add(mergeGap)
 }
 
-// told returns the gathered note. It has the time of its end, so that readers who follow the
+// mergedNote returns the gathered note. It has the time of its end, so that readers who follow the
 // events do not miss it.
-func (g *group) told() *note {
-	n, end := note{Note: bounded(g.all.Note)}, g.end()
+func (g *noteGroup) mergedNote() *note {
+	n, end := note{Note: normalized(g.merged.Note)}, g.end()
 	_, rest, _ := strings.Cut(n.ID, "-")
 	n.ID, n.Time = idOf(end, 0, 0)[:12]+rest, end
 	return &n
 }
 
-// gather merges notes that say the same about different volumes within some minutes, except for
+// mergeSimilar merges notes that say the same about different volumes within some minutes, except for
 // the first few. notes are sorted; the result is not quite. Groups that are not complete at now
 // are left out.
-func gather(notes []*note, now time.Time) (out []*note) {
+func mergeSimilar(notes []*note, now time.Time) (out []*note) {
 	out = make([]*note, 0, len(notes))
-	groups := map[uint64]*group{}
+	groups := map[uint64]*noteGroup{}
 	for _, n := range notes {
 		if len(n.Volumes) == 0 {
 			out = append(out, n)
 			continue
 		}
-		g := groups[n.same]
-		if g != nil && g.all != nil && n.Time.After(g.end()) {
-			out = append(out, g.told())
-			g.first, g.all = n.Time, nil
+		g := groups[n.similarity]
+		if g != nil && g.merged != nil && n.Time.After(g.end()) {
+			out = append(out, g.mergedNote())
+			g.first, g.merged = n.Time, nil
 		}
 		switch {
-		case g == nil || n.Time.Sub(g.last) > gatherMost:
-			groups[n.same] = &group{alone: 1, first: n.Time, last: n.Time}
+		case g == nil || n.Time.Sub(g.last) > maxMergeSpan:
+			groups[n.similarity] = &noteGroup{unmerged: 1, first: n.Time, last: n.Time}
 			out = append(out, n)
 			continue
-		case g.alone < few:
-			g.alone++
+		case g.unmerged < maxUnmerged:
+			g.unmerged++
 			out = append(out, n)
-		case g.all == nil:
-			g.first, g.all = n.Time, &note{Note: n.Note}
-			g.all.Volumes, g.all.Nodes = slices.Clone(n.Volumes), slices.Clone(n.Nodes)
+		case g.merged == nil:
+			g.first, g.merged = n.Time, &note{Note: n.Note}
+			g.merged.Volumes, g.merged.Nodes = slices.Clone(n.Volumes), slices.Clone(n.Nodes)
 		default:
-			all := &g.all.Note
+			all := &g.merged.Note
 			all.ID, all.More = n.ID, all.More+n.More
 			all.Volumes, all.Nodes = append(all.Volumes, n.Volumes...), append(all.Nodes, n.Nodes...)
 		}
 		g.last = n.Time
 	}
 	for _, g := range groups {
-		if g.all != nil && now.After(g.end()) {
-			out = append(out, g.told())
+		if g.merged != nil && now.After(g.end()) {
+			out = append(out, g.mergedNote())
 		}
 	}
 	return out
@@ -88,9 +88,9 @@ func gather(notes []*note, now time.Time) (out []*note) {
 
 var seed = maphash.MakeSeed()
 
-// sameness is a hash that is equal for notes to be gathered. It ignores numbers in the reason,
+// similarityHash is a hash that is equal for notes to be gathered. It ignores numbers in the reason,
 // such as how long a node has been down.
-func sameness(n cluster.Note) uint64 {
+func similarityHash(n cluster.Note) uint64 {
 	words := strings.Fields(n.Why)
 	for i, w := range words {
 		if w[0] >= '0' && w[0] <= '9' && (i == 0 || words[i-1] != "node") {
@@ -100,25 +100,25 @@ func sameness(n cluster.Note) uint64 {
 	return maphash.String(seed, strings.Join([]string{n.Kind, n.Severity, n.What, strings.Join(words, " "), n.By}, "\n"))
 }
 
-// mostNodes limits the nodes that one event names.
-const mostNodes = 5
+// maxNodes limits the nodes that one event names.
+const maxNodes = 5
 
-// mostVolumes limits the volumes that one note lists.
-const mostVolumes = 1000
+// maxVolumes limits the volumes that one note lists.
+const maxVolumes = 1000
 
-// bounded sorts the lists of a note, removes duplicates, and cuts the volumes at mostVolumes.
-func bounded(n cluster.Note) cluster.Note {
+// normalized sorts the lists of a note, removes duplicates, and cuts the volumes at maxVolumes.
+func normalized(n cluster.Note) cluster.Note {
 	slices.Sort(n.Volumes)
 	slices.Sort(n.Nodes)
 	n.Volumes, n.Nodes = slices.Compact(n.Volumes), slices.Compact(n.Nodes)
-	if more := len(n.Volumes) - mostVolumes; more > 0 {
-		n.Volumes, n.More = n.Volumes[:mostVolumes], n.More+more
+	if more := len(n.Volumes) - maxVolumes; more > 0 {
+		n.Volumes, n.More = n.Volumes[:maxVolumes], n.More+more
 	}
 	return n
 }
 
-// tell formats a note as an event for operators.
-func tell(n cluster.Note, names cluster.Names, texts *strings.Replacer) cluster.Event {
+// formatEvent formats a note as an event for operators.
+func formatEvent(n cluster.Note, names cluster.Names, texts *strings.Replacer) cluster.Event {
 	e := cluster.Event{ID: n.ID, Time: n.Time, Kind: n.Kind, Severity: n.Severity, By: n.By}
 	what := n.What
 	if len(n.Nodes) > 0 {
@@ -127,18 +127,18 @@ func tell(n cluster.Note, names cluster.Names, texts *strings.Replacer) cluster.
 	if len(n.Volumes) > 0 {
 		e.Volume = n.Volumes[0]
 		var on []string
-		for _, id := range n.Nodes[:min(len(n.Nodes), mostNodes)] {
+		for _, id := range n.Nodes[:min(len(n.Nodes), maxNodes)] {
 			on = append(on, names.Of(id))
 		}
 		what = subject(n) + ": " + what
 		if len(on) > 0 {
-			what += " " + list(on, len(n.Nodes)-len(on))
+			what += " " + joinWords(on, len(n.Nodes)-len(on))
 		}
 	}
 	if n.Why != "" {
 		what += ", because " + n.Why
 	}
-	e.What = shortTimes(texts.Replace(what))
+	e.What = shortenDurations(texts.Replace(what))
 	return e
 }
 
@@ -155,11 +155,11 @@ func subject(n cluster.Note) string {
 	for _, id := range shown {
 		ids = append(ids, id.String())
 	}
-	return "Volumes " + list(ids, len(n.Volumes)-len(shown)+n.More)
+	return "Volumes " + joinWords(ids, len(n.Volumes)-len(shown)+n.More)
 }
 
-// list joins words, and says how many more there are.
-func list(words []string, more int) string {
+// joinWords joins words, and says how many more there are.
+func joinWords(words []string, more int) string {
 	if more > 0 {
 		words = append(words, fmt.Sprintf("%d more", more))
 	}
@@ -171,8 +171,8 @@ func list(words []string, more int) string {
 
 var timeRE = regexp.MustCompile(`\b(?:\d+h)?(?:\d+m)?\d+s\b`)
 
-// shortTimes shortens durations such as "10m0s" for people.
-func shortTimes(text string) string {
+// shortenDurations shortens durations such as "10m0s" for people.
+func shortenDurations(text string) string {
 	return timeRE.ReplaceAllStringFunc(text, func(s string) string {
 		for _, none := range []string{"m0s", "h0m"} {
 			if strings.HasSuffix(s, none) {
@@ -183,9 +183,9 @@ func shortTimes(text string) string {
 	})
 }
 
-// because returns the part of a leader's reason that an event shows, which is the first. It
+// firstReason returns the part of a leader's reason that an event shows, which is the first. It
 // leaves out what the event says itself: that a new copy joins, or that shards are complete.
-func because(reason string) string {
+func firstReason(reason string) string {
 	first, _, _ := strings.Cut(reason, "; ")
 	if first == "all its shards are complete" {
 		return ""

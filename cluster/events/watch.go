@@ -13,10 +13,10 @@ import (
 
 // The states of a server in Note.State.
 const (
-	here     = "here"
-	away     = "away"
-	stopped  = "stopped"  // as planned
-	replaced = "replaced" // by another node at its address
+	stateUp       = "here"
+	stateAway     = "away"
+	stateStopped  = "stopped"  // as planned
+	stateReplaced = "replaced" // by another node at its address
 )
 
 // Leads notes which master leads, if that has changed.
@@ -38,40 +38,40 @@ func (l *Log) Watch(nodes []cluster.ViewNode, masters []cluster.ViewMaster) {
 	}
 	l.Meet(addresses)
 	for _, n := range nodes {
-		l.watchNode(n)
+		l.observeNode(n)
 	}
 	for _, m := range masters {
 		if m.ID == "" {
 			continue // this leader has not met it yet
 		}
-		l.watchServer("master "+string(m.ID), "Master "+m.Address, serverState(m.Alive, m.Stopped, false), cluster.Note{Kind: cluster.EventLeader})
+		l.observeServer("master "+string(m.ID), "Master "+m.Address, serverState(m.Alive, m.Stopped, false), cluster.Note{Kind: cluster.EventLeader})
 	}
 }
 
 func serverState(alive, planned, succeeded bool) string {
 	switch {
 	case alive:
-		return here
+		return stateUp
 	case succeeded:
-		return replaced
+		return stateReplaced
 	case planned:
-		return stopped
+		return stateStopped
 	}
-	return away
+	return stateAway
 }
 
-// watchServer notes that a server came up or went down.
-func (l *Log) watchServer(about, name, state string, n cluster.Note) {
+// observeServer notes that a server came up or went down.
+func (l *Log) observeServer(about, name, state string, n cluster.Note) {
 	l.Observe(about, state, func(was string) cluster.Note {
 		n.Severity = cluster.SeverityInfo
 		switch {
-		case state == replaced:
+		case state == stateReplaced:
 			n.Severity, n.What = cluster.SeverityWarn, name+" has come back as a new node, without its data directory"
-		case state == stopped:
+		case state == stateStopped:
 			n.What = name + " was stopped as planned"
-		case state == away && (was == stopped || was == replaced):
+		case state == stateAway && (was == stateStopped || was == stateReplaced):
 			return cluster.Note{} // a new leader does not know why it is down
-		case state == away:
+		case state == stateAway:
 			n.Severity, n.What = cluster.SeverityError, name+" is down"
 		case was == "":
 			n.What = name + " is up"
@@ -82,9 +82,9 @@ func (l *Log) watchServer(about, name, state string, n cluster.Note) {
 	})
 }
 
-func (l *Log) watchNode(n cluster.ViewNode) {
+func (l *Log) observeNode(n cluster.ViewNode) {
 	name := fmt.Sprintf("node %s", n.ID)
-	l.watchServer("node "+string(n.ID), name, serverState(n.Alive, n.Stopped, n.ReplacedBy != ""), cluster.Note{Kind: cluster.EventNode, Nodes: []volume.NodeID{n.ID}})
+	l.observeServer("node "+string(n.ID), name, serverState(n.Alive, n.Stopped, n.ReplacedBy != ""), cluster.Note{Kind: cluster.EventNode, Nodes: []volume.NodeID{n.ID}})
 	if !n.Alive || n.Unheard() {
 		return
 	}
@@ -127,8 +127,8 @@ func (l *Log) Ends(master, section string, until time.Time) {
 	})
 }
 
-// toldElsewhere matches problems that have events of their own, or follow from such events.
-var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
+// hasOwnEvent matches problems that have events of their own, or follow from such events.
+var hasOwnEvent = regexp.MustCompile(`^volume server .* (is down|is down and drained|is down after a planned stop|was replaced .*|is not ready|has not reported to this leader yet: .*)$` +
 	`|^volume server .*: .* (cannot be used|accepts no new files|accepts no writes)` +
 	`|^master .* (is down|is down after a planned stop|has not been seen by this leader yet)$` +
 	`|^(volume server|master) .* is down.*; if it is permanently lost, `)
@@ -136,11 +136,11 @@ var toldElsewhere = regexp.MustCompile(`^volume server .* (is down|is down and d
 // Look notes problems that the leader sees, and their end. before are the problems it saw last
 // time: a problem seen only once is not noted.
 func (l *Log) Look(before []cluster.ViewProblem, v cluster.View) {
-	were, are, known := kinds(before), kinds(v.Problems), l.standing("problem ")
+	were, are, known := notableByKind(before), notableByKind(v.Problems), l.statesWithPrefix("problem ")
 	for kind, p := range are {
 		if were[kind].What != "" && known[kind] == "" {
 			l.Observe("problem "+kind, p.What, func(string) cluster.Note {
-				return cluster.Note{Kind: cluster.EventProblem, Severity: p.Severity, What: sentence(p.What)}
+				return cluster.Note{Kind: cluster.EventProblem, Severity: p.Severity, What: capitalize(p.What)}
 			})
 		}
 	}
@@ -160,20 +160,20 @@ func (l *Log) Look(before []cluster.ViewProblem, v cluster.View) {
 			if !d.Done {
 				return cluster.Note{}
 			}
-			return cluster.Note{Kind: cluster.EventDrain, Severity: cluster.SeverityInfo, Nodes: []volume.NodeID{d.Node}, What: place(d.Node, d.Dir) + " is drained and can be removed"}
+			return cluster.Note{Kind: cluster.EventDrain, Severity: cluster.SeverityInfo, Nodes: []volume.NodeID{d.Node}, What: describePlace(d.Node, d.Dir) + " is drained and can be removed"}
 		})
 	}
 	for _, vol := range v.Volumes {
 		for _, c := range vol.Copies {
 			if c.Report != nil && c.Report.Mended > 0 {
-				l.mended(vol.Entry.Volume, c)
+				l.observeRepairs(vol.Entry.Volume, c)
 			}
 		}
 	}
 }
 
-// mended notes that damaged records of a copy were found and repaired.
-func (l *Log) mended(id volume.ID, c cluster.ViewCopy) {
+// observeRepairs notes that damaged records of a copy were found and repaired.
+func (l *Log) observeRepairs(id volume.ID, c cluster.ViewCopy) {
 	l.Observe(fmt.Sprintf("mended %d %s", id, c.Node), strconv.Itoa(c.Report.Mended), func(was string) cluster.Note {
 		if n, _ := strconv.Atoi(was); n > c.Report.Mended {
 			return cluster.Note{} // its process counts from its own start
@@ -183,20 +183,20 @@ func (l *Log) mended(id volume.ID, c cluster.ViewCopy) {
 	})
 }
 
-// kinds returns the first problem of each kind that deserves an event.
-func kinds(problems []cluster.ViewProblem) map[string]cluster.ViewProblem {
+// notableByKind returns the first problem of each kind that deserves an event.
+func notableByKind(problems []cluster.ViewProblem) map[string]cluster.ViewProblem {
 	out := map[string]cluster.ViewProblem{}
 	for _, p := range problems {
 		degraded := p.Severity != cluster.SeverityError && strings.HasPrefix(p.What, "volume ") && !strings.HasPrefix(p.What, "volume server ")
-		if _, again := out[p.Kind()]; !again && p.Severity != cluster.SeverityInfo && !degraded && !toldElsewhere.MatchString(p.What) {
+		if _, again := out[p.Kind()]; !again && p.Severity != cluster.SeverityInfo && !degraded && !hasOwnEvent.MatchString(p.What) {
 			out[p.Kind()] = p
 		}
 	}
 	return out
 }
 
-// standing returns the states of the topics that begin with word and have one.
-func (l *Log) standing(word string) map[string]string {
+// statesWithPrefix returns the states of the topics that begin with word and have one.
+func (l *Log) statesWithPrefix(word string) map[string]string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := map[string]string{}
@@ -208,5 +208,5 @@ func (l *Log) standing(word string) map[string]string {
 	return out
 }
 
-// sentence capitalizes the first letter.
-func sentence(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+// capitalize capitalizes the first letter.
+func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

@@ -22,15 +22,15 @@ import (
 // the master there is asked for its gossip address.
 
 const (
-	askTimeout = time.Second
-	maxAnswer  = 4 << 10 // bytes, of headers and of body
+	queryTimeout = time.Second
+	maxResponse  = 4 << 10 // bytes, of headers and of body
 )
 
 // isURL reports whether addr is the public port of a master, and not a gossip address.
 func isURL(addr string) bool { return strings.Contains(addr, "://") }
 
-// find returns the gossip addresses that an address to join leads to now.
-func (m *Mesh) find(ctx context.Context, addr string) (found []string, err error) {
+// resolveJoin returns the gossip addresses that an address to join leads to now.
+func (m *Mesh) resolveJoin(ctx context.Context, addr string) (found []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	host := addr[strings.LastIndex(addr, "/")+1:]
@@ -39,7 +39,7 @@ func (m *Mesh) find(ctx context.Context, addr string) (found []string, err error
 		return nil, err
 	}
 	if isURL(addr) {
-		return m.ask(ctx, addr, at)
+		return m.queryMasters(ctx, addr, at)
 	}
 	for _, a := range at {
 		found = append(found, a.String())
@@ -47,13 +47,13 @@ func (m *Mesh) find(ctx context.Context, addr string) (found []string, err error
 	return found, nil
 }
 
-// ask is find for the public port of a master, whose host name resolves to the addresses at. If a
+// queryMasters is find for the public port of a master, whose host name resolves to the addresses at. If a
 // live member is known at one of them, nobody is asked.
-func (m *Mesh) ask(ctx context.Context, url string, at []netip.AddrPort) (found []string, err error) {
+func (m *Mesh) queryMasters(ctx context.Context, url string, at []netip.AddrPort) (found []string, err error) {
 	there := false
 	var unknown []netip.AddrPort
 	for _, a := range at {
-		if n, ok := m.behind(a.String()); ok {
+		if n, ok := m.memberAt(a.String()); ok {
 			found, there = append(found, n.Gossip), there || n.ID != m.opts.Self.ID
 		} else {
 			unknown = append(unknown, a)
@@ -62,55 +62,55 @@ func (m *Mesh) ask(ctx context.Context, url string, at []netip.AddrPort) (found 
 	if there {
 		return found, nil
 	}
-	answers, errs := make([]string, len(unknown)), make([]error, len(unknown))
+	responses, errs := make([]string, len(unknown)), make([]error, len(unknown))
 	var all sync.WaitGroup
 	for i, a := range unknown {
-		all.Go(func() { answers[i], errs[i] = askMaster(ctx, m.opts.Net, url, a) })
+		all.Go(func() { responses[i], errs[i] = queryMaster(ctx, m.opts.Net, url, a) })
 	}
 	all.Wait()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i, gossip := range answers {
+	for i, gossip := range responses {
 		if gossip != "" {
-			m.asked[unknown[i].String()] = gossip
+			m.gossipByURL[unknown[i].String()] = gossip
 			found = append(found, gossip)
 		}
 	}
 	if len(found) > 0 {
-		delete(m.complained, url)
+		delete(m.loggedByURL, url)
 		return found, nil
 	}
 	err = errors.Join(errs...)
-	if wrong := new(wrongDoor); errors.As(err, &wrong) && m.complained[url] != wrong.Error() {
-		m.complained[url] = wrong.Error()
+	if wrong := new(wrongPortError); errors.As(err, &wrong) && m.loggedByURL[url] != wrong.Error() {
+		m.loggedByURL[url] = wrong.Error()
 		m.opts.Log.Warn("a node that gossip.join names cannot be joined: "+wrong.what, "join", url, "instead", wrong.instead)
 	}
 	return nil, err
 }
 
-// behind returns the live member at the public address of a master.
-func (m *Mesh) behind(http string) (cluster.Node, bool) {
+// memberAt returns the live member at the public address of a master.
+func (m *Mesh) memberAt(http string) (cluster.Node, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, n := range m.nodes {
-		if n.Alive && (n.MasterHTTP == http || n.Gossip == m.asked[http]) {
+		if n.Alive && (n.MasterHTTP == http || n.Gossip == m.gossipByURL[http]) {
 			return n, true
 		}
 	}
 	return cluster.Node{}, false
 }
 
-// wrongDoor is the error for a port that answers, but not like a weedd master.
-type wrongDoor struct{ what, instead string }
+// wrongPortError is the error for a port that answers, but not like a weedd master.
+type wrongPortError struct{ what, instead string }
 
-func (e *wrongDoor) Error() string { return e.what + "; " + e.instead }
+func (e *wrongPortError) Error() string { return e.what + "; " + e.instead }
 
-const writeInstead = "write http://HOST:PORT with that master's master.http port (default 9333), or HOST:PORT with its gossip port (default 7946)"
+const joinAdvice = "write http://HOST:PORT with that master's master.http port (default 9333), or HOST:PORT with its gossip port (default 7946)"
 
-// askMaster asks the master at one address of url for its gossip address. The answer need not be
+// queryMaster asks the master at one address of url for its gossip address. The answer need not be
 // trusted: a host with another cluster key cannot be joined.
-func askMaster(ctx context.Context, network vnet.Net, url string, at netip.AddrPort) (gossip string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func queryMaster(ctx context.Context, network vnet.Net, url string, at netip.AddrPort) (gossip string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	elsewhere := false
 	transport := &http.Transport{ // ignores proxies from the environment, which are for clients
@@ -121,14 +121,14 @@ func askMaster(ctx context.Context, network vnet.Net, url string, at netip.AddrP
 			}
 			local, ok := conn.LocalAddr().(*net.TCPAddr)
 			elsewhere = ok && !at.Addr().IsLoopback() && local.AddrPort().Addr().Unmap() != at.Addr()
-			return conn, conn.SetDeadline(time.Now().Add(askTimeout))
+			return conn, conn.SetDeadline(time.Now().Add(queryTimeout))
 		},
 		// The certificate is not checked. The answer is only an address, and the cluster key
 		// decides who is joined there. Certificates of public ports are issued for the names that
 		// clients use.
 		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true},
 		DisableKeepAlives:      true,
-		MaxResponseHeaderBytes: maxAnswer,
+		MaxResponseHeaderBytes: maxResponse,
 	}
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/cluster/gossip", nil)
@@ -138,40 +138,40 @@ func askMaster(ctx context.Context, network vnet.Net, url string, at netip.AddrP
 	res, err := client.Do(req)
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "", &wrongDoor{"that port does not use TLS", "write http:// before it"}
+		return "", &wrongPortError{"that port does not use TLS", "write http:// before it"}
 	case errors.Is(err, io.EOF):
-		return "", &wrongDoor{"that port does not speak HTTP", writeInstead}
+		return "", &wrongPortError{"that port does not speak HTTP", joinAdvice}
 	case err != nil:
 		return "", err // it names the URL
 	}
 	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 	if err != nil {
 		return "", fmt.Errorf("ask %s: %w", url, err)
 	}
-	return readMaster(res, body, elsewhere)
+	return parseMasterResponse(res, body, elsewhere)
 }
 
-// readMaster reads the answer of a master. elsewhere says that the master is on another host.
-func readMaster(res *http.Response, body []byte, elsewhere bool) (gossip string, err error) {
-	var answer struct {
+// parseMasterResponse reads the answer of a master. elsewhere says that the master is on another host.
+func parseMasterResponse(res *http.Response, body []byte, elsewhere bool) (gossip string, err error) {
+	var response struct {
 		Gossip string
 		Node   string
 	}
 	if res.StatusCode == http.StatusBadRequest && strings.Contains(string(body), "HTTPS") {
-		return "", &wrongDoor{"that port uses TLS", "write https:// before it"}
+		return "", &wrongPortError{"that port uses TLS", "write https:// before it"}
 	}
 	if res.StatusCode == http.StatusOK {
-		err = json.Unmarshal(body, &answer)
+		err = json.Unmarshal(body, &response)
 	}
-	addr, bad := netip.ParseAddrPort(answer.Gossip)
+	addr, bad := netip.ParseAddrPort(response.Gossip)
 	switch {
-	case err != nil || bad != nil || answer.Node == "":
-		return "", &wrongDoor{fmt.Sprintf("the server there is not a weedd master, or is too old: %s %s", clip(res.Header.Get("Server")), res.Status), writeInstead}
+	case err != nil || bad != nil || response.Node == "":
+		return "", &wrongPortError{fmt.Sprintf("the server there is not a weedd master, or is too old: %s %s", clip(res.Header.Get("Server")), res.Status), joinAdvice}
 	case elsewhere && addr.Addr().IsLoopback():
-		return "", &wrongDoor{"that master is reachable only from its own host, at " + answer.Gossip, "set address in its configuration to one that other hosts can reach"}
+		return "", &wrongPortError{"that master is reachable only from its own host, at " + response.Gossip, "set address in its configuration to one that other hosts can reach"}
 	}
-	return answer.Gossip, nil
+	return response.Gossip, nil
 }
 
 // clip shortens text that came from others.

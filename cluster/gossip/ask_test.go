@@ -123,7 +123,7 @@ func TestWhatIsNoMasterIsNamedOnce(t *testing.T) {
 			}
 			m := open(t, Options{Self: node(1), Join: []string{url}, Log: slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 			for range 3 {
-				if _, err := m.find(t.Context(), url); err == nil {
+				if _, err := m.resolveJoin(t.Context(), url); err == nil {
 					t.Error("taken for a master")
 				}
 			}

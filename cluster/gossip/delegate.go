@@ -35,15 +35,15 @@ func (delegate) LocalState(bool) []byte { return nil }
 func (delegate) MergeRemoteState([]byte, bool) {}
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d delegate) NotifyJoin(n *memberlist.Node) { d.see(n, true) }
+func (d delegate) NotifyJoin(n *memberlist.Node) { d.recordMember(n, true) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
-func (d delegate) NotifyUpdate(n *memberlist.Node) { d.see(n, true) }
+func (d delegate) NotifyUpdate(n *memberlist.Node) { d.recordMember(n, true) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (d delegate) NotifyLeave(n *memberlist.Node) { d.see(n, false) }
+func (d delegate) NotifyLeave(n *memberlist.Node) { d.recordMember(n, false) }
 
-func (d delegate) see(n *memberlist.Node, alive bool) {
+func (d delegate) recordMember(n *memberlist.Node, alive bool) {
 	m := d.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,21 +59,21 @@ func (d delegate) see(n *memberlist.Node, alive bool) {
 	m.setLocked(node)
 }
 
-// twin is another process with this node's id.
-type twin struct {
+// duplicate is another process with this node's id.
+type duplicate struct {
 	addr    string
 	started int64 // by the clock of its host, ms since 1970
 	unclear bool  // its metadata cannot be read
 }
 
-// settling is how long a process counts as new. If only one of two processes is new, it gives way,
+// newProcessFor is how long a process counts as new. If only one of two processes is new, it gives way,
 // whatever the clocks say, because clocks of hosts differ. If both are new, the one that started
 // later by its clock gives way. So does the later of two old ones that met late, after they have
 // been in conflict for this long.
-const settling = 10 * time.Second
+const newProcessFor = 10 * time.Second
 
-// dispute records how long a twin has been seen. Only settle uses it.
-type dispute struct {
+// conflict records how long a twin has been seen. Only settle uses it.
+type conflict struct {
 	addr        string
 	first, last time.Time
 }
@@ -83,23 +83,23 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	if existing.Name != string(d.m.opts.Self.ID) {
 		return // a conflict between other nodes
 	}
-	t := twin{addr: other.Address()}
+	t := duplicate{addr: other.Address()}
 	var err error
 	_, t.started, err = decodeMeta(cluster.NodeID(other.Name), t.addr, other.Meta)
 	t.unclear = err != nil
 	select {
-	case d.m.twin <- t:
+	case d.m.duplicates <- t:
 	default: // another twin is being checked, and this one will be reported again
 	}
 }
 
-func (m *Mesh) watchTwins(ctx context.Context) {
+func (m *Mesh) watchDuplicates(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case t := <-m.twin:
-			if err := m.settle(t); err != nil {
+		case t := <-m.duplicates:
+			if err := m.resolveConflict(t); err != nil {
 				select {
 				case m.fatal <- err:
 				default:
@@ -109,23 +109,23 @@ func (m *Mesh) watchTwins(ctx context.Context) {
 	}
 }
 
-// settle returns an error if this process must give way to another one with its id. A twin that
+// resolveConflict returns an error if this process must give way to another one with its id. A twin that
 // does not answer is this node itself at an earlier address: the others have not noticed yet that
 // the old process is dead.
-func (m *Mesh) settle(t twin) error {
-	if !m.answers(t.addr) {
+func (m *Mesh) resolveConflict(t duplicate) error {
+	if !m.respondsAt(t.addr) {
 		m.mu.Lock()
-		m.unheard = time.Now().Add(tellFor)
+		m.announceUntil = time.Now().Add(announceAddressFor)
 		m.mu.Unlock()
-		poke(m.retry)
+		wake(m.retry)
 		return nil
 	}
 	now := time.Now()
-	if m.dispute.addr != t.addr || now.Sub(m.dispute.last) > time.Minute {
-		m.dispute = dispute{addr: t.addr, first: now}
+	if m.conflict.addr != t.addr || now.Sub(m.conflict.last) > time.Minute {
+		m.conflict = conflict{addr: t.addr, first: now}
 	}
-	m.dispute.last = now
-	if !m.givesWay(t, now) {
+	m.conflict.last = now
+	if !m.mustExit(t, now) {
 		m.opts.Log.Error("another process uses this node's id; that process must exit", "peer", t.addr)
 		return nil
 	}
@@ -133,18 +133,18 @@ func (m *Mesh) settle(t twin) error {
 		"Stop one of the two, or give this one an empty data directory", m.opts.Self.ID, t.addr)
 }
 
-func (m *Mesh) givesWay(t twin, now time.Time) bool {
+func (m *Mesh) mustExit(t duplicate, now time.Time) bool {
 	self, _ := m.Node(m.opts.Self.ID)
 	ahead := time.Duration(m.started()-t.started) * time.Millisecond
 	later := ahead > 0 || ahead == 0 && self.Gossip > t.addr
-	if now.Sub(m.opened) < settling {
-		return later || t.unclear || ahead.Abs() >= settling
+	if now.Sub(m.opened) < newProcessFor {
+		return later || t.unclear || ahead.Abs() >= newProcessFor
 	}
-	return later && now.Sub(m.dispute.first) >= settling
+	return later && now.Sub(m.conflict.first) >= newProcessFor
 }
 
-// answers reports whether a process with this node's id answers at addr.
-func (m *Mesh) answers(addr string) bool {
+// respondsAt reports whether a process with this node's id answers at addr.
+func (m *Mesh) respondsAt(addr string) bool {
 	udp, err := net.ResolveUDPAddr("udp", addr)
 	if err != nil {
 		return false

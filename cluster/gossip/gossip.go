@@ -51,34 +51,34 @@ const DefaultPort = 7946
 
 // Mesh is this node's membership. Its methods are safe for concurrent use.
 type Mesh struct {
-	opts    Options
-	list    *memberlist.Memberlist
-	opened  time.Time
-	twin    chan twin // another process with this node's id was seen
-	dispute dispute   // with the twin; used by Open, then by watchTwins
-	fatal   chan error
-	update  chan struct{} // this node's metadata changed
-	retry   chan struct{} // start the next round of joining now
-	cancel  context.CancelFunc
-	work    sync.WaitGroup
-	slots   chan struct{} // one for each address that is being tried
+	opts       Options
+	list       *memberlist.Memberlist
+	opened     time.Time
+	duplicates chan duplicate // another process with this node's id was seen
+	conflict   conflict       // with the twin; used by Open, then by watchDuplicates
+	fatal      chan error
+	update     chan struct{} // this node's metadata changed
+	retry      chan struct{} // start the next round of joining now
+	cancel     context.CancelFunc
+	work       sync.WaitGroup
+	slots      chan struct{} // one for each address that is being tried
 
-	strangers *strangers
+	wrongKey *wrongKeyHosts
 
-	mu         sync.Mutex
-	self       cluster.Node
-	meta       []byte
-	nodes      map[cluster.NodeID]cluster.Node // all ever seen by this process
-	changed    chan struct{}
-	join       []string
-	trying     map[string]bool   // addresses to join that are being tried
-	own        map[string]bool   // addresses in join that are this node's own
-	asked      map[string]string // by public address of a master, the gossip address it returned last
-	complained map[string]string // what was logged about URLs in join
-	remembered []string
-	told       bool      // this node has exchanged full state with a member
-	unheard    time.Time // until then, members may still have an old address of this node
-	closed     bool
+	mu             sync.Mutex
+	self           cluster.Node
+	meta           []byte
+	nodes          map[cluster.NodeID]cluster.Node // all ever seen by this process
+	changed        chan struct{}
+	join           []string
+	trying         map[string]bool   // addresses to join that are being tried
+	own            map[string]bool   // addresses in join that are this node's own
+	gossipByURL    map[string]string // by public address of a master, the gossip address it returned last
+	loggedByURL    map[string]string // what was logged about URLs in join
+	remembered     []string
+	stateExchanged bool      // this node has exchanged full state with a member
+	announceUntil  time.Time // until then, members may still have an old address of this node
+	closed         bool
 }
 
 // Timing: a silent host is noticed after a probe (up to 0.4 s) and a suspicion timeout of 0.8 s to
@@ -102,11 +102,11 @@ func Open(o Options) (_ *Mesh, err error) {
 	if o.FS == nil {
 		o.FS = vfs.OS{}
 	}
-	m := &Mesh{opts: o, opened: time.Now(), twin: make(chan twin, 1), fatal: make(chan error, 1),
-		update: make(chan struct{}, 1), retry: make(chan struct{}, 1), slots: make(chan struct{}, joinsAtOnce),
-		trying: make(map[string]bool), own: make(map[string]bool), asked: make(map[string]string), complained: make(map[string]string),
+	m := &Mesh{opts: o, opened: time.Now(), duplicates: make(chan duplicate, 1), fatal: make(chan error, 1),
+		update: make(chan struct{}, 1), retry: make(chan struct{}, 1), slots: make(chan struct{}, maxConcurrentJoins),
+		trying: make(map[string]bool), own: make(map[string]bool), gossipByURL: make(map[string]string), loggedByURL: make(map[string]string),
 		nodes: make(map[cluster.NodeID]cluster.Node), changed: make(chan struct{}), self: o.Self, join: o.Join,
-		strangers: &strangers{log: o.Log, seen: make(map[string]*stranger)}}
+		wrongKey: &wrongKeyHosts{log: o.Log, seen: make(map[string]*wrongKeyHost)}}
 	cfg, err := m.config()
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func Open(o Options) (_ *Mesh, err error) {
 	m.self.Alive = true
 	m.self.Gossip = net.JoinHostPort(cfg.AdvertiseAddr, strconv.Itoa(cfg.AdvertisePort))
 	if m.meta, err = encodeMeta(m.self, m.started()); err == nil {
-		_, err = encodeMeta(atLargest(m.self), m.started())
+		_, err = encodeMeta(withLongestFields(m.self), m.started())
 	}
 	if err != nil {
 		return nil, err
@@ -140,13 +140,13 @@ func Open(o Options) (_ *Mesh, err error) {
 	case <-time.After(firstRound):
 	}
 	select {
-	case t := <-m.twin:
-		if err := m.settle(t); err != nil {
+	case t := <-m.duplicates:
+		if err := m.resolveConflict(t); err != nil {
 			return nil, fmt.Errorf("open gossip: %w", errors.Join(err, m.Close()))
 		}
 	default:
 	}
-	m.work.Go(func() { m.watchTwins(ctx) })
+	m.work.Go(func() { m.watchDuplicates(ctx) })
 	return m, nil
 }
 
@@ -180,7 +180,7 @@ func (m *Mesh) config() (*memberlist.Config, error) {
 	cfg.EnableCompression = false // the announced metadata does not compress
 	cfg.DeadNodeReclaimTime = reclaimAfter
 	cfg.Delegate, cfg.Events, cfg.Conflict = delegate{m}, delegate{m}, delegate{m}
-	cfg.Logger = newLogger(m.opts.Log, m.strangers)
+	cfg.Logger = newLogger(m.opts.Log, m.wrongKey)
 	return cfg, nil
 }
 
@@ -267,7 +267,7 @@ func (m *Mesh) SetSelf(change func(*cluster.Node)) {
 	}
 	m.self, m.meta = next, meta
 	m.setLocked(next)
-	poke(m.update)
+	wake(m.update)
 }
 
 // SetJoin changes Options.Join.
@@ -275,7 +275,7 @@ func (m *Mesh) SetJoin(join []string) {
 	m.mu.Lock()
 	m.join = slices.Clone(join)
 	m.mu.Unlock()
-	poke(m.retry)
+	wake(m.retry)
 }
 
 // Leave announces that this node leaves, so that the others need not find out. It takes at most a
@@ -306,14 +306,14 @@ func (m *Mesh) Close() error {
 	m.cancel()
 	err := m.list.Shutdown()
 	m.work.Wait()
-	m.remember() // includes members that joined just now
+	m.savePeers() // includes members that joined just now
 	if err != nil {
 		return fmt.Errorf("close gossip: %w", err)
 	}
 	return nil
 }
 
-func poke(c chan struct{}) {
+func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

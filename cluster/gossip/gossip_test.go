@@ -199,7 +199,7 @@ func TestWhoIsMetByChanceIsAskedForAllOthers(t *testing.T) {
 			a.SetSelf(func(n *cluster.Node) { n.Expect++ })
 			late.mu.Lock()
 			defer late.mu.Unlock()
-			return late.told
+			return late.stateExchanged
 		})
 		sees(t, late, 1, 2, 4)
 	})
@@ -275,8 +275,8 @@ func TestWhoGivesWay(t *testing.T) {
 		"an old process not at once, by another clock":           {age: time.Hour, twinAge: 2 * time.Hour},
 		"an old process to an older one that stays":              {age: time.Hour, twinAge: 2 * time.Hour, dispute: time.Minute, want: true},
 	} {
-		m := &Mesh{opts: Options{Self: node(1)}, opened: now.Add(-test.age), dispute: dispute{first: now.Add(-test.dispute)}}
-		if got := m.givesWay(twin{started: now.Add(-test.twinAge).UnixMilli()}, now); got != test.want {
+		m := &Mesh{opts: Options{Self: node(1)}, opened: now.Add(-test.age), conflict: conflict{first: now.Add(-test.dispute)}}
+		if got := m.mustExit(duplicate{started: now.Add(-test.twinAge).UnixMilli()}, now); got != test.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}

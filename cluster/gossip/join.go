@@ -15,21 +15,21 @@ import (
 
 // How long to wait between two rounds of joining, and how much one round may do.
 const (
-	rejoinFirst   = 200 * time.Millisecond
-	rejoinLast    = 3 * time.Second
-	lookupTimeout = 2 * time.Second
-	joinsAtOnce   = 64
-	maxRemembered = 256
-	// tellFor is how long a node that came back at another address keeps telling everybody: long
+	minRejoinDelay     = 200 * time.Millisecond
+	maxRejoinDelay     = 3 * time.Second
+	lookupTimeout      = 2 * time.Second
+	maxConcurrentJoins = 64
+	maxRemembered      = 256
+	// announceAddressFor is how long a node that came back at another address keeps telling everybody: long
 	// enough for the old address to be declared dead.
-	tellFor = 10 * time.Second
+	announceAddressFor = 10 * time.Second
 )
 
 // rejoin keeps trying the addresses at which no live member is known. first is closed after the
 // first round. That round does not wait for masters that are asked by HTTP: while daemons start
 // together, their public ports are open but do not answer yet.
 func (m *Mesh) rejoin(ctx context.Context, first chan struct{}) {
-	wait := rejoinFirst
+	wait := minRejoinDelay
 	for {
 		_, changed := m.Watch()
 		direct := m.joinAll(ctx)
@@ -38,37 +38,37 @@ func (m *Mesh) rejoin(ctx context.Context, first chan struct{}) {
 			close(first)
 			first = nil
 		}
-		m.remember()
-		m.tellStranger()
+		m.savePeers()
+		m.announceWrongKeyHost()
 		t := time.NewTimer(wait)
 		select {
 		case <-ctx.Done():
 			t.Stop()
 			return
 		case <-m.retry:
-			wait = rejoinFirst
+			wait = minRejoinDelay
 		case <-changed:
-			wait = rejoinFirst
-			pause(ctx, rejoinFirst) // changes come in bunches
+			wait = minRejoinDelay
+			sleep(ctx, minRejoinDelay) // changes come in bunches
 		case <-t.C:
-			wait = min(2*wait, m.longest())
+			wait = min(2*wait, m.maxJoinDelay())
 		}
 		t.Stop()
 	}
 }
 
-// longest is the longest pause between two rounds. It is shorter while everybody has to be told a
+// maxJoinDelay is the longest pause between two rounds. It is shorter while everybody has to be told a
 // new address, which does not last long.
-func (m *Mesh) longest() time.Duration {
+func (m *Mesh) maxJoinDelay() time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Now().Before(m.unheard) {
-		return 2 * rejoinFirst
+	if time.Now().Before(m.announceUntil) {
+		return 2 * minRejoinDelay
 	}
-	return rejoinLast
+	return maxRejoinDelay
 }
 
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -107,7 +107,7 @@ func (m *Mesh) joinAll(ctx context.Context) (direct *sync.WaitGroup) {
 	m.mu.Lock()
 	wanted := slices.Concat(m.join, m.remembered)
 	m.mu.Unlock()
-	for _, addr := range m.untold() {
+	for _, addr := range m.membersToSync() {
 		try(addr, func() { m.joinAt(addr) })
 	}
 	for _, addr := range wanted {
@@ -116,15 +116,15 @@ func (m *Mesh) joinAll(ctx context.Context) (direct *sync.WaitGroup) {
 	return direct
 }
 
-// untold lists known members that should still be joined, because joining exchanges the full
+// membersToSync lists known members that should still be joined, because joining exchanges the full
 // state. These are all members, while some may have an old address of this node. Otherwise it is
 // one member, until this node has exchanged full state with any.
-func (m *Mesh) untold() (addrs []string) {
+func (m *Mesh) membersToSync() (addrs []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := time.Now().Before(m.unheard)
+	all := time.Now().Before(m.announceUntil)
 	for _, n := range m.nodes {
-		if n.Alive && n.ID != m.self.ID && (all || !m.told && len(addrs) == 0) {
+		if n.Alive && n.ID != m.self.ID && (all || !m.stateExchanged && len(addrs) == 0) {
 			addrs = append(addrs, n.Gossip)
 		}
 	}
@@ -136,9 +136,9 @@ func (m *Mesh) joinAt(addr string) {
 	_, err := m.list.Join([]string{addr})
 	if err == nil {
 		m.mu.Lock()
-		m.told = true
+		m.stateExchanged = true
 		m.mu.Unlock()
-	} else if !m.strangers.note(addr, err.Error()) {
+	} else if !m.wrongKey.note(addr, err.Error()) {
 		m.opts.Log.Debug("gossip: cannot join", "peer", addr, "err", err)
 	}
 }
@@ -146,7 +146,7 @@ func (m *Mesh) joinAt(addr string) {
 // joinBy joins the members that a configured or remembered address leads to, unless one of them is
 // known to be alive: a host name with several addresses counts as one member.
 func (m *Mesh) joinBy(ctx context.Context, addr string) {
-	found, err := m.find(ctx, addr)
+	found, err := m.resolveJoin(ctx, addr)
 	if err != nil {
 		m.opts.Log.Debug("gossip: cannot join", "peer", addr, "err", err)
 		return
@@ -191,8 +191,8 @@ func (m *Mesh) JoinsOthers() bool {
 	return slices.ContainsFunc(m.join, func(addr string) bool { return !m.own[addr] })
 }
 
-// remember stores the addresses of the other live members, followed by those remembered before.
-func (m *Mesh) remember() {
+// savePeers stores the addresses of the other live members, followed by those remembered before.
+func (m *Mesh) savePeers() {
 	if m.opts.PeersFile == "" {
 		return
 	}

@@ -11,13 +11,13 @@ import (
 // are not there, which the list of members shows better, so they become debug output. The
 // exception is a host with another key, or with none: nothing else shows that, and an operator
 // must act.
-func newLogger(l *slog.Logger, s *strangers) *log.Logger {
+func newLogger(l *slog.Logger, s *wrongKeyHosts) *log.Logger {
 	return log.New(&logWriter{l, s}, "", 0)
 }
 
 type logWriter struct {
 	log       *slog.Logger
-	strangers *strangers
+	strangers *wrongKeyHosts
 }
 
 // Write implements io.Writer. Each call is one line.

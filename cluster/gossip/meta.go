@@ -82,8 +82,8 @@ func encodeMeta(n cluster.Node, started int64) ([]byte, error) {
 	return appendText(b, n.Denied), nil
 }
 
-// atLargest returns n with the longest ids and ports that it may get later.
-func atLargest(n cluster.Node) cluster.Node {
+// withLongestFields returns n with the longest ids and ports that it may get later.
+func withLongestFields(n cluster.Node) cluster.Node {
 	long := strings.Repeat("x", longestID)
 	n.MasterGRPC, n.VolumeGRPC = 1<<16-1, 1<<16-1
 	if len(n.ClusterID) < longestID {

@@ -12,30 +12,30 @@ import (
 	"weedd/cluster"
 )
 
-// strangers are hosts with another cluster key, or with none. Both ends refuse each other, and
+// wrongKeyHosts are hosts with another cluster key, or with none. Both ends refuse each other, and
 // learn about it from memberlist's errors.
-type strangers struct {
+type wrongKeyHosts struct {
 	log *slog.Logger
 
 	mu   sync.Mutex
-	seen map[string]*stranger // by host
+	seen map[string]*wrongKeyHost // by host
 }
 
-type stranger struct{ last, said time.Time }
+type wrongKeyHost struct{ seenAt, loggedAt time.Time }
 
 const (
-	// strangeFor is how long a stranger is remembered after its last attempt. Hosts that want to
+	// wrongKeyExpiry is how long a stranger is remembered after its last attempt. Hosts that want to
 	// join try every few seconds.
-	strangeFor = 15 * time.Second
-	// strangeEvery is how often a stranger that is still there is logged again.
-	strangeEvery = 30 * time.Second
-	// maxStrangers limits the memory that anybody can fill by connecting.
-	maxStrangers = 64
+	wrongKeyExpiry = 15 * time.Second
+	// wrongKeyLogInterval is how often a stranger that is still there is logged again.
+	wrongKeyLogInterval = 30 * time.Second
+	// maxWrongKeyHosts limits the memory that anybody can fill by connecting.
+	maxWrongKeyHosts = 64
 )
 
 // note records the host at addr if text is an error of memberlist about keys, and reports whether
 // it is.
-func (s *strangers) note(addr, text string) bool {
+func (s *wrongKeyHosts) note(addr, text string) bool {
 	if !strings.Contains(text, "crypt") {
 		return false
 	}
@@ -48,25 +48,25 @@ func (s *strangers) note(addr, text string) bool {
 	now := time.Now()
 	one := s.seen[host]
 	if one == nil {
-		if len(s.seen) >= maxStrangers {
+		if len(s.seen) >= maxWrongKeyHosts {
 			return true
 		}
-		one = &stranger{}
+		one = &wrongKeyHost{}
 		s.seen[host] = one
 	}
-	if one.last = now; now.Sub(one.said) >= strangeEvery {
-		one.said = now
+	if one.seenAt = now; now.Sub(one.loggedAt) >= wrongKeyLogInterval {
+		one.loggedAt = now
 		s.log.Warn("a host with another cluster key, or with none, is refused: all nodes of a cluster need the same key", "peer", host)
 	}
 	return true
 }
 
-// hosts lists the strangers seen within strangeFor, and forgets the others.
-func (s *strangers) hosts() (out []string) {
+// hosts lists the strangers seen within wrongKeyExpiry, and forgets the others.
+func (s *wrongKeyHosts) hosts() (out []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for host, one := range s.seen {
-		if time.Since(one.last) > strangeFor {
+		if time.Since(one.seenAt) > wrongKeyExpiry {
 			delete(s.seen, host)
 			continue
 		}
@@ -78,10 +78,10 @@ func (s *strangers) hosts() (out []string) {
 
 // Strangers lists the hosts that gossip with another cluster key, or with none. They and this node
 // do not see each other.
-func (m *Mesh) Strangers() []string { return m.strangers.hosts() }
+func (m *Mesh) Strangers() []string { return m.wrongKey.hosts() }
 
-// tellStranger announces one of them, since the other members may not hear it themselves.
-func (m *Mesh) tellStranger() {
+// announceWrongKeyHost announces one of them, since the other members may not hear it themselves.
+func (m *Mesh) announceWrongKeyHost() {
 	first := cmp.Or(append(m.Strangers(), "")...)
 	if self, _ := m.Node(m.opts.Self.ID); self.Stranger != first {
 		m.SetSelf(func(n *cluster.Node) { n.Stranger = first })

@@ -17,7 +17,7 @@ import (
 // handleRequest answers one request of a copy. If another change of the same volume comes first, the
 // request is considered again, unless the epoch has changed.
 func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry, error) {
-	t.topo.Heard(req.From.Node, time.Now())
+	t.topo.NoteMessage(req.From.Node, time.Now())
 	if req.Kind == volume.AskRemove && !t.canReach(ctx, req.From.Node) {
 		// It would be left as the only copy in sync, and never hear of it.
 		return t.currentEntryWith(req.Volume, fmt.Errorf("%w: volume %d: node %s cannot be reached by the leader, so it may not remove other copies", volume.ErrUnavailable, req.Volume, req.From.Node))
@@ -37,12 +37,12 @@ func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry,
 		if req.Kind == volume.AskYield {
 			req.Copies = t.primaries.chosenSuccessor(e)
 		}
-		view, vol := t.topo.Look(cat, e, time.Now())
+		view, vol := t.topo.VolumeView(cat, e, time.Now())
 		ch, err := placement.Answer(view, vol, req)
 		if err != nil {
 			return *e, err
 		}
-		next, err := t.proposeChange(cluster.Because(ctx, cluster.Causes{0: {Why: requestReason(req)}}), ch)
+		next, err := t.proposeChange(cluster.WithCauses(ctx, cluster.Causes{0: {Why: requestReason(req)}}), ch)
 		switch {
 		case err == nil:
 			t.log.Info("request of a copy granted", "ask", req.Kind, "volume", req.Volume, "peer", req.From.Node, "epoch", next.Epoch, "failed", req.Failed)
@@ -83,7 +83,7 @@ func requestReason(req volume.Ask) string {
 // their place at its own pace, so that copies that fail again and again do not cause a
 // storm.
 func (t *term) markUnfit(req volume.Ask) {
-	if t.topo.Condemn(req.Volume, req.Replace) {
+	if t.topo.MarkUnfit(req.Volume, req.Replace) {
 		t.log.Warn("copies differ from the primary's and will be rebuilt", "volume", req.Volume, "peer", req.From.Node, "copies", req.Replace)
 		t.observed.Raise()
 	}
@@ -167,7 +167,7 @@ func (t *term) proposeBatch(queued []queuedChange) {
 		batch.Changes = append(batch.Changes, q.change)
 		causes[q.change.Next.Volume] = q.cause
 	}
-	res, err := t.opt.Log.Propose(cluster.Because(t.ctx, causes), catalog.Command{Change: &batch})
+	res, err := t.opt.Log.Propose(cluster.WithCauses(t.ctx, causes), catalog.Command{Change: &batch})
 	err = cmp.Or(err, res.Err)
 	for i, q := range queued {
 		if err != nil {

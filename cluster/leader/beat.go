@@ -183,7 +183,7 @@ func (s *heartbeatStream) changedEntries(cat *catalog.Catalog) []volume.Entry {
 		if was != nil {
 			_, _, held = was.Holder(s.node)
 		}
-		if holds || held || s.t.topo.Has(s.node, e.Volume) {
+		if holds || held || s.t.topo.ReportsCopy(s.node, e.Volume) {
 			out = append(out, *e)
 		}
 	}

@@ -19,7 +19,7 @@ func (t *term) mastersTime() time.Time {
 
 // noteClock tells the topology how far the leader's clock is from the masters' time.
 func (t *term) noteClock() {
-	t.topo.Ahead(time.Now().Round(0).Sub(t.mastersTime()).Round(time.Millisecond))
+	t.topo.SetClockAhead(time.Now().Round(0).Sub(t.mastersTime()).Round(time.Millisecond))
 }
 
 // maxClockOffset is by how much the clock of a node may differ from the masters' time.

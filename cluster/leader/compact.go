@@ -126,7 +126,7 @@ func (t *term) scheduleCompactions(view placement.View, now time.Time) {
 	if now.Sub(c.checkedAt) < compactionInterval {
 		return
 	}
-	c.checkedAt, c.slowestClock = now, t.topo.Slowest(now)
+	c.checkedAt, c.slowestClock = now, t.topo.SlowestClock(now)
 	if steps := t.orderCompactions(view, now); len(steps) > 0 {
 		t.proposeSteps(steps)
 	}

@@ -56,7 +56,7 @@ func (t *term) awaitReports(ctx context.Context, id volume.ID) (unreported []str
 	for {
 		observed := t.observed.Wait()
 		cat, _ := t.opt.Log.Catalog()
-		unreported = t.topo.Untold(cat, time.Now())
+		unreported = t.topo.Unreported(cat, time.Now())
 		if e, sure := t.lookupEntry(id); e.Volume != 0 || sure || len(unreported) == 0 {
 			return unreported
 		}

@@ -56,7 +56,7 @@ func (t *term) propagateWithin(ctx context.Context, limit time.Duration, except 
 	t.toConfirm.raise(decided)
 	for {
 		observed := t.observed.Wait()
-		late, down := t.topo.Unaware(decided, time.Now(), except...)
+		late, down := t.topo.Unconfirmed(decided, time.Now(), except...)
 		if len(late) == 0 {
 			return append(away, down...)
 		}

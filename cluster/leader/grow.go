@@ -172,7 +172,7 @@ func (t *term) worthRetrying(err error, began time.Time) bool {
 	if time.Since(t.began) < startupGrace {
 		return true
 	}
-	return !t.topo.Warm() && time.Since(began) < startupGrace
+	return !t.topo.AllReported() && time.Since(began) < startupGrace
 }
 
 // submitGrow passes a request to the round loop and waits for the outcome.

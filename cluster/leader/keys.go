@@ -90,7 +90,7 @@ func (t *term) awaitFirstReports(ctx context.Context) error {
 	}
 	for {
 		observed := t.observed.Wait()
-		if t.topo.Warm() || time.Since(t.began) >= startupGrace {
+		if t.topo.AllReported() || time.Since(t.began) >= startupGrace {
 			return nil
 		}
 		select {

@@ -540,7 +540,7 @@ func (s *server) merge(ctx context.Context, e volume.Entry) {
 	}
 }
 
-// caughtUp reports whether the server of copy h runs and the copy is healthy.
+// awaitCaughtUp reports whether the server of copy h runs and the copy is healthy.
 func (l *lab) caughtUp(id volume.ID, h volume.Holder) bool {
 	l.mu.Lock()
 	up, s := !l.closed[h.Node], l.servers[h.Node]

@@ -37,7 +37,7 @@ func (t *term) handleMerge(ctx context.Context, m cluster.Merge) (out cluster.Ou
 			e, _ := cat.Volume(s.Volume)
 			next := &s.Change.Next
 			if !m.DryRun {
-				next, err = t.proposeChange(cluster.Because(ctx, cluster.Causes{0: {Why: "an operator ran weedd merge"}}), *s.Change)
+				next, err = t.proposeChange(cluster.WithCauses(ctx, cluster.Causes{0: {Why: "an operator ran weedd merge"}}), *s.Change)
 			}
 			switch {
 			case errors.Is(err, volume.ErrStale):

@@ -91,7 +91,7 @@ func (t *term) countRepairs(was, next *volume.Entry) {
 			t.repairs.done.Add(1)
 		case !named:
 			cat, _ := t.opt.Log.Catalog()
-			if _, vol := t.topo.Look(cat, was, time.Now()); vol.WhyBad(h) != "" {
+			if _, vol := t.topo.VolumeView(cat, was, time.Now()); vol.WhyBad(h) != "" {
 				t.repairs.failed.Add(1)
 			}
 		}

@@ -232,7 +232,7 @@ func (t *term) handleRepair(r cluster.Repair) (out cluster.Outcome) {
 	out.Volumes, out.More = placement.ExplainAll(view, t.opt.Placement, maxExplained)
 	if !r.DryRun {
 		t.log.Info("operator requested repair", "away", away, "volumes", len(out.Volumes)+out.More)
-		t.topo.Lose(away)
+		t.topo.MarkLost(away)
 		t.observed.Raise()
 	}
 	return out

@@ -73,7 +73,7 @@ func (t *term) awaitReadOnlyConfirmed(ctx context.Context, r cluster.ReadOnly) (
 				continue // or it was deleted meanwhile
 			}
 			x := cluster.Explanation{Entry: *e}
-			if _, vol := t.topo.Look(cat, e, time.Now()); vol.Obeys() != "" {
+			if _, vol := t.topo.VolumeView(cat, e, time.Now()); vol.Obeys() != "" {
 				x.Waits, late = []string{vol.Obeys()}, true
 			}
 			out = append(out, x)

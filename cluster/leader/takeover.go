@@ -40,7 +40,7 @@ func (t *term) checkMayGrow(cat *catalog.Catalog, view placement.View) error {
 // copiesAwaitingTakeover names the nodes that have a copy of a volume which the catalog does not know.
 func (t *term) copiesAwaitingTakeover(id volume.ID) (why []string) {
 	for _, n := range t.topo.Nodes(time.Now()) {
-		if t.topo.Has(n.ID, id) {
+		if t.topo.ReportsCopy(n.ID, id) {
 			why = append(why, fmt.Sprintf("%s has a copy that waits for weedd takeover", cmp.Or(n.URL, string(n.ID))))
 		}
 	}
@@ -62,7 +62,7 @@ func findOrphans(cat *catalog.Catalog, view placement.View, members []cluster.No
 	}
 	for _, n := range members {
 		other := n.ClusterID != "" && n.ClusterID != cat.ClusterID() && !slices.Contains(cat.Inherited().Clusters, n.ClusterID)
-		if other && n.Alive && n.Roles&cluster.RoleVolume != 0 && !cluster.Led(members, n.ClusterID) {
+		if other && n.Alive && n.Roles&cluster.RoleVolume != 0 && !cluster.HasLeader(members, n.ClusterID) {
 			e.nodes, e.clusters = append(e.nodes, n.ID), append(e.clusters, n.ClusterID)
 		}
 	}
@@ -89,7 +89,7 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 		p = warnProblem(unknownCopy, "volume servers belong to cluster %s, which has no masters: %s", strings.Join(e.clusters, " and "), where)
 	case cat.Unused():
 		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster, %d in all; this cluster is new, and gives out no file ids until it has taken them over", where, e.volumes)
-	case cat.Inherited().Founding():
+	case cat.Inherited().BeganWithTakeover():
 		p = errorProblem(unknownCopy, "the disks of %s hold volumes of an earlier cluster that are not taken over yet, %d in all", where, e.volumes)
 	default:
 		p = warnProblem(unknownCopy, "the disks of %s hold volumes that are not in the catalog, %d in all: they come from another cluster, or from decisions that were lost", where, e.volumes)
@@ -126,7 +126,7 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 		unknown[s.Report.Volume] = true
 	}
 	for _, s := range view.Strays {
-		if theirs[s.Node] && s.Report.Copy != 0 && !unknown[s.Report.Volume] && (s.Deleted || !cat.Inherited().Founding()) {
+		if theirs[s.Node] && s.Report.Copy != 0 && !unknown[s.Report.Volume] && (s.Deleted || !cat.Inherited().BeganWithTakeover()) {
 			return fmt.Errorf("stop node %s, or give its disks to masters with empty data directories: it belongs to another cluster, and both have used the volume number %d", s.Node, s.Report.Volume)
 		}
 	}
@@ -142,7 +142,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	defer func() { <-t.growLock }()
 	cat, _ := t.opt.Log.Catalog()
 	members, _ := t.opt.Gossip.Watch()
-	t.topo.Members(members)
+	t.topo.SetMembers(members)
 	view := t.topo.View(cat, time.Now())
 	e, out := findOrphans(cat, view, members), &cluster.TakenOver{}
 	if err := checkNumberClash(cat, view, members, e); err != nil {
@@ -156,7 +156,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 	plan := placement.PlanTakeover(view, resolveLostHosts(op.Without, view.Nodes))
 	cmd := catalog.Command{TakeOver: &catalog.TakeOver{Clusters: e.clusters, Above: t.topo.HighestID(maxForeignID), Born: time.Now().Unix()}}
 	for _, v := range plan.Volumes {
-		cmd.TakeOver.Volumes = append(cmd.TakeOver.Volumes, v.Taken)
+		cmd.TakeOver.Volumes = append(cmd.TakeOver.Volumes, v.TakenVolume)
 		out.Volumes, out.Files, out.Bytes = out.Volumes+1, out.Files+v.Report.Files-v.Report.Deleted, out.Bytes+v.Report.Size
 		if v.Entry.Coding != nil {
 			out.InShards++
@@ -171,7 +171,7 @@ func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster
 			plan.Waits = append(plan.Waits, fmt.Sprintf("node %s runs an older version of weedd; upgrade it", n.ID))
 		}
 		// Gossip may not know yet that this master is dead. The node would stay in its cluster.
-		if n.Alive && n.ClusterID != "" && n.ClusterID != cat.ClusterID() && slices.Contains(e.nodes, n.ID) && cluster.Led(members, n.ClusterID) {
+		if n.Alive && n.ClusterID != "" && n.ClusterID != cat.ClusterID() && slices.Contains(e.nodes, n.ID) && cluster.HasLeader(members, n.ClusterID) {
 			plan.Waits = append(plan.Waits, fmt.Sprintf("node %s belongs to cluster %s, which still seems to have a master", n.ID, n.ClusterID))
 		}
 	}

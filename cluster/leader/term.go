@@ -139,13 +139,13 @@ func (t *term) run() {
 // begin gives the topology what is known of the nodes, and lets requests in.
 func (t *term) begin() {
 	members, _ := t.opt.Gossip.Watch()
-	t.topo.Members(members) // requests for volumes wait for the reports of these nodes
+	t.topo.SetMembers(members) // requests for volumes wait for the reports of these nodes
 	if t.opt.Seen != nil {
 		cat, _ := t.opt.Log.Catalog()
-		t.topo.Recall(cat, t.opt.Seen)
+		t.topo.RecallAddresses(cat, t.opt.Seen)
 	}
 	if t.opt.Foreign != nil {
-		t.topo.Expect(t.opt.Foreign())
+		t.topo.ExpectForeign(t.opt.Foreign())
 	}
 	t.noteClock()
 	close(t.ready)
@@ -176,7 +176,7 @@ func (t *term) runRounds() {
 		cat, catalogChanged := t.opt.Log.Catalog()
 		members, gossipChanged := t.opt.Gossip.Watch()
 		observed := t.observed.Wait()
-		t.topo.Members(members)
+		t.topo.SetMembers(members)
 		t.absences.noteAlive(members, time.Now())
 		t.noteClock()
 		t.probeSilent(cat)
@@ -381,7 +381,7 @@ func (t *term) proposeSteps(steps []placement.Step) {
 		}
 		changes = append(changes, s)
 	}
-	ctx := cluster.Because(t.ctx, cluster.Causes{0: {Why: why}})
+	ctx := cluster.WithCauses(t.ctx, cluster.Causes{0: {Why: why}})
 	for _, d := range []catalog.Delete{{Volumes: deleted}, {Volumes: forgotten, Forget: true}} {
 		if len(d.Volumes) == 0 {
 			continue
@@ -410,7 +410,7 @@ func (t *term) proposeStepBatch(steps []placement.Step) {
 		causes[s.Volume] = cluster.Cause{Why: s.Reason}
 	}
 	before, _ := t.opt.Log.Catalog()
-	res, err := t.opt.Log.Propose(cluster.Because(t.ctx, causes), catalog.Command{Change: &batch})
+	res, err := t.opt.Log.Propose(cluster.WithCauses(t.ctx, causes), catalog.Command{Change: &batch})
 	if err := cmp.Or(err, res.Err); err != nil {
 		t.logProposalError("settle volumes", err)
 		return
@@ -450,7 +450,7 @@ func (t *term) probeSilent(cat *catalog.Catalog) {
 		return
 	}
 	t.nextProbe = now.Add(roundInterval)
-	for _, n := range t.topo.Silent(cat) {
+	for _, n := range t.topo.NodesToProbe(cat) {
 		t.probe(n)
 	}
 }
@@ -486,11 +486,11 @@ func (t *term) noteProbe(id volume.NodeID, began time.Time, err error) {
 	changed := false
 	switch {
 	case err == nil:
-		t.topo.Answered(id, time.Now())
+		t.topo.NoteProbeAccepted(id, time.Now())
 	case errors.Is(err, syscall.ECONNREFUSED):
-		changed = t.topo.Refused(id, began)
+		changed = t.topo.NoteProbeRefused(id, began)
 	case t.ctx.Err() == nil:
-		changed = t.topo.Missed(id)
+		changed = t.topo.NoteProbeMissed(id)
 	}
 	if changed {
 		t.observed.Raise()
@@ -508,7 +508,7 @@ func (t *term) canReach(ctx context.Context, id volume.NodeID) bool {
 	case <-done:
 	case <-ctx.Done():
 	}
-	return t.topo.Reached(id)
+	return t.topo.Reachable(id)
 }
 
 // awaitProbes waits for the probes under way once the term's context has ended.

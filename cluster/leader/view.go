@@ -80,7 +80,7 @@ func (t *term) view() cluster.View {
 	v.Problems = append(v.Problems, foreignShardProblems(slices.DeleteFunc(slices.Clone(observed.Strays), ours), alive, t.opt.Placement)...)
 	v.Problems = append(v.Problems, retypedProblems(observed)...)
 	v.Problems = append(v.Problems, changedFilesProblems(observed.Volumes)...)
-	if unreported := t.topo.Untold(cat, now); len(unreported) > 0 && now.Sub(t.began) >= t.opt.Warmup {
+	if unreported := t.topo.Unreported(cat, now); len(unreported) > 0 && now.Sub(t.began) >= t.opt.Warmup {
 		v.Problems = append(v.Problems, infoProblem(volumesUnreported, "requests for unknown volumes get 503 instead of 404, because the volumes may still exist: %s; if a node or directory is permanently lost, run weedd drain on it", strings.Join(unreported, ", ")))
 	}
 	v.Adopting, v.Oldest = t.pendingAdoptions(observed), cluster.FirstRelease(cat.Version())
@@ -97,7 +97,7 @@ func (t *term) view() cluster.View {
 	if w := placement.UnsureVolumes(observed, t.opt.Placement); w.Count > 0 {
 		v.Problems = append(v.Problems, adv.unsureProblem(w))
 	}
-	for _, w := range catalog.Waiting(t.opt.Log.Allows) {
+	for _, w := range catalog.BlockedFeatures(t.opt.Log.Allows) {
 		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is told above
 			v.Problems = append(v.Problems, infoProblem(upgradeAwaited, "%s %v", w.What, e))
 		}

@@ -42,7 +42,7 @@ func (m *Master) Assign(ctx context.Context, req Request) (Assignment, error) {
 	if a, ok := m.assignNow(req); ok { // the fast path needs no deadline, and so no timer
 		return a, nil
 	}
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.assign(ctx, req, nil)
 }
@@ -53,20 +53,20 @@ func (m *Master) assignNow(req Request) (Assignment, bool) {
 		return Assignment{}, false
 	}
 	c := m.choices()
-	req = c.asked(req)
-	e := c.pick(req, m.shunned(), nil)
+	req = c.withReplication(req)
+	e := c.pick(req, m.avoidedPrimaries(), nil)
 	if e == nil {
 		return Assignment{}, false
 	}
-	key, ok := m.keys.tryTake(max(req.Count, 1))
+	key, ok := m.keys.tryAllocate(max(req.Count, 1))
 	if !ok {
 		return Assignment{}, false
 	}
 	return c.assignment(e, key, req), true
 }
 
-// asked returns req with the replication that applies to it.
-func (c *choices) asked(req Request) Request {
+// withReplication returns req with the replication that applies to it.
+func (c *choices) withReplication(req Request) Request {
 	if req.Usual {
 		req.Spec.Placement = c.cat.Replication(req.Spec.Collection, req.Spec.Placement)
 	}
@@ -87,23 +87,23 @@ func (m *Master) assign(ctx context.Context, req Request, tried map[volume.ID]bo
 	if req.Count > maxCount {
 		return Assignment{}, fmt.Errorf("%w: count %d; at most %d ids per request", volume.ErrBadRequest, req.Count, maxCount)
 	}
-	if err := m.resolve(ctx, &req.Node); err != nil {
+	if err := m.resolveNode(ctx, &req.Node); err != nil {
 		return Assignment{}, err
 	}
 	c, e, err := m.choose(ctx, req, tried)
 	if err != nil {
 		return Assignment{}, err
 	}
-	key, err := m.keys.take(ctx, max(req.Count, 1))
+	key, err := m.keys.allocate(ctx, max(req.Count, 1))
 	if err != nil {
 		return Assignment{}, err
 	}
 	return c.assignment(e, key, req), nil
 }
 
-// resolve replaces the address of a volume server, by which clients name it, with its id. It waits
+// resolveNode replaces the address of a volume server, by which clients name it, with its id. It waits
 // while gossip may not have met that server yet.
-func (m *Master) resolve(ctx context.Context, node *volume.NodeID) error {
+func (m *Master) resolveNode(ctx context.Context, node *volume.NodeID) error {
 	if *node == "" {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (m *Master) resolve(ctx context.Context, node *volume.NodeID) error {
 				return nil
 			}
 		}
-		if c.cat.ClusterID() != "" && !c.strangers() {
+		if c.cat.ClusterID() != "" && !c.hasUnknownHolders() {
 			return fmt.Errorf("%w: no volume server %s is known", volume.ErrUnsatisfiable, *node)
 		}
 		if c.wait(ctx, retryPause); ctx.Err() != nil {
@@ -133,8 +133,8 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 	waits := false
 	for ctx.Err() == nil {
 		c := m.choices()
-		req := c.asked(req)
-		if e := c.pick(req, m.shunned(), tried); e != nil {
+		req := c.withReplication(req)
+		if e := c.pick(req, m.avoidedPrimaries(), tried); e != nil {
 			return c, e, nil
 		}
 		run := m.grow(req, c)
@@ -151,7 +151,7 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 			// A final error is returned, unless some volumes are only temporarily not writable,
 			// because their node restarts or the primary changes. A successful growth changes the
 			// catalog, perhaps a moment later on this master.
-			if why = run.err; why != nil && final(why) && !c.mayHeal(req) {
+			if why = run.err; why != nil && isPermanent(why) && !c.mayBecomeWritable(req) {
 				return nil, nil, why
 			}
 			c.wait(ctx, retryPause)
@@ -160,14 +160,14 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 		case <-ctx.Done():
 		}
 	}
-	req = m.choices().asked(req)
-	return nil, nil, gaveUp(ctx, cmp.Or(why, m.choices().whyNot(req.Spec)), "no writable volume (collection %q, replication %s, ttl %q)",
+	req = m.choices().withReplication(req)
+	return nil, nil, errGaveUp(ctx, cmp.Or(why, m.choices().whyUnwritable(req.Spec)), "no writable volume (collection %q, replication %s, ttl %q)",
 		req.Spec.Collection, req.Spec.Placement, req.Spec.TTL)
 }
 
-// gaveUp returns the error of a request whose ctx ended before it got what it waited for. why is
+// errGaveUp returns the error of a request whose ctx ended before it got what it waited for. why is
 // the last obstacle, nil if unknown. Only its text is used, because a longer wait may help.
-func gaveUp(ctx context.Context, why error, format string, args ...any) error {
+func errGaveUp(ctx context.Context, why error, format string, args ...any) error {
 	what, cause := fmt.Sprintf(format, args...), context.Cause(ctx)
 	switch {
 	case errors.Is(cause, volume.ErrClosed):
@@ -180,7 +180,7 @@ func gaveUp(ctx context.Context, why error, format string, args ...any) error {
 	return fmt.Errorf("%w: %s: %v", volume.ErrUnavailable, what, cause)
 }
 
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -189,23 +189,23 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// growth identifies a growth under way, so that many requests that find no volume ask the leader
+// growKey identifies a growth under way, so that many requests that find no volume ask the leader
 // only once.
-type growth struct {
+type growKey struct {
 	spec           volume.Spec
 	dc, rack, node string
 }
 
-// grownLocked logs how a growth ended. It warns once for each reason, because every upload asks
+// logGrowLocked logs how a growth ended. It warns once for each reason, because every upload asks
 // again.
-func (m *Master) grownLocked(ctx context.Context, req Request, err error) {
+func (m *Master) logGrowLocked(ctx context.Context, req Request, err error) {
 	if err == nil {
-		m.refused = ""
+		m.lastGrowError = ""
 		return
 	}
 	level := slog.LevelDebug
-	if ctx.Err() == nil && err.Error() != m.refused {
-		level, m.refused = slog.LevelWarn, err.Error()
+	if ctx.Err() == nil && err.Error() != m.lastGrowError {
+		level, m.lastGrowError = slog.LevelWarn, err.Error()
 	}
 	m.opt.Logger.Log(ctx, level, "could not create a volume", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
 }
@@ -219,7 +219,7 @@ type growRun struct {
 // which no volume was found, is out of date: a growth may have ended since, and no other may be
 // needed.
 func (m *Master) grow(req Request, c *choices) *growRun {
-	key := growth{req.Spec, req.DataCenter, req.Rack, string(req.Node)}
+	key := growKey{req.Spec, req.DataCenter, req.Rack, string(req.Node)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if run := m.growing[key]; run != nil {
@@ -237,7 +237,7 @@ func (m *Master) grow(req Request, c *choices) *growRun {
 		_, err := m.opt.Leader.Grow(ctx, placement.GrowRequest{Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self})
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.grownLocked(ctx, req, err)
+		m.logGrowLocked(ctx, req, err)
 		run.err = err
 		delete(m.growing, key)
 		close(run.done)

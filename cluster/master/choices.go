@@ -19,13 +19,13 @@ type choices struct {
 	catChanged     <-chan struct{}
 	nodes          map[volume.NodeID]*cluster.Node // those with the volume role
 	membersChanged <-chan struct{}
-	open           map[volume.Spec][]led           // writable now
-	shut           map[volume.Spec][]*volume.Entry // open in the catalog, but not writable now
+	open           map[volume.Spec][]primaryVolumes // writable now
+	unwritable     map[volume.Spec][]*volume.Entry  // open in the catalog, but not writable now
 }
 
-// led lists the writable volumes of one spec with the same primary: first those with all their
+// primaryVolumes lists the writable volumes of one spec with the same primary: first those with all their
 // copies, then by number.
-type led struct {
+type primaryVolumes struct {
 	primary volume.NodeID
 	volumes []*volume.Entry
 }
@@ -49,7 +49,7 @@ func (m *Master) choices() *choices {
 }
 
 func newChoices(cat *catalog.Catalog, members []cluster.Node) *choices {
-	c := &choices{cat: cat, nodes: map[volume.NodeID]*cluster.Node{}, open: map[volume.Spec][]led{}, shut: map[volume.Spec][]*volume.Entry{}}
+	c := &choices{cat: cat, nodes: map[volume.NodeID]*cluster.Node{}, open: map[volume.Spec][]primaryVolumes{}, unwritable: map[volume.Spec][]*volume.Entry{}}
 	for i := range members {
 		if n := &members[i]; n.Roles&cluster.RoleVolume != 0 {
 			c.nodes[n.ID] = n
@@ -59,19 +59,19 @@ func newChoices(cat *catalog.Catalog, members []cluster.Node) *choices {
 	for _, e := range cat.Volumes() {
 		switch {
 		case e.State != volume.StateOpen || e.Unsure:
-		case c.writable(e) == nil:
+		case c.checkWritable(e) == nil:
 			open[e.Spec] = append(open[e.Spec], e)
 		default:
-			c.shut[e.Spec] = append(c.shut[e.Spec], e)
+			c.unwritable[e.Spec] = append(c.unwritable[e.Spec], e)
 		}
 	}
 	for spec, es := range open {
 		slices.SortStableFunc(es, func(a, b *volume.Entry) int {
-			return cmp.Or(cmp.Compare(a.Primary, b.Primary), cmp.Compare(c.partial(a), c.partial(b)))
+			return cmp.Or(cmp.Compare(a.Primary, b.Primary), cmp.Compare(c.degradedRank(a), c.degradedRank(b)))
 		})
 		for from, i := 0, 1; i <= len(es); i++ {
 			if i == len(es) || es[i].Primary != es[from].Primary {
-				c.open[spec] = append(c.open[spec], led{es[from].Primary, es[from:i]})
+				c.open[spec] = append(c.open[spec], primaryVolumes{es[from].Primary, es[from:i]})
 				from = i
 			}
 		}
@@ -79,15 +79,15 @@ func newChoices(cat *catalog.Catalog, members []cluster.Node) *choices {
 	return c
 }
 
-// strangers reports whether there are copies on nodes that gossip has not met yet.
-func (c *choices) strangers() bool {
+// hasUnknownHolders reports whether there are copies on nodes that gossip has not met yet.
+func (c *choices) hasUnknownHolders() bool {
 	return slices.ContainsFunc(c.cat.Volumes(), func(e *volume.Entry) bool {
 		return slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return c.nodes[h.Node] == nil })
 	})
 }
 
-// partial returns 1 for a volume with fewer copies in sync on ready nodes than asked for, else 0.
-func (c *choices) partial(e *volume.Entry) int {
+// degradedRank returns 1 for a volume with fewer copies in sync on ready nodes than asked for, else 0.
+func (c *choices) degradedRank(e *volume.Entry) int {
 	ready := 0
 	for _, h := range e.InSync {
 		if n, ok := c.nodes[h.Node]; ok && n.Ready {
@@ -100,9 +100,9 @@ func (c *choices) partial(e *volume.Entry) int {
 	return 0
 }
 
-func (c *choices) stale() bool { return closed(c.catChanged) || closed(c.membersChanged) }
+func (c *choices) stale() bool { return isClosed(c.catChanged) || isClosed(c.membersChanged) }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
@@ -111,11 +111,11 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// writable returns nil if there are enough copies of e in sync, all of them are alive, and its
+// checkWritable returns nil if there are enough copies of e in sync, all of them are alive, and its
 // primary is ready. The other copies need not be on ready nodes. A node that is about to stop
 // keeps replicating until it does. If every volume has a copy there, waiting for better ones would
 // mean waiting for its stop, which in turn waits for us.
-func (c *choices) writable(e *volume.Entry) error {
+func (c *choices) checkWritable(e *volume.Entry) error {
 	if least := e.MinCopies(); len(e.InSync) < least {
 		return fmt.Errorf("volume %d has %d copies in sync and needs %d", e.Volume, len(e.InSync), least)
 	}
@@ -135,19 +135,19 @@ func (c *choices) writable(e *volume.Entry) error {
 // preferred; those already tried, or with a shunned primary, come last. Among equals, an upload
 // goes to a volume whose primary is this node, if every node has a copy of it: then its bytes are
 // sent no more often than for any other volume.
-func (c *choices) pick(req Request, shunned map[volume.NodeID]bool, tried map[volume.ID]bool) *volume.Entry {
+func (c *choices) pick(req Request, avoided map[volume.NodeID]bool, tried map[volume.ID]bool) *volume.Entry {
 	var best *volume.Entry
 	bestRank, ties := -1, 0
 	for _, l := range c.open[req.Spec] {
-		e := l.first(c, req, tried)
+		e := l.best(c, req, tried)
 		if e == nil {
 			continue
 		}
-		rank := 2 - 2*c.partial(e)
+		rank := 2 - 2*c.degradedRank(e)
 		if e.Primary == req.from && len(e.InSync) == len(c.nodes) {
 			rank++
 		}
-		if !shunned[e.Primary] {
+		if !avoided[e.Primary] {
 			rank += 4
 		}
 		if !tried[e.Volume] {
@@ -168,8 +168,8 @@ func (c *choices) pick(req Request, shunned map[volume.NodeID]bool, tried map[vo
 	return best
 }
 
-// first returns the best volume of one primary, nil if none is suitable.
-func (l led) first(c *choices, req Request, tried map[volume.ID]bool) (best *volume.Entry) {
+// best returns the best volume of one primary, nil if none is suitable.
+func (l primaryVolumes) best(c *choices, req Request, tried map[volume.ID]bool) (best *volume.Entry) {
 	for _, e := range l.volumes {
 		switch {
 		case !c.fits(e, req):
@@ -210,25 +210,25 @@ func (c *choices) wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// whyNot says why open volumes of this spec cannot be written; nil if there are none.
-func (c *choices) whyNot(spec volume.Spec) error {
-	shut := c.shut[spec]
+// whyUnwritable says why open volumes of this spec cannot be written; nil if there are none.
+func (c *choices) whyUnwritable(spec volume.Spec) error {
+	shut := c.unwritable[spec]
 	if len(shut) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d open volumes of this kind are not writable now; %w", len(shut), c.writable(shut[0]))
+	return fmt.Errorf("%d open volumes of this kind are not writable now; %w", len(shut), c.checkWritable(shut[0]))
 }
 
-// mayHeal reports whether there is a suitable volume that is only temporarily not writable, or was
+// mayBecomeWritable reports whether there is a suitable volume that is only temporarily not writable, or was
 // tried without success.
-func (c *choices) mayHeal(req Request) bool {
-	for _, e := range c.shut[req.Spec] {
+func (c *choices) mayBecomeWritable(req Request) bool {
+	for _, e := range c.unwritable[req.Spec] {
 		if c.fits(e, req) {
 			return true
 		}
 	}
 	for _, l := range c.open[req.Spec] {
-		if l.first(c, req, nil) != nil {
+		if l.best(c, req, nil) != nil {
 			return true
 		}
 	}

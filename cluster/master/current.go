@@ -14,13 +14,13 @@ const (
 	// leader waits for every reachable master to learn of it. A master counts as down only after it
 	// has been silent for at least this long.
 	staleAfter = time.Second
-	// askEvery is how often the leader is asked in the background, so that requests hardly ever
+	// syncInterval is how often the leader is asked in the background, so that requests hardly ever
 	// wait for it.
-	askEvery = 250 * time.Millisecond
-	// AskTime is how long a request waits for a leader to say what is decided. learnTime is how
+	syncInterval = 250 * time.Millisecond
+	// AskTime is how long a request waits for a leader to say what is decided. syncTimeout is how
 	// long it waits until this master knows that, once a leader has answered or certainly exists.
-	AskTime   = 500 * time.Millisecond
-	learnTime = 2 * time.Second
+	AskTime     = 500 * time.Millisecond
+	syncTimeout = 2 * time.Second
 )
 
 // Decisions reports how up to date this master is.
@@ -32,72 +32,72 @@ type Decisions interface {
 	Leads() volume.NodeID
 }
 
-// current keeps a master from using old decisions after it was down, frozen or restarted: it asks
+// freshness keeps a master from using old decisions after it was down, frozen or restarted: it asks
 // the leader first. If no leader answers, the master continues with what it has.
-type current struct {
+type freshness struct {
 	began time.Time
 	asOf  atomic.Int64 // this master knows everything decided up to this long after began
 
-	mu     sync.Mutex
-	asking chan struct{} // closed when the current request has ended; nil for none
+	mu       sync.Mutex
+	syncDone chan struct{} // closed when the current request has ended; nil for none
 	// The leader that was last asked without success. It is not asked again until excuse.
-	vain   volume.NodeID
-	excuse time.Time
+	failedLeader volume.NodeID
+	skipUntil    time.Time
 }
 
-func newCurrent() *current {
-	c := &current{began: time.Now()}
+func newFreshness() *freshness {
+	c := &freshness{began: time.Now()}
 	c.asOf.Store(-int64(staleAfter))
 	return c
 }
 
-// met reports whether a leader has ever answered.
-func (c *current) met() bool { return c.asOf.Load() != -int64(staleAfter) }
+// everSynced reports whether a leader has ever answered.
+func (c *freshness) everSynced() bool { return c.asOf.Load() != -int64(staleAfter) }
 
-func (c *current) stale() bool {
+func (c *freshness) stale() bool {
 	return time.Since(c.began)-time.Duration(c.asOf.Load()) >= staleAfter
 }
 
 // catchUp waits a moment, if necessary, until this master knows the recent decisions.
 func (m *Master) catchUp(ctx context.Context) {
-	if m.opt.Decisions == nil || !m.current.stale() {
+	if m.opt.Decisions == nil || !m.freshness.stale() {
 		return
 	}
-	c := m.current
+	c := m.freshness
 	c.mu.Lock()
-	excused := time.Now().Before(c.excuse) && c.vain == m.opt.Decisions.Leads()
+	excused := time.Now().Before(c.skipUntil) && c.failedLeader == m.opt.Decisions.Leads()
 	c.mu.Unlock()
 	if excused {
 		return
 	}
 	select {
-	case <-m.askLeader():
+	case <-m.startSync():
 	case <-ctx.Done():
 	case <-m.ctx.Done():
 	}
 }
 
-// askLeader asks the leader what is decided, unless a request is under way.
-func (m *Master) askLeader() (done <-chan struct{}) {
-	c := m.current
+// startSync asks the leader what is decided, unless a request is under way.
+func (m *Master) startSync() (done <-chan struct{}) {
+	c := m.freshness
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.asking == nil {
+	if c.syncDone == nil {
 		asking := make(chan struct{})
-		c.asking = asking
+		c.syncDone = asking
 		m.start(func(ctx context.Context) {
 			defer close(asking)
-			m.learn(ctx)
+			m.syncWithLeader(ctx)
 		})
 	}
-	return c.asking
+	return c.syncDone
 }
 
-func (m *Master) learn(ctx context.Context) {
-	c, d := m.current, m.opt.Decisions
-	ctx, cancel := context.WithTimeout(ctx, learnTime)
+func (m *Master) syncWithLeader(ctx context.Context) {
+	c, d := m.freshness, m.opt.Decisions
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	for began := time.Now(); ; pause(ctx, AskTime/20) {
+	for began := time.Now(); ; sleep(ctx, AskTime/20) {
 		asOf, err := d.Learn(ctx)
 		if err == nil {
 			c.asOf.Store(int64(asOf.Sub(c.began)))
@@ -108,19 +108,19 @@ func (m *Master) learn(ctx context.Context) {
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.asking = nil
+		c.syncDone = nil
 		if over {
-			c.vain, c.excuse = d.Leads(), time.Now().Add(staleAfter)
+			c.failedLeader, c.skipUntil = d.Leads(), time.Now().Add(staleAfter)
 		}
 		return
 	}
 }
 
-// stayCurrent asks the leader regularly until ctx ends.
-func (m *Master) stayCurrent(ctx context.Context) {
-	for ; ctx.Err() == nil; pause(ctx, askEvery) {
+// runSync asks the leader regularly until ctx ends.
+func (m *Master) runSync(ctx context.Context) {
+	for ; ctx.Err() == nil; sleep(ctx, syncInterval) {
 		select {
-		case <-m.askLeader():
+		case <-m.startSync():
 		case <-ctx.Done():
 		}
 	}

@@ -17,11 +17,11 @@ import (
 // Grow makes volumes and returns once they are open. It waits for as long as they are being made,
 // and up to Options.Hold for that to begin or continue.
 func (m *Master) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
-	if req.Count > 0 && m.all(tokens) {
+	if req.Count > 0 && m.allMastersSupport(growTokenVersion) {
 		req.Token = rand.Uint64() | 1
 	}
-	held, release := m.deadline(ctx)
-	err := m.resolve(held, &req.Node)
+	held, release := m.withHoldLimit(ctx)
+	err := m.resolveNode(held, &req.Node)
 	release()
 	if err != nil {
 		return nil, err
@@ -34,13 +34,13 @@ func (m *Master) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume
 	watch.Go(func() { end(m.awaitStall(ctx, req.Spec.Collection, cat.MaxVolume())) })
 	es, err := m.opt.Leader.Grow(ctx, req)
 	if err != nil && ctx.Err() != nil {
-		return nil, gaveUp(ctx, err, "the leader has not finished creating volumes")
+		return nil, errGaveUp(ctx, err, "the leader has not finished creating volumes")
 	}
 	return es, err
 }
 
-// openTime is longer than a leader takes to open or abandon a new volume.
-const openTime = 15 * time.Second
+// openTimeout is longer than a leader takes to open or abandon a new volume.
+const openTimeout = 15 * time.Second
 
 // awaitStall returns when the volumes of a collection with numbers above a given one have not
 // changed for too long, and says how far they got. It also returns when ctx or m ends.
@@ -48,12 +48,12 @@ func (m *Master) awaitStall(ctx context.Context, collection string, above volume
 	hold := time.Duration(m.hold.Load())
 	stalled := time.NewTimer(hold)
 	defer stalled.Stop()
-	var last grown
+	var last growProgress
 	for {
 		cat, changed := m.opt.Log.Catalog()
-		if now := grownIn(cat, collection, above); now != last {
+		if now := growProgressIn(cat, collection, above); now != last {
 			if last = now; now.opening > 0 {
-				stalled.Reset(hold + openTime)
+				stalled.Reset(hold + openTimeout)
 			} else {
 				stalled.Reset(hold)
 			}
@@ -61,7 +61,7 @@ func (m *Master) awaitStall(ctx context.Context, collection string, above volume
 		select {
 		case <-changed:
 		case <-stalled.C:
-			if last == (grown{}) {
+			if last == (growProgress{}) {
 				return fmt.Errorf("waited %v", hold)
 			}
 			return fmt.Errorf("it stopped after creating %d, of which %d are open", last.open+last.opening, last.open)
@@ -73,10 +73,10 @@ func (m *Master) awaitStall(ctx context.Context, collection string, above volume
 	}
 }
 
-// grown counts new volumes.
-type grown struct{ open, opening int }
+// growProgress counts new volumes.
+type growProgress struct{ open, opening int }
 
-func grownIn(cat *catalog.Catalog, collection string, above volume.ID) (g grown) {
+func growProgressIn(cat *catalog.Catalog, collection string, above volume.ID) (g growProgress) {
 	for _, e := range cat.Volumes() {
 		switch {
 		case e.Volume <= above || e.Spec.Collection != collection || e.Adopted():
@@ -89,11 +89,11 @@ func grownIn(cat *catalog.Catalog, collection string, above volume.ID) (g grown)
 	return g
 }
 
-// tokens is the first protocol version whose leaders use GrowRequest.Token.
-const tokens = 2
+// growTokenVersion is the first protocol version whose leaders use GrowRequest.Token.
+const growTokenVersion = 2
 
-// all reports whether every known master has at least this protocol version.
-func (m *Master) all(version uint8) bool {
+// allMastersSupport reports whether every known master has at least this protocol version.
+func (m *Master) allMastersSupport(version uint8) bool {
 	nodes, _ := m.opt.Gossip.Watch()
 	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Roles&cluster.RoleMaster != 0 && n.Version < version })
 }

@@ -9,10 +9,10 @@ import (
 	"weedd/volume"
 )
 
-// sureTime is how long a lookup waits for what this master does not know: the leader's response
+// lookupTimeout is how long a lookup waits for what this master does not know: the leader's response
 // about a volume, or the address of a node. A master that has not met the others since it started
 // holds the lookup for Options.Hold.
-const sureTime = time.Second
+const lookupTimeout = time.Second
 
 // Lookup returns the nodes with a copy of volume id in sync: those that are alive, or if there are
 // none, the others. If collection is not "", the volume must be in it.
@@ -29,7 +29,7 @@ func (m *Master) Lookup(ctx context.Context, id volume.ID, collection string) ([
 			return nodes, err // the fast path needs no timer
 		}
 	}
-	ctx, cancel := m.patience(ctx)
+	ctx, cancel := m.withLookupTimeout(ctx)
 	defer cancel()
 	for {
 		nodes, err := m.find(ctx, c, id, collection)
@@ -43,19 +43,19 @@ func (m *Master) Lookup(ctx context.Context, id volume.ID, collection string) ([
 	}
 }
 
-// patience limits how long a lookup may take.
-func (m *Master) patience(ctx context.Context) (context.Context, context.CancelFunc) {
-	if m.opt.Decisions != nil && !m.current.met() {
-		return m.deadline(ctx)
+// withLookupTimeout limits how long a lookup may take.
+func (m *Master) withLookupTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if m.opt.Decisions != nil && !m.freshness.everSynced() {
+		return m.withHoldLimit(ctx)
 	}
-	return context.WithTimeout(ctx, sureTime)
+	return context.WithTimeout(ctx, lookupTimeout)
 }
 
 func (m *Master) find(ctx context.Context, c *choices, id volume.ID, collection string) ([]volume.Node, error) {
 	if c.cat.ClusterID() == "" {
 		return nil, fmt.Errorf("%w: this master has not joined a cluster yet", volume.ErrUnavailable)
 	}
-	e, err := m.known(ctx, c, id)
+	e, err := m.findEntry(ctx, c, id)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +100,9 @@ func (m *Master) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volu
 	return *e, nodes, true
 }
 
-// known finds the entry of a volume, here or at the leader. Every master knows which volumes were
+// findEntry finds the entry of a volume, here or at the leader. Every master knows which volumes were
 // deleted. While no leader answers, an old response about a foreign volume is used again.
-func (m *Master) known(ctx context.Context, c *choices, id volume.ID) (*volume.Entry, error) {
+func (m *Master) findEntry(ctx context.Context, c *choices, id volume.ID) (*volume.Entry, error) {
 	if e, ok := c.cat.Volume(id); ok {
 		return e, nil
 	}
@@ -110,8 +110,8 @@ func (m *Master) known(ctx context.Context, c *choices, id volume.ID) (*volume.E
 	if c.cat.Deleted(id) {
 		return nil, unknown
 	}
-	last, holds := m.foreign.get(id)
-	if holds {
+	last, valid := m.foreign.get(id)
+	if valid {
 		return &last, nil
 	}
 	e, err := m.opt.Leader.Entry(ctx, id)
@@ -146,7 +146,7 @@ func (m *Master) Gone(ctx context.Context, id volume.FileID) bool {
 	if !ok {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, sureTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	err := m.opt.Volumes.Has(ctx, n.Volume(), id)
 	return errors.Is(err, volume.ErrNotFound)

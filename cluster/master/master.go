@@ -85,13 +85,13 @@ type Options struct {
 
 // Master assigns file ids and accepts uploads.
 type Master struct {
-	opt     Options
-	hold    atomic.Int64 // Options.Hold, in ns; can change at any time
-	waiting atomic.Int64 // see Waiting
-	keys    keys
-	current *current
-	foreign foreign
-	choice  atomic.Pointer[choices] // the newest state of catalog and gossip
+	opt       Options
+	hold      atomic.Int64 // Options.Hold, in ns; can change at any time
+	waiting   atomic.Int64 // see Waiting
+	keys      keyAllocator
+	freshness *freshness
+	foreign   foreignCache
+	choice    atomic.Pointer[choices] // the newest state of catalog and gossip
 
 	choosing sync.Mutex // held while choice is recomputed
 
@@ -99,10 +99,10 @@ type Master struct {
 	placed  *choices // what places was made from
 	places  Places
 
-	mu      sync.Mutex
-	growing map[growth]*growRun
-	refused string                      // why growth failed last; "" after a success
-	avoid   map[volume.NodeID]time.Time // primaries that failed us, and until when to avoid them
+	mu            sync.Mutex
+	growing       map[growKey]*growRun
+	lastGrowError string                      // why growth failed last; "" after a success
+	avoid         map[volume.NodeID]time.Time // primaries that failed us, and until when to avoid them
 
 	ctx    context.Context // of background work
 	cancel context.CancelCauseFunc
@@ -120,12 +120,12 @@ func New(opt Options) *Master {
 	if opt.Attempt == 0 {
 		opt.Attempt = 2500 * time.Millisecond
 	}
-	m := &Master{opt: opt, current: newCurrent(), growing: map[growth]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
+	m := &Master{opt: opt, freshness: newFreshness(), growing: map[growKey]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.SetHold(opt.Hold)
-	m.keys = keys{fetch: opt.Leader.Keys, start: m.start, floor: func() volume.Key { return m.choices().cat.KeyFloor() }}
+	m.keys = keyAllocator{fetch: opt.Leader.Keys, start: m.start, floor: func() volume.Key { return m.choices().cat.KeyFloor() }}
 	if opt.Decisions != nil {
-		m.start(m.stayCurrent)
+		m.start(m.runSync)
 	}
 	return m
 }
@@ -133,8 +133,8 @@ func New(opt Options) *Master {
 // SetHold changes Options.Hold.
 func (m *Master) SetHold(d time.Duration) { m.hold.Store(int64(d)) }
 
-// deadline limits a request to Options.Hold without progress, and to the lifetime of m.
-func (m *Master) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
+// withHoldLimit limits a request to Options.Hold without progress, and to the lifetime of m.
+func (m *Master) withHoldLimit(ctx context.Context) (context.Context, context.CancelFunc) {
 	return lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		ctx, cancelCause := context.WithCancelCause(ctx)
 		stop := context.AfterFunc(m.ctx, func() { cancelCause(context.Cause(m.ctx)) })
@@ -177,14 +177,14 @@ func (m *Master) Compact(ctx context.Context, what cluster.Compact) error {
 
 // Operate has the leader do what an operator asks.
 func (m *Master) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.opt.Leader.Operate(ctx, op)
 }
 
 // Memo reads or changes the leader's memory.
 func (m *Master) Memo(ctx context.Context, q cluster.Memo) (cluster.Remembered, error) {
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.opt.Leader.Memo(ctx, q)
 }
@@ -192,14 +192,14 @@ func (m *Master) Memo(ctx context.Context, q cluster.Memo) (cluster.Remembered, 
 // DeleteCollection deletes all volumes of a collection permanently, and returns the nodes that may
 // not know yet. The error is volume.ErrNotFound if there are none.
 func (m *Master) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.opt.Leader.DeleteCollection(ctx, name)
 }
 
 // View returns what the leader knows of the cluster.
 func (m *Master) View(ctx context.Context) (cluster.View, error) {
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.opt.Leader.View(ctx)
 }
@@ -207,7 +207,7 @@ func (m *Master) View(ctx context.Context) (cluster.View, error) {
 // Outline is View without work, problems and reports of copies. The decisions come from this
 // master's own catalog, so the call to the leader does not take longer in a larger cluster.
 func (m *Master) Outline(ctx context.Context) (cluster.View, error) {
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	v, err := m.opt.Leader.Outline(ctx)
 	if err != nil {
@@ -221,19 +221,19 @@ func (m *Master) Outline(ctx context.Context) (cluster.View, error) {
 	return v, nil
 }
 
-// shun makes this master avoid a primary that failed, for a while.
-func (m *Master) shun(node volume.NodeID) {
+// avoidPrimary makes this master avoid a primary that failed, for a while.
+func (m *Master) avoidPrimary(node volume.NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.avoid[node] = time.Now().Add(shunTime)
+	m.avoid[node] = time.Now().Add(avoidFor)
 }
 
-// shunTime is how long a primary that failed is avoided while there are others. Gossip needs about
+// avoidFor is how long a primary that failed is avoided while there are others. Gossip needs about
 // a second to notice a dead one.
-const shunTime = 3 * time.Second
+const avoidFor = 3 * time.Second
 
-// shunned returns the primaries to avoid; usually nil.
-func (m *Master) shunned() map[volume.NodeID]bool {
+// avoidedPrimaries returns the primaries to avoid; usually nil.
+func (m *Master) avoidedPrimaries() map[volume.NodeID]bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.avoid) == 0 {
@@ -256,7 +256,7 @@ func newCookie() volume.Cookie {
 	return volume.Cookie(binary.BigEndian.Uint32(b[:]))
 }
 
-// final reports whether neither another volume nor waiting can help against err.
-func final(err error) bool {
+// isPermanent reports whether neither another volume nor waiting can help against err.
+func isPermanent(err error) bool {
 	return volume.IsAny(err, volume.ErrBadSpec, volume.ErrBadRequest, volume.ErrUnsatisfiable, volume.ErrNoSpace, volume.ErrTooLarge, volume.ErrBusy)
 }

@@ -20,7 +20,7 @@ import (
 // that makes progress has no time limit. Abandoned ids are deleted if anything may have been stored
 // under them. Submit sets the key and cookie of n.
 func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Assignment, volume.PutResult, error) {
-	ctx, cancel := m.deadline(ctx)
+	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	req.from = m.opt.Self
 	var last error
@@ -41,7 +41,7 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		if err == nil {
 			return a, res, nil
 		}
-		if hopeless(err) {
+		if isUploadFault(err) {
 			return Assignment{}, volume.PutResult{}, err
 		}
 		progress.Failed(ctx)
@@ -49,17 +49,17 @@ func (m *Master) Submit(ctx context.Context, req Request, n *needle.Needle) (Ass
 		if errors.Is(err, volume.ErrCookie) && skip < maxSkip {
 			// A client used this id without asking a master, and perhaps the following ones, too.
 			last, skip = err, 2*skip
-			_, _ = m.keys.take(ctx, skip) // if that fails, the next attempt says why there are no keys
+			_, _ = m.keys.allocate(ctx, skip) // if that fails, the next attempt says why there are no keys
 			continue
 		}
-		m.giveUp(a, err)
+		m.abandonUpload(a, err)
 		if tried[a.ID.Volume] { // no other volume is left: do not retry immediately
-			pause(ctx, retryPause)
+			sleep(ctx, retryPause)
 		}
 		tried[a.ID.Volume] = true
 		last = err
 	}
-	return Assignment{}, volume.PutResult{}, gaveUp(ctx, last, "all upload attempts failed")
+	return Assignment{}, volume.PutResult{}, errGaveUp(ctx, last, "all upload attempts failed")
 }
 
 // maxSkip is the most ids skipped at once when id after id is in use.
@@ -78,26 +78,26 @@ func (m *Master) put(ctx context.Context, a Assignment, n *needle.Needle) (volum
 	return res, err
 }
 
-// hopeless reports whether the upload itself is at fault.
-func hopeless(err error) bool {
+// isUploadFault reports whether the upload itself is at fault.
+func isUploadFault(err error) bool {
 	return volume.IsAny(err, volume.ErrBadRequest, volume.ErrTooLarge, volume.ErrDigest, volume.ErrUnauthorized)
 }
 
-// giveUp avoids the node for a while if it seems to be in trouble, and deletes what may have been
+// abandonUpload avoids the node for a while if it seems to be in trouble, and deletes what may have been
 // stored.
-func (m *Master) giveUp(a Assignment, err error) {
+func (m *Master) abandonUpload(a Assignment, err error) {
 	if volume.IsAny(err, volume.ErrNoVolume, volume.ErrNotPrimary, volume.ErrStale, volume.ErrReadOnly, volume.ErrNoSpace, volume.ErrExists, volume.ErrCookie) {
 		return // it says nothing about the node
 	}
 	if !errors.Is(err, context.Canceled) { // a client that hung up says nothing about the node
-		m.shun(a.Node.ID)
+		m.avoidPrimary(a.Node.ID)
 	}
 	if errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrOutcomeUnknown) && !errors.Is(err, context.DeadlineExceeded) {
 		return // nothing was done
 	}
 	m.start(func(ctx context.Context) {
-		pause(ctx, shunTime) // the node is in trouble
-		m.deleteGivenUp(ctx, a)
+		sleep(ctx, avoidFor) // the node is in trouble
+		m.deleteAbandoned(ctx, a)
 	})
 }
 
@@ -109,10 +109,10 @@ func (m *Master) Discard(stored []Assignment) {
 	}
 	m.start(func(ctx context.Context) {
 		g, ctx := errgroup.WithContext(ctx)
-		g.SetLimit(discards)
+		g.SetLimit(maxConcurrentDiscards)
 		for _, a := range stored {
 			g.Go(func() error {
-				m.deleteGivenUp(ctx, a)
+				m.deleteAbandoned(ctx, a)
 				return nil
 			})
 		}
@@ -120,15 +120,15 @@ func (m *Master) Discard(stored []Assignment) {
 	})
 }
 
-// discards is how many files one Discard deletes at a time.
-const discards = 8
+// maxConcurrentDiscards is how many files one Discard deletes at a time.
+const maxConcurrentDiscards = 8
 
-// deleteGivenUp deletes an abandoned id, once its node answers again. After a minute
+// deleteAbandoned deletes an abandoned id, once its node answers again. After a minute
 // without success it is left as garbage.
-func (m *Master) deleteGivenUp(ctx context.Context, a Assignment) {
+func (m *Master) deleteAbandoned(ctx context.Context, a Assignment) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for ; ctx.Err() == nil; pause(ctx, shunTime) {
+	for ; ctx.Err() == nil; sleep(ctx, avoidFor) {
 		node := a.Node
 		c := m.choices()
 		if e, ok := c.cat.Volume(a.ID.Volume); ok {

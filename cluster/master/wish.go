@@ -7,20 +7,20 @@ import (
 	"weedd/volume"
 )
 
-// AssignThere is Assign for a client that goes elsewhere if the place in req has no writable
+// AssignAt is Assign for a client that goes elsewhere if the place in req has no writable
 // volume. It never waits for a place without a ready volume server, and otherwise only if patient.
 // In both cases the error is volume.ErrUnavailable.
-func (m *Master) AssignThere(ctx context.Context, req Request, patient bool) (Assignment, error) {
+func (m *Master) AssignAt(ctx context.Context, req Request, wait bool) (Assignment, error) {
 	m.catchUp(ctx)
-	if err := m.resolve(ctx, &req.Node); err != nil {
+	if err := m.resolveNode(ctx, &req.Node); err != nil {
 		return Assignment{}, err
 	}
 	c := m.choices()
-	switch asked := c.asked(req); {
-	case c.pick(asked, m.shunned(), nil) != nil:
+	switch asked := c.withReplication(req); {
+	case c.pick(asked, m.avoidedPrimaries(), nil) != nil:
 	case !c.anyReady(req):
 		return Assignment{}, fmt.Errorf("%w: no volume server is ready there", volume.ErrUnavailable)
-	case !patient:
+	case !wait:
 		m.grow(asked, c) // for later requests
 		return Assignment{}, fmt.Errorf("%w: no volume is writable there", volume.ErrUnavailable)
 	}

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// assignTime is how long Assign waits for a writable volume. Clients give up after 10 s, and
+	// assignTimeout is how long Assign waits for a writable volume. Clients give up after 10 s, and
 	// a response before that is better for them.
-	assignTime = 8 * time.Second
-	// placeTime is the same for requests that name a place. If there is no volume there, a filer
+	assignTimeout = 8 * time.Second
+	// placedAssignTimeout is the same for requests that name a place. If there is no volume there, a filer
 	// immediately asks for one anywhere. It asks for each chunk, so only the first request waits.
-	placeTime = time.Second
+	placedAssignTimeout = time.Second
 )
 
 // Assign hands out file ids. The cluster decides how many volumes to make for them;
@@ -29,25 +29,25 @@ const (
 func (s *Service) Assign(ctx context.Context, q *masterpb.AssignRequest) (*masterpb.AssignResponse, error) {
 	spec, err := s.spec(q)
 	if err != nil {
-		return nil, s.failed("Assign", err)
+		return nil, s.statusError("Assign", err)
 	}
 	a, err := s.assign(ctx, master.Request{Spec: spec, Usual: q.Replication == "", Count: q.Count, DataCenter: q.DataCenter, Rack: q.Rack, Node: volume.NodeID(q.DataNode)})
 	if err != nil {
 		return nil, err
 	}
 	fid := a.ID.String()
-	return &masterpb.AssignResponse{Fid: fid, Count: a.Count, Auth: bare(s.opts.Access.AssignedToken(fid, a.Count)), Location: location(a.Node)}, nil
+	return &masterpb.AssignResponse{Fid: fid, Count: a.Count, Auth: withoutScheme(s.opts.Access.AssignedToken(fid, a.Count)), Location: location(a.Node)}, nil
 }
 
-// kind is the part of a request that describes the kind of volume.
-type kind interface {
+// specRequest is the part of a request that describes the kind of volume.
+type specRequest interface {
 	GetReplication() string
 	GetTtl() string
 	GetCollection() string
 	GetDiskType() string
 }
 
-func (s *Service) spec(q kind) (volume.Spec, error) {
+func (s *Service) spec(q specRequest) (volume.Spec, error) {
 	return volume.ParseSpec(q.GetReplication(), q.GetTtl(), q.GetCollection(), q.GetDiskType(), s.opts.DefaultReplication)
 }
 
@@ -55,18 +55,18 @@ func (s *Service) spec(q kind) (volume.Spec, error) {
 // statuses. Clients give up after Unknown, so only errors that no retry can cure have that code.
 func (s *Service) assign(ctx context.Context, req master.Request) (master.Assignment, error) {
 	placed := req.DataCenter != "" || req.Rack != "" || req.Node != ""
-	limit, ask := assignTime, s.opts.Master.Assign
+	limit, assign := assignTimeout, s.opts.Master.Assign
 	if placed && s.leader() != "" {
-		limit, ask = placeTime, s.assignThere
+		limit, assign = placedAssignTimeout, s.assignAt
 	}
 	short, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	a, err := ask(short, req)
+	a, err := assign(short, req)
 	switch {
 	case err == nil:
 		return a, nil
-	case !passing(err):
-		return a, s.failed("Assign", err)
+	case !isTemporary(err):
+		return a, s.statusError("Assign", err)
 	case placed && s.leader() != "":
 		return a, status.Errorf(codes.Unknown, "No writable volumes in data center %q, rack %q, node %q", req.DataCenter, req.Rack, req.Node)
 	}
@@ -75,9 +75,9 @@ func (s *Service) assign(ctx context.Context, req master.Request) (master.Assign
 	return a, status.Errorf(codes.ResourceExhausted, "No writable volumes yet for collection %q, replication %s", req.Spec.Collection, req.Spec.Placement)
 }
 
-func (s *Service) assignThere(ctx context.Context, req master.Request) (master.Assignment, error) {
-	a, err := s.opts.Master.AssignThere(ctx, req, !s.missed.recent(req))
-	if passing(err) {
+func (s *Service) assignAt(ctx context.Context, req master.Request) (master.Assignment, error) {
+	a, err := s.opts.Master.AssignAt(ctx, req, !s.missed.recent(req))
+	if isTemporary(err) {
 		s.missed.note(req)
 	}
 	return a, err

@@ -15,7 +15,7 @@ import (
 func (s *Service) CollectionList(ctx context.Context, q *masterpb.CollectionListRequest) (*masterpb.CollectionListResponse, error) {
 	v, err := s.outline(ctx)
 	if err != nil {
-		return nil, s.failed("CollectionList", err)
+		return nil, s.statusError("CollectionList", err)
 	}
 	names := map[string]bool{}
 	for _, vol := range v.All() {
@@ -34,10 +34,10 @@ func (s *Service) CollectionList(ctx context.Context, q *masterpb.CollectionList
 // ask twice, or for a bucket in which nothing was ever stored.
 func (s *Service) CollectionDelete(ctx context.Context, q *masterpb.CollectionDeleteRequest) (*masterpb.CollectionDeleteResponse, error) {
 	if q.Name == "" {
-		return nil, s.failed("CollectionDelete", fmt.Errorf("%w: the default collection cannot be deleted: delete its files instead; the next compaction removes them from disk", volume.ErrBadRequest))
+		return nil, s.statusError("CollectionDelete", fmt.Errorf("%w: the default collection cannot be deleted: delete its files instead; the next compaction removes them from disk", volume.ErrBadRequest))
 	}
 	if _, err := s.opts.Master.DeleteCollection(ctx, q.Name); err != nil && !errors.Is(err, volume.ErrNotFound) {
-		return nil, s.failed("CollectionDelete", err)
+		return nil, s.statusError("CollectionDelete", err)
 	}
 	return &masterpb.CollectionDeleteResponse{}, nil
 }

@@ -35,8 +35,8 @@ var statuses = []struct {
 	{context.Canceled, codes.Canceled},
 }
 
-// passing reports whether err is temporary.
-func passing(err error) bool { return code(err) == codes.ResourceExhausted }
+// isTemporary reports whether err is temporary.
+func isTemporary(err error) bool { return code(err) == codes.ResourceExhausted }
 
 func code(err error) codes.Code {
 	for _, s := range statuses {
@@ -47,9 +47,9 @@ func code(err error) codes.Code {
 	return codes.Internal
 }
 
-// failed returns err as clients get it. Errors that are not in the table are logged, because their
+// statusError returns err as clients get it. Errors that are not in the table are logged, because their
 // text is not sent.
-func (s *Service) failed(call string, err error) error {
+func (s *Service) statusError(call string, err error) error {
 	c, text := code(err), err.Error()
 	if c == codes.Internal {
 		s.opts.Log.Error("request failed", "method", call, "err", err)

@@ -26,9 +26,9 @@ type Clients interface {
 	List(ctx context.Context, kind, group string) ([]ring.Client, error)
 }
 
-// takeTime is how long a client may accept no messages. Then it is disconnected and has to start
+// sendTimeout is how long a client may accept no messages. Then it is disconnected and has to start
 // again, because what it knows about locks would be old.
-const takeTime = 10 * time.Second
+const sendTimeout = 10 * time.Second
 
 // KeepConnected tells a client where volumes are, who else is connected, and which filers share
 // the locks, until one side ends the stream. Only the leader does this; other masters name the
@@ -43,72 +43,72 @@ func (s *Service) KeepConnected(stream grpc.BidiStreamingServer[masterpb.KeepCon
 	}
 	leader, self, err := s.opts.Clients.Leads(stream.Context())
 	if err != nil {
-		return s.failed("KeepConnected", err)
+		return s.statusError("KeepConnected", err)
 	}
 	if !self {
-		return stream.Send(hint(leader))
+		return stream.Send(leaderHint(leader))
 	}
 	seat, err := s.opts.Clients.Join(stream.Context(), ring.Client{Type: req.ClientType, Group: req.FilerGroup, Address: req.ClientAddress,
 		Version: req.Version, DataCenter: req.DataCenter, Rack: req.Rack})
 	if err != nil {
-		return s.failed("KeepConnected", err)
+		return s.statusError("KeepConnected", err)
 	}
 	defer seat.Leave()
-	ctx, cut := context.WithCancelCause(stream.Context())
-	defer cut(nil)
+	ctx, abort := context.WithCancelCause(stream.Context())
+	defer abort(nil)
 	go func() { // ends with the stream: clients send nothing more until they hang up
 		for {
 			if _, err := stream.Recv(); err != nil {
-				cut(nil)
+				abort(nil)
 				return
 			}
 		}
 	}()
-	told := make(chan struct{})
+	senderDone := make(chan struct{})
 	go func() {
-		defer close(told)
-		t := teller{service: s, seat: seat, stream: stream, cut: cut, members: map[member]bool{}}
+		defer close(senderDone)
+		t := updateSender{service: s, seat: seat, stream: stream, abort: abort, members: map[member]bool{}}
 		t.run(ctx, address(leader))
 	}()
 	select {
 	case <-ctx.Done():
-		return slow(ctx)
+		return slowClientError(ctx)
 	case <-seat.Over:
 	}
 	// This node no longer leads.
-	cut(nil)
+	abort(nil)
 	select {
-	case <-told:
-	case <-time.After(hangTime):
-		return s.failed("KeepConnected", &cluster.NotLeaderError{}) // the client accepts no messages, so it would not accept this one
+	case <-senderDone:
+	case <-time.After(drainTimeout):
+		return s.statusError("KeepConnected", &cluster.NotLeaderError{}) // the client accepts no messages, so it would not accept this one
 	}
-	next, cancel := context.WithTimeout(stream.Context(), nextTime)
+	next, cancel := context.WithTimeout(stream.Context(), nextLeaderTimeout)
 	defer cancel()
 	if leader, self, err := s.opts.Clients.Leads(next); err == nil && !self {
-		return stream.Send(hint(leader))
+		return stream.Send(leaderHint(leader))
 	}
-	return s.failed("KeepConnected", &cluster.NotLeaderError{})
+	return s.statusError("KeepConnected", &cluster.NotLeaderError{})
 }
 
 const (
-	// hangTime is how long the end of a stream waits for a message still being sent.
-	hangTime = 100 * time.Millisecond
-	// nextTime is how long it waits for the name of the next leader. After a hand-over that is
+	// drainTimeout is how long the end of a stream waits for a message still being sent.
+	drainTimeout = 100 * time.Millisecond
+	// nextLeaderTimeout is how long it waits for the name of the next leader. After a hand-over that is
 	// known immediately; a master that is cut off never learns it.
-	nextTime = 300 * time.Millisecond
+	nextLeaderTimeout = 300 * time.Millisecond
 )
 
-var errSlow = status.Error(codes.ResourceExhausted, "this client has read no messages for "+takeTime.String()+"; connect again")
+var errSlow = status.Error(codes.ResourceExhausted, "this client has read no messages for "+sendTimeout.String()+"; connect again")
 
-// slow returns errSlow if the stream was ended for that reason; nil if the client hung up.
-func slow(ctx context.Context) error {
+// slowClientError returns errSlow if the stream was ended for that reason; nil if the client hung up.
+func slowClientError(ctx context.Context) error {
 	if err := context.Cause(ctx); errors.Is(err, errSlow) {
 		return err
 	}
 	return nil
 }
 
-func hint(leader cluster.ViewMaster) *masterpb.KeepConnectedResponse {
+func leaderHint(leader cluster.ViewMaster) *masterpb.KeepConnectedResponse {
 	return &masterpb.KeepConnectedResponse{VolumeLocation: &masterpb.VolumeLocation{Leader: address(leader)}}
 }
 
@@ -116,16 +116,16 @@ func hint(leader cluster.ViewMaster) *masterpb.KeepConnectedResponse {
 func (s *Service) ListClusterNodes(ctx context.Context, req *masterpb.ListClusterNodesRequest) (*masterpb.ListClusterNodesResponse, error) {
 	clients, err := s.opts.Clients.List(ctx, req.ClientType, req.FilerGroup)
 	if err != nil {
-		return nil, s.failed("ListClusterNodes", err)
+		return nil, s.statusError("ListClusterNodes", err)
 	}
 	if n := int(req.Limit); n > 0 && n < len(clients) {
 		rand.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
 		clients = clients[:n]
 	}
-	answer := &masterpb.ListClusterNodesResponse{}
+	resp := &masterpb.ListClusterNodesResponse{}
 	for _, c := range clients {
-		answer.ClusterNodes = append(answer.ClusterNodes, &masterpb.ListClusterNodesResponse_ClusterNode{
+		resp.ClusterNodes = append(resp.ClusterNodes, &masterpb.ListClusterNodesResponse_ClusterNode{
 			Address: c.Address, Version: c.Version, CreatedAtNs: c.Since, DataCenter: c.DataCenter, Rack: c.Rack})
 	}
-	return answer, nil
+	return resp, nil
 }

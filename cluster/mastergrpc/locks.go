@@ -18,7 +18,7 @@ func (s *Service) LeaseAdminToken(ctx context.Context, q *masterpb.LeaseAdminTok
 	l.Wanted.Token = rand.Int64() | 1
 	got, err := s.opts.Master.Memo(ctx, cluster.Memo{Lease: &l})
 	if err != nil {
-		return nil, s.failed("LeaseAdminToken", err)
+		return nil, s.statusError("LeaseAdminToken", err)
 	}
 	if h := got.Holder; h == nil || h.Token != l.Wanted.Token {
 		if h == nil {
@@ -33,7 +33,7 @@ func (s *Service) LeaseAdminToken(ctx context.Context, q *masterpb.LeaseAdminTok
 func (s *Service) ReleaseAdminToken(ctx context.Context, q *masterpb.ReleaseAdminTokenRequest) (*masterpb.ReleaseAdminTokenResponse, error) {
 	l := cluster.Lease{Lock: q.LockName, Had: cluster.LockProof{Token: q.PreviousToken, Since: q.PreviousLockTime}}
 	if _, err := s.opts.Master.Memo(ctx, cluster.Memo{Release: &l}); err != nil {
-		return nil, s.failed("ReleaseAdminToken", err)
+		return nil, s.statusError("ReleaseAdminToken", err)
 	}
 	return &masterpb.ReleaseAdminTokenResponse{}, nil
 }
@@ -42,7 +42,7 @@ func (s *Service) ReleaseAdminToken(ctx context.Context, q *masterpb.ReleaseAdmi
 func (s *Service) GetAdminLockStatus(ctx context.Context, q *masterpb.GetAdminLockStatusRequest) (*masterpb.GetAdminLockStatusResponse, error) {
 	got, err := s.opts.Master.Memo(ctx, cluster.Memo{Lock: &q.LockName})
 	if err != nil {
-		return nil, s.failed("GetAdminLockStatus", err)
+		return nil, s.statusError("GetAdminLockStatus", err)
 	}
 	if got.Holder == nil {
 		return &masterpb.GetAdminLockStatusResponse{}, nil

@@ -18,34 +18,34 @@ import (
 )
 
 const (
-	// lookupTime is how long a lookup may wait for what this master does not know: clients give up
+	// lookupTimeout is how long a lookup may wait for what this master does not know: clients give up
 	// after 5 s.
-	lookupTime = 4 * time.Second
-	// lookupsAtOnce is how many volumes of one request are looked up at a time.
-	lookupsAtOnce = 16
+	lookupTimeout = 4 * time.Second
+	// maxConcurrentLookups is how many volumes of one request are looked up at a time.
+	maxConcurrentLookups = 16
 )
 
 // LookupVolume returns the volume servers that have given volumes, or the volumes of given files.
 // The collection in the request is only a hint, and ignored.
 func (s *Service) LookupVolume(ctx context.Context, q *masterpb.LookupVolumeRequest) (*masterpb.LookupVolumeResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if err := membudget.Reserve(ctx, int64(len(q.VolumeOrFileIds))*lookupCost); err != nil {
-		return nil, s.failed("LookupVolume", err)
+		return nil, s.statusError("LookupVolume", err)
 	}
 	out := &masterpb.LookupVolumeResponse{VolumeIdLocations: make([]*masterpb.LookupVolumeResponse_VolumeIdLocation, len(q.VolumeOrFileIds))}
 	errs := make([]error, len(q.VolumeOrFileIds))
 	var g errgroup.Group
-	g.SetLimit(lookupsAtOnce)
+	g.SetLimit(maxConcurrentLookups)
 	for i, text := range q.VolumeOrFileIds {
 		g.Go(func() error {
-			out.VolumeIdLocations[i], errs[i] = s.find(ctx, text)
+			out.VolumeIdLocations[i], errs[i] = s.lookupOne(ctx, text)
 			return nil
 		})
 	}
 	_ = g.Wait() // errors are in errs
 	for _, err := range errs {
-		if !passing(err) {
+		if !isTemporary(err) {
 			return out, nil
 		}
 	}
@@ -55,9 +55,9 @@ func (s *Service) LookupVolume(ctx context.Context, q *masterpb.LookupVolumeRequ
 	return out, nil
 }
 
-// find returns the part of the response for one volume or file. It names only the volume, because
+// lookupOne returns the part of the response for one volume or file. It names only the volume, because
 // clients cache the locations by volume.
-func (s *Service) find(ctx context.Context, text string) (*masterpb.LookupVolumeResponse_VolumeIdLocation, error) {
+func (s *Service) lookupOne(ctx context.Context, text string) (*masterpb.LookupVolumeResponse_VolumeIdLocation, error) {
 	vid, _, isFile := strings.Cut(text, ",")
 	out := &masterpb.LookupVolumeResponse_VolumeIdLocation{VolumeOrFileId: vid}
 	id, err := volume.ParseID(vid)
@@ -71,7 +71,7 @@ func (s *Service) find(ctx context.Context, text string) (*masterpb.LookupVolume
 		return out, err
 	}
 	if out.Locations = locations(nodes); isFile {
-		out.Auth = bare(s.opts.Access.Token(text, true))
+		out.Auth = withoutScheme(s.opts.Access.Token(text, true))
 	}
 	return out, nil
 }
@@ -80,7 +80,7 @@ func (s *Service) find(ctx context.Context, text string) (*masterpb.LookupVolume
 func (s *Service) LookupEcVolume(ctx context.Context, q *masterpb.LookupEcVolumeRequest) (*masterpb.LookupEcVolumeResponse, error) {
 	v, err := s.outline(ctx)
 	if err != nil {
-		return nil, s.failed("LookupEcVolume", err)
+		return nil, s.statusError("LookupEcVolume", err)
 	}
 	i := slices.IndexFunc(v.Foreign, func(f cluster.ViewForeign) bool { return uint32(f.Entry.Volume) == q.VolumeId && f.Coded() })
 	if i < 0 {
@@ -104,8 +104,8 @@ func (s *Service) LookupEcVolume(ctx context.Context, q *masterpb.LookupEcVolume
 // maxShards is the most shards an erasure-coded volume may have; the response lists each.
 const maxShards = 32
 
-// bare removes the scheme from a token, because clients add it themselves.
-func bare(token string) string { return strings.TrimPrefix(token, "Bearer ") }
+// withoutScheme removes the scheme from a token, because clients add it themselves.
+func withoutScheme(token string) string { return strings.TrimPrefix(token, "Bearer ") }
 
 func locations(nodes []volume.Node) (out []*masterpb.Location) {
 	for _, n := range nodes {

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// missTime is how long a place that had no volume is not waited for again.
-	missTime = time.Minute
-	// mostMisses limits their memory, as clients choose the names.
-	mostMisses = 1024
+	// missExpiry is how long a place that had no volume is not waited for again.
+	missExpiry = time.Minute
+	// maxMisses limits their memory, as clients choose the names.
+	maxMisses = 1024
 )
 
 // misses lists the requests whose place had no writable volume a moment ago. Safe for concurrent
@@ -25,7 +25,7 @@ type misses struct {
 func (m *misses) recent(req master.Request) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return time.Since(m.last[req]) < missTime
+	return time.Since(m.last[req]) < missExpiry
 }
 
 func (m *misses) note(req master.Request) {
@@ -34,10 +34,10 @@ func (m *misses) note(req master.Request) {
 	if m.last == nil {
 		m.last = map[master.Request]time.Time{}
 	}
-	if len(m.last) >= mostMisses {
-		maps.DeleteFunc(m.last, func(_ master.Request, at time.Time) bool { return time.Since(at) >= missTime })
+	if len(m.last) >= maxMisses {
+		maps.DeleteFunc(m.last, func(_ master.Request, at time.Time) bool { return time.Since(at) >= missExpiry })
 	}
-	if len(m.last) < mostMisses {
+	if len(m.last) < maxMisses {
 		m.last[req] = time.Now()
 	}
 }

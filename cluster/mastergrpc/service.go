@@ -23,7 +23,7 @@ import (
 // concurrent use.
 type Master interface {
 	Assign(ctx context.Context, req master.Request) (master.Assignment, error)
-	AssignThere(ctx context.Context, req master.Request, patient bool) (master.Assignment, error)
+	AssignAt(ctx context.Context, req master.Request, patient bool) (master.Assignment, error)
 	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)
 	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
 	Compact(ctx context.Context, what cluster.Compact) error

@@ -16,11 +16,11 @@ import (
 func (s *Service) Statistics(ctx context.Context, q *masterpb.StatisticsRequest) (*masterpb.StatisticsResponse, error) {
 	spec, err := volume.ParseSpec(q.Replication, "", q.Collection, "", s.opts.DefaultReplication)
 	if err != nil {
-		return nil, s.failed("Statistics", err)
+		return nil, s.statusError("Statistics", err)
 	}
 	v, err := s.view(ctx)
 	if err != nil {
-		return nil, s.failed("Statistics", err)
+		return nil, s.statusError("Statistics", err)
 	}
 	var some cluster.Sum
 	for _, vol := range v.All() {
@@ -74,7 +74,7 @@ func freeSpace(v cluster.View, volumeLimit int64) (free int64) {
 func (s *Service) CollectionStatistics(ctx context.Context, _ *masterpb.CollectionStatisticsRequest) (*masterpb.CollectionStatisticsResponse, error) {
 	v, err := s.view(ctx)
 	if err != nil {
-		return nil, s.failed("CollectionStatistics", err)
+		return nil, s.statusError("CollectionStatistics", err)
 	}
 	sums, volumes := map[string]*cluster.Sum{}, map[string]uint64{}
 	for _, vol := range v.All() {

@@ -25,7 +25,7 @@ func (s *Service) VolumeGrow(ctx context.Context, q *masterpb.VolumeGrowRequest)
 			Spec: spec, Usual: q.Replication == "", Count: int(q.WritableVolumeCount), DataCenter: q.DataCenter, Rack: q.Rack, Node: volume.NodeID(q.DataNode)})
 	}
 	if err != nil {
-		return nil, s.failed("VolumeGrow", err)
+		return nil, s.statusError("VolumeGrow", err)
 	}
 	return &masterpb.VolumeGrowResponse{}, nil
 }
@@ -35,10 +35,10 @@ func (s *Service) VolumeGrow(ctx context.Context, q *masterpb.VolumeGrowRequest)
 func (s *Service) VacuumVolume(ctx context.Context, q *masterpb.VacuumVolumeRequest) (*masterpb.VacuumVolumeResponse, error) {
 	share := float64(q.GarbageThreshold)
 	if math.IsNaN(share) || math.IsInf(share, 0) {
-		return nil, s.failed("VacuumVolume", fmt.Errorf("%w: garbage_threshold %v is not a number from 0 to 1", volume.ErrBadRequest, share))
+		return nil, s.statusError("VacuumVolume", fmt.Errorf("%w: garbage_threshold %v is not a number from 0 to 1", volume.ErrBadRequest, share))
 	}
 	if err := s.opts.Master.Compact(ctx, cluster.Compact{Share: share, Volume: volume.ID(q.VolumeId), Collection: q.Collection}); err != nil {
-		return nil, s.failed("VacuumVolume", err)
+		return nil, s.statusError("VacuumVolume", err)
 	}
 	return &masterpb.VacuumVolumeResponse{}, nil
 }
@@ -47,7 +47,7 @@ func (s *Service) VacuumVolume(ctx context.Context, q *masterpb.VacuumVolumeRequ
 // master.garbage_threshold = 0.
 func (s *Service) DisableVacuum(ctx context.Context, q *masterpb.DisableVacuumRequest) (*masterpb.DisableVacuumResponse, error) {
 	if err := s.switchVacuum(ctx, true, q.ByPlugin); err != nil {
-		return nil, s.failed("DisableVacuum", err)
+		return nil, s.statusError("DisableVacuum", err)
 	}
 	return &masterpb.DisableVacuumResponse{}, nil
 }
@@ -55,7 +55,7 @@ func (s *Service) DisableVacuum(ctx context.Context, q *masterpb.DisableVacuumRe
 // EnableVacuum undoes DisableVacuum.
 func (s *Service) EnableVacuum(ctx context.Context, q *masterpb.EnableVacuumRequest) (*masterpb.EnableVacuumResponse, error) {
 	if err := s.switchVacuum(ctx, false, q.ByPlugin); err != nil {
-		return nil, s.failed("EnableVacuum", err)
+		return nil, s.statusError("EnableVacuum", err)
 	}
 	return &masterpb.EnableVacuumResponse{}, nil
 }
@@ -77,7 +77,7 @@ func (s *Service) switchVacuum(ctx context.Context, off, byPlugin bool) error {
 func (s *Service) VolumeMarkReadonly(ctx context.Context, q *masterpb.VolumeMarkReadonlyRequest) (*masterpb.VolumeMarkReadonlyResponse, error) {
 	v, err := s.outline(ctx)
 	if err != nil {
-		return nil, s.failed("VolumeMarkReadonly", err)
+		return nil, s.statusError("VolumeMarkReadonly", err)
 	}
 	at := net.JoinHostPort(q.Ip, strconv.Itoa(int(q.Port)))
 	for _, n := range v.Nodes {

@@ -17,7 +17,7 @@ import (
 func (s *Service) VolumeList(ctx context.Context, q *masterpb.VolumeListRequest) (*masterpb.VolumeListResponse, error) {
 	v, err := s.view(ctx)
 	if err != nil {
-		return nil, s.failed("VolumeList", err)
+		return nil, s.statusError("VolumeList", err)
 	}
 	return &masterpb.VolumeListResponse{TopologyInfo: topology(v, q), VolumeSizeLimitMb: uint64(s.opts.VolumeLimit >> 20)}, nil
 }

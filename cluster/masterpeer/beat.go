@@ -11,9 +11,9 @@ import (
 	"weedd/volume/peercall"
 )
 
-// beatSilence is how long a leader may send nothing on a heartbeat stream. It sends a sign of life
+// maxHeartbeatSilence is how long a leader may send nothing on a heartbeat stream. It sends a sign of life
 // several times as often.
-const beatSilence = 2 * time.Second
+const maxHeartbeatSilence = 2 * time.Second
 
 // Beat holds one heartbeat stream to the leader. It sends the reports from the channel, and calls
 // obey with each set of orders, one call at a time. The first report must be full. Beat returns
@@ -24,22 +24,22 @@ func (c *Client) Beat(ctx context.Context, reports <-chan volume.Report, obey fu
 	if !ok {
 		return fmt.Errorf("heartbeat: %w: no master leads", volume.ErrUnavailable)
 	}
-	err := c.beat(ctx, m, reports, obey)
-	c.forget(m)
+	err := c.runHeartbeat(ctx, m, reports, obey)
+	c.forgetLeader(m)
 	return fmt.Errorf("heartbeat to master %s: %w", m.ID, err)
 }
 
-func (c *Client) beat(ctx context.Context, m LeaderInfo, reports <-chan volume.Report, obey func(volume.Orders)) error {
+func (c *Client) runHeartbeat(ctx context.Context, m LeaderInfo, reports <-chan volume.Report, obey func(volume.Orders)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	conn, err := c.opt.Conns.Conn(m.Internal, m.ID, UseBeat)
+	conn, err := c.opt.Conns.Conn(m.Internal, m.ID, UseHeartbeat)
 	if err != nil {
 		cancel(nil)
 		return fmt.Errorf("connect to %s: %w", m.Internal, err)
 	}
-	stream, err := peercall.Open[volume.Report, down](ctx, conn, ServiceName, "Beat")
+	stream, err := peercall.Open[volume.Report, leaderMessage](ctx, conn, ServiceName, "Beat")
 	if err != nil {
 		cancel(nil)
-		return unwire(err)
+		return decodeError(err)
 	}
 	orders := make(chan *volume.Orders)
 	go func() { // ends with ctx, which ends the stream
@@ -47,7 +47,7 @@ func (c *Client) beat(ctx context.Context, m LeaderInfo, reports <-chan volume.R
 		for {
 			d, err := stream.Recv()
 			if err != nil {
-				cancel(unwire(peercall.Error(err)))
+				cancel(decodeError(peercall.Error(err)))
 				return
 			}
 			select {
@@ -60,17 +60,17 @@ func (c *Client) beat(ctx context.Context, m LeaderInfo, reports <-chan volume.R
 	sent := make(chan struct{})
 	go func() {
 		defer close(sent)
-		pump(ctx, cancel, stream, reports)
+		sendReports(ctx, cancel, stream, reports)
 	}()
-	c.obey(ctx, cancel, m, peercall.PathOf(conn), orders, obey)
+	c.receiveOrders(ctx, cancel, m, peercall.PathOf(conn), orders, obey)
 	for range orders { // until the reader has ended
 	}
 	<-sent
 	return context.Cause(ctx)
 }
 
-// pump sends the reports until ctx ends.
-func pump(ctx context.Context, cancel context.CancelCauseFunc, stream grpc.BidiStreamingClient[volume.Report, down], reports <-chan volume.Report) {
+// sendReports sends the reports until ctx ends.
+func sendReports(ctx context.Context, cancel context.CancelCauseFunc, stream grpc.BidiStreamingClient[volume.Report, leaderMessage], reports <-chan volume.Report) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -87,12 +87,12 @@ func pump(ctx context.Context, cancel context.CancelCauseFunc, stream grpc.BidiS
 	}
 }
 
-// obey passes orders on until ctx ends. It ends ctx itself when the leader is silent or no longer
+// receiveOrders passes orders on until ctx ends. It ends ctx itself when the leader is silent or no longer
 // leads.
-func (c *Client) obey(ctx context.Context, cancel context.CancelCauseFunc, m LeaderInfo, path peercall.Path, orders <-chan *volume.Orders, obey func(volume.Orders)) {
+func (c *Client) receiveOrders(ctx context.Context, cancel context.CancelCauseFunc, m LeaderInfo, path peercall.Path, orders <-chan *volume.Orders, obey func(volume.Orders)) {
 	tick := time.NewTicker(hintPoll)
 	defer tick.Stop()
-	heard := time.Now()
+	lastMessageAt := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
@@ -101,13 +101,13 @@ func (c *Client) obey(ctx context.Context, cancel context.CancelCauseFunc, m Lea
 			if !ok {
 				return
 			}
-			if heard = time.Now(); o != nil {
+			if lastMessageAt = time.Now(); o != nil {
 				obey(*o)
-				heard = time.Now() // carrying out orders may take long
+				lastMessageAt = time.Now() // carrying out orders may take long
 			}
 		case <-tick.C:
-			if time.Since(heard) > beatSilence && time.Since(path.Received()) > beatSilence { // long orders may be arriving
-				cancel(fmt.Errorf("%w: master %s has sent nothing for %v", volume.ErrUnavailable, m.ID, beatSilence))
+			if time.Since(lastMessageAt) > maxHeartbeatSilence && time.Since(path.Received()) > maxHeartbeatSilence { // long orders may be arriving
+				cancel(fmt.Errorf("%w: master %s has sent nothing for %v", volume.ErrUnavailable, m.ID, maxHeartbeatSilence))
 			} else if c.opt.Hint != nil {
 				if h := c.opt.Hint(); h.ID != "" && h.ID != m.ID {
 					cancel(fmt.Errorf("%w: master %s leads now", volume.ErrNotLeader, h.ID))

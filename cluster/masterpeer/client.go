@@ -27,8 +27,8 @@ type Conns interface {
 
 // What this package uses connections for.
 const (
-	UseControl = "control" // short calls
-	UseBeat    = "beat"    // heartbeat streams
+	UseControl   = "control" // short calls
+	UseHeartbeat = "beat"    // heartbeat streams
 )
 
 // ClientOptions configure a Client. Conns and Masters are needed.
@@ -45,50 +45,50 @@ type ClientOptions struct {
 // Client calls the current leader, and any master. Its methods are safe for concurrent use. While
 // there is no leader, calls wait for one as long as their context allows.
 type Client struct {
-	opt  ClientOptions
-	turn time.Duration // turnTime
+	opt        ClientOptions
+	hedgeDelay time.Duration // hedgeDelay
 
-	mu   sync.Mutex
-	last LeaderInfo // the leader according to the last answers
-	next time.Time  // when waiting calls may next ask the masters who leads
+	mu          sync.Mutex
+	last        LeaderInfo // the leader according to the last answers
+	nextQueryAt time.Time  // when waiting calls may next ask the masters who leads
 }
 
 // NewClient makes a Client. It does not connect yet.
-func NewClient(opt ClientOptions) *Client { return &Client{opt: opt, turn: turnTime} }
+func NewClient(opt ClientOptions) *Client { return &Client{opt: opt, hedgeDelay: hedgeDelay} }
 
 const (
-	// attemptTime limits the wait for one answer: a process in trouble keeps its connections open
+	// attemptTimeout limits the wait for one answer: a process in trouble keeps its connections open
 	// and sends nothing.
-	attemptTime = 3 * time.Second
-	// whoTime limits the question who leads.
-	whoTime = time.Second
+	attemptTimeout = 3 * time.Second
+	// whoLeadsTimeout limits the question who leads.
+	whoLeadsTimeout = time.Second
 	// hintPoll is how often a waiting call checks whether another master leads now.
 	hintPoll = 100 * time.Millisecond
-	// lookEvery is the shortest pause between two such questions to the masters, by a node that is
+	// whoLeadsInterval is the shortest pause between two such questions to the masters, by a node that is
 	// no master itself and has calls waiting.
-	lookEvery = 300 * time.Millisecond
-	// maxAnswer limits an answer that comes in pieces, in bytes.
-	maxAnswer = 1 << 30
-	retryMin  = 20 * time.Millisecond
-	retryMax  = 250 * time.Millisecond
+	whoLeadsInterval = 300 * time.Millisecond
+	// maxResponse limits an answer that comes in pieces, in bytes.
+	maxResponse = 1 << 30
+	retryMin    = 20 * time.Millisecond
+	retryMax    = 250 * time.Millisecond
 )
 
 // Ask sends a copy's question to the leader. It returns the current entry, also with errors such
 // as volume.ErrStale. The entry is zero if no leader answered.
-func (c *Client) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
+func (c *Client) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) {
 	var e volume.Entry
-	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		a, err := peercall.Call[askAnswer](ctx, conn, ServiceName, "Ask", &ask)
+	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[entryResponse](ctx, conn, ServiceName, "Ask", &req)
 		if err != nil {
 			return err
 		}
 		if e = a.Entry; a.Text != "" {
-			return &answered{volume.FromCode(a.Code, a.Text)}
+			return &leaderError{volume.FromCode(a.Code, a.Text)}
 		}
 		return nil
 	})
 	if err != nil {
-		err = fmt.Errorf("ask the leader (%s) about volume %d: %w", ask.Kind, ask.Volume, err)
+		err = fmt.Errorf("ask the leader (%s) about volume %d: %w", req.Kind, req.Volume, err)
 	}
 	return e, err
 }
@@ -96,7 +96,7 @@ func (c *Client) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) 
 // Keys reserves a block of count keys. If the answer is lost, so is the block.
 func (c *Client) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
 	var b catalog.Block
-	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[catalog.Block](ctx, conn, ServiceName, "Keys", &keysRequest{count})
 		if err == nil {
 			b = *a
@@ -112,18 +112,18 @@ func (c *Client) Keys(ctx context.Context, count uint64) (catalog.Block, error) 
 // Grow makes volumes and returns once they are open. With a Count and no Token it is not repeated
 // if the outcome is unknown.
 func (c *Client) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
-	again := always
+	again := retryAlways
 	if req.Count > 0 && req.Token == 0 {
-		again = onlyUnheard
+		again = retryIfNotSent
 	}
 	var es []*volume.Entry
-	err := c.toLeader(ctx, 0, again, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		a, err := peercall.Call[growAnswer](ctx, conn, ServiceName, "Grow", &req)
+	err := c.callLeader(ctx, 0, again, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[growResponse](ctx, conn, ServiceName, "Grow", &req)
 		if err != nil {
 			return err
 		}
 		if es = a.Entries; a.Refusal != "" {
-			return &answered{volume.FromCode(volume.Code(volume.ErrUnavailable), a.Refusal)}
+			return &leaderError{volume.FromCode(volume.Code(volume.ErrUnavailable), a.Refusal)}
 		}
 		return nil
 	})
@@ -139,11 +139,11 @@ func (c *Client) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume
 func (c *Client) DeleteCollection(ctx context.Context, name string) (away []string, err error) {
 	tried := false // a leader was asked and did not answer
 	again := func(err error) bool {
-		more := always(err)
-		tried = tried || more && !onlyUnheard(err)
+		more := retryAlways(err)
+		tried = tried || more && !retryIfNotSent(err)
 		return more
 	}
-	err = c.toLeader(ctx, 0, again, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err = c.callLeader(ctx, 0, again, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[collection](ctx, conn, ServiceName, "DeleteCollection", &collection{Name: name})
 		if err == nil {
 			away = a.Away
@@ -159,8 +159,8 @@ func (c *Client) DeleteCollection(ctx context.Context, name string) (away []stri
 // Compact has volumes compacted, and returns when that is done. It is not repeated if the outcome
 // is unknown.
 func (c *Client) Compact(ctx context.Context, what cluster.Compact) error {
-	err := c.toLeader(ctx, 0, onlyUnheard, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		_, err := peercall.Call[nothing](ctx, conn, ServiceName, "Compact", &what)
+	err := c.callLeader(ctx, 0, retryIfNotSent, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := peercall.Call[empty](ctx, conn, ServiceName, "Compact", &what)
 		return err
 	})
 	if err != nil {
@@ -172,7 +172,7 @@ func (c *Client) Compact(ctx context.Context, what cluster.Compact) error {
 // Operate has the leader do what an operator asks. All operations are idempotent.
 func (c *Client) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	var out cluster.Outcome
-	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[cluster.Outcome](ctx, conn, ServiceName, "Operate", &op)
 		if err == nil {
 			out = *a
@@ -194,10 +194,10 @@ func (c *Client) Outline(ctx context.Context) (cluster.View, error) {
 
 func (c *Client) view(ctx context.Context, req viewRequest) (cluster.View, error) {
 	var v cluster.View
-	err := c.toLeader(ctx, 0, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err := c.callLeader(ctx, 0, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		ctx, cancel := context.WithCancel(ctx) // ends the stream, whatever was read
 		defer cancel()
-		late := time.AfterFunc(attemptTime, cancel) // limits the wait for each piece; all of them may take longer
+		late := time.AfterFunc(attemptTimeout, cancel) // limits the wait for each piece; all of them may take longer
 		defer late.Stop()
 		stream, err := peercall.Open[viewRequest, piece](ctx, conn, ServiceName, "View")
 		if err == nil {
@@ -208,9 +208,9 @@ func (c *Client) view(ctx context.Context, req viewRequest) (cluster.View, error
 		}
 		return peercall.Error(recvPieces(func() (*piece, error) {
 			p, err := stream.Recv()
-			late.Reset(attemptTime)
+			late.Reset(attemptTimeout)
 			return p, err
-		}, &v, maxAnswer))
+		}, &v, maxResponse))
 	})
 	if err != nil {
 		return v, fmt.Errorf("ask the leader for its view: %w", err)
@@ -222,7 +222,7 @@ func (c *Client) view(ctx context.Context, req viewRequest) (cluster.View, error
 // volume, volume.ErrUnavailable that no leader answered.
 func (c *Client) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
 	var e volume.Entry
-	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[volume.Entry](ctx, conn, ServiceName, "Entry", &locateRequest{id})
 		if err == nil {
 			e = *a
@@ -239,7 +239,7 @@ func (c *Client) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 // if the master's build does not support the call.
 func (c *Client) Know(ctx context.Context, m cluster.Node, decided uint64) error {
 	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, 0, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		_, err := peercall.Call[nothing](ctx, conn, ServiceName, "Know", &decision{Decided: decided})
+		_, err := peercall.Call[empty](ctx, conn, ServiceName, "Know", &decision{Decided: decided})
 		return err
 	})
 	if err != nil && !errors.Is(err, peercall.ErrUnknownCall) {
@@ -251,8 +251,8 @@ func (c *Client) Know(ctx context.Context, m cluster.Node, decided uint64) error
 // Decided asks the leader for its newest decision. That one includes everything decided up to ago
 // before now. Both results are 0 if the leader's build does not support the call.
 func (c *Client) Decided(ctx context.Context) (decided uint64, ago time.Duration, err error) {
-	err = c.toLeader(ctx, whoTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		a, err := peercall.Call[decision](ctx, conn, ServiceName, "Decided", &nothing{})
+	err = c.callLeader(ctx, whoLeadsTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[decision](ctx, conn, ServiceName, "Decided", &empty{})
 		if err == nil {
 			decided, ago = a.Decided, a.Ago
 		}
@@ -266,8 +266,8 @@ func (c *Client) Decided(ctx context.Context) (decided uint64, ago time.Duration
 
 // Promise asks one master for its promise to a genesis proposal.
 func (c *Client) Promise(ctx context.Context, m cluster.Node, proposal json.RawMessage) error {
-	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, attemptTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		_, err := peercall.Call[nothing](ctx, conn, ServiceName, "Promise", &promiseRequest{proposal})
+	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, attemptTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		_, err := peercall.Call[empty](ctx, conn, ServiceName, "Promise", &promiseRequest{proposal})
 		return err
 	})
 	if err != nil {
@@ -283,8 +283,8 @@ func (c *Client) WhoLeads(ctx context.Context, m cluster.Node) (LeaderInfo, erro
 
 func (c *Client) whoLeads(ctx context.Context, m LeaderInfo) (LeaderInfo, error) {
 	var info LeaderInfo
-	err := c.call(ctx, m, whoTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		a, err := peercall.Call[LeaderInfo](ctx, conn, ServiceName, "WhoLeads", &nothing{})
+	err := c.call(ctx, m, whoLeadsTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[LeaderInfo](ctx, conn, ServiceName, "WhoLeads", &empty{})
 		if err == nil {
 			info = *a
 		}
@@ -300,7 +300,7 @@ func (c *Client) whoLeads(ctx context.Context, m LeaderInfo) (LeaderInfo, error)
 func (c *Client) call(ctx context.Context, m LeaderInfo, timeout time.Duration, f func(context.Context, grpc.ClientConnInterface) error) error {
 	conn, err := c.opt.Conns.Conn(m.Internal, m.ID, UseControl)
 	if err != nil {
-		return &unheard{fmt.Errorf("connect to %s: %w", m.Internal, err)}
+		return &notSentError{fmt.Errorf("connect to %s: %w", m.Internal, err)}
 	}
 	if timeout > 0 {
 		var cancel context.CancelFunc
@@ -308,8 +308,8 @@ func (c *Client) call(ctx context.Context, m LeaderInfo, timeout time.Duration, 
 		defer cancel()
 	}
 	sent := &sentConn{ClientConnInterface: conn}
-	if err = unwire(f(ctx, sent)); err != nil && sent.failed {
-		return &unheard{err}
+	if err = decodeError(f(ctx, sent)); err != nil && sent.failed {
+		return &notSentError{err}
 	}
 	return err
 }
@@ -328,60 +328,60 @@ func (c *sentConn) Invoke(ctx context.Context, method string, args, reply any, o
 	return err
 }
 
-// unheard marks the error of a call that was never sent; answered marks an error that the leader
+// notSentError marks the error of a call that was never sent; answered marks an error that the leader
 // itself returned. Neither leaves this package.
 type (
-	unheard  struct{ error }
-	answered struct{ error }
+	notSentError struct{ error }
+	leaderError  struct{ error }
 )
 
-func (e *unheard) Unwrap() error  { return e.error }
-func (e *answered) Unwrap() error { return e.error }
+func (e *notSentError) Unwrap() error { return e.error }
+func (e *leaderError) Unwrap() error  { return e.error }
 
-// always and onlyUnheard report whether a call that failed with err may be repeated at the leader.
-func always(err error) bool {
-	var word *answered
-	return !errors.As(err, &word) && !errors.Is(err, volume.ErrUntold) && (onlyUnheard(err) || errors.Is(err, volume.ErrUnavailable) ||
+// retryAlways and retryIfNotSent report whether a call that failed with err may be repeated at the leader.
+func retryAlways(err error) bool {
+	var fromLeader *leaderError
+	return !errors.As(err, &fromLeader) && !errors.Is(err, volume.ErrUntold) && (retryIfNotSent(err) || errors.Is(err, volume.ErrUnavailable) ||
 		errors.Is(err, volume.ErrOutcomeUnknown) || errors.Is(err, volume.ErrClosed) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
 }
 
-func onlyUnheard(err error) bool {
-	var lost *unheard
+func retryIfNotSent(err error) bool {
+	var lost *notSentError
 	return errors.As(err, &lost) || errors.Is(err, volume.ErrNotLeader)
 }
 
-// toLeader calls the leader, and repeats the call until it is answered, again refuses the error,
+// callLeader calls the leader, and repeats the call until it is answered, again refuses the error,
 // or ctx ends.
-func (c *Client) toLeader(ctx context.Context, timeout time.Duration, again func(error) bool, f func(context.Context, grpc.ClientConnInterface) error) error {
-	ctx = withAsker(ctx)
+func (c *Client) callLeader(ctx context.Context, timeout time.Duration, again func(error) bool, f func(context.Context, grpc.ClientConnInterface) error) error {
+	ctx = withRequester(ctx)
 	pause := retryMin
 	var last error
 	for {
 		err := error(&cluster.NotLeaderError{})
 		m, ok := c.leader(ctx)
 		if ok {
-			err = c.watched(ctx, m, timeout, f)
+			err = c.callUntilLeaderChanges(ctx, m, timeout, f)
 		}
-		var word *answered
+		var fromLeader *leaderError
 		switch {
 		case err == nil:
-			c.note(m)
+			c.setLeader(m)
 			return nil
-		case errors.As(err, &word):
-			c.note(m)
-			return word.error
+		case errors.As(err, &fromLeader):
+			c.setLeader(m)
+			return fromLeader.error
 		case ctx.Err() != nil:
-			return fmt.Errorf("%w: %w (%w)", volume.ErrUnavailable, ctx.Err(), cmpErr(last, err))
+			return fmt.Errorf("%w: %w (%w)", volume.ErrUnavailable, ctx.Err(), firstError(last, err))
 		case !again(err):
 			return err
 		}
 		last = err
 		var nl *cluster.NotLeaderError
 		if errors.As(err, &nl) && nl.Internal != "" && nl.Leader != m.ID {
-			c.note(LeaderInfo{nl.Leader, nl.Internal})
+			c.setLeader(LeaderInfo{nl.Leader, nl.Internal})
 		} else {
-			c.forget(m)
+			c.forgetLeader(m)
 		}
 		select {
 		case <-ctx.Done():
@@ -391,30 +391,30 @@ func (c *Client) toLeader(ctx context.Context, timeout time.Duration, again func
 	}
 }
 
-// cmpErr prefers the error from before the context ended.
-func cmpErr(last, err error) error {
+// firstError prefers the error from before the context ended.
+func firstError(last, err error) error {
 	if last != nil {
 		return last
 	}
 	return err
 }
 
-// watched makes one attempt, and abandons it early when another master leads.
-func (c *Client) watched(ctx context.Context, m LeaderInfo, timeout time.Duration, f func(context.Context, grpc.ClientConnInterface) error) error {
+// callUntilLeaderChanges makes one attempt, and abandons it early when another master leads.
+func (c *Client) callUntilLeaderChanges(ctx context.Context, m LeaderInfo, timeout time.Duration, f func(context.Context, grpc.ClientConnInterface) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	defer func() { cancel(); <-done }()
 	go func() {
 		defer close(done)
-		c.awaitAnother(ctx, m)
+		c.awaitOtherLeader(ctx, m)
 		cancel()
 	}()
 	return c.call(ctx, m, timeout, f)
 }
 
-// awaitAnother returns once a leader other than m is known, or ctx ends. A node that is no master
+// awaitOtherLeader returns once a leader other than m is known, or ctx ends. A node that is no master
 // has to ask the masters, because a frozen leader accepts calls and says nothing.
-func (c *Client) awaitAnother(ctx context.Context, m LeaderInfo) {
+func (c *Client) awaitOtherLeader(ctx context.Context, m LeaderInfo) {
 	tick := time.NewTicker(hintPoll)
 	defer tick.Stop()
 	for first := true; ; first = false {
@@ -429,29 +429,29 @@ func (c *Client) awaitAnother(ctx context.Context, m LeaderInfo) {
 			}
 			continue
 		}
-		if !first && c.mayLook() { // by the second tick most calls have been answered
-			c.askAll(ctx, m)
+		if !first && c.mayQueryMasters() { // by the second tick most calls have been answered
+			c.queryMasters(ctx, m)
 		}
-		if l := c.known(); l.ID != "" && l.ID != m.ID {
+		if l := c.lastLeader(); l.ID != "" && l.ID != m.ID {
 			return
 		}
 	}
 }
 
-// mayLook reports whether it is time to ask the masters who leads. One call asks for all that
+// mayQueryMasters reports whether it is time to ask the masters who leads. One call asks for all that
 // wait.
-func (c *Client) mayLook() bool {
+func (c *Client) mayQueryMasters() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if now.Before(c.next) {
+	if now.Before(c.nextQueryAt) {
 		return false
 	}
-	c.next = now.Add(lookEvery)
+	c.nextQueryAt = now.Add(whoLeadsInterval)
 	return true
 }
 
-func (c *Client) known() LeaderInfo {
+func (c *Client) lastLeader() LeaderInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.last
@@ -465,21 +465,21 @@ func (c *Client) leader(ctx context.Context) (LeaderInfo, bool) {
 			return h, true
 		}
 	}
-	if last := c.known(); last.ID != "" {
+	if last := c.lastLeader(); last.ID != "" {
 		return last, true
 	}
-	return c.askAll(ctx, LeaderInfo{})
+	return c.queryMasters(ctx, LeaderInfo{})
 }
 
 // Led reports whether any master in sight currently knows a leader.
 func (c *Client) Led(ctx context.Context) bool {
-	_, ok := c.askAll(ctx, LeaderInfo{})
+	_, ok := c.queryMasters(ctx, LeaderInfo{})
 	return ok
 }
 
-// askAll asks all masters except but at once, and takes the first answer that names a leader other
+// queryMasters asks all masters except but at once, and takes the first answer that names a leader other
 // than but, which may have failed.
-func (c *Client) askAll(ctx context.Context, but LeaderInfo) (LeaderInfo, bool) {
+func (c *Client) queryMasters(ctx context.Context, but LeaderInfo) (LeaderInfo, bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	masters := slices.DeleteFunc(c.masters(), func(m LeaderInfo) bool { return m == but })
 	found := make(chan LeaderInfo, len(masters))
@@ -497,7 +497,7 @@ func (c *Client) askAll(ctx context.Context, but LeaderInfo) (LeaderInfo, bool) 
 	}
 	for range masters {
 		if info := <-found; info.ID != "" && info.Internal != "" && info.ID != but.ID {
-			c.note(info)
+			c.setLeader(info)
 			return info, true
 		}
 	}
@@ -514,14 +514,14 @@ func (c *Client) masters() []LeaderInfo {
 	return out
 }
 
-func (c *Client) note(m LeaderInfo) {
+func (c *Client) setLeader(m LeaderInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last = m
 }
 
-// forget drops m, unless another leader has become known meanwhile.
-func (c *Client) forget(m LeaderInfo) {
+// forgetLeader drops m, unless another leader has become known meanwhile.
+func (c *Client) forgetLeader(m LeaderInfo) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last == m {

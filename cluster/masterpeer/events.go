@@ -13,10 +13,10 @@ import (
 
 // Notes asks another master for its notes about events in the cluster. The error is
 // rpcwire.ErrUnknownCall if its build has none.
-func (c *Client) Notes(ctx context.Context, m cluster.Node, ask cluster.NotesAsk) (cluster.Notes, error) {
+func (c *Client) Notes(ctx context.Context, m cluster.Node, req cluster.NotesAsk) (cluster.Notes, error) {
 	var out cluster.Notes
-	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, attemptTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		a, err := peercall.Call[cluster.Notes](ctx, conn, ServiceName, "Notes", &ask)
+	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, attemptTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		a, err := peercall.Call[cluster.Notes](ctx, conn, ServiceName, "Notes", &req)
 		if err == nil {
 			out = *a
 		}
@@ -28,20 +28,20 @@ func (c *Client) Notes(ctx context.Context, m cluster.Node, ask cluster.NotesAsk
 	return out, nil
 }
 
-// askedByKey is the metadata key for the address of the client that asked for something.
-const askedByKey = "weedd-asked-by"
+// requesterKey is the metadata key for the address of the client that asked for something.
+const requesterKey = "weedd-asked-by"
 
-// withAsker adds that address to outgoing calls.
-func withAsker(ctx context.Context) context.Context {
+// withRequester adds that address to outgoing calls.
+func withRequester(ctx context.Context) context.Context {
 	if by := cluster.CausesIn(ctx)[0].By; by != "" {
-		return metadata.AppendToOutgoingContext(ctx, askedByKey, by)
+		return metadata.AppendToOutgoingContext(ctx, requesterKey, by)
 	}
 	return ctx
 }
 
-// askedBy takes it from an incoming call, for everything done because of that call.
-func askedBy(ctx context.Context) context.Context {
-	if by := metadata.ValueFromIncomingContext(ctx, askedByKey); len(by) > 0 {
+// requesterFrom takes it from an incoming call, for everything done because of that call.
+func requesterFrom(ctx context.Context) context.Context {
+	if by := metadata.ValueFromIncomingContext(ctx, requesterKey); len(by) > 0 {
 		return cluster.AskedBy(ctx, by[0])
 	}
 	return ctx

@@ -7,7 +7,9 @@ import (
 )
 
 // OverTheWire returns err as the other side of a call gets it.
-func OverTheWire(err error) error { return unwire(peercall.Error(peercall.Status(wire(err)))) }
+func OverTheWire(err error) error {
+	return decodeError(peercall.Error(peercall.Status(encodeError(err))))
+}
 
-// SetTurn changes turnTime.
-func (c *Client) SetTurn(d time.Duration) { c.turn = d }
+// SetTurn changes hedgeDelay.
+func (c *Client) SetTurn(d time.Duration) { c.hedgeDelay = d }

@@ -14,16 +14,16 @@ import (
 	"weedd/volume/peercall"
 )
 
-// turnTime is how long a master may take to say where a volume is before the next one is asked,
+// hedgeDelay is how long a master may take to say where a volume is before the next one is asked,
 // too: a master that is frozen or cut off must not delay the answer.
-const turnTime = 200 * time.Millisecond
+const hedgeDelay = 200 * time.Millisecond
 
-// entryTime is how long the leader may take to say that there is no volume: it waits for nodes
+// entryTimeout is how long the leader may take to say that there is no volume: it waits for nodes
 // that have not reported what they have.
-const entryTime = 900 * time.Millisecond
+const entryTimeout = 900 * time.Millisecond
 
-// located is the answer of one master.
-type located struct {
+// locateResult is the answer of one master.
+type locateResult struct {
 	entry volume.Entry
 	nodes []volume.Node
 	err   error
@@ -42,9 +42,9 @@ func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	masters := c.masters()
-	answers := make(chan located, len(masters))
+	answers := make(chan locateResult, len(masters))
 	leaderAsked := new(atomic.Bool)
-	best := located{err: errors.New("no master is known")}
+	best := locateResult{err: errors.New("no master is known")}
 	turn := time.NewTimer(0)
 	defer turn.Stop()
 	for asked, answered := 0, 0; answered < len(masters); {
@@ -68,7 +68,7 @@ func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.
 			m := masters[asked]
 			asked++
 			work.Go(func() { answers <- c.locateAt(ctx, m, id, leaderAsked) })
-			turn.Reset(c.turn)
+			turn.Reset(c.hedgeDelay)
 		}
 	}
 	if best.err != nil {
@@ -79,10 +79,10 @@ func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.
 
 // locateAt asks one master. If that one does not know the volume, it asks the leader, but only
 // once for the whole Locate.
-func (c *Client) locateAt(ctx context.Context, m LeaderInfo, id volume.ID, leaderAsked *atomic.Bool) located {
-	var a located
-	a.err = c.call(ctx, m, whoTime, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		said, err := peercall.Call[locateAnswer](ctx, conn, ServiceName, "Locate", &locateRequest{id})
+func (c *Client) locateAt(ctx context.Context, m LeaderInfo, id volume.ID, leaderAsked *atomic.Bool) locateResult {
+	var a locateResult
+	a.err = c.call(ctx, m, whoLeadsTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+		said, err := peercall.Call[locateResponse](ctx, conn, ServiceName, "Locate", &locateRequest{id})
 		if err == nil {
 			a.entry, a.nodes = said.Entry, said.Nodes
 		}
@@ -92,9 +92,9 @@ func (c *Client) locateAt(ctx context.Context, m LeaderInfo, id volume.ID, leade
 		return a
 	}
 	if !leaderAsked.CompareAndSwap(false, true) {
-		return located{err: errors.New(a.err.Error())} // counts as no answer
+		return locateResult{err: errors.New(a.err.Error())} // counts as no answer
 	}
-	ctx, cancel := context.WithTimeout(ctx, entryTime)
+	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()
 	a.entry, a.err = c.Entry(ctx, id)
 	return a

@@ -84,7 +84,7 @@ type Claim struct {
 
 // Messages that are not types of other packages.
 type (
-	askAnswer struct {
+	entryResponse struct {
 		Entry volume.Entry `json:"entry"`
 		Code  string       `json:"code,omitempty"` // of the error that comes with the entry
 		Text  string       `json:"text,omitempty"`
@@ -92,7 +92,7 @@ type (
 	keysRequest struct {
 		Count uint64 `json:"count"`
 	}
-	growAnswer struct {
+	growResponse struct {
 		Entries []*volume.Entry `json:"entries"`
 		Refusal string          `json:"refusal,omitempty"` // text of a volume.ErrUnavailable that the leader itself returned, so the call is not repeated
 	}
@@ -103,18 +103,18 @@ type (
 	locateRequest struct {
 		Volume volume.ID `json:"volume"`
 	}
-	locateAnswer struct {
+	locateResponse struct {
 		Entry volume.Entry  `json:"entry"`
 		Nodes []volume.Node `json:"nodes"`
 	}
-	// claimUp is first the question, then the outcome of the upload.
-	claimUp struct {
-		Key    string          `json:"key,omitempty"`
-		Print  string          `json:"print,omitempty"`
-		Answer json.RawMessage `json:"answer,omitempty"` // of the upload; empty if it failed
+	// claimRequest is first the question, then the outcome of the upload.
+	claimRequest struct {
+		Key         string          `json:"key,omitempty"`
+		Fingerprint string          `json:"print,omitempty"`
+		Response    json.RawMessage `json:"answer,omitempty"` // of the upload; empty if it failed
 	}
-	// claimDown is a sign of life, or the claim.
-	claimDown struct {
+	// claimResponse is a sign of life, or the claim.
+	claimResponse struct {
 		Claim *Claim `json:"claim,omitempty"`
 	}
 	decision struct {
@@ -124,15 +124,15 @@ type (
 	promiseRequest struct {
 		Proposal json.RawMessage `json:"proposal"`
 	}
-	nothing struct{}
+	empty struct{}
 	// viewRequest asks for the whole view, or its outline. A leader that does not know the field
 	// returns the whole view.
 	viewRequest struct {
 		Outline bool `json:"outline,omitempty"`
 	}
-	// down is one message of the leader on a heartbeat stream. Without orders it is only a sign of
+	// leaderMessage is one message of the leader on a heartbeat stream. Without orders it is only a sign of
 	// life.
-	down struct {
+	leaderMessage struct {
 		Orders *volume.Orders `json:"orders,omitempty"`
 	}
 	// piece is a part of an answer too large for one message: a byte, which is 1 if more pieces
@@ -143,7 +143,7 @@ type (
 	}
 )
 
-// pieceSize is so small that each piece arrives within attemptTime on a slow link, too.
+// pieceSize is so small that each piece arrives within attemptTimeout on a slow link, too.
 const pieceSize = 32 << 10
 
 // Frame implements rpcwire.Framed.
@@ -171,9 +171,9 @@ const (
 
 // sendOrders sends orders in parts. Nothing follows from what a message leaves out, so each part
 // can be handled like a whole message.
-func sendOrders(send func(*down) error, o volume.Orders) error {
+func sendOrders(send func(*leaderMessage) error, o volume.Orders) error {
 	if !o.Full && len(o.Entries) == 0 && len(o.Drop) == 0 && len(o.Compact) == 0 && len(o.Yield) == 0 && o.Drain == nil && len(o.Unmark) == 0 && o.Decided == 0 {
-		return send(&down{}) // only a sign of life
+		return send(&leaderMessage{}) // only a sign of life
 	}
 	for first := true; first || len(o.Entries) > 0 || len(o.Drop) > 0; first = false {
 		part := o
@@ -184,7 +184,7 @@ func sendOrders(send func(*down) error, o volume.Orders) error {
 		if len(o.Entries) > 0 || len(o.Drop) > 0 {
 			part.Decided = 0 // only the last part completes the orders up to Decided
 		}
-		if err := send(&down{&part}); err != nil {
+		if err := send(&leaderMessage{&part}); err != nil {
 			return err
 		}
 		o.Compact, o.Yield, o.Drain, o.Unmark = nil, nil, nil, nil // a few, all in the first part
@@ -243,8 +243,8 @@ func recvPieces(recv func() (*piece, error), v any, limit int) error {
 	return nil
 }
 
-// unwire restores the error of a call.
-func unwire(err error) error {
+// decodeError restores the error of a call.
+func decodeError(err error) error {
 	if err == nil || !errors.Is(err, volume.ErrNotLeader) {
 		return err
 	}

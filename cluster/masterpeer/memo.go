@@ -15,7 +15,7 @@ import (
 // Memo reads or changes the leader's memory. All requests are idempotent.
 func (c *Client) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
 	var out cluster.Remembered
-	err := c.toLeader(ctx, attemptTime, always, func(ctx context.Context, conn grpc.ClientConnInterface) error {
+	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[cluster.Remembered](ctx, conn, ServiceName, "Memo", &m)
 		if err == nil {
 			out = *a

@@ -20,52 +20,52 @@ func Register(srv *grpc.Server, svc Service) {
 		ServiceName: ServiceName,
 		HandlerType: (*Service)(nil),
 		Methods: []grpc.MethodDesc{
-			unary("Ask", serveAsk),
+			unary("Ask", serveRequest),
 			unary("Keys", func(s Service, ctx context.Context, r keysRequest) (catalog.Block, error) {
 				return s.Keys(ctx, r.Count)
 			}),
 			unary("Grow", serveGrow),
 			unary("DeleteCollection", func(s Service, ctx context.Context, r collection) (collection, error) {
-				away, err := s.DeleteCollection(askedBy(ctx), r.Name)
+				away, err := s.DeleteCollection(requesterFrom(ctx), r.Name)
 				return collection{Away: away}, err
 			}),
 			unary("Entry", func(s Service, ctx context.Context, r locateRequest) (volume.Entry, error) {
 				return s.Entry(ctx, r.Volume)
 			}),
-			unary("Compact", func(s Service, ctx context.Context, r cluster.Compact) (nothing, error) {
-				return nothing{}, s.Compact(askedBy(ctx), r)
+			unary("Compact", func(s Service, ctx context.Context, r cluster.Compact) (empty, error) {
+				return empty{}, s.Compact(requesterFrom(ctx), r)
 			}),
 			unary("Operate", func(s Service, ctx context.Context, r cluster.Operation) (cluster.Outcome, error) {
-				return s.Operate(askedBy(ctx), r)
+				return s.Operate(requesterFrom(ctx), r)
 			}),
 			unary("Memo", func(s Service, ctx context.Context, r cluster.Memo) (cluster.Remembered, error) {
-				return s.Memo(askedBy(ctx), r)
+				return s.Memo(requesterFrom(ctx), r)
 			}),
-			unary("Locate", func(s Service, ctx context.Context, r locateRequest) (locateAnswer, error) {
+			unary("Locate", func(s Service, ctx context.Context, r locateRequest) (locateResponse, error) {
 				e, nodes, err := s.Locate(ctx, r.Volume)
-				return locateAnswer{e, nodes}, err
+				return locateResponse{e, nodes}, err
 			}),
-			unary("Decided", func(s Service, ctx context.Context, _ nothing) (decision, error) {
+			unary("Decided", func(s Service, ctx context.Context, _ empty) (decision, error) {
 				decided, ago, err := s.Decided(ctx)
 				return decision{decided, ago}, err
 			}),
-			unary("Know", func(s Service, ctx context.Context, r decision) (nothing, error) {
-				return nothing{}, s.Know(ctx, r.Decided)
+			unary("Know", func(s Service, ctx context.Context, r decision) (empty, error) {
+				return empty{}, s.Know(ctx, r.Decided)
 			}),
-			unary("Clients", func(s Service, ctx context.Context, r clientsRequest) (clientsAnswer, error) {
+			unary("Clients", func(s Service, ctx context.Context, r clientsRequest) (clientsResponse, error) {
 				list, err := s.Clients(ctx, r.Type, r.Group)
-				return clientsAnswer{list}, err
+				return clientsResponse{list}, err
 			}),
 			unary("HoldRing", Service.HoldRing),
 			unary("Notes", Service.Notes),
-			unary("WhoLeads", func(s Service, _ context.Context, _ nothing) (LeaderInfo, error) {
+			unary("WhoLeads", func(s Service, _ context.Context, _ empty) (LeaderInfo, error) {
 				return s.WhoLeads(), nil
 			}),
-			unary("Promise", func(s Service, ctx context.Context, r promiseRequest) (nothing, error) {
-				return nothing{}, s.Promise(ctx, r.Proposal)
+			unary("Promise", func(s Service, ctx context.Context, r promiseRequest) (empty, error) {
+				return empty{}, s.Promise(ctx, r.Proposal)
 			}),
 		},
-		Streams: []grpc.StreamDesc{stream("Beat", serveBeat), stream("Claim", serveClaim), stream("View", serveView)},
+		Streams: []grpc.StreamDesc{stream("Beat", serveHeartbeat), stream("Claim", serveClaim), stream("View", serveView)},
 	}, svc)
 }
 
@@ -73,14 +73,14 @@ func Register(srv *grpc.Server, svc Service) {
 func unary[Req, Resp any](method string, call func(Service, context.Context, Req) (Resp, error)) grpc.MethodDesc {
 	return peercall.Unary(ServiceName, method, func(s Service, ctx context.Context, req *Req) (*Resp, error) {
 		resp, err := call(s, ctx, *req)
-		return &resp, wire(nameLeader(s, err))
+		return &resp, encodeError(nameLeader(s, err))
 	})
 }
 
 // stream describes a streaming method. Its errors name the leader.
 func stream[Up, Down any](method string, call func(Service, grpc.BidiStreamingServer[Up, Down]) error) grpc.StreamDesc {
 	return peercall.Stream(method, func(s Service, stream grpc.BidiStreamingServer[Up, Down]) error {
-		return wire(nameLeader(s, call(s, stream)))
+		return encodeError(nameLeader(s, call(s, stream)))
 	})
 }
 
@@ -94,9 +94,9 @@ func nameLeader(s Service, err error) error {
 	return &cluster.NotLeaderError{Leader: leader.ID, Internal: leader.Internal}
 }
 
-// wire puts the fields of a NotLeaderError into the text of its status, because only a code and a
+// encodeError puts the fields of a NotLeaderError into the text of its status, because only a code and a
 // text cross the wire.
-func wire(err error) error {
+func encodeError(err error) error {
 	var nl *cluster.NotLeaderError
 	if !errors.As(err, &nl) {
 		return err
@@ -108,26 +108,26 @@ func wire(err error) error {
 	return volume.FromCode(volume.Code(err), string(b))
 }
 
-// serveAsk sends the current entry with a refusal, too, if there is one.
-func serveAsk(s Service, ctx context.Context, ask volume.Ask) (askAnswer, error) {
-	e, err := s.Ask(ctx, ask)
+// serveRequest sends the current entry with a refusal, too, if there is one.
+func serveRequest(s Service, ctx context.Context, req volume.Ask) (entryResponse, error) {
+	e, err := s.Ask(ctx, req)
 	if err = nameLeader(s, err); err != nil && e.Volume != 0 {
-		return askAnswer{e, volume.Code(err), err.Error()}, nil
+		return entryResponse{e, volume.Code(err), err.Error()}, nil
 	}
-	return askAnswer{Entry: e}, err
+	return entryResponse{Entry: e}, err
 }
 
 // serveGrow sends the leader's own volume.ErrUnavailable as a response, so that the client can
 // tell it from a broken connection.
-func serveGrow(s Service, ctx context.Context, req placement.GrowRequest) (growAnswer, error) {
-	es, err := s.Grow(askedBy(ctx), req)
+func serveGrow(s Service, ctx context.Context, req placement.GrowRequest) (growResponse, error) {
+	es, err := s.Grow(requesterFrom(ctx), req)
 	if err = nameLeader(s, err); req.Token != 0 && volume.Code(err) == volume.Code(volume.ErrUnavailable) {
-		return growAnswer{Refusal: err.Error()}, nil
+		return growResponse{Refusal: err.Error()}, nil
 	}
-	return growAnswer{Entries: es}, err
+	return growResponse{Entries: es}, err
 }
 
-func serveBeat(s Service, stream grpc.BidiStreamingServer[volume.Report, down]) error {
+func serveHeartbeat(s Service, stream grpc.BidiStreamingServer[volume.Report, leaderMessage]) error {
 	return s.Beat(stream.Context(),
 		func() (volume.Report, error) {
 			r, err := stream.Recv()

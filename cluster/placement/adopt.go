@@ -102,8 +102,8 @@ func (p *planner) planAdoption(id volume.ID, f *foreignCopies, vol *Volume, allR
 		return nil, ""
 	case f.deleted, vol != nil && (!vol.Entry.Adopted() || vol.Entry.State != volume.StateNew): // see LeftOvers
 		return nil, ""
-	case id > catalog.LastAdopted:
-		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.LastAdopted)
+	case id > catalog.MaxAdoptedID:
+		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
 	case vol == nil && len(f.ours) > 0:
 		return nil, "another node has a copy with this volume number that weedd created, but that is not in the catalog"
 	case vol == nil && len(f.shardsWithDeletes) > 0:

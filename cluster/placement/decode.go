@@ -122,8 +122,8 @@ func (p *planner) strayBeingDrained(s Stray) bool {
 // enough space, makes an ordinary volume from all of them. Drained nodes are the last
 // choice.
 func (p *planner) planShardAdoption(id volume.ID, f *foreignShards, vol *Volume, busy map[volume.NodeID]int) (*catalog.Adopt, string) {
-	if id > catalog.LastAdopted {
-		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.LastAdopted)
+	if id > catalog.MaxAdoptedID {
+		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
 	}
 	var eligible []Stray
 	here := uint32(0)

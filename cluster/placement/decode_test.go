@@ -25,7 +25,7 @@ func TestDecodings(t *testing.T) {
 	failed := on("a", 0x001f, func(r *volume.CopyReport) { r.Copy, r.State = 1, volume.CopyFailed })
 	other := func(r *volume.CopyReport) { r.Shards.Run = 4 }
 	old := func(r *volume.CopyReport) { r.Shards.Decodes = false }
-	huge := func(r *volume.CopyReport) { r.Volume = catalog.LastAdopted + 1 }
+	huge := func(r *volume.CopyReport) { r.Volume = catalog.MaxAdoptedID + 1 }
 	type nodes = func(id volume.NodeID, n *placement.Node)
 	for _, tt := range []struct {
 		name    string

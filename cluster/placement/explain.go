@@ -83,7 +83,7 @@ func (p *planner) explain(vol *Volume, step *Step) cluster.Explanation {
 func (p *planner) describeCopy(vol *Volume, h volume.Holder) string {
 	r, bad := vol.reportFor(h), vol.WhyBad(h)
 	inSync, _ := vol.Entry.Names(h)
-	state := cluster.JudgeCopy(h, inSync, p.isAlive(h), bad, r)
+	state := cluster.CopyStateOf(h, inSync, p.isAlive(h), bad, r)
 	parts := []string{string(state)}
 	switch {
 	case state == cluster.CopyAway:

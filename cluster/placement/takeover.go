@@ -43,7 +43,7 @@ type Takeover struct {
 
 // TakenVolume is one volume of a Takeover.
 type TakenVolume struct {
-	catalog.Taken
+	catalog.TakenVolume
 	Report *volume.CopyReport // of the copy that it continues from
 	Short  bool               // it lacks copies or shards
 }
@@ -108,8 +108,8 @@ func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume
 	if why != "" {
 		return t, why, ""
 	}
-	if id > catalog.LastAdopted {
-		return t, "", fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.LastAdopted)
+	if id > catalog.MaxAdoptedID {
+		return t, "", fmt.Sprintf("volume numbers above %d cannot be taken over", catalog.MaxAdoptedID)
 	}
 	r, copies := best.report, append([]reportedCopy{best}, others...)
 	nodes := map[volume.NodeID]bool{}

@@ -29,44 +29,44 @@ type Options struct {
 }
 
 const (
-	tellTime  = time.Second // how long a master may take to answer
-	tellEvery = time.Second // how often masters are told again, because one may have been restarted
-	tellAgain = 50 * time.Millisecond
-	// mostBytes limits the clients of a roster, which is sent to the other masters in one message.
-	mostBytes = 512 << 10
+	sendTimeout    = time.Second // how long a master may take to answer
+	resendInterval = time.Second // how often masters are told again, because one may have been restarted
+	sendRetryDelay = 50 * time.Millisecond
+	// maxRosterBytes limits the clients of a roster, which is sent to the other masters in one message.
+	maxRosterBytes = 512 << 10
 )
 
 // Keeper maintains the roster on one master, whether or not it is the leader. Its methods are safe
 // for concurrent use.
 type Keeper struct {
-	opt     Options
-	changed cluster.Signal // shown has changed, or the leader
-	news    cluster.Signal // the other masters have to be told
-	wake    chan struct{}  // makes Lead look again
+	opt           Options
+	changed       cluster.Signal // shown has changed, or the leader
+	rosterChanged cluster.Signal // the other masters have to be told
+	wakeup        chan struct{}  // makes Lead look again
 
-	mu    sync.Mutex
-	held  Held
-	term  *Term           // nil while this node does not lead
-	over  <-chan struct{} // closed when this node no longer leads
-	bytes int             // size of the connected clients that are listed
-	shown sight
+	mu      sync.Mutex
+	held    Held
+	term    *Term           // nil while this node does not lead
+	over    <-chan struct{} // closed when this node no longer leads
+	bytes   int             // size of the connected clients that are listed
+	visible visibleState
 }
 
-// sight is the part of a term that clients may see.
-type sight struct {
+// visibleState is the part of a term that clients may see.
+type visibleState struct {
 	clients []Client
 	known   bool // clients is complete
 	public  Roster
 }
 
 // New makes a Keeper.
-func New(opt Options) *Keeper { return &Keeper{opt: opt, wake: make(chan struct{}, 1)} }
+func New(opt Options) *Keeper { return &Keeper{opt: opt, wakeup: make(chan struct{}, 1)} }
 
 // Hold takes what a leader tells this master, and returns the answer: what it holds now.
-func (k *Keeper) Hold(told Held) Held {
+func (k *Keeper) Hold(received Held) Held {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.held = k.held.Take(told)
+	k.held = k.held.Merge(received)
 	return k.held
 }
 
@@ -76,36 +76,36 @@ func (k *Keeper) Lead(ctx context.Context) {
 	if term == 0 {
 		return // ctx is about to end
 	}
-	k.begin(NewTerm(term, time.Now()), ctx.Done())
-	defer k.begin(nil, nil)
+	k.setTerm(NewTerm(term, time.Now()), ctx.Done())
+	defer k.setTerm(nil, nil)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // or the wait would hold up a panic
-	telling := map[volume.NodeID]bool{}
+	replicating := map[volume.NodeID]bool{}
 	for ctx.Err() == nil {
 		var ids []volume.NodeID
 		for _, m := range k.opt.Masters() {
 			ids = append(ids, m.ID)
-			if m.ID != k.opt.Self && !telling[m.ID] {
-				telling[m.ID] = true
-				wg.Go(func() { k.tell(ctx, m.ID) })
+			if m.ID != k.opt.Self && !replicating[m.ID] {
+				replicating[m.ID] = true
+				wg.Go(func() { k.replicateTo(ctx, m.ID) })
 			}
 		}
 		again := time.NewTimer(time.Until(k.tick(ids)))
 		select {
 		case <-ctx.Done():
-		case <-k.wake:
+		case <-k.wakeup:
 		case <-again.C:
 		}
 		again.Stop()
 	}
 }
 
-func (k *Keeper) begin(t *Term, over <-chan struct{}) {
+func (k *Keeper) setTerm(t *Term, over <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.term, k.over, k.bytes, k.shown = t, over, 0, sight{}
+	k.term, k.over, k.bytes, k.visible = t, over, 0, visibleState{}
 	k.changed.Raise()
 }
 
@@ -116,35 +116,35 @@ func (k *Keeper) tick(masters []volume.NodeID) time.Time {
 	defer k.mu.Unlock()
 	for {
 		newest, now := k.term.Newest(), time.Now()
-		k.held = k.held.Take(newest)
-		k.term.Answer(k.opt.Self, k.held)
+		k.held = k.held.Merge(newest)
+		k.term.RecordHeld(k.opt.Self, k.held)
 		again := k.term.Tick(now, masters, led)
 		if k.term.Newest().same(newest) {
-			k.show()
+			k.publish()
 			return again
 		}
-		k.news.Raise()
+		k.rosterChanged.Raise()
 	}
 }
 
-// show publishes the current state to the streams.
-func (k *Keeper) show() {
-	next := sight{public: k.term.Public()}
+// publish publishes the current state to the streams.
+func (k *Keeper) publish() {
+	next := visibleState{public: k.term.Public()}
 	next.clients, next.known = k.term.Clients()
-	if next.known == k.shown.known && next.public.Number == k.shown.public.Number && slices.Equal(next.clients, k.shown.clients) {
+	if next.known == k.visible.known && next.public.Number == k.visible.public.Number && slices.Equal(next.clients, k.visible.clients) {
 		return
 	}
-	k.shown = next
+	k.visible = next
 	k.changed.Raise()
 }
 
-// tell keeps another master up to date until ctx ends.
-func (k *Keeper) tell(ctx context.Context, id volume.NodeID) {
+// replicateTo keeps another master up to date until ctx ends.
+func (k *Keeper) replicateTo(ctx context.Context, id volume.NodeID) {
 	for {
-		news, pause := k.news.Wait(), tellEvery
+		news, pause := k.rosterChanged.Wait(), resendInterval
 		masters := k.opt.Masters()
-		if i := slices.IndexFunc(masters, func(m cluster.Node) bool { return m.ID == id }); i >= 0 && !k.tellOnce(ctx, masters[i]) {
-			pause = tellAgain
+		if i := slices.IndexFunc(masters, func(m cluster.Node) bool { return m.ID == id }); i >= 0 && !k.sendOnce(ctx, masters[i]) {
+			pause = sendRetryDelay
 		}
 		select {
 		case <-ctx.Done():
@@ -155,42 +155,42 @@ func (k *Keeper) tell(ctx context.Context, id volume.NodeID) {
 	}
 }
 
-// tellOnce tells another master once. known reports whether it answered, or has certainly ended.
-func (k *Keeper) tellOnce(ctx context.Context, master cluster.Node) (known bool) {
+// sendOnce tells another master once. known reports whether it answered, or has certainly ended.
+func (k *Keeper) sendOnce(ctx context.Context, master cluster.Node) (known bool) {
 	k.mu.Lock()
 	newest := k.term.Newest()
 	k.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, tellTime)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	holds, err := k.opt.Tell(ctx, master, newest)
-	gone := err != nil && k.opt.Gone(ctx, master)
+	exited := err != nil && k.opt.Gone(ctx, master)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
 	case err == nil:
-		k.term.Answer(master.ID, holds)
-	case gone:
-		k.term.Gone(master.ID)
+		k.term.RecordHeld(master.ID, holds)
+	case exited:
+		k.term.RecordExit(master.ID)
 	}
-	k.look()
-	return err == nil || gone
+	k.wake()
+	return err == nil || exited
 }
 
-// look makes Lead look at the term again.
-func (k *Keeper) look() {
+// wake makes Lead look at the term again.
+func (k *Keeper) wake() {
 	select {
-	case k.wake <- struct{}{}:
+	case k.wakeup <- struct{}{}:
 	default: // it is about to
 	}
 }
 
-// await returns the term, with k locked, once this node works as the leader. If known is set, it
+// lockTerm returns the term, with k locked, once this node works as the leader. If known is set, it
 // also waits until the list of clients is complete. ctx limits only this wait.
-func (k *Keeper) await(ctx context.Context, known bool) (*Term, error) {
+func (k *Keeper) lockTerm(ctx context.Context, known bool) (*Term, error) {
 	for {
 		changed := k.changed.Wait()
 		k.mu.Lock()
-		if k.term != nil && (k.shown.known || !known) {
+		if k.term != nil && (k.visible.known || !known) {
 			return k.term, nil
 		}
 		k.mu.Unlock()
@@ -205,11 +205,11 @@ func (k *Keeper) await(ctx context.Context, known bool) (*Term, error) {
 // Clients lists all clients of a type and group. The error is volume.ErrNotLeader unless this node
 // leads before ctx ends.
 func (k *Keeper) Clients(ctx context.Context, kind, group string) (list []Client, err error) {
-	if _, err := k.await(ctx, true); err != nil {
+	if _, err := k.lockTerm(ctx, true); err != nil {
 		return nil, err
 	}
 	defer k.mu.Unlock()
-	for _, c := range k.shown.clients {
+	for _, c := range k.visible.clients {
 		if c.Type == kind && c.Group == group {
 			list = append(list, c)
 		}
@@ -219,21 +219,21 @@ func (k *Keeper) Clients(ctx context.Context, kind, group string) (list []Client
 
 // Seat identifies one client connection.
 type Seat struct {
-	Over   <-chan struct{} // closed when this node no longer leads
-	keeper *Keeper
-	term   *Term
-	client Client
-	bytes  int
+	Over        <-chan struct{} // closed when this node no longer leads
+	coordinator *Keeper
+	term        *Term
+	client      Client
+	bytes       int
 }
 
 // Join records a connection. It fails like Clients, and with volume.ErrBusy if there are too many.
 func (k *Keeper) Join(ctx context.Context, c Client) (*Seat, error) {
-	term, err := k.await(ctx, false)
+	term, err := k.lockTerm(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	defer k.mu.Unlock()
-	s := &Seat{Over: k.over, keeper: k, term: term, client: c}
+	s := &Seat{Over: k.over, coordinator: k, term: term, client: c}
 	if !c.listed() {
 		return s, nil
 	}
@@ -241,19 +241,19 @@ func (k *Keeper) Join(ctx context.Context, c Client) (*Seat, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode a client: %w", err)
 	}
-	if s.bytes = len(b); k.bytes+s.bytes > mostBytes {
+	if s.bytes = len(b); k.bytes+s.bytes > maxRosterBytes {
 		return nil, fmt.Errorf("%w: the list of filers, gateways and brokers is full", volume.ErrBusy)
 	}
 	k.bytes += s.bytes
 	term.Join(c, time.Now())
-	k.show()
-	k.look()
+	k.publish()
+	k.wake()
 	return s, nil
 }
 
 // Leave records the end of the connection. Call it once.
 func (s *Seat) Leave() {
-	k := s.keeper
+	k := s.coordinator
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !s.client.listed() || k.term != s.term {
@@ -261,23 +261,23 @@ func (s *Seat) Leave() {
 	}
 	k.bytes -= s.bytes
 	k.term.Leave(s.client, time.Now())
-	k.show()
-	k.look()
+	k.publish()
+	k.wake()
 }
 
-// Look returns the clients of this client's group, and the group's newest ring. Ignore both if
+// Snapshot returns the clients of this client's group, and the group's newest ring. Ignore both if
 // Over is closed by then. The channel is closed when they may have changed.
-func (s *Seat) Look() (clients []Client, ring Ring, changed <-chan struct{}) {
-	k := s.keeper
+func (s *Seat) Snapshot() (clients []Client, ring Ring, changed <-chan struct{}) {
+	k := s.coordinator
 	changed = k.changed.Wait()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for _, c := range k.shown.clients {
+	for _, c := range k.visible.clients {
 		if c.Group == s.client.Group {
 			clients = append(clients, c)
 		}
 	}
-	return clients, k.shown.public.Ring(s.client.Group), changed
+	return clients, k.visible.public.Ring(s.client.Group), changed
 }
 
 // Group is the filer group of the client.

@@ -4,7 +4,7 @@
 //
 // Only the leader makes rings. They are not in raft's log: all masters hold the newest Roster in
 // memory, and a ring is shown to filers once a majority has it. The next leader asks the masters
-// and continues from there. Term is the leader's part, and Held.Take is the part of every master;
+// and continues from there. Term is the leader's part, and Held.Merge is the part of every master;
 // both are values without clock or network. Keeper runs them.
 package ring
 
@@ -32,10 +32,10 @@ type Client struct {
 	Since      int64  `json:"since"` // when it was first seen, in ns, by the clock of the leader at that time
 }
 
-// name identifies a client, which may have several connections.
-type name struct{ kind, group, address string }
+// clientKey identifies a client, which may have several connections.
+type clientKey struct{ kind, group, address string }
 
-func (c Client) name() name { return name{c.Type, c.Group, c.Address} }
+func (c Client) key() clientKey { return clientKey{c.Type, c.Group, c.Address} }
 
 // listed reports whether others may look for c.
 func (c Client) listed() bool {
@@ -95,13 +95,13 @@ type Held struct {
 	Roster Roster `json:"roster"`
 }
 
-// Take returns what a master holds after a leader has told it something. A roster without a number
+// Merge returns what a master holds after a leader has told it something. A roster without a number
 // is only a question.
-func (h Held) Take(told Held) Held {
-	if told.Roster.Number == 0 || told.older(h) {
+func (h Held) Merge(received Held) Held {
+	if received.Roster.Number == 0 || received.older(h) {
 		return h
 	}
-	return told
+	return received
 }
 
 func (h Held) older(than Held) bool {

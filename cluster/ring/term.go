@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// settle is how long a roster waits for more changes, and settleMost how long at most.
-	settle     = time.Second
-	settleMost = 5 * time.Second
+	// debounce is how long a roster waits for more changes, and maxDebounce how long at most.
+	debounce    = time.Second
+	maxDebounce = 5 * time.Second
 	// returnTime is how long clients may take to reach a new leader once they know that they have
 	// lost the old one.
 	returnTime = 3 * time.Second
@@ -25,19 +25,19 @@ const (
 // Term is one term of a leader. Its methods record what happens; Newest, Clients and Public return
 // the result. It is not safe for concurrent use.
 type Term struct {
-	began   time.Time
-	masters []volume.NodeID
-	told    map[volume.NodeID]Held // what masters last said they hold
-	idle    map[volume.NodeID]bool // masters without clients, because they know of this term or have ended
-	free    time.Time              // when all were first known to be idle; zero while one may still have clients
-	clients map[name]*client
+	began     time.Time
+	masters   []volume.NodeID
+	heldBy    map[volume.NodeID]Held // what masters last said they hold
+	idle      map[volume.NodeID]bool // masters without clients, because they know of this term or have ended
+	allIdleAt time.Time              // when all were first known to be idle; zero while one may still have clients
+	clients   map[clientKey]*client
 
-	sure   bool // newest follows every roster that was ever public
-	newest Held
-	stored time.Time // when a majority was known to hold newest; zero until then
-	public Roster
+	resumed  bool // newest follows every roster that was ever public
+	newest   Held
+	storedAt time.Time // when a majority was known to hold newest; zero until then
+	public   Roster
 
-	due, first time.Time // when the next roster is made, and when its first change came; zero for none
+	dueAt, firstChangeAt time.Time // when the next roster is made, and when its first change came; zero for none
 }
 
 type client struct {
@@ -48,13 +48,13 @@ type client struct {
 // NewTerm begins the term with that number in raft. What this node itself holds is passed to
 // Answer, as for other masters.
 func NewTerm(term uint64, now time.Time) *Term {
-	return &Term{began: now, newest: Held{Term: term}, told: map[volume.NodeID]Held{},
-		idle: map[volume.NodeID]bool{}, clients: map[name]*client{}}
+	return &Term{began: now, newest: Held{Term: term}, heldBy: map[volume.NodeID]Held{},
+		idle: map[volume.NodeID]bool{}, clients: map[clientKey]*client{}}
 }
 
 // Newest is what all masters should hold. Without a number it is only a question to them.
 func (t *Term) Newest() Held {
-	if !t.sure {
+	if !t.resumed {
 		return Held{Term: t.newest.Term}
 	}
 	return t.newest
@@ -70,30 +70,30 @@ func (t *Term) Clients() (all []Client, ok bool) {
 		all = append(all, c.Client)
 	}
 	slices.SortFunc(all, compare)
-	return all, t.sure
+	return all, t.resumed
 }
 
 // Join records a connection.
 func (t *Term) Join(c Client, now time.Time) {
 	c.Since = now.UnixNano()
-	was, ok := t.clients[c.name()]
+	was, ok := t.clients[c.key()]
 	if !ok {
 		was = &client{}
-		t.clients[c.name()] = was
+		t.clients[c.key()] = was
 	}
-	c.Since = first(c.Since, was.Since)
+	c.Since = earliestKnown(c.Since, was.Since)
 	for _, known := range t.newest.Roster.Clients { // it may have been away for a moment
-		if known.name() == c.name() {
-			c.Since = first(c.Since, known.Since)
+		if known.key() == c.key() {
+			c.Since = earliestKnown(c.Since, known.Since)
 		}
 	}
 	was.Client = c
 	was.open++
-	t.touch(now)
+	t.scheduleRoster(now)
 }
 
-// first returns the earlier of two times. known may be 0, for unknown.
-func first(at, known int64) int64 {
+// earliestKnown returns the earlier of two times. known may be 0, for unknown.
+func earliestKnown(at, known int64) int64 {
 	if known == 0 {
 		return at
 	}
@@ -102,20 +102,20 @@ func first(at, known int64) int64 {
 
 // Leave records the end of a connection.
 func (t *Term) Leave(c Client, now time.Time) {
-	if was := t.clients[c.name()]; was.open > 1 {
+	if was := t.clients[c.key()]; was.open > 1 {
 		was.open--
 		return
 	}
-	delete(t.clients, c.name())
-	t.touch(now)
+	delete(t.clients, c.key())
+	t.scheduleRoster(now)
 }
 
-// touch schedules a new roster.
-func (t *Term) touch(now time.Time) {
-	if t.due.IsZero() {
-		t.first = now
+// scheduleRoster schedules a new roster.
+func (t *Term) scheduleRoster(now time.Time) {
+	if t.dueAt.IsZero() {
+		t.firstChangeAt = now
 	}
-	t.due = earlier(now.Add(settle), t.first.Add(settleMost))
+	t.dueAt = earlier(now.Add(debounce), t.firstChangeAt.Add(maxDebounce))
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -125,34 +125,34 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-// Answer records what a master says it holds.
-func (t *Term) Answer(master volume.NodeID, h Held) { t.told[master], t.idle[master] = h, true }
+// RecordHeld records what a master says it holds.
+func (t *Term) RecordHeld(master volume.NodeID, h Held) { t.heldBy[master], t.idle[master] = h, true }
 
-// Gone records that the process of a master has ended.
-func (t *Term) Gone(master volume.NodeID) { t.idle[master] = true }
+// RecordExit records that the process of a master has ended.
+func (t *Term) RecordExit(master volume.NodeID) { t.idle[master] = true }
 
 // Tick does what is due. masters are those that vote and know rings, this node included; led is
 // the last time at which this node certainly led. Call Tick after every event, and at the time
 // that it returns.
 func (t *Term) Tick(now time.Time, masters []volume.NodeID, led time.Time) (again time.Time) {
 	t.masters = masters
-	if !t.sure && t.knows(now) {
-		t.goOn(now)
+	if !t.resumed && t.enoughResponded(now) {
+		t.resume(now)
 	}
-	again = now.Add(settle)
-	if !t.sure {
+	again = now.Add(debounce)
+	if !t.resumed {
 		return again
 	}
 	t.dropLost(now)
-	again = earlier(again, t.renew(now))
+	again = earlier(again, t.renewRoster(now))
 	if t.public.Number == t.newest.Roster.Number {
 		return again
 	}
-	if t.stored.IsZero() && 2*t.count(t.newest.same) > len(masters) {
-		t.stored = now
+	if t.storedAt.IsZero() && 2*t.count(t.newest.same) > len(masters) {
+		t.storedAt = now
 	}
 	// Any later leader is elected after a majority held the roster, so it will find it.
-	if !t.stored.IsZero() && !led.Before(t.stored) {
+	if !t.storedAt.IsZero() && !led.Before(t.storedAt) {
 		t.public = t.newest.Roster
 		return again
 	}
@@ -161,72 +161,72 @@ func (t *Term) Tick(now time.Time, masters []volume.NodeID, led time.Time) (agai
 
 // dropLost removes clients that have not returned in time.
 func (t *Term) dropLost(now time.Time) {
-	if t.free.IsZero() && !slices.ContainsFunc(t.masters, func(m volume.NodeID) bool { return !t.idle[m] }) {
-		t.free = now
+	if t.allIdleAt.IsZero() && !slices.ContainsFunc(t.masters, func(m volume.NodeID) bool { return !t.idle[m] }) {
+		t.allIdleAt = now
 	}
-	if now.Before(t.began.Add(noticeTime)) && (t.free.IsZero() || now.Before(t.free.Add(returnTime))) {
+	if now.Before(t.began.Add(noticeTime)) && (t.allIdleAt.IsZero() || now.Before(t.allIdleAt.Add(returnTime))) {
 		return
 	}
 	for id, c := range t.clients {
 		if c.open == 0 {
 			delete(t.clients, id)
-			t.touch(now)
+			t.scheduleRoster(now)
 		}
 	}
 }
 
-// renew makes the next roster if it is due, and returns when to look again.
-func (t *Term) renew(now time.Time) (again time.Time) {
-	if t.due.IsZero() {
-		return now.Add(settle)
+// renewRoster makes the next roster if it is due, and returns when to look again.
+func (t *Term) renewRoster(now time.Time) (again time.Time) {
+	if t.dueAt.IsZero() {
+		return now.Add(debounce)
 	}
-	if first := t.began.Add(returnTime); t.newest.Roster.Number == 0 && t.due.Before(first) {
-		t.due = first // no master knows which clients there were before
+	if first := t.began.Add(returnTime); t.newest.Roster.Number == 0 && t.dueAt.Before(first) {
+		t.dueAt = first // no master knows which clients there were before
 	}
-	if now.Before(t.due) {
-		return t.due
+	if now.Before(t.dueAt) {
+		return t.dueAt
 	}
-	t.due = time.Time{}
+	t.dueAt = time.Time{}
 	all, _ := t.Clients()
 	if next := t.newest.Roster.next(all, now.UnixNano()); next.Number != t.newest.Roster.Number {
-		t.newest.Roster, t.stored = next, time.Time{}
+		t.newest.Roster, t.storedAt = next, time.Time{}
 	}
-	return now.Add(settle)
+	return now.Add(debounce)
 }
 
 // count returns how many masters hold something for which is returns true.
 func (t *Term) count(is func(Held) bool) (n int) {
 	for _, m := range t.masters {
-		if h, ok := t.told[m]; ok && is(h) {
+		if h, ok := t.heldBy[m]; ok && is(h) {
 			n++
 		}
 	}
 	return n
 }
 
-// knows reports whether enough masters have said what they hold. A master that has just started
+// enoughResponded reports whether enough masters have said what they hold. A master that has just started
 // may have forgotten, so it counts only if nobody else is left to ask.
-func (t *Term) knows(now time.Time) bool {
+func (t *Term) enoughResponded(now time.Time) bool {
 	all := t.count(func(Held) bool { return true })
 	return all == len(t.masters) || 2*t.count(func(h Held) bool { return h.Term > 0 }) > len(t.masters) ||
 		2*all > len(t.masters) && !now.Before(t.began.Add(returnTime))
 }
 
-// goOn continues from what the previous leader left.
-func (t *Term) goOn(now time.Time) {
+// resume continues from what the previous leader left.
+func (t *Term) resume(now time.Time) {
 	var last Held
-	for _, h := range t.told {
+	for _, h := range t.heldBy {
 		if last.older(h) {
 			last = h
 		}
 	}
-	t.sure, t.newest.Roster = true, last.Roster
+	t.resumed, t.newest.Roster = true, last.Roster
 	for _, c := range last.Roster.Clients {
-		if is, ok := t.clients[c.name()]; ok {
-			is.Since = first(is.Since, c.Since)
+		if is, ok := t.clients[c.key()]; ok {
+			is.Since = earliestKnown(is.Since, c.Since)
 		} else {
-			t.clients[c.name()] = &client{Client: c}
+			t.clients[c.key()] = &client{Client: c}
 		}
 	}
-	t.touch(now)
+	t.scheduleRoster(now)
 }

@@ -131,7 +131,7 @@ func (w *world) work(m *master) {
 	for {
 		was := m.leads.Newest()
 		w.hold(m, was)
-		m.leads.Answer(m.id, m.held)
+		m.leads.RecordHeld(m.id, m.held)
 		public := m.leads.Public()
 		m.leads.Tick(clock(), ids, m.led.Add(m.clock))
 		if now := m.leads.Public(); now.Number != public.Number {
@@ -159,7 +159,7 @@ func (w *world) work(m *master) {
 
 func (w *world) hold(m *master, told ring.Held) {
 	was := m.held
-	m.held = m.held.Take(told)
+	m.held = m.held.Merge(told)
 	if id := func(h ring.Held) string { return fmt.Sprint(h.Term, " ", h.Roster.Number) }; id(was) != id(m.held) {
 		w.holds[id(m.held)]++
 	}
@@ -215,11 +215,11 @@ func (w *world) deliver() {
 		case !w.reach(l.from, l.to):
 		case !l.ask:
 			if l.to.works() && l.to.leads != nil && l.to.in == l.in {
-				l.to.leads.Answer(l.from.id, l.held)
+				l.to.leads.RecordHeld(l.from.id, l.held)
 			}
 		case !l.to.up:
 			if l.from.works() && l.from.leads != nil && l.from.in == l.in {
-				l.from.leads.Gone(l.to.id)
+				l.from.leads.RecordExit(l.to.id)
 			}
 		default:
 			w.hold(l.to, l.held)
@@ -373,12 +373,12 @@ func TestNothingIsPublicBeforeItIsSafe(t *testing.T) {
 	newer := ring.Held{Term: 2, Roster: ring.Roster{Number: now.UnixNano() * 2, Clients: []ring.Client{{Type: ring.Filer, Address: "f2"}}, Rings: map[string]int64{"": 6}}}
 	term := ring.NewTerm(3, now)
 	term.Join(ring.Client{Type: ring.Filer, Address: "f3"}, now)
-	term.Answer("c", old)
-	term.Answer("b", ring.Held{}) // it was restarted, and may have known more
+	term.RecordHeld("c", old)
+	term.RecordHeld("b", ring.Held{}) // it was restarted, and may have known more
 	if term.Tick(now, masters, now); term.Newest().Roster.Number != 0 {
 		t.Error("a majority of which one has forgotten was enough")
 	}
-	term.Answer("a", newer)
+	term.RecordHeld("a", newer)
 	if term.Tick(now, masters, now); term.Newest().Roster.Number != newer.Roster.Number {
 		t.Errorf("it goes on from %d", term.Newest().Roster.Number)
 	}
@@ -386,11 +386,11 @@ func TestNothingIsPublicBeforeItIsSafe(t *testing.T) {
 		t.Errorf("%d follows %d", term.Newest().Roster.Number, newer.Roster.Number)
 	}
 	next := term.Newest()
-	term.Answer("c", next)
+	term.RecordHeld("c", next)
 	if term.Tick(later(0), masters, now); term.Public().Number != 0 {
 		t.Error("one of three is no majority")
 	}
-	term.Answer("b", next)
+	term.RecordHeld("b", next)
 	led := now
 	if term.Tick(later(time.Millisecond), masters, led); term.Public().Number != 0 {
 		t.Error("another may lead by now")

@@ -14,8 +14,8 @@ func TestALeaderWithAWrongClockBlamesNobodyElse(t *testing.T) {
 	for _, ahead := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
 		now := right.Add(ahead)
 		m := topology.New(topology.Settings{}, now)
-		m.Ahead(ahead)
-		if got, want := m.Slowest(now), right.Add(min(ahead, 0)); !got.Equal(want) {
+		m.SetClockAhead(ahead)
+		if got, want := m.SlowestClock(now), right.Add(min(ahead, 0)); !got.Equal(want) {
 			t.Errorf("ahead by %v: data is deleted as of %v, not %v", ahead, got, want)
 		}
 		m.Report(m.Attach("other", now), volume.Report{Node: "other", Full: true, Now: right}, now)

@@ -49,8 +49,8 @@ func (m *Map) Marked(id volume.NodeID, vid volume.ID) bool {
 	return n != nil && n.copies[vid] != nil && n.copies[vid].Copy == 0 && n.copies[vid].Marked
 }
 
-// Expect notes nodes that are known to have foreign volumes.
-func (m *Map) Expect(ids []volume.NodeID) {
+// ExpectForeign notes nodes that are known to have foreign volumes.
+func (m *Map) ExpectForeign(ids []volume.NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, id := range ids {
@@ -58,35 +58,35 @@ func (m *Map) Expect(ids []volume.NodeID) {
 	}
 }
 
-// Untold lists the nodes that have not reported all their volumes in this term, each with
+// Unreported lists the nodes that have not reported all their volumes in this term, each with
 // the reason. While there are any, an unknown volume may be on one of them. What a node
 // reported before it went down counts. A node that is down is not waited for if it
 // announced that it has no foreign volumes, or if it was abandoned. It is abandoned if it
 // is drained or replaced, if an operator had its copies replaced elsewhere or waived it, or if neither
-// gossip nor cat nor Expect knows it.
-func (m *Map) Untold(cat *catalog.Catalog, now time.Time) (out []string) {
+// gossip nor cat nor ExpectForeign knows it.
+func (m *Map) Unreported(cat *catalog.Catalog, now time.Time) (out []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	named := m.named.by(cat)
+	named := m.holders.holdersOf(cat)
 	for id := range named {
 		m.nodeLocked(id)
 	}
 	for id, n := range m.nodes {
-		if !named[id] && !n.expected && n.info.Roles&cluster.RoleVolume == 0 && !n.had {
+		if !named[id] && !n.expected && n.info.Roles&cluster.RoleVolume == 0 && !n.hadStream {
 			continue
 		}
-		drain, alive := Draining(cat, id), m.timedLocked(n, now)
-		givenUp := drain.Node || n.lost || n.replaced != "" || n.info.NoForeign || slices.Contains(cat.Waived(), id)
+		drain, alive := Draining(cat, id), m.trackAliveLocked(n, now)
+		givenUp := drain.Node || n.lost || n.replacedBy != "" || n.info.NoForeign || slices.Contains(cat.Waived(), id)
 		name := cmp.Or(n.address(), string(id))
 		switch {
-		case !alive && !n.told && givenUp:
-		case !alive && !n.told:
+		case !alive && !n.fullInTerm && givenUp:
+		case !alive && !n.fullInTerm:
 			out = append(out, fmt.Sprintf("%s is down", name))
-		case !n.told || n.stream != 0 && !n.known:
+		case !n.fullInTerm || n.stream != 0 && !n.fullOnStream:
 			out = append(out, fmt.Sprintf("%s has not reported yet", name))
 		}
 		for _, d := range n.disks {
-			if d.Missing && !drain.Has(d.Dir) && n.told {
+			if d.Missing && !drain.Has(d.Dir) && n.fullInTerm {
 				out = append(out, fmt.Sprintf("%s is missing its directory %s", name, d.Dir))
 			}
 		}
@@ -95,13 +95,13 @@ func (m *Map) Untold(cat *catalog.Catalog, now time.Time) (out []string) {
 	return out
 }
 
-// named caches the nodes that a catalog names as holders.
-type named struct {
+// holderCache caches the nodes that a catalog names as holders.
+type holderCache struct {
 	cat   *catalog.Catalog
 	nodes map[volume.NodeID]bool
 }
 
-func (n *named) by(cat *catalog.Catalog) map[volume.NodeID]bool {
+func (n *holderCache) holdersOf(cat *catalog.Catalog) map[volume.NodeID]bool {
 	if n.cat == cat {
 		return n.nodes
 	}

@@ -26,11 +26,11 @@ func TestWhoHasToTellBeforeAVolumeIsUnknown(t *testing.T) {
 		at   int // ms since the term began
 		want []string
 	}{
-		{"alive", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{member("n", true, true)}) }, 5000, []string{"n:8080 has not reported yet"}},
+		{"alive", catalog.New(), func(m *topology.Map) { m.SetMembers([]cluster.Node{member("n", true, true)}) }, 5000, []string{"n:8080 has not reported yet"}},
 		{"alive, without foreign volumes when it was last heard", catalog.New(), func(m *topology.Map) {
 			n := settled
 			n.Alive = true
-			m.Members([]cluster.Node{n})
+			m.SetMembers([]cluster.Node{n})
 		}, 500, []string{"n:8080 has not reported yet"}},
 		{"told", catalog.New(), func(m *topology.Map) { m.Report(m.Attach("n", at(0)), full, at(0)) }, 500, nil},
 		{"told in part", catalog.New(), func(m *topology.Map) {
@@ -45,7 +45,7 @@ func TestWhoHasToTellBeforeAVolumeIsUnknown(t *testing.T) {
 			s := m.Attach("n", at(0))
 			m.Report(s, full, at(0))
 			m.Detach("n", s)
-			m.Members([]cluster.Node{away})
+			m.SetMembers([]cluster.Node{away})
 		}, 60_000, nil},
 		{"told, and back with we do not know what", catalog.New(), func(m *topology.Map) {
 			m.Report(m.Attach("n", at(0)), full, at(0))
@@ -54,22 +54,22 @@ func TestWhoHasToTellBeforeAVolumeIsUnknown(t *testing.T) {
 		{"told, but for a directory that is missing", catalog.New(), func(m *topology.Map) {
 			m.Report(m.Attach("n", at(0)), volume.Report{Node: "n", Full: true, Disks: []volume.DiskReport{{Dir: "/d", Missing: true}}}, at(0))
 		}, 500, []string{"n is missing its directory /d"}},
-		{"away", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{away}) }, 86_400_000, []string{"n:8080 is down"}},
-		{"away, without foreign volumes", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{settled}) }, 5000, nil},
-		{"away and drained", drained, func(m *topology.Map) { m.Members([]cluster.Node{away}) }, 5000, nil},
-		{"there and drained", drained, func(m *topology.Map) { m.Members([]cluster.Node{member("n", true, true)}) }, 500, []string{"n:8080 has not reported yet"}},
+		{"away", catalog.New(), func(m *topology.Map) { m.SetMembers([]cluster.Node{away}) }, 86_400_000, []string{"n:8080 is down"}},
+		{"away, without foreign volumes", catalog.New(), func(m *topology.Map) { m.SetMembers([]cluster.Node{settled}) }, 5000, nil},
+		{"away and drained", drained, func(m *topology.Map) { m.SetMembers([]cluster.Node{away}) }, 5000, nil},
+		{"there and drained", drained, func(m *topology.Map) { m.SetMembers([]cluster.Node{member("n", true, true)}) }, 500, []string{"n:8080 has not reported yet"}},
 		{"away and lost, by an operator's word", catalog.New(), func(m *topology.Map) {
-			m.Members([]cluster.Node{away})
+			m.SetMembers([]cluster.Node{away})
 			m.View(catalog.New(), at(4000))
-			m.Lose([]volume.NodeID{"n"})
+			m.MarkLost([]volume.NodeID{"n"})
 		}, 5000, nil},
-		{"a master alone", catalog.New(), func(m *topology.Map) { m.Members([]cluster.Node{{ID: "n", Roles: cluster.RoleMaster, Alive: true}}) }, 500, nil},
-		{"nobody has met it in this run", catalog.New(), func(m *topology.Map) { m.Expect([]volume.NodeID{"n"}) }, 5000, []string{"n is down"}},
+		{"a master alone", catalog.New(), func(m *topology.Map) { m.SetMembers([]cluster.Node{{ID: "n", Roles: cluster.RoleMaster, Alive: true}}) }, 500, nil},
+		{"nobody has met it in this run", catalog.New(), func(m *topology.Map) { m.ExpectForeign([]volume.NodeID{"n"}) }, 5000, []string{"n is down"}},
 		{"holders that gossip has not met", two(t), func(*topology.Map) {}, 5000, []string{"n is down", "o is down"}},
 	} {
 		m := topology.New(topology.Settings{}, t0)
 		c.do(m)
-		if got := m.Untold(c.cat, t0.Add(time.Duration(c.at)*time.Millisecond)); !slices.Equal(got, c.want) {
+		if got := m.Unreported(c.cat, t0.Add(time.Duration(c.at)*time.Millisecond)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}

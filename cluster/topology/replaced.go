@@ -12,21 +12,21 @@ import (
 // node again, so it counts as lost at once. That only starts repairs, and no copy is given up:
 // a host that lost its data directory and kept its volumes looks the same.
 
-// Recall gives addresses to the holders in cat that gossip has not met, from what seen
+// RecallAddresses gives addresses to the holders in cat that gossip has not met, from what seen
 // remembers of them. They serve to name a node and to recognise its successor, never to reach
 // it.
-func (m *Map) Recall(cat *catalog.Catalog, seen func(volume.NodeID) cluster.Node) {
+func (m *Map) RecallAddresses(cat *catalog.Catalog, seen func(volume.NodeID) cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id := range m.named.by(cat) {
+	for id := range m.holders.holdersOf(cat) {
 		if n := m.nodeLocked(id); n.address() == "" {
-			n.earlier = seen(id).Volume()
+			n.remembered = seen(id).Volume()
 		}
 	}
 }
 
 // address returns the last known public address of a node; "" if there is none.
-func (n *node) address() string { return cmp.Or(n.info.VolumeHTTP, n.earlier.URL) }
+func (n *node) address() string { return cmp.Or(n.info.VolumeHTTP, n.remembered.URL) }
 
 // successorLocked returns the node that reports from the address of n, which is down; "" if
 // there is none.
@@ -35,7 +35,7 @@ func (m *Map) successorLocked(n *node) volume.NodeID {
 		return ""
 	}
 	for id, o := range m.nodes {
-		if o != n && o.stream != 0 && o.known && o.info.Alive && o.info.VolumeHTTP == n.address() {
+		if o != n && o.stream != 0 && o.fullOnStream && o.info.Alive && o.info.VolumeHTTP == n.address() {
 			return id
 		}
 	}
@@ -46,5 +46,5 @@ func (m *Map) successorLocked(n *node) volume.NodeID {
 func (m *Map) Holds(cat *catalog.Catalog, id volume.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.named.by(cat)[id]
+	return m.holders.holdersOf(cat)[id]
 }

@@ -32,47 +32,47 @@ type Map struct {
 	set     Settings
 	started time.Time
 
-	mu      sync.Mutex
-	nodes   map[volume.NodeID]*node
-	streams uint64                        // counts streams, to give them ids
-	passing map[volume.ID]passing         // volumes in a transient state
-	unfit   map[volume.ID][]volume.Holder // copies passed to Condemn
-	named   named
-	ahead   time.Duration // see Ahead
+	mu         sync.Mutex
+	nodes      map[volume.NodeID]*node
+	streams    uint64                        // counts streams, to give them ids
+	transient  map[volume.ID]transientState  // volumes in a transient state
+	unfit      map[volume.ID][]volume.Holder // copies passed to MarkUnfit
+	holders    holderCache
+	clockAhead time.Duration // see SetClockAhead
 }
 
-// passing records since when a volume has been seen in a transient state.
-type passing struct {
+// transientState records since when a volume has been seen in a transient state.
+type transientState struct {
 	state volume.State
 	since time.Time
 }
 
 // node is what is known about one volume server.
 type node struct {
-	info     cluster.Node  // as gossip last had it
-	stream   uint64        // id of its heartbeat stream, 0 for none
-	had      bool          // it had a stream in this term
-	heard    time.Time     // last report or other message from the node
-	answered time.Time     // last successful probe
-	refused  bool          // its port was closed at the last probe, and nothing was heard since
-	missed   int           // consecutive probes that it did not answer
-	away     time.Time     // since when it is not alive; zero while it is alive
-	lost     bool          // see Lose; only while it is down
-	reported time.Time     // last report
-	earlier  volume.Node   // as this master saw it before its own start, see Recall
-	replaced volume.NodeID // the node that has taken its address since it went down
-	telling  bool          // a full report is arriving in parts
-	known    bool          // a full report has arrived on this stream
-	expected bool          // see Expect
-	told     bool          // a full report has arrived in this term, on any stream
-	knows    uint64        // the last decision that it has confirmed, see volume.Report
-	copies   map[volume.ID]*volume.CopyReport
-	blocked  []volume.ID // volumes of which it cannot hold a copy
-	disks    []volume.DiskReport
-	aside    []volume.SetAside
-	build    string
-	codes    bool          // its build can keep shards
-	clock    time.Duration // by how much its clock was ahead of ours at its last report, or slightly less
+	info              cluster.Node  // as gossip last had it
+	stream            uint64        // id of its heartbeat stream, 0 for none
+	hadStream         bool          // it had a stream in this term
+	lastMessageAt     time.Time     // last report or other message from the node
+	probedAt          time.Time     // last successful probe
+	refused           bool          // its port was closed at the last probe, and nothing was heard since
+	missed            int           // consecutive probes that it did not answer
+	awaySince         time.Time     // since when it is not alive; zero while it is alive
+	lost              bool          // see MarkLost; only while it is down
+	reportedAt        time.Time     // last report
+	remembered        volume.Node   // as this master saw it before its own start, see RecallAddresses
+	replacedBy        volume.NodeID // the node that has taken its address since it went down
+	receivingFull     bool          // a full report is arriving in parts
+	fullOnStream      bool          // a full report has arrived on this stream
+	expected          bool          // see ExpectForeign
+	fullInTerm        bool          // a full report has arrived in this term, on any stream
+	confirmedDecision uint64        // the last decision that it has confirmed, see volume.Report
+	copies            map[volume.ID]*volume.CopyReport
+	blocked           []volume.ID // volumes of which it cannot hold a copy
+	disks             []volume.DiskReport
+	aside             []volume.SetAside
+	build             string
+	supportsShards    bool          // its build can keep shards
+	clockOffset       time.Duration // by how much its clock was ahead of ours at its last report, or slightly less
 }
 
 // New returns the Map of a term that begins at now.
@@ -81,7 +81,7 @@ func New(set Settings, now time.Time) *Map {
 	set.Warmup = cmp.Or(set.Warmup, 1500*time.Millisecond)
 	set.Frozen = cmp.Or(set.Frozen, 10*time.Second)
 	return &Map{set: set, started: now, nodes: map[volume.NodeID]*node{},
-		passing: map[volume.ID]passing{}, unfit: map[volume.ID][]volume.Holder{}}
+		transient: map[volume.ID]transientState{}, unfit: map[volume.ID][]volume.Holder{}}
 }
 
 func (m *Map) nodeLocked(id volume.NodeID) *node {
@@ -93,9 +93,9 @@ func (m *Map) nodeLocked(id volume.NodeID) *node {
 	return n
 }
 
-// Members records the members that gossip knows. For gossip, a node missing from the list
+// SetMembers records the members that gossip knows. For gossip, a node missing from the list
 // is not alive; what is known about it otherwise is kept.
-func (m *Map) Members(members []cluster.Node) {
+func (m *Map) SetMembers(members []cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, n := range m.nodes {
@@ -115,7 +115,7 @@ func (m *Map) Attach(id volume.NodeID, now time.Time) (stream uint64) {
 	defer m.mu.Unlock()
 	m.streams++
 	n := m.nodeLocked(id)
-	n.stream, n.had, n.telling, n.known, n.knows, n.heard, n.refused = m.streams, true, false, false, 0, now, false
+	n.stream, n.hadStream, n.receivingFull, n.fullOnStream, n.confirmedDecision, n.lastMessageAt, n.refused = m.streams, true, false, false, 0, now, false
 	return n.stream
 }
 
@@ -141,11 +141,11 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 	if n.stream != stream {
 		return false, false
 	}
-	n.heard, n.reported = now, now
-	news = r.Full || len(r.Gone) > 0 || r.Knows > n.knows
-	n.knows = max(n.knows, r.Knows)
+	n.lastMessageAt, n.reportedAt = now, now
+	news = r.Full || len(r.Gone) > 0 || r.Knows > n.confirmedDecision
+	n.confirmedDecision = max(n.confirmedDecision, r.Knows)
 	if r.Full {
-		n.copies, n.blocked, n.aside, n.telling, n.codes = map[volume.ID]*volume.CopyReport{}, nil, nil, true, r.Codes
+		n.copies, n.blocked, n.aside, n.receivingFull, n.supportsShards = map[volume.ID]*volume.CopyReport{}, nil, nil, true, r.Codes
 	}
 	for _, id := range r.Gone {
 		delete(n.copies, id)
@@ -158,11 +158,11 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 			n.blocked = append(n.blocked, c.Volume)
 		}
 		was := n.copies[c.Volume]
-		news = news || other(was, c) || was != nil && other(was.Beside, c.Beside)
+		news = news || differsForPlacement(was, c) || was != nil && differsForPlacement(was.Beside, c.Beside)
 		n.copies[c.Volume] = c
 	}
 	if r.Disks != nil {
-		news = news || !slices.EqualFunc(n.disks, r.Disks, sameRoom)
+		news = news || !slices.EqualFunc(n.disks, r.Disks, sameForPlacement)
 		n.disks = r.Disks
 	}
 	if r.Build != "" {
@@ -171,44 +171,44 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 	if r.Aside != nil {
 		n.aside = r.Aside
 	}
-	if n.telling && !r.More {
-		n.telling, n.known, n.told, news = false, true, true, true
+	if n.receivingFull && !r.More {
+		n.receivingFull, n.fullOnStream, n.fullInTerm, news = false, true, true, true
 	}
 	if !r.Now.IsZero() {
-		n.clock = r.Now.Round(0).Sub(now.Round(0)) // Round strips the monotonic clock
+		n.clockOffset = r.Now.Round(0).Sub(now.Round(0)) // Round strips the monotonic clock
 	}
 	return news, true
 }
 
-// other reports whether two reports on a copy differ in what placement looks at. nil means
+// differsForPlacement reports whether two reports on a copy differ in what placement looks at. nil means
 // no report.
-func other(was, c *volume.CopyReport) bool {
+func differsForPlacement(was, c *volume.CopyReport) bool {
 	if was == nil || c == nil {
 		return was != c
 	}
 	return was.Copy != c.Copy || was.State != c.State || was.NoRoom != c.NoRoom || was.Dir != c.Dir
 }
 
-// sameRoom reports whether two disks agree in what placement looks at.
-func sameRoom(a, b volume.DiskReport) bool {
+// sameForPlacement reports whether two disks agree in what placement looks at.
+func sameForPlacement(a, b volume.DiskReport) bool {
 	return a.Dir == b.Dir && a.Disk == b.Disk && a.Max == b.Max && a.Used == b.Used && a.Fenced == b.Fenced && a.Missing == b.Missing
 }
 
-// Heard notes a message of the node that is not a report.
-func (m *Map) Heard(id volume.NodeID, now time.Time) {
+// NoteMessage notes a message of the node that is not a report.
+func (m *Map) NoteMessage(id volume.NodeID, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.nodeLocked(id)
-	n.heard, n.refused = now, false
+	n.lastMessageAt, n.refused = now, false
 }
 
-// Refused notes that the node's port was closed for a probe that started at began. Anything
+// NoteProbeRefused notes that the node's port was closed for a probe that started at began. Anything
 // heard from the node after that outweighs it. The result is whether this is news.
-func (m *Map) Refused(id volume.NodeID, began time.Time) bool {
+func (m *Map) NoteProbeRefused(id volume.NodeID, began time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.nodeLocked(id)
-	if n.refused || n.stream != 0 || n.heard.After(began) {
+	if n.refused || n.stream != 0 || n.lastMessageAt.After(began) {
 		return false
 	}
 	n.refused = true
@@ -222,43 +222,43 @@ func (m *Map) Node(id volume.NodeID) cluster.Node {
 	return m.nodeLocked(id).info
 }
 
-// mostMissed is how many consecutive unanswered probes mean that the leader cannot reach a
+// maxMissedProbes is how many consecutive unanswered probes mean that the leader cannot reach a
 // node, whatever the node and others say.
-const mostMissed = 2
+const maxMissedProbes = 2
 
-// Missed notes that the node did not answer a probe in time, and returns whether to act on
+// NoteProbeMissed notes that the node did not answer a probe in time, and returns whether to act on
 // that. The network may pass messages from the node but none to it. A primary there can
 // report, but cannot be told anything.
-func (m *Map) Missed(id volume.NodeID) (news bool) {
+func (m *Map) NoteProbeMissed(id volume.NodeID) (news bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.nodeLocked(id)
 	n.missed++
-	return n.missed == mostMissed
+	return n.missed == maxMissedProbes
 }
 
-// Reached reports whether the node answered the last probe, if there was one.
-func (m *Map) Reached(id volume.NodeID) bool {
+// Reachable reports whether the node answered the last probe, if there was one.
+func (m *Map) Reachable(id volume.NodeID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.nodeLocked(id).missed == 0
 }
 
-// Answered notes that the node accepted the connection of a probe. That is weaker evidence
+// NoteProbeAccepted notes that the node accepted the connection of a probe. That is weaker evidence
 // than a message from the node: the kernel answers for a frozen process, too.
-func (m *Map) Answered(id volume.NodeID, now time.Time) {
+func (m *Map) NoteProbeAccepted(id volume.NodeID, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.nodeLocked(id)
-	n.answered, n.refused, n.missed = now, false, 0
+	n.probedAt, n.refused, n.missed = now, false, 0
 }
 
-// Silent lists the nodes to probe. Of all nodes that gossip knows or cat names as holders,
+// NodesToProbe lists the nodes to probe. Of all nodes that gossip knows or cat names as holders,
 // these are the ones without a stream and the ones that did not answer the last probe.
-func (m *Map) Silent(cat *catalog.Catalog) []cluster.Node {
+func (m *Map) NodesToProbe(cat *catalog.Catalog) []cluster.Node {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.holdersLocked(cat.Volumes())
+	m.addHoldersLocked(cat.Volumes())
 	var out []cluster.Node
 	for _, n := range m.nodes {
 		if (n.stream == 0 || n.missed > 0) && n.info.Internal != "" {
@@ -269,8 +269,8 @@ func (m *Map) Silent(cat *catalog.Catalog) []cluster.Node {
 	return out
 }
 
-// holdersLocked adds every holder to the map, so that its absence can be timed.
-func (m *Map) holdersLocked(entries []*volume.Entry) {
+// addHoldersLocked adds every holder to the map, so that its absence can be timed.
+func (m *Map) addHoldersLocked(entries []*volume.Entry) {
 	for _, e := range entries {
 		for _, h := range e.InSync {
 			m.nodeLocked(h.Node)
@@ -285,20 +285,20 @@ func (m *Map) holdersLocked(entries []*volume.Entry) {
 // refused a connection, or it cannot be reached; it said something just now; it has a
 // stream or answers probes; gossip.
 func (m *Map) aliveLocked(n *node, now time.Time) bool {
-	quiet := now.Sub(latest(n.heard, m.started)) // nobody was heard before
+	silence := now.Sub(latest(n.lastMessageAt, m.started)) // nobody was heard before
 	switch {
-	case n.refused || n.missed >= mostMissed:
+	case n.refused || n.missed >= maxMissedProbes:
 		return false
-	case n.stream == 0 && n.had && !n.info.Ready && n.info.Alive:
+	case n.stream == 0 && n.hadStream && !n.info.Ready && n.info.Alive:
 		return false // it said that it is stopping, and hung up
-	case quiet < m.set.Silence:
+	case silence < m.set.Silence:
 		return true
-	case n.info.Internal == "" && quiet < m.set.Warmup:
+	case n.info.Internal == "" && silence < m.set.Warmup:
 		return true // gossip has not met it yet, and may be as young as this leader
 	case !n.info.Alive:
 		return false
 	}
-	return now.Sub(latest(n.heard, n.answered, m.started)) < m.set.Frozen
+	return now.Sub(latest(n.lastMessageAt, n.probedAt, m.started)) < m.set.Frozen
 }
 
 func latest(times ...time.Time) (last time.Time) {
@@ -310,33 +310,33 @@ func latest(times ...time.Time) (last time.Time) {
 	return last
 }
 
-// timedLocked is aliveLocked, and also records since when the node is down.
-func (m *Map) timedLocked(n *node, now time.Time) bool {
+// trackAliveLocked is aliveLocked, and also records since when the node is down.
+func (m *Map) trackAliveLocked(n *node, now time.Time) bool {
 	// At the address of a replaced node, its successor answers. Only a heartbeat brings it back.
-	alive := m.aliveLocked(n, now) && (n.replaced == "" || n.stream != 0)
+	alive := m.aliveLocked(n, now) && (n.replacedBy == "" || n.stream != 0)
 	switch {
 	case alive:
-		n.away, n.lost, n.replaced = time.Time{}, false, ""
-	case n.away.IsZero() && n.had:
-		n.away = now
-	case n.away.IsZero():
-		n.away = m.started // never seen in this term
+		n.awaySince, n.lost, n.replacedBy = time.Time{}, false, ""
+	case n.awaySince.IsZero() && n.hadStream:
+		n.awaySince = now
+	case n.awaySince.IsZero():
+		n.awaySince = m.started // never seen in this term
 	}
-	if !alive && n.replaced == "" {
-		n.replaced = m.successorLocked(n)
+	if !alive && n.replacedBy == "" {
+		n.replacedBy = m.successorLocked(n)
 	}
 	return alive
 }
 
-func (m *Map) placementLocked(n *node, now time.Time) placement.Node {
-	p := placement.Node{Node: n.info.Volume(), Alive: m.timedLocked(n, now), Disks: n.disks}
+func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
+	p := placement.Node{Node: n.info.Volume(), Alive: m.trackAliveLocked(n, now), Disks: n.disks}
 	if !p.Alive {
-		p.Away, p.Lost = max(now.Sub(n.away), 1), n.lost || n.replaced != "" // 0 would say that it is there
-		p.Replaced = n.replaced != ""
+		p.Away, p.Lost = max(now.Sub(n.awaySince), 1), n.lost || n.replacedBy != "" // 0 would say that it is there
+		p.Replaced = n.replacedBy != ""
 	}
-	p.Blocked, p.SupportsShards = slices.Clone(n.blocked), n.codes
-	p.Told = n.stream != 0 && n.known
-	p.Ready = p.Alive && n.stream != 0 && n.known && n.info.Ready
+	p.Blocked, p.SupportsShards = slices.Clone(n.blocked), n.supportsShards
+	p.Told = n.stream != 0 && n.fullOnStream
+	p.Ready = p.Alive && n.stream != 0 && n.fullOnStream && n.info.Ready
 	return p
 }
 
@@ -344,11 +344,11 @@ func (m *Map) placementLocked(n *node, now time.Time) placement.Node {
 func (m *Map) View(cat *catalog.Catalog, now time.Time) placement.View {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.holdersLocked(cat.Volumes())
-	m.forgetLocked(cat)
+	m.addHoldersLocked(cat.Volumes())
+	m.pruneLocked(cat)
 	v := placement.View{Waived: cat.Waived(), Replications: cat.Replications(), Volumes: make([]placement.Volume, 0, len(cat.Volumes()))}
 	for _, n := range m.nodes {
-		p := m.placementLocked(n, now)
+		p := m.placementNodeLocked(n, now)
 		p.Drain = Draining(cat, n.info.ID)
 		v.Nodes = append(v.Nodes, p)
 	}
@@ -376,15 +376,15 @@ func Draining(cat *catalog.Catalog, id volume.NodeID) (d volume.DrainOrder) {
 	return d
 }
 
-// Look is View for one volume and its holders. That is enough to answer the request of a
+// VolumeView is View for one volume and its holders. That is enough to answer the request of a
 // copy.
-func (m *Map) Look(cat *catalog.Catalog, e *volume.Entry, now time.Time) (placement.View, placement.Volume) {
+func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (placement.View, placement.Volume) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	vol := m.volumeLocked(e, now)
 	v := placement.View{Volumes: []placement.Volume{vol}}
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		p := m.placementLocked(m.nodeLocked(h.Node), now)
+		p := m.placementNodeLocked(m.nodeLocked(h.Node), now)
 		p.Drain = Draining(cat, h.Node)
 		v.Nodes = append(v.Nodes, p)
 	}
@@ -408,10 +408,10 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 	}
 	vol.Unfit = m.unfit[e.Volume]
 	if e.State == volume.StateNew || e.State == volume.StateExpired {
-		p := m.passing[e.Volume]
+		p := m.transient[e.Volume]
 		if p.state != e.State {
-			p = passing{e.State, now}
-			m.passing[e.Volume] = p
+			p = transientState{e.State, now}
+			m.transient[e.Volume] = p
 		}
 		vol.InStateFor = now.Sub(p.since)
 	}
@@ -438,26 +438,26 @@ func (m *Map) agesLocked(vol *placement.Volume, now time.Time) (old, idle time.D
 	return old, idle
 }
 
-// Ahead notes by how much the leader's clock is ahead of the masters' time.
-func (m *Map) Ahead(d time.Duration) {
+// SetClockAhead notes by how much the leader's clock is ahead of the masters' time.
+func (m *Map) SetClockAhead(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ahead = d
+	m.clockAhead = d
 }
 
-// Slowest returns the earliest of the masters' time, the leader's clock and the clocks of all
+// SlowestClock returns the earliest of the masters' time, the leader's clock and the clocks of all
 // connected volume servers. Expired data is deleted by it.
-func (m *Map) Slowest(now time.Time) time.Time {
+func (m *Map) SlowestClock(now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.slowestLocked(now)
 }
 
 func (m *Map) slowestLocked(now time.Time) time.Time {
-	behind := min(0, -m.ahead)
+	behind := min(0, -m.clockAhead)
 	for _, n := range m.nodes {
 		if n.stream != 0 {
-			behind = min(behind, n.clock)
+			behind = min(behind, n.clockOffset)
 		}
 	}
 	return now.Round(0).Add(behind)
@@ -466,11 +466,11 @@ func (m *Map) slowestLocked(now time.Time) time.Time {
 // emptyVolume is the length of a .dat without records: its super block.
 const emptyVolume = 8
 
-// forgetLocked drops notes on volumes that have changed their state or holders since.
-func (m *Map) forgetLocked(cat *catalog.Catalog) {
-	for id, p := range m.passing {
+// pruneLocked drops notes on volumes that have changed their state or holders since.
+func (m *Map) pruneLocked(cat *catalog.Catalog) {
+	for id, p := range m.transient {
 		if e, ok := cat.Volume(id); !ok || e.State != p.state {
-			delete(m.passing, id)
+			delete(m.transient, id)
 		}
 	}
 	for id, hs := range m.unfit {
@@ -484,9 +484,9 @@ func (m *Map) forgetLocked(cat *catalog.Catalog) {
 	}
 }
 
-// Condemn notes that the primary of a volume found copies that differ from its
+// MarkUnfit notes that the primary of a volume found copies that differ from its
 // own and can never follow it. It reports whether any of them is news.
-func (m *Map) Condemn(id volume.ID, copies []volume.Holder) (news bool) {
+func (m *Map) MarkUnfit(id volume.ID, copies []volume.Holder) (news bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, h := range copies {
@@ -498,8 +498,8 @@ func (m *Map) Condemn(id volume.ID, copies []volume.Holder) (news bool) {
 	return news
 }
 
-// Lose marks nodes that are down as lost: nothing waits for them until they are back.
-func (m *Map) Lose(ids []volume.NodeID) {
+// MarkLost marks nodes that are down as lost: nothing waits for them until they are back.
+func (m *Map) MarkLost(ids []volume.NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, id := range ids {
@@ -539,7 +539,7 @@ func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	n := m.nodeLocked(id)
-	if !n.away.IsZero() && (n.replaced != "" || Draining(cat, id).Node) {
+	if !n.awaySince.IsZero() && (n.replacedBy != "" || Draining(cat, id).Node) {
 		return nil
 	}
 	var out []placement.Stray
@@ -561,18 +561,18 @@ func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.S
 	return out
 }
 
-// Has reports whether the node says that it has a copy of a volume.
-func (m *Map) Has(id volume.NodeID, vid volume.ID) bool {
+// ReportsCopy reports whether the node says that it has a copy of a volume.
+func (m *Map) ReportsCopy(id volume.NodeID, vid volume.ID) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	n := m.nodes[id]
 	return n != nil && n.copies[vid] != nil
 }
 
-// Unaware names the nodes that have not confirmed a decision. Those in late are alive and
+// Unconfirmed names the nodes that have not confirmed a decision. Those in late are alive and
 // may still confirm it; those in away are down. It leaves out the nodes in but, and those
 // whose build does not confirm decisions.
-func (m *Map) Unaware(decided uint64, now time.Time, but ...volume.NodeID) (late, away []string) {
+func (m *Map) Unconfirmed(decided uint64, now time.Time, but ...volume.NodeID) (late, away []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, n := range m.nodes {
@@ -581,7 +581,7 @@ func (m *Map) Unaware(decided uint64, now time.Time, but ...volume.NodeID) (late
 		case slices.Contains(but, n.info.ID):
 		case !m.aliveLocked(n, now):
 			away = append(away, name)
-		case n.knows < decided && !(n.known && n.knows == 0):
+		case n.confirmedDecision < decided && !(n.fullOnStream && n.confirmedDecision == 0):
 			late = append(late, name)
 		}
 	}
@@ -590,13 +590,13 @@ func (m *Map) Unaware(decided uint64, now time.Time, but ...volume.NodeID) (late
 	return late, away
 }
 
-// Warm reports whether every volume server that gossip knows as alive and
+// AllReported reports whether every volume server that gossip knows as alive and
 // ready has sent its full report.
-func (m *Map) Warm() bool {
+func (m *Map) AllReported() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, n := range m.nodes {
-		if n.info.Alive && n.info.Roles&cluster.RoleVolume != 0 && !(n.stream != 0 && n.known && n.info.Ready) {
+		if n.info.Alive && n.info.Roles&cluster.RoleVolume != 0 && !(n.stream != 0 && n.fullOnStream && n.info.Ready) {
 			return false
 		}
 	}
@@ -609,14 +609,14 @@ func (m *Map) Nodes(now time.Time) []cluster.ViewNode {
 	defer m.mu.Unlock()
 	var out []cluster.ViewNode
 	for _, n := range m.nodes {
-		p := m.placementLocked(n, now)
+		p := m.placementNodeLocked(n, now)
 		v := cluster.ViewNode{Node: p.Node, Alive: p.Alive, Ready: p.Ready, LastReportMS: -1, Disks: n.disks, Aside: n.aside, Version: n.build,
-			Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replaced}
-		if v.URL == "" && n.earlier.URL != "" {
-			v.Node = n.earlier
+			Stopped: !p.Alive && n.info.Stopping, ReplacedBy: n.replacedBy}
+		if v.URL == "" && n.remembered.URL != "" {
+			v.Node = n.remembered
 		}
-		if !n.reported.IsZero() {
-			v.LastReportMS, v.ClockMS = now.Sub(n.reported).Milliseconds(), (n.clock + m.ahead).Milliseconds()
+		if !n.reportedAt.IsZero() {
+			v.LastReportMS, v.ClockMS = now.Sub(n.reportedAt).Milliseconds(), (n.clockOffset + m.clockAhead).Milliseconds()
 		}
 		out = append(out, v)
 	}

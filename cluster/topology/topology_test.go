@@ -46,14 +46,14 @@ func TestWhoCountsAsAlive(t *testing.T) {
 	t.Parallel()
 	type step = func(*topology.Map)
 	gossip := func(alive, ready bool) step {
-		return func(m *topology.Map) { m.Members([]cluster.Node{member("n", alive, ready)}) }
+		return func(m *topology.Map) { m.SetMembers([]cluster.Node{member("n", alive, ready)}) }
 	}
-	forgotten := func(m *topology.Map) { m.Members(nil) }
+	forgotten := func(m *topology.Map) { m.SetMembers(nil) }
 	attach := func(ms int) step { return func(m *topology.Map) { m.Attach("n", at(ms)) } }
 	detach := func(m *topology.Map) { m.Detach("n", 1) }
-	refused := func(ms int) step { return func(m *topology.Map) { m.Refused("n", at(ms)) } }
-	answered := func(ms int) step { return func(m *topology.Map) { m.Answered("n", at(ms)) } }
-	missed := func(m *topology.Map) { m.Missed("n") }
+	refused := func(ms int) step { return func(m *topology.Map) { m.NoteProbeRefused("n", at(ms)) } }
+	answered := func(ms int) step { return func(m *topology.Map) { m.NoteProbeAccepted("n", at(ms)) } }
+	missed := func(m *topology.Map) { m.NoteProbeMissed("n") }
 	tests := []struct {
 		name  string
 		steps []step
@@ -104,10 +104,10 @@ func TestWhoCountsAsAlive(t *testing.T) {
 func TestTheTimeAwayIsCountedFromTheFirstLookThatMissedIt(t *testing.T) {
 	t.Parallel()
 	m, cat := topology.New(topology.Settings{}, t0), two(t)
-	m.Members([]cluster.Node{member("n", true, true)})
+	m.SetMembers([]cluster.Node{member("n", true, true)})
 	m.Attach("n", at(0))
 	m.Detach("n", 1)
-	m.Refused("n", at(100))
+	m.NoteProbeRefused("n", at(100))
 	node(t, m, cat, at(200))
 	if n := node(t, m, cat, at(900)); n.Away != 700*time.Millisecond {
 		t.Errorf("away for %v", n.Away)
@@ -121,7 +121,7 @@ func TestTheTimeAwayIsCountedFromTheFirstLookThatMissedIt(t *testing.T) {
 func TestReportsReplaceAndChange(t *testing.T) {
 	t.Parallel()
 	m := topology.New(topology.Settings{}, t0)
-	m.Members([]cluster.Node{member("n", true, true)})
+	m.SetMembers([]cluster.Node{member("n", true, true)})
 	cp := func(id volume.ID, size int64) volume.CopyReport {
 		return volume.CopyReport{Volume: id, Copy: volume.CopyID(id), Size: size, State: volume.CopyHealthy}
 	}
@@ -170,17 +170,17 @@ func TestANodeIsReadyOnceItHasReportedAllAndSaysSo(t *testing.T) {
 	m, cat := topology.New(topology.Settings{}, t0), two(t)
 	ready := func(want, warm bool, why string) {
 		t.Helper()
-		if n := node(t, m, cat, at(100)); n.Ready != want || m.Warm() != warm {
-			t.Errorf("%s: ready %v, warm %v", why, n.Ready, m.Warm())
+		if n := node(t, m, cat, at(100)); n.Ready != want || m.AllReported() != warm {
+			t.Errorf("%s: ready %v, warm %v", why, n.Ready, m.AllReported())
 		}
 	}
-	m.Members([]cluster.Node{member("n", true, true)})
+	m.SetMembers([]cluster.Node{member("n", true, true)})
 	ready(false, false, "no stream")
 	s := m.Attach("n", at(0))
 	ready(false, false, "no report")
 	m.Report(s, volume.Report{Node: "n", Full: true}, at(0))
 	ready(true, true, "full report")
-	m.Members([]cluster.Node{member("n", true, false)})
+	m.SetMembers([]cluster.Node{member("n", true, false)})
 	ready(false, false, "it says that it is not")
 }
 
@@ -206,7 +206,7 @@ func TestTheViewJoinsReportsWithDecisions(t *testing.T) {
 	if s := m.Strays(forgot, "o"); len(s) != 2 || !s[0].Forgotten || s[1].Forgotten {
 		t.Errorf("strays after it was forgotten %+v", s)
 	}
-	if got := m.Silent(cat); len(got) != 0 {
+	if got := m.NodesToProbe(cat); len(got) != 0 {
 		t.Errorf("a node without an address would be probed: %+v", got)
 	}
 }
@@ -276,7 +276,7 @@ func TestWhatAPrimaryCondemnsIsUnfitUntilItIsReplaced(t *testing.T) {
 	t.Parallel()
 	m, cat := topology.New(topology.Settings{}, t0), two(t)
 	bad := volume.Holder{Node: "o", Copy: 2}
-	if !m.Condemn(1, []volume.Holder{bad}) || m.Condemn(1, []volume.Holder{bad}) {
+	if !m.MarkUnfit(1, []volume.Holder{bad}) || m.MarkUnfit(1, []volume.Holder{bad}) {
 		t.Error("it is news once")
 	}
 	if v := m.View(cat, at(0)).Volumes[0]; len(v.Unfit) != 1 || v.Unfit[0] != bad {
@@ -288,7 +288,7 @@ func TestWhatAPrimaryCondemnsIsUnfitUntilItIsReplaced(t *testing.T) {
 	if v := m.View(cat, at(0)).Volumes[0]; len(v.Unfit) != 0 {
 		t.Errorf("replaced: %+v", v.Unfit)
 	}
-	if !m.Condemn(1, []volume.Holder{bad}) {
+	if !m.MarkUnfit(1, []volume.Holder{bad}) {
 		t.Error("it was not forgotten")
 	}
 }
@@ -308,13 +308,13 @@ func TestAReplacedNodeComesBackOnlyWithAHeartbeat(t *testing.T) {
 	m, cat := topology.New(topology.Settings{}, t0), two(t)
 	successor := member("s", true, true)
 	successor.VolumeHTTP = "n:8080"
-	m.Members([]cluster.Node{member("n", true, true), successor})
-	m.Refused("n", at(10))
+	m.SetMembers([]cluster.Node{member("n", true, true), successor})
+	m.NoteProbeRefused("n", at(10))
 	m.Report(m.Attach("s", at(20)), volume.Report{Node: "s", Full: true}, at(20))
 	if n := node(t, m, cat, at(30)); !n.Replaced {
 		t.Fatalf("it is not replaced: %+v", n)
 	}
-	m.Answered("n", at(40))
+	m.NoteProbeAccepted("n", at(40))
 	if n := node(t, m, cat, at(50)); n.Alive || !n.Replaced {
 		t.Errorf("after an answer at its address: %+v", n)
 	}
