@@ -12,7 +12,10 @@ import (
 	"strconv"
 	"strings"
 
+	"weedd/volume/chunked"
 	"weedd/volume/needle"
+	"weedd/volume/web/byterange"
+	"weedd/volume/web/conditional"
 )
 
 // unpackLimit is how much content is decompressed into memory. Larger content is decompressed
@@ -31,11 +34,11 @@ type content struct {
 	plain  bool // it is decompressed before it is sent
 	varies bool // another Accept-Encoding would get another form
 
-	chunks *chunkReader // if not nil, data is nil and the content is fetched in chunks
-	name   string       // of a file in chunks, as its manifest says
-	mime   string       // of a file in chunks, and of an image that was edited
-	sha256 []byte       // as the manifest says; nil when not known
-	edited string       // of an edited image: what its tag has in addition to that of the original
+	chunks *chunked.Reader // if not nil, data is nil and the content is fetched in chunks
+	name   string          // of a file in chunks, as its manifest says
+	mime   string          // of a file in chunks, and of an image that was edited
+	sha256 []byte          // as the manifest says; nil when not known
+	edited string          // of an edited image: what its tag has in addition to that of the original
 }
 
 // load makes c the stored bytes of n. long reads them if they are not in memory.
@@ -61,7 +64,7 @@ func (c *content) load(n *needle.Needle, long needle.Long) error {
 func (c *content) choose(r *http.Request, sum uint32) {
 	if c.varies = c.coded; c.coded {
 		ranged := r.Method == http.MethodGet && r.Header["Range"] != nil
-		c.plain = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || namesPlain(r.Header, sum)
+		c.plain = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || conditional.NamesPlainTag(r.Header, sum)
 	}
 }
 
@@ -240,7 +243,7 @@ func (c *content) all() ([]byte, error) {
 // copyTo sends n bytes from off on.
 func (c *content) copyTo(w io.Writer, off, n int64) error {
 	if c.chunks != nil {
-		return c.chunks.copyTo(w, off, n)
+		return c.chunks.CopyTo(w, off, n)
 	}
 	if c.packed != nil {
 		return c.packed.copyTo(w, off, n)
@@ -302,9 +305,9 @@ func quality(params string) float64 {
 
 // send answers with all of the content, or with ranges of it. An error means that a chunk
 // cannot be read, before or after the response has begun.
-func (a *API) send(x *exchange, c *content, ranges []byteRange) error {
+func (a *API) send(x *exchange, c *content, ranges []byterange.Range) error {
 	if c.packed != nil || c.chunks != nil {
-		ranges = inOrder(ranges)
+		ranges = byterange.SortAndMerge(ranges)
 	}
 	if err := c.openFirst(x.r.Method, ranges); err != nil {
 		return err
@@ -320,7 +323,7 @@ func (a *API) send(x *exchange, c *content, ranges []byteRange) error {
 	// A write that fails means that the client went away: nobody is left to
 	// tell, and http.Server closes a connection whose answer came out short.
 	err := p.write(x, c)
-	if _, lost := errors.AsType[*chunkError](err); lost {
+	if _, lost := errors.AsType[*chunked.Error](err); lost {
 		return err
 	}
 	return nil
@@ -328,44 +331,43 @@ func (a *API) send(x *exchange, c *content, ranges []byteRange) error {
 
 // openFirst opens the first chunk that is wanted, so that an error can still be answered.
 // HEAD does that, too, so that it answers as GET would.
-func (c *content) openFirst(method string, ranges []byteRange) error {
+func (c *content) openFirst(method string, ranges []byterange.Range) error {
 	if c.chunks == nil || c.size == 0 {
 		return nil
 	}
 	if ranges == nil {
-		ranges = []byteRange{{0, c.size}}
+		ranges = []byterange.Range{{Length: c.size}}
 	}
 	if method == http.MethodHead {
-		ranges = []byteRange{{ranges[0].start, 1}}
+		ranges = []byterange.Range{{Start: ranges[0].Start, Length: 1}}
 	}
-	c.chunks.wanted = ranges
-	return c.chunks.open(ranges[0].start, 1)
+	return c.chunks.Prepare(ranges)
 }
 
 // part is the portion of the content to send: several ranges, or length bytes from off.
 type part struct {
 	status      int
 	off, length int64
-	parts       *byteranges
+	parts       *byterange.Multipart
 }
 
 // plan chooses the part, and sets the headers that say so.
-func (x *exchange) plan(c *content, ranges []byteRange) part {
+func (x *exchange) plan(c *content, ranges []byterange.Range) part {
 	switch len(ranges) {
 	case 0:
 		return part{http.StatusOK, 0, c.size, nil}
 	case 1:
-		x.Put("Content-Range", ranges[0].contentRange(c.size))
-		return part{http.StatusPartialContent, ranges[0].start, ranges[0].length, nil}
+		x.Put("Content-Range", ranges[0].ContentRange(c.size))
+		return part{http.StatusPartialContent, ranges[0].Start, ranges[0].Length, nil}
 	}
-	parts := newByteranges(ranges, c.size, x.Header().Get("Content-Type"))
-	x.Put("Content-Type", "multipart/byteranges; boundary="+parts.boundary)
-	return part{http.StatusPartialContent, 0, parts.length(), parts}
+	parts := byterange.NewMultipart(ranges, c.size, x.Header().Get("Content-Type"))
+	x.Put("Content-Type", parts.ContentType())
+	return part{http.StatusPartialContent, 0, parts.Len(), parts}
 }
 
 func (p part) write(w io.Writer, c *content) error {
 	if p.parts != nil {
-		return p.parts.write(w, c)
+		return p.parts.Write(w, c.copyTo)
 	}
 	return c.copyTo(w, p.off, p.length)
 }

@@ -251,6 +251,9 @@ func (p *passed) follows(before *passed) bool {
 	return p.StatusCode == before.StatusCode && p.Header.Get("Etag") != ""
 }
 
+// forwardTries is how many holders may begin a response that is forwarded.
+const forwardTries = 3
+
 // passOn forwards the response of another node. If it is interrupted, again asks another
 // node, which sends everything once more; what the client has already is skipped.
 func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) error {
@@ -262,17 +265,16 @@ func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) 
 	a.seal(h, resp.Header.Get("Content-Type"))
 	copyHeader(h, resp.Header)
 	x.WriteHeader(resp.StatusCode)
-	to := &counted{w: x}
 	for try := 1; ; try++ {
-		_, err := io.CopyN(io.Discard, resp.Body, to.n)
+		_, err := io.CopyN(io.Discard, resp.Body, x.BytesSent())
 		if err == nil {
-			_, err = io.Copy(to, resp.Body)
+			_, err = io.Copy(x, resp.Body)
 		}
 		if err == nil {
 			return nil
 		}
 		err = fmt.Errorf("forward the response of %s: %w", resp.Request.URL.Host, err)
-		if to.err != nil || try == chunkTries {
+		if x.ClientGone() || try == forwardTries {
 			return err
 		}
 		next, e := again()

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"weedd/volume"
+	"weedd/volume/chunked"
 	"weedd/volume/membudget"
 	"weedd/volume/web/access"
 	"weedd/volume/web/middleware"
@@ -71,7 +72,7 @@ func (a *API) refuse(x *exchange, err error) {
 	if x.r.Method == http.MethodDelete && errors.Is(err, volume.ErrReadOnly) {
 		x.Put(volume.HeaderCode, volume.Code(volume.ErrReadOnly)) // its status asks for a retry
 	}
-	chunk := (*chunkError)(nil)
+	chunk := (*chunked.Error)(nil)
 	plain := status != http.StatusTooManyRequests && status != http.StatusUnauthorized && !errors.As(err, &chunk)
 	if plain && (x.r.Method == http.MethodGet || x.r.Method == http.MethodHead) {
 		x.empty(status)

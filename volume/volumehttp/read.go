@@ -16,6 +16,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/progress"
 	"weedd/volume/trace"
+	"weedd/volume/web/byterange"
 	"weedd/volume/web/conditional"
 	"weedd/volume/web/httpparam"
 	"weedd/volume/web/mediatype"
@@ -81,15 +82,15 @@ func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) 
 func (a *API) render(x *exchange, n *needle.Needle, t target, q url.Values) error {
 	body, long := &x.body, n.Long
 	if long != nil {
-		rest := a.resumed(&x.file, t.id, n)
-		defer rest.close()
+		rest := a.resumingReader(&x.file, t.id, n)
+		defer rest.Close()
 		long = rest
 	}
 	err := x.open(n, long, q)
 	if err == nil && n.Has(needle.FlagManifest) {
 		err = a.assemble(x, q)
 		if chunks := body.chunks; chunks != nil {
-			defer chunks.close()
+			defer chunks.Close()
 		}
 	}
 	if err == nil {
@@ -136,14 +137,14 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 	typ := x.statedType(n, t, name)
 	a.seal(h, cmp.Or(q.Get("response-content-type"), typ))
 	v := x.validate(n, body, a.opts.Access.Now)
-	if status := v.check(x.r.Header); status != 0 {
+	if status := v.Check(x.r.Header); status != 0 {
 		x.empty(status)
 		return nil
 	}
 	if err := body.settle(x.r.Context()); err != nil {
 		return err
 	}
-	ranges, err := wantedRanges(x.r, v, body.size)
+	ranges, err := byterange.Requested(x.r, v, body.size)
 	if err != nil {
 		x.unsatisfiable(body.size, err)
 		return nil
@@ -163,20 +164,20 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 }
 
 // validate sets Etag and Last-Modified and returns what they are made of.
-func (x *exchange) validate(n *needle.Needle, body *content, now func() time.Time) (v validators) {
+func (x *exchange) validate(n *needle.Needle, body *content, now func() time.Time) (v conditional.Validators) {
 	var buf [64]byte
 	b := append(buf[:0], '"')
 	b = conditional.AppendETag(b, n.Checksum)
 	if body.coded && !body.plain {
-		b = append(b, packedTag...)
+		b = append(b, conditional.GzipSuffix...)
 	}
 	if body.edited != "" {
 		b = append(append(b, '-'), body.edited...)
 	}
-	v.tag = x.Text(append(b, '"'))
-	x.Put("Etag", v.tag)
+	v.Tag = x.Text(append(b, '"'))
+	x.Put("Etag", v.Tag)
 	if n.Has(needle.FlagModified) && n.Modified > 0 {
-		v.modified = time.Unix(int64(n.Modified), 0)
+		v.Modified = time.Unix(int64(n.Modified), 0)
 		x.Put("Last-Modified", x.Text(conditional.AppendTime(buf[:0], time.Unix(int64(n.ShownDate(now)), 0))))
 	}
 	return v
@@ -257,7 +258,7 @@ func overrides(x *exchange, q url.Values) {
 
 // unsatisfiable answers a Range that makes no sense, or none for this size.
 func (x *exchange) unsatisfiable(size int64, err error) {
-	if err == errUnsatisfiable {
+	if err == byterange.ErrUnsatisfiable {
 		x.Put("Content-Range", "bytes */"+strconv.FormatInt(size, 10))
 	}
 	const text = "invalid range\n"

@@ -52,17 +52,18 @@ func TestOnlyTheNodesTimeCounts(t *testing.T) {
 			peers := newPeerClient(func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) })
 			defer peers.CloseIdleConnections()
 			began := time.Now()
-			to := &counted{w: writerFunc(func(b []byte) (int, error) {
+			to := writerFunc(func(b []byte) (int, error) {
 				time.Sleep(c.client)
 				return len(b), nil
-			})}
+			})
+			var received int64
 			resp, err := peers.Get("http://holder/3,01637037d6")
 			if err == nil {
 				defer resp.Body.Close()
-				_, err = io.Copy(to, resp.Body)
+				received, err = io.Copy(to, resp.Body)
 			}
-			if took := time.Since(began); c.givenUp == 0 && (err != nil || to.n != 3) || c.givenUp > 0 && (err == nil || took != c.givenUp) {
-				t.Errorf("%s: %d bytes after %v, %v", why, to.n, took, err)
+			if took := time.Since(began); c.givenUp == 0 && (err != nil || received != 3) || c.givenUp > 0 && (err == nil || took != c.givenUp) {
+				t.Errorf("%s: %d bytes after %v, %v", why, received, took, err)
 			}
 		})
 	}

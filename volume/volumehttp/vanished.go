@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/web/conditional"
 )
 
 // A file may be deleted, replaced or expire while it is being sent. That is no damage.
@@ -45,7 +46,7 @@ func (a *API) explain(x *exchange, id volume.FileID, sum uint32, err error) erro
 		switch tag, e := a.tagOf(ctx, id); {
 		case volume.IsAny(e, volume.ErrNotFound, volume.ErrNoVolume):
 			return errDeleted
-		case e == nil && tag != quotedTag(sum):
+		case e == nil && tag != conditional.QuotedETag(sum):
 			return errReplaced
 		}
 		select {
@@ -68,7 +69,7 @@ func (a *API) tagOf(ctx context.Context, id volume.FileID) (string, error) {
 	}
 	if n != nil {
 		defer n.Release()
-		return quotedTag(n.Checksum), nil
+		return conditional.QuotedETag(n.Checksum), nil
 	}
 	resp.Body.Close()
 	switch resp.StatusCode {

@@ -14,7 +14,7 @@ import (
 	"weedd/volume/web/upload"
 )
 
-// writeParams are the parameters of write that package wire does not know.
+// writeParams are the parameters of write that package upload does not know.
 var writeParams = []string{"create"}
 
 // write is POST and PUT. In addition to SeaweedFS's parameters it accepts
@@ -46,7 +46,7 @@ func (a *API) write(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	x.Put("Etag", `"`+conditional.ETag(res.Checksum)+`"`)
+	x.Put("Etag", conditional.QuotedETag(res.Checksum))
 	if up.MD5 != "" {
 		x.Put("Content-Md5", up.MD5)
 	}

@@ -15,3 +15,10 @@ func AppendETag(b []byte, sum uint32) []byte {
 	}
 	return b
 }
+
+// QuotedETag returns the entity tag for a checksum as headers have it.
+func QuotedETag(sum uint32) string { return `"` + ETag(sum) + `"` }
+
+// GzipSuffix ends the tag of the compressed form of a file. The two forms have different
+// bytes, and with the same tag a resumed download could mix them.
+const GzipSuffix = "-gzip"

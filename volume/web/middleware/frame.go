@@ -77,6 +77,12 @@ func (w *Writer) Write(b []byte) (int, error) {
 	return n, err
 }
 
+// BytesSent returns how much of the body has been written.
+func (w *Writer) BytesSent() int64 { return w.sent }
+
+// ClientGone reports whether the last write failed.
+func (w *Writer) ClientGone() bool { return w.broken }
+
 // Run calls handle to answer r. If that returns an error, refuse answers it. But if a part
 // of an answer was sent already, the connection is cut, so that the client does not take
 // half an answer for a whole one.

@@ -1,22 +1,20 @@
-package volumehttp
+package conditional
 
 import (
 	"net/http"
 	"strings"
 	"time"
-
-	"weedd/volume/web/conditional"
 )
 
-// validators are what conditional requests compare with.
-type validators struct {
-	tag      string    // quoted; always strong
-	modified time.Time // zero when not known
+// Validators are what conditional requests compare with.
+type Validators struct {
+	Tag      string    // quoted; always strong
+	Modified time.Time // zero when not known
 }
 
-// check evaluates the preconditions of a GET or HEAD in the order of RFC 9110, section
+// Check evaluates the preconditions of a GET or HEAD in the order of RFC 9110, section
 // 13.2.2. It returns 0 to go on, 304 or 412.
-func (v validators) check(h http.Header) int {
+func (v Validators) Check(h http.Header) int {
 	if fields := h["If-Match"]; fields != nil {
 		if !v.matches(fields, false) {
 			return http.StatusPreconditionFailed
@@ -28,20 +26,16 @@ func (v validators) check(h http.Header) int {
 		if v.matches(fields, true) {
 			return http.StatusNotModified
 		}
-	} else if since, ok := date(h, "If-Modified-Since"); ok && !v.modified.IsZero() && !v.after(since) {
+	} else if since, ok := date(h, "If-Modified-Since"); ok && !v.Modified.IsZero() && !v.after(since) {
 		return http.StatusNotModified
 	}
 	return 0
 }
 
-// packedTag ends the tag of the compressed form of a file. The two forms have different
-// bytes, and with the same tag a resumed download could mix them.
-const packedTag = "-gzip"
-
-// namesPlain reports whether the preconditions of a request name the tag of the plain form
+// NamesPlainTag reports whether the preconditions of a request name the tag of the plain form
 // of a compressed file, and not that of the compressed form. Clients have the plain tag
 // from the response to the upload.
-func namesPlain(h http.Header, sum uint32) bool {
+func NamesPlainTag(h http.Header, sum uint32) bool {
 	fields, weak := h["If-Match"], false
 	if fields == nil {
 		fields, weak = h["If-None-Match"], true
@@ -49,14 +43,14 @@ func namesPlain(h http.Header, sum uint32) bool {
 	if fields == nil {
 		return false
 	}
-	tag := conditional.ETag(sum)
-	plain, packed := validators{tag: `"` + tag + `"`}, validators{tag: `"` + tag + packedTag + `"`}
+	tag := ETag(sum)
+	plain, packed := Validators{Tag: `"` + tag + `"`}, Validators{Tag: `"` + tag + GzipSuffix + `"`}
 	return plain.matches(fields, weak) && !packed.matches(fields, weak)
 }
 
 // after reports whether the file changed after t. Both have whole seconds.
-func (v validators) after(t time.Time) bool {
-	return !v.modified.IsZero() && v.modified.After(t)
+func (v Validators) after(t time.Time) bool {
+	return !v.Modified.IsZero() && v.Modified.After(t)
 }
 
 // date reads a date; one that cannot be read counts as not sent.
@@ -71,7 +65,7 @@ func date(h http.Header, name string) (time.Time, bool) {
 
 // matches reports whether a list of tags has ours, or is "*". A weak tag matches
 // only if weak ones will do.
-func (v validators) matches(fields []string, weak bool) bool {
+func (v Validators) matches(fields []string, weak bool) bool {
 	for _, list := range fields {
 		for list = strings.TrimLeft(list, " \t,"); list != ""; list = strings.TrimLeft(list, " \t,") {
 			if list[0] == '*' {
@@ -81,7 +75,7 @@ func (v validators) matches(fields []string, weak bool) bool {
 			if tag == "" {
 				break // not a tag: nothing after it can be trusted
 			}
-			if tag == v.tag && (weak || !isWeak) {
+			if tag == v.Tag && (weak || !isWeak) {
 				return true
 			}
 			list = rest
@@ -103,9 +97,9 @@ func nextTag(list string) (tag, rest string, weak bool) {
 	return list[:end+2], list[end+2:], weak
 }
 
-// sameSince evaluates If-Range: whether a client that has a part of the file may be sent
+// AllowsRange evaluates If-Range: whether a client that has a part of the file may be sent
 // more of it. Only a strong tag, or the exact date, will do.
-func (v validators) sameSince(h http.Header) bool {
+func (v Validators) AllowsRange(h http.Header) bool {
 	fields := h["If-Range"]
 	if fields == nil {
 		return true
@@ -114,8 +108,8 @@ func (v validators) sameSince(h http.Header) bool {
 		return false
 	}
 	if tag, rest, weak := nextTag(fields[0]); tag != "" {
-		return tag == v.tag && rest == "" && !weak
+		return tag == v.Tag && rest == "" && !weak
 	}
 	t, err := http.ParseTime(fields[0])
-	return err == nil && !v.modified.IsZero() && v.modified.Equal(t)
+	return err == nil && !v.Modified.IsZero() && v.Modified.Equal(t)
 }
