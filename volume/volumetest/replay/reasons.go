@@ -10,22 +10,17 @@ import (
 )
 
 // ReadReasons returns the intended differences from SeaweedFS by id, for the given roles
-// ("master", "volume"). It reads them from the table in volume/DESIGN.md, so no test can
-// accept a difference that is not documented.
+// ("master", "volume"). It reads them from the tables in daemon/docs/DIFFERENCES.md, so no
+// test can accept a difference that is not documented.
 func ReadReasons(t *testing.T, roles ...string) map[string]string {
 	t.Helper()
-	const page = "volume/DESIGN.md"
+	const page = "daemon/docs/DIFFERENCES.md"
 	b, err := os.ReadFile(filepath.Join(root(), page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, after, ok := strings.Cut(string(b), "differs from SeaweedFS on purpose\n")
-	if !ok {
-		t.Fatalf("%s has no section on what differs from SeaweedFS on purpose", page)
-	}
-	section, _, _ := strings.Cut(after, "\n## ")
 	reasons, listed := map[string]string{}, map[[2]string]bool{}
-	for line := range strings.Lines(section) {
+	for line := range strings.Lines(string(b)) {
 		cells := strings.SplitN(strings.Trim(line, "|\n"), "|", 3)
 		if !strings.HasPrefix(line, "|") || len(cells) != 3 {
 			continue
@@ -41,6 +36,9 @@ func ReadReasons(t *testing.T, roles ...string) map[string]string {
 			}
 			listed[[2]string{id, role}], reasons[id] = true, strings.TrimSpace(cells[2])
 		}
+	}
+	if len(reasons) == 0 {
+		t.Fatalf("%s lists no differences for %v", page, roles)
 	}
 	return reasons
 }
