@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -22,11 +23,11 @@ import (
 // client can repeat the write.
 func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool) (res volume.PutResult, err error) {
 	n.Key, n.Cookie = id.Key, id.Cookie
-	if s.coded(id.Volume) != nil {
+	if s.foreignShards.find(id.Volume) != nil {
 		return res, fmt.Errorf("%w: volume %d is erasure-coded: its files can be read and deleted, but not written", volume.ErrReadOnly, id.Volume)
 	}
 	deleted := false
-	err = s.write(ctx, id.Volume, func(ctx context.Context, t target, after volume.Epoch) (err error) {
+	err = s.router.write(ctx, id.Volume, func(ctx context.Context, t target, after volume.Epoch) (err error) {
 		if t.local != nil {
 			res, err = s.put(ctx, t.local, n, createOnly, after)
 		} else {
@@ -43,33 +44,21 @@ func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, cr
 	return res, s.explain(id.Volume, err)
 }
 
-// explain replaces volume.ErrNoVolume by a clearer error if the volume is here, but only
-// read.
-func (s *Server) explain(id volume.ID, err error) error {
-	if !errors.Is(err, volume.ErrNoVolume) {
-		return err
-	}
-	if v, e := s.opts.Store.Volume(id); e == nil && foreign(v) {
-		return errForeign(id)
-	}
-	return err
-}
-
 // Get reads a file; the caller calls Release on it. *volume.ElsewhereError names the nodes
 // to ask if this one has no copy, or its copy cannot answer.
 func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	if err := s.ended(id.Volume); err != nil {
+	if err := s.volumes.checkNotDeleted(id.Volume); err != nil {
 		return nil, err
 	}
 	if reach := s.reach(id.Volume); reach.Unread {
-		return nil, s.elsewhere(ctx, id.Volume, reach.Fenced)
+		return nil, s.router.redirect(ctx, id.Volume, reach.Fenced)
 	}
-	r := s.copy(id.Volume)
+	r := s.volumes.copy(id.Volume)
 	if r == nil {
 		return s.getForeign(ctx, id, readDeleted)
 	}
 	if err := s.behind(ctx, r, id.Volume); err != nil {
-		if now := s.copy(id.Volume); now != r { // another copy on this node took its place
+		if now := s.volumes.copy(id.Volume); now != r { // another copy on this node took its place
 			return s.Get(ctx, id, readDeleted)
 		}
 		return nil, err
@@ -82,7 +71,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 		n, err = s.getHeld(ctx, r, id, readDeleted)
 	}
 	if s.corrupt(id, err) {
-		return nil, s.elsewhere(ctx, id.Volume, err)
+		return nil, s.router.redirect(ctx, id.Volume, err)
 	}
 	return n, err
 }
@@ -92,7 +81,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 // here: that is better than nothing.
 func (s *Server) behind(ctx context.Context, r *replica.Replica, id volume.ID) error {
 	if r.Standing() == replica.Unknown {
-		_, _ = s.target(ctx, id, true) // the copy learns the entry, if a master can be asked
+		_, _ = s.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
 	if s.awaitComparison(ctx, r, id); r.Standing() != replica.Behind {
 		return nil
@@ -101,7 +90,40 @@ func (s *Server) behind(ctx context.Context, r *replica.Replica, id volume.ID) e
 	if !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Node != s.opts.Node && s.opts.Peers.Alive(h.Node) }) {
 		return nil
 	}
-	return &volume.ElsewhereError{Volume: id, Nodes: s.others(e, nil), Behind: true}
+	return &volume.ElsewhereError{Volume: id, Nodes: s.router.otherHolders(e, nil), Behind: true}
+}
+
+// comparedWithin is how long after the start of the process readers wait for a copy to be
+// compared with the others.
+const comparedWithin = 5 * time.Second
+
+// awaitComparison holds a reader while the copy here may have been restored from a snapshot,
+// with files that were deleted since (rule R25). If no other copy can tell in time, the reader
+// is served: that is better than nothing.
+func (s *Server) awaitComparison(ctx context.Context, r *replica.Replica, id volume.ID) {
+	if r.Compared() || time.Since(s.began) > comparedWithin {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, s.began.Add(comparedWithin))
+	defer cancel()
+	for wait := holdFirst; s.mayLearnMore(r, id) && s.router.awaitRetry(ctx, id, &wait); {
+	}
+}
+
+// mayLearnMore reports whether another copy may be about to show that r is outdated. Before
+// the leader has spoken, the entry may be as old as the copy, and gossip may not know who is up.
+func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
+	if r.Compared() || s.volumes.copy(id) != r {
+		return false
+	}
+	select {
+	case <-s.told:
+		return r.Standing() != replica.Behind && slices.ContainsFunc(r.Entry().InSync, func(h volume.Holder) bool {
+			return h.Node != s.opts.Node && s.opts.Peers.Alive(h.Node)
+		})
+	default:
+		return s.router.patient.Err() == nil && r.Report().Spec.Placement.Copies() > 1
+	}
 }
 
 // corrupt reports whether err says that the bytes of a file fail their check. If so it
@@ -112,19 +134,19 @@ func (s *Server) corrupt(id volume.FileID, err error) bool {
 	}
 	s.metrics.corrupt.Inc()
 	s.log.Error("cannot read a file from this copy", "volume", id.Volume, "blob", id, "err", err)
-	s.mendLater(id.Volume, err)
+	s.scrubber.repairLater(id.Volume, err)
 	return true
 }
 
 // getHeld repeats a read that the local copy could not answer without a primary. If the
 // copy is in sync the read waits, else the reader is sent to other nodes.
 func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	ctx, cancel := s.deadline(ctx)
+	ctx, cancel := s.router.limitHold(ctx)
 	defer cancel()
 	for wait := holdFirst; ; {
 		// The outcome does not matter: what could not be learned is asked again.
-		_, _ = s.target(ctx, id.Volume, true)
-		if now := s.copy(id.Volume); now != nil { // another copy on this node may have taken its place
+		_, _ = s.router.findPrimary(ctx, id.Volume, true)
+		if now := s.volumes.copy(id.Volume); now != nil { // another copy on this node may have taken its place
 			r = now
 		}
 		n, err := r.Get(ctx, id.Key, id.Cookie, readDeleted)
@@ -134,12 +156,12 @@ func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.File
 		rep := r.Report()
 		h, inSync, _ := r.Entry().Holder(s.opts.Node)
 		if e := r.Entry(); e.Epoch != 0 && (!inSync || h.Copy != rep.Copy || rep.State == volume.CopyFailed) {
-			return nil, s.elsewhere(ctx, id.Volume, err)
+			return nil, s.router.redirect(ctx, id.Volume, err)
 		}
-		if err := tooFewShards(ctx, s, r.Entry()); err != nil {
+		if err := s.holders.checkEnoughShards(ctx, r.Entry()); err != nil {
 			return nil, err
 		}
-		if !s.pause(ctx, id.Volume, &wait) {
+		if !s.router.awaitRetry(ctx, id.Volume, &wait) {
 			return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id.Volume, err)
 		}
 	}
@@ -149,17 +171,22 @@ func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.File
 // files if there are any here, and otherwise names other nodes.
 func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	v, err := s.opts.Store.Volume(id.Volume)
-	if err == nil && !foreign(v) && s.oursSoon(ctx, id.Volume) {
+	if err == nil && !foreign(v) && s.adopter.awaitCopy(ctx, id.Volume) {
 		return s.Get(ctx, id, readDeleted)
 	}
 	if err != nil || !foreign(v) || s.isLeft(ctx, id.Volume) {
-		return nil, s.elsewhere(ctx, id.Volume, nil)
+		return nil, s.router.redirect(ctx, id.Volume, nil)
 	}
 	if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
 		return nil, err
 	}
 	if v.Coded() {
-		n, err := s.getCoded(ctx, v, id, readDeleted)
+		ctx, cancel := s.router.limitHold(ctx)
+		defer cancel()
+		n, err := s.foreignShards.get(ctx, v, id, readDeleted)
+		if errors.Is(err, errMoved) {
+			return s.Get(ctx, id, readDeleted)
+		}
 		s.corrupt(id, err)
 		return n, err
 	}
@@ -167,59 +194,13 @@ func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted b
 	if missed == nil || v.Disowned() && errors.Is(missed, volume.ErrNotFound) { // the other copies are like this one
 		return n, missed
 	}
-	if errors.Is(missed, volume.ErrClosed) && s.oursSoon(ctx, id.Volume) {
+	if errors.Is(missed, volume.ErrClosed) && s.adopter.awaitCopy(ctx, id.Volume) {
 		return s.Get(ctx, id, readDeleted)
 	}
 	s.corrupt(id, missed)
 	var there *volume.ElsewhereError
-	if err := s.elsewhere(ctx, id.Volume, missed); errors.As(err, &there) {
+	if err := s.router.redirect(ctx, id.Volume, missed); errors.As(err, &there) {
 		return nil, err
 	}
 	return nil, missed
-}
-
-// elsewhere returns an error that names the other nodes that hold a volume in sync, the
-// primary first. If there are none it returns cause.
-func (s *Server) elsewhere(ctx context.Context, id volume.ID, cause error) error {
-	known, err := s.located(ctx, id)
-	e := known.entry
-	if r := s.copy(id); r != nil {
-		if own := r.Entry(); own.Version > e.Version {
-			e = own
-		}
-	}
-	if e.Foreign() && (errors.Is(cause, volume.ErrNotFound) || errors.Is(cause, volume.ErrCookie)) {
-		return cause // no copy of a foreign volume knows better than another
-	}
-	if there := s.others(e, known.nodes); len(there) > 0 && !errors.Is(err, volume.ErrNoVolume) {
-		return &volume.ElsewhereError{Volume: id, Nodes: there}
-	}
-	switch {
-	case cause != nil:
-		return cause
-	case err != nil:
-		return err
-	}
-	return fmt.Errorf("%w: no other holder of volume %d is known", volume.ErrUnavailable, id)
-}
-
-// others returns the addresses of the other holders in sync, the primary first.
-func (s *Server) others(e volume.Entry, nodes []volume.Node) (there []volume.Node) {
-	for _, id := range e.Readers() {
-		if id == s.opts.Node {
-			continue
-		}
-		n, ok := s.opts.Peers.Node(id)
-		for i := 0; !ok && i < len(nodes); i++ {
-			n, ok = nodes[i], nodes[i].ID == id
-		}
-		switch {
-		case !ok:
-		case id == e.Primary:
-			there = append([]volume.Node{n}, there...)
-		default:
-			there = append(there, n)
-		}
-	}
-	return there
 }

@@ -9,6 +9,19 @@ import (
 	"weedd/volume/store"
 )
 
+// lostNamed is how many lost files a report names.
+const lostNamed = 50
+
+// badPlaces are the places of one copy with damage that could not be repaired. A place stays in
+// the list until it is repaired, or until a whole pass does not find it any more. Offsets
+// are only valid within one generation.
+type badPlaces struct {
+	copy       volume.CopyID
+	generation uint32
+	at         map[store.Place]badPlace
+	mended     int // places that were repaired
+}
+
 // badPlace is damage that could not be repaired.
 type badPlace struct {
 	retry bool          // it is a record or a shard, so a repair may succeed later
@@ -55,5 +68,15 @@ func (b badPlaces) report(rep volume.CopyReport, v *store.Volume) volume.CopyRep
 		names = append(names, id.String())
 	}
 	rep.BadFiles = strings.Join(names, " ")
+	return rep
+}
+
+// reportLost adds to the report of a copy the files that a rewrite has lost.
+func reportLost(rep volume.CopyReport, lost []volume.FileID) volume.CopyReport {
+	var names []string
+	for _, id := range lost[:min(len(lost), lostNamed)] {
+		names = append(names, id.String())
+	}
+	rep.Lost, rep.LostFiles = len(lost), strings.Join(names, " ")
 	return rep
 }

@@ -11,14 +11,10 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/replica"
-	"weedd/volume/store"
 )
 
-const (
-	deleteVolumes = 256     // volumes from which files are deleted in parallel
-	deleteFiles   = 100_000 // files that are deleted together
-	codedAtOnce   = 64      // files of one volume in shards that are deleted in parallel
-)
+// deleteVolumes is how many volumes have files deleted in parallel.
+const deleteVolumes = 256
 
 // Delete deletes a file, at the primary of its volume on whichever node, and returns the
 // size of the record's body. If a retry does not find the file, an earlier attempt has
@@ -51,7 +47,7 @@ func named(id volume.FileID, d volume.Deleted) (size int64, err error) {
 // outcomes in the order of ids, each as Delete would.
 func (s *Server) DeleteMany(ctx context.Context, ids []volume.FileID, rule volume.DeleteRule) []volume.Deleted {
 	out := make([]volume.Deleted, 0, len(ids))
-	for part := range slices.Chunk(ids, deleteFiles) {
+	for part := range slices.Chunk(ids, deleteBatch) {
 		out = append(out, s.deleteTogether(ctx, part, rule)...)
 	}
 	return out
@@ -76,6 +72,16 @@ func (s *Server) deleteTogether(ctx context.Context, ids []volume.FileID, rule v
 		})
 	}
 	_ = g.Wait() // each file has its own outcome
+	return out
+}
+
+// deleteInVolume deletes files of one volume, and returns the outcomes in their order.
+func (s *Server) deleteInVolume(ctx context.Context, d volume.Deletions) []volume.Deleted {
+	at, out := make([]int, len(d.Files)), make([]volume.Deleted, len(d.Files))
+	for i := range at {
+		at[i] = i
+	}
+	s.deleteFrom(ctx, &doomed{d, at, out})
 	return out
 }
 
@@ -121,8 +127,8 @@ func (d *doomed) refuse(err error) {
 
 // deleteFrom deletes files of one volume, wherever that is.
 func (s *Server) deleteFrom(ctx context.Context, d *doomed) {
-	if v := s.coded(d.Volume); v != nil {
-		res, err := s.deleteManyCoded(ctx, v, d.Deletions)
+	if v := s.foreignShards.find(d.Volume); v != nil {
+		res, err := s.foreignShards.deleteMany(ctx, v, d.Deletions)
 		if err != nil && !errors.Is(err, errMoved) {
 			d.refuse(err)
 			return
@@ -142,7 +148,7 @@ func (s *Server) deleteFrom(ctx context.Context, d *doomed) {
 		d.refuse(err)
 		return
 	}
-	d.refuse(s.explain(d.Volume, s.write(ctx, d.Volume, func(ctx context.Context, t target, after volume.Epoch) error {
+	d.refuse(s.explain(d.Volume, s.router.write(ctx, d.Volume, func(ctx context.Context, t target, after volume.Epoch) error {
 		d.After = after
 		if t.local != nil {
 			res, err := s.deleteIn(ctx, t.local, d.Deletions)
@@ -156,10 +162,10 @@ func (s *Server) deleteFrom(ctx context.Context, d *doomed) {
 // DeleteManyHere deletes files if a copy on this node leads, or if shards of their volume
 // are here.
 func (s *Server) DeleteManyHere(ctx context.Context, d volume.Deletions) ([]volume.Deleted, error) {
-	if v := s.coded(d.Volume); v != nil {
-		return s.deleteManyCoded(ctx, v, d)
+	if v := s.foreignShards.find(d.Volume); v != nil {
+		return s.foreignShards.deleteMany(ctx, v, d)
 	}
-	r, err := s.here(d.Volume)
+	r, err := s.volumes.requireCopy(d.Volume)
 	if err != nil {
 		return nil, err
 	}
@@ -184,83 +190,19 @@ func (s *Server) deleteIn(ctx context.Context, r *replica.Replica, d volume.Dele
 	return res, replaceable(r, err)
 }
 
-// deleteManyCoded deletes files of a volume in shards. With volume.DeleteAny, which
-// ignores cookies, each holder gets one question and one deletion for all files together.
-func (s *Server) deleteManyCoded(ctx context.Context, v *store.Volume, d volume.Deletions) ([]volume.Deleted, error) {
-	out := make([]volume.Deleted, len(d.Files))
-	if d.Rule == volume.DeleteAny {
-		return out, s.deleteAnyCoded(ctx, v, d.Files, out)
-	}
-	var g errgroup.Group
-	g.SetLimit(codedAtOnce)
-	for i, f := range d.Files {
-		g.Go(func() error {
-			out[i].Size, out[i].Err = s.deleteCoded(ctx, v, f, d.Rule)
-			return nil
-		})
-	}
-	_ = g.Wait() // each file has its own outcome
-	return out, nil
-}
-
-// deleteAnyCoded goes by the index on this node. That may lack deletions that other nodes
-// know of; then those files are deleted again.
-func (s *Server) deleteAnyCoded(ctx context.Context, v *store.Volume, files []volume.Deletion, out []volume.Deleted) error {
-	keys := make([]volume.Key, 0, len(files))
-	for i, f := range files {
-		out[i].Size, out[i].Err = v.CodedOwns(ctx, nil, f, volume.DeleteAny)
-		if errors.Is(out[i].Err, volume.ErrReadOnly) {
-			return out[i].Err
-		}
-		keys = append(keys, f.Key) // a file that is deleted here may not be elsewhere
-	}
-	ctx, cancel := s.deadline(ctx)
-	defer cancel()
-	began := false
-	for wait := holdFirst; ; {
-		if s.movedOn(ctx, v) {
-			if began {
-				return fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, v.ID(), errMoved)
-			}
-			return errMoved
-		}
-		r, err := s.findShards(ctx, v, 0, true)
-		if errors.Is(err, volume.ErrNoVolume) {
-			err = s.whyNoShards(v)
-		}
-		if err == nil {
-			r.keys = keys
-			for i := range r.nodes {
-				r.nodes[i].knows = false
-			}
-			err = s.settle(ctx, r)
-		}
-		began = began || errors.Is(err, volume.ErrOutcomeUnknown)
-		if !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrOutcomeUnknown) {
-			return err
-		}
-		if !s.pause(ctx, v.ID(), &wait) {
-			if began {
-				err = fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, v.ID(), err)
-			}
-			return err
-		}
-	}
-}
-
 // deleteAtHolder forwards deletions to a node with shards of their volume. It reports
 // false if no node has any now; then d lists the files that are left.
 func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err error) {
-	if s.copy(d.Volume) != nil {
+	if s.volumes.copy(d.Volume) != nil {
 		return false, nil
 	}
-	known, err := s.located(ctx, d.Volume)
+	known, err := s.router.awaitLocation(ctx, d.Volume)
 	if err != nil || !known.entry.Foreign() && !known.entry.Adopting() {
 		return false, nil // the search for a primary returns the same error
 	}
 	var last, unknown error
 	adopted := known.entry.Adopting()
-	for _, n := range s.others(known.entry, known.nodes) {
+	for _, n := range s.router.otherHolders(known.entry, known.nodes) {
 		res, err := s.opts.Remote.DeleteMany(ctx, n, d.Deletions)
 		err = d.settle(res, err, unknown != nil)
 		switch {

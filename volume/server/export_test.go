@@ -7,14 +7,14 @@ import (
 )
 
 // Drop carries out one order to delete, as the loop does.
-func (s *Server) Drop(ctx context.Context, d volume.Drop) error { return s.drop(ctx, d) }
+func (s *Server) Drop(ctx context.Context, d volume.Drop) error { return s.dropper.drop(ctx, d) }
 
 // Lost returns the report on a copy that an entry names and that is not here.
 func (s *Server) Lost(id volume.ID) (volume.CopyReport, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r, ok := s.lost[id]
-	return r, ok
+	if r := s.volumes.state(id).lost; r != nil {
+		return *r, true
+	}
+	return volume.CopyReport{}, false
 }
 
 // Obey takes orders, as from the leader.

@@ -19,7 +19,7 @@ import (
 // volume.ErrNoVolume without a copy, and volume.ErrUnavailable if it may lack acknowledged
 // writes.
 func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) {
-	if err := s.ended(id); err != nil {
+	if err := s.volumes.checkNotDeleted(id); err != nil {
 		return nil, err
 	}
 	v, err := s.opts.Store.Volume(id)
@@ -29,8 +29,8 @@ func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) 
 	if reach := v.Reach(); reach.Unread {
 		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, reach.Fenced)
 	}
-	r := s.copy(id)
-	if r == nil && !foreign(v) && s.oursSoon(ctx, id) {
+	r := s.volumes.copy(id)
+	if r == nil && !foreign(v) && s.adopter.awaitCopy(ctx, id) {
 		return s.Held(ctx, id)
 	}
 	switch {
@@ -40,7 +40,7 @@ func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) 
 		return v, nil
 	}
 	if r.Standing() == replica.Unknown {
-		_, _ = s.target(ctx, id, true) // the copy learns the entry, if a master can be asked
+		_, _ = s.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
 	if r.Standing() == replica.Behind {
 		return nil, fmt.Errorf("%w: volume %d: the copy on this node is catching up", volume.ErrUnavailable, id)
@@ -55,17 +55,17 @@ func (s *Server) Settled(ctx context.Context, id volume.ID) (*store.Volume, erro
 	if err != nil {
 		return nil, err
 	}
-	r := s.copy(id)
+	r := s.volumes.copy(id)
 	if r == nil {
 		return v, nil
 	}
 	if err = r.CatchUp(ctx); err == nil {
 		return v, nil
 	}
-	ctx, cancel := s.deadline(ctx)
+	ctx, cancel := s.router.limitHold(ctx)
 	defer cancel()
-	for wait := holdFirst; again(err) && s.pause(ctx, id, &wait); {
-		_, _ = s.target(ctx, id, true) // the outcome does not matter: what could not be learned is asked again
+	for wait := holdFirst; again(err) && s.router.awaitRetry(ctx, id, &wait); {
+		_, _ = s.router.findPrimary(ctx, id, true) // the outcome does not matter: what could not be learned is asked again
 		if v, err = s.Held(ctx, id); err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 	case !ok || row.Deleted():
 		err = volume.ErrNotFound
 	case v.Coded():
-		n, err = s.newestCoded(ctx, v, key)
+		n, err = s.foreignShards.newest(ctx, v, key)
 	default:
 		n, err = v.ReadWithoutData(row)
 	}
@@ -105,25 +105,6 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 	}
 	s.corrupt(volume.FileID{Volume: id, Key: key}, err)
 	return n, row, err
-}
-
-// newestCoded reads a file of a volume in shards. It waits while too few shards can be
-// reached.
-func (s *Server) newestCoded(ctx context.Context, v *store.Volume, key volume.Key) (*needle.Needle, error) {
-	ctx, cancel := s.deadline(ctx)
-	defer cancel()
-	for wait := holdFirst; ; {
-		r, err := s.findShards(ctx, v, key, false)
-		switch {
-		case errors.Is(err, volume.ErrUnavailable) && s.pause(ctx, v.ID(), &wait):
-			continue
-		case err != nil:
-			return nil, err
-		case r.deleted():
-			return nil, volume.ErrNotFound
-		}
-		return v.ReadFar(ctx, r, key)
-	}
 }
 
 // Paced waits until a backup may read n more bytes. Backups and copies that catch up share
@@ -138,5 +119,5 @@ func (s *Server) Suspect(id volume.ID, err error) {
 	}
 	s.metrics.corrupt.Inc()
 	s.log.Error("cannot read all of the volume's files from this copy", "volume", id, "err", err)
-	s.mendLater(id, err)
+	s.scrubber.repairLater(id, err)
 }

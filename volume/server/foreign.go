@@ -8,33 +8,66 @@ import (
 	"weedd/volume/store"
 )
 
+// foreignReason says why a foreign volume is read-only.
+const foreignReason = "created or changed by a program other than weedd: served for reads only"
+
+// changedReason is reported for a copy in sync whose .dat another program has changed.
+// After a time under SeaweedFS, which compacts volumes, every copy may be like that.
+const changedReason = "another program has written to its files; they are served for reads only"
+
+func foreign(v *store.Volume) bool { return v.Foreign() || v.CopyID() == 0 }
+
 // errForeign refuses to change a volume that is only read.
 func errForeign(id volume.ID) error {
 	return fmt.Errorf("%w: volume %d was %s", volume.ErrReadOnly, id, foreignReason)
 }
 
-// NoForeign reports whether all volumes on this node are known to belong to the cluster.
-// Then nobody has to ask this node for volumes that the masters do not know.
-func (s *Server) NoForeign() bool {
-	return !slices.ContainsFunc(s.opts.Store.Disks(), func(d volume.DiskReport) bool { return d.Missing }) &&
-		!slices.ContainsFunc(s.foreignVolumes(), func(v *store.Volume) bool { return !s.isTaken(v.ID()) })
+// readOnlyReason is foreignReason with what is special about v.
+func readOnlyReason(v *store.Volume) string {
+	if v.Coded() {
+		s, also := v.Shards(), " and deletions"
+		if v.Marked() {
+			also = ", because it is marked read-only in SeaweedFS"
+		}
+		return fmt.Sprintf("erasure-coded by SeaweedFS: served for reads only%s; shards %v of %d are here", also, volume.ShardNames(s.Here), s.Data+s.Parity)
+	}
+	if fixed := v.Fixed(); fixed != "" {
+		return foreignReason + "; " + fixed
+	}
+	if v.Marked() {
+		return foreignReason + "; it is marked read-only in SeaweedFS"
+	}
+	return foreignReason
 }
 
-// unmark removes SeaweedFS's read-only mark from foreign volumes, so that they can be
-// adopted.
-func (s *Server) unmark(ids []volume.ID) {
-	for _, id := range ids {
-		v, err := s.opts.Store.Volume(id)
-		if err != nil || !foreign(v) || !v.Marked() {
-			continue
-		}
-		s.background(func() {
-			if err := v.Unmark(); err != nil {
-				s.log.Warn("cannot remove the read-only mark of a volume", "volume", id, "err", err)
-				return
-			}
-			s.log.Info("removed the read-only mark of a volume", "volume", id)
-			s.touch(id)
-		})
+// foreignReport describes a volume that is only read. It has no copy id.
+func foreignReport(v *store.Volume) volume.CopyReport {
+	stats := v.Stats()
+	return volume.CopyReport{
+		Volume: v.ID(), Spec: v.Spec(), State: volume.CopyHealthy, Reason: readOnlyReason(v), Committed: stats.Size,
+		Version:  int(v.Version()),
+		ReadOnly: true, Adoptable: v.Adoptable() == nil, Marked: v.Marked() && (v.Fixed() == "" || v.Coded()) && !v.Disowned(), Changed: v.Disowned(), Dir: v.Dir(), Shards: v.Shards(),
+	}.With(stats)
+}
+
+// foreignVolumes lists the volumes that have no files of ours.
+func (ev *env) foreignVolumes() []*store.Volume {
+	return slices.DeleteFunc(slices.Clone(ev.opts.Store.Volumes()), func(v *store.Volume) bool { return !foreign(v) })
+}
+
+// foreignCopy finds the foreign copy with this print.
+func (ev *env) foreignCopy(id volume.ID, print uint64) (*store.Volume, error) {
+	v, err := ev.opts.Store.Volume(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case !foreign(v) || foreignReport(v).Print() != print:
+		return nil, fmt.Errorf("%w: volume %d on this node is not the requested foreign copy", volume.ErrStale, id)
 	}
+	return v, nil
+}
+
+// adoptedFrom reports whether the volume of e was adopted from the foreign copy v.
+func (ev *env) adoptedFrom(e volume.Entry, v *store.Volume) bool {
+	return v != nil && foreign(v) && e.From(ev.opts.Node, foreignReport(v))
 }

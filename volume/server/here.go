@@ -17,16 +17,6 @@ import (
 // The methods in this file answer other nodes. None forwards a request, as it was
 // forwarded once already. (Volumes in shards involve several nodes.)
 
-func (s *Server) here(id volume.ID) (*replica.Replica, error) {
-	if err := s.ended(id); err != nil {
-		return nil, err
-	}
-	if r := s.copy(id); r != nil {
-		return r, nil
-	}
-	return nil, fmt.Errorf("%w: volume %d is not on this node", volume.ErrNoVolume, id)
-}
-
 // Follow serves the follower's side of a stream that a primary opened, until it
 // ends.
 func (s *Server) Follow(ctx context.Context, id volume.ID, link replica.Link) error {
@@ -34,12 +24,12 @@ func (s *Server) Follow(ctx context.Context, id volume.ID, link replica.Link) er
 	if err != nil {
 		return err
 	}
-	r := s.successor(id)
+	r := s.volumes.successor(id)
 	if r == nil || r.Self() != hello.To {
 		if next, moves := hello.Entry.Successor(s.opts.Node); moves && next == hello.To { // the one served has a stream of its own
 			return fmt.Errorf("%w: copy %s of volume %d is not on this node yet", volume.ErrUnavailable, next.Copy, id)
 		}
-		if r, err = s.here(id); err != nil {
+		if r, err = s.volumes.requireCopy(id); err != nil {
 			return err
 		}
 	}
@@ -48,7 +38,7 @@ func (s *Server) Follow(ctx context.Context, id volume.ID, link replica.Link) er
 
 // PutHere stores n if a copy on this node leads.
 func (s *Server) PutHere(ctx context.Context, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
-	r, err := s.here(id.Volume)
+	r, err := s.volumes.requireCopy(id.Volume)
 	if err != nil {
 		return volume.PutResult{}, err
 	}
@@ -58,7 +48,7 @@ func (s *Server) PutHere(ctx context.Context, id volume.FileID, n *needle.Needle
 // HasHere returns nil if the copy on this node has a file, and volume.ErrNotFound if it
 // is certain that there is none.
 func (s *Server) HasHere(ctx context.Context, id volume.FileID) error {
-	r, err := s.here(id.Volume)
+	r, err := s.volumes.requireCopy(id.Volume)
 	if err != nil {
 		return err
 	}
@@ -77,7 +67,7 @@ func (s *Server) put(ctx context.Context, r *replica.Replica, n *needle.Needle, 
 	}
 	res, err := r.Put(ctx, n, createOnly, after)
 	if err == nil {
-		err = s.ended(id) // the file is deleted with its volume: the write did not do what was asked for
+		err = s.volumes.checkNotDeleted(id) // the file is deleted with its volume: the write did not do what was asked for
 	}
 	return res, replaceable(r, err)
 }
@@ -116,7 +106,7 @@ func orReplaced(e volume.Entry, here volume.CopyReport, err error) error {
 // ConfirmHere returns the committed length if a copy on this node leads in epoch. It makes
 // sure first that the copy still does.
 func (s *Server) ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error) {
-	r, err := s.here(id)
+	r, err := s.volumes.requireCopy(id)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", volume.ErrUnavailable, err)
 	}
@@ -125,7 +115,7 @@ func (s *Server) ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epo
 
 // AdvancedHere returns when the requests that wait at the copy on this node last made progress.
 func (s *Server) AdvancedHere(id volume.ID) time.Time {
-	if r := s.copy(id); r != nil {
+	if r := s.volumes.copy(id); r != nil {
 		return r.Advanced()
 	}
 	return time.Time{}
@@ -134,7 +124,7 @@ func (s *Server) AdvancedHere(id volume.ID) time.Time {
 // VerifyHere says how far a copy on this node has got, with the checksum of its bytes
 // below at, or of all committed ones if they are fewer.
 func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (Verification, error) {
-	r, err := s.here(id)
+	r, err := s.volumes.requireCopy(id)
 	if err != nil {
 		return Verification{}, err
 	}
@@ -153,4 +143,88 @@ func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyI
 		return Verification{}, fmt.Errorf("verify volume %d: %w", id, err)
 	}
 	return out, nil
+}
+
+// FetchHere reads one committed record of the copy p.Copy on this node, to repair a
+// damaged copy on another one. It returns the record only if its own checksum and that of
+// the MiB around it are right; volume.ErrCorrupt means that it is damaged here, too.
+func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
+	r, err := s.volumes.requireCopy(id)
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.opts.Store.Volume(id)
+	if err != nil {
+		return nil, fmt.Errorf("fetch from volume %d: %w", id, err)
+	}
+	is := func() error {
+		if rep := r.Report(); rep.Copy != p.Copy || rep.Generation != p.Generation || rep.State != volume.CopyHealthy || p.Offset+p.Length > rep.Committed {
+			return fmt.Errorf("%w: volume %d: copy %s on this node is %s and has generation %d with %d committed bytes", volume.ErrStale, id, rep.Copy, rep.State, rep.Generation, rep.Committed)
+		}
+		return nil
+	}
+	if err := is(); err != nil {
+		return nil, err
+	}
+	b, err := v.Record(p.Generation, p.Offset, p.Length)
+	if err != nil {
+		return nil, fmt.Errorf("fetch from volume %d: %w", id, err)
+	}
+	return b, nil
+}
+
+// PartHere answers another holder, only from what is on this node.
+func (s *Server) PartHere(ask PartAsk) (a PartAnswer, err error) {
+	r, err := s.volumes.requireCopy(ask.Volume)
+	if err != nil {
+		return a, err
+	}
+	v, err := s.opts.Store.Volume(ask.Volume)
+	if err != nil {
+		return a, err
+	}
+	st, epochs := v.Coding(), v.Epochs()
+	if len(epochs) == 0 || !ask.Fits(epochs[len(epochs)-1].Generation, st) {
+		return a, fmt.Errorf("%w: volume %d has no such shards on this node", volume.ErrStale, ask.Volume)
+	}
+	switch ask.What {
+	case PartState:
+		e := r.Entry()
+		rep, _ := s.reporter.report(ask.Volume) // this includes the state of its disk
+		h, inSync, _ := e.Holder(s.opts.Node)
+		a = PartAnswer{Copy: rep.Copy, Version: e.Version, Epoch: rep.Epoch, Shards: st.Here,
+			InSync: inSync && h.Copy == rep.Copy && rep.State == volume.CopyHealthy}
+	case PartShard:
+		a.Bytes = make([]byte, ask.Length)
+		if err = v.ShardAt(a.Bytes, ask.Shard, ask.At, ask.Check); err != nil {
+			err = shardRefused(err)
+		}
+	case PartSeed:
+		var seed store.Seed
+		seed, err = v.Seed()
+		a.Seed = &seed
+	case PartRows:
+		a.Bytes = make([]byte, ask.Length)
+		var n int
+		n, err = v.SeedRows(a.Bytes, ask.At)
+		a.Bytes = a.Bytes[:n]
+	default:
+		err = fmt.Errorf("%w: this node does not support the request kind %q", volume.ErrBadRequest, ask.What)
+	}
+	if err != nil {
+		return PartAnswer{}, fmt.Errorf("%s of volume %d: %w", ask.What, ask.Volume, err)
+	}
+	return a, nil
+}
+
+// shardRefused returns the error for a shard that cannot be read. It is never
+// volume.ErrUnavailable, because other shards can still be had from this node.
+func shardRefused(err error) error {
+	switch {
+	case errors.Is(err, volume.ErrCorrupt):
+		return fmt.Errorf("%w: %v", volume.ErrCorrupt, err)
+	case errors.Is(err, volume.ErrUnavailable):
+		return fmt.Errorf("%w: %v", volume.ErrStale, err)
+	}
+	return err
 }

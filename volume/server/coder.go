@@ -1,0 +1,372 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+// coder takes the steps that bring the shards of each copy in line with its entry.
+type coder struct {
+	*env
+	volumes  servedCopies
+	scrubber damageTracker
+	// requestShards sends a request to another holder. deleteFiles deletes at the primary.
+	requestShards func(context.Context, volume.Holder, PartAsk) (PartAnswer, error)
+	deleteFiles   func(context.Context, volume.Deletions) []volume.Deleted
+
+	light, heavy signal        // there may be something to do
+	token        chan struct{} // held while a whole beginning is read or written
+
+	mu       sync.Mutex
+	jobs     map[volume.ID]codingJob
+	shedding volume.ID // the volume whose beginning is being released; 0 for none
+}
+
+// damageTracker is what the coder needs of the scrubber.
+type damageTracker interface {
+	repairLater(id volume.ID, err error)
+	hasBadShard(rep volume.CopyReport) bool
+}
+
+// codingJob is the progress of the steps that one entry calls for.
+type codingJob struct {
+	version uint64 // of the entry
+	step    CodingStep
+	runs    bool
+	done    int64 // bytes that were read or written
+	tries   int
+	again   time.Time // not before
+	err     error
+}
+
+// wake has all copies checked for work. It only sends signals, so it may be called with a
+// copy's lock held.
+func (cd *coder) wake() {
+	cd.light.notify()
+	cd.heavy.notify()
+}
+
+// beginStep records that a step starts. If it is too early for that, it returns how long to
+// wait.
+func (cd *coder) beginStep(e volume.Entry, step CodingStep) time.Duration {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	j := cd.jobs[e.Volume]
+	if j.version != e.Version {
+		j = codingJob{version: e.Version}
+	}
+	if wait := time.Until(j.again); wait > 0 {
+		return wait
+	}
+	j.step, j.runs, j.done = step, true, 0
+	cd.jobs[e.Volume] = j
+	return 0
+}
+
+// endStep records the outcome of a step, and returns how long to wait before the next one.
+func (cd *coder) endStep(id volume.ID, err error) (wait time.Duration) {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	j := cd.jobs[id]
+	j.runs, j.err = false, err
+	j.tries++
+	if err != nil || j.tries > codingSteps {
+		wait = codingPauseAfter(err, j.tries)
+	}
+	j.again = time.Now().Add(wait)
+	cd.jobs[id] = j
+	return wait
+}
+
+// markIdle notes that there is nothing to do.
+func (cd *coder) markIdle(id volume.ID) {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	if j, ok := cd.jobs[id]; ok {
+		j.step, j.err = CodingRests, nil
+		cd.jobs[id] = j
+	}
+}
+
+// forget removes a volume that is not here any more.
+func (cd *coder) forget(id volume.ID) {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	delete(cd.jobs, id)
+}
+
+// addProgress notes bytes that were read or written.
+func (cd *coder) addProgress(id volume.ID, n int) {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	j := cd.jobs[id]
+	j.done += int64(n)
+	cd.jobs[id] = j
+}
+
+// setShedding records which volume's beginning is being given up; 0 for none.
+func (cd *coder) setShedding(id volume.ID) {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	cd.shedding = id
+}
+
+// job returns the state of the work on a volume, and whether its beginning is being given
+// up.
+func (cd *coder) job(id volume.ID) (j codingJob, sheds bool) {
+	cd.mu.Lock()
+	defer cd.mu.Unlock()
+	return cd.jobs[id], cd.shedding == id
+}
+
+// run takes light steps, or heavy ones, one at a time.
+func (cd *coder) run(ctx context.Context, heavy bool) {
+	level := cd.light
+	if heavy {
+		level = cd.heavy
+	}
+	again := time.NewTimer(codingFirst)
+	defer again.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-level:
+			again.Reset(codingPause) // often several copies change together
+			select {
+			case <-ctx.Done():
+				return
+			case <-again.C:
+			}
+		case <-again.C:
+		}
+		next := codingMost
+		for _, r := range cd.volumes.copies() {
+			if wait := cd.advance(ctx, r, heavy); wait > 0 {
+				next = min(next, wait)
+			}
+		}
+		again.Reset(next)
+	}
+}
+
+// advance takes the next step of one copy if it is due, and light or heavy as asked
+// for. It returns how long to wait before the next look, 0 if there is no reason for one.
+func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) time.Duration {
+	e := r.Entry()
+	v, step, err := cd.nextStep(e)
+	if err != nil || ctx.Err() != nil {
+		return 0
+	}
+	if !heavy {
+		if err := v.FindLost(); err != nil {
+			cd.log.Debug("cannot check the volume for lost files yet", "volume", e.Volume, "err", err)
+		}
+		if wait := cd.applyForeignDeletions(ctx, v, e); wait > 0 {
+			return wait
+		}
+	}
+	switch {
+	case step == CodingRests:
+		cd.markIdle(e.Volume)
+		if c := e.Coding; c != nil && heavy && v.Committed() < c.End {
+			return codingFirst // the copy soon learns that more is committed
+		}
+		return 0
+	case step.heavy() != heavy:
+		return 0
+	}
+	if wait := cd.beginStep(e, step); wait > 0 {
+		return wait
+	}
+	cd.volumes.markChanged(e.Volume)
+	err = cd.runStep(ctx, r, v, e, step)
+	if ctx.Err() != nil {
+		return 0
+	}
+	wait := cd.endStep(e.Volume, err)
+	cd.metrics.coded(step, err)
+	switch {
+	case err == nil:
+		cd.log.Info("erasure coding step finished", "volume", e.Volume, "what", codingWords[step])
+		cd.wake() // there may be a next step
+	case waits(err):
+		cd.log.Debug("erasure coding step is waiting", "volume", e.Volume, "what", codingWords[step], "err", err)
+	case errors.Is(err, context.Canceled), errors.Is(err, volume.ErrClosed): // the store has ended the step, as when the copy is dropped
+		cd.log.Info("erasure coding step is no longer needed", "volume", e.Volume, "what", codingWords[step])
+	default:
+		cd.log.Warn("erasure coding step failed", "volume", e.Volume, "what", codingWords[step], "err", err)
+		cd.scrubber.repairLater(e.Volume, err) // it may be damage
+	}
+	cd.volumes.markChanged(e.Volume)
+	return wait
+}
+
+// nextStep is NextCoding for the copy on this node. Until a leader has sent full orders
+// there is nothing to do: the known entry may be older than what the copy has done
+// already.
+func (cd *coder) nextStep(e volume.Entry) (v *store.Volume, step CodingStep, err error) {
+	if v, err = cd.opts.Store.Volume(e.Volume); err != nil {
+		return nil, CodingRests, err
+	}
+	select {
+	case <-cd.told:
+	default:
+		return v, CodingRests, nil
+	}
+	step, err = NextCoding(e, volume.Holder{Node: cd.opts.Node, Copy: v.CopyID()}, v.Committed(), v.Coding())
+	return v, step, err
+}
+
+func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volume, e volume.Entry, step CodingStep) error {
+	wanted := func() error {
+		if _, now, err := cd.nextStep(r.Entry()); err != nil || now != step || cd.volumes.copy(e.Volume) != r {
+			return errOvertaken
+		}
+		return nil
+	}
+	pace := func(n int) error {
+		if err := wanted(); err != nil {
+			return err
+		}
+		cd.addProgress(e.Volume, n)
+		cd.pace.Wait(ctx, int64(n))
+		return ctx.Err()
+	}
+	if step.heavy() {
+		select {
+		case cd.token <- struct{}{}:
+			defer func() { <-cd.token }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	switch step {
+	case CodingMakes:
+		return v.Code(ctx, *e.Coding, e.Coding.Shards(v.CopyID()), pace)
+	case CodingRestores:
+		return v.Restore(ctx, pace)
+	case CodingSheds:
+		return cd.shed(ctx, r, v)
+	}
+	if err := wanted(); err != nil {
+		return err
+	}
+	return v.Uncode()
+}
+
+// shed gives up the beginning of a copy's .dat, once every holder has confirmed, at this
+// moment, that it has its shards (rule R19).
+func (cd *coder) shed(ctx context.Context, r *replica.Replica, v *store.Volume) error {
+	id := r.Entry().Volume
+	newest, _, err := cd.opts.Master.Locate(ctx, id, 0)
+	if err != nil {
+		return fmt.Errorf("%w: get the volume's entry: %w", volume.ErrUnavailable, err)
+	}
+	r.Learn(newest)
+	e, self := r.Entry(), volume.Holder{Node: cd.opts.Node, Copy: v.CopyID()}
+	if e.Coding == nil {
+		return errOvertaken
+	}
+	answers := map[volume.Holder]PartAnswer{self: {Copy: self.Copy, Version: e.Version, Epoch: e.Epoch, InSync: true, Shards: v.Coding().Here}}
+	for _, h := range e.InSync {
+		if h == self {
+			continue
+		}
+		if !cd.opts.Peers.Alive(h.Node) {
+			return fmt.Errorf("%w: node %s is down and may have lost its shards", volume.ErrUnavailable, h.Node)
+		}
+		if answers[h], err = cd.requestShards(ctx, h, AskOf(e, PartState)); err != nil {
+			return fmt.Errorf("%w: node %s did not confirm that it has its shards: %w", volume.ErrUnavailable, h.Node, err)
+		}
+	}
+	if err := MayShed(e, self, answers); err != nil {
+		return err
+	}
+	cd.setShedding(id) // from here on no report says that the beginning stays; see codingReport
+	defer cd.setShedding(0)
+	if r.Entry().Version != e.Version {
+		return errOvertaken
+	}
+	return v.Shed()
+}
+
+// deleteBatch is how many files are deleted together.
+const deleteBatch = 100_000
+
+// applyForeignDeletions writes deletions to the volume's log that SeaweedFS has made in the shards
+// while it had the disk. It returns how long to wait before a retry, 0 if nothing is left
+// to do.
+func (cd *coder) applyForeignDeletions(ctx context.Context, v *store.Volume, e volume.Entry) time.Duration {
+	keys := v.DeletedByOthers()
+	if _, named := e.Names(volume.Holder{Node: cd.opts.Node, Copy: v.CopyID()}); len(keys) == 0 || !named || e.Coding == nil {
+		return 0
+	}
+	wait := time.Duration(0)
+	for part := range slices.Chunk(keys, deleteBatch) {
+		d := volume.Deletions{Volume: e.Volume, Rule: volume.DeleteCoded}
+		for _, key := range part {
+			d.Files = append(d.Files, volume.Deletion{Key: key})
+		}
+		ctx, cancel := context.WithTimeout(ctx, holderLimit)
+		outcomes := cd.deleteFiles(ctx, d)
+		cancel()
+		for _, f := range outcomes {
+			if f.Err != nil && wait == 0 && !errors.Is(f.Err, volume.ErrNotFound) {
+				cd.log.Warn("cannot apply the deletions that SeaweedFS made in the shards yet", "volume", e.Volume, "err", f.Err)
+				wait = codingWaits
+			}
+		}
+	}
+	return wait
+}
+
+// withShards adds to the report of a copy how its beginning is kept. It reads the entry
+// first, and then whether the beginning is being given up. shed does it the other way
+// round: it first notes that it gives the beginning up, then checks the entry. So if a
+// report says by a newer entry that the beginning stays, shed sees that entry and stops.
+func (cd *coder) withShards(r *replica.Replica, rep volume.CopyReport) volume.CopyReport {
+	e := r.Entry()
+	j, sheds := cd.job(rep.Volume)
+	v, err := cd.opts.Store.Volume(rep.Volume)
+	if err != nil {
+		return rep
+	}
+	rep = reportLost(rep, v.Lost())
+	st := v.Coding()
+	if e.Coding == nil && st.End == 0 {
+		return rep
+	}
+	rep = ReportCoding(rep, e, st, sheds)
+	rep.Stalled = j.version == e.Version && j.err != nil && j.step.heavy()
+	rep.Spoiled = rep.Stalled && spoiled(j.err) || cd.scrubber.hasBadShard(rep)
+	if e.Coding == nil && st.Whole { // after a recovery or a restore, only this tells that the shards are not needed (rule R24)
+		rep.Whole = 1
+	}
+	if e.Version == 0 { // the copy has not got its entry yet
+		return rep
+	}
+	_, _, wrong := cd.nextStep(e)
+	switch {
+	case rep.State == volume.CopyFailed:
+	case wrong != nil:
+		rep.State, rep.Reason = volume.CopyFailed, wrong.Error()
+	case j.version != e.Version:
+	case j.runs && j.step.heavy():
+		rep.Reason = fmt.Sprintf("%s, %d %%", codingWords[j.step], min(j.done*100/max(e.Coding.End, 1), 100))
+	case j.err != nil:
+		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[j.step], j.err)
+		if j.step.heavy() && !waits(j.err) {
+			rep.CodingErr = j.err.Error()
+		}
+	}
+	return rep
+}

@@ -1,0 +1,108 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+)
+
+// handOverAgain is how often this node checks for primaries that have to hand over before
+// they can leave. It also does when an entry changes.
+const handOverAgain = 2 * time.Second
+
+// handOverTime limits one hand-over, as writes wait meanwhile.
+const handOverTime = 5 * time.Second
+
+// handOvers is how many volumes are handed over at once. The masters decide together what
+// arrives together, in about the time of one decision.
+const handOvers = 256
+
+// drainer hands over the volumes that this node should not lead any more.
+type drainer struct {
+	*env
+	volumes *volumeTable
+	wake    signal // a primary here may have to hand over
+
+	mu       sync.Mutex
+	draining volume.DrainOrder // which part of this node is being drained
+}
+
+// drain learns which part of this node is being drained. The masters move the copies. This
+// node makes no new ones there, and its primaries hand over once they can be spared.
+func (dn *drainer) drain(d volume.DrainOrder) {
+	dn.opts.Store.Avoid(d.Dirs)
+	dn.mu.Lock()
+	dn.draining = d
+	dn.mu.Unlock()
+	dn.wake.notify()
+}
+
+// requestHandOvers notes the volumes whose primaries the masters want on other nodes.
+func (dn *drainer) requestHandOvers(orders []volume.YieldOrder) {
+	for _, y := range orders {
+		dn.volumes.update(y.Volume, func(st *volumeState) { st.handOver = y.Epoch })
+	}
+}
+
+// run hands over volumes whose primary is on this node, in two cases: the copy here
+// has to go and enough other copies are in sync, or the masters want the primary on another
+// node. Without a hand-over, writes under way would be interrupted when the masters remove
+// the primary.
+func (dn *drainer) run(ctx context.Context) {
+	tick := time.NewTicker(handOverAgain)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-dn.wake:
+		case <-tick.C:
+		}
+		var g errgroup.Group
+		g.SetLimit(handOvers)
+		for _, r := range dn.duePrimaries() {
+			g.Go(func() error {
+				ctx, cancel := context.WithTimeout(ctx, handOverTime)
+				defer cancel()
+				if err := r.Yield(ctx); err != nil && ctx.Err() == nil {
+					dn.log.Warn("cannot hand over a volume yet", "volume", r.Entry().Volume, "err", err)
+				}
+				return nil
+			})
+		}
+		g.Wait() // no error: the next look tries again
+	}
+}
+
+// duePrimaries lists the primaries here that have to hand over now.
+func (dn *drainer) duePrimaries() (out []*replica.Replica) {
+	dn.mu.Lock()
+	d := dn.draining
+	dn.mu.Unlock()
+	requested := map[*replica.Replica]volume.Epoch{}
+	dn.volumes.updateAll(func(_ volume.ID, st *volumeState) {
+		if st.copy != nil {
+			requested[st.copy] = st.handOver
+		}
+		st.handOver = 0
+	})
+	for r, epoch := range requested {
+		e := r.Entry()
+		h, _, _ := e.Holder(dn.opts.Node)
+		switch {
+		case e.Primary != dn.opts.Node:
+		case epoch != 0 && epoch == e.Epoch:
+			out = append(out, r)
+		case len(e.InSync) <= e.Spec.Placement.Copies():
+		case slices.Contains(e.Leaving, h) || d.Has(dn.dir(e.Volume)):
+			out = append(out, r)
+		}
+	}
+	return out
+}

@@ -1,0 +1,233 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// dropper carries out the leader's orders to drop copies. The orders wait in the table.
+type dropper struct {
+	*env
+	volumes *volumeTable
+	runner  *runner
+	remover *remover
+	wake    signal // there are drops to carry out
+}
+
+// order queues drops. It cancels the building of a copy that one of them names.
+func (dr *dropper) order(drops []volume.Drop) {
+	for _, d := range drops {
+		dr.volumes.update(d.Volume, func(st *volumeState) {
+			var p pendingDrop
+			if st.drop != nil {
+				p = *st.drop
+			}
+			p = p.order(d, time.Now())
+			st.drop = &p
+			if j := st.join; j != nil && (d.Ended() || d.Copy == j.copy.Copy) {
+				j.cancel()
+			}
+		})
+	}
+	if len(drops) > 0 {
+		dr.wake.notify()
+	}
+}
+
+// revoke discards the order to drop a copy that e names again.
+func (dr *dropper) revoke(e volume.Entry) {
+	dr.volumes.update(e.Volume, func(st *volumeState) {
+		if st.drop != nil && st.drop.revokedBy(e, dr.opts.Node) {
+			st.drop = nil
+		}
+	})
+}
+
+// run carries out orders to delete, one at a time for each directory. Comparing
+// copies may take long and must not delay other orders. A disk that hangs must not delay
+// the drops on other disks.
+func (dr *dropper) run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // or the wait would hold up a panic
+	ended := make(chan string)
+	busy := map[string]bool{}
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-dr.wake:
+		case <-again:
+		case dir := <-ended:
+			delete(busy, dir)
+		}
+		due, next := dr.dueOrders(time.Now())
+		if again = nil; !next.IsZero() {
+			again = time.After(max(time.Until(next), dropAgainFirst))
+		}
+		for dir, drops := range due {
+			if busy[dir] {
+				continue
+			}
+			busy[dir] = true
+			work.Go(func() {
+				dr.dropAll(ctx, drops)
+				select {
+				case ended <- dir:
+				case <-ctx.Done():
+				}
+			})
+		}
+	}
+}
+
+// dueOrders lists the orders that are due, by the directory of the copy; "" for copies
+// that are not here. next is when the first of the others is due. Expired orders are discarded.
+func (dr *dropper) dueOrders(now time.Time) (due map[string][]volume.Drop, next time.Time) {
+	due = map[string][]volume.Drop{}
+	dr.volumes.updateAll(func(id volume.ID, st *volumeState) {
+		switch p := st.drop; {
+		case p == nil:
+		case p.expired(now):
+			st.drop = nil
+		case !p.due.After(now):
+			dir := dr.dir(id)
+			if v := dr.besideCopy(id, p.Copy); v != nil {
+				dir = v.Dir()
+			}
+			due[dir] = append(due[dir], p.Drop)
+		case next.IsZero() || p.due.Before(next):
+			next = p.due
+		}
+	})
+	return due, next
+}
+
+func (dr *dropper) dropAll(ctx context.Context, drops []volume.Drop) {
+	for _, d := range drops {
+		err := dr.drop(ctx, d)
+		if ctx.Err() != nil {
+			return
+		}
+		level := slog.LevelDebug
+		dr.volumes.update(d.Volume, func(st *volumeState) {
+			switch p := st.drop; {
+			case p == nil || p.Copy != d.Copy || p.Epoch != d.Epoch: // the order has expired or was replaced
+			case err == nil:
+				st.drop = nil
+			default:
+				var next pendingDrop
+				next, level = p.failed(time.Now())
+				st.drop = &next
+			}
+		})
+		if err != nil {
+			dr.log.Log(ctx, level, "cannot drop a copy yet", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", err)
+		}
+	}
+}
+
+// drop deletes exactly the copy that d names, if rule R14 allows it. An error
+// says why it is still there; nil also when there was nothing to do.
+func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
+	if v := dr.besideCopy(d.Volume, d.Copy); v != nil {
+		return dr.dropBeside(ctx, d, v)
+	}
+	v, err := dr.opts.Store.Volume(d.Volume)
+	switch {
+	case errors.Is(err, volume.ErrNoVolume):
+		if d.Ended() {
+			dr.runner.pruneLedger(ended(d.Volume))
+		}
+		dr.runner.reportGone(d.Volume)
+		return nil
+	case err != nil:
+		return fmt.Errorf("find its files: %w", err)
+	case d.Copy == 0 && v.Foreign():
+		return dr.dropLeftover(ctx, d, v)
+	case d.Copy == 0 || foreign(v) || v.CopyID() != d.Copy:
+		dr.log.Warn("ignored an order to drop a copy that is not on this node", "volume", d.Volume, "copy", d.Copy)
+		return nil
+	}
+	e, end, err := dr.remover.chooseRemoval(ctx, d, v)
+	if err != nil {
+		return err
+	}
+	dr.runner.lock(d.Volume)
+	defer dr.runner.unlock(d.Volume)
+	if r := dr.volumes.copy(d.Volume); r != nil && !d.Ended() {
+		if h, _, ok := r.Entry().Holder(dr.opts.Node); ok && h.Copy == d.Copy && r.Entry().Epoch >= d.Epoch {
+			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
+		}
+	}
+	if err := dr.runner.closeCopyLocked(d.Volume); err != nil {
+		return err
+	}
+	if err := end(d); err != nil {
+		dr.runner.serveLocked(v) // only a copy that runs is reported, and the leader must keep ordering its drop
+		return err
+	}
+	dr.runner.pruneLedger(e)
+	if left, err := dr.opts.Store.Volume(d.Volume); err == nil { // another copy, which was beside it
+		dr.runner.serveLocked(left)
+		return nil
+	}
+	dr.runner.reportGone(d.Volume)
+	return nil
+}
+
+// dropBeside is drop for a copy that is not served.
+func (dr *dropper) dropBeside(ctx context.Context, d volume.Drop, v *store.Volume) error {
+	e, end, err := dr.remover.chooseRemoval(ctx, d, v)
+	if err != nil {
+		return err
+	}
+	dr.runner.lock(d.Volume)
+	defer dr.runner.unlock(d.Volume)
+	self := volume.Holder{Node: dr.opts.Node, Copy: d.Copy}
+	if r := dr.volumes.copy(d.Volume); r != nil && !d.Ended() {
+		if _, named := r.Entry().Names(self); named && r.Entry().Epoch >= d.Epoch {
+			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
+		}
+	}
+	if r := dr.volumes.successor(d.Volume); r != nil && r.Self() == self {
+		dr.runner.closeSuccessorLocked(d.Volume)
+	}
+	if err := end(d); err != nil {
+		return err
+	}
+	dr.runner.pruneLedger(e)
+	dr.volumes.markChanged(d.Volume)
+	return nil
+}
+
+// dropLeftover moves files of SeaweedFS aside that their volume does not need any more. If
+// SeaweedFS got the directory back it would take them for a replica, however old. They are
+// never deleted, and what exists only in them is listed next to them. An error says why
+// they are still there.
+func (dr *dropper) dropLeftover(ctx context.Context, d volume.Drop, v *store.Volume) error {
+	why, only, err := dr.remover.reviewLeftover(ctx, d, v)
+	if err != nil {
+		return err
+	}
+	dr.runner.lock(d.Volume)
+	defer dr.runner.unlock(d.Volume)
+	if now, err := dr.opts.Store.Volume(d.Volume); err != nil || now != v {
+		return fmt.Errorf("%w: its files were replaced meanwhile", volume.ErrStale)
+	}
+	if err := dr.opts.Store.SetAsideLeft(d.Volume, why, only); err != nil {
+		return err
+	}
+	dr.log.Warn("SeaweedFS's files set aside", "volume", d.Volume, "epoch", d.Epoch, "only there", len(only), "reason", why)
+	dr.runner.reportGone(d.Volume)
+	return nil
+}

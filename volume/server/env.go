@@ -1,0 +1,111 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+// env is what all parts of a Server share. Its fields do not change after New.
+type env struct {
+	opts    Options
+	log     *slog.Logger
+	metrics *metrics
+	pace    *replica.Pace   // limits repairs, backups and the work on shards together
+	ctx     context.Context // ends at Close
+	began   time.Time
+	told    chan struct{} // closed after the first full orders of a leader
+}
+
+// reach returns the state of the directory that a volume's files are in.
+func (ev *env) reach(id volume.ID) store.Reach {
+	if v, err := ev.opts.Store.Volume(id); err == nil {
+		return v.Reach()
+	}
+	return store.Reach{}
+}
+
+// dir returns the directory that a volume's files are in.
+func (ev *env) dir(id volume.ID) string {
+	if v, err := ev.opts.Store.Volume(id); err == nil {
+		return v.Dir()
+	}
+	return ""
+}
+
+// besideCopy finds a copy that is not served, nil without one.
+func (ev *env) besideCopy(id volume.ID, copy volume.CopyID) *store.Volume {
+	for _, v := range ev.opts.Store.Beside() {
+		if v.ID() == id && v.CopyID() == copy {
+			return v
+		}
+	}
+	return nil
+}
+
+// listAside lists what is not served, sorted.
+func (ev *env) listAside() []volume.SetAside {
+	list := slices.Clone(ev.opts.Store.Aside())
+	slices.SortFunc(list, func(a, b volume.SetAside) int { return cmp.Compare(a.Path, b.Path) })
+	return list
+}
+
+// localShards returns the shards of a volume that are on this node, a bit for each.
+func (ev *env) localShards(id volume.ID) uint32 {
+	v, err := ev.opts.Store.Volume(id)
+	if err != nil || ev.reach(id).Unread {
+		return 0
+	}
+	return v.Coding().Here
+}
+
+// strandedPrimary returns the copy here if e makes it the primary although it cannot lead, so that
+// its successor has nobody to follow; else nil.
+func (ev *env) strandedPrimary(e volume.Entry) *store.Volume {
+	v, err := ev.opts.Store.Volume(e.Volume)
+	if err != nil || e.Primary != ev.opts.Node || e.Coding != nil || !slices.Contains(e.InSync, volume.Holder{Node: ev.opts.Node, Copy: v.CopyID()}) {
+		return nil
+	}
+	if v.Frozen() || v.Failed() != nil && len(e.InSync) == 1 {
+		return v
+	}
+	return nil
+}
+
+// localSpec returns the spec with which this node makes a copy of e. If it has no directory of
+// the volume's type, a joining copy goes to one of another type. The masters order that only
+// if the type of the volume's directories was changed.
+func (ev *env) localSpec(e volume.Entry) volume.Spec {
+	spec, disks := e.Made(), ev.opts.Store.Disks()
+	if e.State == volume.StateNew || slices.ContainsFunc(disks, func(d volume.DiskReport) bool { return d.Disk == spec.Disk }) {
+		return spec
+	}
+	if i := slices.IndexFunc(disks, func(d volume.DiskReport) bool { return d.Fenced == "" && d.Used < d.Max }); i >= 0 {
+		spec.Disk = disks[i].Disk
+	}
+	return spec
+}
+
+// generation returns the generation of the files of v.
+func generation(v *store.Volume) uint32 {
+	list := v.Epochs()
+	if len(list) == 0 {
+		return 0
+	}
+	return list[len(list)-1].Generation
+}
+
+// newestEpoch is the newest epoch that a copy has made durable.
+func newestEpoch(v *store.Volume) volume.Epoch {
+	list := v.Epochs()
+	if len(list) == 0 {
+		return 0
+	}
+	return list[len(list)-1].Epoch
+}

@@ -1,0 +1,261 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+const (
+	adoptAgainFirst = time.Second // between attempts to adopt a volume, doubling
+	adoptAgainLast  = 10 * time.Minute
+	becomesOurs     = 5 * time.Second // how long a reader waits for the last step of an adoption
+)
+
+// adopter makes copies of ours out of foreign files. The orders wait in the table.
+type adopter struct {
+	*env
+	volumes       *volumeTable
+	router        *router
+	holders       *holderClient
+	runner        *runner
+	foreignShards *foreignShards
+	wake          signal // there are volumes to adopt
+}
+
+// order queues the order of e, whose state is new, to adopt the volume v. It reports
+// a failure if the files are not here, as an empty copy must not pass for the volume, or
+// if the ledger says that the copy was made before (rule R6). If an older order made its
+// copy just when e replaced that order, the copy is reported as it is, and the leader
+// plans with it.
+func (ad *adopter) order(e volume.Entry, h volume.Holder, v *store.Volume) {
+	switch {
+	case v != nil && !foreign(v) && ad.opts.Ledger.Ordered(e.Volume, v.CopyID()):
+		ad.volumes.update(e.Volume, func(st *volumeState) { st.adoption, st.lost = nil, nil })
+		ad.volumes.markChanged(e.Volume)
+		return
+	case v == nil || !foreign(v):
+		ad.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: "the files to adopt are not on this node"})
+		return
+	case ad.opts.Ledger.Made(e.Volume, h.Copy):
+		ad.reportFailure(e, errors.New("the adoption was interrupted in its last step; it must be retried with a new copy id"))
+		return
+	}
+	ad.volumes.update(e.Volume, func(st *volumeState) {
+		if st.adoption == nil || st.adoption.entry.Version < e.Version {
+			st.adoption = &adoption{entry: e, wait: adoptAgainFirst}
+		}
+	})
+	ad.wake.notify()
+}
+
+// run adopts volumes one at a time, as each adoption reads a whole volume and keeps
+// a list of its files in memory. It does not wait for one whose disk hangs.
+func (ad *adopter) run(ctx context.Context) {
+	tick := time.NewTicker(adoptAgainFirst)
+	defer tick.Stop()
+	var work sync.WaitGroup
+	defer work.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // or the wait would hold up a panic
+	for {
+		for a := ad.nextOrder(); a != nil && ctx.Err() == nil; a = ad.nextOrder() {
+			ended := make(chan struct{})
+			work.Go(func() {
+				defer close(ended)
+				ad.attempt(ctx, a)
+			})
+			ad.awaitAttempt(ctx, a.entry.Volume, ended)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ad.wake:
+		case <-tick.C:
+		}
+	}
+}
+
+// awaitAttempt waits until ended is closed, or the disk of the volume hangs.
+func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan struct{}) {
+	tick := time.NewTicker(adoptAgainFirst)
+	defer tick.Stop()
+	for !ad.reach(id).Unread {
+		select {
+		case <-ended:
+			return
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// nextOrder returns the order that is due, nil if none is, and marks it as under way.
+// Orders for disks that cannot be read wait.
+func (ad *adopter) nextOrder() (next *adoption) {
+	ad.volumes.updateAll(func(id volume.ID, st *volumeState) {
+		a := st.adoption
+		if a == nil || a.never || st.adopting || ad.reach(id).Unread || a.due.After(time.Now()) {
+			return
+		}
+		if next == nil || cmp.Or(a.due.Compare(next.due), cmp.Compare(id, next.entry.Volume)) < 0 {
+			next = a
+		}
+	})
+	if next != nil { // only this loop begins attempts
+		ad.volumes.update(next.entry.Volume, func(st *volumeState) { st.adopting = true })
+	}
+	return next
+}
+
+func (ad *adopter) attempt(ctx context.Context, a *adoption) {
+	id := a.entry.Volume
+	err := ad.adopt(ctx, a.entry)
+	if v, _ := ad.opts.Store.Volume(id); err != nil && v != nil && !foreign(v) {
+		err = nil // by an older order, which was in its last step when this one came
+	}
+	h, _, _ := a.entry.Holder(ad.opts.Node)
+	never := errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || ad.opts.Ledger.Made(id, h.Copy)
+	current := false
+	ad.volumes.update(id, func(st *volumeState) {
+		current, st.adopting = st.adoption == a, false
+		switch {
+		case err == nil && current:
+			st.adoption = nil
+		case err != nil:
+			a.due, a.wait = time.Now().Add(a.wait), min(2*a.wait, adoptAgainLast)
+			a.never = never
+		}
+	})
+	if err != nil && current && ctx.Err() == nil {
+		ad.reportFailure(a.entry, err)
+	}
+}
+
+// reportFailure reports that a volume could not be adopted. The report also describes the
+// files here, so that the leader can plan again.
+func (ad *adopter) reportFailure(e volume.Entry, why error) {
+	h, _, _ := e.Holder(ad.opts.Node)
+	rep := volume.CopyReport{}
+	if v, err := ad.opts.Store.Volume(e.Volume); err == nil && foreign(v) {
+		rep = foreignReport(v)
+	}
+	rep.State, rep.Reason = volume.CopyFailed, why.Error()
+	if ad.opts.Ledger.Made(e.Volume, h.Copy) {
+		rep.State = volume.CopyLost
+	}
+	ad.volumes.markLost(e, h, rep)
+}
+
+// adopt makes the copy that e orders, out of the files here and on the other
+// nodes that it names (rules R15, R16).
+func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
+	h, _, _ := e.Holder(ad.opts.Node)
+	v, err := ad.opts.Store.Volume(e.Volume)
+	if err != nil || !foreign(v) {
+		return fmt.Errorf("%w: the files to adopt are no longer on this node", errors.Join(volume.ErrStale, err))
+	}
+	sources, err := ad.sources(e, v)
+	if err != nil {
+		return err
+	}
+	a := store.Adoption{
+		Copy: h.Copy, Spec: e.Made(), Generation: e.Generation,
+		Begin: func() error {
+			if ad.volumes.adoptionOrder(e.Volume).Version != e.Version {
+				return fmt.Errorf("%w: a newer order replaced the order to adopt the volume", volume.ErrStale)
+			}
+			return ad.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+		},
+	}
+	if v.Coded() {
+		err = ad.foreignShards.decode(ctx, v, &a)
+	} else {
+		err = ad.merge(ctx, e, v, sources, &a)
+	}
+	if err != nil {
+		return err
+	}
+	fresh, err := ad.opts.Store.Adopt(ctx, e.Volume, a)
+	if err != nil {
+		if v.Coded() && !ad.opts.Ledger.Made(e.Volume, h.Copy) {
+			err = errors.Join(err, ad.foreignShards.resumeDeletions(ctx, v))
+		}
+		return err
+	}
+	ad.log.Info("volume adopted", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "sources", len(sources), "in place", a.Survey != nil && a.Survey.Exact && fresh.End() == v.End())
+	if modified := fresh.Stats().Modified; e.Spec.TTL.Duration() > 0 && ad.opts.Now().After(modified.Add(e.Spec.TTL.Duration())) {
+		ad.log.Warn("the TTL of an adopted volume has expired; the volume will be deleted soon, as in SeaweedFS", "volume", e.Volume, "collection", e.Spec.Collection, "ttl", e.Spec.TTL, "last written", modified)
+	}
+	ad.runner.serveAdopted(e, fresh)
+	return nil
+}
+
+// merge fills in a: the files of v, merged with those of the other sources.
+func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, sources []volume.Source, a *store.Adoption) error {
+	own, err := v.Survey(ctx)
+	if err != nil {
+		return err
+	}
+	surveys := [][]store.SurveyRow{own.Rows}
+	for _, src := range sources[1:] {
+		rows, err := ad.holders.survey(ctx, e.Volume, src)
+		if err != nil {
+			return err
+		}
+		surveys = append(surveys, rows)
+	}
+	picks, kept, err := store.Merge(surveys...)
+	if err != nil {
+		return err
+	}
+	if len(kept) > 0 {
+		ad.log.Warn("keeping files that only some copies have; they may include deleted files", "volume", e.Volume, "files", len(kept), "first keys", fmt.Sprintf("%x", kept[:min(len(kept), 20)]))
+	}
+	a.Survey, a.Picks = own, picks
+	a.Fetch = func(ctx context.Context, p store.Pick) ([]byte, error) {
+		n, err := ad.router.findNode(ctx, e.Volume, sources[p.Source].Node)
+		if err != nil {
+			return nil, err
+		}
+		return ad.opts.Remote.Record(ctx, n, e.Volume, sources[p.Source].Print, p.SurveyRow)
+	}
+	return nil
+}
+
+// sources lists the sources of e, beginning with the files v on this node. These must not
+// have changed since e was planned.
+func (ad *adopter) sources(e volume.Entry, v *store.Volume) ([]volume.Source, error) {
+	own := volume.Source{Node: ad.opts.Node, Print: foreignReport(v).Print()}
+	if !slices.Contains(e.Sources, own) {
+		return nil, fmt.Errorf("%w: the files of volume %d on this node differ from those reported", volume.ErrStale, e.Volume)
+	}
+	list := []volume.Source{own}
+	for _, src := range e.Sources {
+		if src != own {
+			list = append(list, src)
+		}
+	}
+	return list, nil
+}
+
+// awaitCopy waits for the copy of a volume whose adoption is in its last step, and
+// reports whether it is there.
+func (ad *adopter) awaitCopy(ctx context.Context, id volume.ID) bool {
+	ctx, cancel := context.WithTimeout(ctx, becomesOurs)
+	defer cancel()
+	for wait := time.Millisecond; ad.volumes.copy(id) == nil; {
+		if ad.volumes.adoptionOrder(id).Volume == 0 || !ad.router.awaitRetry(ctx, id, &wait) {
+			return ad.volumes.copy(id) != nil
+		}
+	}
+	return true
+}

@@ -1,0 +1,67 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// reviewLeftover returns the note that SeaweedFS's files v get when d sets them aside, and what
+// exists only in them. An error says why they have to stay for now.
+func (rm *remover) reviewLeftover(ctx context.Context, d volume.Drop, v *store.Volume) (why string, only []store.SurveyRow, err error) {
+	if d.Ended() {
+		return "SeaweedFS's files of a volume that was deleted", nil, nil
+	}
+	e, err := rm.checkLeftoverRedundant(ctx, d)
+	if err == nil && !e.Adopted() && !v.Disowned() {
+		err = fmt.Errorf("%w: the volume was not adopted from SeaweedFS's files", volume.ErrStale)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	why = "SeaweedFS's files, whose content is in the cluster's volume. Delete them by hand"
+	if v.Disowned() || !rm.adoptedFrom(e, v) {
+		if only, err = rm.onlyInLeftover(ctx, e, v); err != nil {
+			return "", nil, fmt.Errorf("compare them with the cluster's volume: %w", err)
+		}
+		why = "files that SeaweedFS wrote and the volume no longer uses; all their content is in the volume. Delete them by hand"
+	}
+	if len(only) > 0 {
+		why = fmt.Sprintf("files that SeaweedFS wrote and the volume no longer uses; %d %s only here, listed in only-here.txt. Review them (weedd volume export), then delete the folder",
+			len(only), volume.Agree(len(only), "file or deletion exists", "files or deletions exist"))
+	}
+	return why, only, nil
+}
+
+// checkLeftoverRedundant checks that the cluster's volume is as healthy as the order says, and returns
+// its newest entry.
+func (rm *remover) checkLeftoverRedundant(ctx context.Context, d volume.Drop) (volume.Entry, error) {
+	e, _, err := rm.opts.Master.Locate(ctx, d.Volume, 0)
+	if err != nil {
+		return e, fmt.Errorf("get the volume's entry: %w", err)
+	}
+	sparing, err := newSparing(d, rm.opts.Node, e, Verification{})
+	if err != nil {
+		return e, err
+	}
+	for _, h := range sparing.Ask() {
+		got, err := rm.holders.verify(ctx, d.Volume, h, 0)
+		sparing.Heard(h, got, err)
+	}
+	return e, sparing.Verdict()
+}
+
+// onlyInLeftover lists what is in v, files of SeaweedFS, and not in the cluster's volume.
+func (rm *remover) onlyInLeftover(ctx context.Context, e volume.Entry, v *store.Volume) ([]store.SurveyRow, error) {
+	left, err := v.Left(ctx)
+	if err != nil {
+		return nil, err
+	}
+	has, err := rm.holders.survey(ctx, e.Volume, volume.Source{Node: e.Primary})
+	if err != nil {
+		return nil, err
+	}
+	return store.OnlyIn(left, has), nil
+}

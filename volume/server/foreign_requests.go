@@ -1,0 +1,109 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// NoForeign reports whether all volumes on this node are known to belong to the cluster.
+// Then nobody has to ask this node for volumes that the masters do not know.
+func (s *Server) NoForeign() bool {
+	return !slices.ContainsFunc(s.opts.Store.Disks(), func(d volume.DiskReport) bool { return d.Missing }) &&
+		!slices.ContainsFunc(s.foreignVolumes(), func(v *store.Volume) bool { return !s.volumes.isSuperseded(v.ID()) })
+}
+
+// isLeft reports whether files of SeaweedFS here are left over, as the cluster has the
+// volume elsewhere or has deleted it. Their content may be outdated then. After a start it
+// waits a few seconds for the leader's orders; without them the files are served, which is
+// better than nothing.
+func (s *Server) isLeft(ctx context.Context, id volume.ID) bool {
+	wait := time.NewTimer(time.Until(s.began.Add(becomesOurs)))
+	defer wait.Stop()
+	select {
+	case <-s.told:
+	case <-wait.C:
+	case <-ctx.Done():
+	}
+	return s.volumes.isSuperseded(id) || s.volumes.checkNotDeleted(id) != nil
+}
+
+// explain replaces volume.ErrNoVolume by a clearer error if the volume is here, but only
+// read.
+func (s *Server) explain(id volume.ID, err error) error {
+	if !errors.Is(err, volume.ErrNoVolume) {
+		return err
+	}
+	if v, e := s.opts.Store.Volume(id); e == nil && foreign(v) {
+		return errForeign(id)
+	}
+	return err
+}
+
+// unmark removes SeaweedFS's read-only mark from foreign volumes, so that they can be
+// adopted.
+func (s *Server) unmark(ids []volume.ID) {
+	for _, id := range ids {
+		v, err := s.opts.Store.Volume(id)
+		if err != nil || !foreign(v) || !v.Marked() {
+			continue
+		}
+		s.volumes.background(func() {
+			if err := v.Unmark(); err != nil {
+				s.log.Warn("cannot remove the read-only mark of a volume", "volume", id, "err", err)
+				return
+			}
+			s.log.Info("removed the read-only mark of a volume", "volume", id)
+			s.volumes.markChanged(id)
+		})
+	}
+}
+
+// SurveyHere lists what is in a foreign copy on this node, for the node that adopts the
+// volume. With print 0 it lists what is in our own copy, for a node that compares
+// left-over files of SeaweedFS with it. Surveys run one at a time, as each reads a whole
+// volume.
+func (s *Server) SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error) {
+	select {
+	case s.surveying <- struct{}{}:
+		defer func() { <-s.surveying }()
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: this node is busy surveying other volumes: %w", volume.ErrUnavailable, ctx.Err())
+	}
+	if print == 0 {
+		if _, err := s.volumes.requireCopy(id); err != nil {
+			return nil, err
+		}
+		v, err := s.opts.Store.Volume(id)
+		if err != nil {
+			return nil, err
+		}
+		return v.Contents(ctx)
+	}
+	v, err := s.foreignCopy(id, print)
+	if err != nil {
+		return nil, err
+	}
+	survey, err := v.Survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return survey.Rows, nil
+}
+
+// RecordHere reads one record of a foreign copy on this node.
+func (s *Server) RecordHere(id volume.ID, print uint64, row store.SurveyRow) ([]byte, error) {
+	v, err := s.foreignCopy(id, print)
+	if err != nil {
+		return nil, err
+	}
+	return v.SurveyedRecord(row)
+}
+
+// CodedHere answers another holder of SeaweedFS's shards.
+func (s *Server) CodedHere(ask CodedAsk) (CodedAnswer, error) { return s.foreignShards.respond(ask) }

@@ -1,0 +1,66 @@
+package server
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// gauges computes the state of this node when it is scraped.
+type gauges struct {
+	*env
+	reporter *reporter
+	scrubber *scrubber
+
+	copies, bytes, shards, disk, fenced, aside, bad, taken, oldest *prometheus.Desc
+}
+
+func newGauges(ev *env, reporter *reporter, scrubber *scrubber) *gauges {
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc("weedd_volume_"+name, help, labels, nil)
+	}
+	return &gauges{
+		env: ev, reporter: reporter, scrubber: scrubber,
+
+		copies: desc("copies", "Copies on this node, by role.", "role"),
+		bytes:  desc("bytes", "Bytes of all .dat files served."),
+		shards: desc("shards", "Shards on this node, not counting SeaweedFS's shards."),
+		disk:   desc("disk_bytes", "Size and free bytes of the file systems of the directories.", "dir", "kind"),
+		fenced: desc("disk_fenced", "1 for a directory that accepts no new data because it is full or its disk has a problem.", "dir"),
+		aside:  desc("aside", "Volumes on disk that are not served, or served for reads only."),
+		bad:    desc("damaged_records", "Records known to be bad that could not be repaired."),
+		taken:  desc("disk_volumes_bytes", "Bytes used by volumes in a directory.", "dir"),
+		oldest: desc("scrub_oldest_timestamp_seconds", "Time of the last scrub of the least recently scrubbed copy, in seconds since 1970."),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (g *gauges) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{g.copies, g.bytes, g.shards, g.disk, g.fenced, g.aside, g.bad, g.taken, g.oldest} {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (g *gauges) Collect(out chan<- prometheus.Metric) {
+	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
+	now := g.reporter.sums()
+	for role, n := range now.roles {
+		gauge(g.copies, float64(n), role)
+	}
+	gauge(g.bytes, float64(now.bytes))
+	gauge(g.shards, float64(now.shards))
+	gauge(g.bad, float64(now.bad))
+	for _, d := range g.opts.Store.Disks() {
+		gauge(g.disk, float64(d.AllB), d.Dir, "all")
+		gauge(g.disk, float64(d.FreeB), d.Dir, "free")
+		fenced := 0.0
+		if d.Fenced != "" {
+			fenced = 1
+		}
+		gauge(g.fenced, fenced, d.Dir)
+		gauge(g.taken, float64(now.taken[d.Dir]), d.Dir)
+	}
+	gauge(g.aside, float64(len(g.listAside())))
+	if oldest := g.scrubber.oldest.Load(); oldest > 0 {
+		gauge(g.oldest, float64(oldest))
+	}
+}

@@ -1,0 +1,144 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+)
+
+// How soon a broken heartbeat is retried. After all nodes have started, volumes here get
+// no new ids until the heartbeat is up.
+const (
+	beatAgainFirst = 20 * time.Millisecond
+	beatAgainLast  = 250 * time.Millisecond
+)
+
+// heartbeat keeps up the stream to the leader: reports go out, and orders come in.
+type heartbeat struct {
+	*env
+	volumes  *volumeTable
+	reporter *reporter
+	obey     func(volume.Orders)
+	restart  signal // there are copies here that the leader's orders did not consider
+}
+
+// run opens one stream after another, until ctx ends.
+func (hb *heartbeat) run(ctx context.Context) {
+	for wait := beatAgainFirst; ctx.Err() == nil; {
+		began := time.Now()
+		err := hb.runStream(ctx)
+		if ctx.Err() != nil {
+			break
+		}
+		hb.log.Debug("heartbeat ended", "err", err)
+		if time.Since(began) > beatAgainLast {
+			wait = beatAgainFirst
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		}
+		wait = min(2*wait, beatAgainLast)
+	}
+}
+
+// runStream runs one stream: it sends a full report, then changes, and obeys the orders that
+// arrive.
+func (hb *heartbeat) runStream(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	hb.volumes.setKnows(1) // no orders of this leader yet
+	reports := make(chan volume.Report)
+	var pump sync.WaitGroup
+	pump.Go(func() {
+		defer cancel()
+		hb.sendReports(ctx, reports)
+	})
+	defer pump.Wait()
+	defer cancel()
+	return hb.opts.Master.Beat(ctx, reports, hb.obey)
+}
+
+// sendReports sends reports until ctx ends or the heartbeat has to start over. A copy with news
+// is reported at once. Everything else that changed, such as sizes, goes out with each
+// beat, which is also the sign of life.
+func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) {
+	tick := time.NewTicker(hb.opts.Beat)
+	defer tick.Stop()
+	sent := map[volume.ID]volume.CopyReport{}
+	rep := hb.fullReport()
+	aside := rep.Aside
+	for {
+		for _, c := range rep.Copies {
+			if was, ok := sent[c.Volume]; ok && was.Copy == c.Copy && was.Epoch < c.Epoch {
+				hb.metrics.epochs.Inc()
+			}
+			sent[c.Volume] = c
+		}
+		select {
+		case out <- rep:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-hb.restart:
+			return
+		case <-hb.volumes.changed:
+			rep = hb.changeReport(sent, false)
+		case <-tick.C:
+			if rep = hb.changeReport(sent, true); !slices.Equal(hb.listAside(), aside) {
+				rep = hb.fullReport() // only a full report can say that nothing is set aside any more
+				aside = rep.Aside
+			}
+		}
+	}
+}
+
+func (hb *heartbeat) fullReport() volume.Report {
+	knows := hb.volumes.discardChanges()
+	return volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Build: hb.opts.Version, Full: true, Codes: true,
+		Copies: hb.reporter.reportAll(), Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), Knows: knows}
+}
+
+// changeReport reports the copies that differ from what was sent: of those marked as changed
+// or, with all, of all copies. The disks are included with all, and whenever a copy was
+// made or has gone. Otherwise the leader would count a newly reported copy as part of the
+// old DiskReport.Used, and give its slot away again.
+func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, all bool) volume.Report {
+	rep := volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Now: hb.opts.HostNow()}
+	unsent := hb.volumes.popChanges()
+	rep.Gone, rep.Knows, all = unsent.gone, unsent.knows, all || unsent.disks
+	for _, id := range rep.Gone {
+		delete(sent, id)
+	}
+	if all {
+		rep.Disks = hb.opts.Store.Disks()
+		rep.Copies = hb.reporter.reportAll()
+	} else {
+		for id := range unsent.volumes {
+			if c, ok := hb.reporter.report(id); ok {
+				rep.Copies = append(rep.Copies, c)
+			}
+		}
+	}
+	rep.Copies = slices.DeleteFunc(rep.Copies, func(c volume.CopyReport) bool { return sameReport(sent[c.Volume], c) })
+	moved := func(c volume.CopyReport) bool {
+		was := sent[c.Volume]
+		return was.Copy != c.Copy || was.State != c.State || (was.Beside == nil) != (c.Beside == nil)
+	}
+	if !all && (len(rep.Gone) > 0 || slices.ContainsFunc(rep.Copies, moved)) {
+		rep.Disks = hb.opts.Store.Disks()
+	}
+	return rep
+}
+
+// sameReport compares two reports, including those on a copy beside.
+func sameReport(a, b volume.CopyReport) bool {
+	x, y := a.Beside, b.Beside
+	a.Beside, b.Beside = nil, nil
+	return a == b && (x == y || x != nil && y != nil && *x == *y)
+}

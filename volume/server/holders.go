@@ -1,0 +1,112 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// holderLimit is the time for one short request to another holder.
+const holderLimit = time.Second
+
+// holderClient reads from the other copies of a volume: their progress, their records and
+// their shards.
+type holderClient struct {
+	*env
+	router *router
+	local  localHolder
+	slow   slowNodes
+	// background runs a function in a goroutine that Close waits for; false after Close.
+	background func(func()) bool
+}
+
+// localHolder answers for a holder on this node, as during a move between directories.
+type localHolder interface {
+	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (Verification, error)
+	PartHere(ask PartAsk) (PartAnswer, error)
+}
+
+func (hc *holderClient) verify(ctx context.Context, id volume.ID, h volume.Holder, at int64) (Verification, error) {
+	if h.Node == hc.opts.Node {
+		return hc.local.VerifyHere(ctx, id, h.Copy, at)
+	}
+	n, err := hc.router.findNode(ctx, id, h.Node)
+	if err != nil {
+		return Verification{}, err
+	}
+	return hc.opts.Remote.Verify(ctx, n, id, h.Copy, at)
+}
+
+func (hc *holderClient) survey(ctx context.Context, id volume.ID, src volume.Source) ([]store.SurveyRow, error) {
+	n, err := hc.router.findNode(ctx, id, src.Node)
+	if err != nil {
+		return nil, err
+	}
+	return hc.opts.Remote.Survey(ctx, n, id, src.Print)
+}
+
+// fetchRecord reads a record from another copy in sync by e; see replica.Options. Joining copies
+// are asked last: one that was away may have the only good bytes, and cannot join without
+// the repair.
+func (hc *holderClient) fetchRecord(ctx context.Context, e volume.Entry, generation uint32, offset, length int64) ([]byte, error) {
+	var errs []error
+	unavailable, holders := store.ErrOthersDown, e.InSync
+	if e.Fork == nil && e.Coding == nil {
+		holders = slices.Concat(holders, e.Joining)
+	}
+	for i, h := range holders {
+		if h.Node == hc.opts.Node {
+			continue
+		}
+		n, err := hc.router.findNode(ctx, e.Volume, h.Node)
+		if err == nil {
+			var b []byte
+			if b, err = hc.opts.Remote.Fetch(ctx, n, e.Volume, Piece{h.Copy, generation, offset, length}); err == nil {
+				return b, nil
+			}
+		}
+		if i >= len(e.InSync) && volume.IsAny(err, volume.ErrStale, volume.ErrNoVolume) { // it has not got that far
+			continue
+		}
+		if !errors.Is(err, volume.ErrCorrupt) && hc.opts.Peers.Alive(h.Node) {
+			unavailable = volume.ErrUnavailable
+		}
+		errs = append(errs, fmt.Errorf("node %s: %w", h.Node, err))
+	}
+	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, volume.ErrCorrupt) }) {
+		return nil, fmt.Errorf("%w: volume %d: cannot fetch the record at offset %d from any other copy: %v", unavailable, e.Volume, offset, errors.Join(errs...))
+	}
+	return nil, &volume.CorruptError{Volume: e.Volume, Offset: offset, Reason: fmt.Sprintf("no other copy has an intact record (%d asked)", len(errs))}
+}
+
+// slowNodes are the nodes that took too long to return a piece of a shard.
+type slowNodes struct {
+	mu    sync.Mutex
+	nodes map[volume.NodeID]bool
+}
+
+func (l *slowNodes) has(n volume.NodeID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.nodes[n]
+}
+
+// set marks n as slow or not, and reports whether that is a change.
+func (l *slowNodes) set(n volume.NodeID, slow bool) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	was := l.nodes[n]
+	if l.nodes == nil {
+		l.nodes = map[volume.NodeID]bool{}
+	}
+	if l.nodes[n] = slow; !slow {
+		delete(l.nodes, n)
+	}
+	return was != slow
+}

@@ -1,0 +1,243 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/progress"
+	"weedd/volume/store"
+)
+
+// Shards are read from the holders in the newest entry. They need not be in sync, because
+// shards never change. A holder that looks dead, or was slow recently, is only queried for
+// data that cannot be computed without it.
+
+const (
+	// farSlow is how long a holder may take for a piece of a shard. A slower one is avoided,
+	// as long as the others suffice, until it is fast again. farAgain is how often that is
+	// tested.
+	farSlow  = 200 * time.Millisecond
+	farAgain = time.Second
+	farLimit = 5 * time.Second // without progress, for any answer
+	// farProbe is how much such a test reads.
+	farProbe = 4 << 10
+)
+
+// hasRemoteShard implements shardReader.
+func (hc *holderClient) hasRemoteShard(id volume.ID, shard int) bool {
+	e := hc.router.newestEntry(id)
+	return e.Coding != nil && hc.shouldRequestShard(e, shard, hc.localShards(id))
+}
+
+// readRemoteShard implements shardReader.
+func (hc *holderClient) readRemoteShard(ctx context.Context, id volume.ID, p []byte, shard int, at int64, check bool) error {
+	e := hc.router.newestEntry(id)
+	if e.Coding == nil {
+		return fmt.Errorf("%w: volume %d: the holders of its shards are not known", volume.ErrUnavailable, id)
+	}
+	hc.metrics.far.Inc()
+	return hc.readShard(ctx, e, p, shard, at, check)
+}
+
+// isResponsive reports whether a node is expected to answer quickly.
+func (hc *holderClient) isResponsive(n volume.NodeID) bool {
+	return hc.opts.Peers.Alive(n) && !hc.slow.has(n)
+}
+
+// shouldRequestShard reports whether to ask another node for a shard: one that answers quickly or, if
+// there are too few shards otherwise, any. here are the shards on this node. A copy in
+// sync that is to keep the beginning usually has it whole, and can supply any shard.
+func (hc *holderClient) shouldRequestShard(e volume.Entry, shard int, here uint32) bool {
+	good, rest := here, uint32(0)
+	for i, h := range slices.Concat(e.InSync, e.Joining) {
+		switch keeps := e.Coding.Shards(h.Copy); {
+		case h.Node == hc.opts.Node:
+		case !hc.isResponsive(h.Node):
+			rest |= keeps
+		case keeps>>shard&1 != 0, e.Coding.Keeps(h.Copy) && i < len(e.InSync):
+			return true
+		default:
+			good |= keeps
+		}
+	}
+	return rest>>shard&1 != 0 && bits.OnesCount32(good) < e.Coding.Data
+}
+
+// readShard reads a piece of a shard from another node: one that keeps the shard, or else
+// one that has the whole beginning.
+func (hc *holderClient) readShard(ctx context.Context, e volume.Entry, p []byte, shard int, at int64, check bool) error {
+	var keepers, others []volume.Holder
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		switch well := hc.isResponsive(h.Node); {
+		case h.Node == hc.opts.Node:
+		case e.Coding.Shards(h.Copy)>>shard&1 != 0 && well:
+			keepers = slices.Insert(keepers, 0, h)
+		case e.Coding.Shards(h.Copy)>>shard&1 != 0:
+			keepers = append(keepers, h)
+		case e.Coding.Keeps(h.Copy) && well:
+			others = append(others, h)
+		}
+	}
+	ask := AskOf(e, PartShard)
+	ask.Shard, ask.At, ask.Length, ask.Check = shard, at, len(p), check
+	var errs []error
+	for _, h := range append(keepers, others...) {
+		a, err := hc.requestShards(ctx, h, ask)
+		if err == nil && len(a.Bytes) != len(p) {
+			err = fmt.Errorf("%w: received %d bytes, expected %d", volume.ErrBadRequest, len(a.Bytes), len(p))
+		}
+		if err == nil {
+			copy(p, a.Bytes)
+			return nil
+		}
+		errs = append(errs, err)
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return fmt.Errorf("%w: volume %d: shard %d cannot be read from another node: %w", volume.ErrUnavailable, e.Volume, shard, errors.Join(errs...))
+}
+
+// readRows reads from the index of what is in shards, at the first holder in sync that responds.
+func (hc *holderClient) readRows(ctx context.Context, e volume.Entry, p []byte, at int64) (n int, err error) {
+	ask := AskOf(e, PartRows)
+	ask.At, ask.Length = at, len(p)
+	for _, h := range e.InSync {
+		var a PartAnswer
+		if a, err = hc.requestShards(ctx, h, ask); err == nil {
+			return copy(p, a.Bytes), nil
+		}
+	}
+	return 0, fmt.Errorf("%w: no copy in sync returned the index of volume %d: %w", volume.ErrUnavailable, e.Volume, err)
+}
+
+// fetchSeed asks the holders in sync, one after another, until one that has made its
+// shards returns the seed.
+func (hc *holderClient) fetchSeed(ctx context.Context, e volume.Entry) (store.Seed, error) {
+	err := fmt.Errorf("%w: volume %d: no other copy is in sync", volume.ErrUnavailable, e.Volume)
+	for _, h := range e.InSync {
+		var a PartAnswer
+		if a, err = hc.requestShards(ctx, h, AskOf(e, PartSeed)); err == nil && a.Seed != nil {
+			return *a.Seed, nil
+		}
+	}
+	return store.Seed{}, fmt.Errorf("%w: no copy in sync has created its shards yet: %w", volume.ErrUnavailable, err)
+}
+
+// requestShards asks the copy h. A node is remembered as slow if the caller gave up on it, since
+// others were faster, or if it is unavailable. If all nodes are slow, nobody gives up and
+// none is remembered.
+func (hc *holderClient) requestShards(ctx context.Context, h volume.Holder, ask PartAsk) (PartAnswer, error) {
+	if h.Node == hc.opts.Node {
+		return hc.local.PartHere(ask)
+	}
+	n, err := hc.router.findNode(ctx, ask.Volume, h.Node)
+	if err != nil {
+		return PartAnswer{}, err
+	}
+	began := time.Now()
+	asking, cancel := progress.Limit(ctx, farLimit)
+	defer cancel()
+	a, err := hc.opts.Remote.Part(asking, n, ask)
+	if err != nil && ask.What == PartShard && (time.Since(began) > farSlow || ctx.Err() == nil && errors.Is(err, volume.ErrUnavailable)) {
+		hc.avoidSlowNode(n, ask)
+	}
+	if err != nil && asking.Err() != nil {
+		err = fmt.Errorf("%w: node %s does not answer: %w", volume.ErrUnavailable, h.Node, err)
+	}
+	return a, err
+}
+
+// avoidSlowNode makes readers avoid a node until it has answered the same question quickly.
+func (hc *holderClient) avoidSlowNode(n volume.Node, ask PartAsk) {
+	if !hc.slow.set(n.ID, true) {
+		return
+	}
+	hc.log.Debug("node is slow to serve shards; computing their data from other shards instead", "node", n.ID, "volume", ask.Volume)
+	ask.Length = min(ask.Length, farProbe)
+	started := hc.background(func() {
+		tick := time.NewTicker(farAgain)
+		defer tick.Stop()
+		for quick := false; !quick; {
+			select {
+			case <-hc.ctx.Done():
+				return
+			case <-tick.C:
+			}
+			if !hc.opts.Peers.Alive(n.ID) {
+				break // gossip knows now that the node is away, and will notice when it is back
+			}
+			ctx, cancel := context.WithTimeout(hc.ctx, farSlow)
+			_, err := hc.opts.Remote.Part(ctx, n, ask)
+			quick = ctx.Err() == nil && !errors.Is(err, volume.ErrUnavailable)
+			cancel()
+		}
+		hc.slow.set(n.ID, false)
+	})
+	if !started {
+		hc.slow.set(n.ID, false)
+	}
+}
+
+// census is what the holders of a volume in shards say that they have.
+type census struct {
+	mu     sync.Mutex
+	coding *volume.Coding
+	shards uint32 // that exist, or may turn up in a moment
+	down   int    // holders
+}
+
+// checkEnoughShards returns an error if a read of a volume in shards need not be held, because
+// too few shards are left on the nodes that are up. A holder that is alive and does not answer
+// may be starting, and so may all others while this node is.
+func (hc *holderClient) checkEnoughShards(ctx context.Context, e volume.Entry) error {
+	if e.Coding == nil || e.Coding.Stage == volume.CodingBegun {
+		return nil
+	}
+	if v, err := hc.opts.Store.Volume(e.Volume); err != nil || v.Coding().End == 0 || v.Coding().Whole {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, holderLimit)
+	defer cancel()
+	starting := time.Since(hc.began) < time.Duration(hc.router.hold.Load())
+	c := &census{coding: e.Coding, shards: hc.localShards(e.Volume)}
+	var asking sync.WaitGroup
+	for _, h := range slices.Concat(e.InSync, e.Joining) {
+		switch {
+		case h.Node == hc.opts.Node:
+		case !hc.opts.Peers.Alive(h.Node) && !starting:
+			c.down++
+		default:
+			asking.Go(func() {
+				a, err := hc.requestShards(ctx, h, AskOf(e, PartState))
+				c.heard(h, a, err)
+			})
+		}
+	}
+	asking.Wait()
+	if n := bits.OnesCount32(c.shards); n < e.Coding.Data {
+		return fmt.Errorf("%w: volume %d is in shards, and a read needs %d, but only %d of %d are left (%d of its nodes are down); see weedd status",
+			volume.ErrUnavailable, e.Volume, e.Coding.Data, n, e.Coding.Data+e.Coding.Parity, c.down)
+	}
+	return nil
+}
+
+func (c *census) heard(h volume.Holder, a PartAnswer, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case errors.Is(err, volume.ErrNoVolume): // its copy is lost, or still being built
+	case c.coding.Keeps(h.Copy):
+		c.shards = c.coding.All()
+	case err != nil:
+		c.shards |= c.coding.Shards(h.Copy)
+	default:
+		c.shards |= a.Shards
+	}
+}

@@ -1,0 +1,231 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+const (
+	// joinLook is how often a copy that is being made from shards checks whether it is still
+	// wanted. Orders do not tell, as they only have entries that name this node.
+	joinLook = 5 * time.Second
+	// joinTold is how many bytes are fetched between two reports of progress.
+	joinTold = 64 << 20
+)
+
+// joiner builds copies from the shards of other copies, each in a goroutine of its own.
+type joiner struct {
+	*env
+	volumes *volumeTable
+	runner  *runner
+	maker   *maker
+	holders *holderClient
+	token   chan struct{} // see coder.token
+}
+
+// start starts to make the copy h, which keeps shards by e. What is in its place is set
+// aside.
+func (jn *joiner) start(e volume.Entry, h volume.Holder) {
+	next, moves := e.Successor(jn.opts.Node)
+	ctx, cancel := context.WithCancel(jn.ctx)
+	j := &joining{id: e.Volume, copy: h, beside: moves && next == h, cancel: cancel, entry: e, looked: time.Now()}
+	err := error(nil)
+	if j.beside {
+		err = jn.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+	} else {
+		j.apart, err = jn.maker.clearOldCopies(e, h)
+	}
+	if err != nil {
+		cancel()
+		jn.maker.reportFailure(e, h, err)
+		return
+	}
+	jn.volumes.update(e.Volume, func(st *volumeState) {
+		if st.join != nil {
+			st.join.cancel()
+		}
+		st.join = j
+	})
+	jn.reportProgress(j, nil)
+	if !jn.volumes.background(func() { jn.run(ctx, j) }) {
+		cancel()
+	}
+}
+
+// run makes the copy. It retries for as long as it has to wait for other nodes.
+func (jn *joiner) run(ctx context.Context, j *joining) {
+	defer j.cancel()
+	for tries := 0; ; tries++ {
+		made, err := jn.build(ctx, j)
+		jn.metrics.coded(CodingJoins, err)
+		if err == nil || ctx.Err() != nil || !waits(err) {
+			jn.finish(ctx, j, made, err)
+			return
+		}
+		jn.reportProgress(j, err)
+		for wait := codingPauseAfter(err, tries); wait > 0 && ctx.Err() == nil; wait -= codingWaits {
+			select {
+			case <-ctx.Done():
+			case <-time.After(min(wait, codingWaits)):
+				jn.refreshEntry(ctx, j)
+			}
+		}
+	}
+}
+
+// finish runs the copy that was made, or removes it if it is not wanted any more. err
+// says why there is none.
+func (jn *joiner) finish(ctx context.Context, j *joining, made *store.Volume, err error) {
+	id := j.id
+	jn.runner.lock(id)
+	defer jn.runner.unlock(id)
+	if jn.ctx.Err() != nil {
+		return // what is there is found at the next start
+	}
+	var e volume.Entry
+	last := false
+	jn.volumes.update(id, func(st *volumeState) {
+		if last, e = st.join == j, j.entry; last {
+			st.join = nil
+		}
+	})
+	switch wanted := last && ctx.Err() == nil; {
+	case wanted && err != nil:
+		jn.maker.reportFailure(e, j.copy, err)
+		return
+	case wanted && j.beside:
+		jn.runner.startSuccessorLocked(e, made)
+		return
+	case wanted:
+		jn.runner.serveCreatedLocked(e, made)
+		return
+	}
+	jn.log.Info("copy being built from shards is no longer needed", "volume", id, "copy", j.copy.Copy)
+	if made != nil {
+		if err := jn.opts.Store.Remove(id, j.copy.Copy); err != nil {
+			jn.log.Warn("cannot remove a copy that is no longer needed", "volume", id, "copy", j.copy.Copy, "err", err)
+		}
+	}
+	switch {
+	case !last:
+	case j.beside:
+		jn.runner.closeSuccessorLocked(id)
+	default:
+		jn.runner.reportGone(id)
+	}
+}
+
+// learn passes an entry to the copy that is being built, and cancels that if the entry
+// does not want it any more. It reports whether the entry is outdated, and to be ignored.
+func (jn *joiner) learn(e volume.Entry) (old bool) {
+	jn.volumes.update(e.Volume, func(st *volumeState) {
+		j := st.join
+		if j == nil || e.Version <= j.entry.Version {
+			old = j != nil && e.Version < j.entry.Version
+			return
+		}
+		if _, named := e.Names(j.copy); !named || e.Coding.Shards(j.copy.Copy) == 0 {
+			j.cancel()
+			return
+		}
+		j.entry = e
+	})
+	return old
+}
+
+// refreshEntry asks the masters for the newest entry, at most once every joinLook.
+func (jn *joiner) refreshEntry(ctx context.Context, j *joining) {
+	if time.Since(j.looked) < joinLook {
+		return
+	}
+	j.looked = time.Now()
+	switch e, _, err := jn.opts.Master.Locate(ctx, j.id, 0); {
+	case err == nil:
+		jn.learn(e)
+	case errors.Is(err, volume.ErrNoVolume):
+		j.cancel()
+	}
+}
+
+// reportProgress reports the progress of the copy. err, if set, says why it is stalled.
+func (jn *joiner) reportProgress(j *joining, err error) {
+	rep := volume.CopyReport{Volume: j.id, Copy: j.copy.Copy, State: volume.CopyHealthy,
+		Reason: fmt.Sprintf("%s, %d MiB so far", codingWords[CodingJoins], j.done/joinTold*joinTold>>20)}
+	if err != nil {
+		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[CodingJoins], err)
+	}
+	jn.volumes.update(j.id, func(st *volumeState) {
+		j.spoiled = spoiled(err) || j.spoiled && err == nil
+		rep.Spec, rep.Stalled, rep.Spoiled = j.entry.Spec, err != nil || j.spoiled, j.spoiled
+		switch {
+		case st.join != j:
+		case j.beside:
+			st.successor, st.lostSuccessor = nil, &rep
+		default:
+			st.lost = &rep
+		}
+	})
+	jn.volumes.markChanged(j.id)
+}
+
+// build tries once to make the copy, by the newest entry.
+func (jn *joiner) build(ctx context.Context, j *joining) (*store.Volume, error) {
+	var e volume.Entry
+	jn.volumes.update(j.id, func(*volumeState) { e = j.entry })
+	seed, err := jn.holders.fetchSeed(ctx, e)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case jn.token <- struct{}{}:
+		defer func() { <-jn.token }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	return jn.opts.Store.CreateCoded(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, j.beside || j.apart)
+}
+
+// joinSource is a store.Source that reads from the holders in an entry. These may include
+// another copy on this node.
+type joinSource struct {
+	*joiner
+	j *joining
+	e volume.Entry
+}
+
+// Has implements erasure.Far.
+func (f *joinSource) Has(shard int) bool {
+	here := f.localShards(f.e.Volume)
+	return here>>shard&1 != 0 || f.holders.shouldRequestShard(f.e, shard, here)
+}
+
+// ReadShard implements erasure.Far.
+func (f *joinSource) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
+	if f.localShards(f.e.Volume)>>shard&1 != 0 {
+		if v, err := f.opts.Store.Volume(f.e.Volume); err == nil && v.ShardAt(p, shard, at, check) == nil {
+			return nil
+		}
+	}
+	return f.holders.readShard(ctx, f.e, p, shard, at, check)
+}
+
+// Rows implements store.Source.
+func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (int, error) {
+	return f.holders.readRows(ctx, f.e, p, at)
+}
+
+// Pace implements store.Source.
+func (f *joinSource) Pace(ctx context.Context, n int) error {
+	before := f.j.done / joinTold
+	if f.j.done += int64(n); f.j.done/joinTold != before {
+		f.reportProgress(f.j, nil)
+	}
+	f.refreshEntry(ctx, f.j)
+	f.pace.Wait(ctx, int64(n))
+	return ctx.Err()
+}

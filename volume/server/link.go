@@ -1,0 +1,52 @@
+package server
+
+import (
+	"weedd/volume"
+	"weedd/volume/replica"
+)
+
+// wire is one end of a link between two copies of this node.
+type wire struct {
+	out   chan<- *replica.Message
+	in    <-chan *replica.Message
+	ended <-chan struct{}
+	end   func()
+}
+
+// Send implements replica.Link.
+func (w *wire) Send(m *replica.Message) error {
+	select {
+	case w.out <- m:
+		return nil
+	case <-w.ended:
+		return volume.ErrClosed
+	}
+}
+
+// Recv implements replica.Link.
+func (w *wire) Recv() (*replica.Message, error) {
+	select {
+	case m := <-w.in:
+		return m, nil
+	case <-w.ended:
+		return nil, volume.ErrClosed
+	}
+}
+
+// Close implements replica.Link.
+func (w *wire) Close() { w.end() }
+
+// begun is a link whose first message was read already.
+type begun struct {
+	replica.Link
+	first *replica.Message
+}
+
+// Recv implements replica.Link.
+func (b *begun) Recv() (*replica.Message, error) {
+	if m := b.first; m != nil {
+		b.first = nil
+		return m, nil
+	}
+	return b.Link.Recv()
+}

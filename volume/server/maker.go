@@ -1,0 +1,248 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+const (
+	// spareLimit is how long the other copies may take to confirm that an old copy can be
+	// deleted. They may not have entered the epoch of the order yet.
+	spareLimit = 3 * time.Second
+	spareAgain = 100 * time.Millisecond
+)
+
+// maker creates the copies that entries order. The caller holds the lock of the volume.
+type maker struct {
+	*env
+	volumes  *volumeTable
+	runner   *runner
+	remover  *remover
+	holders  *holderClient
+	reporter *reporter
+}
+
+// makeCopy makes the copy h, which e orders, and runs it.
+func (mk *maker) makeCopy(e volume.Entry, h volume.Holder) {
+	if next, moves := e.Successor(mk.opts.Node); moves && next == h {
+		mk.makeSuccessor(e, h)
+		return
+	}
+	fresh, err := mk.makeFiles(e, h)
+	if err != nil {
+		mk.reportFailure(e, h, err)
+		return
+	}
+	mk.runner.serveCreatedLocked(e, fresh)
+}
+
+// makeFiles makes the files of the copy h.
+func (mk *maker) makeFiles(e volume.Entry, h volume.Holder) (*store.Volume, error) {
+	beside, err := mk.clearOldCopies(e, h)
+	if err != nil {
+		return nil, err
+	}
+	create := mk.opts.Store.Create
+	if beside {
+		create = mk.opts.Store.CreateBeside
+	}
+	made, err := create(e.Volume, mk.localSpec(e), h.Copy)
+	if err != nil {
+		return nil, fmt.Errorf("create copy %s of volume %d: %w", h.Copy, e.Volume, err)
+	}
+	return made, nil
+}
+
+// reportFailure reports why the copy h could not be made. An old copy that could not make way runs
+// again, so that it is reported, and dropped later.
+func (mk *maker) reportFailure(e volume.Entry, h volume.Holder, err error) {
+	if old, err := mk.opts.Store.Volume(e.Volume); err == nil && old.CopyID() != h.Copy {
+		mk.runner.serveLocked(old)
+	}
+	if errors.Is(err, volume.ErrStale) {
+		mk.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
+		return
+	}
+	if next, moves := e.Successor(mk.opts.Node); moves && next == h {
+		mk.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
+		return
+	}
+	mk.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: err.Error()})
+}
+
+// clearOldCopies records the copy h in the ledger before it is made, and clears its place. In the
+// way can be the copy served until now, copies that the store found and did not trust, and
+// the foreign files that the volume was adopted from. beside means that a copy on a fenced
+// disk had to stay, so that h must be made in another directory. volume.ErrStale means that a
+// later entry has ordered another copy.
+func (mk *maker) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, err error) {
+	if err := mk.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
+		return false, err
+	}
+	why := fmt.Sprintf("replaced by copy %s at epoch %d, version %d of the volume", h.Copy, e.Epoch, e.Version)
+	if mk.mayBeLastCopy(e) {
+		return false, errors.New("this node keeps its old copy, because no copy in sync responds")
+	}
+	mk.runner.closeSuccessorLocked(e.Volume)
+	if err := mk.runner.closeCopyLocked(e.Volume); err != nil && mk.reach(e.Volume).Fenced == nil {
+		return false, err
+	}
+	ours, blocked := mk.opts.Store.Here(e.Volume)
+	if blocked {
+		ours = append(ours, 0)
+	}
+	for _, old := range ours {
+		switch err := mk.removeOldCopy(e, old, why); {
+		case old != 0 && errors.Is(err, volume.ErrUnavailable): // it is dropped if its disk comes back
+			mk.log.Warn("an old copy stays on a disk that cannot be used; the new one goes to another", "volume", e.Volume, "copy", old, "err", err)
+			beside = true
+		case err != nil:
+			return false, err
+		}
+	}
+	return beside, nil
+}
+
+// mayBeLastCopy reports whether the copy that is served here has records, and no copy in sync responds.
+// The leader may not know yet that their nodes are gone. No new copy can be filled then, and the
+// old one may be all that is left to promote.
+func (mk *maker) mayBeLastCopy(e volume.Entry) bool {
+	r := mk.volumes.copy(e.Volume)
+	if r == nil || e.State == volume.StateNew {
+		return false
+	}
+	if rep := mk.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= store.SuperBlockSize {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(mk.ctx, spareLimit)
+	defer cancel()
+	for {
+		for _, h := range e.InSync {
+			asking, stop := context.WithTimeout(ctx, spareLimit/time.Duration(len(e.InSync)))
+			_, err := mk.holders.verify(asking, e.Volume, h, 0)
+			if stop(); err == nil {
+				return false
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return true
+		case <-time.After(spareAgain):
+		}
+	}
+}
+
+// removeOldCopy deletes an old copy if it can be spared, and else sets it aside with the note why.
+func (mk *maker) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
+	d := volume.Drop{Volume: e.Volume, Copy: old, Epoch: e.Epoch, Keep: e.InSync}
+	if mk.isRedundant(e, d) {
+		return mk.remover.remove(d)
+	}
+	if err := mk.opts.Store.SetAsideCopy(d.Volume, old, why); err != nil {
+		return fmt.Errorf("set aside copy %s of volume %d: %w", old, d.Volume, err)
+	}
+	mk.log.Warn("copy set aside", "volume", d.Volume, "copy", old, "epoch", d.Epoch)
+	return nil
+}
+
+// isRedundant reports whether rule R14 allows d. That is so if the copy left a healthy volume, and
+// its node gets a new copy before the leader has ordered the drop.
+func (mk *maker) isRedundant(e volume.Entry, d volume.Drop) bool {
+	v := mk.besideCopy(d.Volume, d.Copy)
+	if served, err := mk.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
+		v = served
+	}
+	if v == nil || foreign(v) || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(mk.ctx, spareLimit)
+	defer cancel()
+	for {
+		_, err := mk.remover.checkRedundant(ctx, d, v)
+		if err == nil || otherBytes(err) {
+			return err == nil
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(spareAgain):
+		}
+	}
+}
+
+// makeSuccessor makes the copy h, which e orders, in another directory than the one served.
+func (mk *maker) makeSuccessor(e volume.Entry, h volume.Holder) {
+	v := mk.besideCopy(e.Volume, h.Copy)
+	if v == nil {
+		v = mk.createSuccessor(e, h)
+	}
+	switch from := mk.strandedPrimary(e); {
+	case v == nil:
+	case from != nil:
+		mk.rescue(e, from, v)
+	default:
+		mk.runner.startSuccessorLocked(e, v)
+	}
+}
+
+// createSuccessor makes the files of the copy h; nil if that fails.
+func (mk *maker) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
+	err := mk.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+	if err != nil {
+		mk.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
+		return nil
+	}
+	v, err := mk.opts.Store.CreateBeside(e.Volume, mk.localSpec(e), h.Copy)
+	if err != nil {
+		mk.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
+		return nil
+	}
+	mk.log.Info("started moving the volume to another directory", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "dir", v.Dir())
+	return v
+}
+
+// A frozen copy is one whose disk was read-only at the start. It never leads. If no other copy
+// in sync can, the masters order a successor on this node, which is filled from its files.
+// See volume/DESIGN.md.
+
+const (
+	// rescueStep is how many bytes are copied before newer entries of the volume get their turn.
+	rescueStep = 64 << 20
+	// rescueAgain is the pause after a step that has to be repeated.
+	rescueAgain = time.Second
+)
+
+// rescue takes one step in filling the successor to from the stranded copy. When to has
+// everything, the primary asks for it to be added, as in any move (rule R9). The volume is
+// locked, so the entry that rescue obeys waits, and then leads to the next step.
+func (mk *maker) rescue(e volume.Entry, from, to *store.Volume) {
+	h := volume.Holder{Node: mk.opts.Node, Copy: to.CopyID()}
+	done, err := to.TakeFrom(from, rescueStep)
+	if err != nil && !done && !volume.IsAny(err, volume.ErrNoSpace, volume.ErrUnavailable) {
+		mk.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
+		return
+	}
+	if done && err == nil {
+		ctx, cancel := context.WithTimeout(mk.ctx, 10*rescueAgain)
+		defer cancel()
+		var next volume.Entry
+		next, err = mk.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch,
+			From: volume.Holder{Node: mk.opts.Node, Copy: from.CopyID()}, Copies: []volume.Holder{h}})
+		if next.Version > e.Version {
+			e, err = next, nil
+		}
+	}
+	if err != nil {
+		mk.log.Warn("cannot move the volume off its read-only disk yet", "volume", e.Volume, "err", err)
+		select {
+		case <-mk.ctx.Done():
+		case <-time.After(rescueAgain):
+		}
+	}
+	mk.runner.reconcile(e)
+}

@@ -1,0 +1,173 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+const (
+	mergeFirst = 250 * time.Millisecond // before a merge that failed is retried, doubling
+	mergeLast  = time.Minute
+	mergeBatch = 4 << 20 // bytes of records that are appended together
+)
+
+// merger merges the copies of forked volumes whose primary is here, once an operator has asked for
+// it (rule R25). The primary appends what the other copies have newer (rule R16). So a merge that
+// is interrupted can be repeated by any primary, and the other copies are only read.
+type merger struct {
+	*env
+	volumes servedCopies
+	router  *router
+	holders *holderClient
+	wake    signal // there may be something to merge
+
+	mu      sync.Mutex
+	trouble map[volume.ID]string // why the last attempt failed
+}
+
+// notice wakes the merger if r is to be merged. It may be called with the lock of r held.
+func (m *merger) notice(r *replica.Replica) {
+	if m.wanted(r.Entry()) {
+		m.wake.notify()
+	}
+}
+
+func (m *merger) wanted(e volume.Entry) bool {
+	return e.Fork != nil && e.Fork.Merge && e.Primary == m.opts.Node
+}
+
+// why returns why the merge of a volume does not get on; "" if nothing is wrong.
+func (m *merger) why(id volume.ID) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.trouble[id]
+}
+
+// run merges one volume at a time, until ctx ends.
+func (m *merger) run(ctx context.Context) {
+	var retry <-chan time.Time
+	for wait := mergeFirst; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.wake:
+			wait = mergeFirst
+		case <-retry:
+			wait = min(2*wait, mergeLast)
+		}
+		if retry = nil; !m.mergeAll(ctx) {
+			retry = time.After(wait)
+		}
+	}
+}
+
+// mergeAll reports whether nothing is left to merge.
+func (m *merger) mergeAll(ctx context.Context) bool {
+	trouble := map[volume.ID]string{}
+	for _, r := range m.volumes.copies() {
+		e := r.Entry()
+		if !m.wanted(e) {
+			continue
+		}
+		if err := m.merge(ctx, r, e); err != nil && ctx.Err() == nil {
+			m.log.Warn("cannot merge the copies yet", "volume", e.Volume, "epoch", e.Epoch, "err", err)
+			trouble[e.Volume] = err.Error()
+		}
+	}
+	m.mu.Lock()
+	m.trouble = trouble
+	m.mu.Unlock()
+	for id := range trouble {
+		m.volumes.markChanged(id)
+	}
+	return len(trouble) == 0
+}
+
+func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) error {
+	v, err := m.opts.Store.Volume(e.Volume)
+	if err != nil {
+		return err
+	}
+	picks, err := m.picks(ctx, v, e)
+	if err != nil {
+		return err
+	}
+	for rest := picks; len(rest) > 0; {
+		var batch []*needle.Needle
+		for size := int64(0); len(rest) > 0 && size < mergeBatch; rest = rest[1:] {
+			n, err := m.fetch(ctx, e, rest[0])
+			if err != nil {
+				return err
+			}
+			if !n.Tombstone && v.Expired(n, m.opts.Now()) { // a new append time would revive it
+				n = &needle.Needle{Key: n.Key, Cookie: n.Cookie, Tombstone: true}
+			}
+			batch, size = append(batch, n), size+n.RecordLength()
+		}
+		if err := r.Merge(ctx, batch); err != nil {
+			return err
+		}
+	}
+	next, err := m.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskMerged, Volume: e.Volume, Epoch: e.Epoch, From: r.Self(), Copies: e.Fork.Copies})
+	if r.Learn(next); err == nil {
+		m.log.Info("copies merged", "volume", e.Volume, "records", len(picks), "epoch", next.Epoch)
+	}
+	return err
+}
+
+// picks lists the records of the forked copies that the volume is to get, in the order of their files.
+func (m *merger) picks(ctx context.Context, v *store.Volume, e volume.Entry) ([]store.Pick, error) {
+	if v.Committed() != v.End() {
+		return nil, fmt.Errorf("%w: the copies in sync have not confirmed the last writes yet", volume.ErrUnavailable)
+	}
+	surveys := make([][]store.SurveyRow, 1+len(e.Fork.Copies))
+	for i, h := range e.Fork.Copies {
+		got, err := m.holders.verify(ctx, e.Volume, h, 0)
+		if err == nil && got.Committed != got.Size {
+			err = fmt.Errorf("%w: it has not heard of the merge yet", volume.ErrUnavailable)
+		}
+		if err == nil {
+			surveys[1+i], err = m.holders.survey(ctx, e.Volume, volume.Source{Node: h.Node})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the copy on node %s: %w", h.Node, err)
+		}
+	}
+	var err error
+	if surveys[0], err = v.Contents(ctx); err != nil {
+		return nil, err
+	}
+	picks, _, err := store.Merge(surveys...)
+	picks = slices.DeleteFunc(picks, func(p store.Pick) bool { return p.Source == 0 })
+	slices.SortFunc(picks, func(a, b store.Pick) int {
+		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Offset, b.Offset))
+	})
+	return picks, err
+}
+
+// fetch reads one record from a forked copy.
+func (m *merger) fetch(ctx context.Context, e volume.Entry, p store.Pick) (*needle.Needle, error) {
+	if p.Deleted() {
+		return &needle.Needle{Key: p.Key, Cookie: p.Cookie, Checksum: p.Sum, Tombstone: true}, nil
+	}
+	h := e.Fork.Copies[p.Source-1]
+	node, err := m.router.findNode(ctx, e.Volume, h.Node)
+	if err != nil {
+		return nil, err
+	}
+	b, err := m.opts.Remote.Fetch(ctx, node, e.Volume, Piece{h.Copy, e.Generation, p.Offset, needle.Length(p.Size, needle.V3)})
+	if err != nil {
+		return nil, fmt.Errorf("read file %s from node %s: %w", volume.FileID{Volume: e.Volume, Key: p.Key, Cookie: p.Cookie}, h.Node, err)
+	}
+	n := new(needle.Needle)
+	return n, n.Decode(b, needle.V3)
+}

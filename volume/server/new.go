@@ -1,0 +1,142 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+// New starts the copies of all volumes in the store that are ours. They take no
+// writes before an entry is known. Close must be called.
+func New(o Options) *Server {
+	if o.Beat == 0 {
+		o.Beat = time.Second
+	}
+	if o.HostNow == nil {
+		o.HostNow = o.Now
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), pace: new(replica.Pace), ctx: ctx, began: time.Now(), told: make(chan struct{})}
+	s := &Server{env: ev, cancel: cancel, volumes: newVolumeTable(ev), surveying: make(chan struct{}, 1)}
+	s.createParts()
+	s.SetRepair(o.Repair)
+	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
+	for _, v := range o.Store.Volumes() {
+		if foreign(v) {
+			s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
+			continue
+		}
+		r := s.open(v)
+		s.volumes.update(v.ID(), func(st *volumeState) { st.copy = r })
+	}
+	if o.Elsewhere != nil {
+		var reader shardReader = s.holders
+		o.Elsewhere.reader.Store(&reader)
+	}
+	return s
+}
+
+// createParts creates the parts from the bottom up. A part points only to those before it;
+// what it needs of a later one, it gets as a function or a small interface.
+func (s *Server) createParts() {
+	ev, volumes := s.env, s.volumes
+	s.router = newRouter(ev, volumes)
+	s.holders = &holderClient{env: ev, router: s.router, local: s, background: volumes.background}
+	s.foreignShards = &foreignShards{env: ev, volumes: volumes, router: s.router}
+
+	s.scrubber = newScrubber(ev, volumes, s.holders)
+	s.coder = &coder{env: ev, volumes: volumes, scrubber: s.scrubber, requestShards: s.holders.requestShards, deleteFiles: s.deleteInVolume,
+		light: newSignal(), heavy: newSignal(), token: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
+	s.merger = &merger{env: ev, volumes: volumes, router: s.router, holders: s.holders, wake: newSignal()}
+	s.replication = &replicationWriter{env: ev, volumes: volumes, wake: newSignal()}
+	s.drainer = &drainer{env: ev, volumes: volumes, wake: newSignal()}
+
+	s.reporter = &reporter{env: ev, volumes: volumes, scrubber: s.scrubber, coder: s.coder, merger: s.merger}
+	s.gauges = newGauges(ev, s.reporter, s.scrubber)
+	s.heartbeat = &heartbeat{env: ev, volumes: volumes, reporter: s.reporter, obey: s.obey, restart: newSignal()}
+
+	s.runner = &runner{env: ev, volumes: volumes, open: s.open, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
+	s.reviver = &reviver{env: ev, volumes: volumes, runner: s.runner}
+	remover := &remover{env: ev, volumes: volumes, holders: s.holders}
+	s.dropper = &dropper{env: ev, volumes: volumes, runner: s.runner, remover: remover, wake: newSignal()}
+	s.adopter = &adopter{env: ev, volumes: volumes, router: s.router, holders: s.holders, runner: s.runner, foreignShards: s.foreignShards, wake: newSignal()}
+	maker := &maker{env: ev, volumes: volumes, runner: s.runner, remover: remover, holders: s.holders, reporter: s.reporter}
+	joiner := &joiner{env: ev, volumes: volumes, runner: s.runner, maker: maker, holders: s.holders, token: s.coder.token}
+	s.reconciler = &reconciler{env: ev, volumes: volumes, router: s.router, runner: s.runner, maker: maker, joiner: joiner, adopter: s.adopter,
+		making: make(chan struct{}, makers)}
+}
+
+// open starts the runtime of one copy.
+func (s *Server) open(v *store.Volume) (r *replica.Replica) {
+	id := v.ID()
+	r = replica.New(replica.Options{
+		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,
+		Hangs: func() bool { return v.Reach().Fenced != nil },
+		Dial: func(ctx context.Context, node volume.NodeID) (replica.Link, error) {
+			if node == s.opts.Node {
+				return s.dialHere(id)
+			}
+			n, err := s.router.findNode(ctx, id, node)
+			if err != nil {
+				return nil, err
+			}
+			return s.opts.Remote.Dial(ctx, n)
+		},
+		Ask: s.askFor(v),
+		Confirm: func(ctx context.Context, node volume.NodeID, id volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {
+			n, err := s.router.findNode(ctx, id, node)
+			if err != nil {
+				return 0, err
+			}
+			return s.opts.Remote.Confirm(ctx, n, id, epoch, from)
+		},
+		Repair:    s.holders.fetchRecord,
+		Compacted: s.metrics.compacted,
+		Changed:   func() { s.copyChanged(id, r) },
+		SlowSync:  s.opts.SlowSync, Pace: s.pace, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
+	})
+	return r
+}
+
+// copyChanged wakes the parts that a change of the copy r may concern. The lock of r is held.
+func (s *Server) copyChanged(id volume.ID, r *replica.Replica) {
+	s.volumes.markChanged(id)
+	s.scrubber.retry.notify() // a copy with good bytes may have come in sync
+	s.reconciler.switchIfInSync(r)
+	s.merger.notice(r)
+	s.coder.wake()
+}
+
+// askFor returns how the copy v puts requests to the leader. A frozen copy has none: its
+// report says it all, and a request would present it as failed for good.
+func (s *Server) askFor(v *store.Volume) func(context.Context, volume.Ask) (volume.Entry, error) {
+	if !v.Frozen() {
+		return s.opts.Master.Ask
+	}
+	return func(context.Context, volume.Ask) (volume.Entry, error) {
+		return volume.Entry{}, fmt.Errorf("%w: its disk is read-only", volume.ErrUnavailable)
+	}
+}
+
+// dialHere opens a link to another copy of a volume on this node.
+func (s *Server) dialHere(id volume.ID) (replica.Link, error) {
+	there, back := make(chan *replica.Message), make(chan *replica.Message)
+	ended := make(chan struct{})
+	end := sync.OnceFunc(func() { close(ended) })
+	near, far := &wire{there, back, ended, end}, &wire{back, there, ended, end}
+	if !s.volumes.background(func() {
+		defer far.Close()
+		if err := s.Follow(s.ctx, id, far); err != nil {
+			s.log.Debug("stream within the node ended", "volume", id, "err", err)
+		}
+	}) {
+		return nil, volume.ErrClosed
+	}
+	return near, nil
+}

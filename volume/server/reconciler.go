@@ -1,0 +1,201 @@
+package server
+
+import (
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+// makers is how many copies are made at once. It is more than one so that a disk that
+// hangs delays few copies on others until it is fenced.
+const makers = 8
+
+// reconciler brings the copies on this node in line with the entries of their volumes.
+type reconciler struct {
+	*env
+	volumes *volumeTable
+	router  *router
+	runner  *runner
+	maker   *maker
+	joiner  *joiner
+	adopter *adopter
+	making  chan struct{} // holds a token for each copy that is being made
+}
+
+// reconcile obeys an entry: at once if no copy has to be made, else in a goroutine of its
+// own, so that orders for other volumes do not wait. An entry that arrives meanwhile for
+// the same volume is obeyed afterwards.
+func (rc *reconciler) reconcile(e volume.Entry) {
+	if !rc.runner.lockOrPostpone(e) {
+		return
+	}
+	h := rc.reconcileLocked(e)
+	if h.Copy == 0 {
+		rc.runner.unlock(e.Volume)
+		return
+	}
+	started := rc.volumes.background(func() {
+		defer rc.runner.unlock(e.Volume)
+		rc.making <- struct{}{}
+		defer func() { <-rc.making }()
+		if e.Coding.Shards(h.Copy) != 0 {
+			rc.joiner.start(e, h)
+			return
+		}
+		rc.maker.makeCopy(e, h)
+	})
+	if !started {
+		rc.runner.unlock(e.Volume)
+	}
+}
+
+// reconcileLocked applies an entry, and returns the copy that has to be made for it, if any (rule
+// R6). It makes no files itself.
+func (rc *reconciler) reconcileLocked(e volume.Entry) (toMake volume.Holder) {
+	if e.Unsure { // a later entry may be lost: copies here are kept and reported, and none is made
+		return volume.Holder{}
+	}
+	if rc.joiner.learn(e) {
+		return volume.Holder{}
+	}
+	h, inSync, named := e.Holder(rc.opts.Node)
+	rc.runner.serveSuccessorLocked(e, h.Copy)
+	v, err := rc.opts.Store.Volume(e.Volume)
+	if err != nil {
+		v = nil
+	}
+	changed := inSync && v != nil && v.Disowned() && v.Was() == h.Copy
+	if v != nil && foreign(v) && !changed && e.State != volume.StateNew {
+		rc.router.markSuperseded(e)
+	}
+	switch {
+	case changed:
+		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyLost, Changed: true, Dir: v.Dir(), Reason: changedReason})
+
+	case named && inSync && e.State == volume.StateNew && e.Adopted() && (v == nil || v.CopyID() != h.Copy):
+		rc.adopter.order(e, h, v)
+	case named && (v == nil || v.CopyID() != h.Copy || foreign(v)):
+		if rc.reconcileMissing(e, h, inSync, v) {
+			return h
+		}
+	default:
+		rc.volumes.update(e.Volume, func(st *volumeState) {
+			if a := st.adoption; a == nil || a.entry.Version <= e.Version { // an older entry does not clear a loss reported under a newer one
+				st.lost = nil
+			}
+		})
+		if named || v == nil {
+			rc.runner.pruneLedger(e)
+		}
+		rc.learn(e)
+	}
+	return rc.reconcileSuccessor(e)
+}
+
+// learn passes an entry to the copy of its volume, if there is one.
+func (rc *reconciler) learn(e volume.Entry) {
+	if r := rc.volumes.copy(e.Volume); r != nil {
+		r.Learn(e)
+	}
+}
+
+// reconcileMissing handles an entry that names a copy that is not here, and reports whether the
+// copy has to be made. v is the volume that is here instead, or nil. Files are only made
+// for a new volume or a joining copy, and never for a copy that the ledger says was made
+// before: what that had acknowledged is gone, so it must not count under the same id.
+func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v *store.Volume) (toMake bool) {
+	made := rc.opts.Ledger.Made(e.Volume, h.Copy)
+	was := rc.volumes.state(e.Volume).lost
+	if was != nil && was.Copy == h.Copy && (was.State == volume.CopyLost || made) {
+		return false
+	}
+	_, blocked := rc.opts.Store.Here(e.Volume)
+	switch {
+	case inSync && rc.volumes.knowsNewer(e) && rc.besideCopy(e.Volume, h.Copy) != nil: // its successor has taken over since
+	case inSync && e.State != volume.StateNew:
+		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "no copy with this id is on this node"})
+		rc.learn(e)
+	case made:
+		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "this node created the copy earlier, but its files are gone"})
+		rc.learn(e)
+	case blocked && !rc.adoptedFrom(e, v):
+		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
+			Reason: "this node has another program's files for a volume with this id"})
+	case v != nil && foreign(v) && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
+		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
+	case v != nil && newestEpoch(v) > e.Epoch:
+		rc.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
+	default:
+		return true
+	}
+	return false
+}
+
+// A volume moves to another directory of this node by means of a second copy, the
+// successor. It joins while the old copy is still served, and only follows: nothing is
+// read from it. One decision of the masters puts it in the place of the old copy, which is
+// then dropped by order (rule R14). See volume/DESIGN.md.
+
+// reconcileSuccessor makes the successor that e names follow, and ends one that e does not name. It
+// returns the successor if it has to be made first.
+func (rc *reconciler) reconcileSuccessor(e volume.Entry) (toMake volume.Holder) {
+	h, moves := e.Successor(rc.opts.Node)
+	if rc.volumes.knowsNewer(e) {
+		return volume.Holder{}
+	}
+	rc.publishFrozen(e)
+	r := rc.volumes.successor(e.Volume)
+	if r != nil && r.Self() == h && rc.strandedPrimary(e) == nil {
+		r.Learn(e)
+		return volume.Holder{}
+	}
+	if r != nil || !moves {
+		rc.runner.closeSuccessorLocked(e.Volume)
+	}
+	if !moves {
+		return volume.Holder{}
+	}
+	if v := rc.besideCopy(e.Volume, h.Copy); v != nil {
+		if rc.strandedPrimary(e) != nil {
+			return h // to be filled
+		}
+		rc.runner.startSuccessorLocked(e, v)
+		return volume.Holder{}
+	}
+	if rc.volumes.isJoining(e.Volume, h) {
+		return volume.Holder{}
+	}
+	if rc.opts.Ledger.Made(e.Volume, h.Copy) {
+		rc.volumes.markSuccessorLost(e, h, volume.CopyLost, "this node created the copy earlier, but its files are gone")
+		return volume.Holder{}
+	}
+	return h
+}
+
+// switchIfInSync is called when copy r may have learned an entry, with the lock of r held. If the
+// entry lists the successor as in sync, the successor is served before it answers anything
+// in that epoch: the old copy may lack what is acknowledged from then on.
+func (rc *reconciler) switchIfInSync(r *replica.Replica) {
+	next := rc.volumes.successor(r.Entry().Volume)
+	if next == nil {
+		return
+	}
+	switch e := r.Entry(); {
+	case !slices.Contains(e.InSync, next.Self()):
+	case r == next:
+		rc.volumes.switchCopy(r, e)
+	default:
+		rc.volumes.background(func() { rc.reconcile(e) })
+	}
+}
+
+// publishFrozen publishes the pending records of a frozen copy that is the only one in sync. They
+// may have been acknowledged, and no other copy can become the primary and cut them.
+func (rc *reconciler) publishFrozen(e volume.Entry) {
+	v, err := rc.opts.Store.Volume(e.Volume)
+	if err == nil && v.Frozen() && slices.Equal(e.InSync, []volume.Holder{{Node: rc.opts.Node, Copy: v.CopyID()}}) {
+		v.Publish(v.End())
+	}
+}

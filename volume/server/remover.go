@@ -1,0 +1,135 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// errFound says that no entry has named this node's copy of a deleted volume. The copy came
+// with a disk, perhaps from another cluster that uses the same volume number.
+var errFound = errors.New("the volume was deleted, and this copy was not created on this node")
+
+// errForgotten says that a copy came back after its volume was declared lost.
+var errForgotten = errors.New("the volume was declared lost (weedd forget) before this copy came back")
+
+// remover decides whether a copy may go, and deletes its files or sets them aside (rule R14).
+type remover struct {
+	*env
+	volumes servedCopies
+	holders *holderClient
+}
+
+// ended returns the final entry of a volume that was deleted: it names no copy, and no
+// version is newer.
+func ended(id volume.ID) volume.Entry { return volume.Entry{Volume: id, Version: math.MaxUint64} }
+
+// chooseRemoval returns how the copy v is to be removed by order d, and the entry that allows it.
+// An error says why the copy has to stay for now.
+func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, end func(volume.Drop) error, err error) {
+	switch {
+	case d.Forgotten:
+		return ended(d.Volume), rm.setAside(errForgotten), nil
+	case d.Deleted && !rm.opts.Ledger.Ordered(d.Volume, d.Copy):
+		return ended(d.Volume), rm.setAside(errFound), nil
+	case d.Deleted:
+		return ended(d.Volume), rm.remove, nil
+	}
+	e, err = rm.checkRedundant(ctx, d, v)
+	switch {
+	case otherBytes(err) && rm.contests(e, v):
+		return e, nil, fmt.Errorf("%w: it has committed data that the other copies lack, and is to join them again", volume.ErrStale)
+	case otherBytes(err):
+		return e, rm.setAside(err), nil
+	}
+	return e, rm.remove, err
+}
+
+func (rm *remover) remove(d volume.Drop) error {
+	if err := rm.opts.Store.Remove(d.Volume, d.Copy); err != nil {
+		return fmt.Errorf("remove its files: %w", err)
+	}
+	rm.log.Info("copy dropped", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "deleted", d.Deleted)
+	return nil
+}
+
+// setAside returns a function that sets a copy's files aside instead of deleting them. It
+// is for unwanted copies whose content may exist nowhere else.
+func (rm *remover) setAside(why error) func(volume.Drop) error {
+	return func(d volume.Drop) error {
+		if err := rm.opts.Store.SetAsideCopy(d.Volume, d.Copy, why.Error()); err != nil {
+			return fmt.Errorf("set its files aside: %w", err)
+		}
+		rm.log.Warn("copy set aside instead of deleted", "volume", d.Volume, "copy", d.Copy, "epoch", d.Epoch, "err", why)
+		return nil
+	}
+}
+
+// checkRedundant checks that the copy v can be spared, by the current entry of the masters and by
+// what the copies that stay say now. It returns that entry, also with errOther.
+func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, err error) {
+	e, _, err = rm.opts.Master.Locate(ctx, d.Volume, 0)
+	if err != nil {
+		return e, fmt.Errorf("get the volume's entry: %w", err)
+	}
+	mine := Verification{Committed: v.Committed(), Size: v.End(), Generation: generation(v)}
+	if r := rm.volumes.copy(d.Volume); r != nil {
+		if known := r.Entry(); known.Version > e.Version {
+			e = known
+		}
+		if r.Self().Copy == d.Copy {
+			mine.Generation = r.Report().Generation
+		}
+	}
+	mine.At, mine.Shed = mine.Committed, v.Coding().End != 0 && rm.opts.Ledger.Ordered(d.Volume, d.Copy)
+	if mine.Checksum, err = v.Checksum(mine.At); err != nil && !errors.Is(err, volume.ErrCorrupt) { // damaged bytes match no other copy, so the comparison below fails by itself
+		return e, fmt.Errorf("checksum of its first %d bytes: %w", mine.At, err)
+	}
+	sparing, err := newSparing(d, rm.opts.Node, e, mine)
+	if err != nil {
+		return e, err
+	}
+	got, errs := make([]Verification, len(sparing.Ask())), make([]error, len(sparing.Ask()))
+	for i, h := range sparing.Ask() {
+		if got[i], errs[i] = rm.holders.verify(ctx, d.Volume, h, mine.At); errs[i] == nil && compactedFrom(got[i], mine, v) {
+			sparing.compactedTo = got[i].Generation
+		}
+	}
+	for i, h := range sparing.Ask() {
+		sparing.Heard(h, got[i], errs[i])
+	}
+	return e, sparing.Verdict()
+}
+
+// compactedFrom reports whether the files of another copy were compacted from a log that had
+// all committed bytes of v, which mine describes.
+func compactedFrom(other, mine Verification, v *store.Volume) bool {
+	return slices.ContainsFunc(other.Former, func(p store.Prefix) bool {
+		if p.Generation != mine.Generation || p.Length < mine.Committed {
+			return false
+		}
+		sum, err := v.Checksum(p.Length) // it fails if v is shorter
+		return err == nil && sum == p.Checksum
+	})
+}
+
+// contests reports whether the copy v, which is to be dropped and differs from the copies of e,
+// may prove that these went back in time (rule R25). It stays then, and the leader lets it join
+// again, so that the primary compares the two. A volume in shards has no place for it, and
+// a copy that has only shards of the beginning cannot join whole ones.
+func (rm *remover) contests(e volume.Entry, v *store.Volume) bool {
+	r := rm.volumes.copy(e.Volume)
+	if _, _, another := e.Holder(rm.opts.Node); another || r == nil || r.Self().Copy != v.CopyID() || e.Coding != nil {
+		return false
+	}
+	if st := v.Coding(); st.End != 0 && !st.Whole {
+		return false
+	}
+	ours := rm.opts.Ledger.Ordered(e.Volume, v.CopyID()) // else it may be of another cluster
+	return ours && generation(v) == e.Generation && !newestEpoch(v).Overruled(e.Epoch) && r.Contest()
+}

@@ -1,0 +1,198 @@
+package server
+
+import (
+	"math/bits"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+// frozenReason is what reports say of a frozen copy.
+const frozenReason = "its disk is read-only; it serves reads, and a last copy continues once that disk is writable or its node has another directory with room"
+
+// reporter describes the volumes on this node, for the leader, status pages and metrics.
+type reporter struct {
+	*env
+	volumes  *volumeTable
+	scrubber *scrubber
+	coder    *coder
+	merger   *merger
+
+	lastSums atomic.Pointer[copySums]
+}
+
+// reportAll lists, sorted by volume, all copies that entries may name, lost ones included,
+// and the foreign volumes.
+func (rp *reporter) reportAll() []volume.CopyReport {
+	var ids []volume.ID
+	for _, v := range rp.foreignVolumes() {
+		ids = append(ids, v.ID())
+	}
+	rp.volumes.updateAll(func(id volume.ID, st *volumeState) {
+		if st.copy != nil || st.lost != nil {
+			ids = append(ids, id)
+		}
+	})
+	slices.Sort(ids)
+	var out []volume.CopyReport
+	for _, id := range slices.Compact(ids) {
+		if c, ok := rp.report(id); ok {
+			out = append(out, c)
+		}
+	}
+	rp.lastSums.Store(sumCopies(out))
+	return out
+}
+
+// report reports on one volume. A lost copy is reported even if another one is still
+// there: the leader must hear of it.
+func (rp *reporter) report(id volume.ID) (volume.CopyReport, bool) {
+	switch st := rp.volumes.state(id); {
+	case st.lost != nil:
+		lost := *st.lost
+		if lost.Beside = rp.besideReport(id); lost.Beside == nil && st.copy != nil && st.copy.Self().Copy != lost.Copy {
+			other := rp.servedReport(st.copy) // it may be the last one, on a disk from another node
+			lost.Beside = &other
+		}
+		return lost, true
+	case st.copy != nil:
+		rep := rp.servedReport(st.copy)
+		if v, err := rp.opts.Store.Volume(id); err == nil {
+			rep = withSuper(rep, v)
+		}
+		rep.Beside, rep.MergeErr = rp.besideReport(id), rp.merger.why(id)
+		return rep, true
+	}
+	if v, err := rp.opts.Store.Volume(id); err == nil && foreign(v) {
+		return rp.scrubber.withDamage(foreignReport(v)), true
+	}
+	return volume.CopyReport{}, false
+}
+
+// servedReport is the report of the copy r, with its shards and the state of its disk.
+func (rp *reporter) servedReport(r *replica.Replica) volume.CopyReport {
+	return rp.withDiskState(rp.coder.withShards(r, r.Report()))
+}
+
+// withDiskState adds to a copy's own report the state of its disk and what scrubbing found. A
+// copy whose disk cannot be reached is reported lost. The others go on without it; without
+// others, the volume waits for it. Once the disk is back the copy is reported as it is.
+func (rp *reporter) withDiskState(rep volume.CopyReport) volume.CopyReport {
+	reach := rp.reach(rep.Volume)
+	rep.Dir, rep.NoRoom = rp.dir(rep.Volume), reach.Full
+	rep = rp.scrubber.withDamage(rep)
+	rep.Removed = reach.Removed
+	if reach.Fenced != nil {
+		rep.Leads = false
+		if reach.Lost && (rep.State == volume.CopyHealthy || rep.State == volume.CopyFailed && reach.Unread) {
+			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
+		}
+	}
+	if reach.Failed != nil && rep.State == volume.CopyHealthy { // an idle copy has not noticed
+		rep.State, rep.Reason = volume.CopyFailed, reach.Failed.Error()
+	}
+	if v, err := rp.opts.Store.Volume(rep.Volume); err == nil && v.Frozen() && v.CopyID() == rep.Copy {
+		rep.Frozen, rep.Reason = true, frozenReason
+	}
+	if reach.Failed != nil && reach.Fenced != nil && !reach.Unread { // it cannot be revived in place, so it moves like a frozen one
+		r := rp.volumes.copy(rep.Volume)
+		rep.Frozen = rep.Frozen || r != nil && r.Self().Copy == rep.Copy && rp.strandedPrimary(r.Entry()) != nil
+	}
+	return rep
+}
+
+// besideReport reports on the successor of a volume, or else on a copy that is left over; nil
+// without one.
+func (rp *reporter) besideReport(id volume.ID) *volume.CopyReport {
+	st := rp.volumes.state(id)
+	if st.lostSuccessor != nil {
+		lost := *st.lostSuccessor
+		return &lost
+	}
+	moves := st.successor != nil
+	for _, v := range rp.opts.Store.Beside() {
+		if v.ID() != id || moves && v.CopyID() != st.successor.Self().Copy {
+			continue
+		}
+		rep := leftReport(v)
+		if moves {
+			rep = st.successor.Report()
+		}
+		rep = withSuper(rep, v)
+		reach := v.Reach()
+		rep.Dir, rep.NoRoom = v.Dir(), reach.Full
+		if reach.Lost { // also if it has failed: no drop could reach it
+			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
+		}
+		return &rep
+	}
+	return nil
+}
+
+// leftReport describes a copy that has no runtime.
+func leftReport(v *store.Volume) volume.CopyReport {
+	rep := volume.CopyReport{Volume: v.ID(), Copy: v.CopyID(), Spec: v.Spec(), State: volume.CopyHealthy, Epoch: newestEpoch(v), Generation: generation(v),
+		Committed: v.Committed()}.With(v.Stats())
+	if err := v.Failed(); err != nil {
+		rep.State, rep.Reason = volume.CopyFailed, err.Error()
+	}
+	return rep
+}
+
+// withSuper adds what a takeover needs to create further copies of v.
+func withSuper(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
+	if super := v.Super(); super != rep.Spec.Placement {
+		rep.Super = super.String()
+	}
+	return rep
+}
+
+// copySums are totals over the copies of this node. Each report to the leader updates
+// them, so that a scrape need not ask thousands of copies again.
+type copySums struct {
+	at          time.Time
+	roles       map[string]int
+	bytes       int64
+	bad, shards int
+	taken       map[string]int64 // bytes on disk, by directory
+}
+
+func sumCopies(copies []volume.CopyReport) *copySums {
+	now := &copySums{at: time.Now(), roles: map[string]int{"leading": 0, "following": 0, "failed": 0, "lost": 0}, taken: map[string]int64{}}
+	for i := range copies {
+		c := &copies[i]
+		now.bytes += c.Size
+		now.bad += c.Damaged
+		if c.Copy != 0 {
+			now.shards += bits.OnesCount32(c.Shards.Here)
+		}
+		switch {
+		case c.State == volume.CopyLost:
+			now.roles["lost"]++
+		case c.State == volume.CopyFailed:
+			now.roles["failed"]++
+		case c.Leads:
+			now.roles["leading"]++
+		default:
+			now.roles["following"]++
+		}
+		for ; c != nil; c = c.Beside {
+			if c.Dir != "" {
+				now.taken[c.Dir] += c.OnDisk()
+			}
+		}
+	}
+	return now
+}
+
+// sums returns the totals of the last report, or new ones if that is old.
+func (rp *reporter) sums() *copySums {
+	if last := rp.lastSums.Load(); last == nil || time.Since(last.at) > 3*rp.opts.Beat {
+		rp.reportAll()
+	}
+	return rp.lastSums.Load()
+}

@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+const (
+	// reviveAfter is how long a failed copy waits at least. The masters replace it sooner if
+	// another copy in sync can lead.
+	reviveAfter = 5 * time.Second
+	// reviveAgainLast is the longest pause after an attempt that has failed.
+	reviveAgainLast = 5 * time.Minute
+)
+
+// reviver takes failed copies into use again that the masters cannot replace, once their
+// disks work (rule R5).
+type reviver struct {
+	*env
+	volumes servedCopies
+	runner  *runner
+	due     map[*store.Volume]revival
+}
+
+// revival says since when a copy could be revived, and when that is tried next.
+type revival struct{ since, next time.Time }
+
+func (r *reviver) run(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-r.told: // earlier entries may lack a successor that was ordered
+	}
+	for tick := time.Tick(reviveAfter); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+			r.round()
+		}
+	}
+}
+
+// round revives the copies that were needed in the round before, too.
+func (r *reviver) round() {
+	was := r.due
+	r.due = map[*store.Volume]revival{}
+	for _, v := range r.opts.Store.Volumes() {
+		if !r.needed(v) {
+			continue
+		}
+		due, seen := was[v]
+		if !seen {
+			due.since = time.Now()
+		} else if !time.Now().Before(due.next) {
+			if err := r.revive(v); err != nil {
+				r.log.Warn("cannot write a failed copy again yet", "volume", v.ID(), "copy", v.CopyID(), "err", err)
+			}
+			due.next = time.Now().Add(min(time.Since(due.since), reviveAgainLast))
+		}
+		r.due[v] = due
+	}
+}
+
+// needed reports whether v has failed, is still in sync, and has a disk that works. A copy
+// with a successor must never get a record that the successor lacks, so it stays failed.
+func (r *reviver) needed(v *store.Volume) bool {
+	if v.Failed() == nil || v.Frozen() || v.Reach().Fenced != nil {
+		return false
+	}
+	c := r.volumes.copy(v.ID())
+	if c == nil || c.Self().Copy != v.CopyID() {
+		return false
+	}
+	e := c.Entry()
+	_, moves := e.Successor(r.opts.Node)
+	return slices.Contains(e.InSync, c.Self()) && !moves && e.State != volume.StateNew
+}
+
+func (r *reviver) revive(v *store.Volume) error {
+	id := v.ID()
+	r.runner.lock(id)
+	defer r.runner.unlock(id)
+	if !r.needed(v) {
+		return nil
+	}
+	e := r.volumes.copy(id).Entry()
+	fresh, err := r.opts.Store.Revive(v)
+	if err != nil {
+		return err
+	}
+	err = r.runner.closeCopyLocked(id)
+	r.runner.serveLocked(fresh)
+	r.log.Info("a failed copy was written again and is back in use", "volume", id, "copy", v.CopyID(), "bytes", fresh.End())
+	r.runner.reconcile(e) // once the volume is unlocked
+	return err
+}

@@ -1,0 +1,77 @@
+package server
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"weedd/volume/store"
+)
+
+// Run keeps up a heartbeat with the leading master and carries out its orders, until ctx
+// ends. Then it returns nil. Only goroutines that wait for a disk that hangs may still run
+// after that.
+func (s *Server) Run(ctx context.Context) error {
+	var work sync.WaitGroup
+	defer func() {
+		if err := inTime(func() error { work.Wait(); return nil }); err != nil {
+			s.log.Error("stopping without waiting for unfinished disk operations", "err", err)
+		}
+	}()
+	work.Go(func() { s.dropper.run(ctx) })
+	work.Go(func() { s.adopter.run(ctx) })
+	work.Go(func() { s.drainer.run(ctx) })
+	work.Go(func() { s.replication.run(ctx) })
+	work.Go(func() { s.merger.run(ctx) })
+	work.Go(func() { s.reviver.run(ctx) })
+	work.Go(func() { s.scrubber.runPasses(ctx) })
+	work.Go(func() { s.scrubber.runRepairs(ctx) })
+	work.Go(func() { s.foreignShards.run(ctx) })
+	work.Go(func() { s.coder.run(ctx, false) })
+	work.Go(func() { s.coder.run(ctx, true) })
+	work.Go(func() { s.opts.Store.Watch(ctx, s.disksChanged) })
+	for _, d := range s.opts.Store.Disks() { // one for each, so that a disk that hangs delays no other
+		work.Go(func() { s.flushLoop(ctx, d.Dir) })
+	}
+	s.heartbeat.run(ctx)
+	return nil
+}
+
+// disksChanged has the disks and the copies on them reported at once. found are the
+// volumes of a directory that has just appeared. They are served, and the heartbeat starts
+// over, for a full report and full orders.
+func (s *Server) disksChanged(found []*store.Volume) {
+	for _, v := range found {
+		s.runner.serveFound(v)
+	}
+	thawed := s.runner.thaw()
+	s.volumes.markDisksChanged()
+	if len(found) > 0 || thawed {
+		s.heartbeat.restart.notify()
+	}
+}
+
+// flushEvery is how often index rows are written to their files. If the process is killed,
+// files acknowledged after the last flush can be read again only once the copy has reached
+// its primary.
+const flushEvery = time.Second
+
+func (s *Server) flushLoop(ctx context.Context, dir string) {
+	tick := time.NewTicker(flushEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, v := range append(s.opts.Store.Volumes(), s.opts.Store.Beside()...) {
+			if v.Dir() != dir {
+				continue
+			}
+			if err := v.Flush(); err != nil {
+				s.log.Warn("cannot flush index rows; keeping them in memory for now", "volume", v.ID(), "err", err)
+			}
+		}
+	}
+}

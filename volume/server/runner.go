@@ -1,0 +1,224 @@
+package server
+
+import (
+	"fmt"
+
+	"weedd/volume"
+	"weedd/volume/replica"
+	"weedd/volume/store"
+)
+
+// runner starts and ends the copies on this node. Whoever does that, or makes, moves or
+// removes files, holds the lock of the volume. Methods that need it end in Locked.
+type runner struct {
+	*env
+	volumes   *volumeTable
+	open      func(*store.Volume) *replica.Replica // starts the runtime of a copy
+	reconcile func(volume.Entry)                   // obeys an entry; if the volume is locked, after its unlock
+	onGone    func(volume.ID)                      // nothing of the volume is here any more
+}
+
+// lock locks a volume, and waits for that if somebody else works on it.
+func (rn *runner) lock(id volume.ID) {
+	for {
+		var held *keeping
+		rn.volumes.update(id, func(st *volumeState) {
+			if held = st.lock; held == nil {
+				st.lock = &keeping{done: make(chan struct{})}
+			}
+		})
+		if held == nil {
+			return
+		}
+		<-held.done
+	}
+}
+
+// lockOrPostpone locks the volume of e. If that is locked already, it leaves e to unlock and
+// reports false.
+func (rn *runner) lockOrPostpone(e volume.Entry) (locked bool) {
+	rn.volumes.update(e.Volume, func(st *volumeState) {
+		switch held := st.lock; {
+		case held == nil:
+			st.lock, locked = &keeping{done: make(chan struct{})}, true
+		case held.next == nil || held.next.Version < e.Version:
+			held.next = &e
+		}
+	})
+	return locked
+}
+
+// unlock unlocks a volume, and obeys the entry that arrived meanwhile.
+func (rn *runner) unlock(id volume.ID) {
+	var held *keeping
+	rn.volumes.update(id, func(st *volumeState) { held, st.lock = st.lock, nil })
+	close(held.done)
+	if held.next != nil {
+		rn.reconcile(*held.next)
+	}
+}
+
+// serveFound starts the copy v, unless another one of its volume is here.
+func (rn *runner) serveFound(v *store.Volume) {
+	id := v.ID()
+	rn.lock(id)
+	defer rn.unlock(id)
+	rn.serveLocked(v)
+}
+
+// serveLocked starts the copy v, unless another one of its volume is here.
+func (rn *runner) serveLocked(v *store.Volume) {
+	id := v.ID()
+	if now, err := rn.opts.Store.Volume(id); err != nil || now != v || rn.volumes.copy(id) != nil || foreign(v) {
+		return
+	}
+	r := rn.open(v)
+	rn.volumes.update(id, func(st *volumeState) {
+		st.copy = r
+		if st.lost != nil && st.lost.Copy == v.CopyID() {
+			st.lost = nil
+		}
+	})
+	rn.volumes.markChanged(id)
+}
+
+// serveCreatedLocked runs a copy that was made by order of e.
+func (rn *runner) serveCreatedLocked(e volume.Entry, fresh *store.Volume) {
+	rn.log.Info("copy created", "volume", e.Volume, "copy", fresh.CopyID(), "epoch", e.Epoch)
+	rn.opts.Store.Serve(e.Volume, fresh.CopyID()) // in place of an old copy that had to stay
+	rn.pruneLedger(e)
+	r := rn.open(fresh)
+	if !rn.volumes.updateIfOpen(e.Volume, func(st *volumeState) { st.copy, st.lost = r, nil }) {
+		_ = r.Close() // it has done nothing yet
+		return
+	}
+	r.Learn(e)
+	rn.volumes.markChanged(e.Volume)
+}
+
+// serveAdopted runs a copy that was just adopted.
+func (rn *runner) serveAdopted(e volume.Entry, v *store.Volume) {
+	id := v.ID()
+	rn.lock(id)
+	defer rn.unlock(id)
+	rn.pruneLedger(e)
+	r := rn.open(v)
+	rn.volumes.update(id, func(st *volumeState) { st.copy, st.lost = r, nil })
+	if now := rn.volumes.adoptionOrder(id); now.Version > e.Version {
+		e = now
+	}
+	r.Learn(e)
+	rn.volumes.markChanged(id)
+}
+
+// closeCopyLocked ends the runtime of a volume, if there is one.
+func (rn *runner) closeCopyLocked(id volume.ID) error {
+	var r *replica.Replica
+	rn.volumes.update(id, func(st *volumeState) { r, st.copy = st.copy, nil })
+	if r == nil {
+		return nil
+	}
+	if err := inTime(r.Close); err != nil {
+		return fmt.Errorf("close copy of volume %d: %w", id, err)
+	}
+	return nil
+}
+
+// startSuccessorLocked starts the successor v.
+func (rn *runner) startSuccessorLocked(e volume.Entry, v *store.Volume) {
+	r := rn.open(v)
+	if !rn.volumes.updateIfOpen(e.Volume, func(st *volumeState) { st.successor, st.lostSuccessor = r, nil }) {
+		_ = r.Close() // it has done nothing yet
+		return
+	}
+	r.Learn(e)
+	rn.volumes.markChanged(e.Volume)
+}
+
+// serveSuccessorLocked starts serving the copy that e names for this node, if another one was served
+// until now.
+func (rn *runner) serveSuccessorLocked(e volume.Entry, copy volume.CopyID) {
+	v := rn.besideCopy(e.Volume, copy)
+	if v == nil || rn.volumes.knowsNewer(e) {
+		return
+	}
+	next := rn.volumes.successor(e.Volume)
+	if next == nil || next.Self().Copy != copy {
+		next = rn.open(v)
+	}
+	if !rn.volumes.switchCopy(next, e) {
+		_ = next.Close() // it has done nothing yet
+	}
+}
+
+// closeSuccessorLocked ends the successor of a volume, if there is one. Its files stay.
+func (rn *runner) closeSuccessorLocked(id volume.ID) {
+	var was volumeState
+	rn.volumes.update(id, func(st *volumeState) {
+		was = *st
+		st.successor, st.lostSuccessor = nil, nil
+	})
+	if was.successor != nil {
+		_ = inTime(was.successor.Close) // nothing waits for it
+	}
+	if was.successor != nil || was.lostSuccessor != nil {
+		rn.volumes.markChanged(id)
+	}
+}
+
+// thaw reopens the frozen copies whose disks can be written again, and reports whether there
+// were any.
+func (rn *runner) thaw() (some bool) {
+	for _, v := range rn.opts.Store.Thawed() {
+		rn.lock(v.ID())
+		if err := rn.thawLocked(v); err != nil {
+			rn.log.Error("cannot reopen a copy whose disk is writable again", "volume", v.ID(), "err", err)
+		} else {
+			some = true
+		}
+		rn.unlock(v.ID())
+	}
+	return some
+}
+
+func (rn *runner) thawLocked(v *store.Volume) error {
+	fresh, err := rn.opts.Store.Reopen(v)
+	if err != nil {
+		return err
+	}
+	if r := rn.volumes.successor(v.ID()); r != nil && r.Self().Copy == v.CopyID() {
+		rn.closeSuccessorLocked(v.ID())
+	}
+	if r := rn.volumes.copy(v.ID()); r != nil && r.Self().Copy == v.CopyID() {
+		err = rn.closeCopyLocked(v.ID())
+	}
+	rn.serveLocked(fresh)
+	return err
+}
+
+// pruneLedger lets the ledger forget the copies of a volume that an entry does not name. Only
+// copies without files may be forgotten.
+func (rn *runner) pruneLedger(e volume.Entry) {
+	var named []volume.CopyID
+	for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
+		for _, h := range hs {
+			if h.Node == rn.opts.Node {
+				named = append(named, h.Copy)
+			}
+		}
+	}
+	for _, v := range rn.opts.Store.Beside() {
+		if v.ID() == e.Volume {
+			named = append(named, v.CopyID())
+		}
+	}
+	if err := rn.opts.Ledger.Forget(e.Volume, e.Version, named...); err != nil {
+		rn.log.Warn("cannot remove old copies from the ledger", "volume", e.Volume, "err", err)
+	}
+}
+
+// reportGone has the leader told that this node has nothing of a volume any more.
+func (rn *runner) reportGone(id volume.ID) {
+	rn.onGone(id)
+	rn.volumes.markGone(id)
+}

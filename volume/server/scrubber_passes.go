@@ -1,0 +1,185 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/store"
+)
+
+// request queues a pass over each of the volumes, from the beginning.
+func (sc *scrubber) request(ids ...volume.ID) error {
+	for _, id := range ids {
+		if _, err := sc.opts.Store.Volume(id); err != nil {
+			return err
+		}
+	}
+	sc.mu.Lock()
+	for _, id := range ids {
+		if !slices.Contains(sc.asked, id) {
+			sc.asked = append(sc.asked, id)
+		}
+	}
+	sc.mu.Unlock()
+	sc.wake.notify()
+	return nil
+}
+
+// busy reports whether one of these volumes was asked for and is not done.
+func (sc *scrubber) busy(ids []volume.ID) bool {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	return slices.ContainsFunc(ids, func(id volume.ID) bool { return slices.Contains(sc.asked, id) || sc.awaited && sc.running == id })
+}
+
+// status reports on the volumes of this node, by number.
+func (sc *scrubber) status() []ScrubReport {
+	list := []ScrubReport{}
+	for _, v := range sc.opts.Store.Volumes() {
+		state := v.ScrubState()
+		sc.mu.Lock()
+		r := sc.last[v.ID()]
+		r.Running, r.Waiting = sc.running == v.ID(), slices.Contains(sc.asked, v.ID())
+		r.Problems = slices.Clone(r.Problems)
+		sc.mu.Unlock()
+		r.Volume, r.Pos, r.Size, r.Done = v.ID(), state.Pos, v.End(), state.Done
+		list = append(list, r)
+	}
+	return list
+}
+
+// runPasses scrubs one volume at a time: first those that were asked for, then those whose
+// last pass is longer ago than Options.Scrub.
+func (sc *scrubber) runPasses(ctx context.Context) {
+	idle := scrubIdle
+	if sc.opts.Scrub > 0 {
+		idle = min(idle, sc.opts.Scrub)
+	}
+	tick := time.NewTicker(idle)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		v, asked := sc.nextVolume()
+		if v != nil {
+			sc.scrub(ctx, v, asked)
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-sc.wake:
+		case <-tick.C:
+		}
+	}
+}
+
+// nextVolume picks a volume; nil if nothing is due.
+func (sc *scrubber) nextVolume() (v *store.Volume, asked bool) {
+	now := sc.opts.Now()
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	for len(sc.asked) > 0 {
+		id := sc.asked[0]
+		sc.asked = sc.asked[1:]
+		if v, err := sc.opts.Store.Volume(id); err == nil {
+			sc.running, sc.awaited = id, true
+			return v, true
+		}
+	}
+	if sc.opts.Scrub <= 0 {
+		return nil, false
+	}
+	var oldest, behind time.Time
+	for _, other := range sc.opts.Store.Volumes() {
+		if other.Failed() != nil || other.End() <= store.SuperBlockSize {
+			continue
+		}
+		done := other.ScrubState().Done
+		last := done
+		if last.IsZero() { // never scrubbed: it has waited since this process started
+			last = sc.began
+		}
+		if behind.IsZero() || last.Before(behind) {
+			behind = last
+		}
+		due := now.Sub(done) >= sc.opts.Scrub && sc.knowsHolders(other) && now.Sub(sc.failed[other.ID()]) >= scrubAgain
+		if due && (v == nil || done.Before(oldest)) {
+			v, oldest = other, done
+		}
+	}
+	sc.oldest.Store(max(behind.Unix(), 0))
+	if v != nil {
+		sc.running, sc.awaited = v.ID(), false
+	}
+	return v, false
+}
+
+// knowsHolders reports whether it is known where the other copies of a volume are, so
+// that damage can be repaired.
+func (sc *scrubber) knowsHolders(v *store.Volume) bool {
+	r := sc.volumes.copy(v.ID())
+	return r == nil || r.Entry().Epoch != 0
+}
+
+// periodicRate returns the rate at which all volumes are scrubbed in half of the period.
+func (sc *scrubber) periodicRate() int64 {
+	var all int64
+	for _, v := range sc.opts.Store.Volumes() {
+		all += v.End()
+	}
+	return max(scrubRateLeast, int64(2*float64(all)/sc.opts.Scrub.Seconds()))
+}
+
+// scrub makes one pass over a volume.
+func (sc *scrubber) scrub(ctx context.Context, v *store.Volume, asked bool) {
+	id := v.ID()
+	sc.mu.Lock()
+	sc.last[id] = ScrubReport{}
+	sc.mu.Unlock()
+	met := map[store.Place]bool{}
+	o := sc.scrubOptions(id, func(d store.Damage) {
+		sc.logDamage(id, d)
+		if !d.Removed {
+			sc.recordDamage(v, d)
+		}
+		met[d.Place] = true
+		sc.mu.Lock()
+		defer sc.mu.Unlock()
+		r := sc.last[id]
+		r.Bad++
+		if d.Repaired {
+			r.Repaired++
+		}
+		if len(r.Problems) < scrubProblems {
+			r.Problems = append(r.Problems, ScrubProblem{d, hexKey(d.Key)})
+		}
+		sc.last[id] = r
+	})
+	if o.Anew = asked; asked {
+		o.Rate = scrubRateAsked
+	} else {
+		o.Rate = sc.periodicRate()
+	}
+	err := v.Scrub(ctx, o)
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	sc.running = 0
+	delete(sc.failed, id)
+	if err == nil && asked { // it was a whole pass
+		maps.DeleteFunc(sc.bad[id].at, func(at store.Place, _ badPlace) bool { return !met[at] })
+	}
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	sc.failed[id] = sc.opts.Now()
+	r := sc.last[id]
+	r.Err = err.Error()
+	sc.last[id] = r
+	if errors.Is(err, volume.ErrCorrupt) {
+		sc.log.Error("volume cannot be scrubbed", "volume", id, "err", err)
+	} else {
+		sc.log.Info("scrub did not finish and will be retried", "volume", id, "err", err)
+	}
+}

@@ -1,0 +1,137 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/progress"
+	"weedd/volume/store"
+)
+
+// repairLater queues the record that a read found damaged. If the queue is full, the next
+// read or pass will find it again.
+func (sc *scrubber) repairLater(id volume.ID, err error) {
+	var bad *volume.CorruptError
+	if !errors.As(err, &bad) {
+		return
+	}
+	sc.queue(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
+}
+
+func (sc *scrubber) queue(q store.BadPlace) {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	if sc.mending[q] {
+		return
+	}
+	select {
+	case sc.repairs <- q:
+		sc.mending[q] = true
+	default:
+	}
+}
+
+// runRepairs repairs the records that reads found damaged. It retries failed repairs, soon
+// at first and then less and less often.
+func (sc *scrubber) runRepairs(ctx context.Context) {
+	again, pause := time.NewTimer(mendFirst), mendFirst
+	again.Stop() // until there is something
+	defer again.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-sc.retry:
+			pause = mendFirst
+			again.Reset(pause)
+		case <-again.C:
+			if sc.retryRepairs() > 0 {
+				pause = min(2*pause, mendLast)
+				again.Reset(pause)
+			}
+		case q := <-sc.opts.Store.Bad():
+			sc.queue(q)
+		case q := <-sc.repairs:
+			sc.repair(ctx, q)
+			sc.mu.Lock()
+			delete(sc.mending, q)
+			sc.mu.Unlock()
+		}
+	}
+}
+
+// retryRepairs queues the failed repairs again, as the node with good bytes may have been
+// away. It returns how many they are.
+func (sc *scrubber) retryRepairs() int {
+	again := sc.failedRepairs()
+	for _, q := range again {
+		sc.queue(q)
+	}
+	return len(again)
+}
+
+// failedRepairs lists the failed repairs that can be retried: records, and blocks of shards,
+// of the copies that are here now.
+func (sc *scrubber) failedRepairs() (list []store.BadPlace) {
+	sc.mu.Lock()
+	all := maps.Clone(sc.bad)
+	sc.mu.Unlock()
+	for id, b := range all {
+		if r := sc.volumes.copy(id); r == nil || r.Report().Copy != b.copy || r.Report().Generation != b.generation {
+			continue
+		}
+		sc.mu.Lock()
+		for at, p := range b.at {
+			if p.retry {
+				list = append(list, store.BadPlace{Volume: id, Place: at})
+			}
+		}
+		sc.mu.Unlock()
+	}
+	return list
+}
+
+func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
+	ctx, cancel := progress.Limit(ctx, mendLimit)
+	defer cancel()
+	v, err := sc.opts.Store.Volume(q.Volume)
+	if err != nil || v.Foreign() {
+		return
+	}
+	known := sc.isKnownBad(q)
+	bad, err := v.Mend(ctx, q.Place, sc.scrubOptions(q.Volume, func(d store.Damage) {
+		if d.Repaired || !known {
+			sc.logDamage(q.Volume, d)
+		}
+		sc.recordDamage(v, d)
+		if d.Repaired {
+			sc.markProblemRepaired(q)
+		}
+	}))
+	// If the record is good, the index may point to a wrong one. Then the whole volume is
+	// scrubbed, unless a pass has just ended, which would find no more.
+	if (err != nil || !bad) && q.File == "" && sc.opts.Now().Sub(v.ScrubState().Done) >= scrubAgain {
+		if err := sc.request(q.Volume); err != nil {
+			sc.log.Debug("cannot start a scrub after a failed read", "volume", q.Volume, "err", err)
+		}
+	}
+}
+
+// markProblemRepaired notes that a record found bad before was repaired.
+func (sc *scrubber) markProblemRepaired(q store.BadPlace) {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	r := sc.last[q.Volume]
+	r.Problems = slices.Clone(r.Problems)
+	for i, p := range r.Problems {
+		if p.Place == q.Place && !p.Repaired {
+			r.Problems[i].Repaired, r.Problems[i].Err = true, ""
+			r.Repaired++
+		}
+	}
+	sc.last[q.Volume] = r
+}

@@ -1,0 +1,52 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"weedd/volume"
+)
+
+// signal wakes one loop. It is a level: notifications that arrive together count as one.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+// notify never blocks, so it may be called with any lock held.
+func (s signal) notify() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// closeLimit is how long to wait for work on a disk that may hang.
+const closeLimit = 4 * time.Second
+
+// inTime calls f, which may wait for a disk. After closeLimit it returns
+// volume.ErrUnavailable and leaves f running.
+func inTime(f func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- f() }()
+	limit := time.NewTimer(closeLimit)
+	defer limit.Stop()
+	select {
+	case err := <-done:
+		return err
+	case <-limit.C:
+		return fmt.Errorf("%w: a disk has not answered for %v", volume.ErrUnavailable, closeLimit)
+	}
+}
+
+// closeAll closes copies in parallel, and gives up on those whose disk hangs.
+func closeAll(closers []func() error) error {
+	errs := make([]error, len(closers))
+	var all sync.WaitGroup
+	for i, f := range closers {
+		all.Go(func() { errs[i] = inTime(f) })
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}
