@@ -80,8 +80,9 @@ func (t *term) trackForeign(view placement.View, now time.Time) {
 	maps.DeleteFunc(t.shardsMissingSince, func(id volume.ID, _ time.Time) bool { return !present[id] })
 }
 
-// planShardAdoptions returns the adoptions of volumes that SeaweedFS has erasure-coded. These go
-// into shards again, so they wait until all masters know volume.Entry.Form.
+// planShardAdoptions returns the adoptions of volumes that SeaweedFS has erasure-coded, and
+// tracks since when shards of each are missing. These volumes go into shards again, so they
+// wait until all masters know volume.Entry.Form.
 func (t *term) planShardAdoptions(view placement.View, now time.Time) []placement.Adoption {
 	if t.opt.Log.Allows(formVersion) != nil {
 		return nil

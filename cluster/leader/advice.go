@@ -11,8 +11,8 @@ import (
 	"weedd/volume"
 )
 
-// adviser finds what ends the problems of disks and volumes, which depends on the rest of the
-// cluster. It serves one view.
+// adviser finds the remedies for the problems of disks and volumes, which depend on the rest of
+// the cluster. It serves one view.
 type adviser struct {
 	observed placement.View
 	settings placement.Settings
@@ -48,7 +48,8 @@ func (a *adviser) address(id volume.NodeID) string {
 	return string(id)
 }
 
-// diskProblem returns the problem of a directory whose Trouble is not "". name is that of its node.
+// diskProblem returns the problem, with advice, of a directory that is full, failed or missing.
+// name is that of its node.
 func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskReport) cluster.ViewProblem {
 	drain, draining := a.coveringDrain(node, d.Dir)
 	switch {
@@ -85,8 +86,8 @@ func (a *adviser) whyDrainWouldStick(node volume.NodeID, dir string) string {
 	return placement.DrainProgress(hypothetical, a.settings, []catalog.Drain{{Node: node, Dir: dir}})[0].Why
 }
 
-// adviseOnFullDisk advises on a full disk. The leader relieves it by itself wherever another disk has room,
-// so weedd balance helps only by ending a pause.
+// adviseOnFullDisk advises on a full disk. The leader relieves it by itself wherever another
+// disk has space, so weedd balance helps only by ending a pause.
 func (a *adviser) adviseOnFullDisk(p cluster.ViewProblem, node volume.NodeID, dir string) cluster.ViewProblem {
 	switch {
 	case !slices.ContainsFunc(a.view.Balance.Moves, func(m cluster.ViewMove) bool { return m.From == node && m.FromDir == dir }):
@@ -98,8 +99,9 @@ func (a *adviser) adviseOnFullDisk(p cluster.ViewProblem, node volume.NodeID, di
 	return p
 }
 
-// adviseOnVolume adds advice to the problem of a volume that lacks copies. Without any, repair is under
-// way, or another problem says why it is not.
+// adviseOnVolume adds advice to the problem p of a volume that lacks copies: start a node that
+// is down, or else repair a disk, promote a copy or forget the volume. It adds none if a repair
+// is under way, or another problem says why it is not.
 func (a *adviser) adviseOnVolume(p cluster.ViewProblem, vol placement.Volume) cluster.ViewProblem {
 	t, id := problemType(p.Type), vol.Entry.Volume
 	if t != volumeUnreadable && t != volumeUnwritable && t != volumeDegraded {

@@ -53,7 +53,7 @@ func (b *balancer) replanIfDue(view placement.View, settings placement.Settings,
 	return b.planLocked(view, settings, now).Moves, true
 }
 
-// startCooldown keeps volumes that begin to move at their destination for a while.
+// startCooldown keeps volumes that begin to move from being moved again for a while.
 func (b *balancer) startCooldown(moves []cluster.ViewMove, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -62,6 +62,8 @@ func (b *balancer) startCooldown(moves []cluster.ViewMove, now time.Time) {
 	}
 }
 
+// planLocked computes and stores a new plan of moves. It leaves out the volumes that are moving
+// or have moved recently.
 func (b *balancer) planLocked(view placement.View, settings placement.Settings, now time.Time) placement.BalancePlan {
 	if b.cooldownUntil == nil {
 		b.cooldownUntil = map[volume.ID]time.Time{}
@@ -85,9 +87,10 @@ func (b *balancer) planLocked(view placement.View, settings placement.Settings, 
 	return b.lastPlan
 }
 
-// startMoves begins the next moves. They wait for all other work; those off a nearly full
-// disk wait only for repairs. A move is one change of an entry, so it goes on when the
-// leader changes.
+// startMoves proposes the next moves of the balancing plan, at most one for each node. They
+// wait for all other work; those off a nearly full disk wait only for repairs. If the disks are
+// even, it balances the primaries instead. A move is one change of an entry, so it continues
+// when the leader changes.
 func (t *term) startMoves(view placement.View, now time.Time) {
 	moves, ok := t.balancer.replanIfDue(view, t.opt.Placement, now)
 	if !ok || t.moves.isPaused(now) {

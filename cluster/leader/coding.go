@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// conversionInterval is how often the leader looks for volumes to put into shards, or back; less
+	// conversionInterval is how often the leader checks for volumes to put into shards, or back; less
 	// often where that takes long.
 	conversionInterval = time.Second
 	// minEncodeBackoff is how long a volume is left alone after the first failed attempt to put
@@ -27,7 +27,7 @@ const (
 
 // conversionState holds the leader's summary of volumes in shards, and the attempts that failed.
 type conversionState struct {
-	nextCheckAt time.Time // when the round loop looks again
+	nextCheckAt time.Time // when the round loop checks again
 
 	mu       sync.Mutex
 	backoffs map[volume.ID]backoff
@@ -48,7 +48,9 @@ func (t *term) codeSettings() placement.CodeSettings {
 	return code
 }
 
-// startConversions begins to put volumes into shards, or to take them out. Settle does the rest.
+// startConversions proposes the steps that begin to put volumes into shards, or to take them
+// out, at most once per conversionInterval. It also updates what operators see of conversions.
+// placement.Reconcile does the rest.
 func (t *term) startConversions(view placement.View, now time.Time) {
 	c := &t.conversions
 	if now.Before(c.nextCheckAt) {
@@ -83,7 +85,7 @@ func (c *conversionState) inBackoff(id volume.ID, now time.Time) bool {
 	return ok && now.Sub(a.lastAt) < a.delay
 }
 
-// noteAttempt notes an attempt. look forgets it if it succeeds.
+// noteAttempt notes an attempt. updateSummary forgets it if it succeeds.
 func (c *conversionState) noteAttempt(next volume.Entry, now time.Time) {
 	if next.Coding == nil || next.Coding.Stage != volume.CodingBegun {
 		return
@@ -100,7 +102,7 @@ func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	for _, s := range steps {
 		switch a, ok := c.backoffs[s.Volume]; {
 		case !ok || s.Change == nil || s.Change.Next.Coding == nil:
-		case s.Change.Next.Coding.Stage == volume.CodingDone: // it may leave its shards again before the next look
+		case s.Change.Next.Coding.Stage == volume.CodingDone: // it may leave its shards again before the next check
 			delete(c.backoffs, s.Volume)
 		case s.Change.Next.Coding.Stage == volume.CodingPlain:
 			a.lastAt, a.why = now, s.Reason
@@ -109,7 +111,8 @@ func (c *conversionState) noteOutcomes(steps []placement.Step, now time.Time) {
 	}
 }
 
-// updateSummary counts the volumes kept as copies and in shards.
+// updateSummary counts the volumes kept as copies, kept in shards, and being converted. It also
+// forgets the backoffs of conversions that have succeeded or are long past.
 func (c *conversionState) updateSummary(view placement.View, settings placement.CodeSettings, found placement.ConversionPlan, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +163,8 @@ func (c *conversionState) updateStalls(found []placement.Conversion, now time.Ti
 	c.stalled = c.monitor.problems(now)
 }
 
-// status returns what look saw last, and why volumes did not get into shards.
+// status returns the last summary, and the problems of conversions that have failed, lack nodes
+// or have stalled.
 func (c *conversionState) status() (v cluster.ViewCoding, problems []cluster.ViewProblem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -226,8 +230,9 @@ func (t *term) awaitSizes(ctx context.Context, op cluster.Code) {
 	}
 }
 
-// handleCode proposes how an operator wants volumes to be kept, or for a dry run only reports
-// what would follow.
+// handleCode handles weedd code: it marks the volumes of op to be kept in shards, or with Undo
+// as copies. Foreign volumes in shards are adopted first. A dry run only reports what would
+// follow.
 func (t *term) handleCode(ctx context.Context, op cluster.Code) (cluster.Outcome, error) {
 	adopted, err := t.adoptForeignShards(ctx, op)
 	if err != nil {

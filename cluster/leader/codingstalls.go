@@ -37,6 +37,9 @@ type trackedConversion struct {
 	lastError    string          // the last that was seen since then
 }
 
+// update replaces the tracked conversions by those found, and notes which have made progress.
+// One without an error also counts as advancing while another conversion on one of its nodes
+// does.
 func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion) {
 	was := map[volume.ID]*trackedConversion{}
 	for _, c := range cs.list {
@@ -68,6 +71,7 @@ func (cs *conversionMonitor) update(now time.Time, found []placement.Conversion)
 	}
 }
 
+// problems reports the conversions that have made no progress, or have not begun, for too long.
 func (cs *conversionMonitor) problems(now time.Time) (out []cluster.ViewProblem) {
 	const advice = "remove that cause; the work then goes on by itself"
 	for _, c := range cs.list {

@@ -21,7 +21,7 @@ type collectionLimiter struct {
 const newCollectionsDivisor = 10
 
 // admit refuses a new collection if there are too many (volume.ErrNoSpace), or too many new
-// ones (volume.ErrBusy). most is the limit, 0 for none.
+// ones (volume.ErrBusy). limit is the maximum number, 0 for none.
 func (n *collectionLimiter) admit(cat *catalog.Catalog, name string, limit int, now time.Time) error {
 	if name == "" || limit == 0 {
 		return nil

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// compactionInterval is how often the leader looks for volumes to compact.
+	// compactionInterval is how often the leader checks for volumes to compact.
 	compactionInterval = 250 * time.Millisecond
 	// maxConcurrentCompactions bounds the volumes compacted at a time in the whole cluster;
 	// on one node it is one.
@@ -94,6 +94,8 @@ func (l *Leader) Compact(ctx context.Context, what cluster.Compact) error {
 	return t.compactions.runManual(ctx, t.ctx, what)
 }
 
+// runManual registers an operator's request to compact volumes, and waits until the round loop
+// has served it. It returns at once if another such request is being served.
 func (c *compactions) runManual(ctx, term context.Context, what cluster.Compact) error {
 	c.mu.Lock()
 	if c.manual != nil {
@@ -132,7 +134,9 @@ func (t *term) scheduleCompactions(view placement.View, now time.Time) {
 	}
 }
 
-// orderCompactions does the work of compact. It returns the steps that rewrites wait for.
+// orderCompactions checks the compactions under way, and orders new ones: rewrites of volumes
+// in shards, those that an operator asked for, and those of volumes with enough garbage. It
+// returns the steps that rewrites wait for.
 func (t *term) orderCompactions(view placement.View, now time.Time) []placement.Step {
 	c := &t.compactions
 	c.mu.Lock()
@@ -190,7 +194,9 @@ func (c *compactions) anyRunning(ids map[volume.ID]bool) bool {
 	return false
 }
 
-// checkCompaction checks one compaction, and reports whether it can be forgotten.
+// checkCompaction updates the record run of a compaction from the entry and the primary's
+// report. A success starts a cooldown, and a failure a growing backoff. It reports whether the
+// record can be forgotten.
 func (t *term) checkCompaction(run *compaction, vol *placement.Volume, now time.Time) (forget bool) {
 	if vol == nil {
 		return true
@@ -217,8 +223,8 @@ func (t *term) checkCompaction(run *compaction, vol *placement.Volume, now time.
 	case e.Epoch == run.order.Epoch && !run.begun && now.Sub(run.orderedAt) < orderTimeout:
 		return false
 	}
-	// A compaction has failed if the primary gives a reason, or ignores the order. Otherwise it gave
-	// way to a change of the volume.
+	// A compaction has failed if the primary gives a reason, or ignores the order. Otherwise it
+	// was interrupted by a change of the volume.
 	failed := !report.Compacting && report.Compaction != "" || !run.begun && e.Version == run.version
 	run.orderedAt = time.Time{}
 	if !failed && !run.begun { // no work was wasted, so it may be ordered again at once
@@ -238,8 +244,9 @@ func (t *term) checkCompaction(run *compaction, vol *placement.Volume, now time.
 	return false
 }
 
-// tryOrder orders one compaction, if the nodes of these copies have none under way. With
-// urgent, the volume need not have rested.
+// tryOrder records the order to compact vol on these copies, and reports whether it did. It
+// refuses while one of their nodes is busy, too many compactions are running, or the volume is
+// in its cooldown and urgent is not set. It updates busy and running.
 func (c *compactions) tryOrder(vol placement.Volume, copies []volume.Holder, now time.Time, urgent bool, busy map[volume.NodeID]bool, running *int) bool {
 	e := vol.Entry
 	run := c.runs[e.Volume]
@@ -268,7 +275,7 @@ func (c *compactions) tryOrder(vol placement.Volume, copies []volume.Holder, now
 	return true
 }
 
-// ordersFor lists what a node is to compact, except orders that it got a moment ago. told has
+// ordersFor lists what a node is to compact, except orders that it got a moment ago. sentAt has
 // the time at which it last got each.
 func (c *compactions) ordersFor(node volume.NodeID, now time.Time, sentAt map[volume.ID]time.Time) []volume.CompactOrder {
 	c.mu.Lock()

@@ -9,7 +9,7 @@ import (
 	"weedd/volume"
 )
 
-// leaseValidity is how recently a majority must have followed this node for it to answer about a
+// leaseValidity is how recently a majority must have followed this node for it to respond about a
 // foreign volume: no other leader can have been elected since and adopted the volume.
 const leaseValidity = 300 * time.Millisecond
 

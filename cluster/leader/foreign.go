@@ -78,7 +78,7 @@ func explainForeign(f placement.NotAdopted) cluster.Explanation {
 // unmarkRequests lists the volumes that SeaweedFS marked read-only and an operator wants adopted.
 type unmarkRequests struct {
 	mu     sync.Mutex
-	sentAt map[volume.ID]map[volume.NodeID]time.Time // when nodes were told
+	sentAt map[volume.ID]map[volume.NodeID]time.Time // when the order was last sent to each node
 }
 
 func (u *unmarkRequests) add(ids []volume.ID) {

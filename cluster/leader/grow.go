@@ -96,7 +96,8 @@ func (w *growQueue) push(req growRequestState, done chan<- growResult) {
 	}
 }
 
-// grow has volumes created and waits until they are open.
+// grow has the round loop create the volumes of req, and waits until they are open. Without a
+// Count it returns once one suitable volume is open.
 func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
 	if req.Count > 0 {
 		return t.growCount(ctx, req)
@@ -119,7 +120,8 @@ func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, erro
 // long before they would be abandoned, and a request that ends leaves no more unfinished.
 const growBatchSize = 64
 
-// growCount is grow for a request that names a number.
+// growCount creates the req.Count volumes of a request in batches, and returns them once all
+// are open and all nodes know them.
 func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry, error) {
 	if req.Token == 0 {
 		req.Token = rand.Uint64() | 1 // by which the next batch finds those before it
@@ -144,7 +146,8 @@ func (t *term) growCount(ctx context.Context, req GrowRequest) ([]*volume.Entry,
 	}
 }
 
-// growOnce has the round loop serve g, and waits for the volumes that it names.
+// growOnce submits g to the round loop, and waits until the volumes that it gets are open. It
+// submits g again while the error may pass by itself.
 func (t *term) growOnce(ctx context.Context, g growRequestState) ([]*volume.Entry, error) {
 	for {
 		observed := t.observed.Wait()
@@ -159,12 +162,12 @@ func (t *term) growOnce(ctx context.Context, g growRequestState) ([]*volume.Entr
 		case <-ctx.Done():
 			return nil, err
 		case <-observed:
-		case <-time.After(roundInterval): // gossip may have changed, or patience ended
+		case <-time.After(roundInterval): // gossip may have changed, or startupGrace ended
 		}
 	}
 }
 
-// worthRetrying reports whether err may pass by itself within the patience left.
+// worthRetrying reports whether err may pass by itself within startupGrace.
 func (t *term) worthRetrying(err error, began time.Time) bool {
 	if !errors.Is(err, volume.ErrUnsatisfiable) && !errors.Is(err, volume.ErrNoSpace) && !errors.Is(err, placement.ErrAway) {
 		return false
@@ -192,7 +195,9 @@ func (t *term) submitGrow(ctx context.Context, req growRequestState) ([]volume.I
 	}
 }
 
-// serveGrow finds or makes the volumes of one request.
+// serveGrow returns the volumes for one request, in the round loop. Without a Count, a volume
+// that is writable or being created will do. Otherwise it creates volumes, and has empty ones
+// deleted if there are no slots.
 func (t *term) serveGrow(view placement.View, g growRequestState) ([]volume.ID, error) {
 	t.growLock <- struct{}{}
 	defer func() { <-t.growLock }()
@@ -239,9 +244,9 @@ const maxForeignID = 1 << 31
 // placeFunc places up to n new volumes.
 type placeFunc func(v placement.View, req GrowRequest, n int) ([][]volume.NodeID, error)
 
-// createVolumes proposes n new volumes, or as many as plan finds space for. Their numbers
-// are above those of all volumes that any node has reported, whoever made them. marks
-// are ids for their first copies; others get random ones.
+// createVolumes proposes n new volumes, or as many as place finds nodes for. Their numbers are
+// above those of all volumes that any node has reported, whoever made them. copyIDs are ids for
+// their first copies; others get random ones.
 func (t *term) createVolumes(view placement.View, req GrowRequest, n int, place placeFunc, copyIDs ...volume.CopyID) ([]volume.ID, error) {
 	cat, _ := t.opt.Log.Catalog()
 	if err := t.checkMayGrow(cat, view); err != nil {

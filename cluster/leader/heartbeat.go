@@ -21,7 +21,8 @@ const (
 	dropRetryInterval = 10 * time.Second
 )
 
-// serveHeartbeat serves one heartbeat stream.
+// serveHeartbeat receives the reports of one volume server, and sends it orders whenever the
+// catalog changes or a sign of life is due. It returns when the stream, ctx or the term ends.
 func (t *term) serveHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
 	done := make(chan struct{})
 	defer close(done)
@@ -84,13 +85,13 @@ type heartbeatStream struct {
 	node volume.NodeID // "" until the first report
 	id   uint64        // of topology
 
-	sentCatalog     *catalog.Catalog // the catalog that the node was last told of
+	sentCatalog     *catalog.Catalog // the catalog that the last orders were made from
 	sentDecided     uint64           // the last decision that it was asked to confirm
-	hasNewReport    bool             // it has reported something since its strays were looked at
+	hasNewReport    bool             // it has reported something since its strays were checked
 	keepAliveDue    bool             // a sign of life is due
-	straysCheckedAt time.Time        // when its strays were looked at
+	straysCheckedAt time.Time        // when its strays were checked
 	dropSentAt      map[dropKey]time.Time
-	compactSentAt   map[volume.ID]time.Time // when it was last told to compact a volume
+	compactSentAt   map[volume.ID]time.Time // when it was last sent the order to compact a volume
 }
 
 // dropKey identifies an order to drop. An order for a newer epoch is a new one.
@@ -126,7 +127,9 @@ func (s *heartbeatStream) handleReport(r volume.Report) error {
 	return nil
 }
 
-// sendOrders sends what the node has not been told yet.
+// sendOrders sends the node the changed entries, and the orders that are due: to drop, compact,
+// hand over, drain or unmark. It sends nothing if there is nothing new and no sign of life is
+// due.
 func (s *heartbeatStream) sendOrders(cat *catalog.Catalog, decided uint64) error {
 	if s.node == "" {
 		return nil

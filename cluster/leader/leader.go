@@ -1,6 +1,6 @@
 // Package leader does the work of the leading master. It watches the catalog, gossip and
 // the reports of the volume servers, asks package placement what should change, and
-// proposes that. It answers the requests of copies (to change the primary or the copies in
+// proposes that. It handles the requests of copies (to change the primary or the copies in
 // sync), hands out blocks of keys, creates volumes, and pushes orders to the volume
 // servers.
 //
@@ -55,9 +55,9 @@ type Options struct {
 	Self   volume.NodeID
 	Log    Log
 	Gossip Gossip
-	// Probe dials the internal port of a node. The error syscall.ECONNREFUSED means that
-	// nobody listens there: the process is gone. Any other error counts as a probe without
-	// an answer. If Probe is nil, only silence shows that a node is gone.
+	// Probe dials the internal port of a node. The error syscall.ECONNREFUSED means that nobody
+	// listens there: the process is gone. Any other error counts as a probe without a response.
+	// If Probe is nil, only silence shows that a node is gone.
 	Probe func(ctx context.Context, node cluster.Node) error
 	// Confirm returns nil once it is certain that this node still led after the call began.
 	// If Confirm is nil, that is always certain.
@@ -85,7 +85,7 @@ type Options struct {
 	// GarbageThreshold is the share of a volume's bytes, from 0 to 1, that replaced and
 	// deleted files may take before the volume is compacted; 0 is never.
 	GarbageThreshold float64
-	// Coding returns which volumes go into shards automatically; nil: none. The answer may
+	// Coding returns which volumes go into shards automatically; nil: none. The result may
 	// change.
 	Coding func() placement.CodeSettings
 	// Collections is the maximum number of collections. A tenth of that may be created in
@@ -148,7 +148,7 @@ func (l *Leader) readyTerm(ctx context.Context) (*term, error) {
 	}
 }
 
-// Ask answers the request of a copy. It returns the entry in effect now, also with an error:
+// Ask handles the request of a copy. It returns the entry in effect now, also with an error:
 // volume.ErrStale if the request was planned on another entry, and volume.ErrUnavailable if
 // it cannot be granted at the moment. The entry is zero if this node does not lead or there
 // is no such volume (volume.ErrNoVolume).

@@ -25,6 +25,8 @@ type lostDecisionMonitor struct {
 	aheadSince map[volume.ID]time.Time
 }
 
+// update notes the volumes of which a holder reports a newer epoch or generation than the entry
+// has, and since when that is so.
 func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

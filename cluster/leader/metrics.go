@@ -101,6 +101,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
+// collectStats exports the counts of problems, nodes and volumes, and the offsets of clocks.
 func (m *metrics) collectStats(n *viewStats, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
 	for severity, count := range n.problems {
 		gauge(m.problems, float64(count), severity)

@@ -23,7 +23,7 @@ type moveTracker struct {
 	checkedAt time.Time
 	list      []cluster.ViewMove // those under way, then those to come
 	spread    []cluster.ViewSpread
-	remaining map[volume.ID]int64 // bytes that each move under way still needed at the last look
+	remaining map[volume.ID]int64 // bytes that each move under way still needed at the last check
 	copied    []byteSample        // samples of the bytes copied by all moves, over the last minute
 }
 
@@ -124,7 +124,8 @@ func (t *term) trackMoves(view placement.View, now time.Time) {
 	m.sampleProgress(running, now)
 }
 
-// sampleProgress records how much the moves under way have copied.
+// sampleProgress adds a sample of the bytes that all moves have copied, from which their rate
+// is computed.
 func (m *moveTracker) sampleProgress(running []cluster.ViewMove, now time.Time) {
 	remaining, copied := map[volume.ID]int64{}, int64(0)
 	if len(m.copied) > 0 {
@@ -155,7 +156,8 @@ func (m *moveTracker) rate() int64 {
 	return int64(float64(last.bytes-first.bytes) / last.at.Sub(first.at).Seconds())
 }
 
-// viewBalance returns what trackMoves saw last.
+// viewBalance returns the state of balancing for operators: the moves that trackMoves saw last,
+// the work and time left, and why moves are paused.
 func (t *term) viewBalance() cluster.ViewBalance {
 	v := cluster.ViewBalance{Rests: t.whyBalancePaused()}
 	m := &t.moves

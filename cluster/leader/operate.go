@@ -16,7 +16,7 @@ import (
 	"weedd/volume"
 )
 
-// maxExplained bounds the volumes of one answer, which is one message.
+// maxExplained bounds the volumes of one response, which is one message.
 const maxExplained = 200
 
 // Operate does what an operator asks. When it returns, the decision holds at every node,
@@ -87,6 +87,7 @@ func (t *term) operateAndPropagate(ctx context.Context, op cluster.Operation) (c
 	return out, err
 }
 
+// dispatchOperation calls the handler of the operation that op names.
 func (t *term) dispatchOperation(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	switch {
 	case op.Drain != nil:
@@ -158,7 +159,7 @@ func (t *term) handleDrain(ctx context.Context, d cluster.Drain) (cluster.Outcom
 type namedNode struct{ cluster.ViewNode }
 
 // checkDir refuses a directory that the node does not have. After a typing error a new drain
-// would look finished at once, and one to be undone would go on. The directory of a drain
+// would look finished at once, and one to be undone would continue. The directory of a drain
 // that is undone may be gone.
 func (n namedNode) checkDir(d cluster.Drain, cat *catalog.Catalog) error {
 	if d.Dir == "" || d.Undo && slices.Contains(cat.Drains(), catalog.Drain{Node: n.ID, Dir: d.Dir}) {

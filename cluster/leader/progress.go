@@ -34,7 +34,8 @@ type byteSample struct {
 	bytes int64
 }
 
-// update counts again, if it is time.
+// update counts the copying that repairs and drains have left, estimates its rate and duration,
+// and checks it for stalls. It does so at most once per progressInterval.
 func (p *progressTracker) update(view placement.View, settings placement.Settings, drains []catalog.Drain, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

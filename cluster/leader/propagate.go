@@ -11,14 +11,14 @@ import (
 
 // propagationTimeout bounds how long an operation waits for the masters, and then for the volume
 // servers, to confirm its decision. Both together take less time than a call to the leader
-// may. Nodes are told at once; those that do not confirm in time are named.
+// may. Nodes are notified at once; those that do not confirm in time are named.
 const propagationTimeout = time.Second
 
 // propagateDecisions returns once all nodes in sight know everything decided by now. So the
 // response to an operation holds for the next request, at any node and by any client. It
 // returns the nodes that are down or have not confirmed in time.
 //
-// Masters come first: a volume server that has been told asks them again where volumes
+// Masters come first: a volume server that has been notified asks them again where volumes
 // are.
 func (t *term) propagateDecisions(ctx context.Context) (away []string) {
 	return t.propagateWithin(ctx, propagationTimeout)
@@ -42,8 +42,9 @@ func (t *term) propagateRemoval(ctx context.Context, before, after *volume.Entry
 	}
 }
 
-// propagateWithin is everywhere with a limit for the masters, and then for the volume servers. It
-// does not wait for the nodes named.
+// propagateWithin notifies the other masters, and then the volume servers, of everything
+// decided by now. It waits up to limit for each group to confirm, but not for the nodes in
+// except. It returns the nodes that are down or have not confirmed.
 func (t *term) propagateWithin(ctx context.Context, limit time.Duration, except ...volume.NodeID) (away []string) {
 	decided := t.opt.Log.Applied()
 	if t.opt.Tell != nil {

@@ -31,8 +31,8 @@ func (t *term) handleReadOnly(ctx context.Context, r cluster.ReadOnly) error {
 	return nil
 }
 
-// proposeReadOnly proposes the new states of volumes. It tries again for those that have changed in
-// between.
+// proposeReadOnly proposes to make volumes read-only, or with undo writable. It tries again for
+// those that have changed in between.
 func (t *term) proposeReadOnly(ctx context.Context, ids []volume.ID, undo bool) error {
 	for {
 		cat, _ := t.opt.Log.Catalog()

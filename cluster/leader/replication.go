@@ -42,8 +42,9 @@ func (t *term) handleReplication(ctx context.Context, r cluster.Replication) (cl
 	return cluster.Outcome{Replication: &out}, nil
 }
 
-// checkReplication returns the catalog as it would be after cmd, or the reason why that is not
-// possible.
+// checkReplication returns the catalog as it would be after the change of replication cmd,
+// without proposing it. It fails if the nodes cannot meet the new placement, or if a volume
+// server is too old.
 func (t *term) checkReplication(cat *catalog.Catalog, cmd catalog.Replicate, r cluster.Replication) (*catalog.Catalog, error) {
 	if cmd.Undo && (r.Placement != nil || len(cmd.Volumes) > 0) {
 		return nil, fmt.Errorf("%w: undo applies only to new volumes of a collection; it accepts neither a replication nor volumes", volume.ErrBadRequest)
@@ -87,6 +88,8 @@ func (t *term) checkServerVersions() error {
 // Leaving.
 const replicationChangeVersion = 2
 
+// proposeReplication proposes a change of replication while no volume is being created, and
+// returns the resulting catalog.
 func (t *term) proposeReplication(ctx context.Context, cmd catalog.Replicate) (*catalog.Catalog, error) {
 	select {
 	case t.growLock <- struct{}{}:

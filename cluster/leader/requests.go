@@ -14,8 +14,9 @@ import (
 	"weedd/volume"
 )
 
-// handleRequest answers one request of a copy. If another change of the same volume comes first, the
-// request is considered again, unless the epoch has changed.
+// handleRequest grants or refuses the request of a copy to change the primary or the copies in
+// sync, and returns the entry in effect afterwards. If another change of the same volume comes
+// first, the request is considered again, unless the epoch has changed.
 func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry, error) {
 	t.topo.NoteMessage(req.From.Node, time.Now())
 	if req.Kind == volume.AskRemove && !t.canReach(ctx, req.From.Node) {
@@ -142,6 +143,8 @@ func (t *term) proposeChange(ctx context.Context, ch catalog.Change) (*volume.En
 	}
 }
 
+// runBatcher proposes the changes that proposeChange has queued, many in one command, until the
+// term ends.
 func (t *term) runBatcher() {
 	for {
 		select {
@@ -161,6 +164,8 @@ func (t *term) runBatcher() {
 	}
 }
 
+// proposeBatch proposes the queued changes as one command, and sends each waiter its new entry
+// or its error.
 func (t *term) proposeBatch(queued []queuedChange) {
 	batch, causes := catalog.Batch{}, cluster.Causes{}
 	for _, q := range queued {

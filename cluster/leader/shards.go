@@ -20,7 +20,7 @@ func missingPartProblems(vol cluster.ViewVolume) (out []cluster.ViewProblem) {
 	case !n.Readable:
 		out = append(out, withFirstStep(errorProblem(shardsTooFew, "volume %d: only %d of %d shards are available, and reading needs %d, so many of its files cannot be read; the shards %v are missing%s",
 			id, n.Have, n.Of, n.Need, n.Missing, describeUnavailable(vol)), "bring back the nodes or disks that had them; if they are gone, weedd forget %d abandons the volume, and only a backup has its files", id))
-	case n.Have < n.Of && !vol.Degraded(): // or that is told already
+	case n.Have < n.Of && !vol.Degraded(): // else that is reported already
 		out = append(out, warnProblem(shardsMissing, "volume %d: %d of %d shards are available, and reading needs %d; the shards %v are rebuilt as soon as a node can take them", id, n.Have, n.Of, n.Need, n.Missing))
 	}
 	for _, c := range vol.Copies {

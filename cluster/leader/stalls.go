@@ -39,7 +39,7 @@ func (r progressReading) updated(value int64, now time.Time) progressReading {
 	return r
 }
 
-// trackedTask is a chore with its history.
+// trackedTask is a copy task with its history.
 type trackedTask struct {
 	placement.CopyTask
 	progress progressReading
@@ -75,6 +75,8 @@ func (s *stallMonitor) noteFailedCopies(view placement.View) {
 	}
 }
 
+// update replaces the tracked copy tasks, and notes since when each has made no progress. It
+// does the same for drains that have only old copies left to drop.
 func (s *stallMonitor) update(tasks []placement.CopyTask, drains []cluster.ViewDrain, now time.Time) {
 	was := map[volume.ID]trackedTask{}
 	for _, w := range s.tasks {
@@ -101,8 +103,8 @@ func (s *stallMonitor) update(tasks []placement.CopyTask, drains []cluster.ViewD
 	s.failed, s.dropping = failed, dropping
 }
 
-// whyStalled says why the chore makes no progress; "" if it does. A failed copy is replaced
-// without a word, and so is the next.
+// whyStalled says why the task makes no progress; "" if it does. A failed copy is replaced
+// without a report, and so is the next.
 func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 	switch f := s.failed[w.Volume]; {
 	case w.Blocked != "":
@@ -115,8 +117,9 @@ func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 	return ""
 }
 
-// problems reports what was seen last. settled is false while a volume server is starting or
-// stopping: it may be the destination that is missing.
+// problems reports repairs and drains that have no destination or make no progress, as of the
+// last update. nodesStable is false while a volume server is starting or stopping: it may be
+// the destination that is missing, so that is only a warning.
 func (s *stallMonitor) problems(drains []cluster.ViewDrain, names cluster.Names, nodesStable bool, now time.Time) (out []cluster.ViewProblem) {
 	stuck := errorProblem
 	if !nodesStable {
@@ -154,7 +157,7 @@ func (s *stallMonitor) problems(drains []cluster.ViewDrain, names cluster.Names,
 // addSpaceAdvice is what a person can do when no node can take a copy.
 const addSpaceAdvice = "add a volume server, or bring back or make room on one that is named here"
 
-// countReasons returns for how many chores why has a reason, and the first reason with its volume.
+// countReasons returns for how many tasks why has a reason, and the first reason with its volume.
 func (s *stallMonitor) countReasons(why func(trackedTask) string) (n int, reason string) {
 	for _, w := range s.tasks {
 		if text := why(w); text != "" {

@@ -40,8 +40,9 @@ func (t *term) runStats() {
 	}
 }
 
-// computeStats counts as weedd status does: a copy that the leader has not heard of yet is not
-// missing, and a volume that is being created lacks none.
+// computeStats counts the problems, nodes, volumes and missing copies of v for the metrics. It
+// counts as weedd status does: a copy that the leader has not heard of yet is not missing, and
+// a volume that is being created lacks none.
 func computeStats(v cluster.View) *viewStats {
 	n := &viewStats{
 		volumes:  len(v.Volumes),
@@ -80,7 +81,8 @@ func computeStats(v cluster.View) *viewStats {
 // counts those that got in sync, failed those that failed first.
 type repairCounters struct{ done, failed atomic.Int64 }
 
-// countRepairs counts the repairs that a decision ends.
+// countRepairs counts, for the metrics, the joining copies that a change of an entry from was
+// to next has brought in sync, or has removed because they failed.
 func (t *term) countRepairs(was, next *volume.Entry) {
 	if was.State == volume.StateNew || len(was.Leaving) > 0 {
 		return // the volume is being made, or moves

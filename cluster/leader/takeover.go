@@ -54,7 +54,9 @@ type orphans struct {
 	volumes  int
 }
 
-// findOrphans finds it. A cluster that has a ready master is not lost.
+// findOrphans finds what lost clusters have left behind: the nodes with copies that the catalog
+// does not know, and the nodes of other clusters. A cluster that has a ready master is not
+// lost.
 func findOrphans(cat *catalog.Catalog, view placement.View, members []cluster.Node) (e orphans) {
 	ids := map[volume.ID]bool{}
 	for _, s := range placement.UnknownCopies(view) {
@@ -136,7 +138,9 @@ func checkNumberClash(cat *catalog.Catalog, view placement.View, members []clust
 // maxTakeoverLines bounds the lists in the outcome of a takeover.
 const maxTakeoverLines = 10
 
-// handleTakeOver takes the unknown copies over, unless it has to wait.
+// handleTakeOver handles weedd takeover: it plans entries for the copies that a lost cluster
+// has left, and proposes them. It only reports the plan for a dry run, or while something is
+// still waited for.
 func (t *term) handleTakeOver(ctx context.Context, op cluster.TakeOver) (cluster.Outcome, error) {
 	t.growLock <- struct{}{} // no volume is created between the plan and the command
 	defer func() { <-t.growLock }()

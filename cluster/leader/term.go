@@ -29,7 +29,7 @@ const (
 	minRoundDelay = 5 * time.Millisecond
 	// maxRoundDelay bounds that wait when planning takes long, see runRounds.
 	maxRoundDelay = 250 * time.Millisecond
-	// probeTimeout bounds a probe. A refusal comes at once. A node that does not answer in
+	// probeTimeout bounds a probe. A refusal comes at once. A node that does not respond in
 	// this time has missed the probe.
 	probeTimeout = 500 * time.Millisecond
 	// minGrowBackoff is how long growth ahead of need waits between two attempts, so that a node
@@ -95,6 +95,7 @@ type term struct {
 	notAdopted     map[volume.ID]string            // foreign volumes that are not adopted, and why
 }
 
+// newTerm returns the state of a term that begins now. It starts nothing.
 func newTerm(ctx context.Context, opt *Options) *term {
 	now := time.Now()
 	t := &term{
@@ -168,7 +169,9 @@ func (t *term) commitBarrier() bool {
 	}
 }
 
-// runRounds runs a round whenever something has changed.
+// runRounds runs a round whenever the catalog, gossip or a report has changed, and at least
+// once per roundInterval, until the term ends. Before each round it updates the topology and
+// probes silent nodes.
 func (t *term) runRounds() {
 	ticker := time.NewTicker(roundInterval)
 	defer ticker.Stop()
@@ -198,8 +201,9 @@ func (t *term) runRounds() {
 	}
 }
 
-// runRound settles what is wrong, creates the volumes that somebody waits for, and then those
-// that will be needed.
+// runRound is one pass of the leader's planning. It proposes the steps that reconcile volumes,
+// begins adoptions, and creates the volumes that somebody waits for. Then it begins
+// compactions, conversions and moves, and creates volumes ahead of need.
 func (t *term) runRound(cat *catalog.Catalog) {
 	now := time.Now()
 	view := t.topo.View(cat, now)
@@ -303,10 +307,10 @@ func (t *term) checkGrowBackoff(spec volume.Spec, now time.Time) error {
 	return nil
 }
 
-// deferRebuilds leaves out new copies that have to wait. A volume waits for some time after its last
-// new copy, or copies that fail immediately would be made in an endless loop. It also waits
-// while some master does not know the command. The rest of such a step is taken without
-// delay, above all another primary.
+// deferRebuilds removes from steps the new copies that have to wait. A volume waits for some
+// time after its last new copy, or copies that fail immediately would be made in an endless
+// loop. It also waits while some master does not know the command. The rest of such a step is
+// proposed without delay, above all another primary.
 func (t *term) deferRebuilds(steps []placement.Step, cat *catalog.Catalog, now time.Time) []placement.Step {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -357,7 +361,8 @@ func addsNewCopy(s placement.Step) bool {
 	return false
 }
 
-// proposeSteps proposes steps, in as few commands as they fit in.
+// proposeSteps proposes steps in as few commands as they fit in: first the deletions of
+// volumes, then the changes. It gives new copies their ids.
 func (t *term) proposeSteps(steps []placement.Step) {
 	var deleted, forgotten []volume.ID
 	var why string
@@ -403,6 +408,8 @@ func (t *term) proposeSteps(steps []placement.Step) {
 	}
 }
 
+// proposeStepBatch proposes the changes of steps as one command, and logs what became of each.
+// A step that is refused is left to the next round.
 func (t *term) proposeStepBatch(steps []placement.Step) {
 	batch, causes := catalog.Batch{}, cluster.Causes{}
 	for _, s := range steps {
@@ -455,8 +462,9 @@ func (t *term) probeSilent(cat *catalog.Catalog) {
 	}
 }
 
-// probe asks a node's kernel whether the process is there. The channel is closed when the
-// outcome is noted; it is nil if the node cannot be probed.
+// probe dials a node in the background, to see whether its process is there, unless a probe of
+// it is under way. The channel is closed when the outcome is noted; it is nil if the node
+// cannot be probed.
 func (t *term) probe(n cluster.Node) (done chan struct{}) {
 	if t.opt.Probe == nil || n.Internal == "" {
 		return nil

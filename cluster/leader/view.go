@@ -98,7 +98,7 @@ func (t *term) view() cluster.View {
 		v.Problems = append(v.Problems, adv.unsureProblem(w))
 	}
 	for _, w := range catalog.BlockedFeatures(t.opt.Log.Allows) {
-		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is told above
+		if e := (*cluster.UpgradeError)(nil); errors.As(t.opt.Log.Allows(w.Version), &e) && len(e.Old()) > 0 { // the others are down, which is reported above
 			v.Problems = append(v.Problems, infoProblem(upgradeAwaited, "%s %v", w.What, e))
 		}
 	}
@@ -124,6 +124,8 @@ func replaceNodeIDs(v *cluster.View, names *strings.Replacer) {
 	}
 }
 
+// viewVolume converts vol into the form that operators see: its entry, and each holder with its
+// report.
 func viewVolume(vol placement.Volume) cluster.ViewVolume {
 	out := cluster.ViewVolume{Entry: *vol.Entry}
 	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {

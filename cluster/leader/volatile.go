@@ -23,7 +23,7 @@ type volatileState struct {
 	autoCompactionOff bool // an operator has switched automatic compaction off
 }
 
-// Memo answers from the memory of this leader, or changes it.
+// Memo reads or changes the state that this leader keeps only in memory.
 func (l *Leader) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
@@ -37,6 +37,9 @@ func (l *Leader) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, 
 	return t.volatile.handle(m, time.Now())
 }
 
+// handle serves one request: it leases, releases or queries a lock, or switches automatic
+// compaction. It first removes expired leases. The response names the holder of the lock, if
+// there is one.
 func (m *volatileState) handle(q cluster.Memo, now time.Time) (out cluster.Remembered, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -70,7 +73,7 @@ func (m *volatileState) handle(q cluster.Memo, now time.Time) (out cluster.Remem
 }
 
 // grantLease grants a lock if it is free or the caller already holds it. The same request may
-// come again when its answer was lost.
+// come again when its response was lost.
 func (m *volatileState) grantLease(l cluster.Lease, now time.Time) {
 	h, held := m.locks[l.Lock]
 	if held && h.LockProof != l.Had || h.Token == l.Wanted.Token {

@@ -18,12 +18,13 @@ type Adoption struct {
 	Problem string
 }
 
-// PlanAdoptions returns the foreign volumes to adopt now (rules R15, R16), by rising id. Copies
-// on several nodes become one volume. So it waits until every node in sight has reported
-// everything and as many copies are known as their super blocks ask for; waited tells for
-// how long a volume has been seen. After Settings.AdoptWait the known copies suffice. A
-// fifth of that time always passes, because servers that start together do not appear at
-// once. A node that is down and may have a copy is waited for until Settings.RepairAfter.
+// PlanAdoptions returns the foreign volumes to adopt now (rules R15, R16), by rising id, and
+// those that are refused. Copies on several nodes become one volume. So it waits until every
+// node in sight has reported everything and as many copies are known as their super blocks ask
+// for; waited returns for how long a volume has been seen. After Settings.AdoptWait the known
+// copies suffice. A fifth of that time always passes, because servers that start together do
+// not appear at once. A node that is down and may have a copy is waited for until
+// Settings.RepairAfter.
 func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settings) []Adoption {
 	settings = settings.WithDefaults()
 	p := &planner{candidates: newCandidates(v), settings: settings}
@@ -88,9 +89,10 @@ func (f *foreignCopies) add(s Stray) {
 // canBeSource reports whether a volume of ours can be made from a foreign copy.
 func canBeSource(r *volume.CopyReport) bool { return r.Adoptable || r.Marked && r.Shards.Data == 0 }
 
-// planAdoption decides about one volume id; vol is nil if the catalog has no such volume. told
-// means that every node in sight has reported all its copies, and late that the time to
-// wait for more is over.
+// planAdoption returns the command that adopts the foreign copies f of one volume, or the
+// reason why they are refused. It returns neither if there is nothing to do yet. vol is nil if
+// the catalog has no such volume. allReported means that every node in sight has reported all
+// its copies, and waitOver that no more copies are waited for.
 func (p *planner) planAdoption(id volume.ID, f *foreignCopies, vol *Volume, allReported, waitOver bool) (*catalog.Adopt, string) {
 	f.copies = slices.DeleteFunc(f.copies, p.strayOverdue)
 	switch {

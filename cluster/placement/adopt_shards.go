@@ -15,11 +15,11 @@ import (
 // time.
 const maxDecodesPerNode = 2
 
-// PlanShardAdoptions returns the volumes erasure-coded by SeaweedFS that are to be adopted now, by
-// rising id. The others stay in its shards. Lost shards of these are not rebuilt, so a
-// volume is adopted when some have been lost for Settings.RepairAfter, when a node or
-// directory with some is drained, or when an operator asked for it. lacks is called for
-// each volume with whether shards are missing, and returns for how long that has been so.
+// PlanShardAdoptions returns the volumes erasure-coded by SeaweedFS that are to be adopted now,
+// by rising id. The others stay in its shards. Lost shards of these are not rebuilt, so a
+// volume is adopted when some have been lost for Settings.RepairAfter, when a node or directory
+// with some is drained, or when an operator asked for it. missingFor is called for each volume
+// with whether shards are missing, and returns for how long that has been so.
 func PlanShardAdoptions(v View, settings Settings, missingFor func(id volume.ID, missing bool) time.Duration, requested ...volume.ID) (out []Adoption) {
 	p := newPlanner(v, settings)
 	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told }) {
@@ -118,9 +118,9 @@ func (p *planner) strayBeingDrained(s Stray) bool {
 	return n != nil && (n.Drain.Node || n.Drain.Has(s.Report.Dir))
 }
 
-// planShardAdoption plans the adoption of a volume in shards. A node that has some of them, and
-// enough space, makes an ordinary volume from all of them. Drained nodes are the last
-// choice.
+// planShardAdoption returns the command that adopts a volume in SeaweedFS's shards, or the
+// reason why that is refused. It chooses a node that has some of the shards, and enough space,
+// to decode all of them into an ordinary volume. Drained nodes are the last choice.
 func (p *planner) planShardAdoption(id volume.ID, f *foreignShards, vol *Volume, busy map[volume.NodeID]int) (*catalog.Adopt, string) {
 	if id > catalog.MaxAdoptedID {
 		return nil, fmt.Sprintf("volume numbers above %d cannot be adopted", catalog.MaxAdoptedID)
@@ -195,15 +195,16 @@ func (p *planner) formAfterAdoption(vol *Volume) volume.Form {
 	return volume.FormShards
 }
 
-// shardsAwaitAdoption reports whether SeaweedFS's shards make way for a volume of ours, or are about to.
+// shardsAwaitAdoption reports whether SeaweedFS's shards are being replaced by a volume of
+// ours, or are about to be.
 func (p *planner) shardsAwaitAdoption(v View, s Stray) bool {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == s.Report.Volume })
 	return s.Report.Copy == 0 && s.Report.Shards.Decodes && !s.Deleted && !p.settings.NoAdopt && (i < 0 || v.Volumes[i].Entry.From(s.Node, *s.Report))
 }
 
-// redundantPlacement returns the placement for a volume that was in shards. SeaweedFS codes volumes of
-// one copy, whose shards survive the loss of a host. So the volume gets two copies, as near
-// to each other as possible.
+// redundantPlacement returns the placement for a volume that is adopted from SeaweedFS's shards
+// on node. SeaweedFS encodes volumes of one copy, whose shards survive the loss of a host. So
+// such a volume gets two copies, as near to each other as the other nodes allow.
 func (p *planner) redundantPlacement(placement volume.Placement, node volume.NodeID) volume.Placement {
 	at := p.byID[node]
 	if placement.Copies() > 1 {

@@ -112,6 +112,8 @@ func PlanBalance(v View, settings Settings) BalancePlan {
 	return out
 }
 
+// newBalancer groups the usable directories of the live nodes into disks and file systems. It
+// counts the bytes on each, and lists the copies that may move, the largest first.
 func newBalancer(v View, settings Settings) *balancer {
 	b := &balancer{planner: newPlanner(v, settings), moved: map[volume.ID]bool{}}
 	shared := map[string]*fileSystem{}
@@ -180,7 +182,8 @@ func (vol *Volume) reportWithDir(h volume.Holder) *volume.CopyReport {
 	return nil
 }
 
-// countStoredCopies counts the copies of vol that exist.
+// countStoredCopies adds the reported copies of vol to the usage of their disks. If the volume
+// is stable, its copies in sync are listed as movable.
 func (b *balancer) countStoredCopies(vol *Volume) {
 	e := vol.Entry
 	movable := e.State != volume.StateNew && e.State != volume.StateExpired && !vol.MovedRecently && b.needsNothing(vol)
@@ -229,7 +232,7 @@ func (b *balancer) countPendingCopies(vol *Volume) {
 }
 
 // emptiestDisk returns the disk of a node that gets its next copy, or nil if none can take one.
-// If the disk but is on the same node, all disks on its file system are excluded.
+// If source is on the same node, all disks on its file system are excluded.
 func (b *balancer) emptiestDisk(node volume.NodeID, kind volume.DiskType, source *disk) (best *disk) {
 	for _, d := range b.disks {
 		if source != nil && d.node == source.node && d.fs == source.fs {
@@ -358,7 +361,8 @@ func (b *balancer) mayMove(c *movableCopy, from, to *disk) bool {
 	return !b.moved[c.vol.Entry.Volume] && (from.fs == to.fs || to.fsUsageWith(c.size) <= max(highWatermark, from.fsUsageWith(-c.size))) && b.mayHoldInstead(to.node, c)
 }
 
-// mayHoldInstead reports whether node s may have the copy c in place of its holder.
+// mayHoldInstead reports whether the copy c may move to node s: the volume's placement must
+// still hold, and s must have no other files of that volume.
 func (b *balancer) mayHoldInstead(s *candidate, c *movableCopy) bool {
 	e := c.vol.Entry
 	switch {
@@ -405,7 +409,7 @@ func (b *balancer) recordMove(c *movableCopy, from, to *disk) cluster.ViewMove {
 	return m
 }
 
-// fullnessByType returns how evenly the disks are filled.
+// fullnessByType returns, for each disk type, the emptiest and the fullest node and disk.
 func (b *balancer) fullnessByType() (out []cluster.ViewSpread) {
 	type total struct{ held, room float64 }
 	nodes := map[volume.DiskType]map[volume.NodeID]*total{}
@@ -442,7 +446,7 @@ func fullnessRange(all []cluster.ViewFullness) cluster.ViewRange {
 }
 
 // BeginMove returns the change that begins a move of the volume with entry e: another copy
-// joins, and the old one is listed as leaving. Settle does the rest.
+// joins, and the old one is listed as leaving. Reconcile does the rest.
 func BeginMove(m cluster.ViewMove, e *volume.Entry) Step {
 	next := *e
 	h, _, _ := e.Holder(m.From)
@@ -467,6 +471,8 @@ func PendingWork(v View, settings Settings) (repair, drain bool) {
 	return repair, drain
 }
 
+// pendingWork is PendingWork for one volume. It reports whether a repair of vol is under way or
+// possible, and whether a drain is moving one of its copies.
 func (p *planner) pendingWork(vol *Volume) (repair, drain bool) {
 	e := vol.Entry
 	switch {

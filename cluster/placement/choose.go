@@ -37,7 +37,7 @@ func (s *candidate) hasFreeSlot(disk volume.DiskType) bool {
 	return s.acceptsCopies() && s.freeSlots[disk] > 0
 }
 
-// acceptsCopies reports whether the node takes new copies at all.
+// acceptsCopies reports whether the node accepts new copies at all.
 func (s *candidate) acceptsCopies() bool { return s.Ready && !s.Drain.Node }
 
 // isStaying reports whether the node belongs to the cluster's future, even if it is down now.
@@ -53,6 +53,8 @@ type candidates struct {
 	retyped map[volume.ID]volume.DiskType // see diskTypeFor
 }
 
+// newCandidates computes the load of every node of v: its free slots by disk type, and its
+// numbers of copies and primaries.
 func newCandidates(v View) *candidates {
 	c := &candidates{byID: map[volume.NodeID]*candidate{}, seed: volume.ID(len(v.Volumes)), retyped: map[volume.ID]volume.DiskType{}}
 	for _, n := range v.Nodes {
@@ -118,13 +120,16 @@ func (c *candidates) reserveVolume(nodes []volume.NodeID, disk volume.DiskType) 
 // with the fewest primaries; the others go to the nodes with the fewest copies.
 //
 // If that fails only because nodes are down, it returns fewer nodes, but at least as many
-// as the placement needs to take writes. Otherwise the error is ErrAway, volume.ErrNoSpace
-// or volume.ErrUnsatisfiable, see missing, and says what is missing. Disks that are nearly
+// as the placement needs to accept writes. Otherwise the error is ErrAway, volume.ErrNoSpace
+// or volume.ErrUnsatisfiable, see errNoLayout, and says what is missing. Disks that are nearly
 // full are used when there are no others.
 func ChooseNodes(v View, req GrowRequest) ([]volume.NodeID, error) {
 	return newCandidates(v).chooseNodes(req)
 }
 
+// chooseNodes picks the nodes for one new volume, the primary first; see ChooseNodes. It tries
+// nodes with spare space, then all nodes with a free slot, then fewer nodes than the placement
+// asks for if the others are only down.
 func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	if nodes := c.findFullLayout(req, func(s *candidate) bool { return s.hasSpareSpace(req.Spec.Disk) }); nodes != nil {
 		return nodes, nil
@@ -142,7 +147,8 @@ func (c *candidates) chooseNodes(req GrowRequest) ([]volume.NodeID, error) {
 	return nil, c.errNoLayout(req)
 }
 
-// findFullLayout finds a full set of nodes that usable allows, nil if there is none.
+// findFullLayout returns a node for every copy that the placement of req asks for, the primary
+// first, or nil if the usable nodes are not enough. It prefers the nodes with the least load.
 func (c *candidates) findFullLayout(req GrowRequest, usable func(*candidate) bool) []volume.NodeID {
 	x, y, z := req.Spec.Placement.Digits()
 	var usableNodes []*candidate
@@ -176,7 +182,7 @@ func (c *candidates) findFullLayout(req GrowRequest, usable func(*candidate) boo
 	return nil
 }
 
-// pickDistinct takes the first n candidates that want accepts, one for each key.
+// pickDistinct returns the first n candidates that want accepts, one for each key.
 func (c *candidates) pickDistinct(among []*candidate, n int, want func(*candidate) (key any, ok bool)) (ids []volume.NodeID) {
 	seen := map[any]bool{}
 	for _, s := range among {
@@ -220,7 +226,8 @@ func (c *candidates) fitsPlacement(p volume.Placement, nodes []volume.NodeID) bo
 	return slices.ContainsFunc(nodes, func(anchor volume.NodeID) bool { return c.fitsAround(p, nodes, anchor) })
 }
 
-// fitsAround is fits with a given node in the rack that holds 1+z copies.
+// fitsAround reports whether nodes can be part of a full layout of placement p in which the
+// rack of anchor holds 1+z copies. Every other rack or data center may hold one copy.
 func (c *candidates) fitsAround(p volume.Placement, nodes []volume.NodeID, anchor volume.NodeID) bool {
 	x, y, z := p.Digits()
 	m := c.byID[anchor]
@@ -261,8 +268,8 @@ func (c *candidates) canCompleteLayout(p volume.Placement, nodes []volume.NodeID
 	})
 }
 
-// hasLayoutAround reports whether usable nodes make a full layout of p with main in the rack
-// that holds 1+z copies.
+// hasLayoutAround reports whether there are enough usable nodes, racks and data centers for a
+// full layout of placement p in which the rack of anchor holds 1+z copies.
 func (c *candidates) hasLayoutAround(p volume.Placement, anchor volume.NodeID, usable func(*candidate) bool) bool {
 	x, y, z := p.Digits()
 	m, same, racks, dcs := c.byID[anchor], 0, map[string]bool{}, map[string]bool{}
@@ -280,8 +287,9 @@ func (c *candidates) hasLayoutAround(p volume.Placement, anchor volume.NodeID, u
 	return same >= 1+z && len(racks) >= y && len(dcs) >= x
 }
 
-// chooseExtraNode finds a node for one more copy in addition to those on nodes. If others are to
-// follow, it prefers a node that leaves places for them.
+// chooseExtraNode finds a node for one more copy of a volume that has copies on nodes. It
+// prefers a node that leaves places for the copies still to follow, then one with spare space,
+// then the one with the fewest copies.
 func (c *candidates) chooseExtraNode(id volume.ID, spec volume.Spec, nodes []volume.NodeID, usable func(*candidate) bool) (volume.NodeID, bool) {
 	var best *candidate
 	last, eligible := len(nodes)+1 >= spec.Placement.Copies(), func(s *candidate) bool { return usable(s) && s.hasFreeSlot(c.diskTypeFor(s, id, spec.Disk)) }
@@ -339,7 +347,7 @@ func (r GrowRequest) allowsPrimary(s *candidate) bool {
 	return (r.Node == "" || r.Node == s.ID) && (r.DataCenter == "" || r.DataCenter == s.DataCenter) && (r.Rack == "" || r.Rack == s.Rack)
 }
 
-// errNoLayout returns an error that says why layout found nothing. It is ErrAway if the
+// errNoLayout returns an error that says why no nodes were found for req. It is ErrAway if the
 // shortage is temporary, volume.ErrNoSpace if somebody has to delete files or add a disk or
 // a node, and volume.ErrUnsatisfiable if even all nodes, alive and well, would not do.
 func (c *candidates) errNoLayout(req GrowRequest) error {
@@ -383,7 +391,7 @@ func (c *candidates) errNoLayout(req GrowRequest) error {
 	return fmt.Errorf("%w: a new volume with placement %s does not fit; %s", kind, p, strings.Join(full, "; "))
 }
 
-// shortageKind returns the kind of error for a request that layout cannot meet.
+// shortageKind returns the kind of error for a request that findFullLayout cannot meet.
 func (c *candidates) shortageKind(req GrowRequest) error {
 	disk := req.Spec.Disk
 	availableLater := func(s *candidate) bool { return !s.Ready && s.isStaying() || s.hasFreeSlot(disk) }

@@ -32,8 +32,8 @@ func (c CodeSettings) appliesTo(collection string) bool {
 const (
 	// maxConversionsPerNode bounds the volumes that go into shards, or out of them, on one node.
 	maxConversionsPerNode = 2
-	// shardGarbageThreshold is the share of garbage from which a volume in shards is made plain and
-	// compacted. If plain volumes are compacted only at a higher share, that one counts.
+	// shardGarbageThreshold is the share of garbage from which a volume in shards is decoded
+	// and compacted. If plain volumes are compacted only at a higher share, that one counts.
 	shardGarbageThreshold = 0.5
 )
 
@@ -47,16 +47,17 @@ type noConversion struct {
 // ConversionPlan is the result of PlanConversions.
 type ConversionPlan struct {
 	Steps    []Step
-	Short    int    // volumes that would go into shards if there were nodes for them, of those looked at
+	Short    int    // volumes that would go into shards if there were nodes for them, of those checked
 	WhyShort string // of the first of these
 	Stuck    int    // volumes whose lost shards have no other place
 	WhyStuck string // of the first of these
 }
 
-// PlanConversions returns the steps that put volumes into shards now, or take them out: a few at a
-// time, and those first that an operator asked for. No volume starts while copies are being
-// made, because repairs, drains and moves come first. Work that is stuck does not count. rests reports for which volumes it is
-// too soon; it does not apply to those that an operator asked for.
+// PlanConversions returns the steps that put volumes into shards now, or take them out: a few
+// at a time, and those first that an operator asked for. No volume starts while copies are
+// being made, because repairs, drains and moves come first. Work that is stuck does not count.
+// inCooldown reports for which volumes it is too soon; it does not apply to those that an
+// operator asked for.
 func PlanConversions(v View, settings Settings, code CodeSettings, inCooldown func(volume.ID) bool) (out ConversionPlan) {
 	p := newPlanner(v, settings)
 	busy, repairing := map[volume.NodeID]int{}, false
@@ -123,7 +124,7 @@ func clearFormStep(vol *Volume, why string) Step {
 	return Step{Volume: next.Volume, Change: &catalog.Change{Version: next.Version, Next: next}, Reason: "it is no longer marked for conversion: " + why}
 }
 
-// isStalled reports whether a copy does not get on with joining, or with its shards.
+// isStalled reports whether a copy makes no progress with joining, or with its shards.
 func (vol *Volume) isStalled(h volume.Holder) bool {
 	r := vol.exactReport(h)
 	return vol.isBad(h) || r != nil && (r.Stalled || r.CodingErr != "")
@@ -150,7 +151,7 @@ func operatorPriority(vol *Volume) int {
 }
 
 // WhyNotConverted says why a volume does not go into shards, or out of them, now; "" if it
-// does as soon as others are done. of reports whether the settings or an operator want it
+// does as soon as others are done. wanted reports whether the settings or an operator want it
 // to.
 func WhyNotConverted(v View, settings Settings, code CodeSettings, id volume.ID) (why string, wanted bool) {
 	i := slices.IndexFunc(v.Volumes, func(vol Volume) bool { return vol.Entry.Volume == id })
@@ -167,7 +168,7 @@ const AdoptedFirst = "it is adopted from SeaweedFS's files first"
 
 // SetForm returns the changes by which an operator has volumes go into shards, or with undo be
 // kept as copies. It also reports what follows for each. If some volumes can never go into
-// shards, the whole request is refused, unless some is true: then they are skipped.
+// shards, the whole request is refused, unless skipImpossible is set.
 func SetForm(v View, settings Settings, code CodeSettings, ids []volume.ID, undo, skipImpossible bool) (changes []catalog.Change, out []cluster.Explanation, err error) {
 	p := newPlanner(v, settings)
 	err = forEachVolume(v, ids, func(vol *Volume) string {
@@ -244,7 +245,9 @@ func (p *planner) planConversion(vol *Volume, code CodeSettings) (s Step, blocke
 	return p.planEncoding(vol, code)
 }
 
-// whyLeaveShards says why a volume in shards is to be plain again; "" if it is not.
+// whyLeaveShards says why a volume in shards should become whole copies again; "" if it should
+// not. The reasons are an operator's request, much garbage, or a tail so long that shards save
+// no space.
 func (vol *Volume) whyLeaveShards(code CodeSettings) string {
 	e, r := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	if e.Form == volume.FormPlain {
@@ -291,7 +294,9 @@ func (vol *Volume) WhyNeverInShards(code CodeSettings) string {
 	return ""
 }
 
-// planEncoding puts a plain volume into shards, or says why not yet, or not at all.
+// planEncoding returns the step that begins to put a plain volume into shards, or the reason
+// why it cannot begin yet, or at all. If an operator has marked an open volume, the step only
+// closes it to new files.
 func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker noConversion) {
 	e, r := vol.Entry, vol.reportFrom(vol.Entry.Primary)
 	leaves := func(h volume.Holder) bool { return p.isLeaving(vol, h) }
@@ -393,7 +398,10 @@ func (l shardLayout) savesSpace(e *volume.Entry, size int64) bool {
 	return l.shardLength(size)*int64(l.data+l.parity) < size*int64(e.Spec.Placement.Copies())
 }
 
-// placeShards fills in nodes and parts of l.
+// placeShards chooses the nodes for the shards of volume e, and fills in l.nodes and l.parts.
+// It begins with the holders in sync, and adds nodes until the shards survive the loss of one
+// more host than copies would, or no node is left. If they do not even survive as much as
+// copies, it returns the reason.
 func (p *planner) placeShards(l *shardLayout, e *volume.Entry, shardLength int64) (why string) {
 	for _, h := range e.InSync {
 		l.nodes = append(l.nodes, p.byID[h.Node])
@@ -496,7 +504,7 @@ func (l *shardLayout) maxShardsPerNode() (n int) {
 }
 
 // survivesLosses reports whether the shards survive the loss of as many data centers, racks and
-// hosts as copies of placement p would, plus that many more hosts. Enough hosts must be
+// hosts as copies of placement p would, plus extraHosts hosts. Enough hosts must be
 // left then for deletions to go on.
 func (l *shardLayout) survivesLosses(p volume.Placement, extraHosts int) bool {
 	x, y, z := p.Digits()
@@ -513,9 +521,9 @@ func (l *shardLayout) survivesLosses(p volume.Placement, extraHosts int) bool {
 	return len(hosts) > 2*(x+y+z) && worstCaseLoss(dcs, x) <= l.parity && worstCaseLoss(racks, x+y) <= l.parity && worstCaseLoss(hosts, x+y+z+extraHosts) <= l.parity
 }
 
-// resolveDuplicates leaves each shard that several nodes have to one of them, so that enough losses can
-// be survived, and reports whether that is possible. It tries a limited number of ways,
-// nodes with the fewest shards first.
+// resolveDuplicates assigns each shard that several nodes have to only one of them, so that the
+// layout survives the losses that placement p requires. It reports whether it found such an
+// assignment. It tries a limited number, nodes with the fewest shards first.
 func (l *shardLayout) resolveDuplicates(p volume.Placement) bool {
 	tries := 200
 	var resolveFrom func(shard int) bool
@@ -564,7 +572,8 @@ func worstCaseLoss[K comparable](shards map[K]int, n int) (lost int) {
 	return lost
 }
 
-// whyTooFewNodes says what is missing for the shards of l to survive enough.
+// whyTooFewNodes explains why the shards of l do not survive the losses that placement p
+// requires: how many nodes they need, and how many are eligible.
 func (l *shardLayout) whyTooFewNodes(p volume.Placement, pl *planner) string {
 	all, lost := l.data+l.parity, p.Copies()-1
 	need := 2*lost + 1

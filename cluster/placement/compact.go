@@ -25,9 +25,10 @@ func (vol *Volume) HasDeadDamage() bool {
 	return r != nil && r.DeadDamage > 0 && r.Generation == vol.Entry.Generation
 }
 
-// holdJoinsForCompaction removes the copies that would prevent the compaction of a volume with HasDeadDamage:
-// those that join, and those that count as lost. It reports whether new ones have to wait. A
-// node that may still come back is waited for, because its copy may repair the record.
+// holdJoinsForCompaction removes the copies that would prevent the compaction of a volume that
+// HasDeadDamage: those that join, and those that count as lost. It reports whether new ones
+// have to wait. A node that may still come back is waited for, because its copy may repair the
+// record.
 func (d *draft) holdJoinsForCompaction() bool {
 	lost := func(h volume.Holder) bool { return d.isOverdue(h) || !d.isAlive(h) && d.beingDrained(d.vol, h) }
 	awaited := func(h volume.Holder) bool { return !d.isAlive(h) && !lost(h) }
@@ -53,7 +54,7 @@ func (d *draft) holdJoinsForCompaction() bool {
 // alive, healthy and in the present epoch. None may be joining, because a copy that misses
 // a compaction has to be copied whole (rule R13). A copy that has yet to be dropped, for
 // example after a move, is waited for: it could not be compared with the new files, and
-// would be set aside. A volume with HasDeadDamage needs no share of garbage, no missing copy and
+// would be set aside. A volume that HasDeadDamage needs no share of garbage, no missing copy and
 // no drop, because these may wait for its compaction.
 func Compactable(v View, share float64) []Volume {
 	s := newCandidates(v)
@@ -75,7 +76,8 @@ func Compactable(v View, share float64) []Volume {
 	return out
 }
 
-// allCopiesStable reports whether all copies wanted are there and at rest.
+// allCopiesStable reports whether a plain, writable volume has all its copies in sync, alive,
+// healthy and in the present epoch, with none joining or compacting.
 func (vol *Volume) allCopiesStable(s *candidates) bool {
 	e := vol.Entry
 	if e.Unsure || e.Coding != nil || !e.State.Changeable() || len(e.Joining) > 0 || len(e.InSync) < e.Spec.Placement.Copies() && !vol.HasDeadDamage() {

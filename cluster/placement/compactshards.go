@@ -16,7 +16,7 @@ import (
 type Rewrite struct {
 	Volume Volume
 	Order  volume.Rewrite
-	// Damaged says that its shards cannot be repaired. Pressed says that it has to leave its
+	// Damaged says that its shards cannot be repaired. NeedsSpace says that it has to leave its
 	// shards, and that there may be no space to restore all of it first.
 	Damaged, NeedsSpace bool
 	// MayNotFit says that a chosen copy seems to lack the space even for the live files.
@@ -27,9 +27,10 @@ type Rewrite struct {
 	AwaitedNode volume.NodeID
 }
 
-// PlanRewrites plans a rewrite for each volume in shards that is damaged or pressed, or has at
-// least that share of garbage. The damaged ones come first, then those with the most garbage.
-// threshold is the share from which volumes are compacted automatically, 0 for never.
+// PlanRewrites plans a rewrite for each volume in shards that is damaged, lacks the space to be
+// decoded, or has at least that share of garbage. The damaged ones come first, then those with
+// the most garbage. threshold is the share from which volumes are compacted automatically, 0
+// for never.
 func PlanRewrites(v View, settings Settings, threshold, share float64) (out []Rewrite) {
 	var p *planner
 	for i := range v.Volumes {
@@ -85,7 +86,9 @@ func (vol *Volume) exceedsShardGarbage(threshold float64) bool {
 	return threshold > 0 && vol.GarbageShare() >= max(shardGarbageThreshold, threshold)
 }
 
-// planRewrite fills in r, or returns what it waits for.
+// planRewrite plans the compaction of a volume in shards into ordinary copies. It fills in r
+// with the shards to do without, the copies that write the new files, and a change of the
+// primary if that is not one of them. If the rewrite cannot begin now, it returns the reason.
 func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	e := d.vol.Entry
 	switch lead := d.vol.reportFrom(e.Primary); {
@@ -110,8 +113,9 @@ func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	return ""
 }
 
-// abandonedShards returns the shards that a rewrite does without. A node that is only away may have
-// what the others lack, and a copy that is joining may soon, so the rewrite waits for both.
+// abandonedShards returns the shards that no available copy has, which a rewrite does without,
+// or else what the rewrite waits for. A node that is only away may have what the others lack,
+// and a copy that is joining may soon, so the rewrite waits for both.
 func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	e, c := d.vol.Entry, d.vol.Entry.Coding
 	missing = c.All()
@@ -162,8 +166,8 @@ func (vol *Volume) liveBytes() uint64 {
 	return uint64(max(r.Size-r.DeletedB, 0))
 }
 
-// grantRewrite is grantCompact for a volume in shards. It goes on with the copies that have the
-// new files ready; the catalog checks that these are enough.
+// grantRewrite is grantCompact for a volume in shards. The volume continues with the copies
+// that have the new files ready; the catalog checks that these are enough.
 func (d *draft) grantRewrite(req volume.Ask, ch *catalog.Change) error {
 	if d.next.Coding.Stage == volume.CodingBegun {
 		return fmt.Errorf("%w: volume %d is being put into shards", volume.ErrUnavailable, d.next.Volume)

@@ -9,9 +9,8 @@ import (
 	"weedd/volume"
 )
 
-// Conversion is work on the shards of one volume: the way into them or out of them, or the
-// building of lost ones. The leader compares one look with the next to notice work that stands
-// still.
+// Conversion is work on the shards of one volume: encoding them, decoding them, or rebuilding
+// lost ones. The leader compares successive values to notice work that has stalled.
 type Conversion struct {
 	Volume volume.ID
 	What   string          // as in "its conversion into shards"
@@ -24,7 +23,8 @@ type Conversion struct {
 	Requested     bool   // an operator asked for it, and it cannot begin
 }
 
-// Conversions lists them, in the order of v.Volumes.
+// Conversions lists the work on shards that is under way, and the conversions that an operator
+// asked for and that cannot begin, in the order of v.Volumes.
 func Conversions(v View, settings Settings, code CodeSettings) (out []Conversion) {
 	p := newPlanner(v, settings)
 	for i := range v.Volumes {
@@ -41,11 +41,13 @@ func Conversions(v View, settings Settings, code CodeSettings) (out []Conversion
 	return out
 }
 
-// reportsShardWork reports whether a copy tells of a step on its shards, which runs or has failed.
+// reportsShardWork reports whether a copy reports a step on its shards, which runs or has failed.
 func reportsShardWork(c Copy) bool {
 	return c.Report.State == volume.CopyHealthy && c.Report.Reason != "" && (!c.Report.ReadOnly || c.Report.CodingErr != "")
 }
 
+// runningConversion describes the work on the shards of vol that is under way: its nodes, its
+// progress and what it waits for. It returns false if there is none.
 func (p *planner) runningConversion(vol *Volume) (c Conversion, ok bool) {
 	e := vol.Entry
 	c.Volume = e.Volume
@@ -93,5 +95,5 @@ func (p *planner) blockedConversion(vol *Volume, code CodeSettings) (c Conversio
 	}
 	_, blocker := p.planConversion(vol, code)
 	c.Waits = blocker.why
-	return c, blocker.why != "" && !blocker.tooFewNodes // Recoding tells of those
+	return c, blocker.why != "" && !blocker.tooFewNodes // ConversionPlan counts those
 }

@@ -11,19 +11,20 @@ import (
 )
 
 // CopyTask is a volume that a repair or a drain has to work on, and that has a primary to copy
-// from. The leader compares one look with the next to notice work that stands still.
+// from. The leader compares successive values to notice work that has stalled.
 type CopyTask struct {
 	Volume  volume.ID
 	Drained volume.NodeID // the node whose copy a drain removes; "" for a repair
 	Blocked string        // why no node can take a copy; "" if one can
-	// MayStall says that standing still means nothing: the volume waits for its turn or for a
+	// MayStall says that a lack of progress is no problem: the volume waits for its turn or for a
 	// node that is down, or shards are being built, whose progress is not reported.
 	MayStall bool
 	Progress int64  // changes whenever the work advances
 	Why      string // what the volume waits for, unless it is Blocked or MayStall
 }
 
-// CopyTasks lists them, in the order of v.Volumes.
+// CopyTasks lists the volumes that a repair or a drain has to make copies of, in the order of
+// v.Volumes.
 func CopyTasks(v View, settings Settings) (out []CopyTask) {
 	p := newPlanner(v, settings)
 	for i := range v.Volumes {
@@ -42,6 +43,8 @@ func CopyTasks(v View, settings Settings) (out []CopyTask) {
 	return out
 }
 
+// copyTask describes the repair or drain of one volume: its progress, and what blocks it. It
+// returns false if the volume has all its copies and none is being drained.
 func (p *planner) copyTask(vol *Volume) (c CopyTask, ok bool) {
 	e := vol.Entry
 	c = CopyTask{Volume: e.Volume, Progress: int64(len(e.InSync))}
@@ -110,7 +113,8 @@ type Rescue struct {
 	Failed  bool          // a copy in sync has all files, and waits for its disk to work
 }
 
-// Rescues returns them for the volumes that have no usable copy in sync on a node that is up.
+// Rescues returns what an operator can do for each volume that has no usable copy in sync on a
+// node that is up: promote another copy, forget the volume, or repair a disk.
 func Rescues(v View) map[volume.ID]Rescue {
 	p, out := newPlanner(v, Settings{}), map[volume.ID]Rescue{}
 	for i := range v.Volumes {

@@ -33,9 +33,9 @@ func (d *draft) isLeavingNext(h volume.Holder) bool {
 // isLive reports whether h can be the primary, or be copied from.
 func (d *draft) isLive(h volume.Holder) bool { return d.isAlive(h) && !d.vol.isBad(h) }
 
-// dropBadCopies removes lost and failed copies. One in sync goes only if another copy in sync is
-// live, because that one has everything acknowledged. If the only copy in sync has failed,
-// it stays and the volume becomes read-only. If it is lost, the volume waits.
+// dropBadCopies removes lost and failed copies. One in sync is removed only if another copy in
+// sync is live, because that one has everything acknowledged. If the only copy in sync has
+// failed, it stays and the volume becomes read-only. If it is lost, the volume waits.
 func (d *draft) dropBadCopies() {
 	drop := func(h volume.Holder) bool {
 		if !d.vol.isBad(h) {
@@ -78,7 +78,7 @@ func (p *planner) hasLivePrimary(vol *Volume) bool {
 	return ok && p.isAlive(h) && !vol.isBad(h)
 }
 
-// failOver makes another live copy in sync the primary if the primary is gone. Copies that
+// failOver makes another live copy in sync the primary if the primary is down or bad. Copies that
 // are down join again when they are back. If no copy in sync is live, the volume waits:
 // only a copy in sync may become the primary (rule R7), however much data the others have.
 func (d *draft) failOver() {
@@ -93,8 +93,9 @@ func (d *draft) failOver() {
 	d.makePrimary(successor)
 }
 
-// choosePrimary chooses the next primary. It prefers a copy that stays and is reported healthy, then
-// the node with the fewest primaries.
+// choosePrimary chooses the next primary among the live copies that are not on node except. It
+// prefers a copy that is not leaving and is reported healthy, then the node with the fewest
+// primaries.
 func (d *draft) choosePrimary(among []volume.Holder, except volume.NodeID) (successor volume.Holder, ok bool) {
 	id := d.next.Volume
 	rank := func(h volume.Holder) int {
@@ -159,8 +160,9 @@ func (d *draft) cancelOrphanedMoves() {
 	d.next.Leaving = slices.DeleteFunc(slices.Clone(d.next.Leaving), cancel)
 }
 
-// addMissingCopies lets new copies join for missing ones, for holders that count as lost, and for
-// those that are to leave their place.
+// addMissingCopies adds joining copies on suitable nodes until the volume has as many as its
+// placement asks for. Holders that count as lost, or are leaving, do not count. A joining copy
+// of that kind is removed when its replacement is added.
 func (d *draft) addMissingCopies() {
 	d.cancelOrphanedMoves()
 	holders := slices.Concat(d.next.InSync, d.next.Joining)
@@ -234,9 +236,9 @@ func (d *draft) findMoveWithinNode(staying []volume.NodeID) (old volume.Holder, 
 	return old, false
 }
 
-// chooseNodeForCopy finds a node for a new copy in addition to those on kept. It prefers the node
-// that lost its copy, then one with files that the volume was adopted from (they make
-// room), then any that fits. Nodes that still hold a copy are excluded.
+// chooseNodeForCopy finds a node for a new copy in addition to those on the nodes in staying.
+// It prefers the node that lost its copy, then one with files that the volume was adopted from
+// (these are set aside for it), then any that fits. Nodes that still hold a copy are excluded.
 func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Holder) (volume.NodeID, bool) {
 	holdsNone := func(s *candidate) bool {
 		return !d.blockedByForeign(s.ID, &d.next) && !slices.ContainsFunc(holders, func(h volume.Holder) bool { return h.Node == s.ID })
@@ -265,10 +267,10 @@ func (d *draft) chooseNodeForCopy(staying []volume.NodeID, holders []volume.Hold
 	return d.chooseExtraNode(d.next.Volume, d.next.Spec, staying, usable)
 }
 
-// removeSurplusCopies removes surplus copies once enough copies that stay are live and in sync. First go
-// copies that have been down for long, are to leave or still join, then any but the
-// primary. A primary that is to leave goes after it has handed over. Its own node sees to
-// that, so that no write is cut off.
+// removeSurplusCopies removes surplus copies once enough copies that stay are live and in sync.
+// It first removes copies that have been down for long, are leaving or still join, then any but
+// the primary. A primary that is leaving is removed after it has handed over. Its own node
+// begins that, so that no write is interrupted.
 func (d *draft) removeSurplusCopies() {
 	want := d.next.Spec.Placement.Copies()
 	staying := 0
@@ -315,7 +317,7 @@ func nodesOf(hs []volume.Holder) (ids []volume.NodeID) {
 }
 
 // updateSpaceState closes a volume to new ids when it has reached its limit, and for as long
-// as the disk of a copy has no space. It opens the volume again when there is room.
+// as the disk of a copy has no space. It opens the volume again when there is space.
 func (d *draft) updateSpaceState() {
 	switch space := d.spaceForNewFiles(d.vol); {
 	case d.next.State == volume.StateOpen && space < 0:

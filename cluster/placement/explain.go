@@ -53,6 +53,8 @@ func ExplainAll(v View, settings Settings, limit int) (out []cluster.Explanation
 	return out, more
 }
 
+// explain describes the copies of vol for weedd explain, with the step that is planned for it.
+// If step is nil, it lists what the volume waits for.
 func (p *planner) explain(vol *Volume, step *Step) cluster.Explanation {
 	e := cluster.Explanation{Entry: *vol.Entry}
 	for i, hs := range [][]volume.Holder{vol.Entry.InSync, vol.Entry.Joining} {
@@ -79,7 +81,8 @@ func (p *planner) explain(vol *Volume, step *Step) cluster.Explanation {
 	return e
 }
 
-// describeCopy describes in words what is seen of copy h.
+// describeCopy describes copy h for people: its state, size, epoch and shards, and whether it
+// is moving.
 func (p *planner) describeCopy(vol *Volume, h volume.Holder) string {
 	r, bad := vol.reportFor(h), vol.WhyBad(h)
 	inSync, _ := vol.Entry.Names(h)
@@ -111,7 +114,8 @@ func (p *planner) describeCopy(vol *Volume, h volume.Holder) string {
 // NothingToDo is the text for a volume that waits for nothing.
 const NothingToDo = "nothing to do: the volume is healthy"
 
-// waitReasons says why nothing is proposed for a volume.
+// waitReasons lists, for weedd explain, what a volume waits for while no step is proposed for
+// it. For a healthy volume the only text is NothingToDo.
 func (p *planner) waitReasons(vol *Volume) (out []string) {
 	addf := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	e := vol.Entry
@@ -203,7 +207,8 @@ func (vol *Volume) size() (n int64) {
 	return n
 }
 
-// whyNoNodeFits says for each node why it cannot take a copy in addition to those on kept.
+// whyNoNodeFits says for each node why it cannot take a copy in addition to those on the nodes
+// in staying.
 func (d *draft) whyNoNodeFits(staying []volume.NodeID, holders []volume.Holder) string {
 	var why []string
 	for _, s := range d.all {
@@ -317,6 +322,8 @@ func DrainProgress(v View, settings Settings, drains []catalog.Drain) (out []clu
 	return out
 }
 
+// drainProgress counts what is left on the node or directory that w drains: copies to move,
+// copies to drop, and foreign volumes. The drain is done when no copy of ours is left.
 func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 	d := cluster.ViewDrain{Node: w.Node, Dir: w.Dir}
 	inDrain := func(r *volume.CopyReport) bool { return w.Dir == "" || r.Dir == w.Dir }
@@ -337,7 +344,7 @@ func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 	for _, s := range v.Strays {
 		switch {
 		case s.Node != w.Node || !inDrain(s.Report):
-		case p.shardsAwaitAdoption(v, s): // it goes when the volume is whole without it
+		case p.shardsAwaitAdoption(v, s): // it is set aside once the adopted volume has all its copies
 			d.Work.Copies++
 			d.Work.Bytes += s.Report.Shards.Length * int64(bits.OnesCount32(s.Report.Shards.Here))
 		case s.Report.Copy == 0:

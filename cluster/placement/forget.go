@@ -10,8 +10,8 @@ import (
 )
 
 // Forget reports what is lost with the volumes ids, by rising id. An operator has declared
-// every copy of them permanently lost. It refuses, with a reason for each, volumes that do
-// not exist, that may have a usable copy on an alive node, or that the masters settle by
+// every copy of them permanently lost. It refuses, with a reason for each, volumes that do not
+// exist, that may have a usable copy on an alive node, or that the masters open or delete by
 // themselves. The nodes set the files of failed copies aside.
 func Forget(v View, ids []volume.ID) (out []cluster.Explanation, err error) {
 	p := newPlanner(v, Settings{})
@@ -88,7 +88,8 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 	return encoding.Data > 0 && !encoding.Enough(here)
 }
 
-// describeLoss says what is lost with vol, as far as it is known.
+// describeLoss says, for weedd forget, which copies and how many files are abandoned with vol,
+// as far as that is known.
 func (p *planner) describeLoss(vol *Volume) string {
 	var copies []string
 	for _, h := range vol.Entry.InSync {

@@ -7,11 +7,12 @@ import (
 	"weedd/volume"
 )
 
-// grantYieldToLonger makes the copy the primary that has more than the present one (rule R25). A primary
-// that is proven to lack committed records leaves the copies in sync.
+// grantYieldToLonger makes the copy that req names the primary, because it has more than the
+// present one (rule R25). A primary that is proven to lack committed records leaves the copies
+// in sync.
 //
-// If the heir is down, the volume waits for it: briefly if it is merely longer, and else until
-// it counts as lost. Then renew says that the primary goes on in a new epoch.
+// If that copy is down, the volume waits for it: briefly if it is merely longer, and else until
+// it counts as lost. Then renew says that the primary continues in a new epoch.
 func (d *draft) grantYieldToLonger(req volume.Ask) (renew bool, err error) {
 	d.settings = d.settings.WithDefaults()
 	switch h := req.Heir; {
@@ -31,7 +32,8 @@ func (d *draft) grantYieldToLonger(req volume.Ask) (renew bool, err error) {
 	return false, nil
 }
 
-// grantFork stops the writes to a volume, and notes the copies that must be kept.
+// grantFork marks a volume as forked and read-only. The copies that req names leave the set in
+// sync, and are listed in the fork so that they are not dropped.
 func (d *draft) grantFork(req volume.Ask) error {
 	f := volume.Fork{State: d.next.State}
 	if d.next.Fork != nil {
@@ -54,7 +56,7 @@ func (d *draft) grantFork(req volume.Ask) error {
 	return nil
 }
 
-// reconcileForked only sees to it that a volume whose copies differ has a primary. All else waits
+// reconcileForked only makes sure that a forked volume has a live primary. All else waits
 // for the operator.
 func (p *planner) reconcileForked(vol *Volume) (Step, bool) {
 	d := p.draftOf(vol)
@@ -93,7 +95,7 @@ func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 	return Step{}, false
 }
 
-// ForkStatus describes a forked volume, and says what keeps a merge that was asked for from getting on.
+// ForkStatus describes a forked volume, and says why a merge that was asked for is stuck.
 func (vol *Volume) ForkStatus() (what, stuck string) {
 	e := vol.Entry
 	what = fmt.Sprintf("its copies on %s and on %s took different writes, as after a host was restored from a snapshot; it accepts no writes, and some of its files cannot be read or are outdated",
@@ -146,8 +148,9 @@ func (d *draft) beginMerge() (cannot string) {
 	return ""
 }
 
-// keepOneSide continues with the copy on node, or says why it cannot. All copies stay in the entry.
-// Those that differ find out that they were overruled, and are set aside and rebuilt.
+// keepOneSide ends a fork by continuing with the copy on node as it is, or says why it cannot.
+// All copies stay in the entry. Those that differ find out that they were overruled, and are
+// set aside and rebuilt.
 func (d *draft) keepOneSide(node volume.NodeID) (cannot string) {
 	e := d.vol.Entry
 	h, inSync, _ := e.Holder(node)

@@ -51,9 +51,10 @@ func (vol *Volume) closedAsEmpty() bool {
 	return e.State == volume.StateExpired && (e.Spec.TTL.IsZero() || vol.isEmptyCopy(h))
 }
 
-// emptyTransition is aging for a volume that FreeSlots has closed. The volume is deleted once every copy
-// reports that it is empty in the epoch that accepts no writes. Earlier reports prove
-// nothing, because a write may have followed them. Without that proof it goes on.
+// emptyTransition is ttlTransition for a volume that FreeSlots has closed. The volume is
+// deleted once every copy reports that it is empty in the epoch that accepts no writes. Earlier
+// reports prove nothing, because a write may have followed them. Without that proof it is put
+// back into use.
 func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string) {
 	e := vol.Entry
 	earlier := func(c Copy) bool { return c.Report.Epoch != e.Epoch }

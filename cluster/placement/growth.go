@@ -14,18 +14,18 @@ type demand struct {
 	nearlyFull int // of these, with a copy on a disk that is nearly full
 	writable   int // open, with enough copies in sync for writing
 	creating   int // new
-	degraded   int // open and not whole, until a node is back or a copy is rebuilt
+	degraded   int // open and not complete, until a node is back or a copy is rebuilt
 	repairing  int // of these, waiting for no node
 	bytes      int64
 	files      uint64
 }
 
 // PlanGrowth returns the volumes to make ahead of need. A spec in use has Settings.Grow
-// writable volumes, or fewer while it holds little (see initialVolumeCount). It gets new ones when
-// fewer than half of them are left. Volumes that will be whole again are not replaced, or
-// every restart would leave empty ones behind; but see needsCompleteVolume. If whole ones cannot be made
-// now, one that can be written will do. At most half of the free slots are taken, so that one
-// collection does not starve the next.
+// writable volumes, or fewer while it holds little (see initialVolumeCount). It gets new ones
+// when fewer than half of them are left. Volumes that will be complete again are not replaced,
+// or every restart would leave empty ones behind; but see needsCompleteVolume. If complete ones
+// cannot be made now, one that can be written will do. At most half of the free slots are
+// taken, so that one collection does not starve the next.
 func PlanGrowth(v View, settings Settings) []GrowRequest {
 	settings = settings.WithDefaults()
 	c := newCandidates(v)
@@ -77,7 +77,8 @@ func PlanGrowth(v View, settings Settings) []GrowRequest {
 	return out
 }
 
-// countDegraded counts an open volume that is not whole, unless nothing is left to make it so.
+// countDegraded counts in d an open volume that lacks copies, unless no copy is left to repair
+// it from. It counts as being repaired if no node that is down is waited for.
 func (c *candidates) countDegraded(d *demand, vol *Volume, settings Settings) {
 	awaited := func(h volume.Holder) bool {
 		s := c.byID[h.Node]
@@ -102,14 +103,17 @@ func (s *candidate) countsAsLost(settings Settings) bool {
 	return !s.Alive && (s.Lost || s.Away > settings.RepairAfter)
 }
 
-// needsCompleteVolume reports whether new files would get too few copies for long, so that a whole volume
-// is worth making. If no volume can be written at all, the next upload asks for one. A spec
-// that holds little is mended in a moment, and one with few files may never get another.
+// needsCompleteVolume reports whether new files would get too few copies for long, so that a
+// complete volume is worth making. If no volume can be written at all, the next upload asks for
+// one. A spec that holds little is repaired in a moment, and one with few files may never get
+// another.
 func (d demand) needsCompleteVolume(small bool) bool {
 	return d.complete+d.creating == 0 && d.writable > 0 && (!small || d.files >= fewFiles && d.repairing == 0)
 }
 
-// volumesToCreate returns how many volumes of spec to make now.
+// volumesToCreate returns how many volumes of spec to create ahead of need, given the demand d.
+// It fills up to the target once too few are left. While nodes are down, it creates one only if
+// there is none.
 func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settings) int {
 	target := settings.writableTarget(spec)
 	minimum := (target + 1) / 2

@@ -20,8 +20,8 @@ type LeftOver struct {
 	Drop *volume.Drop // SeaweedFS's files that may be moved aside now; nil for all else
 }
 
-// LeftOvers lists all of them, by volume and node. SeaweedFS's files are moved aside once
-// their volume is whole (rule R14).
+// LeftOvers lists the copies that no longer belong to their volumes, by volume and node.
+// SeaweedFS's files are moved aside once their volume has all its copies (rule R14).
 func LeftOvers(v View, settings Settings) (out []LeftOver) {
 	if len(v.Strays) == 0 {
 		return nil

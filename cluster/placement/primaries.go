@@ -15,7 +15,7 @@ type HandOver struct {
 
 // BalancePrimaries returns the hand-over that does most to even out the number of primaries per
 // node. Open volumes are counted apart from the others. It returns false if the counts
-// differ by no more than one, or a tenth. Volumes for which rests is true are skipped. Each
+// differ by no more than one, or a tenth. Volumes for which inCooldown is true are skipped. Each
 // hand-over evens out the counts, so this comes to an end.
 func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool) (best HandOver, ok bool) {
 	p := newPlanner(v, settings)
@@ -49,7 +49,7 @@ func BalancePrimaries(v View, settings Settings, inCooldown func(volume.ID) bool
 	return best, ok
 }
 
-// preferRequested returns the heirs that were asked for, or all of them if none was.
+// preferRequested returns the successors that were requested, or all of them if none was.
 func preferRequested(successors, requested []volume.Holder) []volume.Holder {
 	wanted := slices.DeleteFunc(slices.Clone(successors), func(h volume.Holder) bool { return !slices.Contains(requested, h) })
 	if len(wanted) == 0 {

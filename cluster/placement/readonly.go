@@ -61,8 +61,8 @@ func (p *planner) whyCannotSetReadOnly(vol *Volume, undo bool) string {
 	return ""
 }
 
-// readOnlyChange returns the change that makes vol read-only, or undoes that. Then the volume takes
-// writes, and new ids if it has space.
+// readOnlyChange returns the change that makes vol read-only, or undoes that. Then the volume
+// accepts writes, and new ids if it has space.
 func (p *planner) readOnlyChange(vol *Volume, undo bool) catalog.Change {
 	d := &draft{planner: p, vol: vol, next: *vol.Entry}
 	switch {

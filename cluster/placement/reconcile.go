@@ -152,6 +152,10 @@ func (p *planner) isOverdue(h volume.Holder) bool {
 	return s != nil && s.countsAsLost(p.settings)
 }
 
+// reconcile returns the next change of one volume, and false if it needs none. Unsure, new and
+// forked volumes, and those in shards, have their own functions. For all others it drops bad
+// copies, replaces a primary that is down, adds and removes copies, and updates the state for
+// space and time to live.
 func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	switch {
 	case vol.Entry.Unsure:
@@ -203,8 +207,8 @@ func (vol *Volume) allInSyncBad() bool {
 	return !slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return !vol.isBad(h) })
 }
 
-// needsNothing is a quick check that a volume needs nothing, which is true of nearly all volumes
-// nearly always.
+// needsNothing reports whether a volume has exactly its copies, all in sync and well, and needs
+// no change of its state. It is a quick check, and true of nearly all volumes nearly always.
 func (p *planner) needsNothing(vol *Volume) bool {
 	e := vol.Entry
 	switch {

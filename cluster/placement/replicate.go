@@ -124,9 +124,9 @@ func (d *draft) describeReplicationChange() string {
 	return text
 }
 
-// largestFittingSubset picks as many of the copies as can be part of one full layout by the placement,
-// with a preference for the first of them. It returns false if no nodes can complete such a
-// layout.
+// largestFittingSubset returns the largest subset of copies that can be part of one full layout
+// by the volume's placement, with a preference for the first copy. It returns false if no nodes
+// can complete such a layout.
 func (d *draft) largestFittingSubset(copies []volume.Holder) (best []volume.Holder, ok bool) {
 	p, tried := d.next.Spec.Placement, map[zone]bool{}
 	for _, anchor := range d.all {

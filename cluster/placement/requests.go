@@ -75,8 +75,8 @@ func CheckRequester(e *volume.Entry, req volume.Ask) error {
 	return nil
 }
 
-// grantLead grants a new epoch to the present primary, and to another copy only if the
-// primary is gone.
+// grantLead grants a new epoch to the present primary, and to another copy only if the primary
+// is down or bad.
 func (d *draft) grantLead(req volume.Ask) error {
 	if req.From.Node == d.next.Primary {
 		return nil
@@ -93,7 +93,7 @@ func (d *draft) grantLead(req volume.Ask) error {
 
 // grantRemove moves copies out of sync. Silent copies stay if too few would be left for
 // writing: nothing could be acknowledged then, and each copy in sync can bring the volume
-// back. Unfit copies go in any case: they lack what was acknowledged, and must not become
+// back. Unfit copies leave in any case: they lack what was acknowledged, and must not become
 // the primary (rule R7).
 func (d *draft) grantRemove(req volume.Ask) error {
 	if !d.isAlive(req.From) {
@@ -136,8 +136,9 @@ func (d *draft) grantAdd(req volume.Ask) error {
 	return nil
 }
 
-// grantYield makes another live copy the primary. One that failed leaves the sets; as the
-// only live one it stays, and the volume is read-only.
+// grantYield hands a volume over to another live copy in sync, as req asks. A copy that has
+// failed leaves the set in sync. If it is the only live one it stays, and the volume becomes
+// read-only.
 func (d *draft) grantYield(req volume.Ask) error {
 	successors := slices.Clone(d.next.InSync)
 	if req.NoRoom {
@@ -167,7 +168,7 @@ func (d *draft) grantYield(req volume.Ask) error {
 	return nil
 }
 
-// grantCompact grants the next generation when the asker names all copies in sync
+// grantCompact grants the next generation if req names all copies in sync
 // as ready for it, and no other copy would be left with the old files (rule R13).
 func (d *draft) grantCompact(req volume.Ask) error {
 	e := d.next

@@ -9,10 +9,10 @@ import (
 	"weedd/volume"
 )
 
-// reconcileInShards is settle for a volume that is in shards, or on its way into or out of them.
-// It decides which copy is the primary, whether the stage is complete, and which copies
-// keep the shards of copies that are gone. Each of these is a separate step, so that a new
-// primary never waits for the rest.
+// reconcileInShards returns the next change of a volume that is in shards, or is being encoded
+// or decoded. It decides which copy is the primary, whether the stage is complete, and which
+// copies get the shards of lost copies. Each of these is a separate step, so that a new primary
+// never waits for the rest.
 func (p *planner) reconcileInShards(vol *Volume) (Step, bool) {
 	if p.writtenByOtherProgram(vol) {
 		return Step{}, false
@@ -70,7 +70,7 @@ func (d *draft) retainShardHolder(h volume.Holder) {
 }
 
 // applyReplicationToShards handles a volume whose replication was changed. It stays in shards if these survive
-// as much as copies with the new placement would. Otherwise it is made plain first.
+// as much as copies with the new placement would. Otherwise it is decoded first.
 func (d *draft) applyReplicationToShards() {
 	if d.next.Before == nil || d.next.Coding.Stage == volume.CodingPlain {
 		return
@@ -100,8 +100,9 @@ func (d *draft) confirmedShards(h volume.Holder) uint32 {
 	return r.Shards.Here
 }
 
-// finishCodingStage ends a stage that is complete: the volume is coded when all shards are there, and
-// plain when enough copies have all of it back.
+// finishCodingStage ends the current stage of a conversion if that is complete. The volume is
+// in shards once all holders have theirs, and plain again once the chosen copies are whole. If
+// a node cannot create its shards, the conversion is reversed.
 func (d *draft) finishCodingStage() {
 	c, e := d.next.Coding, d.vol.Entry
 	switch c.Stage {
@@ -137,8 +138,8 @@ func (d *draft) finishCodingStage() {
 	}
 }
 
-// beginDecoding begins the way out of shards: as many copies as asked for get all of the volume
-// back. If that has to wait, it returns the reason.
+// beginDecoding begins to take a volume out of its shards: it chooses the copies that become
+// whole again. If that has to wait, it returns the reason.
 func (d *draft) beginDecoding(why string) (cannot string) {
 	whole := d.chooseWholeCopies()
 	if whole == nil {
@@ -150,7 +151,8 @@ func (d *draft) beginDecoding(why string) (cannot string) {
 	return ""
 }
 
-// replaceWholeCopies chooses other copies to get the volume back if one of those chosen before is gone.
+// replaceWholeCopies chooses other copies to become whole, for a volume that is being decoded,
+// if one of those chosen before is lost or cannot do it.
 func (d *draft) replaceWholeCopies() {
 	c := d.next.Coding
 	if c.Stage != volume.CodingPlain {
@@ -173,7 +175,7 @@ func (d *draft) replaceWholeCopies() {
 	}
 }
 
-// codingError says why h cannot make its shards, or get the beginning back.
+// codingError says why h cannot make its shards, or restore the prefix.
 func (d *draft) codingError(h volume.Holder) string {
 	if r := d.vol.exactReport(h); r != nil {
 		return r.CodingErr
@@ -181,14 +183,15 @@ func (d *draft) codingError(h volume.Holder) string {
 	return ""
 }
 
-// canBecomeWhole reports whether h may be one of the copies that get the volume back.
+// canBecomeWhole reports whether h may be one of the copies that become whole again.
 func (d *draft) canBecomeWhole(h volume.Holder) bool {
 	return slices.Contains(d.next.InSync, h) && d.isLive(h) && !d.isLeaving(d.vol, h) &&
 		(d.codingError(h) == "" || d.next.Coding.Stage == volume.CodingBegun && d.vol.exactReport(h).Whole > 0)
 }
 
-// chooseWholeCopies chooses these copies: first those that still have all of the volume, then those
-// with the most free space.
+// chooseWholeCopies chooses the copies that become whole when a volume leaves its shards; nil
+// if too few fit its placement. It prefers those that are still whole, then those with the most
+// free space.
 func (d *draft) chooseWholeCopies() []volume.CopyID {
 	var eligible []volume.Holder
 	for _, h := range d.next.InSync {
@@ -207,8 +210,8 @@ func (d *draft) chooseWholeCopies() []volume.CopyID {
 	return ids
 }
 
-// firstFittingCopies returns the first of these copies that can be all whole copies of the volume, by its
-// placement; nil if there are too few.
+// firstFittingCopies returns the first combination of these copies that has as many as the
+// volume needs whole, on nodes that its placement allows; nil if there is none.
 func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
 	var choose func(chosen []volume.Holder, rest []volume.Holder) []volume.Holder
 	choose = func(chosen, rest []volume.Holder) []volume.Holder {
@@ -217,7 +220,7 @@ func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
 		}
 		for i, h := range rest {
 			with := append(slices.Clip(chosen), h)
-			if d.next.Before == nil && !d.fitsPlacement(d.next.Spec.Placement, nodesOf(with)) { // else refit sees to that
+			if d.next.Before == nil && !d.fitsPlacement(d.next.Spec.Placement, nodesOf(with)) { // else markMisplacedCopies moves them later
 				continue
 			}
 			if all := choose(with, rest[i+1:]); all != nil {
@@ -229,7 +232,7 @@ func (d *draft) firstFittingCopies(among []volume.Holder) []volume.Holder {
 	return choose(nil, among)
 }
 
-// wholeCopyRank ranks a copy for wholes, by the free bytes on its disk.
+// wholeCopyRank ranks a copy for chooseWholeCopies, by the free bytes on its disk.
 func (d *draft) wholeCopyRank(h volume.Holder) uint64 {
 	r := d.vol.exactReport(h)
 	if r == nil {
@@ -257,8 +260,8 @@ func (d *draft) needsReplacement(h volume.Holder) bool {
 }
 
 // lostShards returns the shards that h had and will not have again (rule R22). While shards are
-// being made, nothing depends on them yet, and a copy that still has the beginning of the
-// volume makes its lost ones again.
+// being made, nothing depends on them yet, and a copy that still has the prefix of the volume
+// makes its lost ones again.
 func (d *draft) lostShards(h volume.Holder) uint32 {
 	if r := d.vol.exactReport(h); r != nil && (d.next.Coding.Stage != volume.CodingBegun || r.Whole == 0) {
 		return r.Shards.Lost & d.next.Coding.Shards(h.Copy)
@@ -288,9 +291,10 @@ func (d *draft) setParts(holders []volume.Holder, parts []uint32) {
 	d.next.Coding = d.next.Coding.Of(d.next.InSync, d.next.Joining)
 }
 
-// dropRedundantHolder removes duplicates: copies whose shards are all on others that stay, and else single
-// shards. It waits while too few losses could be survived without them, because some copy
-// is still making shards then.
+// dropRedundantHolder removes one copy whose shards are all on other copies that stay. If that
+// is the primary, it first makes another copy the primary. If there is no such copy, it removes
+// single duplicate shards. It waits while too few losses could be survived without them,
+// because some copy is still making shards then.
 func (d *draft) dropRedundantHolder() {
 	holders, parts := d.holdersAndParts()
 	confirmed := make([]uint32, len(holders)) // the shards of its part that it has and will keep
@@ -300,7 +304,7 @@ func (d *draft) dropRedundantHolder() {
 			confirmed[i] = parts[i] & d.confirmedShards(h)
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int { // the copy with the fewest shards goes first
+	slices.SortStableFunc(order, func(a, b int) int { // the copy with the fewest shards is removed first
 		return cmp.Compare(bits.OnesCount32(confirmed[a]), bits.OnesCount32(confirmed[b]))
 	})
 	for _, i := range order {
@@ -333,8 +337,9 @@ func (d *draft) dropRedundantHolder() {
 	d.dropDuplicateShards(holders, parts, confirmed)
 }
 
-// dropDuplicateShards leaves each shard that several copies have to one of them. That ends a takeover,
-// or an exchange.
+// dropDuplicateShards leaves each shard that several copies have to only one of them, as long
+// as enough losses can be survived. That completes the move of a shard between holders.
+// confirmed has the shards that each holder certainly has.
 func (d *draft) dropDuplicateShards(holders []volume.Holder, parts, confirmed []uint32) {
 	l, at := d.layoutOf(holders, confirmed)
 	all := uint32(0)
@@ -359,7 +364,7 @@ func (d *draft) dropDuplicateShards(holders []volume.Holder, parts, confirmed []
 	}
 }
 
-// whyShardsMove says why h is to go.
+// whyShardsMove says why the shards of h need another holder.
 func (d *draft) whyShardsMove(h volume.Holder) string {
 	switch {
 	case h.Copy == 0:
@@ -372,9 +377,9 @@ func (d *draft) whyShardsMove(h volume.Holder) string {
 	return d.whyReplaced(h)
 }
 
-// reassignShards finds new holders for shards whose copies are lost, are to leave, or have been
-// down for long: a new copy on another node or, if none is free, present holders that never
-// had them. Copies that are to leave stay until then.
+// reassignShards finds a new holder for shards whose copy is lost, is leaving, or has been down
+// for long: a new copy on another node or, if none is free, present holders that never had
+// them. It plans one such change at a time. Copies that are leaving stay until then.
 func (d *draft) reassignShards() {
 	if d.next.Coding.Stage == volume.CodingPlain && d.chooseWholeCopies() != nil {
 		return // it needs no more copies
@@ -439,7 +444,9 @@ func (d *draft) canDropBadCopy(h volume.Holder) bool {
 	return othersComplete
 }
 
-// addShardHolder lets another copy join with these shards of h.
+// addShardHolder adds a joining copy on another node that takes over these shards of h. If no
+// node fits, it gives them to the present holders, or reverses a conversion that has only
+// begun. If the nodes that fit are busy, it waits.
 func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 	s, busy := d.chooseNodeForShards(h, shards)
 	if all := shards | d.next.Coding.Shards(h.Copy); s == nil && !busy && all != shards { // another one has some of them, and more than it can keep
@@ -531,7 +538,7 @@ func (d *draft) layoutOf(holders []volume.Holder, parts []uint32) (l *shardLayou
 }
 
 // survivesWith reports whether the shards survive enough losses if the holders have these parts
-// and s, if not nil, has the shards more. A shard that two of them have is left to one.
+// and s, if not nil, has the shards extra. A shard that two of them have is left to one.
 func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candidate, extra uint32) bool {
 	l, _ := d.layoutOf(holders, parts)
 	if s != nil {
@@ -540,9 +547,9 @@ func (d *draft) survivesWith(holders []volume.Holder, parts []uint32, s *candida
 	return l.resolveDuplicates(d.next.Spec.Placement)
 }
 
-// giveShardsToHolders gives shards of h to copies that stay and never had them, as long as enough
-// losses can still be survived. If h stays and has only lost them, it may get a shard of
-// another copy in exchange for each.
+// giveShardsToHolders assigns these shards of h to present holders that stay and never had
+// them. It changes nothing unless enough losses can still be survived then. If h stays and has
+// only lost them, it may get a shard of another copy in exchange for each.
 func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	holders, final := d.holdersAndParts() // when all is done
 	if d.needsReplacement(h) {
@@ -570,8 +577,10 @@ func (d *draft) giveShardsToHolders(h volume.Holder, shards uint32) {
 	d.setParts(holders, parts)
 }
 
-// placeShard gives one shard to the copy with the fewest shards that can take it. If none can, a
-// copy takes it and gives another shard to a third one.
+// placeShard assigns the shard bit to the holder with the fewest shards that can take it, so
+// that enough losses are still survived. If that needs it, the holder passes another shard on
+// to a third one. It updates final, the shards of each holder, and reports whether it found a
+// place.
 func (d *draft) placeShard(holders []volume.Holder, final []uint32, bit uint32, canTake func(int, uint32) bool) bool {
 	order := make([]int, len(holders))
 	for i := range order {

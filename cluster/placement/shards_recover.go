@@ -9,7 +9,7 @@ import (
 	"weedd/volume"
 )
 
-// hasPrefix reports whether a copy has the beginning of its volume.
+// hasPrefix reports whether a copy has the prefix of its volume in its .dat, not only shards of it.
 func hasPrefix(r *volume.CopyReport) bool { return r.Shards.Data == 0 || r.Whole > 0 }
 
 // sameEncoding returns the copies whose shards were made from the same bytes as those of the
@@ -34,10 +34,10 @@ func shardsOf(copies []reportedCopy) (here uint32) {
 }
 
 // recoverCoding finds out from the copies themselves how a volume is kept whose newest
-// decisions may be lost (rule R24). The first copy is the one that goes on. If all shards
-// are there, the volume stays in shards, because a copy may be giving up its beginning just
-// now. Otherwise the volume is plain if the first copy has all of it, and copies that lack
-// the beginning are rebuilt.
+// decisions may be lost (rule R24). The first copy is the one that the volume continues with.
+// If all shards are there, the volume stays in shards, because a copy may be shedding its
+// prefix just now. Otherwise the volume is plain if the first copy has all of it, and copies
+// that lack the prefix are rebuilt.
 func recoverCoding(next *volume.Entry, copies []reportedCopy) {
 	next.Coding = nil
 	first, matching := copies[0].report, sameEncoding(copies)
@@ -50,8 +50,8 @@ func recoverCoding(next *volume.Entry, copies []reportedCopy) {
 	})
 }
 
-// setCodingFrom puts the volume into the shards that the copies have. The first copy is in sync,
-// the others join.
+// setCodingFrom makes next the entry of a volume in the shards that the copies have. The first
+// copy is in sync, the others join.
 func setCodingFrom(next *volume.Entry, copies []reportedCopy) {
 	encoding := copies[0].report.Shards
 	next.Coding = &volume.Coding{Stage: volume.CodingDone, End: encoding.End, Data: encoding.Data, Parity: encoding.Parity}
@@ -68,7 +68,7 @@ func setCodingFrom(next *volume.Entry, copies []reportedCopy) {
 	}
 }
 
-// planPromotedCoding plans how a volume in shards goes on with a promoted copy, see Promote.
+// planPromotedCoding plans how a volume in shards continues with a promoted copy, see Promote.
 // Joining copies keep their shards: they were not in sync, so they are not dropped. Copies
 // that the entry does not name join with theirs. It refuses if too few shards would be left to
 // read the volume.

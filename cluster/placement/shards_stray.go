@@ -63,8 +63,8 @@ func (p *planner) strayShards(vol *Volume) (out []reportedCopy) {
 	return out
 }
 
-// wantedStrays lists those of strayShards that have shards which would have to be rebuilt, or
-// which are missing while too few are available.
+// wantedStrays lists the stray copies whose shards the volume needs: shards that would have to
+// be rebuilt, or that are missing while too few are available for reading.
 func (d *draft) wantedStrays() []reportedCopy {
 	strays := d.strayShards(d.vol)
 	if len(strays) == 0 || d.next.Coding.Stage == volume.CodingBegun {
@@ -108,9 +108,10 @@ func (d *draft) rejoinStrayShards() {
 	}
 }
 
-// tryRejoin lets all of copies join, or none. An entry names each node and each copy id once, so a
-// copy displaces the holders with its node or its id. These must have nothing to offer. If
-// that leaves shards without a holder, a new copy must take them (rule R19).
+// tryRejoin adds the stray copies, with their shards, to the entry as joining: all of them, or
+// none. An entry names each node and each copy id once, so a copy displaces the holders with
+// its node or its id. These must be neither live nor needed. If that leaves shards without a
+// holder, a new copy must take them (rule R19).
 func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	next, parts := d.next, map[volume.CopyID]uint32{}
 	for _, p := range next.Coding.Parts {

@@ -10,7 +10,7 @@ import (
 	"weedd/volume"
 )
 
-// shardsNeedNothing is calm for a volume in shards.
+// shardsNeedNothing is needsNothing for a volume in shards.
 func (p *planner) shardsNeedNothing(vol *Volume) bool {
 	e, d := vol.Entry, &draft{planner: p, vol: vol, next: *vol.Entry}
 	return e.Coding.Stage == volume.CodingDone && len(e.Joining) == 0 && !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool {
@@ -43,8 +43,8 @@ func (d *draft) missingShards() uint32 {
 	return missing
 }
 
-// addMissingShards adds the shards of a volume that are to be rebuilt. A volume on its way into
-// shards or out of them is not being repaired.
+// addMissingShards adds to the totals copies and size the shards of vol that are to be rebuilt,
+// and returns the new totals. A volume that is being encoded or decoded is not being repaired.
 func (p *planner) addMissingShards(vol *Volume, copies int, size int64) (int, int64) {
 	d := p.draftOf(vol)
 	if d.next.Coding.Stage != volume.CodingDone {

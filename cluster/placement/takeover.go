@@ -48,7 +48,7 @@ type TakenVolume struct {
 	Short  bool               // it lacks copies or shards
 }
 
-// PlanTakeover plans the entries for the unknown copies (rule R26). Each volume is settled like an
+// PlanTakeover plans the entries for the unknown copies (rule R26). Each volume is resolved like an
 // unsure one. No entry says which nodes have to report first. So it waits for every node in
 // sight, and until each volume has as many copies as its files ask for, or all its shards. Each
 // lost host excuses one missing copy.
@@ -96,7 +96,9 @@ func (p *planner) whyTakeoverWaits(s *candidate) string {
 	return fmt.Sprintf("node %s has a directory that cannot be used", s.ID)
 }
 
-// planVolumeTakeover plans one volume, or says what it waits for, or why it is left as it is.
+// planVolumeTakeover plans the entry of one volume of a lost cluster from its copies. It
+// returns instead what the volume waits for, or why it is left as it is. Each of lostHosts
+// excuses one missing copy.
 func (p *planner) planVolumeTakeover(id volume.ID, lostHosts int) (t TakenVolume, waits, left string) {
 	unsure := &volume.Entry{Volume: id, State: volume.StateOpen, Unsure: true}
 	vol := &Volume{Entry: unsure}

@@ -20,7 +20,7 @@ const (
 )
 
 // ttlTransition returns what the time to live of a volume asks for: another state, or its deletion.
-// This goes in steps, so that nothing acknowledged is deleted before its time. The volume
+// This happens in steps, so that nothing acknowledged is deleted before its time. The volume
 // gets no new ids, then accepts no writes in an epoch of its own. It is deleted when its
 // primary reports, in that epoch, nothing younger than the time to live. Empty and
 // read-only volumes are left alone, unless FreeSlots has closed them.

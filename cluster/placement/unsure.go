@@ -38,10 +38,10 @@ func (s *candidate) allDirsUsable() bool {
 // reconcileUnsure gives a primary to a volume whose newest decision may be lost, once every
 // node has reported (rule R3). It chooses the longest of the copies that entered the newest
 // epoch. An epoch has one primary, which entered it before anything was acknowledged. All
-// others cut their log to a beginning of the primary's before they entered. So the longest
+// others truncated their log to a prefix of the primary's before they entered. So the longest
 // copy has everything acknowledged, while copies of older epochs may lack some. All other
-// copies join again. If the volume was new and no node has a copy, it never got one, or
-// lost it with nodes that were declared lost. Then it is deleted.
+// copies join again. If the volume was new and no node has a copy, it never got one, or lost it
+// with nodes that were declared lost. Then it is deleted.
 func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 	best, others, why := p.newestCopy(vol)
 	if best.report == nil && why == "" {
@@ -94,8 +94,9 @@ func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 	return slices.CompactFunc(all, func(a, b reportedCopy) bool { return a.holder == b.holder })
 }
 
-// newestCopy returns the copy to go on with and the other usable ones, or why says what is
-// waited for. If it returns neither a copy nor a reason, the volume is to be deleted.
+// newestCopy returns the copy that an unsure volume should continue with, and the other usable
+// ones. If that cannot be decided yet, why says what is waited for. If it returns neither a
+// copy nor a reason, the volume is to be deleted.
 func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedCopy, why string) {
 	if len(p.unreported) > 0 {
 		return best, nil, fmt.Sprintf("recent decisions may be lost, so every node must report its copies; no complete report from %s (weedd recover --without declares a node permanently lost)", describeNodes(p.unreported))
@@ -121,13 +122,14 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 // last three fields is set: it says what an operator can do for the first of them.
 type UnsureStatus struct {
 	Count   int
-	Why     string          // what the first waits for; "" if it is about to be settled
+	Why     string          // what the first waits for; "" if it is about to be resolved
 	Without []volume.NodeID // nodes to declare lost, sorted
 	Forget  []volume.ID     // volumes of which no node has a usable copy
 	Behind  volume.ID       // a volume whose newest copy has missed a compaction
 }
 
-// UnsureVolumes returns the volumes that wait since the masters were recovered.
+// UnsureVolumes counts the volumes that are unsure since the masters were recovered. It says
+// what the first of them waits for, and what an operator can do about it.
 func UnsureVolumes(v View, settings Settings) (w UnsureStatus) {
 	p := newPlanner(v, settings)
 	var without []volume.NodeID

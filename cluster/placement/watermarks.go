@@ -34,7 +34,7 @@ func (c *candidates) hasCopyAbove(vol *Volume, share float64) bool {
 	})
 }
 
-// specsWithSpace lists the specs that have a whole volume on disks with enough space. It is nil
+// specsWithSpace lists the specs that have a complete volume on disks with enough space. It is nil
 // while no disk is nearly full.
 func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 	if !slices.ContainsFunc(c.all, func(s *candidate) bool {
@@ -52,8 +52,8 @@ func (c *candidates) specsWithSpace(v View) map[volume.Spec]bool {
 	return out
 }
 
-// spaceForNewFiles is vol.room, but also returns less than 0 if one of the volume's disks is nearly
-// full and other volumes can take the new files.
+// spaceForNewFiles is Volume.spaceState, but also returns less than 0 if one of the volume's
+// disks is nearly full and other volumes can take the new files.
 func (p *planner) spaceForNewFiles(vol *Volume) int {
 	n := vol.spaceState()
 	if n >= 0 && p.specHasSpace[vol.Entry.Spec] {

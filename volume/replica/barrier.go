@@ -19,13 +19,12 @@ type barrierWaiter struct {
 	finish         func(err error)
 }
 
-// awaitBarrierLocked calls finish once this copy is known to lead still and need is
-// committed, or with an error if it has stopped leading. It returns nil if it
-// called finish at once.
+// awaitBarrierLocked calls finish once the other copies have confirmed that this copy still
+// leads, and the log is committed up to offset need. If this copy stops leading, finish gets an
+// error. The result is the queued waiter, or nil if finish was called at once.
 //
-// Only one barrier is under way at a time, and everything that arrives
-// meanwhile shares the next. So a thousand misses at once cost two empty
-// batches.
+// Only one barrier is under way at a time, and everything that arrives meanwhile shares the
+// next. So a thousand misses at once cost two empty batches.
 func (r *Replica) awaitBarrierLocked(need int64, now time.Time, finish func(error)) *barrierWaiter {
 	if !r.core.Leading() || r.closed {
 		finish(r.errNotPrimaryLocked())
@@ -60,9 +59,9 @@ func (r *Replica) beginBarrierLocked(now time.Time) {
 	r.wakePeersLocked()
 }
 
-// releaseBarrierWaitersLocked answers what is confirmed, forgets callers that are gone,
-// and starts the next barrier if the last one is over and something waits for
-// it.
+// releaseBarrierWaitersLocked finishes the waiters whose barrier has passed and whose records
+// are committed, and removes abandoned ones. It begins the next barrier if the last one is over
+// and a waiter needs one.
 func (r *Replica) releaseBarrierWaitersLocked() {
 	if r.barrier != 0 && r.core.Confirmed(r.barrier) {
 		r.barrier = 0
@@ -91,7 +90,7 @@ func (r *Replica) releaseBarrierWaitersLocked() {
 			c.seq = r.barrier
 		}
 	}
-	if r.isOnlyCopyLocked() { // the other copies were dropped meanwhile: nobody will answer
+	if r.isOnlyCopyLocked() { // the other copies were dropped meanwhile: no acknowledgement will come
 		r.releaseBarrierWaitersLocked()
 	}
 }

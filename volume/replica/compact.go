@@ -60,7 +60,8 @@ func (r *Replica) Compact(o volume.CompactOrder) error {
 	return nil
 }
 
-// applyCompactionEffectLocked carries out the core's effects on compactions.
+// applyCompactionEffectLocked carries out one effect of the core that concerns a compaction.
+// Work on the disk runs in a goroutine, which reports back to the core.
 func (r *Replica) applyCompactionEffectLocked(e Effect) {
 	switch e := e.(type) {
 	case BuildCompaction:
@@ -116,6 +117,8 @@ func (r *Replica) compactionEndedLocked(e CompactionEnded) {
 	r.notifyChangedLocked()
 }
 
+// buildCompaction writes the compacted files next to the old ones, and reports the result to
+// the core. Damaged records are fetched from other copies.
 func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
 	ctx, span := r.opts.Tracer.Begin(ctx, "compact volume")
 	var repair func(offset, length int64) ([]byte, error)
@@ -134,7 +137,7 @@ func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
 }
 
 // withoutMissingShards returns e without the copies in sync that a rewrite does not wait for, because
-// all their shards are gone.
+// all their shards are missing.
 func withoutMissingShards(e volume.Entry, gone uint32) volume.Entry {
 	if e.Coding != nil {
 		e.InSync = slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return e.Coding.Shards(h.Copy)&^gone == 0 })
@@ -176,8 +179,8 @@ func (r *Replica) dropCompaction(built <-chan struct{}) {
 	r.applyEffectsLocked()
 }
 
-// switchGeneration replaces the old files by the new ones. Nothing else may use
-// the log for writing meanwhile.
+// switchGeneration replaces the old files of this copy by the compacted ones, and reports that
+// to the core. An error fails the copy. Nothing else may write to the log meanwhile.
 func (r *Replica) switchGeneration(start volume.EpochStart) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
@@ -207,7 +210,8 @@ func (r *Replica) watchCompactionLocked() {
 
 var errCompactionTimeout = errors.New("it took too long")
 
-// watchCompaction gives up an attempt that makes no progress.
+// watchCompaction polls the compaction that this copy leads, until it ends. It aborts the
+// compaction if that makes no progress, or keeps writes paused for too long.
 func (r *Replica) watchCompaction() {
 	tick := time.NewTicker(compactTick)
 	defer tick.Stop()
@@ -244,7 +248,8 @@ func (r *Replica) watchCompaction() {
 	}
 }
 
-// compactionStatusLocked returns the compaction state for Report. An attempt that gave way leaves no text.
+// compactionStatusLocked returns the compaction state for Report. An interrupted attempt leaves
+// no text.
 func (r *Replica) compactionStatusLocked() (text string, underWay bool) {
 	stage, last := r.core.Compacting()
 	switch {

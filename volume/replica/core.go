@@ -60,9 +60,9 @@ type Core struct {
 
 	// For rule R25, see core_restored.go.
 	trustsNewEpochs bool  // epochs that it learns of from now on began after this run of the process did
-	leadRequested   bool  // an AskLead is open whose answer may say so
+	leadRequested   bool  // a request to lead is open; granting it sets trustsNewEpochs
 	compared        bool  // see Compared
-	behind          bool  // its last answer to a primary was CodeBehind
+	behind          bool  // its last response to a primary was CodeBehind
 	contests        bool  // see Contests
 	contested       bool  // Contest has been called
 	announcedEnd    int64 // the end in the last Hello that it accepted
@@ -157,12 +157,11 @@ func (Depose) effect()         {}
 func (Reattach) effect()       {}
 func (Unfollow) effect()       {}
 
-// Adopt says how a follower changes its files to attach. It cuts .dat and the
-// index to Cut and fsyncs them, unless Cut is -1. Then it replaces its epoch
-// list by Epochs, durably and atomically, and calls Core.Adopted. The order
-// matters: a copy that had the list before the cut would claim its own bytes
-// for the primary's epochs. If there was no space, it calls Core.NotAttached;
-// after any other error, Core.Fail.
+// Adopt says how a follower changes its files to attach. It truncates .dat and the index to
+// Adopt.Cut and fsyncs them, unless that is -1. Then it replaces its epoch list by Epochs,
+// durably and atomically, and calls Core.Adopted. The order matters: a copy that had the list
+// before the truncation would claim its own bytes for the primary's epochs. If there was no
+// space, it calls Core.NotAttached; after any other error, Core.Fail.
 type Adopt struct {
 	Stream uint64
 	Cut    int64
@@ -191,8 +190,8 @@ func (c *Core) Effects() []Effect {
 
 func (c *Core) emit(e Effect) { c.effects = append(c.effects, e) }
 
-// Learn takes an entry that is known to be committed: from a master's catalog,
-// from the answer to an Ask, or from another copy. Older entries are ignored.
+// Learn applies an entry that is known to be committed: from a master's catalog,
+// from the leader's response to a request, or from another copy. Older entries are ignored.
 // So are entries of masters that have forgotten a compaction of this copy: it would
 // fail if it entered their epoch, and must stay intact for weedd recover (rule R3).
 func (c *Core) Learn(e volume.Entry) {
@@ -223,7 +222,7 @@ func (c *Core) Learn(e volume.Entry) {
 
 // updatePeers attaches to copies that began to join within the epoch, and forgets
 // copies that the entry no longer names. A copy that the leader was asked to
-// add is kept, because that question may still arrive.
+// add is kept, because that request may still arrive.
 func (c *Core) updatePeers(old volume.Entry) {
 	peers := c.Peers()
 	for h, p := range c.peers {
@@ -238,8 +237,10 @@ func (c *Core) updatePeers(old volume.Entry) {
 	}
 }
 
-// reconcile starts what the state now calls for: entering an epoch, or questions
-// to the leader. Every method that changes the state ends with it.
+// reconcile emits the effects that the current state calls for. It advances a compaction and
+// the committed length, enters a new epoch of which this copy is the primary, and sends
+// requests to the leader that are not open yet. Every method that changes the state ends with
+// it.
 func (c *Core) reconcile() {
 	c.advanceAttempt()
 	c.reconcileNewFiles()
@@ -362,7 +363,7 @@ func (c *Core) Yield() {
 	c.reconcile()
 }
 
-// Retry repeats all questions that have no outcome yet.
+// Retry repeats all requests that have no outcome yet.
 func (c *Core) Retry() {
 	c.openRequests, c.leadRequested = nil, false
 	if c.attempt != nil && c.attempt.step == stepRequested {
@@ -377,7 +378,7 @@ func (c *Core) Leading() bool {
 	return c.ledEpoch != 0 && c.ledEpoch == c.entry.Epoch && c.isPrimary()
 }
 
-// Writable returns nil if this copy may take writes, and otherwise the reason
+// Writable returns nil if this copy may accept writes, and otherwise the reason
 // why it may not.
 func (c *Core) Writable() error {
 	switch {
@@ -436,7 +437,7 @@ func (c *Core) Generation() uint32 {
 }
 
 // Failure returns why this copy is of no more use, or nil. Either its log
-// failed, or its files do not match the primary's and must not be cut to match.
+// failed, or its files do not match the primary's and must not be truncated to match.
 // The node then needs a new copy.
 func (c *Core) Failure() error {
 	if c.failed != nil {
@@ -445,7 +446,7 @@ func (c *Core) Failure() error {
 	return c.diverged
 }
 
-// HasOpenRequests reports whether a question to the leader is still open.
+// HasOpenRequests reports whether a request to the leader is still open.
 func (c *Core) HasOpenRequests() bool { return len(c.openRequests) > 0 }
 
 // Status is a snapshot of a Core, for display.

@@ -11,11 +11,11 @@ import (
 // Compaction (rule R13) is a two-phase commit, run by two state machines next to
 // the rest of the Core.
 //
-// work is what this copy does with its files. It builds new ones next to the old,
+// newFiles is what this copy does with its files. It builds new ones next to the old,
 // brings them to the end of the log, makes them durably ready, and waits for the
 // decision.
 //
-// attempt is what the primary does with all copies. It pauses writes when all have
+// compactionAttempt is what the primary does with all copies. It pauses writes when all have
 // built, asks the leader when all are ready and equal, and accepts no writes until
 // it has learned of a newer epoch. The entry of that epoch is the decision: if it
 // names the next generation, every copy switches to its new files, otherwise it
@@ -159,7 +159,8 @@ func (c *Core) Rewrite(clock time.Time, r volume.Rewrite) error {
 	return c.beginAttempt(&compactionAttempt{others: others, isRewrite: true, compaction: volume.Compaction{Clock: clock, Gone: r.Gone}})
 }
 
-// beginAttempt fills in the rest of a, and starts it.
+// beginAttempt starts the compaction a on the primary, if one may start now. It numbers the
+// attempt, fixes what it covers, and schedules the build of the new files on all participants.
 func (c *Core) beginAttempt(a *compactionAttempt) error {
 	if err := c.checkCompactable(a); err != nil {
 		return fmt.Errorf("compact volume %d: %w", c.id, err)
@@ -177,6 +178,8 @@ func (c *Core) beginAttempt(a *compactionAttempt) error {
 	return nil
 }
 
+// checkCompactable returns nil if the compaction a may start, and otherwise the reason why not.
+// This copy must accept writes, and all participants must be following it.
 func (c *Core) checkCompactable(a *compactionAttempt) error {
 	unavailable := func(format string, args ...any) error {
 		return fmt.Errorf("%w: "+format, append([]any{volume.ErrUnavailable}, args...)...)
@@ -263,7 +266,9 @@ func (c *Core) writesPaused() bool {
 	return c.files.phase == phaseFinishing || c.attempt != nil && c.attempt.step >= stepCommitting
 }
 
-// advanceAttempt moves the attempt forward as far as it can go now.
+// advanceAttempt moves the primary's compaction to its next step once all copies have finished
+// the current one: build, pause writes, finish the files, request the new generation. It aborts
+// if the volume has changed, or if the new files of the copies differ.
 func (c *Core) advanceAttempt() {
 	a := c.attempt
 	if a == nil || a.step == stepRequested {
@@ -317,7 +322,8 @@ type interruptedError struct{ error }
 
 func (e interruptedError) Unwrap() error { return e.error }
 
-// checkInterrupted returns the change that an attempt must give way to, or nil.
+// checkInterrupted returns an error if the volume or its copies have changed so that the
+// compaction a must end.
 func (c *Core) checkInterrupted(a *compactionAttempt) error {
 	switch {
 	case !c.Leading() || c.entry.Epoch != a.compaction.Epoch:
@@ -333,8 +339,9 @@ func (c *Core) checkInterrupted(a *compactionAttempt) error {
 	return c.checkCopiesStable(a)
 }
 
-// Control returns the next message about a compaction for a follower, if there
-// is one.
+// Control returns the next message about a compaction that the primary has to send to the
+// follower to: abort, begin or finish. It marks the message as sent, and returns false if there
+// is none.
 func (c *Core) Control(to volume.Holder) (Message, bool) {
 	p := c.peers[to]
 	if p == nil || !p.attached || !c.Leading() {
@@ -360,7 +367,8 @@ func (c *Core) Control(to volume.Holder) (Message, bool) {
 	return Message{}, false
 }
 
-// Answered handles what a follower says about its new files.
+// Answered records on the primary a follower's response about its new files: built, ready or
+// failed. A failure aborts the compaction.
 func (c *Core) Answered(from volume.Holder, m Message) {
 	a := c.attempt
 	if c.currentPeer(from, m.Stream) == nil || a == nil || a.number != m.Attempt || a.participants[from] == nil {
@@ -380,8 +388,8 @@ func (c *Core) Answered(from volume.Holder, m Message) {
 	c.reconcile()
 }
 
-// OnCompaction handles what the primary says about a compaction. Answers
-// returns the replies.
+// OnCompaction handles the primary's message about a compaction. Core.Answers returns the
+// responses.
 func (c *Core) OnCompaction(m Message) {
 	if c.followed.id == 0 || m.Stream != c.followed.id {
 		return
@@ -397,6 +405,9 @@ func (c *Core) OnCompaction(m Message) {
 	c.reconcile()
 }
 
+// onCompact schedules the build of new files that the primary has ordered, and drops those of
+// an earlier attempt. It ignores outdated orders. It responds with a failure if this copy has
+// not committed the start of the compaction, or is of another generation.
 func (c *Core) onCompact(m Message) {
 	w := &c.files
 	if m.Compaction.Epoch != c.followed.epoch || w.newestEpoch == m.Compaction.Epoch && m.Attempt <= w.newestAttempt {
@@ -430,6 +441,8 @@ func (c *Core) onFinish(m Message) {
 	c.finishNewFiles(m.End)
 }
 
+// onAbort cancels on a follower the compaction that the primary has aborted. Its new files are
+// dropped, at once or when they are finished.
 func (c *Core) onAbort(m Message) {
 	w := &c.files
 	if w.nextJob != nil && w.nextJob.number == m.Attempt {
@@ -538,8 +551,10 @@ func (c *Core) Switched(epochs []volume.EpochStart, end int64) {
 	c.reconcile()
 }
 
-// reconcileNewFiles handles the new files as the newest entry calls for: it builds, drops
-// or switches to them.
+// reconcileNewFiles decides what happens next to the new files of a compaction on this copy. It
+// starts a scheduled build, drops the files of an attempt that has ended, or switches to them
+// once the entry names their generation. A copy that has missed a compaction is marked as
+// diverged.
 func (c *Core) reconcileNewFiles() {
 	switch w := &c.files; w.phase {
 	case phaseIdle:

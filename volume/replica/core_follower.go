@@ -7,7 +7,7 @@ import (
 	"weedd/volume"
 )
 
-// OnHello decides how to answer a primary's Hello. It returns either an Adopt
+// OnHello decides how to respond to a primary's Hello. It returns either an Adopt
 // to carry out, after which Adopted is to be called, or a Refusal to send.
 func (c *Core) OnHello(m Message) (Adopt, *Message) {
 	refuse := func(code Code, format string, args ...any) (Adopt, *Message) {
@@ -35,8 +35,10 @@ func (c *Core) OnHello(m Message) (Adopt, *Message) {
 
 type refuseFunc func(code Code, format string, args ...any) (Adopt, *Message)
 
-// planAttach finds the common end of both copies, and what this copy has to do to
-// get there (rule R11).
+// planAttach compares this follower's log with that of the primary that sent the Hello m (rule
+// R11). It returns the plan to attach, which truncates the log to the prefix that both have. It
+// refuses instead if that would remove bytes that are or may be committed, or if this copy
+// counts as in sync and lacks committed bytes.
 func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Adopt, *Message) {
 	diverged := func(why string) (Adopt, *Message) {
 		c.diverged = fmt.Errorf("volume %d: copy %s cannot follow node %s in epoch %d: %s", c.id, c.self.Copy, m.From.Node, m.Entry.Epoch, why)
@@ -48,9 +50,8 @@ func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Adopt, *Me
 	c.contests = more && commonEnd < c.committed
 	switch {
 	case epoch == m.Entry.Epoch && c.end > m.End:
-		// Bytes of this epoch came from this primary. Either a later Hello
-		// overtook this one, or the primary lost its tail. Neither is a reason
-		// to cut.
+		// Bytes of this epoch came from this primary. Either a later Hello overtook this one,
+		// or the primary lost its tail. Neither is a reason to truncate.
 		return refuse(CodeAhead, "it has %d bytes of epoch %d, the primary announced only %d", c.end, epoch, m.End)
 	case more:
 		_, refusal := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", commonEnd, c.end, c.committed)
@@ -97,8 +98,8 @@ func (c *Core) Adopted(streamID uint64, end int64) {
 	c.reconcile()
 }
 
-// NotAttached reports that there was no room to carry out the Adopt of stream.
-// The log may or may not have been cut: it ends at end, and is durable up to
+// NotAttached reports that there was no space to carry out the Adopt of stream.
+// The log may or may not have been truncated: it ends at end, and is durable up to
 // durable. Its list of epochs is unchanged.
 func (c *Core) NotAttached(streamID uint64, end, durable int64) {
 	if c.attaching == nil || c.attaching.stream != streamID {

@@ -75,7 +75,9 @@ func (c *Core) Welcomed(from volume.Holder, m Message, sameChecksum bool) {
 	c.reconcile()
 }
 
-// Refused handles a Refusal.
+// Refused handles a follower's refusal of a Hello. It detaches the peer, and records whether
+// that is unfit or has more than this copy. This copy fails if the refusal shows that it has
+// lost its own tail.
 func (c *Core) Refused(from volume.Holder, m Message) {
 	c.Learn(m.Entry)
 	p := c.currentPeer(from, m.Stream)
@@ -123,7 +125,7 @@ func (c *Core) Acked(from volume.Holder, m Message) {
 
 // Leaving handles a copy's notice that it is about to be stopped. From then on,
 // the first write that would wait for the copy has it removed from those in sync,
-// while it still answers. If nobody writes to the volume, the copy stays in sync
+// while it still responds. If nobody writes to the volume, the copy stays in sync
 // (rule R9).
 func (c *Core) Leaving(from volume.Holder, m Message) {
 	if p := c.currentPeer(from, m.Stream); p != nil {
@@ -132,8 +134,8 @@ func (c *Core) Leaving(from volume.Holder, m Message) {
 	}
 }
 
-// Detached reports that the link of stream broke. Answers still wait for the
-// peer, and what it made durable still counts.
+// Detached reports that the link of stream broke. Responses still wait for the peer, and what
+// it made durable still counts.
 func (c *Core) Detached(from volume.Holder, stream uint64) {
 	if p := c.currentPeer(from, stream); p != nil {
 		p.stream, p.attached = 0, false
@@ -141,7 +143,7 @@ func (c *Core) Detached(from volume.Holder, stream uint64) {
 	}
 }
 
-// Suspect reports that a peer, attached or not, has not answered for longer
+// Suspect reports that a peer, attached or not, has not responded for longer
 // than it may hold up a write or a barrier. It does nothing when nothing waits:
 // an idle volume keeps its copies while one of them restarts (rule R9).
 func (c *Core) Suspect(h volume.Holder) {
@@ -159,7 +161,7 @@ func (c *Core) isBeingAdded(h volume.Holder) bool {
 
 func (c *Core) awaitsPeers() bool { return c.committed < c.end || !c.barrierAcked(c.barrierSeq) }
 
-// requiredPeers lists the other copies that every answer waits for: those in sync in
+// requiredPeers lists the other copies that every response waits for: those in sync in
 // the epoch led, and those that the leader was asked to add (rule R9).
 func (c *Core) requiredPeers() []volume.Holder { return slices.Collect(c.eachRequiredPeer) }
 
@@ -178,11 +180,13 @@ func (c *Core) eachRequiredPeer(yield func(volume.Holder) bool) {
 	}
 }
 
-// advanceCommit works out how much is committed, and which joining copies have
-// everything that was ever acknowledged. What this epoch acknowledged is
-// committed here. What earlier epochs acknowledged lies before the start of
-// this one. This copy may not know that it is committed: it may have learned
-// its predecessor's committed length late, or lost it in a restart.
+// advanceCommit raises the primary's committed length to what all required copies have durably.
+// It also marks the joining copies that have everything that was ever acknowledged, so that
+// they are added to those in sync.
+//
+// What this epoch acknowledged is committed here. What earlier epochs acknowledged lies before
+// the start of this one. This copy may not know that it is committed: it may have learned its
+// predecessor's committed length late, or lost it in a restart.
 func (c *Core) advanceCommit() {
 	if !c.Leading() {
 		return
@@ -206,7 +210,7 @@ func (c *Core) advanceCommit() {
 // Base returns where the newest epoch of this copy begins. On the copy that
 // leads in it, everything acknowledged in earlier epochs lies before that
 // offset. Until that much is committed, records that are pending here may
-// already have been acknowledged, so no answer may contradict them (rule R12).
+// already have been acknowledged, so no response may contradict them (rule R12).
 func (c *Core) Base() int64 {
 	if len(c.epochs) == 0 {
 		return Origin
@@ -247,7 +251,9 @@ func (c *Core) barrierAcked(seq uint64) bool {
 	return true
 }
 
-// neededRequests lists the questions that the current state calls for.
+// neededRequests returns the requests that this primary should send to the leader now: to start
+// a new epoch, to hand over, to remove or add copies, or to accept compacted files. It returns
+// none on other copies.
 func (c *Core) neededRequests() []volume.Ask {
 	if !c.isPrimary() {
 		return nil
@@ -298,8 +304,8 @@ func (c *Core) neededRequests() []volume.Ask {
 }
 
 // peersToRemove lists the copies that should leave the set in sync. Unfit copies do
-// not hold what is committed and go at once, however few are left. Silent copies
-// hold up a write or a barrier, and go only as long as enough are left to write.
+// not hold what is committed and leave at once, however few are left. Silent copies
+// hold up a write or a barrier, and leave only as long as enough are left to write.
 // Copies to replace, in sync or joining, can never follow under their present
 // ids.
 func (c *Core) peersToRemove() (unfit, silent, replace []volume.Holder) {

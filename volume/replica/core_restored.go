@@ -14,7 +14,7 @@ import (
 // Hello with CodeMore, and the primary decides what follows.
 
 // claim is what the refusal of a copy with more bytes means for the primary. Of several claims,
-// the highest is settled first.
+// the highest is resolved first.
 type claim int
 
 const (
@@ -24,11 +24,12 @@ const (
 	claimProven       // it has committed bytes that this copy lacks, and everything that this copy acknowledged
 )
 
-// maxHandOvers is how often in a row a primary makes way for a copy that is merely longer. The lead
+// maxHandOvers is how often in a row a primary hands over to a copy that is merely longer. The lead
 // comes back if the leader cannot reach that copy, or is too old to know which one is meant.
 const maxHandOvers = 3
 
-// mustNotTruncate reports whether this copy must not cut its log to at for the sender of the Hello m.
+// mustNotTruncate reports whether this copy must not truncate its log to offset at for the
+// sender of the Hello m.
 func (c *Core) mustNotTruncate(m Message, inSync bool, at int64) bool {
 	theirs := m.Epochs[len(m.Epochs)-1]
 	if len(c.epochs) == 0 || c.Generation() != theirs.Generation || c.Epoch().Overruled(theirs.Epoch) {
@@ -37,7 +38,9 @@ func (c *Core) mustNotTruncate(m Message, inSync bool, at int64) bool {
 	return at < c.committed || m.Yields && inSync && at < c.end && at >= max(theirs.Start, m.Committed)
 }
 
-// recordClaim judges the refusal m of the peer p, which has more than the common end.
+// recordClaim classifies the refusal m of the peer p, whose log continues past the prefix that
+// it shares with this primary. The peer is merely longer, has forked, or has proven that this
+// copy lacks committed bytes.
 func (c *Core) recordClaim(from volume.Holder, p *peerState, m Message) {
 	// A copy in sync has everything that was acknowledged without a restore. A joining one may
 	// lack anything before this epoch, whether or not this copy knows that it is committed.
@@ -58,7 +61,7 @@ func (c *Core) recordClaim(from volume.Holder, p *peerState, m Message) {
 	}
 }
 
-// strongestClaimant returns the peer whose claim is to be settled first, nil if there is none.
+// strongestClaimant returns the peer whose claim is to be resolved first, nil if there is none.
 func (c *Core) strongestClaimant() (from volume.Holder, best *peerState) {
 	if !c.Leading() || c.highestClaim() == noClaim {
 		return from, nil
@@ -79,8 +82,9 @@ func (c *Core) highestClaim() (highest claim) {
 	return highest
 }
 
-// claimRequest returns the question that settles the strongest claim, and false if there is none.
-// Nothing else is asked meanwhile: above all, that copy is not removed for being silent.
+// claimRequest returns the request to the leader that resolves the strongest claim of a peer
+// with more data, and false if there is none. Nothing else is requested meanwhile: above all,
+// that copy is not removed for being silent.
 func (c *Core) claimRequest() (volume.Ask, bool) {
 	h, p := c.strongestClaimant()
 	if p == nil {
@@ -101,7 +105,7 @@ func (c *Core) claimRequest() (volume.Ask, bool) {
 }
 
 // Outdone reports whether this copy leads, and another one has shown that it has more. Until
-// the masters have decided, this copy takes no writes and answers no reads.
+// the masters have decided, this copy serves neither writes nor reads.
 func (c *Core) Outdone() bool { return c.Leading() && c.highestClaim() != noClaim }
 
 func (c *Core) errPeerHasMore() error {
@@ -154,7 +158,7 @@ func (c *Core) LeadsMerge() bool {
 }
 
 // commitForkedLog commits the whole log of a copy that has forked. It may not know that its last
-// records were acknowledged, and a merge takes only what is committed. An entry that is older than
+// records were acknowledged, and a merge copies only what is committed. An entry that is older than
 // the copy's own epoch is from before the end of the fork.
 func (c *Core) commitForkedLog() {
 	if c.entry.Fork.Has(c.self) && c.Epoch() <= c.entry.Epoch && !c.logChangePending() {

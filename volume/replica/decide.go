@@ -12,8 +12,9 @@ import (
 // The outcome of a write depends on what is stored under its key, pending records included.
 // The functions here decide it; they append nothing.
 
-// decidePut looks at what is stored under the key of o, pending records included,
-// and reports whether o appends a record. If not, o.res is the answer.
+// decidePut compares the upload o with what is stored under its key, pending records included,
+// and reports whether o appends a record. If not, o.res has the result: an error such as a
+// wrong cookie, or success for a write that is not needed.
 func (r *Replica) decidePut(o *writeOp) (appends bool) {
 	row, ok := r.opts.Log.Latest(o.needle.Key)
 	if !ok {
@@ -54,7 +55,7 @@ func (r *Replica) decidePut(o *writeOp) (appends bool) {
 	return false
 }
 
-// decideDelete looks at what is stored under the key of f, pending records included, and
+// decideDelete checks what is stored under the key of f, pending records included, and
 // reports whether a tombstone must be appended. res receives the outcome.
 func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted, now time.Time) (appends bool) {
 	row, ok := r.opts.Log.Latest(f.Key)

@@ -15,13 +15,13 @@ import (
 
 const (
 	prefetchReaders = 16  // readers of files that are to be deleted together
-	filesPerReader  = 256 // files that are worth another reader; also the most that are refused together if there is no room
+	filesPerReader  = 256 // files that are worth another reader; also the most that are refused together if there is no space
 )
 
 // deleteTarget is a file to delete, with what is known about it.
 type deleteTarget struct {
 	volume.Deletion
-	row      store.Row // where the rest was read; none yet if it is zero
+	row      store.Row // the record that the fields below were read from; zero if none was read yet
 	cookie   volume.Cookie
 	checksum uint32
 	manifest bool
@@ -51,7 +51,7 @@ func (r *Replica) Delete(ctx context.Context, d volume.Deletions) ([]volume.Dele
 	if len(files) <= filesPerReader || !errors.Is(res.err, volume.ErrNoSpace) {
 		return res.deleted, res.err
 	}
-	// Some may fit, and make room by being deleted.
+	// Some may fit, and free space by being deleted.
 	first, rest := d, d
 	first.Files, rest.Files = d.Files[:len(files)/2], d.Files[len(files)/2:]
 	done, err := r.Delete(ctx, first)
@@ -65,8 +65,8 @@ func (r *Replica) Delete(ctx context.Context, d volume.Deletions) ([]volume.Dele
 	return append(done, more...), nil
 }
 
-// prefetchTargets reads in advance what the writer must know about many files, so that other
-// writes need not wait for the disk.
+// prefetchTargets reads the cookies and flags of many files that are about to be deleted, in
+// parallel. So the writer need not wait for the disk, and neither do other writes.
 func (r *Replica) prefetchTargets(ctx context.Context, files []deleteTarget) {
 	if len(files) == 1 || r.Entry().Primary != r.opts.Self.Node {
 		return
@@ -100,7 +100,8 @@ func (r *Replica) readTarget(f *deleteTarget, row store.Row, now time.Time) erro
 	return nil
 }
 
-// encodeDeletes decides o and appends a tombstone to buf for each file that goes.
+// encodeDeletes decides for each file of o whether it is deleted, and appends a tombstone to
+// buf if it is. The outcomes are stored in o.res.
 func (r *Replica) encodeDeletes(o *writeOp, buf []byte, now time.Time) []byte {
 	o.res.deleted = make([]volume.Deleted, len(o.targets))
 	var deleted map[volume.Key]bool // by this op: the log does not know yet

@@ -5,7 +5,7 @@ import "weedd/volume"
 // After a restart a primary may not write in its old epoch and has to ask for a new
 // one (rule R10). That costs an entry in the masters' log and an fsync here. Of a
 // thousand volumes, most are not written to for a long time, and the one that is
-// must not wait for all the others. So a copy rests if it has no other copy to
+// must not wait for all the others. So a copy stays dormant if it has no other copy to
 // attach to and nothing pending: it asks for the epoch only when it is needed.
 
 // mayStayDormantLocked reports whether this copy need not lead now.
@@ -18,15 +18,15 @@ func (r *Replica) mayStayDormantLocked() bool {
 	return s.DeletedB <= s.Size/8 // with more garbage it may be compacted soon
 }
 
-// demandLeadLocked ends the rest: if this copy is primary, it now asks to lead.
+// demandLeadLocked ends the dormancy: if this copy is the primary, it now asks to lead.
 func (r *Replica) demandLeadLocked() {
 	if r.leadNeeded = true; r.dormant {
 		r.applyEffectsLocked()
 	}
 }
 
-// endDormancyLocked asks the questions that were held back while this copy rested, once it
-// no longer rests.
+// endDormancyLocked sends the requests that were held back while this copy was dormant, once it
+// no longer is.
 func (r *Replica) endDormancyLocked() {
 	if r.dormant && !r.closed && !r.mayStayDormantLocked() {
 		r.dormant = false
@@ -34,7 +34,7 @@ func (r *Replica) endDormancyLocked() {
 	}
 }
 
-// acceptsWritesLocked reports whether this copy takes writes, at once or after asking
+// acceptsWritesLocked reports whether this copy accepts writes, at once or after asking
 // for a new epoch.
 func (r *Replica) acceptsWritesLocked() bool {
 	if !r.dormant || r.core.Failure() != nil {

@@ -9,7 +9,7 @@ import (
 // epochEnd returns the offset up to which a copy with these epochs and this end
 // has the bytes of epochs[i]: up to where any later epoch begins.
 //
-// Starts need not rise along a list. A follower takes the primary's whole list
+// Starts need not rise along a list. A follower stores the primary's whole list
 // before it has the primary's bytes. If it is made primary then, its own epoch
 // begins below the start of the one before. Hence the smallest start of all
 // later epochs counts, not that of the next.

@@ -15,8 +15,8 @@ import (
 type followerStream struct {
 	link          Link
 	ended         chan struct{}
-	wakeup        chan struct{} // buffered: the core has something to say
-	partial       []byte        // the beginning of a record whose rest has not arrived
+	wakeup        chan struct{} // buffered: the core has something to send
+	partial       []byte        // the first part of a record whose rest has not arrived
 	partialLength atomic.Int64  // the length of partial, for reports
 	timed         bool          // the primary wants to know how long syncs take
 }
@@ -70,8 +70,9 @@ func (r *Replica) Serve(ctx context.Context, link Link) error {
 	}
 }
 
-// replaceStream first ends the previous stream, so that only one at a time writes.
-// From then on Close waits for the new one.
+// replaceStream makes f the stream that this copy follows. It first closes the previous stream
+// and waits for its end, so that only one at a time writes. From then on Close waits for the
+// new one.
 func (r *Replica) replaceStream(ctx context.Context, f *followerStream) error {
 	for {
 		r.mu.Lock()
@@ -110,7 +111,8 @@ func (r *Replica) unfollow(f *followerStream) {
 	}
 }
 
-// handlePrimaryMessage handles one message and whatever batches came with it.
+// handlePrimaryMessage handles one message from the primary on a follower. After a batch it
+// also handles the batches that are queued in in.
 func (r *Replica) handlePrimaryMessage(f *followerStream, m *Message, in <-chan *Message) error {
 	switch m.Kind {
 	case KindHello:
@@ -162,8 +164,8 @@ func (r *Replica) follows(stream uint64) bool {
 	return ok && now == stream
 }
 
-// handleHello cuts the log to the end that it has in common with the primary's, makes
-// the primary's list of epochs durable, and only then answers with a Welcome
+// handleHello truncates the log to the end that it has in common with the primary's, makes
+// the primary's list of epochs durable, and only then responds with a Welcome
 // (rule R11).
 func (r *Replica) handleHello(f *followerStream, m *Message) error {
 	response, err := r.attachToPrimary(f, m)
@@ -173,6 +175,9 @@ func (r *Replica) handleHello(f *followerStream, m *Message) error {
 	return f.link.Send(response)
 }
 
+// attachToPrimary handles the primary's Hello m: it truncates the log and stores the primary's
+// epochs as the core plans. It returns the Welcome or Refusal to send, or nil if a newer epoch
+// began meanwhile. An error other than lack of space fails the copy.
 func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Message, err error) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
@@ -209,8 +214,8 @@ func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Mess
 	return &Message{Kind: KindWelcome, Stream: plan.Stream, End: end, Checksum: sum, Leaving: r.leaving}, nil
 }
 
-// handleBatches appends m and the batches that wait behind it, syncs once, and
-// acknowledges the last.
+// handleBatches appends the primary's batch m and those queued behind it, syncs once, and
+// acknowledges the last. It then handles the message that followed them, if any.
 func (r *Replica) handleBatches(f *followerStream, m *Message, in <-chan *Message) error {
 	r.logMu.Lock()
 	last, next, err := r.appendQueuedBatches(f, m, in)
@@ -286,10 +291,10 @@ func (r *Replica) appendQueuedBatches(f *followerStream, m *Message, in <-chan *
 }
 
 // appendBatch appends the complete records of one batch. A record longer
-// than a frame comes in several batches: its beginning is kept until the rest
+// than a frame comes in several batches: its first part is buffered until the rest
 // has arrived.
 //
-// A disk without room does not end the copy: nothing was appended, the link
+// A full disk does not fail the copy: nothing was appended, the link
 // ends, and the primary offers the same bytes on the next one.
 func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 	end := r.opts.Log.End()
@@ -322,8 +327,8 @@ func (r *Replica) appendBatch(f *followerStream, m *Message) error {
 	return nil
 }
 
-// bufferPartial keeps the beginning of a record, in a buffer that is large enough for
-// all of it.
+// bufferPartial stores prefix, the first part of a record, in a buffer that is large enough for
+// the whole record. An empty prefix releases the buffer.
 func (f *followerStream) bufferPartial(prefix []byte) {
 	length := int64(len(prefix))
 	f.partialLength.Store(length)

@@ -73,7 +73,7 @@ func Recover(self volume.Holder, id volume.ID, l Log) *Core {
 }
 
 // Apply carries out e on the log, and returns how much is durable then. If there
-// was no room, nothing has changed; after any other error the log has failed.
+// was no space, nothing has changed; after any other error the log has failed.
 func (e EnterEpoch) Apply(l Log) (durable int64, err error) {
 	if durable, err = l.Sync(); err != nil {
 		return durable, err
@@ -82,7 +82,7 @@ func (e EnterEpoch) Apply(l Log) (durable int64, err error) {
 }
 
 // Apply carries out a on the log, and returns where it ends then and the checksum
-// up to there. If there was no room, the log may have been cut, but nothing else
+// up to there. If there was no space, the log may have been truncated, but nothing else
 // has changed.
 func (a Adopt) Apply(l Log) (sum uint32, end int64, err error) {
 	if a.Cut >= 0 && a.Cut < l.End() {
@@ -152,7 +152,7 @@ type Options struct {
 // Timing of the links. Dead copies are detected by their streams, so these
 // figures bound how long a write waits for one. They count from the last progress.
 const (
-	ackTimeout        = time.Second            // a batch without an answer for so long, while a write waits, makes its copy suspect
+	ackTimeout        = time.Second            // a batch without an acknowledgement for so long, while a write waits, makes its copy suspect
 	linkTimeout       = 300 * time.Millisecond // the same for a copy whose link broke or cannot be opened
 	startupGrace      = 3 * time.Second        // nor is a copy suspect so soon after the primary has started: it may have more (rule R25)
 	minFollowerRate   = 32 << 20               // bytes a second that a copy should manage: it gets more time for more data

@@ -33,6 +33,8 @@ func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
 	}
 }
 
+// appendMerged appends the records of a forked copy to this primary's log and syncs them. o is
+// finished when they are committed. It refuses unless this copy leads a merge.
 func (r *Replica) appendMerged(o *writeOp, records []*needle.Needle) (err error) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()

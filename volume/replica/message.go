@@ -70,7 +70,7 @@ const (
 	CodeStale     Code = "stale"      // it knows a newer entry, which it sends along when it can
 	CodeBusy      Code = "busy"       // it is changing its files; try again
 	CodeWrongCopy Code = "wrong_copy" // the copy addressed is not, or no longer, the one here
-	CodeDiverged  Code = "diverged"   // it cannot match the primary's log without cutting bytes that it knows are committed
+	CodeDiverged  Code = "diverged"   // it cannot match the primary's log without truncating bytes that it knows are committed
 	CodeBehind    Code = "behind"     // it counts as in sync and yet lacks what is committed; it may catch up as a joining copy
 	CodeAhead     Code = "ahead"      // it has more bytes of this very epoch than the Hello says the primary has
 	CodeFailed    Code = "failed"     // its log accepts no more writes (rule R5)
@@ -95,7 +95,7 @@ type Message struct {
 	Reason   string `json:"reason,omitempty"`
 	Leaving  bool   `json:"leaving,omitempty"` // this copy is about to be stopped as planned
 	Timed    bool   `json:"timed,omitempty"`   // the primary traces, and wants to know how long the follower's fsyncs take; older versions never set it
-	Yields   bool   `json:"yields,omitempty"`  // the primary makes way for a copy in sync that is merely longer (rule R25)
+	Yields   bool   `json:"yields,omitempty"`  // the primary hands over to a copy in sync that is merely longer (rule R25)
 	Common   int64  `json:"common,omitempty"`  // where the logs of both copies part
 
 	Attempt    uint64            `json:"attempt,omitempty"` // at a compaction; counted by the primary within its epoch
@@ -103,7 +103,7 @@ type Message struct {
 
 	Seq       uint64 `json:"-"` // rises with every Batch; in an Ack the highest one processed
 	Offset    int64  `json:"-"` // of Bytes in .dat
-	Bytes     []byte `json:"-"` // of the log, cut anywhere; none in a barrier, heartbeat or notice
+	Bytes     []byte `json:"-"` // of the log, split anywhere; none in a barrier, heartbeat or notice
 	Committed int64  `json:"committed,omitempty"`
 	Durable   int64  `json:"-"` // fsynced by the follower
 

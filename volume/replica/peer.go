@@ -20,22 +20,22 @@ import (
 type peer struct {
 	holder         volume.Holder
 	cancel         context.CancelFunc
-	wakeup         chan struct{} // buffered: look again for something to send
+	wakeup         chan struct{} // buffered: there may be something to send
 	link           Link          // nil while there is none
-	detachedAt     time.Time     // when the last link on which it answered was lost; at first, when we began to serve it
+	detachedAt     time.Time     // when the last link on which it acknowledged something was lost; at first, when we began to serve it
 	stream         uint64
 	epoch          volume.Epoch // that stream was offered in
 	attached       bool
 	ackedOnLink    bool  // it has acknowledged something on the last link
 	checksumFailed bool  // its last welcome could not be checked, which was logged
 	nextOffset     int64 // offset of the next byte to send
-	backlogEnd     int64 // end of what it lacked when it attached; everything up to here is sent at the pace of repairs
+	backlogEnd     int64 // end of what it lacked when it attached; everything up to here is throttled
 	durable        int64 // the last length that it reported as durable
 	sentSeq        uint64
-	sentCommitted  int64        // committed length last told
+	sentCommitted  int64        // committed length last sent
 	catchUpSpan    *trace.Span  // the trace of sending the backlog; usually nil
 	lastMessageAt  atomic.Int64 // unix ns of the last message from it
-	unackedSince   time.Time    // when the oldest unanswered message was sent; zero when all are answered
+	unackedSince   time.Time    // when the oldest unacknowledged message was sent; zero if there is none
 	deliveredAt    time.Time    // when the link was last seen opening, or delivering what was sent
 	progressedAt   time.Time    // when it last acknowledged something, or its disk was seen working; see Watched
 }
@@ -71,7 +71,7 @@ func (p *peer) closeLocked() {
 	}
 }
 
-// wakePeersLocked makes all peers look for something to send.
+// wakePeersLocked makes the sender of each peer check for something to send.
 func (r *Replica) wakePeersLocked() {
 	for _, p := range r.peers {
 		p.wake()
@@ -94,8 +94,9 @@ func (r *Replica) prunePeersLocked() {
 	}
 }
 
-// timedOutLocked reports whether the peer takes too long over a write that began to
-// wait at since.
+// timedOutLocked reports whether the peer has held up a write for too long; the write began to
+// wait at since. A peer that is not attached has a short timeout. An attached one gets more
+// time for more data, and for as long as it shows progress.
 func (p *peer) timedOutLocked(r *Replica, since, now time.Time) bool {
 	if p.link == nil || !p.attached {
 		begun := progress.Latest(progress.Latest(p.detachedAt, since), p.deliveredAt)
@@ -111,12 +112,13 @@ func (p *peer) timedOutLocked(r *Replica, since, now time.Time) bool {
 	if p.unackedSince.IsZero() {
 		return false
 	}
-	// A large record has to arrive and be written before there is an answer.
+	// A large record has to arrive and be written before it is acknowledged.
 	limit := ackTimeout + time.Duration(max(p.nextOffset-p.durable, 0))*time.Second/minFollowerRate
 	return now.Sub(p.unackedSince) > limit && now.Sub(since) > limit && now.Sub(p.deliveredAt) > limit && now.UnixNano()-p.lastMessageAt.Load() > int64(limit)
 }
 
-// runPeer keeps a link to p for as long as it is a peer.
+// runPeer dials the copy p and replicates to it until ctx ends. It dials again with backoff
+// whenever the link ends.
 func (r *Replica) runPeer(ctx context.Context, p *peer) {
 	wait, first := minRedialDelay, true
 	for ctx.Err() == nil {
@@ -141,8 +143,9 @@ func (r *Replica) runPeer(ctx context.Context, p *peer) {
 	}
 }
 
-// runLink is one link from its opening to its end. Opening the first one counts as progress,
-// because a connection to a distant node takes several round trips.
+// runLink dials the copy p, and sends and receives on that link until it ends. Then it marks p
+// as detached. Opening the first link counts as progress, because a connection to a distant
+// node takes several round trips.
 func (r *Replica) runLink(ctx context.Context, p *peer, first bool) (err error) {
 	opening := ctx
 	if first {
@@ -193,7 +196,9 @@ func (r *Replica) runLink(ctx context.Context, p *peer, first bool) (err error) 
 	return err
 }
 
-// sendLoop sends what there is to send until the link ends; linked ends with it.
+// sendLoop sends hellos and batches to the follower p until the link ends, throttled while p
+// catches up. When idle, it sends a new committed length after a short delay. The context
+// linked ends with the link.
 func (r *Replica) sendLoop(ctx, linked context.Context, p *peer, link Link, received chan error) error {
 	idle := time.NewTimer(time.Hour)
 	defer idle.Stop()
@@ -238,7 +243,7 @@ func (r *Replica) sendLoop(ctx, linked context.Context, p *peer, link Link, rece
 // throttledBytes returns how many bytes of the next message for p are repair traffic. A
 // copy in sync is never held back, because writes wait for it. Records appended
 // after a copy attached are not held back either, or it would never catch up
-// with a volume that is written faster than the pace.
+// with a volume that is written faster than the throttle allows.
 func (r *Replica) throttledBytes(p *peer) int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -248,8 +253,9 @@ func (r *Replica) throttledBytes(p *peer) int64 {
 	return min(p.backlogEnd-p.nextOffset, maxFrame)
 }
 
-// nextMessage returns the next message for p: a hello in a new epoch, a batch,
-// or nil. notice says that p has yet to be told a committed length.
+// nextMessage returns the next message for the follower p: a hello in a new epoch, a message
+// about a compaction, a batch read from the log, or nil. commitUnsent says that p has not been
+// sent the newest committed length.
 func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error) {
 	r.mu.Lock()
 	if r.peers[p.holder] != p {
@@ -299,9 +305,8 @@ func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p.stream != stream || !p.attached || !r.core.Leading() {
-		// Either the peer attached again meanwhile, and the poke is still to
-		// come; or this copy was deposed, and the log may have been cut during
-		// the read.
+		// Either the peer attached again meanwhile, and the wakeup is still to come; or this
+		// copy was deposed, and the log may have been truncated during the read.
 		return nil, false, nil
 	}
 	return r.nextBatchLocked(p, buf), false, nil
@@ -317,7 +322,8 @@ func (r *Replica) nextBatchLocked(p *peer, records []byte) *Message {
 	return m
 }
 
-// receiveLoop takes the answers of p until the link ends.
+// receiveLoop passes the responses of the follower p to the core, until the link ends or p
+// refuses to attach.
 func (r *Replica) receiveLoop(p *peer, link Link) error {
 	for {
 		m, err := link.Recv()
@@ -366,8 +372,9 @@ func (r *Replica) receiveLoop(p *peer, link Link) error {
 	}
 }
 
-// handleWelcome compares what both copies have up to the follower's end, and begins
-// to send from there.
+// handleWelcome compares the follower's checksum with that of this log up to the follower's
+// end. If they match, p is attached, and is sent the log from there. If not, the core has the
+// follower replaced.
 func (r *Replica) handleWelcome(p *peer, m *Message) {
 	r.verifyRefusedBytes(p, m.End)
 	sum, err := r.opts.Log.Checksum(m.End)
@@ -400,8 +407,9 @@ func (r *Replica) handleWelcome(p *peer, m *Message) {
 	p.wake()
 }
 
-// verifyRefusedBytes checks the bytes that p was sent on its last link, if it has taken none of them.
-// A follower refuses a damaged record, and the log starts a repair when Checksum finds one.
+// verifyRefusedBytes checks the bytes that p was sent on its last link, if it has appended none
+// of them. A follower refuses a damaged record, and the log starts a repair when Checksum finds
+// one.
 func (r *Replica) verifyRefusedBytes(p *peer, end int64) {
 	r.mu.Lock()
 	sent, stuck := p.nextOffset, p.durable == end && !p.checksumFailed

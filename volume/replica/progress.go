@@ -7,8 +7,8 @@ import (
 	"weedd/volume/progress"
 )
 
-// Watched is a Link that can find out why the other copy does not answer. Without it, only
-// answers count as progress.
+// Watched is a Link that can find out why the other copy does not respond. Without it, only
+// responses count as progress.
 type Watched interface {
 	// Progress returns when the messages sent were last known to be still arriving, and what
 	// Advanced last returned for the other copy. It must not block. It keeps finding out for as
@@ -16,8 +16,9 @@ type Watched interface {
 	Progress() (arriving, advanced time.Time)
 }
 
-// Advanced returns when the requests that wait at this copy last came closer to their end: a write
-// was committed, or everything that they wait for has moved. It is the zero time if they never did.
+// Advanced returns when the requests that wait at this copy last made progress: a write was
+// committed, or the disk and all required followers have advanced. It is the zero time if they
+// never did, or if the disk hangs.
 func (r *Replica) Advanced() time.Time {
 	if r.opts.Hangs != nil && r.opts.Hangs() {
 		return time.Time{}
@@ -48,7 +49,7 @@ func (r *Replica) Advanced() time.Time {
 	return progress.Latest(r.lastAckAt, slowest)
 }
 
-// lastProgressLocked returns when p last came closer to answering.
+// lastProgressLocked returns when p last made progress towards a response.
 func (p *peer) lastProgressLocked() time.Time {
 	if !p.attached {
 		return p.deliveredAt // what it says may be one refusal after another
@@ -56,7 +57,8 @@ func (p *peer) lastProgressLocked() time.Time {
 	return progress.Latest(p.deliveredAt, p.progressedAt)
 }
 
-// pollProgressLocked has the link find out why p does not answer, once that has lasted for a while.
+// pollProgressLocked has the link find out why p does not respond, once that has lasted for a
+// while.
 func (p *peer) pollProgressLocked(now time.Time) {
 	if link, ok := p.link.(Watched); ok && !p.unackedSince.IsZero() && now.Sub(p.unackedSince) > pollProgressAfter {
 		arriving, advanced := link.Progress()

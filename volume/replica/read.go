@@ -11,11 +11,10 @@ import (
 	"weedd/volume/progress"
 )
 
-// Get reads a file; the caller calls Release on it. Any copy answers a hit at
-// once. A miss is answered with volume.ErrNotFound only once it is certain that
-// this copy lacks no acknowledged write (rule R12). For that, the primary waits
-// until every copy in sync has confirmed that it still leads; another copy asks
-// the primary how much is committed. If that fails, the error is
+// Get reads a file; the caller calls Release on it. Any copy serves a hit at once. A miss
+// returns volume.ErrNotFound only once it is certain that this copy lacks no acknowledged write
+// (rule R12). For that, the primary waits until every copy in sync has confirmed that it still
+// leads; another copy asks the primary how much is committed. If that fails, the error is
 // volume.ErrUnavailable.
 func (r *Replica) Get(ctx context.Context, key volume.Key, cookie volume.Cookie, readDeleted bool) (*needle.Needle, error) {
 	// First check whether a newer record is pending: if it is published after
@@ -41,9 +40,10 @@ func (r *Replica) readPublished(ctx context.Context, key volume.Key, cookie volu
 	return r.opts.Log.Get(key, cookie, r.opts.Now(), readDeleted)
 }
 
-// mayBeStale reports whether a follower has a record of key that the primary may
-// have acknowledged already and this copy does not show yet. On the primary
-// itself nothing is acknowledged before it is shown, unless it went back in time.
+// mayBeStale reports whether a read of key from this copy could miss an acknowledged write.
+// That is so if a record of key is pending here that a primary may have acknowledged already,
+// or if this primary has gone back in time. A primary publishes the writes of its own epoch
+// before it acknowledges them.
 func (r *Replica) mayBeStale(key volume.Key) bool {
 	if r.readsAreCurrent.Load() {
 		return false
@@ -63,7 +63,9 @@ func (r *Replica) mayBeStale(key volume.Key) bool {
 	return !r.core.Leading() || r.core.Committed() < r.core.Base()
 }
 
-// CatchUp makes everything visible here that was acknowledged before the call.
+// CatchUp makes everything visible on this copy that was acknowledged before the call. A
+// primary confirms that it still leads. A follower asks the primary for the committed length,
+// and fails if it has less.
 func (r *Replica) CatchUp(ctx context.Context) error {
 	r.mu.Lock()
 	e, leading := r.core.Entry(), r.core.Leading()

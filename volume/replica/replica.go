@@ -119,7 +119,7 @@ func New(opts Options) *Replica {
 	return r
 }
 
-// Learn takes an entry that is known to be committed. It ignores entries that
+// Learn applies an entry that is known to be committed. It ignores entries that
 // are older than the newest known, and unsure ones, after which later decisions
 // may have been lost.
 func (r *Replica) Learn(e volume.Entry) {
@@ -146,7 +146,8 @@ func (r *Replica) Watch() (e volume.Entry, leads bool, changed <-chan struct{}) 
 	return r.core.Entry(), r.core.Writable() == nil, *r.changed.Load()
 }
 
-// Report describes this copy to the leader.
+// Report returns the report on this copy for the leader: its sizes, epoch and health, and the
+// state of its compaction.
 func (r *Replica) Report() volume.CopyReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -174,8 +175,9 @@ func (r *Replica) Report() volume.CopyReport {
 	return rep
 }
 
-// applyEffectsLocked carries out the core's effects: cheap ones at once, those that
-// touch disk or network in goroutines.
+// applyEffectsLocked carries out the core's effects: cheap ones at once, those that touch disk
+// or network in goroutines. Then it publishes the core's state to readers and watchers, and
+// releases the callers whose writes are committed.
 func (r *Replica) applyEffectsLocked() {
 	r.endDormancyLocked()
 	for _, e := range r.core.Effects() {
@@ -274,8 +276,9 @@ func (r *Replica) goLocked(f func()) {
 	}()
 }
 
-// enterEpoch makes a new epoch durable: first everything appended so far, then the
-// epoch in the list (rules R8, R11). The core leads only after that.
+// enterEpoch makes a new epoch durable: first everything appended so far, then the epoch in the
+// list (rules R8, R11). The core leads only after that. While the disk is full, it retries and
+// asks for another primary.
 func (r *Replica) enterEpoch(e EnterEpoch) {
 	if r.opts.Log.Doubtful() && !r.handOverUntilDecided() {
 		return
@@ -300,8 +303,8 @@ func (r *Replica) enterEpoch(e EnterEpoch) {
 	}
 }
 
-// tryEnterEpoch returns an error only if there was no room and nothing has changed;
-// see isRetryable.
+// tryEnterEpoch makes one attempt to store the epoch e, and reports success to the core. It
+// returns an error only if a retry may help; see isRetryable. Any other error fails the copy.
 func (r *Replica) tryEnterEpoch(e EnterEpoch) error {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
@@ -322,7 +325,7 @@ func (r *Replica) tryEnterEpoch(e EnterEpoch) error {
 	return nil
 }
 
-// isRetryable reports whether err means that there was no room, or that too many files
+// isRetryable reports whether err means that there was no space, or that too many files
 // are open, and that nothing has changed. The log has not failed then, and the
 // caller may retry.
 func isRetryable(err error) bool {
@@ -373,9 +376,9 @@ func (r *Replica) failLocked(err error) {
 	r.applyEffectsLocked()
 }
 
-// startRequestLocked puts a question to the leader, one of a kind at a time, and learns
-// the entry that comes back. If there is no outcome, the core asks again after
-// a pause.
+// startRequestLocked sends req to the leader in a goroutine, unless a request of that kind and
+// epoch is under way. It learns the entry in the response. If no new epoch results, the core
+// repeats its requests after a pause.
 func (r *Replica) startRequestLocked(req volume.Ask) {
 	key := requestKey{req.Kind, req.Epoch}
 	if r.openRequests[key] {
@@ -408,7 +411,7 @@ func (r *Replica) startRequestLocked(req volume.Ask) {
 	})
 }
 
-// handleLeaderResponse learns the entry with which the leader answered ask.
+// handleLeaderResponse learns the entry in the leader's response to req.
 func (r *Replica) handleLeaderResponse(req volume.Ask, e volume.Entry, err error) {
 	r.Learn(e)
 	r.mu.Lock()
@@ -419,7 +422,7 @@ func (r *Replica) handleLeaderResponse(req volume.Ask, e volume.Entry, err error
 	}
 }
 
-// addsLocalSuccessor reports whether ask is to replace this copy, which leads, by another copy on
+// addsLocalSuccessor reports whether req is to replace this copy, which leads, by another copy on
 // the same node.
 func (r *Replica) addsLocalSuccessor(req volume.Ask) bool {
 	return req.Kind == volume.AskAdd && slices.ContainsFunc(req.Copies, func(h volume.Holder) bool { return h.Node == r.opts.Self.Node })
@@ -429,8 +432,9 @@ func (r *Replica) addsLocalSuccessor(req volume.Ask) bool {
 // this node. Writes that are still under way after that are repeated there.
 const maxWriteDrain = time.Second
 
-// sendRequestDrained puts a question to the leader while no write is under way, so that the
-// decision interrupts none. Only the first attempt in an epoch holds up writes.
+// sendRequestDrained pauses new writes, waits a moment for those under way, and then sends req
+// to the leader. So the decision interrupts no write. Only the first attempt in an epoch holds
+// up writes.
 func (r *Replica) sendRequestDrained(req volume.Ask) (volume.Entry, error) {
 	r.mu.Lock()
 	first := r.drainedEpoch < req.Epoch
@@ -463,15 +467,15 @@ func (r *Replica) sendRequestDrained(req volume.Ask) (volume.Entry, error) {
 	return r.sendRequest(req)
 }
 
-// requestHandOver asks for another copy to lead e, and learns the leader's answer. With noRoom, it
-// asks for a copy whose disk has room.
+// requestHandOver asks for another copy to lead e, and learns the leader's response. With
+// noRoom, it asks for a copy whose disk has space.
 func (r *Replica) requestHandOver(e volume.Entry, noRoom bool) (next volume.Entry, err error) {
 	next, err = r.sendRequest(volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, NoRoom: noRoom})
 	r.Learn(next)
 	return next, err
 }
 
-// sendRequest puts a question to the leader, with a timeout.
+// sendRequest sends req to the leader, with a timeout.
 func (r *Replica) sendRequest(req volume.Ask) (volume.Entry, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, 10*time.Second)
 	defer cancel()
@@ -514,7 +518,7 @@ func (r *Replica) startWatchdogLocked() {
 	r.goLocked(r.runWatchdog)
 }
 
-// runWatchdog looks for copies that hold up a write, until nothing waits any more.
+// runWatchdog checks regularly for copies that hold up a write, until nothing waits any more.
 func (r *Replica) runWatchdog() {
 	tick := time.NewTicker(watchdogTick)
 	defer tick.Stop()
@@ -584,7 +588,7 @@ func (r *Replica) Yield(ctx context.Context) error {
 			next, err := r.opts.Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self})
 			r.Learn(next)
 			if errors.Is(err, volume.ErrUnsatisfiable) {
-				return nil // no other copy is there to lead: this one takes writes to the end
+				return nil // no other copy is there to lead: this one accepts writes to the end
 			}
 			changed = *r.changed.Load()
 			if r.Entry().Epoch > e.Epoch {

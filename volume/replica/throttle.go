@@ -21,9 +21,9 @@ type Pace struct {
 	lastSentAt time.Time     // when something was last sent
 	adjustedAt time.Time     // when share was last chosen
 	halvings   int           // share is 1 / 2^yields; 0 is all of the rate
-	fastChecks int           // looks in a row at which writes were as fast as ever
+	fastChecks int           // checks in a row at which writes were as fast as ever
 	baseline   movingAverage // how long writes took while nothing was sent
-	recent     movingAverage // how long they took since the last look
+	recent     movingAverage // how long they took since the last check
 }
 
 // movingAverage is a moving average of durations. The zero value is empty.
@@ -71,8 +71,8 @@ func (p *Pace) Wait(ctx context.Context, n int64) {
 	}
 }
 
-// reserve counts n bytes if they may be sent now. Otherwise it returns how long to
-// wait.
+// reserve returns 0 and charges n bytes to the throttle if they may be sent now. Otherwise it
+// returns how long to wait.
 func (p *Pace) reserve(n int64) (delay time.Duration) {
 	rate := p.rate.Load()
 	p.mu.Lock()
@@ -91,7 +91,7 @@ func (p *Pace) reserve(n int64) (delay time.Duration) {
 	return 0
 }
 
-// observeWrite tells how long a write took from its append until it was durable on every
+// observeWrite records how long a write took from its append until it was durable on every
 // copy.
 func (p *Pace) observeWrite(took time.Duration) {
 	if p == nil {
@@ -106,7 +106,7 @@ func (p *Pace) observeWrite(took time.Duration) {
 	}
 }
 
-// adjustShareLocked halves the share of the rate if writes since the last look took one
+// adjustShareLocked halves the share of the rate if writes since the last check took one
 // and a half times as long as undisturbed ones, and doubles it if they have not for a
 // while. After a pause it starts with the smallest share.
 func (p *Pace) adjustShareLocked(now time.Time) {

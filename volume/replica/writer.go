@@ -29,11 +29,11 @@ type writeOp struct {
 	span        *trace.Span      // nil without a trace
 
 	// claimed is set by the writer or by a caller that gives up, whichever comes
-	// first. Only that one may use n, and drops it when done: an op may stay
+	// first. Only that one may use the needle, and drops it when done: an op may stay
 	// for as long as a disk hangs, and must not keep its data in memory.
 	claimed atomic.Bool
 	needle  *needle.Needle
-	targets []deleteTarget // files to delete; then there is no n
+	targets []deleteTarget // files to delete; then there is no needle
 
 	recordBytes    int   // bytes appended for it; 0 for none
 	refused        bool  // res is an error that depends on no record
@@ -97,7 +97,7 @@ func (r *Replica) Put(ctx context.Context, n *needle.Needle, createOnly bool, af
 // that a moment later.
 const holdForLead = time.Second
 
-// submitHolding submits an op, and retries as long as this copy is about to take writes.
+// submitHolding submits an op, and retries as long as this copy is about to accept writes.
 func (r *Replica) submitHolding(ctx context.Context, next func() *writeOp) writeResult {
 	var limit <-chan time.Time
 	for {
@@ -119,6 +119,9 @@ func (r *Replica) submitHolding(ctx context.Context, next func() *writeOp) write
 	}
 }
 
+// submit queues o for the writer and waits for its result. If ctx ends first, the error is
+// volume.ErrUnavailable if the writer had not begun with o, and volume.ErrOutcomeUnknown if it
+// had.
 func (r *Replica) submit(ctx context.Context, o *writeOp) writeResult {
 	if err := ctx.Err(); err != nil {
 		return writeResult{err: fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, err)}
@@ -146,7 +149,7 @@ func (r *Replica) submit(ctx context.Context, o *writeOp) writeResult {
 			return writeResult{err: fmt.Errorf("%w: volume %d: %w", volume.ErrUnavailable, r.opts.Volume, context.Cause(ctx))}
 		}
 	}
-	// The writer has taken the op. Wait until it has copied what it needs of n,
+	// The writer has claimed the op. Wait until it has copied what it needs of the needle,
 	// but not for the outcome: that may take until a dead copy is dropped.
 	r.encodeMu.Lock()
 	defer r.encodeMu.Unlock()
@@ -210,9 +213,8 @@ func (r *Replica) closeQueue() {
 	}
 }
 
-// runWriter is the writer. It takes all queued ops, appends their records with one
-// write and syncs once, until the queue is empty. After the given number of
-// times it leaves the rest to a new goroutine.
+// runWriter pops all queued ops, appends their records with one write and syncs once, until the
+// queue is empty. After the given number of batches it leaves the rest to a new goroutine.
 func (r *Replica) runWriter(batches int) {
 	for ; ; batches-- {
 		if batches > 1 { // a goroutine of its own
@@ -249,9 +251,10 @@ func (r *Replica) notifyWriterIdle() {
 	}
 }
 
-// writeBatch appends the front of batch and returns the rest. It syncs at the end of the
-// batch, or earlier if much was appended. The other copies work at the same time;
-// releaseWaitersLocked answers the callers.
+// writeBatch appends the records of the first ops of batch, and returns the remaining ops. It
+// syncs at the end of the batch, or earlier if much was appended. If this copy accepts no
+// writes, all ops fail. The other copies work at the same time; releaseWaitersLocked finishes
+// the ops.
 func (r *Replica) writeBatch(batch []*writeOp) (rest []*writeOp) {
 	r.logMu.Lock()
 	defer r.logMu.Unlock()
@@ -297,7 +300,8 @@ func (r *Replica) writeBatch(batch []*writeOp) (rest []*writeOp) {
 	return batch[count:]
 }
 
-// syncLog makes what was appended durable.
+// syncLog fsyncs the log and reports the durable length to the core. An error fails the copy,
+// and a slow fsync makes it ask for another primary.
 func (r *Replica) syncLog() {
 	r.unsynced = false
 	slow := time.AfterFunc(r.opts.SlowSync, r.handleSlowSync)
@@ -329,7 +333,7 @@ func (r *Replica) checkWritableLocked() error {
 	return nil
 }
 
-// bufferSizeFor returns the buffer size that encode may need for the front of batch. It
+// bufferSizeFor returns the buffer size that encodeBatch may need for the first ops of batch. It
 // is 0 if the first record is longer than a whole batch: such a record gets a buffer
 // of its own.
 func bufferSizeFor(batch []*writeOp) int64 {
@@ -345,9 +349,9 @@ func bufferSizeFor(batch []*writeOp) int64 {
 	return min(size, maxBatch)
 }
 
-// encodeBatch decides the ops at the front of batch and encodes those that append
-// into buf. It stops before a key that it has already seen, since the log knows
-// a record only once it was appended, and before buf gets too large.
+// encodeBatch decides the first ops of batch, encodes their records into buf, and returns how
+// many ops it handled. It stops before buf gets too large, and before a key that it has already
+// seen, since the log knows a record only once it was appended.
 func (r *Replica) encodeBatch(batch []*writeOp, buf []byte) (_ []byte, count int) {
 	r.encodeMu.Lock()
 	defer r.encodeMu.Unlock()
@@ -382,7 +386,8 @@ func (r *Replica) encodeBatch(batch []*writeOp, buf []byte) (_ []byte, count int
 	return buf, count
 }
 
-// encodePut decides o and appends its record to buf if it has one.
+// encodePut appends the record of the upload o to buf, unless o needs none or the disk has no
+// space. It sets the result of o.
 func (r *Replica) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
 	if !r.decidePut(o) {
 		return buf
@@ -409,9 +414,9 @@ func (r *Replica) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
 	return next
 }
 
-// appendEach appends the records of ops one by one, after there was no room for
+// appendEach appends the records of ops one by one, after there was no space for
 // all of them together. A deletion still fits into a full volume, and a small
-// file onto a disk that has no room for a large one. After any other failure all
+// file onto a disk that has no space for a large one. After any other failure all
 // ops are refused.
 func (r *Replica) appendEach(ops []*writeOp, buf []byte, err error) {
 	oneByOne := errors.Is(err, volume.ErrNoSpace) && r.opts.Log.Failed() == nil
@@ -441,8 +446,8 @@ func isDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// refuseForSpace refuses an op for which this disk has no room. The caller retries it
-// while a copy on a disk with room may take over.
+// refuseForSpace refuses an op for which this disk has no space. The caller retries it
+// while a copy on a disk with space may take over.
 func (r *Replica) refuseForSpace(o *writeOp, err error) {
 	o.refuse(fmt.Errorf("append: %w", err))
 	o.res.retry = r.requestPrimaryWithSpace()
@@ -453,8 +458,9 @@ func (r *Replica) refuseForSpace(o *writeOp, err error) {
 // asks in turn.
 const diskFullRetryDelay = 10 * time.Second
 
-// requestPrimaryWithSpace asks for a primary whose disk has room, unless one is asked for already,
-// and reports whether there may be one.
+// requestPrimaryWithSpace asks the leader, in the background, to hand the volume over to a copy
+// whose disk has space. It reports whether such a request is under way. It sends none if no
+// other copy is in sync, or if one was sent recently.
 func (r *Replica) requestPrimaryWithSpace() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -471,13 +477,14 @@ func (r *Replica) requestPrimaryWithSpace() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.diskFullRequestOpen, r.nextDiskFullRequestAt = false, time.Now().Add(diskFullRetryDelay)
-		r.notifyChangedLocked() // callers of hold try again
+		r.notifyChangedLocked() // callers of submitHolding try again
 	})
 	return true
 }
 
-// registerOps tells the core what was appended, and has each op wait for what its
-// result depends on. It returns false if this copy has lost the lead.
+// registerOps reports the new end of the log to the core, and makes each op wait for what its
+// result depends on: the commit of its record, or else a barrier. Refused ops finish at once.
+// It returns false if this copy has lost the lead.
 func (r *Replica) registerOps(ops []*writeOp, end, durable int64) bool {
 	now := time.Now()
 	r.mu.Lock()
@@ -538,7 +545,7 @@ func (r *Replica) handleSlowSync() {
 	r.applyEffectsLocked()
 }
 
-// releaseWaitersLocked answers all callers whose results are committed and confirmed by
+// releaseWaitersLocked finishes all ops and reads whose results are committed and confirmed by
 // now.
 func (r *Replica) releaseWaitersLocked() {
 	if len(r.barrierWaiters) > 0 {
