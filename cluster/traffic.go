@@ -11,7 +11,7 @@ type Traffic struct {
 
 // TrafficPoint is one step. A request counts in the step in which its response ended.
 type TrafficPoint struct {
-	At       int64   `json:"at"` // seconds since 1970, the beginning of the step
+	At       int64   `json:"at"` // seconds since 1970, the start of the step
 	Reads    int64   `json:"reads"`
 	Writes   int64   `json:"writes"`
 	Deletes  int64   `json:"deletes"`

@@ -104,7 +104,7 @@ func (c *Catalog) find(id volume.ID) (int, bool) {
 }
 
 // Command is one change to the catalog. Exactly one member is set. Whatever is added here,
-// at any depth, must be listed in the variable later.
+// at any depth, must be listed in laterFeatures.
 type Command struct {
 	Found  *Found  `json:"found,omitempty"`
 	Keys   *Keys   `json:"keys,omitempty"`
@@ -167,7 +167,7 @@ type Change struct {
 	Rewrite bool `json:"rewrite,omitempty"`
 	// Renew begins a new epoch even if the sets do not change (rule R10).
 	Renew bool `json:"renew,omitempty"`
-	// Sure settles an entry that was Unsure (rule R3). It is the newest epoch that any copy
+	// Sure resolves an entry that was Unsure (rule R3). It is the newest epoch that any copy
 	// has entered, and the new epoch is far above it. Next may name other copies in sync
 	// than the entry did, because a later decision may be lost.
 	Sure volume.Epoch `json:"sure,omitempty"`
@@ -294,6 +294,8 @@ func (c *Catalog) found(cmd Found) Result {
 // maxKeyBlock bounds a block, so that no mistake uses up the key space.
 const maxKeyBlock = 1 << 32
 
+// reserveKeys grants the next block of keys, and raises the ceiling past it (rule R1). With
+// cmd.Above, the ceiling first jumps far above that key.
 func (c *Catalog) reserveKeys(cmd Keys) Result {
 	if cmd.Above != 0 {
 		from := max(c.ceiling, cmd.Above+1)
@@ -310,6 +312,7 @@ func (c *Catalog) reserveKeys(cmd Keys) Result {
 	return Result{Keys: b}
 }
 
+// grow adds the entries of new volumes, with the next free ids, in state new.
 func (c *Catalog) grow(cmd Grow) Result {
 	var created []*volume.Entry
 	c.maxVolume = max(c.maxVolume, cmd.Above)
@@ -387,6 +390,7 @@ func (c *Catalog) applyChange(ch Change) (*volume.Entry, error) {
 	return &next, nil
 }
 
+// delete removes the entries of volumes, and remembers their ids as deleted or forgotten.
 func (c *Catalog) delete(cmd Delete) {
 	deleted := map[volume.ID]bool{}
 	for _, id := range cmd.Volumes {
@@ -524,7 +528,7 @@ func hasNode(hs []volume.Holder, node volume.NodeID) bool {
 
 // snapshot is the catalog's form on disk. Format is the catalog's Version, so that a build
 // refuses a snapshot that it could read only in part. A new field here must result from a
-// command, or a command's field, that is listed in the variable later, and must be omitted
+// command, or a command's field, that is listed in laterFeatures, and must be omitted
 // while it is empty. So a cluster that has used nothing new can go back to the previous
 // version.
 type snapshot struct {

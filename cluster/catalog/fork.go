@@ -7,8 +7,8 @@ import (
 	"weedd/volume"
 )
 
-// checkForkUnchanged checks a step of a volume whose copies have committed different records (rule R25).
-// Nothing may write to it, rewrite it or take one of these copies away.
+// checkForkUnchanged checks a step of a volume whose copies have committed different records
+// (rule R25). Nothing may write to it, rewrite it or take one of these copies away.
 func checkForkUnchanged(old, next *volume.Entry) error {
 	f := next.Fork
 	if f == nil {

@@ -49,10 +49,10 @@ func (c *Catalog) Recovered(waived []volume.NodeID) (*Catalog, error) {
 // Waived lists the nodes whose reports on unsure volumes are not waited for.
 func (c *Catalog) Waived() []volume.NodeID { return c.waived }
 
-// resolveUnsure settles an entry that is unsure, or whose copies in sync are all lost. The new
-// primary was chosen by what the copies have on disk, so the rules about who was in sync do
-// not apply. The new epoch is above every epoch that any copy has entered, so no older
-// primary can go on.
+// resolveUnsure returns the successor of an entry that is unsure, or whose copies in sync are all
+// lost. The new primary was chosen by what the copies have on disk, so the rules about who was
+// in sync do not apply. The new epoch is above every epoch that any copy has entered, so no
+// older primary can go on.
 func resolveUnsure(old *volume.Entry, ch Change) (*volume.Entry, error) {
 	if old.Unsure == ch.Lost || ch.Sure == 0 {
 		return nil, fmt.Errorf("%w: volume %d: recent decisions may be lost, and the contents of its copies are not known yet (rule R3)", volume.ErrUnavailable, old.Volume)

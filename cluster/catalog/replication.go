@@ -47,6 +47,8 @@ func (c *Catalog) findReplication(collection string) (int, bool) {
 	return slices.BinarySearchFunc(c.replications, collection, func(r Replication, name string) int { return cmp.Compare(r.Collection, name) })
 }
 
+// replicate gives a new placement to the volumes that cmd names, or to all present and future
+// volumes of a collection.
 func (c *Catalog) replicate(cmd Replicate) Result {
 	for _, id := range cmd.Volumes {
 		if _, ok := c.find(id); !ok {
@@ -67,8 +69,8 @@ func (c *Catalog) replicate(cmd Replicate) Result {
 	return Result{}
 }
 
-// setCollectionReplication sets what new volumes of a collection get, or ends that setting. It is idempotent,
-// because an operator's request may be repeated.
+// setCollectionReplication sets what new volumes of a collection get, or ends that setting. It
+// is idempotent, because an operator's request may be repeated.
 func (c *Catalog) setCollectionReplication(cmd Replicate) error {
 	i, exists := c.findReplication(cmd.Collection)
 	if !exists && !cmd.Undo && len(c.replications) >= maxReplications {

@@ -56,6 +56,8 @@ const (
 	maxTakeoverEpoch = volume.Epoch(1) << 39
 )
 
+// takeOver adds the entries of a lost cluster's volumes (rule R26). Keys and volume ids jump
+// far past those that the lost cluster may have given out.
 func (c *Catalog) takeOver(cmd TakeOver) Result {
 	unused, highest := c.ceiling == 1, cmd.Above
 	for _, v := range cmd.Volumes {
@@ -89,9 +91,9 @@ func (c *Catalog) takeOver(cmd TakeOver) Result {
 	return Result{Entries: created}
 }
 
-// takenOverEntry returns the entry of one volume: an unsure entry that is settled at once. Masters may
-// hold blocks with any key from FirstKey on. A volume that has such keys already counts as
-// adopted, so that it never gets new file ids (rule R1).
+// takenOverEntry returns the entry of one volume: an unsure entry that is resolved at once.
+// Masters may hold blocks with any key from FirstKey on. A volume that has such keys already
+// counts as adopted, so that it never gets new file ids (rule R1).
 func (c *Catalog) takenOverEntry(v TakenVolume, born int64) (*volume.Entry, error) {
 	next := v.Entry
 	if _, exists := c.find(next.Volume); exists || c.Deleted(next.Volume) {

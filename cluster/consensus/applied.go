@@ -61,7 +61,7 @@ func (g *Group) Reach(ctx context.Context, index uint64) error {
 }
 
 // Led returns the last time at which this node certainly led: a majority has confirmed it in
-// answers to calls that began at that time or later. It is zero if that never happened.
+// responses to calls that began at that time or later. It is zero if that never happened.
 func (g *Group) Led() time.Time {
 	times := []time.Time{time.Now()} // this node's own vote
 	for _, m := range g.Members() {

@@ -96,7 +96,7 @@ type Options struct {
 	SilentAfter       time.Duration // a leader that commits nothing for this long stops its heartbeats, so that others call an election; at most once per SilentCooldown; 1.5 s
 	SilentCooldown    time.Duration // 1 min
 	StuckAfter        time.Duration // 10 s
-	SnapshotEvery     time.Duration // how often to look whether a snapshot is due; 2 min
+	SnapshotEvery     time.Duration // how often to check whether a snapshot is due; 2 min
 	SnapshotThreshold uint64        // commands since the last one that make it due; 8192
 	TrailingLogs      uint64        // commands kept behind a snapshot, for members that were away for a short time; 8192
 
@@ -325,6 +325,7 @@ func (g *Group) Dir() string {
 	return g.dir
 }
 
+// start configures and starts raft on stores, and starts the goroutines of the Group.
 func (g *Group) start(stores *Stores, logger hclog.Logger) error {
 	g.stores = newGuardedStores(stores, g.logs, g.metrics.write)
 	g.stores.truncating = g.checkTruncation
@@ -446,9 +447,9 @@ func (g *Group) Bootstrap(members []Member) error {
 	return nil
 }
 
-// undoPartialBootstrap removes what a crash during Bootstrap leaves behind. Raft writes term 1 first, then
-// the members, and refuses to bootstrap a store that has a term. That is safe, because nobody
-// votes in term 1: the first election is for term 2.
+// undoPartialBootstrap removes what a crash during Bootstrap leaves behind. Raft writes term 1
+// first, then the members, and refuses to bootstrap a store that has a term. That is safe,
+// because nobody votes in term 1: the first election is for term 2.
 func undoPartialBootstrap(s *Stores) error {
 	last, err := s.Logs.LastIndex()
 	if err != nil || last > 0 {

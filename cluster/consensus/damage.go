@@ -103,6 +103,8 @@ type stateCheck struct {
 
 func (m *stateCheck) empty() bool { return !m.entries && !m.hasVoted }
 
+// visit checks one key of raft.db, and notes entries that are damaged or missing, the raft id,
+// and whether the member has voted.
 func (m *stateCheck) visit(bucket string, key, value []byte) error {
 	if bucket == "logs" {
 		log, err := decodeEntry(key, value)

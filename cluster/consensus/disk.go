@@ -50,9 +50,9 @@ func syncDir(path string) error {
 	return nil
 }
 
-// preallocatedSize is the size that raft.db has from the start. It is enough for thousands of decisions,
-// so that masters can elect and decide while the disk is otherwise full: freeing space may need a
-// decision.
+// preallocatedSize is the size that raft.db has from the start. It is enough for thousands of
+// decisions, so that masters can elect and decide while the disk is otherwise full: freeing
+// space may need a decision.
 const preallocatedSize = 8 << 20
 
 // preallocate allocates that space. Errors are ignored: some file systems cannot do it, and a full one

@@ -371,8 +371,8 @@ func (g *Genesis) founders(nodes []cluster.Node, p Proposal) (list []Founder, wh
 	return list, ""
 }
 
-// otherClusterID returns the id of a cluster in sight other than but and those that p admits, "" for none.
-// Dead nodes count: the members of that cluster may only be away.
+// otherClusterID returns the id of a cluster in sight other than but and those that p admits,
+// "" for none. Dead nodes count: the members of that cluster may only be away.
 func otherClusterID(nodes []cluster.Node, self cluster.NodeID, p Proposal, but string) string {
 	for _, n := range nodes {
 		if n.ID != self && !p.admits(n.ClusterID) && n.ClusterID != but {
@@ -390,6 +390,8 @@ const confirmEvery = time.Second
 // before gossip has told of it.
 const missingLimit = 5 * time.Second
 
+// confirmPromise asks the proposer of p regularly whether it still holds to p, and withdraws
+// this node's promise if it does not. It warns if the proposer has been down for long.
 func (g *Genesis) confirmPromise(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	if time.Since(g.lastConfirm) < confirmEvery {
 		return nil

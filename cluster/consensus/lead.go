@@ -23,8 +23,8 @@ type term struct {
 	joining []Member // being admitted: they will get the whole log
 }
 
-// trackLeadership keeps the current term and the known leader up to date by raft's events, until the Group
-// closes. Raft blocks while nobody reads notify, so follow does nothing slow.
+// trackLeadership keeps the current term and the known leader up to date by raft's events,
+// until the Group closes. Raft blocks while nobody reads notify, so follow does nothing slow.
 func (g *Group) trackLeadership(notify <-chan bool) {
 	observed := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observed, false, func(o *raft.Observation) bool {
@@ -94,6 +94,8 @@ func (g *Group) Lead(ctx context.Context, f func(context.Context)) {
 	})
 }
 
+// lead calls f once in each term in which this node leads, until ctx ends or the Group closes.
+// The context of f ends with the term.
 func (g *Group) lead(ctx context.Context, f func(context.Context)) {
 	var last *term
 	for {
@@ -206,8 +208,9 @@ func isStuck(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, raft.ErrEnqueueTimeout)
 }
 
-// followersCannotStore reports whether this leader has written its whole log, but a majority of the others
-// does not store it, for example because their disks are full. No other leader would do better.
+// followersCannotStore reports whether this leader has written its whole log, but a majority of
+// the others does not store it, for example because their disks are full. No other leader would
+// do better.
 func (g *Group) followersCannotStore() bool {
 	return g.stores.writePendingFor() == 0 && g.raft.CommitIndex() < g.raft.LastIndex()
 }
@@ -233,7 +236,7 @@ func (g *Group) reportStuck() {
 // Confirm returns nil once a majority has stored an entry made after the call, and everything
 // before that entry is applied here. So this node leads, and knows the newest decision. A process
 // that was frozen may still consider itself the leader while there is another one. (Raft's own
-// VerifyLeader also counts answers to calls that were under way when it was called, even from
+// VerifyLeader also counts responses to calls that were under way when it was called, even from
 // before the freeze.)
 func (g *Group) Confirm(ctx context.Context) error {
 	if _, err := await(g, ctx, func() raft.Future { return g.raft.Barrier(queueTimeout) }); err != nil {

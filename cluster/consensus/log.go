@@ -123,6 +123,8 @@ func (s *logSink) write(level slog.Level, msg string, args ...any) {
 	s.log.Log(context.Background(), level, "raft: "+msg, args...)
 }
 
+// isRepeat reports whether the same message about the same peer was logged within repeatAfter,
+// or the Group is closing. If not, it notes the message as logged.
 func (s *logSink) isRepeat(msg string, args []any) bool {
 	key := msg
 	for i := 0; i+1 < len(args); i += 2 {

@@ -276,6 +276,7 @@ func noteMembers(was map[cluster.NodeID]string, members []Member, nodes []cluste
 	}
 }
 
+// admissionStep admits or removes the member of s, within admitTimeout.
 func (g *Group) admissionStep(ctx context.Context, s Step) error {
 	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()

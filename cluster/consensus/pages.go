@@ -143,6 +143,8 @@ func (p *pageReader) readTree(bucket string, id uint64, from, to []byte) error {
 	return p.readElements(bucket, id, b, from, to)
 }
 
+// readElements checks the bounds and the order of the elements of page b, whose keys must lie
+// in [from, to). Then it reads what they point to: subtrees, buckets, or values.
 func (p *pageReader) readElements(bucket string, id uint64, b, from, to []byte) error {
 	kind, count := native.Uint16(b[8:]), int(native.Uint16(b[10:]))
 	if kind != branchPage && kind != leafPage || kind == branchPage && count == 0 || headerSize*(1+count) > len(b) {

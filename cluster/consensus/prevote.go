@@ -13,8 +13,8 @@ const (
 	// outageAfter is how long a member has had no leader before it heeds every refusal. Ordinary
 	// failovers end sooner, and no host is restored in that time.
 	outageAfter = 3 * time.Second
-	// deferElectionFor is how long it then leaves the election to a member that refuses. That member may be
-	// unable to win.
+	// deferElectionFor is how long it then leaves the election to a member that refuses. That
+	// member may be unable to win.
 	deferElectionFor = 5 * time.Second
 )
 

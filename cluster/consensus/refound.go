@@ -71,8 +71,9 @@ func (g *Genesis) Refound(ctx context.Context, dryRun bool) error {
 	return nil
 }
 
-// collectPromisesWithRetry is ask for founders that may be bound to a proposal which p replaces. Its proposer
-// gives way when it is asked, and they learn of that within confirmEvery.
+// collectPromisesWithRetry is collectPromises for founders that may be bound to a proposal
+// which p replaces. Its proposer gives way when it is asked, and they learn of that within
+// confirmEvery.
 func (g *Genesis) collectPromisesWithRetry(ctx context.Context, nodes []cluster.Node, p Proposal) error {
 	for began := time.Now(); ; {
 		err := g.collectPromises(ctx, nodes, p)

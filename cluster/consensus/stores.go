@@ -73,6 +73,7 @@ func (m *guardedStores) write(f func() error) error {
 	return err
 }
 
+// saveTerm writes the term that could not be written earlier, if there is one.
 func (m *guardedStores) saveTerm() error {
 	m.saving <- struct{}{}
 	defer func() { <-m.saving }()
@@ -188,7 +189,7 @@ func (m *guardedStores) GetLog(index uint64, log *raft.Log) error {
 
 // DeleteRange implements raft.LogStore. Raft deletes the end of the log to put other entries
 // there. If those cannot be written, raft assumes that the old ones are still there, and would
-// refuse all new entries until the next start. So memory keeps the old ones.
+// refuse all new entries until the next start. So the old ones are kept in memory.
 func (m *guardedStores) DeleteRange(from, to uint64) error {
 	first, err := m.FirstIndex()
 	if err != nil {

@@ -61,9 +61,9 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-// adaptHeartbeatTimeout keeps raft's heartbeat timeout at what tolerance says, until the Group closes. A
-// leader derives its heartbeat interval from the same setting, so while this node leads it stays
-// at Heartbeat.
+// adaptHeartbeatTimeout keeps raft's heartbeat timeout at what adaptiveTimeout says, until the
+// Group closes. A leader derives its heartbeat interval from the same setting, so while this
+// node leads it stays at Heartbeat.
 func (g *Group) adaptHeartbeatTimeout() {
 	p := &g.transport.tolerance
 	for {

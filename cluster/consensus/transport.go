@@ -91,6 +91,8 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	return err
 }
 
+// appendEntries sends entries or a heartbeat to a member, and records its progress. If entries
+// could not be sent, it returns only once the member responds again; see awaitResponse.
 func (t *transport) appendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	began := time.Now()
 	err := t.noteCall(id, addr, t.NetworkTransport.AppendEntries(id, target(id, addr), args, resp))
@@ -143,6 +145,8 @@ func (t *transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args 
 
 var errNotStanding = errors.New("this node does not stand for election so soon after it was stuck")
 
+// RequestPreVote implements raft.WithPreVote. It fails while this node must not stand for
+// election, and ignores a grant while another member refuses; see preVotes.
 func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if time.Now().Before(t.quietUntil) {
 		return errNotStanding
@@ -171,11 +175,11 @@ func (t *transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *
 type progress struct {
 	mu      sync.Mutex
 	members map[string]memberProgress // by raft id
-	waiting int                       // calls that wait for members to be heard
+	waiting int                       // calls that wait for a member to respond
 	changed cluster.Signal
 }
 
-// addWaiting counts the calls that wait for members to be heard.
+// addWaiting counts the calls that wait for a member to respond.
 func (p *progress) addWaiting(more int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -185,11 +189,11 @@ func (p *progress) addWaiting(more int) {
 type memberProgress struct {
 	match       uint64 // index of the last entry known to be on its disk
 	contact     time.Time
-	respondedAt time.Time // last answer, even a refusal
+	respondedAt time.Time // last response, even a refusal
 	followedAt  time.Time // it accepted this node as the leader at this time or later
 }
 
-// note records an answer: if ok, the member has entries up to match; else it refused them.
+// note records a response: if ok, the member has entries up to match; else it refused them.
 func (p *progress) note(raftID string, match uint64, ok bool) {
 	p.mu.Lock()
 	m, now := p.members[raftID], time.Now()
@@ -206,7 +210,7 @@ func (p *progress) note(raftID string, match uint64, ok bool) {
 }
 
 // noteFollows records that a member accepted this node as the leader, in a call that began at that
-// time. The time of arrival would not do: a process that was frozen finds old answers.
+// time. The time of arrival would not do: a process that was frozen finds old responses.
 func (p *progress) noteFollows(raftID string, began time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -417,6 +421,7 @@ func preamble(raftID, clusterID string) []byte {
 	return append(b, clusterID...)
 }
 
+// readPreamble reads the raft id and the cluster id with which a connection begins; see stream.
 func readPreamble(r io.Reader) (raftID, clusterID string, err error) {
 	var magic [len(preambleMagic)]byte
 	if _, err := io.ReadFull(r, magic[:]); err != nil {

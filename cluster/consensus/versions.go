@@ -20,6 +20,7 @@ func (g *Group) Allows(version uint8) error {
 	return g.allowsLocked(version)
 }
 
+// allowsLocked is Allows. It counts the members that are being admitted, too.
 func (g *Group) allowsLocked(version uint8) error {
 	if version <= g.usedLocked() {
 		return nil

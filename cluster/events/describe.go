@@ -9,8 +9,8 @@ import (
 	"weedd/volume"
 )
 
-// describeCommand describes what a command has changed. Changes that read the same are one note, however
-// many volumes they concern.
+// describeCommand describes what a command has changed. Changes that read the same are one
+// note, however many volumes they concern.
 func describeCommand(before, after *catalog.Catalog, cmd catalog.Command) []cluster.Note {
 	s := noteBuilder{}
 	switch {

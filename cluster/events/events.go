@@ -159,9 +159,9 @@ func (l *Log) noteLocked(n cluster.Note) {
 	l.addLocked(note{Note: n})
 }
 
-// Observe notes that something has changed its state since any master last noted it. tell gets
-// that last state, "" if there is none. If it returns a note without text, only the state is
-// stored.
+// Observe notes that something has changed its state since any master last noted it. describe
+// gets that last state, "" if there is none. If it returns a note without text, only the state
+// is stored.
 func (l *Log) Observe(about, state string, describe func(was string) cluster.Note) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -281,7 +281,7 @@ func (l *Log) onRotate() line {
 // maxResponseBytes is the approximate size limit of one response to another master, in bytes.
 const maxResponseBytes = 256 << 10
 
-// Tell answers another master that asks for notes.
+// Tell returns the notes that another master has not fetched yet, up to maxResponseBytes.
 func (l *Log) Tell(req cluster.NotesAsk) cluster.Notes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -313,7 +313,7 @@ func (l *Log) Newest() (at time.Time) {
 	return at
 }
 
-// Events answers a query, the newest last.
+// Events returns the events that q selects, the newest last.
 func (l *Log) Events(q cluster.EventQuery) []cluster.Event {
 	now := time.Now()
 	l.mu.Lock()

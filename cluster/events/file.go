@@ -27,7 +27,7 @@ const (
 type line struct {
 	Note   *note                    `json:"note,omitempty"`
 	Nodes  map[volume.NodeID]string `json:"nodes,omitempty"`  // addresses of volume servers
-	Topics map[string]topic         `json:"topics,omitempty"` // at the beginning of a file
+	Topics map[string]topic         `json:"topics,omitempty"` // at the start of a file
 }
 
 // load calls read for each line of a file. It returns the length of the intact part, because a
@@ -130,6 +130,8 @@ func (f *file) flush() {
 	f.queue = append(text, f.queue...)
 }
 
+// append writes text at the end of the file. If that would exceed the limit, it first renames
+// the file and begins a new one.
 func (f *file) append(text []byte) (err error) {
 	if f.end > 0 && f.end+int64(len(text)) > f.opt.MaxBytes {
 		if err := f.opt.FS.Rename(f.opt.Path, f.opt.Path+oldSuffix); err != nil {

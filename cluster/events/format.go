@@ -14,20 +14,20 @@ import (
 const (
 	// maxUnmerged is how many notes that say the same about different volumes stay separate events.
 	maxUnmerged = 3
-	// The notes after these are gathered into one. It is complete when no more have come for
+	// The notes after these are merged into one. It is complete when no more have come for
 	// mergeGap, or after maxMergeSpan.
 	mergeGap     = 2 * time.Minute
 	maxMergeSpan = 10 * time.Minute
 )
 
-// noteGroup gathers notes that say the same about different volumes.
+// noteGroup merges notes that say the same about different volumes.
 type noteGroup struct {
 	unmerged    int // notes that stayed separate events
 	first, last time.Time
 	merged      *note // the others; nil for none yet
 }
 
-// end returns when the gathered note is complete.
+// end returns when the merged note is complete.
 func (g *noteGroup) end() time.Time {
 	if end := g.first.Add(maxMergeSpan); end.Before(g.last.Add(mergeGap)) {
 		return end
@@ -35,7 +35,7 @@ func (g *noteGroup) end() time.Time {
 	return g.last.Add(mergeGap)
 }
 
-// mergedNote returns the gathered note. It has the time of its end, so that readers who follow the
+// mergedNote returns the merged note. It has the time of its end, so that readers who follow the
 // events do not miss it.
 func (g *noteGroup) mergedNote() *note {
 	n, end := note{Note: normalized(g.merged.Note)}, g.end()
@@ -88,7 +88,7 @@ func mergeSimilar(notes []*note, now time.Time) (out []*note) {
 
 var seed = maphash.MakeSeed()
 
-// similarityHash is a hash that is equal for notes to be gathered. It ignores numbers in the reason,
+// similarityHash is a hash that is equal for notes to be merged. It ignores numbers in the reason,
 // such as how long a node has been down.
 func similarityHash(n cluster.Note) uint64 {
 	words := strings.Fields(n.Why)
@@ -106,7 +106,7 @@ const maxNodes = 5
 // maxVolumes limits the volumes that one note lists.
 const maxVolumes = 1000
 
-// normalized sorts the lists of a note, removes duplicates, and cuts the volumes at maxVolumes.
+// normalized sorts the lists of a note, removes duplicates, and limits the volumes to maxVolumes.
 func normalized(n cluster.Note) cluster.Note {
 	slices.Sort(n.Volumes)
 	slices.Sort(n.Nodes)

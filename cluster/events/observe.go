@@ -82,6 +82,8 @@ func (l *Log) observeServer(about, name, state string, n cluster.Note) {
 	})
 }
 
+// observeNode notes changes of a volume server: whether it is up, its version, and the state of
+// its disks.
 func (l *Log) observeNode(n cluster.ViewNode) {
 	name := fmt.Sprintf("node %s", n.ID)
 	l.observeServer("node "+string(n.ID), name, serverState(n.Alive, n.Stopped, n.ReplacedBy != ""), cluster.Note{Kind: cluster.EventNode, Nodes: []volume.NodeID{n.ID}})

@@ -43,6 +43,8 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) { d.recordMember(n, true) }
 // NotifyLeave implements memberlist.EventDelegate.
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.recordMember(n, false) }
 
+// recordMember stores what memberlist reports about another member. Members with unreadable
+// metadata are ignored.
 func (d delegate) recordMember(n *memberlist.Node, alive bool) {
 	m := d.m
 	m.mu.Lock()
@@ -72,7 +74,7 @@ type duplicate struct {
 // been in conflict for this long.
 const newProcessFor = 10 * time.Second
 
-// conflict records how long a twin has been seen. Only settle uses it.
+// conflict records how long a duplicate has been seen. Only resolveConflict uses it.
 type conflict struct {
 	addr        string
 	first, last time.Time
@@ -89,10 +91,12 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	t.unclear = err != nil
 	select {
 	case d.m.duplicates <- t:
-	default: // another twin is being checked, and this one will be reported again
+	default: // another duplicate is being checked, and this one will be reported again
 	}
 }
 
+// watchDuplicates resolves each conflict with another process that has this node's id, until
+// ctx ends. If this process must exit, it sends the reason to Fatal.
 func (m *Mesh) watchDuplicates(ctx context.Context) {
 	for {
 		select {
@@ -109,9 +113,9 @@ func (m *Mesh) watchDuplicates(ctx context.Context) {
 	}
 }
 
-// resolveConflict returns an error if this process must give way to another one with its id. A twin that
-// does not answer is this node itself at an earlier address: the others have not noticed yet that
-// the old process is dead.
+// resolveConflict returns an error if this process must exit because another one has its id. A
+// duplicate that does not respond is this node itself at an earlier address: the others have
+// not noticed yet that the old process is dead.
 func (m *Mesh) resolveConflict(t duplicate) error {
 	if !m.respondsAt(t.addr) {
 		m.mu.Lock()

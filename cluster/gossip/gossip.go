@@ -55,7 +55,7 @@ type Mesh struct {
 	list       *memberlist.Memberlist
 	opened     time.Time
 	duplicates chan duplicate // another process with this node's id was seen
-	conflict   conflict       // with the twin; used by Open, then by watchDuplicates
+	conflict   conflict       // with the duplicate; used by Open, then by watchDuplicates
 	fatal      chan error
 	update     chan struct{} // this node's metadata changed
 	retry      chan struct{} // start the next round of joining now
@@ -152,6 +152,7 @@ func Open(o Options) (_ *Mesh, err error) {
 
 func (m *Mesh) started() int64 { return m.opened.UnixMilli() }
 
+// config returns memberlist's configuration for this node: its addresses, key and timing.
 func (m *Mesh) config() (*memberlist.Config, error) {
 	cfg := memberlist.DefaultLANConfig()
 	bind, err := m.opts.resolve(context.Background(), m.opts.Bind)

@@ -20,8 +20,8 @@ const (
 	lookupTimeout      = 2 * time.Second
 	maxConcurrentJoins = 64
 	maxRemembered      = 256
-	// announceAddressFor is how long a node that came back at another address keeps telling everybody: long
-	// enough for the old address to be declared dead.
+	// announceAddressFor is how long a node that came back at another address keeps telling
+	// everybody: long enough for the old address to be declared dead.
 	announceAddressFor = 10 * time.Second
 )
 
@@ -77,7 +77,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// joinAll starts a round, and returns the group of those attempts that need no answer from a
+// joinAll starts a round, and returns the group of those attempts that need no response from a
 // master by HTTP. A silent host delays neither the others nor the next round.
 func (m *Mesh) joinAll(ctx context.Context) (direct *sync.WaitGroup) {
 	direct = new(sync.WaitGroup)

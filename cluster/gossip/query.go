@@ -47,8 +47,8 @@ func (m *Mesh) resolveJoin(ctx context.Context, addr string) (found []string, er
 	return found, nil
 }
 
-// queryMasters is find for the public port of a master, whose host name resolves to the addresses at. If a
-// live member is known at one of them, nobody is asked.
+// queryMasters is resolveJoin for the public port of a master, whose host name resolves to the
+// addresses at. If a live member is known at one of them, nobody is asked.
 func (m *Mesh) queryMasters(ctx context.Context, url string, at []netip.AddrPort) (found []string, err error) {
 	there := false
 	var unknown []netip.AddrPort
@@ -107,8 +107,8 @@ func (e *wrongPortError) Error() string { return e.what + "; " + e.instead }
 
 const joinAdvice = "write http://HOST:PORT with that master's master.http port (default 9333), or HOST:PORT with its gossip port (default 7946)"
 
-// queryMaster asks the master at one address of url for its gossip address. The answer need not be
-// trusted: a host with another cluster key cannot be joined.
+// queryMaster asks the master at one address of url for its gossip address. The response need
+// not be trusted: a host with another cluster key cannot be joined.
 func queryMaster(ctx context.Context, network vnet.Net, url string, at netip.AddrPort) (gossip string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -123,7 +123,7 @@ func queryMaster(ctx context.Context, network vnet.Net, url string, at netip.Add
 			elsewhere = ok && !at.Addr().IsLoopback() && local.AddrPort().Addr().Unmap() != at.Addr()
 			return conn, conn.SetDeadline(time.Now().Add(queryTimeout))
 		},
-		// The certificate is not checked. The answer is only an address, and the cluster key
+		// The certificate is not checked. The response is only an address, and the cluster key
 		// decides who is joined there. Certificates of public ports are issued for the names that
 		// clients use.
 		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true},
@@ -152,7 +152,8 @@ func queryMaster(ctx context.Context, network vnet.Net, url string, at netip.Add
 	return parseMasterResponse(res, body, elsewhere)
 }
 
-// parseMasterResponse reads the answer of a master. elsewhere says that the master is on another host.
+// parseMasterResponse reads the response of a master. elsewhere says that the master is on
+// another host.
 func parseMasterResponse(res *http.Response, body []byte, elsewhere bool) (gossip string, err error) {
 	var response struct {
 		Gossip string

@@ -24,10 +24,10 @@ type wrongKeyHosts struct {
 type wrongKeyHost struct{ seenAt, loggedAt time.Time }
 
 const (
-	// wrongKeyExpiry is how long a stranger is remembered after its last attempt. Hosts that want to
+	// wrongKeyExpiry is how long such a host is remembered after its last attempt. Hosts that want to
 	// join try every few seconds.
 	wrongKeyExpiry = 15 * time.Second
-	// wrongKeyLogInterval is how often a stranger that is still there is logged again.
+	// wrongKeyLogInterval is how often such a host that is still there is logged again.
 	wrongKeyLogInterval = 30 * time.Second
 	// maxWrongKeyHosts limits the memory that anybody can fill by connecting.
 	maxWrongKeyHosts = 64
@@ -61,7 +61,7 @@ func (s *wrongKeyHosts) note(addr, text string) bool {
 	return true
 }
 
-// hosts lists the strangers seen within wrongKeyExpiry, and forgets the others.
+// hosts lists the hosts seen within wrongKeyExpiry, and forgets the others.
 func (s *wrongKeyHosts) hosts() (out []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +80,8 @@ func (s *wrongKeyHosts) hosts() (out []string) {
 // do not see each other.
 func (m *Mesh) Strangers() []string { return m.wrongKey.hosts() }
 
-// announceWrongKeyHost announces one of them, since the other members may not hear it themselves.
+// announceWrongKeyHost announces one host with a wrong key, since the other members may not
+// hear it themselves.
 func (m *Mesh) announceWrongKeyHost() {
 	first := cmp.Or(append(m.Strangers(), "")...)
 	if self, _ := m.Node(m.opts.Self.ID); self.Stranger != first {

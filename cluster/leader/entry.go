@@ -72,7 +72,7 @@ func (t *term) awaitReports(ctx context.Context, id volume.ID) (unreported []str
 	}
 }
 
-// lookupEntry returns what this term knows about a volume, zero for nothing. sure means that no
+// lookupEntry returns what this term knows about a volume, zero for nothing. certain means that no
 // other leader can know better.
 func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 	cat, _ := t.opt.Log.Catalog()

@@ -221,7 +221,7 @@ func (t *term) serveGrow(view placement.View, g growRequestState) ([]volume.ID, 
 	if err := t.checkGrowBackoff(req.Spec, time.Now()); err != nil {
 		return nil, err
 	}
-	ids, err := t.createVolumes(view, req, 1, placement.PlaceVolumes) // the caller waits for it; Growth creates more if they are needed
+	ids, err := t.createVolumes(view, req, 1, placement.PlaceVolumes) // the caller waits for it; growAhead creates more if they are needed
 	return ids, t.freeSlotsFor(view, req, err)
 }
 

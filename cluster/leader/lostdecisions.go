@@ -17,9 +17,9 @@ const decisionsLost problemType = "decisions-lost"
 // decision a moment before this master applies it, or learns that it no longer leads.
 const lostDecisionAfter = 3 * time.Second
 
-// lostDecisionMonitor finds copies that have entered an epoch or a generation which the catalog has not reached.
-// So the masters have lost decisions, as when they were restored from snapshots. Such a copy
-// cannot obey its entry. It is safe for concurrent use.
+// lostDecisionMonitor finds copies that have entered an epoch or a generation which the catalog
+// has not reached. So the masters have lost decisions, as when they were restored from
+// snapshots. Such a copy cannot obey its entry. It is safe for concurrent use.
 type lostDecisionMonitor struct {
 	mu         sync.Mutex
 	aheadSince map[volume.ID]time.Time

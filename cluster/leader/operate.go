@@ -177,7 +177,8 @@ func (n namedNode) checkDir(d cluster.Drain, cat *catalog.Catalog) error {
 
 // findNode finds a volume server by its id, by one of its public addresses, or by its host
 // if no other one is there. An address that several have had belongs to the one that is
-// alive now, or else to the one that was not replaced. A drain may be undone for a node that has not been seen for long.
+// alive now, or else to the one that was not replaced. A drain may be undone for a node that
+// has not been seen for long.
 func (t *term) findNode(name string, undo bool, cat *catalog.Catalog) (namedNode, error) {
 	var byURL, aliveByURL, byHost []namedNode
 	nodes := t.topo.Nodes(time.Now())

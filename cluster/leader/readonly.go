@@ -55,8 +55,8 @@ func (t *term) proposeReadOnly(ctx context.Context, ids []volume.ID, undo bool) 
 	}
 }
 
-// awaitReadOnlyConfirmed waits until the primaries of the volumes confirm the new state, and reports which
-// have not done so in time.
+// awaitReadOnlyConfirmed waits until the primaries of the volumes confirm the new state, and
+// reports which have not done so in time.
 func (t *term) awaitReadOnlyConfirmed(ctx context.Context, r cluster.ReadOnly) (out []cluster.Explanation, err error) {
 	for {
 		out = nil

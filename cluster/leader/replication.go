@@ -84,8 +84,8 @@ func (t *term) checkServerVersions() error {
 	return nil
 }
 
-// replicationChangeVersion is the first protocol version whose volume servers obey volume.Entry.Super and
-// Leaving.
+// replicationChangeVersion is the first protocol version whose volume servers obey
+// volume.Entry.Super and Leaving.
 const replicationChangeVersion = 2
 
 // proposeReplication proposes a change of replication while no volume is being created, and

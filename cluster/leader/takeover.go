@@ -18,8 +18,8 @@ import (
 
 // This file is about the volumes of a cluster that has lost its masters' state (rule R26).
 
-// awaitsTakeover reports whether the cluster must neither create nor adopt volumes: it is newly founded,
-// and nodes have copies that it does not know. Its numbers and keys would be theirs.
+// awaitsTakeover reports whether the cluster must neither create nor adopt volumes: it is newly
+// founded, and nodes have copies that it does not know. Its numbers and keys would be theirs.
 func awaitsTakeover(cat *catalog.Catalog, view placement.View) bool {
 	return cat.Unused() && len(placement.UnknownCopies(view)) > 0
 }
@@ -115,9 +115,10 @@ func takeoverProblems(cat *catalog.Catalog, view placement.View, members []clust
 	return []cluster.ViewProblem{withCommand(p, "", "weedd takeover")}
 }
 
-// checkNumberClash returns an error if a node of a lost cluster has a volume whose number this cluster has
-// used itself. Once that node obeyed this cluster, its copy would be dropped as a left-over.
-// A cluster that began with a takeover shares its numbers with the nodes that come late.
+// checkNumberClash returns an error if a node of a lost cluster has a volume whose number this
+// cluster has used itself. Once that node obeyed this cluster, its copy would be dropped as a
+// left-over. A cluster that began with a takeover shares its numbers with the nodes that come
+// late.
 func checkNumberClash(cat *catalog.Catalog, view placement.View, members []cluster.Node, e orphans) error {
 	theirs := map[volume.NodeID]bool{}
 	for _, n := range members {

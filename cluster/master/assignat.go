@@ -8,8 +8,8 @@ import (
 )
 
 // AssignAt is Assign for a client that goes elsewhere if the place in req has no writable
-// volume. It never waits for a place without a ready volume server, and otherwise only if patient.
-// In both cases the error is volume.ErrUnavailable.
+// volume. It never waits for a place without a ready volume server, and otherwise only if wait
+// is set. In both cases the error is volume.ErrUnavailable.
 func (m *Master) AssignAt(ctx context.Context, req Request, wait bool) (Assignment, error) {
 	m.catchUp(ctx)
 	if err := m.resolveNode(ctx, &req.Node); err != nil {

@@ -23,8 +23,8 @@ type choices struct {
 	unwritable     map[volume.Spec][]*volume.Entry  // open in the catalog, but not writable now
 }
 
-// primaryVolumes lists the writable volumes of one spec with the same primary: first those with all their
-// copies, then by number.
+// primaryVolumes lists the writable volumes of one spec with the same primary: first those with
+// all their copies, then by number.
 type primaryVolumes struct {
 	primary volume.NodeID
 	volumes []*volume.Entry
@@ -48,6 +48,8 @@ func (m *Master) choices() *choices {
 	return c
 }
 
+// newChoices sorts the open volumes of cat into writable and unwritable ones, by what gossip
+// says of their nodes. The writable ones are grouped by spec and primary.
 func newChoices(cat *catalog.Catalog, members []cluster.Node) *choices {
 	c := &choices{cat: cat, nodes: map[volume.NodeID]*cluster.Node{}, open: map[volume.Spec][]primaryVolumes{}, unwritable: map[volume.Spec][]*volume.Entry{}}
 	for i := range members {
@@ -132,7 +134,7 @@ func (c *choices) checkWritable(e *volume.Entry) error {
 
 // pick chooses a writable volume: a random primary, and the first suitable one of its volumes, so
 // that simultaneous uploads go to few files and share fsyncs. Volumes with all their copies are
-// preferred; those already tried, or with a shunned primary, come last. Among equals, an upload
+// preferred; those already tried, or with a primary to avoid, come last. Among equals, an upload
 // goes to a volume whose primary is this node, if every node has a copy of it: then its bytes are
 // sent no more often than for any other volume.
 func (c *choices) pick(req Request, avoided map[volume.NodeID]bool, tried map[volume.ID]bool) *volume.Entry {
@@ -219,8 +221,8 @@ func (c *choices) whyUnwritable(spec volume.Spec) error {
 	return fmt.Errorf("%d open volumes of this kind are not writable now; %w", len(shut), c.checkWritable(shut[0]))
 }
 
-// mayBecomeWritable reports whether there is a suitable volume that is only temporarily not writable, or was
-// tried without success.
+// mayBecomeWritable reports whether there is a suitable volume that is only temporarily not
+// writable, or was tried without success.
 func (c *choices) mayBecomeWritable(req Request) bool {
 	for _, e := range c.unwritable[req.Spec] {
 		if c.fits(e, req) {

@@ -93,6 +93,8 @@ func (m *Master) startSync() (done <-chan struct{}) {
 	return c.syncDone
 }
 
+// syncWithLeader asks the leader what is decided, until this master is up to date. If no leader
+// responds in time, requests do not wait for that leader for a while.
 func (m *Master) syncWithLeader(ctx context.Context) {
 	c, d := m.freshness, m.opt.Decisions
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)

@@ -10,8 +10,8 @@ import (
 	"weedd/volume"
 )
 
-// keyAllocator hands out file keys from blocks that the leader granted to this process (rule R1). A block
-// is only in memory, and the rest of it is never used after the process ends.
+// keyAllocator hands out file keys from blocks that the leader granted to this process (rule
+// R1). A block is only in memory, and the rest of it is never used after the process ends.
 type keyAllocator struct {
 	fetch func(ctx context.Context, count uint64) (catalog.Block, error)
 	start func(f func(ctx context.Context))
@@ -45,6 +45,8 @@ func (k *keyAllocator) tryAllocate(count uint64) (first volume.Key, ok bool) {
 	return k.allocateLocked(count)
 }
 
+// allocateLocked returns the first of count consecutive keys, or false if no block has that
+// many. It starts to fetch the next block when the active one runs low.
 func (k *keyAllocator) allocateLocked(count uint64) (first volume.Key, ok bool) {
 	if floor := k.floor(); k.active.From < floor {
 		k.active = catalog.Block{}

@@ -31,6 +31,8 @@ func (m *Master) Places() Places {
 	return m.places
 }
 
+// places lists the volumes on each volume server. Places that are the same as in last keep
+// their pointers.
 func (c *choices) places(last Places) Places {
 	p := Places{ByURL: map[string]*Place{}, Decided: c.catChanged, Seen: c.membersChanged}
 	for _, e := range c.cat.Volumes() {

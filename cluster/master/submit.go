@@ -83,8 +83,8 @@ func isUploadFault(err error) bool {
 	return volume.IsAny(err, volume.ErrBadRequest, volume.ErrTooLarge, volume.ErrDigest, volume.ErrUnauthorized)
 }
 
-// abandonUpload avoids the node for a while if it seems to be in trouble, and deletes what may have been
-// stored.
+// abandonUpload avoids the node for a while if it seems to be in trouble, and deletes what may
+// have been stored.
 func (m *Master) abandonUpload(a Assignment, err error) {
 	if volume.IsAny(err, volume.ErrNoVolume, volume.ErrNotPrimary, volume.ErrStale, volume.ErrReadOnly, volume.ErrNoSpace, volume.ErrExists, volume.ErrCookie) {
 		return // it says nothing about the node

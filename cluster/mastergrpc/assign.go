@@ -18,14 +18,15 @@ const (
 	// assignTimeout is how long Assign waits for a writable volume. Clients give up after 10 s, and
 	// a response before that is better for them.
 	assignTimeout = 8 * time.Second
-	// placedAssignTimeout is the same for requests that name a place. If there is no volume there, a filer
-	// immediately asks for one anywhere. It asks for each chunk, so only the first request waits.
+	// placedAssignTimeout is the same for requests that name a place. If there is no volume
+	// there, a filer immediately asks for one anywhere. It asks for each chunk, so only the
+	// first request waits.
 	placedAssignTimeout = time.Second
 )
 
 // Assign hands out file ids. The cluster decides how many volumes to make for them;
-// writable_volume_count is ignored. The answer names no replicas: an S3 gateway would send the file
-// to each of them, and each would pass it to the primary, which makes the copies.
+// writable_volume_count is ignored. The response names no replicas: an S3 gateway would send
+// the file to each of them, and each would pass it to the primary, which makes the copies.
 func (s *Service) Assign(ctx context.Context, q *masterpb.AssignRequest) (*masterpb.AssignResponse, error) {
 	spec, err := s.spec(q)
 	if err != nil {

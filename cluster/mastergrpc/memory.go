@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// copyCost is the memory for one copy of a volume: in a view, on its way from the leader, and in
-	// an answer.
+	// copyCost is the memory for one copy of a volume: in a view, on its way from the leader,
+	// and in a response.
 	copyCost = 2 << 10
-	// lookupCost is the memory for the places of one volume in an answer.
+	// lookupCost is the memory for the places of one volume in a response.
 	lookupCost = 1 << 10
 )
 

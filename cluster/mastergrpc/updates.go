@@ -92,8 +92,8 @@ func (t *updateSender) updates(places master.Places, clients []ring.Client, lock
 	return msgs
 }
 
-// locationUpdates returns the changes of where volumes are. New places come first, so that a volume that
-// moves is always somewhere.
+// locationUpdates returns the changes of where volumes are. New places come first, so that a
+// volume that moves is always somewhere.
 func (t *updateSender) locationUpdates(now map[string]*master.Place) (msgs []*masterpb.VolumeLocation) {
 	was := t.places
 	t.places = now

@@ -39,9 +39,9 @@ func serveClaim(s Service, stream grpc.BidiStreamingServer[claimRequest, claimRe
 	return sent
 }
 
-// Claim looks an idempotency key up in the memory of a master. If the claim has no answer and is
-// not refused, end must be called before ctx ends, with the answer of the upload, or nil if it
-// failed. A master that shows no sign of life for a second is volume.ErrUnavailable.
+// Claim looks an idempotency key up in the memory of a master. If the claim has no response and
+// is not refused, end must be called before ctx ends, with the response to the upload, or nil if
+// it failed. A master that shows no sign of life for a second is volume.ErrUnavailable.
 func (c *Client) Claim(ctx context.Context, master cluster.Node, key, fingerprint string) (claim Claim, end func(response []byte), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
@@ -78,7 +78,7 @@ func (c *Client) Claim(ctx context.Context, master cluster.Node, key, fingerprin
 			late := time.AfterFunc(whoLeadsTimeout, cancel)
 			defer late.Stop()
 			if stream.Send(&claimRequest{Response: response}) == nil {
-				_, _ = stream.Recv() // wait until the answer is stored; a failure changes nothing
+				_, _ = stream.Recv() // wait until the response is stored; a failure changes nothing
 			}
 		}, nil
 	}

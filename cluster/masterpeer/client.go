@@ -49,7 +49,7 @@ type Client struct {
 	hedgeDelay time.Duration // hedgeDelay
 
 	mu          sync.Mutex
-	last        LeaderInfo // the leader according to the last answers
+	last        LeaderInfo // the leader according to the last responses
 	nextQueryAt time.Time  // when waiting calls may next ask the masters who leads
 }
 
@@ -57,23 +57,23 @@ type Client struct {
 func NewClient(opt ClientOptions) *Client { return &Client{opt: opt, hedgeDelay: hedgeDelay} }
 
 const (
-	// attemptTimeout limits the wait for one answer: a process in trouble keeps its connections open
+	// attemptTimeout limits the wait for one response: a process in trouble keeps its connections open
 	// and sends nothing.
 	attemptTimeout = 3 * time.Second
-	// whoLeadsTimeout limits the question who leads.
+	// whoLeadsTimeout limits the query who leads.
 	whoLeadsTimeout = time.Second
 	// hintPoll is how often a waiting call checks whether another master leads now.
 	hintPoll = 100 * time.Millisecond
-	// whoLeadsInterval is the shortest pause between two such questions to the masters, by a node that is
-	// no master itself and has calls waiting.
+	// whoLeadsInterval is the shortest pause between two such queries to the masters, by a node
+	// that is no master itself and has calls waiting.
 	whoLeadsInterval = 300 * time.Millisecond
-	// maxResponse limits an answer that comes in pieces, in bytes.
+	// maxResponse limits a response that comes in pieces, in bytes.
 	maxResponse = 1 << 30
 	retryMin    = 20 * time.Millisecond
 	retryMax    = 250 * time.Millisecond
 )
 
-// Ask sends a copy's question to the leader. It returns the current entry, also with errors such
+// Ask sends a copy's request to the leader. It returns the current entry, also with errors such
 // as volume.ErrStale. The entry is zero if no leader answered.
 func (c *Client) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) {
 	var e volume.Entry
@@ -93,7 +93,7 @@ func (c *Client) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) 
 	return e, err
 }
 
-// Keys reserves a block of count keys. If the answer is lost, so is the block.
+// Keys reserves a block of count keys. If the response is lost, so is the block.
 func (c *Client) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
 	var b catalog.Block
 	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -192,6 +192,7 @@ func (c *Client) Outline(ctx context.Context) (cluster.View, error) {
 	return v, err
 }
 
+// view fetches the leader's view, or its outline, in pieces. The timeout applies to each piece.
 func (c *Client) view(ctx context.Context, req viewRequest) (cluster.View, error) {
 	var v cluster.View
 	err := c.callLeader(ctx, 0, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
@@ -338,7 +339,8 @@ type (
 func (e *notSentError) Unwrap() error { return e.error }
 func (e *leaderError) Unwrap() error  { return e.error }
 
-// retryAlways and retryIfNotSent report whether a call that failed with err may be repeated at the leader.
+// retryAlways and retryIfNotSent report whether a call that failed with err may be repeated at
+// the leader.
 func retryAlways(err error) bool {
 	var fromLeader *leaderError
 	return !errors.As(err, &fromLeader) && !errors.Is(err, volume.ErrUntold) && (retryIfNotSent(err) || errors.Is(err, volume.ErrUnavailable) ||
@@ -457,7 +459,7 @@ func (c *Client) lastLeader() LeaderInfo {
 	return c.last
 }
 
-// leader returns the leader: as this daemon knows it, else from the last answer, else from any
+// leader returns the leader: as this daemon knows it, else from the last response, else from any
 // master.
 func (c *Client) leader(ctx context.Context) (LeaderInfo, bool) {
 	if c.opt.Hint != nil {
@@ -477,8 +479,8 @@ func (c *Client) Led(ctx context.Context) bool {
 	return ok
 }
 
-// queryMasters asks all masters except but at once, and takes the first answer that names a leader other
-// than but, which may have failed.
+// queryMasters asks all masters except but at once, and returns the first response that names a
+// leader other than but, which may have failed.
 func (c *Client) queryMasters(ctx context.Context, but LeaderInfo) (LeaderInfo, bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	masters := slices.DeleteFunc(c.masters(), func(m LeaderInfo) bool { return m == but })

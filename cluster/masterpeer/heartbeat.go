@@ -11,8 +11,8 @@ import (
 	"weedd/volume/peercall"
 )
 
-// maxHeartbeatSilence is how long a leader may send nothing on a heartbeat stream. It sends a sign of life
-// several times as often.
+// maxHeartbeatSilence is how long a leader may send nothing on a heartbeat stream. It sends a
+// sign of life several times as often.
 const maxHeartbeatSilence = 2 * time.Second
 
 // Beat holds one heartbeat stream to the leader. It sends the reports from the channel, and calls
@@ -29,6 +29,8 @@ func (c *Client) Beat(ctx context.Context, reports <-chan volume.Report, obey fu
 	return fmt.Errorf("heartbeat to master %s: %w", m.ID, err)
 }
 
+// runHeartbeat opens a heartbeat stream to the master m, sends the reports and passes on the
+// orders. It returns why the stream has ended.
 func (c *Client) runHeartbeat(ctx context.Context, m LeaderInfo, reports <-chan volume.Report, obey func(volume.Orders)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	conn, err := c.opt.Conns.Conn(m.Internal, m.ID, UseHeartbeat)
@@ -87,8 +89,8 @@ func sendReports(ctx context.Context, cancel context.CancelCauseFunc, stream grp
 	}
 }
 
-// receiveOrders passes orders on until ctx ends. It ends ctx itself when the leader is silent or no longer
-// leads.
+// receiveOrders passes orders on until ctx ends. It ends ctx itself when the leader is silent
+// or no longer leads.
 func (c *Client) receiveOrders(ctx context.Context, cancel context.CancelCauseFunc, m LeaderInfo, path peercall.Path, orders <-chan *volume.Orders, obey func(volume.Orders)) {
 	tick := time.NewTicker(hintPoll)
 	defer tick.Stop()

@@ -15,14 +15,14 @@ import (
 )
 
 // hedgeDelay is how long a master may take to say where a volume is before the next one is asked,
-// too: a master that is frozen or cut off must not delay the answer.
+// too: a master that is frozen or cut off must not delay the result.
 const hedgeDelay = 200 * time.Millisecond
 
 // entryTimeout is how long the leader may take to say that there is no volume: it waits for nodes
 // that have not reported what they have.
 const entryTimeout = 900 * time.Millisecond
 
-// locateResult is the answer of one master.
+// locateResult is the response of one master.
 type locateResult struct {
 	entry volume.Entry
 	nodes []volume.Node
@@ -92,7 +92,7 @@ func (c *Client) locateAt(ctx context.Context, m LeaderInfo, id volume.ID, leade
 		return a
 	}
 	if !leaderAsked.CompareAndSwap(false, true) {
-		return locateResult{err: errors.New(a.err.Error())} // counts as no answer
+		return locateResult{err: errors.New(a.err.Error())} // counts as no response
 	}
 	ctx, cancel := context.WithTimeout(ctx, entryTimeout)
 	defer cancel()

@@ -54,9 +54,9 @@ type Service interface {
 
 	// Locate answers from the catalog of this master, whoever leads.
 	Locate(ctx context.Context, id volume.ID) (volume.Entry, []volume.Node, error)
-	// Claim looks an idempotency key up in the memory of this master. If the claim has no answer
-	// and is not refused, end is called with the answer of the upload, or nil if it failed, at the
-	// latest when ctx ends.
+	// Claim looks an idempotency key up in the memory of this master. If the claim has no
+	// response and is not refused, end is called with the response to the upload, or nil if it
+	// failed, at the latest when ctx ends.
 	Claim(ctx context.Context, key, print string) (c Claim, end func(answer []byte), err error)
 	// Know returns nil once the decision with that number is applied at this master.
 	Know(ctx context.Context, decided uint64) error
@@ -107,7 +107,7 @@ type (
 		Entry volume.Entry  `json:"entry"`
 		Nodes []volume.Node `json:"nodes"`
 	}
-	// claimRequest is first the question, then the outcome of the upload.
+	// claimRequest is first the request, then the outcome of the upload.
 	claimRequest struct {
 		Key         string          `json:"key,omitempty"`
 		Fingerprint string          `json:"print,omitempty"`
@@ -130,12 +130,12 @@ type (
 	viewRequest struct {
 		Outline bool `json:"outline,omitempty"`
 	}
-	// leaderMessage is one message of the leader on a heartbeat stream. Without orders it is only a sign of
-	// life.
+	// leaderMessage is one message of the leader on a heartbeat stream. Without orders it is
+	// only a sign of life.
 	leaderMessage struct {
 		Orders *volume.Orders `json:"orders,omitempty"`
 	}
-	// piece is a part of an answer too large for one message: a byte, which is 1 if more pieces
+	// piece is a part of a response too large for one message: a byte, which is 1 if more pieces
 	// follow, and the data.
 	piece struct {
 		data []byte
@@ -209,6 +209,7 @@ func sendReport(send func(*volume.Report) error, r volume.Report) error {
 	return nil
 }
 
+// sendPieces sends v as JSON, split into pieces.
 func sendPieces(stream interface{ Send(*piece) error }, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -225,6 +226,8 @@ func sendPieces(stream interface{ Send(*piece) error }, v any) error {
 	return nil
 }
 
+// recvPieces joins the pieces that sendPieces sent, at most limit bytes, and decodes them into
+// v.
 func recvPieces(recv func() (*piece, error), v any, limit int) error {
 	var b []byte
 	for more := true; more; {

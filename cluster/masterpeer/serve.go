@@ -94,8 +94,8 @@ func nameLeader(s Service, err error) error {
 	return &cluster.NotLeaderError{Leader: leader.ID, Internal: leader.Internal}
 }
 
-// encodeError puts the fields of a NotLeaderError into the text of its status, because only a code and a
-// text cross the wire.
+// encodeError puts the fields of a NotLeaderError into the text of its status, because only a
+// code and a text cross the wire.
 func encodeError(err error) error {
 	var nl *cluster.NotLeaderError
 	if !errors.As(err, &nl) {
@@ -139,6 +139,7 @@ func serveHeartbeat(s Service, stream grpc.BidiStreamingServer[volume.Report, le
 		func(o volume.Orders) error { return sendOrders(stream.Send, o) })
 }
 
+// serveView sends the leader's view, or its outline, in pieces.
 func serveView(s Service, stream grpc.BidiStreamingServer[viewRequest, piece]) error {
 	req, err := stream.Recv()
 	if err != nil {

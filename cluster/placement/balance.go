@@ -21,8 +21,9 @@ const (
 	// minImbalance is the difference between two disks from which a move is worth it, as a share
 	// of how full all disks are together.
 	minImbalance = 0.05
-	// minMoveDivisor and gap divide the limit of a volume: a volume smaller than limit/crumb is not
-	// worth moving, and a difference smaller than limit/gap is not worth a move.
+	// minMoveDivisor and minGapDivisor divide the limit of a volume: a volume smaller than
+	// limit/minMoveDivisor is not worth moving, and a difference smaller than
+	// limit/minGapDivisor is not worth a move.
 	minMoveDivisor = 1024
 	minGapDivisor  = 8
 	// maxPlannedMoves bounds a plan.
@@ -342,7 +343,7 @@ func halvesImbalance(n int64, from, to *disk) bool {
 	return math.Abs(from.fullnessWith(-n)-to.fullnessWith(n)) <= (most-least)/2 && from.fullnessWith(-n) >= least && to.fullnessWith(n) <= most
 }
 
-// moveBenefit returns the benefit of moving c, in bytes, if moving even bytes would make the
+// moveBenefit returns the benefit of moving c, in bytes, if moving equalizing bytes would make the
 // disks equal.
 func (c *movableCopy) moveBenefit(equalizing int64) float64 {
 	benefit := float64(min(c.size, 2*equalizing-c.size))

@@ -130,8 +130,9 @@ func (vol *Volume) isStalled(h volume.Holder) bool {
 	return vol.isBad(h) || r != nil && (r.Stalled || r.CodingErr != "")
 }
 
-// conversionHalted reports whether a conversion cannot end by itself, so that others must not wait for it.
-// While shards are being made, it is normal that joining copies wait for those in sync.
+// conversionHalted reports whether a conversion cannot end by itself, so that others must not
+// wait for it. While shards are being made, it is normal that joining copies wait for those in
+// sync.
 func (p *planner) conversionHalted(vol *Volume) bool {
 	e := vol.Entry
 	return !p.hasLivePrimary(vol) || slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), func(h volume.Holder) bool {

@@ -65,14 +65,16 @@ func (vol *Volume) anyReport(holders []volume.Holder, is func(*volume.CopyReport
 	return slices.ContainsFunc(holders, func(h volume.Holder) bool { r := vol.exactReport(h); return r != nil && is(r) })
 }
 
-// hasUnrepairableShards reports whether a copy cannot repair or rebuild shards because others are damaged.
+// hasUnrepairableShards reports whether a copy cannot repair or rebuild shards because others
+// are damaged.
 func (vol *Volume) hasUnrepairableShards() bool {
 	is := func(r *volume.CopyReport) bool { return r.Spoiled }
 	return vol.anyReport(vol.Entry.InSync, is) || vol.anyReport(vol.Entry.Joining, is)
 }
 
-// needsRewriteForSpace reports whether a volume in shards has so much garbage that it is to be compacted,
-// while a disk of it is full, or whether a copy has failed to restore it with its garbage.
+// needsRewriteForSpace reports whether a volume in shards has so much garbage that it is to be
+// compacted, while a disk of it is full, or whether a copy has failed to restore it with its
+// garbage.
 func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 	e := vol.Entry
 	if e.Coding.Stage == volume.CodingPlain && vol.GarbageShare() > 0 && vol.anyReport(e.InSync, func(r *volume.CopyReport) bool { return r.CodingErr != "" }) {
@@ -81,7 +83,8 @@ func (vol *Volume) needsRewriteForSpace(threshold float64) bool {
 	return vol.exceedsShardGarbage(threshold) && vol.anyReport(e.InSync, func(r *volume.CopyReport) bool { return r.NoRoom })
 }
 
-// exceedsShardGarbage reports whether a volume in shards has enough garbage to be compacted automatically.
+// exceedsShardGarbage reports whether a volume in shards has enough garbage to be compacted
+// automatically.
 func (vol *Volume) exceedsShardGarbage(threshold float64) bool {
 	return threshold > 0 && vol.GarbageShare() >= max(shardGarbageThreshold, threshold)
 }

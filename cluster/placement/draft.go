@@ -72,7 +72,7 @@ func (d *draft) primaryIsLive() bool {
 	return ok && d.isLive(h)
 }
 
-// hasLivePrimary is led for the present entry of vol.
+// hasLivePrimary is primaryIsLive for the present entry of vol.
 func (p *planner) hasLivePrimary(vol *Volume) bool {
 	h, ok, _ := vol.Entry.Holder(vol.Entry.Primary)
 	return ok && p.isAlive(h) && !vol.isBad(h)

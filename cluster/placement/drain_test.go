@@ -130,7 +130,7 @@ func TestNewVolumesKeepAwayFromWhatIsDrained(t *testing.T) {
 }
 
 // A copy is verified while it is in sync: it has everything acknowledged. Copies are
-// decided about by the leader's loop (Settle), by answers to copies (Answer) and by orders
+// decided about by the leader's loop (Reconcile), by responses to copies (Answer) and by orders
 // to drop (Drops). Whatever happens in whatever order, whatever nodes report and operators
 // drain: A volume keeps a verified copy, and an alive one if there is one. The loop removes
 // none while fewer alive ones than asked for would be left. No order to drop names a copy

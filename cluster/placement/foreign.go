@@ -12,7 +12,7 @@ import (
 type NotAdopted struct {
 	Volume
 	Why     string // why it is not adopted, and what to do about that
-	Refused bool   // Adoptions refused it
+	Refused bool   // PlanAdoptions refused it
 }
 
 // ListNotAdopted lists the volumes that are not adopted, by rising id. entry looks a volume up in

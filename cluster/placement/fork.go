@@ -80,8 +80,9 @@ func (vol *Volume) contests(h volume.Holder) bool {
 	return r != nil && r.Contests
 }
 
-// rejoinContestingCopy lets a copy join again that was replaced while its node was down, and has committed bytes
-// that the volume lacks. The primary then finds out what they mean (rule R25).
+// rejoinContestingCopy lets a copy join again that was replaced while its node was down, and
+// has committed bytes that the volume lacks. The primary then finds out what they mean (rule
+// R25).
 func (p *planner) rejoinContestingCopy(vol *Volume) (Step, bool) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h := volume.Holder{Node: s.Node, Copy: s.Report.Copy}

@@ -113,7 +113,8 @@ func inCollection(name string) string {
 	return fmt.Sprintf(" of collection %q", name)
 }
 
-// candidatesAfterDeletes is newCandidates, with the slots of volumes that are being deleted counted as free.
+// candidatesAfterDeletes is newCandidates, with the slots of volumes that are being deleted
+// counted as free.
 func candidatesAfterDeletes(v View) *candidates {
 	c := newCandidates(v)
 	for _, s := range v.Strays {

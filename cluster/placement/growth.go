@@ -145,7 +145,7 @@ func (c *candidates) volumesToCreate(spec volume.Spec, d demand, settings Settin
 	return 0
 }
 
-// A spec holds little if it has less than a volume's limit divided by little.
+// A spec holds little if it has less than a volume's limit divided by smallSpecDivisor.
 const smallSpecDivisor = 256
 
 // fewFiles is how many files a spec may have before it gets more than one volume.

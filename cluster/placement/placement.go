@@ -55,8 +55,8 @@ type Volume struct {
 	// Unfit lists copies that the primary has reported as different from its own, so that
 	// they can never follow it. They do not know that themselves.
 	Unfit []volume.Holder
-	// SinceCreated is the time since the volume was made, 0 when that is not known. Idle is
-	// the time since the newest record in it was appended, 0 when that is not
+	// SinceCreated is the time since the volume was made, 0 when that is not known.
+	// SinceLastWrite is the time since the newest record in it was appended, 0 when that is not
 	// known or there is none. Both are by the slowest clock of the cluster.
 	SinceCreated, SinceLastWrite time.Duration
 	MovedRecently                bool // it has moved recently, so PlanBalance leaves it in place

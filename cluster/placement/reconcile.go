@@ -55,9 +55,9 @@ func (vol *Volume) describeBad(h volume.Holder) string {
 	return fmt.Sprintf("%s (%s)", r.State, cmp.Or(r.Reason, "no reason given"))
 }
 
-// hasNewerGeneration reports whether a copy has gone through a compaction that the entry does not know, so the
-// masters have lost decisions. The entry must stay as it is: a copy fails for good when it is told
-// to enter a new epoch with an old generation.
+// hasNewerGeneration reports whether a copy has gone through a compaction that the entry does
+// not know, so the masters have lost decisions. The entry must stay as it is: a copy fails for
+// good when it is told to enter a new epoch with an old generation.
 func (vol *Volume) hasNewerGeneration() bool {
 	return slices.ContainsFunc(vol.Copies, func(c Copy) bool {
 		if c.Report.Generation <= vol.Entry.Generation {

@@ -29,9 +29,9 @@ func (p *planner) reconcileInShards(vol *Volume) (Step, bool) {
 	return Step{}, false
 }
 
-// demoteBadCopies takes bad copies out of sync, as dropBadCopies does, and makes another copy the primary
-// if needed. The bad copies stay in the entry, because their shards have no other holder
-// yet.
+// demoteBadCopies takes bad copies out of sync, as dropBadCopies does, and makes another copy
+// the primary if needed. The bad copies stay in the entry, because their shards have no other
+// holder yet.
 func (d *draft) demoteBadCopies() {
 	switch {
 	case slices.ContainsFunc(d.next.InSync, d.isLive):
@@ -69,8 +69,9 @@ func (d *draft) retainShardHolder(h volume.Holder) {
 	}
 }
 
-// applyReplicationToShards handles a volume whose replication was changed. It stays in shards if these survive
-// as much as copies with the new placement would. Otherwise it is decoded first.
+// applyReplicationToShards handles a volume whose replication was changed. It stays in shards
+// if these survive as much as copies with the new placement would. Otherwise it is decoded
+// first.
 func (d *draft) applyReplicationToShards() {
 	if d.next.Before == nil || d.next.Coding.Stage == volume.CodingPlain {
 		return

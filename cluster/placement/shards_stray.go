@@ -94,8 +94,8 @@ func (d *draft) reservedNodes() (nodes []volume.NodeID) {
 	return nodes
 }
 
-// rejoinStrayShards lets the copies of wantedStrays join. It tries all at once, because disks may have changed
-// places, and then each alone.
+// rejoinStrayShards lets the copies of wantedStrays join. It tries all at once, because disks
+// may have changed places, and then each alone.
 func (d *draft) rejoinStrayShards() {
 	strays := d.wantedStrays()
 	if len(strays) == 0 || d.tryRejoin(strays) {

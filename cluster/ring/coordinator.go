@@ -42,7 +42,7 @@ type Keeper struct {
 	opt           Options
 	changed       cluster.Signal // shown has changed, or the leader
 	rosterChanged cluster.Signal // the other masters have to be told
-	wakeup        chan struct{}  // makes Lead look again
+	wakeup        chan struct{}  // makes Lead check again
 
 	mu      sync.Mutex
 	held    Held
@@ -62,7 +62,7 @@ type visibleState struct {
 // New makes a Keeper.
 func New(opt Options) *Keeper { return &Keeper{opt: opt, wakeup: make(chan struct{}, 1)} }
 
-// Hold takes what a leader tells this master, and returns the answer: what it holds now.
+// Hold stores the roster that a leader has sent, and returns what this master holds now.
 func (k *Keeper) Hold(received Held) Held {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -176,7 +176,7 @@ func (k *Keeper) sendOnce(ctx context.Context, master cluster.Node) (known bool)
 	return err == nil || exited
 }
 
-// wake makes Lead look at the term again.
+// wake makes Lead check the term again.
 func (k *Keeper) wake() {
 	select {
 	case k.wakeup <- struct{}{}:

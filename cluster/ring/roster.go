@@ -96,7 +96,7 @@ type Held struct {
 }
 
 // Merge returns what a master holds after a leader has told it something. A roster without a number
-// is only a question.
+// is only a query.
 func (h Held) Merge(received Held) Held {
 	if received.Roster.Number == 0 || received.older(h) {
 		return h

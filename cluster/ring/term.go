@@ -46,13 +46,13 @@ type client struct {
 }
 
 // NewTerm begins the term with that number in raft. What this node itself holds is passed to
-// Answer, as for other masters.
+// RecordHeld, as for other masters.
 func NewTerm(term uint64, now time.Time) *Term {
 	return &Term{began: now, newest: Held{Term: term}, heldBy: map[volume.NodeID]Held{},
 		idle: map[volume.NodeID]bool{}, clients: map[clientKey]*client{}}
 }
 
-// Newest is what all masters should hold. Without a number it is only a question to them.
+// Newest is what all masters should hold. Without a number it is only a query to them.
 func (t *Term) Newest() Held {
 	if !t.resumed {
 		return Held{Term: t.newest.Term}
@@ -175,7 +175,7 @@ func (t *Term) dropLost(now time.Time) {
 	}
 }
 
-// renewRoster makes the next roster if it is due, and returns when to look again.
+// renewRoster makes the next roster if it is due, and returns when to check again.
 func (t *Term) renewRoster(now time.Time) (again time.Time) {
 	if t.dueAt.IsZero() {
 		return now.Add(debounce)
@@ -204,8 +204,8 @@ func (t *Term) count(is func(Held) bool) (n int) {
 	return n
 }
 
-// enoughResponded reports whether enough masters have said what they hold. A master that has just started
-// may have forgotten, so it counts only if nobody else is left to ask.
+// enoughResponded reports whether enough masters have said what they hold. A master that has
+// just started may have forgotten, so it counts only if nobody else is left to ask.
 func (t *Term) enoughResponded(now time.Time) bool {
 	all := t.count(func(Held) bool { return true })
 	return all == len(t.masters) || 2*t.count(func(h Held) bool { return h.Term > 0 }) > len(t.masters) ||

@@ -180,8 +180,8 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 	return news, true
 }
 
-// differsForPlacement reports whether two reports on a copy differ in what placement looks at. nil means
-// no report.
+// differsForPlacement reports whether two reports on a copy differ in what placement uses. nil
+// means no report.
 func differsForPlacement(was, c *volume.CopyReport) bool {
 	if was == nil || c == nil {
 		return was != c
@@ -189,7 +189,7 @@ func differsForPlacement(was, c *volume.CopyReport) bool {
 	return was.Copy != c.Copy || was.State != c.State || was.NoRoom != c.NoRoom || was.Dir != c.Dir
 }
 
-// sameForPlacement reports whether two disks agree in what placement looks at.
+// sameForPlacement reports whether two disks agree in what placement uses.
 func sameForPlacement(a, b volume.DiskReport) bool {
 	return a.Dir == b.Dir && a.Disk == b.Disk && a.Max == b.Max && a.Used == b.Used && a.Fenced == b.Fenced && a.Missing == b.Missing
 }
@@ -391,6 +391,8 @@ func (m *Map) VolumeView(cat *catalog.Catalog, e *volume.Entry, now time.Time) (
 	return v, vol
 }
 
+// volumeLocked joins the entry e with the reports of its holders, and with the ages that
+// placement needs.
 func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 	vol := placement.Volume{Entry: e, Copies: make([]placement.Copy, 0, len(e.InSync)+len(e.Joining))}
 	for _, hs := range [][]volume.Holder{e.InSync, e.Joining} {
@@ -421,8 +423,8 @@ func (m *Map) volumeLocked(e *volume.Entry, now time.Time) placement.Volume {
 	return vol
 }
 
-// agesLocked returns Old and Idle of a volume. Files expire by these, so the slowest clock
-// counts: one that runs ahead must not make anything expire early.
+// agesLocked returns SinceCreated and SinceLastWrite of a volume. Files expire by these, so the
+// slowest clock counts: one that runs ahead must not make anything expire early.
 func (m *Map) agesLocked(vol *placement.Volume, now time.Time) (old, idle time.Duration) {
 	slowest := m.slowestLocked(now)
 	e := vol.Entry
@@ -537,6 +539,7 @@ func (m *Map) Strays(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	return m.straysLocked(cat, id)
 }
 
+// straysLocked is Strays.
 func (m *Map) straysLocked(cat *catalog.Catalog, id volume.NodeID) []placement.Stray {
 	n := m.nodeLocked(id)
 	if !n.awaySince.IsZero() && (n.replacedBy != "" || Draining(cat, id).Node) {

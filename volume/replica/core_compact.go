@@ -76,7 +76,7 @@ type compactionAttempt struct {
 	step          attemptStep
 	end           int64 // of the log, once all of it is committed
 	participants  map[volume.Holder]*participant
-	others        []volume.Holder // the keys of parts, in the order of the entry
+	others        []volume.Holder // the keys of participants, in the order of the entry
 	isRewrite     bool            // it is a rewrite
 	needsNewEpoch bool            // the request got no response: only a new epoch ends the pause
 }
@@ -316,8 +316,9 @@ func (c *Core) advanceAttempt() {
 	}
 }
 
-// interruptedError is the error of an attempt that has ended because the volume or its copies changed, as
-// in a move, a restart or an operator's command. Nothing is wrong with the compaction.
+// interruptedError is the error of an attempt that has ended because the volume or its copies
+// changed, as in a move, a restart or an operator's command. Nothing is wrong with the
+// compaction.
 type interruptedError struct{ error }
 
 func (e interruptedError) Unwrap() error { return e.error }

@@ -157,7 +157,7 @@ func (c *Core) Told(committed int64) {
 	}
 }
 
-// Unfollowed reports that the link of stream ended. An Adopt under way must
+// Unfollowed reports that the link of stream ended. A plan to attach that is under way must
 // still be completed, with Adopted, NotAttached or Fail.
 func (c *Core) Unfollowed(streamID uint64) {
 	if c.followed.id == streamID {

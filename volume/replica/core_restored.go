@@ -138,7 +138,7 @@ func (c *Core) updateCompared() {
 // entry says.
 func (c *Core) LacksCommitted() bool { return c.behind || c.diverged != nil }
 
-// Granted reports that the leader granted an AskLead of this run. Learn must have got the
+// Granted reports that the leader granted this run's request to lead. Learn must have got the
 // resulting entry before.
 func (c *Core) Granted() {
 	c.trustsNewEpochs = true

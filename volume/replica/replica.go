@@ -47,7 +47,7 @@ type Replica struct {
 	peerHasMore atomic.Bool // see Core.Outdone; set under mu
 	compared    atomic.Bool // see Core.Compared; set under mu
 
-	syncState atomic.Int32                 // a Standing; set under mu
+	syncState atomic.Int32                 // a SyncState; set under mu
 	entry     atomic.Pointer[volume.Entry] // the newest known, for readers without mu; set under mu
 
 	// changed holds a channel that is closed and replaced, under mu, when

@@ -32,7 +32,7 @@ type movingAverage struct {
 	value time.Duration
 }
 
-// add adds a value to an average of about the last many.
+// add adds a value to an average of about the last window values.
 func (m *movingAverage) add(d time.Duration, window int) {
 	m.n = min(m.n+1, window)
 	m.value += (d - m.value) / time.Duration(m.n)
