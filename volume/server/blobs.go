@@ -29,7 +29,7 @@ func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, cr
 	deleted := false
 	err = s.router.write(ctx, id.Volume, func(ctx context.Context, t target, after volume.Epoch) (err error) {
 		if t.local != nil {
-			res, err = s.put(ctx, t.local, n, createOnly, after)
+			res, err = s.putLocal(ctx, t.local, n, createOnly, after)
 		} else {
 			res, err = s.opts.Remote.Put(ctx, t.node, id, n, createOnly, after)
 		}
@@ -41,7 +41,7 @@ func (s *Server) Put(ctx context.Context, id volume.FileID, n *needle.Needle, cr
 	if deleted {
 		return res, fmt.Errorf("%w: file %s was deleted, and the primary of its volume changed during this write; the file is not stored, so repeat the write if you still want it", volume.ErrUnavailable, id)
 	}
-	return res, s.explain(id.Volume, err)
+	return res, s.explainForeign(id.Volume, err)
 }
 
 // Get reads a file; the caller calls Release on it. *volume.ElsewhereError names the nodes
@@ -57,29 +57,29 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	if r == nil {
 		return s.getForeign(ctx, id, readDeleted)
 	}
-	if err := s.behind(ctx, r, id.Volume); err != nil {
+	if err := s.redirectIfBehind(ctx, r, id.Volume); err != nil {
 		if now := s.volumes.copy(id.Volume); now != r { // another copy on this node took its place
 			return s.Get(ctx, id, readDeleted)
 		}
 		return nil, err
 	}
 	if r.Entry().Coding != nil && s.opts.Elsewhere != nil {
-		defer progress.Watch(ctx, s.opts.Elsewhere.lastArrived)()
+		defer progress.Watch(ctx, s.opts.Elsewhere.lastProgress)()
 	}
 	n, err := r.Get(ctx, id.Key, id.Cookie, readDeleted)
-	if err != nil && again(err) {
-		n, err = s.getHeld(ctx, r, id, readDeleted)
+	if err != nil && isRetryable(err) {
+		n, err = s.retryGet(ctx, r, id, readDeleted)
 	}
-	if s.corrupt(id, err) {
+	if s.repairIfCorrupt(id, err) {
 		return nil, s.router.redirect(ctx, id.Volume, err)
 	}
 	return n, err
 }
 
-// behind sends readers to other nodes if the copy here may lack acknowledged writes, as it
+// redirectIfBehind sends readers to other nodes if the copy here may lack acknowledged writes, as it
 // catches up or its disk is full. If no other copy in sync looks alive, they are served
 // here: that is better than nothing.
-func (s *Server) behind(ctx context.Context, r *replica.Replica, id volume.ID) error {
+func (s *Server) redirectIfBehind(ctx context.Context, r *replica.Replica, id volume.ID) error {
 	if r.Standing() == replica.Unknown {
 		_, _ = s.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
@@ -101,12 +101,12 @@ const comparedWithin = 5 * time.Second
 // with files that were deleted since (rule R25). If no other copy can tell in time, the reader
 // is served: that is better than nothing.
 func (s *Server) awaitComparison(ctx context.Context, r *replica.Replica, id volume.ID) {
-	if r.Compared() || time.Since(s.began) > comparedWithin {
+	if r.Compared() || time.Since(s.startedAt) > comparedWithin {
 		return
 	}
-	ctx, cancel := context.WithDeadline(ctx, s.began.Add(comparedWithin))
+	ctx, cancel := context.WithDeadline(ctx, s.startedAt.Add(comparedWithin))
 	defer cancel()
-	for wait := holdFirst; s.mayLearnMore(r, id) && s.router.awaitRetry(ctx, id, &wait); {
+	for wait := retryMin; s.mayLearnMore(r, id) && s.router.awaitRetry(ctx, id, &wait); {
 	}
 }
 
@@ -117,18 +117,18 @@ func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
 		return false
 	}
 	select {
-	case <-s.told:
+	case <-s.fullOrders:
 		return r.Standing() != replica.Behind && slices.ContainsFunc(r.Entry().InSync, func(h volume.Holder) bool {
 			return h.Node != s.opts.Node && s.opts.Peers.Alive(h.Node)
 		})
 	default:
-		return s.router.patient.Err() == nil && r.Report().Spec.Placement.Copies() > 1
+		return s.router.mayWait.Err() == nil && r.Report().Spec.Placement.Copies() > 1
 	}
 }
 
-// corrupt reports whether err says that the bytes of a file fail their check. If so it
+// repairIfCorrupt reports whether err says that the bytes of a file fail their check. If so it
 // logs that and has the file repaired.
-func (s *Server) corrupt(id volume.FileID, err error) bool {
+func (s *Server) repairIfCorrupt(id volume.FileID, err error) bool {
 	if !errors.Is(err, volume.ErrCorrupt) || errors.Is(err, volume.ErrLost) {
 		return false
 	}
@@ -138,19 +138,19 @@ func (s *Server) corrupt(id volume.FileID, err error) bool {
 	return true
 }
 
-// getHeld repeats a read that the local copy could not answer without a primary. If the
+// retryGet repeats a read that the local copy could not answer without a primary. If the
 // copy is in sync the read waits, else the reader is sent to other nodes.
-func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
+func (s *Server) retryGet(ctx context.Context, r *replica.Replica, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	ctx, cancel := s.router.limitHold(ctx)
 	defer cancel()
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		// The outcome does not matter: what could not be learned is asked again.
 		_, _ = s.router.findPrimary(ctx, id.Volume, true)
 		if now := s.volumes.copy(id.Volume); now != nil { // another copy on this node may have taken its place
 			r = now
 		}
 		n, err := r.Get(ctx, id.Key, id.Cookie, readDeleted)
-		if err == nil || !again(err) {
+		if err == nil || !isRetryable(err) {
 			return n, err
 		}
 		rep := r.Report()
@@ -171,10 +171,10 @@ func (s *Server) getHeld(ctx context.Context, r *replica.Replica, id volume.File
 // files if there are any here, and otherwise names other nodes.
 func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	v, err := s.opts.Store.Volume(id.Volume)
-	if err == nil && !foreign(v) && s.adopter.awaitCopy(ctx, id.Volume) {
+	if err == nil && !isForeign(v) && s.adopter.awaitCopy(ctx, id.Volume) {
 		return s.Get(ctx, id, readDeleted)
 	}
-	if err != nil || !foreign(v) || s.isLeft(ctx, id.Volume) {
+	if err != nil || !isForeign(v) || s.isLeftover(ctx, id.Volume) {
 		return nil, s.router.redirect(ctx, id.Volume, nil)
 	}
 	if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
@@ -184,23 +184,23 @@ func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted b
 		ctx, cancel := s.router.limitHold(ctx)
 		defer cancel()
 		n, err := s.foreignShards.get(ctx, v, id, readDeleted)
-		if errors.Is(err, errMoved) {
+		if errors.Is(err, errAdopted) {
 			return s.Get(ctx, id, readDeleted)
 		}
-		s.corrupt(id, err)
+		s.repairIfCorrupt(id, err)
 		return n, err
 	}
-	n, missed := v.Get(id.Key, id.Cookie, s.opts.Now(), readDeleted)
-	if missed == nil || v.Disowned() && errors.Is(missed, volume.ErrNotFound) { // the other copies are like this one
-		return n, missed
+	n, readErr := v.Get(id.Key, id.Cookie, s.opts.Now(), readDeleted)
+	if readErr == nil || v.Disowned() && errors.Is(readErr, volume.ErrNotFound) { // the other copies are like this one
+		return n, readErr
 	}
-	if errors.Is(missed, volume.ErrClosed) && s.adopter.awaitCopy(ctx, id.Volume) {
+	if errors.Is(readErr, volume.ErrClosed) && s.adopter.awaitCopy(ctx, id.Volume) {
 		return s.Get(ctx, id, readDeleted)
 	}
-	s.corrupt(id, missed)
+	s.repairIfCorrupt(id, readErr)
 	var there *volume.ElsewhereError
-	if err := s.router.redirect(ctx, id.Volume, missed); errors.As(err, &there) {
+	if err := s.router.redirect(ctx, id.Volume, readErr); errors.As(err, &there) {
 		return nil, err
 	}
-	return nil, missed
+	return nil, readErr
 }

@@ -19,15 +19,15 @@ type coder struct {
 	volumes  servedCopies
 	scrubber damageTracker
 	// requestShards sends a request to another holder. deleteFiles deletes at the primary.
-	requestShards func(context.Context, volume.Holder, PartAsk) (PartAnswer, error)
+	requestShards func(context.Context, volume.Holder, ShardRequest) (ShardResponse, error)
 	deleteFiles   func(context.Context, volume.Deletions) []volume.Deleted
 
 	light, heavy signal        // there may be something to do
-	token        chan struct{} // held while a whole beginning is read or written
+	heavySlot    chan struct{} // held while a whole prefix is read or written
 
 	mu       sync.Mutex
 	jobs     map[volume.ID]codingJob
-	shedding volume.ID // the volume whose beginning is being released; 0 for none
+	shedding volume.ID // the volume whose prefix is being released; 0 for none
 }
 
 // damageTracker is what the coder needs of the scrubber.
@@ -40,10 +40,10 @@ type damageTracker interface {
 type codingJob struct {
 	version uint64 // of the entry
 	step    CodingStep
-	runs    bool
+	running bool
 	done    int64 // bytes that were read or written
 	tries   int
-	again   time.Time // not before
+	retryAt time.Time // not before
 	err     error
 }
 
@@ -63,10 +63,10 @@ func (cd *coder) beginStep(e volume.Entry, step CodingStep) time.Duration {
 	if j.version != e.Version {
 		j = codingJob{version: e.Version}
 	}
-	if wait := time.Until(j.again); wait > 0 {
+	if wait := time.Until(j.retryAt); wait > 0 {
 		return wait
 	}
-	j.step, j.runs, j.done = step, true, 0
+	j.step, j.running, j.done = step, true, 0
 	cd.jobs[e.Volume] = j
 	return 0
 }
@@ -76,12 +76,12 @@ func (cd *coder) endStep(id volume.ID, err error) (wait time.Duration) {
 	cd.mu.Lock()
 	defer cd.mu.Unlock()
 	j := cd.jobs[id]
-	j.runs, j.err = false, err
+	j.running, j.err = false, err
 	j.tries++
-	if err != nil || j.tries > codingSteps {
-		wait = codingPauseAfter(err, j.tries)
+	if err != nil || j.tries > maxStepsPerEntry {
+		wait = codingBackoff(err, j.tries)
 	}
-	j.again = time.Now().Add(wait)
+	j.retryAt = time.Now().Add(wait)
 	cd.jobs[id] = j
 	return wait
 }
@@ -91,7 +91,7 @@ func (cd *coder) markIdle(id volume.ID) {
 	cd.mu.Lock()
 	defer cd.mu.Unlock()
 	if j, ok := cd.jobs[id]; ok {
-		j.step, j.err = CodingRests, nil
+		j.step, j.err = StepNone, nil
 		cd.jobs[id] = j
 	}
 }
@@ -112,16 +112,16 @@ func (cd *coder) addProgress(id volume.ID, n int) {
 	cd.jobs[id] = j
 }
 
-// setShedding records which volume's beginning is being given up; 0 for none.
+// setShedding records which volume's prefix is being shed; 0 for none.
 func (cd *coder) setShedding(id volume.ID) {
 	cd.mu.Lock()
 	defer cd.mu.Unlock()
 	cd.shedding = id
 }
 
-// job returns the state of the work on a volume, and whether its beginning is being given
-// up.
-func (cd *coder) job(id volume.ID) (j codingJob, sheds bool) {
+// job returns the state of the work on a volume, and whether its prefix is being
+// shed.
+func (cd *coder) job(id volume.ID) (j codingJob, shedding bool) {
 	cd.mu.Lock()
 	defer cd.mu.Unlock()
 	return cd.jobs[id], cd.shedding == id
@@ -129,37 +129,37 @@ func (cd *coder) job(id volume.ID) (j codingJob, sheds bool) {
 
 // run takes light steps, or heavy ones, one at a time.
 func (cd *coder) run(ctx context.Context, heavy bool) {
-	level := cd.light
+	wakeup := cd.light
 	if heavy {
-		level = cd.heavy
+		wakeup = cd.heavy
 	}
-	again := time.NewTimer(codingFirst)
-	defer again.Stop()
+	timer := time.NewTimer(codingRetryMin)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-level:
-			again.Reset(codingPause) // often several copies change together
+		case <-wakeup:
+			timer.Reset(codingDebounce) // often several copies change together
 			select {
 			case <-ctx.Done():
 				return
-			case <-again.C:
+			case <-timer.C:
 			}
-		case <-again.C:
+		case <-timer.C:
 		}
-		next := codingMost
+		next := codingRetryMax
 		for _, r := range cd.volumes.copies() {
 			if wait := cd.advance(ctx, r, heavy); wait > 0 {
 				next = min(next, wait)
 			}
 		}
-		again.Reset(next)
+		timer.Reset(next)
 	}
 }
 
 // advance takes the next step of one copy if it is due, and light or heavy as asked
-// for. It returns how long to wait before the next look, 0 if there is no reason for one.
+// for. It returns how long to wait before the next check, 0 if there is no reason for one.
 func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) time.Duration {
 	e := r.Entry()
 	v, step, err := cd.nextStep(e)
@@ -175,13 +175,13 @@ func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) ti
 		}
 	}
 	switch {
-	case step == CodingRests:
+	case step == StepNone:
 		cd.markIdle(e.Volume)
 		if c := e.Coding; c != nil && heavy && v.Committed() < c.End {
-			return codingFirst // the copy soon learns that more is committed
+			return codingRetryMin // the copy soon learns that more is committed
 		}
 		return 0
-	case step.heavy() != heavy:
+	case step.isHeavy() != heavy:
 		return 0
 	}
 	if wait := cd.beginStep(e, step); wait > 0 {
@@ -193,77 +193,77 @@ func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) ti
 		return 0
 	}
 	wait := cd.endStep(e.Volume, err)
-	cd.metrics.coded(step, err)
+	cd.metrics.countCodingStep(step, err)
 	switch {
 	case err == nil:
-		cd.log.Info("erasure coding step finished", "volume", e.Volume, "what", codingWords[step])
+		cd.log.Info("erasure coding step finished", "volume", e.Volume, "what", stepDescriptions[step])
 		cd.wake() // there may be a next step
-	case waits(err):
-		cd.log.Debug("erasure coding step is waiting", "volume", e.Volume, "what", codingWords[step], "err", err)
+	case isWaiting(err):
+		cd.log.Debug("erasure coding step is waiting", "volume", e.Volume, "what", stepDescriptions[step], "err", err)
 	case errors.Is(err, context.Canceled), errors.Is(err, volume.ErrClosed): // the store has ended the step, as when the copy is dropped
-		cd.log.Info("erasure coding step is no longer needed", "volume", e.Volume, "what", codingWords[step])
+		cd.log.Info("erasure coding step is no longer needed", "volume", e.Volume, "what", stepDescriptions[step])
 	default:
-		cd.log.Warn("erasure coding step failed", "volume", e.Volume, "what", codingWords[step], "err", err)
+		cd.log.Warn("erasure coding step failed", "volume", e.Volume, "what", stepDescriptions[step], "err", err)
 		cd.scrubber.repairLater(e.Volume, err) // it may be damage
 	}
 	cd.volumes.markChanged(e.Volume)
 	return wait
 }
 
-// nextStep is NextCoding for the copy on this node. Until a leader has sent full orders
+// nextStep is NextCodingStep for the copy on this node. Until a leader has sent full orders
 // there is nothing to do: the known entry may be older than what the copy has done
 // already.
 func (cd *coder) nextStep(e volume.Entry) (v *store.Volume, step CodingStep, err error) {
 	if v, err = cd.opts.Store.Volume(e.Volume); err != nil {
-		return nil, CodingRests, err
+		return nil, StepNone, err
 	}
 	select {
-	case <-cd.told:
+	case <-cd.fullOrders:
 	default:
-		return v, CodingRests, nil
+		return v, StepNone, nil
 	}
-	step, err = NextCoding(e, volume.Holder{Node: cd.opts.Node, Copy: v.CopyID()}, v.Committed(), v.Coding())
+	step, err = NextCodingStep(e, volume.Holder{Node: cd.opts.Node, Copy: v.CopyID()}, v.Committed(), v.Coding())
 	return v, step, err
 }
 
 func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volume, e volume.Entry, step CodingStep) error {
-	wanted := func() error {
+	checkNeeded := func() error {
 		if _, now, err := cd.nextStep(r.Entry()); err != nil || now != step || cd.volumes.copy(e.Volume) != r {
-			return errOvertaken
+			return errStepObsolete
 		}
 		return nil
 	}
-	pace := func(n int) error {
-		if err := wanted(); err != nil {
+	throttle := func(n int) error {
+		if err := checkNeeded(); err != nil {
 			return err
 		}
 		cd.addProgress(e.Volume, n)
-		cd.pace.Wait(ctx, int64(n))
+		cd.throttle.Wait(ctx, int64(n))
 		return ctx.Err()
 	}
-	if step.heavy() {
+	if step.isHeavy() {
 		select {
-		case cd.token <- struct{}{}:
-			defer func() { <-cd.token }()
+		case cd.heavySlot <- struct{}{}:
+			defer func() { <-cd.heavySlot }()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	switch step {
-	case CodingMakes:
-		return v.Code(ctx, *e.Coding, e.Coding.Shards(v.CopyID()), pace)
-	case CodingRestores:
-		return v.Restore(ctx, pace)
-	case CodingSheds:
+	case StepEncode:
+		return v.Code(ctx, *e.Coding, e.Coding.Shards(v.CopyID()), throttle)
+	case StepRestore:
+		return v.Restore(ctx, throttle)
+	case StepShed:
 		return cd.shed(ctx, r, v)
 	}
-	if err := wanted(); err != nil {
+	if err := checkNeeded(); err != nil {
 		return err
 	}
 	return v.Uncode()
 }
 
-// shed gives up the beginning of a copy's .dat, once every holder has confirmed, at this
+// shed releases the prefix of a copy's .dat, once every holder has confirmed, at this
 // moment, that it has its shards (rule R19).
 func (cd *coder) shed(ctx context.Context, r *replica.Replica, v *store.Volume) error {
 	id := r.Entry().Volume
@@ -274,9 +274,9 @@ func (cd *coder) shed(ctx context.Context, r *replica.Replica, v *store.Volume) 
 	r.Learn(newest)
 	e, self := r.Entry(), volume.Holder{Node: cd.opts.Node, Copy: v.CopyID()}
 	if e.Coding == nil {
-		return errOvertaken
+		return errStepObsolete
 	}
-	answers := map[volume.Holder]PartAnswer{self: {Copy: self.Copy, Version: e.Version, Epoch: e.Epoch, InSync: true, Shards: v.Coding().Here}}
+	responses := map[volume.Holder]ShardResponse{self: {Copy: self.Copy, Version: e.Version, Epoch: e.Epoch, InSync: true, Shards: v.Coding().Here}}
 	for _, h := range e.InSync {
 		if h == self {
 			continue
@@ -284,17 +284,17 @@ func (cd *coder) shed(ctx context.Context, r *replica.Replica, v *store.Volume) 
 		if !cd.opts.Peers.Alive(h.Node) {
 			return fmt.Errorf("%w: node %s is down and may have lost its shards", volume.ErrUnavailable, h.Node)
 		}
-		if answers[h], err = cd.requestShards(ctx, h, AskOf(e, PartState)); err != nil {
+		if responses[h], err = cd.requestShards(ctx, h, NewShardRequest(e, RequestState)); err != nil {
 			return fmt.Errorf("%w: node %s did not confirm that it has its shards: %w", volume.ErrUnavailable, h.Node, err)
 		}
 	}
-	if err := MayShed(e, self, answers); err != nil {
+	if err := CheckShed(e, self, responses); err != nil {
 		return err
 	}
-	cd.setShedding(id) // from here on no report says that the beginning stays; see codingReport
+	cd.setShedding(id) // from here on no report says that the prefix stays; see withShards
 	defer cd.setShedding(0)
 	if r.Entry().Version != e.Version {
-		return errOvertaken
+		return errStepObsolete
 	}
 	return v.Shed()
 }
@@ -316,55 +316,55 @@ func (cd *coder) applyForeignDeletions(ctx context.Context, v *store.Volume, e v
 		for _, key := range part {
 			d.Files = append(d.Files, volume.Deletion{Key: key})
 		}
-		ctx, cancel := context.WithTimeout(ctx, holderLimit)
+		ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 		outcomes := cd.deleteFiles(ctx, d)
 		cancel()
 		for _, f := range outcomes {
 			if f.Err != nil && wait == 0 && !errors.Is(f.Err, volume.ErrNotFound) {
 				cd.log.Warn("cannot apply the deletions that SeaweedFS made in the shards yet", "volume", e.Volume, "err", f.Err)
-				wait = codingWaits
+				wait = codingRetryWaiting
 			}
 		}
 	}
 	return wait
 }
 
-// withShards adds to the report of a copy how its beginning is kept. It reads the entry
-// first, and then whether the beginning is being given up. shed does it the other way
-// round: it first notes that it gives the beginning up, then checks the entry. So if a
-// report says by a newer entry that the beginning stays, shed sees that entry and stops.
+// withShards adds to the report of a copy how its prefix is stored. It reads the entry
+// first, and then whether the prefix is being shed. shed does it the other way
+// round: it first notes that it sheds the prefix, then checks the entry. So if a
+// report says by a newer entry that the prefix stays, shed sees that entry and stops.
 func (cd *coder) withShards(r *replica.Replica, rep volume.CopyReport) volume.CopyReport {
 	e := r.Entry()
-	j, sheds := cd.job(rep.Volume)
+	j, shedding := cd.job(rep.Volume)
 	v, err := cd.opts.Store.Volume(rep.Volume)
 	if err != nil {
 		return rep
 	}
-	rep = reportLost(rep, v.Lost())
+	rep = withLostFiles(rep, v.Lost())
 	st := v.Coding()
 	if e.Coding == nil && st.End == 0 {
 		return rep
 	}
-	rep = ReportCoding(rep, e, st, sheds)
-	rep.Stalled = j.version == e.Version && j.err != nil && j.step.heavy()
-	rep.Spoiled = rep.Stalled && spoiled(j.err) || cd.scrubber.hasBadShard(rep)
+	rep = WithCodingState(rep, e, st, shedding)
+	rep.Stalled = j.version == e.Version && j.err != nil && j.step.isHeavy()
+	rep.Spoiled = rep.Stalled && isUnrepairable(j.err) || cd.scrubber.hasBadShard(rep)
 	if e.Coding == nil && st.Whole { // after a recovery or a restore, only this tells that the shards are not needed (rule R24)
 		rep.Whole = 1
 	}
 	if e.Version == 0 { // the copy has not got its entry yet
 		return rep
 	}
-	_, _, wrong := cd.nextStep(e)
+	_, _, unusable := cd.nextStep(e)
 	switch {
 	case rep.State == volume.CopyFailed:
-	case wrong != nil:
-		rep.State, rep.Reason = volume.CopyFailed, wrong.Error()
+	case unusable != nil:
+		rep.State, rep.Reason = volume.CopyFailed, unusable.Error()
 	case j.version != e.Version:
-	case j.runs && j.step.heavy():
-		rep.Reason = fmt.Sprintf("%s, %d %%", codingWords[j.step], min(j.done*100/max(e.Coding.End, 1), 100))
+	case j.running && j.step.isHeavy():
+		rep.Reason = fmt.Sprintf("%s, %d %%", stepDescriptions[j.step], min(j.done*100/max(e.Coding.End, 1), 100))
 	case j.err != nil:
-		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[j.step], j.err)
-		if j.step.heavy() && !waits(j.err) {
+		rep.Reason = fmt.Sprintf("%s is stalled: %v", stepDescriptions[j.step], j.err)
+		if j.step.isHeavy() && !isWaiting(j.err) {
 			rep.CodingErr = j.err.Error()
 		}
 	}

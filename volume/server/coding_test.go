@@ -35,32 +35,32 @@ func TestWhatACopyDoesAboutShards(t *testing.T) {
 		want      CodingStep
 		failed    bool
 	}{
-		"no shards are wanted":                            {none, 1000, fresh, CodingRests, false},
-		"shards are to be made":                           {begun, 1000, fresh, CodingMakes, false},
-		"not all of it is committed here yet":             {begun, 999, fresh, CodingRests, false},
-		"they are made, and others make theirs":           {begun, 1000, made, CodingRests, false},
-		"all have theirs":                                 {done, 1000, made, CodingSheds, false},
-		"the beginning was given up":                      {done, 1000, shed, CodingRests, false},
-		"one was lost before anybody rests on it":         {begun, 1000, state(3, 1, true), CodingRemoves, false},
-		"one was lost since":                              {done, 1000, state(3, 1, false), CodingRests, false},
-		"one was lost, and the beginning is here":         {done, 1000, state(3, 1, true), CodingRests, false},
-		"it is to keep another one":                       {done, 1000, state(1, 1, false), CodingMakes, false},
-		"it keeps more than it has to":                    {done, 1000, state(7, 7, false), CodingMakes, false},
-		"it is to have the beginning back":                {back, 1000, shed, CodingRestores, false},
-		"it has the beginning back":                       {back, 1000, made, CodingRests, false},
-		"others are to have the beginning back":           {plain, 1000, shed, CodingRests, false},
-		"others get it back before this one gave it up":   {plain, 1000, made, CodingRests, false},
-		"it has made none, and another one needs them":    {entry(volume.CodingPlain, 1, 2), 1000, fresh, CodingMakes, false},
-		"it has made none, and nobody else needs them":    {back, 1000, fresh, CodingRests, false},
-		"the volume is in shards no more":                 {none, 1000, made, CodingRemoves, false},
-		"it is in shards no more, and they are all it is": {none, 1000, shed, CodingRests, true},
-		"shards of an earlier attempt":                    {begun, 1000, earlier, CodingRemoves, false},
-		"an earlier attempt is all it has":                {done, 1000, shedEarlier, CodingRests, true},
-		"an entry that may not be the newest":             {unsure, 1000, fresh, CodingRests, false},
-		"an entry without this copy":                      {gone, 1000, fresh, CodingRests, false},
-		"no entry is known":                               {unknown, 1000, fresh, CodingRests, false},
+		"no shards are wanted":                            {none, 1000, fresh, StepNone, false},
+		"shards are to be made":                           {begun, 1000, fresh, StepEncode, false},
+		"not all of it is committed here yet":             {begun, 999, fresh, StepNone, false},
+		"they are made, and others make theirs":           {begun, 1000, made, StepNone, false},
+		"all have theirs":                                 {done, 1000, made, StepShed, false},
+		"the beginning was given up":                      {done, 1000, shed, StepNone, false},
+		"one was lost before anybody rests on it":         {begun, 1000, state(3, 1, true), StepRemove, false},
+		"one was lost since":                              {done, 1000, state(3, 1, false), StepNone, false},
+		"one was lost, and the beginning is here":         {done, 1000, state(3, 1, true), StepNone, false},
+		"it is to keep another one":                       {done, 1000, state(1, 1, false), StepEncode, false},
+		"it keeps more than it has to":                    {done, 1000, state(7, 7, false), StepEncode, false},
+		"it is to have the beginning back":                {back, 1000, shed, StepRestore, false},
+		"it has the beginning back":                       {back, 1000, made, StepNone, false},
+		"others are to have the beginning back":           {plain, 1000, shed, StepNone, false},
+		"others get it back before this one gave it up":   {plain, 1000, made, StepNone, false},
+		"it has made none, and another one needs them":    {entry(volume.CodingPlain, 1, 2), 1000, fresh, StepEncode, false},
+		"it has made none, and nobody else needs them":    {back, 1000, fresh, StepNone, false},
+		"the volume is in shards no more":                 {none, 1000, made, StepRemove, false},
+		"it is in shards no more, and they are all it is": {none, 1000, shed, StepNone, true},
+		"shards of an earlier attempt":                    {begun, 1000, earlier, StepRemove, false},
+		"an earlier attempt is all it has":                {done, 1000, shedEarlier, StepNone, true},
+		"an entry that may not be the newest":             {unsure, 1000, fresh, StepNone, false},
+		"an entry without this copy":                      {gone, 1000, fresh, StepNone, false},
+		"no entry is known":                               {unknown, 1000, fresh, StepNone, false},
 	} {
-		got, err := NextCoding(tt.e, self, tt.committed, tt.st)
+		got, err := NextCodingStep(tt.e, self, tt.committed, tt.st)
 		if got != tt.want || (err != nil) != tt.failed {
 			t.Errorf("%s: %q, %v, want %q", name, got, err, tt.want)
 		}
@@ -71,44 +71,44 @@ func TestWhatACopyDoesAboutShards(t *testing.T) {
 func TestABeginningIsGivenUpOnlyWhenAllHaveTheirShards(t *testing.T) {
 	t.Parallel()
 	a, b, c := volume.Holder{Node: "a", Copy: 1}, volume.Holder{Node: "b", Copy: 2}, volume.Holder{Node: "c", Copy: 3}
-	all := func() (volume.Entry, map[volume.Holder]PartAnswer) {
+	all := func() (volume.Entry, map[volume.Holder]ShardResponse) {
 		e := volume.Entry{Volume: 7, Version: 9, Epoch: 4, InSync: []volume.Holder{a, b, c}, Coding: &volume.Coding{Stage: volume.CodingDone, Data: 4, Parity: 2}}
-		answers := map[volume.Holder]PartAnswer{}
+		answers := map[volume.Holder]ShardResponse{}
 		for i, h := range e.InSync {
 			e.Coding.Parts = append(e.Coding.Parts, volume.Part{Copy: h.Copy, Shards: 3 << (2 * i)})
-			answers[h] = PartAnswer{Copy: h.Copy, Version: 9, Epoch: 4, InSync: true, Shards: 3 << (2 * i)}
+			answers[h] = ShardResponse{Copy: h.Copy, Version: 9, Epoch: 4, InSync: true, Shards: 3 << (2 * i)}
 		}
 		return e, answers
 	}
-	answer := func(change func(*PartAnswer)) func(*volume.Entry, map[volume.Holder]PartAnswer) {
-		return func(_ *volume.Entry, answers map[volume.Holder]PartAnswer) {
+	answer := func(change func(*ShardResponse)) func(*volume.Entry, map[volume.Holder]ShardResponse) {
+		return func(_ *volume.Entry, answers map[volume.Holder]ShardResponse) {
 			x := answers[c]
 			change(&x)
 			answers[c] = x
 		}
 	}
 	for name, tt := range map[string]struct {
-		change func(*volume.Entry, map[volume.Holder]PartAnswer)
+		change func(*volume.Entry, map[volume.Holder]ShardResponse)
 		may    bool
 	}{
-		"all have theirs":                {answer(func(*PartAnswer) {}), true},
-		"one is in a later epoch":        {answer(func(x *PartAnswer) { x.Epoch++ }), true},
-		"one is in an earlier epoch":     {answer(func(x *PartAnswer) { x.Epoch-- }), false},
-		"one knows another entry":        {answer(func(x *PartAnswer) { x.Version++ }), false},
-		"one has lost a shard":           {answer(func(x *PartAnswer) { x.Shards = 1 << 4 }), false},
-		"one has failed, or is left out": {answer(func(x *PartAnswer) { x.InSync = false }), false},
-		"another copy answers":           {answer(func(x *PartAnswer) { x.Copy++ }), false},
-		"one was not heard":              {func(_ *volume.Entry, answers map[volume.Holder]PartAnswer) { delete(answers, b) }, false},
-		"a copy is joining": {func(e *volume.Entry, _ map[volume.Holder]PartAnswer) {
+		"all have theirs":                {answer(func(*ShardResponse) {}), true},
+		"one is in a later epoch":        {answer(func(x *ShardResponse) { x.Epoch++ }), true},
+		"one is in an earlier epoch":     {answer(func(x *ShardResponse) { x.Epoch-- }), false},
+		"one knows another entry":        {answer(func(x *ShardResponse) { x.Version++ }), false},
+		"one has lost a shard":           {answer(func(x *ShardResponse) { x.Shards = 1 << 4 }), false},
+		"one has failed, or is left out": {answer(func(x *ShardResponse) { x.InSync = false }), false},
+		"another copy answers":           {answer(func(x *ShardResponse) { x.Copy++ }), false},
+		"one was not heard":              {func(_ *volume.Entry, answers map[volume.Holder]ShardResponse) { delete(answers, b) }, false},
+		"a copy is joining": {func(e *volume.Entry, _ map[volume.Holder]ShardResponse) {
 			e.Joining = []volume.Holder{{Node: "d", Copy: 4}}
 		}, false},
-		"shards are being made":    {func(e *volume.Entry, _ map[volume.Holder]PartAnswer) { e.Coding.Stage = volume.CodingBegun }, false},
-		"a shard is nobody's":      {func(e *volume.Entry, _ map[volume.Holder]PartAnswer) { e.Coding.Parts[1].Shards = 1 << 2 }, false},
-		"this copy is not in sync": {func(e *volume.Entry, _ map[volume.Holder]PartAnswer) { e.InSync = e.InSync[1:] }, false},
+		"shards are being made":    {func(e *volume.Entry, _ map[volume.Holder]ShardResponse) { e.Coding.Stage = volume.CodingBegun }, false},
+		"a shard is nobody's":      {func(e *volume.Entry, _ map[volume.Holder]ShardResponse) { e.Coding.Parts[1].Shards = 1 << 2 }, false},
+		"this copy is not in sync": {func(e *volume.Entry, _ map[volume.Holder]ShardResponse) { e.InSync = e.InSync[1:] }, false},
 	} {
 		e, answers := all()
 		tt.change(&e, answers)
-		if err := MayShed(e, a, answers); (err == nil) != tt.may {
+		if err := CheckShed(e, a, answers); (err == nil) != tt.may {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"weedd/volume/store"
 )
 
-// lostNamed is how many lost files a report names.
-const lostNamed = 50
+// maxNamedFiles is how many lost files a report names.
+const maxNamedFiles = 50
 
 // badPlaces are the places of one copy with damage that could not be repaired. A place stays in
 // the list until it is repaired, or until a whole pass does not find it any more. Offsets
@@ -19,7 +19,7 @@ type badPlaces struct {
 	copy       volume.CopyID
 	generation uint32
 	at         map[store.Place]badPlace
-	mended     int // places that were repaired
+	repaired   int // places that were repaired
 }
 
 // badPlace is damage that could not be repaired.
@@ -46,11 +46,11 @@ func badPlaceOf(v *store.Volume, d store.Damage) badPlace {
 	return p
 }
 
-// report adds the damage of the copy v to its report. A record whose file was deleted or
+// addTo adds the damage of the copy v to its report. A record whose file was deleted or
 // replaced costs no file, so it is counted apart.
-func (b badPlaces) report(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
+func (b badPlaces) addTo(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
 	var files []volume.FileID
-	rep.Mended = b.mended
+	rep.Mended = b.repaired
 	for at, p := range b.at {
 		switch row, ok := v.Lookup(p.file.Key); {
 		case p.file.Key == 0:
@@ -64,17 +64,17 @@ func (b badPlaces) report(rep volume.CopyReport, v *store.Volume) volume.CopyRep
 	}
 	slices.SortFunc(files, func(a, b volume.FileID) int { return cmp.Compare(a.Key, b.Key) })
 	var names []string
-	for _, id := range files[:min(len(files), lostNamed)] {
+	for _, id := range files[:min(len(files), maxNamedFiles)] {
 		names = append(names, id.String())
 	}
 	rep.BadFiles = strings.Join(names, " ")
 	return rep
 }
 
-// reportLost adds to the report of a copy the files that a rewrite has lost.
-func reportLost(rep volume.CopyReport, lost []volume.FileID) volume.CopyReport {
+// withLostFiles adds to the report of a copy the files that a rewrite has lost.
+func withLostFiles(rep volume.CopyReport, lost []volume.FileID) volume.CopyReport {
 	var names []string
-	for _, id := range lost[:min(len(lost), lostNamed)] {
+	for _, id := range lost[:min(len(lost), maxNamedFiles)] {
 		names = append(names, id.String())
 	}
 	rep.Lost, rep.LostFiles = len(lost), strings.Join(names, " ")

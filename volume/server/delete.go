@@ -13,8 +13,8 @@ import (
 	"weedd/volume/replica"
 )
 
-// deleteVolumes is how many volumes have files deleted in parallel.
-const deleteVolumes = 256
+// parallelVolumeDeletions is how many volumes have files deleted in parallel.
+const parallelVolumeDeletions = 256
 
 // Delete deletes a file, at the primary of its volume on whichever node, and returns the
 // size of the record's body. If a retry does not find the file, an earlier attempt has
@@ -26,17 +26,17 @@ const deleteVolumes = 256
 // A volume in shards has no primary: any node with some of them deletes.
 func (s *Server) Delete(ctx context.Context, id volume.FileID, modified uint64) (size int64, err error) {
 	out := make([]volume.Deleted, 1)
-	s.deleteFrom(ctx, &doomed{single(id, 0), []int{0}, out})
-	return named(id, out[0])
+	s.deletePending(ctx, &pendingDeletions{singleDeletion(id, 0), []int{0}, out})
+	return outcomeOf(id, out[0])
 }
 
-// single is the deletion of one file.
-func single(id volume.FileID, after volume.Epoch) volume.Deletions {
+// singleDeletion is the deletion of one file.
+func singleDeletion(id volume.FileID, after volume.Epoch) volume.Deletions {
 	return volume.Deletions{Volume: id.Volume, Files: []volume.Deletion{{Key: id.Key, Cookie: id.Cookie}}, After: after}
 }
 
-// named returns the outcome for one file, with the file's id in the error.
-func named(id volume.FileID, d volume.Deleted) (size int64, err error) {
+// outcomeOf returns the outcome for one file, with the file's id in the error.
+func outcomeOf(id volume.FileID, d volume.Deleted) (size int64, err error) {
 	if d.Err == volume.ErrNotFound || d.Err == volume.ErrCookie { // as they come from a batch
 		return 0, fmt.Errorf("%w: file %s", d.Err, id)
 	}
@@ -60,14 +60,14 @@ func (s *Server) deleteTogether(ctx context.Context, ids []volume.FileID, rule v
 	}
 	out := make([]volume.Deleted, len(ids))
 	var g errgroup.Group
-	g.SetLimit(deleteVolumes)
+	g.SetLimit(parallelVolumeDeletions)
 	for id, at := range places {
 		g.Go(func() error {
 			files := make([]volume.Deletion, len(at))
 			for i, n := range at {
 				files[i] = volume.Deletion{Key: ids[n].Key, Cookie: ids[n].Cookie}
 			}
-			s.deleteFrom(ctx, &doomed{volume.Deletions{Volume: id, Files: files, Rule: rule}, at, out})
+			s.deletePending(ctx, &pendingDeletions{volume.Deletions{Volume: id, Files: files, Rule: rule}, at, out})
 			return nil
 		})
 	}
@@ -81,27 +81,27 @@ func (s *Server) deleteInVolume(ctx context.Context, d volume.Deletions) []volum
 	for i := range at {
 		at[i] = i
 	}
-	s.deleteFrom(ctx, &doomed{d, at, out})
+	s.deletePending(ctx, &pendingDeletions{d, at, out})
 	return out
 }
 
-// doomed lists the files to delete from one volume that have no outcome yet.
-type doomed struct {
+// pendingDeletions lists the files to delete from one volume that have no outcome yet.
+type pendingDeletions struct {
 	volume.Deletions
 	at  []int            // where the outcome of each belongs
 	out []volume.Deleted // shared with other volumes
 }
 
-// settle records the outcomes of one attempt. If files are left undone, the error says
+// recordOutcomes records the outcomes of one attempt. If files are left undone, the error says
 // why.
-func (d *doomed) settle(res []volume.Deleted, err error, repeated bool) error {
+func (d *pendingDeletions) recordOutcomes(res []volume.Deleted, err error, repeated bool) error {
 	if err != nil {
 		return err
 	}
 	left := 0
 	for i, r := range res {
 		unknown := errors.Is(r.Err, volume.ErrOutcomeUnknown)
-		if unknown || again(r.Err) {
+		if unknown || isRetryable(r.Err) {
 			if unknown || err == nil {
 				err = r.Err
 			}
@@ -118,24 +118,24 @@ func (d *doomed) settle(res []volume.Deleted, err error, repeated bool) error {
 	return err
 }
 
-// refuse sets err as the outcome of all files that are left.
-func (d *doomed) refuse(err error) {
+// failAll sets err as the outcome of all files that are left.
+func (d *pendingDeletions) failAll(err error) {
 	for _, i := range d.at {
 		d.out[i] = volume.Deleted{Err: err}
 	}
 }
 
-// deleteFrom deletes files of one volume, wherever that is.
-func (s *Server) deleteFrom(ctx context.Context, d *doomed) {
+// deletePending deletes files of one volume, wherever that is.
+func (s *Server) deletePending(ctx context.Context, d *pendingDeletions) {
 	if v := s.foreignShards.find(d.Volume); v != nil {
 		res, err := s.foreignShards.deleteMany(ctx, v, d.Deletions)
-		if err != nil && !errors.Is(err, errMoved) {
-			d.refuse(err)
+		if err != nil && !errors.Is(err, errAdopted) {
+			d.failAll(err)
 			return
 		}
 		left := 0
 		for i, r := range res {
-			if d.out[d.at[i]] = r; err != nil || errors.Is(r.Err, errMoved) {
+			if d.out[d.at[i]] = r; err != nil || errors.Is(r.Err, errAdopted) {
 				d.Files[left], d.at[left] = d.Files[i], d.at[i]
 				left++
 			}
@@ -144,18 +144,18 @@ func (s *Server) deleteFrom(ctx context.Context, d *doomed) {
 			return
 		}
 	}
-	if coded, err := s.deleteAtHolder(ctx, d); coded {
-		d.refuse(err)
+	if handled, err := s.deleteAtShardHolder(ctx, d); handled {
+		d.failAll(err)
 		return
 	}
-	d.refuse(s.explain(d.Volume, s.router.write(ctx, d.Volume, func(ctx context.Context, t target, after volume.Epoch) error {
+	d.failAll(s.explainForeign(d.Volume, s.router.write(ctx, d.Volume, func(ctx context.Context, t target, after volume.Epoch) error {
 		d.After = after
 		if t.local != nil {
-			res, err := s.deleteIn(ctx, t.local, d.Deletions)
-			return d.settle(res, err, after != 0)
+			res, err := s.deleteLocal(ctx, t.local, d.Deletions)
+			return d.recordOutcomes(res, err, after != 0)
 		}
 		res, err := s.opts.Remote.DeleteMany(ctx, t.node, d.Deletions)
-		return d.settle(res, err, after != 0)
+		return d.recordOutcomes(res, err, after != 0)
 	})))
 }
 
@@ -169,30 +169,30 @@ func (s *Server) DeleteManyHere(ctx context.Context, d volume.Deletions) ([]volu
 	if err != nil {
 		return nil, err
 	}
-	return s.deleteIn(ctx, r, d)
+	return s.deleteLocal(ctx, r, d)
 }
 
 // DeleteHere is DeleteManyHere for one file.
 func (s *Server) DeleteHere(ctx context.Context, id volume.FileID, after volume.Epoch) (size int64, err error) {
-	res, err := s.DeleteManyHere(ctx, single(id, after))
+	res, err := s.DeleteManyHere(ctx, singleDeletion(id, after))
 	if err != nil {
 		return 0, err
 	}
-	return named(id, res[0])
+	return outcomeOf(id, res[0])
 }
 
-// deleteIn deletes from a copy of this node.
-func (s *Server) deleteIn(ctx context.Context, r *replica.Replica, d volume.Deletions) ([]volume.Deleted, error) {
-	if err := cmp.Or(closedByHand(r), s.reach(d.Volume).Fenced); err != nil {
+// deleteLocal deletes from a copy of this node.
+func (s *Server) deleteLocal(ctx context.Context, r *replica.Replica, d volume.Deletions) ([]volume.Deleted, error) {
+	if err := cmp.Or(checkWritable(r), s.reach(d.Volume).Fenced); err != nil {
 		return nil, err
 	}
 	res, err := r.Delete(ctx, d)
-	return res, replaceable(r, err)
+	return res, retryableIfReplaceable(r, err)
 }
 
-// deleteAtHolder forwards deletions to a node with shards of their volume. It reports
+// deleteAtShardHolder forwards deletions to a node with shards of their volume. It reports
 // false if no node has any now; then d lists the files that are left.
-func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err error) {
+func (s *Server) deleteAtShardHolder(ctx context.Context, d *pendingDeletions) (handled bool, err error) {
 	if s.volumes.copy(d.Volume) != nil {
 		return false, nil
 	}
@@ -204,7 +204,7 @@ func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err
 	adopted := known.entry.Adopting()
 	for _, n := range s.router.otherHolders(known.entry, known.nodes) {
 		res, err := s.opts.Remote.DeleteMany(ctx, n, d.Deletions)
-		err = d.settle(res, err, unknown != nil)
+		err = d.recordOutcomes(res, err, unknown != nil)
 		switch {
 		case errors.Is(err, volume.ErrNoVolume): // not in shards, or not any more
 			adopted = true
@@ -213,7 +213,7 @@ func (s *Server) deleteAtHolder(ctx context.Context, d *doomed) (coded bool, err
 			adopted = true
 		case errors.Is(err, volume.ErrOutcomeUnknown):
 			unknown = fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, d.Volume, err)
-		case !again(err):
+		case !isRetryable(err):
 			return true, err
 		}
 		last = err

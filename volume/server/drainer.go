@@ -12,35 +12,35 @@ import (
 	"weedd/volume/replica"
 )
 
-// handOverAgain is how often this node checks for primaries that have to hand over before
+// handOverCheckEvery is how often this node checks for primaries that have to hand over before
 // they can leave. It also does when an entry changes.
-const handOverAgain = 2 * time.Second
+const handOverCheckEvery = 2 * time.Second
 
-// handOverTime limits one hand-over, as writes wait meanwhile.
-const handOverTime = 5 * time.Second
+// handOverTimeout limits one hand-over, as writes wait meanwhile.
+const handOverTimeout = 5 * time.Second
 
-// handOvers is how many volumes are handed over at once. The masters decide together what
+// parallelHandOvers is how many volumes are handed over at once. The masters decide together what
 // arrives together, in about the time of one decision.
-const handOvers = 256
+const parallelHandOvers = 256
 
 // drainer hands over the volumes that this node should not lead any more.
 type drainer struct {
 	*env
 	volumes *volumeTable
-	wake    signal // a primary here may have to hand over
+	wakeup  signal // a primary here may have to hand over
 
 	mu       sync.Mutex
 	draining volume.DrainOrder // which part of this node is being drained
 }
 
 // drain learns which part of this node is being drained. The masters move the copies. This
-// node makes no new ones there, and its primaries hand over once they can be spared.
+// node creates no new ones there, and its primaries hand over once enough other copies are in sync.
 func (dn *drainer) drain(d volume.DrainOrder) {
 	dn.opts.Store.Avoid(d.Dirs)
 	dn.mu.Lock()
 	dn.draining = d
 	dn.mu.Unlock()
-	dn.wake.notify()
+	dn.wakeup.notify()
 }
 
 // requestHandOvers notes the volumes whose primaries the masters want on other nodes.
@@ -55,20 +55,20 @@ func (dn *drainer) requestHandOvers(orders []volume.YieldOrder) {
 // node. Without a hand-over, writes under way would be interrupted when the masters remove
 // the primary.
 func (dn *drainer) run(ctx context.Context) {
-	tick := time.NewTicker(handOverAgain)
+	tick := time.NewTicker(handOverCheckEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-dn.wake:
+		case <-dn.wakeup:
 		case <-tick.C:
 		}
 		var g errgroup.Group
-		g.SetLimit(handOvers)
+		g.SetLimit(parallelHandOvers)
 		for _, r := range dn.duePrimaries() {
 			g.Go(func() error {
-				ctx, cancel := context.WithTimeout(ctx, handOverTime)
+				ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 				defer cancel()
 				if err := r.Yield(ctx); err != nil && ctx.Err() == nil {
 					dn.log.Warn("cannot hand over a volume yet", "volume", r.Entry().Volume, "err", err)
@@ -76,7 +76,7 @@ func (dn *drainer) run(ctx context.Context) {
 				return nil
 			})
 		}
-		g.Wait() // no error: the next look tries again
+		g.Wait() // no error: the next check tries again
 	}
 }
 

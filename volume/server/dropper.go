@@ -18,7 +18,7 @@ type dropper struct {
 	volumes *volumeTable
 	runner  *runner
 	remover *remover
-	wake    signal // there are drops to carry out
+	wakeup  signal // there are drops to carry out
 }
 
 // order queues drops. It cancels the building of a copy that one of them names.
@@ -37,7 +37,7 @@ func (dr *dropper) order(drops []volume.Drop) {
 		})
 	}
 	if len(drops) > 0 {
-		dr.wake.notify()
+		dr.wakeup.notify()
 	}
 }
 
@@ -60,19 +60,19 @@ func (dr *dropper) run(ctx context.Context) {
 	defer cancel() // or the wait would hold up a panic
 	ended := make(chan string)
 	busy := map[string]bool{}
-	var again <-chan time.Time
+	var retry <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-dr.wake:
-		case <-again:
+		case <-dr.wakeup:
+		case <-retry:
 		case dir := <-ended:
 			delete(busy, dir)
 		}
 		due, next := dr.dueOrders(time.Now())
-		if again = nil; !next.IsZero() {
-			again = time.After(max(time.Until(next), dropAgainFirst))
+		if retry = nil; !next.IsZero() {
+			retry = time.After(max(time.Until(next), dropRetryMin))
 		}
 		for dir, drops := range due {
 			if busy[dir] {
@@ -99,14 +99,14 @@ func (dr *dropper) dueOrders(now time.Time) (due map[string][]volume.Drop, next 
 		case p == nil:
 		case p.expired(now):
 			st.drop = nil
-		case !p.due.After(now):
+		case !p.retryAt.After(now):
 			dir := dr.dir(id)
 			if v := dr.besideCopy(id, p.Copy); v != nil {
 				dir = v.Dir()
 			}
 			due[dir] = append(due[dir], p.Drop)
-		case next.IsZero() || p.due.Before(next):
-			next = p.due
+		case next.IsZero() || p.retryAt.Before(next):
+			next = p.retryAt
 		}
 	})
 	return due, next
@@ -146,7 +146,7 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	switch {
 	case errors.Is(err, volume.ErrNoVolume):
 		if d.Ended() {
-			dr.runner.pruneLedger(ended(d.Volume))
+			dr.runner.pruneLedger(finalEntry(d.Volume))
 		}
 		dr.runner.reportGone(d.Volume)
 		return nil
@@ -154,11 +154,11 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 		return fmt.Errorf("find its files: %w", err)
 	case d.Copy == 0 && v.Foreign():
 		return dr.dropLeftover(ctx, d, v)
-	case d.Copy == 0 || foreign(v) || v.CopyID() != d.Copy:
+	case d.Copy == 0 || isForeign(v) || v.CopyID() != d.Copy:
 		dr.log.Warn("ignored an order to drop a copy that is not on this node", "volume", d.Volume, "copy", d.Copy)
 		return nil
 	}
-	e, end, err := dr.remover.chooseRemoval(ctx, d, v)
+	e, remove, err := dr.remover.chooseRemoval(ctx, d, v)
 	if err != nil {
 		return err
 	}
@@ -172,13 +172,13 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	if err := dr.runner.closeCopyLocked(d.Volume); err != nil {
 		return err
 	}
-	if err := end(d); err != nil {
+	if err := remove(d); err != nil {
 		dr.runner.serveLocked(v) // only a copy that runs is reported, and the leader must keep ordering its drop
 		return err
 	}
 	dr.runner.pruneLedger(e)
-	if left, err := dr.opts.Store.Volume(d.Volume); err == nil { // another copy, which was beside it
-		dr.runner.serveLocked(left)
+	if other, err := dr.opts.Store.Volume(d.Volume); err == nil { // another copy, which was beside it
+		dr.runner.serveLocked(other)
 		return nil
 	}
 	dr.runner.reportGone(d.Volume)
@@ -187,7 +187,7 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 
 // dropBeside is drop for a copy that is not served.
 func (dr *dropper) dropBeside(ctx context.Context, d volume.Drop, v *store.Volume) error {
-	e, end, err := dr.remover.chooseRemoval(ctx, d, v)
+	e, remove, err := dr.remover.chooseRemoval(ctx, d, v)
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (dr *dropper) dropBeside(ctx context.Context, d volume.Drop, v *store.Volum
 	if r := dr.volumes.successor(d.Volume); r != nil && r.Self() == self {
 		dr.runner.closeSuccessorLocked(d.Volume)
 	}
-	if err := end(d); err != nil {
+	if err := remove(d); err != nil {
 		return err
 	}
 	dr.runner.pruneLedger(e)

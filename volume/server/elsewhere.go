@@ -14,8 +14,8 @@ import (
 // Elsewhere lets the volumes of a store read shards on other nodes. The store is opened
 // before the Server that can ask them; until New has run, there are no shards elsewhere.
 type Elsewhere struct {
-	reader  atomic.Pointer[shardReader]
-	arrived atomic.Pointer[time.Time] // see lastArrived
+	reader     atomic.Pointer[shardReader]
+	progressAt atomic.Pointer[time.Time] // see lastProgress
 }
 
 // shardReader is erasure.Far for all volumes.
@@ -24,39 +24,39 @@ type shardReader interface {
 	readRemoteShard(ctx context.Context, id volume.ID, p []byte, shard int, at int64, check bool) error
 }
 
-// lastArrived returns when a slow read of a shard on another node last made progress. It stands for
+// lastProgress returns when a slow read of a shard on another node last made progress. It stands for
 // all reads, because the store does not tell for which request it reads.
-func (e *Elsewhere) lastArrived() time.Time {
-	if at := e.arrived.Load(); at != nil {
+func (e *Elsewhere) lastProgress() time.Time {
+	if at := e.progressAt.Load(); at != nil {
 		return *at
 	}
 	return time.Time{}
 }
 
 // Far is store.Options.Far.
-func (e *Elsewhere) Far(id volume.ID) erasure.Far { return &far{from: e, id: id} }
+func (e *Elsewhere) Far(id volume.ID) erasure.Far { return &remoteShards{elsewhere: e, id: id} }
 
-// far reads the shards of one volume from other nodes.
-type far struct {
-	from *Elsewhere
-	id   volume.ID
+// remoteShards reads the shards of one volume from other nodes.
+type remoteShards struct {
+	elsewhere *Elsewhere
+	id        volume.ID
 }
 
 // Has implements erasure.Far.
-func (f *far) Has(shard int) bool {
-	reader := f.from.reader.Load()
+func (f *remoteShards) Has(shard int) bool {
+	reader := f.elsewhere.reader.Load()
 	return reader != nil && (*reader).hasRemoteShard(f.id, shard)
 }
 
 // ReadShard implements erasure.Far.
-func (f *far) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
-	reader := f.from.reader.Load()
+func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
+	reader := f.elsewhere.reader.Load()
 	if reader == nil {
 		return fmt.Errorf("%w: volume %d: this node is starting and cannot query other nodes yet", volume.ErrUnavailable, f.id)
 	}
 	ctx = progress.Notify(ctx, func(at time.Time) {
-		if at.After(f.from.lastArrived()) {
-			f.from.arrived.Store(&at)
+		if at.After(f.elsewhere.lastProgress()) {
+			f.elsewhere.progressAt.Store(&at)
 		}
 	})
 	return (*reader).readRemoteShard(ctx, f.id, p, shard, at, check)

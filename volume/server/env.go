@@ -14,13 +14,13 @@ import (
 
 // env is what all parts of a Server share. Its fields do not change after New.
 type env struct {
-	opts    Options
-	log     *slog.Logger
-	metrics *metrics
-	pace    *replica.Pace   // limits repairs, backups and the work on shards together
-	ctx     context.Context // ends at Close
-	began   time.Time
-	told    chan struct{} // closed after the first full orders of a leader
+	opts       Options
+	log        *slog.Logger
+	metrics    *metrics
+	throttle   *replica.Pace   // limits repairs, backups and the work on shards together
+	ctx        context.Context // ends at Close
+	startedAt  time.Time
+	fullOrders chan struct{} // closed after the first full orders of a leader
 }
 
 // reach returns the state of the directory that a volume's files are in.
@@ -78,7 +78,7 @@ func (ev *env) strandedPrimary(e volume.Entry) *store.Volume {
 	return nil
 }
 
-// localSpec returns the spec with which this node makes a copy of e. If it has no directory of
+// localSpec returns the spec with which this node creates a copy of e. If it has no directory of
 // the volume's type, a joining copy goes to one of another type. The masters order that only
 // if the type of the volume's directories was changed.
 func (ev *env) localSpec(e volume.Entry) volume.Spec {
@@ -92,8 +92,8 @@ func (ev *env) localSpec(e volume.Entry) volume.Spec {
 	return spec
 }
 
-// generation returns the generation of the files of v.
-func generation(v *store.Volume) uint32 {
+// newestGeneration returns the generation of the files of v.
+func newestGeneration(v *store.Volume) uint32 {
 	list := v.Epochs()
 	if len(list) == 0 {
 		return 0

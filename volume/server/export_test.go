@@ -21,4 +21,4 @@ func (s *Server) Lost(id volume.ID) (volume.CopyReport, bool) {
 func (s *Server) Obey(o volume.Orders) { s.obey(o) }
 
 // OrReplaced is the error of a failed copy that refuses a write.
-var OrReplaced = orReplaced
+var OrReplaced = retryableIfOtherCopy

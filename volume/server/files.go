@@ -30,11 +30,11 @@ func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) 
 		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, reach.Fenced)
 	}
 	r := s.volumes.copy(id)
-	if r == nil && !foreign(v) && s.adopter.awaitCopy(ctx, id) {
+	if r == nil && !isForeign(v) && s.adopter.awaitCopy(ctx, id) {
 		return s.Held(ctx, id)
 	}
 	switch {
-	case r == nil && (!foreign(v) || s.isLeft(ctx, id)):
+	case r == nil && (!isForeign(v) || s.isLeftover(ctx, id)):
 		return nil, fmt.Errorf("%w: volume %d is kept by other nodes", volume.ErrNoVolume, id)
 	case r == nil:
 		return v, nil
@@ -64,7 +64,7 @@ func (s *Server) Settled(ctx context.Context, id volume.ID) (*store.Volume, erro
 	}
 	ctx, cancel := s.router.limitHold(ctx)
 	defer cancel()
-	for wait := holdFirst; again(err) && s.router.awaitRetry(ctx, id, &wait); {
+	for wait := retryMin; isRetryable(err) && s.router.awaitRetry(ctx, id, &wait); {
 		_, _ = s.router.findPrimary(ctx, id, true) // the outcome does not matter: what could not be learned is asked again
 		if v, err = s.Held(ctx, id); err != nil {
 			return nil, err
@@ -103,13 +103,13 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 		n.Release()
 		return nil, row, volume.ErrNotFound
 	}
-	s.corrupt(volume.FileID{Volume: id, Key: key}, err)
+	s.repairIfCorrupt(volume.FileID{Volume: id, Key: key}, err)
 	return n, row, err
 }
 
 // Paced waits until a backup may read n more bytes. Backups and copies that catch up share
 // one limit.
-func (s *Server) Paced(ctx context.Context, n int64) { s.pace.Wait(ctx, n) }
+func (s *Server) Paced(ctx context.Context, n int64) { s.throttle.Wait(ctx, n) }
 
 // Suspect takes the error of reading a volume's files. If it means damage, that is logged
 // and repaired.

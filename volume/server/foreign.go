@@ -15,7 +15,7 @@ const foreignReason = "created or changed by a program other than weedd: served 
 // After a time under SeaweedFS, which compacts volumes, every copy may be like that.
 const changedReason = "another program has written to its files; they are served for reads only"
 
-func foreign(v *store.Volume) bool { return v.Foreign() || v.CopyID() == 0 }
+func isForeign(v *store.Volume) bool { return v.Foreign() || v.CopyID() == 0 }
 
 // errForeign refuses to change a volume that is only read.
 func errForeign(id volume.ID) error {
@@ -52,16 +52,16 @@ func foreignReport(v *store.Volume) volume.CopyReport {
 
 // foreignVolumes lists the volumes that have no files of ours.
 func (ev *env) foreignVolumes() []*store.Volume {
-	return slices.DeleteFunc(slices.Clone(ev.opts.Store.Volumes()), func(v *store.Volume) bool { return !foreign(v) })
+	return slices.DeleteFunc(slices.Clone(ev.opts.Store.Volumes()), func(v *store.Volume) bool { return !isForeign(v) })
 }
 
-// foreignCopy finds the foreign copy with this print.
-func (ev *env) foreignCopy(id volume.ID, print uint64) (*store.Volume, error) {
+// foreignCopy finds the foreign copy with this fingerprint.
+func (ev *env) foreignCopy(id volume.ID, fingerprint uint64) (*store.Volume, error) {
 	v, err := ev.opts.Store.Volume(id)
 	switch {
 	case err != nil:
 		return nil, err
-	case !foreign(v) || foreignReport(v).Print() != print:
+	case !isForeign(v) || foreignReport(v).Print() != fingerprint:
 		return nil, fmt.Errorf("%w: volume %d on this node is not the requested foreign copy", volume.ErrStale, id)
 	}
 	return v, nil
@@ -69,5 +69,5 @@ func (ev *env) foreignCopy(id volume.ID, print uint64) (*store.Volume, error) {
 
 // adoptedFrom reports whether the volume of e was adopted from the foreign copy v.
 func (ev *env) adoptedFrom(e volume.Entry, v *store.Volume) bool {
-	return v != nil && foreign(v) && e.From(ev.opts.Node, foreignReport(v))
+	return v != nil && isForeign(v) && e.From(ev.opts.Node, foreignReport(v))
 }

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	adoptAgainFirst = time.Second // between attempts to adopt a volume, doubling
-	adoptAgainLast  = 10 * time.Minute
-	becomesOurs     = 5 * time.Second // how long a reader waits for the last step of an adoption
+	adoptRetryMin = time.Second // between attempts to adopt a volume, doubling
+	adoptRetryMax = 10 * time.Minute
+	adoptionGrace = 5 * time.Second // how long a reader waits for the last step of an adoption
 )
 
-// adopter makes copies of ours out of foreign files. The orders wait in the table.
+// adopter creates copies of ours out of foreign files. The orders wait in the table.
 type adopter struct {
 	*env
 	volumes       *volumeTable
@@ -27,21 +27,21 @@ type adopter struct {
 	holders       *holderClient
 	runner        *runner
 	foreignShards *foreignShards
-	wake          signal // there are volumes to adopt
+	wakeup        signal // there are volumes to adopt
 }
 
 // order queues the order of e, whose state is new, to adopt the volume v. It reports
 // a failure if the files are not here, as an empty copy must not pass for the volume, or
-// if the ledger says that the copy was made before (rule R6). If an older order made its
+// if the ledger says that the copy was created before (rule R6). If an older order made its
 // copy just when e replaced that order, the copy is reported as it is, and the leader
 // plans with it.
 func (ad *adopter) order(e volume.Entry, h volume.Holder, v *store.Volume) {
 	switch {
-	case v != nil && !foreign(v) && ad.opts.Ledger.Ordered(e.Volume, v.CopyID()):
+	case v != nil && !isForeign(v) && ad.opts.Ledger.Ordered(e.Volume, v.CopyID()):
 		ad.volumes.update(e.Volume, func(st *volumeState) { st.adoption, st.lost = nil, nil })
 		ad.volumes.markChanged(e.Volume)
 		return
-	case v == nil || !foreign(v):
+	case v == nil || !isForeign(v):
 		ad.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: "the files to adopt are not on this node"})
 		return
 	case ad.opts.Ledger.Made(e.Volume, h.Copy):
@@ -50,16 +50,16 @@ func (ad *adopter) order(e volume.Entry, h volume.Holder, v *store.Volume) {
 	}
 	ad.volumes.update(e.Volume, func(st *volumeState) {
 		if st.adoption == nil || st.adoption.entry.Version < e.Version {
-			st.adoption = &adoption{entry: e, wait: adoptAgainFirst}
+			st.adoption = &adoption{entry: e, backoff: adoptRetryMin}
 		}
 	})
-	ad.wake.notify()
+	ad.wakeup.notify()
 }
 
 // run adopts volumes one at a time, as each adoption reads a whole volume and keeps
 // a list of its files in memory. It does not wait for one whose disk hangs.
 func (ad *adopter) run(ctx context.Context) {
-	tick := time.NewTicker(adoptAgainFirst)
+	tick := time.NewTicker(adoptRetryMin)
 	defer tick.Stop()
 	var work sync.WaitGroup
 	defer work.Wait()
@@ -77,7 +77,7 @@ func (ad *adopter) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ad.wake:
+		case <-ad.wakeup:
 		case <-tick.C:
 		}
 	}
@@ -85,7 +85,7 @@ func (ad *adopter) run(ctx context.Context) {
 
 // awaitAttempt waits until ended is closed, or the disk of the volume hangs.
 func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan struct{}) {
-	tick := time.NewTicker(adoptAgainFirst)
+	tick := time.NewTicker(adoptRetryMin)
 	defer tick.Stop()
 	for !ad.reach(id).Unread {
 		select {
@@ -103,10 +103,10 @@ func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan 
 func (ad *adopter) nextOrder() (next *adoption) {
 	ad.volumes.updateAll(func(id volume.ID, st *volumeState) {
 		a := st.adoption
-		if a == nil || a.never || st.adopting || ad.reach(id).Unread || a.due.After(time.Now()) {
+		if a == nil || a.hopeless || st.adopting || ad.reach(id).Unread || a.retryAt.After(time.Now()) {
 			return
 		}
-		if next == nil || cmp.Or(a.due.Compare(next.due), cmp.Compare(id, next.entry.Volume)) < 0 {
+		if next == nil || cmp.Or(a.retryAt.Compare(next.retryAt), cmp.Compare(id, next.entry.Volume)) < 0 {
 			next = a
 		}
 	})
@@ -119,11 +119,11 @@ func (ad *adopter) nextOrder() (next *adoption) {
 func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 	id := a.entry.Volume
 	err := ad.adopt(ctx, a.entry)
-	if v, _ := ad.opts.Store.Volume(id); err != nil && v != nil && !foreign(v) {
+	if v, _ := ad.opts.Store.Volume(id); err != nil && v != nil && !isForeign(v) {
 		err = nil // by an older order, which was in its last step when this one came
 	}
 	h, _, _ := a.entry.Holder(ad.opts.Node)
-	never := errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || ad.opts.Ledger.Made(id, h.Copy)
+	hopeless := errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || ad.opts.Ledger.Made(id, h.Copy)
 	current := false
 	ad.volumes.update(id, func(st *volumeState) {
 		current, st.adopting = st.adoption == a, false
@@ -131,8 +131,8 @@ func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 		case err == nil && current:
 			st.adoption = nil
 		case err != nil:
-			a.due, a.wait = time.Now().Add(a.wait), min(2*a.wait, adoptAgainLast)
-			a.never = never
+			a.retryAt, a.backoff = time.Now().Add(a.backoff), min(2*a.backoff, adoptRetryMax)
+			a.hopeless = hopeless
 		}
 	})
 	if err != nil && current && ctx.Err() == nil {
@@ -145,7 +145,7 @@ func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 func (ad *adopter) reportFailure(e volume.Entry, why error) {
 	h, _, _ := e.Holder(ad.opts.Node)
 	rep := volume.CopyReport{}
-	if v, err := ad.opts.Store.Volume(e.Volume); err == nil && foreign(v) {
+	if v, err := ad.opts.Store.Volume(e.Volume); err == nil && isForeign(v) {
 		rep = foreignReport(v)
 	}
 	rep.State, rep.Reason = volume.CopyFailed, why.Error()
@@ -155,12 +155,12 @@ func (ad *adopter) reportFailure(e volume.Entry, why error) {
 	ad.volumes.markLost(e, h, rep)
 }
 
-// adopt makes the copy that e orders, out of the files here and on the other
+// adopt creates the copy that e orders, out of the files here and on the other
 // nodes that it names (rules R15, R16).
 func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 	h, _, _ := e.Holder(ad.opts.Node)
 	v, err := ad.opts.Store.Volume(e.Volume)
-	if err != nil || !foreign(v) {
+	if err != nil || !isForeign(v) {
 		return fmt.Errorf("%w: the files to adopt are no longer on this node", errors.Join(volume.ErrStale, err))
 	}
 	sources, err := ad.sources(e, v)
@@ -213,12 +213,12 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, s
 		}
 		surveys = append(surveys, rows)
 	}
-	picks, kept, err := store.Merge(surveys...)
+	picks, partial, err := store.Merge(surveys...)
 	if err != nil {
 		return err
 	}
-	if len(kept) > 0 {
-		ad.log.Warn("keeping files that only some copies have; they may include deleted files", "volume", e.Volume, "files", len(kept), "first keys", fmt.Sprintf("%x", kept[:min(len(kept), 20)]))
+	if len(partial) > 0 {
+		ad.log.Warn("keeping files that only some copies have; they may include deleted files", "volume", e.Volume, "files", len(partial), "first keys", fmt.Sprintf("%x", partial[:min(len(partial), 20)]))
 	}
 	a.Survey, a.Picks = own, picks
 	a.Fetch = func(ctx context.Context, p store.Pick) ([]byte, error) {
@@ -231,7 +231,7 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, s
 	return nil
 }
 
-// sources lists the sources of e, beginning with the files v on this node. These must not
+// sources lists the sources of e, starting with the files v on this node. These must not
 // have changed since e was planned.
 func (ad *adopter) sources(e volume.Entry, v *store.Volume) ([]volume.Source, error) {
 	own := volume.Source{Node: ad.opts.Node, Print: foreignReport(v).Print()}
@@ -250,7 +250,7 @@ func (ad *adopter) sources(e volume.Entry, v *store.Volume) ([]volume.Source, er
 // awaitCopy waits for the copy of a volume whose adoption is in its last step, and
 // reports whether it is there.
 func (ad *adopter) awaitCopy(ctx context.Context, id volume.ID) bool {
-	ctx, cancel := context.WithTimeout(ctx, becomesOurs)
+	ctx, cancel := context.WithTimeout(ctx, adoptionGrace)
 	defer cancel()
 	for wait := time.Millisecond; ad.volumes.copy(id) == nil; {
 		if ad.volumes.adoptionOrder(id).Volume == 0 || !ad.router.awaitRetry(ctx, id, &wait) {

@@ -10,7 +10,7 @@ import (
 	"weedd/volume/store"
 )
 
-// A node with some of the shards makes a volume of ours out of one that SeaweedFS has
+// A node with some of the shards creates a volume of ours out of one that SeaweedFS has
 // erasure-coded. It reads the other shards, writes an ordinary volume, has all holders
 // stop taking deletions, and learns from each what was deleted there.
 //
@@ -18,15 +18,15 @@ import (
 // not know of it have too few shards to read the file, and the holders that are asked have
 // enough. The new volume starts with all these deletions, and takes the later ones.
 
-// releaseLimit is how long to try to tell holders that they may take deletions again.
-const releaseLimit = 2 * holderLimit
+// resumeTimeout is how long to try to tell holders that they may take deletions again.
+const resumeTimeout = 2 * holderTimeout
 
 // decode fills in a for v, which is in shards of SeaweedFS.
 func (fs *foreignShards) decode(ctx context.Context, v *store.Volume, a *store.Adoption) (err error) {
 	if err := fs.resumeDeletions(ctx, v); err != nil { // an earlier attempt may have been interrupted
 		return err
 	}
-	d := v.Decode(func(ctx context.Context) (erasure.Far, error) { return fs.findShards(ctx, v, 0, true) }, fs.pace.Wait)
+	d := v.Decode(func(ctx context.Context) (erasure.Far, error) { return fs.findShards(ctx, v, 0, true) }, fs.throttle.Wait)
 	a.Fetch, a.Settle = d.Record, func(ctx context.Context) error { return fs.pauseDeletions(ctx, v) }
 	a.Picks, err = d.Picks(ctx)
 	return err
@@ -39,8 +39,8 @@ func (fs *foreignShards) pauseDeletions(ctx context.Context, v *store.Volume) er
 	if err != nil {
 		return err
 	}
-	for _, h := range r.nodes[1:] {
-		a, err := fs.opts.Remote.Coded(ctx, h.Node, CodedAsk{Volume: v.ID(), Shards: r.own, Hold: fs.opts.Node})
+	for _, h := range r.holders[1:] {
+		a, err := fs.opts.Remote.ForeignShards(ctx, h.Node, ForeignShardRequest{Volume: v.ID(), Shards: r.own, Hold: fs.opts.Node})
 		if err == nil && !a.Held {
 			err = fmt.Errorf("%w: the node runs an older release that cannot pause deletions", volume.ErrUnavailable)
 		}
@@ -55,20 +55,20 @@ func (fs *foreignShards) pauseDeletions(ctx context.Context, v *store.Volume) er
 	return v.Hold(fs.opts.Node)
 }
 
-// resumeDeletions undoes holdShards. It is only called while v is still in shards here, so
-// no volume was made from them.
+// resumeDeletions undoes pauseDeletions. It is only called while v is still in shards here, so
+// no volume was created from them.
 func (fs *foreignShards) resumeDeletions(ctx context.Context, v *store.Volume) error {
 	if err := v.Release(fs.opts.Node); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resumeTimeout)
 	defer cancel()
-	r := fs.ownShards(v, 0)
+	r := fs.newShardSet(v, 0)
 	known, _ := fs.router.locate(ctx, v.ID(), false) // what was known before will do
 	fs.queryHolders(ctx, r, fs.router.otherHolders(known.entry, known.nodes), true)
 	var errs []error
-	for _, h := range r.nodes[1:] {
-		_, err := fs.opts.Remote.Coded(ctx, h.Node, CodedAsk{Volume: v.ID(), Shards: r.own, Release: fs.opts.Node})
+	for _, h := range r.holders[1:] {
+		_, err := fs.opts.Remote.ForeignShards(ctx, h.Node, ForeignShardRequest{Volume: v.ID(), Shards: r.own, Release: fs.opts.Node})
 		errs = append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {

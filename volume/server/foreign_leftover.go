@@ -42,15 +42,15 @@ func (rm *remover) checkLeftoverRedundant(ctx context.Context, d volume.Drop) (v
 	if err != nil {
 		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
-	sparing, err := newSparing(d, rm.opts.Node, e, Verification{})
+	check, err := newRedundancyCheck(d, rm.opts.Node, e, Verification{})
 	if err != nil {
 		return e, err
 	}
-	for _, h := range sparing.Ask() {
+	for _, h := range check.toVerify() {
 		got, err := rm.holders.verify(ctx, d.Volume, h, 0)
-		sparing.Heard(h, got, err)
+		check.add(h, got, err)
 	}
-	return e, sparing.Verdict()
+	return e, check.verdict()
 }
 
 // onlyInLeftover lists what is in v, files of SeaweedFS, and not in the cluster's volume.

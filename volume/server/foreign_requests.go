@@ -18,28 +18,28 @@ func (s *Server) NoForeign() bool {
 		!slices.ContainsFunc(s.foreignVolumes(), func(v *store.Volume) bool { return !s.volumes.isSuperseded(v.ID()) })
 }
 
-// isLeft reports whether files of SeaweedFS here are left over, as the cluster has the
+// isLeftover reports whether files of SeaweedFS here are left over, as the cluster has the
 // volume elsewhere or has deleted it. Their content may be outdated then. After a start it
 // waits a few seconds for the leader's orders; without them the files are served, which is
 // better than nothing.
-func (s *Server) isLeft(ctx context.Context, id volume.ID) bool {
-	wait := time.NewTimer(time.Until(s.began.Add(becomesOurs)))
+func (s *Server) isLeftover(ctx context.Context, id volume.ID) bool {
+	wait := time.NewTimer(time.Until(s.startedAt.Add(adoptionGrace)))
 	defer wait.Stop()
 	select {
-	case <-s.told:
+	case <-s.fullOrders:
 	case <-wait.C:
 	case <-ctx.Done():
 	}
 	return s.volumes.isSuperseded(id) || s.volumes.checkNotDeleted(id) != nil
 }
 
-// explain replaces volume.ErrNoVolume by a clearer error if the volume is here, but only
+// explainForeign replaces volume.ErrNoVolume by a clearer error if the volume is here, but only
 // read.
-func (s *Server) explain(id volume.ID, err error) error {
+func (s *Server) explainForeign(id volume.ID, err error) error {
 	if !errors.Is(err, volume.ErrNoVolume) {
 		return err
 	}
-	if v, e := s.opts.Store.Volume(id); e == nil && foreign(v) {
+	if v, e := s.opts.Store.Volume(id); e == nil && isForeign(v) {
 		return errForeign(id)
 	}
 	return err
@@ -50,7 +50,7 @@ func (s *Server) explain(id volume.ID, err error) error {
 func (s *Server) unmark(ids []volume.ID) {
 	for _, id := range ids {
 		v, err := s.opts.Store.Volume(id)
-		if err != nil || !foreign(v) || !v.Marked() {
+		if err != nil || !isForeign(v) || !v.Marked() {
 			continue
 		}
 		s.volumes.background(func() {
@@ -65,17 +65,17 @@ func (s *Server) unmark(ids []volume.ID) {
 }
 
 // SurveyHere lists what is in a foreign copy on this node, for the node that adopts the
-// volume. With print 0 it lists what is in our own copy, for a node that compares
+// volume. With fingerprint 0 it lists what is in our own copy, for a node that compares
 // left-over files of SeaweedFS with it. Surveys run one at a time, as each reads a whole
 // volume.
-func (s *Server) SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error) {
+func (s *Server) SurveyHere(ctx context.Context, id volume.ID, fingerprint uint64) ([]store.SurveyRow, error) {
 	select {
 	case s.surveying <- struct{}{}:
 		defer func() { <-s.surveying }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: this node is busy surveying other volumes: %w", volume.ErrUnavailable, ctx.Err())
 	}
-	if print == 0 {
+	if fingerprint == 0 {
 		if _, err := s.volumes.requireCopy(id); err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func (s *Server) SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]
 		}
 		return v.Contents(ctx)
 	}
-	v, err := s.foreignCopy(id, print)
+	v, err := s.foreignCopy(id, fingerprint)
 	if err != nil {
 		return nil, err
 	}
@@ -97,13 +97,15 @@ func (s *Server) SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]
 }
 
 // RecordHere reads one record of a foreign copy on this node.
-func (s *Server) RecordHere(id volume.ID, print uint64, row store.SurveyRow) ([]byte, error) {
-	v, err := s.foreignCopy(id, print)
+func (s *Server) RecordHere(id volume.ID, fingerprint uint64, row store.SurveyRow) ([]byte, error) {
+	v, err := s.foreignCopy(id, fingerprint)
 	if err != nil {
 		return nil, err
 	}
 	return v.SurveyedRecord(row)
 }
 
-// CodedHere answers another holder of SeaweedFS's shards.
-func (s *Server) CodedHere(ask CodedAsk) (CodedAnswer, error) { return s.foreignShards.respond(ask) }
+// ForeignShardsHere responds to another holder of SeaweedFS's shards.
+func (s *Server) ForeignShardsHere(req ForeignShardRequest) (ForeignShardResponse, error) {
+	return s.foreignShards.respond(req)
+}

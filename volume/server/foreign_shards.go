@@ -23,11 +23,11 @@ import (
 // node that was away, or frozen, can serve again without learning anything first.
 
 const (
-	codedGrace = 20 * time.Millisecond // for holders whose answer is not needed
+	extraResponseGrace = 20 * time.Millisecond // for holders whose response is not needed
 	// How often holders compare their deletions: at first after the start, and later on.
-	codedFirst = 250 * time.Millisecond
-	codedLast  = 30 * time.Second
-	codedKeys  = 1 << 15 // deletions in one answer
+	syncDeletionsMin   = 250 * time.Millisecond
+	syncDeletionsMax   = 30 * time.Second
+	maxListedDeletions = 1 << 15 // deletions in one response
 )
 
 // foreignShards serves the volumes that SeaweedFS has erasure-coded, together with the other
@@ -46,40 +46,40 @@ func (fs *foreignShards) find(id volume.ID) *store.Volume {
 	return nil
 }
 
-// respond answers another holder.
-func (fs *foreignShards) respond(ask CodedAsk) (a CodedAnswer, err error) {
-	v := fs.find(ask.Volume)
+// respond responds to another holder.
+func (fs *foreignShards) respond(req ForeignShardRequest) (a ForeignShardResponse, err error) {
+	v := fs.find(req.Volume)
 	if v == nil {
-		return a, fmt.Errorf("%w: no shards of volume %d are on this node", volume.ErrNoVolume, ask.Volume)
+		return a, fmt.Errorf("%w: no shards of volume %d are on this node", volume.ErrNoVolume, req.Volume)
 	}
-	if !v.Shards().Fits(ask.Shards) {
-		return a, fmt.Errorf("%w: the shards of volume %d on this node belong to a different encoding", volume.ErrStale, ask.Volume)
+	if !v.Shards().Fits(req.Shards) {
+		return a, fmt.Errorf("%w: the shards of volume %d on this node belong to a different encoding", volume.ErrStale, req.Volume)
 	}
-	if ask.Release != "" {
-		if err := v.Release(ask.Release); err != nil {
+	if req.Release != "" {
+		if err := v.Release(req.Release); err != nil {
 			return a, err
 		}
 	}
-	if ask.Hold != "" {
-		if err := v.Hold(ask.Hold); err != nil {
+	if req.Hold != "" {
+		if err := v.Hold(req.Hold); err != nil {
 			return a, err
 		}
 	}
-	if len(ask.Delete) > 0 {
-		if err := fs.recordDeleted(v, ask.Delete...); err != nil {
+	if len(req.Delete) > 0 {
+		if err := fs.recordDeleted(v, req.Delete...); err != nil {
 			return a, err
 		}
 	}
-	if r := ask.Read; r != nil {
+	if r := req.Read; r != nil {
 		a.Data = make([]byte, r.Length)
 		if err := v.ReadShard(a.Data, r.Shard, r.At, r.Check); err != nil {
 			return a, err
 		}
 	}
-	if ask.List {
-		a.Keys = v.DeletedCoded(ask.From, codedKeys)
+	if req.List {
+		a.Keys = v.DeletedCoded(req.From, maxListedDeletions)
 	}
-	row, ok := v.Lookup(ask.Key)
+	row, ok := v.Lookup(req.Key)
 	a.Shards, a.Deleted, a.Held = v.Shards(), ok && row.Deleted(), v.Held()
 	return a, nil
 }
@@ -90,9 +90,9 @@ func (fs *foreignShards) recordDeleted(v *store.Volume, keys ...volume.Key) erro
 	return err
 }
 
-// errMoved refuses to use shards that the cluster has replaced by a volume of its
+// errAdopted refuses to use shards that the cluster has replaced by a volume of its
 // own.
-var errMoved = fmt.Errorf("%w: the volume is no longer in shards", volume.ErrStale)
+var errAdopted = fmt.Errorf("%w: the volume is no longer in shards", volume.ErrStale)
 
 // isAdopted reports whether the shards of v are not read any more, as the cluster has made
 // the volume its own, here or elsewhere. While deletions are held it asks a master, as the
@@ -100,7 +100,7 @@ var errMoved = fmt.Errorf("%w: the volume is no longer in shards", volume.ErrSta
 func (fs *foreignShards) isAdopted(ctx context.Context, v *store.Volume) bool {
 	id := v.ID()
 	if fs.find(id) == v && v.Held() {
-		ctx, cancel := context.WithTimeout(ctx, locateLimit)
+		ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 		defer cancel()
 		if known, err := fs.router.locate(ctx, id, true); err == nil && !known.entry.Foreign() && !known.entry.Adopting() {
 			fs.router.markSuperseded(known.entry)
@@ -109,44 +109,44 @@ func (fs *foreignShards) isAdopted(ctx context.Context, v *store.Volume) bool {
 	return fs.find(id) != v
 }
 
-// shards is the set of a volume's shards that one request can reach. It implements
+// shardSet is the set of a volume's shards that one request can reach. It implements
 // erasure.Far.
-type shards struct {
-	remote Remote
-	v      *store.Volume
-	own    volume.Shards
-	key    volume.Key
-	keys   []volume.Key  // that settle deletes
-	nodes  []holder      // this one first
-	whole  []volume.Node // nodes that have files of v, but no shards: SeaweedFS may not have finished
+type shardSet struct {
+	remote        Remote
+	v             *store.Volume
+	own           volume.Shards
+	key           volume.Key
+	keys          []volume.Key  // that spreadDeletion deletes
+	holders       []shardHolder // this one first
+	withoutShards []volume.Node // nodes that have files of v, but no shards: SeaweedFS may not have finished
 }
 
-// holder is a node with shards.
-type holder struct {
+// shardHolder is a node with shards.
+type shardHolder struct {
 	volume.Node
 	volume.Shards
-	knows bool // that the key is deleted
+	knowsDeletion bool // that the key is deleted
 }
 
-// here returns the shards that can be reached, a bit for each.
-func (r *shards) here() (here uint32) {
-	for _, h := range r.nodes {
+// reachable returns the shards that can be reached, a bit for each.
+func (r *shardSet) reachable() (here uint32) {
+	for _, h := range r.holders {
 		here |= h.Here
 	}
 	return here
 }
 
-// deleted reports whether any node knows that the key is deleted.
-func (r *shards) deleted() bool {
-	return slices.ContainsFunc(r.nodes, func(h holder) bool { return h.knows })
+// isDeleted reports whether any node knows that the key is deleted.
+func (r *shardSet) isDeleted() bool {
+	return slices.ContainsFunc(r.holders, func(h shardHolder) bool { return h.knowsDeletion })
 }
 
-// settled reports whether the deletion is final: all nodes that may not know of it,
+// isDeletionFinal reports whether the deletion is final: all nodes that may not know of it,
 // including those that cannot be reached, have too few shards together to read the file.
-func (r *shards) settled() bool {
+func (r *shardSet) isDeletionFinal() bool {
 	known, rest := uint32(0), uint32(0)
-	for _, h := range r.nodes {
-		if h.knows {
+	for _, h := range r.holders {
+		if h.knowsDeletion {
 			known |= h.Here
 		} else {
 			rest |= h.Here
@@ -156,18 +156,18 @@ func (r *shards) settled() bool {
 }
 
 // Has implements erasure.Far.
-func (r *shards) Has(shard int) bool { return r.here()&^r.own.Here>>shard&1 != 0 }
+func (r *shardSet) Has(shard int) bool { return r.reachable()&^r.own.Here>>shard&1 != 0 }
 
 // ReadShard implements erasure.Far.
-func (r *shards) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
+func (r *shardSet) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	err := volume.ErrUnavailable
-	for _, h := range r.nodes[1:] {
+	for _, h := range r.holders[1:] {
 		if h.Here>>shard&1 == 0 {
 			continue
 		}
-		ask := CodedAsk{Volume: r.v.ID(), Shards: r.own, Read: &ShardPiece{Shard: shard, At: at, Length: len(p), Check: check}}
-		var a CodedAnswer
-		if a, err = r.remote.Coded(ctx, h.Node, ask); err == nil && len(a.Data) == len(p) {
+		req := ForeignShardRequest{Volume: r.v.ID(), Shards: r.own, Read: &ShardRange{Shard: shard, At: at, Length: len(p), Check: check}}
+		var a ForeignShardResponse
+		if a, err = r.remote.ForeignShards(ctx, h.Node, req); err == nil && len(a.Data) == len(p) {
 			copy(p, a.Data)
 			return nil
 		}
@@ -175,26 +175,26 @@ func (r *shards) ReadShard(ctx context.Context, p []byte, shard int, at int64, c
 	return fmt.Errorf("%w: shard %d: %w", volume.ErrUnavailable, shard, err)
 }
 
-func (fs *foreignShards) ownShards(v *store.Volume, key volume.Key) *shards {
-	return &shards{remote: fs.opts.Remote, v: v, own: v.Shards(), key: key, keys: []volume.Key{key}}
+func (fs *foreignShards) newShardSet(v *store.Volume, key volume.Key) *shardSet {
+	return &shardSet{remote: fs.opts.Remote, v: v, own: v.Shards(), key: key, keys: []volume.Key{key}}
 }
 
 // findShards finds out which nodes have shards of v, and which know that key is deleted.
 // It stops once there are enough shards for a read, or with all waits for every node that
 // answers. If there are too few, a *volume.ElsewhereError names nodes with a .dat.
-func (fs *foreignShards) findShards(ctx context.Context, v *store.Volume, key volume.Key, all bool) (*shards, error) {
-	r := fs.ownShards(v, key)
+func (fs *foreignShards) findShards(ctx context.Context, v *store.Volume, key volume.Key, all bool) (*shardSet, error) {
+	r := fs.newShardSet(v, key)
 	known, _ := fs.router.routes.get(v.ID())
 	if !all && len(known.nodes) > 0 {
-		if fs.queryHolders(ctx, r, fs.router.otherHolders(known.entry, known.nodes), false); r.own.Enough(r.here()) {
+		if fs.queryHolders(ctx, r, fs.router.otherHolders(known.entry, known.nodes), false); r.own.Enough(r.reachable()) {
 			return r, nil
 		}
 	}
 	known, err := fs.router.locate(ctx, v.ID(), false)
 	fs.queryHolders(ctx, r, fs.router.otherHolders(known.entry, known.nodes), all)
-	if here := r.here(); !r.own.Enough(here) {
-		if len(r.whole) > 0 {
-			return nil, &volume.ElsewhereError{Volume: v.ID(), Nodes: r.whole, Behind: true}
+	if here := r.reachable(); !r.own.Enough(here) {
+		if len(r.withoutShards) > 0 {
+			return nil, &volume.ElsewhereError{Volume: v.ID(), Nodes: r.withoutShards, Behind: true}
 		}
 		return nil, errors.Join(fmt.Errorf("%w: volume %d is erasure-coded and a read needs %d shards, but only %d of %d are reachable",
 			volume.ErrUnavailable, v.ID(), r.own.Data, bits.OnesCount32(here), r.own.Data+r.own.Parity), err)
@@ -204,57 +204,57 @@ func (fs *foreignShards) findShards(ctx context.Context, v *store.Volume, key vo
 
 // queryHolders asks nodes what they have. Unless all is set, it waits only a moment for slow
 // nodes once the others have enough shards.
-func (fs *foreignShards) queryHolders(ctx context.Context, r *shards, nodes []volume.Node, all bool) {
+func (fs *foreignShards) queryHolders(ctx context.Context, r *shardSet, nodes []volume.Node, all bool) {
 	row, ok := r.v.Lookup(r.key)
-	r.nodes, r.whole = []holder{{volume.Node{ID: fs.opts.Node}, r.own, ok && row.Deleted()}}, nil
-	type answer struct {
+	r.holders, r.withoutShards = []shardHolder{{volume.Node{ID: fs.opts.Node}, r.own, ok && row.Deleted()}}, nil
+	type response struct {
 		node volume.Node
-		CodedAnswer
+		ForeignShardResponse
 		err error
 	}
-	ctx, cancel := context.WithTimeout(ctx, holderLimit)
+	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 	var work sync.WaitGroup
 	defer work.Wait()
 	defer cancel()
-	answers := make(chan answer, len(nodes))
+	responses := make(chan response, len(nodes))
 	for _, n := range nodes {
 		work.Go(func() {
-			a, err := fs.opts.Remote.Coded(ctx, n, CodedAsk{Volume: r.v.ID(), Shards: r.own, Key: r.key})
-			answers <- answer{n, a, err}
+			a, err := fs.opts.Remote.ForeignShards(ctx, n, ForeignShardRequest{Volume: r.v.ID(), Shards: r.own, Key: r.key})
+			responses <- response{n, a, err}
 		})
 	}
 	var grace <-chan time.Time
 	waiting := slices.Clone(nodes)
 	for len(waiting) > 0 {
-		if !all && grace == nil && r.own.Enough(r.here()) {
+		if !all && grace == nil && r.own.Enough(r.reachable()) {
 			waiting = slices.DeleteFunc(waiting, func(n volume.Node) bool { return !fs.opts.Peers.Alive(n.ID) })
-			grace = time.After(codedGrace)
+			grace = time.After(extraResponseGrace)
 			continue
 		}
 		select {
 		case <-grace:
 			return
-		case a := <-answers:
+		case a := <-responses:
 			waiting = slices.DeleteFunc(waiting, func(n volume.Node) bool { return n.ID == a.node.ID })
 			if errors.Is(a.err, volume.ErrNoVolume) {
-				r.whole = append(r.whole, a.node)
+				r.withoutShards = append(r.withoutShards, a.node)
 			}
 			if a.err != nil {
 				fs.log.Debug("request to a holder of shards failed", "volume", r.v.ID(), "node", a.node.ID, "err", a.err)
 				continue
 			}
-			r.nodes = append(r.nodes, holder{a.node, a.Shards, a.Deleted})
+			r.holders = append(r.holders, shardHolder{a.node, a.Shards, a.Deleted})
 		}
 	}
 }
 
 // get reads a file of a volume in shards. It waits while too few shards can be
-// reached, for as long as ctx allows. After errMoved the read has to start over.
+// reached, for as long as ctx allows. After errAdopted the read has to start over.
 func (fs *foreignShards) get(ctx context.Context, v *store.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	_, known := v.Lookup(id.Key)
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
-			return nil, errMoved
+			return nil, errAdopted
 		}
 		if own := v.Shards(); own.Enough(own.Here) {
 			n, err := v.Get(id.Key, id.Cookie, fs.opts.Now(), readDeleted)
@@ -267,7 +267,7 @@ func (fs *foreignShards) get(ctx context.Context, v *store.Volume, id volume.Fil
 		if !known && !errors.Is(err, volume.ErrNoVolume) {
 			return nil, volume.ErrNotFound // the index is whole on every node
 		}
-		if err == nil && r.deleted() && !readDeleted {
+		if err == nil && r.isDeleted() && !readDeleted {
 			if err = fs.spreadDeletion(ctx, r); err == nil {
 				return nil, volume.ErrNotFound
 			}
@@ -292,14 +292,14 @@ func (fs *foreignShards) get(ctx context.Context, v *store.Volume, id volume.Fil
 func (fs *foreignShards) newest(ctx context.Context, v *store.Volume, key volume.Key) (*needle.Needle, error) {
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		r, err := fs.findShards(ctx, v, key, false)
 		switch {
 		case errors.Is(err, volume.ErrUnavailable) && fs.router.awaitRetry(ctx, v.ID(), &wait):
 			continue
 		case err != nil:
 			return nil, err
-		case r.deleted():
+		case r.isDeleted():
 			return nil, volume.ErrNotFound
 		}
 		return v.ReadFar(ctx, r, key)
@@ -309,48 +309,48 @@ func (fs *foreignShards) newest(ctx context.Context, v *store.Volume, key volume
 // spreadDeletion spreads the deletion of one or more files to so many holders that nobody can read
 // them any more. volume.ErrOutcomeUnknown means that some know of it now, but too few.
 // After any other error nothing has changed.
-func (fs *foreignShards) spreadDeletion(ctx context.Context, r *shards) error {
-	if r.settled() {
+func (fs *foreignShards) spreadDeletion(ctx context.Context, r *shardSet) error {
+	if r.isDeletionFinal() {
 		return nil
 	}
 	id := r.v.ID()
-	if r.own.Enough(r.own.All() &^ r.here()) {
+	if r.own.Enough(r.own.All() &^ r.reachable()) {
 		return fmt.Errorf("%w: volume %d: too few nodes with shards are reachable to record a deletion", volume.ErrUnavailable, id)
 	}
 	if err := fs.recordDeleted(r.v, r.keys...); err == nil {
-		r.nodes[0].knows = true
-	} else if !r.deleted() {
+		r.holders[0].knowsDeletion = true
+	} else if !r.isDeleted() {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, holderLimit)
+	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 	defer cancel()
-	errs := make([]error, len(r.nodes))
+	errs := make([]error, len(r.holders))
 	var work sync.WaitGroup
-	for i, h := range r.nodes[1:] {
+	for i, h := range r.holders[1:] {
 		work.Go(func() {
-			_, err := fs.opts.Remote.Coded(ctx, h.Node, CodedAsk{Volume: id, Shards: r.own, Delete: r.keys})
-			r.nodes[i+1].knows, errs[i] = err == nil, err
+			_, err := fs.opts.Remote.ForeignShards(ctx, h.Node, ForeignShardRequest{Volume: id, Shards: r.own, Delete: r.keys})
+			r.holders[i+1].knowsDeletion, errs[i] = err == nil, err
 		})
 	}
 	work.Wait()
-	if !r.settled() {
+	if !r.isDeletionFinal() {
 		return fmt.Errorf("%w: volume %d: too few nodes with shards recorded the deletion: %v", volume.ErrOutcomeUnknown, id, errors.Join(errs...))
 	}
 	return nil
 }
 
-// codedAtOnce is how many files of one volume are deleted in parallel.
-const codedAtOnce = 64
+// parallelShardDeletions is how many files of one volume are deleted in parallel.
+const parallelShardDeletions = 64
 
 // deleteMany deletes files of a volume in shards. With volume.DeleteAny, which
-// ignores cookies, each holder gets one question and one deletion for all files together.
+// ignores cookies, each holder gets one request and one deletion for all files together.
 func (fs *foreignShards) deleteMany(ctx context.Context, v *store.Volume, d volume.Deletions) ([]volume.Deleted, error) {
 	out := make([]volume.Deleted, len(d.Files))
 	if d.Rule == volume.DeleteAny {
 		return out, fs.deleteByKey(ctx, v, d.Files, out)
 	}
 	var g errgroup.Group
-	g.SetLimit(codedAtOnce)
+	g.SetLimit(parallelShardDeletions)
 	for i, f := range d.Files {
 		g.Go(func() error {
 			out[i].Size, out[i].Err = fs.deleteOne(ctx, v, f, d.Rule)
@@ -362,37 +362,37 @@ func (fs *foreignShards) deleteMany(ctx context.Context, v *store.Volume, d volu
 }
 
 // deleteOne deletes a file of a volume in shards, and returns the size of the record's
-// body. A holder that is away learns of it once it is back; see equalize.
+// body. A holder that is away learns of it once it is back; see syncDeletions.
 func (fs *foreignShards) deleteOne(ctx context.Context, v *store.Volume, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
 	id := volume.FileID{Volume: v.ID(), Key: f.Key, Cookie: f.Cookie}
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
 	began := false
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
 			if began {
-				return 0, fmt.Errorf("%w: delete %s: %v", volume.ErrOutcomeUnknown, id, errMoved)
+				return 0, fmt.Errorf("%w: delete %s: %v", volume.ErrOutcomeUnknown, id, errAdopted)
 			}
-			return 0, errMoved
+			return 0, errAdopted
 		}
 		r, err := fs.findShards(ctx, v, id.Key, true)
 		if errors.Is(err, volume.ErrNoVolume) {
 			err = fs.noShardsError(v)
 		}
-		if err == nil && !r.deleted() {
+		if err == nil && !r.isDeleted() {
 			if size, err = v.CodedOwns(ctx, r, f, rule); err != nil && !errors.Is(err, volume.ErrUnavailable) {
 				return 0, err
 			}
 		}
 		if err == nil {
-			gone := r.deleted() && !began
-			if err = fs.spreadDeletion(ctx, r); err == nil && gone {
+			wasDeleted := r.isDeleted() && !began
+			if err = fs.spreadDeletion(ctx, r); err == nil && wasDeleted {
 				return 0, fmt.Errorf("%w: file %s", volume.ErrNotFound, id)
 			}
 			if err == nil {
 				return size, nil
 			}
-			began = began || !gone && errors.Is(err, volume.ErrOutcomeUnknown)
+			began = began || !wasDeleted && errors.Is(err, volume.ErrOutcomeUnknown)
 		}
 		if !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrOutcomeUnknown) {
 			return 0, err
@@ -420,12 +420,12 @@ func (fs *foreignShards) deleteByKey(ctx context.Context, v *store.Volume, files
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
 	began := false
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
 			if began {
-				return fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, v.ID(), errMoved)
+				return fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, v.ID(), errAdopted)
 			}
-			return errMoved
+			return errAdopted
 		}
 		r, err := fs.findShards(ctx, v, 0, true)
 		if errors.Is(err, volume.ErrNoVolume) {
@@ -433,8 +433,8 @@ func (fs *foreignShards) deleteByKey(ctx context.Context, v *store.Volume, files
 		}
 		if err == nil {
 			r.keys = keys
-			for i := range r.nodes {
-				r.nodes[i].knows = false
+			for i := range r.holders {
+				r.holders[i].knowsDeletion = false
 			}
 			err = fs.spreadDeletion(ctx, r)
 		}
@@ -464,7 +464,7 @@ func (fs *foreignShards) noShardsError(v *store.Volume) error {
 // run copies deletions from volumes in shards to this node, which may have been
 // away. Reads here do not need them, but SeaweedFS does, if it gets the disks back.
 func (fs *foreignShards) run(ctx context.Context) {
-	for wait := codedFirst; ; wait = min(2*wait, codedLast) {
+	for wait := syncDeletionsMin; ; wait = min(2*wait, syncDeletionsMax) {
 		select {
 		case <-ctx.Done():
 			return
@@ -472,7 +472,7 @@ func (fs *foreignShards) run(ctx context.Context) {
 		}
 		for _, v := range fs.opts.Store.Volumes() {
 			if fs.find(v.ID()) == v && !v.Held() && ctx.Err() == nil && !fs.syncDeletions(ctx, v) {
-				wait = codedFirst
+				wait = syncDeletionsMin
 				break
 			}
 		}
@@ -482,15 +482,15 @@ func (fs *foreignShards) run(ctx context.Context) {
 // syncDeletions learns the deletions that other holders of v know. It reports false if no
 // master could say who the holders are.
 func (fs *foreignShards) syncDeletions(ctx context.Context, v *store.Volume) bool {
-	r := fs.ownShards(v, 0)
+	r := fs.newShardSet(v, 0)
 	known, err := fs.router.locate(ctx, v.ID(), false)
 	fs.queryHolders(ctx, r, fs.router.otherHolders(known.entry, known.nodes), true) // the holders known from before will do
-	for _, h := range r.nodes[1:] {
+	for _, h := range r.holders[1:] {
 		if err := fs.fetchDeletions(ctx, r, h); err != nil {
 			fs.log.Warn("cannot fetch the deletions of a volume in shards from another node yet", "volume", v.ID(), "node", h.ID, "err", err)
 		}
 	}
-	if r.own.Enough(r.here()) && !r.own.Decodes {
+	if r.own.Enough(r.reachable()) && !r.own.Decodes {
 		if err := v.LearnSuper(ctx, r); err != nil {
 			fs.log.Warn("cannot read the super block of a volume in shards yet", "volume", v.ID(), "err", err)
 		}
@@ -500,9 +500,9 @@ func (fs *foreignShards) syncDeletions(ctx context.Context, v *store.Volume) boo
 }
 
 // fetchDeletions records here the deletions that a holder knows.
-func (fs *foreignShards) fetchDeletions(ctx context.Context, r *shards, h holder) error {
+func (fs *foreignShards) fetchDeletions(ctx context.Context, r *shardSet, h shardHolder) error {
 	for from := 0; h.Deleted != r.v.Shards().Deleted; {
-		a, err := fs.opts.Remote.Coded(ctx, h.Node, CodedAsk{Volume: r.v.ID(), Shards: r.own, List: true, From: from})
+		a, err := fs.opts.Remote.ForeignShards(ctx, h.Node, ForeignShardRequest{Volume: r.v.ID(), Shards: r.own, List: true, From: from})
 		if err == nil {
 			err = fs.recordDeleted(r.v, a.Keys...)
 		}

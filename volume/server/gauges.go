@@ -8,7 +8,7 @@ type gauges struct {
 	reporter *reporter
 	scrubber *scrubber
 
-	copies, bytes, shards, disk, fenced, aside, bad, taken, oldest *prometheus.Desc
+	copies, bytes, shards, disk, fenced, aside, bad, used, oldest *prometheus.Desc
 }
 
 func newGauges(ev *env, reporter *reporter, scrubber *scrubber) *gauges {
@@ -25,14 +25,14 @@ func newGauges(ev *env, reporter *reporter, scrubber *scrubber) *gauges {
 		fenced: desc("disk_fenced", "1 for a directory that accepts no new data because it is full or its disk has a problem.", "dir"),
 		aside:  desc("aside", "Volumes on disk that are not served, or served for reads only."),
 		bad:    desc("damaged_records", "Records known to be bad that could not be repaired."),
-		taken:  desc("disk_volumes_bytes", "Bytes used by volumes in a directory.", "dir"),
+		used:   desc("disk_volumes_bytes", "Bytes used by volumes in a directory.", "dir"),
 		oldest: desc("scrub_oldest_timestamp_seconds", "Time of the last scrub of the least recently scrubbed copy, in seconds since 1970."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (g *gauges) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{g.copies, g.bytes, g.shards, g.disk, g.fenced, g.aside, g.bad, g.taken, g.oldest} {
+	for _, d := range []*prometheus.Desc{g.copies, g.bytes, g.shards, g.disk, g.fenced, g.aside, g.bad, g.used, g.oldest} {
 		out <- d
 	}
 }
@@ -57,7 +57,7 @@ func (g *gauges) Collect(out chan<- prometheus.Metric) {
 			fenced = 1
 		}
 		gauge(g.fenced, fenced, d.Dir)
-		gauge(g.taken, float64(now.taken[d.Dir]), d.Dir)
+		gauge(g.used, float64(now.usedByDir[d.Dir]), d.Dir)
 	}
 	gauge(g.aside, float64(len(g.listAside())))
 	if oldest := g.scrubber.oldest.Load(); oldest > 0 {

@@ -294,25 +294,25 @@ func (r counting) DeleteMany(ctx context.Context, n volume.Node, d volume.Deleti
 	return res, err
 }
 
-// Coded implements server.Remote.
-func (r counting) Coded(ctx context.Context, n volume.Node, ask server.CodedAsk) (server.CodedAnswer, error) {
+// ForeignShards implements server.Remote.
+func (r counting) ForeignShards(ctx context.Context, n volume.Node, ask server.ForeignShardRequest) (server.ForeignShardResponse, error) {
 	if r.c.frozen.Load() == n.ID {
 		<-ctx.Done()
-		return server.CodedAnswer{}, ctx.Err()
+		return server.ForeignShardResponse{}, ctx.Err()
 	}
-	return r.Client.Coded(ctx, n, ask)
+	return r.Client.ForeignShards(ctx, n, ask)
 }
 
-// Part implements server.Remote.
-func (r counting) Part(ctx context.Context, n volume.Node, ask server.PartAsk) (server.PartAnswer, error) {
-	if ask.What == server.PartShard {
+// Shards implements server.Remote.
+func (r counting) Shards(ctx context.Context, n volume.Node, ask server.ShardRequest) (server.ShardResponse, error) {
+	if ask.Kind == server.RequestShard {
 		r.c.parts.Add(1)
 	}
 	if r.c.frozen.Load() == n.ID {
 		<-ctx.Done()
-		return server.PartAnswer{}, ctx.Err()
+		return server.ShardResponse{}, ctx.Err()
 	}
-	return r.Client.Part(ctx, n, ask)
+	return r.Client.Shards(ctx, n, ask)
 }
 
 // Verify implements server.Remote.

@@ -12,8 +12,8 @@ import (
 // How soon a broken heartbeat is retried. After all nodes have started, volumes here get
 // no new ids until the heartbeat is up.
 const (
-	beatAgainFirst = 20 * time.Millisecond
-	beatAgainLast  = 250 * time.Millisecond
+	heartbeatRetryMin = 20 * time.Millisecond
+	heartbeatRetryMax = 250 * time.Millisecond
 )
 
 // heartbeat keeps up the stream to the leader: reports go out, and orders come in.
@@ -27,21 +27,21 @@ type heartbeat struct {
 
 // run opens one stream after another, until ctx ends.
 func (hb *heartbeat) run(ctx context.Context) {
-	for wait := beatAgainFirst; ctx.Err() == nil; {
+	for wait := heartbeatRetryMin; ctx.Err() == nil; {
 		began := time.Now()
 		err := hb.runStream(ctx)
 		if ctx.Err() != nil {
 			break
 		}
 		hb.log.Debug("heartbeat ended", "err", err)
-		if time.Since(began) > beatAgainLast {
-			wait = beatAgainFirst
+		if time.Since(began) > heartbeatRetryMax {
+			wait = heartbeatRetryMin
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):
 		}
-		wait = min(2*wait, beatAgainLast)
+		wait = min(2*wait, heartbeatRetryMax)
 	}
 }
 
@@ -63,7 +63,7 @@ func (hb *heartbeat) runStream(ctx context.Context) error {
 
 // sendReports sends reports until ctx ends or the heartbeat has to start over. A copy with news
 // is reported at once. Everything else that changed, such as sizes, goes out with each
-// beat, which is also the sign of life.
+// heartbeat, which is also the sign of life.
 func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) {
 	tick := time.NewTicker(hb.opts.Beat)
 	defer tick.Stop()
@@ -106,7 +106,7 @@ func (hb *heartbeat) fullReport() volume.Report {
 
 // changeReport reports the copies that differ from what was sent: of those marked as changed
 // or, with all, of all copies. The disks are included with all, and whenever a copy was
-// made or has gone. Otherwise the leader would count a newly reported copy as part of the
+// created or removed. Otherwise the leader would count a newly reported copy as part of the
 // old DiskReport.Used, and give its slot away again.
 func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, all bool) volume.Report {
 	rep := volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Now: hb.opts.HostNow()}
@@ -126,11 +126,11 @@ func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, all bool
 		}
 	}
 	rep.Copies = slices.DeleteFunc(rep.Copies, func(c volume.CopyReport) bool { return sameReport(sent[c.Volume], c) })
-	moved := func(c volume.CopyReport) bool {
+	changesSlots := func(c volume.CopyReport) bool {
 		was := sent[c.Volume]
 		return was.Copy != c.Copy || was.State != c.State || (was.Beside == nil) != (c.Beside == nil)
 	}
-	if !all && (len(rep.Gone) > 0 || slices.ContainsFunc(rep.Copies, moved)) {
+	if !all && (len(rep.Gone) > 0 || slices.ContainsFunc(rep.Copies, changesSlots)) {
 		rep.Disks = hb.opts.Store.Disks()
 	}
 	return rep

@@ -14,7 +14,7 @@ import (
 	"weedd/volume/store"
 )
 
-// The methods in this file answer other nodes. None forwards a request, as it was
+// The methods in this file respond to other nodes. None forwards a request, as it was
 // forwarded once already. (Volumes in shards involve several nodes.)
 
 // Follow serves the follower's side of a stream that a primary opened, until it
@@ -33,7 +33,7 @@ func (s *Server) Follow(ctx context.Context, id volume.ID, link replica.Link) er
 			return err
 		}
 	}
-	return r.Serve(ctx, &begun{link, hello})
+	return r.Serve(ctx, &primedLink{link, hello})
 }
 
 // PutHere stores n if a copy on this node leads.
@@ -42,7 +42,7 @@ func (s *Server) PutHere(ctx context.Context, id volume.FileID, n *needle.Needle
 	if err != nil {
 		return volume.PutResult{}, err
 	}
-	return s.put(ctx, r, n, createOnly, after)
+	return s.putLocal(ctx, r, n, createOnly, after)
 }
 
 // HasHere returns nil if the copy on this node has a file, and volume.ErrNotFound if it
@@ -59,22 +59,22 @@ func (s *Server) HasHere(ctx context.Context, id volume.FileID) error {
 	return err
 }
 
-// put writes to a copy of this node.
-func (s *Server) put(ctx context.Context, r *replica.Replica, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
+// putLocal writes to a copy of this node.
+func (s *Server) putLocal(ctx context.Context, r *replica.Replica, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
 	id := r.Entry().Volume
-	if err := cmp.Or(closedByHand(r), s.reach(id).Fenced); err != nil {
+	if err := cmp.Or(checkWritable(r), s.reach(id).Fenced); err != nil {
 		return volume.PutResult{}, err
 	}
 	res, err := r.Put(ctx, n, createOnly, after)
 	if err == nil {
-		err = s.volumes.checkNotDeleted(id) // the file is deleted with its volume: the write did not do what was asked for
+		err = s.volumes.checkNotDeleted(id) // the file is deleted with its volume: the write did not do what was requested
 	}
-	return res, replaceable(r, err)
+	return res, retryableIfReplaceable(r, err)
 }
 
-// closedByHand refuses writes to a volume that the masters have closed, as read-only or
+// checkWritable refuses writes to a volume that the masters have closed, as read-only or
 // expired. Writes wait for a volume that was closed as empty, because it may turn out not to be.
-func closedByHand(r *replica.Replica) error {
+func checkWritable(r *replica.Replica) error {
 	switch e := r.Entry(); {
 	case e.State == volume.StateExpired && e.Spec.TTL.IsZero():
 		return fmt.Errorf("%w: volume %d is about to be deleted if it is empty", volume.ErrUnavailable, e.Volume)
@@ -84,18 +84,18 @@ func closedByHand(r *replica.Replica) error {
 	return nil
 }
 
-// replaceable turns the refusal of a failed copy into an error that is worth a retry, if
+// retryableIfReplaceable turns the refusal of a failed copy into an error that is worth a retry, if
 // another copy can lead.
-func replaceable(r *replica.Replica, err error) error {
+func retryableIfReplaceable(r *replica.Replica, err error) error {
 	if !errors.Is(err, volume.ErrReadOnly) {
 		return err
 	}
-	return orReplaced(r.Entry(), r.Report(), err)
+	return retryableIfOtherCopy(r.Entry(), r.Report(), err)
 }
 
-// orReplaced is replaceable for a given entry and report. Any other copy in sync will do,
+// retryableIfOtherCopy is replaceable for a given entry and report. Any other copy in sync will do,
 // also if the masters have removed the failed one already.
-func orReplaced(e volume.Entry, here volume.CopyReport, err error) error {
+func retryableIfOtherCopy(e volume.Entry, here volume.CopyReport, err error) error {
 	other := slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy != here.Copy })
 	if here.State != volume.CopyFailed || !other {
 		return err
@@ -148,7 +148,7 @@ func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyI
 // FetchHere reads one committed record of the copy p.Copy on this node, to repair a
 // damaged copy on another one. It returns the record only if its own checksum and that of
 // the MiB around it are right; volume.ErrCorrupt means that it is damaged here, too.
-func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
+func (s *Server) FetchHere(id volume.ID, p RecordRef) ([]byte, error) {
 	r, err := s.volumes.requireCopy(id)
 	if err != nil {
 		return nil, err
@@ -157,13 +157,13 @@ func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fetch from volume %d: %w", id, err)
 	}
-	is := func() error {
+	checkCopy := func() error {
 		if rep := r.Report(); rep.Copy != p.Copy || rep.Generation != p.Generation || rep.State != volume.CopyHealthy || p.Offset+p.Length > rep.Committed {
 			return fmt.Errorf("%w: volume %d: copy %s on this node is %s and has generation %d with %d committed bytes", volume.ErrStale, id, rep.Copy, rep.State, rep.Generation, rep.Committed)
 		}
 		return nil
 	}
-	if err := is(); err != nil {
+	if err := checkCopy(); err != nil {
 		return nil, err
 	}
 	b, err := v.Record(p.Generation, p.Offset, p.Length)
@@ -173,53 +173,53 @@ func (s *Server) FetchHere(id volume.ID, p Piece) ([]byte, error) {
 	return b, nil
 }
 
-// PartHere answers another holder, only from what is on this node.
-func (s *Server) PartHere(ask PartAsk) (a PartAnswer, err error) {
-	r, err := s.volumes.requireCopy(ask.Volume)
+// ShardsHere responds to another holder, only from what is on this node.
+func (s *Server) ShardsHere(req ShardRequest) (a ShardResponse, err error) {
+	r, err := s.volumes.requireCopy(req.Volume)
 	if err != nil {
 		return a, err
 	}
-	v, err := s.opts.Store.Volume(ask.Volume)
+	v, err := s.opts.Store.Volume(req.Volume)
 	if err != nil {
 		return a, err
 	}
 	st, epochs := v.Coding(), v.Epochs()
-	if len(epochs) == 0 || !ask.Fits(epochs[len(epochs)-1].Generation, st) {
-		return a, fmt.Errorf("%w: volume %d has no such shards on this node", volume.ErrStale, ask.Volume)
+	if len(epochs) == 0 || !req.Fits(epochs[len(epochs)-1].Generation, st) {
+		return a, fmt.Errorf("%w: volume %d has no such shards on this node", volume.ErrStale, req.Volume)
 	}
-	switch ask.What {
-	case PartState:
+	switch req.Kind {
+	case RequestState:
 		e := r.Entry()
-		rep, _ := s.reporter.report(ask.Volume) // this includes the state of its disk
+		rep, _ := s.reporter.report(req.Volume) // this includes the state of its disk
 		h, inSync, _ := e.Holder(s.opts.Node)
-		a = PartAnswer{Copy: rep.Copy, Version: e.Version, Epoch: rep.Epoch, Shards: st.Here,
+		a = ShardResponse{Copy: rep.Copy, Version: e.Version, Epoch: rep.Epoch, Shards: st.Here,
 			InSync: inSync && h.Copy == rep.Copy && rep.State == volume.CopyHealthy}
-	case PartShard:
-		a.Bytes = make([]byte, ask.Length)
-		if err = v.ShardAt(a.Bytes, ask.Shard, ask.At, ask.Check); err != nil {
-			err = shardRefused(err)
+	case RequestShard:
+		a.Bytes = make([]byte, req.Length)
+		if err = v.ShardAt(a.Bytes, req.Shard, req.At, req.Check); err != nil {
+			err = shardReadError(err)
 		}
-	case PartSeed:
+	case RequestSeed:
 		var seed store.Seed
 		seed, err = v.Seed()
 		a.Seed = &seed
-	case PartRows:
-		a.Bytes = make([]byte, ask.Length)
+	case RequestRows:
+		a.Bytes = make([]byte, req.Length)
 		var n int
-		n, err = v.SeedRows(a.Bytes, ask.At)
+		n, err = v.SeedRows(a.Bytes, req.At)
 		a.Bytes = a.Bytes[:n]
 	default:
-		err = fmt.Errorf("%w: this node does not support the request kind %q", volume.ErrBadRequest, ask.What)
+		err = fmt.Errorf("%w: this node does not support the request kind %q", volume.ErrBadRequest, req.Kind)
 	}
 	if err != nil {
-		return PartAnswer{}, fmt.Errorf("%s of volume %d: %w", ask.What, ask.Volume, err)
+		return ShardResponse{}, fmt.Errorf("%s of volume %d: %w", req.Kind, req.Volume, err)
 	}
 	return a, nil
 }
 
-// shardRefused returns the error for a shard that cannot be read. It is never
+// shardReadError returns the error for a shard that cannot be read. It is never
 // volume.ErrUnavailable, because other shards can still be had from this node.
-func shardRefused(err error) error {
+func shardReadError(err error) error {
 	switch {
 	case errors.Is(err, volume.ErrCorrupt):
 		return fmt.Errorf("%w: %v", volume.ErrCorrupt, err)

@@ -12,8 +12,8 @@ import (
 	"weedd/volume/store"
 )
 
-// holderLimit is the time for one short request to another holder.
-const holderLimit = time.Second
+// holderTimeout is the time for one short request to another holder.
+const holderTimeout = time.Second
 
 // holderClient reads from the other copies of a volume: their progress, their records and
 // their shards.
@@ -29,7 +29,7 @@ type holderClient struct {
 // localHolder answers for a holder on this node, as during a move between directories.
 type localHolder interface {
 	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (Verification, error)
-	PartHere(ask PartAsk) (PartAnswer, error)
+	ShardsHere(ask ShardRequest) (ShardResponse, error)
 }
 
 func (hc *holderClient) verify(ctx context.Context, id volume.ID, h volume.Holder, at int64) (Verification, error) {
@@ -67,7 +67,7 @@ func (hc *holderClient) fetchRecord(ctx context.Context, e volume.Entry, generat
 		n, err := hc.router.findNode(ctx, e.Volume, h.Node)
 		if err == nil {
 			var b []byte
-			if b, err = hc.opts.Remote.Fetch(ctx, n, e.Volume, Piece{h.Copy, generation, offset, length}); err == nil {
+			if b, err = hc.opts.Remote.Fetch(ctx, n, e.Volume, RecordRef{h.Copy, generation, offset, length}); err == nil {
 				return b, nil
 			}
 		}

@@ -19,14 +19,14 @@ import (
 // data that cannot be computed without it.
 
 const (
-	// farSlow is how long a holder may take for a piece of a shard. A slower one is avoided,
-	// as long as the others suffice, until it is fast again. farAgain is how often that is
+	// slowShardRead is how long a holder may take for a piece of a shard. A slower one is avoided,
+	// as long as the others suffice, until it is fast again. slowProbeEvery is how often that is
 	// tested.
-	farSlow  = 200 * time.Millisecond
-	farAgain = time.Second
-	farLimit = 5 * time.Second // without progress, for any answer
-	// farProbe is how much such a test reads.
-	farProbe = 4 << 10
+	slowShardRead       = 200 * time.Millisecond
+	slowProbeEvery      = time.Second
+	shardRequestTimeout = 5 * time.Second // without progress, for any response
+	// slowProbeSize is how much such a test reads.
+	slowProbeSize = 4 << 10
 )
 
 // hasRemoteShard implements shardReader.
@@ -41,7 +41,7 @@ func (hc *holderClient) readRemoteShard(ctx context.Context, id volume.ID, p []b
 	if e.Coding == nil {
 		return fmt.Errorf("%w: volume %d: the holders of its shards are not known", volume.ErrUnavailable, id)
 	}
-	hc.metrics.far.Inc()
+	hc.metrics.remoteReads.Inc()
 	return hc.readShard(ctx, e, p, shard, at, check)
 }
 
@@ -52,43 +52,43 @@ func (hc *holderClient) isResponsive(n volume.NodeID) bool {
 
 // shouldRequestShard reports whether to ask another node for a shard: one that answers quickly or, if
 // there are too few shards otherwise, any. here are the shards on this node. A copy in
-// sync that is to keep the beginning usually has it whole, and can supply any shard.
+// sync that is to retain the prefix usually has it whole, and can supply any shard.
 func (hc *holderClient) shouldRequestShard(e volume.Entry, shard int, here uint32) bool {
-	good, rest := here, uint32(0)
+	responsive, slow := here, uint32(0)
 	for i, h := range slices.Concat(e.InSync, e.Joining) {
-		switch keeps := e.Coding.Shards(h.Copy); {
+		switch stored := e.Coding.Shards(h.Copy); {
 		case h.Node == hc.opts.Node:
 		case !hc.isResponsive(h.Node):
-			rest |= keeps
-		case keeps>>shard&1 != 0, e.Coding.Keeps(h.Copy) && i < len(e.InSync):
+			slow |= stored
+		case stored>>shard&1 != 0, e.Coding.Keeps(h.Copy) && i < len(e.InSync):
 			return true
 		default:
-			good |= keeps
+			responsive |= stored
 		}
 	}
-	return rest>>shard&1 != 0 && bits.OnesCount32(good) < e.Coding.Data
+	return slow>>shard&1 != 0 && bits.OnesCount32(responsive) < e.Coding.Data
 }
 
-// readShard reads a piece of a shard from another node: one that keeps the shard, or else
-// one that has the whole beginning.
+// readShard reads a piece of a shard from another node: one that stores the shard, or else
+// one that has the whole prefix.
 func (hc *holderClient) readShard(ctx context.Context, e volume.Entry, p []byte, shard int, at int64, check bool) error {
-	var keepers, others []volume.Holder
+	var withShard, withPrefix []volume.Holder
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		switch well := hc.isResponsive(h.Node); {
+		switch responsive := hc.isResponsive(h.Node); {
 		case h.Node == hc.opts.Node:
-		case e.Coding.Shards(h.Copy)>>shard&1 != 0 && well:
-			keepers = slices.Insert(keepers, 0, h)
+		case e.Coding.Shards(h.Copy)>>shard&1 != 0 && responsive:
+			withShard = slices.Insert(withShard, 0, h)
 		case e.Coding.Shards(h.Copy)>>shard&1 != 0:
-			keepers = append(keepers, h)
-		case e.Coding.Keeps(h.Copy) && well:
-			others = append(others, h)
+			withShard = append(withShard, h)
+		case e.Coding.Keeps(h.Copy) && responsive:
+			withPrefix = append(withPrefix, h)
 		}
 	}
-	ask := AskOf(e, PartShard)
-	ask.Shard, ask.At, ask.Length, ask.Check = shard, at, len(p), check
+	req := NewShardRequest(e, RequestShard)
+	req.Shard, req.At, req.Length, req.Check = shard, at, len(p), check
 	var errs []error
-	for _, h := range append(keepers, others...) {
-		a, err := hc.requestShards(ctx, h, ask)
+	for _, h := range append(withShard, withPrefix...) {
+		a, err := hc.requestShards(ctx, h, req)
 		if err == nil && len(a.Bytes) != len(p) {
 			err = fmt.Errorf("%w: received %d bytes, expected %d", volume.ErrBadRequest, len(a.Bytes), len(p))
 		}
@@ -106,24 +106,24 @@ func (hc *holderClient) readShard(ctx context.Context, e volume.Entry, p []byte,
 
 // readRows reads from the index of what is in shards, at the first holder in sync that responds.
 func (hc *holderClient) readRows(ctx context.Context, e volume.Entry, p []byte, at int64) (n int, err error) {
-	ask := AskOf(e, PartRows)
-	ask.At, ask.Length = at, len(p)
+	req := NewShardRequest(e, RequestRows)
+	req.At, req.Length = at, len(p)
 	for _, h := range e.InSync {
-		var a PartAnswer
-		if a, err = hc.requestShards(ctx, h, ask); err == nil {
+		var a ShardResponse
+		if a, err = hc.requestShards(ctx, h, req); err == nil {
 			return copy(p, a.Bytes), nil
 		}
 	}
 	return 0, fmt.Errorf("%w: no copy in sync returned the index of volume %d: %w", volume.ErrUnavailable, e.Volume, err)
 }
 
-// fetchSeed asks the holders in sync, one after another, until one that has made its
+// fetchSeed asks the holders in sync, one after another, until one that has created its
 // shards returns the seed.
 func (hc *holderClient) fetchSeed(ctx context.Context, e volume.Entry) (store.Seed, error) {
 	err := fmt.Errorf("%w: volume %d: no other copy is in sync", volume.ErrUnavailable, e.Volume)
 	for _, h := range e.InSync {
-		var a PartAnswer
-		if a, err = hc.requestShards(ctx, h, AskOf(e, PartSeed)); err == nil && a.Seed != nil {
+		var a ShardResponse
+		if a, err = hc.requestShards(ctx, h, NewShardRequest(e, RequestSeed)); err == nil && a.Seed != nil {
 			return *a.Seed, nil
 		}
 	}
@@ -133,36 +133,36 @@ func (hc *holderClient) fetchSeed(ctx context.Context, e volume.Entry) (store.Se
 // requestShards asks the copy h. A node is remembered as slow if the caller gave up on it, since
 // others were faster, or if it is unavailable. If all nodes are slow, nobody gives up and
 // none is remembered.
-func (hc *holderClient) requestShards(ctx context.Context, h volume.Holder, ask PartAsk) (PartAnswer, error) {
+func (hc *holderClient) requestShards(ctx context.Context, h volume.Holder, req ShardRequest) (ShardResponse, error) {
 	if h.Node == hc.opts.Node {
-		return hc.local.PartHere(ask)
+		return hc.local.ShardsHere(req)
 	}
-	n, err := hc.router.findNode(ctx, ask.Volume, h.Node)
+	n, err := hc.router.findNode(ctx, req.Volume, h.Node)
 	if err != nil {
-		return PartAnswer{}, err
+		return ShardResponse{}, err
 	}
 	began := time.Now()
-	asking, cancel := progress.Limit(ctx, farLimit)
+	limited, cancel := progress.Limit(ctx, shardRequestTimeout)
 	defer cancel()
-	a, err := hc.opts.Remote.Part(asking, n, ask)
-	if err != nil && ask.What == PartShard && (time.Since(began) > farSlow || ctx.Err() == nil && errors.Is(err, volume.ErrUnavailable)) {
-		hc.avoidSlowNode(n, ask)
+	a, err := hc.opts.Remote.Shards(limited, n, req)
+	if err != nil && req.Kind == RequestShard && (time.Since(began) > slowShardRead || ctx.Err() == nil && errors.Is(err, volume.ErrUnavailable)) {
+		hc.avoidSlowNode(n, req)
 	}
-	if err != nil && asking.Err() != nil {
+	if err != nil && limited.Err() != nil {
 		err = fmt.Errorf("%w: node %s does not answer: %w", volume.ErrUnavailable, h.Node, err)
 	}
 	return a, err
 }
 
-// avoidSlowNode makes readers avoid a node until it has answered the same question quickly.
-func (hc *holderClient) avoidSlowNode(n volume.Node, ask PartAsk) {
+// avoidSlowNode makes readers avoid a node until it has responded to the same request quickly.
+func (hc *holderClient) avoidSlowNode(n volume.Node, req ShardRequest) {
 	if !hc.slow.set(n.ID, true) {
 		return
 	}
-	hc.log.Debug("node is slow to serve shards; computing their data from other shards instead", "node", n.ID, "volume", ask.Volume)
-	ask.Length = min(ask.Length, farProbe)
+	hc.log.Debug("node is slow to serve shards; computing their data from other shards instead", "node", n.ID, "volume", req.Volume)
+	req.Length = min(req.Length, slowProbeSize)
 	started := hc.background(func() {
-		tick := time.NewTicker(farAgain)
+		tick := time.NewTicker(slowProbeEvery)
 		defer tick.Stop()
 		for quick := false; !quick; {
 			select {
@@ -173,8 +173,8 @@ func (hc *holderClient) avoidSlowNode(n volume.Node, ask PartAsk) {
 			if !hc.opts.Peers.Alive(n.ID) {
 				break // gossip knows now that the node is away, and will notice when it is back
 			}
-			ctx, cancel := context.WithTimeout(hc.ctx, farSlow)
-			_, err := hc.opts.Remote.Part(ctx, n, ask)
+			ctx, cancel := context.WithTimeout(hc.ctx, slowShardRead)
+			_, err := hc.opts.Remote.Shards(ctx, n, req)
 			quick = ctx.Err() == nil && !errors.Is(err, volume.ErrUnavailable)
 			cancel()
 		}
@@ -185,8 +185,8 @@ func (hc *holderClient) avoidSlowNode(n volume.Node, ask PartAsk) {
 	}
 }
 
-// census is what the holders of a volume in shards say that they have.
-type census struct {
+// shardCensus is what the holders of a volume in shards say that they have.
+type shardCensus struct {
 	mu     sync.Mutex
 	coding *volume.Coding
 	shards uint32 // that exist, or may turn up in a moment
@@ -203,24 +203,24 @@ func (hc *holderClient) checkEnoughShards(ctx context.Context, e volume.Entry) e
 	if v, err := hc.opts.Store.Volume(e.Volume); err != nil || v.Coding().End == 0 || v.Coding().Whole {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, holderLimit)
+	ctx, cancel := context.WithTimeout(ctx, holderTimeout)
 	defer cancel()
-	starting := time.Since(hc.began) < time.Duration(hc.router.hold.Load())
-	c := &census{coding: e.Coding, shards: hc.localShards(e.Volume)}
-	var asking sync.WaitGroup
+	starting := time.Since(hc.startedAt) < time.Duration(hc.router.hold.Load())
+	c := &shardCensus{coding: e.Coding, shards: hc.localShards(e.Volume)}
+	var requests sync.WaitGroup
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
 		switch {
 		case h.Node == hc.opts.Node:
 		case !hc.opts.Peers.Alive(h.Node) && !starting:
 			c.down++
 		default:
-			asking.Go(func() {
-				a, err := hc.requestShards(ctx, h, AskOf(e, PartState))
-				c.heard(h, a, err)
+			requests.Go(func() {
+				a, err := hc.requestShards(ctx, h, NewShardRequest(e, RequestState))
+				c.add(h, a, err)
 			})
 		}
 	}
-	asking.Wait()
+	requests.Wait()
 	if n := bits.OnesCount32(c.shards); n < e.Coding.Data {
 		return fmt.Errorf("%w: volume %d is in shards, and a read needs %d, but only %d of %d are left (%d of its nodes are down); see weedd status",
 			volume.ErrUnavailable, e.Volume, e.Coding.Data, n, e.Coding.Data+e.Coding.Parity, c.down)
@@ -228,7 +228,7 @@ func (hc *holderClient) checkEnoughShards(ctx context.Context, e volume.Entry) e
 	return nil
 }
 
-func (c *census) heard(h volume.Holder, a PartAnswer, err error) {
+func (c *shardCensus) add(h volume.Holder, a ShardResponse, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {

@@ -11,38 +11,38 @@ import (
 )
 
 const (
-	// joinLook is how often a copy that is being made from shards checks whether it is still
+	// joinCheckEvery is how often a copy that is being created from shards checks whether it is still
 	// wanted. Orders do not tell, as they only have entries that name this node.
-	joinLook = 5 * time.Second
-	// joinTold is how many bytes are fetched between two reports of progress.
-	joinTold = 64 << 20
+	joinCheckEvery = 5 * time.Second
+	// joinReportBytes is how many bytes are fetched between two reports of progress.
+	joinReportBytes = 64 << 20
 )
 
 // joiner builds copies from the shards of other copies, each in a goroutine of its own.
 type joiner struct {
 	*env
-	volumes *volumeTable
-	runner  *runner
-	maker   *maker
-	holders *holderClient
-	token   chan struct{} // see coder.token
+	volumes   *volumeTable
+	runner    *runner
+	creator   *creator
+	holders   *holderClient
+	heavySlot chan struct{} // see coder.heavySlot
 }
 
-// start starts to make the copy h, which keeps shards by e. What is in its place is set
+// start starts to create the copy h, which stores shards by e. What is in its place is set
 // aside.
 func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 	next, moves := e.Successor(jn.opts.Node)
 	ctx, cancel := context.WithCancel(jn.ctx)
-	j := &joining{id: e.Volume, copy: h, beside: moves && next == h, cancel: cancel, entry: e, looked: time.Now()}
+	j := &shardJoin{id: e.Volume, copy: h, isSuccessor: moves && next == h, cancel: cancel, entry: e, checkedAt: time.Now()}
 	err := error(nil)
-	if j.beside {
+	if j.isSuccessor {
 		err = jn.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 	} else {
-		j.apart, err = jn.maker.clearOldCopies(e, h)
+		j.oldCopyStays, err = jn.creator.clearOldCopies(e, h)
 	}
 	if err != nil {
 		cancel()
-		jn.maker.reportFailure(e, h, err)
+		jn.creator.reportFailure(e, h, err)
 		return
 	}
 	jn.volumes.update(e.Volume, func(st *volumeState) {
@@ -57,30 +57,30 @@ func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 	}
 }
 
-// run makes the copy. It retries for as long as it has to wait for other nodes.
-func (jn *joiner) run(ctx context.Context, j *joining) {
+// run creates the copy. It retries for as long as it has to wait for other nodes.
+func (jn *joiner) run(ctx context.Context, j *shardJoin) {
 	defer j.cancel()
 	for tries := 0; ; tries++ {
 		made, err := jn.build(ctx, j)
-		jn.metrics.coded(CodingJoins, err)
-		if err == nil || ctx.Err() != nil || !waits(err) {
+		jn.metrics.countCodingStep(StepJoin, err)
+		if err == nil || ctx.Err() != nil || !isWaiting(err) {
 			jn.finish(ctx, j, made, err)
 			return
 		}
 		jn.reportProgress(j, err)
-		for wait := codingPauseAfter(err, tries); wait > 0 && ctx.Err() == nil; wait -= codingWaits {
+		for wait := codingBackoff(err, tries); wait > 0 && ctx.Err() == nil; wait -= codingRetryWaiting {
 			select {
 			case <-ctx.Done():
-			case <-time.After(min(wait, codingWaits)):
+			case <-time.After(min(wait, codingRetryWaiting)):
 				jn.refreshEntry(ctx, j)
 			}
 		}
 	}
 }
 
-// finish runs the copy that was made, or removes it if it is not wanted any more. err
+// finish runs the copy that was created, or removes it if it is not wanted any more. err
 // says why there is none.
-func (jn *joiner) finish(ctx context.Context, j *joining, made *store.Volume, err error) {
+func (jn *joiner) finish(ctx context.Context, j *shardJoin, made *store.Volume, err error) {
 	id := j.id
 	jn.runner.lock(id)
 	defer jn.runner.unlock(id)
@@ -88,17 +88,17 @@ func (jn *joiner) finish(ctx context.Context, j *joining, made *store.Volume, er
 		return // what is there is found at the next start
 	}
 	var e volume.Entry
-	last := false
+	current := false
 	jn.volumes.update(id, func(st *volumeState) {
-		if last, e = st.join == j, j.entry; last {
+		if current, e = st.join == j, j.entry; current {
 			st.join = nil
 		}
 	})
-	switch wanted := last && ctx.Err() == nil; {
+	switch wanted := current && ctx.Err() == nil; {
 	case wanted && err != nil:
-		jn.maker.reportFailure(e, j.copy, err)
+		jn.creator.reportFailure(e, j.copy, err)
 		return
-	case wanted && j.beside:
+	case wanted && j.isSuccessor:
 		jn.runner.startSuccessorLocked(e, made)
 		return
 	case wanted:
@@ -112,8 +112,8 @@ func (jn *joiner) finish(ctx context.Context, j *joining, made *store.Volume, er
 		}
 	}
 	switch {
-	case !last:
-	case j.beside:
+	case !current:
+	case j.isSuccessor:
 		jn.runner.closeSuccessorLocked(id)
 	default:
 		jn.runner.reportGone(id)
@@ -138,12 +138,12 @@ func (jn *joiner) learn(e volume.Entry) (old bool) {
 	return old
 }
 
-// refreshEntry asks the masters for the newest entry, at most once every joinLook.
-func (jn *joiner) refreshEntry(ctx context.Context, j *joining) {
-	if time.Since(j.looked) < joinLook {
+// refreshEntry asks the masters for the newest entry, at most once every joinCheckEvery.
+func (jn *joiner) refreshEntry(ctx context.Context, j *shardJoin) {
+	if time.Since(j.checkedAt) < joinCheckEvery {
 		return
 	}
-	j.looked = time.Now()
+	j.checkedAt = time.Now()
 	switch e, _, err := jn.opts.Master.Locate(ctx, j.id, 0); {
 	case err == nil:
 		jn.learn(e)
@@ -153,18 +153,18 @@ func (jn *joiner) refreshEntry(ctx context.Context, j *joining) {
 }
 
 // reportProgress reports the progress of the copy. err, if set, says why it is stalled.
-func (jn *joiner) reportProgress(j *joining, err error) {
+func (jn *joiner) reportProgress(j *shardJoin, err error) {
 	rep := volume.CopyReport{Volume: j.id, Copy: j.copy.Copy, State: volume.CopyHealthy,
-		Reason: fmt.Sprintf("%s, %d MiB so far", codingWords[CodingJoins], j.done/joinTold*joinTold>>20)}
+		Reason: fmt.Sprintf("%s, %d MiB so far", stepDescriptions[StepJoin], j.fetched/joinReportBytes*joinReportBytes>>20)}
 	if err != nil {
-		rep.Reason = fmt.Sprintf("%s is stalled: %v", codingWords[CodingJoins], err)
+		rep.Reason = fmt.Sprintf("%s is stalled: %v", stepDescriptions[StepJoin], err)
 	}
 	jn.volumes.update(j.id, func(st *volumeState) {
-		j.spoiled = spoiled(err) || j.spoiled && err == nil
-		rep.Spec, rep.Stalled, rep.Spoiled = j.entry.Spec, err != nil || j.spoiled, j.spoiled
+		j.unrepairable = isUnrepairable(err) || j.unrepairable && err == nil
+		rep.Spec, rep.Stalled, rep.Spoiled = j.entry.Spec, err != nil || j.unrepairable, j.unrepairable
 		switch {
 		case st.join != j:
-		case j.beside:
+		case j.isSuccessor:
 			st.successor, st.lostSuccessor = nil, &rep
 		default:
 			st.lost = &rep
@@ -173,8 +173,8 @@ func (jn *joiner) reportProgress(j *joining, err error) {
 	jn.volumes.markChanged(j.id)
 }
 
-// build tries once to make the copy, by the newest entry.
-func (jn *joiner) build(ctx context.Context, j *joining) (*store.Volume, error) {
+// build tries once to create the copy, by the newest entry.
+func (jn *joiner) build(ctx context.Context, j *shardJoin) (*store.Volume, error) {
 	var e volume.Entry
 	jn.volumes.update(j.id, func(*volumeState) { e = j.entry })
 	seed, err := jn.holders.fetchSeed(ctx, e)
@@ -182,19 +182,19 @@ func (jn *joiner) build(ctx context.Context, j *joining) (*store.Volume, error) 
 		return nil, err
 	}
 	select {
-	case jn.token <- struct{}{}:
-		defer func() { <-jn.token }()
+	case jn.heavySlot <- struct{}{}:
+		defer func() { <-jn.heavySlot }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return jn.opts.Store.CreateCoded(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, j.beside || j.apart)
+	return jn.opts.Store.CreateCoded(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, j.isSuccessor || j.oldCopyStays)
 }
 
 // joinSource is a store.Source that reads from the holders in an entry. These may include
 // another copy on this node.
 type joinSource struct {
 	*joiner
-	j *joining
+	j *shardJoin
 	e volume.Entry
 }
 
@@ -221,11 +221,11 @@ func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (int, error) 
 
 // Pace implements store.Source.
 func (f *joinSource) Pace(ctx context.Context, n int) error {
-	before := f.j.done / joinTold
-	if f.j.done += int64(n); f.j.done/joinTold != before {
+	before := f.j.fetched / joinReportBytes
+	if f.j.fetched += int64(n); f.j.fetched/joinReportBytes != before {
 		f.reportProgress(f.j, nil)
 	}
 	f.refreshEntry(ctx, f.j)
-	f.pace.Wait(ctx, int64(n))
+	f.throttle.Wait(ctx, int64(n))
 	return ctx.Err()
 }

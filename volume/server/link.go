@@ -5,8 +5,8 @@ import (
 	"weedd/volume/replica"
 )
 
-// wire is one end of a link between two copies of this node.
-type wire struct {
+// localLink is one end of a link between two copies of this node.
+type localLink struct {
 	out   chan<- *replica.Message
 	in    <-chan *replica.Message
 	ended <-chan struct{}
@@ -14,7 +14,7 @@ type wire struct {
 }
 
 // Send implements replica.Link.
-func (w *wire) Send(m *replica.Message) error {
+func (w *localLink) Send(m *replica.Message) error {
 	select {
 	case w.out <- m:
 		return nil
@@ -24,7 +24,7 @@ func (w *wire) Send(m *replica.Message) error {
 }
 
 // Recv implements replica.Link.
-func (w *wire) Recv() (*replica.Message, error) {
+func (w *localLink) Recv() (*replica.Message, error) {
 	select {
 	case m := <-w.in:
 		return m, nil
@@ -34,16 +34,16 @@ func (w *wire) Recv() (*replica.Message, error) {
 }
 
 // Close implements replica.Link.
-func (w *wire) Close() { w.end() }
+func (w *localLink) Close() { w.end() }
 
-// begun is a link whose first message was read already.
-type begun struct {
+// primedLink is a link whose first message was read already.
+type primedLink struct {
 	replica.Link
 	first *replica.Message
 }
 
 // Recv implements replica.Link.
-func (b *begun) Recv() (*replica.Message, error) {
+func (b *primedLink) Recv() (*replica.Message, error) {
 	if m := b.first; m != nil {
 		b.first = nil
 		return m, nil

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	mergeFirst = 250 * time.Millisecond // before a merge that failed is retried, doubling
-	mergeLast  = time.Minute
-	mergeBatch = 4 << 20 // bytes of records that are appended together
+	mergeRetryMin = 250 * time.Millisecond // before a merge that failed is retried, doubling
+	mergeRetryMax = time.Minute
+	mergeBatch    = 4 << 20 // bytes of records that are appended together
 )
 
 // merger merges the copies of forked volumes whose primary is here, once an operator has asked for
@@ -28,41 +28,41 @@ type merger struct {
 	volumes servedCopies
 	router  *router
 	holders *holderClient
-	wake    signal // there may be something to merge
+	wakeup  signal // there may be something to merge
 
-	mu      sync.Mutex
-	trouble map[volume.ID]string // why the last attempt failed
+	mu       sync.Mutex
+	failures map[volume.ID]string // why the last attempt failed
 }
 
-// notice wakes the merger if r is to be merged. It may be called with the lock of r held.
-func (m *merger) notice(r *replica.Replica) {
-	if m.wanted(r.Entry()) {
-		m.wake.notify()
+// wakeFor wakes the merger if r is to be merged. It may be called with the lock of r held.
+func (m *merger) wakeFor(r *replica.Replica) {
+	if m.shouldMerge(r.Entry()) {
+		m.wakeup.notify()
 	}
 }
 
-func (m *merger) wanted(e volume.Entry) bool {
+func (m *merger) shouldMerge(e volume.Entry) bool {
 	return e.Fork != nil && e.Fork.Merge && e.Primary == m.opts.Node
 }
 
-// why returns why the merge of a volume does not get on; "" if nothing is wrong.
-func (m *merger) why(id volume.ID) string {
+// failure returns why the merge of a volume does not get on; "" if nothing is wrong.
+func (m *merger) failure(id volume.ID) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.trouble[id]
+	return m.failures[id]
 }
 
 // run merges one volume at a time, until ctx ends.
 func (m *merger) run(ctx context.Context) {
 	var retry <-chan time.Time
-	for wait := mergeFirst; ; {
+	for wait := mergeRetryMin; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.wake:
-			wait = mergeFirst
+		case <-m.wakeup:
+			wait = mergeRetryMin
 		case <-retry:
-			wait = min(2*wait, mergeLast)
+			wait = min(2*wait, mergeRetryMax)
 		}
 		if retry = nil; !m.mergeAll(ctx) {
 			retry = time.After(wait)
@@ -72,24 +72,24 @@ func (m *merger) run(ctx context.Context) {
 
 // mergeAll reports whether nothing is left to merge.
 func (m *merger) mergeAll(ctx context.Context) bool {
-	trouble := map[volume.ID]string{}
+	failures := map[volume.ID]string{}
 	for _, r := range m.volumes.copies() {
 		e := r.Entry()
-		if !m.wanted(e) {
+		if !m.shouldMerge(e) {
 			continue
 		}
 		if err := m.merge(ctx, r, e); err != nil && ctx.Err() == nil {
 			m.log.Warn("cannot merge the copies yet", "volume", e.Volume, "epoch", e.Epoch, "err", err)
-			trouble[e.Volume] = err.Error()
+			failures[e.Volume] = err.Error()
 		}
 	}
 	m.mu.Lock()
-	m.trouble = trouble
+	m.failures = failures
 	m.mu.Unlock()
-	for id := range trouble {
+	for id := range failures {
 		m.volumes.markChanged(id)
 	}
-	return len(trouble) == 0
+	return len(failures) == 0
 }
 
 func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) error {
@@ -97,7 +97,7 @@ func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) 
 	if err != nil {
 		return err
 	}
-	picks, err := m.picks(ctx, v, e)
+	picks, err := m.missingRecords(ctx, v, e)
 	if err != nil {
 		return err
 	}
@@ -124,8 +124,8 @@ func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) 
 	return err
 }
 
-// picks lists the records of the forked copies that the volume is to get, in the order of their files.
-func (m *merger) picks(ctx context.Context, v *store.Volume, e volume.Entry) ([]store.Pick, error) {
+// missingRecords lists the records of the forked copies that the volume is to get, in the order of their files.
+func (m *merger) missingRecords(ctx context.Context, v *store.Volume, e volume.Entry) ([]store.Pick, error) {
 	if v.Committed() != v.End() {
 		return nil, fmt.Errorf("%w: the copies in sync have not confirmed the last writes yet", volume.ErrUnavailable)
 	}
@@ -164,7 +164,7 @@ func (m *merger) fetch(ctx context.Context, e volume.Entry, p store.Pick) (*need
 	if err != nil {
 		return nil, err
 	}
-	b, err := m.opts.Remote.Fetch(ctx, node, e.Volume, Piece{h.Copy, e.Generation, p.Offset, needle.Length(p.Size, needle.V3)})
+	b, err := m.opts.Remote.Fetch(ctx, node, e.Volume, RecordRef{h.Copy, e.Generation, p.Offset, needle.Length(p.Size, needle.V3)})
 	if err != nil {
 		return nil, fmt.Errorf("read file %s from node %s: %w", volume.FileID{Volume: e.Volume, Key: p.Key, Cookie: p.Cookie}, h.Node, err)
 	}

@@ -14,49 +14,49 @@ type Verification struct {
 	At         int64        `json:"at"`
 	Checksum   uint32       `json:"checksum"`
 	Shards     uint32       `json:"shards,omitempty"` // a bit for each shard that it has
-	Shed       bool         `json:"shed,omitempty"`   // it has the beginning only in shards, and not whole
+	Shed       bool         `json:"shed,omitempty"`   // it has the prefix only in shards, and not whole
 
 	Former []store.Prefix `json:"former,omitempty"` // see store.FormerPrefixes
 }
 
-// Piece names one record of one copy: Length bytes of .dat at Offset, padding included.
+// RecordRef names one record of one copy: Length bytes of .dat at Offset, padding included.
 // Offsets are only valid within one generation.
-type Piece struct {
+type RecordRef struct {
 	Copy       volume.CopyID `json:"copy"`
 	Generation uint32        `json:"generation"`
 	Offset     int64         `json:"offset"`
 	Length     int64         `json:"length"`
 }
 
-// PartKind is what a holder is asked for.
-type PartKind string
+// ShardRequestKind is what a holder is asked for.
+type ShardRequestKind string
 
 // The kinds of requests.
 const (
-	PartState PartKind = ""      // what it has
-	PartShard PartKind = "shard" // Length bytes at At of Shard
-	PartSeed  PartKind = "seed"  // what a new holder needs in addition to shards and rows
-	PartRows  PartKind = "rows"  // up to Length bytes at At of the index of what is in shards
+	RequestState ShardRequestKind = ""      // what it has
+	RequestShard ShardRequestKind = "shard" // Length bytes at At of Shard
+	RequestSeed  ShardRequestKind = "seed"  // what a new holder needs in addition to shards and rows
+	RequestRows  ShardRequestKind = "rows"  // up to Length bytes at At of the index of what is in shards
 )
 
-// PartAsk is a request to another holder of a volume of ours whose beginning is in
+// ShardRequest is a request to another holder of a volume of ours whose prefix is in
 // shards. Generation, End, Data and Parity say which shards are meant; a holder that has
 // different shards refuses with volume.ErrStale.
-type PartAsk struct {
-	Volume     volume.ID `json:"volume"`
-	Generation uint32    `json:"generation"`
-	End        int64     `json:"end"`
-	Data       int       `json:"data"`
-	Parity     int       `json:"parity"`
-	What       PartKind  `json:"what,omitempty"`
-	Shard      int       `json:"shard,omitempty"`
-	At         int64     `json:"at,omitempty"`
-	Length     int       `json:"length,omitempty"`
-	Check      bool      `json:"check,omitempty"` // of a shard: first make sure that it is not damaged
+type ShardRequest struct {
+	Volume     volume.ID        `json:"volume"`
+	Generation uint32           `json:"generation"`
+	End        int64            `json:"end"`
+	Data       int              `json:"data"`
+	Parity     int              `json:"parity"`
+	Kind       ShardRequestKind `json:"what,omitempty"`
+	Shard      int              `json:"shard,omitempty"`
+	At         int64            `json:"at,omitempty"`
+	Length     int              `json:"length,omitempty"`
+	Check      bool             `json:"check,omitempty"` // of a shard: first make sure that it is not damaged
 }
 
-// PartAnswer is a holder's response to a PartAsk.
-type PartAnswer struct {
+// ShardResponse is a holder's response to a ShardRequest.
+type ShardResponse struct {
 	Copy    volume.CopyID `json:"copy,omitempty"`
 	Version uint64        `json:"version,omitempty"` // of the newest entry that it knows
 	Epoch   volume.Epoch  `json:"epoch,omitempty"`   // the newest that it made durable
@@ -66,44 +66,44 @@ type PartAnswer struct {
 	Bytes   []byte        `json:"-"`
 }
 
-// AskOf returns a question about the shards of e. The caller adds what the kind needs.
-func AskOf(e volume.Entry, what PartKind) PartAsk {
-	return PartAsk{Volume: e.Volume, Generation: e.Generation, End: e.Coding.End, Data: e.Coding.Data, Parity: e.Coding.Parity, What: what}
+// NewShardRequest returns a request about the shards of e. The caller adds what the kind needs.
+func NewShardRequest(e volume.Entry, what ShardRequestKind) ShardRequest {
+	return ShardRequest{Volume: e.Volume, Generation: e.Generation, End: e.Coding.End, Data: e.Coding.Data, Parity: e.Coding.Parity, Kind: what}
 }
 
 // Fits reports whether a copy of this generation has the shards that are asked about.
 // Shards that were made in different runs are never combined (rule R17).
-func (a PartAsk) Fits(generation uint32, st store.CodingState) bool {
+func (a ShardRequest) Fits(generation uint32, st store.CodingState) bool {
 	return generation == a.Generation && st.End == a.End && st.Data == a.Data && st.Parity == a.Parity
 }
 
-// CodedAsk is a request to another holder of an erasure-coded volume. A holder responds
+// ForeignShardRequest is a request to another holder of an erasure-coded volume. A holder responds
 // only if its shards are of the same encoding.
-type CodedAsk struct {
+type ForeignShardRequest struct {
 	Volume volume.ID     `json:"volume"`
 	Shards volume.Shards `json:"shards"` // of the node that asks
 	Key    volume.Key    `json:"key,omitempty"`
 	Delete []volume.Key  `json:"delete,omitempty"` // note durably that these are deleted
 	List   bool          `json:"list,omitempty"`   // the deletions, from the From-th on
 	From   int           `json:"from,omitempty"`
-	Read   *ShardPiece   `json:"read,omitempty"`
+	Read   *ShardRange   `json:"read,omitempty"`
 	// Hold is the node that asks, when it is about to make the cluster's own volume from the
-	// shards. The holder then refuses deletions until Release. See CodedAnswer.Held.
+	// shards. The holder then refuses deletions until Release. See ForeignShardResponse.Held.
 	Hold    volume.NodeID `json:"hold,omitempty"`
 	Release volume.NodeID `json:"release,omitempty"`
 }
 
-// ShardPiece is a piece of a shard, of at most erasure.MaxPiece. With Check, the holder
+// ShardRange is a piece of a shard, of at most erasure.MaxPiece. With Check, the holder
 // first makes sure that it is not known to be bad.
-type ShardPiece struct {
+type ShardRange struct {
 	Shard  int   `json:"shard"`
 	At     int64 `json:"at"`
 	Length int   `json:"length"`
 	Check  bool  `json:"check,omitempty"`
 }
 
-// CodedAnswer is a holder's response to a CodedAsk.
-type CodedAnswer struct {
+// ForeignShardResponse is a holder's response to a ForeignShardRequest.
+type ForeignShardResponse struct {
 	Shards  volume.Shards `json:"shards"`
 	Deleted bool          `json:"deleted,omitempty"` // the file Key is deleted
 	Keys    []volume.Key  `json:"keys,omitempty"`    // with List; none after the last

@@ -22,13 +22,13 @@ func New(o Options) *Server {
 		o.HostNow = o.Now
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), pace: new(replica.Pace), ctx: ctx, began: time.Now(), told: make(chan struct{})}
+	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Pace), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{})}
 	s := &Server{env: ev, cancel: cancel, volumes: newVolumeTable(ev), surveying: make(chan struct{}, 1)}
 	s.createParts()
 	s.SetRepair(o.Repair)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
 	for _, v := range o.Store.Volumes() {
-		if foreign(v) {
+		if isForeign(v) {
 			s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
 			continue
 		}
@@ -52,10 +52,10 @@ func (s *Server) createParts() {
 
 	s.scrubber = newScrubber(ev, volumes, s.holders)
 	s.coder = &coder{env: ev, volumes: volumes, scrubber: s.scrubber, requestShards: s.holders.requestShards, deleteFiles: s.deleteInVolume,
-		light: newSignal(), heavy: newSignal(), token: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
-	s.merger = &merger{env: ev, volumes: volumes, router: s.router, holders: s.holders, wake: newSignal()}
-	s.replication = &replicationWriter{env: ev, volumes: volumes, wake: newSignal()}
-	s.drainer = &drainer{env: ev, volumes: volumes, wake: newSignal()}
+		light: newSignal(), heavy: newSignal(), heavySlot: make(chan struct{}, 1), jobs: map[volume.ID]codingJob{}}
+	s.merger = &merger{env: ev, volumes: volumes, router: s.router, holders: s.holders, wakeup: newSignal()}
+	s.replication = &replicationWriter{env: ev, volumes: volumes, wakeup: newSignal()}
+	s.drainer = &drainer{env: ev, volumes: volumes, wakeup: newSignal()}
 
 	s.reporter = &reporter{env: ev, volumes: volumes, scrubber: s.scrubber, coder: s.coder, merger: s.merger}
 	s.gauges = newGauges(ev, s.reporter, s.scrubber)
@@ -64,12 +64,12 @@ func (s *Server) createParts() {
 	s.runner = &runner{env: ev, volumes: volumes, open: s.open, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
 	s.reviver = &reviver{env: ev, volumes: volumes, runner: s.runner}
 	remover := &remover{env: ev, volumes: volumes, holders: s.holders}
-	s.dropper = &dropper{env: ev, volumes: volumes, runner: s.runner, remover: remover, wake: newSignal()}
-	s.adopter = &adopter{env: ev, volumes: volumes, router: s.router, holders: s.holders, runner: s.runner, foreignShards: s.foreignShards, wake: newSignal()}
-	maker := &maker{env: ev, volumes: volumes, runner: s.runner, remover: remover, holders: s.holders, reporter: s.reporter}
-	joiner := &joiner{env: ev, volumes: volumes, runner: s.runner, maker: maker, holders: s.holders, token: s.coder.token}
-	s.reconciler = &reconciler{env: ev, volumes: volumes, router: s.router, runner: s.runner, maker: maker, joiner: joiner, adopter: s.adopter,
-		making: make(chan struct{}, makers)}
+	s.dropper = &dropper{env: ev, volumes: volumes, runner: s.runner, remover: remover, wakeup: newSignal()}
+	s.adopter = &adopter{env: ev, volumes: volumes, router: s.router, holders: s.holders, runner: s.runner, foreignShards: s.foreignShards, wakeup: newSignal()}
+	creator := &creator{env: ev, volumes: volumes, runner: s.runner, remover: remover, holders: s.holders, reporter: s.reporter}
+	joiner := &joiner{env: ev, volumes: volumes, runner: s.runner, creator: creator, holders: s.holders, heavySlot: s.coder.heavySlot}
+	s.reconciler = &reconciler{env: ev, volumes: volumes, router: s.router, runner: s.runner, creator: creator, joiner: joiner, adopter: s.adopter,
+		creating: make(chan struct{}, parallelCreations)}
 }
 
 // open starts the runtime of one copy.
@@ -80,7 +80,7 @@ func (s *Server) open(v *store.Volume) (r *replica.Replica) {
 		Hangs: func() bool { return v.Reach().Fenced != nil },
 		Dial: func(ctx context.Context, node volume.NodeID) (replica.Link, error) {
 			if node == s.opts.Node {
-				return s.dialHere(id)
+				return s.dialLocal(id)
 			}
 			n, err := s.router.findNode(ctx, id, node)
 			if err != nil {
@@ -88,7 +88,7 @@ func (s *Server) open(v *store.Volume) (r *replica.Replica) {
 			}
 			return s.opts.Remote.Dial(ctx, n)
 		},
-		Ask: s.askFor(v),
+		Ask: s.leaderRequests(v),
 		Confirm: func(ctx context.Context, node volume.NodeID, id volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {
 			n, err := s.router.findNode(ctx, id, node)
 			if err != nil {
@@ -97,9 +97,9 @@ func (s *Server) open(v *store.Volume) (r *replica.Replica) {
 			return s.opts.Remote.Confirm(ctx, n, id, epoch, from)
 		},
 		Repair:    s.holders.fetchRecord,
-		Compacted: s.metrics.compacted,
+		Compacted: s.metrics.countCompaction,
 		Changed:   func() { s.copyChanged(id, r) },
-		SlowSync:  s.opts.SlowSync, Pace: s.pace, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
+		SlowSync:  s.opts.SlowSync, Pace: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
 	})
 	return r
 }
@@ -109,13 +109,13 @@ func (s *Server) copyChanged(id volume.ID, r *replica.Replica) {
 	s.volumes.markChanged(id)
 	s.scrubber.retry.notify() // a copy with good bytes may have come in sync
 	s.reconciler.switchIfInSync(r)
-	s.merger.notice(r)
+	s.merger.wakeFor(r)
 	s.coder.wake()
 }
 
-// askFor returns how the copy v puts requests to the leader. A frozen copy has none: its
+// leaderRequests returns how the copy v puts requests to the leader. A frozen copy has none: its
 // report says it all, and a request would present it as failed for good.
-func (s *Server) askFor(v *store.Volume) func(context.Context, volume.Ask) (volume.Entry, error) {
+func (s *Server) leaderRequests(v *store.Volume) func(context.Context, volume.Ask) (volume.Entry, error) {
 	if !v.Frozen() {
 		return s.opts.Master.Ask
 	}
@@ -124,19 +124,19 @@ func (s *Server) askFor(v *store.Volume) func(context.Context, volume.Ask) (volu
 	}
 }
 
-// dialHere opens a link to another copy of a volume on this node.
-func (s *Server) dialHere(id volume.ID) (replica.Link, error) {
+// dialLocal opens a link to another copy of a volume on this node.
+func (s *Server) dialLocal(id volume.ID) (replica.Link, error) {
 	there, back := make(chan *replica.Message), make(chan *replica.Message)
 	ended := make(chan struct{})
 	end := sync.OnceFunc(func() { close(ended) })
-	near, far := &wire{there, back, ended, end}, &wire{back, there, ended, end}
+	ours, theirs := &localLink{there, back, ended, end}, &localLink{back, there, ended, end}
 	if !s.volumes.background(func() {
-		defer far.Close()
-		if err := s.Follow(s.ctx, id, far); err != nil {
+		defer theirs.Close()
+		if err := s.Follow(s.ctx, id, theirs); err != nil {
 			s.log.Debug("stream within the node ended", "volume", id, "err", err)
 		}
 	}) {
 		return nil, volume.ErrClosed
 	}
-	return near, nil
+	return ours, nil
 }

@@ -15,11 +15,11 @@ import (
 // Store is the part of *store.Store that this package uses.
 type Store interface {
 	Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
-	// CreateCoded makes a copy from shards on other nodes, completely or not at all.
+	// CreateCoded creates a copy from shards on other nodes, completely or not at all.
 	CreateCoded(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, keep uint32, from store.Source, beside bool) (*store.Volume, error)
 	Volume(id volume.ID) (*store.Volume, error) // volume.ErrNoVolume
 	Volumes() []*store.Volume
-	// CreateBeside makes a second copy of a volume on this node, in another directory.
+	// CreateBeside creates a second copy of a volume on this node, in another directory.
 	// Beside lists the copies that are not served. Serve switches to one of them.
 	CreateBeside(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
 	Beside() []*store.Volume
@@ -81,16 +81,16 @@ type Remote interface {
 	Confirm(ctx context.Context, node volume.Node, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error)
 	Verify(ctx context.Context, node volume.Node, id volume.ID, copy volume.CopyID, at int64) (Verification, error)
 	// Fetch reads one whole record of a copy, see FetchHere.
-	Fetch(ctx context.Context, node volume.Node, id volume.ID, p Piece) ([]byte, error)
+	Fetch(ctx context.Context, node volume.Node, id volume.ID, p RecordRef) ([]byte, error)
 	Dial(ctx context.Context, node volume.Node) (replica.Link, error)
-	// Survey and Record read the foreign copy of a volume that has this print. With print 0,
+	// Survey and Record read the foreign copy of a volume that has this fingerprint. With fingerprint 0,
 	// Survey reads our own copy.
 	Survey(ctx context.Context, node volume.Node, id volume.ID, print uint64) ([]store.SurveyRow, error)
 	Record(ctx context.Context, node volume.Node, id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
-	// Coded asks another holder of an erasure-coded volume, see CodedHere.
-	Coded(ctx context.Context, node volume.Node, ask CodedAsk) (CodedAnswer, error)
-	// Part asks another holder of a volume whose beginning is in shards, see PartHere.
-	Part(ctx context.Context, node volume.Node, ask PartAsk) (PartAnswer, error)
+	// ForeignShards asks another holder of an erasure-coded volume, see ForeignShardsHere.
+	ForeignShards(ctx context.Context, node volume.Node, ask ForeignShardRequest) (ForeignShardResponse, error)
+	// Shards asks another holder of a volume whose prefix is in shards, see ShardsHere.
+	Shards(ctx context.Context, node volume.Node, ask ShardRequest) (ShardResponse, error)
 }
 
 // Options configure a Server. The field comments say what a zero duration means.

@@ -11,12 +11,12 @@ import (
 // obey carries out the orders of the leader. Lost or repeated orders do no harm, and a
 // volume that they do not mention stays as it is.
 func (s *Server) obey(o volume.Orders) {
-	if err := errors.Join(s.changeOver(o), s.accept(o.Cluster)); err != nil {
+	if err := errors.Join(s.leaveReplacedCluster(o), s.acceptCluster(o.Cluster)); err != nil {
 		s.log.Error("orders refused", "err", err)
 		return
 	}
 	s.mu.Lock()
-	s.beating, s.foreign = true, ""
+	s.heardLeader, s.otherCluster = true, ""
 	s.mu.Unlock()
 	if o.Drain != nil {
 		s.drainer.drain(*o.Drain)
@@ -32,8 +32,8 @@ func (s *Server) obey(o volume.Orders) {
 	}
 	s.drainer.requestHandOvers(o.Yield)
 	if len(o.Entries)+len(o.Yield) > 0 {
-		s.drainer.wake.notify()
-		s.replication.wake.notify()
+		s.drainer.wakeup.notify()
+		s.replication.wakeup.notify()
 	}
 	for _, c := range o.Compact {
 		if r := s.volumes.copy(c.Volume); r != nil {
@@ -45,20 +45,20 @@ func (s *Server) obey(o volume.Orders) {
 	s.unmark(o.Unmark)
 	s.dropper.order(o.Drop)
 	if o.Full {
-		s.telling.Do(func() { close(s.told) })
-		s.scrubber.wake.notify() // some passes wait until it is known where the other copies are
+		s.fullOrdersOnce.Do(func() { close(s.fullOrders) })
+		s.scrubber.wakeup.notify() // some passes wait until it is known where the other copies are
 		s.coder.wake()
 	}
 	if o.Decided != 0 {
-		s.router.routes.doubt()
+		s.router.routes.expireAll()
 		s.volumes.setKnows(o.Decided)
 		s.volumes.changed.notify()
 	}
 }
 
-// accept checks that the leader is of the cluster that the data belongs to. Data without a
+// acceptCluster checks that the leader is of the cluster that the data belongs to. Data without a
 // cluster joins the first one that sends orders.
-func (s *Server) accept(cluster string) error {
+func (s *Server) acceptCluster(cluster string) error {
 	ours := s.opts.ClusterID()
 	switch {
 	case cluster == "":
@@ -69,16 +69,16 @@ func (s *Server) accept(cluster string) error {
 		}
 	case ours != cluster:
 		s.mu.Lock()
-		s.foreign = cluster
+		s.otherCluster = cluster
 		s.mu.Unlock()
 		return fmt.Errorf("%w: the orders come from cluster %s, but the data directory belongs to cluster %s", volume.ErrUnauthorized, cluster, ours)
 	}
 	return nil
 }
 
-// changeOver leaves this node's cluster if the orders come from one that has taken it over (rule
+// leaveReplacedCluster leaves this node's cluster if the orders come from one that has taken it over (rule
 // R26). The heartbeat then starts anew, because the full orders of this one may have been refused.
-func (s *Server) changeOver(o volume.Orders) error {
+func (s *Server) leaveReplacedCluster(o volume.Orders) error {
 	ours := s.opts.ClusterID()
 	if !slices.Contains(o.Replaces, ours) {
 		return nil

@@ -8,23 +8,23 @@ import (
 	"weedd/volume/store"
 )
 
-// makers is how many copies are made at once. It is more than one so that a disk that
+// parallelCreations is how many copies are created at once. It is more than one so that a disk that
 // hangs delays few copies on others until it is fenced.
-const makers = 8
+const parallelCreations = 8
 
 // reconciler brings the copies on this node in line with the entries of their volumes.
 type reconciler struct {
 	*env
-	volumes *volumeTable
-	router  *router
-	runner  *runner
-	maker   *maker
-	joiner  *joiner
-	adopter *adopter
-	making  chan struct{} // holds a token for each copy that is being made
+	volumes  *volumeTable
+	router   *router
+	runner   *runner
+	creator  *creator
+	joiner   *joiner
+	adopter  *adopter
+	creating chan struct{} // holds a token for each copy that is being created
 }
 
-// reconcile obeys an entry: at once if no copy has to be made, else in a goroutine of its
+// reconcile obeys an entry: at once if no copy has to be created, else in a goroutine of its
 // own, so that orders for other volumes do not wait. An entry that arrives meanwhile for
 // the same volume is obeyed afterwards.
 func (rc *reconciler) reconcile(e volume.Entry) {
@@ -38,23 +38,23 @@ func (rc *reconciler) reconcile(e volume.Entry) {
 	}
 	started := rc.volumes.background(func() {
 		defer rc.runner.unlock(e.Volume)
-		rc.making <- struct{}{}
-		defer func() { <-rc.making }()
+		rc.creating <- struct{}{}
+		defer func() { <-rc.creating }()
 		if e.Coding.Shards(h.Copy) != 0 {
 			rc.joiner.start(e, h)
 			return
 		}
-		rc.maker.makeCopy(e, h)
+		rc.creator.createCopy(e, h)
 	})
 	if !started {
 		rc.runner.unlock(e.Volume)
 	}
 }
 
-// reconcileLocked applies an entry, and returns the copy that has to be made for it, if any (rule
-// R6). It makes no files itself.
-func (rc *reconciler) reconcileLocked(e volume.Entry) (toMake volume.Holder) {
-	if e.Unsure { // a later entry may be lost: copies here are kept and reported, and none is made
+// reconcileLocked applies an entry, and returns the copy that has to be created for it, if any (rule
+// R6). It creates no files itself.
+func (rc *reconciler) reconcileLocked(e volume.Entry) (toCreate volume.Holder) {
+	if e.Unsure { // a later entry may be lost: copies here are kept and reported, and none is created
 		return volume.Holder{}
 	}
 	if rc.joiner.learn(e) {
@@ -67,7 +67,7 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toMake volume.Holder) {
 		v = nil
 	}
 	changed := inSync && v != nil && v.Disowned() && v.Was() == h.Copy
-	if v != nil && foreign(v) && !changed && e.State != volume.StateNew {
+	if v != nil && isForeign(v) && !changed && e.State != volume.StateNew {
 		rc.router.markSuperseded(e)
 	}
 	switch {
@@ -76,7 +76,7 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toMake volume.Holder) {
 
 	case named && inSync && e.State == volume.StateNew && e.Adopted() && (v == nil || v.CopyID() != h.Copy):
 		rc.adopter.order(e, h, v)
-	case named && (v == nil || v.CopyID() != h.Copy || foreign(v)):
+	case named && (v == nil || v.CopyID() != h.Copy || isForeign(v)):
 		if rc.reconcileMissing(e, h, inSync, v) {
 			return h
 		}
@@ -102,10 +102,10 @@ func (rc *reconciler) learn(e volume.Entry) {
 }
 
 // reconcileMissing handles an entry that names a copy that is not here, and reports whether the
-// copy has to be made. v is the volume that is here instead, or nil. Files are only made
-// for a new volume or a joining copy, and never for a copy that the ledger says was made
+// copy has to be created. v is the volume that is here instead, or nil. Files are only created
+// for a new volume or a joining copy, and never for a copy that the ledger says was created
 // before: what that had acknowledged is gone, so it must not count under the same id.
-func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v *store.Volume) (toMake bool) {
+func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v *store.Volume) (create bool) {
 	made := rc.opts.Ledger.Made(e.Volume, h.Copy)
 	was := rc.volumes.state(e.Volume).lost
 	if was != nil && was.Copy == h.Copy && (was.State == volume.CopyLost || made) {
@@ -123,7 +123,7 @@ func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync b
 	case blocked && !rc.adoptedFrom(e, v):
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
 			Reason: "this node has another program's files for a volume with this id"})
-	case v != nil && foreign(v) && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
+	case v != nil && isForeign(v) && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
 	case v != nil && newestEpoch(v) > e.Epoch:
 		rc.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
@@ -139,8 +139,8 @@ func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync b
 // then dropped by order (rule R14). See volume/DESIGN.md.
 
 // reconcileSuccessor makes the successor that e names follow, and ends one that e does not name. It
-// returns the successor if it has to be made first.
-func (rc *reconciler) reconcileSuccessor(e volume.Entry) (toMake volume.Holder) {
+// returns the successor if it has to be created first.
+func (rc *reconciler) reconcileSuccessor(e volume.Entry) (toCreate volume.Holder) {
 	h, moves := e.Successor(rc.opts.Node)
 	if rc.volumes.knowsNewer(e) {
 		return volume.Holder{}

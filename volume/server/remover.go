@@ -11,9 +11,9 @@ import (
 	"weedd/volume/store"
 )
 
-// errFound says that no entry has named this node's copy of a deleted volume. The copy came
+// errCreatedElsewhere says that no entry has named this node's copy of a deleted volume. The copy came
 // with a disk, perhaps from another cluster that uses the same volume number.
-var errFound = errors.New("the volume was deleted, and this copy was not created on this node")
+var errCreatedElsewhere = errors.New("the volume was deleted, and this copy was not created on this node")
 
 // errForgotten says that a copy came back after its volume was declared lost.
 var errForgotten = errors.New("the volume was declared lost (weedd forget) before this copy came back")
@@ -25,26 +25,26 @@ type remover struct {
 	holders *holderClient
 }
 
-// ended returns the final entry of a volume that was deleted: it names no copy, and no
+// finalEntry returns the final entry of a volume that was deleted: it names no copy, and no
 // version is newer.
-func ended(id volume.ID) volume.Entry { return volume.Entry{Volume: id, Version: math.MaxUint64} }
+func finalEntry(id volume.ID) volume.Entry { return volume.Entry{Volume: id, Version: math.MaxUint64} }
 
 // chooseRemoval returns how the copy v is to be removed by order d, and the entry that allows it.
 // An error says why the copy has to stay for now.
-func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, end func(volume.Drop) error, err error) {
+func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, remove func(volume.Drop) error, err error) {
 	switch {
 	case d.Forgotten:
-		return ended(d.Volume), rm.setAside(errForgotten), nil
+		return finalEntry(d.Volume), rm.setAside(errForgotten), nil
 	case d.Deleted && !rm.opts.Ledger.Ordered(d.Volume, d.Copy):
-		return ended(d.Volume), rm.setAside(errFound), nil
+		return finalEntry(d.Volume), rm.setAside(errCreatedElsewhere), nil
 	case d.Deleted:
-		return ended(d.Volume), rm.remove, nil
+		return finalEntry(d.Volume), rm.remove, nil
 	}
 	e, err = rm.checkRedundant(ctx, d, v)
 	switch {
-	case otherBytes(err) && rm.contests(e, v):
+	case differs(err) && rm.contests(e, v):
 		return e, nil, fmt.Errorf("%w: it has committed data that the other copies lack, and is to join them again", volume.ErrStale)
-	case otherBytes(err):
+	case differs(err):
 		return e, rm.setAside(err), nil
 	}
 	return e, rm.remove, err
@@ -70,14 +70,14 @@ func (rm *remover) setAside(why error) func(volume.Drop) error {
 	}
 }
 
-// checkRedundant checks that the copy v can be spared, by the current entry of the masters and by
-// what the copies that stay say now. It returns that entry, also with errOther.
+// checkRedundant checks that the copy v is redundant, by the current entry of the masters and by
+// what the copies that stay say now. It returns that entry, also with errDiffers.
 func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, err error) {
 	e, _, err = rm.opts.Master.Locate(ctx, d.Volume, 0)
 	if err != nil {
 		return e, fmt.Errorf("get the volume's entry: %w", err)
 	}
-	mine := Verification{Committed: v.Committed(), Size: v.End(), Generation: generation(v)}
+	mine := Verification{Committed: v.Committed(), Size: v.End(), Generation: newestGeneration(v)}
 	if r := rm.volumes.copy(d.Volume); r != nil {
 		if known := r.Entry(); known.Version > e.Version {
 			e = known
@@ -90,20 +90,20 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 	if mine.Checksum, err = v.Checksum(mine.At); err != nil && !errors.Is(err, volume.ErrCorrupt) { // damaged bytes match no other copy, so the comparison below fails by itself
 		return e, fmt.Errorf("checksum of its first %d bytes: %w", mine.At, err)
 	}
-	sparing, err := newSparing(d, rm.opts.Node, e, mine)
+	check, err := newRedundancyCheck(d, rm.opts.Node, e, mine)
 	if err != nil {
 		return e, err
 	}
-	got, errs := make([]Verification, len(sparing.Ask())), make([]error, len(sparing.Ask()))
-	for i, h := range sparing.Ask() {
+	got, errs := make([]Verification, len(check.toVerify())), make([]error, len(check.toVerify()))
+	for i, h := range check.toVerify() {
 		if got[i], errs[i] = rm.holders.verify(ctx, d.Volume, h, mine.At); errs[i] == nil && compactedFrom(got[i], mine, v) {
-			sparing.compactedTo = got[i].Generation
+			check.compactedTo = got[i].Generation
 		}
 	}
-	for i, h := range sparing.Ask() {
-		sparing.Heard(h, got[i], errs[i])
+	for i, h := range check.toVerify() {
+		check.add(h, got[i], errs[i])
 	}
-	return e, sparing.Verdict()
+	return e, check.verdict()
 }
 
 // compactedFrom reports whether the files of another copy were compacted from a log that had
@@ -121,7 +121,7 @@ func compactedFrom(other, mine Verification, v *store.Volume) bool {
 // contests reports whether the copy v, which is to be dropped and differs from the copies of e,
 // may prove that these went back in time (rule R25). It stays then, and the leader lets it join
 // again, so that the primary compares the two. A volume in shards has no place for it, and
-// a copy that has only shards of the beginning cannot join whole ones.
+// a copy that has only shards of the prefix cannot join whole ones.
 func (rm *remover) contests(e volume.Entry, v *store.Volume) bool {
 	r := rm.volumes.copy(e.Volume)
 	if _, _, another := e.Holder(rm.opts.Node); another || r == nil || r.Self().Copy != v.CopyID() || e.Coding != nil {
@@ -131,5 +131,5 @@ func (rm *remover) contests(e volume.Entry, v *store.Volume) bool {
 		return false
 	}
 	ours := rm.opts.Ledger.Ordered(e.Volume, v.CopyID()) // else it may be of another cluster
-	return ours && generation(v) == e.Generation && !newestEpoch(v).Overruled(e.Epoch) && r.Contest()
+	return ours && newestGeneration(v) == e.Generation && !newestEpoch(v).Overruled(e.Epoch) && r.Contest()
 }

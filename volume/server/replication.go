@@ -8,43 +8,43 @@ import (
 	"weedd/volume"
 )
 
-// replicationAgain is how often the replication in the files of copies is compared with
+// replicationCheckEvery is how often the replication in the files of copies is compared with
 // the decided one. That is also done when entries come. A write that failed, as on a full
 // disk, is retried then.
-const replicationAgain = 5 * time.Second
+const replicationCheckEvery = 5 * time.Second
 
 // replicationWriter records the replication of each volume in the files of its copy here.
 // The cluster itself does not read that: it is for a SeaweedFS that gets the files.
 type replicationWriter struct {
 	*env
 	volumes servedCopies
-	wake    signal // entries have come
+	wakeup  signal // entries have come
 }
 
 // run compares the files with the entries, until ctx ends.
 func (rw *replicationWriter) run(ctx context.Context) {
-	tick := time.NewTicker(replicationAgain)
+	tick := time.NewTicker(replicationCheckEvery)
 	defer tick.Stop()
-	told := map[volume.ID]bool{} // volumes whose failure was logged
+	logged := map[volume.ID]bool{} // volumes whose failure was logged
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-rw.wake:
+		case <-rw.wakeup:
 		case <-tick.C:
 		}
 		for _, r := range rw.volumes.copies() {
 			e := r.Entry()
 			v, err := rw.opts.Store.Volume(e.Volume)
-			if err != nil || foreign(v) || v.Spec().Placement == e.Spec.Placement || v.Reach().Fenced != nil || ctx.Err() != nil {
+			if err != nil || isForeign(v) || v.Spec().Placement == e.Spec.Placement || v.Reach().Fenced != nil || ctx.Err() != nil {
 				continue
 			}
 			err = rw.opts.Store.Replicate(e.Volume, v.CopyID(), e.Spec.Placement)
 			failed := err != nil && !errors.Is(err, volume.ErrStale) && !errors.Is(err, volume.ErrNoVolume)
-			if failed && !told[e.Volume] {
+			if failed && !logged[e.Volume] {
 				rw.log.Warn("cannot write the new replication to the volume info yet", "volume", e.Volume, "err", err)
 			}
-			told[e.Volume] = failed
+			logged[e.Volume] = failed
 		}
 	}
 }

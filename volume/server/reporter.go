@@ -62,12 +62,12 @@ func (rp *reporter) report(id volume.ID) (volume.CopyReport, bool) {
 	case st.copy != nil:
 		rep := rp.servedReport(st.copy)
 		if v, err := rp.opts.Store.Volume(id); err == nil {
-			rep = withSuper(rep, v)
+			rep = withSuperBlock(rep, v)
 		}
-		rep.Beside, rep.MergeErr = rp.besideReport(id), rp.merger.why(id)
+		rep.Beside, rep.MergeErr = rp.besideReport(id), rp.merger.failure(id)
 		return rep, true
 	}
-	if v, err := rp.opts.Store.Volume(id); err == nil && foreign(v) {
+	if v, err := rp.opts.Store.Volume(id); err == nil && isForeign(v) {
 		return rp.scrubber.withDamage(foreignReport(v)), true
 	}
 	return volume.CopyReport{}, false
@@ -118,11 +118,11 @@ func (rp *reporter) besideReport(id volume.ID) *volume.CopyReport {
 		if v.ID() != id || moves && v.CopyID() != st.successor.Self().Copy {
 			continue
 		}
-		rep := leftReport(v)
+		rep := idleCopyReport(v)
 		if moves {
 			rep = st.successor.Report()
 		}
-		rep = withSuper(rep, v)
+		rep = withSuperBlock(rep, v)
 		reach := v.Reach()
 		rep.Dir, rep.NoRoom = v.Dir(), reach.Full
 		if reach.Lost { // also if it has failed: no drop could reach it
@@ -133,9 +133,9 @@ func (rp *reporter) besideReport(id volume.ID) *volume.CopyReport {
 	return nil
 }
 
-// leftReport describes a copy that has no runtime.
-func leftReport(v *store.Volume) volume.CopyReport {
-	rep := volume.CopyReport{Volume: v.ID(), Copy: v.CopyID(), Spec: v.Spec(), State: volume.CopyHealthy, Epoch: newestEpoch(v), Generation: generation(v),
+// idleCopyReport describes a copy that has no runtime.
+func idleCopyReport(v *store.Volume) volume.CopyReport {
+	rep := volume.CopyReport{Volume: v.ID(), Copy: v.CopyID(), Spec: v.Spec(), State: volume.CopyHealthy, Epoch: newestEpoch(v), Generation: newestGeneration(v),
 		Committed: v.Committed()}.With(v.Stats())
 	if err := v.Failed(); err != nil {
 		rep.State, rep.Reason = volume.CopyFailed, err.Error()
@@ -143,8 +143,8 @@ func leftReport(v *store.Volume) volume.CopyReport {
 	return rep
 }
 
-// withSuper adds what a takeover needs to create further copies of v.
-func withSuper(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
+// withSuperBlock adds what a takeover needs to create further copies of v.
+func withSuperBlock(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
 	if super := v.Super(); super != rep.Spec.Placement {
 		rep.Super = super.String()
 	}
@@ -154,15 +154,15 @@ func withSuper(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
 // copySums are totals over the copies of this node. Each report to the leader updates
 // them, so that a scrape need not ask thousands of copies again.
 type copySums struct {
-	at          time.Time
+	computedAt  time.Time
 	roles       map[string]int
 	bytes       int64
 	bad, shards int
-	taken       map[string]int64 // bytes on disk, by directory
+	usedByDir   map[string]int64 // bytes on disk, by directory
 }
 
 func sumCopies(copies []volume.CopyReport) *copySums {
-	now := &copySums{at: time.Now(), roles: map[string]int{"leading": 0, "following": 0, "failed": 0, "lost": 0}, taken: map[string]int64{}}
+	now := &copySums{computedAt: time.Now(), roles: map[string]int{"leading": 0, "following": 0, "failed": 0, "lost": 0}, usedByDir: map[string]int64{}}
 	for i := range copies {
 		c := &copies[i]
 		now.bytes += c.Size
@@ -182,7 +182,7 @@ func sumCopies(copies []volume.CopyReport) *copySums {
 		}
 		for ; c != nil; c = c.Beside {
 			if c.Dir != "" {
-				now.taken[c.Dir] += c.OnDisk()
+				now.usedByDir[c.Dir] += c.OnDisk()
 			}
 		}
 	}
@@ -191,7 +191,7 @@ func sumCopies(copies []volume.CopyReport) *copySums {
 
 // sums returns the totals of the last report, or new ones if that is old.
 func (rp *reporter) sums() *copySums {
-	if last := rp.lastSums.Load(); last == nil || time.Since(last.at) > 3*rp.opts.Beat {
+	if last := rp.lastSums.Load(); last == nil || time.Since(last.computedAt) > 3*rp.opts.Beat {
 		rp.reportAll()
 	}
 	return rp.lastSums.Load()

@@ -13,8 +13,8 @@ const (
 	// reviveAfter is how long a failed copy waits at least. The masters replace it sooner if
 	// another copy in sync can lead.
 	reviveAfter = 5 * time.Second
-	// reviveAgainLast is the longest pause after an attempt that has failed.
-	reviveAgainLast = 5 * time.Minute
+	// reviveRetryMax is the longest pause after an attempt that has failed.
+	reviveRetryMax = 5 * time.Minute
 )
 
 // reviver takes failed copies into use again that the masters cannot replace, once their
@@ -27,47 +27,47 @@ type reviver struct {
 }
 
 // revival says since when a copy could be revived, and when that is tried next.
-type revival struct{ since, next time.Time }
+type revival struct{ since, retryAt time.Time }
 
 func (r *reviver) run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-	case <-r.told: // earlier entries may lack a successor that was ordered
+	case <-r.fullOrders: // earlier entries may lack a successor that was ordered
 	}
 	for tick := time.Tick(reviveAfter); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick:
-			r.round()
+			r.reviveDue()
 		}
 	}
 }
 
-// round revives the copies that were needed in the round before, too.
-func (r *reviver) round() {
+// reviveDue revives the copies that were needed in the round before, too.
+func (r *reviver) reviveDue() {
 	was := r.due
 	r.due = map[*store.Volume]revival{}
 	for _, v := range r.opts.Store.Volumes() {
-		if !r.needed(v) {
+		if !r.needsRevival(v) {
 			continue
 		}
 		due, seen := was[v]
 		if !seen {
 			due.since = time.Now()
-		} else if !time.Now().Before(due.next) {
+		} else if !time.Now().Before(due.retryAt) {
 			if err := r.revive(v); err != nil {
 				r.log.Warn("cannot write a failed copy again yet", "volume", v.ID(), "copy", v.CopyID(), "err", err)
 			}
-			due.next = time.Now().Add(min(time.Since(due.since), reviveAgainLast))
+			due.retryAt = time.Now().Add(min(time.Since(due.since), reviveRetryMax))
 		}
 		r.due[v] = due
 	}
 }
 
-// needed reports whether v has failed, is still in sync, and has a disk that works. A copy
+// needsRevival reports whether v has failed, is still in sync, and has a disk that works. A copy
 // with a successor must never get a record that the successor lacks, so it stays failed.
-func (r *reviver) needed(v *store.Volume) bool {
+func (r *reviver) needsRevival(v *store.Volume) bool {
 	if v.Failed() == nil || v.Frozen() || v.Reach().Fenced != nil {
 		return false
 	}
@@ -84,7 +84,7 @@ func (r *reviver) revive(v *store.Volume) error {
 	id := v.ID()
 	r.runner.lock(id)
 	defer r.runner.unlock(id)
-	if !r.needed(v) {
+	if !r.needsRevival(v) {
 		return nil
 	}
 	e := r.volumes.copy(id).Entry()

@@ -18,27 +18,27 @@ import (
 
 // How a request is held for a primary.
 const (
-	holdFirst   = 10 * time.Millisecond // between two attempts, doubling
-	holdLast    = 200 * time.Millisecond
-	locateLimit = time.Second            // for one question to the masters
-	watchAfter  = time.Second            // an attempt that takes longer is watched
-	watchEvery  = 250 * time.Millisecond // for another primary
+	retryMin      = 10 * time.Millisecond // between two attempts, doubling
+	retryMax      = 200 * time.Millisecond
+	locateTimeout = time.Second            // for one request to the masters
+	watchAfter    = time.Second            // an attempt that takes longer is watched
+	watchEvery    = 250 * time.Millisecond // for another primary
 )
 
 // router finds the nodes that hold a volume, and holds requests while none can answer.
 type router struct {
 	*env
 	volumes *volumeTable
-	routes  routes
+	routes  routeCache
 	hold    atomic.Int64    // Options.Hold, in nanoseconds
 	waiting atomic.Int64    // see Server.Waiting
-	patient context.Context // ends at GiveUp, or at Close
+	mayWait context.Context // ends at GiveUp, or at Close
 	giveUp  context.CancelFunc
 }
 
 func newRouter(ev *env, volumes *volumeTable) *router {
 	rt := &router{env: ev, volumes: volumes}
-	rt.patient, rt.giveUp = context.WithCancel(ev.ctx)
+	rt.mayWait, rt.giveUp = context.WithCancel(ev.ctx)
 	return rt
 }
 
@@ -87,16 +87,16 @@ func (rt *router) findPrimary(ctx context.Context, id volume.ID, fresh bool) (ta
 	return target{entry: e, node: n}, err
 }
 
-// locate asks a master where a volume is, unless the last answer is recent. If that fails,
-// it returns the last answer along with the error; but nothing if the error says that
+// locate asks a master where a volume is, unless the last response is recent. If that fails,
+// it returns the last response along with the error; but nothing if the error says that
 // there is no such volume.
 func (rt *router) locate(ctx context.Context, id volume.ID, fresh bool) (route, error) {
 	now := time.Now()
-	known, doubted := rt.routes.get(id)
-	if !fresh && now.Before(known.until) {
+	known, expiries := rt.routes.get(id)
+	if !fresh && now.Before(known.freshUntil) {
 		return known, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, locateLimit)
+	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	var past uint64
 	if fresh { // the known entry did not work, and this node's own master may have no newer one
@@ -108,14 +108,14 @@ func (rt *router) locate(ctx context.Context, id volume.ID, fresh bool) (route, 
 	e, nodes, err := rt.opts.Master.Locate(ctx, id, past)
 	switch {
 	case err == nil:
-		return rt.routes.put(route{e, nodes, now.Add(routeLife)}, doubted), nil
+		return rt.routes.put(route{e, nodes, now.Add(routeLife)}, expiries), nil
 	case errors.Is(err, volume.ErrNoVolume):
-		rt.routes.drop(id)
+		rt.routes.remove(id)
 		return route{}, fmt.Errorf("locate volume %d: %w", id, err)
 	}
 	if known.entry.Foreign() { // only the leader knows foreign volumes: other requests need not wait for the same error
-		known.until = now.Add(routeLife)
-		rt.routes.put(known, doubted)
+		known.freshUntil = now.Add(routeLife)
+		rt.routes.put(known, expiries)
 	}
 	return known, fmt.Errorf("%w: locate volume %d: %w", volume.ErrUnavailable, id, err)
 }
@@ -125,7 +125,7 @@ func (rt *router) locate(ctx context.Context, id volume.ID, fresh bool) (route, 
 func (rt *router) awaitLocation(ctx context.Context, id volume.ID) (route, error) {
 	ctx, cancel := rt.limitHold(ctx)
 	defer cancel()
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		known, err := rt.locate(ctx, id, false)
 		if !errors.Is(err, volume.ErrUnavailable) || errors.Is(err, volume.ErrUntold) || known.entry.Volume != 0 || !rt.awaitRetry(ctx, id, &wait) {
 			return known, err
@@ -162,8 +162,8 @@ func (rt *router) newestEntry(id volume.ID) volume.Entry {
 // markSuperseded notes that the cluster has a volume of its own with the number of the foreign
 // one here. The files here may be outdated, or those of a different volume.
 func (rt *router) markSuperseded(e volume.Entry) {
-	_, doubted := rt.routes.get(e.Volume)
-	rt.routes.put(route{entry: e}, doubted)
+	_, expiries := rt.routes.get(e.Volume)
+	rt.routes.put(route{entry: e}, expiries)
 	rt.volumes.update(e.Volume, func(st *volumeState) { st.superseded = true })
 }
 
@@ -180,8 +180,8 @@ func (rt *router) redirect(ctx context.Context, id volume.ID, cause error) error
 	if e.Foreign() && (errors.Is(cause, volume.ErrNotFound) || errors.Is(cause, volume.ErrCookie)) {
 		return cause // no copy of a foreign volume knows better than another
 	}
-	if there := rt.otherHolders(e, known.nodes); len(there) > 0 && !errors.Is(err, volume.ErrNoVolume) {
-		return &volume.ElsewhereError{Volume: id, Nodes: there}
+	if holders := rt.otherHolders(e, known.nodes); len(holders) > 0 && !errors.Is(err, volume.ErrNoVolume) {
+		return &volume.ElsewhereError{Volume: id, Nodes: holders}
 	}
 	switch {
 	case cause != nil:
@@ -193,7 +193,7 @@ func (rt *router) redirect(ctx context.Context, id volume.ID, cause error) error
 }
 
 // otherHolders returns the addresses of the other holders in sync, the primary first.
-func (rt *router) otherHolders(e volume.Entry, nodes []volume.Node) (there []volume.Node) {
+func (rt *router) otherHolders(e volume.Entry, nodes []volume.Node) (holders []volume.Node) {
 	for _, id := range e.Readers() {
 		if id == rt.opts.Node {
 			continue
@@ -205,12 +205,12 @@ func (rt *router) otherHolders(e volume.Entry, nodes []volume.Node) (there []vol
 		switch {
 		case !ok:
 		case id == e.Primary:
-			there = append([]volume.Node{n}, there...)
+			holders = append([]volume.Node{n}, holders...)
 		default:
-			there = append(there, n)
+			holders = append(holders, n)
 		}
 	}
-	return there
+	return holders
 }
 
 // limitHold limits how long a request waits: by Options.Hold, counted from when it first has
@@ -218,7 +218,7 @@ func (rt *router) otherHolders(e volume.Entry, nodes []volume.Node) (there []vol
 func (rt *router) limitHold(ctx context.Context) (context.Context, context.CancelFunc) {
 	return lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
 		ctx, cancel := progress.Limit(ctx, time.Duration(rt.hold.Load()))
-		done := context.AfterFunc(rt.patient, cancel)
+		done := context.AfterFunc(rt.mayWait, cancel)
 		return ctx, func() { done(); cancel() }
 	})
 }
@@ -227,18 +227,18 @@ func (rt *router) limitHold(ctx context.Context) (context.Context, context.Cance
 // It reports false when the request's time is up.
 func (rt *router) awaitRetry(ctx context.Context, id volume.ID, wait *time.Duration) bool {
 	progress.Failed(ctx)
-	var moved <-chan struct{}
+	var changed <-chan struct{}
 	if r := rt.volumes.copy(id); r != nil {
-		_, _, moved = r.Watch()
+		_, _, changed = r.Watch()
 	}
 	rt.waiting.Add(1)
 	defer rt.waiting.Add(-1)
 	timer := time.NewTimer(*wait)
 	defer timer.Stop()
-	*wait = min(2**wait, holdLast)
+	*wait = min(2**wait, retryMax)
 	select {
 	case <-timer.C:
-	case <-moved:
+	case <-changed:
 	case <-ctx.Done():
 	case <-rt.ctx.Done():
 		return false
@@ -253,14 +253,14 @@ type attempt func(ctx context.Context, t target, after volume.Epoch) error
 
 // write repeats an attempt until one succeeds or is refused permanently, for as long as
 // requests may wait. After an unknown outcome it waits for a new epoch, in which the old
-// attempt can have no effect any more. From then on only a success settles the outcome.
+// attempt can have no effect any more. From then on only a success decides the outcome.
 func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 	ctx, cancel := rt.limitHold(ctx)
 	defer cancel()
 	var unknown, last error
 	var after, unknownIn volume.Epoch // of the first and the last attempt with an unknown outcome
 	fresh := false
-	for wait := holdFirst; ; {
+	for wait := retryMin; ; {
 		t, err := rt.findPrimary(ctx, id, fresh)
 		if err == nil && (unknown == nil || t.entry.Epoch > unknownIn) {
 			if err = rt.attemptAt(ctx, t, after, do); err == nil {
@@ -271,10 +271,10 @@ func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 				after = cmp.Or(after, unknownIn)
 			}
 		}
-		if err != nil && !again(err) && unknown == nil {
+		if err != nil && !isRetryable(err) && unknown == nil {
 			return err
 		}
-		if err != nil && !again(err) && !errors.Is(err, volume.ErrOutcomeUnknown) {
+		if err != nil && !isRetryable(err) && !errors.Is(err, volume.ErrOutcomeUnknown) {
 			return unknown
 		}
 		if err != nil {
@@ -288,21 +288,21 @@ func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 	if unknown != nil {
 		return unknown
 	}
-	// The last error is only quoted: it is the answer of one node, not the outcome of this
+	// The last error is only quoted: it is the response of one node, not the outcome of this
 	// request.
 	return fmt.Errorf("%w: no primary of volume %d accepted the request in time: %v", volume.ErrUnavailable, id, last)
 }
 
-// again reports whether err says that nothing was done and that a retry may succeed.
-func again(err error) bool {
+// isRetryable reports whether err says that nothing was done and that a retry may succeed.
+func isRetryable(err error) bool {
 	if errors.Is(err, volume.ErrUntold) { // the leader has waited already
 		return false
 	}
-	return volume.IsAny(err, volume.ErrNotPrimary, volume.ErrStale, volume.ErrUnavailable, volume.ErrClosed, errElsewhere)
+	return volume.IsAny(err, volume.ErrNotPrimary, volume.ErrStale, volume.ErrUnavailable, volume.ErrClosed, errNoCopyThere)
 }
 
-// errElsewhere marks a node's response that it has no copy. The volume may still exist.
-var errElsewhere = errors.New("the queried node has no copy")
+// errNoCopyThere marks a node's response that it has no copy. The volume may still exist.
+var errNoCopyThere = errors.New("the queried node has no copy")
 
 // attemptAt makes one attempt. It gives up on another node once that is no longer the primary: a
 // frozen process keeps its sockets open.
@@ -329,7 +329,7 @@ func (rt *router) attemptAt(ctx context.Context, t target, after volume.Epoch, d
 	err := do(ctx, t, after)
 	span.End(err)
 	if errors.Is(err, volume.ErrNoVolume) {
-		return fmt.Errorf("%w: %w", errElsewhere, err)
+		return fmt.Errorf("%w: %w", errNoCopyThere, err)
 	}
 	return err
 }

@@ -12,61 +12,61 @@ const (
 	maxRoutes = 10000
 )
 
-// routes caches the masters' responses for a short time. A stale entry only costs one
+// routeCache caches the masters' responses for a short time. A stale entry only costs one
 // refused request to the node that it names.
-type routes struct {
-	mu      sync.Mutex
-	known   map[volume.ID]route
-	doubted int // how often doubt was called
+type routeCache struct {
+	mu       sync.Mutex
+	known    map[volume.ID]route
+	expiries int // how often expireAll was called
 }
 
 type route struct {
-	entry volume.Entry
-	nodes []volume.Node // of its holders, those that the master knew
-	until time.Time
+	entry      volume.Entry
+	nodes      []volume.Node // of its holders, those that the master knew
+	freshUntil time.Time
 }
 
-// get returns the last answer, however old; the zero value if there is none.
-func (r *routes) get(id volume.ID) (known route, doubted int) {
+// get returns the last response, however old; the zero value if there is none.
+func (r *routeCache) get(id volume.ID) (known route, expiries int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.known[id], r.doubted
+	return r.known[id], r.expiries
 }
 
-// doubt makes all answers count as old, as the masters have decided something since. While
-// no master can be asked, the old answers are still used.
-func (r *routes) doubt() {
+// expireAll makes all responses count as old, as the masters have decided something since. While
+// no master can be asked, the old responses are still used.
+func (r *routeCache) expireAll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, known := range r.known {
-		known.until = time.Time{}
+		known.freshUntil = time.Time{}
 		r.known[id] = known
 	}
-	r.doubted++
+	r.expiries++
 }
 
-// drop forgets a volume that does not exist any more.
-func (r *routes) drop(id volume.ID) {
+// remove forgets a volume that does not exist any more.
+func (r *routeCache) remove(id volume.ID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.known, id)
 }
 
-// put stores an answer, unless a newer entry is known: one master may lag behind another.
-// If doubt was called since the question, the answer counts as old at once.
-func (r *routes) put(now route, doubted int) route {
+// put stores a response, unless a newer entry is known: one master may lag behind another.
+// If expireAll was called since the request, the response counts as old at once.
+func (r *routeCache) put(fresh route, expiries int) route {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if doubted != r.doubted {
-		now.until = time.Time{}
+	if expiries != r.expiries {
+		fresh.freshUntil = time.Time{}
 	}
-	if old := r.known[now.entry.Volume]; old.entry.Version > now.entry.Version {
-		old.until = now.until
-		now = old
+	if old := r.known[fresh.entry.Volume]; old.entry.Version > fresh.entry.Version {
+		old.freshUntil = fresh.freshUntil
+		fresh = old
 	}
 	if r.known == nil || len(r.known) >= maxRoutes {
 		r.known = map[volume.ID]route{}
 	}
-	r.known[now.entry.Volume] = now
-	return now
+	r.known[fresh.entry.Volume] = fresh
+	return fresh
 }

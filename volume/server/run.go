@@ -14,7 +14,7 @@ import (
 func (s *Server) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	defer func() {
-		if err := inTime(func() error { work.Wait(); return nil }); err != nil {
+		if err := withDiskTimeout(func() error { work.Wait(); return nil }); err != nil {
 			s.log.Error("stopping without waiting for unfinished disk operations", "err", err)
 		}
 	}()

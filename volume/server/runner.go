@@ -21,10 +21,10 @@ type runner struct {
 // lock locks a volume, and waits for that if somebody else works on it.
 func (rn *runner) lock(id volume.ID) {
 	for {
-		var held *keeping
+		var held *volumeLock
 		rn.volumes.update(id, func(st *volumeState) {
 			if held = st.lock; held == nil {
-				st.lock = &keeping{done: make(chan struct{})}
+				st.lock = &volumeLock{done: make(chan struct{})}
 			}
 		})
 		if held == nil {
@@ -40,9 +40,9 @@ func (rn *runner) lockOrPostpone(e volume.Entry) (locked bool) {
 	rn.volumes.update(e.Volume, func(st *volumeState) {
 		switch held := st.lock; {
 		case held == nil:
-			st.lock, locked = &keeping{done: make(chan struct{})}, true
-		case held.next == nil || held.next.Version < e.Version:
-			held.next = &e
+			st.lock, locked = &volumeLock{done: make(chan struct{})}, true
+		case held.postponed == nil || held.postponed.Version < e.Version:
+			held.postponed = &e
 		}
 	})
 	return locked
@@ -50,11 +50,11 @@ func (rn *runner) lockOrPostpone(e volume.Entry) (locked bool) {
 
 // unlock unlocks a volume, and obeys the entry that arrived meanwhile.
 func (rn *runner) unlock(id volume.ID) {
-	var held *keeping
+	var held *volumeLock
 	rn.volumes.update(id, func(st *volumeState) { held, st.lock = st.lock, nil })
 	close(held.done)
-	if held.next != nil {
-		rn.reconcile(*held.next)
+	if held.postponed != nil {
+		rn.reconcile(*held.postponed)
 	}
 }
 
@@ -69,7 +69,7 @@ func (rn *runner) serveFound(v *store.Volume) {
 // serveLocked starts the copy v, unless another one of its volume is here.
 func (rn *runner) serveLocked(v *store.Volume) {
 	id := v.ID()
-	if now, err := rn.opts.Store.Volume(id); err != nil || now != v || rn.volumes.copy(id) != nil || foreign(v) {
+	if now, err := rn.opts.Store.Volume(id); err != nil || now != v || rn.volumes.copy(id) != nil || isForeign(v) {
 		return
 	}
 	r := rn.open(v)
@@ -82,7 +82,7 @@ func (rn *runner) serveLocked(v *store.Volume) {
 	rn.volumes.markChanged(id)
 }
 
-// serveCreatedLocked runs a copy that was made by order of e.
+// serveCreatedLocked runs a copy that was created by order of e.
 func (rn *runner) serveCreatedLocked(e volume.Entry, fresh *store.Volume) {
 	rn.log.Info("copy created", "volume", e.Volume, "copy", fresh.CopyID(), "epoch", e.Epoch)
 	rn.opts.Store.Serve(e.Volume, fresh.CopyID()) // in place of an old copy that had to stay
@@ -118,7 +118,7 @@ func (rn *runner) closeCopyLocked(id volume.ID) error {
 	if r == nil {
 		return nil
 	}
-	if err := inTime(r.Close); err != nil {
+	if err := withDiskTimeout(r.Close); err != nil {
 		return fmt.Errorf("close copy of volume %d: %w", id, err)
 	}
 	return nil
@@ -159,7 +159,7 @@ func (rn *runner) closeSuccessorLocked(id volume.ID) {
 		st.successor, st.lostSuccessor = nil, nil
 	})
 	if was.successor != nil {
-		_ = inTime(was.successor.Close) // nothing waits for it
+		_ = withDiskTimeout(was.successor.Close) // nothing waits for it
 	}
 	if was.successor != nil || was.lostSuccessor != nil {
 		rn.volumes.markChanged(id)
@@ -168,17 +168,17 @@ func (rn *runner) closeSuccessorLocked(id volume.ID) {
 
 // thaw reopens the frozen copies whose disks can be written again, and reports whether there
 // were any.
-func (rn *runner) thaw() (some bool) {
+func (rn *runner) thaw() (thawed bool) {
 	for _, v := range rn.opts.Store.Thawed() {
 		rn.lock(v.ID())
 		if err := rn.thawLocked(v); err != nil {
 			rn.log.Error("cannot reopen a copy whose disk is writable again", "volume", v.ID(), "err", err)
 		} else {
-			some = true
+			thawed = true
 		}
 		rn.unlock(v.ID())
 	}
-	return some
+	return thawed
 }
 
 func (rn *runner) thawLocked(v *store.Volume) error {

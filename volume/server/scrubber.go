@@ -16,22 +16,22 @@ import (
 
 // Limits of scrubbing and repair.
 const (
-	scrubRateLeast = 4 << 20          // bytes a second, even if fewer would do for the period
-	scrubRateAsked = 128 << 20        // bytes a second of a pass that somebody waits for
-	scrubIdle      = time.Minute      // between checks whether a volume is due
-	scrubAgain     = 10 * time.Minute // after a pass that failed
-	mendFirst      = time.Second      // before a failed repair is retried; twice as long after each further failure,
-	mendLast       = 10 * time.Minute // up to this
-	scrubProblems  = 100              // listed for one pass
-	mendQueue      = 64
-	mendLimit      = 30 * time.Second
+	scrubRateMin       = 4 << 20          // bytes a second, even if fewer would do for the period
+	scrubRateRequested = 128 << 20        // bytes a second of a pass that somebody waits for
+	scrubCheckEvery    = time.Minute      // between checks whether a volume is due
+	scrubRetryAfter    = 10 * time.Minute // after a pass that failed
+	repairRetryMin     = time.Second      // before a failed repair is retried; twice as long after each further failure,
+	repairRetryMax     = 10 * time.Minute // up to this
+	maxScrubProblems   = 100              // listed for one pass
+	repairQueueLength  = 64
+	repairTimeout      = 30 * time.Second
 )
 
 // ScrubReport says how far one copy was scrubbed, and what the running or last pass has
 // found.
 type ScrubReport struct {
 	Volume   volume.ID      `json:"volume"`
-	Waiting  bool           `json:"waiting,omitempty"` // it was asked for
+	Waiting  bool           `json:"waiting,omitempty"` // it was requested
 	Running  bool           `json:"running,omitempty"`
 	Pos      int64          `json:"pos"` // in .dat, of the pass that runs or was interrupted
 	Size     int64          `json:"size"`
@@ -54,20 +54,20 @@ type scrubber struct {
 	volumes servedCopies
 	holders repairSource
 
-	wake    signal              // a pass was requested
+	wakeup  signal              // a pass was requested
 	repairs chan store.BadPlace // the queue of repairs
 	retry   signal              // failed repairs may succeed soon
 
 	oldest atomic.Int64 // last scrub of the least recently scrubbed copy, in unix seconds; 0 for none
 
-	mu      iolock.Mutex
-	running volume.ID
-	awaited bool // running was requested
-	asked   []volume.ID
-	last    map[volume.ID]ScrubReport
-	failed  map[volume.ID]time.Time // when the last pass failed
-	bad     map[volume.ID]badPlaces
-	mending map[store.BadPlace]bool // what is in repairs, or being repaired
+	mu               iolock.Mutex
+	running          volume.ID
+	runningRequested bool // running was requested
+	requested        []volume.ID
+	lastPass         map[volume.ID]ScrubReport
+	failedAt         map[volume.ID]time.Time // when the last pass failed
+	bad              map[volume.ID]badPlaces
+	repairing        map[store.BadPlace]bool // what is in repairs, or being repaired
 }
 
 // repairSource reads good bytes from the other copies of a volume.
@@ -79,8 +79,8 @@ type repairSource interface {
 func newScrubber(ev *env, volumes servedCopies, holders repairSource) *scrubber {
 	return &scrubber{
 		env: ev, volumes: volumes, holders: holders,
-		wake: newSignal(), repairs: make(chan store.BadPlace, mendQueue), retry: newSignal(),
-		last: map[volume.ID]ScrubReport{}, failed: map[volume.ID]time.Time{}, bad: map[volume.ID]badPlaces{}, mending: map[store.BadPlace]bool{},
+		wakeup: newSignal(), repairs: make(chan store.BadPlace, repairQueueLength), retry: newSignal(),
+		lastPass: map[volume.ID]ScrubReport{}, failedAt: map[volume.ID]time.Time{}, bad: map[volume.ID]badPlaces{}, repairing: map[store.BadPlace]bool{},
 	}
 }
 
@@ -103,7 +103,7 @@ func (sc *scrubber) recordDamage(v *store.Volume, d store.Damage) {
 	_, known := now.at[d.Place]
 	if d.Repaired {
 		delete(now.at, d.Place)
-		now.mended++
+		now.repaired++
 	} else {
 		now.at[d.Place] = place
 	}
@@ -132,7 +132,7 @@ func (sc *scrubber) withDamage(rep volume.CopyReport) volume.CopyReport {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	if b := sc.bad[rep.Volume]; b.copy == rep.Copy && b.generation == rep.Generation {
-		return b.report(rep, v)
+		return b.addTo(rep, v)
 	}
 	return rep
 }

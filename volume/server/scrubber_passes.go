@@ -11,7 +11,7 @@ import (
 	"weedd/volume/store"
 )
 
-// request queues a pass over each of the volumes, from the beginning.
+// request queues a pass over each of the volumes, from its start.
 func (sc *scrubber) request(ids ...volume.ID) error {
 	for _, id := range ids {
 		if _, err := sc.opts.Store.Volume(id); err != nil {
@@ -20,20 +20,22 @@ func (sc *scrubber) request(ids ...volume.ID) error {
 	}
 	sc.mu.Lock()
 	for _, id := range ids {
-		if !slices.Contains(sc.asked, id) {
-			sc.asked = append(sc.asked, id)
+		if !slices.Contains(sc.requested, id) {
+			sc.requested = append(sc.requested, id)
 		}
 	}
 	sc.mu.Unlock()
-	sc.wake.notify()
+	sc.wakeup.notify()
 	return nil
 }
 
-// busy reports whether one of these volumes was asked for and is not done.
-func (sc *scrubber) busy(ids []volume.ID) bool {
+// isPending reports whether one of these volumes was requested and is not done.
+func (sc *scrubber) isPending(ids []volume.ID) bool {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	return slices.ContainsFunc(ids, func(id volume.ID) bool { return slices.Contains(sc.asked, id) || sc.awaited && sc.running == id })
+	return slices.ContainsFunc(ids, func(id volume.ID) bool {
+		return slices.Contains(sc.requested, id) || sc.runningRequested && sc.running == id
+	})
 }
 
 // status reports on the volumes of this node, by number.
@@ -42,8 +44,8 @@ func (sc *scrubber) status() []ScrubReport {
 	for _, v := range sc.opts.Store.Volumes() {
 		state := v.ScrubState()
 		sc.mu.Lock()
-		r := sc.last[v.ID()]
-		r.Running, r.Waiting = sc.running == v.ID(), slices.Contains(sc.asked, v.ID())
+		r := sc.lastPass[v.ID()]
+		r.Running, r.Waiting = sc.running == v.ID(), slices.Contains(sc.requested, v.ID())
 		r.Problems = slices.Clone(r.Problems)
 		sc.mu.Unlock()
 		r.Volume, r.Pos, r.Size, r.Done = v.ID(), state.Pos, v.End(), state.Done
@@ -52,46 +54,46 @@ func (sc *scrubber) status() []ScrubReport {
 	return list
 }
 
-// runPasses scrubs one volume at a time: first those that were asked for, then those whose
+// runPasses scrubs one volume at a time: first those that were requested, then those whose
 // last pass is longer ago than Options.Scrub.
 func (sc *scrubber) runPasses(ctx context.Context) {
-	idle := scrubIdle
+	idle := scrubCheckEvery
 	if sc.opts.Scrub > 0 {
 		idle = min(idle, sc.opts.Scrub)
 	}
 	tick := time.NewTicker(idle)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		v, asked := sc.nextVolume()
+		v, requested := sc.nextVolume()
 		if v != nil {
-			sc.scrub(ctx, v, asked)
+			sc.scrub(ctx, v, requested)
 			continue
 		}
 		select {
 		case <-ctx.Done():
-		case <-sc.wake:
+		case <-sc.wakeup:
 		case <-tick.C:
 		}
 	}
 }
 
 // nextVolume picks a volume; nil if nothing is due.
-func (sc *scrubber) nextVolume() (v *store.Volume, asked bool) {
+func (sc *scrubber) nextVolume() (v *store.Volume, requested bool) {
 	now := sc.opts.Now()
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	for len(sc.asked) > 0 {
-		id := sc.asked[0]
-		sc.asked = sc.asked[1:]
+	for len(sc.requested) > 0 {
+		id := sc.requested[0]
+		sc.requested = sc.requested[1:]
 		if v, err := sc.opts.Store.Volume(id); err == nil {
-			sc.running, sc.awaited = id, true
+			sc.running, sc.runningRequested = id, true
 			return v, true
 		}
 	}
 	if sc.opts.Scrub <= 0 {
 		return nil, false
 	}
-	var oldest, behind time.Time
+	var oldest, leastRecent time.Time
 	for _, other := range sc.opts.Store.Volumes() {
 		if other.Failed() != nil || other.End() <= store.SuperBlockSize {
 			continue
@@ -99,19 +101,19 @@ func (sc *scrubber) nextVolume() (v *store.Volume, asked bool) {
 		done := other.ScrubState().Done
 		last := done
 		if last.IsZero() { // never scrubbed: it has waited since this process started
-			last = sc.began
+			last = sc.startedAt
 		}
-		if behind.IsZero() || last.Before(behind) {
-			behind = last
+		if leastRecent.IsZero() || last.Before(leastRecent) {
+			leastRecent = last
 		}
-		due := now.Sub(done) >= sc.opts.Scrub && sc.knowsHolders(other) && now.Sub(sc.failed[other.ID()]) >= scrubAgain
+		due := now.Sub(done) >= sc.opts.Scrub && sc.knowsHolders(other) && now.Sub(sc.failedAt[other.ID()]) >= scrubRetryAfter
 		if due && (v == nil || done.Before(oldest)) {
 			v, oldest = other, done
 		}
 	}
-	sc.oldest.Store(max(behind.Unix(), 0))
+	sc.oldest.Store(max(leastRecent.Unix(), 0))
 	if v != nil {
-		sc.running, sc.awaited = v.ID(), false
+		sc.running, sc.runningRequested = v.ID(), false
 	}
 	return v, false
 }
@@ -129,36 +131,36 @@ func (sc *scrubber) periodicRate() int64 {
 	for _, v := range sc.opts.Store.Volumes() {
 		all += v.End()
 	}
-	return max(scrubRateLeast, int64(2*float64(all)/sc.opts.Scrub.Seconds()))
+	return max(scrubRateMin, int64(2*float64(all)/sc.opts.Scrub.Seconds()))
 }
 
 // scrub makes one pass over a volume.
-func (sc *scrubber) scrub(ctx context.Context, v *store.Volume, asked bool) {
+func (sc *scrubber) scrub(ctx context.Context, v *store.Volume, requested bool) {
 	id := v.ID()
 	sc.mu.Lock()
-	sc.last[id] = ScrubReport{}
+	sc.lastPass[id] = ScrubReport{}
 	sc.mu.Unlock()
-	met := map[store.Place]bool{}
+	found := map[store.Place]bool{}
 	o := sc.scrubOptions(id, func(d store.Damage) {
 		sc.logDamage(id, d)
 		if !d.Removed {
 			sc.recordDamage(v, d)
 		}
-		met[d.Place] = true
+		found[d.Place] = true
 		sc.mu.Lock()
 		defer sc.mu.Unlock()
-		r := sc.last[id]
+		r := sc.lastPass[id]
 		r.Bad++
 		if d.Repaired {
 			r.Repaired++
 		}
-		if len(r.Problems) < scrubProblems {
+		if len(r.Problems) < maxScrubProblems {
 			r.Problems = append(r.Problems, ScrubProblem{d, hexKey(d.Key)})
 		}
-		sc.last[id] = r
+		sc.lastPass[id] = r
 	})
-	if o.Anew = asked; asked {
-		o.Rate = scrubRateAsked
+	if o.Anew = requested; requested {
+		o.Rate = scrubRateRequested
 	} else {
 		o.Rate = sc.periodicRate()
 	}
@@ -166,17 +168,17 @@ func (sc *scrubber) scrub(ctx context.Context, v *store.Volume, asked bool) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	sc.running = 0
-	delete(sc.failed, id)
-	if err == nil && asked { // it was a whole pass
-		maps.DeleteFunc(sc.bad[id].at, func(at store.Place, _ badPlace) bool { return !met[at] })
+	delete(sc.failedAt, id)
+	if err == nil && requested { // it was a whole pass
+		maps.DeleteFunc(sc.bad[id].at, func(at store.Place, _ badPlace) bool { return !found[at] })
 	}
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	sc.failed[id] = sc.opts.Now()
-	r := sc.last[id]
+	sc.failedAt[id] = sc.opts.Now()
+	r := sc.lastPass[id]
 	r.Err = err.Error()
-	sc.last[id] = r
+	sc.lastPass[id] = r
 	if errors.Is(err, volume.ErrCorrupt) {
 		sc.log.Error("volume cannot be scrubbed", "volume", id, "err", err)
 	} else {

@@ -19,18 +19,18 @@ func (sc *scrubber) repairLater(id volume.ID, err error) {
 	if !errors.As(err, &bad) {
 		return
 	}
-	sc.queue(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
+	sc.queueRepair(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
 }
 
-func (sc *scrubber) queue(q store.BadPlace) {
+func (sc *scrubber) queueRepair(q store.BadPlace) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	if sc.mending[q] {
+	if sc.repairing[q] {
 		return
 	}
 	select {
 	case sc.repairs <- q:
-		sc.mending[q] = true
+		sc.repairing[q] = true
 	default:
 	}
 }
@@ -38,27 +38,27 @@ func (sc *scrubber) queue(q store.BadPlace) {
 // runRepairs repairs the records that reads found damaged. It retries failed repairs, soon
 // at first and then less and less often.
 func (sc *scrubber) runRepairs(ctx context.Context) {
-	again, pause := time.NewTimer(mendFirst), mendFirst
-	again.Stop() // until there is something
-	defer again.Stop()
+	retry, backoff := time.NewTimer(repairRetryMin), repairRetryMin
+	retry.Stop() // until there is something
+	defer retry.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-sc.retry:
-			pause = mendFirst
-			again.Reset(pause)
-		case <-again.C:
+			backoff = repairRetryMin
+			retry.Reset(backoff)
+		case <-retry.C:
 			if sc.retryRepairs() > 0 {
-				pause = min(2*pause, mendLast)
-				again.Reset(pause)
+				backoff = min(2*backoff, repairRetryMax)
+				retry.Reset(backoff)
 			}
 		case q := <-sc.opts.Store.Bad():
-			sc.queue(q)
+			sc.queueRepair(q)
 		case q := <-sc.repairs:
 			sc.repair(ctx, q)
 			sc.mu.Lock()
-			delete(sc.mending, q)
+			delete(sc.repairing, q)
 			sc.mu.Unlock()
 		}
 	}
@@ -67,11 +67,11 @@ func (sc *scrubber) runRepairs(ctx context.Context) {
 // retryRepairs queues the failed repairs again, as the node with good bytes may have been
 // away. It returns how many they are.
 func (sc *scrubber) retryRepairs() int {
-	again := sc.failedRepairs()
-	for _, q := range again {
-		sc.queue(q)
+	failed := sc.failedRepairs()
+	for _, q := range failed {
+		sc.queueRepair(q)
 	}
-	return len(again)
+	return len(failed)
 }
 
 // failedRepairs lists the failed repairs that can be retried: records, and blocks of shards,
@@ -96,7 +96,7 @@ func (sc *scrubber) failedRepairs() (list []store.BadPlace) {
 }
 
 func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
-	ctx, cancel := progress.Limit(ctx, mendLimit)
+	ctx, cancel := progress.Limit(ctx, repairTimeout)
 	defer cancel()
 	v, err := sc.opts.Store.Volume(q.Volume)
 	if err != nil || v.Foreign() {
@@ -114,7 +114,7 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 	}))
 	// If the record is good, the index may point to a wrong one. Then the whole volume is
 	// scrubbed, unless a pass has just ended, which would find no more.
-	if (err != nil || !bad) && q.File == "" && sc.opts.Now().Sub(v.ScrubState().Done) >= scrubAgain {
+	if (err != nil || !bad) && q.File == "" && sc.opts.Now().Sub(v.ScrubState().Done) >= scrubRetryAfter {
 		if err := sc.request(q.Volume); err != nil {
 			sc.log.Debug("cannot start a scrub after a failed read", "volume", q.Volume, "err", err)
 		}
@@ -125,7 +125,7 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 func (sc *scrubber) markProblemRepaired(q store.BadPlace) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	r := sc.last[q.Volume]
+	r := sc.lastPass[q.Volume]
 	r.Problems = slices.Clone(r.Problems)
 	for i, p := range r.Problems {
 		if p.Place == q.Place && !p.Repaired {
@@ -133,5 +133,5 @@ func (sc *scrubber) markProblemRepaired(q store.BadPlace) {
 			r.Repaired++
 		}
 	}
-	sc.last[q.Volume] = r
+	sc.lastPass[q.Volume] = r
 }

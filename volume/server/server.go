@@ -25,8 +25,8 @@
 //	runner             starts and ends copies, under the lock of their volume
 //	reviver            takes failed copies into use again
 //	remover, dropper   delete copies that the other copies make redundant
-//	adopter            makes copies out of foreign files
-//	maker, joiner      create copies: empty ones, or from shards
+//	adopter            creates copies out of foreign files
+//	creator, joiner    create copies: empty ones, or from shards
 //	reconciler         decides what an entry calls for
 //
 // Locks are taken in this order: that of a volume (runner.lock), that of a copy or of the
@@ -59,14 +59,14 @@ type Server struct {
 	surveying     chan struct{} // holds a token while a survey runs for another node
 
 	// These talk to the leader, and carry out its orders.
-	heartbeat  *heartbeat
-	reporter   *reporter
-	reconciler *reconciler
-	runner     *runner
-	dropper    *dropper
-	adopter    *adopter
-	drainer    *drainer
-	telling    sync.Once // closes env.told
+	heartbeat      *heartbeat
+	reporter       *reporter
+	reconciler     *reconciler
+	runner         *runner
+	dropper        *dropper
+	adopter        *adopter
+	drainer        *drainer
+	fullOrdersOnce sync.Once // closes env.fullOrders
 
 	// These look after the copies.
 	scrubber    *scrubber
@@ -76,14 +76,14 @@ type Server struct {
 	replication *replicationWriter
 	gauges      *gauges
 
-	mu       sync.Mutex
-	beating  bool // the leader has answered at least once
-	stopping bool
-	foreign  string // the cluster whose orders were refused last
+	mu           sync.Mutex
+	heardLeader  bool // the leader has answered at least once
+	stopping     bool
+	otherCluster string // the cluster whose orders were refused last
 }
 
 // SetRepair changes Options.Repair.
-func (s *Server) SetRepair(rate int64) { s.pace.Set(rate) }
+func (s *Server) SetRepair(rate int64) { s.throttle.Set(rate) }
 
 // SetHold changes Options.Hold, for requests to come.
 func (s *Server) SetHold(d time.Duration) { s.router.hold.Store(int64(d)) }
@@ -104,11 +104,11 @@ func (s *Server) Ready() (reasons []string) {
 	if s.stopping {
 		reasons = append(reasons, "the volume server is stopping")
 	}
-	if !s.beating {
+	if !s.heardLeader {
 		reasons = append(reasons, "no leading master has answered yet")
 	}
-	if s.foreign != "" {
-		reasons = append(reasons, fmt.Sprintf("the masters belong to cluster %s, but the data belongs to cluster %s", s.foreign, s.opts.ClusterID()))
+	if s.otherCluster != "" {
+		reasons = append(reasons, fmt.Sprintf("the masters belong to cluster %s, but the data belongs to cluster %s", s.otherCluster, s.opts.ClusterID()))
 	}
 	usable := func(d volume.DiskReport) bool { return (d.Fenced == "" || d.Full) && !d.Missing } // a full disk is read
 	if !slices.ContainsFunc(disks, usable) {
@@ -136,7 +136,7 @@ func (s *Server) HandOver(ctx context.Context) error {
 	s.markStopping()
 	copies, next := s.volumes.running()
 	var g errgroup.Group
-	g.SetLimit(handOvers)
+	g.SetLimit(parallelHandOvers)
 	errs := make([]error, len(copies))
 	for i, r := range copies {
 		if e := r.Entry(); e.Primary != s.opts.Node || len(e.InSync) < 2 {

@@ -37,7 +37,7 @@ func (s *Server) Collectors() []prometheus.Collector {
 }
 
 // ScrubNow queues a pass over each of the given volumes, or over all of this node, from
-// the beginning. It returns how many they are.
+// their start. It returns how many they are.
 func (s *Server) ScrubNow(ids ...volume.ID) (int, error) {
 	if len(ids) == 0 {
 		for _, v := range s.opts.Store.Volumes() {
@@ -69,7 +69,7 @@ func (s *Server) Scrub(ctx context.Context, ids ...volume.ID) ([]ScrubReport, er
 	}
 	tick := time.NewTicker(scrubPoll)
 	defer tick.Stop()
-	for s.scrubber.busy(ids) {
+	for s.scrubber.isPending(ids) {
 		if s.isStopping() {
 			return nil, fmt.Errorf("%w: this node is about to stop", volume.ErrUnavailable)
 		}

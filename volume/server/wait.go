@@ -22,21 +22,21 @@ func (s signal) notify() {
 	}
 }
 
-// closeLimit is how long to wait for work on a disk that may hang.
-const closeLimit = 4 * time.Second
+// diskTimeout is how long to wait for work on a disk that may hang.
+const diskTimeout = 4 * time.Second
 
-// inTime calls f, which may wait for a disk. After closeLimit it returns
+// withDiskTimeout calls f, which may wait for a disk. After diskTimeout it returns
 // volume.ErrUnavailable and leaves f running.
-func inTime(f func() error) error {
+func withDiskTimeout(f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
-	limit := time.NewTimer(closeLimit)
+	limit := time.NewTimer(diskTimeout)
 	defer limit.Stop()
 	select {
 	case err := <-done:
 		return err
 	case <-limit.C:
-		return fmt.Errorf("%w: a disk has not answered for %v", volume.ErrUnavailable, closeLimit)
+		return fmt.Errorf("%w: a disk has not answered for %v", volume.ErrUnavailable, diskTimeout)
 	}
 }
 
@@ -45,7 +45,7 @@ func closeAll(closers []func() error) error {
 	errs := make([]error, len(closers))
 	var all sync.WaitGroup
 	for i, f := range closers {
-		all.Go(func() { errs[i] = inTime(f) })
+		all.Go(func() { errs[i] = withDiskTimeout(f) })
 	}
 	all.Wait()
 	return errors.Join(errs...)

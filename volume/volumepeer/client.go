@@ -155,7 +155,7 @@ func (c *Client) Verify(ctx context.Context, node volume.Node, id volume.ID, cop
 }
 
 // Fetch reads one record of a copy on node; see server.Server.FetchHere.
-func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p server.Piece) ([]byte, error) {
+func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p server.RecordRef) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := open[fetchRequest, writeFrame](ctx, c, node, "Fetch", useStream)

@@ -12,16 +12,18 @@ import (
 	"weedd/volume/server"
 )
 
-// codedAnswer is server.CodedAnswer on the wire.
-type codedAnswer struct{ server.CodedAnswer }
+// codedAnswer is server.ForeignShardResponse on the wire.
+type codedAnswer struct{ server.ForeignShardResponse }
 
 // Frame implements rpcwire.Framed.
-func (a *codedAnswer) Frame() (header, payload []byte) { return frameWith(a.CodedAnswer), a.Data }
+func (a *codedAnswer) Frame() (header, payload []byte) {
+	return frameWith(a.ForeignShardResponse), a.Data
+}
 
 // Unframe implements rpcwire.Framed.
 func (a *codedAnswer) Unframe(b []byte) (err error) {
 	*a = codedAnswer{}
-	a.Data, err = unframeWith(b, &a.CodedAnswer)
+	a.Data, err = unframeWith(b, &a.ForeignShardResponse)
 	return err
 }
 
@@ -47,7 +49,7 @@ func unframeWith(b []byte, answer any) (data []byte, err error) {
 	return b[n:], nil
 }
 
-func (s *Service) coded(ctx context.Context, ask *server.CodedAsk) (*codedAnswer, error) {
+func (s *Service) coded(ctx context.Context, ask *server.ForeignShardRequest) (*codedAnswer, error) {
 	if r := ask.Read; r != nil {
 		if r.Length < 0 || r.Length > erasure.MaxPiece || r.At < 0 {
 			return nil, fmt.Errorf("%w: invalid shard range: %d bytes at offset %d", volume.ErrBadRequest, r.Length, r.At)
@@ -58,24 +60,24 @@ func (s *Service) coded(ctx context.Context, ask *server.CodedAsk) (*codedAnswer
 		}
 		defer room.End()
 	}
-	a, err := s.node.CodedHere(*ask)
+	a, err := s.node.ForeignShardsHere(*ask)
 	return &codedAnswer{a}, err
 }
 
-// Coded asks node about shards of an erasure-coded volume that it may have. ctx
+// ForeignShards asks node about shards of an erasure-coded volume that it may have. ctx
 // sets the limit.
-func (c *Client) Coded(ctx context.Context, node volume.Node, ask server.CodedAsk) (server.CodedAnswer, error) {
+func (c *Client) ForeignShards(ctx context.Context, node volume.Node, ask server.ForeignShardRequest) (server.ForeignShardResponse, error) {
 	use := useControl
 	if ask.Read != nil {
 		use = useStream
 	}
 	conn, err := c.conn(node, use)
 	if err != nil {
-		return server.CodedAnswer{}, err
+		return server.ForeignShardResponse{}, err
 	}
 	a, err := peercall.Download[codedAnswer](ctx, conn, service, "Coded", &ask)
 	if err != nil {
-		return server.CodedAnswer{}, fmt.Errorf("query node %s about shards of volume %d: %w", node.ID, ask.Volume, err)
+		return server.ForeignShardResponse{}, fmt.Errorf("query node %s about shards of volume %d: %w", node.ID, ask.Volume, err)
 	}
-	return a.CodedAnswer, nil
+	return a.ForeignShardResponse, nil
 }

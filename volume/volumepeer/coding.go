@@ -10,20 +10,20 @@ import (
 	"weedd/volume/server"
 )
 
-// partAnswer is server.PartAnswer on the wire.
-type partAnswer struct{ server.PartAnswer }
+// partAnswer is server.ShardResponse on the wire.
+type partAnswer struct{ server.ShardResponse }
 
 // Frame implements rpcwire.Framed.
-func (a *partAnswer) Frame() (header, payload []byte) { return frameWith(a.PartAnswer), a.Bytes }
+func (a *partAnswer) Frame() (header, payload []byte) { return frameWith(a.ShardResponse), a.Bytes }
 
 // Unframe implements rpcwire.Framed.
 func (a *partAnswer) Unframe(b []byte) (err error) {
 	*a = partAnswer{}
-	a.Bytes, err = unframeWith(b, &a.PartAnswer)
+	a.Bytes, err = unframeWith(b, &a.ShardResponse)
 	return err
 }
 
-func (s *Service) part(ctx context.Context, ask *server.PartAsk) (*partAnswer, error) {
+func (s *Service) part(ctx context.Context, ask *server.ShardRequest) (*partAnswer, error) {
 	if ask.At < 0 || ask.Length < 0 || ask.Length > erasure.MaxPiece {
 		return nil, fmt.Errorf("%w: invalid range of a volume in shards: %d bytes at offset %d", volume.ErrBadRequest, ask.Length, ask.At)
 	}
@@ -32,24 +32,24 @@ func (s *Service) part(ctx context.Context, ask *server.PartAsk) (*partAnswer, e
 		return nil, err
 	}
 	defer room.End()
-	a, err := s.node.PartHere(*ask)
+	a, err := s.node.ShardsHere(*ask)
 	return &partAnswer{a}, err
 }
 
-// Part asks node about its part of a volume whose beginning is in shards. ctx sets
+// Shards asks node about its part of a volume whose beginning is in shards. ctx sets
 // the limit.
-func (c *Client) Part(ctx context.Context, node volume.Node, ask server.PartAsk) (server.PartAnswer, error) {
+func (c *Client) Shards(ctx context.Context, node volume.Node, ask server.ShardRequest) (server.ShardResponse, error) {
 	use := useControl
 	if ask.Length > 0 {
 		use = useStream
 	}
 	conn, err := c.conn(node, use)
 	if err != nil {
-		return server.PartAnswer{}, err
+		return server.ShardResponse{}, err
 	}
 	a, err := peercall.Download[partAnswer](ctx, conn, service, "Part", &ask)
 	if err != nil {
-		return server.PartAnswer{}, fmt.Errorf("query node %s for its part of volume %d: %w", node.ID, ask.Volume, err)
+		return server.ShardResponse{}, fmt.Errorf("query node %s for its part of volume %d: %w", node.ID, ask.Volume, err)
 	}
-	return a.PartAnswer, nil
+	return a.ShardResponse, nil
 }

@@ -5,7 +5,7 @@
 // primary. Write forwards a write or deletion to the primary, Store many small new files, and
 // Delete many deletions. Confirm, Has and Verify ask a copy what it has, and Fetch reads one of its
 // records. Foreign reads SeaweedFS's files, to adopt them. Coded queries and reads the shards of a
-// volume that SeaweedFS erasure-coded; Part does the same for a volume that weedd coded.
+// volume that SeaweedFS erasure-coded; Shards does the same for a volume that weedd coded.
 // Progress asks why another call takes long.
 //
 // Every call has a deadline for the first sign of life, because a process in trouble keeps its
@@ -128,8 +128,8 @@ type confirmAnswer struct {
 
 // fetchRequest asks a copy for one record.
 type fetchRequest struct {
-	Volume volume.ID    `json:"volume"`
-	Piece  server.Piece `json:"piece"`
+	Volume volume.ID        `json:"volume"`
+	Piece  server.RecordRef `json:"piece"`
 }
 
 // recordMost is the most that a record has in addition to its data: header,

@@ -41,15 +41,15 @@ type Node interface {
 	// VerifyHere returns the progress and checksum of the copy on this node.
 	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error)
 	// FetchHere reads one whole record of a copy of this node.
-	FetchHere(id volume.ID, p server.Piece) ([]byte, error)
+	FetchHere(id volume.ID, p server.RecordRef) ([]byte, error)
 	// SurveyHere and RecordHere read the foreign copy with this print.
 	SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error)
 	RecordHere(id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
-	// CodedHere answers about the shards of an erasure-coded volume.
-	CodedHere(ask server.CodedAsk) (server.CodedAnswer, error)
-	// PartHere returns what this node has of a volume whose beginning is in
+	// ForeignShardsHere answers about the shards of an erasure-coded volume.
+	ForeignShardsHere(ask server.ForeignShardRequest) (server.ForeignShardResponse, error)
+	// ShardsHere returns what this node has of a volume whose beginning is in
 	// shards.
-	PartHere(ask server.PartAsk) (server.PartAnswer, error)
+	ShardsHere(ask server.ShardRequest) (server.ShardResponse, error)
 }
 
 // Limits bound how much memory the requests of other nodes may take here.

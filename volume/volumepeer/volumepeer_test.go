@@ -77,7 +77,7 @@ func (f fakeNode) VerifyHere(_ context.Context, id volume.ID, copy volume.CopyID
 	return server.Verification{Epoch: 3, Committed: 99, At: at, Checksum: 7, Former: []store.Prefix{{Generation: 1, Length: 48, Checksum: 5}}}, nil
 }
 
-func (f fakeNode) FetchHere(_ volume.ID, p server.Piece) ([]byte, error) {
+func (f fakeNode) FetchHere(_ volume.ID, p server.RecordRef) ([]byte, error) {
 	if p.Copy == 0 {
 		return nil, volume.ErrCorrupt
 	}
@@ -124,8 +124,8 @@ func TestForeignCopiesAreRead(t *testing.T) {
 	}
 }
 
-// CodedHere answers with what it was asked for.
-func (fakeNode) CodedHere(ask server.CodedAsk) (a server.CodedAnswer, err error) {
+// ForeignShardsHere answers with what it was asked for.
+func (fakeNode) ForeignShardsHere(ask server.ForeignShardRequest) (a server.ForeignShardResponse, err error) {
 	if ask.Volume == 404 {
 		return a, volume.ErrNoVolume
 	}
@@ -136,44 +136,44 @@ func (fakeNode) CodedHere(ask server.CodedAsk) (a server.CodedAnswer, err error)
 	return a, nil
 }
 
-// PartHere answers with what it was asked for.
-func (fakeNode) PartHere(ask server.PartAsk) (a server.PartAnswer, err error) {
+// ShardsHere answers with what it was asked for.
+func (fakeNode) ShardsHere(ask server.ShardRequest) (a server.ShardResponse, err error) {
 	if ask.Volume == 404 {
 		return a, volume.ErrStale
 	}
-	return server.PartAnswer{Version: uint64(ask.Generation), Seed: &store.Seed{Rows: ask.End}, Bytes: bytes.Repeat([]byte{byte(ask.Shard)}, ask.Length)}, nil
+	return server.ShardResponse{Version: uint64(ask.Generation), Seed: &store.Seed{Rows: ask.End}, Bytes: bytes.Repeat([]byte{byte(ask.Shard)}, ask.Length)}, nil
 }
 
 func TestShardsAreAskedFor(t *testing.T) {
 	t.Parallel()
 	c, _ := dial(t, fakeNode{}, Limits{}, 0)
-	ask := server.CodedAsk{Volume: 1, Shards: volume.Shards{Here: 5, Run: 9}, Delete: []volume.Key{7, 8}}
+	ask := server.ForeignShardRequest{Volume: 1, Shards: volume.Shards{Here: 5, Run: 9}, Delete: []volume.Key{7, 8}}
 	for _, n := range []int{0, 1, erasure.MaxPiece} {
-		ask.Read = &server.ShardPiece{Shard: 3, Length: n}
-		a, err := c.Coded(t.Context(), peer, ask)
+		ask.Read = &server.ShardRange{Shard: 3, Length: n}
+		a, err := c.ForeignShards(t.Context(), peer, ask)
 		if err != nil || a.Shards != ask.Shards || len(a.Keys) != 2 || !bytes.Equal(a.Data, bytes.Repeat([]byte{3}, n)) {
 			t.Errorf("%d bytes: %+v, %v", n, a.Shards, err)
 		}
 	}
 	ask.Read.Length++
-	if _, err := c.Coded(t.Context(), peer, ask); !errors.Is(err, volume.ErrBadRequest) {
+	if _, err := c.ForeignShards(t.Context(), peer, ask); !errors.Is(err, volume.ErrBadRequest) {
 		t.Errorf("too much: %v", err)
 	}
-	if _, err := c.Coded(t.Context(), peer, server.CodedAsk{Volume: 404}); !errors.Is(err, volume.ErrNoVolume) {
+	if _, err := c.ForeignShards(t.Context(), peer, server.ForeignShardRequest{Volume: 404}); !errors.Is(err, volume.ErrNoVolume) {
 		t.Errorf("no such volume: %v", err)
 	}
-	part := server.PartAsk{Volume: 1, Generation: 8, End: 1 << 40, What: server.PartShard, Shard: 3}
+	part := server.ShardRequest{Volume: 1, Generation: 8, End: 1 << 40, Kind: server.RequestShard, Shard: 3}
 	for _, part.Length = range []int{0, 1, erasure.MaxPiece} {
-		a, err := c.Part(t.Context(), peer, part)
+		a, err := c.Shards(t.Context(), peer, part)
 		if err != nil || a.Version != 8 || a.Seed.Rows != 1<<40 || !bytes.Equal(a.Bytes, bytes.Repeat([]byte{3}, part.Length)) {
 			t.Errorf("%d bytes of a part: %+v, %v", part.Length, a.Seed, err)
 		}
 	}
 	part.Length++
-	if _, err := c.Part(t.Context(), peer, part); !errors.Is(err, volume.ErrBadRequest) {
+	if _, err := c.Shards(t.Context(), peer, part); !errors.Is(err, volume.ErrBadRequest) {
 		t.Errorf("too much of a part: %v", err)
 	}
-	if _, err := c.Part(t.Context(), peer, server.PartAsk{Volume: 404}); !errors.Is(err, volume.ErrStale) {
+	if _, err := c.Shards(t.Context(), peer, server.ShardRequest{Volume: 404}); !errors.Is(err, volume.ErrStale) {
 		t.Errorf("no such part: %v", err)
 	}
 }
@@ -331,15 +331,15 @@ func TestARecordIsFetchedWhole(t *testing.T) {
 	t.Parallel()
 	c, _ := dial(t, fakeNode{}, Limits{File: 4 * maxFrame}, 0)
 	for _, n := range []int64{1, maxFrame, 3*maxFrame + 5} {
-		b, err := c.Fetch(t.Context(), peer, 1, server.Piece{Copy: 2, Generation: 9, Length: n})
+		b, err := c.Fetch(t.Context(), peer, 1, server.RecordRef{Copy: 2, Generation: 9, Length: n})
 		if err != nil || int64(len(b)) != n || b[n-1] != 9 {
 			t.Errorf("%d of %d bytes: %v", len(b), n, err)
 		}
 	}
-	if _, err := c.Fetch(t.Context(), peer, 1, server.Piece{Length: 40}); !errors.Is(err, volume.ErrCorrupt) {
+	if _, err := c.Fetch(t.Context(), peer, 1, server.RecordRef{Length: 40}); !errors.Is(err, volume.ErrCorrupt) {
 		t.Errorf("a damaged record: %v", err)
 	}
-	if _, err := c.Fetch(t.Context(), peer, 1, server.Piece{Copy: 2, Length: 5 * maxFrame}); !errors.Is(err, volume.ErrTooLarge) {
+	if _, err := c.Fetch(t.Context(), peer, 1, server.RecordRef{Copy: 2, Length: 5 * maxFrame}); !errors.Is(err, volume.ErrTooLarge) {
 		t.Errorf("a record over the limit: %v", err)
 	}
 }

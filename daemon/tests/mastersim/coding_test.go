@@ -41,24 +41,24 @@ func (s *server) codeLocked(e volume.Entry, c *replica) {
 	if c.switches(&e) {
 		c.shards, c.ready = store.CodingState{}, 0
 	}
-	step, err := real.NextCoding(e, c.self, c.committed(), c.shards)
+	step, err := real.NextCodingStep(e, c.self, c.committed(), c.shards)
 	switch {
 	case err != nil || !s.full:
-	case step == real.CodingMakes:
+	case step == real.StepEncode:
 		c.shards = shardsOf(e, c.self, c.shards.End == 0 || c.shards.Whole)
-	case step == real.CodingRestores:
+	case step == real.StepRestore:
 		c.shards.Whole = true
-	case step == real.CodingRemoves:
+	case step == real.StepRemove:
 		c.shards = store.CodingState{}
-	case step == real.CodingSheds:
-		answers := map[volume.Holder]real.PartAnswer{}
+	case step == real.StepShed:
+		answers := map[volume.Holder]real.ShardResponse{}
 		for _, h := range e.InSync {
-			if p := s.peerLocked(e.Volume, h); p != nil && real.AskOf(e, real.PartState).Fits(e.Generation, p.shards) {
+			if p := s.peerLocked(e.Volume, h); p != nil && real.NewShardRequest(e, real.RequestState).Fits(e.Generation, p.shards) {
 				told := s.w.server(h.Node).told[e.Volume]
-				answers[h] = real.PartAnswer{Copy: h.Copy, Version: told.Version, Epoch: p.entered, InSync: slices.Contains(told.InSync, h), Shards: p.shards.Here}
+				answers[h] = real.ShardResponse{Copy: h.Copy, Version: told.Version, Epoch: p.entered, InSync: slices.Contains(told.InSync, h), Shards: p.shards.Here}
 			}
 		}
-		if real.MayShed(e, c.self, answers) == nil {
+		if real.CheckShed(e, c.self, answers) == nil {
 			c.shards.Whole = false
 			s.w.count("beginnings given up")
 		}

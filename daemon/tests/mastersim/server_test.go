@@ -245,10 +245,10 @@ func (s *server) report(full bool) volume.Report {
 		disk.FreeB -= uint64(len(c.log)) * writeSize
 		rep := volume.CopyReport{Volume: id, Copy: c.self.Copy, State: volume.CopyHealthy, Epoch: c.entered,
 			Leads: s.leadsLocked(id), Generation: s.told[id].Generation, Committed: c.committed(), Size: c.committed(), Dir: "/d"}
-		if _, err := real.NextCoding(s.told[id], c.self, c.committed(), c.shards); err != nil && s.full {
+		if _, err := real.NextCodingStep(s.told[id], c.self, c.committed(), c.shards); err != nil && s.full {
 			rep.State = volume.CopyFailed
 		}
-		r.Copies = append(r.Copies, real.ReportCoding(rep, s.told[id], c.shards, false))
+		r.Copies = append(r.Copies, real.WithCodingState(rep, s.told[id], c.shards, false))
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.told)) {
 		e := s.told[id]

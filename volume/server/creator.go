@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// spareLimit is how long the other copies may take to confirm that an old copy can be
+	// verifyTimeout is how long the other copies may take to confirm that an old copy can be
 	// deleted. They may not have entered the epoch of the order yet.
-	spareLimit = 3 * time.Second
-	spareAgain = 100 * time.Millisecond
+	verifyTimeout    = 3 * time.Second
+	verifyRetryAfter = 100 * time.Millisecond
 )
 
-// maker creates the copies that entries order. The caller holds the lock of the volume.
-type maker struct {
+// creator creates the copies that entries order. The caller holds the lock of the volume.
+type creator struct {
 	*env
 	volumes  *volumeTable
 	runner   *runner
@@ -27,13 +27,13 @@ type maker struct {
 	reporter *reporter
 }
 
-// makeCopy makes the copy h, which e orders, and runs it.
-func (mk *maker) makeCopy(e volume.Entry, h volume.Holder) {
+// createCopy creates the copy h, which e orders, and runs it.
+func (mk *creator) createCopy(e volume.Entry, h volume.Holder) {
 	if next, moves := e.Successor(mk.opts.Node); moves && next == h {
-		mk.makeSuccessor(e, h)
+		mk.setUpSuccessor(e, h)
 		return
 	}
-	fresh, err := mk.makeFiles(e, h)
+	fresh, err := mk.createFiles(e, h)
 	if err != nil {
 		mk.reportFailure(e, h, err)
 		return
@@ -41,8 +41,8 @@ func (mk *maker) makeCopy(e volume.Entry, h volume.Holder) {
 	mk.runner.serveCreatedLocked(e, fresh)
 }
 
-// makeFiles makes the files of the copy h.
-func (mk *maker) makeFiles(e volume.Entry, h volume.Holder) (*store.Volume, error) {
+// createFiles creates the files of the copy h.
+func (mk *creator) createFiles(e volume.Entry, h volume.Holder) (*store.Volume, error) {
 	beside, err := mk.clearOldCopies(e, h)
 	if err != nil {
 		return nil, err
@@ -58,9 +58,9 @@ func (mk *maker) makeFiles(e volume.Entry, h volume.Holder) (*store.Volume, erro
 	return made, nil
 }
 
-// reportFailure reports why the copy h could not be made. An old copy that could not make way runs
+// reportFailure reports why the copy h could not be created. An old copy that could not be removed runs
 // again, so that it is reported, and dropped later.
-func (mk *maker) reportFailure(e volume.Entry, h volume.Holder, err error) {
+func (mk *creator) reportFailure(e volume.Entry, h volume.Holder, err error) {
 	if old, err := mk.opts.Store.Volume(e.Volume); err == nil && old.CopyID() != h.Copy {
 		mk.runner.serveLocked(old)
 	}
@@ -75,12 +75,12 @@ func (mk *maker) reportFailure(e volume.Entry, h volume.Holder, err error) {
 	mk.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: err.Error()})
 }
 
-// clearOldCopies records the copy h in the ledger before it is made, and clears its place. In the
+// clearOldCopies records the copy h in the ledger before it is created, and clears its place. In the
 // way can be the copy served until now, copies that the store found and did not trust, and
 // the foreign files that the volume was adopted from. beside means that a copy on a fenced
-// disk had to stay, so that h must be made in another directory. volume.ErrStale means that a
+// disk had to stay, so that h must be created in another directory. volume.ErrStale means that a
 // later entry has ordered another copy.
-func (mk *maker) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, err error) {
+func (mk *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, err error) {
 	if err := mk.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
 		return false, err
 	}
@@ -111,7 +111,7 @@ func (mk *maker) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, e
 // mayBeLastCopy reports whether the copy that is served here has records, and no copy in sync responds.
 // The leader may not know yet that their nodes are gone. No new copy can be filled then, and the
 // old one may be all that is left to promote.
-func (mk *maker) mayBeLastCopy(e volume.Entry) bool {
+func (mk *creator) mayBeLastCopy(e volume.Entry) bool {
 	r := mk.volumes.copy(e.Volume)
 	if r == nil || e.State == volume.StateNew {
 		return false
@@ -119,12 +119,12 @@ func (mk *maker) mayBeLastCopy(e volume.Entry) bool {
 	if rep := mk.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= store.SuperBlockSize {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(mk.ctx, spareLimit)
+	ctx, cancel := context.WithTimeout(mk.ctx, verifyTimeout)
 	defer cancel()
 	for {
 		for _, h := range e.InSync {
-			asking, stop := context.WithTimeout(ctx, spareLimit/time.Duration(len(e.InSync)))
-			_, err := mk.holders.verify(asking, e.Volume, h, 0)
+			limited, stop := context.WithTimeout(ctx, verifyTimeout/time.Duration(len(e.InSync)))
+			_, err := mk.holders.verify(limited, e.Volume, h, 0)
 			if stop(); err == nil {
 				return false
 			}
@@ -132,13 +132,13 @@ func (mk *maker) mayBeLastCopy(e volume.Entry) bool {
 		select {
 		case <-ctx.Done():
 			return true
-		case <-time.After(spareAgain):
+		case <-time.After(verifyRetryAfter):
 		}
 	}
 }
 
-// removeOldCopy deletes an old copy if it can be spared, and else sets it aside with the note why.
-func (mk *maker) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
+// removeOldCopy deletes an old copy if it is redundant, and else sets it aside with the note why.
+func (mk *creator) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
 	d := volume.Drop{Volume: e.Volume, Copy: old, Epoch: e.Epoch, Keep: e.InSync}
 	if mk.isRedundant(e, d) {
 		return mk.remover.remove(d)
@@ -152,31 +152,31 @@ func (mk *maker) removeOldCopy(e volume.Entry, old volume.CopyID, why string) er
 
 // isRedundant reports whether rule R14 allows d. That is so if the copy left a healthy volume, and
 // its node gets a new copy before the leader has ordered the drop.
-func (mk *maker) isRedundant(e volume.Entry, d volume.Drop) bool {
+func (mk *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
 	v := mk.besideCopy(d.Volume, d.Copy)
 	if served, err := mk.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
 		v = served
 	}
-	if v == nil || foreign(v) || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
+	if v == nil || isForeign(v) || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(mk.ctx, spareLimit)
+	ctx, cancel := context.WithTimeout(mk.ctx, verifyTimeout)
 	defer cancel()
 	for {
 		_, err := mk.remover.checkRedundant(ctx, d, v)
-		if err == nil || otherBytes(err) {
+		if err == nil || differs(err) {
 			return err == nil
 		}
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(spareAgain):
+		case <-time.After(verifyRetryAfter):
 		}
 	}
 }
 
-// makeSuccessor makes the copy h, which e orders, in another directory than the one served.
-func (mk *maker) makeSuccessor(e volume.Entry, h volume.Holder) {
+// setUpSuccessor creates the copy h, which e orders, in another directory than the one served.
+func (mk *creator) setUpSuccessor(e volume.Entry, h volume.Holder) {
 	v := mk.besideCopy(e.Volume, h.Copy)
 	if v == nil {
 		v = mk.createSuccessor(e, h)
@@ -190,8 +190,8 @@ func (mk *maker) makeSuccessor(e volume.Entry, h volume.Holder) {
 	}
 }
 
-// createSuccessor makes the files of the copy h; nil if that fails.
-func (mk *maker) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
+// createSuccessor creates the files of the copy h; nil if that fails.
+func (mk *creator) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
 	err := mk.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 	if err != nil {
 		mk.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
@@ -213,14 +213,14 @@ func (mk *maker) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume 
 const (
 	// rescueStep is how many bytes are copied before newer entries of the volume get their turn.
 	rescueStep = 64 << 20
-	// rescueAgain is the pause after a step that has to be repeated.
-	rescueAgain = time.Second
+	// rescueRetryAfter is the pause after a step that has to be repeated.
+	rescueRetryAfter = time.Second
 )
 
 // rescue takes one step in filling the successor to from the stranded copy. When to has
 // everything, the primary asks for it to be added, as in any move (rule R9). The volume is
 // locked, so the entry that rescue obeys waits, and then leads to the next step.
-func (mk *maker) rescue(e volume.Entry, from, to *store.Volume) {
+func (mk *creator) rescue(e volume.Entry, from, to *store.Volume) {
 	h := volume.Holder{Node: mk.opts.Node, Copy: to.CopyID()}
 	done, err := to.TakeFrom(from, rescueStep)
 	if err != nil && !done && !volume.IsAny(err, volume.ErrNoSpace, volume.ErrUnavailable) {
@@ -228,7 +228,7 @@ func (mk *maker) rescue(e volume.Entry, from, to *store.Volume) {
 		return
 	}
 	if done && err == nil {
-		ctx, cancel := context.WithTimeout(mk.ctx, 10*rescueAgain)
+		ctx, cancel := context.WithTimeout(mk.ctx, 10*rescueRetryAfter)
 		defer cancel()
 		var next volume.Entry
 		next, err = mk.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch,
@@ -241,7 +241,7 @@ func (mk *maker) rescue(e volume.Entry, from, to *store.Volume) {
 		mk.log.Warn("cannot move the volume off its read-only disk yet", "volume", e.Volume, "err", err)
 		select {
 		case <-mk.ctx.Done():
-		case <-time.After(rescueAgain):
+		case <-time.After(rescueRetryAfter):
 		}
 	}
 	mk.runner.reconcile(e)

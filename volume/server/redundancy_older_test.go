@@ -26,13 +26,13 @@ func TestACopyOfAnOlderGenerationIsDeletedOnlyIfItIsEmpty(t *testing.T) {
 		"it has a pending record":          {size: 48, epoch: 5, aside: true},
 		"the other is in an earlier epoch": {size: 8, epoch: 4},
 	} {
-		s, err := newSparing(d, "a", e, Verification{Committed: 8, At: 8, Size: tc.size, Checksum: 1})
+		s, err := newRedundancyCheck(d, "a", e, Verification{Committed: 8, At: 8, Size: tc.size, Checksum: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Heard(b, Verification{Epoch: tc.epoch, Generation: 1, Committed: 200, Size: 200, At: 8, Checksum: 2}, nil)
-		err = s.Verdict()
-		if (err == nil) != tc.drop || otherBytes(err) != tc.aside || tc.aside && !strings.Contains(err.Error(), "missed a compaction") {
+		s.add(b, Verification{Epoch: tc.epoch, Generation: 1, Committed: 200, Size: 200, At: 8, Checksum: 2}, nil)
+		err = s.verdict()
+		if (err == nil) != tc.drop || differs(err) != tc.aside || tc.aside && !strings.Contains(err.Error(), "missed a compaction") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestACopyOfAnOlderGenerationIsDeletedOnlyIfItsBytesWereCompacted(t *testing
 		"the new copy lacks a compaction": {store.Prefix{Length: 8, Checksum: sum}, 8, 1, false},
 	} {
 		mine := Verification{Committed: tc.committed, At: tc.committed}
-		s, err := newSparing(d, "a", e, mine)
+		s, err := newRedundancyCheck(d, "a", e, mine)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,9 +79,9 @@ func TestACopyOfAnOlderGenerationIsDeletedOnlyIfItsBytesWereCompacted(t *testing
 		if compactedFrom(old, mine, v) {
 			s.compactedTo = old.Generation
 		}
-		s.Heard(c, Verification{Epoch: 5, Generation: tc.third}, nil)
-		s.Heard(b, old, nil)
-		if err := s.Verdict(); (err == nil) != tc.drop || !tc.drop && !otherBytes(err) {
+		s.add(c, Verification{Epoch: 5, Generation: tc.third}, nil)
+		s.add(b, old, nil)
+		if err := s.verdict(); (err == nil) != tc.drop || !tc.drop && !differs(err) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -9,42 +9,42 @@ import (
 	"weedd/volume/store"
 )
 
-// errOther says that the copies that stay are healthy, and have other bytes than the copy
+// errDiffers says that the copies that stay are healthy, and have other bytes than the copy
 // to be dropped.
-var errOther = errors.New("this copy differs from the remaining copies")
+var errDiffers = errors.New("this copy differs from the remaining copies")
 
 // missedCompaction tells an operator whether such a copy is worth keeping.
 const missedCompaction = "it missed a compaction, so its bytes cannot be compared. The volume has all its files, " +
 	"unless data was restored from a snapshot or given up by a command while this copy was away, or the disk is from another cluster"
 
-// sparing decides whether a node may delete one of its copies (rule R14). The entry must be
+// redundancyCheck decides whether a node may delete one of its copies (rule R14). The entry must be
 // of the order's epoch or later, and must not name the copy. As many copies in sync as the
 // placement requires must confirm now that they have reached that epoch and have the same
 // bytes. They must be whole copies or, if the volume is in shards, have every shard between
-// them. sparing does no I/O, and is not safe for concurrent use.
-type sparing struct {
-	want   Verification
-	left   bool // the copy consists of SeaweedFS's files, whose bytes are not compared
-	ask    []volume.Holder
-	need   int // how many more copies must have the same bytes
-	coding *volume.Coding
-	shards uint32 // that the copies with the same bytes have together
-	whole  int    // how many more of them must have the beginning whole; with coding, all shards together do as well
-	others int    // copies that answered and have other bytes
-	errs   []error
+// them. It does no I/O, and is not safe for concurrent use.
+type redundancyCheck struct {
+	want      Verification
+	leftover  bool // the copy consists of SeaweedFS's files, whose bytes are not compared
+	holders   []volume.Holder
+	need      int // how many more copies must have the same bytes
+	coding    *volume.Coding
+	shards    uint32 // that the copies with the same bytes have together
+	whole     int    // how many more of them must have the prefix whole; with coding, all shards together do as well
+	differing int    // copies that answered and have other bytes
+	errs      []error
 
 	compactedTo uint32 // a generation that was compacted from the copy's bytes; 0 if none is known
 	compacted   bool   // one of the others is of a later generation
 }
 
-// newSparing begins the decision on the order d to node self, by the newest entry known.
+// newRedundancyCheck begins the decision on the order d to node self, by the newest entry known.
 // mine describes all committed bytes of the copy there. An error means that it may not be
 // deleted now, whatever the other copies say.
-func newSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verification) (*sparing, error) {
+func newRedundancyCheck(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verification) (*redundancyCheck, error) {
 	_, _, here := e.Holder(self)
 	_, named := e.Names(volume.Holder{Node: self, Copy: d.Copy})
-	need, left := e.Wholes(), d.Copy == 0
-	if left { // the leader knows when there cannot be more copies
+	need, leftover := e.Wholes(), d.Copy == 0
+	if leftover { // the leader knows when there cannot be more copies
 		need = max(len(d.Keep), 1)
 	}
 	switch {
@@ -52,51 +52,51 @@ func newSparing(d volume.Drop, self volume.NodeID, e volume.Entry, mine Verifica
 		return nil, fmt.Errorf("%w: the newest known entry, of epoch %d, is older than the order", volume.ErrStale, e.Epoch)
 	case e.Unsure:
 		return nil, fmt.Errorf("%w: the masters do not know yet which copies of the volume are the newest", volume.ErrUnavailable)
-	case named, left && here:
+	case named, leftover && here:
 		return nil, fmt.Errorf("%w: the entry of epoch %d lists a copy on this node", volume.ErrStale, e.Epoch)
 	case len(e.InSync) < need:
 		return nil, fmt.Errorf("%w: %s in sync, %d needed", volume.ErrUnavailable, volume.Count(len(e.InSync), "copy"), need)
 	}
-	s := &sparing{want: mine, left: left, need: need, whole: need}
-	if !left {
+	s := &redundancyCheck{want: mine, leftover: leftover, need: need, whole: need}
+	if !leftover {
 		s.coding = e.Coding
 	}
 	s.want.Epoch = d.Epoch
-	for _, keep := range d.Keep {
-		if (keep.Node != self || !left) && slices.Contains(e.InSync, keep) {
-			s.ask = append(s.ask, keep)
+	for _, staying := range d.Keep {
+		if (staying.Node != self || !leftover) && slices.Contains(e.InSync, staying) {
+			s.holders = append(s.holders, staying)
 		}
 	}
 	return s, nil
 }
 
-// Ask lists the copies to ask for a Verification up to the committed length.
-func (s *sparing) Ask() []volume.Holder { return s.ask }
+// toVerify lists the copies to ask for a Verification up to the committed length.
+func (s *redundancyCheck) toVerify() []volume.Holder { return s.holders }
 
 // replacedBy reports whether a copy of this generation has everything of the one to be
 // deleted, without a comparison of their bytes. A copy in shards that this node has made is
 // replaced by any later generation, since a rewrite drops it (rule R23).
-func (s *sparing) replacedBy(generation uint32) bool {
+func (s *redundancyCheck) replacedBy(generation uint32) bool {
 	return s.want.Size == store.SuperBlockSize || s.compactedTo != 0 && generation == s.compactedTo || s.want.Shed && generation > s.want.Generation
 }
 
-// Heard takes the answer of one copy, or the error. Unless replacedBy holds, a copy of another
+// add takes the response of one copy, or the error. Unless replacedBy holds, a copy of another
 // generation counts as one with other bytes: the copy here may have writes that it lacks, or
 // come from another cluster that uses the same volume number. So does one that is too short.
-func (s *sparing) Heard(h volume.Holder, got Verification, err error) {
+func (s *redundancyCheck) add(h volume.Holder, got Verification, err error) {
 	want := s.want
 	got.Former = nil // too long for an error
 	switch {
 	case err != nil:
 		err = fmt.Errorf("node %s: %w", h.Node, err)
-	case s.left && got.Epoch >= want.Epoch:
+	case s.leftover && got.Epoch >= want.Epoch:
 		s.need--
 		return
 	case s.replacedBy(got.Generation) && got.Epoch >= want.Epoch && (!got.Shed || s.coding != nil):
-		s.confirmed(got)
+		s.confirm(got)
 		return
 	case got.Epoch >= want.Epoch && (got.Generation != want.Generation || got.Size != 0 && got.Size < want.Committed || got.At == want.At && got.Committed >= want.Committed && got.Checksum != want.Checksum):
-		s.others++
+		s.differing++
 		s.compacted = s.compacted || got.Generation > want.Generation
 		err = fmt.Errorf("node %s has other bytes", h.Node)
 	case got.Epoch < want.Epoch || got.Committed < want.Committed || got.At != want.At:
@@ -104,28 +104,28 @@ func (s *sparing) Heard(h volume.Holder, got Verification, err error) {
 	case got.Shed && s.coding == nil:
 		err = fmt.Errorf("%w: node %s has the beginning of the volume only as shards", volume.ErrStale, h.Node)
 	default:
-		s.confirmed(got)
+		s.confirm(got)
 		return
 	}
 	s.errs = append(s.errs, err)
 }
 
-// confirmed counts a copy that has everything of the one to be deleted.
-func (s *sparing) confirmed(got Verification) {
+// confirm counts a copy that has everything of the one to be deleted.
+func (s *redundancyCheck) confirm(got Verification) {
 	s.need--
 	if s.shards |= got.Shards; !got.Shed {
 		s.whole--
 	}
 }
 
-// Verdict returns nil if the copy may be deleted. If otherBytes is true of the error, the
+// verdict returns nil if the copy may be deleted. If differs is true of the error, the
 // copy is set aside instead; after any other error the order waits.
-func (s *sparing) Verdict() error {
+func (s *redundancyCheck) verdict() error {
 	switch {
-	case s.need > 0 && s.others >= s.need && s.compacted:
-		return fmt.Errorf("%w: %s", errOther, missedCompaction)
-	case s.need > 0 && s.others >= s.need:
-		return fmt.Errorf("%w; it has %d bytes of generation %d", errOther, s.want.Committed, s.want.Generation)
+	case s.need > 0 && s.differing >= s.need && s.compacted:
+		return fmt.Errorf("%w: %s", errDiffers, missedCompaction)
+	case s.need > 0 && s.differing >= s.need:
+		return fmt.Errorf("%w; it has %d bytes of generation %d", errDiffers, s.want.Committed, s.want.Generation)
 	case s.need > 0:
 		return fmt.Errorf("%w: %s must confirm having the same data: %v", volume.ErrUnavailable, volume.Count(s.need, "more copy"), errors.Join(s.errs...))
 	case s.coding != nil && s.whole > 0 && s.shards&s.coding.All() != s.coding.All():
@@ -135,6 +135,6 @@ func (s *sparing) Verdict() error {
 	return nil
 }
 
-// otherBytes reports whether a Verdict says that enough copies are healthy, and have other
+// differs reports whether a verdict says that enough copies are healthy, and have other
 // bytes than the copy to be deleted.
-func otherBytes(err error) bool { return errors.Is(err, errOther) }
+func differs(err error) bool { return errors.Is(err, errDiffers) }
