@@ -13,13 +13,12 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
-const (
-	adoptingName = "adopting" // directory of files that are being made from foreign ones
-	extTake      = ".wtake"   // the foreign files are being replaced by those
-)
+// adoptingName is the directory of files that are being made from foreign ones.
+const adoptingName = "adopting"
 
 // Adoption describes the copy that a foreign volume will become.
 type Adoption struct {
@@ -70,8 +69,8 @@ func (s *Store) Adopt(ctx context.Context, id volume.ID, a Adoption) (*Volume, e
 }
 
 func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, error) {
-	super := superBlock{version: needle.V3, placement: a.Spec.Placement, ttl: a.Spec.TTL, revision: uint16(a.Generation)}
-	inPlace := a.Survey != nil && a.Survey.Exact && v.super.encode() == super.encode() && !s.opts.Ledger.anyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
+	super := format.SuperBlock{Version: needle.V3, Placement: a.Spec.Placement, Ttl: a.Spec.TTL, Revision: uint16(a.Generation)}
+	inPlace := a.Survey != nil && a.Survey.Exact && v.super.Encode() == super.Encode() && !s.opts.Ledger.anyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
 	if !inPlace {
 		b := &adoptBuilder{s: s, v: v, a: a, super: super, base: filepath.Join(v.dir.Path, adoptingName, filepath.Base(v.base))}
 		if err := b.build(ctx); err != nil {
@@ -117,7 +116,7 @@ func (s *Store) reopen(v *Volume) (*Volume, error) {
 	s.mu.Lock()
 	if err != nil {
 		delete(s.volumes, v.id)
-		s.aside = append(s.aside, aside{id: v.id, copy: fresh.copy, dir: v.dir, base: v.base, path: v.base + extDat, reason: err.Error()})
+		s.aside = append(s.aside, aside{id: v.id, copy: fresh.copy, dir: v.dir, base: v.base, path: v.base + format.ExtDat, reason: err.Error()})
 		s.mu.Unlock()
 		return nil, errors.Join(err, v.closeFiles())
 	}
@@ -140,21 +139,21 @@ func (s *Store) takeInPlace(v *Volume, a Adoption) error {
 	if err := s.replaceIndex(v, a.Survey.idx); err != nil {
 		return fmt.Errorf("rebuild the index: %w", err)
 	}
-	c := checkpoint{
-		volume: v.id, copy: a.Copy, super: v.super.encode(), durable: a.Survey.end, committed: a.Survey.end,
-		rows: int64(len(a.Survey.idx) / rowSize), appended: a.Survey.last, sums: a.Survey.sums,
+	c := format.Checkpoint{
+		Volume: v.id, Copy: a.Copy, Super: v.super.Encode(), Durable: a.Survey.end, Committed: a.Survey.end,
+		Rows: int64(len(a.Survey.idx) / format.RowSize), Appended: a.Survey.last, Sums: a.Survey.sums,
 	}
-	if err := vfs.Replace(fs, v.base+extCkpt, c.encode()); err != nil {
+	if err := vfs.Replace(fs, v.base+format.ExtCheckpoint, c.Encode()); err != nil {
 		return err
 	}
-	return vfs.Replace(fs, v.base+extCopy, encodeCopy(v.id, a.Copy, nil))
+	return vfs.Replace(fs, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, a.Copy, nil))
 }
 
 // cutTail durably cuts .dat at the end of its last record, and keeps what it cuts
 // off.
 func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 	fs, end := s.opts.FS, a.Survey.end
-	f, err := fs.OpenFile(v.base+extDat, os.O_RDWR)
+	f, err := fs.OpenFile(v.base+format.ExtDat, os.O_RDWR)
 	if err != nil {
 		return err
 	}
@@ -168,7 +167,7 @@ func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 		if _, err := f.ReadAt(tail, end); err != nil {
 			return err
 		}
-		reason := fmt.Sprintf("bytes from offset %d to the end of %s%s, cut during adoption because they are not a complete record", end, filepath.Base(v.base), extDat)
+		reason := fmt.Sprintf("bytes from offset %d to the end of %s%s, cut during adoption because they are not a complete record", end, filepath.Base(v.base), format.ExtDat)
 		if err := s.keep(v, "tail", tail, reason); err != nil {
 			return err
 		}
@@ -180,7 +179,7 @@ func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 	// next attempt finds it there again, and its fsync succeeds. So that attempt has
 	// to rewrite the files (rule R5).
 	if err := f.Sync(); err != nil {
-		return errors.Join(err, s.opts.Ledger.fail(v.id, a.Copy, trust{SuperBlockSize, SuperBlockSize}))
+		return errors.Join(err, s.opts.Ledger.fail(v.id, a.Copy, format.TrustedLengths{Committed: format.SuperBlockSize, Durable: format.SuperBlockSize}))
 	}
 	return nil
 }
@@ -189,17 +188,17 @@ func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 // if it was different.
 func (s *Store) replaceIndex(v *Volume, rows []byte) error {
 	fs := s.opts.FS
-	old, err := vfs.ReadFile(fs, v.base+extIdx)
+	old, err := vfs.ReadFile(fs, v.base+format.ExtIdx)
 	missing := errors.Is(err, os.ErrNotExist)
 	if err != nil && !missing {
 		return err
 	}
 	if !missing && !slices.Equal(old, rows) {
-		if err := s.keep(v, filepath.Base(v.base)+extIdx, old, "the index as it was when the volume was adopted; the new one was rebuilt from the data"); err != nil {
+		if err := s.keep(v, filepath.Base(v.base)+format.ExtIdx, old, "the index as it was when the volume was adopted; the new one was rebuilt from the data"); err != nil {
 			return err
 		}
 	}
-	return vfs.Replace(fs, v.base+extIdx, rows)
+	return vfs.Replace(fs, v.base+format.ExtIdx, rows)
 }
 
 // keep durably puts bytes of a foreign volume into a folder of their own.
@@ -240,7 +239,7 @@ func (s *Store) takeNew(v *Volume) error {
 	if err != nil {
 		return err
 	}
-	if err := vfs.Replace(s.opts.FS, v.base+extTake, []byte("move "+folder)); err != nil {
+	if err := vfs.Replace(s.opts.FS, v.base+format.ExtAdoption, []byte("move "+folder)); err != nil {
 		return err
 	}
 	s.shelve(v.dir, filepath.Join(v.dir.Path, asideName, folder), adoptedReason)
@@ -255,7 +254,7 @@ func (s *Store) syncForeign(base string) error {
 			err = errors.Join(err, syncThere(s.opts.FS, filepath.Join(filepath.Dir(base), name)))
 		}
 	}
-	return errors.Join(err, syncThere(s.opts.FS, base+extDat, base+extIdx))
+	return errors.Join(err, syncThere(s.opts.FS, base+format.ExtDat, base+format.ExtIdx))
 }
 
 // syncThere fsyncs each of paths that exists.
@@ -276,7 +275,7 @@ func syncThere(fs vfs.FS, paths ...string) (err error) {
 // finishTake does what .wtake at base says.
 func (s *Store) finishTake(d *dataDir, base string) error {
 	fs := s.opts.FS
-	b, err := vfs.ReadFile(fs, base+extTake)
+	b, err := vfs.ReadFile(fs, base+format.ExtAdoption)
 	if err != nil {
 		return err
 	}
@@ -284,7 +283,7 @@ func (s *Store) finishTake(d *dataDir, base string) error {
 		if err := moveFiles(fs, base, filepath.Join(d.Path, asideName, folder)); err != nil {
 			return err
 		}
-		if err := vfs.Replace(fs, base+extTake, []byte("place")); err != nil {
+		if err := vfs.Replace(fs, base+format.ExtAdoption, []byte("place")); err != nil {
 			return err
 		}
 	}
@@ -301,7 +300,7 @@ func (s *Store) finishTake(d *dataDir, base string) error {
 	if err := errors.Join(fs.SyncDir(d.Path), fs.SyncDir(adopting)); err != nil {
 		return err
 	}
-	if err := fs.Remove(base + extTake); err != nil {
+	if err := fs.Remove(base + format.ExtAdoption); err != nil {
 		return err
 	}
 	return syncDirOf(fs, base)
@@ -311,7 +310,7 @@ func (s *Store) finishTake(d *dataDir, base string) error {
 // and removes what is left of the others.
 func (s *Store) finishTakes(d *dataDir, names []string) error {
 	for _, name := range names {
-		if base, ok := strings.CutSuffix(name, extTake); ok {
+		if base, ok := strings.CutSuffix(name, format.ExtAdoption); ok {
 			if err := s.finishTake(d, filepath.Join(d.Path, base)); err != nil {
 				return fmt.Errorf("finish the adoption of %s: %w", base, err)
 			}
@@ -333,7 +332,7 @@ type adoptBuilder struct {
 	s     *Store
 	v     *Volume
 	a     Adoption
-	super superBlock
+	super format.SuperBlock
 	base  string // of the new files
 
 	dat  vfs.File
@@ -341,7 +340,7 @@ type adoptBuilder struct {
 	end  int64  // including buf
 	last uint64
 	idx  []byte
-	sums sums
+	sums format.Sums
 }
 
 const buildBuffer = 1 << 20
@@ -355,11 +354,11 @@ func (b *adoptBuilder) build(ctx context.Context) (err error) {
 	if err := makeDir(fs, filepath.Dir(b.base)); err != nil {
 		return err
 	}
-	if b.dat, err = fs.OpenFile(b.base+extDat, os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
+	if b.dat, err = fs.OpenFile(b.base+format.ExtDat, os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.dat.Close()) }()
-	super := b.super.encode()
+	super := b.super.Encode()
 	b.add(super[:])
 	for i, p := range picks {
 		if i%64 == 0 && ctx.Err() != nil {
@@ -375,7 +374,7 @@ func (b *adoptBuilder) build(ctx context.Context) (err error) {
 	if err := b.dat.Sync(); err != nil {
 		return err
 	}
-	if err := b.verify(ctx, SuperBlockSize, 0); err != nil {
+	if err := b.verify(ctx, format.SuperBlockSize, 0); err != nil {
 		return fmt.Errorf("read back what was written: %w", err)
 	}
 	if b.v.Coded() {
@@ -447,7 +446,7 @@ func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 	if !p.Deleted() {
 		rec, err := b.read(ctx, p)
 		if err == nil {
-			err = n.Decode(rec, b.v.super.version)
+			err = n.Decode(rec, b.v.super.Version)
 		}
 		if err != nil {
 			return err
@@ -461,10 +460,10 @@ func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 		n.AppendedAt = uint64(min(b.v.modified.UnixNano(), b.s.opts.Now().UnixNano()))
 	}
 	n.AppendedAt = max(n.AppendedAt, b.last+1)
-	row := indexRow{p.Key, b.end, int32(n.BodySize(needle.V3))}
+	row := format.Row{Key: p.Key, Offset: b.end, Size: int32(n.BodySize(needle.V3))}
 	if n.Tombstone {
-		row.size = -1
-	} else if row.offset >= b.v.limit {
+		row.Size = -1
+	} else if row.Offset >= b.v.limit {
 		return fmt.Errorf("%w: the volume would be too large in format version 3", volume.ErrNoSpace)
 	}
 	from := len(b.buf)
@@ -472,9 +471,9 @@ func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 	if err != nil {
 		return err
 	}
-	b.buf, b.last, b.idx = buf, n.AppendedAt, row.append(b.idx)
+	b.buf, b.last, b.idx = buf, n.AppendedAt, row.Append(b.idx)
 	b.end += int64(len(buf) - from)
-	b.sums = b.sums.plus(buf[from:])
+	b.sums = b.sums.Extend(buf[from:])
 	if len(b.buf) >= buildBuffer {
 		return b.flush()
 	}
@@ -491,7 +490,7 @@ func (b *adoptBuilder) read(ctx context.Context, p Pick) ([]byte, error) {
 func (b *adoptBuilder) add(bytes []byte) {
 	b.buf = append(b.buf, bytes...)
 	b.end += int64(len(bytes))
-	b.sums = b.sums.plus(bytes)
+	b.sums = b.sums.Extend(bytes)
 }
 
 func (b *adoptBuilder) flush() error {
@@ -506,7 +505,7 @@ func (b *adoptBuilder) flush() error {
 // verify reads the new .dat from an offset on by the rules of recovery, and compares it with the
 // index, from the byte row on.
 func (b *adoptBuilder) verify(ctx context.Context, from int64, row int) error {
-	w, err := newWalker(b.dat, needle.V3, from)
+	w, err := format.NewWalker(b.dat, needle.V3, from)
 	if err != nil {
 		return err
 	}
@@ -515,37 +514,37 @@ func (b *adoptBuilder) verify(ctx context.Context, from int64, row int) error {
 		if n%1024 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		pos := w.pos
-		rec, err := w.next()
-		if errors.Is(err, errEnd) && len(rows) == 0 && pos == b.end {
+		pos := w.Pos
+		rec, err := w.Next()
+		if errors.Is(err, format.ErrEnd) && len(rows) == 0 && pos == b.end {
 			return nil
 		}
 		if err == nil {
-			err = w.needle.DecodeStrict(rec)
+			err = w.Needle.DecodeStrict(rec)
 		}
-		if err == nil && (len(rows) == 0 || decodeRow(rows).offset != pos || volume.Key(binary.BigEndian.Uint64(rows)) != w.needle.Key) {
+		if err == nil && (len(rows) == 0 || format.DecodeRow(rows).Offset != pos || volume.Key(binary.BigEndian.Uint64(rows)) != w.Needle.Key) {
 			err = errors.New("it does not match the index")
 		}
 		if err != nil {
 			return fmt.Errorf("record at %d: %w", pos, err)
 		}
-		rows = rows[rowSize:]
+		rows = rows[format.RowSize:]
 	}
 }
 
 // others writes the files that go with .dat.
 func (b *adoptBuilder) others() error {
 	fs := b.s.opts.FS
-	super := b.super.encode()
-	c := checkpoint{
-		volume: b.v.id, copy: b.a.Copy, super: super, durable: b.end, committed: b.end, rows: int64(len(b.idx) / rowSize),
-		appended: b.last, sums: b.sums,
+	super := b.super.Encode()
+	c := format.Checkpoint{
+		Volume: b.v.id, Copy: b.a.Copy, Super: super, Durable: b.end, Committed: b.end, Rows: int64(len(b.idx) / format.RowSize),
+		Appended: b.last, Sums: b.sums,
 	}
 	for _, f := range []struct {
 		ext  string
 		data []byte
 	}{
-		{extIdx, b.idx}, {extVif, newVif(b.a.Spec.TTL, b.s.opts.Now())}, {extCkpt, c.encode()}, {extCopy, encodeCopy(b.v.id, b.a.Copy, nil)},
+		{format.ExtIdx, b.idx}, {format.ExtVif, format.NewVif(b.a.Spec.TTL, b.s.opts.Now())}, {format.ExtCheckpoint, c.Encode()}, {format.ExtCopy, format.EncodeCopyFile(b.v.id, b.a.Copy, nil)},
 	} {
 		if err := vfs.Write(fs, b.base+f.ext, f.data); err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 )
 
 // Decoding reads the files of a volume that SeaweedFS has erasure-coded, so that Adopt can
@@ -42,7 +43,7 @@ func (v *Volume) decodable() error {
 		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.id)
 	case v.Marked():
 		return fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.id)
-	case len(v.alien.far) > 0:
+	case v.files.Load().index.IsPaged():
 		return fmt.Errorf("%w: volume %d is longer than 32 GiB", volume.ErrReadOnly, v.id)
 	case v.alien.blind && v.alien.learned.Load() == nil:
 		return fmt.Errorf("%w: volume %d: its super block is on another node and has not been read yet", volume.ErrUnavailable, v.id)
@@ -56,21 +57,21 @@ func (v *Volume) LearnSuper(ctx context.Context, far erasure.Far) error {
 	if !v.alien.blind || v.alien.learned.Load() != nil {
 		return nil
 	}
-	b := make([]byte, SuperBlockSize)
+	b := make([]byte, format.SuperBlockSize)
 	if _, err := v.alien.shards.With(ctx, far).ReadAt(b, 0); err != nil {
 		return fmt.Errorf("volume %d: read its super block: %w", v.id, err)
 	}
-	super, err := decodeSuperBlock(b)
+	super, err := format.DecodeSuperBlock(b)
 	if err != nil {
 		return fmt.Errorf("volume %d: %w", v.id, err)
 	}
-	vi, err := readVif(v.opts.FS, v.base)
+	vi, err := format.ReadVif(v.opts.FS, v.base)
 	if err != nil {
 		return fmt.Errorf("volume %d: %w", v.id, err)
 	}
 	spec := v.spec
-	if spec.TTL = super.ttl; vi.placement == nil {
-		spec.Placement = super.placement
+	if spec.TTL = super.Ttl; vi.Placement == nil {
+		spec.Placement = super.Placement
 	}
 	v.alien.learned.Store(&spec)
 	return nil
@@ -80,9 +81,9 @@ func (v *Volume) LearnSuper(ctx context.Context, far erasure.Far) error {
 func (d *Decoding) Picks(ctx context.Context) ([]Pick, error) {
 	var picks []Pick
 	d.v.mu.Lock() // nothing is deleted meanwhile
-	for key, at := range d.v.files.Load().index.all() {
-		if at.live() {
-			picks = append(picks, Pick{1, SurveyRow{Key: key, Offset: at.offset(), Size: at.size()}})
+	for key, at := range d.v.files.Load().index.All() {
+		if at.Live() {
+			picks = append(picks, Pick{1, SurveyRow{Key: key, Offset: at.Offset(), Size: at.Size()}})
 		}
 	}
 	d.v.mu.Unlock()
@@ -94,7 +95,7 @@ func (d *Decoding) Picks(ctx context.Context) ([]Pick, error) {
 			return nil, err
 		}
 		var n needle.Needle
-		if err := n.Decode(rec, d.v.super.version); err != nil || n.Key != p.Key {
+		if err := n.Decode(rec, d.v.super.Version); err != nil || n.Key != p.Key {
 			return nil, d.v.corrupt(p.Offset, fmt.Sprintf("it is not the record of key %x: %v", uint64(p.Key), err))
 		}
 		p.Time, p.Cookie, p.Sum = n.AppendedAt, n.Cookie, n.Checksum
@@ -105,7 +106,7 @@ func (d *Decoding) Picks(ctx context.Context) ([]Pick, error) {
 // Record reads one record, which is valid until the next call. If a shard is damaged, the
 // record is computed from the others.
 func (d *Decoding) Record(ctx context.Context, p Pick) ([]byte, error) {
-	rec, err := d.read(ctx, p.Offset, needle.Length(p.Size, d.v.super.version))
+	rec, err := d.read(ctx, p.Offset, needle.Length(p.Size, d.v.super.Version))
 	if err != nil {
 		return nil, fmt.Errorf("read volume %d at %d: %w", d.v.id, p.Offset, err)
 	}

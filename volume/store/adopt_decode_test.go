@@ -12,6 +12,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -27,7 +28,7 @@ func spreadShards(t *testing.T, fs vfs.FS, files map[string][]byte) {
 			continue
 		case ".ec02":
 			at = "/e/7"
-		case extVif:
+		case format.ExtVif:
 			must(t, vfs.Write(fs, "/e/7"+ext, b))
 		}
 		must(t, vfs.Write(fs, at+ext, b))

@@ -9,13 +9,9 @@ import (
 	"strings"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
-
-// extHold is the suffix of a file that lists nodes, one per line. While it lists any, the
-// volume in shards refuses deletions. Shards next to this file are moved with the
-// volume's other files.
-const extHold = ".whold"
 
 // errHeld refuses deletions while a node adopts the volume.
 var errHeld = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
@@ -35,7 +31,7 @@ func (v *Volume) Hold(by volume.NodeID) error {
 // Release undoes Hold for one node, which must be sure that it has not built a volume
 // from the shards. It fails if the files here are already being replaced.
 func (v *Volume) Release(by volume.NodeID) error {
-	if begun, err := vfs.Exists(v.opts.FS, v.base+extTake); err != nil || begun {
+	if begun, err := vfs.Exists(v.opts.FS, v.base+format.ExtAdoption); err != nil || begun {
 		return errors.Join(err, fmt.Errorf("%w: volume %d: its files are being replaced", volume.ErrStale, v.id))
 	}
 	return v.setHeld(func(held []string) []string {
@@ -67,8 +63,8 @@ func (v *Volume) setHeld(change func([]string) []string) error {
 	}
 	var err error
 	if len(held) > 0 {
-		err = vfs.Replace(v.opts.FS, v.base+extHold, []byte(strings.Join(held, "\n")+"\n"))
-	} else if err = removeAll(v.opts.FS, v.base+extHold); err == nil {
+		err = vfs.Replace(v.opts.FS, v.base+format.ExtHold, []byte(strings.Join(held, "\n")+"\n"))
+	} else if err = removeAll(v.opts.FS, v.base+format.ExtHold); err == nil {
 		err = syncDirOf(v.opts.FS, v.base)
 	}
 	if err == nil || len(held) > len(was) { // if it could not be removed the file may still be there
@@ -84,7 +80,7 @@ func (v *Volume) setHeld(change func([]string) []string) error {
 
 // loadHeld reads the list of nodes that hold deletions.
 func (v *Volume) loadHeld() error {
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extHold)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtHold)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -95,10 +91,10 @@ func (v *Volume) loadHeld() error {
 // markShards makes the shards at base count as files of their volume, so that they are moved
 // with the others.
 func (s *Store) markShards(base string) error {
-	if there, err := vfs.Exists(s.opts.FS, base+extHold); err != nil || there {
+	if there, err := vfs.Exists(s.opts.FS, base+format.ExtHold); err != nil || there {
 		return err
 	}
-	return vfs.Replace(s.opts.FS, base+extHold, nil)
+	return vfs.Replace(s.opts.FS, base+format.ExtHold, nil)
 }
 
 // shelveParts moves aside what v, a volume in SeaweedFS's shards, has in directories other than its
@@ -128,7 +124,7 @@ func (s *Store) shelvePart(base, reason string) error {
 	if err != nil {
 		return err
 	}
-	if err := vfs.Replace(s.opts.FS, base+extDoom, []byte(folder)); err != nil {
+	if err := vfs.Replace(s.opts.FS, base+format.ExtRemoval, []byte(folder)); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -29,32 +30,32 @@ func (v *Volume) Contents(ctx context.Context) ([]SurveyRow, error) {
 		return nil, fmt.Errorf("%w: volume %d is foreign", volume.ErrStale, v.id)
 	}
 	f := v.files.Load()
-	w, err := newWalker(f.dat, needle.V3, SuperBlockSize)
+	w, err := format.NewWalker(f.dat, needle.V3, format.SuperBlockSize)
 	if err != nil {
 		return nil, err
 	}
-	w.size = min(w.size, v.Committed())
+	w.Size = min(w.Size, v.Committed())
 	newest := map[volume.Key]SurveyRow{}
 	for n := 0; ; n++ {
 		if n%1024 == 0 && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		pos := w.pos
-		rec, err := w.next()
+		pos := w.Pos
+		rec, err := w.Next()
 		if err == nil {
-			err = w.needle.Decode(rec, needle.V3)
+			err = w.Needle.Decode(rec, needle.V3)
 		}
 		if f != v.files.Load() {
 			return nil, fmt.Errorf("%w: volume %d was compacted while it was read", volume.ErrStale, v.id)
 		}
-		if errors.Is(err, errEnd) {
+		if errors.Is(err, format.ErrEnd) {
 			break
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read volume %d at %d: %w", v.id, pos, err)
 		}
-		r := SurveyRow{Key: w.needle.Key, Time: w.needle.AppendedAt, Offset: pos, Size: needle.ParseHeader(rec).Size, Cookie: w.needle.Cookie, Sum: w.needle.Checksum}
-		if w.needle.Tombstone {
+		r := SurveyRow{Key: w.Needle.Key, Time: w.Needle.AppendedAt, Offset: pos, Size: needle.ParseHeader(rec).Size, Cookie: w.Needle.Cookie, Sum: w.Needle.Checksum}
+		if w.Needle.Tombstone {
 			r.Size = -1
 		}
 		newest[r.Key] = r
@@ -82,11 +83,11 @@ func (v *Volume) Left(ctx context.Context) ([]SurveyRow, error) {
 	}
 	v.log.Warn("SeaweedFS's files are damaged; listing their contents from the index", "volume", v.id, "err", err)
 	var rows []SurveyRow
-	for key, at := range v.files.Load().index.all() {
-		if !at.live() {
+	for key, at := range v.files.Load().index.All() {
+		if !at.Live() {
 			continue
 		}
-		r := SurveyRow{Key: key, Offset: at.offset(), Size: at.size()}
+		r := SurveyRow{Key: key, Offset: at.Offset(), Size: at.Size()}
 		var b [needle.HeaderSize]byte
 		if err := v.readFull(nil, b[:], r.Offset); err == nil && needle.ParseHeader(b[:]).Key == key {
 			r.Cookie = needle.ParseHeader(b[:]).Cookie
@@ -141,7 +142,7 @@ func (v *Volume) describe(r SurveyRow) string {
 	if !r.Deleted() {
 		n := uint32(max(r.Size, 0))
 		var b [4]byte
-		if v.super.version != needle.V1 && n > 0 && v.readFull(nil, b[:], r.Offset+needle.HeaderSize) == nil {
+		if v.super.Version != needle.V1 && n > 0 && v.readFull(nil, b[:], r.Offset+needle.HeaderSize) == nil {
 			n = binary.BigEndian.Uint32(b[:]) // of the data; the rest is name and type
 		}
 		size = fmt.Sprint(n)

@@ -7,6 +7,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 )
 
 func TestWhatIsInTheFilesThatAreLeftOnly(t *testing.T) {
@@ -71,7 +72,7 @@ func TestDamagedFilesThatAreLeftAreListed(t *testing.T) {
 	t.Parallel()
 	fs := newDisk(t, 1)
 	foreignFiles(t, fs, needle.V3)
-	flip(t, fs, "/d/7.dat", SuperBlockSize+22)
+	flip(t, fs, "/d/7.dat", format.SuperBlockSize+22)
 	s := openStore(t, fs)
 	v, err := s.Volume(7)
 	must(t, err)

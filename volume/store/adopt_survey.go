@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 )
 
 // Survey lists the contents of a foreign volume.
@@ -19,10 +20,10 @@ type Survey struct {
 	// weedd reads it in the same way: the files can become ours in place.
 	Exact bool
 
-	end  int64  // where the last record ends
-	last uint64 // append time of the last record
-	idx  []byte // a row for each record, if Exact
-	sums sums   // of .dat below end, if Exact
+	end  int64       // where the last record ends
+	last uint64      // append time of the last record
+	idx  []byte      // a row for each record, if Exact
+	sums format.Sums // of .dat below end, if Exact
 }
 
 // Adoptable returns why a volume cannot become ours (rule R15), or nil.
@@ -59,11 +60,11 @@ func (v *Volume) Survey(ctx context.Context) (*Survey, error) {
 }
 
 func (v *Volume) surveyRecords(ctx context.Context) (*Survey, error) {
-	s := &surveyor{v: v, Survey: &Survey{Exact: v.super.version == needle.V3}}
-	for key, at := range v.files.Load().index.all() {
+	s := &surveyor{v: v, Survey: &Survey{Exact: v.super.Version == needle.V3}}
+	for key, at := range v.files.Load().index.All() {
 		row := SurveyRow{Key: key, Size: -1} // the walk finds the record of a deletion
-		if at.live() {
-			row.Offset, row.Size = at.offset(), at.size()
+		if at.Live() {
+			row.Offset, row.Size = at.Offset(), at.Size()
 			s.missing++
 		}
 		s.Rows = append(s.Rows, row)
@@ -101,26 +102,26 @@ type surveyor struct {
 
 func (s *surveyor) walk(ctx context.Context) error {
 	v := s.v
-	super := make([]byte, SuperBlockSize)
+	super := make([]byte, format.SuperBlockSize)
 	if err := v.readFull(nil, super, 0); err != nil {
 		return err
 	}
-	if want := v.super.encode(); string(super) != string(want[:]) { // it names a wrong version of the records
+	if want := v.super.Encode(); string(super) != string(want[:]) { // it names a wrong version of the records
 		s.Exact = false
 	}
-	s.sums = s.sums.plus(super)
-	w, err := newWalker(v.dat(), v.super.version, SuperBlockSize)
+	s.sums = s.sums.Extend(super)
+	w, err := format.NewWalker(v.dat(), v.super.Version, format.SuperBlockSize)
 	if err != nil {
 		return err
 	}
-	w.size = min(w.size, v.End()) // what follows is no record
+	w.Size = min(w.Size, v.End()) // what follows is no record
 	for n := 0; ; n++ {
 		if n%1024 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		pos := w.pos
-		rec, err := w.next()
-		if errors.Is(err, errEnd) {
+		pos := w.Pos
+		rec, err := w.Next()
+		if errors.Is(err, format.ErrEnd) {
 			break
 		}
 		if err == nil {
@@ -128,14 +129,14 @@ func (s *surveyor) walk(ctx context.Context) error {
 		}
 		switch {
 		case err == nil:
-		case isReadError(err):
+		case format.IsReadError(err):
 			return err
 		default:
 			return &volume.CorruptError{Volume: v.id, Offset: pos, Reason: err.Error()}
 		}
-		s.end = w.pos
+		s.end = w.Pos
 	}
-	s.end = max(s.end, SuperBlockSize)
+	s.end = max(s.end, format.SuperBlockSize)
 	if s.missing > 0 {
 		return fmt.Errorf("%w: %s %s not where the index says", volume.ErrCorrupt, volume.Count(s.missing, "file"), volume.Agree(s.missing, "is", "are"))
 	}
@@ -149,7 +150,7 @@ func (s *surveyor) take(pos int64, rec []byte) error {
 	i, known := slices.BinarySearchFunc(s.Rows, h.Key, func(r SurveyRow, k volume.Key) int { return cmp.Compare(r.Key, k) })
 	live := known && !s.Rows[i].Deleted() && s.Rows[i].Offset == pos && s.Rows[i].Size == h.Size
 	s.exact(pos, rec, i, known)
-	err := n.Decode(rec, s.v.super.version)
+	err := n.Decode(rec, s.v.super.Version)
 	switch {
 	case live && err != nil:
 		return err
@@ -172,15 +173,15 @@ func (s *surveyor) exact(pos int64, rec []byte, i int, known bool) {
 	}
 	n := &s.needle
 	if err := n.DecodeStrict(rec); err != nil || n.AppendedAt <= s.last || n.AppendedAt > s.v.lastTime() || !known {
-		s.Exact, s.idx, s.sums = false, nil, sums{}
+		s.Exact, s.idx, s.sums = false, nil, format.Sums{}
 		return
 	}
-	row := indexRow{n.Key, pos, needle.ParseHeader(rec).Size}
+	row := format.Row{Key: n.Key, Offset: pos, Size: needle.ParseHeader(rec).Size}
 	s.ends[i] = pos
 	if n.Tombstone {
-		row.size, s.ends[i] = -1, -pos
+		row.Size, s.ends[i] = -1, -pos
 	}
-	s.last, s.sums, s.idx = n.AppendedAt, s.sums.plus(rec), row.append(s.idx)
+	s.last, s.sums, s.idx = n.AppendedAt, s.sums.Extend(rec), row.Append(s.idx)
 }
 
 // finish compares what the index says about each key with what we would make of
@@ -188,7 +189,7 @@ func (s *surveyor) exact(pos int64, rec []byte, i int, known bool) {
 func (s *surveyor) finish() {
 	for i, r := range s.Rows {
 		if end := s.ends[i]; s.Exact && (r.Deleted() && end >= 0 || !r.Deleted() && end != r.Offset) {
-			s.Exact, s.idx, s.sums = false, nil, sums{}
+			s.Exact, s.idx, s.sums = false, nil, format.Sums{}
 		}
 	}
 }
@@ -196,15 +197,15 @@ func (s *surveyor) finish() {
 // SurveyedRecord reads and checks the record of a survey's row, for the node that merges
 // copies of this volume.
 func (v *Volume) SurveyedRecord(r SurveyRow) ([]byte, error) {
-	if r.Deleted() || r.Offset < SuperBlockSize {
+	if r.Deleted() || r.Offset < format.SuperBlockSize {
 		return nil, fmt.Errorf("%w: volume %d: no record at %d", volume.ErrBadRequest, v.id, r.Offset)
 	}
-	rec := make([]byte, needle.Length(r.Size, v.super.version))
+	rec := make([]byte, needle.Length(r.Size, v.super.Version))
 	if err := v.readFull(nil, rec, r.Offset); err != nil {
 		return nil, err
 	}
 	var n needle.Needle
-	err := n.Decode(rec, v.super.version)
+	err := n.Decode(rec, v.super.Version)
 	if err == nil && (n.Key != r.Key || needle.ParseHeader(rec).Size != r.Size || n.Checksum != r.Sum) {
 		err = errors.New("it is not the record that was surveyed")
 	}

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
 )
@@ -75,9 +76,9 @@ func TestVectorsAreAdopted(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				kept := contents(t, dir)[v.base+extDat] == before[v.base+extDat]
-				original, err := os.ReadFile(filepath.Join(dir, asideName, fmt.Sprintf("%s-%s-1", filepath.Base(v.base), volume.CopyID(0)), filepath.Base(v.base)+extDat))
-				if inAside := string(original) == before[v.base+extDat] && err == nil; kept == inAside {
+				kept := contents(t, dir)[v.base+format.ExtDat] == before[v.base+format.ExtDat]
+				original, err := os.ReadFile(filepath.Join(dir, asideName, fmt.Sprintf("%s-%s-1", filepath.Base(v.base), volume.CopyID(0)), filepath.Base(v.base)+format.ExtDat))
+				if inAside := string(original) == before[v.base+format.ExtDat] && err == nil; kept == inAside {
 					t.Errorf("volume %d, exact %v: original in its place %v, aside %v", w.ID, exact, kept, inAside)
 				}
 				t.Logf("volume %d: %d bytes, in place %v", w.ID, ours.End(), kept)
@@ -118,16 +119,16 @@ func TestVectorsAreAdopted(t *testing.T) {
 // empty; with a torn record at its end.
 func foreignFiles(t *testing.T, fs vfs.FS, version needle.Version) (dat []byte) {
 	t.Helper()
-	super := superBlock{version: version, placement: 1}.encode()
+	super := format.SuperBlock{Version: version, Placement: 1}.Encode()
 	dat = append(dat, super[:]...)
 	var idx []byte
 	add := func(key volume.Key, data string, deleted bool) {
 		n := needle.Needle{Key: key, Cookie: cookieOf(key), Data: []byte(data), Tombstone: deleted, AppendedAt: uint64(1e18) + uint64(len(dat))}
-		row := indexRow{key, int64(len(dat)), int32(n.BodySize(version))}
+		row := format.Row{Key: key, Offset: int64(len(dat)), Size: int32(n.BodySize(version))}
 		if deleted {
-			row.size = -1
+			row.Size = -1
 		}
-		idx = row.append(idx)
+		idx = row.Append(idx)
 		var err error
 		dat, err = needle.AppendVersion(dat, &n, version)
 		must(t, err)
@@ -180,7 +181,7 @@ func allThere(t *testing.T, fs vfs.FS, dat []byte) {
 // that was overwritten does not.
 func TestDamageKeepsAVolumeForeign(t *testing.T) {
 	t.Parallel()
-	for offset, want := range map[int64]error{SuperBlockSize + 22: volume.ErrCorrupt, SuperBlockSize + 48 + 22: nil} {
+	for offset, want := range map[int64]error{format.SuperBlockSize + 22: volume.ErrCorrupt, format.SuperBlockSize + 48 + 22: nil} {
 		fs := newDisk(t, 1)
 		foreignFiles(t, fs, needle.V3)
 		flip(t, fs, "/d/7.dat", offset)
@@ -242,7 +243,7 @@ func TestVolumesOfOtherFormsAreNotAdopted(t *testing.T) {
 		foreignFiles(t, fs, needle.V3)
 		must(t, vfs.Write(fs, "/d/7.vif", []byte(vif)))
 		if name == "wide" {
-			idx := indexRow{1, SuperBlockSize, 8}.append(nil)
+			idx := format.Row{Key: 1, Offset: format.SuperBlockSize, Size: 8}.Append(nil)
 			must(t, vfs.Write(fs, "/d/7.idx", append(idx[:12], 0, 0, 0, 0, 8)))
 		}
 		s := openStore(t, fs)
@@ -259,7 +260,7 @@ func TestAppendTimesFromTheFarFutureAreNotBelieved(t *testing.T) {
 	t.Parallel()
 	for _, last := range []uint64{math.MaxUint64, math.MaxInt64, uint64(time.Now().AddDate(50, 0, 0).UnixNano())} {
 		fs := newDisk(t, 1)
-		super := superBlock{version: needle.V3}.encode()
+		super := format.SuperBlock{Version: needle.V3}.Encode()
 		dat := super[:]
 		for key := volume.Key(1); key <= 2; key++ {
 			var err error

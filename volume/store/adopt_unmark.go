@@ -3,7 +3,7 @@ package store
 import (
 	"fmt"
 
-	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -15,25 +15,16 @@ func (v *Volume) Unmark() error {
 	if !v.Foreign() || !v.Marked() {
 		return nil
 	}
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extVif)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtVif)
 	if err == nil {
-		b, err = unmarked(b)
+		b, err = format.WithoutReadOnlyMark(b)
 	}
 	if err == nil {
-		err = v.put(extVif, b)
+		err = v.put(format.ExtVif, b)
 	}
 	if err != nil {
 		return fmt.Errorf("volume %d: remove the read-only mark from its volume info: %w", v.id, err)
 	}
 	v.unmarked.Store(true)
 	return nil
-}
-
-// unmarked returns the volume info without the read-only mark, and otherwise the same
-// to the byte.
-func unmarked(vif []byte) ([]byte, error) {
-	if from, to := findVif(vif, "readonly"); string(vif[from:to]) != "true" {
-		return nil, fmt.Errorf("%w: it has no such mark", volume.ErrStale)
-	}
-	return setVif(vif, "readOnly", "false"), nil
 }

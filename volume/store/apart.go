@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -17,7 +18,7 @@ import (
 // index any more.
 
 // indexSuffixes are those of the files that SeaweedFS keeps in that folder.
-var indexSuffixes = []string{extIdx, extNewIdx, extErasure, extDeleted, ".sdx", ".ldb", ".rdb"}
+var indexSuffixes = []string{format.ExtIdx, format.ExtNewIdx, format.ExtShardIndex, format.ExtDeleted, ".sdx", ".ldb", ".rdb"}
 
 // apartFS makes files in the index folder appear to be in the data directory.
 type apartFS struct {
@@ -51,7 +52,7 @@ func (s *Store) findApart(d *dataDir, names []string) []string {
 	all := slices.Clone(names)
 	for _, file := range files {
 		base, ok := isIndex(file)
-		if ok && hasData(names, base) && !slices.Contains(names, base+extIdx) && !slices.Contains(names, base+extErasure) {
+		if ok && hasData(names, base) && !slices.Contains(names, base+format.ExtIdx) && !slices.Contains(names, base+format.ExtShardIndex) {
 			fs.bases[base] = true
 			all = append(all, file)
 		}
@@ -66,7 +67,7 @@ func (s *Store) findApart(d *dataDir, names []string) []string {
 // suffix.
 func isIndex(file string) (base string, ok bool) {
 	ext := filepath.Ext(file)
-	return strings.TrimSuffix(file, ext), ext == extIdx || ext == extErasure
+	return strings.TrimSuffix(file, ext), ext == format.ExtIdx || ext == format.ExtShardIndex
 }
 
 // hasData reports whether the directory with these names has more of a volume than its
@@ -74,7 +75,7 @@ func isIndex(file string) (base string, ok bool) {
 func hasData(names []string, base string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		ext, ok := strings.CutPrefix(name, base)
-		return ok && (ext == extDat || ext == extCopy || strings.HasPrefix(ext, ".ec") && ext != extErasure && ext != extDeleted)
+		return ok && (ext == format.ExtDat || ext == format.ExtCopy || strings.HasPrefix(ext, ".ec") && ext != format.ExtShardIndex && ext != format.ExtDeleted)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -47,7 +48,7 @@ func TestAnIndexApart(t *testing.T) {
 	a.put(t, needle.V3, 1, "one")
 	a.put(t, needle.V3, 2, "two")
 	whole := a.idx()
-	a.rows = append(a.rows, indexRow{1, 0, -1})
+	a.rows = append(a.rows, format.Row{Key: 1, Offset: 0, Size: -1})
 	short := a.idx()
 	for name, c := range map[string]struct {
 		files map[string][]byte
@@ -108,7 +109,7 @@ func TestACompactionWithItsIndexApartIsFinished(t *testing.T) {
 	before.put(t, needle.V3, 1, "one")
 	before.put(t, needle.V3, 1, "ONE")
 	after.put(t, needle.V3, 1, "ONE")
-	after.rows = append(after.rows, indexRow{2, 0, -1})
+	after.rows = append(after.rows, format.Row{Key: 2, Offset: 0, Size: -1})
 	for i, done := 0, false; !done; i++ {
 		for seed := range uint64(4) {
 			fs := faultfs.New(seed)
@@ -154,7 +155,7 @@ func TestShardsWithTheirIndexApart(t *testing.T) {
 	must(t, fs.Mkdir("/i"))
 	for ext, b := range files {
 		dir := "/d/7"
-		if ext == extErasure {
+		if ext == format.ExtShardIndex {
 			dir = "/i/7"
 		}
 		must(t, vfs.Write(fs, dir+ext, b))
@@ -169,7 +170,7 @@ func TestShardsWithTheirIndexApart(t *testing.T) {
 	must(t, v.DeleteCoded(1))
 	fs = fs.Crash(1)
 	s.Close() // the store from before the crash
-	if b, err := vfs.ReadFile(fs, "/i/7"+extDeleted); err != nil || len(b) != deletedKey {
+	if b, err := vfs.ReadFile(fs, "/i/7"+format.ExtDeleted); err != nil || len(b) != format.DeletedKeySize {
 		t.Errorf("noted beside the index: %x, %v", b, err)
 	}
 	s, err = Open(withIndexes(fs))

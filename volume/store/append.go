@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -53,9 +54,9 @@ func (v *Volume) Append(records []byte) error {
 		return v.appendFailed(end, err)
 	}
 	for i, r := range rows {
-		from := r.offset - end
-		sum = sum.plus(records[from : from+r.end(needle.V3)-r.offset])
-		rows[i].sum = sum.last
+		from := r.Offset - end
+		sum = sum.Extend(records[from : from+r.End(needle.V3)-r.Offset])
+		rows[i].sum = sum.Last
 	}
 
 	v.mu.Lock()
@@ -64,7 +65,7 @@ func (v *Volume) Append(records []byte) error {
 	v.modified = time.Unix(0, int64(v.appended))
 	v.pending = append(v.pending, rows...)
 	for _, r := range rows {
-		v.newest[r.key] = r.indexRow
+		v.newest[r.Key] = r.Row
 	}
 	if v.opts.Sync == SyncOS {
 		v.durable = v.end
@@ -101,7 +102,7 @@ func (v *Volume) checkpointAfter(end, bytes int64) error {
 func (v *Volume) noteBoot() error {
 	v.noteMu.Lock()
 	defer v.noteMu.Unlock()
-	v.boot = bootHash(v.opts.Boot)
+	v.boot = format.BootHash(v.opts.Boot)
 	err := v.syncAndCheckpoint()
 	if err != nil {
 		v.boot = 0
@@ -132,12 +133,12 @@ func (v *Volume) parse(records []byte, end int64, last uint64) ([]pendingRow, er
 		if n.AppendedAt <= last {
 			return nil, fmt.Errorf("%w: record %d, key %d: append time %d does not follow %d", volume.ErrBadRequest, len(rows), h.Key, n.AppendedAt, last)
 		}
-		row := pendingRow{indexRow: indexRow{n.Key, end + int64(off), h.Size}, appended: n.AppendedAt}
+		row := pendingRow{Row: format.Row{Key: n.Key, Offset: end + int64(off), Size: h.Size}, appended: n.AppendedAt}
 		if n.Tombstone {
-			row.size = -1
+			row.Size = -1
 		}
-		if row.offset > maxOffset || row.offset >= v.limit && !n.Tombstone {
-			return nil, fmt.Errorf("%w: volume is full at %d bytes", volume.ErrNoSpace, row.offset)
+		if row.Offset > format.MaxOffset || row.Offset >= v.limit && !n.Tombstone {
+			return nil, fmt.Errorf("%w: volume is full at %d bytes", volume.ErrNoSpace, row.Offset)
 		}
 		last = n.AppendedAt
 		rows = append(rows, row)
@@ -222,14 +223,14 @@ func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 func (v *Volume) Publish(committed int64) {
 	v.mu.Lock()
 	n, x := 0, v.files.Load().index
-	for n < len(v.pending) && v.pending[n].end(needle.V3) <= committed {
+	for n < len(v.pending) && v.pending[n].End(needle.V3) <= committed {
 		r := v.pending[n]
-		v.counts.enter(x, r.indexRow)
-		v.rows = r.append(v.rows)
-		if v.newest[r.key].offset == r.offset {
-			delete(v.newest, r.key)
+		v.counts.Enter(x, r.Row)
+		v.rows = r.Append(v.rows)
+		if v.newest[r.Key].Offset == r.Offset {
+			delete(v.newest, r.Key)
 		}
-		v.committed, v.published, v.shown = r.end(needle.V3), r.appended, r.sum
+		v.committed, v.published, v.shown = r.End(needle.V3), r.appended, r.sum
 		n++
 	}
 	v.pending = v.pending[:copy(v.pending, v.pending[n:])]
@@ -261,8 +262,8 @@ func (v *Volume) flushRows() error {
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
 	n := 0
-	for n < len(v.rows) && decodeRow(v.rows[n:]).end(needle.V3) <= v.durable {
-		n += rowSize
+	for n < len(v.rows) && format.DecodeRow(v.rows[n:]).End(needle.V3) <= v.durable {
+		n += format.RowSize
 	}
 	rows := v.rows[:n:n]
 	v.mu.Unlock()
@@ -304,7 +305,7 @@ func (v *Volume) syncAndCheckpoint() error {
 // checkpoint that describes them. The writer may go on meanwhile, so the order matters:
 // first write the rows, all of which belong to durable records; then note what is
 // committed and durable; only then sync, which makes all of it true.
-func (v *Volume) syncFiles(closing bool) (*checkpoint, error) {
+func (v *Volume) syncFiles(closing bool) (*format.Checkpoint, error) {
 	if _, err := v.syncAppended(); err != nil {
 		return nil, err
 	}
@@ -328,7 +329,7 @@ func (v *Volume) syncFiles(closing bool) (*checkpoint, error) {
 		return nil, err
 	}
 	v.idxSynced = size
-	c.rows = size / rowSize
+	c.Rows = size / format.RowSize
 	return c, nil
 }
 
@@ -338,7 +339,7 @@ func (v *Volume) rests() bool {
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.end == v.saved && v.committed == v.noted && v.boot == 0 && v.idxSize/rowSize-v.image.saved.Load() < imageAtClose
+	return v.end == v.saved && v.committed == v.noted && v.boot == 0 && v.idxSize/format.RowSize-v.image.saved.Load() < imageAtClose
 }
 
 // lastCheckpoint is syncAndCheckpoint for when nothing will be appended any more. It does
@@ -349,14 +350,14 @@ func (v *Volume) lastCheckpoint() error {
 		return err
 	}
 	if !v.Doubtful() {
-		c.boot = 0
+		c.Boot = 0
 	}
 	if err := v.dir.writable(v.opts.FS); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, err)
 	}
-	tmp := v.base + extCkpt + ".tmp"
-	if err = vfs.Write(v.opts.FS, tmp, c.encode()); err == nil {
-		err = v.opts.FS.Rename(tmp, v.base+extCkpt)
+	tmp := v.base + format.ExtCheckpoint + ".tmp"
+	if err = vfs.Write(v.opts.FS, tmp, c.Encode()); err == nil {
+		err = v.opts.FS.Rename(tmp, v.base+format.ExtCheckpoint)
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, typed(err))
@@ -365,16 +366,16 @@ func (v *Volume) lastCheckpoint() error {
 }
 
 // saveCheckpoint writes the checkpoint file.
-func (v *Volume) saveCheckpoint(c *checkpoint) error {
+func (v *Volume) saveCheckpoint(c *format.Checkpoint) error {
 	if err := v.dir.writable(v.opts.FS); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, err)
 	}
 	v.noted = 0
-	if err := vfs.Replace(v.opts.FS, v.base+extCkpt, c.encode()); err != nil {
+	if err := vfs.Replace(v.opts.FS, v.base+format.ExtCheckpoint, c.Encode()); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, typed(err))
 	}
-	v.saved, v.noted = c.durable, c.committed
-	v.tried.Store(c.durable)
+	v.saved, v.noted = c.Durable, c.Committed
+	v.tried.Store(c.Durable)
 	return nil
 }
 
@@ -382,15 +383,15 @@ func (v *Volume) saveCheckpoint(c *checkpoint) error {
 // on disk; it covers end bytes at most. It counts only rows of .idx that were synced.
 // Its checksums are those of the bytes as they were appended, not as read back:
 // copies are compared by them, and the file may be damaged by now.
-func (v *Volume) nextCheckpoint(end int64) (*checkpoint, error) {
+func (v *Volume) nextCheckpoint(end int64) (*format.Checkpoint, error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	c := &checkpoint{
-		volume: v.id, copy: v.copy, super: v.super.encode(), durable: min(v.durable, end), committed: v.committed,
-		rows: v.idxSynced / rowSize, appended: v.published, boot: v.boot, sums: v.sumsAtLocked(v.committed, v.shown),
+	c := &format.Checkpoint{
+		Volume: v.id, Copy: v.copy, Super: v.super.Encode(), Durable: min(v.durable, end), Committed: v.committed,
+		Rows: v.idxSynced / format.RowSize, Appended: v.published, Boot: v.boot, Sums: v.sumsAtLocked(v.committed, v.shown),
 	}
-	if c.committed > c.durable { // published while it was about to be cut
-		return nil, fmt.Errorf("%w: checkpoint of volume %d: %d bytes are committed, but only %d would be kept", volume.ErrStale, v.id, c.committed, c.durable)
+	if c.Committed > c.Durable { // published while it was about to be cut
+		return nil, fmt.Errorf("%w: checkpoint of volume %d: %d bytes are committed, but only %d would be kept", volume.ErrStale, v.id, c.Committed, c.Durable)
 	}
 	return c, nil
 }
@@ -444,8 +445,8 @@ func (v *Volume) Cut(end int64) error {
 func (v *Volume) cuttableLocked(end int64) error {
 	boundary := v.committed
 	for _, r := range v.pending {
-		if r.end(needle.V3) <= end {
-			boundary = r.end(needle.V3)
+		if r.End(needle.V3) <= end {
+			boundary = r.End(needle.V3)
 		}
 	}
 	switch {
@@ -460,26 +461,26 @@ func (v *Volume) cuttableLocked(end int64) error {
 // shrinkLocked sets the state in memory to that of a .dat of end bytes.
 func (v *Volume) shrinkLocked(end int64) {
 	keep, sum := 0, v.shown
-	for keep < len(v.pending) && v.pending[keep].offset < end {
+	for keep < len(v.pending) && v.pending[keep].Offset < end {
 		keep++
 	}
 	v.pending = v.pending[:keep]
 	clear(v.newest)
 	v.appended = v.published
 	for _, r := range v.pending {
-		v.newest[r.key] = r.indexRow
+		v.newest[r.Key] = r.Row
 		v.appended, sum = r.appended, r.sum
 	}
 	v.end, v.sums, v.durable = end, v.sumsAtLocked(end, sum), min(v.durable, end)
 	v.cuts++
-	v.prefixes = v.prefixes.cut(v.super.revision, end)
+	v.prefixes = v.prefixes.cut(v.super.Revision, end)
 }
 
 // sumsAtLocked returns the sums as they were when .dat had end bytes with this
 // checksum. It reads nothing of the file.
-func (v *Volume) sumsAtLocked(end int64, sum uint32) sums {
-	n := end / sumBlock
-	return sums{blocks: v.sums.blocks[:n:n], last: sum, end: end}
+func (v *Volume) sumsAtLocked(end int64, sum uint32) format.Sums {
+	n := end / format.SumBlock
+	return format.Sums{Blocks: v.sums.Blocks[:n:n], Last: sum, End: end}
 }
 
 // cutFile durably cuts .dat to end. By then the checkpoint covers no more than

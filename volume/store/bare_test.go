@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -15,8 +17,8 @@ import (
 func TestNothingIsMadeWhereADiskWasMounted(t *testing.T) {
 	t.Parallel()
 	for name, work := range map[string]func(v *Volume){
-		"how far it was scrubbed":  func(v *Volume) { v.setScrubState(ScrubState{Pos: 8}, true) },
-		"an image of the index":    func(v *Volume) { _ = v.writeImage(&image{}, func() bool { return false }) },
+		"how far it was scrubbed":  func(v *Volume) { v.setScrubState(format.ScrubState{Pos: 8}, true) },
+		"an image of the index":    func(v *Volume) { _ = v.writeImage(&index.Image{}, func() bool { return false }) },
 		"that the copy has failed": func(v *Volume) { _ = v.fail(errors.New("the disk is gone")) },
 		"a compaction": func(v *Volume) {
 			_ = v.Compact(t.Context(), Compaction{Generation: 1, At: v.Committed(), Clock: clock}, nil)

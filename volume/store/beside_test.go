@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 )
 
 // A node stops in the middle of a move between its directories. Neither copy may be set aside.
@@ -20,9 +21,9 @@ func TestTwoCopiesOfAVolumeAreKeptAtAStart(t *testing.T) {
 		next, err := s.CreateBeside(7, volume.Spec{}, 71)
 		must(t, err)
 		for _, v := range []*Volume{old, next} {
-			must(t, v.AddEpoch(EpochStart{Epoch: 1, Start: SuperBlockSize}))
+			must(t, v.AddEpoch(EpochStart{Epoch: 1, Start: format.SuperBlockSize}))
 			if v.CopyID() == newest {
-				must(t, v.AddEpoch(EpochStart{Epoch: 2, Start: SuperBlockSize}))
+				must(t, v.AddEpoch(EpochStart{Epoch: 2, Start: format.SuperBlockSize}))
 			}
 		}
 		must(t, s.Close())

@@ -9,6 +9,8 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -34,17 +36,17 @@ const (
 type compactionBuild struct {
 	Compaction
 	dat, idx output
-	sums     sums   // of dat
-	pos      int64  // offset in the old .dat up to which every record was copied or left out
-	last     uint64 // append time of the last record copied
+	sums     format.Sums // of dat
+	pos      int64       // offset in the old .dat up to which every record was copied or left out
+	last     uint64      // append time of the last record copied
 	rows     rowReader
-	walker   walker    // over the old .dat
-	shards   *rewriter // reads what is only in shards; nil if nothing is
+	walker   format.Walker // over the old .dat
+	shards   *rewriter     // reads what is only in shards; nil if nothing is
 
 	// Not set before everything live at At was copied: until then the memory is
 	// needed for the index as of At.
-	index  *index
-	counts counts
+	index  *index.Index
+	counts index.Counts
 }
 
 // Compact builds new files next to those of the volume: the records that are live
@@ -106,14 +108,14 @@ func (v *Volume) compactable(c Compaction) error {
 		return err
 	}
 	v.mu.Lock()
-	committed, revision := v.committed, v.super.revision
+	committed, revision := v.committed, v.super.Revision
 	v.mu.Unlock()
 	switch k := v.coding.kept.Load(); {
-	case k != nil && (k.keep == 0 || c.At < k.end()):
+	case k != nil && (k.Stored == 0 || c.At < k.End()):
 		return fmt.Errorf("%w: the shards of the volume are being made or removed, or end after offset %d", volume.ErrStale, c.At)
 	case uint16(c.Generation) != revision+1:
 		return fmt.Errorf("%w: generation %d does not follow revision %d", volume.ErrStale, c.Generation, revision)
-	case c.At < SuperBlockSize || c.At > committed:
+	case c.At < format.SuperBlockSize || c.At > committed:
 		return fmt.Errorf("%w: offset %d is outside the %d committed bytes", volume.ErrStale, c.At, committed)
 	case c.Clock.After(v.opts.Now().Add(clockAhead)):
 		return fmt.Errorf("%w: the given time, %s, is more than %s ahead of this node's clock", volume.ErrBadRequest, c.Clock, clockAhead)
@@ -136,22 +138,22 @@ func (v *Volume) begin(c Compaction) error {
 	v.mu.Lock()
 	super := v.super
 	v.mu.Unlock()
-	b := &compactionBuild{Compaction: c, pos: SuperBlockSize, rows: rowReader{v: v}, walker: walker{f: v.dat(), version: needle.V3}}
+	b := &compactionBuild{Compaction: c, pos: format.SuperBlockSize, rows: rowReader{v: v}, walker: format.Walker{F: v.dat(), Version: needle.V3}}
 	if b.shards, err = newRewriter(v, c.Gone); err != nil {
 		return err
 	}
 	v.build = b
 	v.built.Store(0)
 	const flag = os.O_RDWR | os.O_CREATE | os.O_TRUNC
-	if b.dat.f, err = v.opts.FS.OpenFile(v.base+extNewDat, flag); err != nil {
+	if b.dat.f, err = v.opts.FS.OpenFile(v.base+format.ExtNewDat, flag); err != nil {
 		return err
 	}
-	if b.idx.f, err = v.opts.FS.OpenFile(v.base+extNewIdx, flag); err != nil {
+	if b.idx.f, err = v.opts.FS.OpenFile(v.base+format.ExtNewIdx, flag); err != nil {
 		return err
 	}
-	super.revision = uint16(c.Generation)
-	front := super.encode()
-	b.sums = b.sums.plus(front[:])
+	super.Revision = uint16(c.Generation)
+	front := super.Encode()
+	b.sums = b.sums.Extend(front[:])
 	return b.dat.write(front[:])
 }
 
@@ -164,16 +166,16 @@ func (v *Volume) roomForNew() error {
 		return err
 	}
 	v.mu.Lock()
-	need := max(v.end-v.counts.deletedBytes, 0)
+	need := max(v.end-v.counts.DeletedBytes, 0)
 	v.mu.Unlock()
 	spare := func() uint64 { return min(uint64(need), v.opts.MinFree) }
 	fits := func() bool { return uint64(need)+spare() <= space.Free }
 	if fits() {
 		return nil
 	}
-	need = SuperBlockSize // without headers and tombstones of deleted files, which may be most of it
-	for _, p := range v.files.Load().index.live() {
-		need += needle.Length(p.size(), needle.V3) + rowSize
+	need = format.SuperBlockSize // without headers and tombstones of deleted files, which may be most of it
+	for _, p := range v.files.Load().index.Live() {
+		need += needle.Length(p.Size(), needle.V3) + format.RowSize
 	}
 	if fits() {
 		return nil
@@ -198,12 +200,12 @@ func (v *Volume) takeLive(ctx context.Context, repair repairer, pace *pacer) err
 		if err != nil {
 			return err
 		}
-		if row.size >= 0 && live.get(row.key) == placeOf(row.offset, row.size) {
+		if row.Size >= 0 && live.Get(row.Key) == index.PlaceOf(row.Offset, row.Size) {
 			if err := v.take(ctx, row, b.At, repair, pace); err != nil {
 				return err
 			}
 		}
-		b.pos = row.end(needle.V3)
+		b.pos = row.End(needle.V3)
 		v.built.Store(b.pos)
 	}
 	return nil
@@ -211,9 +213,9 @@ func (v *Volume) takeLive(ctx context.Context, repair repairer, pace *pacer) err
 
 // indexAt returns the index as it was when at was the committed length. The
 // current index has moved on since, not equally far on every copy.
-func (v *Volume) indexAt(ctx context.Context, at int64) (*index, error) {
-	x, rows := newIndex(0), rowReader{v: v}
-	pos := int64(SuperBlockSize)
+func (v *Volume) indexAt(ctx context.Context, at int64) (*index.Index, error) {
+	x, rows := index.New(0), rowReader{v: v}
+	pos := int64(format.SuperBlockSize)
 	for n := 0; pos < at; n++ {
 		row, err := rows.next(pos)
 		if err != nil {
@@ -222,8 +224,8 @@ func (v *Volume) indexAt(ctx context.Context, at int64) (*index, error) {
 		if n%4096 == 0 && ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		x.set(row.key, x.get(row.key).replacedBy(row.offset, row.size))
-		pos = row.end(needle.V3)
+		x.Apply(row)
+		pos = row.End(needle.V3)
 	}
 	if pos != at {
 		return nil, fmt.Errorf("%w: no record ends at %d", volume.ErrBadRequest, at)
@@ -267,7 +269,7 @@ func (v *Volume) takeTo(ctx context.Context, end int64, repair repairer, pace *p
 		if err := v.take(ctx, row, end, repair, pace); err != nil {
 			return err
 		}
-		b.pos = row.end(needle.V3)
+		b.pos = row.End(needle.V3)
 		v.built.Store(b.pos)
 	}
 	return nil
@@ -278,7 +280,7 @@ type repairer = func(offset, length int64) ([]byte, error)
 
 // take copies the record of row, unless it lies before b.At and has expired.
 // Bytes of the old file before limit no longer change.
-func (v *Volume) take(ctx context.Context, row indexRow, limit int64, repair repairer, pace *pacer) error {
+func (v *Volume) take(ctx context.Context, row format.Row, limit int64, repair repairer, pace *pacer) error {
 	b := v.build
 	w := &b.walker
 	rec, good, err := v.recordToTake(ctx, row, limit, repair)
@@ -289,48 +291,48 @@ func (v *Volume) take(ctx context.Context, row indexRow, limit int64, repair rep
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if good && row.offset < b.At && v.gone(&w.needle, b.Clock) {
+	if good && row.Offset < b.At && v.gone(&w.Needle, b.Clock) {
 		return pace.wait(ctx, length)
 	}
 	if good {
-		b.last = w.needle.AppendedAt
+		b.last = w.Needle.AppendedAt
 	}
-	if good && row.size >= 0 { // the mark of a lost file is shorter than the file was
-		row.size = needle.ParseHeader(rec).Size
+	if good && row.Size >= 0 { // the mark of a lost file is shorter than the file was
+		row.Size = needle.ParseHeader(rec).Size
 	}
-	row.offset = b.dat.size
-	v.dir.take(length+rowSize, v.opts.MinFree)
+	row.Offset = b.dat.size
+	v.dir.take(length+format.RowSize, v.opts.MinFree)
 	if err := b.dat.write(rec); err != nil {
 		return err
 	}
-	b.sums = b.sums.plus(rec)
-	if err := b.idx.write(row.append(nil)); err != nil {
+	b.sums = b.sums.Extend(rec)
+	if err := b.idx.write(row.Append(nil)); err != nil {
 		return err
 	}
 	if b.index != nil {
-		b.counts.enter(b.index, row)
+		b.counts.Enter(b.index, row)
 	}
 	return pace.wait(ctx, 2*length)
 }
 
 // recordToTake reads the record of row. If it is good, it is decoded into the needle of the
 // build's walker.
-func (v *Volume) recordToTake(ctx context.Context, row indexRow, limit int64, repair repairer) (rec []byte, good bool, err error) {
+func (v *Volume) recordToTake(ctx context.Context, row format.Row, limit int64, repair repairer) (rec []byte, good bool, err error) {
 	b := v.build
 	w := &b.walker
 	if b.shards.has(row) {
-		rec, err = b.shards.record(ctx, &w.needle, row, b.last, repair)
+		rec, err = b.shards.record(ctx, &w.Needle, row, b.last, repair)
 		return rec, true, err
 	}
-	w.pos, w.size = row.offset, limit
-	if rec, err = w.peek(row.end(needle.V3) - row.offset); err == nil {
-		err = fits(&w.needle, row, rec)
+	w.Pos, w.Size = row.Offset, limit
+	if rec, err = w.Peek(row.End(needle.V3) - row.Offset); err == nil {
+		err = format.DecodeMatching(&w.Needle, row, rec)
 	}
 	if err == nil {
 		return rec, true, nil
 	}
-	w.buf = nil
-	return v.repairForCompaction(&w.needle, row, rec, err, repair)
+	w.Reset()
+	return v.repairForCompaction(&w.Needle, row, rec, err, repair)
 }
 
 // gone reports whether n expired so long before clock that no copy still serves
@@ -341,30 +343,18 @@ func (v *Volume) gone(n *needle.Needle, clock time.Time) bool {
 	return ttl > 0 && v.Expired(n, clock.Add(-min(ttl/10, graceMost)))
 }
 
-// fits returns an error unless rec is the record that row describes, as it was
-// written.
-func fits(n *needle.Needle, row indexRow, rec []byte) error {
-	if err := n.DecodeStrict(rec); err != nil {
-		return err
-	}
-	if n.Key != row.key || needle.ParseHeader(rec).Size != max(row.size, 0) || n.Tombstone != (row.size < 0) {
-		return errors.New("the record does not match its index row")
-	}
-	return nil
-}
-
 // repairForCompaction fetches good bytes for a record that cannot be used, writes
 // them into the old file and decodes them into n. If no copy has them it returns
 // the bad ones, and good is false.
-func (v *Volume) repairForCompaction(n *needle.Needle, row indexRow, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
-	failed := fmt.Errorf("record at %d: %w", row.offset, reason)
+func (v *Volume) repairForCompaction(n *needle.Needle, row format.Row, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
+	failed := fmt.Errorf("record at %d: %w", row.Offset, reason)
 	if repair != nil {
-		rec, err = repair(row.offset, row.end(needle.V3)-row.offset)
+		rec, err = repair(row.Offset, row.End(needle.V3)-row.Offset)
 		if err == nil {
-			if err := fits(n, row, rec); err != nil {
+			if err := format.DecodeMatching(n, row, rec); err != nil {
 				return nil, false, fmt.Errorf("%w; the record from another copy is bad, too: %w", failed, err)
 			}
-			return rec, true, v.Repair(row.offset, rec)
+			return rec, true, v.Repair(row.Offset, rec)
 		}
 		if !errors.Is(err, volume.ErrCorrupt) {
 			return nil, false, fmt.Errorf("%w; fetch it from another copy: %w", failed, err)
@@ -373,7 +363,7 @@ func (v *Volume) repairForCompaction(n *needle.Needle, row indexRow, bad []byte,
 	if bad == nil {
 		return nil, false, failed
 	}
-	v.log.Warn("a damaged record is kept as it is", "volume", v.id, "offset", row.offset, "err", reason)
+	v.log.Warn("a damaged record is kept as it is", "volume", v.id, "offset", row.Offset, "err", reason)
 	return bad, false, nil
 }
 
@@ -387,10 +377,10 @@ func (v *Volume) FinishCompaction(end int64) (length int64, sum uint32, err erro
 	v.work.Lock()
 	defer v.work.Unlock()
 	if m := v.readyMark(); m != nil {
-		if m.end != end {
-			return 0, 0, fmt.Errorf("finish compaction of volume %d: %w: new files are ready for its first %d bytes, not %d", v.id, volume.ErrStale, m.end, end)
+		if m.End != end {
+			return 0, 0, fmt.Errorf("finish compaction of volume %d: %w: new files are ready for its first %d bytes, not %d", v.id, volume.ErrStale, m.End, end)
 		}
-		return m.ckpt.committed, m.ckpt.sums.last, nil
+		return m.Checkpoint.Committed, m.Checkpoint.Sums.Last, nil
 	}
 	if err := v.writable(); err != nil {
 		return 0, 0, err
@@ -402,10 +392,10 @@ func (v *Volume) FinishCompaction(end int64) (length int64, sum uint32, err erro
 	v.mu.Lock()
 	v.ready = m
 	v.mu.Unlock()
-	return m.ckpt.committed, m.ckpt.sums.last, nil
+	return m.Checkpoint.Committed, m.Checkpoint.Sums.Last, nil
 }
 
-func (v *Volume) finish(end int64) (*mark, error) {
+func (v *Volume) finish(end int64) (*format.CompactionMark, error) {
 	b := v.build
 	if b == nil {
 		return nil, fmt.Errorf("%w: no new files were built", volume.ErrStale)
@@ -422,12 +412,12 @@ func (v *Volume) finish(end int64) (*mark, error) {
 	if err := errors.Join(b.dat.sync(), b.idx.sync()); err != nil {
 		return nil, err
 	}
-	super.revision = uint16(b.Generation)
-	m := &mark{Compaction: b.Compaction, end: end, ckpt: checkpoint{
-		volume: v.id, copy: v.copy, super: super.encode(), durable: b.dat.size, committed: b.dat.size,
-		rows: b.idx.size / rowSize, appended: b.last, sums: b.sums,
+	super.Revision = uint16(b.Generation)
+	m := &format.CompactionMark{Compaction: b.Compaction, End: end, Checkpoint: format.Checkpoint{
+		Volume: v.id, Copy: v.copy, Super: super.Encode(), Durable: b.dat.size, Committed: b.dat.size,
+		Rows: b.idx.size / format.RowSize, Appended: b.last, Sums: b.sums,
 	}}
-	return m, v.put(extReady, m.encode())
+	return m, v.put(format.ExtReady, m.Encode())
 }
 
 // Compacted is how many bytes of .dat the last Compact has processed. It rises
@@ -442,10 +432,10 @@ func (v *Volume) Prepared() (c Compaction, length int64, sum uint32, ok bool) {
 	if m == nil {
 		return Compaction{}, 0, 0, false
 	}
-	return m.Compaction, m.ckpt.committed, m.ckpt.sums.last, true
+	return m.Compaction, m.Checkpoint.Committed, m.Checkpoint.Sums.Last, true
 }
 
-func (v *Volume) readyMark() *mark {
+func (v *Volume) readyMark() *format.CompactionMark {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.ready
@@ -514,7 +504,7 @@ func (v *Volume) discard() error {
 // removeNew removes new files that are not ready.
 func removeNew(fs vfs.FS, base string) error {
 	var errs []error
-	for _, ext := range []string{extNewDat, extNewIdx} {
+	for _, ext := range []string{format.ExtNewDat, format.ExtNewIdx} {
 		if err := fs.Remove(base + ext); err != nil && !errors.Is(err, os.ErrNotExist) {
 			errs = append(errs, err)
 		}
@@ -523,14 +513,14 @@ func removeNew(fs vfs.FS, base string) error {
 }
 
 // nextRow returns the row of the record at b.pos.
-func (b *compactionBuild) nextRow() (indexRow, error) { return b.rows.next(b.pos) }
+func (b *compactionBuild) nextRow() (format.Row, error) { return b.rows.next(b.pos) }
 
 // load builds the index of the new files from their .idx, which must be
 // flushed.
 func (b *compactionBuild) load() error {
-	b.index, b.counts = newIndex(int(b.idx.size/rowSize)), counts{}
-	return eachRow(b.idx.f, 0, func(r indexRow, _ []byte) bool {
-		b.counts.enter(b.index, r)
+	b.index, b.counts = index.New(int(b.idx.size/format.RowSize)), index.Counts{}
+	return format.EachRow(b.idx.f, 0, func(r format.Row, _ []byte) bool {
+		b.counts.Enter(b.index, r)
 		return true
 	})
 }
@@ -546,20 +536,20 @@ type rowReader struct {
 const rowBuffer = 64 << 10
 
 // next returns the next row, which must be that of the record at pos.
-func (r *rowReader) next(pos int64) (indexRow, error) {
+func (r *rowReader) next(pos int64) (format.Row, error) {
 	if len(r.buf) == 0 {
 		if err := r.fill(); err != nil {
-			return indexRow{}, fmt.Errorf("read index: %w", err)
+			return format.Row{}, fmt.Errorf("read index: %w", err)
 		}
 	}
 	if len(r.buf) == 0 {
-		return indexRow{}, fmt.Errorf("the index has no row for the record at %d", pos)
+		return format.Row{}, fmt.Errorf("the index has no row for the record at %d", pos)
 	}
-	row := decodeRow(r.buf)
-	if row.offset != pos {
-		return indexRow{}, fmt.Errorf("the index has a row for offset %d, expected %d", row.offset, pos)
+	row := format.DecodeRow(r.buf)
+	if row.Offset != pos {
+		return format.Row{}, fmt.Errorf("the index has a row for offset %d, expected %d", row.Offset, pos)
 	}
-	r.buf, r.off = r.buf[rowSize:], r.off+rowSize
+	r.buf, r.off = r.buf[format.RowSize:], r.off+format.RowSize
 	return row, nil
 }
 

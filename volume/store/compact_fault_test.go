@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -198,7 +199,7 @@ func (w *compacting) verify(lost, forward bool) error {
 		return err
 	}
 	for _, name := range names {
-		for _, ext := range []string{extNewDat, extNewIdx, extReady, extCommit} {
+		for _, ext := range []string{format.ExtNewDat, format.ExtNewIdx, format.ExtReady, format.ExtCommit} {
 			if strings.HasSuffix(name, ext) {
 				return fmt.Errorf("%s is left behind", name)
 			}

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -34,7 +35,7 @@ func compact(v *Volume, e volume.Epoch) error {
 	return v.Switch(EpochStart{Epoch: e, Start: length, Generation: c.Generation})
 }
 
-func epochOf(e volume.Epoch) EpochStart { return EpochStart{Epoch: e, Start: SuperBlockSize} }
+func epochOf(e volume.Epoch) EpochStart { return EpochStart{Epoch: e, Start: format.SuperBlockSize} }
 
 // What was deleted or overwritten before the position is gone; everything after
 // it is there byte for byte.
@@ -411,7 +412,7 @@ func TestANewCopyIsOfTheGenerationOfItsList(t *testing.T) {
 		if err := fullCheck(fs, v); err != nil {
 			return err
 		}
-		if v.End() > SuperBlockSize {
+		if v.End() > format.SuperBlockSize {
 			return nil
 		}
 		return write(v, record(t, v, 1, []byte("x")))

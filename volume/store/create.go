@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"weedd/volume"
-	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -54,7 +54,7 @@ func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume
 	if err != nil {
 		return nil, err
 	}
-	base := filepath.Join(d.Path, baseName(id, spec.Collection))
+	base := filepath.Join(d.Path, format.BaseName(id, spec.Collection))
 	if err := s.absent(id, base, beside); err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (s *Store) absent(id volume.ID, base string, beside bool) error {
 	s.mu.Lock()
 	path := ""
 	if v := s.volumes[id]; v != nil && !beside {
-		path = v.base + extDat
+		path = v.base + format.ExtDat
 	}
 	for _, a := range s.aside {
 		if a.id == id && !beside {
@@ -149,7 +149,7 @@ func (s *Store) absent(id volume.ID, base string, beside bool) error {
 	if path != "" {
 		return fmt.Errorf("%w: %s", volume.ErrExists, path)
 	}
-	for _, ext := range []string{extCopy, extDat, extLog, extIdx, extVif, extCode, extErasure} {
+	for _, ext := range []string{format.ExtCopy, format.ExtDat, format.ExtLog, format.ExtIdx, format.ExtVif, format.ExtShardMark, format.ExtShardIndex} {
 		if there, err := vfs.Exists(s.opts.FS, base+ext); err != nil || there {
 			return errors.Join(err, fmt.Errorf("%w: %s", volume.ErrExists, base+ext))
 		}
@@ -162,31 +162,31 @@ func (s *Store) absent(id volume.ID, base string, beside bool) error {
 // never finished.
 func (s *Store) writeNew(base string, id volume.ID, spec volume.Spec, copy volume.CopyID) error {
 	fs := s.opts.FS
-	if err := vfs.Replace(fs, base+extCopy, encodeCopy(id, copy, nil)); err != nil {
+	if err := vfs.Replace(fs, base+format.ExtCopy, format.EncodeCopyFile(id, copy, nil)); err != nil {
 		return err
 	}
-	super := superBlock{version: needle.V3, placement: spec.Placement, ttl: spec.TTL}.encode()
-	if err := vfs.Write(fs, base+extDat, super[:]); err != nil {
+	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, Ttl: spec.TTL}.Encode()
+	if err := vfs.Write(fs, base+format.ExtDat, super[:]); err != nil {
 		return err
 	}
-	if err := vfs.Write(fs, base+extIdx, nil); err != nil {
+	if err := vfs.Write(fs, base+format.ExtIdx, nil); err != nil {
 		return err
 	}
-	if err := vfs.Replace(fs, base+extVif, newVif(spec.TTL, s.opts.Now())); err != nil {
+	if err := vfs.Replace(fs, base+format.ExtVif, format.NewVif(spec.TTL, s.opts.Now())); err != nil {
 		return err
 	}
-	c := checkpoint{
-		volume: id, copy: copy, super: super, durable: SuperBlockSize, committed: SuperBlockSize,
-		sums: sums{}.plus(super[:]),
+	c := format.Checkpoint{
+		Volume: id, Copy: copy, Super: super, Durable: format.SuperBlockSize, Committed: format.SuperBlockSize,
+		Sums: format.Sums{}.Extend(super[:]),
 	}
-	return vfs.Replace(fs, base+extCkpt, c.encode())
+	return vfs.Replace(fs, base+format.ExtCheckpoint, c.Encode())
 }
 
 // removeUnbegun removes what writeNew has left of a copy whose first file never got its name.
 // Nothing else would find such a file. It is small, so errors do not matter.
 func removeUnbegun(fs vfs.FS, dir string, names []string) {
 	for _, name := range names {
-		if strings.HasSuffix(name, extCopy+".tmp") {
+		if strings.HasSuffix(name, format.ExtCopy+".tmp") {
 			_ = fs.Remove(filepath.Join(dir, name))
 		}
 	}
@@ -258,7 +258,7 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 			return err
 		}
 	}
-	if err := vfs.Replace(s.opts.FS, base+extDoom, []byte(target)); err != nil {
+	if err := vfs.Replace(s.opts.FS, base+format.ExtRemoval, []byte(target)); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -345,7 +345,7 @@ func makeAside(fs vfs.FS, d *dataDir, base string, copy volume.CopyID, reason st
 // finishDoom does what the doom file at base says.
 func (s *Store) finishDoom(d *dataDir, base string) error {
 	fs := s.opts.FS
-	target, err := vfs.ReadFile(fs, base+extDoom)
+	target, err := vfs.ReadFile(fs, base+format.ExtRemoval)
 	if err != nil {
 		return err
 	}
@@ -356,25 +356,10 @@ func (s *Store) finishDoom(d *dataDir, base string) error {
 	} else if err := moveFiles(fs, base, filepath.Join(d.Path, asideName, string(target))); err != nil {
 		return err
 	}
-	if err := fs.Remove(base + extDoom); err != nil {
+	if err := fs.Remove(base + format.ExtRemoval); err != nil {
 		return err
 	}
 	return syncDirOf(fs, base)
-}
-
-// suffixes are those of all files that belong to a volume, except the doom
-// file. Only a name that consists of the base name and one of them counts:
-// "7.x_4.dat" is not a file of volume 7.
-var suffixes = []string{extDat, extIdx, extVif, extCopy, extCkpt, extImage, extFail, extCommit, extNewDat, extNewIdx, extReady, extScrub, extNote, ".sdx", ".rdb", extCode, extLog, extOthers, extHold}
-
-// shardSuffixes returns the suffixes of shards and of the files that SeaweedFS
-// needs to read them.
-func shardSuffixes() []string {
-	suffixes := []string{extErasure, extDeleted, extSums}
-	for i := range erasure.MaxShards {
-		suffixes = append(suffixes, shardExt(i))
-	}
-	return suffixes
 }
 
 // filesOf lists the files of the volume at base. It includes shards if .wcode exists (a
@@ -384,9 +369,9 @@ func filesOf(fs vfs.FS, base string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	suffixes := suffixes
-	if slices.Contains(names, filepath.Base(base)+extCode) || slices.Contains(names, filepath.Base(base)+extHold) {
-		suffixes = append(shardSuffixes(), suffixes...)
+	suffixes := format.VolumeSuffixes
+	if slices.Contains(names, filepath.Base(base)+format.ExtShardMark) || slices.Contains(names, filepath.Base(base)+format.ExtHold) {
+		suffixes = append(format.ShardSuffixes(), suffixes...)
 	}
 	var files []string
 	for _, name := range names {
@@ -405,7 +390,7 @@ func removeFiles(fs vfs.FS, base string) error {
 	if err != nil {
 		return err
 	}
-	last := []string{filepath.Base(base) + extCode, filepath.Base(base) + extCopy}
+	last := []string{filepath.Base(base) + format.ExtShardMark, filepath.Base(base) + format.ExtCopy}
 	slices.SortFunc(files, func(a, b string) int {
 		return cmp.Or(slices.Index(last, a)-slices.Index(last, b), strings.Compare(a, b))
 	})

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -9,6 +8,7 @@ import (
 	"syscall"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -16,17 +16,7 @@ import (
 // page cache holds bytes that never reached the disk, and marks them as clean
 // (rule R5). So the failure is noted twice. What counts is the note in the node's
 // ledger, as the disk of the copy may be the broken one. The other is a file next
-// to the copy, if that can be written; it goes where the disk goes:
-//
-//	8 "weedfail" | 2 format, 2 | 2 zero | 4 volume id | 8 copy id | 8 committed | 8 durable | n reason | 4 CRC-32C of all before
-//
-// Format 1 has no durable length.
-const (
-	failMagic   = "weedfail"
-	failFormat  = 2
-	failHeader  = 40
-	failHeader1 = 32 // in format 1
-)
+// to the copy, if that can be written; it goes where the disk goes.
 
 // fail ends the copy: nothing is written to it after err. The first error is
 // kept. An error that comes from closed files does not end the copy.
@@ -42,7 +32,7 @@ func (v *Volume) fail(err error) error {
 	if err := v.opts.Ledger.fail(v.id, v.copy, t); err != nil {
 		v.log.Error("could not record a failed copy in this node's ledger", "volume", v.id, "copy", v.copy, "err", err)
 	}
-	if err := v.put(extFail, v.encodeFailMark(t, err.Error())); err != nil {
+	if err := v.put(format.ExtFailure, format.EncodeFailureMark(v.id, v.copy, t, err.Error())); err != nil {
 		v.log.Warn("could not write the failure mark next to a failed copy", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	return v.Failed()
@@ -51,13 +41,13 @@ func (v *Volume) fail(err error) error {
 // trust returns how much of v can be trusted when it fails. Durable bytes are
 // included: they may have been acknowledged before this copy heard that they are
 // committed. With sync "os" nothing is known to be durable.
-func (v *Volume) trust() trust {
+func (v *Volume) trust() format.TrustedLengths {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.opts.Sync == SyncOS {
-		return trust{v.committed, v.committed}
+		return format.TrustedLengths{Committed: v.committed, Durable: v.committed}
 	}
-	return trust{v.committed, v.durable}
+	return format.TrustedLengths{Committed: v.committed, Durable: v.durable}
 }
 
 // failUntilReopened is fail for a change that may be half done, and that the next
@@ -83,11 +73,11 @@ func (v *Volume) setFailed(err error) bool {
 // recallFailure finds out whether the copy failed in an earlier run, and how much
 // of it could be trusted then. Anything beyond that may only be in the page cache.
 func (v *Volume) recallFailure() error {
-	v.trusted = trust{math.MaxInt64, math.MaxInt64}
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extFail)
+	v.trusted = format.TrustedLengths{Committed: math.MaxInt64, Durable: math.MaxInt64}
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtFailure)
 	switch {
 	case err == nil:
-		t, reason := v.decodeFailMark(b)
+		t, reason := format.DecodeFailureMark(b, v.copy)
 		v.trusted = t
 		v.setFailed(fmt.Errorf("in an earlier run: %s", reason))
 	case !errors.Is(err, os.ErrNotExist):
@@ -97,37 +87,10 @@ func (v *Volume) recallFailure() error {
 		return nil
 	}
 	if t, failed := v.opts.Ledger.failed(v.id, v.copy); failed {
-		v.trusted = trust{min(v.trusted.committed, t.committed), min(v.trusted.durable, t.durable)}
+		v.trusted = format.TrustedLengths{Committed: min(v.trusted.Committed, t.Committed), Durable: min(v.trusted.Durable, t.Durable)}
 		v.setFailed(errors.New("in an earlier run, according to this node's ledger"))
 	}
 	return nil
-}
-
-func (v *Volume) encodeFailMark(t trust, reason string) []byte {
-	b := binary.BigEndian.AppendUint16([]byte(failMagic), failFormat)
-	b = binary.BigEndian.AppendUint32(append(b, 0, 0), uint32(v.id))
-	b = binary.BigEndian.AppendUint64(b, uint64(v.copy))
-	b = binary.BigEndian.AppendUint64(b, uint64(t.committed))
-	b = binary.BigEndian.AppendUint64(b, uint64(t.durable))
-	return appendSum(append(b, reason...), 0)
-}
-
-// decodeFailMark reads a failure mark. One that cannot be read still counts,
-// and then only the super block is trusted.
-func (v *Volume) decodeFailMark(b []byte) (t trust, reason string) {
-	none := trust{SuperBlockSize, SuperBlockSize}
-	if len(b) < failHeader1+4 || string(b[:8]) != failMagic || !sumFits(b) || volume.CopyID(binary.BigEndian.Uint64(b[16:])) != v.copy {
-		return none, "the failure mark with the reason cannot be read"
-	}
-	at := func(off int) int64 { return int64(binary.BigEndian.Uint64(b[off:])) }
-	switch format := binary.BigEndian.Uint16(b[8:]); {
-	case format == 1:
-		return trust{at(24), at(24)}, string(b[failHeader1 : len(b)-4])
-	case format == failFormat && len(b) >= failHeader+4:
-		return trust{at(24), at(32)}, string(b[failHeader : len(b)-4])
-	default:
-		return none, fmt.Sprintf("the failure mark with the reason has unknown format %d", format)
-	}
 }
 
 // noRoom reports whether err says that the disk is full. That is no failure of

@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -57,7 +58,7 @@ func TestAFailedFsyncIsRememberedOverARestart(t *testing.T) {
 			must(t, err)
 			must(t, v.Append(record(t, v, 2, []byte("a ghost"))))
 			disk.SetFault(func(op faultfs.Op) error {
-				if op.Kind == faultfs.Sync && (strings.HasSuffix(op.Path, extDat) || marked == "in the ledger alone") {
+				if op.Kind == faultfs.Sync && (strings.HasSuffix(op.Path, format.ExtDat) || marked == "in the ledger alone") {
 					return syscall.EIO
 				}
 				return nil
@@ -90,7 +91,7 @@ func TestAFailedFsyncIsRememberedOverARestart(t *testing.T) {
 			must(t, has(v, 1, []byte("kept")))
 			for what, err := range map[string]error{
 				"append": v.Append(record(t, v, 3, nil)), "add epoch": v.AddEpoch(EpochStart{Epoch: 5, Start: good}),
-				"set epochs": v.SetEpochs(nil), "cut": v.Cut(SuperBlockSize), "checkpoint": v.Checkpoint(),
+				"set epochs": v.SetEpochs(nil), "cut": v.Cut(format.SuperBlockSize), "checkpoint": v.Checkpoint(),
 			} {
 				if !errors.Is(err, volume.ErrReadOnly) {
 					t.Errorf("%s: %v", what, err)
@@ -127,7 +128,7 @@ func TestAFailedFsyncInRecoveryIsRememberedOverARestart(t *testing.T) {
 
 			disk, home = disk.Kill(), home.Kill()
 			disk.SetFault(func(op faultfs.Op) error {
-				if op.Kind == faultfs.Sync && (strings.HasSuffix(op.Path, extDat) || marked == "in the ledger alone") {
+				if op.Kind == faultfs.Sync && (strings.HasSuffix(op.Path, format.ExtDat) || marked == "in the ledger alone") {
 					return syscall.EIO
 				}
 				return nil
@@ -207,31 +208,11 @@ func TestAFailedFsyncOfAnAdoptionIsRemembered(t *testing.T) {
 	}
 }
 
-// The failure mark of older programs has no durable length.
-func TestAnOldMarkOfAFailedCopyVouchesForWhatWasCommitted(t *testing.T) {
-	t.Parallel()
-	v := &Volume{id: 7, copy: 70}
-	b := v.encodeFailMark(trust{4096, 8192}, "why")
-	if got, why := v.decodeFailMark(b); got != (trust{4096, 8192}) || why != "why" {
-		t.Errorf("%+v, %q", got, why)
-	}
-	old := slices.Concat(b[:32], b[40:len(b)-4])
-	old[9] = 1
-	if got, why := v.decodeFailMark(appendSum(old, 0)); got != (trust{4096, 4096}) || why != "why" {
-		t.Errorf("of format 1: %+v, %q", got, why)
-	}
-	newer := slices.Clone(b[:len(b)-4])
-	newer[9] = 3
-	if got, why := v.decodeFailMark(appendSum(newer, 0)); got != (trust{SuperBlockSize, SuperBlockSize}) || !strings.Contains(why, "format 3") {
-		t.Errorf("of format 3: %+v, %q", got, why)
-	}
-}
-
 // A full disk is not a broken disk: what does not fit is refused, and succeeds
 // as soon as there is room again.
 func TestADiskWithoutRoomEndsNoCopy(t *testing.T) {
 	t.Parallel()
-	start := EpochStart{Epoch: 9, Start: SuperBlockSize}
+	start := EpochStart{Epoch: 9, Start: format.SuperBlockSize}
 	for name, op := range map[string]func(v *Volume) error{
 		"append":     func(v *Volume) error { return v.Append(record(t, v, 5, []byte("more"))) },
 		"add epoch":  func(v *Volume) error { return v.AddEpoch(start) },

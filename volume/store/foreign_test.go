@@ -16,6 +16,8 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -24,40 +26,40 @@ import (
 // record.
 type alienFiles struct {
 	dat  []byte
-	rows []indexRow
+	rows []format.Row
 }
 
 func newAlien(version needle.Version) *alienFiles {
-	b := superBlock{version: version}.encode()
+	b := format.SuperBlock{Version: version}.Encode()
 	return &alienFiles{dat: b[:]}
 }
 
 func (a *alienFiles) put(t testing.TB, v needle.Version, key volume.Key, data string) {
 	t.Helper()
-	row := indexRow{key, int64(len(a.dat)), 0}
+	row := format.Row{Key: key, Offset: int64(len(a.dat)), Size: 0}
 	var err error
 	n := needle.Needle{Key: key, Cookie: cookieOf(key), Data: []byte(data), AppendedAt: uint64(len(a.dat)), Tombstone: data == "gone"}
 	a.dat, err = needle.AppendVersion(a.dat, &n, v)
 	must(t, err)
-	row.size = int32(n.BodySize(v))
+	row.Size = int32(n.BodySize(v))
 	if n.Tombstone {
-		row.size = -1
+		row.Size = -1
 	}
 	a.rows = append(a.rows, row)
 }
 
 func (a *alienFiles) idx() (b []byte) {
 	for _, r := range a.rows {
-		b = r.append(b)
+		b = r.Append(b)
 	}
 	return b
 }
 
 func (a *alienFiles) wideIdx() (b []byte) {
 	for _, r := range a.rows {
-		b = binary.BigEndian.AppendUint64(b, uint64(r.key))
-		b = binary.BigEndian.AppendUint32(b, uint32(r.offset/rowUnit))
-		b = binary.BigEndian.AppendUint32(append(b, byte(r.offset/rowUnit>>32)), uint32(r.size))
+		b = binary.BigEndian.AppendUint64(b, uint64(r.Key))
+		b = binary.BigEndian.AppendUint32(b, uint32(r.Offset/format.RowUnit))
+		b = binary.BigEndian.AppendUint32(append(b, byte(r.Offset/format.RowUnit>>32)), uint32(r.Size))
 	}
 	return b
 }
@@ -103,8 +105,8 @@ func TestFormatsOfSeaweedFS(t *testing.T) {
 	for code, text := range m.Replication {
 		raw, err := hex.DecodeString(text)
 		must(t, err)
-		s, err := decodeSuperBlock(raw)
-		if again := s.encode(); err != nil || s.placement.String() != code || string(again[:]) != string(raw) {
+		s, err := format.DecodeSuperBlock(raw)
+		if again := s.Encode(); err != nil || s.Placement.String() != code || string(again[:]) != string(raw) {
 			t.Errorf("super block %s: %+v, written again %x, %v", text, s, again, err)
 		}
 	}
@@ -113,8 +115,8 @@ func TestFormatsOfSeaweedFS(t *testing.T) {
 		must(t, err)
 		_, err = hex.Decode(raw[2:], []byte(text))
 		must(t, err)
-		if s, err := decodeSuperBlock(raw); err != nil || s.ttl.String() != means {
-			t.Errorf("time to live %s: %s, want %s, %v", text, s.ttl, means, err)
+		if s, err := format.DecodeSuperBlock(raw); err != nil || s.Ttl.String() != means {
+			t.Errorf("time to live %s: %s, want %s, %v", text, s.Ttl, means, err)
 		}
 	}
 	for _, r := range m.Rows {
@@ -122,14 +124,14 @@ func TestFormatsOfSeaweedFS(t *testing.T) {
 		must(t, err)
 		row17, err := hex.DecodeString(r.Row17)
 		must(t, err)
-		wide := decodeWideRow(row17)
-		if fmt.Sprintf("%x", uint64(wide.key)) != r.Key || wide.offset != r.ByteOffset || wide.size != r.Size {
+		wide := format.DecodeWideRow(row17)
+		if fmt.Sprintf("%x", uint64(wide.Key)) != r.Key || wide.Offset != r.ByteOffset || wide.Size != r.Size {
 			t.Errorf("row %s: %+v", r.Row17, wide)
 		}
 		if len(row16) == 0 {
 			continue // it does not fit
 		}
-		if narrow := decodeRow(row16); narrow != wide || string(narrow.append(nil)) != string(row16) {
+		if narrow := format.DecodeRow(row16); narrow != wide || string(narrow.Append(nil)) != string(row16) {
 			t.Errorf("row %s: %+v", r.Row16, narrow)
 		}
 	}
@@ -144,7 +146,7 @@ func TestAnIndexForLargeDisksIsRead(t *testing.T) {
 	}
 	a.put(t, needle.V3, 3, "gone")
 	for _, vif := range []string{`{"version":3,"bytesOffset":5}`, `{"version":3,"bytesOffset":4}`, ""} {
-		_, s := openAlien(t, map[string][]byte{extDat: a.dat, extIdx: a.wideIdx(), extVif: []byte(vif)})
+		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.wideIdx(), format.ExtVif: []byte(vif)})
 		v := alienVolume(t, s)
 		expect(t, v, 19, []byte("data 19"))
 		expect(t, v, 3, nil)
@@ -162,7 +164,7 @@ func sparse(t *testing.T, at map[int64]*alienFiles) *os.File {
 	must(t, err)
 	t.Cleanup(func() { f.Close() })
 	for off, a := range at {
-		_, err := f.WriteAt(a.dat[SuperBlockSize:], off)
+		_, err := f.WriteAt(a.dat[format.SuperBlockSize:], off)
 		must(t, err)
 	}
 	_, err = f.WriteAt(newAlien(needle.V3).dat, 0)
@@ -183,12 +185,12 @@ func TestVolumesLongerThan32GiB(t *testing.T) {
 	end.put(t, needle.V3, 2, "gone")
 	end.put(t, needle.V3, 9, "gone")
 	end.put(t, needle.V3, 4, "end")
-	offsets := []int64{SuperBlockSize, farPage + rowUnit, 3*(maxOffset+1) + 800}
+	offsets := []int64{format.SuperBlockSize, index.PageSize + format.RowUnit, 3*(format.MaxOffset+1) + 800}
 	f := sparse(t, map[int64]*alienFiles{offsets[0]: low, offsets[1]: high, offsets[2]: end})
 	all := newAlien(needle.V3)
 	for i, a := range []*alienFiles{low, high, end} {
 		for _, r := range a.rows {
-			r.offset += offsets[i] - SuperBlockSize
+			r.Offset += offsets[i] - format.SuperBlockSize
 			all.rows = append(all.rows, r)
 		}
 	}
@@ -209,7 +211,7 @@ func TestVolumesLongerThan32GiB(t *testing.T) {
 		}
 		n.Release()
 	}
-	if s := v.Stats(); s.Files != 7 || s.Deleted != 3 || s.MaxKey != 9 || s.Size != offsets[2]+int64(len(end.dat))-SuperBlockSize {
+	if s := v.Stats(); s.Files != 7 || s.Deleted != 3 || s.MaxKey != 9 || s.Size != offsets[2]+int64(len(end.dat))-format.SuperBlockSize {
 		t.Errorf("%+v", s)
 	}
 }
@@ -220,21 +222,21 @@ func TestRowsThatWrapAt32GiB(t *testing.T) {
 	first, last := newAlien(needle.V3), newAlien(needle.V3)
 	first.put(t, needle.V3, 1, "one")
 	first.put(t, needle.V3, 2, "two")
-	big := indexRow{5, int64(len(first.dat)), 1 << 20}
+	big := format.Row{Key: 5, Offset: int64(len(first.dat)), Size: 1 << 20}
 	tail := big
-	for tail.end(needle.V3) < maxOffset-(1<<30) { // few rows, as large as can be
-		tail.size = 1<<30 - 64
+	for tail.End(needle.V3) < format.MaxOffset-(1<<30) { // few rows, as large as can be
+		tail.Size = 1<<30 - 64
 		big = tail
 		first.rows = append(first.rows, big)
-		tail = indexRow{5, big.end(needle.V3), 1 << 20}
+		tail = format.Row{Key: 5, Offset: big.End(needle.V3), Size: 1 << 20}
 	}
-	tail.size = int32(maxOffset + 1 - tail.offset)
+	tail.Size = int32(format.MaxOffset + 1 - tail.Offset)
 	first.rows = append(first.rows, tail)
 	last.put(t, needle.V3, 2, "gone")
 	last.put(t, needle.V3, 3, "")
-	f := sparse(t, map[int64]*alienFiles{SuperBlockSize: first, tail.end(needle.V3): last})
+	f := sparse(t, map[int64]*alienFiles{format.SuperBlockSize: first, tail.End(needle.V3): last})
 	for _, r := range last.rows {
-		r.offset += tail.end(needle.V3) - SuperBlockSize
+		r.Offset += tail.End(needle.V3) - format.SuperBlockSize
 		first.rows = append(first.rows, r) // append keeps 32 bits of it
 	}
 	dir := filepath.Dir(f.Name())
@@ -246,7 +248,7 @@ func TestRowsThatWrapAt32GiB(t *testing.T) {
 	expect(t, v, 1, []byte("one"))
 	expect(t, v, 2, nil)
 	expect(t, v, 3, []byte{})
-	if row, ok := v.Lookup(3); !ok || row.Offset != first.rows[len(first.rows)-1].offset {
+	if row, ok := v.Lookup(3); !ok || row.Offset != first.rows[len(first.rows)-1].Offset {
 		t.Errorf("row of the last record: %+v", row)
 	}
 }
@@ -259,9 +261,9 @@ func TestADamagedRecordDoesNotEndTheWalk(t *testing.T) {
 	for k := range volume.Key(4) {
 		a.put(t, needle.V3, k+1, fmt.Sprint("data ", k+1))
 	}
-	a.dat[a.rows[1].offset+22] ^= 1 // data of key 2
-	a.dat[a.rows[3].offset+22] ^= 1 // of the last one
-	_, s := openAlien(t, map[string][]byte{extDat: a.dat})
+	a.dat[a.rows[1].Offset+22] ^= 1 // data of key 2
+	a.dat[a.rows[3].Offset+22] ^= 1 // of the last one
+	_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat})
 	v := alienVolume(t, s)
 	expect(t, v, 1, []byte("data 1"))
 	expect(t, v, 3, []byte("data 3"))
@@ -280,15 +282,15 @@ func TestRecordsWithinFilesAreNotFound(t *testing.T) {
 	a := newAlien(needle.V3)
 	a.put(t, needle.V3, 1, "1234"+string(inner.dat)+strings.Repeat("x", 60))
 	a.put(t, needle.V3, 2, "two")
-	for name, change := range map[string]func(r *indexRow){
-		"the row of a deletion that names the data": func(r *indexRow) { r.size = -1 },
-		"a row of another key":                      func(r *indexRow) { r.key, r.size = 4, 0 },
-		"a row that is too short":                   func(r *indexRow) { r.size = 0 },
+	for name, change := range map[string]func(r *format.Row){
+		"the row of a deletion that names the data": func(r *format.Row) { r.Size = -1 },
+		"a row of another key":                      func(r *format.Row) { r.Key, r.Size = 4, 0 },
+		"a row that is too short":                   func(r *format.Row) { r.Size = 0 },
 	} {
 		b := *a
-		b.rows = append([]indexRow(nil), a.rows...)
+		b.rows = append([]format.Row(nil), a.rows...)
 		change(&b.rows[0])
-		_, s := openAlien(t, map[string][]byte{extDat: a.dat, extIdx: b.idx()})
+		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: b.idx()})
 		v := alienVolume(t, s)
 		if row, ok := v.Lookup(66); ok {
 			t.Errorf("%s: found at %d", name, row.Offset)
@@ -306,7 +308,7 @@ func TestTheVersionIsFoundWithoutAnIndex(t *testing.T) {
 		for k := range volume.Key(5) {
 			a.put(t, c.is, k+1, strings.Repeat("x", int(k)+1))
 		}
-		_, s := openAlien(t, map[string][]byte{extDat: a.dat})
+		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat})
 		v := alienVolume(t, s)
 		if v.Version() != c.is {
 			t.Errorf("version %d, said to be %d: %d", c.is, c.says, v.Version())
@@ -347,8 +349,8 @@ func (a *alienFiles) code(t testing.TB, block int) map[string][]byte {
 	copy(shards[1], a.dat[copy(shards[0], a.dat):])
 	must(t, enc.Encode(shards))
 	return map[string][]byte{
-		".ec00": shards[0], ".ec01": shards[1], ".ec02": shards[2], extErasure: a.idx(),
-		extVif: fmt.Appendf(nil, codedVif, len(a.dat), 1),
+		".ec00": shards[0], ".ec01": shards[1], ".ec02": shards[2], format.ExtShardIndex: a.idx(),
+		format.ExtVif: fmt.Appendf(nil, codedVif, len(a.dat), 1),
 	}
 }
 
@@ -379,24 +381,24 @@ func TestCodedVolumes(t *testing.T) {
 		"whole":                  {func(*alienFiles, map[string][]byte) {}, true, map[volume.Key][]byte{1: []byte("one"), 2: two, 3: []byte("three")}},
 		"without one shard":      {func(_ *alienFiles, f map[string][]byte) { delete(f, ".ec00") }, true, map[volume.Key][]byte{1: []byte("one"), 2: two, 3: []byte("three")}},
 		"without any":            {func(_ *alienFiles, f map[string][]byte) { noShards(f) }, true, nil}, // others may have them
-		"without any, or a size": {func(_ *alienFiles, f map[string][]byte) { noShards(f); delete(f, extVif) }, false, nil},
+		"without any, or a size": {func(_ *alienFiles, f map[string][]byte) { noShards(f); delete(f, format.ExtVif) }, false, nil},
 		"with a bad shard":       {func(_ *alienFiles, f map[string][]byte) { f[".ec01"][0] ^= 1 }, true, map[volume.Key][]byte{2: two, 3: []byte("three")}},
-		"with bad checksums":     {func(_ *alienFiles, f map[string][]byte) { f[extSums] = []byte("ECSU") }, true, map[volume.Key][]byte{3: []byte("three")}},
-		"with deletions":         {func(_ *alienFiles, f map[string][]byte) { f[extDeleted] = []byte{7: 3, 8: 1} }, true, map[volume.Key][]byte{1: []byte("one"), 3: nil}},
-		"with folded deletions":  {func(a *alienFiles, f map[string][]byte) { a.rows[0].size = -1; f[extErasure] = a.idx() }, true, map[volume.Key][]byte{1: nil, 2: two}},
-		"with wide rows":         {func(a *alienFiles, f map[string][]byte) { f[extErasure] = a.wideIdx() }, true, map[volume.Key][]byte{1: []byte("one"), 3: []byte("three")}},
-		"with a stub":            {func(a *alienFiles, f map[string][]byte) { f[extDat] = a.dat[:8] }, true, map[volume.Key][]byte{2: two}},
-		"with its .dat":          {func(a *alienFiles, f map[string][]byte) { f[extDat], f[extIdx] = a.dat, nil }, true, map[volume.Key][]byte{2: two}},
-		"expired":                {func(_ *alienFiles, f map[string][]byte) { f[extVif] = []byte(expires) }, true, map[volume.Key][]byte{1: nil, 2: nil}},
+		"with bad checksums":     {func(_ *alienFiles, f map[string][]byte) { f[format.ExtShardSums] = []byte("ECSU") }, true, map[volume.Key][]byte{3: []byte("three")}},
+		"with deletions":         {func(_ *alienFiles, f map[string][]byte) { f[format.ExtDeleted] = []byte{7: 3, 8: 1} }, true, map[volume.Key][]byte{1: []byte("one"), 3: nil}},
+		"with folded deletions":  {func(a *alienFiles, f map[string][]byte) { a.rows[0].Size = -1; f[format.ExtShardIndex] = a.idx() }, true, map[volume.Key][]byte{1: nil, 2: two}},
+		"with wide rows":         {func(a *alienFiles, f map[string][]byte) { f[format.ExtShardIndex] = a.wideIdx() }, true, map[volume.Key][]byte{1: []byte("one"), 3: []byte("three")}},
+		"with a stub":            {func(a *alienFiles, f map[string][]byte) { f[format.ExtDat] = a.dat[:8] }, true, map[volume.Key][]byte{2: two}},
+		"with its .dat":          {func(a *alienFiles, f map[string][]byte) { f[format.ExtDat], f[format.ExtIdx] = a.dat, nil }, true, map[volume.Key][]byte{2: two}},
+		"expired":                {func(_ *alienFiles, f map[string][]byte) { f[format.ExtVif] = []byte(expires) }, true, map[volume.Key][]byte{1: nil, 2: nil}},
 		"with rows past its end": {func(a *alienFiles, f map[string][]byte) {
-			a.rows[2].offset += 1 << 21
-			f[extErasure] = a.idx()
+			a.rows[2].Offset += 1 << 21
+			f[format.ExtShardIndex] = a.idx()
 		}, false, nil},
 		"with rows in no order": {func(a *alienFiles, f map[string][]byte) {
 			a.rows[0], a.rows[1] = a.rows[1], a.rows[0]
-			f[extErasure] = a.idx()
+			f[format.ExtShardIndex] = a.idx()
 		}, false, nil},
-		"with an unfinished copy of its .dat": {func(a *alienFiles, f map[string][]byte) { f[extDat], f[extNote] = a.dat[:200], nil }, true, map[volume.Key][]byte{2: two}},
+		"with an unfinished copy of its .dat": {func(a *alienFiles, f map[string][]byte) { f[format.ExtDat], f[format.ExtNote] = a.dat[:200], nil }, true, map[volume.Key][]byte{2: two}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -440,10 +442,10 @@ func TestUnfinishedCoding(t *testing.T) {
 			}
 		},
 		"no shards":        noShards,
-		"shards, no index": func(f map[string][]byte) { delete(f, extErasure) },
+		"shards, no index": func(f map[string][]byte) { delete(f, format.ExtShardIndex) },
 	} {
 		a, files := newCoded(t)
-		files[extDat], files[extIdx] = a.dat, a.idx()
+		files[format.ExtDat], files[format.ExtIdx] = a.dat, a.idx()
 		change(files)
 		fs, s := openAlien(t, files)
 		v := alienVolume(t, s)
@@ -501,7 +503,7 @@ func TestShardsWithAnIndexOnEachDisk(t *testing.T) {
 	for i, d := range []string{"/d", "/e"} {
 		must(t, fs.Mkdir(d))
 		for ext, b := range files {
-			if ext != shardExt(i) {
+			if ext != format.ShardExt(i) {
 				must(t, vfs.Write(fs, d+"/7"+ext, b))
 			}
 		}
@@ -548,7 +550,7 @@ func TestReadOnlyMarks(t *testing.T) {
 	a := newAlien(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	for vif, want := range map[string]bool{`{"readOnly":true}`: true, `{"read_only":true}`: true, `{"readOnly":false}`: false, `{"readOnly":true,"extra":1}`: false} {
-		_, s := openAlien(t, map[string][]byte{extDat: a.dat, extIdx: a.idx(), extVif: []byte(vif)})
+		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.idx(), format.ExtVif: []byte(vif)})
 		if v := alienVolume(t, s); v.Marked() != want {
 			t.Errorf("%s: %v", vif, v.Marked())
 		}

@@ -12,6 +12,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
 )
@@ -22,7 +23,7 @@ import (
 // does not use package needle, so that a mistake there is found. .idx must be
 // flushed.
 func fullCheck(fs vfs.FS, v *Volume) error {
-	dat, err := vfs.ReadFile(fs, v.base+extDat)
+	dat, err := vfs.ReadFile(fs, v.base+format.ExtDat)
 	if errors.Is(err, os.ErrNotExist) { // its beginning is in shards
 		dat = make([]byte, v.End())
 		_, err = v.ReadAt(dat, 0)
@@ -30,7 +31,7 @@ func fullCheck(fs vfs.FS, v *Volume) error {
 	if err != nil {
 		return err
 	}
-	rows, err := vfs.ReadFile(fs, v.base+extIdx)
+	rows, err := vfs.ReadFile(fs, v.base+format.ExtIdx)
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func fullCheck(fs vfs.FS, v *Volume) error {
 
 func checkIndex(v *Volume, index map[volume.Key]Row) error {
 	var keys int
-	for range v.files.Load().index.all() {
+	for range v.files.Load().index.All() {
 		keys++
 	}
 	if keys != len(index) {

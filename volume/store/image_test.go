@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -70,7 +71,7 @@ func TestImageIsTrustedOnlyWhereItFits(t *testing.T) {
 		"it is gone":       {func(t *testing.T, fs *faultfs.FS) { must(t, fs.Remove("/d/7.widx")) }, false},
 		"it is empty":      {func(t *testing.T, fs *faultfs.FS) { must(t, vfs.Write(fs, "/d/7.widx", nil)) }, false},
 		"it is cut short":  {func(t *testing.T, fs *faultfs.FS) { shorten(t, fs, "/d/7.widx", 9) }, false},
-		"a chunk is bad":   {func(t *testing.T, fs *faultfs.FS) { flip(t, fs, "/d/7.widx", imageHeader+imageChunk+5) }, false},
+		"a chunk is bad":   {func(t *testing.T, fs *faultfs.FS) { flip(t, fs, "/d/7.widx", index.ImageHeader+index.ImageChunk+5) }, false},
 		"its sum is bad":   {func(t *testing.T, fs *faultfs.FS) { flip(t, fs, "/d/7.widx", 49) }, false},
 		"of another copy":  {func(t *testing.T, fs *faultfs.FS) { flip(t, fs, "/d/7.widx", 23) }, false},
 		"one was begun":    {func(t *testing.T, fs *faultfs.FS) { must(t, vfs.Write(fs, "/d/7.widx.tmp", []byte("x"))) }, true},
@@ -106,7 +107,7 @@ func grow(t *testing.T, fs *faultfs.FS, path string) {
 	t.Helper()
 	b, err := vfs.ReadFile(fs, path)
 	must(t, err)
-	must(t, vfs.Write(fs, path, append(b, bytes.Repeat([]byte{3}, rowSize)...)))
+	must(t, vfs.Write(fs, path, append(b, bytes.Repeat([]byte{3}, format.RowSize)...)))
 }
 
 // The image of one volume does no harm next to the files of another, whatever
@@ -190,9 +191,9 @@ func TestImageIsOfOneMoment(t *testing.T) {
 	must(t, err)
 	size, err := f.Size()
 	must(t, err)
-	m, err := decodeImage(f, size, 7, 70, func(*image) error { return nil })
+	m, err := index.DecodeImage(f, size, 7, 70, func(*index.Image) error { return nil })
 	must(t, err)
-	if n := len(maps.Collect(m.index().all())); n != len(then) {
+	if n := len(maps.Collect(m.BuildIndex().All())); n != len(then) {
 		t.Fatalf("the image has %d keys, want %d", n, len(then))
 	}
 }
@@ -217,35 +218,4 @@ func TestImageWhileInUse(t *testing.T) {
 		t.Fatalf("image of %d rows, want %d", v.image.saved.Load(), saved+1)
 	}
 	must(t, s.Close())
-}
-
-// Whatever is not an image is refused, and any image that is accepted can be
-// used.
-func FuzzImage(f *testing.F) {
-	m := &image{committed: 8, rows: 1}
-	rng := rand.New(rand.NewPCG(1, 1))
-	var run []entry
-	for i := range 50 {
-		run = append(run, entry{volume.Key(i*1000 + rng.IntN(1000)), placeOf(int64(i+1)*8, int32(rng.IntN(100)))})
-	}
-	m.chunks, m.changes = pack(run, true), run[:3]
-	var b bytes.Buffer
-	must(f, m.encode(&b, 7, 70, func() bool { return false }))
-	f.Add(b.Bytes()[:b.Len()-4])
-	f.Add(b.Bytes()[:imageHeader])
-	f.Fuzz(func(t *testing.T, b []byte) {
-		b = appendSum(b, 0)
-		m, err := decodeImage(bytes.NewReader(b), int64(len(b)), 7, 70, func(*image) error { return nil })
-		if err != nil {
-			return
-		}
-		x := m.index()
-		for k := range x.all() {
-			x.get(k)
-		}
-		for _, k := range []volume.Key{0, 1, 1 << 62, 1 << 63, ^volume.Key(0)} {
-			x.get(k)
-			x.set(k, 1)
-		}
-	})
 }

@@ -11,6 +11,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -50,12 +51,9 @@ type ledgerCopy struct {
 	id      volume.CopyID
 	version uint64 // of the entry that ordered it; 0 if it was found on a disk, and 1 once an entry has named it
 	failed  bool
-	upto    trust // when it failed
-	gone    bool  // it can never be named again
+	upto    format.TrustedLengths // when it failed
+	gone    bool                  // it can never be named again
 }
-
-// trust is how much of a failed copy can be trusted.
-type trust struct{ committed, durable int64 }
 
 const (
 	ledgerMagic  = "weedldgr"
@@ -90,7 +88,7 @@ func OpenLedger(fs vfs.FS, path string) (*Ledger, error) {
 
 // read loads the records.
 func (l *Ledger) read(b []byte) error {
-	if len(b) < ledgerRecord || string(b[:8]) != ledgerMagic || !sumFits(b[:ledgerRecord]) {
+	if len(b) < ledgerRecord || string(b[:8]) != ledgerMagic || !format.EndsWithChecksum(b[:ledgerRecord]) {
 		return errors.New("its header fails its checksum")
 	}
 	if f := binary.BigEndian.Uint16(b[8:]); f != ledgerFormat {
@@ -98,7 +96,7 @@ func (l *Ledger) read(b []byte) error {
 	}
 	for off := ledgerRecord; off < len(b); off += ledgerRecord {
 		rec := b[off:min(off+ledgerRecord, len(b))]
-		if len(rec) < ledgerRecord || !sumFits(rec) {
+		if len(rec) < ledgerRecord || !format.EndsWithChecksum(rec) {
 			if off+ledgerRecord < len(b) {
 				return fmt.Errorf("the record at offset %d fails its checksum", off)
 			}
@@ -126,7 +124,7 @@ func (l *Ledger) take(rec []byte) error {
 	case ledgerMade:
 		c.version, c.gone = number, false
 	case ledgerFailed:
-		c.failed, c.upto = true, trust{int64(number), max(int64(number), 8*int64(binary.BigEndian.Uint32(rec[24:])))}
+		c.failed, c.upto = true, format.TrustedLengths{Committed: int64(number), Durable: max(int64(number), 8*int64(binary.BigEndian.Uint32(rec[24:])))}
 	case ledgerGone:
 		c.gone = true
 	default:
@@ -158,21 +156,21 @@ func ledgerRow(kind byte, id volume.ID, copy volume.CopyID, number uint64) []byt
 	return durableRow(kind, id, copy, number, 0)
 }
 
-func failedRow(id volume.ID, copy volume.CopyID, t trust) []byte {
-	return durableRow(ledgerFailed, id, copy, uint64(t.committed), uint32(min(t.durable/needle.Align, math.MaxUint32)))
+func failedRow(id volume.ID, copy volume.CopyID, t format.TrustedLengths) []byte {
+	return durableRow(ledgerFailed, id, copy, uint64(t.Committed), uint32(min(t.Durable/needle.Align, math.MaxUint32)))
 }
 
 func durableRow(kind byte, id volume.ID, copy volume.CopyID, number uint64, durable uint32) []byte {
 	b := binary.BigEndian.AppendUint32([]byte{kind, 0, 0, 0}, uint32(id))
 	b = binary.BigEndian.AppendUint64(b, uint64(copy))
 	b = binary.BigEndian.AppendUint64(b, number)
-	return appendSum(binary.BigEndian.AppendUint32(b, durable), 0)
+	return format.AppendChecksum(binary.BigEndian.AppendUint32(b, durable), 0)
 }
 
 // rewriteLocked replaces the file by what is in memory.
 func (l *Ledger) rewriteLocked() error {
 	b := append([]byte(ledgerMagic), 0, ledgerFormat)
-	b = appendSum(append(b, make([]byte, 18)...), 0)
+	b = format.AppendChecksum(append(b, make([]byte, 18)...), 0)
 	for id, list := range l.copies {
 		for _, c := range list {
 			b = append(b, ledgerRow(ledgerMade, id, c.id, c.version)...)
@@ -306,7 +304,7 @@ func (l *Ledger) Forget(id volume.ID, version uint64, named ...volume.CopyID) er
 
 // fail durably notes that a copy failed, and how much of it can be trusted. Without a
 // ledger it does nothing.
-func (l *Ledger) fail(id volume.ID, copy volume.CopyID, t trust) error {
+func (l *Ledger) fail(id volume.ID, copy volume.CopyID, t format.TrustedLengths) error {
 	if l == nil {
 		return nil
 	}
@@ -328,7 +326,7 @@ func (l *Ledger) revive(id volume.ID, copy volume.CopyID) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.findLocked(id, copy); c != nil {
-		c.failed, c.upto = false, trust{}
+		c.failed, c.upto = false, format.TrustedLengths{}
 	}
 	return l.rewriteLocked()
 }
@@ -344,11 +342,11 @@ func (l *Ledger) anyFailed(id volume.ID) bool {
 }
 
 // failed reports whether a copy has failed, and how much of it can be trusted.
-func (l *Ledger) failed(id volume.ID, copy volume.CopyID) (t trust, failed bool) {
+func (l *Ledger) failed(id volume.ID, copy volume.CopyID) (t format.TrustedLengths, failed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.findLocked(id, copy); c != nil {
 		return c.upto, c.failed
 	}
-	return trust{}, false
+	return format.TrustedLengths{}, false
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -26,7 +27,7 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 	l := mustOpenLedger(t, fs)
 	must(t, l.Make(7, 70, 3))
 	must(t, l.Make(8, 80, 1))
-	must(t, l.fail(8, 80, trust{1232, 2000}))
+	must(t, l.fail(8, 80, format.TrustedLengths{Committed: 1232, Durable: 2000}))
 	for range 3 {
 		fs = fs.Crash(0) // what was not synced is lost
 		l = mustOpenLedger(t, fs)
@@ -39,7 +40,7 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 		if !l.Made(7, 70) || l.Made(7, 71) || l.Made(9, 70) {
 			t.Errorf("made: 7/70 %v, 7/71 %v, 9/70 %v", l.Made(7, 70), l.Made(7, 71), l.Made(9, 70))
 		}
-		if t80, failed := l.failed(8, 80); t80 != (trust{1232, 2000}) || !failed {
+		if t80, failed := l.failed(8, 80); t80 != (format.TrustedLengths{Committed: 1232, Durable: 2000}) || !failed {
 			t.Errorf("failed copy: %+v, %v", t80, failed)
 		}
 		if _, failed := l.failed(7, 70); failed {
@@ -59,7 +60,7 @@ func TestAnOldRecordOfAFailedCopyVouchesForWhatWasCommitted(t *testing.T) {
 	must(t, err)
 	must(t, vfs.Write(fs, "/copies", append(b, ledgerRow(ledgerFailed, 7, 70, 4096)...)))
 	for range 2 {
-		if t70, failed := mustOpenLedger(t, fs).failed(7, 70); !failed || t70 != (trust{4096, 4096}) {
+		if t70, failed := mustOpenLedger(t, fs).failed(7, 70); !failed || t70 != (format.TrustedLengths{Committed: 4096, Durable: 4096}) {
 			t.Errorf("%+v, %v", t70, failed)
 		}
 	}

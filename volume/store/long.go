@@ -34,7 +34,7 @@ type longID struct {
 // staysOnDisk reports whether the data of a record of that size is read while it is sent.
 // That is not possible in volumes of old versions, or in SeaweedFS's shards.
 func (v *Volume) staysOnDisk(size int32) bool {
-	return size > longFrom && v.super.version == needle.V3 && !v.Coded()
+	return size > longFrom && v.super.Version == needle.V3 && !v.Coded()
 }
 
 // Memory returns how many bytes Get takes for the file that is published under key now. It
@@ -50,7 +50,7 @@ func (v *Volume) Memory(key volume.Key, readDeleted bool) int64 {
 	case v.staysOnDisk(r.Size):
 		return longPiece
 	}
-	return needle.BufferSize(needle.Length(r.Size, v.super.version))
+	return needle.BufferSize(needle.Length(r.Size, v.super.Version))
 }
 
 // readLong is readNeedle without the data. It returns nil if the data has to be in memory.

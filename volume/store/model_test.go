@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -58,7 +59,7 @@ type modelFlip struct {
 func TestAVolumeIsAMap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{T: t, now: clock, files: map[volume.Key]*modelFile{}, committed: SuperBlockSize, fs: faultfs.New(1)}
+		m := &model{T: t, now: clock, files: map[volume.Key]*modelFile{}, committed: format.SuperBlockSize, fs: faultfs.New(1)}
 		m.try(errors.Join(m.fs.Mkdir("/d"), m.fs.SyncDir("/")))
 		m.open()
 		defer func() { m.s.Close() }() // an error has been seen, if it matters

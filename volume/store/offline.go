@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -33,17 +34,17 @@ type Found struct {
 // Path returns the path of the data file or, for a volume in SeaweedFS's shards,
 // of the index.
 func (f Found) Path() string {
-	if !f.has(extDat) && !f.has(extLog) && f.has(extErasure) {
-		return f.Base + extErasure
+	if !f.has(format.ExtDat) && !f.has(format.ExtLog) && f.has(format.ExtShardIndex) {
+		return f.Base + format.ExtShardIndex
 	}
-	return f.pathOf(extDat)
+	return f.pathOf(format.ExtDat)
 }
 
 // pathOf returns the path of one of the files. The data file of a copy of ours has another
 // name while its beginning is only in shards.
 func (f Found) pathOf(ext string) string {
-	if ext == extDat && !f.has(extDat) && f.has(extLog) {
-		ext = extLog
+	if ext == format.ExtDat && !f.has(format.ExtDat) && f.has(format.ExtLog) {
+		ext = format.ExtLog
 	}
 	return f.Base + ext
 }
@@ -52,15 +53,15 @@ func (f Found) pathOf(ext string) string {
 func (f Found) Size(fs vfs.FS) (n int64) {
 	for _, name := range f.Files {
 		path := filepath.Join(filepath.Dir(f.Base), name)
-		if path != f.pathOf(extDat) && !isShard(name) {
+		if path != f.pathOf(format.ExtDat) && !format.IsShard(name) {
 			continue
 		}
 		if info, err := fs.Stat(path); err == nil {
 			n += info.Size
 		}
 	}
-	if info, err := readVif(fs, f.Base); err == nil && !f.has(extDat) && !f.has(extLog) {
-		n += info.datSize // which is read from shards
+	if info, err := format.ReadVif(fs, f.Base); err == nil && !f.has(format.ExtDat) && !f.has(format.ExtLog) {
+		n += info.DatSize // which is read from shards
 	}
 	return n
 }
@@ -73,16 +74,16 @@ func Find(fs vfs.FS, dir string) ([]Found, error) {
 	if err != nil {
 		return nil, err
 	}
-	bases := volumeNames(names)
+	bases := format.VolumeNames(names)
 	for _, name := range names {
-		base, ok := strings.CutSuffix(name, extErasure)
+		base, ok := strings.CutSuffix(name, format.ExtShardIndex)
 		if ok && !slices.Contains(bases, base) {
 			bases = append(bases, base)
 		}
 	}
 	var list []Found
 	for _, name := range bases {
-		collection, id, ok := parseBase(name)
+		collection, id, ok := format.ParseBase(name)
 		if !ok {
 			continue
 		}
@@ -152,10 +153,10 @@ var errLookOnly = errors.New("the volume is open for reading only")
 func look(fs vfs.FS, f Found) lookFS {
 	l := lookFS{fs, map[string]string{}}
 	for i, path := range f.shards {
-		l.names[f.Base+shardExt(i)] = path
+		l.names[f.Base+format.ShardExt(i)] = path
 	}
-	if f.has(extCommit) {
-		for _, m := range [][2]string{{extNewDat, extDat}, {extNewIdx, extIdx}} {
+	if f.has(format.ExtCommit) {
+		for _, m := range [][2]string{{format.ExtNewDat, format.ExtDat}, {format.ExtNewIdx, format.ExtIdx}} {
 			if f.has(m[0]) {
 				l.names[f.Base+m[1]] = f.Base + m[0]
 			}
@@ -193,8 +194,8 @@ func (l lookFS) Lock(string) (io.Closer, error) { return nil, errLookOnly }
 // SeaweedFS's. If it succeeds the caller must call closeFiles.
 func openLook(fs vfs.FS, f Found) (*Volume, error) {
 	v := newLook(fs, f)
-	ext, coded, err := extDat, false, error(nil)
-	if f.has(extCode) && f.has(extCopy) {
+	ext, coded, err := format.ExtDat, false, error(nil)
+	if f.has(format.ExtShardMark) && f.has(format.ExtCopy) {
 		ext, err = v.lookShardsOf(f)
 	} else {
 		coded, err = isCoded(v.opts.FS, f.Base)
@@ -218,7 +219,7 @@ func newLook(fs vfs.FS, f Found) *Volume {
 		o.Dirs = append(o.Dirs, Dir{Path: d})
 	}
 	return &Volume{
-		id: f.ID, dir: &dataDir{}, base: f.Base, log: slog.New(slog.DiscardHandler), newest: map[volume.Key]indexRow{},
+		id: f.ID, dir: &dataDir{}, base: f.Base, log: slog.New(slog.DiscardHandler), newest: map[volume.Key]format.Row{},
 		opts: o, spec: volume.Spec{Collection: f.Collection},
 	}
 }
@@ -241,14 +242,14 @@ func openForeignLook(fs vfs.FS, f Found) (*Volume, error) {
 
 // readCopyFile reads the copy file, which volumes of SeaweedFS do not have.
 func readCopyFile(fs vfs.FS, f Found) (volume.CopyID, []volume.EpochStart, error) {
-	b, err := vfs.ReadFile(fs, f.Base+extCopy)
+	b, err := vfs.ReadFile(fs, f.Base+format.ExtCopy)
 	if errors.Is(err, os.ErrNotExist) {
 		return 0, nil, nil
 	}
 	if err != nil {
 		return 0, nil, err
 	}
-	return decodeCopy(b, f.ID)
+	return format.DecodeCopyFile(b, f.ID)
 }
 
 // Inspect reports on a volume by its index and the small files, without reading
@@ -258,7 +259,7 @@ func Inspect(fs vfs.FS, f Found) volume.CopyReport {
 	r := volume.CopyReport{Volume: f.ID, Spec: volume.Spec{Collection: f.Collection}, State: volume.CopyHealthy}
 	copy, epochs, err := readCopyFile(fs, f)
 	r.Copy = copy
-	if info, e := look(fs, f).Stat(f.pathOf(extDat)); e == nil {
+	if info, e := look(fs, f).Stat(f.pathOf(format.ExtDat)); e == nil {
 		r.Size, r.Modified = info.Size, info.Modified
 	}
 	var v *Volume
@@ -271,7 +272,7 @@ func Inspect(fs vfs.FS, f Found) volume.CopyReport {
 		if n := len(v.epochs); n > 0 {
 			r.Epoch, r.Generation = v.epochs[n-1].Epoch, v.epochs[n-1].Generation
 		}
-		r.Spec, r.Version = v.spec, int(v.super.version)
+		r.Spec, r.Version = v.spec, int(v.super.Version)
 		s := v.Stats()
 		r.Files, r.Deleted, r.DeletedB, r.MaxKey, r.Committed, r.Revision = s.Files, s.Deleted, s.DeletedB, s.MaxKey, s.Size, s.Revision
 		if v.Coded() {
@@ -280,7 +281,7 @@ func Inspect(fs vfs.FS, f Found) volume.CopyReport {
 			r.Shards = volume.Shards{Here: c.Here, Lost: c.Keep &^ c.Here, Data: c.Data, Parity: c.Parity, Length: c.Length, End: c.End}
 		}
 	}
-	if f.has(extDoom) {
+	if f.has(format.ExtRemoval) {
 		r.Reason = "is being removed or set aside; the daemon finishes that when it starts"
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -76,7 +77,7 @@ func (f *findings) index(x Finding) {
 	x.isIndex = true
 	switch {
 	case f.coded:
-		x.File, x.Fix = extErasure, fixErasure
+		x.File, x.Fix = format.ExtShardIndex, fixErasure
 	case x.Note:
 	case f.head:
 		x.Fix = fixOwnRows
@@ -92,7 +93,7 @@ func (f *findings) index(x Finding) {
 // or may be among the findings that are not listed.
 func (f *findings) within(from, to int64) bool {
 	for _, x := range f.list {
-		if x.File == extDat && x.end > from && x.Offset < to {
+		if x.File == format.ExtDat && x.end > from && x.Offset < to {
 			return true
 		}
 	}
@@ -127,16 +128,16 @@ func Check(ctx context.Context, fs vfs.FS, f Found, progress func(int64)) (Check
 
 // runChecker opens and runs a checker. If .dat cannot be read the checker is nil, and
 // nothing is left open.
-func runChecker(ctx context.Context, fs vfs.FS, f Found, visit func(*checker, *span, []indexRow), progress func(int64)) (*checker, CheckResult, error) {
+func runChecker(ctx context.Context, fs vfs.FS, f Found, visit func(*checker, *span, []format.Row), progress func(int64)) (*checker, CheckResult, error) {
 	if progress == nil {
 		progress = func(int64) {}
 	}
-	report := &findings{found: f, ours: f.has(extCopy)}
+	report := &findings{found: f, ours: f.has(format.ExtCopy)}
 	res := CheckResult{Volume: f.ID, Collection: f.Collection, Path: f.Path()}
 	checkNames(fs, f, report)
 	s, err := openChecker(ctx, fs, f, report, progress)
 	if err != nil {
-		report.add(Finding{File: extDat, Offset: -1, What: cannotServe(err), Fix: map[bool]string{true: fixCluster}[report.ours]})
+		report.add(Finding{File: format.ExtDat, Offset: -1, What: cannotServe(err), Fix: map[bool]string{true: fixCluster}[report.ours]})
 		err = nil
 	} else {
 		s.visit = visit
@@ -158,24 +159,24 @@ func cannotServe(err error) string {
 // checkNames looks for files left by an unfinished operation, and checks
 // the volume info.
 func checkNames(fs vfs.FS, f Found, report *findings) {
-	if f.has(extDoom) {
-		report.add(Finding{File: extDoom, Offset: -1, Note: true, What: "the copy is being removed or set aside; the daemon finishes that when it starts"})
+	if f.has(format.ExtRemoval) {
+		report.add(Finding{File: format.ExtRemoval, Offset: -1, Note: true, What: "the copy is being removed or set aside; the daemon finishes that when it starts"})
 	}
 	switch {
-	case f.has(extCommit):
-		report.add(Finding{File: extCommit, Offset: -1, Note: report.ours, What: "a compaction was interrupted while it was being committed", Fix: fixCompaction})
-	case f.has(extReady):
-		report.add(Finding{File: extReady, Offset: -1, Note: true, What: "new files of a compaction are ready; the cluster decides whether they are used"})
-	case f.has(extNewDat) || f.has(extNewIdx):
-		report.add(Finding{File: extNewDat, Offset: -1, Note: true, What: "an uncommitted compaction left files behind; they are not used"})
+	case f.has(format.ExtCommit):
+		report.add(Finding{File: format.ExtCommit, Offset: -1, Note: report.ours, What: "a compaction was interrupted while it was being committed", Fix: fixCompaction})
+	case f.has(format.ExtReady):
+		report.add(Finding{File: format.ExtReady, Offset: -1, Note: true, What: "new files of a compaction are ready; the cluster decides whether they are used"})
+	case f.has(format.ExtNewDat) || f.has(format.ExtNewIdx):
+		report.add(Finding{File: format.ExtNewDat, Offset: -1, Note: true, What: "an uncommitted compaction left files behind; they are not used"})
 	}
-	b, err := vfs.ReadFile(fs, f.Base+extVif)
+	b, err := vfs.ReadFile(fs, f.Base+format.ExtVif)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		report.add(Finding{File: extVif, Offset: -1, Note: true, What: "there is no volume info; the super block is used instead"})
+		report.add(Finding{File: format.ExtVif, Offset: -1, Note: true, What: "there is no volume info; the super block is used instead"})
 	case err != nil:
-		report.add(Finding{File: extVif, Offset: -1, What: err.Error()})
+		report.add(Finding{File: format.ExtVif, Offset: -1, What: err.Error()})
 	case !json.Valid(b):
-		report.add(Finding{File: extVif, Offset: -1, Note: true, What: fmt.Sprintf("the volume info (%d bytes) is not valid JSON and is ignored", len(b))})
+		report.add(Finding{File: format.ExtVif, Offset: -1, Note: true, What: fmt.Sprintf("the volume info (%d bytes) is not valid JSON and is ignored", len(b))})
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -39,7 +41,7 @@ func (v *Volume) lookShardsOf(f Found) (ext string, err error) {
 // lookRows reads the index of a copy of ours whose beginning is only in shards, which need
 // not be here.
 func (v *Volume) lookRows() error {
-	rows, err := v.readRows(extIdx)
+	rows, err := v.readRows(format.ExtIdx)
 	if err != nil {
 		return err
 	}
@@ -47,9 +49,9 @@ func (v *Volume) lookRows() error {
 	if err != nil {
 		return err
 	}
-	x := newIndex(len(rows))
+	x := index.New(len(rows))
 	for _, r := range rows {
-		v.counts.enter(x, r)
+		v.counts.Enter(x, r)
 	}
 	v.files.Store(newFiles(v.dat(), x))
 	v.end, v.durable, v.committed = size, size, size
@@ -59,21 +61,21 @@ func (v *Volume) lookRows() error {
 // readCodedRows is readBeside for a volume in shards of SeaweedFS. Its index has the files
 // that existed when the shards were made; what was deleted since are keys without a record.
 func (s *checker) readCodedRows() error {
-	b, err := vfs.ReadFile(s.fs, s.found.Base+extErasure)
+	b, err := vfs.ReadFile(s.fs, s.found.Base+format.ExtShardIndex)
 	if err != nil {
 		return err
 	}
-	rows, _, err := parseSortedRows(b)
+	rows, _, err := format.ParseSortedRows(b)
 	if err != nil {
 		return err
 	}
 	s.report.coded, s.size = true, s.v.end
 	s.v.files.Store(newFiles(s.v.alien.shards.Checked(), s.v.files.Load().index))
-	s.byOffset = slices.DeleteFunc(rows, func(r indexRow) bool { return r.size < 0 })
-	slices.SortFunc(s.byOffset, func(a, b indexRow) int { return cmp.Compare(a.offset, b.offset) })
+	s.byOffset = slices.DeleteFunc(rows, func(r format.Row) bool { return r.Size < 0 })
+	slices.SortFunc(s.byOffset, func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) })
 	s.rows = slices.Clone(s.byOffset)
 	for _, key := range s.v.alien.gone {
-		s.rows = append(s.rows, indexRow{key, 0, -1})
+		s.rows = append(s.rows, format.Row{Key: key, Offset: 0, Size: -1})
 	}
 	s.badRow = len(s.rows)
 	return nil
@@ -82,7 +84,7 @@ func (s *checker) readCodedRows() error {
 // inShards reports whether the byte of .dat at offset is read from shards.
 func (s *checker) inShards(offset int64) bool {
 	k := s.v.files.Load().head()
-	return s.v.Coded() || k != nil && offset < k.end()
+	return s.v.Coded() || k != nil && offset < k.End()
 }
 
 // checkShards checks the shards that are here.
@@ -96,15 +98,15 @@ func (s *checker) checkShards() error {
 	switch {
 	case k == nil:
 		return nil
-	case k.keep == 0:
-		s.report.add(Finding{File: extCode, Offset: -1, Note: true, What: "shards were being created or removed; the daemon removes them when it starts"})
+	case k.Stored == 0:
+		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, Note: true, What: "shards were being created or removed; the daemon removes them when it starts"})
 		return nil
 	}
-	if lost := k.keep &^ k.file.Here(); lost != 0 {
-		s.report.add(Finding{File: extCode, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNames(lost)), Fix: fixCluster})
+	if lost := k.Stored &^ k.file.Here(); lost != 0 {
+		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNames(lost)), Fix: fixCluster})
 	}
 	if s.report.head = !s.v.isWhole(); s.report.head {
-		s.notHere(k.all()&^k.keep, k.data+k.parity)
+		s.notHere(k.All()&^k.Stored, k.Data+k.Parity)
 		s.checkHeadRows(k)
 	}
 	return s.checkSums(k.file, fixOwnShard)
@@ -112,7 +114,7 @@ func (s *checker) checkShards() error {
 
 func (s *checker) notHere(missing uint32, of int) {
 	if missing != 0 {
-		s.report.add(Finding{File: extErasure, Offset: -1, Note: true,
+		s.report.add(Finding{File: format.ExtShardIndex, Offset: -1, Note: true,
 			What: fmt.Sprintf("%d of %d shards are not here (%v)", bits.OnesCount32(missing), of, volume.ShardNames(missing))})
 	}
 }
@@ -121,18 +123,18 @@ func (s *checker) notHere(missing uint32, of int) {
 // checksum.
 func (s *checker) checkHeadRows(k *kept) {
 	sum := uint32(0)
-	for _, r := range s.rows[:min(int64(len(s.rows)), k.ckpt.rows)] {
-		sum = needle.UpdateChecksum(sum, r.append(nil))
+	for _, r := range s.rows[:min(int64(len(s.rows)), k.Checkpoint.Rows)] {
+		sum = needle.UpdateChecksum(sum, r.Append(nil))
 	}
-	if sum != k.rowsSum {
-		s.report.index(Finding{File: extIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", k.ckpt.rows)})
+	if sum != k.RowsSum {
+		s.report.index(Finding{File: format.ExtIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", k.Checkpoint.Rows)})
 	}
 }
 
 // checkSums compares shards with their checksums, and reports bad blocks.
 func (s *checker) checkSums(f *erasure.File, fix string) error {
 	summed := true
-	for _, i := range shardList(f.Here()) {
+	for _, i := range format.ShardList(f.Here()) {
 		summed = summed && f.Blocks(i) > 0
 		for n := range f.Blocks(i) {
 			good, err := f.Look(i, n, func(n int) error {
@@ -151,31 +153,31 @@ func (s *checker) checkSums(f *erasure.File, fix string) error {
 				what = err.Error()
 			}
 			s.badSpans = append(s.badSpans, badSpan{i, n, from, to})
-			s.report.add(Finding{File: shardExt(i), Offset: -1, What: what, Fix: fix})
+			s.report.add(Finding{File: format.ShardExt(i), Offset: -1, What: what, Fix: fix})
 		}
 	}
 	if !summed {
-		s.report.add(Finding{File: extSums, Offset: -1, Note: true, What: "the shards have no checksums, so parity shards are not checked"})
+		s.report.add(Finding{File: format.ExtShardSums, Offset: -1, Note: true, What: "the shards have no checksums, so parity shards are not checked"})
 	}
 	return nil
 }
 
 // decodeAround recomputes a record with bad bytes from the other shards, if there are
 // enough of them, and decodes it.
-func (s *checker) decodeAround(w *walker, sp *span) {
+func (s *checker) decodeAround(w *format.Walker, sp *span) {
 	rec := slices.Clone(sp.rec)
 	row := Row{Offset: sp.offset, Size: needle.ParseHeader(rec).Size, in: s.v.files.Load()}
-	if s.v.readAround(s.v.shardsOf(row), &w.needle, rec, row, sp.err) != nil {
+	if s.v.readAround(s.v.shardsOf(row), &w.Needle, rec, row, sp.err) != nil {
 		return
 	}
 	sp.rec, sp.err = rec, nil
-	s.report.add(Finding{File: extDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(sp.row.key), What: "a shard with this record is damaged; the record is computed from the other shards"})
+	s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(sp.row.Key), What: "a shard with this record is damaged; the record is computed from the other shards"})
 }
 
 // takeAway notes files that are in shards elsewhere.
-func (s *checker) takeAway(rows []indexRow) {
+func (s *checker) takeAway(rows []format.Row) {
 	for _, r := range rows {
-		s.away[r.key] = true
+		s.away[r.Key] = true
 	}
 }
 
@@ -183,20 +185,20 @@ func (s *checker) takeAway(rows []indexRow) {
 // that can be read. It returns false until pos has got there.
 func (s *checker) feedHead(pos int64) bool {
 	k := s.v.files.Load().head()
-	if k == nil || len(s.away) == 0 || s.sums.end >= k.end() {
+	if k == nil || len(s.away) == 0 || s.sums.End >= k.End() {
 		return true
 	}
-	if pos < k.end() {
+	if pos < k.End() {
 		return false
 	}
-	s.sums = k.ckpt.sums
-	s.sums.blocks = slices.Clone(s.sums.blocks)
+	s.sums = k.Checkpoint.Sums
+	s.sums.Blocks = slices.Clone(s.sums.Blocks)
 	return true
 }
 
 // notLookedAt reports files that are in shards elsewhere.
 func (s *checker) notLookedAt() Finding {
-	return Finding{Volume: s.found.ID, Path: s.found.Path(), File: extErasure, Offset: -1, Note: true,
+	return Finding{Volume: s.found.ID, Path: s.found.Path(), File: format.ExtShardIndex, Offset: -1, Note: true,
 		What: fmt.Sprintf("%d of %s %s in shards on other nodes or disks", len(s.away), volume.Count(len(s.byOffset), "file"),
 			volume.Agree(len(s.away), "was not checked: it is", "were not checked: they are"))}
 }

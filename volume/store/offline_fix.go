@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -34,7 +35,7 @@ type FixResult struct {
 // A Fix that fails or is killed may be repeated.
 func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)) (res FixResult, err error) {
 	f.Dirs = nil // only files of this directory are changed
-	res = FixResult{Volume: f.ID, Path: f.Path(), Ours: f.has(extCopy)}
+	res = FixResult{Volume: f.ID, Path: f.Path(), Ours: f.has(format.ExtCopy)}
 	x := &fixing{fs: fs, found: f, dry: dry, res: &res}
 	s, check, err := runChecker(ctx, fs, f, x.collect, progress)
 	x.checker = s
@@ -97,22 +98,22 @@ type fixing struct {
 	res     *FixResult
 	checker *checker
 	rows    []byte // the index as .dat has it
-	last    indexRow
+	last    format.Row
 	// unmended says that some of the shards' bad blocks cannot be computed.
 	unmended bool
 }
 
 // collect notes the index rows of a span.
-func (x *fixing) collect(s *checker, sp *span, old []indexRow) {
+func (x *fixing) collect(s *checker, sp *span, old []format.Row) {
 	switch {
 	case sp.rec != nil:
 		x.last = sp.row
-		x.rows = sp.row.append(x.rows)
+		x.rows = sp.row.Append(x.rows)
 	case s.tail == sp.offset: // to be cut
 	default: // its files stay known, and known to be bad
 		for _, r := range old {
-			if r.end(s.v.super.version) <= s.size {
-				x.rows = r.append(x.rows)
+			if r.End(s.v.super.Version) <= s.size {
+				x.rows = r.Append(x.rows)
 			}
 		}
 	}
@@ -135,7 +136,7 @@ func (x *fixing) foreign() error {
 	if s.spoiled || s.records == 0 && len(s.byOffset) > 0 {
 		return nil // too little is left of .dat to judge the index by it
 	}
-	if x.found.has(extCommit) {
+	if x.found.has(format.ExtCommit) {
 		if err := x.do(x.compaction, "finish the interrupted compaction"); err != nil {
 			return err
 		}
@@ -153,7 +154,7 @@ func (x *fixing) foreign() error {
 	if !s.report.rows {
 		return nil
 	}
-	return x.do(x.reindex, "rebuild the index from the data, with %s", volume.Count((len(x.rows)+len(s.unrecorded)*rowSize)/rowSize, "row"))
+	return x.do(x.reindex, "rebuild the index from the data, with %s", volume.Count((len(x.rows)+len(s.unrecorded)*format.RowSize)/format.RowSize, "row"))
 }
 
 // shards rewrites blocks of shards that fail their checksum, if the other shards
@@ -166,7 +167,7 @@ func (x *fixing) shards() error {
 			x.unmended = true
 			continue
 		}
-		ext := shardExt(bad.shard)
+		ext := format.ShardExt(bad.shard)
 		err = x.do(func() error {
 			if err := x.save(ext, bad.from, bad.to, fmt.Sprintf("%s.before-fix-at-%d", ext, bad.from)); err != nil {
 				return err
@@ -186,7 +187,7 @@ func (x *fixing) shards() error {
 // compaction finishes a compaction, and keeps the old files. It replaces one after
 // the other, so that there is always a file by which the volume is found.
 func (x *fixing) compaction() error {
-	for _, m := range [][2]string{{extNewDat, extDat}, {extNewIdx, extIdx}} {
+	for _, m := range [][2]string{{format.ExtNewDat, format.ExtDat}, {format.ExtNewIdx, format.ExtIdx}} {
 		if !x.found.has(m[0]) || !x.found.has(m[1]) {
 			continue
 		}
@@ -224,7 +225,7 @@ func (x *fixing) spare(ext string) (string, error) {
 
 // pad completes the last record.
 func (x *fixing) pad() error {
-	return x.change(extDat, func(f vfs.File) error {
+	return x.change(format.ExtDat, func(f vfs.File) error {
 		_, err := f.WriteAt(make([]byte, x.checker.padding), x.checker.size)
 		return err
 	})
@@ -233,28 +234,28 @@ func (x *fixing) pad() error {
 // cut saves the tail, then cuts it.
 func (x *fixing) cut() error {
 	s := x.checker
-	if err := x.save(extDat, s.tail, s.size, fmt.Sprintf("%s.cut-at-%d", extDat, s.tail)); err != nil {
+	if err := x.save(format.ExtDat, s.tail, s.size, fmt.Sprintf("%s.cut-at-%d", format.ExtDat, s.tail)); err != nil {
 		return err
 	}
-	return x.change(extDat, func(f vfs.File) error { return f.Truncate(s.tail) })
+	return x.change(format.ExtDat, func(f vfs.File) error { return f.Truncate(s.tail) })
 }
 
 // reindex replaces the index, after saving the old one.
 func (x *fixing) reindex() error {
 	rows := x.rows
 	for _, key := range sortedKeys(x.checker.unrecorded) {
-		rows = indexRow{key, 0, -1}.append(rows)
+		rows = format.Row{Key: key, Offset: 0, Size: -1}.Append(rows)
 	}
-	info, err := x.fs.Stat(x.path(extIdx))
+	info, err := x.fs.Stat(x.path(format.ExtIdx))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	if err == nil {
-		if err := x.save(extIdx, 0, info.Size, extIdx+".before-fix"); err != nil {
+		if err := x.save(format.ExtIdx, 0, info.Size, format.ExtIdx+".before-fix"); err != nil {
 			return err
 		}
 	}
-	return vfs.Replace(x.fs, x.path(extIdx), rows)
+	return vfs.Replace(x.fs, x.path(format.ExtIdx), rows)
 }
 
 func sortedKeys(set map[volume.Key]bool) []volume.Key {
@@ -272,25 +273,25 @@ func sortedKeys(set map[volume.Key]bool) []volume.Key {
 func (x *fixing) ours() error {
 	s := x.checker
 	for _, p := range x.res.Left {
-		if p.File == extDat || p.File == extCopy {
+		if p.File == format.ExtDat || p.File == format.ExtCopy {
 			return nil
 		}
 	}
-	if !x.found.has(extIdx) || s.badRow == len(s.rows) && s.ragged == 0 {
+	if !x.found.has(format.ExtIdx) || s.badRow == len(s.rows) && s.ragged == 0 {
 		return nil
 	}
-	if k := s.v.files.Load().head(); k != nil && int64(s.badRow) < k.ckpt.rows {
+	if k := s.v.files.Load().head(); k != nil && int64(s.badRow) < k.Checkpoint.Rows {
 		return nil // the daemon could not rebuild them
 	}
 	return x.do(func() error {
-		if err := x.save(extIdx, 0, int64(len(s.rows))*rowSize+s.ragged, extIdx+".before-fix"); err != nil {
+		if err := x.save(format.ExtIdx, 0, int64(len(s.rows))*format.RowSize+s.ragged, format.ExtIdx+".before-fix"); err != nil {
 			return err
 		}
 		// The image was made of the index, and is not needed.
-		if err := x.fs.Remove(x.path(extImage)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := x.fs.Remove(x.path(format.ExtImage)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		return x.change(extIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * rowSize) })
+		return x.change(format.ExtIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * format.RowSize) })
 	}, "cut the index to its first %s; the daemon rebuilds the rest", volume.Count(s.badRow, "row"))
 }
 
@@ -323,7 +324,7 @@ func (x *fixing) save(ext string, from, to int64, as string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, dst.Close()) }()
-	buf := make([]byte, min(sumBlock, to-from))
+	buf := make([]byte, min(format.SumBlock, to-from))
 	for off := from; off < to; off += int64(len(buf)) {
 		buf = buf[:min(int64(len(buf)), to-off)]
 		if _, err := src.ReadAt(buf, off); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -28,8 +29,8 @@ func Gather(fs vfs.FS, list []Found) (Found, error) {
 		paths = append(paths, f.Path())
 	}
 	other := func(f Found) bool { return f.Collection != list[0].Collection }
-	ours := func(f Found) bool { return f.has(extCopy) }
-	inShards := func(f Found) bool { return !f.has(extDat) && f.has(extErasure) && !ours(f) } // SeaweedFS's are found through Dirs
+	ours := func(f Found) bool { return f.has(format.ExtCopy) }
+	inShards := func(f Found) bool { return !f.has(format.ExtDat) && f.has(format.ExtShardIndex) && !ours(f) } // SeaweedFS's are found through Dirs
 	if len(list) > 1 && (slices.ContainsFunc(list, other) || !every(list, ours) && !every(list, inShards)) {
 		return Found{}, fmt.Errorf("there are %d volumes with the number %d: %s", len(list), list[0].ID, strings.Join(paths, ", "))
 	}
@@ -45,9 +46,9 @@ func Gather(fs vfs.FS, list []Found) (Found, error) {
 		if !bytes.Equal(shardSums(fs, f), sums) { // shards of other bytes (rule R17)
 			continue
 		}
-		for _, i := range shardList(^uint32(0)) {
-			if f.has(shardExt(i)) && (best.shards[i] == "" || f.Base == best.Base) {
-				best.shards[i] = f.Base + shardExt(i)
+		for _, i := range format.ShardList(^uint32(0)) {
+			if f.has(format.ShardExt(i)) && (best.shards[i] == "" || f.Base == best.Base) {
+				best.shards[i] = f.Base + format.ShardExt(i)
 			}
 		}
 	}
@@ -60,26 +61,26 @@ func every(list []Found, is func(Found) bool) bool {
 
 // shardSums returns the checksums of the shards that f is made of; nil if it has none.
 func shardSums(fs vfs.FS, f Found) []byte {
-	b, err := vfs.ReadFile(fs, f.Base+extCode)
+	b, err := vfs.ReadFile(fs, f.Base+format.ExtShardMark)
 	if err != nil {
 		return nil
 	}
-	m, err := decodeCodeMark(b)
-	if err != nil || m.sums == nil {
+	m, err := format.DecodeShardMark(b)
+	if err != nil || m.Sums == nil {
 		return nil
 	}
-	return m.sums.Encode()
+	return m.Sums.Encode()
 }
 
 // lookGathered makes a volume that is open for reading use all shards that Gather found.
 func (v *Volume) lookGathered(f Found) error {
 	own := v.coding.kept.Load()
-	if own == nil || own.keep == 0 || f.shards == nil {
+	if own == nil || own.Stored == 0 || f.shards == nil {
 		return nil
 	}
-	m := own.codeMark
+	m := own.ShardMark
 	for i := range f.shards {
-		m.keep |= 1 << i & m.all()
+		m.Stored |= 1 << i & m.All()
 	}
 	k, err := v.openKept(m)
 	if err != nil {

@@ -7,13 +7,14 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
 // Picked reads some files of a volume in any order, without a Store. It changes nothing.
 type Picked struct {
 	v    *Volume
-	rows map[volume.Key]indexRow
+	rows map[volume.Key]format.Row
 }
 
 // OpenPicked finds the last version of the files with these keys, also if they were deleted or have
@@ -24,17 +25,17 @@ func OpenPicked(ctx context.Context, fs vfs.FS, f Found, keys map[volume.Key]boo
 	if err != nil {
 		return nil, err
 	}
-	p := &Picked{s.v, map[volume.Key]indexRow{}}
-	note := func(r indexRow) {
-		if keys[r.key] && r.offset > 0 && r.size > 0 {
-			p.rows[r.key] = r
+	p := &Picked{s.v, map[volume.Key]format.Row{}}
+	note := func(r format.Row) {
+		if keys[r.Key] && r.Offset > 0 && r.Size > 0 {
+			p.rows[r.Key] = r
 		}
 	}
 	for _, r := range s.rows {
 		note(r)
 	}
 	if len(p.rows) < len(keys) {
-		s.visit = func(_ *checker, sp *span, _ []indexRow) {
+		s.visit = func(_ *checker, sp *span, _ []format.Row) {
 			if sp.needle != nil {
 				note(sp.row)
 			}
@@ -52,7 +53,7 @@ func (p *Picked) Read(id volume.FileID) (*needle.Needle, error) {
 	if !ok {
 		return nil, volume.ErrNotFound
 	}
-	n, err := p.v.readNeedle(Row{Offset: r.offset, Size: r.size, was: -1, key: r.key, in: p.v.files.Load()}, nil, time.Time{})
+	n, err := p.v.readNeedle(Row{Offset: r.Offset, Size: r.Size, was: -1, key: r.Key, in: p.v.files.Load()}, nil, time.Time{})
 	switch {
 	case err != nil:
 		return nil, err

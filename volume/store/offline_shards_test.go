@@ -13,6 +13,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -24,8 +25,8 @@ func cutBySeaweedFS(t *testing.T, here uint32) *faultfs.FS {
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
 	var away []string
-	for _, i := range shardList(^here & (1<<14 - 1)) {
-		away = append(away, "30"+shardExt(i))
+	for _, i := range format.ShardList(^here & (1<<14 - 1)) {
+		away = append(away, "30"+format.ShardExt(i))
 	}
 	unpack(t, fs, "testdata/vectors/ec-small/files.tar.gz", "encoded/", "/d", away...)
 	unpack(t, fs, "testdata/vectors/ec-small/files.tar.gz", "deleted/", "/d", away...)
@@ -92,7 +93,7 @@ func TestShardsInTwoDirectoriesAreCheckedTogether(t *testing.T) {
 	fs := cutBySeaweedFS(t, 1<<14-1)
 	must(t, fs.Mkdir("/e"))
 	for i := range 7 {
-		must(t, fs.Rename("/d/30"+shardExt(i), "/e/30"+shardExt(i)))
+		must(t, fs.Rename("/d/30"+format.ShardExt(i), "/e/30"+format.ShardExt(i)))
 	}
 	f := onlyVolume(t, fs, "/d")
 	for _, c := range []struct {
@@ -193,7 +194,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 		b, err := vfs.ReadFile(w.fs, path)
 		must(t, err)
 		at := int64(7) // in .idx it is a key
-		if strings.HasSuffix(path, extLog) {
+		if strings.HasSuffix(path, format.ExtLog) {
 			at = int64(strings.LastIndex(string(b), string(w.files[6])))
 		}
 		flip(t, w.fs, path, at)

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -164,13 +165,13 @@ func nothingLost(t *testing.T, before, after map[string]string) {
 // loadsWritable makes the checks that SeaweedFS makes when it loads a volume.
 func loadsWritable(t *testing.T, files map[string]string, base string) {
 	t.Helper()
-	idx, dat := []byte(files[base+extIdx]), files[base+extDat]
-	end := int64(SuperBlockSize)
-	for ; len(idx) >= rowSize; idx = idx[rowSize:] {
-		end = max(end, decodeRow(idx).end(needle.V3))
+	idx, dat := []byte(files[base+format.ExtIdx]), files[base+format.ExtDat]
+	end := int64(format.SuperBlockSize)
+	for ; len(idx) >= format.RowSize; idx = idx[format.RowSize:] {
+		end = max(end, format.DecodeRow(idx).End(needle.V3))
 	}
 	if len(idx) != 0 || end != int64(len(dat)) {
-		t.Errorf("rows end at %d, and %d bytes of a row; %s has %d bytes", end, len(idx), extDat, len(dat))
+		t.Errorf("rows end at %d, and %d bytes of a row; %s has %d bytes", end, len(idx), format.ExtDat, len(dat))
 	}
 }
 
@@ -205,7 +206,7 @@ func TestSoundVolumesOfSeaweedFSAreFoundSound(t *testing.T) {
 			t.Errorf("%s: no volume", name)
 		}
 		for _, f := range list {
-			if r := mustCheck(t, fs, f); !r.Good || r.Records == 0 && r.Bytes > SuperBlockSize {
+			if r := mustCheck(t, fs, f); !r.Good || r.Records == 0 && r.Bytes > format.SuperBlockSize {
 				t.Errorf("%s: %+v", name, r)
 			}
 			if r := Inspect(fs, f); r.State != volume.CopyHealthy || r.Copy != 0 || r.Volume != f.ID {
@@ -312,14 +313,14 @@ func TestACopyOfOursIsChecked(t *testing.T) {
 		offset int64  // of the finding
 		what   string // part of it
 	}{
-		"data":        {extDat, 8 + 16 + 4 + 2, 8, "checksum"},
-		"name":        {extDat, 8 + 16 + 4 + 6 + 3, 0, "differ from what was written"},
-		"padding":     {extDat, 8 + length - 1, 8, "padding"},
-		"super block": {extDat, 5, 0, "super block"},
-		"index":       {extIdx, 16 + 7, 8 + length, "record of key"},
-		"checkpoint":  {extCkpt, 40, -1, "checksum"},
-		"copy file":   {extCopy, 20, -1, "header fails"},
-		"epoch":       {extCopy, 40, -1, ""},
+		"data":        {format.ExtDat, 8 + 16 + 4 + 2, 8, "checksum"},
+		"name":        {format.ExtDat, 8 + 16 + 4 + 6 + 3, 0, "differ from what was written"},
+		"padding":     {format.ExtDat, 8 + length - 1, 8, "padding"},
+		"super block": {format.ExtDat, 5, 0, "super block"},
+		"index":       {format.ExtIdx, 16 + 7, 8 + length, "record of key"},
+		"checkpoint":  {format.ExtCheckpoint, 40, -1, "checksum"},
+		"copy file":   {format.ExtCopy, 20, -1, "header fails"},
+		"epoch":       {format.ExtCopy, 40, -1, ""},
 	} {
 		for n, b := range clean {
 			must(t, vfs.Write(fs, "/d/"+n, []byte(b)))
@@ -350,7 +351,7 @@ func TestACopyOfOursIsMendedByItsDaemon(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	after := everything(t, fs, "/d")
-	if after["7.wckpt"] != ckpt || len(after["7.idx"]) != 4*rowSize {
+	if after["7.wckpt"] != ckpt || len(after["7.idx"]) != 4*format.RowSize {
 		t.Errorf("%d bytes of index", len(after["7.idx"]))
 	}
 	s := openStore(t, fs)

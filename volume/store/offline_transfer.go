@@ -11,6 +11,8 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -34,13 +36,13 @@ func ReadFiles(ctx context.Context, fs vfs.FS, f Found, deleted bool, do func(n 
 		if sp.needle == nil {
 			return nil
 		}
-		p := s.fresh.get(sp.needle.Key)
-		gone := !p.live()
-		size := p.size()
+		p := s.fresh.Get(sp.needle.Key)
+		gone := !p.Live()
+		size := p.Size()
 		if gone {
 			size = ^size
 		}
-		if p.offset() != sp.offset || size != sp.row.size || gone && (!deleted || size <= 0) || s.v.Expired(sp.needle, s.now) {
+		if p.Offset() != sp.offset || size != sp.row.Size || gone && (!deleted || size <= 0) || s.v.Expired(sp.needle, s.now) {
 			return nil
 		}
 		if sp.needle.Lost() {
@@ -68,7 +70,7 @@ type Builder struct {
 	fs       vfs.FS
 	base     string
 	dat, idx vfs.File
-	index    *index
+	index    *index.Index
 	buf      []byte // of .dat, from end on
 	rows     []byte // of .idx, not yet written
 	written  int64  // bytes of .idx
@@ -94,28 +96,28 @@ func Build(fs vfs.FS, dir string, id volume.ID, spec volume.Spec, now time.Time)
 	if i := slices.IndexFunc(there, func(f Found) bool { return f.ID == id }); i >= 0 {
 		return nil, fmt.Errorf("%w: %s", volume.ErrExists, there[i].Base)
 	}
-	b := &Builder{fs: fs, base: filepath.Join(dir, baseName(id, spec.Collection)), index: newIndex(0), vif: newVif(spec.TTL, now)}
-	for _, ext := range []string{extVif, extDat + ".tmp", extIdx + ".tmp"} {
+	b := &Builder{fs: fs, base: filepath.Join(dir, format.BaseName(id, spec.Collection)), index: index.New(0), vif: format.NewVif(spec.TTL, now)}
+	for _, ext := range []string{format.ExtVif, format.ExtDat + ".tmp", format.ExtIdx + ".tmp"} {
 		if there, err := vfs.Exists(fs, b.base+ext); err != nil || there {
 			return nil, errors.Join(err, fmt.Errorf("%w: %s", volume.ErrExists, b.base+ext))
 		}
 	}
-	if b.dat, err = fs.OpenFile(b.base+extDat+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
+	if b.dat, err = fs.OpenFile(b.base+format.ExtDat+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
 		return nil, err
 	}
-	if b.idx, err = fs.OpenFile(b.base+extIdx+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
+	if b.idx, err = fs.OpenFile(b.base+format.ExtIdx+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
-	super := superBlock{version: needle.V3, placement: spec.Placement, ttl: spec.TTL}.encode()
+	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, Ttl: spec.TTL}.Encode()
 	b.buf = append(b.buf, super[:]...)
 	return b, nil
 }
 
 // Path returns the path of the data file, once the volume is finished.
-func (b *Builder) Path() string { return b.base + extDat }
+func (b *Builder) Path() string { return b.base + format.ExtDat }
 
 // Has reports whether a key was added.
-func (b *Builder) Has(key volume.Key) bool { return b.index.get(key) != 0 }
+func (b *Builder) Has(key volume.Key) bool { return b.index.Get(key) != 0 }
 
 // Add appends a record. A key may be added only once, except for a tombstone
 // after it. An append time of 0 is replaced by one after the last.
@@ -124,7 +126,7 @@ func (b *Builder) Add(n *needle.Needle) error {
 		return fmt.Errorf("%w: key %x was already added", volume.ErrExists, uint64(n.Key))
 	}
 	at := b.end + int64(len(b.buf))
-	if at > maxOffset-reserve {
+	if at > format.MaxOffset-format.TombstoneReserve {
 		return fmt.Errorf("%w: the volume is full at %d bytes", volume.ErrNoSpace, at)
 	}
 	if n.AppendedAt == 0 {
@@ -135,12 +137,12 @@ func (b *Builder) Add(n *needle.Needle) error {
 		return err
 	}
 	b.buf, b.last = rec, max(b.last, n.AppendedAt)
-	row := indexRow{n.Key, at, int32(n.BodySize(needle.V3))}
+	row := format.Row{Key: n.Key, Offset: at, Size: int32(n.BodySize(needle.V3))}
 	if n.Tombstone {
-		row.size = -1
+		row.Size = -1
 	}
-	b.rows = row.append(b.rows)
-	b.index.set(n.Key, b.index.get(n.Key).replacedBy(row.offset, row.size))
+	b.rows = row.Append(b.rows)
+	b.index.Set(n.Key, b.index.Get(n.Key).ReplacedBy(row.Offset, row.Size))
 	if len(b.buf) >= buildAt {
 		return b.flush()
 	}
@@ -172,12 +174,12 @@ func (b *Builder) Finish() error {
 	if err := errors.Join(b.dat.Sync(), b.idx.Sync()); err != nil {
 		return err
 	}
-	for _, ext := range []string{extDat, extIdx} {
+	for _, ext := range []string{format.ExtDat, format.ExtIdx} {
 		if err := b.fs.Rename(b.base+ext+".tmp", b.base+ext); err != nil {
 			return err
 		}
 	}
-	if err := vfs.Replace(b.fs, b.base+extVif, b.vif); err != nil { // syncs the directory as well
+	if err := vfs.Replace(b.fs, b.base+format.ExtVif, b.vif); err != nil { // syncs the directory as well
 		return err
 	}
 	b.done = true
@@ -190,7 +192,7 @@ func (b *Builder) Close() error {
 	for _, f := range []struct {
 		ext  string
 		file *vfs.File
-	}{{extDat, &b.dat}, {extIdx, &b.idx}} {
+	}{{format.ExtDat, &b.dat}, {format.ExtIdx, &b.idx}} {
 		if *f.file == nil {
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -77,7 +78,7 @@ func fill(b *testing.B, dir string, volumes, n int) {
 
 func removeImages(b *testing.B, dir string) {
 	b.Helper()
-	names, err := filepath.Glob(filepath.Join(dir, "*"+extImage))
+	names, err := filepath.Glob(filepath.Join(dir, "*"+format.ExtImage))
 	must(b, err)
 	for _, name := range names {
 		must(b, os.Remove(name))

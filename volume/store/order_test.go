@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -136,7 +137,7 @@ func TestADiskThatHangsDoesNotHoldUpClose(t *testing.T) {
 		up := fs.Crash(0)
 		b, err := vfs.ReadFile(up, "/b/2.wckpt")
 		must(t, err)
-		if c, err := decodeCheckpoint(b); err != nil || c.rows != 1 {
+		if c, err := format.DecodeCheckpoint(b); err != nil || c.Rows != 1 {
 			t.Errorf("the volume on the other disk was not closed: %+v, %v", c, err)
 		}
 		s, err = Open(testOptions(up, "/a", "/b"))

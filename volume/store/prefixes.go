@@ -1,6 +1,10 @@
 package store
 
-import "slices"
+import (
+	"slices"
+
+	"weedd/volume/store/format"
+)
 
 // Prefix identifies the first Length bytes of the log of one generation.
 type Prefix struct {
@@ -19,7 +23,7 @@ type prefixes []Prefix
 
 // with adds p, unless it is known or has no record.
 func (list prefixes) with(p Prefix) prefixes {
-	if p.Length <= SuperBlockSize || slices.Contains(list, p) {
+	if p.Length <= format.SuperBlockSize || slices.Contains(list, p) {
 		return list
 	}
 	return append(list[max(0, len(list)+1-maxPrefixes):], p)
@@ -35,5 +39,5 @@ func (list prefixes) cut(revision uint16, end int64) prefixes {
 func FormerPrefixes(v *Volume) []Prefix {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return slices.Clone(v.prefixes).cut(v.super.revision, 0)
+	return slices.Clone(v.prefixes).cut(v.super.Revision, 0)
 }

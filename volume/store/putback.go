@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -79,8 +80,8 @@ func (k keeper) files(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) 
 	idx, _ = v.idx.(*vfs.Held)
 	v.idxMu.Unlock()
 	shards = map[int]*vfs.Held{}
-	for _, i := range shardList(v.Coding().Here) {
-		if f := k.fs.At(v.base + shardExt(i)); f != nil {
+	for _, i := range format.ShardList(v.Coding().Here) {
+		if f := k.fs.At(v.base + format.ShardExt(i)); f != nil {
 			shards[i] = f
 		}
 	}
@@ -91,7 +92,7 @@ func (k keeper) files(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) 
 func (k keeper) orphans(v *Volume) (lost []*vfs.Held) {
 	log, idx, shards := k.files(v)
 	all := []*vfs.Held{log, idx}
-	for _, i := range shardList(^uint32(0)) {
+	for _, i := range format.ShardList(^uint32(0)) {
 		all = append(all, shards[i])
 	}
 	for _, f := range all {
@@ -112,11 +113,11 @@ func (k keeper) look(v *Volume) (names []string) {
 		there, err := vfs.Exists(k.fs, v.base+ext)
 		return !there && err == nil
 	}
-	if missing(extCopy) {
-		names = append(names, filepath.Base(v.base)+extCopy)
+	if missing(format.ExtCopy) {
+		names = append(names, filepath.Base(v.base)+format.ExtCopy)
 	}
-	if was := v.coding.kept.Load(); was != nil && was.keep != 0 && missing(extCode) && v.coding.kept.Load() == was {
-		names = append(names, filepath.Base(v.base)+extCode)
+	if was := v.coding.kept.Load(); was != nil && was.Stored != 0 && missing(format.ExtShardMark) && v.coding.kept.Load() == was {
+		names = append(names, filepath.Base(v.base)+format.ExtShardMark)
 	}
 	if len(names) == 0 || v.closed.Load() || v.dir.present(k.fs) != nil { // a directory that is gone is fenced
 		v.removed.Store(nil)
@@ -144,14 +145,14 @@ func (k keeper) lookAtLengths(v *Volume) {
 	}
 	if v.writable() == nil && v.lengthenIndex() {
 		v.log.Error("another program has cut the index of a copy; rebuilding it", "volume", v.id, "dir", v.dir.Path)
-		v.setScrubState(ScrubState{Pos: SuperBlockSize}, true)
+		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, true)
 		select {
-		case v.opts.bad <- BadPlace{v.id, Place{Offset: SuperBlockSize}}:
+		case v.opts.bad <- BadPlace{v.id, Place{Offset: format.SuperBlockSize}}:
 		default: // the volume is due for a scrub anyway
 		}
 	}
 	kept := v.coding.kept.Load()
-	if kept == nil || kept.keep == 0 {
+	if kept == nil || kept.Stored == 0 {
 		return
 	}
 	_, _, shards := k.files(v)
@@ -216,7 +217,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 	for _, f := range k.orphans(v) {
 		from, path := int64(0), f.Path()
 		if head := v.files.Load().head(); head != nil && f == log {
-			from = head.end()
+			from = head.End()
 		}
 		size, err := f.Size()
 		if err == nil {
@@ -265,8 +266,8 @@ func (v *Volume) describeAgain() error {
 	if err := v.changeVif("replication", fmt.Sprintf("%q", v.Spec().Placement)); err != nil {
 		return err
 	}
-	if k := v.coding.kept.Load(); k != nil && k.keep != 0 {
-		if err := v.put(extCode, k.encode()); err != nil {
+	if k := v.coding.kept.Load(); k != nil && k.Stored != 0 {
+		if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
 			return err
 		}
 	}
@@ -283,7 +284,7 @@ func (v *Volume) describeAgain() error {
 			return err
 		}
 	}
-	renamed, err := replace(v.opts.FS, v.base+extCopy, encodeCopy(v.id, v.copy, v.Epochs()))
+	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, v.Epochs()))
 	if renamed {
 		v.mu.Lock()
 		v.skipped = 0

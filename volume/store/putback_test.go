@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -107,7 +108,7 @@ func TestRemovedShardsAreWrittenBack(t *testing.T) {
 		removeMatches(t, disks[i], []string{"7.ec00", "7.ec0?", "7.*"}[i])
 		var found []Damage
 		must(t, v.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
-		if len(found) != 1 || !found[0].Repaired || !strings.Contains(found[0].What, shardExt(2*i)) {
+		if len(found) != 1 || !found[0].Repaired || !strings.Contains(found[0].What, format.ShardExt(2*i)) {
 			t.Errorf("the scrub of copy %d found %+v", i, found)
 		}
 	}
@@ -116,7 +117,7 @@ func TestRemovedShardsAreWrittenBack(t *testing.T) {
 	}
 	for i, v := range h.copies {
 		if here := v.Coding().Here; here != 0b11<<(2*i) {
-			t.Errorf("copy %d has the shards %v", i, shardList(here))
+			t.Errorf("copy %d has the shards %v", i, format.ShardList(here))
 		}
 		for k, data := range files {
 			expect(t, v, k, data)

@@ -10,21 +10,20 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 )
 
 // Lookup finds the newest published record of a key, deletions included. It
 // neither waits nor allocates.
 func (v *Volume) Lookup(key volume.Key) (Row, bool) {
 	f := v.files.Load()
-	p, page := f.index.get(key), int64(0)
-	if v.alien.far != nil {
-		p, page = v.findForeign(f.index, key)
-	}
+	p, base := f.index.Locate(key)
 	if p == 0 {
 		return Row{}, false
 	}
-	r := p.row()
-	r.Offset += page * farPage
+	r := rowOf(p)
+	r.Offset += base
 	r.key, r.in = key, f
 	return r, true
 }
@@ -34,7 +33,7 @@ func (v *Volume) Latest(key volume.Key) (Row, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if r, ok := v.newest[key]; ok {
-		return Row{Offset: r.offset, Size: r.size, Pending: true, was: -1, key: key, in: v.files.Load()}, true
+		return Row{Offset: r.Offset, Size: r.Size, Pending: true, was: -1, key: key, in: v.files.Load()}, true
 	}
 	return v.Lookup(key)
 }
@@ -92,7 +91,7 @@ func (v *Volume) Read(r Row) (*needle.Needle, error) {
 // ReadWithoutData is Read without the data. Of a long record it checks only the form,
 // not the checksum.
 func (v *Volume) ReadWithoutData(r Row) (*needle.Needle, error) {
-	if v.super.version != needle.V3 || r.Size <= wholeBelow {
+	if v.super.Version != needle.V3 || r.Size <= wholeBelow {
 		return v.Read(r)
 	}
 	n, _, _, err := v.readEdges(r)
@@ -136,7 +135,7 @@ const wholeBelow = 64 << 10
 // readNeedle reads the record that r points to, from the cache h if it is
 // there. h may be nil.
 func (v *Volume) readNeedle(r Row, h *hot, now time.Time) (*needle.Needle, error) {
-	n, buf := needle.Get(int(needle.Length(r.Size, v.super.version)))
+	n, buf := needle.Get(int(needle.Length(r.Size, v.super.Version)))
 	if v.alien.shards != nil {
 		h = nil
 	}
@@ -162,7 +161,7 @@ func (v *Volume) readNeedle(r Row, h *hot, now time.Time) (*needle.Needle, error
 }
 
 func (v *Volume) decodeRecord(n *needle.Needle, buf []byte, r Row) error {
-	err := n.Decode(buf, v.super.version)
+	err := n.Decode(buf, v.super.Version)
 	if err == nil && needle.ParseHeader(buf).Size != r.Size {
 		err = errors.New("size does not match the index")
 	}
@@ -203,7 +202,7 @@ func (v *Volume) readFailed(f *files, off int64, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.EOF):
-		return v.corrupt(off, errTorn.Error())
+		return v.corrupt(off, format.ErrTorn.Error())
 	case errors.Is(err, os.ErrClosed) && f != v.files.Load():
 		return fmt.Errorf("read volume %d: %w: its files were replaced", v.id, volume.ErrStale)
 	case errors.Is(err, os.ErrClosed):
@@ -278,7 +277,7 @@ func (v *Volume) life(n *needle.Needle) time.Duration {
 	if n.Has(needle.FlagTTL) && !n.TTL.IsZero() || v.Foreign() {
 		return n.TTL.Duration()
 	}
-	return v.super.ttl.Duration()
+	return v.super.Ttl.Duration()
 }
 
 // ReadAt reads raw bytes of .dat below End, for other copies. At End it returns
@@ -313,23 +312,23 @@ func (v *Volume) Checksum(upto int64) (uint32, error) {
 	if err != nil {
 		return 0, fmt.Errorf("checksum of volume %d: %w", v.id, err)
 	}
-	return s.last, nil
+	return s.Last, nil
 }
 
 // sumsTo is Checksum, but returns the sums of each MiB as well.
-func (v *Volume) sumsTo(upto int64) (sums, error) {
+func (v *Volume) sumsTo(upto int64) (format.Sums, error) {
 	v.mu.Lock()
 	s, end, dat := v.sums, v.end, v.dat()
 	v.mu.Unlock()
 	if upto < 0 || upto > end {
-		return sums{}, fmt.Errorf("%w: %d bytes requested, but the volume has %d", volume.ErrBadRequest, upto, end)
+		return format.Sums{}, fmt.Errorf("%w: %d bytes requested, but the volume has %d", volume.ErrBadRequest, upto, end)
 	}
-	part, err := s.near(dat, upto).cut(dat, upto)
-	if err == nil && upto < s.end && upto%sumBlock != 0 {
-		var whole sums
-		if whole, err = part.cut(dat, min((upto/sumBlock+1)*sumBlock, s.end)); err == nil && whole.last != s.at(whole.end) {
-			err = &volume.CorruptError{Volume: v.id, Offset: upto / sumBlock * sumBlock, Reason: "the MiB that starts there differs from what was written"}
-			askForScrub(v, upto/sumBlock*sumBlock)
+	part, err := near(s, dat, upto).UpTo(dat, upto)
+	if err == nil && upto < s.End && upto%format.SumBlock != 0 {
+		var whole format.Sums
+		if whole, err = part.UpTo(dat, min((upto/format.SumBlock+1)*format.SumBlock, s.End)); err == nil && whole.Last != s.At(whole.End) {
+			err = &volume.CorruptError{Volume: v.id, Offset: upto / format.SumBlock * format.SumBlock, Reason: "the MiB that starts there differs from what was written"}
+			askForScrub(v, upto/format.SumBlock*format.SumBlock)
 		}
 	}
 	return part, err
@@ -340,10 +339,18 @@ func (v *Volume) sumsTo(upto int64) (sums, error) {
 // volume due only once.
 func askForScrub(v *Volume, offset int64) {
 	if !v.mismatch.Swap(true) {
-		v.setScrubState(ScrubState{Pos: SuperBlockSize}, false)
+		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, false)
 	}
 	select {
 	case v.opts.bad <- BadPlace{v.id, Place{Offset: offset}}:
 	default: // the volume is due for a scrub anyway
 	}
+}
+
+// rowOf converts a place to what callers see.
+func rowOf(p index.Place) Row {
+	if p.Live() {
+		return Row{Offset: p.Offset(), Size: p.Size()}
+	}
+	return Row{Offset: p.Offset(), Size: -1, was: p.DeletedSize()}
 }

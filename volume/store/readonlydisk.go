@@ -12,6 +12,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -34,7 +35,7 @@ func (v *Volume) openOrFreeze(ext string, flag int) (vfs.File, error) {
 	}
 	v.frozen = true
 	if v.setFailed(syscall.EROFS) {
-		v.trusted.committed = 0 // no more than its files say
+		v.trusted.Committed = 0 // no more than its files say
 	}
 	space, _ := v.opts.FS.Space(v.dir.Path) // for display only
 	v.dir.now.CompareAndSwap(nil, &condition{space: space, fence: syscall.EROFS})
@@ -57,8 +58,8 @@ func (noFile) Close() error                      { return nil }
 func withoutUnfinished(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		base := strings.TrimSuffix(name, filepath.Ext(name))
-		_, doomed := slices.BinarySearch(names, base+extDoom)
-		_, taken := slices.BinarySearch(names, base+extTake)
+		_, doomed := slices.BinarySearch(names, base+format.ExtRemoval)
+		_, taken := slices.BinarySearch(names, base+format.ExtAdoption)
 		return doomed || taken
 	})
 }
@@ -147,7 +148,7 @@ func (v *Volume) TakeFrom(from *Volume, most int64) (done bool, err error) {
 // sameStart returns an error unless the records of v are the first ones of from.
 func (v *Volume) sameStart(from *Volume) error {
 	end := v.End()
-	if end == SuperBlockSize {
+	if end == format.SuperBlockSize {
 		return nil
 	}
 	mine, err := v.Checksum(end)
@@ -163,14 +164,14 @@ func (v *Volume) sameStart(from *Volume) error {
 
 // appendFrom appends the durable records of from that follow those of v and begin before upto.
 func (v *Volume) appendFrom(from *Volume, upto int64) error {
-	w := &walker{f: from.dat(), version: needle.V3, size: from.Durable(), pos: v.End()}
+	w := &format.Walker{F: from.dat(), Version: needle.V3, Size: from.Durable(), Pos: v.End()}
 	var batch []byte
-	for upto = min(upto, w.size); w.pos < upto; {
-		rec, err := w.next()
+	for upto = min(upto, w.Size); w.Pos < upto; {
+		rec, err := w.Next()
 		if err != nil {
-			return fmt.Errorf("volume %d at offset %d: %w", v.id, w.pos, err)
+			return fmt.Errorf("volume %d at offset %d: %w", v.id, w.Pos, err)
 		}
-		if batch = append(batch, rec...); len(batch) < walkBuffer && w.pos < upto {
+		if batch = append(batch, rec...); len(batch) < format.WalkBuffer && w.Pos < upto {
 			continue
 		}
 		if err := v.Room(int64(len(batch))); err != nil {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -13,8 +14,8 @@ func TestAReadOnlyDiskIsOpenedWhateverWasLeftUnfinished(t *testing.T) {
 	_, err := s.Create(8, volume.Spec{}, 80)
 	must(t, err)
 	must(t, s.Close())
-	must(t, vfs.Write(fs, "/d/8"+extDoom, nil))
-	must(t, fs.Remove("/d/7"+extIdx))
+	must(t, vfs.Write(fs, "/d/8"+format.ExtRemoval, nil))
+	must(t, fs.Remove("/d/7"+format.ExtIdx))
 	must(t, fs.Remove("/d/"+uuidName))
 	fs.SetReadOnly("/d")
 	s = openStore(t, fs)

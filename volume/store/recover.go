@@ -10,6 +10,8 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -21,20 +23,20 @@ var errNeverMade = errors.New("creation was not finished")
 // its files are unchanged then.
 func openVolume(d *dataDir, base string, id volume.ID, collection string, o *Options) (v *Volume, err error) {
 	v = &Volume{
-		id: id, dir: d, base: base, opts: o, log: o.Log, limit: maxOffset + 1 - reserve,
-		newest: map[volume.Key]indexRow{}, spec: volume.Spec{Collection: collection, Disk: d.Disk},
+		id: id, dir: d, base: base, opts: o, log: o.Log, limit: format.MaxOffset + 1 - format.TombstoneReserve,
+		newest: map[volume.Key]format.Row{}, spec: volume.Spec{Collection: collection, Disk: d.Disk},
 	}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, v.closeFiles())
 		}
 	}()
-	raw, err := vfs.ReadFile(o.FS, base+extCopy)
+	raw, err := vfs.ReadFile(o.FS, base+format.ExtCopy)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return v, err
 	}
 	if err == nil {
-		if v.copy, v.epochs, err = decodeCopy(raw, id); err != nil {
+		if v.copy, v.epochs, err = format.DecodeCopyFile(raw, id); err != nil {
 			return v, err
 		}
 		if err := v.recallFailure(); err != nil {
@@ -54,7 +56,7 @@ func openVolume(d *dataDir, base string, id volume.ID, collection string, o *Opt
 			return v, v.loadShards()
 		}
 	}
-	ext := extDat
+	ext := format.ExtDat
 	if !v.Foreign() {
 		if ext, err = v.loadShardsOf(); err != nil {
 			return v, err
@@ -88,15 +90,15 @@ func (v *Volume) openFiles(ext string) error {
 	if err != nil {
 		return v.unmade(err)
 	}
-	if !v.Foreign() || ext == extLog {
+	if !v.Foreign() || ext == format.ExtLog {
 		d := newData(dat)
-		if dat = d; ext == extLog {
+		if dat = d; ext == format.ExtLog {
 			d.head.Store(v.coding.kept.Load())
 		}
 	}
-	v.files.Store(newFiles(dat, newIndex(0)))
+	v.files.Store(newFiles(dat, index.New(0)))
 	if !v.Foreign() { // .idx is a cache and is made again if it is missing
-		if v.idx, err = v.openOrFreeze(extIdx, flag|os.O_CREATE); err != nil {
+		if v.idx, err = v.openOrFreeze(format.ExtIdx, flag|os.O_CREATE); err != nil {
 			return err
 		}
 	}
@@ -105,15 +107,15 @@ func (v *Volume) openFiles(ext string) error {
 		return err
 	}
 	v.modified = info.Modified
-	if info.Size <= SuperBlockSize {
+	if info.Size <= format.SuperBlockSize {
 		if err := v.unmade(nil); err != nil {
 			return err
 		}
 	}
-	if info.Size < SuperBlockSize {
+	if info.Size < format.SuperBlockSize {
 		return fmt.Errorf("%s%s is shorter than a super block", v.base, ext)
 	}
-	vi, err := readVif(v.opts.FS, v.base)
+	vi, err := format.ReadVif(v.opts.FS, v.base)
 	if err != nil {
 		return err
 	}
@@ -122,27 +124,27 @@ func (v *Volume) openFiles(ext string) error {
 
 // readSuper reads what the super block and the volume info say about the
 // volume.
-func (v *Volume) readSuper(vi vif) (err error) {
-	var b [SuperBlockSize]byte
+func (v *Volume) readSuper(vi format.VolumeInfo) (err error) {
+	var b [format.SuperBlockSize]byte
 	if !v.isWhole() {
-		b = v.coding.kept.Load().ckpt.super
+		b = v.coding.kept.Load().Checkpoint.Super
 	} else {
 		_, err = v.dat().ReadAt(b[:], 0)
 	}
 	if err == nil {
-		v.super, err = decodeSuperBlock(b[:])
+		v.super, err = format.DecodeSuperBlock(b[:])
 	} else if v.Coded() && errors.Is(err, volume.ErrUnavailable) { // it is in a shard on another node
-		v.super, v.alien.blind, err = superBlock{version: needle.V3}, true, nil
+		v.super, v.alien.blind, err = format.SuperBlock{Version: needle.V3}, true, nil
 	}
 	if err != nil {
 		return err
 	}
-	v.spec.Placement, v.spec.TTL = v.super.placement, v.super.ttl
-	if vi.placement != nil {
-		v.spec.Placement = *vi.placement
+	v.spec.Placement, v.spec.TTL = v.super.Placement, v.super.Ttl
+	if vi.Placement != nil {
+		v.spec.Placement = *vi.Placement
 	}
-	v.alien.wide, v.alien.marked = vi.wide, vi.readOnly
-	if vi.wide && !v.Foreign() {
+	v.alien.wide, v.alien.marked = vi.Wide, vi.ReadOnly
+	if vi.Wide && !v.Foreign() {
 		return errors.New("volume info: 5-byte index offsets are not supported in a weedd copy")
 	}
 	return nil
@@ -152,10 +154,10 @@ func (v *Volume) readSuper(vi vif) (err error) {
 // volume.
 func (v *Volume) refuseUnknown() error {
 	for _, f := range []struct{ ext, reason string }{
-		{extNote, "copying the volume from another server was not finished"},
-		{extErasure, "another program has erasure-coded this weedd copy, or has begun to"},
+		{format.ExtNote, "copying the volume from another server was not finished"},
+		{format.ExtShardIndex, "another program has erasure-coded this weedd copy, or has begun to"},
 	} {
-		if f.ext == extErasure && (v.Foreign() || v.coding.kept.Load() != nil) { // foreign and not coded, see isCoded: the encoding was not finished; or the shards are ours
+		if f.ext == format.ExtShardIndex && (v.Foreign() || v.coding.kept.Load() != nil) { // foreign and not coded, see isCoded: the encoding was not finished; or the shards are ours
 			continue
 		}
 		if there, err := vfs.Exists(v.opts.FS, v.base+f.ext); err != nil || there {
@@ -168,7 +170,7 @@ func (v *Volume) refuseUnknown() error {
 // unmade turns err into errNeverMade if the copy has no checkpoint, the last
 // file that Create writes.
 func (v *Volume) unmade(err error) error {
-	if there, e := vfs.Exists(v.opts.FS, v.base+extCkpt); v.Foreign() || there || e != nil {
+	if there, e := vfs.Exists(v.opts.FS, v.base+format.ExtCheckpoint); v.Foreign() || there || e != nil {
 		return errors.Join(err, e)
 	}
 	return errNeverMade
@@ -176,8 +178,8 @@ func (v *Volume) unmade(err error) error {
 
 // recover brings a copy of ours to the state that its files prove (rule R4).
 func (v *Volume) recover() error {
-	if v.super.version != needle.V3 {
-		return fmt.Errorf("super block: version %d is not supported in a weedd copy", v.super.version)
+	if v.super.Version != needle.V3 {
+		return fmt.Errorf("super block: version %d is not supported in a weedd copy", v.super.Version)
 	}
 	v.forgetOldShards()
 	ckpt, err := v.readCheckpoint()
@@ -187,7 +189,7 @@ func (v *Volume) recover() error {
 	if err != nil {
 		return err
 	}
-	r := &recovery{v: v, ckpt: ckpt, index: newIndex(int(ckpt.rows)), pos: SuperBlockSize}
+	r := &recovery{v: v, ckpt: ckpt, index: index.New(int(ckpt.Rows)), pos: format.SuperBlockSize}
 	if err := r.loadImage(); err != nil {
 		return err
 	}
@@ -208,20 +210,20 @@ var errUnfit = errors.New(".dat does not match the checkpoint; another program h
 
 // readCheckpoint reads the checkpoint. If there is no usable one it returns that of the
 // shards, if there are any, or else one that covers only the super block.
-func (v *Volume) readCheckpoint() (*checkpoint, error) {
-	super := v.super.encode()
-	none := &checkpoint{super: super, durable: SuperBlockSize, committed: SuperBlockSize, sums: sums{}.plus(super[:])}
+func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
+	super := v.super.Encode()
+	none := &format.Checkpoint{Super: super, Durable: format.SuperBlockSize, Committed: format.SuperBlockSize, Sums: format.Sums{}.Extend(super[:])}
 	k := v.coding.kept.Load()
-	marked := k != nil && k.keep != 0
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extCkpt)
+	marked := k != nil && k.Stored != 0
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtCheckpoint)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	var c *checkpoint
+	var c *format.Checkpoint
 	if err == nil {
-		c, err = decodeCheckpoint(b)
-		if err == nil && (c.volume != v.id || c.copy != v.copy) {
-			err = fmt.Errorf("checkpoint: belongs to copy %s of volume %d", c.copy, c.volume)
+		c, err = format.DecodeCheckpoint(b)
+		if err == nil && (c.Volume != v.id || c.Copy != v.copy) {
+			err = fmt.Errorf("checkpoint: belongs to copy %s of volume %d", c.Copy, c.Volume)
 		}
 		if err != nil {
 			v.log.Warn("checkpoint cannot be used; reading the whole volume", "volume", v.id, "err", err)
@@ -231,36 +233,36 @@ func (v *Volume) readCheckpoint() (*checkpoint, error) {
 		return none, nil
 	}
 	if err != nil {
-		c = &k.ckpt
+		c = &k.Checkpoint
 	}
 	size, err := v.dat().Size()
 	if err != nil {
 		return nil, err
 	}
-	if c.super != super && v.unfilled(c, size) {
+	if c.Super != super && v.unfilled(c, size) {
 		return none, nil
 	}
-	if size < c.durable || c.super != super {
+	if size < c.Durable || c.Super != super {
 		return nil, errUnfit
 	}
 	// Up to a MiB at the end is read again, to tell whether it is still the same
 	// file.
-	again, err := c.sums.cut(v.dat(), (c.committed-1)/sumBlock*sumBlock)
+	again, err := c.Sums.UpTo(v.dat(), (c.Committed-1)/format.SumBlock*format.SumBlock)
 	if err == nil {
-		again, err = again.near(v.dat(), c.committed).cut(v.dat(), c.committed)
+		again, err = near(again, v.dat(), c.Committed).UpTo(v.dat(), c.Committed)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if again.last != c.sums.last {
+	if again.Last != c.Sums.Last {
 		damaged, err := v.merelyDamaged(c)
 		if err != nil || !damaged {
 			return nil, errors.Join(errUnfit, err)
 		}
 		v.log.Error("records near the end of the volume are damaged", "volume", v.id, "copy", v.copy)
 	}
-	if !marked || c != &k.ckpt { // else the checkpoint file is of no use, and Close must write a new one
-		v.noted = c.committed
+	if !marked || c != &k.Checkpoint { // else the checkpoint file is of no use, and Close must write a new one
+		v.noted = c.Committed
 	}
 	return c, nil
 }
@@ -281,12 +283,12 @@ func (v *Volume) disown(reason error) error {
 // recovery is the state of recovering one copy.
 type recovery struct {
 	v     *Volume
-	ckpt  *checkpoint
-	index *index
-	rest  []indexRow // rows of .idx that the checkpoint does not cover
-	pos   int64      // everything before is known to be good
-	rows  int64      // rows of .idx that describe what is before pos
-	last  uint64     // append time before pos; 0 if not known
+	ckpt  *format.Checkpoint
+	index *index.Index
+	rest  []format.Row // rows of .idx that the checkpoint does not cover
+	pos   int64        // everything before is known to be good
+	rows  int64        // rows of .idx that describe what is before pos
+	last  uint64       // append time before pos; 0 if not known
 }
 
 // loadRows reads the rows of .idx that the image does not have. It enters those
@@ -295,15 +297,15 @@ type recovery struct {
 func (r *recovery) loadRows() error {
 	v := r.v
 	trusted := true
-	err := eachRow(v.idx, r.rows, func(row indexRow, raw []byte) bool {
-		trusted = trusted && r.rows < r.ckpt.rows && row.offset == r.pos && row.end(needle.V3) <= r.ckpt.committed
+	err := format.EachRow(v.idx, r.rows, func(row format.Row, raw []byte) bool {
+		trusted = trusted && r.rows < r.ckpt.Rows && row.Offset == r.pos && row.End(needle.V3) <= r.ckpt.Committed
 		if trusted {
-			v.counts.enter(r.index, row)
-			r.pos = row.end(needle.V3)
+			v.counts.Enter(r.index, row)
+			r.pos = row.End(needle.V3)
 			r.rows++
 		} else {
-			if !bytes.Equal(raw, row.append(nil)) {
-				row.size = math.MinInt32 // torn: matches no record, so that this row is rewritten
+			if !bytes.Equal(raw, row.Append(nil)) {
+				row.Size = math.MinInt32 // torn: matches no record, so that this row is rewritten
 			}
 			r.rest = append(r.rest, row)
 		}
@@ -313,11 +315,11 @@ func (r *recovery) loadRows() error {
 		return fmt.Errorf("read index: %w", err)
 	}
 	v.committed = r.pos
-	if r.pos == r.ckpt.committed {
-		r.last = r.ckpt.appended
+	if r.pos == r.ckpt.Committed {
+		r.last = r.ckpt.Appended
 	}
 	v.published, v.appended = r.last, r.last
-	v.sums, v.shown = r.ckpt.sums, r.ckpt.sums.last
+	v.sums, v.shown = r.ckpt.Sums, r.ckpt.Sums.Last
 	return nil
 }
 
@@ -325,27 +327,27 @@ func (r *recovery) loadRows() error {
 // records go into the index, the others become pending.
 func (r *recovery) walk() error {
 	v := r.v
-	w, err := newWalker(v.dat(), needle.V3, r.pos)
+	w, err := format.NewWalker(v.dat(), needle.V3, r.pos)
 	if err != nil {
 		return err
 	}
 	for {
-		rec, err := w.next()
+		rec, err := w.Next()
 		if err == nil {
 			err = r.check(w, rec)
 		}
 		if err != nil {
 			return r.stop(err)
 		}
-		row := indexRow{w.needle.Key, r.pos, needle.ParseHeader(rec).Size}
-		if w.needle.Tombstone {
-			row.size = -1
+		row := format.Row{Key: w.Needle.Key, Offset: r.pos, Size: needle.ParseHeader(rec).Size}
+		if w.Needle.Tombstone {
+			row.Size = -1
 		}
 		r.pos += int64(len(rec))
-		r.last = w.needle.AppendedAt
+		r.last = w.Needle.AppendedAt
 		v.appended = r.last
-		if r.pos > r.ckpt.committed { // the checkpoint has the sums of what is before, which may be damaged by now
-			v.sums = v.sums.plus(rec)
+		if r.pos > r.ckpt.Committed { // the checkpoint has the sums of what is before, which may be damaged by now
+			v.sums = v.sums.Extend(rec)
 		}
 		r.take(row)
 	}
@@ -353,20 +355,20 @@ func (r *recovery) walk() error {
 
 // check returns an error unless rec, at pos, is a record that we wrote there
 // and not left over from something else.
-func (r *recovery) check(w *walker, rec []byte) error {
-	if err := w.needle.DecodeStrict(rec); err != nil || r.pos < r.ckpt.durable {
+func (r *recovery) check(w *format.Walker, rec []byte) error {
+	if err := w.Needle.DecodeStrict(rec); err != nil || r.pos < r.ckpt.Durable {
 		return err
 	}
-	if w.needle.AppendedAt <= r.last {
+	if w.Needle.AppendedAt <= r.last {
 		return errors.New("append time does not increase")
 	}
-	if w.needle.Cookie != 0 {
+	if w.Needle.Cookie != 0 {
 		return nil
 	}
 	// If the sector that ends 8 bytes into the record did not reach the disk, the
 	// cookie is lost. No checksum covers it, and the file that the record replaces
 	// could no longer be found.
-	before, err := r.cookie(w.needle.Key)
+	before, err := r.cookie(w.Needle.Key)
 	if err == nil && before != 0 {
 		err = errors.New("the cookie differs from that of the key's previous record")
 	}
@@ -376,58 +378,58 @@ func (r *recovery) check(w *walker, rec []byte) error {
 // cookie returns the cookie of the newest record of key before pos, or 0 if
 // there is none. Writers accept no record with another cookie.
 func (r *recovery) cookie(key volume.Key) (volume.Cookie, error) {
-	at := r.index.get(key).offset()
+	at := r.index.Get(key).Offset()
 	if row, ok := r.v.newest[key]; ok {
-		at = row.offset
+		at = row.Offset
 	}
 	if at == 0 {
 		return 0, nil
 	}
 	if d := r.v.dat().(*data); d.inShards(at) {
-		return d.head.Load().cookie(at), nil
+		return d.head.Load().Cookie(at), nil
 	}
 	var h [needle.HeaderSize]byte
 	if _, err := r.v.dat().ReadAt(h[:], at); err != nil {
-		return 0, &readError{err}
+		return 0, &format.ReadError{Err: err}
 	}
 	return needle.ParseHeader(h[:]).Cookie, nil
 }
 
 // take enters a good record. It counts as published if the checkpoint says so
 // or if it has a row in .idx: rows are written for published records only.
-func (r *recovery) take(row indexRow) {
+func (r *recovery) take(row format.Row) {
 	v := r.v
 	hinted := len(r.rest) > 0 && r.rest[0] == row
 	if hinted {
 		r.rest = r.rest[1:]
 	}
-	if !hinted && r.pos > r.ckpt.committed {
+	if !hinted && r.pos > r.ckpt.Committed {
 		r.rest = nil
-		v.pending = append(v.pending, pendingRow{row, v.sums.last, r.last})
-		v.newest[row.key] = row
+		v.pending = append(v.pending, pendingRow{row, v.sums.Last, r.last})
+		v.newest[row.Key] = row
 		return
 	}
-	v.counts.enter(r.index, row)
+	v.counts.Enter(r.index, row)
 	if hinted && len(v.rows) == 0 {
 		r.rows++
 	} else {
-		v.rows = row.append(v.rows)
+		v.rows = row.Append(v.rows)
 	}
-	v.committed, v.published, v.shown = r.pos, r.last, v.sums.last
+	v.committed, v.published, v.shown = r.pos, r.last, v.sums.Last
 }
 
 // stop decides what a bad record at pos, or the end of the file, means. Bytes
 // that are known to have been durable are never cut: damage there is for
 // another copy to repair.
 func (r *recovery) stop(err error) error {
-	if errors.Is(err, errEnd) && r.pos >= r.ckpt.durable {
+	if errors.Is(err, format.ErrEnd) && r.pos >= r.ckpt.Durable {
 		return nil
 	}
-	if isReadError(err) {
+	if format.IsReadError(err) {
 		return err
 	}
-	proven := r.ckpt.boot == 0 && len(r.rest) > 0 && r.rest[0].offset == r.pos
-	if r.pos < r.ckpt.durable || proven {
+	proven := r.ckpt.Boot == 0 && len(r.rest) > 0 && r.rest[0].Offset == r.pos
+	if r.pos < r.ckpt.Durable || proven {
 		return &volume.CorruptError{Volume: r.v.id, Offset: r.pos, Reason: "committed record: " + err.Error()}
 	}
 	r.v.log.Info("cutting off a torn tail", "volume", r.v.id, "offset", r.pos, "reason", err)
@@ -446,16 +448,16 @@ func (r *recovery) finish() error {
 	if v.appended > 0 {
 		v.modified = time.Unix(0, int64(v.appended))
 	}
-	if boot := r.ckpt.boot; boot != 0 {
-		v.doubtful = boot != bootHash(v.opts.Boot)
+	if boot := r.ckpt.Boot; boot != 0 {
+		v.doubtful = boot != format.BootHash(v.opts.Boot)
 		if v.doubtful || v.opts.Sync == SyncOS {
 			v.boot = boot
 		}
 	}
-	v.idxSize = r.rows * rowSize
-	v.idxSynced = min(v.idxSize, r.ckpt.rows*rowSize)
-	v.saved = r.ckpt.durable
-	v.tried.Store(r.ckpt.durable)
+	v.idxSize = r.rows * format.RowSize
+	v.idxSynced = min(v.idxSize, r.ckpt.Rows*format.RowSize)
+	v.saved = r.ckpt.Durable
+	v.tried.Store(r.ckpt.Durable)
 	changed, err := cutFile(v.dat(), r.pos)
 	if err != nil {
 		return fmt.Errorf("cut .dat: %w", err)
@@ -464,7 +466,7 @@ func (r *recovery) finish() error {
 	if err != nil {
 		return fmt.Errorf("cut .idx: %w", err)
 	}
-	if !changed && !idxChanged && r.pos == r.ckpt.durable && len(v.rows) == 0 && v.boot == r.ckpt.boot {
+	if !changed && !idxChanged && r.pos == r.ckpt.Durable && len(v.rows) == 0 && v.boot == r.ckpt.Boot {
 		return nil
 	}
 	v.noted = 0
@@ -485,7 +487,7 @@ func (r *recovery) finish() error {
 // with a row.
 func (r *recovery) unsynced(err error) error {
 	v := r.v
-	v.durable = max(r.ckpt.durable, v.committed)
+	v.durable = max(r.ckpt.Durable, v.committed)
 	_ = v.fail(fmt.Errorf("sync the data recovered after a crash: %w", err)) // it is still opened, for reads
 	v.trusted = v.trust()
 	return r.trim()
@@ -495,11 +497,11 @@ func (r *recovery) unsynced(err error) error {
 // durable then. Anything beyond that may only be in the page cache.
 func (r *recovery) trim() error {
 	v := r.v
-	v.idxSize = r.rows * rowSize
-	v.Publish(v.trusted.committed)
+	v.idxSize = r.rows * format.RowSize
+	v.Publish(v.trusted.Committed)
 	end := v.committed
 	for _, p := range v.pending {
-		if e := p.end(needle.V3); e <= v.trusted.durable {
+		if e := p.End(needle.V3); e <= v.trusted.Durable {
 			end = e
 		}
 	}

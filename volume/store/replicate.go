@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -43,15 +44,15 @@ func (v *Volume) replicate(p volume.Placement) error {
 func (v *Volume) changeVif(fields ...string) error {
 	v.vifMu.Lock()
 	defer v.vifMu.Unlock()
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extVif)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtVif)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if fieldsOf(b) == nil { // SeaweedFS ignores it, too
-		b = newVif(v.spec.TTL, v.opts.Now())
+	if format.VifFieldsOf(b) == nil { // SeaweedFS ignores it, too
+		b = format.NewVif(v.spec.TTL, v.opts.Now())
 	}
 	for i := 0; i < len(fields); i += 2 {
-		b = setVif(b, fields[i], fields[i+1])
+		b = format.SetVifField(b, fields[i], fields[i+1])
 	}
-	return v.put(extVif, b)
+	return v.put(format.ExtVif, b)
 }

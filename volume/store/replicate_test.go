@@ -6,23 +6,10 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
-
-func TestOneFieldOfAVolumeInfoChanges(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ vif, want string }{
-		{`{"replication":"","version":3}`, `{"replication":"001","version":3}`},
-		{"{\n  \"version\": 3,\n  \"replication\" : \"000\" \n}", "{\n  \"version\": 3,\n  \"replication\" : \"001\" \n}"},
-		{`{"version":3}`, "{\n  \"replication\": \"001\",\"version\":3}"},
-		{`{ }`, "{\n  \"replication\": \"001\" }"},
-	} {
-		if got := string(setVif([]byte(c.vif), "replication", `"001"`)); got != c.want {
-			t.Errorf("%s became %s, want %s", c.vif, got, c.want)
-		}
-	}
-}
 
 // Whichever operation fails, or is cut off by a power failure, the copy is as it was,
 // with the old replication or the new one. The super block, which its checkpoint names,
@@ -32,7 +19,7 @@ func TestTheReplicationOfACopyIsNoted(t *testing.T) {
 	super := func(fs vfs.FS) string {
 		b, err := vfs.ReadFile(fs, "/d/7.dat")
 		must(t, err)
-		return string(b[:SuperBlockSize])
+		return string(b[:format.SuperBlockSize])
 	}
 	for _, fault := range []error{errPower, syscall.ENOSPC} {
 		for i, done := 0, false; !done; i++ {
@@ -74,7 +61,7 @@ func TestAVolumeInfoThatSaysNothingIsMadeAnew(t *testing.T) {
 		fs, s, _ := newVolume(t)
 		must(t, vfs.Write(fs, "/d/7.vif", []byte(text)))
 		must(t, s.Replicate(7, 70, 1))
-		if vi, err := readVif(fs, "/d/7"); err != nil || vi.placement == nil || *vi.placement != 1 || vi.version != 3 {
+		if vi, err := format.ReadVif(fs, "/d/7"); err != nil || vi.Placement == nil || *vi.Placement != 1 || vi.Version != 3 {
 			t.Errorf("%q: %+v, %v", text, vi, err)
 		}
 		if err := s.Replicate(7, 71, 1); !errors.Is(err, volume.ErrStale) {

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -44,7 +45,7 @@ func (s *Store) clearFailure(v *Volume) error {
 	if err := rewriteUnproven(fs, v.base); err != nil {
 		return err
 	}
-	if err := v.removeDurably(extFail); err != nil {
+	if err := v.removeDurably(format.ExtFailure); err != nil {
 		return err
 	}
 	return v.opts.Ledger.revive(v.id, v.copy)
@@ -53,10 +54,10 @@ func (s *Store) clearFailure(v *Volume) error {
 // rewriteUnproven durably rewrites the small files at base, and what the checkpoint does not
 // cover of the large ones.
 func rewriteUnproven(fs vfs.FS, base string) error {
-	var proven checkpoint
-	for _, ext := range []string{extCopy, extCkpt} {
+	var proven format.Checkpoint
+	for _, ext := range []string{format.ExtCopy, format.ExtCheckpoint} {
 		b, err := vfs.ReadFile(fs, base+ext)
-		if ext == extCkpt && errors.Is(err, os.ErrNotExist) {
+		if ext == format.ExtCheckpoint && errors.Is(err, os.ErrNotExist) {
 			continue
 		}
 		if err != nil {
@@ -65,12 +66,12 @@ func rewriteUnproven(fs vfs.FS, base string) error {
 		if err := vfs.Replace(fs, base+ext, b); err != nil {
 			return err
 		}
-		if c, err := decodeCheckpoint(b); err == nil {
+		if c, err := format.DecodeCheckpoint(b); err == nil {
 			proven = *c
 		}
 	}
-	return errors.Join(rewriteFrom(fs, base+extDat, proven.durable), rewriteFrom(fs, base+extLog, proven.durable),
-		rewriteFrom(fs, base+extIdx, proven.rows*rowSize))
+	return errors.Join(rewriteFrom(fs, base+format.ExtDat, proven.Durable), rewriteFrom(fs, base+format.ExtLog, proven.Durable),
+		rewriteFrom(fs, base+format.ExtIdx, proven.Rows*format.RowSize))
 }
 
 // rewriteFrom writes a file over itself, from the page of offset from on, and syncs it. The
@@ -84,8 +85,8 @@ func rewriteFrom(fs vfs.FS, path string, from int64) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	buf := make([]byte, sumBlock)
-	for at := from - from%pageSize; ; at += sumBlock {
+	buf := make([]byte, format.SumBlock)
+	for at := from - from%pageSize; ; at += format.SumBlock {
 		n, err := f.ReadAt(buf, at)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -18,7 +19,7 @@ func TestARevivedCopyKeepsItsWritesOverAPowerCut(t *testing.T) {
 		must(t, err)
 		must(t, write(v, record(t, v, 1, []byte("before"))))
 		must(t, v.Append(record(t, v, 2, bytes.Repeat([]byte("only in the page cache"), 1000))))
-		failing(disk, syscall.EIO, faultfs.Sync, extDat)
+		failing(disk, syscall.EIO, faultfs.Sync, format.ExtDat)
 		if _, err := v.Sync(); err == nil {
 			t.Fatal("the fsync has not failed")
 		}
@@ -46,7 +47,7 @@ func TestACopyThatWasCutIsNotRevived(t *testing.T) {
 	t.Parallel()
 	_, s, v := newVolume(t)
 	must(t, write(v, record(t, v, 1, []byte("acknowledged"))))
-	must(t, v.dat().Truncate(SuperBlockSize))
+	must(t, v.dat().Truncate(format.SuperBlockSize))
 	s.opts.keeper.lookAtLengths(v)
 	if _, err := s.Revive(v); err == nil || v.Failed() == nil {
 		t.Errorf("Revive: %v; the copy: %v", err, v.Failed())

@@ -2,16 +2,16 @@ package store
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strconv"
-	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -50,65 +50,18 @@ type Damage struct {
 	Everywhere bool `json:"-"`
 }
 
-// ScrubState is the progress of scrubbing a volume. For a copy of ours it survives a
-// restart, except for up to scrubSave bytes of progress; for a foreign volume it does
-// not.
-type ScrubState struct {
-	Pos  int64     // how far the current pass has come; SuperBlockSize at its start
-	Done time.Time // when the last whole pass ended; zero: never
-}
-
-// The scrub file:
-//
-//	8 "weedscrb" | 2 format, 1 | 2 revision | 4 volume id | 8 copy id | 8 pos | 8 done, ns; 0 is never | 4 CRC-32C of all before
-const (
-	scrubMagic  = "weedscrb"
-	scrubFormat = 1
-	scrubSize   = 44
-	scrubSave   = 256 << 20 // bytes between two saves of the state
-)
-
-func encodeScrub(id volume.ID, c volume.CopyID, revision uint16, s ScrubState) []byte {
-	b := binary.BigEndian.AppendUint16([]byte(scrubMagic), scrubFormat)
-	b = binary.BigEndian.AppendUint16(b, revision)
-	b = binary.BigEndian.AppendUint32(b, uint32(id))
-	b = binary.BigEndian.AppendUint64(b, uint64(c))
-	b = binary.BigEndian.AppendUint64(b, uint64(s.Pos))
-	var done int64
-	if !s.Done.IsZero() {
-		done = s.Done.UnixNano()
-	}
-	return appendSum(binary.BigEndian.AppendUint64(b, uint64(done)), 0)
-}
-
-// decodeScrub reads a scrub file, which must be of this copy. One of another
-// revision only says when the last pass ended.
-func decodeScrub(b []byte, id volume.ID, c volume.CopyID, revision uint16) (s ScrubState, ok bool) {
-	s.Pos = SuperBlockSize
-	if len(b) != scrubSize || string(b[:8]) != scrubMagic || !sumFits(b) || binary.BigEndian.Uint16(b[8:]) != scrubFormat {
-		return s, false
-	}
-	if volume.ID(binary.BigEndian.Uint32(b[12:])) != id || volume.CopyID(binary.BigEndian.Uint64(b[16:])) != c {
-		return s, false
-	}
-	if done := int64(binary.BigEndian.Uint64(b[32:])); done != 0 {
-		s.Done = time.Unix(0, done)
-	}
-	if binary.BigEndian.Uint16(b[10:]) == revision {
-		s.Pos = max(s.Pos, int64(binary.BigEndian.Uint64(b[24:])))
-	}
-	return s, true
-}
+// scrubSave is how many bytes are scrubbed between two saves of the state.
+const scrubSave = 256 << 20
 
 // ScrubState returns how far v was scrubbed.
-func (v *Volume) ScrubState() ScrubState {
+func (v *Volume) ScrubState() format.ScrubState {
 	if s := v.scrubbed.Load(); s != nil {
 		return *s
 	}
-	s := ScrubState{Pos: SuperBlockSize}
+	s := format.ScrubState{Pos: format.SuperBlockSize}
 	if !v.Foreign() {
-		if b, err := vfs.ReadFile(v.opts.FS, v.base+extScrub); err == nil {
-			s, _ = decodeScrub(b, v.id, v.copy, v.revision())
+		if b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtScrub); err == nil {
+			s, _ = format.DecodeScrubState(b, v.id, v.copy, v.revision())
 		}
 	}
 	v.scrubbed.CompareAndSwap(nil, &s)
@@ -118,17 +71,17 @@ func (v *Volume) ScrubState() ScrubState {
 func (v *Volume) revision() uint16 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.super.revision
+	return v.super.Revision
 }
 
 // setScrubState notes the state, and saves it on disk if save is set. If that
 // fails some of the work is done again after a restart.
-func (v *Volume) setScrubState(s ScrubState, save bool) {
+func (v *Volume) setScrubState(s format.ScrubState, save bool) {
 	v.scrubbed.Store(&s)
 	if !save || v.writable() != nil {
 		return
 	}
-	if err := v.put(extScrub, encodeScrub(v.id, v.copy, v.revision(), s)); err != nil {
+	if err := v.put(format.ExtScrub, format.EncodeScrubState(v.id, v.copy, v.revision(), s)); err != nil {
 		v.log.Warn("could not save scrub progress", "volume", v.id, "err", err)
 	}
 }
@@ -160,12 +113,12 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 	state := v.ScrubState()
 	switch {
 	case err == nil:
-		state = ScrubState{Pos: SuperBlockSize, Done: v.opts.Now()}
+		state = format.ScrubState{Pos: format.SuperBlockSize, Done: v.opts.Now()}
 	case errors.Is(err, volume.ErrStale):
-		state.Pos = SuperBlockSize
+		state.Pos = format.SuperBlockSize
 	}
 	if err == nil && left { // the saved state makes the volume due: after a restart the damage is found and reported again
-		v.setScrubState(ScrubState{Pos: SuperBlockSize}, true)
+		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, true)
 	}
 	v.setScrubState(state, err != nil || !left)
 	if err != nil {
@@ -191,7 +144,7 @@ func (v *Volume) scrubForeign(ctx context.Context, o Scrub) error {
 		}
 		key, _ := strconv.ParseUint(x.Key, 16, 64) // 0 for "": about no file
 		at := Place{Offset: x.Offset}
-		if isShard(x.File) {
+		if format.IsShard(x.File) {
 			at.File = x.File
 		}
 		o.Found(Damage{Place: at, Key: volume.Key(key), What: x.Path + ": " + x.What, Err: "the volume is foreign"})
@@ -205,14 +158,14 @@ type scrubPass struct {
 	v       *Volume
 	files   *files
 	idxRows rowReader
-	walker  walker
-	end     int64 // where the pass ends
-	sums    sums  // up to end
+	walker  format.Walker
+	end     int64       // where the pass ends
+	sums    format.Sums // up to end
 	cuts    int
-	head    *kept      // what is only in shards, and is checked there; nil if nothing is
-	block   int64      // that is being read
-	inBlock []indexRow // records that lie in it
-	lame    []indexRow // records that are bad and could not be repaired
+	head    *kept        // what is only in shards, and is checked there; nil if nothing is
+	block   int64        // that is being read
+	inBlock []format.Row // records that lie in it
+	lame    []format.Row // records that are bad and could not be repaired
 	pace    *pacer
 }
 
@@ -229,7 +182,7 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 	v.mu.Unlock()
 	s.head = s.files.head()
 	if o.Anew {
-		state.Pos = SuperBlockSize
+		state.Pos = format.SuperBlockSize
 	}
 	if err := s.index(ctx); err != nil {
 		return err
@@ -237,17 +190,17 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 	if err := s.shards(ctx, state); err != nil {
 		return err
 	}
-	pos := int64(SuperBlockSize)
+	pos := int64(format.SuperBlockSize)
 	if s.head != nil {
-		pos, s.idxRows.off = s.head.end(), s.head.ckpt.rows*rowSize
+		pos, s.idxRows.off = s.head.End(), s.head.Checkpoint.Rows*format.RowSize
 	}
 	if state.Pos > pos && state.Pos < s.end {
 		if n, err := v.rowNumber(state.Pos); err == nil {
-			pos, s.idxRows.off = state.Pos, n*rowSize
+			pos, s.idxRows.off = state.Pos, n*format.RowSize
 		}
 	}
-	s.walker = walker{f: s.files.dat, version: needle.V3, size: s.end, pos: pos}
-	s.block = pos / sumBlock
+	s.walker = format.Walker{F: s.files.dat, Version: needle.V3, Size: s.end, Pos: pos}
+	s.block = pos / format.SumBlock
 	saved := pos
 	for pos < s.end {
 		n, err := s.record(ctx, pos)
@@ -259,7 +212,7 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 		if err := s.blocks(ctx, pos); err != nil {
 			return err
 		}
-		v.setScrubState(ScrubState{Pos: pos, Done: state.Done}, pos-saved >= scrubSave)
+		v.setScrubState(format.ScrubState{Pos: pos, Done: state.Done}, pos-saved >= scrubSave)
 		if pos-saved >= scrubSave {
 			saved = pos
 		}
@@ -294,10 +247,10 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 	}
 	row, rowErr := s.idxRows.next(pos)
 	if rowErr == nil {
-		s.walker.pos = pos
-		rec, err := s.walker.peek(row.end(needle.V3) - pos)
+		s.walker.Pos = pos
+		rec, err := s.walker.Peek(row.End(needle.V3) - pos)
 		if err == nil {
-			err = fits(&s.walker.needle, row, rec)
+			err = format.DecodeMatching(&s.walker.Needle, row, rec)
 		}
 		if err == nil {
 			s.place(row)
@@ -309,22 +262,22 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 		rowErr = err
 	}
 	if fixed, ok := s.row(pos, row); ok {
-		return fixed.end(needle.V3) - pos, nil
+		return fixed.End(needle.V3) - pos, nil
 	}
-	if row.offset != pos {
+	if row.Offset != pos {
 		return 0, fmt.Errorf("%w: neither the index nor the record at %d can be read: %w", volume.ErrCorrupt, pos, rowErr)
 	}
 	s.mend(ctx, row, rowErr.Error())
 	s.place(row)
-	return row.end(needle.V3) - pos, nil
+	return row.End(needle.V3) - pos, nil
 }
 
 // mend repairs a record and reports the damage.
-func (s *scrubPass) mend(ctx context.Context, row indexRow, why string) {
-	d := Damage{Place: Place{Offset: row.offset}, Key: row.key, What: why}
+func (s *scrubPass) mend(ctx context.Context, row format.Row, why string) {
+	d := Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: why}
 	rec, err := s.good(ctx, row)
 	if d.Everywhere = volume.IsAny(err, volume.ErrCorrupt, ErrOthersDown); err == nil {
-		err = s.v.Repair(row.offset, rec)
+		err = s.v.Repair(row.Offset, rec)
 	}
 	if err != nil {
 		d.Err = err.Error()
@@ -334,40 +287,40 @@ func (s *scrubPass) mend(ctx context.Context, row indexRow, why string) {
 	} else {
 		s.lame = append(s.lame, row)
 	}
-	s.walker.buf = nil // it has the old bytes
+	s.walker.Reset() // it has the old bytes
 	s.Found(d)
 }
 
-func (s *scrubPass) good(ctx context.Context, row indexRow) ([]byte, error) {
+func (s *scrubPass) good(ctx context.Context, row format.Row) ([]byte, error) {
 	if s.Repair == nil {
 		return nil, fmt.Errorf("%w: there is no other copy", volume.ErrCorrupt)
 	}
-	return s.Repair(ctx, row.offset, row.end(needle.V3)-row.offset)
+	return s.Repair(ctx, row.Offset, row.End(needle.V3)-row.Offset)
 }
 
 // row rewrites the row of the record at pos in .idx, if the record's MiB is as
 // it was written: the record's own checksum does not cover the key.
-func (s *scrubPass) row(pos int64, bad indexRow) (indexRow, bool) {
-	s.walker.pos = pos
-	rec, err := s.walker.next()
-	if err != nil || s.walker.needle.DecodeStrict(rec) != nil || !s.written(pos, pos+int64(len(rec))) {
-		return indexRow{}, false
+func (s *scrubPass) row(pos int64, bad format.Row) (format.Row, bool) {
+	s.walker.Pos = pos
+	rec, err := s.walker.Next()
+	if err != nil || s.walker.Needle.DecodeStrict(rec) != nil || !s.written(pos, pos+int64(len(rec))) {
+		return format.Row{}, false
 	}
-	good := indexRow{s.walker.needle.Key, pos, needle.ParseHeader(rec).Size}
-	if s.walker.needle.Tombstone {
-		good.size = -1
+	good := format.Row{Key: s.walker.Needle.Key, Offset: pos, Size: needle.ParseHeader(rec).Size}
+	if s.walker.Needle.Tombstone {
+		good.Size = -1
 	}
-	number := s.idxRows.off / rowSize
-	if bad.offset == pos {
+	number := s.idxRows.off / format.RowSize
+	if bad.Offset == pos {
 		number-- // next has moved past it
 	}
-	d := Damage{Place: Place{Offset: pos}, Key: good.key, What: "its row in the index is wrong"}
+	d := Damage{Place: Place{Offset: pos}, Key: good.Key, What: "its row in the index is wrong"}
 	if err := s.v.mendRow(number, good); err != nil {
 		d.Err = err.Error()
 	}
 	d.Repaired = d.Err == ""
-	s.idxRows.off, s.idxRows.buf = (number+1)*rowSize, nil
-	if bad.offset == pos && bad.key != good.key {
+	s.idxRows.off, s.idxRows.buf = (number+1)*format.RowSize, nil
+	if bad.Offset == pos && bad.Key != good.Key {
 		s.v.forget(s.files, bad)
 	}
 	s.place(good)
@@ -376,26 +329,26 @@ func (s *scrubPass) row(pos int64, bad indexRow) (indexRow, bool) {
 }
 
 // place compares the index in memory with the record of row, and corrects it.
-func (s *scrubPass) place(row indexRow) {
+func (s *scrubPass) place(row format.Row) {
 	s.inBlock = append(s.inBlock, row)
 	s.known(row)
 }
 
 // known makes sure that the index in memory knows the record of row.
-func (s *scrubPass) known(row indexRow) {
+func (s *scrubPass) known(row format.Row) {
 	if s.v.placed(s.files, row, false) {
 		return
 	}
 	if s.v.placed(s.files, row, true) {
-		s.Found(Damage{Place: Place{Offset: row.offset}, Key: row.key, What: "it was missing from the index in memory", Repaired: true})
+		s.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: "it was missing from the index in memory", Repaired: true})
 	}
 }
 
 // blocks checks each MiB that ends before pos.
 func (s *scrubPass) blocks(ctx context.Context, pos int64) error {
 	for {
-		end := min((s.block+1)*sumBlock, s.end)
-		if pos < end || s.block*sumBlock >= s.end {
+		end := min((s.block+1)*format.SumBlock, s.end)
+		if pos < end || s.block*format.SumBlock >= s.end {
 			return nil
 		}
 		if err := s.checkBlock(ctx, end); err != nil {
@@ -404,7 +357,7 @@ func (s *scrubPass) blocks(ctx context.Context, pos int64) error {
 		s.block++
 		keep := s.inBlock[:0]
 		for _, r := range s.inBlock {
-			if r.end(needle.V3) > end {
+			if r.End(needle.V3) > end {
 				keep = append(keep, r)
 			}
 		}
@@ -426,16 +379,16 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 			continue // reported below, if this is the bad one
 		}
 		here := make([]byte, len(rec))
-		if _, err := s.files.dat.ReadAt(here, row.offset); err != nil {
+		if _, err := s.files.dat.ReadAt(here, row.Offset); err != nil {
 			return s.replaced(err)
 		}
 		if string(here) != string(rec) {
 			s.mend(ctx, row, "it differs from what was written, in bytes that its own checksum does not cover")
 		}
 	}
-	told := slices.ContainsFunc(s.lame, func(r indexRow) bool { return r.offset < end && r.end(needle.V3) > s.block*sumBlock })
+	told := slices.ContainsFunc(s.lame, func(r format.Row) bool { return r.Offset < end && r.End(needle.V3) > s.block*format.SumBlock })
 	if ok, err = s.blockFits(s.block, end); err == nil && !ok && !told {
-		s.Found(Damage{Place: Place{Offset: s.block * sumBlock}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-s.block*sumBlock), Err: "no other copy could supply the correct bytes"})
+		s.Found(Damage{Place: Place{Offset: s.block * format.SumBlock}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-s.block*format.SumBlock), Err: "no other copy could supply the correct bytes"})
 	}
 	return err
 }
@@ -443,8 +396,8 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 // written reports whether every MiB that has some of these bytes is as it was
 // written.
 func (s *scrubPass) written(from, to int64) bool {
-	for block := from / sumBlock; block*sumBlock < to; block++ {
-		end := min((block+1)*sumBlock, s.end)
+	for block := from / format.SumBlock; block*format.SumBlock < to; block++ {
+		end := min((block+1)*format.SumBlock, s.end)
 		if ok, err := s.blockFits(block, end); err != nil || !ok {
 			return false
 		}
@@ -455,21 +408,21 @@ func (s *scrubPass) written(from, to int64) bool {
 // blockFits compares the sum of the bytes up to end, which is the end of a block
 // or of everything, with the one that was kept.
 func (s *scrubPass) blockFits(block, end int64) (bool, error) {
-	from := block * sumBlock
-	before, want := uint32(0), s.sums.last
+	from := block * format.SumBlock
+	before, want := uint32(0), s.sums.Last
 	if block > 0 {
-		before = s.sums.blocks[block-1]
+		before = s.sums.Blocks[block-1]
 	}
-	if s.head != nil && from < s.head.end() {
-		from, before = s.head.end(), s.head.ckpt.sums.last
+	if s.head != nil && from < s.head.End() {
+		from, before = s.head.End(), s.head.Checkpoint.Sums.Last
 	}
 	n, buf := needle.Get(int(end - from))
 	defer n.Release()
 	if _, err := s.files.dat.ReadAt(buf, from); err != nil {
-		return false, s.replaced(&readError{err})
+		return false, s.replaced(&format.ReadError{Err: err})
 	}
-	if end%sumBlock == 0 {
-		want = s.sums.blocks[block]
+	if end%format.SumBlock == 0 {
+		want = s.sums.Blocks[block]
 	}
 	s.v.mu.Lock()
 	cut := s.v.cuts != s.cuts
@@ -480,7 +433,7 @@ func (s *scrubPass) blockFits(block, end int64) (bool, error) {
 // rowNumber finds the number of the row of the published record at offset.
 func (v *Volume) rowNumber(offset int64) (int64, error) {
 	n, last, err := v.rowsBelow(offset + 1)
-	if err == nil && (n == 0 || last.offset != offset) {
+	if err == nil && (n == 0 || last.Offset != offset) {
 		err = os.ErrNotExist
 	}
 	return n - 1, err
@@ -488,16 +441,16 @@ func (v *Volume) rowNumber(offset int64) (int64, error) {
 
 // rowsBelow counts the rows in .idx of records that begin below offset, and returns the
 // last of them.
-func (v *Volume) rowsBelow(offset int64) (n int64, last indexRow, err error) {
+func (v *Volume) rowsBelow(offset int64) (n int64, last format.Row, err error) {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
-	var b [rowSize]byte
-	for high := v.idxSize / rowSize; n < high; {
+	var b [format.RowSize]byte
+	for high := v.idxSize / format.RowSize; n < high; {
 		mid := (n + high) / 2
-		if _, err := v.idx.ReadAt(b[:], mid*rowSize); err != nil {
-			return 0, indexRow{}, err
+		if _, err := v.idx.ReadAt(b[:], mid*format.RowSize); err != nil {
+			return 0, format.Row{}, err
 		}
-		if row := decodeRow(b[:]); row.offset < offset {
+		if row := format.DecodeRow(b[:]); row.Offset < offset {
 			n, last = mid+1, row
 		} else {
 			high = mid
@@ -507,16 +460,16 @@ func (v *Volume) rowsBelow(offset int64) (n int64, last indexRow, err error) {
 }
 
 // mendRow rewrites one row of .idx.
-func (v *Volume) mendRow(number int64, row indexRow) error {
+func (v *Volume) mendRow(number int64, row format.Row) error {
 	if err := v.writable(); err != nil {
 		return err
 	}
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
-	if number < 0 || (number+1)*rowSize > v.idxSize {
+	if number < 0 || (number+1)*format.RowSize > v.idxSize {
 		return fmt.Errorf("row %d is not in the file", number)
 	}
-	if _, err := v.idx.WriteAt(row.append(nil), number*rowSize); err != nil {
+	if _, err := v.idx.WriteAt(row.Append(nil), number*format.RowSize); err != nil {
 		return err
 	}
 	return v.idx.Sync()
@@ -524,30 +477,30 @@ func (v *Volume) mendRow(number int64, row indexRow) error {
 
 // placed reports whether the index has the record of row, or a later one of its
 // key. With mend it adds the record if it is missing.
-func (v *Volume) placed(f *files, row indexRow, mend bool) bool {
+func (v *Volume) placed(f *files, row format.Row, mend bool) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.files.Load() != f {
 		return true
 	}
-	p := f.index.get(row.key)
-	known := p != 0 && p.offset() > row.offset || p.offset() == row.offset && (p.size() == row.size || p.size() == ^row.size)
-	if row.size < 0 { // the place of a deleted key is that of its data
-		known = p != 0 && (!p.live() || p.offset() > row.offset)
+	p := f.index.Get(row.Key)
+	known := p != 0 && p.Offset() > row.Offset || p.Offset() == row.Offset && (p.Size() == row.Size || p.Size() == ^row.Size)
+	if row.Size < 0 { // the place of a deleted key is that of its data
+		known = p != 0 && (!p.Live() || p.Offset() > row.Offset)
 	}
 	if !known && mend {
-		f.index.set(row.key, p.replacedBy(row.offset, row.size))
+		f.index.Set(row.Key, p.ReplacedBy(row.Offset, row.Size))
 		return true
 	}
 	return known
 }
 
 // forget removes from the index a key that has no record: its row was wrong.
-func (v *Volume) forget(f *files, row indexRow) {
+func (v *Volume) forget(f *files, row format.Row) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if p := f.index.get(row.key); v.files.Load() == f && p.offset() == row.offset {
-		f.index.set(row.key, placeOf(row.offset, -1))
+	if p := f.index.Get(row.Key); v.files.Load() == f && p.Offset() == row.Offset {
+		f.index.Set(row.Key, index.PlaceOf(row.Offset, -1))
 	}
 }
 
@@ -568,9 +521,9 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	if f.dat.(*data).inShards(offset) {
 		return v.mendInShards(f, row, o), nil
 	}
-	rec := make([]byte, row.end(needle.V3)-offset)
+	rec := make([]byte, row.End(needle.V3)-offset)
 	if _, err = f.dat.ReadAt(rec, offset); err == nil {
-		err = fits(new(needle.Needle), row, rec)
+		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
 	if err == nil || v.files.Load() != f {
 		return false, nil
@@ -588,17 +541,17 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 	f, row, err := v.rowAt(offset)
 	v.mu.Lock()
 	s := &scrubPass{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.shown), end: v.committed, cuts: v.cuts}
-	revision := v.super.revision
+	revision := v.super.Revision
 	v.mu.Unlock()
-	if err != nil || uint16(generation) != revision || row.end(needle.V3)-offset != length {
+	if err != nil || uint16(generation) != revision || row.End(needle.V3)-offset != length {
 		return nil, fmt.Errorf("record at %d of volume %d, generation %d: %w: %w", offset, v.id, generation, volume.ErrStale, cmpErr(err))
 	}
-	if k := f.head(); k != nil && offset >= k.end() {
+	if k := f.head(); k != nil && offset >= k.End() {
 		s.head = k
 	}
 	rec := make([]byte, length)
 	if _, err = f.dat.ReadAt(rec, offset); err == nil {
-		err = fits(new(needle.Needle), row, rec)
+		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
 	if err == nil && !s.written(offset, offset+length) {
 		err = errors.New("the bytes around it differ from what was written")

@@ -13,6 +13,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -60,7 +61,7 @@ func (w *twin) scrub(t *testing.T) (found []Damage) {
 		},
 	}
 	must(t, w.v.Scrub(t.Context(), o))
-	if read != int64(len(w.dat))-SuperBlockSize {
+	if read != int64(len(w.dat))-format.SuperBlockSize {
 		t.Errorf("read %d of %d bytes", read, len(w.dat))
 	}
 	return found
@@ -100,7 +101,7 @@ func TestScrubMendsTheIndex(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t)
 	must(t, w.s.Close())
-	flip(t, w.fs, "/d/7.idx", 5*rowSize+7) // the key in the row of key 6
+	flip(t, w.fs, "/d/7.idx", 5*format.RowSize+7) // the key in the row of key 6
 	w.s = openStore(t, w.fs)
 	var err error
 	w.v, err = w.s.Volume(7)
@@ -182,12 +183,12 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 	w.s = openStore(t, w.fs)
 	w.v, err = w.s.Volume(7)
 	must(t, err)
-	if is := w.v.ScrubState(); is != was || is.Pos != SuperBlockSize+read || !is.Done.IsZero() {
+	if is := w.v.ScrubState(); is != was || is.Pos != format.SuperBlockSize+read || !is.Done.IsZero() {
 		t.Errorf("%+v, was %+v after %d bytes", is, was, read)
 	}
 	var rest int64
 	must(t, w.v.Scrub(t.Context(), Scrub{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) { rest += n }}))
-	if read+rest != int64(len(w.dat))-SuperBlockSize || w.v.ScrubState().Done.IsZero() {
+	if read+rest != int64(len(w.dat))-format.SuperBlockSize || w.v.ScrubState().Done.IsZero() {
 		t.Errorf("read %d and %d of %d", read, rest, len(w.dat))
 	}
 }
@@ -272,14 +273,14 @@ func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 	a.put(t, needle.V3, 3, "three")
 	whole := a.idx()
 	for what, idx := range map[string][]byte{
-		"gone": nil, "empty": {}, "cut": whole[:3*rowSize-1], "without a row in the middle": slices.Concat(whole[:rowSize], whole[2*rowSize:]),
+		"gone": nil, "empty": {}, "cut": whole[:3*format.RowSize-1], "without a row in the middle": slices.Concat(whole[:format.RowSize], whole[2*format.RowSize:]),
 	} {
 		for spoilt := range 2 {
-			files := map[string][]byte{extDat: bytes.Clone(a.dat), extIdx: idx}
+			files := map[string][]byte{format.ExtDat: bytes.Clone(a.dat), format.ExtIdx: idx}
 			if idx == nil {
-				delete(files, extIdx)
+				delete(files, format.ExtIdx)
 			}
-			files[extDat][a.rows[4].offset+needle.HeaderSize+4] ^= byte(spoilt)
+			files[format.ExtDat][a.rows[4].Offset+needle.HeaderSize+4] ^= byte(spoilt)
 			_, s := openAlien(t, files)
 			v := alienVolume(t, s)
 			must(t, has(v, 1, []byte("ONE")))
@@ -291,21 +292,4 @@ func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 			}
 		}
 	}
-}
-
-func FuzzDecodeScrub(f *testing.F) {
-	f.Add(encodeScrub(7, 70, 1, ScrubState{Pos: 4096, Done: time.Unix(1, 5)}))
-	f.Add(encodeScrub(7, 70, 2, ScrubState{}))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		s, ok := decodeScrub(b, 7, 70, 1)
-		if s.Pos < SuperBlockSize {
-			t.Fatalf("%+v", s)
-		}
-		if !ok {
-			return
-		}
-		if again, ok := decodeScrub(encodeScrub(7, 70, 1, s), 7, 70, 1); !ok || !again.Done.Equal(s.Done) || again.Pos != s.Pos {
-			t.Fatalf("%+v, was %+v", again, s)
-		}
-	})
 }

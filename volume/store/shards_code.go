@@ -14,6 +14,7 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -56,7 +57,7 @@ type coding struct {
 // kept is the set of shards that a copy keeps; nil for most copies. While keep is 0, the
 // shards are being created or removed.
 type kept struct {
-	codeMark
+	format.ShardMark
 	v    *Volume
 	file *erasure.File // nil if keep is 0
 }
@@ -64,12 +65,12 @@ type kept struct {
 // Coding returns how the beginning of .dat is kept.
 func (v *Volume) Coding() CodingState {
 	k := v.coding.kept.Load()
-	if k == nil || k.keep == 0 || v.Foreign() {
+	if k == nil || k.Stored == 0 || v.Foreign() {
 		return CodingState{}
 	}
 	return CodingState{
-		End: k.end(), Data: k.data, Parity: k.parity, Keep: k.keep, Here: k.file.Here(), Length: k.file.Length(), Whole: v.isWhole(),
-		Revision: binary.BigEndian.Uint16(k.ckpt.super[4:]),
+		End: k.End(), Data: k.Data, Parity: k.Parity, Keep: k.Stored, Here: k.file.Here(), Length: k.file.Length(), Whole: v.isWhole(),
+		Revision: binary.BigEndian.Uint16(k.Checkpoint.Super[4:]),
 	}
 }
 
@@ -142,14 +143,14 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 		return fmt.Errorf("%w: invalid shard mask %b for %d+%d shards", volume.ErrBadRequest, keep, c.Data, c.Parity)
 	}
 	k := v.coding.kept.Load()
-	if k != nil && k.keep == 0 { // left by a failure
+	if k != nil && k.Stored == 0 { // left by a failure
 		if err := v.removeShards(); err != nil {
 			return err
 		}
 		k = nil
 	}
-	if k != nil && (k.end() != c.End || k.data != c.Data || k.parity != c.Parity) {
-		return fmt.Errorf("%w: %d+%d shards of the first %d bytes are here", volume.ErrExists, k.data, k.parity, k.end())
+	if k != nil && (k.End() != c.End || k.Data != c.Data || k.Parity != c.Parity) {
+		return fmt.Errorf("%w: %d+%d shards of the first %d bytes are here", volume.ErrExists, k.Data, k.Parity, k.End())
 	}
 	var err error
 	if k == nil {
@@ -157,7 +158,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 			return err
 		}
 	}
-	if missing := keep &^ k.keep; missing != 0 {
+	if missing := keep &^ k.Stored; missing != 0 {
 		if err := v.addShards(ctx, k, missing, pace); err != nil {
 			return err
 		}
@@ -167,8 +168,8 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 
 // addShards makes the missing shards, or none of them.
 func (v *Volume) addShards(ctx context.Context, k *kept, missing uint32, pace func(n int) error) (err error) {
-	var m codeMark
-	if err = v.roomFor("the shards", int64(bits.OnesCount32(missing))*k.layout(v.opts).Length()); err == nil {
+	var m format.ShardMark
+	if err = v.roomFor("the shards", int64(bits.OnesCount32(missing))*k.Layout(v.opts.Small).Length()); err == nil {
 		m, err = v.makeShards(ctx, k, missing, pace)
 	}
 	if err == nil {
@@ -177,10 +178,10 @@ func (v *Volume) addShards(ctx context.Context, k *kept, missing uint32, pace fu
 	if err == nil {
 		return nil
 	}
-	if k.keep == 0 {
+	if k.Stored == 0 {
 		return errors.Join(err, v.removeShards())
 	}
-	if e := v.put(extCode, k.encode()); e != nil { // the mark on disk may name them, so they stay
+	if e := v.put(format.ExtShardMark, k.Encode()); e != nil { // the mark on disk may name them, so they stay
 		return errors.Join(err, e)
 	}
 	return errors.Join(err, v.removeShardFiles(missing))
@@ -190,25 +191,25 @@ func (v *Volume) addShards(ctx context.Context, k *kept, missing uint32, pace fu
 // the new mark is durable they no longer count; the next start removes any file that is
 // left.
 func (v *Volume) leaveShards(keep uint32) error {
-	m := v.coding.kept.Load().codeMark
-	surplus := m.keep &^ keep
+	m := v.coding.kept.Load().ShardMark
+	surplus := m.Stored &^ keep
 	if surplus == 0 {
 		return nil
 	}
-	m.keep = keep
+	m.Stored = keep
 	if err := v.keepShards(m); err != nil {
 		return err
 	}
-	v.log.Info("removing shards that other copies keep", "volume", v.id, "copy", v.copy, "shards", shardList(surplus))
+	v.log.Info("removing shards that other copies keep", "volume", v.id, "copy", v.copy, "shards", format.ShardList(surplus))
 	return v.removeShardFiles(surplus)
 }
 
 // beginShards durably notes that shards will be made.
 func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
-	if c.End <= SuperBlockSize || c.End > v.Committed() {
+	if c.End <= format.SuperBlockSize || c.End > v.Committed() {
 		return nil, fmt.Errorf("%w: %d bytes are committed, not %d", volume.ErrStale, v.Committed(), c.End)
 	}
-	for _, ext := range shardSuffixes() {
+	for _, ext := range format.ShardSuffixes() {
 		switch there, err := vfs.Exists(v.opts.FS, v.base+ext); {
 		case err != nil:
 			return nil, err
@@ -226,13 +227,13 @@ func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
 	if v.build != nil || v.readyMark() != nil {
 		return nil, fmt.Errorf("%w: the volume is being compacted", volume.ErrUnavailable)
 	}
-	k := &kept{v: v, codeMark: codeMark{data: c.Data, parity: c.Parity}}
+	k := &kept{v: v, ShardMark: format.ShardMark{Data: c.Data, Parity: c.Parity}}
 	ckpt, err := v.checkpointAt(c.End)
 	if err != nil {
 		return nil, err
 	}
-	k.ckpt = *ckpt
-	if err := v.put(extCode, k.encode()); err != nil {
+	k.Checkpoint = *ckpt
+	if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
 		return nil, errors.Join(err, v.removeShards())
 	}
 	v.coding.kept.Store(k)
@@ -245,7 +246,7 @@ const farPunch = 1 << 40
 // canPunch tests whether the file system can punch holes in f. It tries past the end of
 // the file, where nothing changes; if it fails there it fails anywhere.
 func canPunch(f vfs.File) error {
-	if err := f.Punch(farPunch, sumBlock); err != nil {
+	if err := f.Punch(farPunch, format.SumBlock); err != nil {
 		return fmt.Errorf("the file system cannot punch holes in files, so shards would save no space: %w", err)
 	}
 	return nil
@@ -253,7 +254,7 @@ func canPunch(f vfs.File) error {
 
 // checkpointAt returns the checkpoint of the first end bytes, which must be committed.
 // It is valid immediately, as their rows are on disk.
-func (v *Volume) checkpointAt(end int64) (*checkpoint, error) {
+func (v *Volume) checkpointAt(end int64) (*format.Checkpoint, error) {
 	if err := v.Checkpoint(); err != nil {
 		return nil, err
 	}
@@ -261,32 +262,32 @@ func (v *Volume) checkpointAt(end int64) (*checkpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n == 0 || last.end(needle.V3) != end {
+	if n == 0 || last.End(needle.V3) != end {
 		return nil, fmt.Errorf("%w: no record ends at %d", volume.ErrBadRequest, end)
 	}
 	sums, err := v.sumsTo(end)
 	if err != nil {
 		return nil, err
 	}
-	appended, err := appendedAt(v.dat(), last.offset, last.size)
+	appended, err := format.AppendedAt(v.dat(), last.Offset, last.Size)
 	if err != nil {
 		return nil, err
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return &checkpoint{volume: v.id, copy: v.copy, super: v.super.encode(), durable: end, committed: end, rows: n, appended: appended, sums: sums}, nil
+	return &format.Checkpoint{Volume: v.id, Copy: v.copy, Super: v.super.Encode(), Durable: end, Committed: end, Rows: n, Appended: appended, Sums: sums}, nil
 }
 
 // makeShards makes shards next to those that k has. They count once the mark that it returns
 // is durable.
-func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace func(n int) error) (m codeMark, err error) {
-	first := k.keep == 0
-	from := &checked{ctx: ctx, v: v, dat: v.dat().(*data), sums: k.ckpt.sums, pace: pace, rows: first}
-	e, err := erasure.NewEncoder(from, k.layout(v.opts))
+func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace func(n int) error) (m format.ShardMark, err error) {
+	first := k.Stored == 0
+	from := &checked{ctx: ctx, v: v, dat: v.dat().(*data), sums: k.Checkpoint.Sums, pace: pace, rows: first}
+	e, err := erasure.NewEncoder(from, k.Layout(v.opts.Small))
 	if err != nil {
 		return m, err
 	}
-	files := make([]output, k.data+k.parity)
+	files := make([]output, k.Data+k.Parity)
 	defer func() {
 		for _, o := range files {
 			if o.f != nil {
@@ -296,7 +297,7 @@ func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace fu
 	}()
 	for i := range files {
 		if shards>>i&1 == 1 {
-			if files[i].f, err = v.opts.FS.OpenFile(v.base+shardExt(i), os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
+			if files[i].f, err = v.opts.FS.OpenFile(v.base+format.ShardExt(i), os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
 				return m, err
 			}
 		}
@@ -334,18 +335,18 @@ func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace fu
 			}
 		}
 	}
-	if !first && string(sums.Encode()) != string(k.sums.Encode()) {
+	if !first && string(sums.Encode()) != string(k.Sums.Encode()) {
 		return m, fmt.Errorf("%w: the new shards do not match the checksums of the original ones", volume.ErrCorrupt)
 	}
 	if err := syncDirOf(v.opts.FS, v.base); err != nil {
 		return m, err
 	}
-	m = k.codeMark
-	m.keep, m.sums = k.keep|shards, sums
+	m = k.ShardMark
+	m.Stored, m.Sums = k.Stored|shards, sums
 	if first {
 		slices.Sort(from.bare)
-		m.bare = from.bare
-		if m.rowsSum, err = v.sumRows(m.ckpt.rows); err != nil {
+		m.Cookieless = from.bare
+		if m.RowsSum, err = v.sumRows(m.Checkpoint.Rows); err != nil {
 			return m, err
 		}
 	}
@@ -357,7 +358,7 @@ func (v *Volume) sumRows(n int64) (sum uint32, err error) {
 	v.idxMu.Lock()
 	idx := v.idx
 	v.idxMu.Unlock()
-	err = readPieces(idx, n*rowSize, func(p []byte) error {
+	err = format.ReadPieces(idx, n*format.RowSize, func(p []byte) error {
 		sum = needle.UpdateChecksum(sum, p)
 		return nil
 	})
@@ -365,12 +366,12 @@ func (v *Volume) sumRows(n int64) (sum uint32, err error) {
 }
 
 // keepShards replaces the mark by m, whose shards count from then on.
-func (v *Volume) keepShards(m codeMark) error {
+func (v *Volume) keepShards(m format.ShardMark) error {
 	now, err := v.openKept(m)
 	if err != nil {
 		return err
 	}
-	if err := v.put(extCode, m.encode()); err != nil {
+	if err := v.put(format.ExtShardMark, m.Encode()); err != nil {
 		return errors.Join(err, now.file.Close())
 	}
 	before := v.coding.kept.Swap(now)
@@ -392,32 +393,22 @@ func (k *kept) close() {
 }
 
 // openKept opens the shards of m that are here. One that is missing or too short is lost.
-func (v *Volume) openKept(m codeMark) (*kept, error) {
-	k := &kept{codeMark: m, v: v}
-	o := erasure.Options{FS: v.opts.FS, Layout: k.layout(v.opts), Shards: map[int]string{}, Sums: m.sums, Far: true, Bad: k.tellBad}
-	for i := range m.data + m.parity {
-		if m.keep>>i&1 == 1 {
-			o.Shards[i] = v.base + shardExt(i)
+func (v *Volume) openKept(m format.ShardMark) (*kept, error) {
+	k := &kept{ShardMark: m, v: v}
+	o := erasure.Options{FS: v.opts.FS, Layout: k.Layout(v.opts.Small), Shards: map[int]string{}, Sums: m.Sums, Far: true, Bad: k.tellBad}
+	for i := range m.Data + m.Parity {
+		if m.Stored>>i&1 == 1 {
+			o.Shards[i] = v.base + format.ShardExt(i)
 		}
 	}
 	var err error
 	if k.file, err = erasure.Open(o); err != nil {
 		return nil, err
 	}
-	if lost := m.keep &^ k.file.Here(); lost != 0 {
-		v.log.Error("shards are lost", "volume", v.id, "copy", v.copy, "shards", shardList(lost))
+	if lost := m.Stored &^ k.file.Here(); lost != 0 {
+		v.log.Error("shards are lost", "volume", v.id, "copy", v.copy, "shards", format.ShardList(lost))
 	}
 	return k, nil
-}
-
-// shardList returns the numbers of shards.
-func shardList(shards uint32) (list []int) {
-	for i := range erasure.MaxShards {
-		if shards>>i&1 == 1 {
-			list = append(list, i)
-		}
-	}
-	return list
 }
 
 // ShardAt reads from a shard: from its file here, or from .dat while that is whole; never
@@ -437,7 +428,7 @@ func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
 }
 
 func (k *kept) shardAt(p []byte, shard int, at int64, check bool) error {
-	if k == nil || k.keep == 0 {
+	if k == nil || k.Stored == 0 {
 		return fmt.Errorf("%w: the volume is not in shards here", volume.ErrUnavailable)
 	}
 	err := k.file.ReadShard(p, shard, at, check)
@@ -448,7 +439,7 @@ func (k *kept) shardAt(p []byte, shard int, at int64, check bool) error {
 	if !ok || d.head.Load() != nil {
 		return fmt.Errorf("%w: %w", volume.ErrUnavailable, err)
 	}
-	e, err := erasure.NewEncoder(d.File, k.layout(k.v.opts))
+	e, err := erasure.NewEncoder(d.File, k.Layout(k.v.opts.Small))
 	if err == nil {
 		err = e.ReadShard(p, shard, at)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -137,7 +138,7 @@ func (w *codingRun) step(v *Volume, rng *rand.Rand) error {
 		return w.enter(v)
 	case n == 3:
 		return v.Checkpoint()
-	case n == 4 && c.End == 0 && v.Committed() > SuperBlockSize:
+	case n == 4 && c.End == 0 && v.Committed() > format.SuperBlockSize:
 		return w.code(v, keys...)
 	case n == 5 && c.End != 0:
 		return w.shedIt(v)

@@ -14,6 +14,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -247,7 +248,7 @@ func TestCodingIsRefused(t *testing.T) {
 	if err := v.Code(t.Context(), c, 0b11, nil); !errors.Is(err, volume.ErrExists) {
 		t.Errorf("other counts: %v", err)
 	}
-	if err := v.Compact(t.Context(), Compaction{Generation: 1, At: SuperBlockSize}, nil); !errors.Is(err, volume.ErrStale) {
+	if err := v.Compact(t.Context(), Compaction{Generation: 1, At: format.SuperBlockSize}, nil); !errors.Is(err, volume.ErrStale) {
 		t.Errorf("a compaction that began before the shards: %v", err)
 	}
 	must(t, v.Shed())
@@ -283,27 +284,27 @@ func TestFilesForSeaweedFS(t *testing.T) {
 		must(t, err)
 		return b
 	}
-	rows, _, err := parseSortedRows(read(extErasure))
+	rows, _, err := format.ParseSortedRows(read(format.ExtShardIndex))
 	must(t, err)
-	if len(rows) != 4 || rows[0].key != 1 || rows[1].key != 3 || rows[0].offset != SuperBlockSize {
+	if len(rows) != 4 || rows[0].Key != 1 || rows[1].Key != 3 || rows[0].Offset != format.SuperBlockSize {
 		t.Errorf("%+v", rows)
 	}
-	if got := read(extDeleted); len(got) != 16 || got[7] != 3 || got[15] != 5 {
+	if got := read(format.ExtDeleted); len(got) != 16 || got[7] != 3 || got[15] != 5 {
 		t.Errorf("deleted: %x", got)
 	}
-	info, err := readVif(fs, "/d/7")
-	if err != nil || info.data != 2 || info.parity != 1 || info.datSize != c.End {
+	info, err := format.ReadVif(fs, "/d/7")
+	if err != nil || info.Data != 2 || info.Parity != 1 || info.DatSize != c.End {
 		t.Errorf("%+v, %v", info, err)
 	}
 	must(t, s.Close())
-	must(t, vfs.Write(fs, "/d/7"+extDeleted, append(read(extDeleted), 0, 0, 0, 0, 0, 0, 0, 4)))
+	must(t, vfs.Write(fs, "/d/7"+format.ExtDeleted, append(read(format.ExtDeleted), 0, 0, 0, 0, 0, 0, 0, 4)))
 	s, _ = reopen(t, fs, s, small) // the same once more, before the store has done anything about that
 	must(t, s.Close())
-	folded := read(extErasure)
+	folded := read(format.ExtShardIndex)
 	copy(folded[12:16], "\xff\xff\xff\xff") // SeaweedFS does so when it makes a shard anew
-	must(t, errors.Join(vfs.Write(fs, "/d/7"+extErasure, folded), fs.Remove("/d/7"+extDeleted)))
+	must(t, errors.Join(vfs.Write(fs, "/d/7"+format.ExtShardIndex, folded), fs.Remove("/d/7"+format.ExtDeleted)))
 	_, v = reopen(t, fs, s, small)
-	if got := v.DeletedByOthers(); !slices.Equal(got, []volume.Key{4, 1}) || len(read(extDeleted)) != 16 {
+	if got := v.DeletedByOthers(); !slices.Equal(got, []volume.Key{4, 1}) || len(read(format.ExtDeleted)) != 16 {
 		t.Errorf("another program has deleted %v", got)
 	}
 	must(t, errors.Join(write(v, tombstone(t, v, 1)), write(v, record(t, v, 4, []byte("z")))))
@@ -312,7 +313,7 @@ func TestFilesForSeaweedFS(t *testing.T) {
 	}
 	must(t, errors.Join(v.Restore(t.Context(), nil), v.Uncode()))
 	after := everything(t, fs, "/d")
-	if len(after) != len(before) || string(read(extVif)) != string(newVif(volume.TTL{}, clock)) {
+	if len(after) != len(before) || string(read(format.ExtVif)) != string(format.NewVif(volume.TTL{}, clock)) {
 		t.Errorf("%d files became %d", len(before), len(after))
 	}
 }
@@ -328,11 +329,11 @@ func TestAStartAsksNobodyForShards(t *testing.T) {
 		aside  bool
 	}{
 		"all is there":              {},
-		"no checkpoint":             {change: func(fs *faultfs.FS) { must(t, fs.Remove("/d/c_7"+extCkpt)) }},
-		"a bad checkpoint":          {change: func(fs *faultfs.FS) { flip(t, fs, "/d/c_7"+extCkpt, 50) }},
+		"no checkpoint":             {change: func(fs *faultfs.FS) { must(t, fs.Remove("/d/c_7"+format.ExtCheckpoint)) }},
+		"a bad checkpoint":          {change: func(fs *faultfs.FS) { flip(t, fs, "/d/c_7"+format.ExtCheckpoint, 50) }},
 		"a record lost its cookie":  {log: later(t, 1, needle.Needle{Data: []byte("new")})},
 		"a file never had a cookie": {log: later(t, 40, needle.Needle{Data: []byte("new")}), longer: true},
-		"rows are lost":             {change: func(fs *faultfs.FS) { must(t, vfs.Write(fs, "/d/c_7"+extIdx, nil)) }, aside: true},
+		"rows are lost":             {change: func(fs *faultfs.FS) { must(t, vfs.Write(fs, "/d/c_7"+format.ExtIdx, nil)) }, aside: true},
 	} {
 		w := newCodingRun(t, newDisk(t, 1), SyncGroup)
 		must(t, w.session(func(v *Volume) error {
@@ -345,9 +346,9 @@ func TestAStartAsksNobodyForShards(t *testing.T) {
 				func() error { return w.batch(v, 8, -5) },
 			)
 		}))
-		log, err := vfs.ReadFile(w.fs, "/d/c_7"+extLog)
+		log, err := vfs.ReadFile(w.fs, "/d/c_7"+format.ExtLog)
 		must(t, err)
-		must(t, vfs.Write(w.fs, "/d/c_7"+extLog, append(log, c.log...)))
+		must(t, vfs.Write(w.fs, "/d/c_7"+format.ExtLog, append(log, c.log...)))
 		if c.change != nil {
 			c.change(w.fs)
 		}
@@ -385,7 +386,7 @@ func TestShardsOfAnOldGeneration(t *testing.T) {
 	}
 	must(t, v.Code(t.Context(), volume.Coding{End: v.Committed(), Data: 2, Parity: 1}, 0b001, nil))
 	left := map[string][]byte{}
-	for _, ext := range []string{extCode, shardExt(0)} {
+	for _, ext := range []string{format.ExtShardMark, format.ShardExt(0)} {
 		b, err := vfs.ReadFile(fs, "/d/7"+ext)
 		must(t, err)
 		left[ext] = b

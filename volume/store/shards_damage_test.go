@@ -13,6 +13,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -33,7 +34,7 @@ func newSharded(t *testing.T, parts ...uint32) *sharded {
 	s := &sharded{files: map[volume.Key][]byte{}}
 	s.holders, s.disks = newHolders(t, len(parts))
 	for _, v := range s.copies {
-		must(t, v.AddEpoch(EpochStart{Epoch: 1, Start: SuperBlockSize}))
+		must(t, v.AddEpoch(EpochStart{Epoch: 1, Start: format.SuperBlockSize}))
 	}
 	for k := volume.Key(1); k <= shardedLong; k++ {
 		if s.files[k] = bytes.Repeat([]byte{byte(k), 1, 2}, 1500); k == shardedLong {
@@ -54,7 +55,7 @@ func (s *sharded) spoil(t *testing.T, off int64) {
 	const block = 32 << 10
 	shard := int(off / block % 4)
 	i := slices.IndexFunc(s.copies, func(v *Volume) bool { return v.Coding().Here>>shard&1 == 1 })
-	flip(t, s.disks[i], "/d/7"+shardExt(shard), off/block/4*block+off%block)
+	flip(t, s.disks[i], "/d/7"+format.ShardExt(shard), off/block/4*block+off%block)
 }
 
 // offset returns where the record of a file begins.
@@ -136,11 +137,11 @@ func (s *sharded) rewrite(t *testing.T, gone uint32) *Volume {
 func noShardsOn(fs *faultfs.FS) error {
 	names, err := fs.ReadDir("/d")
 	for _, name := range names {
-		if strings.Contains(name, ".ec") || strings.HasSuffix(name, extCode) || strings.HasSuffix(name, extLog) {
+		if strings.Contains(name, ".ec") || strings.HasSuffix(name, format.ExtShardMark) || strings.HasSuffix(name, format.ExtLog) {
 			return fmt.Errorf("%s is left", name)
 		}
 	}
-	if info, _ := readVif(fs, "/d/7"); info.datSize != 0 {
+	if info, _ := format.ReadVif(fs, "/d/7"); info.DatSize != 0 {
 		return errors.New("the volume info still describes shards")
 	}
 	return err
@@ -177,8 +178,8 @@ func TestARewriteNamesTheFilesThatItLoses(t *testing.T) {
 
 	_, _, later := newVolume(t)
 	must(t, errors.Join(later.SetEpochs(v.Epochs()), later.FindLost()))
-	all := make([]byte, v.End()-SuperBlockSize)
-	_, err = v.ReadAt(all, SuperBlockSize)
+	all := make([]byte, v.End()-format.SuperBlockSize)
+	_, err = v.ReadAt(all, format.SuperBlockSize)
 	must(t, errors.Join(err, write(later, all), later.FindLost()))
 	if !slices.Equal(keysOfLost(later), want) {
 		t.Errorf("a new copy names %v", later.Lost())

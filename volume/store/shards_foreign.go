@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -24,12 +25,6 @@ import (
 // has the keys deleted since, and .ecsum has checksums of the shards. Such a
 // volume is foreign, and is read like any other once .dat is put together
 // (package erasure).
-const (
-	extDeleted = ".ecj"
-	extSums    = ".ecsum"
-
-	defaultData, defaultParity = 10, 4
-)
 
 // coded is the state of a volume in SeaweedFS's shards.
 type coded struct {
@@ -45,39 +40,30 @@ type coded struct {
 	learned atomic.Pointer[volume.Spec]
 }
 
-func shardExt(i int) string { return fmt.Sprintf(".ec%02d", i) }
-
-// isShard reports whether a file is a shard, by its name.
-func isShard(name string) bool {
-	number, ok := strings.CutPrefix(filepath.Ext(name), ".ec")
-	_, err := strconv.ParseUint(number, 10, 8)
-	return ok && err == nil
-}
-
 // isCoded reports whether the volume at base is in shards. If there is a .dat
 // as well, and all shards are shorter than those of that .dat would be, they
 // are of an encoding that was not finished, and .dat is the volume.
 func isCoded(fs vfs.FS, base string) (bool, error) {
-	if there, err := vfs.Exists(fs, base+extErasure); err != nil || !there {
+	if there, err := vfs.Exists(fs, base+format.ExtShardIndex); err != nil || !there {
 		return false, err
 	}
-	info, err := fs.Stat(base + extDat)
-	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size <= SuperBlockSize {
+	info, err := fs.Stat(base + format.ExtDat)
+	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size <= format.SuperBlockSize {
 		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	if copying, err := vfs.Exists(fs, base+extNote); err != nil || copying {
+	if copying, err := vfs.Exists(fs, base+format.ExtNote); err != nil || copying {
 		return true, err // that .dat is not all of it
 	}
-	vi, err := readVif(fs, base)
+	vi, err := format.ReadVif(fs, base)
 	if err != nil {
 		return false, err
 	}
 	lengths := map[int64]bool{}
 	for i := range erasure.MaxShards {
-		shard, err := fs.Stat(base + shardExt(i))
+		shard, err := fs.Stat(base + format.ShardExt(i))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return false, err
 		}
@@ -85,25 +71,17 @@ func isCoded(fs vfs.FS, base string) (bool, error) {
 			lengths[shard.Size] = true
 		}
 	}
-	data, _ := vi.counts()
+	data, _ := vi.ShardCounts()
 	return len(lengths) > 1 || len(lengths) == 1 && slices.Max(slices.Collect(maps.Keys(lengths))) >= erasure.Layout{Data: data, Size: info.Size}.Length(), nil
-}
-
-// counts returns the numbers of data and parity shards.
-func (v vif) counts() (data, parity int) {
-	if v.data < 1 || v.parity < 0 || v.data+v.parity > erasure.MaxShards {
-		return defaultData, defaultParity
-	}
-	return v.data, v.parity
 }
 
 // loadShards opens an erasure-coded volume.
 func (v *Volume) loadShards() error {
-	vi, err := readVif(v.opts.FS, v.base)
+	vi, err := format.ReadVif(v.opts.FS, v.base)
 	if err != nil {
 		return err
 	}
-	info, err := v.opts.FS.Stat(v.base + extErasure)
+	info, err := v.opts.FS.Stat(v.base + format.ExtShardIndex)
 	if err != nil {
 		return err
 	}
@@ -111,18 +89,18 @@ func (v *Volume) loadShards() error {
 	if err := v.openShards(vi); err != nil {
 		return err
 	}
-	v.files.Store(newFiles(v.alien.shards, newIndex(0)))
+	v.files.Store(newFiles(v.alien.shards, index.New(0)))
 	if err := v.readSuper(vi); err != nil {
 		return err
 	}
-	if n := needle.Version(vi.version); n >= needle.V1 && n <= needle.V3 {
-		v.super.version = n
+	if n := needle.Version(vi.Version); n >= needle.V1 && n <= needle.V3 {
+		v.super.Version = n
 	}
-	v.alien.expires, v.alien.marked, v.alien.run = vi.expires, vi.readOnly, vi.encoded
+	v.alien.expires, v.alien.marked, v.alien.run = vi.Expires, vi.ReadOnly, vi.EncoderRun
 	if err := v.loadHeld(); err != nil {
 		return err
 	}
-	return v.loadCodedRows(vi.datSize)
+	return v.loadCodedRows(vi.DatSize)
 }
 
 // Coded reports whether v is in SeaweedFS's shards.
@@ -182,16 +160,16 @@ func (v *Volume) lookupFar(ctx context.Context, far erasure.Far, key volume.Key)
 var errBareIndex = errors.New("it is the index of an erasure-coded volume that has no shard on this node")
 
 // openShards opens the shards, in whichever directories of this node they are.
-func (v *Volume) openShards(vi vif) (err error) {
-	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.datSize, Small: v.opts.Small}, Shards: map[int]string{}, Far: vi.datSize > 0}
-	o.Data, o.Parity = vi.counts()
+func (v *Volume) openShards(vi format.VolumeInfo) (err error) {
+	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.DatSize, Small: v.opts.Small}, Shards: map[int]string{}, Far: vi.DatSize > 0}
+	o.Data, o.Parity = vi.ShardCounts()
 	v.alien.places = []string{v.base}
 	for _, d := range append([]Dir{{Path: filepath.Dir(v.base)}}, v.opts.Dirs...) {
 		base := filepath.Join(d.Path, filepath.Base(v.base))
-		there, index := v.shardsAt(base, vi.encoded, o.Data+o.Parity)
+		there, index := v.shardsAt(base, vi.EncoderRun, o.Data+o.Parity)
 		for i, there := range there {
 			if there && o.Shards[i] == "" {
-				o.Shards[i] = base + shardExt(i)
+				o.Shards[i] = base + format.ShardExt(i)
 				v.alien.from = append(v.alien.from, base)
 			}
 		}
@@ -202,7 +180,7 @@ func (v *Volume) openShards(vi vif) (err error) {
 	if len(o.Shards) == 0 && !o.Far {
 		return errBareIndex
 	}
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extSums)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtShardSums)
 	if err == nil {
 		o.Sums, err = erasure.ParseSums(b)
 	}
@@ -218,16 +196,16 @@ func (v *Volume) openShards(vi vif) (err error) {
 
 // strayShards finds shards with neither an index nor a .dat next to them.
 func strayShards(d *dataDir, names []string) (stray []aside) {
-	known := volumeNames(names)
+	known := format.VolumeNames(names)
 	for _, name := range names {
 		base := strings.TrimSuffix(name, filepath.Ext(name))
-		_, id, isVolume := parseBase(base)
-		if !isShard(name) || !isVolume || slices.Contains(known, base) {
+		_, id, isVolume := format.ParseBase(base)
+		if !format.IsShard(name) || !isVolume || slices.Contains(known, base) {
 			continue
 		}
 		known = append(known, base)
 		stray = append(stray, aside{id: id, dir: d, base: filepath.Join(d.Path, base), path: filepath.Join(d.Path, name),
-			reason: "shards of an erasure-coded volume without their index: " + base + extErasure + " is not in any directory of this node"})
+			reason: "shards of an erasure-coded volume without their index: " + base + format.ExtShardIndex + " is not in any directory of this node"})
 	}
 	return stray
 }
@@ -255,12 +233,12 @@ func (v *Volume) shardsAt(base string, encoded int64, n int) (there []bool, inde
 	}
 	look := func() (f found) {
 		f.there = make([]bool, n)
-		if other, err := readVif(v.opts.FS, base); err == nil && (other.encoded == 0 || encoded == 0 || other.encoded == encoded) {
+		if other, err := format.ReadVif(v.opts.FS, base); err == nil && (other.EncoderRun == 0 || encoded == 0 || other.EncoderRun == encoded) {
 			for i := range f.there {
-				f.there[i], err = vfs.Exists(v.opts.FS, base+shardExt(i))
+				f.there[i], err = vfs.Exists(v.opts.FS, base+format.ShardExt(i))
 				f.there[i] = f.there[i] && err == nil
 			}
-			f.index, err = vfs.Exists(v.opts.FS, base+extErasure)
+			f.index, err = vfs.Exists(v.opts.FS, base+format.ExtShardIndex)
 			f.index = f.index && err == nil
 		}
 		return f
@@ -283,7 +261,7 @@ func (v *Volume) shardsAt(base string, encoded int64, n int) (there []bool, inde
 // loadCodedRows reads .ecx, and what was deleted since. end is the length of .dat, or 0 if it is
 // not known.
 func (v *Volume) loadCodedRows(end int64) error {
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extErasure)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtShardIndex)
 	if err != nil {
 		return err
 	}
@@ -291,51 +269,26 @@ func (v *Volume) loadCodedRows(end int64) error {
 	if err != nil {
 		return err
 	}
-	rows, wide, err := parseSortedRows(b)
+	rows, wide, err := format.ParseSortedRows(b)
 	if err != nil {
 		return err
 	}
-	x := newIndex(len(rows))
+	x := index.New(len(rows))
 	v.alien.wide = wide
-	end = max(end, SuperBlockSize)
+	end = max(end, format.SuperBlockSize)
 	for _, r := range rows {
-		if r.end(v.super.version) > size {
-			return fmt.Errorf("%s%s: key %d is at %d, past the end of the volume at %d", v.base, extErasure, r.key, r.offset, size)
+		if r.End(v.super.Version) > size {
+			return fmt.Errorf("%s%s: key %d is at %d, past the end of the volume at %d", v.base, format.ExtShardIndex, r.Key, r.Offset, size)
 		}
-		v.enterForeign(x, r)
-		end = max(end, r.end(v.super.version))
+		v.counts.EnterPaged(x, r)
+		end = max(end, r.End(v.super.Version))
 	}
 	v.files.Store(newFiles(v.dat(), x))
 	v.end, v.durable, v.committed = end, end, end
 	for _, r := range rows {
-		if r.size < 0 {
-			v.noteDeleted(r.key)
+		if r.Size < 0 {
+			v.noteDeleted(r.Key)
 		}
 	}
 	return v.loadDeleted()
-}
-
-// parseSortedRows reads rows that are sorted by key, each key once. The volume
-// info does not say which of the two widths they have: it is the one in which
-// they are sorted.
-func parseSortedRows(b []byte) (rows []indexRow, wide bool, err error) {
-	for _, f := range []struct {
-		width  int
-		decode func([]byte) indexRow
-	}{{rowSize, decodeRow}, {wideRowSize, decodeWideRow}} {
-		if len(b)%f.width != 0 {
-			continue
-		}
-		rows := make([]indexRow, 0, len(b)/f.width)
-		sorted := true
-		for rest := b; len(rest) > 0 && sorted; rest = rest[f.width:] {
-			r := f.decode(rest)
-			sorted = len(rows) == 0 || rows[len(rows)-1].key < r.key
-			rows = append(rows, r)
-		}
-		if sorted {
-			return rows, f.width == wideRowSize, nil
-		}
-	}
-	return nil, false, fmt.Errorf("shard index: its %d bytes are not rows sorted by key", len(b))
 }

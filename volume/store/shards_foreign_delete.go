@@ -12,10 +12,9 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
-
-const deletedKey = 8 // bytes of a key in .ecj
 
 // CodedOwns checks that a volume in shards has a file that may be deleted by this
 // rule, and returns the size of its record's body. far reads shards on other nodes.
@@ -90,7 +89,7 @@ func (v *Volume) DeleteCoded(keys ...volume.Key) error {
 		return fmt.Errorf("delete from volume %d: %w", v.id, errHeld)
 	}
 	for _, base := range v.alien.places {
-		if err := v.journal(base+extDeleted, fresh); err != nil {
+		if err := v.journal(base+format.ExtDeleted, fresh); err != nil {
 			return fmt.Errorf("delete from volume %d: %w", v.id, err)
 		}
 	}
@@ -111,7 +110,7 @@ func (v *Volume) DeletedCoded(from, n int) []volume.Key {
 // directories: other programs may have deleted in one only.
 func (v *Volume) loadDeleted() error {
 	for i, base := range v.alien.places {
-		gone, err := vfs.ReadFile(v.opts.FS, base+extDeleted)
+		gone, err := vfs.ReadFile(v.opts.FS, base+format.ExtDeleted)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -119,17 +118,17 @@ func (v *Volume) loadDeleted() error {
 		if i == 0 {
 			continue // its index was read before
 		}
-		b, err := vfs.ReadFile(v.opts.FS, base+extErasure)
+		b, err := vfs.ReadFile(v.opts.FS, base+format.ExtShardIndex)
 		if err != nil {
 			return err
 		}
-		rows, _, err := parseSortedRows(b)
+		rows, _, err := format.ParseSortedRows(b)
 		if err != nil {
 			return err
 		}
 		for _, r := range rows {
-			if r.size < 0 {
-				v.enterDeleted(binary.BigEndian.AppendUint64(nil, uint64(r.key)))
+			if r.Size < 0 {
+				v.enterDeleted(binary.BigEndian.AppendUint64(nil, uint64(r.Key)))
 			}
 		}
 	}
@@ -141,10 +140,10 @@ func (v *Volume) loadDeleted() error {
 func (v *Volume) enterDeleted(keys []byte) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for ; len(keys) >= deletedKey; keys = keys[deletedKey:] {
+	for ; len(keys) >= format.DeletedKeySize; keys = keys[format.DeletedKeySize:] {
 		key := volume.Key(binary.BigEndian.Uint64(keys))
 		if row, ok := v.Lookup(key); ok && !row.Deleted() {
-			v.enterForeign(v.files.Load().index, indexRow{key: key, size: -1})
+			v.counts.EnterPaged(v.files.Load().index, format.Row{Key: key, Size: -1})
 			v.noteDeleted(key)
 		}
 	}
@@ -171,7 +170,7 @@ func (v *Volume) journal(path string, keys []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	size -= size % deletedKey
+	size -= size % format.DeletedKeySize
 	if _, err := f.WriteAt(keys, size); err != nil {
 		if noRoom(err) {
 			err = errors.Join(typed(err), f.Truncate(size))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -21,7 +22,7 @@ func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *Volume) {
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
 	if journal != nil {
-		files[extDeleted] = journal
+		files[format.ExtDeleted] = journal
 	}
 	for ext, b := range files {
 		must(t, vfs.Write(fs, "/d/7"+ext, b))
@@ -116,7 +117,7 @@ func TestDeletionsFromShards(t *testing.T) {
 		}
 	}
 	fs.SetFault(func(op faultfs.Op) error {
-		if op.Kind == faultfs.Write && strings.HasSuffix(op.Path, extDeleted) {
+		if op.Kind == faultfs.Write && strings.HasSuffix(op.Path, format.ExtDeleted) {
 			return syscall.ENOSPC
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -35,17 +36,17 @@ func (v *Volume) tellSeaweedFS(k *kept) error {
 	if err := v.openDeleted(k); err != nil {
 		return err
 	}
-	there, err := vfs.Exists(v.opts.FS, v.base+extErasure)
+	there, err := vfs.Exists(v.opts.FS, v.base+format.ExtShardIndex)
 	if err != nil || there {
 		return err
 	}
-	if err := v.put(extSums, k.sums.Encode()); err != nil {
+	if err := v.put(format.ExtShardSums, k.Sums.Encode()); err != nil {
 		return err
 	}
 	// SeaweedFS tells runs of its encoder apart by this time, and does not mix shards of
 	// two runs. Ours are the same whoever makes them, so the time is, too.
-	counts := fmt.Sprintf(vifShards, k.data, k.parity, k.ckpt.appended)
-	if err := v.changeVif(vifSize, fmt.Sprintf(`"%d"`, k.end()), vifCounts, counts); err != nil {
+	counts := fmt.Sprintf(vifShards, k.Data, k.Parity, k.Checkpoint.Appended)
+	if err := v.changeVif(vifSize, fmt.Sprintf(`"%d"`, k.End()), vifCounts, counts); err != nil {
 		return err
 	}
 	return v.putSortedRows(k)
@@ -56,32 +57,32 @@ func (v *Volume) untellSeaweedFS() error {
 	if err := v.dir.present(v.opts.FS); err != nil {
 		return err
 	}
-	if err := v.removeDurably(extErasure); err != nil {
+	if err := v.removeDurably(format.ExtShardIndex); err != nil {
 		return err
 	}
 	if err := v.changeVif(vifSize, `"0"`, vifCounts, "null"); err != nil {
 		return err
 	}
-	return errors.Join(v.closeDeleted(), v.removeDurably(extDeleted, extSums, extSums+".tmp", extErasure+".tmp"))
+	return errors.Join(v.closeDeleted(), v.removeDurably(format.ExtDeleted, format.ExtShardSums, format.ExtShardSums+".tmp", format.ExtShardIndex+".tmp"))
 }
 
 // putSortedRows makes .ecx: a row for each file that was live at the end of what is in
 // shards.
 func (v *Volume) putSortedRows(k *kept) error {
-	x, err := v.indexAt(context.Background(), k.end())
+	x, err := v.indexAt(context.Background(), k.End())
 	if err != nil {
 		return err
 	}
-	tmp := v.base + extErasure + ".tmp"
+	tmp := v.base + format.ExtShardIndex + ".tmp"
 	f, err := v.opts.FS.OpenFile(tmp, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}
 	o := output{f: f}
 	var row []byte
-	for key, p := range x.all() {
-		if p.live() && err == nil {
-			row = indexRow{key, p.offset(), p.size()}.append(row[:0])
+	for key, p := range x.All() {
+		if p.Live() && err == nil {
+			row = format.Row{Key: key, Offset: p.Offset(), Size: p.Size()}.Append(row[:0])
 			err = o.write(row)
 		}
 	}
@@ -91,7 +92,7 @@ func (v *Volume) putSortedRows(k *kept) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	if err := v.opts.FS.Rename(tmp, v.base+extErasure); err != nil {
+	if err := v.opts.FS.Rename(tmp, v.base+format.ExtShardIndex); err != nil {
 		return err
 	}
 	return syncDirOf(v.opts.FS, v.base)
@@ -104,19 +105,19 @@ func (v *Volume) openDeleted(k *kept) error {
 	if v.coding.deleted != nil {
 		return nil
 	}
-	rows := make([]byte, v.idxSize-k.ckpt.rows*rowSize)
+	rows := make([]byte, v.idxSize-k.Checkpoint.Rows*format.RowSize)
 	if len(rows) > 0 {
-		if _, err := v.idx.ReadAt(rows, k.ckpt.rows*rowSize); err != nil {
+		if _, err := v.idx.ReadAt(rows, k.Checkpoint.Rows*format.RowSize); err != nil {
 			return err
 		}
 	}
-	path, keys := v.base+extDeleted, keysOf(rows)
+	path, keys := v.base+format.ExtDeleted, keysOf(rows)
 	old, err := vfs.ReadFile(v.opts.FS, path)
 	there := err == nil
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if v.coding.others, err = vfs.ReadFile(v.opts.FS, v.base+extOthers); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if v.coding.others, err = vfs.ReadFile(v.opts.FS, v.base+format.ExtOtherDeleted); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	if !there || !bytes.Equal(old, keys) {
@@ -135,13 +136,13 @@ func (v *Volume) openDeleted(k *kept) error {
 // them until they are deleted in the log, too. That program has added their keys to journal,
 // or merged them into .ecx. idxMu is held.
 func (v *Volume) noteOthers(journal []byte) error {
-	rows, err := vfs.ReadFile(v.opts.FS, v.base+extErasure)
+	rows, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtShardIndex)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	for ; len(rows) >= rowSize; rows = rows[rowSize:] {
-		if r := decodeRow(rows); r.size < 0 {
-			journal = binary.BigEndian.AppendUint64(journal, uint64(r.key))
+	for ; len(rows) >= format.RowSize; rows = rows[format.RowSize:] {
+		if r := format.DecodeRow(rows); r.Size < 0 {
+			journal = binary.BigEndian.AppendUint64(journal, uint64(r.Key))
 		}
 	}
 	gone := v.living(journal)
@@ -152,7 +153,7 @@ func (v *Volume) noteOthers(journal []byte) error {
 	for _, key := range gone {
 		v.coding.others = binary.BigEndian.AppendUint64(v.coding.others, uint64(key))
 	}
-	return v.put(extOthers, v.coding.others)
+	return v.put(format.ExtOtherDeleted, v.coding.others)
 }
 
 // DeletedByOthers lists the files in shards that another program has deleted, and that are
@@ -166,7 +167,7 @@ func (v *Volume) DeletedByOthers() []volume.Key {
 // living returns those of the keys, encoded as in .ecj, whose files are live
 // and in shards.
 func (v *Volume) living(keys []byte) (living []volume.Key) {
-	for ; len(keys) >= deletedKey; keys = keys[deletedKey:] {
+	for ; len(keys) >= format.DeletedKeySize; keys = keys[format.DeletedKeySize:] {
 		key := volume.Key(binary.BigEndian.Uint64(keys))
 		if r, ok := v.Latest(key); ok && !r.Deleted() && v.dat().(*data).inShards(r.Offset) {
 			living = append(living, key)
@@ -178,7 +179,7 @@ func (v *Volume) living(keys []byte) (living []volume.Key) {
 // keysOf returns the keys of rows, encoded as in .ecj. A file that was overwritten counts
 // as deleted there, too: the new one is not in the shards.
 func keysOf(rows []byte) (keys []byte) {
-	for ; len(rows) > 0; rows = rows[rowSize:] {
+	for ; len(rows) > 0; rows = rows[format.RowSize:] {
 		keys = append(keys, rows[:8]...)
 	}
 	return keys
@@ -191,7 +192,7 @@ func (v *Volume) noteDeletions(rows []byte, at int64) {
 	if f == nil || k == nil {
 		return
 	}
-	if _, err := f.WriteAt(keysOf(rows), (at/rowSize-k.ckpt.rows)*8); err != nil {
+	if _, err := f.WriteAt(keysOf(rows), (at/format.RowSize-k.Checkpoint.Rows)*8); err != nil {
 		v.log.Warn("deletions are not recorded in .ecj for SeaweedFS until the next start", "volume", v.id, "err", err)
 		v.coding.deleted = nil
 		_ = f.Close()

@@ -26,7 +26,7 @@ type lostFile struct {
 func (v *Volume) FindLost() error {
 	v.mu.Lock()
 	f := v.files.Load()
-	due := v.super.revision > 0 && len(v.epochs) > 0 && v.committed >= v.epochs[0].Start
+	due := v.super.Revision > 0 && len(v.epochs) > 0 && v.committed >= v.epochs[0].Start
 	v.mu.Unlock()
 	if known := v.coding.lost.Load(); !due || known != nil && known.in == f.number {
 		return nil
@@ -34,15 +34,15 @@ func (v *Volume) FindLost() error {
 	found := &lostFiles{in: f.number}
 	buf := make([]byte, needle.Length(needle.LostSize, needle.V3))
 	var n needle.Needle
-	for key, p := range f.index.live() {
-		if p.size() != needle.LostSize {
+	for key, p := range f.index.Live() {
+		if p.Size() != needle.LostSize {
 			continue
 		}
-		if err := v.readFull(f, buf, p.offset()); err != nil {
+		if err := v.readFull(f, buf, p.Offset()); err != nil {
 			return fmt.Errorf("look for lost files: %w", err)
 		}
 		if n.Decode(buf, needle.V3) == nil && n.Lost() {
-			found.list = append(found.list, lostFile{volume.FileID{Volume: v.id, Key: key, Cookie: n.Cookie}, p.offset()})
+			found.list = append(found.list, lostFile{volume.FileID{Volume: v.id, Key: key, Cookie: n.Cookie}, p.Offset()})
 		}
 	}
 	slices.SortFunc(found.list, func(a, b lostFile) int { return cmp.Compare(a.id.Key, b.id.Key) })

@@ -9,6 +9,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -31,8 +32,8 @@ func (d *data) read(p []byte, off int64, check bool) (int, error) {
 	for {
 		k := d.head.Load()
 		n, err := 0, error(nil)
-		if k != nil && off < k.end() {
-			front := p[:min(int64(len(p)), k.end()-off)]
+		if k != nil && off < k.End() {
+			front := p[:min(int64(len(p)), k.End()-off)]
 			if n, err = k.readHead(front, off, check); err != nil || n == len(p) {
 				if d.head.Load() == k {
 					return n, err
@@ -73,22 +74,22 @@ func (d *data) again(f vfs.File) *data { return &data{f, d.head} }
 // inShards reports whether the byte at off is only in shards.
 func (d *data) inShards(off int64) bool {
 	k := d.head.Load()
-	return k != nil && off < k.end()
+	return k != nil && off < k.End()
 }
 
 // near returns the sums on which to call cut(f, end) instead of s, so that no shards are
 // read if end is past what they have.
-func (s sums) near(f vfs.File, end int64) sums {
+func near(s format.Sums, f vfs.File, end int64) format.Sums {
 	d, ok := f.(*data)
 	if !ok {
 		return s
 	}
-	from := s.end
+	from := s.End
 	if end < from {
-		from = end / sumBlock * sumBlock
+		from = end / format.SumBlock * format.SumBlock
 	}
-	if k := d.head.Load(); k != nil && from < k.end() && k.end() <= end && end != s.end {
-		return k.ckpt.sums
+	if k := d.head.Load(); k != nil && from < k.End() && k.End() <= end && end != s.End {
+		return k.Checkpoint.Sums
 	}
 	return s
 }
@@ -98,7 +99,7 @@ type checked struct {
 	ctx  context.Context
 	v    *Volume
 	dat  *data
-	sums sums // of what is to be read
+	sums format.Sums // of what is to be read
 	pace func(n int) error
 	buf  []byte
 	from int64 // offset of buf
@@ -111,11 +112,11 @@ type checked struct {
 func (c *checked) ReadAt(p []byte, off int64) (n int, err error) {
 	for n < len(p) {
 		at := off + int64(n)
-		if at >= c.sums.end {
+		if at >= c.sums.End {
 			return n, io.EOF
 		}
 		if at < c.from || at >= c.from+int64(len(c.buf)) {
-			if err := c.load(at / sumBlock * sumBlock); err != nil {
+			if err := c.load(at / format.SumBlock * format.SumBlock); err != nil {
 				return n, err
 			}
 		}
@@ -127,10 +128,10 @@ func (c *checked) ReadAt(p []byte, off int64) (n int, err error) {
 // load reads the MiB at from.
 func (c *checked) load(from int64) error {
 	if c.buf == nil {
-		c.buf = make([]byte, min(sumBlock, c.sums.end))
+		c.buf = make([]byte, min(format.SumBlock, c.sums.End))
 	}
 	c.buf, c.from = c.buf[:0], from
-	buf := c.buf[:min(sumBlock, c.sums.end-from)]
+	buf := c.buf[:min(format.SumBlock, c.sums.End-from)]
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
@@ -140,13 +141,13 @@ func (c *checked) load(from int64) error {
 		}
 	}
 	_, err := c.dat.ReadAt(buf, from)
-	if err == nil && !c.sums.fits(buf, from) && c.dat.inShards(from) {
+	if err == nil && !c.sums.Matches(buf, from) && c.dat.inShards(from) {
 		_, err = c.dat.ReadChecked(buf, from)
 	}
 	if err != nil {
 		return fmt.Errorf("read %d bytes at %d: %w", len(buf), from, err)
 	}
-	if !c.sums.fits(buf, from) {
+	if !c.sums.Matches(buf, from) {
 		return &volume.CorruptError{Volume: c.v.id, Offset: from, Reason: "the MiB that starts there differs from what was written"}
 	}
 	c.buf = buf
@@ -163,9 +164,9 @@ func (c *checked) look() error {
 	if err != nil {
 		return err
 	}
-	pos, rows := int64(SuperBlockSize), rowReader{v: c.v, off: n * rowSize}
+	pos, rows := int64(format.SuperBlockSize), rowReader{v: c.v, off: n * format.RowSize}
 	if n > 0 {
-		pos = last.end(needle.V3)
+		pos = last.End(needle.V3)
 	}
 	for pos < c.from+int64(len(c.buf)) {
 		row, err := rows.next(pos)
@@ -180,13 +181,13 @@ func (c *checked) look() error {
 			}
 		}
 		header := needle.ParseHeader(h)
-		if header.Key != row.key || header.Size != max(row.size, 0) {
+		if header.Key != row.Key || header.Size != max(row.Size, 0) {
 			return &volume.CorruptError{Volume: c.v.id, Offset: pos, Reason: "its row in the index is wrong"}
 		}
 		if header.Cookie == 0 {
-			c.bare = append(c.bare, uint32(pos/rowUnit))
+			c.bare = append(c.bare, uint32(pos/format.RowUnit))
 		}
-		pos = row.end(needle.V3)
+		pos = row.End(needle.V3)
 	}
 	return nil
 }
@@ -195,12 +196,12 @@ func (c *checked) look() error {
 // from is where a MiB begins; end is, too, or is the end of everything.
 func (c *checked) readBack(f vfs.File, from, end int64) error {
 	f.Forget(from, end-from)
-	for ; from < end; from += sumBlock {
-		buf := c.buf[:min(sumBlock, end-from)]
+	for ; from < end; from += format.SumBlock {
+		buf := c.buf[:min(format.SumBlock, end-from)]
 		if _, err := f.ReadAt(buf, from); err != nil {
 			return fmt.Errorf("read back %d bytes at %d: %w", len(buf), from, err)
 		}
-		if !c.sums.fits(buf, from) {
+		if !c.sums.Matches(buf, from) {
 			return fmt.Errorf("%w: the bytes read back at %d differ from what was written", volume.ErrCorrupt, from)
 		}
 	}
@@ -217,7 +218,7 @@ func (v *Volume) shardsOf(r Row) *erasure.File {
 	case *erasure.File:
 		return f
 	case *data:
-		if k := f.head.Load(); k != nil && r.Offset < k.end() {
+		if k := f.head.Load(); k != nil && r.Offset < k.End() {
 			return k.reader()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 )
 
 // A compaction of a copy in shards is a rewrite (rule R23). It reads the live records from
@@ -20,7 +21,7 @@ type rewriter struct {
 	v      *Volume
 	kept   *kept
 	shards erasure.Salvage
-	walker walker
+	walker format.Walker
 }
 
 // newRewriter returns nil for a copy that has all of .dat. gone are the shards that are not
@@ -31,19 +32,19 @@ func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
 		return nil, nil
 	}
 	// A record that differs from its row counts as damaged, so the rows must be right.
-	switch sum, err := v.sumRows(k.ckpt.rows); {
+	switch sum, err := v.sumRows(k.Checkpoint.Rows); {
 	case err != nil:
 		return nil, err
-	case sum != k.rowsSum:
+	case sum != k.RowsSum:
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
 	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.reader(), Gone: gone}}
-	r.walker = walker{f: r, version: needle.V3, size: k.end()}
+	r.walker = format.Walker{F: r, Version: needle.V3, Size: k.End()}
 	return r, nil
 }
 
 // has reports whether the record of row is to be read by r, which may be nil.
-func (r *rewriter) has(row indexRow) bool { return r != nil && row.offset < r.kept.end() }
+func (r *rewriter) has(row format.Row) bool { return r != nil && row.Offset < r.kept.End() }
 
 // ReadAt implements io.ReaderAt. It tries the usual way first, which is faster.
 func (r *rewriter) ReadAt(p []byte, off int64) (int, error) {
@@ -56,20 +57,20 @@ func (r *rewriter) ReadAt(p []byte, off int64) (int, error) {
 // record returns the record for the new files, and decodes it into n. It is the record of
 // row if its data can be read in any way, and else one that marks the file as lost. last is
 // the append time of the record before it.
-func (r *rewriter) record(ctx context.Context, n *needle.Needle, row indexRow, last uint64, repair repairer) ([]byte, error) {
-	r.walker.pos = row.offset
-	rec, err := r.walker.peek(row.end(needle.V3) - row.offset)
+func (r *rewriter) record(ctx context.Context, n *needle.Needle, row format.Row, last uint64, repair repairer) ([]byte, error) {
+	r.walker.Pos = row.Offset
+	rec, err := r.walker.Peek(row.End(needle.V3) - row.Offset)
 	if err != nil {
-		return nil, fmt.Errorf("record at %d: %w", row.offset, err)
+		return nil, fmt.Errorf("record at %d: %w", row.Offset, err)
 	}
-	whole := fits(n, row, rec) == nil
+	whole := format.DecodeMatching(n, row, rec) == nil
 	if !whole {
 		if err := r.rescue(ctx, n, row, rec, repair); err != nil {
-			return nil, fmt.Errorf("record at %d: %w", row.offset, err)
+			return nil, fmt.Errorf("record at %d: %w", row.Offset, err)
 		}
 	}
 	// No checksum of the record covers its time, and other copies accept only rising ones.
-	if n.AppendedAt <= last || n.AppendedAt > r.kept.ckpt.appended {
+	if n.AppendedAt <= last || n.AppendedAt > r.kept.Checkpoint.Appended {
 		n.AppendedAt, whole = last+1, false
 	}
 	if whole {
@@ -80,13 +81,13 @@ func (r *rewriter) record(ctx context.Context, n *needle.Needle, row indexRow, l
 
 // rescue sets n to the file of row, whose record was read as bad, or to the mark that it is
 // lost.
-func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row indexRow, bad []byte, repair repairer) error {
+func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row format.Row, bad []byte, repair repairer) error {
 	rec := make([]byte, len(bad))
 	for _, from := range r.ways() {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if _, err := from.ReadAt(rec, row.offset); err != nil {
+		if _, err := from.ReadAt(rec, row.Offset); err != nil {
 			return err
 		}
 		if proves(n, row, rec) {
@@ -94,18 +95,18 @@ func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row indexRow, b
 		}
 	}
 	if repair != nil { // a copy may still have all of .dat
-		rec, err := repair(row.offset, int64(len(bad)))
-		if err == nil && fits(n, row, rec) == nil {
+		rec, err := repair(row.Offset, int64(len(bad)))
+		if err == nil && format.DecodeMatching(n, row, rec) == nil {
 			return nil
 		}
 		if err != nil && !errors.Is(err, volume.ErrCorrupt) {
 			return fmt.Errorf("fetch it from another copy: %w", err)
 		}
 	}
-	cookie := max(needle.ParseHeader(bad).Cookie, r.kept.cookie(row.offset))
-	r.v.log.Error("a file cannot be read from the damaged shards; the rewrite marks it as lost", "volume", r.v.id, "key", row.key, "offset", row.offset)
+	cookie := max(needle.ParseHeader(bad).Cookie, r.kept.Cookie(row.Offset))
+	r.v.log.Error("a file cannot be read from the damaged shards; the rewrite marks it as lost", "volume", r.v.id, "key", row.Key, "offset", row.Offset)
 	n.Reset()
-	n.MarkLost(row.key, cookie)
+	n.MarkLost(row.Key, cookie)
 	return nil
 }
 
@@ -113,8 +114,8 @@ func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row indexRow, b
 // can be spared.
 func (r *rewriter) ways() []io.ReaderAt {
 	ways := []io.ReaderAt{r.shards}
-	left := shardList(r.kept.all() &^ r.shards.Gone)
-	if len(left) <= r.kept.data {
+	left := format.ShardList(r.kept.All() &^ r.shards.Gone)
+	if len(left) <= r.kept.Data {
 		return ways
 	}
 	for _, shard := range left {
@@ -125,25 +126,25 @@ func (r *rewriter) ways() []io.ReaderAt {
 
 // proves reports whether the checksum in rec proves the data of the file of row, and decodes
 // rec into n. It first corrects key and size in rec, which the row knows.
-func proves(n *needle.Needle, row indexRow, rec []byte) bool {
-	binary.BigEndian.PutUint64(rec[4:], uint64(row.key))
-	binary.BigEndian.PutUint32(rec[12:], uint32(row.size))
+func proves(n *needle.Needle, row format.Row, rec []byte) bool {
+	binary.BigEndian.PutUint64(rec[4:], uint64(row.Key))
+	binary.BigEndian.PutUint32(rec[12:], uint32(row.Size))
 	err := n.Decode(rec, needle.V3)
 	n.Tombstone = false // an empty file with a damaged checksum looks like one
-	return err == nil && (row.size == 0 || len(n.Data) > 0)
+	return err == nil && (row.Size == 0 || len(n.Data) > 0)
 }
 
 // removeOldShards removes the shards of the generation before, and the log that followed them,
 // once the files of a rewrite are in place. The mark goes last.
 func (v *Volume) removeOldShards() error {
-	if m, err := v.readCodeMark(); m == nil && err == nil {
+	if m, err := format.ReadShardMark(v.opts.FS, v.base, v.id, v.copy); m == nil && err == nil {
 		return nil
 	}
 	if err := v.untellSeaweedFS(); err != nil {
 		return err
 	}
-	if err := errors.Join(v.removeDurably(extLog), v.removeShardFiles(^uint32(0))); err != nil {
+	if err := errors.Join(v.removeDurably(format.ExtLog), v.removeShardFiles(^uint32(0))); err != nil {
 		return err
 	}
-	return v.removeDurably(extOthers, extCode)
+	return v.removeDurably(format.ExtOtherDeleted, format.ExtShardMark)
 }

@@ -9,6 +9,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -34,7 +35,7 @@ const maxBad = 64
 func (k *kept) tellBad(shard int, n int64) {
 	from, _ := k.file.Span(shard, n)
 	select {
-	case k.v.opts.bad <- BadPlace{k.v.id, Place{shardExt(shard), from}}:
+	case k.v.opts.bad <- BadPlace{k.v.id, Place{format.ShardExt(shard), from}}:
 	default:
 	}
 }
@@ -50,9 +51,9 @@ func (f *files) head() *kept {
 // shards checks the shards that are here, from where the state says. If the beginning of
 // .dat is only in them, progress here counts as progress in that part of .dat. Otherwise
 // they are checked before all of .dat.
-func (s *scrubPass) shards(ctx context.Context, state ScrubState) error {
+func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 	k, from := s.v.coding.kept.Load(), state.Pos
-	if k == nil || k.keep == 0 || s.head == nil && from > SuperBlockSize {
+	if k == nil || k.Stored == 0 || s.head == nil && from > format.SuperBlockSize {
 		return nil
 	}
 	type block struct {
@@ -60,12 +61,12 @@ func (s *scrubPass) shards(ctx context.Context, state ScrubState) error {
 		n     int64
 	}
 	var blocks []block
-	for _, i := range shardList(k.file.Here()) {
+	for _, i := range format.ShardList(k.file.Here()) {
 		for n := range k.file.Blocks(i) {
 			blocks = append(blocks, block{i, n})
 		}
 	}
-	place := func(i int) int64 { return max(k.end()*int64(i)/int64(len(blocks)), SuperBlockSize) }
+	place := func(i int) int64 { return max(k.End()*int64(i)/int64(len(blocks)), format.SuperBlockSize) }
 	saved := from
 	for i, b := range blocks {
 		if place(i) < from {
@@ -119,13 +120,13 @@ func (s *scrubPass) index(ctx context.Context) error {
 	if s.head == nil {
 		return nil
 	}
-	sum, all := uint32(0), s.head.ckpt.rows*rowSize
+	sum, all := uint32(0), s.head.Checkpoint.Rows*format.RowSize
 	err := s.eachSeedRow(ctx, s.v.SeedRows, func(_ int64, raw []byte) { sum = needle.UpdateChecksum(sum, raw) })
 	if err != nil {
 		return err
 	}
-	if sum != s.head.rowsSum {
-		d := Damage{What: fmt.Sprintf("the first %d rows of the index differ from what was written", all/rowSize)}
+	if sum != s.head.RowsSum {
+		d := Damage{What: fmt.Sprintf("the first %d rows of the index differ from what was written", all/format.RowSize)}
 		if err := s.mendRows(ctx); err != nil {
 			d.Err = err.Error()
 		}
@@ -133,23 +134,23 @@ func (s *scrubPass) index(ctx context.Context) error {
 		s.Found(d)
 		return nil
 	}
-	return s.eachSeedRow(ctx, s.v.SeedRows, func(_ int64, raw []byte) { s.known(decodeRow(raw)) })
+	return s.eachSeedRow(ctx, s.v.SeedRows, func(_ int64, raw []byte) { s.known(format.DecodeRow(raw)) })
 }
 
 // eachSeedRow calls do for the rows that describe what is in shards.
 func (s *scrubPass) eachSeedRow(ctx context.Context, read func(p []byte, at int64) (int, error), do func(number int64, raw []byte)) error {
 	buf := make([]byte, rowBuffer)
-	for at, all := int64(0), s.head.ckpt.rows*rowSize; at < all; {
+	for at, all := int64(0), s.head.Checkpoint.Rows*format.RowSize; at < all; {
 		n, err := read(buf, at)
-		if err == nil && (n == 0 || n%rowSize != 0) {
+		if err == nil && (n == 0 || n%format.RowSize != 0) {
 			err = fmt.Errorf("%w: the rows end at %d", volume.ErrCorrupt, at)
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
-		for b := buf[:n]; len(b) > 0; b = b[rowSize:] {
-			do(at/rowSize, b[:rowSize])
-			at += rowSize
+		for b := buf[:n]; len(b) > 0; b = b[format.RowSize:] {
+			do(at/format.RowSize, b[:format.RowSize])
+			at += format.RowSize
 		}
 	}
 	return nil
@@ -162,30 +163,30 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 	}
 	type change struct {
 		number   int64
-		was, row indexRow
+		was, row format.Row
 	}
 	var changes []change
-	sum, here := uint32(0), make([]byte, rowSize)
+	sum, here := uint32(0), make([]byte, format.RowSize)
 	var failed error
 	err := s.eachSeedRow(ctx, func(p []byte, at int64) (int, error) { return s.Rows(ctx, p, at) }, func(number int64, raw []byte) {
 		sum = needle.UpdateChecksum(sum, raw)
-		if _, err := s.v.SeedRows(here, number*rowSize); err != nil {
+		if _, err := s.v.SeedRows(here, number*format.RowSize); err != nil {
 			failed = err
 		} else if string(here) != string(raw) {
-			changes = append(changes, change{number, decodeRow(here), decodeRow(raw)})
+			changes = append(changes, change{number, format.DecodeRow(here), format.DecodeRow(raw)})
 		}
 	})
 	if err = errors.Join(err, failed); err != nil {
 		return err
 	}
-	if sum != s.head.rowsSum {
+	if sum != s.head.RowsSum {
 		return fmt.Errorf("%w: the rows of another copy are damaged, too", volume.ErrCorrupt)
 	}
 	for _, c := range changes {
 		if err := s.v.mendRow(c.number, c.row); err != nil {
 			return err
 		}
-		if c.was.key != c.row.key {
+		if c.was.Key != c.row.Key {
 			s.v.forget(s.files, c.was)
 		}
 		s.v.placed(s.files, c.row, true)
@@ -196,7 +197,7 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 // mend repairs a block of a shard that is bad or, as why says, cannot be read.
 func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
 	from, to := k.file.Span(shard, n)
-	d := Damage{Place: Place{shardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
+	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
 	}
@@ -240,7 +241,7 @@ func (*cutHere) Has(int) bool { return true }
 
 // ReadShard implements erasure.Far.
 func (c *cutHere) ReadShard(_ context.Context, p []byte, shard int, at int64, _ bool) error {
-	e, err := erasure.NewEncoder(c.dat, c.k.layout(c.k.v.opts))
+	e, err := erasure.NewEncoder(c.dat, c.k.Layout(c.k.v.opts.Small))
 	if err != nil {
 		return err
 	}
@@ -254,7 +255,7 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	f, err := v.opts.FS.OpenFile(v.base+shardExt(shard), os.O_RDWR)
+	f, err := v.opts.FS.OpenFile(v.base+format.ShardExt(shard), os.O_RDWR)
 	if err != nil {
 		return err
 	}
@@ -271,7 +272,7 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 		return err
 	}
 	if err := f.Sync(); err != nil {
-		return v.fail(fmt.Errorf("sync %s%s: %w", v.base, shardExt(shard), err))
+		return v.fail(fmt.Errorf("sync %s%s: %w", v.base, format.ShardExt(shard), err))
 	}
 	return nil
 }
@@ -279,12 +280,12 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 // mendShard is Mend for a block of a shard.
 func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error) {
 	k := v.coding.kept.Load()
-	if k == nil || k.keep == 0 {
+	if k == nil || k.Stored == 0 {
 		return false, nil
 	}
-	for _, i := range shardList(k.file.Here()) {
+	for _, i := range format.ShardList(k.file.Here()) {
 		for n := range k.file.Blocks(i) {
-			if from, _ := k.file.Span(i, n); from != at.Offset || shardExt(i) != at.File {
+			if from, _ := k.file.Span(i, n); from != at.Offset || format.ShardExt(i) != at.File {
 				continue
 			}
 			good, err := k.file.Look(i, n, nil)
@@ -303,15 +304,15 @@ func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error)
 // mendInShards checks a record that is only in shards, and could not be read. It checks
 // the shards that have the record against their checksums; bad blocks that this read finds
 // are repaired through Bad. It reports what stays bad.
-func (v *Volume) mendInShards(f *files, row indexRow, o Scrub) bool {
-	rec := make([]byte, row.end(needle.V3)-row.offset)
-	err := v.readAgain(f, rec, row.offset)
+func (v *Volume) mendInShards(f *files, row format.Row, o Scrub) bool {
+	rec := make([]byte, row.End(needle.V3)-row.Offset)
+	err := v.readAgain(f, rec, row.Offset)
 	if err == nil {
-		err = fits(new(needle.Needle), row, rec)
+		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
 	if err == nil {
 		return false
 	}
-	o.Found(Damage{Place: Place{Offset: row.offset}, Key: row.key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})
+	o.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})
 	return true
 }

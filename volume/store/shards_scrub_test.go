@@ -7,6 +7,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/erasure"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -105,12 +106,12 @@ func TestTheIndexOfShardsIsMended(t *testing.T) {
 	w := newShedVolume(t)
 	must(t, w.s.Close())
 	good := everything(t, w.fs, "/d")["c_7.idx"]
-	flip(t, w.fs, "/d/c_7.idx", 3*rowSize+7)
+	flip(t, w.fs, "/d/c_7.idx", 3*format.RowSize+7)
 	w.s = openStore(t, w.fs, func(o *Options) { o.Small, o.Far = smallBlocks, func(volume.ID) erasure.Far { return w } })
 	var err error
 	w.copy, err = w.s.Volume(7)
 	must(t, err)
-	key := decodeRow([]byte(good[3*rowSize:])).key
+	key := format.DecodeRow([]byte(good[3*format.RowSize:])).Key
 	if has(w.copy, key, w.files[key]) == nil {
 		t.Fatalf("key %d is found with a bad row", key)
 	}
@@ -145,7 +146,7 @@ func TestAPassOverShardsGoesOnWhereItWas(t *testing.T) {
 	if err := w.copy.Scrub(ctx, o); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	if state := w.copy.ScrubState(); state.Pos <= SuperBlockSize || state.Pos >= w.c.End {
+	if state := w.copy.ScrubState(); state.Pos <= format.SuperBlockSize || state.Pos >= w.c.End {
 		t.Errorf("%+v after one of two shards of %d bytes", state, w.c.End)
 	}
 	read = 0

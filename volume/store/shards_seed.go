@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -29,12 +30,12 @@ type Source interface {
 // Seed returns what a new copy needs from this one, in addition to shards and rows.
 func (v *Volume) Seed() (Seed, error) {
 	k := v.coding.kept.Load()
-	if k == nil || k.keep == 0 {
+	if k == nil || k.Stored == 0 {
 		return Seed{}, fmt.Errorf("%w: volume %d has no shards here", volume.ErrUnavailable, v.id)
 	}
-	seed := Seed{Mark: k.encode(), Rows: k.ckpt.rows}
+	seed := Seed{Mark: k.Encode(), Rows: k.Checkpoint.Rows}
 	for _, e := range v.Epochs() {
-		if e.Start <= k.end() {
+		if e.Start <= k.End() {
 			seed.Epochs = append(seed.Epochs, e)
 		}
 	}
@@ -45,10 +46,10 @@ func (v *Volume) Seed() (Seed, error) {
 // returns up to len(p) bytes, and 0 at the end of these rows.
 func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
 	k := v.coding.kept.Load()
-	if k == nil || k.keep == 0 || at < 0 {
+	if k == nil || k.Stored == 0 || at < 0 {
 		return 0, fmt.Errorf("%w: volume %d has no shards here, or no row at %d", volume.ErrUnavailable, v.id, at)
 	}
-	p = p[:max(min(int64(len(p)), k.ckpt.rows*rowSize-at), 0)]
+	p = p[:max(min(int64(len(p)), k.Checkpoint.Rows*format.RowSize-at), 0)]
 	if len(p) == 0 {
 		return 0, nil
 	}
@@ -90,26 +91,26 @@ type growing struct {
 	d      *dataDir
 	base   string
 	from   Source
-	mark   codeMark // as it will be
+	mark   format.ShardMark // as it will be
 	epochs []volume.EpochStart
 }
 
 func newGrowing(id volume.ID, copy volume.CopyID, seed Seed, keep uint32) (*growing, error) {
-	m, err := decodeCodeMark(seed.Mark)
+	m, err := format.DecodeShardMark(seed.Mark)
 	if err != nil {
 		return nil, err
 	}
-	super, err := decodeSuperBlock(m.ckpt.super[:])
+	super, err := format.DecodeSuperBlock(m.Checkpoint.Super[:])
 	n := len(seed.Epochs)
 	switch {
 	case err != nil:
 		return nil, err
-	case m.sums == nil || m.ckpt.volume != id || m.ckpt.rows != seed.Rows || keep == 0 || keep&^m.all() != 0:
-		return nil, fmt.Errorf("%w: cannot create shards %v from a seed for %d+%d shards of volume %d", volume.ErrBadRequest, shardList(keep), m.data, m.parity, m.ckpt.volume)
-	case n == 0 || seed.Epochs[n-1].Start > m.end() || uint16(seed.Epochs[n-1].Generation) != super.revision:
-		return nil, fmt.Errorf("%w: epochs %v do not match shards of the first %d bytes of generation %d", volume.ErrBadRequest, seed.Epochs, m.end(), super.revision)
+	case m.Sums == nil || m.Checkpoint.Volume != id || m.Checkpoint.Rows != seed.Rows || keep == 0 || keep&^m.All() != 0:
+		return nil, fmt.Errorf("%w: cannot create shards %v from a seed for %d+%d shards of volume %d", volume.ErrBadRequest, format.ShardList(keep), m.Data, m.Parity, m.Checkpoint.Volume)
+	case n == 0 || seed.Epochs[n-1].Start > m.End() || uint16(seed.Epochs[n-1].Generation) != super.Revision:
+		return nil, fmt.Errorf("%w: epochs %v do not match shards of the first %d bytes of generation %d", volume.ErrBadRequest, seed.Epochs, m.End(), super.Revision)
 	}
-	m.keep, m.ckpt.copy, m.ckpt.boot = keep, copy, 0
+	m.Stored, m.Checkpoint.Copy, m.Checkpoint.Boot = keep, copy, 0
 	return &growing{mark: *m, epochs: seed.Epochs}, nil
 }
 
@@ -117,27 +118,27 @@ func newGrowing(id volume.ID, copy volume.CopyID, seed Seed, keep uint32) (*grow
 // removes them.
 func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	fs, m := g.s.opts.FS, g.mark
-	length := m.layout(&g.s.opts).Length()
-	need := int64(bits.OnesCount32(m.keep))*length + m.ckpt.rows*rowSize
+	length := m.Layout(g.s.opts.Small).Length()
+	need := int64(bits.OnesCount32(m.Stored))*length + m.Checkpoint.Rows*format.RowSize
 	if space, err := fs.Space(g.d.Path); err != nil {
 		return err
 	} else if uint64(need)+g.s.opts.MinFree > space.Free {
 		return noSpaceFor("the shards", need, g.s.opts.MinFree, space.Free)
 	}
-	if err := vfs.Replace(fs, g.base+extCopy, encodeCopy(m.ckpt.volume, m.ckpt.copy, g.epochs)); err != nil {
+	if err := vfs.Replace(fs, g.base+format.ExtCopy, format.EncodeCopyFile(m.Checkpoint.Volume, m.Checkpoint.Copy, g.epochs)); err != nil {
 		return err
 	}
 	begun := m
-	begun.keep, begun.bare, begun.sums = 0, nil, nil
-	if err := vfs.Replace(fs, g.base+extCode, begun.encode()); err != nil {
+	begun.Stored, begun.Cookieless, begun.Sums = 0, nil, nil
+	if err := vfs.Replace(fs, g.base+format.ExtShardMark, begun.Encode()); err != nil {
 		return err
 	}
 	// The beginning of the log is a hole, as if it had been shed.
-	if err := g.file(extLog, func(f vfs.File) error {
+	if err := g.file(format.ExtLog, func(f vfs.File) error {
 		if err := canPunch(f); err != nil {
 			return err
 		}
-		_, err := f.WriteAt([]byte{0}, m.end()-1)
+		_, err := f.WriteAt([]byte{0}, m.End()-1)
 		return err
 	}); err != nil {
 		return err
@@ -145,16 +146,16 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	if err := g.shards(ctx); err != nil {
 		return err
 	}
-	if err := g.file(extIdx, func(f vfs.File) error { return g.rows(ctx, f) }); err != nil {
+	if err := g.file(format.ExtIdx, func(f vfs.File) error { return g.rows(ctx, f) }); err != nil {
 		return err
 	}
-	if err := vfs.Replace(fs, g.base+extVif, newVif(spec.TTL, g.s.opts.Now())); err != nil {
+	if err := vfs.Replace(fs, g.base+format.ExtVif, format.NewVif(spec.TTL, g.s.opts.Now())); err != nil {
 		return err
 	}
-	if err := vfs.Replace(fs, g.base+extCkpt, m.ckpt.encode()); err != nil {
+	if err := vfs.Replace(fs, g.base+format.ExtCheckpoint, m.Checkpoint.Encode()); err != nil {
 		return err
 	}
-	return vfs.Replace(fs, g.base+extCode, m.encode())
+	return vfs.Replace(fs, g.base+format.ExtShardMark, m.Encode())
 }
 
 // file makes a file that write fills, and fsyncs it, but not yet its name.
@@ -172,20 +173,20 @@ func (g *growing) file(ext string, write func(vfs.File) error) (err error) {
 
 // shards makes the shards. Each block must have the checksum that was kept for it.
 func (g *growing) shards(ctx context.Context) (err error) {
-	all, err := erasure.Open(erasure.Options{FS: g.s.opts.FS, Layout: g.mark.layout(&g.s.opts), Sums: g.mark.sums, Far: true})
+	all, err := erasure.Open(erasure.Options{FS: g.s.opts.FS, Layout: g.mark.Layout(g.s.opts.Small), Sums: g.mark.Sums, Far: true})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, all.Close()) }()
 	others := all.With(ctx, g.from)
 	var block []byte
-	for _, i := range shardList(g.mark.keep) {
-		err := g.file(shardExt(i), func(f vfs.File) error {
+	for _, i := range format.ShardList(g.mark.Stored) {
+		err := g.file(format.ShardExt(i), func(f vfs.File) error {
 			for n := range all.Blocks(i) {
 				from, to := all.Span(i, n)
 				fetched := to - from
 				if !g.from.Has(i) { // it is computed from others
-					fetched *= int64(g.mark.data)
+					fetched *= int64(g.mark.Data)
 				}
 				if err := errors.Join(ctx.Err(), g.from.Pace(ctx, int(fetched))); err != nil {
 					return err
@@ -211,28 +212,28 @@ func (g *growing) shards(ctx context.Context) (err error) {
 // rows copies the rows of .idx that describe what is in shards from another
 // copy.
 func (g *growing) rows(ctx context.Context, f vfs.File) error {
-	o, buf, pos, sum := output{f: f}, make([]byte, erasure.MaxPiece/rowSize*rowSize), int64(SuperBlockSize), uint32(0)
-	for o.size < g.mark.ckpt.rows*rowSize {
+	o, buf, pos, sum := output{f: f}, make([]byte, erasure.MaxPiece/format.RowSize*format.RowSize), int64(format.SuperBlockSize), uint32(0)
+	for o.size < g.mark.Checkpoint.Rows*format.RowSize {
 		n, err := g.from.Rows(ctx, buf, o.size)
 		if err != nil {
 			return err
 		}
-		if n == 0 || n%rowSize != 0 {
+		if n == 0 || n%format.RowSize != 0 {
 			return fmt.Errorf("%w: the index from another copy ends at %d", volume.ErrCorrupt, o.size)
 		}
-		for b := buf[:n]; len(b) > 0; b = b[rowSize:] {
-			r := decodeRow(b)
-			if r.offset != pos {
-				return fmt.Errorf("%w: the index from another copy has a row for %d instead of %d", volume.ErrCorrupt, r.offset, pos)
+		for b := buf[:n]; len(b) > 0; b = b[format.RowSize:] {
+			r := format.DecodeRow(b)
+			if r.Offset != pos {
+				return fmt.Errorf("%w: the index from another copy has a row for %d instead of %d", volume.ErrCorrupt, r.Offset, pos)
 			}
-			pos = r.end(needle.V3)
+			pos = r.End(needle.V3)
 		}
 		sum = needle.UpdateChecksum(sum, buf[:n])
 		if err := o.write(buf[:n]); err != nil {
 			return err
 		}
 	}
-	if pos != g.mark.end() || sum != g.mark.rowsSum {
+	if pos != g.mark.End() || sum != g.mark.RowsSum {
 		return fmt.Errorf("%w: the index from another copy differs from what was written", volume.ErrCorrupt)
 	}
 	return o.sync()

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -59,7 +60,7 @@ func (x *seeder) Pace(ctx context.Context, _ int) error { return ctx.Err() }
 func (x *seeder) Has(int) bool { return true }
 
 func (x *seeder) Rows(_ context.Context, p []byte, at int64) (int, error) {
-	n, err := x.v.SeedRows(p[:min(len(p), 3*rowSize)], at)
+	n, err := x.v.SeedRows(p[:min(len(p), 3*format.RowSize)], at)
 	if x.spoil != nil {
 		x.spoil(p[:n])
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -34,16 +35,16 @@ func (v *Volume) shedHead() error {
 		return err
 	}
 	k := v.coding.kept.Load()
-	if k == nil || k.keep == 0 {
+	if k == nil || k.Stored == 0 {
 		return fmt.Errorf("%w: the copy has no shards", volume.ErrStale)
 	}
 	d := v.dat().(*data)
-	if lost := k.keep &^ k.file.Here(); lost != 0 && d.head.Load() == nil {
-		return fmt.Errorf("%w: shards %v are lost", volume.ErrUnavailable, shardList(lost))
+	if lost := k.Stored &^ k.file.Here(); lost != 0 && d.head.Load() == nil {
+		return fmt.Errorf("%w: shards %v are lost", volume.ErrUnavailable, format.ShardList(lost))
 	}
 	// Whatever failed before, the mark and the new name are on disk before anything is
 	// freed.
-	if err := v.put(extCode, k.encode()); err != nil {
+	if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
 		return err
 	}
 	return v.leaveHead(k)
@@ -52,12 +53,12 @@ func (v *Volume) shedHead() error {
 // leaveHead leaves the beginning of .dat to the shards. It renames the file before it
 // frees any space.
 func (v *Volume) leaveHead(k *kept) error {
-	if err := v.rename(extDat, extLog); err != nil {
+	if err := v.rename(format.ExtDat, format.ExtLog); err != nil {
 		return err
 	}
 	if v.dat().(*data).head.Swap(k) == nil {
 		v.image.saved.Store(0) // an image from before the end of the shards could not be checked at a start
-		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", k.end())
+		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
 	}
 	return errors.Join(v.tellSeaweedFS(k), v.punch(k, punchStep))
 }
@@ -65,8 +66,8 @@ func (v *Volume) leaveHead(k *kept) error {
 // punch frees the space of what is in shards, step bytes at a time.
 func (v *Volume) punch(k *kept, step int64) error {
 	f := v.dat().(*data).File
-	for at := int64(0); at < k.end(); at += step {
-		if err := f.Punch(at, min(step, k.end()-at)); err != nil {
+	for at := int64(0); at < k.End(); at += step {
+		if err := f.Punch(at, min(step, k.End()-at)); err != nil {
 			return err
 		}
 	}
@@ -122,12 +123,12 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	d := v.dat().(*data)
 	k := d.head.Load()
 	if k == nil && v.coding.kept.Load() != nil { // an earlier call may have renamed it, and no more
-		return v.rename(extLog, extDat)
+		return v.rename(format.ExtLog, format.ExtDat)
 	}
 	if k == nil {
 		return nil
 	}
-	if err := errors.Join(v.dir.writable(v.opts.FS), v.roomFor("the whole copy", k.end())); err != nil {
+	if err := errors.Join(v.dir.writable(v.opts.FS), v.roomFor("the whole copy", k.End())); err != nil {
 		return err
 	}
 	err := v.fill(ctx, d, k, pace)
@@ -140,18 +141,18 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 		}
 		return err
 	}
-	if err := v.rename(extLog, extDat); err != nil {
+	if err := v.rename(format.ExtLog, format.ExtDat); err != nil {
 		return err
 	}
 	d.head.Store(nil)
-	v.log.Info("the beginning of the volume was restored from shards", "volume", v.id, "copy", v.copy, "bytes", k.end())
+	v.log.Info("the beginning of the volume was restored from shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
 	return nil
 }
 
 // fill durably writes the beginning of .dat back.
 func (v *Volume) fill(ctx context.Context, d *data, k *kept, pace func(n int) error) error {
-	from := &checked{ctx: ctx, v: v, dat: d, sums: k.ckpt.sums, pace: pace}
-	for at, synced := int64(0), int64(0); at < k.end(); {
+	from := &checked{ctx: ctx, v: v, dat: d, sums: k.Checkpoint.Sums, pace: pace}
+	for at, synced := int64(0), int64(0); at < k.End(); {
 		if err := from.load(at); err != nil {
 			return err
 		}
@@ -160,7 +161,7 @@ func (v *Volume) fill(ctx context.Context, d *data, k *kept, pace func(n int) er
 			return err
 		}
 		at += int64(len(from.buf))
-		if at-synced >= restoreSync || at == k.end() {
+		if at-synced >= restoreSync || at == k.End() {
 			if err := v.syncFile(&v.datSync, d); err != nil {
 				return err
 			}
@@ -196,10 +197,10 @@ func (v *Volume) Uncode() error {
 	}
 	err := v.writable()
 	if err == nil && !v.isWhole() {
-		err = fmt.Errorf("%w: its first %d bytes are only in shards", volume.ErrStale, k.end())
+		err = fmt.Errorf("%w: its first %d bytes are only in shards", volume.ErrStale, k.End())
 	}
 	if err == nil {
-		err = v.rename(extLog, extDat) // as in restoreHead
+		err = v.rename(format.ExtLog, format.ExtDat) // as in restoreHead
 	}
 	if err == nil {
 		err = v.removeShards()
@@ -214,10 +215,10 @@ func (v *Volume) Uncode() error {
 // they no longer count.
 func (v *Volume) removeShards() error {
 	k := v.coding.kept.Load()
-	if k != nil && k.keep != 0 {
-		none := &kept{v: v, codeMark: k.codeMark}
-		none.keep, none.sums, none.bare = 0, nil, nil
-		if err := v.put(extCode, none.encode()); err != nil {
+	if k != nil && k.Stored != 0 {
+		none := &kept{v: v, ShardMark: k.ShardMark}
+		none.Stored, none.Sums, none.Cookieless = 0, nil, nil
+		if err := v.put(format.ExtShardMark, none.Encode()); err != nil {
 			return err
 		}
 		v.coding.kept.Store(none)
@@ -226,7 +227,7 @@ func (v *Volume) removeShards() error {
 	if err := errors.Join(v.dir.present(v.opts.FS), v.removeShardFiles(^uint32(0))); err != nil {
 		return err
 	}
-	if err := v.removeDurably(extCode, extOthers); err != nil {
+	if err := v.removeDurably(format.ExtShardMark, format.ExtOtherDeleted); err != nil {
 		return err
 	}
 	v.coding.kept.Store(nil)
@@ -236,8 +237,8 @@ func (v *Volume) removeShards() error {
 // removeShardFiles durably removes the files of shards.
 func (v *Volume) removeShardFiles(shards uint32) error {
 	var suffixes []string
-	for _, i := range shardList(shards) {
-		suffixes = append(suffixes, shardExt(i))
+	for _, i := range format.ShardList(shards) {
+		suffixes = append(suffixes, format.ShardExt(i))
 	}
 	return v.removeDurably(suffixes...)
 }
@@ -261,27 +262,27 @@ func (v *Volume) removeDurably(suffixes ...string) error {
 // loadShardsOf finds out, before .dat is opened, how its beginning is kept, and opens the
 // shards. It returns the suffix that .dat has.
 func (v *Volume) loadShardsOf() (ext string, err error) {
-	m, err := v.readCodeMark()
+	m, err := format.ReadShardMark(v.opts.FS, v.base, v.id, v.copy)
 	if err != nil {
 		return "", err
 	}
 	if m == nil {
-		return extDat, nil
+		return format.ExtDat, nil
 	}
-	whole, err := vfs.Exists(v.opts.FS, v.base+extDat)
+	whole, err := vfs.Exists(v.opts.FS, v.base+format.ExtDat)
 	if err != nil {
 		return "", err
 	}
-	if m.keep == 0 {
+	if m.Stored == 0 {
 		if !whole { // the copy was to be made of shards
 			return "", errNeverMade
 		}
-		v.coding.kept.Store(&kept{v: v, codeMark: *m})
-		return extDat, nil
+		v.coding.kept.Store(&kept{v: v, ShardMark: *m})
+		return format.ExtDat, nil
 	}
-	log, err := vfs.Exists(v.opts.FS, v.base+extLog)
+	log, err := vfs.Exists(v.opts.FS, v.base+format.ExtLog)
 	if err == nil && whole && log {
-		err = fmt.Errorf("%s%s exists next to %s: another program has created it from the shards", v.base, extDat, extLog)
+		err = fmt.Errorf("%s%s exists next to %s: another program has created it from the shards", v.base, format.ExtDat, format.ExtLog)
 	}
 	if err != nil {
 		return "", err
@@ -292,16 +293,16 @@ func (v *Volume) loadShardsOf() (ext string, err error) {
 	}
 	v.coding.kept.Store(k)
 	if log {
-		return extLog, nil
+		return format.ExtLog, nil
 	}
-	return extDat, nil
+	return format.ExtDat, nil
 }
 
 // forgetOldShards ignores shards that are not of this .dat: a version of this program that
 // does not know them has compacted it.
 func (v *Volume) forgetOldShards() {
 	k := v.coding.kept.Load()
-	if k == nil || k.keep == 0 || k.ckpt.super == v.super.encode() {
+	if k == nil || k.Stored == 0 || k.Checkpoint.Super == v.super.Encode() {
 		return
 	}
 	v.log.Warn("removing shards that date from before a compaction", "volume", v.id, "copy", v.copy)
@@ -317,12 +318,12 @@ func (v *Volume) settleShards() {
 		return
 	}
 	var err error
-	if k.keep == 0 {
+	if k.Stored == 0 {
 		err = v.removeShards()
 	} else {
-		k.ckpt.sums = v.sumsAtLocked(k.end(), k.ckpt.sums.last) // share them with v, which saves memory
-		if err = v.removeShardFiles(k.all() &^ k.keep); err == nil && !v.isWhole() {
-			err = errors.Join(v.tellSeaweedFS(k), v.punch(k, k.end()))
+		k.Checkpoint.Sums = v.sumsAtLocked(k.End(), k.Checkpoint.Sums.Last) // share them with v, which saves memory
+		if err = v.removeShardFiles(k.All() &^ k.Stored); err == nil && !v.isWhole() {
+			err = errors.Join(v.tellSeaweedFS(k), v.punch(k, k.End()))
 		}
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/erasure"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -265,12 +266,12 @@ func (w *codingRun) verify(lost, into bool) error {
 // shards compares the shards that are here with what they have to be.
 func (w *codingRun) shards(v *Volume, c CodingState) error {
 	for i := range 3 {
-		if there, err := vfs.Exists(v.opts.FS, v.base+shardExt(i)); err != nil || v.Failed() == nil && there != (c.Here>>i&1 == 1) {
+		if there, err := vfs.Exists(v.opts.FS, v.base+format.ShardExt(i)); err != nil || v.Failed() == nil && there != (c.Here>>i&1 == 1) {
 			return fmt.Errorf("the file of shard %d is there: %v, %v; %+v", i, there, err, c)
 		}
 	}
 	got, want := make([]byte, c.Length), make([]byte, c.Length)
-	for _, i := range shardList(c.Here) {
+	for _, i := range format.ShardList(c.Here) {
 		if err := errors.Join(v.ShardAt(got, i, 0, true), w.others.ReadShard(context.Background(), want, i, 0, false)); err != nil {
 			return err
 		}
@@ -284,7 +285,7 @@ func (w *codingRun) shards(v *Volume, c CodingState) error {
 func (w *codingRun) nothingLeft() error {
 	names, err := w.fs.ReadDir("/d")
 	for _, name := range names {
-		if strings.Contains(name, ".ec") || strings.HasSuffix(name, extCode) || strings.HasSuffix(name, extLog) {
+		if strings.Contains(name, ".ec") || strings.HasSuffix(name, format.ExtShardMark) || strings.HasSuffix(name, format.ExtLog) {
 			err = errors.Join(err, fmt.Errorf("%s is left behind", name))
 		}
 	}

@@ -5,13 +5,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
 
@@ -28,8 +29,8 @@ type Snapshot struct {
 	ReadOnly bool      // as the volume info of SeaweedFS says
 
 	v    *Volume
-	rows []byte // the last rows of .idx, which may not be on disk yet
-	sums sums   // of .dat; none for a foreign volume
+	rows []byte      // the last rows of .idx, which may not be on disk yet
+	sums format.Sums // of .dat; none for a foreign volume
 
 	datFile, idxFile vfs.File // set by OpenSnapshot only
 }
@@ -41,14 +42,14 @@ func (v *Volume) Snapshot() *Snapshot {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := &Snapshot{
-		Spec: v.Spec(), Version: v.super.version, Revision: v.super.revision, Modified: v.modified, Files: v.counts.files,
+		Spec: v.Spec(), Version: v.super.Version, Revision: v.super.Revision, Modified: v.modified, Files: v.counts.Files,
 		Dat: v.committed, Wide: v.alien.wide, ReadOnly: v.alien.marked, v: v,
 	}
 	if v.published > 0 {
 		s.Modified = time.Unix(0, int64(v.published)) // what is pending came later
 	}
 	if v.Foreign() {
-		s.Idx = v.alien.rows * s.rowSize()
+		s.Idx = v.alien.rows * format.RowWidth(s.Wide)
 		return s
 	}
 	s.rows = v.rows[:len(v.rows):len(v.rows)]
@@ -80,10 +81,10 @@ func (v *Volume) OpenSnapshot() (*Snapshot, error) {
 
 func (s *Snapshot) open() (err error) {
 	fs := s.v.opts.FS
-	s.datFile, err = fs.OpenFile(s.v.base+extDat, os.O_RDONLY)
+	s.datFile, err = fs.OpenFile(s.v.base+format.ExtDat, os.O_RDONLY)
 	if d, ok := s.v.dat().(*data); ok {
 		if errors.Is(err, os.ErrNotExist) {
-			s.datFile, err = fs.OpenFile(s.v.base+extLog, os.O_RDONLY)
+			s.datFile, err = fs.OpenFile(s.v.base+format.ExtLog, os.O_RDONLY)
 		}
 		if err == nil {
 			s.datFile = d.again(s.datFile)
@@ -93,7 +94,7 @@ func (s *Snapshot) open() (err error) {
 		return err
 	}
 	if !s.v.Foreign() || !s.v.alien.lacking && s.Idx > 0 {
-		s.idxFile, err = fs.OpenFile(s.v.base+extIdx, os.O_RDONLY)
+		s.idxFile, err = fs.OpenFile(s.v.base+format.ExtIdx, os.O_RDONLY)
 	}
 	return err
 }
@@ -121,7 +122,7 @@ func (s *Snapshot) Grow() (bool, error) {
 		return !s.v.closed.Load(), nil
 	}
 	size, err := s.datFile.Size() // nothing is pending when files are replaced
-	s.Dat, s.sums = max(size, s.Dat), sums{}
+	s.Dat, s.sums = max(size, s.Dat), format.Sums{}
 	return false, err
 }
 
@@ -132,10 +133,10 @@ func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
 	if from >= s.Dat {
 		return nil
 	}
-	n, buf := needle.Get(sumBlock)
+	n, buf := needle.Get(format.SumBlock)
 	defer n.Release()
-	for at := from - from%sumBlock; at < s.Dat; at += sumBlock {
-		p := buf[:min(sumBlock, s.Dat-at)]
+	for at := from - from%format.SumBlock; at < s.Dat; at += format.SumBlock {
+		p := buf[:min(format.SumBlock, s.Dat-at)]
 		if _, err := s.datFile.ReadAt(p, at); err != nil {
 			return fmt.Errorf("read volume %d at %d: %w", s.v.id, at, err)
 		}
@@ -157,14 +158,14 @@ func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
 }
 
 // fits compares the MiB at an offset with its sum, if there is one.
-func (s *Snapshot) fits(at int64, p []byte) bool { return s.sums.end == 0 || s.sums.fits(p, at) }
+func (s *Snapshot) fits(at int64, p []byte) bool { return s.sums.End == 0 || s.sums.Matches(p, at) }
 
 // ReadIdx calls do with the bytes of .idx, as ReadDat does.
 func (s *Snapshot) ReadIdx(do func(p []byte) error) error {
 	if s.idxFile == nil {
 		return s.v.makeRows(do)
 	}
-	if err := readPieces(s.idxFile, s.Idx-int64(len(s.rows)), do); err != nil {
+	if err := format.ReadPieces(s.idxFile, s.Idx-int64(len(s.rows)), do); err != nil {
 		return fmt.Errorf("read index of volume %d: %w", s.v.id, err)
 	}
 	if len(s.rows) > 0 {
@@ -173,64 +174,28 @@ func (s *Snapshot) ReadIdx(do func(p []byte) error) error {
 	return nil
 }
 
-// readPieces calls do with the first size bytes of f, in pieces of whole rows.
-func readPieces(f io.ReaderAt, size int64, do func(p []byte) error) error {
-	const most = sumBlock / (rowSize * wideRowSize) * (rowSize * wideRowSize) // whole rows of both kinds
-	n, buf := needle.Get(most)
-	defer n.Release()
-	for at := int64(0); at < size; at += most {
-		p := buf[:min(most, size-at)]
-		if _, err := f.ReadAt(p, at); err != nil {
-			return err
-		}
-		if err := do(p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Snapshot) rowSize() int64 {
-	if s.Wide {
-		return wideRowSize
-	}
-	return rowSize
-}
-
 // makeRows calls do with rows for a foreign volume whose .idx lacks some: one for each
 // key, by what was found in .dat.
 func (v *Volume) makeRows(do func(p []byte) error) error {
 	var buf []byte
-	for page, x := range append([]*index{v.files.Load().index}, v.alien.far...) {
-		for key, p := range x.all() {
-			r := indexRow{key, p.offset() + int64(page)*farPage, p.size()}
-			if !p.live() {
-				r.size = -1
-			}
-			if v.alien.wide {
-				buf = r.appendWide(buf)
-			} else {
-				buf = r.append(buf)
-			}
-			if len(buf) < walkBuffer {
-				continue
-			}
-			if err := do(buf); err != nil {
-				return err
-			}
-			buf = buf[:0]
+	for r := range v.files.Load().index.Rows() {
+		if v.alien.wide {
+			buf = r.AppendWide(buf)
+		} else {
+			buf = r.Append(buf)
 		}
+		if len(buf) < format.WalkBuffer {
+			continue
+		}
+		if err := do(buf); err != nil {
+			return err
+		}
+		buf = buf[:0]
 	}
 	if len(buf) == 0 {
 		return nil
 	}
 	return do(buf)
-}
-
-func (r indexRow) appendWide(b []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(r.key))
-	b = binary.BigEndian.AppendUint32(b, uint32(r.offset/rowUnit))
-	return binary.BigEndian.AppendUint32(append(b, byte(r.offset/rowUnit>>32)), uint32(r.size))
 }
 
 // After returns the offset in .dat of the first record that was appended after a time, in
@@ -239,40 +204,40 @@ func (r indexRow) appendWide(b []byte) []byte {
 // after the other.
 func (s *Snapshot) After(ctx context.Context, since uint64) (int64, error) {
 	if since == 0 {
-		return min(SuperBlockSize, s.Dat), nil
+		return min(format.SuperBlockSize, s.Dat), nil
 	}
 	if s.v.Foreign() {
 		return s.walkAfter(ctx, since)
 	}
-	low, high, found := int64(0), s.Idx/rowSize, s.Dat
+	low, high, found := int64(0), s.Idx/format.RowSize, s.Dat
 	for low < high {
 		mid := (low + high) / 2
 		row, err := s.row(mid)
 		if err != nil {
 			return 0, err
 		}
-		at, err := s.appendTime(row.offset, row.size)
+		at, err := s.appendTime(row.Offset, row.Size)
 		if err != nil {
 			return 0, err
 		}
 		if at <= since {
 			low = mid + 1
 		} else {
-			high, found = mid, row.offset
+			high, found = mid, row.Offset
 		}
 	}
 	return found, nil
 }
 
-func (s *Snapshot) row(i int64) (indexRow, error) {
-	if at := i*rowSize - (s.Idx - int64(len(s.rows))); at >= 0 {
-		return decodeRow(s.rows[at:]), nil
+func (s *Snapshot) row(i int64) (format.Row, error) {
+	if at := i*format.RowSize - (s.Idx - int64(len(s.rows))); at >= 0 {
+		return format.DecodeRow(s.rows[at:]), nil
 	}
-	var b [rowSize]byte
-	if _, err := s.idxFile.ReadAt(b[:], i*rowSize); err != nil {
-		return indexRow{}, fmt.Errorf("read index of volume %d: %w", s.v.id, err)
+	var b [format.RowSize]byte
+	if _, err := s.idxFile.ReadAt(b[:], i*format.RowSize); err != nil {
+		return format.Row{}, fmt.Errorf("read index of volume %d: %w", s.v.id, err)
 	}
-	return decodeRow(b[:]), nil
+	return format.DecodeRow(b[:]), nil
 }
 
 // Appended returns when the record at an offset was appended, in ns since 1970.
@@ -289,22 +254,15 @@ func (s *Snapshot) appendTime(offset int64, size int32) (uint64, error) {
 	if s.Version != needle.V3 {
 		return 0, nil
 	}
-	at, err := appendedAt(s.datFile, offset, size)
+	at, err := format.AppendedAt(s.datFile, offset, size)
 	if err != nil {
 		return 0, fmt.Errorf("read volume %d at %d: %w", s.v.id, offset, err)
 	}
 	return at, nil
 }
 
-// appendedAt reads when a record of version 3 was appended.
-func appendedAt(f io.ReaderAt, offset int64, size int32) (uint64, error) {
-	var b [8]byte
-	_, err := f.ReadAt(b[:], offset+needle.HeaderSize+int64(max(size, 0))+4)
-	return binary.BigEndian.Uint64(b[:]), err
-}
-
 func (s *Snapshot) walkAfter(ctx context.Context, since uint64) (int64, error) {
-	for pos := int64(SuperBlockSize); pos < s.Dat; {
+	for pos := int64(format.SuperBlockSize); pos < s.Dat; {
 		var b [needle.HeaderSize]byte
 		if _, err := s.datFile.ReadAt(b[:], pos); err != nil {
 			return 0, fmt.Errorf("read volume %d at %d: %w", s.v.id, pos, err)
@@ -331,33 +289,30 @@ func (s *Snapshot) walkAfter(ctx context.Context, since uint64) (int64, error) {
 func (s *Snapshot) Needles(ctx context.Context, reserve func(size int64) error, do func(n *needle.Needle) error) error {
 	live := s.v.files.Load().index
 	if !s.v.Foreign() { // the index of the volume goes on changing
-		live = newIndex(int(s.Idx / rowSize))
-		err := s.eachRow(func(r indexRow) error {
-			live.set(r.key, live.get(r.key).replacedBy(r.offset, r.size))
+		live = index.New(int(s.Idx / format.RowSize))
+		err := s.eachRow(func(r format.Row) error {
+			live.Apply(r)
 			return ctx.Err()
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return s.eachRow(func(r indexRow) error {
-		p, page := live.get(r.key), int64(0)
-		if s.v.alien.far != nil {
-			p, page = s.v.findForeign(live, r.key)
-		}
-		if !p.live() || p.offset()+page*farPage != r.offset || p.size() != r.size {
+	return s.eachRow(func(r format.Row) error {
+		p, base := live.Locate(r.Key)
+		if !p.Live() || p.Offset()+base != r.Offset || p.Size() != r.Size {
 			return ctx.Err()
 		}
-		if err := reserve(int64(r.size)); err != nil {
+		if err := reserve(int64(r.Size)); err != nil {
 			return err
 		}
-		n, buf := needle.Get(int(needle.Length(r.size, s.Version)))
+		n, buf := needle.Get(int(needle.Length(r.Size, s.Version)))
 		defer n.Release()
-		if _, err := s.datFile.ReadAt(buf, r.offset); err != nil {
-			return fmt.Errorf("read volume %d at %d: %w", s.v.id, r.offset, err)
+		if _, err := s.datFile.ReadAt(buf, r.Offset); err != nil {
+			return fmt.Errorf("read volume %d at %d: %w", s.v.id, r.Offset, err)
 		}
-		if err := s.v.decodeRecord(n, buf, Row{Size: r.size}); err != nil {
-			return s.v.corrupt(r.offset, err.Error())
+		if err := s.v.decodeRecord(n, buf, Row{Size: r.Size}); err != nil {
+			return s.v.corrupt(r.Offset, err.Error())
 		}
 		if s.v.Expired(n, s.v.opts.Now()) {
 			return ctx.Err()
@@ -367,10 +322,10 @@ func (s *Snapshot) Needles(ctx context.Context, reserve func(size int64) error, 
 	})
 }
 
-func (s *Snapshot) eachRow(do func(r indexRow) error) error {
-	width, decode := s.rowSize(), decodeRow
+func (s *Snapshot) eachRow(do func(r format.Row) error) error {
+	width, decode := format.RowWidth(s.Wide), format.DecodeRow
 	if s.Wide {
-		decode = decodeWideRow
+		decode = format.DecodeWideRow
 	}
 	return s.ReadIdx(func(p []byte) error {
 		for ; len(p) > 0; p = p[width:] {
@@ -387,9 +342,9 @@ func (s *Snapshot) eachRow(do func(r indexRow) error) error {
 // volume.ErrCorrupt if it fails its check.
 func (v *Volume) RecordAt(offset int64, size int32) (n *needle.Needle, record []byte, err error) {
 	size = max(size, 0)
-	length := needle.Length(size, v.super.version)
+	length := needle.Length(size, v.super.Version)
 	none := fmt.Errorf("%w: volume %d has no record of size %d at offset %d", volume.ErrNotFound, v.id, size, offset)
-	if offset < SuperBlockSize || offset%rowUnit != 0 || offset > v.Committed()-length {
+	if offset < format.SuperBlockSize || offset%format.RowUnit != 0 || offset > v.Committed()-length {
 		return nil, nil, none
 	}
 	f := v.files.Load()
@@ -402,7 +357,7 @@ func (v *Volume) RecordAt(offset int64, size int32) (n *needle.Needle, record []
 	}
 	n, record = new(needle.Needle), make([]byte, length)
 	if err = v.readFull(f, record, offset); err == nil {
-		if err = n.Decode(record, v.super.version); err != nil {
+		if err = n.Decode(record, v.super.Version); err != nil {
 			err = v.corrupt(offset, err.Error())
 		}
 	}
@@ -412,11 +367,11 @@ func (v *Volume) RecordAt(offset int64, size int32) (n *needle.Needle, record []
 // ReadVif reads the volume info file and returns when it was written. The error
 // is os.ErrNotExist if there is none.
 func (v *Volume) ReadVif() ([]byte, time.Time, error) {
-	info, err := v.opts.FS.Stat(v.base + extVif)
+	info, err := v.opts.FS.Stat(v.base + format.ExtVif)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extVif)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtVif)
 	return b, info.Modified, err
 }
 
@@ -424,7 +379,7 @@ func (v *Volume) ReadVif() ([]byte, time.Time, error) {
 // of files that were deleted since are marked as deleted, as SeaweedFS marks them sooner or
 // later.
 func (v *Volume) ReadShardIndex(do func(p []byte) error) (err error) {
-	f, err := v.opts.FS.OpenFile(v.base+extErasure, os.O_RDONLY)
+	f, err := v.opts.FS.OpenFile(v.base+format.ExtShardIndex, os.O_RDONLY)
 	if err != nil {
 		return err
 	}
@@ -433,8 +388,8 @@ func (v *Volume) ReadShardIndex(do func(p []byte) error) (err error) {
 	if err != nil {
 		return err
 	}
-	width := int((&Snapshot{Wide: v.alien.wide}).rowSize())
-	return readPieces(f, size, func(p []byte) error {
+	width := int(format.RowWidth(v.alien.wide))
+	return format.ReadPieces(f, size, func(p []byte) error {
 		for at := 0; at+width <= len(p); at += width {
 			if row, ok := v.Lookup(volume.Key(binary.BigEndian.Uint64(p[at:]))); ok && row.Deleted() {
 				binary.BigEndian.PutUint32(p[at+width-4:], math.MaxUint32)

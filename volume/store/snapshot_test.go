@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -17,7 +18,7 @@ import (
 // read returns everything that a reader of a Snapshot returns.
 func read(read func(do func([]byte) error) error) (all []byte, err error) {
 	err = read(func(p []byte) error {
-		if len(p) == 0 || len(p) > sumBlock {
+		if len(p) == 0 || len(p) > format.SumBlock {
 			return fmt.Errorf("a piece of %d bytes", len(p))
 		}
 		all = append(all, p...)
@@ -36,7 +37,7 @@ func copied(t testing.TB, s *Snapshot) (dat []byte, v *Volume) {
 	if int64(len(dat)) != s.Dat || int64(len(idx)) != s.Idx {
 		t.Fatalf("%d and %d bytes, where %d and %d were told", len(dat), len(idx), s.Dat, s.Idx)
 	}
-	_, again := openAlien(t, map[string][]byte{extDat: dat, extIdx: idx})
+	_, again := openAlien(t, map[string][]byte{format.ExtDat: dat, format.ExtIdx: idx})
 	return dat, alienVolume(t, again)
 }
 
@@ -121,7 +122,7 @@ func TestASnapshotStaysWhatItWas(t *testing.T) {
 				more, err := read(func(do func([]byte) error) error { return snap.ReadDat(from, do) })
 				must(t, err)
 				if backup == nil {
-					backup = dat[:SuperBlockSize:SuperBlockSize]
+					backup = dat[:format.SuperBlockSize:format.SuperBlockSize]
 				}
 				if backup = append(backup, more...); !bytes.Equal(backup, dat) {
 					t.Fatalf("a backup that was brought up to date from %d on has %d bytes, of %d", from, len(backup), len(dat))
@@ -159,9 +160,9 @@ func TestASnapshotStaysWhatItWas(t *testing.T) {
 // lastIn returns the append time of the last record in the bytes of a .dat, 0 if
 // there is none.
 func lastIn(dat []byte) (last uint64) {
-	w := walker{f: bytes.NewReader(dat), version: needle.V3, size: int64(len(dat)), pos: SuperBlockSize}
+	w := format.Walker{F: bytes.NewReader(dat), Version: needle.V3, Size: int64(len(dat)), Pos: format.SuperBlockSize}
 	for {
-		rec, err := w.next()
+		rec, err := w.Next()
 		if err != nil {
 			return last
 		}
@@ -217,21 +218,21 @@ func TestSnapshotsOfVolumesOfSeaweedFS(t *testing.T) {
 				made++
 			} else if idx, _ := read(snap.ReadIdx); true {
 				whole++
-				onDisk, _ := vfs.ReadFile(fs, v.base+extIdx)
-				if !bytes.HasPrefix(onDisk, idx) || len(onDisk)-len(idx) >= rowSize {
+				onDisk, _ := vfs.ReadFile(fs, v.base+format.ExtIdx)
+				if !bytes.HasPrefix(onDisk, idx) || len(onDisk)-len(idx) >= format.RowSize {
 					t.Errorf("%s %s: .idx is not what is on disk", c, v.base)
 				}
 			}
-			for key, p := range v.files.Load().index.all() {
-				if got := again.files.Load().index.get(key); got.live() != p.live() || p.live() && got != p {
-					t.Errorf("%s, key %d: %+v, in the copy %+v", c, key, p.row(), got.row())
+			for key, p := range v.files.Load().index.All() {
+				if got := again.files.Load().index.Get(key); got.Live() != p.Live() || p.Live() && got != p {
+					t.Errorf("%s, key %d: %x, in the copy %x", c, key, p, got)
 				}
 			}
 			var last uint64
-			w := walker{f: bytes.NewReader(dat), version: v.super.version, size: int64(len(dat)), pos: SuperBlockSize}
-			for rec, err := w.next(); err == nil; rec, err = w.next() {
+			w := format.Walker{F: bytes.NewReader(dat), Version: v.super.Version, Size: int64(len(dat)), Pos: format.SuperBlockSize}
+			for rec, err := w.Next(); err == nil; rec, err = w.Next() {
 				var n needle.Needle
-				_ = n.Decode(rec, v.super.version) // some are damaged
+				_ = n.Decode(rec, v.super.Version) // some are damaged
 				last = max(last, n.AppendedAt)
 			}
 			if at, err := snap.After(t.Context(), last); err != nil || last > 0 && at != snap.Dat && c[0] != "damage" {
@@ -252,12 +253,12 @@ func TestTheIndexOfShards(t *testing.T) {
 	for _, wide := range []bool{false, true} {
 		a, files := newCoded(t)
 		if wide {
-			files[extErasure] = a.wideIdx()
+			files[format.ExtShardIndex] = a.wideIdx()
 		}
 		_, s := openAlien(t, files)
 		v := alienVolume(t, s)
 		must(t, v.DeleteCoded(2))
-		a.rows[1].size = -1
+		a.rows[1].Size = -1
 		want := a.idx()
 		if wide {
 			want = a.wideIdx()

@@ -42,7 +42,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -53,6 +52,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/iolock"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -215,7 +215,7 @@ type opened struct {
 func (s *Store) load(d *dataDir) (f dirContents) {
 	names, err := s.opts.FS.ReadDir(d.Path)
 	for _, name := range names {
-		if base, ok := strings.CutSuffix(name, extDoom); ok && err == nil {
+		if base, ok := strings.CutSuffix(name, format.ExtRemoval); ok && err == nil {
 			err = s.finishDoom(d, filepath.Join(d.Path, base))
 		}
 	}
@@ -236,8 +236,8 @@ func (s *Store) load(d *dataDir) (f dirContents) {
 	}
 	names = s.findApart(d, names)
 	f.stray = strayShards(d, names)
-	names = slices.DeleteFunc(volumeNames(names), func(name string) bool {
-		_, _, ok := parseBase(name)
+	names = slices.DeleteFunc(format.VolumeNames(names), func(name string) bool {
+		_, _, ok := format.ParseBase(name)
 		return !ok
 	})
 	f.volumes = make([]opened, len(names))
@@ -245,7 +245,7 @@ func (s *Store) load(d *dataDir) (f dirContents) {
 	g.SetLimit(max(runtime.GOMAXPROCS(0), 4)) // more than processors: the disk may be slow
 	for i, name := range names {
 		g.Go(func() error {
-			collection, id, _ := parseBase(name)
+			collection, id, _ := format.ParseBase(name)
 			base := filepath.Join(d.Path, name)
 			v, err := openVolume(d, base, id, collection, &s.opts)
 			f.volumes[i] = opened{v, base, err}
@@ -273,37 +273,6 @@ func (s *Store) take(d *dataDir, f dirContents) {
 	s.stray = append(s.stray, f.stray...)
 }
 
-// volumeNames returns the base name of everything that may be a volume.
-func volumeNames(names []string) []string {
-	found := map[string]bool{}
-	for _, name := range names {
-		for _, ext := range []string{extDat, extIdx, extCopy, extErasure} { // a .vif alone is not a volume
-			if base, ok := strings.CutSuffix(name, ext); ok {
-				found[base] = true
-			}
-		}
-	}
-	return slices.Sorted(maps.Keys(found))
-}
-
-// parseBase splits the base name of a volume's files. A collection may itself
-// contain underscores.
-func parseBase(name string) (collection string, id volume.ID, ok bool) {
-	number := name
-	if i := strings.LastIndexByte(name, '_'); i > 0 {
-		collection, number = name[:i], name[i+1:]
-	}
-	n, err := strconv.ParseUint(number, 10, 32)
-	return collection, volume.ID(n), err == nil && n > 0 && strconv.FormatUint(n, 10) == number
-}
-
-func baseName(id volume.ID, collection string) string {
-	if collection == "" {
-		return id.String()
-	}
-	return collection + "_" + id.String()
-}
-
 // enter adds a volume that was opened, or sets it aside if opening failed.
 func (s *Store) enter(d *dataDir, o opened) {
 	v, base, err, id := o.v, o.base, o.err, o.v.id
@@ -327,9 +296,9 @@ func (s *Store) enter(d *dataDir, o opened) {
 		v, d, base = spare, spare.dir, spare.base
 		err = errors.Join(fmt.Errorf("volume %d is also at %s", id, kept.base), v.closeFiles())
 	}
-	path := base + extDat
+	path := base + format.ExtDat
 	if len(v.alien.places) > 0 { // it is in shards
-		path = base + extErasure
+		path = base + format.ExtShardIndex
 	}
 	s.opts.Log.Warn("volume is set aside", "volume", id, "path", path, "err", err)
 	s.mu.Lock()
@@ -391,7 +360,7 @@ func (a aside) number() volume.ID {
 		return a.id
 	}
 	parts := strings.Split(filepath.Base(a.path), "-")
-	_, id, _ := parseBase(strings.Join(parts[:max(len(parts)-2, 0)], "-"))
+	_, id, _ := format.ParseBase(strings.Join(parts[:max(len(parts)-2, 0)], "-"))
 	return id
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -47,14 +48,14 @@ func TestDamageIsNotTakenForWhatWasWritten(t *testing.T) {
 			flip(t, fs, "/d/7.dat", 1<<20+100)
 		}
 		must(t, v.Cut(kept)) // with a new checkpoint
-		list := []uint32{v.sums.last}
+		list := []uint32{v.sums.Last}
 		must(t, v.Cut(committed))
-		list = append(list, v.sums.last)
+		list = append(list, v.sums.Last)
 		must(t, v.Append(record(t, v, 4, []byte("four"))))
 		must(t, v.Checkpoint())
-		list = append(list, v.sums.last, v.readBack(t).sums.last)
+		list = append(list, v.sums.Last, v.readBack(t).Sums.Last)
 		must(t, s.Close())
-		return append(list, v.readBack(t).sums.last)
+		return append(list, v.readBack(t).Sums.Last)
 	}
 	if good, bad := sumOf(false), sumOf(true); !slices.Equal(good, bad) {
 		t.Errorf("sums %x with a flipped bit, %x without", bad, good)
@@ -62,11 +63,11 @@ func TestDamageIsNotTakenForWhatWasWritten(t *testing.T) {
 }
 
 // readBack returns the checkpoint on disk.
-func (v *Volume) readBack(t *testing.T) *checkpoint {
+func (v *Volume) readBack(t *testing.T) *format.Checkpoint {
 	t.Helper()
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extCkpt)
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtCheckpoint)
 	must(t, err)
-	c, err := decodeCheckpoint(b)
+	c, err := format.DecodeCheckpoint(b)
 	must(t, err)
 	return c
 }
@@ -80,13 +81,13 @@ func TestLostRowsDoNotMakeDamageSound(t *testing.T) {
 	must(t, write(v, record(t, v, 1, data)))
 	must(t, write(v, record(t, v, 2, data)))
 	must(t, write(v, record(t, v, 3, data)))
-	want := v.sums.last
+	want := v.sums.Last
 	must(t, s.Close())
 	must(t, vfs.Write(fs, "/d/7.idx", nil))
-	flip(t, fs, "/d/7.dat", SuperBlockSize+16+4+600<<10+2) // in the name of the first
+	flip(t, fs, "/d/7.dat", format.SuperBlockSize+16+4+600<<10+2) // in the name of the first
 	_, v = reopen(t, fs, s)
-	if v.sums.last != want {
-		t.Errorf("sum %x, appended were bytes of %x", v.sums.last, want)
+	if v.sums.Last != want {
+		t.Errorf("sum %x, appended were bytes of %x", v.sums.Last, want)
 	}
 }
 
@@ -101,11 +102,11 @@ func TestACheckpointNamesOnlyRowsThatAreSynced(t *testing.T) {
 	v.Publish(end)
 	must(t, v.Flush()) // the row is written, and not synced
 	must(t, v.Cut(end))
-	if c := v.readBack(t); c.rows != 0 || c.committed != end {
-		t.Errorf("%d rows, %d bytes committed of %d", c.rows, c.committed, end)
+	if c := v.readBack(t); c.Rows != 0 || c.Committed != end {
+		t.Errorf("%d rows, %d bytes committed of %d", c.Rows, c.Committed, end)
 	}
 	must(t, v.Checkpoint())
-	if c := v.readBack(t); c.rows != 1 {
-		t.Errorf("%d rows after a sync", c.rows)
+	if c := v.readBack(t); c.Rows != 1 {
+		t.Errorf("%d rows after a sync", c.Rows)
 	}
 }

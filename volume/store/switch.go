@@ -1,15 +1,14 @@
 package store
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -17,47 +16,7 @@ import (
 // we began: a marker file (.cpc) is the decision, then each file is renamed,
 // then the marker is removed. Before that comes a mark of our own (.wcpr). It
 // makes .cpd and .cpx survive a restart, and has the checkpoint of what they
-// become:
-//
-//	8 "weedcomp" | 2 format, 1 | 2 zero | 4 generation | 8 epoch | 8 at | 8 clock, ns | 8 end | checkpoint | 4 CRC-32C of all before
-
-// mark is the content of .wcpr. It says that the new files of a compaction are ready.
-type mark struct {
-	Compaction
-	end  int64      // of the old .dat, all of which was processed
-	ckpt checkpoint // of the new files
-}
-
-const (
-	markMagic  = "weedcomp"
-	markFormat = 1
-	markHeader = 48
-)
-
-func (m *mark) encode() []byte {
-	b := binary.BigEndian.AppendUint16([]byte(markMagic), markFormat)
-	b = binary.BigEndian.AppendUint32(append(b, 0, 0), m.Generation)
-	for _, n := range []int64{int64(m.Epoch), m.At, m.Clock.UnixNano(), m.end} {
-		b = binary.BigEndian.AppendUint64(b, uint64(n))
-	}
-	return appendSum(append(b, m.ckpt.encode()...), 0)
-}
-
-func decodeMark(b []byte) (*mark, error) {
-	if len(b) < markHeader+4 || string(b[:8]) != markMagic || !sumFits(b) {
-		return nil, errors.New("compaction mark: fails its checksum")
-	}
-	if f := binary.BigEndian.Uint16(b[8:]); f != markFormat {
-		return nil, fmt.Errorf("compaction mark: format %d is newer than this program supports", f)
-	}
-	ckpt, err := decodeCheckpoint(b[markHeader : len(b)-4])
-	if err != nil {
-		return nil, fmt.Errorf("compaction mark: %w", err)
-	}
-	i64 := func(off int) int64 { return int64(binary.BigEndian.Uint64(b[off:])) }
-	c := Compaction{Epoch: volume.Epoch(i64(16)), Generation: binary.BigEndian.Uint32(b[12:]), At: i64(24), Clock: time.Unix(0, i64(32))}
-	return &mark{Compaction: c, end: i64(40), ckpt: *ckpt}, nil
-}
+// become.
 
 // Switch replaces the files of the volume by the new ones that are ready. e is
 // the entry of the epoch that names their generation, e.Start the length of the
@@ -92,7 +51,7 @@ func (v *Volume) Switch(e EpochStart) error {
 		return v.failUntilReopened(fmt.Errorf("switch to generation %d: %w", e.Generation, err))
 	}
 	before := v.install(b, m, e, len(epochs))
-	v.log.Info("volume was compacted", "volume", v.id, "generation", e.Generation, "bytes", m.end, "now", m.ckpt.committed)
+	v.log.Info("volume was compacted", "volume", v.id, "generation", e.Generation, "bytes", m.End, "now", m.Checkpoint.Committed)
 	if err := before.close(); err != nil {
 		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
 	}
@@ -105,35 +64,35 @@ func (v *Volume) Switch(e EpochStart) error {
 	return nil
 }
 
-func (v *Volume) switchable(e EpochStart, m *mark) error {
+func (v *Volume) switchable(e EpochStart, m *format.CompactionMark) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
 	case m == nil:
 		return fmt.Errorf("%w: no new files are ready", volume.ErrStale)
-	case e.Generation != m.Generation || e.Start != m.ckpt.committed:
-		return fmt.Errorf("%w: the prepared files have %d bytes of generation %d, expected %d bytes", volume.ErrStale, m.ckpt.committed, m.Generation, e.Start)
+	case e.Generation != m.Generation || e.Start != m.Checkpoint.Committed:
+		return fmt.Errorf("%w: the prepared files have %d bytes of generation %d, expected %d bytes", volume.ErrStale, m.Checkpoint.Committed, m.Generation, e.Start)
 	case len(v.epochs) > 0 && e.Epoch <= v.epochs[len(v.epochs)-1].Epoch:
 		return fmt.Errorf("%w: epoch %d is not newer than %d", volume.ErrStale, e.Epoch, v.epochs[len(v.epochs)-1].Epoch)
-	case v.end > m.end: // it may be shorter: without fsync a crash may have taken the tail, which the new files have
-		return fmt.Errorf("%w: the prepared files cover %d bytes, but the volume has %d", volume.ErrStale, m.end, v.end)
+	case v.end > m.End: // it may be shorter: without fsync a crash may have taken the tail, which the new files have
+		return fmt.Errorf("%w: the prepared files cover %d bytes, but the volume has %d", volume.ErrStale, m.End, v.end)
 	}
 	return nil
 }
 
 // openReady returns the build of the files that are ready. After a restart it
 // opens them again.
-func (v *Volume) openReady(m *mark) (*compactionBuild, error) {
+func (v *Volume) openReady(m *format.CompactionMark) (*compactionBuild, error) {
 	b := v.build
 	if b == nil {
 		b = &compactionBuild{}
 		v.build = b
 	}
-	if err := errors.Join(b.dat.open(v.opts.FS, v.base+extNewDat), b.idx.open(v.opts.FS, v.base+extNewIdx)); err != nil {
+	if err := errors.Join(b.dat.open(v.opts.FS, v.base+format.ExtNewDat), b.idx.open(v.opts.FS, v.base+format.ExtNewIdx)); err != nil {
 		return nil, err
 	}
-	if b.dat.size != m.ckpt.committed || b.idx.size != m.ckpt.rows*rowSize {
-		return nil, fmt.Errorf("the new files have %d and %d bytes, not %d and %d", b.dat.size, b.idx.size, m.ckpt.committed, m.ckpt.rows*rowSize)
+	if b.dat.size != m.Checkpoint.Committed || b.idx.size != m.Checkpoint.Rows*format.RowSize {
+		return nil, fmt.Errorf("the new files have %d and %d bytes, not %d and %d", b.dat.size, b.idx.size, m.Checkpoint.Committed, m.Checkpoint.Rows*format.RowSize)
 	}
 	if b.index != nil {
 		return b, nil
@@ -142,12 +101,12 @@ func (v *Volume) openReady(m *mark) (*compactionBuild, error) {
 }
 
 // putInPlace makes the new files those of the volume, with this list of epochs.
-func (v *Volume) putInPlace(epochs []EpochStart, m *mark) error {
+func (v *Volume) putInPlace(epochs []EpochStart, m *format.CompactionMark) error {
 	fs := v.opts.FS
-	if err := v.put(extCopy, encodeCopy(v.id, v.copy, epochs)); err != nil {
+	if err := v.put(format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs)); err != nil {
 		return err
 	}
-	if err := vfs.Write(fs, v.base+extCommit, nil); err != nil {
+	if err := vfs.Write(fs, v.base+format.ExtCommit, nil); err != nil {
 		return err
 	}
 	if err := syncDirOf(fs, v.base); err != nil {
@@ -158,9 +117,9 @@ func (v *Volume) putInPlace(epochs []EpochStart, m *mark) error {
 
 // finishSwitch does what follows the decision. It can be repeated after a
 // crash, when parts of it may already be done.
-func (v *Volume) finishSwitch(m *mark) error {
+func (v *Volume) finishSwitch(m *format.CompactionMark) error {
 	fs, base := v.opts.FS, v.base
-	for _, names := range [][2]string{{extNewDat, extDat}, {extNewIdx, extIdx}} {
+	for _, names := range [][2]string{{format.ExtNewDat, format.ExtDat}, {format.ExtNewIdx, format.ExtIdx}} {
 		if err := fs.Rename(base+names[0], base+names[1]); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -168,7 +127,7 @@ func (v *Volume) finishSwitch(m *mark) error {
 	if err := syncDirOf(fs, base); err != nil {
 		return err
 	}
-	if err := vfs.Replace(fs, base+extCkpt, m.ckpt.encode()); err != nil {
+	if err := vfs.Replace(fs, base+format.ExtCheckpoint, m.Checkpoint.Encode()); err != nil {
 		return err
 	}
 	if err := v.removeOldShards(); err != nil {
@@ -176,7 +135,7 @@ func (v *Volume) finishSwitch(m *mark) error {
 	}
 	// The mark goes before the marker: a mark without a marker would mean that
 	// the new files are yet to be put in place.
-	for _, ext := range []string{extReady, extCommit} {
+	for _, ext := range []string{format.ExtReady, format.ExtCommit} {
 		if err := fs.Remove(base + ext); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
@@ -195,7 +154,7 @@ func (r replaced) close() error { return errors.Join(r.dat.Close(), r.idx.Close(
 
 // install switches the state in memory to the new files. e is on disk behind
 // skipped other entries.
-func (v *Volume) install(b *compactionBuild, m *mark, e EpochStart, skipped int) replaced {
+func (v *Volume) install(b *compactionBuild, m *format.CompactionMark, e EpochStart, skipped int) replaced {
 	v.build = nil
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
@@ -209,18 +168,18 @@ func (v *Volume) install(b *compactionBuild, m *mark, e EpochStart, skipped int)
 	}
 	v.image.due = nil
 	v.image.saved.Store(0) // the image on disk is of the old files
-	v.super.revision = uint16(e.Generation)
-	v.end, v.durable, v.committed = m.ckpt.committed, m.ckpt.durable, m.ckpt.committed
+	v.super.Revision = uint16(e.Generation)
+	v.end, v.durable, v.committed = m.Checkpoint.Committed, m.Checkpoint.Durable, m.Checkpoint.Committed
 	v.cuts++
-	v.sums, v.shown, v.counts = m.ckpt.sums, m.ckpt.sums.last, b.counts
+	v.sums, v.shown, v.counts = m.Checkpoint.Sums, m.Checkpoint.Sums.Last, b.counts
 	v.clock = max(v.clock, v.appended)
-	v.appended, v.published = m.ckpt.appended, m.ckpt.appended
+	v.appended, v.published = m.Checkpoint.Appended, m.Checkpoint.Appended
 	v.pending, v.rows = nil, nil
 	clear(v.newest)
 	v.epochs, v.skipped = []EpochStart{e}, skipped
 	v.doubtful, v.boot = false, 0
-	v.saved, v.noted = m.ckpt.durable, 0
-	v.tried.Store(m.ckpt.durable)
+	v.saved, v.noted = m.Checkpoint.Durable, 0
+	v.tried.Store(m.Checkpoint.Durable)
 	v.files.Store(newFiles(newData(b.dat.f), b.index))
 	return before
 }
@@ -233,7 +192,7 @@ func (v *Volume) resumeCompaction() error {
 	if v.Foreign() {
 		return finishCompaction(fs, v.base)
 	}
-	decided, err := vfs.Exists(fs, v.base+extCommit)
+	decided, err := vfs.Exists(fs, v.base+format.ExtCommit)
 	if err != nil {
 		return err
 	}
@@ -256,7 +215,7 @@ func (v *Volume) resumeCompaction() error {
 		return err
 	}
 	if !there && !decided { // has SeaweedFS finished it?
-		if decided, err = v.begins(m.ckpt.super); err != nil {
+		if decided, err = v.begins(m.Checkpoint.Super); err != nil {
 			return err
 		}
 		if !decided {
@@ -278,17 +237,17 @@ type damagedMark struct{ error }
 func isDamaged(err error) bool { return errors.As(err, new(damagedMark)) }
 
 // readMark reads the mark; nil if there is none.
-func (v *Volume) readMark() (*mark, error) {
-	b, err := vfs.ReadFile(v.opts.FS, v.base+extReady)
+func (v *Volume) readMark() (*format.CompactionMark, error) {
+	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtReady)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	m, err := decodeMark(b)
-	if err == nil && (m.ckpt.volume != v.id || m.ckpt.copy != v.copy) {
-		err = fmt.Errorf("compaction mark: belongs to copy %s of volume %d", m.ckpt.copy, m.ckpt.volume)
+	m, err := format.DecodeCompactionMark(b)
+	if err == nil && (m.Checkpoint.Volume != v.id || m.Checkpoint.Copy != v.copy) {
+		err = fmt.Errorf("compaction mark: belongs to copy %s of volume %d", m.Checkpoint.Copy, m.Checkpoint.Volume)
 	}
 	if err != nil {
 		return nil, damagedMark{err}
@@ -298,7 +257,7 @@ func (v *Volume) readMark() (*mark, error) {
 
 // removeMark durably makes the new files count for nothing.
 func (v *Volume) removeMark() error {
-	if err := v.opts.FS.Remove(v.base + extReady); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := v.opts.FS.Remove(v.base + format.ExtReady); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return syncDirOf(v.opts.FS, v.base)
@@ -306,11 +265,11 @@ func (v *Volume) removeMark() error {
 
 // readyFiles reports whether the new files are there, with the lengths that m
 // states.
-func (v *Volume) readyFiles(m *mark) (bool, error) {
+func (v *Volume) readyFiles(m *format.CompactionMark) (bool, error) {
 	for _, f := range []struct {
 		ext  string
 		size int64
-	}{{extNewDat, m.ckpt.committed}, {extNewIdx, m.ckpt.rows * rowSize}} {
+	}{{format.ExtNewDat, m.Checkpoint.Committed}, {format.ExtNewIdx, m.Checkpoint.Rows * format.RowSize}} {
 		info, err := v.opts.FS.Stat(v.base + f.ext)
 		if errors.Is(err, os.ErrNotExist) || err == nil && info.Size != f.size {
 			return false, nil
@@ -323,8 +282,8 @@ func (v *Volume) readyFiles(m *mark) (bool, error) {
 }
 
 // begins reports whether .dat has this super block.
-func (v *Volume) begins(super [SuperBlockSize]byte) (ok bool, err error) {
-	f, err := v.opts.FS.OpenFile(v.base+extDat, os.O_RDONLY)
+func (v *Volume) begins(super [format.SuperBlockSize]byte) (ok bool, err error) {
+	f, err := v.opts.FS.OpenFile(v.base+format.ExtDat, os.O_RDONLY)
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
@@ -332,7 +291,7 @@ func (v *Volume) begins(super [SuperBlockSize]byte) (ok bool, err error) {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	var b [SuperBlockSize]byte
+	var b [format.SuperBlockSize]byte
 	if _, err := f.ReadAt(b[:], 0); err != nil {
 		return false, nil // too short, or unreadable: openFiles says so
 	}
@@ -350,7 +309,7 @@ func (v *Volume) settleCompaction() error {
 		return nil // its files stay as they are
 	}
 	if m := v.ready; m != nil {
-		if uint16(m.Generation) == v.super.revision+1 && v.end <= m.end {
+		if uint16(m.Generation) == v.super.Revision+1 && v.end <= m.End {
 			return nil
 		}
 		v.log.Warn("new files of a compaction no longer match the volume", "volume", v.id)
@@ -366,7 +325,7 @@ func (v *Volume) settleCompaction() error {
 // files is made durable before they are in place, and follows those of the old
 // files in the list.
 func (v *Volume) believe() {
-	fits := func(e EpochStart) bool { return uint16(e.Generation) == v.super.revision }
+	fits := func(e EpochStart) bool { return uint16(e.Generation) == v.super.Revision }
 	v.skipped = max(0, slices.IndexFunc(v.epochs, fits))
 	n := v.skipped
 	for n < len(v.epochs) && fits(v.epochs[n]) {
@@ -378,14 +337,14 @@ func (v *Volume) believe() {
 // setGeneration makes an empty copy one of generation g.
 func (v *Volume) setGeneration(g uint32) error {
 	super := v.super
-	if super.revision == uint16(g) {
+	if super.Revision == uint16(g) {
 		return nil
 	}
-	if v.End() != SuperBlockSize {
-		return fmt.Errorf("%w: volume %d has records of revision %d and cannot change to generation %d", volume.ErrStale, v.id, super.revision, g)
+	if v.End() != format.SuperBlockSize {
+		return fmt.Errorf("%w: volume %d has records of revision %d and cannot change to generation %d", volume.ErrStale, v.id, super.Revision, g)
 	}
-	super.revision = uint16(g)
-	b := super.encode()
+	super.Revision = uint16(g)
+	b := super.Encode()
 	// Write only these two bytes: whatever a crash makes of them, the super
 	// block stays readable.
 	if _, err := v.dat().WriteAt(b[4:6], 4); err != nil {
@@ -395,11 +354,11 @@ func (v *Volume) setGeneration(g uint32) error {
 		return fmt.Errorf("set generation %d: %w", g, err)
 	}
 	v.mu.Lock()
-	v.super.revision = super.revision
-	v.sums = sums{}.plus(b[:])
-	v.shown = v.sums.last
+	v.super.Revision = super.Revision
+	v.sums = format.Sums{}.Extend(b[:])
+	v.shown = v.sums.Last
 	v.mu.Unlock()
-	if err := v.shorten(SuperBlockSize); err != nil {
+	if err := v.shorten(format.SuperBlockSize); err != nil {
 		err = fmt.Errorf("set generation %d: %w", g, err)
 		if passing(err) != nil {
 			return err // recovery can deal with the old checkpoint, see unfilled
@@ -411,10 +370,10 @@ func (v *Volume) setGeneration(g uint32) error {
 
 // unfilled reports whether .dat, of size bytes, differs from checkpoint c only
 // because setGeneration was interrupted.
-func (v *Volume) unfilled(c *checkpoint, size int64) bool {
-	was, err := decodeSuperBlock(c.super[:])
-	was.revision = v.super.revision
-	return err == nil && was == v.super && size == SuperBlockSize && c.durable == SuperBlockSize
+func (v *Volume) unfilled(c *format.Checkpoint, size int64) bool {
+	was, err := format.DecodeSuperBlock(c.Super[:])
+	was.Revision = v.super.Revision
+	return err == nil && was == v.super && size == format.SuperBlockSize && c.Durable == format.SuperBlockSize
 }
 
 // Repair durably rewrites one published record in place. record must be what was
@@ -427,7 +386,7 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 	}
 	f, row, err := v.rowAt(offset)
 	if err == nil {
-		err = fits(new(needle.Needle), row, record)
+		err = format.DecodeMatching(new(needle.Needle), row, record)
 	}
 	if err != nil {
 		return fmt.Errorf("repair volume %d at %d: %w: %w", v.id, offset, volume.ErrBadRequest, err)
@@ -442,36 +401,36 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 	if err != nil {
 		return fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
 	}
-	v.log.Info("record was repaired", "volume", v.id, "offset", offset, "key", row.key)
+	v.log.Info("record was repaired", "volume", v.id, "offset", offset, "key", row.Key)
 	return nil
 }
 
 // rowAt finds the row of the published record at offset in .idx, which is in
 // file order. It does not read the record: its header may be what is bad.
-func (v *Volume) rowAt(offset int64) (*files, indexRow, error) {
+func (v *Volume) rowAt(offset int64) (*files, format.Row, error) {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
 	rows, f := v.rows, v.files.Load() // rows is appended to, or replaced, but not changed
 	v.mu.Unlock()
-	var b [rowSize]byte
-	low, high := int64(0), (v.idxSize+int64(len(rows)))/rowSize
+	var b [format.RowSize]byte
+	low, high := int64(0), (v.idxSize+int64(len(rows)))/format.RowSize
 	for low < high {
 		mid := (low + high) / 2
 		at := b[:]
-		if off := mid * rowSize; off >= v.idxSize {
+		if off := mid * format.RowSize; off >= v.idxSize {
 			at = rows[off-v.idxSize:]
 		} else if _, err := v.idx.ReadAt(at, off); err != nil {
-			return nil, indexRow{}, err
+			return nil, format.Row{}, err
 		}
-		switch row := decodeRow(at); {
-		case row.offset == offset:
+		switch row := format.DecodeRow(at); {
+		case row.Offset == offset:
 			return f, row, nil
-		case row.offset < offset:
+		case row.Offset < offset:
 			low = mid + 1
 		default:
 			high = mid
 		}
 	}
-	return nil, indexRow{}, errors.New("no published record begins there")
+	return nil, format.Row{}, errors.New("no published record begins there")
 }

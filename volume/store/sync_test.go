@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -21,7 +22,7 @@ type onceFS struct {
 
 func (fs *onceFS) OpenFile(path string, flag int) (vfs.File, error) {
 	f, err := fs.FS.OpenFile(path, flag)
-	if err == nil && strings.HasSuffix(path, extDat) {
+	if err == nil && strings.HasSuffix(path, format.ExtDat) {
 		f = &onceFile{f, fs}
 	}
 	return f, err
@@ -70,7 +71,7 @@ func TestAFailedFsyncOfARepairIsTheWritersToo(t *testing.T) {
 		case <-time.After(50 * time.Millisecond): // it waits, as it should
 		}
 	}
-	if err := v.Repair(SuperBlockSize, good); err == nil {
+	if err := v.Repair(format.SuperBlockSize, good); err == nil {
 		t.Error("the repair went well")
 	}
 	if err := <-synced; err == nil || v.Durable() != durable || v.Failed() == nil {
@@ -82,20 +83,20 @@ func TestAFailedFsyncOfARepairIsTheWritersToo(t *testing.T) {
 func TestACheckpointAtAWholeMiBTellsAnotherFile(t *testing.T) {
 	t.Parallel()
 	fs, s, v := newVolume(t)
-	left := sumBlock - v.End()
+	left := format.SumBlock - v.End()
 	for left > 0 { // records of a length that is a divisor of what is left, at the end
 		size := min(left, 64<<10)
 		rec := record(t, v, volume.Key(left), make([]byte, dataFor(t, v, size)))
 		must(t, write(v, rec))
 		left -= int64(len(rec))
 	}
-	if v.End() != sumBlock {
+	if v.End() != format.SumBlock {
 		t.Fatalf("ends at %d", v.End())
 	}
 	must(t, s.Close())
 	b, err := vfs.ReadFile(fs, "/d/7.dat")
 	must(t, err)
-	for i := SuperBlockSize; i < len(b); i++ { // change all of it
+	for i := format.SuperBlockSize; i < len(b); i++ { // change all of it
 		b[i] ^= 0xff
 	}
 	must(t, vfs.Write(fs, "/d/7.dat", b))
@@ -149,7 +150,7 @@ func TestTheWriterMakesNoCheckpointUnlessItIsOverdue(t *testing.T) {
 // other (R5).
 func TestAFailedSyncBesideTheWriterEndsTheCopy(t *testing.T) {
 	t.Parallel()
-	for _, ext := range []string{extDat, extIdx} {
+	for _, ext := range []string{format.ExtDat, format.ExtIdx} {
 		fs, _, v := newVolume(t, withSyncOS)
 		for key := volume.Key(1); v.End() <= syncAt; key++ {
 			must(t, write(v, record(t, v, key, make([]byte, 1<<20))))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -46,7 +47,7 @@ func (v *Volume) keepTail(from int64) (string, error) {
 	if err := errors.Join(makeDir(fs, parent), makeDir(fs, folder)); err != nil {
 		return "", err
 	}
-	path := filepath.Join(folder, name+extDat)
+	path := filepath.Join(folder, name+format.ExtDat)
 	if err := v.writeTail(path, from); err != nil {
 		return "", errors.Join(err, removeAll(fs, folder))
 	}
@@ -59,7 +60,7 @@ func (v *Volume) writeTail(path string, from int64) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	super := v.super.encode()
+	super := v.super.Encode()
 	log := io.MultiReader(bytes.NewReader(super[:]), io.NewSectionReader(v, from, v.End()-from))
 	if _, err := io.Copy(io.NewOffsetWriter(f, 0), log); err != nil {
 		return err

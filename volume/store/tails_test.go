@@ -43,7 +43,7 @@ func TestATailIsKeptForAWeek(t *testing.T) {
 	}
 	got, err := vfs.ReadFile(fs, filepath.Join("/d/cut", names[0], "7.dat"))
 	must(t, err)
-	if super := v.super.encode(); !bytes.Equal(got, append(super[:], tail...)) {
+	if super := v.super.Encode(); !bytes.Equal(got, append(super[:], tail...)) {
 		t.Errorf("the tail is %x, want the super block and %x", got, tail)
 	}
 	must(t, removeOldTails(fs, "/d", now.Add(tailsKept+time.Hour)))

@@ -20,6 +20,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumetest"
@@ -146,7 +147,7 @@ func TestVectorsServeWhatTheirManifestsSay(t *testing.T) {
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	for _, ext := range []string{extDat, extIdx, extVif} {
+	for _, ext := range []string{format.ExtDat, format.ExtIdx, format.ExtVif} {
 		names, err := filepath.Glob(filepath.Join(dir, "*"+ext))
 		if err != nil {
 			t.Fatal(err)
@@ -172,7 +173,7 @@ func checkVector(t *testing.T, s *Store, want vector, i int) {
 	if want.Replication != "" {
 		w.Replication = want.Replication
 	}
-	super := v.super.encode()
+	super := v.super.Encode()
 	if spec := v.Spec(); spec.Collection != w.Collection || spec.Placement.String() != w.Replication || !v.Foreign() ||
 		hex.EncodeToString(super[:]) != w.Super || v.End() != w.Size || v.Committed() != w.Size {
 		t.Fatalf("volume %d: %+v, super block %x, %d bytes; want %+v", w.ID, spec, super, v.End(), w)
@@ -272,7 +273,7 @@ func TestRecordsOfVersion3UnderAnOlderSuperBlock(t *testing.T) {
 
 // firstKey returns any key of a small index.
 func (v *Volume) firstKey() volume.Key {
-	for k := range v.files.Load().index.all() {
+	for k := range v.files.Load().index.All() {
 		return k
 	}
 	return 0

@@ -14,8 +14,13 @@ import (
 	"weedd/volume"
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
 	"weedd/volume/vfs"
 )
+
+// SuperBlockSize is the offset of the first record of a volume.
+const SuperBlockSize = format.SuperBlockSize
 
 // EpochStart is volume.EpochStart.
 type EpochStart = volume.EpochStart
@@ -47,7 +52,7 @@ func (r Row) End() int64 { return r.Offset + needle.Length(max(r.Size, 0), needl
 type Volume struct {
 	id     volume.ID
 	spec   volume.Spec
-	super  superBlock
+	super  format.SuperBlock
 	copy   volume.CopyID // 0 for a foreign one
 	ours   bool          // foreign now, but once a copy of ours
 	was    volume.CopyID // its copy id then
@@ -65,8 +70,8 @@ type Volume struct {
 	unmarked  atomic.Bool                      // see Unmark
 	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.Replicate
 
-	scrubbed atomic.Pointer[ScrubState] // nil until it is first asked for
-	mismatch atomic.Bool                // Checksum has found damage since the last repair
+	scrubbed atomic.Pointer[format.ScrubState] // nil until it is first asked for
+	mismatch atomic.Bool                       // Checksum has found damage since the last repair
 
 	removed atomic.Pointer[volume.Removed] // nil while all its files have their names
 
@@ -74,7 +79,7 @@ type Volume struct {
 
 	scratch []pendingRow // of Append
 	needle  needle.Needle
-	trusted trust // of a copy that failed in an earlier run
+	trusted format.TrustedLengths // of a copy that failed in an earlier run
 
 	work  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before noteMu
 	build *compactionBuild // guarded by work
@@ -89,7 +94,7 @@ type Volume struct {
 	saved     int64        // durable length of the checkpoint on disk
 	noted     int64        // committed length of that checkpoint; 0: Close must write a new one
 	idxSynced int64        // bytes of .idx that are on disk
-	boot      uint64       // see checkpoint.boot; Append reads it, too
+	boot      uint64       // see checkpoint.Boot; Append reads it, too
 
 	datSync iolock.Mutex // held while .dat is synced; taken before mu
 	idxSync iolock.Mutex // the same for .idx
@@ -102,21 +107,21 @@ type Volume struct {
 	durable   int64
 	committed int64
 	cuts      int // how often end was lowered
-	sums      sums
+	sums      format.Sums
 	appended  uint64 // append time of the last record
 	published uint64 // append time of the last published record
 	shown     uint32 // checksum of the committed bytes
 	clock     uint64 // last append time given out
 	pending   []pendingRow
-	newest    map[volume.Key]indexRow // of pending records
-	rows      []byte                  // rows of published records, not yet in .idx
-	epochs    []volume.EpochStart     // never changed in place
-	skipped   int                     // entries of earlier generations in front of them in .wcopy
-	prefixes  prefixes                // of this log, and of those that compactions have replaced
-	ready     *mark                   // set while the new files of a compaction are ready
-	stop      context.CancelFunc      // ends Compact
+	newest    map[volume.Key]format.Row // of pending records
+	rows      []byte                    // rows of published records, not yet in .idx
+	epochs    []volume.EpochStart       // never changed in place
+	skipped   int                       // entries of earlier generations in front of them in .wcopy
+	prefixes  prefixes                  // of this log, and of those that compactions have replaced
+	ready     *format.CompactionMark    // set while the new files of a compaction are ready
+	stop      context.CancelFunc        // ends Compact
 	modified  time.Time
-	counts    counts
+	counts    index.Counts
 	doubtful  bool
 }
 
@@ -124,51 +129,22 @@ type Volume struct {
 // because an offset is valid in one file only.
 type files struct {
 	dat    vfs.File
-	index  *index
+	index  *index.Index
 	number uint64 // unique
 }
 
 var lastFiles atomic.Uint64
 
-func newFiles(dat vfs.File, x *index) *files { return &files{dat, x, lastFiles.Add(1)} }
+func newFiles(dat vfs.File, x *index.Index) *files { return &files{dat, x, lastFiles.Add(1)} }
 
 // dat is the current .dat.
 func (v *Volume) dat() vfs.File { return v.files.Load().dat }
 
 // pendingRow is a record that was appended and is not published yet.
 type pendingRow struct {
-	indexRow
+	format.Row
 	sum      uint32 // checksum of .dat up to the end of the record, as it was appended
 	appended uint64
-}
-
-// counts are the totals of a volume, taken from its index rows.
-type counts struct {
-	files, deleted uint64
-	deletedBytes   int64
-	maxKey         volume.Key
-}
-
-// enter adds a row to an index and to the counts.
-func (c *counts) enter(x *index, r indexRow) {
-	old := packedPlace(0)
-	if r.key <= c.maxKey { // higher keys were never entered
-		old = x.get(r.key)
-	}
-	c.add(r, old)
-	x.set(r.key, old.replacedBy(r.offset, r.size))
-}
-
-// add counts a row whose key was at old before.
-func (c *counts) add(r indexRow, old packedPlace) {
-	c.maxKey = max(c.maxKey, r.key)
-	if r.size >= 0 {
-		c.files++
-	}
-	if old.live() {
-		c.deleted++
-		c.deletedBytes += int64(old.size())
-	}
 }
 
 // ID names the volume.
@@ -190,10 +166,10 @@ func (v *Volume) Spec() volume.Spec {
 }
 
 // Super is the replication in the super block. It never changes, while that of Spec may.
-func (v *Volume) Super() volume.Placement { return v.super.placement }
+func (v *Volume) Super() volume.Placement { return v.super.Placement }
 
 // Version is the format version of the records.
-func (v *Volume) Version() needle.Version { return v.super.version }
+func (v *Volume) Version() needle.Version { return v.super.Version }
 
 // CopyID names this copy; 0 for a foreign one.
 func (v *Volume) CopyID() volume.CopyID { return v.copy }
@@ -254,11 +230,11 @@ func (v *Volume) Stats() volume.Stats {
 	defer v.mu.Unlock()
 	c := v.counts
 	for _, r := range v.pending { // after a power cut these may have been acknowledged
-		c.maxKey = max(c.maxKey, r.key)
+		c.MaxKey = max(c.MaxKey, r.Key)
 	}
 	return volume.Stats{
-		Files: c.files, Deleted: c.deleted, DeletedB: c.deletedBytes, MaxKey: c.maxKey,
-		Size: v.end, Modified: v.modified, Revision: v.super.revision,
+		Files: c.Files, Deleted: c.Deleted, DeletedB: c.DeletedBytes, MaxKey: c.MaxKey,
+		Size: v.end, Modified: v.modified, Revision: v.super.Revision,
 	}
 }
 
@@ -311,7 +287,7 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 			return err
 		}
 	}
-	renamed, err := replace(v.opts.FS, v.base+extCopy, encodeCopy(v.id, v.copy, epochs))
+	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs))
 	switch {
 	case err != nil && !renamed && passing(err) != nil:
 		return fmt.Errorf("replace epochs of volume %d: %w", v.id, typed(err))
@@ -362,14 +338,14 @@ func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	if err := v.setGeneration(e.Generation); err != nil {
 		return err
 	}
-	f, err := v.opts.FS.OpenFile(v.base+extCopy, os.O_RDWR)
+	f, err := v.opts.FS.OpenFile(v.base+format.ExtCopy, os.O_RDWR)
 	switch {
 	case passing(err) != nil:
 		return fmt.Errorf("append epoch to volume %d: %w", v.id, typed(err))
 	case err != nil:
 		return v.fail(fmt.Errorf("append epoch: %w", err))
 	}
-	_, err = f.WriteAt(appendEpoch(nil, e), int64(copyHeader+copyEntry*(v.skipped+len(epochs))))
+	_, err = f.WriteAt(format.AppendEpoch(nil, e), int64(format.CopyHeaderSize+format.CopyEntrySize*(v.skipped+len(epochs))))
 	if noRoom(err) { // an incomplete entry does not count, and the next one overwrites it
 		return errors.Join(fmt.Errorf("append epoch to volume %d: %w", v.id, typed(err)), f.Close())
 	}
@@ -387,7 +363,7 @@ func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
 	v.epochs, v.skipped = epochs, skipped
 	if n := len(epochs); n > 0 {
 		generation := epochs[n-1].Generation
-		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.shown}).with(Prefix{generation, v.end, v.sums.last})
+		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.shown}).with(Prefix{generation, v.end, v.sums.Last})
 	}
 	if v.doubtful {
 		v.doubtful, v.boot, v.noted = false, 0, 0

@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -197,7 +198,7 @@ func TestAFullVolumeTakesTombstonesOnly(t *testing.T) {
 	}
 	must(t, write(v, tombstone(t, v, 1)))
 	expect(t, v, 1, nil)
-	if limit := maxOffset + 1 - reserve; limit != 32<<30-1<<20 {
+	if limit := format.MaxOffset + 1 - format.TombstoneReserve; limit != 32<<30-1<<20 {
 		t.Fatal(limit)
 	}
 }
@@ -301,7 +302,7 @@ func TestEpochs(t *testing.T) {
 	if e := v.Epochs(); len(e) != 2 || e[1].Epoch != 2 {
 		t.Fatal(e)
 	}
-	flip(t, fs, "/d/7.wcopy", copyHeader+copyEntry+3) // the last was never told
+	flip(t, fs, "/d/7.wcopy", format.CopyHeaderSize+format.CopyEntrySize+3) // the last was never told
 	s, v = reopen(t, fs, s)
 	if e := v.Epochs(); len(e) != 1 {
 		t.Fatal(e)

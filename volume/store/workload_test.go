@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -63,7 +64,7 @@ func (w *workload) first(s *Store) error {
 	if err != nil {
 		return err
 	}
-	w.made, w.acked, w.end = true, SuperBlockSize, SuperBlockSize
+	w.made, w.acked, w.end = true, format.SuperBlockSize, format.SuperBlockSize
 	steps := []func() error{
 		func() error { return w.epoch(v, 1) },
 		func() error { return w.batch(v, 1, 2, 3) },
@@ -223,7 +224,7 @@ func (w *workload) verify(lost bool) error {
 	if e := v.Epochs(); !slices.Equal(e, w.epochs) && !slices.Equal(e, w.asked) {
 		return fmt.Errorf("epochs %v, want %v or %v", e, w.epochs, w.asked)
 	}
-	if !lost && (v.End() < w.acked || v.Committed() > max(w.end, w.acked, SuperBlockSize)) {
+	if !lost && (v.End() < w.acked || v.Committed() > max(w.end, w.acked, format.SuperBlockSize)) {
 		return fmt.Errorf("end %d, committed %d; acknowledged %d of %d", v.End(), v.Committed(), w.acked, w.end)
 	}
 	v.Publish(v.End())
@@ -315,7 +316,7 @@ func TestRandomCrashes(t *testing.T) {
 		must(t, err)
 		v, err := s.Create(7, volume.Spec{Collection: "c", Placement: 1}, w.copy)
 		must(t, err)
-		w.made, w.acked, w.end = true, SuperBlockSize, SuperBlockSize
+		w.made, w.acked, w.end = true, format.SuperBlockSize, format.SuperBlockSize
 		for round := range 4 {
 			for range rng.IntN(60) {
 				keys := make([]int, 1+rng.IntN(40))

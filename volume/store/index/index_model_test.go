@@ -1,6 +1,6 @@
 //go:build !race
 
-package store
+package index
 
 import (
 	"fmt"
@@ -10,13 +10,14 @@ import (
 	"pgregory.net/rapid"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 )
 
 // The index behaves like a map, whatever the order of keys.
 func TestIndexIsAMap(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		x, want := newIndex(0), map[volume.Key]packedPlace{}
+		x, want := New(0), map[volume.Key]Place{}
 		span := rapid.SampledFrom([]uint64{3, 700, 5000, 1 << 63, ^uint64(0)}).Draw(t, "span")
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		rising := rapid.Bool().Draw(t, "rising")
@@ -30,9 +31,9 @@ func TestIndexIsAMap(t *testing.T) {
 			if far {
 				offset, size = 1+rng.Int64N(1<<32-1), rng.IntN(1<<32)-1<<31
 			}
-			p := want[k].replacedBy(offset*rowUnit, int32(size))
+			p := want[k].ReplacedBy(offset*format.RowUnit, int32(size))
 			want[k] = p
-			x.set(k, p)
+			x.Set(k, p)
 		}
 		if err := checkMap(x, want); err != nil {
 			t.Fatal(err)
@@ -48,8 +49,8 @@ func TestIndexIsSmall(t *testing.T) {
 			t.Run(fmt.Sprintf("%s-%d", p.name, n), func(t *testing.T) {
 				t.Parallel()
 				x, keys := filled(p, n)
-				for len(x.fresh) > 0 { // the next sets would
-					x.step()
+				for len(x.unmerged) > 0 { // the next sets would
+					x.mergeStep()
 				}
 				if perKey := float64(x.bytes()) / float64(keys); perKey > 16 {
 					t.Fatalf("%.2f bytes a key", perKey)

@@ -1,4 +1,4 @@
-package store
+package index
 
 import (
 	"fmt"
@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/format"
 )
 
 // checkChunks checks the properties of chunks on which readers rely.
-func checkChunks(x *index) error {
+func checkChunks(x *Index) error {
 	v, last := x.view.Load(), volume.Key(0)
 	for i := range v.chunks {
 		run := v.chunks[i].Load().unpack(nil)
@@ -29,17 +30,17 @@ func checkChunks(x *index) error {
 }
 
 // checkMap checks that x has the same contents as a map.
-func checkMap(x *index, want map[volume.Key]packedPlace) error {
+func checkMap(x *Index, want map[volume.Key]Place) error {
 	for k, p := range want {
-		if got := x.get(k); got != p {
+		if got := x.Get(k); got != p {
 			return fmt.Errorf("key %d: %x, want %x", k, got, p)
 		}
-		if _, ok := want[k+1]; !ok && x.get(k+1) != 0 {
+		if _, ok := want[k+1]; !ok && x.Get(k+1) != 0 {
 			return fmt.Errorf("key %d is there", k+1)
 		}
 	}
 	last, n := volume.Key(0), 0
-	for k, p := range x.all() {
+	for k, p := range x.All() {
 		if want[k] != p || n > 0 && k <= last {
 			return fmt.Errorf("key %d, after %d, is listed at %x, want %x", k, last, p, want[k])
 		}
@@ -57,15 +58,15 @@ func TestChunks(t *testing.T) {
 	t.Parallel()
 	const top = ^volume.Key(0)
 	for name, run := range map[string][]entry{
-		"one":                  {{7, placeOf(8, 1)}},
-		"the least and most":   {{0, 1}, {top, ^packedPlace(0)}},
+		"one":                  {{7, PlaceOf(8, 1)}},
+		"the least and most":   {{0, 1}, {top, ^Place(0)}},
 		"all at the low end":   {{0, 9}, {1, 8}, {2, 7}, {top, 6}},
 		"all at the high end":  {{0, 9}, {top - 2, 8}, {top - 1, 7}, {top, 6}},
 		"all in the middle":    {{0, 9}, {top / 2, 8}, {top/2 + 1, 7}, {top, 6}},
 		"both ends":            {{0, 9}, {1, 9}, {top/2 - 1, 1 << 32}, {top - 1, 1}, {top, 3}},
 		"just exact":           {{0, 9}, {1, 3}, {1<<62 - 1, 3}},
 		"just not exact":       {{0, 9}, {1, 3}, {1 << 62, 3}},
-		"no gaps":              {{5, placeOf(8, 1)}, {6, placeOf(16, 1)}, {7, placeOf(24, 1)}},
+		"no gaps":              {{5, PlaceOf(8, 1)}, {6, PlaceOf(16, 1)}, {7, PlaceOf(24, 1)}},
 		"deleted, of any size": {{5, 1<<32 | 0xffffffff}, {6, 1<<32 | 0x80000000}, {7, 1<<32 | 0x7fffffff}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -90,22 +91,22 @@ func TestChunks(t *testing.T) {
 
 func TestPlaces(t *testing.T) {
 	t.Parallel()
-	p := packedPlace(0).replacedBy(maxOffset+1-8, 1<<31-1)
-	if p.offset() != maxOffset+1-8 || p.size() != 1<<31-1 || !p.live() {
+	p := Place(0).ReplacedBy(format.MaxOffset+1-8, 1<<31-1)
+	if p.Offset() != format.MaxOffset+1-8 || p.Size() != 1<<31-1 || !p.Live() {
 		t.Fatalf("%x", p)
 	}
-	gone := p.replacedBy(0, -1)
-	if r := gone.row(); gone.live() || r.Offset != p.offset() || r.Size != -1 || r.was != p.size() {
-		t.Fatalf("%+v", r)
+	gone := p.ReplacedBy(0, -1)
+	if gone.Live() || gone.Offset() != p.Offset() || gone.DeletedSize() != p.Size() {
+		t.Fatalf("%x", gone)
 	}
-	if gone.replacedBy(80, -1) != gone {
+	if gone.ReplacedBy(80, -1) != gone {
 		t.Fatal("deleted twice")
 	}
-	if r := packedPlace(0).replacedBy(80, -1).row(); r.Size != -1 || r.Offset != 80 {
-		t.Fatalf("deletes what is not known: %+v", r)
+	if p := Place(0).ReplacedBy(80, -1); p.Live() || p.Offset() != 80 {
+		t.Fatalf("deletes what is not known: %x", p)
 	}
-	if r := gone.replacedBy(80, 0).row(); r.Size != 0 || r.Offset != 80 {
-		t.Fatalf("an empty file: %+v", r)
+	if p := gone.ReplacedBy(80, 0); p.Size() != 0 || p.Offset() != 80 {
+		t.Fatalf("an empty file: %x", p)
 	}
 }
 
@@ -119,26 +120,26 @@ func TestIndexBesideReaders(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			x := newIndex(0)
+			x := New(0)
 			const keys = 6000
 			var readers sync.WaitGroup
 			for range 2 {
 				readers.Add(1)
 				go func() {
 					defer readers.Done()
-					seen, deadline := make([]packedPlace, keys), time.Now().Add(time.Minute)
+					seen, deadline := make([]Place, keys), time.Now().Add(time.Minute)
 					for i, spins := 1, 0; i < keys; spins++ { // waits for each in turn
 						if spins%4096 == 4095 && time.Now().After(deadline) {
 							t.Errorf("key %d does not come", i)
 							return
 						}
-						p := x.get(keyOf(i))
+						p := x.Get(keyOf(i))
 						if p == 0 {
 							runtime.Gosched()
 							continue
 						}
 						for j := i; j > 0; j -= 700 {
-							if p := x.get(keyOf(j)); p < seen[j] || p.offset()%(8*keys) != int64(j)*8 {
+							if p := x.Get(keyOf(j)); p < seen[j] || p.Offset()%(8*keys) != int64(j)*8 {
 								t.Errorf("key %d: %x after %x", j, p, seen[j])
 								return
 							} else {
@@ -150,9 +151,9 @@ func TestIndexBesideReaders(t *testing.T) {
 				}()
 			}
 			for i := 1; i < keys; i++ {
-				x.set(keyOf(i), placeOf(int64(i)*8, 1))
+				x.Set(keyOf(i), PlaceOf(int64(i)*8, 1))
 				if j := i - 1000; j > 0 { // again, further on
-					x.set(keyOf(j), placeOf(int64(j+keys)*8, 1))
+					x.Set(keyOf(j), PlaceOf(int64(j+keys)*8, 1))
 				}
 			}
 			readers.Wait()
@@ -180,11 +181,11 @@ var patterns = []pattern{
 
 // filled returns an index after n sets by a pattern, for files of up to 1 MiB
 // all over a volume of 32 GiB, and its number of keys.
-func filled(p pattern, n int) (*index, int) {
-	x, rng, keys := newIndex(0), rand.New(rand.NewPCG(1, 1)), 0
+func filled(p pattern, n int) (*Index, int) {
+	x, rng, keys := New(0), rand.New(rand.NewPCG(1, 1)), 0
 	for i := range n {
 		k := p.key(i, n, rng)
-		old := x.get(k)
+		old := x.Get(k)
 		if old == 0 {
 			keys++
 		}
@@ -192,7 +193,7 @@ func filled(p pattern, n int) (*index, int) {
 		if p.name == "deleted" && i%2 == 1 {
 			size = -1
 		}
-		x.set(k, old.replacedBy(int64(i+1)<<32/int64(n+1)*rowUnit, size))
+		x.Set(k, old.ReplacedBy(int64(i+1)<<32/int64(n+1)*format.RowUnit, size))
 	}
 	return x, keys
 }
@@ -200,7 +201,7 @@ func filled(p pattern, n int) (*index, int) {
 // Reading allocates nothing.
 func TestIndexGetAllocatesNothing(t *testing.T) {
 	x, _ := filled(patterns[0], 5000)
-	if n := testing.AllocsPerRun(100, func() { x.get(77); x.get(1 << 40) }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { x.Get(77); x.Get(1 << 40) }); n > 0 {
 		t.Fatalf("%v allocations", n)
 	}
 }
@@ -212,7 +213,7 @@ func BenchmarkIndexMemory(b *testing.B) {
 		for _, n := range []int{10_000, 1_000_000} {
 			b.Run(fmt.Sprintf("%s-%d", p.name, n), func(b *testing.B) {
 				var before, after runtime.MemStats
-				var x *index
+				var x *Index
 				var keys int
 				for b.Loop() {
 					x = nil
@@ -220,8 +221,8 @@ func BenchmarkIndexMemory(b *testing.B) {
 					runtime.ReadMemStats(&before)
 					x, keys = filled(p, n)
 				}
-				for len(x.fresh) > 0 {
-					x.step()
+				for len(x.unmerged) > 0 {
+					x.mergeStep()
 				}
 				runtime.GC()
 				runtime.ReadMemStats(&after)
@@ -239,13 +240,13 @@ func BenchmarkIndexGet(b *testing.B) {
 		b.Run(p.name, func(b *testing.B) {
 			x, _ := filled(p, n)
 			var keys []volume.Key
-			for k := range x.all() {
+			for k := range x.All() {
 				keys = append(keys, k)
 			}
 			rng := rand.New(rand.NewPCG(1, 1))
 			b.ReportAllocs()
 			for b.Loop() {
-				if x.get(keys[rng.IntN(len(keys))]) == 0 {
+				if x.Get(keys[rng.IntN(len(keys))]) == 0 {
 					b.Fatal("not there")
 				}
 			}
@@ -267,16 +268,16 @@ func BenchmarkIndexSet(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				i++
-				x.set(volume.Key(next(i, rng)), placeOf(int64(i%1000+1)*8, 1))
+				x.Set(volume.Key(next(i, rng)), PlaceOf(int64(i%1000+1)*8, 1))
 			}
 		})
 	}
 }
 
 // bytes returns the memory that x takes, without the allocator's overhead.
-func (x *index) bytes() int {
+func (x *Index) bytes() int {
 	v := x.view.Load()
-	n := v.recent.bytes() + 16*(cap(x.fresh)+cap(x.old)+cap(x.run)) + 16*len(v.firsts)
+	n := v.recent.bytes() + 16*(cap(x.unmerged)+cap(x.old)+cap(x.run)) + 16*len(v.firsts)
 	if v.merging != nil {
 		n += v.merging.bytes()
 	}

@@ -1,4 +1,4 @@
-package store
+package index
 
 import (
 	"encoding/binary"
@@ -63,7 +63,7 @@ func newChunk(run []entry) *chunk {
 	var keys uint64
 	var offsets, sizes uint32
 	for i, e := range run {
-		keys |= c.rest(i, e.key)
+		keys |= c.remainder(i, e.key)
 		c.offset = min(c.offset, uint32(e.at>>32))
 		sizes |= zigzag(uint32(e.at))
 	}
@@ -74,7 +74,7 @@ func newChunk(run []entry) *chunk {
 	c.data = make([]byte, c.length())
 	w := bitWriter{out: c.data}
 	for i, e := range run {
-		w.put(c.rest(i, e.key), c.keyBits)
+		w.put(c.remainder(i, e.key), c.keyBits)
 	}
 	for _, e := range run {
 		w.put(uint64(uint32(e.at>>32)-c.offset), c.offsetBits)
@@ -86,8 +86,8 @@ func newChunk(run []entry) *chunk {
 	return c
 }
 
-// rest is how much key i exceeds first + i*step + low.
-func (c *chunk) rest(i int, k volume.Key) uint64 {
+// remainder is how much key i exceeds first + i*step + low.
+func (c *chunk) remainder(i int, k volume.Key) uint64 {
 	return uint64(k-c.first) - uint64(i)*c.step - c.low
 }
 
@@ -114,8 +114,8 @@ func (c *chunk) length() int {
 	return (int(c.n)*int(c.keyBits+c.offsetBits+c.sizeBits)+7)/8 + chunkPad
 }
 
-// at reads w bits at bit pos of data.
-func (c *chunk) at(pos uint, w uint8) uint64 {
+// bitsAt reads w bits at bit pos of data.
+func (c *chunk) bitsAt(pos uint, w uint8) uint64 {
 	d := c.data[pos>>3:]
 	shift := pos & 7
 	n := binary.LittleEndian.Uint64(d) >> shift
@@ -127,21 +127,21 @@ func (c *chunk) at(pos uint, w uint8) uint64 {
 
 // key returns how far key i is past first.
 func (c *chunk) key(i int) uint64 {
-	return uint64(i)*c.step + c.low + c.at(uint(i)*uint(c.keyBits), c.keyBits)
+	return uint64(i)*c.step + c.low + c.bitsAt(uint(i)*uint(c.keyBits), c.keyBits)
 }
 
-func (c *chunk) place(i int) packedPlace {
+func (c *chunk) place(i int) Place {
 	from := uint(c.n) * uint(c.keyBits)
-	offset := c.offset + uint32(c.at(from+uint(i)*uint(c.offsetBits), c.offsetBits))
+	offset := c.offset + uint32(c.bitsAt(from+uint(i)*uint(c.offsetBits), c.offsetBits))
 	from += uint(c.n) * uint(c.offsetBits)
-	size := unzigzag(uint32(c.at(from+uint(i)*uint(c.sizeBits), c.sizeBits)))
-	return packedPlace(offset)<<32 | packedPlace(size)
+	size := unzigzag(uint32(c.bitsAt(from+uint(i)*uint(c.sizeBits), c.sizeBits)))
+	return Place(offset)<<32 | Place(size)
 }
 
 // find returns the place of k, or 0 if c does not have it.
-func (c *chunk) find(k volume.Key) packedPlace {
+func (c *chunk) find(k volume.Key) Place {
 	d := uint64(k - c.first)
-	low, high := c.guess(d)
+	low, high := c.searchRange(d)
 	for low < high {
 		if mid := int(uint(low+high) / 2); c.key(mid) < d {
 			low = mid + 1
@@ -155,9 +155,9 @@ func (c *chunk) find(k volume.Key) packedPlace {
 	return 0
 }
 
-// guess returns the range in which a key that is d past first must be, if c has
+// searchRange returns the range in which a key that is d past first must be, if c has
 // it: key i is at least i*step + low, and less than 2^keyBits past that.
-func (c *chunk) guess(d uint64) (low, high int) {
+func (c *chunk) searchRange(d uint64) (low, high int) {
 	n := int64(c.n)
 	if !c.exact || d >= 1<<62 || c.step == 0 {
 		return 0, int(n)
@@ -175,17 +175,17 @@ func (c *chunk) unpack(out []entry) []entry {
 	run, pos := out[from:], uint(0)
 	base := c.low + uint64(c.first)
 	for i := range run {
-		run[i].key = volume.Key(base + c.at(pos, c.keyBits))
+		run[i].key = volume.Key(base + c.bitsAt(pos, c.keyBits))
 		base += c.step
 		pos += uint(c.keyBits)
 	}
 	low := uint64(c.offset)
 	for i := range run {
-		run[i].at = packedPlace((low + c.at(pos, c.offsetBits)) << 32)
+		run[i].at = Place((low + c.bitsAt(pos, c.offsetBits)) << 32)
 		pos += uint(c.offsetBits)
 	}
 	for i := range run {
-		run[i].at |= packedPlace(unzigzag(uint32(c.at(pos, c.sizeBits))))
+		run[i].at |= Place(unzigzag(uint32(c.bitsAt(pos, c.sizeBits))))
 		pos += uint(c.sizeBits)
 	}
 	return out

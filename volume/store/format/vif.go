@@ -1,4 +1,4 @@
-package store
+package format
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/erasure"
 	"weedd/volume/vfs"
 )
 
@@ -29,8 +30,8 @@ const vifText = `{
   "readOnlyCanDelete": false
 }`
 
-// newVif returns the volume info of a new volume.
-func newVif(ttl volume.TTL, now time.Time) []byte {
+// NewVif returns the volume info of a new volume.
+func NewVif(ttl volume.TTL, now time.Time) []byte {
 	var expire int64
 	if !ttl.IsZero() {
 		expire = now.Add(ttl.Duration()).Unix()
@@ -38,17 +39,17 @@ func newVif(ttl volume.TTL, now time.Time) []byte {
 	return fmt.Appendf(nil, vifText, expire)
 }
 
-// vif is the part of a volume info file that matters to us.
-type vif struct {
-	placement *volume.Placement // nil: as the super block says
-	wide      bool              // the index has 5-byte offsets
-	readOnly  bool
-	version   int // of the records, where .dat is erasure-coded; 0 if not given
+// VolumeInfo is the part of a volume info file that matters to us.
+type VolumeInfo struct {
+	Placement *volume.Placement // nil: as the super block says
+	Wide      bool              // the index has 5-byte offsets
+	ReadOnly  bool
+	Version   int // of the records, where .dat is erasure-coded; 0 if not given
 	// The fields below are for erasure-coded volumes only.
-	datSize      int64 // 0 if not given
-	expires      int64 // seconds since 1970; 0 is never
-	data, parity int   // numbers of shards; 0 if not given
-	encoded      int64 // identifies the run that made the shards; 0 if not given
+	DatSize      int64 // 0 if not given
+	Expires      int64 // seconds since 1970; 0 is never
+	Data, Parity int   // numbers of shards; 0 if not given
+	EncoderRun   int64 // identifies the run that made the shards; 0 if not given
 }
 
 var vifFields = map[string]bool{
@@ -56,16 +57,16 @@ var vifFields = map[string]bool{
 	"destroytime": true, "readonly": true, "ecshardconfig": true, "readonlycandelete": true,
 }
 
-// readVif reads the volume info at base. One that is missing, invalid, or has
+// ReadVif reads the volume info at base. One that is missing, invalid, or has
 // an unknown field is ignored, as SeaweedFS does. An error means that the
 // volume cannot be read without what the volume info describes.
-func readVif(fs vfs.FS, base string) (vif, error) {
-	b, err := vfs.ReadFile(fs, base+extVif)
+func ReadVif(fs vfs.FS, base string) (VolumeInfo, error) {
+	b, err := vfs.ReadFile(fs, base+ExtVif)
 	if errors.Is(err, os.ErrNotExist) {
-		return vif{}, nil
+		return VolumeInfo{}, nil
 	}
 	if err != nil {
-		return vif{}, err
+		return VolumeInfo{}, err
 	}
 	return parseVif(b)
 }
@@ -73,8 +74,8 @@ func readVif(fs vfs.FS, base string) (vif, error) {
 // fieldName maps the two spellings of a name to one.
 func fieldName(s string) string { return strings.ToLower(strings.ReplaceAll(s, "_", "")) }
 
-// number reads a number, which may be in quotes; anything else is 0.
-func number(b json.RawMessage) int64 {
+// parseNumber reads a number, which may be in quotes; anything else is 0.
+func parseNumber(b json.RawMessage) int64 {
 	n, err := strconv.ParseInt(strings.Trim(string(b), `"`), 10, 64)
 	if err != nil {
 		return 0
@@ -82,8 +83,8 @@ func number(b json.RawMessage) int64 {
 	return n
 }
 
-// fieldsOf returns the fields of a volume info, or nil if it is to be ignored.
-func fieldsOf(b []byte) map[string]json.RawMessage {
+// VifFieldsOf returns the fields of a volume info, or nil if it is to be ignored.
+func VifFieldsOf(b []byte) map[string]json.RawMessage {
 	var raw map[string]json.RawMessage
 	if json.Unmarshal(b, &raw) != nil {
 		return nil
@@ -96,8 +97,8 @@ func fieldsOf(b []byte) map[string]json.RawMessage {
 	return raw
 }
 
-func parseVif(b []byte) (v vif, err error) {
-	for name, value := range fieldsOf(b) {
+func parseVif(b []byte) (v VolumeInfo, err error) {
+	for name, value := range VifFieldsOf(b) {
 		switch fieldName(name) {
 		case "files":
 			var files []json.RawMessage
@@ -105,21 +106,21 @@ func parseVif(b []byte) (v vif, err error) {
 				err = errors.New("volume info: the data is on a remote tier")
 			}
 		case "bytesoffset":
-			if n := number(value); n != 0 && n != 4 && n != 5 {
+			if n := parseNumber(value); n != 0 && n != 4 && n != 5 {
 				err = fmt.Errorf("volume info: the index has %d-byte offsets", n)
 			} else {
-				v.wide = n == 5
+				v.Wide = n == 5
 			}
 		case "replication":
-			v.placement = parsePlacement(value)
+			v.Placement = parsePlacement(value)
 		case "readonly":
-			v.readOnly = string(value) == "true"
+			v.ReadOnly = string(value) == "true"
 		case "version":
-			v.version = int(number(value))
+			v.Version = int(parseNumber(value))
 		case "datfilesize":
-			v.datSize = max(number(value), 0)
+			v.DatSize = max(parseNumber(value), 0)
 		case "expireatsec", "destroytime":
-			v.expires = number(value)
+			v.Expires = parseNumber(value)
 		case "ecshardconfig":
 			v.parseShards(value)
 		}
@@ -141,7 +142,7 @@ func parsePlacement(b json.RawMessage) *volume.Placement {
 }
 
 // parseShards reads into how many shards .dat was cut.
-func (v *vif) parseShards(b json.RawMessage) {
+func (v *VolumeInfo) parseShards(b json.RawMessage) {
 	var raw map[string]json.RawMessage
 	if json.Unmarshal(b, &raw) != nil {
 		return
@@ -149,19 +150,19 @@ func (v *vif) parseShards(b json.RawMessage) {
 	for name, value := range raw {
 		switch fieldName(name) {
 		case "datashards":
-			v.data = int(number(value))
+			v.Data = int(parseNumber(value))
 		case "parityshards":
-			v.parity = int(number(value))
+			v.Parity = int(parseNumber(value))
 		case "encodetsns":
-			v.encoded = number(value)
+			v.EncoderRun = parseNumber(value)
 		}
 	}
 }
 
-// setVif returns the volume info with another value of one field, and otherwise the same
+// SetVifField returns the volume info with another value of one field, and otherwise the same
 // to the byte.
-func setVif(vif []byte, name, value string) []byte {
-	if from, to := findVif(vif, fieldName(name)); to > 0 {
+func SetVifField(vif []byte, name, value string) []byte {
+	if from, to := findVifField(vif, fieldName(name)); to > 0 {
 		return slices.Concat(vif[:from], []byte(value), vif[to:])
 	}
 	brace := bytes.IndexByte(vif, '{') + 1
@@ -172,9 +173,9 @@ func setVif(vif []byte, name, value string) []byte {
 	return slices.Concat(vif[:brace], []byte(field), vif[brace:])
 }
 
-// findVif returns where in a volume info the value of a field is; 0, 0 if there is
+// findVifField returns where in a volume info the value of a field is; 0, 0 if there is
 // none.
-func findVif(vif []byte, name string) (from, to int) {
+func findVifField(vif []byte, name string) (from, to int) {
 	d := json.NewDecoder(bytes.NewReader(vif))
 	if _, err := d.Token(); err != nil { // the brace
 		return 0, 0
@@ -194,4 +195,24 @@ func findVif(vif []byte, name string) (from, to int) {
 		}
 	}
 	return 0, 0
+}
+
+// The numbers of shards, unless the volume info names others.
+const defaultData, defaultParity = 10, 4
+
+// ShardCounts returns the numbers of data and parity shards.
+func (v VolumeInfo) ShardCounts() (data, parity int) {
+	if v.Data < 1 || v.Parity < 0 || v.Data+v.Parity > erasure.MaxShards {
+		return defaultData, defaultParity
+	}
+	return v.Data, v.Parity
+}
+
+// WithoutReadOnlyMark returns the volume info without the read-only mark, and otherwise the same
+// to the byte.
+func WithoutReadOnlyMark(vif []byte) ([]byte, error) {
+	if from, to := findVifField(vif, "readonly"); string(vif[from:to]) != "true" {
+		return nil, fmt.Errorf("%w: it has no such mark", volume.ErrStale)
+	}
+	return SetVifField(vif, "readOnly", "false"), nil
 }

@@ -1,0 +1,74 @@
+package format
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"weedd/volume"
+)
+
+// The copy file: a header of 32 bytes
+//
+//	8 "weedcopy" | 2 format, 1 | 2 zero | 4 volume id | 8 copy id | 4 zero | 4 CRC-32C of the 28 bytes before
+//
+// and one entry of 24 bytes for each epoch, oldest first:
+//
+//	8 epoch | 8 start | 4 generation | 4 CRC-32C of the 20 bytes before
+const (
+	copyMagic      = "weedcopy"
+	copyFormat     = 1
+	CopyHeaderSize = 32
+	CopyEntrySize  = 24
+)
+
+// EncodeCopyFile returns the copy file of a copy with these epochs.
+func EncodeCopyFile(id volume.ID, c volume.CopyID, epochs []volume.EpochStart) []byte {
+	b := binary.BigEndian.AppendUint16([]byte(copyMagic), copyFormat)
+	b = binary.BigEndian.AppendUint32(append(b, 0, 0), uint32(id))
+	b = binary.BigEndian.AppendUint64(b, uint64(c))
+	b = AppendChecksum(append(b, 0, 0, 0, 0), 0)
+	for _, e := range epochs {
+		b = AppendEpoch(b, e)
+	}
+	return b
+}
+
+// AppendEpoch appends one entry of a copy file.
+func AppendEpoch(b []byte, e volume.EpochStart) []byte {
+	from := len(b)
+	b = binary.BigEndian.AppendUint64(b, uint64(e.Epoch))
+	b = binary.BigEndian.AppendUint64(b, uint64(e.Start))
+	b = binary.BigEndian.AppendUint32(b, e.Generation)
+	return AppendChecksum(b, from)
+}
+
+// DecodeCopyFile reads a copy file. An incomplete last entry is ignored: the
+// machine stopped while it was being appended, so nobody was told of it.
+func DecodeCopyFile(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart, error) {
+	if len(b) < CopyHeaderSize || string(b[:8]) != copyMagic || !EndsWithChecksum(b[:CopyHeaderSize]) {
+		return 0, nil, errors.New("copy file: header fails its checksum")
+	}
+	if f := binary.BigEndian.Uint16(b[8:]); f != copyFormat {
+		return 0, nil, fmt.Errorf("copy file: format %d is newer than this program supports", f)
+	}
+	if v := volume.ID(binary.BigEndian.Uint32(b[12:])); v != id {
+		return 0, nil, fmt.Errorf("copy file: belongs to volume %d", v)
+	}
+	c := volume.CopyID(binary.BigEndian.Uint64(b[16:]))
+	var epochs []volume.EpochStart
+	for b = b[CopyHeaderSize:]; len(b) > 0; b = b[min(CopyEntrySize, len(b)):] {
+		if len(b) < CopyEntrySize || !EndsWithChecksum(b[:CopyEntrySize]) {
+			if len(b) > CopyEntrySize {
+				return c, nil, fmt.Errorf("copy file: entry %d fails its checksum", len(epochs))
+			}
+			break
+		}
+		epochs = append(epochs, volume.EpochStart{
+			Epoch:      volume.Epoch(binary.BigEndian.Uint64(b)),
+			Start:      int64(binary.BigEndian.Uint64(b[8:])),
+			Generation: binary.BigEndian.Uint32(b[16:]),
+		})
+	}
+	return c, epochs, nil
+}

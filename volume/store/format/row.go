@@ -1,0 +1,193 @@
+package format
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/vfs"
+)
+
+// Sizes and limits of rows.
+const (
+	RowSize          = 16                       // of .idx
+	RowUnit          = 8                        // offsets in .idx are divided by it
+	MaxOffset        = int64(1)<<32*RowUnit - 1 // highest offset of a record: more does not fit a row
+	TombstoneReserve = 1 << 20                  // bytes below MaxOffset that are kept for tombstones
+)
+
+// Row is one row of .idx.
+type Row struct {
+	Key    volume.Key
+	Offset int64 // of the record in .dat
+	Size   int32 // of its body; -1 for a tombstone
+}
+
+// End is the offset just past the record.
+func (r Row) End(v needle.Version) int64 { return r.Offset + needle.Length(max(r.Size, 0), v) }
+
+// Append appends the row as it is in .idx.
+func (r Row) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(r.Key))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.Offset/RowUnit))
+	return binary.BigEndian.AppendUint32(b, uint32(r.Size))
+}
+
+// DecodeRow decodes the first row of b.
+func DecodeRow(b []byte) Row {
+	r := Row{
+		Key:    volume.Key(binary.BigEndian.Uint64(b)),
+		Offset: int64(binary.BigEndian.Uint32(b[8:])) * RowUnit,
+		Size:   int32(binary.BigEndian.Uint32(b[12:])),
+	}
+	if r.Offset == 0 || r.Size < 0 { // both mean deleted
+		r.Size = -1
+	}
+	return r
+}
+
+// wideRowSize is the size of a row in .idx as SeaweedFS built for large disks
+// writes it: a fifth byte of the offset, the highest, follows the other four.
+const wideRowSize = RowSize + 1
+
+// DecodeWideRow is DecodeRow for an index with 5-byte offsets.
+func DecodeWideRow(b []byte) Row {
+	r := Row{
+		Key:    volume.Key(binary.BigEndian.Uint64(b)),
+		Offset: (int64(b[12])<<32 | int64(binary.BigEndian.Uint32(b[8:]))) * RowUnit,
+		Size:   int32(binary.BigEndian.Uint32(b[13:])),
+	}
+	if r.Offset == 0 || r.Size < 0 {
+		r.Size = -1
+	}
+	return r
+}
+
+// AppendWide is append for an index with 5-byte offsets.
+func (r Row) AppendWide(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(r.Key))
+	b = binary.BigEndian.AppendUint32(b, uint32(r.Offset/RowUnit))
+	return binary.BigEndian.AppendUint32(append(b, byte(r.Offset/RowUnit>>32)), uint32(r.Size))
+}
+
+// ReadPieces calls do with the first size bytes of f, in pieces of whole rows.
+func ReadPieces(f io.ReaderAt, size int64, do func(p []byte) error) error {
+	const most = SumBlock / (RowSize * wideRowSize) * (RowSize * wideRowSize) // whole rows of both kinds
+	n, buf := needle.Get(most)
+	defer n.Release()
+	for at := int64(0); at < size; at += most {
+		p := buf[:min(most, size-at)]
+		if _, err := f.ReadAt(p, at); err != nil {
+			return err
+		}
+		if err := do(p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EachRow calls do for the rows of an index file after the first skip ones, in
+// file order, with their bytes, until it returns false. An incomplete last row is
+// ignored.
+func EachRow(f vfs.File, skip int64, do func(row Row, raw []byte) bool) error {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	size -= size % RowSize
+	buf := make([]byte, min(max(size-skip*RowSize, 0), 1<<20))
+	for off := skip * RowSize; off < size; off += int64(len(buf)) {
+		buf = buf[:min(int64(len(buf)), size-off)]
+		if _, err := f.ReadAt(buf, off); err != nil {
+			return err
+		}
+		for b := buf; len(b) > 0; b = b[RowSize:] {
+			if !do(DecodeRow(b), b[:RowSize]) {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// readWideRows reads an index with 5-byte offsets.
+func readWideRows(f vfs.File) ([]Row, error) {
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]Row, 0, size/wideRowSize)
+	buf := make([]byte, min(1<<16, size/wideRowSize)*wideRowSize)
+	for off := int64(0); size-off >= wideRowSize; off += int64(len(buf)) {
+		buf = buf[:min(int64(len(buf)), (size-off)/wideRowSize*wideRowSize)]
+		if _, err := f.ReadAt(buf, off); err != nil {
+			return nil, err
+		}
+		for b := buf; len(b) > 0; b = b[wideRowSize:] {
+			rows = append(rows, DecodeWideRow(b))
+		}
+	}
+	return rows, nil
+}
+
+// ParseSortedRows reads rows that are sorted by key, each key once. The volume
+// info does not say which of the two widths they have: it is the one in which
+// they are sorted.
+func ParseSortedRows(b []byte) (rows []Row, wide bool, err error) {
+	for _, f := range []struct {
+		width  int
+		decode func([]byte) Row
+	}{{RowSize, DecodeRow}, {wideRowSize, DecodeWideRow}} {
+		if len(b)%f.width != 0 {
+			continue
+		}
+		rows := make([]Row, 0, len(b)/f.width)
+		sorted := true
+		for rest := b; len(rest) > 0 && sorted; rest = rest[f.width:] {
+			r := f.decode(rest)
+			sorted = len(rows) == 0 || rows[len(rows)-1].Key < r.Key
+			rows = append(rows, r)
+		}
+		if sorted {
+			return rows, f.width == wideRowSize, nil
+		}
+	}
+	return nil, false, fmt.Errorf("shard index: its %d bytes are not rows sorted by key", len(b))
+}
+
+// ReadRows reads the index file at path; a missing one has no rows. wide says that it has
+// 5-byte offsets.
+func ReadRows(fs vfs.FS, path string, wide bool) (rows []Row, err error) {
+	f, err := fs.OpenFile(path, os.O_RDONLY)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if wide {
+		return readWideRows(f)
+	}
+	err = EachRow(f, 0, func(r Row, _ []byte) bool {
+		rows = append(rows, r)
+		return true
+	})
+	return rows, err
+}
+
+// RowWidth returns the size of a row in an index with or without 5-byte offsets.
+func RowWidth(wide bool) int64 {
+	if wide {
+		return wideRowSize
+	}
+	return RowSize
+}
+
+// DeletedKeySize is the size of a key in .ecj.
+const DeletedKeySize = 8

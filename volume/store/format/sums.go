@@ -1,0 +1,89 @@
+package format
+
+import (
+	"encoding/binary"
+	"io"
+
+	"weedd/volume/needle"
+)
+
+// SumBlock is how many bytes each checksum of a sums covers.
+const SumBlock = 1 << 20
+
+// Sums has the running CRC-32C of a file at each whole MiB and at the end. So the
+// checksum up to any offset costs reading one MiB at most, and each MiB can be checked
+// alone, by continuing from the sum before it. A value is never changed; the blocks of
+// two values may share memory.
+type Sums struct {
+	Blocks []uint32 // Blocks[i] is of the first i+1 MiB
+	Last   uint32   // of the first end bytes
+	End    int64
+}
+
+// Extend returns s after p was appended to the file.
+func (s Sums) Extend(p []byte) Sums {
+	for len(p) > 0 {
+		n := min(int64(len(p)), SumBlock-s.End%SumBlock)
+		s.Last = needle.UpdateChecksum(s.Last, p[:n])
+		s.End += n
+		p = p[n:]
+		if s.End%SumBlock == 0 {
+			s.Blocks = append(s.Blocks, s.Last)
+		}
+	}
+	return s
+}
+
+// At returns the sum up to end, which must be a whole number of MiB or the end
+// of s.
+func (s Sums) At(end int64) uint32 {
+	if end == s.End {
+		return s.Last
+	}
+	return s.Blocks[end/SumBlock-1]
+}
+
+// Matches reports whether p is what was summed up. It has the bytes from a whole MiB to the
+// next one, or to the end of s.
+func (s Sums) Matches(p []byte, from int64) bool {
+	before := uint32(0)
+	if from > 0 {
+		before = s.At(from)
+	}
+	return needle.UpdateChecksum(before, p) == s.At(from+int64(len(p)))
+}
+
+// UpTo returns s for the first end bytes of the file f; it does not matter what
+// follows them. If end is past the end of s, the bytes between are read.
+func (s Sums) UpTo(f io.ReaderAt, end int64) (Sums, error) {
+	if end == s.End {
+		return s, nil
+	}
+	if end < s.End {
+		n := end / SumBlock
+		s = Sums{Blocks: s.Blocks[:n:n], End: n * SumBlock}
+		if n > 0 {
+			s.Last = s.Blocks[n-1]
+		}
+	}
+	buf := make([]byte, min(SumBlock, end-s.End))
+	for s.End < end {
+		p := buf[:min(int64(len(buf)), end-s.End)]
+		if _, err := f.ReadAt(p, s.End); err != nil {
+			return s, err
+		}
+		s = s.Extend(p)
+	}
+	return s, nil
+}
+
+// AppendChecksum appends the checksum of b[from:].
+func AppendChecksum(b []byte, from int) []byte {
+	return binary.BigEndian.AppendUint32(b, needle.Checksum(b[from:]))
+}
+
+// EndsWithChecksum reports whether b ends with the checksum of everything before it.
+func EndsWithChecksum(b []byte) bool {
+	n := len(b) - 4
+	return n >= 0 && needle.Checksum(b[:n]) == binary.BigEndian.Uint32(b[n:])
+}

@@ -1,0 +1,35 @@
+package index
+
+import (
+	"weedd/volume"
+	"weedd/volume/store/format"
+)
+
+// Counts are the totals of a volume, taken from its index rows.
+type Counts struct {
+	Files, Deleted uint64
+	DeletedBytes   int64
+	MaxKey         volume.Key
+}
+
+// Enter adds a row to an index and to the counts.
+func (c *Counts) Enter(x *Index, r format.Row) {
+	old := Place(0)
+	if r.Key <= c.MaxKey { // higher keys were never entered
+		old = x.Get(r.Key)
+	}
+	c.count(r, old)
+	x.Set(r.Key, old.ReplacedBy(r.Offset, r.Size))
+}
+
+// count counts a row whose key was at old before.
+func (c *Counts) count(r format.Row, old Place) {
+	c.MaxKey = max(c.MaxKey, r.Key)
+	if r.Size >= 0 {
+		c.Files++
+	}
+	if old.Live() {
+		c.Deleted++
+		c.DeletedBytes += int64(old.Size())
+	}
+}

@@ -1,0 +1,237 @@
+// Package index maps the keys of a volume to the places of their records, in memory. An Image
+// saves that map to a file, so that a start need not build it again.
+package index
+
+import (
+	"iter"
+	"slices"
+	"sort"
+	"sync/atomic"
+
+	"weedd/volume"
+	"weedd/volume/store/format"
+)
+
+// Index maps keys to places: sorted, packed chunks below a small table of
+// recent changes. One goroutine at a time may set. Any number may get at the
+// same time, without waiting and without allocating.
+//
+// A full table is merged into the chunks in small steps, one with each following set, so
+// no set takes long. Until that is done, readers search it, too: first recent, then
+// merging, then the chunks. So a chunk may be replaced during a search: the reader has
+// already seen the chunk's new entries in merging.
+type Index struct {
+	view  atomic.Pointer[indexView]
+	pages []*Index // for offsets that a place cannot hold; see EnterPaged
+
+	// Used by the writer only, while there is something to merge.
+	unmerged []entry // entries of view.merging that no chunk has yet, sorted
+	old, run []entry // reused from chunk to chunk
+}
+
+// indexView is what readers see. Its slices keep their lengths; an element of
+// chunks may be replaced by a chunk with the same keys and more.
+type indexView struct {
+	recent  *table
+	merging *table       // nil when the chunks have all of it
+	firsts  []volume.Key // of each chunk
+	chunks  []atomic.Pointer[chunk]
+}
+
+type entry struct {
+	key volume.Key
+	at  Place
+}
+
+// New makes an index that expects about this many keys.
+func New(keys int) *Index {
+	x := &Index{}
+	x.view.Store(&indexView{recent: newTable(keys)})
+	return x
+}
+
+// Get returns the place of k, 0 if there is none.
+func (x *Index) Get(k volume.Key) Place {
+	v := x.view.Load()
+	if p := v.recent.get(k); p != 0 {
+		return p
+	}
+	if v.merging != nil {
+		if p := v.merging.get(k); p != 0 {
+			return p
+		}
+	}
+	if i := v.chunkOf(k); i >= 0 {
+		return v.chunks[i].Load().find(k)
+	}
+	return 0
+}
+
+// chunkOf returns the only chunk that may have k; -1 if k is before the first.
+func (v *indexView) chunkOf(k volume.Key) int {
+	low, high := 0, len(v.firsts)
+	for low < high {
+		if mid := int(uint(low+high) / 2); v.firsts[mid] <= k {
+			low = mid + 1
+		} else {
+			high = mid
+		}
+	}
+	return low - 1
+}
+
+// Set changes the place of k; p must not be 0.
+func (x *Index) Set(k volume.Key, p Place) {
+	v := x.view.Load()
+	if v.recent.full() {
+		v = x.beginMerge()
+	}
+	v.recent.set(k, p)
+	if len(x.unmerged) > 0 {
+		x.mergeStep()
+	}
+}
+
+// Apply changes the place of a key by one more record of it.
+func (x *Index) Apply(r format.Row) { x.Set(r.Key, x.Get(r.Key).ReplacedBy(r.Offset, r.Size)) }
+
+// beginMerge begins to merge the table of recent changes, and makes a new one.
+func (x *Index) beginMerge() *indexView {
+	for len(x.unmerged) > 0 { // only if the table before was larger
+		x.mergeStep()
+	}
+	v := x.view.Load()
+	x.unmerged = v.recent.entries()
+	v = &indexView{recent: newTable(v.keys()), merging: v.recent, firsts: v.firsts, chunks: v.chunks}
+	x.view.Store(v)
+	return v
+}
+
+// mergeStep merges those of the fresh entries that belong to one chunk.
+func (x *Index) mergeStep() {
+	v := x.view.Load()
+	i := max(v.chunkOf(x.unmerged[0].key), 0)
+	last := i+1 >= len(v.firsts)
+	n := len(x.unmerged)
+	if !last {
+		n = sort.Search(n, func(j int) bool { return x.unmerged[j].key >= v.firsts[i+1] })
+	}
+	x.old = v.unpacked(x.old[:0], i)
+	x.run = union(x.run[:0], x.old, x.unmerged[:n])
+	pieces := pack(x.run, last)
+	if x.unmerged = x.unmerged[n:]; len(x.unmerged) == 0 {
+		x.unmerged, x.old, x.run = nil, nil, nil
+	}
+	if len(pieces) == 1 && len(x.unmerged) > 0 && len(v.chunks) > 0 && pieces[0].first == v.firsts[i] {
+		v.chunks[i].Store(pieces[0])
+		return
+	}
+	v = v.spliced(i, pieces)
+	if len(x.unmerged) == 0 {
+		v.merging = nil
+	}
+	x.view.Store(v)
+}
+
+// unpacked appends the entries of chunk i to out, or nothing if there is no
+// such chunk.
+func (v *indexView) unpacked(out []entry, i int) []entry {
+	if i >= len(v.chunks) {
+		return out
+	}
+	return v.chunks[i].Load().unpack(out)
+}
+
+// spliced returns a view like v with chunk i replaced by pieces.
+func (v *indexView) spliced(i int, pieces []*chunk) *indexView {
+	n := max(len(v.chunks)-1, 0) + len(pieces)
+	out := &indexView{recent: v.recent, merging: v.merging, firsts: make([]volume.Key, n), chunks: make([]atomic.Pointer[chunk], n)}
+	for j := range n {
+		var c *chunk
+		switch {
+		case j < i:
+			c = v.chunks[j].Load()
+		case j < i+len(pieces):
+			c = pieces[j-i]
+		default:
+			c = v.chunks[j-len(pieces)+1].Load()
+		}
+		out.chunks[j].Store(c)
+		out.firsts[j] = c.first
+	}
+	return out
+}
+
+// keys estimates how many keys v has.
+func (v *indexView) keys() int { return len(v.chunks)*chunkMax*3/4 + v.recent.used }
+
+// All yields every key with its place, sorted by key. No set may run meanwhile.
+func (x *Index) All() iter.Seq2[volume.Key, Place] {
+	return func(yield func(volume.Key, Place) bool) {
+		v := x.view.Load()
+		over := union(nil, x.unmerged, v.recent.entries())
+		var old, run []entry
+		for i := range max(len(v.chunks), 1) {
+			n := len(over)
+			if i+1 < len(v.chunks) {
+				n = sort.Search(n, func(j int) bool { return over[j].key >= v.firsts[i+1] })
+			}
+			old = v.unpacked(old[:0], i)
+			run = union(run[:0], old, over[:n])
+			for _, e := range run {
+				if !yield(e.key, e.at) {
+					return
+				}
+			}
+			over = over[n:]
+		}
+	}
+}
+
+// Live yields the keys of live files with their places, in no order. Unlike all, it may run
+// while the index is set; it may then miss the keys that change.
+func (x *Index) Live() iter.Seq2[volume.Key, Place] {
+	return func(yield func(volume.Key, Place) bool) {
+		v := x.view.Load()
+		var newer []*table
+		goOn := func(k volume.Key, p Place) bool {
+			return !p.Live() || slices.ContainsFunc(newer, func(t *table) bool { return t.get(k) != 0 }) || yield(k, p)
+		}
+		for _, t := range []*table{v.recent, v.merging} {
+			if t == nil {
+				break
+			}
+			for i := range t.slots {
+				if at := Place(t.slots[i].at.Load()); !goOn(volume.Key(t.slots[i].key.Load()), at) {
+					return
+				}
+			}
+			newer = append(newer, t)
+		}
+		var run []entry
+		for i := range v.chunks {
+			run = v.unpacked(run[:0], i)
+			for _, e := range run {
+				if !goOn(e.key, e.at) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// union merges two sorted runs and appends them to out; of equal keys it takes
+// b's entry.
+func union(out, a, b []entry) []entry {
+	out = slices.Grow(out, len(a)+len(b))
+	for len(b) > 0 {
+		for len(a) > 0 && a[0].key < b[0].key {
+			out, a = append(out, a[0]), a[1:]
+		}
+		if len(a) > 0 && a[0].key == b[0].key {
+			a = a[1:]
+		}
+		out, b = append(out, b[0]), b[1:]
+	}
+	return append(out, a...)
+}
