@@ -14,7 +14,7 @@ import (
 )
 
 func newBalanceCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var dryRun, wait bool
 	var pause time.Duration
 	cmd := &cobra.Command{
@@ -35,14 +35,14 @@ With --dry-run, print the planned moves and their reasons, and change nothing.
 
 With --pause, start no new moves and no automatic erasure coding for the given time, for
 example before you stop all nodes. The pause ends early if the leader changes, or if you
-run the command again without --pause.` + fromMasters + operateExits,
+run the command again without --pause.` + adminHelp + exitCodesHelp,
 		Example: `  weedd balance --dry-run
   weedd balance
   weedd balance --wait
   weedd balance --pause 10m && weedd status --whole --wait 5m
   weedd balance --dry-run --json | jq '.balance.moves[].reason'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			out, err := o.do(cmd, cluster.Operation{Balance: &cluster.Balance{DryRun: dryRun, Pause: int(math.Ceil(pause.Seconds()))}})
+			out, err := o.request(cmd, cluster.Operation{Balance: &cluster.Balance{DryRun: dryRun, Pause: int(math.Ceil(pause.Seconds()))}})
 			if err == nil && wait && !dryRun {
 				out, err = o.awaitBalance(cmd, out)
 			}
@@ -58,7 +58,7 @@ run the command again without --pause.` + fromMasters + operateExits,
 			return printBalance(cmd.OutOrStdout(), out)
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which volumes would move, and why")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until balancing is complete")
 	cmd.Flags().DurationVar(&pause, "pause", 0, "start no new moves for this long (at most 24h)")
@@ -68,7 +68,7 @@ run the command again without --pause.` + fromMasters + operateExits,
 
 // awaitBalance waits until nothing moves and no moves are planned. It repeats the
 // request, because a new leader does not know of it.
-func (o *operator) awaitBalance(cmd *cobra.Command, out cluster.Outcome) (cluster.Outcome, error) {
+func (o *requester) awaitBalance(cmd *cobra.Command, out cluster.Outcome) (cluster.Outcome, error) {
 	bar := newProgress(cmd.ErrOrStderr(), "balancing", 0, true)
 	defer bar.done()
 	for out.Balance != nil && out.Balance.Work.Copies > 0 {
@@ -79,7 +79,7 @@ func (o *operator) awaitBalance(cmd *cobra.Command, out cluster.Outcome) (cluste
 		case <-time.After(drainPoll):
 		}
 		var err error
-		if out, err = o.do(cmd, cluster.Operation{Balance: &cluster.Balance{}}); err != nil {
+		if out, err = o.request(cmd, cluster.Operation{Balance: &cluster.Balance{}}); err != nil {
 			return out, err
 		}
 	}
@@ -92,7 +92,7 @@ func balanceText(b cluster.ViewBalance) string {
 	if b.Work.Copies == 0 {
 		return text + "; nothing to move"
 	}
-	text += fmt.Sprintf("; %s to move, %s", plural(b.Work.Copies, "volume"), paceText(b.Work))
+	text += fmt.Sprintf("; %s to move, %s", plural(b.Work.Copies, "volume"), rateText(b.Work))
 	if b.Rests != "" {
 		text += "; waiting: " + b.Rests
 	}
@@ -103,9 +103,9 @@ func printBalance(out io.Writer, o cluster.Outcome) error {
 	var b strings.Builder
 	if o.Balance != nil {
 		fmt.Fprintln(&b, balanceText(*o.Balance))
-		t := table(&b)
+		t := newTable(&b)
 		for _, m := range o.Balance.Moves {
-			fmt.Fprintf(t, "volume %d\t%s\t%s  →  %s\t%s\n", m.Volume, formatBytes(m.Bytes), place(m.From, m.FromDir, o.Names), place(m.To, m.ToDir, o.Names), moveWhy(m))
+			fmt.Fprintf(t, "volume %d\t%s\t%s  →  %s\t%s\n", m.Volume, formatBytes(m.Bytes), diskName(m.From, m.FromDir, o.Names), diskName(m.To, m.ToDir, o.Names), moveReason(m))
 		}
 		t.Flush()
 		if o.Balance.More > 0 {
@@ -116,13 +116,13 @@ func printBalance(out io.Writer, o cluster.Outcome) error {
 	return err
 }
 
-// place names a directory on a node.
-func place(node cluster.NodeID, dir string, names cluster.Names) string {
+// diskName names a directory on a node.
+func diskName(node cluster.NodeID, dir string, names cluster.Names) string {
 	return strings.TrimSpace(names.Of(node) + " " + dir)
 }
 
-// moveWhy says that a move is in progress, or why it is planned.
-func moveWhy(m cluster.ViewMove) string {
+// moveReason says that a move is in progress, or why it is planned.
+func moveReason(m cluster.ViewMove) string {
 	if m.UnderWay {
 		return "in progress"
 	}

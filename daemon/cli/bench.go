@@ -30,7 +30,7 @@ type benchOptions struct {
 	concurrency int
 	seed        uint64
 	writeOnly   bool
-	keep        bool
+	keepFiles   bool
 	json        bool
 }
 
@@ -63,7 +63,7 @@ The exit code is 1 if any operation failed.`,
 	f.IntVar(&opt.reads, "reads", 0, "number of reads (default: same as --count)")
 	f.IntVar(&opt.concurrency, "concurrency", 16, "number of parallel requests")
 	f.Uint64Var(&opt.seed, "seed", 1, "seed for the file contents and the order of reads")
-	f.BoolVar(&opt.keep, "keep", false, "leave the files in the cluster")
+	f.BoolVar(&opt.keepFiles, "keep", false, "leave the files in the cluster")
 	f.BoolVar(&opt.json, "json", false, "print the result as JSON")
 	return cmd
 }
@@ -103,8 +103,8 @@ type benchReport struct {
 	Phases      []*benchPhase `json:"phases"`
 }
 
-// benching is one run of bench.
-type benching struct {
+// benchRun is one run of bench.
+type benchRun struct {
 	opt    benchOptions
 	client *client.Client
 	stderr io.Writer
@@ -120,18 +120,18 @@ type benchFile struct {
 }
 
 func bench(ctx context.Context, opt benchOptions, stdout, stderr io.Writer) error {
-	phases, err := measure(ctx, &opt, stderr)
+	phases, err := runBenchmark(ctx, &opt, stderr)
 	if err == nil {
 		err = opt.print(stdout, phases)
 	}
 	if err != nil {
 		return err
 	}
-	return outcome(ctx, phases)
+	return benchError(ctx, phases)
 }
 
-// measure completes opt and runs the benchmark.
-func measure(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*benchPhase, error) {
+// runBenchmark completes opt and runs the benchmark.
+func runBenchmark(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*benchPhase, error) {
 	opt.reads = cmp.Or(opt.reads, opt.count)
 	if opt.count < 1 || opt.reads < 1 || opt.concurrency < 1 {
 		return nil, errors.New("--count, --reads and --concurrency must be at least 1")
@@ -144,12 +144,12 @@ func measure(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*bench
 	if err := c.Await(ctx); err != nil {
 		return nil, err
 	}
-	b := &benching{opt: *opt, client: c, stderr: stderr}
+	b := &benchRun{opt: *opt, client: c, stderr: stderr}
 	return b.run(ctx), nil
 }
 
-// outcome returns an error if the run was interrupted or any operation failed.
-func outcome(ctx context.Context, phases []*benchPhase) error {
+// benchError returns an error if the run was interrupted or any operation failed.
+func benchError(ctx context.Context, phases []*benchPhase) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("stopped early: %w", context.Cause(ctx))
 	}
@@ -163,28 +163,28 @@ func outcome(ctx context.Context, phases []*benchPhase) error {
 	return nil
 }
 
-// leastCleanup is the minimum time allowed for deleting files after an interruption.
-const leastCleanup = 30 * time.Second
+// minCleanupTime is the minimum time allowed for deleting files after an interruption.
+const minCleanupTime = 30 * time.Second
 
 // run writes, reads and deletes files. It deletes them even if interrupted.
-func (b *benching) run(ctx context.Context) []*benchPhase {
+func (b *benchRun) run(ctx context.Context) []*benchPhase {
 	phases := []*benchPhase{b.phase(ctx, "write", b.opt.count, b.write)}
 	if len(b.files) > 0 && ctx.Err() == nil && !b.opt.writeOnly {
 		phases = append(phases, b.phase(ctx, "read", b.opt.reads, b.read))
 	}
-	if len(b.files) == 0 || b.opt.keep {
+	if len(b.files) == 0 || b.opt.keepFiles {
 		return phases
 	}
 	if ctx.Err() != nil {
 		var stop context.CancelFunc
-		ctx, stop = context.WithTimeout(context.WithoutCancel(ctx), leastCleanup)
+		ctx, stop = context.WithTimeout(context.WithoutCancel(ctx), minCleanupTime)
 		defer stop()
 	}
 	return append(phases, b.phase(ctx, "delete", len(b.files), b.delete))
 }
 
 // content returns the bytes of file number n.
-func (b *benching) content(n int) []byte {
+func (b *benchRun) content(n int) []byte {
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], b.opt.seed)
 	binary.LittleEndian.PutUint64(seed[8:], uint64(n))
@@ -197,7 +197,7 @@ func (b *benching) content(n int) []byte {
 // how many bytes it moved.
 type benchOp func(ctx context.Context, n int) func() (int64, error)
 
-func (b *benching) write(ctx context.Context, n int) func() (int64, error) {
+func (b *benchRun) write(ctx context.Context, n int) func() (int64, error) {
 	body := b.content(n)
 	return func() (int64, error) {
 		st, err := b.client.Put(ctx, b.opt.spec, client.Source{Type: "application/octet-stream", Open: client.Bytes("", body).Open})
@@ -211,7 +211,7 @@ func (b *benching) write(ctx context.Context, n int) func() (int64, error) {
 	}
 }
 
-func (b *benching) read(ctx context.Context, n int) func() (int64, error) {
+func (b *benchRun) read(ctx context.Context, n int) func() (int64, error) {
 	f := b.files[rand.New(rand.NewPCG(b.opt.seed, uint64(n))).IntN(len(b.files))]
 	want := b.content(f.n)
 	return func() (int64, error) {
@@ -226,14 +226,14 @@ func (b *benching) read(ctx context.Context, n int) func() (int64, error) {
 	}
 }
 
-func (b *benching) delete(ctx context.Context, n int) func() (int64, error) {
+func (b *benchRun) delete(ctx context.Context, n int) func() (int64, error) {
 	return func() (int64, error) { return 0, b.client.Delete(ctx, b.files[n].id) }
 }
 
-const mostExamples = 5
+const maxExamples = 5
 
 // phase runs and measures count operations, several at a time.
-func (b *benching) phase(ctx context.Context, name string, count int, op benchOp) *benchPhase {
+func (b *benchRun) phase(ctx context.Context, name string, count int, op benchOp) *benchPhase {
 	var (
 		p       = &benchPhase{Name: name}
 		bar     = newProgress(b.stderr, name, int64(count), false)
@@ -241,7 +241,7 @@ func (b *benching) phase(ctx context.Context, name string, count int, op benchOp
 		next    atomic.Int64
 		mu      sync.Mutex // guards p and all
 		workers sync.WaitGroup
-		failing streak
+		failing failureStreak
 		stop    atomic.Bool
 	)
 	began := time.Now()
@@ -260,11 +260,11 @@ func (b *benching) phase(ctx context.Context, name string, count int, op benchOp
 				if err != nil && ctx.Err() != nil {
 					break
 				}
-				if !failing.after(err) {
+				if !failing.record(err) {
 					stop.Store(true)
 				}
 				mu.Lock()
-				p.note(moved, err)
+				p.recordError(moved, err)
 				if err != nil {
 					bar.describe(fmt.Sprintf("%s, %s", name, plural(p.Errors, "error")))
 				}
@@ -281,23 +281,23 @@ func (b *benching) phase(ctx context.Context, name string, count int, op benchOp
 	}
 	workers.Wait()
 	bar.done()
-	p.sum(time.Since(began), all)
+	p.summarize(time.Since(began), all)
 	return p
 }
 
-func (p *benchPhase) note(moved int64, err error) {
+func (p *benchPhase) recordError(moved int64, err error) {
 	if err == nil {
 		p.Done++
 		p.Bytes += moved
 		return
 	}
 	p.Errors++
-	if len(p.Examples) < mostExamples {
+	if len(p.Examples) < maxExamples {
 		p.Examples = append(p.Examples, err.Error())
 	}
 }
 
-func (p *benchPhase) sum(took time.Duration, h histogram) {
+func (p *benchPhase) summarize(took time.Duration, h histogram) {
 	p.Seconds = took.Seconds()
 	if p.Seconds > 0 {
 		p.PerSecond = float64(p.Done) / p.Seconds
@@ -317,14 +317,14 @@ func (p *benchPhase) sum(took time.Duration, h histogram) {
 // three digits.
 type histogram struct{ *hdrhistogram.Histogram }
 
-const longestLatency = 10 * time.Minute
+const maxLatency = 10 * time.Minute
 
 func newHistogram() histogram {
-	return histogram{hdrhistogram.New(1, longestLatency.Microseconds(), 3)}
+	return histogram{hdrhistogram.New(1, maxLatency.Microseconds(), 3)}
 }
 
 func (h histogram) record(d time.Duration) {
-	_ = h.RecordValue(min(d, longestLatency).Microseconds()) // in range, so it cannot fail
+	_ = h.RecordValue(min(d, maxLatency).Microseconds()) // in range, so it cannot fail
 }
 
 func (o benchOptions) print(out io.Writer, phases []*benchPhase) error {

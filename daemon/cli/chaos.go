@@ -69,7 +69,7 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
 			for i, m := range opt.Masters {
 				base, err := client.BaseURL(m, strconv.Itoa(config.DefaultMasterPort))
 				if err != nil {
-					return &toolError{exitUsage, fmt.Errorf("--nodes: %w", err)}
+					return &exitCodeError{exitUsage, fmt.Errorf("--nodes: %w", err)}
 				}
 				opt.Masters[i] = strings.TrimPrefix(base, "http://")
 			}
@@ -100,7 +100,7 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
 }
 
 func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) error {
-	fault := probe.Fault{Name: opt.name, Inject: shell(opt.fault, stderr), Heal: shell(opt.heal, stderr)}
+	fault := probe.Fault{Name: opt.name, Inject: shellStep(opt.fault, stderr), Heal: shellStep(opt.heal, stderr)}
 	if fault.Name == "" {
 		fault.Name = opt.fault
 	}
@@ -128,8 +128,8 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 	return err
 }
 
-// shell turns a command line into a step of a fault.
-func shell(line string, out io.Writer) func(context.Context) error {
+// shellStep turns a command line into a step of a fault.
+func shellStep(line string, out io.Writer) func(context.Context) error {
 	if strings.TrimSpace(line) == "" {
 		return nil
 	}

@@ -23,7 +23,7 @@ const (
 // Run runs one command line, without the program's name, and returns its exit code. The end of
 // the context interrupts the command. Several commands may run at once.
 func Run(ctx context.Context, env Env, args []string) (exitCode int) {
-	return execute(withEnv(ctx, env), calledAs(env.Program, args))
+	return execute(withEnv(ctx, env), argsForProgram(env.Program, args))
 }
 
 // Commands returns the root of all commands, for manual pages and completions.
@@ -35,17 +35,17 @@ func execute(ctx context.Context, args []string) int {
 	stdout, stderr := printer{env.Stdout}, printer{env.Stderr}
 	root := newRoot(env)
 	if len(args) > 0 {
-		root.SuggestionsMinimumDistance = typos(args[0])
+		root.SuggestionsMinimumDistance = maxTypos(args[0])
 	}
 	root.SetArgs(append([]string{}, withTwoDashes(root, args)...)) // for nil, cobra reads os.Args
 	root.SetIn(env.Stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	began := noteBeginning(root)
+	began := trackStart(root)
 	cmd, err := root.ExecuteContextC(ctx)
 
 	var faults *config.Error
-	var said *saidError
+	var said *reportedError
 	var code exitWith
 	var coded interface{ ExitCode() int }
 	switch {
@@ -69,17 +69,17 @@ func execute(ctx context.Context, args []string) int {
 	return exitError
 }
 
-// saidError is an error that was already shown to the user.
-type saidError struct{ error }
+// reportedError is an error that was already shown to the user.
+type reportedError struct{ error }
 
 // exitWith is the exit code of a nested command, which has already printed its errors.
 type exitWith int
 
 func (c exitWith) Error() string { return fmt.Sprintf("exit code %d", int(c)) }
 
-// noteBeginning returns a flag that is set once a command's own code has begun. Errors
+// trackStart returns a flag that is set once a command's own code has begun. Errors
 // before that are cobra's complaints about flags and arguments.
-func noteBeginning(root *cobra.Command) *bool {
+func trackStart(root *cobra.Command) *bool {
 	began := new(bool)
 	var visit func(*cobra.Command)
 	visit = func(c *cobra.Command) {

@@ -115,7 +115,7 @@ func commandLines(text string) (calls [][]string) {
 				continue
 			}
 			if len(call) > 0 && strings.HasPrefix(call[0], "weed") {
-				calls = append(calls, calledAs(call[0], call[1:]))
+				calls = append(calls, argsForProgram(call[0], call[1:]))
 			}
 			call = nil
 			if word == "#" {

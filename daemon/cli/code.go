@@ -17,7 +17,7 @@ import (
 )
 
 func newCodeCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var collection string
 	var undo, all, dryRun, wait bool
 	cmd := &cobra.Command{
@@ -40,7 +40,7 @@ With --undo, convert the volumes back to copies. They stay copies until you code
 again with this command. --undo --all converts every volume that is in shards, for
 example before you hand the disks to SeaweedFS. Add --wait to wait until they are copies.
 
-With --dry-run, print what would be done for each volume and why, and change nothing.` + fromMasters + operateExits,
+With --dry-run, print what would be done for each volume and why, and change nothing.` + adminHelp + exitCodesHelp,
 		Example: `  weedd code --collection photos --dry-run
   weedd code --collection photos
   weedd code 7 12
@@ -59,18 +59,18 @@ With --dry-run, print what would be done for each volume and why, and change not
 			case err != nil:
 				return fmt.Errorf("%w; for a collection, use --collection %s", err, args[0])
 			case (all || wait) && !undo:
-				return &toolError{exitUsage, errors.New("--all and --wait require --undo")}
+				return &exitCodeError{exitUsage, errors.New("--all and --wait require --undo")}
 			case all && (len(args) > 0 || op.Collection != nil), !all && (len(args) == 0) == (op.Collection == nil):
-				return &toolError{exitUsage, errors.New("specify either volumes (weedd code 7) or a collection (weedd code --collection photos)")}
+				return &exitCodeError{exitUsage, errors.New("specify either volumes (weedd code 7) or a collection (weedd code --collection photos)")}
 			}
 			if all {
-				if op.Volumes, _, err = o.inShards(cmd.Context(), nil); err != nil {
+				if op.Volumes, _, err = o.volumesInShards(cmd.Context(), nil); err != nil {
 					return err
 				}
 			}
 			var out cluster.Outcome
 			if !all || len(op.Volumes) > 0 {
-				out, err = o.do(cmd, cluster.Operation{Code: &op})
+				out, err = o.request(cmd, cluster.Operation{Code: &op})
 			}
 			if err == nil && wait && !dryRun {
 				out, err = cluster.Outcome{}, o.awaitCopies(cmd, op)
@@ -87,7 +87,7 @@ With --dry-run, print what would be done for each volume and why, and change not
 			return printCode(cmd.OutOrStdout(), out, op)
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().StringVar(&collection, "collection", "", "convert all current volumes of this collection; \"(default)\" is the unnamed collection")
 	cmd.Flags().BoolVar(&undo, "undo", false, "convert the volumes back to copies")
 	cmd.Flags().BoolVar(&all, "all", false, "with --undo, convert all volumes that are in shards")
@@ -96,10 +96,10 @@ With --dry-run, print what would be done for each volume and why, and change not
 	return cmd
 }
 
-// inShards returns the volumes that have shards or are being coded, of those that op
+// volumesInShards returns the volumes that have shards or are being coded, of those that op
 // names, or of all if op is nil. first describes the progress of converting the first
 // volume back to copies.
-func (o *operator) inShards(ctx context.Context, op *cluster.Code) (ids []volume.ID, first string, err error) {
+func (o *requester) volumesInShards(ctx context.Context, op *cluster.Code) (ids []volume.ID, first string, err error) {
 	c, err := o.client(ctx)
 	if err != nil {
 		return nil, "", err
@@ -107,7 +107,7 @@ func (o *operator) inShards(ctx context.Context, op *cluster.Code) (ids []volume
 	defer c.Close()
 	view, err := c.Status(ctx)
 	if err != nil {
-		return nil, "", &toolError{exitUnreachable, err}
+		return nil, "", &exitCodeError{exitUnreachable, err}
 	}
 	for _, v := range view.Volumes {
 		e := v.Entry
@@ -129,11 +129,11 @@ func (o *operator) inShards(ctx context.Context, op *cluster.Code) (ids []volume
 }
 
 // awaitCopies waits until the volumes that op names have plain copies again.
-func (o *operator) awaitCopies(cmd *cobra.Command, op cluster.Code) error {
+func (o *requester) awaitCopies(cmd *cobra.Command, op cluster.Code) error {
 	bar := newProgress(cmd.ErrOrStderr(), "writing copies", 0, true)
 	defer bar.done()
 	for {
-		left, first, err := o.inShards(cmd.Context(), &op)
+		left, first, err := o.volumesInShards(cmd.Context(), &op)
 		if err != nil || len(left) == 0 {
 			return err
 		}

@@ -14,22 +14,22 @@ import (
 	"weedd/daemon/client"
 )
 
-// completeWithin is how long completion may wait for a master after a press of the tab
+// completionTimeout is how long completion may wait for a master after a press of the tab
 // key.
-var completeWithin = 500 * time.Millisecond
+var completionTimeout = 500 * time.Millisecond
 
-// offer returns the candidates for an argument, after the words args. Text after a tab
+// completer returns the candidates for an argument, after the words args. Text after a tab
 // describes a candidate.
-type offer func(v cluster.View, args []string) []string
+type completer func(v cluster.View, args []string) []string
 
-// offers maps the words in usage lines to their candidates.
-var offers = map[string]offer{
-	"NODE": offerNodes, "DIRECTORY": offerDirectories, "MASTER": offerMasters, "VOLUME": offerVolumes,
-	"COLLECTION": offerCollections, "REPLICATION": offerReplications,
+// operandCompleters maps the words in usage lines to their candidates.
+var operandCompleters = map[string]completer{
+	"NODE": completeNodes, "DIRECTORY": completeDirectories, "MASTER": completeMasters, "VOLUME": completeVolumes,
+	"COLLECTION": completeCollections, "REPLICATION": completeReplications,
 	"ID": func(cluster.View, []string) []string { return nil }, // no candidates, and no file names either
 }
 
-var flagValues = map[string]offer{"collection": offerCollections, "replication": offerReplications}
+var flagCompleters = map[string]completer{"collection": completeCollections, "replication": completeReplications}
 
 // addCompletion adds completion of names in the cluster to all commands with the flag
 // --master.
@@ -43,24 +43,24 @@ func addCompletion(cmd *cobra.Command) {
 	if of := operandsOf(cmd); len(of.names) > 0 {
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			i := len(args)
-			if of.more {
+			if of.repeats {
 				i = min(i, len(of.names)-1)
 			}
 			if i >= len(of.names) {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			if o := offers[of.names[i]]; o != nil {
-				return answer(cmd, args, o)
+			if o := operandCompleters[of.names[i]]; o != nil {
+				return completeFromView(cmd, args, o)
 			}
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 	}
-	for name, o := range flagValues {
+	for name, o := range flagCompleters {
 		if cmd.Flags().Lookup(name) == nil {
 			continue
 		}
 		err := cmd.RegisterFlagCompletionFunc(name, func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-			return answer(cmd, args, o)
+			return completeFromView(cmd, args, o)
 		})
 		if err != nil {
 			panic(err) // only if the flag is missing or already has completion
@@ -68,16 +68,16 @@ func addCompletion(cmd *cobra.Command) {
 	}
 }
 
-// answer uses the first view that any master returns. Without one in time it offers
+// completeFromView uses the first view that any master returns. Without one in time it offers
 // nothing.
-func answer(cmd *cobra.Command, args []string, o offer) ([]string, cobra.ShellCompDirective) {
+func completeFromView(cmd *cobra.Command, args []string, o completer) ([]string, cobra.ShellCompDirective) {
 	masters, err := cmd.Flags().GetStringSlice("master")
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	views := make(chan cluster.View, len(masters))
 	for _, m := range masters { // in parallel, because one that hangs would use up the time
@@ -100,7 +100,7 @@ func answer(cmd *cobra.Command, args []string, o offer) ([]string, cobra.ShellCo
 	}
 }
 
-func offerNodes(v cluster.View, _ []string) (all []string) {
+func completeNodes(v cluster.View, _ []string) (all []string) {
 	for _, n := range v.Nodes {
 		is := map[bool]string{true: "up", false: "down"}[n.Alive]
 		all = append(all, fmt.Sprintf("%s\tnode %s, %s", n.URL, n.ID, is), fmt.Sprintf("%s\t%s, %s", n.ID, n.URL, is))
@@ -108,8 +108,8 @@ func offerNodes(v cluster.View, _ []string) (all []string) {
 	return all
 }
 
-// offerDirectories offers the directories of the node given before.
-func offerDirectories(v cluster.View, args []string) (all []string) {
+// completeDirectories offers the directories of the node given before.
+func completeDirectories(v cluster.View, args []string) (all []string) {
 	for _, n := range v.Nodes {
 		if args[0] != n.URL && args[0] != string(n.ID) {
 			continue
@@ -121,7 +121,7 @@ func offerDirectories(v cluster.View, args []string) (all []string) {
 	return all
 }
 
-func offerMasters(v cluster.View, _ []string) (all []string) {
+func completeMasters(v cluster.View, _ []string) (all []string) {
 	for _, m := range v.Masters {
 		is := map[bool]string{true: "up", false: "down"}[m.Alive]
 		all = append(all, fmt.Sprintf("%s\tnode %s, %s", m.Address, m.ID, is), fmt.Sprintf("%s\t%s, %s", m.ID, m.Address, is))
@@ -129,7 +129,7 @@ func offerMasters(v cluster.View, _ []string) (all []string) {
 	return all
 }
 
-func offerVolumes(v cluster.View, args []string) (all []string) {
+func completeVolumes(v cluster.View, args []string) (all []string) {
 	for _, x := range v.Volumes {
 		if number := x.Entry.Volume.String(); !slices.Contains(args, number) {
 			all = append(all, fmt.Sprintf("%s\t%s, %s", number, orDash(x.Entry.Spec.Collection), x.Entry.Spec.Placement))
@@ -138,7 +138,7 @@ func offerVolumes(v cluster.View, args []string) (all []string) {
 	return all
 }
 
-func offerCollections(v cluster.View, _ []string) []string {
+func completeCollections(v cluster.View, _ []string) []string {
 	names := map[string]bool{}
 	for _, x := range v.Volumes {
 		if c := x.Entry.Spec.Collection; c != "" {
@@ -148,7 +148,7 @@ func offerCollections(v cluster.View, _ []string) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-func offerReplications(v cluster.View, _ []string) []string {
+func completeReplications(v cluster.View, _ []string) []string {
 	codes := map[string]string{"000": "one copy", "001": "two copies on two hosts", "010": "two copies on two racks", "100": "two copies in two data centers"}
 	for _, x := range v.Volumes {
 		if p := x.Entry.Spec.Placement; codes[p.String()] == "" {

@@ -19,8 +19,8 @@ func TestCompletionKnowsTheCluster(t *testing.T) {
 	}
 	defer silent.Close()
 	const noFiles, files = ":4", ":0"
-	usual := completeWithin
-	completeWithin = time.Minute // the machine may be busy
+	usual := completionTimeout
+	completionTimeout = time.Minute // the machine may be busy
 	for line, want := range map[string][]string{
 		"drain ":                {"host-a:8080\tnode n1, up", "n2\thost-b:8080, down", noFiles},
 		"drain n1 ":             {"/d", noFiles},
@@ -48,7 +48,7 @@ func TestCompletionKnowsTheCluster(t *testing.T) {
 			t.Errorf("%q is completed by %q, want nothing", line, out)
 		}
 	}
-	completeWithin = usual
+	completionTimeout = usual
 	began := time.Now()
 	if _, out, _ := weedd("__complete", "drain", "-m", silent.Addr().String(), ""); out != noFiles+"\n" || time.Since(began) > 10*time.Second { // the client's own timeout is longer
 		t.Errorf("without an answer it is %q after %s", out, time.Since(began))

@@ -29,9 +29,9 @@ func (e Env) configPath(flag string) string {
 	return flag
 }
 
-// takesFile lets cmd take its TOML file as an argument as well. The function that it
+// acceptConfigOperand lets cmd take its TOML file as an argument as well. The function that it
 // returns gives the file that was named, "" if none.
-func takesFile(cmd *cobra.Command) func(args []string) string {
+func acceptConfigOperand(cmd *cobra.Command) func(args []string) string {
 	var flag string
 	addConfigFlag(cmd, &flag)
 	cmd.Use += " [FILE]"
@@ -93,14 +93,14 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 			if err != nil {
 				return &config.Error{Complaints: []config.Complaint{{Place: path, Text: err.Error()}}}
 			}
-			if err := busyPorts(cfg, nameOfKey); err != nil && !daemon.MayRun(cfg.Data) { // not an error in the file
+			if err := checkPortsFree(cfg, nameOfKey); err != nil && !daemon.MayRun(cfg.Data) { // not an error in the file
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", path, err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid: %s at %s\n", path, strings.ReplaceAll(cfg.Roles.String(), "+", " and "), cfg.Address)
 			return err
 		},
 	}
-	named = takesFile(cmd)
+	named = acceptConfigOperand(cmd)
 	return cmd
 }
 
@@ -124,7 +124,7 @@ configuration file.`,
 			return cfg.Write(cmd.OutOrStdout())
 		},
 	}
-	named = takesFile(cmd)
+	named = acceptConfigOperand(cmd)
 	return cmd
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// attended reports whether a person can see a question and answer it.
-func attended(cmd *cobra.Command) bool {
+// isInteractive reports whether a person can see a question and answer it.
+func isInteractive(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
 	return ok && isTerminal(in) && isTerminal(cmd.ErrOrStderr())
 }
@@ -32,5 +32,5 @@ func confirm(cmd *cobra.Command, question string) error {
 	case <-cmd.Context().Done():
 		fmt.Fprintln(cmd.ErrOrStderr())
 	}
-	return &toolError{exitUsage, errors.New("not confirmed, so nothing was changed")}
+	return &exitCodeError{exitUsage, errors.New("not confirmed, so nothing was changed")}
 }

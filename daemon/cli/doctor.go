@@ -28,13 +28,13 @@ import (
 
 type doctorOptions struct{ json, verbose bool }
 
-// A looker examines a directory, and gives up if that takes too long.
-type looker func(ctx context.Context, path string) (looked, error)
+// A dirInspector examines a directory, and gives up if that takes too long.
+type dirInspector func(ctx context.Context, path string) (dirFacts, error)
 
-func newDoctorCommand(here host, at looker) *cobra.Command {
-	var named func(args []string) string
+func newDoctorCommand(here host, inspect dirInspector) *cobra.Command {
+	var configFile func(args []string) string
 	var opt doctorOptions
-	var look string
+	var inspectPath string
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check this host for problems and suggest fixes",
@@ -53,10 +53,10 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
   weedd doctor --json | jq '.findings'
   weedd doctor configs/one-node.toml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if look != "" {
-				return printJSON(cmd.OutOrStdout(), lookAt(look))
+			if inspectPath != "" {
+				return printJSON(cmd.OutOrStdout(), inspectDir(inspectPath))
 			}
-			p, err := here.process(named(args), cmd.ErrOrStderr())
+			p, err := here.process(configFile(args), cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
 			if err != nil {
 				return err
 			}
-			r := checkup.Judge(gather(cmd.Context(), cfg, p.path, at))
+			r := checkup.Judge(gatherFacts(cmd.Context(), cfg, p.path, inspect))
 			if opt.json {
 				err = printJSON(cmd.OutOrStdout(), r)
 			} else {
@@ -76,11 +76,11 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
 			return err
 		},
 	}
-	named = takesFile(cmd)
+	configFile = acceptConfigOperand(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&opt.json, "json", false, "print the result as JSON")
 	f.BoolVar(&opt.verbose, "verbose", false, "also list the checks that passed")
-	f.StringVar(&look, "look", "", "print the facts about a directory as JSON")
+	f.StringVar(&inspectPath, "look", "", "print the facts about a directory as JSON")
 	if err := f.MarkHidden("look"); err != nil {
 		panic(err) // only if the flag is missing
 	}
@@ -106,23 +106,23 @@ func printReport(out io.Writer, r checkup.Report, verbose bool) error {
 	return err
 }
 
-// looked holds everything known about a directory.
-type looked struct {
+// dirFacts holds everything known about a directory.
+type dirFacts struct {
 	Dir  checkup.Dir
 	Home daemon.Home
 }
 
-func lookAt(path string) looked {
-	return looked{checkup.LookAt(path, store.MarkerName), daemon.LookHome(path)}
+func inspectDir(path string) dirFacts {
+	return dirFacts{checkup.LookAt(path, store.MarkerName), daemon.LookHome(path)}
 }
 
-// lookTime is the timeout for examining a directory.
-const lookTime = 4 * time.Second
+// inspectTimeout is the timeout for examining a directory.
+const inspectTimeout = 4 * time.Second
 
-// lookApart examines a directory in a separate process. If a disk hangs, a process that
+// inspectDirInSubprocess examines a directory in a separate process. If a disk hangs, a process that
 // waits for it cannot exit. So that process is left behind, and cleans up once the disk
 // answers.
-func lookApart(ctx context.Context, path string) (l looked, err error) {
+func inspectDirInSubprocess(ctx context.Context, path string) (l dirFacts, err error) {
 	program, err := os.Executable()
 	if err != nil {
 		return l, err
@@ -141,14 +141,14 @@ func lookApart(ctx context.Context, path string) (l looked, err error) {
 			return l, fmt.Errorf("%w: %s", err, bytes.TrimSpace(complaint.Bytes()))
 		}
 		return l, json.Unmarshal(out.Bytes(), &l)
-	case <-time.After(lookTime):
+	case <-time.After(inspectTimeout):
 	case <-ctx.Done():
 	}
 	return l, context.DeadlineExceeded
 }
 
-// lookAtDirs examines all directories of a node in parallel.
-func lookAtDirs(ctx context.Context, cfg config.Config, look looker) ([]checkup.Dir, daemon.Home) {
+// inspectDirs examines all directories of a node in parallel.
+func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]checkup.Dir, daemon.Home) {
 	var dirs []checkup.Dir
 	if cfg.Has(cluster.RoleVolume) {
 		for _, d := range cfg.Volume.Disks {
@@ -161,7 +161,7 @@ func lookAtDirs(ctx context.Context, cfg config.Config, look looker) ([]checkup.
 	for i := range dirs {
 		all.Go(func() {
 			d := &dirs[i]
-			l, err := look(ctx, d.Path)
+			l, err := inspect(ctx, d.Path)
 			l.Dir.Path, l.Dir.Key, l.Dir.Home = d.Path, d.Key, d.Home
 			if l.Dir.Silent = errors.Is(err, context.DeadlineExceeded); err != nil && !l.Dir.Silent {
 				l.Dir.Err = err.Error()
@@ -175,28 +175,28 @@ func lookAtDirs(ctx context.Context, cfg config.Config, look looker) ([]checkup.
 	return dirs, home
 }
 
-// gather collects all facts in parallel.
-func gather(ctx context.Context, cfg config.Config, path string, look looker) checkup.Facts {
+// gatherFacts collects all facts in parallel.
+func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect dirInspector) checkup.Facts {
 	f := daemon.AboutNode(cfg)
 	f.Release = envOf(ctx).version().Version
-	var unseen error
+	var queryErr error
 	var home daemon.Home
 	var all sync.WaitGroup
 	seen := make(chan struct{}) // closed once home is known
 	all.Go(func() {
 		defer close(seen)
-		f.Dirs, home = lookAtDirs(ctx, cfg, look)
+		f.Dirs, home = inspectDirs(ctx, cfg, inspect)
 	})
 	all.Go(func() { f.Joins = daemon.LookAtJoins(ctx, cfg) })
 	all.Go(func() { f.Unit = checkup.LookAtUnit(ctx, absolute(path)) })
 	all.Go(func() { f.Firewall = checkup.LookAtFirewall(ctx) })
 	all.Go(func() {
-		unseen = daemon.AskCluster(ctx, vnet.OS{}, cfg, func() daemon.Home { <-seen; return home }, &f)
+		queryErr = daemon.AskCluster(ctx, vnet.OS{}, cfg, func() daemon.Home { <-seen; return home }, &f)
 	})
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"
 	if path != config.DefaultPath {
-		f.Start += " " + quoted(path)
+		f.Start += " " + shellQuote(path)
 	}
 	f.NTP = checkup.LookAtClock()
 	for i, d := range f.Dirs {
@@ -204,9 +204,9 @@ func gather(ctx context.Context, cfg config.Config, path string, look looker) ch
 			f.Dirs[i] = checkup.Dir{Path: d.Path, Key: d.Key, Lost: true}
 		}
 	}
-	if unseen != nil {
+	if queryErr != nil {
 		f.Runs = home.Runs
-		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityInfo, Check: "nodes", What: "not examined: " + unseen.Error(), Do: "sudo weedd doctor"})
+		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityInfo, Check: "nodes", What: "not examined: " + queryErr.Error(), Do: "sudo weedd doctor"})
 	}
 	notes, err := daemon.CheckSecrets(cfg)
 	for _, n := range notes {
@@ -219,7 +219,7 @@ func gather(ctx context.Context, cfg config.Config, path string, look looker) ch
 		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityError, Check: "configuration", What: err.Error()})
 	}
 	if !f.Runs {
-		for _, p := range takenPorts(cfg) {
+		for _, p := range portsInUse(cfg) {
 			_, port, _ := net.SplitHostPort(p.addr)
 			n, _ := strconv.Atoi(port)
 			f.Taken = append(f.Taken, checkup.Port{Key: p.key, Addr: p.addr, By: checkup.WhoHas(n)})

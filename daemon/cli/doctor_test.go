@@ -45,11 +45,11 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	doctor := func(args ...string) (string, error) {
-		cmd := newDoctorCommand(host{}, func(_ context.Context, path string) (looked, error) {
+		cmd := newDoctorCommand(host{}, func(_ context.Context, path string) (dirFacts, error) {
 			if path == disk {
-				return looked{}, context.DeadlineExceeded // like a disk that hangs
+				return dirFacts{}, context.DeadlineExceeded // like a disk that hangs
 			}
-			return lookAt(path), nil
+			return inspectDir(path), nil
 		})
 		var out strings.Builder
 		cmd.SetArgs(append(args, file))

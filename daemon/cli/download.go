@@ -63,8 +63,8 @@ type downloadReport struct {
 	Failed  []fileProblem `json:"failed"`
 }
 
-// downloading is one run of download.
-type downloading struct {
+// downloader is one run of download.
+type downloader struct {
 	opt      downloadOptions
 	client   *client.Client
 	root     *os.Root // keeps every path inside
@@ -78,8 +78,8 @@ func download(ctx context.Context, opt downloadOptions, manifest, dir string, st
 	if opt.jobs < 1 {
 		return fmt.Errorf("--jobs %d: must be at least 1", opt.jobs)
 	}
-	d := &downloading{opt: opt, progress: &progress{out: stderr}}
-	c, err := newClient(ctx, client.Options{Masters: opt.masters, Notice: func(line string) { d.progress.say(line) }})
+	d := &downloader{opt: opt, progress: &progress{out: stderr}}
+	c, err := newClient(ctx, client.Options{Masters: opt.masters, Notice: func(line string) { d.progress.line(line) }})
 	if err != nil {
 		return err
 	}
@@ -107,14 +107,14 @@ func download(ctx context.Context, opt downloadOptions, manifest, dir string, st
 	d.client, d.root, d.progress = c, root, newProgress(stderr, "downloading", total, true)
 	d.report.Failed = []fileProblem{}
 	for _, err := range bad {
-		d.fail(manifest, err)
+		d.recordFailure(manifest, err)
 	}
 	var stopped error
 	if len(entries) > 0 {
 		stopped = c.Await(ctx)
 	}
 	if stopped == nil {
-		stopped = all(ctx, opt.jobs, "fetched", entries, d.one, func(e manifestEntry, err error) { d.fail(e.Path, err) })
+		stopped = forEachFile(ctx, opt.jobs, "fetched", entries, d.downloadFile, func(e manifestEntry, err error) { d.recordFailure(e.Path, err) })
 	}
 	d.progress.done()
 	d.report.Seconds = time.Since(began).Seconds()
@@ -133,21 +133,21 @@ func openManifest(name string, stdin io.Reader) ([]manifestEntry, []error, error
 	return readManifest(f)
 }
 
-func (d *downloading) fail(file string, err error) {
+func (d *downloader) recordFailure(file string, err error) {
 	d.progress.linef("failed: %s: %v", file, err)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.report.Failed = append(d.report.Failed, fileProblem{file, err.Error()})
 }
 
-// one fetches a file to a temporary name, verifies it, and moves it into place.
-func (d *downloading) one(ctx context.Context, e manifestEntry) error {
+// downloadFile fetches a file to a temporary name, verifies it, and moves it into place.
+func (d *downloader) downloadFile(ctx context.Context, e manifestEntry) error {
 	id, err := volume.ParseFileID(e.FID)
 	if err != nil {
 		return err
 	}
 	path := filepath.FromSlash(e.Path)
-	if d.isThere(ctx, path, e) {
+	if d.isPresent(ctx, path, e) {
 		d.progress.add(max(0, e.Size))
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -178,7 +178,7 @@ func (d *downloading) one(ctx context.Context, e manifestEntry) error {
 
 // fetch writes body to f from the beginning. If the content does not match the entry, it
 // returns volume.ErrCorrupt. If the size was unknown, it sets it.
-func (d *downloading) fetch(f *os.File, body io.Reader, e *manifestEntry) (err error) {
+func (d *downloader) fetch(f *os.File, body io.Reader, e *manifestEntry) (err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -210,13 +210,13 @@ func (d *downloading) fetch(f *os.File, body io.Reader, e *manifestEntry) (err e
 	return nil
 }
 
-// isThere reports whether the file already exists with the right content.
-func (d *downloading) isThere(ctx context.Context, path string, e manifestEntry) bool {
+// isPresent reports whether the file already exists with the right content.
+func (d *downloader) isPresent(ctx context.Context, path string, e manifestEntry) bool {
 	info, err := d.root.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	same, err := e.fits(ctx, client.Source{Open: func() (io.ReadCloser, int64, error) {
+	same, err := e.matches(ctx, client.Source{Open: func() (io.ReadCloser, int64, error) {
 		f, err := d.root.Open(path)
 		return f, info.Size(), err
 	}})
@@ -224,7 +224,7 @@ func (d *downloading) isThere(ctx context.Context, path string, e manifestEntry)
 }
 
 // finish reports the result.
-func (d *downloading) finish(stdout, stderr io.Writer) error {
+func (d *downloader) finish(stdout, stderr io.Writer) error {
 	r := d.report
 	if d.opt.json {
 		if err := printJSON(stdout, r); err != nil {

@@ -60,23 +60,23 @@ type draft struct {
 	run    string
 	size   int64 // length of the complete lines
 	synced time.Time
-	before map[string]manifestEntry // files stored by earlier runs, by path; nil in the first run
+	stored map[string]manifestEntry // files stored by earlier runs, by path; nil in the first run
 }
 
 var errDraftBusy = errors.New("another weedd upload is writing this manifest; wait for it to finish, or name another file with --manifest")
 
-// takenError says that a manifest already exists and must not be replaced.
-type takenError struct {
+// manifestExistsError says that a manifest already exists and must not be replaced.
+type manifestExistsError struct {
 	name string
-	of   draftMark // zero if the manifest is complete
+	mark draftMark // zero if the manifest is complete
 }
 
-func (e *takenError) Error() string {
+func (e *manifestExistsError) Error() string {
 	const advice = "; name another file with --manifest, or use --force to replace it"
-	if e.of == (draftMark{}) {
+	if e.mark == (draftMark{}) {
 		return e.name + " exists" + advice
 	}
-	return fmt.Sprintf("%s is the unfinished manifest of another upload, or of an upload to another cluster (%s)%s", e.name, e.of.Unfinished, advice)
+	return fmt.Sprintf("%s is the unfinished manifest of another upload, or of an upload to another cluster (%s)%s", e.name, e.mark.Unfinished, advice)
 }
 
 // openDraft continues the draft of the same upload, or starts a new one. The draft has
@@ -86,7 +86,7 @@ func (e *takenError) Error() string {
 func openDraft(name string, others bool, mark draftMark, here func([]manifestEntry) bool) (*draft, error) {
 	names := []string{name}
 	if others {
-		names = alike(name)
+		names = numberedManifests(name)
 	}
 	for _, n := range names {
 		if readMark(n).Upload != mark.Upload {
@@ -103,7 +103,7 @@ func openDraft(name string, others bool, mark draftMark, here func([]manifestEnt
 		case errors.Is(err, fs.ErrExist) && others:
 			continue
 		case errors.Is(err, fs.ErrExist):
-			return nil, &takenError{n, readMark(n)}
+			return nil, &manifestExistsError{n, readMark(n)}
 		case err != nil:
 			return nil, err
 		}
@@ -128,8 +128,8 @@ func nthName(name string, n int) string {
 	return strings.TrimSuffix(name, ext) + "-" + strconv.Itoa(n) + ext
 }
 
-// alike lists existing files whose names nthName could have made.
-func alike(name string) []string {
+// numberedManifests lists existing files whose names nthName could have made.
+func numberedManifests(name string) []string {
 	ext := filepath.Ext(name)
 	stem := strings.TrimSuffix(filepath.Base(name), ext)
 	entries, _ := os.ReadDir(filepath.Dir(name)) // an error shows when the file is created
@@ -174,7 +174,7 @@ func resumeDraft(name string, mark draftMark, here func([]manifestEntry) bool) (
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	d := &draft{name: name, file: f, synced: time.Now(), before: map[string]manifestEntry{}}
+	d := &draft{name: name, file: f, synced: time.Now(), stored: map[string]manifestEntry{}}
 	err = d.lock()
 	now := readMark(name)
 	if d.run = now.Run; err == nil && now.Upload != mark.Upload {
@@ -191,7 +191,7 @@ func resumeDraft(name string, mark draftMark, here func([]manifestEntry) bool) (
 		return nil, nil
 	}
 	for _, e := range entries {
-		d.before[e.Path] = e
+		d.stored[e.Path] = e
 	}
 	if d.size, err = f.Seek(0, io.SeekEnd); err == nil {
 		_, err = f.WriteString("\n") // completes a line that was cut off
@@ -233,9 +233,9 @@ func (d *draft) append(v any) error {
 	return err
 }
 
-// key returns an idempotency key for the upload of a file. If the program ends before it
+// idempotencyKey returns an idempotency key for the upload of a file. If the program ends before it
 // writes the file's line, the next run uses the same key and gets the same answer.
-func (d *draft) key(about ...string) string {
+func (d *draft) idempotencyKey(about ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(append(about, d.run), "\x00")))
 	return hex.EncodeToString(sum[:16])
 }
@@ -256,8 +256,8 @@ func (d *draft) remove() error {
 	return errors.Join(os.Remove(d.name), d.file.Close())
 }
 
-// is reports whether info describes the draft's file.
-func (d *draft) is(info fs.FileInfo) bool {
+// isFile reports whether info describes the draft's file.
+func (d *draft) isFile(info fs.FileInfo) bool {
 	if d.file == nil {
 		return false
 	}
@@ -265,10 +265,10 @@ func (d *draft) is(info fs.FileInfo) bool {
 	return err == nil && os.SameFile(own, info)
 }
 
-// settle finishes the draft and renames it to the argument to. If whole is set, it becomes a
+// commit finishes the draft and renames it to the argument to. If whole is set, it becomes a
 // complete, sorted manifest; otherwise it stays a draft for another run. loose lists entries
 // that could not be added before. settle returns the manifest's final name, "" if there is none.
-func (d *draft) settle(to string, entries []manifestEntry, whole bool, loose []manifestEntry) (string, error) {
+func (d *draft) commit(to string, entries []manifestEntry, whole bool, loose []manifestEntry) (string, error) {
 	var err error
 	if whole {
 		if err = writeManifest(to, entries); err == nil {
@@ -279,7 +279,7 @@ func (d *draft) settle(to string, entries []manifestEntry, whole bool, loose []m
 		}
 		err = fmt.Errorf("the manifest could not be finished: %w", err)
 	}
-	if info, gone := os.Lstat(d.name); gone != nil || !d.is(info) {
+	if info, gone := os.Lstat(d.name); gone != nil || !d.isFile(info) {
 		return "", errors.Join(err, fmt.Errorf("%s was moved or deleted during the upload", d.name), d.file.Close())
 	}
 	for i, e := range loose {

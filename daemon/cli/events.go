@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// followEvery is how often a master is polled for new events.
-	followEvery = time.Second
-	// followBack is how far before the newest event to look for others, because the masters
+	// followInterval is how often a master is polled for new events.
+	followInterval = time.Second
+	// followOverlap is how far before the newest event to look for others, because the masters
 	// take some seconds to exchange them.
-	followBack = time.Minute
+	followOverlap = time.Minute
 )
 
 type eventsOptions struct {
-	operator
+	requester
 	since  time.Duration
-	volume volumeFlag
+	volume volumeIDFlag
 	follow bool
 }
 
@@ -52,7 +52,7 @@ Exit codes: 0 on success, 1 if the request was refused, 2 if no master could be 
   weedd events --json | jq -r 'select(.severity == "error") | .what'`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return printEvents(cmd, opt) },
 	}
-	opt.flags(cmd)
+	opt.addFlags(cmd)
 	f := cmd.Flags()
 	f.Lookup("json").Usage = "print each event as a line of JSON"
 	f.DurationVar(&opt.since, "since", 24*time.Hour, "show only events newer than this, such as 2h or 7d; 0 for all")
@@ -81,7 +81,7 @@ func printEvents(cmd *cobra.Command, opt eventsOptions) error {
 		case errors.As(err, &refused) && refused.Status/100 == 4 && refused.Text != "":
 			return errors.New(refused.Text)
 		case err != nil && !opt.follow:
-			return &toolError{exitUnreachable, err}
+			return &exitCodeError{exitUnreachable, err}
 		case err != nil && !silent:
 			fmt.Fprintf(cmd.ErrOrStderr(), "%v; retrying\n", err)
 		}
@@ -97,7 +97,7 @@ func printEvents(cmd *cobra.Command, opt eventsOptions) error {
 		select {
 		case <-cmd.Context().Done():
 			return nil
-		case <-time.After(followEvery):
+		case <-time.After(followInterval):
 		}
 	}
 }
@@ -124,7 +124,7 @@ func (t *eventTail) next(ctx context.Context, c *client.Client) (news []cluster.
 			t.newest = e.Time
 		}
 	}
-	if back := t.newest.Add(-followBack); back.After(t.since) {
+	if back := t.newest.Add(-followOverlap); back.After(t.since) {
 		t.since = back
 	}
 	for id, at := range t.seen {
@@ -144,7 +144,7 @@ func printEvent(out io.Writer, e cluster.Event, asJSON bool) error {
 		_, err = fmt.Fprintf(out, "%s\n", b)
 		return err
 	}
-	inLines(&e)
+	escapeLines(&e)
 	by := ""
 	if e.By != "" {
 		by = " (requested by " + e.By + ")"

@@ -40,9 +40,9 @@ func withTwoDashes(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// readDurations makes the flags of all commands read durations as the configuration does, with
+// acceptDayUnits makes the flags of all commands read durations as the configuration does, with
 // days and weeks.
-func readDurations(cmd *cobra.Command) {
+func acceptDayUnits(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() != "duration" {
 			return
@@ -52,7 +52,7 @@ func readDurations(cmd *cobra.Command) {
 		}
 	})
 	for _, sub := range cmd.Commands() {
-		readDurations(sub)
+		acceptDayUnits(sub)
 	}
 }
 

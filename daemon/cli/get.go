@@ -43,7 +43,7 @@ replaced only with --force.`,
   weedd get http://192.168.100.117:8080/3,01637037d6 .
   weedd get 3,01637037d6 | tar x`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseFile(args[0])
+			id, err := parseFileID(args[0])
 			if err != nil {
 				return err
 			}
@@ -56,8 +56,8 @@ replaced only with --force.`,
 			if len(args) == 2 {
 				name = args[1]
 			}
-			g := getting{client: c, id: id, stderr: cmd.ErrOrStderr()}
-			return explain(cmd.Context(), c, id, g.to(cmd.Context(), name, opt.force, cmd.OutOrStdout()))
+			g := fetcher{client: c, id: id, stderr: cmd.ErrOrStderr()}
+			return explainFailure(cmd.Context(), c, id, g.saveTo(cmd.Context(), name, opt.force, cmd.OutOrStdout()))
 		},
 	}
 	addMasterFlag(cmd, &opt.masters)
@@ -65,25 +65,25 @@ replaced only with --force.`,
 	return cmd
 }
 
-// inURL matches the part of a path that names a file, in all forms that servers accept:
+// fileIDInURL matches the part of a path that names a file, in all forms that servers accept:
 // 3,01637037d6.jpg, 3/01637037d6, 3/01637037d6/name.jpg.
-var inURL = regexp.MustCompile(`(?:^|/)(\d+)(?:,|%2[Cc]|/)([0-9A-Fa-f]{9,24}(?:_\d+)?)(?:\.[^/]*)?(?:/[^/]*)?$`)
+var fileIDInURL = regexp.MustCompile(`(?:^|/)(\d+)(?:,|%2[Cc]|/)([0-9A-Fa-f]{9,24}(?:_\d+)?)(?:\.[^/]*)?(?:/[^/]*)?$`)
 
-// parseFile parses a file id, or a URL that contains one.
-func parseFile(arg string) (volume.FileID, error) {
+// parseFileID parses a file id, or a URL that contains one.
+func parseFileID(arg string) (volume.FileID, error) {
 	path, _, _ := strings.Cut(strings.TrimSpace(arg), "?")
-	if m := inURL.FindStringSubmatch(path); m != nil {
+	if m := fileIDInURL.FindStringSubmatch(path); m != nil {
 		if id, err := volume.ParseFileID(m[1] + "," + m[2]); err == nil {
 			return id, nil
 		}
 	}
-	return volume.FileID{}, &toolError{exitUsage, fmt.Errorf("%q is not a file id (such as 3,01637037d6) or a file URL", arg)}
+	return volume.FileID{}, &exitCodeError{exitUsage, fmt.Errorf("%q is not a file id (such as 3,01637037d6) or a file URL", arg)}
 }
 
-// parseFiles parses all ids before anything is done with the first.
-func parseFiles(args []string) (ids []volume.FileID, err error) {
+// parseFileIDs parses all ids before anything is done with the first.
+func parseFileIDs(args []string) (ids []volume.FileID, err error) {
 	for _, arg := range args {
-		id, err := parseFile(arg)
+		id, err := parseFileID(arg)
 		if err != nil {
 			return nil, err
 		}
@@ -92,8 +92,8 @@ func parseFiles(args []string) (ids []volume.FileID, err error) {
 	return ids, nil
 }
 
-// explain turns the failure of one file into a message for the user.
-func explain(ctx context.Context, c *client.Client, id volume.FileID, err error) error {
+// explainFailure turns the failure of one file into a message for the user.
+func explainFailure(ctx context.Context, c *client.Client, id volume.FileID, err error) error {
 	missing := errors.Is(err, volume.ErrNotFound)
 	if missing || errors.Is(err, volume.ErrBadRequest) {
 		_ = c.Await(ctx) // reports addresses that have no master
@@ -111,20 +111,20 @@ func explain(ctx context.Context, c *client.Client, id volume.FileID, err error)
 	return err
 }
 
-// getting fetches one file.
-type getting struct {
+// fetcher fetches one file.
+type fetcher struct {
 	client *client.Client
 	id     volume.FileID
 	stderr io.Writer
 }
 
-// to writes the file to name: a file, a directory, or "-" for standard output.
-func (g getting) to(ctx context.Context, name string, force bool, stdout io.Writer) error {
+// saveTo writes the file to name: a file, a directory, or "-" for standard output.
+func (g fetcher) saveTo(ctx context.Context, name string, force bool, stdout io.Writer) error {
 	if name == "-" {
 		if isTerminal(stdout) {
-			return g.show(ctx, stdout)
+			return g.showOnTerminal(ctx, stdout)
 		}
-		return g.fetch(ctx, &sink{w: bare(stdout)})
+		return g.fetch(ctx, &sink{w: unescaped(stdout)})
 	}
 	info, err := os.Stat(name)
 	switch {
@@ -135,11 +135,11 @@ func (g getting) to(ctx context.Context, name string, force bool, stdout io.Writ
 		if err != nil {
 			return err
 		}
-		as, err := nameIn(o, g.id)
+		as, err := localName(o, g.id)
 		if err != nil {
 			return err
 		}
-		return g.to(ctx, filepath.Join(name, as), force, stdout)
+		return g.saveTo(ctx, filepath.Join(name, as), force, stdout)
 	case err == nil && !info.Mode().IsRegular(): // such as /dev/null
 		f, err := os.OpenFile(name, os.O_WRONLY, 0)
 		if err != nil {
@@ -149,7 +149,7 @@ func (g getting) to(ctx context.Context, name string, force bool, stdout io.Writ
 	case err == nil && !force:
 		return fmt.Errorf("%s exists; name another file, or use --force to replace it", name)
 	}
-	return saveWhole(name, force, func(f *os.File) error {
+	return writeAtomically(name, force, func(f *os.File) error {
 		return g.fetch(ctx, &sink{w: f, bar: g.stderr, restart: func() error {
 			_, err := f.Seek(0, io.SeekStart)
 			return errors.Join(err, f.Truncate(0))
@@ -157,12 +157,12 @@ func (g getting) to(ctx context.Context, name string, force bool, stdout io.Writ
 	})
 }
 
-const mostOnTerminal = 1 << 20
+const maxTerminalBytes = 1 << 20
 
-// show prints a text on a terminal.
-func (g getting) show(ctx context.Context, terminal io.Writer) error {
+// showOnTerminal prints a text on a terminal.
+func (g fetcher) showOnTerminal(ctx context.Context, terminal io.Writer) error {
 	var text bytes.Buffer
-	to := &sink{w: &text, most: mostOnTerminal, restart: func() error { text.Reset(); return nil }}
+	to := &sink{w: &text, limit: maxTerminalBytes, restart: func() error { text.Reset(); return nil }}
 	if err := g.fetch(ctx, to); err != nil {
 		return err
 	}
@@ -173,8 +173,8 @@ func (g getting) show(ctx context.Context, terminal io.Writer) error {
 	return err
 }
 
-func (g getting) fetch(ctx context.Context, to *sink) error {
-	return g.client.GetWithDigest(ctx, g.id, to.take)
+func (g fetcher) fetch(ctx context.Context, to *sink) error {
+	return g.client.GetWithDigest(ctx, g.id, to.readFrom)
 }
 
 // sink receives the bytes of a file, from one holder after another, until they are
@@ -182,20 +182,20 @@ func (g getting) fetch(ctx context.Context, to *sink) error {
 type sink struct {
 	w       io.Writer
 	restart func() error // discards what was written; nil if that is impossible
-	most    int64        // limit on the number of bytes; 0 for none
+	limit   int64        // limit on the number of bytes; 0 for none
 	bar     io.Writer    // shows progress; nil for none
 
 	n   int64 // bytes that were written
 	sum hash.Hash
 }
 
-func (s *sink) take(o client.Object) error {
-	if err := s.begin(o.Body); err != nil {
+func (s *sink) readFrom(o client.Object) error {
+	if err := s.resume(o.Body); err != nil {
 		return err
 	}
 	in := o.Body
-	if s.most > 0 {
-		in = io.LimitReader(in, s.most+1)
+	if s.limit > 0 {
+		in = io.LimitReader(in, s.limit+1)
 	}
 	if s.bar != nil {
 		bar := newProgress(s.bar, "fetching", o.Size, true)
@@ -207,17 +207,17 @@ func (s *sink) take(o client.Object) error {
 	if err != nil {
 		return err
 	}
-	if s.most > 0 && n > s.most {
-		return fmt.Errorf("refusing to print more than %s to a terminal; name an output file", formatBytes(s.most))
+	if s.limit > 0 && n > s.limit {
+		return fmt.Errorf("refusing to print more than %s to a terminal; name an output file", formatBytes(s.limit))
 	}
 	if got := s.sum.Sum(nil); o.SHA256 != nil && !bytes.Equal(got, o.SHA256) {
-		return s.wrong("sha256 is %x, should be %x", got, o.SHA256)
+		return s.discardCorrupt("sha256 is %x, should be %x", got, o.SHA256)
 	}
 	return nil
 }
 
-// begin makes the next read of body return what w still lacks.
-func (s *sink) begin(body io.Reader) error {
+// resume makes the next read of body return what w still lacks.
+func (s *sink) resume(body io.Reader) error {
 	if s.n == 0 || s.restart != nil {
 		s.n, s.sum = 0, sha256.New()
 		if s.restart != nil {
@@ -230,14 +230,14 @@ func (s *sink) begin(body io.Reader) error {
 		return err
 	}
 	if !bytes.Equal(again.Sum(nil), s.sum.Sum(nil)) {
-		return s.wrong("the first %d bytes differ from those that another holder sent", s.n)
+		return s.discardCorrupt("the first %d bytes differ from those that another holder sent", s.n)
 	}
 	return nil
 }
 
-// wrong reports wrong bytes. The next holder may have the right ones, but only if what
+// discardCorrupt reports wrong bytes. The next holder may have the right ones, but only if what
 // was written can be discarded.
-func (s *sink) wrong(format string, args ...any) error {
+func (s *sink) discardCorrupt(format string, args ...any) error {
 	err := fmt.Errorf("%w: "+format, append([]any{volume.ErrCorrupt}, args...)...)
 	if s.restart == nil {
 		return fmt.Errorf("the output written so far is incorrect: %v", err)
@@ -245,10 +245,10 @@ func (s *sink) wrong(format string, args ...any) error {
 	return err
 }
 
-// nameIn returns the name under which a file is saved in a directory if the user gave
+// localName returns the name under which a file is saved in a directory if the user gave
 // none. The stored name is untrusted. It must not lead out of the directory, or
 // create a hidden file that some program may read, or one whose name forges lines of a listing.
-func nameIn(o client.Object, id volume.FileID) (string, error) {
+func localName(o client.Object, id volume.FileID) (string, error) {
 	name := filepath.Base(o.Name)
 	switch {
 	case o.Name == "" || name == "/":
@@ -264,9 +264,9 @@ func nameIn(o client.Object, id volume.FileID) (string, error) {
 	}, name), nil
 }
 
-// saveWhole creates a file that appears complete or not at all. It replaces an existing
+// writeAtomically creates a file that appears complete or not at all. It replaces an existing
 // file only if force is set.
-func saveWhole(name string, force bool, write func(*os.File) error) error {
+func writeAtomically(name string, force bool, write func(*os.File) error) error {
 	if to, err := filepath.EvalSymlinks(name); err == nil && force {
 		name = to // write through a symbolic link, as cp does
 	}

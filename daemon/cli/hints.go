@@ -55,14 +55,14 @@ func (g guide) status() string {
 	case "":
 		return ""
 	case fmt.Sprintf("localhost:%d", config.DefaultMasterPort): // the default of the tools
-		return quoted(g.program) + " status"
+		return shellQuote(g.program) + " status"
 	default:
-		return quoted(g.program) + " status --master " + quoted(list)
+		return shellQuote(g.program) + " status --master " + shellQuote(list)
 	}
 }
 
-// places returns the directories where files are stored.
-func (g guide) places() (dirs []string) {
+// storageDirs returns the directories where files are stored.
+func (g guide) storageDirs() (dirs []string) {
 	if !g.Has(cluster.RoleVolume) || slices.Equal(g.Volume.Disks, []config.Disk{g.DefaultDisk()}) {
 		return []string{absolute(g.Data)}
 	}
@@ -99,12 +99,12 @@ func (g guide) text() string {
 	if status := g.status(); status != "" {
 		fmt.Fprintf(&b, "  # show the nodes, the leader and any problems:\n  %s\n\n", status)
 	}
-	fmt.Fprintf(&b, "Ctrl-C stops this node. Its data stays in %s.\n\n", strings.Join(g.places(), ", "))
+	fmt.Fprintf(&b, "Ctrl-C stops this node. Its data stays in %s.\n\n", strings.Join(g.storageDirs(), ", "))
 	return b.String()
 }
 
-// quoted quotes a word for the shell.
-func quoted(word string) string {
+// shellQuote quotes a word for the shell.
+func shellQuote(word string) string {
 	special := func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-+.,:/@%", r))
 	}

@@ -26,14 +26,14 @@ func operate(ctx context.Context, c *client.Client, op cluster.Operation) (clust
 	if !errors.Is(err, volume.ErrNotFound) || !errors.As(err, &refused) {
 		return out, err
 	}
-	v, unseen := c.Status(ctx)
+	v, statusErr := c.Status(ctx)
 	name, known := nodeNames(op, v)
-	if unseen != nil || name == nil || slices.Contains(known, *name) { // the error is about something else
+	if statusErr != nil || name == nil || slices.Contains(known, *name) { // the error is about something else
 		return out, err
 	}
-	address, is := byHost(ctx, *name, known)
-	if is != nil {
-		refused.Text += "; " + is.Error()
+	address, resolveErr := resolveNode(ctx, *name, known)
+	if resolveErr != nil {
+		refused.Text += "; " + resolveErr.Error()
 		return out, err
 	}
 	*name = address
@@ -62,17 +62,17 @@ func nodeNames(op cluster.Operation, v cluster.View) (name *string, known []stri
 	return name, known
 }
 
-// lookupTime is the timeout for resolving a name, which may also be a mistyped node id.
-const lookupTime = 5 * time.Second
+// resolveTimeout is the timeout for resolving a name, which may also be a mistyped node id.
+const resolveTimeout = 5 * time.Second
 
-// byHost returns the one known address that matches typed, a host or host:port as
+// resolveNode returns the one known address that matches typed, a host or host:port as
 // resolved on this host. The error says what typed resolves to.
-func byHost(ctx context.Context, typed string, known []string) (string, error) {
+func resolveNode(ctx context.Context, typed string, known []string) (string, error) {
 	host, port, err := net.SplitHostPort(typed)
 	if err != nil {
 		host, port = strings.Trim(typed, "[]"), ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	ips, err := envOf(ctx).resolve(ctx, host)
 	if err != nil {
@@ -81,29 +81,29 @@ func byHost(ctx context.Context, typed string, known []string) (string, error) {
 	if len(ips) == 0 {
 		return "", fmt.Errorf("%q does not resolve as a host name either", host)
 	}
-	return oneAt(ips, port, known)
+	return matchAddress(ips, port, known)
 }
 
-// oneAt returns the one known address with one of these IPs, and with this port unless it
+// matchAddress returns the one known address with one of these IPs, and with this port unless it
 // is "".
-func oneAt(ips []netip.Addr, port string, known []string) (string, error) {
-	var is, fit []string
+func matchAddress(ips []netip.Addr, port string, known []string) (string, error) {
+	var resolved, matches []string
 	for _, ip := range ips {
-		if text := ip.Unmap().String(); !slices.Contains(is, text) {
-			is = append(is, text)
+		if text := ip.Unmap().String(); !slices.Contains(resolved, text) {
+			resolved = append(resolved, text)
 		}
 	}
 	for _, k := range known {
 		h, p, err := net.SplitHostPort(k)
-		if err == nil && slices.Contains(is, h) && (port == "" || port == p) && !slices.Contains(fit, k) {
-			fit = append(fit, k)
+		if err == nil && slices.Contains(resolved, h) && (port == "" || port == p) && !slices.Contains(matches, k) {
+			matches = append(matches, k)
 		}
 	}
-	switch len(fit) {
+	switch len(matches) {
 	case 1:
-		return fit[0], nil
+		return matches[0], nil
 	case 0:
-		return "", errors.New("that name resolves to " + strings.Join(is, ", "))
+		return "", errors.New("that name resolves to " + strings.Join(resolved, ", "))
 	}
-	return "", errors.New("that name matches several nodes: " + strings.Join(fit, ", "))
+	return "", errors.New("that name matches several nodes: " + strings.Join(matches, ", "))
 }

@@ -28,7 +28,7 @@ func TestANodeIsFoundByTheNameOfItsHost(t *testing.T) {
 		for _, ip := range strings.Fields(c.ips) {
 			ips = append(ips, netip.MustParseAddr(ip))
 		}
-		got, err := oneAt(ips, c.port, known)
+		got, err := matchAddress(ips, c.port, known)
 		if err != nil {
 			got += err.Error()
 		}

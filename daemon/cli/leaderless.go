@@ -11,9 +11,9 @@ import (
 	"weedd/daemon/client"
 )
 
-// withoutLeader prints what the first master that knows no leader can tell. It returns nil if
+// printLeaderless prints what the first master that knows no leader can tell. It returns nil if
 // there is no such master, and otherwise the error of the command.
-func withoutLeader(ctx context.Context, c *client.Client, asJSON bool, out io.Writer) error {
+func printLeaderless(ctx context.Context, c *client.Client, asJSON bool, out io.Writer) error {
 	for _, m := range c.Masters() {
 		v, err := c.Known(ctx, m)
 		if err != nil || len(v.Problems) == 0 {
@@ -24,23 +24,23 @@ func withoutLeader(ctx context.Context, c *client.Client, asJSON bool, out io.Wr
 		} else {
 			err = printKnown(out, v, m[strings.LastIndexByte(m, '/')+1:])
 		}
-		return &toolError{exitUnreachable, errors.Join(errors.New("no master leads"), err)}
+		return &exitCodeError{exitUnreachable, errors.Join(errors.New("no master leads"), err)}
 	}
 	return nil
 }
 
 // printKnown is printView for what one master knows. That includes nothing about volumes.
 func printKnown(out io.Writer, v cluster.View, master string) error {
-	inLines(&v)
+	escapeLines(&v)
 	var b strings.Builder
-	t := table(&b)
+	t := newTable(&b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", orDash(v.ClusterID), v.Health())
 	fmt.Fprintf(t, "leader\tnone; this is what master %s knows\n", master)
 	t.Flush()
 	printMasters(&b, v)
 	if len(v.Nodes) > 0 {
 		b.WriteString("\n")
-		t = table(&b)
+		t = newTable(&b)
 		fmt.Fprintln(t, "VOLUME SERVER\tNODE\tSTATE")
 		for _, n := range v.Nodes {
 			state := "away"

@@ -29,21 +29,21 @@ type manifestEntry struct {
 // the file.
 const sizeUnknown = -1
 
-// aNumber matches a file id that a spreadsheet took for a number, such as 3,0163703712.
-var aNumber = regexp.MustCompile(`^[-+]?[0-9][0-9., ]*([eE][-+]?[0-9]+)?$`)
+// numericFileID matches a file id that a spreadsheet took for a number, such as 3,0163703712.
+var numericFileID = regexp.MustCompile(`^[-+]?[0-9][0-9., ]*([eE][-+]?[0-9]+)?$`)
 
 // check returns what is wrong with an entry that was read.
 func (e manifestEntry) check() error {
 	const advice = "a spreadsheet probably converted it to a number; use the original manifest, or import that column as text"
 	id, err := volume.ParseFileID(e.FID)
-	if aNumber.MatchString(e.FID) && (err != nil || id.String() != e.FID) {
+	if numericFileID.MatchString(e.FID) && (err != nil || id.String() != e.FID) {
 		return fmt.Errorf("fid %q is not a file id: %s", e.FID, advice)
 	}
 	if err != nil {
 		return err
 	}
 	if sum, err := hex.DecodeString(e.SHA256); err != nil || len(sum) != 32 {
-		if aNumber.MatchString(e.SHA256) {
+		if numericFileID.MatchString(e.SHA256) {
 			return fmt.Errorf("sha256 %q is not 64 hex digits: %s", e.SHA256, advice)
 		}
 		return fmt.Errorf("sha256 %q is not 64 hex digits", e.SHA256)
@@ -54,8 +54,8 @@ func (e manifestEntry) check() error {
 	return nil
 }
 
-// fits reports whether a file has the size and hash of the entry.
-func (e manifestEntry) fits(ctx context.Context, file client.Source) (bool, error) {
+// matches reports whether a file has the size and hash of the entry.
+func (e manifestEntry) matches(ctx context.Context, file client.Source) (bool, error) {
 	body, size, err := file.Open()
 	if err != nil {
 		return false, err

@@ -23,13 +23,13 @@ import (
 // spreadsheets, so it accepts all changes of format that keep the content, and reports
 // the other lines.
 type manifestReader struct {
-	lines   *bufio.Reader
-	n       int            // lines read
-	at      map[string]int // index in entries by path
-	line    map[string]int // line of each path
-	draft   bool           // later lines for a path replace earlier ones
-	entries []manifestEntry
-	bad     []error
+	lines       *bufio.Reader
+	lineNumber  int            // lines read
+	indexByPath map[string]int // index in entries by path
+	lineByPath  map[string]int // lineByPath of each path
+	draft       bool           // later lines for a path replace earlier ones
+	entries     []manifestEntry
+	bad         []error
 }
 
 // readManifest reads a manifest: JSON lines, or a table with columns of the same names.
@@ -40,7 +40,7 @@ func readManifest(r io.Reader) (entries []manifestEntry, bad []error, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	m := &manifestReader{lines: bufio.NewReaderSize(text, longestLine), at: map[string]int{}, line: map[string]int{}}
+	m := &manifestReader{lines: bufio.NewReaderSize(text, maxLineLength), indexByPath: map[string]int{}, lineByPath: map[string]int{}}
 	err = m.read()
 	return m.entries, m.bad, err
 }
@@ -87,17 +87,17 @@ func (l *lineEnds) Read(p []byte) (int, error) {
 	}
 }
 
-const longestLine = 1 << 20
+const maxLineLength = 1 << 20
 
 // next returns the next line that is not blank, trimmed.
 func (m *manifestReader) next() (string, error) {
 	for {
 		b, err := m.lines.ReadSlice('\n')
 		if len(b) > 0 {
-			m.n++
+			m.lineNumber++
 		}
 		if err == bufio.ErrBufferFull {
-			return "", fmt.Errorf("line %d is too long for a manifest", m.n)
+			return "", fmt.Errorf("line %d is too long for a manifest", m.lineNumber)
 		}
 		if b = bytes.TrimSpace(b); len(b) > 0 {
 			return string(b), nil
@@ -108,12 +108,12 @@ func (m *manifestReader) next() (string, error) {
 	}
 }
 
-const headerWithin = 30 // lines; spreadsheets may have titles above the column names
+const maxHeaderLine = 30 // lines; spreadsheets may have titles above the column names
 
 // read determines which of the two formats the manifest has, and reads it.
 func (m *manifestReader) read() error {
 	first := ""
-	for range headerWithin {
+	for range maxHeaderLine {
 		s, err := m.next()
 		switch {
 		case err == io.EOF && first == "":
@@ -125,7 +125,7 @@ func (m *manifestReader) read() error {
 		case s[0] == '{':
 			return m.readLines(s)
 		case s[0] == '[':
-			return fmt.Errorf("line %d: the entries are one JSON array, but each must be on its own line; convert them with jq -c '.[]'", m.n)
+			return fmt.Errorf("line %d: the entries are one JSON array, but each must be on its own line; convert them with jq -c '.[]'", m.lineNumber)
 		}
 		for _, comma := range ",;\t|" {
 			if columns := columnsOf(s, comma); columns != nil {
@@ -149,10 +149,10 @@ func (m *manifestReader) readLines(s string) error {
 	for {
 		switch {
 		case s == "{":
-			return fmt.Errorf("line %d: an entry spans several lines, but must be on one; convert the file with jq -c '.'", m.n)
+			return fmt.Errorf("line %d: an entry spans several lines, but must be on one; convert the file with jq -c '.'", m.lineNumber)
 		case s == "", strings.HasPrefix(s, "//"), strings.HasPrefix(s, "#"), strings.HasPrefix(s, "```"):
 		default:
-			m.add(m.n, jsonFields(s))
+			m.add(m.lineNumber, jsonFields(s))
 		}
 		var err error
 		if s, err = m.next(); err == io.EOF {
@@ -221,7 +221,7 @@ func columnsOf(line string, comma rune) []string {
 
 // readTable reads the rows below the column names.
 func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) error {
-	above := m.n
+	above := m.lineNumber
 	r := csv.NewReader(m.lines)
 	r.Comma, r.TrimLeadingSpace, r.FieldsPerRecord, r.ReuseRecord = comma, spaced, -1, true
 	for {
@@ -256,19 +256,19 @@ func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) er
 func (m *manifestReader) add(line int, get fields) {
 	e, err := readEntry(get)
 	path := filepath.ToSlash(filepath.Clean(filepath.FromSlash(e.Path)))
-	i, again := m.at[path]
+	i, again := m.indexByPath[path]
 	switch {
 	case err == nil && again && m.draft:
 		m.entries[i] = e
 		return
 	case err == nil && again:
-		err = fmt.Errorf("path %q is already on line %d", e.Path, m.line[path])
+		err = fmt.Errorf("path %q is already on line %d", e.Path, m.lineByPath[path])
 	}
 	if err != nil {
 		m.bad = append(m.bad, fmt.Errorf("line %d: %w", line, err))
 		return
 	}
-	m.at[path], m.line[path] = len(m.entries), line
+	m.indexByPath[path], m.lineByPath[path] = len(m.entries), line
 	m.entries = append(m.entries, e)
 }
 

@@ -104,7 +104,7 @@ func TestWhatASpreadsheetHasSpoiltIsNamed(t *testing.T) {
 		"{\n\"path\": \"a\"\n}":                                  "line 1: an entry spans several lines",
 		"PK\x03\x04...":                                          "save the sheet as CSV UTF-8",
 		"\x1f\x8b\x08...":                                        "gunzip",
-		`{"path":"` + strings.Repeat("x", longestLine) + `"}`:    "line 1 is too long",
+		`{"path":"` + strings.Repeat("x", maxLineLength) + `"}`:  "line 1 is too long",
 	} {
 		entries, bad, err := readManifest(strings.NewReader(text))
 		if said := fmt.Sprint(bad, err); len(entries) > 0 || !strings.Contains(said, want) {

@@ -9,7 +9,7 @@ import (
 )
 
 func newMergeCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var keep string
 	var yes bool
 	cmd := &cobra.Command{
@@ -28,7 +28,7 @@ With --keep, nothing is merged: the volume continues with the copy on NODE, and 
 the other copies have is lost. Without --yes, that is only printed.
 
 Either way, the copies that differ are set aside on their hosts and rebuilt. Delete these
-folders when you no longer need them; "weedd volume export" can read them.` + fromMasters + operateExits,
+folders when you no longer need them; "weedd volume export" can read them.` + adminHelp + exitCodesHelp,
 		Example: `  weedd merge 7 12
   weedd merge 7 --keep 192.168.100.172:8080
   weedd merge 7 --keep 192.168.100.172:8080 --yes`,
@@ -38,13 +38,13 @@ folders when you no longer need them; "weedd volume export" can read them.` + fr
 				return err
 			}
 			if yes && keep == "" {
-				return &toolError{exitUsage, errors.New("--yes only confirms --keep; a merge needs no confirmation")}
+				return &exitCodeError{exitUsage, errors.New("--yes only confirms --keep; a merge needs no confirmation")}
 			}
 			sure := yes || keep == ""
-			return o.giveUp(cmd, cluster.Operation{Merge: &cluster.Merge{Volumes: ids, Keep: keep, DryRun: !sure}}, sure, "what only the other copies have may be lost")
+			return o.requestWithConsent(cmd, cluster.Operation{Merge: &cluster.Merge{Volumes: ids, Keep: keep, DryRun: !sure}}, sure, "what only the other copies have may be lost")
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().StringVar(&keep, "keep", "", "continue with the copy on this `NODE` instead of merging")
 	cmd.Flags().BoolVar(&yes, "yes", false, "with --keep: confirm that what only the other copies have may be lost")
 	return cmd

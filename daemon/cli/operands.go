@@ -11,9 +11,9 @@ import (
 // operands are a command's arguments other than flags, parsed from its usage line. "get
 // ID [FILE]" has a required ID and an optional FILE; "rm ID..." takes one or more.
 type operands struct {
-	names  []string
-	needed int
-	more   bool // the last one may be repeated
+	names    []string
+	required int
+	repeats  bool // the last one may be repeated
 }
 
 func operandsOf(cmd *cobra.Command) (o operands) {
@@ -25,8 +25,8 @@ func operandsOf(cmd *cobra.Command) (o operands) {
 			continue
 		}
 		name := strings.TrimSuffix(word, "...")
-		if o.more = name != word; name[0] != '[' {
-			o.needed++
+		if o.repeats = name != word; name[0] != '[' {
+			o.required++
 		}
 		o.names = append(o.names, strings.Trim(name, "[]"))
 	}
@@ -41,52 +41,52 @@ func checkOperands(cmd *cobra.Command) {
 		switch {
 		case sub.Args != nil:
 		case sub.HasSubCommands():
-			sub.Args = known
+			sub.Args = checkSubcommand
 			sub.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		default:
-			sub.Args = complete
+			sub.Args = checkOperandCount
 		}
 	}
 }
 
-// known rejects an unknown subcommand of a group.
-func known(group *cobra.Command, args []string) error {
+// checkSubcommand rejects an unknown subcommand of a group.
+func checkSubcommand(group *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("unknown command %q for %q", args[0], group.CommandPath())
-	group.SuggestionsMinimumDistance = typos(args[0])
+	group.SuggestionsMinimumDistance = maxTypos(args[0])
 	if like := group.SuggestionsFor(args[0]); len(like) > 0 {
 		text += "; did you mean " + strings.Join(like, " or ") + "?"
 	}
 	return errors.New(text)
 }
 
-// typos returns in how many letters a word may differ from a command that is suggested for it.
+// maxTypos returns in how many letters a word may differ from a command that is suggested for it.
 // With two, any word of two letters would be rm.
-func typos(word string) int {
+func maxTypos(word string) int {
 	if len(word) <= 3 {
 		return 1
 	}
 	return 2
 }
 
-func complete(cmd *cobra.Command, args []string) error {
+func checkOperandCount(cmd *cobra.Command, args []string) error {
 	o := operandsOf(cmd)
 	switch {
-	case len(args) < o.needed:
-		missing := o.names[len(args):o.needed]
-		return fmt.Errorf("%s %s missing; example: %s", strings.Join(missing, " and "), verb(len(missing), "is", "are"), example(cmd))
-	case len(args) <= len(o.names) || o.more:
+	case len(args) < o.required:
+		missing := o.names[len(args):o.required]
+		return fmt.Errorf("%s %s missing; example: %s", strings.Join(missing, " and "), verb(len(missing), "is", "are"), firstExample(cmd))
+	case len(args) <= len(o.names) || o.repeats:
 		return nil
 	case len(o.names) == 0:
 		return fmt.Errorf("unexpected argument %q: %s takes only flags", args[0], cmd.CommandPath())
 	}
-	return fmt.Errorf("unexpected argument %q; usage: %s %s; example: %s", args[len(o.names)], cmd.Parent().CommandPath(), cmd.Use, example(cmd))
+	return fmt.Errorf("unexpected argument %q; usage: %s %s; example: %s", args[len(o.names)], cmd.Parent().CommandPath(), cmd.Use, firstExample(cmd))
 }
 
-// example returns the first call of the command in its examples.
-func example(cmd *cobra.Command) string {
+// firstExample returns the first call of the command in its examples.
+func firstExample(cmd *cobra.Command) string {
 	for line := range strings.Lines(cmd.Example) {
 		if i := strings.Index(line, cmd.CommandPath()+" "); i >= 0 {
 			call := line[i:]

@@ -17,36 +17,36 @@ import (
 	"weedd/volume"
 )
 
-// operator holds the flags shared by all commands that ask the leader for something.
-type operator struct {
+// requester holds the flags shared by all commands that ask the leader for something.
+type requester struct {
 	masters []string
 	json    bool
 	timeout time.Duration
 }
 
-func (o *operator) flags(cmd *cobra.Command) {
+func (o *requester) addFlags(cmd *cobra.Command) {
 	addMasterFlag(cmd, &o.masters)
 	cmd.Flags().BoolVar(&o.json, "json", false, "print the result as JSON")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", 15*time.Second, "how long to wait for a response")
 }
 
-const operateExits = `
+const exitCodesHelp = `
 
 Exit codes: 0 on success, 1 if the request was refused, 2 if nothing was tried because
 no master could be reached or the command line is incomplete.`
 
-const fromMasters = `
+const adminHelp = `
 
 To make changes, run this command on a master's host, or on a host listed in
 access.admin. Masters refuse changes from other addresses.`
 
-func (o *operator) client(ctx context.Context) (*client.Client, error) {
+func (o *requester) client(ctx context.Context) (*client.Client, error) {
 	return newClient(ctx, client.Options{Masters: o.masters, Patience: o.timeout, Attempts: 3 * len(o.masters), Stall: o.timeout})
 }
 
-// do requests one operation, and prints which nodes have not yet learned of it. The exit
+// request requests one operation, and prints which nodes have not yet learned of it. The exit
 // code distinguishes a refusal from no answer.
-func (o *operator) do(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome, error) {
+func (o *requester) request(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome, error) {
 	c, err := o.client(cmd.Context())
 	if err != nil {
 		return cluster.Outcome{}, err
@@ -54,7 +54,7 @@ func (o *operator) do(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome
 	defer c.Close()
 	out, err := operate(cmd.Context(), c, op)
 	if !o.json {
-		inLines(&out)
+		escapeLines(&out)
 	}
 	var refused *client.RequestError
 	switch {
@@ -66,11 +66,11 @@ func (o *operator) do(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome
 	case errors.As(err, &refused) && refused.Status/100 == 4 && refused.Text != "":
 		return out, errors.New(refused.Text)
 	}
-	return out, &toolError{exitUnreachable, err}
+	return out, &exitCodeError{exitUnreachable, err}
 }
 
 func newDrainCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var undo, wait bool
 	cmd := &cobra.Command{
 		Use:   "drain NODE [DIRECTORY]",
@@ -86,7 +86,7 @@ complete, you can remove the host or disk. The drain stays in effect until you u
 
 Copies in a drained directory move to other hosts or, if no host is suitable, to another
 directory on the same host. If neither is possible, they stay, and "weedd status" shows
-why.` + fromMasters + operateExits,
+why.` + adminHelp + exitCodesHelp,
 		Example: `  weedd drain 192.168.100.172:8080
   weedd drain node-2 /mnt/disk2
   weedd drain --wait 9f86d081884c7d65
@@ -96,7 +96,7 @@ why.` + fromMasters + operateExits,
 			if len(args) == 2 {
 				d.Dir = args[1]
 			}
-			out, err := o.do(cmd, cluster.Operation{Drain: &d})
+			out, err := o.request(cmd, cluster.Operation{Drain: &d})
 			if err == nil && wait && out.Drain != nil {
 				out.Drain, err = o.awaitDrain(cmd.Context(), *out.Drain, cmd.ErrOrStderr())
 			}
@@ -113,7 +113,7 @@ why.` + fromMasters + operateExits,
 			return err
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain and allow new copies there again")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the drain is complete")
 	return cmd
@@ -123,7 +123,7 @@ why.` + fromMasters + operateExits,
 const drainPoll = time.Second
 
 // awaitDrain waits until a drain is complete or was undone.
-func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut io.Writer) (*cluster.ViewDrain, error) {
+func (o *requester) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut io.Writer) (*cluster.ViewDrain, error) {
 	c, err := o.client(ctx)
 	if err != nil {
 		return nil, err
@@ -135,11 +135,11 @@ func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut i
 	for {
 		v, err := c.Status(ctx)
 		if err != nil {
-			return nil, &toolError{exitUnreachable, err}
+			return nil, &exitCodeError{exitUnreachable, err}
 		}
 		there := false
 		for _, now := range v.Drains {
-			if now.Node == d.Node && inLine(now.Dir) == inLine(d.Dir) {
+			if now.Node == d.Node && escapeLine(now.Dir) == escapeLine(d.Dir) {
 				d, there, seen = now, true, true
 			}
 		}
@@ -160,7 +160,7 @@ func (o *operator) awaitDrain(ctx context.Context, d cluster.ViewDrain, errOut i
 
 // drainText describes the progress of a drain.
 func drainText(d cluster.ViewDrain, names cluster.Names) string {
-	inLines(&d)
+	escapeLines(&d)
 	what := names.Of(d.Node)
 	if d.Dir != "" {
 		what = d.Dir + " of " + what
@@ -188,7 +188,7 @@ func drainText(d cluster.ViewDrain, names cluster.Names) string {
 func seconds(n int64) string { return (time.Duration(n) * time.Second).String() }
 
 func newRepairCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "repair",
@@ -200,12 +200,12 @@ been down for master.repair_after. Use this command if you know that the hosts w
 be back soon. If such a host does return, the other copies are checked against its
 copies. Its copies are then kept where they are needed, and dropped elsewhere.
 
-With --dry-run, print what would be done for each volume and why, and change nothing.` + fromMasters + operateExits,
+With --dry-run, print what would be done for each volume and why, and change nothing.` + adminHelp + exitCodesHelp,
 		Example: `  weedd repair --dry-run
   weedd repair
   weedd repair --dry-run --json | jq '.volumes[].why'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			out, err := o.do(cmd, cluster.Operation{Repair: &cluster.Repair{DryRun: dryRun}})
+			out, err := o.request(cmd, cluster.Operation{Repair: &cluster.Repair{DryRun: dryRun}})
 			switch {
 			case err != nil:
 				return err
@@ -215,7 +215,7 @@ With --dry-run, print what would be done for each volume and why, and change not
 			return printRepair(cmd.OutOrStdout(), out)
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done, and why")
 	return cmd
 }
@@ -230,7 +230,7 @@ func printRepair(out io.Writer, o cluster.Outcome) error {
 		case e.Delete:
 			fmt.Fprintf(&b, "volume %d: delete: %s\n", e.Entry.Volume, e.Why)
 		case e.Next != nil:
-			fmt.Fprintf(&b, "volume %d: %s\n  %s\n", e.Entry.Volume, e.Why, change(e.Entry, *e.Next, o.Names))
+			fmt.Fprintf(&b, "volume %d: %s\n  %s\n", e.Entry.Volume, e.Why, changeText(e.Entry, *e.Next, o.Names))
 		default:
 			fmt.Fprintf(&b, "volume %d is waiting: %s\n", e.Entry.Volume, strings.Join(e.Waits, "; "))
 		}
@@ -242,8 +242,8 @@ func printRepair(out io.Writer, o cluster.Outcome) error {
 	return err
 }
 
-// change describes how an entry changes.
-func change(was, next volume.Entry, names cluster.Names) string {
+// changeText describes how an entry changes.
+func changeText(was, next volume.Entry, names cluster.Names) string {
 	text := func(e volume.Entry) string {
 		var parts []string
 		for _, h := range e.InSync {
@@ -262,7 +262,7 @@ func change(was, next volume.Entry, names cluster.Names) string {
 }
 
 func newExplainCommand() *cobra.Command {
-	var o operator
+	var o requester
 	cmd := &cobra.Command{
 		Use:   "explain VOLUME",
 		Short: "Show the state of a volume, what happens to it next, and why",
@@ -270,7 +270,7 @@ func newExplainCommand() *cobra.Command {
 nodes report, what the leader does next, and what it is waiting for. VOLUME is a volume
 number or a file id.
 
-This command changes nothing. It works from any host, unless access.monitor is set.` + operateExits,
+This command changes nothing. It works from any host, unless access.monitor is set.` + exitCodesHelp,
 		Example: `  weedd explain 7
   weedd explain 7,01637037d6 --master 192.168.100.117:9333
   weedd explain 7 --json`,
@@ -278,9 +278,9 @@ This command changes nothing. It works from any host, unless access.monitor is s
 			number, _, _ := strings.Cut(args[0], ",")
 			id, err := volume.ParseID(number)
 			if err != nil {
-				return &toolError{exitUsage, err}
+				return &exitCodeError{exitUsage, err}
 			}
-			out, err := o.do(cmd, cluster.Operation{Explain: &id})
+			out, err := o.request(cmd, cluster.Operation{Explain: &id})
 			switch {
 			case err != nil:
 				return err
@@ -295,7 +295,7 @@ This command changes nothing. It works from any host, unless access.monitor is s
 			return nil
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	return cmd
 }
 
@@ -307,7 +307,7 @@ func printExplanation(out io.Writer, x cluster.Explanation, names cluster.Names)
 		is = "not adopted, and read-only"
 	}
 	fmt.Fprintf(&b, "volume %d of collection %s, replication %s, is %s\n", e.Volume, cmp.Or(e.Spec.Collection, "(default)"), e.Spec.Placement, is)
-	t := table(&b)
+	t := newTable(&b)
 	for _, c := range x.Copies {
 		if e.Foreign() {
 			fmt.Fprintf(t, "  %s\t%s\n", names.Of(c.Node), c.State)
@@ -320,7 +320,7 @@ func printExplanation(out io.Writer, x cluster.Explanation, names cluster.Names)
 	case x.Delete:
 		fmt.Fprintf(&b, "it will be deleted: %s\n", x.Why)
 	case x.Next != nil:
-		fmt.Fprintf(&b, "next: %s\n  %s\n", x.Why, change(e, *x.Next, names))
+		fmt.Fprintf(&b, "next: %s\n  %s\n", x.Why, changeText(e, *x.Next, names))
 	}
 	for _, w := range x.Waits {
 		fmt.Fprintf(&b, "%s\n", w)
@@ -330,7 +330,7 @@ func printExplanation(out io.Writer, x cluster.Explanation, names cluster.Names)
 }
 
 func newPromoteCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "promote VOLUME NODE",
@@ -345,27 +345,27 @@ copy returns later, it is not used: its files are set aside on its host, where
 "weedd volume export" can read them. The command is refused while a copy with the whole
 volume is available.
 
-Without --yes, only print what would be lost.` + fromMasters + operateExits,
+Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
 		Example: `  weedd explain 7
   weedd promote 7 192.168.100.172:8080
   weedd promote 7 192.168.100.172:8080 --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := volume.ParseID(args[0])
 			if err != nil {
-				return &toolError{exitUsage, err}
+				return &exitCodeError{exitUsage, err}
 			}
-			return o.giveUp(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: args[1], DryRun: !yes}}, yes, "all copies in sync are permanently lost")
+			return o.requestWithConsent(cmd, cluster.Operation{Promote: &cluster.Promote{Volume: id, Node: args[1], DryRun: !yes}}, yes, "all copies in sync are permanently lost")
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all copies in sync are permanently lost")
 	return cmd
 }
 
-// giveUp requests an operation that loses files. Without yes it only shows what would
+// requestWithConsent requests an operation that loses files. Without yes it only shows what would
 // happen. when is the condition that the user confirms with --yes.
-func (o *operator) giveUp(cmd *cobra.Command, op cluster.Operation, yes bool, when string) error {
-	out, err := o.do(cmd, op)
+func (o *requester) requestWithConsent(cmd *cobra.Command, op cluster.Operation, yes bool, when string) error {
+	out, err := o.request(cmd, op)
 	if err != nil {
 		return err
 	}
@@ -375,13 +375,13 @@ func (o *operator) giveUp(cmd *cobra.Command, op cluster.Operation, yes bool, wh
 		err = printRepair(cmd.OutOrStdout(), out)
 	}
 	if err == nil && !yes {
-		err = &toolError{exitUsage, fmt.Errorf("nothing was changed; add --yes if %s", when)}
+		err = &exitCodeError{exitUsage, fmt.Errorf("nothing was changed; add --yes if %s", when)}
 	}
 	return err
 }
 
 func newForgetCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "forget VOLUME...",
@@ -399,7 +399,7 @@ healthy copy of one of these volumes. "weedd promote" may be able to use that co
 abandon it too, first stop the daemon on that node. Shards that are too few to read the
 volume do not count, nor does a copy that has missed a compaction: they are set aside.
 
-Without --yes, only print what would be lost.` + fromMasters + operateExits,
+Without --yes, only print what would be lost.` + adminHelp + exitCodesHelp,
 		Example: `  weedd repair --dry-run
   weedd forget 7 12
   weedd forget 7 12 --yes`,
@@ -408,16 +408,16 @@ Without --yes, only print what would be lost.` + fromMasters + operateExits,
 			if err != nil {
 				return err
 			}
-			return o.giveUp(cmd, cluster.Operation{Forget: &cluster.Forget{Volumes: ids, DryRun: !yes}}, yes, "all copies are permanently lost")
+			return o.requestWithConsent(cmd, cluster.Operation{Forget: &cluster.Forget{Volumes: ids, DryRun: !yes}}, yes, "all copies are permanently lost")
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all copies are permanently lost")
 	return cmd
 }
 
 func newReadOnlyCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var undo bool
 	cmd := &cobra.Command{
 		Use:   "readonly VOLUME...",
@@ -437,7 +437,7 @@ or none.
     you use --undo. That is refused while the failed copy is the only one; use
     "weedd volume export" to read its files.
   - A volume that SeaweedFS marked read-only is not adopted by the cluster. --undo
-    removes the mark, and the volume is then adopted.` + fromMasters + `
+    removes the mark, and the volume is then adopted.` + adminHelp + `
 
 Exit codes: 0 on success, 1 if the request was refused or a host has not confirmed the
 change yet, 2 if nothing was tried because no master could be reached or the command
@@ -451,7 +451,7 @@ line is incomplete.`,
 			if err != nil {
 				return err
 			}
-			out, err := o.do(cmd, cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids, Undo: undo}})
+			out, err := o.request(cmd, cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: ids, Undo: undo}})
 			if err != nil {
 				return err
 			}
@@ -466,7 +466,7 @@ line is incomplete.`,
 			return err
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().BoolVar(&undo, "undo", false, "make the volumes writable again")
 	return cmd
 }
@@ -489,7 +489,7 @@ func volumeIDs(args []string) (ids []volume.ID, err error) {
 	for _, arg := range args {
 		id, err := volume.ParseID(arg)
 		if err != nil {
-			return nil, &toolError{exitUsage, err}
+			return nil, &exitCodeError{exitUsage, err}
 		}
 		ids = append(ids, id)
 	}
@@ -510,7 +510,7 @@ permanently gone.`,
 }
 
 func newMasterRemoveCommand() *cobra.Command {
-	var o operator
+	var o requester
 	cmd := &cobra.Command{
 		Use:   "remove MASTER",
 		Short: "Remove a permanently lost master from the group",
@@ -519,11 +519,11 @@ MASTER is its node id, its address as shown by "weedd status", its host name, or
 raft id.
 
 Stop the master first: a running master would rejoin immediately. The remaining masters
-must be a majority of the group as it was before the removal.` + fromMasters + operateExits,
+must be a majority of the group as it was before the removal.` + adminHelp + exitCodesHelp,
 		Example: `  weedd master remove 192.168.100.2:9333
   weedd master remove 9f86d081884c7d65`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			out, err := o.do(cmd, cluster.Operation{Remove: &cluster.RemoveVoter{Master: args[0]}})
+			out, err := o.request(cmd, cluster.Operation{Remove: &cluster.RemoveVoter{Master: args[0]}})
 			switch {
 			case err != nil:
 				return err
@@ -534,6 +534,6 @@ must be a majority of the group as it was before the removal.` + fromMasters + o
 			return err
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	return cmd
 }

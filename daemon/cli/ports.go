@@ -19,8 +19,8 @@ func nameOfKey(key string) string {
 // port is a port that a node needs.
 type port struct{ key, addr string }
 
-// takenPorts lists the node's ports that other processes use.
-func takenPorts(cfg config.Config) (taken []port) {
+// portsInUse lists the node's ports that other processes use.
+func portsInUse(cfg config.Config) (taken []port) {
 	var ports []port
 	if cfg.Has(cluster.RoleMaster) {
 		ports = append(ports, port{"master.http", cfg.MasterAddr()})
@@ -35,18 +35,18 @@ func takenPorts(cfg config.Config) (taken []port) {
 		}
 	}
 	for _, p := range append(ports, port{"internal.port", cfg.InternalAddr()}, port{"gossip.port", cfg.GossipAddr()}) {
-		if p.addr != "" && inUse(p.addr, p.key == "gossip.port") {
+		if p.addr != "" && isPortInUse(p.addr, p.key == "gossip.port") {
 			taken = append(taken, p)
 		}
 	}
 	return taken
 }
 
-// busyPorts returns an error that lists the node's ports used by other processes, each
+// checkPortsFree returns an error that lists the node's ports used by other processes, each
 // with the key or flag that sets it; nil if all are free.
-func busyPorts(cfg config.Config, name func(key string) string) error {
+func checkPortsFree(cfg config.Config, name func(key string) string) error {
 	var busy strings.Builder
-	for _, p := range takenPorts(cfg) {
+	for _, p := range portsInUse(cfg) {
 		fmt.Fprintf(&busy, "\n  %s: %s", name(p.key), p.addr)
 	}
 	if busy.Len() == 0 {
@@ -55,7 +55,7 @@ func busyPorts(cfg config.Config, name func(key string) string) error {
 	return fmt.Errorf("ports that this node needs are in use; choose other ports, or stop the processes that use them (ss -lntup lists them):%s", busy.String())
 }
 
-func inUse(addr string, packets bool) bool {
+func isPortInUse(addr string, packets bool) bool {
 	l, err := net.Listen("tcp", addr)
 	if err == nil {
 		l.Close()

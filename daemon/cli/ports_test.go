@@ -30,7 +30,7 @@ func TestPortsInUseAreNamedByWhatSetsThem(t *testing.T) {
 	cfg.Master.HTTP.Port = tcp.Addr().(*net.TCPAddr).Port
 	cfg.Gossip.Port = udp.LocalAddr().(*net.UDPAddr).Port
 	cfg.Internal.Port = 0 // any free one
-	text := busyPorts(cfg, nameOfKey).Error()
+	text := checkPortsFree(cfg, nameOfKey).Error()
 	for _, want := range []string{"master.http or WEEDD_MASTER_HTTP: " + tcp.Addr().String(), "gossip.port or WEEDD_GOSSIP_PORT: " + udp.LocalAddr().String()} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in: %s", want, text)

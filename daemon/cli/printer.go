@@ -15,15 +15,15 @@ type printer struct{ io.Writer }
 
 // Write implements io.Writer.
 func (p printer) Write(b []byte) (int, error) {
-	if _, err := io.WriteString(p.Writer, harmless(string(b))); err != nil {
+	if _, err := io.WriteString(p.Writer, escapeControls(string(b))); err != nil {
 		return 0, err
 	}
 	return len(b), nil
 }
 
-// harmless escapes control characters that could steer a terminal as in JSON, such as
+// escapeControls escapes control characters that could steer a terminal as in JSON, such as
 // \u001b.
-func harmless(s string) string {
+func escapeControls(s string) string {
 	steers := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
 	var out strings.Builder
 	for {
@@ -38,10 +38,10 @@ func harmless(s string) string {
 	}
 }
 
-// inLine makes text that somebody else chose fit for a place in one line or in one cell of a
+// escapeLine makes text that somebody else chose fit for a place in one line or in one cell of a
 // table. Besides control characters it escapes tabs, line breaks, bytes that are not UTF-8, and
 // the characters that reverse the direction of what follows.
-func inLine(s string) string {
+func escapeLine(s string) string {
 	var out strings.Builder
 	for s != "" {
 		r, size := utf8.DecodeRuneInString(s)
@@ -66,14 +66,14 @@ func breaksLine(r rune) bool {
 	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
 }
 
-// inLines applies inLine to every string in *v, before it is printed as text. Reasons, problems
+// escapeLines applies escapeLine to every string in *v, before it is printed as text. Reasons, problems
 // and events quote the names of files, clients and directories in too many places to list.
-func inLines[T any](v *T) { escapeStrings(reflect.ValueOf(v)) }
+func escapeLines[T any](v *T) { escapeStrings(reflect.ValueOf(v)) }
 
 func escapeStrings(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
-		if s := inLine(v.String()); s != v.String() {
+		if s := escapeLine(v.String()); s != v.String() {
 			v.SetString(s)
 		}
 	case reflect.Pointer:
@@ -91,14 +91,14 @@ func escapeStrings(v reflect.Value) {
 	}
 }
 
-// inLineError is an error whose text has names of files.
-type inLineError struct{ error }
+// escapedError is an error whose text has names of files.
+type escapedError struct{ error }
 
-func (e inLineError) Error() string { return inLine(e.error.Error()) }
-func (e inLineError) Unwrap() error { return e.error }
+func (e escapedError) Error() string { return escapeLine(e.error.Error()) }
+func (e escapedError) Unwrap() error { return e.error }
 
-// bare returns the writer below a printer, for binary output.
-func bare(w io.Writer) io.Writer {
+// unescaped returns the writer below a printer, for binary output.
+func unescaped(w io.Writer) io.Writer {
 	if p, ok := w.(printer); ok {
 		return p.Writer
 	}

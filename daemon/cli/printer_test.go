@@ -24,7 +24,7 @@ func TestNamesDoNotSteerTheTerminal(t *testing.T) {
 		"\x1b]0;title\a x\r\x7f": `\u001b]0;title\u0007 x\u000d\u007f`,
 		"\u009b2J":               `\u009b2J`,
 	} {
-		if got := harmless(in); got != want {
+		if got := escapeControls(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
 		}
 	}

@@ -26,7 +26,7 @@ func newProgress(out io.Writer, what string, total int64, inBytes bool) *progres
 		return p
 	}
 	opts := []progressbar.Option{
-		progressbar.OptionSetWriter(bare(out)), progressbar.OptionSetDescription(what), progressbar.OptionThrottle(100 * time.Millisecond),
+		progressbar.OptionSetWriter(unescaped(out)), progressbar.OptionSetDescription(what), progressbar.OptionThrottle(100 * time.Millisecond),
 		progressbar.OptionSetWidth(24), progressbar.OptionUseANSICodes(true), progressbar.OptionClearOnFinish(), progressbar.OptionShowCount(),
 	}
 	if inBytes {
@@ -40,7 +40,7 @@ func newProgress(out io.Writer, what string, total int64, inBytes bool) *progres
 
 // isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
-	f, ok := bare(w).(*os.File)
+	f, ok := unescaped(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
@@ -55,17 +55,17 @@ func (p *progress) add(n int64) {
 // describe changes the text before the bar.
 func (p *progress) describe(what string) {
 	if p.bar != nil {
-		p.bar.Describe(inLine(what))
+		p.bar.Describe(escapeLine(what))
 	}
 }
 
 // linef prints one line, whatever the arguments contain.
 func (p *progress) linef(format string, args ...any) {
-	p.over(func() { fmt.Fprintln(p.out, inLine(fmt.Sprintf(format, args...))) })
+	p.withoutBar(func() { fmt.Fprintln(p.out, escapeLine(fmt.Sprintf(format, args...))) })
 }
 
-// over clears the bar, and then calls print.
-func (p *progress) over(print func()) {
+// withoutBar clears the bar, and then calls print.
+func (p *progress) withoutBar(print func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bar != nil {
@@ -74,8 +74,8 @@ func (p *progress) over(print func()) {
 	print()
 }
 
-// say prints a line.
-func (p *progress) say(line string) { p.linef("%s", line) }
+// line prints a line.
+func (p *progress) line(line string) { p.linef("%s", line) }
 
 // done removes the bar.
 func (p *progress) done() {

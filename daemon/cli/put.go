@@ -56,8 +56,8 @@ func connect(ctx context.Context, masters []string, stderr io.Writer) (*client.C
 	return newClient(ctx, client.Options{Masters: masters, Notice: func(line string) { fmt.Fprintln(stderr, line) }})
 }
 
-// clusterFails reports whether the next file would fail with the same error.
-func clusterFails(ctx context.Context, err error) bool {
+// isClusterFailure reports whether the next file would fail with the same error.
+func isClusterFailure(ctx context.Context, err error) bool {
 	var nobody *client.NoMasterError
 	return ctx.Err() != nil || client.Temporary(err) || errors.As(err, &nobody)
 }
@@ -70,10 +70,10 @@ type putFile struct {
 
 func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 	if opt.name != "" && len(args) > 1 {
-		return &toolError{exitUsage, fmt.Errorf("--name works with only one file, but %d were given", len(args))}
+		return &exitCodeError{exitUsage, fmt.Errorf("--name works with only one file, but %d were given", len(args))}
 	}
 	if strings.Contains(opt.name, "/") {
-		return &toolError{exitUsage, fmt.Errorf("--name %q: the name must not contain a slash", opt.name)}
+		return &exitCodeError{exitUsage, fmt.Errorf("--name %q: the name must not contain a slash", opt.name)}
 	}
 	c, err := connect(ctx, opt.masters, stderr)
 	if err != nil {
@@ -82,13 +82,13 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 	defer c.Close()
 	for _, arg := range args {
 		if err := checkSource(arg); err != nil {
-			return fmt.Errorf("nothing was stored: %w", inLineError{err})
+			return fmt.Errorf("nothing was stored: %w", escapedError{err})
 		}
 	}
 	for i, arg := range args {
 		src, done, err := openSource(ctx, arg, stdin)
 		if err != nil {
-			return notStored(arg, i, err)
+			return notStoredError(arg, i, err)
 		}
 		src.Name = cmp.Or(opt.name, src.Name)
 		st, err := putOne(ctx, c, opt.spec, src, stderr)
@@ -97,7 +97,7 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 			_ = c.Await(ctx) // reports addresses that have no master
 		}
 		if err != nil {
-			return notStored(arg, i, err)
+			return notStoredError(arg, i, err)
 		}
 		switch {
 		case opt.json:
@@ -107,22 +107,22 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 		case len(args) == 1:
 			_, err = fmt.Fprintf(stdout, "%s\t%s\n", st.ID, st.URL)
 		default:
-			_, err = fmt.Fprintf(stdout, "%s\t%s\t%s\n", st.ID, st.URL, inLine(src.Name))
+			_, err = fmt.Fprintf(stdout, "%s\t%s\t%s\n", st.ID, st.URL, escapeLine(src.Name))
 		}
 		if err != nil {
-			return fmt.Errorf("%s was stored as %s, but printing the id failed: %w", inLine(arg), st.ID, err)
+			return fmt.Errorf("%s was stored as %s, but printing the id failed: %w", escapeLine(arg), st.ID, err)
 		}
 	}
 	return nil
 }
 
-// notStored says at which file storing ended. Those before it are stored, those after it
+// notStoredError says at which file storing ended. Those before it are stored, those after it
 // are not.
-func notStored(arg string, before int, err error) error {
+func notStoredError(arg string, before int, err error) error {
 	if before > 0 {
-		return fmt.Errorf("%s and the files after it were not stored: %w", inLine(arg), inLineError{err})
+		return fmt.Errorf("%s and the files after it were not stored: %w", escapeLine(arg), escapedError{err})
 	}
-	return fmt.Errorf("%s was not stored: %w", inLine(arg), inLineError{err})
+	return fmt.Errorf("%s was not stored: %w", escapeLine(arg), escapedError{err})
 }
 
 // putOne stores one file through a master, and shows the progress.
@@ -134,7 +134,7 @@ func putOne(ctx context.Context, c *client.Client, spec client.Spec, src client.
 	}
 	bar := newProgress(stderr, "storing", size, true)
 	defer bar.done()
-	src.Open = counted(src.Open, bar)
+	src.Open = withProgress(src.Open, bar)
 	return c.Submit(ctx, spec, src)
 }
 

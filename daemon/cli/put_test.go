@@ -123,7 +123,7 @@ func TestGetGoesOnAtTheNextHolder(t *testing.T) {
 func TestGetShowsOnlyTextOnATerminal(t *testing.T) {
 	t.Parallel()
 	fake := clienttest.Start(t, 1, 1, nil)
-	for text, want := range map[string]string{"plain ü\n": "plain ü", "\x1b[2J": `\u001b[2J`, "\x00\x01": "", "\xff": "", strings.Repeat("x", mostOnTerminal+1): ""} {
+	for text, want := range map[string]string{"plain ü\n": "plain ü", "\x1b[2J": `\u001b[2J`, "\x00\x01": "", "\xff": "", strings.Repeat("x", maxTerminalBytes+1): ""} {
 		fake.Set("3,0112345678", []byte(text))
 		screen, tty := openTerminal(t)
 		cmd := newGetCommand()
@@ -147,7 +147,7 @@ func TestFilesAreNamedByIDOrURL(t *testing.T) {
 		"http://h:8080/3%2C01637037d6": "3,01637037d6",
 		"":                             "", "3": "", "3,": "", "3,x": "", "http://h:8080/": "", "http://h:8080/dir/status": "", "99999999999,01637037d6": "",
 	} {
-		id, err := parseFile(arg)
+		id, err := parseFileID(arg)
 		if got := fmt.Sprint(id); (err == nil) != (want != "") || err == nil && got != want {
 			t.Errorf("%q is %s, %v; want %q", arg, got, err, want)
 		}

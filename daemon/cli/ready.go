@@ -58,7 +58,7 @@ func ready(ctx context.Context, addrs []string, asJSON bool, out io.Writer) erro
 	var r readiness
 	var err error
 	for _, addr := range addrs {
-		if r, err = askReady(ctx, addr); !errors.Is(err, syscall.ECONNREFUSED) {
+		if r, err = queryReady(ctx, addr); !errors.Is(err, syscall.ECONNREFUSED) {
 			break
 		}
 		err = fmt.Errorf("no node listens at %s", strings.Join(addrs, " or "))
@@ -81,8 +81,8 @@ func ready(ctx context.Context, addrs []string, asJSON bool, out io.Writer) erro
 	return err
 }
 
-// askReady asks one port, and again with TLS if the port needs that.
-func askReady(ctx context.Context, addr string) (r readiness, err error) {
+// queryReady asks one port, and again with TLS if the port needs that.
+func queryReady(ctx context.Context, addr string) (r readiness, err error) {
 	base, err := client.BaseURL(addr, strconv.Itoa(config.DefaultMasterPort))
 	if err != nil {
 		return r, err

@@ -109,7 +109,7 @@ func TestAMasterThatIsNamedWithBothSchemesMustAnswerOne(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := askMasters(t.Context(), c, cluster.View{}, cluster.SeverityError); len(got) != want {
+		if got := queryMasters(t.Context(), c, cluster.View{}, cluster.SeverityError); len(got) != want {
 			t.Errorf("%s: %v", masters, got)
 		}
 	}

@@ -58,7 +58,7 @@ the configuration is invalid, or --yes is missing.`,
   weedd recover --config /etc/weedd/weedd.toml --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
-				return &toolError{exitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")}
+				return &exitCodeError{exitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")}
 			}
 			env := envOf(cmd.Context())
 			cfg, err := config.Load(env.configPath(path), env.Environ)
@@ -70,7 +70,7 @@ the configuration is invalid, or --yes is missing.`,
 			for _, name := range without {
 				ids, err := lostNodes(cmd.Context(), name, seen)
 				if err != nil {
-					return &toolError{exitUsage, fmt.Errorf("--without %s: %w", name, err)}
+					return &exitCodeError{exitUsage, fmt.Errorf("--without %s: %w", name, err)}
 				}
 				nodes = append(nodes, ids...)
 			}
@@ -121,9 +121,9 @@ func lostNodes(ctx context.Context, name string, seen []cluster.Node) (ids []vol
 	if host, _, _ := net.SplitHostPort(name); net.ParseIP(cmp.Or(host, name)) != nil {
 		return nil, err
 	}
-	address, is := byHost(ctx, name, known)
-	if is != nil {
-		return nil, fmt.Errorf("%w; %w", err, is)
+	address, resolveErr := resolveNode(ctx, name, known)
+	if resolveErr != nil {
+		return nil, fmt.Errorf("%w; %w", err, resolveErr)
 	}
 	return lostNodes(ctx, address, seen)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func newReplicationCommand() *cobra.Command {
-	var o operator
+	var o requester
 	var volumes []string
 	var undo, dryRun, wait, yes bool
 	cmd := &cobra.Command{
@@ -41,7 +41,7 @@ With --volume, change only the given volumes, in any collection. New volumes are
 affected.
 
 With --undo, new volumes get master.default_replication again. Existing volumes stay as
-they are.` + fromMasters + operateExits,
+they are.` + adminHelp + exitCodesHelp,
 		Example: `  weedd replication pictures 001
   weedd replication pictures
   weedd replication --wait '(default)' 010
@@ -52,20 +52,20 @@ they are.` + fromMasters + operateExits,
 			if len(volumes) > 0 && len(args) < 2 {
 				return nil
 			}
-			return complete(cmd, args)
+			return checkOperandCount(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r, err := replicationAsked(args, volumes)
+			r, err := parseReplicationArgs(args, volumes)
 			if err != nil {
-				return &toolError{exitUsage, err}
+				return &exitCodeError{exitUsage, err}
 			}
 			r.Undo, r.DryRun = undo, dryRun
-			if r.Placement != nil && !undo && !dryRun && !yes && attended(cmd) {
+			if r.Placement != nil && !undo && !dryRun && !yes && isInteractive(cmd) {
 				if err := o.confirmRemoval(cmd, r); err != nil {
 					return err
 				}
 			}
-			out, err := o.do(cmd, cluster.Operation{Replication: &r})
+			out, err := o.request(cmd, cluster.Operation{Replication: &r})
 			if err == nil && wait && !dryRun {
 				err = o.awaitReplication(cmd, r, &out)
 			}
@@ -81,7 +81,7 @@ they are.` + fromMasters + operateExits,
 			return err
 		},
 	}
-	o.flags(cmd)
+	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&volumes, "volume", nil, "change only these volumes, instead of a collection")
 	cmd.Flags().BoolVar(&undo, "undo", false, "use master.default_replication for new volumes again")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done")
@@ -91,10 +91,10 @@ they are.` + fromMasters + operateExits,
 }
 
 // confirmRemoval asks whether to go on if r leaves any volume with fewer copies.
-func (o *operator) confirmRemoval(cmd *cobra.Command, r cluster.Replication) error {
+func (o *requester) confirmRemoval(cmd *cobra.Command, r cluster.Replication) error {
 	copies := r.Placement.Copies()
 	r.Placement = nil
-	now, err := o.do(cmd, cluster.Operation{Replication: &r})
+	now, err := o.request(cmd, cluster.Operation{Replication: &r})
 	if err != nil || now.Replication == nil {
 		return err
 	}
@@ -113,8 +113,8 @@ func (o *operator) confirmRemoval(cmd *cobra.Command, r cluster.Replication) err
 	return confirm(cmd, b.String()+"Remove the other copies? [y/N] ")
 }
 
-// replicationAsked parses the arguments of the command.
-func replicationAsked(args, volumes []string) (r cluster.Replication, err error) {
+// parseReplicationArgs parses the arguments of the command.
+func parseReplicationArgs(args, volumes []string) (r cluster.Replication, err error) {
 	if len(volumes) > 0 {
 		if r.Volumes, err = volumeIDs(volumes); err != nil {
 			return r, err
@@ -136,7 +136,7 @@ func replicationAsked(args, volumes []string) (r cluster.Replication, err error)
 }
 
 // awaitReplication waits until all copies are as requested, and updates out.
-func (o *operator) awaitReplication(cmd *cobra.Command, r cluster.Replication, out *cluster.Outcome) error {
+func (o *requester) awaitReplication(cmd *cobra.Command, r cluster.Replication, out *cluster.Outcome) error {
 	bar := newProgress(cmd.ErrOrStderr(), "copying", 0, true)
 	defer bar.done()
 	r.Placement, r.Undo = nil, false
@@ -147,7 +147,7 @@ func (o *operator) awaitReplication(cmd *cobra.Command, r cluster.Replication, o
 			return fmt.Errorf("stopped waiting; the change continues in the background: %w", context.Cause(cmd.Context()))
 		case <-time.After(drainPoll):
 		}
-		now, err := o.do(cmd, cluster.Operation{Replication: &r})
+		now, err := o.request(cmd, cluster.Operation{Replication: &r})
 		if err != nil {
 			return err
 		}

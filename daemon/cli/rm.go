@@ -19,7 +19,7 @@ code is 1. If the cluster itself fails, the remaining files are not tried.`,
 		Example: `  weedd rm 3,01637037d6
   weedd rm http://192.168.100.117:8080/3,01637037d6 4,02a1b2c3d4`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			ids, err := parseFiles(args)
+			ids, err := parseFileIDs(args)
 			if err != nil {
 				return err
 			}
@@ -30,11 +30,11 @@ code is 1. If the cluster itself fails, the remaining files are not tried.`,
 			defer c.Close()
 			var failed []error
 			for _, id := range ids {
-				err := explain(cmd.Context(), c, id, c.Remove(cmd.Context(), id))
+				err := explainFailure(cmd.Context(), c, id, c.Remove(cmd.Context(), id))
 				if err != nil {
 					failed = append(failed, err)
 				}
-				if clusterFails(cmd.Context(), err) {
+				if isClusterFailure(cmd.Context(), err) {
 					return errors.Join(append(failed, fmt.Errorf("any files after %s were not tried", id))...)
 				}
 			}

@@ -40,13 +40,13 @@ on volume files.`,
 	root.AddCommand(
 		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon),
 		newConfigCommand(),
-		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newReadyCommand(), newEventsCommand(), newDoctorCommand(thisHost(env), lookApart), newBenchCommand(), newChaosCommand(),
+		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newReadyCommand(), newEventsCommand(), newDoctorCommand(thisHost(env), inspectDirInSubprocess), newBenchCommand(), newChaosCommand(),
 		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newExplainCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(), newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newRecoverCommand(), newTakeoverCommand(),
 		newVolumeCommand(),
 		newVersionCommand(),
 	)
 	addCompletion(root)
 	checkOperands(root)
-	readDurations(root)
+	acceptDayUnits(root)
 	return root
 }

@@ -114,7 +114,7 @@ configuration is invalid.`,
 			return p.foreground(cmd, hints, run)
 		},
 	}
-	named = takesFile(cmd)
+	named = acceptConfigOperand(cmd)
 	cmd.Flags().BoolVar(&hints, "hints", false, "suggest next steps when the daemon is ready (default: on a terminal)")
 	return cmd
 }
@@ -123,8 +123,8 @@ configuration is invalid.`,
 func (h host) process(named string, stderr io.Writer) (*process, error) {
 	path := Env{Environ: h.env}.configPath(named)
 	p := &process{path: path, name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, h.env) }}
-	if path == config.DefaultPath && named == "" && !h.configured() {
-		return p, h.trial(p, stderr)
+	if path == config.DefaultPath && named == "" && !h.isConfigured() {
+		return p, h.configureTrial(p, stderr)
 	}
 	return p, nil
 }
@@ -167,7 +167,7 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 		return err
 	}
 	if _, err := os.Stat(cfg.Data); errors.Is(err, fs.ErrNotExist) { // a new node that cannot start leaves no files behind
-		if err := busyPorts(cfg, p.name); err != nil {
+		if err := checkPortsFree(cfg, p.name); err != nil {
 			return err
 		}
 	}
@@ -185,27 +185,27 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	}
 	done := make(chan error, 1)
 	go func() {
-		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.ready(guide{cfg, envOf(ctx).Program}) }, failing: func(err error) { failing <- err }, version: version})
+		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.announceReady(guide{cfg, envOf(ctx).Program}) }, failing: func(err error) { failing <- err }, version: version})
 	}()
 	var limit time.Duration // time limit of the stop; 0 for none
 	var late <-chan time.Time
 	for {
 		select {
 		case err := <-done:
-			said := p.end(ctx, err)
+			said := p.reportEnd(ctx, err)
 			if said != nil && strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) { // gossip returns only the text of the error
-				return cmp.Or(busyPorts(cfg, p.name), said)
+				return cmp.Or(checkPortsFree(cfg, p.name), said)
 			}
 			return said
 		case <-late:
-			return p.end(ctx, fmt.Errorf("the daemon did not stop within limits.stop (%v) plus %v, most likely because a disk hangs; exiting now; no acknowledged write is lost", limit, daemon.StopGrace))
+			return p.reportEnd(ctx, fmt.Errorf("the daemon did not stop within limits.stop (%v) plus %v, most likely because a disk hangs; exiting now; no acknowledged write is lost", limit, daemon.StopGrace))
 		case err := <-failing:
 			p.log.Error("stopping: this node cannot continue", "err", err)
 			late = time.After(daemon.StopGrace)
 		case s := <-p.signals:
 			if s == syscall.SIGHUP {
 				select {
-				case reload <- p.again:
+				case reload <- p.reloadConfig:
 				default: // a pending reload will read the newest file
 				}
 				continue
@@ -218,23 +218,23 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	}
 }
 
-// end reports how the daemon ended. The end of the context, after a signal, is no
+// reportEnd reports how the daemon ended. The end of the context, after a signal, is no
 // failure.
-func (p *process) end(ctx context.Context, err error) error {
+func (p *process) reportEnd(ctx context.Context, err error) error {
 	if err == nil || err == ctx.Err() {
 		p.log.Info("stopped")
 		return nil
 	}
 	p.log.Error("stopped by a failure", "err", err)
-	return &saidError{err}
+	return &reportedError{err}
 }
 
-// again reloads the configuration and returns the one now in effect. An invalid one
+// reloadConfig reloads the configuration and returns the one now in effect. An invalid one
 // changes nothing.
-func (p *process) again() config.Config {
+func (p *process) reloadConfig() config.Config {
 	next, err := p.load()
 	if err != nil {
-		p.refuse(err)
+		p.logConfigErrors(err)
 		return *p.cfg.Load()
 	}
 	old := *p.cfg.Load()
@@ -249,8 +249,8 @@ func (p *process) again() config.Config {
 	return cfg
 }
 
-// refuse logs each error in a configuration.
-func (p *process) refuse(err error) {
+// logConfigErrors logs each error in a configuration.
+func (p *process) logConfigErrors(err error) {
 	var faults *config.Error
 	if !errors.As(err, &faults) {
 		p.log.Error("configuration not reloaded", "config", p.path, "err", err)
@@ -261,9 +261,9 @@ func (p *process) refuse(err error) {
 	}
 }
 
-// ready prints suggestions for what to type next if hints are on; otherwise it logs the
+// announceReady prints suggestions for what to type next if hints are on; otherwise it logs the
 // address of the web page.
-func (p *process) ready(g guide) {
+func (p *process) announceReady(g guide) {
 	if p.hints == nil {
 		p.log.Info("ready", "page", g.page())
 		return

@@ -143,7 +143,7 @@ func TestADaemonThatDoesNotStopIsLeft(t *testing.T) {
 			<-stuck
 			return nil
 		})
-		var said *saidError
+		var said *reportedError
 		if limit := config.Default().Limits.Stop + daemon.StopGrace; !errors.As(err, &said) || time.Since(began) != limit || !strings.Contains(stderr.String(), "hangs") {
 			t.Errorf("ended after %v with %v; log:\n%s", time.Since(began), err, stderr.String())
 		}
@@ -166,7 +166,7 @@ func TestADaemonThatFailsAndDoesNotEndIsLeftBehind(t *testing.T) {
 			<-stuck
 			return nil
 		})
-		var said *saidError
+		var said *reportedError
 		if !errors.As(err, &said) || time.Since(began) != daemon.StopGrace || !strings.Contains(stderr.String(), "raft is stuck") {
 			t.Errorf("ended after %v with %v; log:\n%s", time.Since(began), err, stderr.String())
 		}
@@ -177,7 +177,7 @@ func TestADaemonThatFailsIsLoggedAndReturned(t *testing.T) {
 	t.Parallel()
 	r := start(t)
 	r.end <- errors.New("disk on fire")
-	var said *saidError
+	var said *reportedError
 	if err := <-r.ended; !errors.As(err, &said) {
 		t.Errorf("ended with %v", err)
 	}

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// found is a file to upload.
-type found struct {
+// sourceFile is a file to upload.
+type sourceFile struct {
 	file string // path on disk
 	path string // path in the manifest
 	size int64
@@ -29,27 +29,27 @@ func baseName(arg string) (string, error) {
 }
 
 // scan finds all files below the arguments.
-func (u *uploading) scan(args []string) []found {
-	var files []found
+func (u *uploader) scan(args []string) []sourceFile {
+	var files []sourceFile
 	for _, arg := range args {
 		name, err := baseName(arg)
 		if err != nil {
-			u.fail(arg, err)
+			u.recordFailure(arg, err)
 			continue
 		}
 		top, err := filepath.EvalSymlinks(arg) // follow a link named on the command line
 		if err != nil {
-			u.fail(arg, err)
+			u.recordFailure(arg, err)
 			continue
 		}
 		// The walk never returns an error: each is recorded, and the walk continues.
 		_ = filepath.WalkDir(top, func(file string, d fs.DirEntry, err error) error {
 			rel, relErr := filepath.Rel(top, file)
 			if err = errors.Join(err, relErr); err != nil {
-				u.fail(file, err)
+				u.recordFailure(file, err)
 				return nil
 			}
-			if f, ok := u.consider(file, path.Join(name, filepath.ToSlash(rel)), d); ok {
+			if f, ok := u.visit(file, path.Join(name, filepath.ToSlash(rel)), d); ok {
 				files = append(files, f)
 			}
 			return nil
@@ -58,8 +58,8 @@ func (u *uploading) scan(args []string) []found {
 	return files
 }
 
-// consider decides whether to upload what the walk has found.
-func (u *uploading) consider(file, as string, d fs.DirEntry) (found, bool) {
+// visit decides whether to upload what the walk has found.
+func (u *uploader) visit(file, as string, d fs.DirEntry) (sourceFile, bool) {
 	switch {
 	case d.IsDir():
 	case d.Type()&fs.ModeSymlink != 0:
@@ -67,17 +67,17 @@ func (u *uploading) consider(file, as string, d fs.DirEntry) (found, bool) {
 	case !d.Type().IsRegular():
 		u.skip(file, "not a regular file")
 	case !utf8.ValidString(as):
-		u.fail(file, errors.New("the name is not UTF-8 and cannot be written to the manifest"))
+		u.recordFailure(file, errors.New("the name is not UTF-8 and cannot be written to the manifest"))
 	default:
 		info, err := d.Info()
 		if err != nil {
-			u.fail(file, err)
-			return found{}, false
+			u.recordFailure(file, err)
+			return sourceFile{}, false
 		}
-		if u.draft.is(info) {
-			return found{}, false
+		if u.draft.isFile(info) {
+			return sourceFile{}, false
 		}
-		return found{file, as, info.Size()}, true
+		return sourceFile{file, as, info.Size()}, true
 	}
-	return found{}, false
+	return sourceFile{}, false
 }

@@ -10,15 +10,15 @@ import (
 	"weedd/daemon/config"
 )
 
-// service returns comments for the end of a configuration file. They say how to run the
+// serviceInstructions returns comments for the end of a configuration file. They say how to run the
 // node as a service with the systemd units of our packages, as an instance of its own,
 // because a host may have several.
-func service(cfg config.Config, command string) string {
+func serviceInstructions(cfg config.Config, weedCommand string) string {
 	port := cfg.Volume.HTTP.Port
 	if cfg.Has(cluster.RoleMaster) {
 		port = cfg.Master.HTTP.Port
 	}
-	name := fmt.Sprintf("%s-%d", command, port)
+	name := fmt.Sprintf("%s-%d", weedCommand, port)
 	all := []string{cfg.Data}
 	for _, d := range cfg.Volume.Disks {
 		all = append(all, d.Path)
@@ -37,16 +37,16 @@ func service(cfg config.Config, command string) string {
 	dropIn := []string{"[Service]", "UnsetEnvironment=WEEDD_DATA"}
 	var places, key []string
 	for _, dir := range dirs {
-		places = append(places, quoted(dir))
+		places = append(places, shellQuote(dir))
 		dropIn = append(dropIn, "ReadWritePaths=\"-"+strings.NewReplacer("%", "%%", `\`, `\\`, `"`, `\"`).Replace(dir)+`"`)
 	}
 	if cfg.ClusterKey != "" { // systemd passes the key to the service
-		key = []string{"install -m 600 " + quoted(cfg.ClusterKey) + " /etc/weedd/cluster.key"}
+		key = []string{"install -m 600 " + shellQuote(cfg.ClusterKey) + " /etc/weedd/cluster.key"}
 	} else { // the units require a key by default
 		dropIn = append(dropIn, "LoadCredential=", "[Unit]", "AssertPathExists=")
 	}
 	for i, line := range dropIn {
-		dropIn[i] = quoted(line)
+		dropIn[i] = shellQuote(line)
 	}
 	unit := "weedd@" + name
 	steps := slices.Concat([]string{"install -m 644 FILE /etc/weedd/" + name + ".toml"}, key, []string{

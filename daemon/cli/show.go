@@ -13,15 +13,15 @@ import (
 	"weedd/volume"
 )
 
-// shown selects what printView shows in addition to the summary.
-type shown struct {
+// viewOptions selects what printView shows in addition to the summary.
+type viewOptions struct {
 	volumes  bool // each volume with its copies
 	problems bool // every problem, even if many are alike
 }
 
 // printView prints the view as text: a summary, tables, and problems last.
-func printView(out io.Writer, v cluster.View, more shown) error {
-	inLines(&v)
+func printView(out io.Writer, v cluster.View, more viewOptions) error {
+	escapeLines(&v)
 	var b strings.Builder
 	printSummary(&b, v)
 	printMasters(&b, v)
@@ -43,11 +43,11 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 	gathered := cluster.Gather(problems)
 	for _, alike := range gathered {
 		if !each {
-			fmt.Fprintf(b, "  %-5s  %s\n%s", alike.Severity(), alike, remedy(alike[0]))
+			fmt.Fprintf(b, "  %-5s  %s\n%s", alike.Severity(), alike, remedyText(alike[0]))
 			continue
 		}
 		for _, p := range alike {
-			fmt.Fprintf(b, "  %-5s  %s\n%s", p.Severity, p.What, remedy(p))
+			fmt.Fprintf(b, "  %-5s  %s\n%s", p.Severity, p.What, remedyText(p))
 		}
 	}
 	if len(gathered) < len(problems) && !each {
@@ -55,20 +55,20 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 	}
 }
 
-// remedy returns the lines with what to do and what to type; "" if there is neither.
-func remedy(p cluster.ViewProblem) string {
+// remedyText returns the lines with what to do and what to type; "" if there is neither.
+func remedyText(p cluster.ViewProblem) string {
 	const arrow = "         → "
-	command := p.Command
+	line := p.Command
 	if p.On != "" {
-		command = "on " + p.On + ": " + command
+		line = "on " + p.On + ": " + line
 	}
 	switch {
 	case p.First != "" && p.Command != "":
-		return arrow + p.First + "; then:\n" + arrow + command + "\n"
+		return arrow + p.First + "; then:\n" + arrow + line + "\n"
 	case p.First != "":
 		return arrow + p.First + "\n"
 	case p.Command != "":
-		return arrow + command + "\n"
+		return arrow + line + "\n"
 	}
 	return ""
 }
@@ -87,13 +87,13 @@ func printSummary(b *strings.Builder, v cluster.View) {
 		leader = fmt.Sprintf("%s (node %s)", v.Leader.Address, v.Leader.ID)
 	}
 	all := totals(v.Volumes)
-	t := table(b)
+	t := newTable(b)
 	fmt.Fprintf(t, "cluster\t%s\t%s\n", orDash(v.ClusterID), v.Health())
 	fmt.Fprintf(t, "leader\t%s\n", leader)
 	fmt.Fprintf(t, "masters\t%d of %d alive\n", count(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
 	fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
 		count(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
-	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", len(v.Volumes), all.available(), verb(all.asked, "copy", "copies"))
+	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", len(v.Volumes), all.available(), verb(all.requested, "copy", "copies"))
 	if n := len(v.Foreign); n > 0 {
 		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
 	}
@@ -113,7 +113,7 @@ func printSummary(b *strings.Builder, v cluster.View) {
 
 func printMasters(b *strings.Builder, v cluster.View) {
 	b.WriteString("\n")
-	t := table(b)
+	t := newTable(b)
 	fmt.Fprintln(t, "MASTER\tNODE\tROLE\tSTATE")
 	for _, m := range v.Masters {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", orDash(m.Address), orDash(string(m.ID)), m.Role(), m.State())
@@ -127,7 +127,7 @@ func printNodes(b *strings.Builder, v cluster.View) {
 		return
 	}
 	b.WriteString("\n")
-	t := table(b)
+	t := newTable(b)
 	fmt.Fprintln(t, "VOLUME SERVER\tNODE\tPLACE\tSTATE\tVOLUMES\tFREE\tDISKS\tREPORT\tVERSION")
 	for _, n := range v.Nodes {
 		var used, slots, bad int
@@ -148,7 +148,7 @@ func printNodes(b *strings.Builder, v cluster.View) {
 			disks += fmt.Sprintf(" (%d bad)", bad)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s/%s\t%s\t%s\t%s\t%s\n", orDash(n.URL), n.ID, orDash(n.DataCenter), orDash(n.Rack),
-			n.State(), disks, age(n.LastReportMS), orDash(n.Version))
+			n.State(), disks, ageText(n.LastReportMS), orDash(n.Version))
 	}
 	t.Flush()
 	printDiskTrouble(b, v.Nodes)
@@ -187,11 +187,11 @@ func workText(w cluster.ViewWork) string {
 	if w.Copies == 0 {
 		return "nothing to do"
 	}
-	return fmt.Sprintf("%s to make or to catch up, %s", plural(w.Copies, "copy"), paceText(w))
+	return fmt.Sprintf("%s to make or to catch up, %s", plural(w.Copies, "copy"), rateText(w))
 }
 
-// paceText describes how much is left to copy, at which rate, and how long it will take.
-func paceText(w cluster.ViewWork) string {
+// rateText describes how much is left to copy, at which rate, and how long it will take.
+func rateText(w cluster.ViewWork) string {
 	text := formatBytes(w.Bytes)
 	if w.Rate > 0 {
 		text += fmt.Sprintf(" at %s/s", formatBytes(w.Rate))
@@ -212,46 +212,46 @@ func printDrains(b *strings.Builder, v cluster.View) {
 	}
 }
 
-// group sums up the volumes with the same Spec.
-type group struct {
-	spec                  volume.Spec
-	volumes, open         int
-	copies, missed, asked int // available, not yet reported, and requested
-	degraded              int
-	unheard               int   // volumes not yet reported to the leader
-	files                 int64 // of the reported volumes
-	size                  int64
+// volumeGroup sums up the volumes with the same Spec.
+type volumeGroup struct {
+	spec                      volume.Spec
+	volumes, open             int
+	copies, missed, requested int // available, not yet reported, and requested
+	degraded                  int
+	unreported                int   // volumes not yet reported to the leader
+	files                     int64 // of the reported volumes
+	size                      int64
 }
 
 // notKnown replaces a number that would be 0 only because of missing reports.
 const notKnown = "not known yet"
 
 // content formats the number of files and bytes, with sep between them.
-func (g *group) content(sep string) string {
-	if g.unheard > 0 && g.unheard == g.volumes {
+func (g *volumeGroup) content(sep string) string {
+	if g.unreported > 0 && g.unreported == g.volumes {
 		return notKnown + strings.TrimSuffix(sep, ", ")
 	}
 	more := ""
-	if g.unheard > 0 {
+	if g.unreported > 0 {
 		more = " or more"
 	}
 	return fmt.Sprint(g.files, more, sep, formatBytes(g.size), more)
 }
 
 // available formats how many copies are available.
-func (g *group) available() string {
-	text := fmt.Sprintf("%d of %d", g.copies, g.asked)
+func (g *volumeGroup) available() string {
+	text := fmt.Sprintf("%d of %d", g.copies, g.requested)
 	if g.missed > 0 {
 		text += fmt.Sprintf(", %d %s", g.missed, cluster.CopyUnheard)
 	}
 	return text
 }
 
-func (g *group) add(v cluster.ViewVolume) {
+func (g *volumeGroup) add(v cluster.ViewVolume) {
 	g.volumes++
 	n, of := v.Available()
 	g.copies += n
-	g.asked += of
+	g.requested += of
 	g.missed += v.Count(cluster.CopyUnheard)
 	if v.Entry.State == volume.StateOpen {
 		g.open++
@@ -261,15 +261,15 @@ func (g *group) add(v cluster.ViewVolume) {
 	}
 	r := v.Best()
 	if r == nil {
-		g.unheard++
+		g.unreported++
 		return
 	}
 	g.files += int64(r.Files) - int64(r.Deleted)
 	g.size += r.Size
 }
 
-func totals(all []cluster.ViewVolume) group {
-	var g group
+func totals(all []cluster.ViewVolume) volumeGroup {
+	var g volumeGroup
 	for _, v := range all {
 		g.add(v)
 	}
@@ -281,26 +281,26 @@ func printGroups(b *strings.Builder, v cluster.View) {
 		b.WriteString("\nno volumes yet\n")
 		return
 	}
-	groups := map[volume.Spec]*group{}
+	groups := map[volume.Spec]*volumeGroup{}
 	for _, vol := range v.Volumes {
 		g := groups[vol.Entry.Spec]
 		if g == nil {
-			g = &group{spec: vol.Entry.Spec}
+			g = &volumeGroup{spec: vol.Entry.Spec}
 			groups[vol.Entry.Spec] = g
 		}
 		g.add(vol)
 	}
-	sorted := make([]*group, 0, len(groups))
+	sorted := make([]*volumeGroup, 0, len(groups))
 	for _, g := range groups {
 		sorted = append(sorted, g)
 	}
-	slices.SortFunc(sorted, func(x, y *group) int {
+	slices.SortFunc(sorted, func(x, y *volumeGroup) int {
 		a, b := x.spec, y.spec
 		return cmp.Or(cmp.Compare(a.Collection, b.Collection), cmp.Compare(a.Placement, b.Placement),
 			cmp.Compare(a.TTL.Duration(), b.TTL.Duration()), cmp.Compare(a.Disk, b.Disk))
 	})
 	b.WriteString("\n")
-	t := table(b)
+	t := newTable(b)
 	fmt.Fprintln(t, "COLLECTION\tREPLICATION\tTTL\tDISK\tVOLUMES\tOPEN\tCOPIES AVAILABLE\tDEGRADED\tFILES\tSIZE")
 	for _, g := range sorted {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\n", cmp.Or(g.spec.Collection, "(default)"), g.spec.Placement,
@@ -312,7 +312,7 @@ func printGroups(b *strings.Builder, v cluster.View) {
 
 func printVolumes(b *strings.Builder, v cluster.View) {
 	b.WriteString("\n")
-	t := table(b)
+	t := newTable(b)
 	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tREPLICATION\tSTATE\tEPOCH\tCOPY AT\tCOPY IS\tCOMMITTED\tSIZE\tFILES")
 	names, all := v.Names(), slices.Clip(v.Volumes)
 	for _, f := range v.Foreign {
@@ -349,12 +349,12 @@ func printVolumes(b *strings.Builder, v cluster.View) {
 	t.Flush()
 }
 
-// table aligns tab-separated text. Writing to b cannot fail.
-func table(b *strings.Builder) *tabwriter.Writer { return tabwriter.NewWriter(b, 0, 0, 2, ' ', 0) }
+// newTable aligns tab-separated text. Writing to b cannot fail.
+func newTable(b *strings.Builder) *tabwriter.Writer { return tabwriter.NewWriter(b, 0, 0, 2, ' ', 0) }
 
 func orDash(s string) string { return cmp.Or(s, "-") }
 
-func age(ms int64) string {
+func ageText(ms int64) string {
 	if ms < 0 {
 		return "never"
 	}

@@ -41,7 +41,7 @@ list of its chunks.`,
 		Example: `  weedd stat 3,01637037d6
   weedd stat --json 3,01637037d6 | jq .size`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseFile(args[0])
+			id, err := parseFileID(args[0])
 			if err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ list of its chunks.`,
 			defer c.Close()
 			o, err := c.Stat(cmd.Context(), id)
 			if err != nil {
-				return explain(cmd.Context(), c, id, err)
+				return explainFailure(cmd.Context(), c, id, err)
 			}
 			at, err := c.Lookup(cmd.Context(), id.Volume)
 			if err != nil {
@@ -77,9 +77,9 @@ list of its chunks.`,
 }
 
 func (s fileStat) print(out io.Writer) error {
-	inLines(&s)
+	escapeLines(&s)
 	var b strings.Builder
-	t := table(&b)
+	t := newTable(&b)
 	fmt.Fprintf(t, "id\t%s\nname\t%s\nsize\t%s", s.FID, orDash(s.Name), plural(s.Size, "byte"))
 	if s.Size >= 1<<10 {
 		fmt.Fprintf(t, " (%s)", formatBytes(s.Size))

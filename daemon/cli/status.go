@@ -21,7 +21,7 @@ import (
 type statusOptions struct {
 	masters []string
 	json    bool
-	shown
+	viewOptions
 	whole   bool
 	wait    time.Duration
 	timeout time.Duration
@@ -70,7 +70,7 @@ one master knows, and what to do next.`,
   weedd status --whole --wait 5m && systemctl restart weedd
   weedd status --json | jq '.problems'`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return statusWithin(cmd.Context(), opt, cmd.OutOrStdout())
+			return awaitStatus(cmd.Context(), opt, cmd.OutOrStdout())
 		},
 	}
 	addMasterFlag(cmd, &opt.masters)
@@ -84,24 +84,24 @@ one master knows, and what to do next.`,
 	return cmd
 }
 
-// statusEvery is how often the status is polled while waiting.
-const statusEvery = 500 * time.Millisecond
+// statusInterval is how often the status is polled while waiting.
+const statusInterval = 500 * time.Millisecond
 
-// statusWithin polls until the cluster is healthy or opt.wait is over, and prints the
+// awaitStatus polls until the cluster is healthy or opt.wait is over, and prints the
 // last answer.
-func statusWithin(ctx context.Context, opt statusOptions, out io.Writer) error {
+func awaitStatus(ctx context.Context, opt statusOptions, out io.Writer) error {
 	deadline := time.Now().Add(opt.wait)
 	for {
 		var answer bytes.Buffer
 		err := status(ctx, opt, &answer)
-		if err == nil || time.Now().Add(statusEvery).After(deadline) {
+		if err == nil || time.Now().Add(statusInterval).After(deadline) {
 			_, werr := answer.WriteTo(out)
 			return errors.Join(err, werr)
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(statusEvery):
+		case <-time.After(statusInterval):
 		}
 	}
 }
@@ -114,17 +114,17 @@ func status(ctx context.Context, opt statusOptions, out io.Writer) error {
 	defer c.Close()
 	view, err := c.Status(ctx)
 	if err != nil {
-		if err := withoutLeader(ctx, c, opt.json, out); err != nil {
+		if err := printLeaderless(ctx, c, opt.json, out); err != nil {
 			return err
 		}
-		return &toolError{exitUnreachable, errors.Join(append([]error{err}, unready(ctx, c)...)...)}
+		return &exitCodeError{exitUnreachable, errors.Join(append([]error{err}, unreadyReasons(ctx, c)...)...)}
 	}
 	absent := cluster.SeverityWarn // severity of a master that does not answer
 	if opt.whole {
 		absent = cluster.SeverityError
-		view.Problems = append(view.Problems, missing(view)...)
+		view.Problems = append(view.Problems, missingForWhole(view)...)
 	}
-	view.Problems = append(view.Problems, askMasters(ctx, c, view, absent)...)
+	view.Problems = append(view.Problems, queryMasters(ctx, c, view, absent)...)
 	if view.Leader == (cluster.ViewLeader{}) && !slices.ContainsFunc(view.Problems, isError) {
 		view.Problems = append(view.Problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "no master leads"})
 	}
@@ -132,16 +132,16 @@ func status(ctx context.Context, opt statusOptions, out io.Writer) error {
 	if opt.json {
 		err = printJSON(out, view)
 	} else {
-		err = printView(out, view, opt.shown)
+		err = printView(out, view, opt.viewOptions)
 	}
 	if n := count(view.Problems, isError); err == nil && n > 0 {
-		err = &toolError{exitProblems, fmt.Errorf("the cluster has %s", plural(n, "error"))}
+		err = &exitCodeError{exitProblems, fmt.Errorf("the cluster has %s", plural(n, "error"))}
 	}
 	return err
 }
 
-// unready asks the masters why they are not ready.
-func unready(ctx context.Context, c *client.Client) (why []error) {
+// unreadyReasons asks the masters why they are not ready.
+func unreadyReasons(ctx context.Context, c *client.Client) (why []error) {
 	for _, m := range c.Masters() {
 		if e := (*client.RequestError)(nil); errors.As(c.Ready(ctx, m), &e) && e.Text != "" {
 			why = append(why, fmt.Errorf("%s is not ready: %s", m[strings.LastIndexByte(m, '/')+1:], e.Text))
@@ -150,8 +150,8 @@ func unready(ctx context.Context, c *client.Client) (why []error) {
 	return why
 }
 
-// missing lists what the cluster lacks for --whole, except what is already an error.
-func missing(view cluster.View) (problems []cluster.ViewProblem) {
+// missingForWhole lists what the cluster lacks for --whole, except what is already an error.
+func missingForWhole(view cluster.View) (problems []cluster.ViewProblem) {
 	lacks := func(format string, args ...any) {
 		problems = append(problems, cluster.ViewProblem{Severity: cluster.SeverityError, What: "not whole: " + fmt.Sprintf(format, args...)})
 	}
@@ -185,9 +185,9 @@ func missing(view cluster.View) (problems []cluster.ViewProblem) {
 	return problems
 }
 
-// askMasters asks the masters from the command line whether they are there and which
+// queryMasters asks the masters from the command line whether they are there and which
 // leader they follow.
-func askMasters(ctx context.Context, c *client.Client, view cluster.View, severity string) []cluster.ViewProblem {
+func queryMasters(ctx context.Context, c *client.Client, view cluster.View, severity string) []cluster.ViewProblem {
 	var problems []cluster.ViewProblem
 	add := func(format string, args ...any) {
 		problems = append(problems, cluster.ViewProblem{Severity: severity, What: fmt.Sprintf(format, args...)})

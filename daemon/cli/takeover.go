@@ -14,7 +14,7 @@ import (
 )
 
 type takeover struct {
-	operator
+	requester
 	without     []string
 	yes, dryRun bool
 	wait        time.Duration
@@ -45,7 +45,7 @@ Some decisions were known only to the masters. Volumes and collections that were
 return if a disk still has a copy. Set drains, read-only volumes and the replication for
 new volumes of a collection again. Masters of the earlier cluster are not admitted.
 
-The command shows what it has found, and asks before it changes anything.` + fromMasters + `
+The command shows what it has found, and asks before it changes anything.` + adminHelp + `
 
 Exit codes: 0 if everything was taken over, or there is nothing to take over; 1 if the
 request was refused, disks are still missing, or volumes were left; 2 if no master could be
@@ -56,7 +56,7 @@ reached, or you did not confirm.`,
   weedd takeover --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return t.run(cmd) },
 	}
-	t.flags(cmd)
+	t.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringSliceVar(&t.without, "without", nil, "addresses or node ids of hosts whose disks are permanently lost")
 	f.BoolVar(&t.yes, "yes", false, "do not ask for confirmation")
@@ -74,7 +74,7 @@ Take the volumes over? [y/N] `
 )
 
 func (t *takeover) run(cmd *cobra.Command) error {
-	found, err := t.await(cmd, true, func(f cluster.TakenOver) bool { return t.dryRun || len(f.Waits) == 0 })
+	found, err := t.poll(cmd, true, func(f cluster.TakenOver) bool { return t.dryRun || len(f.Waits) == 0 })
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (t *takeover) run(cmd *cobra.Command) error {
 		if err := t.confirm(cmd, found); err != nil {
 			return err
 		}
-		found, err = t.await(cmd, false, func(f cluster.TakenOver) bool { return !f.Founds && len(f.Waits) == 0 })
+		found, err = t.poll(cmd, false, func(f cluster.TakenOver) bool { return !f.Founds && len(f.Waits) == 0 })
 		if err != nil {
 			return err
 		}
@@ -103,15 +103,15 @@ func (t *takeover) run(cmd *cobra.Command) error {
 	return nil
 }
 
-// await repeats the request until the response is good enough, or t.wait is over. It says what
+// poll repeats the request until the response is good enough, or t.wait is over. It says what
 // it waits for.
-func (t *takeover) await(cmd *cobra.Command, dryRun bool, enough func(cluster.TakenOver) bool) (cluster.TakenOver, error) {
-	quiet := t.operator
+func (t *takeover) poll(cmd *cobra.Command, dryRun bool, enough func(cluster.TakenOver) bool) (cluster.TakenOver, error) {
+	quiet := t.requester
 	quiet.json = true // nodes of the earlier cluster confirm no decisions, and are not down
 	deadline := time.Now().Add(t.wait)
 	var told []string
 	for {
-		out, err := quiet.do(cmd, cluster.Operation{TakeOver: &cluster.TakeOver{Without: t.without, DryRun: dryRun}})
+		out, err := quiet.request(cmd, cluster.Operation{TakeOver: &cluster.TakeOver{Without: t.without, DryRun: dryRun}})
 		if err != nil {
 			return cluster.TakenOver{}, err
 		}
@@ -129,7 +129,7 @@ func (t *takeover) await(cmd *cobra.Command, dryRun bool, enough func(cluster.Ta
 		select {
 		case <-cmd.Context().Done():
 			return found, cmd.Context().Err()
-		case <-time.After(statusEvery):
+		case <-time.After(statusInterval):
 		}
 	}
 }

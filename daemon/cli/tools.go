@@ -17,17 +17,17 @@ import (
 	"weedd/volume"
 )
 
-// toolError is an error with its own exit code. All other errors exit with 1.
-type toolError struct {
+// exitCodeError is an error with its own exit code. All other errors exit with 1.
+type exitCodeError struct {
 	code int
 	err  error
 }
 
-func (e *toolError) Error() string { return e.err.Error() }
-func (e *toolError) Unwrap() error { return e.err }
+func (e *exitCodeError) Error() string { return e.err.Error() }
+func (e *exitCodeError) Unwrap() error { return e.err }
 
 // ExitCode returns the exit code for the process.
-func (e *toolError) ExitCode() int { return e.code }
+func (e *exitCodeError) ExitCode() int { return e.code }
 
 // addMasterFlag adds the flag that says where the cluster is.
 func addMasterFlag(cmd *cobra.Command, masters *[]string) {
@@ -92,17 +92,17 @@ func (b *byteSize) Set(s string) error {
 	return nil
 }
 
-// streak stops a tool when all further work would fail. It counts consecutive failures
+// failureStreak stops a tool when all further work would fail. It counts consecutive failures
 // that are caused by the cluster.
-type streak struct {
+type failureStreak struct {
 	mu sync.Mutex
 	n  int
 }
 
-const longestStreak = 20
+const maxFailureStreak = 20
 
-// after records the outcome of one file and reports whether to continue.
-func (s *streak) after(err error) bool {
+// record records the outcome of one file and reports whether to continue.
+func (s *failureStreak) record(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil || !client.Temporary(err) || errors.Is(err, volume.ErrCorrupt) {
@@ -110,17 +110,17 @@ func (s *streak) after(err error) bool {
 		return true
 	}
 	s.n++
-	return s.n < longestStreak
+	return s.n < maxFailureStreak
 }
 
-// all calls one for each item, jobs at a time, and failed for each failure. Its error
+// forEachFile calls one for each item, jobs at a time, and failed for each failure. Its error
 // says why it ended early. verb describes the work, as in "stored".
-func all[T any](ctx context.Context, jobs int, verb string, items []T, one func(context.Context, T) error, failed func(T, error)) error {
+func forEachFile[T any](ctx context.Context, jobs int, verb string, items []T, one func(context.Context, T) error, failed func(T, error)) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var g errgroup.Group
 	g.SetLimit(jobs)
-	var failing streak
+	var failing failureStreak
 	for _, item := range items {
 		if ctx.Err() != nil {
 			break
@@ -138,8 +138,8 @@ func all[T any](ctx context.Context, jobs int, verb string, items []T, one func(
 			if err != nil {
 				failed(item, err)
 			}
-			if !failing.after(err) {
-				stop(fmt.Errorf("%d files in a row could not be %s", longestStreak, verb))
+			if !failing.record(err) {
+				stop(fmt.Errorf("%d files in a row could not be %s", maxFailureStreak, verb))
 			}
 			return nil
 		})

@@ -213,20 +213,20 @@ func TestUploadRefusesWhatItWouldRegret(t *testing.T) {
 
 func TestToolsStopWhenTheClusterTakesNothing(t *testing.T) {
 	t.Parallel()
-	var s streak
+	var s failureStreak
 	down := clusterDown(t)
-	for range longestStreak - 1 {
-		if !s.after(down) {
+	for range maxFailureStreak - 1 {
+		if !s.record(down) {
 			t.Fatal("stopped early")
 		}
 	}
-	if !s.after(nil) || !s.after(errors.New("a file of its own trouble")) || s.n != 0 {
+	if !s.record(nil) || !s.record(errors.New("a file of its own trouble")) || s.n != 0 {
 		t.Error("a success does not end the streak")
 	}
-	for range longestStreak - 1 {
-		s.after(down)
+	for range maxFailureStreak - 1 {
+		s.record(down)
 	}
-	if s.after(down) {
+	if s.record(down) {
 		t.Error("never stops")
 	}
 }
@@ -402,7 +402,7 @@ func TestStatusDoesNotCallZeroWhatIsNotKnownYet(t *testing.T) {
 		t.Helper()
 		v.Judge()
 		var out strings.Builder
-		if err := printView(&out, v, shown{}); err != nil {
+		if err := printView(&out, v, viewOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		for _, part := range append(want, "not known yet: the new leader is waiting for reports", "host-b:8080    n2    -/-    not heard yet  -") {
@@ -463,7 +463,7 @@ func TestStatusOfAWholeClusterLacksNothing(t *testing.T) {
 	v := whole()
 	v.Nodes[1].Ready = false
 	fake.SetView(v)
-	time.AfterFunc(statusEvery/2, func() { fake.SetView(whole()) })
+	time.AfterFunc(statusInterval/2, func() { fake.SetView(whole()) })
 	if out, _, err := runTool(t, newStatusCommand(), "-m", masters, "--whole", "--wait", "1m"); err != nil || strings.Contains(out, "not whole") {
 		t.Errorf("did not wait: %v\n%s", err, out)
 	}

@@ -33,17 +33,17 @@ type host struct {
 
 func thisHost(env Env) host { return host{config.DefaultPath, config.Default().Data, env.Environ} }
 
-// configured reports whether the configuration file exists, readable or not.
-func (h host) configured() bool {
+// isConfigured reports whether the configuration file exists, readable or not.
+func (h host) isConfigured() bool {
 	_, err := os.Lstat(h.config)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// trial configures p as a node for trying weedd out, unless there are traces of an
+// configureTrial configures p as a node for trying weedd out, unless there are traces of an
 // earlier configuration. A host that has lost its configuration must not come up as a
 // new, empty cluster.
-func (h host) trial(p *process, stderr io.Writer) error {
-	if traces := h.traces(); len(traces) > 0 {
+func (h host) configureTrial(p *process, stderr io.Writer) error {
+	if traces := h.leftovers(); len(traces) > 0 {
 		return &config.Error{Complaints: []config.Complaint{{Place: h.config, Text: fmt.Sprintf(
 			"not found, but this host may have run a node before: %s. Refusing to start a new, empty node; restore the file, or name another with `weedd run FILE` (`weedd config default` prints a template)",
 			strings.Join(traces, ", "))}}}
@@ -58,8 +58,8 @@ func (h host) trial(p *process, stderr io.Writer) error {
 	return nil
 }
 
-// traces lists what is left of an earlier configuration.
-func (h host) traces() (found []string) {
+// leftovers lists what is left of an earlier configuration.
+func (h host) leftovers() (found []string) {
 	for _, pair := range h.env {
 		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "WEEDD_") {
 			found = append(found, name+" is set")

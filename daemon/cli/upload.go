@@ -93,18 +93,18 @@ type uploadReport struct {
 	Manifest string        `json:"manifest"` // "" if nothing was stored
 }
 
-// uploading is one run of upload.
-type uploading struct {
+// uploader is one run of upload.
+type uploader struct {
 	opt      uploadOptions
 	client   *client.Client
 	progress *progress
 	draft    *draft
 	spill    io.Writer // gets the manifest lines that cannot be written to the draft
 
-	mu      sync.Mutex
-	entries map[string]manifestEntry // by path
-	loose   []manifestEntry          // entries missing in the draft
-	report  uploadReport
+	mu         sync.Mutex
+	entries    map[string]manifestEntry // by path
+	unrecorded []manifestEntry          // entries missing in the draft
+	report     uploadReport
 }
 
 func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stderr io.Writer) (err error) {
@@ -112,12 +112,12 @@ func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stder
 		return err
 	}
 	began := time.Now()
-	u := &uploading{opt: opt, progress: &progress{out: stderr}, spill: stdout, entries: map[string]manifestEntry{}}
+	u := &uploader{opt: opt, progress: &progress{out: stderr}, spill: stdout, entries: map[string]manifestEntry{}}
 	if opt.json || opt.manifest == "-" {
 		u.spill = stderr
 	}
 	u.report = uploadReport{Failed: []fileProblem{}, Skipped: []fileProblem{}}
-	u.client, err = newClient(ctx, client.Options{Masters: opt.masters, Notice: func(line string) { u.progress.say(line) }})
+	u.client, err = newClient(ctx, client.Options{Masters: opt.masters, Notice: func(line string) { u.progress.line(line) }})
 	if err != nil {
 		return err
 	}
@@ -125,17 +125,17 @@ func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stder
 	if err := u.client.Await(ctx); err != nil {
 		return err
 	}
-	if err := u.begin(ctx, args); err != nil {
+	if err := u.openDraft(ctx, args); err != nil {
 		return err
 	}
 	files := u.scan(args)
-	u.tellGone(files)
+	u.reportMissing(files)
 	var total int64
 	for _, f := range files {
 		total += f.size
 	}
 	u.progress = newProgress(stderr, "uploading", total, true)
-	stopped := all(ctx, opt.jobs, "stored", files, u.one, func(f found, err error) { u.fail(f.file, err) })
+	stopped := forEachFile(ctx, opt.jobs, "stored", files, u.uploadFile, func(f sourceFile, err error) { u.recordFailure(f.file, err) })
 	u.progress.done()
 	u.report.Seconds = time.Since(began).Seconds()
 	return u.finish(stopped, stdout, stderr)
@@ -149,7 +149,7 @@ func (o uploadOptions) check(args []string) error {
 		return errors.New("--json and --manifest - cannot both write to standard output")
 	}
 	if _, err := os.Lstat(o.manifest); err == nil && !o.force && !o.anyName && o.manifest != "-" && readMark(o.manifest) == (draftMark{}) {
-		return &takenError{name: o.manifest}
+		return &manifestExistsError{name: o.manifest}
 	}
 	names := map[string]string{}
 	for _, a := range args {
@@ -165,20 +165,20 @@ func (o uploadOptions) check(args []string) error {
 	return nil
 }
 
-// begin opens the draft. There is one even if the manifest goes to standard output, so
+// openDraft opens the draft. There is one even if the manifest goes to standard output, so
 // that a repeated command can continue. It may be missing if no file can be created.
-func (u *uploading) begin(ctx context.Context, args []string) error {
+func (u *uploader) openDraft(ctx context.Context, args []string) error {
 	mark, err := markUpload(args, u.opt.spec)
 	if err != nil {
 		return err
 	}
-	here := func(entries []manifestEntry) bool { return u.areHere(ctx, entries) }
+	here := func(entries []manifestEntry) bool { return u.areInThisCluster(ctx, entries) }
 	name, others := u.opt.manifest, u.opt.anyName || u.opt.force
 	if name == "-" {
 		name, others = defaultManifest, true
 	}
 	u.draft, err = openDraft(name, others, mark, here)
-	var taken *takenError
+	var taken *manifestExistsError
 	switch {
 	case errors.Is(err, errDraftBusy), errors.As(err, &taken):
 		return err
@@ -188,16 +188,16 @@ func (u *uploading) begin(ctx context.Context, args []string) error {
 	case err != nil:
 		return fmt.Errorf("cannot write the manifest, so nothing was uploaded: %w; use --manifest to write it elsewhere", err)
 	}
-	maps.Copy(u.entries, u.draft.before)
+	maps.Copy(u.entries, u.draft.stored)
 	if n := len(u.entries); n > 0 {
 		u.progress.linef("resuming %s, which already lists %s", u.draft.name, plural(n, "file"))
 	}
 	return nil
 }
 
-// areHere checks by a few files whether an earlier run stored to this cluster or to
+// areInThisCluster checks by a few files whether an earlier run stored to this cluster or to
 // another one.
-func (u *uploading) areHere(ctx context.Context, entries []manifestEntry) bool {
+func (u *uploader) areInThisCluster(ctx context.Context, entries []manifestEntry) bool {
 	for i := 0; i < len(entries); i += max(1, len(entries)/3) {
 		id, err := volume.ParseFileID(entries[i].FID)
 		if err != nil {
@@ -214,8 +214,8 @@ func (u *uploading) areHere(ctx context.Context, entries []manifestEntry) bool {
 	return len(entries) == 0
 }
 
-// tellGone reports files that are in the manifest but no longer on disk.
-func (u *uploading) tellGone(files []found) {
+// reportMissing reports files that are in the manifest but no longer on disk.
+func (u *uploader) reportMissing(files []sourceFile) {
 	gone := maps.Clone(u.entries)
 	for _, f := range files {
 		delete(gone, f.path)
@@ -225,27 +225,27 @@ func (u *uploading) tellGone(files []found) {
 	}
 }
 
-func (u *uploading) fail(file string, err error) {
+func (u *uploader) recordFailure(file string, err error) {
 	u.progress.linef("failed: %s: %v", file, err)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.report.Failed = append(u.report.Failed, fileProblem{file, err.Error()})
 }
 
-func (u *uploading) skip(file, why string) {
+func (u *uploader) skip(file, why string) {
 	u.progress.linef("skipped: %s: %s", file, why)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.report.Skipped = append(u.report.Skipped, fileProblem{file, why})
 }
 
-// one uploads a file, unless an earlier run has.
-func (u *uploading) one(ctx context.Context, f found) error {
+// uploadFile uploads a file, unless an earlier run has.
+func (u *uploader) uploadFile(ctx context.Context, f sourceFile) error {
 	src := client.File(f.file)
-	src.Open = counted(src.Open, u.progress)
-	old, again := u.draft.before[f.path]
+	src.Open = withProgress(src.Open, u.progress)
+	old, again := u.draft.stored[f.path]
 	if again {
-		if same, err := old.fits(ctx, src); err != nil || same {
+		if same, err := old.matches(ctx, src); err != nil || same {
 			u.mu.Lock()
 			defer u.mu.Unlock()
 			if err == nil {
@@ -255,9 +255,9 @@ func (u *uploading) one(ctx context.Context, f found) error {
 		}
 	}
 	state := fileState(f.file)
-	src.Key = u.draft.key(f.path, state, old.FID)
+	src.Key = u.draft.idempotencyKey(f.path, state, old.FID)
 	st, err := u.client.Submit(ctx, u.opt.spec, src)
-	if err == nil && (st.Attempts > 1 || u.draft.before != nil) && fileState(f.file) != state {
+	if err == nil && (st.Attempts > 1 || u.draft.stored != nil) && fileState(f.file) != state {
 		src.Key = "" // the previous answer may be about an older version of the file
 		st, err = u.client.Submit(ctx, u.opt.spec, src)
 	}
@@ -267,7 +267,7 @@ func (u *uploading) one(ctx context.Context, f found) error {
 	if again {
 		u.progress.linef("changed since it was stored: %s; the old version is still stored as %s", f.file, old.FID)
 	}
-	u.keep(manifestEntry{Path: f.path, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.Attempts > 1)
+	u.recordStored(manifestEntry{Path: f.path, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.Attempts > 1)
 	return nil
 }
 
@@ -278,8 +278,8 @@ func fileState(path string) string {
 	return fmt.Sprint(st.Dev, st.Ino, st.Size, st.Ctim.Nano(), err)
 }
 
-// keep records a stored file immediately, before anything else can fail.
-func (u *uploading) keep(e manifestEntry, retried bool) {
+// recordStored records a stored file immediately, before anything else can fail.
+func (u *uploader) recordStored(e manifestEntry, retried bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.entries[e.Path] = e
@@ -292,15 +292,15 @@ func (u *uploading) keep(e manifestEntry, retried bool) {
 	if err == nil {
 		return
 	}
-	if u.loose = append(u.loose, e); len(u.loose) == 1 {
+	if u.unrecorded = append(u.unrecorded, e); len(u.unrecorded) == 1 {
 		u.progress.linef("cannot write %s, printing its missing lines instead: %v", u.draft.name, err)
 	}
 	// If this cannot be printed either, only the end of the upload can still write it.
-	u.progress.over(func() { _ = encodeManifest(u.spill, []manifestEntry{e}) })
+	u.progress.withoutBar(func() { _ = encodeManifest(u.spill, []manifestEntry{e}) })
 }
 
-// counted moves the bar as a source is read, and back if it is read again.
-func counted(open func() (io.ReadCloser, int64, error), p *progress) func() (io.ReadCloser, int64, error) {
+// withProgress moves the bar as a source is read, and back if it is read again.
+func withProgress(open func() (io.ReadCloser, int64, error), p *progress) func() (io.ReadCloser, int64, error) {
 	var last *countedBody
 	return func() (io.ReadCloser, int64, error) {
 		if last != nil {
@@ -327,16 +327,16 @@ func (b *countedBody) Read(buf []byte) (int, error) {
 
 // finish puts the manifest in place and reports the result. stopped says why not every
 // file was tried.
-func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
+func (u *uploader) finish(stopped error, stdout, stderr io.Writer) error {
 	r := &u.report
 	whole := stopped == nil && len(r.Failed) == 0
-	place, unkept := u.settle(whole, stdout)
+	place, commitErr := u.commitManifest(whole, stdout)
 	if u.opt.manifest != "-" {
 		r.Manifest = place
 	}
 	if u.opt.json {
 		if err := printJSON(stdout, r); err != nil {
-			return errors.Join(err, unkept)
+			return errors.Join(err, commitErr)
 		}
 	} else {
 		fmt.Fprintf(stderr, "stored %s, %s, in %.1f s", plural(r.Files, "file"), formatBytes(r.Bytes), r.Seconds)
@@ -355,16 +355,16 @@ func (u *uploading) finish(stopped error, stdout, stderr io.Writer) error {
 	if n := len(r.Failed); n > 0 {
 		failed = fmt.Errorf("%d of %s could not be stored", n, plural(n+r.Files+r.Present, "file"))
 	}
-	err := errors.Join(unkept, failed, stopped)
+	err := errors.Join(commitErr, failed, stopped)
 	if err != nil && place != "" {
 		err = fmt.Errorf("%w\nRun the same command again to store the files missing from %s", err, place)
 	}
 	return err
 }
 
-// settle turns the draft into the final manifest, and returns where that is, "" if there
+// commitManifest turns the draft into the final manifest, and returns where that is, "" if there
 // is none.
-func (u *uploading) settle(whole bool, stdout io.Writer) (place string, err error) {
+func (u *uploader) commitManifest(whole bool, stdout io.Writer) (place string, err error) {
 	entries := slices.SortedFunc(maps.Values(u.entries), func(a, b manifestEntry) int { return strings.Compare(a.Path, b.Path) })
 	if len(entries) == 0 {
 		return "", u.draft.remove()
@@ -374,7 +374,7 @@ func (u *uploading) settle(whole bool, stdout io.Writer) (place string, err erro
 		if u.opt.force {
 			to = u.opt.manifest
 		}
-		place, err = u.draft.settle(to, entries, whole, u.loose)
+		place, err = u.draft.commit(to, entries, whole, u.unrecorded)
 		if place == "" {
 			err = errors.Join(err, encodeManifest(u.spill, entries))
 		}

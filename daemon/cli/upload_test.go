@@ -146,9 +146,9 @@ func TestWhatCannotBeWrittenIsPrinted(t *testing.T) {
 		t.Errorf("two write one manifest: %v", err)
 	}
 	d.file.Close() // writing fails from here on
-	u := &uploading{draft: d, spill: &out, progress: &progress{out: io.Discard}, entries: map[string]manifestEntry{}}
+	u := &uploader{draft: d, spill: &out, progress: &progress{out: io.Discard}, entries: map[string]manifestEntry{}}
 	out.Reset()
-	u.keep(got[0], false)
+	u.recordStored(got[0], false)
 	if again, _, _ := readManifest(&out); !slices.Equal(again, got[:1]) {
 		t.Errorf("printed is %v", again)
 	}

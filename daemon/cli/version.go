@@ -58,17 +58,17 @@ func versionOf(linked string, info *debug.BuildInfo, program string) versionInfo
 	case v.Commit != "":
 		v.Version = fromModule("v0.0.0-" + strings.NewReplacer("-", "", "T", "", ":", "", "Z", "").Replace(v.Time) + "-" + v.Commit)
 	default:
-		v.Version = unnamed + buildMark(program)
+		v.Version = unnamedVersion + buildSuffix(program)
 	}
 	return v
 }
 
-// unnamed begins the version of a build for which Go has recorded no commit.
-const unnamed = "devel"
+// unnamedVersion begins the version of a build for which Go has recorded no commit.
+const unnamedVersion = "devel"
 
-// buildMark tells unnamed builds apart, so that the status and the doctor show which nodes
+// buildSuffix tells unnamed builds apart, so that the status and the doctor show which nodes
 // run another one. It is "" if the program has no build id.
-func buildMark(program string) string {
+func buildSuffix(program string) string {
 	f, err := os.Open(program)
 	if err != nil {
 		return ""
@@ -83,13 +83,13 @@ func buildMark(program string) string {
 	return fmt.Sprintf(".%08x", crc32.ChecksumIEEE(id[1]))
 }
 
-// commit matches the timestamp and hash with which Go names a version that is no release.
-var commit = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{7})[0-9a-f]*`)
+// pseudoVersionSuffix matches the timestamp and hash with which Go names a version that is no release.
+var pseudoVersionSuffix = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{7})[0-9a-f]*`)
 
 // fromModule converts a version from Go to the format of packaging/version. So all builds
 // of one commit have the same version, and versions sort correctly.
 func fromModule(v string) string {
-	v = strings.TrimPrefix(commit.ReplaceAllString(v, "-$1.g$2"), "v")
+	v = strings.TrimPrefix(pseudoVersionSuffix.ReplaceAllString(v, "-$1.g$2"), "v")
 	return strings.NewReplacer("0.0.0-", "0~", "-", "~", "+dirty", ".dirty").Replace(v)
 }
 
@@ -109,7 +109,7 @@ func newVersionCommand() *cobra.Command {
 			if v.Commit != "" && err == nil {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "commit %s of %s\n", v.Commit, v.Time)
 			}
-			if strings.HasPrefix(v.Version, unnamed) && err == nil {
+			if strings.HasPrefix(v.Version, unnamedVersion) && err == nil {
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), `commit unknown: Go recorded none; "make build" in a git clone gives the program its version`)
 			}
 			if err == nil {

@@ -34,31 +34,31 @@ cannot detect a running SeaweedFS.`,
 // exitCannot is the exit code of the volume commands if they could not do their work.
 const exitCannot = 2
 
-func cannot(err error) error {
+func cannotWork(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &toolError{exitCannot, err}
+	return &exitCodeError{exitCannot, err}
 }
 
-// volumeFlag is a flag for a volume number; 0 means none.
-type volumeFlag volume.ID
+// volumeIDFlag is a flag for a volume number; 0 means none.
+type volumeIDFlag volume.ID
 
-func (v *volumeFlag) String() string { return strconv.FormatUint(uint64(*v), 10) }
+func (v *volumeIDFlag) String() string { return strconv.FormatUint(uint64(*v), 10) }
 
 // Type is the name of the type in help texts.
-func (v *volumeFlag) Type() string { return "number" }
+func (v *volumeIDFlag) Type() string { return "number" }
 
 // Set parses a volume number.
-func (v *volumeFlag) Set(s string) error {
+func (v *volumeIDFlag) Set(s string) error {
 	id, err := volume.ParseID(s)
-	*v = volumeFlag(id)
+	*v = volumeIDFlag(id)
 	return err
 }
 
 // findVolumes lists the volumes in directories, or only the given one. It warns of
 // directories in use.
-func findVolumes(fsys vfs.FS, dirs []string, only volumeFlag, warn io.Writer) ([]store.Found, error) {
+func findVolumes(fsys vfs.FS, dirs []string, only volumeIDFlag, warn io.Writer) ([]store.Found, error) {
 	var all []store.Found
 	for _, dir := range dirs {
 		list, err := store.Find(fsys, dir)
@@ -75,7 +75,7 @@ func findVolumes(fsys vfs.FS, dirs []string, only volumeFlag, warn io.Writer) ([
 			list[i].Dirs = dirs // SeaweedFS may spread the shards of a volume over several disks
 		}
 		all = append(all, list...)
-		if err := warnIfUsed(fsys, dir, warn); err != nil {
+		if err := warnIfInUse(fsys, dir, warn); err != nil {
 			return nil, err
 		}
 	}
@@ -90,9 +90,9 @@ func hasVolumes(fsys vfs.FS, dir string) bool {
 	return len(list) > 0
 }
 
-// somethingToCheck refuses directories without any volume, because success would be taken for a
+// checkHasVolumes refuses directories without any volume, because success would be taken for a
 // check of the data. A daemon's disk that is still empty is the right place, and passes.
-func somethingToCheck(fsys vfs.FS, found []store.Found, dirs []string) error {
+func checkHasVolumes(fsys vfs.FS, found []store.Found, dirs []string) error {
 	isDisk := func(dir string) bool {
 		_, marked, _ := store.Marked(fsys, dir) // findVolumes has reported errors
 		return marked
@@ -103,7 +103,7 @@ func somethingToCheck(fsys vfs.FS, found []store.Found, dirs []string) error {
 	return fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
 }
 
-func warnIfUsed(fsys vfs.FS, dir string, warn io.Writer) error {
+func warnIfInUse(fsys vfs.FS, dir string, warn io.Writer) error {
 	marker, marked, err := store.Marked(fsys, dir)
 	host, onHost := fsys.(vfs.OS) // only the host can test a lock without holding it
 	if err != nil || !marked || !onHost {
@@ -140,9 +140,9 @@ Exit codes: 0 on success, 2 if a directory cannot be read.`,
 			fsys := envOf(cmd.Context()).FS
 			found, err := findVolumes(fsys, dirs, 0, cmd.ErrOrStderr())
 			if err != nil {
-				return cannot(err)
+				return cannotWork(err)
 			}
-			return cannot(listVolumes(fsys, found, asJSON, cmd.OutOrStdout()))
+			return cannotWork(listVolumes(fsys, found, asJSON, cmd.OutOrStdout()))
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
@@ -171,15 +171,15 @@ func listVolumes(fsys vfs.FS, found []store.Found, asJSON bool, out io.Writer) e
 		return printJSON(out, list)
 	}
 	var b strings.Builder
-	t := table(&b)
+	t := newTable(&b)
 	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tVERSION\tSIZE\tFILES\tDELETED\tGARBAGE\tTTL\tREPLICATION\tREVISION\tOWNER\tEPOCH\tSTATE")
 	for _, v := range list {
 		of, epoch := "SeaweedFS", "-"
 		if v.Ours {
 			of, epoch = "weedd", strconv.FormatUint(uint64(v.Epoch), 10)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%d\t%d\t%.1f%%\t%s\t%s\t%d\t%s\t%s\t%s\n", v.Volume, orDash(inLine(v.Spec.Collection)), v.Version, formatBytes(v.Size),
-			v.Files-min(v.Files, v.Deleted), v.Deleted, 100*v.Garbage, orDash(v.Spec.TTL.String()), v.Spec.Placement, v.Revision, of, epoch, inLine(stateText(v)))
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%d\t%d\t%.1f%%\t%s\t%s\t%d\t%s\t%s\t%s\n", v.Volume, orDash(escapeLine(v.Spec.Collection)), v.Version, formatBytes(v.Size),
+			v.Files-min(v.Files, v.Deleted), v.Deleted, 100*v.Garbage, orDash(v.Spec.TTL.String()), v.Spec.Placement, v.Revision, of, epoch, escapeLine(stateText(v)))
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 )
 
 func newVolumeCheckCommand() *cobra.Command {
-	var only volumeFlag
+	var only volumeIDFlag
 	var asJSON bool
 	var server string
 	cmd := &cobra.Command{
@@ -40,7 +40,7 @@ the directories have no volumes. An empty disk of a daemon has no problems.`,
 		Args: cobra.ArbitraryArgs, // none with --server
 		RunE: func(cmd *cobra.Command, dirs []string) error {
 			if (len(dirs) > 0) == (server != "") {
-				return cannot(errors.New("specify either directories or --server HOST:PORT"))
+				return cannotWork(errors.New("specify either directories or --server HOST:PORT"))
 			}
 			if server != "" {
 				return checkServer(cmd.Context(), server, only, asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
@@ -48,10 +48,10 @@ the directories have no volumes. An empty disk of a daemon has no problems.`,
 			fsys := envOf(cmd.Context()).FS
 			found, err := findVolumes(fsys, dirs, only, cmd.ErrOrStderr())
 			if err == nil {
-				err = somethingToCheck(fsys, found, dirs)
+				err = checkHasVolumes(fsys, found, dirs)
 			}
 			if err != nil {
-				return cannot(err)
+				return cannotWork(err)
 			}
 			return checkVolumes(cmd.Context(), found, asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
@@ -71,7 +71,7 @@ func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, er
 		bar.describe(fmt.Sprintf("checking volume %d", f.ID))
 		r, err := store.Check(ctx, fsys, f, bar.add)
 		if err != nil {
-			return cannot(fmt.Errorf("check volume %d: %w", f.ID, err))
+			return cannotWork(fmt.Errorf("check volume %d: %w", f.ID, err))
 		}
 		if !r.Good {
 			bad++
@@ -86,10 +86,10 @@ func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, er
 		err = printChecks(out, results)
 	}
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	if bad > 0 {
-		return &toolError{exitProblems, fmt.Errorf("%s of %d %s problems", plural(bad, "volume"), len(results), verb(bad, "has", "have"))}
+		return &exitCodeError{exitProblems, fmt.Errorf("%s of %d %s problems", plural(bad, "volume"), len(results), verb(bad, "has", "have"))}
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, er
 func verb(n int, one, many string) string { return volume.Agree(n, one, many) }
 
 func printChecks(out io.Writer, results []store.CheckResult) error {
-	inLines(&results)
+	escapeLines(&results)
 	var b strings.Builder
 	for _, r := range results {
 		state := "good"
@@ -140,7 +140,7 @@ func printFindings(b *strings.Builder, list []store.Finding) {
 }
 
 type fixOptions struct {
-	only      volumeFlag
+	only      volumeIDFlag
 	all, dry  bool
 	asJSON    bool
 	directory string
@@ -175,7 +175,7 @@ Exit codes: 0 if no problems remain, 1 if some do, 2 if the command could not ru
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.directory = args[0]
 			if opt.all == (opt.only != 0) {
-				return cannot(errors.New("specify either --volume N or --all"))
+				return cannotWork(errors.New("specify either --volume N or --all"))
 			}
 			return fixVolumes(cmd.Context(), opt, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
@@ -192,15 +192,15 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 	fsys := envOf(ctx).FS
 	lock, err := store.LockDir(fsys, opt.directory)
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	found, err := findVolumes(fsys, []string{opt.directory}, opt.only, io.Discard) // we hold the lock
 	if err == nil {
-		err = somethingToCheck(fsys, found, []string{opt.directory})
+		err = checkHasVolumes(fsys, found, []string{opt.directory})
 	}
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	bar := newProgress(errOut, "repairing", sizeOf(fsys, found), true)
 	defer bar.done()
@@ -209,7 +209,7 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 		bar.describe(fmt.Sprintf("repairing volume %d", f.ID))
 		r, err := store.Fix(ctx, fsys, f, opt.dry, bar.add)
 		if err != nil {
-			return cannot(err)
+			return cannotWork(err)
 		}
 		if len(r.Left) > 0 {
 			left++
@@ -223,16 +223,16 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 		err = printFixes(out, results, opt.dry)
 	}
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	if left > 0 {
-		return &toolError{exitProblems, fmt.Errorf("%s of %d %s problems that fix cannot repair", plural(left, "volume"), len(results), verb(left, "has", "have"))}
+		return &exitCodeError{exitProblems, fmt.Errorf("%s of %d %s problems that fix cannot repair", plural(left, "volume"), len(results), verb(left, "has", "have"))}
 	}
 	return nil
 }
 
 func printFixes(out io.Writer, results []store.FixResult, dry bool) error {
-	inLines(&results)
+	escapeLines(&results)
 	var b strings.Builder
 	for _, r := range results {
 		state := "repaired"

@@ -22,11 +22,11 @@ const scrubPoll = 200 * time.Millisecond
 
 // checkServer asks a running volume server to scrub its volumes, and waits until it has
 // finished.
-func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool, out, errOut io.Writer) error {
+func checkServer(ctx context.Context, addr string, only volumeIDFlag, asJSON bool, out, errOut io.Writer) error {
 	env := envOf(ctx)
 	security, err := client.ReadSecurity(env.getenv)
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	transport := &http.Transport{DialContext: env.Dial, TLSClientConfig: security.Config}
 	if env.Dial == nil {
@@ -36,15 +36,15 @@ func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool,
 	defer c.CloseIdleConnections()
 	where, err := client.BaseURL(security.Address(addr), strconv.Itoa(config.DefaultVolumePort))
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	where += "/admin/scrub"
 	which := ""
 	if only != 0 {
 		which = "?volume=" + only.String()
 	}
-	if err := askScrub(ctx, c, http.MethodPost, where+which, nil); err != nil {
-		return cannot(err)
+	if err := callScrub(ctx, c, http.MethodPost, where+which, nil); err != nil {
+		return cannotWork(err)
 	}
 	bar := newProgress(errOut, "checking", 0, true)
 	defer bar.done()
@@ -52,8 +52,8 @@ func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool,
 	defer tick.Stop()
 	for {
 		var list []server.ScrubReport
-		if err := askScrub(ctx, c, http.MethodGet, where, &list); err != nil {
-			return cannot(err)
+		if err := callScrub(ctx, c, http.MethodGet, where, &list); err != nil {
+			return cannotWork(err)
 		}
 		if only != 0 {
 			list = slices.DeleteFunc(list, func(r server.ScrubReport) bool { return r.Volume != volume.ID(only) })
@@ -66,14 +66,14 @@ func checkServer(ctx context.Context, addr string, only volumeFlag, asJSON bool,
 		bar.describe(fmt.Sprintf("checking, %s to go", plural(left, "volume")))
 		select {
 		case <-ctx.Done():
-			return cannot(ctx.Err())
+			return cannotWork(ctx.Err())
 		case <-tick.C:
 		}
 	}
 }
 
-// askScrub makes one call and decodes the answer into v, unless v is nil.
-func askScrub(ctx context.Context, c *http.Client, method, where string, v any) error {
+// callScrub makes one call and decodes the answer into v, unless v is nil.
+func callScrub(ctx context.Context, c *http.Client, method, where string, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, where, nil)
@@ -109,16 +109,16 @@ func printScrubs(list []server.ScrubReport, asJSON bool, out io.Writer) error {
 		_, err = io.WriteString(out, scrubText(list))
 	}
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	if bad > 0 {
-		return &toolError{exitProblems, fmt.Errorf("%s of %d %s problems that could not be repaired", plural(bad, "volume"), len(list), verb(bad, "has", "have"))}
+		return &exitCodeError{exitProblems, fmt.Errorf("%s of %d %s problems that could not be repaired", plural(bad, "volume"), len(list), verb(bad, "has", "have"))}
 	}
 	return nil
 }
 
 func scrubText(list []server.ScrubReport) string {
-	inLines(&list)
+	escapeLines(&list)
 	var b strings.Builder
 	for _, r := range list {
 		state := "good"

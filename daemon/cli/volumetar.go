@@ -23,7 +23,7 @@ import (
 )
 
 type exportOptions struct {
-	only    volumeFlag
+	only    volumeIDFlag
 	out     string
 	newer   string
 	deleted bool
@@ -107,22 +107,22 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 		err = errors.New("specify the volume with --volume N")
 	}
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	fsys := envOf(ctx).FS
 	found, err := findVolumes(fsys, dirs, opt.only, stderr)
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	f, err := store.Gather(fsys, found)
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	if opt.out == "" {
 		opt.out = strings.TrimSuffix(filepath.Base(f.Path()), filepath.Ext(f.Path())) + ".tar"
 	}
 	if opt.out == "-" && isTerminal(stdout) {
-		return cannot(errors.New("refusing to write a tar file to a terminal; redirect it to a file or a pipe"))
+		return cannotWork(errors.New("refusing to write a tar file to a terminal; redirect it to a file or a pipe"))
 	}
 	bar := newProgress(stderr, "exporting", 2*sizeOf(fsys, []store.Found{f}), true)
 	defer bar.done()
@@ -139,14 +139,14 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 		o.Volume = volumesIn(fsys, dirs)
 		o.Incomplete = func(i archive.Incomplete) { report.Incomplete = append(report.Incomplete, i) }
 	}
-	err = writeWhole(opt.out, stdout, func(w io.Writer) error {
+	err = createAtomically(opt.out, stdout, func(w io.Writer) error {
 		bad, err := archive.Export(ctx, w, fsys, f, o)
 		report.Problems = append(report.Problems, bad...)
 		return err
 	})
 	bar.done()
 	if err != nil {
-		return cannot(fmt.Errorf("export volume %d: %w", f.ID, inLineError{err}))
+		return cannotWork(fmt.Errorf("export volume %d: %w", f.ID, escapedError{err}))
 	}
 	return report.print(opt, stdout, stderr)
 }
@@ -187,7 +187,7 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 		}
 		err = printJSON(stdout, r)
 	} else {
-		inLines(&r)
+		escapeLines(&r)
 		var b strings.Builder
 		fmt.Fprintf(&b, "wrote %s, %s, to %s\n", plural(r.Files, "file"), formatBytes(r.Bytes), r.Out)
 		r.printChunked(&b)
@@ -195,31 +195,31 @@ func (r exportReport) print(opt exportOptions, stdout, stderr io.Writer) error {
 		_, err = io.WriteString(stderr, b.String())
 	}
 	if err != nil {
-		return cannot(err)
+		return cannotWork(err)
 	}
 	if n := len(r.Problems); n > 0 {
-		return &toolError{exitProblems, fmt.Errorf("the volume has %s; any damaged files were left out", plural(n, "problem"))}
+		return &exitCodeError{exitProblems, fmt.Errorf("the volume has %s; any damaged files were left out", plural(n, "problem"))}
 	}
 	if n := count(r.Incomplete, func(f archive.Incomplete) bool { return f.Why != "" }); n > 0 {
-		return &toolError{exitProblems, fmt.Errorf("the chunks of %s cannot be read", plural(n, "file"))}
+		return &exitCodeError{exitProblems, fmt.Errorf("the chunks of %s cannot be read", plural(n, "file"))}
 	}
 	return nil
 }
 
-// writeWhole creates a file that appears complete or not at all. It never replaces a
+// createAtomically creates a file that appears complete or not at all. It never replaces a
 // file. "-" means stdout.
-func writeWhole(name string, stdout io.Writer, write func(io.Writer) error) error {
+func createAtomically(name string, stdout io.Writer, write func(io.Writer) error) error {
 	if name == "-" {
-		return write(bare(stdout))
+		return write(unescaped(stdout))
 	}
 	if _, err := os.Lstat(name); err == nil {
 		return fmt.Errorf("%s already exists", name)
 	}
-	return saveWhole(name, false, func(f *os.File) error { return write(f) })
+	return writeAtomically(name, false, func(f *os.File) error { return write(f) })
 }
 
 type importOptions struct {
-	only                         volumeFlag
+	only                         volumeIDFlag
 	collection, replication, ttl string
 	asJSON                       bool
 }
@@ -243,11 +243,11 @@ Exit codes: 0 on success, 2 on failure (no files are left behind).`,
   weedd volume import /mnt/disk1 --volume 12 --collection pics --replication 001 photos.tar
   tar cf - photos | weedd volume import data/volumes --volume 12 --json - > ids.json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := opt.read(cmd)
+			o, err := opt.parse(cmd)
 			if err != nil {
-				return cannot(err)
+				return cannotWork(err)
 			}
-			return cannot(importVolume(cmd.Context(), opt, o, args[0], args[1], cmd))
+			return cannotWork(importVolume(cmd.Context(), opt, o, args[0], args[1], cmd))
 		},
 	}
 	f := cmd.Flags()
@@ -259,8 +259,8 @@ Exit codes: 0 on success, 2 on failure (no files are left behind).`,
 	return cmd
 }
 
-// read checks and converts the flags.
-func (opt importOptions) read(cmd *cobra.Command) (o archive.ImportOptions, err error) {
+// parse checks and converts the flags.
+func (opt importOptions) parse(cmd *cobra.Command) (o archive.ImportOptions, err error) {
 	if opt.only == 0 {
 		return o, errors.New("specify the number of the new volume with --volume N")
 	}
@@ -319,7 +319,7 @@ func importVolume(ctx context.Context, opt importOptions, o archive.ImportOption
 	report.Path, err = archive.Import(ctx, &countedBody{ReadCloser: io.NopCloser(in), p: bar}, fsys, dir, report.Volume, o)
 	bar.done()
 	if err != nil {
-		return fmt.Errorf("import volume %d: %w", opt.only, inLineError{err})
+		return fmt.Errorf("import volume %d: %w", opt.only, escapedError{err})
 	}
 	return report.print(opt.asJSON, cmd.OutOrStdout(), cmd.ErrOrStderr())
 }
@@ -331,7 +331,7 @@ func (r importReport) print(asJSON bool, stdout, stderr io.Writer) error {
 	var b strings.Builder
 	for _, f := range r.Files {
 		if f.New {
-			fmt.Fprintf(&b, "%s  %s\n", f.FID, inLine(f.Name))
+			fmt.Fprintf(&b, "%s  %s\n", f.FID, escapeLine(f.Name))
 		}
 	}
 	if _, err := io.WriteString(stdout, b.String()); err != nil {

@@ -13,9 +13,9 @@ import (
 	"weedd/daemon/weedflags"
 )
 
-// calledAs adjusts the arguments if the program was started by another name. A link named
+// argsForProgram adjusts the arguments if the program was started by another name. A link named
 // weed accepts SeaweedFS's commands.
-func calledAs(name string, args []string) []string {
+func argsForProgram(name string, args []string) []string {
 	if filepath.Base(name) == "weed" {
 		return append([]string{"weed"}, args...)
 	}
@@ -53,10 +53,10 @@ name, as in "weed status".`,
 		Args:                  cobra.ArbitraryArgs,
 		ValidArgs:             []string{"server", "master", "volume", "upload", "download", "benchmark", "fix", "export", "version"},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			before, command, after := weedflags.Split(args)
-			switch command {
+			before, name, after := weedflags.Split(args)
+			switch name {
 			case "server", "master", "volume":
-				return startWeed(cmd, command, slices.Concat(before, after), run)
+				return startWeed(cmd, name, slices.Concat(before, after), run)
 			case "help":
 				if len(after) > 0 {
 					if code, known := weedTool(cmd.Context(), after[0], []string{"-help"}); known {
@@ -74,7 +74,7 @@ name, as in "weed status".`,
 				env.Environ = append(env.Environ, name+"="+value)
 			}
 			ctx := withEnv(cmd.Context(), env)
-			if code, known := weedTool(ctx, command, after); known {
+			if code, known := weedTool(ctx, name, after); known {
 				return exitWith(code)
 			}
 			return exitWith(execute(ctx, args))
@@ -83,14 +83,14 @@ name, as in "weed status".`,
 }
 
 // startWeed runs the daemon described by a SeaweedFS command line.
-func startWeed(cmd *cobra.Command, command string, args []string, run daemonFunc) error {
-	start, err := weedflags.Parse(command, args)
+func startWeed(cmd *cobra.Command, name string, args []string, run daemonFunc) error {
+	start, err := weedflags.Parse(name, args)
 	if errors.Is(err, flag.ErrHelp) {
-		_, err := fmt.Fprint(cmd.OutOrStdout(), weedflags.Help(command))
+		_, err := fmt.Fprint(cmd.OutOrStdout(), weedflags.Help(name))
 		return err
 	}
 	refuse := func(err error) error {
-		return &toolError{exitUsage, fmt.Errorf("cannot run `weed %s`:\n%s\nTry: weed %[1]s -h", command, indent(err.Error()))}
+		return &exitCodeError{exitUsage, fmt.Errorf("cannot run `weed %s`:\n%s\nTry: weed %[1]s -h", name, indent(err.Error()))}
 	}
 	if err != nil {
 		return refuse(err)
@@ -115,9 +115,9 @@ func startWeed(cmd *cobra.Command, command string, args []string, run daemonFunc
 		fmt.Fprintln(stderr, "Warning: "+warning)
 	}
 	if start.Print {
-		_, err := fmt.Fprint(cmd.OutOrStdout(), start.TOML, service(cfg, command))
+		_, err := fmt.Fprint(cmd.OutOrStdout(), start.TOML, serviceInstructions(cfg, name))
 		return err
 	}
-	p := &process{path: "weed " + command, load: load, name: start.Flag, opened: start.Keep}
+	p := &process{path: "weed " + name, load: load, name: start.Flag, opened: start.Keep}
 	return p.foreground(cmd, isTerminal(cmd.OutOrStdout()), run)
 }

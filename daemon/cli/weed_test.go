@@ -74,10 +74,10 @@ func TestFaultsOfCommandsOfSeaweedFSAreToldByFlag(t *testing.T) {
 
 func TestTheNameWeedLeadsToAllCommands(t *testing.T) {
 	t.Parallel()
-	if args := calledAs("/usr/local/bin/weed", []string{"server"}); !slices.Equal(args, []string{"weed", "server"}) {
+	if args := argsForProgram("/usr/local/bin/weed", []string{"server"}); !slices.Equal(args, []string{"weed", "server"}) {
 		t.Errorf("called as weed: %q", args)
 	}
-	if args := calledAs("./weedd", []string{"run"}); !slices.Equal(args, []string{"run"}) {
+	if args := argsForProgram("./weedd", []string{"run"}); !slices.Equal(args, []string{"run"}) {
 		t.Errorf("called as weedd: %q", args)
 	}
 	for line, want := range map[string]string{
@@ -102,22 +102,22 @@ func TestAServiceGetsItsDirectoriesAndNoKeyWhereThereIsNone(t *testing.T) {
 	cfg := config.Default()
 	cfg.Data = "/srv/a/weedd-volume"
 	cfg.Volume.Disks = []config.Disk{{Path: "/srv/a"}, {Path: "/srv/my 100%"}}
-	steps := service(cfg, "volume")
+	steps := serviceInstructions(cfg, "volume")
 	for _, want := range []string{"chown -R weedd:weedd /srv/a '/srv/my 100%'\n", `'ReadWritePaths="-/srv/my 100%%"'`, "'LoadCredential='", "enable --now weedd@volume-8080\n"} {
 		if !strings.Contains(steps, want) {
 			t.Errorf("%s is missing in:%s", want, steps)
 		}
 	}
 	cfg.ClusterKey = "/srv/a/cluster.key"
-	if steps := service(cfg, "volume"); strings.Contains(steps, "LoadCredential") || !strings.Contains(steps, "install -m 600 /srv/a/cluster.key /etc/weedd/cluster.key\n") {
+	if steps := serviceInstructions(cfg, "volume"); strings.Contains(steps, "LoadCredential") || !strings.Contains(steps, "install -m 600 /srv/a/cluster.key /etc/weedd/cluster.key\n") {
 		t.Errorf("with a key:%s", steps)
 	}
 	cfg.Data = "/srv/b\n[limits]"
-	if steps := service(cfg, "volume"); strings.Contains(steps, "\n[") {
+	if steps := serviceInstructions(cfg, "volume"); strings.Contains(steps, "\n[") {
 		t.Errorf("a name became a section:%s", steps)
 	}
 	cfg.Data = "/home/me/data"
-	if steps := service(cfg, "volume"); !strings.Contains(steps, "cannot access /home") || strings.Contains(steps, "systemctl") {
+	if steps := serviceInstructions(cfg, "volume"); !strings.Contains(steps, "cannot access /home") || strings.Contains(steps, "systemctl") {
 		t.Errorf("below /home:%s", steps)
 	}
 }

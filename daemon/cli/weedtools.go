@@ -76,33 +76,33 @@ type toolFlags struct {
 	refused     []string
 }
 
-// not defines a flag that weedd does not support. The argument is holds the only accepted
+// unsupported defines a flag that weedd does not support. The argument is holds the only accepted
 // value. Any other value fails the command with the message in instead.
-func (f *toolFlags) not(name, is, instead string) {
+func (f *toolFlags) unsupported(name, accepted, instead string) {
 	usage := strings.ReplaceAll(instead, "`", `"`) // package flag takes text in backquotes for the name of the value
-	f.Var(&refusal{f, name, is, instead}, name, "not supported: "+usage)
+	f.Var(&unsupportedFlag{f, name, accepted, instead}, name, "not supported: "+usage)
 }
 
-// idle defines flags that have no effect.
-func (f *toolFlags) idle(why string, names ...string) {
+// ignored defines flags that have no effect.
+func (f *toolFlags) ignored(why string, names ...string) {
 	for _, name := range names {
 		f.Bool(name, false, "no effect: "+why)
 	}
 }
 
-type refusal struct {
-	f                 *toolFlags
-	name, is, instead string
+type unsupportedFlag struct {
+	f                       *toolFlags
+	name, accepted, instead string
 }
 
-func (r *refusal) String() string { return "" }
+func (r *unsupportedFlag) String() string { return "" }
 
 // IsBoolFlag allows boolean flags without a value.
-func (r *refusal) IsBoolFlag() bool { return r.is == "true" || r.is == "false" }
+func (r *unsupportedFlag) IsBoolFlag() bool { return r.accepted == "true" || r.accepted == "false" }
 
 // Set implements flag.Value.
-func (r *refusal) Set(s string) error {
-	if s != r.is {
+func (r *unsupportedFlag) Set(s string) error {
+	if s != r.accepted {
 		r.f.refused = append(r.f.refused, fmt.Sprintf("-%s: %s", r.name, r.instead))
 	}
 	return nil
@@ -119,8 +119,8 @@ func init() { // avoids an initialisation cycle, because some commands run other
 }
 
 const (
-	above   = "use SeaweedFS's own program, which works with weedd; run it by its full path and point it at any master, as in `/opt/seaweedfs/weed filer -master=HOST:9333`"
-	noQueue = "weedd has no message queues"
+	useSeaweedFS = "use SeaweedFS's own program, which works with weedd; run it by its full path and point it at any master, as in `/opt/seaweedfs/weed filer -master=HOST:9333`"
+	noQueue      = "weedd has no message queues"
 )
 
 // weedInstead says what to use in place of all other commands.
@@ -130,32 +130,32 @@ var weedInstead = map[string]string{
 	"autocomplete.uninstall": "remove the file that `weedd completion` was written to",
 	"backup":                 "on a host that has a copy, `weedd volume export DIR --volume N` writes the volume to a tar file, even while the daemon runs; SeaweedFS's own program, run by its full path, works too",
 	"compact":                "volumes are compacted automatically; to compact them now, run `curl http://MASTER:9333/vol/vacuum`",
-	"filer":                  above,
-	"filer.backup":           above,
-	"filer.cat":              above,
-	"filer.copy":             above,
-	"filer.meta.backup":      above,
-	"filer.meta.scan":        above,
-	"filer.meta.tail":        above,
-	"filer.remote.gateway":   above,
-	"filer.remote.sync":      above,
-	"filer.replicate":        above,
-	"filer.sync":             above,
-	"filer.sync.verify":      above,
-	"fuse":                   above,
-	"iam":                    above,
+	"filer":                  useSeaweedFS,
+	"filer.backup":           useSeaweedFS,
+	"filer.cat":              useSeaweedFS,
+	"filer.copy":             useSeaweedFS,
+	"filer.meta.backup":      useSeaweedFS,
+	"filer.meta.scan":        useSeaweedFS,
+	"filer.meta.tail":        useSeaweedFS,
+	"filer.remote.gateway":   useSeaweedFS,
+	"filer.remote.sync":      useSeaweedFS,
+	"filer.replicate":        useSeaweedFS,
+	"filer.sync":             useSeaweedFS,
+	"filer.sync.verify":      useSeaweedFS,
+	"fuse":                   useSeaweedFS,
+	"iam":                    useSeaweedFS,
 	"master.follower":        "every master answers lookups; start another master with `weed master -peers=MASTER:9333`",
 	"mini":                   "`weed server -dir=DIR` starts a master and a volume server; weedd does not include mini's other services",
-	"mount":                  above,
+	"mount":                  useSeaweedFS,
 	"mq.agent":               noQueue,
 	"mq.broker":              noQueue,
 	"mq.kafka.gateway":       noQueue,
-	"s3":                     above,
+	"s3":                     useSeaweedFS,
 	"scaffold":               "`weedd config default` prints weedd's only configuration file, with every key explained",
-	"sftp":                   above,
-	"shell":                  above,
+	"sftp":                   useSeaweedFS,
+	"shell":                  useSeaweedFS,
 	"update":                 "install a newer package, or replace this program with a newer one, and restart the hosts one at a time",
-	"webdav":                 above,
+	"webdav":                 useSeaweedFS,
 	"worker":                 "the cluster maintains itself, without workers",
 }
 
@@ -172,8 +172,8 @@ func weedMasters(list string) []string {
 	return masters
 }
 
-// home expands a ~ that the shell has left, as in -dir=~/pics.
-func home(ctx context.Context, path string) string {
+// expandHome expands a ~ that the shell has left, as in -dir=~/pics.
+func expandHome(ctx context.Context, path string) string {
 	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || rest[0] == '/') {
 		if dir := envOf(ctx).getenv("HOME"); dir != "" {
 			return dir + rest
@@ -203,11 +203,11 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 	f.StringVar(&spec.Disk, "disk", "", "disk type")
 	f.StringVar(&spec.TTL, "ttl", "", "time until the files expire, such as 12h or 3d")
 	f.IntVar(&spec.MaxMB, "maxMB", 0, "split larger files into chunks of this many MiB (default: the cluster's)")
-	f.idle("uploads go through a master", "usePublicUrl")
-	f.idle("error messages already include all details", "debug")
+	f.ignored("uploads go through a master", "usePublicUrl")
+	f.ignored("error messages already include all details", "debug")
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 && *dir == "" {
-			return &toolError{exitUsage, errors.New("name files, or a directory with -dir")}
+			return &exitCodeError{exitUsage, errors.New("name files, or a directory with -dir")}
 		}
 		c, err := connect(ctx, weedMasters(*master), f.errOut)
 		if err != nil {
@@ -218,15 +218,15 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 			return weedSubmit(ctx, c, spec, args, f.out)
 		}
 		failed := 0
-		err = filepath.WalkDir(home(ctx, *dir), func(file string, d fs.DirEntry, err error) error {
+		err = filepath.WalkDir(expandHome(ctx, *dir), func(file string, d fs.DirEntry, err error) error {
 			if err != nil {
-				return inLineError{err}
+				return escapedError{err}
 			}
 			if match, err := filepath.Match(*include, d.Name()); err != nil || d.IsDir() || !match && *include != "" {
 				return err
 			}
 			err = weedSubmit(ctx, c, spec, []string{file}, f.out)
-			if clusterFails(ctx, err) {
+			if isClusterFailure(ctx, err) {
 				return err
 			}
 			if err != nil {
@@ -246,7 +246,7 @@ func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files [
 	list, failed := []weedStored{}, error(nil)
 	for _, file := range files {
 		src := client.File(file)
-		if failed != nil && clusterFails(ctx, failed) { // the next file would only wait as long again
+		if failed != nil && isClusterFailure(ctx, failed) { // the next file would only wait as long again
 			list = append(list, weedStored{FileName: src.Name, Error: failed.Error()})
 			continue
 		}
@@ -267,7 +267,7 @@ func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files [
 		_, err = fmt.Fprintf(out, "%s\n", b)
 	}
 	if failed != nil {
-		failed = inLineError{failed}
+		failed = escapedError{failed}
 	}
 	return errors.Join(failed, err)
 }
@@ -278,10 +278,10 @@ func weedDownload(f *toolFlags) func(context.Context, []string) error {
 	f.StringVar(master, "server", "localhost:9333", "same as -master")
 	dir := f.String("dir", ".", "`directory` to save the files in, under their stored names")
 	return func(ctx context.Context, args []string) error {
-		if info, err := os.Stat(home(ctx, *dir)); err != nil || !info.IsDir() {
-			return &toolError{exitUsage, fmt.Errorf("-dir: %s is not a directory", *dir)}
+		if info, err := os.Stat(expandHome(ctx, *dir)); err != nil || !info.IsDir() {
+			return &exitCodeError{exitUsage, fmt.Errorf("-dir: %s is not a directory", *dir)}
 		}
-		ids, err := parseFiles(args)
+		ids, err := parseFileIDs(args)
 		if err != nil {
 			return err
 		}
@@ -292,11 +292,11 @@ func weedDownload(f *toolFlags) func(context.Context, []string) error {
 		defer c.Close()
 		var failed []error
 		for _, id := range ids {
-			err := explain(ctx, c, id, getting{client: c, id: id, stderr: f.errOut}.to(ctx, home(ctx, *dir), true, f.out))
+			err := explainFailure(ctx, c, id, fetcher{client: c, id: id, stderr: f.errOut}.saveTo(ctx, expandHome(ctx, *dir), true, f.out))
 			if err != nil {
 				failed = append(failed, err)
 			}
-			if clusterFails(ctx, err) {
+			if isClusterFailure(ctx, err) {
 				break
 			}
 		}
@@ -315,22 +315,22 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "[-volumeId=N] [-collection=NAME] DIR|FILE.dat..."
 	id := f.Uint("volumeId", 0, "repair only this volume")
 	collection := f.String("collection", "", "repair only volumes of this collection")
-	f.idle("an error in one volume never stops the repair of the others", "ignoreError")
-	f.not("includeDeleted", "true", "deletions are always kept in the index, so that the files stay deleted")
-	f.not("remoteFile", "false", "weedd supports only volumes in local directories")
+	f.ignored("an error in one volume never stops the repair of the others", "ignoreError")
+	f.unsupported("includeDeleted", "true", "deletions are always kept in the index, so that the files stay deleted")
+	f.unsupported("remoteFile", "false", "weedd supports only volumes in local directories")
 	for _, name := range []string{"ecx", "ecUnsafeIgnoreSidecar"} {
-		f.not(name, "false", "weedd's fix has no options for erasure-coded volumes")
+		f.unsupported(name, "false", "weedd's fix has no options for erasure-coded volumes")
 	}
 	for _, name := range []string{"ecDataShards", "ecParityShards"} {
-		f.not(name, "0", "weedd's fix has no options for erasure-coded volumes")
+		f.unsupported(name, "0", "weedd's fix has no options for erasure-coded volumes")
 	}
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
-			return &toolError{exitUsage, errors.New("name a directory, or a volume's .dat file")}
+			return &exitCodeError{exitUsage, errors.New("name a directory, or a volume's .dat file")}
 		}
 		worst, any := 0, false
 		for _, arg := range args {
-			dir, file := home(ctx, arg), ""
+			dir, file := expandHome(ctx, arg), ""
 			if strings.HasSuffix(dir, ".dat") {
 				dir, file = filepath.Dir(dir), dir
 			}
@@ -347,7 +347,7 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 			}
 		}
 		if !any {
-			return cannot(errors.New("there is no such volume"))
+			return cannotWork(errors.New("there is no such volume"))
 		}
 		return exitWith(worst)
 	}
@@ -355,27 +355,27 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 
 func weedExport(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "-dir=DIR -volumeId=N -o=FILE.tar"
-	const command = "`weedd volume export DIR --volume N" // each use adds flags and the closing quote
+	const exportCommand = "`weedd volume export DIR --volume N" // each use adds flags and the closing quote
 	dir := f.String("dir", ".", "`directory` with the volume")
 	id := f.Uint("volumeId", 0, "number of the volume")
 	f.String("collection", "", "no effect: volume numbers are unique")
 	to := f.String("o", "", "tar `file`, or - for standard output; files in it are named by id and name")
-	f.not("fileNameFormat", "", command+"` names files by id and name")
-	f.not("newer", "", command+" --newer-than 2026-01-31T12:00:00Z` selects files by the time they were stored")
-	f.not("deleted", "false", command+" --deleted` includes deleted files")
-	f.not("limit", "0", command+" --out - | tar t | head` lists the first files")
+	f.unsupported("fileNameFormat", "", exportCommand+"` names files by id and name")
+	f.unsupported("newer", "", exportCommand+" --newer-than 2026-01-31T12:00:00Z` selects files by the time they were stored")
+	f.unsupported("deleted", "false", exportCommand+" --deleted` includes deleted files")
+	f.unsupported("limit", "0", exportCommand+" --out - | tar t | head` lists the first files")
 	return func(ctx context.Context, _ []string) error {
 		if *id == 0 || *to == "" {
-			return &toolError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + command + " --out - | tar tv` lists the files")}
+			return &exitCodeError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + exportCommand + " --out - | tar tv` lists the files")}
 		}
-		return exitWith(execute(ctx, []string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", home(ctx, *to), "--", home(ctx, *dir)}))
+		return exitWith(execute(ctx, []string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", expandHome(ctx, *to), "--", expandHome(ctx, *dir)}))
 	}
 }
 
 func weedBenchmark(f *toolFlags) func(context.Context, []string) error {
 	f.usage = "[-flag=value ...]"
 	master := f.String("master", "localhost:9333", "masters, as `host:port,...`")
-	opt := benchOptions{size: 1 << 10, seed: 1, keep: true}
+	opt := benchOptions{size: 1 << 10, seed: 1, keepFiles: true}
 	f.IntVar(&opt.concurrency, "c", 16, "number of parallel requests")
 	f.IntVar(&opt.count, "n", 1<<20, "number of files to write")
 	f.Var(&opt.size, "size", "size of each file")
@@ -383,17 +383,17 @@ func weedBenchmark(f *toolFlags) func(context.Context, []string) error {
 	f.StringVar(&opt.spec.Replication, "replication", "000", "replication of the files, such as 001")
 	f.StringVar(&opt.spec.Disk, "disk", "", "disk type")
 	f.BoolVar(&opt.writeOnly, "writeOnly", false, "skip the read phase")
-	f.idle("the cluster's volume.sync setting decides when files are synced", "fsync")
-	f.idle("error messages already include all details", "debug")
-	f.not("readOnly", "false", "a run reads only the files that it wrote; see `weedd bench --reads N`")
-	f.not("list", "", "the benchmark keeps no list of ids; `weedd put --json` and `weedd upload` do")
-	f.not("readSequentially", "false", "`weedd bench` reads in random order")
-	f.not("deletePercent", "0", "`weedd bench` deletes all files at the end, and measures the deletes")
-	f.not("cpuprofile", "", "weedd does not write profiles")
-	f.not("maxCpu", "0", "set GOMAXPROCS instead, as in `GOMAXPROCS=2 weedd bench`")
+	f.ignored("the cluster's volume.sync setting decides when files are synced", "fsync")
+	f.ignored("error messages already include all details", "debug")
+	f.unsupported("readOnly", "false", "a run reads only the files that it wrote; see `weedd bench --reads N`")
+	f.unsupported("list", "", "the benchmark keeps no list of ids; `weedd put --json` and `weedd upload` do")
+	f.unsupported("readSequentially", "false", "`weedd bench` reads in random order")
+	f.unsupported("deletePercent", "0", "`weedd bench` deletes all files at the end, and measures the deletes")
+	f.unsupported("cpuprofile", "", "weedd does not write profiles")
+	f.unsupported("maxCpu", "0", "set GOMAXPROCS instead, as in `GOMAXPROCS=2 weedd bench`")
 	return func(ctx context.Context, _ []string) error {
 		opt.masters = weedMasters(*master)
-		phases, err := measure(ctx, &opt, f.errOut)
+		phases, err := runBenchmark(ctx, &opt, f.errOut)
 		if err != nil {
 			return err
 		}
@@ -404,7 +404,7 @@ func weedBenchmark(f *toolFlags) func(context.Context, []string) error {
 			}
 		}
 		fmt.Fprintf(f.errOut, "The files stay in the cluster. To delete the whole collection: curl 'http://%s/col/delete?collection=%s'\n", opt.masters[0], opt.spec.Collection)
-		return outcome(ctx, phases)
+		return benchError(ctx, phases)
 	}
 }
 
