@@ -17,6 +17,9 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/daemon/cli/transfer"
 	"weedd/daemon/client"
 	"weedd/volume"
 )
@@ -24,7 +27,7 @@ import (
 type benchOptions struct {
 	masters     []string
 	spec        client.Spec
-	size        byteSize
+	size        command.ByteSize
 	count       int
 	reads       int
 	concurrency int
@@ -55,8 +58,8 @@ The exit code is 1 if any operation failed.`,
 			return bench(cmd.Context(), opt, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	addMasterFlag(cmd, &opt.masters)
-	addSpecFlags(cmd, &opt.spec)
+	command.AddMasterFlag(cmd, &opt.masters)
+	command.AddSpecFlags(cmd, &opt.spec)
 	f := cmd.Flags()
 	f.Var(&opt.size, "size", "size of each file")
 	f.IntVarP(&opt.count, "count", "n", 10000, "number of files to write")
@@ -136,7 +139,7 @@ func runBenchmark(ctx context.Context, opt *benchOptions, stderr io.Writer) ([]*
 	if opt.count < 1 || opt.reads < 1 || opt.concurrency < 1 {
 		return nil, errors.New("--count, --reads and --concurrency must be at least 1")
 	}
-	c, err := connect(ctx, opt.masters, stderr)
+	c, err := command.Connect(ctx, opt.masters, stderr)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +161,7 @@ func benchError(ctx context.Context, phases []*benchPhase) error {
 		failed += p.Errors
 	}
 	if failed > 0 {
-		return fmt.Errorf("%s failed", plural(int(failed), "operation"))
+		return fmt.Errorf("%s failed", volume.Count(int(failed), "operation"))
 	}
 	return nil
 }
@@ -236,12 +239,12 @@ const maxExamples = 5
 func (b *benchRun) phase(ctx context.Context, name string, count int, op benchOp) *benchPhase {
 	var (
 		p       = &benchPhase{Name: name}
-		bar     = newProgress(b.stderr, name, int64(count), false)
+		bar     = output.NewProgress(b.stderr, name, int64(count), false)
 		all     = newHistogram()
 		next    atomic.Int64
 		mu      sync.Mutex // guards p and all
 		workers sync.WaitGroup
-		failing failureStreak
+		failing transfer.FailureStreak
 		stop    atomic.Bool
 	)
 	began := time.Now()
@@ -260,19 +263,19 @@ func (b *benchRun) phase(ctx context.Context, name string, count int, op benchOp
 				if err != nil && ctx.Err() != nil {
 					break
 				}
-				if !failing.record(err) {
+				if !failing.Record(err) {
 					stop.Store(true)
 				}
 				mu.Lock()
 				p.recordError(moved, err)
 				if err != nil {
-					bar.describe(fmt.Sprintf("%s, %s", name, plural(p.Errors, "error")))
+					bar.Describe(fmt.Sprintf("%s, %s", name, volume.Count(p.Errors, "error")))
 				}
 				mu.Unlock()
 				if err == nil {
 					own.record(took)
 				}
-				bar.add(1)
+				bar.Add(1)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -280,7 +283,7 @@ func (b *benchRun) phase(ctx context.Context, name string, count int, op benchOp
 		})
 	}
 	workers.Wait()
-	bar.done()
+	bar.Done()
 	p.summarize(time.Since(began), all)
 	return p
 }
@@ -329,17 +332,17 @@ func (h histogram) record(d time.Duration) {
 
 func (o benchOptions) print(out io.Writer, phases []*benchPhase) error {
 	if o.json {
-		return printJSON(out, benchReport{Size: int64(o.size), Count: o.count, Concurrency: o.concurrency, Collection: o.spec.Collection,
+		return output.PrintJSON(out, benchReport{Size: int64(o.size), Count: o.count, Concurrency: o.concurrency, Collection: o.spec.Collection,
 			Replication: o.spec.Replication, Seed: o.seed, Phases: phases})
 	}
-	fmt.Fprintf(out, "%s of %s, %d at a time, replication %s, seed %d\n\n", plural(o.count, "file"), formatBytes(int64(o.size)), o.concurrency,
+	fmt.Fprintf(out, "%s of %s, %d at a time, replication %s, seed %d\n\n", volume.Count(o.count, "file"), output.FormatBytes(int64(o.size)), o.concurrency,
 		cmp.Or(o.spec.Replication, "(default)"), o.seed)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "\tDONE\tERRORS\tPER SECOND\tBYTES PER SECOND\tMIN\tMEAN\tP50\tP90\tP99\tP99.9\tMAX MS\t")
 	for _, p := range phases {
 		l := p.Latency
 		fmt.Fprintf(t, "%s\t%d\t%d\t%.0f\t%s\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t\n", p.Name, p.Done, p.Errors, p.PerSecond,
-			formatBytes(int64(p.BytesPerSec)), l.Min, l.Mean, l.P50, l.P90, l.P99, l.P999, l.Max)
+			output.FormatBytes(int64(p.BytesPerSec)), l.Min, l.Mean, l.P50, l.P90, l.P99, l.P999, l.Max)
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
 	"weedd/daemon/config"
 	"weedd/daemon/probe"
@@ -19,7 +21,7 @@ import (
 
 type chaosOptions struct {
 	probe.Options
-	size   byteSize
+	size   command.ByteSize
 	fault  string
 	heal   string
 	name   string
@@ -69,7 +71,7 @@ The exit code is 1 if a request failed or WRONG is not 0.`,
 			for i, m := range opt.Masters {
 				base, err := client.BaseURL(m, strconv.Itoa(config.DefaultMasterPort))
 				if err != nil {
-					return &exitCodeError{exitUsage, fmt.Errorf("--nodes: %w", err)}
+					return command.WithExitCode(command.ExitUsage, fmt.Errorf("--nodes: %w", err))
 				}
 				opt.Masters[i] = strings.TrimPrefix(base, "http://")
 			}
@@ -104,8 +106,8 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 	if fault.Name == "" {
 		fault.Name = opt.fault
 	}
-	env := envOf(ctx)
-	security, err := client.ReadSecurity(env.getenv)
+	env := command.EnvOf(ctx)
+	security, err := client.ReadSecurity(env.Getenv)
 	if err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ func chaos(ctx context.Context, opt chaosOptions, stdout, stderr io.Writer) erro
 		return err
 	}
 	if opt.asJSON {
-		err = printJSON(stdout, r)
+		err = output.PrintJSON(stdout, r)
 	} else {
 		err = probe.Print(stdout, r)
 	}
@@ -135,7 +137,7 @@ func shellStep(line string, out io.Writer) func(context.Context) error {
 	}
 	return func(ctx context.Context) error {
 		cmd := exec.CommandContext(ctx, "sh", "-c", line)
-		cmd.Env, cmd.Stdout, cmd.Stderr = envOf(ctx).Environ, out, out
+		cmd.Env, cmd.Stdout, cmd.Stderr = command.EnvOf(ctx).Environ, out, out
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("%q: %w", line, err)
 		}

@@ -1,5 +1,8 @@
-// Package cli has the commands of weedd. It parses command lines, prints results and chooses
-// exit codes. The work is done in the packages daemon, daemon/config and daemon/client.
+// Package cli runs a command line of weedd.
+//
+// The commands for files, for operators and for volumes on disk are in the packages transfer,
+// operator and volumecmd. Here are the others: those about the node of this host (run, config,
+// doctor, recover), SeaweedFS's (weed), and those that make load (bench, chaos).
 package cli
 
 import (
@@ -10,20 +13,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
+	"weedd/volume"
 )
 
-// Exit codes.
-const (
-	exitOK    = 0
-	exitError = 1 // the command was tried and failed
-	exitUsage = 2 // the command line or the configuration is wrong; nothing was tried
-)
+// Env is the world of one command line.
+type Env = command.Env
 
 // Run runs one command line, without the program's name, and returns its exit code. The end of
 // the context interrupts the command. Several commands may run at once.
 func Run(ctx context.Context, env Env, args []string) (exitCode int) {
-	return execute(withEnv(ctx, env), argsForProgram(env.Program, args))
+	return execute(command.WithEnv(ctx, env), argsForProgram(env.Program, args))
 }
 
 // Commands returns the root of all commands, for manual pages and completions.
@@ -31,8 +33,8 @@ func Commands() *cobra.Command { return newRoot(Env{}) }
 
 // execute is Run with the Env of the context. Commands call it to run others.
 func execute(ctx context.Context, args []string) int {
-	env := envOf(ctx)
-	stdout, stderr := printer{env.Stdout}, printer{env.Stderr}
+	env := command.EnvOf(ctx)
+	stdout, stderr := output.Escaping(env.Stdout), output.Escaping(env.Stderr)
 	root := newRoot(env)
 	if len(args) > 0 {
 		root.SuggestionsMinimumDistance = maxTypos(args[0])
@@ -47,26 +49,22 @@ func execute(ctx context.Context, args []string) int {
 	var faults *config.Error
 	var said *reportedError
 	var code exitWith
-	var coded interface{ ExitCode() int }
 	switch {
 	case err == nil:
-		return exitOK
+		return command.ExitOK
 	case errors.As(err, &said):
-		return exitError
+		return command.ExitError
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &faults):
-		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", plural(len(faults.Complaints), "error"), indent(faults.Error()))
-		return exitUsage
+		fmt.Fprintf(stderr, "weedd: invalid configuration, %s:\n%s\n", volume.Count(len(faults.Complaints), "error"), indent(faults.Error()))
+		return command.ExitUsage
 	case !*began:
 		fmt.Fprintf(stderr, "weedd: %v\nTry: %s --help\n", err, cmd.CommandPath())
-		return exitUsage
+		return command.ExitUsage
 	}
 	fmt.Fprintf(stderr, "weedd: %v\n", err)
-	if errors.As(err, &coded) {
-		return coded.ExitCode()
-	}
-	return exitError
+	return command.ExitCode(err)
 }
 
 // reportedError is an error that was already shown to the user.

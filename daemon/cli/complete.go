@@ -11,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
+	"weedd/volume"
 )
 
 // completionTimeout is how long completion may wait for a master after a press of the tab
@@ -40,16 +43,16 @@ func addCompletion(cmd *cobra.Command) {
 	if cmd.Flags().Lookup("master") == nil {
 		return
 	}
-	if of := operandsOf(cmd); len(of.names) > 0 {
+	if of := command.OperandsOf(cmd); len(of.Names) > 0 {
 		cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 			i := len(args)
-			if of.repeats {
-				i = min(i, len(of.names)-1)
+			if of.Repeats {
+				i = min(i, len(of.Names)-1)
 			}
-			if i >= len(of.names) {
+			if i >= len(of.Names) {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			if o := operandCompleters[of.names[i]]; o != nil {
+			if o := operandCompleters[of.Names[i]]; o != nil {
 				return completeFromView(cmd, args, o)
 			}
 			return nil, cobra.ShellCompDirectiveDefault
@@ -81,7 +84,7 @@ func completeFromView(cmd *cobra.Command, args []string, o completer) ([]string,
 	defer cancel()
 	views := make(chan cluster.View, len(masters))
 	for _, m := range masters { // in parallel, because one that hangs would use up the time
-		c, err := newClient(ctx, client.Options{Masters: []string{m}})
+		c, err := command.NewClient(ctx, client.Options{Masters: []string{m}})
 		if err != nil {
 			continue
 		}
@@ -132,7 +135,7 @@ func completeMasters(v cluster.View, _ []string) (all []string) {
 func completeVolumes(v cluster.View, args []string) (all []string) {
 	for _, x := range v.Volumes {
 		if number := x.Entry.Volume.String(); !slices.Contains(args, number) {
-			all = append(all, fmt.Sprintf("%s\t%s, %s", number, orDash(x.Entry.Spec.Collection), x.Entry.Spec.Placement))
+			all = append(all, fmt.Sprintf("%s\t%s, %s", number, output.OrDash(x.Entry.Spec.Collection), x.Entry.Spec.Placement))
 		}
 	}
 	return all
@@ -152,7 +155,7 @@ func completeReplications(v cluster.View, _ []string) []string {
 	codes := map[string]string{"000": "one copy", "001": "two copies on two hosts", "010": "two copies on two racks", "100": "two copies in two data centers"}
 	for _, x := range v.Volumes {
 		if p := x.Entry.Spec.Placement; codes[p.String()] == "" {
-			codes[p.String()] = plural(p.Copies(), "copy")
+			codes[p.String()] = volume.Count(p.Copies(), "copy")
 		}
 	}
 	var all []string

@@ -6,13 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"weedd/daemon/cli/clitest"
 	"weedd/daemon/client/clienttest"
 )
 
 func TestCompletionKnowsTheCluster(t *testing.T) {
 	t.Parallel()
 	fake := clienttest.Start(t, 1, 1, nil)
-	fake.SetView(sampleView(fake.Addrs()[0]))
+	fake.SetView(clitest.SampleView(fake.Addrs()[0]))
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but sends nothing
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon"
+	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 )
 
@@ -19,9 +20,9 @@ func addConfigFlag(cmd *cobra.Command, path *string) {
 	}
 }
 
-func (e Env) configPath(flag string) string {
+func configPath(e Env, flag string) string {
 	if flag == "" {
-		flag = e.getenv(config.PathVariable)
+		flag = e.Getenv(config.PathVariable)
 	}
 	if flag == "" {
 		flag = config.DefaultPath
@@ -80,8 +81,8 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
   weedd config check configs/one-node.toml
   WEEDD_MASTER_HTTP=9433 weedd config check`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			env := envOf(cmd.Context())
-			path := env.configPath(named(args))
+			env := command.EnvOf(cmd.Context())
+			path := configPath(env, named(args))
 			cfg, err := config.Load(path, env.Environ)
 			if err != nil {
 				return err
@@ -116,8 +117,8 @@ configuration file.`,
 		Example: `  weedd config show
   weedd config show /etc/weedd/weedd.toml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			env := envOf(cmd.Context())
-			cfg, err := config.Loader{Env: env.Environ}.Load(env.configPath(named(args)))
+			env := command.EnvOf(cmd.Context())
+			cfg, err := config.Loader{Env: env.Environ}.Load(configPath(env, named(args)))
 			if err != nil {
 				return err
 			}

@@ -21,6 +21,8 @@ import (
 	"weedd/cluster"
 	"weedd/daemon"
 	"weedd/daemon/checkup"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
 	"weedd/volume/store"
 	"weedd/volume/vnet"
@@ -54,7 +56,7 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
   weedd doctor configs/one-node.toml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if inspectPath != "" {
-				return printJSON(cmd.OutOrStdout(), inspectDir(inspectPath))
+				return output.PrintJSON(cmd.OutOrStdout(), inspectDir(inspectPath))
 			}
 			p, err := here.process(configFile(args), cmd.ErrOrStderr())
 			if err != nil {
@@ -66,12 +68,12 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
 			}
 			r := checkup.Judge(gatherFacts(cmd.Context(), cfg, p.path, inspect))
 			if opt.json {
-				err = printJSON(cmd.OutOrStdout(), r)
+				err = output.PrintJSON(cmd.OutOrStdout(), r)
 			} else {
 				err = printReport(cmd.OutOrStdout(), r, opt.verbose)
 			}
 			if err == nil && r.Wrong() {
-				err = exitWith(exitProblems)
+				err = exitWith(command.ExitProblems)
 			}
 			return err
 		},
@@ -178,7 +180,7 @@ func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) (
 // gatherFacts collects all facts in parallel.
 func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect dirInspector) checkup.Facts {
 	f := daemon.AboutNode(cfg)
-	f.Release = envOf(ctx).version().Version
+	f.Release = buildVersion(command.EnvOf(ctx)).Version
 	var queryErr error
 	var home daemon.Home
 	var all sync.WaitGroup

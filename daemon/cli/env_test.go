@@ -1,12 +1,17 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +23,7 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
+	"weedd/daemon/cli/clitest"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -27,7 +33,7 @@ func TestCommandsUseTheNetworkOfTheirEnvAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	const at, id = "127.1.2.3:9333", "3,01637037d6"
 	for _, node := range []string{"answers", "refuses", "hangs"} {
-		dir := tree(t, map[string]string{"file": "x", "list": `{"path": "a", "fid": "` + id + `", "size": 1, "sha256": "` + strings.Repeat("0", 64) + `"}` + "\n"})
+		dir := clitest.WriteTree(t, map[string]string{"file": "x", "list": `{"path": "a", "fid": "` + id + `", "size": 1, "sha256": "` + strings.Repeat("0", 64) + `"}` + "\n"})
 		lines := []string{"ready " + at, "volume check --server " + at, "chaos --nodes " + at, "__complete drain --master " + at + " x", "weed upload -master=" + at + " " + dir + "/file"}
 		for _, line := range []string{"status", "status --whole --wait 5s", "events", "explain 3", "drain --wait node-1", "balance", "repair", "readonly 3", "code 3",
 			"replication pics 001", "promote 3 node-1 --yes", "merge 3", "forget 3 --yes", "master remove node-1", "takeover", "put -", "get " + id + " -", "rm " + id, "stat " + id, "bench --count 2",
@@ -124,5 +130,45 @@ func TestVolumeCommandsUseTheFileSystemOfTheirEnv(t *testing.T) {
 	}
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("the directory exists on the host")
+	}
+}
+
+// The three kinds of commands each make their own connections.
+func TestCommandsShowTheCertificateOfTheEnvironment(t *testing.T) {
+	t.Parallel()
+	environ := []string{"WEED_HTTPS_CLIENT_ENABLED=true"}
+	shown := make(chan bool, 100)
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case shown <- len(r.TLS.PeerCertificates) > 0:
+		default:
+		}
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	s.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
+	s.StartTLS()
+	defer s.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, b := range map[string]*pem.Block{"CERT": {Type: "CERTIFICATE", Bytes: s.Certificate().Raw}, "CA": {Type: "CERTIFICATE", Bytes: s.Certificate().Raw}, "KEY": {Type: "PRIVATE KEY", Bytes: key}} {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, pem.EncodeToMemory(b), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		environ = append(environ, "WEED_HTTPS_CLIENT_"+name+"="+path)
+	}
+	for _, line := range []string{"events --master", "volume check --server", "chaos --nodes"} {
+		var out bytes.Buffer
+		Run(t.Context(), Env{Stdout: &out, Stderr: &out, Environ: environ}, append(strings.Fields(line), s.Listener.Addr().String()))
+		if len(shown) == 0 {
+			t.Errorf("%s: no request came: %s", line, &out)
+		}
+		for len(shown) > 0 {
+			if !<-shown {
+				t.Errorf("%s: a request came without a certificate", line)
+			}
+		}
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/cli/clitest"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/client/clienttest"
 	"weedd/volume/store"
 )
@@ -24,28 +27,28 @@ func TestLongFlagsWorkWithOneDash(t *testing.T) {
 			t.Errorf("%s is read as %s", typed, got)
 		}
 	}
-	m := startMaster(t)
-	m.answers(200, cluster.Outcome{})
-	if code, _, said := weedd("repair", "-master="+m.addr); code != 0 {
+	m := clitest.StartMaster(t)
+	m.Respond(200, cluster.Outcome{})
+	if code, _, said := weedd("repair", "-master="+m.Addr); code != 0 {
 		t.Error(said)
 	}
 }
 
 func TestDurationsMayBeDays(t *testing.T) {
 	t.Parallel()
-	m := startMaster(t)
-	m.answers(200, cluster.Outcome{})
-	if code, _, said := weedd("balance", "-m", m.addr, "--pause", "1d"); code != 0 || m.got().Balance.Pause != 86400 {
-		t.Errorf("%+v: %s", m.got().Balance, said)
+	m := clitest.StartMaster(t)
+	m.Respond(200, cluster.Outcome{})
+	if code, _, said := weedd("balance", "-m", m.Addr, "--pause", "1d"); code != 0 || m.LastOperation().Balance.Pause != 86400 {
+		t.Errorf("%+v: %s", m.LastOperation().Balance, said)
 	}
-	if code, _, said := weedd("events", "-m", m.addr, "--since", "7d"); code != 0 {
+	if code, _, said := weedd("events", "-m", m.Addr, "--since", "7d"); code != 0 {
 		t.Error(said)
 	}
-	if code, _, said := weedd("events", "-m", m.addr, "--since", "7"); code != exitUsage || !strings.Contains(said, "has no unit") {
+	if code, _, said := weedd("events", "-m", m.Addr, "--since", "7"); code != command.ExitUsage || !strings.Contains(said, "has no unit") {
 		t.Error(said)
 	}
 	now := time.Now()
-	if at, err := parseSince("2d", now); err != nil || now.Sub(at) != 48*time.Hour {
+	if at, err := command.ParseSince("2d", now); err != nil || now.Sub(at) != 48*time.Hour {
 		t.Error(at, err)
 	}
 }
@@ -59,11 +62,11 @@ func TestAListingIsNotTakenForARemoval(t *testing.T) {
 
 func TestACheckOfNothingIsNoSuccess(t *testing.T) {
 	t.Parallel()
-	data, disk := tree(t, map[string]string{"volumes/1.dat": ""}), tree(t, map[string]string{store.MarkerName: ""})
-	if code, _, said := weedd("volume", "check", data); code != exitCannot || !strings.Contains(said, filepath.Join(data, "volumes")+" has") {
+	data, disk := clitest.WriteTree(t, map[string]string{"volumes/1.dat": ""}), clitest.WriteTree(t, map[string]string{store.MarkerName: ""})
+	if code, _, said := weedd("volume", "check", data); code != command.ExitCannot || !strings.Contains(said, filepath.Join(data, "volumes")+" has") {
 		t.Errorf("exit code %d: %s", code, said)
 	}
-	if code, _, said := weedd("volume", "fix", "--all", data); code != exitCannot {
+	if code, _, said := weedd("volume", "fix", "--all", data); code != command.ExitCannot {
 		t.Errorf("fix: exit code %d: %s", code, said)
 	}
 	if code, _, said := weedd("volume", "check", disk); code != 0 {
@@ -73,11 +76,30 @@ func TestACheckOfNothingIsNoSuccess(t *testing.T) {
 
 func TestOneFileIsNotCalledFiles(t *testing.T) {
 	t.Parallel()
-	at, dir := "-m="+clienttest.Start(t, 1, 1, nil).Addrs()[0], tree(t, map[string]string{"f": "1"})
+	at, dir := "-m="+clienttest.Start(t, 1, 1, nil).Addrs()[0], clitest.WriteTree(t, map[string]string{"f": "1"})
 	list := filepath.Join(dir, "list")
 	for _, args := range [][]string{{"upload", at, "--manifest", list, filepath.Join(dir, "f")}, {"download", at, list, filepath.Join(dir, "back")}} {
 		if _, _, said := weedd(args...); !strings.Contains(said, " 1 file, ") {
 			t.Error(said)
 		}
+	}
+}
+
+func TestSizes(t *testing.T) {
+	t.Parallel()
+	for s, want := range map[string]int64{"0": 0, "1000": 1000, "1KiB": 1024, "4m": 4 << 20, "2 GB": 2 << 30, "1B": 1} {
+		var b command.ByteSize
+		if err := b.Set(s); err != nil || int64(b) != want {
+			t.Errorf("%q is %d, %v; want %d", s, b, err, want)
+		}
+	}
+	for _, s := range []string{"", "-1", "x", "1.5K", "9999999999G"} {
+		var b command.ByteSize
+		if err := b.Set(s); err == nil {
+			t.Errorf("%q is accepted", s)
+		}
+	}
+	if s := output.FormatBytes(int64(1536)); s != "1.5 KiB" {
+		t.Error(s)
 	}
 }

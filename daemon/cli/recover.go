@@ -15,6 +15,9 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/operator"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
 	"weedd/volume"
 )
@@ -58,10 +61,10 @@ the configuration is invalid, or --yes is missing.`,
   weedd recover --config /etc/weedd/weedd.toml --yes --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
-				return &exitCodeError{exitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)")}
+				return command.WithExitCode(command.ExitUsage, fmt.Errorf("this permanently removes all other masters; add --yes if a majority of the masters is lost (see weedd recover --help)"))
 			}
-			env := envOf(cmd.Context())
-			cfg, err := config.Load(env.configPath(path), env.Environ)
+			env := command.EnvOf(cmd.Context())
+			cfg, err := config.Load(configPath(env, path), env.Environ)
 			if err != nil {
 				return err
 			}
@@ -70,7 +73,7 @@ the configuration is invalid, or --yes is missing.`,
 			for _, name := range without {
 				ids, err := lostNodes(cmd.Context(), name, seen)
 				if err != nil {
-					return &exitCodeError{exitUsage, fmt.Errorf("--without %s: %w", name, err)}
+					return command.WithExitCode(command.ExitUsage, fmt.Errorf("--without %s: %w", name, err))
 				}
 				nodes = append(nodes, ids...)
 			}
@@ -79,7 +82,7 @@ the configuration is invalid, or --yes is missing.`,
 				return err
 			}
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), done)
+				return output.PrintJSON(cmd.OutOrStdout(), done)
 			}
 			return printRecovered(cmd.OutOrStdout(), done)
 		},
@@ -121,7 +124,7 @@ func lostNodes(ctx context.Context, name string, seen []cluster.Node) (ids []vol
 	if host, _, _ := net.SplitHostPort(name); net.ParseIP(cmp.Or(host, name)) != nil {
 		return nil, err
 	}
-	address, resolveErr := resolveNode(ctx, name, known)
+	address, resolveErr := operator.ResolveNode(ctx, name, known)
 	if resolveErr != nil {
 		return nil, fmt.Errorf("%w; %w", err, resolveErr)
 	}
@@ -130,11 +133,11 @@ func lostNodes(ctx context.Context, name string, seen []cluster.Node) (ids []vol
 
 func printRecovered(out io.Writer, r daemon.Recovered) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "this is now the only master of cluster %s, which had %s:\n", r.Cluster, plural(len(r.Was), "master"))
+	fmt.Fprintf(&b, "this is now the only master of cluster %s, which had %s:\n", r.Cluster, volume.Count(len(r.Was), "master"))
 	for _, m := range r.Was {
 		fmt.Fprintf(&b, "  %s (%s)\n", m.Addr, m.RaftID)
 	}
-	fmt.Fprintf(&b, "%s %s for reports from all nodes that hold volumes", plural(r.Volumes, "volume"), verb(r.Volumes, "waits", "wait"))
+	fmt.Fprintf(&b, "%s %s for reports from all nodes that hold volumes", volume.Count(r.Volumes, "volume"), volume.Agree(r.Volumes, "waits", "wait"))
 	for i, n := range r.Waived {
 		if i == 0 {
 			b.WriteString(", except")

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"weedd/cluster"
+	"weedd/daemon/cli/clitest"
+	"weedd/daemon/cli/command"
 )
 
 func TestRecoverAsksForConsentAndForAMaster(t *testing.T) {
@@ -18,19 +20,19 @@ func TestRecoverAsksForConsentAndForAMaster(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := runTool(t, newRecoverCommand(), "--config", file); exitCode(err) != exitUsage || !strings.Contains(err.Error(), "--yes") {
+	if _, _, err := clitest.RunCommand(t, newRecoverCommand(), "--config", file); command.ExitCode(err) != command.ExitUsage || !strings.Contains(err.Error(), "--yes") {
 		t.Errorf("without consent: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, "data")); err == nil {
 		t.Error("something was done without consent")
 	}
-	if _, _, err := runTool(t, newRecoverCommand(), "--config", file, "--yes"); exitCode(err) != exitError || !strings.Contains(err.Error(), "never a master") {
+	if _, _, err := clitest.RunCommand(t, newRecoverCommand(), "--config", file, "--yes"); command.ExitCode(err) != command.ExitError || !strings.Contains(err.Error(), "never a master") {
 		t.Errorf("a host without raft state: %v", err)
 	}
 	if err := os.WriteFile(file, []byte(strings.NewReplacer(`["master"]`, `["volume"]`, "[master]", "[volume]").Replace(text)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := runTool(t, newRecoverCommand(), "--config", file, "--yes"); exitCode(err) != exitError || !strings.Contains(err.Error(), "not configured as a master") {
+	if _, _, err := clitest.RunCommand(t, newRecoverCommand(), "--config", file, "--yes"); command.ExitCode(err) != command.ExitError || !strings.Contains(err.Error(), "not configured as a master") {
 		t.Errorf("a volume server: %v", err)
 	}
 }

@@ -4,6 +4,10 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/operator"
+	"weedd/daemon/cli/transfer"
+	"weedd/daemon/cli/volumecmd"
 )
 
 // newRoot returns the root of all commands.
@@ -25,7 +29,7 @@ on volume files.`,
   weedd download weedd-manifest.jsonl copies/
   weedd status
   weedd bench`,
-		Version:       env.version().Version,
+		Version:       buildVersion(env).Version,
 		SilenceErrors: true, // execute prints them
 		SilenceUsage:  true,
 	}
@@ -39,12 +43,13 @@ on volume files.`,
 	root.SetVersionTemplate("weedd {{.Version}}\n")
 	root.AddCommand(
 		newRunCommand(runDaemon, thisHost(env)), newWeedCommand(runDaemon),
-		newConfigCommand(),
-		newPutCommand(), newGetCommand(), newRmCommand(), newStatCommand(), newUploadCommand(), newDownloadCommand(), newStatusCommand(), newReadyCommand(), newEventsCommand(), newDoctorCommand(thisHost(env), inspectDirInSubprocess), newBenchCommand(), newChaosCommand(),
-		newDrainCommand(), newBalanceCommand(), newRepairCommand(), newExplainCommand(), newReadOnlyCommand(), newCodeCommand(), newReplicationCommand(), newPromoteCommand(), newMergeCommand(), newForgetCommand(), newMasterCommand(), newRecoverCommand(), newTakeoverCommand(),
-		newVolumeCommand(),
+		newConfigCommand(), newDoctorCommand(thisHost(env), inspectDirInSubprocess), newRecoverCommand(),
+		newBenchCommand(), newChaosCommand(),
+		volumecmd.Command(),
 		newVersionCommand(),
 	)
+	root.AddCommand(transfer.Commands()...)
+	root.AddCommand(operator.Commands()...)
 	addCompletion(root)
 	checkOperands(root)
 	acceptDayUnits(root)

@@ -20,6 +20,8 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
 )
 
@@ -47,7 +49,7 @@ const heapFloor = 32 << 20
 // much memory is available.
 func limitMemory(env Env) int64 {
 	all := daemon.Memory()
-	if env.getenv("GOMEMLIMIT") != "" {
+	if env.Getenv("GOMEMLIMIT") != "" {
 		return min(all, debug.SetMemoryLimit(-1)) // only reads the limit
 	}
 	debug.SetMemoryLimit(all / 5 * 4)
@@ -58,7 +60,7 @@ func limitMemory(env Env) int64 {
 func runDaemon(ctx context.Context, cfg config.Config, log *slog.Logger, h hooks) error {
 	floor := make([]byte, heapFloor)
 	defer runtime.KeepAlive(floor)
-	env := envOf(ctx)
+	env := command.EnvOf(ctx)
 	d, err := daemon.Open(cfg, daemon.Options{FS: env.FS, Memory: limitMemory(env), Log: log, Version: h.version, Reload: h.reload, Ready: h.ready, Failing: h.failing})
 	if err != nil {
 		return err
@@ -105,7 +107,7 @@ configuration is invalid.`,
   kill -HUP $(pidof weedd)   # reload the configuration`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("hints") {
-				hints = isTerminal(cmd.OutOrStdout())
+				hints = output.IsTerminal(cmd.OutOrStdout())
 			}
 			p, err := here.process(named(args), cmd.ErrOrStderr())
 			if err != nil {
@@ -121,7 +123,7 @@ configuration is invalid.`,
 
 // process returns the process to run with the named configuration file, if any.
 func (h host) process(named string, stderr io.Writer) (*process, error) {
-	path := Env{Environ: h.env}.configPath(named)
+	path := configPath(Env{Environ: h.env}, named)
 	p := &process{path: path, name: nameOfKey, load: func() (config.Config, error) { return config.Load(path, h.env) }}
 	if path == config.DefaultPath && named == "" && !h.isConfigured() {
 		return p, h.configureTrial(p, stderr)
@@ -147,7 +149,7 @@ type process struct {
 // foreground runs the daemon as cmd, with the signals that this program receives.
 func (p *process) foreground(cmd *cobra.Command, hints bool, run daemonFunc) error {
 	ctx := cmd.Context()
-	if listen := envOf(ctx).Signals; listen != nil {
+	if listen := command.EnvOf(ctx).Signals; listen != nil {
 		p.signals = listen()
 		if ctx.Err() != nil { // a signal came before p could hear it
 			return context.Cause(ctx)
@@ -178,14 +180,14 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	version := envOf(ctx).version().Version
+	version := buildVersion(command.EnvOf(ctx)).Version
 	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, "data", cfg.Data)
 	if place := daemon.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
 		p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
 	}
 	done := make(chan error, 1)
 	go func() {
-		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.announceReady(guide{cfg, envOf(ctx).Program}) }, failing: func(err error) { failing <- err }, version: version})
+		done <- serve(ctx, cfg, p.log, hooks{reload: reload, opened: p.opened, ready: func() { p.announceReady(guide{cfg, command.EnvOf(ctx).Program}) }, failing: func(err error) { failing <- err }, version: version})
 	}()
 	var limit time.Duration // time limit of the stop; 0 for none
 	var late <-chan time.Time

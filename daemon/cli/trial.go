@@ -31,7 +31,9 @@ type host struct {
 	env    []string
 }
 
-func thisHost(env Env) host { return host{config.DefaultPath, config.Default().Data, env.Environ} }
+func thisHost(env Env) host {
+	return host{config.DefaultPath, config.Default().Data, env.Environ}
+}
 
 // isConfigured reports whether the configuration file exists, readable or not.
 func (h host) isConfigured() bool {

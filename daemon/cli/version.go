@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 )
 
 // versionInfo describes this build.
@@ -27,9 +29,9 @@ type versionInfo struct {
 	Protocol uint8 `json:"protocol"`
 }
 
-// version describes this build. Without e.Version, as after "go install", Go derives the
+// buildVersion describes this build. Without e.Version, as after "go install", Go derives the
 // version from the repository.
-func (e Env) version() versionInfo {
+func buildVersion(e Env) versionInfo {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
@@ -101,9 +103,9 @@ func newVersionCommand() *cobra.Command {
 		Example: `  weedd version
   weedd version --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := envOf(cmd.Context()).version()
+			v := buildVersion(command.EnvOf(cmd.Context()))
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), v)
+				return output.PrintJSON(cmd.OutOrStdout(), v)
 			}
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "weedd %s\n", v.Version)
 			if v.Commit != "" && err == nil {

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"weedd/volume"
+	"weedd/volume/archive"
 	"weedd/volume/store"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
@@ -60,7 +62,12 @@ func TestVolumeListShowsWhatIsThere(t *testing.T) {
 			t.Errorf("no %q in\n%s", part, out)
 		}
 	}
-	var list []listedVolume
+	var list []struct {
+		Path string
+		Ours bool
+		volume.CopyReport
+		Garbage float64
+	}
 	_, out, _ = weedd("volume", "list", "--json", good, bad)
 	if err := json.Unmarshal([]byte(out), &list); err != nil {
 		t.Fatal(err)
@@ -155,7 +162,11 @@ func TestVolumeExportAndImport(t *testing.T) {
 		t.Error("to standard output it is another file", err)
 	}
 	code, out, said := weedd("volume", "import", to, "--volume", "5", "--collection", "pics", "--json", tarFile)
-	var made importReport
+	var made struct {
+		Volume volume.ID
+		Path   string
+		Files  []archive.Entry
+	}
 	if err := json.Unmarshal([]byte(out), &made); code != 0 || err != nil {
 		t.Fatalf("import: exit code %d, %v: %s", code, err, said)
 	}

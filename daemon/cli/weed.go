@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
 	"weedd/daemon/weedflags"
 )
@@ -68,12 +70,12 @@ name, as in "weed status".`,
 			case "":
 				return cmd.Help()
 			}
-			env := envOf(cmd.Context())
+			env := command.EnvOf(cmd.Context())
 			env.Environ = slices.Clone(env.Environ)
 			for name, value := range weedflags.ClientVariables(before) {
 				env.Environ = append(env.Environ, name+"="+value)
 			}
-			ctx := withEnv(cmd.Context(), env)
+			ctx := command.WithEnv(cmd.Context(), env)
 			if code, known := weedTool(ctx, name, after); known {
 				return exitWith(code)
 			}
@@ -90,7 +92,7 @@ func startWeed(cmd *cobra.Command, name string, args []string, run daemonFunc) e
 		return err
 	}
 	refuse := func(err error) error {
-		return &exitCodeError{exitUsage, fmt.Errorf("cannot run `weed %s`:\n%s\nTry: weed %[1]s -h", name, indent(err.Error()))}
+		return command.WithExitCode(command.ExitUsage, fmt.Errorf("cannot run `weed %s`:\n%s\nTry: weed %[1]s -h", name, indent(err.Error())))
 	}
 	if err != nil {
 		return refuse(err)
@@ -98,7 +100,7 @@ func startWeed(cmd *cobra.Command, name string, args []string, run daemonFunc) e
 	if err := start.Prepare(); err != nil {
 		return err
 	}
-	load := func() (config.Config, error) { return start.Load(envOf(cmd.Context()).Environ) }
+	load := func() (config.Config, error) { return start.Load(command.EnvOf(cmd.Context()).Environ) }
 	cfg, err := load()
 	if err != nil {
 		return refuse(err)
@@ -119,5 +121,5 @@ func startWeed(cmd *cobra.Command, name string, args []string, run daemonFunc) e
 		return err
 	}
 	p := &process{path: "weed " + name, load: load, name: start.Flag, opened: start.Keep}
-	return p.foreground(cmd, isTerminal(cmd.OutOrStdout()), run)
+	return p.foreground(cmd, output.IsTerminal(cmd.OutOrStdout()), run)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
 )
 
@@ -66,7 +67,7 @@ func TestFaultsOfCommandsOfSeaweedFSAreToldByFlag(t *testing.T) {
 		"commands are server, master and volume": {"help", "nothing"},
 	} {
 		cfg, _, _, err := typed(t, append(args, "-dir="+t.TempDir())...)
-		if cfg != nil || exitCode(err) != exitUsage || !strings.Contains(err.Error(), want) {
+		if cfg != nil || command.ExitCode(err) != command.ExitUsage || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q; started: %+v", args, err, want, cfg)
 		}
 	}
@@ -92,7 +93,7 @@ func TestTheNameWeedLeadsToAllCommands(t *testing.T) {
 			t.Errorf("%s: exit code %d, %q is missing in:\n%s%s", line, code, want, stdout, stderr)
 		}
 	}
-	if code, _, stderr := weedd("weed", "statsu"); code != exitUsage || !strings.Contains(stderr, "status") {
+	if code, _, stderr := weedd("weed", "statsu"); code != command.ExitUsage || !strings.Contains(stderr, "status") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 }

@@ -13,18 +13,22 @@ import (
 	"runtime"
 	"strings"
 
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/daemon/cli/transfer"
 	"weedd/daemon/client"
+	"weedd/volume"
 	"weedd/volume/store"
 )
 
 // weedTool runs a SeaweedFS command that is not a daemon, or says what to use instead.
 // known is false if SeaweedFS has no such command.
 func weedTool(ctx context.Context, name string, args []string) (code int, known bool) {
-	env := envOf(ctx)
-	stdout, stderr := printer{env.Stdout}, printer{env.Stderr}
+	env := command.EnvOf(ctx)
+	stdout, stderr := output.Escaping(env.Stdout), output.Escaping(env.Stderr)
 	if instead := weedInstead[name]; instead != "" {
 		fmt.Fprintf(stderr, "weed %s: %s\n", name, instead)
-		return exitUsage, true
+		return command.ExitUsage, true
 	}
 	begin := weedTools[name]
 	if begin == nil {
@@ -40,31 +44,25 @@ func weedTool(ctx context.Context, name string, args []string) (code int, known 
 		fmt.Fprintf(stdout, "Usage: weed %s %s\n", name, f.usage)
 		f.SetOutput(stdout)
 		f.PrintDefaults()
-		return exitOK, true
+		return command.ExitOK, true
 	case err != nil:
 		fmt.Fprintf(stderr, "weed %s: %v\nTry: weed %[1]s -h\n", name, err)
-		return exitUsage, true
+		return command.ExitUsage, true
 	case len(f.refused) > 0:
 		for _, text := range f.refused {
 			fmt.Fprintf(stderr, "weed %s: %s\n", name, text)
 		}
-		return exitUsage, true
+		return command.ExitUsage, true
 	}
 	err = run(ctx, f.Args())
 	if err == nil {
-		return exitOK, true
+		return command.ExitOK, true
 	}
-	var coded interface{ ExitCode() int }
-	switch with := exitWith(0); {
-	case errors.As(err, &with):
+	if with := exitWith(0); errors.As(err, &with) {
 		return int(with), true
-	case errors.As(err, &coded):
-		code = coded.ExitCode()
-	default:
-		code = exitError
 	}
 	fmt.Fprintf(stderr, "weed %s: %v\n", name, err)
-	return code, true
+	return command.ExitCode(err), true
 }
 
 // toolFlags are the flags of one command. Like SeaweedFS, package flag accepts one dash
@@ -175,7 +173,7 @@ func weedMasters(list string) []string {
 // expandHome expands a ~ that the shell has left, as in -dir=~/pics.
 func expandHome(ctx context.Context, path string) string {
 	if rest, ok := strings.CutPrefix(path, "~"); ok && (rest == "" || rest[0] == '/') {
-		if dir := envOf(ctx).getenv("HOME"); dir != "" {
+		if dir := command.EnvOf(ctx).Getenv("HOME"); dir != "" {
 			return dir + rest
 		}
 	}
@@ -207,9 +205,9 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 	f.ignored("error messages already include all details", "debug")
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 && *dir == "" {
-			return &exitCodeError{exitUsage, errors.New("name files, or a directory with -dir")}
+			return command.WithExitCode(command.ExitUsage, errors.New("name files, or a directory with -dir"))
 		}
-		c, err := connect(ctx, weedMasters(*master), f.errOut)
+		c, err := command.Connect(ctx, weedMasters(*master), f.errOut)
 		if err != nil {
 			return err
 		}
@@ -220,13 +218,13 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 		failed := 0
 		err = filepath.WalkDir(expandHome(ctx, *dir), func(file string, d fs.DirEntry, err error) error {
 			if err != nil {
-				return escapedError{err}
+				return output.EscapeError(err)
 			}
 			if match, err := filepath.Match(*include, d.Name()); err != nil || d.IsDir() || !match && *include != "" {
 				return err
 			}
 			err = weedSubmit(ctx, c, spec, []string{file}, f.out)
-			if isClusterFailure(ctx, err) {
+			if transfer.IsClusterFailure(ctx, err) {
 				return err
 			}
 			if err != nil {
@@ -235,7 +233,7 @@ func weedUpload(f *toolFlags) func(context.Context, []string) error {
 			return nil
 		})
 		if err == nil && failed > 0 {
-			err = fmt.Errorf("%s could not be stored", plural(failed, "file"))
+			err = fmt.Errorf("%s could not be stored", volume.Count(failed, "file"))
 		}
 		return err
 	}
@@ -246,7 +244,7 @@ func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files [
 	list, failed := []weedStored{}, error(nil)
 	for _, file := range files {
 		src := client.File(file)
-		if failed != nil && isClusterFailure(ctx, failed) { // the next file would only wait as long again
+		if failed != nil && transfer.IsClusterFailure(ctx, failed) { // the next file would only wait as long again
 			list = append(list, weedStored{FileName: src.Name, Error: failed.Error()})
 			continue
 		}
@@ -267,7 +265,7 @@ func weedSubmit(ctx context.Context, c *client.Client, spec client.Spec, files [
 		_, err = fmt.Fprintf(out, "%s\n", b)
 	}
 	if failed != nil {
-		failed = escapedError{failed}
+		failed = output.EscapeError(failed)
 	}
 	return errors.Join(failed, err)
 }
@@ -279,34 +277,24 @@ func weedDownload(f *toolFlags) func(context.Context, []string) error {
 	dir := f.String("dir", ".", "`directory` to save the files in, under their stored names")
 	return func(ctx context.Context, args []string) error {
 		if info, err := os.Stat(expandHome(ctx, *dir)); err != nil || !info.IsDir() {
-			return &exitCodeError{exitUsage, fmt.Errorf("-dir: %s is not a directory", *dir)}
+			return command.WithExitCode(command.ExitUsage, fmt.Errorf("-dir: %s is not a directory", *dir))
 		}
-		ids, err := parseFileIDs(args)
+		ids, err := transfer.ParseFileIDs(args)
 		if err != nil {
 			return err
 		}
-		c, err := connect(ctx, weedMasters(*master), f.errOut)
+		c, err := command.Connect(ctx, weedMasters(*master), f.errOut)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		var failed []error
-		for _, id := range ids {
-			err := explainFailure(ctx, c, id, fetcher{client: c, id: id, stderr: f.errOut}.saveTo(ctx, expandHome(ctx, *dir), true, f.out))
-			if err != nil {
-				failed = append(failed, err)
-			}
-			if isClusterFailure(ctx, err) {
-				break
-			}
-		}
-		return errors.Join(failed...)
+		return transfer.FetchInto(ctx, c, ids, expandHome(ctx, *dir), f.out, f.errOut)
 	}
 }
 
 func weedVersion(f *toolFlags) func(context.Context, []string) error {
 	return func(ctx context.Context, _ []string) error {
-		_, err := fmt.Fprintf(f.out, "version weedd %s %s %s\n", envOf(ctx).version().Version, runtime.GOOS, runtime.GOARCH)
+		_, err := fmt.Fprintf(f.out, "version weedd %s %s %s\n", buildVersion(command.EnvOf(ctx)).Version, runtime.GOOS, runtime.GOARCH)
 		return err
 	}
 }
@@ -326,7 +314,7 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 	}
 	return func(ctx context.Context, args []string) error {
 		if len(args) == 0 {
-			return &exitCodeError{exitUsage, errors.New("name a directory, or a volume's .dat file")}
+			return command.WithExitCode(command.ExitUsage, errors.New("name a directory, or a volume's .dat file"))
 		}
 		worst, any := 0, false
 		for _, arg := range args {
@@ -334,7 +322,7 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 			if strings.HasSuffix(dir, ".dat") {
 				dir, file = filepath.Dir(dir), dir
 			}
-			found, err := store.Find(envOf(ctx).FS, dir)
+			found, err := store.Find(command.EnvOf(ctx).FS, dir)
 			if err != nil {
 				return err
 			}
@@ -347,7 +335,7 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 			}
 		}
 		if !any {
-			return cannotWork(errors.New("there is no such volume"))
+			return command.WithExitCode(command.ExitCannot, errors.New("there is no such volume"))
 		}
 		return exitWith(worst)
 	}
@@ -366,7 +354,7 @@ func weedExport(f *toolFlags) func(context.Context, []string) error {
 	f.unsupported("limit", "0", exportCommand+" --out - | tar t | head` lists the first files")
 	return func(ctx context.Context, _ []string) error {
 		if *id == 0 || *to == "" {
-			return &exitCodeError{exitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; " + exportCommand + " --out - | tar tv` lists the files")}
+			return command.WithExitCode(command.ExitUsage, errors.New("specify the volume and the output file, as in -volumeId=7 -o=7.tar; "+exportCommand+" --out - | tar tv` lists the files"))
 		}
 		return exitWith(execute(ctx, []string{"volume", "export", "--volume", fmt.Sprint(*id), "--out", expandHome(ctx, *to), "--", expandHome(ctx, *dir)}))
 	}

@@ -9,13 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/daemon/cli/clitest"
+	"weedd/daemon/cli/command"
 	"weedd/daemon/client/clienttest"
 )
 
 // runWeed runs a command of SeaweedFS.
 func runWeed(name string, args ...string) (code int, known bool, stdout, stderr string) {
 	var out, errOut strings.Builder
-	code, known = weedTool(withEnv(context.Background(), Env{Stdout: &out, Stderr: &errOut}), name, args)
+	code, known = weedTool(command.WithEnv(context.Background(), Env{Stdout: &out, Stderr: &errOut}), name, args)
 	return code, known, out.String(), errOut.String()
 }
 
@@ -36,11 +38,11 @@ func TestEveryCommandOfSeaweedFSIsDoneOrSaysWhatIsInstead(t *testing.T) {
 		switch done := weedTools[name] != nil; {
 		case !known:
 			t.Errorf("%s is not known", name)
-		case done && (code != exitOK || !strings.HasPrefix(out, "Usage: weed "+name)):
+		case done && (code != command.ExitOK || !strings.HasPrefix(out, "Usage: weed "+name)):
 			t.Errorf("%s -h: exit code %d, %s%s", name, code, out, said)
 		case done && strings.Contains(out, "`"), done && regexp.MustCompile(`(?m)^  -\S+ .*weedd`).MatchString(out):
 			t.Errorf("weed %s -h shows a command as the value of a flag:\n%s", name, out)
-		case !done && (code != exitUsage || strings.Count(said, "\n") != 1 || !strings.HasPrefix(said, "weed "+name+": ")):
+		case !done && (code != command.ExitUsage || strings.Count(said, "\n") != 1 || !strings.HasPrefix(said, "weed "+name+": ")):
 			t.Errorf("%s: exit code %d, %s%s", name, code, out, said)
 		}
 	}
@@ -55,10 +57,10 @@ func TestWeedUploadAndDownloadAreThoseOfScripts(t *testing.T) {
 	t.Parallel()
 	fake := clienttest.Start(t, 1, 1, nil)
 	master := fake.Addrs()[0]
-	dir := tree(t, map[string]string{"a.txt": "first", "d/b.pdf": "second", "d/e/c.pdf": "", "d/no.txt": "x"})
+	dir := clitest.WriteTree(t, map[string]string{"a.txt": "first", "d/b.pdf": "second", "d/e/c.pdf": "", "d/no.txt": "x"})
 	code, _, out, said := runWeed("upload", "-master="+master+".19333", "--replication", "001", "-maxMB=8", filepath.Join(dir, "a.txt"), filepath.Join(dir, "missing"))
 	var list []weedStored
-	if err := json.Unmarshal([]byte(out), &list); err != nil || code != exitError || len(list) != 2 {
+	if err := json.Unmarshal([]byte(out), &list); err != nil || code != command.ExitError || len(list) != 2 {
 		t.Fatalf("upload prints %q, %q, exit code %d, %v", out, said, code, err)
 	}
 	first := list[0]
@@ -66,16 +68,16 @@ func TestWeedUploadAndDownloadAreThoseOfScripts(t *testing.T) {
 		t.Errorf("upload prints %q, want %+v first", out, want)
 	}
 	code, _, out, _ = runWeed("upload", "-master", master, "-dir", filepath.Join(dir, "d"), "-include=*.pdf")
-	if code != exitOK || strings.Count(out, "\n") != 2 || !strings.Contains(out, `"fileName":"c.pdf"`) || strings.Contains(out, "no.txt") {
+	if code != command.ExitOK || strings.Count(out, "\n") != 2 || !strings.Contains(out, `"fileName":"c.pdf"`) || strings.Contains(out, "no.txt") {
 		t.Errorf("upload of a directory prints %q, exit code %d", out, code)
 	}
 	to := t.TempDir()
 	for range 2 { // the second download replaces the file, as in SeaweedFS
-		if code, _, _, said := runWeed("download", "-server", master, "-dir="+to, first.FID); code != exitOK {
+		if code, _, _, said := runWeed("download", "-server", master, "-dir="+to, first.FID); code != command.ExitOK {
 			t.Errorf("download: exit code %d, %s", code, said)
 		}
 	}
-	checkTree(t, to, map[string]string{"a name.txt": "first"})
+	clitest.CheckTree(t, to, map[string]string{"a name.txt": "first"})
 }
 
 func TestWeedToolsRefuseByNameWhatTheyCannotDo(t *testing.T) {
@@ -92,7 +94,7 @@ func TestWeedToolsRefuseByNameWhatTheyCannotDo(t *testing.T) {
 		"benchmark -list=/x --deletePercent 3":   "-deletePercent: ",
 	} {
 		words := strings.Fields(line)
-		if code, _, _, said := runWeed(words[0], words[1:]...); code != exitUsage || !strings.Contains(said, want) {
+		if code, _, _, said := runWeed(words[0], words[1:]...); code != command.ExitUsage || !strings.Contains(said, want) {
 			t.Errorf("weed %s: exit code %d, %s, want %q", line, code, said, want)
 		}
 	}
@@ -102,7 +104,7 @@ func TestWeedBenchmarkPrintsWhatIsPlotted(t *testing.T) {
 	t.Parallel()
 	fake := clienttest.Start(t, 1, 1, nil)
 	code, _, out, said := runWeed("benchmark", "-master="+fake.Addrs()[0], "-n", "7", "-c=2", "-size=100")
-	if code != exitOK || strings.Count(out, "Completed requests:      7\n") != 2 || strings.Count(out, "Requests per second: ") != 2 || len(fake.Files()) != 7 {
+	if code != command.ExitOK || strings.Count(out, "Completed requests:      7\n") != 2 || strings.Count(out, "Requests per second: ") != 2 || len(fake.Files()) != 7 {
 		t.Errorf("exit code %d, %d files\n%s%s", code, len(fake.Files()), out, said)
 	}
 	if _, _, out, _ := runWeed("benchmark", "-master="+fake.Addrs()[0], "-n=3", "-writeOnly"); strings.Contains(out, "Reading") {
@@ -118,11 +120,11 @@ func TestWeedFixAndExportWorkOnADirectory(t *testing.T) {
 		code int
 		said string
 	}{
-		{"fix -volumeId=41 DIR", exitCannot, "there is no such volume"},
-		{"fix -collection=pics DIR", exitCannot, "there is no such volume"},
-		{"fix DIR/40.dat", exitOK, "volume 40: repaired"},
-		{"fix -ignoreError -volumeId=40 DIR", exitOK, "volume 40: good"},
-		{"export -dir=DIR -volumeId=40 -o DIR/40.tar", exitOK, "to DIR/40.tar"},
+		{"fix -volumeId=41 DIR", command.ExitCannot, "there is no such volume"},
+		{"fix -collection=pics DIR", command.ExitCannot, "there is no such volume"},
+		{"fix DIR/40.dat", command.ExitOK, "volume 40: repaired"},
+		{"fix -ignoreError -volumeId=40 DIR", command.ExitOK, "volume 40: good"},
+		{"export -dir=DIR -volumeId=40 -o DIR/40.tar", command.ExitOK, "to DIR/40.tar"},
 	} {
 		words := strings.Fields(strings.ReplaceAll(c.args, "DIR", dir))
 		if code, _, out, said := runWeed(words[0], words[1:]...); code != c.code || !strings.Contains(out+said, strings.ReplaceAll(c.said, "DIR", dir)) {

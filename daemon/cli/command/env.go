@@ -1,0 +1,93 @@
+// Package command gives every command the same surroundings: its Env, its operands, the flags
+// that several commands share, the exit codes.
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+
+	"weedd/daemon/client"
+	"weedd/volume/vfs"
+)
+
+// Env is the world of one command line. Files that the user names, such as a configuration
+// or an upload, are always the host's.
+//
+// The commands run, weed server and doctor are about the host itself. They use its network,
+// whatever Dial is. SeaweedFS's settings, for the commands under weed, are the host's too.
+type Env struct {
+	Stdin          io.Reader // nil is empty
+	Stdout, Stderr io.Writer // nil discards
+	Environ        []string  // as os.Environ
+
+	// Dial connects to a node; nil is the host's network. Another network has neither the
+	// host's proxy nor its host names.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// FS has the data directory and the volumes, as daemon.Options.FS; nil is the host's.
+	FS vfs.FS
+
+	Version string // "" is what Go has recorded of the build
+	Program string // the name by which the program was called; "" is weedd
+
+	// Signals starts to deliver SIGTERM, SIGINT and SIGHUP. Commands that run a daemon call
+	// it. With nil, a daemon stops when the context ends.
+	Signals func() <-chan os.Signal
+}
+
+type envKey struct{}
+
+// WithEnv returns a context that carries env. cobra passes nothing else to all commands.
+func WithEnv(ctx context.Context, env Env) context.Context {
+	return context.WithValue(ctx, envKey{}, env)
+}
+
+// EnvOf returns the Env of the running command, with its defaults filled in.
+func EnvOf(ctx context.Context) Env {
+	e, _ := ctx.Value(envKey{}).(Env)
+	if e.Stdin == nil {
+		e.Stdin = strings.NewReader("")
+	}
+	if e.Stdout == nil {
+		e.Stdout = io.Discard
+	}
+	if e.Stderr == nil {
+		e.Stderr = io.Discard
+	}
+	if e.FS == nil {
+		e.FS = vfs.OS{}
+	}
+	e.Program = cmp.Or(e.Program, "weedd")
+	return e
+}
+
+// Getenv returns the value of a variable, "" if it is not set. Of several, the last counts.
+func (e Env) Getenv(name string) string {
+	for _, pair := range slices.Backward(e.Environ) {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// NewClient returns a client with the network and the certificates of the running command.
+func NewClient(ctx context.Context, opt client.Options) (*client.Client, error) {
+	env := EnvOf(ctx)
+	security, err := client.ReadSecurity(env.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	opt.Security, opt.Dial = &security, env.Dial
+	return client.New(opt)
+}
+
+// Connect returns a client that waits for a master if none answers, and says so.
+func Connect(ctx context.Context, masters []string, stderr io.Writer) (*client.Client, error) {
+	return NewClient(ctx, client.Options{Masters: masters, Notice: func(line string) { fmt.Fprintln(stderr, line) }})
+}

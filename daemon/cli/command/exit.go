@@ -1,0 +1,41 @@
+package command
+
+import "errors"
+
+// Exit codes.
+const (
+	ExitOK    = 0
+	ExitError = 1 // the command was tried and failed
+	ExitUsage = 2 // the command line or the configuration is wrong; nothing was tried
+
+	ExitProblems    = 1 // a check has found problems
+	ExitUnreachable = 2 // no master has responded
+	ExitCannot      = 2 // a volume command could not do its work
+)
+
+// WithExitCode gives an error its own exit code. All other errors exit with 1.
+func WithExitCode(code int, err error) error { return &exitCodeError{code, err} }
+
+// ExitCode returns the exit code of a command that has ended with err.
+func ExitCode(err error) int {
+	var coded interface{ ExitCode() int }
+	switch {
+	case err == nil:
+		return ExitOK
+	case errors.As(err, &coded):
+		return coded.ExitCode()
+	}
+	return ExitError
+}
+
+type exitCodeError struct {
+	code int
+	err  error
+}
+
+func (e *exitCodeError) Error() string { return e.err.Error() }
+
+func (e *exitCodeError) Unwrap() error { return e.err }
+
+// ExitCode returns the exit code for the process.
+func (e *exitCodeError) ExitCode() int { return e.code }

@@ -1,0 +1,39 @@
+package operator
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+)
+
+// isInteractive reports whether a person can see a question and answer it.
+func isInteractive(cmd *cobra.Command) bool {
+	in, ok := cmd.InOrStdin().(*os.File)
+	return ok && output.IsTerminal(in) && output.IsTerminal(cmd.ErrOrStderr())
+}
+
+// confirm asks a question, and returns nil if the answer is yes.
+func confirm(cmd *cobra.Command, question string) error {
+	fmt.Fprint(cmd.ErrOrStderr(), question)
+	answers := make(chan string, 1)
+	go func() { // Ctrl-C does not end the read
+		answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // no answer is no consent
+		answers <- strings.ToLower(strings.TrimSpace(answer))
+	}()
+	select {
+	case answer := <-answers:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	case <-cmd.Context().Done():
+		fmt.Fprintln(cmd.ErrOrStderr())
+	}
+	return command.WithExitCode(command.ExitUsage, errors.New("not confirmed, so nothing was changed"))
+}

@@ -1,0 +1,80 @@
+package operator
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+)
+
+func TestEventsAreFollowedFromMasterToMaster(t *testing.T) {
+	t.Parallel()
+	began := time.Now().Add(-time.Hour)
+	event := func(i int) cluster.Event {
+		e := cluster.Event{ID: fmt.Sprint("e", i), Time: began.Add(time.Duration(i) * time.Second), Severity: "warn", What: fmt.Sprintf("thing %d happened", i)}
+		if i == 2 {
+			e.By = "10.9.9.9"
+		}
+		return e
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	var asked atomic.Int32
+	var masters []*httptest.Server
+	for range 2 {
+		masters = append(masters, httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/cluster/events" || r.FormValue("volume") != "7" {
+				t.Errorf("asked for %s", r.URL)
+			}
+			n := asked.Add(1)
+			since, err := time.Parse(time.RFC3339, r.FormValue("since"))
+			if err != nil {
+				t.Error(err)
+			}
+			var answer struct {
+				Events []cluster.Event `json:"events"`
+			}
+			for i := range int(n) + 1 { // one more event each time
+				if e := event(i); !e.Time.Before(since) {
+					answer.Events = append(answer.Events, e)
+				}
+			}
+			json.NewEncoder(w).Encode(answer)
+			switch n {
+			case 1:
+				go masters[0].CloseClientConnections()
+				go masters[0].Close()
+			case 3:
+				time.AfterFunc(100*time.Millisecond, cancel)
+			}
+		})))
+	}
+	defer masters[1].Close()
+	var out, errOut bytes.Buffer
+	cmd := newEventsCommand()
+	cmd.SetArgs([]string{"--follow", "--volume", "7", "--master", masters[0].Listener.Addr().String(), "--master", masters[1].Listener.Addr().String()})
+	cmd.SetOut(&out)
+	cmd.SetErr(&errOut)
+	if err := cmd.ExecuteContext(ctx); err != nil {
+		t.Fatal(err, errOut.String())
+	}
+	var want strings.Builder
+	for i := range 4 {
+		by := ""
+		if i == 2 {
+			by = " (requested by 10.9.9.9)"
+		}
+		fmt.Fprintf(&want, "%s  warn   thing %d happened%s\n", event(i).Time.Local().Format(time.DateTime), i, by)
+	}
+	if out.String() != want.String() {
+		t.Errorf("printed\n%swant\n%s%s", &out, &want, &errOut)
+	}
+}

@@ -1,0 +1,59 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/daemon/client"
+)
+
+// printLeaderless prints what the first master that knows no leader can tell. It returns nil if
+// there is no such master, and otherwise the error of the command.
+func printLeaderless(ctx context.Context, c *client.Client, asJSON bool, out io.Writer) error {
+	for _, m := range c.Masters() {
+		v, err := c.Known(ctx, m)
+		if err != nil || len(v.Problems) == 0 {
+			continue
+		}
+		if asJSON {
+			err = output.PrintJSON(out, v)
+		} else {
+			err = printKnown(out, v, m[strings.LastIndexByte(m, '/')+1:])
+		}
+		return command.WithExitCode(command.ExitUnreachable, errors.Join(errors.New("no master leads"), err))
+	}
+	return nil
+}
+
+// printKnown is printView for what one master knows. That includes nothing about volumes.
+func printKnown(out io.Writer, v cluster.View, master string) error {
+	output.EscapeLines(&v)
+	var b strings.Builder
+	t := output.NewTable(&b)
+	fmt.Fprintf(t, "cluster\t%s\t%s\n", output.OrDash(v.ClusterID), v.Health())
+	fmt.Fprintf(t, "leader\tnone; this is what master %s knows\n", master)
+	t.Flush()
+	printMasters(&b, v)
+	if len(v.Nodes) > 0 {
+		b.WriteString("\n")
+		t = output.NewTable(&b)
+		fmt.Fprintln(t, "VOLUME SERVER\tNODE\tSTATE")
+		for _, n := range v.Nodes {
+			state := "away"
+			if n.Alive {
+				state = "alive"
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\n", output.OrDash(n.URL), n.ID, state)
+		}
+		t.Flush()
+	}
+	printProblems(&b, v.Problems, true)
+	_, err := io.WriteString(out, b.String())
+	return err
+}

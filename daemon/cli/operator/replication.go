@@ -1,0 +1,188 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+)
+
+func newReplicationCommand() *cobra.Command {
+	var o requester
+	var volumes []string
+	var undo, dryRun, wait, yes bool
+	cmd := &cobra.Command{
+		Use:   "replication COLLECTION [REPLICATION]",
+		Short: "Show or change the replication of a collection",
+		Long: `Change how many copies the files of a collection have, and how far apart the copies are.
+The change applies to existing and future files. Without REPLICATION, show the current
+replication and the progress of any change.
+
+COLLECTION is a name, or '(default)' for files without a collection. REPLICATION has three
+digits, as in SeaweedFS: the number of extra copies in other data centers, in other racks,
+and on other hosts in the same rack. A value that the hosts cannot provide is refused.
+
+Reads and writes continue during the change. A copy is removed only when the required
+number of copies have the whole volume. The masters carry out the change in the
+background, even if the leader changes. Clients that request a replication explicitly,
+as in /dir/assign?replication=000, still get it for new files.
+
+In a terminal, the command asks before it lowers the number of copies of any volume,
+unless you give --yes. In a script it does not ask.
+
+With --volume, change only the given volumes, in any collection. New volumes are not
+affected.
+
+With --undo, new volumes get master.default_replication again. Existing volumes stay as
+they are.` + adminHelp + exitCodesHelp,
+		Example: `  weedd replication pictures 001
+  weedd replication pictures
+  weedd replication --wait '(default)' 010
+  weedd replication --dry-run pictures 002
+  weedd replication --volume 7,12 001
+  weedd replication --undo pictures`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(volumes) > 0 && len(args) < 2 {
+				return nil
+			}
+			return command.CheckOperandCount(cmd, args)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r, err := parseReplicationArgs(args, volumes)
+			if err != nil {
+				return command.WithExitCode(command.ExitUsage, err)
+			}
+			r.Undo, r.DryRun = undo, dryRun
+			if r.Placement != nil && !undo && !dryRun && !yes && isInteractive(cmd) {
+				if err := o.confirmRemoval(cmd, r); err != nil {
+					return err
+				}
+			}
+			out, err := o.request(cmd, cluster.Operation{Replication: &r})
+			if err == nil && wait && !dryRun {
+				err = o.awaitReplication(cmd, r, &out)
+			}
+			switch {
+			case err != nil:
+				return err
+			case o.json:
+				return output.PrintJSON(cmd.OutOrStdout(), out)
+			case out.Replication == nil:
+				return errors.New("the master's response has no replication data; the master may run an older version")
+			}
+			_, err = fmt.Fprint(cmd.OutOrStdout(), replicationText(r, *out.Replication))
+			return err
+		},
+	}
+	o.addFlags(cmd)
+	cmd.Flags().StringSliceVar(&volumes, "volume", nil, "change only these volumes, instead of a collection")
+	cmd.Flags().BoolVar(&undo, "undo", false, "use master.default_replication for new volumes again")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be done")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the change is complete")
+	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before copies are removed")
+	return cmd
+}
+
+// confirmRemoval asks whether to go on if r leaves any volume with fewer copies.
+func (o *requester) confirmRemoval(cmd *cobra.Command, r cluster.Replication) error {
+	copies := r.Placement.Copies()
+	r.Placement = nil
+	now, err := o.request(cmd, cluster.Operation{Replication: &r})
+	if err != nil || now.Replication == nil {
+		return err
+	}
+	var b strings.Builder
+	for _, has := range now.Replication.Has {
+		if has.Placement.Copies() > copies {
+			fmt.Fprintf(&b, "%s will go from %d copies to %d.\n", volume.Count(has.Volumes, "volume"), has.Placement.Copies(), copies)
+		}
+	}
+	if b.Len() == 0 {
+		return nil
+	}
+	if copies == 1 {
+		b.WriteString("With a single copy, files are lost when their disk fails.\n")
+	}
+	return confirm(cmd, b.String()+"Remove the other copies? [y/N] ")
+}
+
+// parseReplicationArgs parses the arguments of the command.
+func parseReplicationArgs(args, volumes []string) (r cluster.Replication, err error) {
+	if len(volumes) > 0 {
+		if r.Volumes, err = volumeIDs(volumes); err != nil {
+			return r, err
+		}
+	} else {
+		if args[0] != volume.NoCollection {
+			r.Collection = args[0]
+		}
+		args = args[1:]
+	}
+	if len(args) > 0 {
+		p, err := volume.ParsePlacement(args[0])
+		if err != nil {
+			return r, err
+		}
+		r.Placement = &p
+	}
+	return r, nil
+}
+
+// awaitReplication waits until all copies are as requested, and updates out.
+func (o *requester) awaitReplication(cmd *cobra.Command, r cluster.Replication, out *cluster.Outcome) error {
+	bar := output.NewProgress(cmd.ErrOrStderr(), "copying", 0, true)
+	defer bar.Done()
+	r.Placement, r.Undo = nil, false
+	for out.Replication != nil && out.Replication.Changing > 0 {
+		bar.Describe(strings.ReplaceAll(strings.TrimSpace(replicationText(r, *out.Replication)), "\n", "; "))
+		select {
+		case <-cmd.Context().Done():
+			return fmt.Errorf("stopped waiting; the change continues in the background: %w", context.Cause(cmd.Context()))
+		case <-time.After(drainPoll):
+		}
+		now, err := o.request(cmd, cluster.Operation{Replication: &r})
+		if err != nil {
+			return err
+		}
+		out.Replication = now.Replication
+	}
+	return nil
+}
+
+// replicationText describes how volumes are replicated.
+func replicationText(r cluster.Replication, is cluster.Replicated) string {
+	var b strings.Builder
+	if len(r.Volumes) == 0 {
+		next := "the replication set in master.default_replication"
+		if is.New != nil {
+			next = "replication " + is.New.String()
+		}
+		fmt.Fprintf(&b, "collection %s: new volumes get %s\n", cmp.Or(r.Collection, volume.NoCollection), next)
+	}
+	if len(r.Volumes) == 0 && len(is.Has) == 0 {
+		b.WriteString("it has no volumes; if you meant another collection, weedd status lists them\n")
+	}
+	for _, has := range is.Has {
+		fmt.Fprintf(&b, "%s %s replication %s\n", volume.Count(has.Volumes, "volume"), volume.Agree(has.Volumes, "has", "have"), has.Placement)
+	}
+	if is.Changing > 0 {
+		left := "extra copies are about to be removed"
+		if is.Work.Copies > 0 {
+			left = fmt.Sprintf("%s to make, %s", volume.Count(is.Work.Copies, "copy"), output.FormatBytes(is.Work.Bytes))
+		}
+		fmt.Fprintf(&b, "%s %s still being changed: %s\n", volume.Count(is.Changing, "volume"), volume.Agree(is.Changing, "is", "are"), left)
+	}
+	if is.Stuck > 0 {
+		fmt.Fprintf(&b, "%s currently %s no destination for %s copies (%s)\n", volume.Count(is.Stuck, "volume"), volume.Agree(is.Stuck, "has", "have"), volume.Agree(is.Stuck, "its", "their"), is.Why)
+	}
+	return b.String()
+}

@@ -1,0 +1,367 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+)
+
+// viewOptions selects what printView shows in addition to the summary.
+type viewOptions struct {
+	volumes  bool // each volume with its copies
+	problems bool // every problem, even if many are alike
+}
+
+// printView prints the view as text: a summary, tables, and problems last.
+func printView(out io.Writer, v cluster.View, more viewOptions) error {
+	output.EscapeLines(&v)
+	var b strings.Builder
+	printSummary(&b, v)
+	printMasters(&b, v)
+	printNodes(&b, v)
+	printDrains(&b, v)
+	printGroups(&b, v)
+	if more.volumes {
+		printVolumes(&b, v)
+	}
+	printProblems(&b, v.Problems, more.problems)
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool) {
+	if len(problems) > 0 {
+		b.WriteString("\nproblems:\n")
+	}
+	gathered := cluster.Gather(problems)
+	for _, alike := range gathered {
+		if !each {
+			fmt.Fprintf(b, "  %-5s  %s\n%s", alike.Severity(), alike, remedyText(alike[0]))
+			continue
+		}
+		for _, p := range alike {
+			fmt.Fprintf(b, "  %-5s  %s\n%s", p.Severity, p.What, remedyText(p))
+		}
+	}
+	if len(gathered) < len(problems) && !each {
+		b.WriteString("  weedd status --problems lists them all\n")
+	}
+}
+
+// remedyText returns the lines with what to do and what to type; "" if there is neither.
+func remedyText(p cluster.ViewProblem) string {
+	const arrow = "         → "
+	line := p.Command
+	if p.On != "" {
+		line = "on " + p.On + ": " + line
+	}
+	switch {
+	case p.First != "" && p.Command != "":
+		return arrow + p.First + "; then:\n" + arrow + line + "\n"
+	case p.First != "":
+		return arrow + p.First + "\n"
+	case p.Command != "":
+		return arrow + line + "\n"
+	}
+	return ""
+}
+
+func printSummary(b *strings.Builder, v cluster.View) {
+	unheard := count(v.Nodes, cluster.ViewNode.Unheard)
+	ready, repair := "", repairText(v)
+	if unheard > 0 {
+		ready = fmt.Sprintf(", %d not heard yet", unheard)
+		if v.Repair.Copies+v.RepairWaits.Copies == 0 {
+			repair = notKnown
+		}
+	}
+	leader := "none"
+	if v.Leader != (cluster.ViewLeader{}) {
+		leader = fmt.Sprintf("%s (node %s)", v.Leader.Address, v.Leader.ID)
+	}
+	all := totals(v.Volumes)
+	t := output.NewTable(b)
+	fmt.Fprintf(t, "cluster\t%s\t%s\n", output.OrDash(v.ClusterID), v.Health())
+	fmt.Fprintf(t, "leader\t%s\n", leader)
+	fmt.Fprintf(t, "masters\t%d of %d alive\n", count(v.Masters, func(m cluster.ViewMaster) bool { return m.Alive }), len(v.Masters))
+	fmt.Fprintf(t, "volume servers\t%d of %d ready%s\n",
+		count(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && n.Ready }), len(v.Nodes), ready)
+	fmt.Fprintf(t, "volumes\t%d, %s %s available\n", len(v.Volumes), all.available(), volume.Agree(all.requested, "copy", "copies"))
+	if n := len(v.Foreign); n > 0 {
+		fmt.Fprintf(t, "not adopted\t%d from SeaweedFS, read-only\n", n)
+	}
+	fmt.Fprintf(t, "files\t%s\n", all.content(", "))
+	fmt.Fprintf(t, "repair\t%s\n", repair)
+	if text := codingText(v.Coding); text != "" {
+		fmt.Fprintf(t, "shards\t%s\n", text)
+	}
+	if len(v.Balance.Spread) > 0 { // a leader of the previous release does not report it
+		fmt.Fprintf(t, "balance\t%s\n", balanceText(v.Balance))
+	}
+	if v.Oldest.Protocol > 0 {
+		fmt.Fprintf(t, "oldest release\t%s\n", v.Oldest)
+	}
+	t.Flush()
+}
+
+func printMasters(b *strings.Builder, v cluster.View) {
+	b.WriteString("\n")
+	t := output.NewTable(b)
+	fmt.Fprintln(t, "MASTER\tNODE\tROLE\tSTATE")
+	for _, m := range v.Masters {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", output.OrDash(m.Address), output.OrDash(string(m.ID)), m.Role(), m.State())
+	}
+	t.Flush()
+}
+
+func printNodes(b *strings.Builder, v cluster.View) {
+	if len(v.Nodes) == 0 {
+		b.WriteString("\nno volume servers\n")
+		return
+	}
+	b.WriteString("\n")
+	t := output.NewTable(b)
+	fmt.Fprintln(t, "VOLUME SERVER\tNODE\tPLACE\tSTATE\tVOLUMES\tFREE\tDISKS\tREPORT\tVERSION")
+	for _, n := range v.Nodes {
+		var used, slots, bad int
+		var free, total uint64
+		for i, d := range n.Disks {
+			used, slots = used+d.Used, slots+d.Max
+			if d.Device == "" || !slices.ContainsFunc(n.Disks[:i], func(o volume.DiskReport) bool { return o.Device == d.Device }) {
+				free, total = free+d.FreeB, total+d.AllB
+			}
+			if d.Trouble() != "" {
+				bad++
+			}
+		}
+		disks := fmt.Sprintf("%d of %d\t%s of %s\t%d", used, slots, output.FormatBytes(free), output.FormatBytes(total), len(n.Disks))
+		if n.LastReportMS < 0 {
+			disks = "-\t-\t-"
+		} else if bad > 0 {
+			disks += fmt.Sprintf(" (%d bad)", bad)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s/%s\t%s\t%s\t%s\t%s\n", output.OrDash(n.URL), n.ID, output.OrDash(n.DataCenter), output.OrDash(n.Rack),
+			n.State(), disks, ageText(n.LastReportMS), output.OrDash(n.Version))
+	}
+	t.Flush()
+	printDiskTrouble(b, v.Nodes)
+}
+
+func printDiskTrouble(b *strings.Builder, nodes []cluster.ViewNode) {
+	for _, n := range nodes {
+		for _, d := range n.Disks {
+			if trouble := d.Trouble(); trouble != "" {
+				fmt.Fprintf(b, "  %s: %s\n", n.URL, trouble)
+			}
+		}
+		for _, a := range n.Aside {
+			if a.Moved {
+				continue // listed with the problems
+			}
+			fmt.Fprintf(b, "  %s: set aside: %s: %s\n", n.URL, a.Path, a.Reason)
+		}
+	}
+}
+
+// repairText describes what is being repaired, and what waits for master.repair_after.
+func repairText(v cluster.View) string {
+	if v.RepairWaits.Copies == 0 {
+		return workText(v.Repair)
+	}
+	waits := v.RepairWaits.String() + " (weedd repair starts now)"
+	if v.Repair.Copies == 0 {
+		return waits
+	}
+	return workText(v.Repair) + "; " + waits
+}
+
+// workText describes what is left to copy.
+func workText(w cluster.ViewWork) string {
+	if w.Copies == 0 {
+		return "nothing to do"
+	}
+	return fmt.Sprintf("%s to make or to catch up, %s", volume.Count(w.Copies, "copy"), rateText(w))
+}
+
+// rateText describes how much is left to copy, at which rate, and how long it will take.
+func rateText(w cluster.ViewWork) string {
+	text := output.FormatBytes(w.Bytes)
+	if w.Rate > 0 {
+		text += fmt.Sprintf(" at %s/s", output.FormatBytes(w.Rate))
+	}
+	if w.Seconds >= 0 {
+		text += ", about " + seconds(w.Seconds)
+	}
+	return text
+}
+
+func printDrains(b *strings.Builder, v cluster.View) {
+	names := v.Names()
+	if len(v.Drains) > 0 {
+		b.WriteString("\ndrains:\n")
+	}
+	for _, d := range v.Drains {
+		fmt.Fprintf(b, "  %s\n", drainText(d, names))
+	}
+}
+
+// volumeGroup sums up the volumes with the same Spec.
+type volumeGroup struct {
+	spec                      volume.Spec
+	volumes, open             int
+	copies, missed, requested int // available, not yet reported, and requested
+	degraded                  int
+	unreported                int   // volumes not yet reported to the leader
+	files                     int64 // of the reported volumes
+	size                      int64
+}
+
+// notKnown replaces a number that would be 0 only because of missing reports.
+const notKnown = "not known yet"
+
+// content formats the number of files and bytes, with sep between them.
+func (g *volumeGroup) content(sep string) string {
+	if g.unreported > 0 && g.unreported == g.volumes {
+		return notKnown + strings.TrimSuffix(sep, ", ")
+	}
+	more := ""
+	if g.unreported > 0 {
+		more = " or more"
+	}
+	return fmt.Sprint(g.files, more, sep, output.FormatBytes(g.size), more)
+}
+
+// available formats how many copies are available.
+func (g *volumeGroup) available() string {
+	text := fmt.Sprintf("%d of %d", g.copies, g.requested)
+	if g.missed > 0 {
+		text += fmt.Sprintf(", %d %s", g.missed, cluster.CopyUnheard)
+	}
+	return text
+}
+
+func (g *volumeGroup) add(v cluster.ViewVolume) {
+	g.volumes++
+	n, of := v.Available()
+	g.copies += n
+	g.requested += of
+	g.missed += v.Count(cluster.CopyUnheard)
+	if v.Entry.State == volume.StateOpen {
+		g.open++
+	}
+	if v.Degraded() {
+		g.degraded++
+	}
+	r := v.Best()
+	if r == nil {
+		g.unreported++
+		return
+	}
+	g.files += int64(r.Files) - int64(r.Deleted)
+	g.size += r.Size
+}
+
+func totals(all []cluster.ViewVolume) volumeGroup {
+	var g volumeGroup
+	for _, v := range all {
+		g.add(v)
+	}
+	return g
+}
+
+func printGroups(b *strings.Builder, v cluster.View) {
+	if len(v.Volumes) == 0 {
+		b.WriteString("\nno volumes yet\n")
+		return
+	}
+	groups := map[volume.Spec]*volumeGroup{}
+	for _, vol := range v.Volumes {
+		g := groups[vol.Entry.Spec]
+		if g == nil {
+			g = &volumeGroup{spec: vol.Entry.Spec}
+			groups[vol.Entry.Spec] = g
+		}
+		g.add(vol)
+	}
+	sorted := make([]*volumeGroup, 0, len(groups))
+	for _, g := range groups {
+		sorted = append(sorted, g)
+	}
+	slices.SortFunc(sorted, func(x, y *volumeGroup) int {
+		a, b := x.spec, y.spec
+		return cmp.Or(cmp.Compare(a.Collection, b.Collection), cmp.Compare(a.Placement, b.Placement),
+			cmp.Compare(a.TTL.Duration(), b.TTL.Duration()), cmp.Compare(a.Disk, b.Disk))
+	})
+	b.WriteString("\n")
+	t := output.NewTable(b)
+	fmt.Fprintln(t, "COLLECTION\tREPLICATION\tTTL\tDISK\tVOLUMES\tOPEN\tCOPIES AVAILABLE\tDEGRADED\tFILES\tSIZE")
+	for _, g := range sorted {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\n", cmp.Or(g.spec.Collection, "(default)"), g.spec.Placement,
+			cmp.Or(g.spec.TTL.String(), "never"), cmp.Or(string(g.spec.Disk), "hdd"), g.volumes, g.open,
+			g.available(), g.degraded, g.content("\t"))
+	}
+	t.Flush()
+}
+
+func printVolumes(b *strings.Builder, v cluster.View) {
+	b.WriteString("\n")
+	t := output.NewTable(b)
+	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tREPLICATION\tSTATE\tEPOCH\tCOPY AT\tCOPY IS\tCOMMITTED\tSIZE\tFILES")
+	names, all := v.Names(), slices.Clip(v.Volumes)
+	for _, f := range v.Foreign {
+		all = append(all, f.ViewVolume)
+	}
+	for _, vol := range all {
+		e, state := vol.Entry, string(vol.Entry.State)
+		if e.Foreign() {
+			state = "not adopted"
+		}
+		first := fmt.Sprintf("%d\t%s\t%s\t%s\t%d", e.Volume, cmp.Or(e.Spec.Collection, "(default)"), e.Spec.Placement, state, e.Epoch)
+		for _, c := range vol.Copies {
+			is := c.String()
+			if c.Node == e.Primary {
+				is += ", primary"
+			}
+			numbers := "no report\t\t"
+			if r := c.Report; r != nil {
+				numbers = fmt.Sprintf("%d\t%d\t%d", r.Committed, r.Size, r.Files-r.Deleted)
+				if r.Compacting {
+					is += ", compacting"
+				}
+				if r.Damaged > 0 {
+					is += ", " + volume.Count(r.Damaged, "bad record")
+				}
+			}
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", first, names.Of(c.Node), is, numbers)
+			first = "\t\t\t\t"
+		}
+		if len(vol.Copies) == 0 {
+			fmt.Fprintf(t, "%s\tnone\t\t\t\t\n", first)
+		}
+	}
+	t.Flush()
+}
+
+func ageText(ms int64) string {
+	if ms < 0 {
+		return "never"
+	}
+	return (time.Duration(ms) * time.Millisecond).Round(100*time.Millisecond).String() + " ago"
+}
+
+func count[T any](all []T, is func(T) bool) int {
+	n := 0
+	for _, v := range all {
+		if is(v) {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,151 @@
+package volumecmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/daemon/client"
+	"weedd/daemon/config"
+	"weedd/volume"
+	"weedd/volume/server"
+)
+
+const scrubPoll = 200 * time.Millisecond
+
+// checkServer asks a running volume server to scrub its volumes, and waits until it has
+// finished.
+func checkServer(ctx context.Context, addr string, only command.VolumeIDFlag, asJSON bool, out, errOut io.Writer) error {
+	env := command.EnvOf(ctx)
+	security, err := client.ReadSecurity(env.Getenv)
+	if err != nil {
+		return cannotWork(err)
+	}
+	transport := &http.Transport{DialContext: env.Dial, TLSClientConfig: security.Config}
+	if env.Dial == nil {
+		transport.Proxy = http.ProxyFromEnvironment
+	}
+	c := &http.Client{Transport: transport}
+	defer c.CloseIdleConnections()
+	where, err := client.BaseURL(security.Address(addr), strconv.Itoa(config.DefaultVolumePort))
+	if err != nil {
+		return cannotWork(err)
+	}
+	where += "/admin/scrub"
+	which := ""
+	if only != 0 {
+		which = "?volume=" + only.String()
+	}
+	if err := callScrub(ctx, c, http.MethodPost, where+which, nil); err != nil {
+		return cannotWork(err)
+	}
+	bar := output.NewProgress(errOut, "checking", 0, true)
+	defer bar.Done()
+	tick := time.NewTicker(scrubPoll)
+	defer tick.Stop()
+	for {
+		var list []server.ScrubReport
+		if err := callScrub(ctx, c, http.MethodGet, where, &list); err != nil {
+			return cannotWork(err)
+		}
+		if only != 0 {
+			list = slices.DeleteFunc(list, func(r server.ScrubReport) bool { return r.Volume != volume.ID(only) })
+		}
+		left := count(list, func(r server.ScrubReport) bool { return r.Waiting || r.Running })
+		if left == 0 {
+			bar.Done()
+			return printScrubs(list, asJSON, out)
+		}
+		bar.Describe(fmt.Sprintf("checking, %s to go", volume.Count(left, "volume")))
+		select {
+		case <-ctx.Done():
+			return cannotWork(ctx.Err())
+		case <-tick.C:
+		}
+	}
+}
+
+// callScrub makes one call and decodes the answer into v, unless v is nil.
+func callScrub(ctx context.Context, c *http.Client, method, where string, v any) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, where, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.Do(req)
+	if err != nil {
+		return cmp.Or(client.CheckTLS(where, "", err), err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
+	switch {
+	case err != nil:
+		return err
+	case resp.StatusCode >= 300:
+		if err := client.CheckTLS(where, string(body), nil); err != nil {
+			return err
+		}
+		return fmt.Errorf("%s %s: %s: %s", method, where, resp.Status, body)
+	case v == nil:
+		return nil
+	}
+	return json.Unmarshal(body, v)
+}
+
+func printScrubs(list []server.ScrubReport, asJSON bool, out io.Writer) error {
+	bad := count(list, func(r server.ScrubReport) bool { return r.Bad > r.Repaired || r.Err != "" })
+	var err error
+	if asJSON {
+		err = output.PrintJSON(out, list)
+	} else {
+		_, err = io.WriteString(out, scrubText(list))
+	}
+	if err != nil {
+		return cannotWork(err)
+	}
+	if bad > 0 {
+		return command.WithExitCode(command.ExitProblems, fmt.Errorf("%s of %d %s problems that could not be repaired", volume.Count(bad, "volume"), len(list), volume.Agree(bad, "has", "have")))
+	}
+	return nil
+}
+
+func scrubText(list []server.ScrubReport) string {
+	output.EscapeLines(&list)
+	var b strings.Builder
+	for _, r := range list {
+		state := "good"
+		switch {
+		case r.Err != "":
+			state = "scrub incomplete: " + r.Err
+		case r.Bad > r.Repaired:
+			state = "bad"
+		case r.Bad > 0:
+			state = "repaired"
+		}
+		fmt.Fprintf(&b, "volume %d: %s; %s\n", r.Volume, state, output.FormatBytes(r.Size))
+		for _, p := range r.Problems {
+			where, outcome := "", p.Err
+			if p.File != "" {
+				where = " of " + p.File
+			}
+			if p.Key != "" {
+				where += ", key " + p.Key
+			}
+			if p.Repaired {
+				outcome = "repaired"
+			}
+			fmt.Fprintf(&b, "  at %d%s: %s (%s)\n", p.Offset, where, p.What, outcome)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,202 @@
+// Package volumecmd has the commands under "weedd volume", which work on the files of volumes.
+//
+// They need no daemon. The one exception is "check --server", which has a running one scrub.
+package volumecmd
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/output"
+	"weedd/volume"
+	"weedd/volume/store"
+	"weedd/volume/vfs"
+)
+
+// Command returns "weedd volume" with its subcommands.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "volume",
+		Short: "List, check, repair, export and import volume files",
+		Long: `Work directly on weedd's or SeaweedFS's volume files in a directory, without a daemon.
+
+list, check and export are read-only. They write nothing to the directory, not even a
+lock file, so you can use them while a daemon is running.
+
+fix and import change files. They refuse a directory that a running weedd uses, but
+cannot detect a running SeaweedFS.`,
+	}
+	cmd.AddCommand(newVolumeListCommand(), newVolumeCheckCommand(), newVolumeFixCommand(), newVolumeExportCommand(), newVolumeImportCommand())
+	return cmd
+}
+
+func cannotWork(err error) error {
+	if err == nil {
+		return nil
+	}
+	return command.WithExitCode(command.ExitCannot, err)
+}
+
+// findVolumes lists the volumes in directories, or only the given one. It warns of
+// directories in use.
+func findVolumes(fsys vfs.FS, dirs []string, only command.VolumeIDFlag, warn io.Writer) ([]store.Found, error) {
+	var all []store.Found
+	for _, dir := range dirs {
+		list, err := store.Find(fsys, dir)
+		if err != nil {
+			return nil, err
+		}
+		if inner := filepath.Join(dir, "volumes"); len(list) == 0 && hasVolumes(fsys, inner) {
+			fmt.Fprintf(warn, "warning: %s has no volumes, but %s has\n", dir, inner)
+		}
+		if only != 0 {
+			list = slices.DeleteFunc(list, func(f store.Found) bool { return f.ID != volume.ID(only) })
+		}
+		for i := range list {
+			list[i].Dirs = dirs // SeaweedFS may spread the shards of a volume over several disks
+		}
+		all = append(all, list...)
+		if err := warnIfInUse(fsys, dir, warn); err != nil {
+			return nil, err
+		}
+	}
+	if only != 0 && len(all) == 0 {
+		return nil, fmt.Errorf("there is no volume %d in %s", only, strings.Join(dirs, ", "))
+	}
+	return all, nil
+}
+
+func hasVolumes(fsys vfs.FS, dir string) bool {
+	list, _ := store.Find(fsys, dir) // it is only for a hint
+	return len(list) > 0
+}
+
+// checkHasVolumes refuses directories without any volume, because success would be taken for a
+// check of the data. A daemon's disk that is still empty is the right place, and passes.
+func checkHasVolumes(fsys vfs.FS, found []store.Found, dirs []string) error {
+	isDisk := func(dir string) bool {
+		_, marked, _ := store.Marked(fsys, dir) // findVolumes has reported errors
+		return marked
+	}
+	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
+		return nil
+	}
+	return fmt.Errorf("there are no volumes in %s; name a directory that has .dat files", strings.Join(dirs, ", "))
+}
+
+func warnIfInUse(fsys vfs.FS, dir string, warn io.Writer) error {
+	marker, marked, err := store.Marked(fsys, dir)
+	host, onHost := fsys.(vfs.OS) // only the host can test a lock without holding it
+	if err != nil || !marked || !onHost {
+		return err
+	}
+	used, err := host.Locked(marker)
+	switch {
+	case err != nil:
+		fmt.Fprintf(warn, "warning: cannot determine whether a daemon uses %s: %v\n", dir, err)
+	case used:
+		fmt.Fprintf(warn, "warning: a running weedd uses %s; writes in progress may appear incomplete\n", dir)
+	}
+	return nil
+}
+
+func newVolumeListCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:        "list DIR...",
+		SuggestFor: []string{"ls"},
+		Short:      "List the volumes in directories",
+		Long: `List the volumes in directories. Only the index and the small metadata files are read,
+not the data.
+
+FILES counts the files that are not deleted. GARBAGE is the share of the volume that
+compaction would free. EPOCH, shown for copies of a weedd cluster, increases when the
+set of holders changes. If a volume could not be served, STATE shows why.
+
+Exit codes: 0 on success, 2 if a directory cannot be read.`,
+		Example: `  weedd volume list data/volumes
+  weedd volume list /mnt/disk1 /mnt/disk2
+  weedd volume list --json data/volumes | jq '.[] | select(.state != "healthy")'`,
+		RunE: func(cmd *cobra.Command, dirs []string) error {
+			fsys := command.EnvOf(cmd.Context()).FS
+			found, err := findVolumes(fsys, dirs, 0, cmd.ErrOrStderr())
+			if err != nil {
+				return cannotWork(err)
+			}
+			return cannotWork(listVolumes(fsys, found, asJSON, cmd.OutOrStdout()))
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+// listedVolume is a volume in JSON output.
+type listedVolume struct {
+	Path string `json:"path"`
+	Ours bool   `json:"ours"` // belongs to a weedd cluster
+	volume.CopyReport
+	Garbage float64 `json:"garbage"` // fraction of Size, from 0 to 1
+}
+
+func listVolumes(fsys vfs.FS, found []store.Found, asJSON bool, out io.Writer) error {
+	list := []listedVolume{}
+	for _, f := range found {
+		r := store.Inspect(fsys, f)
+		v := listedVolume{Path: f.Path(), Ours: r.Copy != 0, CopyReport: r}
+		if r.Size > 0 {
+			v.Garbage = float64(r.DeletedB) / float64(r.Size)
+		}
+		list = append(list, v)
+	}
+	if asJSON {
+		return output.PrintJSON(out, list)
+	}
+	var b strings.Builder
+	t := output.NewTable(&b)
+	fmt.Fprintln(t, "VOLUME\tCOLLECTION\tVERSION\tSIZE\tFILES\tDELETED\tGARBAGE\tTTL\tREPLICATION\tREVISION\tOWNER\tEPOCH\tSTATE")
+	for _, v := range list {
+		of, epoch := "SeaweedFS", "-"
+		if v.Ours {
+			of, epoch = "weedd", strconv.FormatUint(uint64(v.Epoch), 10)
+		}
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\t%d\t%d\t%.1f%%\t%s\t%s\t%d\t%s\t%s\t%s\n", v.Volume, output.OrDash(output.EscapeLine(v.Spec.Collection)), v.Version, output.FormatBytes(v.Size),
+			v.Files-min(v.Files, v.Deleted), v.Deleted, 100*v.Garbage, output.OrDash(v.Spec.TTL.String()), v.Spec.Placement, v.Revision, of, epoch, output.EscapeLine(stateText(v)))
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func stateText(v listedVolume) string {
+	if v.State == volume.CopyHealthy {
+		return "good" + map[bool]string{true: ": " + v.Reason}[v.Reason != ""]
+	}
+	return "bad: " + strings.ReplaceAll(v.Reason, "\n", "; ")
+}
+
+// sizeOf returns the total size of what will be read, for the progress bar.
+func sizeOf(fsys vfs.FS, list []store.Found) (total int64) {
+	for _, f := range list {
+		total += f.Size(fsys)
+	}
+	return total
+}
+
+func count[T any](all []T, is func(T) bool) int {
+	n := 0
+	for _, v := range all {
+		if is(v) {
+			n++
+		}
+	}
+	return n
+}
