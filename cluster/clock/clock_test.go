@@ -39,7 +39,7 @@ func (h *hosts) boot(i int, off time.Duration) {
 	h.nodes[i].Alive, h.clocks[i] = true, clock.New(func() time.Time { return truth.Add(off) })
 }
 
-func (h *hosts) ask(_ context.Context, n cluster.Node) (clock.Reading, error) {
+func (h *hosts) read(_ context.Context, n cluster.Node) (clock.Reading, error) {
 	for i := range h.nodes {
 		if h.nodes[i].ID == n.ID && h.nodes[i].Alive {
 			return h.clocks[i].Read(), nil
@@ -55,7 +55,7 @@ func (h *hosts) expect(t *testing.T, want ...time.Duration) {
 		if !n.Alive {
 			continue
 		}
-		h.clocks[i].Set(t.Context(), n.ID, h.nodes, h.ask)
+		h.clocks[i].Set(t.Context(), n.ID, h.nodes, h.read)
 		if got := h.clocks[i].Now().Sub(truth); got != want[i%len(want)] {
 			t.Errorf("node %d is off by %v, want %v", i, got, want[i%len(want)])
 		}

@@ -145,7 +145,7 @@ func (h *house) step() {
 	}
 }
 
-func (v *village) settle(rounds int) {
+func (v *village) runRounds(rounds int) {
 	for range rounds {
 		for _, h := range v.houses {
 			h.step()
@@ -156,7 +156,7 @@ func (v *village) settle(rounds int) {
 func TestGenesisFoundsOnceThroughTheLowestNode(t *testing.T) {
 	t.Parallel()
 	v := newVillage(t, 3, 3)
-	v.settle(3)
+	v.runRounds(3)
 	if len(v.founded) != 1 || !v.houses[0].seat.HasState() || len(v.houses[0].seat.members) != 3 {
 		t.Errorf("founded %v by %v", v.founded, v.houses[0].seat)
 	}
@@ -180,7 +180,7 @@ func TestGenesisWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			v := newVillage(t, 3, 3)
 			prepare(v)
-			v.settle(5)
+			v.runRounds(5)
 			if len(v.founded) != 0 {
 				t.Error("founded all the same")
 			}
@@ -211,7 +211,7 @@ func TestGenesisOfOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			v := newVillage(t, test.masters, 1)
 			test.prepare(v)
-			v.settle(3)
+			v.runRounds(3)
 			h := v.houses[0]
 			if began := h.seat.HasState(); began != (test.waits == "") || len(v.founded) > 1 || !strings.Contains(h.genesis.Waits(), test.waits) {
 				t.Errorf("begins: %v, founded %v, waits: %q", began, v.founded, h.genesis.Waits())
@@ -224,7 +224,7 @@ func TestGenesisGoesOnAfterACrashBetweenPromiseAndBootstrap(t *testing.T) {
 	t.Parallel()
 	v := newVillage(t, 3, 3)
 	v.lose = func() (bool, bool) { return false, true } // the promise is made, but the answer is lost
-	v.settle(2)
+	v.runRounds(2)
 	id := v.houses[0].genesis.ClusterID()
 	if id == "" || v.houses[1].genesis.ClusterID() != id || len(v.founded) != 0 {
 		t.Fatal("the promises are not as the test wants them")
@@ -233,7 +233,7 @@ func TestGenesisGoesOnAfterACrashBetweenPromiseAndBootstrap(t *testing.T) {
 		h.restart()
 	}
 	v.lose = func() (bool, bool) { return false, false }
-	v.settle(2)
+	v.runRounds(2)
 	if !v.founded[id] {
 		t.Errorf("founded %v, promised %s", v.founded, id)
 	}
@@ -245,11 +245,11 @@ func TestGenesisTakesAnotherFounderForOneThatIsGone(t *testing.T) {
 	gone, fresh := v.houses[2], v.houses[3]
 	v.sees = func(a, b int) bool { return a != fresh.i && b != fresh.i }
 	v.lose = func() (bool, bool) { return true, false }
-	v.settle(2) // node 0 has proposed {0,1,2}, and nobody has received it
+	v.runRounds(2) // node 0 has proposed {0,1,2}, and nobody has received it
 	gone.down = true
 	v.sees = func(a, b int) bool { return a != gone.i && b != gone.i }
 	v.lose = func() (bool, bool) { return false, false }
-	v.settle(3)
+	v.runRounds(3)
 	if len(v.founded) != 1 || v.houses[0].genesis.promise.Load().Round != 2 {
 		t.Errorf("founded %v, proposal %+v", v.founded, v.houses[0].genesis.promise.Load())
 	}
@@ -259,11 +259,11 @@ func TestGenesisFreesFoundersOfAProposerThatLostItsRaftDirectory(t *testing.T) {
 	t.Parallel()
 	v := newVillage(t, 3, 3)
 	v.lose = func() (bool, bool) { return false, true }
-	v.settle(2)
+	v.runRounds(2)
 	old := v.houses[1].genesis.ClusterID()
 	v.houses[0].wipe()
 	v.lose = func() (bool, bool) { return false, false }
-	v.settle(6)
+	v.runRounds(6)
 	if len(v.founded) != 1 || v.founded[old] {
 		t.Errorf("founded %v; %s died with the directory", v.founded, old)
 	}
@@ -275,17 +275,17 @@ func TestGenesisOperatorFreesFoundersOfAProposerThatIsGoneForEver(t *testing.T) 
 	fresh := v.houses[3]
 	v.sees = func(a, b int) bool { return a != fresh.i && b != fresh.i }
 	v.lose = func() (bool, bool) { return false, true }
-	v.settle(2)
+	v.runRounds(2)
 	v.houses[0].down = true
 	v.sees = func(a, b int) bool { return a != 0 && b != 0 }
 	v.lose = func() (bool, bool) { return false, false }
-	v.settle(3)
+	v.runRounds(3)
 	if len(v.founded) != 0 {
 		t.Fatal("a promise was broken")
 	}
 	v.houses[1].wipe() // as the log tells the operator to do
 	v.houses[2].wipe()
-	v.settle(5)
+	v.runRounds(5)
 	if len(v.founded) != 1 {
 		t.Error("still stuck")
 	}
@@ -321,7 +321,7 @@ func TestGenesisUnderRandomFaults(t *testing.T) {
 		for _, h := range v.houses {
 			h.restart()
 		}
-		v.settle(12)
+		v.runRounds(12)
 		if n == 3 && len(v.founded) != 1 {
 			for _, h := range v.houses {
 				t.Logf("%d: %+v", h.i, h.genesis.promise.Load())
@@ -334,7 +334,7 @@ func TestGenesisUnderRandomFaults(t *testing.T) {
 func TestPromiseIsRefusedForWhatItIs(t *testing.T) {
 	t.Parallel()
 	v := newVillage(t, 3, 3)
-	v.settle(2)
+	v.runRounds(2)
 	p := *v.houses[0].genesis.promise.Load()
 	other := Proposal{ClusterID: "other", Proposer: nodeName(2), Round: 1, Founders: p.Founders}
 	if err := v.houses[1].genesis.Promise(other); !errors.Is(err, volume.ErrExists) {

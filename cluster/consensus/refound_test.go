@@ -47,14 +47,14 @@ func TestMastersRefoundOnlyAClusterThatIsLost(t *testing.T) {
 			}
 			asked := v.houses[tt.masters-1] // not the one that would propose by itself
 			_ = asked.genesis.Refound(t.Context(), true)
-			if v.settle(3); len(v.founded) > 0 || asked.genesis.ClusterID() != "" {
+			if v.runRounds(3); len(v.founded) > 0 || asked.genesis.ClusterID() != "" {
 				t.Fatal("founded without an operator")
 			}
 			err := asked.genesis.Refound(t.Context(), false)
 			if (err != nil) != (tt.refusal != "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
 				t.Errorf("%v, want %q", err, tt.refusal)
 			}
-			if v.settle(3); (len(v.founded) > 0) != tt.founds || v.founded["old"] {
+			if v.runRounds(3); (len(v.founded) > 0) != tt.founds || v.founded["old"] {
 				t.Errorf("founded %v", v.founded)
 			}
 			for _, h := range v.houses {
@@ -74,14 +74,14 @@ func TestATakeoverReplacesAProposalThatIsStuck(t *testing.T) {
 		asked := v.houses[2]
 		asked.opt.DirCluster, asked.opt.Leave = "old", func() error { return nil }
 		asked.restart()
-		if v.settle(3); len(v.founded) > 0 || v.houses[1].genesis.ClusterID() == "" {
+		if v.runRounds(3); len(v.founded) > 0 || v.houses[1].genesis.ClusterID() == "" {
 			t.Fatal("the proposal is not stuck")
 		}
 		time.AfterFunc(confirmEvery*3/4, v.houses[1].step)
 		if err := asked.genesis.Refound(t.Context(), false); err != nil {
 			t.Fatal(err)
 		}
-		if v.settle(3); !v.founded[asked.genesis.ClusterID()] {
+		if v.runRounds(3); !v.founded[asked.genesis.ClusterID()] {
 			t.Errorf("founded %v", v.founded)
 		}
 	})

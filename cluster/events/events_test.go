@@ -68,7 +68,7 @@ func (m *master) apply(cmd catalog.Command, causes cluster.Causes) catalog.Resul
 	return res
 }
 
-func (m *master) told() (lines []string) {
+func (m *master) eventLines() (lines []string) {
 	for _, e := range m.log.Events(cluster.EventQuery{}) {
 		line := e.What
 		if e.By != "" {
@@ -256,7 +256,7 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 			{"and mends more", damaged(2), "Volume 7: damaged records were repaired from another copy; the damage was on 10.0.0.2:8080"},
 		} {
 			s.edit(&view)
-			known := len(m.told())
+			known := len(m.eventLines())
 			for again := range 2 { // the second time as another leader, or after a restart
 				if again == 1 {
 					m.close()
@@ -267,7 +267,7 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 				m.log.Look(before, view)
 			}
 			before = slices.Clone(view.Problems)
-			got := slices.DeleteFunc(m.told()[known:], func(line string) bool { return strings.Contains(line, "is now the leading master") })
+			got := slices.DeleteFunc(m.eventLines()[known:], func(line string) bool { return strings.Contains(line, "is now the leading master") })
 			slices.Sort(got) // some are from the same millisecond
 			if strings.Join(got, "\n") != s.want {
 				t.Errorf("%s: %q, want %q", s.name, got, s.want)
@@ -347,15 +347,15 @@ func TestAFullDiskHoldsNothingUp(t *testing.T) {
 			m.log.Note(cluster.Note{Kind: cluster.EventOperator, What: fmt.Sprint("wish ", i)})
 			synctest.Wait()
 		}
-		if n := strings.Count(m.warns.String(), "cannot be written"); n != 1 || len(m.told()) != 5 {
-			t.Errorf("%d warnings, and %q is known; want 1, and 5 wishes", n, m.told())
+		if n := strings.Count(m.warns.String(), "cannot be written"); n != 1 || len(m.eventLines()) != 5 {
+			t.Errorf("%d warnings, and %q is known; want 1, and 5 wishes", n, m.eventLines())
 		}
-		want := m.told()
+		want := m.eventLines()
 		m.fs.SetFault(nil)
 		time.Sleep(2 * retryEvery)
 		m.close()
 		m.open()
-		if got := m.told(); !slices.Equal(got, want) {
+		if got := m.eventLines(); !slices.Equal(got, want) {
 			t.Errorf("after a restart %q is known, want %q", got, want)
 		}
 		m.close()
@@ -372,7 +372,7 @@ func TestFilesAreBounded(t *testing.T) {
 			m.log.Note(cluster.Note{Kind: cluster.EventOperator, What: text})
 			synctest.Wait()
 		}
-		known := m.told()
+		known := m.eventLines()
 		m.close()
 		size := 0
 		for _, name := range []string{"/d/events", "/d/events.old"} {
@@ -383,7 +383,7 @@ func TestFilesAreBounded(t *testing.T) {
 			t.Errorf("the files have %d bytes, and %d events are in memory", size, len(known))
 		}
 		m.open()
-		if got := m.told(); len(got) < len(known) || len(got) > len(known)+1 { // the first line of a file may be dropped with the file before
+		if got := m.eventLines(); len(got) < len(known) || len(got) > len(known)+1 { // the first line of a file may be dropped with the file before
 			t.Errorf("after a restart %d events are known, want %d", len(got), len(known))
 		}
 		m.log.Observe("node a", stateAway, func(string) cluster.Note {
@@ -429,7 +429,7 @@ func TestMastersTellTheSameStory(t *testing.T) {
 		if !slices.Equal(got, want) || !slices.IsSortedFunc(got, func(a, b cluster.Event) int { return a.Time.Compare(b.Time) }) {
 			t.Errorf("the masters tell %v and %v", got, want)
 		}
-		lines := strings.Join(leader.told(), "\n")
+		lines := strings.Join(leader.eventLines(), "\n")
 		if want := `Volume 1: created on 10.0.0.1:8080, because 0 files came
 Volume 2: created on 10.0.0.1:8080, because 1 files came
 Volume 3: created on 10.0.0.1:8080, because 2 files came

@@ -16,8 +16,8 @@ import (
 // empty.
 const old = volume.ID(6)
 
-// keepShards does what an entry says about shards. Each copy has 40 MiB.
-func (s *server) keepShards(e volume.Entry) {
+// storeShards does what an entry says about shards. Each copy has 40 MiB.
+func (s *server) storeShards(e volume.Entry) {
 	s.mu.Lock()
 	c, codes := s.copies[e.Volume], s.codes
 	s.mu.Unlock()
@@ -54,8 +54,8 @@ func coders(t *testing.T, nodes ...volume.NodeID) *lab {
 	return l
 }
 
-// kept counts the volumes by the form in which they are kept.
-func (l *lab) kept() string {
+// codingSummary counts the volumes by the form in which they are kept.
+func (l *lab) codingSummary() string {
 	in, way, plain := 0, 0, 0
 	for _, e := range l.cat().Volumes() {
 		switch {
@@ -73,7 +73,7 @@ func (l *lab) kept() string {
 
 func (l *lab) becomes(kept string) {
 	l.t.Helper()
-	l.within(20*time.Minute, kept, func() bool { return l.kept() == kept })
+	l.within(20*time.Minute, kept, func() bool { return l.codingSummary() == kept })
 }
 
 func TestQuietVolumesGoIntoShardsAFewAtATimeAndBackWhenThatIsAskedFor(t *testing.T) {
@@ -85,9 +85,9 @@ func TestQuietVolumesGoIntoShardsAFewAtATimeAndBackWhenThatIsAskedFor(t *testing
 		l.mu.Unlock()
 		time.Sleep(100 * time.Second)
 		l.becomes("0 in shards, 0 on their way, 6 plain")
-		for i := 0; l.kept() != "6 in shards, 0 on their way, 0 plain"; i++ {
+		for i := 0; l.codingSummary() != "6 in shards, 0 on their way, 0 plain"; i++ {
 			if under := l.view().Coding.Into; len(under) > 2 || i > 1e5 {
-				t.Fatalf("%v are under way; %s", under, l.kept())
+				t.Fatalf("%v are under way; %s", under, l.codingSummary())
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -115,8 +115,8 @@ func TestACollectionGoesIntoShardsAtOnceWhenAnOperatorSaysSo(t *testing.T) {
 		all := ""
 		op := cluster.Code{Collection: &all, DryRun: true}
 		out := l.operate(cluster.Operation{Code: &op})
-		if len(out.Volumes) < 6 || out.Volumes[0].Next == nil || l.kept() != "0 in shards, 0 on their way, 6 plain" {
-			t.Errorf("%+v, %s", out, l.kept())
+		if len(out.Volumes) < 6 || out.Volumes[0].Next == nil || l.codingSummary() != "0 in shards, 0 on their way, 6 plain" {
+			t.Errorf("%+v, %s", out, l.codingSummary())
 		}
 		op.DryRun = false
 		l.operate(cluster.Operation{Code: &op})

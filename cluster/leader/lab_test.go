@@ -162,7 +162,7 @@ func (l *lab) elect() {
 	if l.end != nil {
 		l.end()
 	}
-	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, Confirm: l.confirm, Tell: l.tell,
+	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, Confirm: l.confirm, Tell: l.notifyMasters,
 		Masters:   func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:       func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
 		Remove:    func(context.Context, string) error { return nil },
@@ -231,8 +231,8 @@ func (l *lab) probe(ctx context.Context, n cluster.Node) error {
 	return nil
 }
 
-// tell stands for the other masters: there is one, which is told what is decided.
-func (l *lab) tell(ctx context.Context, decided uint64, _ []volume.NodeID) (away []string) {
+// notifyMasters stands for the other masters: there is one, which is told what is decided.
+func (l *lab) notifyMasters(ctx context.Context, decided uint64, _ []volume.NodeID) (away []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.told = decided
@@ -452,7 +452,7 @@ func (s *server) obey(ctx context.Context, o volume.Orders) {
 			has.Epoch, has.ReadOnly = e.Epoch, !has.ReadOnly
 			s.set(has)
 		}
-		s.keepShards(e)
+		s.storeShards(e)
 		if (s.drains() || slices.Contains(e.Leaving, h)) && e.Primary == s.id && len(e.InSync) > e.Spec.Placement.Copies() {
 			s.lab.wg.Go(func() {
 				_, _ = s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: h})

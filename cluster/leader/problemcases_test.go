@@ -396,13 +396,13 @@ var volumeCases = []problemCase{
 	{is: "unknown-copy", when: "with too few shards", says: "900.dat on a:8080 cannot be taken over (volume 900: 2 of 6 shards", cause: func(t *testing.T) (*lab, func()) {
 		l := newLab(t, "a")
 		l.server("a").set(volume.CopyReport{Volume: 900, Copy: 1, State: volume.CopyHealthy, Epoch: 3, Shards: volume.Shards{Data: 4, Parity: 2, End: 1 << 20, Here: 3}})
-		return l, func() { l.takeAway("a", 900) }
+		return l, func() { l.removeCopy("a", 900) }
 	}},
 	{is: "copy-left-over", says: "move it out of the data directory", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
 		l.start("b")
 		l.server("b").set(volume.CopyReport{Volume: 1, State: volume.CopyHealthy})
-		return l, func() { l.takeAway("b", 1) }
+		return l, func() { l.removeCopy("b", 1) }
 	}},
 	{is: "compaction-off", says: "until the leader changes", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
@@ -601,7 +601,7 @@ func seaweeds(before, after []volume.CopyReport) func(*testing.T) (*lab, func())
 		have := func(copies []volume.CopyReport) {
 			for i, n := range []volume.NodeID{"a", "b"} {
 				if i >= len(copies) {
-					l.takeAway(n, 500)
+					l.removeCopy(n, 500)
 					continue
 				}
 				c := copies[i]

@@ -258,8 +258,8 @@ func (l *lab) reportsCopies(id volume.NodeID, edit func(*volume.CopyReport)) {
 	})
 }
 
-// takeAway removes the files of a volume from a server.
-func (l *lab) takeAway(id volume.NodeID, vol volume.ID) {
+// removeCopy removes the files of a volume from a server.
+func (l *lab) removeCopy(id volume.NodeID, vol volume.ID) {
 	l.with(id, func(s *server) { delete(s.copies, vol); s.gone = append(s.gone, vol) })
 }
 

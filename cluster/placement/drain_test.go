@@ -144,9 +144,9 @@ func TestNoDecisionDropsTheLastVerifiedCopy(t *testing.T) {
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "caller") {
 			case 0, 1:
-				m.settle()
+				m.reconcile()
 			case 2:
-				m.ask()
+				m.sendRequests()
 			case 3:
 				m.drops()
 			case 4:
@@ -178,9 +178,9 @@ func (m *decisions) there(e *volume.Entry) (out []volume.Holder) {
 	return out
 }
 
-// take applies a change and checks the result. loop means that the leader's loop planned
+// applyChange applies a change and checks the result. loop means that the leader's loop planned
 // it.
-func (m *decisions) take(ch catalog.Change, loop bool, why string) {
+func (m *decisions) applyChange(ch catalog.Change, loop bool, why string) {
 	was, _ := m.cat.Volume(ch.Next.Volume)
 	for i := range ch.Next.Joining {
 		if h := &ch.Next.Joining[i]; h.Copy == 0 {
@@ -233,16 +233,16 @@ func (m *decisions) entries() {
 	}
 }
 
-func (m *decisions) settle() {
+func (m *decisions) reconcile() {
 	for _, s := range placement.Reconcile(m.v, placement.Settings{}) {
 		if s.Delete() {
 			m.t.Fatalf("volume %d is to be deleted: %s", s.Volume, s.Reason)
 		}
-		m.take(*s.Change, true, s.Reason)
+		m.applyChange(*s.Change, true, s.Reason)
 	}
 }
 
-func (m *decisions) ask() {
+func (m *decisions) sendRequests() {
 	if len(m.v.Volumes) == 0 {
 		return
 	}
@@ -258,7 +258,7 @@ func (m *decisions) ask() {
 		}
 	}
 	if ch, err := placement.Answer(m.v, vol, a); err == nil {
-		m.take(ch, false, string(a.Kind))
+		m.applyChange(ch, false, string(a.Kind))
 	}
 }
 

@@ -40,7 +40,7 @@ func (m *decisions) work() {
 		if err != nil {
 			m.t.Fatalf("%+v: %v", ask, err)
 		}
-		m.take(ch, false, string(ask.Kind))
+		m.applyChange(ch, false, string(ask.Kind))
 	}
 }
 
@@ -63,7 +63,7 @@ func TestAChangedReplicationIsReached(t *testing.T) {
 			}
 			m.replicate(p)
 			for range rapid.IntRange(0, 3).Draw(t, "steps before the next") {
-				m.settle()
+				m.reconcile()
 				m.work()
 			}
 		}
@@ -72,7 +72,7 @@ func TestAChangedReplicationIsReached(t *testing.T) {
 				x, _ := placement.Explain(m.v, placement.Settings{}, m.v.Volumes[0].Entry.Volume)
 				t.Fatalf("no rest: %+v\n%s %s", x.Entry, x.Why, x.Waits)
 			}
-			m.settle()
+			m.reconcile()
 			for _, vol := range m.v.Volumes {
 				if e := vol.Entry; len(e.InSync) < e.MinCopies() {
 					t.Fatalf("writes wait: %+v", e)

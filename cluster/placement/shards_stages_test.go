@@ -50,7 +50,7 @@ func TestAVolumeLeavesItsShardsOnlyWhenItsCopiesAreWhole(t *testing.T) {
 	w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
 	w.idle = 2 * time.Hour
 	w.want("coded: 2 2 2")
-	w.wish(volume.FormPlain)
+	w.setForm(volume.FormPlain)
 	w.until(func() bool { return w.entry().Coding.Stage == volume.CodingPlain })
 	w.obey()
 	if got := w.plannedStage(); got != "" {

@@ -63,7 +63,7 @@ func TestShardsOnTheWrongNodeAreUsed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, "001", "x/r/a", "x/r/b", "x/r/c")
-			w.wish(volume.FormShards)
+			w.setForm(volume.FormShards)
 			w.want("coded: 2 2 2")
 			others := slices.DeleteFunc([]volume.NodeID{"a", "b", "c"}, func(id volume.NodeID) bool { return id == w.entry().Primary })
 			happen(w, others[0], others[1])

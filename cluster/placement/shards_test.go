@@ -201,8 +201,8 @@ func (w *world) othersHave(but volume.Holder) bool {
 	return true
 }
 
-// ask lets the primary add copies to the in-sync set, and remove them.
-func (w *world) ask(kind volume.AskKind, h volume.Holder) {
+// request lets the primary add copies to the in-sync set, and remove them.
+func (w *world) request(kind volume.AskKind, h volume.Holder) {
 	e, v := w.entry(), w.view()
 	from, _, _ := e.Holder(e.Primary)
 	ch, err := placement.Answer(v, v.Volumes[0], volume.Ask{Kind: kind, Volume: 1, Epoch: e.Epoch, From: from, Copies: []volume.Holder{h}})
@@ -227,7 +227,7 @@ func (w *world) round() bool {
 	if primary := w.node(e.Primary); primary.Alive {
 		for _, h := range e.Joining {
 			if p := w.kept[h]; p != nil && !p.failed && w.node(h.Node).Alive {
-				w.ask(volume.AskAdd, h)
+				w.request(volume.AskAdd, h)
 				break
 			}
 		}
@@ -253,8 +253,8 @@ func (w *world) round() bool {
 	return len(w.log) > before
 }
 
-// settle runs rounds until nothing changes any more.
-func (w *world) settle() {
+// reconcile runs rounds until nothing changes any more.
+func (w *world) reconcile() {
 	w.t.Helper()
 	for i, calm := 0, 0; calm < 3; i++ {
 		if calm++; w.round() {
@@ -298,13 +298,13 @@ func (w *world) form() string {
 
 func (w *world) want(form string) {
 	w.t.Helper()
-	if w.settle(); w.form() != form {
+	if w.reconcile(); w.form() != form {
 		x, _ := placement.Explain(w.view(), placement.Settings{}, 1)
 		w.fail("%s, want %s; waits for %q", w.form(), form, x.Waits)
 	}
 }
 
-func (w *world) wish(form volume.Form) {
+func (w *world) setForm(form volume.Form) {
 	e := *w.entry()
 	e.Form = form
 	w.propose("wished for: "+string(form), catalog.Change{Version: e.Version, Next: e})
@@ -345,10 +345,10 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 		"it is coded when it is quiet, and plain when that is asked for": func(t *testing.T) {
 			w := coded(t, three...)
 			w.want("coded: 2 2 2")
-			w.wish(volume.FormPlain)
+			w.setForm(volume.FormPlain)
 			w.want("plain on 2")
 			w.code.After = 0
-			w.wish(volume.FormShards)
+			w.setForm(volume.FormShards)
 			w.want("coded: 2 2 2")
 		},
 		"a lost host is followed by a free one": func(t *testing.T) {
@@ -368,7 +368,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			w := coded(t, three...)
 			w.want("coded: 2 2 2")
 			w.away(another(w), time.Hour)
-			w.settle()
+			w.reconcile()
 			x, _ := placement.Explain(w.view(), placement.Settings{}, 1)
 			if !strings.Contains(strings.Join(x.Waits, "; "), "no node can take the shards") {
 				w.fail("it waits for %q", x.Waits)
@@ -422,7 +422,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 		"a copy that was to have all of it back is lost, and nobody else is there to have it": func(t *testing.T) {
 			w := coded(t, three...)
 			w.want("coded: 2 2 2")
-			w.wish(volume.FormPlain)
+			w.setForm(volume.FormPlain)
 			whole := func(h volume.Holder) bool {
 				return slices.Contains(w.entry().Coding.Whole, h.Copy) && w.kept[h].whole
 			}
@@ -504,7 +504,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			for hosts, want := range map[int]string{6: "coded: 1 1 2 2", 3: "2 of them would be left; reading needs 4"} {
 				w := coded(t, append(three, "x/r/d", "x/r/e", "x/r/f")[:hosts]...)
 				w.code.Data, w.code.Parity = 4, 2
-				w.settle()
+				w.reconcile()
 				lost := hosts / 3
 				e := *w.entry()
 				last := e.InSync[hosts-1].Node
@@ -600,7 +600,7 @@ func TestShardsOutliveWhatCopiesDo(t *testing.T) {
 		w.idle = 2 * time.Hour
 		w.log = append(w.log, fmt.Sprintf("seed %d, placement %s on %v", seed, p, where))
 		for range 8 {
-			w.settle()
+			w.reconcile()
 			e := w.entry()
 			h := e.InSync[rnd.IntN(len(e.InSync))]
 			n := w.node(h.Node)
@@ -619,7 +619,7 @@ func TestShardsOutliveWhatCopiesDo(t *testing.T) {
 			case what == 3:
 				w.log = append(w.log, "is drained: "+string(h.Node))
 				n.Drain.Node = true
-				w.settle()
+				w.reconcile()
 				n.Drain.Node = false
 			case what == 4:
 				w.log = append(w.log, "is away for long: "+string(h.Node))
@@ -629,19 +629,19 @@ func TestShardsOutliveWhatCopiesDo(t *testing.T) {
 				}
 				w.away(h.Node, 0)
 			case what == 5:
-				w.wish(volume.FormPlain)
+				w.setForm(volume.FormPlain)
 				for range rnd.IntN(10) {
 					w.round()
 				}
-				w.wish("")
+				w.setForm("")
 			default:
 				w.log = append(w.log, "is away: "+string(h.Node))
 				w.away(h.Node, time.Second)
-				w.settle()
+				w.reconcile()
 				w.away(h.Node, 0)
 			}
 		}
-		w.settle()
+		w.reconcile()
 		if x, _ := placement.Explain(w.view(), placement.Settings{}, 1); w.entry().Coding.Stage != volume.CodingDone || len(w.entry().Joining) > 0 || x.Waits[0] != "nothing to do: the volume is healthy" {
 			w.fail("%s, and waits for %v", w.form(), x.Waits)
 		}
@@ -703,7 +703,7 @@ func TestARepairOfShardsStandsStillOnlyWithAnError(t *testing.T) {
 func TestLostShardsAreNotRebuiltOnTheWayBackToCopies(t *testing.T) {
 	t.Parallel()
 	w, _ := codedOnThree(t)
-	w.wish(volume.FormPlain)
+	w.setForm(volume.FormPlain)
 	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	e := w.entry()
@@ -732,7 +732,7 @@ func TestAVolumeThatCannotBeRestoredWithItsGarbageIsRewritten(t *testing.T) {
 		r := placement.PlanRewrites(v, placement.Settings{}, 0.3, 0.3)
 		return len(r) == 1 && r[0].NeedsSpace
 	}
-	w.wish(volume.FormPlain)
+	w.setForm(volume.FormPlain)
 	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
 	w.propose(s.Reason, *s.Change)
 	if pressed(worldSize / 10) {

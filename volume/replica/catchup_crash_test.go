@@ -31,7 +31,7 @@ func TestCatchUpWhenThePowerGoes(t *testing.T) {
 					acked, err := p.follow(fs)
 					done = fs.Ops() <= at
 					fs.SetFault(nil)
-					if bad := p.goesOn(fs.Crash(seed), max(acked, kept)); bad != nil {
+					if bad := p.resumes(fs.Crash(seed), max(acked, kept)); bad != nil {
 						t.Fatalf("power cut at operation %d, seed %d (%v): %v", i, seed, err, bad)
 					}
 				}

@@ -227,9 +227,9 @@ var catchUps = map[string]func(t *testing.T, fs *faultfs.FS) (p *script, kept in
 	},
 }
 
-// goesOn checks that the copy on a disk has what it acknowledged, and that it
+// resumes checks that the copy on a disk has what it acknowledged, and that it
 // catches up with p from there, unless it has failed permanently.
-func (p *script) goesOn(fs *faultfs.FS, acked int64) error {
+func (p *script) resumes(fs *faultfs.FS, acked int64) error {
 	failed, err := p.holds(fs, acked)
 	if err != nil || failed {
 		return err
@@ -267,7 +267,7 @@ func TestCatchUpWhenEachOperationFails(t *testing.T) {
 					t.Logf("%d operations", i)
 					break
 				}
-				if bad := p.goesOn(fs, max(acked, kept)); bad != nil {
+				if bad := p.resumes(fs, max(acked, kept)); bad != nil {
 					t.Fatalf("operation %d failed (%v): %v", i, err, bad)
 				}
 			}

@@ -17,7 +17,7 @@ func TestACopyThatIsToReplaceThePrimaryCounts(t *testing.T) {
 		InSync: []volume.Holder{copyA}, Joining: []volume.Holder{next}, Leaving: []volume.Holder{copyA}})
 	c.Entered(1)
 	c.attachTo(next, 1, Origin)
-	if got := asks(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
 		t.Fatalf("asked %v", got)
 	}
 	c.Appended(100)

@@ -74,7 +74,7 @@ func (c *Core) attachTo(h volume.Holder, stream uint64, end int64) {
 	c.Welcomed(h, Message{Kind: KindWelcome, Stream: stream, End: end}, true)
 }
 
-func asks(effects []Effect) (kinds []volume.AskKind) {
+func requestKinds(effects []Effect) (kinds []volume.AskKind) {
 	for _, e := range effects {
 		if a, ok := e.(AskLeader); ok {
 			kinds = append(kinds, a.Ask.Kind)
@@ -91,7 +91,7 @@ func TestACopyThatLostWhatItAcknowledgedLeavesTheSet(t *testing.T) {
 		t.Fatalf("committed %d", c.Committed())
 	}
 	c.attachTo(copyB, 2, 50)
-	if got := asks(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskRemove}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskRemove}) {
 		t.Errorf("asked %v", got)
 	}
 }
@@ -101,11 +101,11 @@ func TestAJoiningCopyThatLostWhatItHadWhenAskedForIsSettledByANewEpoch(t *testin
 	c := leading(t)
 	c.attachTo(copyB, 1, 100)
 	c.attachTo(copyC, 2, 100)
-	if got := asks(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
 		t.Fatalf("asked %v", got)
 	}
 	c.attachTo(copyC, 3, 8)
-	if got := asks(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskLead}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskLead}) {
 		t.Errorf("asked %v", got)
 	}
 }
@@ -124,7 +124,7 @@ func TestACopyAskedForThatJoinsNoLongerStillCounts(t *testing.T) {
 	if c.Committed() != 100 {
 		t.Errorf("committed %d without the copy that may have been added", c.Committed())
 	}
-	if got := asks(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd, volume.AskLead}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd, volume.AskLead}) {
 		t.Errorf("asked %v; only a new epoch ends the wait", got)
 	}
 }
@@ -341,7 +341,7 @@ func TestACopyThatLeavesIsNotWaitedFor(t *testing.T) {
 	c.Effects()
 	c.Leaving(copyB, Message{Kind: KindLeaving, Stream: 9})
 	c.Appended(200)
-	if got := asks(c.Effects()); len(got) > 0 {
+	if got := requestKinds(c.Effects()); len(got) > 0 {
 		t.Errorf("a word by another stream: asked %v", got)
 	}
 	c.Synced(200)
@@ -349,7 +349,7 @@ func TestACopyThatLeavesIsNotWaitedFor(t *testing.T) {
 	c.Acked(copyC, Message{Stream: 2, Durable: 200})
 	c.Effects()
 	c.Leaving(copyB, Message{Kind: KindLeaving, Stream: 1})
-	if got := asks(c.Effects()); len(got) > 0 {
+	if got := requestKinds(c.Effects()); len(got) > 0 {
 		t.Errorf("nothing waits (rule R9), and yet it asked %v", got)
 	}
 	c.Appended(300)
@@ -376,11 +376,11 @@ func TestACopyThatLeavesIsNotAdded(t *testing.T) {
 		c.attachTo(copyB, 1, 100)
 		c.Hello(copyC, 2)
 		c.Welcomed(copyC, Message{Kind: KindWelcome, Stream: 2, End: 100, Leaving: true}, true)
-		if got := asks(c.Effects()); len(got) > 0 {
+		if got := requestKinds(c.Effects()); len(got) > 0 {
 			t.Errorf("asked %v", got)
 		}
 		back(c) // it was restarted
-		if got := asks(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
+		if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
 			t.Errorf("met again %s: asked %v", name, got)
 		}
 	}

@@ -139,7 +139,7 @@ func (c *cluster) runOver(n *node) {
 	n.Replica = replica.New(replica.Options{
 		Self: volume.Holder{Node: n.id, Copy: n.copy}, Volume: 1, Log: n.log, Logger: slog.New(slog.DiscardHandler), Now: time.Now, Pace: &c.pace,
 		Dial: func(ctx context.Context, to volume.NodeID) (replica.Link, error) { return c.dial(n, to) },
-		Ask:  c.ask,
+		Ask:  c.handleRequest,
 		Confirm: func(ctx context.Context, to volume.NodeID, _ volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {
 			p := c.at(to)
 			if p == nil || c.at(n.id) == nil {
@@ -289,8 +289,8 @@ func (p *pipe) Recv() (*replica.Message, error) {
 
 func (p *pipe) Close() { p.end() }
 
-// ask answers as the leader does.
-func (c *cluster) ask(_ context.Context, a volume.Ask) (volume.Entry, error) {
+// handleRequest answers as the leader does.
+func (c *cluster) handleRequest(_ context.Context, a volume.Ask) (volume.Entry, error) {
 	c.mu.Lock()
 	c.asked = append(c.asked, a.Kind)
 	e := c.entry
