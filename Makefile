@@ -98,7 +98,7 @@ check-packages: packages ## check units, packages and what they do to a host; ne
 # What runs in parallel waits for most of its time, and measures nothing.
 e2e: ## test the built program: three processes, kill -9, all of Go's source as input
 	$(GO) test -tags e2e ./daemon/tests/bench/
-	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/weedd/
+	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
@@ -145,10 +145,10 @@ chaos: ## random faults in a cluster of three under load, for CHAOSTIME (60s)
 	CGO_ENABLED=1 WEEDD_CHAOS_TIME=$(CHAOSTIME) $(GO) test -race -cpu 1 -v -count 1 -timeout 30m -run TestChaos ./daemon/tests/daemontest/
 
 faults: ## what each fault of a process costs clients at the others, each for FAULTTIME (30s)
-	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/weedd/
+	E2E_FAULT_TIME=$(FAULTTIME) $(GO) test -tags e2e -v -timeout 30m -count 1 -run TestE2E/no_fault ./daemon/tests/e2e/
 
 repair-load: ## what clients notice of copies that are made under load
-	$(GO) test -tags e2e -v -timeout 10m -count 1 -run TestE2E/copies ./daemon/weedd/
+	$(GO) test -tags e2e -v -timeout 10m -count 1 -run TestE2E/copies ./daemon/tests/e2e/
 
 # The seeds begin where no run before began. The drill runs even if a simulation has failed.
 soak: ## both simulations and then the drill, with new seeds, each for SOAKTIME (10m)

@@ -1,6 +1,6 @@
 //go:build e2e
 
-package main
+package e2e
 
 import (
 	"bufio"
@@ -65,7 +65,7 @@ func pageOfThree(t *testing.T, binary string) {
 		t.Errorf("of the file that was looked up the page tells:\n%s", found)
 	}
 
-	if code, _, errOut := tool(t, binary, "put", "--master", others[1].master(), "--collection", "letters", "e2e_test.go", "e2e_page_test.go"); code != 0 {
+	if code, _, errOut := tool(t, binary, "put", "--master", others[1].master(), "--collection", "letters", "e2e_test.go", "page_test.go"); code != 0 {
 		t.Fatal(errOut)
 	}
 	b.until(`document.querySelector('[data-collection="letters"]')?.dataset.files === "2"`)

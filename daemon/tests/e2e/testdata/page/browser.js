@@ -1,5 +1,5 @@
 'use strict';
-// A browser that e2e_page_test.go drives: each line that comes in is a command in JSON, as
+// A browser that page_test.go drives: each line that comes in is a command in JSON, as
 // {"do":"open","with":"http://..."}, and each is answered by a line with "result" or "error".
 const { chromium } = require('playwright-core');
 const axe = require('axe-core');

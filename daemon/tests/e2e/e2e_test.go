@@ -1,6 +1,6 @@
 //go:build e2e
 
-package main
+package e2e
 
 import (
 	"bytes"
@@ -149,7 +149,7 @@ func threeHosts(t *testing.T, binary string) [3]*node {
 	for i, host := range hosts {
 		n := &node{t: t, logs: logs, binary: binary, addr: fmt.Sprint(network, i+1), ports: usual, data: filepath.Join(dir, host, "data")}
 		n.config = filepath.Join(dir, host+".toml")
-		text, err := os.ReadFile("../../configs/host-" + host + ".toml")
+		text, err := os.ReadFile("../../../configs/host-" + host + ".toml")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -627,7 +627,7 @@ func loneNode(t *testing.T, binary string) *node {
 	n := &node{t: t, logs: newLog(t), binary: binary, addr: fmt.Sprintf("127.%d.%d.9", 1+rand.IntN(254), rand.IntN(255)), ports: usual}
 	dir := t.TempDir()
 	n.config, n.data = filepath.Join(dir, "weedd.toml"), filepath.Join(dir, "data")
-	text, err := os.ReadFile("../../configs/one-node.toml")
+	text, err := os.ReadFile("../../../configs/one-node.toml")
 	if err != nil {
 		t.Fatal(err)
 	}

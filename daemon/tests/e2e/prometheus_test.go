@@ -1,6 +1,6 @@
 //go:build e2e
 
-package main
+package e2e
 
 import (
 	"encoding/json"
@@ -29,7 +29,7 @@ func notChecked(t *testing.T, what string) {
 	t.Helper()
 	noting.Lock()
 	defer noting.Unlock()
-	path := filepath.Join("..", "..", "dist", "not-checked")
+	path := filepath.Join("..", "..", "..", "dist", "not-checked")
 	known, _ := os.ReadFile(path)
 	if !slices.Contains(strings.Split(string(known), "\n"), what) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, append(known, what+"\n"...), 0o644)); err != nil {
@@ -110,7 +110,7 @@ type prometheus string
 // rules.
 func startPrometheus(t *testing.T, nodes []*node) prometheus {
 	t.Helper()
-	rules, err := filepath.Abs("../../packaging/prometheus/weedd.rules.yml")
+	rules, err := filepath.Abs("../../../packaging/prometheus/weedd.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func (p prometheus) shows(expr string) error {
 // dashboard runs all queries of the dashboard.
 func (p prometheus) dashboard(t *testing.T) {
 	t.Helper()
-	b, err := os.ReadFile("../../packaging/grafana/weedd.json")
+	b, err := os.ReadFile("../../../packaging/grafana/weedd.json")
 	if err != nil {
 		t.Fatal(err)
 	}
