@@ -13,9 +13,9 @@ type Source struct {
 	Print uint64 `json:"print"` // see CopyReport.Print
 }
 
-// Print identifies the content of a foreign copy. It changes when the files are changed in
-// any way that shows in a report; it is not a checksum. Shards of one encoding have the same
-// Print on every node, whatever is deleted from them.
+// Print is the fingerprint that identifies the content of a foreign copy. It changes when the
+// files are changed in any way that shows in a report; it is not a checksum. Shards of one
+// encoding have the same Print on every node, whatever is deleted from them.
 func (r CopyReport) Print() uint64 {
 	h := fnv.New64a()
 	var b []byte

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Coding says that the first End bytes of a volume's .dat, all of them committed, are
+// Coding says that the prefix of a volume, the first End bytes of its .dat, all committed, is
 // kept in shards (package erasure) instead of whole on every copy. What is appended after
 // them, mostly deletions, is still kept whole on every copy. So the log of a volume, with
 // its offsets, epochs and checksums, is the same in either form.
@@ -16,18 +16,18 @@ type Coding struct {
 	Data   int         `json:"data"`            // number of data shards, which is also how many shards a read needs
 	Parity int         `json:"parity"`          // number of parity shards
 	Parts  []Part      `json:"parts"`           // one for each copy that the entry names, by copy id; two keep the same shard while one takes over from the other
-	Whole  []CopyID    `json:"whole,omitempty"` // in stage plain: copies that must restore the whole beginning
+	Whole  []CopyID    `json:"whole,omitempty"` // in stage plain: copies that must restore the whole prefix
 }
 
 // CodingStage is the progress of coding a volume into shards, or of decoding it.
 type CodingStage string
 
-// The stages. A copy that has the whole beginning keeps it until the volume is coded, and
+// The stages. A copy that has the whole prefix keeps it until the volume is coded, and
 // in stage plain if it is listed in Whole.
 const (
 	CodingBegun CodingStage = "coding" // shards are being made
-	CodingDone  CodingStage = "coded"  // all holders have their shards: none needs the whole beginning any more
-	CodingPlain CodingStage = "plain"  // some copies restore the beginning; then the others are dropped, and the volume is no longer in shards
+	CodingDone  CodingStage = "coded"  // all holders have their shards: none needs the whole prefix any more
+	CodingPlain CodingStage = "plain"  // some copies restore the prefix; then the others are dropped, and the volume is no longer in shards
 )
 
 // Form is how an operator wants a volume to be kept.
@@ -92,7 +92,7 @@ func (c *Coding) Shards(id CopyID) uint32 {
 // All has a bit for each shard.
 func (c *Coding) All() uint32 { return 1<<(c.Data+c.Parity) - 1 }
 
-// Keeps reports whether a copy that has the whole beginning must keep it.
+// Keeps reports whether a copy that has the whole prefix must keep it.
 func (c *Coding) Keeps(id CopyID) bool {
 	return c == nil || c.Stage == CodingBegun || c.Stage == CodingPlain && slices.Contains(c.Whole, id)
 }

@@ -45,8 +45,8 @@ func ShardNames(here uint32) (list []int) {
 	return slices.Clip(list)
 }
 
-// OnDisk returns how many bytes the copy takes. A copy of ours whose beginning is in shards
-// also has what was written since, and for a while the whole beginning as well.
+// OnDisk returns how many bytes the copy takes. A copy of ours whose prefix is in shards
+// also has what was written since, and for a while the whole prefix as well.
 func (r *CopyReport) OnDisk() int64 {
 	if r.Shards.Data == 0 {
 		return r.Size

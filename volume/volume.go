@@ -158,9 +158,9 @@ func (e Entry) Made() Spec {
 }
 
 // MinCopies returns how many copies in sync the volume needs to accept writes. After its
-// replication was raised, the old number is enough until the new copies exist. If its beginning is
-// in shards, it needs one copy more than the number of hosts that may be lost (rule R20); little is
-// written to it then, mostly deletions.
+// replication was raised, the old number is enough until the new copies exist. If its prefix is
+// in shards, it needs one copy more than the number of hosts that may be lost (rule R20);
+// little is written to it then, mostly deletions.
 func (e Entry) MinCopies() int {
 	least := Placement.MinCopies
 	if e.Coding != nil && e.Coding.Stage != CodingBegun {
@@ -264,13 +264,13 @@ type CopyReport struct {
 	Damaged    int       `json:"damaged,omitempty"`     // records known to be bad that could not be repaired
 	BadFiles   string    `json:"bad_files,omitempty"`   // the ids of the first of them that no copy which is up can repair, separated by blanks
 	DeadDamage int       `json:"dead_damage,omitempty"` // such records of deleted or replaced files, not counted in Damaged; a compaction removes them
-	Shards     Shards    `json:"shards,omitzero"`       // the shards on this node, if the beginning of the copy, or a foreign volume, is erasure-coded
-	Whole      uint64    `json:"whole,omitempty"`       // for a volume with Coding: the copy has the whole beginning, and keeps it as the entry of this version says; 0: it does not have it
-	Stalled    bool      `json:"stalled,omitempty"`     // its last attempt to make or fetch shards, or to restore the beginning, has failed
+	Shards     Shards    `json:"shards,omitzero"`       // the shards on this node, if the prefix of the copy, or a foreign volume, is erasure-coded
+	Whole      uint64    `json:"whole,omitempty"`       // for a volume with Coding: the copy has the whole prefix, and keeps it as the entry of this version says; 0: it does not have it
+	Stalled    bool      `json:"stalled,omitempty"`     // its last attempt to make or fetch shards, or to restore the prefix, has failed
 	Spoiled    bool      `json:"spoiled,omitempty"`     // it cannot repair or rebuild shards, because they are damaged and too few others are left
 	Lost       int       `json:"lost,omitempty"`        // files that a rewrite could not read, and that were not deleted or replaced yet
 	LostFiles  string    `json:"lost_files,omitempty"`  // the ids of the first of them, separated by blanks
-	CodingErr  string    `json:"coding_err,omitempty"`  // why this copy cannot make its shards, or restore the beginning; "" if nothing is wrong
+	CodingErr  string    `json:"coding_err,omitempty"`  // why this copy cannot make its shards, or restore the prefix; "" if nothing is wrong
 	Mended     int       `json:"mended,omitempty"`      // records found bad and repaired since the process started
 	Removed    Removed   `json:"removed,omitzero"`
 	Super      string    `json:"super,omitempty"`     // the replication in its super block, if that is not the one in Spec; see Entry.Super
