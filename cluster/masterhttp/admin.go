@@ -17,33 +17,33 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// grown is the response of /vol/grow. Count counts copies, because clients add it up like that.
-type grown struct {
+// growResponse is the response of /vol/grow. Count counts copies, because clients add it up like that.
+type growResponse struct {
 	Count   int         `json:"count"`
 	Volumes []volume.ID `json:"volumes,omitempty"`
 }
 
-func (a *API) grow(w http.ResponseWriter, r *http.Request) error {
-	q, err := params(w, r)
+func (a *API) handleGrow(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseParams(w, r)
 	if err != nil {
 		return err
 	}
 	count, err := strconv.Atoi(q.Get("count"))
 	if err != nil || count < 0 {
-		return fmt.Errorf("%w: can not parse parameter count %s", volume.ErrBadSpec, clip(q.Get("count")))
+		return fmt.Errorf("%w: can not parse parameter count %s", volume.ErrBadSpec, shorten(q.Get("count")))
 	}
-	req, err := a.request(q)
+	req, err := a.parsePlacementParams(q)
 	if err != nil {
 		return err
 	}
-	var out grown
+	var out growResponse
 	if count > 0 {
-		made, err := a.opts.Master.Grow(r.Context(), placement.GrowRequest{
+		created, err := a.opts.Master.Grow(r.Context(), placement.GrowRequest{
 			Spec: req.Spec, Usual: req.Usual, Count: count, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node})
 		if err != nil {
 			return err
 		}
-		for _, e := range made {
+		for _, e := range created {
 			out.Count += len(e.InSync)
 			out.Volumes = append(out.Volumes, e.Volume)
 		}
@@ -52,26 +52,26 @@ func (a *API) grow(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// vacuum has volumes compacted, and answers like /dir/status when that is done.
-func (a *API) vacuum(w http.ResponseWriter, r *http.Request) error {
-	q, err := params(w, r)
+// handleVacuum has volumes compacted, and answers like /dir/status when that is done.
+func (a *API) handleVacuum(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseParams(w, r)
 	if err != nil {
 		return err
 	}
 	share := a.opts.GarbageThreshold
 	if s := q.Get("garbageThreshold"); s != "" {
 		if share, err = strconv.ParseFloat(s, 64); err != nil || math.IsNaN(share) {
-			return fmt.Errorf("%w: garbageThreshold %s is not a valid float number", volume.ErrBadSpec, clip(s))
+			return fmt.Errorf("%w: garbageThreshold %s is not a valid float number", volume.ErrBadSpec, shorten(s))
 		}
 	}
 	if err := a.opts.Master.Compact(r.Context(), cluster.Compact{Share: share}); err != nil {
 		return err
 	}
-	return a.dirStatus(w, r)
+	return a.handleDirStatus(w, r)
 }
 
-func (a *API) deleteCollection(w http.ResponseWriter, r *http.Request) error {
-	q, err := params(w, r)
+func (a *API) handleDeleteCollection(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseParams(w, r)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (a *API) deleteCollection(w http.ResponseWriter, r *http.Request) error {
 	away, err := a.opts.Master.DeleteCollection(r.Context(), name)
 	if err != nil {
 		if volume.IsAny(err, volume.ErrNotFound, volume.ErrNoVolume) {
-			return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, clip(name))
+			return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, shorten(name))
 		}
 		return err
 	}
@@ -100,9 +100,9 @@ func (a *API) deleteCollection(w http.ResponseWriter, r *http.Request) error {
 // for a moment once they are back.
 const headerAway = "Weedd-Away"
 
-// collection is the response of /collection/info. With "detail" it is also an element of its list,
+// collectionInfo is the response of /collection/info. With "detail" it is also an element of its list,
 // one for each kind of volume, without VolumeCount.
-type collection struct {
+type collectionInfo struct {
 	Collection  string
 	FileCount   uint64
 	TotalSize   int64
@@ -111,7 +111,7 @@ type collection struct {
 	VolumeCount int `json:",omitempty"`
 }
 
-func (c *collection) add(vol cluster.ViewVolume, limit int64) {
+func (c *collectionInfo) add(vol cluster.ViewVolume, limit int64) {
 	sum := vol.Sum()
 	c.VolumeCount++
 	c.TotalSize += int64(len(vol.Copies)) * limit
@@ -119,8 +119,8 @@ func (c *collection) add(vol cluster.ViewVolume, limit int64) {
 	c.FileCount += sum.Files
 }
 
-func (a *API) collectionInfo(w http.ResponseWriter, r *http.Request) error {
-	q, err := params(w, r)
+func (a *API) handleCollectionInfo(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseParams(w, r)
 	if err != nil {
 		return err
 	}
@@ -132,8 +132,8 @@ func (a *API) collectionInfo(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	all := collection{Collection: name, Version: a.version}
-	var kinds []collection
+	all := collectionInfo{Collection: name, Version: a.version}
+	var kinds []collectionInfo
 	at := map[volume.Spec]int{}
 	for _, vol := range v.All() {
 		spec := vol.Entry.Spec
@@ -142,14 +142,14 @@ func (a *API) collectionInfo(w http.ResponseWriter, r *http.Request) error {
 		}
 		if _, ok := at[spec]; !ok {
 			at[spec] = len(kinds)
-			kinds = append(kinds, collection{Collection: name, Version: a.version})
+			kinds = append(kinds, collectionInfo{Collection: name, Version: a.version})
 		}
 		kinds[at[spec]].add(vol, a.opts.VolumeLimit)
 		all.add(vol, a.opts.VolumeLimit)
 	}
 	switch {
 	case len(kinds) == 0:
-		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, clip(name))
+		return fmt.Errorf("%w: collection %s does not exist", volume.ErrBadRequest, shorten(name))
 	case httpparam.Yes(q.Get("detail")):
 		for i := range kinds {
 			kinds[i].VolumeCount = 0
@@ -194,7 +194,7 @@ type (
 	}
 )
 
-func (a *API) dirStatus(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleDirStatus(w http.ResponseWriter, r *http.Request) error {
 	v, err := a.opts.Master.Outline(r.Context())
 	if err != nil {
 		return err
@@ -202,7 +202,7 @@ func (a *API) dirStatus(w http.ResponseWriter, r *http.Request) error {
 	var t topology
 	for _, n := range cluster.ByPlace(v.Nodes) {
 		ids := volumesOn(v, n.ID)
-		dn := dataNode{Url: n.URL, PublicUrl: n.PublicURL, Volumes: len(ids), Max: n.Slots(), VolumeIds: ranges(ids)}
+		dn := dataNode{Url: n.URL, PublicUrl: n.PublicURL, Volumes: len(ids), Max: n.Slots(), VolumeIds: formatIDRanges(ids)}
 		t.Max += dn.Max
 		t.Free += max(dn.Max-dn.Volumes, 0)
 		if len(t.DataCenters) == 0 || t.DataCenters[len(t.DataCenters)-1].Id != n.DataCenter {
@@ -234,8 +234,8 @@ func volumesOn(v cluster.View, node volume.NodeID) (ids []volume.ID) {
 	return ids
 }
 
-// ranges formats sorted ids as " 1-4 7", each with a blank in front; one blank if there are none.
-func ranges(ids []volume.ID) string {
+// formatIDRanges formats sorted ids as " 1-4 7", each with a blank in front; one blank if there are none.
+func formatIDRanges(ids []volume.ID) string {
 	if len(ids) == 0 {
 		return " "
 	}
@@ -271,7 +271,7 @@ func layouts(v cluster.View) (out []layout) {
 	return out
 }
 
-func (a *API) volStatus(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleVolStatus(w http.ResponseWriter, r *http.Request) error {
 	v, err := a.opts.Master.View(r.Context())
 	if err != nil {
 		return err

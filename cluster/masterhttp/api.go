@@ -103,16 +103,16 @@ type Options struct {
 
 // API answers requests. Safe for concurrent use.
 type API struct {
-	opts         Options
-	version      string // as shown in responses
-	requests     middleware.Frame
-	repeats      *repeats
-	fileLimit    atomic.Int64 // Options.FileLimit
-	heldRequests atomic.Int64 // Options.HeldRequests
-	held         atomic.Int64 // requests that wait
-	words        *httprouter.Router
-	files        *httprouter.Router
-	volumes      *http.Client // asks volume servers for the metadata of files
+	opts       Options
+	version    string // as shown in responses
+	frame      middleware.Frame
+	keys       *keyTable
+	fileLimit  atomic.Int64 // Options.FileLimit
+	maxHeld    atomic.Int64 // Options.HeldRequests
+	held       atomic.Int64 // requests that wait
+	fixed      *httprouter.Router
+	files      *httprouter.Router
+	fileClient *http.Client // asks volume servers for the metadata of files
 }
 
 // New makes an API. It starts no goroutines.
@@ -133,10 +133,10 @@ func New(o Options) *API {
 		o.VolumeLimit = 30 << 30
 	}
 	a := &API{
-		opts: o, version: "weedd " + o.Version, requests: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("master", traffic.Submit, traffic.Assign, traffic.Lookup), History: o.History},
+		opts: o, version: "weedd " + o.Version, frame: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("master", traffic.Submit, traffic.Assign, traffic.Lookup), History: o.History},
 	}
-	a.repeats = newRepeats(a.gone)
-	a.volumes = askFiles(o.DialFiles)
+	a.keys = newKeyTable(a.isDeleted)
+	a.fileClient = newFileClient(o.DialFiles)
 	a.SetLimits(o.FileLimit, o.HeldRequests)
 	a.route()
 	return a
@@ -145,42 +145,42 @@ func New(o Options) *API {
 // SetLimits changes Options.FileLimit and HeldRequests.
 func (a *API) SetLimits(file int64, heldRequests int) {
 	a.fileLimit.Store(file)
-	a.heldRequests.Store(int64(heldRequests))
+	a.maxHeld.Store(int64(heldRequests))
 }
 
 // Handler serves the whole API.
 func (a *API) Handler() http.Handler { return http.HandlerFunc(a.serve) }
 
 // Collectors is what the process registers with Prometheus.
-func (a *API) Collectors() []prometheus.Collector { return a.requests.Metrics.Collectors() }
+func (a *API) Collectors() []prometheus.Collector { return a.frame.Metrics.Collectors() }
 
 type handler func(w http.ResponseWriter, r *http.Request) error
 
 // route builds the two routers. httprouter does not allow a fixed word and a parameter at the same
 // place. So the paths of files, which begin with a digit, have a router of their own.
 func (a *API) route() {
-	a.words, a.files = a.newRouter(), a.newRouter()
+	a.fixed, a.files = a.newRouter(), a.newRouter()
 	if !a.opts.NoFiles {
 		a.routeFiles()
 	}
 	read := []string{"GET", "HEAD"}
-	a.handle("/cluster/status", a.monitor(a.clusterStatus), read)
-	a.handle("/cluster/healthz", a.hasLeader, read)
-	a.handle("/cluster/gossip", a.gossip, read)
-	a.handle("/cluster/view", a.monitor(a.view), read)
-	a.handle("/cluster/known", a.monitor(a.known), read)
-	a.handle("/cluster/events", a.monitor(a.events), read)
-	a.handle("/cluster/traffic", a.monitor(a.traffic), read)
-	a.handle("/cluster/operation", asked(a.operate), []string{"POST"})
-	a.handle("/raft/stats", a.monitor(a.raftStats), read)
-	a.handle("/", a.monitor(a.page), read)
-	a.handle("/ui/index.html", a.monitor(a.page), read)
-	a.handle("/healthz", a.healthz, read)
-	a.handle("/readyz", a.readyz, read)
+	a.handle("/cluster/status", a.requireMonitor(a.handleClusterStatus), read)
+	a.handle("/cluster/healthz", a.handleClusterHealthz, read)
+	a.handle("/cluster/gossip", a.handleGossip, read)
+	a.handle("/cluster/view", a.requireMonitor(a.handleView), read)
+	a.handle("/cluster/known", a.requireMonitor(a.handleKnown), read)
+	a.handle("/cluster/events", a.requireMonitor(a.handleEvents), read)
+	a.handle("/cluster/traffic", a.requireMonitor(a.handleTraffic), read)
+	a.handle("/cluster/operation", withRequester(a.handleOperation), []string{"POST"})
+	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
+	a.handle("/", a.requireMonitor(a.handlePage), read)
+	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)
+	a.handle("/healthz", a.handleHealthz, read)
+	a.handle("/readyz", a.handleReadyz, read)
 	for _, method := range read {
-		a.words.Handler(method, "/favicon.ico", a.requests.Uncounted(htmlpage.Favicon))
+		a.fixed.Handler(method, "/favicon.ico", a.frame.Uncounted(htmlpage.Favicon))
 		if a.opts.Metrics != nil {
-			a.words.Handler(method, "/metrics", a.requests.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
+			a.fixed.Handler(method, "/metrics", a.frame.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
 		}
 	}
 }
@@ -189,28 +189,28 @@ func (a *API) route() {
 func (a *API) routeFiles() {
 	any := []string{"GET", "HEAD", "POST", "PUT"}
 	read := []string{"GET", "HEAD"}
-	a.handle("/dir/assign", a.listed(a.forPage(a.assign)), any)
-	a.handle("/dir/lookup", a.listed(a.lookup), any)
-	a.handle("/dir/status", a.listed(a.dirStatus), read)
-	a.handle("/vol/grow", a.listed(a.upkeep(asked(a.grow))), []string{"GET", "POST", "PUT"})
-	a.handle("/vol/vacuum", a.listed(a.upkeep(asked(a.vacuum))), []string{"GET", "POST", "PUT"})
-	a.handle("/vol/status", a.listed(a.volStatus), read)
-	a.handle("/col/delete", a.listed(asked(a.deleteCollection)), []string{"GET", "POST", "PUT", "DELETE"})
-	a.handle("/collection/info", a.listed(a.collectionInfo), read)
-	a.handle("/submit", a.listed(a.forPage(a.submit)), []string{"GET", "HEAD", "POST", "PUT", "DELETE"})
+	a.handle("/dir/assign", a.requireAllowed(a.requireOrigin(a.handleAssign)), any)
+	a.handle("/dir/lookup", a.requireAllowed(a.handleLookup), any)
+	a.handle("/dir/status", a.requireAllowed(a.handleDirStatus), read)
+	a.handle("/vol/grow", a.requireAllowed(a.requireMaintainer(withRequester(a.handleGrow))), []string{"GET", "POST", "PUT"})
+	a.handle("/vol/vacuum", a.requireAllowed(a.requireMaintainer(withRequester(a.handleVacuum))), []string{"GET", "POST", "PUT"})
+	a.handle("/vol/status", a.requireAllowed(a.handleVolStatus), read)
+	a.handle("/col/delete", a.requireAllowed(withRequester(a.handleDeleteCollection)), []string{"GET", "POST", "PUT", "DELETE"})
+	a.handle("/collection/info", a.requireAllowed(a.handleCollectionInfo), read)
+	a.handle("/submit", a.requireAllowed(a.requireOrigin(a.handleSubmit)), []string{"GET", "HEAD", "POST", "PUT", "DELETE"})
 	for _, m := range []string{"GET", "HEAD", "POST", "PUT", "DELETE"} {
-		a.files.Handle(m, "/:fid", a.frame(traffic.Lookup, a.monitor(a.redirect)))
+		a.files.Handle(m, "/:fid", a.wrap(traffic.Lookup, a.requireMonitor(a.handleRedirect)))
 	}
 }
 
-// kinds are the routes with counters of their own; all others count as traffic.Other.
-var kinds = map[string]traffic.Kind{"/submit": traffic.Submit, "/dir/assign": traffic.Assign, "/dir/lookup": traffic.Lookup}
+// routeKinds are the routes with counters of their own; all others count as traffic.Other.
+var routeKinds = map[string]traffic.Kind{"/submit": traffic.Submit, "/dir/assign": traffic.Assign, "/dir/lookup": traffic.Lookup}
 
 func (a *API) handle(path string, h handler, methods []string) {
 	for _, m := range methods {
-		a.words.Handle(m, path, a.frame(kinds[path], h))
+		a.fixed.Handle(m, path, a.wrap(routeKinds[path], h))
 	}
-	a.words.Handle(http.MethodOptions, path, a.frame(traffic.Other, func(w http.ResponseWriter, r *http.Request) error {
+	a.fixed.Handle(http.MethodOptions, path, a.wrap(traffic.Other, func(w http.ResponseWriter, r *http.Request) error {
 		if w.Header()[access.HeaderAllowOrigin] != nil {
 			access.Preflight(w.Header(), r, methods...)
 		}
@@ -219,19 +219,21 @@ func (a *API) handle(path string, h handler, methods []string) {
 	}))
 }
 
-// listed restricts h to callers whose address is on the list.
-func (a *API) listed(h handler) handler { return only(a.opts.Access.CheckAddress, h) }
+// requireAllowed restricts h to callers whose address is on the list.
+func (a *API) requireAllowed(h handler) handler { return withCheck(a.opts.Access.CheckAddress, h) }
 
-// forPage refuses requests from web pages that are not listed.
-func (a *API) forPage(h handler) handler { return only(a.opts.Origins.CheckPage, h) }
+// requireOrigin refuses requests from web pages that are not listed.
+func (a *API) requireOrigin(h handler) handler { return withCheck(a.opts.Origins.CheckPage, h) }
 
-// upkeep restricts h to callers who may have volumes made and compacted.
-func (a *API) upkeep(h handler) handler { return only(a.opts.Access.CheckUpkeep, h) }
+// requireMaintainer restricts h to callers who may have volumes made and compacted.
+func (a *API) requireMaintainer(h handler) handler {
+	return withCheck(a.opts.Access.CheckMaintainer, h)
+}
 
-// monitor restricts h to callers who may see the state of the cluster.
-func (a *API) monitor(h handler) handler { return only(a.opts.Access.CheckMonitor, h) }
+// requireMonitor restricts h to callers who may see the state of the cluster.
+func (a *API) requireMonitor(h handler) handler { return withCheck(a.opts.Access.CheckMonitor, h) }
 
-func only(check func(*http.Request) error, h handler) handler {
+func withCheck(check func(*http.Request) error, h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if err := check(r); err != nil {
 			return err
@@ -242,12 +244,12 @@ func only(check func(*http.Request) error, h handler) handler {
 
 func (a *API) newRouter() *httprouter.Router {
 	framed := func(h handler) http.HandlerFunc {
-		handle := a.frame(traffic.Other, h)
+		handle := a.wrap(traffic.Other, h)
 		return func(w http.ResponseWriter, r *http.Request) { handle(w, r, nil) }
 	}
 	return &httprouter.Router{
 		HandleMethodNotAllowed: true,
-		NotFound:               framed(a.unknown),
+		NotFound:               framed(a.handleNoRoute),
 		MethodNotAllowed: framed(func(w http.ResponseWriter, _ *http.Request) error {
 			respond.Empty(w, http.StatusMethodNotAllowed)
 			return nil
@@ -255,9 +257,9 @@ func (a *API) newRouter() *httprouter.Router {
 	}
 }
 
-// forPages are the routes that web pages in Options.Origins may use: to store and find files, and
+// corsRoutes are the routes that web pages in Options.Origins may use: to store and find files, and
 // to see the state of the cluster, but not to change it.
-var forPages = map[string]bool{
+var corsRoutes = map[string]bool{
 	"/dir/assign": true, "/dir/lookup": true, "/submit": true,
 	"/dir/status": true, "/vol/status": true, "/collection/info": true,
 	"/cluster/status": true, "/cluster/healthz": true, "/cluster/view": true, "/cluster/known": true, "/cluster/events": true, "/cluster/traffic": true, "/healthz": true, "/readyz": true,
@@ -270,28 +272,28 @@ var noStore = []string{"no-store"}
 // serve dispatches a request to one of the two routers.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header()["Cache-Control"] = noStore
-	if len(a.opts.Origins) > 0 && forPages[r.URL.Path] {
-		a.opts.Origins.Admit(w.Header(), r)
+	if len(a.opts.Origins) > 0 && corsRoutes[r.URL.Path] {
+		a.opts.Origins.PutHeaders(w.Header(), r)
 	}
 	if httpparam.IsFilePath(r.URL.Path) {
 		a.files.ServeHTTP(w, r)
 		return
 	}
-	a.words.ServeHTTP(w, r)
+	a.fixed.ServeHTTP(w, r)
 }
 
-// frame wraps a handler in what all requests have in common.
-func (a *API) frame(kind traffic.Kind, h handler) httprouter.Handle {
+// wrap wraps a handler in what all requests have in common.
+func (a *API) wrap(kind traffic.Kind, h handler) httprouter.Handle {
 	return func(rw http.ResponseWriter, r *http.Request, _ httprouter.Params) {
 		w := &middleware.Writer{ResponseWriter: rw, Kind: kind}
-		a.requests.Run(w, r, func() error { return h(w, r) }, func(err error) { respond.Error(w, r, a.opts.Log, err) })
+		a.frame.Run(w, r, func() error { return h(w, r) }, func(err error) { respond.Error(w, r, a.opts.Log, err) })
 	}
 }
 
-// unknown answers paths without a route. A single segment is treated as a file id.
-func (a *API) unknown(w http.ResponseWriter, r *http.Request) error {
+// handleNoRoute answers paths without a route. A single segment is treated as a file id.
+func (a *API) handleNoRoute(w http.ResponseWriter, r *http.Request) error {
 	if htmlpage.Requested(r) {
-		return a.monitor(a.page)(w, r)
+		return a.requireMonitor(a.handlePage)(w, r)
 	}
 	if a.opts.NoFiles || strings.LastIndexByte(r.URL.Path, '/') > 0 {
 		const text = "404 page not found\n"
@@ -303,14 +305,14 @@ func (a *API) unknown(w http.ResponseWriter, r *http.Request) error {
 		_, _ = io.WriteString(w, text) // fails only if the client is gone
 		return nil
 	}
-	return a.monitor(a.redirect)(w, r)
+	return a.requireMonitor(a.handleRedirect)(w, r)
 }
 
 // maxForm is the most bytes of a body that are read for its parameters.
 const maxForm = 64 << 10
 
-// params returns the parameters of a request, from its query and from a form.
-func params(w http.ResponseWriter, r *http.Request) (url.Values, error) {
+// parseParams returns the parameters of a request, from its query and from a form.
+func parseParams(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 	if r.URL.RawQuery == "" && r.Method == http.MethodGet {
 		return nil, nil
 	}
@@ -323,14 +325,14 @@ func params(w http.ResponseWriter, r *http.Request) (url.Values, error) {
 		return nil, fmt.Errorf("%w: parameters: %w", volume.ErrBadRequest, err)
 	}
 	if r.MultipartForm != nil {
-		return r.Form, agree(r.Form)
+		return r.Form, checkConsistentParams(r.Form)
 	}
 	return r.Form, nil
 }
 
-// agree drops the empty values of parameters, and refuses those that are left with different
+// checkConsistentParams drops the empty values of parameters, and refuses those that are left with different
 // ones, as in the form of an upload.
-func agree(q url.Values) error {
+func checkConsistentParams(q url.Values) error {
 	for name, values := range q {
 		q[name] = slices.Compact(slices.DeleteFunc(values, func(v string) bool { return v == "" }))
 		if len(q[name]) > 1 && slices.Contains(submitParams, name) {
@@ -342,7 +344,7 @@ func agree(q url.Values) error {
 
 // hold counts a request as waiting until release, and fails if too many are waiting already.
 func (a *API) hold() error {
-	if most := a.heldRequests.Load(); a.held.Add(1) > most {
+	if most := a.maxHeld.Load(); a.held.Add(1) > most {
 		a.release()
 		return fmt.Errorf("%w: %d requests are already waiting", volume.ErrUnavailable, most)
 	}

@@ -16,25 +16,25 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// assigned is the response of /dir/assign.
-type assigned struct {
+// assignResponse is the response of /dir/assign.
+type assignResponse struct {
 	FileID    string `json:"fid,omitempty"`
 	URL       string `json:"url,omitempty"`
 	PublicURL string `json:"publicUrl,omitempty"`
 	Count     uint64 `json:"count,omitempty"`
 }
 
-func (a *API) assign(w http.ResponseWriter, r *http.Request) error {
-	q, err := params(w, r)
+func (a *API) handleAssign(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseParams(w, r)
 	if err != nil {
 		return err
 	}
-	req, err := a.request(q)
+	req, err := a.parsePlacementParams(q)
 	if err != nil {
 		return err
 	}
 	if r.Method == http.MethodHead { // a HEAD response has no body, so it must not use up an id
-		respond.JSON(w, r, http.StatusOK, assigned{})
+		respond.JSON(w, r, http.StatusOK, assignResponse{})
 		return nil
 	}
 	if err := a.hold(); err != nil {
@@ -46,25 +46,25 @@ func (a *API) assign(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	fid := as.ID.String()
-	authorize(w, a.opts.Access.AssignedToken(fid, as.Count))
-	respond.JSON(w, r, http.StatusOK, assigned{fid, as.Node.URL, as.Node.PublicURL, as.Count})
+	putToken(w, a.opts.Access.AssignedToken(fid, as.Count))
+	respond.JSON(w, r, http.StatusOK, assignResponse{fid, as.Node.URL, as.Node.PublicURL, as.Count})
 	return nil
 }
 
-// authorize adds a token to the response, if there is one.
-func authorize(w http.ResponseWriter, token string) {
+// putToken adds a token to the response, if there is one.
+func putToken(w http.ResponseWriter, token string) {
 	if token != "" {
 		w.Header()["Authorization"] = []string{token}
 	}
 }
 
-// request parses the parameters that /dir/assign, /vol/grow and /submit share. Its errors are
+// parsePlacementParams parses the parameters that /dir/assign, /vol/grow and /submit share. Its errors are
 // volume.ErrBadSpec.
-func (a *API) request(q url.Values) (req master.Request, err error) {
+func (a *API) parsePlacementParams(q url.Values) (req master.Request, err error) {
 	if req.Spec, err = volume.ParseSpec(q.Get("replication"), q.Get("ttl"), q.Get("collection"), q.Get("disk"), a.opts.DefaultReplication); err != nil {
 		return req, err
 	}
-	if req.Count, err = count(q); err != nil {
+	if req.Count, err = parseCount(q); err != nil {
 		return req, err
 	}
 	for _, name := range []string{"preallocate", "memoryMapMaxSizeMb", "writableVolumeCount", "dataSize"} { // checked, but without effect
@@ -79,8 +79,8 @@ func (a *API) request(q url.Values) (req master.Request, err error) {
 	return req, nil
 }
 
-// count parses the number of ids wanted. Without one, and for 0 and less, it is 1.
-func count(q url.Values) (uint64, error) {
+// parseCount parses the number of ids wanted. Without one, and for 0 and less, it is 1.
+func parseCount(q url.Values) (uint64, error) {
 	s := q.Get("count")
 	if s == "" {
 		return 1, nil
@@ -99,15 +99,15 @@ type location struct {
 	DataCenter string `json:"dataCenter"`
 }
 
-// found is the response of /dir/lookup.
-type found struct {
+// lookupResponse is the response of /dir/lookup.
+type lookupResponse struct {
 	ID        string     `json:"volumeOrFileId,omitempty"`
 	Locations []location `json:"locations,omitempty"`
 	Error     string     `json:"error,omitempty"`
 }
 
-func (a *API) lookup(w http.ResponseWriter, r *http.Request) error {
-	q, err := params(w, r)
+func (a *API) handleLookup(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseParams(w, r)
 	if err != nil {
 		return err
 	}
@@ -118,18 +118,18 @@ func (a *API) lookup(w http.ResponseWriter, r *http.Request) error {
 		fid = ""
 	}
 	text, _, _ = strings.Cut(text, ",")
-	text = clip(text)
-	nodes, err := a.find(r.Context(), text, q.Get("collection"))
+	text = shorten(text)
+	nodes, err := a.lookupVolume(r.Context(), text, q.Get("collection"))
 	if err != nil {
 		status, _ := respond.StatusOf(err)
 		respond.RetryLater(w.Header(), status)
-		respond.JSON(w, r, status, found{ID: text, Error: err.Error()})
+		respond.JSON(w, r, status, lookupResponse{ID: text, Error: err.Error()})
 		return nil
 	}
 	if fid != "" {
-		authorize(w, a.opts.Access.Token(fid, !httpparam.Yes(q.Get("read"))))
+		putToken(w, a.opts.Access.Token(fid, !httpparam.Yes(q.Get("read"))))
 	}
-	out := found{ID: text}
+	out := lookupResponse{ID: text}
 	for _, n := range nodes {
 		out.Locations = append(out.Locations, location{n.URL, n.PublicURL, n.DataCenter})
 	}
@@ -137,36 +137,36 @@ func (a *API) lookup(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// find looks a volume up.
-func (a *API) find(ctx context.Context, text, collection string) ([]volume.Node, error) {
+// lookupVolume looks a volume up.
+func (a *API) lookupVolume(ctx context.Context, text, collection string) ([]volume.Node, error) {
 	id, err := volume.ParseID(text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: Unknown volume id %s", volume.ErrNoVolume, clip(text))
+		return nil, fmt.Errorf("%w: Unknown volume id %s", volume.ErrNoVolume, shorten(text))
 	}
 	return a.opts.Master.Lookup(ctx, id, collection)
 }
 
-// clip shortens what a client sent, for error texts.
-func clip(s string) string {
+// shorten shortens what a client sent, for error texts.
+func shorten(s string) string {
 	if len(s) > 64 {
 		s = s[:64] + "…"
 	}
 	return strings.ToValidUTF8(s, "?")
 }
 
-// redirect sends a client that asks a master for a file to a node that has it. Status 307 keeps
+// handleRedirect sends a client that asks a master for a file to a node that has it. Status 307 keeps
 // method and body, so POST and DELETE can be repeated there, and tells the client that it may be
 // another node next time.
-func (a *API) redirect(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleRedirect(w http.ResponseWriter, r *http.Request) error {
 	fid := strings.TrimPrefix(r.URL.Path, "/")
 	vid, rest, ok := strings.Cut(fid, ",")
 	if !ok {
-		return fmt.Errorf("%w: volume id %s not found: Unknown volume id %s", volume.ErrNoVolume, clip(vid), clip(vid))
+		return fmt.Errorf("%w: volume id %s not found: Unknown volume id %s", volume.ErrNoVolume, shorten(vid), shorten(vid))
 	}
 	if _, _, err := volume.ParseKeyCookie(strings.TrimSuffix(rest, path.Ext(rest))); err != nil {
 		return err
 	}
-	nodes, err := a.find(r.Context(), vid, r.URL.Query().Get("collection"))
+	nodes, err := a.lookupVolume(r.Context(), vid, r.URL.Query().Get("collection"))
 	if err != nil {
 		return err
 	}

@@ -15,9 +15,9 @@ import (
 // defaultEvents is the number of events in a response if the request sets no limit.
 const defaultEvents = 1000
 
-// events returns what the cluster did, as this master knows it, newest last.
-func (a *API) events(w http.ResponseWriter, r *http.Request) error {
-	q, err := eventQuery(r)
+// handleEvents returns what the cluster did, as this master knows it, newest last.
+func (a *API) handleEvents(w http.ResponseWriter, r *http.Request) error {
+	q, err := parseEventQuery(r)
 	if err != nil {
 		return err
 	}
@@ -31,8 +31,8 @@ func (a *API) events(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// asked wraps handlers that change the cluster, so that the events show who asked for the change.
-func asked(h handler) handler {
+// withRequester wraps handlers that change the cluster, so that the events show who asked for the change.
+func withRequester(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		host, _, err := net.SplitHostPort(r.RemoteAddr)
 		if err != nil {
@@ -42,16 +42,16 @@ func asked(h handler) handler {
 	}
 }
 
-func eventQuery(r *http.Request) (q cluster.EventQuery, err error) {
+func parseEventQuery(r *http.Request) (q cluster.EventQuery, err error) {
 	form := r.URL.Query()
 	q.After, q.Limit = form.Get("after"), defaultEvents
 	if s := form.Get("since"); s != "" {
-		ago, notAgo := time.ParseDuration(s)
-		at, notAt := time.Parse(time.RFC3339, s)
+		ago, durationErr := time.ParseDuration(s)
+		at, timeErr := time.Parse(time.RFC3339, s)
 		switch {
-		case notAt == nil:
+		case timeErr == nil:
 			q.Since = at
-		case notAgo == nil && ago >= 0:
+		case durationErr == nil && ago >= 0:
 			q.Since = time.Now().Add(-ago)
 		default:
 			return q, fmt.Errorf("%w: since=%q is neither a duration, such as 2h, nor a time, such as 2006-01-02T15:04:05Z", volume.ErrBadRequest, s)

@@ -7,9 +7,9 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// gossip returns the address at which other nodes join this one. People know its public port, but
+// handleGossip returns the address at which other nodes join this one. People know its public port, but
 // nodes join by gossip. The address is no secret: the cluster key decides who may join.
-func (a *API) gossip(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleGossip(w http.ResponseWriter, r *http.Request) error {
 	self := a.opts.Self()
 	respond.JSON(w, r, http.StatusOK, struct {
 		Gossip string        `json:"gossip"`

@@ -12,10 +12,10 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// operate reads a cluster.Operation in JSON and returns a cluster.Outcome. It insists on the
+// handleOperation reads a cluster.Operation in JSON and returns a cluster.Outcome. It insists on the
 // content type, because a web page in a browser on this host could send any other type here
 // without the user's intent.
-func (a *API) operate(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleOperation(w http.ResponseWriter, r *http.Request) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return fmt.Errorf("%w: an operation must have Content-Type application/json", volume.ErrBadRequest)
 	}
@@ -31,11 +31,11 @@ func (a *API) operate(w http.ResponseWriter, r *http.Request) error {
 	if err := op.Check(); err != nil {
 		return err
 	}
-	may := a.opts.Access.CheckAdmin
+	checkAccess := a.opts.Access.CheckAdmin
 	if op.Tells() {
-		may = a.opts.Access.CheckMonitor
+		checkAccess = a.opts.Access.CheckMonitor
 	}
-	if err := may(r); err != nil {
+	if err := checkAccess(r); err != nil {
 		return err
 	}
 	out, err := a.opts.Master.Operate(r.Context(), op)

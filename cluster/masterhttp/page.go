@@ -19,10 +19,10 @@ import (
 const pageWait = 2 * time.Second
 
 // pageEvents is how many events the page has; weedd events has more. All but the newest
-// pageNews are folded away.
+// pageUnfoldedEvents are folded away.
 const (
-	pageEvents = 30
-	pageNews   = 6
+	pageEvents         = 30
+	pageUnfoldedEvents = 6
 )
 
 var (
@@ -35,7 +35,7 @@ var (
 )
 
 var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript, template.FuncMap{
-	"gather": cluster.Gather, "size": size, "available": available, "percent": percent, "plural": plural, "number": number, "lasts": lasts, "state": pageState,
+	"gather": cluster.Gather, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": pageState,
 })
 
 // pageData is the data of the page.
@@ -54,7 +54,7 @@ type pageData struct {
 
 	Health            pageHealth
 	Total             pageCollection // all volumes
-	Room              pageDisk       // all disks
+	Space             pageDisk       // all disks
 	Nodes             []pageNode
 	Listed            pageList
 	Traffic           *pageTraffic // nil if not known
@@ -72,8 +72,8 @@ type pageEvent struct {
 	Ago string
 }
 
-// page is the first page that an operator opens. It works with and without a leader.
-func (a *API) page(w http.ResponseWriter, r *http.Request) error {
+// handlePage is the first page that an operator opens. It works with and without a leader.
+func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	d := pageData{Version: a.version, Scheme: a.scheme(), Now: time.Now(), Reasons: a.opts.Ready(), NoFiles: a.opts.NoFiles,
 		WriteKey: len(a.opts.Access.WriteKey) > 0, ReadKey: len(a.opts.Access.ReadKey) > 0}
@@ -83,12 +83,12 @@ func (a *API) page(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), pageWait)
 	defer cancel()
-	var asked sync.WaitGroup
+	var queries sync.WaitGroup
 	if a.opts.Traffic != nil {
-		asked.Go(func() { d.Traffic = graphs(a.opts.Traffic(ctx, pageHour), d.Now) })
+		queries.Go(func() { d.Traffic = drawGraphs(a.opts.Traffic(ctx, pageHour), d.Now) })
 	}
 	if fid := q.Get("fid"); fid != "" && !a.opts.NoFiles {
-		asked.Go(func() { d.File = a.findFile(ctx, fid) })
+		queries.Go(func() { d.File = a.findFile(ctx, fid) })
 	}
 	v, err := a.opts.Master.View(ctx)
 	if err != nil {
@@ -96,10 +96,10 @@ func (a *API) page(w http.ResponseWriter, r *http.Request) error {
 	}
 	if a.opts.Events != nil {
 		for _, e := range slices.Backward(a.opts.Events(cluster.EventQuery{Limit: pageEvents})) {
-			d.Events = append(d.Events, pageEvent{e, ago(e.Time, d.Now)})
+			d.Events = append(d.Events, pageEvent{e, formatAge(e.Time, d.Now)})
 		}
 	}
-	asked.Wait()
+	queries.Wait()
 	v.Nodes = cluster.ByPlace(v.Nodes)
 	v.Judge()
 	d.View, d.Names = v, v.Names()
@@ -107,11 +107,11 @@ func (a *API) page(w http.ResponseWriter, r *http.Request) error {
 	for i := range d.Events {
 		d.Events[i].What = names.Replace(d.Events[i].What)
 	}
-	if len(d.Events) > pageNews {
-		d.Events, d.Earlier = d.Events[:pageNews], d.Events[pageNews:]
+	if len(d.Events) > pageUnfoldedEvents {
+		d.Events, d.Earlier = d.Events[:pageUnfoldedEvents], d.Events[pageUnfoldedEvents:]
 	}
-	d.Others = others(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
-	d.show(q)
+	d.Others = otherMasters(d.Peers, v.Masters, a.opts.Self().MasterHTTP)
+	d.prepareView(q)
 	return pageTemplate.Send(w, r, d)
 }
 
@@ -123,8 +123,8 @@ func (a *API) scheme() string {
 	return "http"
 }
 
-// others returns the masters other than the one at self.
-func others(peers []string, masters []cluster.ViewMaster, self string) (out []string) {
+// otherMasters returns the masters other than the one at self.
+func otherMasters(peers []string, masters []cluster.ViewMaster, self string) (out []string) {
 	for _, m := range masters {
 		peers = append(slices.Clip(peers), m.Address)
 	}

@@ -23,8 +23,8 @@ const fileWait = 500 * time.Millisecond
 
 // pageFile is a file that was looked up.
 type pageFile struct {
-	Asked   string // as the user typed it
-	Trouble string // why nothing, or not everything, is known about it
+	Input   string // as the user typed it
+	Problem string // why nothing, or not everything, is known about it
 	ID      string
 	Address string // URL at which anybody may read it; "" for none
 	Name    string
@@ -36,12 +36,12 @@ type pageFile struct {
 	Copies  []cluster.ViewCopy
 }
 
-// inAddress finds a file id in text, which may be the URL of a file.
-var inAddress = regexp.MustCompile(`(?:^|/)(\d+)(?:,|%2[Cc]|/)([0-9A-Fa-f]{9,24}(?:_\d+)?)(?:\.[^/]*)?(?:/[^/]*)?$`)
+// fileIDPattern finds a file id in text, which may be the URL of a file.
+var fileIDPattern = regexp.MustCompile(`(?:^|/)(\d+)(?:,|%2[Cc]|/)([0-9A-Fa-f]{9,24}(?:_\d+)?)(?:\.[^/]*)?(?:/[^/]*)?$`)
 
-func fileID(text string) (id volume.FileID, err error) {
+func extractFileID(text string) (id volume.FileID, err error) {
 	path, _, _ := strings.Cut(strings.TrimSpace(text), "?")
-	m := inAddress.FindStringSubmatch(path)
+	m := fileIDPattern.FindStringSubmatch(path)
 	if m == nil {
 		return id, errors.New("that is neither a file id, such as 3,01637037d6, nor the address of a file")
 	}
@@ -49,43 +49,43 @@ func fileID(text string) (id volume.FileID, err error) {
 }
 
 // findFile finds the nodes that have a file, and asks one of them to describe it.
-func (a *API) findFile(ctx context.Context, asked string) *pageFile {
-	f := &pageFile{Asked: asked, Size: -1}
-	id, err := fileID(asked)
+func (a *API) findFile(ctx context.Context, input string) *pageFile {
+	f := &pageFile{Input: input, Size: -1}
+	id, err := extractFileID(input)
 	if err != nil {
-		f.Trouble = err.Error()
+		f.Problem = err.Error()
 		return f
 	}
 	f.ID = id.String()
 	f.Volume = id.Volume
 	nodes, err := a.opts.Master.Lookup(ctx, id.Volume, "")
 	if err != nil {
-		f.Trouble = err.Error()
+		f.Problem = err.Error()
 		return f
 	}
 	slices.SortFunc(nodes, func(a, b volume.Node) int { return strings.Compare(a.PublicURL, b.PublicURL) }) // so that the link is always the same
 	f.Address = fmt.Sprintf("%s://%s/%s", a.scheme(), nodes[0].PublicURL, f.ID)
 	if len(a.opts.Access.ReadKey) > 0 {
-		f.Trouble = "reading it needs a token (access.read_key), which weedd get " + f.ID + " fetches"
+		f.Problem = "reading it needs a token (access.read_key), which weedd get " + f.ID + " fetches"
 		return f
 	}
 	err = volume.ErrUnavailable
 	for _, n := range nodes[:min(len(nodes), 2)] {
-		if err = a.describe(ctx, n, f); err == nil || errors.Is(err, volume.ErrNotFound) {
+		if err = a.fetchMetadata(ctx, n, f); err == nil || errors.Is(err, volume.ErrNotFound) {
 			break
 		}
 	}
 	switch {
 	case errors.Is(err, volume.ErrNotFound):
-		f.Trouble, f.Address = "there is no such file: it was deleted or has expired, or the id is wrong", ""
+		f.Problem, f.Address = "there is no such file: it was deleted or has expired, or the id is wrong", ""
 	case err != nil:
-		f.Trouble = "no volume server returned the file's metadata: " + err.Error()
+		f.Problem = "no volume server returned the file's metadata: " + err.Error()
 	}
 	return f
 }
 
-// describe asks a node for the metadata of the file.
-func (a *API) describe(ctx context.Context, n volume.Node, f *pageFile) error {
+// fetchMetadata asks a node for the metadata of the file.
+func (a *API) fetchMetadata(ctx context.Context, n volume.Node, f *pageFile) error {
 	ctx, cancel := context.WithTimeout(ctx, fileWait)
 	defer cancel()
 	host := n.URL
@@ -96,20 +96,20 @@ func (a *API) describe(ctx context.Context, n volume.Node, f *pageFile) error {
 	if err != nil {
 		return err
 	}
-	answer, err := a.volumes.Do(r)
+	resp, err := a.fileClient.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	switch answer.StatusCode {
+	defer resp.Body.Close()
+	switch resp.StatusCode {
 	case http.StatusOK:
 	case http.StatusNotFound:
 		return volume.ErrNotFound
 	default:
-		return fmt.Errorf("%s answered %s", n.URL, answer.Status)
+		return fmt.Errorf("%s answered %s", n.URL, resp.Status)
 	}
-	h := answer.Header
-	f.Size, f.Type = answer.ContentLength, h.Get("Content-Type")
+	h := resp.Header
+	f.Size, f.Type = resp.ContentLength, h.Get("Content-Type")
 	if t, err := http.ParseTime(h.Get("Last-Modified")); err == nil {
 		f.Changed = t.Format(time.DateTime) + " UTC"
 	}
@@ -120,8 +120,8 @@ func (a *API) describe(ctx context.Context, n volume.Node, f *pageFile) error {
 	return nil
 }
 
-// askFiles makes the client that asks volume servers for the metadata of files.
-func askFiles(dial func(ctx context.Context, addr string) (net.Conn, error)) *http.Client {
+// newFileClient makes the client that asks volume servers for the metadata of files.
+func newFileClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *http.Client {
 	t := &http.Transport{DisableKeepAlives: true, DisableCompression: true}
 	if dial != nil {
 		t.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }
@@ -129,5 +129,5 @@ func askFiles(dial func(ctx context.Context, addr string) (net.Conn, error)) *ht
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// Called returns the name of the file, or its id if it has none.
-func (f *pageFile) Called() string { return cmp.Or(f.Name, f.ID, f.Asked) }
+// DisplayName returns the name of the file, or its id if it has none.
+func (f *pageFile) DisplayName() string { return cmp.Or(f.Name, f.ID, f.Input) }

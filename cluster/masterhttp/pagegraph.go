@@ -48,31 +48,31 @@ type pageLine struct {
 	Now   string // mean of the last minute, as text
 }
 
-// graphs makes the graphs from the traffic.
-func graphs(t cluster.Traffic, now time.Time) *pageTraffic {
+// drawGraphs makes the graphs from the traffic.
+func drawGraphs(t cluster.Traffic, now time.Time) *pageTraffic {
 	out := &pageTraffic{Silent: t.Silent, Nodes: map[cluster.NodeID]pageRate{}}
 	for _, n := range t.Nodes {
-		r := pageRate{Requests: rate(n.Requests), P50: milliseconds(n.P50), P99: milliseconds(n.P99)}
+		r := pageRate{Requests: formatRate(n.Requests), P50: formatMilliseconds(n.P50), P99: formatMilliseconds(n.P99)}
 		if n.Errors > 0 {
-			r.Errors = rate(n.Errors)
+			r.Errors = formatRate(n.Errors)
 		}
 		out.Nodes[n.Node] = r
 	}
 	if len(t.Points) == 0 || t.Step <= 0 {
 		return out
 	}
-	sheet := sheet{points: t.Points, step: t.Step, begin: now.Add(-pageHour).Unix()}
-	each := func(n func(cluster.TrafficPoint) int64) func(cluster.TrafficPoint) float64 {
+	sheet := canvas{points: t.Points, step: t.Step, begin: now.Add(-pageHour).Unix()}
+	perSecond := func(n func(cluster.TrafficPoint) int64) func(cluster.TrafficPoint) float64 {
 		return func(p cluster.TrafficPoint) float64 { return float64(n(p)) / float64(t.Step) }
 	}
 	out.Graphs = []pageGraph{
-		sheet.draw("requests", "Requests", rate,
-			line{"reads", "first", each(func(p cluster.TrafficPoint) int64 { return p.Reads })},
-			line{"writes, deletes", "second", each(func(p cluster.TrafficPoint) int64 { return p.Writes + p.Deletes })}),
-		sheet.draw("latency", "Latency (p99)", milliseconds,
+		sheet.draw("requests", "Requests", formatRate,
+			line{"reads", "first", perSecond(func(p cluster.TrafficPoint) int64 { return p.Reads })},
+			line{"writes, deletes", "second", perSecond(func(p cluster.TrafficPoint) int64 { return p.Writes + p.Deletes })}),
+		sheet.draw("latency", "Latency (p99)", formatMilliseconds,
 			line{"reads", "first", func(p cluster.TrafficPoint) float64 { return p.ReadP99 }},
 			line{"writes", "second", func(p cluster.TrafficPoint) float64 { return p.WriteP99 }}),
-		sheet.draw("errors", "Errors", rate, line{"5xx responses", "bad", each(func(p cluster.TrafficPoint) int64 { return p.Errors })}),
+		sheet.draw("errors", "Errors", formatRate, line{"5xx responses", "bad", perSecond(func(p cluster.TrafficPoint) int64 { return p.Errors })}),
 	}
 	return out
 }
@@ -83,8 +83,8 @@ type line struct {
 	value        func(cluster.TrafficPoint) float64
 }
 
-// sheet is what all graphs of a page have in common.
-type sheet struct {
+// canvas is what all graphs of a page have in common.
+type canvas struct {
 	points []cluster.TrafficPoint
 	step   int
 	begin  int64 // start of the hour, in unix seconds
@@ -92,7 +92,7 @@ type sheet struct {
 
 // draw makes a graph. If several points fall on the same place, the highest is shown, because
 // operators look for peaks.
-func (s sheet) draw(name, title string, words func(float64) string, lines ...line) pageGraph {
+func (s canvas) draw(name, title string, format func(float64) string, lines ...line) pageGraph {
 	top, all := 0.0, make([][pageSteps]float64, len(lines))
 	for i, l := range lines {
 		for _, p := range s.points {
@@ -104,19 +104,19 @@ func (s sheet) draw(name, title string, words func(float64) string, lines ...lin
 			top = max(top, all[i][at])
 		}
 	}
-	g := pageGraph{Name: name, Title: title, Top: words(ceiling(top))}
+	g := pageGraph{Name: name, Title: title, Top: format(roundUp(top))}
 	if top == 0 { // lines at zero need no scale
 		g.Top = ""
 	}
-	top = ceiling(top)
+	top = roundUp(top)
 	for i, l := range lines {
-		g.Lines = append(g.Lines, pageLine{Class: l.class, Label: l.label, Path: s.path(all[i], top), Now: words(s.latest(l.value))})
+		g.Lines = append(g.Lines, pageLine{Class: l.class, Label: l.label, Path: s.path(all[i], top), Now: format(s.lastMinuteMean(l.value))})
 	}
 	return g
 }
 
-// latest returns the mean of the last minute.
-func (s sheet) latest(value func(cluster.TrafficPoint) float64) float64 {
+// lastMinuteMean returns the mean of the last minute.
+func (s canvas) lastMinuteMean(value func(cluster.TrafficPoint) float64) float64 {
 	last := s.points[max(0, len(s.points)-max(1, 60/s.step)):]
 	sum := 0.0
 	for _, p := range last {
@@ -126,7 +126,7 @@ func (s sheet) latest(value func(cluster.TrafficPoint) float64) float64 {
 }
 
 // path draws the values, starting with the first known one.
-func (s sheet) path(values [pageSteps]float64, top float64) string {
+func (s canvas) path(values [pageSteps]float64, top float64) string {
 	first := max(0, int(float64(s.points[0].At-s.begin)/pageHour.Seconds()*pageSteps))
 	last := min(pageSteps-1, int(float64(s.points[len(s.points)-1].At-s.begin)/pageHour.Seconds()*pageSteps))
 	var b strings.Builder
@@ -139,8 +139,8 @@ func (s sheet) path(values [pageSteps]float64, top float64) string {
 	return b.String()
 }
 
-// ceiling returns the next round number: 1, 2 or 5, followed by zeros.
-func ceiling(v float64) float64 {
+// roundUp returns the next round number: 1, 2 or 5, followed by zeros.
+func roundUp(v float64) float64 {
 	if v <= 0 {
 		return 1
 	}
@@ -153,31 +153,31 @@ func ceiling(v float64) float64 {
 	return 10 * ten
 }
 
-// rate formats how often something happens.
-func rate(each float64) string {
+// formatRate formats how often something happens.
+func formatRate(perSecond float64) string {
 	switch {
-	case each == 0:
+	case perSecond == 0:
 		return "0/s"
-	case each < 0.1:
-		return fmt.Sprintf("%.2g a minute", each*60)
+	case perSecond < 0.1:
+		return fmt.Sprintf("%.2g a minute", perSecond*60)
 	}
-	return digits(each) + "/s"
+	return formatDigits(perSecond) + "/s"
 }
 
-func milliseconds(ms float64) string {
+func formatMilliseconds(ms float64) string {
 	switch {
 	case ms == 0: // there were no requests
 		return "–"
 	case ms >= 1000:
-		return digits(ms/1000) + " s"
+		return formatDigits(ms/1000) + " s"
 	}
-	return digits(ms) + " ms"
+	return formatDigits(ms) + " ms"
 }
 
-// digits formats a number with at least two digits, and no more than are useful.
-func digits(v float64) string {
+// formatDigits formats a number with at least two digits, and no more than are useful.
+func formatDigits(v float64) string {
 	if v >= 10 {
-		return number(int64(math.Round(v)))
+		return formatNumber(int64(math.Round(v)))
 	}
 	return strconv.FormatFloat(v, 'g', 2, 64)
 }

@@ -28,9 +28,9 @@ const (
 
 // pageHealth is the summary at the top, which operators read first.
 type pageHealth struct {
-	State  string // "ok", "warn", "error" or "unknown"
-	Word   string
-	Effect string // what that means for files
+	State    string // "ok", "warn", "error" or "unknown"
+	Headline string
+	Effect   string // what that means for files
 }
 
 // pageNode is a volume server with its disks.
@@ -39,7 +39,7 @@ type pageNode struct {
 	Name   string
 	Disks  []*pageDisk
 	Drains []cluster.ViewDrain
-	Asked  *pageRate // requests of clients; nil if not known
+	Rate   *pageRate // requests of clients; nil if not known
 }
 
 // pageDisk is a file system with directories of volumes.
@@ -53,14 +53,14 @@ type pageDisk struct {
 
 // pageCollection sums up volumes.
 type pageCollection struct {
-	Name     string
-	Kept     []volume.Placement // placements of volumes kept as copies
-	Coded    int                // volumes in shards
-	Volumes  int
-	Degraded int
-	Unheard  int // volumes without any report yet
-	Files    uint64
-	Sum      cluster.Sum
+	Name       string
+	Placements []volume.Placement // placements of volumes kept as copies
+	InShards   int                // volumes in shards
+	Volumes    int
+	Degraded   int
+	Unreported int // volumes without any report yet
+	Files      uint64
+	Sum        cluster.Sum
 }
 
 // pageList is the collections and volumes that match the filter.
@@ -72,12 +72,12 @@ type pageList struct {
 	Matches     struct{ Collections, Volumes int } // including those not listed
 }
 
-// show prepares the view for the page.
-func (d *pageData) show(q url.Values) {
+// prepareView prepares the view for the page.
+func (d *pageData) prepareView(q url.Values) {
 	all := d.View.All()
-	d.showDisks(all)
+	d.groupDisks(all)
 	d.Listed = pageList{Query: strings.TrimSpace(q.Get("q")), All: q.Has("all") && !httpparam.No(q.Get("all"))}
-	d.list(all)
+	d.listVolumes(all)
 	d.Health = d.health()
 }
 
@@ -89,7 +89,7 @@ func (d *pageData) health() pageHealth {
 	case d.ViewErr != "":
 		return pageHealth{cluster.SeverityError, "No view of the cluster", d.ViewErr}
 	}
-	h := pageHealth{State: "ok", Word: capital(v.Health())}
+	h := pageHealth{State: "ok", Headline: capitalize(v.Health())}
 	switch {
 	case slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return p.Severity == cluster.SeverityError }):
 		h.State = cluster.SeverityError
@@ -100,7 +100,7 @@ func (d *pageData) health() pageHealth {
 	}
 	none, fewer := 0, 0
 	if d.Total.Degraded > 0 {
-		none, fewer = lacking(v.Volumes)
+		none, fewer = countDegraded(v.Volumes)
 	}
 	switch {
 	case len(v.Volumes) == 0:
@@ -115,14 +115,14 @@ func (d *pageData) health() pageHealth {
 	default:
 		h.Effect = "Every volume has all its copies."
 	}
-	if names := d.stopped(); len(names) > 0 {
+	if names := d.stoppedNodes(); len(names) > 0 {
 		h.Effect = "Stopped as planned: " + strings.Join(names, ", ") + ". " + h.Effect
 	}
 	return h
 }
 
-// stopped names the nodes that are down after a planned stop, except drained ones.
-func (d *pageData) stopped() (names []string) {
+// stoppedNodes names the nodes that are down after a planned stop, except drained ones.
+func (d *pageData) stoppedNodes() (names []string) {
 	for _, n := range d.Nodes {
 		if n.Stopped && n.ReplacedBy == "" && !slices.ContainsFunc(n.Drains, func(w cluster.ViewDrain) bool { return w.Dir == "" && w.Done }) {
 			names = append(names, n.Name)
@@ -136,9 +136,9 @@ func (d *pageData) stopped() (names []string) {
 	return names
 }
 
-// lacking counts the volumes without any copy that can be reached, and those with fewer copies
+// countDegraded counts the volumes without any copy that can be reached, and those with fewer copies
 // than they should have.
-func lacking(volumes []cluster.ViewVolume) (none, fewer int) {
+func countDegraded(volumes []cluster.ViewVolume) (none, fewer int) {
 	for _, v := range volumes {
 		switch n, _ := v.Available(); {
 		case v.Entry.State == volume.StateNew || !v.Degraded():
@@ -151,18 +151,18 @@ func lacking(volumes []cluster.ViewVolume) (none, fewer int) {
 	return none, fewer
 }
 
-// showDisks groups the directories of each node by file system, with the bytes that volumes use
+// groupDisks groups the directories of each node by file system, with the bytes that volumes use
 // there. Nodes that share a file system are on one host, so it counts only once in the total.
-func (d *pageData) showDisks(all []cluster.ViewVolume) {
+func (d *pageData) groupDisks(all []cluster.ViewVolume) {
 	type place struct {
 		node volume.NodeID
 		dir  string
 	}
-	taken := map[place]uint64{}
+	used := map[place]uint64{}
 	for i := range all {
 		for _, c := range all[i].Copies {
 			for r := c.Report; r != nil; r = r.Beside {
-				taken[place{c.Node, r.Dir}] += uint64(max(r.OnDisk(), 0))
+				used[place{c.Node, r.Dir}] += uint64(max(r.OnDisk(), 0))
 			}
 		}
 	}
@@ -175,31 +175,31 @@ func (d *pageData) showDisks(all []cluster.ViewVolume) {
 			}
 		}
 		if d.Traffic != nil {
-			if asked, ok := d.Traffic.Nodes[n.ID]; ok {
-				shown.Asked = &asked
+			if rate, ok := d.Traffic.Nodes[n.ID]; ok {
+				shown.Rate = &rate
 			}
 		}
-		here := map[string]*pageDisk{}
+		ofNode := map[string]*pageDisk{}
 		for _, r := range n.Disks {
 			name := cmp.Or(r.Device, string(n.ID)+"\n"+r.Dir)
-			if here[name] == nil {
-				here[name] = &pageDisk{}
-				shown.Disks = append(shown.Disks, here[name])
+			if ofNode[name] == nil {
+				ofNode[name] = &pageDisk{}
+				shown.Disks = append(shown.Disks, ofNode[name])
 			}
 			if total[name] == nil {
 				total[name] = &pageDisk{}
 			}
-			for _, disk := range []*pageDisk{here[name], total[name]} {
-				disk.add(r, taken[place{n.ID, r.Dir}])
+			for _, disk := range []*pageDisk{ofNode[name], total[name]} {
+				disk.add(r, used[place{n.ID, r.Dir}])
 			}
 		}
 		d.Nodes = append(d.Nodes, shown)
 	}
 	for _, disk := range total {
-		d.Room.Volumes += disk.Volumes
-		d.Room.Other += disk.Other
-		d.Room.Free += disk.Free
-		d.Room.All += disk.All
+		d.Space.Volumes += disk.Volumes
+		d.Space.Other += disk.Other
+		d.Space.Free += disk.Free
+		d.Space.All += disk.All
 	}
 }
 
@@ -221,18 +221,18 @@ func (c *pageCollection) add(v *cluster.ViewVolume, sum cluster.Sum, degraded bo
 		c.Degraded++
 	}
 	if !slices.ContainsFunc(v.Copies, func(c cluster.ViewCopy) bool { return c.Report != nil }) {
-		c.Unheard++
+		c.Unreported++
 	}
 	c.Files += sum.Files - min(sum.Deleted, sum.Files)
 	c.Sum.Add(sum)
 }
 
-// list sums up all volumes, and lists what matches the filter: collections, largest first, and
+// listVolumes sums up all volumes, and lists what matches the filter: collections, largest first, and
 // volumes, those that lack copies first.
-func (d *pageData) list(all []cluster.ViewVolume) {
+func (d *pageData) listVolumes(all []cluster.ViewVolume) {
 	l := &d.Listed
 	query, collections := strings.ToLower(l.Query), map[string]*pageCollection{}
-	var short, others []*cluster.ViewVolume
+	var lackingCopies, others []*cluster.ViewVolume
 	for i := range all {
 		v := &all[i]
 		sum, degraded := v.Sum(), v.Degraded()
@@ -240,7 +240,7 @@ func (d *pageData) list(all []cluster.ViewVolume) {
 		if d.File != nil && v.Entry.Volume == d.File.Volume {
 			d.File.Copies = v.Copies
 		}
-		if query != "" && !matches(v, d.Names, query) {
+		if query != "" && !matchesQuery(v, d.Names, query) {
 			continue
 		}
 		c := collections[v.Entry.Spec.Collection]
@@ -250,33 +250,33 @@ func (d *pageData) list(all []cluster.ViewVolume) {
 		}
 		c.add(v, sum, degraded)
 		if v.Coded() {
-			c.Coded++
-		} else if p := v.Entry.Spec.Placement; !slices.Contains(c.Kept, p) {
-			c.Kept = append(c.Kept, p)
+			c.InShards++
+		} else if p := v.Entry.Spec.Placement; !slices.Contains(c.Placements, p) {
+			c.Placements = append(c.Placements, p)
 		}
 		if degraded {
-			short = append(short, v)
+			lackingCopies = append(lackingCopies, v)
 		} else {
 			others = append(others, v)
 		}
 	}
-	mostCollections, mostVolumes := pageCollections, pageVolumes
+	maxCollections, maxVolumes := pageCollections, pageVolumes
 	if l.All {
-		mostCollections, mostVolumes = pageAll, pageAll
+		maxCollections, maxVolumes = pageAll, pageAll
 	}
-	l.Volumes = append(short, others...)
+	l.Volumes = append(lackingCopies, others...)
 	l.Matches.Volumes = len(l.Volumes)
-	l.Volumes = l.Volumes[:min(len(l.Volumes), mostVolumes)]
+	l.Volumes = l.Volumes[:min(len(l.Volumes), maxVolumes)]
 	l.Collections = slices.SortedFunc(maps.Values(collections), func(a, b *pageCollection) int {
 		return cmp.Or(cmp.Compare(b.Sum.Size, a.Sum.Size), cmp.Compare(a.Name, b.Name))
 	})
 	l.Matches.Collections = len(l.Collections)
-	l.Collections = l.Collections[:min(len(l.Collections), mostCollections)]
+	l.Collections = l.Collections[:min(len(l.Collections), maxCollections)]
 }
 
-// matches reports whether a volume matches the query, which is in lower case: by its number, or by
+// matchesQuery reports whether a volume matches the query, which is in lower case: by its number, or by
 // words in its row.
-func matches(v *cluster.ViewVolume, names cluster.Names, query string) bool {
+func matchesQuery(v *cluster.ViewVolume, names cluster.Names, query string) bool {
 	e := v.Entry
 	if n, err := strconv.ParseUint(query, 10, 32); err == nil && uint64(e.Volume) == n {
 		return true
@@ -303,13 +303,13 @@ func pageState(v *cluster.ViewVolume) string {
 	return state
 }
 
-func available(v *cluster.ViewVolume) string {
+func formatAvailable(v *cluster.ViewVolume) string {
 	n, of := v.Available()
 	return fmt.Sprintf("%d of %d", n, of)
 }
 
-// size returns the size of the largest known copy.
-func size(v *cluster.ViewVolume) string {
+// formatSize returns the size of the largest known copy.
+func formatSize(v *cluster.ViewVolume) string {
 	largest := int64(-1)
 	for _, c := range v.Copies {
 		if c.Report != nil {
@@ -335,13 +335,13 @@ func plural(n int, word string) string {
 		return "1 " + word
 	}
 	if stem, ok := strings.CutSuffix(word, "py"); ok { // copy
-		return fmt.Sprintf("%s %spies", number(n), stem)
+		return fmt.Sprintf("%s %spies", formatNumber(n), stem)
 	}
-	return fmt.Sprintf("%s %ss", number(n), word)
+	return fmt.Sprintf("%s %ss", formatNumber(n), word)
 }
 
-// number formats an integer with separators between thousands.
-func number(n any) string {
+// formatNumber formats an integer with separators between thousands.
+func formatNumber(n any) string {
 	digits := fmt.Sprint(n)
 	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
 		digits = digits[:i] + "," + digits[i:]
@@ -349,8 +349,8 @@ func number(n any) string {
 	return digits
 }
 
-// lasts formats a duration for people.
-func lasts(seconds int64) string {
+// formatDuration formats a duration for people.
+func formatDuration(seconds int64) string {
 	switch d := time.Duration(seconds) * time.Second; {
 	case d < 90*time.Second:
 		return fmt.Sprintf("%d s", seconds)
@@ -363,10 +363,12 @@ func lasts(seconds int64) string {
 	}
 }
 
-// ago formats how long ago something happened.
-func ago(t, now time.Time) string { return lasts(int64(max(0, now.Sub(t).Seconds()))) + " ago" }
+// formatAge formats how long ago something happened.
+func formatAge(t, now time.Time) string {
+	return formatDuration(int64(max(0, now.Sub(t).Seconds()))) + " ago"
+}
 
-func capital(s string) string {
+func capitalize(s string) string {
 	r, size := utf8.DecodeRuneInString(s)
 	return string(unicode.ToUpper(r)) + s[size:]
 }

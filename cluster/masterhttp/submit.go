@@ -17,8 +17,8 @@ import (
 	"weedd/volume/web/upload"
 )
 
-// submitted is the response of /submit. Its members are always present, except the digest.
-type submitted struct {
+// submitResponse is the response of /submit. Its members are always present, except the digest.
+type submitResponse struct {
 	ETag     string `json:"eTag"`
 	FileID   string `json:"fid"`
 	FileName string `json:"fileName"`
@@ -33,7 +33,7 @@ const (
 	maxMaxMB  = 1<<43 - 1 // more MiB would overflow
 )
 
-func (a *API) submit(w http.ResponseWriter, r *http.Request) error {
+func (a *API) handleSubmit(w http.ResponseWriter, r *http.Request) error {
 	if r.Method != http.MethodPost && r.Method != http.MethodPut {
 		respond.ErrorStatus(w, r, http.StatusMethodNotAllowed, "Only submit via POST!")
 		return nil
@@ -47,11 +47,11 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer a.release()
 	if key == "" {
-		out, err := a.store(r)
+		out, err := a.storeUpload(r)
 		if err != nil {
 			return err
 		}
-		stored(w, r, out)
+		respondToUpload(w, r, out)
 		return nil
 	}
 	return a.storeOnce(w, r, key)
@@ -59,7 +59,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request) error {
 
 // storeOnce stores an upload, or answers a repeat like the first upload with its key.
 func (a *API) storeOnce(w http.ResponseWriter, r *http.Request, key string) error {
-	out, end, err := a.begin(r.Context(), key, fingerprint(r))
+	out, end, err := a.claimKey(r.Context(), key, uploadFingerprint(r))
 	switch {
 	case errors.Is(err, ErrKeyReused):
 		respond.ErrorStatus(w, r, http.StatusUnprocessableEntity, err.Error())
@@ -68,19 +68,19 @@ func (a *API) storeOnce(w http.ResponseWriter, r *http.Request, key string) erro
 		return err
 	case out == nil:
 		defer func() { end(out) }() // also after a panic
-		if out, err = a.store(r); err != nil {
+		if out, err = a.storeUpload(r); err != nil {
 			return err
 		}
 	case r.Header.Get("Expect") == "": // simple clients send the whole body before they read the response
 		_, _ = io.Copy(io.Discard, r.Body) // a client that hung up gets no response anyway
 	}
-	stored(w, r, out)
+	respondToUpload(w, r, out)
 	return nil
 }
 
-// stored answers an upload. After an upload by the form on the page, the browser is sent to the
+// respondToUpload answers an upload. After an upload by the form on the page, the browser is sent to the
 // page with that file.
-func stored(w http.ResponseWriter, r *http.Request, out *submitted) {
+func respondToUpload(w http.ResponseWriter, r *http.Request, out *submitResponse) {
 	if r.URL.RawQuery != "" && r.URL.Query().Get("show") == "page" {
 		http.Redirect(w, r, "/ui/index.html?fid="+url.QueryEscape(out.FileID)+"#files", http.StatusSeeOther)
 		return
@@ -88,13 +88,13 @@ func stored(w http.ResponseWriter, r *http.Request, out *submitted) {
 	respond.JSON(w, r, http.StatusCreated, out)
 }
 
-// store stores the file in the body of r, in chunks if it is large.
-func (a *API) store(r *http.Request) (*submitted, error) {
+// storeUpload stores the file in the body of r, in chunks if it is large.
+func (a *API) storeUpload(r *http.Request) (*submitResponse, error) {
 	q, err := httpparam.Query(r)
 	if err != nil {
 		return nil, err
 	}
-	req, chunk, err := a.submission(q)
+	req, chunk, err := a.parseSubmitParams(q)
 	if err != nil {
 		return nil, err
 	}
@@ -102,18 +102,18 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 	if err := upload.CheckLength(r, o.Total); err != nil {
 		return nil, err
 	}
-	room, err := a.opts.Uploads.Admit(r, chunk, &a.requests.Metrics.UploadBytes)
+	charge, err := a.opts.Uploads.Admit(r, chunk, &a.frame.Metrics.UploadBytes)
 	if err != nil {
 		return nil, err
 	}
-	defer room.End()
-	o.Charge = room
+	defer charge.End()
+	o.Charge = charge
 	in, err := upload.Open(r, o)
 	if err != nil {
 		return nil, err
 	}
 	if q := in.FormParams(); q != nil {
-		if req, chunk, err = a.submission(q); err != nil {
+		if req, chunk, err = a.parseSubmitParams(q); err != nil {
 			return nil, err
 		}
 		if err := in.UseFormParams(chunk); err != nil {
@@ -127,7 +127,7 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 	if !last {
 		return a.storeChunks(r, req, in, data)
 	}
-	up, err := in.Whole(data)
+	up, err := in.FinishWhole(data)
 	if err != nil {
 		return nil, err
 	}
@@ -137,38 +137,38 @@ func (a *API) store(r *http.Request) (*submitted, error) {
 // submitParams are the parameters that submission uses.
 var submitParams = []string{"collection", "replication", "ttl", "disk", "dataCenter", "rack", "dataNode", "count", "maxMB"}
 
-// submission parses the parameters of an upload: where it goes, and the bytes of a chunk.
-func (a *API) submission(q url.Values) (req master.Request, chunk int64, err error) {
-	if _, err := count(q); err != nil { // 400 here, but 406 at /dir/assign
+// parseSubmitParams parses the parameters of an upload: where it goes, and the bytes of a chunk.
+func (a *API) parseSubmitParams(q url.Values) (req master.Request, chunk int64, err error) {
+	if _, err := parseCount(q); err != nil { // 400 here, but 406 at /dir/assign
 		return req, 0, fmt.Errorf("%w: %v", volume.ErrBadRequest, err)
 	}
-	if req, err = a.request(q); err != nil {
+	if req, err = a.parsePlacementParams(q); err != nil {
 		return req, 0, err
 	}
-	chunk, err = chunkBytes(q, a.fileLimit.Load())
+	chunk, err = parseChunkSize(q, a.fileLimit.Load())
 	return req, chunk, err
 }
 
-// chunkBytes returns the size of a chunk, from maxMB if it is set.
-func chunkBytes(q url.Values, most int64) (int64, error) {
+// parseChunkSize returns the size of a chunk, from maxMB if it is set.
+func parseChunkSize(q url.Values, limit int64) (int64, error) {
 	s := q.Get("maxMB")
 	if s == "" {
-		return min(chunkSize, most), nil
+		return min(chunkSize, limit), nil
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 1 || n > maxMaxMB {
-		return 0, fmt.Errorf("%w: maxMB %q is not a positive number of MiB", volume.ErrBadRequest, clip(s))
+		return 0, fmt.Errorf("%w: maxMB %q is not a positive number of MiB", volume.ErrBadRequest, shorten(s))
 	}
-	return min(n<<20, most), nil
+	return min(n<<20, limit), nil
 }
 
-func (a *API) storeOne(r *http.Request, req master.Request, up *upload.File) (*submitted, error) {
+func (a *API) storeOne(r *http.Request, req master.Request, up *upload.File) (*submitResponse, error) {
 	as, res, err := a.opts.Master.Submit(r.Context(), req, &up.Needle)
 	if err != nil {
 		return nil, err
 	}
 	fid := as.ID.String()
-	return &submitted{
+	return &submitResponse{
 		ETag: conditional.ETag(res.Checksum), FileID: fid, FileName: string(up.Needle.Name),
 		FileURL: as.Node.PublicURL + "/" + fid, Size: up.Size, Digest: up.Digest,
 	}, nil
@@ -176,10 +176,10 @@ func (a *API) storeOne(r *http.Request, req master.Request, up *upload.File) (*s
 
 // storeChunks stores a file, of which data is the first piece, in chunks, and then its manifest.
 // If it fails, it deletes the chunks stored so far.
-func (a *API) storeChunks(r *http.Request, req master.Request, in *upload.Incoming, data []byte) (out *submitted, err error) {
+func (a *API) storeChunks(r *http.Request, req master.Request, in *upload.Incoming, data []byte) (out *submitResponse, err error) {
 	last := false
-	if in.Packed() {
-		if data, last, err = in.Unpack(data); err != nil {
+	if in.IsGzip() {
+		if data, last, err = in.Decompress(data); err != nil {
 			return nil, err
 		}
 	}
@@ -194,7 +194,7 @@ func (a *API) storeChunks(r *http.Request, req master.Request, in *upload.Incomi
 	var chunks []chunked.Chunk
 	var offset int64
 	for {
-		as, _, err := a.opts.Master.Submit(r.Context(), one, in.Piece(data))
+		as, _, err := a.opts.Master.Submit(r.Context(), one, in.ChunkNeedle(data))
 		if err != nil {
 			return nil, fmt.Errorf("chunk at %d: %w", offset, err)
 		}
@@ -210,7 +210,7 @@ func (a *API) storeChunks(r *http.Request, req master.Request, in *upload.Incomi
 			return nil, err
 		}
 	}
-	up, err := in.Assembled(chunks)
+	up, err := in.FinishChunked(chunks)
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// traffic returns the requests of clients to all nodes, for the period in the parameter last.
-func (a *API) traffic(w http.ResponseWriter, r *http.Request) error {
+// handleTraffic returns the requests of clients to all nodes, for the period in the parameter last.
+func (a *API) handleTraffic(w http.ResponseWriter, r *http.Request) error {
 	q, err := httpparam.Query(r)
 	if err != nil {
 		return err
@@ -20,7 +20,7 @@ func (a *API) traffic(w http.ResponseWriter, r *http.Request) error {
 	last := time.Hour
 	if s := q.Get("last"); s != "" {
 		if last, err = time.ParseDuration(s); err != nil || last <= 0 {
-			return fmt.Errorf("%w: last=%q is not a positive duration, such as 10m or 12h", volume.ErrBadRequest, clip(s))
+			return fmt.Errorf("%w: last=%q is not a positive duration, such as 10m or 12h", volume.ErrBadRequest, shorten(s))
 		}
 	}
 	t := cluster.Traffic{Points: []cluster.TrafficPoint{}, Nodes: []cluster.TrafficNode{}}

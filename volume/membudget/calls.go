@@ -20,9 +20,9 @@ const (
 	smallCall = 32 << 10
 	// callWait is how long a call waits for memory.
 	callWait = 30 * time.Second
-	// fewestCalls may run at a time, however little memory there is: all streams of one
+	// minCalls may run at a time, however little memory there is: all streams of one
 	// connection.
-	fewestCalls = 1024
+	minCalls = 1024
 )
 
 // Calls limits the memory of the gRPC calls of clients, at both roles, to a tenth of
@@ -44,7 +44,7 @@ func NewCalls(memory int64) *Calls {
 // Admit returns volume.ErrBusy if another call should not begin. Even a call that waits has
 // a stack and a window.
 func (b *Calls) Admit() error {
-	if n := b.calls.Load(); n >= max(fewestCalls, b.total/CallWindow) {
+	if n := b.calls.Load(); n >= max(minCalls, b.total/CallWindow) {
 		return fmt.Errorf("%w: %d gRPC calls are in progress", volume.ErrBusy, n)
 	}
 	return nil
@@ -81,7 +81,7 @@ func Reserve(ctx context.Context, n int64) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.needLocked(ctx, c.request, max(c.work, n))
+	return c.resizeLocked(ctx, c.request, max(c.work, n))
 }
 
 // Expect waits until the call may read a request that takes at most n bytes. It gives back
@@ -89,7 +89,7 @@ func Reserve(ctx context.Context, n int64) error {
 func (c *CallCharge) Expect(ctx context.Context, n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.needLocked(ctx, min(n, c.budget.memory/2), 0)
+	return c.resizeLocked(ctx, min(n, c.budget.memory/2), 0)
 }
 
 // Request says that the request takes n bytes. That does not wait if Expect was told as
@@ -97,7 +97,7 @@ func (c *CallCharge) Expect(ctx context.Context, n int64) error {
 func (c *CallCharge) Request(ctx context.Context, n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.needLocked(ctx, n, 0)
+	return c.resizeLocked(ctx, n, 0)
 }
 
 // Keep makes one more End necessary: an answer may be in memory for longer than its call
@@ -125,7 +125,7 @@ func (c *CallCharge) End() {
 	c.budget.calls.Add(-1)
 }
 
-func (c *CallCharge) needLocked(ctx context.Context, request, work int64) error {
+func (c *CallCharge) resizeLocked(ctx context.Context, request, work int64) error {
 	b, n := c.budget, request+work
 	switch {
 	case c.users.Load() == 0:

@@ -19,16 +19,16 @@ import (
 // what they hold already. So one of them at a time goes on beyond the limit until it ends.
 // Safe for concurrent use.
 type Gate struct {
-	bytes atomic.Int64 // 0 for no limit
-	hold  atomic.Int64 // how long a request may wait, in nanoseconds
-	used  *atomic.Int64
-	over  atomic.Bool // a Room may go beyond the limit
+	limit     atomic.Int64 // 0 for no limit
+	hold      atomic.Int64 // how long a request may wait, in nanoseconds
+	used      *atomic.Int64
+	overdrawn atomic.Bool // a Room may go beyond the limit
 
-	held atomic.Int64 // see Waiting
+	waiters atomic.Int64 // see Waiting
 
-	mu      sync.Mutex
-	below   chan struct{} // closed when a request that waits may go on; nil while nobody waits
-	waiting atomic.Bool   // below is not nil; set under mu
+	mu        sync.Mutex
+	wakeup    chan struct{} // closed when a request that waits may go on; nil while nobody waits
+	hasWakeup atomic.Bool   // below is not nil; set under mu
 }
 
 // NewGate makes a gate for that many bytes, 0 for no limit. A request waits there up to
@@ -42,78 +42,78 @@ func NewGate(bytes int64, hold time.Duration, gauge *atomic.Int64) *Gate {
 // Set changes what NewGate was given. Requests that wait already notice it when another
 // one ends.
 func (g *Gate) Set(bytes int64, hold time.Duration) {
-	g.bytes.Store(bytes)
+	g.limit.Store(bytes)
 	g.hold.Store(int64(hold))
 }
 
 // Waiting returns how many requests wait for memory.
-func (g *Gate) Waiting() int64 { return g.held.Load() }
+func (g *Gate) Waiting() int64 { return g.waiters.Load() }
 
-// full reports whether used bytes reach the limit.
-func (g *Gate) full(used int64) bool {
-	bytes := g.bytes.Load()
+// isFull reports whether used bytes reach the limit.
+func (g *Gate) isFull(used int64) bool {
+	bytes := g.limit.Load()
 	return bytes > 0 && used >= bytes
 }
 
-// wake returns a channel that is closed when a request that waits may go on.
-func (g *Gate) wake() <-chan struct{} {
+// wakeupChannel returns a channel that is closed when a request that waits may go on.
+func (g *Gate) wakeupChannel() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.below == nil {
-		g.below = make(chan struct{})
-		g.waiting.Store(true)
+	if g.wakeup == nil {
+		g.wakeup = make(chan struct{})
+		g.hasWakeup.Store(true)
 	}
-	return g.below
+	return g.wakeup
 }
 
 // GateCharge is one request's share of a Gate. It is used by one goroutine, which calls End.
 type GateCharge struct {
-	gate  *Gate
-	held  int64
-	begun bool // the request holds memory while it waits
-	over  bool // it is the one that may go beyond the limit
+	gate        *Gate
+	held        int64
+	begun       bool // the request holds memory while it waits
+	mayOverdraw bool // it is the one that may go beyond the limit
 }
 
 // NewCharge returns an empty room.
 func (g *Gate) NewCharge() GateCharge { return GateCharge{gate: g} }
 
-// Part returns an empty room for another goroutine of the same request. r must have been
+// Child returns an empty room for another goroutine of the same request. r must have been
 // charged only once.
-func (r *GateCharge) Part() GateCharge { return GateCharge{gate: r.gate, begun: true} }
+func (r *GateCharge) Child() GateCharge { return GateCharge{gate: r.gate, begun: true} }
 
 // Add waits until the request may take n more bytes. Errors are volume.ErrBusy, and those
 // of ctx.
 func (r *GateCharge) Add(ctx context.Context, n int64) error {
-	if n <= 0 || r.take(n) {
+	if n <= 0 || r.tryAdd(n) {
 		return nil
 	}
 	g := r.gate
-	late := time.NewTimer(time.Duration(g.hold.Load()))
-	defer late.Stop()
-	g.held.Add(1)
-	defer g.held.Add(-1)
+	timeout := time.NewTimer(time.Duration(g.hold.Load()))
+	defer timeout.Stop()
+	g.waiters.Add(1)
+	defer g.waiters.Add(-1)
 	for {
-		below := g.wake()
-		if r.take(n) { // the gate may have opened before it was known that somebody waits
+		wakeup := g.wakeupChannel()
+		if r.tryAdd(n) { // the gate may have opened before it was known that somebody waits
 			return nil
 		}
 		select {
-		case <-below:
+		case <-wakeup:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-late.C:
-			return fmt.Errorf("%w: requests in progress have reached the memory limit of %d bytes", volume.ErrBusy, g.bytes.Load())
+		case <-timeout.C:
+			return fmt.Errorf("%w: requests in progress have reached the memory limit of %d bytes", volume.ErrBusy, g.limit.Load())
 		}
 	}
 }
 
-// take charges n bytes if that is possible now.
-func (r *GateCharge) take(n int64) bool {
+// tryAdd charges n bytes if that is possible now.
+func (r *GateCharge) tryAdd(n int64) bool {
 	g := r.gate
 	for {
 		used := g.used.Load()
-		if g.full(used) && !r.over {
-			if r.over = r.begun && g.over.CompareAndSwap(false, true); !r.over {
+		if g.isFull(used) && !r.mayOverdraw {
+			if r.mayOverdraw = r.begun && g.overdrawn.CompareAndSwap(false, true); !r.mayOverdraw {
 				return false
 			}
 		}
@@ -126,23 +126,23 @@ func (r *GateCharge) take(n int64) bool {
 
 // End gives everything back.
 func (r *GateCharge) End() {
-	g, held, over := r.gate, r.held, r.over
+	g, held, over := r.gate, r.held, r.mayOverdraw
 	if held == 0 {
 		return
 	}
 	*r = GateCharge{gate: g}
 	used := g.used.Add(-held)
 	if over {
-		g.over.Store(false)
+		g.overdrawn.Store(false)
 	}
-	if g.full(used) && !over || !g.waiting.Load() {
+	if g.isFull(used) && !over || !g.hasWakeup.Load() {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.below != nil {
-		close(g.below)
-		g.below = nil
-		g.waiting.Store(false)
+	if g.wakeup != nil {
+		close(g.wakeup)
+		g.wakeup = nil
+		g.hasWakeup.Store(false)
 	}
 }

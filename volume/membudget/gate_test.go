@@ -38,7 +38,7 @@ func TestRequestsThatNeedMoreTakeTurns(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if done.Load() != 30 || g.used.Load() != 0 || g.over.Load() || g.Waiting() != 0 {
+		if done.Load() != 30 || g.used.Load() != 0 || g.overdrawn.Load() || g.Waiting() != 0 {
 			t.Errorf("%d are done, %d bytes are in use, %d wait", done.Load(), g.used.Load(), g.Waiting())
 		}
 	})
@@ -49,7 +49,7 @@ func TestAFullGateLetsInOnlyThePartsOfRequestsInside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate(100, time.Second, nil)
 		batch, next := g.NewCharge(), g.NewCharge()
-		part := batch.Part()
+		part := batch.Child()
 		if err := errors.Join(batch.Add(t.Context(), 500), part.Add(t.Context(), 10)); err != nil {
 			t.Fatal(err)
 		}

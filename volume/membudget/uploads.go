@@ -41,7 +41,7 @@ type Uploads struct {
 	total   int64           // 0 for no limit
 	hold    time.Duration   // how long a new upload may wait for memory
 	used    [2]int64        // by Source
-	begun   int             // uploads of clients that hold memory
+	active  int             // uploads of clients that hold memory
 	large   *UploadCharge   // the one that needs over half
 	waiting []*UploadCharge // longest waiting first
 
@@ -77,7 +77,7 @@ func (b *Uploads) Set(total int64, hold time.Duration) {
 	defer b.mu.Unlock()
 	b.total, b.hold = total, hold
 	b.work.Set(total/workShare, math.MaxInt64)
-	b.settleLocked()
+	b.resumeWaitingLocked()
 }
 
 const (
@@ -93,44 +93,44 @@ const (
 // UploadCharge is one upload's share of the budget; nil means no limit. It is used by one
 // goroutine.
 type UploadCharge struct {
-	budget *Uploads
-	ctx    context.Context // of the upload
-	source Source
-	gauge  *atomic.Int64 // shows the bytes held; nil for none
-	began  time.Time
-	idle   time.Duration // time spent waiting for memory
-	kept   int64         // bytes that stay in memory in addition to the buffer
-	frame  *needle.Frame // the buffer; nil for a small one
+	budget    *Uploads
+	ctx       context.Context // of the upload
+	source    Source
+	gauge     *atomic.Int64 // shows the bytes held; nil for none
+	startedAt time.Time
+	waited    time.Duration // time spent waiting for memory
+	retained  int64         // bytes that stay in memory in addition to the buffer
+	frame     *needle.Frame // the buffer; nil for a small one
 
 	// Guarded by budget.mu.
-	held   int64
-	next   int64      // while it waits: the smallest buffer that lets it continue, in bytes
-	all    int64      // while it waits: the buffer that lets it finish
-	speed  float64    // bytes received per second, up to when it began to wait
-	answer chan int64 // size of the buffer that it may have; 0: the upload has to end
+	held       int64
+	minBuffer  int64      // while it waits: the smallest buffer that lets it continue, in bytes
+	fullBuffer int64      // while it waits: the buffer that lets it finish
+	speed      float64    // bytes received per second, up to when it began to wait
+	granted    chan int64 // size of the buffer that it may have; 0: the upload has to end
 }
 
 // Admit waits until there is memory for the first piece of the body of r. most is how many
 // bytes of the body are in memory at a time. gauge shows the bytes held; it may be nil. The
 // caller calls End.
-func (b *Uploads) Admit(r *http.Request, most int64, gauge *atomic.Int64) (*UploadCharge, error) {
+func (b *Uploads) Admit(r *http.Request, maxInMemory int64, gauge *atomic.Int64) (*UploadCharge, error) {
 	first, all := int64(FirstPiece), int64(FirstPiece)
 	if r.ContentLength >= 0 {
-		all = min(r.ContentLength, most) + 1 // the end is seen without growing
+		all = min(r.ContentLength, maxInMemory) + 1 // the end is seen without growing
 		first = min(first, all)
 	}
-	return b.begin(r.Context(), FromClient, first, all, gauge)
+	return b.admit(r.Context(), FromClient, first, all, gauge)
 }
 
 // AdmitWhole waits until there is memory for all n bytes of an upload that another node
 // forwards.
 func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error) {
-	return b.begin(ctx, FromNode, n+1, n+1, nil)
+	return b.admit(ctx, FromNode, n+1, n+1, nil)
 }
 
-func (b *Uploads) begin(ctx context.Context, from Source, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
-	h := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, began: time.Now()}
-	if _, err := h.ask(first, all, 0); err != nil {
+func (b *Uploads) admit(ctx context.Context, from Source, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
+	h := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, startedAt: time.Now()}
+	if _, err := h.reserve(first, all, 0); err != nil {
 		return nil, err
 	}
 	return h, nil
@@ -144,19 +144,19 @@ func (h *UploadCharge) Grow(next, all, read int64) (int64, error) {
 	if h == nil {
 		return all, nil
 	}
-	return h.ask(next, all, read)
+	return h.reserve(next, all, read)
 }
 
 // Frame moves data to a buffer for n bytes, which Grow has allowed. The buffer is reused
 // after the next Frame, Restart or End.
 func (h *UploadCharge) Frame(data []byte, n int64) (*needle.Frame, []byte) {
-	f, again := needle.NewFrame(n)
+	f, reused := needle.NewFrame(n)
 	data = append(f.Data(), data...)
 	if h != nil {
 		h.frame.Release()
 		h.frame = f
-		if again {
-			h.budget.reuse(n)
+		if reused {
+			h.budget.subtractGarbage(n)
 		}
 	}
 	return f, data
@@ -173,11 +173,11 @@ func (h *UploadCharge) Borrow(n int64) (done func(), err error) {
 	return room.End, room.Add(h.ctx, n)
 }
 
-// Keep charges for n bytes of the present buffer, which stay in memory in addition to the
+// Retain charges for n bytes of the present buffer, which stay in memory in addition to the
 // next one.
-func (h *UploadCharge) Keep(n int64) {
+func (h *UploadCharge) Retain(n int64) {
 	if h != nil {
-		h.kept += n
+		h.retained += n
 		h.frame = nil
 	}
 }
@@ -189,7 +189,7 @@ func (h *UploadCharge) Restart() {
 	}
 	h.frame.Release()
 	h.frame = nil
-	if first := requestCost + FirstPiece + h.kept; first < h.held {
+	if first := requestCost + FirstPiece + h.retained; first < h.held {
 		h.shrink(first)
 	}
 }
@@ -208,48 +208,48 @@ func (h *UploadCharge) shrink(to int64) {
 	if b.large == h {
 		b.large = nil
 	}
-	b.holdLocked(h, to)
-	b.settleLocked()
+	b.setHeldLocked(h, to)
+	b.resumeWaitingLocked()
 }
 
-func (h *UploadCharge) ask(next, all, read int64) (int64, error) {
+func (h *UploadCharge) reserve(next, all, read int64) (int64, error) {
 	b := h.budget
 	b.mu.Lock()
-	h.next, h.all = next, max(next, all)
+	h.minBuffer, h.fullBuffer = next, max(next, all)
 	begun := h.held > 0
-	if begun || !b.queuedLocked(h.source) {
+	if begun || !b.hasQueueLocked(h.source) {
 		if n := b.grantLocked(h); n > 0 {
 			b.mu.Unlock()
 			return n, nil
 		}
 	}
 	since := time.Now()
-	h.speed = float64(read) / max(since.Sub(h.began)-h.idle, 1).Seconds()
-	h.answer = make(chan int64, 1)
+	h.speed = float64(read) / max(since.Sub(h.startedAt)-h.waited, 1).Seconds()
+	h.granted = make(chan int64, 1)
 	b.waiting = append(b.waiting, h)
 	hold := b.hold
-	b.settleLocked()
+	b.resumeWaitingLocked()
 	b.mu.Unlock()
-	n, err := h.await(begun, hold)
-	h.idle += time.Since(since)
+	n, err := h.awaitGrant(begun, hold)
+	h.waited += time.Since(since)
 	return n, err
 }
 
-// await waits for the budget's decision. An upload that has begun waits until its client
+// awaitGrant waits for the budget's decision. An upload that has begun waits until its client
 // hangs up.
-func (h *UploadCharge) await(begun bool, hold time.Duration) (n int64, err error) {
-	var late <-chan time.Time
+func (h *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err error) {
+	var timeout <-chan time.Time
 	if !begun && h.source == FromClient {
 		t := time.NewTimer(hold)
 		defer t.Stop()
-		late = t.C
+		timeout = t.C
 	}
 	select {
-	case n = <-h.answer:
-	case <-late:
-		n, err = h.leave(), fmt.Errorf("%w: not enough memory for another upload", volume.ErrBusy)
+	case n = <-h.granted:
+	case <-timeout:
+		n, err = h.stopWaiting(), fmt.Errorf("%w: not enough memory for another upload", volume.ErrBusy)
 	case <-h.ctx.Done():
-		n, err = h.leave(), h.ctx.Err()
+		n, err = h.stopWaiting(), h.ctx.Err()
 	}
 	if n > 0 {
 		return n, nil
@@ -260,31 +260,31 @@ func (h *UploadCharge) await(begun bool, hold time.Duration) (n int64, err error
 	return 0, err
 }
 
-// leave ends the wait. A decision that came meanwhile counts.
-func (h *UploadCharge) leave() int64 {
+// stopWaiting ends the wait. A decision that came meanwhile counts.
+func (h *UploadCharge) stopWaiting() int64 {
 	b := h.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if i := slices.Index(b.waiting, h); i >= 0 {
 		b.waiting = slices.Delete(b.waiting, i, i+1)
-		b.settleLocked()
+		b.resumeWaitingLocked()
 		return 0
 	}
-	return <-h.answer
+	return <-h.granted
 }
 
-// holdLocked sets what h holds to n bytes.
-func (b *Uploads) holdLocked(h *UploadCharge, n int64) {
+// setHeldLocked sets what h holds to n bytes.
+func (b *Uploads) setHeldLocked(h *UploadCharge, n int64) {
 	if h.source == FromClient {
 		switch {
 		case h.held == 0 && n > 0:
-			b.begun++
+			b.active++
 		case h.held > 0 && n == 0:
-			b.begun--
+			b.active--
 		}
 	}
 	if n != h.held && h.held > largeBuffer { // a buffer that grows is replaced by a new one
-		b.discardLocked(h.held)
+		b.addGarbageLocked(h.held)
 	}
 	b.used[h.source] += n - h.held
 	if h.gauge != nil {
@@ -296,24 +296,24 @@ func (b *Uploads) holdLocked(h *UploadCharge, n int64) {
 // largeBuffer is the size from which on it pays to collect a buffer early.
 const largeBuffer = 1 << 20
 
-// reuse notes that n bytes of garbage are used again.
-func (b *Uploads) reuse(n int64) {
+// subtractGarbage notes that n bytes of garbage are used again.
+func (b *Uploads) subtractGarbage(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.garbage = max(b.garbage-n, 0)
 }
 
-// discardLocked notes that a large buffer is garbage now.
-func (b *Uploads) discardLocked(n int64) {
+// addGarbageLocked notes that a large buffer is garbage now.
+func (b *Uploads) addGarbageLocked(n int64) {
 	b.garbage += n
-	if b.Collect == nil || b.collecting || !b.litteredLocked() {
+	if b.Collect == nil || b.collecting || !b.needsCollectionLocked() {
 		return
 	}
 	b.collecting = true
 	go func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		for b.litteredLocked() { // more may come meanwhile
+		for b.needsCollectionLocked() { // more may come meanwhile
 			b.garbage = 0
 			b.mu.Unlock()
 			b.Collect()
@@ -323,33 +323,33 @@ func (b *Uploads) discardLocked(n int64) {
 	}()
 }
 
-func (b *Uploads) litteredLocked() bool { return b.total > 0 && b.garbage >= b.total/8 }
+func (b *Uploads) needsCollectionLocked() bool { return b.total > 0 && b.garbage >= b.total/8 }
 
 // grantLocked gives h what it asks for if memory is free, and returns the length of its
 // buffer; 0 if there is none.
 func (b *Uploads) grantLocked(h *UploadCharge) int64 {
-	for _, n := range []int64{h.next, h.all} {
-		cost := requestCost + n + h.kept
+	for _, n := range []int64{h.minBuffer, h.fullBuffer} {
+		cost := requestCost + n + h.retained
 		if large := b.total > 0 && cost > b.total/2; large {
 			if b.large != nil && b.large != h {
 				return 0
 			}
 			cost = b.total / 2
 		}
-		if more := cost - h.held; b.total == 0 || more <= 0 || b.freeLocked(h.source, more, n < h.all) {
+		if more := cost - h.held; b.total == 0 || more <= 0 || b.fitsLocked(h.source, more, n < h.fullBuffer) {
 			if b.total > 0 && cost == b.total/2 {
 				b.large = h
 			}
-			b.holdLocked(h, max(cost, h.held))
+			b.setHeldLocked(h, max(cost, h.held))
 			return n
 		}
 	}
 	return 0
 }
 
-// freeLocked reports whether the budget allows more bytes, which are a step of an
+// fitsLocked reports whether the budget allows more bytes, which are a step of an
 // upload or all that it still needs.
-func (b *Uploads) freeLocked(from Source, more int64, step bool) bool {
+func (b *Uploads) fitsLocked(from Source, more int64, step bool) bool {
 	nodes, clients := b.used[FromNode], b.used[FromClient]
 	switch {
 	case from == FromNode && nodes+more <= b.total/4:
@@ -357,15 +357,15 @@ func (b *Uploads) freeLocked(from Source, more int64, step bool) bool {
 	case nodes+clients+more > b.total:
 		return false
 	case from == FromNode:
-		return b.stuckLocked() == 0
+		return b.countStuckLocked() == 0
 	case step:
 		return clients+more <= (b.total-b.total/4)/2
 	}
 	return clients+more <= b.total-b.total/4
 }
 
-// stuckLocked counts the uploads that have begun and wait.
-func (b *Uploads) stuckLocked() (n int) {
+// countStuckLocked counts the uploads that have begun and wait.
+func (b *Uploads) countStuckLocked() (n int) {
 	for _, h := range b.waiting {
 		if h.held > 0 {
 			n++
@@ -374,45 +374,45 @@ func (b *Uploads) stuckLocked() (n int) {
 	return n
 }
 
-// queuedLocked reports whether a new upload has to wait behind others: those that have
+// hasQueueLocked reports whether a new upload has to wait behind others: those that have
 // begun go first.
-func (b *Uploads) queuedLocked(from Source) bool {
+func (b *Uploads) hasQueueLocked(from Source) bool {
 	return slices.ContainsFunc(b.waiting, func(h *UploadCharge) bool { return h.source == from })
 }
 
-// settleLocked resumes the waiting uploads that now fit. Those that have begun
+// resumeWaitingLocked resumes the waiting uploads that now fit. Those that have begun
 // come first, and may overtake each other. New ones keep their order. New ones of clients
 // only start when none that has begun is waiting.
-func (b *Uploads) settleLocked() {
+func (b *Uploads) resumeWaitingLocked() {
 	if len(b.waiting) == 0 {
 		return
 	}
-	b.answerLocked(func(h *UploadCharge) bool { return h.held > 0 })
-	b.answerLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromNode })
-	switch stuck := b.stuckLocked(); {
+	b.grantWaitingLocked(func(h *UploadCharge) bool { return h.held > 0 })
+	b.grantWaitingLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromNode })
+	switch stuck := b.countStuckLocked(); {
 	case stuck == 0:
-		b.answerLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromClient })
-	case stuck == b.begun && b.used[FromNode] <= b.total/4: // nobody will give anything back
-		b.endSlowestLocked()
+		b.grantWaitingLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromClient })
+	case stuck == b.active && b.used[FromNode] <= b.total/4: // nobody will give anything back
+		b.abortSlowestLocked()
 	}
 }
 
-func (b *Uploads) endSlowestLocked() {
+func (b *Uploads) abortSlowestLocked() {
 	slowest := -1
 	for i, h := range b.waiting {
 		if h.held > 0 && (slowest < 0 || h.speed < b.waiting[slowest].speed) {
 			slowest = i
 		}
 	}
-	b.waiting[slowest].answer <- 0
+	b.waiting[slowest].granted <- 0
 	b.waiting = slices.Delete(b.waiting, slowest, slowest+1)
 }
 
-// answerLocked goes through the waiting uploads of a kind, in their order.
-func (b *Uploads) answerLocked(kind func(*UploadCharge) bool) {
+// grantWaitingLocked goes through the waiting uploads of a kind, in their order.
+func (b *Uploads) grantWaitingLocked(selected func(*UploadCharge) bool) {
 	full := false
 	b.waiting = slices.DeleteFunc(b.waiting, func(h *UploadCharge) bool {
-		if !kind(h) || full && h.held == 0 {
+		if !selected(h) || full && h.held == 0 {
 			return false
 		}
 		n := b.grantLocked(h)
@@ -420,7 +420,7 @@ func (b *Uploads) answerLocked(kind func(*UploadCharge) bool) {
 			full = true
 			return false
 		}
-		h.answer <- n
+		h.granted <- n
 		return true
 	})
 }

@@ -94,8 +94,8 @@ func run(t *testing.T, nodes []*Uploads, all []sender, spread time.Duration, rng
 	}
 	wg.Wait()
 	for i, b := range nodes {
-		if b.used != [2]int64{} || b.begun != 0 || b.large != nil || len(b.waiting) != 0 {
-			t.Errorf("node %d at the end: %d bytes held, %d uploads, %d wait", i, b.used, b.begun, len(b.waiting))
+		if b.used != [2]int64{} || b.active != 0 || b.large != nil || len(b.waiting) != 0 {
+			t.Errorf("node %d at the end: %d bytes held, %d uploads, %d wait", i, b.used, b.active, len(b.waiting))
 		}
 	}
 	return out

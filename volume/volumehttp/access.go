@@ -11,12 +11,12 @@ import (
 	"weedd/volume/web/httpparam"
 )
 
-// mayWrite parses the target of a write or delete, and checks the client's permission.
-func (a *API) mayWrite(x *exchange) (target, error) {
-	if x.inner {
+// authorizeWrite parses the target of a write or delete, and checks the client's permission.
+func (a *API) authorizeWrite(x *exchange) (target, error) {
+	if x.fromPeer {
 		return parseTarget(x.r.URL.Path)
 	}
-	if err := a.mayStore(x); err != nil {
+	if err := a.checkWriter(x); err != nil {
 		return target{}, err
 	}
 	t, err := parseTarget(x.r.URL.Path)
@@ -24,12 +24,12 @@ func (a *API) mayWrite(x *exchange) (target, error) {
 		return t, err
 	}
 	trace.From(x.r.Context()).File(t.id)
-	return t, a.opts.Access.Check(x.r, t.text, true)
+	return t, a.opts.Access.Check(x.r, t.idText, true)
 }
 
-// mayStore checks where a request to write or delete comes from. Without Options.Origins
+// checkWriter checks where a request to write or delete comes from. Without Options.Origins
 // all web pages may send one.
-func (a *API) mayStore(x *exchange) error {
+func (a *API) checkWriter(x *exchange) error {
 	if len(a.opts.Origins) > 0 {
 		if err := a.opts.Origins.CheckPage(x.r); err != nil {
 			return err
@@ -38,8 +38,8 @@ func (a *API) mayStore(x *exchange) error {
 	return a.opts.Access.CheckAddress(x.r)
 }
 
-// monitor restricts h to callers that may see the state of the cluster.
-func (a *API) monitor(h handler) handler {
+// requireMonitor restricts h to callers that may see the state of the cluster.
+func (a *API) requireMonitor(h handler) handler {
 	return func(x *exchange) error {
 		if err := a.opts.Access.CheckMonitor(x.r); err != nil {
 			return err
@@ -48,28 +48,28 @@ func (a *API) monitor(h handler) handler {
 	}
 }
 
-func (a *API) mayRead(x *exchange, t target) error {
-	if x.inner {
+func (a *API) authorizeRead(x *exchange, t target) error {
+	if x.fromPeer {
 		return nil
 	}
-	return a.opts.Access.Check(x.r, t.text, false)
+	return a.opts.Access.Check(x.r, t.idText, false)
 }
 
-// readQuery returns the parameters of a read. readDeleted counts only for a client that may
+// parseReadQuery returns the parameters of a read. readDeleted counts only for a client that may
 // write the file, which could have kept a copy anyway. For others it is dropped and not
 // refused, because SeaweedFS's programs add it to ordinary reads.
 //
 // Other nodes do not check a read that is forwarded to them. So afterwards the request has
 // exactly readDeleted=true, or no such parameter, and they accept only that spelling: older
 // releases forward the others unchecked.
-func (a *API) readQuery(x *exchange) (url.Values, error) {
+func (a *API) parseReadQuery(x *exchange) (url.Values, error) {
 	q, err := httpparam.Query(x.r)
-	if err != nil || x.inner || !q.Has(readDeleted) {
+	if err != nil || x.fromPeer || !q.Has(readDeleted) {
 		return q, err
 	}
 	allowed := httpparam.Yes(q.Get(readDeleted)) && !x.public
 	if allowed {
-		_, refused := a.mayWrite(x)
+		_, refused := a.authorizeWrite(x)
 		allowed = refused == nil
 	}
 	if q.Del(readDeleted); allowed {
@@ -81,18 +81,18 @@ func (a *API) readQuery(x *exchange) (url.Values, error) {
 
 const readDeleted = "readDeleted"
 
-// wantsDeleted reports whether a result of readQuery asks for a deleted file, too.
+// wantsDeleted reports whether a result of parseReadQuery asks for a deleted file, too.
 func wantsDeleted(q url.Values) bool { return q.Get(readDeleted) == "true" }
 
-// mayName checks that the client may use the chunks that a manifest names. This is the
+// authorizeChunks checks that the client may use the chunks that a manifest names. This is the
 // only check: there is none when the file is read or deleted.
-func (a *API) mayName(x *exchange, n *needle.Needle) error {
-	if x.inner || !n.Has(needle.FlagManifest) {
+func (a *API) authorizeChunks(x *exchange, n *needle.Needle) error {
+	if x.fromPeer || !n.Has(needle.FlagManifest) {
 		return nil
 	}
-	room := a.checks.NewCharge()
-	defer room.End()
-	m, err := manifestIn(x.r.Context(), &room, n)
+	charge := a.deleteMemory.NewCharge()
+	defer charge.End()
+	m, err := parseManifestNeedle(x.r.Context(), &charge, n)
 	if m == nil {
 		return cmp.Or(err, errNoManifest)
 	}

@@ -7,8 +7,8 @@ import (
 	"weedd/volume"
 )
 
-// scrub starts a pass over the volumes that the query names, or over all.
-func (a *API) scrub(x *exchange) error {
+// handleStartScrub starts a pass over the volumes that the query names, or over all.
+func (a *API) handleStartScrub(x *exchange) error {
 	if err := a.opts.Access.CheckAdmin(x.r); err != nil {
 		return err
 	}
@@ -22,21 +22,21 @@ func (a *API) scrub(x *exchange) error {
 	}
 	n, err := a.opts.Scrub.Scrub(ids...)
 	if errors.Is(err, volume.ErrNoVolume) {
-		x.error(http.StatusNotFound, err.Error())
+		x.sendError(http.StatusNotFound, err.Error())
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	x.json(http.StatusAccepted, map[string]int{"volumes": n})
+	x.sendJSON(http.StatusAccepted, map[string]int{"volumes": n})
 	return nil
 }
 
-// scrubbed returns the scrub progress of each volume.
-func (a *API) scrubbed(x *exchange) error {
+// handleScrubProgress returns the scrub progress of each volume.
+func (a *API) handleScrubProgress(x *exchange) error {
 	if err := a.opts.Access.CheckAdmin(x.r); err != nil {
 		return err
 	}
-	x.json(http.StatusOK, a.opts.Scrub.Scrubbed())
+	x.sendJSON(http.StatusOK, a.opts.Scrub.Scrubbed())
 	return nil
 }

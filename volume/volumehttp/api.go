@@ -113,16 +113,16 @@ type Limits struct {
 
 // API answers requests. Safe for concurrent use.
 type API struct {
-	blobs     Blobs
-	log       *slog.Logger
-	opts      Options
-	server    []string // value of the Server header
-	requests  middleware.Frame
-	images    *images
-	limits    atomic.Pointer[Limits]
-	downloads *membudget.Gate
-	checks    *membudget.Gate // for what writes and deletes read; slow downloads must not hold them up
-	peers     *http.Client    // fetches what other nodes hold
+	blobs        Blobs
+	log          *slog.Logger
+	opts         Options
+	serverHeader []string // value of the Server header
+	frame        middleware.Frame
+	images       *imageEditor
+	limits       atomic.Pointer[Limits]
+	readMemory   *membudget.Gate
+	deleteMemory *membudget.Gate // for what writes and deletes read; slow downloads must not hold them up
+	peers        *http.Client    // fetches what other nodes hold
 }
 
 // New makes an API. It starts nothing; Close drops its idle connections.
@@ -135,12 +135,12 @@ func New(o Options) *API {
 	}
 	a := &API{
 		blobs: o.Blobs, log: o.Log, opts: o,
-		server:   []string{"weedd/" + o.Version},
-		requests: middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("volume", traffic.Read, traffic.Write, traffic.Delete, traffic.Peer), History: o.History},
-		peers:    newPeerClient(o.DialPeer),
-		images:   newImages(o.Images),
+		serverHeader: []string{"weedd/" + o.Version},
+		frame:        middleware.Frame{Log: o.Log, Metrics: traffic.NewMetrics("volume", traffic.Read, traffic.Write, traffic.Delete, traffic.Peer), History: o.History},
+		peers:        newPeerClient(o.DialPeer),
+		images:       newImageEditor(o.Images),
 	}
-	a.downloads, a.checks = membudget.NewGate(0, 0, &a.requests.Metrics.DownloadBytes), membudget.NewGate(0, 0, nil)
+	a.readMemory, a.deleteMemory = membudget.NewGate(0, 0, &a.frame.Metrics.DownloadBytes), membudget.NewGate(0, 0, nil)
 	a.SetLimits(o.Limits)
 	return a
 }
@@ -154,8 +154,8 @@ func (a *API) SetLimits(l Limits) {
 		l.Hold = 10 * time.Second
 	}
 	a.limits.Store(&l)
-	a.downloads.Set(l.Downloads, l.Hold)
-	a.checks.Set(l.Downloads/4, l.Hold)
+	a.readMemory.Set(l.Downloads, l.Hold)
+	a.deleteMemory.Set(l.Downloads/4, l.Hold)
 }
 
 // Handler is the whole API.
@@ -169,10 +169,10 @@ func (a *API) Public() http.Handler { return a.publicRoutes() }
 func (a *API) Inner() http.Handler { return a.routes(true) }
 
 // Waiting is how many reads and deletes wait for Limits.Downloads.
-func (a *API) Waiting() int64 { return a.downloads.Waiting() + a.checks.Waiting() }
+func (a *API) Waiting() int64 { return a.readMemory.Waiting() + a.deleteMemory.Waiting() }
 
 // Collectors is what the process registers with Prometheus.
-func (a *API) Collectors() []prometheus.Collector { return a.requests.Metrics.Collectors() }
+func (a *API) Collectors() []prometheus.Collector { return a.frame.Metrics.Collectors() }
 
 // Close drops idle connections to other nodes. Requests that run are not
 // touched: they end with the http.Server.

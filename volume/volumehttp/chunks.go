@@ -22,20 +22,20 @@ const (
 )
 
 const (
-	chunkDeletes = 64          // chunks of one file that are deleted at a time: those of one volume share syncs
-	deleteAlone  = time.Minute // how long a delete of chunks that has begun goes on without its client and without progress
+	parallelChunkDeletes  = 64          // chunks of one file that are deleted at a time: those of one volume share syncs
+	detachedDeleteTimeout = time.Minute // how long a delete of chunks that has begun goes on without its client and without progress
 )
 
-// assemble makes the body of x the file that it describes as a manifest, unless the manifest
+// expandManifest makes the body of x the file that it describes as a manifest, unless the manifest
 // itself is wanted. A manifest that cannot be parsed is served as it is.
-func (a *API) assemble(x *exchange, q url.Values) error {
+func (a *API) expandManifest(x *exchange, q url.Values) error {
 	if httpparam.No(q.Get("cm")) {
-		if proxied(q) {
+		if isProxied(q) {
 			x.Put(headerFileStore, storeManifest)
 		}
 		return nil
 	}
-	m, err := parseManifest(x.r.Context(), &x.room, x.body)
+	m, err := parseManifestContent(x.r.Context(), &x.charge, x.body)
 	if m == nil {
 		return err
 	}
@@ -44,13 +44,13 @@ func (a *API) assemble(x *exchange, q url.Values) error {
 		return err
 	}
 	x.Put(headerFileStore, storeChunked)
-	chunks := chunked.NewReader(&chunkSource{api: a, slot: &slot{Context: x.r.Context(), room: &x.room}}, m.Chunks)
+	chunks := chunked.NewReader(&chunkSource{api: a, slot: &readSlot{Context: x.r.Context(), charge: &x.charge}}, m.Chunks)
 	x.body = content{size: length, name: m.Name, mime: m.Mime, sha256: m.SHA256, chunks: chunks}
 	return nil
 }
 
-// askStored makes a request to another node for a file, or for its manifest if it is in chunks.
-func askStored(ctx context.Context, method, host string, id volume.FileID) (*http.Request, error) {
+// newStoredFileRequest makes a request to another node for a file, or for its manifest if it is in chunks.
+func newStoredFileRequest(ctx context.Context, method, host string, id volume.FileID) (*http.Request, error) {
 	return http.NewRequestWithContext(ctx, method, "http://"+host+"/"+id.String()+"?cm=false&proxied=true", nil)
 }
 
@@ -58,7 +58,7 @@ func askStored(ctx context.Context, method, host string, id volume.FileID) (*htt
 // whose id is invalid or has a wrong cookie.
 func (a *API) deleteChunks(ctx context.Context, m *chunked.Manifest, modified uint64) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(chunkDeletes)
+	g.SetLimit(parallelChunkDeletes)
 	for _, chunk := range m.Chunks {
 		id, err := volume.ParseFileID(chunk.FileID)
 		if err != nil {

@@ -23,7 +23,7 @@ var errNested = fmt.Errorf("%w: it is itself a chunk manifest", volume.ErrCorrup
 // chunkSource opens chunks on this node, or at the holders of their volumes.
 type chunkSource struct {
 	api  *API
-	slot *slot // for the chunk that is open
+	slot *readSlot // for the chunk that is open
 
 	// These are set if the only chunk is the stored bytes of a long file: see resumingReader.
 	originalTag  string // of the file that the response began with
@@ -33,7 +33,7 @@ type chunkSource struct {
 // resumingReader reads a long file on this node. Reading it may fail partway, because its volume
 // was compacted or moved meanwhile, or a disk fails. The rest is then read like a chunk, from
 // its new location or from another node.
-func (a *API) resumingReader(s *slot, id volume.FileID, n *needle.Needle) *chunked.Reader {
+func (a *API) resumingReader(s *readSlot, id volume.FileID, n *needle.Needle) *chunked.Reader {
 	all := chunked.Chunk{FileID: id.String(), Size: n.Len()}
 	first := &localPiece{
 		body:   content{long: n.Long, size: all.Size},
@@ -55,7 +55,7 @@ func (s *chunkSource) Open(c chunked.Chunk, off, n int64) (chunked.Piece, error)
 		case try < openTries && volume.IsAny(err, volume.ErrStale, volume.ErrClosed): // it moved while it was measured
 			continue
 		case volume.IsAny(err, volume.ErrNotFound, volume.ErrCookie, volume.ErrNoVolume, volume.ErrBadRequest):
-			err = errMissing
+			err = errChunkMissing
 		}
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (s *chunkSource) openOnce(c chunked.Chunk, off, length int64) (chunked.Piec
 	if e, ok := errors.AsType[*volume.ElsewhereError](err); ok {
 		ctx, cancel := context.WithCancel(s.slot)
 		var resp *http.Response
-		n, resp, err = s.api.fromHolders(ctx, id, false, e, func(host string) (*http.Request, error) {
+		n, resp, err = s.api.fetchFromHolders(ctx, id, false, e, func(host string) (*http.Request, error) {
 			return s.newPieceRequest(ctx, host, id, off, length)
 		})
 		if resp != nil {
@@ -110,10 +110,10 @@ func (s *chunkSource) loadLocal(c chunked.Chunk, p *localPiece) error {
 		return err
 	}
 	if !s.isResuming() {
-		if err := s.slot.Reserve(s.slot, n.Memory()+p.body.unpackMemory()); err != nil {
+		if err := s.slot.Reserve(s.slot, n.Memory()+p.body.gunzipMemory()); err != nil {
 			return err
 		}
-		if err := p.body.decode(s.slot); err != nil {
+		if err := p.body.gunzipIfCompressed(s.slot); err != nil {
 			return err
 		}
 	}
@@ -123,7 +123,7 @@ func (s *chunkSource) loadLocal(c chunked.Chunk, p *localPiece) error {
 // newPieceRequest makes a request to another node for n bytes of a chunk from off on. The rest
 // of a compressed file is requested whole, because there are no ranges of compressed bytes.
 func (s *chunkSource) newPieceRequest(ctx context.Context, host string, id volume.FileID, off, n int64) (*http.Request, error) {
-	req, err := askStored(ctx, http.MethodGet, host, id)
+	req, err := newStoredFileRequest(ctx, http.MethodGet, host, id)
 	if err != nil {
 		return nil, err
 	}

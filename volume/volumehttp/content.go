@@ -18,27 +18,27 @@ import (
 	"weedd/volume/web/conditional"
 )
 
-// unpackLimit is how much content is decompressed into memory. Larger content is decompressed
+// maxGunzipInMemory is how much content is decompressed into memory. Larger content is decompressed
 // twice, to learn its length and to send it; otherwise a few simultaneous reads could use
 // up all memory.
-const unpackLimit = 1 << 20
+const maxGunzipInMemory = 1 << 20
 
 // content is the form of a file that one response sends: its bytes as they are in
 // memory or on disk, or those that a gzip stream decompresses to.
 type content struct {
-	data   []byte
-	long   needle.Long // if not nil, data is nil and this is the content
-	packed *unpacker   // if not nil, data is nil and the content is what this decompresses to
-	size   int64
-	coded  bool // data or long is gzip
-	plain  bool // it is decompressed before it is sent
-	varies bool // another Accept-Encoding would get another form
+	data             []byte
+	long             needle.Long   // if not nil, data is nil and this is the content
+	stream           *gunzipStream // if not nil, data is nil and the content is what this decompresses to
+	size             int64
+	isGzip           bool // data or long is gzip
+	mustGunzip       bool // it is decompressed before it is sent
+	variesByEncoding bool // another Accept-Encoding would get another form
 
-	chunks *chunked.Reader // if not nil, data is nil and the content is fetched in chunks
-	name   string          // of a file in chunks, as its manifest says
-	mime   string          // of a file in chunks, and of an image that was edited
-	sha256 []byte          // as the manifest says; nil when not known
-	edited string          // of an edited image: what its tag has in addition to that of the original
+	chunks     *chunked.Reader // if not nil, data is nil and the content is fetched in chunks
+	name       string          // of a file in chunks, as its manifest says
+	mime       string          // of a file in chunks, and of an image that was edited
+	sha256     []byte          // as the manifest says; nil when not known
+	editSuffix string          // of an edited image: what its tag has in addition to that of the original
 }
 
 // load makes c the stored bytes of n. long reads them if they are not in memory.
@@ -50,101 +50,101 @@ func (c *content) load(n *needle.Needle, long needle.Long) error {
 	head := n.Data
 	if long != nil {
 		var b bytes.Buffer
-		if err := long.CopyTo(&b, 0, min(shortestGzip, c.size)); err != nil {
+		if err := long.CopyTo(&b, 0, min(minGzipSize, c.size)); err != nil {
 			return err
 		}
 		head = b.Bytes()
 	}
-	c.coded = isGzip(head)
+	c.isGzip = hasGzipMagic(head)
 	return nil
 }
 
-// choose decides which form r wants. Compressed content is only sent as it is if the
+// chooseEncoding decides which form r wants. Compressed content is only sent as it is if the
 // client accepts gzip, wants the whole file, and does not name the tag of the plain form.
-func (c *content) choose(r *http.Request, sum uint32) {
-	if c.varies = c.coded; c.coded {
+func (c *content) chooseEncoding(r *http.Request, sum uint32) {
+	if c.variesByEncoding = c.isGzip; c.isGzip {
 		ranged := r.Method == http.MethodGet && r.Header["Range"] != nil
-		c.plain = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || conditional.NamesPlainTag(r.Header, sum)
+		c.mustGunzip = ranged || !acceptsGzip(r.Header["Accept-Encoding"]) || conditional.NamesPlainTag(r.Header, sum)
 	}
 }
 
-// settle decompresses content that must be sent uncompressed. It is called when it is
+// gunzipIfChosen decompresses content that must be sent uncompressed. It is called when it is
 // certain that the content will be sent.
-func (c *content) settle(ctx context.Context) error {
-	if c.plain {
-		return c.decode(ctx)
+func (c *content) gunzipIfChosen(ctx context.Context) error {
+	if c.mustGunzip {
+		return c.gunzipIfCompressed(ctx)
 	}
 	return nil
 }
 
-// decode decompresses c if it is compressed.
-func (c *content) decode(ctx context.Context) error {
-	if !c.coded {
+// gunzipIfCompressed decompresses c if it is compressed.
+func (c *content) gunzipIfCompressed(ctx context.Context) error {
+	if !c.isGzip {
 		return nil
 	}
-	c.coded = false
-	return c.unpack(ctx)
+	c.isGzip = false
+	return c.gunzip(ctx)
 }
 
-const shortestGzip = 18 // bytes
+const minGzipSize = 18 // bytes
 
-// isGzip reports whether data begins like gzip. A writer may have said so and been wrong.
-func isGzip(data []byte) bool {
-	return len(data) >= shortestGzip && data[0] == 0x1f && data[1] == 0x8b
+// hasGzipMagic reports whether data begins like gzip. A writer may have said so and been wrong.
+func hasGzipMagic(data []byte) bool {
+	return len(data) >= minGzipSize && data[0] == 0x1f && data[1] == 0x8b
 }
 
-// inflater is the memory of a gzip.Reader, with that of the buffer that it is copied through.
-const inflater = 80 << 10
+// gzipReaderMemory is the memory of a gzip.Reader, with that of the buffer that it is copied through.
+const gzipReaderMemory = 80 << 10
 
-// unpackMemory returns how much memory decode takes.
-func (c *content) unpackMemory() int64 {
+// gunzipMemory returns how much memory decode takes.
+func (c *content) gunzipMemory() int64 {
 	switch {
-	case !c.coded:
+	case !c.isGzip:
 		return 0
 	case c.long != nil:
-		return inflater + needle.LongPiece
+		return gzipReaderMemory + needle.LongPiece
 	}
-	size, _ := c.promised()
-	return inflater + size
+	size, _ := c.statedPlainSize()
+	return gzipReaderMemory + size
 }
 
-// promised returns the plain size that the end of the stream states, if so much is
+// statedPlainSize returns the plain size that the end of the stream states, if so much is
 // decompressed into memory. It is right for a single stream below 4 GiB.
-func (c *content) promised() (size int64, short bool) {
+func (c *content) statedPlainSize() (size int64, fitsInMemory bool) {
 	if c.long != nil {
 		return 0, false
 	}
-	if size = int64(binary.LittleEndian.Uint32(c.data[len(c.data)-4:])); size > unpackLimit {
+	if size = int64(binary.LittleEndian.Uint32(c.data[len(c.data)-4:])); size > maxGunzipInMemory {
 		return 0, false
 	}
 	return size, true
 }
 
-// unpack makes c the decompressed form of its data. Data that does not decompress stays as
+// gunzip makes c the decompressed form of its data. Data that does not decompress stays as
 // it is: its writer said gzip and was wrong. An error is that of ctx, or of reading the data.
-func (c *content) unpack(ctx context.Context) error {
-	if size, short := c.promised(); short {
-		if plain, ok := unpackExactly(c.data, size); ok {
+func (c *content) gunzip(ctx context.Context) error {
+	if size, fitsInMemory := c.statedPlainSize(); fitsInMemory {
+		if plain, ok := gunzipExactly(c.data, size); ok {
 			c.data, c.size = plain, size
 			return nil
 		}
 	}
-	u := c.unpacker(ctx)
-	size, err := u.length()
+	u := c.newGunzipStream(ctx)
+	size, err := u.countPlainBytes()
 	if err == nil {
-		c.data, c.long, c.packed, c.size = nil, nil, u, size
+		c.data, c.long, c.stream, c.size = nil, nil, u, size
 	}
-	return cmp.Or(u.pulled.err, ctx.Err())
+	return cmp.Or(u.onDisk.err, ctx.Err())
 }
 
-func (c *content) unpacker(ctx context.Context) *unpacker {
-	return &unpacker{ctx: ctx, packed: c.data, pulled: pulled{long: c.long}}
+func (c *content) newGunzipStream(ctx context.Context) *gunzipStream {
+	return &gunzipStream{ctx: ctx, inMemory: c.data, onDisk: longReader{long: c.long}}
 }
 
-// unpackExactly decompresses data. It reports false if that does not come to exactly size
+// gunzipExactly decompresses data. It reports false if that does not come to exactly size
 // bytes.
-func unpackExactly(packed []byte, size int64) ([]byte, bool) {
-	zr, err := gzip.NewReader(bytes.NewReader(packed))
+func gunzipExactly(compressed []byte, size int64) ([]byte, bool) {
+	zr, err := gzip.NewReader(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, false
 	}
@@ -157,18 +157,18 @@ func unpackExactly(packed []byte, size int64) ([]byte, bool) {
 	return plain, n == 0 && err == io.EOF
 }
 
-// unpacker sends parts of what a gzip stream decompresses to. Parts in order take one pass
+// gunzipStream sends parts of what a gzip stream decompresses to. Parts in order take one pass
 // over the stream; going back to an earlier part starts another pass.
-type unpacker struct {
-	ctx    context.Context // ends it, as no write fails while bytes are only skipped
-	packed []byte          // the stream, if it is in memory
-	pulled pulled          // or else
-	zr     *gzip.Reader    // nil before the first part
-	pos    int64           // of zr, in plain bytes
+type gunzipStream struct {
+	ctx      context.Context // ends it, as no write fails while bytes are only skipped
+	inMemory []byte          // the stream, if it is in memory
+	onDisk   longReader      // or else
+	zr       *gzip.Reader    // nil before the first part
+	pos      int64           // of zr, in plain bytes
 }
 
 // Read returns the plain bytes from pos on.
-func (u *unpacker) Read(b []byte) (int, error) {
+func (u *gunzipStream) Read(b []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -177,19 +177,19 @@ func (u *unpacker) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (u *unpacker) restart() (err error) {
-	from := io.Reader(&u.pulled)
-	if u.pulled.long == nil {
-		from = bytes.NewReader(u.packed)
+func (u *gunzipStream) restart() (err error) {
+	from := io.Reader(&u.onDisk)
+	if u.onDisk.long == nil {
+		from = bytes.NewReader(u.inMemory)
 	}
-	u.pos, u.pulled.off = 0, 0
-	u.pulled.piece.Reset()
+	u.pos, u.onDisk.off = 0, 0
+	u.onDisk.piece.Reset()
 	u.zr, err = gzip.NewReader(from)
 	return err
 }
 
-// pulled reads a long file in order, with one piece of it in memory.
-type pulled struct {
+// longReader reads a long file in order, with one piece of it in memory.
+type longReader struct {
 	long  needle.Long
 	off   int64        // of the next piece
 	piece bytes.Buffer // what is left of the present one
@@ -197,7 +197,7 @@ type pulled struct {
 }
 
 // Read implements io.Reader.
-func (p *pulled) Read(b []byte) (int, error) {
+func (p *longReader) Read(b []byte) (int, error) {
 	if n := min(needle.LongPiece, p.long.Len()-p.off); p.piece.Len() == 0 && n > 0 && p.err == nil {
 		p.piece.Reset()
 		p.err = p.long.CopyTo(&p.piece, p.off, n)
@@ -209,15 +209,15 @@ func (p *pulled) Read(b []byte) (int, error) {
 	return p.piece.Read(b)
 }
 
-// length decompresses everything, only to count it.
-func (u *unpacker) length() (int64, error) {
+// countPlainBytes decompresses everything, only to count it.
+func (u *gunzipStream) countPlainBytes() (int64, error) {
 	if err := u.restart(); err != nil {
 		return 0, err
 	}
 	return io.Copy(io.Discard, u)
 }
 
-func (u *unpacker) copyTo(w io.Writer, off, n int64) error {
+func (u *gunzipStream) copyTo(w io.Writer, off, n int64) error {
 	if u.zr == nil || off < u.pos {
 		if err := u.restart(); err != nil {
 			return err
@@ -230,8 +230,8 @@ func (u *unpacker) copyTo(w io.Writer, off, n int64) error {
 	return err
 }
 
-// all returns the whole content in memory.
-func (c *content) all() ([]byte, error) {
+// readAll returns the whole content in memory.
+func (c *content) readAll() ([]byte, error) {
 	if c.data != nil {
 		return c.data, nil
 	}
@@ -245,8 +245,8 @@ func (c *content) copyTo(w io.Writer, off, n int64) error {
 	if c.chunks != nil {
 		return c.chunks.CopyTo(w, off, n)
 	}
-	if c.packed != nil {
-		return c.packed.copyTo(w, off, n)
+	if c.stream != nil {
+		return c.stream.copyTo(w, off, n)
 	}
 	if c.long != nil {
 		return c.long.CopyTo(w, off, n)
@@ -255,15 +255,15 @@ func (c *content) copyTo(w io.Writer, off, n int64) error {
 	return err
 }
 
-// beginning returns the bytes that the type is guessed from.
-func (c *content) beginning() []byte {
+// firstBytes returns the bytes that the type is guessed from.
+func (c *content) firstBytes() []byte {
 	const most = 512
-	if c.data != nil && !c.coded {
+	if c.data != nil && !c.isGzip {
 		return c.data[:min(most, len(c.data))]
 	}
 	var b bytes.Buffer // after an error, what there is will do for a guess
-	if c.coded {
-		_ = c.unpacker(context.Background()).copyTo(&b, 0, most)
+	if c.isGzip {
+		_ = c.newGunzipStream(context.Background()).copyTo(&b, 0, most)
 	} else {
 		_ = c.copyTo(&b, 0, min(most, c.size))
 	}
@@ -303,19 +303,19 @@ func quality(params string) float64 {
 	return 1
 }
 
-// send answers with all of the content, or with ranges of it. An error means that a chunk
+// sendContent answers with all of the content, or with ranges of it. An error means that a chunk
 // cannot be read, before or after the response has begun.
-func (a *API) send(x *exchange, c *content, ranges []byterange.Range) error {
-	if c.packed != nil || c.chunks != nil {
+func (a *API) sendContent(x *exchange, c *content, ranges []byterange.Range) error {
+	if c.stream != nil || c.chunks != nil {
 		ranges = byterange.SortAndMerge(ranges)
 	}
-	if err := c.openFirst(x.r.Method, ranges); err != nil {
+	if err := c.openFirstChunk(x.r.Method, ranges); err != nil {
 		return err
 	}
-	p := x.plan(c, ranges)
+	p := x.selectRanges(c, ranges)
 	var digits [20]byte
 	x.Put("Content-Length", x.Text(strconv.AppendInt(digits[:0], p.length, 10)))
-	x.digests(c, func(w io.Writer) error { return p.write(w, c) }, p.length == c.size && p.parts == nil)
+	x.putDigests(c, func(w io.Writer) error { return p.write(w, c) }, p.length == c.size && p.multipart == nil)
 	x.WriteHeader(p.status)
 	if x.r.Method == http.MethodHead {
 		return nil
@@ -329,9 +329,9 @@ func (a *API) send(x *exchange, c *content, ranges []byterange.Range) error {
 	return nil
 }
 
-// openFirst opens the first chunk that is wanted, so that an error can still be answered.
+// openFirstChunk opens the first chunk that is wanted, so that an error can still be answered.
 // HEAD does that, too, so that it answers as GET would.
-func (c *content) openFirst(method string, ranges []byterange.Range) error {
+func (c *content) openFirstChunk(method string, ranges []byterange.Range) error {
 	if c.chunks == nil || c.size == 0 {
 		return nil
 	}
@@ -344,30 +344,30 @@ func (c *content) openFirst(method string, ranges []byterange.Range) error {
 	return c.chunks.Prepare(ranges)
 }
 
-// part is the portion of the content to send: several ranges, or length bytes from off.
-type part struct {
+// selection is the portion of the content to send: several ranges, or length bytes from off.
+type selection struct {
 	status      int
 	off, length int64
-	parts       *byterange.Multipart
+	multipart   *byterange.Multipart
 }
 
-// plan chooses the part, and sets the headers that say so.
-func (x *exchange) plan(c *content, ranges []byterange.Range) part {
+// selectRanges chooses the part, and sets the headers that say so.
+func (x *exchange) selectRanges(c *content, ranges []byterange.Range) selection {
 	switch len(ranges) {
 	case 0:
-		return part{http.StatusOK, 0, c.size, nil}
+		return selection{http.StatusOK, 0, c.size, nil}
 	case 1:
 		x.Put("Content-Range", ranges[0].ContentRange(c.size))
-		return part{http.StatusPartialContent, ranges[0].Start, ranges[0].Length, nil}
+		return selection{http.StatusPartialContent, ranges[0].Start, ranges[0].Length, nil}
 	}
 	parts := byterange.NewMultipart(ranges, c.size, x.Header().Get("Content-Type"))
 	x.Put("Content-Type", parts.ContentType())
-	return part{http.StatusPartialContent, 0, parts.Len(), parts}
+	return selection{http.StatusPartialContent, 0, parts.Len(), parts}
 }
 
-func (p part) write(w io.Writer, c *content) error {
-	if p.parts != nil {
-		return p.parts.Write(w, c.copyTo)
+func (p selection) write(w io.Writer, c *content) error {
+	if p.multipart != nil {
+		return p.multipart.Write(w, c.copyTo)
 	}
 	return c.copyTo(w, p.off, p.length)
 }

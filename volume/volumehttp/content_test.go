@@ -28,7 +28,7 @@ func (a *asked) Err() error {
 
 // packedText is a text that is unpacked while it is sent, and its packed form.
 var packedText = sync.OnceValues(func() (text, packed []byte) {
-	for i := range int64(4 * unpackLimit / 8) {
+	for i := range int64(4 * maxGunzipInMemory / 8) {
 		text = append(strconv.AppendInt(text, 1_000_000+i, 10), '\n')
 	}
 	var b bytes.Buffer
@@ -45,7 +45,7 @@ func TestManyRangesOfAPackedFileUnpackItOnce(t *testing.T) {
 	cost := func(ranges []byterange.Range) int {
 		ctx := &asked{Context: t.Context()}
 		c := &content{data: packed}
-		if err := c.unpack(ctx); err != nil || c.size != int64(len(text)) {
+		if err := c.gunzip(ctx); err != nil || c.size != int64(len(text)) {
 			t.Fatal(c.size, err)
 		}
 		parts := byterange.NewMultipart(byterange.SortAndMerge(ranges), c.size, "text/plain")
@@ -73,7 +73,7 @@ func TestUnpackingEndsWithTheClient(t *testing.T) {
 	t.Parallel()
 	_, packed := packedText()
 	ctx := &asked{Context: t.Context(), last: 5}
-	if err := (&content{data: packed}).unpack(ctx); !errors.Is(err, context.Canceled) || ctx.times > 7 {
+	if err := (&content{data: packed}).gunzip(ctx); !errors.Is(err, context.Canceled) || ctx.times > 7 {
 		t.Errorf("%v after %d pieces", err, ctx.times)
 	}
 }

@@ -6,24 +6,24 @@ import (
 	"weedd/volume/web/httpdigest"
 )
 
-// digests sets the digests of RFC 9530 that the client wants: of the content of this
+// putDigests sets the digests of RFC 9530 that the client wants: of the content of this
 // answer, which send writes, and of the whole file in the form chosen. whole says that
 // both are the same. For a file in chunks there is only the digest in its manifest, as
 // computing another one would mean to fetch the whole file twice.
-func (x *exchange) digests(c *content, send func(io.Writer) error, whole bool) {
+func (x *exchange) putDigests(c *content, send func(io.Writer) error, whole bool) {
 	if d := httpdigest.Wanted(x.r.Header[httpdigest.HeaderWantRepr]); d != "" {
-		if s := digest(c, d, func(w io.Writer) error { return c.copyTo(w, 0, c.size) }, true); s != "" {
+		if s := computeDigest(c, d, func(w io.Writer) error { return c.copyTo(w, 0, c.size) }, true); s != "" {
 			x.Put(httpdigest.HeaderRepr, s)
 		}
 	}
 	if d := httpdigest.Wanted(x.r.Header[httpdigest.HeaderWantContent]); d != "" {
-		if s := digest(c, d, send, whole); s != "" {
+		if s := computeDigest(c, d, send, whole); s != "" {
 			x.Put(httpdigest.HeaderContent, s)
 		}
 	}
 }
 
-func digest(c *content, d httpdigest.Algorithm, send func(io.Writer) error, whole bool) string {
+func computeDigest(c *content, d httpdigest.Algorithm, send func(io.Writer) error, whole bool) string {
 	if c.chunks != nil {
 		if d != httpdigest.SHA256 || c.sha256 == nil || !whole {
 			return ""

@@ -25,7 +25,7 @@ import (
 func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)) *http.Client {
 	dialer := &net.Dialer{Timeout: time.Second}
 	return &http.Client{
-		Transport: patient{&http.Transport{
+		Transport: stallTransport{&http.Transport{
 			DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 				if dial == nil {
 					return dialer.DialContext(ctx, network, addr)
@@ -42,74 +42,74 @@ func newPeerClient(dial func(ctx context.Context, addr string) (net.Conn, error)
 	}
 }
 
-// elsewhere answers a read of a volume that other nodes hold. A request that another node
+// readRemote answers a read of a volume that other nodes hold. A request that another node
 // has forwarded is not forwarded again, as two nodes with outdated views could send it
 // back and forth forever. That node is told to try another holder.
-func (a *API) elsewhere(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
+func (a *API) readRemote(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
 	switch {
-	case proxied(q) || a.opts.ReadMode == ReadLocal && e.Behind:
+	case isProxied(q) || a.opts.ReadMode == ReadLocal && e.Behind:
 		return fmt.Errorf("%w: %v", volume.ErrUnavailable, e)
 	case a.opts.ReadMode == ReadLocal || len(e.Nodes) == 0:
 		return e
 	case a.opts.ReadMode == ReadRedirect:
 		node := e.Nodes[rand.IntN(len(e.Nodes))]
 		x.Put("Cache-Control", "no-store") // the next time it may be another node
-		x.Put("Location", passedOn(x.r, a.scheme(), node.PublicURL))
-		x.empty(http.StatusTemporaryRedirect)
+		x.Put("Location", proxiedURL(x.r, a.scheme(), node.PublicURL))
+		x.sendEmpty(http.StatusTemporaryRedirect)
 		return nil
 	}
-	return a.proxy(x, t, e, q)
+	return a.proxyRead(x, t, e, q)
 }
 
-// proxied reports whether another node has forwarded or redirected a read. That node appends
+// isProxied reports whether another node has forwarded or redirected a read. That node appends
 // the parameter, whatever the client has sent.
-func proxied(q url.Values) bool { return slices.ContainsFunc(q["proxied"], httpparam.Yes) }
+func isProxied(q url.Values) bool { return slices.ContainsFunc(q["proxied"], httpparam.Yes) }
 
 // Between two rounds over the holders of a volume.
 const (
-	nextRoundFirst = 20 * time.Millisecond
-	nextRoundLast  = 250 * time.Millisecond
+	minRoundPause = 20 * time.Millisecond
+	maxRoundPause = 250 * time.Millisecond
 )
 
-// proxy forwards a read to the holders of the volume.
-func (a *API) proxy(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
-	ask := func() (*needle.Needle, *passed, error) {
-		ctx, cancel := context.WithCancel(&x.file)
-		n, resp, err := a.fromHolders(ctx, t.id, wantsDeleted(q), e,
-			func(host string) (*http.Request, error) { return passOnRequest(x.r, host) })
+// proxyRead forwards a read to the holders of the volume.
+func (a *API) proxyRead(x *exchange, t target, e *volume.ElsewhereError, q url.Values) error {
+	fetch := func() (*needle.Needle, *peerResponse, error) {
+		ctx, cancel := context.WithCancel(&x.fileSlot)
+		n, resp, err := a.fetchFromHolders(ctx, t.id, wantsDeleted(q), e,
+			func(host string) (*http.Request, error) { return newProxiedRequest(x.r, host) })
 		if resp == nil {
 			cancel()
 			return n, nil, err
 		}
-		return nil, &passed{resp, cancel}, nil
+		return nil, &peerResponse{resp, cancel}, nil
 	}
-	n, p, err := ask()
+	n, p, err := fetch()
 	if err != nil {
 		return err
 	}
 	if p == nil {
 		defer n.Release()
-		return a.render(x, n, t, q)
+		return a.serveNeedle(x, n, t, q)
 	}
-	return a.passOn(x, p, func() (*passed, error) {
-		n, p, err := ask()
+	return a.relayResponse(x, p, func() (*peerResponse, error) {
+		n, p, err := fetch()
 		if n != nil { // the headers are those of another node's response
 			n.Release()
-			err = errOtherAnswer
+			err = errDifferentResponse
 		}
 		return p, err
 	})
 }
 
-// fromHolders asks the holders of a volume. If none can answer, it finds out again who
+// fetchFromHolders asks the holders of a volume. If none can answer, it finds out again who
 // they are, and goes on until one answers or Limits.Hold has passed. So a read survives a
 // node that stops or fails, if another holder can answer. If this node turns out to have
 // the file itself, the needle is returned.
-func (a *API) fromHolders(ctx context.Context, id volume.FileID, readDeleted bool, e *volume.ElsewhereError,
+func (a *API) fetchFromHolders(ctx context.Context, id volume.FileID, readDeleted bool, e *volume.ElsewhereError,
 	request func(host string) (*http.Request, error)) (*needle.Needle, *http.Response, error) {
 	limit := time.After(a.limits.Load().Hold)
-	for wait := nextRoundFirst; ; wait = min(2*wait, nextRoundLast) {
-		resp, err := a.askAny(ctx, e.Nodes, request)
+	for wait := minRoundPause; ; wait = min(2*wait, maxRoundPause) {
+		resp, err := a.queryHolders(ctx, e.Nodes, request)
 		if err == nil {
 			return nil, resp, nil
 		}
@@ -132,11 +132,11 @@ func (a *API) fromHolders(ctx context.Context, id volume.FileID, readDeleted boo
 // notice. The price is a second request when a disk is only busy.
 const hedgeAfter = 250 * time.Millisecond
 
-// askAny asks holders in random order, the next one when one fails or is slow. The first
+// queryHolders asks holders in random order, the next one when one fails or is slow. The first
 // response about the file counts, also a 404. A response that only says that the node is in
 // trouble does not.
-func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(host string) (*http.Request, error)) (*http.Response, error) {
-	type answer struct {
+func (a *API) queryHolders(ctx context.Context, holders []volume.Node, request func(host string) (*http.Request, error)) (*http.Response, error) {
+	type result struct {
 		by   int
 		resp *http.Response
 		err  error
@@ -145,7 +145,7 @@ func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(ho
 		err     = errors.New("none is known")
 		order   = rand.Perm(len(holders))
 		cancels []context.CancelFunc
-		answers = make(chan answer, len(holders))
+		results = make(chan result, len(holders))
 		hedge   = time.NewTicker(hedgeAfter)
 	)
 	defer hedge.Stop()
@@ -153,17 +153,17 @@ func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(ho
 		if by := len(cancels); by < len(order) {
 			ctx, cancel := context.WithCancel(ctx)
 			cancels = append(cancels, cancel)
-			req, err := request(a.inside(holders[order[by]]))
+			req, err := request(a.peerAddress(holders[order[by]]))
 			if err != nil {
 				return nil, err
 			}
 			running++
-			asked, span := trace.Start(ctx, "pass on read")
+			spanCtx, span := trace.Start(ctx, "pass on read")
 			span.Text(trace.Node, string(holders[order[by]].ID)).Send(trace.Header(req.Header))
 			go func() {
-				resp, err := a.peers.Do(req.WithContext(asked))
+				resp, err := a.peers.Do(req.WithContext(spanCtx))
 				span.End(err) // the response has begun
-				answers <- answer{by, resp, err}
+				results <- result{by, resp, err}
 			}()
 		}
 		if running == 0 {
@@ -171,9 +171,9 @@ func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(ho
 		}
 		select {
 		case <-hedge.C:
-		case got := <-answers:
+		case got := <-results:
 			running--
-			if err = got.err; err == nil && tells(got.resp.StatusCode) {
+			if err = got.err; err == nil && isAboutFile(got.resp.StatusCode) {
 				cancels[got.by] = func() {} // its body is still to be read
 				for _, cancel := range cancels {
 					cancel()
@@ -188,13 +188,13 @@ func (a *API) askAny(ctx context.Context, holders []volume.Node, request func(ho
 	}
 }
 
-// tells reports whether a status says something about the file, and not about the node.
-func tells(status int) bool {
+// isAboutFile reports whether a status says something about the file, and not about the node.
+func isAboutFile(status int) bool {
 	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests
 }
 
-// inside returns the address at which this node asks another one.
-func (a *API) inside(n volume.Node) string {
+// peerAddress returns the address at which this node asks another one.
+func (a *API) peerAddress(n volume.Node) string {
 	if a.opts.DialPeer != nil {
 		return n.Internal
 	}
@@ -209,8 +209,8 @@ func (a *API) scheme() string {
 	return "http"
 }
 
-// passedOn returns the URL of the same request at another node.
-func passedOn(r *http.Request, scheme, host string) string {
+// proxiedURL returns the URL of the same request at another node.
+func proxiedURL(r *http.Request, scheme, host string) string {
 	u := url.URL{Scheme: scheme, Host: host, Path: r.URL.Path, RawPath: r.URL.RawPath, RawQuery: "proxied=true"}
 	if r.URL.RawQuery != "" {
 		u.RawQuery = r.URL.RawQuery + "&proxied=true"
@@ -218,9 +218,9 @@ func passedOn(r *http.Request, scheme, host string) string {
 	return u.String()
 }
 
-// passOnRequest makes the same request for another node.
-func passOnRequest(r *http.Request, host string) (*http.Request, error) {
-	req, err := http.NewRequestWithContext(r.Context(), r.Method, passedOn(r, "http", host), nil)
+// newProxiedRequest makes the same request for another node.
+func newProxiedRequest(r *http.Request, host string) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(r.Context(), r.Method, proxiedURL(r, "http", host), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -228,21 +228,21 @@ func passOnRequest(r *http.Request, host string) (*http.Request, error) {
 	return req, nil
 }
 
-// passed is a response of another node.
-type passed struct {
+// peerResponse is a response of another node.
+type peerResponse struct {
 	*http.Response
 	cancel context.CancelFunc // ends it
 }
 
-func (p *passed) close() {
+func (p *peerResponse) close() {
 	p.Body.Close()
 	p.cancel()
 }
 
-var errOtherAnswer = errors.New("the next holder sent a different response")
+var errDifferentResponse = errors.New("the next holder sent a different response")
 
-// follows reports whether p is the same response as before, byte for byte.
-func (p *passed) follows(before *passed) bool {
+// equals reports whether p is the same response as before, byte for byte.
+func (p *peerResponse) equals(before *peerResponse) bool {
 	for _, name := range [...]string{"Etag", "Content-Length", "Content-Range", "Content-Encoding", "Content-Type"} {
 		if p.Header.Get(name) != before.Header.Get(name) {
 			return false
@@ -254,15 +254,15 @@ func (p *passed) follows(before *passed) bool {
 // forwardTries is how many holders may begin a response that is forwarded.
 const forwardTries = 3
 
-// passOn forwards the response of another node. If it is interrupted, again asks another
+// relayResponse forwards the response of another node. If it is interrupted, again asks another
 // node, which sends everything once more; what the client has already is skipped.
-func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) error {
+func (a *API) relayResponse(x *exchange, first *peerResponse, refetch func() (*peerResponse, error)) error {
 	defer first.close()
 	resp, h := first, x.Header()
 	for _, own := range [...]string{"Server", "Date", respond.HeaderRequestID} {
 		delete(resp.Header, own)
 	}
-	a.seal(h, resp.Header.Get("Content-Type"))
+	a.putSandboxHeaders(h, resp.Header.Get("Content-Type"))
 	copyHeader(h, resp.Header)
 	x.WriteHeader(resp.StatusCode)
 	for try := 1; ; try++ {
@@ -277,7 +277,7 @@ func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) 
 		if x.ClientGone() || try == forwardTries {
 			return err
 		}
-		next, e := again()
+		next, e := refetch()
 		if e != nil {
 			return errors.Join(err, e)
 		}
@@ -285,8 +285,8 @@ func (a *API) passOn(x *exchange, first *passed, again func() (*passed, error)) 
 		if next.StatusCode == http.StatusNotFound {
 			return errDeleted
 		}
-		if !next.follows(first) {
-			return errors.Join(err, errOtherAnswer)
+		if !next.equals(first) {
+			return errors.Join(err, errDifferentResponse)
 		}
 		resp = next
 	}

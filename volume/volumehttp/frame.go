@@ -16,16 +16,16 @@ import (
 // exchange is one request with its response.
 type exchange struct {
 	middleware.Writer
-	r      *http.Request
-	inner  bool                 // the request comes from another node
-	public bool                 // it came to the read-only port
-	body   content              // of the response to a read
-	room   membudget.GateCharge // for the memory of a read
-	file   slot                 // for the file that it names
+	r        *http.Request
+	fromPeer bool                 // the request comes from another node
+	public   bool                 // it came to the read-only port
+	body     content              // of the response to a read
+	charge   membudget.GateCharge // for the memory of a read
+	fileSlot readSlot             // for the file that it names
 }
 
-// forget drops the headers of a response that will not be given after all.
-func (x *exchange) forget() {
+// clearHeaders drops the headers of a response that will not be given after all.
+func (x *exchange) clearHeaders() {
 	for name := range x.Header() {
 		switch name {
 		case "Server", respond.HeaderRequestID, access.HeaderAllowOrigin, access.HeaderAllowCredentials, access.HeaderExpose:
@@ -35,37 +35,37 @@ func (x *exchange) forget() {
 	}
 }
 
-func (x *exchange) json(status int, v any) { respond.JSON(x, x.r, status, v) }
+func (x *exchange) sendJSON(status int, v any) { respond.JSON(x, x.r, status, v) }
 
-func (x *exchange) empty(status int) { respond.Empty(x, status) }
+func (x *exchange) sendEmpty(status int) { respond.Empty(x, status) }
 
-func (x *exchange) error(status int, text string) { respond.ErrorStatus(x, x.r, status, text) }
+func (x *exchange) sendError(status int, text string) { respond.ErrorStatus(x, x.r, status, text) }
 
 // anyOrigin is in many responses; nobody changes it in place.
 var anyOrigin = []string{"*"}
 
-// origin tells a browser whether the page that asks may see the response: every page may,
+// putCORSHeaders tells a browser whether the page that asks may see the response: every page may,
 // without cookies, or only those in Options.Origins.
-func (a *API) origin(h http.Header, r *http.Request) {
+func (a *API) putCORSHeaders(h http.Header, r *http.Request) {
 	if len(a.opts.Origins) == 0 {
 		h[access.HeaderAllowOrigin] = anyOrigin
 		return
 	}
-	a.opts.Origins.Admit(h, r)
+	a.opts.Origins.PutHeaders(h, r)
 }
 
-// preflight answers OPTIONS.
-func (x *exchange) preflight(methods ...string) {
+// respondToPreflight answers OPTIONS.
+func (x *exchange) respondToPreflight(methods ...string) {
 	access.Preflight(x.Header(), x.r, methods...)
-	x.empty(http.StatusOK)
+	x.sendEmpty(http.StatusOK)
 }
 
-// refuse answers an error in the form that clients of the method expect: reads get an
+// respondWithError answers an error in the form that clients of the method expect: reads get an
 // empty body, deletes a size.
-func (a *API) refuse(x *exchange, err error) {
-	status, text := a.refusal(x.r.Method, x.r, err)
+func (a *API) respondWithError(x *exchange, err error) {
+	status, text := a.errorResponse(x.r.Method, x.r, err)
 	if x.r.Method == http.MethodDelete && status == http.StatusNotFound {
-		x.json(status, deleted{})
+		x.sendJSON(status, deleteResponse{})
 		return
 	}
 	respond.RetryLater(x.Header(), status)
@@ -75,15 +75,15 @@ func (a *API) refuse(x *exchange, err error) {
 	chunk := (*chunked.Error)(nil)
 	plain := status != http.StatusTooManyRequests && status != http.StatusUnauthorized && !errors.As(err, &chunk)
 	if plain && (x.r.Method == http.MethodGet || x.r.Method == http.MethodHead) {
-		x.empty(status)
+		x.sendEmpty(status)
 		return
 	}
-	x.error(status, text)
+	x.sendError(status, text)
 }
 
-// refusal returns the status and text for a request of that method that failed. It logs
+// errorResponse returns the status and text for a request of that method that failed. It logs
 // errors that an operator should look at.
-func (a *API) refusal(method string, r *http.Request, err error) (status int, text string) {
+func (a *API) errorResponse(method string, r *http.Request, err error) (status int, text string) {
 	status, known := respond.StatusOf(err)
 	text = err.Error()
 	switch method {
@@ -103,45 +103,45 @@ func (a *API) refusal(method string, r *http.Request, err error) (status int, te
 	if !known {
 		text = "internal error"
 		a.log.Error("request failed", "method", r.Method, "path", r.URL.Path, "err", err)
-	} else if status == http.StatusInternalServerError && !theirs(err) {
+	} else if status == http.StatusInternalServerError && !needsNoOperator(err) {
 		a.log.Warn("request failed", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
 	return status, text
 }
 
-// theirs reports whether an error needs no operator although its status is 500, which makes
+// needsNoOperator reports whether an error needs no operator although its status is 500, which makes
 // clients retry with a new id. Either the client made a mistake, or the volume is read-only
 // and refuses all writes this way.
-func theirs(err error) bool {
+func needsNoOperator(err error) bool {
 	return volume.IsAny(err, volume.ErrCookie, volume.ErrNoVolume, volume.ErrNotFound, volume.ErrReadOnly)
 }
 
-// statusAnswer is the response of /status.
-type statusAnswer struct {
+// statusResponse is the response of /status.
+type statusResponse struct {
 	DiskStatuses []nodestatus.Disk
 	Version      string
 	Volumes      []nodestatus.Volume // null for none
 }
 
-func (a *API) status(x *exchange) error {
+func (a *API) handleStatus(x *exchange) error {
 	st := a.blobs.Status()
-	answer := statusAnswer{DiskStatuses: []nodestatus.Disk{}, Version: a.opts.Version, Volumes: nodestatus.Volumes(st.Copies)}
+	resp := statusResponse{DiskStatuses: []nodestatus.Disk{}, Version: a.opts.Version, Volumes: nodestatus.Volumes(st.Copies)}
 	for _, d := range st.Disks {
-		answer.DiskStatuses = append(answer.DiskStatuses, nodestatus.NewDisk(d))
+		resp.DiskStatuses = append(resp.DiskStatuses, nodestatus.NewDisk(d))
 	}
-	x.json(http.StatusOK, answer)
+	x.sendJSON(http.StatusOK, resp)
 	return nil
 }
 
-// healthz says that the process answers, and nothing more.
-func (a *API) healthz(x *exchange) error {
-	x.empty(http.StatusOK)
+// handleHealthz says that the process answers, and nothing more.
+func (a *API) handleHealthz(x *exchange) error {
+	x.sendEmpty(http.StatusOK)
 	return nil
 }
 
-func (a *API) readyz(x *exchange) error {
-	status, answer := nodestatus.Readiness(a.blobs.Ready(), a.blobs.Status().Disks, a.opts.strangers())
+func (a *API) handleReadyz(x *exchange) error {
+	status, resp := nodestatus.Readiness(a.blobs.Ready(), a.blobs.Status().Disks, a.opts.strangers())
 	respond.RetryLater(x.Header(), status)
-	x.json(status, answer)
+	x.sendJSON(status, resp)
 	return nil
 }

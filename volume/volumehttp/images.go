@@ -15,77 +15,77 @@ import (
 	"weedd/volume/web/httpparam"
 )
 
-// images limits the memory for editing images, and caches the results. Safe for concurrent
+// imageEditor limits the memory for editing images, and caches the results. Safe for concurrent
 // use.
-type images struct {
-	memory int64
-	room   *semaphore.Weighted // for decoding and scaling
-	files  *semaphore.Weighted // for files that are fetched or decompressed to be edited
+type imageEditor struct {
+	memory      int64
+	editMemory  *semaphore.Weighted // for decoding and scaling
+	fetchMemory *semaphore.Weighted // for files that are fetched or decompressed to be edited
 
-	mu    sync.Mutex
-	kept  map[string]*list.Element
-	order *list.List // of *edited, most recently used first
-	bytes int64
+	mu          sync.Mutex
+	cache       map[string]*list.Element
+	lru         *list.List // of *edited, most recently used first
+	cachedBytes int64
 }
 
-// edited is a result; data is nil if the image is served as it is.
-type edited struct {
+// editedImage is a result; data is nil if the image is served as it is.
+type editedImage struct {
 	key  string
 	data []byte
 }
 
-// resultCost is what a result takes in addition to its bytes.
-const resultCost = 300
+// cacheEntryOverhead is what a result takes in addition to its bytes.
+const cacheEntryOverhead = 300
 
-func newImages(memory int64) *images {
-	return &images{
-		memory: memory, room: semaphore.NewWeighted(memory), files: semaphore.NewWeighted(memory / 8),
-		kept: map[string]*list.Element{}, order: list.New(),
+func newImageEditor(memory int64) *imageEditor {
+	return &imageEditor{
+		memory: memory, editMemory: semaphore.NewWeighted(memory), fetchMemory: semaphore.NewWeighted(memory / 8),
+		cache: map[string]*list.Element{}, lru: list.New(),
 	}
 }
 
-// edit replaces the body of x by the edited image that the query asks for, if the body is
+// editImage replaces the body of x by the edited image that the query asks for, if the body is
 // an image by its first bytes. The format stays the same, unless the extension in the path
 // names another one.
-func (a *API) edit(x *exchange, n *needle.Needle, t target, q url.Values) error {
+func (a *API) editImage(x *exchange, n *needle.Needle, t target, q url.Values) error {
 	if a.images.memory == 0 || len(q) == 0 || x.Header().Get(headerFileStore) == storeManifest || httpparam.No(q.Get("cm")) {
 		return nil
 	}
 	e := picture.ParseEdit(q)
-	if !e.Wanted() || x.body.chunks == nil && picture.FormatOf(x.body.beginning()) == "" {
+	if !e.Wanted() || x.body.chunks == nil && picture.FormatOf(x.body.firstBytes()) == "" {
 		return nil
 	}
-	f := picture.FormatByName(t.last)
-	data, err := a.images.get(x.r.Context(), fmt.Sprintf("%s %s %s", t.id, conditional.ETag(n.Checksum), e.String()+string(f)), e, f, &x.body)
+	f := picture.FormatByName(t.lastSegment)
+	data, err := a.images.getOrEdit(x.r.Context(), fmt.Sprintf("%s %s %s", t.id, conditional.ETag(n.Checksum), e.String()+string(f)), e, f, &x.body)
 	if err != nil || data == nil {
 		return err
 	}
-	if err := x.room.Add(x.r.Context(), int64(len(data))); err != nil { // the cache may drop it while it is sent
+	if err := x.charge.Add(x.r.Context(), int64(len(data))); err != nil { // the cache may drop it while it is sent
 		return err
 	}
 	f = picture.FormatOf(data)
-	x.body = content{data: data, size: int64(len(data)), name: x.body.name, mime: string(f), edited: e.String() + string(f[len("image/"):])}
+	x.body = content{data: data, size: int64(len(data)), name: x.body.name, mime: string(f), editSuffix: e.String() + string(f[len("image/"):])}
 	return nil
 }
 
-// get returns the edited image, nil if it is served as it is.
-func (m *images) get(ctx context.Context, key string, e picture.Edit, f picture.Format, from *content) ([]byte, error) {
-	if r := m.find(key); r != nil {
+// getOrEdit returns the edited image, nil if it is served as it is.
+func (m *imageEditor) getOrEdit(ctx context.Context, key string, e picture.Edit, f picture.Format, from *content) ([]byte, error) {
+	if r := m.lookup(key); r != nil {
 		return r.data, nil
 	}
-	if err := from.decode(ctx); err != nil || from.size > m.memory/8 {
+	if err := from.gunzipIfCompressed(ctx); err != nil || from.size > m.memory/8 {
 		return nil, err
 	}
 	if from.data == nil {
-		if err := m.files.Acquire(ctx, from.size); err != nil {
+		if err := m.fetchMemory.Acquire(ctx, from.size); err != nil {
 			return nil, err
 		}
-		defer m.files.Release(from.size)
-		if r := m.find(key); r != nil { // of a request that came just before
+		defer m.fetchMemory.Release(from.size)
+		if r := m.lookup(key); r != nil { // of a request that came just before
 			return r.data, nil
 		}
 	}
-	data, err := from.all()
+	data, err := from.readAll()
 	if err != nil {
 		return nil, err
 	}
@@ -93,20 +93,20 @@ func (m *images) get(ctx context.Context, key string, e picture.Edit, f picture.
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	m.keep(&edited{key, out})
+	m.addToCache(&editedImage{key, out})
 	return out, nil
 }
 
 // apply edits data if there is memory for it; nil if not.
-func (m *images) apply(ctx context.Context, data []byte, e picture.Edit, f picture.Format) []byte {
+func (m *imageEditor) apply(ctx context.Context, data []byte, e picture.Edit, f picture.Format) []byte {
 	need, err := e.Memory(data)
 	if err != nil || need > m.memory {
 		return nil
 	}
-	if m.room.Acquire(ctx, need) != nil {
+	if m.editMemory.Acquire(ctx, need) != nil {
 		return nil
 	}
-	defer m.room.Release(need)
+	defer m.editMemory.Release(need)
 	out, err := e.Apply(data, f)
 	if err != nil {
 		return nil
@@ -114,30 +114,30 @@ func (m *images) apply(ctx context.Context, data []byte, e picture.Edit, f pictu
 	return out
 }
 
-func (m *images) find(key string) *edited {
+func (m *imageEditor) lookup(key string) *editedImage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	e := m.kept[key]
+	e := m.cache[key]
 	if e == nil {
 		return nil
 	}
-	m.order.MoveToFront(e)
-	return e.Value.(*edited)
+	m.lru.MoveToFront(e)
+	return e.Value.(*editedImage)
 }
 
-// keep caches a result, and drops the least recently used ones if the cache is full.
-func (m *images) keep(r *edited) {
+// addToCache caches a result, and drops the least recently used ones if the cache is full.
+func (m *imageEditor) addToCache(r *editedImage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.kept[r.key] != nil || r.cost() > m.memory/4 {
+	if m.cache[r.key] != nil || r.cost() > m.memory/4 {
 		return
 	}
-	m.kept[r.key] = m.order.PushFront(r)
-	for m.bytes += r.cost(); m.bytes > m.memory/4; {
-		last := m.order.Remove(m.order.Back()).(*edited)
-		delete(m.kept, last.key)
-		m.bytes -= last.cost()
+	m.cache[r.key] = m.lru.PushFront(r)
+	for m.cachedBytes += r.cost(); m.cachedBytes > m.memory/4; {
+		last := m.lru.Remove(m.lru.Back()).(*editedImage)
+		delete(m.cache, last.key)
+		m.cachedBytes -= last.cost()
 	}
 }
 
-func (r *edited) cost() int64 { return int64(len(r.data)) + resultCost }
+func (r *editedImage) cost() int64 { return int64(len(r.data)) + cacheEntryOverhead }

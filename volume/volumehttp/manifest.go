@@ -13,16 +13,16 @@ import (
 	"weedd/volume/needle"
 )
 
-// parseManifest reads the manifest in c, and charges room for it. It returns nil if c is
+// parseManifestContent reads the manifest in c, and charges room for it. It returns nil if c is
 // none. The caller has charged c.unpackMemory.
-func parseManifest(ctx context.Context, room *membudget.GateCharge, c content) (*chunked.Manifest, error) {
-	if err := c.decode(ctx); err != nil || c.size > chunked.MaxManifest {
+func parseManifestContent(ctx context.Context, charge *membudget.GateCharge, c content) (*chunked.Manifest, error) {
+	if err := c.gunzipIfCompressed(ctx); err != nil || c.size > chunked.MaxManifest {
 		return nil, err
 	}
-	if err := room.Add(ctx, chunked.ManifestMemory(c.size)); err != nil {
+	if err := charge.Add(ctx, chunked.ManifestMemory(c.size)); err != nil {
 		return nil, err
 	}
-	data, err := c.all()
+	data, err := c.readAll()
 	if err != nil {
 		return nil, err
 	}
@@ -32,25 +32,25 @@ func parseManifest(ctx context.Context, room *membudget.GateCharge, c content) (
 	return nil, nil
 }
 
-// manifestIn is parseManifest for a needle.
-func manifestIn(ctx context.Context, room *membudget.GateCharge, n *needle.Needle) (*chunked.Manifest, error) {
+// parseManifestNeedle is parseManifestContent for a needle.
+func parseManifestNeedle(ctx context.Context, charge *membudget.GateCharge, n *needle.Needle) (*chunked.Manifest, error) {
 	var c content
 	if err := c.load(n, n.Long); err != nil {
 		return nil, err
 	}
-	if err := room.Add(ctx, c.unpackMemory()); err != nil {
+	if err := charge.Add(ctx, c.gunzipMemory()); err != nil {
 		return nil, err
 	}
-	return parseManifest(ctx, room, c)
+	return parseManifestContent(ctx, charge, c)
 }
 
-// manifest finds the manifest under id, nil if there is another file or none. An
+// findManifest finds the manifest under id, nil if there is another file or none. An
 // error means that it is not known whether there is one.
-func (a *API) manifest(s *slot, id volume.FileID) (*chunked.Manifest, error) {
+func (a *API) findManifest(s *readSlot, id volume.FileID) (*chunked.Manifest, error) {
 	n, err := a.blobs.Get(s, id, false)
 	var e *volume.ElsewhereError
 	if errors.As(err, &e) {
-		return a.manifestElsewhere(s, id, e)
+		return a.fetchRemoteManifest(s, id, e)
 	}
 	if errors.Is(err, volume.ErrBusy) {
 		return nil, err
@@ -62,20 +62,20 @@ func (a *API) manifest(s *slot, id volume.FileID) (*chunked.Manifest, error) {
 	if !n.Has(needle.FlagManifest) {
 		return nil, nil
 	}
-	return manifestIn(s, s.room, n)
+	return parseManifestNeedle(s, s.charge, n)
 }
 
-// manifestElsewhere asks for the headers first, as the file may be a large one and no
+// fetchRemoteManifest asks for the headers first, as the file may be a large one and no
 // manifest.
-func (a *API) manifestElsewhere(s *slot, id volume.FileID, e *volume.ElsewhereError) (*chunked.Manifest, error) {
+func (a *API) fetchRemoteManifest(s *readSlot, id volume.FileID, e *volume.ElsewhereError) (*chunked.Manifest, error) {
 	for _, method := range []string{http.MethodHead, http.MethodGet} {
-		n, resp, err := a.fromHolders(s, id, false, e, func(host string) (*http.Request, error) { return askStored(s, method, host, id) })
+		n, resp, err := a.fetchFromHolders(s, id, false, e, func(host string) (*http.Request, error) { return newStoredFileRequest(s, method, host, id) })
 		if err != nil {
 			return nil, err
 		}
 		if n != nil {
 			n.Release()
-			return a.manifest(s, id)
+			return a.findManifest(s, id)
 		}
 		defer resp.Body.Close()
 		if resp.Header.Get(headerFileStore) != storeManifest || resp.ContentLength < 0 || resp.ContentLength > chunked.MaxManifest {
@@ -84,7 +84,7 @@ func (a *API) manifestElsewhere(s *slot, id volume.FileID, e *volume.ElsewhereEr
 		if method == http.MethodHead {
 			continue
 		}
-		if err := s.room.Add(s, chunked.ManifestMemory(resp.ContentLength)); err != nil {
+		if err := s.charge.Add(s, chunked.ManifestMemory(resp.ContentLength)); err != nil {
 			return nil, err
 		}
 		data := make([]byte, resp.ContentLength)

@@ -37,9 +37,9 @@ type pageData struct {
 // need a token.
 func (a *API) hasPage() bool { return len(a.opts.Access.WriteKey) == 0 }
 
-// page shows operators the disks and volumes of this node. The state of the cluster is on
+// handlePage shows operators the disks and volumes of this node. The state of the cluster is on
 // the page of any master.
-func (a *API) page(x *exchange) error {
+func (a *API) handlePage(x *exchange) error {
 	st := a.blobs.Status()
 	d := pageData{Scheme: a.scheme(), Version: a.opts.Version, Reasons: a.blobs.Ready(), Disks: st.Disks, Volumes: nodestatus.Volumes(st.Copies)}
 	if a.opts.Place != nil {

@@ -13,31 +13,31 @@ import (
 // putPairs sets the headers that were stored with the file. They come from
 // whoever wrote it and must not pass for ours, or break the response.
 func putPairs(h http.Header, pairs []byte) {
-	var kept map[string]string
-	if json.Unmarshal(pairs, &kept) != nil {
+	var headers map[string]string
+	if json.Unmarshal(pairs, &headers) != nil {
 		return // they are an extra; the file is what was asked for
 	}
-	for name, value := range kept {
-		if name = http.CanonicalHeaderKey(name); pairAllowed(name) || name == "Content-Encoding" && upload.IsCoding(value) {
+	for name, value := range headers {
+		if name = http.CanonicalHeaderKey(name); isPairAllowed(name) || name == "Content-Encoding" && upload.IsCoding(value) {
 			h[name] = []string{value}
 		}
 	}
 }
 
-// pairAllowed reports whether a stored pair may become a header. Allowed are names that
+// isPairAllowed reports whether a stored pair may become a header. Allowed are names that
 // mean nothing to browsers and proxies, and those that a file may set for itself.
-func pairAllowed(name string) bool {
+func isPairAllowed(name string) bool {
 	name = http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-")) // as programs behind a gateway read it
-	return slices.Contains(ofAFile, name) ||
-		!slices.Contains(withMeaning, name) && !slices.ContainsFunc(familiesWithMeaning, func(start string) bool { return strings.HasPrefix(name, start) })
+	return slices.Contains(fileHeaders, name) ||
+		!slices.Contains(reservedHeaders, name) && !slices.ContainsFunc(reservedHeaderPrefixes, func(start string) bool { return strings.HasPrefix(name, start) })
 }
 
-// ofAFile are the headers with a meaning that a file may set for itself.
-var ofAFile = []string{"Cache-Control", "Content-Language", "Expires", "Pragma", "X-Robots-Tag"}
+// fileHeaders are the headers with a meaning that a file may set for itself.
+var fileHeaders = []string{"Cache-Control", "Content-Language", "Expires", "Pragma", "X-Robots-Tag"}
 
-// withMeaning are headers of responses that browsers, caches, proxies or our own clients act
+// reservedHeaders are headers of responses that browsers, caches, proxies or our own clients act
 // upon. Request headers are among them if some programs obey them in a response, too.
-var withMeaning = []string{
+var reservedHeaders = []string{
 	// The connection, and who answers.
 	"Age", "Allow", "Connection", "Date", "Forwarded", "Http2-Settings", "Keep-Alive", "Location", "Mime-Version", "Priority", "Refresh", "Retry-After",
 	"Server", "Status", "Te", "Trailer", "Transfer-Encoding", "Upgrade", "Via", "Warning", headerFileStore, respond.HeaderRequestID,
@@ -56,7 +56,7 @@ var withMeaning = []string{
 	"Cache-Status", "Cache-Tag", "X-Cache-Tags", "X-Real-Ip",
 }
 
-var familiesWithMeaning = []string{
+var reservedHeaderPrefixes = []string{
 	"Access-Control-", "Ad-Auction-", "Attribution-Reporting-", "Content-", "Cross-Origin-", "Document-Policy", "Feature-Policy", "Origin-", "Permissions-Policy",
 	"Proxy-", "Public-Key-Pins", "Require-Document-Policy", "Sec-", "Service-Worker", "X-Content-", "X-Webkit-", "Weedd-",
 	"Akamai-", "Cdn-", "Cf-", "Cloudflare-", "Edge-", "Fastly-", "Surrogate-", "Vercel-", "X-Accel-", "X-Akamai-", "X-Envoy-", "X-Forwarded-", "X-Http-Method",

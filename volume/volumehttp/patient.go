@@ -12,37 +12,37 @@ import (
 
 // How long a read at another node may make no progress: before its response begins, and after.
 const (
-	headStall = 5 * time.Second
-	bodyStall = 10 * time.Second
+	headerStallTimeout = 5 * time.Second
+	bodyStallTimeout   = 10 * time.Second
 	// inquireEvery is how often a silent node is asked whether the read makes progress there.
 	inquireEvery = time.Second
 )
 
-// patient sends requests to other nodes, and ends those that make no progress. A holder of shards
+// stallTransport sends requests to other nodes, and ends those that make no progress. A holder of shards
 // may be silent for long, because it verifies a file before it sends any of it.
-type patient struct{ *http.Transport }
+type stallTransport struct{ *http.Transport }
 
 // RoundTrip implements http.RoundTripper.
-func (p patient) RoundTrip(req *http.Request) (*http.Response, error) {
+func (p stallTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	req = req.Clone(ctx)
-	w := &awaited{cancel: cancel, limit: headStall}
-	w.stalled = time.AfterFunc(headStall, func() { cancel(fmt.Errorf("%s makes no progress", req.URL.Host)) })
+	w := &watchedBody{cancel: cancel, limit: headerStallTimeout}
+	w.stalled = time.AfterFunc(headerStallTimeout, func() { cancel(fmt.Errorf("%s makes no progress", req.URL.Host)) })
 	w.inquiry = progress.Inquire(req, p.Transport.RoundTrip, inquireEvery, func() {
 		w.stalled.Reset(w.limit)
 		progress.Made(ctx)
 	})
 	resp, err := p.Transport.RoundTrip(req)
-	if w.rest(); err != nil {
+	if w.pauseTimer(); err != nil {
 		cancel(nil)
 		return nil, err
 	}
-	w.body, w.limit, resp.Body = resp.Body, bodyStall, w
+	w.body, w.limit, resp.Body = resp.Body, bodyStallTimeout, w
 	return resp, nil
 }
 
-// awaited is the body of a response of another node.
-type awaited struct {
+// watchedBody is the body of a response of another node.
+type watchedBody struct {
 	body    io.ReadCloser
 	cancel  context.CancelCauseFunc
 	limit   time.Duration // changes only while inquiry is stopped
@@ -50,20 +50,20 @@ type awaited struct {
 	inquiry *progress.Inquiry
 }
 
-// rest stops the clock: the time that this node's client takes is not the other node's.
-func (w *awaited) rest() {
+// pauseTimer stops the clock: the time that this node's client takes is not the other node's.
+func (w *watchedBody) pauseTimer() {
 	w.inquiry.Stop()
 	w.stalled.Stop()
 }
 
-func (w *awaited) Read(b []byte) (int, error) {
+func (w *watchedBody) Read(b []byte) (int, error) {
 	w.stalled.Reset(w.limit)
 	w.inquiry.Restart()
-	defer w.rest()
+	defer w.pauseTimer()
 	return w.body.Read(b)
 }
 
-func (w *awaited) Close() error {
+func (w *watchedBody) Close() error {
 	defer w.cancel(nil)
 	return w.body.Close()
 }

@@ -32,44 +32,44 @@ var (
 // proxiedHold is how long a read forwarded by another node may wait here.
 const proxiedHold = time.Second
 
-// read is GET and HEAD.
-func (a *API) read(x *exchange) error {
+// handleRead is GET and HEAD.
+func (a *API) handleRead(x *exchange) error {
 	t, err := parseTarget(x.r.URL.Path)
 	if err != nil {
 		return err
 	}
-	if err := a.mayRead(x, t); err != nil {
+	if err := a.authorizeRead(x, t); err != nil {
 		return err
 	}
-	if err := a.checkWorker(x.r); err != nil {
+	if err := a.checkServiceWorker(x.r); err != nil {
 		return err
 	}
-	q, err := a.readQuery(x)
+	q, err := a.parseReadQuery(x)
 	if err != nil {
 		return err
 	}
 	trace.From(x.r.Context()).File(t.id)
-	x.room = a.downloads.NewCharge()
-	defer x.room.End()
-	x.file = slot{Context: x.r.Context(), room: &x.room}
-	n, err := a.get(&x.file, t.id, wantsDeleted(q), proxied(q))
+	x.charge = a.readMemory.NewCharge()
+	defer x.charge.End()
+	x.fileSlot = readSlot{Context: x.r.Context(), charge: &x.charge}
+	n, err := a.getNeedle(&x.fileSlot, t.id, wantsDeleted(q), isProxied(q))
 	if err != nil {
 		var e *volume.ElsewhereError
 		if errors.As(err, &e) {
-			return a.elsewhere(x, t, e, q)
+			return a.readRemote(x, t, e, q)
 		}
-		if errors.Is(err, volume.ErrNoVolume) && proxied(q) {
+		if errors.Is(err, volume.ErrNoVolume) && isProxied(q) {
 			return fmt.Errorf("%w: %v", volume.ErrUnavailable, err) // the node that forwarded it knows that there is such a volume
 		}
 		return err
 	}
 	defer n.Release()
-	return a.render(x, n, t, q)
+	return a.serveNeedle(x, n, t, q)
 }
 
-// get waits until there is memory for the file, and returns the needle. A forwarded read
+// getNeedle waits until there is memory for the file, and returns the needle. A forwarded read
 // waits only briefly: the node that forwarded it can ask other holders.
-func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) (*needle.Needle, error) {
+func (a *API) getNeedle(ctx context.Context, id volume.FileID, deleted, proxied bool) (*needle.Needle, error) {
 	if proxied {
 		var cancel context.CancelFunc
 		ctx, cancel = progress.Limit(ctx, proxiedHold)
@@ -78,51 +78,51 @@ func (a *API) get(ctx context.Context, id volume.FileID, deleted, proxied bool) 
 	return a.blobs.Get(ctx, id, deleted)
 }
 
-// render answers with a needle, in the form that is wanted.
-func (a *API) render(x *exchange, n *needle.Needle, t target, q url.Values) error {
+// serveNeedle answers with a needle, in the form that is wanted.
+func (a *API) serveNeedle(x *exchange, n *needle.Needle, t target, q url.Values) error {
 	body, long := &x.body, n.Long
 	if long != nil {
-		rest := a.resumingReader(&x.file, t.id, n)
+		rest := a.resumingReader(&x.fileSlot, t.id, n)
 		defer rest.Close()
 		long = rest
 	}
-	err := x.open(n, long, q)
+	err := x.loadBody(n, long, q)
 	if err == nil && n.Has(needle.FlagManifest) {
-		err = a.assemble(x, q)
+		err = a.expandManifest(x, q)
 		if chunks := body.chunks; chunks != nil {
 			defer chunks.Close()
 		}
 	}
 	if err == nil {
-		err = a.answer(x, n, t, q)
+		err = a.respondWithBody(x, n, t, q)
 	}
 	if err != nil {
-		x.forget()
-		return a.explain(x, t.id, n.Checksum, err)
+		x.clearHeaders()
+		return a.explainMissingChunk(x, t.id, n.Checksum, err)
 	}
 	return nil
 }
 
-// open makes n the body of x, and charges the memory that it takes.
-func (x *exchange) open(n *needle.Needle, long needle.Long, q url.Values) error {
+// loadBody makes n the body of x, and charges the memory that it takes.
+func (x *exchange) loadBody(n *needle.Needle, long needle.Long, q url.Values) error {
 	body := &x.body
-	if err := x.file.Reserve(x.file.Context, n.Memory()); err != nil { // it may have grown since Get reserved
+	if err := x.fileSlot.Reserve(x.fileSlot.Context, n.Memory()); err != nil { // it may have grown since Get reserved
 		return err
 	}
 	if err := body.load(n, long); err != nil {
 		return err
 	}
-	body.choose(x.r, n.Checksum)
-	if !body.plain && long == nil && q == nil && !n.Has(needle.FlagManifest) {
+	body.chooseEncoding(x.r, n.Checksum)
+	if !body.mustGunzip && long == nil && q == nil && !n.Has(needle.FlagManifest) {
 		return nil // nothing will decompress it
 	}
-	return x.room.Add(x.file.Context, body.unpackMemory())
+	return x.charge.Add(x.fileSlot.Context, body.gunzipMemory())
 }
 
-// answer checks the preconditions of the request, sets the headers, and sends all or some
+// respondWithBody checks the preconditions of the request, sets the headers, and sends all or some
 // of the content.
-func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) error {
-	if err := a.edit(x, n, t, q); err != nil {
+func (a *API) respondWithBody(x *exchange, n *needle.Needle, t target, q url.Values) error {
+	if err := a.editImage(x, n, t, q); err != nil {
 		return err
 	}
 	body := &x.body
@@ -130,49 +130,49 @@ func (a *API) answer(x *exchange, n *needle.Needle, t target, q url.Values) erro
 	if n.Has(needle.FlagPairs) {
 		putPairs(h, n.Pairs)
 	}
-	if body.varies {
+	if body.variesByEncoding {
 		h["Vary"] = append(varyOnEncoding, h["Vary"]...)
 	}
 	name := x.fileName(n, t)
 	typ := x.statedType(n, t, name)
-	a.seal(h, cmp.Or(q.Get("response-content-type"), typ))
-	v := x.validate(n, body, a.opts.Access.Now)
+	a.putSandboxHeaders(h, cmp.Or(q.Get("response-content-type"), typ))
+	v := x.putValidators(n, body, a.opts.Access.Now)
 	if status := v.Check(x.r.Header); status != 0 {
-		x.empty(status)
+		x.sendEmpty(status)
 		return nil
 	}
-	if err := body.settle(x.r.Context()); err != nil {
+	if err := body.gunzipIfChosen(x.r.Context()); err != nil {
 		return err
 	}
 	ranges, err := byterange.Requested(x.r, v, body.size)
 	if err != nil {
-		x.unsatisfiable(body.size, err)
+		x.refuseRange(body.size, err)
 		return nil
 	}
 	h["Accept-Ranges"] = acceptRanges
-	if body.coded {
+	if body.isGzip {
 		h["Content-Encoding"] = encodingGzip
 	}
-	x.describe(name, typ, q, body)
+	x.putTypeAndName(name, typ, q, body)
 	if q != nil {
-		overrides(x, q)
+		putHeaderOverrides(x, q)
 		if httpparam.Yes(q.Get("stat")) {
-			a.opts.About.put(h, t.id.Volume, n)
+			a.opts.About.putHeaders(h, t.id.Volume, n)
 		}
 	}
-	return a.send(x, body, ranges)
+	return a.sendContent(x, body, ranges)
 }
 
-// validate sets Etag and Last-Modified and returns what they are made of.
-func (x *exchange) validate(n *needle.Needle, body *content, now func() time.Time) (v conditional.Validators) {
+// putValidators sets Etag and Last-Modified and returns what they are made of.
+func (x *exchange) putValidators(n *needle.Needle, body *content, now func() time.Time) (v conditional.Validators) {
 	var buf [64]byte
 	b := append(buf[:0], '"')
 	b = conditional.AppendETag(b, n.Checksum)
-	if body.coded && !body.plain {
+	if body.isGzip && !body.mustGunzip {
 		b = append(b, conditional.GzipSuffix...)
 	}
-	if body.edited != "" {
-		b = append(append(b, '-'), body.edited...)
+	if body.editSuffix != "" {
+		b = append(append(b, '-'), body.editSuffix...)
 	}
 	v.Tag = x.Text(append(b, '"'))
 	x.Put("Etag", v.Tag)
@@ -210,11 +210,11 @@ func (x *exchange) statedType(n *needle.Needle, t target, name string) string {
 	return typ
 }
 
-// describe sets what is known of the content: its type, which is guessed if it is not
+// putTypeAndName sets what is known of the content: its type, which is guessed if it is not
 // stated, and name.
-func (x *exchange) describe(name, typ string, q url.Values, body *content) {
+func (x *exchange) putTypeAndName(name, typ string, q url.Values, body *content) {
 	if typ == "" && body.size > 0 {
-		typ = mediatype.Guess(body.beginning()) // never one that runs scripts
+		typ = mediatype.Guess(body.firstBytes()) // never one that runs scripts
 	}
 	if typ != "" {
 		x.Put("Content-Type", typ)
@@ -224,15 +224,15 @@ func (x *exchange) describe(name, typ string, q url.Values, body *content) {
 		if httpparam.Yes(q.Get("dl")) {
 			kind = "attachment"
 		}
-		x.Put("Content-Disposition", x.disposition(kind, name))
+		x.Put("Content-Disposition", x.formatDisposition(kind, name))
 	}
 }
 
-// disposition formats kind and name, quoted only if needed, and as RFC 5987
+// formatDisposition formats kind and name, quoted only if needed, and as RFC 5987
 // wants it when it is not ASCII.
-func (x *exchange) disposition(kind, name string) string {
+func (x *exchange) formatDisposition(kind, name string) string {
 	for i := range len(name) {
-		if !tokenByte(name[i]) {
+		if !isTokenByte(name[i]) {
 			if s := mime.FormatMediaType(kind, map[string]string{"filename": name}); s != "" {
 				return s
 			}
@@ -243,12 +243,12 @@ func (x *exchange) disposition(kind, name string) string {
 	return x.Text(append(append(append(buf[:0], kind...), "; filename="...), name...))
 }
 
-func tokenByte(c byte) bool {
+func isTokenByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_'
 }
 
-// overrides sets the response headers that the query asks for.
-func overrides(x *exchange, q url.Values) {
+// putHeaderOverrides sets the response headers that the query asks for.
+func putHeaderOverrides(x *exchange, q url.Values) {
 	for _, name := range [...]string{"Content-Type", "Cache-Control", "Content-Disposition", "Content-Language", "Content-Encoding", "Expires"} {
 		if v := q.Get("response-" + strings.ToLower(name)); v != "" {
 			x.Header()[name] = []string{v}
@@ -256,8 +256,8 @@ func overrides(x *exchange, q url.Values) {
 	}
 }
 
-// unsatisfiable answers a Range that makes no sense, or none for this size.
-func (x *exchange) unsatisfiable(size int64, err error) {
+// refuseRange answers a Range that makes no sense, or none for this size.
+func (x *exchange) refuseRange(size int64, err error) {
 	if err == byterange.ErrUnsatisfiable {
 		x.Put("Content-Range", "bytes */"+strconv.FormatInt(size, 10))
 	}

@@ -17,7 +17,7 @@ type handler func(x *exchange) error
 
 // routes holds the routers of one port. httprouter allows no fixed word next to a
 // parameter, so the paths of files, which begin with a digit, have a router of their own.
-type routes struct{ files, words *httprouter.Router }
+type routes struct{ files, fixed *httprouter.Router }
 
 // ServeHTTP implements http.Handler.
 func (t routes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -25,38 +25,38 @@ func (t routes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		t.files.ServeHTTP(w, r)
 		return
 	}
-	t.words.ServeHTTP(w, r)
+	t.fixed.ServeHTTP(w, r)
 }
 
 // port is where requests come in: from clients, or from other nodes.
 type port struct {
-	api    *API
-	inner  bool // requests come from other nodes
-	public bool // it is the read-only port
+	api      *API
+	fromPeer bool // requests come from other nodes
+	public   bool // it is the read-only port
 }
 
 // routes builds the routes for clients, or those for other nodes.
-func (a *API) routes(inner bool) routes {
-	p := port{api: a, inner: inner}
-	t := routes{p.router(a.other), p.router(a.unnamed)}
-	p.handleFiles(t.files, traffic.Read, a.read, "GET", "HEAD")
-	p.handleFiles(t.files, traffic.Write, a.write, "POST", "PUT")
-	p.handleFiles(t.files, traffic.Delete, a.delete, "DELETE")
-	p.handle(t.words, "/status", a.monitor(a.status), "GET", "HEAD")
-	p.handle(t.words, "/healthz", a.healthz, "GET", "HEAD", "POST", "PUT", "DELETE")
-	p.handle(t.words, "/readyz", a.readyz, "GET", "HEAD", "POST", "PUT", "DELETE")
+func (a *API) routes(fromPeer bool) routes {
+	p := port{api: a, fromPeer: fromPeer}
+	t := routes{p.newRouter(a.handleNoRoute), p.newRouter(a.handlePageOrNoRoute)}
+	p.handleFiles(t.files, traffic.Read, a.handleRead, "GET", "HEAD")
+	p.handleFiles(t.files, traffic.Write, a.handleWrite, "POST", "PUT")
+	p.handleFiles(t.files, traffic.Delete, a.handleDelete, "DELETE")
+	p.handle(t.fixed, "/status", a.requireMonitor(a.handleStatus), "GET", "HEAD")
+	p.handle(t.fixed, "/healthz", a.handleHealthz, "GET", "HEAD", "POST", "PUT", "DELETE")
+	p.handle(t.fixed, "/readyz", a.handleReadyz, "GET", "HEAD", "POST", "PUT", "DELETE")
 	if a.hasPage() {
-		p.handle(t.words, "/ui/index.html", a.monitor(a.page), "GET", "HEAD")
+		p.handle(t.fixed, "/ui/index.html", a.requireMonitor(a.handlePage), "GET", "HEAD")
 	}
-	p.handleKind(t.words, "/delete", traffic.Delete, a.deleteBatch, "POST", "DELETE")
+	p.handleKind(t.fixed, "/delete", traffic.Delete, a.handleDeleteBatch, "POST", "DELETE")
 	if a.opts.Scrub != nil {
-		p.handle(t.words, "/admin/scrub", a.scrubbed, "GET", "HEAD")
-		p.handle(t.words, "/admin/scrub", a.scrub, "POST", "PUT")
+		p.handle(t.fixed, "/admin/scrub", a.handleScrubProgress, "GET", "HEAD")
+		p.handle(t.fixed, "/admin/scrub", a.handleStartScrub, "POST", "PUT")
 	}
 	for _, method := range []string{"GET", "HEAD"} {
-		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(htmlpage.Favicon))
+		t.fixed.Handler(method, "/favicon.ico", a.frame.Uncounted(htmlpage.Favicon))
 		if a.opts.Metrics != nil {
-			t.words.Handler(method, "/metrics", a.requests.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
+			t.fixed.Handler(method, "/metrics", a.frame.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
 		}
 	}
 	return t
@@ -65,16 +65,16 @@ func (a *API) routes(inner bool) routes {
 // publicRoutes builds the routes of the public port.
 func (a *API) publicRoutes() routes {
 	p := port{api: a, public: true}
-	t := routes{p.router(a.readOnly), p.router(a.readOnly)}
-	p.handleFiles(t.files, traffic.Read, a.read, "GET", "HEAD")
+	t := routes{p.newRouter(a.handleNoPublicRoute), p.newRouter(a.handleNoPublicRoute)}
+	p.handleFiles(t.files, traffic.Read, a.handleRead, "GET", "HEAD")
 	for _, method := range []string{"GET", "HEAD"} {
-		t.words.Handler(method, "/favicon.ico", a.requests.Uncounted(htmlpage.Favicon))
+		t.fixed.Handler(method, "/favicon.ico", a.frame.Uncounted(htmlpage.Favicon))
 	}
 	return t
 }
 
-// router makes a router that leaves requests without a route to other.
-func (p port) router(other handler) *httprouter.Router {
+// newRouter makes a router that leaves requests without a route to other.
+func (p port) newRouter(other handler) *httprouter.Router {
 	return &httprouter.Router{NotFound: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.run(w, r, traffic.Other, other) })}
 }
 
@@ -89,7 +89,7 @@ func (p port) handle(to *httprouter.Router, path string, h handler, methods ...s
 }
 
 func (p port) handleKind(to *httprouter.Router, path string, kind traffic.Kind, h handler, methods ...string) {
-	if p.inner {
+	if p.fromPeer {
 		kind = traffic.Peer
 	}
 	for _, method := range methods {
@@ -100,49 +100,49 @@ func (p port) handleKind(to *httprouter.Router, path string, kind traffic.Kind, 
 // run calls a handler, wrapped in what all requests have in common.
 func (p port) run(w http.ResponseWriter, r *http.Request, kind traffic.Kind, h handler) {
 	a := p.api
-	x := &exchange{Writer: middleware.Writer{ResponseWriter: w, Kind: kind}, r: r, inner: p.inner, public: p.public}
+	x := &exchange{Writer: middleware.Writer{ResponseWriter: w, Kind: kind}, r: r, fromPeer: p.fromPeer, public: p.public}
 	header := w.Header()
-	header["Server"] = a.server
+	header["Server"] = a.serverHeader
 	if r.Header["Origin"] != nil || len(a.opts.Origins) > 0 {
-		a.origin(header, r)
+		a.putCORSHeaders(header, r)
 	}
-	a.requests.Run(&x.Writer, r, func() error { return h(x) }, func(err error) { a.refuse(x, err) })
+	a.frame.Run(&x.Writer, r, func() error { return h(x) }, func(err error) { a.respondWithError(x, err) })
 }
 
-// unnamed answers a path without a route. If a person has typed it to see the page, that
+// handlePageOrNoRoute answers a path without a route. If a person has typed it to see the page, that
 // is the response.
-func (a *API) unnamed(x *exchange) error {
+func (a *API) handlePageOrNoRoute(x *exchange) error {
 	if a.hasPage() && htmlpage.Requested(x.r) {
-		return a.monitor(a.page)(x)
+		return a.requireMonitor(a.handlePage)(x)
 	}
-	return a.other(x)
+	return a.handleNoRoute(x)
 }
 
 var errNoPath = fmt.Errorf("%w: no such path; the path of a file is /<volume>,<key><cookie>, as in /3,01637037d6", volume.ErrBadRequest)
 
-// other refuses requests without a route.
-func (a *API) other(x *exchange) error {
+// handleNoRoute refuses requests without a route.
+func (a *API) handleNoRoute(x *exchange) error {
 	switch x.r.Method {
 	case http.MethodOptions:
-		x.preflight("PUT", "POST", "GET", "DELETE", "OPTIONS")
+		x.respondToPreflight("PUT", "POST", "GET", "DELETE", "OPTIONS")
 		return nil
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete:
 		return errNoPath
 	}
-	x.error(http.StatusBadRequest, "unsupported method "+x.r.Method)
+	x.sendError(http.StatusBadRequest, "unsupported method "+x.r.Method)
 	return nil
 }
 
-// readOnly refuses requests without a route on the public port.
-func (a *API) readOnly(x *exchange) error {
+// handleNoPublicRoute refuses requests without a route on the public port.
+func (a *API) handleNoPublicRoute(x *exchange) error {
 	switch x.r.Method {
 	case http.MethodGet, http.MethodHead:
 		return errNoPath
 	case http.MethodOptions:
-		x.preflight("GET", "OPTIONS")
+		x.respondToPreflight("GET", "OPTIONS")
 		return nil
 	}
 	x.Put("Allow", "GET, HEAD, OPTIONS")
-	x.error(http.StatusMethodNotAllowed, "this port is read-only; send "+x.r.Method+" to the url from /dir/assign or /dir/lookup")
+	x.sendError(http.StatusMethodNotAllowed, "this port is read-only; send "+x.r.Method+" to the url from /dir/assign or /dir/lookup")
 	return nil
 }

@@ -16,25 +16,25 @@ const headerPolicy = "Content-Security-Policy"
 
 // Header values that are in many responses; nobody changes them in place.
 var (
-	noSniff   = []string{"nosniff"}
-	ownOrigin = []string{"sandbox allow-scripts allow-forms allow-popups allow-downloads"}
+	noSniff       = []string{"nosniff"}
+	sandboxPolicy = []string{"sandbox allow-scripts allow-forms allow-popups allow-downloads"}
 )
 
-// seal tells browsers to trust the type of a file, and to isolate a file that can run
+// putSandboxHeaders tells browsers to trust the type of a file, and to isolate a file that can run
 // scripts.
-func (a *API) seal(h http.Header, typ string) {
+func (a *API) putSandboxHeaders(h http.Header, typ string) {
 	if a.opts.Website {
 		return
 	}
 	h["X-Content-Type-Options"] = noSniff
-	if runsScripts(typ) {
-		h[headerPolicy] = ownOrigin
+	if canRunScripts(typ) {
+		h[headerPolicy] = sandboxPolicy
 	}
 }
 
-// runsScripts reports whether a browser may run scripts in a file with that Content-Type.
+// canRunScripts reports whether a browser may run scripts in a file with that Content-Type.
 // Browsers also read what follows a comma, and end a type earlier than the grammar says.
-func runsScripts(typ string) bool {
+func canRunScripts(typ string) bool {
 	for typ != "" {
 		end := 0
 		for end < len(typ) && !endsType(typ[end]) {
@@ -55,8 +55,8 @@ func runsScripts(typ string) bool {
 
 func endsType(c byte) bool { return c <= ' ' || c == ',' || c == ';' || c == '(' || c == '"' }
 
-// checkWorker refuses a file to a browser that wants to run it as a service worker.
-func (a *API) checkWorker(r *http.Request) error {
+// checkServiceWorker refuses a file to a browser that wants to run it as a service worker.
+func (a *API) checkServiceWorker(r *http.Request) error {
 	if a.opts.Website || r.Header["Service-Worker"] == nil {
 		return nil
 	}

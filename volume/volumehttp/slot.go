@@ -7,17 +7,17 @@ import (
 	"weedd/volume/needle"
 )
 
-// slot is the memory of a request for files that it reads one after another. It is as large
+// readSlot is the memory of a request for files that it reads one after another. It is as large
 // as the largest of them so far. As the context of Blobs.Get, it is charged before the file
 // is read.
-type slot struct {
+type readSlot struct {
 	context.Context // of the request
-	room            *membudget.GateCharge
+	charge          *membudget.GateCharge
 	size            int64
 }
 
 // Value implements context.Context.
-func (s *slot) Value(key any) any {
+func (s *readSlot) Value(key any) any {
 	if _, ok := key.(needle.ReserverKey); ok {
 		return s
 	}
@@ -25,8 +25,8 @@ func (s *slot) Value(key any) any {
 }
 
 // Reserve implements needle.Reserver.
-func (s *slot) Reserve(ctx context.Context, n int64) error {
-	if err := s.room.Add(ctx, n-s.size); err != nil {
+func (s *readSlot) Reserve(ctx context.Context, n int64) error {
+	if err := s.charge.Add(ctx, n-s.size); err != nil {
 		return err
 	}
 	s.size = max(s.size, n)

@@ -24,11 +24,11 @@ func TestOnlyTheNodesTimeCounts(t *testing.T) {
 		givenUp            time.Duration
 	}{
 		"both are well":               {},
-		"a slow client":               {client: 3 * bodyStall},
-		"a slow node":                 {head: headStall - 1, node: bodyStall - 1},
-		"a node that fetches shards":  {head: 3 * headStall, node: 3 * bodyStall, works: true},
-		"a node that does not answer": {head: 2 * headStall, givenUp: headStall},
-		"a node that stalls":          {node: 2 * bodyStall, givenUp: bodyStall},
+		"a slow client":               {client: 3 * bodyStallTimeout},
+		"a slow node":                 {head: headerStallTimeout - 1, node: bodyStallTimeout - 1},
+		"a node that fetches shards":  {head: 3 * headerStallTimeout, node: 3 * bodyStallTimeout, works: true},
+		"a node that does not answer": {head: 2 * headerStallTimeout, givenUp: headerStallTimeout},
+		"a node that stalls":          {node: 2 * bodyStallTimeout, givenUp: bodyStallTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			holder := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

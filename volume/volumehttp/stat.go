@@ -13,8 +13,8 @@ import (
 // file expires; zero for never.
 type About func(volume.ID, *needle.Needle) (collection string, expires time.Time, ok bool)
 
-// put answers stat=true.
-func (about About) put(h http.Header, id volume.ID, n *needle.Needle) {
+// putHeaders answers stat=true.
+func (about About) putHeaders(h http.Header, id volume.ID, n *needle.Needle) {
 	if about == nil {
 		return
 	}

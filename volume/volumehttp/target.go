@@ -10,33 +10,33 @@ import (
 // target is what a path names. The forms are /3,01637037d6 and /3/01637037d6, both with an
 // optional extension, and /3/01637037d6/name.ext.
 type target struct {
-	id   volume.FileID
-	name string // of the last form, else ""
-	text string // the id as it was written, without extension and name
-	last string // the last segment; its extension gives a type to an upload that has none
+	id          volume.FileID
+	name        string // of the last form, else ""
+	idText      string // the id as it was written, without extension and name
+	lastSegment string // the last segment; its extension gives a type to an upload that has none
 }
 
 // parseTarget reads the path of a file.
 func parseTarget(path string) (t target, err error) {
 	path, ok := strings.CutPrefix(path, "/")
-	id, key, parted := strings.Cut(path, "/")
-	if ok && !parted && id != "" {
+	id, key, hasMore := strings.Cut(path, "/")
+	if ok && !hasMore && id != "" {
 		return parseFileID(id)
 	}
-	key, t.name, parted = strings.Cut(key, "/")
-	if t.last = key; parted {
-		t.last = t.name
+	key, t.name, hasMore = strings.Cut(key, "/")
+	if t.lastSegment = key; hasMore {
+		t.lastSegment = t.name
 	}
-	if t.last == "" || strings.Contains(t.name, "/") {
+	if t.lastSegment == "" || strings.Contains(t.name, "/") {
 		return t, errNoPath
 	}
 	if t.id.Volume, err = volume.ParseID(id); err != nil {
 		return t, err
 	}
-	if dot := strings.LastIndexByte(key, '.'); dot >= 0 && !parted {
+	if dot := strings.LastIndexByte(key, '.'); dot >= 0 && !hasMore {
 		key = key[:dot]
 	}
-	t.text = id + "," + key
+	t.idText = id + "," + key
 	if len(t.name) > 255 {
 		return t, fmt.Errorf("%w: the name in the path exceeds 255 bytes", volume.ErrBadRequest)
 	}
@@ -46,11 +46,11 @@ func parseTarget(path string) (t target, err error) {
 
 // parseFileID reads an id in one piece, which may have an extension.
 func parseFileID(s string) (t target, err error) {
-	t.text, t.last = s, s
+	t.idText, t.lastSegment = s, s
 	comma := strings.IndexByte(s, ',')
 	if dot := strings.LastIndexByte(s, '.'); comma >= 0 && dot > comma {
-		t.text = s[:dot]
+		t.idText = s[:dot]
 	}
-	t.id, err = volume.ParseFileID(t.text)
+	t.id, err = volume.ParseFileID(t.idText)
 	return t, err
 }

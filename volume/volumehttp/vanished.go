@@ -13,37 +13,37 @@ import (
 
 // A file may be deleted, replaced or expire while it is being sent. That is no damage.
 var (
-	errDeleted  = fmt.Errorf("%w: the file was deleted while it was being sent", volume.ErrNotFound)
-	errReplaced = fmt.Errorf("%w: the file was replaced while it was being sent", volume.ErrUnavailable)
-	errMissing  = missingError{}
+	errDeleted      = fmt.Errorf("%w: the file was deleted while it was being sent", volume.ErrNotFound)
+	errReplaced     = fmt.Errorf("%w: the file was replaced while it was being sent", volume.ErrUnavailable)
+	errChunkMissing = chunkMissingError{}
 )
 
-// missingError says that a chunk does not exist. Clients get the status of damage.
-type missingError struct{}
+// chunkMissingError says that a chunk does not exist. Clients get the status of damage.
+type chunkMissingError struct{}
 
-func (missingError) Error() string {
+func (chunkMissingError) Error() string {
 	return "it is missing; it was deleted, has expired, or its volume is gone"
 }
 
-func (missingError) Is(target error) bool { return target == volume.ErrCorrupt }
+func (chunkMissingError) Is(target error) bool { return target == volume.ErrCorrupt }
 
-// manifestFollows is how long a reader that misses a chunk waits for the manifest to go,
+// manifestDeleteWait is how long a reader that misses a chunk waits for the manifest to go,
 // too. A delete removes the manifest last.
-const manifestFollows = 500 * time.Millisecond
+const manifestDeleteWait = 500 * time.Millisecond
 
-// explain returns why the file with that id and checksum could not be sent: err, unless the
+// explainMissingChunk returns why the file with that id and checksum could not be sent: err, unless the
 // file itself has gone.
-func (a *API) explain(x *exchange, id volume.FileID, sum uint32, err error) error {
-	if !errors.Is(err, errMissing) {
+func (a *API) explainMissingChunk(x *exchange, id volume.FileID, sum uint32, err error) error {
+	if !errors.Is(err, errChunkMissing) {
 		return err
 	}
 	if x.body.chunks == nil { // the chunk was the file
 		return errDeleted
 	}
-	ctx, cancel := context.WithTimeout(&x.file, manifestFollows)
+	ctx, cancel := context.WithTimeout(&x.fileSlot, manifestDeleteWait)
 	defer cancel()
-	for wait := nextRoundFirst; ; wait *= 2 {
-		switch tag, e := a.tagOf(ctx, id); {
+	for wait := minRoundPause; ; wait *= 2 {
+		switch tag, e := a.currentTag(ctx, id); {
 		case volume.IsAny(e, volume.ErrNotFound, volume.ErrNoVolume):
 			return errDeleted
 		case e == nil && tag != conditional.QuotedETag(sum):
@@ -57,12 +57,12 @@ func (a *API) explain(x *exchange, id volume.FileID, sum uint32, err error) erro
 	}
 }
 
-// tagOf returns the tag that the plain form of a file has now.
-func (a *API) tagOf(ctx context.Context, id volume.FileID) (string, error) {
+// currentTag returns the tag that the plain form of a file has now.
+func (a *API) currentTag(ctx context.Context, id volume.FileID) (string, error) {
 	var resp *http.Response
 	n, err := a.blobs.Get(ctx, id, false)
 	if e, ok := errors.AsType[*volume.ElsewhereError](err); ok {
-		n, resp, err = a.fromHolders(ctx, id, false, e, func(host string) (*http.Request, error) { return askStored(ctx, http.MethodHead, host, id) })
+		n, resp, err = a.fetchFromHolders(ctx, id, false, e, func(host string) (*http.Request, error) { return newStoredFileRequest(ctx, http.MethodHead, host, id) })
 	}
 	if err != nil {
 		return "", err

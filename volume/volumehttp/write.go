@@ -17,11 +17,11 @@ import (
 // writeParams are the parameters of write that package upload does not know.
 var writeParams = []string{"create"}
 
-// write is POST and PUT. In addition to SeaweedFS's parameters it accepts
+// handleWrite is POST and PUT. In addition to SeaweedFS's parameters it accepts
 // create=true: a file that is there already with other bytes is refused with 409 instead
 // of being replaced.
-func (a *API) write(x *exchange) error {
-	t, err := a.mayWrite(x)
+func (a *API) handleWrite(x *exchange) error {
+	t, err := a.authorizeWrite(x)
 	if err != nil {
 		return err
 	}
@@ -29,16 +29,16 @@ func (a *API) write(x *exchange) error {
 	if err := upload.CheckLength(x.r, limit); err != nil {
 		return err
 	}
-	room, err := a.opts.Uploads.Admit(x.r, limit, &a.requests.Metrics.UploadBytes)
+	charge, err := a.opts.Uploads.Admit(x.r, limit, &a.frame.Metrics.UploadBytes)
 	if err != nil {
 		return err
 	}
-	defer room.End()
-	up, err := upload.Parse(x.r, upload.Options{Limit: limit, Params: writeParams, Charge: room, Name: t.name, TypeName: t.last, Now: a.opts.Access.Now()})
+	defer charge.End()
+	up, err := upload.Parse(x.r, upload.Options{Limit: limit, Params: writeParams, Charge: charge, Name: t.name, TypeName: t.lastSegment, Now: a.opts.Access.Now()})
 	if err != nil {
 		return err
 	}
-	if err := a.mayName(x, &up.Needle); err != nil {
+	if err := a.authorizeChunks(x, &up.Needle); err != nil {
 		return err
 	}
 	up.Needle.Key, up.Needle.Cookie = t.id.Key, t.id.Cookie
@@ -51,22 +51,22 @@ func (a *API) write(x *exchange) error {
 		x.Put("Content-Md5", up.MD5)
 	}
 	if res.Unchanged {
-		x.empty(http.StatusNoContent)
+		x.sendEmpty(http.StatusNoContent)
 		return nil
 	}
-	x.json(http.StatusCreated, up.Response(res.Checksum))
+	x.sendJSON(http.StatusCreated, up.Response(res.Checksum))
 	return nil
 }
 
-// deleted is the response to DELETE.
-type deleted struct {
+// deleteResponse is the response to DELETE.
+type deleteResponse struct {
 	Size int64 `json:"size"` // of the record, or as the manifest says, as in SeaweedFS; 0 if there was none
 }
 
-// delete deletes a file; first its chunks, if it has some, so that a delete that
+// handleDelete deletes a file; first its chunks, if it has some, so that a delete that
 // fails half way can be repeated.
-func (a *API) delete(x *exchange) error {
-	t, err := a.mayWrite(x)
+func (a *API) handleDelete(x *exchange) error {
+	t, err := a.authorizeWrite(x)
 	if err != nil {
 		return err
 	}
@@ -74,40 +74,40 @@ func (a *API) delete(x *exchange) error {
 	if err != nil {
 		return err
 	}
-	size, err := a.remove(x.r.Context(), a.checks.NewCharge(), t.id, a.modifiedBy(q))
+	size, err := a.deleteFile(x.r.Context(), a.deleteMemory.NewCharge(), t.id, a.deletionTime(q))
 	if err != nil {
 		return err
 	}
-	x.json(http.StatusAccepted, deleted{size})
+	x.sendJSON(http.StatusAccepted, deleteResponse{size})
 	return nil
 }
 
-// modifiedBy is the time of a deletion, in unix seconds.
-func (a *API) modifiedBy(q url.Values) uint64 {
+// deletionTime is the time of a deletion, in unix seconds.
+func (a *API) deletionTime(q url.Values) uint64 {
 	if ts, err := strconv.ParseUint(q.Get("ts"), 10, 40); err == nil && ts > 0 {
 		return ts
 	}
 	return uint64(a.opts.Access.Now().Unix())
 }
 
-// remove deletes a file, after its chunks. Once it deletes chunks it goes on even if the
+// deleteFile deletes a file, after its chunks. Once it deletes chunks it goes on even if the
 // client hangs up: stopping would leave a file that cannot be read. If the node dies, the
 // manifest is still there, and a retry finishes the deletion.
-func (a *API) remove(ctx context.Context, room membudget.GateCharge, id volume.FileID, modified uint64) (size int64, err error) {
-	defer room.End()
-	m, err := a.manifest(&slot{Context: ctx, room: &room}, id)
+func (a *API) deleteFile(ctx context.Context, charge membudget.GateCharge, id volume.FileID, modified uint64) (size int64, err error) {
+	defer charge.End()
+	m, err := a.findManifest(&readSlot{Context: ctx, charge: &charge}, id)
 	if err != nil {
 		return 0, err
 	}
 	if m != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = progress.Limit(context.WithoutCancel(ctx), deleteAlone)
+		ctx, cancel = progress.Limit(context.WithoutCancel(ctx), detachedDeleteTimeout)
 		defer cancel()
 		if err := a.deleteChunks(ctx, m, modified); err != nil {
 			return 0, err
 		}
 	} else {
-		room.End() // the deletion may be held for long
+		charge.End() // the deletion may be held for long
 	}
 	size, err = a.blobs.Delete(ctx, id, modified)
 	if m != nil {

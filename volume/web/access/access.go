@@ -152,9 +152,9 @@ func (a *Rules) Rights(r *http.Request, write bool) Rights {
 		return Rights{all: true}
 	}
 	var out Rights
-	for _, text := range presented(r) {
+	for _, text := range presentedTokens(r) {
 		var c claims
-		if _, err := jwt.ParseWithClaims(text, &c, func(*jwt.Token) (any, error) { return key, nil }, methods, jwt.WithTimeFunc(a.Now)); err == nil {
+		if _, err := jwt.ParseWithClaims(text, &c, func(*jwt.Token) (any, error) { return key, nil }, signingMethods, jwt.WithTimeFunc(a.Now)); err == nil {
 			out.claims = append(out.claims, c)
 		}
 	}
@@ -166,11 +166,11 @@ func (rs Rights) Cover(fid string) bool {
 	return rs.all || slices.ContainsFunc(rs.claims, func(c claims) bool { return c.covers(fid) })
 }
 
-// methods are the accepted ways of signing: those with a shared key.
-var methods = jwt.WithValidMethods([]string{"HS256", "HS384", "HS512"})
+// signingMethods are the accepted ways of signing: those with a shared key.
+var signingMethods = jwt.WithValidMethods([]string{"HS256", "HS384", "HS512"})
 
-// presented finds the tokens of a request: in the query, the header, and the cookie.
-func presented(r *http.Request) []string {
+// presentedTokens finds the tokens of a request: in the query, the header, and the cookie.
+func presentedTokens(r *http.Request) []string {
 	out := r.URL.Query()["jwt"]
 	const bearer = "bearer "
 	if h := r.Header.Get("Authorization"); len(h) > len(bearer) && strings.EqualFold(h[:len(bearer)], bearer) {
@@ -186,7 +186,7 @@ func presented(r *http.Request) []string {
 // tokens are needed: whoever has a token for a file can read and delete its chunks with
 // it. Callers that Allow lists may name any chunks. The error is volume.ErrUnauthorized.
 func (a *Rules) CheckChunks(r *http.Request, m chunked.Manifest) error {
-	if listed(caller(r), a.Allow) {
+	if isListed(callerAddress(r), a.Allow) {
 		return nil
 	}
 	rights := a.Rights(r, len(a.WriteKey) > 0)
@@ -208,7 +208,7 @@ var ErrNotListed = fmt.Errorf("%w: this address is not in access.allow", volume.
 // CheckAddress refuses callers that are not listed: only the address at the other
 // end of the connection counts. The error is ErrNotListed.
 func (a *Rules) CheckAddress(r *http.Request) error {
-	if a.Allows(caller(r)) {
+	if a.Allows(callerAddress(r)) {
 		return nil
 	}
 	return ErrNotListed
@@ -222,19 +222,19 @@ func (a *Rules) CheckAdmin(r *http.Request) error {
 	if err := a.checkSite(r); err != nil {
 		return err
 	}
-	if a.bearsAdmin(r) {
+	if a.hasAdminToken(r) {
 		return nil
 	}
-	if addr := caller(r); !a.Administers(addr) {
-		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopback(), AdminFileID)
+	if addr := callerAddress(r); !a.Administers(addr) {
+		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopbackHint(), AdminFileID)
 	}
 	return a.checkHost(r)
 }
 
-// CheckUpkeep refuses callers that may not have volumes made or compacted: web pages of
+// CheckMaintainer refuses callers that may not have volumes made or compacted: web pages of
 // other sites and, if Admin or a key is set, everybody whom CheckAdmin refuses. The error
 // is volume.ErrUnauthorized.
-func (a *Rules) CheckUpkeep(r *http.Request) error {
+func (a *Rules) CheckMaintainer(r *http.Request) error {
 	if a.GuardsUpkeep() {
 		return a.CheckAdmin(r)
 	}
@@ -250,7 +250,7 @@ func (a *Rules) GuardsUpkeep() bool {
 // set, only callers from loopback, in any of the lists, or with a token for AdminFileID
 // may. The error is volume.ErrUnauthorized.
 func (a *Rules) CheckMonitor(r *http.Request) error {
-	if a.Monitors(caller(r)) || a.bearsAdmin(r) {
+	if a.Monitors(callerAddress(r)) || a.hasAdminToken(r) {
 		return nil
 	}
 	return fmt.Errorf("%w: this address is not in access.monitor", volume.ErrUnauthorized)
@@ -268,33 +268,33 @@ func (a *Rules) Monitored(h http.Handler) http.Handler {
 }
 
 // Allows reports whether a caller at addr may write at a volume server, and ask a master.
-func (a *Rules) Allows(addr netip.Addr) bool { return len(a.Allow) == 0 || listed(addr, a.Allow) }
+func (a *Rules) Allows(addr netip.Addr) bool { return len(a.Allow) == 0 || isListed(addr, a.Allow) }
 
 // Administers reports whether a caller at addr may destroy data.
 func (a *Rules) Administers(addr netip.Addr) bool {
-	return addr.IsLoopback() && !a.Proxied || listed(addr, a.Admin)
+	return addr.IsLoopback() && !a.Proxied || isListed(addr, a.Admin)
 }
 
 // Monitors reports whether a caller at addr may see the state of the cluster.
 func (a *Rules) Monitors(addr netip.Addr) bool {
-	return len(a.Monitor) == 0 || listed(addr, a.Monitor) || listed(addr, a.Allow) || a.Administers(addr)
+	return len(a.Monitor) == 0 || isListed(addr, a.Monitor) || isListed(addr, a.Allow) || a.Administers(addr)
 }
 
-func (a *Rules) bearsAdmin(r *http.Request) bool {
+func (a *Rules) hasAdminToken(r *http.Request) bool {
 	return len(a.WriteKey) > 0 && a.Check(r, AdminFileID, true) == nil
 }
 
-// loopback returns the words in CheckAdmin's error that mention loopback, if it is trusted.
-func (a *Rules) loopback() string {
+// loopbackHint returns the words in CheckAdmin's error that mention loopback, if it is trusted.
+func (a *Rules) loopbackHint() string {
 	if a.Proxied {
 		return ""
 	}
 	return "loopback, "
 }
 
-// caller returns the address at the other end of the connection. If that is not an IP
+// callerAddress returns the address at the other end of the connection. If that is not an IP
 // address it returns the zero value, which is in no list.
-func caller(r *http.Request) netip.Addr {
+func callerAddress(r *http.Request) netip.Addr {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
 		return netip.Addr{}
@@ -306,7 +306,7 @@ func caller(r *http.Request) netip.Addr {
 	return addr.Unmap().WithZone("")
 }
 
-func listed(addr netip.Addr, list []netip.Prefix) bool {
+func isListed(addr netip.Addr, list []netip.Prefix) bool {
 	for _, p := range list {
 		if p.Contains(addr) {
 			return true

@@ -18,7 +18,7 @@ import (
 // that is neither from this node nor in o. The error is volume.ErrUnauthorized.
 func (o Origins) CheckPage(r *http.Request) error {
 	page, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
-	if ownSite(site) || page == "" && site == "" || page != "" && (slices.Contains(o, page) || sameHost(page, r.Host)) {
+	if isOwnSite(site) || page == "" && site == "" || page != "" && (slices.Contains(o, page) || isSameHost(page, r.Host)) {
 		return nil
 	}
 	return fmt.Errorf("%w: this web page may not call %s: its origin %.100q is not in access.origins", volume.ErrUnauthorized, r.URL.Path, page)
@@ -31,30 +31,30 @@ func (a *Rules) checkSite(r *http.Request) error {
 	switch {
 	case site == "" && page == "" && !isBrowser(r.UserAgent()):
 		return nil
-	case ownSite(site), site == "" && sameHost(page, r.Host):
+	case isOwnSite(site), site == "" && isSameHost(page, r.Host):
 		return a.checkHost(r)
 	}
 	return fmt.Errorf("%w: a browser may call %s only from a page of this node, and must send Origin or Sec-Fetch-Site. In a terminal, use: %s",
-		volume.ErrUnauthorized, r.URL.Path, curlLine(r))
+		volume.ErrUnauthorized, r.URL.Path, curlCommand(r))
 }
 
 // checkHost refuses a request to a name that is not this node's. Otherwise a page could
 // have its own name point at this node's address (DNS rebinding), and the browser would
 // take both for one site.
 func (a *Rules) checkHost(r *http.Request) error {
-	if r.TLS != nil || a.named(r.Host) { // a browser has seen a certificate for the name
+	if r.TLS != nil || a.isOwnName(r.Host) { // a browser has seen a certificate for the name
 		return nil
 	}
 	return fmt.Errorf("%w: %.100q is not a known name of this node, and %s needs one: use the node's address, or add the name to access.names",
 		volume.ErrUnauthorized, r.Host, r.URL.Path)
 }
 
-// ownSite reports whether the header Sec-Fetch-Site says that the request comes from a
+// isOwnSite reports whether the header Sec-Fetch-Site says that the request comes from a
 // page of this node, or directly from the user.
-func ownSite(site string) bool { return site == "same-origin" || site == "none" }
+func isOwnSite(site string) bool { return site == "same-origin" || site == "none" }
 
-// sameHost reports whether an origin such as http://10.0.0.1:9333 is that of a host.
-func sameHost(origin, host string) bool {
+// isSameHost reports whether an origin such as http://10.0.0.1:9333 is that of a host.
+func isSameHost(origin, host string) bool {
 	_, of, ok := strings.Cut(origin, "://")
 	return ok && strings.EqualFold(of, host)
 }
@@ -65,26 +65,26 @@ func isBrowser(agent string) bool {
 	return strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell")
 }
 
-// unsold are the last parts of names that nobody can register.
-var unsold = []string{"localhost", "localdomain", "local", "internal", "lan", "svc", "arpa"}
+// privateTopLevelNames are the last parts of names that nobody can register.
+var privateTopLevelNames = []string{"localhost", "localdomain", "local", "internal", "lan", "svc", "arpa"}
 
-// named reports whether host, with or without a port, is this node: by address, by a name
+// isOwnName reports whether host, with or without a port, is this node: by address, by a name
 // that only exists in private networks, or by one in Names.
-func (a *Rules) named(host string) bool {
+func (a *Rules) isOwnName(host string) bool {
 	if h, _, err := net.SplitHostPort(host); err == nil {
 		host = h
 	}
 	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 	last := host[strings.LastIndexByte(host, '.')+1:]
-	return len(a.Names) == 0 || last == host || strings.Trim(last, "0123456789") == "" || slices.Contains(unsold, last) ||
+	return len(a.Names) == 0 || last == host || strings.Trim(last, "0123456789") == "" || slices.Contains(privateTopLevelNames, last) ||
 		slices.ContainsFunc(a.Names, func(name string) bool {
 			return host == name || name != "" && name[0] == '.' && strings.HasSuffix(host, name)
 		})
 }
 
-// curlLine returns the same request as a command for a terminal. It can be copied out of
+// curlCommand returns the same request as a command for a terminal. It can be copied out of
 // the response: it has no &, which JSON escapes, and no quotes of the client's.
-func curlLine(r *http.Request) string {
+func curlCommand(r *http.Request) string {
 	scheme, line := "http", "curl"
 	if r.TLS != nil {
 		scheme = "https"

@@ -95,7 +95,7 @@ func TestWhoMayHaveVolumesMade(t *testing.T) {
 		r := httptest.NewRequest("GET", "/vol/grow?count=1", nil)
 		r.RemoteAddr = c.from
 		r.Header.Set("Sec-Fetch-Site", c.site)
-		if err := c.a.CheckUpkeep(r); (err == nil) != c.ok {
+		if err := c.a.CheckMaintainer(r); (err == nil) != c.ok {
 			t.Errorf("%s: %v", c.why, err)
 		}
 	}

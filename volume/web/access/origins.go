@@ -20,19 +20,19 @@ const (
 )
 
 var (
-	varyOnOrigin = []string{"Origin"}
-	credentials  = []string{"true"}
-	anyHeader    = []string{"*"}
-	exposed      = []string{"Authorization, Content-Digest, Content-Disposition, Content-Range, Etag, Repr-Digest, Retry-After, " + respond.HeaderRequestID}
+	varyOnOrigin   = []string{"Origin"}
+	credentials    = []string{"true"}
+	anyHeader      = []string{"*"}
+	exposedHeaders = []string{"Authorization, Content-Digest, Content-Disposition, Content-Range, Etag, Repr-Digest, Retry-After, " + respond.HeaderRequestID}
 )
 
-// Admit tells the browser whether the page that asks may see the response.
-func (o Origins) Admit(h http.Header, r *http.Request) {
+// PutHeaders tells the browser whether the page that asks may see the response.
+func (o Origins) PutHeaders(h http.Header, r *http.Request) {
 	h["Vary"] = varyOnOrigin
 	if page := r.Header.Get("Origin"); slices.Contains(o, page) {
 		h[HeaderAllowOrigin] = []string{page}
 		h[HeaderAllowCredentials] = credentials
-		h[HeaderExpose] = exposed
+		h[HeaderExpose] = exposedHeaders
 	}
 }
 
@@ -40,7 +40,7 @@ func (o Origins) Admit(h http.Header, r *http.Request) {
 func Preflight(h http.Header, r *http.Request, methods ...string) {
 	h["Access-Control-Allow-Methods"] = []string{strings.Join(methods, ", ")}
 	h["Access-Control-Allow-Headers"] = anyHeader
-	if asked := r.Header["Access-Control-Request-Headers"]; asked != nil && h[HeaderAllowCredentials] != nil {
-		h["Access-Control-Allow-Headers"] = asked // with credentials * is a name like any other
+	if requested := r.Header["Access-Control-Request-Headers"]; requested != nil && h[HeaderAllowCredentials] != nil {
+		h["Access-Control-Allow-Headers"] = requested // with credentials * is a name like any other
 	}
 }

@@ -19,14 +19,14 @@ func (v Validators) Check(h http.Header) int {
 		if !v.matches(fields, false) {
 			return http.StatusPreconditionFailed
 		}
-	} else if since, ok := date(h, "If-Unmodified-Since"); ok && v.after(since) {
+	} else if since, ok := parseDateHeader(h, "If-Unmodified-Since"); ok && v.modifiedAfter(since) {
 		return http.StatusPreconditionFailed
 	}
 	if fields := h["If-None-Match"]; fields != nil {
 		if v.matches(fields, true) {
 			return http.StatusNotModified
 		}
-	} else if since, ok := date(h, "If-Modified-Since"); ok && !v.Modified.IsZero() && !v.after(since) {
+	} else if since, ok := parseDateHeader(h, "If-Modified-Since"); ok && !v.Modified.IsZero() && !v.modifiedAfter(since) {
 		return http.StatusNotModified
 	}
 	return 0
@@ -44,17 +44,17 @@ func NamesPlainTag(h http.Header, sum uint32) bool {
 		return false
 	}
 	tag := ETag(sum)
-	plain, packed := Validators{Tag: `"` + tag + `"`}, Validators{Tag: `"` + tag + GzipSuffix + `"`}
-	return plain.matches(fields, weak) && !packed.matches(fields, weak)
+	plain, compressed := Validators{Tag: `"` + tag + `"`}, Validators{Tag: `"` + tag + GzipSuffix + `"`}
+	return plain.matches(fields, weak) && !compressed.matches(fields, weak)
 }
 
-// after reports whether the file changed after t. Both have whole seconds.
-func (v Validators) after(t time.Time) bool {
+// modifiedAfter reports whether the file changed after t. Both have whole seconds.
+func (v Validators) modifiedAfter(t time.Time) bool {
 	return !v.Modified.IsZero() && v.Modified.After(t)
 }
 
-// date reads a date; one that cannot be read counts as not sent.
-func date(h http.Header, name string) (time.Time, bool) {
+// parseDateHeader reads a date; one that cannot be read counts as not sent.
+func parseDateHeader(h http.Header, name string) (time.Time, bool) {
 	fields := h[name]
 	if len(fields) != 1 {
 		return time.Time{}, false

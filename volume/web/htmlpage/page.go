@@ -30,10 +30,10 @@ type Template struct {
 // a number of bytes as people read it.
 func New(text, ownStyle, script string, funcs template.FuncMap) *Template {
 	css := style + ownStyle
-	p := &Template{policy: "default-src 'none'; base-uri 'none'; frame-ancestors 'none'; style-src " + checksum(css)}
+	p := &Template{policy: "default-src 'none'; base-uri 'none'; frame-ancestors 'none'; style-src " + hashSource(css)}
 	if script != "" {
 		// Files lie on volume servers, of which some may join while the page is open.
-		p.policy += "; script-src " + checksum(script) + "; connect-src 'self'; form-action 'self'; img-src http: https:"
+		p.policy += "; script-src " + hashSource(script) + "; connect-src 'self'; form-action 'self'; img-src http: https:"
 	} else {
 		p.policy += "; form-action 'none'; img-src 'self'"
 	}
@@ -45,8 +45,8 @@ func New(text, ownStyle, script string, funcs template.FuncMap) *Template {
 	return p
 }
 
-// checksum names a style or a script in a Content-Security-Policy.
-func checksum(text string) string {
+// hashSource names a style or a script in a Content-Security-Policy.
+func hashSource(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }

@@ -52,19 +52,19 @@ func (d Algorithm) Format(sum []byte) string {
 // Wanted reads Want-Content-Digest or Want-Repr-Digest, and returns the known
 // algorithm that is wanted most, "" for none. What cannot be read is ignored.
 func Wanted(fields []string) (best Algorithm) {
-	most := 0
-	for name, value := range members(fields) {
+	bestWeight := 0
+	for name, value := range dictionaryMembers(fields) {
 		weight, err := strconv.Atoi(value)
-		if d := Algorithm(name); err == nil && weight > most && weight <= 10 && d.New() != nil {
-			best, most = d, weight
+		if d := Algorithm(name); err == nil && weight > bestWeight && weight <= 10 && d.New() != nil {
+			best, bestWeight = d, weight
 		}
 	}
 	return best
 }
 
-// members walks through a dictionary of structured fields whose values have no
+// dictionaryMembers walks through a dictionary of structured fields whose values have no
 // commas in them, and leaves their parameters out.
-func members(fields []string) func(yield func(name, value string) bool) {
+func dictionaryMembers(fields []string) func(yield func(name, value string) bool) {
 	return func(yield func(name, value string) bool) {
 		for _, field := range fields {
 			for item := range strings.SplitSeq(field, ",") {
@@ -94,7 +94,7 @@ type check struct {
 // has the whole file.
 func NewChecks(h http.Header) (cs Checks, err error) {
 	for _, header := range []string{HeaderContent, HeaderRepr} {
-		for name, value := range members(h[header]) {
+		for name, value := range dictionaryMembers(h[header]) {
 			d := Algorithm(name)
 			if d.New() == nil {
 				continue

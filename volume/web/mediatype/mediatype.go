@@ -13,16 +13,16 @@ const OctetStream = "application/octet-stream"
 // Of returns the type of a file: what the client said, if that is useful, or else the
 // type for the first name with a known extension. If there is none, OctetStream counts if
 // the client said it. "" means not known: see Guess.
-func Of(said string, names ...string) string {
-	if isType(said) {
-		return said
+func Of(stated string, names ...string) string {
+	if isType(stated) {
+		return stated
 	}
 	for _, name := range names {
 		if t := typeByName(name); t != "" {
 			return t
 		}
 	}
-	if strings.EqualFold(bareType(said), OctetStream) {
+	if strings.EqualFold(bareType(stated), OctetStream) {
 		return OctetStream
 	}
 	return ""
@@ -31,8 +31,8 @@ func Of(said string, names ...string) string {
 // Guess returns the type that the first bytes of a file look like. HTML and XML become
 // plain text: otherwise whoever may store a file could run scripts as a page of this
 // server.
-func Guess(beginning []byte) string {
-	t := http.DetectContentType(beginning)
+func Guess(firstBytes []byte) string {
+	t := http.DetectContentType(firstBytes)
 	if strings.HasPrefix(t, "text/html") || strings.HasPrefix(t, "text/xml") {
 		return "text/plain; charset=utf-8"
 	}

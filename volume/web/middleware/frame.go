@@ -29,11 +29,11 @@ type Frame struct {
 // Writer is the writer of one answer, which remembers its status.
 type Writer struct {
 	http.ResponseWriter
-	Kind   traffic.Kind // of the request
-	status int          // 0 until its header is sent
-	sent   int64
-	broken bool        // the client takes no more
-	body   countedBody // of the request
+	Kind       traffic.Kind // of the request
+	status     int          // 0 until its header is sent
+	sent       int64
+	clientGone bool        // the client takes no more
+	body       countedBody // of the request
 
 	// What headers are made of, kept together so that they are few objects.
 	values [10]string
@@ -73,7 +73,7 @@ func (w *Writer) Write(b []byte) (int, error) {
 	w.status = cmp.Or(w.status, http.StatusOK)
 	n, err := w.ResponseWriter.Write(b)
 	w.sent += int64(n)
-	w.broken = err != nil
+	w.clientGone = err != nil
 	return n, err
 }
 
@@ -81,7 +81,7 @@ func (w *Writer) Write(b []byte) (int, error) {
 func (w *Writer) BytesSent() int64 { return w.sent }
 
 // ClientGone reports whether the last write failed.
-func (w *Writer) ClientGone() bool { return w.broken }
+func (w *Writer) ClientGone() bool { return w.clientGone }
 
 // Run calls handle to answer r. If that returns an error, refuse answers it. But if a part
 // of an answer was sent already, the connection is cut, so that the client does not take
@@ -89,7 +89,7 @@ func (w *Writer) ClientGone() bool { return w.broken }
 func (f *Frame) Run(w *Writer, r *http.Request, handle func() error, refuse func(error)) {
 	began := time.Now()
 	f.Metrics.Begin()
-	defer f.end(w, r, began)
+	defer f.finishRequest(w, r, began)
 	if r.ContentLength != 0 {
 		w.body.ReadCloser = r.Body
 		r.Body = &w.body
@@ -105,22 +105,22 @@ func (f *Frame) Run(w *Writer, r *http.Request, handle func() error, refuse func
 		return
 	}
 	// No operator has to know that the client hung up, or that its file was deleted meanwhile.
-	if !w.broken && r.Context().Err() == nil && !errors.Is(err, volume.ErrNotFound) {
+	if !w.clientGone && r.Context().Err() == nil && !errors.Is(err, volume.ErrNotFound) {
 		f.Log.Warn("response interrupted", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
 	panic(http.ErrAbortHandler) // which http.Server takes as the wish to cut the connection
 }
 
-// end counts and logs a request, also one whose handler panicked.
-func (f *Frame) end(w *Writer, r *http.Request, began time.Time) {
+// finishRequest counts and logs a request, also one whose handler panicked.
+func (f *Frame) finishRequest(w *Writer, r *http.Request, began time.Time) {
 	v := recover()
 	if v != nil {
-		v = f.panicked(w, r, v)
+		v = f.handlePanic(w, r, v)
 	}
 	done := traffic.Served{Kind: w.Kind, Status: cmp.Or(w.status, http.StatusOK), In: w.body.read, Out: w.sent, Took: time.Since(began)}
 	f.Metrics.End(r.Method, done)
 	f.History.Add(done, began.Add(done.Took))
-	f.log(w, r, done.Took)
+	f.logRequest(w, r, done.Took)
 	if v != nil {
 		panic(v)
 	}
@@ -132,21 +132,21 @@ func (f *Frame) Uncounted(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		began, w := time.Now(), &Writer{ResponseWriter: rw}
 		h.ServeHTTP(w, r)
-		f.log(w, r, time.Since(began))
+		f.logRequest(w, r, time.Since(began))
 	})
 }
 
-// log writes the debug line of a request.
-func (f *Frame) log(w *Writer, r *http.Request, took time.Duration) {
+// logRequest writes the debug line of a request.
+func (f *Frame) logRequest(w *Writer, r *http.Request, took time.Duration) {
 	if ctx := r.Context(); f.Log.Enabled(ctx, slog.LevelDebug) {
 		f.Log.DebugContext(ctx, "request", "method", r.Method, "path", r.URL.Path, "status", cmp.Or(w.status, http.StatusOK),
 			"took", took, "peer", r.RemoteAddr, "id", w.Header().Get(respond.HeaderRequestID))
 	}
 }
 
-// panicked answers for a handler that panicked, if nothing was sent yet. Else it returns
+// handlePanic answers for a handler that panicked, if nothing was sent yet. Else it returns
 // the value to panic with, which cuts the connection.
-func (f *Frame) panicked(w *Writer, r *http.Request, v any) any {
+func (f *Frame) handlePanic(w *Writer, r *http.Request, v any) any {
 	if v != http.ErrAbortHandler {
 		f.Log.Error("request panicked", "method", r.Method, "path", r.URL.Path, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
 		if w.status == 0 {

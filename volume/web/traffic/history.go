@@ -21,11 +21,11 @@ const (
 // A client's request counts once in the cluster, at the node that answers it. Requests
 // between nodes do not count, nor do redirects to another node.
 type History struct {
-	began  time.Time // of step 0. Steps follow the monotonic clock from there, whatever the wall clock is set to
-	latest atomic.Pointer[counts]
+	startedAt time.Time // of step 0. Steps follow the monotonic clock from there, whatever the wall clock is set to
+	latest    atomic.Pointer[stepCounts]
 
 	mu    sync.Mutex
-	steps []*counts // the oldest first
+	steps []*stepCounts // the oldest first
 }
 
 // The kinds of requests that a History counts.
@@ -33,20 +33,20 @@ const (
 	reads = iota
 	writes
 	deletes
-	counted // how many there are
+	historyKinds // how many there are
 )
 
-// counts holds the counters of one step.
-type counts struct {
+// stepCounts holds the counters of one step.
+type stepCounts struct {
 	step            int64
-	took            [counted][latencies]atomic.Uint32
+	took            [historyKinds][latencyBuckets]atomic.Uint32
 	errors, in, out atomic.Int64
 }
 
 // NewHistory makes one that begins now.
 func NewHistory() *History {
 	now := time.Now()
-	return &History{began: now.Add(-time.Duration(now.UnixNano() % int64(HistoryStep)))}
+	return &History{startedAt: now.Add(-time.Duration(now.UnixNano() % int64(HistoryStep)))}
 }
 
 // Add counts a request that was answered at a time, if it is one of a client that reads, writes
@@ -66,8 +66,8 @@ func (h *History) Add(s Served, at time.Time) {
 	if h == nil || s.Status == http.StatusTemporaryRedirect {
 		return
 	}
-	c := h.at(int64(at.Sub(h.began) / HistoryStep))
-	c.took[kind][latency(s.Took)].Add(1)
+	c := h.countsOf(int64(at.Sub(h.startedAt) / HistoryStep))
+	c.took[kind][bucketOf(s.Took)].Add(1)
 	if s.Status >= http.StatusInternalServerError {
 		c.errors.Add(1)
 	}
@@ -79,8 +79,8 @@ func (h *History) Add(s Served, at time.Time) {
 	}
 }
 
-// at returns the counts of a step, or of a later one if that has begun already.
-func (h *History) at(step int64) *counts {
+// countsOf returns the counts of a step, or of a later one if that has begun already.
+func (h *History) countsOf(step int64) *stepCounts {
 	if c := h.latest.Load(); c != nil && c.step >= step {
 		return c
 	}
@@ -89,7 +89,7 @@ func (h *History) at(step int64) *counts {
 	if c := h.latest.Load(); c != nil && c.step >= step {
 		return c
 	}
-	c := &counts{step: step}
+	c := &stepCounts{step: step}
 	old := 0
 	for old < len(h.steps) && h.steps[old].step < step-int64(HistoryLength/HistoryStep) {
 		old++
@@ -111,8 +111,8 @@ type HistoryPoint struct {
 
 // Add adds what q has.
 func (p *HistoryPoint) Add(q HistoryPoint) {
-	for i, to := range [counted]*Latencies{&p.Reads, &p.Writes, &p.Deletes} {
-		for bucket, n := range [counted]Latencies{q.Reads, q.Writes, q.Deletes}[i] {
+	for i, to := range [historyKinds]*Latencies{&p.Reads, &p.Writes, &p.Deletes} {
+		for bucket, n := range [historyKinds]Latencies{q.Reads, q.Writes, q.Deletes}[i] {
 			to.add(bucket, n)
 		}
 	}
@@ -123,7 +123,7 @@ func (p *HistoryPoint) Add(q HistoryPoint) {
 
 // All are the requests of all kinds.
 func (p HistoryPoint) All() (all Latencies) {
-	for _, of := range [counted]Latencies{p.Reads, p.Writes, p.Deletes} {
+	for _, of := range [historyKinds]Latencies{p.Reads, p.Writes, p.Deletes} {
 		for bucket, n := range of {
 			all.add(bucket, n)
 		}
@@ -144,8 +144,8 @@ func (h *History) Ask(q HistoryQuery) map[int]*HistoryPoint {
 	const step = int64(HistoryStep / time.Second)
 	// Rounded to whole steps, so that each step here falls into one step there, and not half
 	// into each of two.
-	ahead := time.Duration(q.Now - h.began.Add(time.Since(h.began)).UnixNano()).Round(HistoryStep)
-	began := h.began.Add(ahead).Unix()
+	ahead := time.Duration(q.Now - h.startedAt.Add(time.Since(h.startedAt)).UnixNano()).Round(HistoryStep)
+	began := h.startedAt.Add(ahead).Unix()
 	h.mu.Lock()
 	steps := slices.Clone(h.steps)
 	h.mu.Unlock()
@@ -164,8 +164,8 @@ func (h *History) Ask(q HistoryQuery) map[int]*HistoryPoint {
 	return out
 }
 
-func (c *counts) addTo(p *HistoryPoint) {
-	for kind, to := range [counted]*Latencies{&p.Reads, &p.Writes, &p.Deletes} {
+func (c *stepCounts) addTo(p *HistoryPoint) {
+	for kind, to := range [historyKinds]*Latencies{&p.Reads, &p.Writes, &p.Deletes} {
 		for i := range c.took[kind] {
 			to.add(i, int64(c.took[kind][i].Load()))
 		}

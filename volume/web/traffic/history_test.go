@@ -100,7 +100,7 @@ func TestPercentiles(t *testing.T) {
 		for range 1 + random.IntN(1000) {
 			took := time.Duration(scale * math.Exp(2*random.NormFloat64()) * float64(time.Microsecond))
 			all = append(all, float64(took)/float64(time.Millisecond))
-			nodes[random.IntN(len(nodes))].Reads.add(latency(took), 1)
+			nodes[random.IntN(len(nodes))].Reads.add(bucketOf(took), 1)
 		}
 		var sum HistoryPoint
 		for _, p := range nodes {
@@ -109,7 +109,7 @@ func TestPercentiles(t *testing.T) {
 		slices.Sort(all)
 		for _, share := range []float64{0.5, 0.99, 1} {
 			real, got := all[int(math.Ceil(share*float64(len(all))))-1], sum.Reads.Percentile(share)
-			if got > max(real*1.5, 0.064) || got < real/1.5 && real < longest.Seconds()*1000 {
+			if got > max(real*1.5, 0.064) || got < real/1.5 && real < maxLatency.Seconds()*1000 {
 				t.Fatalf("%v of %d requests took %v ms, not %v", share, len(all), real, got)
 			}
 		}

@@ -10,33 +10,33 @@ import (
 type Latencies []int64
 
 const (
-	quickest  = 6                                // the first bucket ends at 2^6 µs
-	slowest   = 27                               // the last one at 2^27 µs, two minutes
-	latencies = 1 + 2*(slowest-quickest)         // how many buckets there are
-	longest   = time.Microsecond<<slowest - 1000 // goes into the last one
+	minExponent    = 6                                    // the first bucket ends at 2^6 µs
+	maxExponent    = 27                                   // the last one at 2^27 µs, two minutes
+	latencyBuckets = 1 + 2*(maxExponent-minExponent)      // how many buckets there are
+	maxLatency     = time.Microsecond<<maxExponent - 1000 // goes into the last one
 )
 
-// latency returns the bucket of a duration.
-func latency(d time.Duration) int {
-	us := uint64(min(max(d, 0), longest) / time.Microsecond)
+// bucketOf returns the bucket of a duration.
+func bucketOf(d time.Duration) int {
+	us := uint64(min(max(d, 0), maxLatency) / time.Microsecond)
 	n := bits.Len64(us)
-	if n <= quickest {
+	if n <= minExponent {
 		return 0
 	}
-	return 1 + 2*(n-1-quickest) + int(us>>(n-2)&1)
+	return 1 + 2*(n-1-minExponent) + int(us>>(n-2)&1)
 }
 
-// begin returns the time in ms at which a bucket begins.
-func begin(bucket int) float64 {
+// bucketStart returns the time in ms at which a bucket begins.
+func bucketStart(bucket int) float64 {
 	if bucket == 0 {
 		return 0
 	}
 	double, half := (bucket-1)/2, (bucket-1)%2
-	return float64(int64(2+half)<<(quickest-1+double)) / 1000
+	return float64(int64(2+half)<<(minExponent-1+double)) / 1000
 }
 
 func (l *Latencies) add(bucket int, n int64) {
-	if n <= 0 || bucket >= latencies {
+	if n <= 0 || bucket >= latencyBuckets {
 		return
 	}
 	for len(*l) <= bucket {
@@ -59,7 +59,7 @@ func (l Latencies) Percentile(share float64) float64 {
 	left := share * float64(l.Requests())
 	for bucket, n := range l {
 		if n > 0 && left <= float64(n) {
-			return begin(bucket) + (begin(bucket+1)-begin(bucket))*left/float64(n)
+			return bucketStart(bucket) + (bucketStart(bucket+1)-bucketStart(bucket))*left/float64(n)
 		}
 		left -= float64(n)
 	}

@@ -17,7 +17,7 @@ type Metrics struct {
 	UploadBytes, DownloadBytes atomic.Int64 // memory in use; the budgets update these gauges
 
 	cells   [kinds][len(httpMethods)]atomic.Pointer[cell] // nil until there is a request
-	has     [kinds]bool
+	hasKind [kinds]bool
 	running atomic.Int64
 	gauges  []prometheus.Collector
 
@@ -25,11 +25,11 @@ type Metrics struct {
 	received, sent   *prometheus.Desc
 }
 
-// other is the label of methods that HTTP does not know, so that clients cannot make
+// otherLabel is the label of methods that HTTP does not know, so that clients cannot make
 // up labels, and of requests of no kind that is counted.
-const other = "other"
+const otherLabel = "other"
 
-var httpMethods = [...]string{"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", other}
+var httpMethods = [...]string{"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", otherLabel}
 
 // buckets bound latencies: 0.1 ms to 6 s.
 var buckets = prometheus.ExponentialBuckets(0.0001, 2.5, bucketCount)
@@ -61,7 +61,7 @@ func NewMetrics(api string, has ...Kind) *Metrics {
 	m.byKind.requests = desc("weedd_requests_total", "Requests answered, by kind and status.", "kind", "code")
 	m.byKind.seconds = desc("weedd_request_duration_seconds", "Time from the first line of a request to the end of its response, by kind.", "kind")
 	for _, kind := range append(has, Other) {
-		m.has[kind] = true
+		m.hasKind[kind] = true
 	}
 	gauge := func(n *atomic.Int64, name, help string) {
 		opts := prometheus.GaugeOpts{Name: name, ConstLabels: labels, Help: help}
@@ -80,7 +80,7 @@ func (m *Metrics) Begin() { m.running.Add(1) }
 func (m *Metrics) End(method string, done Served) {
 	m.running.Add(-1)
 	kind, at := done.Kind, slices.Index(httpMethods[:], method)
-	if !m.has[kind] {
+	if !m.hasKind[kind] {
 		kind = Other
 	}
 	if at < 0 {
@@ -108,47 +108,47 @@ func (m *Metrics) End(method string, done Served) {
 
 // Collectors is what the process registers.
 func (m *Metrics) Collectors() []prometheus.Collector {
-	return append([]prometheus.Collector{requests{m}}, m.gauges...)
+	return append([]prometheus.Collector{requestCollector{m}}, m.gauges...)
 }
 
-// requests exports the cells.
-type requests struct{ *Metrics }
+// requestCollector exports the cells.
+type requestCollector struct{ *Metrics }
 
 // Describe implements prometheus.Collector.
-func (m requests) Describe(out chan<- *prometheus.Desc) {
+func (m requestCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{m.byMethod.requests, m.byMethod.seconds, m.byKind.requests, m.byKind.seconds, m.received, m.sent} {
 		out <- d
 	}
 }
 
 // Collect implements prometheus.Collector.
-func (m requests) Collect(out chan<- prometheus.Metric) {
+func (m requestCollector) Collect(out chan<- prometheus.Metric) {
 	for i, method := range httpMethods {
-		var s sum
+		var s cellSum
 		for kind := range m.cells {
 			s.add(m.cells[kind][i].Load())
 		}
 		if s.count > 0 {
-			s.show(out, m.byMethod.requests, m.byMethod.seconds, method)
+			s.collect(out, m.byMethod.requests, m.byMethod.seconds, method)
 		}
 	}
 	for kind := range m.cells {
-		if !m.has[kind] {
+		if !m.hasKind[kind] {
 			continue
 		}
-		var s sum
+		var s cellSum
 		for i := range httpMethods {
 			s.add(m.cells[kind][i].Load())
 		}
 		label := Kind(kind).String()
-		s.show(out, m.byKind.requests, m.byKind.seconds, label)
+		s.collect(out, m.byKind.requests, m.byKind.seconds, label)
 		out <- prometheus.MustNewConstMetric(m.received, prometheus.CounterValue, float64(s.in), label)
 		out <- prometheus.MustNewConstMetric(m.sent, prometheus.CounterValue, float64(s.out), label)
 	}
 }
 
-// sum is the total of several cells.
-type sum struct {
+// cellSum is the total of several cells.
+type cellSum struct {
 	codes     [600]uint64
 	latencies [bucketCount + 1]uint64
 	count     uint64
@@ -156,7 +156,7 @@ type sum struct {
 	in, out   int64
 }
 
-func (s *sum) add(c *cell) {
+func (s *cellSum) add(c *cell) {
 	if c == nil {
 		return
 	}
@@ -173,7 +173,7 @@ func (s *sum) add(c *cell) {
 	s.out += c.out.Load()
 }
 
-func (s *sum) show(out chan<- prometheus.Metric, requests, seconds *prometheus.Desc, label string) {
+func (s *cellSum) collect(out chan<- prometheus.Metric, requests, seconds *prometheus.Desc, label string) {
 	for status, n := range s.codes {
 		if n > 0 {
 			out <- prometheus.MustNewConstMetric(requests, prometheus.CounterValue, float64(n), label, strconv.Itoa(status))

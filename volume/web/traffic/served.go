@@ -22,7 +22,7 @@ const (
 
 // String is the label of metrics.
 func (k Kind) String() string {
-	return [kinds]string{other, "read", "write", "delete", "peer", "submit", "assign", "lookup"}[k]
+	return [kinds]string{otherLabel, "read", "write", "delete", "peer", "submit", "assign", "lookup"}[k]
 }
 
 // Served is a request that was answered.

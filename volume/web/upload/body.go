@@ -17,43 +17,43 @@ import (
 )
 
 const (
-	// formSlack is how much longer than its file a form may be: boundaries, part
+	// formOverhead is how much longer than its file a form may be: boundaries, part
 	// headers, and small fields before the file.
-	formSlack = 1 << 20
+	formOverhead = 1 << 20
 )
 
-// file is the file in a request body, with its metadata. Its content is read
+// bodyFile is the file in a request body, with its metadata. Its content is read
 // from a Reader, in one piece or in several.
-type file struct {
-	from   io.Reader // nil: all of it is in data
-	expect int64     // bytes that the content is likely to have at most; -1 when not known
-	data   []byte
-	name   string
-	mime   string
-	gzip   bool   // the client says that it is compressed
-	coding string // other codings, which readers have to undo; see codings
-	inForm bool   // else the whole body is the file
-	form   *form  // nil if nothing is left to be read of one
+type bodyFile struct {
+	from         io.Reader // nil: all of it is in data
+	expectedSize int64     // bytes that the content is likely to have at most; -1 when not known
+	data         []byte
+	name         string
+	mime         string
+	isGzip       bool   // the client says that it is compressed
+	coding       string // other codings, which readers have to undo; see parseContentEncoding
+	inForm       bool   // else the whole body is the file
+	form         *form  // nil if nothing is left to be read of one
 
-	md5   string            // as sent
-	plain httpdigest.Checks // of the content, decompressed if the client compressed it
-	sent  httpdigest.Checks // of the content as it was sent
+	md5         string            // as sent
+	plainChecks httpdigest.Checks // of the content, decompressed if the client compressed it
+	sentChecks  httpdigest.Checks // of the content as it was sent
 }
 
-// isBare reports whether r is a POST that says nothing of a body, not even that it is empty.
+// isPostWithoutBody reports whether r is a POST that says nothing of a body, not even that it is empty.
 // Its sender has forgotten the file, and does not want to replace one with nothing.
-func isBare(r *http.Request) bool {
+func isPostWithoutBody(r *http.Request) bool {
 	return r.ContentLength == 0 && r.Method == http.MethodPost && r.Header[headerType] == nil && r.Header[headerLength] == nil
 }
 
 // CheckLength refuses a body whose Content-Length alone says that its file is
 // over limit, so that it need not be read. The error is volume.ErrTooLarge.
 func CheckLength(r *http.Request, limit int64) error {
-	most := limit
+	maxBody := limit
 	if httpparam.IsForm(r) {
-		most += formSlack
+		maxBody += formOverhead
 	}
-	if r.ContentLength > most {
+	if r.ContentLength > maxBody {
 		return tooLarge(limit)
 	}
 	return nil
@@ -64,8 +64,8 @@ func tooLarge(limit int64) error {
 }
 
 // openFile finds the file in the body of r and reads no more than needed for that.
-func openFile(r *http.Request, query url.Values, o Options) (f file, err error) {
-	if isBare(r) {
+func openFile(r *http.Request, query url.Values, o Options) (f bodyFile, err error) {
+	if isPostWithoutBody(r) {
 		return f, badRequest("the request has no body; send the file as the body, or in a form")
 	}
 	checks, err := httpdigest.NewChecks(r.Header)
@@ -78,36 +78,36 @@ func openFile(r *http.Request, query url.Values, o Options) (f file, err error) 
 		}
 	} else {
 		f = openRaw(r, o)
-		f.sent = checks
+		f.sentChecks = checks
 	}
 	f.name = needle.FitName(f.name)
-	if md5 := first(r.Header[headerMD5]); md5 != "" {
+	if md5 := firstValue(r.Header[headerMD5]); md5 != "" {
 		f.md5 = md5
 	}
-	if err := f.plain.AddMD5(f.md5); err != nil {
+	if err := f.plainChecks.AddMD5(f.md5); err != nil {
 		return f, err
 	}
-	f.from = f.sent.Tee(f.from)
+	f.from = f.sentChecks.Tee(f.from)
 	return f, nil
 }
 
 // openRaw takes the whole body as the file.
-func openRaw(r *http.Request, o Options) (f file) {
-	f.mime = first(r.Header[headerType])
-	f.gzip, f.coding = codings(first(r.Header[headerEncoding]))
-	if f.name = dispositionName(first(r.Header["Content-Disposition"])); f.name == "" {
+func openRaw(r *http.Request, o Options) (f bodyFile) {
+	f.mime = firstValue(r.Header[headerType])
+	f.isGzip, f.coding = parseContentEncoding(firstValue(r.Header[headerEncoding]))
+	if f.name = dispositionName(firstValue(r.Header["Content-Disposition"])); f.name == "" {
 		f.name = o.Name
 	}
 	if f.mime != mediatype.OctetStream { // that is kept whatever the name, as SeaweedFS does
 		f.mime = mediatype.Of(f.mime, f.name, o.TypeName)
 	}
-	f.from, f.expect = r.Body, r.ContentLength
+	f.from, f.expectedSize = r.Body, r.ContentLength
 	return f
 }
 
-// kind returns the type that decides whether compression is worth it. In forms, much text
+// compressionType returns the type that decides whether compression is worth it. In forms, much text
 // is sent as mediatype.OctetStream, so there that counts as not known.
-func (f *file) kind() string {
+func (f *bodyFile) compressionType() string {
 	if f.coding != "" {
 		return mediatype.OctetStream
 	}
@@ -119,13 +119,13 @@ func (f *file) kind() string {
 
 // finish reads what follows the content, and checks all digests but those of the
 // plain content.
-func (f *file) finish() error {
+func (f *bodyFile) finish() error {
 	if f.form != nil {
-		if err := f.form.end(); err != nil {
+		if err := f.form.finish(); err != nil {
 			return bodyError(err)
 		}
 	}
-	return f.sent.Verify()
+	return f.sentChecks.Verify()
 }
 
 // dispositionName finds the name in a Content-Disposition, which some clients
@@ -158,7 +158,7 @@ func baseName(name string) string {
 // readUpTo reads all of r into one buffer, which grows as bytes arrive and the budget allows.
 // frame is that buffer, unless it is small. expect is how many bytes there are likely to
 // be at most, -1 if not known. More than limit is volume.ErrTooLarge.
-func readUpTo(r io.Reader, expect, limit int64, room *membudget.UploadCharge) (buf []byte, frame *needle.Frame, err error) {
+func readUpTo(r io.Reader, expect, limit int64, charge *membudget.UploadCharge) (buf []byte, frame *needle.Frame, err error) {
 	all := limit + 1 // one more, so that the end is seen without growing
 	if expect >= 0 {
 		all = min(all, expect+1)
@@ -175,11 +175,11 @@ func readUpTo(r io.Reader, expect, limit int64, room *membudget.UploadCharge) (b
 				next = min(2*have, limit+1)
 				all = next
 			}
-			next, err := room.Grow(min(next, all), all, have)
+			next, err := charge.Grow(min(next, all), all, have)
 			if err != nil {
 				return nil, nil, err
 			}
-			frame, buf = room.Frame(buf, next)
+			frame, buf = charge.Frame(buf, next)
 		}
 		n, err := r.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
@@ -204,13 +204,13 @@ func bodyError(err error) error {
 	return badRequest("%v", err)
 }
 
-// capped is a reader that refuses to go beyond left bytes.
-type capped struct {
+// cappedReader is a reader that refuses to go beyond left bytes.
+type cappedReader struct {
 	r           io.Reader
 	left, limit int64
 }
 
-func (c *capped) Read(b []byte) (int, error) {
+func (c *cappedReader) Read(b []byte) (int, error) {
 	if c.left <= 0 {
 		return 0, tooLarge(c.limit)
 	}
@@ -219,8 +219,8 @@ func (c *capped) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// first is http.Header.Get for a header whose name is spelled canonically.
-func first(fields []string) string {
+// firstValue is http.Header.Get for a header whose name is spelled canonically.
+func firstValue(fields []string) string {
 	if len(fields) == 0 {
 		return ""
 	}

@@ -20,17 +20,17 @@ const maxParts = 1000
 // form is a body in parts. One of them is the file, others are fields. Fields that are
 // not known parameters are ignored.
 type form struct {
-	parts  *partReader
-	count  int
-	body   io.Reader         // what parts reads
-	digest httpdigest.Checks // of all of it
-	params formParams
-	unused bool // a field for a file was left empty
+	parts             *partReader
+	count             int
+	body              io.Reader         // what parts reads
+	checks            httpdigest.Checks // of all of it
+	params            formParams
+	hasEmptyFileField bool // a field for a file was left empty
 }
 
 // openForm finds the file in a form: the first part with a file name, else the first
 // part that is not a parameter.
-func openForm(r *http.Request, query url.Values, o Options, digest httpdigest.Checks) (file, error) {
+func openForm(r *http.Request, query url.Values, o Options, digest httpdigest.Checks) (bodyFile, error) {
 	body := io.Reader(r.Body)
 	if len(digest) == 0 {
 		f, unread, ok := openPlain(r, o)
@@ -41,30 +41,30 @@ func openForm(r *http.Request, query url.Values, o Options, digest httpdigest.Ch
 	}
 	mt, params, err := mime.ParseMediaType(r.Header.Get(headerType))
 	if err != nil || !strings.HasPrefix(mt, "multipart/") {
-		return file{}, badRequest("request Content-Type isn't multipart/form-data")
+		return bodyFile{}, badRequest("request Content-Type isn't multipart/form-data")
 	}
 	if params["boundary"] == "" {
-		return file{}, badRequest("no multipart boundary param in Content-Type")
+		return bodyFile{}, badRequest("no multipart boundary param in Content-Type")
 	}
-	fm := &form{body: digest.Tee(&capped{r: body, left: o.most() + formSlack, limit: o.most()}), digest: digest}
+	fm := &form{body: digest.Tee(&cappedReader{r: body, left: o.maxFileSize() + formOverhead, limit: o.maxFileSize()}), checks: digest}
 	fm.params = formParams{names: o.Params, values: query}
 	fm.parts = newPartReader(fm.body, params["boundary"])
-	var first *file
+	var first *bodyFile
 	for {
 		part, content, isFile, err := fm.next()
 		if err == io.EOF {
-			if first == nil || fm.unused {
-				return file{}, badRequest("there is no file in the form")
+			if first == nil || fm.hasEmptyFileField {
+				return bodyFile{}, badRequest("there is no file in the form")
 			}
 			return *first, nil
 		}
 		if err != nil {
-			return file{}, err
+			return bodyFile{}, err
 		}
 		if !isFile {
-			known, err := fm.params.take(part, false)
+			known, err := fm.params.readField(part, false)
 			if err != nil {
-				return file{}, err
+				return bodyFile{}, err
 			}
 			if known || first != nil {
 				continue // a field that will not be the file
@@ -76,14 +76,14 @@ func openForm(r *http.Request, query url.Values, o Options, digest httpdigest.Ch
 		}
 		data, _, err := readUpTo(io.LimitReader(part, o.Limit+1), -1, o.Limit+1, o.Charge)
 		if err != nil {
-			return file{}, err
+			return bodyFile{}, err
 		}
-		o.Charge.Keep(int64(len(data)))
+		o.Charge.Retain(int64(len(data)))
 		if f.from = bytes.NewReader(data); int64(len(data)) > o.Limit { // too long to look behind it
 			f.from = io.MultiReader(f.from, part)
 			return f, nil
 		}
-		f.expect = int64(len(data))
+		f.expectedSize = int64(len(data))
 		first = &f
 	}
 }
@@ -97,7 +97,7 @@ func (fm *form) next() (part *multipart.Part, content io.Reader, isFile bool, er
 		if part, err = fm.parts.NextPart(); err != nil {
 			return nil, nil, false, err
 		}
-		if isFile = saysFileName(part); !isFile || part.FileName() != "" {
+		if isFile = hasFileName(part); !isFile || part.FileName() != "" {
 			return part, part, isFile, nil
 		}
 		one := make([]byte, 1)
@@ -107,35 +107,35 @@ func (fm *form) next() (part *multipart.Part, content io.Reader, isFile bool, er
 		if err != io.EOF {
 			return nil, nil, false, err
 		}
-		fm.unused = true
+		fm.hasEmptyFileField = true
 	}
 	return nil, nil, false, badRequest("the form has more than %d parts", maxParts)
 }
 
-// saysFileName reports whether a part is a file, as it has a file name. That may be empty,
+// hasFileName reports whether a part is a file, as it has a file name. That may be empty,
 // or in an unknown character set.
-func saysFileName(part *multipart.Part) bool {
+func hasFileName(part *multipart.Part) bool {
 	disposition := strings.ReplaceAll(part.Header.Get("Content-Disposition"), " ", "")
 	return strings.Contains(strings.ToLower(disposition), ";filename")
 }
 
 // open makes the file of a part.
-func (fm *form) open(part *multipart.Part, content io.Reader, length int64, o Options) (f file, err error) {
-	f.inForm, f.form, f.from, f.expect = true, fm, content, length
+func (fm *form) open(part *multipart.Part, content io.Reader, length int64, o Options) (f bodyFile, err error) {
+	f.inForm, f.form, f.from, f.expectedSize = true, fm, content, length
 	f.name = baseName(part.FileName())
 	if f.name == "" {
 		f.name = o.Name
 	}
 	f.mime = mediatype.Of(part.Header.Get(headerType), f.name, o.TypeName)
 	f.md5 = part.Header.Get(headerMD5)
-	f.gzip, f.coding = codings(part.Header.Get(headerEncoding))
-	f.sent, err = httpdigest.NewChecks(http.Header(part.Header))
+	f.isGzip, f.coding = parseContentEncoding(part.Header.Get(headerEncoding))
+	f.sentChecks, err = httpdigest.NewChecks(http.Header(part.Header))
 	return f, err
 }
 
-// end reads what follows the file. It refuses the form if there is another file or a
+// finish reads what follows the file. It refuses the form if there is another file or a
 // parameter, which would be lost.
-func (fm *form) end() error {
+func (fm *form) finish() error {
 	for {
 		part, _, isFile, err := fm.next()
 		if errors.Is(err, io.EOF) { // some clients leave the last boundary out
@@ -147,14 +147,14 @@ func (fm *form) end() error {
 		if isFile {
 			return badRequest("there are several files in the form; send one file per request")
 		}
-		if _, err := fm.params.take(part, true); err != nil {
+		if _, err := fm.params.readField(part, true); err != nil {
 			return err
 		}
 	}
-	if len(fm.digest) > 0 {
+	if len(fm.checks) > 0 {
 		if _, err := io.Copy(io.Discard, fm.body); err != nil {
 			return err
 		}
 	}
-	return fm.digest.Verify()
+	return fm.checks.Verify()
 }

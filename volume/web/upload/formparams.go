@@ -22,9 +22,9 @@ type formParams struct {
 	added  bool       // a field has added to values
 }
 
-// take reads a field if it is a known parameter, and reports whether it is. late says that
+// readField reads a field if it is a known parameter, and reports whether it is. late says that
 // the file came before it, and may be partly stored.
-func (p *formParams) take(field *multipart.Part, late bool) (known bool, err error) {
+func (p *formParams) readField(field *multipart.Part, afterFile bool) (known bool, err error) {
 	name := field.FormName()
 	if !slices.Contains(fileParams, name) && !slices.Contains(p.names, name) {
 		return false, nil
@@ -38,7 +38,7 @@ func (p *formParams) take(field *multipart.Part, late bool) (known bool, err err
 	case value == "" || value == before:
 	case before != "":
 		return true, ConflictingParam(name)
-	case late:
+	case afterFile:
 		return true, badRequest("the form field %q comes after the file; put it before the file, or into the query", name)
 	default:
 		values := url.Values{}

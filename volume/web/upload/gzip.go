@@ -15,10 +15,10 @@ import (
 	"weedd/volume/needle"
 )
 
-// codings reads Content-Encoding. This server decompresses gzip for clients that do not
+// parseContentEncoding reads Content-Encoding. This server decompresses gzip for clients that do not
 // accept it. Any other coding is kept with the file, and readers have to undo it. A value
 // that is not a coding, such as a character set, is ignored.
-func codings(field string) (gzip bool, other string) {
+func parseContentEncoding(field string) (gzip bool, other string) {
 	var list []string
 	for c := range strings.SplitSeq(strings.ToLower(field), ",") {
 		switch c = strings.TrimSpace(c); c {
@@ -39,12 +39,12 @@ func codings(field string) (gzip bool, other string) {
 
 // IsCoding reports whether a file may be kept with value as its Content-Encoding.
 func IsCoding(value string) bool {
-	_, other := codings(value)
+	_, other := parseContentEncoding(value)
 	return other != "" && other == value
 }
 
-// packers keeps gzip writers, of some 800 KB each, between uploads.
-var packers = sync.Pool{New: func() any {
+// gzipWriters keeps gzip writers, of some 800 KB each, between uploads.
+var gzipWriters = sync.Pool{New: func() any {
 	zw, err := gzip.NewWriterLevel(nil, gzip.BestSpeed)
 	if err != nil {
 		panic(err) // the level is a constant that gzip knows
@@ -52,35 +52,35 @@ var packers = sync.Pool{New: func() any {
 	return zw
 }}
 
-// packing limits compression to one writer for each processor: more would only take
+// compressionSlots limits compression to one writer for each processor: more would only take
 // memory.
-var packing = make(chan struct{}, runtime.GOMAXPROCS(0))
+var compressionSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 // compress gzips data if its type is worth it, or if it looks like text and has no
 // type. It returns nil unless the result is shorter than nine tenths of data. The result
 // overwrites data, so that the upload holds no more than it was charged for.
-func compress(data []byte, mime string, h *membudget.UploadCharge) []byte {
-	most := len(data) * 9 / 10
-	if most < 24 { // no gzip stream of anything is shorter
+func compress(data []byte, mime string, charge *membudget.UploadCharge) []byte {
+	maxSize := len(data) * 9 / 10
+	if maxSize < 24 { // no gzip stream of anything is shorter
 		return nil
 	}
 	if mime == "" {
 		mime = http.DetectContentType(data)
 	}
-	if !shrinks(mime) {
+	if !isCompressible(mime) {
 		return nil
 	}
-	done, err := h.Borrow(int64(most))
+	done, err := charge.Borrow(int64(maxSize))
 	if err != nil {
 		return nil // the upload has ended
 	}
 	defer done()
-	packing <- struct{}{}
-	defer func() { <-packing }()
-	out := &bounded{left: most}
+	compressionSlots <- struct{}{}
+	defer func() { <-compressionSlots }()
+	out := &boundedBuffer{left: maxSize}
 	defer out.release()
-	zw := packers.Get().(*gzip.Writer)
-	defer packers.Put(zw)
+	zw := gzipWriters.Get().(*gzip.Writer)
+	defer gzipWriters.Put(zw)
 	zw.Reset(out)
 	if _, err := zw.Write(data); err != nil {
 		return nil
@@ -95,10 +95,10 @@ func compress(data []byte, mime string, h *membudget.UploadCharge) []byte {
 	return data
 }
 
-// shrinks reports whether content of a type is worth compressing: text in one
+// isCompressible reports whether content of a type is worth compressing: text in one
 // form or another, and plain sound. Pictures, JSON and archives are not compressed,
 // as in SeaweedFS.
-func shrinks(mime string) bool {
+func isCompressible(mime string) bool {
 	mime, _, _ = strings.Cut(mime, ";")
 	mime = strings.TrimSpace(mime)
 	if strings.HasPrefix(mime, "text/") {
@@ -116,15 +116,15 @@ func shrinks(mime string) bool {
 
 var errFull = errors.New("buffer is full")
 
-// bounded is a writer that fails at a limit, so that compressing what does not shrink ends
+// boundedBuffer is a writer that fails at a limit, so that compressing what does not shrink ends
 // early. It takes memory piece by piece, because most results stay far below the limit.
-type bounded struct {
+type boundedBuffer struct {
 	left   int
 	pieces []*needle.Needle // only for their buffers, which are pooled
 	last   *needle.Needle
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *boundedBuffer) Write(p []byte) (int, error) {
 	if len(p) >= b.left {
 		return 0, errFull
 	}
@@ -140,47 +140,47 @@ func (b *bounded) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (b *bounded) release() {
+func (b *boundedBuffer) release() {
 	for _, n := range b.pieces {
 		n.Release()
 	}
 }
 
-// mostUnpacked is how many times its length a content may decompress to, beyond the first
+// maxExpansion is how many times its length a content may decompress to, beyond the first
 // MiB. Without a limit a few MiB could fill a disk.
-const mostUnpacked = 100
+const maxExpansion = 100
 
-// unpacker decompresses a gzip stream. If the output exceeds mostUnpacked, the error is
+// gunzipReader decompresses a gzip stream. If the output exceeds maxExpansion, the error is
 // volume.ErrTooLarge.
-type unpacker struct {
-	zr     *gzip.Reader
-	packed counter
-	plain  int64
+type gunzipReader struct {
+	zr         *gzip.Reader
+	compressed countingReader
+	plain      int64
 }
 
-func newUnpacker(from io.Reader) (io.Reader, error) {
-	u := &unpacker{packed: counter{from: from}}
+func newGunzipReader(from io.Reader) (io.Reader, error) {
+	u := &gunzipReader{compressed: countingReader{from: from}}
 	var err error
-	u.zr, err = gzip.NewReader(&u.packed)
+	u.zr, err = gzip.NewReader(&u.compressed)
 	return u, err
 }
 
 // Read implements io.Reader.
-func (u *unpacker) Read(b []byte) (int, error) {
+func (u *gunzipReader) Read(b []byte) (int, error) {
 	n, err := u.zr.Read(b)
-	if u.plain += int64(n); u.plain > 1<<20+mostUnpacked*u.packed.n {
-		return n, fmt.Errorf("%w: the content decompresses to more than %d times its length; send it uncompressed", volume.ErrTooLarge, mostUnpacked)
+	if u.plain += int64(n); u.plain > 1<<20+maxExpansion*u.compressed.n {
+		return n, fmt.Errorf("%w: the content decompresses to more than %d times its length; send it uncompressed", volume.ErrTooLarge, maxExpansion)
 	}
 	return n, err
 }
 
-type counter struct {
+type countingReader struct {
 	from io.Reader
 	n    int64
 }
 
 // Read implements io.Reader.
-func (c *counter) Read(b []byte) (int, error) {
+func (c *countingReader) Read(b []byte) (int, error) {
 	n, err := c.from.Read(b)
 	c.n += int64(n)
 	return n, err

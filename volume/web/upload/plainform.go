@@ -16,8 +16,8 @@ import (
 //
 // If anything is unusual it reports false. Then f is of no use, and body is to be read in
 // place of r.Body.
-func openPlain(r *http.Request, o Options) (f file, body io.Reader, ok bool) {
-	boundary, ok := strings.CutPrefix(first(r.Header[headerType]), "multipart/form-data; boundary=")
+func openPlain(r *http.Request, o Options) (f bodyFile, body io.Reader, ok bool) {
+	boundary, ok := strings.CutPrefix(firstValue(r.Header[headerType]), "multipart/form-data; boundary=")
 	if !ok || !isPlainBoundary(boundary) || r.ContentLength <= 0 || r.ContentLength > min(membudget.FirstPiece, o.Limit) {
 		return f, r.Body, false
 	}
@@ -25,14 +25,14 @@ func openPlain(r *http.Request, o Options) (f file, body io.Reader, ok bool) {
 	if n, err := io.ReadFull(r.Body, b); err != nil {
 		return f, io.MultiReader(bytes.NewReader(b[:n]), r.Body), false
 	}
-	name, kind, data, ok := parsePlain(b, boundary)
+	name, mediaType, data, ok := parsePlain(b, boundary)
 	if !ok {
 		return f, bytes.NewReader(b), false
 	}
 	if f.name = baseName(name); f.name == "" {
 		f.name = o.Name
 	}
-	f.mime = mediatype.Of(kind, f.name, o.TypeName)
+	f.mime = mediatype.Of(mediaType, f.name, o.TypeName)
 	f.inForm, f.data = true, data
 	return f, nil, true
 }
@@ -49,9 +49,9 @@ func isPlainBoundary(s string) bool {
 }
 
 // parsePlain parses a plain form.
-func parsePlain(form []byte, boundary string) (name, kind string, data []byte, ok bool) {
-	var room [80]byte
-	line := append(append(room[:0], "--"...), boundary...)
+func parsePlain(form []byte, boundary string) (name, mediaType string, data []byte, ok bool) {
+	var buf [80]byte
+	line := append(append(buf[:0], "--"...), boundary...)
 	rest, ok := bytes.CutPrefix(form, line)
 	rest, begun := bytes.CutPrefix(rest, newline)
 	if !ok || !begun {
@@ -67,8 +67,8 @@ func parsePlain(form []byte, boundary string) (name, kind string, data []byte, o
 		}
 		if value, is := bytes.CutPrefix(field, []byte("Content-Disposition: form-data; name=\"")); is && name == "" {
 			name, ok = plainFileName(value)
-		} else if value, is = bytes.CutPrefix(field, []byte("Content-Type: ")); is && kind == "" {
-			kind = string(value)
+		} else if value, is = bytes.CutPrefix(field, []byte("Content-Type: ")); is && mediaType == "" {
+			mediaType = string(value)
 			ok = isPlainText(value) && value[0] != ' ' && value[len(value)-1] != ' '
 		} else {
 			ok = false
@@ -81,7 +81,7 @@ func parsePlain(form []byte, boundary string) (name, kind string, data []byte, o
 	rest, closed := bytes.CutSuffix(rest, []byte("--"))
 	rest, ended := bytes.CutSuffix(rest, line)
 	data, apart := bytes.CutSuffix(rest, newline)
-	return name, kind, data, name != "" && closed && ended && apart && !bytes.Contains(data, line)
+	return name, mediaType, data, name != "" && closed && ended && apart && !bytes.Contains(data, line)
 }
 
 var newline = []byte("\r\n")

@@ -49,8 +49,8 @@ type Options struct {
 	Now      time.Time               // the time of a file whose request names none; zero is time.Now
 }
 
-// most is the most bytes of the file.
-func (o Options) most() int64 { return max(o.Limit, o.Total) }
+// maxFileSize is the most bytes of the file.
+func (o Options) maxFileSize() int64 { return max(o.Limit, o.Total) }
 
 // File is one file that a client sent.
 type File struct {
@@ -92,57 +92,57 @@ func Parse(r *http.Request, o Options) (*File, error) {
 	if !last {
 		return nil, tooLarge(o.Limit)
 	}
-	return in.Whole(data)
+	return in.FinishWhole(data)
 }
 
 // Incoming is an upload whose content has not been read yet. It is used by one
 // goroutine.
 type Incoming struct {
-	o        Options
-	f        file
-	params   url.Values
-	about    needle.Needle        // what the request says of the file, without content
-	manifest bool                 // the content is a chunk manifest
-	want     httpdigest.Algorithm // "" for none
-	frame    *needle.Frame        // of the content read last
-	ahead    []byte               // one byte, read to see whether there is more
-	packed   bool                 // what is read is decompressed from what the client compressed
-	sha256   hash.Hash            // of the content, when it comes in pieces
-	sum      hash.Hash            // the same, by what the client wants
-	read     int64                // bytes of the content so far
+	o             Options
+	f             bodyFile
+	params        url.Values
+	template      needle.Needle        // what the request says of the file, without content
+	manifest      bool                 // the content is a chunk manifest
+	wantedDigest  httpdigest.Algorithm // "" for none
+	frame         *needle.Frame        // of the content read last
+	ahead         []byte               // one byte, read to see whether there is more
+	decompressing bool                 // what is read is decompressed from what the client compressed
+	sha256        hash.Hash            // of the content, when it comes in pieces
+	wantedHash    hash.Hash            // the same, by what the client wants
+	read          int64                // bytes of the content so far
 }
 
-// Open is Parse without reading the content: see FormParams, Next, Whole and Piece.
+// Open is Parse without reading the content: see FormParams, Next, FinishWhole and ChunkNeedle.
 func Open(r *http.Request, o Options) (*Incoming, error) {
 	q, err := httpparam.Query(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := CheckLength(r, o.most()); err != nil {
+	if err := CheckLength(r, o.maxFileSize()); err != nil {
 		return nil, err
 	}
 	if r.Header["Content-Range"] != nil { // of a resumed upload, or one in pieces
 		return nil, badRequest("Content-Range: partial uploads are not supported; send the whole file in one request")
 	}
-	in := &Incoming{o: o, about: needle.Needle{Flags: needle.FlagModified}}
-	if err := in.use(q); err != nil {
+	in := &Incoming{o: o, template: needle.Needle{Flags: needle.FlagModified}}
+	if err := in.applyParams(q); err != nil {
 		return nil, err
 	}
-	in.want = httpdigest.Wanted(slices.Concat(r.Header[httpdigest.HeaderWantRepr], r.Header[httpdigest.HeaderWantContent]))
+	in.wantedDigest = httpdigest.Wanted(slices.Concat(r.Header[httpdigest.HeaderWantRepr], r.Header[httpdigest.HeaderWantContent]))
 	if in.f, err = openFile(r, q, o); err != nil {
 		return in, err
 	}
-	n := &in.about
-	if n.Pairs = pairs(r.Header, in.f.coding); n.Pairs != nil {
+	n := &in.template
+	if n.Pairs = encodePairs(r.Header, in.f.coding); n.Pairs != nil {
 		n.Flags |= needle.FlagPairs
 	}
 	return in, nil
 }
 
-// use applies the parameters that describe the file.
-func (in *Incoming) use(q url.Values) (err error) {
-	n := &in.about
-	n.Modified, n.Stamped = modified(q, in.o.Now)
+// applyParams applies the parameters that describe the file.
+func (in *Incoming) applyParams(q url.Values) (err error) {
+	n := &in.template
+	n.Modified, n.Stamped = parseModified(q, in.o.Now)
 	if n.TTL, err = volume.ParseTTL(q.Get("ttl")); err != nil {
 		return badRequest("%v", err)
 	}
@@ -167,7 +167,7 @@ func (in *Incoming) FormParams() url.Values {
 // depend on them.
 func (in *Incoming) UseFormParams(limit int64) error {
 	in.o.Limit = limit
-	return in.use(in.FormParams())
+	return in.applyParams(in.FormParams())
 }
 
 // Next reads the next UploadOptions.Limit bytes of the content, or all if there are
@@ -182,7 +182,7 @@ func (in *Incoming) Next() (data []byte, last bool, err error) {
 		in.ahead = nil
 	}
 	in.o.Charge.Restart()
-	data, in.frame, err = readUpTo(io.LimitReader(from, in.o.Limit), in.f.expect-in.read, in.o.Limit, in.o.Charge)
+	data, in.frame, err = readUpTo(io.LimitReader(from, in.o.Limit), in.f.expectedSize-in.read, in.o.Limit, in.o.Charge)
 	if err != nil {
 		return nil, false, bodyError(err)
 	}
@@ -202,56 +202,56 @@ func (in *Incoming) Next() (data []byte, last bool, err error) {
 	}
 }
 
-// Packed reports whether the client says that the content is gzip.
-func (in *Incoming) Packed() bool { return in.f.gzip }
+// IsGzip reports whether the client says that the content is gzip.
+func (in *Incoming) IsGzip() bool { return in.f.isGzip }
 
-// Unpack is for content that the client compressed and that is longer than
+// Decompress is for content that the client compressed and that is longer than
 // UploadOptions.Limit. It takes the first compressed piece and returns the first piece of the
 // decompressed content; Next returns the others. Pieces are half as long from now on, as the
 // compressed one stays in memory for a while.
-func (in *Incoming) Unpack(first []byte) (data []byte, last bool, err error) {
-	in.o.Charge.Keep(int64(len(first)))
+func (in *Incoming) Decompress(first []byte) (data []byte, last bool, err error) {
+	in.o.Charge.Retain(int64(len(first)))
 	from := io.MultiReader(bytes.NewReader(first), bytes.NewReader(in.ahead), in.f.from)
-	if in.sum = in.want.New(); in.sum != nil {
-		from = io.TeeReader(from, in.sum)
+	if in.wantedHash = in.wantedDigest.New(); in.wantedHash != nil {
+		from = io.TeeReader(from, in.wantedHash)
 	}
-	if in.f.from, err = newUnpacker(from); err != nil {
+	if in.f.from, err = newGunzipReader(from); err != nil {
 		return nil, false, bodyError(err)
 	}
-	in.packed, in.ahead, in.read = true, nil, 0
+	in.decompressing, in.ahead, in.read = true, nil, 0
 	in.o.Limit = max(in.o.Limit/2, 1)
-	in.f.expect = math.MaxInt64 - 1 // buffers are made for whole pieces
+	in.f.expectedSize = math.MaxInt64 - 1 // buffers are made for whole pieces
 	return in.Next()
 }
 
-// Piece makes a separate file of data, the next piece of the content. It may overwrite data.
-func (in *Incoming) Piece(data []byte) *needle.Needle {
+// ChunkNeedle makes a separate file of data, the next piece of the content. It may overwrite data.
+func (in *Incoming) ChunkNeedle(data []byte) *needle.Needle {
 	if in.sha256 == nil {
 		in.sha256 = httpdigest.SHA256.New()
-		if !in.packed {
-			in.sum = in.want.New()
+		if !in.decompressing {
+			in.wantedHash = in.wantedDigest.New()
 		}
 	}
 	in.sha256.Write(data)
-	if in.sum != nil && !in.packed {
-		in.sum.Write(data)
+	if in.wantedHash != nil && !in.decompressing {
+		in.wantedHash.Write(data)
 	}
-	in.f.plain.Write(data)
-	n := &needle.Needle{Data: data, Frame: in.frame, Modified: in.about.Modified, TTL: in.about.TTL, Flags: in.about.Flags &^ needle.FlagPairs}
-	if packed := compress(data, in.f.kind(), in.o.Charge); packed != nil {
-		n.Data = packed
+	in.f.plainChecks.Write(data)
+	n := &needle.Needle{Data: data, Frame: in.frame, Modified: in.template.Modified, TTL: in.template.TTL, Flags: in.template.Flags &^ needle.FlagPairs}
+	if compressed := compress(data, in.f.compressionType(), in.o.Charge); compressed != nil {
+		n.Data = compressed
 		n.Flags |= needle.FlagGzip
 	}
 	return n
 }
 
-// Assembled makes the manifest of a content, once all its pieces were read and stored as
+// FinishChunked makes the manifest of a content, once all its pieces were read and stored as
 // chunks. It checks the digests first.
-func (in *Incoming) Assembled(chunks []chunked.Chunk) (*File, error) {
+func (in *Incoming) FinishChunked(chunks []chunked.Chunk) (*File, error) {
 	if err := in.f.finish(); err != nil {
 		return nil, err
 	}
-	if err := in.f.plain.Verify(); err != nil {
+	if err := in.f.plainChecks.Verify(); err != nil {
 		return nil, err
 	}
 	m := chunked.Manifest{Name: in.f.name, Mime: in.f.mime, Size: in.read, Chunks: chunks, SHA256: in.sha256.Sum(nil)}
@@ -262,29 +262,29 @@ func (in *Incoming) Assembled(chunks []chunked.Chunk) (*File, error) {
 	if len(data) > chunked.MaxManifest {
 		return nil, fmt.Errorf("%w: %d chunks do not fit in a manifest; raise the chunk size with maxMB", volume.ErrTooLarge, len(chunks))
 	}
-	up := &File{Needle: in.about, Size: in.read, MD5: in.f.md5, Params: in.params}
+	up := &File{Needle: in.template, Size: in.read, MD5: in.f.md5, Params: in.params}
 	n := &up.Needle
 	n.Data = data
 	n.Flags |= needle.FlagManifest
-	n.Name, n.Mime = label(n, needle.FlagName, in.f.name), label(n, needle.FlagMime, "")
-	if packed := compress(data, "", in.o.Charge); packed != nil {
-		n.Data = packed
+	n.Name, n.Mime = labelBytes(n, needle.FlagName, in.f.name), labelBytes(n, needle.FlagMime, "")
+	if compressed := compress(data, "", in.o.Charge); compressed != nil {
+		n.Data = compressed
 		n.Flags |= needle.FlagGzip
 	}
-	if in.want != "" {
-		up.Digest = in.want.Format(in.sum.Sum(nil))
+	if in.wantedDigest != "" {
+		up.Digest = in.wantedDigest.Format(in.wantedHash.Sum(nil))
 	}
 	return up, nil
 }
 
-// Whole makes the upload of data, which is all of the content.
-func (in *Incoming) Whole(data []byte) (*File, error) {
+// FinishWhole makes the upload of data, which is all of the content.
+func (in *Incoming) FinishWhole(data []byte) (*File, error) {
 	f := in.f
 	f.data = data
 	if err := f.finish(); err != nil {
 		return nil, err
 	}
-	up := &File{Needle: in.about, Params: in.params}
+	up := &File{Needle: in.template, Params: in.params}
 	n := &up.Needle
 	n.Data, n.Frame = data, in.frame
 	if in.manifest {
@@ -296,18 +296,18 @@ func (in *Incoming) Whole(data []byte) (*File, error) {
 			f.mime = "" // it would be the type of the manifest, not of the file
 		}
 	}
-	n.Name, n.Mime = label(n, needle.FlagName, f.name), label(n, needle.FlagMime, f.mime)
-	if in.want != "" {
-		sum := in.want.New()
+	n.Name, n.Mime = labelBytes(n, needle.FlagName, f.name), labelBytes(n, needle.FlagMime, f.mime)
+	if in.wantedDigest != "" {
+		sum := in.wantedDigest.New()
 		sum.Write(data)
-		up.Digest = in.want.Format(sum.Sum(nil))
+		up.Digest = in.wantedDigest.Format(sum.Sum(nil))
 	}
-	return up, up.pack(f, in.o.Limit, in.o.Charge)
+	return up, up.verifyAndCompress(f, in.o.Limit, in.o.Charge)
 }
 
-// label sets flag and returns the bytes of text, unless it is too long to be kept. An
+// labelBytes sets flag and returns the bytes of text, unless it is too long to be kept. An
 // empty one is kept too, as SeaweedFS does.
-func label(n *needle.Needle, flag needle.Flags, text string) []byte {
+func labelBytes(n *needle.Needle, flag needle.Flags, text string) []byte {
 	if len(text) > needle.MaxName {
 		return nil
 	}
@@ -315,32 +315,32 @@ func label(n *needle.Needle, flag needle.Flags, text string) []byte {
 	return []byte(text)
 }
 
-// pack finds the plain size, checks the digest of the plain content, and compresses
+// verifyAndCompress finds the plain size, checks the digest of the plain content, and compresses
 // what is worth it.
-func (u *File) pack(f file, limit int64, room *membudget.UploadCharge) error {
+func (u *File) verifyAndCompress(f bodyFile, limit int64, charge *membudget.UploadCharge) error {
 	n := &u.Needle
 	u.Size, u.MD5 = int64(len(f.data)), f.md5
-	if f.gzip {
-		size, err := plainSize(f.data, limit, f.plain)
+	if f.isGzip {
+		size, err := plainSize(f.data, limit, f.plainChecks)
 		if errors.Is(err, volume.ErrTooLarge) {
 			return err
 		}
-		if f.gzip = err == nil; f.gzip {
+		if f.isGzip = err == nil; f.isGzip {
 			u.Size = size
 			n.Flags |= needle.FlagGzip
 		} else { // it said gzip and is not: kept as plain bytes
-			f.plain.Reset()
+			f.plainChecks.Reset()
 		}
 	}
-	if !f.gzip {
-		f.plain.Write(f.data)
+	if !f.isGzip {
+		f.plainChecks.Write(f.data)
 	}
-	if err := f.plain.Verify(); err != nil {
+	if err := f.plainChecks.Verify(); err != nil {
 		return err
 	}
-	if !f.gzip {
-		if packed := compress(f.data, f.kind(), room); packed != nil {
-			n.Data = packed
+	if !f.isGzip {
+		if compressed := compress(f.data, f.compressionType(), charge); compressed != nil {
+			n.Data = compressed
 			n.Flags |= needle.FlagGzip
 		}
 	}
@@ -364,9 +364,9 @@ func plainSize(data []byte, limit int64, digest io.Writer) (int64, error) {
 	return size, nil
 }
 
-// modified reads the time of the file. If it is no number of seconds, or does not fit the
+// parseModified reads the time of the file. If it is no number of seconds, or does not fit the
 // record, that means now.
-func modified(q url.Values, now time.Time) (_ uint64, stamped bool) {
+func parseModified(q url.Values, now time.Time) (_ uint64, stamped bool) {
 	if ts := q.Get("ts"); ts != "" {
 		if n, err := strconv.ParseUint(ts, 10, 64); err == nil && n > 0 && n <= maxModified {
 			return n, false
@@ -378,28 +378,28 @@ func modified(q url.Values, now time.Time) (_ uint64, stamped bool) {
 	return uint64(now.Unix()), true
 }
 
-// pairs returns the headers that are stored with the file and sent with it, as a JSON
+// encodePairs returns the headers that are stored with the file and sent with it, as a JSON
 // object without the prefix, its members sorted; nil for none or too many. The coding of
 // the content is one of them, as SeaweedFS sends it, too.
-func pairs(h http.Header, coding string) []byte {
-	var kept map[string]string
+func encodePairs(h http.Header, coding string) []byte {
+	var stored map[string]string
 	if coding != "" {
-		kept = map[string]string{headerEncoding: coding}
+		stored = map[string]string{headerEncoding: coding}
 	}
 	for name, values := range h {
 		if len(name) > len(pairPrefix) && strings.HasPrefix(name, pairPrefix) {
-			if kept == nil {
-				kept = make(map[string]string)
+			if stored == nil {
+				stored = make(map[string]string)
 			}
 			if name = name[len(pairPrefix):]; name != headerEncoding || coding == "" {
-				kept[name] = values[0] // net/http has spelled it canonically
+				stored[name] = values[0] // net/http has spelled it canonically
 			}
 		}
 	}
-	if kept == nil {
+	if stored == nil {
 		return nil
 	}
-	b, err := json.Marshal(kept)
+	b, err := json.Marshal(stored)
 	if err != nil || len(b) > maxPairs {
 		return nil
 	}
@@ -418,10 +418,10 @@ type Response struct {
 }
 
 // checkManifest checks the manifest in f.
-func checkManifest(f file, h *membudget.UploadCharge) error {
+func checkManifest(f bodyFile, charge *membudget.UploadCharge) error {
 	data, size := f.data, int64(len(f.data))
 	var zr *gzip.Reader
-	if f.gzip {
+	if f.isGzip {
 		zr, _ = gzip.NewReader(bytes.NewReader(data)) // nil if the writer said gzip and was wrong
 	}
 	var err error
@@ -430,7 +430,7 @@ func checkManifest(f file, h *membudget.UploadCharge) error {
 			return badRequest("chunk manifest: %v", err)
 		}
 	}
-	done, err := h.Borrow(chunked.ManifestMemory(min(size, chunked.MaxManifest)))
+	done, err := charge.Borrow(chunked.ManifestMemory(min(size, chunked.MaxManifest)))
 	if err != nil {
 		return err
 	}
