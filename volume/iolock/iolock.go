@@ -32,11 +32,11 @@ func (m *Mutex) TryLock() bool { return m.users.CompareAndSwap(0, 1) }
 // Unlock unlocks m, or passes it to the goroutine that has waited longest.
 func (m *Mutex) Unlock() {
 	if left := m.users.Add(-1); left != 0 {
-		m.pass(left)
+		m.wakeNext(left)
 	}
 }
 
-func (m *Mutex) pass(waiting int32) {
+func (m *Mutex) wakeNext(waiting int32) {
 	if waiting < 0 {
 		panic("iolock: unlock of an unlocked Mutex")
 	}

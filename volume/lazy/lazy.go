@@ -23,9 +23,9 @@ type Later struct {
 	context.Context // the parent
 	Derive          func(context.Context) (context.Context, context.CancelFunc)
 
-	ended   atomic.Bool // Cancel was called
-	derived atomic.Pointer[derived]
-	making  sync.Mutex // held while derived is made
+	canceled atomic.Bool // Cancel was called
+	derived  atomic.Pointer[derived]
+	deriveMu sync.Mutex // held while derived is made
 }
 
 type derived struct {
@@ -33,31 +33,31 @@ type derived struct {
 	cancel context.CancelFunc
 }
 
-// now returns the derived context if there is one or Cancel was called, and
+// current returns the derived context if there is one or Cancel was called, and
 // else the parent.
-func (l *Later) now() context.Context {
+func (l *Later) current() context.Context {
 	if d := l.derived.Load(); d != nil {
 		return d
 	}
-	if l.ended.Load() {
-		return l.made()
+	if l.canceled.Load() {
+		return l.deriveOnce()
 	}
 	return l.Context
 }
 
-// made returns the derived context, and makes it if necessary.
-func (l *Later) made() context.Context {
+// deriveOnce returns the derived context, and makes it if necessary.
+func (l *Later) deriveOnce() context.Context {
 	if d := l.derived.Load(); d != nil {
 		return d
 	}
-	l.making.Lock()
-	defer l.making.Unlock()
+	l.deriveMu.Lock()
+	defer l.deriveMu.Unlock()
 	if d := l.derived.Load(); d != nil {
 		return d
 	}
 	ctx, cancel := l.Derive(l.Context)
 	l.derived.Store(&derived{ctx, cancel})
-	if l.ended.Load() { // perhaps before Cancel could see it
+	if l.canceled.Load() { // perhaps before Cancel could see it
 		cancel()
 	}
 	return ctx
@@ -65,21 +65,21 @@ func (l *Later) made() context.Context {
 
 // Cancel ends the context.
 func (l *Later) Cancel() {
-	l.ended.Store(true)
+	l.canceled.Store(true)
 	if d := l.derived.Load(); d != nil {
 		d.cancel()
 	}
 }
 
 // Done implements context.Context.
-func (l *Later) Done() <-chan struct{} { return l.made().Done() }
+func (l *Later) Done() <-chan struct{} { return l.deriveOnce().Done() }
 
 // Deadline implements context.Context.
-func (l *Later) Deadline() (time.Time, bool) { return l.made().Deadline() }
+func (l *Later) Deadline() (time.Time, bool) { return l.deriveOnce().Deadline() }
 
 // Err implements context.Context.
-func (l *Later) Err() error { return l.now().Err() }
+func (l *Later) Err() error { return l.current().Err() }
 
 // Value implements context.Context. It lets context.Cause, and contexts made from
 // this one, find the derived one.
-func (l *Later) Value(key any) any { return l.now().Value(key) }
+func (l *Later) Value(key any) any { return l.current().Value(key) }

@@ -133,7 +133,7 @@ func AppendVersion(dst []byte, n *Needle, v Version) ([]byte, error) {
 	if v == V3 {
 		dst = binary.BigEndian.AppendUint64(dst, n.AppendedAt)
 	}
-	filler := n.filler(int32(size), v)
+	filler := n.paddingSource(int32(size), v)
 	t := int64(HeaderSize) + size + checksumSize
 	if v == V3 {
 		t += timeSize
@@ -179,10 +179,10 @@ func (n *Needle) appendBody(dst []byte) []byte {
 	return dst
 }
 
-// filler returns the bytes that padding is cut from. SeaweedFS leaves the
+// paddingSource returns the bytes that padding is cut from. SeaweedFS leaves the
 // remains of a header there, so equal input gives equal files only if we do the
 // same.
-func (n *Needle) filler(size int32, v Version) (f [Align]byte) {
+func (n *Needle) paddingSource(size int32, v Version) (f [Align]byte) {
 	switch v {
 	case V1:
 		binary.BigEndian.PutUint64(f[:], uint64(n.Key))
@@ -269,7 +269,7 @@ func (n *Needle) DecodeStrict(rec []byte) error {
 	if h.Size > 0 && binary.BigEndian.Uint32(rec[HeaderSize+int(h.Size):]) != n.Checksum {
 		return errChecksum // the old form
 	}
-	filler := n.filler(h.Size, V3)
+	filler := n.paddingSource(h.Size, V3)
 	if string(rec[end:]) != string(filler[:len(rec)-end]) {
 		return errPadding
 	}

@@ -6,10 +6,10 @@ import "time"
 // whole seconds. So a version that replaces one of the same second gets a later date, which
 // lies in the future, and readers are not told that date before it has come.
 
-// mostAhead is how many seconds a date may lie ahead. If a file is overwritten all the time,
+// maxSecondsAhead is how many seconds a date may lie ahead. If a file is overwritten all the time,
 // versions share a date that no reader was told. That holds as long as a write takes less
 // time than this, together with the difference between two nodes' clocks.
-const mostAhead = 5
+const maxSecondsAhead = 5
 
 // UnknownDate stands for the date of a version that cannot be read any more.
 const UnknownDate = ^uint64(0)
@@ -21,10 +21,10 @@ func (n *Needle) Supersede(old uint64, now time.Time) {
 		return
 	}
 	second := uint64(now.Unix())
-	switch latest := second + mostAhead; {
+	switch latest := second + maxSecondsAhead; {
 	case old == UnknownDate:
 		n.Modified = latest
-	case old >= second && old <= latest+mostAhead: // beyond that, a writer chose it
+	case old >= second && old <= latest+maxSecondsAhead: // beyond that, a writer chose it
 		n.Modified = min(old+1, latest)
 	default:
 		n.Modified = second // the upload may have begun before the old version was stored
@@ -34,7 +34,7 @@ func (n *Needle) Supersede(old uint64, now time.Time) {
 // ShownDate returns the date to tell readers. It calls now only if the date lay ahead.
 func (n *Needle) ShownDate(now func() time.Time) uint64 {
 	appended := n.AppendedAt / uint64(time.Second)
-	if n.Modified > appended && n.Modified <= appended+mostAhead && uint64(now().Unix()) < n.Modified {
+	if n.Modified > appended && n.Modified <= appended+maxSecondsAhead && uint64(now().Unix()) < n.Modified {
 		return appended
 	}
 	return n.Modified

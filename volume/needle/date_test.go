@@ -25,12 +25,12 @@ func TestAVersionIsNewerThanWhatReadersWereTold(t *testing.T) {
 		}
 		n.Supersede(before, now)
 		now = now.Add(pause()) // until it is committed, readers get the old one
-		if told := old.ShownDate(clock); told >= n.Modified || told > uint64(now.Unix()) || n.Modified > uint64(now.Unix())+mostAhead {
+		if told := old.ShownDate(clock); told >= n.Modified || told > uint64(now.Unix()) || n.Modified > uint64(now.Unix())+maxSecondsAhead {
 			t.Fatalf("at %d, a reader was told %d, and the next version has %d", now.Unix(), told, n.Modified)
 		}
 		old, now = n, now.Add(pause())
 	}
-	if now = now.Add(mostAhead * time.Second); old.ShownDate(clock) != old.Modified {
+	if now = now.Add(maxSecondsAhead * time.Second); old.ShownDate(clock) != old.Modified {
 		t.Error("the date is never told")
 	}
 	chosen := &Needle{Modified: 7}

@@ -21,11 +21,11 @@ const (
 // never calls Release; the frame is then left to the garbage collector. A nil Frame does
 // nothing.
 type Frame struct {
-	buf   []byte
-	size  int64 // of the data, at most
-	class int
-	used  atomic.Bool // a record was encoded in it
-	users atomic.Int32
+	buf     []byte
+	size    int64 // of the data, at most
+	class   int
+	encoded atomic.Bool // a record was encoded in it
+	refs    atomic.Int32
 }
 
 // frames are kept by length, in 16 steps from one power of two to the next.
@@ -39,30 +39,30 @@ func frameClass(n int64) (class int, length int64) {
 
 // NewFrame returns a frame for n bytes of data, held by the caller. again reports
 // whether it was used before.
-func NewFrame(n int64) (f *Frame, again bool) {
+func NewFrame(n int64) (f *Frame, reused bool) {
 	class, length := frameClass(frameHead + n + frameTail)
 	if class >= len(frames) {
 		return &Frame{buf: make([]byte, length), size: n, class: -1}, false
 	}
-	if f, again = frames[class].Get().(*Frame); !again {
+	if f, reused = frames[class].Get().(*Frame); !reused {
 		f = &Frame{buf: make([]byte, length), class: class}
 	}
 	f.size = n
-	f.used.Store(false)
-	f.users.Store(1)
-	return f, again
+	f.encoded.Store(false)
+	f.refs.Store(1)
+	return f, reused
 }
 
 // Hold keeps the data as it is until Release.
 func (f *Frame) Hold() {
 	if f != nil {
-		f.users.Add(1)
+		f.refs.Add(1)
 	}
 }
 
 // Release ends a hold that began with NewFrame, TakeFrame or Hold.
 func (f *Frame) Release() {
-	if f != nil && f.users.Add(-1) == 0 && f.class >= 0 {
+	if f != nil && f.refs.Add(-1) == 0 && f.class >= 0 {
 		frames[f.class].Put(f)
 	}
 }
@@ -75,7 +75,7 @@ func (f *Frame) Data() []byte { return f.buf[frameHead : frameHead : frameHead+f
 // call on, because the bytes of the first record may still be on their way to a disk.
 func (n *Needle) TakeFrame() []byte {
 	f := n.Frame
-	if f == nil || len(n.Data) == 0 || &n.Data[0] != &f.buf[frameHead] || n.RecordLength() > int64(len(f.buf)) || f.used.Swap(true) {
+	if f == nil || len(n.Data) == 0 || &n.Data[0] != &f.buf[frameHead] || n.RecordLength() > int64(len(f.buf)) || f.encoded.Swap(true) {
 		return nil
 	}
 	f.Hold()

@@ -27,13 +27,13 @@ func PathOf(conn grpc.ClientConnInterface) Path {
 	if p, ok := conn.(Path); ok {
 		return p
 	}
-	return unseen{}
+	return opaquePath{}
 }
 
-type unseen struct{}
+type opaquePath struct{}
 
-func (unseen) Received() time.Time  { return time.Time{} }
-func (unseen) Backlog() func() bool { return func() bool { return false } }
+func (opaquePath) Received() time.Time  { return time.Time{} }
+func (opaquePath) Backlog() func() bool { return func() bool { return false } }
 
 // Sending returns a function for progress.Watch. It reports progress while a request waits for
 // the bytes ahead of it on p.

@@ -34,16 +34,16 @@ type Framed interface {
 	Unframe(b []byte) error
 }
 
-const name = "weedd"
+const codecName = "weedd"
 
 // CallOption makes a client speak this package's codec.
-func CallOption() grpc.CallOption { return grpc.CallContentSubtype(name) }
+func CallOption() grpc.CallOption { return grpc.CallContentSubtype(codecName) }
 
 func init() { encoding.RegisterCodecV2(codec{}) }
 
 type codec struct{}
 
-func (codec) Name() string { return name }
+func (codec) Name() string { return codecName }
 
 func (codec) Marshal(v any) (mem.BufferSlice, error) {
 	if f, ok := v.(Framed); ok {

@@ -18,10 +18,10 @@ func decode(data []byte) (image.Image, error) {
 	switch m := img.(type) {
 	case *image.YCbCr:
 		if isWebP(data) {
-			widen(m)
+			expandSampleRange(m)
 		}
 	case *image.NYCbCrA: // only WebP has that
-		widen(&m.YCbCr)
+		expandSampleRange(&m.YCbCr)
 	case *image.Paletted:
 		// The first frame of a GIF may leave out the transparent edges.
 		c, _, err := image.DecodeConfig(bytes.NewReader(data))
@@ -34,9 +34,9 @@ func decode(data []byte) (image.Image, error) {
 	return img, nil
 }
 
-// widen converts the samples of a lossy WebP to the range of image.YCbCr, which is that of JPEG:
+// expandSampleRange converts the samples of a lossy WebP to the range of image.YCbCr, which is that of JPEG:
 // 0 to 255. As in video, their brightness goes from 16 to 235, and their colour from 16 to 240.
-func widen(m *image.YCbCr) {
+func expandSampleRange(m *image.YCbCr) {
 	stretch := func(samples []uint8, fixed, to, span float64) {
 		var table [256]uint8
 		for v := range table {
@@ -51,14 +51,14 @@ func widen(m *image.YCbCr) {
 	stretch(m.Cr, 128, 128, 224)
 }
 
-func opaque(img image.Image) bool {
+func isOpaque(img image.Image) bool {
 	o, ok := img.(interface{ Opaque() bool })
 	return ok && o.Opaque()
 }
 
 // onWhite returns img as it looks on a white page. JPEG has no transparency.
 func onWhite(img image.Image) image.Image {
-	if opaque(img) {
+	if isOpaque(img) {
 		return img
 	}
 	r := img.Bounds()
@@ -71,7 +71,7 @@ func onWhite(img image.Image) image.Image {
 // forGIF returns img in colours that a GIF can store. There, a pixel is opaque or has the one
 // transparent colour.
 func forGIF(img image.Image) image.Image {
-	if opaque(img) {
+	if isOpaque(img) {
 		return img
 	}
 	// The transparent colour replaces a dark grey, whose neighbours differ little from it.

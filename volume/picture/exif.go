@@ -32,26 +32,26 @@ func tiffOrientation(b []byte) int {
 	return 1
 }
 
-// shown returns the size at which an image of w by h is displayed.
-func shown(w, h, orientation int) (int, int) {
+// displayedSize returns the size at which an image of w by h is displayed.
+func displayedSize(w, h, orientation int) (int, int) {
 	if orientation > 4 {
 		return h, w
 	}
 	return w, h
 }
 
-// stored returns where the part r of the displayed image lies in the stored one, of w
+// storedRect returns where the part r of the displayed image lies in the stored one, of w
 // by h.
-func stored(r image.Rectangle, orientation, w, h int) image.Rectangle {
+func storedRect(r image.Rectangle, orientation, w, h int) image.Rectangle {
 	back := [...]int{0, 1, 2, 3, 4, 5, 8, 7, 6}[orientation]
-	w, h = shown(w, h, orientation)
-	x1, y1 := turned(back, r.Min.X, r.Min.Y, w, h)
-	x2, y2 := turned(back, r.Max.X-1, r.Max.Y-1, w, h)
+	w, h = displayedSize(w, h, orientation)
+	x1, y1 := displayedPoint(back, r.Min.X, r.Min.Y, w, h)
+	x2, y2 := displayedPoint(back, r.Max.X-1, r.Max.Y-1, w, h)
 	return image.Rect(min(x1, x2), min(y1, y2), max(x1, x2)+1, max(y1, y2)+1)
 }
 
-// upright turns and mirrors an image that was stored with an EXIF orientation.
-func upright(img image.Image, orientation int) image.Image {
+// applyOrientation turns and mirrors an image that was stored with an EXIF orientation.
+func applyOrientation(img image.Image, orientation int) image.Image {
 	if orientation == 1 {
 		return img
 	}
@@ -66,16 +66,16 @@ func upright(img image.Image, orientation int) image.Image {
 	to := image.NewNRGBA(size)
 	for y := range h {
 		for x := range w {
-			tx, ty := turned(orientation, x, y, w, h)
+			tx, ty := displayedPoint(orientation, x, y, w, h)
 			copy(to.Pix[to.PixOffset(tx, ty):], from.Pix[from.PixOffset(x, y):][:4])
 		}
 	}
 	return to
 }
 
-// turned returns where the pixel at x, y of a stored image of w by h is
+// displayedPoint returns where the pixel at x, y of a stored image of w by h is
 // displayed.
-func turned(orientation, x, y, w, h int) (int, int) {
+func displayedPoint(orientation, x, y, w, h int) (int, int) {
 	switch orientation {
 	case 1:
 		return x, y

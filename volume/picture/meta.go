@@ -15,16 +15,16 @@ import (
 
 // The kinds of parts.
 const (
-	partExif    = "exif"    // a TIFF header and what it leads to
-	partProfile = "profile" // a piece of an ICC profile
-	partPacked  = "packed"  // an ICC profile, compressed with zlib
-	partFrame   = "frame"   // of a JPEG: the marker, then how samples are kept
+	partExif              = "exif"    // a TIFF header and what it leads to
+	partProfile           = "profile" // a piece of an ICC profile
+	partCompressedProfile = "packed"  // an ICC profile, compressed with zlib
+	partFrame             = "frame"   // of a JPEG: the marker, then how samples are kept
 )
 
 const (
 	exifHead    = "Exif\x00\x00"
 	profileHead = "ICC_PROFILE\x00" // two bytes follow: which piece of how many
-	profileMost = 4 << 20           // bytes of a profile; what is larger is left out
+	maxProfile  = 4 << 20           // bytes of a profile; what is larger is left out
 )
 
 // parts lists those parts of an image, in file order.
@@ -78,7 +78,7 @@ func partsOfPNG(data []byte) iter.Seq2[string, []byte] {
 				found = partExif
 			case "iCCP": // a name, a zero, and a zero for zlib
 				if i := bytes.IndexByte(chunk, 0); i >= 0 && i+2 < len(chunk) {
-					found, chunk = partPacked, chunk[i+2:]
+					found, chunk = partCompressedProfile, chunk[i+2:]
 				}
 			}
 			if found != "" && !yield(found, chunk) {
@@ -128,13 +128,13 @@ func profile(data []byte) (icc []byte) {
 		switch kind {
 		case partProfile:
 			icc = append(icc, part...)
-		case partPacked:
+		case partCompressedProfile:
 			if r, err := zlib.NewReader(bytes.NewReader(part)); err == nil {
-				icc, _ = io.ReadAll(io.LimitReader(r, profileMost+1)) // one that is cut short is detected below
+				icc, _ = io.ReadAll(io.LimitReader(r, maxProfile+1)) // one that is cut short is detected below
 			}
 		}
 	}
-	if len(icc) < 128 || len(icc) > profileMost || int(binary.BigEndian.Uint32(icc)) != len(icc) || string(icc[16:20]) != "RGB " {
+	if len(icc) < 128 || len(icc) > maxProfile || int(binary.BigEndian.Uint32(icc)) != len(icc) || string(icc[16:20]) != "RGB " {
 		return nil
 	}
 	return icc

@@ -111,7 +111,7 @@ func (e Edit) Memory(data []byte) (int64, error) {
 		return 0, fmt.Errorf("%w: %v", ErrNotEdited, err)
 	}
 	o := orientation(data)
-	p := e.plan(shown(c.Width, c.Height, o))
+	p := e.plan(displayedSize(c.Width, c.Height, o))
 	lines := p.from.Dy() // of the image as it is stored
 	w, h := int64(p.w), int64(p.h)
 	if o > 4 {
@@ -184,12 +184,12 @@ func (e Edit) Apply(data []byte, f Format) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %v", ErrNotEdited, err)
 	}
 	o, r := orientation(data), img.Bounds()
-	w, h := shown(r.Dx(), r.Dy(), o)
+	w, h := displayedSize(r.Dx(), r.Dy(), o)
 	p := e.plan(w, h)
 	if !p.scales() && p.w == w && p.h == h {
 		return nil, ErrNotEdited
 	}
-	sized := upright(p.apply(img, o), o) // turned last, when it is small
+	sized := applyOrientation(p.apply(img, o), o) // turned last, when it is small
 	if f == "" {
 		f = FormatOf(data)
 	}
@@ -233,11 +233,11 @@ func (e Edit) plan(w, h int) plan {
 	case (e.Width == 0 || w <= e.Width) && (e.Height == 0 || h <= e.Height):
 		return plan{r, w, h}
 	case e.Height == 0, e.Width > 0 && e.Mode == "fit" && w*e.Height > h*e.Width:
-		return plan{r, e.Width, along(h, e.Width, w)}
+		return plan{r, e.Width, scaleLength(h, e.Width, w)}
 	case e.Width == 0, e.Mode == "fit":
-		return plan{r, along(w, e.Height, h), e.Height}
+		return plan{r, scaleLength(w, e.Height, h), e.Height}
 	case e.Mode == "fill", e.Width == e.Height && w != h:
-		return plan{middle(r, e.Width, e.Height), e.Width, e.Height}
+		return plan{centeredRect(r, e.Width, e.Height), e.Width, e.Height}
 	}
 	return plan{r, e.Width, e.Height}
 }
@@ -246,7 +246,7 @@ func (e Edit) plan(w, h int) plan {
 // keeps that orientation.
 func (p plan) apply(img image.Image, orientation int) image.Image {
 	r := img.Bounds()
-	from, w, h := stored(p.from, orientation, r.Dx(), r.Dy()).Add(r.Min), p.w, p.h
+	from, w, h := storedRect(p.from, orientation, r.Dx(), r.Dy()).Add(r.Min), p.w, p.h
 	if orientation > 4 {
 		w, h = h, w
 	}
@@ -258,12 +258,12 @@ func (p plan) apply(img image.Image, orientation int) image.Image {
 	return scale(img, from, w, h)
 }
 
-// along returns n scaled by num/den, rounded, and at least 1.
-func along(n, num, den int) int { return max((n*num+den/2)/den, 1) }
+// scaleLength returns n scaled by num/den, rounded, and at least 1.
+func scaleLength(n, num, den int) int { return max((n*num+den/2)/den, 1) }
 
-// middle returns the largest rectangle in the middle of r with the proportions of w to
+// centeredRect returns the largest rectangle in the middle of r with the proportions of w to
 // h.
-func middle(r image.Rectangle, w, h int) image.Rectangle {
+func centeredRect(r image.Rectangle, w, h int) image.Rectangle {
 	dx, dy := r.Dx(), r.Dy()
 	if dx*h > dy*w {
 		dx = max(dy*w/h, 1)

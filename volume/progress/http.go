@@ -22,14 +22,14 @@ const (
 )
 
 // Handler is the server's side. It passes requests to h, unless they ask about another request.
-func Handler(h http.Handler) http.Handler { return &awaited{next: h} }
+func Handler(h http.Handler) http.Handler { return &inquiryHandler{next: h} }
 
-type awaited struct {
+type inquiryHandler struct {
 	next     http.Handler
 	requests sync.Map // of *atomic.Pointer[time.Time], by name, while they are served
 }
 
-func (a *awaited) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a *inquiryHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := r.Header[headerAwaited]
 	switch {
 	case len(name) == 0:
@@ -64,9 +64,9 @@ type Inquiry struct {
 	every    time.Duration
 	advanced func()
 
-	mu    sync.Mutex
-	timer *time.Timer
-	on    bool
+	mu      sync.Mutex
+	timer   *time.Timer
+	running bool
 }
 
 // Inquire names req, which is about to be sent. From now on it asks the server after each silence
@@ -78,7 +78,7 @@ func Inquire(req *http.Request, send func(*http.Request) (*http.Response, error)
 	req.Header.Set(headerAwaited, q.name)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.timer, q.on = time.AfterFunc(every, q.ask), true
+	q.timer, q.running = time.AfterFunc(every, q.queryServer), true
 	return q
 }
 
@@ -86,7 +86,7 @@ func Inquire(req *http.Request, send func(*http.Request) (*http.Response, error)
 func (q *Inquiry) Restart() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.on = true
+	q.running = true
 	q.timer.Reset(q.every)
 }
 
@@ -94,15 +94,15 @@ func (q *Inquiry) Restart() {
 func (q *Inquiry) Stop() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.on = false
+	q.running = false
 	q.timer.Stop()
 }
 
-func (q *Inquiry) ask() {
-	idle, known := q.idle()
+func (q *Inquiry) queryServer() {
+	idle, known := q.fetchIdleTime()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.on || q.ctx.Err() != nil {
+	if !q.running || q.ctx.Err() != nil {
 		return
 	}
 	if known && idle <= q.every {
@@ -111,8 +111,8 @@ func (q *Inquiry) ask() {
 	q.timer.Reset(q.every)
 }
 
-// idle asks for how long the request has made no progress. Older builds do not know.
-func (q *Inquiry) idle() (_ time.Duration, known bool) {
+// fetchIdleTime asks for how long the request has made no progress. Older builds do not know.
+func (q *Inquiry) fetchIdleTime() (_ time.Duration, known bool) {
 	req := &http.Request{Method: http.MethodGet, URL: &q.where, Header: http.Header{headerAwaited: {q.name}}}
 	resp, err := q.send(req.WithContext(q.ctx))
 	if err != nil {

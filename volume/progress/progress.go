@@ -15,7 +15,7 @@ import (
 
 // listener is told when the work of a context last advanced. The time may be older than one that
 // it was told before.
-type listener interface{ made(at time.Time) }
+type listener interface{ onProgress(at time.Time) }
 
 type (
 	listenerKey struct{} // finds the innermost listener
@@ -32,12 +32,12 @@ func listenerOf(ctx context.Context) listener {
 // Made reports that the work of ctx has advanced just now.
 func Made(ctx context.Context) {
 	if l := listenerOf(ctx); l != nil {
-		l.made(time.Now())
+		l.onProgress(time.Now())
 	}
 }
 
-// lookEvery is how often Watch looks.
-const lookEvery = 100 * time.Millisecond
+// pollInterval is how often Watch looks.
+const pollInterval = 100 * time.Millisecond
 
 // Watch reports the progress that last returns, until stop is called or ctx ends. last returns
 // when the work last advanced, or the zero time, and must not block. Calls of last do not
@@ -51,14 +51,14 @@ func Watch(ctx context.Context, last func() time.Time) (stop func()) {
 	var timer *time.Timer // nil after stop
 	mu.Lock()
 	defer mu.Unlock()
-	timer = time.AfterFunc(lookEvery, func() {
+	timer = time.AfterFunc(pollInterval, func() {
 		if at := last(); !at.IsZero() {
-			l.made(at)
+			l.onProgress(at)
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if timer != nil && ctx.Err() == nil {
-			timer.Reset(lookEvery)
+			timer.Reset(pollInterval)
 		}
 	})
 	return func() {
@@ -82,29 +82,29 @@ func Latest(a, b time.Time) time.Time {
 // Notify returns a context that passes each report of progress to f, too. f may be called by
 // several goroutines, and shortly after the work has ended.
 func Notify(parent context.Context, f func(at time.Time)) context.Context {
-	return context.WithValue(parent, listenerKey{}, notified{parent, f})
+	return context.WithValue(parent, listenerKey{}, notifier{parent, f})
 }
 
-type notified struct {
+type notifier struct {
 	parent context.Context
 	f      func(time.Time)
 }
 
-func (n notified) made(at time.Time) {
+func (n notifier) onProgress(at time.Time) {
 	n.f(at)
 	if outer, ok := n.parent.Value(listenerKey{}).(listener); ok {
-		outer.made(at)
+		outer.onProgress(at)
 	}
 }
 
 // Limit is like context.WithTimeout, but d counts from the last progress. Without any, it counts
 // from now. The context has no deadline of its own.
 func Limit(parent context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	l := &limit{outer: listenerOf(parent), d: d, done: make(chan struct{}), last: time.Now()}
+	l := &limit{outer: listenerOf(parent), timeout: d, done: make(chan struct{}), progressAt: time.Now()}
 	l.Context, l.cancel = context.WithCancelCause(parent)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.timer = time.AfterFunc(d, l.look)
+	l.timer = time.AfterFunc(d, l.checkStalled)
 	stop := context.AfterFunc(l.Context, func() { l.end(nil) })
 	return l, func() {
 		stop()
@@ -122,58 +122,58 @@ func Failed(ctx context.Context) {
 		return
 	}
 	l.mu.Lock()
-	if l.failed.IsZero() {
-		l.failed = time.Now()
+	if l.firstFailedAt.IsZero() {
+		l.firstFailedAt = time.Now()
 	}
-	over := time.Since(l.failed) >= l.d
+	over := time.Since(l.firstFailedAt) >= l.timeout
 	l.mu.Unlock()
 	if over {
-		l.end(stalled(l.d))
+		l.end(stalledError(l.timeout))
 	}
 }
 
-// stalled is the cause of a Limit that ran out.
-type stalled time.Duration
+// stalledError is the cause of a Limit that ran out.
+type stalledError time.Duration
 
-func (s stalled) Error() string { return fmt.Sprintf("waited %v", time.Duration(s)) }
+func (s stalledError) Error() string { return fmt.Sprintf("waited %v", time.Duration(s)) }
 
 // Is makes it count as a timeout.
-func (stalled) Is(target error) bool { return target == context.DeadlineExceeded }
+func (stalledError) Is(target error) bool { return target == context.DeadlineExceeded }
 
 // limit is the context of Limit. It has a channel of its own, because contexts derived from it
 // would otherwise take their error from the embedded one, which is always context.Canceled.
 type limit struct {
 	context.Context
-	cancel context.CancelCauseFunc
-	outer  listener // may be nil
-	d      time.Duration
-	done   chan struct{}
+	cancel  context.CancelCauseFunc
+	outer   listener // may be nil
+	timeout time.Duration
+	done    chan struct{}
 
-	mu     sync.Mutex
-	timer  *time.Timer
-	last   time.Time // progress
-	failed time.Time // the first call of Failed
-	err    error     // set when done is closed
+	mu            sync.Mutex
+	timer         *time.Timer
+	progressAt    time.Time // progress
+	firstFailedAt time.Time // the first call of Failed
+	err           error     // set when done is closed
 }
 
-func (l *limit) made(at time.Time) {
+func (l *limit) onProgress(at time.Time) {
 	l.mu.Lock()
-	l.last = Latest(l.last, at)
+	l.progressAt = Latest(l.progressAt, at)
 	l.mu.Unlock()
 	if l.outer != nil {
-		l.outer.made(at)
+		l.outer.onProgress(at)
 	}
 }
 
-func (l *limit) look() {
+func (l *limit) checkStalled() {
 	l.mu.Lock()
-	left := l.d - time.Since(l.last)
+	left := l.timeout - time.Since(l.progressAt)
 	if left > 0 && l.err == nil {
 		l.timer.Reset(left)
 	}
 	l.mu.Unlock()
 	if left <= 0 {
-		l.end(stalled(l.d))
+		l.end(stalledError(l.timeout))
 	}
 }
 

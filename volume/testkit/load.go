@@ -181,7 +181,7 @@ func (l *Load) Verify(endpoints ...Endpoint) {
 			for _, id := range slices.AppendSeq(slices.Clone(l.deleted), maps.Keys(l.stored)) {
 				a, err := l.send(http.MethodGet, e.Files+id, "", nil)
 				if err == nil {
-					err = a.has(l.stored[id])
+					err = a.checkContent(l.stored[id])
 				}
 				if err != nil {
 					wrong[i] = append(wrong[i], err)
@@ -201,32 +201,34 @@ func (l *Load) report(what string, errs []error) {
 	}
 }
 
-// answer is a complete response.
-type answer struct {
+// response is a complete response.
+type response struct {
 	request  string
 	status   int
 	body     []byte
 	repeated bool // an earlier attempt got no answer, but may have taken effect
 }
 
-func (a answer) unexpected() error { return fmt.Errorf("%s: %d %.200q", a.request, a.status, a.body) }
+func (a response) unexpectedError() error {
+	return fmt.Errorf("%s: %d %.200q", a.request, a.status, a.body)
+}
 
-// has checks the answer to a read. content is nil for a deleted file.
-func (a answer) has(content []byte) error {
+// checkContent checks the answer to a read. content is nil for a deleted file.
+func (a response) checkContent(content []byte) error {
 	switch {
 	case content == nil && a.status == http.StatusNotFound:
 	case content == nil:
 		return fmt.Errorf("%s: %d for a deleted file", a.request, a.status)
 	case a.status != http.StatusOK:
-		return a.unexpected()
+		return a.unexpectedError()
 	case !bytes.Equal(a.body, content):
 		return fmt.Errorf("%s: %d bytes that are not the %d that were stored", a.request, len(a.body), len(content))
 	}
 	return nil
 }
 
-func (l *Load) send(method, url, contentType string, body []byte) (answer, error) {
-	a := answer{request: method + " " + url}
+func (l *Load) send(method, url, contentType string, body []byte) (response, error) {
+	a := response{request: method + " " + url}
 	req, err := http.NewRequest(method, url, bytes.NewReader(body))
 	if err != nil {
 		return a, err
@@ -300,9 +302,9 @@ func (c *loadClient) round(round int) bool {
 
 // request sends one request, at the next endpoint, and records what check says of the answer.
 // check runs with mu held.
-func (c *loadClient) request(send func(Endpoint) (answer, error), check func(answer) error) bool {
+func (c *loadClient) request(send func(Endpoint) (response, error), check func(response) error) bool {
 	began := time.Now()
-	next := func() (answer, error) {
+	next := func() (response, error) {
 		c.turn++
 		return send(c.at[c.turn%len(c.at)])
 	}
@@ -335,7 +337,7 @@ func (c *loadClient) upload(name string) bool {
 	}
 	copy(content, name+" ") // for those who search a volume file
 	submits := c.at[0].Submit != ""
-	return c.request(func(e Endpoint) (answer, error) {
+	return c.request(func(e Endpoint) (response, error) {
 		if !submits {
 			return c.send(http.MethodPut, e.Files+name, "", content)
 		}
@@ -345,7 +347,7 @@ func (c *loadClient) upload(name string) bool {
 		_, _ = part.Write(content)
 		_ = form.Close()
 		return c.send(http.MethodPost, e.Submit, form.FormDataContentType(), body.Bytes())
-	}, func(a answer) error {
+	}, func(a response) error {
 		id := name
 		if submits {
 			var said struct {
@@ -353,11 +355,11 @@ func (c *loadClient) upload(name string) bool {
 				Size int
 			}
 			if a.status != http.StatusCreated || json.Unmarshal(a.body, &said) != nil || said.Size != len(content) {
-				return a.unexpected()
+				return a.unexpectedError()
 			}
 			id = said.FID
 		} else if a.status/100 != 2 {
-			return a.unexpected()
+			return a.unexpectedError()
 		}
 		if c.ids[id] {
 			return fmt.Errorf("%s: the id %s was given out twice", a.request, id)
@@ -368,18 +370,18 @@ func (c *loadClient) upload(name string) bool {
 }
 
 func (c *loadClient) read(id string) bool {
-	return c.request(func(e Endpoint) (answer, error) { return c.send(http.MethodGet, e.Files+id, "", nil) },
-		func(a answer) error { return a.has(c.stored[id]) })
+	return c.request(func(e Endpoint) (response, error) { return c.send(http.MethodGet, e.Files+id, "", nil) },
+		func(a response) error { return a.checkContent(c.stored[id]) })
 }
 
 func (c *loadClient) delete(id string) bool {
 	c.mu.Lock()
 	delete(c.stored, id) // after a failure, nobody knows whether it exists
 	c.mu.Unlock()
-	return c.request(func(e Endpoint) (answer, error) { return c.send(http.MethodDelete, e.Files+id, "", nil) },
-		func(a answer) error {
+	return c.request(func(e Endpoint) (response, error) { return c.send(http.MethodDelete, e.Files+id, "", nil) },
+		func(a response) error {
 			if a.status/100 != 2 && !(a.repeated && a.status == http.StatusNotFound) {
-				return a.unexpected()
+				return a.unexpectedError()
 			}
 			c.deleted = append(c.deleted, id)
 			return nil

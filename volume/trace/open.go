@@ -26,7 +26,7 @@ import (
 type Tracer struct {
 	provider *sdk.TracerProvider
 	tracer   trace.Tracer
-	out      *output
+	out      *batchExporter
 }
 
 // Open returns a Tracer as configured by OpenTelemetry's environment variables, or nil if
@@ -69,15 +69,15 @@ func Open(node volume.NodeID, version string, log *slog.Logger) (*Tracer, error)
 	if err != nil {
 		log.Warn("spans will lack some attributes of this node", "err", err)
 	}
-	out := &output{SpanExporter: exporter, log: log}
+	out := &batchExporter{SpanExporter: exporter, log: log}
 	out.life, out.end = context.WithCancel(context.Background())
 	provider := sdk.NewTracerProvider(sdk.WithResource(about), sdk.WithSpanProcessor(newQueue(out)))
 	tracers.Add(1)
 	return &Tracer{provider, provider.Tracer("weedd"), out}, nil
 }
 
-// lastBatch is how long Close waits for a collector.
-const lastBatch = time.Second
+// closeTimeout is how long Close waits for a collector.
+const closeTimeout = time.Second
 
 // Close sends the remaining spans, for a short time at most, unless the collector is down.
 // Calling it twice is fine.
@@ -90,6 +90,6 @@ func (t *Tracer) Close(ctx context.Context) error {
 		t.out.end()
 	}
 	defer context.AfterFunc(ctx, t.out.end)()
-	defer time.AfterFunc(lastBatch, t.out.end).Stop()
+	defer time.AfterFunc(closeTimeout, t.out.end).Stop()
 	return t.provider.Shutdown(context.WithoutCancel(ctx)) // it is over soon after end
 }

@@ -15,11 +15,11 @@ import (
 // down or slow delays no request. The library would drop them too, but tells nobody.
 type queue struct {
 	sdk.SpanProcessor
-	out  *output
+	out  *batchExporter
 	size int64
 }
 
-func newQueue(out *output) queue {
+func newQueue(out *batchExporter) queue {
 	size, err := strconv.Atoi(os.Getenv("OTEL_BSP_MAX_QUEUE_SIZE"))
 	if err != nil || size <= 0 {
 		size = sdk.DefaultMaxQueueSize
@@ -38,32 +38,32 @@ func (q queue) OnEnd(s sdk.ReadOnlySpan) {
 	}
 	q.out.waiting.Add(-1)
 	now := time.Now()
-	q.out.dropped.Store(&now)
+	q.out.droppedAt.Store(&now)
 	if q.out.lost.Add(1) == 1 {
 		q.out.log.Warn("spans are dropped: the collector takes them too slowly; sample fewer with OTEL_TRACES_SAMPLER", "queue", q.size)
 	}
 }
 
-// output sends batches of spans, one at a time. It logs when spans begin to be lost, and how
+// batchExporter sends batches of spans, one at a time. It logs when spans begin to be lost, and how
 // many they were when that is over.
-type output struct {
+type batchExporter struct {
 	sdk.SpanExporter
-	log     *slog.Logger
-	life    context.Context
-	end     context.CancelFunc
-	closed  atomic.Bool
-	down    atomic.Bool               // the last export failed
-	waiting atomic.Int64              // spans in the queue
-	dropped atomic.Pointer[time.Time] // when the queue last dropped one
-	lost    atomic.Int64              // spans lost since the loss began
+	log       *slog.Logger
+	life      context.Context
+	end       context.CancelFunc
+	closed    atomic.Bool
+	down      atomic.Bool               // the last export failed
+	waiting   atomic.Int64              // spans in the queue
+	droppedAt atomic.Pointer[time.Time] // when the queue last dropped one
+	lost      atomic.Int64              // spans lost since the loss began
 }
 
-// calm is how long no span must be dropped for a loss to be over. A collector that is a little
+// lossEndsAfter is how long no span must be dropped for a loss to be over. A collector that is a little
 // too slow would otherwise fill the log.
-const calm = time.Minute
+const lossEndsAfter = time.Minute
 
 // ExportSpans implements sdk.SpanExporter.
-func (o *output) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
+func (o *batchExporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	o.waiting.Add(-int64(len(spans)))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,13 +71,13 @@ func (o *output) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) erro
 	err := o.SpanExporter.ExportSpans(ctx, spans)
 	first := err != nil && !o.down.Load()
 	o.down.Store(err != nil)
-	switch dropped := o.dropped.Load(); {
+	switch dropped := o.droppedAt.Load(); {
 	case o.life.Err() != nil:
 	case err != nil:
 		if o.lost.Add(int64(len(spans))); first { // also if spans are being dropped: this says why
 			o.log.Warn("traces are lost: export to the collector failed", "err", err)
 		}
-	case dropped == nil || time.Since(*dropped) >= calm:
+	case dropped == nil || time.Since(*dropped) >= lossEndsAfter:
 		if lost := o.lost.Swap(0); lost > 0 {
 			o.log.Info("the collector accepts traces again", "lost", lost)
 		}

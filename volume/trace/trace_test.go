@@ -132,16 +132,16 @@ func TestSpansThatASlowCollectorLosesAreLoggedAndCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said bytes.Buffer
 		var to slowCollector
-		provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(newQueue(&output{SpanExporter: &to, log: slog.New(slog.NewTextHandler(&said, nil)), life: t.Context()})))
+		provider := sdk.NewTracerProvider(sdk.WithSpanProcessor(newQueue(&batchExporter{SpanExporter: &to, log: slog.New(slog.NewTextHandler(&said, nil)), life: t.Context()})))
 		const bursts, each = 5, 100
 		for range bursts {
 			for range each {
 				_, span := provider.Tracer("").Start(t.Context(), "work")
 				span.End()
 			}
-			time.Sleep(calm / 2)
+			time.Sleep(lossEndsAfter / 2)
 		}
-		time.Sleep(calm)
+		time.Sleep(lossEndsAfter)
 		_, span := provider.Tracer("").Start(t.Context(), "work")
 		span.End()
 		if err := provider.Shutdown(t.Context()); err != nil {

@@ -13,12 +13,12 @@ func NoDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// descriptorWait is how long openSoon waits.
+// descriptorWait is how long openWithRetry waits.
 const descriptorWait = 2 * time.Second
 
-// openSoon is os.Open for the last step of a change that cannot be undone. It waits a
+// openWithRetry is os.Open for the last step of a change that cannot be undone. It waits a
 // little for a free descriptor.
-func openSoon(path string) (*os.File, error) {
+func openWithRetry(path string) (*os.File, error) {
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		if f, err := os.Open(path); !NoDescriptors(err) || time.Since(began) >= descriptorWait {
 			return f, err

@@ -31,17 +31,17 @@ type Held struct {
 	fs   *Holder
 	file atomic.Pointer[File]
 
-	naming iolock.Mutex // held while the name is changed or checked; taken before writing
+	nameMu iolock.Mutex // held while the name is changed or checked; taken before writing
 	path   string       // "" once the file has lost its name through fs; guarded by fs.mu
 
-	writing iolock.RWMutex // changes of the file share it; PutBack takes it for each of its steps
+	writeMu iolock.RWMutex // changes of the file share it; PutBack takes it for each of its steps
 	twin    *twin          // set while PutBack runs
 }
 
 // twin is the copy that PutBack makes. It gets every change that the original gets.
 type twin struct {
 	File
-	spoiled atomic.Pointer[error]
+	writeErr atomic.Pointer[error]
 }
 
 // OpenFile implements FS.
@@ -87,8 +87,8 @@ func (h *Holder) rename(from, to string, do func() error) error {
 	touched := slices.Concat(h.open[min(from, to)], h.open[max(from, to)]) // always locked in one order
 	h.mu.Unlock()
 	for _, f := range touched {
-		f.naming.Lock()
-		defer f.naming.Unlock()
+		f.nameMu.Lock()
+		defer f.nameMu.Unlock()
 	}
 	if err := do(); err != nil {
 		return err
@@ -98,15 +98,15 @@ func (h *Holder) rename(from, to string, do func() error) error {
 	for _, f := range touched {
 		switch f.path {
 		case from:
-			f.nameLocked(to)
+			f.setPathLocked(to)
 		case to:
-			f.nameLocked("")
+			f.setPathLocked("")
 		}
 	}
 	return nil
 }
 
-func (f *Held) nameLocked(path string) {
+func (f *Held) setPathLocked(path string) {
 	open := f.fs.open
 	if open[f.path] = slices.DeleteFunc(open[f.path], func(o *Held) bool { return o == f }); len(open[f.path]) == 0 {
 		delete(open, f.path)
@@ -124,8 +124,8 @@ func (f *Held) Path() string {
 	return f.path
 }
 
-// named is a File that can tell whether a path leads to it.
-type named interface {
+// pathChecker is a File that can tell whether a path leads to it.
+type pathChecker interface {
 	Is(path string) (bool, error)
 }
 
@@ -144,9 +144,9 @@ func (f osFile) Is(path string) (bool, error) {
 
 // Orphaned reports whether another program has certainly removed or replaced the file.
 func (f *Held) Orphaned() bool {
-	f.naming.Lock()
-	defer f.naming.Unlock()
-	file, can := f.now().(named)
+	f.nameMu.Lock()
+	defer f.nameMu.Unlock()
+	file, can := f.current().(pathChecker)
 	path := f.Path()
 	if !can || path == "" {
 		return false
@@ -155,7 +155,7 @@ func (f *Held) Orphaned() bool {
 	return err == nil && !is
 }
 
-func (f *Held) now() File { return *f.file.Load() }
+func (f *Held) current() File { return *f.file.Load() }
 
 // putBackPiece is how much PutBack copies at a time. Writes wait for one piece.
 const putBackPiece = 1 << 20
@@ -164,7 +164,7 @@ const putBackPiece = 1 << 20
 // before from are left out. f may be read and changed meanwhile, but only one PutBack may
 // run. goOn is called before each piece. makeWay is called when the copy is complete, and may
 // move away what has the name now. If either returns an error, f stays as it was.
-func (f *Held) PutBack(from int64, goOn func() error, makeWay func() error) (err error) {
+func (f *Held) PutBack(from int64, beforePiece func() error, beforeRename func() error) (err error) {
 	path, fs := f.Path(), f.fs.FS
 	if path == "" {
 		return os.ErrClosed
@@ -175,17 +175,17 @@ func (f *Held) PutBack(from int64, goOn func() error, makeWay func() error) (err
 	}
 	t := &twin{File: file}
 	defer func() {
-		f.writing.Lock()
-		defer f.writing.Unlock()
-		if f.twin = nil; f.now() != file {
+		f.writeMu.Lock()
+		defer f.writeMu.Unlock()
+		if f.twin = nil; f.current() != file {
 			err = errors.Join(err, file.Close())
 			_ = fs.Remove(path + ".tmp") // it may have been renamed
 		}
 	}()
-	size, err := f.pair(t)
+	size, err := f.attachTwin(t)
 	buf := make([]byte, putBackPiece)
 	for at := from; at < size && err == nil; at += putBackPiece {
-		if err = goOn(); err == nil {
+		if err = beforePiece(); err == nil {
 			err = f.copyPiece(buf, at)
 		}
 	}
@@ -195,14 +195,14 @@ func (f *Held) PutBack(from int64, goOn func() error, makeWay func() error) (err
 	if err != nil {
 		return err
 	}
-	return f.become(t, path, makeWay)
+	return f.switchToTwin(t, path, beforeRename)
 }
 
-// pair makes t as long as f, and has it get all changes from now on.
-func (f *Held) pair(t *twin) (size int64, err error) {
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	if size, err = f.now().Size(); err != nil {
+// attachTwin makes t as long as f, and has it get all changes from now on.
+func (f *Held) attachTwin(t *twin) (size int64, err error) {
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	if size, err = f.current().Size(); err != nil {
 		return 0, err
 	}
 	f.twin = t
@@ -210,9 +210,9 @@ func (f *Held) pair(t *twin) (size int64, err error) {
 }
 
 func (f *Held) copyPiece(buf []byte, at int64) error {
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	n, err := f.now().ReadAt(buf, at)
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
+	n, err := f.current().ReadAt(buf, at)
 	if n > 0 && (err == nil || errors.Is(err, io.EOF)) {
 		_, err = f.twin.WriteAt(buf[:n], at)
 	}
@@ -222,22 +222,22 @@ func (f *Held) copyPiece(buf []byte, at int64) error {
 	return err
 }
 
-// become puts t in the place of f, on the disk and here.
-func (f *Held) become(t *twin, path string, makeWay func() error) error {
-	f.naming.Lock()
-	defer f.naming.Unlock()
-	f.writing.Lock()
-	defer f.writing.Unlock()
+// switchToTwin puts t in the place of f, on the disk and here.
+func (f *Held) switchToTwin(t *twin, path string, beforeRename func() error) error {
+	f.nameMu.Lock()
+	defer f.nameMu.Unlock()
+	f.writeMu.Lock()
+	defer f.writeMu.Unlock()
 	if f.Path() != path {
 		return fmt.Errorf("%s is no longer in use: %w", path, os.ErrClosed)
 	}
-	if err := t.spoiled.Load(); err != nil {
+	if err := t.writeErr.Load(); err != nil {
 		return *err
 	}
 	if err := t.Sync(); err != nil {
 		return err
 	}
-	if err := makeWay(); err != nil {
+	if err := beforeRename(); err != nil {
 		return err
 	}
 	if err := f.fs.FS.Rename(path+".tmp", path); err != nil {
@@ -246,7 +246,7 @@ func (f *Held) become(t *twin, path string, makeWay func() error) error {
 	if err := f.fs.FS.SyncDir(filepath.Dir(path)); err != nil {
 		return errors.Join(err, f.fs.FS.Remove(path)) // f stays orphaned, and the next try starts over
 	}
-	old := f.now()
+	old := f.current()
 	f.file.Store(&t.File)
 	f.twin = nil
 	return old.Close()
@@ -254,12 +254,12 @@ func (f *Held) become(t *twin, path string, makeWay func() error) error {
 
 // change applies do to the file, and to its twin.
 func (f *Held) change(do func(File) error) error {
-	f.writing.RLock()
-	defer f.writing.RUnlock()
-	err := do(f.now())
+	f.writeMu.RLock()
+	defer f.writeMu.RUnlock()
+	err := do(f.current())
 	if t := f.twin; t != nil {
-		if spoiled := errors.Join(err, do(t.File)); spoiled != nil {
-			t.spoiled.Store(&spoiled)
+		if writeErr := errors.Join(err, do(t.File)); writeErr != nil {
+			t.writeErr.Store(&writeErr)
 		}
 	}
 	return err
@@ -269,7 +269,7 @@ func (f *Held) change(do func(File) error) error {
 func (f *Held) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.change(func(to File) error {
 		written, err := to.WriteAt(p, off)
-		if to == f.now() {
+		if to == f.current() {
 			n = written
 		}
 		return err
@@ -289,9 +289,9 @@ func (f *Held) Punch(off, n int64) error {
 
 // Sync implements File.
 func (f *Held) Sync() error {
-	f.writing.RLock()
-	defer f.writing.RUnlock()
-	return f.now().Sync()
+	f.writeMu.RLock()
+	defer f.writeMu.RUnlock()
+	return f.current().Sync()
 }
 
 // ReadAt implements File.
@@ -315,14 +315,14 @@ func (f *Held) Size() (int64, error) {
 }
 
 // Forget implements File.
-func (f *Held) Forget(off, n int64) { f.now().Forget(off, n) }
+func (f *Held) Forget(off, n int64) { f.current().Forget(off, n) }
 
 // Close implements File.
 func (f *Held) Close() error {
 	f.fs.mu.Lock()
-	f.nameLocked("")
+	f.setPathLocked("")
 	f.fs.mu.Unlock()
-	f.writing.RLock() // not while PutBack changes the file
-	defer f.writing.RUnlock()
-	return f.now().Close()
+	f.writeMu.RLock() // not while PutBack changes the file
+	defer f.writeMu.RUnlock()
+	return f.current().Close()
 }

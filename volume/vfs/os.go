@@ -74,7 +74,7 @@ func (OS) ReadDir(path string) ([]string, error) {
 
 // SyncDir fsyncs the directory.
 func (OS) SyncDir(path string) (err error) {
-	d, err := openSoon(path)
+	d, err := openWithRetry(path)
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (OS) Space(path string) (Space, error) {
 		return Space{}, fmt.Errorf("statfs %s: %w", path, err)
 	}
 	space := spaceOf(&st)
-	if st.Type == unix.XFS_SUPER_MAGIC && space.Free < aheadBelow {
+	if st.Type == unix.XFS_SUPER_MAGIC && space.Free < countAheadBelow {
 		space.Ahead = allocatedAhead(path)
 		space.Free = min(space.Free+space.Ahead, space.All)
 	}

@@ -13,11 +13,11 @@ import (
 // those blocks as used. They are free in effect: the file grows into them, and XFS takes them
 // back before it fails any write for lack of space.
 const (
-	// aheadBelow is the free space below which they are counted. That takes a stat of every
+	// countAheadBelow is the free space below which they are counted. That takes a stat of every
 	// file, and on a disk with more space it would change no decision.
-	aheadBelow = 16 << 30
-	// aheadLeast is more than a file takes beyond its length for other reasons.
-	aheadLeast = 256 << 10
+	countAheadBelow = 16 << 30
+	// minAhead is more than a file takes beyond its length for other reasons.
+	minAhead = 256 << 10
 )
 
 // allocatedAhead returns how much XFS has allocated beyond the ends of the files in dir, and
@@ -30,7 +30,7 @@ func allocatedAhead(dir string) (n uint64) {
 			continue
 		}
 		ahead := info.Sys().(*syscall.Stat_t).Blocks*512 - info.Size()
-		if ahead >= aheadLeast && !keepsBlocks(filepath.Join(dir, e.Name())) {
+		if ahead >= minAhead && !retainsBlocks(filepath.Join(dir, e.Name())) {
 			n += uint64(ahead)
 		}
 	}
@@ -44,9 +44,9 @@ const (
 	flagAppend    = 0x10       // FS_XFLAG_APPEND
 )
 
-// keepsBlocks reports whether XFS may leave a file the blocks beyond its end. It does if a
+// retainsBlocks reports whether XFS may leave a file the blocks beyond its end. It does if a
 // program asked for them, as SeaweedFS's -volumePreallocate does.
-func keepsBlocks(path string) bool {
+func retainsBlocks(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return true

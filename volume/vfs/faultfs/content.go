@@ -16,10 +16,10 @@ type span struct{ from, to int64 }
 
 // write is a write, a punched hole or (with cut) a truncation.
 type write struct {
-	off  int64
-	data []byte
-	cut  bool
-	hole bool // data is zeros that take no space
+	off       int64
+	data      []byte
+	truncates bool
+	hole      bool // data is zeros that take no space
 }
 
 func (c *content) clone() content { return content{slices.Clone(c.data), slices.Clone(c.holes)} }
@@ -35,7 +35,7 @@ func (c *content) allocated() int64 {
 
 func (c *content) apply(w write) {
 	size, end := int64(len(c.data)), w.off+int64(len(w.data))
-	if w.cut && end < size {
+	if w.truncates && end < size {
 		c.data = c.data[:end]
 		c.fill(span{end, size})
 		return
@@ -61,7 +61,7 @@ func (c *content) punch(s span) {
 	if s.from == s.to {
 		return
 	}
-	i, j := c.touching(s)
+	i, j := c.adjacentHoles(s)
 	if i < j {
 		s = span{min(s.from, c.holes[i].from), max(s.to, c.holes[j-1].to)}
 	}
@@ -70,7 +70,7 @@ func (c *content) punch(s span) {
 
 // fill takes s out of the holes.
 func (c *content) fill(s span) {
-	i, j := c.touching(s)
+	i, j := c.adjacentHoles(s)
 	if i == j || s.from == s.to {
 		return
 	}
@@ -78,8 +78,8 @@ func (c *content) fill(s span) {
 	c.holes = slices.Replace(c.holes, i, j, slices.DeleteFunc(rest, func(h span) bool { return h.from >= h.to })...)
 }
 
-// touching returns the range of the holes that overlap s or border on it.
-func (c *content) touching(s span) (i, j int) {
+// adjacentHoles returns the range of the holes that overlap s or border on it.
+func (c *content) adjacentHoles(s span) (i, j int) {
 	for i < len(c.holes) && c.holes[i].to < s.from {
 		i++
 	}
@@ -95,11 +95,11 @@ func (c *content) tear(w write, rng *rand.Rand) {
 	case 0:
 		return
 	case 1: // the beginning only
-		if !w.cut {
+		if !w.truncates {
 			w.data = w.data[:rng.IntN(len(w.data)+1)]
 		}
 	case 2: // the length, but not all of the bytes: a hole
-		if !w.cut && len(w.data) > 0 {
+		if !w.truncates && len(w.data) > 0 {
 			w.data = slices.Clone(w.data)
 			from := rng.IntN(len(w.data))
 			to := from + rng.IntN(len(w.data)-from) + 1

@@ -271,7 +271,7 @@ func (fs *FS) OpenFile(path string, flag int) (vfs.File, error) {
 		fs.changeLocked(change{paths: [2]string{path}, nodes: [2]*node{n}, n: 1})
 	}
 	if flag&os.O_TRUNC != 0 {
-		fs.writeLocked(n, write{cut: true})
+		fs.writeLocked(n, write{truncates: true})
 	}
 	fs.open++
 	fs.refLocked(n)

@@ -79,7 +79,7 @@ func (f *file) Truncate(size int64) error {
 	if err := f.startLocked(Truncate); err != nil {
 		return err
 	}
-	f.fs.writeLocked(f.node, write{off: size, cut: true})
+	f.fs.writeLocked(f.node, write{off: size, truncates: true})
 	return nil
 }
 

@@ -32,8 +32,8 @@ func (m Mounts) resolve(path string) (fs *FS, inner string) {
 	return nil, ""
 }
 
-// on calls do with the disk of a path, and the path on that disk.
-func on[T any](m Mounts, kind Kind, path string, do func(*FS, string) (T, error)) (result T, err error) {
+// onDisk calls do with the disk of a path, and the path on that disk.
+func onDisk[T any](m Mounts, kind Kind, path string, do func(*FS, string) (T, error)) (result T, err error) {
 	fs, inner := m.resolve(path)
 	if fs == nil {
 		return result, pathError(kind, path, os.ErrNotExist)
@@ -44,7 +44,7 @@ func on[T any](m Mounts, kind Kind, path string, do func(*FS, string) (T, error)
 
 // do is on for operations without a result.
 func (m Mounts) do(kind Kind, path string, do func(*FS, string) error) error {
-	_, err := on(m, kind, path, func(fs *FS, inner string) (struct{}, error) { return struct{}{}, do(fs, inner) })
+	_, err := onDisk(m, kind, path, func(fs *FS, inner string) (struct{}, error) { return struct{}{}, do(fs, inner) })
 	return err
 }
 
@@ -61,7 +61,7 @@ func withPath(kind Kind, path string, err error) error {
 
 // OpenFile implements vfs.FS.
 func (m Mounts) OpenFile(path string, flag int) (vfs.File, error) {
-	f, err := on(m, Open, path, func(fs *FS, inner string) (vfs.File, error) { return fs.OpenFile(inner, flag) })
+	f, err := onDisk(m, Open, path, func(fs *FS, inner string) (vfs.File, error) { return fs.OpenFile(inner, flag) })
 	if err != nil {
 		return nil, err
 	}
@@ -93,19 +93,21 @@ func (m Mounts) Remove(path string) error {
 func (m Mounts) Mkdir(path string) error { return m.do(Mkdir, path, (*FS).Mkdir) }
 
 // ReadDir implements vfs.FS.
-func (m Mounts) ReadDir(path string) ([]string, error) { return on(m, ReadDir, path, (*FS).ReadDir) }
+func (m Mounts) ReadDir(path string) ([]string, error) {
+	return onDisk(m, ReadDir, path, (*FS).ReadDir)
+}
 
 // SyncDir implements vfs.FS.
 func (m Mounts) SyncDir(path string) error { return m.do(SyncDir, path, (*FS).SyncDir) }
 
 // Stat implements vfs.FS.
-func (m Mounts) Stat(path string) (vfs.Info, error) { return on(m, Stat, path, (*FS).Stat) }
+func (m Mounts) Stat(path string) (vfs.Info, error) { return onDisk(m, Stat, path, (*FS).Stat) }
 
 // Space implements vfs.FS.
-func (m Mounts) Space(path string) (vfs.Space, error) { return on(m, Space, path, (*FS).Space) }
+func (m Mounts) Space(path string) (vfs.Space, error) { return onDisk(m, Space, path, (*FS).Space) }
 
 // Lock implements vfs.FS.
-func (m Mounts) Lock(path string) (io.Closer, error) { return on(m, Lock, path, (*FS).Lock) }
+func (m Mounts) Lock(path string) (io.Closer, error) { return onDisk(m, Lock, path, (*FS).Lock) }
 
 // mounted is a file that was opened through Mounts.
 type mounted struct {
