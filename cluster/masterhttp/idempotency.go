@@ -19,7 +19,7 @@ const (
 	headerIdempotencyKey = "Idempotency-Key"
 
 	keyLifetime     = 10 * time.Minute // how long a repeat gets the first response
-	maxKeys         = 10_000           // answers remembered, some 500 bytes each; the oldest are dropped first
+	maxKeys         = 10_000           // responses remembered, some 500 bytes each; the oldest are dropped first
 	maxKeyLength    = 255
 	firstUploadWait = 10 * time.Second // how long a repeat waits while the first upload runs
 )
@@ -52,7 +52,7 @@ func (a *API) Claim(ctx context.Context, key, fingerprint string) (response []by
 }
 
 // claimKey checks whether an upload is a repeat, both here and at the master that all choose for its
-// key, so that a repeat may go to any master. Its results are those of repeats.claim. If the
+// key, so that a repeat may go to any master. Its results are those of keyTable.claim. If the
 // chosen master does not answer, only this one's memory counts.
 func (a *API) claimKey(ctx context.Context, key, fingerprint string) (response *submitResponse, end func(*submitResponse), err error) {
 	response, endLocal, err := a.keys.claim(ctx, key, fingerprint)
@@ -114,7 +114,7 @@ type keyTable struct {
 
 	mu    sync.Mutex
 	byKey map[string]*keyedUpload
-	ended *list.List // of *repeat with a response, oldest first
+	ended *list.List // of *keyedUpload with a response, oldest first
 }
 
 type keyedUpload struct {
@@ -158,7 +158,7 @@ func (s *keyTable) claim(ctx context.Context, key, fingerprint string) (response
 	}
 }
 
-// findOrAdd returns the upload with a key. If there is none, it adds one, and ours is true.
+// findOrAdd returns the upload with a key. If there is none, it adds one, and added is true.
 func (s *keyTable) findOrAdd(key, fingerprint string) (r *keyedUpload, added bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -54,7 +54,7 @@ type pageDisk struct {
 // pageCollection sums up volumes.
 type pageCollection struct {
 	Name       string
-	Placements []volume.Placement // placements of volumes kept as copies
+	Placements []volume.Placement // placements of volumes stored as copies
 	InShards   int                // volumes in shards
 	Volumes    int
 	Degraded   int

@@ -41,11 +41,11 @@ func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 	if a.opts.Disks != nil {
 		disks = a.opts.Disks()
 	}
-	var strangers []string
+	var wrongKeyHosts []string
 	if a.opts.Strangers != nil {
-		strangers = a.opts.Strangers()
+		wrongKeyHosts = a.opts.Strangers()
 	}
-	status, resp := nodestatus.Readiness(a.opts.Ready(), disks, strangers)
+	status, resp := nodestatus.Readiness(a.opts.Ready(), disks, wrongKeyHosts)
 	respond.RetryLater(w.Header(), status)
 	respond.JSON(w, r, status, resp)
 	return nil

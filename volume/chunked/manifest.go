@@ -16,7 +16,7 @@ import (
 // MaxManifest is the largest chunk manifest, in bytes of JSON.
 const MaxManifest = 16 << 20
 
-// Manifest describes a file that is kept in chunks, each a file of its own. It is stored
+// Manifest describes a file that is stored in chunks, each a file of its own. It is stored
 // as JSON, in a needle with needle.FlagManifest.
 type Manifest struct {
 	Name   string  `json:"name,omitempty"`
@@ -37,7 +37,7 @@ type Chunk struct {
 // the result of ParseManifest.
 func ManifestMemory(n int64) int64 { return 4 * n }
 
-// ParseManifest reads JSON and sorts the chunks. It does not look at them further:
+// ParseManifest reads JSON and sorts the chunks. It does not validate them:
 // see Check. Errors are volume.ErrBadRequest.
 func ParseManifest(data []byte) (m Manifest, err error) {
 	if len(data) > MaxManifest {

@@ -100,7 +100,7 @@ func (c *CallCharge) Request(ctx context.Context, n int64) error {
 	return c.resizeLocked(ctx, n, 0)
 }
 
-// Keep makes one more End necessary: an answer may be in memory for longer than its call
+// Keep makes one more End necessary: a response may be in memory for longer than its call
 // runs. It reports false if the call is not charged, or has ended.
 func (c *CallCharge) Keep() bool {
 	c.mu.Lock()

@@ -12,7 +12,7 @@ import (
 )
 
 // Gate limits the memory of requests that learn their needs step by step, such as reads. Each
-// has a Room, which is charged before the memory is allocated.
+// has a GateCharge, which grows before the memory is allocated.
 //
 // A charge is granted while less than the limit is in use, so the last one may exceed the
 // limit, and no request is too large. Requests that wait for more could fill the gate with
@@ -22,13 +22,13 @@ type Gate struct {
 	limit     atomic.Int64 // 0 for no limit
 	hold      atomic.Int64 // how long a request may wait, in nanoseconds
 	used      *atomic.Int64
-	overdrawn atomic.Bool // a Room may go beyond the limit
+	overdrawn atomic.Bool // a GateCharge may go beyond the limit
 
 	waiters atomic.Int64 // see Waiting
 
 	mu        sync.Mutex
 	wakeup    chan struct{} // closed when a request that waits may go on; nil while nobody waits
-	hasWakeup atomic.Bool   // below is not nil; set under mu
+	hasWakeup atomic.Bool   // wakeup is not nil; set under mu
 }
 
 // NewGate makes a gate for that many bytes, 0 for no limit. A request waits there up to
@@ -74,27 +74,27 @@ type GateCharge struct {
 	mayOverdraw bool // it is the one that may go beyond the limit
 }
 
-// NewCharge returns an empty room.
+// NewCharge returns an empty charge.
 func (g *Gate) NewCharge() GateCharge { return GateCharge{gate: g} }
 
-// Child returns an empty room for another goroutine of the same request. r must have been
+// Child returns an empty charge for another goroutine of the same request. c must have been
 // charged only once.
-func (r *GateCharge) Child() GateCharge { return GateCharge{gate: r.gate, begun: true} }
+func (c *GateCharge) Child() GateCharge { return GateCharge{gate: c.gate, begun: true} }
 
 // Add waits until the request may take n more bytes. Errors are volume.ErrBusy, and those
 // of ctx.
-func (r *GateCharge) Add(ctx context.Context, n int64) error {
-	if n <= 0 || r.tryAdd(n) {
+func (c *GateCharge) Add(ctx context.Context, n int64) error {
+	if n <= 0 || c.tryAdd(n) {
 		return nil
 	}
-	g := r.gate
+	g := c.gate
 	timeout := time.NewTimer(time.Duration(g.hold.Load()))
 	defer timeout.Stop()
 	g.waiters.Add(1)
 	defer g.waiters.Add(-1)
 	for {
 		wakeup := g.wakeupChannel()
-		if r.tryAdd(n) { // the gate may have opened before it was known that somebody waits
+		if c.tryAdd(n) { // the gate may have opened before it was known that somebody waits
 			return nil
 		}
 		select {
@@ -108,29 +108,29 @@ func (r *GateCharge) Add(ctx context.Context, n int64) error {
 }
 
 // tryAdd charges n bytes if that is possible now.
-func (r *GateCharge) tryAdd(n int64) bool {
-	g := r.gate
+func (c *GateCharge) tryAdd(n int64) bool {
+	g := c.gate
 	for {
 		used := g.used.Load()
-		if g.isFull(used) && !r.mayOverdraw {
-			if r.mayOverdraw = r.begun && g.overdrawn.CompareAndSwap(false, true); !r.mayOverdraw {
+		if g.isFull(used) && !c.mayOverdraw {
+			if c.mayOverdraw = c.begun && g.overdrawn.CompareAndSwap(false, true); !c.mayOverdraw {
 				return false
 			}
 		}
 		if g.used.CompareAndSwap(used, used+n) {
-			r.held, r.begun = r.held+n, true
+			c.held, c.begun = c.held+n, true
 			return true
 		}
 	}
 }
 
 // End gives everything back.
-func (r *GateCharge) End() {
-	g, held, over := r.gate, r.held, r.mayOverdraw
+func (c *GateCharge) End() {
+	g, held, over := c.gate, c.held, c.mayOverdraw
 	if held == 0 {
 		return
 	}
-	*r = GateCharge{gate: g}
+	*c = GateCharge{gate: g}
 	used := g.used.Add(-held)
 	if over {
 		g.overdrawn.Store(false)

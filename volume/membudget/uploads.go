@@ -110,7 +110,7 @@ type UploadCharge struct {
 	granted    chan int64 // size of the buffer that it may have; 0: the upload has to end
 }
 
-// Admit waits until there is memory for the first piece of the body of r. most is how many
+// Admit waits until there is memory for the first piece of the body of r. maxInMemory is how many
 // bytes of the body are in memory at a time. gauge shows the bytes held; it may be nil. The
 // caller calls End.
 func (b *Uploads) Admit(r *http.Request, maxInMemory int64, gauge *atomic.Int64) (*UploadCharge, error) {
@@ -129,34 +129,34 @@ func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error
 }
 
 func (b *Uploads) admit(ctx context.Context, from Source, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
-	h := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, startedAt: time.Now()}
-	if _, err := h.reserve(first, all, 0); err != nil {
+	c := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, startedAt: time.Now()}
+	if _, err := c.reserve(first, all, 0); err != nil {
 		return nil, err
 	}
-	return h, nil
+	return c, nil
 }
 
 // Grow waits until there is memory for a buffer of next bytes or of all bytes, and returns
 // which. all is enough for the rest of the upload, if that is known, and else the same as
 // next. read is how many bytes have arrived so far. An error is volume.ErrBusy, or that of
 // the upload's context.
-func (h *UploadCharge) Grow(next, all, read int64) (int64, error) {
-	if h == nil {
+func (c *UploadCharge) Grow(next, all, read int64) (int64, error) {
+	if c == nil {
 		return all, nil
 	}
-	return h.reserve(next, all, read)
+	return c.reserve(next, all, read)
 }
 
 // Frame moves data to a buffer for n bytes, which Grow has allowed. The buffer is reused
 // after the next Frame, Restart or End.
-func (h *UploadCharge) Frame(data []byte, n int64) (*needle.Frame, []byte) {
+func (c *UploadCharge) Frame(data []byte, n int64) (*needle.Frame, []byte) {
 	f, reused := needle.NewFrame(n)
 	data = append(f.Data(), data...)
-	if h != nil {
-		h.frame.Release()
-		h.frame = f
+	if c != nil {
+		c.frame.Release()
+		c.frame = f
 		if reused {
-			h.budget.subtractGarbage(n)
+			c.budget.subtractGarbage(n)
 		}
 	}
 	return f, data
@@ -165,91 +165,91 @@ func (h *UploadCharge) Frame(data []byte, n int64) (*needle.Frame, []byte) {
 // Borrow waits until there are n bytes for work on what has arrived, such as compressing it.
 // The caller waits for no client or node until it calls done, so this wait needs no time
 // limit. An error is that of the upload's context.
-func (h *UploadCharge) Borrow(n int64) (done func(), err error) {
-	if h == nil || n <= FirstPiece {
+func (c *UploadCharge) Borrow(n int64) (done func(), err error) {
+	if c == nil || n <= FirstPiece {
 		return func() {}, nil
 	}
-	room := h.budget.work.NewCharge()
-	return room.End, room.Add(h.ctx, n)
+	borrowed := c.budget.work.NewCharge()
+	return borrowed.End, borrowed.Add(c.ctx, n)
 }
 
 // Retain charges for n bytes of the present buffer, which stay in memory in addition to the
 // next one.
-func (h *UploadCharge) Retain(n int64) {
-	if h != nil {
-		h.retained += n
-		h.frame = nil
+func (c *UploadCharge) Retain(n int64) {
+	if c != nil {
+		c.retained += n
+		c.frame = nil
 	}
 }
 
 // Restart frees the buffer, as another one will be read.
-func (h *UploadCharge) Restart() {
-	if h == nil {
+func (c *UploadCharge) Restart() {
+	if c == nil {
 		return
 	}
-	h.frame.Release()
-	h.frame = nil
-	if first := requestCost + FirstPiece + h.retained; first < h.held {
-		h.shrink(first)
+	c.frame.Release()
+	c.frame = nil
+	if first := requestCost + FirstPiece + c.retained; first < c.held {
+		c.shrink(first)
 	}
 }
 
 // End gives everything back.
-func (h *UploadCharge) End() {
-	h.frame.Release()
-	h.frame = nil
-	h.shrink(0)
+func (c *UploadCharge) End() {
+	c.frame.Release()
+	c.frame = nil
+	c.shrink(0)
 }
 
-func (h *UploadCharge) shrink(to int64) {
-	b := h.budget
+func (c *UploadCharge) shrink(to int64) {
+	b := c.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.large == h {
+	if b.large == c {
 		b.large = nil
 	}
-	b.setHeldLocked(h, to)
+	b.setHeldLocked(c, to)
 	b.resumeWaitingLocked()
 }
 
-func (h *UploadCharge) reserve(next, all, read int64) (int64, error) {
-	b := h.budget
+func (c *UploadCharge) reserve(next, all, read int64) (int64, error) {
+	b := c.budget
 	b.mu.Lock()
-	h.minBuffer, h.fullBuffer = next, max(next, all)
-	begun := h.held > 0
-	if begun || !b.hasQueueLocked(h.source) {
-		if n := b.grantLocked(h); n > 0 {
+	c.minBuffer, c.fullBuffer = next, max(next, all)
+	begun := c.held > 0
+	if begun || !b.hasQueueLocked(c.source) {
+		if n := b.grantLocked(c); n > 0 {
 			b.mu.Unlock()
 			return n, nil
 		}
 	}
 	since := time.Now()
-	h.speed = float64(read) / max(since.Sub(h.startedAt)-h.waited, 1).Seconds()
-	h.granted = make(chan int64, 1)
-	b.waiting = append(b.waiting, h)
+	c.speed = float64(read) / max(since.Sub(c.startedAt)-c.waited, 1).Seconds()
+	c.granted = make(chan int64, 1)
+	b.waiting = append(b.waiting, c)
 	hold := b.hold
 	b.resumeWaitingLocked()
 	b.mu.Unlock()
-	n, err := h.awaitGrant(begun, hold)
-	h.waited += time.Since(since)
+	n, err := c.awaitGrant(begun, hold)
+	c.waited += time.Since(since)
 	return n, err
 }
 
 // awaitGrant waits for the budget's decision. An upload that has begun waits until its client
 // hangs up.
-func (h *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err error) {
+func (c *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err error) {
 	var timeout <-chan time.Time
-	if !begun && h.source == FromClient {
+	if !begun && c.source == FromClient {
 		t := time.NewTimer(hold)
 		defer t.Stop()
 		timeout = t.C
 	}
 	select {
-	case n = <-h.granted:
+	case n = <-c.granted:
 	case <-timeout:
-		n, err = h.stopWaiting(), fmt.Errorf("%w: not enough memory for another upload", volume.ErrBusy)
-	case <-h.ctx.Done():
-		n, err = h.stopWaiting(), h.ctx.Err()
+		n, err = c.stopWaiting(), fmt.Errorf("%w: not enough memory for another upload", volume.ErrBusy)
+	case <-c.ctx.Done():
+		n, err = c.stopWaiting(), c.ctx.Err()
 	}
 	if n > 0 {
 		return n, nil
@@ -261,36 +261,36 @@ func (h *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err 
 }
 
 // stopWaiting ends the wait. A decision that came meanwhile counts.
-func (h *UploadCharge) stopWaiting() int64 {
-	b := h.budget
+func (c *UploadCharge) stopWaiting() int64 {
+	b := c.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if i := slices.Index(b.waiting, h); i >= 0 {
+	if i := slices.Index(b.waiting, c); i >= 0 {
 		b.waiting = slices.Delete(b.waiting, i, i+1)
 		b.resumeWaitingLocked()
 		return 0
 	}
-	return <-h.granted
+	return <-c.granted
 }
 
-// setHeldLocked sets what h holds to n bytes.
-func (b *Uploads) setHeldLocked(h *UploadCharge, n int64) {
-	if h.source == FromClient {
+// setHeldLocked sets what c holds to n bytes.
+func (b *Uploads) setHeldLocked(c *UploadCharge, n int64) {
+	if c.source == FromClient {
 		switch {
-		case h.held == 0 && n > 0:
+		case c.held == 0 && n > 0:
 			b.active++
-		case h.held > 0 && n == 0:
+		case c.held > 0 && n == 0:
 			b.active--
 		}
 	}
-	if n != h.held && h.held > largeBuffer { // a buffer that grows is replaced by a new one
-		b.addGarbageLocked(h.held)
+	if n != c.held && c.held > largeBuffer { // a buffer that grows is replaced by a new one
+		b.addGarbageLocked(c.held)
 	}
-	b.used[h.source] += n - h.held
-	if h.gauge != nil {
-		h.gauge.Add(n - h.held)
+	b.used[c.source] += n - c.held
+	if c.gauge != nil {
+		c.gauge.Add(n - c.held)
 	}
-	h.held = n
+	c.held = n
 }
 
 // largeBuffer is the size from which on it pays to collect a buffer early.
@@ -325,22 +325,22 @@ func (b *Uploads) addGarbageLocked(n int64) {
 
 func (b *Uploads) needsCollectionLocked() bool { return b.total > 0 && b.garbage >= b.total/8 }
 
-// grantLocked gives h what it asks for if memory is free, and returns the length of its
+// grantLocked gives c what it asks for if memory is free, and returns the length of its
 // buffer; 0 if there is none.
-func (b *Uploads) grantLocked(h *UploadCharge) int64 {
-	for _, n := range []int64{h.minBuffer, h.fullBuffer} {
-		cost := requestCost + n + h.retained
+func (b *Uploads) grantLocked(c *UploadCharge) int64 {
+	for _, n := range []int64{c.minBuffer, c.fullBuffer} {
+		cost := requestCost + n + c.retained
 		if large := b.total > 0 && cost > b.total/2; large {
-			if b.large != nil && b.large != h {
+			if b.large != nil && b.large != c {
 				return 0
 			}
 			cost = b.total / 2
 		}
-		if more := cost - h.held; b.total == 0 || more <= 0 || b.fitsLocked(h.source, more, n < h.fullBuffer) {
+		if more := cost - c.held; b.total == 0 || more <= 0 || b.fitsLocked(c.source, more, n < c.fullBuffer) {
 			if b.total > 0 && cost == b.total/2 {
-				b.large = h
+				b.large = c
 			}
-			b.setHeldLocked(h, max(cost, h.held))
+			b.setHeldLocked(c, max(cost, c.held))
 			return n
 		}
 	}
@@ -366,8 +366,8 @@ func (b *Uploads) fitsLocked(from Source, more int64, step bool) bool {
 
 // countStuckLocked counts the uploads that have begun and wait.
 func (b *Uploads) countStuckLocked() (n int) {
-	for _, h := range b.waiting {
-		if h.held > 0 {
+	for _, c := range b.waiting {
+		if c.held > 0 {
 			n++
 		}
 	}
@@ -377,7 +377,7 @@ func (b *Uploads) countStuckLocked() (n int) {
 // hasQueueLocked reports whether a new upload has to wait behind others: those that have
 // begun go first.
 func (b *Uploads) hasQueueLocked(from Source) bool {
-	return slices.ContainsFunc(b.waiting, func(h *UploadCharge) bool { return h.source == from })
+	return slices.ContainsFunc(b.waiting, func(c *UploadCharge) bool { return c.source == from })
 }
 
 // resumeWaitingLocked resumes the waiting uploads that now fit. Those that have begun
@@ -387,11 +387,11 @@ func (b *Uploads) resumeWaitingLocked() {
 	if len(b.waiting) == 0 {
 		return
 	}
-	b.grantWaitingLocked(func(h *UploadCharge) bool { return h.held > 0 })
-	b.grantWaitingLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromNode })
+	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held > 0 })
+	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == FromNode })
 	switch stuck := b.countStuckLocked(); {
 	case stuck == 0:
-		b.grantWaitingLocked(func(h *UploadCharge) bool { return h.held == 0 && h.source == FromClient })
+		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == FromClient })
 	case stuck == b.active && b.used[FromNode] <= b.total/4: // nobody will give anything back
 		b.abortSlowestLocked()
 	}
@@ -399,8 +399,8 @@ func (b *Uploads) resumeWaitingLocked() {
 
 func (b *Uploads) abortSlowestLocked() {
 	slowest := -1
-	for i, h := range b.waiting {
-		if h.held > 0 && (slowest < 0 || h.speed < b.waiting[slowest].speed) {
+	for i, c := range b.waiting {
+		if c.held > 0 && (slowest < 0 || c.speed < b.waiting[slowest].speed) {
 			slowest = i
 		}
 	}
@@ -408,19 +408,20 @@ func (b *Uploads) abortSlowestLocked() {
 	b.waiting = slices.Delete(b.waiting, slowest, slowest+1)
 }
 
-// grantWaitingLocked goes through the waiting uploads of a kind, in their order.
+// grantWaitingLocked goes through the selected waiting uploads in their order, and resumes
+// those that fit.
 func (b *Uploads) grantWaitingLocked(selected func(*UploadCharge) bool) {
 	full := false
-	b.waiting = slices.DeleteFunc(b.waiting, func(h *UploadCharge) bool {
-		if !selected(h) || full && h.held == 0 {
+	b.waiting = slices.DeleteFunc(b.waiting, func(c *UploadCharge) bool {
+		if !selected(c) || full && c.held == 0 {
 			return false
 		}
-		n := b.grantLocked(h)
+		n := b.grantLocked(c)
 		if n == 0 {
 			full = true
 			return false
 		}
-		h.granted <- n
+		c.granted <- n
 		return true
 	})
 }

@@ -37,7 +37,7 @@ func frameClass(n int64) (class int, length int64) {
 	return shift*32 + int(steps) - 1, steps << shift
 }
 
-// NewFrame returns a frame for n bytes of data, held by the caller. again reports
+// NewFrame returns a frame for n bytes of data, held by the caller. reused reports
 // whether it was used before.
 func NewFrame(n int64) (f *Frame, reused bool) {
 	class, length := frameClass(frameHead + n + frameTail)

@@ -36,7 +36,7 @@ func Made(ctx context.Context) {
 	}
 }
 
-// pollInterval is how often Watch looks.
+// pollInterval is how often Watch calls its function.
 const pollInterval = 100 * time.Millisecond
 
 // Watch reports the progress that last returns, until stop is called or ctx ends. last returns

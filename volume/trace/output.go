@@ -11,7 +11,7 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 )
 
-// queue drops the spans that the library's queue has no room for, so that a collector that is
+// queue drops the spans that the library's queue has no space for, so that a collector that is
 // down or slow delays no request. The library would drop them too, but tells nobody.
 type queue struct {
 	sdk.SpanProcessor

@@ -31,10 +31,10 @@ type Held struct {
 	fs   *Holder
 	file atomic.Pointer[File]
 
-	nameMu iolock.Mutex // held while the name is changed or checked; taken before writing
+	nameMu iolock.Mutex // held while the name is changed or checked; locked before writeMu
 	path   string       // "" once the file has lost its name through fs; guarded by fs.mu
 
-	writeMu iolock.RWMutex // changes of the file share it; PutBack takes it for each of its steps
+	writeMu iolock.RWMutex // changes of the file share it; PutBack locks it for each of its steps
 	twin    *twin          // set while PutBack runs
 }
 
@@ -162,8 +162,8 @@ const putBackPiece = 1 << 20
 
 // PutBack durably copies an orphaned file to its name, and makes f use the copy. The bytes
 // before from are left out. f may be read and changed meanwhile, but only one PutBack may
-// run. goOn is called before each piece. makeWay is called when the copy is complete, and may
-// move away what has the name now. If either returns an error, f stays as it was.
+// run. beforePiece is called before each piece. beforeRename is called when the copy is
+// complete, and may move away what has the name now. If either returns an error, f stays as it was.
 func (f *Held) PutBack(from int64, beforePiece func() error, beforeRename func() error) (err error) {
 	path, fs := f.Path(), f.fs.FS
 	if path == "" {
@@ -216,7 +216,7 @@ func (f *Held) copyPiece(buf []byte, at int64) error {
 	if n > 0 && (err == nil || errors.Is(err, io.EOF)) {
 		_, err = f.twin.WriteAt(buf[:n], at)
 	}
-	if errors.Is(err, io.EOF) { // it was cut meanwhile
+	if errors.Is(err, io.EOF) { // it was truncated meanwhile
 		return nil
 	}
 	return err

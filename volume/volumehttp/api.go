@@ -97,7 +97,7 @@ type Options struct {
 	Images    int64           // bytes of memory for images being edited, and three eighths more for files and results; 0 serves all as they are
 }
 
-func (o *Options) strangers() []string {
+func (o *Options) wrongKeyHosts() []string {
 	if o.Strangers == nil {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"weedd/volume/web/httpparam"
 )
 
-// headerFileStore says that a file is kept in chunks. Between nodes it also says that the
+// headerFileStore says that a file is stored in chunks. Between nodes it also says that the
 // content is a manifest.
 const (
 	headerFileStore = "X-File-Store"

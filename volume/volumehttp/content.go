@@ -96,7 +96,7 @@ func hasGzipMagic(data []byte) bool {
 // gzipReaderMemory is the memory of a gzip.Reader, with that of the buffer that it is copied through.
 const gzipReaderMemory = 80 << 10
 
-// gunzipMemory returns how much memory decode takes.
+// gunzipMemory returns how much memory gunzipIfCompressed needs.
 func (c *content) gunzipMemory() int64 {
 	switch {
 	case !c.isGzip:
@@ -321,7 +321,7 @@ func (a *API) sendContent(x *exchange, c *content, ranges []byterange.Range) err
 		return nil
 	}
 	// A write that fails means that the client went away: nobody is left to
-	// tell, and http.Server closes a connection whose answer came out short.
+	// tell, and http.Server closes a connection whose response came out short.
 	err := p.write(x, c)
 	if _, lost := errors.AsType[*chunked.Error](err); lost {
 		return err

@@ -7,7 +7,7 @@ import (
 )
 
 // putDigests sets the digests of RFC 9530 that the client wants: of the content of this
-// answer, which send writes, and of the whole file in the form chosen. whole says that
+// response, which send writes, and of the whole file in the form chosen. whole says that
 // both are the same. For a file in chunks there is only the digest in its manifest, as
 // computing another one would mean to fetch the whole file twice.
 func (x *exchange) putDigests(c *content, send func(io.Writer) error, whole bool) {

@@ -13,8 +13,8 @@ import (
 	"weedd/volume/needle"
 )
 
-// parseManifestContent reads the manifest in c, and charges room for it. It returns nil if c is
-// none. The caller has charged c.unpackMemory.
+// parseManifestContent reads the manifest in c, and adds its memory to charge. It returns nil if c is
+// none. The caller has charged c.gunzipMemory.
 func parseManifestContent(ctx context.Context, charge *membudget.GateCharge, c content) (*chunked.Manifest, error) {
 	if err := c.gunzipIfCompressed(ctx); err != nil || c.size > chunked.MaxManifest {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"weedd/volume/web/upload"
 )
 
-// writeParams are the parameters of write that package upload does not know.
+// writeParams are the parameters of an upload that package upload does not know.
 var writeParams = []string{"create"}
 
 // handleWrite is POST and PUT. In addition to SeaweedFS's parameters it accepts

@@ -14,7 +14,7 @@ type content struct {
 // span is the bytes from one offset up to another.
 type span struct{ from, to int64 }
 
-// write is a write, a punched hole or (with cut) a truncation.
+// write is a write, a punched hole or a truncation.
 type write struct {
 	off       int64
 	data      []byte

@@ -26,13 +26,13 @@ type Frame struct {
 	History *traffic.History // nil for none
 }
 
-// Writer is the writer of one answer, which remembers its status.
+// Writer is the writer of one response, which remembers its status.
 type Writer struct {
 	http.ResponseWriter
 	Kind       traffic.Kind // of the request
 	status     int          // 0 until its header is sent
 	sent       int64
-	clientGone bool        // the client takes no more
+	clientGone bool        // the last write failed
 	body       countedBody // of the request
 
 	// What headers are made of, kept together so that they are few objects.
@@ -55,7 +55,7 @@ func (w *Writer) Put(key, value string) {
 // Text makes b a string for headers.
 func (w *Writer) Text(b []byte) string {
 	if w.text.Cap() == 0 {
-		w.text.Grow(160) // enough for most answers
+		w.text.Grow(160) // enough for most responses
 	}
 	begin := w.text.Len()
 	w.text.Write(b)
@@ -84,8 +84,8 @@ func (w *Writer) BytesSent() int64 { return w.sent }
 func (w *Writer) ClientGone() bool { return w.clientGone }
 
 // Run calls handle to answer r. If that returns an error, refuse answers it. But if a part
-// of an answer was sent already, the connection is cut, so that the client does not take
-// half an answer for a whole one.
+// of a response was sent already, the connection is aborted, so that the client does not take
+// half a response for a whole one.
 func (f *Frame) Run(w *Writer, r *http.Request, handle func() error, refuse func(error)) {
 	began := time.Now()
 	f.Metrics.Begin()
@@ -108,7 +108,7 @@ func (f *Frame) Run(w *Writer, r *http.Request, handle func() error, refuse func
 	if !w.clientGone && r.Context().Err() == nil && !errors.Is(err, volume.ErrNotFound) {
 		f.Log.Warn("response interrupted", "method", r.Method, "path", r.URL.Path, "err", err)
 	}
-	panic(http.ErrAbortHandler) // which http.Server takes as the wish to cut the connection
+	panic(http.ErrAbortHandler) // which http.Server handles by closing the connection
 }
 
 // finishRequest counts and logs a request, also one whose handler panicked.
@@ -145,7 +145,7 @@ func (f *Frame) logRequest(w *Writer, r *http.Request, took time.Duration) {
 }
 
 // handlePanic answers for a handler that panicked, if nothing was sent yet. Else it returns
-// the value to panic with, which cuts the connection.
+// the value to panic with, which aborts the connection.
 func (f *Frame) handlePanic(w *Writer, r *http.Request, v any) any {
 	if v != http.ErrAbortHandler {
 		f.Log.Error("request panicked", "method", r.Method, "path", r.URL.Path, "err", fmt.Sprint(v), "stack", string(debug.Stack()))

@@ -22,7 +22,7 @@ type formParams struct {
 	added  bool       // a field has added to values
 }
 
-// readField reads a field if it is a known parameter, and reports whether it is. late says that
+// readField reads a field if it is a known parameter, and reports whether it is. afterFile says that
 // the file came before it, and may be partly stored.
 func (p *formParams) readField(field *multipart.Part, afterFile bool) (known bool, err error) {
 	name := field.FormName()

@@ -163,14 +163,14 @@ func (in *Incoming) FormParams() url.Values {
 	return nil
 }
 
-// UseFormParams applies FormParams to the file. limit replaces UploadOptions.Limit, which may
+// UseFormParams applies FormParams to the file. limit replaces Options.Limit, which may
 // depend on them.
 func (in *Incoming) UseFormParams(limit int64) error {
 	in.o.Limit = limit
 	return in.applyParams(in.FormParams())
 }
 
-// Next reads the next UploadOptions.Limit bytes of the content, or all if there are
+// Next reads the next Options.Limit bytes of the content, or all if there are
 // fewer; last says that no more follow. Every piece is in memory of its own.
 func (in *Incoming) Next() (data []byte, last bool, err error) {
 	if in.f.from == nil {
@@ -206,7 +206,7 @@ func (in *Incoming) Next() (data []byte, last bool, err error) {
 func (in *Incoming) IsGzip() bool { return in.f.isGzip }
 
 // Decompress is for content that the client compressed and that is longer than
-// UploadOptions.Limit. It takes the first compressed piece and returns the first piece of the
+// Options.Limit. It takes the first compressed piece and returns the first piece of the
 // decompressed content; Next returns the others. Pieces are half as long from now on, as the
 // compressed one stays in memory for a while.
 func (in *Incoming) Decompress(first []byte) (data []byte, last bool, err error) {

@@ -9,7 +9,6 @@ import (
 	"weedd/volume/membudget"
 	"weedd/volume/web/access"
 	"weedd/volume/web/middleware"
-	"weedd/volume/web/nodestatus"
 	"weedd/volume/web/respond"
 )
 
@@ -114,34 +113,4 @@ func (a *API) errorResponse(method string, r *http.Request, err error) (status i
 // and refuses all writes this way.
 func needsNoOperator(err error) bool {
 	return volume.IsAny(err, volume.ErrCookie, volume.ErrNoVolume, volume.ErrNotFound, volume.ErrReadOnly)
-}
-
-// statusResponse is the response of /status.
-type statusResponse struct {
-	DiskStatuses []nodestatus.Disk
-	Version      string
-	Volumes      []nodestatus.Volume // null for none
-}
-
-func (a *API) handleStatus(x *exchange) error {
-	st := a.blobs.Status()
-	resp := statusResponse{DiskStatuses: []nodestatus.Disk{}, Version: a.opts.Version, Volumes: nodestatus.Volumes(st.Copies)}
-	for _, d := range st.Disks {
-		resp.DiskStatuses = append(resp.DiskStatuses, nodestatus.NewDisk(d))
-	}
-	x.sendJSON(http.StatusOK, resp)
-	return nil
-}
-
-// handleHealthz says that the process answers, and nothing more.
-func (a *API) handleHealthz(x *exchange) error {
-	x.sendEmpty(http.StatusOK)
-	return nil
-}
-
-func (a *API) handleReadyz(x *exchange) error {
-	status, resp := nodestatus.Readiness(a.blobs.Ready(), a.blobs.Status().Disks, a.opts.strangers())
-	respond.RetryLater(x.Header(), status)
-	x.sendJSON(status, resp)
-	return nil
 }

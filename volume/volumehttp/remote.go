@@ -254,7 +254,7 @@ func (p *peerResponse) equals(before *peerResponse) bool {
 // forwardTries is how many holders may begin a response that is forwarded.
 const forwardTries = 3
 
-// relayResponse forwards the response of another node. If it is interrupted, again asks another
+// relayResponse forwards the response of another node. If it is interrupted, refetch asks another
 // node, which sends everything once more; what the client has already is skipped.
 func (a *API) relayResponse(x *exchange, first *peerResponse, refetch func() (*peerResponse, error)) error {
 	defer first.close()
