@@ -6,4 +6,4 @@ const RequestCost = requestCost
 
 func (b *Uploads) Work() *Gate          { return b.work }
 func (b *Uploads) Borrowed() int64      { return b.work.used.Load() }
-func (b *Uploads) HeldByClients() int64 { return b.used[FromClient] }
+func (b *Uploads) HeldByClients() int64 { return b.used[fromClient] }

@@ -40,7 +40,7 @@ type Uploads struct {
 	mu      sync.Mutex
 	total   int64           // 0 for no limit
 	hold    time.Duration   // how long a new upload may wait for memory
-	used    [2]int64        // by Source
+	used    [2]int64        // by uploadSource
 	active  int             // uploads of clients that hold memory
 	large   *UploadCharge   // the one that needs over half
 	waiting []*UploadCharge // longest waiting first
@@ -56,13 +56,13 @@ func (b *Uploads) Waiting() int64 {
 	return int64(len(b.waiting))
 }
 
-// Source is who sends an upload.
-type Source int
+// uploadSource is who sends an upload.
+type uploadSource int
 
 // The sources.
 const (
-	FromClient Source = iota
-	FromNode          // with the whole length of the upload as its first piece
+	fromClient uploadSource = iota
+	fromNode                // with the whole length of the upload as its first piece
 )
 
 // NewUploads makes a budget of total bytes, 0 for no limit. A new upload waits up to hold
@@ -95,7 +95,7 @@ const (
 type UploadCharge struct {
 	budget    *Uploads
 	ctx       context.Context // of the upload
-	source    Source
+	source    uploadSource
 	gauge     *atomic.Int64 // shows the bytes held; nil for none
 	startedAt time.Time
 	waited    time.Duration // time spent waiting for memory
@@ -119,16 +119,16 @@ func (b *Uploads) Admit(r *http.Request, maxInMemory int64, gauge *atomic.Int64)
 		all = min(r.ContentLength, maxInMemory) + 1 // the end is seen without growing
 		first = min(first, all)
 	}
-	return b.admit(r.Context(), FromClient, first, all, gauge)
+	return b.admit(r.Context(), fromClient, first, all, gauge)
 }
 
 // AdmitWhole waits until there is memory for all n bytes of an upload that another node
 // forwards.
 func (b *Uploads) AdmitWhole(ctx context.Context, n int64) (*UploadCharge, error) {
-	return b.admit(ctx, FromNode, n+1, n+1, nil)
+	return b.admit(ctx, fromNode, n+1, n+1, nil)
 }
 
-func (b *Uploads) admit(ctx context.Context, from Source, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
+func (b *Uploads) admit(ctx context.Context, from uploadSource, first, all int64, gauge *atomic.Int64) (*UploadCharge, error) {
 	c := &UploadCharge{budget: b, ctx: ctx, source: from, gauge: gauge, startedAt: time.Now()}
 	if _, err := c.reserve(first, all, 0); err != nil {
 		return nil, err
@@ -239,7 +239,7 @@ func (c *UploadCharge) reserve(next, all, read int64) (int64, error) {
 // hangs up.
 func (c *UploadCharge) awaitGrant(begun bool, hold time.Duration) (n int64, err error) {
 	var timeout <-chan time.Time
-	if !begun && c.source == FromClient {
+	if !begun && c.source == fromClient {
 		t := time.NewTimer(hold)
 		defer t.Stop()
 		timeout = t.C
@@ -275,7 +275,7 @@ func (c *UploadCharge) stopWaiting() int64 {
 
 // setHeldLocked sets what c holds to n bytes.
 func (b *Uploads) setHeldLocked(c *UploadCharge, n int64) {
-	if c.source == FromClient {
+	if c.source == fromClient {
 		switch {
 		case c.held == 0 && n > 0:
 			b.active++
@@ -349,14 +349,14 @@ func (b *Uploads) grantLocked(c *UploadCharge) int64 {
 
 // fitsLocked reports whether the budget allows more bytes, which are a step of an
 // upload or all that it still needs.
-func (b *Uploads) fitsLocked(from Source, more int64, step bool) bool {
-	nodes, clients := b.used[FromNode], b.used[FromClient]
+func (b *Uploads) fitsLocked(from uploadSource, more int64, step bool) bool {
+	nodes, clients := b.used[fromNode], b.used[fromClient]
 	switch {
-	case from == FromNode && nodes+more <= b.total/4:
+	case from == fromNode && nodes+more <= b.total/4:
 		return true
 	case nodes+clients+more > b.total:
 		return false
-	case from == FromNode:
+	case from == fromNode:
 		return b.countStuckLocked() == 0
 	case step:
 		return clients+more <= (b.total-b.total/4)/2
@@ -376,7 +376,7 @@ func (b *Uploads) countStuckLocked() (n int) {
 
 // hasQueueLocked reports whether a new upload has to wait behind others: those that have
 // begun go first.
-func (b *Uploads) hasQueueLocked(from Source) bool {
+func (b *Uploads) hasQueueLocked(from uploadSource) bool {
 	return slices.ContainsFunc(b.waiting, func(c *UploadCharge) bool { return c.source == from })
 }
 
@@ -388,11 +388,11 @@ func (b *Uploads) resumeWaitingLocked() {
 		return
 	}
 	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held > 0 })
-	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == FromNode })
+	b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromNode })
 	switch stuck := b.countStuckLocked(); {
 	case stuck == 0:
-		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == FromClient })
-	case stuck == b.active && b.used[FromNode] <= b.total/4: // nobody will give anything back
+		b.grantWaitingLocked(func(c *UploadCharge) bool { return c.held == 0 && c.source == fromClient })
+	case stuck == b.active && b.used[fromNode] <= b.total/4: // nobody will give anything back
 		b.abortSlowestLocked()
 	}
 }

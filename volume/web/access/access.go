@@ -76,7 +76,7 @@ func (a *Rules) Token(fid string, write bool) string {
 	if write {
 		return a.AssignedToken(fid, 1)
 	}
-	return a.sign(a.ReadKey, a.ReadLife, claims{FileID: BareFileID(fid)})
+	return a.sign(a.ReadKey, a.ReadLife, claims{FileID: bareFileID(fid)})
 }
 
 // AssignedToken is Token for writing count files that were given out together, of which
@@ -100,13 +100,13 @@ func (a *Rules) sign(key []byte, life time.Duration, c claims) string {
 	return "Bearer " + s
 }
 
-// BareFileID cuts an extension and a _N off the text of a file id.
-func BareFileID(fid string) string {
+// bareFileID cuts an extension and a _N off the text of a file id.
+func bareFileID(fid string) string {
 	bare, _ := splitFileID(fid)
 	return bare
 }
 
-// splitFileID is BareFileID, and also returns the N. An N that is not a number, which no
+// splitFileID is bareFileID, and also returns the N. An N that is not a number, which no
 // valid id has, counts as the largest one.
 func splitFileID(fid string) (bare string, n uint64) {
 	comma := strings.IndexByte(fid, ',')

@@ -38,11 +38,11 @@ func JSON(w http.ResponseWriter, r *http.Request, status int, v any) {
 	if err != nil {
 		panic(fmt.Sprintf("encode response %T: %v", v, err))
 	}
-	RawJSON(w, r, status, body)
+	sendJSON(w, r, status, body)
 }
 
-// RawJSON sends a body that is JSON already.
-func RawJSON(w http.ResponseWriter, r *http.Request, status int, body []byte) {
+// sendJSON sends a body that is JSON already.
+func sendJSON(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	h := w.Header()
 	h[headerType] = typeJSON
 	h[headerNoSniff] = noSniff
