@@ -70,7 +70,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	if err != nil && isRetryable(err) {
 		n, err = s.retryGet(ctx, r, id, readDeleted)
 	}
-	if s.repairIfCorrupt(id, err) {
+	if s.repairFileIfCorrupt(id, err) {
 		return nil, s.router.redirect(ctx, id.Volume, err)
 	}
 	return n, err
@@ -126,9 +126,9 @@ func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
 	}
 }
 
-// repairIfCorrupt reports whether err says that the bytes of a file fail their check. If so it
+// repairFileIfCorrupt reports whether err says that the bytes of a file fail their check. If so it
 // logs that and has the file repaired.
-func (s *Server) repairIfCorrupt(id volume.FileID, err error) bool {
+func (s *Server) repairFileIfCorrupt(id volume.FileID, err error) bool {
 	if !errors.Is(err, volume.ErrCorrupt) || errors.Is(err, volume.ErrLost) {
 		return false
 	}
@@ -187,7 +187,7 @@ func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted b
 		if errors.Is(err, errAdopted) {
 			return s.Get(ctx, id, readDeleted)
 		}
-		s.repairIfCorrupt(id, err)
+		s.repairFileIfCorrupt(id, err)
 		return n, err
 	}
 	n, readErr := v.Get(id.Key, id.Cookie, s.opts.Now(), readDeleted)
@@ -197,7 +197,7 @@ func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted b
 	if errors.Is(readErr, volume.ErrClosed) && s.adopter.awaitCopy(ctx, id.Volume) {
 		return s.Get(ctx, id, readDeleted)
 	}
-	s.repairIfCorrupt(id, readErr)
+	s.repairFileIfCorrupt(id, readErr)
 	var there *volume.ElsewhereError
 	if err := s.router.redirect(ctx, id.Volume, readErr); errors.As(err, &there) {
 		return nil, err

@@ -15,10 +15,10 @@ import (
 // and to tools that compare copies. Only a node with a copy can respond. Requests are not
 // forwarded, because offsets differ from node to node.
 
-// Held returns the copy of a volume on this node, if it may be read. The error is
+// LocalVolume returns the copy of a volume on this node, if it may be read. The error is
 // volume.ErrNoVolume without a copy, and volume.ErrUnavailable if it may lack acknowledged
 // writes.
-func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) {
+func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (*store.Volume, error) {
 	if err := s.volumes.checkNotDeleted(id); err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) 
 	}
 	r := s.volumes.copy(id)
 	if r == nil && !isForeign(v) && s.adopter.awaitCopy(ctx, id) {
-		return s.Held(ctx, id)
+		return s.LocalVolume(ctx, id)
 	}
 	switch {
 	case r == nil && (!isForeign(v) || s.isLeftover(ctx, id)):
@@ -48,10 +48,10 @@ func (s *Server) Held(ctx context.Context, id volume.ID) (*store.Volume, error) 
 	return v, nil
 }
 
-// Settled is Held, once the copy has committed everything that was acknowledged before the
+// CaughtUpVolume is LocalVolume, once the copy has committed everything that was acknowledged before the
 // call. The request waits while no primary can say what that is.
-func (s *Server) Settled(ctx context.Context, id volume.ID) (*store.Volume, error) {
-	v, err := s.Held(ctx, id)
+func (s *Server) CaughtUpVolume(ctx context.Context, id volume.ID) (*store.Volume, error) {
+	v, err := s.LocalVolume(ctx, id)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (s *Server) Settled(ctx context.Context, id volume.ID) (*store.Volume, erro
 	defer cancel()
 	for wait := retryMin; isRetryable(err) && s.router.awaitRetry(ctx, id, &wait); {
 		_, _ = s.router.findPrimary(ctx, id, true) // the outcome does not matter: what could not be learned is asked again
-		if v, err = s.Held(ctx, id); err != nil {
+		if v, err = s.LocalVolume(ctx, id); err != nil {
 			return nil, err
 		}
 		if err = r.CatchUp(ctx); err == nil {
@@ -80,13 +80,13 @@ func (s *Server) Settled(ctx context.Context, id volume.ID) (*store.Volume, erro
 // The caller calls Release on it. If there is no file the error is volume.ErrNotFound, and
 // the row says whether one was deleted.
 func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *needle.Needle, row store.Row, err error) {
-	v, err := s.Held(ctx, id)
+	v, err := s.LocalVolume(ctx, id)
 	if err != nil {
 		return nil, row, err
 	}
 	row, ok := v.Latest(key)
 	if (!ok || row.Deleted() || row.Pending) && !v.Coded() {
-		if v, err = s.Settled(ctx, id); err != nil {
+		if v, err = s.CaughtUpVolume(ctx, id); err != nil {
 			return nil, row, err
 		}
 		row, ok = v.Lookup(key)
@@ -103,17 +103,17 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 		n.Release()
 		return nil, row, volume.ErrNotFound
 	}
-	s.repairIfCorrupt(volume.FileID{Volume: id, Key: key}, err)
+	s.repairFileIfCorrupt(volume.FileID{Volume: id, Key: key}, err)
 	return n, row, err
 }
 
-// Paced waits until a backup may read n more bytes. Backups and copies that catch up share
+// Throttle waits until a backup may read n more bytes. Backups and copies that catch up share
 // one limit.
-func (s *Server) Paced(ctx context.Context, n int64) { s.throttle.Wait(ctx, n) }
+func (s *Server) Throttle(ctx context.Context, n int64) { s.throttle.Wait(ctx, n) }
 
-// Suspect takes the error of reading a volume's files. If it means damage, that is logged
+// RepairIfCorrupt takes the error of reading a volume's files. If it means damage, that is logged
 // and repaired.
-func (s *Server) Suspect(id volume.ID, err error) {
+func (s *Server) RepairIfCorrupt(id volume.ID, err error) {
 	if !errors.Is(err, volume.ErrCorrupt) {
 		return
 	}

@@ -20,7 +20,7 @@ func TestFilesOfACopyHaveAllThatWasAcknowledged(t *testing.T) {
 			c.node("a").mustPut(t, fileID(1, 10+i), "x")
 			at := map[volume.NodeID]int64{}
 			for _, id := range []volume.NodeID{"a", "b"} {
-				v, err := c.node(id).Settled(t.Context(), 1)
+				v, err := c.node(id).CaughtUpVolume(t.Context(), 1)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -45,7 +45,7 @@ func TestFilesOfACopyHaveAllThatWasAcknowledged(t *testing.T) {
 		if err != nil || string(n.Data) != "x" {
 			t.Error(err)
 		}
-		if _, err := c.node("c").Settled(t.Context(), 1); !errors.Is(err, volume.ErrNoVolume) {
+		if _, err := c.node("c").CaughtUpVolume(t.Context(), 1); !errors.Is(err, volume.ErrNoVolume) {
 			t.Errorf("at a node without a copy: %v", err)
 		}
 		fs := c.node("a").fs
@@ -53,7 +53,7 @@ func TestFilesOfACopyHaveAllThatWasAcknowledged(t *testing.T) {
 		c.halt("b")
 		c.boot("a", fs)
 		c.boot("b", c.node("b").fs)
-		if v, err := c.node("b").Settled(t.Context(), 1); err != nil || v.Snapshot().Files != 20 {
+		if v, err := c.node("b").CaughtUpVolume(t.Context(), 1); err != nil || v.Snapshot().Files != 20 {
 			t.Errorf("after a restart: %v", err)
 		}
 	})
@@ -66,7 +66,7 @@ func TestBadBytesThatABackupMeetsAreRepaired(t *testing.T) {
 		a := c.node("a")
 		a.flipAt(t, "/data/7.dat", 8+16+4+100)
 		read := func() (err error) {
-			v, err := a.Settled(t.Context(), 7)
+			v, err := a.CaughtUpVolume(t.Context(), 7)
 			if err != nil {
 				return err
 			}
@@ -81,7 +81,7 @@ func TestBadBytesThatABackupMeetsAreRepaired(t *testing.T) {
 		if !errors.Is(err, volume.ErrCorrupt) {
 			t.Fatal(err)
 		}
-		a.Suspect(7, err)
+		a.RepairIfCorrupt(7, err)
 		c.eventually("the bytes are good again", func() bool { return read() == nil })
 	})
 }

@@ -227,7 +227,7 @@ type conns struct {
 	open    map[string]*path
 }
 
-// Conn implements volumerpc.Conns.
+// Conn implements volumepeer.Conns.
 func (p *conns) Conn(addr string, id volume.NodeID, use string) (grpc.ClientConnInterface, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

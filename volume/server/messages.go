@@ -77,7 +77,7 @@ func (a ShardRequest) Fits(generation uint32, st store.CodingState) bool {
 	return generation == a.Generation && st.End == a.End && st.Data == a.Data && st.Parity == a.Parity
 }
 
-// ForeignShardRequest is a request to another holder of an erasure-coded volume. A holder responds
+// ForeignShardRequest is a request to another holder of SeaweedFS's shards. A holder responds
 // only if its shards are of the same encoding.
 type ForeignShardRequest struct {
 	Volume volume.ID     `json:"volume"`

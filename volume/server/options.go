@@ -87,7 +87,7 @@ type Remote interface {
 	// Survey reads our own copy.
 	Survey(ctx context.Context, node volume.Node, id volume.ID, print uint64) ([]store.SurveyRow, error)
 	Record(ctx context.Context, node volume.Node, id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
-	// ForeignShards asks another holder of an erasure-coded volume, see ForeignShardsHere.
+	// ForeignShards asks another holder of SeaweedFS's shards, see ForeignShardsHere.
 	ForeignShards(ctx context.Context, node volume.Node, ask ForeignShardRequest) (ForeignShardResponse, error)
 	// Shards asks another holder of a volume whose prefix is in shards, see ShardsHere.
 	Shards(ctx context.Context, node volume.Node, ask ShardRequest) (ShardResponse, error)

@@ -13,9 +13,9 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// deleteTime is how long a BatchDelete may make no progress. Clients have to repeat what is not
+// deleteTimeout is how long a BatchDelete may make no progress. Clients have to repeat what is not
 // done by then.
-const deleteTime = 30 * time.Second
+const deleteTimeout = 30 * time.Second
 
 // tryAgain is appended to temporary errors. A filer abandons a deletion unless the error
 // has such words, or says that the file is gone.
@@ -25,7 +25,7 @@ const tryAgain = "; try again"
 // a volume for the same files. From the second call on the files are deleted already,
 // which is answered with 304.
 func (s *Service) BatchDelete(ctx context.Context, req *volumepb.BatchDeleteRequest) (*volumepb.BatchDeleteResponse, error) {
-	ctx, cancel := progress.Limit(ctx, deleteTime)
+	ctx, cancel := progress.Limit(ctx, deleteTimeout)
 	defer cancel()
 	rule := volume.DeletePlain
 	if req.SkipCookieCheck {
@@ -42,15 +42,15 @@ func (s *Service) BatchDelete(ctx context.Context, req *volumepb.BatchDeleteRequ
 		}
 		ids, at = append(ids, id), append(at, i)
 	}
-	var strange error
+	var unexpected error
 	for i, d := range s.opts.Blobs.DeleteMany(ctx, ids, rule) {
 		if _, known := respond.StatusOf(d.Err); d.Err != nil && !known {
-			strange = d.Err
+			unexpected = d.Err
 		}
 		results[at[i]] = deleteResult(req.FileIds[at[i]], ids[i].Volume, d, rule)
 	}
-	if strange != nil {
-		s.opts.Log.Error("could not delete files", "err", strange)
+	if unexpected != nil {
+		s.opts.Log.Error("could not delete files", "err", unexpected)
 	}
 	return &volumepb.BatchDeleteResponse{Results: results}, nil
 }

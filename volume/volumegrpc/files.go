@@ -16,26 +16,26 @@ import (
 // Files is the part of the volume role that is needed to read a volume's files, or records
 // by offset. Safe for concurrent use.
 type Files interface {
-	// Held returns the copy of a volume on this node. The error is volume.ErrNoVolume
+	// LocalVolume returns the copy of a volume on this node. The error is volume.ErrNoVolume
 	// without one, and volume.ErrUnavailable if it may lack acknowledged writes.
-	Held(ctx context.Context, id volume.ID) (*store.Volume, error)
-	// Settled is Held, once the copy has committed everything that was acknowledged before
+	LocalVolume(ctx context.Context, id volume.ID) (*store.Volume, error)
+	// CaughtUpVolume is LocalVolume, once the copy has committed everything that was acknowledged before
 	// the call.
-	Settled(ctx context.Context, id volume.ID) (*store.Volume, error)
+	CaughtUpVolume(ctx context.Context, id volume.ID) (*store.Volume, error)
 	// Newest reads the newest file of a key, whatever its cookie, and leaves long data out.
 	// If there is none the error is volume.ErrNotFound, and the row says whether one was
 	// deleted.
 	Newest(ctx context.Context, id volume.ID, key volume.Key) (*needle.Needle, store.Row, error)
-	// Paced waits until n more bytes may be read for a low-priority client.
-	Paced(ctx context.Context, n int64)
-	// Suspect has a volume repaired if err says that its bytes are damaged.
-	Suspect(id volume.ID, err error)
+	// Throttle waits until n more bytes may be read for a low-priority client.
+	Throttle(ctx context.Context, n int64)
+	// RepairIfCorrupt has a volume repaired if err says that its bytes are damaged.
+	RepairIfCorrupt(id volume.ID, err error)
 }
 
 // fileError converts err for clients of SeaweedFS. They expect Unknown from a server that
 // does not hold the volume, and Unavailable would end their other calls.
 func fileError(id volume.ID, err error) error {
-	if _, told := status.FromError(err); told { // nil, too
+	if _, isStatus := status.FromError(err); isStatus { // nil, too
 		return err
 	}
 	switch {

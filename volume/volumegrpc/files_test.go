@@ -26,7 +26,7 @@ import (
 	"weedd/volume/volumepb"
 )
 
-func init() { tailRound = 20 * time.Millisecond }
+func init() { tailPollEvery = 20 * time.Millisecond }
 
 // disk is a role with volumes of its own, and nobody else.
 type disk struct {
@@ -38,19 +38,19 @@ type disk struct {
 	suspect []error
 }
 
-func (d *disk) Held(_ context.Context, id volume.ID) (*store.Volume, error) {
+func (d *disk) LocalVolume(_ context.Context, id volume.ID) (*store.Volume, error) {
 	if d.away != nil {
 		return nil, d.away
 	}
 	return d.Volume(id)
 }
 
-func (d *disk) Settled(ctx context.Context, id volume.ID) (*store.Volume, error) {
-	return d.Held(ctx, id)
+func (d *disk) CaughtUpVolume(ctx context.Context, id volume.ID) (*store.Volume, error) {
+	return d.LocalVolume(ctx, id)
 }
 
 func (d *disk) Newest(ctx context.Context, id volume.ID, key volume.Key) (*needle.Needle, store.Row, error) {
-	v, err := d.Held(ctx, id)
+	v, err := d.LocalVolume(ctx, id)
 	if err != nil {
 		return nil, store.Row{}, err
 	}
@@ -62,9 +62,9 @@ func (d *disk) Newest(ctx context.Context, id volume.ID, key volume.Key) (*needl
 	return n, row, err
 }
 
-func (d *disk) Paced(context.Context, int64) {}
+func (d *disk) Throttle(context.Context, int64) {}
 
-func (d *disk) Suspect(_ volume.ID, err error) {
+func (d *disk) RepairIfCorrupt(_ volume.ID, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if errors.Is(err, volume.ErrCorrupt) {
@@ -153,7 +153,7 @@ func copyFile(t *testing.T, c volumepb.VolumeServerClient, q *fileRequest) (all 
 		if m, err = stream.Recv(); err != nil {
 			break
 		}
-		if (m.ModifiedTsNs != 0) != (n == 0) || len(m.FileContent) > most {
+		if (m.ModifiedTsNs != 0) != (n == 0) || len(m.FileContent) > maxMessageBytes {
 			t.Errorf("%v: message %d has %d bytes, time %d", q, n, len(m.FileContent), m.ModifiedTsNs)
 		}
 		there, all = true, append(all, m.FileContent...)
@@ -368,7 +368,7 @@ func TestAClientThatTakesNothingIsGivenUp(t *testing.T) {
 	t.Parallel()
 	f := frozen{over: make(chan struct{})}
 	defer close(f.over)
-	if err := (patient[volumepb.CopyFileResponse]{f, time.Millisecond}).Send(nil); status.Code(err) != codes.DeadlineExceeded {
+	if err := (timedStream[volumepb.CopyFileResponse]{f, time.Millisecond}).Send(nil); status.Code(err) != codes.DeadlineExceeded {
 		t.Error(err)
 	}
 }

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// markTime limits a decision of the masters, including the time until it is obeyed.
-	markTime = 15 * time.Second
-	// thawTime is how long a tool may keep a read-only volume open.
-	thawTime = 2 * time.Minute
-	// rollbackTime is how long a tool may take to roll back after it was refused.
-	rollbackTime = time.Minute
+	// markTimeout limits a decision of the masters, including the time until it is obeyed.
+	markTimeout = 15 * time.Second
+	// reopenWindow is how long a tool may keep a read-only volume open.
+	reopenWindow = 2 * time.Minute
+	// rollbackWindow is how long a tool may take to roll back after it was refused.
+	rollbackWindow = time.Minute
 )
 
 // toolSteps remembers what tools did last, because their calls do not say what they are for.
@@ -29,42 +29,42 @@ const (
 // begins a move. ec.encode answers a refusal by making all its volumes writable, with the
 // same call as volume.mark. Safe for concurrent use.
 type toolSteps struct {
-	mu      sync.Mutex
-	thawed  map[volume.ID]time.Time // read-only volumes that were made writable at this node
-	refused time.Time               // a tool that may roll back
+	mu             sync.Mutex
+	madeWritableAt map[volume.ID]time.Time // read-only volumes that were made writable at this node
+	refusedAt      time.Time               // a tool that may roll back
 }
 
-func (t *toolSteps) noteThaw(id volume.ID) {
+func (t *toolSteps) noteWritable(id volume.ID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.thawed, func(_ volume.ID, at time.Time) bool { return time.Since(at) >= thawTime })
-	if t.thawed == nil {
-		t.thawed = map[volume.ID]time.Time{}
+	maps.DeleteFunc(t.madeWritableAt, func(_ volume.ID, at time.Time) bool { return time.Since(at) >= reopenWindow })
+	if t.madeWritableAt == nil {
+		t.madeWritableAt = map[volume.ID]time.Time{}
 	}
-	t.thawed[id] = time.Now()
+	t.madeWritableAt[id] = time.Now()
 }
 
-// takeThaw reports whether a volume was made writable a moment ago, and forgets that.
-func (t *toolSteps) takeThaw(id volume.ID) bool {
+// popWritable reports whether a volume was made writable a moment ago, and forgets that.
+func (t *toolSteps) popWritable(id volume.ID) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	defer delete(t.thawed, id)
-	return time.Since(t.thawed[id]) < thawTime
+	defer delete(t.madeWritableAt, id)
+	return time.Since(t.madeWritableAt[id]) < reopenWindow
 }
 
 func (t *toolSteps) noteRefusal() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.refused = time.Now()
+	t.refusedAt = time.Now()
 }
 
-func (t *toolSteps) rollingBack() bool {
+func (t *toolSteps) mayBeRollingBack() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return time.Since(t.refused) < rollbackTime
+	return time.Since(t.refusedAt) < rollbackWindow
 }
 
-// NoteRefusal tells s that an admin has called a method for which Refused has an answer.
+// NoteRefusal tells s that an admin has called a method for which Refused has advice.
 func (s *Service) NoteRefusal(method string) {
 	if strings.HasPrefix(method, "VolumeEcShards") { // ec.encode begins by removing shards at every node
 		s.steps.noteRefusal()
@@ -77,43 +77,43 @@ func (s *Service) NoteRefusal(method string) {
 // changed, unless it closes a volume that a tool has just opened.
 func (s *Service) VolumeMarkReadonly(ctx context.Context, req *volumepb.VolumeMarkReadonlyRequest) (*volumepb.VolumeMarkReadonlyResponse, error) {
 	id := volume.ID(req.VolumeId)
-	switch closes := s.steps.takeThaw(id); {
+	switch closes := s.steps.popWritable(id); {
 	case !req.Persist && !closes:
-		if s.readOnly(id) {
+		if s.isMarkedReadOnly(id) {
 			s.steps.noteRefusal()
 		}
 		return nil, status.Errorf(codes.FailedPrecondition, "weed shell cannot move, copy or encode volumes on weedd: the cluster manages their copies, and \"weedd drain NODE\" empties a node; to freeze volume %d on all nodes, use \"volume.mark -node HOST:PORT -volumeId %d -readonly\" or \"weedd readonly %d\"", id, id, id)
 	case req.CanDelete:
 		return nil, status.Errorf(codes.FailedPrecondition, "in weedd a read-only volume also refuses deletes; mark volume %d without allowing deletes", id)
 	}
-	return &volumepb.VolumeMarkReadonlyResponse{}, s.mark(ctx, id, false)
+	return &volumepb.VolumeMarkReadonlyResponse{}, s.setReadOnly(ctx, id, false)
 }
 
 // VolumeMarkWritable undoes VolumeMarkReadonly. A volume that is writable stays as it is.
 // A tool that was refused has frozen nothing, so its rollback thaws nothing.
 func (s *Service) VolumeMarkWritable(ctx context.Context, req *volumepb.VolumeMarkWritableRequest) (*volumepb.VolumeMarkWritableResponse, error) {
 	id := volume.ID(req.VolumeId)
-	if s.steps.rollingBack() {
+	if s.steps.mayBeRollingBack() {
 		if c, ok := s.opts.Blobs.Copy(id); ok && !c.ReadOnly {
 			return &volumepb.VolumeMarkWritableResponse{}, nil
 		}
 		return nil, status.Errorf(codes.FailedPrecondition, "volume %d stays as it is, because a command that was refused within the last minute may be rolling back; to make it writable, use \"weedd readonly --undo %d\"", id, id)
 	}
-	if s.readOnly(id) {
-		s.steps.noteThaw(id) // first: a call that fails may have done it
+	if s.isMarkedReadOnly(id) {
+		s.steps.noteWritable(id) // first: a call that fails may have done it
 	}
-	return &volumepb.VolumeMarkWritableResponse{}, s.mark(ctx, id, true)
+	return &volumepb.VolumeMarkWritableResponse{}, s.setReadOnly(ctx, id, true)
 }
 
-// readOnly reports whether the volume was made read-only, in weedd or in SeaweedFS. Others
+// isMarkedReadOnly reports whether the volume was made read-only, in weedd or in SeaweedFS. Others
 // only cannot be written at present.
-func (s *Service) readOnly(id volume.ID) bool {
+func (s *Service) isMarkedReadOnly(id volume.ID) bool {
 	c, _ := s.opts.Blobs.Copy(id)
 	return c.Marked || c.ReadOnly && c.Copy != 0
 }
 
-func (s *Service) mark(ctx context.Context, id volume.ID, undo bool) error {
-	ctx, cancel := context.WithTimeout(ctx, markTime)
+func (s *Service) setReadOnly(ctx context.Context, id volume.ID, undo bool) error {
+	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	switch err := s.opts.ReadOnly(ctx, id, undo); {
 	case errors.Is(err, volume.ErrNoVolume):

@@ -120,7 +120,7 @@ func TestToolsLeaveAVolumeAsItWas(t *testing.T) {
 				case "shards":
 					nodes[node].NoteRefusal("VolumeEcShardsUnmount")
 				default:
-					time.Sleep(thawTime)
+					time.Sleep(reopenWindow)
 				}
 			}
 			if got := r.copies[7].ReadOnly; got != c.to {

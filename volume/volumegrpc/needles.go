@@ -40,7 +40,7 @@ func (s *Service) ReadNeedleMeta(ctx context.Context, q *volumepb.ReadNeedleMeta
 // recordAt reads a committed record. If it is not there, the copy catches up first, as the
 // record may have been committed elsewhere a moment ago.
 func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size int32) (*needle.Needle, []byte, error) {
-	v, err := s.opts.Files.Held(ctx, id)
+	v, err := s.opts.Files.LocalVolume(ctx, id)
 	if err != nil {
 		return nil, nil, fileError(id, err)
 	}
@@ -49,18 +49,18 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 	}
 	n, record, err := v.RecordAt(offset, size)
 	if errors.Is(err, volume.ErrNotFound) && !v.Coded() {
-		if v, err = s.opts.Files.Settled(ctx, id); err == nil {
+		if v, err = s.opts.Files.CaughtUpVolume(ctx, id); err == nil {
 			n, record, err = v.RecordAt(offset, size)
 		}
 	}
-	s.opts.Files.Suspect(id, err)
+	s.opts.Files.RepairIfCorrupt(id, err)
 	return n, record, fileError(id, err)
 }
 
 // VolumeNeedleStatus returns what is known of the newest file of a key.
 func (s *Service) VolumeNeedleStatus(ctx context.Context, q *volumepb.VolumeNeedleStatusRequest) (*volumepb.VolumeNeedleStatusResponse, error) {
 	id := volume.ID(q.VolumeId)
-	if v, err := s.opts.Files.Held(ctx, id); err == nil && (v.Coded() || v.Version() != needle.V3) { // their files are read whole
+	if v, err := s.opts.Files.LocalVolume(ctx, id); err == nil && (v.Coded() || v.Version() != needle.V3) { // their files are read whole
 		row, _ := v.Latest(volume.Key(q.NeedleId))
 		if err := membudget.Reserve(ctx, int64(row.Size)); err != nil {
 			return nil, fileError(id, err)
@@ -83,10 +83,10 @@ func (s *Service) VolumeNeedleStatus(ctx context.Context, q *volumepb.VolumeNeed
 
 // ReadAllNeedles sends the files of some volumes.
 func (s *Service) ReadAllNeedles(q *volumepb.ReadAllNeedlesRequest, stream grpc.ServerStreamingServer[volumepb.ReadAllNeedlesResponse]) error {
-	stream = patient[volumepb.ReadAllNeedlesResponse]{stream, patience}
+	stream = timedStream[volumepb.ReadAllNeedlesResponse]{stream, sendTimeout}
 	for _, number := range q.VolumeIds {
 		if err := s.sendNeedles(number, stream); err != nil {
-			s.opts.Files.Suspect(volume.ID(number), err)
+			s.opts.Files.RepairIfCorrupt(volume.ID(number), err)
 			return fileError(volume.ID(number), err)
 		}
 	}
@@ -95,18 +95,18 @@ func (s *Service) ReadAllNeedles(q *volumepb.ReadAllNeedlesRequest, stream grpc.
 
 func (s *Service) sendNeedles(number uint32, stream grpc.ServerStreamingServer[volumepb.ReadAllNeedlesResponse]) (err error) {
 	ctx := stream.Context()
-	now, err := s.open(ctx, volume.ID(number))
+	snap, err := s.openSnapshot(ctx, volume.ID(number))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, now.Close()) }()
-	index := streamCost + int64(now.Files)*keyCost
+	defer func() { err = errors.Join(err, snap.Close()) }()
+	index := streamCost + int64(snap.Files)*keyCost
 	if err := membudget.Reserve(ctx, index); err != nil {
 		return err
 	}
 	reserve := func(size int64) error { return membudget.Reserve(ctx, index+3*size) } // as in streamCost
-	return now.Needles(ctx, reserve, func(n *needle.Needle) error {
-		s.opts.Files.Paced(ctx, int64(len(n.Data)))
+	return snap.Needles(ctx, reserve, func(n *needle.Needle) error {
+		s.opts.Files.Throttle(ctx, int64(len(n.Data)))
 		return stream.Send(&volumepb.ReadAllNeedlesResponse{
 			VolumeId: number, NeedleId: uint64(n.Key), Cookie: uint64(n.Cookie), NeedleBlob: n.Data, NeedleBlobCompressed: n.Has(needle.FlagGzip),
 			LastModified: n.Modified, Crc: needle.Masked(n.Checksum), Name: n.Name, Mime: n.Mime,

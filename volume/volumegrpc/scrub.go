@@ -21,7 +21,7 @@ func (s *Service) ScrubVolume(ctx context.Context, req *volumepb.ScrubVolumeRequ
 	}
 	ids := make([]volume.ID, len(req.VolumeIds))
 	for i, id := range req.VolumeIds {
-		if ids[i] = volume.ID(id); !s.has(ids[i]) {
+		if ids[i] = volume.ID(id); !s.hasCopy(ids[i]) {
 			return nil, noVolume(ids[i])
 		}
 	}
@@ -52,14 +52,14 @@ func (s *Service) ScrubVolume(ctx context.Context, req *volumepb.ScrubVolumeRequ
 		if !req.MarkBrokenVolumesReadonly {
 			continue
 		}
-		if err := s.mark(ctx, r.Volume, false); err != nil {
+		if err := s.setReadOnly(ctx, r.Volume, false); err != nil {
 			resp.Details = append(resp.Details, fmt.Sprintf("volume %d: not marked read-only: %v", r.Volume, err))
 		}
 	}
 	return resp, nil
 }
 
-func (s *Service) has(id volume.ID) bool {
+func (s *Service) hasCopy(id volume.ID) bool {
 	_, ok := s.opts.Blobs.Copy(id)
 	return ok
 }

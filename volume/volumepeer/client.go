@@ -30,27 +30,27 @@ type Conns interface {
 // Client calls the volume roles of other daemons. It implements server.Remote.
 // Safe for concurrent use.
 type Client struct {
-	conns Conns
-	first time.Duration
+	conns      Conns
+	signOfLife time.Duration
 
 	mu     sync.Mutex
-	stores map[volume.NodeID]*storing
+	stores map[volume.NodeID]*storeStream
 }
 
 // NewClient returns a Client. firstAnswer is how long a daemon may take to show
 // any sign of life; 0 is one second.
-func NewClient(conns Conns, firstAnswer time.Duration) *Client {
-	if firstAnswer == 0 {
-		firstAnswer = time.Second
+func NewClient(conns Conns, signOfLife time.Duration) *Client {
+	if signOfLife == 0 {
+		signOfLife = time.Second
 	}
-	return &Client{conns: conns, first: firstAnswer, stores: map[volume.NodeID]*storing{}}
+	return &Client{conns: conns, signOfLife: signOfLife, stores: map[volume.NodeID]*storeStream{}}
 }
 
 // Put asks node to write n, which it does if it leads the volume. Unless the
 // error is volume.ErrOutcomeUnknown, nothing was written.
 func (c *Client) Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool, after volume.Epoch) (volume.PutResult, error) {
-	if createOnly && after == 0 && len(n.Data) > 0 && len(n.Data) <= smallFile && trace.From(ctx) == nil { // a Store carries no trace
-		if res, err := c.storeAt(node.ID).put(ctx, node, id.Volume, n); err != errNoStore {
+	if createOnly && after == 0 && len(n.Data) > 0 && len(n.Data) <= maxSmallFile && trace.From(ctx) == nil { // a Store carries no trace
+		if res, err := c.storeStreamTo(node.ID).put(ctx, node, id.Volume, n); err != errNoStore {
 			return res, err
 		}
 	}
@@ -74,12 +74,12 @@ func (c *Client) Delete(ctx context.Context, node volume.Node, id volume.FileID,
 	return a.Deleted, err
 }
 
-func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, data []byte) (writeAnswer, error) {
+func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, data []byte) (writeResponse, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := open[writeFrame, writeAnswer](ctx, c, node, "Write", useWrite)
+	stream, err := open[writeFrame, writeResponse](ctx, c, node, "Write", useWrite)
 	if err != nil {
-		return writeAnswer{}, err
+		return writeResponse{}, err
 	}
 	defer stream.watch(ctx, h.Volume)()
 	f := writeFrame{Header: h}
@@ -90,14 +90,14 @@ func (c *Client) write(ctx context.Context, node volume.Node, h *writeHeader, da
 		}
 		f = writeFrame{}
 	}
-	answer, err := stream.Recv()
+	res, err := stream.Recv()
 	switch {
 	case err == nil:
-		return *answer, nil
+		return *res, nil
 	case status.Code(err) == codes.Aborted: // an error of the other side itself
-		return writeAnswer{}, peercall.Error(err)
+		return writeResponse{}, peercall.Error(err)
 	}
-	return writeAnswer{}, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, h.Volume, peercall.Error(err))
+	return writeResponse{}, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, h.Volume, peercall.Error(err))
 }
 
 // Confirm asks the copy on node, as the primary in epoch, for its committed
@@ -108,10 +108,10 @@ func (c *Client) Confirm(ctx context.Context, node volume.Node, id volume.ID, ep
 		return 0, err
 	}
 	// A primary may have to wait for a copy that went away, and to drop it.
-	ctx, cancel := progress.Limit(ctx, 4*c.first)
+	ctx, cancel := progress.Limit(ctx, 4*c.signOfLife)
 	defer cancel()
-	defer (&inquiry{ctx: ctx, conn: conn, volume: id}).watch()()
-	a, err := peercall.Call[confirmAnswer](ctx, conn, service, "Confirm", &confirmRequest{Volume: id, Epoch: epoch, From: from})
+	defer (&progressPoller{ctx: ctx, conn: conn, volume: id}).watch()()
+	a, err := peercall.Call[confirmResponse](ctx, conn, service, "Confirm", &confirmRequest{Volume: id, Epoch: epoch, From: from})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return 0, fmt.Errorf("%w: node %s did not confirm volume %d in time", volume.ErrUnavailable, node.ID, id)
@@ -162,7 +162,7 @@ func (c *Client) Fetch(ctx context.Context, node volume.Node, id volume.ID, p se
 	if err != nil {
 		return nil, err
 	}
-	if err := stream.Send(&fetchRequest{Volume: id, Piece: p}); err != nil && !errors.Is(err, io.EOF) {
+	if err := stream.Send(&fetchRequest{Volume: id, Record: p}); err != nil && !errors.Is(err, io.EOF) {
 		return nil, peercall.Error(err)
 	}
 	b := make([]byte, 0, p.Length)
@@ -189,25 +189,25 @@ func (c *Client) Dial(ctx context.Context, node volume.Node) (replica.Link, erro
 		cancel()
 		return nil, err
 	}
-	return &clientLink{stream: stream, close: cancel, inquiry: inquiry{ctx: life, conn: stream.conn, call: stream.number, sent: stream.sent.Load}}, nil
+	return &clientLink{stream: stream, close: cancel, poller: progressPoller{ctx: life, conn: stream.conn, call: stream.number, sent: stream.sent.Load}}, nil
 }
 
 // clientLink is the primary's side of a stream.
 type clientLink struct {
-	stream  *call[replica.Message, replica.Message]
-	close   context.CancelFunc
-	inquiry inquiry
+	stream *call[replica.Message, replica.Message]
+	close  context.CancelFunc
+	poller progressPoller
 }
 
 func (l *clientLink) Send(m *replica.Message) error {
 	if m.Kind == replica.KindHello {
-		l.inquiry.about(m.Entry.Volume)
+		l.poller.setVolume(m.Entry.Volume)
 	}
 	return peercall.Error(l.stream.Send(m))
 }
 
 // Progress implements replica.Watched.
-func (l *clientLink) Progress() (arriving, advanced time.Time) { return l.inquiry.look() }
+func (l *clientLink) Progress() (arriving, advanced time.Time) { return l.poller.poll() }
 
 func (l *clientLink) Recv() (*replica.Message, error) {
 	m, err := l.stream.Recv()

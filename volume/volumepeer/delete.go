@@ -16,8 +16,8 @@ import (
 	"weedd/volume/peercall"
 )
 
-// singly is how many deletions are sent at a time to a node that takes them one by one.
-const singly = 64
+// parallelSingleDeletions is how many deletions are sent at a time to a node that takes them one by one.
+const parallelSingleDeletions = 64
 
 // deletionCost is how much memory a deletion takes on the node that carries it out, in
 // bytes.
@@ -28,11 +28,11 @@ const deletionCost = 200
 type deletions struct{ volume.Deletions }
 
 const (
-	deletionsHead = 4 + 1 + 8
-	deletionSize  = 8 + 4
+	deletionsHeaderSize = 4 + 1 + 8
+	deletionSize        = 8 + 4
 )
 
-// Frame implements rpcwire.Framed.
+// Frame implements peercall.Framed.
 func (d *deletions) Frame() (header, payload []byte) {
 	header = binary.BigEndian.AppendUint32(nil, uint32(d.Volume))
 	header = binary.BigEndian.AppendUint64(append(header, byte(d.Rule)), uint64(d.After))
@@ -44,38 +44,38 @@ func (d *deletions) Frame() (header, payload []byte) {
 	return header, payload
 }
 
-// Unframe implements rpcwire.Framed.
+// Unframe implements peercall.Framed.
 func (d *deletions) Unframe(b []byte) error {
-	if len(b) < deletionsHead || (len(b)-deletionsHead)%deletionSize != 0 || b[4] > byte(volume.DeleteCoded) {
+	if len(b) < deletionsHeaderSize || (len(b)-deletionsHeaderSize)%deletionSize != 0 || b[4] > byte(volume.DeleteCoded) {
 		return fmt.Errorf("%w: malformed list of deletions (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	d.Volume, d.Rule = volume.ID(binary.BigEndian.Uint32(b)), volume.DeleteRule(b[4])
 	d.After = volume.Epoch(binary.BigEndian.Uint64(b[5:]))
-	d.Files = make([]volume.Deletion, 0, (len(b)-deletionsHead)/deletionSize)
-	for b = b[deletionsHead:]; len(b) > 0; b = b[deletionSize:] {
+	d.Files = make([]volume.Deletion, 0, (len(b)-deletionsHeaderSize)/deletionSize)
+	for b = b[deletionsHeaderSize:]; len(b) > 0; b = b[deletionSize:] {
 		d.Files = append(d.Files, volume.Deletion{Key: volume.Key(binary.BigEndian.Uint64(b)), Cookie: volume.Cookie(binary.BigEndian.Uint32(b[8:]))})
 	}
 	return nil
 }
 
-// deleted is the list of outcomes on the wire, 4 bytes each. An outcome is the size of the
-// deleted file, or -1-i if the file was not deleted for the reason spared[i].
-type deleted struct{ list []volume.Deleted }
+// deletionOutcomes is the list of outcomes on the wire, 4 bytes each. An outcome is the size of the
+// deleted file, or -1-i if the file was not deleted for the reason deletionErrors[i].
+type deletionOutcomes struct{ list []volume.Deleted }
 
-// spared lists the reasons why a file may still be there. The last one stands for all
+// deletionErrors lists the reasons why a file may still be there. The last one stands for all
 // that are not listed.
-var spared = []error{volume.ErrNotFound, volume.ErrCookie, volume.ErrManifest, volume.ErrReadOnly, volume.ErrOutcomeUnknown,
+var deletionErrors = []error{volume.ErrNotFound, volume.ErrCookie, volume.ErrManifest, volume.ErrReadOnly, volume.ErrOutcomeUnknown,
 	volume.ErrUnavailable, volume.ErrCorrupt}
 
-// Frame implements rpcwire.Framed.
-func (d *deleted) Frame() (header, payload []byte) {
+// Frame implements peercall.Framed.
+func (d *deletionOutcomes) Frame() (header, payload []byte) {
 	payload = make([]byte, 0, 4*len(d.list))
 	for _, f := range d.list {
 		n := int32(f.Size)
 		if f.Err != nil {
-			at := slices.IndexFunc(spared, func(err error) bool { return errors.Is(f.Err, err) })
+			at := slices.IndexFunc(deletionErrors, func(err error) bool { return errors.Is(f.Err, err) })
 			if at < 0 {
-				at = len(spared) - 1
+				at = len(deletionErrors) - 1
 			}
 			n = -1 - int32(at)
 		}
@@ -84,8 +84,8 @@ func (d *deleted) Frame() (header, payload []byte) {
 	return nil, payload
 }
 
-// Unframe implements rpcwire.Framed.
-func (d *deleted) Unframe(b []byte) error {
+// Unframe implements peercall.Framed.
+func (d *deletionOutcomes) Unframe(b []byte) error {
 	if len(b)%4 != 0 {
 		return fmt.Errorf("%w: malformed list of deletion outcomes (%d bytes)", volume.ErrBadRequest, len(b))
 	}
@@ -95,31 +95,31 @@ func (d *deleted) Unframe(b []byte) error {
 		if n := int32(binary.BigEndian.Uint32(b)); n >= 0 {
 			f.Size = int64(n)
 		} else {
-			f.Err = spared[min(int(-1-n), len(spared)-1)]
+			f.Err = deletionErrors[min(int(-1-n), len(deletionErrors)-1)]
 		}
 		d.list = append(d.list, f)
 	}
 	return nil
 }
 
-func (s *Service) delete(stream grpc.BidiStreamingServer[deletions, deleted]) error {
-	if err := alive(stream); err != nil {
+func (s *Service) handleDelete(stream grpc.BidiStreamingServer[deletions, deletionOutcomes]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	d, err := stream.Recv()
 	if err != nil {
 		return err
 	}
-	room, err := s.room(stream.Context(), deletionCost*int64(len(d.Files)))
+	memory, err := s.reserveMemory(stream.Context(), deletionCost*int64(len(d.Files)))
 	if err != nil {
 		return err
 	}
-	defer room.End()
+	defer memory.End()
 	list, err := s.node.DeleteManyHere(stream.Context(), d.Deletions)
 	if err != nil {
 		return err
 	}
-	return stream.Send(&deleted{list})
+	return stream.Send(&deletionOutcomes{list})
 }
 
 // DeleteMany asks node to delete files of one volume, which it does if it leads the
@@ -131,18 +131,18 @@ func (c *Client) DeleteMany(ctx context.Context, node volume.Node, d volume.Dele
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := open[deletions, deleted](ctx, c, node, "Delete", useWrite)
+	stream, err := open[deletions, deletionOutcomes](ctx, c, node, "Delete", useWrite)
 	if err != nil {
 		return nil, err
 	}
 	defer stream.watch(ctx, d.Volume)()
 	_ = stream.Send(&deletions{d}) // if it fails Recv says why
-	answer, err := stream.Recv()
+	res, err := stream.Recv()
 	switch {
-	case err == nil && len(answer.list) == len(d.Files):
-		return answer.list, nil
+	case err == nil && len(res.list) == len(d.Files):
+		return res.list, nil
 	case err == nil:
-		err = fmt.Errorf("received %d outcomes for %d files", len(answer.list), len(d.Files))
+		err = fmt.Errorf("received %d outcomes for %d files", len(res.list), len(d.Files))
 	case status.Code(err) == codes.Aborted: // an error of the other side itself
 		return nil, peercall.Error(err)
 	case status.Code(err) == codes.Unimplemented:
@@ -154,19 +154,19 @@ func (c *Client) DeleteMany(ctx context.Context, node volume.Node, d volume.Dele
 // deleteSingly sends the deletions one by one, which every release supports. Older
 // releases always compare the cookies, and do not report which files are kept in chunks.
 func (c *Client) deleteSingly(ctx context.Context, node volume.Node, d volume.Deletions) ([]volume.Deleted, error) {
-	older := fmt.Errorf("node %s, the primary of volume %d, runs an older release that does not support this kind of deletion", node.ID, d.Volume)
+	errOldRelease := fmt.Errorf("node %s, the primary of volume %d, runs an older release that does not support this kind of deletion", node.ID, d.Volume)
 	out := make([]volume.Deleted, len(d.Files))
 	var g errgroup.Group
-	g.SetLimit(singly)
+	g.SetLimit(parallelSingleDeletions)
 	for i, f := range d.Files {
 		if d.Rule == volume.DeletePlain || d.Rule == volume.DeleteCoded {
-			out[i].Err = older
+			out[i].Err = errOldRelease
 			continue
 		}
 		g.Go(func() error {
 			size, err := c.Delete(ctx, node, volume.FileID{Volume: d.Volume, Key: f.Key, Cookie: f.Cookie}, d.After)
 			if d.Rule == volume.DeleteAny && errors.Is(err, volume.ErrCookie) {
-				err = older
+				err = errOldRelease
 			}
 			out[i] = volume.Deleted{Size: size, Err: err}
 			if errors.Is(err, volume.ErrNoVolume) {

@@ -14,28 +14,28 @@ import (
 	"weedd/volume/store"
 )
 
-// foreignRequest asks for the contents of the foreign copy that has this print: all
+// foreignRequest asks for the contents of the foreign copy that has this fingerprint: all
 // rows of its survey, or one record if Row is set.
 type foreignRequest struct {
-	Volume volume.ID        `json:"volume"`
-	Print  uint64           `json:"print"`
-	Row    *store.SurveyRow `json:"row,omitempty"`
+	Volume      volume.ID        `json:"volume"`
+	Fingerprint uint64           `json:"print"`
+	Row         *store.SurveyRow `json:"row,omitempty"`
 }
 
 // chunk is a piece of the response.
 type chunk struct{ data []byte }
 
-// Frame implements rpcwire.Framed.
+// Frame implements peercall.Framed.
 func (c *chunk) Frame() (header, payload []byte) { return nil, c.data }
 
-// Unframe implements rpcwire.Framed.
+// Unframe implements peercall.Framed.
 func (c *chunk) Unframe(b []byte) error {
 	c.data = b
 	return nil
 }
 
-func (s *Service) foreign(stream grpc.BidiStreamingServer[foreignRequest, chunk]) error {
-	if err := alive(stream); err != nil {
+func (s *Service) handleForeign(stream grpc.BidiStreamingServer[foreignRequest, chunk]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	req, err := stream.Recv()
@@ -44,10 +44,10 @@ func (s *Service) foreign(stream grpc.BidiStreamingServer[foreignRequest, chunk]
 	}
 	var data []byte
 	if req.Row != nil {
-		data, err = s.node.RecordHere(req.Volume, req.Print, *req.Row)
+		data, err = s.node.RecordHere(req.Volume, req.Fingerprint, *req.Row)
 	} else {
 		var rows []store.SurveyRow
-		rows, err = s.node.SurveyHere(stream.Context(), req.Volume, req.Print)
+		rows, err = s.node.SurveyHere(stream.Context(), req.Volume, req.Fingerprint)
 		data = encodeRows(rows)
 	}
 	for err == nil && len(data) > 0 {
@@ -93,8 +93,8 @@ func decodeRows(b []byte) ([]store.SurveyRow, error) {
 
 // Survey asks node what is in its foreign copy of a volume. The node reads the
 // whole copy for that; ctx sets the limit.
-func (c *Client) Survey(ctx context.Context, node volume.Node, id volume.ID, print uint64) ([]store.SurveyRow, error) {
-	b, err := c.foreign(ctx, node, &foreignRequest{Volume: id, Print: print})
+func (c *Client) Survey(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64) ([]store.SurveyRow, error) {
+	b, err := c.downloadForeign(ctx, node, &foreignRequest{Volume: id, Fingerprint: fingerprint})
 	if err != nil {
 		return nil, fmt.Errorf("survey volume %d at node %s: %w", id, node.ID, err)
 	}
@@ -102,16 +102,16 @@ func (c *Client) Survey(ctx context.Context, node volume.Node, id volume.ID, pri
 }
 
 // Record asks node for one record of its foreign copy of a volume.
-func (c *Client) Record(ctx context.Context, node volume.Node, id volume.ID, print uint64, row store.SurveyRow) ([]byte, error) {
-	b, err := c.foreign(ctx, node, &foreignRequest{Volume: id, Print: print, Row: &row})
+func (c *Client) Record(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64, row store.SurveyRow) ([]byte, error) {
+	b, err := c.downloadForeign(ctx, node, &foreignRequest{Volume: id, Fingerprint: fingerprint, Row: &row})
 	if err != nil {
 		return nil, fmt.Errorf("read key %x of volume %d at node %s: %w", uint64(row.Key), id, node.ID, err)
 	}
 	return b, nil
 }
 
-// foreign sends one request and puts the pieces of the answer together.
-func (c *Client) foreign(ctx context.Context, node volume.Node, req *foreignRequest) ([]byte, error) {
+// downloadForeign sends one request and puts the pieces of the response together.
+func (c *Client) downloadForeign(ctx context.Context, node volume.Node, req *foreignRequest) ([]byte, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := open[foreignRequest, chunk](ctx, c, node, "Foreign", useStream)

@@ -1,11 +1,11 @@
-// Package volumepeer connects the volume roles of different daemons: a gRPC service over
-// server.Server, and a Client for it.
+// Package volumepeer connects the volume roles of different daemons. Service serves a
+// server.Server over gRPC, and Client calls it.
 //
 // There are twelve methods. Replicate is the stream between two copies of one volume, opened by the
 // primary. Write forwards a write or deletion to the primary, Store many small new files, and
 // Delete many deletions. Confirm, Has and Verify ask a copy what it has, and Fetch reads one of its
 // records. Foreign reads SeaweedFS's files, to adopt them. Coded queries and reads the shards of a
-// volume that SeaweedFS erasure-coded; Shards does the same for a volume that weedd coded.
+// volume that SeaweedFS erasure-coded; Part does the same for a volume in shards of weedd.
 // Progress asks why another call takes long.
 //
 // Every call has a deadline for the first sign of life, because a process in trouble keeps its
@@ -40,7 +40,7 @@ const (
 )
 
 // writeFrame is one message of a Write: the first has the header and the
-// beginning of the data, others only data. On the wire it is the length of the
+// start of the data, others only data. On the wire it is the length of the
 // header (4 bytes, big endian; 0 for none), the header as JSON, and the data.
 type writeFrame struct {
 	Header *writeHeader
@@ -65,19 +65,19 @@ type writeHeader struct {
 	Size       int64         `json:"size"` // bytes of data in all frames
 }
 
-// writeAnswer is the result of a Write.
-type writeAnswer struct {
+// writeResponse is the result of a Write.
+type writeResponse struct {
 	Put     volume.PutResult `json:"put"`
 	Deleted int64            `json:"deleted,omitempty"`
 }
 
-// Frame implements rpcwire.Framed.
+// Frame implements peercall.Framed.
 func (f *writeFrame) Frame() (header, payload []byte) {
 	header = make([]byte, 4)
 	if f.Header != nil {
 		b, err := json.Marshal(f.Header)
 		if err != nil {
-			panic(fmt.Sprintf("volumerpc: cannot encode a header: %v", err))
+			panic(fmt.Sprintf("volumepeer: cannot encode a header: %v", err))
 		}
 		binary.BigEndian.PutUint32(header, uint32(len(b)))
 		header = append(header, b...)
@@ -85,7 +85,7 @@ func (f *writeFrame) Frame() (header, payload []byte) {
 	return header, f.Data
 }
 
-// Unframe implements rpcwire.Framed.
+// Unframe implements peercall.Framed.
 func (f *writeFrame) Unframe(b []byte) error {
 	if len(b) < 4 {
 		return fmt.Errorf("%w: truncated frame (%d bytes)", volume.ErrBadRequest, len(b))
@@ -122,19 +122,19 @@ type confirmRequest struct {
 	From   volume.Holder `json:"from"` // the copy that asks
 }
 
-type confirmAnswer struct {
+type confirmResponse struct {
 	Committed int64 `json:"committed"`
 }
 
 // fetchRequest asks a copy for one record.
 type fetchRequest struct {
 	Volume volume.ID        `json:"volume"`
-	Piece  server.RecordRef `json:"piece"`
+	Record server.RecordRef `json:"piece"`
 }
 
-// recordMost is the most that a record has in addition to its data: header,
+// maxRecordOverhead is the most that a record has in addition to its data: header,
 // name, pairs.
-const recordMost = 128 << 10
+const maxRecordOverhead = 128 << 10
 
 // verifyRequest asks a copy for the checksum of its bytes below At.
 type verifyRequest struct {

@@ -16,19 +16,19 @@ type newFile struct{ bytes []byte }
 
 const newFileHeader = 8 + 4
 
-// newNewFile makes the message for n. An error says that n does not fit into a
+// encodeNewFile makes the message for n. An error says that n does not fit into a
 // record.
-func newNewFile(id volume.ID, n *needle.Needle) (*newFile, error) {
+func encodeNewFile(id volume.ID, n *needle.Needle) (*newFile, error) {
 	b := make([]byte, newFileHeader, newFileHeader+n.RecordLength())
 	binary.BigEndian.PutUint32(b[8:], uint32(id))
 	b, err := needle.Append(b, n)
 	return &newFile{b}, err
 }
 
-// Frame implements rpcwire.Framed.
+// Frame implements peercall.Framed.
 func (f *newFile) Frame() (header, payload []byte) { return f.bytes, nil }
 
-// Unframe implements rpcwire.Framed.
+// Unframe implements peercall.Framed.
 func (f *newFile) Unframe(b []byte) error {
 	if len(b) < newFileHeader {
 		return fmt.Errorf("%w: truncated message with a new file (%d bytes)", volume.ErrBadRequest, len(b))
@@ -51,17 +51,17 @@ func (f *newFile) needle() (*needle.Needle, error) {
 	return n, nil
 }
 
-// newAnswer is the outcome of a newFile. On the wire it begins with the file's number (8 bytes)
+// newFileResponse is the outcome of a newFile. On the wire it begins with the file's number (8 bytes)
 // and a status byte: 0 if the file was stored, 1 if it was already there, 2 after an error.
 // After 0 and 1 come the checksum (4) and the size (8); after 2, the error's code and text.
-type newAnswer struct {
+type newFileResponse struct {
 	number uint64
 	put    volume.PutResult
 	err    error
 }
 
-// Frame implements rpcwire.Framed.
-func (a *newAnswer) Frame() (header, payload []byte) {
+// Frame implements peercall.Framed.
+func (a *newFileResponse) Frame() (header, payload []byte) {
 	be := binary.BigEndian
 	b := be.AppendUint64(make([]byte, 0, 21), a.number)
 	if a.err != nil {
@@ -75,15 +75,15 @@ func (a *newAnswer) Frame() (header, payload []byte) {
 	return be.AppendUint64(b, uint64(a.put.Size)), nil
 }
 
-// Unframe implements rpcwire.Framed.
-func (a *newAnswer) Unframe(b []byte) error {
+// Unframe implements peercall.Framed.
+func (a *newFileResponse) Unframe(b []byte) error {
 	be := binary.BigEndian
 	switch {
 	case len(b) > 8 && b[8] == 2:
 		code, text, _ := strings.Cut(string(b[9:]), "\n")
-		*a = newAnswer{number: be.Uint64(b), err: volume.FromCode(code, text)}
+		*a = newFileResponse{number: be.Uint64(b), err: volume.FromCode(code, text)}
 	case len(b) == 21 && b[8] < 2:
-		*a = newAnswer{number: be.Uint64(b), put: volume.PutResult{Unchanged: b[8] == 1, Checksum: be.Uint32(b[9:]), Size: int64(be.Uint64(b[13:]))}}
+		*a = newFileResponse{number: be.Uint64(b), put: volume.PutResult{Unchanged: b[8] == 1, Checksum: be.Uint32(b[9:]), Size: int64(be.Uint64(b[13:]))}}
 	default:
 		return fmt.Errorf("%w: malformed response for a new file (%d bytes)", volume.ErrBadRequest, len(b))
 	}

@@ -23,18 +23,18 @@ import (
 // messages are still arriving, and when the volume's writes last advanced. A frozen node does not
 // respond, and an older build does not know the call; then the caller's time runs out.
 //
-// The question takes the same connection as the messages, and so proves that the connection works.
+// The request takes the same connection as the messages, and so proves that the connection works.
 // It is all in the headers, because these do not wait for their turn among the streams.
 
 const (
 	callHeader     = "weedd-call"     // of a stream: its number, which the caller chooses at random
-	questionHeader = "weedd-progress" // of Progress: that number, the messages sent, and the volume
-	// askEvery is the pause between a response and the next question.
-	askEvery = 250 * time.Millisecond
+	progressHeader = "weedd-progress" // of Progress: that number, the messages sent, and the volume
+	// pollEvery is the pause between a response and the next request.
+	pollEvery = 250 * time.Millisecond
 )
 
-// progressAnswer is the response to Progress.
-type progressAnswer struct {
+// progressResponse is the response to Progress.
+type progressResponse struct {
 	Arriving bool           `json:"arriving,omitempty"` // the node is reading the stream, and lacks some of the messages
 	Ago      *time.Duration `json:"ago,omitempty"`      // since the volume's writes last advanced; nil if they never did
 }
@@ -56,7 +56,7 @@ func (c *call[Up, Down]) Send(m *Up) error {
 // watch reports the progress of the stream and of the writes to a volume, until stop is called.
 // The caller ends ctx afterwards.
 func (c *call[Up, Down]) watch(ctx context.Context, id volume.ID) (stop func()) {
-	q := &inquiry{ctx: ctx, conn: c.conn, call: c.number, volume: id, sent: c.sent.Load}
+	q := &progressPoller{ctx: ctx, conn: c.conn, call: c.number, volume: id, sent: c.sent.Load}
 	return q.watch()
 }
 
@@ -68,9 +68,9 @@ func open[Up, Down any](ctx context.Context, c *Client, node volume.Node, method
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	waiting, done := progress.Limit(ctx, c.first)
+	waiting, done := progress.Limit(ctx, c.signOfLife)
 	defer done()
-	inTime := context.AfterFunc(waiting, cancel)
+	stopTimeout := context.AfterFunc(waiting, cancel)
 	path := peercall.PathOf(conn)
 	sending := peercall.Sending(path)
 	defer progress.Watch(waiting, func() time.Time { return progress.Latest(sending(), path.Received()) })()
@@ -79,8 +79,8 @@ func open[Up, Down any](ctx context.Context, c *Client, node volume.Node, method
 	if err == nil {
 		_, err = stream.Header()
 	}
-	if !inTime() && errors.Is(waiting.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("no response within %v", c.first)
+	if !stopTimeout() && errors.Is(waiting.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("no response within %v", c.signOfLife)
 	} else if err == nil {
 		err = ctx.Err()
 	}
@@ -92,86 +92,86 @@ func open[Up, Down any](ctx context.Context, c *Client, node volume.Node, method
 	return &call[Up, Down]{BidiStreamingClient: stream, conn: conn, number: number}, nil
 }
 
-// inquiry asks a node about one call, for as long as somebody looks.
-type inquiry struct {
-	ctx  context.Context // ends a question that gets no response
+// progressPoller asks a node about one call, for as long as somebody calls poll.
+type progressPoller struct {
+	ctx  context.Context // ends a request that gets no response
 	conn grpc.ClientConnInterface
 	call uint64       // 0 to ask only about the volume
 	sent func() int64 // how many messages the response depends on; nil without a call
 
-	mu       sync.Mutex
-	volume   volume.ID
-	asking   bool
-	next     time.Time        // no question before then
-	older    bool             // the node does not know Progress
-	idle     bool             // the last response showed no progress
-	sending  func() time.Time // of the question under way; nil if its way does not count
-	arriving time.Time
-	advanced time.Time
+	mu          sync.Mutex
+	volume      volume.ID
+	inFlight    bool
+	nextAt      time.Time        // no request before then
+	unsupported bool             // the node does not know Progress
+	idle        bool             // the last response showed no progress
+	sending     func() time.Time // of the request under way; nil if its way does not count
+	arrivingAt  time.Time
+	advancedAt  time.Time
 }
 
 // watch reports what the inquiry finds as progress of its context, until stop is called.
-func (q *inquiry) watch() (stop func()) {
-	q.next = time.Now().Add(askEvery)
-	return progress.Watch(q.ctx, func() time.Time { return progress.Latest(q.look()) })
+func (q *progressPoller) watch() (stop func()) {
+	q.nextAt = time.Now().Add(pollEvery)
+	return progress.Watch(q.ctx, func() time.Time { return progress.Latest(q.poll()) })
 }
 
-// about sets the volume.
-func (q *inquiry) about(id volume.ID) {
+// setVolume sets the volume whose writes are asked about.
+func (q *progressPoller) setVolume(id volume.ID) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.volume = id
 }
 
-// look returns when messages were last known to be arriving, and when the volume's writes last
-// advanced. It sends the next question if that is due.
-func (q *inquiry) look() (arriving, advanced time.Time) {
+// poll returns when messages were last known to be arriving, and when the volume's writes last
+// advanced. It sends the next request if that is due.
+func (q *progressPoller) poll() (arriving, advanced time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.asking && !q.older && !time.Now().Before(q.next) {
-		if time.Since(q.next) > time.Second { // nobody has looked: this is about other messages
+	if !q.inFlight && !q.unsupported && !time.Now().Before(q.nextAt) {
+		if time.Since(q.nextAt) > time.Second { // nobody has polled: this is about other messages
 			q.idle = false
 		}
-		// The question may wait behind much data. That counts as progress, but not for ever: a node
+		// The request may wait behind much data. That counts as progress, but not for ever: a node
 		// whose disk hangs could sit behind a busy link.
-		if q.asking = true; !q.idle {
+		if q.inFlight = true; !q.idle {
 			q.sending = peercall.Sending(peercall.PathOf(q.conn))
 		}
-		go q.ask(q.volume)
+		go q.request(q.volume)
 	}
 	if q.sending != nil {
-		q.arriving = progress.Latest(q.arriving, q.sending())
+		q.arrivingAt = progress.Latest(q.arrivingAt, q.sending())
 	}
-	return q.arriving, q.advanced
+	return q.arrivingAt, q.advancedAt
 }
 
-func (q *inquiry) ask(id volume.ID) {
+func (q *progressPoller) request(id volume.ID) {
 	ctx, cancel := context.WithCancel(q.ctx)
 	defer cancel()
 	sent := int64(0)
 	if q.sent != nil {
 		sent = q.sent()
 	}
-	ctx = metadata.AppendToOutgoingContext(ctx, questionHeader, fmt.Sprintf("%d %d %d", q.call, sent, uint32(id)))
-	var a *progressAnswer
-	stream, err := peercall.Open[struct{}, progressAnswer](ctx, q.conn, service, "Progress")
+	ctx = metadata.AppendToOutgoingContext(ctx, progressHeader, fmt.Sprintf("%d %d %d", q.call, sent, uint32(id)))
+	var a *progressResponse
+	stream, err := peercall.Open[struct{}, progressResponse](ctx, q.conn, service, "Progress")
 	if err == nil {
 		a, err = stream.Recv()
 	}
 	now := time.Now()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.asking, q.sending, q.next, q.idle = false, nil, now.Add(askEvery), true
+	q.inFlight, q.sending, q.nextAt, q.idle = false, nil, now.Add(pollEvery), true
 	if err != nil {
-		q.older = errors.Is(peercall.Error(err), peercall.ErrUnknownCall)
+		q.unsupported = errors.Is(peercall.Error(err), peercall.ErrUnknownCall)
 		return
 	}
 	if a.Arriving {
-		q.arriving, q.idle = now, false
+		q.arrivingAt, q.idle = now, false
 	}
 	if a.Ago != nil {
-		q.advanced = now.Add(-max(*a.Ago, 0))
-		q.idle = q.idle && *a.Ago > askEvery
+		q.advancedAt = now.Add(-max(*a.Ago, 0))
+		q.idle = q.idle && *a.Ago > pollEvery
 	}
 }
 
@@ -187,28 +187,28 @@ type arrival struct {
 	reading  atomic.Bool
 }
 
-// counted is the server's side of a stream that can be asked about.
-type counted[Up, Down any] struct {
+// countingStream is the server's side of a stream that can be asked about.
+type countingStream[Up, Down any] struct {
 	grpc.BidiStreamingServer[Up, Down]
 	arrival
 }
 
 // Recv receives a message and counts it.
-func (c *counted[Up, Down]) Recv() (*Up, error) {
+func (c *countingStream[Up, Down]) Recv() (*Up, error) {
 	c.reading.Store(true)
 	defer c.reading.Store(false)
 	defer c.received.Add(1)
 	return c.BidiStreamingServer.Recv()
 }
 
-// followed describes a method whose streams can be asked about.
-func followed[Up, Down any](method string, serve func(*Service, grpc.BidiStreamingServer[Up, Down]) error) grpc.StreamDesc {
+// streamWithProgress describes a method whose streams can be asked about.
+func streamWithProgress[Up, Down any](method string, serve func(*Service, grpc.BidiStreamingServer[Up, Down]) error) grpc.StreamDesc {
 	return peercall.Stream(method, func(s *Service, stream grpc.BidiStreamingServer[Up, Down]) error {
 		number, err := strconv.ParseUint(header(stream, callHeader), 10, 64)
 		if err != nil { // an older build
 			return serve(s, stream)
 		}
-		c := &counted[Up, Down]{BidiStreamingServer: stream}
+		c := &countingStream[Up, Down]{BidiStreamingServer: stream}
 		s.arrivals.set(number, &c.arrival)
 		defer s.arrivals.set(number, nil)
 		return serve(s, c)
@@ -235,22 +235,22 @@ func (l *arrivals) set(number uint64, a *arrival) {
 	}
 }
 
-// arriving reports whether a stream is being read, and has received fewer messages than were sent.
-func (l *arrivals) arriving(number uint64, sent int64) bool {
+// isArriving reports whether a stream is being read, and has received fewer messages than were sent.
+func (l *arrivals) isArriving(number uint64, sent int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	a := l.calls[number]
 	return a != nil && a.reading.Load() && a.received.Load() < sent
 }
 
-func (s *Service) progress(stream grpc.BidiStreamingServer[struct{}, progressAnswer]) error {
+func (s *Service) handleProgress(stream grpc.BidiStreamingServer[struct{}, progressResponse]) error {
 	var number uint64
 	var sent int64
 	var id uint32
-	if _, err := fmt.Sscanf(header(stream, questionHeader), "%d %d %d", &number, &sent, &id); err != nil {
+	if _, err := fmt.Sscanf(header(stream, progressHeader), "%d %d %d", &number, &sent, &id); err != nil {
 		return fmt.Errorf("%w: malformed question about progress: %w", volume.ErrBadRequest, err)
 	}
-	a := &progressAnswer{Arriving: s.arrivals.arriving(number, sent)}
+	a := &progressResponse{Arriving: s.arrivals.isArriving(number, sent)}
 	if at := s.node.AdvancedHere(volume.ID(id)); !at.IsZero() {
 		ago := time.Since(at)
 		a.Ago = &ago

@@ -42,12 +42,12 @@ type Node interface {
 	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (server.Verification, error)
 	// FetchHere reads one whole record of a copy of this node.
 	FetchHere(id volume.ID, p server.RecordRef) ([]byte, error)
-	// SurveyHere and RecordHere read the foreign copy with this print.
+	// SurveyHere and RecordHere read the foreign copy with this fingerprint.
 	SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error)
 	RecordHere(id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
-	// ForeignShardsHere answers about the shards of an erasure-coded volume.
+	// ForeignShardsHere responds about SeaweedFS's shards of a volume.
 	ForeignShardsHere(ask server.ForeignShardRequest) (server.ForeignShardResponse, error)
-	// ShardsHere returns what this node has of a volume whose beginning is in
+	// ShardsHere returns what this node has of a volume whose prefix is in
 	// shards.
 	ShardsHere(ask server.ShardRequest) (server.ShardResponse, error)
 }
@@ -60,14 +60,14 @@ type Limits struct {
 
 // A Service serves other daemons.
 type Service struct {
-	node     Node
-	file     atomic.Int64 // Limits.File
-	uploads  *membudget.Uploads
-	arrivals arrivals
+	node      Node
+	fileLimit atomic.Int64 // Limits.File
+	uploads   *membudget.Uploads
+	arrivals  arrivals
 }
 
 // SetFileLimit changes Limits.File.
-func (s *Service) SetFileLimit(n int64) { s.file.Store(n) }
+func (s *Service) SetFileLimit(n int64) { s.fileLimit.Store(n) }
 
 // Register adds the service to a gRPC server. The server's own limit on the size
 // of a message must be above 2 MiB.
@@ -84,56 +84,56 @@ func Register(r grpc.ServiceRegistrar, n Node, l Limits) *Service {
 		ServiceName: service,
 		HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{
-			peercall.Unary(service, "Confirm", (*Service).confirm),
+			peercall.Unary(service, "Confirm", (*Service).handleConfirm),
 			peercall.Unary(service, "Has", func(s *Service, ctx context.Context, r *hasRequest) (*struct{}, error) {
 				return &struct{}{}, s.node.HasHere(ctx, r.File)
 			}),
-			peercall.Unary(service, "Coded", (*Service).coded),
-			peercall.Unary(service, "Part", (*Service).part),
+			peercall.Unary(service, "Coded", (*Service).handleForeignShards),
+			peercall.Unary(service, "Part", (*Service).handleShards),
 		},
 		Streams: []grpc.StreamDesc{
-			followed("Replicate", (*Service).replicate),
-			followed("Write", (*Service).write),
-			followed("Delete", (*Service).delete),
-			followed("Store", (*Service).store),
-			peercall.Stream("Progress", (*Service).progress),
-			peercall.Stream("Verify", (*Service).verify),
-			peercall.Stream("Fetch", (*Service).fetch),
-			peercall.Stream("Foreign", (*Service).foreign),
+			streamWithProgress("Replicate", (*Service).handleReplicate),
+			streamWithProgress("Write", (*Service).handleWrite),
+			streamWithProgress("Delete", (*Service).handleDelete),
+			streamWithProgress("Store", (*Service).handleStore),
+			peercall.Stream("Progress", (*Service).handleProgress),
+			peercall.Stream("Verify", (*Service).handleVerify),
+			peercall.Stream("Fetch", (*Service).handleFetch),
+			peercall.Stream("Foreign", (*Service).handleForeign),
 		},
 	}, s)
 	return s
 }
 
-// room waits until n bytes of memory are available. The caller calls End on
+// reserveMemory waits until n bytes of memory are available. The caller calls End on
 // the result.
-func (s *Service) room(ctx context.Context, n int64) (*membudget.UploadCharge, error) {
-	room, err := s.uploads.AdmitWhole(ctx, n)
+func (s *Service) reserveMemory(ctx context.Context, n int64) (*membudget.UploadCharge, error) {
+	memory, err := s.uploads.AdmitWhole(ctx, n)
 	if err != nil {
 		return nil, fmt.Errorf("%w: no memory available for %d bytes", volume.ErrBusy, n)
 	}
-	return room, nil
+	return memory, nil
 }
 
 type hasRequest struct {
 	File volume.FileID `json:"file"`
 }
 
-func (s *Service) confirm(ctx context.Context, req *confirmRequest) (*confirmAnswer, error) {
+func (s *Service) handleConfirm(ctx context.Context, req *confirmRequest) (*confirmResponse, error) {
 	committed, err := s.node.ConfirmHere(ctx, req.Volume, req.Epoch, req.From)
-	return &confirmAnswer{Committed: committed}, err
+	return &confirmResponse{Committed: committed}, err
 }
 
-// alive sends the headers, by which the caller sees that this process runs.
-func alive(stream grpc.ServerStream) error {
+// sendSignOfLife sends the headers, by which the caller sees that this process runs.
+func sendSignOfLife(stream grpc.ServerStream) error {
 	if err := stream.SendHeader(nil); err != nil {
 		return fmt.Errorf("send headers: %w", err)
 	}
 	return nil
 }
 
-func (s *Service) verify(stream grpc.BidiStreamingServer[verifyRequest, server.Verification]) error {
-	if err := alive(stream); err != nil {
+func (s *Service) handleVerify(stream grpc.BidiStreamingServer[verifyRequest, server.Verification]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	req, err := stream.Recv()
@@ -147,25 +147,25 @@ func (s *Service) verify(stream grpc.BidiStreamingServer[verifyRequest, server.V
 	return stream.Send(&v)
 }
 
-// fetch sends a record in frames. Its memory counts against the budget for
+// handleFetch sends a record in frames. Its memory counts against the budget for
 // writes.
-func (s *Service) fetch(stream grpc.BidiStreamingServer[fetchRequest, writeFrame]) error {
-	if err := alive(stream); err != nil {
+func (s *Service) handleFetch(stream grpc.BidiStreamingServer[fetchRequest, writeFrame]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	req, err := stream.Recv()
 	if err != nil {
 		return err
 	}
-	if req.Piece.Length < 0 || req.Piece.Length > s.file.Load()+recordMost {
-		return fmt.Errorf("%w: a record of %d bytes", volume.ErrTooLarge, req.Piece.Length)
+	if req.Record.Length < 0 || req.Record.Length > s.fileLimit.Load()+maxRecordOverhead {
+		return fmt.Errorf("%w: a record of %d bytes", volume.ErrTooLarge, req.Record.Length)
 	}
-	room, err := s.room(stream.Context(), req.Piece.Length)
+	memory, err := s.reserveMemory(stream.Context(), req.Record.Length)
 	if err != nil {
 		return err
 	}
-	defer room.End()
-	b, err := s.node.FetchHere(req.Volume, req.Piece)
+	defer memory.End()
+	b, err := s.node.FetchHere(req.Volume, req.Record)
 	for err == nil && len(b) > 0 {
 		n := min(len(b), maxFrame)
 		err = stream.Send(&writeFrame{Data: b[:n]})
@@ -174,15 +174,15 @@ func (s *Service) fetch(stream grpc.BidiStreamingServer[fetchRequest, writeFrame
 	return err
 }
 
-func (s *Service) write(stream grpc.BidiStreamingServer[writeFrame, writeAnswer]) error {
-	if err := alive(stream); err != nil {
+func (s *Service) handleWrite(stream grpc.BidiStreamingServer[writeFrame, writeResponse]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	first, err := stream.Recv()
 	if err != nil {
 		return err
 	}
-	h, limit := first.Header, s.file.Load()
+	h, limit := first.Header, s.fileLimit.Load()
 	switch {
 	case h == nil || h.Size < 0 || int64(len(first.Data)) > h.Size:
 		return fmt.Errorf("%w: the write does not begin with a valid header", volume.ErrBadRequest)
@@ -190,36 +190,36 @@ func (s *Service) write(stream grpc.BidiStreamingServer[writeFrame, writeAnswer]
 		return fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, h.Size, limit)
 	}
 	ctx := stream.Context()
-	room, err := s.room(ctx, h.Size)
+	memory, err := s.reserveMemory(ctx, h.Size)
 	if err != nil {
 		return err
 	}
-	defer room.End()
+	defer memory.End()
 	if h.Delete {
 		size, err := s.node.DeleteHere(ctx, h.id(), h.After)
 		if err != nil {
 			return err
 		}
-		return stream.Send(&writeAnswer{Deleted: size})
+		return stream.Send(&writeResponse{Deleted: size})
 	}
 	n := h.needle()
-	if err := readData(stream, room, n, h.Size, first.Data); err != nil {
+	if err := readData(stream, memory, n, h.Size, first.Data); err != nil {
 		return err
 	}
 	res, err := s.node.PutHere(ctx, h.id(), n, h.CreateOnly, h.After)
 	if err != nil {
 		return err
 	}
-	return stream.Send(&writeAnswer{Put: res})
+	return stream.Send(&writeResponse{Put: res})
 }
 
 // readData reads the data of n. first is the part that has already arrived; if it is
 // everything, it is used without a copy.
-func readData(stream grpc.BidiStreamingServer[writeFrame, writeAnswer], room *membudget.UploadCharge, n *needle.Needle, size int64, first []byte) error {
+func readData(stream grpc.BidiStreamingServer[writeFrame, writeResponse], memory *membudget.UploadCharge, n *needle.Needle, size int64, first []byte) error {
 	if n.Data = first; int64(len(first)) == size {
 		return nil
 	}
-	frame, data := room.Frame(first, size)
+	frame, data := memory.Frame(first, size)
 	for int64(len(data)) < size {
 		f, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
@@ -237,8 +237,8 @@ func readData(stream grpc.BidiStreamingServer[writeFrame, writeAnswer], room *me
 	return nil
 }
 
-func (s *Service) replicate(stream grpc.BidiStreamingServer[replica.Message, replica.Message]) error {
-	if err := alive(stream); err != nil {
+func (s *Service) handleReplicate(stream grpc.BidiStreamingServer[replica.Message, replica.Message]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	hello, err := stream.Recv()

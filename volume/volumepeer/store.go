@@ -23,66 +23,66 @@ import (
 // is new, so the sender retries with another id.
 
 const (
-	smallFile    = 64 << 10 // most bytes of a file in a Store
-	mostAtOnce   = 1 << 10  // files of one Store that are stored at a time
-	reopenAfter  = time.Second
-	upgradeAfter = time.Minute     // a build that does not know Store may have been replaced by then
-	storeLimit   = 5 * time.Second // for one file that makes no progress; callers wait less
+	maxSmallFile     = 64 << 10 // most bytes of a file in a Store
+	parallelNewFiles = 1 << 10  // files of one Store that are stored at a time
+	reopenAfter      = time.Second
+	upgradeAfter     = time.Minute     // a build that does not know Store may have been replaced by then
+	storeTimeout     = 5 * time.Second // for one file that makes no progress; callers wait less
 )
 
 // errNoStore says that there is no Store to a node at the moment, and that
 // nothing was sent.
 var errNoStore = errors.New("no stream for new files")
 
-// storing is the client's side of a Store. While it is being opened, files are sent by Write.
-type storing struct {
+// storeStream is the client's side of a Store. While it is being opened, files are sent by Write.
+type storeStream struct {
 	client  *Client
 	sending iolock.Mutex // held for Send
 	wait    lazy.Patience
 
-	mu      sync.Mutex
-	stream  *call[newFile, newAnswer] // nil while there is none
-	cancel  context.CancelFunc        // of stream
-	opening bool
-	retry   time.Time // no new stream is opened before then
-	last    uint64    // number of a file
-	waiting map[uint64]chan *newAnswer
-	silent  time.Time // since when answers have been due without any arriving; zero if none are due
+	mu          sync.Mutex
+	stream      *call[newFile, newFileResponse] // nil while there is none
+	cancel      context.CancelFunc              // of stream
+	opening     bool
+	retryAt     time.Time // no new stream is opened before then
+	lastNumber  uint64    // number of a file
+	waiting     map[uint64]chan *newFileResponse
+	silentSince time.Time // since when responses have been due without any arriving; zero if none are due
 }
 
-// storeAt returns the Store to node.
-func (c *Client) storeAt(node volume.NodeID) *storing {
+// storeStreamTo returns the Store to node.
+func (c *Client) storeStreamTo(node volume.NodeID) *storeStream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.stores[node]
 	if s == nil {
-		s = &storing{client: c, waiting: map[uint64]chan *newAnswer{}}
+		s = &storeStream{client: c, waiting: map[uint64]chan *newFileResponse{}}
 		c.stores[node] = s
 	}
 	return s
 }
 
 // put asks node to store n. After errNoStore the caller uses Write instead.
-func (s *storing) put(ctx context.Context, node volume.Node, id volume.ID, n *needle.Needle) (volume.PutResult, error) {
-	f, err := newNewFile(id, n)
+func (s *storeStream) put(ctx context.Context, node volume.Node, id volume.ID, n *needle.Needle) (volume.PutResult, error) {
+	f, err := encodeNewFile(id, n)
 	if err != nil {
 		return volume.PutResult{}, err
 	}
-	answer, stream := s.begin(node, f)
-	if answer == nil {
+	response, stream := s.register(node, f)
+	if response == nil {
 		return volume.PutResult{}, errNoStore
 	}
 	s.sending.Lock()
 	_ = stream.Send(f) // if it fails, run reports why
 	sent := stream.sent.Load()
 	s.sending.Unlock()
-	var a *newAnswer
+	var a *newFileResponse
 	select {
-	case a = <-answer:
+	case a = <-response:
 	case <-s.wait.End():
-		if a = await(ctx, answer, &inquiry{conn: stream.conn, call: stream.number, volume: id, sent: func() int64 { return sent }}); a == nil {
-			s.giveUp(f.number())
-			a = &newAnswer{err: context.Cause(ctx)}
+		if a = awaitResponse(ctx, response, &progressPoller{conn: stream.conn, call: stream.number, volume: id, sent: func() int64 { return sent }}); a == nil {
+			s.abandon(f.number())
+			a = &newFileResponse{err: context.Cause(ctx)}
 		}
 	}
 	if a.err == nil || a.err == errNoStore || a.number > 0 && volume.Code(a.err) != "" { // an error of the other side itself
@@ -91,115 +91,115 @@ func (s *storing) put(ctx context.Context, node volume.Node, id volume.ID, n *ne
 	return a.put, fmt.Errorf("%w: a write was sent to node %s for volume %d, but got no response: %w", volume.ErrOutcomeUnknown, node.ID, id, a.err)
 }
 
-// await waits for an answer that takes long, and reports the progress that q finds. It returns nil
+// awaitResponse waits for a response that takes long, and reports the progress that q finds. It returns nil
 // if ctx ends first.
-func await(ctx context.Context, answer <-chan *newAnswer, q *inquiry) *newAnswer {
+func awaitResponse(ctx context.Context, response <-chan *newFileResponse, q *progressPoller) *newFileResponse {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q.ctx = ctx
 	defer q.watch()()
 	select {
-	case a := <-answer:
+	case a := <-response:
 		return a
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-// begin numbers f, and returns the channel for its answer and the stream to send it on. Both
+// register numbers f, and returns the channel for its response and the stream to send it on. Both
 // are nil if there is no stream, or if it has been silent for too long.
-func (s *storing) begin(node volume.Node, f *newFile) (chan *newAnswer, *call[newFile, newAnswer]) {
+func (s *storeStream) register(node volume.Node, f *newFile) (chan *newFileResponse, *call[newFile, newFileResponse]) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stream == nil {
-		if !s.opening && now.After(s.retry) {
+		if !s.opening && now.After(s.retryAt) {
 			s.opening = true
 			go s.run(node)
 		}
 		return nil, nil
 	}
-	if s.silent.IsZero() {
-		s.silent = now
-	} else if now.Sub(s.silent) > s.client.first/2 {
+	if s.silentSince.IsZero() {
+		s.silentSince = now
+	} else if now.Sub(s.silentSince) > s.client.signOfLife/2 {
 		return nil, nil
 	}
-	s.last++
-	f.setNumber(s.last)
-	answer := make(chan *newAnswer, 1)
-	s.waiting[s.last] = answer
-	return answer, s.stream
+	s.lastNumber++
+	f.setNumber(s.lastNumber)
+	response := make(chan *newFileResponse, 1)
+	s.waiting[s.lastNumber] = response
+	return response, s.stream
 }
 
-// giveUp forgets a file. If the node has been silent for too long, it may be frozen. The stream is
+// abandon forgets a file. If the node has been silent for too long, it may be frozen. The stream is
 // ended then, so that senders do not wait for it.
-func (s *storing) giveUp(number uint64) {
+func (s *storeStream) abandon(number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.waiting, number)
-	if s.stream != nil && !s.silent.IsZero() && time.Since(s.silent) > s.client.first {
+	if s.stream != nil && !s.silentSince.IsZero() && time.Since(s.silentSince) > s.client.signOfLife {
 		s.cancel()
 	}
 }
 
-// run opens a stream and reads answers to its end.
-func (s *storing) run(node volume.Node) {
+// run opens a stream and reads responses to its end.
+func (s *storeStream) run(node volume.Node) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	stream, err := open[newFile, newAnswer](ctx, s.client, node, "Store", useWrite)
+	stream, err := open[newFile, newFileResponse](ctx, s.client, node, "Store", useWrite)
 	s.mu.Lock()
-	s.stream, s.cancel, s.opening, s.silent = stream, cancel, false, time.Time{}
+	s.stream, s.cancel, s.opening, s.silentSince = stream, cancel, false, time.Time{}
 	s.mu.Unlock()
 	for err == nil {
-		var a *newAnswer
+		var a *newFileResponse
 		if a, err = stream.Recv(); err == nil {
-			s.answer(a)
+			s.deliver(a)
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stream, s.retry = nil, time.Now().Add(reopenAfter)
+	s.stream, s.retryAt = nil, time.Now().Add(reopenAfter)
 	err = peercall.Error(err)
 	if errors.Is(err, peercall.ErrUnknownCall) {
-		err, s.retry = errNoStore, time.Now().Add(upgradeAfter)
+		err, s.retryAt = errNoStore, time.Now().Add(upgradeAfter)
 	}
-	for _, answer := range s.waiting {
-		answer <- &newAnswer{err: err}
+	for _, response := range s.waiting {
+		response <- &newFileResponse{err: err}
 	}
 	clear(s.waiting)
 }
 
-func (s *storing) answer(a *newAnswer) {
+func (s *storeStream) deliver(a *newFileResponse) {
 	s.mu.Lock()
-	answer := s.waiting[a.number]
+	response := s.waiting[a.number]
 	delete(s.waiting, a.number)
-	if s.silent = time.Now(); len(s.waiting) == 0 {
-		s.silent = time.Time{}
+	if s.silentSince = time.Now(); len(s.waiting) == 0 {
+		s.silentSince = time.Time{}
 	}
 	s.mu.Unlock()
-	if answer != nil { // else its caller gave up
-		answer <- a
+	if response != nil { // else its caller gave up
+		response <- a
 	}
 }
 
-// store is the server's side of a Store.
-func (s *Service) store(stream grpc.BidiStreamingServer[newFile, newAnswer]) error {
-	if err := alive(stream); err != nil {
+// handleStore is the server's side of a Store.
+func (s *Service) handleStore(stream grpc.BidiStreamingServer[newFile, newFileResponse]) error {
+	if err := sendSignOfLife(stream); err != nil {
 		return err
 	}
 	var sending iolock.Mutex
 	var work sync.WaitGroup
 	defer work.Wait()
-	places := make(chan struct{}, mostAtOnce)
+	slots := make(chan struct{}, parallelNewFiles)
 	for {
 		f, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		places <- struct{}{}
+		slots <- struct{}{}
 		work.Go(func() {
-			defer func() { <-places }()
-			a := &newAnswer{number: f.number()}
+			defer func() { <-slots }()
+			a := &newFileResponse{number: f.number()}
 			a.put, a.err = s.putNew(stream.Context(), f)
 			sending.Lock()
 			defer sending.Unlock()
@@ -213,17 +213,17 @@ func (s *Service) putNew(ctx context.Context, f *newFile) (volume.PutResult, err
 	if err != nil {
 		return volume.PutResult{}, err
 	}
-	if size, limit := int64(len(n.Data)), s.file.Load(); size > limit {
+	if size, limit := int64(len(n.Data)), s.fileLimit.Load(); size > limit {
 		return volume.PutResult{}, fmt.Errorf("%w: the file has %d bytes; the limit is %d", volume.ErrTooLarge, size, limit)
 	}
 	ctx, cancel := lazy.Context(ctx, func(ctx context.Context) (context.Context, context.CancelFunc) {
-		return progress.Limit(ctx, storeLimit)
+		return progress.Limit(ctx, storeTimeout)
 	})
 	defer cancel()
-	room, err := s.room(ctx, int64(len(n.Data)))
+	memory, err := s.reserveMemory(ctx, int64(len(n.Data)))
 	if err != nil {
 		return volume.PutResult{}, err
 	}
-	defer room.End()
+	defer memory.End()
 	return s.node.PutHere(ctx, volume.FileID{Volume: f.volume(), Key: n.Key, Cookie: n.Cookie}, n, true, 0)
 }

@@ -35,9 +35,9 @@ func putNew(ctx context.Context, c *Client, key volume.Key) (volume.PutResult, e
 }
 
 // state puts files until what is true of the Store to the peer.
-func state(t *testing.T, c *Client, what func(s *storing) bool) {
+func state(t *testing.T, c *Client, what func(s *storeStream) bool) {
 	t.Helper()
-	for s := c.storeAt(peer.ID); t.Context().Err() == nil; time.Sleep(time.Millisecond) {
+	for s := c.storeStreamTo(peer.ID); t.Context().Err() == nil; time.Sleep(time.Millisecond) {
 		if _, err := putNew(t.Context(), c, 2); err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func state(t *testing.T, c *Client, what func(s *storing) bool) {
 	}
 }
 
-func isOpen(s *storing) bool { return s.stream != nil }
+func isOpen(s *storeStream) bool { return s.stream != nil }
 
 // Each of the files that share a stream gets its own answer.
 func TestSmallNewFilesShareAStream(t *testing.T) {
@@ -72,8 +72,8 @@ func TestSmallNewFilesShareAStream(t *testing.T) {
 		}
 	}
 	work.Wait()
-	if s := c.storeAt(peer.ID); s.last < 300 {
-		t.Errorf("%d files went by the stream", s.last)
+	if s := c.storeStreamTo(peer.ID); s.lastNumber < 300 {
+		t.Errorf("%d files went by the stream", s.lastNumber)
 	}
 }
 
@@ -96,8 +96,8 @@ func TestANewFileWithoutAnAnswerIsUnknown(t *testing.T) {
 		t.Errorf("given up by the caller: %v", err)
 	}
 	<-taken
-	state(t, c, func(s *storing) bool { return s.stream == nil }) // it was silent for too long
-	c.storeAt(peer.ID).retry = time.Time{}
+	state(t, c, func(s *storeStream) bool { return s.stream == nil }) // it was silent for too long
+	c.storeStreamTo(peer.ID).retryAt = time.Time{}
 	state(t, c, isOpen)
 	go func() { <-taken; kill() }()
 	if _, err := putNew(t.Context(), c, 1); !errors.Is(err, volume.ErrOutcomeUnknown) {
@@ -111,7 +111,7 @@ func TestNewFilesGoToOlderBuilds(t *testing.T) {
 	c, _ := serve(t, func(srv *grpc.Server) {
 		Register(without{srv, "Store"}, putter(func(context.Context, volume.Key) error { return nil }).node(), Limits{})
 	}, 0)
-	state(t, c, func(s *storing) bool { return time.Until(s.retry) > upgradeAfter/2 })
+	state(t, c, func(s *storeStream) bool { return time.Until(s.retryAt) > upgradeAfter/2 })
 }
 
 // without registers all streams but one.
@@ -126,12 +126,12 @@ func (w without) RegisterService(d *grpc.ServiceDesc, impl any) {
 }
 
 func FuzzNewFile(f *testing.F) {
-	file, err := newNewFile(3, &needle.Needle{Key: 1, Data: []byte("abc")})
+	file, err := encodeNewFile(3, &needle.Needle{Key: 1, Data: []byte("abc")})
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(file.bytes)
-	for _, a := range []newAnswer{{number: 1}, {number: 2, put: volume.PutResult{Unchanged: true, Checksum: 5, Size: 6}}, {number: 3, err: volume.ErrNoSpace}, {err: errOdd}} {
+	for _, a := range []newFileResponse{{number: 1}, {number: 2, put: volume.PutResult{Unchanged: true, Checksum: 5, Size: 6}}, {number: 3, err: volume.ErrNoSpace}, {err: errOdd}} {
 		b, _ := a.Frame()
 		f.Add(b)
 	}
@@ -139,13 +139,13 @@ func FuzzNewFile(f *testing.F) {
 		var file newFile
 		if file.Unframe(b) == nil {
 			if n, err := file.needle(); err == nil {
-				again, err := newNewFile(file.volume(), n)
+				again, err := encodeNewFile(file.volume(), n)
 				if err != nil || len(again.bytes) != len(b) {
 					t.Errorf("%+v came back as %d bytes, %v", n, len(again.bytes), err)
 				}
 			}
 		}
-		var a, again newAnswer
+		var a, again newFileResponse
 		if a.Unframe(b) != nil {
 			return
 		}

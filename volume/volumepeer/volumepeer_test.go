@@ -316,7 +316,7 @@ func TestDeletionsAreSentTogetherOrOneByOne(t *testing.T) {
 			t.Errorf("rule %d: %v, %v, want %s", c.rule, got, err, c.want)
 		}
 	}
-	for _, n := range []int{0, deletionsHead - 1, deletionsHead + 1} {
+	for _, n := range []int{0, deletionsHeaderSize - 1, deletionsHeaderSize + 1} {
 		if err := new(deletions).Unframe(make([]byte, n)); !errors.Is(err, volume.ErrBadRequest) {
 			t.Errorf("deletions in %d bytes: %v", n, err)
 		}

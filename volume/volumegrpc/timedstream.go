@@ -8,19 +8,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// patience is how long a client may take to accept one message. While it reads, files stay
+// sendTimeout is how long a client may take to accept one message. While it reads, files stay
 // open that may have been replaced, and keep their disk space.
-const patience = time.Minute
+const sendTimeout = time.Minute
 
-// patient is a stream that gives up on a client that stops reading. Its handler must
+// timedStream is a stream that gives up on a client that stops reading. Its handler must
 // return after an error, which cancels the message being sent.
-type patient[T any] struct {
+type timedStream[T any] struct {
 	grpc.ServerStreamingServer[T]
 	limit time.Duration
 }
 
 // Send implements grpc.ServerStreamingServer.
-func (p patient[T]) Send(m *T) error {
+func (p timedStream[T]) Send(m *T) error {
 	sent := make(chan error, 1)
 	go func() { sent <- p.ServerStreamingServer.Send(m) }()
 	late := time.NewTimer(p.limit)

@@ -1,0 +1,83 @@
+package volumepeer
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+
+	"weedd/volume"
+	"weedd/volume/erasure"
+	"weedd/volume/peercall"
+	"weedd/volume/server"
+)
+
+// foreignShardResponse is server.ForeignShardResponse on the wire.
+type foreignShardResponse struct{ server.ForeignShardResponse }
+
+// Frame implements peercall.Framed.
+func (a *foreignShardResponse) Frame() (header, payload []byte) {
+	return jsonHeader(a.ForeignShardResponse), a.Data
+}
+
+// Unframe implements peercall.Framed.
+func (a *foreignShardResponse) Unframe(b []byte) (err error) {
+	*a = foreignShardResponse{}
+	a.Data, err = parseJSONHeader(b, &a.ForeignShardResponse)
+	return err
+}
+
+// jsonHeader returns the header of a response that is followed by data: the length of its
+// JSON (4 bytes, big endian), and the JSON.
+func jsonHeader(response any) []byte {
+	b, err := json.Marshal(response)
+	if err != nil {
+		panic(fmt.Sprintf("volumepeer: cannot encode a response: %v", err))
+	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
+}
+
+// parseJSONHeader reads such a header into response, and returns the data.
+func parseJSONHeader(b []byte, response any) (data []byte, err error) {
+	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
+		return nil, fmt.Errorf("%w: truncated shard response (%d bytes)", volume.ErrBadRequest, len(b))
+	}
+	n := 4 + int(binary.BigEndian.Uint32(b))
+	if err := json.Unmarshal(b[4:n], response); err != nil {
+		return nil, fmt.Errorf("%w: malformed shard response: %w", volume.ErrBadRequest, err)
+	}
+	return b[n:], nil
+}
+
+func (s *Service) handleForeignShards(ctx context.Context, req *server.ForeignShardRequest) (*foreignShardResponse, error) {
+	if r := req.Read; r != nil {
+		if r.Length < 0 || r.Length > erasure.MaxPiece || r.At < 0 {
+			return nil, fmt.Errorf("%w: invalid shard range: %d bytes at offset %d", volume.ErrBadRequest, r.Length, r.At)
+		}
+		memory, err := s.reserveMemory(ctx, int64(r.Length))
+		if err != nil {
+			return nil, err
+		}
+		defer memory.End()
+	}
+	a, err := s.node.ForeignShardsHere(*req)
+	return &foreignShardResponse{a}, err
+}
+
+// ForeignShards asks node about SeaweedFS's shards of a volume. ctx sets
+// the limit.
+func (c *Client) ForeignShards(ctx context.Context, node volume.Node, req server.ForeignShardRequest) (server.ForeignShardResponse, error) {
+	use := useControl
+	if req.Read != nil {
+		use = useStream
+	}
+	conn, err := c.conn(node, use)
+	if err != nil {
+		return server.ForeignShardResponse{}, err
+	}
+	a, err := peercall.Download[foreignShardResponse](ctx, conn, service, "Coded", &req)
+	if err != nil {
+		return server.ForeignShardResponse{}, fmt.Errorf("query node %s about shards of volume %d: %w", node.ID, req.Volume, err)
+	}
+	return a.ForeignShardResponse, nil
+}

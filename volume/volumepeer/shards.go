@@ -1,0 +1,55 @@
+package volumepeer
+
+import (
+	"context"
+	"fmt"
+
+	"weedd/volume"
+	"weedd/volume/erasure"
+	"weedd/volume/peercall"
+	"weedd/volume/server"
+)
+
+// shardResponse is server.ShardResponse on the wire.
+type shardResponse struct{ server.ShardResponse }
+
+// Frame implements peercall.Framed.
+func (a *shardResponse) Frame() (header, payload []byte) { return jsonHeader(a.ShardResponse), a.Bytes }
+
+// Unframe implements peercall.Framed.
+func (a *shardResponse) Unframe(b []byte) (err error) {
+	*a = shardResponse{}
+	a.Bytes, err = parseJSONHeader(b, &a.ShardResponse)
+	return err
+}
+
+func (s *Service) handleShards(ctx context.Context, req *server.ShardRequest) (*shardResponse, error) {
+	if req.At < 0 || req.Length < 0 || req.Length > erasure.MaxPiece {
+		return nil, fmt.Errorf("%w: invalid range of a volume in shards: %d bytes at offset %d", volume.ErrBadRequest, req.Length, req.At)
+	}
+	memory, err := s.reserveMemory(ctx, int64(req.Length))
+	if err != nil {
+		return nil, err
+	}
+	defer memory.End()
+	a, err := s.node.ShardsHere(*req)
+	return &shardResponse{a}, err
+}
+
+// Shards asks node about its part of a volume whose prefix is in shards. ctx sets
+// the limit.
+func (c *Client) Shards(ctx context.Context, node volume.Node, req server.ShardRequest) (server.ShardResponse, error) {
+	use := useControl
+	if req.Length > 0 {
+		use = useStream
+	}
+	conn, err := c.conn(node, use)
+	if err != nil {
+		return server.ShardResponse{}, err
+	}
+	a, err := peercall.Download[shardResponse](ctx, conn, service, "Part", &req)
+	if err != nil {
+		return server.ShardResponse{}, fmt.Errorf("query node %s for its part of volume %d: %w", node.ID, req.Volume, err)
+	}
+	return a.ShardResponse, nil
+}
