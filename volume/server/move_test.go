@@ -117,3 +117,24 @@ func TestAVolumeMovesBetweenDirectories(t *testing.T) {
 		})
 	}
 }
+
+// The leader's orders may arrive after the successor has taken over. Their entry names the old
+// copy, which is still beside the new one, and must not be reported as lost.
+func TestAnOutdatedEntryDoesNotMakeAMovedCopyLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startWide(t, "a")
+		c.master.grow(1, spec000, "a")
+		c.open(1, 1)
+		outdated := c.master.entry(1)
+		_, to := c.begin(1, "a")
+		c.eventually("the new copy is served", func() bool { return c.master.report("a", 1).Copy == to.Copy })
+		synctest.Wait()
+
+		c.node("a").Obey(volume.Orders{Cluster: clusterID, Entries: []volume.Entry{outdated}})
+		synctest.Wait()
+		if rep := c.master.report("a", 1); rep.Copy != to.Copy || rep.State != volume.CopyHealthy {
+			t.Errorf("after an outdated entry the node reports copy %s as %s (%s), want %s healthy", rep.Copy, rep.State, rep.Reason, to.Copy)
+		}
+	})
+}
