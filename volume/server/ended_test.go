@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"weedd/volume"
 )
@@ -49,6 +50,30 @@ func TestADeletedVolumeIsNotFoundAtOnceAtEveryNode(t *testing.T) {
 					}
 				}
 			}
+		}
+	})
+}
+
+// Volumes with a TTL come and go for as long as a node runs, so none may leave anything in memory.
+func TestANodeForgetsADeletedVolume(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a")
+		c.master.grow(1, spec000, "a")
+		c.open(1, 1)
+		a, m := c.node("a"), c.master
+		a.mustPut(t, fileID(1, 1), "old")
+		if _, err := a.Scrub(t.Context(), 1); err != nil {
+			t.Fatal(err)
+		}
+		drop := volume.Drop{Volume: 1, Copy: m.entry(1).InSync[0].Copy, Deleted: true}
+		m.mu.Lock()
+		clear(m.entries)
+		m.mu.Unlock()
+		m.order("a", drop)
+		time.Sleep(2 * time.Minute)
+		if n := a.Remembered(); n != 0 {
+			t.Errorf("%d entries are left of a deleted volume", n)
 		}
 	})
 }

@@ -17,6 +17,14 @@ func (s *Server) Lost(id volume.ID) (volume.CopyReport, bool) {
 	return volume.CopyReport{}, false
 }
 
+// Remembered returns how many entries by volume the table and the scrubber have.
+func (s *Server) Remembered() (n int) {
+	s.volumes.updateAll(func(volume.ID, *volumeState) { n++ })
+	s.scrubber.mu.Lock()
+	defer s.scrubber.mu.Unlock()
+	return n + len(s.scrubber.lastPass) + len(s.scrubber.failedAt) + len(s.scrubber.bad)
+}
+
 // Obey takes orders, as from the leader.
 func (s *Server) Obey(o volume.Orders) { s.obey(o) }
 

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"weedd/volume"
@@ -46,5 +47,6 @@ func (rw *replicationWriter) run(ctx context.Context) {
 			}
 			logged[e.Volume] = failed
 		}
+		maps.DeleteFunc(logged, func(id volume.ID, failed bool) bool { return !failed || rw.volumes.copy(id) == nil })
 	}
 }

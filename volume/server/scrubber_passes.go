@@ -73,8 +73,22 @@ func (sc *scrubber) runPasses(ctx context.Context) {
 		case <-ctx.Done():
 		case <-sc.wakeup:
 		case <-tick.C:
+			sc.forgetRemoved()
 		}
 	}
+}
+
+// forgetRemoved discards what is known of volumes that are not on this node any more.
+func (sc *scrubber) forgetRemoved() {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	removed := func(id volume.ID) bool {
+		_, err := sc.opts.Store.Volume(id)
+		return errors.Is(err, volume.ErrNoVolume)
+	}
+	maps.DeleteFunc(sc.lastPass, func(id volume.ID, _ ScrubReport) bool { return removed(id) })
+	maps.DeleteFunc(sc.failedAt, func(id volume.ID, _ time.Time) bool { return removed(id) })
+	maps.DeleteFunc(sc.bad, func(id volume.ID, _ badPlaces) bool { return removed(id) })
 }
 
 // nextVolume picks a volume; nil if nothing is due.
