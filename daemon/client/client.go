@@ -1,12 +1,3 @@
-// Package client is a client for a cluster's public HTTP API, used by weedd's commands and
-// end-to-end tests. It relies only on that API, so it works with any master and volume
-// server that implements it.
-//
-// A Client knows several masters. It tries the next one if a master is unreachable, does
-// not respond, or is temporarily unavailable. A failed write is retried with a new file id,
-// never with the same one, because the first attempt may have been stored. Bodies therefore
-// come from a Source, which can be reopened. If volume servers require tokens, the client
-// gets one from a master for each file. Errors include each address and its response.
 package client
 
 import (

@@ -12,7 +12,9 @@ import (
 )
 
 // RequestError is the failure of one request, with its URL and the response. It wraps the
-// error of package volume that matches the status: ErrNotFound for 404, and so on.
+// error of package volume that matches the status: ErrNotFound for 404, ErrUnauthorized for
+// 401 and 403, ErrBadSpec for 406, ErrTooLarge for 413, ErrBusy for 429, ErrUnavailable for 408
+// and 5xx, and ErrBadRequest for any other refusal.
 type RequestError struct {
 	Method     string
 	URL        string

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,14 +38,19 @@ type Cluster struct {
 	view  cluster.View
 }
 
-// Start starts a fake cluster that ends with the test. hook may be nil; it returns true
-// if it has answered the request.
+// Start is New for a cluster that ends with the test.
 func Start(t testing.TB, masters, servers int, hook func(w http.ResponseWriter, r Request) bool) *Cluster {
+	c := New(masters, servers, hook)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// New starts a fake cluster, which runs until Close. hook may be nil; it returns true if it
+// has responded to the request.
+func New(masters, servers int, hook func(w http.ResponseWriter, r Request) bool) *Cluster {
 	c := &Cluster{files: map[string][]byte{}, hook: hook}
 	start := func(who string, h func(http.ResponseWriter, *http.Request)) *httptest.Server {
-		s := httptest.NewServer(c.hooked(who, h))
-		t.Cleanup(func() { s.CloseClientConnections(); s.Close() })
-		return s
+		return httptest.NewServer(c.hooked(who, h))
 	}
 	for i := range servers {
 		c.Servers = append(c.Servers, start(fmt.Sprintf("server%d", i), c.server))
@@ -53,6 +59,14 @@ func Start(t testing.TB, masters, servers int, hook func(w http.ResponseWriter, 
 		c.Masters = append(c.Masters, start(fmt.Sprintf("master%d", i), c.master))
 	}
 	return c
+}
+
+// Close stops all masters and volume servers.
+func (c *Cluster) Close() {
+	for _, s := range slices.Concat(c.Masters, c.Servers) {
+		s.CloseClientConnections()
+		s.Close()
+	}
 }
 
 func (c *Cluster) hooked(who string, h http.HandlerFunc) http.Handler {
