@@ -100,6 +100,7 @@ e2e: ## test the built program: three processes, kill -9, all of Go's source as 
 	$(GO) test -tags e2e ./daemon/tests/bench/
 	$(GO) test -tags e2e -timeout 15m -count 1 -parallel 8 -run TestE2E ./daemon/tests/e2e/
 	$(GO) test -tags e2e -timeout 10m -count 1 -run TestE2E ./daemon/tests/interop/
+	$(GO) test -tags e2e -count 1 -run TestClients ./daemon/tests/apidocs/
 
 drill: ## whole daemons in fake time: seeded stories of clients, operators and faults
 	$(GO) test -tags e2e -count 1 -timeout 20m ./daemon/tests/drill

@@ -1,0 +1,264 @@
+package apidocs
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"path"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/tests/daemontest"
+	"weedd/volume/chunked"
+	"weedd/volume/server"
+	"weedd/volume/web/nodestatus"
+)
+
+// The schemas of openapi.json have all fields of the responses, and no others. The responses come
+// from a node. Go types supply the fields that a healthy node leaves out. The tests of
+// cluster/masterhttp compare the file with the routers.
+func TestOpenAPIDescribesTheResponses(t *testing.T) {
+	d := readDocument(t)
+	for name, goType := range map[string]reflect.Type{
+		"View":         reflect.TypeFor[cluster.View](),
+		"Operation":    reflect.TypeFor[cluster.Operation](),
+		"Outcome":      reflect.TypeFor[cluster.Outcome](),
+		"Event":        reflect.TypeFor[cluster.Event](),
+		"Traffic":      reflect.TypeFor[cluster.Traffic](),
+		"Manifest":     reflect.TypeFor[chunked.Manifest](),
+		"Scrub":        reflect.TypeFor[server.ScrubReport](),
+		"Ready":        reflect.TypeFor[nodestatus.ReadyResponse](),
+		"VolumeRecord": reflect.TypeFor[nodestatus.Volume](),
+		"DiskStatus":   reflect.TypeFor[nodestatus.Disk](),
+	} {
+		if err := d.validateType(t, d.Components.Schemas[name], goType); err != nil {
+			t.Errorf("the schema %s differs from %s: %v", name, goType, err)
+		}
+	}
+	daemontest.Run(t, func(t *testing.T) {
+		c := daemontest.Start(t, 1)
+		c.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+		master := caller{t, d, c.HTTP, c.Nodes[0].Self.MasterHTTP}
+		volumeServer := caller{t, d, c.HTTP, c.Nodes[0].Self.VolumeHTTP}
+		callFileRoutes(master, volumeServer)
+		callOperatorRoutes(master, volumeServer)
+	})
+	for _, name := range unseenProperties("", d.Components.Schemas) {
+		t.Errorf("openapi.json describes %s, which neither a response nor a Go type has", name)
+	}
+}
+
+func callFileRoutes(master, volumeServer caller) {
+	const wantDigest, helloMD5 = "Want-Content-Digest: sha-256=1", "Content-MD5: XUFAKrxLKna5cZ2REBfFkg=="
+	submitted := master.call(201, "POST /submit?collection=photos&ttl=1d&maxMB=1", "hello", wantDigest, "Idempotency-Key: a").fid()
+	master.call(422, "POST /submit", "another file", "Idempotency-Key: a")
+	master.call(303, "POST /submit?show=page", "hello")
+	master.call(400, "POST /submit", "no hello", helloMD5)
+	master.call(406, "POST /submit?replication=999", "hello")
+
+	fid := master.call(200, "GET /dir/assign?count=2&collection=photos", "").fid()
+	master.call(406, "GET /dir/assign?ttl=never", "")
+	master.call(200, "GET /dir/lookup?fileId="+fid+"&read=true", "")
+	master.call(404, "GET /dir/lookup?volumeId=9999", "")
+
+	split := strings.Replace(fid, ",", "/", 1)
+	tag := volumeServer.call(201, "PUT /"+split+"/a.txt", "hello", wantDigest, helloMD5).header.Get("ETag")
+	volumeServer.call(204, "POST /"+split+"/a.txt", "hello")
+	volumeServer.call(409, "POST /"+fid+"?create=true", "another file")
+	volumeServer.call(400, "POST /"+fid+"?ttl=never", "hello")
+
+	master.call(307, "GET /"+fid, "")
+	volumeServer.call(200, "GET /"+fid+"?stat=true&dl=true", "", wantDigest)
+	volumeServer.call(206, "GET /"+split, "", "Range: bytes=1-2")
+	volumeServer.call(304, "GET /"+fid, "", "If-None-Match: "+tag)
+	volumeServer.call(412, "GET /"+fid, "", `If-Match: "other"`)
+	volumeServer.call(416, "GET /"+fid, "", "Range: bytes=9-")
+
+	wrongCookie := fid[:len(fid)-8] + "00000000"
+	volumeServer.call(202, "POST /delete?fid="+submitted+"&fid="+wrongCookie, "")
+	volumeServer.call(202, "DELETE /"+fid, "")
+	volumeServer.call(404, "DELETE /"+fid, "")
+	volumeServer.call(404, "GET /"+fid, "")
+}
+
+func callOperatorRoutes(master, volumeServer caller) {
+	for _, target := range []string{
+		"/vol/grow?count=1&collection=old", "/vol/vacuum?garbageThreshold=0.9", "/vol/status", "/dir/status",
+		"/collection/info?collection=old", "/collection/info?collection=old&detail=true",
+		"/cluster/status", "/cluster/healthz", "/cluster/view", "/cluster/known", "/cluster/events?since=2h&limit=5",
+		"/cluster/traffic?last=10m", "/cluster/gossip", "/raft/stats", "/?q=old&all=1",
+	} {
+		master.call(200, "GET "+target, "")
+	}
+	master.call(200, "POST /cluster/operation", `{"explain":1}`, "Content-Type: application/json")
+	master.call(400, "POST /cluster/operation", `{}`, "Content-Type: application/json")
+	master.call(204, "DELETE /col/delete?collection=old", "")
+	master.call(400, "DELETE /col/delete?collection=old", "")
+
+	volumeServer.call(200, "GET /status", "")
+	volumeServer.call(202, "POST /admin/scrub?volume=1", "")
+	volumeServer.call(404, "POST /admin/scrub?volume=9999", "")
+	volumeServer.call(200, "GET /admin/scrub", "")
+	for _, role := range []caller{master, volumeServer} {
+		for _, target := range []string{"/healthz", "/readyz", "/metrics", "/ui/index.html", "/favicon.ico"} {
+			role.call(200, "GET "+target, "")
+		}
+		role.call(204, "GET /healthz", "", "X-Weedd-Awaited: a")
+	}
+}
+
+// caller sends requests to one server, and compares them and their responses with the document.
+type caller struct {
+	t       *testing.T
+	doc     *document
+	client  *http.Client
+	address string
+}
+
+// received is a response. Its value is the decoded body, if that is JSON.
+type received struct {
+	header http.Header
+	value  any
+}
+
+func (r received) fid() string { return r.value.(map[string]any)["fid"].(string) }
+
+// call sends a request, given as method and target, which must get the status.
+func (c caller) call(status int, line, body string, headers ...string) received {
+	c.t.Helper()
+	method, target, _ := strings.Cut(line, " ")
+	request, err := http.NewRequest(method, "http://"+c.address+target, strings.NewReader(body))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	op := c.operation(method, request.URL.Path)
+	for _, header := range headers {
+		name, value, _ := strings.Cut(header, ": ")
+		request.Header.Set(name, value)
+		if name != "Content-Type" && !c.doc.hasParameter(op, name) {
+			c.t.Errorf("%s: the header %s is not described", line, name)
+		}
+	}
+	for name := range request.URL.Query() {
+		if !c.doc.hasParameter(op, name) {
+			c.t.Errorf("%s: the parameter %s is not described", line, name)
+		}
+	}
+	resp, err := c.client.Do(request)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != status {
+		c.t.Fatalf("%s: got %s, want %d: %s %v", line, resp.Status, status, text, err)
+	}
+	got := received{header: resp.Header}
+	mediaType, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")) // "" without a body
+	if mediaType == "application/json" {
+		got.value = decode[any](c.t, text)
+	}
+	if err := c.doc.validateResponse(op, status, mediaType, got.value); err != nil {
+		c.t.Errorf("%s: %d: %v", line, status, err)
+	}
+	return got
+}
+
+// operation returns the description of a request, with the parameters of its path.
+func (c caller) operation(method, path string) operation {
+	item, ok := c.doc.Paths[path]
+	if !ok {
+		item = c.doc.Paths[[]string{"/{fid}", "/{volume}/{key}", "/{volume}/{key}/{name}"}[strings.Count(path, "/")-1]]
+	}
+	op := decode[operation](c.t, item[strings.ToLower(method)])
+	if common := item["parameters"]; common != nil {
+		op.Parameters = append(op.Parameters, decode[[]parameter](c.t, common)...)
+	}
+	return op
+}
+
+func (d *document) hasParameter(op operation, name string) bool {
+	return slices.ContainsFunc(op.Parameters, func(p parameter) bool {
+		return p.Name == name || d.Components.Parameters[path.Base(p.Ref)].Name == name
+	})
+}
+
+// validateResponse checks that an operation describes a response. value is nil unless the body is JSON.
+func (d *document) validateResponse(op operation, status int, mediaType string, value any) error {
+	described, ok := op.Responses[strconv.Itoa(status)]
+	if !ok {
+		return errors.New("the status is not described")
+	}
+	if described.Ref != "" {
+		described = d.Components.Responses[path.Base(described.Ref)]
+	}
+	if value != nil {
+		return d.validate(described.Content[mediaType].Schema, value)
+	}
+	if mediaType == "" || status/100 == 3 { // the body of a redirect is only a link for people
+		return nil
+	}
+	for pattern := range described.Content {
+		if matches, _ := path.Match(pattern, mediaType); matches {
+			return nil
+		}
+	}
+	return fmt.Errorf("the type %s is not described", mediaType)
+}
+
+// validateType checks values of a Go type against a schema, from the zero value to one that has
+// all fields. The values in between have the zero value of each nested type.
+func (d *document) validateType(t *testing.T, s *schema, goType reflect.Type) error {
+	for depth := range 12 {
+		value := reflect.New(goType)
+		fill(value.Elem(), depth)
+		text, err := json.Marshal(value.Interface())
+		if err == nil {
+			err = d.validate(s, decode[any](t, text))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill sets everything in v to something other than zero, down to a depth.
+func fill(v reflect.Value, depth int) {
+	if depth == 0 || !v.CanSet() {
+		return
+	}
+	switch kind := v.Kind(); {
+	case v.Type() == reflect.TypeFor[time.Time]():
+		v.Set(reflect.ValueOf(time.Unix(1, 0)))
+	case kind == reflect.Struct:
+		for i := range v.NumField() {
+			fill(v.Field(i), depth-1)
+		}
+	case kind == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), depth-1)
+	case kind == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0), depth-1)
+	case kind == reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
+	case kind == reflect.String:
+		v.SetString("x")
+	case kind == reflect.Bool:
+		v.SetBool(true)
+	case v.CanFloat():
+		v.SetFloat(0.5)
+	default:
+		v.Set(reflect.ValueOf(1).Convert(v.Type()))
+	}
+}
