@@ -16,25 +16,25 @@ type Security struct {
 	Config *tls.Config // may be nil
 }
 
-// variables begins the names of the environment variables for Security. They are those of
+// envPrefix begins the names of the environment variables for Security. They are those of
 // SeaweedFS's [https.client]. Names with WEEDD_ belong to the daemon, which refuses unknown
 // ones, and shares its environment with the commands in a container.
-const variables = "WEED_HTTPS_CLIENT_"
+const envPrefix = "WEED_HTTPS_CLIENT_"
 
 // ReadSecurity reads the variables WEED_HTTPS_CLIENT_ENABLED, _CERT, _KEY, _CA and
 // _INSECURE_SKIP_VERIFY, and the files that they name.
 func ReadSecurity(getenv func(name string) string) (s Security, err error) {
 	s.Config = &tls.Config{MinVersion: tls.VersionTLS12}
 	for name, to := range map[string]*bool{"ENABLED": &s.Always, "INSECURE_SKIP_VERIFY": &s.Config.InsecureSkipVerify} {
-		if text := getenv(variables + name); text != "" {
+		if text := getenv(envPrefix + name); text != "" {
 			if *to, err = strconv.ParseBool(text); err != nil {
-				return s, fmt.Errorf("%s%s: %q is neither true nor false", variables, name, text)
+				return s, fmt.Errorf("%s%s: %q is neither true nor false", envPrefix, name, text)
 			}
 		}
 	}
-	switch cert, key := getenv(variables+"CERT"), getenv(variables+"KEY"); {
+	switch cert, key := getenv(envPrefix+"CERT"), getenv(envPrefix+"KEY"); {
 	case (cert == "") != (key == ""):
-		return s, fmt.Errorf("a client certificate needs both %sCERT and %[1]sKEY", variables)
+		return s, fmt.Errorf("a client certificate needs both %sCERT and %[1]sKEY", envPrefix)
 	case cert != "":
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
@@ -42,13 +42,13 @@ func ReadSecurity(getenv func(name string) string) (s Security, err error) {
 		}
 		s.Config.Certificates = []tls.Certificate{pair}
 	}
-	if path := getenv(variables + "CA"); path != "" {
+	if path := getenv(envPrefix + "CA"); path != "" {
 		pem, err := os.ReadFile(path)
 		if err != nil {
-			return s, fmt.Errorf("%sCA: %w", variables, err)
+			return s, fmt.Errorf("%sCA: %w", envPrefix, err)
 		}
 		if s.Config.RootCAs = x509.NewCertPool(); !s.Config.RootCAs.AppendCertsFromPEM(pem) {
-			return s, fmt.Errorf("%sCA: %s contains no certificate", variables, path)
+			return s, fmt.Errorf("%sCA: %s contains no certificate", envPrefix, path)
 		}
 	}
 	return s, nil

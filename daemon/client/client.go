@@ -39,27 +39,27 @@ type Options struct {
 
 // Client is a client of one cluster. Safe for concurrent use.
 type Client struct {
-	opt     Options
-	http    *http.Client
-	scheme  string   // of volume servers, whose addresses come without one
-	masters []string // base URLs
-	turn    atomic.Uint32
-	met     atomic.Bool                         // a master has answered Await
-	asking  chan struct{}                       // held by the one goroutine that polls the masters in Await
-	told    map[string]bool                     // problems of single masters that were already reported
-	closed  struct{ reads, writes atomic.Bool } // set once a volume server has required a token
+	opt             Options
+	http            *http.Client
+	scheme          string   // of volume servers, whose addresses come without one
+	masters         []string // base URLs
+	nextTurn        atomic.Uint32
+	masterResponded atomic.Bool                         // a master has responded to a probe in Await
+	probing         chan struct{}                       // held by the one goroutine that polls the masters in Await
+	reported        map[string]bool                     // problems of single masters that were already reported
+	needsToken      struct{ reads, writes atomic.Bool } // set once a volume server has required a token
 
-	mu     sync.Mutex
-	down   map[string]time.Time // base URLs of unreachable servers, and until when others are preferred
-	places map[volume.ID]places
+	mu         sync.Mutex
+	avoidUntil map[string]time.Time // base URLs of unreachable servers, and until when others are preferred
+	lookups    map[volume.ID]cachedLookup
 }
 
-// avoid is how long other servers are preferred to one that could not be reached.
-const avoid = time.Second
+// avoidFor is how long other servers are preferred to one that could not be reached.
+const avoidFor = time.Second
 
 // New returns a Client. It does not connect yet.
 func New(opt Options) (*Client, error) {
-	c := &Client{opt: opt, http: opt.HTTP, asking: make(chan struct{}, 1), told: map[string]bool{}, down: map[string]time.Time{}, places: map[volume.ID]places{}}
+	c := &Client{opt: opt, http: opt.HTTP, probing: make(chan struct{}, 1), reported: map[string]bool{}, avoidUntil: map[string]time.Time{}, lookups: map[volume.ID]cachedLookup{}}
 	setDefault(&c.opt.Attempts, 20)
 	setDefault(&c.opt.Patience, time.Minute)
 	setDefault(&c.opt.Stall, 20*time.Second)
@@ -115,21 +115,21 @@ func newTransport(secure *tls.Config, dial func(context.Context, string, string)
 // Close closes idle connections. Running calls continue.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// note records whether a server could be reached.
-func (c *Client) note(base string, reached bool) {
+// recordReachable records whether a server could be reached.
+func (c *Client) recordReachable(base string, reached bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if reached {
-		delete(c.down, base)
+		delete(c.avoidUntil, base)
 	} else {
-		c.down[base] = time.Now().Add(avoid)
+		c.avoidUntil[base] = time.Now().Add(avoidFor)
 	}
 }
 
-func (c *Client) isDown(base string, now time.Time) bool {
+func (c *Client) isAvoided(base string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.down[base].After(now)
+	return c.avoidUntil[base].After(now)
 }
 
 // operation is one call of a method of Client. It chooses masters, counts attempts and
@@ -137,26 +137,26 @@ func (c *Client) isDown(base string, now time.Time) bool {
 type operation struct {
 	c         *Client
 	what      string
-	began     time.Time
+	startedAt time.Time
 	attempts  int
 	pause     time.Duration        // before the last master is asked again
 	notBefore map[string]time.Time // per master
-	trail     []error              // the last failure at each address
+	failures  []error              // the last failure at each address
 }
 
-const firstPause, longestPause = 50 * time.Millisecond, 2 * time.Second
+const firstPause, maxPause = 50 * time.Millisecond, 2 * time.Second
 
 // retry calls try with one master after another until it succeeds, fails permanently, or
 // time or attempts run out.
 func (c *Client) retry(ctx context.Context, what string, try func(ctx context.Context, master string) error) error {
-	op := operation{c: c, what: what, began: time.Now(), pause: firstPause, notBefore: map[string]time.Time{}}
-	if c.opt.Notice != nil && !c.met.Load() {
+	op := operation{c: c, what: what, startedAt: time.Now(), pause: firstPause, notBefore: map[string]time.Time{}}
+	if c.opt.Notice != nil && !c.masterResponded.Load() {
 		if err := c.Await(ctx); err != nil { // probing finds an unreachable host faster
 			return op.fail(err)
 		}
 	}
 	for {
-		master, err := op.next(ctx)
+		master, err := op.nextMaster(ctx)
 		if err != nil {
 			return op.fail(err)
 		}
@@ -164,45 +164,45 @@ func (c *Client) retry(ctx context.Context, what string, try func(ctx context.Co
 		if err == nil {
 			return nil
 		}
-		again := Temporary(err)
-		if v, ok := err.(*verdict); ok { // it is never wrapped
-			again, err = v.again, v.error
+		retryable := Temporary(err)
+		if v, ok := err.(*retryDecision); ok { // it is never wrapped
+			retryable, err = v.retryable, v.error
 		}
-		op.remember(err)
+		op.recordFailure(err)
 		if ctx.Err() != nil {
 			return op.fail(context.Cause(ctx))
 		}
-		if !again {
+		if !retryable {
 			return op.fail(nil)
 		}
-		op.holdOff(master, err)
-		if c.opt.Notice == nil || !c.noneReached() {
+		op.backOff(master, err)
+		if c.opt.Notice == nil || !c.allMastersUnreachable() {
 			continue
 		}
-		waits := time.Now()
+		waitingSince := time.Now()
 		if err := c.Await(ctx); err != nil {
 			return op.fail(err)
 		}
-		op.began = op.began.Add(time.Since(waits))
+		op.startedAt = op.startedAt.Add(time.Since(waitingSince))
 	}
 }
 
-// verdict is an error that itself says whether a retry may help, overriding Temporary.
-type verdict struct {
+// retryDecision is an error that itself says whether a retry may help, overriding Temporary.
+type retryDecision struct {
 	error
-	again bool
+	retryable bool
 }
 
-// next waits until a master may be asked, and returns it. Masters take turns; those that
+// nextMaster waits until a master may be asked, and returns it. Masters take turns; those that
 // recently could not be reached come last.
-func (op *operation) next(ctx context.Context) (string, error) {
+func (op *operation) nextMaster(ctx context.Context) (string, error) {
 	if op.attempts++; op.attempts > op.c.opt.Attempts {
 		op.attempts--
 		return "", errGaveUp
 	}
 	var (
 		now    = time.Now()
-		turn   = int(op.c.turn.Add(1))
+		turn   = int(op.c.nextTurn.Add(1))
 		best   string
 		bestAt time.Time
 	)
@@ -212,14 +212,14 @@ func (op *operation) next(ctx context.Context) (string, error) {
 		if at.Before(now) {
 			at = now
 		}
-		if op.c.isDown(m, now) {
+		if op.c.isAvoided(m, now) {
 			at = at.Add(time.Nanosecond) // just enough to prefer others
 		}
 		if best == "" || at.Before(bestAt) {
 			best, bestAt = m, at
 		}
 	}
-	if op.attempts > 1 && bestAt.After(op.began.Add(op.c.opt.Patience)) {
+	if op.attempts > 1 && bestAt.After(op.startedAt.Add(op.c.opt.Patience)) {
 		op.attempts--
 		return "", errGaveUp
 	}
@@ -231,10 +231,10 @@ func (op *operation) next(ctx context.Context) (string, error) {
 	}
 }
 
-// holdOff sets when master may be asked again after err.
-func (op *operation) holdOff(master string, err error) {
+// backOff sets when master may be asked again after err.
+func (op *operation) backOff(master string, err error) {
 	wait := op.pause
-	op.pause = min(2*op.pause, longestPause)
+	op.pause = min(2*op.pause, maxPause)
 	var re *RequestError
 	if errors.As(err, &re) {
 		wait = max(wait, re.RetryAfter)
@@ -242,19 +242,19 @@ func (op *operation) holdOff(master string, err error) {
 	op.notBefore[master] = time.Now().Add(wait)
 }
 
-// remember records the last failure at each address.
-func (op *operation) remember(err error) {
+// recordFailure records the last failure at each address.
+func (op *operation) recordFailure(err error) {
 	same := func(a, b error) bool {
 		var x, y *RequestError
-		return errors.As(a, &x) && errors.As(b, &y) && x.base() == y.base() || a.Error() == b.Error()
+		return errors.As(a, &x) && errors.As(b, &y) && x.baseURL() == y.baseURL() || a.Error() == b.Error()
 	}
-	for i := range op.trail {
-		if same(op.trail[i], err) {
-			op.trail = append(op.trail[:i], op.trail[i+1:]...)
+	for i := range op.failures {
+		if same(op.failures[i], err) {
+			op.failures = append(op.failures[:i], op.failures[i+1:]...)
 			break
 		}
 	}
-	op.trail = append(op.trail, err)
+	op.failures = append(op.failures, err)
 }
 
 var errGaveUp = errors.New("gave up")
@@ -262,10 +262,10 @@ var errGaveUp = errors.New("gave up")
 // fail returns the error of the whole operation: what was attempted, why it ended, and
 // the last response of each address, newest first.
 func (op *operation) fail(why error) error {
-	e := &OperationError{What: op.what, Why: why, Attempts: op.attempts, Took: time.Since(op.began)}
-	for i := len(op.trail) - 1; i >= 0; i-- {
-		e.Answers = append(e.Answers, op.trail[i])
-		if why == nil { // the last answer ended it
+	e := &OperationError{What: op.what, Why: why, Attempts: op.attempts, Took: time.Since(op.startedAt)}
+	for i := len(op.failures) - 1; i >= 0; i-- {
+		e.Answers = append(e.Answers, op.failures[i])
+		if why == nil { // the last response ended it
 			break
 		}
 	}

@@ -43,7 +43,7 @@ func (e *RequestError) Error() string {
 // Unwrap returns the error that matches the status, and the underlying one.
 func (e *RequestError) Unwrap() []error {
 	var all []error
-	if s := sentinel(e.Status); s != nil {
+	if s := errorForStatus(e.Status); s != nil {
 		all = append(all, s)
 	}
 	if e.ReadOnly {
@@ -55,7 +55,7 @@ func (e *RequestError) Unwrap() []error {
 	return all
 }
 
-func sentinel(status int) error {
+func errorForStatus(status int) error {
 	switch {
 	case status == 0, status >= 200 && status < 300:
 		return nil
@@ -77,7 +77,7 @@ func sentinel(status int) error {
 	return volume.ErrBadRequest
 }
 
-func (e *RequestError) base() string {
+func (e *RequestError) baseURL() string {
 	u, err := url.Parse(e.URL)
 	if err != nil {
 		return e.URL
@@ -95,18 +95,18 @@ type OperationError struct {
 }
 
 func (e *OperationError) Error() string {
-	var answers []string
+	var texts []string
 	for _, a := range e.Answers {
-		answers = append(answers, a.Error())
+		texts = append(texts, a.Error())
 	}
-	said := strings.Join(answers, "; ")
+	joined := strings.Join(texts, "; ")
 	switch {
 	case e.Why == nil:
-		return e.What + ": " + said
-	case said == "":
+		return e.What + ": " + joined
+	case joined == "":
 		return fmt.Sprintf("%s: %v", e.What, e.Why)
 	}
-	return fmt.Sprintf("%s: %v after %s in %s: %s", e.What, e.Why, volume.Count(e.Attempts, "attempt"), e.Took.Round(time.Millisecond), said)
+	return fmt.Sprintf("%s: %v after %s in %s: %s", e.What, e.Why, volume.Count(e.Attempts, "attempt"), e.Took.Round(time.Millisecond), joined)
 }
 
 // Unwrap returns Why and all Answers.

@@ -23,8 +23,8 @@ const masterPort = "9333"
 // parseMasters parses a list of addresses. Each string may hold several, separated by
 // commas or spaces.
 func parseMasters(given []string, security Security) (bases []string, err error) {
-	between := func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }
-	for _, s := range strings.FieldsFunc(strings.Join(given, ","), between) {
+	isSeparator := func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }
+	for _, s := range strings.FieldsFunc(strings.Join(given, ","), isSeparator) {
 		base, err := BaseURL(security.Address(s), masterPort)
 		if err != nil {
 			return nil, fmt.Errorf("master %w", err)
@@ -71,51 +71,51 @@ func (e *NoMasterError) Error() string {
 	if took := e.Took.Round(time.Second / 10); took > 0 {
 		text += " in " + took.String()
 	}
-	return text + ": " + oneLine(e.Why)
+	return text + ": " + joinErrors(e.Why)
 }
 
 // Unwrap returns the errors of all masters.
 func (e *NoMasterError) Unwrap() []error { return e.Why }
 
 const (
-	longestProbe = time.Second            // timeout for one probe of a master
-	probeOthers  = 300 * time.Millisecond // timeout once another master has answered
+	probeTimeout = time.Second            // timeout for one probe of a master
+	probeGrace   = 300 * time.Millisecond // timeout once another master has responded
 	probePause   = 200 * time.Millisecond // before the masters are probed again
 )
 
-// Await returns when a master answers, or after Patience with a *NoMasterError. It
+// Await returns when a master responds, or after Patience with a *NoMasterError. It
 // reports to Options.Notice what it waits for, and which addresses have no master.
 func (c *Client) Await(ctx context.Context) error {
-	began, told := time.Now(), false
+	began, announced := time.Now(), false
 	select {
-	case c.asking <- struct{}{}: // one goroutine asks at a time; the others use its result
-		defer func() { <-c.asking }()
+	case c.probing <- struct{}{}: // one goroutine probes at a time; the others use its result
+		defer func() { <-c.probing }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	for {
-		answers, strange := c.askAll(ctx)
+		responded, problems := c.probeMasters(ctx)
 		took := time.Since(began)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case answers:
-			c.met.Store(true)
-			if told {
+		case responded:
+			c.masterResponded.Store(true)
+			if announced {
 				c.notice("a master responded; continuing")
 			}
-			for _, err := range strange {
-				if !c.told[err.Error()] {
-					c.told[err.Error()] = true
+			for _, err := range problems {
+				if !c.reported[err.Error()] {
+					c.reported[err.Error()] = true
 					c.notice(err.Error())
 				}
 			}
 			return nil
-		case took >= c.opt.Patience || !slices.ContainsFunc(strange, func(err error) bool { return !isTLSError(err) }):
-			return &NoMasterError{took, strange}
-		case took >= longestProbe && !told:
-			told = true
-			c.notice(fmt.Sprintf("waiting up to %s for a master: %s", c.opt.Patience, oneLine(strange)))
+		case took >= c.opt.Patience || !slices.ContainsFunc(problems, func(err error) bool { return !isTLSError(err) }):
+			return &NoMasterError{took, problems}
+		case took >= probeTimeout && !announced:
+			announced = true
+			c.notice(fmt.Sprintf("waiting up to %s for a master: %s", c.opt.Patience, joinErrors(problems)))
 		}
 		select {
 		case <-ctx.Done():
@@ -130,43 +130,43 @@ func (c *Client) notice(line string) {
 	}
 }
 
-// askAll asks every master whether it is there. Any answer counts, because a proxy may
-// pass on only part of the API. strange lists masters that gave no answer or an
+// probeMasters asks every master whether it is there. Any response counts, because a proxy may
+// pass on only part of the API. problems lists masters that gave no response or an
 // unexpected one.
-func (c *Client) askAll(ctx context.Context) (answers bool, strange []error) {
+func (c *Client) probeMasters(ctx context.Context) (responded bool, problems []error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	enough := time.AfterFunc(longestProbe, func() { cancel(errors.New("timed out")) })
-	defer enough.Stop()
-	met := make([]error, len(c.masters))
-	var one atomic.Bool
-	var asked sync.WaitGroup
+	timeout := time.AfterFunc(probeTimeout, func() { cancel(errors.New("timed out")) })
+	defer timeout.Stop()
+	errs := make([]error, len(c.masters))
+	var anyResponded atomic.Bool
+	var probes sync.WaitGroup
 	for i, m := range c.masters {
-		asked.Go(func() {
+		probes.Go(func() {
 			_, err := c.MasterStatus(ctx, m)
-			var said *RequestError
+			var failed *RequestError
 			switch addr := m[strings.LastIndexByte(m, '/')+1:]; {
-			case err == nil || !errors.As(err, &said):
-			case said.Status == 0 && isTLSError(said):
-				met[i] = said.Err
+			case err == nil || !errors.As(err, &failed):
+			case failed.Status == 0 && isTLSError(failed):
+				errs[i] = failed.Err
 				return
-			case said.Status == 0:
-				met[i] = fmt.Errorf("master %s does not answer: %w", addr, plainly(said.Err))
+			case failed.Status == 0:
+				errs[i] = fmt.Errorf("master %s does not answer: %w", addr, connectionCause(failed.Err))
 				return
-			case !errors.Is(err, volume.ErrUnauthorized) && !(said.Err == nil && Temporary(err)):
-				met[i] = fmt.Errorf("%s does not respond like a master; the default master port is %s", addr, masterPort)
+			case !errors.Is(err, volume.ErrUnauthorized) && !(failed.Err == nil && Temporary(err)):
+				errs[i] = fmt.Errorf("%s does not respond like a master; the default master port is %s", addr, masterPort)
 			}
-			if !one.Swap(true) {
-				enough.Reset(probeOthers)
+			if !anyResponded.Swap(true) {
+				timeout.Reset(probeGrace)
 			}
 		})
 	}
-	asked.Wait()
-	return one.Load(), slices.DeleteFunc(met, func(err error) bool { return err == nil })
+	probes.Wait()
+	return anyResponded.Load(), slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
-// plainly shortens a connection error to its cause, without the address.
-func plainly(err error) error {
+// connectionCause shortens a connection error to its cause, without the address.
+func connectionCause(err error) error {
 	var missing *net.DNSError
 	var number syscall.Errno
 	switch {
@@ -178,18 +178,18 @@ func plainly(err error) error {
 	return err
 }
 
-// noneReached reports whether the last request to every master failed to reach it.
-func (c *Client) noneReached() bool {
+// allMastersUnreachable reports whether the last request to every master failed to reach it.
+func (c *Client) allMastersUnreachable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !slices.ContainsFunc(c.masters, func(m string) bool { return c.down[m].IsZero() })
+	return !slices.ContainsFunc(c.masters, func(m string) bool { return c.avoidUntil[m].IsZero() })
 }
 
-// oneLine joins errors with semicolons.
-func oneLine(all []error) string {
-	var said []string
+// joinErrors joins errors with semicolons.
+func joinErrors(all []error) string {
+	var texts []string
 	for _, err := range all {
-		said = append(said, err.Error())
+		texts = append(texts, err.Error())
 	}
-	return strings.Join(said, "; ")
+	return strings.Join(texts, "; ")
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Operate asks the cluster to carry out an operator's command, through the first master
-// that answers. Masters on other hosts may refuse.
+// that responds. Masters on other hosts may refuse.
 func (c *Client) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	b, err := json.Marshal(op)
 	if err != nil {
@@ -21,10 +21,10 @@ func (c *Client) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 	}
 	var out cluster.Outcome
 	err = c.retry(ctx, "operation", func(ctx context.Context, master string) error {
-		ctx, stall := c.watch(ctx)
+		ctx, stall := c.withStallTimer(ctx)
 		defer stall.stop()
 		out = cluster.Outcome{}
-		body := &meter{body: io.NopCloser(bytes.NewReader(b)), size: int64(len(b)), moved: stall.moved, sum: sha256.New()}
+		body := &requestBody{body: io.NopCloser(bytes.NewReader(b)), size: int64(len(b)), onProgress: stall.restart, digest: sha256.New()}
 		return c.do(ctx, request{method: http.MethodPost, url: master + "/cluster/operation", stall: stall, body: body,
 			header: http.Header{"Content-Type": {"application/json"}}}, readJSON(&out))
 	})

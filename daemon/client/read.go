@@ -25,105 +25,105 @@ type Location struct {
 	DataCenter string `json:"dataCenter"`
 }
 
-// places is a cached lookup.
-type places struct {
-	at    []Location
-	until time.Time
+// cachedLookup holds the locations of one volume for a while.
+type cachedLookup struct {
+	locations  []Location
+	validUntil time.Time
 }
 
-// Lookup returns the volume servers that hold a volume. The answer may be cached. It
+// Lookup returns the volume servers that hold a volume. The response may be cached. It
 // returns ErrNotFound if no master knows the volume.
 func (c *Client) Lookup(ctx context.Context, id volume.ID) ([]Location, error) {
-	at, _, err := c.lookup(ctx, id)
-	return at, err
+	locations, _, err := c.lookup(ctx, id)
+	return locations, err
 }
 
-// lookup also says whether the answer is fresh from a master.
-func (c *Client) lookup(ctx context.Context, id volume.ID) (at []Location, fresh bool, err error) {
+// lookup also says whether the response is fresh from a master.
+func (c *Client) lookup(ctx context.Context, id volume.ID) (locations []Location, fresh bool, err error) {
 	c.mu.Lock()
-	known := c.places[id]
+	cached := c.lookups[id]
 	c.mu.Unlock()
-	if time.Now().Before(known.until) {
-		return known.at, false, nil
+	if time.Now().Before(cached.validUntil) {
+		return cached.locations, false, nil
 	}
-	at, _, err = c.askWhere(ctx, id, "volumeId="+id.String())
-	return at, err == nil, err
+	locations, _, err = c.lookupAtMasters(ctx, id, "volumeId="+id.String())
+	return locations, err == nil, err
 }
 
 // lookupFile is lookup for a request for one file. It also returns the Authorization
 // header for it, "" as long as no server has required one.
-func (c *Client) lookupFile(ctx context.Context, id volume.FileID, write bool) (at []Location, auth string, fresh bool, err error) {
-	if !c.asksTokens(write).Load() {
-		at, fresh, err = c.lookup(ctx, id.Volume)
-		return at, "", fresh, err
+func (c *Client) lookupFile(ctx context.Context, id volume.FileID, write bool) (locations []Location, auth string, fresh bool, err error) {
+	if !c.tokenRequired(write).Load() {
+		locations, fresh, err = c.lookup(ctx, id.Volume)
+		return locations, "", fresh, err
 	}
 	query := "fileId=" + url.QueryEscape(id.String())
 	if !write {
 		query += "&read=yes"
 	}
-	at, auth, err = c.askWhere(ctx, id.Volume, query)
-	return at, auth, err == nil, err
+	locations, auth, err = c.lookupAtMasters(ctx, id.Volume, query)
+	return locations, auth, err == nil, err
 }
 
-func (c *Client) asksTokens(write bool) *atomic.Bool {
+func (c *Client) tokenRequired(write bool) *atomic.Bool {
 	if write {
-		return &c.closed.writes
+		return &c.needsToken.writes
 	}
-	return &c.closed.reads
+	return &c.needsToken.reads
 }
 
-// askWhere asks the masters who holds a volume, and caches the answer.
-func (c *Client) askWhere(ctx context.Context, id volume.ID, query string) (at []Location, auth string, err error) {
-	asked := 0
+// lookupAtMasters asks the masters who holds a volume, and caches the response.
+func (c *Client) lookupAtMasters(ctx context.Context, id volume.ID, query string) (locations []Location, auth string, err error) {
+	attempts := 0
 	err = c.retry(ctx, "look up volume "+id.String(), func(ctx context.Context, master string) error {
-		asked++
-		var said struct {
+		attempts++
+		var response struct {
 			Locations []Location `json:"locations"`
 		}
-		header, err := c.getJSON(ctx, master+"/dir/lookup?"+query, &said)
-		if errors.Is(err, volume.ErrNotFound) && asked < len(c.masters) {
-			return &verdict{err, true} // this master may not know a new volume yet
+		header, err := c.getJSON(ctx, master+"/dir/lookup?"+query, &response)
+		if errors.Is(err, volume.ErrNotFound) && attempts < len(c.masters) {
+			return &retryDecision{err, true} // this master may not know a new volume yet
 		}
-		at, auth = said.Locations, header.Get("Authorization")
+		locations, auth = response.Locations, header.Get("Authorization")
 		return err
 	})
 	if err != nil {
 		return nil, "", err
 	}
 	c.mu.Lock()
-	c.places[id] = places{at, time.Now().Add(c.opt.Remember)}
+	c.lookups[id] = cachedLookup{locations, time.Now().Add(c.opt.Remember)}
 	c.mu.Unlock()
-	return at, auth, nil
+	return locations, auth, nil
 }
 
-// forget removes a volume from the cache.
-func (c *Client) forget(id volume.ID) {
+// dropLookup removes a volume from the cache.
+func (c *Client) dropLookup(id volume.ID) {
 	c.mu.Lock()
-	delete(c.places, id)
+	delete(c.lookups, id)
 	c.mu.Unlock()
 }
 
-// servers returns the base URLs to try for a volume in random order, with recently
+// serverOrder returns the base URLs to try for a volume in random order, with recently
 // unreachable ones last.
-func (c *Client) servers(at []Location) []string {
-	var good, bad []string
+func (c *Client) serverOrder(locations []Location) []string {
+	var preferred, avoided []string
 	seen := map[string]bool{}
 	now := time.Now()
-	for _, i := range rand.Perm(len(at)) {
-		for _, a := range []string{at[i].PublicURL, at[i].URL} {
+	for _, i := range rand.Perm(len(locations)) {
+		for _, a := range []string{locations[i].PublicURL, locations[i].URL} {
 			base := c.scheme + "://" + a
 			if a == "" || seen[base] {
 				continue
 			}
 			seen[base] = true
-			if c.isDown(base, now) {
-				bad = append(bad, base)
+			if c.isAvoided(base, now) {
+				avoided = append(avoided, base)
 			} else {
-				good = append(good, base)
+				preferred = append(preferred, base)
 			}
 		}
 	}
-	return append(good, bad...)
+	return append(preferred, avoided...)
 }
 
 // Object is a stored file as sent by a volume server.
@@ -168,26 +168,26 @@ func (c *Client) Stat(ctx context.Context, id volume.FileID) (o Object, err erro
 }
 
 func (c *Client) get(ctx context.Context, method string, id volume.FileID, header http.Header, read func(Object) error) error {
-	return c.atHolders(ctx, "get "+id.String(), id, false, func(ctx context.Context, base string, auth http.Header) error {
-		ctx, stall := c.watch(ctx)
+	return c.retryAtHolders(ctx, "get "+id.String(), id, false, func(ctx context.Context, base string, auth http.Header) error {
+		ctx, stall := c.withStallTimer(ctx)
 		defer stall.stop()
-		where, all := base+"/"+id.String(), http.Header{}
+		target, all := base+"/"+id.String(), http.Header{}
 		if method == http.MethodHead {
-			where += "?stat=true"
+			target += "?stat=true"
 		}
 		maps.Copy(all, header)
 		maps.Copy(all, auth)
-		return c.do(ctx, request{method: method, url: where, header: all, stall: stall}, func(resp *http.Response) error {
-			err := read(object(resp, base))
+		return c.do(ctx, request{method: method, url: target, header: all, stall: stall}, func(resp *http.Response) error {
+			err := read(parseObject(resp, base))
 			if errors.Is(err, volume.ErrCorrupt) {
-				return &RequestError{Method: method, URL: where, Status: resp.StatusCode, Err: err}
+				return &RequestError{Method: method, URL: target, Status: resp.StatusCode, Err: err}
 			}
 			return err
 		})
 	})
 }
 
-func object(resp *http.Response, base string) Object {
+func parseObject(resp *http.Response, base string) Object {
 	o := Object{Type: resp.Header.Get("Content-Type"), ETag: resp.Header.Get("Etag"), Size: resp.ContentLength, From: base, Body: resp.Body,
 		Chunked: resp.Header.Get("X-File-Store") == "chunked"}
 	if text, ok := strings.CutPrefix(resp.Header.Get("Repr-Digest"), "sha-256=:"); ok {
@@ -210,7 +210,7 @@ func object(resp *http.Response, base string) Object {
 	return o
 }
 
-// Delete deletes a file. A missing file is no error: an earlier attempt whose answer was
+// Delete deletes a file. A missing file is no error: an earlier attempt whose response was
 // lost may have deleted it.
 func (c *Client) Delete(ctx context.Context, id volume.FileID) error {
 	if err := c.Remove(ctx, id); !errors.Is(err, volume.ErrNotFound) {
@@ -222,53 +222,53 @@ func (c *Client) Delete(ctx context.Context, id volume.FileID) error {
 // Remove is Delete for a file that is known to exist. It returns volume.ErrNotFound if
 // the file was missing from the start.
 func (c *Client) Remove(ctx context.Context, id volume.FileID) error {
-	unsure := false // an attempt without an answer may have deleted it
-	err := c.atHolders(ctx, "delete "+id.String(), id, true, func(ctx context.Context, base string, auth http.Header) error {
-		ctx, stall := c.watch(ctx)
+	mayHaveDeleted := false // an attempt without a response may have deleted it
+	err := c.retryAtHolders(ctx, "delete "+id.String(), id, true, func(ctx context.Context, base string, auth http.Header) error {
+		ctx, stall := c.withStallTimer(ctx)
 		defer stall.stop()
 		r := request{method: http.MethodDelete, url: base + "/" + id.String(), header: auth, stall: stall}
 		err := c.do(ctx, r, func(resp *http.Response) error { return nil })
-		unsure = unsure || Temporary(err)
+		mayHaveDeleted = mayHaveDeleted || Temporary(err)
 		return err
 	})
-	if unsure && errors.Is(err, volume.ErrNotFound) {
+	if mayHaveDeleted && errors.Is(err, volume.ErrNotFound) {
 		return nil
 	}
 	return err
 }
 
-// atHolders calls try for each holder of a file until one succeeds. If all fail, it looks
+// retryAtHolders calls try for each holder of a file until one succeeds. If all fail, it looks
 // up the holders again and repeats, as long as that may help. Once a server has required
 // a token, it gets one for every request.
-func (c *Client) atHolders(ctx context.Context, what string, id volume.FileID, write bool, try func(ctx context.Context, base string, auth http.Header) error) error {
+func (c *Client) retryAtHolders(ctx context.Context, what string, id volume.FileID, write bool, try func(ctx context.Context, base string, auth http.Header) error) error {
 	return c.retry(ctx, what, func(ctx context.Context, _ string) error {
-		asked := c.asksTokens(write).Load()
-		at, auth, fresh, err := c.lookupFile(ctx, id, write)
+		withToken := c.tokenRequired(write).Load()
+		locations, auth, fresh, err := c.lookupFile(ctx, id, write)
 		if err != nil {
-			return &verdict{err, false} // lookup has already retried
+			return &retryDecision{err, false} // lookup has already retried
 		}
 		var header http.Header
 		if auth != "" {
 			header = http.Header{"Authorization": {auth}}
 		}
-		err = c.oneRound(ctx, c.servers(at), func(ctx context.Context, base string) error { return try(ctx, base, header) })
-		if errors.Is(err, volume.ErrUnauthorized) && !asked {
-			c.asksTokens(write).Store(true)
-			return &verdict{err, true}
+		err = c.tryEachServer(ctx, c.serverOrder(locations), func(ctx context.Context, base string) error { return try(ctx, base, header) })
+		if errors.Is(err, volume.ErrUnauthorized) && !withToken {
+			c.tokenRequired(write).Store(true)
+			return &retryDecision{err, true}
 		}
-		var all *allFailed
+		var all *holdersError
 		if !errors.As(err, &all) {
 			return err
 		}
-		c.forget(id.Volume)
-		return &verdict{err, len(all.errs) == 0 || all.temporary() || !fresh}
+		c.dropLookup(id.Volume)
+		return &retryDecision{err, len(all.errs) == 0 || all.temporary() || !fresh}
 	})
 }
 
-// oneRound tries every server once. The error is an *allFailed if none succeeded but
+// tryEachServer tries every server once. The error is a *holdersError if none succeeded but
 // other servers may; any other error is final.
-func (c *Client) oneRound(ctx context.Context, servers []string, try func(ctx context.Context, base string) error) error {
-	all := &allFailed{}
+func (c *Client) tryEachServer(ctx context.Context, servers []string, try func(ctx context.Context, base string) error) error {
+	all := &holdersError{}
 	for _, base := range servers {
 		err := try(ctx, base)
 		if err == nil {
@@ -283,10 +283,10 @@ func (c *Client) oneRound(ctx context.Context, servers []string, try func(ctx co
 	return all
 }
 
-// allFailed holds the errors of all holders of a volume.
-type allFailed struct{ errs []error }
+// holdersError holds the errors of all holders of a volume.
+type holdersError struct{ errs []error }
 
-func (e *allFailed) Error() string {
+func (e *holdersError) Error() string {
 	if len(e.errs) == 0 {
 		return "the volume currently has no holder"
 	}
@@ -300,10 +300,10 @@ func (e *allFailed) Error() string {
 	return s
 }
 
-func (e *allFailed) Unwrap() []error { return e.errs }
+func (e *holdersError) Unwrap() []error { return e.errs }
 
-// temporary reports whether some holder may have the file but could not answer.
-func (e *allFailed) temporary() bool {
+// temporary reports whether some holder may have the file but could not respond.
+func (e *holdersError) temporary() bool {
 	for _, err := range e.errs {
 		if Temporary(err) && !errors.Is(err, volume.ErrCorrupt) {
 			return true

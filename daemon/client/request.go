@@ -24,47 +24,47 @@ import (
 type request struct {
 	method, url string
 	header      http.Header
-	body        *meter // nil if there is none
-	stall       *stall
+	body        *requestBody // nil if there is none
+	stall       *stallTimer
 }
 
 const (
-	mostErrorText = 4 << 10
-	mostJSON      = 256 << 20 // the view of a cluster with many volumes is long
+	maxErrorText = 4 << 10
+	maxJSON      = 256 << 20 // the view of a cluster with many volumes is long
 )
 
 var errStalled = errors.New("no response")
 
-// stall ends an attempt in which no byte moves in either direction for too long, unless the
+// stallTimer ends an attempt in which no byte moves in either direction for too long, unless the
 // server reports that it makes progress. There is no time limit for the whole attempt, because
 // files may be large.
-type stall struct {
-	after   time.Duration
+type stallTimer struct {
+	timeout time.Duration
 	timer   *time.Timer
 	inquiry atomic.Pointer[progress.Inquiry] // of the request under way
 	stop    func()
 }
 
-// watch returns a context that ends when no byte has moved for the client's Stall.
-func (c *Client) watch(ctx context.Context) (context.Context, *stall) {
+// withStallTimer returns a context that ends when no byte has moved for the client's Stall.
+func (c *Client) withStallTimer(ctx context.Context) (context.Context, *stallTimer) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &stall{after: c.opt.Stall}
-	s.timer = time.AfterFunc(s.after, func() { cancel(fmt.Errorf("%w in %s", errStalled, s.after)) })
+	s := &stallTimer{timeout: c.opt.Stall}
+	s.timer = time.AfterFunc(s.timeout, func() { cancel(fmt.Errorf("%w in %s", errStalled, s.timeout)) })
 	s.stop = func() { s.timer.Stop(); cancel(nil) }
 	return ctx, s
 }
 
-// moved records that bytes have moved.
-func (s *stall) moved() {
-	s.timer.Reset(s.after)
+// restart begins the timeout anew, because bytes have moved.
+func (s *stallTimer) restart() {
+	s.timer.Reset(s.timeout)
 	if q := s.inquiry.Load(); q != nil {
 		q.Restart()
 	}
 }
 
-// do sends one request and passes a successful answer (2xx) to read. A failure on the way
+// do sends one request and passes a successful response (2xx) to read. A failure on the way
 // is a *RequestError or a *SourceError. Errors of read are returned unchanged, unless
-// reading the answer itself failed.
+// reading the response itself failed.
 func (c *Client) do(ctx context.Context, r request, read func(*http.Response) error) error {
 	var body io.Reader
 	if r.body != nil {
@@ -84,19 +84,19 @@ func (c *Client) do(ctx context.Context, r request, read func(*http.Response) er
 		req.ContentLength = r.body.size
 		req.GetBody = nil
 	}
-	inquiry := progress.Inquire(req, c.http.Do, r.stall.after/4, func() { r.stall.timer.Reset(r.stall.after) })
+	inquiry := progress.Inquire(req, c.http.Do, r.stall.timeout/4, func() { r.stall.timer.Reset(r.stall.timeout) })
 	defer inquiry.Stop()
 	r.stall.inquiry.Store(inquiry)
 	defer r.stall.inquiry.Store(nil)
 	failed := &RequestError{Method: r.method, URL: r.url}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return c.unanswered(ctx, r, failed, err)
+		return c.noResponseError(ctx, r, failed, err)
 	}
 	defer resp.Body.Close()
-	c.note(failed.base(), true)
-	r.stall.moved()
-	in := &answer{r: resp.Body, moved: r.stall.moved}
+	c.recordReachable(failed.baseURL(), true)
+	r.stall.restart()
+	in := &responseBody{r: resp.Body, onProgress: r.stall.restart}
 	resp.Body = in
 	failed.Status = resp.StatusCode
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
@@ -110,15 +110,15 @@ func (c *Client) do(ctx context.Context, r request, read func(*http.Response) er
 	}
 	err = read(resp)
 	if in.err != nil { // otherwise err is not about the connection
-		failed.Err = cause(ctx, in.err)
+		failed.Err = contextCauseOr(ctx, in.err)
 		return failed
 	}
 	return err
 }
 
-// unanswered finds out why no answer came: because of the request's body, or of the
+// noResponseError finds out why no response came: because of the request's body, or of the
 // server.
-func (c *Client) unanswered(ctx context.Context, r request, failed *RequestError, err error) error {
+func (c *Client) noResponseError(ctx context.Context, r request, failed *RequestError, err error) error {
 	if r.body != nil {
 		if _, _, sourceErr := r.body.result(); sourceErr != nil {
 			return sourceErr
@@ -128,31 +128,31 @@ func (c *Client) unanswered(ctx context.Context, r request, failed *RequestError
 	if errors.As(err, &ue) {
 		err = ue.Err
 	}
-	failed.Err = cause(ctx, cmp.Or(CheckTLS(r.url, "", err), err))
-	c.note(failed.base(), false)
+	failed.Err = contextCauseOr(ctx, cmp.Or(CheckTLS(r.url, "", err), err))
+	c.recordReachable(failed.baseURL(), false)
 	return failed
 }
 
-// cause returns the reason why ctx ended, if it did, in place of the error that this
+// contextCauseOr returns the reason why ctx ended, if it did, in place of the error that this
 // caused.
-func cause(ctx context.Context, err error) error {
+func contextCauseOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err
 }
 
-// answer is a response body that records read errors, to tell them from processing errors.
-type answer struct {
-	r     io.ReadCloser
-	moved func()
-	err   error
+// responseBody records read errors, to tell them from processing errors.
+type responseBody struct {
+	r          io.ReadCloser
+	onProgress func()
+	err        error
 }
 
-func (a *answer) Read(p []byte) (int, error) {
+func (a *responseBody) Read(p []byte) (int, error) {
 	n, err := a.r.Read(p)
 	if n > 0 {
-		a.moved()
+		a.onProgress()
 	}
 	if err != nil && err != io.EOF {
 		a.err = err
@@ -160,17 +160,17 @@ func (a *answer) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (a *answer) Close() error { return a.r.Close() }
+func (a *responseBody) Close() error { return a.r.Close() }
 
-// errorText extracts the error message of an answer, from JSON or plain text.
+// errorText extracts the error message of a response, from JSON or plain text.
 func errorText(resp *http.Response) string {
-	b, _ := io.ReadAll(io.LimitReader(resp.Body, mostErrorText)) // use whatever arrived
-	var said struct {
+	b, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorText)) // use whatever arrived
+	var body struct {
 		Error          string
 		Reasons, Notes []string // of /readyz
 	}
-	if json.Unmarshal(b, &said) == nil {
-		if text := cmp.Or(said.Error, strings.Join(slices.Concat(said.Reasons, said.Notes), "; ")); text != "" {
+	if json.Unmarshal(b, &body) == nil {
+		if text := cmp.Or(body.Error, strings.Join(slices.Concat(body.Reasons, body.Notes), "; ")); text != "" {
 			return text
 		}
 	}
@@ -192,11 +192,11 @@ func retryAfter(s string) time.Duration {
 	return 0
 }
 
-// readJSON decodes an answer into v. Anything but JSON counts as no answer: the address
+// readJSON decodes a response into v. Anything but JSON counts as no response: the address
 // may belong to some other server.
 func readJSON(v any) func(*http.Response) error {
 	return func(resp *http.Response) error {
-		err := json.NewDecoder(io.LimitReader(resp.Body, mostJSON)).Decode(v)
+		err := json.NewDecoder(io.LimitReader(resp.Body, maxJSON)).Decode(v)
 		if err != nil {
 			return &RequestError{Method: resp.Request.Method, URL: resp.Request.URL.String(), Status: resp.StatusCode,
 				Err: fmt.Errorf("response is not the expected JSON: %w", err)}
@@ -205,12 +205,12 @@ func readJSON(v any) func(*http.Response) error {
 	}
 }
 
-// getJSON sends a GET and decodes the JSON answer.
-func (c *Client) getJSON(ctx context.Context, where string, v any) (http.Header, error) {
-	ctx, stall := c.watch(ctx)
+// getJSON sends a GET and decodes the JSON response.
+func (c *Client) getJSON(ctx context.Context, target string, v any) (http.Header, error) {
+	ctx, stall := c.withStallTimer(ctx)
 	defer stall.stop()
 	var header http.Header
-	err := c.do(ctx, request{method: http.MethodGet, url: where, stall: stall}, func(resp *http.Response) error {
+	err := c.do(ctx, request{method: http.MethodGet, url: target, stall: stall}, func(resp *http.Response) error {
 		header = resp.Header
 		return readJSON(v)(resp)
 	})

@@ -53,8 +53,8 @@ func File(path string) Source {
 	}}
 }
 
-// named returns the name for error messages.
-func (s Source) named() string { return cmp.Or(s.Name, "an unnamed file") }
+// displayName returns the name for error messages.
+func (s Source) displayName() string { return cmp.Or(s.Name, "an unnamed file") }
 
 // contentType never returns a type that servers parse as a form.
 func (s Source) contentType() string {
@@ -79,29 +79,29 @@ func (s Source) disposition() string {
 	return mime.FormatMediaType("attachment", map[string]string{"filename": s.Name})
 }
 
-// meter is the body of one request. It computes the digest of what is sent, and ends
+// requestBody is the body of one request. It computes the digest of what is sent, and ends
 // after size bytes or with an error. The lock is needed because the transport may still
-// read or close it after the answer has arrived.
-type meter struct {
-	body  io.ReadCloser
-	size  int64
-	moved func()
+// read or close it after the response has arrived.
+type requestBody struct {
+	body       io.ReadCloser
+	size       int64
+	onProgress func()
 
-	mu  sync.Mutex
-	sum hash.Hash
-	n   int64
-	err error // of body
+	mu     sync.Mutex
+	digest hash.Hash
+	n      int64
+	err    error // of body
 }
 
-func openMeter(s Source, moved func()) (*meter, error) {
+func openRequestBody(s Source, onProgress func()) (*requestBody, error) {
 	body, size, err := s.Open()
 	if err != nil {
 		return nil, &SourceError{fmt.Errorf("open the body: %w", err)}
 	}
-	return &meter{body: body, size: size, moved: moved, sum: sha256.New()}, nil
+	return &requestBody{body: body, size: size, onProgress: onProgress, digest: sha256.New()}, nil
 }
 
-func (m *meter) Read(p []byte) (int, error) {
+func (m *requestBody) Read(p []byte) (int, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.n == m.size {
@@ -109,9 +109,9 @@ func (m *meter) Read(p []byte) (int, error) {
 	}
 	p = p[:min(int64(len(p)), m.size-m.n)]
 	n, err := m.body.Read(p)
-	m.sum.Write(p[:n])
+	m.digest.Write(p[:n])
 	m.n += int64(n)
-	m.moved()
+	m.onProgress()
 	switch {
 	case m.n == m.size:
 		err = io.EOF
@@ -125,7 +125,7 @@ func (m *meter) Read(p []byte) (int, error) {
 }
 
 // Close may be called twice: by the transport and by the caller.
-func (m *meter) Close() error {
+func (m *requestBody) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	body := m.body
@@ -140,9 +140,9 @@ func (closedBody) Close() error             { return nil }
 
 // result returns the digest and length of what was read, and the error that ended
 // reading.
-func (m *meter) result() (sum [sha256.Size]byte, n int64, err error) {
+func (m *requestBody) result() (sum [sha256.Size]byte, n int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.sum.Sum(sum[:0])
+	m.digest.Sum(sum[:0])
 	return sum, m.n, m.err
 }

@@ -33,7 +33,7 @@ func (c *Client) Ready(ctx context.Context, master string) error {
 	return err
 }
 
-// Status returns the view of the first master that answers, with the problems that this
+// Status returns the view of the first master that responds, with the problems that this
 // build finds in it.
 func (c *Client) Status(ctx context.Context) (cluster.View, error) {
 	var v cluster.View
@@ -55,7 +55,7 @@ func (c *Client) Known(ctx context.Context, master string) (cluster.View, error)
 }
 
 // Events returns the cluster's events since a time, the newest last, from the first
-// master that answers. volume 0 means all volumes.
+// master that responds. volume 0 means all volumes.
 func (c *Client) Events(ctx context.Context, since time.Time, volume volume.ID) ([]cluster.Event, error) {
 	q := url.Values{"limit": {strconv.Itoa(math.MaxInt32)}}
 	if !since.IsZero() {
@@ -64,11 +64,11 @@ func (c *Client) Events(ctx context.Context, since time.Time, volume volume.ID) 
 	if volume != 0 {
 		q.Set("volume", volume.String())
 	}
-	var answer struct{ Events []cluster.Event }
+	var response struct{ Events []cluster.Event }
 	err := c.retry(ctx, "events", func(ctx context.Context, master string) error {
-		answer.Events = nil
-		_, err := c.getJSON(ctx, master+"/cluster/events?"+q.Encode(), &answer)
+		response.Events = nil
+		_, err := c.getJSON(ctx, master+"/cluster/events?"+q.Encode(), &response)
 		return err
 	})
-	return answer.Events, err
+	return response.Events, err
 }

@@ -25,27 +25,27 @@ const (
 	usesNoTLS = "does not use TLS; prefix the address with http://"
 )
 
-// plainToTLS is the answer of a Go server with TLS to a plain HTTP request.
+// plainToTLS is the response of a Go server with TLS to a plain HTTP request.
 const plainToTLS = "Client sent an HTTP request to an HTTPS server."
 
 // CheckTLS returns a *TLSError if that explains a failed request, else nil. It gets the
-// text of the answer, or the error if there was none.
-func CheckTLS(requested, answer string, err error) error {
-	var distrust *tls.CertificateVerificationError
-	var stranger x509.UnknownAuthorityError
+// text of the response, or the error if there was none.
+func CheckTLS(requested, responseText string, err error) error {
+	var invalid *tls.CertificateVerificationError
+	var unknownAuthority x509.UnknownAuthorityError
 	var alert *net.OpError
 	why := ""
 	switch {
-	case strings.TrimSpace(answer) == plainToTLS:
+	case strings.TrimSpace(responseText) == plainToTLS:
 		why = usesTLS
 	case errors.Is(err, http.ErrSchemeMismatch):
 		why = usesNoTLS
-	case errors.As(err, &stranger):
+	case errors.As(err, &unknownAuthority):
 		why = "has a certificate from an unknown authority; set SSL_CERT_FILE=FILE to trust your own authority"
-	case errors.As(err, &distrust):
-		why = "has an invalid certificate: " + strings.TrimPrefix(distrust.Err.Error(), "x509: ")
+	case errors.As(err, &invalid):
+		why = "has an invalid certificate: " + strings.TrimPrefix(invalid.Err.Error(), "x509: ")
 	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate"): // the type of alerts is not exported
-		why = "does not accept the client certificate in " + variables + "CERT: " + strings.TrimPrefix(alert.Err.Error(), "tls: ")
+		why = "does not accept the client certificate in " + envPrefix + "CERT: " + strings.TrimPrefix(alert.Err.Error(), "tls: ")
 	default:
 		return nil
 	}

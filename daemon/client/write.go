@@ -67,25 +67,25 @@ func (c *Client) Assign(ctx context.Context, spec Spec, count int) (Assigned, er
 func (c *Client) assign(ctx context.Context, master string, spec Spec, count int) (Assigned, error) {
 	q := spec.query()
 	q.Set("count", strconv.Itoa(count))
-	where := master + "/dir/assign?" + q.Encode()
-	var said struct {
+	target := master + "/dir/assign?" + q.Encode()
+	var response struct {
 		FID       string `json:"fid"`
 		URL       string `json:"url"`
 		PublicURL string `json:"publicUrl"`
 		Count     int    `json:"count"`
 	}
-	header, err := c.getJSON(ctx, where, &said)
+	header, err := c.getJSON(ctx, target, &response)
 	if err != nil {
 		return Assigned{}, err
 	}
-	id, err := volume.ParseFileID(said.FID)
-	if err == nil && said.URL == "" && said.PublicURL == "" {
-		err = fmt.Errorf("file id %s was assigned without a server address", said.FID)
+	id, err := volume.ParseFileID(response.FID)
+	if err == nil && response.URL == "" && response.PublicURL == "" {
+		err = fmt.Errorf("file id %s was assigned without a server address", response.FID)
 	}
 	if err != nil {
-		return Assigned{}, &RequestError{Method: http.MethodGet, URL: where, Status: http.StatusOK, Err: err}
+		return Assigned{}, &RequestError{Method: http.MethodGet, URL: target, Status: http.StatusOK, Err: err}
 	}
-	return Assigned{ID: id, Count: max(1, said.Count), URL: said.URL, PublicURL: said.PublicURL, Auth: header.Get("Authorization")}, nil
+	return Assigned{ID: id, Count: max(1, response.Count), URL: response.URL, PublicURL: response.PublicURL, Auth: header.Get("Authorization")}, nil
 }
 
 // Put stores a file: it gets an id from a master and sends the body to the volume server
@@ -93,7 +93,7 @@ func (c *Client) assign(ctx context.Context, master string, spec Spec, count int
 func (c *Client) Put(ctx context.Context, spec Spec, src Source) (Stored, error) {
 	var st Stored
 	tries := 0
-	err := c.retry(ctx, "store "+src.named(), func(ctx context.Context, master string) error {
+	err := c.retry(ctx, "store "+src.displayName(), func(ctx context.Context, master string) error {
 		tries++
 		a, err := c.assign(ctx, master, spec, 1)
 		if err != nil {
@@ -113,7 +113,7 @@ func (c *Client) PutAt(ctx context.Context, a Assigned, src Source) (Stored, err
 	if server == "" {
 		server = a.URL
 	}
-	var said struct {
+	var response struct {
 		Size int64  `json:"size"`
 		ETag string `json:"eTag"`
 	}
@@ -121,8 +121,8 @@ func (c *Client) PutAt(ctx context.Context, a Assigned, src Source) (Stored, err
 	if a.Auth != "" {
 		header.Set("Authorization", a.Auth)
 	}
-	st, err := c.send(ctx, http.MethodPut, c.scheme+"://"+server+"/"+a.ID.String(), header, src, &said, &said.Size)
-	st.ID, st.ETag, st.URL = a.ID, said.ETag, c.scheme+"://"+server+"/"+a.ID.String()
+	st, err := c.upload(ctx, http.MethodPut, c.scheme+"://"+server+"/"+a.ID.String(), header, src, &response, &response.Size)
+	st.ID, st.ETag, st.URL = a.ID, response.ETag, c.scheme+"://"+server+"/"+a.ID.String()
 	return st, err
 }
 
@@ -131,13 +131,13 @@ func (c *Client) PutAt(ctx context.Context, a Assigned, src Source) (Stored, err
 func (c *Client) Submit(ctx context.Context, spec Spec, src Source) (Stored, error) {
 	var st Stored
 	tries := 0
-	err := c.retry(ctx, "submit "+src.named(), func(ctx context.Context, master string) (err error) {
+	err := c.retry(ctx, "submit "+src.displayName(), func(ctx context.Context, master string) (err error) {
 		tries++
 		st, err = c.submit(ctx, master, spec, src)
-		var said *RequestError
-		if src.Key != "" && errors.As(err, &said) && (said.Status == http.StatusConflict || said.Status == http.StatusUnprocessableEntity) {
+		var failed *RequestError
+		if src.Key != "" && errors.As(err, &failed) && (failed.Status == http.StatusConflict || failed.Status == http.StatusUnprocessableEntity) {
 			src.Key = "" // storing it twice is better than not at all
-			return &verdict{err, true}
+			return &retryDecision{err, true}
 		}
 		return err
 	})
@@ -146,14 +146,14 @@ func (c *Client) Submit(ctx context.Context, spec Spec, src Source) (Stored, err
 }
 
 func (c *Client) submit(ctx context.Context, master string, spec Spec, src Source) (Stored, error) {
-	where, q := master+"/submit", spec.query()
+	target, q := master+"/submit", spec.query()
 	if !src.Modified.IsZero() {
 		q.Set("ts", strconv.FormatInt(src.Modified.Unix(), 10))
 	}
 	if len(q) > 0 {
-		where += "?" + q.Encode()
+		target += "?" + q.Encode()
 	}
-	var said struct {
+	var response struct {
 		FID  string `json:"fid"`
 		URL  string `json:"fileUrl"` // without a scheme
 		Size int64  `json:"size"`
@@ -163,23 +163,23 @@ func (c *Client) submit(ctx context.Context, master string, spec Spec, src Sourc
 	if src.Key != "" {
 		header.Set("Idempotency-Key", src.Key)
 	}
-	st, err := c.send(ctx, http.MethodPost, where, header, src, &said, &said.Size)
+	st, err := c.upload(ctx, http.MethodPost, target, header, src, &response, &response.Size)
 	if err != nil {
 		return st, err
 	}
-	st.ETag, st.URL = said.ETag, c.scheme+"://"+said.URL
-	if st.ID, err = volume.ParseFileID(said.FID); err != nil {
-		return st, &RequestError{Method: http.MethodPost, URL: where, Status: http.StatusCreated, Err: err}
+	st.ETag, st.URL = response.ETag, c.scheme+"://"+response.URL
+	if st.ID, err = volume.ParseFileID(response.FID); err != nil {
+		return st, &RequestError{Method: http.MethodPost, URL: target, Status: http.StatusCreated, Err: err}
 	}
 	return st, nil
 }
 
-// send streams a body. It checks that the size in the answer, which is decoded into said,
-// matches the bytes sent. 204 means that the same bytes were already stored.
-func (c *Client) send(ctx context.Context, method, where string, header http.Header, src Source, said any, size *int64) (Stored, error) {
-	ctx, stall := c.watch(ctx)
+// upload streams a body, and decodes the JSON that comes back into response. The size there must
+// match the bytes sent. 204 means that the same bytes were already stored.
+func (c *Client) upload(ctx context.Context, method, target string, header http.Header, src Source, response any, size *int64) (Stored, error) {
+	ctx, stall := c.withStallTimer(ctx)
 	defer stall.stop()
-	body, err := openMeter(src, stall.moved)
+	body, err := openRequestBody(src, stall.restart)
 	if err != nil {
 		return Stored{}, err
 	}
@@ -188,13 +188,13 @@ func (c *Client) send(ctx context.Context, method, where string, header http.Hea
 	if d := src.disposition(); d != "" {
 		header.Set("Content-Disposition", d)
 	}
-	r := request{method: method, url: where, header: header, body: body, stall: stall}
+	r := request{method: method, url: target, header: header, body: body, stall: stall}
 	err = c.do(ctx, r, func(resp *http.Response) error {
 		if resp.StatusCode == http.StatusNoContent {
 			*size = body.size
 			return nil
 		}
-		return readJSON(said)(resp)
+		return readJSON(response)(resp)
 	})
 	if err != nil {
 		return Stored{}, err
@@ -204,7 +204,7 @@ func (c *Client) send(ctx context.Context, method, where string, header http.Hea
 		return Stored{}, err
 	}
 	if n != body.size || *size != n {
-		return Stored{}, &RequestError{Method: method, URL: where, Status: http.StatusCreated,
+		return Stored{}, &RequestError{Method: method, URL: target, Status: http.StatusCreated,
 			Err: fmt.Errorf("sent %d of %d bytes, but the response reports %d", n, body.size, *size)}
 	}
 	return Stored{Size: n, SHA256: sum}, nil

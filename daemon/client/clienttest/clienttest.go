@@ -1,6 +1,6 @@
 // Package clienttest is a small fake of a cluster's public HTTP API, for tests of its
 // clients. Its masters and volume servers all share the same files in memory. A hook can
-// answer requests in their place.
+// respond to requests in their place.
 package clienttest
 
 import (
@@ -50,13 +50,13 @@ func Start(t testing.TB, masters, servers int, hook func(w http.ResponseWriter, 
 func New(masters, servers int, hook func(w http.ResponseWriter, r Request) bool) *Cluster {
 	c := &Cluster{files: map[string][]byte{}, hook: hook}
 	start := func(who string, h func(http.ResponseWriter, *http.Request)) *httptest.Server {
-		return httptest.NewServer(c.hooked(who, h))
+		return httptest.NewServer(c.withHook(who, h))
 	}
 	for i := range servers {
-		c.Servers = append(c.Servers, start(fmt.Sprintf("server%d", i), c.server))
+		c.Servers = append(c.Servers, start(fmt.Sprintf("server%d", i), c.serveVolume))
 	}
 	for i := range masters {
-		c.Masters = append(c.Masters, start(fmt.Sprintf("master%d", i), c.master))
+		c.Masters = append(c.Masters, start(fmt.Sprintf("master%d", i), c.serveMaster))
 	}
 	return c
 }
@@ -69,7 +69,7 @@ func (c *Cluster) Close() {
 	}
 }
 
-func (c *Cluster) hooked(who string, h http.HandlerFunc) http.Handler {
+func (c *Cluster) withHook(who string, h http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.mu.Lock()
 		c.n++
@@ -108,7 +108,7 @@ func (c *Cluster) Set(fid string, b []byte) {
 	c.files[fid] = b
 }
 
-// SetView sets the answer of /cluster/view.
+// SetView sets the response of /cluster/view.
 func (c *Cluster) SetView(v cluster.View) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,10 +117,10 @@ func (c *Cluster) SetView(v cluster.View) {
 
 // Error sends a status and an error message in the format of the API.
 func Error(w http.ResponseWriter, status int, text string) {
-	reply(w, status, map[string]string{"error": text})
+	respondJSON(w, status, map[string]string{"error": text})
 }
 
-func reply(w http.ResponseWriter, status int, v any) {
+func respondJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	json.NewEncoder(w).Encode(v) // an error only means that the client has gone
@@ -133,29 +133,29 @@ func (c *Cluster) newID() string {
 	return volume.FileID{Volume: 3, Key: c.key, Cookie: 0x12345678}.String()
 }
 
-func (c *Cluster) master(w http.ResponseWriter, r *http.Request) {
+func (c *Cluster) serveMaster(w http.ResponseWriter, r *http.Request) {
 	first := c.Servers[0].Listener.Addr().String()
 	switch r.URL.Path {
 	case "/dir/assign":
-		reply(w, 200, map[string]any{"fid": c.newID(), "url": first, "publicUrl": first, "count": 1})
+		respondJSON(w, 200, map[string]any{"fid": c.newID(), "url": first, "publicUrl": first, "count": 1})
 	case "/dir/lookup":
 		var at []map[string]string
 		for _, s := range c.Servers {
 			addr := s.Listener.Addr().String()
 			at = append(at, map[string]string{"url": addr, "publicUrl": addr})
 		}
-		reply(w, 200, map[string]any{"volumeOrFileId": "3", "locations": at})
+		respondJSON(w, 200, map[string]any{"volumeOrFileId": "3", "locations": at})
 	case "/submit":
 		fid := c.newID()
 		if n, ok := c.store(w, r, fid); ok {
-			reply(w, 201, map[string]any{"eTag": "00000000", "fid": fid, "fileName": "x", "fileUrl": first + "/" + fid, "size": n})
+			respondJSON(w, 201, map[string]any{"eTag": "00000000", "fid": fid, "fileName": "x", "fileUrl": first + "/" + fid, "size": n})
 		}
 	case "/cluster/status":
-		reply(w, 200, map[string]any{"IsLeader": r.Host == c.Addrs()[0], "Leader": c.Addrs()[0], "Peers": c.Addrs()})
+		respondJSON(w, 200, map[string]any{"IsLeader": r.Host == c.Addrs()[0], "Leader": c.Addrs()[0], "Peers": c.Addrs()})
 	case "/cluster/view":
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		reply(w, 200, c.view)
+		respondJSON(w, 200, c.view)
 	default:
 		Error(w, 404, "no such path")
 	}
@@ -171,7 +171,7 @@ func (c *Cluster) store(w http.ResponseWriter, r *http.Request, fid string) (int
 	return len(b), true
 }
 
-func (c *Cluster) server(w http.ResponseWriter, r *http.Request) {
+func (c *Cluster) serveVolume(w http.ResponseWriter, r *http.Request) {
 	fid := strings.TrimPrefix(r.URL.Path, "/")
 	c.mu.Lock()
 	b, ok := c.files[fid]
@@ -179,17 +179,17 @@ func (c *Cluster) server(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodPut:
 		if n, ok := c.store(w, r, fid); ok {
-			said := map[string]any{"eTag": "00000000"}
+			response := map[string]any{"eTag": "00000000"}
 			if n > 0 {
-				said["size"] = n
+				response["size"] = n
 			}
-			reply(w, 201, said)
+			respondJSON(w, 201, response)
 		}
 	case http.MethodDelete:
 		c.mu.Lock()
 		delete(c.files, fid)
 		c.mu.Unlock()
-		reply(w, map[bool]int{true: 202, false: 404}[ok], map[string]int{"size": len(b)})
+		respondJSON(w, map[bool]int{true: 202, false: 404}[ok], map[string]int{"size": len(b)})
 	default:
 		if !ok {
 			w.WriteHeader(404)
