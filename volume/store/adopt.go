@@ -9,16 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
-
-// adoptingName is the directory of files that are being made from foreign ones.
-const adoptingName = "adopting"
 
 // Adoption describes the copy that a foreign volume will become.
 type Adoption struct {
@@ -70,11 +67,11 @@ func (s *Store) Adopt(ctx context.Context, id volume.ID, a Adoption) (*Volume, e
 
 func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, error) {
 	super := format.SuperBlock{Version: needle.V3, Placement: a.Spec.Placement, Ttl: a.Spec.TTL, Revision: uint16(a.Generation)}
-	inPlace := a.Survey != nil && a.Survey.Exact && v.super.Encode() == super.Encode() && !s.opts.Ledger.anyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
+	inPlace := a.Survey != nil && a.Survey.Exact && v.super.Encode() == super.Encode() && !s.opts.Ledger.AnyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
 	if !inPlace {
-		b := &adoptBuilder{s: s, v: v, a: a, super: super, base: filepath.Join(v.dir.Path, adoptingName, filepath.Base(v.base))}
+		b := &adoptBuilder{s: s, v: v, a: a, super: super, base: v.dir.StagingBase(v.base)}
 		if err := b.build(ctx); err != nil {
-			return nil, errors.Join(err, removeFiles(s.opts.FS, b.base))
+			return nil, errors.Join(err, volumedir.RemoveFiles(s.opts.FS, b.base))
 		}
 	}
 	o, err := s.begin(v.id)
@@ -88,7 +85,7 @@ func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, e
 	err = a.Begin()
 	switch {
 	case err != nil && !inPlace:
-		err = errors.Join(err, removeFiles(s.opts.FS, filepath.Join(v.dir.Path, adoptingName, filepath.Base(v.base))))
+		err = errors.Join(err, volumedir.RemoveFiles(s.opts.FS, v.dir.StagingBase(v.base)))
 	case err != nil:
 	case inPlace:
 		err = s.takeInPlace(v, a)
@@ -179,7 +176,7 @@ func (s *Store) cutTail(v *Volume, a Adoption) (err error) {
 	// next attempt finds it there again, and its fsync succeeds. So that attempt has
 	// to rewrite the files (rule R5).
 	if err := f.Sync(); err != nil {
-		return errors.Join(err, s.opts.Ledger.fail(v.id, a.Copy, format.TrustedLengths{Committed: format.SuperBlockSize, Durable: format.SuperBlockSize}))
+		return errors.Join(err, s.opts.Ledger.MarkFailed(v.id, a.Copy, format.TrustedLengths{Committed: format.SuperBlockSize, Durable: format.SuperBlockSize}))
 	}
 	return nil
 }
@@ -203,128 +200,40 @@ func (s *Store) replaceIndex(v *Volume, rows []byte) error {
 
 // keep durably puts bytes of a foreign volume into a folder of their own.
 func (s *Store) keep(v *Volume, name string, data []byte, reason string) error {
-	folder, err := makeAside(s.opts.FS, v.dir, v.base, 0, reason)
+	folder, err := v.dir.MakeAside(v.base, 0, reason)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(v.dir.Path, asideName, folder)
-	if err := vfs.Replace(s.opts.FS, filepath.Join(path, name), data); err != nil {
+	if err := vfs.Replace(s.opts.FS, filepath.Join(folder.Path, name), data); err != nil {
 		return err
 	}
-	s.shelve(v.dir, path, reason)
+	s.noteMoved(v.dir, folder)
 	return nil
 }
 
-// shelve adds a folder to the list of what was moved aside.
-func (s *Store) shelve(d *dataDir, path, reason string) {
+// noteMoved adds a folder of d to the list of what was moved aside.
+func (s *Store) noteMoved(d *volumedir.Dir, folder volumedir.AsideFolder) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.aside = append(s.aside, aside{dir: d, path: path, reason: reason})
+	s.aside = append(s.aside, movedAside(d, folder))
 }
-
-// The files of a volume are replaced in two steps, each of several renames, and
-// the file .wtake says which one is under way. With "move NAME" the foreign
-// files go to the folder NAME, then with "place" the new ones take their place.
-// Open finishes what was begun. Without .wtake the files in the directory of new
-// files are of no use, and Open removes them.
 
 const adoptedReason = "SeaweedFS's files as they were when the volume was adopted; their records are in the volume now. Delete them by hand"
 
 // takeNew replaces the files of v by those that were built.
 func (s *Store) takeNew(v *Volume) error {
-	if err := s.syncForeign(v.base); err != nil {
+	if err := volumedir.SyncForeign(s.opts.FS, v.base); err != nil {
 		return fmt.Errorf("sync SeaweedFS's files before setting them aside: %w", err)
 	}
-	folder, err := makeAside(s.opts.FS, v.dir, v.base, 0, adoptedReason)
+	folder, err := v.dir.MakeAside(v.base, 0, adoptedReason)
 	if err != nil {
 		return err
 	}
-	if err := vfs.Replace(s.opts.FS, v.base+format.ExtAdoption, []byte("move "+folder)); err != nil {
+	if err := v.dir.MarkForReplacement(v.base, folder); err != nil {
 		return err
 	}
-	s.shelve(v.dir, filepath.Join(v.dir.Path, asideName, folder), adoptedReason)
-	return s.finishTake(v.dir, v.base)
-}
-
-// syncForeign fsyncs what SeaweedFS wrote at base: it may only be in the page cache.
-func (s *Store) syncForeign(base string) error {
-	files, err := filesOf(s.opts.FS, base)
-	for _, name := range files {
-		if strings.HasPrefix(filepath.Ext(name), ".ec") {
-			err = errors.Join(err, syncThere(s.opts.FS, filepath.Join(filepath.Dir(base), name)))
-		}
-	}
-	return errors.Join(err, syncThere(s.opts.FS, base+format.ExtDat, base+format.ExtIdx))
-}
-
-// syncThere fsyncs each of paths that exists.
-func syncThere(fs vfs.FS, paths ...string) (err error) {
-	for _, path := range paths {
-		f, e := fs.OpenFile(path, os.O_RDWR)
-		switch {
-		case errors.Is(e, os.ErrNotExist):
-		case e != nil:
-			err = errors.Join(err, e)
-		default:
-			err = errors.Join(err, f.Sync(), f.Close())
-		}
-	}
-	return err
-}
-
-// finishTake does what .wtake at base says.
-func (s *Store) finishTake(d *dataDir, base string) error {
-	fs := s.opts.FS
-	b, err := vfs.ReadFile(fs, base+format.ExtAdoption)
-	if err != nil {
-		return err
-	}
-	if folder, ok := strings.CutPrefix(string(b), "move "); ok {
-		if err := moveFiles(fs, base, filepath.Join(d.Path, asideName, folder)); err != nil {
-			return err
-		}
-		if err := vfs.Replace(fs, base+format.ExtAdoption, []byte("place")); err != nil {
-			return err
-		}
-	}
-	adopting := filepath.Join(d.Path, adoptingName)
-	files, err := filesOf(fs, filepath.Join(adopting, filepath.Base(base)))
-	if err != nil {
-		return err
-	}
-	for _, name := range files {
-		if err := fs.Rename(filepath.Join(adopting, name), filepath.Join(d.Path, name)); err != nil {
-			return err
-		}
-	}
-	if err := errors.Join(fs.SyncDir(d.Path), fs.SyncDir(adopting)); err != nil {
-		return err
-	}
-	if err := fs.Remove(base + format.ExtAdoption); err != nil {
-		return err
-	}
-	return syncDirOf(fs, base)
-}
-
-// finishTakes finishes the adoptions that were decided when the process stopped,
-// and removes what is left of the others.
-func (s *Store) finishTakes(d *dataDir, names []string) error {
-	for _, name := range names {
-		if base, ok := strings.CutSuffix(name, format.ExtAdoption); ok {
-			if err := s.finishTake(d, filepath.Join(d.Path, base)); err != nil {
-				return fmt.Errorf("finish the adoption of %s: %w", base, err)
-			}
-		}
-	}
-	adopting := filepath.Join(d.Path, adoptingName)
-	left, err := s.opts.FS.ReadDir(adopting)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	for _, name := range left {
-		err = errors.Join(err, s.opts.FS.Remove(filepath.Join(adopting, name)))
-	}
-	return err
+	s.noteMoved(v.dir, folder)
+	return v.dir.FinishReplacement(v.base)
 }
 
 // adoptBuilder writes the files that are to replace those of a foreign volume.
@@ -351,7 +260,7 @@ func (b *adoptBuilder) build(ctx context.Context) (err error) {
 	if err := b.room(picks); err != nil {
 		return err
 	}
-	if err := makeDir(fs, filepath.Dir(b.base)); err != nil {
+	if err := volumedir.MakeDir(fs, filepath.Dir(b.base)); err != nil {
 		return err
 	}
 	if b.dat, err = fs.OpenFile(b.base+format.ExtDat, os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
@@ -494,7 +403,7 @@ func (b *adoptBuilder) add(bytes []byte) {
 }
 
 func (b *adoptBuilder) flush() error {
-	b.v.dir.take(int64(len(b.buf)), b.s.opts.MinFree)
+	b.v.dir.CountWrite(int64(len(b.buf)))
 	if _, err := b.dat.WriteAt(b.buf, b.end-int64(len(b.buf))); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -116,9 +117,9 @@ func TestDecodingUnderFaults(t *testing.T) {
 			}
 			for _, at := range []string{"/d/7.ec00", "/e/7.ec02"} {
 				b, err := vfs.ReadFile(fs, at)
-				folders, _ := fs.ReadDir(filepath.Join(filepath.Dir(at), asideName))
+				folders, _ := fs.ReadDir(filepath.Join(filepath.Dir(at), volumedir.AsideName))
 				for i := 0; err != nil && i < len(folders); i++ {
-					b, err = vfs.ReadFile(fs, filepath.Join(filepath.Dir(at), asideName, folders[i], filepath.Base(at)))
+					b, err = vfs.ReadFile(fs, filepath.Join(filepath.Dir(at), volumedir.AsideName, folders[i], filepath.Base(at)))
 				}
 				if string(b) != string(files[filepath.Ext(at)]) {
 					t.Fatalf("%s is neither there nor aside: %d bytes, %v", at, len(b), err)

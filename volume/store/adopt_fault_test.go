@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -113,7 +114,7 @@ func TestMovingAsideUnderFaults(t *testing.T) {
 				t.Fatalf("operation %d: %+v", at, aside)
 			}
 			path = filepath.Join(aside[0].Path, "7.dat")
-			if b, err := vfs.ReadFile(fs, filepath.Join(aside[0].Path, onlyName)); err != nil || !strings.HasPrefix(string(b), "7,01") || !strings.HasSuffix(string(b), "\t2001-09-09T01:46:40Z\n") {
+			if b, err := vfs.ReadFile(fs, filepath.Join(aside[0].Path, volumedir.OnlyName)); err != nil || !strings.HasPrefix(string(b), "7,01") || !strings.HasSuffix(string(b), "\t2001-09-09T01:46:40Z\n") {
 				t.Fatalf("operation %d: %q %v", at, b, err)
 			}
 		} else if len(aside) > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -64,8 +65,8 @@ func (v *Volume) setHeld(change func([]string) []string) error {
 	var err error
 	if len(held) > 0 {
 		err = vfs.Replace(v.opts.FS, v.base+format.ExtHold, []byte(strings.Join(held, "\n")+"\n"))
-	} else if err = removeAll(v.opts.FS, v.base+format.ExtHold); err == nil {
-		err = syncDirOf(v.opts.FS, v.base)
+	} else if err = volumedir.RemoveAll(v.opts.FS, v.base+format.ExtHold); err == nil {
+		err = volumedir.SyncDirOf(v.opts.FS, v.base)
 	}
 	if err == nil || len(held) > len(was) { // if it could not be removed the file may still be there
 		v.mu.Lock()
@@ -112,24 +113,24 @@ func (s *Store) shelveParts(v *Volume, reason string) (err error) {
 }
 
 func (s *Store) shelvePart(base, reason string) error {
-	i := slices.IndexFunc(s.directories(), func(d *dataDir) bool { return d.Path == filepath.Dir(base) })
+	i := slices.IndexFunc(s.directories(), func(d *volumedir.Dir) bool { return d.Path == filepath.Dir(base) })
 	if i < 0 {
 		return fmt.Errorf("%w: %s is not in a data directory of this node", volume.ErrStale, base)
 	}
 	d := s.directories()[i]
-	if err := errors.Join(d.writable(s.opts.FS), s.markShards(base), s.syncForeign(base)); err != nil {
+	if err := errors.Join(d.CheckWritable(), s.markShards(base), volumedir.SyncForeign(s.opts.FS, base)); err != nil {
 		return err
 	}
-	folder, err := makeAside(s.opts.FS, d, base, 0, reason)
+	folder, err := d.MakeAside(base, 0, reason)
 	if err != nil {
 		return err
 	}
-	if err := vfs.Replace(s.opts.FS, base+format.ExtRemoval, []byte(folder)); err != nil {
+	if err := d.MarkForRemoval(base, &folder); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	s.stray = slices.DeleteFunc(s.stray, func(a aside) bool { return a.base == base })
 	s.mu.Unlock()
-	s.shelve(d, filepath.Join(d.Path, asideName, folder), reason)
-	return s.finishDoom(d, base)
+	s.noteMoved(d, folder)
+	return d.FinishRemoval(base)
 }

@@ -1,26 +1,18 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
-	"weedd/volume/vfs"
 )
-
-// onlyName is a file next to SeaweedFS's files that were moved aside. It lists what they
-// contain and the adopted volume does not.
-const onlyName = "only-here.txt"
 
 // Contents lists the newest committed state of each key of a copy of ours, by
 // key. It reads all of .dat, which may be written to meanwhile. The error is
@@ -151,33 +143,4 @@ func (v *Volume) describe(r SurveyRow) string {
 		at = time.Unix(0, int64(r.Time)).UTC().Format(time.RFC3339)
 	}
 	return fmt.Sprintf("%s\t%s\t%s", volume.FileID{Volume: v.id, Key: r.Key, Cookie: r.Cookie}, size, at)
-}
-
-// writeOnly writes the list of what exists nowhere else into a folder.
-func writeOnly(fs vfs.FS, folder string, lines []string) error {
-	if len(lines) == 0 {
-		return nil
-	}
-	return vfs.Replace(fs, filepath.Join(folder, onlyName), []byte(strings.Join(lines, "\n")+"\n"))
-}
-
-// readOnly counts the lines of that list; 0 if there is none.
-func readOnly(fs vfs.FS, folder string) int {
-	b, err := vfs.ReadFile(fs, filepath.Join(folder, onlyName))
-	if err != nil {
-		return 0
-	}
-	return bytes.Count(b, []byte("\n"))
-}
-
-// neverFilled removes a folder if the process ended before the files for which it
-// was made were moved there. It reports whether that was so.
-func neverFilled(fs vfs.FS, folder string) bool {
-	names, err := fs.ReadDir(folder)
-	if err != nil || slices.ContainsFunc(names, func(name string) bool {
-		return !slices.Contains([]string{reasonName, onlyName}, strings.TrimSuffix(name, ".tmp"))
-	}) {
-		return false
-	}
-	return removeAll(fs, folder) == nil
 }

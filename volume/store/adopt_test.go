@@ -15,6 +15,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
 )
@@ -77,7 +78,7 @@ func TestVectorsAreAdopted(t *testing.T) {
 					t.Fatal(err)
 				}
 				kept := contents(t, dir)[v.base+format.ExtDat] == before[v.base+format.ExtDat]
-				original, err := os.ReadFile(filepath.Join(dir, asideName, fmt.Sprintf("%s-%s-1", filepath.Base(v.base), volume.CopyID(0)), filepath.Base(v.base)+format.ExtDat))
+				original, err := os.ReadFile(filepath.Join(dir, volumedir.AsideName, fmt.Sprintf("%s-%s-1", filepath.Base(v.base), volume.CopyID(0)), filepath.Base(v.base)+format.ExtDat))
 				if inAside := string(original) == before[v.base+format.ExtDat] && err == nil; kept == inAside {
 					t.Errorf("volume %d, exact %v: original in its place %v, aside %v", w.ID, exact, kept, inAside)
 				}

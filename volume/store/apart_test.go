@@ -12,6 +12,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -203,7 +204,7 @@ func TestAFolderOfIndexesThatHangs(t *testing.T) {
 				o.Dirs = append(o.Dirs, Dir{Path: "/e", Init: true})
 				o.Now = time.Now
 				var s *Store
-				took(t, "open", 3*watchLimit, nil, func() (err error) {
+				took(t, "open", 3*volumedir.ResponseLimit, nil, func() (err error) {
 					s, err = Open(o)
 					return err
 				})
@@ -215,7 +216,7 @@ func TestAFolderOfIndexesThatHangs(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				var watching sync.WaitGroup
 				watching.Go(func() { s.Watch(ctx, func([]*Volume) {}) })
-				time.Sleep(2 * watchEvery)
+				time.Sleep(2 * volumedir.CheckEvery)
 				cancel()
 				watching.Wait()
 				v, err := s.Volume(volume.ID(7))

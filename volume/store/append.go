@@ -11,6 +11,7 @@ import (
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -27,7 +28,7 @@ const (
 // and the error is volume.ErrNoSpace; after any other write error the copy has
 // failed.
 func (v *Volume) Append(records []byte) error {
-	if err := errors.Join(v.writable(), v.dir.fenced()); err != nil {
+	if err := errors.Join(v.writable(), v.dir.CheckFence()); err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -49,7 +50,7 @@ func (v *Volume) Append(records []byte) error {
 	if err := v.prepare(end); err != nil {
 		return err
 	}
-	v.dir.take(int64(len(records)), v.opts.MinFree)
+	v.dir.CountWrite(int64(len(records)))
 	if _, err := v.dat().WriteAt(records, end); err != nil {
 		return v.appendFailed(end, err)
 	}
@@ -152,7 +153,7 @@ func (v *Volume) parse(records []byte, end int64, last uint64) ([]pendingRow, er
 // error the contents of the file are uncertain, and the copy has failed.
 func (v *Volume) appendFailed(end int64, err error) error {
 	err = fmt.Errorf("append to volume %d: %w", v.id, err)
-	if !noRoom(err) {
+	if !volumedir.IsDiskFull(err) {
 		return v.fail(err)
 	}
 	if cutErr := v.dat().Truncate(end); cutErr != nil {
@@ -205,8 +206,8 @@ func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 	}
 	began := time.Now()
 	err := f.Sync()
-	if v.dir.synced != nil {
-		v.dir.synced.Observe(time.Since(began).Seconds())
+	if v.dir.Synced != nil {
+		v.dir.Synced.Observe(time.Since(began).Seconds())
 	}
 	switch {
 	case err == nil:
@@ -242,7 +243,7 @@ func (v *Volume) Publish(committed int64) {
 // known again. Flush also makes a checkpoint and an image of the index when they are
 // due.
 func (v *Volume) Flush() error {
-	if v.writable() != nil || v.dir.fenced() != nil {
+	if v.writable() != nil || v.dir.CheckFence() != nil {
 		return nil
 	}
 	every := int64(checkpointAt)
@@ -271,7 +272,7 @@ func (v *Volume) flushRows() error {
 		return nil
 	}
 	if _, err := v.idx.WriteAt(rows, v.idxSize); err != nil {
-		return fmt.Errorf("append to index of volume %d: %w", v.id, typed(err))
+		return fmt.Errorf("append to index of volume %d: %w", v.id, volumedir.Classify(err))
 	}
 	v.noteDeletions(rows, v.idxSize)
 	v.idxSize += int64(n)
@@ -352,7 +353,7 @@ func (v *Volume) lastCheckpoint() error {
 	if !v.Doubtful() {
 		c.Boot = 0
 	}
-	if err := v.dir.writable(v.opts.FS); err != nil {
+	if err := v.dir.CheckWritable(); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, err)
 	}
 	tmp := v.base + format.ExtCheckpoint + ".tmp"
@@ -360,19 +361,19 @@ func (v *Volume) lastCheckpoint() error {
 		err = v.opts.FS.Rename(tmp, v.base+format.ExtCheckpoint)
 	}
 	if err != nil {
-		return fmt.Errorf("checkpoint of volume %d: %w", v.id, typed(err))
+		return fmt.Errorf("checkpoint of volume %d: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
 
 // saveCheckpoint writes the checkpoint file.
 func (v *Volume) saveCheckpoint(c *format.Checkpoint) error {
-	if err := v.dir.writable(v.opts.FS); err != nil {
+	if err := v.dir.CheckWritable(); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, err)
 	}
 	v.noted = 0
 	if err := vfs.Replace(v.opts.FS, v.base+format.ExtCheckpoint, c.Encode()); err != nil {
-		return fmt.Errorf("checkpoint of volume %d: %w", v.id, typed(err))
+		return fmt.Errorf("checkpoint of volume %d: %w", v.id, volumedir.Classify(err))
 	}
 	v.saved, v.noted = c.Durable, c.Committed
 	v.tried.Store(c.Durable)
@@ -425,7 +426,7 @@ func (v *Volume) Cut(end int64) error {
 	// would later seem to vouch for other bytes, appended after the cut.
 	if v.saved > end {
 		if err := v.shorten(end); err != nil {
-			if passing(err) != nil || errors.Is(err, volume.ErrStale) {
+			if volumedir.TransientKind(err) != nil || errors.Is(err, volume.ErrStale) {
 				return err
 			}
 			return v.fail(err)

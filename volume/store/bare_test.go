@@ -9,6 +9,7 @@ import (
 
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -30,7 +31,7 @@ func TestNothingIsMadeWhereADiskWasMounted(t *testing.T) {
 		before, err := fs.ReadDir("/d")
 		must(t, err)
 		fs.SetFault(func(op faultfs.Op) error {
-			if op.Kind == faultfs.Open && filepath.Base(op.Path) == MarkerName {
+			if op.Kind == faultfs.Open && filepath.Base(op.Path) == volumedir.MarkerName {
 				return os.ErrNotExist
 			}
 			return nil

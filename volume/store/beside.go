@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"weedd/volume"
+	"weedd/volume/store/volumedir"
 )
 
 // While a volume moves from one directory to another, two copies of it are in the store; a
@@ -87,7 +88,7 @@ func (s *Store) leaveLocked(v *Volume) {
 func (s *Store) all() []*Volume { return append(s.Volumes(), s.Beside()...) }
 
 // homes lists the directories with files of a volume.
-func (s *Store) homes(id volume.ID) (dirs []*dataDir) {
+func (s *Store) homes(id volume.ID) (dirs []*volumedir.Dir) {
 	for _, v := range s.all() {
 		if v.id == id {
 			dirs = append(dirs, v.dir)
@@ -105,7 +106,7 @@ func (s *Store) homes(id volume.ID) (dirs []*dataDir) {
 
 // otherDir picks the directory that a volume moves to, among those without files of it: one
 // on another file system if possible, then the one with the largest share of free bytes.
-func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*dataDir, error) {
+func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*volumedir.Dir, error) {
 	homes := s.homes(id)
 	s.mu.Lock()
 	avoid := s.avoided

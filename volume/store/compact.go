@@ -11,6 +11,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -87,7 +88,7 @@ func (v *Volume) Compact(ctx context.Context, c Compaction, repair func(offset, 
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("compact volume %d: %w", v.id, errors.Join(typed(err), v.discard()))
+			err = fmt.Errorf("compact volume %d: %w", v.id, errors.Join(volumedir.Classify(err), v.discard()))
 		}
 	}()
 	pace := &pacer{rate: v.opts.CompactRate}
@@ -128,7 +129,7 @@ func (v *Volume) begin(c Compaction) error {
 	if err := errors.Join(v.discard(), v.removeMark()); err != nil {
 		return err
 	}
-	if err := v.dir.present(v.opts.FS); err != nil {
+	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
 	err := v.roomForNew()
@@ -180,12 +181,7 @@ func (v *Volume) roomForNew() error {
 	if fits() {
 		return nil
 	}
-	return noSpaceFor("the new files", need, spare(), space.Free)
-}
-
-// noSpaceFor returns the error for files that do not fit, as spare bytes must stay free.
-func noSpaceFor(what string, need int64, spare, free uint64) error {
-	return fmt.Errorf("%w: %d bytes are needed (%d for %s, and %d that must stay free), but only %d are free", volume.ErrNoSpace, uint64(need)+spare, need, what, spare, free)
+	return volumedir.NoSpaceError("the new files", need, spare(), space.Free)
 }
 
 // takeLive copies what is live at b.At.
@@ -301,7 +297,7 @@ func (v *Volume) take(ctx context.Context, row format.Row, limit int64, repair r
 		row.Size = needle.ParseHeader(rec).Size
 	}
 	row.Offset = b.dat.size
-	v.dir.take(length+format.RowSize, v.opts.MinFree)
+	v.dir.CountWrite(length + format.RowSize)
 	if err := b.dat.write(rec); err != nil {
 		return err
 	}
@@ -387,7 +383,7 @@ func (v *Volume) FinishCompaction(end int64) (length int64, sum uint32, err erro
 	}
 	m, err := v.finish(end)
 	if err != nil {
-		return 0, 0, fmt.Errorf("finish compaction of volume %d: %w", v.id, errors.Join(typed(err), v.removeMark(), v.discard()))
+		return 0, 0, fmt.Errorf("finish compaction of volume %d: %w", v.id, errors.Join(volumedir.Classify(err), v.removeMark(), v.discard()))
 	}
 	v.mu.Lock()
 	v.ready = m

@@ -15,6 +15,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -158,7 +159,7 @@ func TestCompaction(t *testing.T) {
 	must(t, err)
 	for _, n := range names {
 		switch n {
-		case "7.dat", "7.idx", "7.vif", "7.wcopy", "7.wckpt", "7.widx", MarkerName, uuidName:
+		case "7.dat", "7.idx", "7.vif", "7.wcopy", "7.wckpt", "7.widx", volumedir.MarkerName, volumedir.UuidName:
 		default:
 			t.Errorf("%s is left behind", n)
 		}

@@ -1,17 +1,15 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -27,7 +25,7 @@ func (s *Store) Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Vol
 func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool) (*Volume, error) {
 	var v *Volume
 	err := s.order(id, func(o *order) (err error) {
-		v, err = s.createWith(o, id, spec, copy, beside, func(_ *dataDir, base string) error { return s.writeNew(base, id, spec, copy) })
+		v, err = s.createWith(o, id, spec, copy, beside, func(_ *volumedir.Dir, base string) error { return s.writeNew(base, id, spec, copy) })
 		return err
 	})
 	if err != nil {
@@ -38,14 +36,14 @@ func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside 
 
 // createWith makes a copy whose files are made by write, at base. With beside it uses
 // another directory than that of the copy that is there.
-func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *dataDir, base string) error) (*Volume, error) {
+func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *volumedir.Dir, base string) error) (*Volume, error) {
 	if _, err := volume.ParseCollection(spec.Collection); err != nil {
 		return nil, err
 	}
 	if id == 0 || copy == 0 {
 		return nil, fmt.Errorf("%w: neither volume nor copy id may be 0", volume.ErrBadRequest)
 	}
-	d, err := s.choose(o, func() (*dataDir, error) {
+	d, err := s.choose(o, func() (*volumedir.Dir, error) {
 		if beside {
 			return s.otherDir(id, spec.Disk)
 		}
@@ -58,15 +56,15 @@ func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume
 	if err := s.absent(id, base, beside); err != nil {
 		return nil, err
 	}
-	if err := d.present(s.opts.FS); err != nil {
+	if err := d.CheckPresent(); err != nil {
 		return nil, err
 	}
 	if err := write(d, base); err != nil {
-		return nil, errors.Join(err, removeFiles(s.opts.FS, base))
+		return nil, errors.Join(err, volumedir.RemoveFiles(s.opts.FS, base))
 	}
 	v, err := openVolume(d, base, id, spec.Collection, &s.opts)
 	if err != nil {
-		return nil, errors.Join(err, removeFiles(s.opts.FS, base))
+		return nil, errors.Join(err, volumedir.RemoveFiles(s.opts.FS, base))
 	}
 	s.mu.Lock()
 	closed := s.closed || s.volumes[id] != nil && !beside
@@ -84,11 +82,11 @@ func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume
 		return nil, errors.Join(volume.ErrClosed, v.closeFiles())
 	}
 	s.opts.Log.Warn("removing a copy whose creation finished too late", "volume", id, "copy", copy, "dir", d.Path)
-	return nil, errors.Join(errLate, v.closeFiles(), removeFiles(s.opts.FS, base))
+	return nil, errors.Join(errLate, v.closeFiles(), volumedir.RemoveFiles(s.opts.FS, base))
 }
 
 // choose picks the directory in which o makes files.
-func (s *Store) choose(o *order, pick func() (*dataDir, error)) (*dataDir, error) {
+func (s *Store) choose(o *order, pick func() (*volumedir.Dir, error)) (*volumedir.Dir, error) {
 	s.place.Lock()
 	defer s.place.Unlock()
 	d, err := pick()
@@ -102,7 +100,7 @@ func (s *Store) choose(o *order, pick func() (*dataDir, error)) (*dataDir, error
 // bytes a volume, the new one included. By free bytes alone two directories of
 // one file system would differ only by noise, and of two equal disks one would
 // get every volume that is made before the first file is written.
-func (s *Store) roomiest(disk volume.DiskType) (*dataDir, error) {
+func (s *Store) roomiest(disk volume.DiskType) (*volumedir.Dir, error) {
 	s.mu.Lock()
 	avoid := s.avoided
 	s.mu.Unlock()
@@ -182,21 +180,6 @@ func (s *Store) writeNew(base string, id volume.ID, spec volume.Spec, copy volum
 	return vfs.Replace(fs, base+format.ExtCheckpoint, c.Encode())
 }
 
-// removeUnbegun removes what writeNew has left of a copy whose first file never got its name.
-// Nothing else would find such a file. It is small, so errors do not matter.
-func removeUnbegun(fs vfs.FS, dir string, names []string) {
-	for _, name := range names {
-		if strings.HasSuffix(name, format.ExtCopy+".tmp") {
-			_ = fs.Remove(filepath.Join(dir, name))
-		}
-	}
-}
-
-// Removing or moving the files of a copy takes several steps, and half of a
-// copy could be taken for something else. So a doom file is written first. It
-// holds the name of the folder that the files are moved to, or is empty if they
-// are removed. Open finishes what was begun.
-
 // Remove deletes the files of one copy, by order. If the copy here has another id
 // nothing is done and the error is volume.ErrStale. The error is
 // volume.ErrNoVolume if there is no copy, and volume.ErrUnavailable if the disk
@@ -234,12 +217,12 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 		return s.retire(v)
 	}
 	if err == nil {
-		err = d.writable(s.opts.FS)
+		err = d.CheckWritable()
 	}
 	if err != nil {
 		return err
 	}
-	target := ""
+	var target *volumedir.AsideFolder
 	if reason != "" {
 		if v != nil && v.Coded() && v.Foreign() {
 			if err := errors.Join(s.shelveParts(v, reason), s.markShards(base)); err != nil {
@@ -247,18 +230,17 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 			}
 		}
 		if copy == 0 {
-			if err := s.syncForeign(base); err != nil {
+			if err := volumedir.SyncForeign(s.opts.FS, base); err != nil {
 				return err
 			}
 		}
-		if target, err = makeAside(s.opts.FS, d, base, copy, reason); err != nil {
+		folder, err := d.MakeAside(base, copy, reason, only...)
+		if err != nil {
 			return err
 		}
-		if err := writeOnly(s.opts.FS, filepath.Join(d.Path, asideName, target), only); err != nil {
-			return err
-		}
+		target = &folder
 	}
-	if err := vfs.Replace(s.opts.FS, base+format.ExtRemoval, []byte(target)); err != nil {
+	if err := d.MarkForRemoval(base, target); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -266,34 +248,22 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 		s.leaveLocked(v)
 	}
 	s.aside = slices.DeleteFunc(s.aside, func(a aside) bool { return a.base == base })
-	if target != "" {
-		s.aside = append(s.aside, aside{dir: d, path: filepath.Join(d.Path, asideName, target), reason: reason, only: len(only)})
+	if target != nil {
+		s.aside = append(s.aside, movedAside(d, *target))
 	}
 	s.mu.Unlock()
 	if v != nil {
 		err = v.closeFiles()
 	}
-	if err = errors.Join(err, s.finishDoom(d, base)); err == nil && copy != 0 {
-		removeUnfilled(s.opts.FS, d, base, copy)
+	if err = errors.Join(err, d.FinishRemoval(base)); err == nil && copy != 0 {
+		d.RemoveEmptyAside(base, copy)
 	}
 	return err
 }
 
-// removeUnfilled removes the folders that failed attempts to set a copy aside have left. What
-// it cannot remove goes at the next start.
-func removeUnfilled(fs vfs.FS, d *dataDir, base string, copy volume.CopyID) {
-	parent, prefix := filepath.Join(d.Path, asideName), fmt.Sprintf("%s-%s-", filepath.Base(base), copy)
-	names, _ := fs.ReadDir(parent)
-	for _, name := range names {
-		if strings.HasPrefix(name, prefix) {
-			neverFilled(fs, filepath.Join(parent, name))
-		}
-	}
-}
-
 // find looks for a copy among those served and those set aside. foreign says
 // whether files that are not ours count: they may be moved, but never deleted.
-func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *dataDir, base string, v *Volume, err error) {
+func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *volumedir.Dir, base string, v *Volume, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if copy == 0 && !foreign {
@@ -319,119 +289,4 @@ func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *dataDir
 		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, a.copy)
 	}
 	return nil, "", nil, err
-}
-
-// makeAside makes the folder that a copy is moved to and returns its name.
-func makeAside(fs vfs.FS, d *dataDir, base string, copy volume.CopyID, reason string) (string, error) {
-	parent := filepath.Join(d.Path, asideName)
-	if err := makeDir(fs, parent); err != nil {
-		return "", err
-	}
-	for n := 1; ; n++ {
-		name := fmt.Sprintf("%s-%s-%d", filepath.Base(base), copy, n)
-		path := filepath.Join(parent, name)
-		if there, err := vfs.Exists(fs, path); err != nil {
-			return "", err
-		} else if there {
-			continue
-		}
-		if err := makeDir(fs, path); err != nil {
-			return "", err
-		}
-		return name, vfs.Replace(fs, filepath.Join(path, reasonName), []byte(reason+"\n"))
-	}
-}
-
-// finishDoom does what the doom file at base says.
-func (s *Store) finishDoom(d *dataDir, base string) error {
-	fs := s.opts.FS
-	target, err := vfs.ReadFile(fs, base+format.ExtRemoval)
-	if err != nil {
-		return err
-	}
-	if len(target) == 0 {
-		if err := removeFiles(fs, base); err != nil {
-			return err
-		}
-	} else if err := moveFiles(fs, base, filepath.Join(d.Path, asideName, string(target))); err != nil {
-		return err
-	}
-	if err := fs.Remove(base + format.ExtRemoval); err != nil {
-		return err
-	}
-	return syncDirOf(fs, base)
-}
-
-// filesOf lists the files of the volume at base. It includes shards if .wcode exists (a
-// copy of ours) or .whold does (SeaweedFS's files that a copy of ours will replace).
-func filesOf(fs vfs.FS, base string) ([]string, error) {
-	names, err := fs.ReadDir(filepath.Dir(base))
-	if err != nil {
-		return nil, err
-	}
-	suffixes := format.VolumeSuffixes
-	if slices.Contains(names, filepath.Base(base)+format.ExtShardMark) || slices.Contains(names, filepath.Base(base)+format.ExtHold) {
-		suffixes = append(format.ShardSuffixes(), suffixes...)
-	}
-	var files []string
-	for _, name := range names {
-		ext, ok := strings.CutPrefix(name, filepath.Base(base))
-		if ok && slices.Contains(suffixes, strings.TrimSuffix(ext, ".tmp")) {
-			files = append(files, name)
-		}
-	}
-	return files, nil
-}
-
-// removeFiles removes the files at base. .wcode goes after the shards, and the copy file
-// last, because they tell what the other files are.
-func removeFiles(fs vfs.FS, base string) error {
-	files, err := filesOf(fs, base)
-	if err != nil {
-		return err
-	}
-	last := []string{filepath.Base(base) + format.ExtShardMark, filepath.Base(base) + format.ExtCopy}
-	slices.SortFunc(files, func(a, b string) int {
-		return cmp.Or(slices.Index(last, a)-slices.Index(last, b), strings.Compare(a, b))
-	})
-	for _, name := range files {
-		if err := fs.Remove(filepath.Join(filepath.Dir(base), name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return syncDirOf(fs, base)
-}
-
-func moveFiles(fs vfs.FS, base, target string) error {
-	files, err := filesOf(fs, base)
-	if err != nil {
-		return err
-	}
-	for _, name := range files {
-		if err := fs.Rename(filepath.Join(filepath.Dir(base), name), filepath.Join(target, name)); err != nil {
-			return err
-		}
-	}
-	return errors.Join(fs.SyncDir(target), syncDirOf(fs, base))
-}
-
-// movedAside lists the copies that were moved aside by order.
-func (s *Store) movedAside(d *dataDir) (list []aside, err error) {
-	parent := filepath.Join(d.Path, asideName)
-	names, err := s.opts.FS.ReadDir(parent)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	for _, name := range names {
-		path := filepath.Join(parent, name)
-		if neverFilled(s.opts.FS, path) {
-			continue
-		}
-		reason, err := vfs.ReadFile(s.opts.FS, filepath.Join(path, reasonName))
-		if err != nil {
-			reason = []byte("reason unknown")
-		}
-		list = append(list, aside{dir: d, path: path, reason: strings.TrimSpace(string(reason)), only: readOnly(s.opts.FS, path)})
-	}
-	return list, err
 }

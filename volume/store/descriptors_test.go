@@ -25,29 +25,6 @@ func lackDescriptor(fs *faultfs.FS, n int) (hit func() bool) {
 	return func() bool { fs.SetFault(nil); return seen.Load() > int64(n) }
 }
 
-func TestALackOfDescriptorsNeitherFencesADiskNorEndsItsFence(t *testing.T) {
-	t.Parallel()
-	for _, before := range []error{nil, syscall.EIO} {
-		for n := 0; ; n++ {
-			fs := faultfs.New(1)
-			s, err := Open(testOptions(fs, "/d"))
-			must(t, err)
-			d := s.directories()[0]
-			s.tell(d, &condition{fence: before})
-			hit := lackDescriptor(fs, n)
-			c := s.look(d)
-			more := hit()
-			if more && (c.fence != before || c.gone || before == nil && c.space.Free == 0) {
-				t.Errorf("fenced by %v, and descriptor %d is lacking: %+v", before, n, c)
-			}
-			must(t, s.Close())
-			if !more {
-				break
-			}
-		}
-	}
-}
-
 func TestALackOfDescriptorsCostsNoCopy(t *testing.T) {
 	t.Parallel()
 	for n := 0; ; n++ {

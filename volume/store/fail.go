@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"syscall"
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -29,7 +29,7 @@ func (v *Volume) fail(err error) error {
 	}
 	v.log.Error("copy failed and accepts no more writes", "volume", v.id, "copy", v.copy, "err", err)
 	t := v.trust()
-	if err := v.opts.Ledger.fail(v.id, v.copy, t); err != nil {
+	if err := v.opts.Ledger.MarkFailed(v.id, v.copy, t); err != nil {
 		v.log.Error("could not record a failed copy in this node's ledger", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	if err := v.put(format.ExtFailure, format.EncodeFailureMark(v.id, v.copy, t, err.Error())); err != nil {
@@ -54,7 +54,7 @@ func (v *Volume) trust() format.TrustedLengths {
 // Open finishes or undoes. If the error is a passing one, such as a full disk,
 // the copy is not lost permanently.
 func (v *Volume) failUntilReopened(err error) error {
-	if passing(err) == nil {
+	if volumedir.TransientKind(err) == nil {
 		return v.fail(err)
 	}
 	if v.setFailed(err) {
@@ -86,35 +86,9 @@ func (v *Volume) recallFailure() error {
 	if v.opts.Ledger == nil {
 		return nil
 	}
-	if t, failed := v.opts.Ledger.failed(v.id, v.copy); failed {
+	if t, failed := v.opts.Ledger.Failure(v.id, v.copy); failed {
 		v.trusted = format.TrustedLengths{Committed: min(v.trusted.Committed, t.Committed), Durable: min(v.trusted.Durable, t.Durable)}
 		v.setFailed(errors.New("in an earlier run, according to this node's ledger"))
 	}
 	return nil
-}
-
-// noRoom reports whether err says that the disk is full. That is no failure of
-// the disk: what could not be written was promised to nobody.
-func noRoom(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
-// passing returns the kind of a temporary error that changed nothing, and nil
-// for any other error. It does not apply to errors of an fsync.
-func passing(err error) error {
-	switch {
-	case noRoom(err):
-		return volume.ErrNoSpace
-	case vfs.NoDescriptors(err), errors.Is(err, volume.ErrUnavailable):
-		return volume.ErrUnavailable
-	}
-	return nil
-}
-
-// typed wraps err with the kind that passing returns, if any.
-func typed(err error) error {
-	if kind := passing(err); kind != nil {
-		return fmt.Errorf("%w: %w", kind, err)
-	}
-	return err
 }

@@ -12,13 +12,14 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/ledger"
 	"weedd/volume/vfs/faultfs"
 )
 
 // withLedger opens a store over a disk with the ledger of a node.
-func withLedger(t *testing.T, disk, home *faultfs.FS) (*Store, *Ledger) {
+func withLedger(t *testing.T, disk, home *faultfs.FS) (*Store, *ledger.Ledger) {
 	t.Helper()
-	l, err := OpenLedger(home, "/copies")
+	l, err := ledger.Open(home, "/copies")
 	must(t, err)
 	o := testOptions(disk, "/d")
 	o.Ledger = l
@@ -276,4 +277,25 @@ func nthThatNeedsRoom(fs *faultfs.FS, n int, err error) (hit *bool) {
 		return nil
 	})
 	return hit
+}
+
+func TestCopiesFoundOnDisksAreInTheLedger(t *testing.T) {
+	t.Parallel()
+	disk, home := newDisk(t, 1), faultfs.New(1)
+	s, err := Open(testOptions(disk, "/d"))
+	must(t, err)
+	_, err = s.Create(7, volume.Spec{}, 70)
+	must(t, err)
+	must(t, s.Close())
+	s, l := withLedger(t, disk, home)
+	if !l.Made(7, 70) {
+		t.Error("a copy that is there is not in the ledger")
+	}
+	must(t, s.Close())
+	if l, err = ledger.Open(home.Crash(0), "/copies"); err != nil || !l.Made(7, 70) {
+		t.Errorf("not durably: %v", err)
+	}
+	if _, err := ledger.Open(home, "/nowhere/copies"); err == nil || !errors.Is(err, os.ErrNotExist) && !errors.Is(err, faultfs.ErrCrashed) {
+		t.Errorf("a ledger without a directory: %v", err)
+	}
 }

@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"math/bits"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -339,43 +339,20 @@ func finishCompaction(fs vfs.FS, base string) error {
 			return fmt.Errorf("finish compaction: %w", err)
 		}
 	}
-	if err := syncDirOf(fs, base); err != nil {
+	if err := volumedir.SyncDirOf(fs, base); err != nil {
 		return fmt.Errorf("finish compaction: %w", err)
 	}
 	for _, ext := range derived {
-		if err := removeAll(fs, base+ext); err != nil {
+		if err := volumedir.RemoveAll(fs, base+ext); err != nil {
 			return fmt.Errorf("finish compaction: %w", err)
 		}
 	}
 	if err := fs.Remove(base + format.ExtCommit); err != nil {
 		return fmt.Errorf("finish compaction: %w", err)
 	}
-	return syncDirOf(fs, base)
+	return volumedir.SyncDirOf(fs, base)
 }
 
 // derived are the suffixes of files that SeaweedFS builds from .idx, and would still
 // trust after .idx was replaced.
 var derived = []string{".ldb", ".rdb"}
-
-// removeAll removes a file, or a directory of files, if it is there.
-func removeAll(fs vfs.FS, path string) error {
-	info, err := fs.Stat(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if info.Dir {
-		names, err := fs.ReadDir(path)
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			if err := fs.Remove(filepath.Join(path, name)); err != nil {
-				return err
-			}
-		}
-	}
-	return fs.Remove(path)
-}

@@ -74,7 +74,7 @@ func (v *Volume) saveImage(closing bool) {
 // writeImage replaces the image on disk by d. It gives up once stop returns
 // true.
 func (v *Volume) writeImage(d *index.Image, stop func() bool) error {
-	if err := v.dir.present(v.opts.FS); err != nil {
+	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
 	tmp := v.base + format.ExtImage + ".tmp"

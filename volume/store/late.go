@@ -8,17 +8,23 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/volumedir"
 )
 
+// newDataDir returns a directory of s that is not open yet.
+func (s *Store) newDataDir(c Dir) *volumedir.Dir {
+	return volumedir.New(c, volumedir.Options{FS: s.opts.FS, MinFree: s.opts.MinFree, Log: s.opts.Log, All: s.directories})
+}
+
 // directories lists the directories in the order of Options.Dirs.
-func (s *Store) directories() []*dataDir {
+func (s *Store) directories() []*volumedir.Dir {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]*dataDir(nil), s.dirs...)
+	return append([]*volumedir.Dir(nil), s.dirs...)
 }
 
 // addDir lists a directory. One whose disk hangs may be looking at the others meanwhile.
-func (s *Store) addDir(d *dataDir) {
+func (s *Store) addDir(d *volumedir.Dir) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dirs = append(s.dirs, d)
@@ -27,10 +33,10 @@ func (s *Store) addDir(d *dataDir) {
 // starting is a directory that is being opened and read. If its disk hangs this
 // goes on until the disk answers, and nobody waits for it.
 type starting struct {
-	opened chan struct{} // closed when the directory is open, or could not be opened
-	done   chan struct{} // closed when its volumes were read, too
-	d      *dataDir      // set before opened
-	f      dirContents   // set before done
+	opened chan struct{}  // closed when the directory is open, or could not be opened
+	done   chan struct{}  // closed when its volumes were read, too
+	d      *volumedir.Dir // set before opened
+	f      dirContents    // set before done
 	taken  atomic.Bool
 }
 
@@ -39,9 +45,9 @@ func (s *Store) start(spec Dir) *starting {
 	at := &starting{opened: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(at.done)
-		var err error
-		at.d, err = openDir(s.opts.FS, spec)
-		at.d.synced = s.syncs.WithLabelValues(spec.Path)
+		at.d = s.newDataDir(spec)
+		err := at.d.Open()
+		at.d.Synced = s.syncs.WithLabelValues(spec.Path)
 		close(at.opened)
 		if at.f.err = err; err == nil {
 			at.f = s.load(at.d)
@@ -55,15 +61,15 @@ func (s *Store) start(spec Dir) *starting {
 func (s *Store) started(at *starting) bool {
 	select {
 	case <-at.opened:
-	case <-time.After(watchLimit):
+	case <-time.After(volumedir.ResponseLimit):
 		return false
 	}
 	for {
 		select {
 		case <-at.done:
 			return true
-		case <-time.After(watchLimit):
-			if !s.answers(at.d) || at.d.Index != "" && !answered(func() { _, _ = s.opts.FS.ReadDir(at.d.Index) }) {
+		case <-time.After(volumedir.ResponseLimit):
+			if !at.d.Responds() || at.d.Index != "" && !volumedir.ReturnsInTime(func() { _, _ = s.opts.FS.ReadDir(at.d.Index) }) {
 				return false
 			}
 		}
@@ -72,7 +78,7 @@ func (s *Store) started(at *starting) bool {
 
 // take waits until at is done and returns the result. The bool is false if
 // somebody has taken it before.
-func (at *starting) take() (*dataDir, dirContents, bool) {
+func (at *starting) take() (*volumedir.Dir, dirContents, bool) {
 	<-at.done
 	return at.d, at.f, at.taken.CompareAndSwap(false, true)
 }
@@ -88,26 +94,22 @@ func (f dirContents) opened() (list []*Volume) {
 }
 
 // close releases d and what was found in it, none of which may be in use.
-func (d *dataDir) close(f dirContents) (err error) {
+func (f dirContents) close(d *volumedir.Dir) (err error) {
 	for _, v := range f.opened() {
 		err = errors.Join(err, v.closeFiles())
 	}
-	if d.lock != nil {
-		err = errors.Join(err, d.lock.Close())
-		d.lock = nil
-	}
-	return err
+	return errors.Join(err, d.Close())
 }
 
 // await waits until the i-th directory is in use: its disk may have been
 // missing, or have hung, when the process started. It returns nil when ctx has
 // ended.
-func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume)) *dataDir {
-	tick := time.NewTicker(watchEvery)
+func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume)) *volumedir.Dir {
+	tick := time.NewTicker(volumedir.CheckEvery)
 	defer tick.Stop()
 	for {
 		d := s.directories()[i]
-		if d.problem == "" {
+		if d.Problem == "" {
 			return d
 		}
 		select {
@@ -132,7 +134,7 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume))
 		case <-ctx.Done():
 			select {
 			case <-done:
-			case <-time.After(watchLimit):
+			case <-time.After(volumedir.ResponseLimit):
 			}
 			return nil
 		}
@@ -143,10 +145,10 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume))
 // disk answers, and returns the volumes that are served from it. It never makes the
 // directory or the marker: only a start does, for a directory that was never used.
 // news reports whether Disks returns something new.
-func (s *Store) tryAgain(i int, was *dataDir) (served []*Volume, news bool) {
-	at := was.late
+func (s *Store) tryAgain(i int, was *volumedir.Dir) (served []*Volume, news bool) {
+	at := s.late[was]
 	if at == nil {
-		spec := was.Dir
+		spec := was.Config
 		spec.Init = false
 		at = s.start(spec)
 	}
@@ -158,8 +160,8 @@ func (s *Store) tryAgain(i int, was *dataDir) (served []*Volume, news bool) {
 	if err == nil && s.opts.Opened != nil {
 		err = s.opts.Opened(d.Path)
 	}
-	if err == nil && s.opts.Ledger != nil {
-		err = s.opts.Ledger.Found(ours)
+	if err == nil {
+		err = s.addToLedger(ours)
 	}
 	if err == nil && !s.replaceDir(i, d) {
 		err = volume.ErrClosed
@@ -174,8 +176,8 @@ func (s *Store) tryAgain(i int, was *dataDir) (served []*Volume, news bool) {
 		}
 		return served, true
 	}
-	err = errors.Join(err, d.close(f))
-	if d.problem = err.Error(); d.problem == was.problem || errors.Is(err, volume.ErrClosed) {
+	err = errors.Join(err, f.close(d))
+	if d.Problem = err.Error(); d.Problem == was.Problem || errors.Is(err, volume.ErrClosed) {
 		return nil, false
 	}
 	s.opts.Log.Error("data directory is not used", "dir", d.Path, "err", err)
@@ -183,7 +185,7 @@ func (s *Store) tryAgain(i int, was *dataDir) (served []*Volume, news bool) {
 }
 
 // replaceDir makes d the i-th directory, unless s is closed.
-func (s *Store) replaceDir(i int, d *dataDir) bool {
+func (s *Store) replaceDir(i int, d *volumedir.Dir) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -22,7 +23,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 		"nothing answers":           func(op faultfs.Op) bool { return true },
 		"it is locked, and no more": func(op faultfs.Op) bool { return op.Kind != faultfs.Stat && op.Kind != faultfs.Lock },
 		"files cannot be opened any more": func(op faultfs.Op) bool {
-			return op.Kind == faultfs.Open && !strings.HasSuffix(op.Path, MarkerName) && !strings.HasSuffix(op.Path, uuidName)
+			return op.Kind == faultfs.Open && !strings.HasSuffix(op.Path, volumedir.MarkerName) && !strings.HasSuffix(op.Path, volumedir.UuidName)
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -46,7 +47,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 				o := testOptions(fs, "/a", "/b")
 				o.Now = time.Now
 				opened := func() (s *Store) {
-					took(t, "open", 3*watchLimit, nil, func() (err error) {
+					took(t, "open", 3*volumedir.ResponseLimit, nil, func() (err error) {
 						s, err = Open(o)
 						return err
 					})
@@ -69,7 +70,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 				}
 				fs.SetHang(nil)
 				close(stuck)
-				time.Sleep(2 * watchEvery)
+				time.Sleep(2 * volumedir.CheckEvery)
 				synctest.Wait()
 				if len(found) != 1 || found[0].id != 1 || s.Disks()[0].Fenced != "" {
 					t.Fatalf("found when the disk answers: %v; disk: %+v", found, s.Disks()[0])

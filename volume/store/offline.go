@@ -13,6 +13,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -110,7 +111,7 @@ var errInUse = errors.New("a running weedd uses this directory; stop it first")
 // Marked reports whether a directory is, or was, used by a daemon, and returns
 // the path of the file that a daemon locks.
 func Marked(fs vfs.FS, dir string) (marker string, marked bool, err error) {
-	marker = filepath.Join(dir, MarkerName)
+	marker = filepath.Join(dir, volumedir.MarkerName)
 	marked, err = vfs.Exists(fs, marker)
 	return marker, marked, err
 }
@@ -219,7 +220,7 @@ func newLook(fs vfs.FS, f Found) *Volume {
 		o.Dirs = append(o.Dirs, Dir{Path: d})
 	}
 	return &Volume{
-		id: f.ID, dir: &dataDir{}, base: f.Base, log: slog.New(slog.DiscardHandler), newest: map[volume.Key]format.Row{},
+		id: f.ID, dir: &volumedir.Dir{}, base: f.Base, log: slog.New(slog.DiscardHandler), newest: map[volume.Key]format.Row{},
 		opts: o, spec: volume.Spec{Collection: f.Collection},
 	}
 }

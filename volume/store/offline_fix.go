@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -201,7 +202,7 @@ func (x *fixing) compaction() error {
 		if err := x.fs.Rename(x.path(m[0]), x.path(m[1])); err != nil {
 			return err
 		}
-		if err := syncDirOf(x.fs, to); err != nil {
+		if err := volumedir.SyncDirOf(x.fs, to); err != nil {
 			return err
 		}
 	}
@@ -337,5 +338,5 @@ func (x *fixing) save(ext string, from, to int64, as string) (err error) {
 	if err := dst.Sync(); err != nil {
 		return err
 	}
-	return syncDirOf(x.fs, path)
+	return volumedir.SyncDirOf(x.fs, path)
 }

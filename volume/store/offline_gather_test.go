@@ -9,6 +9,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -39,8 +40,8 @@ func TestAVolumeInShardsIsReadFromTheFilesOfItsCopies(t *testing.T) {
 			if dir == "" {
 				continue
 			}
-			must(t, makeDir(fs, dir))
-			names, err := filesOf(disks[i], "/d/7")
+			must(t, volumedir.MakeDir(fs, dir))
+			names, err := volumedir.FilesOf(disks[i], "/d/7")
 			must(t, err)
 			for _, name := range names {
 				b, err := vfs.ReadFile(disks[i], "/d/"+name)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
+	"weedd/volume/store/volumedir"
 )
 
 // orderLimit is how long an order is waited for. By then a disk that hangs is
@@ -21,9 +22,9 @@ const orderLimit = 5 * time.Second
 type order struct {
 	done chan struct{} // closed when it has ended
 	// Guarded by Store.mu.
-	at    *dataDir // where it makes files; nil if it makes none
-	made  bool     // what it makes is part of the store
-	given bool     // abandoned: nobody waits for it, and what it makes must not become part of the store
+	at    *volumedir.Dir // where it makes files; nil if it makes none
+	made  bool           // what it makes is part of the store
+	given bool           // abandoned: nobody waits for it, and what it makes must not become part of the store
 }
 
 // errLate says that an order was abandoned before its disk answered.
@@ -94,11 +95,11 @@ const closeLimit = 2 * time.Second
 
 // closeDir closes the volumes of a directory and releases it. If the disk hangs it
 // gives up, and leaves the volumes as a crash would.
-func (s *Store) closeDir(d *dataDir, volumes []*Volume) error {
-	if d.late != nil {
+func (s *Store) closeDir(d *volumedir.Dir, volumes []*Volume) error {
+	if at := s.late[d]; at != nil {
 		go func() {
-			if d, f, mine := d.late.take(); mine {
-				_ = d.close(f) // the disk hung, and nobody waits for the result any more
+			if d, f, mine := at.take(); mine {
+				_ = f.close(d) // the disk hung, and nobody waits for the result any more
 			}
 		}()
 		return fmt.Errorf("%w: the disk of %s hangs", volume.ErrUnavailable, d.Path)
@@ -109,9 +110,7 @@ func (s *Store) closeDir(d *dataDir, volumes []*Volume) error {
 		if s.closeVolumes(volumes, steps) {
 			steps <- s.opts.FS.SyncDir(d.Path)
 		}
-		if d.lock != nil {
-			steps <- d.lock.Close()
-		}
+		steps <- d.Close()
 	}()
 	var errs []error
 	for limit := time.NewTimer(closeLimit); ; limit.Reset(closeLimit) {
@@ -122,7 +121,7 @@ func (s *Store) closeDir(d *dataDir, volumes []*Volume) error {
 			}
 			errs = append(errs, err)
 		case <-limit.C:
-			if !s.answers(d) {
+			if !d.Responds() {
 				errs = append(errs, fmt.Errorf("%w: the disk of %s hangs: its volumes are left as they are; nothing acknowledged is lost", volume.ErrUnavailable, d.Path))
 				return errors.Join(errs...)
 			}
@@ -152,24 +151,4 @@ func (s *Store) closeVolumes(volumes []*Volume, steps chan<- error) bool {
 	}
 	_ = g.Wait() // the errors are in steps
 	return changed.Load()
-}
-
-// answers reports whether the disk of d responds.
-func (s *Store) answers(d *dataDir) bool {
-	return answered(func() { s.look(d) }) // what it finds does not matter
-}
-
-// answered reports whether look returns within watchLimit.
-func answered(look func()) bool {
-	done := make(chan struct{})
-	go func() {
-		look()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return true
-	case <-time.After(watchLimit):
-		return false
-	}
 }

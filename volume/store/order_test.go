@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -133,7 +134,7 @@ func TestADiskThatHangsDoesNotHoldUpClose(t *testing.T) {
 		unwatch()
 		release := hang()
 		defer release()
-		took(t, "close", closeLimit+watchLimit, volume.ErrUnavailable, s.Close)
+		took(t, "close", closeLimit+volumedir.ResponseLimit, volume.ErrUnavailable, s.Close)
 		up := fs.Crash(0)
 		b, err := vfs.ReadFile(up, "/b/2.wckpt")
 		must(t, err)

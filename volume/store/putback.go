@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -30,7 +31,7 @@ type keeper struct {
 
 // keep looks after the copies in d until ctx ends, and calls changed when their Reach has
 // changed. It does not wait for a disk that hangs.
-func (k keeper) keep(ctx context.Context, d *dataDir, changed func()) {
+func (k keeper) keep(ctx context.Context, d *volumedir.Dir, changed func()) {
 	for pause := filesEvery; ; {
 		select {
 		case <-ctx.Done():
@@ -45,7 +46,7 @@ func (k keeper) keep(ctx context.Context, d *dataDir, changed func()) {
 				pause = max(pause, 4*time.Since(began))
 			}
 		case <-ctx.Done():
-			answered(func() { <-failed })
+			volumedir.ReturnsInTime(func() { <-failed })
 			return
 		}
 	}
@@ -53,10 +54,10 @@ func (k keeper) keep(ctx context.Context, d *dataDir, changed func()) {
 
 // round looks at all copies in d first, so that reports tell of all trouble while the
 // first files are copied. It reports whether all is well afterwards.
-func (k keeper) round(ctx context.Context, d *dataDir, changed func()) (well bool) {
+func (k keeper) round(ctx context.Context, d *volumedir.Dir, changed func()) (well bool) {
 	var harmed []*Volume
 	for _, v := range k.store.all() {
-		if v.dir == d && !v.Foreign() && d.fenced() == nil && ctx.Err() == nil && len(k.look(v)) > 0 {
+		if v.dir == d && !v.Foreign() && d.CheckFence() == nil && ctx.Err() == nil && len(k.look(v)) > 0 {
 			harmed = append(harmed, v)
 		}
 	}
@@ -119,7 +120,7 @@ func (k keeper) look(v *Volume) (names []string) {
 	if was := v.coding.kept.Load(); was != nil && was.Stored != 0 && missing(format.ExtShardMark) && v.coding.kept.Load() == was {
 		names = append(names, filepath.Base(v.base)+format.ExtShardMark)
 	}
-	if len(names) == 0 || v.closed.Load() || v.dir.present(k.fs) != nil { // a directory that is gone is fenced
+	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
 		v.removed.Store(nil)
 		k.lookAtLengths(v)
 		return nil
@@ -210,7 +211,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 		}
 		return ctx.Err()
 	}
-	if err := errors.Join(goOn(), v.dir.writable(k.fs)); err != nil {
+	if err := errors.Join(goOn(), v.dir.CheckWritable()); err != nil {
 		return err
 	}
 	log, _, _ := k.files(v)
@@ -224,7 +225,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 			err = v.roomFor("the file", size-from)
 		}
 		if err == nil {
-			v.dir.take(size-from, v.opts.MinFree)
+			v.dir.CountWrite(size - from)
 			err = f.PutBack(from, goOn, func() error { return k.makeWay(v, path) })
 		}
 		if err != nil {
@@ -236,7 +237,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 
 // makeWay sets aside a file that another program has put at path.
 func (k keeper) makeWay(v *Volume, path string) error {
-	if err := v.dir.present(k.fs); err != nil {
+	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
 	if _, err := k.fs.Stat(path); err != nil {
@@ -246,18 +247,15 @@ func (k keeper) makeWay(v *Volume, path string) error {
 		return err
 	}
 	why := fmt.Sprintf("another program put this file in the place of %s while that was in use", filepath.Base(path))
-	name, err := makeAside(k.fs, v.dir, v.base, v.copy, why)
+	folder, err := v.dir.MakeAside(v.base, v.copy, why)
 	if err != nil {
 		return err
 	}
-	folder := filepath.Join(v.dir.Path, asideName, name)
-	if err := k.fs.FS.Rename(path, filepath.Join(folder, filepath.Base(path))); err != nil { // not the file that is open
+	if err := k.fs.FS.Rename(path, filepath.Join(folder.Path, filepath.Base(path))); err != nil { // not the file that is open
 		return err
 	}
-	k.store.mu.Lock()
-	k.store.aside = append(k.store.aside, aside{dir: v.dir, path: folder, reason: why})
-	k.store.mu.Unlock()
-	return k.fs.SyncDir(folder)
+	k.store.noteMoved(v.dir, folder)
+	return k.fs.SyncDir(folder.Path)
 }
 
 // describeAgain writes the small files of v from memory. Whoever took the large ones has

@@ -5,23 +5,19 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
 // A disk may be read-only when it is opened, as ext4 leaves it after errors. Its copies are
 // then *frozen*: they are opened like failed ones, so they are read, and can record no epoch.
 // Unlike a failure this is noted nowhere, and ends when the disk can be written again.
-
-// readOnlyDisk reports whether err says that the file system is read-only.
-func readOnlyDisk(err error) bool { return errors.Is(err, syscall.EROFS) }
 
 // Frozen reports whether the copy's disk was read-only when it was opened.
 func (v *Volume) Frozen() bool { return v.frozen }
@@ -30,15 +26,14 @@ func (v *Volume) Frozen() bool { return v.frozen }
 // for reading.
 func (v *Volume) openOrFreeze(ext string, flag int) (vfs.File, error) {
 	f, err := v.opts.FS.OpenFile(v.base+ext, flag)
-	if !readOnlyDisk(err) {
+	if !volumedir.IsReadOnly(err) {
 		return f, err
 	}
 	v.frozen = true
 	if v.setFailed(syscall.EROFS) {
 		v.trusted.Committed = 0 // no more than its files say
 	}
-	space, _ := v.opts.FS.Space(v.dir.Path) // for display only
-	v.dir.now.CompareAndSwap(nil, &condition{space: space, fence: syscall.EROFS})
+	v.dir.FenceReadOnly()
 	f, err = v.opts.FS.OpenFile(v.base+ext, os.O_RDONLY)
 	if errors.Is(err, os.ErrNotExist) && flag&os.O_CREATE != 0 {
 		return noFile{}, nil
@@ -52,17 +47,6 @@ type noFile struct{ vfs.File }
 func (noFile) ReadAt([]byte, int64) (int, error) { return 0, io.EOF }
 func (noFile) Size() (int64, error)              { return 0, nil }
 func (noFile) Close() error                      { return nil }
-
-// withoutUnfinished leaves out the files of volumes whose removal or adoption was interrupted.
-// On a read-only disk these cannot be finished, and half a volume must not be served.
-func withoutUnfinished(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		base := strings.TrimSuffix(name, filepath.Ext(name))
-		_, doomed := slices.BinarySearch(names, base+format.ExtRemoval)
-		_, taken := slices.BinarySearch(names, base+format.ExtAdoption)
-		return doomed || taken
-	})
-}
 
 // retire takes a frozen copy out of use in place of removing it. Its files stay. It is found
 // again when the disk can be written, or at the next start.
@@ -79,7 +63,7 @@ func (s *Store) Thawed() []*Volume {
 	all := s.all()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(append(all, s.retired...), func(v *Volume) bool { return !v.frozen || v.dir.fenced() != nil })
+	return slices.DeleteFunc(append(all, s.retired...), func(v *Volume) bool { return !v.frozen || v.dir.CheckFence() != nil })
 }
 
 // Reopen opens a copy that Thawed lists anew, and puts the result in its place. After an
@@ -142,7 +126,7 @@ func (v *Volume) TakeFrom(from *Volume, most int64) (done bool, err error) {
 	if v.Publish(from.Committed()); v.End() < from.Durable() {
 		return false, nil
 	}
-	return true, v.opts.Ledger.fail(from.id, from.copy, from.trust())
+	return true, v.opts.Ledger.MarkFailed(from.id, from.copy, from.trust())
 }
 
 // sameStart returns an error unless the records of v are the first ones of from.

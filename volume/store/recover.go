@@ -12,6 +12,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -21,7 +22,7 @@ var errNeverMade = errors.New("creation was not finished")
 
 // openVolume opens the files at base. If it fails the volume must be set aside;
 // its files are unchanged then.
-func openVolume(d *dataDir, base string, id volume.ID, collection string, o *Options) (v *Volume, err error) {
+func openVolume(d *volumedir.Dir, base string, id volume.ID, collection string, o *Options) (v *Volume, err error) {
 	v = &Volume{
 		id: id, dir: d, base: base, opts: o, log: o.Log, limit: format.MaxOffset + 1 - format.TombstoneReserve,
 		newest: map[volume.Key]format.Row{}, spec: volume.Spec{Collection: collection, Disk: d.Disk},
@@ -44,7 +45,9 @@ func openVolume(d *dataDir, base string, id volume.ID, collection string, o *Opt
 		}
 	}
 	if v.Foreign() {
-		v.opts = d.foreign
+		opts := *o
+		opts.FS = d.ForeignFS()
+		v.opts = &opts
 	}
 	if err := v.resumeCompaction(); err != nil {
 		return v, err

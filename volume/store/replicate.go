@@ -21,7 +21,7 @@ func (s *Store) Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) 
 		case v == nil:
 			return fmt.Errorf("%w: its files are set aside", volume.ErrNoVolume)
 		}
-		if err := d.writable(s.opts.FS); err != nil {
+		if err := d.CheckWritable(); err != nil {
 			return err
 		}
 		return v.replicate(p)

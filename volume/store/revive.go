@@ -32,7 +32,7 @@ func (s *Store) clearFailure(v *Volume) error {
 	if v.Failed() == nil || v.frozen || v.Foreign() || v.closed.Load() {
 		return volume.ErrStale
 	}
-	if err := v.dir.writable(fs); err != nil {
+	if err := v.dir.CheckWritable(); err != nil {
 		return err
 	}
 	size, err := v.dat().Size()
@@ -48,7 +48,7 @@ func (s *Store) clearFailure(v *Volume) error {
 	if err := v.removeDurably(format.ExtFailure); err != nil {
 		return err
 	}
-	return v.opts.Ledger.revive(v.id, v.copy)
+	return v.opts.Ledger.ClearFailed(v.id, v.copy)
 }
 
 // rewriteUnproven durably rewrites the small files at base, and what the checkpoint does not

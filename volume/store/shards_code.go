@@ -15,6 +15,7 @@ import (
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -91,7 +92,7 @@ func (v *Volume) Code(ctx context.Context, c volume.Coding, keep uint32, pace fu
 	ctx, done := v.beginCoding(ctx)
 	defer done()
 	if err := v.adjustShards(ctx, c, keep, pace); err != nil {
-		return fmt.Errorf("create shards of volume %d: %w", v.id, typed(err))
+		return fmt.Errorf("create shards of volume %d: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
@@ -136,7 +137,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 	if err := v.writable(); err != nil {
 		return err
 	}
-	if err := v.dir.writable(v.opts.FS); err != nil {
+	if err := v.dir.CheckWritable(); err != nil {
 		return err
 	}
 	if c.Data < 1 || c.Parity < 0 || c.Data+c.Parity > erasure.MaxShards || keep == 0 || keep&^c.All() != 0 {
@@ -307,7 +308,7 @@ func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace fu
 			if files[i].f == nil {
 				continue
 			}
-			v.dir.take(int64(len(pieces[i])), v.opts.MinFree)
+			v.dir.CountWrite(int64(len(pieces[i])))
 			if err := files[i].write(pieces[i]); err != nil {
 				return err
 			}
@@ -338,7 +339,7 @@ func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace fu
 	if !first && string(sums.Encode()) != string(k.Sums.Encode()) {
 		return m, fmt.Errorf("%w: the new shards do not match the checksums of the original ones", volume.ErrCorrupt)
 	}
-	if err := syncDirOf(v.opts.FS, v.base); err != nil {
+	if err := volumedir.SyncDirOf(v.opts.FS, v.base); err != nil {
 		return m, err
 	}
 	m = k.ShardMark

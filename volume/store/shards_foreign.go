@@ -17,6 +17,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -195,7 +196,7 @@ func (v *Volume) openShards(vi format.VolumeInfo) (err error) {
 }
 
 // strayShards finds shards with neither an index nor a .dat next to them.
-func strayShards(d *dataDir, names []string) (stray []aside) {
+func strayShards(d *volumedir.Dir, names []string) (stray []aside) {
 	known := format.VolumeNames(names)
 	for _, name := range names {
 		base := strings.TrimSuffix(name, filepath.Ext(name))
@@ -252,7 +253,7 @@ func (v *Volume) shardsAt(base string, encoded int64, n int) (there []bool, inde
 	select {
 	case f := <-answer:
 		return f.there, f.index
-	case <-time.After(watchLimit):
+	case <-time.After(volumedir.ResponseLimit):
 		v.log.Warn("not searching for shards on a disk that does not answer", "volume", v.id, "dir", filepath.Dir(base))
 		return nil, false
 	}

@@ -13,6 +13,7 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -82,7 +83,7 @@ func (v *Volume) DeleteCoded(keys ...volume.Key) error {
 	if len(fresh) == 0 {
 		return nil
 	}
-	if err := errors.Join(v.Failed(), v.dir.writable(v.opts.FS)); err != nil {
+	if err := errors.Join(v.Failed(), v.dir.CheckWritable()); err != nil {
 		return err
 	}
 	if v.Held() {
@@ -163,7 +164,7 @@ func (v *Volume) noteDeleted(key volume.Key) {
 func (v *Volume) journal(path string, keys []byte) (err error) {
 	f, err := v.opts.FS.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
-		return typed(err)
+		return volumedir.Classify(err)
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	size, err := f.Size()
@@ -172,16 +173,16 @@ func (v *Volume) journal(path string, keys []byte) (err error) {
 	}
 	size -= size % format.DeletedKeySize
 	if _, err := f.WriteAt(keys, size); err != nil {
-		if noRoom(err) {
-			err = errors.Join(typed(err), f.Truncate(size))
+		if volumedir.IsDiskFull(err) {
+			err = errors.Join(volumedir.Classify(err), f.Truncate(size))
 		}
 		return err
 	}
 	if err = f.Sync(); err == nil { // its name may be as new as the key
-		err = syncDirOf(v.opts.FS, path)
+		err = volumedir.SyncDirOf(v.opts.FS, path)
 	}
 	if vfs.NoDescriptors(err) { // the next deletion syncs the directory
-		return typed(err)
+		return volumedir.Classify(err)
 	}
 	if err != nil {
 		v.setFailed(err) // the next fsync would report success

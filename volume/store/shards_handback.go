@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -54,7 +55,7 @@ func (v *Volume) tellSeaweedFS(k *kept) error {
 
 // untellSeaweedFS removes the files for SeaweedFS.
 func (v *Volume) untellSeaweedFS() error {
-	if err := v.dir.present(v.opts.FS); err != nil {
+	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
 	if err := v.removeDurably(format.ExtShardIndex); err != nil {
@@ -95,7 +96,7 @@ func (v *Volume) putSortedRows(k *kept) error {
 	if err := v.opts.FS.Rename(tmp, v.base+format.ExtShardIndex); err != nil {
 		return err
 	}
-	return syncDirOf(v.opts.FS, v.base)
+	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
 // openDeleted brings .ecj up to date, and keeps it open for noteDeletions.

@@ -11,6 +11,7 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -75,12 +76,12 @@ func (s *Store) CreateCoded(ctx context.Context, id volume.ID, spec volume.Spec,
 		return nil, fmt.Errorf("create volume %d from shards: %w", id, err)
 	}
 	defer s.end(id, o)
-	v, err := s.createWith(o, id, spec, copy, beside, func(d *dataDir, base string) error {
+	v, err := s.createWith(o, id, spec, copy, beside, func(d *volumedir.Dir, base string) error {
 		g.s, g.d, g.base, g.from = s, d, base, from
 		return g.write(ctx, spec)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("create volume %d from shards: %w", id, typed(err))
+		return nil, fmt.Errorf("create volume %d from shards: %w", id, volumedir.Classify(err))
 	}
 	return v, nil
 }
@@ -88,7 +89,7 @@ func (s *Store) CreateCoded(ctx context.Context, id volume.ID, spec volume.Spec,
 // growing is a copy that is being made from a seed.
 type growing struct {
 	s      *Store
-	d      *dataDir
+	d      *volumedir.Dir
 	base   string
 	from   Source
 	mark   format.ShardMark // as it will be
@@ -123,7 +124,7 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	if space, err := fs.Space(g.d.Path); err != nil {
 		return err
 	} else if uint64(need)+g.s.opts.MinFree > space.Free {
-		return noSpaceFor("the shards", need, g.s.opts.MinFree, space.Free)
+		return volumedir.NoSpaceError("the shards", need, g.s.opts.MinFree, space.Free)
 	}
 	if err := vfs.Replace(fs, g.base+format.ExtCopy, format.EncodeCopyFile(m.Checkpoint.Volume, m.Checkpoint.Copy, g.epochs)); err != nil {
 		return err
@@ -195,7 +196,7 @@ func (g *growing) shards(ctx context.Context) (err error) {
 				if block, err = others.Block(block, i, n); err != nil {
 					return err
 				}
-				g.d.take(int64(len(block)), g.s.opts.MinFree)
+				g.d.CountWrite(int64(len(block)))
 				if _, err := f.WriteAt(block, from); err != nil {
 					return err
 				}

@@ -8,6 +8,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -25,7 +26,7 @@ func (v *Volume) Shed() error {
 	_, done := v.beginCoding(context.Background())
 	defer done()
 	if err := v.shedHead(); err != nil {
-		return fmt.Errorf("free the part of volume %d that is in shards: %w", v.id, typed(err))
+		return fmt.Errorf("free the part of volume %d that is in shards: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
@@ -78,7 +79,7 @@ func (v *Volume) punch(k *kept, step int64) error {
 // one.
 func (v *Volume) rename(from, to string) error {
 	fs := v.opts.FS
-	if err := v.dir.present(fs); err != nil {
+	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
 	before, err := vfs.Exists(fs, v.base+from)
@@ -101,7 +102,7 @@ func (v *Volume) rename(from, to string) error {
 			return err
 		}
 	}
-	return syncDirOf(fs, v.base)
+	return volumedir.SyncDirOf(fs, v.base)
 }
 
 // Restore writes back into .dat the part that was shed, and checks each MiB against its
@@ -111,7 +112,7 @@ func (v *Volume) Restore(ctx context.Context, pace func(n int) error) error {
 	ctx, done := v.beginCoding(ctx)
 	defer done()
 	if err := v.restoreHead(ctx, pace); err != nil {
-		return fmt.Errorf("restore the beginning of volume %d from shards: %w", v.id, typed(err))
+		return fmt.Errorf("restore the beginning of volume %d from shards: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
@@ -128,7 +129,7 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	if k == nil {
 		return nil
 	}
-	if err := errors.Join(v.dir.writable(v.opts.FS), v.roomFor("the whole copy", k.End())); err != nil {
+	if err := errors.Join(v.dir.CheckWritable(), v.roomFor("the whole copy", k.End())); err != nil {
 		return err
 	}
 	err := v.fill(ctx, d, k, pace)
@@ -156,7 +157,7 @@ func (v *Volume) fill(ctx context.Context, d *data, k *kept, pace func(n int) er
 		if err := from.load(at); err != nil {
 			return err
 		}
-		v.dir.take(int64(len(from.buf)), v.opts.MinFree)
+		v.dir.CountWrite(int64(len(from.buf)))
 		if _, err := d.File.WriteAt(from.buf, at); err != nil {
 			return err
 		}
@@ -181,7 +182,7 @@ func (v *Volume) roomFor(what string, need int64) error {
 	}
 	space, err := v.opts.FS.Space(v.dir.Path)
 	if err == nil && uint64(need)+v.opts.MinFree > space.Free {
-		err = noSpaceFor(what, need, v.opts.MinFree, space.Free)
+		err = volumedir.NoSpaceError(what, need, v.opts.MinFree, space.Free)
 	}
 	return err
 }
@@ -206,7 +207,7 @@ func (v *Volume) Uncode() error {
 		err = v.removeShards()
 	}
 	if err != nil {
-		return fmt.Errorf("remove shards of volume %d: %w", v.id, typed(err))
+		return fmt.Errorf("remove shards of volume %d: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
@@ -224,7 +225,7 @@ func (v *Volume) removeShards() error {
 		v.coding.kept.Store(none)
 		k.close()
 	}
-	if err := errors.Join(v.dir.present(v.opts.FS), v.removeShardFiles(^uint32(0))); err != nil {
+	if err := errors.Join(v.dir.CheckPresent(), v.removeShardFiles(^uint32(0))); err != nil {
 		return err
 	}
 	if err := v.removeDurably(format.ExtShardMark, format.ExtOtherDeleted); err != nil {
@@ -256,7 +257,7 @@ func (v *Volume) removeDurably(suffixes ...string) error {
 	if !removed {
 		return nil
 	}
-	return syncDirOf(v.opts.FS, v.base)
+	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
 // loadShardsOf finds out, before .dat is opened, how its beginning is kept, and opens the

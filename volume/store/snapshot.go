@@ -13,6 +13,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -74,7 +75,7 @@ func (v *Volume) OpenSnapshot() (*Snapshot, error) {
 		err = volume.ErrClosed
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open files of volume %d: %w", v.id, errors.Join(typed(err), s.Close()))
+		return nil, fmt.Errorf("open files of volume %d: %w", v.id, errors.Join(volumedir.Classify(err), s.Close()))
 	}
 	return s, nil
 }

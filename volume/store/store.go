@@ -42,7 +42,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -53,6 +52,8 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/iolock"
 	"weedd/volume/store/format"
+	"weedd/volume/store/ledger"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -65,19 +66,14 @@ const (
 	SyncOS    SyncMode = "os"    // immediately: the page cache is trusted
 )
 
-// Dir is a directory to keep volumes in.
-type Dir struct {
-	Path string
-	Disk volume.DiskType
-	Max  int // volume slots; 0: always a few more than there are volumes
-	// Index is a folder in which SeaweedFS kept the indexes of this directory; "" if
-	// there is none. Several directories may share one.
-	Index string
-	// Init allows using a directory that has no marker file, and creates the
-	// directory if its parent exists. Without Init such a directory is refused:
-	// it may be the mount point of a disk that is not mounted.
-	Init bool
-}
+// Dir describes a directory to keep volumes in.
+type Dir = volumedir.Config
+
+// Ledger is ledger.Ledger.
+type Ledger = ledger.Ledger
+
+// OpenLedger is ledger.Open.
+func OpenLedger(fs vfs.FS, path string) (*Ledger, error) { return ledger.Open(fs, path) }
 
 // Options are what Open needs. FS, Dirs, Log and Now must be set.
 type Options struct {
@@ -92,7 +88,7 @@ type Options struct {
 	// Opened is called for each directory that is taken into use after Open; if it
 	// returns an error, the directory stays unused. May be nil.
 	Opened func(path string) error
-	Ledger *Ledger // of this node; nil for tools that only read
+	Ledger *ledger.Ledger // of this node; nil for tools that only read
 	// Far returns access to the shards of a volume on other nodes; nil: there are none.
 	Far func(volume.ID) erasure.Far
 	// Small is that of erasure.Layout, for tests.
@@ -109,13 +105,14 @@ type Options struct {
 // Store manages the volumes in all data directories of one node.
 type Store struct {
 	opts  Options
-	syncs *prometheus.HistogramVec // how long fsyncs took, by directory
+	syncs *prometheus.HistogramVec     // how long fsyncs took, by directory
+	late  map[*volumedir.Dir]*starting // directories whose disks did not answer during Open; not changed afterwards
 
 	place iolock.Mutex // held while a directory is chosen for a new volume; taken before mu
 
 	mu      sync.Mutex           // guards the fields below; not held during I/O
 	orders  map[volume.ID]*order // under way
-	dirs    []*dataDir           // an element is replaced, not changed, when its disk turns up later
+	dirs    []*volumedir.Dir     // an element is replaced, not changed, when its disk turns up later
 	volumes map[volume.ID]*Volume
 	beside  []*Volume // by id; see CreateBeside
 	aside   []aside
@@ -127,14 +124,20 @@ type Store struct {
 
 // aside is a volume that is not served.
 type aside struct {
-	id     volume.ID // 0 if it was moved away
-	copy   volume.CopyID
-	dir    *dataDir
-	base   string
-	path   string // for display
-	reason string
-	only   int  // number of files and deletions that exist nowhere else
-	bare   bool // see errBareIndex
+	id       volume.ID // 0 if it was moved away
+	formerID volume.ID // if it was moved away
+	copy     volume.CopyID
+	dir      *volumedir.Dir
+	base     string
+	path     string // for display
+	reason   string
+	only     int  // number of files and deletions that exist nowhere else
+	bare     bool // see errBareIndex
+}
+
+// movedAside describes a folder of d into which files were moved.
+func movedAside(d *volumedir.Dir, f volumedir.AsideFolder) aside {
+	return aside{formerID: f.Volume(), dir: d, path: f.Path, reason: f.Reason, only: f.Only}
 }
 
 // Open opens every volume in every directory. A volume that cannot be trusted is set
@@ -150,7 +153,7 @@ func Open(o Options) (*Store, error) {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
 	o.hot, o.bad = new(hot), make(chan BadPlace, maxBad)
-	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]*Volume{}, orders: map[volume.ID]*order{}}
+	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]*Volume{}, orders: map[volume.ID]*order{}, late: map[*volumedir.Dir]*starting{}}
 	s.opts.keeper = keeper{vfs.Hold(o.FS), s}
 	s.opts.FS = s.opts.keeper.fs
 	starts := make([]*starting, len(o.Dirs))
@@ -164,9 +167,11 @@ func Open(o Options) (*Store, error) {
 	var refused []error
 	for i, at := range starts {
 		if hang[i] {
-			d := &dataDir{Dir: o.Dirs[i], late: at, problem: fmt.Sprintf("the disk of %s did not answer when the process started: it is used as soon as it does", o.Dirs[i].Path)}
+			d := s.newDataDir(o.Dirs[i])
+			d.Problem = fmt.Sprintf("the disk of %s did not answer when the process started: it is used as soon as it does", d.Path)
+			s.late[d] = at
 			s.addDir(d)
-			o.Log.Error("data directory is not used", "dir", d.Path, "err", d.problem)
+			o.Log.Error("data directory is not used", "dir", d.Path, "err", d.Problem)
 			continue
 		}
 		d, f, _ := at.take()
@@ -175,8 +180,8 @@ func Open(o Options) (*Store, error) {
 			s.take(d, f)
 			continue
 		}
-		err := errors.Join(f.err, d.close(f)) // nothing of it is in use: it may be tried again
-		d.problem = err.Error()
+		err := errors.Join(f.err, f.close(d)) // nothing of it is in use: it may be tried again
+		d.Problem = err.Error()
 		o.Log.Error("data directory is not used", "dir", d.Path, "err", err)
 		refused = append(refused, err)
 	}
@@ -186,19 +191,31 @@ func Open(o Options) (*Store, error) {
 	if len(refused) == len(o.Dirs) {
 		return nil, errors.Join(errors.Join(refused...), s.Close())
 	}
-	if o.Ledger != nil {
-		if err := o.Ledger.Found(s.all()); err != nil {
-			return nil, errors.Join(err, s.Close())
-		}
+	if err := s.addToLedger(s.all()); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
+}
+
+// addToLedger records our copies among volumes that were found on a disk.
+func (s *Store) addToLedger(volumes []*Volume) error {
+	if s.opts.Ledger == nil {
+		return nil
+	}
+	var copies []ledger.Copy
+	for _, v := range volumes {
+		if v.CopyID() != 0 {
+			copies = append(copies, ledger.Copy{Volume: v.ID(), ID: v.CopyID()})
+		}
+	}
+	return s.opts.Ledger.AddFound(copies)
 }
 
 // dirContents is what load found in one directory.
 type dirContents struct {
 	volumes []opened
-	aside   []aside // moved there by order, in an earlier run
-	stray   []aside // shards without their index
+	moved   []volumedir.AsideFolder // by order, in an earlier run
+	stray   []aside                 // shards without their index
 	err     error
 }
 
@@ -212,29 +229,15 @@ type opened struct {
 // load opens the volumes of one directory, several in parallel, as most of the time
 // goes into reading their indexes. It sets f.err if the directory as a whole
 // cannot be used; errors of single volumes are in f.volumes.
-func (s *Store) load(d *dataDir) (f dirContents) {
-	names, err := s.opts.FS.ReadDir(d.Path)
-	for _, name := range names {
-		if base, ok := strings.CutSuffix(name, format.ExtRemoval); ok && err == nil {
-			err = s.finishDoom(d, filepath.Join(d.Path, base))
-		}
-	}
+func (s *Store) load(d *volumedir.Dir) (f dirContents) {
+	names, err := d.Recover()
 	if err == nil {
-		err = s.finishTakes(d, names)
-	}
-	if readOnlyDisk(err) {
-		names, err = withoutUnfinished(names), nil
-	} else if err == nil {
-		removeUnbegun(s.opts.FS, d.Path, names)
-		names, err = s.opts.FS.ReadDir(d.Path) // again, as names have changed
-	}
-	if err == nil {
-		f.aside, err = s.movedAside(d)
+		f.moved, err = d.ListAside()
 	}
 	if err != nil {
 		return dirContents{err: err}
 	}
-	names = s.findApart(d, names)
+	names = d.FindIndexes(names, s.opts.Dirs)
 	f.stray = strayShards(d, names)
 	names = slices.DeleteFunc(format.VolumeNames(names), func(name string) bool {
 		_, _, ok := format.ParseBase(name)
@@ -263,22 +266,24 @@ func (s *Store) load(d *dataDir) (f dirContents) {
 
 // take adds what was found in d to s. The order in which volumes were opened
 // does not matter.
-func (s *Store) take(d *dataDir, f dirContents) {
+func (s *Store) take(d *volumedir.Dir, f dirContents) {
 	for _, o := range f.volumes {
 		s.enter(d, o)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.aside = append(s.aside, f.aside...)
+	for _, folder := range f.moved {
+		s.aside = append(s.aside, movedAside(d, folder))
+	}
 	s.stray = append(s.stray, f.stray...)
 }
 
 // enter adds a volume that was opened, or sets it aside if opening failed.
-func (s *Store) enter(d *dataDir, o opened) {
+func (s *Store) enter(d *volumedir.Dir, o opened) {
 	v, base, err, id := o.v, o.base, o.err, o.v.id
 	if errors.Is(err, errNeverMade) {
 		s.opts.Log.Info("removing the files of an unfinished copy", "volume", id, "dir", d.Path)
-		if err = removeFiles(s.opts.FS, base); err == nil {
+		if err = volumedir.RemoveFiles(s.opts.FS, base); err == nil {
 			return
 		}
 	}
@@ -348,20 +353,9 @@ func (s *Store) Aside() []volume.SetAside {
 	defer s.mu.Unlock()
 	var list []volume.SetAside
 	for _, a := range slices.Concat(s.aside, slices.DeleteFunc(slices.Clone(s.stray), s.isRead)) {
-		list = append(list, volume.SetAside{Path: a.path, Volume: a.number(), Reason: a.reason, Moved: a.id == 0, Only: a.only, Bare: a.bare})
+		list = append(list, volume.SetAside{Path: a.path, Volume: cmp.Or(a.id, a.formerID), Reason: a.reason, Moved: a.id == 0, Only: a.only, Bare: a.bare})
 	}
 	return list
-}
-
-// number is the volume id. If the volume was moved away it is taken from the
-// name of its folder (see makeAside), and is 0 if that does not tell.
-func (a aside) number() volume.ID {
-	if a.id != 0 {
-		return a.id
-	}
-	parts := strings.Split(filepath.Base(a.path), "-")
-	_, id, _ := format.ParseBase(strings.Join(parts[:max(len(parts)-2, 0)], "-"))
-	return id
 }
 
 // Here lists the copies of a volume in the data directories, both served and set
@@ -398,23 +392,16 @@ func (s *Store) Disks() []volume.DiskReport {
 	var list []volume.DiskReport
 	used := s.used()
 	for _, d := range s.directories() {
-		r := volume.DiskReport{Dir: d.Path, Disk: d.Disk, Max: d.Max, Used: used[d], Fenced: d.problem, Missing: d.problem != ""}
-		if d.Max == 0 {
-			r.Max = r.Used + volume.SpareSlots
-		}
-		if !r.Missing {
-			d.report(s, &r)
-		}
-		list = append(list, r)
+		list = append(list, d.Report(used[d]))
 	}
 	return list
 }
 
 // used counts the volumes of each directory, including those being created.
-func (s *Store) used() map[*dataDir]int {
+func (s *Store) used() map[*volumedir.Dir]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	used := map[*dataDir]int{}
+	used := map[*volumedir.Dir]int{}
 	for _, v := range s.volumes {
 		used[v.dir]++
 	}

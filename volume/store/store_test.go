@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -69,7 +70,7 @@ func TestADirectoryWithoutMarkerIsRefused(t *testing.T) {
 	must(t, s.Close())
 
 	o.Dirs = o.Dirs[1:]
-	if _, err := Open(o); err == nil || !strings.Contains(err.Error(), MarkerName) {
+	if _, err := Open(o); err == nil || !strings.Contains(err.Error(), volumedir.MarkerName) {
 		t.Fatalf("nothing can be used: %v", err)
 	}
 	o.Dirs[0] = Dir{Path: missing, Init: true}
@@ -84,7 +85,7 @@ func TestADirectoryWithoutMarkerIsRefused(t *testing.T) {
 	if _, err := Open(o); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("no parent: %v", err)
 	}
-	id, err := os.ReadFile(filepath.Join(missing, uuidName))
+	id, err := os.ReadFile(filepath.Join(missing, volumedir.UuidName))
 	if err != nil || len(id) != 36 || id[14] != '4' {
 		t.Fatalf("uuid %q, %v", id, err)
 	}

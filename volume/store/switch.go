@@ -9,6 +9,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
@@ -109,7 +110,7 @@ func (v *Volume) putInPlace(epochs []EpochStart, m *format.CompactionMark) error
 	if err := vfs.Write(fs, v.base+format.ExtCommit, nil); err != nil {
 		return err
 	}
-	if err := syncDirOf(fs, v.base); err != nil {
+	if err := volumedir.SyncDirOf(fs, v.base); err != nil {
 		return err
 	}
 	return v.finishSwitch(m)
@@ -124,7 +125,7 @@ func (v *Volume) finishSwitch(m *format.CompactionMark) error {
 			return err
 		}
 	}
-	if err := syncDirOf(fs, base); err != nil {
+	if err := volumedir.SyncDirOf(fs, base); err != nil {
 		return err
 	}
 	if err := vfs.Replace(fs, base+format.ExtCheckpoint, m.Checkpoint.Encode()); err != nil {
@@ -139,7 +140,7 @@ func (v *Volume) finishSwitch(m *format.CompactionMark) error {
 		if err := fs.Remove(base + ext); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		if err := syncDirOf(fs, base); err != nil {
+		if err := volumedir.SyncDirOf(fs, base); err != nil {
 			return err
 		}
 	}
@@ -260,7 +261,7 @@ func (v *Volume) removeMark() error {
 	if err := v.opts.FS.Remove(v.base + format.ExtReady); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return syncDirOf(v.opts.FS, v.base)
+	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
 // readyFiles reports whether the new files are there, with the lengths that m
@@ -360,7 +361,7 @@ func (v *Volume) setGeneration(g uint32) error {
 	v.mu.Unlock()
 	if err := v.shorten(format.SuperBlockSize); err != nil {
 		err = fmt.Errorf("set generation %d: %w", g, err)
-		if passing(err) != nil {
+		if volumedir.TransientKind(err) != nil {
 			return err // recovery can deal with the old checkpoint, see unfilled
 		}
 		return v.fail(err)

@@ -2,29 +2,19 @@ package store
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"time"
 
 	"weedd/volume/store/format"
-	"weedd/volume/vfs"
+	"weedd/volume/store/volumedir"
 )
 
 // A follower cuts records that its primary does not have (rule R11). Nobody was told of them,
 // unless a restored host has misled everybody, so they are kept for a while (rule R25). Each
 // tail is the .dat of a small volume in a folder of its own, from which weedd volume export
 // reads.
-
-const (
-	tailsName = "cut"              // directory of these folders
-	tailsKept = 7 * 24 * time.Hour // from the time in the name of a folder
-)
 
 // KeepTail saves the records from an offset on, before they are cut. If it cannot, it only logs
 // that: a full disk must not keep a copy from following.
@@ -39,17 +29,13 @@ func (v *Volume) KeepTail(from int64) {
 
 func (v *Volume) keepTail(from int64) (string, error) {
 	fs, name := v.opts.FS, filepath.Base(v.base)
-	parent := filepath.Join(v.dir.Path, tailsName)
-	folder := filepath.Join(parent, fmt.Sprintf("%s-%d", name, v.opts.Now().UnixNano()))
-	if err := v.dir.writable(fs); err != nil {
-		return "", err
-	}
-	if err := errors.Join(makeDir(fs, parent), makeDir(fs, folder)); err != nil {
+	folder, err := v.dir.MakeTailFolder(v.base, v.opts.Now())
+	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(folder, name+format.ExtDat)
 	if err := v.writeTail(path, from); err != nil {
-		return "", errors.Join(err, removeAll(fs, folder))
+		return "", errors.Join(err, volumedir.RemoveAll(fs, folder))
 	}
 	return path, fs.SyncDir(folder)
 }
@@ -66,43 +52,4 @@ func (v *Volume) writeTail(path string, from int64) (err error) {
 		return err
 	}
 	return f.Sync()
-}
-
-// expireTails removes the old tails of a directory every hour, until ctx ends. It does not wait
-// for a disk that hangs.
-func (s *Store) expireTails(ctx context.Context, d *dataDir) {
-	tick := time.NewTicker(time.Hour)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		done := make(chan error, 1)
-		go func() { done <- removeOldTails(s.opts.FS, d.Path, s.opts.Now()) }()
-		select {
-		case <-ctx.Done():
-			return
-		case err := <-done:
-			if err != nil {
-				s.opts.Log.Warn("cannot remove old records that were cut off", "dir", d.Path, "err", err)
-			}
-		}
-	}
-}
-
-func removeOldTails(fs vfs.FS, dir string, now time.Time) error {
-	parent := filepath.Join(dir, tailsName)
-	names, err := fs.ReadDir(parent)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	for _, name := range names {
-		at, bad := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 10, 64)
-		if bad == nil && now.Sub(time.Unix(0, at)) > tailsKept {
-			err = errors.Join(err, removeAll(fs, filepath.Join(parent, name)))
-		}
-	}
-	return err
 }

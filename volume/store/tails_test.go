@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -36,7 +37,7 @@ func TestATailIsKeptForAWeek(t *testing.T) {
 	if s, _ = reopen(t, fs, s); len(s.Aside()) > 0 {
 		t.Errorf("the tail is reported: %v", s.Aside())
 	}
-	must(t, removeOldTails(fs, "/d", now.Add(tailsKept-time.Hour)))
+	must(t, volumedir.RemoveOldTails(fs, "/d", now.Add(volumedir.TailRetention-time.Hour)))
 	names, _ := fs.ReadDir("/d/cut")
 	if len(names) != 1 {
 		t.Fatalf("before the week is over, the tails are %v", names)
@@ -46,7 +47,7 @@ func TestATailIsKeptForAWeek(t *testing.T) {
 	if super := v.super.Encode(); !bytes.Equal(got, append(super[:], tail...)) {
 		t.Errorf("the tail is %x, want the super block and %x", got, tail)
 	}
-	must(t, removeOldTails(fs, "/d", now.Add(tailsKept+time.Hour)))
+	must(t, volumedir.RemoveOldTails(fs, "/d", now.Add(volumedir.TailRetention+time.Hour)))
 	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 {
 		t.Errorf("after a week, the tails are %v", names)
 	}

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -13,7 +14,7 @@ func TestFailedAttemptsToSetACopyAsideLeaveNoFolder(t *testing.T) {
 	t.Parallel()
 	fs, s, v := newVolume(t)
 	fs.SetFault(func(op faultfs.Op) error {
-		if strings.Contains(op.Path, reasonName) {
+		if strings.Contains(op.Path, volumedir.ReasonName) {
 			return syscall.EACCES
 		}
 		return nil
@@ -25,7 +26,7 @@ func TestFailedAttemptsToSetACopyAsideLeaveNoFolder(t *testing.T) {
 	}
 	fs.SetFault(nil)
 	must(t, s.SetAsideCopy(v.ID(), v.CopyID(), "why"))
-	if names, err := fs.ReadDir(filepath.Join(v.Dir(), asideName)); err != nil || len(names) != 1 {
+	if names, err := fs.ReadDir(filepath.Join(v.Dir(), volumedir.AsideName)); err != nil || len(names) != 1 {
 		t.Errorf("folders: %v, %v", names, err)
 	}
 }

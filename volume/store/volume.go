@@ -16,11 +16,18 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
 // SuperBlockSize is the offset of the first record of a volume.
 const SuperBlockSize = format.SuperBlockSize
+
+// Reach is volumedir.Health.
+type Reach = volumedir.Health
+
+// MarkerName is volumedir.MarkerName.
+const MarkerName = volumedir.MarkerName
 
 // EpochStart is volume.EpochStart.
 type EpochStart = volume.EpochStart
@@ -57,7 +64,7 @@ type Volume struct {
 	ours   bool          // foreign now, but once a copy of ours
 	was    volume.CopyID // its copy id then
 	frozen bool          // see Frozen
-	dir    *dataDir
+	dir    *volumedir.Dir
 	base   string // path without a suffix
 	opts   *Options
 	log    *slog.Logger
@@ -278,7 +285,7 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	if err := v.dir.writable(v.opts.FS); err != nil {
+	if err := v.dir.CheckWritable(); err != nil {
 		return err
 	}
 	epochs = slices.Clone(epochs)
@@ -289,8 +296,8 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 	}
 	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs))
 	switch {
-	case err != nil && !renamed && passing(err) != nil:
-		return fmt.Errorf("replace epochs of volume %d: %w", v.id, typed(err))
+	case err != nil && !renamed && volumedir.TransientKind(err) != nil:
+		return fmt.Errorf("replace epochs of volume %d: %w", v.id, volumedir.Classify(err))
 	case vfs.NoDescriptors(err): // no fsync has failed, but the new name is not durable
 		return v.failUntilReopened(fmt.Errorf("replace epochs: %w", err))
 	case err != nil:
@@ -302,7 +309,7 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 
 // put is vfs.Replace for a file of v, after a check that the disk is still there.
 func (v *Volume) put(ext string, data []byte) error {
-	if err := v.dir.present(v.opts.FS); err != nil {
+	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
 	return vfs.Replace(v.opts.FS, v.base+ext, data)
@@ -316,7 +323,7 @@ func replace(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
 	if err := fs.Rename(path+".tmp", path); err != nil {
 		return false, err
 	}
-	return true, syncDirOf(fs, path)
+	return true, volumedir.SyncDirOf(fs, path)
 }
 
 // AddEpoch durably appends one entry to the epoch list. Its generation must fit as for SetEpochs.
@@ -328,7 +335,7 @@ func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	if err := v.dir.writable(v.opts.FS); err != nil {
+	if err := v.dir.CheckWritable(); err != nil {
 		return err
 	}
 	epochs := v.Epochs()
@@ -340,14 +347,14 @@ func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	}
 	f, err := v.opts.FS.OpenFile(v.base+format.ExtCopy, os.O_RDWR)
 	switch {
-	case passing(err) != nil:
-		return fmt.Errorf("append epoch to volume %d: %w", v.id, typed(err))
+	case volumedir.TransientKind(err) != nil:
+		return fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err))
 	case err != nil:
 		return v.fail(fmt.Errorf("append epoch: %w", err))
 	}
 	_, err = f.WriteAt(format.AppendEpoch(nil, e), int64(format.CopyHeaderSize+format.CopyEntrySize*(v.skipped+len(epochs))))
-	if noRoom(err) { // an incomplete entry does not count, and the next one overwrites it
-		return errors.Join(fmt.Errorf("append epoch to volume %d: %w", v.id, typed(err)), f.Close())
+	if volumedir.IsDiskFull(err) { // an incomplete entry does not count, and the next one overwrites it
+		return errors.Join(fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err)), f.Close())
 	}
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return v.fail(fmt.Errorf("append epoch: %w", err))
@@ -376,7 +383,7 @@ func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
 func (v *Volume) Close() error {
 	changed, err := v.closeWithoutDirSync()
 	if changed {
-		err = errors.Join(err, syncDirOf(v.opts.FS, v.base))
+		err = errors.Join(err, volumedir.SyncDirOf(v.opts.FS, v.base))
 	}
 	return err
 }
@@ -410,4 +417,18 @@ func (v *Volume) closeFiles() error {
 		err = errors.Join(err, v.idx.Close())
 	}
 	return err
+}
+
+// Reach returns what the directory of v can be used for at the moment. It does no I/O.
+func (v *Volume) Reach() volumedir.Health { return v.dir.Health(v.Failed(), v.removed.Load()) }
+
+// Room returns nil if records of n bytes may be appended, else
+// volume.ErrNoSpace. A quarter of Options.MinFree must be free after them,
+// which is for deletions. If nobody watches there is always space. It does no
+// I/O.
+func (v *Volume) Room(n int64) error {
+	if free, known := v.dir.FreeBytes(); known && free < uint64(n)+v.opts.MinFree/4 {
+		return fmt.Errorf("%w: volume %d: %d bytes are free on the disk of %s", volume.ErrNoSpace, v.id, free, v.dir.Path)
+	}
+	return nil
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -36,7 +36,7 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 		watching.Go(func() { s.Watch(ctx, func([]*Volume) { told.Add(1) }) })
 		defer watching.Wait()
 		defer cancel()
-		time.Sleep(watchEvery)
+		time.Sleep(volumedir.CheckEvery)
 		synctest.Wait()
 
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: keep - chunk}) // as it is after three appends
@@ -54,7 +54,7 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 			t.Errorf("not full when less than is to be kept is free: %+v", d)
 		}
 		synctest.Wait()
-		if told.Load() == 0 || !v.dir.now.Load().full || time.Since(began) > 0 {
+		if told.Load() == 0 || s.Disks()[0].FreeB != keep-chunk || time.Since(began) > 0 {
 			t.Errorf("nobody was told; %v passed", time.Since(began))
 		}
 
@@ -78,60 +78,11 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 		fs.SetHang(nil)
 		close(stuck)
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 1 << 40})
-		time.Sleep(2 * watchEvery)
+		time.Sleep(2 * volumedir.CheckEvery)
 		synctest.Wait()
 		if err := v.Room(chunk); err != nil || v.Reach().Full {
 			t.Errorf("there is room again: %v, full: %v", err, v.Reach().Full)
 		}
 		must(t, s.Close())
 	})
-}
-
-// A disk may be unmounted at any moment of a check. The files that checks write must not end
-// up in the bare directory below it.
-func TestACheckWritesNothingIntoABareMountPoint(t *testing.T) {
-	t.Parallel()
-	for at := 0; ; at++ {
-		fs := &unmounting{FS: faultfs.New(1), after: -1}
-		o := testOptions(fs.FS, "/d")
-		o.FS, o.MinFree = fs, 8*4*reserveStep // the reserve takes four checks to write
-		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 1 << 40})
-		s, err := Open(o)
-		must(t, err)
-		must(t, fs.Mkdir("/bare"))
-		d := s.directories()[0]
-		for range writeEvery {
-			must(t, s.look(d).fence)
-		}
-
-		fs.after = at
-		s.look(d)
-		whole := fs.after >= 0 // the check was over before the disk went
-		if left, err := fs.ReadDir("/bare"); err != nil || len(left) > 0 {
-			t.Errorf("unmounted after %d files were opened: the bare directory has %v, %v", at, left, err)
-		}
-		must(t, s.Close())
-		if whole {
-			if at < 3 {
-				t.Errorf("a check opened %d files; want the marker, the probe and the reserve", at)
-			}
-			return
-		}
-	}
-}
-
-// unmounting is a file system in which /d shows the directory /bare after a number of files
-// were opened.
-type unmounting struct {
-	*faultfs.FS
-	after int // how many more; negative for no limit
-	bare  bool
-}
-
-func (fs *unmounting) OpenFile(path string, flag int) (vfs.File, error) {
-	fs.bare = fs.bare || fs.after == 0
-	if fs.after--; fs.bare {
-		path = strings.Replace(path, "/d/", "/bare/", 1)
-	}
-	return fs.FS.OpenFile(path, flag)
 }

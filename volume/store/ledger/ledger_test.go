@@ -1,9 +1,8 @@
-package store
+package ledger
 
 import (
 	"errors"
 	"math"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,7 +15,7 @@ import (
 
 func mustOpenLedger(t *testing.T, fs vfs.FS) *Ledger {
 	t.Helper()
-	l, err := OpenLedger(fs, "/copies")
+	l, err := Open(fs, "/copies")
 	must(t, err)
 	return l
 }
@@ -27,7 +26,7 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 	l := mustOpenLedger(t, fs)
 	must(t, l.Make(7, 70, 3))
 	must(t, l.Make(8, 80, 1))
-	must(t, l.fail(8, 80, format.TrustedLengths{Committed: 1232, Durable: 2000}))
+	must(t, l.MarkFailed(8, 80, format.TrustedLengths{Committed: 1232, Durable: 2000}))
 	for range 3 {
 		fs = fs.Crash(0) // what was not synced is lost
 		l = mustOpenLedger(t, fs)
@@ -40,10 +39,10 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 		if !l.Made(7, 70) || l.Made(7, 71) || l.Made(9, 70) {
 			t.Errorf("made: 7/70 %v, 7/71 %v, 9/70 %v", l.Made(7, 70), l.Made(7, 71), l.Made(9, 70))
 		}
-		if t80, failed := l.failed(8, 80); t80 != (format.TrustedLengths{Committed: 1232, Durable: 2000}) || !failed {
+		if t80, failed := l.Failure(8, 80); t80 != (format.TrustedLengths{Committed: 1232, Durable: 2000}) || !failed {
 			t.Errorf("failed copy: %+v, %v", t80, failed)
 		}
-		if _, failed := l.failed(7, 70); failed {
+		if _, failed := l.Failure(7, 70); failed {
 			t.Error("a copy that did not fail has")
 		}
 	}
@@ -58,9 +57,9 @@ func TestAnOldRecordOfAFailedCopyVouchesForWhatWasCommitted(t *testing.T) {
 	must(t, l.Make(7, 70, 1))
 	b, err := vfs.ReadFile(fs, "/copies")
 	must(t, err)
-	must(t, vfs.Write(fs, "/copies", append(b, ledgerRow(ledgerFailed, 7, 70, 4096)...)))
+	must(t, vfs.Write(fs, "/copies", append(b, encodeRecord(kindFailed, 7, 70, 4096)...)))
 	for range 2 {
-		if t70, failed := mustOpenLedger(t, fs).failed(7, 70); !failed || t70 != (format.TrustedLengths{Committed: 4096, Durable: 4096}) {
+		if t70, failed := mustOpenLedger(t, fs).Failure(7, 70); !failed || t70 != (format.TrustedLengths{Committed: 4096, Durable: 4096}) {
 			t.Errorf("%+v, %v", t70, failed)
 		}
 	}
@@ -112,7 +111,7 @@ func TestALedgerWhoseFsyncFailedIsWrittenAnewByTheNextRun(t *testing.T) {
 		fs = fs.Kill()
 		l = mustOpenLedger(t, fs)
 		must(t, l.Make(9, 90, 1))
-		l, err := OpenLedger(fs.Crash(seed), "/copies")
+		l, err := Open(fs.Crash(seed), "/copies")
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
@@ -148,7 +147,7 @@ func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 	must(t, l.Make(8, 80, 1))
 	whole, err := vfs.ReadFile(fs, "/copies")
 	must(t, err)
-	for cut := len(whole) - ledgerRecord; cut < len(whole); cut++ {
+	for cut := len(whole) - recordSize; cut < len(whole); cut++ {
 		for _, junk := range []byte{0, 0xff} {
 			b := append([]byte(nil), whole[:cut]...)
 			for len(b) < len(whole) && junk != 0 {
@@ -165,11 +164,11 @@ func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 			}
 		}
 	}
-	for at := range whole[:len(whole)-ledgerRecord] {
+	for at := range whole[:len(whole)-recordSize] {
 		b := append([]byte(nil), whole...)
 		b[at] ^= 1
 		must(t, vfs.Write(fs, "/copies", b))
-		if _, err := OpenLedger(fs, "/copies"); err == nil || !strings.Contains(err.Error(), "/copies") {
+		if _, err := Open(fs, "/copies"); err == nil || !strings.Contains(err.Error(), "/copies") {
 			t.Fatalf("byte %d is damaged: %v", at, err)
 		}
 	}
@@ -200,28 +199,24 @@ func TestTheLedgerForgetsWhatCanNeverBeNamedAgain(t *testing.T) {
 		must(t, l.Forget(7, i+1, volume.CopyID(i+1)))
 	}
 	mustOpenLedger(t, fs)
-	if info, err := fs.Stat("/copies"); err != nil || info.Size != 2*ledgerRecord {
+	if info, err := fs.Stat("/copies"); err != nil || info.Size != 2*recordSize {
 		t.Errorf("%d bytes after a thousand copies of one volume, one at a time: %v", info.Size, err)
 	}
 }
 
-func TestCopiesFoundOnDisksAreInTheLedger(t *testing.T) {
-	t.Parallel()
-	disk, home := newDisk(t, 1), faultfs.New(1)
-	s, err := Open(testOptions(disk, "/d"))
-	must(t, err)
-	_, err = s.Create(7, volume.Spec{}, 70)
-	must(t, err)
-	must(t, s.Close())
-	s, l := withLedger(t, disk, home)
-	if !l.Made(7, 70) {
-		t.Error("a copy that is there is not in the ledger")
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
-	must(t, s.Close())
-	if l = mustOpenLedger(t, home.Crash(0)); !l.Made(7, 70) {
-		t.Error("not durably")
-	}
-	if _, err := OpenLedger(home, "/nowhere/copies"); err == nil || !errors.Is(err, os.ErrNotExist) && !errors.Is(err, faultfs.ErrCrashed) {
-		t.Errorf("a ledger without a directory: %v", err)
-	}
+}
+
+// failing makes operations of one kind fail on paths that end with suffix.
+func failing(fs *faultfs.FS, err error, kind faultfs.Kind, suffix string) {
+	fs.SetFault(func(op faultfs.Op) error {
+		if op.Kind == kind && strings.HasSuffix(op.Path, suffix) {
+			return err
+		}
+		return nil
+	})
 }

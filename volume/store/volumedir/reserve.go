@@ -1,4 +1,4 @@
-package store
+package volumedir
 
 import (
 	"crypto/rand"
@@ -16,17 +16,18 @@ import (
 // full, and recreated when it has free space again. Its bytes are random, because a file
 // system that compresses or deduplicates would store others in no space.
 const (
-	reserveName = ".weedd-reserve"
+	ReserveName = ".weedd-reserve"
 	reserveStep = 1 << 20 // bytes written at each look, so that a busy disk does not seem to hang
 )
 
-// reserve makes or removes the reserve of d as needed. free is what is free on
+// adjustReserve makes or removes the reserve of d as needed. free is what is free on
 // its disk.
-func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
+func (d *Dir) adjustReserve(free uint64) error {
+	minFree := d.opts.MinFree
 	want := int64(minFree / 8)
 	switch {
 	case d.reserved < want && free > minFree+minFree/8:
-		f, err := d.openOwn(fs, reserveName, 0)
+		f, err := d.openCheckFile(ReserveName, 0)
 		if err != nil {
 			return err
 		}
@@ -40,7 +41,7 @@ func (d *dataDir) reserve(fs vfs.FS, free, minFree uint64) error {
 		return errors.Join(err, f.Close())
 	case free < minFree/64:
 		d.reserved = 0
-		if err := fs.Remove(filepath.Join(d.Path, reserveName)); !errors.Is(err, os.ErrNotExist) {
+		if err := d.opts.FS.Remove(filepath.Join(d.Path, ReserveName)); !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}

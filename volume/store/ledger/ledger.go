@@ -1,4 +1,5 @@
-package store
+// Package ledger remembers which copies a node has ever created, whatever becomes of its disks.
+package ledger
 
 import (
 	"encoding/binary"
@@ -40,34 +41,34 @@ type Ledger struct {
 	fs   vfs.FS
 	path string
 
-	mu     iolock.Mutex
-	copies map[volume.ID][]ledgerCopy // never empty lists
-	end    int64                      // of the file
-	torn   bool                       // it is uncertain what the disk has: the file is rewritten before the next record
+	mu          iolock.Mutex
+	copies      map[volume.ID][]copyState // never empty lists
+	end         int64                     // of the file
+	mustRewrite bool                      // it is uncertain what the disk has: the file is rewritten before the next record
 }
 
-// ledgerCopy is what is known of one copy.
-type ledgerCopy struct {
-	id      volume.CopyID
-	version uint64 // of the entry that ordered it; 0 if it was found on a disk, and 1 once an entry has named it
-	failed  bool
-	upto    format.TrustedLengths // when it failed
-	gone    bool                  // it can never be named again
+// copyState is what is known of one copy.
+type copyState struct {
+	id        volume.CopyID
+	version   uint64 // of the entry that ordered it; 0 if it was found on a disk, and 1 once an entry has named it
+	failed    bool
+	trusted   format.TrustedLengths // when it failed
+	forgotten bool                  // it can never be named again
 }
 
 const (
-	ledgerMagic  = "weedldgr"
-	ledgerFormat = 1
-	ledgerRecord = 32
+	magic         = "weedldgr"
+	formatVersion = 1
+	recordSize    = 32
 
-	ledgerMade   = 1
-	ledgerFailed = 2
-	ledgerGone   = 3
+	kindCreated   = 1
+	kindFailed    = 2
+	kindForgotten = 3
 )
 
-// OpenLedger reads the ledger at path; its directory must exist.
-func OpenLedger(fs vfs.FS, path string) (*Ledger, error) {
-	l := &Ledger{fs: fs, path: path, copies: map[volume.ID][]ledgerCopy{}}
+// Open reads the ledger at path; its directory must exist.
+func Open(fs vfs.FS, path string) (*Ledger, error) {
+	l := &Ledger{fs: fs, path: path, copies: map[volume.ID][]copyState{}}
 	b, err := vfs.ReadFile(fs, path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -88,26 +89,26 @@ func OpenLedger(fs vfs.FS, path string) (*Ledger, error) {
 
 // read loads the records.
 func (l *Ledger) read(b []byte) error {
-	if len(b) < ledgerRecord || string(b[:8]) != ledgerMagic || !format.EndsWithChecksum(b[:ledgerRecord]) {
+	if len(b) < recordSize || string(b[:8]) != magic || !format.EndsWithChecksum(b[:recordSize]) {
 		return errors.New("its header fails its checksum")
 	}
-	if f := binary.BigEndian.Uint16(b[8:]); f != ledgerFormat {
+	if f := binary.BigEndian.Uint16(b[8:]); f != formatVersion {
 		return fmt.Errorf("its format %d is newer than this program supports", f)
 	}
-	for off := ledgerRecord; off < len(b); off += ledgerRecord {
-		rec := b[off:min(off+ledgerRecord, len(b))]
-		if len(rec) < ledgerRecord || !format.EndsWithChecksum(rec) {
-			if off+ledgerRecord < len(b) {
+	for off := recordSize; off < len(b); off += recordSize {
+		rec := b[off:min(off+recordSize, len(b))]
+		if len(rec) < recordSize || !format.EndsWithChecksum(rec) {
+			if off+recordSize < len(b) {
 				return fmt.Errorf("the record at offset %d fails its checksum", off)
 			}
 			break
 		}
-		if err := l.take(rec); err != nil {
+		if err := l.apply(rec); err != nil {
 			return err
 		}
 	}
 	for id, list := range l.copies {
-		kept := slices.DeleteFunc(list, func(c ledgerCopy) bool { return c.gone })
+		kept := slices.DeleteFunc(list, func(c copyState) bool { return c.forgotten })
 		if l.copies[id] = kept; len(kept) == 0 {
 			delete(l.copies, id)
 		}
@@ -115,18 +116,18 @@ func (l *Ledger) read(b []byte) error {
 	return nil
 }
 
-// take applies one record.
-func (l *Ledger) take(rec []byte) error {
+// apply applies one record.
+func (l *Ledger) apply(rec []byte) error {
 	id, copy := volume.ID(binary.BigEndian.Uint32(rec[4:])), volume.CopyID(binary.BigEndian.Uint64(rec[8:]))
 	number := binary.BigEndian.Uint64(rec[16:])
 	c := l.entryLocked(id, copy)
 	switch rec[0] {
-	case ledgerMade:
-		c.version, c.gone = number, false
-	case ledgerFailed:
-		c.failed, c.upto = true, format.TrustedLengths{Committed: int64(number), Durable: max(int64(number), 8*int64(binary.BigEndian.Uint32(rec[24:])))}
-	case ledgerGone:
-		c.gone = true
+	case kindCreated:
+		c.version, c.forgotten = number, false
+	case kindFailed:
+		c.failed, c.trusted = true, format.TrustedLengths{Committed: int64(number), Durable: max(int64(number), 8*int64(binary.BigEndian.Uint32(rec[24:])))}
+	case kindForgotten:
+		c.forgotten = true
 	default:
 		return fmt.Errorf("a record of kind %d is newer than this program supports", rec[0])
 	}
@@ -135,32 +136,32 @@ func (l *Ledger) take(rec []byte) error {
 
 // entryLocked returns what is known of a copy, and adds an entry if there is
 // none.
-func (l *Ledger) entryLocked(id volume.ID, copy volume.CopyID) *ledgerCopy {
+func (l *Ledger) entryLocked(id volume.ID, copy volume.CopyID) *copyState {
 	if c := l.findLocked(id, copy); c != nil {
 		return c
 	}
-	l.copies[id] = append(l.copies[id], ledgerCopy{id: copy})
+	l.copies[id] = append(l.copies[id], copyState{id: copy})
 	return l.findLocked(id, copy)
 }
 
 // findLocked returns what is known of a copy, or nil.
-func (l *Ledger) findLocked(id volume.ID, copy volume.CopyID) *ledgerCopy {
+func (l *Ledger) findLocked(id volume.ID, copy volume.CopyID) *copyState {
 	list := l.copies[id]
-	if i := slices.IndexFunc(list, func(c ledgerCopy) bool { return c.id == copy }); i >= 0 {
+	if i := slices.IndexFunc(list, func(c copyState) bool { return c.id == copy }); i >= 0 {
 		return &list[i]
 	}
 	return nil
 }
 
-func ledgerRow(kind byte, id volume.ID, copy volume.CopyID, number uint64) []byte {
-	return durableRow(kind, id, copy, number, 0)
+func encodeRecord(kind byte, id volume.ID, copy volume.CopyID, number uint64) []byte {
+	return encodeFullRecord(kind, id, copy, number, 0)
 }
 
-func failedRow(id volume.ID, copy volume.CopyID, t format.TrustedLengths) []byte {
-	return durableRow(ledgerFailed, id, copy, uint64(t.Committed), uint32(min(t.Durable/needle.Align, math.MaxUint32)))
+func encodeFailure(id volume.ID, copy volume.CopyID, t format.TrustedLengths) []byte {
+	return encodeFullRecord(kindFailed, id, copy, uint64(t.Committed), uint32(min(t.Durable/needle.Align, math.MaxUint32)))
 }
 
-func durableRow(kind byte, id volume.ID, copy volume.CopyID, number uint64, durable uint32) []byte {
+func encodeFullRecord(kind byte, id volume.ID, copy volume.CopyID, number uint64, durable uint32) []byte {
 	b := binary.BigEndian.AppendUint32([]byte{kind, 0, 0, 0}, uint32(id))
 	b = binary.BigEndian.AppendUint64(b, uint64(copy))
 	b = binary.BigEndian.AppendUint64(b, number)
@@ -169,34 +170,34 @@ func durableRow(kind byte, id volume.ID, copy volume.CopyID, number uint64, dura
 
 // rewriteLocked replaces the file by what is in memory.
 func (l *Ledger) rewriteLocked() error {
-	b := append([]byte(ledgerMagic), 0, ledgerFormat)
+	b := append([]byte(magic), 0, formatVersion)
 	b = format.AppendChecksum(append(b, make([]byte, 18)...), 0)
 	for id, list := range l.copies {
 		for _, c := range list {
-			b = append(b, ledgerRow(ledgerMade, id, c.id, c.version)...)
+			b = append(b, encodeRecord(kindCreated, id, c.id, c.version)...)
 			if c.failed {
-				b = append(b, failedRow(id, c.id, c.upto)...)
+				b = append(b, encodeFailure(id, c.id, c.trusted)...)
 			}
-			if c.gone {
-				b = append(b, ledgerRow(ledgerGone, id, c.id, 0)...)
+			if c.forgotten {
+				b = append(b, encodeRecord(kindForgotten, id, c.id, 0)...)
 			}
 		}
 	}
 	if err := vfs.Replace(l.fs, l.path, b); err != nil {
-		l.torn = true
+		l.mustRewrite = true
 		return fmt.Errorf("write ledger of copies: %w", err)
 	}
-	l.end, l.torn = int64(len(b)), false
+	l.end, l.mustRewrite = int64(len(b)), false
 	return nil
 }
 
 // appendLocked makes one record durable. Memory already has it: a record that
 // may have reached the file counts as if it had.
 func (l *Ledger) appendLocked(rec []byte) error {
-	if l.torn {
+	if l.mustRewrite {
 		return l.rewriteLocked()
 	}
-	l.torn = true
+	l.mustRewrite = true
 	f, err := l.fs.OpenFile(l.path, os.O_RDWR)
 	if err != nil {
 		return fmt.Errorf("write ledger of copies: %w", err)
@@ -205,7 +206,7 @@ func (l *Ledger) appendLocked(rec []byte) error {
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return fmt.Errorf("write ledger of copies: %w", err)
 	}
-	l.end, l.torn = l.end+int64(len(rec)), false
+	l.end, l.mustRewrite = l.end+int64(len(rec)), false
 	return nil
 }
 
@@ -225,7 +226,7 @@ func (l *Ledger) Make(id volume.ID, copy volume.CopyID, version uint64) error {
 		}
 	}
 	l.entryLocked(id, copy).version = version
-	return l.appendLocked(ledgerRow(ledgerMade, id, copy, version))
+	return l.appendLocked(encodeRecord(kindCreated, id, copy, version))
 }
 
 // Made reports whether this node has made a copy, or has tried to.
@@ -244,15 +245,21 @@ func (l *Ledger) Ordered(id volume.ID, copy volume.CopyID) bool {
 	return c != nil && c.version > 0
 }
 
-// Found adds the copies of the given volumes that the ledger lacks: a disk may
+// Copy names a copy of a volume.
+type Copy struct {
+	Volume volume.ID
+	ID     volume.CopyID
+}
+
+// AddFound adds those of the copies that the ledger lacks: a disk may
 // come from another node, or from before there was a ledger.
-func (l *Ledger) Found(volumes []*Volume) error {
+func (l *Ledger) AddFound(copies []Copy) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	added := false
-	for _, v := range volumes {
-		if v.copy != 0 && l.findLocked(v.id, v.copy) == nil {
-			l.entryLocked(v.id, v.copy)
+	for _, c := range copies {
+		if l.findLocked(c.Volume, c.ID) == nil {
+			l.entryLocked(c.Volume, c.ID)
 			added = true
 		}
 	}
@@ -291,20 +298,20 @@ func (l *Ledger) Forget(id volume.ID, version uint64, named ...volume.CopyID) er
 	defer l.mu.Unlock()
 	for i := range l.copies[id] {
 		c := &l.copies[id][i]
-		if slices.Contains(named, c.id) || c.version >= version || c.gone {
+		if slices.Contains(named, c.id) || c.version >= version || c.forgotten {
 			continue
 		}
-		c.gone = true
-		if err := l.appendLocked(ledgerRow(ledgerGone, id, c.id, 0)); err != nil {
+		c.forgotten = true
+		if err := l.appendLocked(encodeRecord(kindForgotten, id, c.id, 0)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fail durably notes that a copy failed, and how much of it can be trusted. Without a
+// MarkFailed durably notes that a copy failed, and how much of it can be trusted. Without a
 // ledger it does nothing.
-func (l *Ledger) fail(id volume.ID, copy volume.CopyID, t format.TrustedLengths) error {
+func (l *Ledger) MarkFailed(id volume.ID, copy volume.CopyID, t format.TrustedLengths) error {
 	if l == nil {
 		return nil
 	}
@@ -314,39 +321,39 @@ func (l *Ledger) fail(id volume.ID, copy volume.CopyID, t format.TrustedLengths)
 	if c.failed {
 		return nil
 	}
-	c.failed, c.upto = true, t
-	return l.appendLocked(failedRow(id, copy, t))
+	c.failed, c.trusted = true, t
+	return l.appendLocked(encodeFailure(id, copy, t))
 }
 
-// revive durably notes that a copy no longer counts as failed. Without a ledger it does nothing.
-func (l *Ledger) revive(id volume.ID, copy volume.CopyID) error {
+// ClearFailed durably notes that a copy no longer counts as failed. Without a ledger it does nothing.
+func (l *Ledger) ClearFailed(id volume.ID, copy volume.CopyID) error {
 	if l == nil {
 		return nil
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.findLocked(id, copy); c != nil {
-		c.failed, c.upto = false, format.TrustedLengths{}
+		c.failed, c.trusted = false, format.TrustedLengths{}
 	}
 	return l.rewriteLocked()
 }
 
-// anyFailed reports whether any known copy of a volume has failed.
-func (l *Ledger) anyFailed(id volume.ID) bool {
+// AnyFailed reports whether any known copy of a volume has failed.
+func (l *Ledger) AnyFailed(id volume.ID) bool {
 	if l == nil {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.copies[id], func(c ledgerCopy) bool { return c.failed })
+	return slices.ContainsFunc(l.copies[id], func(c copyState) bool { return c.failed })
 }
 
-// failed reports whether a copy has failed, and how much of it can be trusted.
-func (l *Ledger) failed(id volume.ID, copy volume.CopyID) (t format.TrustedLengths, failed bool) {
+// Failure reports whether a copy has failed, and how much of it can be trusted.
+func (l *Ledger) Failure(id volume.ID, copy volume.CopyID) (t format.TrustedLengths, failed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c := l.findLocked(id, copy); c != nil {
-		return c.upto, c.failed
+		return c.trusted, c.failed
 	}
 	return format.TrustedLengths{}, false
 }

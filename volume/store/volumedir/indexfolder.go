@@ -1,4 +1,4 @@
-package store
+package volumedir
 
 import (
 	"errors"
@@ -20,19 +20,18 @@ import (
 // indexSuffixes are those of the files that SeaweedFS keeps in that folder.
 var indexSuffixes = []string{format.ExtIdx, format.ExtNewIdx, format.ExtShardIndex, format.ExtDeleted, ".sdx", ".ldb", ".rdb"}
 
-// apartFS makes files in the index folder appear to be in the data directory.
-type apartFS struct {
+// indexFolderFS makes files in the index folder appear to be in the data directory.
+type indexFolderFS struct {
 	vfs.FS
 	dir, index string          // both clean
 	bases      map[string]bool // of the volumes whose index is in the folder
 }
 
-// findApart decides how the foreign volumes of d are read. names are the files in d; it
+// FindIndexes sets up ForeignFS. all are the directories of the node, and names are the files in d; it
 // returns them together with the indexes in the folder. If the folder cannot be read,
 // indexes are rebuilt in memory from the data.
-func (s *Store) findApart(d *dataDir, names []string) []string {
-	d.foreign = &s.opts
-	if slices.ContainsFunc(s.opts.Dirs, func(other Dir) bool {
+func (d *Dir) FindIndexes(names []string, all []Config) []string {
+	if slices.ContainsFunc(all, func(other Config) bool {
 		return other.Index != "" && filepath.Clean(other.Index) == filepath.Clean(d.Path)
 	}) {
 		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
@@ -43,25 +42,27 @@ func (s *Store) findApart(d *dataDir, names []string) []string {
 	if d.Index == "" {
 		return names
 	}
-	files, err := s.opts.FS.ReadDir(d.Index)
+	files, err := d.opts.FS.ReadDir(d.Index)
 	if err != nil {
-		s.opts.Log.Error("cannot read the index directory; indexes of SeaweedFS's volumes are rebuilt in memory from the data", "dir", d.Path, "index", d.Index, "err", err)
+		d.opts.Log.Error("cannot read the index directory; indexes of SeaweedFS's volumes are rebuilt in memory from the data", "dir", d.Path, "index", d.Index, "err", err)
 		return names
 	}
-	fs := apartFS{s.opts.FS, filepath.Clean(d.Path), filepath.Clean(d.Index), map[string]bool{}}
-	all := slices.Clone(names)
+	fs := indexFolderFS{d.opts.FS, filepath.Clean(d.Path), filepath.Clean(d.Index), map[string]bool{}}
+	found := slices.Clone(names)
 	for _, file := range files {
 		base, ok := isIndex(file)
 		if ok && hasData(names, base) && !slices.Contains(names, base+format.ExtIdx) && !slices.Contains(names, base+format.ExtShardIndex) {
 			fs.bases[base] = true
-			all = append(all, file)
+			found = append(found, file)
 		}
 	}
-	opts := s.opts
-	opts.FS = fs
-	d.foreign = &opts
-	return all
+	d.foreignFS = fs
+	return found
 }
+
+// ForeignFS returns the file system through which foreign volumes are read. In it, their indexes
+// appear to be next to their data.
+func (d *Dir) ForeignFS() vfs.FS { return d.foreignFS }
 
 // isIndex reports whether a file is the index of a volume, and returns its name without
 // suffix.
@@ -79,8 +80,8 @@ func hasData(names []string, base string) bool {
 	})
 }
 
-// at returns the path where a file really is.
-func (a apartFS) at(path string) string {
+// realPath returns the path where a file really is.
+func (a indexFolderFS) realPath(path string) string {
 	name, ok := strings.CutPrefix(path, a.dir+string(filepath.Separator))
 	if !ok {
 		return path
@@ -93,16 +94,18 @@ func (a apartFS) at(path string) string {
 }
 
 // OpenFile and the methods below act on the file where it really is.
-func (a apartFS) OpenFile(path string, flag int) (vfs.File, error) {
-	return a.FS.OpenFile(a.at(path), flag)
+func (a indexFolderFS) OpenFile(path string, flag int) (vfs.File, error) {
+	return a.FS.OpenFile(a.realPath(path), flag)
 }
-func (a apartFS) Rename(from, to string) error          { return a.FS.Rename(a.at(from), a.at(to)) }
-func (a apartFS) Remove(path string) error              { return a.FS.Remove(a.at(path)) }
-func (a apartFS) ReadDir(path string) ([]string, error) { return a.FS.ReadDir(a.at(path)) }
-func (a apartFS) Stat(path string) (vfs.Info, error)    { return a.FS.Stat(a.at(path)) }
+func (a indexFolderFS) Rename(from, to string) error {
+	return a.FS.Rename(a.realPath(from), a.realPath(to))
+}
+func (a indexFolderFS) Remove(path string) error              { return a.FS.Remove(a.realPath(path)) }
+func (a indexFolderFS) ReadDir(path string) ([]string, error) { return a.FS.ReadDir(a.realPath(path)) }
+func (a indexFolderFS) Stat(path string) (vfs.Info, error)    { return a.FS.Stat(a.realPath(path)) }
 
 // SyncDir makes the names of both directories durable.
-func (a apartFS) SyncDir(path string) error {
+func (a indexFolderFS) SyncDir(path string) error {
 	err := a.FS.SyncDir(path)
 	if filepath.Clean(path) == a.dir {
 		err = errors.Join(a.FS.SyncDir(a.index), err)

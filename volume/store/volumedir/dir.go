@@ -1,0 +1,165 @@
+// Package volumedir manages one data directory of a node: its lock, its health and free space, and
+// the steps that remove, move aside or replace the files of a volume so that a crash cannot leave
+// half of one. It does not read volumes.
+package volumedir
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"weedd/volume"
+	"weedd/volume/vfs"
+)
+
+// Config describes a directory to keep volumes in.
+type Config struct {
+	Path string
+	Disk volume.DiskType
+	Max  int // volume slots; 0: always a few more than there are volumes
+	// Index is a folder in which SeaweedFS kept the indexes of this directory; "" if
+	// there is none. Several directories may share one.
+	Index string
+	// Init allows using a directory that has no marker file, and creates the
+	// directory if its parent exists. Without Init such a directory is refused:
+	// it may be the mount point of a disk that is not mounted.
+	Init bool
+}
+
+// MarkerName is a file in each directory that is in use. It holds the directory's id.
+const MarkerName = ".weedd-disk"
+
+// UuidName is the same for SeaweedFS.
+const UuidName = "vol_dir.uuid"
+
+// Options are what all directories of a node share.
+type Options struct {
+	FS      vfs.FS
+	MinFree uint64 // a directory with fewer free bytes is full
+	Log     *slog.Logger
+	All     func() []*Dir // lists the directories of the node, which may share a file system
+}
+
+// Dir is one data directory. Its exported fields must not change once it is shared. Its
+// methods are safe for concurrent use, except for Open, Close and FindIndexes.
+type Dir struct {
+	Config
+	Problem string              // why it is not used
+	Synced  prometheus.Observer // gets the duration of each fsync of a volume; may be nil
+
+	opts      Options
+	foreignFS vfs.FS    // see FindIndexes
+	lock      io.Closer // nil unless it is open
+	id        string    // from its marker file
+	monitor
+}
+
+// New returns a directory that is not open yet.
+func New(c Config, o Options) *Dir {
+	return &Dir{Config: c, opts: o, foreignFS: o.FS, monitor: monitor{wakeup: make(chan struct{}, 1)}}
+}
+
+// FS returns the file system of the directory.
+func (d *Dir) FS() vfs.FS { return d.opts.FS }
+
+// Open locks the directory and checks that it is one of ours.
+func (d *Dir) Open() error {
+	fs := d.opts.FS
+	marker := filepath.Join(d.Path, MarkerName)
+	marked, err := vfs.Exists(fs, marker)
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", d.Path, err)
+	}
+	if !marked && !d.Init {
+		return fmt.Errorf("data directory %s has no marker file %s: is its disk mounted? To use the directory as it is, create that file", d.Path, MarkerName)
+	}
+	if !marked {
+		if err := MakeDir(fs, d.Path); err != nil {
+			return fmt.Errorf("data directory %s: %w", d.Path, err)
+		}
+	}
+	if d.lock, err = fs.Lock(marker); err != nil {
+		if errors.Is(err, vfs.ErrLocked) {
+			err = fmt.Errorf("%w: another weedd is using it", err)
+		}
+		return fmt.Errorf("data directory %s: %w", d.Path, err)
+	}
+	if err := d.writeID(marker); err != nil {
+		err = errors.Join(err, d.lock.Close())
+		d.lock = nil
+		return fmt.Errorf("data directory %s: %w", d.Path, err)
+	}
+	return nil
+}
+
+// writeID writes the directory's id into its two small files where it is missing.
+// The marker is written in place, because the lock is on that very file.
+func (d *Dir) writeID(marker string) error {
+	fs, id := d.opts.FS, newUUID()
+	for _, path := range []string{filepath.Join(d.Path, UuidName), marker} {
+		b, err := vfs.ReadFile(fs, path)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		if len(b) == len(id) {
+			id = string(b)
+			continue
+		}
+		if err := vfs.Write(fs, path, []byte(id)); err != nil && (path == marker || !IsReadOnly(err)) {
+			return err
+		}
+	}
+	d.id = id
+	if err := fs.SyncDir(d.Path); !IsReadOnly(err) {
+		return err
+	}
+	return nil
+}
+
+// newUUID makes a random UUID, version 4.
+func newUUID() string {
+	var b [16]byte
+	rand.Read(b[:]) // never fails
+	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+}
+
+// Close releases the lock of the directory. Closing one that is not open is fine.
+func (d *Dir) Close() error {
+	if d.lock == nil {
+		return nil
+	}
+	lock := d.lock
+	d.lock = nil
+	return lock.Close()
+}
+
+// CheckPresent returns volume.ErrUnavailable if what is at the path of d is not d:
+// its disk is no longer mounted, or another one is. It is called before a file
+// is created by name, which might otherwise end up in the bare directory below.
+func (d *Dir) CheckPresent() error {
+	id, err := vfs.ReadFile(d.opts.FS, filepath.Join(d.Path, MarkerName))
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("%w: %s has no marker file %s any more: is its disk mounted?", volume.ErrUnavailable, d.Path, MarkerName)
+	case err != nil:
+		return fmt.Errorf("%w: marker file of %s: %w", volume.ErrUnavailable, d.Path, err)
+	case string(id) != d.id:
+		return fmt.Errorf("%w: another disk is at %s: its marker file says %.40q and should say %s", volume.ErrUnavailable, d.Path, id, d.id)
+	}
+	return nil
+}
+
+// CheckWritable returns nil if files may be created in d by name.
+func (d *Dir) CheckWritable() error {
+	if err := d.CheckFence(); err != nil {
+		return err
+	}
+	return d.CheckPresent()
+}

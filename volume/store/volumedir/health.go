@@ -1,0 +1,121 @@
+package volumedir
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"weedd/volume"
+)
+
+// estimateFree returns how much space there is: what c found free, less what was
+// appended since.
+func (d *Dir) estimateFree(c *condition) uint64 {
+	return c.space.Free - min(d.written.Load()-c.written, c.space.Free)
+}
+
+// isFull reports whether less than MinFree is free.
+func (d *Dir) isFull(c *condition) bool {
+	return c.full || c.space.All > 0 && d.estimateFree(c) < d.opts.MinFree
+}
+
+// CountWrite counts n bytes that are about to be written. If they fill the disk the
+// next look comes immediately, so that the masters hear of it.
+func (d *Dir) CountWrite(n int64) {
+	c := d.latest.Load()
+	if c == nil {
+		return
+	}
+	was := d.isFull(c)
+	d.written.Add(uint64(n))
+	if !was && d.isFull(c) {
+		select {
+		case d.wakeup <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// CheckFence returns why nothing may be written in d, as of the last look, or nil.
+func (d *Dir) CheckFence() error {
+	if c := d.latest.Load(); c != nil && c.fence != nil {
+		if errors.Is(c.fence, volume.ErrUnavailable) { // it says so itself, and more is not said twice
+			return fmt.Errorf("directory %s is fenced: %w", d.Path, c.fence)
+		}
+		return fmt.Errorf("%w: directory %s is fenced: %w", volume.ErrUnavailable, d.Path, c.fence)
+	}
+	return nil
+}
+
+// lostAfter is how long a disk may hang before its copies count as lost: they
+// are not replaced for a hiccup.
+const lostAfter = 5 * time.Second
+
+// Health says what the directory of a volume can be used for, as Monitor found it.
+type Health struct {
+	Fenced error // why it accepts no writes (volume.ErrUnavailable); nil if it does
+	Unread bool  // with Fenced: reads are better sent elsewhere
+	Lost   bool  // with Fenced: the cluster should do without this copy
+	Full   bool  // the disk has too little space for new ids
+
+	Removed volume.Removed // files of the copy that are not written back yet
+	Failed  error          // see store.Volume.Failed
+}
+
+// Health returns what the directory can be used for at the moment; the zero value if it is not
+// monitored. failed and removed are those of the volume that asks; both may be nil. It does no I/O.
+func (d *Dir) Health(failed error, removed *volume.Removed) Health {
+	c := d.latest.Load()
+	if c == nil {
+		return Health{}
+	}
+	r := Health{Fenced: d.CheckFence(), Full: d.isFull(c), Failed: failed}
+	if removed != nil {
+		r.Removed = *removed
+	}
+	if r.Fenced != nil {
+		r.Unread = c.missing || c.hangs
+		r.Lost = !c.hangs || time.Since(c.since) >= lostAfter
+	}
+	return r
+}
+
+// FreeBytes estimates the free space without I/O. known is false if the directory is not monitored.
+func (d *Dir) FreeBytes() (free uint64, known bool) {
+	c := d.latest.Load()
+	if c == nil || c.space.All == 0 {
+		return 0, false
+	}
+	return d.estimateFree(c), true
+}
+
+// FenceReadOnly fences a directory whose disk was found to be read-only before its first check.
+func (d *Dir) FenceReadOnly() {
+	space, _ := d.opts.FS.Space(d.Path) // for display only
+	d.latest.CompareAndSwap(nil, &condition{space: space, fence: syscall.EROFS})
+}
+
+// Report describes the directory, in which used volumes are.
+func (d *Dir) Report(used int) volume.DiskReport {
+	r := volume.DiskReport{Dir: d.Path, Disk: d.Disk, Max: d.Max, Used: used, Fenced: d.Problem, Missing: d.Problem != ""}
+	if d.Max == 0 {
+		r.Max = used + volume.SpareSlots
+	}
+	if r.Missing {
+		return r
+	}
+	c := d.latest.Load()
+	if c == nil { // it is not monitored
+		space, err := d.opts.FS.Space(d.Path)
+		c = &condition{space: space, written: d.written.Load(), fence: err}
+	}
+	r.AllB, r.FreeB, r.Device = c.space.All, d.estimateFree(c), c.space.Device
+	switch {
+	case c.fence != nil:
+		r.Fenced, r.Missing = c.fence.Error(), c.missing
+	case d.isFull(c):
+		r.Fenced, r.Full = fmt.Sprintf("less than %g MiB is free", float64(d.opts.MinFree)/(1<<20)), true
+	}
+	return r
+}

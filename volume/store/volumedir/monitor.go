@@ -1,0 +1,237 @@
+package volumedir
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume/iolock"
+	"weedd/volume/vfs"
+)
+
+// How directories are health. A failure shows within WriteProbeEvery * CheckEvery +
+// ResponseLimit, which is less than 5 s.
+const (
+	CheckEvery      = time.Second
+	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to answer counts as hanging
+	WriteProbeEvery = 2                       // every so many looks write and sync a small file
+
+	probeName = ".weedd-probe" // that file; nobody reads it
+)
+
+// condition is the result of the last look at a directory . It is never
+// changed in place.
+type condition struct {
+	space   vfs.Space
+	written uint64 // health.written just before space was asked for
+	fence   error  // why nothing may be written there; nil if all is well
+	missing bool   // with fence: what is at its path is not the directory
+	hangs   bool   // with fence: it does not answer
+	since   time.Time
+	full    bool // less than Options.MinFree was free; ends when an eighth more is
+}
+
+// sameAs reports whether nothing has changed that is worth reporting.
+func (c *condition) sameAs(other *condition) bool {
+	return (c.fence == nil) == (other.fence == nil) && (c.fence == nil || c.fence.Error() == other.fence.Error()) &&
+		c.full == other.full
+}
+
+// monitor is the part of a Dir that Monitor keeps up to date.
+type monitor struct {
+	latest atomic.Pointer[condition] // nil unless it is watched
+
+	// written counts all bytes ever appended there: between two looks nothing else is
+	// known about free space. Bytes are counted before they are written, and what is
+	// removed shows only at the next look, so free space is never overestimated.
+	written atomic.Uint64
+	wakeup  chan struct{} // has an element when space has run short: look immediately
+
+	checkMu  iolock.Mutex // held during a look; one at a time
+	checks   int          // guarded by probe
+	reserved int64        // bytes of the reserve that are known to be there; guarded by probe
+}
+
+// Monitor checks the directory every CheckEvery until ctx ends. It calls changed when its health
+// has changed, and for a while after it was fenced. It waits only briefly for a check that hangs.
+func (d *Dir) Monitor(ctx context.Context, changed func()) {
+	tick := time.NewTicker(CheckEvery)
+	defer tick.Stop()
+	var pending chan *condition // a look under way
+	spaceRanShort := false      // reports may have said that the disk is full
+	for {
+		if pending == nil {
+			pending = make(chan *condition, 1)
+			go func(out chan<- *condition) { out <- d.check() }(pending)
+		}
+		limit := time.NewTimer(ResponseLimit)
+		var c *condition
+		select {
+		case c = <-pending:
+			pending = nil
+		case <-limit.C:
+			c = &condition{hangs: true, fence: fmt.Errorf("the disk has not answered for %v", ResponseLimit)}
+		case <-ctx.Done():
+			select {
+			case <-pending:
+			case <-limit.C:
+			}
+			limit.Stop()
+			return
+		}
+		limit.Stop()
+		if d.recordCondition(c) || spaceRanShort {
+			changed()
+		}
+		spaceRanShort = false
+		if pending != nil { // it hangs
+			continue
+		}
+		select {
+		case <-tick.C:
+		case <-d.wakeup:
+			spaceRanShort = true
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// check makes one look at a directory. If the process lacks descriptors for it, the disk
+// is judged as before.
+func (d *Dir) check() *condition {
+	d.checkMu.Lock()
+	defer d.checkMu.Unlock()
+	c := d.checkLocked()
+	if !vfs.NoDescriptors(c.fence) {
+		return c
+	}
+	c = &condition{}
+	if was := d.latest.Load(); was != nil {
+		*c = *was
+	}
+	if c.fence == nil {
+		c.written = d.written.Load()
+		c.space, c.fence = d.opts.FS.Space(d.Path)
+	}
+	return c
+}
+
+func (d *Dir) checkLocked() *condition {
+	c := &condition{}
+	if c.fence = d.CheckPresent(); c.fence != nil {
+		c.missing = true
+		return c
+	}
+	c.written = d.written.Load()
+	if c.space, c.fence = d.opts.FS.Space(d.Path); c.fence != nil {
+		return c
+	}
+	c.space.Free += d.preallocatedByOthers(c.space)
+	d.checks++
+	if d.checks%WriteProbeEvery == 1 {
+		probe, reserve := d.writeProbe(), d.adjustReserve(c.space.Free)
+		if err := cmp.Or(probe, reserve); err != nil && !IsDiskFull(probe) && !IsDiskFull(reserve) {
+			c.fence = fmt.Errorf("a small test write failed: %w", err)
+		}
+	} else if was := d.latest.Load(); was != nil && was.fence != nil && !was.missing && !was.hangs {
+		c.fence = was.fence // until a write goes through
+	}
+	return c
+}
+
+// preallocatedByOthers returns the free space that the file system of d has allocated ahead of files
+// in the other directories on it.
+func (d *Dir) preallocatedByOthers(own vfs.Space) (n uint64) {
+	for _, other := range d.opts.All() {
+		if c := other.latest.Load(); other != d && c != nil && c.fence == nil && own.Device != "" && c.space.Device == own.Device {
+			n += c.space.Ahead
+		}
+	}
+	return min(n, own.All-min(own.Free, own.All))
+}
+
+// writeProbe tests whether d accepts a write and an fsync.
+func (d *Dir) writeProbe() error {
+	f, err := d.openCheckFile(probeName, os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt([]byte("weedd\n"), 0); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// openCheckFile opens one of the files that looks write. The disk may have been unmounted since
+// the look began, so a missing file is created only after d was found to be present again.
+func (d *Dir) openCheckFile(name string, flag int) (vfs.File, error) {
+	path := filepath.Join(d.Path, name)
+	if f, err := d.opts.FS.OpenFile(path, os.O_RDWR|flag); !errors.Is(err, os.ErrNotExist) {
+		return f, err
+	}
+	if err := d.CheckPresent(); err != nil {
+		return nil, err
+	}
+	return d.opts.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|flag)
+}
+
+// recordCondition stores c as what is known of d, and reports whether that is news.
+func (d *Dir) recordCondition(c *condition) bool {
+	was := d.latest.Load()
+	if was == nil {
+		was = &condition{}
+	}
+	c.since = time.Now()
+	if c.fence != nil {
+		if was.fence != nil {
+			c.since = was.since
+		}
+		c.space, c.written = was.space, was.written
+	}
+	minFree := d.opts.MinFree
+	if was.full {
+		minFree += minFree / 8 // so that a disk near the limit does not go back and forth
+	}
+	c.full = c.space.Free < minFree && c.space.All > 0
+	d.latest.Store(c)
+	if c.sameAs(was) {
+		return c.fence != nil && time.Since(c.since) < 3*lostAfter // callers that wait for lostAfter have to look again
+	}
+	switch {
+	case c.fence != nil:
+		d.opts.Log.Error("data directory is fenced: nothing is written there", "dir", d.Path, "err", c.fence)
+	case was.fence != nil:
+		d.opts.Log.Info("data directory is in use again", "dir", d.Path)
+	case c.full && !was.full:
+		d.opts.Log.Warn("data directory is full", "dir", d.Path, "full", true, "free", c.space.Free)
+	case was.full && !c.full:
+		d.opts.Log.Info("data directory has free space again", "dir", d.Path, "full", false, "free", c.space.Free)
+	}
+	return true
+}
+
+// Responds reports whether the disk of d responds.
+func (d *Dir) Responds() bool {
+	return ReturnsInTime(func() { d.check() }) // what it finds does not matter
+}
+
+// ReturnsInTime reports whether look returns within ResponseLimit.
+func ReturnsInTime(probe func()) bool {
+	done := make(chan struct{})
+	go func() {
+		probe()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return true
+	case <-time.After(ResponseLimit):
+		return false
+	}
+}

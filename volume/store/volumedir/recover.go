@@ -1,0 +1,53 @@
+package volumedir
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"weedd/volume/store/format"
+	"weedd/volume/vfs"
+)
+
+// Recover finishes the removals and replacements that a crash has interrupted, and returns the
+// names of the files that are in the directory then.
+func (d *Dir) Recover() ([]string, error) {
+	names, err := d.opts.FS.ReadDir(d.Path)
+	for _, name := range names {
+		if base, ok := strings.CutSuffix(name, format.ExtRemoval); ok && err == nil {
+			err = d.FinishRemoval(filepath.Join(d.Path, base))
+		}
+	}
+	if err == nil {
+		err = d.finishReplacements(names)
+	}
+	switch {
+	case IsReadOnly(err):
+		return withoutUnfinished(names), nil
+	case err != nil:
+		return nil, err
+	}
+	removeTempCopyFiles(d.opts.FS, d.Path, names)
+	return d.opts.FS.ReadDir(d.Path) // again, as names have changed
+}
+
+// withoutUnfinished leaves out the files of volumes whose removal or adoption was interrupted.
+// On a read-only disk these cannot be finished, and half a volume must not be served.
+func withoutUnfinished(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		base := strings.TrimSuffix(name, filepath.Ext(name))
+		_, doomed := slices.BinarySearch(names, base+format.ExtRemoval)
+		_, taken := slices.BinarySearch(names, base+format.ExtAdoption)
+		return doomed || taken
+	})
+}
+
+// removeTempCopyFiles removes what is left of a copy whose first file never got its name.
+// Nothing else would find such a file. It is small, so errors do not matter.
+func removeTempCopyFiles(fs vfs.FS, dir string, names []string) {
+	for _, name := range names {
+		if strings.HasSuffix(name, format.ExtCopy+".tmp") {
+			_ = fs.Remove(filepath.Join(dir, name))
+		}
+	}
+}
