@@ -1,8 +1,10 @@
 package masterhttp_test
 
 import (
+	"encoding/json"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -32,6 +34,51 @@ func TestTheReferenceHasEveryRoute(t *testing.T) {
 			}
 		}
 	}
+	checkRoutes(t, entries)
+}
+
+// daemon/docs/openapi.json has an operation for each route and method, at the servers of its roles,
+// and no others. daemon/tests/apidocs compares its schemas with responses.
+func TestOpenAPIHasEveryRoute(t *testing.T) {
+	t.Parallel()
+	b, err := os.ReadFile("../../daemon/docs/openapi.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	type served struct{ Servers []struct{ URL string } } // the innermost list applies
+	var document struct {
+		served
+		Paths map[string]struct {
+			served
+			Get, Head, Post, Put, Delete *served
+		}
+	}
+	if err := json.Unmarshal(b, &document); err != nil {
+		t.Fatal(err)
+	}
+	roles := map[string]string{"{master}": "master", "{volumeServer}": "volume"}
+	id, key, _ := strings.Cut(fileInTable, ",")
+	example := strings.NewReplacer("{fid}", fileInTable, "{volume}", id, "{key}", key, "{name}", "a.jpg")
+	entries := map[string]bool{}
+	for path, item := range document.Paths {
+		for method, operation := range map[string]*served{"GET": item.Get, "HEAD": item.Head, "POST": item.Post, "PUT": item.Put, "DELETE": item.Delete} {
+			if operation == nil {
+				continue
+			}
+			levels := []served{*operation, item.served, document.served}
+			innermost := slices.IndexFunc(levels, func(s served) bool { return s.Servers != nil })
+			for _, server := range levels[innermost].Servers {
+				entries[roles[server.URL]+" "+method+" "+example.Replace(path)] = true
+			}
+		}
+	}
+	checkRoutes(t, entries)
+}
+
+// checkRoutes checks that the routers of both roles have these entries and no others. An entry
+// is a role, a method and a path.
+func checkRoutes(t *testing.T, entries map[string]bool) {
+	t.Helper()
 	w := newWalk(t)
 	for role, file := range map[string]string{"master": "api.go", "volume": "../../volume/volumehttp/routes.go"} {
 		for _, path := range routesIn(t, file) {
