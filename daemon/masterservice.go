@@ -16,7 +16,7 @@ import (
 	"weedd/volume"
 )
 
-// service implements clusterrpc.Service: it answers the calls of other nodes to this master.
+// service implements masterpeer.Service: it answers the calls of other nodes to this master.
 // Most calls for the leader go straight to leader.Leader. Those below also record what an
 // operator asked for, or are answered by another part of the master.
 type service struct {

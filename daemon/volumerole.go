@@ -161,7 +161,7 @@ func (b blobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.St
 // conns gives the RPC packages the pool of connections.
 type conns struct{ pool *internalnet.Pool }
 
-// Conn implements clusterrpc.Conns and volumerpc.Conns.
+// Conn implements masterpeer.Conns and volumepeer.Conns.
 func (c conns) Conn(addr string, node volume.NodeID, use string) (grpc.ClientConnInterface, error) {
 	conn, err := c.pool.Conn(addr, node, use)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // Notes asks another master for its notes about events in the cluster. The error is
-// rpcwire.ErrUnknownCall if its build has none.
+// peercall.ErrUnknownCall if its build has none.
 func (c *Client) Notes(ctx context.Context, m cluster.Node, req cluster.NotesAsk) (cluster.Notes, error) {
 	var out cluster.Notes
 	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, attemptTimeout, func(ctx context.Context, conn grpc.ClientConnInterface) error {

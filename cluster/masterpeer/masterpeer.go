@@ -3,7 +3,7 @@
 // On the other side, a Client finds the leader and calls it.
 //
 // The package depends neither on the leader nor on raft; daemon connects them. Messages are plain
-// structs (package rpcwire). Errors keep their identity: errors.Is works for the sentinels of
+// structs (package peercall). Errors keep their identity: errors.Is works for the sentinels of
 // package volume, and errors.As for *cluster.NotLeaderError.
 package masterpeer
 
@@ -146,7 +146,7 @@ type (
 // pieceSize is so small that each piece arrives within attemptTimeout on a slow link, too.
 const pieceSize = 32 << 10
 
-// Frame implements rpcwire.Framed.
+// Frame implements peercall.Framed.
 func (p *piece) Frame() (header, payload []byte) {
 	if p.more {
 		return []byte{1}, p.data
@@ -154,7 +154,7 @@ func (p *piece) Frame() (header, payload []byte) {
 	return []byte{0}, p.data
 }
 
-// Unframe implements rpcwire.Framed.
+// Unframe implements peercall.Framed.
 func (p *piece) Unframe(b []byte) error {
 	if len(b) == 0 || b[0] > 1 {
 		return fmt.Errorf("%w: a piece of a response lacks a valid first byte", volume.ErrBadRequest)

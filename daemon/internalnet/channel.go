@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Channel is a gRPC connection of a Pool. It implements rpcwire.Path with the kernel's counters.
+// Channel is a gRPC connection of a Pool. It implements peercall.Path with the kernel's counters.
 type Channel struct {
 	*grpc.ClientConn
 	tcp atomic.Pointer[liveConn] // the one dialed last; nil before the first
@@ -16,7 +16,7 @@ type Channel struct {
 // dialed notes the connection that the channel uses from now on.
 func (c *Channel) dialed(conn *liveConn) { c.tcp.Store(conn) }
 
-// Received implements rpcwire.Path. A new connection counts as something received.
+// Received implements peercall.Path. A new connection counts as something received.
 func (c *Channel) Received() time.Time {
 	stats, ok := c.tcp.Load().stats()
 	if !ok {
@@ -25,7 +25,7 @@ func (c *Channel) Received() time.Time {
 	return time.Now().Add(-stats.SinceData)
 }
 
-// Backlog implements rpcwire.Path.
+// Backlog implements peercall.Path.
 func (c *Channel) Backlog() (draining func() bool) {
 	tcp := c.tcp.Load()
 	stats, _ := tcp.stats()

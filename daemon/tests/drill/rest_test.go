@@ -28,7 +28,7 @@ type usage struct {
 
 var (
 	creator = regexp.MustCompile(`(?m)^created by (weedd/(?:volume|cluster)/\S+)`)
-	perPeer = regexp.MustCompile(`/(volumerpc|clusterrpc|consensus)\.`) // these keep a stream to each node that they have called
+	perPeer = regexp.MustCompile(`/(volumepeer|masterpeer|consensus)\.`) // these keep a stream to each node that they have called
 )
 
 func stacks() string {
