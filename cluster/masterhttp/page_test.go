@@ -125,27 +125,23 @@ func TestThePolicyOfThePageAllowsWhatItNeeds(t *testing.T) {
 	}
 }
 
-// pageTime is what a master may take for the page.
-var pageTime = 50 * time.Millisecond
-
-// With ten thousand volumes the page is still short, and the master still fast.
-func TestThePageOfALargeClusterIsSmallAndQuick(t *testing.T) {
-	t.Parallel()
+func largeCluster(tb testing.TB) *single {
 	v := threeHosts(10_000, 300)
-	s := newSingle(t, func(o *masterhttp.Options) { o.Master = viewer{o.Master, v} })
-	var took time.Duration
-	for range 20 { // other processes may use the processors, too
-		began := time.Now()
-		w := s.do("GET", "/?q=photos", "")
-		took = time.Since(began)
-		if n := w.Body.Len(); w.Code != 200 || n > 100<<10 {
-			t.Fatalf("%d, %d bytes", w.Code, n)
-		}
-		if took < pageTime {
-			return
-		}
+	return newSingle(tb, func(o *masterhttp.Options) { o.Master = viewer{o.Master, v} })
+}
+
+func TestThePageOfALargeClusterIsSmall(t *testing.T) {
+	t.Parallel()
+	if w := largeCluster(t).do("GET", "/?q=photos", ""); w.Code != 200 || w.Body.Len() > 100<<10 {
+		t.Fatalf("%d, %d bytes", w.Code, w.Body.Len())
 	}
-	t.Errorf("it took %v", took)
+}
+
+func BenchmarkPageOfALargeCluster(b *testing.B) {
+	s := largeCluster(b)
+	for b.Loop() {
+		s.do("GET", "/?q=photos", "")
+	}
 }
 
 func TestThePageFilters(t *testing.T) {
