@@ -1,13 +1,16 @@
 package server_test
 
 import (
+	"bytes"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/needle"
 )
 
 // surplus returns a cluster in which the copy of volume 1 on c is no longer listed, and the
@@ -60,4 +63,34 @@ func TestADropIsNotBegunAgainWhileItRuns(t *testing.T) {
 		close(slow)
 		c.eventually("the copy is gone", func() bool { _, there := c.node("c").Copy(1); return !there })
 	})
+}
+
+// After a power cut a copy may not know that its last records were acknowledged (rule R25).
+func TestADroppedCopyKeepsPendingRecordsThatNoOtherCopyHas(t *testing.T) {
+	t.Parallel()
+	for _, othersHaveIt := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, d := surplus(t)
+			v, _ := c.node("c").disk.Volume(1)
+			n := file(fileID(1, 2), "only here")
+			n.AppendedAt = v.NextAppendTime(time.Now())
+			record, err := needle.Append(nil, n)
+			if othersHaveIt {
+				c.node("a").mustPut(t, fileID(1, 2), "everywhere")
+				other, _ := c.node("a").disk.Volume(1)
+				record = make([]byte, other.End()-v.End())
+				_, err = other.ReadAt(record, v.End())
+			}
+			if err := errors.Join(err, v.Append(record), c.node("c").Drop(t.Context(), d)); err != nil {
+				t.Fatal(err)
+			}
+			saved := false
+			for name, data := range c.node("c").fs.Files() {
+				saved = saved || strings.Contains(name, "/cut/") && bytes.HasSuffix(data, record)
+			}
+			if _, there := c.node("c").Copy(1); there || saved == othersHaveIt {
+				t.Errorf("the others have the record: %v; the copy is there: %v; the record is saved: %v", othersHaveIt, there, saved)
+			}
+		})
+	}
 }

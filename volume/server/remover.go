@@ -71,7 +71,8 @@ func (rm *remover) setAside(why error) func(volume.Drop) error {
 }
 
 // checkRedundant checks that the copy v is redundant, by the current entry of the masters and by
-// what the copies that stay say now. It returns that entry, also with errDiffers.
+// what the copies that stay say now. It returns that entry, also with errDiffers. Pending records
+// that no other copy has are saved as a truncated tail would be.
 func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.Volume) (e volume.Entry, err error) {
 	e, _, err = rm.opts.Master.Locate(ctx, d.Volume, 0)
 	if err != nil {
@@ -103,7 +104,24 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 	for i, h := range check.toVerify() {
 		check.add(h, got[i], errs[i])
 	}
-	return e, check.verdict()
+	if err := check.verdict(); err != nil {
+		return e, err
+	}
+	if mine.Size > mine.Committed && !rm.othersHavePending(ctx, v, mine, check.toVerify()) {
+		v.KeepTail(mine.Committed)
+	}
+	return e, nil
+}
+
+// othersHavePending reports whether one of holders has committed the pending records of v, which
+// mine describes. After a power cut these may have been acknowledged (rule R25).
+func (rm *remover) othersHavePending(ctx context.Context, v *store.Volume, mine Verification, holders []volume.Holder) bool {
+	sum, err := v.Checksum(mine.Size)
+	mine.Committed = mine.Size
+	return err == nil && slices.ContainsFunc(holders, func(h volume.Holder) bool {
+		got, err := rm.holders.verify(ctx, v.ID(), h, mine.Size)
+		return err == nil && (got.Generation == mine.Generation && got.At == mine.Size && got.Checksum == sum || compactedFrom(got, mine, v))
+	})
 }
 
 // compactedFrom reports whether the files of another copy were compacted from a log that had
