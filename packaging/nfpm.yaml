@@ -56,13 +56,11 @@ contents:
   # All pages, and the files that they link to, in the same places as in the source tree.
   - {src: README.md, dst: /usr/share/doc/weedd/README.md, file_info: {mode: 0644}}
   - {src: "ansible/*.md", dst: /usr/share/doc/weedd/ansible/, file_info: {mode: 0644}}
-  - {src: "cluster/*.md", dst: /usr/share/doc/weedd/cluster/, file_info: {mode: 0644}}
   - {src: "cluster/masterhttp/testdata/page.png", dst: /usr/share/doc/weedd/cluster/masterhttp/testdata/, file_info: {mode: 0644}}
   - {src: "configs/*.md", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
   - {src: "configs/*.toml", dst: /usr/share/doc/weedd/configs/, file_info: {mode: 0644}}
-  - {src: "daemon/*.md", dst: /usr/share/doc/weedd/daemon/, file_info: {mode: 0644}}
+  - {src: "daemon/docs/*", dst: /usr/share/doc/weedd/daemon/docs/, file_info: {mode: 0644}}
   - {src: "packaging/*.md", dst: /usr/share/doc/weedd/packaging/, file_info: {mode: 0644}}
-  - {src: "volume/*.md", dst: /usr/share/doc/weedd/volume/, file_info: {mode: 0644}}
 
   - {src: configs/default.toml, dst: /usr/share/doc/weedd/examples/weedd.toml, file_info: {mode: 0644}}
   - {src: packaging/one-node.toml, dst: /usr/share/doc/weedd/examples/one-node.toml, file_info: {mode: 0644}}
