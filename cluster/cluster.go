@@ -36,7 +36,7 @@ func (r Role) String() string {
 
 // ProtocolVersion is the version of the internal protocols and of the catalog's commands
 // that this build speaks. Anything newer than version 1 is used only once every master
-// announces a version that supports it; see cluster/DESIGN.md.
+// announces a version that supports it; see daemon/docs/COMPATIBILITY.md.
 const ProtocolVersion = 3
 
 // releases names the first release that speaks each protocol version.
