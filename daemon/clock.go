@@ -22,7 +22,7 @@ const (
 // setClock sets the masters' time once. The channel is closed when the members change.
 func (d *Daemon) setClock(ctx context.Context) <-chan struct{} {
 	members, changed := d.mesh.Watch()
-	d.clock.Set(ctx, d.dir.node, members, d.readClock)
+	d.clock.Set(ctx, d.dir.Node(), members, d.readClock)
 	return changed
 }
 

@@ -33,6 +33,7 @@ import (
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/membudget"
@@ -79,7 +80,7 @@ type Daemon struct {
 	log  *slog.Logger
 	open stack
 
-	dir     *dataDir
+	dir     *datadir.Dir
 	clock   *clock.Clock // the masters' time
 	trust   *internalnet.Trust
 	port    *internalnet.Port
@@ -152,17 +153,17 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		runtime.GC() // pooled buffers are freed by the second GC
 		debug.FreeOSMemory()
 	}
-	if d.dir, err = openDataDir(d.opts.FS, cfg.Data); err != nil {
+	if d.dir, err = datadir.Open(d.opts.FS, cfg.Data); err != nil {
 		return nil, err
 	}
 	d.open.push(d.dir.Close)
-	d.log = d.log.With("node", d.dir.node)
+	d.log = d.log.With("node", d.dir.Node())
 	d.conns = &connectionLimit{log: d.log, read: maxFiles}
 	if o.MaxFiles != nil {
 		d.conns.read = o.MaxFiles
 	}
 	d.openTracer()
-	if d.trust, err = openTrust(cfg, d.dir.node); err != nil {
+	if d.trust, err = openTrust(cfg, d.dir.Node()); err != nil {
 		return nil, err
 	}
 	if d.access, err = openAccess(cfg); err != nil {
@@ -257,7 +258,7 @@ func (d *Daemon) openGossip() error {
 		return err
 	}
 	self := cluster.Node{
-		ID: d.dir.node, Roles: d.cfg.Roles, Version: cluster.ProtocolVersion, ClusterID: d.dir.ClusterID(),
+		ID: d.dir.Node(), Roles: d.cfg.Roles, Version: cluster.ProtocolVersion, ClusterID: d.dir.ClusterID(),
 		Internal: d.port.Addr().String(), DataCenter: d.cfg.DataCenter, Rack: d.cfg.Rack,
 	}
 	if d.master != nil {
@@ -270,7 +271,7 @@ func (d *Daemon) openGossip() error {
 	}
 	d.mesh, err = gossip.Open(gossip.Options{
 		Self: self, Bind: d.cfg.GossipAddr(), Key: key.Gossip(), Join: d.cfg.Join(),
-		PeersFile: filepath.Join(d.cfg.Data, peersFile), Log: d.log,
+		PeersFile: filepath.Join(d.cfg.Data, datadir.MembersFile), Log: d.log,
 		Net: d.opts.Net, FS: d.opts.FS, Admit: d.conns.admitNode,
 	})
 	if err != nil {
@@ -299,11 +300,11 @@ func (d *Daemon) publicURL() string {
 func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 
 // Node is this node's id.
-func (d *Daemon) Node() volume.NodeID { return d.dir.node }
+func (d *Daemon) Node() volume.NodeID { return d.dir.Node() }
 
 // Self returns what this node announces: its addresses, with the ports really bound.
 func (d *Daemon) Self() cluster.Node {
-	n, _ := d.mesh.Node(d.dir.node)
+	n, _ := d.mesh.Node(d.dir.Node())
 	return n
 }
 
@@ -404,7 +405,7 @@ func (d *Daemon) stop() error {
 // alone reports whether no other node is alive.
 func (d *Daemon) alone() bool {
 	nodes, _ := d.mesh.Watch()
-	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && n.ID != d.dir.node })
+	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && n.ID != d.dir.Node() })
 }
 
 // leaveTime is how long clients have to leave: every answer now closes its connection.

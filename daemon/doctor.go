@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/checkup"
 	"weedd/volume"
-	"weedd/volume/vfs"
 )
 
 // These are a node's answers to `weedd doctor`, run on its own host or on another.
@@ -30,7 +28,7 @@ type (
 
 func (d *Daemon) state(context.Context, *stateRequest) (*checkup.State, error) {
 	s := &checkup.State{
-		Now: time.Now().UnixNano(), Node: string(d.dir.node), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
+		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
 		Reasons: d.Reasons(), Strangers: d.mesh.Strangers(), Limits: checkup.OwnLimits(d.opts.Memory),
 	}
 	for _, r := range d.disks() {
@@ -103,25 +101,4 @@ func howOf(err error) string {
 		return checkup.WayBarred
 	}
 	return checkup.WaySilent // timeouts, too
-}
-
-// Home is what a data directory says about its node.
-type Home struct {
-	Runs      bool     `json:"runs"` // a running daemon holds it
-	Node      string   `json:"node,omitempty"`
-	ClusterID string   `json:"cluster_id,omitempty"`
-	Disks     []string `json:"disks,omitempty"` // volume directories in use
-	Members   []string `json:"members,omitempty"`
-}
-
-// LookHome reads a data directory without changing anything. It hangs if the disk does.
-func LookHome(path string) Home {
-	h := Home{Runs: MayRun(path)}
-	d := dataDir{fs: vfs.OS{}, path: path}
-	h.Node, _ = d.read(nodeFile)
-	h.ClusterID, _ = d.read(clusterFile)
-	h.Disks, _ = d.disks()
-	members, _ := d.read(peersFile)
-	h.Members = strings.Fields(members)
-	return h
 }

@@ -16,6 +16,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/checkup"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/peercall"
@@ -34,7 +35,7 @@ type examiner struct {
 
 // AskCluster asks the daemon of this host and those of others for their state, has them
 // try one another's ports, and records the answers in f. home reads the data directory.
-func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() Home, f *checkup.Facts) error {
+func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *checkup.Facts) error {
 	trust, err := openTrust(cfg, "")
 	f.Unasked = err != nil
 	if errors.Is(err, fs.ErrPermission) {

@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/events"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // openEvents opens the event log of the cluster.
 func (d *Daemon) openEvents() *events.Log {
-	l := events.Open(events.Options{FS: d.opts.FS, Path: filepath.Join(d.cfg.Data, eventsFile), Log: d.log})
+	l := events.Open(events.Options{FS: d.opts.FS, Path: filepath.Join(d.cfg.Data, datadir.EventsFile), Log: d.log})
 	d.open.push(l.Close)
 	for _, c := range d.certs {
 		c.tell = func(until time.Time) { l.Ends(d.cfg.MasterAddr(), c.section, until) }

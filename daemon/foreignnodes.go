@@ -8,6 +8,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/catalog"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 )
 
@@ -16,12 +17,12 @@ import (
 // nodes gossip has not met the servers yet. A leader must still hear from them before
 // it says that a volume does not exist.
 type foreignNodes struct {
-	dir *dataDir
+	dir *datadir.Dir
 	ids atomic.Pointer[[]volume.NodeID]
 }
 
-func openForeignNodes(dir *dataDir) (*foreignNodes, error) {
-	text, err := dir.read(foreignFile)
+func openForeignNodes(dir *datadir.Dir) (*foreignNodes, error) {
+	text, err := dir.Read(datadir.ForeignFile)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +61,7 @@ func (f *foreignNodes) learn(members []cluster.Node, cat *catalog.Catalog) error
 	for _, id := range ids {
 		text = append(text, string(id))
 	}
-	return f.dir.write(foreignFile, strings.Join(text, "\n"))
+	return f.dir.Write(datadir.ForeignFile, strings.Join(text, "\n"))
 }
 
 // rememberForeign keeps foreignNodes up to date with gossip.

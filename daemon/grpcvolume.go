@@ -14,7 +14,7 @@ func (v *volumeRole) optionsGRPC(d *Daemon) volumegrpc.Options {
 	return volumegrpc.Options{
 		Blobs: v.server, Files: v.server, Log: d.log, Version: d.opts.Version, Memory: d.opts.Memory, ReadOnly: d.readOnly,
 		Self: func() volume.Node {
-			n, _ := d.mesh.Node(d.dir.node)
+			n, _ := d.mesh.Node(d.dir.Node())
 			return n.Volume()
 		},
 		Ping: d.pingFor,

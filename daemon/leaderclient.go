@@ -13,7 +13,7 @@ import (
 func (d *Daemon) clusterClient() *masterpeer.Client {
 	o := masterpeer.ClientOptions{Conns: conns{d.pool}, Masters: func() []cluster.Node {
 		members, _ := d.mesh.Watch()
-		return mastersByNearness(members, d.dir.node)
+		return mastersByNearness(members, d.dir.Node())
 	}}
 	if d.master != nil {
 		o.Hint = d.master.hint

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"weedd/cluster"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 	"weedd/volume/vfs"
 )
@@ -18,7 +19,7 @@ import (
 // SeenNodes lists the nodes that the master with this data directory has met, with their ids and
 // public addresses. The master need not run.
 func SeenNodes(fs vfs.FS, data string) []cluster.Node {
-	return openSeenNodes(&dataDir{fs: fs, path: data}, slog.New(slog.DiscardHandler)).all()
+	return openSeenNodes(datadir.Unlocked(fs, data), slog.New(slog.DiscardHandler)).all()
 }
 
 func (s *seenNodes) all() (nodes []cluster.Node) {

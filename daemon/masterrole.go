@@ -27,6 +27,7 @@ import (
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 )
@@ -39,7 +40,7 @@ type masterRole struct {
 	http     *httpServer
 	grpc     *grpcServer // nil without the port
 	self     volume.NodeID
-	dir      *dataDir
+	dir      *datadir.Dir
 	clock    *clock.Clock
 	mesh     *gossip.Mesh
 	data     *replicated
@@ -67,7 +68,7 @@ const markStuckLimit = time.Second
 
 // listenMaster opens the public port.
 func (d *Daemon) listenMaster() (err error) {
-	m := &masterRole{self: d.dir.node, dir: d.dir, clock: d.clock}
+	m := &masterRole{self: d.dir.Node(), dir: d.dir, clock: d.clock}
 	if m.listener, err = d.listen(d.cfg.MasterAddr(), "public port of the master role"); err != nil {
 		return err
 	}
@@ -86,14 +87,14 @@ func (d *Daemon) openMaster() (err error) {
 	}
 	m.seen = openSeenNodes(d.dir, d.log)
 	o := consensus.Options{
-		Dir: filepath.Join(d.cfg.Data, raftDir), Advertise: d.port.Addr().String(), Listener: d.port.Raft(), Machine: m.data, Log: d.log,
+		Dir: filepath.Join(d.cfg.Data, datadir.RaftDir), Advertise: d.port.Addr().String(), Listener: d.port.Raft(), Machine: m.data, Log: d.log,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			return d.dialer().Dial(ctx, internalnet.ProtoRaft, addr, "")
 		},
 		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Stopped: m.stoppedAsPlanned, Heartbeat: d.cfg.Master.Lease,
 		Stuck: func(err error) {
 			marked := make(chan struct{})
-			go func() { defer close(marked); d.dir.markStuck() }()
+			go func() { defer close(marked); d.dir.MarkStuck() }()
 			select {
 			case <-marked:
 			case <-time.After(markStuckLimit):
@@ -101,7 +102,7 @@ func (d *Daemon) openMaster() (err error) {
 			d.fail(err)
 		},
 	}
-	if d.dir.takeStuck() {
+	if d.dir.ClearStuck() {
 		o.Quiet = quietAfterStuck
 	}
 	if m.group, err = consensus.Open(o); err != nil {
@@ -122,7 +123,7 @@ func (d *Daemon) openGenesis() error {
 		return nil
 	}
 	g, err := consensus.OpenGenesis(consensus.GenesisOptions{
-		Dir: dir, Seat: m.group, Self: d.dir.node, Addr: d.port.Addr().String(), Expect: d.cfg.Master.Expect,
+		Dir: dir, Seat: m.group, Self: d.dir.Node(), Addr: d.port.Addr().String(), Expect: d.cfg.Master.Expect,
 		AloneAfter: d.cfg.Master.AloneAfter, Joins: d.mesh.JoinsOthers, DirCluster: d.dir.ClusterID(), View: d.mesh, Promiser: promiser{m},
 		Leave: d.leaveCluster,
 		Announce: func(id string) {
@@ -148,7 +149,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m.coding.set(d.cfg.Master)
 	m.balance.Store(&d.cfg.Master.Balance)
 	m.leader = leader.New(leader.Options{
-		Self: d.dir.node, Log: m.log, Gossip: d.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return d.dialer().Probe(ctx, n.Internal) },
+		Self: d.dir.Node(), Log: m.log, Gossip: d.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return d.dialer().Probe(ctx, n.Internal) },
 		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Seen: m.seen.node, Logger: d.log,
 		GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), Collections: d.cfg.Master.Collections,
 		BalanceRests: m.balanceRests, Coding: m.coding.get, Now: d.clock.Now,
@@ -156,7 +157,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 			Grow: growth(d.cfg.Master.WritableVolumes), NoAdopt: !d.cfg.Master.Adopt},
 	})
 	m.master = master.New(master.Options{
-		Log: m.data, Gossip: d.mesh, Leader: refounding{client, m}, Volumes: d.volumes(), Self: d.dir.node, Logger: d.log, Hold: d.cfg.Limits.Hold,
+		Log: m.data, Gossip: d.mesh, Leader: refounding{client, m}, Volumes: d.volumes(), Self: d.dir.Node(), Logger: d.log, Hold: d.cfg.Limits.Hold,
 		Decisions: decisions{m},
 	})
 	d.open.push(m.master.Close)

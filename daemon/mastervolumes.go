@@ -20,7 +20,7 @@ type volumes struct {
 }
 
 func (d *Daemon) volumes() master.Volumes {
-	v := volumes{self: d.dir.node}
+	v := volumes{self: d.dir.Node()}
 	if d.volume != nil {
 		v.local, v.remote = d.volume.server, d.volume.remote
 	} else {

@@ -9,6 +9,7 @@ import (
 	"weedd/cluster"
 	"weedd/cluster/consensus"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 	"weedd/volume/vfs"
 )
@@ -28,14 +29,14 @@ func Recover(fs vfs.FS, cfg config.Config, without []volume.NodeID) (Recovered, 
 	if !cfg.Has(cluster.RoleMaster) {
 		return Recovered{}, fmt.Errorf("this node is not configured as a master: run recover on the host of a surviving master")
 	}
-	dir, err := openDataDir(fs, cfg.Data)
+	dir, err := datadir.Open(fs, cfg.Data)
 	if err != nil {
 		return Recovered{}, err
 	}
 	defer dir.Close()
 	m := &recovering{without: without}
 	m.replicated = newReplicated(func(error) {}, nil)
-	were, err := consensus.Recover(filepath.Join(cfg.Data, raftDir), cfg.InternalAddr(), m)
+	were, err := consensus.Recover(filepath.Join(cfg.Data, datadir.RaftDir), cfg.InternalAddr(), m)
 	if err != nil {
 		return Recovered{}, err
 	}

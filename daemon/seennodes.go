@@ -11,6 +11,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/gossip"
+	"weedd/daemon/datadir"
 	"weedd/volume"
 )
 
@@ -26,7 +27,7 @@ const (
 // After a power cut gossip knows nothing of a host that has not come back: neither its address,
 // by which people name it, nor whether it would understand a command. Safe for concurrent use.
 type seenNodes struct {
-	dir    *dataDir
+	dir    *datadir.Dir
 	log    *slog.Logger
 	opened time.Time
 	nodes  atomic.Pointer[[]seenNode] // those that gossip knows come first
@@ -42,15 +43,15 @@ type seenNode struct {
 }
 
 // openSeenNodes reads the file. A master can do without it, so damage is only logged.
-func openSeenNodes(dir *dataDir, log *slog.Logger) *seenNodes {
+func openSeenNodes(dir *datadir.Dir, log *slog.Logger) *seenNodes {
 	s := &seenNodes{dir: dir, log: log, opened: time.Now()}
 	var nodes []seenNode
-	text, err := dir.read(seenFile)
+	text, err := dir.Read(datadir.SeenFile)
 	if err == nil && text != "" {
 		err = json.Unmarshal([]byte(text), &nodes)
 	}
 	if err != nil {
-		log.Warn("the list of nodes seen earlier is ignored", "file", seenFile, "err", err)
+		log.Warn("the list of nodes seen earlier is ignored", "file", datadir.SeenFile, "err", err)
 		nodes = nil
 	}
 	s.nodes.Store(&nodes)
@@ -114,5 +115,5 @@ func (s *seenNodes) learn(members []cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	return s.dir.write(seenFile, string(text))
+	return s.dir.Write(datadir.SeenFile, string(text))
 }

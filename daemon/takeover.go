@@ -7,6 +7,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/cluster/masterpeer"
+	"weedd/daemon/datadir"
 )
 
 // refounding is the leader as this master's clients see it. A takeover cannot reach a leader
@@ -43,9 +44,9 @@ func (d *Daemon) leaveCluster() error {
 		return nil
 	}
 	if d.master != nil && d.master.group.HasState() {
-		return fmt.Errorf("this master has the raft state of cluster %s; stop it, move the directory %q out of %s, and start it again", id, raftDir, d.dir.path)
+		return fmt.Errorf("this master has the raft state of cluster %s; stop it, move the directory %q out of %s, and start it again", id, datadir.RaftDir, d.dir.Path())
 	}
-	if err := d.dir.leaveCluster(); err != nil {
+	if err := d.dir.LeaveCluster(); err != nil {
 		return err
 	}
 	d.log.Warn("this node has left its cluster, whose masters were declared lost", "cluster", id)

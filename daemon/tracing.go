@@ -20,7 +20,7 @@ import (
 // without it.
 func (d *Daemon) openTracer() {
 	var err error
-	if d.tracer, err = trace.Open(d.dir.node, d.opts.Version, d.log); err != nil {
+	if d.tracer, err = trace.Open(d.dir.Node(), d.opts.Version, d.log); err != nil {
 		d.log.Warn("tracing is off", "err", err)
 	}
 	d.open.push(func() error { return d.tracer.Close(ended) })

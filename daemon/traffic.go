@@ -37,7 +37,7 @@ func (d *Daemon) traffic(ctx context.Context, last time.Duration) cluster.Traffi
 	var asked sync.WaitGroup
 	for i, n := range nodes {
 		switch {
-		case n.ID == d.dir.node:
+		case n.ID == d.dir.Node():
 			answers[i], _ = d.answerHistory(ctx, &q)
 		case n.Alive:
 			asked.Go(func() { answers[i] = d.askHistory(ctx, n, &q) })

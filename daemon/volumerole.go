@@ -15,6 +15,7 @@ import (
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/server"
@@ -46,11 +47,11 @@ const minFree = 64 << 20
 // openVolume opens the disks and the public port.
 func (d *Daemon) openVolume() (err error) {
 	v := &volumeRole{}
-	known, err := d.dir.disks()
+	known, err := d.dir.Disks()
 	if err != nil {
 		return err
 	}
-	if v.ledger, err = store.OpenLedger(d.opts.FS, filepath.Join(d.dir.path, copiesFile)); err != nil {
+	if v.ledger, err = store.OpenLedger(d.opts.FS, filepath.Join(d.dir.Path(), datadir.CopiesFile)); err != nil {
 		return err
 	}
 	var dirs []store.Dir
@@ -58,7 +59,7 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.addDisk, Far: v.far.Far, Log: d.log, Now: d.clock.Now,
+		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, Far: v.far.Far, Log: d.log, Now: d.clock.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
@@ -69,7 +70,7 @@ func (d *Daemon) openVolume() (err error) {
 			known = append(known, r.Dir)
 		}
 	}
-	if err := d.dir.setDisks(known); err != nil {
+	if err := d.dir.SetDisks(known); err != nil {
 		return err
 	}
 	if v.listener, err = d.listen(d.cfg.VolumeAddr(), "public port of the volume role"); err != nil {
@@ -89,7 +90,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v := d.volume
 	v.remote = volumepeer.NewClient(conns{d.pool}, 0)
 	v.server = server.New(server.Options{
-		Node: d.dir.node, Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.far,
+		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.far,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
 		Logger: d.log, Tracer: d.tracer, Now: d.clock.Now, HostNow: d.clock.Host, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),

@@ -10,6 +10,7 @@ import (
 	"weedd/daemon"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 )
 
 // addConfigFlag adds --config. configPath turns its value into the path to use.
@@ -94,7 +95,7 @@ Exit codes: 0 if the configuration is valid, 2 if it is not.`,
 			if err != nil {
 				return &config.Error{Complaints: []config.Complaint{{Place: path, Text: err.Error()}}}
 			}
-			if err := checkPortsFree(cfg, nameOfKey); err != nil && !daemon.MayRun(cfg.Data) { // not an error in the file
+			if err := checkPortsFree(cfg, nameOfKey); err != nil && !datadir.InUse(cfg.Data) { // not an error in the file
 				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", path, err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid: %s at %s\n", path, strings.ReplaceAll(cfg.Roles.String(), "+", " and "), cfg.Address)

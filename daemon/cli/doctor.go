@@ -24,6 +24,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 	"weedd/volume/store"
 	"weedd/volume/vnet"
 )
@@ -111,11 +112,11 @@ func printReport(out io.Writer, r checkup.Report, verbose bool) error {
 // dirFacts holds everything known about a directory.
 type dirFacts struct {
 	Dir  checkup.Dir
-	Home daemon.Home
+	Home datadir.Summary
 }
 
 func inspectDir(path string) dirFacts {
-	return dirFacts{checkup.LookAt(path, store.MarkerName), daemon.LookHome(path)}
+	return dirFacts{checkup.LookAt(path, store.MarkerName), datadir.Inspect(path)}
 }
 
 // inspectTimeout is the timeout for examining a directory.
@@ -150,7 +151,7 @@ func inspectDirInSubprocess(ctx context.Context, path string) (l dirFacts, err e
 }
 
 // inspectDirs examines all directories of a node in parallel.
-func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]checkup.Dir, daemon.Home) {
+func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]checkup.Dir, datadir.Summary) {
 	var dirs []checkup.Dir
 	if cfg.Has(cluster.RoleVolume) {
 		for _, d := range cfg.Volume.Disks {
@@ -158,7 +159,7 @@ func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) (
 		}
 	}
 	dirs = append(dirs, checkup.Dir{Path: cfg.Data, Key: "data", Home: true})
-	var home daemon.Home
+	var home datadir.Summary
 	var all sync.WaitGroup
 	for i := range dirs {
 		all.Go(func() {
@@ -182,7 +183,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	f := daemon.AboutNode(cfg)
 	f.Release = buildVersion(command.EnvOf(ctx)).Version
 	var queryErr error
-	var home daemon.Home
+	var home datadir.Summary
 	var all sync.WaitGroup
 	seen := make(chan struct{}) // closed once home is known
 	all.Go(func() {
@@ -193,7 +194,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	all.Go(func() { f.Unit = checkup.LookAtUnit(ctx, absolute(path)) })
 	all.Go(func() { f.Firewall = checkup.LookAtFirewall(ctx) })
 	all.Go(func() {
-		queryErr = daemon.AskCluster(ctx, vnet.OS{}, cfg, func() daemon.Home { <-seen; return home }, &f)
+		queryErr = daemon.AskCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
 	})
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"

@@ -23,6 +23,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
+	"weedd/daemon/datadir"
 )
 
 // hooks connect the running daemon with this package.
@@ -182,7 +183,7 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 
 	version := buildVersion(command.EnvOf(ctx)).Version
 	p.log.Info("starting", "version", version, "config", p.path, "roles", cfg.Roles.String(), "address", cfg.Address, "data", cfg.Data)
-	if place := daemon.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
+	if place := datadir.Temporary(cfg.Data); place != "" && cfg.Has(cluster.RoleMaster) {
 		p.log.Warn("this master's state is "+place+"; if all masters lose theirs, the cluster stops until you run weedd takeover; set "+p.name("data")+" to a lasting directory", "data", cfg.Data)
 	}
 	done := make(chan error, 1)

@@ -12,6 +12,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon"
 	"weedd/daemon/checkup"
+	"weedd/daemon/datadir"
 )
 
 // doctor returns what is wrong among the nodes, as seen from n, one line each. It asks over the
@@ -19,7 +20,7 @@ import (
 func doctor(n *Node) (wrong string) {
 	f := daemon.AboutNode(n.Config)
 	f.Release = "test"
-	if err := daemon.AskCluster(context.Background(), n.cluster.Net, n.Config, func() daemon.Home { return daemon.LookHome(n.Config.Data) }, &f); err != nil {
+	if err := daemon.AskCluster(context.Background(), n.cluster.Net, n.Config, func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f); err != nil {
 		return err.Error()
 	}
 	if len(f.Others) != 2 {

@@ -1,4 +1,4 @@
-package daemon
+package datadir
 
 import (
 	"os"

@@ -1,4 +1,5 @@
-package daemon
+// Package datadir keeps a node's identity in its data directory.
+package datadir
 
 import (
 	"errors"
@@ -20,32 +21,32 @@ import (
 const (
 	nodeFile    = "node-id"    // the node id: 16 hex digits
 	clusterFile = "cluster-id" // the cluster that this directory belongs to
-	peersFile   = "members"    // addresses of nodes, kept by gossip
-	raftDir     = "raft"       // raft's own state
+	MembersFile = "members"    // addresses of nodes, kept by gossip
+	RaftDir     = "raft"       // raft's own state
 	stuckFile   = "raft-stuck" // marks that the last run ended because raft could not commit
 	disksFile   = "disks"      // volume directories in use
-	copiesFile  = "copies"     // ledger of all copies ever made on this node
-	foreignFile = "foreign"    // ids of volume servers with foreign volumes, kept by masters
-	seenFile    = "seen"       // ids, addresses and versions of the nodes, kept by masters
-	eventsFile  = "events"     // the cluster's event log, kept by masters
+	CopiesFile  = "copies"     // ledger of all copies ever made on this node
+	ForeignFile = "foreign"    // ids of volume servers with foreign volumes, kept by masters
+	SeenFile    = "seen"       // ids, addresses and versions of the nodes, kept by masters
+	EventsFile  = "events"     // the cluster's event log, kept by masters
 	lockFile    = "lock"
 )
 
-// dataDir is the directory that holds a node's identity. It is locked against a second
+// Dir is the directory that holds a node's identity. It is locked against a second
 // process while open. Safe for concurrent use.
-type dataDir struct {
+type Dir struct {
 	fs   vfs.FS // has all files but the lock and those of raft
 	path string
 	lock *os.File
-	node volume.NodeID
+	id   volume.NodeID
 
 	mu      iolock.Mutex           // held while files are changed
 	cluster atomic.Pointer[string] // set under mu; readers do not wait for the disk
 }
 
-// MayRun reports whether a running weedd holds the data directory, as far as this user
+// InUse reports whether a running weedd holds the data directory, as far as this user
 // can tell.
-func MayRun(path string) bool {
+func InUse(path string) bool {
 	f, err := os.Open(filepath.Join(path, lockFile))
 	if err != nil {
 		return !errors.Is(err, os.ErrNotExist)
@@ -79,12 +80,12 @@ func Temporary(path string) string {
 	return ""
 }
 
-// openDataDir opens path. It creates the directory and the node id if they are missing.
-func openDataDir(fs vfs.FS, path string) (_ *dataDir, err error) {
+// Open opens path. It creates the directory and the node id if they are missing.
+func Open(fs vfs.FS, path string) (_ *Dir, err error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
-	d := &dataDir{fs: fs, path: path}
+	d := &Dir{fs: fs, path: path}
 	if d.lock, err = os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o640); err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
 	}
@@ -99,24 +100,24 @@ func openDataDir(fs vfs.FS, path string) (_ *dataDir, err error) {
 		}
 		return nil, fmt.Errorf("lock data directory %s: %w", path, err)
 	}
-	id, err := d.read(nodeFile)
+	id, err := d.Read(nodeFile)
 	if err != nil {
 		return nil, err
 	}
 	if id == "" {
 		id = string(volume.NewNodeID())
-		if err := d.write(nodeFile, id); err != nil {
+		if err := d.Write(nodeFile, id); err != nil {
 			return nil, err
 		}
 	}
-	d.node = volume.NodeID(id)
-	cluster, err := d.read(clusterFile)
+	d.id = volume.NodeID(id)
+	cluster, err := d.Read(clusterFile)
 	d.cluster.Store(&cluster)
 	return d, err
 }
 
-// read returns the text of a small file, "" if it does not exist.
-func (d *dataDir) read(name string) (string, error) {
+// Read returns the text of a small file, "" if it does not exist.
+func (d *Dir) Read(name string) (string, error) {
 	b, err := vfs.ReadFile(d.fs, filepath.Join(d.path, name))
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
@@ -127,7 +128,8 @@ func (d *dataDir) read(name string) (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-func (d *dataDir) write(name, text string) error {
+// Write replaces a small file atomically.
+func (d *Dir) Write(name, text string) error {
 	if err := vfs.Replace(d.fs, filepath.Join(d.path, name), []byte(text+"\n")); err != nil {
 		return fmt.Errorf("write %s in data directory: %w", name, err)
 	}
@@ -135,10 +137,10 @@ func (d *dataDir) write(name, text string) error {
 }
 
 // ClusterID returns the cluster that the directory belongs to, "" if none yet.
-func (d *dataDir) ClusterID() string { return *d.cluster.Load() }
+func (d *Dir) ClusterID() string { return *d.cluster.Load() }
 
-// SetClusterID records the cluster. Only leaveCluster lets it change afterwards.
-func (d *dataDir) SetClusterID(id string) error {
+// SetClusterID records the cluster. Only LeaveCluster lets it change afterwards.
+func (d *Dir) SetClusterID(id string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch own := d.ClusterID(); {
@@ -147,65 +149,95 @@ func (d *dataDir) SetClusterID(id string) error {
 	case own != "":
 		return fmt.Errorf("data directory %s belongs to cluster %s, not to %s; a node needs an empty data directory to join another cluster", d.path, own, id)
 	}
-	if err := d.write(clusterFile, id); err != nil {
+	if err := d.Write(clusterFile, id); err != nil {
 		return err
 	}
 	d.cluster.Store(&id)
 	return nil
 }
 
-// leaveCluster makes the directory that of no cluster.
-func (d *dataDir) leaveCluster() error {
+// LeaveCluster makes the directory that of no cluster.
+func (d *Dir) LeaveCluster() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.write(clusterFile, ""); err != nil {
+	if err := d.Write(clusterFile, ""); err != nil {
 		return err
 	}
 	d.cluster.Store(new(string))
 	return nil
 }
 
-// disks lists the volume directories in use. One without its marker file is a disk that
+// Disks lists the volume directories in use. One without its marker file is a disk that
 // is not mounted, and is not used.
-func (d *dataDir) disks() ([]string, error) {
-	text, err := d.read(disksFile)
+func (d *Dir) Disks() ([]string, error) {
+	text, err := d.Read(disksFile)
 	if err != nil || text == "" {
 		return nil, err
 	}
 	return strings.Split(text, "\n"), nil
 }
 
-// setDisks records them. It writes only when they changed, because the disk may be
+// SetDisks records the volume directories in use. It writes only when they changed, because the disk may be
 // full.
-func (d *dataDir) setDisks(paths []string) error {
-	if known, err := d.disks(); err == nil && slices.Equal(known, paths) {
+func (d *Dir) SetDisks(paths []string) error {
+	if known, err := d.Disks(); err == nil && slices.Equal(known, paths) {
 		return nil
 	}
-	return d.write(disksFile, strings.Join(paths, "\n"))
+	return d.Write(disksFile, strings.Join(paths, "\n"))
 }
 
-// addDisk records one more.
-func (d *dataDir) addDisk(path string) error {
+// AddDisk records one more volume directory.
+func (d *Dir) AddDisk(path string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	known, err := d.disks()
+	known, err := d.Disks()
 	if err != nil || slices.Contains(known, path) {
 		return err
 	}
-	return d.setDisks(append(known, path))
+	return d.SetDisks(append(known, path))
 }
 
-// takeStuck reports whether the last run ended stuck, and forgets it.
-func (d *dataDir) takeStuck() bool {
+// ClearStuck removes the mark of MarkStuck, and reports whether it was there.
+func (d *Dir) ClearStuck() bool {
 	return d.fs.Remove(filepath.Join(d.path, stuckFile)) == nil
 }
 
-// markStuck is best effort: the disk may be the very reason.
-func (d *dataDir) markStuck() {
+// MarkStuck records that this run ends because raft cannot commit. It is best effort: the disk may be the very reason.
+func (d *Dir) MarkStuck() {
 	if f, err := d.fs.OpenFile(filepath.Join(d.path, stuckFile), os.O_RDWR|os.O_CREATE); err == nil {
 		_ = f.Close()
 	}
 }
 
 // Close unlocks the directory.
-func (d *dataDir) Close() error { return vfs.LockedFile{File: d.lock}.Close() }
+func (d *Dir) Close() error { return vfs.LockedFile{File: d.lock}.Close() }
+
+// Summary is what a data directory says about its node.
+type Summary struct {
+	Runs      bool     `json:"runs"` // a running daemon holds it
+	Node      string   `json:"node,omitempty"`
+	ClusterID string   `json:"cluster_id,omitempty"`
+	Disks     []string `json:"disks,omitempty"` // volume directories in use
+	Members   []string `json:"members,omitempty"`
+}
+
+// Inspect reads a data directory without changing anything. It hangs if the disk does.
+func Inspect(path string) Summary {
+	h := Summary{Runs: InUse(path)}
+	d := Unlocked(vfs.OS{}, path)
+	h.Node, _ = d.Read(nodeFile)
+	h.ClusterID, _ = d.Read(clusterFile)
+	h.Disks, _ = d.Disks()
+	members, _ := d.Read(MembersFile)
+	h.Members = strings.Fields(members)
+	return h
+}
+
+// Unlocked returns the directory at path for reading its files while a node may hold it.
+func Unlocked(fs vfs.FS, path string) *Dir { return &Dir{fs: fs, path: path} }
+
+// Node returns the id of the node.
+func (d *Dir) Node() volume.NodeID { return d.id }
+
+// Path returns the path of the directory.
+func (d *Dir) Path() string { return d.path }
