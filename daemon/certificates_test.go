@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"weedd/daemon/certs"
 	"weedd/daemon/config"
 )
 
@@ -49,17 +51,18 @@ func TestCertificatesAreReadAgainWhenTheyChange(t *testing.T) {
 	dir := t.TempDir()
 	files := config.TLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key")}
 	var said bytes.Buffer
-	d := &Daemon{cfg: config.Config{TLS: files}, log: slog.New(slog.NewTextHandler(&said, nil)), metrics: prometheus.NewRegistry()}
-	if err := d.openCertificates(); err == nil || !strings.Contains(err.Error(), "tls.cert") {
+	cfg, log := config.Config{TLS: files}, slog.New(slog.NewTextHandler(&said, nil))
+	if _, err := certs.Open(cfg, nil, log); err == nil || !strings.Contains(err.Error(), "tls.cert") {
 		t.Errorf("without files: %v", err)
 	}
-	d.certs = nil
 	const year = 365 * 24 * time.Hour
 	writePair(t, files, "one", year)
-	if err := d.openCertificates(); err != nil {
+	set, err := certs.Open(cfg, nil, log)
+	if err != nil {
 		t.Fatal(err)
 	}
-	now := time.Now()
+	now, port := time.Now(), set.ReadOnlyHTTP()
+	var pair *tls.Certificate
 	for _, step := range []struct {
 		change func()
 		later  time.Duration
@@ -79,8 +82,8 @@ func TestCertificatesAreReadAgainWhenTheyChange(t *testing.T) {
 	} {
 		said.Reset()
 		step.change()
-		d.certs[0].look(now.Add(step.later))
-		pair, err := d.pair.get(nil)
+		set.Check(now.Add(step.later))
+		pair, err = port.GetCertificate(nil)
 		if err != nil || pair.Leaf.Subject.CommonName != step.name {
 			t.Errorf("%v, %v is in force, not %s", err, pair.Leaf.Subject, step.name)
 		}
@@ -88,7 +91,9 @@ func TestCertificatesAreReadAgainWhenTheyChange(t *testing.T) {
 			t.Errorf("%s: it says %q, not %q", step.name, said.String(), step.says)
 		}
 	}
-	if m, err := d.metrics.Gather(); err != nil || len(m) != 1 || m[0].Metric[0].Gauge.GetValue() != float64(d.certs[0].until.Unix()) {
+	metrics := prometheus.NewRegistry()
+	metrics.MustRegister(set.Collectors()...)
+	if m, err := metrics.Gather(); err != nil || len(m) != 1 || m[0].Metric[0].Gauge.GetValue() != float64(pair.Leaf.NotAfter.Unix()) {
 		t.Errorf("metrics: %v, %v", m, err)
 	}
 }

@@ -12,10 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"weedd/cluster"
+	"weedd/daemon/admission"
+	"weedd/daemon/certs"
 	"weedd/daemon/config"
+	"weedd/daemon/httpfront"
 	"weedd/volume/vnet"
 )
 
@@ -32,25 +33,26 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 	files := config.TLS{Cert: filepath.Join(dir, "cert"), Key: filepath.Join(dir, "key"),
 		CA: writePEM(t, filepath.Join(dir, "ca"), "CERTIFICATE", volumes.cert.Raw), MasterCA: writePEM(t, filepath.Join(dir, "masters"), "CERTIFICATE", masters.cert.Raw)}
 	writePair(t, files, "node", time.Hour)
-	d := &Daemon{opts: Options{Net: vnet.OS{}}, cfg: config.Config{TLS: files, Roles: cluster.RoleMaster | cluster.RoleVolume}, log: slog.New(slog.DiscardHandler), conns: &connectionLimit{}, metrics: prometheus.NewRegistry()}
-	if err := d.openCertificates(); err != nil {
+	d := &Daemon{opts: Options{Net: vnet.OS{}}, cfg: config.Config{TLS: files, Roles: cluster.RoleMaster | cluster.RoleVolume}, log: slog.New(slog.DiscardHandler), conns: admission.NewLimit(nil, nil)}
+	var err error
+	if d.certs, err = certs.Open(d.cfg, nil, d.log); err != nil {
 		t.Fatal(err)
 	}
-	port := func() (*httpServer, net.Listener) {
+	port := func() (*httpfront.Server, net.Listener) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		return newHTTP(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), d.log), l
+		return httpfront.New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), d.log), l
 	}
 	m, v := &masterRole{}, &volumeRole{}
 	m.http, m.listener = port()
 	v.http, v.listener = port()
 	v.reads, v.public = port()
 	d.master, d.volume = m, v
-	d.demandCertificates()
-	for s, l := range map[*httpServer]net.Listener{m.http: m.listener, v.http: v.listener, v.reads: v.public} {
-		go func() { _ = s.serve(l, d.pair) }()
+	d.useTLS()
+	for s, l := range map[*httpfront.Server]net.Listener{m.http: m.listener, v.http: v.listener, v.reads: v.public} {
+		go func() { _ = s.Serve(l) }()
 		t.Cleanup(func() { _ = s.Close() })
 	}
 	// A client shows its certificate whatever the port asks for, and resumes sessions.
@@ -111,10 +113,10 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 	old := client(masters, false)
 	expect("before the authority changes", old, m.listener, "/", http.StatusOK)
 	writePEM(t, files.MasterCA, "NOTHING", nil)
-	d.certs[0].look(time.Now())
+	d.certs.Check(time.Now())
 	expect("while its file is broken", old, m.listener, "/", http.StatusOK)
 	writePEM(t, files.MasterCA, "CERTIFICATE", volumes.cert.Raw)
-	d.certs[0].look(time.Now())
+	d.certs.Check(time.Now())
 	expect("a session of the old authority", old, m.listener, "/", noHandshake)
 	expect("a client of the new authority", client(volumes, false), m.listener, "/", http.StatusOK)
 }

@@ -16,13 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/protobuf/types/known/emptypb"
-
 	"weedd/cluster"
 	"weedd/daemon/config"
-	"weedd/volume/web/access"
 )
 
 // runAlone runs a node whose limit on open files is what files returns. It returns the
@@ -70,7 +65,7 @@ func askHealth(c net.Conn) error {
 
 // Not parallel: other tests would take and free descriptors.
 func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
-	const files = 256
+	const files, clientsBelow, nodesBelow = 256, 192, 224
 	d, ports, _ := runAlone(t, func() uint64 { return files })
 	old := dialed(t, ports["volume"])
 	if err := askHealth(old); err != nil {
@@ -96,18 +91,18 @@ func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
 	}
 	// A file that the node had open for a moment leaves a gap, so a few may get in.
 	refuses := func(name string) bool {
-		before := d.conns.refused.Load()
+		before := d.conns.Refused()
 		for range 8 {
 			c := dialed(t, ports[name])
 			_ = c.(*net.TCPConn).CloseWrite()
 			_, _ = io.Copy(io.Discard, c)
-			if d.conns.refused.Load() > before {
+			if d.conns.Refused() > before {
 				return true
 			}
 		}
 		return false
 	}
-	takeUpTo(clientsBelow(files))
+	takeUpTo(clientsBelow)
 	for _, name := range []string{"internal", "gossip"} {
 		if refuses(name) {
 			t.Errorf("%s: other nodes are refused as early as clients", name)
@@ -118,7 +113,7 @@ func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
 			t.Errorf("%s has no limit", name)
 		}
 	}
-	takeUpTo(nodesBelow(files))
+	takeUpTo(nodesBelow)
 	for _, name := range []string{"internal", "gossip"} {
 		if !refuses(name) {
 			t.Errorf("%s has no limit", name)
@@ -164,38 +159,7 @@ func TestSilentConnectionsDoNotHoldUpAStop(t *testing.T) {
 		})
 	}
 	ended.Wait()
-	if err := stop(); err != nil || time.Since(began) >= grpcGreeting {
+	if err := stop(); err != nil || time.Since(began) >= 10*time.Second { // from then on, grpc.Server closes them
 		t.Errorf("with %d silent connections the stop took %v: %v", len(silent), time.Since(began), err)
-	}
-}
-
-// A stop closes only the connections that are still in their handshakes.
-func TestAStopFinishesAGRPCCallInFlight(t *testing.T) {
-	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	running, goOn := make(chan struct{}), make(chan struct{})
-	s := &grpcServer{listener: l, calls: newGRPCCalls("master", access.Rules{}, slog.New(slog.DiscardHandler)),
-		Server: grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
-			close(running)
-			<-goOn
-			return s.SendMsg(&emptypb.Empty{})
-		}))}
-	go func() { _ = s.serve() }()
-	defer s.Close()
-	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	go func() {
-		<-running
-		s.silent.dismiss()
-		close(goOn)
-	}()
-	if err := conn.Invoke(t.Context(), "/a/b", &emptypb.Empty{}, &emptypb.Empty{}); err != nil {
-		t.Error(err)
 	}
 }

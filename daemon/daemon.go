@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -32,6 +31,8 @@ import (
 	"weedd/cluster/clock"
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
+	"weedd/daemon/admission"
+	"weedd/daemon/certs"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
@@ -92,10 +93,8 @@ type Daemon struct {
 	history *traffic.History
 	tracer  *trace.Tracer // nil without tracing
 	access  access.Rules
-	conns   *connectionLimit
-	certs   []*certificates
-	pair    *publicPair // nil for plain HTTP
-	clients *grpcTrust  // nil for plain gRPC
+	conns   *admission.Limit
+	certs   *certs.Set
 	master  *masterRole // nil without the role
 	volume  *volumeRole // nil without the role
 
@@ -158,51 +157,29 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	}
 	d.open.push(d.dir.Close)
 	d.log = d.log.With("node", d.dir.Node())
-	d.conns = &connectionLimit{log: d.log, read: maxFiles}
-	if o.MaxFiles != nil {
-		d.conns.read = o.MaxFiles
-	}
+	d.conns = admission.NewLimit(d.log, o.MaxFiles)
 	d.openTracer()
-	if d.trust, err = openTrust(cfg, d.dir.Node()); err != nil {
+	if d.trust, err = certs.LoadTrust(cfg, d.dir.Node()); err != nil {
 		return nil, err
 	}
 	if d.access, err = openAccess(cfg); err != nil {
 		return nil, err
 	}
 	d.access.Clock = d.clock.Now
-	if err := d.openCertificates(); err != nil {
+	if d.certs, err = certs.Open(cfg, d.trust, d.log); err != nil {
 		return nil, err
 	}
 	if err := d.openRoles(); err != nil {
 		return nil, err
 	}
 	d.setLane(cfg)
-	d.demandCertificates()
+	d.useTLS()
 	return d, nil
-}
-
-// openTrust loads the keys or certificates by which this node trusts others.
-func openTrust(cfg config.Config, node volume.NodeID) (*internalnet.Trust, error) {
-	if cfg.PKI.CA != "" {
-		return internalnet.LoadPKI(internalnet.PKI(cfg.PKI), node)
-	}
-	key, err := clusterKey(cfg)
-	if err != nil {
-		return nil, err
-	}
-	return internalnet.NewTrust(key, node)
 }
 
 // dialer connects to the internal ports of other nodes.
 func (d *Daemon) dialer() internalnet.Dialer {
 	return internalnet.Dialer{Net: d.opts.Net, Trust: d.trust}
-}
-
-func clusterKey(cfg config.Config) (internalnet.Key, error) {
-	if cfg.ClusterKey == "" {
-		return internalnet.InsecureKey(), nil
-	}
-	return internalnet.LoadKey(cfg.ClusterKey)
 }
 
 // nodeGreeting is how long another node may take to begin gRPC after the handshake of TLS.
@@ -220,8 +197,8 @@ func (d *Daemon) openRoles() (err error) {
 		return fmt.Errorf("internal port: %w", err)
 	}
 	d.open.push(d.port.Close)
-	d.port.Limit(d.conns.admitNode)
-	d.pool = internalnet.NewPool(d.dialer(), d.tracingCalls()...)
+	d.port.Limit(d.conns.AdmitNode)
+	d.pool = internalnet.NewPool(d.dialer(), internalnet.TraceClient(d.tracer)...)
 	d.open.push(d.pool.Close)
 	if d.cfg.Has(cluster.RoleMaster) {
 		if err := d.listenMaster(); err != nil {
@@ -234,7 +211,7 @@ func (d *Daemon) openRoles() (err error) {
 	if err := d.openGRPC(); err != nil {
 		return err
 	}
-	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), d.tracedCalls(), []grpc.ServerOption{grpc.ConnectionTimeout(nodeGreeting)})...)
+	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), internalnet.TraceServer(d.tracer), []grpc.ServerOption{grpc.ConnectionTimeout(nodeGreeting)})...)
 	d.registerNode(d.rpc)
 	if d.master != nil {
 		if err := d.openMaster(); err != nil {
@@ -253,7 +230,7 @@ func (d *Daemon) openRoles() (err error) {
 }
 
 func (d *Daemon) openGossip() error {
-	key, err := clusterKey(d.cfg)
+	key, err := certs.ClusterKey(d.cfg)
 	if err != nil {
 		return err
 	}
@@ -272,7 +249,7 @@ func (d *Daemon) openGossip() error {
 	d.mesh, err = gossip.Open(gossip.Options{
 		Self: self, Bind: d.cfg.GossipAddr(), Key: key.Gossip(), Join: d.cfg.Join(),
 		PeersFile: filepath.Join(d.cfg.Data, datadir.MembersFile), Log: d.log,
-		Net: d.opts.Net, FS: d.opts.FS, Admit: d.conns.admitNode,
+		Net: d.opts.Net, FS: d.opts.FS, Admit: d.conns.AdmitNode,
 	})
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -296,8 +273,6 @@ func (d *Daemon) publicURL() string {
 	_, port, _ := net.SplitHostPort(reach)
 	return net.JoinHostPort(d.cfg.Volume.PublicURL, port)
 }
-
-func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 
 // Node is this node's id.
 func (d *Daemon) Node() volume.NodeID { return d.dir.Node() }
@@ -328,7 +303,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		g.Go(func() error { return d.volume.run(inner, d) })
 	}
 	g.Go(func() error { return d.watch(inner) })
-	g.Go(func() error { d.renewCertificates(inner); return nil })
+	g.Go(func() error { d.certs.Run(inner); return nil })
 	g.Go(func() error {
 		defer cancel()
 		defer d.rpc.Stop() // or Serve would never return
@@ -459,39 +434,6 @@ func (d *Daemon) whileLed(ctx context.Context, unled context.CancelCauseFunc) {
 	}
 }
 
-// clientPort is a port for clients.
-type clientPort interface {
-	Shutdown(ctx context.Context) error // closes the port and waits for requests in flight
-	Close() error                       // cuts them off, and waits for the handlers
-}
-
-func (d *Daemon) servers() (s []clientPort) {
-	for _, h := range d.httpServers() {
-		s = append(s, h)
-	}
-	for _, g := range d.grpcServers() {
-		s = append(s, g)
-	}
-	return s
-}
-
-func (d *Daemon) httpServers() (s []*httpServer) {
-	if d.master != nil {
-		s = append(s, d.master.http)
-	}
-	if d.volume != nil {
-		s = append(s, d.volume.http, d.volume.reads, d.volume.inner)
-	}
-	return s
-}
-
-// setLane applies the configured lane setting to all public ports.
-func (d *Daemon) setLane(cfg config.Config) {
-	for _, s := range d.httpServers() {
-		s.lane.Set(cfg.Limits.Lane)
-	}
-}
-
 // Close ends at once whatever Run has left. It may be called without Run, and twice.
 func (d *Daemon) Close() error {
 	if d.rpc != nil {
@@ -519,23 +461,6 @@ func (d *Daemon) Reasons() (reasons []string) {
 	return reasons
 }
 
-func ignoreClosed(err error) error {
-	if errors.Is(err, http.ErrServerClosed) || errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
-}
-
-// listen opens a public port.
-func (d *Daemon) listen(addr, what string) (net.Listener, error) {
-	l, err := d.opts.Net.Listen(addr, net.KeepAliveConfig{})
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
-	}
-	d.open.push(func() error { return ignoreClosed(l.Close()) })
-	return limitedListener{l, d.conns}, nil
-}
-
 // fail stops the daemon because of err.
 func (d *Daemon) fail(err error) {
 	select {
@@ -551,4 +476,16 @@ func (d *Daemon) setClusterID(id string) error {
 	}
 	d.mesh.SetSelf(func(n *cluster.Node) { n.ClusterID = id })
 	return nil
+}
+
+// openTracer configures tracing from the environment. If that fails, the node runs
+// without it.
+func (d *Daemon) openTracer() {
+	var err error
+	if d.tracer, err = trace.Open(d.dir.Node(), d.opts.Version, d.log); err != nil {
+		d.log.Warn("tracing is off", "err", err)
+	}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel() // Close does not wait for spans to be sent
+	d.open.push(func() error { return d.tracer.Close(ended) })
 }

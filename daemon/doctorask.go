@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/certs"
 	"weedd/daemon/checkup"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
@@ -36,7 +37,7 @@ type examiner struct {
 // AskCluster asks the daemon of this host and those of others for their state, has them
 // try one another's ports, and records the answers in f. home reads the data directory.
 func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *checkup.Facts) error {
-	trust, err := openTrust(cfg, "")
+	trust, err := certs.LoadTrust(cfg, "")
 	f.Unasked = err != nil
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("this host's daemon and the other nodes, because querying them needs the cluster key: %w", err)
@@ -191,34 +192,13 @@ func LookAtJoins(ctx context.Context, cfg config.Config) []checkup.Join {
 	return joins
 }
 
-// LookAtCertificates returns when the configured certificates expire.
-func LookAtCertificates(cfg config.Config) (list []checkup.Certificate) {
-	note := func(section string, from, until time.Time, err error) {
-		if err == nil {
-			list = append(list, checkup.Certificate{Section: section, Until: until, Soon: endSoon(from, until, time.Now())})
-		}
-	}
-	if cfg.PKI.CA != "" {
-		if t, err := internalnet.LoadPKI(internalnet.PKI(cfg.PKI), ""); err == nil {
-			from, until, err := t.Renew()
-			note("pki", from, until, err)
-		}
-	}
-	if cfg.TLS.Cert != "" {
-		from, until, err := (&publicPair{files: cfg.TLS}).read()
-		note("tls", from, until, err)
-	}
-	if cfg.GRPC.CA != "" {
-		files, err := cfg.GRPC.Load()
-		note("grpc", files.From, files.Until, err)
-	}
-	return list
-}
-
 // AboutNode returns the facts that the configuration states about a node.
 func AboutNode(cfg config.Config) checkup.Facts {
 	f := checkup.Facts{Address: cfg.Address, Loopback: cfg.Loopback(), FileSize: int64(cfg.Limits.FileSize), Coding: cfg.Master.CodeAfter > 0, KeyFile: cfg.ClusterKey,
-		Limits: checkup.OwnLimits(Memory()), Certificates: LookAtCertificates(cfg)}
+		Limits: checkup.OwnLimits(Memory())}
+	for _, e := range certs.Expiries(cfg) {
+		f.Certificates = append(f.Certificates, checkup.Certificate(e))
+	}
 	if cfg.Has(cluster.RoleMaster) {
 		f.Expect = cfg.Master.Expect
 	}

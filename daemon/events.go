@@ -29,9 +29,7 @@ const (
 func (d *Daemon) openEvents() *events.Log {
 	l := events.Open(events.Options{FS: d.opts.FS, Path: filepath.Join(d.cfg.Data, datadir.EventsFile), Log: d.log})
 	d.open.push(l.Close)
-	for _, c := range d.certs {
-		c.tell = func(until time.Time) { l.Ends(d.cfg.MasterAddr(), c.section, until) }
-	}
+	d.certs.OnExpiry(func(section string, until time.Time) { l.Ends(d.cfg.MasterAddr(), section, until) })
 	return l
 }
 

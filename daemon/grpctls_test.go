@@ -10,12 +10,14 @@ import (
 	"encoding/pem"
 	"log/slog"
 	"math/big"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -23,7 +25,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"weedd/cluster"
+	"weedd/daemon/certs"
 	"weedd/daemon/config"
+	"weedd/daemon/grpcfront"
+	"weedd/volume/membudget"
 	"weedd/volume/volumepb"
 	"weedd/volume/web/access"
 )
@@ -78,6 +83,24 @@ func writePEM(t *testing.T, path, kind string, der []byte) string {
 	return path
 }
 
+// servedWithTLS starts a gRPC port without roles and returns a client for it.
+func servedWithTLS(t *testing.T, rules access.Rules, config *tls.Config, shows credentials.TransportCredentials) *grpc.ClientConn {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := grpcfront.New(grpcfront.Options{Access: rules, TLS: config, Memory: membudget.NewCalls(someMemory), Denied: func(string) {}, Log: slog.New(slog.DiscardHandler)})
+	go func() { _ = srv.Serve(l) }()
+	t.Cleanup(func() { _ = srv.Close() })
+	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(shows))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
 func TestClientsShowCertificates(t *testing.T) {
 	t.Parallel()
 	ours, other, dir := newAuthority(t), newAuthority(t), t.TempDir()
@@ -86,12 +109,13 @@ func TestClientsShowCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trust := &grpcTrust{files: config.GRPCTLS{
+	cfg := config.Config{GRPC: config.GRPCTLS{
 		CA: writePEM(t, filepath.Join(dir, "ca"), "CERTIFICATE", ours.cert.Raw), Cert: writePEM(t, filepath.Join(dir, "cert"), "CERTIFICATE", cert.Raw),
 		Key: writePEM(t, filepath.Join(dir, "key"), "PRIVATE KEY", der), Names: []string{"filer", ".example.org"},
 		MasterNames: []string{"shell"},
 	}}
-	if _, _, err := trust.read(); err != nil {
+	set, err := certs.Open(cfg, nil, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
@@ -109,7 +133,7 @@ func TestClientsShowCertificates(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			conn := served(t, newGRPCCalls("volume", access.Rules{Proxied: true}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleVolume), c.shows)
+			conn := servedWithTLS(t, access.Rules{Proxied: true}, set.GRPC(cluster.RoleVolume), c.shows)
 			err := conn.Invoke(t.Context(), volumepb.VolumeServer_BatchDelete_FullMethodName, &emptypb.Empty{}, &emptypb.Empty{})
 			want := codes.Unavailable
 			if c.in { // it may do everything, but there is no role here
@@ -121,13 +145,13 @@ func TestClientsShowCertificates(t *testing.T) {
 		})
 	}
 	for name, want := range map[string]codes.Code{"shell": codes.Unimplemented, "filer": codes.Unavailable} {
-		conn := served(t, newGRPCCalls("master", access.Rules{}, slog.New(slog.DiscardHandler)), trust.of(cluster.RoleMaster), ours.client(t, name))
+		conn := servedWithTLS(t, access.Rules{}, set.GRPC(cluster.RoleMaster), ours.client(t, name))
 		if err := conn.Invoke(t.Context(), "/a/b", &emptypb.Empty{}, &emptypb.Empty{}); grpcstatus.Code(err) != want {
 			t.Errorf("%s at a master: %v, not %v", name, err, want)
 		}
 	}
-	writePEM(t, trust.files.CA, "CERTIFICATE", other.cert.Raw)
-	if _, _, err := trust.read(); err == nil || !strings.Contains(err.Error(), "checked against grpc.ca") {
+	writePEM(t, cfg.GRPC.CA, "CERTIFICATE", other.cert.Raw)
+	if _, err := certs.Open(cfg, nil, nil); err == nil || !strings.Contains(err.Error(), "checked against grpc.ca") {
 		t.Errorf("a certificate of another authority: %v", err)
 	}
 }

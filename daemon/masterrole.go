@@ -22,12 +22,14 @@ import (
 	"weedd/cluster/gossip"
 	"weedd/cluster/leader"
 	"weedd/cluster/master"
+	"weedd/cluster/mastergrpc"
 	"weedd/cluster/masterhttp"
 	"weedd/cluster/masterpeer"
 	"weedd/cluster/placement"
 	"weedd/cluster/ring"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/httpfront"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 )
@@ -37,8 +39,8 @@ import (
 // masterkeeper.go the idempotency keys, and mastervolumes.go the writes to volume servers.
 type masterRole struct {
 	listener net.Listener
-	http     *httpServer
-	grpc     *grpcServer // nil without the port
+	http     *httpfront.Server
+	grpc     *grpcPort // nil without the port
 	self     volume.NodeID
 	dir      *datadir.Dir
 	clock    *clock.Clock
@@ -165,11 +167,11 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m.api = masterhttp.New(masterhttp.Options{
 		Master: m.master, Group: m, Keys: m, Self: d.Self, Ready: d.Reasons, Disks: d.disks, Strangers: d.strangers, Events: m.events.Events, Known: m.known, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Traffic: d.traffic,
 		DefaultReplication: d.cfg.Master.DefaultReplication, GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit),
-		Access: d.access, Origins: d.cfg.Access.Origins, TLS: d.pair != nil, NoFiles: !d.cfg.Master.Files,
+		Access: d.access, Origins: d.cfg.Access.Origins, TLS: d.cfg.TLS.Cert != "", NoFiles: !d.cfg.Master.Files,
 		FileLimit: int64(d.cfg.Limits.FileSize), HeldRequests: d.cfg.Limits.HeldRequests, Uploads: d.uploads, DialFiles: d.dialHTTP,
 	})
 	masterpeer.Register(d.rpc, service{m.leader, m})
-	m.http = newHTTP(d.traced(m.api.Handler(), false), d.log)
+	m.http = d.newHTTPServer(m.api.Handler(), false)
 	m.startGRPC(d)
 }
 
@@ -184,11 +186,11 @@ func growth(n int) (g [4]int) {
 // run runs the role until ctx ends.
 func (m *masterRole) run(ctx context.Context, d *Daemon) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return m.http.serve(m.listener, d.pair) })
+	g.Go(func() error { return m.http.Serve(m.listener) })
 	g.Go(m.grpc.serve)
 	g.Go(func() error {
 		<-ctx.Done()
-		return errors.Join(m.http.Close(), m.grpc.Close()) // after a planned stop nothing is left to cut off
+		return errors.Join(m.http.Close(), m.grpc.close()) // after a planned stop nothing is left to cut off
 	})
 	if genesis := m.genesis.Load(); genesis != nil {
 		g.Go(func() error {
@@ -297,4 +299,15 @@ func (m *masterRole) clusterID() string {
 		return id
 	}
 	return m.genesis.Load().ClusterID()
+}
+
+// startGRPC registers the role's gRPC service.
+func (m *masterRole) startGRPC(d *Daemon) {
+	if m.grpc == nil {
+		return
+	}
+	mastergrpc.New(mastergrpc.Options{
+		Master: m.master, Masters: m.masters, Clients: clients{m}, Ping: d.pingFor, Log: d.log, Version: d.opts.Version, Access: d.access,
+		DefaultReplication: d.cfg.Master.DefaultReplication, VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit),
+	}).Register(m.grpc)
 }

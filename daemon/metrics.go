@@ -35,7 +35,8 @@ func (d *Daemon) registerMetrics() {
 	}
 	d.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "weedd_connections_refused_total", Help: "Connections that were closed at once, because the process was near its limit on open files.",
-	}, func() float64 { return float64(d.conns.refused.Load()) }))
+	}, func() float64 { return float64(d.conns.Refused()) }))
+	d.metrics.MustRegister(d.certs.Collectors()...)
 	d.waiting("memory", d.uploads.Waiting)
 	if v := d.volume; v != nil {
 		d.waiting("primary", v.server.Waiting)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"weedd/daemon/certs"
 	"weedd/daemon/config"
 )
 
@@ -14,11 +15,11 @@ import (
 // start would fail. notes are about what a start would accept: keys that can be
 // guessed, and files that only another user can read.
 func CheckSecrets(cfg config.Config) (notes []string, err error) {
-	_, key := clusterKey(cfg)
+	_, key := certs.ClusterKey(cfg)
 	if key != nil {
 		key = fmt.Errorf("cluster_key: %w", key)
 	}
-	_, trust := openTrust(cfg, "")
+	_, trust := certs.LoadTrust(cfg, "")
 	if key != nil && cfg.PKI.CA == "" {
 		trust = nil // the same error
 	}

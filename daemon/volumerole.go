@@ -8,18 +8,22 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"weedd/cluster"
 	"weedd/cluster/gossip"
 	"weedd/cluster/masterpeer"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/httpfront"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
 	"weedd/volume/server"
 	"weedd/volume/store"
+	"weedd/volume/volumegrpc"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumepeer"
 )
@@ -27,11 +31,11 @@ import (
 // volumeRole is the volume role of one daemon.
 type volumeRole struct {
 	listener net.Listener
-	http     *httpServer
-	grpc     *grpcServer  // nil without the port
-	public   net.Listener // read-only port; nil if there is none
-	reads    *httpServer  // serves public
-	inner    *httpServer  // the same API, for other nodes
+	http     *httpfront.Server
+	grpc     *grpcPort         // nil without the port
+	public   net.Listener      // read-only port; nil if there is none
+	reads    *httpfront.Server // serves public
+	inner    *httpfront.Server // the same API, for other nodes
 	ledger   *store.Ledger
 	store    *store.Store
 	far      server.Elsewhere // how store reads from other nodes
@@ -99,13 +103,13 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
 		Blobs: blobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
-		Access: d.access, TLS: d.pair != nil, Strangers: d.strangers, Place: d.place, About: v.store.About,
+		Access: d.access, TLS: d.cfg.TLS.Cert != "", Strangers: d.strangers, Place: d.place, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
 	d.open.push(v.api.Close)
-	v.http, v.reads, v.inner = newHTTP(d.traced(v.api.Handler(), false), d.log), newHTTP(d.traced(v.api.Public(), false), d.log), newHTTP(d.traced(v.api.Inner(), true), d.log)
+	v.http, v.reads, v.inner = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.Public(), false), d.newHTTPServer(v.api.Inner(), true)
 	v.startGRPC(d)
 }
 
@@ -118,15 +122,15 @@ func (d *Daemon) dialHTTP(ctx context.Context, addr string) (net.Conn, error) {
 func (v *volumeRole) run(ctx context.Context, d *Daemon) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return v.server.Run(ctx) })
-	g.Go(func() error { return v.http.serve(v.listener, d.pair) })
+	g.Go(func() error { return v.http.Serve(v.listener) })
 	g.Go(v.grpc.serve)
 	if v.public != nil {
-		g.Go(func() error { return v.reads.serve(v.public, d.pair) })
+		g.Go(func() error { return v.reads.Serve(v.public) })
 	}
-	g.Go(func() error { return v.inner.serveNodes(d.port.HTTP()) })
+	g.Go(func() error { return v.inner.ServeNodes(d.port.HTTP()) })
 	g.Go(func() error {
 		<-ctx.Done()
-		return errors.Join(v.http.Close(), v.reads.Close(), v.inner.Close(), v.grpc.Close()) // after a planned stop nothing is left to cut off
+		return errors.Join(v.http.Close(), v.reads.Close(), v.inner.Close(), v.grpc.close()) // after a planned stop nothing is left to cut off
 	})
 	return g.Wait()
 }
@@ -195,4 +199,50 @@ func (p peers) Node(id volume.NodeID) (volume.Node, bool) {
 func (p peers) Alive(id volume.NodeID) bool {
 	n, ok := p.mesh.Node(id)
 	return ok && n.Alive
+}
+
+// startGRPC registers the role's gRPC service.
+func (v *volumeRole) startGRPC(d *Daemon) {
+	if v.grpc == nil {
+		return
+	}
+	service := volumegrpc.New(volumegrpc.Options{
+		Blobs: v.server, Files: v.server, Log: d.log, Version: d.opts.Version, Memory: d.opts.Memory, ReadOnly: d.readOnly,
+		Self: func() volume.Node {
+			n, _ := d.mesh.Node(d.dir.Node())
+			return n.Volume()
+		},
+		Ping: d.pingFor,
+	})
+	v.grpc.OnRefusal(service.NoteRefusal)
+	service.Register(v.grpc)
+}
+
+// readOnly has the masters make a volume read-only, or writable again, and returns once
+// all nodes obey.
+func (d *Daemon) readOnly(ctx context.Context, id volume.ID, undo bool) error {
+	out, err := d.client.Operate(ctx, cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}, Undo: undo}})
+	if err != nil {
+		return err
+	}
+	for _, x := range out.Volumes {
+		if len(x.Waits) > 0 {
+			return fmt.Errorf("%w: the change is decided, but not all nodes have confirmed it yet: %s", volume.ErrUnavailable, strings.Join(x.Waits, "; "))
+		}
+	}
+	return nil
+}
+
+// place tells the volume server's page which node this is, and which masters are up.
+func (d *Daemon) place() (p volumehttp.Place) {
+	for _, n := range d.mesh.Members() {
+		if n.ID == d.dir.Node() {
+			p.Node = n.Volume()
+		}
+		if n.Alive && n.Roles&cluster.RoleMaster != 0 && n.MasterHTTP != "" {
+			p.Masters = append(p.Masters, n.MasterHTTP)
+		}
+	}
+	slices.Sort(p.Masters)
+	return p
 }

@@ -113,9 +113,7 @@ func (d *Daemon) reload(again func() config.Config) {
 	d.stopLimit.Store(int64(cfg.Limits.Stop))
 	d.uploads.Set(d.uploadMemory(cfg), cfg.Limits.Hold)
 	d.setLane(cfg)
-	for _, c := range d.certs {
-		c.look(time.Now())
-	}
+	d.certs.Check(time.Now())
 	if d.master != nil {
 		d.master.setLimits(cfg)
 	}
@@ -158,9 +156,9 @@ func (d *Daemon) answers(ctx context.Context, timeout time.Duration) bool {
 	client := &http.Client{Transport: &http.Transport{DialContext: vnet.DialFunc(d.opts.Net), DisableKeepAlives: true,
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	for _, l := range listeners {
-		refused := d.conns.refused.Load()
+		refused := d.conns.Refused()
 		// A port that refuses connections at their limit works, and a restart would not help.
-		if err := healthy(ctx, client, scheme, l); err != nil && (ctx.Err() != nil || d.conns.refused.Load() == refused) {
+		if err := healthy(ctx, client, scheme, l); err != nil && (ctx.Err() != nil || d.conns.Refused() == refused) {
 			d.log.Error("a port of this node does not answer; the watchdog is not fed", "port", l.Addr(), "err", err)
 			return false
 		}

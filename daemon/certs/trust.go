@@ -1,0 +1,27 @@
+package certs
+
+import (
+	"weedd/daemon/config"
+	"weedd/daemon/internalnet"
+	"weedd/volume"
+)
+
+// LoadTrust loads the keys or certificates by which this node trusts others.
+func LoadTrust(cfg config.Config, node volume.NodeID) (*internalnet.Trust, error) {
+	if cfg.PKI.CA != "" {
+		return internalnet.LoadPKI(internalnet.PKI(cfg.PKI), node)
+	}
+	key, err := ClusterKey(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return internalnet.NewTrust(key, node)
+}
+
+// ClusterKey loads the cluster key. Without one it returns the key that everybody knows.
+func ClusterKey(cfg config.Config) (internalnet.Key, error) {
+	if cfg.ClusterKey == "" {
+		return internalnet.InsecureKey(), nil
+	}
+	return internalnet.LoadKey(cfg.ClusterKey)
+}

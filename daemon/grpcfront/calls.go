@@ -1,0 +1,239 @@
+package grpcfront
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
+	"path"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/encoding"
+	grpcproto "google.golang.org/grpc/encoding/proto"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	grpcstatus "google.golang.org/grpc/status"
+	"google.golang.org/grpc/tap"
+
+	"weedd/cluster"
+	"weedd/volume/membudget"
+	"weedd/volume/volumepb"
+	"weedd/volume/web/access"
+	"weedd/volume/web/respond"
+)
+
+// grpcCalls wraps each call on the gRPC port of a role: access check, memory, request id,
+// metrics, a log line at debug level, and recovery from panics. Safe for concurrent
+// use.
+type grpcCalls struct {
+	role    string
+	log     *slog.Logger
+	access  access.Rules
+	memory  *membudget.Calls
+	calls   *prometheus.CounterVec
+	seconds *prometheus.HistogramVec
+	running atomic.Int64
+	warned  atomic.Int64 // when a refusal was last logged, in unix seconds
+
+	denied   func(host string)   // a delete was refused
+	refusing func(method string) // an admin has called a method that is not offered
+
+	stopping context.Context // ends when endless streams should
+	stop     context.CancelFunc
+}
+
+func newGRPCCalls(o Options) *grpcCalls {
+	labels := prometheus.Labels{"api": o.Role}
+	c := &grpcCalls{
+		role: o.Role, log: o.Log, access: o.Access, memory: o.Memory, denied: o.Denied, refusing: func(string) {},
+		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "weedd_grpc_calls_total", ConstLabels: labels,
+			Help: "gRPC calls answered, by method and code.",
+		}, []string{"method", "code"}),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: "weedd_grpc_call_seconds", ConstLabels: labels,
+			Help:    "Duration of unary gRPC calls.",
+			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 13), // 0.1 ms to 6 s
+		}, []string{"method"}),
+	}
+	c.stopping, c.stop = context.WithCancel(context.Background())
+	return c
+}
+
+func (c *grpcCalls) collectors() []prometheus.Collector {
+	return []prometheus.Collector{c.calls, c.seconds, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "weedd_grpc_calls_running", ConstLabels: prometheus.Labels{"api": c.role}, Help: "gRPC calls in flight.",
+	}, func() float64 { return float64(c.running.Load()) })}
+}
+
+// options installs c in a gRPC server.
+func (c *grpcCalls) options() []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.ChainStreamInterceptor(c.chargeStream, c.stream), grpc.UnknownServiceHandler(c.refuse),
+		grpc.ForceServerCodecV2(encodedAnswers{encoding.GetCodecV2(grpcproto.Name)}), grpc.StatsHandler(connectionEnds{}),
+		// The window of a call grows when it reads a longer message.
+		grpc.InitialWindowSize(membudget.CallWindow), grpc.MaxHeaderListSize(grpcHeaders),
+	}
+}
+
+// admit checks the caller, and the number of calls, before any message is read.
+func (c *grpcCalls) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
+	err := c.check(ctx, info.FullMethodName)
+	if err == nil {
+		if err = c.memory.Admit(); err == nil {
+			return ctx, nil
+		}
+		err = memoryStatus(err)
+	}
+	c.count(info.FullMethodName, err)
+	if now, last := time.Now().Unix(), c.warned.Load(); now-last >= 60 && c.warned.CompareAndSwap(last, now) {
+		c.log.Warn("gRPC call refused", "method", info.FullMethodName, "err", err)
+	}
+	return ctx, err
+}
+
+// check returns an error if the caller may not use the method.
+func (c *grpcCalls) check(ctx context.Context, method string) error {
+	from, ok := peer.FromContext(ctx)
+	if !ok {
+		return grpcstatus.Error(codes.PermissionDenied, "the caller's address is unknown")
+	}
+	if info, ok := from.AuthInfo.(credentials.TLSInfo); ok && certified(info.State) {
+		return nil
+	}
+	addr := netip.Addr{}
+	if tcp, ok := from.Addr.(*net.TCPAddr); ok {
+		addr = tcp.AddrPort().Addr().Unmap().WithZone("")
+	}
+	lists := rightFor(method).lacks(&c.access, addr)
+	if len(lists) == 0 {
+		return nil
+	}
+	if deletes[method] && addr.IsValid() && lists[0] == "admin" { // outside allow it cannot store files either
+		c.denied(addr.String())
+	}
+	var lines, variables []string
+	for _, key := range lists {
+		lines = append(lines, fmt.Sprintf(`%s = ["%s"]`, key, addr))
+		variables = append(variables, fmt.Sprintf("WEEDD_ACCESS_%s=%s", strings.ToUpper(key), addr))
+	}
+	// Because of "try again", a filer keeps its list of files to delete until then
+	return grpcstatus.Errorf(codes.PermissionDenied, `%s may not call %s here: add %s under [access] in the configuration of every node (or set %s there), restart them one at a time, and try again`,
+		addr, path.Base(method), strings.Join(lines, " and "), strings.Join(variables, " and "))
+}
+
+// certified reports whether the client has shown a certificate, which TLS has then
+// verified.
+func certified(s tls.ConnectionState) bool { return len(s.PeerCertificates) > 0 }
+
+func (c *grpcCalls) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (answer any, err error) {
+	began := time.Now()
+	id := requestID(ctx)
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(grpcRequestID, id)) // fails only if the call is already over
+	defer func() {
+		c.seconds.WithLabelValues(label(info.FullMethod)).Observe(time.Since(began).Seconds())
+	}()
+	if from, ok := peer.FromContext(ctx); ok && rightFor(info.FullMethod).changes() {
+		host, _, _ := net.SplitHostPort(from.Addr.String())
+		ctx = cluster.AskedBy(ctx, host)
+	}
+	err = c.run(ctx, info.FullMethod, id, func() (err error) {
+		answer, err = handle(ctx, req)
+		return err
+	})
+	return answer, err
+}
+
+func (c *grpcCalls) stream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	if endless[info.FullMethod] {
+		ctx, cancel := context.WithCancel(s.Context())
+		defer cancel()
+		defer context.AfterFunc(c.stopping, cancel)()
+		s = endlessStream{s, ctx}
+	}
+	return c.run(s.Context(), info.FullMethod, requestID(s.Context()), func() error {
+		err := handle(srv, s)
+		if c.stopping.Err() != nil && endless[info.FullMethod] {
+			return nil // clients go elsewhere
+		}
+		return err
+	})
+}
+
+// run counts and logs a call, even if its handler panics.
+func (c *grpcCalls) run(ctx context.Context, method, id string, handle func() error) (err error) {
+	began := time.Now()
+	c.running.Add(1)
+	defer func() {
+		if v := recover(); v != nil {
+			c.log.Error("gRPC call panicked", "method", method, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
+			err = grpcstatus.Error(codes.Unknown, "internal error; see the log of this node")
+		}
+		c.running.Add(-1)
+		c.count(method, err)
+		if c.log.Enabled(ctx, slog.LevelDebug) {
+			from, _ := peer.FromContext(ctx)
+			c.log.DebugContext(ctx, "gRPC call", "method", method, "code", grpcstatus.Code(err), "err", err, "took", time.Since(began), "peer", from, "id", id)
+		}
+	}()
+	return handle()
+}
+
+// refuse answers calls of unknown methods. For "unimplemented" no client retries or
+// closes its connection.
+func (c *grpcCalls) refuse(_ any, s grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(s)
+	if instead, ok := instead(method); ok {
+		if c.check(s.Context(), volumepb.VolumeServer_VolumeMarkWritable_FullMethodName) == nil { // only an admin can roll back
+			c.refusing(path.Base(method))
+		}
+		return grpcstatus.Errorf(codes.Unimplemented, "weedd does not offer %s to clients: %s", path.Base(method), instead)
+	}
+	return grpcstatus.Errorf(codes.Unimplemented, "weedd does not implement %s", method)
+}
+
+func (c *grpcCalls) count(method string, err error) {
+	c.calls.WithLabelValues(label(method), grpcstatus.Code(err).String()).Inc()
+}
+
+// grpcRequestID is the metadata key with which SeaweedFS's programs trace a request.
+const grpcRequestID = "x-amz-request-id"
+
+// requestID returns the id that the client sent, or a new one.
+func requestID(ctx context.Context) string {
+	if ids := metadata.ValueFromIncomingContext(ctx, grpcRequestID); len(ids) > 0 {
+		return ids[0]
+	}
+	return respond.NewRequestID()
+}
+
+// endlessStream is a stream that ends for its handler when ctx does.
+type endlessStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+// Context implements grpc.ServerStream.
+func (s endlessStream) Context() context.Context { return s.ctx }
+
+// RecvMsg implements grpc.ServerStream. After an error, m must not be used.
+func (s endlessStream) RecvMsg(m any) error {
+	received := make(chan error, 1)
+	go func() { received <- s.ServerStream.RecvMsg(m) }()
+	select {
+	case err := <-received:
+		return err
+	case <-s.ctx.Done():
+		return io.EOF
+	}
+}

@@ -1,0 +1,142 @@
+// Package grpcfront serves one gRPC port for SeaweedFS's programs.
+//
+// It checks the caller's address or certificate before it reads a message, charges each call to
+// a memory budget, and counts it. The services behind it are mastergrpc and volumegrpc.
+package grpcfront
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/keepalive"
+
+	"weedd/daemon/admission"
+	"weedd/volume/membudget"
+	"weedd/volume/vnet"
+	"weedd/volume/web/access"
+)
+
+// SeaweedFS's programs ping after 60 s of silence, and accept answers of 1 GiB: the
+// list of all volumes can be that long. A server with narrower limits drops their
+// connections. Their longest request names 100,000 files to delete; allowing more would
+// only cost memory.
+const (
+	grpcAnswer      = 1 << 30
+	grpcRequest     = 32 << 20
+	grpcStreams     = 1000
+	grpcWindow      = 4 << 20
+	grpcPingAllowed = 10 * time.Second
+	grpcPingEvery   = time.Minute
+	grpcPingTimeout = 20 * time.Second
+	grpcGreeting    = 10 * time.Second // for the handshakes of TLS and HTTP/2
+)
+
+// Options configure a Server.
+type Options struct {
+	Role   string // for metrics
+	Access access.Rules
+	TLS    *tls.Config       // nil for none; a client with a certificate may call every method
+	Memory *membudget.Calls  // shared by the servers of a node
+	Denied func(host string) // called when a delete was refused
+	Log    *slog.Logger
+}
+
+// Server serves the gRPC port of one role.
+type Server struct {
+	std    *grpc.Server
+	silent admission.Newcomers
+	calls  *grpcCalls
+}
+
+// New returns a server without services.
+func New(o Options) *Server {
+	calls := newGRPCCalls(o)
+	options := calls.options()
+	if o.TLS != nil {
+		options = append(options, grpc.Creds(credentials.NewTLS(o.TLS)))
+	}
+	return &Server{calls: calls, std: grpc.NewServer(append(options,
+		grpc.MaxRecvMsgSize(grpcRequest), grpc.MaxSendMsgSize(grpcAnswer), grpc.MaxConcurrentStreams(grpcStreams),
+		grpc.InitialConnWindowSize(grpcWindow),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: grpcPingAllowed, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: grpcPingEvery, Timeout: grpcPingTimeout}),
+		grpc.ConnectionTimeout(grpcGreeting),
+		grpc.WaitForHandlers(true), // resources they use are closed afterwards
+	)...)}
+}
+
+// OnRefusal has f called when an admin calls a method that is not offered. Call it before Serve.
+func (s *Server) OnRefusal(f func(method string)) { s.calls.refusing = f }
+
+// Collectors returns the metrics of the calls.
+func (s *Server) Collectors() []prometheus.Collector { return s.calls.collectors() }
+
+// Serve serves clients until the server or l is closed.
+func (s *Server) Serve(l net.Listener) error {
+	err := s.std.Serve(greetingListener{l, &s.silent})
+	if errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}
+
+// greetingListener knows the connections whose handshakes are not over. grpc.Server does
+// not: even its Stop waits for them.
+type greetingListener struct {
+	net.Listener
+	silent *admission.Newcomers
+}
+
+// Accept implements net.Listener.
+func (l greetingListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	vnet.SocketOf(c).SetUserTimeout(grpcPingTimeout) // grpc.Server does this only for a bare *net.TCPConn
+	l.silent.Add(c)
+	return greetingConn{c, l.silent}, nil
+}
+
+type greetingConn struct {
+	net.Conn
+	silent *admission.Newcomers
+}
+
+// SetDeadline implements net.Conn. grpc.Server clears the deadline when the handshakes have
+// succeeded or failed (handleRawConn).
+func (c greetingConn) SetDeadline(t time.Time) error {
+	if t.IsZero() {
+		c.silent.Remove(c.Conn)
+	}
+	return c.Conn.SetDeadline(t)
+}
+
+// Shutdown closes the port and waits for calls in flight. Endless streams end at once.
+func (s *Server) Shutdown(ctx context.Context) error {
+	s.calls.stop()
+	s.silent.Dismiss()
+	done := make(chan struct{})
+	go func() { defer close(done); s.std.GracefulStop() }()
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Close aborts all calls, and waits for their handlers.
+func (s *Server) Close() error {
+	s.calls.stop()
+	s.silent.Dismiss()
+	s.std.Stop()
+	return nil
+}

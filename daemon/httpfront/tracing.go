@@ -1,0 +1,93 @@
+package httpfront
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"strings"
+
+	"weedd/volume/trace"
+	"weedd/volume/web/httpparam"
+)
+
+// tracedWords lists the paths, other than those of files, whose requests start a trace.
+// Frequent status requests would only hide them; they are traced only if the client
+// asks for it.
+var tracedWords = map[string]bool{
+	"/submit": true, "/dir/assign": true, "/dir/lookup": true, "/delete": true, "/col/delete": true, "/vol/grow": true, "/vol/vacuum": true,
+}
+
+// Traced records a span for each request that next answers, if tracing is on. Requests
+// passed on by other nodes only continue a trace and never start one.
+func Traced(tracer *trace.Tracer, next http.Handler, passedOn bool) http.Handler {
+	if tracer == nil {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		route := ""
+		if httpparam.IsFilePath(r.URL.Path) {
+			route = "/:fid" // the path may contain the file's name
+		} else if tracedWords[r.URL.Path] {
+			route = r.URL.Path
+		}
+		name := strings.TrimSpace(methodOf(r) + " " + route)
+		ctx, span := tracer.Serve(r.Context(), name, trace.Header(r.Header), route != "" && !passedOn)
+		if span == nil {
+			next.ServeHTTP(w, r)
+			return
+		}
+		answer := &tracedAnswer{ResponseWriter: w}
+		err := errBrokenOff
+		defer func() {
+			span.Number("http.response.status_code", int64(answer.status)).Number("http.response.body.size", answer.sent)
+			if err == nil && answer.status >= http.StatusInternalServerError {
+				span.Fail(http.StatusText(answer.status))
+			}
+			span.End(err)
+		}()
+		span.Text("http.request.method", methodOf(r))
+		if route != "" {
+			span.Text("http.route", route)
+		}
+		if r.ContentLength > 0 {
+			span.Number("http.request.body.size", r.ContentLength)
+		}
+		next.ServeHTTP(answer, r.WithContext(ctx))
+		answer.status, err = cmp.Or(answer.status, http.StatusOK), nil
+	})
+}
+
+var errBrokenOff = errors.New("response interrupted")
+
+// methodOf returns the method if it is a standard one: clients may send anything.
+func methodOf(r *http.Request) string {
+	switch r.Method {
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodOptions:
+		return r.Method
+	}
+	return "_OTHER"
+}
+
+// tracedAnswer records the status and size of an answer.
+type tracedAnswer struct {
+	http.ResponseWriter
+	status int
+	sent   int64
+}
+
+// Unwrap is for http.ResponseController.
+func (a *tracedAnswer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+
+// WriteHeader implements http.ResponseWriter.
+func (a *tracedAnswer) WriteHeader(status int) {
+	a.status = cmp.Or(a.status, status)
+	a.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (a *tracedAnswer) Write(b []byte) (int, error) {
+	a.status = cmp.Or(a.status, http.StatusOK)
+	n, err := a.ResponseWriter.Write(b)
+	a.sent += int64(n)
+	return n, err
+}

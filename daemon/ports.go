@@ -1,0 +1,174 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+
+	"google.golang.org/grpc"
+
+	"weedd/cluster"
+	"weedd/daemon/config"
+	"weedd/daemon/grpcfront"
+	"weedd/daemon/httpfront"
+	"weedd/volume/membudget"
+)
+
+// listen opens a public port.
+func (d *Daemon) listen(addr, what string) (net.Listener, error) {
+	l, err := d.opts.Net.Listen(addr, net.KeepAliveConfig{})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	d.open.push(func() error { return ignoreClosed(l.Close()) })
+	return d.conns.ForClients(l), nil
+}
+
+func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
+
+func ignoreClosed(err error) error {
+	if errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}
+
+// clientPort is a port for clients.
+type clientPort interface {
+	Shutdown(ctx context.Context) error // closes the port and waits for requests in flight
+	Close() error                       // cuts them off, and waits for the handlers
+}
+
+func (d *Daemon) servers() (s []clientPort) {
+	for _, h := range d.httpServers() {
+		s = append(s, h)
+	}
+	for _, g := range d.grpcServers() {
+		s = append(s, g)
+	}
+	return s
+}
+
+func (d *Daemon) httpServers() (s []*httpfront.Server) {
+	if d.master != nil {
+		s = append(s, d.master.http)
+	}
+	if d.volume != nil {
+		s = append(s, d.volume.http, d.volume.reads, d.volume.inner)
+	}
+	return s
+}
+
+// useTLS gives the public HTTP ports their certificates.
+func (d *Daemon) useTLS() {
+	if d.master != nil {
+		d.master.http.UseTLS(d.certs.HTTP(cluster.RoleMaster))
+	}
+	if d.volume != nil {
+		d.volume.http.UseTLS(d.certs.HTTP(cluster.RoleVolume))
+		d.volume.reads.UseTLS(d.certs.ReadOnlyHTTP(), "")
+	}
+}
+
+// setLane applies the configured lane setting to all public ports.
+func (d *Daemon) setLane(cfg config.Config) {
+	for _, s := range d.httpServers() {
+		s.SetLane(cfg.Limits.Lane)
+	}
+}
+
+// newHTTPServer returns the server of a port. passedOn says that its requests come from other
+// nodes.
+func (d *Daemon) newHTTPServer(h http.Handler, passedOn bool) *httpfront.Server {
+	return httpfront.New(httpfront.Traced(d.tracer, h, passedOn), d.log)
+}
+
+// grpcPort is the gRPC port of one role. nil means that the role has none.
+type grpcPort struct {
+	*grpcfront.Server
+	listener net.Listener
+}
+
+// openGRPC opens the gRPC ports after all other ports, which take precedence, and
+// announces them to the other nodes.
+func (d *Daemon) openGRPC() (err error) {
+	denied := grpcfront.NewDeniedDeleter(func(host string) { d.mesh.SetSelf(func(n *cluster.Node) { n.Denied = host }) })
+	o := grpcfront.Options{Access: d.access, Memory: membudget.NewCalls(d.opts.Memory), Denied: denied.Note, Log: d.log}
+	if d.master != nil {
+		if d.master.grpc, err = d.listenGRPC(cluster.RoleMaster, d.cfg.MasterGRPCAddr(), d.cfg.Master.GRPC, o); err != nil {
+			return err
+		}
+	}
+	if d.volume != nil {
+		if d.volume.grpc, err = d.listenGRPC(cluster.RoleVolume, d.cfg.VolumeGRPCAddr(), d.cfg.Volume.GRPC, o); err != nil {
+			return err
+		}
+	}
+	d.open.push(denied.Close)
+	d.mesh.SetSelf(func(n *cluster.Node) {
+		if d.master != nil {
+			n.MasterGRPC = d.master.grpc.number()
+		}
+		if d.volume != nil {
+			n.VolumeGRPC = d.volume.grpc.number()
+		}
+	})
+	return nil
+}
+
+// listenGRPC opens the gRPC port of a role; nil if it has none. If the port was not
+// configured explicitly and is in use, the node runs without it.
+func (d *Daemon) listenGRPC(role cluster.Role, addr string, port config.GRPC, o grpcfront.Options) (*grpcPort, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	o.Role, o.TLS = role.String(), d.certs.GRPC(role)
+	l, err := d.listen(addr, "gRPC port of the "+o.Role+" role")
+	if err != nil && port.Auto() {
+		d.log.Warn("no gRPC port: SeaweedFS's programs cannot use this node; free the port, or set another one in "+o.Role+".grpc", "err", err)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	p := &grpcPort{grpcfront.New(o), l}
+	d.metrics.MustRegister(p.Collectors()...)
+	return p, nil
+}
+
+// grpcServers returns the gRPC ports that are open.
+func (d *Daemon) grpcServers() (s []*grpcPort) {
+	if d.master != nil && d.master.grpc != nil {
+		s = append(s, d.master.grpc)
+	}
+	if d.volume != nil && d.volume.grpc != nil {
+		s = append(s, d.volume.grpc)
+	}
+	return s
+}
+
+// number returns the port really bound; 0 if there is none.
+func (p *grpcPort) number() int {
+	if p == nil {
+		return 0
+	}
+	return portOf(p.listener)
+}
+
+// serve serves until the port is closed.
+func (p *grpcPort) serve() error {
+	if p == nil {
+		return nil
+	}
+	return p.Serve(p.listener)
+}
+
+// close aborts all calls.
+func (p *grpcPort) close() error {
+	if p == nil {
+		return nil
+	}
+	return p.Close()
+}
