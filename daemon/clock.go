@@ -3,11 +3,6 @@ package daemon
 import (
 	"context"
 	"time"
-
-	"weedd/cluster"
-	"weedd/cluster/clock"
-	"weedd/cluster/masterpeer"
-	"weedd/volume/peercall"
 )
 
 const (
@@ -22,7 +17,7 @@ const (
 // setClock sets the masters' time once. The channel is closed when the members change.
 func (d *Daemon) setClock(ctx context.Context) <-chan struct{} {
 	members, changed := d.mesh.Watch()
-	d.clock.Set(ctx, d.dir.Node(), members, d.readClock)
+	d.clock.Set(ctx, d.dir.Node(), members, d.nodes.ReadClock)
 	return changed
 }
 
@@ -48,17 +43,4 @@ func (d *Daemon) keepClock(ctx context.Context, changed <-chan struct{}) {
 		case <-time.After(pause):
 		}
 	}
-}
-
-// readClock asks another node for its time.
-func (d *Daemon) readClock(ctx context.Context, n cluster.Node) (clock.Reading, error) {
-	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, masterpeer.UseControl)
-	if err != nil {
-		return clock.Reading{}, err
-	}
-	r, err := peercall.Call[clock.Reading](ctx, conn, nodeService, "Ping", &pingRequest{})
-	if err != nil {
-		return clock.Reading{}, err
-	}
-	return *r, nil
 }

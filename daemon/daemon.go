@@ -35,7 +35,9 @@ import (
 	"weedd/daemon/certs"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/doctor"
 	"weedd/daemon/internalnet"
+	"weedd/daemon/nodepeer"
 	"weedd/volume"
 	"weedd/volume/membudget"
 	"weedd/volume/trace"
@@ -89,6 +91,7 @@ type Daemon struct {
 	mesh    *gossip.Mesh
 	rpc     *grpc.Server
 	client  *masterpeer.Client // to the leading master
+	nodes   *nodepeer.Client   // to all nodes
 	metrics *prometheus.Registry
 	history *traffic.History
 	tracer  *trace.Tracer // nil without tracing
@@ -212,7 +215,8 @@ func (d *Daemon) openRoles() (err error) {
 		return err
 	}
 	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), internalnet.TraceServer(d.tracer), []grpc.ServerOption{grpc.ConnectionTimeout(nodeGreeting)})...)
-	d.registerNode(d.rpc)
+	nodepeer.Register(d.rpc, d.clock, d.history, doctor.Responder{State: d.state, Mesh: d.mesh, Probe: d.dialer().Probe}.Methods()...)
+	d.nodes = &nodepeer.Client{Self: d.dir.Node(), History: d.history, Members: d.mesh.Members, Conns: conns{d.pool}}
 	if d.master != nil {
 		if err := d.openMaster(); err != nil {
 			return err
@@ -488,4 +492,18 @@ func (d *Daemon) openTracer() {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel() // Close does not wait for spans to be sent
 	d.open.push(func() error { return d.tracer.Close(ended) })
+}
+
+// state returns what this node tells `weedd doctor`.
+func (d *Daemon) state() doctor.State {
+	s := doctor.State{
+		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
+		Reasons: d.Reasons(), Strangers: d.mesh.Strangers(), Limits: doctor.OwnLimits(d.opts.Memory),
+	}
+	for _, r := range d.disks() {
+		if trouble := r.Trouble(); trouble != "" && !r.Full { // doctor measures free space itself
+			s.Disks = append(s.Disks, trouble)
+		}
+	}
+	return s
 }

@@ -165,7 +165,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 	d.open.push(m.master.Close)
 	m.ring = m.newRing(d)
 	m.api = masterhttp.New(masterhttp.Options{
-		Master: m.master, Group: m, Keys: m, Self: d.Self, Ready: d.Reasons, Disks: d.disks, Strangers: d.strangers, Events: m.events.Events, Known: m.known, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Traffic: d.traffic,
+		Master: m.master, Group: m, Keys: m, Self: d.Self, Ready: d.Reasons, Disks: d.disks, Strangers: d.strangers, Events: m.events.Events, Known: m.known, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Traffic: d.nodes.Traffic,
 		DefaultReplication: d.cfg.Master.DefaultReplication, GarbageThreshold: float64(d.cfg.Master.GarbageThreshold), VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit),
 		Access: d.access, Origins: d.cfg.Access.Origins, TLS: d.cfg.TLS.Cert != "", NoFiles: !d.cfg.Master.Files,
 		FileLimit: int64(d.cfg.Limits.FileSize), HeldRequests: d.cfg.Limits.HeldRequests, Uploads: d.uploads, DialFiles: d.dialHTTP,
@@ -307,7 +307,7 @@ func (m *masterRole) startGRPC(d *Daemon) {
 		return
 	}
 	mastergrpc.New(mastergrpc.Options{
-		Master: m.master, Masters: m.masters, Clients: clients{m}, Ping: d.pingFor, Log: d.log, Version: d.opts.Version, Access: d.access,
+		Master: m.master, Masters: m.masters, Clients: clients{m}, Ping: d.nodes.Ping, Log: d.log, Version: d.opts.Version, Access: d.access,
 		DefaultReplication: d.cfg.Master.DefaultReplication, VolumeLimit: int64(d.cfg.Master.VolumeSizeLimit),
 	}).Register(m.grpc)
 }

@@ -212,7 +212,7 @@ func (v *volumeRole) startGRPC(d *Daemon) {
 			n, _ := d.mesh.Node(d.dir.Node())
 			return n.Volume()
 		},
-		Ping: d.pingFor,
+		Ping: d.nodes.Ping,
 	})
 	v.grpc.OnRefusal(service.NoteRefusal)
 	service.Register(v.grpc)

@@ -20,11 +20,11 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon"
-	"weedd/daemon/checkup"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
+	"weedd/daemon/doctor"
 	"weedd/volume/store"
 	"weedd/volume/vnet"
 )
@@ -67,7 +67,7 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
 			if err != nil {
 				return err
 			}
-			r := checkup.Judge(gatherFacts(cmd.Context(), cfg, p.path, inspect))
+			r := doctor.Judge(gatherFacts(cmd.Context(), cfg, p.path, inspect))
 			if opt.json {
 				err = output.PrintJSON(cmd.OutOrStdout(), r)
 			} else {
@@ -91,7 +91,7 @@ Exit codes: 0 if there are no errors (there may be warnings), 1 if there are err
 }
 
 // printReport prints the findings and the number of checks that passed.
-func printReport(out io.Writer, r checkup.Report, verbose bool) error {
+func printReport(out io.Writer, r doctor.Report, verbose bool) error {
 	var b strings.Builder
 	for _, f := range r.Findings {
 		fmt.Fprintf(&b, "%-5s  %s\n", f.Severity, f.What)
@@ -111,12 +111,12 @@ func printReport(out io.Writer, r checkup.Report, verbose bool) error {
 
 // dirFacts holds everything known about a directory.
 type dirFacts struct {
-	Dir  checkup.Dir
+	Dir  doctor.Dir
 	Home datadir.Summary
 }
 
 func inspectDir(path string) dirFacts {
-	return dirFacts{checkup.LookAt(path, store.MarkerName), datadir.Inspect(path)}
+	return dirFacts{doctor.LookAt(path, store.MarkerName), datadir.Inspect(path)}
 }
 
 // inspectTimeout is the timeout for examining a directory.
@@ -151,14 +151,14 @@ func inspectDirInSubprocess(ctx context.Context, path string) (l dirFacts, err e
 }
 
 // inspectDirs examines all directories of a node in parallel.
-func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]checkup.Dir, datadir.Summary) {
-	var dirs []checkup.Dir
+func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) ([]doctor.Dir, datadir.Summary) {
+	var dirs []doctor.Dir
 	if cfg.Has(cluster.RoleVolume) {
 		for _, d := range cfg.Volume.Disks {
-			dirs = append(dirs, checkup.Dir{Path: d.Path, Key: "volume.disks"})
+			dirs = append(dirs, doctor.Dir{Path: d.Path, Key: "volume.disks"})
 		}
 	}
-	dirs = append(dirs, checkup.Dir{Path: cfg.Data, Key: "data", Home: true})
+	dirs = append(dirs, doctor.Dir{Path: cfg.Data, Key: "data", Home: true})
 	var home datadir.Summary
 	var all sync.WaitGroup
 	for i := range dirs {
@@ -179,8 +179,8 @@ func inspectDirs(ctx context.Context, cfg config.Config, inspect dirInspector) (
 }
 
 // gatherFacts collects all facts in parallel.
-func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect dirInspector) checkup.Facts {
-	f := daemon.AboutNode(cfg)
+func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect dirInspector) doctor.Facts {
+	f := doctor.AboutNode(cfg, daemon.Memory())
 	f.Release = buildVersion(command.EnvOf(ctx)).Version
 	var queryErr error
 	var home datadir.Summary
@@ -190,42 +190,42 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 		defer close(seen)
 		f.Dirs, home = inspectDirs(ctx, cfg, inspect)
 	})
-	all.Go(func() { f.Joins = daemon.LookAtJoins(ctx, cfg) })
-	all.Go(func() { f.Unit = checkup.LookAtUnit(ctx, absolute(path)) })
-	all.Go(func() { f.Firewall = checkup.LookAtFirewall(ctx) })
+	all.Go(func() { f.Joins = doctor.LookAtJoins(ctx, cfg) })
+	all.Go(func() { f.Unit = doctor.LookAtUnit(ctx, absolute(path)) })
+	all.Go(func() { f.Firewall = doctor.LookAtFirewall(ctx) })
 	all.Go(func() {
-		queryErr = daemon.AskCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
+		queryErr = doctor.AskCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
 	})
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"
 	if path != config.DefaultPath {
 		f.Start += " " + shellQuote(path)
 	}
-	f.NTP = checkup.LookAtClock()
+	f.NTP = doctor.LookAtClock()
 	for i, d := range f.Dirs {
 		if slices.Contains(home.Disks, d.Path) && !d.Marker && d.Err == "" && !d.Silent { // another disk was examined
-			f.Dirs[i] = checkup.Dir{Path: d.Path, Key: d.Key, Lost: true}
+			f.Dirs[i] = doctor.Dir{Path: d.Path, Key: d.Key, Lost: true}
 		}
 	}
 	if queryErr != nil {
 		f.Runs = home.Runs
-		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityInfo, Check: "nodes", What: "not examined: " + queryErr.Error(), Do: "sudo weedd doctor"})
+		f.Before = append(f.Before, doctor.Finding{Severity: cluster.SeverityInfo, Check: "nodes", What: "not examined: " + queryErr.Error(), Do: "sudo weedd doctor"})
 	}
 	notes, err := daemon.CheckSecrets(cfg)
 	for _, n := range notes {
 		if f.Unasked && strings.HasPrefix(n, "not checked: ") {
 			continue // already reported as unasked
 		}
-		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityWarn, Check: "configuration", What: n})
+		f.Before = append(f.Before, doctor.Finding{Severity: cluster.SeverityWarn, Check: "configuration", What: n})
 	}
 	if err != nil {
-		f.Before = append(f.Before, checkup.Finding{Severity: cluster.SeverityError, Check: "configuration", What: err.Error()})
+		f.Before = append(f.Before, doctor.Finding{Severity: cluster.SeverityError, Check: "configuration", What: err.Error()})
 	}
 	if !f.Runs {
 		for _, p := range portsInUse(cfg) {
 			_, port, _ := net.SplitHostPort(p.addr)
 			n, _ := strconv.Atoi(port)
-			f.Taken = append(f.Taken, checkup.Port{Key: p.key, Addr: p.addr, By: checkup.WhoHas(n)})
+			f.Taken = append(f.Taken, doctor.Port{Key: p.key, Addr: p.addr, By: doctor.WhoHas(n)})
 		}
 	}
 	return f

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"weedd/cluster"
-	"weedd/daemon/checkup"
+	"weedd/daemon/doctor"
 )
 
 // closedAtOnce returns a port that another program uses.
@@ -44,7 +44,7 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	doctor := func(args ...string) (string, error) {
+	examine := func(args ...string) (string, error) {
 		cmd := newDoctorCommand(host{}, func(_ context.Context, path string) (dirFacts, error) {
 			if path == disk {
 				return dirFacts{}, context.DeadlineExceeded // like a disk that hangs
@@ -58,7 +58,7 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 		err := cmd.ExecuteContext(t.Context())
 		return out.String(), err
 	}
-	out, err := doctor("--verbose")
+	out, err := examine("--verbose")
 	if code := exitWith(0); !errors.As(err, &code) || code != 1 {
 		t.Errorf("something is wrong, so the exit code is 1: %v", err)
 	}
@@ -70,8 +70,8 @@ func TestDoctorBeforeTheFirstStart(t *testing.T) {
 			t.Errorf("%q is missing in:\n%s", want, out)
 		}
 	}
-	out, _ = doctor("--json")
-	var r checkup.Report
+	out, _ = examine("--json")
+	var r doctor.Report
 	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Findings) < 4 || r.Findings[0].Severity != cluster.SeverityError || r.Findings[0].Do == "" {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -11,22 +11,22 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon"
-	"weedd/daemon/checkup"
 	"weedd/daemon/datadir"
+	"weedd/daemon/doctor"
 )
 
-// doctor returns what is wrong among the nodes, as seen from n, one line each. It asks over the
+// examine returns what is wrong among the nodes, as seen from n, one line each. It asks over the
 // clients' links, so it also reaches a node that is cut off.
-func doctor(n *Node) (wrong string) {
-	f := daemon.AboutNode(n.Config)
+func examine(n *Node) (wrong string) {
+	f := doctor.AboutNode(n.Config, daemon.Memory())
 	f.Release = "test"
-	if err := daemon.AskCluster(context.Background(), n.cluster.Net, n.Config, func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f); err != nil {
+	if err := doctor.AskCluster(context.Background(), n.cluster.Net, n.Config, func() datadir.Summary { return datadir.Inspect(n.Config.Data) }, &f); err != nil {
 		return err.Error()
 	}
 	if len(f.Others) != 2 {
 		wrong = fmt.Sprintf("there are two others, not %d\n", len(f.Others))
 	}
-	for _, x := range checkup.Judge(f).Findings {
+	for _, x := range doctor.Judge(f).Findings {
 		if x.Severity == cluster.SeverityError {
 			wrong += x.What + "\n"
 		}
@@ -39,7 +39,7 @@ func TestDoctorNamesTheWayThatIsCut(t *testing.T) {
 	Run(t, func(t *testing.T) {
 		c := Start(t, 3)
 		c.Await("nothing is wrong", func() error {
-			if wrong := doctor(c.Nodes[0]); wrong != "" {
+			if wrong := examine(c.Nodes[0]); wrong != "" {
 				return errors.New(wrong)
 			}
 			return nil
@@ -50,7 +50,7 @@ func TestDoctorNamesTheWayThatIsCut(t *testing.T) {
 		_, gossip, _ := strings.Cut(lost.Self.Gossip, ":")
 		for from, other := range map[*Node]*Node{c.Nodes[0]: lost, lost: c.Nodes[0]} {
 			c.Await("the way that is cut is named", func() error {
-				wrong := doctor(from)
+				wrong := examine(from)
 				for _, want := range []string{other.Config.Address + " does not answer this host on any port", "to this host: ",
 					internal + "/tcp (internal.port)", gossip + "/tcp (gossip.port)"} {
 					if !strings.Contains(wrong, want) {
@@ -62,7 +62,7 @@ func TestDoctorNamesTheWayThatIsCut(t *testing.T) {
 		}
 		lost.Reconnect()
 		lost.Stop()
-		if wrong := doctor(c.Nodes[0]); strings.Contains(wrong, "firewall") {
+		if wrong := examine(c.Nodes[0]); strings.Contains(wrong, "firewall") {
 			t.Errorf("a node that does not run is no firewall:\n%s", wrong)
 		}
 		if strings.Contains(c.Nodes[0].Log()+c.Nodes[2].Log(), "another cluster key") {

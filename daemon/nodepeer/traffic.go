@@ -1,4 +1,4 @@
-package daemon
+package nodepeer
 
 import (
 	"cmp"
@@ -20,39 +20,34 @@ type historyAnswer struct {
 	Points map[int]*traffic.HistoryPoint `json:"points"`
 }
 
-// answerHistory reports this node's client requests to another node.
-func (d *Daemon) answerHistory(_ context.Context, q *traffic.HistoryQuery) (*historyAnswer, error) {
-	return &historyAnswer{d.history.Ask(*q)}, nil
-}
-
-// traffic asks all nodes for their recent client requests and sums them up. A node that
+// Traffic asks all nodes for their recent client requests and sums them up. A node that
 // does not answer in time, or whose release does not know the question, is listed as
 // silent.
-func (d *Daemon) traffic(ctx context.Context, last time.Duration) cluster.Traffic {
+func (c *Client) Traffic(ctx context.Context, last time.Duration) cluster.Traffic {
 	q := historyQuery(time.Now(), last)
 	ctx, cancel := context.WithTimeout(ctx, trafficTime)
 	defer cancel()
-	nodes := d.mesh.Members()
+	nodes := c.Members()
 	answers := make([]*historyAnswer, len(nodes)) // nil for nodes that did not answer
 	var asked sync.WaitGroup
 	for i, n := range nodes {
 		switch {
-		case n.ID == d.dir.Node():
-			answers[i], _ = d.answerHistory(ctx, &q)
+		case n.ID == c.Self:
+			answers[i] = &historyAnswer{c.History.Ask(q)}
 		case n.Alive:
-			asked.Go(func() { answers[i] = d.askHistory(ctx, n, &q) })
+			asked.Go(func() { answers[i] = c.askHistory(ctx, n, &q) })
 		}
 	}
 	asked.Wait()
 	return addUp(q, nodes, answers)
 }
 
-func (d *Daemon) askHistory(ctx context.Context, n cluster.Node, q *traffic.HistoryQuery) *historyAnswer {
-	conn, err := conns{d.pool}.Conn(n.Internal, n.ID, masterpeer.UseControl)
+func (c *Client) askHistory(ctx context.Context, n cluster.Node, q *traffic.HistoryQuery) *historyAnswer {
+	conn, err := c.Conns.Conn(n.Internal, n.ID, masterpeer.UseControl)
 	if err != nil {
 		return nil
 	}
-	a, err := peercall.Call[historyAnswer](ctx, conn, nodeService, "History", q)
+	a, err := peercall.Call[historyAnswer](ctx, conn, Service, "History", q)
 	if err != nil {
 		return nil
 	}

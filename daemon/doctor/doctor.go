@@ -1,7 +1,8 @@
-// Package checkup judges whether a host is fit for a node of weedd. It turns facts into
+// Package doctor judges whether a host is fit for a node of weedd. It turns facts into
 // findings with their remedies. The facts are gathered separately: those about the host
-// itself in the files look*.go, those from other nodes in package daemon.
-package checkup
+// itself in the files inspect*.go, those from other nodes in query.go. respond.go is the side of
+// the nodes that are queried.
+package doctor
 
 import (
 	"cmp"

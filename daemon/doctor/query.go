@@ -1,4 +1,4 @@
-package daemon
+package doctor
 
 import (
 	"context"
@@ -14,11 +14,12 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/cluster/clock"
 	"weedd/daemon/certs"
-	"weedd/daemon/checkup"
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
+	"weedd/daemon/nodepeer"
 	"weedd/volume"
 	"weedd/volume/peercall"
 	"weedd/volume/vnet"
@@ -36,7 +37,7 @@ type examiner struct {
 
 // AskCluster asks the daemon of this host and those of others for their state, has them
 // try one another's ports, and records the answers in f. home reads the data directory.
-func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *checkup.Facts) error {
+func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *Facts) error {
 	trust, err := certs.LoadTrust(cfg, "")
 	f.Unasked = err != nil
 	if errors.Is(err, fs.ErrPermission) {
@@ -49,7 +50,7 @@ func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home f
 	e := examiner{cfg, dialer, internalnet.NewPool(dialer)}
 	defer e.pool.Close()
 	f.Self, err = e.state(ctx, cfg.InternalAddr(), "")
-	id, members := "", []checkup.Member(nil)
+	id, members := "", []Member(nil)
 	if f.Self != nil {
 		f.Runs, f.ClusterID, id, members = true, f.Self.ClusterID, f.Self.Node, f.Self.Members
 	} else {
@@ -58,8 +59,8 @@ func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home f
 		f.Runs, f.ClusterID, id = h.Runs || f.Old, h.ClusterID, h.Node
 		members = e.find(ctx, h.Members)
 	}
-	members = slices.DeleteFunc(slices.Clone(members), func(m checkup.Member) bool { return id != "" && m.ID == id || m.Internal == cfg.InternalAddr() })
-	f.Others = make([]checkup.Other, len(members))
+	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return id != "" && m.ID == id || m.Internal == cfg.InternalAddr() })
+	f.Others = make([]Other, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
 		all.Go(func() { f.Others[i] = e.examine(ctx, m, f.Self != nil, id) })
@@ -75,11 +76,11 @@ func call[Resp, Req any](ctx context.Context, e examiner, addr, node, method str
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	return peercall.Call[Resp](ctx, conn, nodeService, method, req)
+	return peercall.Call[Resp](ctx, conn, nodepeer.Service, method, req)
 }
 
-func (e examiner) state(ctx context.Context, addr, node string) (*checkup.State, error) {
-	return call[checkup.State](ctx, e, addr, node, "State", askTime, &stateRequest{})
+func (e examiner) state(ctx context.Context, addr, node string) (*State, error) {
+	return call[State](ctx, e, addr, node, "State", askTime, &stateRequest{})
 }
 
 // otherKey reports whether the node at addr has another cluster key.
@@ -96,7 +97,7 @@ func (e examiner) otherKey(ctx context.Context, addr string) bool {
 // find asks nodes for the members of the cluster: those that the data directory
 // remembers, and those in gossip.join. It assumes that they have the same internal port
 // as this node.
-func (e examiner) find(ctx context.Context, remembered []string) []checkup.Member {
+func (e examiner) find(ctx context.Context, remembered []string) []Member {
 	var hosts []string
 	for _, addr := range append(remembered, e.cfg.Join()...) {
 		host, _, err := net.SplitHostPort(addr[strings.LastIndexByte(addr, '/')+1:])
@@ -104,7 +105,7 @@ func (e examiner) find(ctx context.Context, remembered []string) []checkup.Membe
 			hosts = append(hosts, host)
 		}
 	}
-	found := make([]*checkup.State, len(hosts))
+	found := make([]*State, len(hosts))
 	var all sync.WaitGroup
 	for i, host := range hosts {
 		all.Go(func() {
@@ -117,9 +118,9 @@ func (e examiner) find(ctx context.Context, remembered []string) []checkup.Membe
 			return s.Members
 		}
 	}
-	var members []checkup.Member // nobody answered: all we have is the hosts
+	var members []Member // nobody answered: all we have is the hosts
 	for _, host := range hosts {
-		members = append(members, checkup.Member{
+		members = append(members, Member{
 			Internal: net.JoinHostPort(host, strconv.Itoa(e.cfg.Internal.Port)), Gossip: net.JoinHostPort(host, strconv.Itoa(e.cfg.Gossip.Port))})
 	}
 	return members
@@ -127,8 +128,8 @@ func (e examiner) find(ctx context.Context, remembered []string) []checkup.Membe
 
 // examine asks another node for its state, and has it and this host try each other's
 // ports. self says that the daemon here can be asked as well.
-func (e examiner) examine(ctx context.Context, m checkup.Member, self bool, id string) checkup.Other {
-	o := checkup.Other{Member: m}
+func (e examiner) examine(ctx context.Context, m Member, self bool, id string) Other {
+	o := Other{Member: m}
 	var all sync.WaitGroup
 	all.Go(func() {
 		if self {
@@ -147,7 +148,7 @@ func (e examiner) examine(ctx context.Context, m checkup.Member, self bool, id s
 			return
 		}
 		asked := time.Now() // the connection is already open, so the answer comes at once
-		if a, err := call[pingAnswer](ctx, e, m.Internal, m.ID, "Ping", askTime, &pingRequest{}); err == nil {
+		if a, err := call[clock.Reading](ctx, e, m.Internal, m.ID, "Ping", askTime, &nodepeer.PingRequest{}); err == nil {
 			took := time.Since(asked)
 			if ahead := time.Unix(0, a.Now).Sub(asked.Round(0).Add(took / 2)); ahead.Abs() > took {
 				o.Ahead = ahead
@@ -162,12 +163,12 @@ func (e examiner) examine(ctx context.Context, m checkup.Member, self bool, id s
 }
 
 // LookAtJoins checks where the addresses of gossip.join lead.
-func LookAtJoins(ctx context.Context, cfg config.Config) []checkup.Join {
+func LookAtJoins(ctx context.Context, cfg config.Config) []Join {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	own, _ := config.HostAddresses()
 	list := cfg.Join()
-	joins := make([]checkup.Join, len(list))
+	joins := make([]Join, len(list))
 	var all sync.WaitGroup
 	for i, addr := range list {
 		all.Go(func() {
@@ -192,12 +193,13 @@ func LookAtJoins(ctx context.Context, cfg config.Config) []checkup.Join {
 	return joins
 }
 
-// AboutNode returns the facts that the configuration states about a node.
-func AboutNode(cfg config.Config) checkup.Facts {
-	f := checkup.Facts{Address: cfg.Address, Loopback: cfg.Loopback(), FileSize: int64(cfg.Limits.FileSize), Coding: cfg.Master.CodeAfter > 0, KeyFile: cfg.ClusterKey,
-		Limits: checkup.OwnLimits(Memory())}
+// AboutNode returns the facts that the configuration states about a node. memory is what the
+// process may use.
+func AboutNode(cfg config.Config, memory int64) Facts {
+	f := Facts{Address: cfg.Address, Loopback: cfg.Loopback(), FileSize: int64(cfg.Limits.FileSize), Coding: cfg.Master.CodeAfter > 0, KeyFile: cfg.ClusterKey,
+		Limits: OwnLimits(memory)}
 	for _, e := range certs.Expiries(cfg) {
-		f.Certificates = append(f.Certificates, checkup.Certificate(e))
+		f.Certificates = append(f.Certificates, Certificate(e))
 	}
 	if cfg.Has(cluster.RoleMaster) {
 		f.Expect = cfg.Master.Expect

@@ -1,0 +1,54 @@
+package nodepeer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/volume"
+	"weedd/volume/peercall"
+)
+
+// pingAddress returns the time, in ns since 1970, of the node whose public address is target;
+// public returns a node's address for the role in question. The target may include a
+// gRPC port, as in host:9333.19333. volume.ErrNotFound: no node of the cluster has that
+// address.
+func (c *Client) pingAddress(ctx context.Context, target string, public func(cluster.Node) string) (int64, error) {
+	if colon := strings.LastIndexByte(target, ':'); colon >= 0 {
+		port, _, _ := strings.Cut(target[colon:], ".")
+		target = target[:colon] + port
+	}
+	for _, n := range c.Members() {
+		if target == "" || public(n) != target {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, pingTime)
+		defer cancel()
+		a, err := c.ReadClock(ctx, n)
+		if errors.Is(err, peercall.ErrUnknownCall) { // an older release: it is alive, but does not send its time
+			return time.Now().UnixNano(), nil
+		}
+		if err != nil {
+			return 0, err
+		}
+		return a.Now, nil
+	}
+	return 0, fmt.Errorf("%w: no node has the address %.100q", volume.ErrNotFound, target)
+}
+
+// pingTime is how long a node may take to answer.
+const pingTime = 3 * time.Second
+
+// Ping is ping for gRPC clients, which name the kind of the target.
+func (c *Client) Ping(ctx context.Context, kind, target string) (int64, error) {
+	switch kind {
+	case "master":
+		return c.pingAddress(ctx, target, func(n cluster.Node) string { return n.MasterHTTP })
+	case "volumeServer":
+		return c.pingAddress(ctx, target, func(n cluster.Node) string { return n.VolumeHTTP })
+	}
+	return 0, fmt.Errorf("%w: a node pings only masters and volume servers, not a %.100q", volume.ErrNotFound, kind)
+}
