@@ -301,7 +301,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	changed := d.setClock(inner) // before any file is stamped or found expired
 	g.Go(func() error { d.keepClock(inner, changed); return nil })
 	if d.master != nil {
-		g.Go(func() error { return d.master.run(inner, d) })
+		g.Go(func() error { return d.master.serve(inner) })
 	}
 	if d.volume != nil {
 		g.Go(func() error { return d.volume.run(inner, d) })
@@ -342,102 +342,6 @@ func (d *Daemon) untilTheEnd(ctx, inner context.Context) error {
 	}
 }
 
-// stop is the planned stop. Whatever takes longer than Limits.Stop is cut off.
-func (d *Daemon) stop() error {
-	within := time.Duration(d.stopLimit.Load())
-	ctx, cancel := context.WithTimeout(context.Background(), within)
-	led, unled := context.WithCancelCause(ctx)
-	var watch sync.WaitGroup
-	defer watch.Wait()
-	defer cancel()
-	watch.Go(func() { d.whileLed(ctx, unled) })
-	d.notifyStopping(within)
-	d.stopOnce.Do(func() { close(d.stopping) })
-	if !d.alone() { // a node alone stays ready: its uploads would wait in vain for another one
-		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
-	}
-	for _, s := range d.httpServers() {
-		s.Leave()
-	}
-	left := time.NewTimer(leaveTime)
-	defer left.Stop()
-	d.handOver(led)
-	<-left.C
-	var wg sync.WaitGroup
-	for _, s := range d.servers() {
-		wg.Go(func() {
-			if err := s.Shutdown(ctx); err != nil {
-				d.log.Warn("requests were aborted: they did not finish within limits.stop", "err", err)
-				_ = s.Close()
-			}
-		})
-	}
-	wg.Wait()
-	wg.Go(func() { _ = d.tracer.Close(ctx) }) // spans that cannot be sent are lost
-	if err := d.mesh.Leave(ctx); err != nil {
-		d.log.Debug("leave gossip", "err", err)
-	}
-	wg.Wait()
-	return nil
-}
-
-// alone reports whether no other node is alive.
-func (d *Daemon) alone() bool {
-	nodes, _ := d.mesh.Watch()
-	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && n.ID != d.dir.Node() })
-}
-
-// leaveTime is how long clients have to leave: every answer now closes its connection.
-// Then Shutdown closes the connections that remain. Those are seldom used; a client
-// that sends a request at that very moment loses it.
-const leaveTime = 300 * time.Millisecond
-
-// handOver gives this node's volumes and its leadership to other nodes.
-func (d *Daemon) handOver(ctx context.Context) {
-	if d.volume != nil {
-		if err := d.volume.server.HandOver(ctx); err != nil {
-			d.log.Warn("not all volumes could be handed over", "err", err)
-		}
-	}
-	if d.master != nil {
-		if err := d.master.handOver(ctx); err != nil {
-			d.log.Warn("leadership of the masters could not be handed over", "err", err)
-		}
-	}
-}
-
-// leaderless is how long a planned stop waits for the masters to have a leader. An
-// election takes about one second.
-const leaderless = 2 * time.Second
-
-// whileLed watches over a planned stop until ctx ends. When no master has led for the
-// time of leaderless, nobody can take anything over: it calls unled, and soon after
-// ends the requests that wait for a leader.
-func (d *Daemon) whileLed(ctx context.Context, unled context.CancelCauseFunc) {
-	for led := time.Now(); time.Since(led) < leaderless; {
-		ask, done := context.WithTimeout(ctx, leaderless/4)
-		if d.client.Led(ask) {
-			led = time.Now()
-		}
-		<-ask.Done() // also paces the loop
-		done()
-		if ctx.Err() != nil {
-			return
-		}
-	}
-	unled(fmt.Errorf("%w: no master leads", volume.ErrUnavailable))
-	select {
-	case <-ctx.Done():
-	case <-time.After(leaderless / 4): // other requests have finished by then
-		if d.master != nil {
-			_ = d.master.master.Close()
-		}
-		if d.volume != nil {
-			d.volume.server.GiveUp()
-		}
-	}
-}
-
 // Close ends at once whatever Run has left. It may be called without Run, and twice.
 func (d *Daemon) Close() error {
 	if d.rpc != nil {
@@ -457,7 +361,7 @@ func (d *Daemon) Reasons() (reasons []string) {
 	default:
 	}
 	if d.master != nil {
-		reasons = append(reasons, d.master.reasons()...)
+		reasons = append(reasons, d.master.Reasons()...)
 	}
 	if d.volume != nil {
 		reasons = append(reasons, d.volume.server.Ready()...)
@@ -506,4 +410,22 @@ func (d *Daemon) state() doctor.State {
 		}
 	}
 	return s
+}
+
+// leaveCluster makes the data directory that of no cluster, because the masters of its cluster
+// are lost. A master with raft state stays: it would be admitted to the new cluster with the log
+// of the old one.
+func (d *Daemon) leaveCluster() error {
+	id := d.dir.ClusterID()
+	if id == "" {
+		return nil
+	}
+	if d.master != nil && d.master.HasRaftState() {
+		return fmt.Errorf("this master has the raft state of cluster %s; stop it, move the directory %q out of %s, and start it again", id, datadir.RaftDir, d.dir.Path())
+	}
+	if err := d.dir.LeaveCluster(); err != nil {
+		return err
+	}
+	d.log.Warn("this node has left its cluster, whose masters were declared lost", "cluster", id)
+	return nil
 }

@@ -46,20 +46,8 @@ func (d *Daemon) registerMetrics() {
 		d.metrics.MustRegister(v.api.Collectors()...)
 	}
 	if m := d.master; m != nil {
-		d.waiting("volume", m.master.Waiting)
-		d.metrics.MustRegister(m.api.Collectors()...)
-		d.metrics.MustRegister(m.leader.Collectors()...)
-		d.metrics.MustRegister(m.group.Collectors()...)
-		d.gauge("weedd_raft_leading", "1 while this master leads.", nil, func() float64 { return number(m.group.Leading()) })
-		d.gauge("weedd_raft_leader_known", "1 while this master knows a leader.", nil, func() float64 {
-			_, _, ok := m.group.Leader()
-			return number(ok)
-		})
-		voter := func(v cluster.ViewMaster) bool { return v.Voter }
-		d.gauge("weedd_raft_voters", "Masters with a vote.", nil, func() float64 { return count(m.masters(), voter) })
-		d.gauge("weedd_raft_voters_alive", "Masters with a vote that this node sees alive.", nil, func() float64 {
-			return count(m.masters(), func(v cluster.ViewMaster) bool { return v.Voter && v.Alive })
-		})
+		d.waiting("volume", m.Waiting)
+		d.metrics.MustRegister(m.Collectors()...)
 	}
 }
 

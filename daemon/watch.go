@@ -115,7 +115,7 @@ func (d *Daemon) reload(again func() config.Config) {
 	d.setLane(cfg)
 	d.certs.Check(time.Now())
 	if d.master != nil {
-		d.master.setLimits(cfg)
+		d.master.Reload(cfg)
 	}
 	if d.volume != nil {
 		d.volume.setLimits(d, cfg)

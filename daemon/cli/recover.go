@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/cluster"
-	"weedd/daemon"
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/operator"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/config"
+	"weedd/daemon/masterrole"
 	"weedd/volume"
 )
 
@@ -69,7 +69,7 @@ the configuration is invalid, or --yes is missing.`,
 				return err
 			}
 			var nodes []volume.NodeID
-			seen := daemon.SeenNodes(env.FS, cfg.Data)
+			seen := masterrole.SeenNodes(env.FS, cfg.Data)
 			for _, name := range without {
 				ids, err := lostNodes(cmd.Context(), name, seen)
 				if err != nil {
@@ -77,7 +77,7 @@ the configuration is invalid, or --yes is missing.`,
 				}
 				nodes = append(nodes, ids...)
 			}
-			done, err := daemon.Recover(env.FS, cfg, nodes)
+			done, err := masterrole.Recover(env.FS, cfg, nodes)
 			if err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ func lostNodes(ctx context.Context, name string, seen []cluster.Node) (ids []vol
 	return lostNodes(ctx, address, seen)
 }
 
-func printRecovered(out io.Writer, r daemon.Recovered) error {
+func printRecovered(out io.Writer, r masterrole.Recovered) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "this is now the only master of cluster %s, which had %s:\n", r.Cluster, volume.Count(len(r.Was), "master"))
 	for _, m := range r.Was {

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/daemon"
 	"weedd/daemon/config"
+	"weedd/daemon/masterrole"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume"
 	"weedd/volume/vfs"
@@ -39,7 +39,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 		}
 		c.AwaitWhole()
 		left, other, gone := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-		if _, err := daemon.Recover(vfs.OS{}, left.Config, nil); err == nil || !strings.Contains(err.Error(), "in use by another weedd") {
+		if _, err := masterrole.Recover(vfs.OS{}, left.Config, nil); err == nil || !strings.Contains(err.Error(), "in use by another weedd") {
 			t.Errorf("recovered while it runs: %v", err)
 		}
 		forget := func(n *daemontest.Node) {
@@ -53,7 +53,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 			}
 			c.Expect(daemontest.RaftStateLost...)
 			forget(other)
-			done, err := daemon.Recover(vfs.OS{}, left.Config, without)
+			done, err := masterrole.Recover(vfs.OS{}, left.Config, without)
 			if err != nil || done.Volumes == 0 || done.Cluster == "" || len(done.Was) == 0 {
 				t.Fatalf("%+v, %v", done, err)
 			}
@@ -135,7 +135,7 @@ func TestTheOnlyMasterHasDamagedRaftFiles(t *testing.T) {
 			return err
 		})
 		n.Kill()
-		if done, err := daemon.Recover(vfs.OS{}, n.Config, nil); err != nil || done.Volumes == 0 {
+		if done, err := masterrole.Recover(vfs.OS{}, n.Config, nil); err != nil || done.Volumes == 0 {
 			t.Fatalf("%+v, %v", done, err)
 		}
 		n.Start()

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"weedd/cluster"
-	"weedd/daemon"
 	"weedd/daemon/client"
 	"weedd/daemon/config"
+	"weedd/daemon/masterrole"
 	"weedd/daemon/tests/daemontest"
 	"weedd/volume"
 	"weedd/volume/vfs"
@@ -339,7 +339,7 @@ func TestTheLastMasterNamesTheLostNodes(t *testing.T) {
 		last, lost := c.Nodes[0], []string{c.Nodes[1].Self.VolumeHTTP, c.Nodes[2].Self.VolumeHTTP}
 		slices.Sort(lost)
 		c.Await("the master has met all nodes", func() error {
-			if seen := daemon.SeenNodes(vfs.OS{}, last.Config.Data); len(seen) < 3 || slices.ContainsFunc(seen, func(n cluster.Node) bool { return n.RaftID == "" }) {
+			if seen := masterrole.SeenNodes(vfs.OS{}, last.Config.Data); len(seen) < 3 || slices.ContainsFunc(seen, func(n cluster.Node) bool { return n.RaftID == "" }) {
 				return fmt.Errorf("%+v", seen)
 			}
 			return nil

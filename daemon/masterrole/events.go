@@ -1,14 +1,11 @@
-package daemon
+package masterrole
 
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"weedd/cluster"
-	"weedd/cluster/events"
-	"weedd/daemon/datadir"
 	"weedd/volume"
 )
 
@@ -25,16 +22,8 @@ const (
 	learnMargin = 10 * time.Minute
 )
 
-// openEvents opens the event log of the cluster.
-func (d *Daemon) openEvents() *events.Log {
-	l := events.Open(events.Options{FS: d.opts.FS, Path: filepath.Join(d.cfg.Data, datadir.EventsFile), Log: d.log})
-	d.open.push(l.Close)
-	d.certs.OnExpiry(func(section string, until time.Time) { l.Ends(d.cfg.MasterAddr(), section, until) })
-	return l
-}
-
 // watchServers logs servers that come and go, as this leader sees them.
-func (m *masterRole) watchServers(ctx context.Context) {
+func (m *Role) watchServers(ctx context.Context) {
 	tick := time.NewTicker(watchNodes)
 	defer tick.Stop()
 	for {
@@ -56,7 +45,7 @@ func (m *masterRole) watchServers(ctx context.Context) {
 }
 
 // watchProblems logs other problems that this leader finds, and when they are over.
-func (m *masterRole) watchProblems(ctx context.Context) {
+func (m *Role) watchProblems(ctx context.Context) {
 	var last cluster.View
 	for pause := watchProblems; ; {
 		select {
@@ -75,7 +64,7 @@ func (m *masterRole) watchProblems(ctx context.Context) {
 
 // learnEvents asks the other masters for their events until ctx ends. A master that
 // does not answer is asked again later.
-func (m *masterRole) learnEvents(ctx context.Context) {
+func (m *Role) learnEvents(ctx context.Context) {
 	last := map[volume.NodeID]cluster.NotesAsk{}
 	since := m.events.Newest().Add(-learnMargin)
 	tick := time.NewTicker(learnEvents)
@@ -110,7 +99,7 @@ func (m *masterRole) learnEvents(ctx context.Context) {
 
 // noteAsked logs what an operator asked for, unless it is a decision about volumes:
 // those are logged, with who asked, when they are made.
-func (m *masterRole) noteAsked(ctx context.Context, what string) {
+func (m *Role) noteAsked(ctx context.Context, what string) {
 	if by := cluster.CausesIn(ctx)[0].By; by != "" && what != "" {
 		m.events.Note(cluster.Note{Kind: cluster.EventOperator, Severity: cluster.SeverityInfo, What: what, By: by})
 	}
@@ -149,4 +138,9 @@ func vacuumText(v cluster.Vacuum) string {
 		return "Automatic compaction is off"
 	}
 	return "Automatic compaction is on again"
+}
+
+// NoteExpiry logs that the certificates of a section of the configuration expire soon.
+func (m *Role) NoteExpiry(section string, until time.Time) {
+	m.events.Ends(m.opts.Config.MasterAddr(), section, until)
 }

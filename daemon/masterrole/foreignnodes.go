@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"context"
@@ -65,12 +65,12 @@ func (f *foreignNodes) learn(members []cluster.Node, cat *catalog.Catalog) error
 }
 
 // rememberForeign keeps foreignNodes up to date with gossip.
-func (m *masterRole) rememberForeign(ctx context.Context, d *Daemon) {
+func (m *Role) rememberForeign(ctx context.Context) {
 	for {
 		members, changed := m.mesh.Watch()
 		cat, _ := m.data.Catalog()
 		if err := m.foreign.learn(members, cat); err != nil {
-			d.log.Warn("cannot save the list of volume servers with foreign volumes", "err", err)
+			m.opts.Log.Warn("cannot save the list of volume servers with foreign volumes", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 )
 
 // Claim implements masterhttp.Keys.
-func (m *masterRole) Claim(ctx context.Context, key, print string) (answer []byte, end func(answer []byte), err error) {
+func (m *Role) Claim(ctx context.Context, key, print string) (answer []byte, end func(answer []byte), err error) {
 	nodes, _ := m.mesh.Watch()
 	at := keeperOf(key, nodes)
 	if at.ID == "" || at.ID == m.self {

@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"context"
@@ -15,17 +15,17 @@ import (
 const ringVersion = 2
 
 // newRing creates this master's part in the lock rings.
-func (m *masterRole) newRing(d *Daemon) *ring.Keeper {
+func (m *Role) newRing() *ring.Keeper {
 	return ring.New(ring.Options{
-		Self: m.self, Masters: m.ringMasters, Tell: d.client.HoldRing, Led: m.group.Led, Term: m.group.Term,
+		Self: m.self, Masters: m.ringMasters, Tell: m.client.HoldRing, Led: m.group.Led, Term: m.group.Term,
 		Gone: func(ctx context.Context, n cluster.Node) bool {
-			return errors.Is(d.dialer().Probe(ctx, n.Internal), syscall.ECONNREFUSED)
+			return errors.Is(m.opts.Dialer.Probe(ctx, n.Internal), syscall.ECONNREFUSED)
 		},
 	})
 }
 
 // ringMasters lists the masters that vote and know lock rings.
-func (m *masterRole) ringMasters() (nodes []cluster.Node) {
+func (m *Role) ringMasters() (nodes []cluster.Node) {
 	for _, mem := range m.group.Members() {
 		n, ok := m.memberNode(mem.RaftID, mem.Addr)
 		if mem.RaftID == m.group.RaftID() {
@@ -39,7 +39,7 @@ func (m *masterRole) ringMasters() (nodes []cluster.Node) {
 }
 
 // clients is what the KeepConnected call needs from this master.
-type clients struct{ *masterRole }
+type clients struct{ *Role }
 
 const (
 	// electionTime is how long a client that asks for the leader waits for one: as long as
@@ -84,7 +84,7 @@ func (c clients) Join(ctx context.Context, client ring.Client) (*ring.Seat, erro
 
 // List implements mastergrpc.Clients.
 func (c clients) List(ctx context.Context, kind, group string) ([]ring.Client, error) {
-	if n, ok := c.mesh.Node(c.hint().ID); ok && n.Version < ringVersion {
+	if n, ok := c.mesh.Node(c.LeaderHint().ID); ok && n.Version < ringVersion {
 		return nil, nil // no client can be connected to it
 	}
 	return c.client.Clients(ctx, kind, group)

@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"sync/atomic"

@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"context"
@@ -21,7 +21,7 @@ import (
 // operator asked for, or are answered by another part of the master.
 type service struct {
 	*leader.Leader
-	m *masterRole
+	m *Role
 }
 
 func (s service) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
@@ -91,7 +91,7 @@ func (s service) Notes(_ context.Context, ask cluster.NotesAsk) (cluster.Notes, 
 	return s.m.events.Tell(ask), nil
 }
 
-func (s service) WhoLeads() masterpeer.LeaderInfo { return s.m.hint() }
+func (s service) WhoLeads() masterpeer.LeaderInfo { return s.m.LeaderHint() }
 
 func (s service) Promise(_ context.Context, proposal json.RawMessage) error {
 	var p consensus.Proposal

@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ import (
 
 // memberNode finds the node of a raft member by its raft id. A node that has just
 // started has not announced one yet; it is found by its address.
-func (m *masterRole) memberNode(raftID, addr string) (cluster.Node, bool) {
+func (m *Role) memberNode(raftID, addr string) (cluster.Node, bool) {
 	nodes, _ := m.mesh.Watch()
 	i := slices.IndexFunc(nodes, func(n cluster.Node) bool { return n.RaftID == raftID })
 	if i < 0 {
@@ -36,32 +36,32 @@ func (m *masterRole) memberNode(raftID, addr string) (cluster.Node, bool) {
 	return nodes[i], true
 }
 
-func (m *masterRole) addressOf(raftID string) (string, bool) {
+func (m *Role) addressOf(raftID string) (string, bool) {
 	n, ok := m.memberNode(raftID, "")
 	return n.Internal, ok
 }
 
-func (m *masterRole) nodeOf(raftID, addr string) volume.NodeID {
+func (m *Role) nodeOf(raftID, addr string) volume.NodeID {
 	n, _ := m.memberNode(raftID, addr)
 	return n.ID
 }
 
-func (m *masterRole) stoppedAsPlanned(raftID, addr string) bool {
+func (m *Role) stoppedAsPlanned(raftID, addr string) bool {
 	n, _ := m.memberNode(raftID, addr)
 	return n.Stopping
 }
 
 // versionOf returns the protocol version of a member when it was last seen; 0 if it
 // never was.
-func (m *masterRole) versionOf(raftID, addr string) uint8 {
+func (m *Role) versionOf(raftID, addr string) uint8 {
 	if n, ok := m.memberNode(raftID, addr); ok {
 		return n.Version
 	}
 	return m.seen.master(raftID).Version
 }
 
-// hint names the leader as this member of the group knows it.
-func (m *masterRole) hint() masterpeer.LeaderInfo {
+// LeaderHint names the leader as this member of the group knows it.
+func (m *Role) LeaderHint() masterpeer.LeaderInfo {
 	addr, raftID, ok := m.group.Leader()
 	if !ok {
 		return masterpeer.LeaderInfo{}
@@ -74,7 +74,7 @@ func (m *masterRole) hint() masterpeer.LeaderInfo {
 }
 
 // Status implements masterhttp.Group.
-func (m *masterRole) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
+func (m *Role) Status() (lead string, self bool, all []string, maxVolume volume.ID) {
 	for _, v := range m.masters() {
 		all = append(all, v.Address)
 		if v.Leader {
@@ -86,10 +86,10 @@ func (m *masterRole) Status() (lead string, self bool, all []string, maxVolume v
 }
 
 // Stats implements masterhttp.Group.
-func (m *masterRole) Stats() map[string]string { return m.group.Stats() }
+func (m *Role) Stats() map[string]string { return m.group.Stats() }
 
 // masters lists the members of the group by public address.
-func (m *masterRole) masters() (out []cluster.ViewMaster) {
+func (m *Role) masters() (out []cluster.ViewMaster) {
 	for _, mem := range m.group.Members() {
 		out = append(out, m.viewOf(mem))
 	}
@@ -97,7 +97,7 @@ func (m *masterRole) masters() (out []cluster.ViewMaster) {
 }
 
 // viewOf describes one member for display.
-func (m *masterRole) viewOf(mem consensus.Member) cluster.ViewMaster {
+func (m *Role) viewOf(mem consensus.Member) cluster.ViewMaster {
 	_, leads, ok := m.group.Leader()
 	v := cluster.ViewMaster{Address: mem.Addr, Voter: mem.Voter, Leader: ok && mem.RaftID == leads}
 	n, ok := m.memberNode(mem.RaftID, mem.Addr)
@@ -111,7 +111,7 @@ func (m *masterRole) viewOf(mem consensus.Member) cluster.ViewMaster {
 	return v
 }
 
-func (m *masterRole) viewMasters() ([]cluster.ViewMaster, uint64) {
+func (m *Role) viewMasters() ([]cluster.ViewMaster, uint64) {
 	term, _ := strconv.ParseUint(m.group.Stats()["term"], 10, 64)
 	masters := m.masters()
 	for i := range masters {
@@ -122,7 +122,7 @@ func (m *masterRole) viewMasters() ([]cluster.ViewMaster, uint64) {
 
 // remove removes a dead master from the group. name is its node id, its public or
 // internal address, or its raft id.
-func (m *masterRole) remove(ctx context.Context, name string) error {
+func (m *Role) remove(ctx context.Context, name string) error {
 	var known []string
 	for _, mem := range m.group.Members() {
 		v := m.viewOf(mem)
@@ -146,7 +146,7 @@ const removeTime = 5 * time.Second
 
 // tell makes sure that the other masters know a decision, and returns those that do
 // not.
-func (m *masterRole) tell(ctx context.Context, decided uint64, but []volume.NodeID) (away []string) {
+func (m *Role) tell(ctx context.Context, decided uint64, but []volume.NodeID) (away []string) {
 	var asked sync.WaitGroup
 	others := slices.DeleteFunc(m.group.Members(), func(mem consensus.Member) bool { return mem.RaftID == m.group.RaftID() })
 	unaware := make([]string, len(others))
@@ -173,14 +173,14 @@ func (m *masterRole) tell(ctx context.Context, decided uint64, but []volume.Node
 }
 
 // decisions is how this master learns what the leader has decided.
-type decisions struct{ *masterRole }
+type decisions struct{ *Role }
 
 // Leads implements master.Decisions.
 func (d decisions) Leads() volume.NodeID {
 	if !d.group.Hears(master.AskTime) {
 		return ""
 	}
-	return d.hint().ID
+	return d.LeaderHint().ID
 }
 
 // Learn implements master.Decisions.
@@ -199,7 +199,7 @@ func (d decisions) Learn(ctx context.Context) (asOf time.Time, err error) {
 }
 
 // promiser asks other masters for their promise in a genesis.
-type promiser struct{ m *masterRole }
+type promiser struct{ m *Role }
 
 // Promise implements consensus.Promiser.
 func (p promiser) Promise(ctx context.Context, n cluster.Node, proposal consensus.Proposal) error {

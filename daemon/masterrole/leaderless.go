@@ -1,4 +1,4 @@
-package daemon
+package masterrole
 
 import (
 	"cmp"
@@ -31,7 +31,7 @@ func (s *seenNodes) all() (nodes []cluster.Node) {
 
 // known returns the masters and volume servers that this master knows without a leader. While
 // there is none, its problems say what to do.
-func (m *masterRole) known() cluster.View {
+func (m *Role) known() cluster.View {
 	v := cluster.View{ClusterID: m.clusterID(), Nodes: m.knownServers()}
 	if v.Masters, v.Term = m.viewMasters(); !m.group.HasState() {
 		for _, n := range m.mesh.Members() {
@@ -54,7 +54,7 @@ func (m *masterRole) known() cluster.View {
 			What:  fmt.Sprintf("no master leads: nodes belong to cluster %s, and this master does not have its state", strings.Join(lost, " and ")),
 			First: "make sure that no master of that cluster has its data directory any more; if one has, start it instead"}}
 	case !m.group.HasState():
-		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.reasons(), "; ")}}
+		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
 	default:
 		v.Problems = quorumProblems(v, self.MasterHTTP)
 	}
@@ -64,7 +64,7 @@ func (m *masterRole) known() cluster.View {
 // knownServers lists the volume servers that gossip or the catalog has. After a restart the
 // catalog lacks the end of the log until a leader has committed it. Until then every server that
 // this master has ever met may be a holder.
-func (m *masterRole) knownServers() (servers []cluster.ViewNode) {
+func (m *Role) knownServers() (servers []cluster.ViewNode) {
 	nodes := map[volume.NodeID]cluster.Node{}
 	cat, _ := m.data.Catalog()
 	for _, e := range cat.Volumes() {

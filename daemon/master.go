@@ -1,0 +1,112 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/cluster"
+	"weedd/cluster/masterpeer"
+	"weedd/daemon/httpfront"
+	"weedd/daemon/masterrole"
+	"weedd/volume"
+)
+
+// masterRole is the master role of one daemon, with its ports.
+type masterRole struct {
+	*masterrole.Role
+	listener net.Listener
+	http     *httpfront.Server
+	grpc     *grpcPort // nil without the port
+}
+
+// listenMaster opens the public port.
+func (d *Daemon) listenMaster() error {
+	l, err := d.listen(d.cfg.MasterAddr(), "public port of the master role")
+	if err != nil {
+		return err
+	}
+	d.master = &masterRole{listener: l}
+	return nil
+}
+
+// openMaster opens raft and this master's part in genesis.
+func (d *Daemon) openMaster() (err error) {
+	m := d.master
+	m.Role, err = masterrole.Open(masterrole.Options{
+		Config: d.cfg, Dir: d.dir, FS: d.opts.FS, Clock: d.clock, Mesh: d.mesh, Port: d.port, Dialer: d.dialer(), Log: d.log,
+		Fail: d.fail, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
+	})
+	if err != nil {
+		return err
+	}
+	d.open.push(m.Close)
+	d.certs.OnExpiry(m.NoteExpiry)
+	return nil
+}
+
+// startMaster starts the role and registers its routes.
+func (d *Daemon) startMaster(client *masterpeer.Client) {
+	m := d.master
+	s := masterrole.Services{
+		Client: client, Volumes: d.volumes(), RPC: d.rpc,
+		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
+		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
+	}
+	if m.grpc != nil {
+		s.GRPC = m.grpc
+	}
+	m.http = d.newHTTPServer(m.Start(s), false)
+	d.open.push(m.EndRequests)
+}
+
+// serve runs the role and serves its ports until ctx ends.
+func (m *masterRole) serve(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return m.http.Serve(m.listener) })
+	g.Go(m.grpc.serve)
+	g.Go(func() error {
+		<-ctx.Done()
+		return errors.Join(m.http.Close(), m.grpc.close()) // after a planned stop nothing is left to abort
+	})
+	g.Go(func() error { return m.Run(ctx) })
+	return g.Wait()
+}
+
+// clusterClient creates the client for the leading master, wherever it is.
+func (d *Daemon) clusterClient() *masterpeer.Client {
+	o := masterpeer.ClientOptions{Conns: conns{d.pool}, Masters: func() []cluster.Node {
+		members, _ := d.mesh.Watch()
+		return mastersByNearness(members, d.dir.Node())
+	}}
+	if d.master != nil {
+		o.Hint = d.master.LeaderHint
+	}
+	return masterpeer.NewClient(o)
+}
+
+// mastersByNearness returns the masters in the order to ask them: the one in this
+// process first, those that seem dead last, because each that does not answer costs a
+// timeout.
+func mastersByNearness(members []cluster.Node, self volume.NodeID) (masters []cluster.Node) {
+	for _, n := range members {
+		if n.Roles&cluster.RoleMaster != 0 {
+			masters = append(masters, n)
+		}
+	}
+	rank := func(n cluster.Node) int {
+		switch {
+		case n.ID == self:
+			return 0
+		case n.Alive:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(masters, func(a, b cluster.Node) int { return cmp.Compare(rank(a), rank(b)) })
+	return masters
+}

@@ -1,0 +1,38 @@
+package masterrole
+
+import (
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Collectors returns the metrics of the role.
+func (m *Role) Collectors() []prometheus.Collector {
+	gauge := func(name, help string, value func() int) prometheus.Collector {
+		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return float64(value()) })
+	}
+	return slices.Concat(m.api.Collectors(), m.leader.Collectors(), m.group.Collectors(), []prometheus.Collector{
+		gauge("weedd_raft_leading", "1 while this master leads.", func() int { return oneIf(m.group.Leading()) }),
+		gauge("weedd_raft_leader_known", "1 while this master knows a leader.", func() int {
+			_, _, ok := m.group.Leader()
+			return oneIf(ok)
+		}),
+		gauge("weedd_raft_voters", "Masters with a vote.", func() int { all, _ := m.countVoters(); return all }),
+		gauge("weedd_raft_voters_alive", "Masters with a vote that this node sees alive.", func() int { _, alive := m.countVoters(); return alive }),
+	})
+}
+
+func (m *Role) countVoters() (all, alive int) {
+	for _, v := range m.masters() {
+		all += oneIf(v.Voter)
+		alive += oneIf(v.Voter && v.Alive)
+	}
+	return all, alive
+}
+
+func oneIf(is bool) int {
+	if is {
+		return 1
+	}
+	return 0
+}

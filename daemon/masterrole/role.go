@@ -1,0 +1,366 @@
+// Package masterrole makes one master of the packages under cluster/.
+//
+// Those know one another only through small interfaces, which this package implements:
+//
+//	role.go          open, start, run, hand over
+//	catalog.go       the catalog as raft's state machine; recover.go rewrites it offline
+//	members.go       raft's members matched with gossip's nodes, and the calls to them
+//	service.go       the calls of other nodes to this master
+//	events.go        what goes into the event log
+//	rings.go         SeaweedFS's filers and their lock rings
+//	idempotency.go   which master remembers an idempotency key
+//	leaderless.go    what an operator learns while no master leads; takeover.go acts on it
+//	seennodes.go     nodes that are remembered across restarts, as in foreignnodes.go
+package masterrole
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"weedd/cluster"
+	"weedd/cluster/catalog"
+	"weedd/cluster/clock"
+	"weedd/cluster/consensus"
+	"weedd/cluster/events"
+	"weedd/cluster/gossip"
+	"weedd/cluster/leader"
+	"weedd/cluster/master"
+	"weedd/cluster/mastergrpc"
+	"weedd/cluster/masterhttp"
+	"weedd/cluster/masterpeer"
+	"weedd/cluster/placement"
+	"weedd/cluster/ring"
+	"weedd/daemon/config"
+	"weedd/daemon/datadir"
+	"weedd/daemon/internalnet"
+	"weedd/volume"
+	"weedd/volume/membudget"
+	"weedd/volume/vfs"
+	"weedd/volume/web/access"
+	"weedd/volume/web/traffic"
+)
+
+// Options are the parts of a node that exist before its master role.
+type Options struct {
+	Config config.Config
+	Dir    *datadir.Dir
+	FS     vfs.FS
+	Clock  *clock.Clock
+	Mesh   *gossip.Mesh
+	Port   *internalnet.Port
+	Dialer internalnet.Dialer
+	Log    *slog.Logger
+
+	Fail         func(error)           // stops the node
+	SetClusterID func(id string) error // records the node's cluster
+	LeaveCluster func() error          // forgets a cluster whose masters are lost
+}
+
+// Services are the parts of a node that are made after its master role was opened.
+type Services struct {
+	Client  *masterpeer.Client // to the leading master
+	Volumes master.Volumes
+	RPC     *grpc.Server          // for the calls of other nodes
+	GRPC    grpc.ServiceRegistrar // for SeaweedFS's programs; nil without that port
+
+	Version   string
+	Access    access.Rules
+	Uploads   *membudget.Uploads
+	History   *traffic.History
+	Metrics   http.Handler
+	Self      func() cluster.Node
+	Ready     func() []string // why the node should get no requests
+	Disks     func() []volume.DiskReport
+	Traffic   func(ctx context.Context, last time.Duration) cluster.Traffic
+	Ping      func(ctx context.Context, kind, target string) (int64, error)
+	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Role is the master role of one node. Call Open, Start, Run and Close, in this order.
+type Role struct {
+	opts    Options
+	self    volume.NodeID
+	dir     *datadir.Dir
+	clock   *clock.Clock
+	mesh    *gossip.Mesh
+	data    *replicated
+	events  *events.Log
+	log     catalogLog
+	group   *consensus.Group
+	foreign *foreignNodes
+	seen    *seenNodes
+	genesis atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
+
+	// These are set by Start.
+	client  *masterpeer.Client
+	leader  *leader.Leader
+	master  *master.Master
+	ring    *ring.Keeper
+	api     *masterhttp.API
+	balance atomic.Pointer[config.Hours] // master.balance, which changes live
+	coding  coding
+}
+
+// quietAfterStuck is how long a master does not stand for election after a run
+// that ended because it could not commit.
+const quietAfterStuck = 30 * time.Second
+
+// markStuckLimit is how long writing that mark may take, on a disk that hangs.
+const markStuckLimit = time.Second
+
+// Open opens the event log, raft and this master's part in genesis. If it fails, it leaves
+// nothing open.
+func Open(o Options) (*Role, error) {
+	m := &Role{opts: o, self: o.Dir.Node(), dir: o.Dir, clock: o.Clock, mesh: o.Mesh}
+	m.events = events.Open(events.Options{FS: o.FS, Path: filepath.Join(o.Config.Data, datadir.EventsFile), Log: o.Log})
+	if err := m.openRaft(); err != nil {
+		return nil, errors.Join(err, m.events.Close())
+	}
+	if err := m.openGenesis(); err != nil {
+		return nil, errors.Join(err, m.Close())
+	}
+	return m, nil
+}
+
+// Close closes raft, and then the event log.
+func (m *Role) Close() error { return errors.Join(m.group.Close(), m.events.Close()) }
+
+func (m *Role) openRaft() (err error) {
+	m.data = newReplicated(m.opts.Fail, m.events)
+	if m.foreign, err = openForeignNodes(m.dir); err != nil {
+		return err
+	}
+	m.seen = openSeenNodes(m.dir, m.opts.Log)
+	o := consensus.Options{
+		Dir: filepath.Join(m.opts.Config.Data, datadir.RaftDir), Advertise: m.opts.Port.Addr().String(), Listener: m.opts.Port.Raft(), Machine: m.data, Log: m.opts.Log,
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return m.opts.Dialer.Dial(ctx, internalnet.ProtoRaft, addr, "")
+		},
+		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Stopped: m.stoppedAsPlanned, Heartbeat: m.opts.Config.Master.Lease,
+		Stuck: func(err error) {
+			marked := make(chan struct{})
+			go func() { defer close(marked); m.dir.MarkStuck() }()
+			select {
+			case <-marked:
+			case <-time.After(markStuckLimit):
+			}
+			m.opts.Fail(err)
+		},
+	}
+	if m.dir.ClearStuck() {
+		o.Quiet = quietAfterStuck
+	}
+	if m.group, err = consensus.Open(o); err != nil {
+		return fmt.Errorf("open raft: %w", cmp.Or(m.data.stop(nil), err))
+	}
+	m.log = catalogLog{m.data, m.group}
+	m.mesh.SetSelf(func(n *cluster.Node) { n.RaftID = m.group.RaftID() })
+	return nil
+}
+
+// openGenesis reads what this master has promised, if it has a directory to remember it
+// in.
+func (m *Role) openGenesis() error {
+	dir := m.group.Dir()
+	if dir == "" {
+		return nil
+	}
+	g, err := consensus.OpenGenesis(consensus.GenesisOptions{
+		Dir: dir, Seat: m.group, Self: m.self, Addr: m.opts.Port.Addr().String(), Expect: m.opts.Config.Master.Expect,
+		AloneAfter: m.opts.Config.Master.AloneAfter, Joins: m.mesh.JoinsOthers, DirCluster: m.dir.ClusterID(), View: m.mesh, Promiser: promiser{m},
+		Leave: m.opts.LeaveCluster,
+		Announce: func(id string) {
+			m.mesh.SetSelf(func(n *cluster.Node) {
+				if m.dir.ClusterID() == "" {
+					n.ClusterID = id
+				}
+			})
+		},
+		Log: m.opts.Log,
+	})
+	if err != nil {
+		return fmt.Errorf("open genesis: %w", err)
+	}
+	m.genesis.Store(g)
+	return nil
+}
+
+// Start makes the parts that serve requests, and registers the gRPC services. It returns the
+// HTTP API. Call EndRequests before Close.
+func (m *Role) Start(s Services) http.Handler {
+	cfg := m.opts.Config
+	m.client = s.Client
+	m.coding.set(cfg.Master)
+	m.balance.Store(&cfg.Master.Balance)
+	m.leader = leader.New(leader.Options{
+		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
+		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Seen: m.seen.node, Logger: m.opts.Log,
+		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections,
+		BalanceRests: m.balanceRests, Coding: m.coding.get, Now: m.clock.Now,
+		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
+			Grow: growth(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
+	})
+	m.master = master.New(master.Options{
+		Log: m.data, Gossip: m.mesh, Leader: refounding{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
+		Decisions: decisions{m},
+	})
+	m.ring = m.newRing()
+	m.api = masterhttp.New(masterhttp.Options{
+		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, Strangers: m.mesh.Strangers, Events: m.events.Events, Known: m.known, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
+		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
+		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
+		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles,
+	})
+	masterpeer.Register(s.RPC, service{m.leader, m})
+	if s.GRPC != nil {
+		mastergrpc.New(mastergrpc.Options{
+			Master: m.master, Masters: m.masters, Clients: clients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.Version, Access: s.Access,
+			DefaultReplication: cfg.Master.DefaultReplication, VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
+		}).Register(s.GRPC)
+	}
+	return m.api.Handler()
+}
+
+// growth returns how many writable volumes to keep for each number of copies: always n.
+func growth(n int) (g [4]int) {
+	for i := range g {
+		g[i] = n
+	}
+	return g
+}
+
+// Run runs the role until ctx ends.
+func (m *Role) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	if genesis := m.genesis.Load(); genesis != nil {
+		g.Go(func() error {
+			if err := genesis.Run(ctx); err != nil && ctx.Err() == nil {
+				return fmt.Errorf("genesis: %w", err)
+			}
+			return nil
+		})
+	}
+	g.Go(func() error {
+		m.group.Lead(ctx, m.lead)
+		return nil
+	})
+	g.Go(func() error { return m.learnCluster(ctx) })
+	g.Go(func() error {
+		m.learnEvents(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		m.rememberForeign(ctx)
+		return nil
+	})
+	g.Go(func() error {
+		m.seen.follow(ctx, m.mesh)
+		return nil
+	})
+	return g.Wait()
+}
+
+// lead does the leader's work for one term.
+func (m *Role) lead(ctx context.Context) {
+	if cat, _ := m.data.Catalog(); cat.ClusterID() == "" {
+		if _, err := m.log.Propose(ctx, catalog.Command{Found: &catalog.Found{Cluster: m.genesis.Load().ClusterID()}}); err != nil {
+			return // the term is over, or raft is in trouble: the next leader retries
+		}
+	}
+	cat, _ := m.data.Catalog()
+	var wg sync.WaitGroup
+	wg.Go(func() { m.group.AdmitLoop(ctx, cat.ClusterID(), m.mesh) })
+	wg.Go(func() { m.leader.Run(ctx) })
+	wg.Go(func() { m.ring.Lead(ctx) })
+	wg.Go(func() { m.watchServers(ctx) })
+	wg.Go(func() { m.watchProblems(ctx) })
+	wg.Wait()
+}
+
+// learnCluster records the cluster id once the catalog has it.
+func (m *Role) learnCluster(ctx context.Context) error {
+	for {
+		cat, changed := m.data.Catalog()
+		if id := cat.ClusterID(); id != "" {
+			err := m.opts.SetClusterID(id)
+			if !errors.Is(err, syscall.ENOSPC) {
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-time.After(time.Second): // retry: the disk may have been full
+		}
+	}
+}
+
+// HandOver transfers the leadership of the masters.
+func (m *Role) HandOver(ctx context.Context) error {
+	if !m.group.Leading() || len(m.group.Members()) < 2 {
+		return nil
+	}
+	return m.group.TransferLeadership(ctx)
+}
+
+// Reasons lists why this master should get no requests. It is empty when it should.
+func (m *Role) Reasons() []string {
+	if err := m.group.Trouble(); err != nil {
+		return []string{"this master has no raft state: " + err.Error()}
+	}
+	if !m.group.HasState() {
+		return []string{"no cluster yet: " + cmp.Or(m.genesis.Load().Waits(), "looking for other masters")}
+	}
+	if _, _, ok := m.group.Leader(); !ok {
+		return []string{"no master leads"}
+	}
+	return nil
+}
+
+// Reload applies limits that can change live.
+func (m *Role) Reload(cfg config.Config) {
+	m.api.SetLimits(int64(cfg.Limits.FileSize), cfg.Limits.HeldRequests)
+	m.master.SetHold(cfg.Limits.Hold)
+	m.coding.set(cfg.Master)
+	m.balance.Store(&cfg.Master.Balance)
+}
+
+// balanceRests says why volumes must not be moved automatically at this time of day; ""
+// if they may.
+func (m *Role) balanceRests() string {
+	if hours := *m.balance.Load(); !hours.Has(time.Now()) {
+		return fmt.Sprintf("master.balance is %s", hours)
+	}
+	return ""
+}
+
+func (m *Role) clusterID() string {
+	if id := m.dir.ClusterID(); id != "" {
+		return id
+	}
+	return m.genesis.Load().ClusterID()
+}
+
+// EndRequests ends the requests that wait for a volume or a leader, and refuses further ones. It
+// may be called twice.
+func (m *Role) EndRequests() error { return m.master.Close() }
+
+// Waiting returns how many requests wait for a volume.
+func (m *Role) Waiting() int64 { return m.master.Waiting() }
+
+// HasRaftState reports whether this master is, or was, a member of a group.
+func (m *Role) HasRaftState() bool { return m.group.HasState() }
