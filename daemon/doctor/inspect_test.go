@@ -92,7 +92,7 @@ func TestWhoHasAPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if got := WhoHas(l.Addr().(*net.TCPAddr).Port); !strings.HasPrefix(got, "checkup.test") {
+	if got := WhoHas(l.Addr().(*net.TCPAddr).Port); !strings.HasPrefix(got, "doctor.test") {
 		t.Errorf("this test has it, not %q", got)
 	}
 }
