@@ -22,20 +22,20 @@ func openAccess(cfg config.Config) (a access.Rules, err error) {
 	if a.ReadKey, err = signingKey("access.read_key", cfg.Access.ReadKey); err != nil {
 		return a, err
 	}
-	a.Allow, err = prefixes(cfg.Access.Allow)
+	a.Allow, err = parsePrefixes(cfg.Access.Allow)
 	if err != nil {
 		return a, err
 	}
-	if a.Admin, err = prefixes(cfg.Access.Admin); err != nil {
+	if a.Admin, err = parsePrefixes(cfg.Access.Admin); err != nil {
 		return a, err
 	}
-	a.Monitor, err = prefixes(cfg.Access.Monitor)
+	a.Monitor, err = parsePrefixes(cfg.Access.Monitor)
 	a.Proxied = !cfg.Access.Loopback
 	a.Names = ownNames(cfg)
 	return a, err
 }
 
-func prefixes(list []string) (out []netip.Prefix, err error) {
+func parsePrefixes(list []string) (out []netip.Prefix, err error) {
 	for _, s := range list {
 		p, err := access.ParsePrefix(s)
 		if err != nil {
@@ -52,12 +52,12 @@ func ownNames(cfg config.Config) []string {
 	names := append([]string{cfg.Volume.PublicURL}, cfg.Access.Names...)
 	host, _ := os.Hostname() // names can be configured if this fails
 	names = append(names, host)
-	for _, words := range settings("/etc/hosts") {
+	for _, words := range readFields("/etc/hosts") {
 		if slices.Contains(words, host) {
 			names = append(names, words[1:]...)
 		}
 	}
-	for _, words := range settings("/etc/resolv.conf") {
+	for _, words := range readFields("/etc/resolv.conf") {
 		if words[0] == "search" || words[0] == "domain" {
 			for _, domain := range words[1:] {
 				names = append(names, "."+strings.Trim(domain, "."))
@@ -73,8 +73,8 @@ func ownNames(cfg config.Config) []string {
 	return names
 }
 
-// settings returns the words of each line of a file; none if the file is missing.
-func settings(path string) (lines [][]string) {
+// readFields returns the words of each line of a file; none if the file is missing.
+func readFields(path string) (lines [][]string) {
 	b, _ := os.ReadFile(path)
 	for line := range strings.Lines(string(b)) {
 		line, _, _ = strings.Cut(line, "#")

@@ -48,10 +48,10 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 	m, v := &masterRole{}, &volumeRole{}
 	m.http, m.listener = port()
 	v.http, v.listener = port()
-	v.reads, v.public = port()
+	v.publicHTTP, v.public = port()
 	d.master, d.volume = m, v
 	d.useTLS()
-	for s, l := range map[*httpfront.Server]net.Listener{m.http: m.listener, v.http: v.listener, v.reads: v.public} {
+	for s, l := range map[*httpfront.Server]net.Listener{m.http: m.listener, v.http: v.listener, v.publicHTTP: v.public} {
 		go func() { _ = s.Serve(l) }()
 		t.Cleanup(func() { _ = s.Close() })
 	}
@@ -106,7 +106,7 @@ func TestHTTPPortsServeOnlyTheClientsOfTheirAuthority(t *testing.T) {
 		expect("a volume server's client at a volume server", ofVolumes, v.listener, "/", http.StatusOK)
 		expect("a volume server's client at a master", ofVolumes, m.listener, "/", noHandshake)
 	}
-	if !d.answers(t.Context(), time.Minute) {
+	if !d.portsRespond(t.Context(), time.Minute) {
 		t.Error("the watchdog is not fed")
 	}
 

@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	// clockEvery is how often a node reads the masters' clocks. While no two clocks have
+	// clockInterval is how often a node reads the masters' clocks. While no two clocks have
 	// agreed it does so sooner, and whenever it meets another node.
-	clockEvery = 5 * time.Second
-	clockSoon  = time.Second
-	// clockNoted is by how much this host's clock must be off to be worth a log line.
-	clockNoted = 10 * time.Second
+	clockInterval = 5 * time.Second
+	clockRetry    = time.Second
+	// clockWarnOffset is by how much this host's clock must be off to be worth a log line.
+	clockWarnOffset = 10 * time.Second
 )
 
 // setClock sets the masters' time once. The channel is closed when the members change.
@@ -21,20 +21,20 @@ func (d *Daemon) setClock(ctx context.Context) <-chan struct{} {
 	return changed
 }
 
-// keepClock keeps the masters' time set until ctx ends. changed is the result of the last
+// syncClock keeps the masters' time set until ctx ends. changed is the result of the last
 // setClock.
-func (d *Daemon) keepClock(ctx context.Context, changed <-chan struct{}) {
+func (d *Daemon) syncClock(ctx context.Context, changed <-chan struct{}) {
 	for wrong := false; ; changed = d.setClock(ctx) {
-		if off := d.clock.Host().Sub(d.clock.Now()); wrong != (off.Abs() > clockNoted) {
+		if off := d.clock.Host().Sub(d.clock.Now()); wrong != (off.Abs() > clockWarnOffset) {
 			if wrong = !wrong; wrong {
 				d.log.Warn("this host's clock is wrong; the masters' time is used instead", "ahead", off.Round(time.Second))
 			} else {
 				d.log.Info("this host's clock agrees with the masters' time again")
 			}
 		}
-		pause := clockSoon
+		pause := clockRetry
 		if d.clock.Agreed() {
-			pause, changed = clockEvery, nil
+			pause, changed = clockInterval, nil
 		}
 		select {
 		case <-ctx.Done():

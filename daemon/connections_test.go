@@ -122,7 +122,7 @@ func TestConnectionsLeaveDescriptorsForFiles(t *testing.T) {
 	if err := askHealth(old); err != nil {
 		t.Errorf("an earlier connection: %v", err)
 	}
-	if !d.answers(t.Context(), time.Minute) {
+	if !d.portsRespond(t.Context(), time.Minute) {
 		t.Error("the watchdog is not fed")
 	}
 	free()

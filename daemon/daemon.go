@@ -78,10 +78,10 @@ type Options struct {
 
 // Daemon is one node. Open creates it, Run runs it once, Close releases it.
 type Daemon struct {
-	cfg  config.Config
-	opts Options
-	log  *slog.Logger
-	open stack
+	cfg     config.Config
+	opts    Options
+	log     *slog.Logger
+	closers closeStack
 
 	dir     *datadir.Dir
 	clock   *clock.Clock // the masters' time
@@ -109,13 +109,13 @@ type Daemon struct {
 	stopOnce sync.Once
 }
 
-// stack holds the close functions of what was opened. Close calls them last to first.
-type stack []func() error
+// closeStack holds the close functions of what was opened. Close calls them last to first.
+type closeStack []func() error
 
-func (s *stack) push(f func() error) { *s = append(*s, f) }
+func (s *closeStack) push(f func() error) { *s = append(*s, f) }
 
 // Close closes everything, once.
-func (s *stack) Close() (err error) {
+func (s *closeStack) Close() (err error) {
 	for i := len(*s) - 1; i >= 0; i-- {
 		err = errors.Join(err, (*s)[i]())
 	}
@@ -131,7 +131,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 		clock: clock.New(o.Now), fatal: make(chan error, 1), stopping: make(chan struct{})}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, d.open.Close())
+			err = errors.Join(err, d.closers.Close())
 		}
 	}()
 	if err := cfg.Validate(); err != nil {
@@ -158,7 +158,7 @@ func Open(cfg config.Config, o Options) (_ *Daemon, err error) {
 	if d.dir, err = datadir.Open(d.opts.FS, cfg.Data); err != nil {
 		return nil, err
 	}
-	d.open.push(d.dir.Close)
+	d.closers.push(d.dir.Close)
 	d.log = d.log.With("node", d.dir.Node())
 	d.conns = admission.NewLimit(d.log, o.MaxFiles)
 	d.openTracer()
@@ -185,9 +185,9 @@ func (d *Daemon) dialer() internalnet.Dialer {
 	return internalnet.Dialer{Net: d.opts.Net, Trust: d.trust}
 }
 
-// nodeGreeting is how long another node may take to begin gRPC after the handshake of TLS.
+// nodeHandshakeTimeout is how long another node may take to begin gRPC after the handshake of TLS.
 // A stop waits that long for a node that froze in between.
-const nodeGreeting = 5 * time.Second
+const nodeHandshakeTimeout = 5 * time.Second
 
 // openRoles opens ports and parts in order of their dependencies.
 func (d *Daemon) openRoles() (err error) {
@@ -199,10 +199,10 @@ func (d *Daemon) openRoles() (err error) {
 	if d.port, err = internalnet.Listen(d.opts.Net, d.cfg.InternalAddr(), d.trust, d.log); err != nil {
 		return fmt.Errorf("internal port: %w", err)
 	}
-	d.open.push(d.port.Close)
+	d.closers.push(d.port.Close)
 	d.port.Limit(d.conns.AdmitNode)
 	d.pool = internalnet.NewPool(d.dialer(), internalnet.TraceClient(d.tracer)...)
-	d.open.push(d.pool.Close)
+	d.closers.push(d.pool.Close)
 	if d.cfg.Has(cluster.RoleMaster) {
 		if err := d.listenMaster(); err != nil {
 			return err
@@ -214,8 +214,8 @@ func (d *Daemon) openRoles() (err error) {
 	if err := d.openGRPC(); err != nil {
 		return err
 	}
-	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), internalnet.TraceServer(d.tracer), []grpc.ServerOption{grpc.ConnectionTimeout(nodeGreeting)})...)
-	nodepeer.Register(d.rpc, d.clock, d.history, doctor.Responder{State: d.state, Mesh: d.mesh, Probe: d.dialer().Probe}.Methods()...)
+	d.rpc = grpc.NewServer(slices.Concat(internalnet.ServerOptions(), internalnet.TraceServer(d.tracer), []grpc.ServerOption{grpc.ConnectionTimeout(nodeHandshakeTimeout)})...)
+	nodepeer.Register(d.rpc, d.clock, d.history, doctor.Responder{State: d.doctorState, Mesh: d.mesh, Probe: d.dialer().Probe}.Methods()...)
 	d.nodes = &nodepeer.Client{Self: d.dir.Node(), History: d.history, Members: d.mesh.Members, Conns: conns{d.pool}}
 	if d.master != nil {
 		if err := d.openMaster(); err != nil {
@@ -258,7 +258,7 @@ func (d *Daemon) openGossip() error {
 	if err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
-	d.open.push(d.mesh.Close)
+	d.closers.push(d.mesh.Close)
 	return nil
 }
 
@@ -288,7 +288,7 @@ func (d *Daemon) Self() cluster.Node {
 }
 
 // ErrKilled, as the cause of the end of Run's context, skips the planned stop: nothing
-// is handed over and requests are cut off. For tests.
+// is handed over and requests are aborted. For tests.
 var ErrKilled = errors.New("killed")
 
 // Run serves until ctx ends, then stops in order and returns nil. It returns an error
@@ -299,7 +299,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return ignoreClosed(d.rpc.Serve(d.port.GRPC())) })
 	changed := d.setClock(inner) // before any file is stamped or found expired
-	g.Go(func() error { d.keepClock(inner, changed); return nil })
+	g.Go(func() error { d.syncClock(inner, changed); return nil })
 	if d.master != nil {
 		g.Go(func() error { return d.master.serve(inner) })
 	}
@@ -311,7 +311,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	g.Go(func() error {
 		defer cancel()
 		defer d.rpc.Stop() // or Serve would never return
-		err := d.untilTheEnd(ctx, inner)
+		err := d.awaitStop(ctx, inner)
 		if err != nil && ctx.Err() == nil && d.opts.Failing != nil {
 			d.opts.Failing(err)
 		}
@@ -324,9 +324,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	return err
 }
 
-// untilTheEnd waits for the end of ctx or for a failure. It carries out the planned
+// awaitStop waits for the end of ctx or for a failure. It carries out the planned
 // stop.
-func (d *Daemon) untilTheEnd(ctx, inner context.Context) error {
+func (d *Daemon) awaitStop(ctx, inner context.Context) error {
 	select {
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), ErrKilled) {
@@ -350,7 +350,7 @@ func (d *Daemon) Close() error {
 	for _, s := range d.servers() {
 		_ = s.Close()
 	}
-	return d.open.Close()
+	return d.closers.Close()
 }
 
 // Reasons lists why this node should get no requests. It is empty when it should.
@@ -395,11 +395,11 @@ func (d *Daemon) openTracer() {
 	}
 	ended, cancel := context.WithCancel(context.Background())
 	cancel() // Close does not wait for spans to be sent
-	d.open.push(func() error { return d.tracer.Close(ended) })
+	d.closers.push(func() error { return d.tracer.Close(ended) })
 }
 
-// state returns what this node tells `weedd doctor`.
-func (d *Daemon) state() doctor.State {
+// doctorState returns what this node tells `weedd doctor`.
+func (d *Daemon) doctorState() doctor.State {
 	s := doctor.State{
 		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
 		Reasons: d.Reasons(), Strangers: d.mesh.Strangers(), Limits: doctor.OwnLimits(d.opts.Memory),

@@ -90,7 +90,7 @@ func servedWithTLS(t *testing.T, rules access.Rules, config *tls.Config, shows c
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := grpcfront.New(grpcfront.Options{Access: rules, TLS: config, Memory: membudget.NewCalls(someMemory), Denied: func(string) {}, Log: slog.New(slog.DiscardHandler)})
+	srv := grpcfront.New(grpcfront.Options{Access: rules, TLS: config, Memory: membudget.NewCalls(assumedMemory), Denied: func(string) {}, Log: slog.New(slog.DiscardHandler)})
 	go func() { _ = srv.Serve(l) }()
 	t.Cleanup(func() { _ = srv.Close() })
 	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(shows))

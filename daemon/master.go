@@ -44,7 +44,7 @@ func (d *Daemon) openMaster() (err error) {
 	if err != nil {
 		return err
 	}
-	d.open.push(m.Close)
+	d.closers.push(m.Close)
 	d.certs.OnExpiry(m.NoteExpiry)
 	return nil
 }
@@ -53,7 +53,7 @@ func (d *Daemon) openMaster() (err error) {
 func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
 	s := masterrole.Services{
-		Client: client, Volumes: d.volumes(), RPC: d.rpc,
+		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
 		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
 	}
@@ -61,7 +61,7 @@ func (d *Daemon) startMaster(client *masterpeer.Client) {
 		s.GRPC = m.grpc
 	}
 	m.http = d.newHTTPServer(m.Start(s), false)
-	d.open.push(m.EndRequests)
+	d.closers.push(m.EndRequests)
 }
 
 // serve runs the role and serves its ports until ctx ends.

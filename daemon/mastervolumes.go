@@ -11,16 +11,16 @@ import (
 	"weedd/volume/volumepeer"
 )
 
-// volumes is how the master role writes files: within the process if the primary is
+// volumeWriter is how the master role writes files: within the process if the primary is
 // this daemon.
-type volumes struct {
+type volumeWriter struct {
 	self   volume.NodeID
 	local  *server.Server // nil without the volume role
 	remote *volumepeer.Client
 }
 
-func (d *Daemon) volumes() master.Volumes {
-	v := volumes{self: d.dir.Node()}
+func (d *Daemon) newVolumeWriter() master.Volumes {
+	v := volumeWriter{self: d.dir.Node()}
 	if d.volume != nil {
 		v.local, v.remote = d.volume.server, d.volume.remote
 	} else {
@@ -30,7 +30,7 @@ func (d *Daemon) volumes() master.Volumes {
 }
 
 // Put implements master.Volumes.
-func (v volumes) Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error) {
+func (v volumeWriter) Put(ctx context.Context, node volume.Node, id volume.FileID, n *needle.Needle, createOnly bool) (volume.PutResult, error) {
 	if node.ID != v.self {
 		return v.remote.Put(ctx, node, id, n, createOnly, 0)
 	}
@@ -41,7 +41,7 @@ func (v volumes) Put(ctx context.Context, node volume.Node, id volume.FileID, n 
 }
 
 // Has implements master.Volumes.
-func (v volumes) Has(ctx context.Context, node volume.Node, id volume.FileID) error {
+func (v volumeWriter) Has(ctx context.Context, node volume.Node, id volume.FileID) error {
 	if node.ID != v.self {
 		return v.remote.Has(ctx, node, id)
 	}
@@ -52,7 +52,7 @@ func (v volumes) Has(ctx context.Context, node volume.Node, id volume.FileID) er
 }
 
 // Delete implements master.Volumes.
-func (v volumes) Delete(ctx context.Context, node volume.Node, id volume.FileID) (int64, error) {
+func (v volumeWriter) Delete(ctx context.Context, node volume.Node, id volume.FileID) (int64, error) {
 	if node.ID != v.self {
 		return v.remote.Delete(ctx, node, id, 0)
 	}

@@ -12,8 +12,8 @@ import (
 	"weedd/daemon/config"
 )
 
-// someMemory is assumed where the system does not report its memory.
-const someMemory = 2 << 30
+// assumedMemory is assumed where the system does not report its memory.
+const assumedMemory = 2 << 30
 
 // Memory returns how many bytes of memory this process may use: the host's, or less if
 // its control group or a parent of that has a limit.
@@ -65,7 +65,7 @@ func memoryOf(root fs.FS) int64 {
 		}
 	}
 	if least == math.MaxInt64 {
-		return someMemory
+		return assumedMemory
 	}
 	return least
 }

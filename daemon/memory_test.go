@@ -28,7 +28,7 @@ func TestMemory(t *testing.T) {
 			"proc/meminfo": host, "proc/self/cgroup": "5:cpu,cpuacct:/a\n4:memory:/a\n0::/\n",
 			"sys/fs/cgroup/memory/a/memory.limit_in_bytes": "536870912\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
 		}, gib / 2},
-		"a system that does not say": {nil, someMemory},
+		"a system that does not say": {nil, assumedMemory},
 	} {
 		root := fstest.MapFS{}
 		for path, text := range c.files {

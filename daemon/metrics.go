@@ -25,10 +25,10 @@ func (d *Daemon) registerMetrics() {
 	})
 	build.Set(1)
 	d.metrics.MustRegister(build)
-	d.gauge("weedd_ready", "1 while this node should get requests, as /readyz says.", nil, func() float64 { return number(len(d.Reasons()) == 0) })
-	d.gauge("weedd_clock_seconds", "The clock of this host at the time of the scrape, in seconds since 1970.", nil, func() float64 { return float64(time.Now().UnixMilli()) / 1000 })
+	d.registerGauge("weedd_ready", "1 while this node should get requests, as /readyz says.", nil, func() float64 { return oneIf(len(d.Reasons()) == 0) })
+	d.registerGauge("weedd_clock_seconds", "The clock of this host at the time of the scrape, in seconds since 1970.", nil, func() float64 { return float64(time.Now().UnixMilli()) / 1000 })
 	for _, state := range []string{"alive", "stopped", "away"} {
-		d.gauge("weedd_gossip_members", "Nodes that this one knows by gossip, itself included.", prometheus.Labels{"state": state}, func() float64 {
+		d.registerGauge("weedd_gossip_members", "Nodes that this one knows by gossip, itself included.", prometheus.Labels{"state": state}, func() float64 {
 			nodes, _ := d.mesh.Watch()
 			return count(nodes, func(n cluster.Node) bool { return memberState(n) == state })
 		})
@@ -37,16 +37,16 @@ func (d *Daemon) registerMetrics() {
 		Name: "weedd_connections_refused_total", Help: "Connections that were closed at once, because the process was near its limit on open files.",
 	}, func() float64 { return float64(d.conns.Refused()) }))
 	d.metrics.MustRegister(d.certs.Collectors()...)
-	d.waiting("memory", d.uploads.Waiting)
+	d.registerWaiting("memory", d.uploads.Waiting)
 	if v := d.volume; v != nil {
-		d.waiting("primary", v.server.Waiting)
-		d.waiting("downloads", v.api.Waiting)
+		d.registerWaiting("primary", v.server.Waiting)
+		d.registerWaiting("downloads", v.api.Waiting)
 		d.metrics.MustRegister(v.store.Collectors()...)
 		d.metrics.MustRegister(v.server.Collectors()...)
 		d.metrics.MustRegister(v.api.Collectors()...)
 	}
 	if m := d.master; m != nil {
-		d.waiting("volume", m.Waiting)
+		d.registerWaiting("volume", m.Waiting)
 		d.metrics.MustRegister(m.Collectors()...)
 	}
 }
@@ -62,24 +62,24 @@ func memberState(n cluster.Node) string {
 	return "away"
 }
 
-// waiting registers a gauge of requests that are held.
-func (d *Daemon) waiting(what string, now func() int64) {
-	d.gauge("weedd_requests_waiting", "Requests that are held, by what they wait for.", prometheus.Labels{"for": what}, func() float64 { return float64(now()) })
+// registerWaiting registers a gauge of requests that are held.
+func (d *Daemon) registerWaiting(what string, now func() int64) {
+	d.registerGauge("weedd_requests_waiting", "Requests that are held, by what they wait for.", prometheus.Labels{"for": what}, func() float64 { return float64(now()) })
 }
 
-// gauge registers a metric that is computed when it is read.
-func (d *Daemon) gauge(name, help string, labels prometheus.Labels, now func() float64) {
+// registerGauge registers a metric that is computed when it is read.
+func (d *Daemon) registerGauge(name, help string, labels prometheus.Labels, now func() float64) {
 	d.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}, now))
 }
 
 func count[T any](all []T, is func(T) bool) (n float64) {
 	for _, v := range all {
-		n += number(is(v))
+		n += oneIf(is(v))
 	}
 	return n
 }
 
-func number(is bool) float64 {
+func oneIf(is bool) float64 {
 	if is {
 		return 1
 	}

@@ -22,7 +22,7 @@ func (d *Daemon) listen(addr, what string) (net.Listener, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	d.open.push(func() error { return ignoreClosed(l.Close()) })
+	d.closers.push(func() error { return ignoreClosed(l.Close()) })
 	return d.conns.ForClients(l), nil
 }
 
@@ -38,7 +38,7 @@ func ignoreClosed(err error) error {
 // clientPort is a port for clients.
 type clientPort interface {
 	Shutdown(ctx context.Context) error // closes the port and waits for requests in flight
-	Close() error                       // cuts them off, and waits for the handlers
+	Close() error                       // aborts them, and waits for the handlers
 }
 
 func (d *Daemon) servers() (s []clientPort) {
@@ -56,7 +56,7 @@ func (d *Daemon) httpServers() (s []*httpfront.Server) {
 		s = append(s, d.master.http)
 	}
 	if d.volume != nil {
-		s = append(s, d.volume.http, d.volume.reads, d.volume.inner)
+		s = append(s, d.volume.http, d.volume.publicHTTP, d.volume.peerHTTP)
 	}
 	return s
 }
@@ -68,7 +68,7 @@ func (d *Daemon) useTLS() {
 	}
 	if d.volume != nil {
 		d.volume.http.UseTLS(d.certs.HTTP(cluster.RoleVolume))
-		d.volume.reads.UseTLS(d.certs.ReadOnlyHTTP(), "")
+		d.volume.publicHTTP.UseTLS(d.certs.ReadOnlyHTTP(), "")
 	}
 }
 
@@ -95,7 +95,7 @@ type grpcPort struct {
 // announces them to the other nodes.
 func (d *Daemon) openGRPC() (err error) {
 	denied := grpcfront.NewDeniedDeleter(func(host string) { d.mesh.SetSelf(func(n *cluster.Node) { n.Denied = host }) })
-	o := grpcfront.Options{Access: d.access, Memory: membudget.NewCalls(d.opts.Memory), Denied: denied.Note, Log: d.log}
+	o := grpcfront.Options{Access: d.access, Memory: membudget.NewCalls(d.opts.Memory), Denied: denied.Record, Log: d.log}
 	if d.master != nil {
 		if d.master.grpc, err = d.listenGRPC(cluster.RoleMaster, d.cfg.MasterGRPCAddr(), d.cfg.Master.GRPC, o); err != nil {
 			return err
@@ -106,7 +106,7 @@ func (d *Daemon) openGRPC() (err error) {
 			return err
 		}
 	}
-	d.open.push(denied.Close)
+	d.closers.push(denied.Close)
 	d.mesh.SetSelf(func(n *cluster.Node) {
 		if d.master != nil {
 			n.MasterGRPC = d.master.grpc.number()

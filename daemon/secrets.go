@@ -35,7 +35,7 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		name string
 		key  []byte
 	}{{"access.write_key", access.WriteKey}, {"access.read_key", access.ReadKey}} {
-		if why := guessable(k.key); why != "" {
+		if why := whyGuessable(k.key); why != "" {
 			notes = append(notes, fmt.Sprintf("%s can be guessed, which would let anybody sign tokens: %s; generate a key with `head -c 32 /dev/urandom | base64`", k.name, why))
 		}
 	}
@@ -43,15 +43,15 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 }
 
 const (
-	shortKey = 16 // characters; shorter keys can be found by trying all
-	fewKinds = 6  // distinct characters; blahblahblahblah has fewer
+	minKeyLength     = 16 // characters; shorter keys can be found by trying all
+	minDistinctChars = 6  // distinct characters; blahblahblahblah has fewer
 )
 
-// wellKnown lists how the example keys of documents and tools begin.
-var wellKnown = []string{"your-", "your_", "my-", "my_", "a-string-secret", "secret", "password", "changeme", "change-me", "change_me", "replace", "example", "0123456789", "1234567890", "abcdefgh"}
+// examplePrefixes lists how the example keys of documents and tools begin.
+var examplePrefixes = []string{"your-", "your_", "my-", "my_", "a-string-secret", "secret", "password", "changeme", "change-me", "change_me", "replace", "example", "0123456789", "1234567890", "abcdefgh"}
 
-// guessable says why a signing key can be guessed, "" if it seems secret.
-func guessable(key []byte) string {
+// whyGuessable says why a signing key can be guessed, "" if it seems secret.
+func whyGuessable(key []byte) string {
 	kinds := map[byte]bool{}
 	for _, c := range key {
 		kinds[c] = true
@@ -59,12 +59,12 @@ func guessable(key []byte) string {
 	switch {
 	case len(key) == 0:
 		return "" // no key is used
-	case len(key) < shortKey:
+	case len(key) < minKeyLength:
 		return fmt.Sprintf("it has only %d characters", len(key))
-	case len(kinds) < fewKinds:
+	case len(kinds) < minDistinctChars:
 		return "it repeats a few characters"
 	}
-	for _, word := range wellKnown {
+	for _, word := range examplePrefixes {
 		if strings.HasPrefix(string(bytes.ToLower(key)), word) {
 			return "it looks like an example from documentation"
 		}

@@ -11,27 +11,27 @@ import (
 	"weedd/volume"
 )
 
-// stop is the planned stop. Whatever takes longer than Limits.Stop is cut off.
+// stop is the planned stop. Whatever takes longer than Limits.Stop is aborted.
 func (d *Daemon) stop() error {
-	within := time.Duration(d.stopLimit.Load())
-	ctx, cancel := context.WithTimeout(context.Background(), within)
-	led, unled := context.WithCancelCause(ctx)
+	limit := time.Duration(d.stopLimit.Load())
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	handOverCtx, abandon := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer cancel()
-	watch.Go(func() { d.whileLed(ctx, unled) })
-	d.notifyStopping(within)
+	watch.Go(func() { d.abandonWithoutLeader(ctx, abandon) })
+	d.notifyStopping(limit)
 	d.stopOnce.Do(func() { close(d.stopping) })
-	if !d.alone() { // a node alone stays ready: its uploads would wait in vain for another one
+	if !d.isAlone() { // a node alone stays ready: its uploads would wait in vain for another one
 		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
 	}
 	for _, s := range d.httpServers() {
 		s.Leave()
 	}
-	left := time.NewTimer(leaveTime)
-	defer left.Stop()
-	d.handOver(led)
-	<-left.C
+	clientsLeft := time.NewTimer(leaveTime)
+	defer clientsLeft.Stop()
+	d.handOver(handOverCtx)
+	<-clientsLeft.C
 	var wg sync.WaitGroup
 	for _, s := range d.servers() {
 		wg.Go(func() {
@@ -50,13 +50,13 @@ func (d *Daemon) stop() error {
 	return nil
 }
 
-// alone reports whether no other node is alive.
-func (d *Daemon) alone() bool {
+// isAlone reports whether no other node is alive.
+func (d *Daemon) isAlone() bool {
 	nodes, _ := d.mesh.Watch()
 	return !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Alive && n.ID != d.dir.Node() })
 }
 
-// leaveTime is how long clients have to leave: every answer now closes its connection.
+// leaveTime is how long clients have to leave: every response now closes its connection.
 // Then Shutdown closes the connections that remain. Those are seldom used; a client
 // that sends a request at that very moment loses it.
 const leaveTime = 300 * time.Millisecond
@@ -75,29 +75,29 @@ func (d *Daemon) handOver(ctx context.Context) {
 	}
 }
 
-// leaderless is how long a planned stop waits for the masters to have a leader. An
+// leaderWait is how long a planned stop waits for the masters to have a leader. An
 // election takes about one second.
-const leaderless = 2 * time.Second
+const leaderWait = 2 * time.Second
 
-// whileLed watches over a planned stop until ctx ends. When no master has led for the
-// time of leaderless, nobody can take anything over: it calls unled, and soon after
+// abandonWithoutLeader watches over a planned stop until ctx ends. When no master has led for the
+// time of leaderWait, nobody can take anything over: it calls abandon, and soon after
 // ends the requests that wait for a leader.
-func (d *Daemon) whileLed(ctx context.Context, unled context.CancelCauseFunc) {
-	for led := time.Now(); time.Since(led) < leaderless; {
-		ask, done := context.WithTimeout(ctx, leaderless/4)
-		if d.client.Led(ask) {
-			led = time.Now()
+func (d *Daemon) abandonWithoutLeader(ctx context.Context, abandon context.CancelCauseFunc) {
+	for ledAt := time.Now(); time.Since(ledAt) < leaderWait; {
+		query, done := context.WithTimeout(ctx, leaderWait/4)
+		if d.client.Led(query) {
+			ledAt = time.Now()
 		}
-		<-ask.Done() // also paces the loop
+		<-query.Done() // also paces the loop
 		done()
 		if ctx.Err() != nil {
 			return
 		}
 	}
-	unled(fmt.Errorf("%w: no master leads", volume.ErrUnavailable))
+	abandon(fmt.Errorf("%w: no master leads", volume.ErrUnavailable))
 	select {
 	case <-ctx.Done():
-	case <-time.After(leaderless / 4): // other requests have finished by then
+	case <-time.After(leaderWait / 4): // other requests have finished by then
 		if d.master != nil {
 			_ = d.master.EndRequests()
 		}

@@ -30,19 +30,19 @@ import (
 
 // volumeRole is the volume role of one daemon.
 type volumeRole struct {
-	listener net.Listener
-	http     *httpfront.Server
-	grpc     *grpcPort         // nil without the port
-	public   net.Listener      // read-only port; nil if there is none
-	reads    *httpfront.Server // serves public
-	inner    *httpfront.Server // the same API, for other nodes
-	ledger   *store.Ledger
-	store    *store.Store
-	far      server.Elsewhere // how store reads from other nodes
-	server   *server.Server
-	service  *volumepeer.Service
-	remote   *volumepeer.Client
-	api      *volumehttp.API
+	listener   net.Listener
+	http       *httpfront.Server
+	grpc       *grpcPort         // nil without the port
+	public     net.Listener      // read-only port; nil if there is none
+	publicHTTP *httpfront.Server // serves public
+	peerHTTP   *httpfront.Server // the same API, for other nodes
+	ledger     *store.Ledger
+	store      *store.Store
+	far        server.Elsewhere // how store reads from other nodes
+	server     *server.Server
+	service    *volumepeer.Service
+	remote     *volumepeer.Client
+	api        *volumehttp.API
 }
 
 // minFree is how much space a disk keeps free: with less, no volume is created there.
@@ -68,7 +68,7 @@ func (d *Daemon) openVolume() (err error) {
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
 	}
-	d.open.push(v.store.Close)
+	d.closers.push(v.store.Close)
 	for _, r := range v.store.Disks() {
 		if !r.Missing && !slices.Contains(known, r.Dir) {
 			known = append(known, r.Dir)
@@ -99,17 +99,17 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 		Logger: d.log, Tracer: d.tracer, Now: d.clock.Now, HostNow: d.clock.Host, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),
 	})
-	d.open.push(v.server.Close)
+	d.closers.push(v.server.Close)
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
 		Blobs: blobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
-		Access: d.access, TLS: d.cfg.TLS.Cert != "", Strangers: d.strangers, Place: d.place, About: v.store.About,
+		Access: d.access, TLS: d.cfg.TLS.Cert != "", Strangers: d.strangers, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
-	d.open.push(v.api.Close)
-	v.http, v.reads, v.inner = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.Public(), false), d.newHTTPServer(v.api.Inner(), true)
+	d.closers.push(v.api.Close)
+	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.Public(), false), d.newHTTPServer(v.api.Inner(), true)
 	v.startGRPC(d)
 }
 
@@ -125,12 +125,12 @@ func (v *volumeRole) run(ctx context.Context, d *Daemon) error {
 	g.Go(func() error { return v.http.Serve(v.listener) })
 	g.Go(v.grpc.serve)
 	if v.public != nil {
-		g.Go(func() error { return v.reads.Serve(v.public) })
+		g.Go(func() error { return v.publicHTTP.Serve(v.public) })
 	}
-	g.Go(func() error { return v.inner.ServeNodes(d.port.HTTP()) })
+	g.Go(func() error { return v.peerHTTP.ServeNodes(d.port.HTTP()) })
 	g.Go(func() error {
 		<-ctx.Done()
-		return errors.Join(v.http.Close(), v.reads.Close(), v.inner.Close(), v.grpc.close()) // after a planned stop nothing is left to cut off
+		return errors.Join(v.http.Close(), v.publicHTTP.Close(), v.peerHTTP.Close(), v.grpc.close()) // after a planned stop nothing is left to abort
 	})
 	return g.Wait()
 }
@@ -207,7 +207,7 @@ func (v *volumeRole) startGRPC(d *Daemon) {
 		return
 	}
 	service := volumegrpc.New(volumegrpc.Options{
-		Blobs: v.server, Files: v.server, Log: d.log, Version: d.opts.Version, Memory: d.opts.Memory, ReadOnly: d.readOnly,
+		Blobs: v.server, Files: v.server, Log: d.log, Version: d.opts.Version, Memory: d.opts.Memory, ReadOnly: d.setReadOnly,
 		Self: func() volume.Node {
 			n, _ := d.mesh.Node(d.dir.Node())
 			return n.Volume()
@@ -218,9 +218,9 @@ func (v *volumeRole) startGRPC(d *Daemon) {
 	service.Register(v.grpc)
 }
 
-// readOnly has the masters make a volume read-only, or writable again, and returns once
+// setReadOnly has the masters make a volume read-only, or writable again, and returns once
 // all nodes obey.
-func (d *Daemon) readOnly(ctx context.Context, id volume.ID, undo bool) error {
+func (d *Daemon) setReadOnly(ctx context.Context, id volume.ID, undo bool) error {
 	out, err := d.client.Operate(ctx, cluster.Operation{ReadOnly: &cluster.ReadOnly{Volumes: []volume.ID{id}, Undo: undo}})
 	if err != nil {
 		return err
@@ -233,8 +233,8 @@ func (d *Daemon) readOnly(ctx context.Context, id volume.ID, undo bool) error {
 	return nil
 }
 
-// place tells the volume server's page which node this is, and which masters are up.
-func (d *Daemon) place() (p volumehttp.Place) {
+// pagePlace tells the volume server's page which node this is, and which masters are up.
+func (d *Daemon) pagePlace() (p volumehttp.Place) {
 	for _, n := range d.mesh.Members() {
 		if n.ID == d.dir.Node() {
 			p.Node = n.Volume()

@@ -18,8 +18,8 @@ import (
 
 // How often the node checks itself: until it is first ready, and after that.
 const (
-	watchStart = 25 * time.Millisecond
-	watchEvery = 250 * time.Millisecond
+	startCheckInterval = 25 * time.Millisecond
+	checkInterval      = 250 * time.Millisecond
 )
 
 // StopGrace is how long a planned stop may take after Limits.Stop to close everything.
@@ -45,16 +45,16 @@ func (d *Daemon) watch(ctx context.Context) error {
 	}
 	d.notify(sd.SdNotifyReady)
 	defer d.notify(sd.SdNotifyStopping)
-	s := state{}
+	s := announced{}
 	for {
-		d.look(&s)
-		if interval > 0 && time.Since(s.fed) > interval/3 && d.answers(ctx, interval/3) {
+		d.announceChanges(&s)
+		if interval > 0 && time.Since(s.watchdogAt) > interval/3 && d.portsRespond(ctx, interval/3) {
 			d.notify(sd.SdNotifyWatchdog)
-			s.fed = time.Now()
+			s.watchdogAt = time.Now()
 		}
-		next := watchStart
-		if s.told {
-			next = watchEvery
+		next := startCheckInterval
+		if s.wasReady {
+			next = checkInterval
 		}
 		select {
 		case <-ctx.Done():
@@ -69,18 +69,18 @@ func (d *Daemon) watch(ctx context.Context) error {
 	}
 }
 
-// state is what was last reported.
-type state struct {
-	status string
-	ready  bool
-	told   bool
-	fed    time.Time
+// announced is what was last reported.
+type announced struct {
+	status     string
+	ready      bool
+	wasReady   bool
+	watchdogAt time.Time
 
 	noForeign bool
 }
 
-// look reports what has changed since the last look.
-func (d *Daemon) look(s *state) {
+// announceChanges reports what has changed since the last call.
+func (d *Daemon) announceChanges(s *announced) {
 	reasons := d.Reasons()
 	status := "serving"
 	if len(reasons) > 0 {
@@ -96,8 +96,8 @@ func (d *Daemon) look(s *state) {
 		s.ready, s.noForeign = ready, noForeign
 		d.mesh.SetSelf(func(n *cluster.Node) { n.Ready, n.NoForeign = ready, noForeign })
 	}
-	if s.ready && !s.told {
-		s.told = true
+	if s.ready && !s.wasReady {
+		s.wasReady = true
 		if d.opts.Ready != nil {
 			d.opts.Ready()
 		}
@@ -106,9 +106,9 @@ func (d *Daemon) look(s *state) {
 
 // reload applies the new configuration. systemd counts the reload as done with the
 // second message.
-func (d *Daemon) reload(again func() config.Config) {
+func (d *Daemon) reload(load func() config.Config) {
 	d.notify(sd.SdNotifyReloading + "\n" + sd.SdNotifyMonotonicUsec())
-	cfg := again()
+	cfg := load()
 	d.mesh.SetJoin(cfg.Join())
 	d.stopLimit.Store(int64(cfg.Limits.Stop))
 	d.uploads.Set(d.uploadMemory(cfg), cfg.Limits.Hold)
@@ -137,8 +137,8 @@ func (d *Daemon) notify(state string) {
 	}
 }
 
-// answers checks that the node's own public ports respond.
-func (d *Daemon) answers(ctx context.Context, timeout time.Duration) bool {
+// portsRespond checks that the node's own public ports respond.
+func (d *Daemon) portsRespond(ctx context.Context, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var listeners []net.Listener
@@ -158,7 +158,7 @@ func (d *Daemon) answers(ctx context.Context, timeout time.Duration) bool {
 	for _, l := range listeners {
 		refused := d.conns.Refused()
 		// A port that refuses connections at their limit works, and a restart would not help.
-		if err := healthy(ctx, client, scheme, l); err != nil && (ctx.Err() != nil || d.conns.Refused() == refused) {
+		if err := checkHealth(ctx, client, scheme, l); err != nil && (ctx.Err() != nil || d.conns.Refused() == refused) {
 			d.log.Error("a port of this node does not answer; the watchdog is not fed", "port", l.Addr(), "err", err)
 			return false
 		}
@@ -166,7 +166,7 @@ func (d *Daemon) answers(ctx context.Context, timeout time.Duration) bool {
 	return true
 }
 
-func healthy(ctx context.Context, client *http.Client, scheme string, l net.Listener) error {
+func checkHealth(ctx context.Context, client *http.Client, scheme string, l net.Listener) error {
 	host, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
 		return fmt.Errorf("own address: %w", err)

@@ -30,7 +30,7 @@ func TestTheWatchdogAsksPortsTheWayTheyServe(t *testing.T) {
 		"plain, and yet TLS is configured": {plain, config.TLS{Cert: "cert", Key: "key"}, false},
 	} {
 		d := &Daemon{opts: Options{Net: vnet.OS{}}, cfg: config.Config{TLS: tc.tls}, log: slog.New(slog.DiscardHandler), conns: admission.NewLimit(nil, nil), master: &masterRole{listener: tc.server.Listener}}
-		if got := d.answers(t.Context(), 10*time.Second); got != tc.want {
+		if got := d.portsRespond(t.Context(), 10*time.Second); got != tc.want {
 			t.Errorf("%s: answers is %v", name, got)
 		}
 	}

@@ -9,13 +9,13 @@ import (
 // Newcomers are the connections of a port that have not begun to talk. The servers of both
 // HTTP and gRPC wait for those when they stop. Safe for concurrent use.
 type Newcomers struct {
-	conns     sync.Map // the keys are of type net.Conn
-	dismissed atomic.Bool
+	conns  sync.Map // the keys are of type net.Conn
+	closed atomic.Bool
 }
 
 // Add notes a connection that was just accepted.
 func (n *Newcomers) Add(c net.Conn) {
-	if n.conns.Store(c, nil); n.dismissed.Load() {
+	if n.conns.Store(c, nil); n.closed.Load() {
 		_ = c.Close()
 	}
 }
@@ -23,9 +23,9 @@ func (n *Newcomers) Add(c net.Conn) {
 // Remove forgets a connection that has begun to talk, or has ended.
 func (n *Newcomers) Remove(c net.Conn) { n.conns.Delete(c) }
 
-// Dismiss closes them, and all that are added later.
-func (n *Newcomers) Dismiss() {
-	n.dismissed.Store(true)
+// CloseAll closes them, and all that are added later.
+func (n *Newcomers) CloseAll() {
+	n.closed.Store(true)
 	for c := range n.conns.Range {
 		_ = c.(net.Conn).Close()
 	}

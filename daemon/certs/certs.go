@@ -20,7 +20,7 @@ import (
 
 // Set is all certificates in the configuration of a node. Safe for concurrent use.
 type Set struct {
-	sections []*certificates
+	sections []*section
 	public   *publicPair // nil for plain HTTP
 	grpc     *grpcTrust  // nil for plain gRPC
 }
@@ -30,7 +30,7 @@ type Set struct {
 func Open(cfg config.Config, trust *internalnet.Trust, log *slog.Logger) (*Set, error) {
 	s := &Set{}
 	if cfg.PKI.CA != "" {
-		s.sections = append(s.sections, &certificates{section: "pki", files: []string{cfg.PKI.CA, cfg.PKI.Cert, cfg.PKI.Key}, read: trust.Renew})
+		s.sections = append(s.sections, &section{name: "pki", files: []string{cfg.PKI.CA, cfg.PKI.Cert, cfg.PKI.Key}, read: trust.Renew})
 	}
 	if cfg.TLS.Cert != "" {
 		s.public = &publicPair{files: cfg.TLS, clients: map[cluster.Role]*clientAuthority{}}
@@ -40,11 +40,11 @@ func Open(cfg config.Config, trust *internalnet.Trust, log *slog.Logger) (*Set, 
 				s.public.clients[role], files = &clientAuthority{key: key}, append(files, path)
 			}
 		}
-		s.sections = append(s.sections, &certificates{section: "tls", files: slices.Compact(files), read: s.public.read})
+		s.sections = append(s.sections, &section{name: "tls", files: slices.Compact(files), read: s.public.read})
 	}
 	if cfg.GRPC.CA != "" {
 		s.grpc = &grpcTrust{files: cfg.GRPC}
-		s.sections = append(s.sections, &certificates{section: "grpc", files: []string{cfg.GRPC.CA, cfg.GRPC.Cert, cfg.GRPC.Key}, read: s.grpc.read})
+		s.sections = append(s.sections, &section{name: "grpc", files: []string{cfg.GRPC.CA, cfg.GRPC.Cert, cfg.GRPC.Key}, read: s.grpc.read})
 	}
 	for _, c := range s.sections {
 		c.log = log
@@ -84,20 +84,20 @@ func (s *Set) GRPC(role cluster.Role) *tls.Config {
 // OnExpiry has f called with each warning that certificates expire soon. Call it before Run.
 func (s *Set) OnExpiry(f func(section string, until time.Time)) {
 	for _, c := range s.sections {
-		c.tell = f
+		c.onExpiry = f
 	}
 }
 
 // Check reads the files that have changed, and warns of certificates that expire soon.
 func (s *Set) Check(now time.Time) {
 	for _, c := range s.sections {
-		c.look(now)
+		c.check(now)
 	}
 }
 
 // Run calls Check until ctx ends.
 func (s *Set) Run(ctx context.Context) {
-	tick := time.NewTicker(certificatesEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		s.Check(time.Now())
@@ -113,9 +113,9 @@ func (s *Set) Run(ctx context.Context) {
 func (s *Set) Collectors() (all []prometheus.Collector) {
 	for _, c := range s.sections {
 		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "weedd_certificates_end_seconds", ConstLabels: prometheus.Labels{"section": c.section},
+			Name: "weedd_certificates_end_seconds", ConstLabels: prometheus.Labels{"section": c.name},
 			Help: "When the certificates of a section of the configuration expire, in seconds since 1970.",
-		}, c.end))
+		}, c.expiresAt))
 	}
 	return all
 }
@@ -131,7 +131,7 @@ type Expiry struct {
 func Expiries(cfg config.Config) (list []Expiry) {
 	note := func(section string, from, until time.Time, err error) {
 		if err == nil {
-			list = append(list, Expiry{Section: section, Until: until, Soon: endSoon(from, until, time.Now())})
+			list = append(list, Expiry{Section: section, Until: until, Soon: expiresSoon(from, until, time.Now())})
 		}
 	}
 	if cfg.PKI.CA != "" {

@@ -16,17 +16,17 @@ import (
 // grpcTrust is mutual TLS as SeaweedFS's programs use it: both ends show a certificate
 // of the same authority, and host names are not checked. Safe for concurrent use.
 type grpcTrust struct {
-	files config.GRPCTLS
-	now   atomic.Pointer[config.GRPCFiles]
+	files   config.GRPCTLS
+	current atomic.Pointer[config.GRPCFiles]
 }
 
-// read implements certificates.read.
+// read implements section.read.
 func (t *grpcTrust) read() (from, until time.Time, err error) {
 	f, err := t.files.Load()
 	if err != nil {
 		return from, until, err
 	}
-	t.now.Store(&f)
+	t.current.Store(&f)
 	return f.From, f.Until, nil
 }
 
@@ -40,7 +40,7 @@ type roleTrust struct {
 func (t *roleTrust) config() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS12,
-		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &t.now.Load().Cert, nil },
+		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &t.current.Load().Cert, nil },
 		ClientAuth:             tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true, // a resumed session would skip verify
 		VerifyConnection:       t.verify,
@@ -56,7 +56,7 @@ func (t *roleTrust) verify(cs tls.ConnectionState) error {
 	for _, c := range cs.PeerCertificates[1:] {
 		chain = append(chain, c.Raw)
 	}
-	if err := t.now.Load().Verify(leaf, chain); err != nil {
+	if err := t.current.Load().Verify(leaf, chain); err != nil {
 		return err
 	}
 	name := leaf.Subject.CommonName

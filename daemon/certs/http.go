@@ -15,7 +15,7 @@ import (
 type publicPair struct {
 	files   config.TLS
 	clients map[cluster.Role]*clientAuthority // of the roles that have one
-	now     atomic.Pointer[tls.Certificate]
+	current atomic.Pointer[tls.Certificate]
 }
 
 func (p *publicPair) read() (from, until time.Time, err error) {
@@ -23,7 +23,7 @@ func (p *publicPair) read() (from, until time.Time, err error) {
 	if err != nil {
 		return from, until, fmt.Errorf("tls.cert %s, tls.key %s: %w", p.files.Cert, p.files.Key, err)
 	}
-	if p.now.Load() != nil && pair.Leaf.NotAfter.Before(time.Now()) {
+	if p.current.Load() != nil && pair.Leaf.NotAfter.Before(time.Now()) {
 		return from, until, fmt.Errorf("tls.cert %s expired at %v", p.files.Cert, pair.Leaf.NotAfter)
 	}
 	pools := map[*clientAuthority]*x509.CertPool{}
@@ -35,12 +35,14 @@ func (p *publicPair) read() (from, until time.Time, err error) {
 	for a, pool := range pools {
 		a.pool.Store(pool)
 	}
-	p.now.Store(&pair)
+	p.current.Store(&pair)
 	return pair.Leaf.NotBefore, pair.Leaf.NotAfter, nil
 }
 
 // get is tls.Config.GetCertificate.
-func (p *publicPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.now.Load(), nil }
+func (p *publicPair) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return p.current.Load(), nil
+}
 
 // clientAuthority signs the certificates that the clients of one role's HTTP port need.
 // Safe for concurrent use.

@@ -116,7 +116,7 @@ type dirFacts struct {
 }
 
 func inspectDir(path string) dirFacts {
-	return dirFacts{doctor.LookAt(path, store.MarkerName), datadir.Inspect(path)}
+	return dirFacts{doctor.InspectDir(path, store.MarkerName), datadir.Inspect(path)}
 }
 
 // inspectTimeout is the timeout for examining a directory.
@@ -190,18 +190,18 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 		defer close(seen)
 		f.Dirs, home = inspectDirs(ctx, cfg, inspect)
 	})
-	all.Go(func() { f.Joins = doctor.LookAtJoins(ctx, cfg) })
-	all.Go(func() { f.Unit = doctor.LookAtUnit(ctx, absolute(path)) })
-	all.Go(func() { f.Firewall = doctor.LookAtFirewall(ctx) })
+	all.Go(func() { f.Joins = doctor.InspectJoins(ctx, cfg) })
+	all.Go(func() { f.Unit = doctor.InspectUnit(ctx, absolute(path)) })
+	all.Go(func() { f.Firewall = doctor.InspectFirewall(ctx) })
 	all.Go(func() {
-		queryErr = doctor.AskCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
+		queryErr = doctor.QueryCluster(ctx, vnet.OS{}, cfg, func() datadir.Summary { <-seen; return home }, &f)
 	})
 	all.Wait()
 	f.Ran, f.Start = home.Node != "", "weedd run"
 	if path != config.DefaultPath {
 		f.Start += " " + shellQuote(path)
 	}
-	f.NTP = doctor.LookAtClock()
+	f.NTP = doctor.InspectClock()
 	for i, d := range f.Dirs {
 		if slices.Contains(home.Disks, d.Path) && !d.Marker && d.Err == "" && !d.Silent { // another disk was examined
 			f.Dirs[i] = doctor.Dir{Path: d.Path, Key: d.Key, Lost: true}
@@ -225,7 +225,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 		for _, p := range portsInUse(cfg) {
 			_, port, _ := net.SplitHostPort(p.addr)
 			n, _ := strconv.Atoi(port)
-			f.Taken = append(f.Taken, doctor.Port{Key: p.key, Addr: p.addr, By: doctor.WhoHas(n)})
+			f.Taken = append(f.Taken, doctor.Port{Key: p.key, Addr: p.addr, By: doctor.ProgramAtPort(n)})
 		}
 	}
 	return f

@@ -120,6 +120,6 @@ func startWeed(cmd *cobra.Command, name string, args []string, run daemonFunc) e
 		_, err := fmt.Fprint(cmd.OutOrStdout(), start.TOML, serviceInstructions(cfg, name))
 		return err
 	}
-	p := &process{path: "weed " + name, load: load, name: start.Flag, opened: start.Keep}
+	p := &process{path: "weed " + name, load: load, name: start.Flag, opened: start.SavePorts}
 	return p.foreground(cmd, output.IsTerminal(cmd.OutOrStdout()), run)
 }

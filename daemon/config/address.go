@@ -51,7 +51,7 @@ func splitJoin(s string) (host string, port int, err error) {
 	if isURL(s) {
 		_, rest, _ := strings.Cut(strings.TrimRight(s, "/"), "://")
 		if host, port, err = splitJoin(rest); err != nil || port == 0 {
-			return "", 0, fmt.Errorf("%q is not a valid URL of a master; write it with its port, as in http://192.168.100.117:%d", clip(s), DefaultMasterPort)
+			return "", 0, fmt.Errorf("%q is not a valid URL of a master; write it with its port, as in http://192.168.100.117:%d", shorten(s), DefaultMasterPort)
 		}
 		return host, port, nil
 	}
@@ -62,19 +62,19 @@ func splitJoin(s string) (host string, port int, err error) {
 	if strings.Contains(s, ":") {
 		var text string
 		if host, text, err = net.SplitHostPort(s); err != nil || strings.Contains(s, "/") {
-			return "", 0, fmt.Errorf("%q is not an address; write host or host:port", clip(s))
+			return "", 0, fmt.Errorf("%q is not an address; write host or host:port", shorten(s))
 		}
 		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil || n == 0 {
-			return "", 0, fmt.Errorf("%q: ports are numbers from 1 to 65535", clip(s))
+			return "", 0, fmt.Errorf("%q: ports are numbers from 1 to 65535", shorten(s))
 		}
 		port = int(n)
 	}
 	switch {
 	case badIPv4(host):
-		return "", 0, fmt.Errorf("%q %w", clip(s), errNotIPv4)
+		return "", 0, fmt.Errorf("%q %w", shorten(s), errNotIPv4)
 	case !isHostName(host):
-		return "", 0, fmt.Errorf("%q is not an address; write host or host:port", clip(s))
+		return "", 0, fmt.Errorf("%q is not an address; write host or host:port", shorten(s))
 	}
 	return host, port, nil
 }

@@ -55,7 +55,7 @@ func (t TLS) authorities() []file {
 // checkAuthorities checks the contents of those files.
 func (in *input) checkAuthorities(cfg Config) {
 	for _, f := range cfg.TLS.authorities() {
-		if f.path == "" || in.bad[f.key] || in.complained(f.key) {
+		if f.path == "" || in.bad[f.key] || in.hasComplaint(f.key) {
 			continue
 		}
 		if _, err := loadPool(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // checkSecrets reports missing files

@@ -137,7 +137,7 @@ type Volume struct {
 	PublicURL  string        `mapstructure:"public_url"`  // host or host:port given to clients; "" for address and port
 	ReadMode   string        `mapstructure:"read_mode"`   // proxy, redirect, local: how to answer for volumes on other nodes
 	Website    bool          `mapstructure:"website"`     // let browsers run scripts in files as pages of this server
-	Sync       string        `mapstructure:"sync"`        // group (fsync before the answer), os
+	Sync       string        `mapstructure:"sync"`        // group (fsync before the response), os
 	Images     Memory        `mapstructure:"images"`      // memory for resizing images; 0 serves them unchanged
 	Scrub      time.Duration `mapstructure:"scrub"`       // how often every volume is verified; 0 is only on request
 	RepairRate Size          `mapstructure:"repair_rate"` // bytes a second sent to copies that catch up; 0 for no limit

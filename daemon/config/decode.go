@@ -24,14 +24,14 @@ func (k key) decode(v any) (any, error) {
 	if !ok {
 		switch k.field(new(Config)).(type) {
 		case *string, *[]string, *cluster.Role, *[]Disk:
-			return nil, fmt.Errorf("%s is not a string; write it in quotes, as in %s", show(v), k.example())
+			return nil, fmt.Errorf("%s is not a string; write it in quotes, as in %s", formatValue(v), k.example())
 		}
-		text = show(v)
+		text = formatValue(v)
 		if hours, err := k.read(text); v == badValue(text) && err == nil { // TOML takes the beginning of 22:00-06:00 for a time
 			return nil, fmt.Errorf("text needs quotes; write %s = %s", k.short(), literalOf(hours))
 		}
 	}
-	return k.decodeText(text, show(v))
+	return k.decodeText(text, formatValue(v))
 }
 
 // decodeText is decode for text. Errors quote it as the operator wrote it.
@@ -61,7 +61,7 @@ func (k key) decodeList(list []any) (any, error) {
 	for i, v := range list {
 		s, ok := v.(string)
 		if !ok {
-			return nil, fmt.Errorf("%s is not a string; write each item in quotes, as in %s", show(v), k.example())
+			return nil, fmt.Errorf("%s is not a string; write each item in quotes, as in %s", formatValue(v), k.example())
 		}
 		words[i] = s
 	}
@@ -78,7 +78,7 @@ func (k key) read(s string) (any, error) {
 	case *[]Disk:
 		return parseDisks(s)
 	}
-	s = plain(s)
+	s = cleanText(s)
 	switch k.field(new(Config)).(type) {
 	case *bool:
 		return parseBool(s)
@@ -127,16 +127,16 @@ func (k key) read(s string) (any, error) {
 
 // choose returns the key's choice that equals s apart from case; s if there is none.
 func (k key) choose(s string) string {
-	i := slices.IndexFunc(k.choices, func(c string) bool { return strings.EqualFold(c, plain(s)) })
+	i := slices.IndexFunc(k.choices, func(c string) bool { return strings.EqualFold(c, cleanText(s)) })
 	if i < 0 {
 		return s
 	}
 	return k.choices[i]
 }
 
-// plain removes the quotes, spaces and special characters that people and word processors
+// cleanText removes the quotes, spaces and special characters that people and word processors
 // put around a word.
-func plain(s string) string { return unquote(strings.TrimSpace(keyboard(s))) }
+func cleanText(s string) string { return unquote(strings.TrimSpace(replaceLookalikes(s))) }
 
 func unquote(s string) string {
 	if len(s) > 1 && s[0] == s[len(s)-1] && (s[0] == '"' || s[0] == '\'') {
@@ -179,7 +179,7 @@ func parseRoles(words []string) (roles cluster.Role, err error) {
 		case "volume":
 			roles |= cluster.RoleVolume
 		default:
-			return 0, fmt.Errorf("unknown role %q%s", clip(w), orElse(didYouMean(w, roleNames), "; the roles are master and volume"))
+			return 0, fmt.Errorf("unknown role %q%s", shorten(w), orElse(didYouMean(w, roleNames), "; the roles are master and volume"))
 		}
 	}
 	return roles, nil
@@ -188,11 +188,11 @@ func parseRoles(words []string) (roles cluster.Role, err error) {
 // badValue is a value from the file that fits no key, such as a date.
 type badValue string
 
-// show formats a value from the file for an error message.
-func show(v any) string {
+// formatValue formats a value from the file for an error message.
+func formatValue(v any) string {
 	switch v := v.(type) {
 	case string:
-		return strconv.Quote(clip(v))
+		return strconv.Quote(shorten(v))
 	case badValue:
 		return string(v)
 	case []any:
@@ -201,7 +201,7 @@ func show(v any) string {
 	return fmt.Sprint(v)
 }
 
-func clip(s string) string {
+func shorten(s string) string {
 	if len(s) > 64 {
 		return strings.ToValidUTF8(s[:64], "?") + "…"
 	}

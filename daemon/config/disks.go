@@ -33,19 +33,19 @@ func parseDisk(s string) (Disk, error) {
 	parts := strings.Split(s, ":")
 	d := Disk{Path: parts[0]}
 	if len(parts) > 4 {
-		return d, fmt.Errorf(`%q is not a valid disk; write path, path:type, path:type:max or path:type:max:index`, clip(s))
+		return d, fmt.Errorf(`%q is not a valid disk; write path, path:type, path:type:max or path:type:max:index`, shorten(s))
 	}
 	if len(parts) > 1 {
 		t, err := parseDiskType(parts[1])
 		if err != nil {
-			return d, fmt.Errorf("%q %w", clip(parts[1]), err)
+			return d, fmt.Errorf("%q %w", shorten(parts[1]), err)
 		}
 		d.Type = t
 	}
 	if len(parts) > 2 {
 		n, err := parseMax(parts[2])
 		if err != nil {
-			return d, fmt.Errorf("%q %w", clip(parts[2]), err)
+			return d, fmt.Errorf("%q %w", shorten(parts[2]), err)
 		}
 		d.Max = n
 	}
@@ -103,7 +103,7 @@ func (s *scan) putDisk(name string, line int, v *unstable.Node) {
 	value := literal(v)
 	text, isText := value.(string)
 	if !isText && name != "max" {
-		s.complain(line, full, "%s is not a string; write it in quotes", show(value))
+		s.complain(line, full, "%s is not a string; write it in quotes", formatValue(value))
 		return
 	}
 	var err error
@@ -115,15 +115,15 @@ func (s *scan) putDisk(name string, line int, v *unstable.Node) {
 	case "type":
 		d.Type, err = parseDiskType(text)
 	case "max":
-		d.Max, err = parseMax(orElse(text, show(value)))
+		d.Max, err = parseMax(orElse(text, formatValue(value)))
 	}
 	if err != nil {
-		s.complain(line, full, "%s %v", show(value), err)
+		s.complain(line, full, "%s %v", formatValue(value), err)
 	}
 }
 
 func parseDiskType(s string) (volume.DiskType, error) {
-	t, err := volume.ParseDiskType(plain(s))
+	t, err := volume.ParseDiskType(cleanText(s))
 	if err != nil {
 		return "", errors.New("is not a disk type; write hdd, ssd or a name of your choice")
 	}
@@ -131,7 +131,7 @@ func parseDiskType(s string) (volume.DiskType, error) {
 }
 
 func parseMax(s string) (int, error) {
-	n, err := parseInt(plain(s))
+	n, err := parseInt(cleanText(s))
 	if err != nil || n < 0 {
 		return 0, errors.New("is not a number of volumes; write a whole number, or 0 for as many as fit")
 	}

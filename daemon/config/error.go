@@ -46,23 +46,23 @@ func asError(cs []Complaint) error {
 		}
 		return cmp.Compare(a.line, b.line)
 	})
-	if more := len(cs) - tooMany; more > 1 {
-		cs = append(cs[:tooMany], Complaint{Text: fmt.Sprintf("and %d more errors", more)})
+	if more := len(cs) - maxComplaints; more > 1 {
+		cs = append(cs[:maxComplaints], Complaint{Text: fmt.Sprintf("and %d more errors", more)})
 	}
 	return &Error{cs}
 }
 
-// longestWord is the longest word that is checked for typing errors.
-const longestWord = 64
+// maxWordLength is the longest word that is checked for typing errors.
+const maxWordLength = 64
 
 // Nearest returns the candidate most similar to a mistyped word.
 func Nearest(word string, candidates []string) (string, bool) {
-	if len(word) > longestWord {
+	if len(word) > maxWordLength {
 		return "", false
 	}
 	best, found := max(2, len(word)/4)+1, ""
 	for _, c := range candidates {
-		if d := distance(strings.ToLower(word), strings.ToLower(c)); d < best {
+		if d := editDistance(strings.ToLower(word), strings.ToLower(c)); d < best {
 			best, found = d, c
 		}
 	}
@@ -82,9 +82,9 @@ func didYouMean(word string, candidates []string) string {
 	return ""
 }
 
-// distance returns the number of edits that turn a into b: letters inserted, deleted,
+// editDistance returns the number of edits that turn a into b: letters inserted, deleted,
 // replaced, or swapped with a neighbour.
-func distance(a, b string) int {
+func editDistance(a, b string) int {
 	var before []int
 	row := make([]int, len(b)+1)
 	for j := range row {

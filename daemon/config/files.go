@@ -63,7 +63,7 @@ func (in *input) checkSecrets(cfg Config) {
 // checkGRPC checks the contents of the gRPC certificate files, if they exist.
 func (in *input) checkGRPC(cfg Config) {
 	for _, key := range []string{"grpc", "grpc.ca", "grpc.cert", "grpc.key"} {
-		if in.bad[key] || in.complained(key) {
+		if in.bad[key] || in.hasComplaint(key) {
 			return
 		}
 	}
@@ -75,7 +75,7 @@ func (in *input) checkGRPC(cfg Config) {
 	}
 }
 
-func (in *input) complained(key string) bool {
+func (in *input) hasComplaint(key string) bool {
 	return slices.ContainsFunc(in.complaints, func(c Complaint) bool { return c.Key == key })
 }
 
@@ -107,12 +107,12 @@ func (in *input) checkIndexes(cfg Config) {
 	}
 }
 
-// variable matches what a shell would expand: any name at the beginning, and further on
+// shellVariable matches what a shell would expand: any name at the beginning, and further on
 // only names in capitals, because $ may be part of a directory's name.
-var variable = regexp.MustCompile(`^~(?:/|$)|^\$\w+|\$[A-Z][A-Z_]+|\$\{\w+\}|%[A-Z]+%`)
+var shellVariable = regexp.MustCompile(`^~(?:/|$)|^\$\w+|\$[A-Z][A-Z_]+|\$\{\w+\}|%[A-Z]+%`)
 
-// secret matches a key written where the path of its file belongs.
-var secret = regexp.MustCompile(`^[\w+-][\w+/-]{39,}=*$`)
+// inlineSecret matches a key written where the path of its file belongs.
+var inlineSecret = regexp.MustCompile(`^[\w+-][\w+/-]{39,}=*$`)
 
 // checkPaths rejects paths that only a shell would expand, and invisible characters;
 // otherwise directories with such names would be created. A path that already exists is
@@ -121,8 +121,8 @@ var secret = regexp.MustCompile(`^[\w+-][\w+/-]{39,}=*$`)
 func (in *input) checkPaths(cfg Config) {
 	var bad []string
 	for _, f := range cfg.files() {
-		why := in.notAPath(f.path)
-		if strings.HasSuffix(f.key, "key") && secret.MatchString(f.path) {
+		why := in.whyNotAPath(f.path)
+		if strings.HasSuffix(f.key, "key") && inlineSecret.MatchString(f.path) {
 			why = itself
 		}
 		if why == "" {
@@ -131,7 +131,7 @@ func (in *input) checkPaths(cfg Config) {
 		if _, err := in.Stat(f.path); err == nil {
 			continue
 		}
-		text := fmt.Sprintf("%q %s", clip(f.path), why)
+		text := fmt.Sprintf("%q %s", shorten(f.path), why)
 		if why == itself {
 			text = why
 		}
@@ -146,9 +146,9 @@ func (in *input) checkPaths(cfg Config) {
 
 const itself = "looks like the secret itself; put the secret in a file, and give the file's path"
 
-// notAPath says why a path is probably a mistake, "" if it is fine.
-func (in *input) notAPath(path string) string {
-	if at := variable.FindStringIndex(path); at != nil {
+// whyNotAPath says why a path is probably a mistake, "" if it is fine.
+func (in *input) whyNotAPath(path string) string {
+	if at := shellVariable.FindStringIndex(path); at != nil {
 		name := strings.TrimSuffix(path[at[0]:at[1]], "/")
 		value, ok := in.getenv(strings.Trim(strings.Replace(name, "~", "HOME", 1), "${}%"))
 		if !ok || value == "" {
@@ -166,7 +166,7 @@ func (in *input) notAPath(path string) string {
 }
 
 func isQuoteOrSpace(r rune) bool {
-	if c, ok := usual(r); ok {
+	if c, ok := keyboardChar(r); ok {
 		r = c
 	}
 	return r < 0 || strings.ContainsRune(" \t\r\n\"'", r)

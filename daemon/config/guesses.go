@@ -18,8 +18,8 @@ var lookalikes = map[rune]rune{
 	'‐': '-', '‑': '-', '–': '-', '—': '-', '−': '-',
 }
 
-// usual returns the keyboard character for r, if r is a lookalike.
-func usual(r rune) (rune, bool) {
+// keyboardChar returns the keyboard character for r, if r is a lookalike.
+func keyboardChar(r rune) (rune, bool) {
 	if r > '\uff00' && r <= '\uff5e' { // full-width characters of East Asia
 		return r - '\uff00' + ' ', true
 	}
@@ -68,7 +68,7 @@ func guessKey(path []string) []string {
 		found = strings.Fields(otherNames[letters(last)])
 	}
 	if len(found) == 0 {
-		found = alike(letters(last))
+		found = similarKeys(letters(last))
 	}
 	if len(found) == 0 {
 		if k, ok := Nearest(name, Keys()); ok {
@@ -83,14 +83,14 @@ func guessKey(path []string) []string {
 	return found
 }
 
-// alike returns the keys, from any section, whose own name is most similar to a word.
-func alike(word string) (found []string) {
-	if len(word) > longestWord {
+// similarKeys returns the keys, from any section, whose own name is most similar to a word.
+func similarKeys(word string) (found []string) {
+	if len(word) > maxWordLength {
 		return nil
 	}
 	best := max(1, len(word)/4)
 	for _, k := range keys {
-		d := distance(word, letters(k.short()))
+		d := editDistance(word, letters(k.short()))
 		if word == letters(k.name) {
 			d = 0
 		}
@@ -128,22 +128,22 @@ func lookalike(r, c rune) string {
 	return fmt.Sprintf("%c (U+%04X) is not the ASCII character %c", r, r, c)
 }
 
-// converted replaces quotes that were damaged by a wrong conversion, such as HTML escapes
+// repairQuotes replaces quotes that were damaged by a wrong conversion, such as HTML escapes
 // or a wrong encoding.
-var converted = strings.NewReplacer("&quot;", `"`, "&#34;", `"`, "&#39;", "'", "&apos;", "'", "â€œ", `"`, "â€\u009d", `"`, "â€˜", "'", "â€™", "'", "â€", `"`)
+var repairQuotes = strings.NewReplacer("&quot;", `"`, "&#34;", `"`, "&#39;", "'", "&apos;", "'", "â€œ", `"`, "â€\u009d", `"`, "â€˜", "'", "â€™", "'", "â€", `"`)
 
-// keyboard replaces lookalikes by the characters on the keyboard.
-func keyboard(s string) string {
+// replaceLookalikes replaces lookalikes by the characters on the keyboard.
+func replaceLookalikes(s string) string {
 	return strings.Map(func(r rune) rune {
-		if c, ok := usual(r); ok {
+		if c, ok := keyboardChar(r); ok {
 			return c
 		}
 		return r
-	}, converted.Replace(s))
+	}, repairQuotes.Replace(s))
 }
 
-// foreign lists lines that come from other formats and mean nothing in TOML.
-var foreign = []struct {
+// otherFormatLines lists lines that come from other formats and mean nothing in TOML.
+var otherFormatLines = []struct {
 	looks *regexp.Regexp
 	what  string
 }{

@@ -85,14 +85,14 @@ func (in *input) resolveHosts(cfg *Config, local []netip.Addr) {
 		if *h.host == "" || in.bad[h.key] {
 			continue
 		}
-		text := strings.Trim(plain(*h.host), "[]")
+		text := strings.Trim(cleanText(*h.host), "[]")
 		if _, err := netip.ParseAddr(text); err == nil {
 			*h.host = text
 			continue
 		}
 		ip, err := in.ownAddress(text, local)
 		if err != nil {
-			in.add(Complaint{Key: h.key, Text: fmt.Sprintf("%q %v", clip(*h.host), err)})
+			in.add(Complaint{Key: h.key, Text: fmt.Sprintf("%q %v", shorten(*h.host), err)})
 			in.bad[h.key] = true
 			continue
 		}
@@ -132,13 +132,13 @@ func (in *input) ownAddress(name string, local []netip.Addr) (netip.Addr, error)
 		}
 	}
 	if loopback { // Debian's /etc/hosts has the host's name at 127.0.1.1
-		return netip.Addr{}, fmt.Errorf("resolves to %s, which other nodes cannot reach; write this host's IP address%s", ips[0], others(local))
+		return netip.Addr{}, fmt.Errorf("resolves to %s, which other nodes cannot reach; write this host's IP address%s", ips[0], reachableAddresses(local))
 	}
-	return netip.Addr{}, fmt.Errorf("resolves to %s, which is not an address of this host%s", ips[0], others(local))
+	return netip.Addr{}, fmt.Errorf("resolves to %s, which is not an address of this host%s", ips[0], reachableAddresses(local))
 }
 
-// others lists the addresses of this host that other nodes may reach.
-func others(local []netip.Addr) string {
+// reachableAddresses lists the addresses of this host that other nodes may reach.
+func reachableAddresses(local []netip.Addr) string {
 	var have []string
 	for _, ip := range local {
 		if ip.IsGlobalUnicast() && !ip.IsLoopback() {

@@ -128,7 +128,7 @@ func (in *input) readEnv() {
 			continue
 		}
 		text = unquote(strings.TrimSuffix(text, "\r")) // some readers of env files keep the quotes
-		v, err := keys[i].decodeText(text, strconv.Quote(clip(text)))
+		v, err := keys[i].decodeText(text, strconv.Quote(shorten(text)))
 		if err != nil {
 			in.complaints = append(in.complaints, Complaint{name, keys[i].name, err.Error(), 0})
 			continue

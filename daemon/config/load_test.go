@@ -51,7 +51,7 @@ func TestADiskAmongManyIsComplainedAboutOnce(t *testing.T) {
 	const disks = 5000
 	text := twoRoles + "[master]\n[volume]\n" + strings.Repeat("[[volume.disks]]\npath = \"/a\"\n", disks)
 	_, err := onHost().Parse("weedd.toml", []byte(text))
-	if want := fmt.Sprintf("\nand %d more errors", disks-1-tooMany); err == nil || !strings.HasSuffix(err.Error(), want) {
+	if want := fmt.Sprintf("\nand %d more errors", disks-1-maxComplaints); err == nil || !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("want %q: %.500v", want, err)
 	}
 }

@@ -25,7 +25,7 @@ type scan struct {
 	broken     bool // part of the file was not understood, and may contain what seems missing
 
 	parser  unstable.Parser
-	take    func(path []string, line int, v *unstable.Node) // handles the keys of the current section
+	onKey   func(path []string, line int, v *unstable.Node) // handles the keys of the current section
 	section []string
 	lineAt  func(offset int) int // line of an offset in the text being parsed
 }
@@ -39,7 +39,7 @@ type guess struct {
 
 func scanFile(file string, data []byte) *scan {
 	s := &scan{file: file, values: map[string]any{}, lines: map[string]int{}}
-	s.take = s.put
+	s.onKey = s.put
 	s.readAll(data)
 	for _, g := range s.guesses {
 		if _, ok := s.lines[g.name]; !ok {
@@ -62,14 +62,14 @@ func (s *scan) read(data []byte) (end int) {
 		switch n.Kind {
 		case unstable.Table:
 			end = s.endOfKey(n)
-			s.section, s.take = path, s.table(path, line)
+			s.section, s.onKey = path, s.table(path, line)
 		case unstable.ArrayTable:
 			end = s.endOfKey(n)
-			s.section, s.take = path, s.arrayTable(path, line)
+			s.section, s.onKey = path, s.arrayTable(path, line)
 		case unstable.KeyValue:
-			s.take(slices.Concat(s.section, path), line, n.Value())
+			s.onKey(slices.Concat(s.section, path), line, n.Value())
 		}
-		if len(s.complaints) > tooMany {
+		if len(s.complaints) > maxComplaints {
 			return len(data)
 		}
 	}
@@ -141,8 +141,8 @@ func (s *scan) path(it unstable.Iterator) (path []string, line int) {
 	return path, line
 }
 
-// once records that the file has name, or complains if it had it before.
-func (s *scan) once(name string, line int) bool {
+// checkOnce records that the file has name, or complains if it had it before.
+func (s *scan) checkOnce(name string, line int) bool {
 	if first, ok := s.lines[name]; ok {
 		s.complain(line, name, "given twice, first on line %d; remove one", first)
 		return false
@@ -160,9 +160,9 @@ func (s *scan) table(path []string, line int) func([]string, int, *unstable.Node
 	name := strings.Join(path, ".")
 	switch {
 	case isSection(name):
-		s.once(name, line)
+		s.checkOnce(name, line)
 		return s.put
-	case name == disksKey && s.once(name, line):
+	case name == disksKey && s.checkOnce(name, line):
 		return s.disk(path, line)
 	case name == disksKey:
 		return s.ignore
@@ -177,11 +177,11 @@ func (s *scan) table(path []string, line int) func([]string, int, *unstable.Node
 		return s.ignore
 	}
 	s.complain(line, name, "unknown section; did you mean %s?", meant)
-	return s.as(meant, path, line)
+	return s.redirectSection(meant, path, line)
 }
 
-// as returns the function for keys below a header that was meant to be another section's.
-func (s *scan) as(section string, path []string, line int) func([]string, int, *unstable.Node) {
+// redirectSection returns the function for keys below a header that was meant to be another section's.
+func (s *scan) redirectSection(section string, path []string, line int) func([]string, int, *unstable.Node) {
 	if _, ok := s.lines[section]; ok {
 		return s.ignore
 	}
@@ -197,13 +197,13 @@ func (s *scan) arrayTable(path []string, line int) func([]string, int, *unstable
 	switch {
 	case name == disksKey:
 		if _, ok := s.lines[disksKey]; ok { // disks = [...] before
-			s.once(name, line)
+			s.checkOnce(name, line)
 			return s.ignore
 		}
 		return s.disk(path, line)
 	case isSection(name):
 		s.complain(line, name, "is a section, not a list; write [%s]", name)
-		return s.as(name, path, line)
+		return s.redirectSection(name, path, line)
 	}
 	s.complain(line, name, "unknown list%s", orElse(didYouMean(name, []string{disksKey}), "; the only list of tables is [["+disksKey+"]]"))
 	return s.ignore
@@ -215,13 +215,13 @@ func (s *scan) put(path []string, line int, v *unstable.Node) {
 	k, known := findKey(name)
 	switch {
 	case isSection(name) && v.Kind == unstable.InlineTable: // log = { level = "warn" }
-		s.once(name, line)
+		s.checkOnce(name, line)
 		s.inline(v, func(sub []string, line int, v *unstable.Node) { s.put(slices.Concat(path, sub), line, v) })
 	case isSection(name):
 		s.complain(line, name, "is a section; write [%s] and its keys below", name)
 	case !known:
 		s.putUnknown(path, line, v)
-	case !s.once(name, line):
+	case !s.checkOnce(name, line):
 	case name == disksKey && s.putDisks(v):
 	default:
 		s.set(k, line, literal(v))
@@ -276,13 +276,13 @@ func literal(n *unstable.Node) any {
 		if i, err := strconv.ParseInt(text, 0, 64); err == nil {
 			return i
 		}
-		return badValue(clip(text))
+		return badValue(shorten(text))
 	case unstable.Float:
 		text := strings.ReplaceAll(string(n.Data), "_", "")
 		if f, err := strconv.ParseFloat(text, 64); err == nil {
 			return f
 		}
-		return badValue(clip(text))
+		return badValue(shorten(text))
 	case unstable.Array:
 		list := []any{}
 		for it := n.Children(); it.Next(); {
@@ -294,7 +294,7 @@ func literal(n *unstable.Node) any {
 	case unstable.InlineTable:
 		return badValue("a table")
 	}
-	return badValue(clip(string(n.Data))) // dates, which no key accepts
+	return badValue(shorten(string(n.Data))) // dates, which no key accepts
 }
 
 func isSection(name string) bool { return slices.Contains(sectionNames(), name) }

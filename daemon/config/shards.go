@@ -24,8 +24,8 @@ func (s Shards) String() string {
 
 var shards = regexp.MustCompile(`^(\d{1,2})\s*\+\s*(\d{1,2})$`)
 
-// mostShards is the highest number of shards in one volume, the same as in SeaweedFS.
-const mostShards = 32
+// maxShards is the highest number of shards in one volume, the same as in SeaweedFS.
+const maxShards = 32
 
 func parseShards(s string) (Shards, error) {
 	if strings.EqualFold(s, "auto") {
@@ -37,8 +37,8 @@ func parseShards(s string) (Shards, error) {
 	}
 	data, _ := strconv.Atoi(m[1])
 	parity, _ := strconv.Atoi(m[2])
-	if data == 0 || parity == 0 || data+parity > mostShards {
-		return Shards{}, fmt.Errorf("is out of range; both numbers must be at least 1, and their sum at most %d", mostShards)
+	if data == 0 || parity == 0 || data+parity > maxShards {
+		return Shards{}, fmt.Errorf("is out of range; both numbers must be at least 1, and their sum at most %d", maxShards)
 	}
 	return Shards{data, parity}, nil
 }

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// marks are the byte order marks by which editors show a file's encoding. Those of UTF-32
+// byteOrderMarks are the byte order marks by which editors show a file's encoding. Those of UTF-32
 // come first, because one begins like that of UTF-16.
-var marks = []struct {
+var byteOrderMarks = []struct {
 	mark     string
 	encoding encoding.Encoding
 }{
@@ -24,8 +24,8 @@ var marks = []struct {
 	{"\xef\xbb\xbf", encoding.Nop},
 }
 
-// kinds lists other file formats by their first bytes.
-var kinds = []struct{ begin, name string }{
+// fileSignatures lists other file formats by their first bytes.
+var fileSignatures = []struct{ begin, name string }{
 	{"{\\rtf", "a rich text document (RTF)"}, {"PK\x03\x04", "a ZIP archive or an office document"}, {"\xd0\xcf\x11\xe0", "an office document"},
 	{"%PDF", "a PDF document"}, {"\x1f\x8b", "compressed with gzip"}, {"\x7fELF", "a program"}, {"<!DOCTYPE", "a web page"}, {"<html", "a web page"}, {"<?xml", "XML"},
 }
@@ -34,12 +34,12 @@ var kinds = []struct{ begin, name string }{
 // says what is wrong with the file, in which line, or in line 0 for the whole. If text is
 // nil, nothing more can be checked.
 func toUTF8(data []byte) (text []byte, line int, fault string) {
-	for _, k := range kinds {
+	for _, k := range fileSignatures {
 		if bytes.HasPrefix(data, []byte(k.begin)) {
 			return nil, 0, fmt.Sprintf("is %s; save it as plain text", k.name)
 		}
 	}
-	for _, m := range marks {
+	for _, m := range byteOrderMarks {
 		if rest, ok := bytes.CutPrefix(data, []byte(m.mark)); ok {
 			data, _ = m.encoding.NewDecoder().Bytes(rest) // invalid characters become U+FFFD
 			break

@@ -57,7 +57,7 @@ func (c *check) all() {
 	c.origins()
 	c.ports()
 	c.join()
-	c.words()
+	c.announcedNames()
 	if c.Has(cluster.RoleMaster) {
 		c.master()
 	}
@@ -77,7 +77,7 @@ func (c *check) values() {
 		switch v := k.value(c.Config).(type) {
 		case string:
 			if len(k.choices) > 0 && !slices.Contains(k.choices, v) {
-				c.complain(k.name, "%q is not one of %s%s", clip(v), strings.Join(k.choices, ", "), didYouMean(v, k.choices))
+				c.complain(k.name, "%q is not one of %s%s", shorten(v), strings.Join(k.choices, ", "), didYouMean(v, k.choices))
 			}
 		case int:
 			c.between(k, int64(v), func(n int64) string { return fmt.Sprint(n) })
@@ -122,7 +122,7 @@ func (c *check) address() {
 	ip, err := netip.ParseAddr(c.Address)
 	switch {
 	case err != nil:
-		c.complain("address", "%q is not an IP address; write only the address, without a name, port or prefix length", clip(c.Address))
+		c.complain("address", "%q is not an IP address; write only the address, without a name, port or prefix length", shorten(c.Address))
 	case ip.IsUnspecified():
 		c.complain("address", "%s is a wildcard address; write the address at which other nodes reach this node", ip)
 	default:
@@ -134,7 +134,7 @@ func (c *check) isLocal(key string, ip netip.Addr) {
 	if ip.IsLoopback() || slices.Contains(c.local, ip) {
 		return
 	}
-	c.complain(key, "%s is not an address of this host%s", ip, others(c.local))
+	c.complain(key, "%s is not an address of this host%s", ip, reachableAddresses(c.local))
 }
 
 // trust makes sure that a missing line cannot open the internal ports to everybody.
@@ -167,7 +167,7 @@ func (c *check) paths() {
 		if p.path == "" || filepath.IsAbs(p.path) {
 			continue
 		}
-		c.complain(p.key, "%q is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)", clip(p.path))
+		c.complain(p.key, "%q is a relative path; write an absolute one (only nodes on 127.0.0.1 may use relative paths)", shorten(p.path))
 	}
 }
 
@@ -201,7 +201,7 @@ func (c *check) access() {
 	}
 	for _, name := range c.Access.Names {
 		if !isHostName(name) {
-			c.complain("access.names", "%q is not a host name; write it without scheme and port, as in weedd.example.org", clip(name))
+			c.complain("access.names", "%q is not a host name; write it without scheme and port, as in weedd.example.org", shorten(name))
 		}
 	}
 	for _, l := range []struct {
@@ -210,7 +210,7 @@ func (c *check) access() {
 	}{{"access.allow", c.Access.Allow}, {"access.admin", c.Access.Admin}, {"access.monitor", c.Access.Monitor}} {
 		for _, s := range l.list {
 			if _, err := access.ParsePrefix(s); err != nil {
-				c.complain(l.key, "%q %v", clip(s), err)
+				c.complain(l.key, "%q %v", shorten(s), err)
 			}
 		}
 	}
@@ -221,7 +221,7 @@ func (c *check) origins() {
 	for _, s := range c.Access.Origins {
 		u, err := url.Parse(s)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || s != u.Scheme+"://"+u.Host {
-			c.complain("access.origins", "%q is not an origin; write scheme, host and port as browsers send them, as in https://app.example.org", clip(s))
+			c.complain("access.origins", "%q is not an origin; write scheme, host and port as browsers send them, as in https://app.example.org", shorten(s))
 		}
 	}
 }
@@ -268,15 +268,15 @@ func (c *check) ports() {
 	for i, p := range ports {
 		for _, q := range ports[:i] {
 			if p.port != 0 && p.port == q.port && (p.host == "" || q.host == "" || p.host == q.host) {
-				c.clash(p.key, q.key, p.port)
+				c.reportClash(p.key, q.key, p.port)
 			}
 		}
 	}
 }
 
-// clash reports a conflict of two keys, at the one that the operator has set if the other
+// reportClash reports a conflict of two keys, at the one that the operator has set if the other
 // is a default.
-func (c *check) clash(key, other string, port int) {
+func (c *check) reportClash(key, other string, port int) {
 	if c.where(key) == "default" {
 		key, other = other, key
 	}
@@ -305,12 +305,12 @@ func (c *check) join() {
 	}
 }
 
-// words checks the names that nodes announce by gossip, which is limited to 512 bytes in
+// announcedNames checks the names that nodes announce by gossip, which is limited to 512 bytes in
 // total.
-func (c *check) words() {
+func (c *check) announcedNames() {
 	for _, w := range []struct{ key, value string }{{"data_center", c.DataCenter}, {"rack", c.Rack}} {
 		if _, err := volume.ParseCollection(w.value); err != nil || w.value == "" || len(w.value) > 64 {
-			c.complain(w.key, "%q: write a name of at most 64 letters, digits, - _ and .", clip(w.value))
+			c.complain(w.key, "%q: write a name of at most 64 letters, digits, - _ and .", shorten(w.value))
 		}
 	}
 }
@@ -321,7 +321,7 @@ func (c *check) master() {
 	}
 	for _, name := range c.Master.CodeCollections {
 		if _, err := volume.ParseCollection(name); err != nil && name != DefaultCollection {
-			c.complain("master.code_collections", "%q is not a collection name; use letters, digits, _ . and -, or %q for the unnamed collection", clip(name), DefaultCollection)
+			c.complain("master.code_collections", "%q is not a collection name; use letters, digits, _ . and -, or %q for the unnamed collection", shorten(name), DefaultCollection)
 		}
 	}
 }
@@ -332,7 +332,7 @@ func (c *check) publicURL() {
 		return
 	}
 	if _, rest, ok := strings.Cut(text, "://"); ok {
-		c.complain("volume.public_url", "%q: write only host or host:port, as in %q", clip(text), clip(strings.TrimRight(rest, "/")))
+		c.complain("volume.public_url", "%q: write only host or host:port, as in %q", shorten(text), shorten(strings.TrimRight(rest, "/")))
 		return
 	}
 	host := text
@@ -343,7 +343,7 @@ func (c *check) publicURL() {
 		host = h
 	}
 	if !isHostName(host) || len(text) > 100 {
-		c.complain("volume.public_url", "%q is not a valid host; write host or host:port, at most 100 characters", clip(text))
+		c.complain("volume.public_url", "%q is not a valid host; write host or host:port, at most 100 characters", shorten(text))
 	}
 }
 

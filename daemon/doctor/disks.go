@@ -43,7 +43,7 @@ type Dir struct {
 // fileSystem is the same for directories that share their free space.
 func (d Dir) fileSystem() string { return cmp.Or(d.Pool, fmt.Sprint(d.Device)) }
 
-func directories(f Facts, found *findings) {
+func checkDirectories(f Facts, found *findings) {
 	defer func() { // other problems that the daemon has reported
 		if f.Self == nil {
 			return
@@ -61,23 +61,23 @@ func directories(f Facts, found *findings) {
 		case d.Silent:
 			found.fail(fmt.Sprintf("%s (%s) does not answer: its disk or file server hangs", d.Path, d.Key), "check the kernel log: sudo dmesg | tail")
 		case d.Err != "":
-			found.unseen(d.Err, "sudo weedd doctor")
+			found.unchecked(d.Err, "sudo weedd doctor")
 		case d.Lost:
 			found.fail(fmt.Sprintf("%s (%s) was in use, but its marker file is missing: its disk is probably not mounted", d.Path, d.Key), "mount it: findmnt --fstab shows what belongs where")
 		case d.ReadOnly:
 			found.fail(fmt.Sprintf("%s (%s) is read-only: %s was mounted that way, or remounted after an error", d.Path, d.Key, d.Mount), "see why: sudo dmesg | grep -i error; then: mount -o remount,rw "+d.Mount)
 		case d.Denied:
-			found.unseen(fmt.Sprintf("whether %s is writable, and how fast: this user may not write there", d.Path), "sudo weedd doctor")
+			found.unchecked(fmt.Sprintf("whether %s is writable, and how fast: this user may not write there", d.Path), "sudo weedd doctor")
 		}
 	}
 }
 
 const (
-	noRoom     = 64 << 20 // with less free space, nothing new is stored on a disk
-	littleRoom = 10       // in percent
+	minFreeBytes    = 64 << 20 // with less free space, nothing new is stored on a disk
+	lowSpacePercent = 10       // in percent
 )
 
-func room(f Facts, found *findings) {
+func checkSpace(f Facts, found *findings) {
 	var seen []string
 	for _, d := range f.Dirs {
 		if d.All == 0 || slices.Contains(seen, d.fileSystem()) {
@@ -88,11 +88,11 @@ func room(f Facts, found *findings) {
 		if d.Home {
 			more = "free some space: du -xh --max-depth 2 " + d.Mount + " | sort -h | tail"
 		}
-		switch free := size(int64(d.Free)); {
-		case d.Free < noRoom:
+		switch free := formatSize(int64(d.Free)); {
+		case d.Free < minFreeBytes:
 			found.fail(fmt.Sprintf("%s is full: %s are free at %s", d.Path, free, d.Mount), more)
-		case d.Free < d.All/100*littleRoom:
-			found.warn(fmt.Sprintf("%s is nearly full: %s of %s are free at %s", d.Path, free, size(int64(d.All)), d.Mount), more)
+		case d.Free < d.All/100*lowSpacePercent:
+			found.warn(fmt.Sprintf("%s is nearly full: %s of %s are free at %s", d.Path, free, formatSize(int64(d.All)), d.Mount), more)
 		}
 	}
 }
@@ -102,7 +102,7 @@ const (
 	longSync = time.Second
 )
 
-func speed(f Facts, found *findings) {
+func checkSyncSpeed(f Facts, found *findings) {
 	var seen []string
 	for _, d := range f.Dirs {
 		if len(d.Syncs) == 0 || slices.Contains(seen, d.fileSystem()) {
@@ -120,7 +120,7 @@ func speed(f Facts, found *findings) {
 	}
 }
 
-func places(f Facts, found *findings) {
+func checkSharedDisks(f Facts, found *findings) {
 	root := slices.IndexFunc(f.Dirs, func(d Dir) bool { return !d.Home && d.Mount == "/" })
 	if root >= 0 && !f.Loopback {
 		d := f.Dirs[root]
@@ -132,7 +132,7 @@ func places(f Facts, found *findings) {
 			if d.Home || other.Home {
 				continue
 			}
-			if shared := d.shares(other); shared != "" {
+			if shared := d.sharedDisk(other); shared != "" {
 				found.warn(fmt.Sprintf("%s and %s are on the same disk%s: they share its bandwidth, and fail together", other.Path, d.Path, shared), "give each a disk of its own, or remove one of them")
 				break
 			}
@@ -140,8 +140,8 @@ func places(f Facts, found *findings) {
 	}
 }
 
-// shares names the disk that both directories are on, "" if none is known.
-func (d Dir) shares(other Dir) string {
+// sharedDisk names the disk that both directories are on, "" if none is known.
+func (d Dir) sharedDisk(other Dir) string {
 	for _, disk := range d.Disks {
 		if slices.Contains(other.Disks, disk) {
 			return " (" + disk + ")"
@@ -153,7 +153,7 @@ func (d Dir) shares(other Dir) string {
 	return ""
 }
 
-func fileSystems(f Facts, found *findings) {
+func checkFileSystems(f Facts, found *findings) {
 	var seen []string
 	for _, d := range f.Dirs {
 		switch kind := d.Kind; {

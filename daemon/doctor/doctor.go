@@ -34,40 +34,40 @@ func (r Report) Wrong() bool {
 
 // A check judges one aspect of the facts.
 type check struct {
-	name  string
-	judge func(Facts, *findings)
-	asks  bool // it needs answers of nodes
+	name       string
+	judge      func(Facts, *findings)
+	needsNodes bool // it needs responses of nodes
 }
 
 // checks lists all checks. A check that does not concern a node, such as disks without
 // the volume role, counts as good.
 var checks = []check{
-	{"certificates", certificates, false},
-	{"ports", ports, false},
-	{"other nodes are reached", reaches, true},
-	{"this node is reached", reached, true},
-	{"addresses to join", joins, false},
-	{"cluster key", keys, true},
-	{"cluster id", clusterIDs, true},
-	{"number of masters to expect", expects, true},
-	{"releases", releases, true},
-	{"clocks", clocks, false},
-	{"directories", directories, false},
-	{"room on disks", room, false},
-	{"speed of disks", speed, false},
-	{"places of directories", places, false},
-	{"file systems", fileSystems, false},
-	{"open files", openFiles, false},
-	{"memory", memory, false},
-	{"service", service, false},
-	{"readiness", readiness, true},
+	{"certificates", checkCertificates, false},
+	{"ports", checkPorts, false},
+	{"other nodes are reached", checkOutgoing, true},
+	{"this node is reached", checkIncoming, true},
+	{"addresses to join", checkJoins, false},
+	{"cluster key", checkKeys, true},
+	{"cluster id", checkClusterIDs, true},
+	{"number of masters to expect", checkExpects, true},
+	{"releases", checkReleases, true},
+	{"clocks", checkClocks, false},
+	{"directories", checkDirectories, false},
+	{"room on disks", checkSpace, false},
+	{"speed of disks", checkSyncSpeed, false},
+	{"places of directories", checkSharedDisks, false},
+	{"file systems", checkFileSystems, false},
+	{"open files", checkOpenFiles, false},
+	{"memory", checkMemory, false},
+	{"service", checkService, false},
+	{"readiness", checkReadiness, true},
 }
 
 // Judge runs all checks.
 func Judge(f Facts) Report {
 	r := Report{Findings: slices.Clone(f.Before), Good: []string{}, Checks: len(checks)}
 	for _, c := range checks {
-		if c.asks && f.Unasked {
+		if c.needsNodes && f.Unasked {
 			continue
 		}
 		found := findings{check: c.name}
@@ -95,6 +95,6 @@ func (f *findings) add(severity, what, do string) {
 
 // fail reports what is wrong, warn what will or might go wrong, and unseen what could not
 // be checked.
-func (f *findings) fail(what, do string)   { f.add(cluster.SeverityError, what, do) }
-func (f *findings) warn(what, do string)   { f.add(cluster.SeverityWarn, what, do) }
-func (f *findings) unseen(what, do string) { f.add(cluster.SeverityInfo, "not examined: "+what, do) }
+func (f *findings) fail(what, do string)      { f.add(cluster.SeverityError, what, do) }
+func (f *findings) warn(what, do string)      { f.add(cluster.SeverityWarn, what, do) }
+func (f *findings) unchecked(what, do string) { f.add(cluster.SeverityInfo, "not examined: "+what, do) }

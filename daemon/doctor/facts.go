@@ -101,7 +101,7 @@ func (m Member) Host() string {
 const (
 	WayOpen    = ""
 	WayRefused = "refused"     // the host answers that nothing listens there
-	WaySilent  = "silent"      // no answer at all
+	WaySilent  = "silent"      // no response at all
 	WayBarred  = "unreachable" // rejected by a router or a firewall
 )
 

@@ -25,12 +25,12 @@ type Chain struct {
 // iptables names the program for each family of addresses.
 var iptables = map[string]string{"ip": "iptables", "ip6": "ip6tables"}
 
-// refuses reports whether the host has a firewall that may refuse packets.
-func (w Firewall) refuses() bool { return w.Firewalld || w.Role || len(w.Chains) > 0 }
+// mayRefuse reports whether the host has a firewall that may refuse packets.
+func (w Firewall) mayRefuse() bool { return w.Firewalld || w.Role || len(w.Chains) > 0 }
 
-// let returns a command line that lets hosts in. Like the Ansible role, it opens all ports
+// allowCommand returns a command line that lets hosts in. Like the Ansible role, it opens all ports
 // to them. If the firewall is not known, it returns one command for each usual kind.
-func (w Firewall) let(hosts ...string) string {
+func (w Firewall) allowCommand(hosts ...string) string {
 	var lines []string
 	var remark string
 	for _, family := range []string{"ip", "ip6"} {
@@ -52,18 +52,18 @@ func (w Firewall) let(hosts ...string) string {
 			continue
 		}
 		for _, c := range w.Chains {
-			lines = append(lines, c.let(family, in)...)
+			lines = append(lines, c.allowCommands(family, in)...)
 		}
 		if len(lines) == before {
-			lines = append(lines, Chain{"inet", "filter", "input", false}.let(family, in)[0]+
-				", or with iptables: "+Chain{family, "filter", "INPUT", true}.let(family, in)[0]+", or with firewalld: "+trust)
+			lines = append(lines, Chain{"inet", "filter", "input", false}.allowCommands(family, in)[0]+
+				", or with iptables: "+Chain{family, "filter", "INPUT", true}.allowCommands(family, in)[0]+", or with firewalld: "+trust)
 		}
 	}
 	return strings.Join(lines, "; ") + remark
 }
 
-// let returns the commands that make the chain accept hosts, which are all of one family.
-func (c Chain) let(family string, hosts []string) (lines []string) {
+// allowCommands returns the commands that make the chain accept hosts, which are all of one family.
+func (c Chain) allowCommands(family string, hosts []string) (lines []string) {
 	_, oneFamily := iptables[c.Family]
 	switch {
 	case oneFamily && c.Family != family:
@@ -84,9 +84,9 @@ func (c Chain) let(family string, hosts []string) (lines []string) {
 	return lines
 }
 
-// LookAtFirewall reads the firewall rules of this host, which only root may. For others
+// InspectFirewall reads the firewall rules of this host, which only root may. For others
 // it returns the zero value.
-func LookAtFirewall(ctx context.Context) Firewall {
+func InspectFirewall(ctx context.Context) Firewall {
 	ruleset, _ := output(ctx, "nft", "--json", "list", "ruleset") // any of the programs may be missing
 	w := readRules(ruleset)
 	for _, family := range []string{"ip", "ip6"} {

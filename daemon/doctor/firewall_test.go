@@ -57,7 +57,7 @@ func TestTheAdviceIsForTheProgramThatKeepsTheFirewall(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := LookAtFirewall(t.Context()).let(c.hosts...); got != c.want {
+		if got := InspectFirewall(t.Context()).allowCommand(c.hosts...); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
 		}
 	}

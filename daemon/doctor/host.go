@@ -8,7 +8,7 @@ import (
 	"weedd/volume"
 )
 
-func certificates(f Facts, found *findings) {
+func checkCertificates(f Facts, found *findings) {
 	for _, c := range f.Certificates {
 		day := c.Until.Format(time.DateOnly)
 		switch {
@@ -20,7 +20,7 @@ func certificates(f Facts, found *findings) {
 	}
 }
 
-func ports(f Facts, found *findings) {
+func checkPorts(f Facts, found *findings) {
 	for _, p := range f.Taken {
 		if p.By == "" {
 			found.fail(fmt.Sprintf("another program uses %s, which this node needs (%s)", p.Addr, p.Key), "see which: sudo ss -lntup; stop it, or choose another port")
@@ -33,7 +33,7 @@ func ports(f Facts, found *findings) {
 // spareFiles are reserved for connections.
 const spareFiles = 4096
 
-func openFiles(f Facts, found *findings) {
+func checkOpenFiles(f Facts, found *findings) {
 	volumes := 0
 	for _, d := range f.Dirs {
 		volumes += d.Volumes
@@ -59,29 +59,29 @@ func openFiles(f Facts, found *findings) {
 	}
 }
 
-// muchSwapped is how much of weedd may be swapped out without a warning: parts that are
+// maxSwapped is how much of weedd may be swapped out without a warning: parts that are
 // seldom used.
-const muchSwapped = 64 << 20
+const maxSwapped = 64 << 20
 
-func memory(f Facts, found *findings) {
+func checkMemory(f Facts, found *findings) {
 	l := f.Limits
 	if f.Self != nil {
 		l = f.Self.Limits
 	}
 	if l.Memory > 0 && f.FileSize > l.Memory/2 {
-		found.warn(fmt.Sprintf("a file may be as large as %s (limits.file_size), and weedd has %s of memory: one upload may use most of it", size(f.FileSize), size(l.Memory)),
+		found.warn(fmt.Sprintf("a file may be as large as %s (limits.file_size), and weedd has %s of memory: one upload may use most of it", formatSize(f.FileSize), formatSize(l.Memory)),
 			"lower limits.file_size, or give weedd more memory")
 	}
-	if l.Swapped > muchSwapped {
-		found.warn(fmt.Sprintf("%s of weedd are swapped out: requests stall while that memory is read back", size(l.Swapped)),
+	if l.Swapped > maxSwapped {
+		found.warn(fmt.Sprintf("%s of weedd are swapped out: requests stall while that memory is read back", formatSize(l.Swapped)),
 			"give the host more memory, or keep weedd out of swap: systemctl edit weedd, and add under [Service]: MemorySwapMax=0")
 	}
 }
 
-// often is the number of restarts that suggests a recurring problem.
-const often = 3
+// manyRestarts is the number of restarts that suggests a recurring problem.
+const manyRestarts = 3
 
-func service(f Facts, found *findings) {
+func checkService(f Facts, found *findings) {
 	u := f.Unit
 	if u.Name == "" {
 		if f.Ran && !f.Runs {
@@ -97,7 +97,7 @@ func service(f Facts, found *findings) {
 		found.warn(fmt.Sprintf("weedd is running, but not as the service %s: nothing will restart it", u.Name), "stop it, then: systemctl enable --now "+u.Name)
 	case u.Active == "inactive":
 		found.fail(u.Name+" is not running", "systemctl enable --now "+u.Name)
-	case u.Restarts >= often:
+	case u.Restarts >= manyRestarts:
 		found.warn(fmt.Sprintf("%s was restarted %d times after it exited unexpectedly", u.Name, u.Restarts), "see why: "+log)
 	}
 	if !u.Enabled && u.Active != "inactive" {
@@ -105,7 +105,7 @@ func service(f Facts, found *findings) {
 	}
 }
 
-func size(n int64) string {
+func formatSize(n int64) string {
 	if n >= 1<<30 {
 		return strings.Replace(fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)), ".0 ", " ", 1)
 	}

@@ -21,7 +21,7 @@ func TestADirectoryIsLookedAtAndLeftAsItWas(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d := LookAt(dir, "mark")
+	d := InspectDir(dir, "mark")
 	if d.Err != "" || d.Above != "" || !d.Marker || d.Volumes != 2 || d.ReadOnly || d.Denied || len(d.Syncs) == 0 || !slices.IsSorted(d.Syncs) ||
 		d.All == 0 || d.Device == 0 || d.Lock != "" || !strings.HasPrefix(dir, d.Mount) || d.Kind == "" || len(d.Options) == 0 {
 		t.Errorf("%+v", d)
@@ -30,10 +30,10 @@ func TestADirectoryIsLookedAtAndLeftAsItWas(t *testing.T) {
 	if err != nil || len(names) != 4 {
 		t.Errorf("%v is there now: %v", names, err)
 	}
-	if d := LookAt(filepath.Join(dir, "not", "yet"), "mark"); d.Above != dir || d.Err != "" || d.Marker || d.Volumes != 0 || len(d.Syncs) == 0 {
+	if d := InspectDir(filepath.Join(dir, "not", "yet"), "mark"); d.Above != dir || d.Err != "" || d.Marker || d.Volumes != 0 || len(d.Syncs) == 0 {
 		t.Errorf("a directory that will be made: %+v", d)
 	}
-	if d := LookAt(filepath.Join(dir, "1.dat", "x"), "mark"); d.Err == "" {
+	if d := InspectDir(filepath.Join(dir, "1.dat", "x"), "mark"); d.Err == "" {
 		t.Errorf("a file in place of a directory: %+v", d)
 	}
 }
@@ -64,7 +64,7 @@ func TestRulesThatMayRefuse(t *testing.T) {
 	if got := readRules([]byte(`{"nftables":[{"table":{"family":"inet","name":"firewalld"}}]}`)); !got.Firewalld {
 		t.Errorf("firewalld: %+v", got)
 	}
-	if got := readRules([]byte("Operation not permitted")); got.refuses() {
+	if got := readRules([]byte("Operation not permitted")); got.mayRefuse() {
 		t.Errorf("nothing could be seen: %+v", got)
 	}
 }
@@ -92,7 +92,7 @@ func TestWhoHasAPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if got := WhoHas(l.Addr().(*net.TCPAddr).Port); !strings.HasPrefix(got, "doctor.test") {
+	if got := ProgramAtPort(l.Addr().(*net.TCPAddr).Port); !strings.HasPrefix(got, "doctor.test") {
 		t.Errorf("this test has it, not %q", got)
 	}
 }

@@ -24,9 +24,9 @@ const (
 	probeHole    = 128 << 10
 )
 
-// LookAt gathers all facts about a directory. It hangs if the disk does, and leaves no
+// InspectDir gathers all facts about a directory. It hangs if the disk does, and leaves no
 // files behind.
-func LookAt(path, marker string) Dir {
+func InspectDir(path, marker string) Dir {
 	d := Dir{Path: path}
 	at, err := filepath.Abs(path)
 	for err == nil {
@@ -43,29 +43,29 @@ func LookAt(path, marker string) Dir {
 		d.Err = err.Error()
 		return d
 	}
-	if err := d.lookAtMount(at); err != nil {
+	if err := d.inspectMount(at); err != nil {
 		d.Err = err.Error()
 		return d
 	}
 	if d.Above == "" {
 		_, err := os.Stat(filepath.Join(at, marker))
 		d.Marker = err == nil
-		files, _ := filepath.Glob(filepath.Join(globbed(at), "*.dat"))
+		files, _ := filepath.Glob(filepath.Join(escapeGlob(at), "*.dat"))
 		d.Volumes = len(files)
 	}
 	if !d.ReadOnly {
-		d.try(at)
+		d.probeWrites(at)
 	}
 	return d
 }
 
-// globbed escapes a path, so that as a pattern it matches only itself.
-func globbed(path string) string {
+// escapeGlob escapes a path, so that as a pattern it matches only itself.
+func escapeGlob(path string) string {
 	return strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(path)
 }
 
-// lookAtMount fills in the facts about the file system.
-func (d *Dir) lookAtMount(at string) error {
+// inspectMount fills in the facts about the file system.
+func (d *Dir) inspectMount(at string) error {
 	var space unix.Statfs_t
 	if err := unix.Statfs(at, &space); err != nil {
 		return fmt.Errorf("%s: %w", at, err)
@@ -103,7 +103,7 @@ func btrfsDisks(sys, source string) (disks []string) {
 	if to, err := filepath.EvalSymlinks(source); err == nil { // such as /dev/mapper/root
 		source = to
 	}
-	found, _ := filepath.Glob(filepath.Join(globbed(sys), "fs/btrfs/*/devices", globbed(filepath.Base(source))))
+	found, _ := filepath.Glob(filepath.Join(escapeGlob(sys), "fs/btrfs/*/devices", escapeGlob(filepath.Base(source))))
 	for _, device := range found {
 		parts, _ := os.ReadDir(filepath.Dir(device))
 		for _, p := range parts {
@@ -135,9 +135,9 @@ func disksBelow(block string) (disks []string) {
 	return slices.Compact(disks)
 }
 
-// try writes a small file as weedd does, and removes it.
-func (d *Dir) try(at string) {
-	left, _ := filepath.Glob(filepath.Join(globbed(at), probePattern)) // left by a process that was killed
+// probeWrites writes a small file as weedd does, and removes it.
+func (d *Dir) probeWrites(at string) {
+	left, _ := filepath.Glob(filepath.Join(escapeGlob(at), probePattern)) // left by a process that was killed
 	for _, path := range left {
 		_ = os.Remove(path)
 	}

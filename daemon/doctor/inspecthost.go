@@ -34,27 +34,27 @@ func OwnLimits(memory int64) Limits {
 	return l
 }
 
-// LookAtClock asks the kernel whether its clock is synchronised.
-func LookAtClock() NTP {
+// InspectClock asks the kernel whether its clock is synchronised.
+func InspectClock() NTP {
 	var t unix.Timex // zero: only reads
 	state, err := unix.Adjtimex(&t)
 	return NTP{Known: err == nil, Synced: state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0}
 }
 
-// toolTime is the timeout for other programs.
-const toolTime = 2 * time.Second
+// toolTimeout is the timeout for other programs.
+const toolTimeout = 2 * time.Second
 
 func output(ctx context.Context, name string, args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, toolTime)
+	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.WaitDelay = toolTime / 4
+	cmd.WaitDelay = toolTimeout / 4
 	return cmd.Output()
 }
 
-// LookAtUnit asks systemd, if it runs here, for the unit that runs a node with this
+// InspectUnit asks systemd, if it runs here, for the unit that runs a node with this
 // configuration file.
-func LookAtUnit(ctx context.Context, config string) Unit {
+func InspectUnit(ctx context.Context, config string) Unit {
 	name, ok := unitOf(config)
 	if _, err := os.Stat("/run/systemd/system"); err != nil || !ok {
 		return Unit{}
@@ -94,8 +94,8 @@ func readUnit(name string, show []byte) Unit {
 	return u
 }
 
-// WhoHas returns the program that listens on a port, "" if unknown.
-func WhoHas(port int) string {
+// ProgramAtPort returns the program that listens on a port, "" if unknown.
+func ProgramAtPort(port int) string {
 	var sockets []string
 	for _, file := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		text, _ := os.ReadFile("/proc/net/" + file)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// reaches judges whether this node reaches the others.
-func reaches(f Facts, found *findings) {
+// checkOutgoing judges whether this node reaches the others.
+func checkOutgoing(f Facts, found *findings) {
 	for _, o := range f.Others {
 		host := o.Host()
 		refused, dropped, open := sortWays(o.From)
@@ -18,16 +18,16 @@ func reaches(f Facts, found *findings) {
 			found.warn(fmt.Sprintf("weedd on %s is down, and had stopped accepting requests first: it was probably shut down on purpose", host), fmt.Sprintf("to bring it back, on %s: systemctl start weedd", host))
 			continue
 		}
-		if o.Key || f.Firewall.refuses() && lostUDP(o.To) {
+		if o.Key || f.Firewall.mayRefuse() && isUDPBlocked(o.To) {
 			dropped = slices.DeleteFunc(dropped, isUDP)
 		}
 		switch {
 		case len(dropped) > 0 && len(open)+len(refused) == 0:
 			found.fail(fmt.Sprintf("%s does not answer this host on any port: it is powered off, the network is down, or a firewall blocks it", host),
-				fmt.Sprintf("if it is on, run there: %s", Firewall{}.let(f.Address)))
+				fmt.Sprintf("if it is on, run there: %s", Firewall{}.allowCommand(f.Address)))
 		case len(dropped) > 0:
 			found.fail(fmt.Sprintf("a firewall blocks traffic from here to %s: %s", host, portsText(dropped)),
-				fmt.Sprintf("on %s: %s", host, Firewall{}.let(f.Address)))
+				fmt.Sprintf("on %s: %s", host, Firewall{}.allowCommand(f.Address)))
 		}
 		switch {
 		case len(refused) > 0 && len(open) == 0 && f.ClusterID == "":
@@ -40,24 +40,24 @@ func reaches(f Facts, found *findings) {
 	}
 }
 
-// reached judges whether the others reach this node. Identical results become one
+// checkIncoming judges whether the others reach this node. Identical results become one
 // finding.
-func reached(f Facts, found *findings) {
+func checkIncoming(f Facts, found *findings) {
 	type group struct{ hosts, ports []string }
 	groups := map[string]*group{}
 	if !f.Runs && len(f.Others) > 0 && !slices.ContainsFunc(f.Others, func(o Other) bool { return o.To != nil }) {
-		found.unseen("whether other nodes reach this host: they probe only members of the cluster", "once weedd runs here: weedd doctor")
+		found.unchecked("whether other nodes reach this host: they probe only members of the cluster", "once weedd runs here: weedd doctor")
 	}
 	for _, o := range f.Others {
 		if o.State != nil && o.To == nil && f.Runs {
-			found.unseen(fmt.Sprintf("whether %s reaches this host: it does not know this node", o.Host()), "")
+			found.unchecked(fmt.Sprintf("whether %s reaches this host: it does not know this node", o.Host()), "")
 			continue
 		}
 		refused, dropped, _ := sortWays(o.To)
-		if !f.Firewall.refuses() && lostUDP(o.From) {
+		if !f.Firewall.mayRefuse() && isUDPBlocked(o.From) {
 			dropped = slices.DeleteFunc(dropped, isUDP)
 		}
-		if f.Runs && f.Firewall.refuses() { // some firewalls answer like a closed port
+		if f.Runs && f.Firewall.mayRefuse() { // some firewalls answer like a closed port
 			refused, dropped = nil, append(refused, dropped...)
 		}
 		for text, ways := range map[string][]Way{"dropped": dropped, "refused": refused} {
@@ -80,15 +80,15 @@ func reached(f Facts, found *findings) {
 			found.fail(fmt.Sprintf("connections from %s to this host are refused on %s", from, g.ports[1]), "check that address in the configuration is the IP address at which other nodes reach this host")
 			continue
 		}
-		found.fail(fmt.Sprintf("a firewall blocks traffic from %s to this host: %s", from, g.ports[1]), f.Firewall.let(g.hosts...))
+		found.fail(fmt.Sprintf("a firewall blocks traffic from %s to this host: %s", from, g.ports[1]), f.Firewall.allowCommand(g.hosts...))
 	}
 	slices.SortFunc(found.all, func(a, b Finding) int { return cmp.Compare(a.What, b.What) })
 }
 
-// lostUDP reports whether gossip by UDP is blocked. Answers come back to the port that
+// isUDPBlocked reports whether gossip by UDP is blocked. Answers come back to the port that
 // was asked from, so a firewall at one end blocks both directions. It is reported only
 // once: for this host, if it has a firewall.
-func lostUDP(ways []Way) bool {
+func isUDPBlocked(ways []Way) bool {
 	return slices.ContainsFunc(ways, func(w Way) bool { return isUDP(w) && w.How != WayOpen })
 }
 
@@ -124,7 +124,7 @@ func portsText(ways []Way) string {
 	return strings.Join(out, ", ")
 }
 
-func joins(f Facts, found *findings) {
+func checkJoins(f Facts, found *findings) {
 	others := 0
 	for _, j := range f.Joins {
 		switch {
@@ -139,8 +139,8 @@ func joins(f Facts, found *findings) {
 	}
 }
 
-// keys reports nodes that do not have the cluster key.
-func keys(f Facts, found *findings) {
+// checkKeys reports nodes that do not have the cluster key.
+func checkKeys(f Facts, found *findings) {
 	var hosts []string
 	if f.OtherKey {
 		found.fail("the daemon running here uses a different cluster key than the one in the configuration", "restore the old key or, if all nodes should use the new one: systemctl restart weedd")
@@ -159,7 +159,7 @@ func keys(f Facts, found *findings) {
 	}
 }
 
-func clusterIDs(f Facts, found *findings) {
+func checkClusterIDs(f Facts, found *findings) {
 	for _, o := range f.Others {
 		if o.ClusterID != "" && f.ClusterID != "" && o.ClusterID != f.ClusterID {
 			found.fail(fmt.Sprintf("%s belongs to the cluster %s, and this node to %s", o.Name(), o.ClusterID, f.ClusterID),
@@ -168,7 +168,7 @@ func clusterIDs(f Facts, found *findings) {
 	}
 }
 
-func expects(f Facts, found *findings) {
+func checkExpects(f Facts, found *findings) {
 	for _, o := range f.Others {
 		if f.Expect != 0 && o.Expect != 0 && !o.Stopped && o.Expect != f.Expect {
 			found.warn(fmt.Sprintf("master.expect is %d here and %d at %s: masters that lost their data may start a separate cluster", f.Expect, o.Expect, o.Name()),
@@ -177,7 +177,7 @@ func expects(f Facts, found *findings) {
 	}
 }
 
-func releases(f Facts, found *findings) {
+func checkReleases(f Facts, found *findings) {
 	const restart = "weedd status --whole && systemctl restart weedd"
 	if f.Old {
 		found.warn("the daemon running here is older than the program on disk", restart)
@@ -195,13 +195,13 @@ func releases(f Facts, found *findings) {
 	}
 }
 
-// apart is how far clocks may differ. NTP keeps them within some milliseconds. Files with
+// maxClockSkew is how far clocks may differ. NTP keeps them within some milliseconds. Files with
 // a time to live expire by them, and tokens are valid for seconds.
-const apart = time.Second
+const maxClockSkew = time.Second
 
-func clocks(f Facts, found *findings) {
+func checkClocks(f Facts, found *findings) {
 	for _, o := range f.Others {
-		if o.Ahead.Abs() > apart {
+		if o.Ahead.Abs() > maxClockSkew {
 			way := "ahead of"
 			if o.Ahead < 0 {
 				way = "behind"
@@ -215,7 +215,7 @@ func clocks(f Facts, found *findings) {
 	}
 }
 
-func readiness(f Facts, found *findings) {
+func checkReadiness(f Facts, found *findings) {
 	if f.Self != nil && len(f.Self.Reasons) > 0 {
 		found.fail("the node is not ready: "+strings.Join(f.Self.Reasons, "; "), "weedd status")
 	}

@@ -25,8 +25,8 @@ import (
 	"weedd/volume/vnet"
 )
 
-// askTime is how long a node may take to report its state.
-const askTime = 2 * time.Second
+// queryTimeout is how long a node may take to report its state.
+const queryTimeout = 2 * time.Second
 
 // examiner asks the nodes of a cluster, using its key.
 type examiner struct {
@@ -35,9 +35,9 @@ type examiner struct {
 	pool   *internalnet.Pool
 }
 
-// AskCluster asks the daemon of this host and those of others for their state, has them
-// try one another's ports, and records the answers in f. home reads the data directory.
-func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *Facts) error {
+// QueryCluster asks the daemon of this host and those of others for their state, has them
+// try one another's ports, and records the responses in f. home reads the data directory.
+func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *Facts) error {
 	trust, err := certs.LoadTrust(cfg, "")
 	f.Unasked = err != nil
 	if errors.Is(err, fs.ErrPermission) {
@@ -54,10 +54,10 @@ func AskCluster(ctx context.Context, network vnet.Net, cfg config.Config, home f
 	if f.Self != nil {
 		f.Runs, f.ClusterID, id, members = true, f.Self.ClusterID, f.Self.Node, f.Self.Members
 	} else {
-		f.Old, f.OtherKey = errors.Is(err, peercall.ErrUnknownCall), e.otherKey(ctx, cfg.InternalAddr())
+		f.Old, f.OtherKey = errors.Is(err, peercall.ErrUnknownCall), e.hasOtherKey(ctx, cfg.InternalAddr())
 		h := home()
 		f.Runs, f.ClusterID, id = h.Runs || f.Old, h.ClusterID, h.Node
-		members = e.find(ctx, h.Members)
+		members = e.findMembers(ctx, h.Members)
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return id != "" && m.ID == id || m.Internal == cfg.InternalAddr() })
 	f.Others = make([]Other, len(members))
@@ -80,12 +80,12 @@ func call[Resp, Req any](ctx context.Context, e examiner, addr, node, method str
 }
 
 func (e examiner) state(ctx context.Context, addr, node string) (*State, error) {
-	return call[State](ctx, e, addr, node, "State", askTime, &stateRequest{})
+	return call[State](ctx, e, addr, node, "State", queryTimeout, &stateRequest{})
 }
 
-// otherKey reports whether the node at addr has another cluster key.
-func (e examiner) otherKey(ctx context.Context, addr string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+// hasOtherKey reports whether the node at addr has another cluster key.
+func (e examiner) hasOtherKey(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	conn, err := e.dialer.Dial(ctx, internalnet.ProtoGRPC, addr, "")
 	if err == nil {
@@ -94,10 +94,10 @@ func (e examiner) otherKey(ctx context.Context, addr string) bool {
 	return errors.Is(err, internalnet.ErrPeer)
 }
 
-// find asks nodes for the members of the cluster: those that the data directory
+// findMembers asks nodes for the members of the cluster: those that the data directory
 // remembers, and those in gossip.join. It assumes that they have the same internal port
 // as this node.
-func (e examiner) find(ctx context.Context, remembered []string) []Member {
+func (e examiner) findMembers(ctx context.Context, remembered []string) []Member {
 	var hosts []string
 	for _, addr := range append(remembered, e.cfg.Join()...) {
 		host, _, err := net.SplitHostPort(addr[strings.LastIndexByte(addr, '/')+1:])
@@ -133,7 +133,7 @@ func (e examiner) examine(ctx context.Context, m Member, self bool, id string) O
 	var all sync.WaitGroup
 	all.Go(func() {
 		if self {
-			if a, err := call[reachAnswer](ctx, e, e.cfg.InternalAddr(), "", "Reach", 2*reachTime, &reachRequest{m.ID}); err == nil {
+			if a, err := call[reachResponse](ctx, e, e.cfg.InternalAddr(), "", "Reach", 2*reachTimeout, &reachRequest{m.ID}); err == nil {
 				o.From = a.Ways
 				return
 			}
@@ -144,17 +144,17 @@ func (e examiner) examine(ctx context.Context, m Member, self bool, id string) O
 		state, err := e.state(ctx, m.Internal, m.ID)
 		o.State, o.Old = state, errors.Is(err, peercall.ErrUnknownCall)
 		if state == nil && !o.Old {
-			o.Key = e.otherKey(ctx, m.Internal)
+			o.Key = e.hasOtherKey(ctx, m.Internal)
 			return
 		}
-		asked := time.Now() // the connection is already open, so the answer comes at once
-		if a, err := call[clock.Reading](ctx, e, m.Internal, m.ID, "Ping", askTime, &nodepeer.PingRequest{}); err == nil {
-			took := time.Since(asked)
-			if ahead := time.Unix(0, a.Now).Sub(asked.Round(0).Add(took / 2)); ahead.Abs() > took {
+		sentAt := time.Now() // the connection is already open, so the response comes at once
+		if a, err := call[clock.Reading](ctx, e, m.Internal, m.ID, "Ping", queryTimeout, &nodepeer.PingRequest{}); err == nil {
+			took := time.Since(sentAt)
+			if ahead := time.Unix(0, a.Now).Sub(sentAt.Round(0).Add(took / 2)); ahead.Abs() > took {
 				o.Ahead = ahead
 			}
 		}
-		if a, err := call[reachAnswer](ctx, e, m.Internal, m.ID, "Reach", 2*reachTime, &reachRequest{id}); err == nil {
+		if a, err := call[reachResponse](ctx, e, m.Internal, m.ID, "Reach", 2*reachTimeout, &reachRequest{id}); err == nil {
 			o.To = a.Ways
 		}
 	})
@@ -162,9 +162,9 @@ func (e examiner) examine(ctx context.Context, m Member, self bool, id string) O
 	return o
 }
 
-// LookAtJoins checks where the addresses of gossip.join lead.
-func LookAtJoins(ctx context.Context, cfg config.Config) []Join {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+// InspectJoins checks where the addresses of gossip.join lead.
+func InspectJoins(ctx context.Context, cfg config.Config) []Join {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	own, _ := config.HostAddresses()
 	list := cfg.Join()

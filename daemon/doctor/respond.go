@@ -40,7 +40,7 @@ type (
 	reachRequest struct {
 		Node string `json:"node"` // a member of the cluster; callers cannot name addresses
 	}
-	reachAnswer struct {
+	reachResponse struct {
 		Ways []Way `json:"ways"`
 	}
 )
@@ -58,23 +58,23 @@ func memberOf(n cluster.Node) Member {
 		Expect: n.Expect, ClusterID: n.ClusterID, Stopped: !n.Alive && !n.Ready}
 }
 
-// reachTime is how long a port may take to answer: a lost packet is sent again after a
+// reachTimeout is how long a port may take to answer: a lost packet is sent again after a
 // second.
-const reachTime = 2 * time.Second
+const reachTimeout = 2 * time.Second
 
 // reach tries the ports of a member from here, at the addresses known by gossip.
-func (r Responder) reach(ctx context.Context, req *reachRequest) (*reachAnswer, error) {
+func (r Responder) reach(ctx context.Context, req *reachRequest) (*reachResponse, error) {
 	n, ok := r.Mesh.Node(volume.NodeID(req.Node))
 	if !ok {
 		return nil, fmt.Errorf("%w: no node has the id %.40q", volume.ErrNotFound, req.Node)
 	}
-	return &reachAnswer{tryPorts(ctx, memberOf(n), r.Probe, func(ctx context.Context) error { return r.Mesh.Ping(ctx, n) })}, nil
+	return &reachResponse{tryPorts(ctx, memberOf(n), r.Probe, func(ctx context.Context) error { return r.Mesh.Ping(ctx, n) })}, nil
 }
 
 // tryPorts connects to the ports of a member and hangs up. ping tries the gossip port
 // by UDP; it may be nil.
 func tryPorts(ctx context.Context, m Member, connect func(ctx context.Context, addr string) error, ping func(context.Context) error) []Way {
-	ctx, cancel := context.WithTimeout(ctx, reachTime)
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	ways := []Way{
 		{Use: "internal.port", Net: "tcp", Addr: m.Internal}, {Use: "gossip.port", Net: "tcp", Addr: m.Gossip},
@@ -94,15 +94,15 @@ func tryPorts(ctx context.Context, m Member, connect func(ctx context.Context, a
 				}
 				return
 			}
-			w.How = howOf(connect(ctx, w.Addr))
+			w.How = wayOf(connect(ctx, w.Addr))
 		})
 	}
 	all.Wait()
 	return ways
 }
 
-// howOf translates a connection error into what it says about the port.
-func howOf(err error) string {
+// wayOf translates a connection error into what it says about the port.
+func wayOf(err error) string {
 	switch {
 	case err == nil:
 		return WayOpen

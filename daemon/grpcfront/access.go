@@ -17,31 +17,31 @@ import (
 type right int
 
 const (
-	toChange right = iota // access.admin, like /cluster/operation: changes, or reads files without their cookies
-	toDelete              // access.admin and access.allow, like /col/delete
-	toUpkeep              // access.allow, and access.admin once admins or keys are set, like /vol/grow
-	toAsk                 // access.allow: writes new files and finds existing ones
-	toLook                // access.monitor: reads the state of the cluster
-	toHear                // everybody
+	toChange  right = iota // access.admin, like /cluster/operation: changes, or reads files without their cookies
+	toDelete               // access.admin and access.allow, like /col/delete
+	toUpkeep               // access.allow, and access.admin once admins or keys are set, like /vol/grow
+	toUse                  // access.allow: writes new files and finds existing ones
+	toMonitor              // access.monitor: reads the state of the cluster
+	toCall                 // everybody
 )
 
 // rights lists all methods that are served. Any other method needs toChange.
 var rights = map[string]right{
-	masterpb.Seaweed_GetMasterConfiguration_FullMethodName: toAsk,
-	masterpb.Seaweed_KeepConnected_FullMethodName:          toAsk,
-	masterpb.Seaweed_ListClusterNodes_FullMethodName:       toAsk,
-	masterpb.Seaweed_Assign_FullMethodName:                 toAsk,
-	masterpb.Seaweed_StreamAssign_FullMethodName:           toAsk,
-	masterpb.Seaweed_LookupVolume_FullMethodName:           toAsk,
-	masterpb.Seaweed_LookupEcVolume_FullMethodName:         toAsk,
-	masterpb.Seaweed_Statistics_FullMethodName:             toAsk,
-	masterpb.Seaweed_CollectionList_FullMethodName:         toAsk,
-	masterpb.Seaweed_Ping_FullMethodName:                   toLook,
-	masterpb.Seaweed_CollectionStatistics_FullMethodName:   toLook,
-	masterpb.Seaweed_VolumeList_FullMethodName:             toLook,
-	masterpb.Seaweed_VolumeListStream_FullMethodName:       toLook,
-	masterpb.Seaweed_GetAdminLockStatus_FullMethodName:     toLook,
-	masterpb.Seaweed_RaftListClusterServers_FullMethodName: toLook,
+	masterpb.Seaweed_GetMasterConfiguration_FullMethodName: toUse,
+	masterpb.Seaweed_KeepConnected_FullMethodName:          toUse,
+	masterpb.Seaweed_ListClusterNodes_FullMethodName:       toUse,
+	masterpb.Seaweed_Assign_FullMethodName:                 toUse,
+	masterpb.Seaweed_StreamAssign_FullMethodName:           toUse,
+	masterpb.Seaweed_LookupVolume_FullMethodName:           toUse,
+	masterpb.Seaweed_LookupEcVolume_FullMethodName:         toUse,
+	masterpb.Seaweed_Statistics_FullMethodName:             toUse,
+	masterpb.Seaweed_CollectionList_FullMethodName:         toUse,
+	masterpb.Seaweed_Ping_FullMethodName:                   toMonitor,
+	masterpb.Seaweed_CollectionStatistics_FullMethodName:   toMonitor,
+	masterpb.Seaweed_VolumeList_FullMethodName:             toMonitor,
+	masterpb.Seaweed_VolumeListStream_FullMethodName:       toMonitor,
+	masterpb.Seaweed_GetAdminLockStatus_FullMethodName:     toMonitor,
+	masterpb.Seaweed_RaftListClusterServers_FullMethodName: toMonitor,
 	masterpb.Seaweed_CollectionDelete_FullMethodName:       toDelete,
 	masterpb.Seaweed_VolumeGrow_FullMethodName:             toUpkeep,
 	masterpb.Seaweed_VolumeMarkReadonly_FullMethodName:     toChange,
@@ -51,12 +51,12 @@ var rights = map[string]right{
 	masterpb.Seaweed_LeaseAdminToken_FullMethodName:        toChange,
 	masterpb.Seaweed_ReleaseAdminToken_FullMethodName:      toChange,
 
-	volumepb.VolumeServer_Ping_FullMethodName:                  toLook,
-	volumepb.VolumeServer_GetState_FullMethodName:              toLook,
-	volumepb.VolumeServer_VolumeStatus_FullMethodName:          toLook,
-	volumepb.VolumeServer_VolumeServerStatus_FullMethodName:    toLook,
-	volumepb.VolumeServer_ReadVolumeFileStatus_FullMethodName:  toLook,
-	volumepb.VolumeServer_VolumeSyncStatus_FullMethodName:      toLook,
+	volumepb.VolumeServer_Ping_FullMethodName:                  toMonitor,
+	volumepb.VolumeServer_GetState_FullMethodName:              toMonitor,
+	volumepb.VolumeServer_VolumeStatus_FullMethodName:          toMonitor,
+	volumepb.VolumeServer_VolumeServerStatus_FullMethodName:    toMonitor,
+	volumepb.VolumeServer_ReadVolumeFileStatus_FullMethodName:  toMonitor,
+	volumepb.VolumeServer_VolumeSyncStatus_FullMethodName:      toMonitor,
 	volumepb.VolumeServer_BatchDelete_FullMethodName:           toDelete,
 	volumepb.VolumeServer_VolumeMarkReadonly_FullMethodName:    toChange,
 	volumepb.VolumeServer_VolumeMarkWritable_FullMethodName:    toChange,
@@ -73,15 +73,15 @@ var rights = map[string]right{
 // changes reports whether methods with this right change the cluster.
 func (r right) changes() bool { return r == toChange || r == toDelete || r == toUpkeep }
 
-// lacks returns the lists of [access] that a caller must be added to; none if it has the right.
-func (r right) lacks(a *access.Rules, addr netip.Addr) (lists []string) {
+// missingLists returns the lists of [access] that a caller must be added to; none if it has the right.
+func (r right) missingLists(a *access.Rules, addr netip.Addr) (lists []string) {
 	if (r == toChange || r == toDelete || r == toUpkeep && a.GuardsUpkeep()) && !a.Administers(addr) {
 		lists = append(lists, "admin")
 	}
-	if (r == toAsk || r == toDelete || r == toUpkeep) && !a.Allows(addr) {
+	if (r == toUse || r == toDelete || r == toUpkeep) && !a.Allows(addr) {
 		lists = append(lists, "allow")
 	}
-	if r == toLook && !a.Monitors(addr) {
+	if r == toMonitor && !a.Monitors(addr) {
 		lists = append(lists, "monitor")
 	}
 	return lists
@@ -91,14 +91,14 @@ func rightFor(method string) right {
 	if r, ok := rights[method]; ok {
 		return r
 	}
-	if _, refused := instead(method); refused {
-		return toHear // the answer says what to use instead
+	if _, refused := alternativeTo(method); refused {
+		return toCall // the response says what to use instead
 	}
 	return toChange
 }
 
-// instead says what to use in place of a SeaweedFS method that is not served.
-func instead(method string) (text string, ok bool) {
+// alternativeTo says what to use in place of a SeaweedFS method that is not served.
+func alternativeTo(method string) (text string, ok bool) {
 	switch path.Dir(method) {
 	case "/" + masterpb.Seaweed_ServiceDesc.ServiceName:
 		return mastergrpc.Refused(path.Base(method))
@@ -108,20 +108,20 @@ func instead(method string) (text string, ok bool) {
 	return "", false
 }
 
-// label returns a method's name for metrics. Unknown methods share one, so that clients
+// methodLabel returns a method's name for metrics. Unknown methods share one, so that clients
 // cannot create labels.
-func label(method string) string {
+func methodLabel(method string) string {
 	if _, ok := rights[method]; ok {
 		return path.Base(method)
 	}
-	if _, ok := instead(method); ok {
+	if _, ok := alternativeTo(method); ok {
 		return path.Base(method)
 	}
 	return "other"
 }
 
-// endless lists streams that last as long as client and server.
-var endless = map[string]bool{
+// endlessStreams lists streams that last as long as client and server.
+var endlessStreams = map[string]bool{
 	masterpb.Seaweed_KeepConnected_FullMethodName:         true,
 	masterpb.Seaweed_StreamAssign_FullMethodName:          true,
 	volumepb.VolumeServer_VolumeTailSender_FullMethodName: true,

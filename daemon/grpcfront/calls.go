@@ -32,30 +32,30 @@ import (
 	"weedd/volume/web/respond"
 )
 
-// grpcCalls wraps each call on the gRPC port of a role: access check, memory, request id,
+// interceptor wraps each call on the gRPC port of a role: access check, memory, request id,
 // metrics, a log line at debug level, and recovery from panics. Safe for concurrent
 // use.
-type grpcCalls struct {
-	role    string
-	log     *slog.Logger
-	access  access.Rules
-	memory  *membudget.Calls
-	calls   *prometheus.CounterVec
-	seconds *prometheus.HistogramVec
-	running atomic.Int64
-	warned  atomic.Int64 // when a refusal was last logged, in unix seconds
+type interceptor struct {
+	role     string
+	log      *slog.Logger
+	access   access.Rules
+	memory   *membudget.Calls
+	calls    *prometheus.CounterVec
+	seconds  *prometheus.HistogramVec
+	running  atomic.Int64
+	warnedAt atomic.Int64 // when a refusal was last logged, in unix seconds
 
-	denied   func(host string)   // a delete was refused
-	refusing func(method string) // an admin has called a method that is not offered
+	denied    func(host string)   // a delete was refused
+	onRefusal func(method string) // an admin has called a method that is not offered
 
 	stopping context.Context // ends when endless streams should
 	stop     context.CancelFunc
 }
 
-func newGRPCCalls(o Options) *grpcCalls {
+func newInterceptor(o Options) *interceptor {
 	labels := prometheus.Labels{"api": o.Role}
-	c := &grpcCalls{
-		role: o.Role, log: o.Log, access: o.Access, memory: o.Memory, denied: o.Denied, refusing: func(string) {},
+	c := &interceptor{
+		role: o.Role, log: o.Log, access: o.Access, memory: o.Memory, denied: o.Denied, onRefusal: func(string) {},
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weedd_grpc_calls_total", ConstLabels: labels,
 			Help: "gRPC calls answered, by method and code.",
@@ -70,25 +70,25 @@ func newGRPCCalls(o Options) *grpcCalls {
 	return c
 }
 
-func (c *grpcCalls) collectors() []prometheus.Collector {
+func (c *interceptor) collectors() []prometheus.Collector {
 	return []prometheus.Collector{c.calls, c.seconds, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "weedd_grpc_calls_running", ConstLabels: prometheus.Labels{"api": c.role}, Help: "gRPC calls in flight.",
 	}, func() float64 { return float64(c.running.Load()) })}
 }
 
 // options installs c in a gRPC server.
-func (c *grpcCalls) options() []grpc.ServerOption {
+func (c *interceptor) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.InTapHandle(c.admit), grpc.UnaryInterceptor(c.unary), grpc.ChainStreamInterceptor(c.chargeStream, c.stream), grpc.UnknownServiceHandler(c.refuse),
-		grpc.ForceServerCodecV2(encodedAnswers{encoding.GetCodecV2(grpcproto.Name)}), grpc.StatsHandler(connectionEnds{}),
+		grpc.ForceServerCodecV2(encodedResponses{encoding.GetCodecV2(grpcproto.Name)}), grpc.StatsHandler(connectionEnds{}),
 		// The window of a call grows when it reads a longer message.
-		grpc.InitialWindowSize(membudget.CallWindow), grpc.MaxHeaderListSize(grpcHeaders),
+		grpc.InitialWindowSize(membudget.CallWindow), grpc.MaxHeaderListSize(maxHeaderBytes),
 	}
 }
 
 // admit checks the caller, and the number of calls, before any message is read.
-func (c *grpcCalls) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
-	err := c.check(ctx, info.FullMethodName)
+func (c *interceptor) admit(ctx context.Context, info *tap.Info) (context.Context, error) {
+	err := c.checkAccess(ctx, info.FullMethodName)
 	if err == nil {
 		if err = c.memory.Admit(); err == nil {
 			return ctx, nil
@@ -96,30 +96,30 @@ func (c *grpcCalls) admit(ctx context.Context, info *tap.Info) (context.Context,
 		err = memoryStatus(err)
 	}
 	c.count(info.FullMethodName, err)
-	if now, last := time.Now().Unix(), c.warned.Load(); now-last >= 60 && c.warned.CompareAndSwap(last, now) {
+	if now, last := time.Now().Unix(), c.warnedAt.Load(); now-last >= 60 && c.warnedAt.CompareAndSwap(last, now) {
 		c.log.Warn("gRPC call refused", "method", info.FullMethodName, "err", err)
 	}
 	return ctx, err
 }
 
-// check returns an error if the caller may not use the method.
-func (c *grpcCalls) check(ctx context.Context, method string) error {
+// checkAccess returns an error if the caller may not use the method.
+func (c *interceptor) checkAccess(ctx context.Context, method string) error {
 	from, ok := peer.FromContext(ctx)
 	if !ok {
 		return grpcstatus.Error(codes.PermissionDenied, "the caller's address is unknown")
 	}
-	if info, ok := from.AuthInfo.(credentials.TLSInfo); ok && certified(info.State) {
+	if info, ok := from.AuthInfo.(credentials.TLSInfo); ok && hasCertificate(info.State) {
 		return nil
 	}
 	addr := netip.Addr{}
 	if tcp, ok := from.Addr.(*net.TCPAddr); ok {
 		addr = tcp.AddrPort().Addr().Unmap().WithZone("")
 	}
-	lists := rightFor(method).lacks(&c.access, addr)
+	lists := rightFor(method).missingLists(&c.access, addr)
 	if len(lists) == 0 {
 		return nil
 	}
-	if deletes[method] && addr.IsValid() && lists[0] == "admin" { // outside allow it cannot store files either
+	if deleteMethods[method] && addr.IsValid() && lists[0] == "admin" { // outside allow it cannot store files either
 		c.denied(addr.String())
 	}
 	var lines, variables []string
@@ -132,30 +132,30 @@ func (c *grpcCalls) check(ctx context.Context, method string) error {
 		addr, path.Base(method), strings.Join(lines, " and "), strings.Join(variables, " and "))
 }
 
-// certified reports whether the client has shown a certificate, which TLS has then
+// hasCertificate reports whether the client has shown a certificate, which TLS has then
 // verified.
-func certified(s tls.ConnectionState) bool { return len(s.PeerCertificates) > 0 }
+func hasCertificate(s tls.ConnectionState) bool { return len(s.PeerCertificates) > 0 }
 
-func (c *grpcCalls) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (answer any, err error) {
+func (c *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (response any, err error) {
 	began := time.Now()
 	id := requestID(ctx)
-	_ = grpc.SetTrailer(ctx, metadata.Pairs(grpcRequestID, id)) // fails only if the call is already over
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(requestIDKey, id)) // fails only if the call is already over
 	defer func() {
-		c.seconds.WithLabelValues(label(info.FullMethod)).Observe(time.Since(began).Seconds())
+		c.seconds.WithLabelValues(methodLabel(info.FullMethod)).Observe(time.Since(began).Seconds())
 	}()
 	if from, ok := peer.FromContext(ctx); ok && rightFor(info.FullMethod).changes() {
 		host, _, _ := net.SplitHostPort(from.Addr.String())
 		ctx = cluster.AskedBy(ctx, host)
 	}
 	err = c.run(ctx, info.FullMethod, id, func() (err error) {
-		answer, err = handle(ctx, req)
+		response, err = handle(ctx, req)
 		return err
 	})
-	return answer, err
+	return response, err
 }
 
-func (c *grpcCalls) stream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-	if endless[info.FullMethod] {
+func (c *interceptor) stream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+	if endlessStreams[info.FullMethod] {
 		ctx, cancel := context.WithCancel(s.Context())
 		defer cancel()
 		defer context.AfterFunc(c.stopping, cancel)()
@@ -163,7 +163,7 @@ func (c *grpcCalls) stream(srv any, s grpc.ServerStream, info *grpc.StreamServer
 	}
 	return c.run(s.Context(), info.FullMethod, requestID(s.Context()), func() error {
 		err := handle(srv, s)
-		if c.stopping.Err() != nil && endless[info.FullMethod] {
+		if c.stopping.Err() != nil && endlessStreams[info.FullMethod] {
 			return nil // clients go elsewhere
 		}
 		return err
@@ -171,7 +171,7 @@ func (c *grpcCalls) stream(srv any, s grpc.ServerStream, info *grpc.StreamServer
 }
 
 // run counts and logs a call, even if its handler panics.
-func (c *grpcCalls) run(ctx context.Context, method, id string, handle func() error) (err error) {
+func (c *interceptor) run(ctx context.Context, method, id string, handle func() error) (err error) {
 	began := time.Now()
 	c.running.Add(1)
 	defer func() {
@@ -191,27 +191,27 @@ func (c *grpcCalls) run(ctx context.Context, method, id string, handle func() er
 
 // refuse answers calls of unknown methods. For "unimplemented" no client retries or
 // closes its connection.
-func (c *grpcCalls) refuse(_ any, s grpc.ServerStream) error {
+func (c *interceptor) refuse(_ any, s grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(s)
-	if instead, ok := instead(method); ok {
-		if c.check(s.Context(), volumepb.VolumeServer_VolumeMarkWritable_FullMethodName) == nil { // only an admin can roll back
-			c.refusing(path.Base(method))
+	if instead, ok := alternativeTo(method); ok {
+		if c.checkAccess(s.Context(), volumepb.VolumeServer_VolumeMarkWritable_FullMethodName) == nil { // only an admin can roll back
+			c.onRefusal(path.Base(method))
 		}
 		return grpcstatus.Errorf(codes.Unimplemented, "weedd does not offer %s to clients: %s", path.Base(method), instead)
 	}
 	return grpcstatus.Errorf(codes.Unimplemented, "weedd does not implement %s", method)
 }
 
-func (c *grpcCalls) count(method string, err error) {
-	c.calls.WithLabelValues(label(method), grpcstatus.Code(err).String()).Inc()
+func (c *interceptor) count(method string, err error) {
+	c.calls.WithLabelValues(methodLabel(method), grpcstatus.Code(err).String()).Inc()
 }
 
-// grpcRequestID is the metadata key with which SeaweedFS's programs trace a request.
-const grpcRequestID = "x-amz-request-id"
+// requestIDKey is the metadata key with which SeaweedFS's programs trace a request.
+const requestIDKey = "x-amz-request-id"
 
 // requestID returns the id that the client sent, or a new one.
 func requestID(ctx context.Context) string {
-	if ids := metadata.ValueFromIncomingContext(ctx, grpcRequestID); len(ids) > 0 {
+	if ids := metadata.ValueFromIncomingContext(ctx, requestIDKey); len(ids) > 0 {
 		return ids[0]
 	}
 	return respond.NewRequestID()

@@ -124,11 +124,11 @@ func TestWhoMayCall(t *testing.T) {
 		{listed, "127.0.0.1", "list"}, {listed, "10.1.0.1", "assign list"}, {listed, "::ffff:10.2.0.1", "list"}, {access.Rules{Admin: listed.Admin}, "::ffff:10.2.0.1", "assign list delete"},
 		{listed, "10.3.0.1", "list"}, {listed, "10.4.0.1", ""}, {proxied, "127.0.0.1", ""},
 	} {
-		calls := newGRPCCalls(testOptions("master", c.access))
+		calls := newInterceptor(testOptions("master", c.access))
 		ctx := peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(c.from), Port: 5}})
 		for name, method := range map[string]string{"assign": masterpb.Seaweed_Assign_FullMethodName, "list": masterpb.Seaweed_VolumeList_FullMethodName,
 			"delete": volumepb.VolumeServer_BatchDelete_FullMethodName} {
-			err := calls.check(ctx, method)
+			err := calls.checkAccess(ctx, method)
 			if may := strings.Contains(c.may, name); may != (err == nil) {
 				t.Errorf("%s from %s: %v", name, c.from, err)
 			}
@@ -140,11 +140,11 @@ func TestWhoMayCall(t *testing.T) {
 	}
 }
 
-// A refusal comes before the message is read, every answer has a request id, and a panic
+// A refusal comes before the message is read, every response has a request id, and a panic
 // only fails one call.
 func TestWhatIsRoundACall(t *testing.T) {
 	t.Parallel()
-	calls := newGRPCCalls(testOptions("volume", access.Rules{Proxied: true}))
+	calls := newInterceptor(testOptions("volume", access.Rules{Proxied: true}))
 	conn := served(t, testOptions("volume", access.Rules{Proxied: true}))
 	if err := conn.Invoke(t.Context(), volumepb.VolumeServer_BatchDelete_FullMethodName, &emptypb.Empty{}, &emptypb.Empty{}); grpcstatus.Code(err) != codes.PermissionDenied {
 		t.Errorf("refused: %v", err)
@@ -152,7 +152,7 @@ func TestWhatIsRoundACall(t *testing.T) {
 	for _, id := range []string{"", "of-the-client"} {
 		ctx := t.Context()
 		if id != "" {
-			ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(grpcRequestID, id))
+			ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(requestIDKey, id))
 		}
 		out := &trailers{}
 		_, err := calls.unary(grpc.NewContextWithServerTransportStream(ctx, out), nil, &grpc.UnaryServerInfo{FullMethod: "/a/b"}, func(context.Context, any) (any, error) {
@@ -161,7 +161,7 @@ func TestWhatIsRoundACall(t *testing.T) {
 		if grpcstatus.Code(err) != codes.Unknown {
 			t.Errorf("panicked: %v", err)
 		}
-		if got := out.md.Get(grpcRequestID); len(got) != 1 || got[0] == "" || id != "" && got[0] != id {
+		if got := out.md.Get(requestIDKey); len(got) != 1 || got[0] == "" || id != "" && got[0] != id {
 			t.Errorf("request id %q became %q", id, got)
 		}
 	}
@@ -196,7 +196,7 @@ func TestClientsThatPingStayConnected(t *testing.T) {
 // it.
 func TestEndlessStreamsEndWithThePort(t *testing.T) {
 	t.Parallel()
-	calls := newGRPCCalls(testOptions("master", access.Rules{}))
+	calls := newInterceptor(testOptions("master", access.Rules{}))
 	for method, want := range map[string]error{masterpb.Seaweed_KeepConnected_FullMethodName: nil, masterpb.Seaweed_VolumeListStream_FullMethodName: io.ErrUnexpectedEOF} {
 		silent := silentStream{ctx: t.Context(), end: make(chan struct{})}
 		ended := make(chan error, 1)
@@ -248,7 +248,7 @@ func TestAStopFinishesAGRPCCallInFlight(t *testing.T) {
 		t.Fatal(err)
 	}
 	running, goOn := make(chan struct{}), make(chan struct{})
-	s := &Server{calls: newGRPCCalls(testOptions("master", access.Rules{})),
+	s := &Server{calls: newInterceptor(testOptions("master", access.Rules{})),
 		std: grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
 			close(running)
 			<-goOn
@@ -263,7 +263,7 @@ func TestAStopFinishesAGRPCCallInFlight(t *testing.T) {
 	defer conn.Close()
 	go func() {
 		<-running
-		s.silent.Dismiss()
+		s.newcomers.CloseAll()
 		close(goOn)
 	}()
 	if err := conn.Invoke(t.Context(), "/a/b", &emptypb.Empty{}, &emptypb.Empty{}); err != nil {

@@ -8,13 +8,13 @@ import (
 	"weedd/volume/volumepb"
 )
 
-// deniedFor is how long a refused delete stays a problem. Filers repeat theirs after 5 min,
+// deniedMemory is how long a refused delete stays a problem. Filers repeat theirs after 5 min,
 // and then at doubling intervals.
-const deniedFor = time.Hour
+const deniedMemory = time.Hour
 
-// deletes lists the methods by which a filer frees space. It does not tell its own clients if
+// deleteMethods lists the methods by which a filer frees space. It does not tell its own clients if
 // they are refused.
-var deletes = map[string]bool{
+var deleteMethods = map[string]bool{
 	volumepb.VolumeServer_BatchDelete_FullMethodName: true,
 	masterpb.Seaweed_CollectionDelete_FullMethodName: true,
 }
@@ -36,17 +36,17 @@ func NewDeniedDeleter(announce func(host string)) *DeniedDeleter {
 	return &DeniedDeleter{announce: announce}
 }
 
-// Note records that a delete of host was refused.
-func (d *DeniedDeleter) Note(host string) {
+// Record records that a delete of host was refused.
+func (d *DeniedDeleter) Record(host string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
 	case d.closed:
 	case d.host == "":
-		d.host, d.forget = host, time.AfterFunc(deniedFor, d.clear)
+		d.host, d.forget = host, time.AfterFunc(deniedMemory, d.clear)
 		d.announce(host)
 	case d.host == host && d.forget.Stop():
-		d.forget.Reset(deniedFor)
+		d.forget.Reset(deniedMemory)
 	}
 }
 

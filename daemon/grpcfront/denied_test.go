@@ -21,8 +21,8 @@ func TestRefusedDeletesAreAnnouncedForAnHour(t *testing.T) {
 		told := make(chan string, 10)
 		denied := &DeniedDeleter{announce: func(host string) { told <- host }}
 		defer denied.Close()
-		calls := newGRPCCalls(testOptions("volume", access.Rules{}))
-		calls.denied = denied.Note
+		calls := newInterceptor(testOptions("volume", access.Rules{}))
+		calls.denied = denied.Record
 		call := func(from, method string) {
 			_, _ = calls.admit(peer.NewContext(t.Context(), &peer.Peer{Addr: &net.TCPAddr{IP: net.ParseIP(from)}}), &tap.Info{FullMethodName: method})
 		}

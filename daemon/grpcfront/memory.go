@@ -23,19 +23,19 @@ import (
 	"weedd/volume/membudget"
 )
 
-// This file charges gRPC calls to a membudget.Calls: a request before it is read, an answer
+// This file charges gRPC calls to a membudget.Calls: a request before it is read, a response
 // until it has been sent. Handlers add what they allocate themselves, with membudget.Reserve.
 
 // A request costs its bytes several times: as frames, in one piece, parsed, and repeated in
-// the answer. Each field, such as a file id, also gets a result.
+// the response. Each field, such as a file id, also gets a result.
 const (
-	grpcByteCost  = 8
-	grpcFieldCost = 160
-	grpcHeaders   = 16 << 10
+	byteCost       = 8
+	fieldCost      = 160
+	maxHeaderBytes = 16 << 10
 )
 
-// grpcSendTime is how long a client may take for each MiB of a request that is charged.
-const grpcSendTime = time.Minute
+// sendTimePerMiB is how long a client may take for each MiB of a request that is charged.
+const sendTimePerMiB = time.Minute
 
 // RegisterService implements grpc.ServiceRegistrar. It has the service's unary calls charged. An
 // interceptor would be too late: it gets the request.
@@ -46,7 +46,7 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 		charged.Methods[i].Handler = func(srv any, ctx context.Context, _ func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 			call := s.calls.begin(ctx)
 			defer call.charge.End()
-			answer, err := m.Handler(srv, call.ctx, func(request any) error {
+			response, err := m.Handler(srv, call.ctx, func(request any) error {
 				err := call.receive(request)
 				if errors.Is(err, io.EOF) {
 					err = grpcstatus.Error(codes.InvalidArgument, "the call has no request")
@@ -59,14 +59,14 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 			if err != nil {
 				return nil, err
 			}
-			return call.encode(answer)
+			return call.encode(response)
 		}
 	}
 	s.std.RegisterService(&charged, service)
 }
 
 // chargeStream is the outermost interceptor of streams.
-func (c *grpcCalls) chargeStream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+func (c *interceptor) chargeStream(srv any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	ctx, cancel := context.WithCancel(s.Context())
 	call := c.begin(ctx)
 	defer call.charge.End()
@@ -99,7 +99,7 @@ type chargedCall struct {
 	charge *membudget.CallCharge
 }
 
-func (c *grpcCalls) begin(ctx context.Context) chargedCall {
+func (c *interceptor) begin(ctx context.Context) chargedCall {
 	ctx, charge := c.memory.Begin(ctx)
 	return chargedCall{ctx, charge}
 }
@@ -114,7 +114,7 @@ type messageReader interface {
 // receive reads the next request into m. An error is a status, or io.EOF.
 func (c chargedCall) receive(m any) error {
 	err := c.parse(m.(proto.Message))
-	if _, told := grpcstatus.FromError(err); told || err == io.EOF {
+	if _, isStatus := grpcstatus.FromError(err); isStatus || err == io.EOF {
 		return err
 	}
 	return memoryStatus(err)
@@ -141,14 +141,14 @@ func (c chargedCall) parse(m proto.Message) error {
 		return err
 	}
 	compressed, length := header[0] != 0, int64(binary.BigEndian.Uint32(header[1:]))
-	if length > grpcRequest {
+	if length > maxRequest {
 		return errLongRequest
 	}
-	most := length
+	maxLength := length
 	if compressed {
-		most = grpcRequest
+		maxLength = maxRequest
 	}
-	if err := c.charge.Expect(c.ctx, requestCost(most, most/2)); err != nil { // a field takes two bytes at least
+	if err := c.charge.Expect(c.ctx, requestCost(maxLength, maxLength/2)); err != nil { // a field takes two bytes at least
 		return err
 	}
 	frames, err := readInTime(stream, length)
@@ -168,9 +168,9 @@ func (c chargedCall) parse(m proto.Message) error {
 	return proto.Unmarshal(data, m)
 }
 
-var errLongRequest = grpcstatus.Errorf(codes.ResourceExhausted, "a request may have %d MiB at most", grpcRequest>>20)
+var errLongRequest = grpcstatus.Errorf(codes.ResourceExhausted, "a request may have %d MiB at most", maxRequest>>20)
 
-func requestCost(bytes, fields int64) int64 { return bytes*grpcByteCost + fields*grpcFieldCost }
+func requestCost(bytes, fields int64) int64 { return bytes*byteCost + fields*fieldCost }
 
 // countFields counts the fields of a message, up to the first that is malformed.
 func countFields(data []byte) (fields int64) {
@@ -198,7 +198,7 @@ func readInTime(stream messageReader, n int64) (mem.BufferSlice, error) {
 		}
 		done <- read{frames, err}
 	}()
-	late := time.NewTimer(grpcSendTime * time.Duration(1+n>>20))
+	late := time.NewTimer(sendTimePerMiB * time.Duration(1+n>>20))
 	defer late.Stop()
 	select {
 	case r := <-done:
@@ -208,23 +208,23 @@ func readInTime(stream messageReader, n int64) (mem.BufferSlice, error) {
 	}
 }
 
-// inflate unpacks a request. Its answers are not packed: such a copy would not be charged.
+// inflate unpacks a request. Its responses are not packed: such a copy would not be charged.
 func (c chargedCall) inflate(frames mem.BufferSlice) ([]byte, error) {
-	_ = grpc.SetSendCompressor(c.ctx, encoding.Identity) // fails once an answer was sent, and then it is set already
+	_ = grpc.SetSendCompressor(c.ctx, encoding.Identity) // fails once a response was sent, and then it is set already
 	packed := frames.Reader()
 	defer packed.Close()
 	r, err := gzip.NewReader(packed)
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(r, grpcRequest+1))
-	if len(data) > grpcRequest {
+	data, err := io.ReadAll(io.LimitReader(r, maxRequest+1))
+	if len(data) > maxRequest {
 		return nil, errLongRequest
 	}
 	return data, err
 }
 
-// encode returns the bytes of an answer. The call stays charged until they are sent or
+// encode returns the bytes of a response. The call stays charged until they are sent or
 // dropped. grpc does not free what waits on a connection that ends, so that counts too.
 func (c chargedCall) encode(m any) (mem.BufferSlice, error) {
 	data, err := encoding.GetCodecV2(grpcproto.Name).Marshal(m)
@@ -255,11 +255,11 @@ func (whenFreed) Get(n int) *[]byte { return new(make([]byte, n)) }
 // Put implements mem.BufferPool.
 func (f whenFreed) Put(*[]byte) { f() }
 
-// encodedAnswers is the codec for answers that encode has made.
-type encodedAnswers struct{ encoding.CodecV2 }
+// encodedResponses is the codec for responses that encode has made.
+type encodedResponses struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.
-func (e encodedAnswers) Marshal(m any) (mem.BufferSlice, error) {
+func (e encodedResponses) Marshal(m any) (mem.BufferSlice, error) {
 	if data, ok := m.(mem.BufferSlice); ok {
 		return data, nil
 	}

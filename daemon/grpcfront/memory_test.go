@@ -171,7 +171,7 @@ func TestRequestsThatCannotHaveMemoryAreRefused(t *testing.T) {
 	})
 }
 
-// The handler has returned, but the answer is still in memory.
+// The handler has returned, but the response is still in memory.
 func TestAnswersAreChargedUntilTheyAreGone(t *testing.T) {
 	t.Parallel()
 	for _, end := range []string{"read", "canceled", "disconnected"} {

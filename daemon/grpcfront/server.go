@@ -23,19 +23,19 @@ import (
 	"weedd/volume/web/access"
 )
 
-// SeaweedFS's programs ping after 60 s of silence, and accept answers of 1 GiB: the
+// SeaweedFS's programs ping after 60 s of silence, and accept responses of 1 GiB: the
 // list of all volumes can be that long. A server with narrower limits drops their
 // connections. Their longest request names 100,000 files to delete; allowing more would
 // only cost memory.
 const (
-	grpcAnswer      = 1 << 30
-	grpcRequest     = 32 << 20
-	grpcStreams     = 1000
-	grpcWindow      = 4 << 20
-	grpcPingAllowed = 10 * time.Second
-	grpcPingEvery   = time.Minute
-	grpcPingTimeout = 20 * time.Second
-	grpcGreeting    = 10 * time.Second // for the handshakes of TLS and HTTP/2
+	maxResponse      = 1 << 30
+	maxRequest       = 32 << 20
+	maxStreams       = 1000
+	connWindow       = 4 << 20
+	minPingInterval  = 10 * time.Second
+	pingInterval     = time.Minute
+	pingTimeout      = 20 * time.Second
+	handshakeTimeout = 10 * time.Second // for the handshakes of TLS and HTTP/2
 )
 
 // Options configure a Server.
@@ -50,71 +50,71 @@ type Options struct {
 
 // Server serves the gRPC port of one role.
 type Server struct {
-	std    *grpc.Server
-	silent admission.Newcomers
-	calls  *grpcCalls
+	std       *grpc.Server
+	newcomers admission.Newcomers
+	calls     *interceptor
 }
 
 // New returns a server without services.
 func New(o Options) *Server {
-	calls := newGRPCCalls(o)
+	calls := newInterceptor(o)
 	options := calls.options()
 	if o.TLS != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(o.TLS)))
 	}
 	return &Server{calls: calls, std: grpc.NewServer(append(options,
-		grpc.MaxRecvMsgSize(grpcRequest), grpc.MaxSendMsgSize(grpcAnswer), grpc.MaxConcurrentStreams(grpcStreams),
-		grpc.InitialConnWindowSize(grpcWindow),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: grpcPingAllowed, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: grpcPingEvery, Timeout: grpcPingTimeout}),
-		grpc.ConnectionTimeout(grpcGreeting),
+		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxResponse), grpc.MaxConcurrentStreams(maxStreams),
+		grpc.InitialConnWindowSize(connWindow),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPingInterval, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingInterval, Timeout: pingTimeout}),
+		grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.WaitForHandlers(true), // resources they use are closed afterwards
 	)...)}
 }
 
 // OnRefusal has f called when an admin calls a method that is not offered. Call it before Serve.
-func (s *Server) OnRefusal(f func(method string)) { s.calls.refusing = f }
+func (s *Server) OnRefusal(f func(method string)) { s.calls.onRefusal = f }
 
 // Collectors returns the metrics of the calls.
 func (s *Server) Collectors() []prometheus.Collector { return s.calls.collectors() }
 
 // Serve serves clients until the server or l is closed.
 func (s *Server) Serve(l net.Listener) error {
-	err := s.std.Serve(greetingListener{l, &s.silent})
+	err := s.std.Serve(handshakeListener{l, &s.newcomers})
 	if errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
 		return nil
 	}
 	return err
 }
 
-// greetingListener knows the connections whose handshakes are not over. grpc.Server does
+// handshakeListener knows the connections whose handshakes are not over. grpc.Server does
 // not: even its Stop waits for them.
-type greetingListener struct {
+type handshakeListener struct {
 	net.Listener
-	silent *admission.Newcomers
+	newcomers *admission.Newcomers
 }
 
 // Accept implements net.Listener.
-func (l greetingListener) Accept() (net.Conn, error) {
+func (l handshakeListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	vnet.SocketOf(c).SetUserTimeout(grpcPingTimeout) // grpc.Server does this only for a bare *net.TCPConn
-	l.silent.Add(c)
-	return greetingConn{c, l.silent}, nil
+	vnet.SocketOf(c).SetUserTimeout(pingTimeout) // grpc.Server does this only for a bare *net.TCPConn
+	l.newcomers.Add(c)
+	return handshakeConn{c, l.newcomers}, nil
 }
 
-type greetingConn struct {
+type handshakeConn struct {
 	net.Conn
-	silent *admission.Newcomers
+	newcomers *admission.Newcomers
 }
 
 // SetDeadline implements net.Conn. grpc.Server clears the deadline when the handshakes have
 // succeeded or failed (handleRawConn).
-func (c greetingConn) SetDeadline(t time.Time) error {
+func (c handshakeConn) SetDeadline(t time.Time) error {
 	if t.IsZero() {
-		c.silent.Remove(c.Conn)
+		c.newcomers.Remove(c.Conn)
 	}
 	return c.Conn.SetDeadline(t)
 }
@@ -122,7 +122,7 @@ func (c greetingConn) SetDeadline(t time.Time) error {
 // Shutdown closes the port and waits for calls in flight. Endless streams end at once.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.calls.stop()
-	s.silent.Dismiss()
+	s.newcomers.CloseAll()
 	done := make(chan struct{})
 	go func() { defer close(done); s.std.GracefulStop() }()
 	select {
@@ -136,7 +136,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // Close aborts all calls, and waits for their handlers.
 func (s *Server) Close() error {
 	s.calls.stop()
-	s.silent.Dismiss()
+	s.newcomers.CloseAll()
 	s.std.Stop()
 	return nil
 }

@@ -14,9 +14,9 @@ import (
 // limits.hold. Requests that change something still end at once: their client may be about
 // to repeat them elsewhere.
 type halfClosing struct {
-	life  context.Context // ends when the server is closed
-	close context.CancelFunc
-	nodes bool // the clients are other nodes, which close only to give up
+	life      context.Context // ends when the server is closed
+	close     context.CancelFunc
+	fromNodes bool // the clients are other nodes, which close only to give up
 }
 
 func newHalfClosing() *halfClosing {
@@ -36,7 +36,7 @@ func onlyReads(r *http.Request) bool {
 
 // allow returns the request to serve instead of r. The caller calls done at its end.
 func (h *halfClosing) allow(w http.ResponseWriter, r *http.Request) (_ *http.Request, done func()) {
-	if h.nodes || r.ProtoMajor != 1 || !onlyReads(r) || lane.AllowHalfClose(w) {
+	if h.fromNodes || r.ProtoMajor != 1 || !onlyReads(r) || lane.AllowHalfClose(w) {
 		return r, func() {}
 	}
 	ctx, done := lazy.Context(context.WithoutCancel(r.Context()), h.derive)

@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	// lingerMost is how long the rest of a refused body is accepted, and lingerSilent how long
+	// maxLinger is how long the rest of a refused body is accepted, and maxLingerSilence how long
 	// nothing of it may arrive.
-	lingerMost   = 5 * time.Minute
-	lingerSilent = 5 * time.Second
-	// lingerLeaving is lingerMost for a server that is about to stop.
-	lingerLeaving = time.Second
+	maxLinger        = 5 * time.Minute
+	maxLingerSilence = 5 * time.Second
+	// maxLingerAtStop is maxLinger for a server that is about to stop.
+	maxLingerAtStop = time.Second
 )
 
 // linger sends a response that was given before the whole request had arrived, and then
@@ -25,10 +25,10 @@ func (s *Server) linger(w http.ResponseWriter, r *http.Request, body *slowBody) 
 	if body.ended || r.ProtoMajor != 1 || w.Header()["Content-Length"] == nil || body.conn.Flush() != nil {
 		return
 	}
-	body.stall = min(body.stall, lingerSilent)
+	body.stall = min(body.stall, maxLingerSilence)
 	waste := make([]byte, 32<<10)
-	for began := time.Now(); time.Since(began) < lingerMost; {
-		if s.leaving.Load() && time.Since(began) > lingerLeaving {
+	for began := time.Now(); time.Since(began) < maxLinger; {
+		if s.leaving.Load() && time.Since(began) > maxLingerAtStop {
 			return
 		}
 		if _, err := body.Read(waste); err != nil {

@@ -44,7 +44,7 @@ func (s *witness) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// step is a part of an answer.
+// step is a part of a response.
 type step func(s *witness, w http.ResponseWriter, r *http.Request)
 
 // answers maps paths to ways to answer.

@@ -22,14 +22,14 @@ import (
 // Server is the server of one port. Unlike http.Server's, its Close waits for handlers,
 // because what they use is closed next.
 type Server struct {
-	std     *http.Server
-	lane    *lane.Lane // serves plain requests before http.Server does
-	handler http.Handler
-	stall   time.Duration // a client that neither sends nor receives for this long is dropped
-	secure  bool          // it serves with TLS
-	leaving atomic.Bool
-	half    *halfClosing
-	silent  admission.Newcomers
+	std       *http.Server
+	lane      *lane.Lane // serves plain requests before http.Server does
+	handler   http.Handler
+	stall     time.Duration // a client that neither sends nor receives for this long is dropped
+	secure    bool          // it serves with TLS
+	leaving   atomic.Bool
+	halfClose *halfClosing
+	newcomers admission.Newcomers
 
 	running iolock.RWMutex // held for reading by each handler
 	closed  bool           // guarded by running
@@ -37,7 +37,7 @@ type Server struct {
 
 // New returns a server for h. It serves nothing before Serve or ServeNodes.
 func New(h http.Handler, log *slog.Logger) *Server {
-	s := &Server{handler: progress.Handler(h), stall: time.Minute, half: newHalfClosing()}
+	s := &Server{handler: progress.Handler(h), stall: time.Minute, halfClose: newHalfClosing()}
 	s.std = &http.Server{
 		Handler: s, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
@@ -46,10 +46,10 @@ func New(h http.Handler, log *slog.Logger) *Server {
 	notifyLane := s.std.ConnState
 	s.std.ConnState = func(c net.Conn, state http.ConnState) {
 		notifyLane(c, state)
-		if state == http.StateNew { // also while only the lane answers; it finishes its answer if it is closed
-			s.silent.Add(c)
+		if state == http.StateNew { // also while only the lane answers; it finishes its response if it is closed
+			s.newcomers.Add(c)
 		} else {
-			s.silent.Remove(c)
+			s.newcomers.Remove(c)
 		}
 	}
 	return s
@@ -68,7 +68,7 @@ func (s *Server) Serve(l net.Listener) error {
 // passes the response on does. (It could not be done here anyway: on a TLS connection, no write
 // can follow one that ran into its deadline.)
 func (s *Server) ServeNodes(l net.Listener) error {
-	s.half.nodes = true
+	s.halfClose.fromNodes = true
 	return nilIfClosed(s.std.Serve(slowListener{l, 0}))
 }
 
@@ -82,7 +82,7 @@ func nilIfClosed(err error) error {
 // SetLane switches the fast path for plain requests on or off.
 func (s *Server) SetLane(on bool) { s.lane.Set(on) }
 
-// Leave makes every answer from now on close its connection. So when Shutdown closes
+// Leave makes every response from now on close its connection. So when Shutdown closes
 // idle connections, few are left on which a client may be sending its next request,
 // which would be lost.
 func (s *Server) Leave() { s.leaving.Store(true) }
@@ -98,16 +98,16 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.leaving.Load() {
 		w.Header().Set("Connection", "close")
 	}
-	r, done := s.half.allow(w, r)
+	r, done := s.halfClose.allow(w, r)
 	defer done()
 	if r.ProtoMajor == 2 {
-		answer := &slowAnswer{ResponseWriter: w, stream: http.NewResponseController(w), stall: s.stall}
-		defer answer.await() // the last bytes are sent after the handler returns
-		w = answer
+		response := &slowResponse{ResponseWriter: w, stream: http.NewResponseController(w), stall: s.stall}
+		defer response.extendDeadline() // the last bytes are sent after the handler returns
+		w = response
 	}
 	if r.ContentLength != 0 && !lane.Arrived(r) {
 		body := &slowBody{ReadCloser: r.Body, conn: http.NewResponseController(w), allowed: s.stall, stall: s.stall}
-		body.await() // if the handler does not read it, http.Server does
+		body.extendDeadline() // if the handler does not read it, http.Server does
 		// The new body goes into a copy of the request. http.Server looks at the body in its
 		// own request to see whether the client waits for "100 Continue", or has too much left
 		// to send to be worth reading.
@@ -122,18 +122,18 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Shutdown closes the port and waits for requests in flight.
 func (s *Server) Shutdown(ctx context.Context) error {
-	defer time.AfterFunc(firstRequest, s.silent.Dismiss).Stop()
+	defer time.AfterFunc(firstRequestWait, s.newcomers.CloseAll).Stop()
 	return s.lane.Shutdown(ctx)
 }
 
-// firstRequest is how long Shutdown waits for the first request of a connection.
-const firstRequest = time.Second
+// firstRequestWait is how long Shutdown waits for the first request of a connection.
+const firstRequestWait = time.Second
 
 // Close closes all connections, which cancels the contexts of their requests,
 // and waits for the handlers.
 func (s *Server) Close() error {
 	err := s.lane.Close()
-	s.half.close()
+	s.halfClose.close()
 	s.running.Lock()
 	defer s.running.Unlock()
 	s.closed = true

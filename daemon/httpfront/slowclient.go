@@ -13,9 +13,9 @@ import (
 	"weedd/volume/vnet"
 )
 
-// slowest is how many bytes of a body a client must send per second, on average after
+// minBodyRate is how many bytes of a body a client must send per second, on average after
 // the first minute. A client that trickles would hold memory for hours.
-const slowest = 1 << 10
+const minBodyRate = 1 << 10
 
 // slowBody is a request body that drops the connection when nothing arrives for the
 // time of stall, or too little for longer. Only time spent reading counts.
@@ -29,43 +29,43 @@ type slowBody struct {
 	ended   bool          // a read has failed, or reached the end
 }
 
-// await moves the connection's read deadline. http.Server clears it once the whole body
+// extendDeadline moves the connection's read deadline. http.Server clears it once the whole body
 // is read, and sets the one for the next request.
-func (b *slowBody) await() {
+func (b *slowBody) extendDeadline() {
 	// A ResponseWriter without deadlines, as in tests, has no client that could stall.
 	_ = b.conn.SetReadDeadline(time.Now().Add(min(b.stall, b.allowed)))
 }
 
 // Read implements io.Reader.
 func (b *slowBody) Read(p []byte) (int, error) {
-	b.await()
+	b.extendDeadline()
 	began := time.Now()
 	n, err := b.ReadCloser.Read(p)
 	b.ended = b.ended || err != nil
-	b.allowed += time.Duration(n)*time.Second/slowest - time.Since(began)
+	b.allowed += time.Duration(n)*time.Second/minBodyRate - time.Since(began)
 	return n, err
 }
 
-// slowAnswer is an HTTP/2 answer whose stream is dropped when the client takes less
+// slowResponse is an HTTP/2 response whose stream is dropped when the client takes less
 // than a piece of it within stall. slowConn cannot notice this: such a client still
 // reads from the connection, just nothing of this stream.
-type slowAnswer struct {
+type slowResponse struct {
 	http.ResponseWriter
 	stream *http.ResponseController
 	stall  time.Duration
 }
 
 // Unwrap is for http.ResponseController.
-func (a *slowAnswer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *slowResponse) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
-// await restarts the client's time.
-func (a *slowAnswer) await() { _ = a.stream.SetWriteDeadline(time.Now().Add(a.stall)) }
+// extendDeadline restarts the client's time.
+func (a *slowResponse) extendDeadline() { _ = a.stream.SetWriteDeadline(time.Now().Add(a.stall)) }
 
 // Write implements http.ResponseWriter.
-func (a *slowAnswer) Write(b []byte) (int, error) {
+func (a *slowResponse) Write(b []byte) (int, error) {
 	defer func() { _ = a.stream.SetWriteDeadline(time.Time{}) }() // time spent in the handler is not the client's
 	return inPieces(b, func(b []byte) (int, error) {
-		a.await()
+		a.extendDeadline()
 		return a.ResponseWriter.Write(b)
 	})
 }
@@ -90,7 +90,7 @@ func (l slowListener) Accept() (net.Conn, error) {
 // trackReader makes a write return once the client has taken all but about a piece of
 // the data before. By default the kernel accepts more only when a third of its buffer
 // is free, which is megabytes: slow clients would seem to take nothing for minutes.
-func trackReader(c net.Conn) { vnet.SocketOf(c).SetUnsentLimit(piece) }
+func trackReader(c net.Conn) { vnet.SocketOf(c).SetUnsentLimit(pieceSize) }
 
 // slowConn is a connection with cheap deadlines. http.Server sets a read deadline five
 // times a request, and each write has its own. Few ever pass, but each costs a timer.
@@ -101,17 +101,17 @@ type slowConn struct {
 	stall time.Duration
 	armed atomic.Bool // the connection has a write deadline set by us
 
-	mu   sync.Mutex
-	want time.Time // read deadline as last set by the caller
-	kept time.Time // read deadline of the connection: never after want
+	mu        sync.Mutex
+	wanted    time.Time // read deadline as last set by the caller
+	effective time.Time // read deadline of the connection: never after want
 }
 
 // Socket is for vnet.SocketOf.
 func (c *slowConn) Socket() vnet.Socket { return vnet.SocketOf(c.Conn) }
 
-// rearm is how far ahead a read deadline is kept: no further than that for headers,
+// rearmInterval is how far ahead a read deadline is kept: no further than that for headers,
 // which is set once a request.
-const rearm = 5 * time.Second
+const rearmInterval = 5 * time.Second
 
 // SetDeadline implements net.Conn.
 func (c *slowConn) SetDeadline(t time.Time) error {
@@ -122,11 +122,11 @@ func (c *slowConn) SetDeadline(t time.Time) error {
 func (c *slowConn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.want = t
-	if !c.kept.IsZero() && (t.IsZero() || !t.Before(c.kept)) {
+	c.wanted = t
+	if !c.effective.IsZero() && (t.IsZero() || !t.Before(c.effective)) {
 		return nil
 	}
-	c.kept = t
+	c.effective = t
 	return c.Conn.SetReadDeadline(t)
 }
 
@@ -134,25 +134,25 @@ func (c *slowConn) SetReadDeadline(t time.Time) error {
 func (c *slowConn) Read(b []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(b)
-		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || !c.early() {
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || !c.rearmIfEarly() {
 			return n, err
 		}
 	}
 }
 
-// early reports whether the connection's read deadline passed before the wanted one. If
+// rearmIfEarly reports whether the connection's read deadline passed before the wanted one. If
 // so, it sets the next.
-func (c *slowConn) early() bool {
+func (c *slowConn) rearmIfEarly() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	if !c.want.IsZero() && !c.want.After(now) {
+	if !c.wanted.IsZero() && !c.wanted.After(now) {
 		return false
 	}
-	if c.kept = now.Add(rearm); !c.want.IsZero() && c.want.Before(c.kept) {
-		c.kept = c.want
+	if c.effective = now.Add(rearmInterval); !c.wanted.IsZero() && c.wanted.Before(c.effective) {
+		c.effective = c.wanted
 	}
-	return c.Conn.SetReadDeadline(c.kept) == nil
+	return c.Conn.SetReadDeadline(c.effective) == nil
 }
 
 // SetWriteDeadline implements net.Conn. It applies until the next write.
@@ -161,8 +161,8 @@ func (c *slowConn) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// piece is how much is sent before the client must show progress.
-const piece = 256 << 10
+// pieceSize is how much is sent before the client must show progress.
+const pieceSize = 256 << 10
 
 // Write implements net.Conn.
 func (c *slowConn) Write(b []byte) (int, error) {
@@ -175,7 +175,7 @@ func (c *slowConn) Write(b []byte) (int, error) {
 func inPieces(b []byte, write func([]byte) (int, error)) (sent int, err error) {
 	for first := true; err == nil && (first || len(b) > 0); first = false {
 		var n int
-		n, err = write(b[:min(piece, len(b))])
+		n, err = write(b[:min(pieceSize, len(b))])
 		sent, b = sent+n, b[n:]
 	}
 	return sent, err

@@ -97,7 +97,7 @@ func TestClientsThatStallAreDropped(t *testing.T) {
 	}
 }
 
-// A client that is refused because of its headers gets the answer before it sends the
+// A client that is refused because of its headers gets the response before it sends the
 // body.
 func TestARefusalDoesNotWaitForTheBody(t *testing.T) {
 	t.Parallel()
@@ -184,11 +184,11 @@ func TestAClientThatTakesLittleAtATimeIsNotDropped(t *testing.T) {
 		ended <- err
 	})
 	conn := send(t, addr, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	if err := conn.(*net.TCPConn).SetReadBuffer(piece / 4); err != nil {
+	if err := conn.(*net.TCPConn).SetReadBuffer(pieceSize / 4); err != nil {
 		t.Fatal(err)
 	}
 	for began, taken := time.Now(), int64(0); time.Since(began) < 3*stall; {
-		due := int64(3 * piece * time.Since(began) / stall) // three times the required minimum, even after a pause of the machine
+		due := int64(3 * pieceSize * time.Since(began) / stall) // three times the required minimum, even after a pause of the machine
 		if _, err := io.CopyN(io.Discard, conn, due-taken); err != nil {
 			t.Fatal(err)
 		}
@@ -231,7 +231,7 @@ func streams(t *testing.T, stall time.Duration, h http.HandlerFunc) (get func(pa
 	}
 }
 
-// With HTTP/2, a client can take nothing of an answer and still read from the connection.
+// With HTTP/2, a client can take nothing of a response and still read from the connection.
 func TestAStreamThatIsNotTakenIsDropped(t *testing.T) {
 	t.Parallel()
 	const size = 8 << 20         // more than a Go client buffers before it is read
@@ -268,7 +268,7 @@ func TestAStreamThatIsNotTakenIsDropped(t *testing.T) {
 	}
 }
 
-// A node that passes on an answer reads it only as fast as its own client.
+// A node that passes on a response reads it only as fast as its own client.
 func TestANodeMayTakeItsTime(t *testing.T) {
 	t.Parallel()
 	trust, err := internalnet.NewTrust(internalnet.NewKey(), "00000000000000aa")

@@ -10,10 +10,10 @@ import (
 	"weedd/volume/web/httpparam"
 )
 
-// tracedWords lists the paths, other than those of files, whose requests start a trace.
+// tracedPaths lists the paths, other than those of files, whose requests start a trace.
 // Frequent status requests would only hide them; they are traced only if the client
 // asks for it.
-var tracedWords = map[string]bool{
+var tracedPaths = map[string]bool{
 	"/submit": true, "/dir/assign": true, "/dir/lookup": true, "/delete": true, "/col/delete": true, "/vol/grow": true, "/vol/vacuum": true,
 }
 
@@ -27,7 +27,7 @@ func Traced(tracer *trace.Tracer, next http.Handler, passedOn bool) http.Handler
 		route := ""
 		if httpparam.IsFilePath(r.URL.Path) {
 			route = "/:fid" // the path may contain the file's name
-		} else if tracedWords[r.URL.Path] {
+		} else if tracedPaths[r.URL.Path] {
 			route = r.URL.Path
 		}
 		name := strings.TrimSpace(methodOf(r) + " " + route)
@@ -36,12 +36,12 @@ func Traced(tracer *trace.Tracer, next http.Handler, passedOn bool) http.Handler
 			next.ServeHTTP(w, r)
 			return
 		}
-		answer := &tracedAnswer{ResponseWriter: w}
-		err := errBrokenOff
+		response := &tracedResponse{ResponseWriter: w}
+		err := errInterrupted
 		defer func() {
-			span.Number("http.response.status_code", int64(answer.status)).Number("http.response.body.size", answer.sent)
-			if err == nil && answer.status >= http.StatusInternalServerError {
-				span.Fail(http.StatusText(answer.status))
+			span.Number("http.response.status_code", int64(response.status)).Number("http.response.body.size", response.sent)
+			if err == nil && response.status >= http.StatusInternalServerError {
+				span.Fail(http.StatusText(response.status))
 			}
 			span.End(err)
 		}()
@@ -52,12 +52,12 @@ func Traced(tracer *trace.Tracer, next http.Handler, passedOn bool) http.Handler
 		if r.ContentLength > 0 {
 			span.Number("http.request.body.size", r.ContentLength)
 		}
-		next.ServeHTTP(answer, r.WithContext(ctx))
-		answer.status, err = cmp.Or(answer.status, http.StatusOK), nil
+		next.ServeHTTP(response, r.WithContext(ctx))
+		response.status, err = cmp.Or(response.status, http.StatusOK), nil
 	})
 }
 
-var errBrokenOff = errors.New("response interrupted")
+var errInterrupted = errors.New("response interrupted")
 
 // methodOf returns the method if it is a standard one: clients may send anything.
 func methodOf(r *http.Request) string {
@@ -68,24 +68,24 @@ func methodOf(r *http.Request) string {
 	return "_OTHER"
 }
 
-// tracedAnswer records the status and size of an answer.
-type tracedAnswer struct {
+// tracedResponse records the status and size of a response.
+type tracedResponse struct {
 	http.ResponseWriter
 	status int
 	sent   int64
 }
 
 // Unwrap is for http.ResponseController.
-func (a *tracedAnswer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *tracedResponse) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *tracedAnswer) WriteHeader(status int) {
+func (a *tracedResponse) WriteHeader(status int) {
 	a.status = cmp.Or(a.status, status)
 	a.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
-func (a *tracedAnswer) Write(b []byte) (int, error) {
+func (a *tracedResponse) Write(b []byte) (int, error) {
 	a.status = cmp.Or(a.status, http.StatusOK)
 	n, err := a.ResponseWriter.Write(b)
 	a.sent += int64(n)

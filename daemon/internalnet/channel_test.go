@@ -18,7 +18,7 @@ func TestAChannelSeesItsBytesMove(t *testing.T) {
 	go func() { _, _ = dialed.Write(make([]byte, more)) }()
 	stuck(t, dialed)
 	stats, ok := c.tcp.Load().stats()
-	if unsent := int64(stats.Written - stats.Acked); !ok || unsent <= 0 || unsent > 3*mostUnsent {
+	if unsent := int64(stats.Written - stats.Acked); !ok || unsent <= 0 || unsent > 3*maxUnsent {
 		t.Errorf("%d bytes wait in the socket, ahead of every small message", unsent)
 	}
 	draining := c.Backlog()

@@ -9,7 +9,7 @@ import (
 func TestAHostWhoseClockIsNotSetAcceptsItsPeers(t *testing.T) {
 	t.Parallel()
 	key, in1970 := NewKey(), time.Unix(100, 0)
-	own, peer := testTrust(t, key, nodeA).now.Load(), testTrust(t, key, nodeB).now.Load()
+	own, peer := testTrust(t, key, nodeA).current.Load(), testTrust(t, key, nodeB).current.Load()
 	leaf, err := x509.ParseCertificate(peer.cert.Certificate[0])
 	if err != nil {
 		t.Fatal(err)

@@ -26,10 +26,10 @@ const MaxMessage = 16 << 20
 // gRPC clients ping at most every 10 s. The server must allow a shorter interval, or it
 // drops its clients.
 const (
-	pingEvery   = 10 * time.Second
-	pingTimeout = 3 * time.Second
-	pingAllowed = 5 * time.Second
-	window      = 4 << 20 // flow control window: a bulk copy must not wait for round trips
+	pingInterval = 10 * time.Second
+	pingTimeout  = 3 * time.Second
+	pingAllowed  = 5 * time.Second
+	window       = 4 << 20 // flow control window: a bulk copy must not wait for round trips
 )
 
 // AuthInfo is the credentials.AuthInfo of internal connections.
@@ -87,7 +87,7 @@ func ServerOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(creds{}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingAllowed, PermitWithoutStream: true}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingEvery, Timeout: pingTimeout}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingInterval, Timeout: pingTimeout}),
 		grpc.MaxRecvMsgSize(MaxMessage),
 		grpc.MaxSendMsgSize(MaxMessage),
 		grpc.InitialWindowSize(window),
@@ -165,7 +165,7 @@ func (p *Pool) options(node volume.NodeID, c *Channel) []grpc.DialOption {
 		grpc.WithTransportCredentials(creds{}),
 		grpc.WithNoProxy(), // with a proxy, the dialer would get the proxy's address
 		grpc.WithDisableServiceConfig(),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingEvery, Timeout: pingTimeout, PermitWithoutStream: true}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout, PermitWithoutStream: true}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: 2 * time.Second,

@@ -20,7 +20,7 @@ const lostAfter = 3 * time.Second
 
 // keepAlive makes an idle host send a packet every second. This distinguishes a slow
 // reader from a host that vanished. The kernel cannot: it probes a full receive window
-// ever more rarely, and TCP_USER_TIMEOUT ignores the answers to those probes.
+// ever more rarely, and TCP_USER_TIMEOUT ignores the responses to those probes.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}
 
 // liveConn is a TCP connection that fails when it has received nothing for lostAfter.
@@ -28,19 +28,19 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: t
 // receive windows: they are silent, too, and would wait for each other for ever.
 type liveConn struct {
 	net.Conn
-	socket vnet.Socket
-	heard  uint32 // segments received at the last look
-	silent int    // looks since any were received; a time when this host was suspended does not count
-	lost   atomic.Bool
+	socket       vnet.Socket
+	lastSegments uint32 // segments received at the last check
+	silentChecks int    // checks since any were received; a time when this host was suspended does not count
+	lost         atomic.Bool
 }
 
-// lookEvery is how often the connection is checked.
-const lookEvery = lostAfter / 12
+// checkInterval is how often the connection is checked.
+const checkInterval = lostAfter / 12
 
-// mostUnsent is how many bytes may wait in a socket, besides those on their way. The kernel would
+// maxUnsent is how many bytes may wait in a socket, besides those on their way. The kernel would
 // take 4 MiB, and on a slow link every small message would wait for seconds behind them. In the
 // process, the calls on a connection take turns.
-const mostUnsent = 64 << 10
+const maxUnsent = 64 << 10
 
 // dialLive connects to addr.
 func dialLive(ctx context.Context, network vnet.Net, addr string) (*liveConn, error) {
@@ -50,14 +50,14 @@ func dialLive(ctx context.Context, network vnet.Net, addr string) (*liveConn, er
 	if err != nil {
 		return nil, err
 	}
-	return live(conn), nil
+	return watchConn(conn), nil
 }
 
-// live starts to watch a connection whose ends both use keepAlive.
-func live(conn net.Conn) *liveConn {
+// watchConn starts to watch a connection whose ends both use keepAlive.
+func watchConn(conn net.Conn) *liveConn {
 	c := &liveConn{Conn: conn, socket: vnet.SocketOf(conn)}
-	c.socket.SetUnsentLimit(mostUnsent)
-	time.AfterFunc(lookEvery, c.look)
+	c.socket.SetUnsentLimit(maxUnsent)
+	time.AfterFunc(checkInterval, c.check)
 	return c
 }
 
@@ -69,18 +69,18 @@ func (c *liveConn) stats() (s vnet.Stats, ok bool) {
 	return c.socket.Stats()
 }
 
-// look runs until the connection is closed by either end.
-func (c *liveConn) look() {
+// check runs until the connection is closed by either end.
+func (c *liveConn) check() {
 	stats, ok := c.stats()
 	if !ok {
 		return
 	}
-	c.silent++
-	if stats.Segments != c.heard {
-		c.heard, c.silent = stats.Segments, 0
+	c.silentChecks++
+	if stats.Segments != c.lastSegments {
+		c.lastSegments, c.silentChecks = stats.Segments, 0
 	}
-	if c.silent < int(lostAfter/lookEvery) {
-		time.AfterFunc(lookEvery, c.look)
+	if c.silentChecks < int(lostAfter/checkInterval) {
+		time.AfterFunc(checkInterval, c.check)
 		return
 	}
 	c.lost.Store(true)

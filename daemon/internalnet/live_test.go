@@ -91,7 +91,7 @@ func TestAReaderThatPausesGetsEverything(t *testing.T) {
 	select {
 	case err := <-written:
 		t.Fatalf("a writer did not wait: %v", err)
-	case <-time.After(lostAfter + 2*lookEvery):
+	case <-time.After(lostAfter + 2*checkInterval):
 	}
 	for _, reader := range []net.Conn{dialed, accepted2} {
 		if n, err := io.CopyN(io.Discard, reader, more); err != nil {
@@ -182,7 +182,7 @@ func TestWhichFaultsEndAConnection(t *testing.T) {
 				if _, err := port.HTTP().Accept(); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Minute + lookEvery/2)
+				time.Sleep(time.Minute + checkInterval/2)
 				test.fault(network, peer)
 				began := time.Now()
 				if _, err := conn.Write([]byte("x")); err != nil { // the kernel alone would now wait for a quarter of an hour
@@ -191,7 +191,7 @@ func TestWhichFaultsEndAConnection(t *testing.T) {
 				_ = conn.SetReadDeadline(began.Add(time.Minute))
 				_, err = conn.Read(make([]byte, 1))
 				took := time.Since(began)
-				if test.lost && (!errors.Is(err, syscall.ETIMEDOUT) || (took-lostAfter).Abs() > lookEvery) || !test.lost && !errors.Is(err, os.ErrDeadlineExceeded) {
+				if test.lost && (!errors.Is(err, syscall.ETIMEDOUT) || (took-lostAfter).Abs() > checkInterval) || !test.lost && !errors.Is(err, os.ErrDeadlineExceeded) {
 					t.Errorf("after %v: %v", took, err)
 				}
 			})

@@ -161,9 +161,9 @@ func TestPKIIsRenewed(t *testing.T) {
 	move(last.Cert, files.Cert)
 	move(last.Key, files.Key)
 	for _, trust := range []*Trust{client, server} {
-		id := *trust.now.Load()
+		id := *trust.current.Load()
 		id.until = time.Now()
-		trust.now.Store(&id)
+		trust.current.Store(&id)
 	}
 	if err := talk(client); err != nil {
 		t.Errorf("after the end of a certificate that has a successor: %v", err)

@@ -139,7 +139,7 @@ func (p *Port) accept() {
 		}
 		p.wg.Go(func() {
 			defer p.leave(host)
-			p.handshake(tls.Server(live(raw), tlsConfig))
+			p.handshake(tls.Server(watchConn(raw), tlsConfig))
 		})
 	}
 }

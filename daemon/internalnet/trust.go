@@ -47,10 +47,10 @@ type PKI struct {
 // Trust holds a node's own certificate and the authorities that it trusts. Safe for
 // concurrent use.
 type Trust struct {
-	node  volume.NodeID
-	files PKI // empty without a PKI
-	now   atomic.Pointer[identity]
-	named bool // certificates name node ids, not hosts
+	node    volume.NodeID
+	files   PKI // empty without a PKI
+	current atomic.Pointer[identity]
+	named   bool // certificates name node ids, not hosts
 }
 
 // identity is the certificate and the authorities used in handshakes.
@@ -67,14 +67,14 @@ func NewTrust(key Key, node volume.NodeID) (*Trust, error) {
 	if err != nil {
 		return nil, err
 	}
-	cert, err := mint(ca, caKey, node)
+	cert, err := issue(ca, caKey, node)
 	if err != nil {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(ca)
 	t := &Trust{node: node, named: true}
-	t.now.Store(&identity{cert, roots, forever})
+	t.current.Store(&identity{cert, roots, forever})
 	return t, nil
 }
 
@@ -114,17 +114,17 @@ func (t *Trust) Renew() (from, until time.Time, err error) {
 		}
 	}
 	id.until = until
-	t.now.Store(id)
+	t.current.Store(id)
 	return cert.Leaf.NotBefore, until, nil
 }
 
 // certificate returns this node's certificate. If that has expired, it first checks for a
 // new one.
 func (t *Trust) certificate() *tls.Certificate {
-	if t.now.Load().until.Before(time.Now()) {
+	if t.current.Load().until.Before(time.Now()) {
 		_, _, _ = t.Renew() // if there is none, the peer reports the expired one
 	}
-	return &t.now.Load().cert
+	return &t.current.Load().cert
 }
 
 func parseChain(ders [][]byte) (chain []*x509.Certificate, err error) {
@@ -168,7 +168,7 @@ func authority(key Key) (*x509.Certificate, ed25519.PrivateKey, error) {
 	return ca, priv, nil
 }
 
-func mint(ca *x509.Certificate, caKey ed25519.PrivateKey, node volume.NodeID) (tls.Certificate, error) {
+func issue(ca *x509.Certificate, caKey ed25519.PrivateKey, node volume.NodeID) (tls.Certificate, error) {
 	pub, priv, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("create certificate: %w", err)
@@ -234,7 +234,7 @@ func (t *Trust) verifyConnection(cs tls.ConnectionState, usage x509.ExtKeyUsage,
 	if len(cs.PeerCertificates) == 0 {
 		return fmt.Errorf("%w: it presented no certificate", ErrPeer)
 	}
-	_, err := t.now.Load().verify(cs.PeerCertificates[0], cs.PeerCertificates[1:], usage, host, time.Now())
+	_, err := t.current.Load().verify(cs.PeerCertificates[0], cs.PeerCertificates[1:], usage, host, time.Now())
 	return err
 }
 

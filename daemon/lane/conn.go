@@ -21,11 +21,11 @@ type conn struct {
 	values context.Context                                             // parent context of all requests
 	derive func(context.Context) (context.Context, context.CancelFunc) // await
 
-	active  bool  // the server is handling a request
-	foreign bool  // the server keeps the connection from now on
-	given   int64 // bytes of its request that the server may still read
-	used    bool  // it brought a request before
-	posted  bool  // the last request was a POST
+	active        bool  // the server is handling a request
+	handedOver    bool  // the server keeps the connection from now on
+	serverMayRead int64 // bytes of its request that the server may still read
+	used          bool  // it brought a request before
+	posted        bool  // the last request was a POST
 
 	failed error // read error, returned once the buffer is empty
 
@@ -34,7 +34,7 @@ type conn struct {
 	to   int
 	head head
 
-	answer   answer
+	response response
 	state    atomic.Int32
 	waiter   atomic.Pointer[waiter] // waits for the end of the current request
 	halfOpen atomic.Bool            // see AllowHalfClose
@@ -42,7 +42,7 @@ type conn struct {
 
 // States of a connection in the lane.
 const (
-	resting int32 = iota // nothing to do: the connection is new, or the server has it
+	idle    int32 = iota // nothing to do: the connection is new, or the server has it
 	waiting              // waiting for the next request after one that the lane answered
 	busy                 // answering
 	ending               // answering, and closing the connection afterwards
@@ -50,24 +50,24 @@ const (
 
 // Read implements net.Conn for the server.
 func (c *conn) Read(p []byte) (n int, err error) {
-	if !c.foreign && c.given == 0 {
+	if !c.handedOver && c.serverMayRead == 0 {
 		if c.active {
-			return 0, c.listen()
+			return 0, c.awaitClient()
 		}
 		if err := c.serve(); err != nil {
 			return 0, err
 		}
 	}
-	if !c.foreign {
-		p = p[:min(int64(len(p)), c.given)]
+	if !c.handedOver {
+		p = p[:min(int64(len(p)), c.serverMayRead)]
 	}
-	n, err = c.take(p)
-	c.given -= int64(n)
+	n, err = c.readBuffered(p)
+	c.serverMayRead -= int64(n)
 	return n, err
 }
 
-// take reads from the buffer, or from the connection if that is empty.
-func (c *conn) take(p []byte) (n int, err error) {
+// readBuffered reads from the buffer, or from the connection if that is empty.
+func (c *conn) readBuffered(p []byte) (n int, err error) {
 	if c.from == c.to && c.failed != nil {
 		return 0, c.failed
 	}
@@ -79,9 +79,9 @@ func (c *conn) take(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// listen waits for the client to hang up or send its next request, while the server
+// awaitClient waits for the client to hang up or send its next request, while the server
 // answers the current one.
-func (c *conn) listen() (err error) {
+func (c *conn) awaitClient() (err error) {
 	if c.from == c.to {
 		c.from = 0
 		c.to, err = c.Conn.Read(c.buf)
@@ -96,41 +96,41 @@ func (c *conn) serve() error {
 		c.buf = make([]byte, maxHead)
 	}
 	for {
-		v, err := c.next()
+		v, err := c.readHead()
 		if err != nil {
 			return err
 		}
-		if v == foreign || c.lane.off.Load() {
-			c.foreign = true
-			c.state.Store(resting)
+		if v == unsupported || c.lane.off.Load() {
+			c.handedOver = true
+			c.state.Store(idle)
 			return nil
 		}
 		c.posted = string(c.buf[c.from:c.from+c.head.method.to]) == http.MethodPost
 		if v == special {
-			c.given = int64(c.head.size) + c.head.length
-			c.state.Store(resting)
+			c.serverMayRead = int64(c.head.size) + c.head.length
+			c.state.Store(idle)
 			return nil
 		}
 		if !c.respond() {
 			return io.EOF
 		}
-		if err := c.limit(c.lane.server.IdleTimeout); err != nil {
+		if err := c.setReadTimeout(c.lane.server.IdleTimeout); err != nil {
 			return err
 		}
 	}
 }
 
-// limit sets how long the client may take to send something.
-func (c *conn) limit(d time.Duration) error {
+// setReadTimeout sets how long the client may take to send something.
+func (c *conn) setReadTimeout(d time.Duration) error {
 	if d <= 0 {
 		return c.SetReadDeadline(time.Time{})
 	}
 	return c.SetReadDeadline(time.Now().Add(d))
 }
 
-// next reads and judges a head. Like http.Server, it allows the idle timeout until 4
+// readHead reads and judges a head. Like http.Server, it allows the idle timeout until 4
 // bytes have arrived, and then the header timeout.
-func (c *conn) next() (verdict, error) {
+func (c *conn) readHead() (verdict, error) {
 	begun, idle := !c.used, c.used
 	c.used = true
 	for {
@@ -146,19 +146,19 @@ func (c *conn) next() (verdict, error) {
 			v = c.head.parse(c.buf[c.from:c.to])
 		}
 		if v == more && c.to-c.from == len(c.buf) {
-			v = foreign
+			v = unsupported
 		}
 		if v == plain || v == special {
 			return v, nil
 		}
 		if begun && idle {
 			idle = false
-			if err := c.limit(c.lane.server.ReadHeaderTimeout); err != nil {
-				return foreign, err
+			if err := c.setReadTimeout(c.lane.server.ReadHeaderTimeout); err != nil {
+				return unsupported, err
 			}
 		}
-		if v == foreign {
-			return foreign, nil
+		if v == unsupported {
+			return unsupported, nil
 		}
 		c.from, c.to = 0, copy(c.buf, c.buf[c.from:c.to])
 		n, err := c.Conn.Read(c.buf[c.to:])
@@ -166,9 +166,9 @@ func (c *conn) next() (verdict, error) {
 		if n == 0 && err != nil {
 			if begun && c.to > 0 { // the server answers an incomplete head
 				c.failed = err
-				return foreign, nil
+				return unsupported, nil
 			}
-			return foreign, err
+			return unsupported, err
 		}
 	}
 }
@@ -183,8 +183,8 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// cut closes the connection immediately and cancels its request.
-func (c *conn) cut() {
+// abort closes the connection immediately and cancels its request.
+func (c *conn) abort() {
 	_ = c.Conn.Close()
 	if w := c.waiter.Load(); w != nil {
 		w.end()

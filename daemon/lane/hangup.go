@@ -14,7 +14,7 @@ import (
 type waiter struct {
 	context.Context // of the request
 	end             context.CancelFunc
-	met             bool // seen by look before
+	checked         bool // seen by checkHangUps before
 }
 
 // await derives a context that ends with the request or when its client hangs up.
@@ -25,9 +25,9 @@ func (c *conn) await(values context.Context) (context.Context, context.CancelFun
 	return ctx, end
 }
 
-// patience is how long a request may run before we check whether its client is still
+// hangUpGrace is how long a request may run before we check whether its client is still
 // there, and the time between two checks.
-const patience = 50 * time.Millisecond
+const hangUpGrace = 50 * time.Millisecond
 
 // watch cancels the requests of clients that have hung up. It runs as long as there are
 // waiters.
@@ -37,20 +37,20 @@ func (l *Lane) watch() {
 	}
 	go func() {
 		for {
-			time.Sleep(patience)
-			if l.look() {
+			time.Sleep(hangUpGrace)
+			if l.checkHangUps() {
 				continue
 			}
 			l.watched.Store(false)
-			if !l.look() || !l.watched.CompareAndSwap(false, true) { // a new waiter may have come just now
+			if !l.checkHangUps() || !l.watched.CompareAndSwap(false, true) { // a new waiter may have come just now
 				return
 			}
 		}
 	}()
 }
 
-// look checks once, and reports whether there are waiters.
-func (l *Lane) look() (any bool) {
+// checkHangUps checks once, and reports whether there are waiters.
+func (l *Lane) checkHangUps() (any bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.conns {
@@ -63,10 +63,10 @@ func (l *Lane) look() (any bool) {
 			continue
 		}
 		any = true
-		if w.met && c.gone() {
+		if w.checked && c.hasHungUp() {
 			w.end()
 		}
-		w.met = true
+		w.checked = true
 	}
 	return any
 }
@@ -74,16 +74,16 @@ func (l *Lane) look() (any bool) {
 // AllowHalfClose lets the request that w answers go on if its client closes only its sending
 // side. It reports false if w is not a lane's.
 func AllowHalfClose(w http.ResponseWriter) bool {
-	a, ok := w.(*answer)
+	a, ok := w.(*response)
 	if ok {
 		a.conn.halfOpen.Store(true)
 	}
 	return ok
 }
 
-// gone reports whether the client has hung up. This is not noticed if the client has
+// hasHungUp reports whether the client has hung up. This is not noticed if the client has
 // already sent its next request; http.Server does not notice it either.
-func (c *conn) gone() bool {
+func (c *conn) hasHungUp() bool {
 	err := c.socket.Peek()
 	return err != nil && !(errors.Is(err, io.EOF) && c.halfOpen.Load())
 }

@@ -10,10 +10,10 @@ import (
 type verdict int
 
 const (
-	more    verdict = iota // fine so far, but the head is incomplete
-	plain                  // the lane answers
-	special                // net/http answers; the end of the request is known
-	foreign                // net/http takes over the connection
+	more        verdict = iota // fine so far, but the head is incomplete
+	plain                      // the lane answers
+	special                    // net/http answers; the end of the request is known
+	unsupported                // net/http takes over the connection
 )
 
 // Requests beyond these limits are answered by net/http.
@@ -47,51 +47,51 @@ type field struct{ name, value span }
 // immediately, parse also returns immediately: the rest may never come.
 func (h *head) parse(b []byte) verdict {
 	h.size, h.target, h.query, h.host, h.used, h.length, h.sized, h.close = 0, span{}, 0, span{}, 0, 0, false, false
-	for v := plain; v != foreign; {
+	for v := plain; v != unsupported; {
 		n := bytes.IndexByte(b[h.size:], '\n')
 		if n < 0 {
 			return more
 		}
 		line := span{h.size, h.size + n - 1}
 		if n == 0 || b[line.to] != '\r' {
-			return foreign
+			return unsupported
 		}
 		h.size += n + 1
 		switch {
 		case line.from == 0:
-			v = h.start(b, line)
+			v = h.parseRequestLine(b, line)
 		case n > 1:
-			v = max(v, h.field(b, line))
+			v = max(v, h.parseField(b, line))
 		default:
-			return max(v, h.whole(b))
+			return max(v, h.checkWhole(b))
 		}
 	}
-	return foreign
+	return unsupported
 }
 
 const version = " HTTP/1.1"
 
-// start parses the request line.
-func (h *head) start(b []byte, line span) verdict {
+// parseRequestLine parses the request line.
+func (h *head) parseRequestLine(b []byte, line span) verdict {
 	space := bytes.IndexByte(b[:line.to], ' ')
 	h.method, h.target = span{0, space}, span{space + 1, line.to - len(version)}
 	if space <= 0 || h.target.from >= h.target.to || string(b[h.target.to:line.to]) != version {
-		return foreign
+		return unsupported
 	}
 	v := plain
 	switch string(b[:space]) {
 	case "GET", "HEAD", "POST", "PUT", "DELETE":
 	case "CONNECT":
-		return foreign
+		return unsupported
 	default:
 		v = special
-		if !all(b[:space], token) {
-			return foreign
+		if !allIn(b[:space], token) {
+			return unsupported
 		}
 	}
 	path := b[h.target.from:h.target.to]
-	if !all(path, visible) {
-		return foreign
+	if !allIn(path, visible) {
+		return unsupported
 	}
 	if i := bytes.IndexByte(path, '?'); i >= 0 {
 		h.query = i + 1
@@ -101,22 +101,22 @@ func (h *head) start(b []byte, line span) verdict {
 		path = path[:i]
 	}
 	if len(path) == 0 || path[0] != '/' {
-		return foreign
+		return unsupported
 	}
-	if !all(path, literal) {
+	if !allIn(path, literal) {
 		v = special
 		if _, err := url.PathUnescape(string(path)); err != nil {
-			return foreign
+			return unsupported
 		}
 	}
 	return v
 }
 
-// field parses a header field.
-func (h *head) field(b []byte, line span) verdict {
+// parseField parses a header field.
+func (h *head) parseField(b []byte, line span) verdict {
 	colon := bytes.IndexByte(b[line.from:line.to], ':')
-	if colon <= 0 || !all(b[line.from:line.from+colon], token) {
-		return foreign
+	if colon <= 0 || !allIn(b[line.from:line.from+colon], token) {
+		return unsupported
 	}
 	f := field{span{line.from, line.from + colon}, span{line.from + colon + 1, line.to}}
 	for f.value.from < f.value.to && b[f.value.from] == ' ' {
@@ -127,55 +127,55 @@ func (h *head) field(b []byte, line span) verdict {
 	}
 	value := b[f.value.from:f.value.to]
 	v := plain
-	if !all(value, visible|blank) {
-		if v = special; !all(value, visible|blank|odd) {
-			return foreign
+	if !allIn(value, visible|blank) {
+		if v = special; !allIn(value, visible|blank|odd) {
+			return unsupported
 		}
 	}
 	switch name := b[f.name.from:f.name.to]; len(name) {
 	case len("TE"):
-		if named(name, "TE") {
+		if isNamed(name, "TE") {
 			v = special
 		}
 	case len("Host"):
-		if named(name, "Host") {
-			if h.host != (span{}) || len(value) == 0 || !all(value, hostname) {
+		if isNamed(name, "Host") {
+			if h.host != (span{}) || len(value) == 0 || !allIn(value, hostname) {
 				v = special
 			}
 			h.host = f.value
 			return v
 		}
 	case len("Expect"):
-		if named(name, "Expect") {
-			return foreign
+		if isNamed(name, "Expect") {
+			return unsupported
 		}
-		if named(name, "Pragma") { // net/http derives a Cache-Control from it
+		if isNamed(name, "Pragma") { // net/http derives a Cache-Control from it
 			v = special
 		}
 	case len("Upgrade"):
-		if named(name, "Upgrade") {
-			return foreign
+		if isNamed(name, "Upgrade") {
+			return unsupported
 		}
-		if named(name, "Trailer") {
+		if isNamed(name, "Trailer") {
 			v = special
 		}
 	case len("Connection"):
-		if named(name, "Connection") {
-			if named(value, "close") {
+		if isNamed(name, "Connection") {
+			if isNamed(value, "close") {
 				h.close = true
-			} else if !named(value, "keep-alive") {
+			} else if !isNamed(value, "keep-alive") {
 				v = special
 			}
 		}
 	case len("Content-Length"):
-		if named(name, "Content-Length") {
-			if h.sized || !h.sizes(value) {
-				return foreign
+		if isNamed(name, "Content-Length") {
+			if h.sized || !h.parseLength(value) {
+				return unsupported
 			}
 		}
 	case len("Transfer-Encoding"):
-		if named(name, "Transfer-Encoding") {
-			return foreign
+		if isNamed(name, "Transfer-Encoding") {
+			return unsupported
 		}
 	}
 	if h.used == len(h.fields) {
@@ -186,8 +186,8 @@ func (h *head) field(b []byte, line span) verdict {
 	return v
 }
 
-// sizes parses the length of the body.
-func (h *head) sizes(digits []byte) bool {
+// parseLength parses the length of the body.
+func (h *head) parseLength(digits []byte) bool {
 	h.sized = true
 	for _, c := range digits {
 		if c < '0' || c > '9' {
@@ -198,16 +198,16 @@ func (h *head) sizes(digits []byte) bool {
 	return len(digits) > 0 && len(digits) <= 18 // fits an int64
 }
 
-// whole makes the checks that need the whole head.
-func (h *head) whole(b []byte) verdict {
+// checkWhole makes the checks that need the whole head.
+func (h *head) checkWhole(b []byte) verdict {
 	if h.host == (span{}) || h.length > maxBody || h.sized && (b[0] == 'G' || b[0] == 'H') { // GET and HEAD
 		return special
 	}
 	return plain
 }
 
-// named compares field names, ignoring case.
-func named(b []byte, name string) bool {
+// isNamed compares field names, ignoring case.
+func isNamed(b []byte, name string) bool {
 	for i := range b {
 		if c := b[i]; i >= len(name) || c != name[i] && (c|0x20 != name[i]|0x20 || c|0x20 < 'a' || c|0x20 > 'z') {
 			return false
@@ -249,8 +249,8 @@ var classes = func() (table [256]class) {
 	return table
 }()
 
-// all reports whether every character of b is in one of the classes.
-func all[T string | []byte](b T, of class) bool {
+// allIn reports whether every character of b is in one of the classes.
+func allIn[T string | []byte](b T, of class) bool {
 	for i := range len(b) {
 		if classes[b[i]]&of == 0 {
 			return false

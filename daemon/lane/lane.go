@@ -41,21 +41,21 @@ type Lane struct {
 	date    date
 	watched atomic.Bool // watch is running
 
-	mu    sync.Mutex
-	conns map[*conn]struct{} // all open connections
-	none  chan struct{}      // closed when leaving and no connection is left
+	mu      sync.Mutex
+	conns   map[*conn]struct{} // all open connections
+	drained chan struct{}      // closed when leaving and no connection is left
 }
 
 // New returns a lane for a server that has not started to serve. The lane uses the
 // server's ConnState. Call the lane's Shutdown and Close, not the server's.
 func New(server *http.Server) *Lane {
-	l := &Lane{server: server, conns: map[*conn]struct{}{}, none: make(chan struct{})}
+	l := &Lane{server: server, conns: map[*conn]struct{}{}, drained: make(chan struct{})}
 	server.ConnState = func(c net.Conn, state http.ConnState) {
 		if c, ok := c.(*conn); ok {
 			c.active = state == http.StateActive
 		}
 	}
-	server.RegisterOnShutdown(l.leave)
+	server.RegisterOnShutdown(l.closeIdle)
 	return l
 }
 
@@ -95,23 +95,23 @@ func (l *Lane) forget(c *conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.conns, c)
-	l.settle()
+	l.wakeShutdownLocked()
 }
 
-// settle wakes Shutdown when all connections are closed. mu must be held.
-func (l *Lane) settle() {
+// wakeShutdownLocked wakes Shutdown when all connections are closed. mu must be held.
+func (l *Lane) wakeShutdownLocked() {
 	if !l.leaving.Load() || len(l.conns) > 0 {
 		return
 	}
 	select {
-	case <-l.none:
+	case <-l.drained:
 	default:
-		close(l.none)
+		close(l.drained)
 	}
 }
 
-// open returns all open connections.
-func (l *Lane) open() (list []*conn) {
+// openConns returns all open connections.
+func (l *Lane) openConns() (list []*conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.conns {
@@ -120,18 +120,18 @@ func (l *Lane) open() (list []*conn) {
 	return list
 }
 
-// leave closes the connections that wait for their next request in the lane. The server
+// closeIdle closes the connections that wait for their next request in the lane. The server
 // treats them as new connections, and would wait some seconds for them.
-func (l *Lane) leave() {
+func (l *Lane) closeIdle() {
 	l.leaving.Store(true)
-	for _, c := range l.open() {
+	for _, c := range l.openConns() {
 		if c.state.Load() == waiting {
 			_ = c.Close()
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.settle()
+	l.wakeShutdownLocked()
 }
 
 // Shutdown shuts down the server, and also waits for the requests in the lane.
@@ -140,7 +140,7 @@ func (l *Lane) Shutdown(ctx context.Context) error {
 		return err
 	}
 	select {
-	case <-l.none:
+	case <-l.drained:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -151,8 +151,8 @@ func (l *Lane) Shutdown(ctx context.Context) error {
 // requests.
 func (l *Lane) Close() error {
 	err := l.server.Close()
-	for _, c := range l.open() {
-		c.cut()
+	for _, c := range l.openConns() {
+		c.abort()
 	}
 	return err
 }

@@ -19,7 +19,7 @@ const patient = 20 * time.Second
 
 // through returns whether the lane or the server has called the handler.
 func through(w http.ResponseWriter) string {
-	if _, ok := w.(*answer); ok {
+	if _, ok := w.(*response); ok {
 		return "lane"
 	}
 	return "server"
@@ -141,7 +141,7 @@ func TestAHeadInTwoPieces(t *testing.T) {
 			_, _ = io.WriteString(theirs, request[:i])
 			_, _ = io.WriteString(theirs, request[i:])
 		}()
-		if v, err := c.next(); v != plain || err != nil || c.head.target.of(request) != "/a" {
+		if v, err := c.readHead(); v != plain || err != nil || c.head.target.of(request) != "/a" {
 			t.Errorf("%d: %v, %v", i, v, err)
 		}
 		_, _ = ours.Close(), theirs.Close()
@@ -239,7 +239,7 @@ func TestTheEndOfTheServer(t *testing.T) {
 			if _, err := answer.ReadByte(); err != io.EOF {
 				t.Errorf("the idle connection: %v", err)
 			}
-			for _, c := range l.open() { // the server and its owner both take it for silent
+			for _, c := range l.openConns() { // the server and its owner both take it for silent
 				_, _ = c.Close(), c.Close()
 			}
 			finish <- true

@@ -18,7 +18,7 @@ type line struct {
 
 // append appends the field once for each value, with line breaks in values replaced.
 func (l line) append(b []byte) []byte {
-	if !all(l.name, token) || l.name == "" {
+	if !allIn(l.name, token) || l.name == "" {
 		return b
 	}
 	for _, v := range l.values {

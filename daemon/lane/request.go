@@ -23,14 +23,14 @@ type request struct {
 func (c *conn) respond() (again bool) {
 	r := &request{life: lazy.Later{Context: c.values, Derive: c.derive}}
 	asked := c.request(r)
-	a := &c.answer
-	a.ready(c, asked, &r.body)
+	a := &c.response
+	a.reset(c, asked, &r.body)
 	c.halfOpen.Store(false)
 	c.state.Store(busy)
 	defer func() {
 		r.life.Cancel()
 		if again = again && c.state.CompareAndSwap(busy, waiting); !again {
-			c.state.Store(resting) // the server closes the connection
+			c.state.Store(idle) // the server closes the connection
 		}
 	}()
 	c.lane.server.Handler.ServeHTTP(a, asked)
@@ -103,7 +103,7 @@ func (b *body) Read(p []byte) (n int, err error) {
 
 func (b *body) read(p []byte) (n int, err error) {
 	if b.left > 0 && b.err == nil {
-		n, b.err = b.conn.take(p[:min(int64(len(p)), b.left)])
+		n, b.err = b.conn.readBuffered(p[:min(int64(len(p)), b.left)])
 		b.left -= int64(n)
 		if b.err != nil { // the client is gone, or timed out
 			b.life.Cancel()
@@ -131,11 +131,11 @@ func (b *body) Close() error {
 	if b.left == 0 {
 		return nil
 	}
-	return b.drop()
+	return b.discard()
 }
 
-// drop reads and discards the rest of the body.
-func (b *body) drop() error {
+// discard reads and discards the rest of the body.
+func (b *body) discard() error {
 	var waste [4 << 10]byte
 	for b.left > 0 {
 		if _, err := b.read(waste[:]); err != nil && err != io.EOF {

@@ -14,43 +14,43 @@ import (
 	"weedd/cluster/events"
 )
 
-// replicated is the catalog, replicated by raft: a pointer to an immutable value that
+// catalogMachine is the catalog, replicated by raft: a pointer to an immutable value that
 // each command replaces. Safe for concurrent use.
-type replicated struct {
+type catalogMachine struct {
 	fatal  func(error) // called for a command that this build does not know: ignoring it would make the masters diverge
 	events *events.Log // nil: decisions are not logged
 
 	mu      sync.Mutex
-	now     *catalog.Catalog
+	current *catalog.Catalog
 	changed chan struct{}
 	stopped error // the reason; from then on nothing is applied or saved
 }
 
-func newReplicated(fatal func(error), events *events.Log) *replicated {
-	return &replicated{fatal: fatal, events: events, now: catalog.New(), changed: make(chan struct{})}
+func newCatalogMachine(fatal func(error), events *events.Log) *catalogMachine {
+	return &catalogMachine{fatal: fatal, events: events, current: catalog.New(), changed: make(chan struct{})}
 }
 
 // Catalog returns the newest catalog, and a channel that is closed when there is a
 // newer one.
-func (r *replicated) Catalog() (*catalog.Catalog, <-chan struct{}) {
+func (r *catalogMachine) Catalog() (*catalog.Catalog, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.now, r.changed
+	return r.current, r.changed
 }
 
-func (r *replicated) set(c *catalog.Catalog) {
+func (r *catalogMachine) set(c *catalog.Catalog) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c == r.now {
+	if c == r.current {
 		return
 	}
-	r.now = c
+	r.current = c
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
 
 // Apply implements consensus.Machine.
-func (r *replicated) Apply(index uint64, at time.Time, command []byte) any {
+func (r *catalogMachine) Apply(index uint64, at time.Time, command []byte) any {
 	if err := r.stop(nil); err != nil {
 		return catalog.Result{Err: err}
 	}
@@ -69,7 +69,7 @@ func (r *replicated) Apply(index uint64, at time.Time, command []byte) any {
 
 // stop stops applying commands for the given reason, if it is not nil, and returns the
 // first reason given.
-func (r *replicated) stop(why error) error {
+func (r *catalogMachine) stop(why error) error {
 	r.mu.Lock()
 	first := r.stopped == nil && why != nil
 	if first {
@@ -84,7 +84,7 @@ func (r *replicated) stop(why error) error {
 }
 
 // Snapshot implements consensus.Machine.
-func (r *replicated) Snapshot() func(io.Writer) error {
+func (r *catalogMachine) Snapshot() func(io.Writer) error {
 	if err := r.stop(nil); err != nil {
 		return func(io.Writer) error { return err }
 	}
@@ -93,7 +93,7 @@ func (r *replicated) Snapshot() func(io.Writer) error {
 }
 
 // Restore implements consensus.Machine.
-func (r *replicated) Restore(from io.Reader) error {
+func (r *catalogMachine) Restore(from io.Reader) error {
 	if err := r.stop(nil); err != nil {
 		return err // raft falls back to older snapshots when the newest cannot be read
 	}
@@ -108,14 +108,14 @@ func (r *replicated) Restore(from io.Reader) error {
 }
 
 // Version implements consensus.Machine.
-func (r *replicated) Version() uint8 {
+func (r *catalogMachine) Version() uint8 {
 	now, _ := r.Catalog()
 	return now.Version()
 }
 
 // catalogLog proposes commands to the group and returns their results.
 type catalogLog struct {
-	*replicated
+	*catalogMachine
 	group *consensus.Group
 }
 

@@ -16,12 +16,16 @@ import (
 func TestNothingFollowsACommandOfANewerVersion(t *testing.T) {
 	t.Parallel()
 	keys := catalog.Command{Keys: &catalog.Keys{Count: 10}}.Encode()
-	for name, meet := range map[string]func(*replicated) error{
-		"a command":  func(r *replicated) error { return r.Apply(2, time.Time{}, []byte(`{"dance":{}}`)).(catalog.Result).Err },
-		"a snapshot": func(r *replicated) error { return r.Restore(strings.NewReader(`{"format":1,"ceiling":5,"dance":1}`)) },
+	for name, meet := range map[string]func(*catalogMachine) error{
+		"a command": func(r *catalogMachine) error {
+			return r.Apply(2, time.Time{}, []byte(`{"dance":{}}`)).(catalog.Result).Err
+		},
+		"a snapshot": func(r *catalogMachine) error {
+			return r.Restore(strings.NewReader(`{"format":1,"ceiling":5,"dance":1}`))
+		},
 	} {
 		told := 0
-		r := newReplicated(func(error) { told++ }, nil)
+		r := newCatalogMachine(func(error) { told++ }, nil)
 		r.Apply(1, time.Time{}, keys)
 		if err := meet(r); !errors.Is(err, catalog.ErrNewer) {
 			t.Errorf("%s: %v", name, err)

@@ -7,15 +7,15 @@ import (
 	"weedd/daemon/config"
 )
 
-// coding says which volumes are erasure coded automatically. It can change while
+// codeSettings says which volumes are erasure coded automatically. It can change while
 // running.
-type coding struct {
-	now atomic.Pointer[placement.CodeSettings]
+type codeSettings struct {
+	current atomic.Pointer[placement.CodeSettings]
 }
 
-func (c *coding) get() placement.CodeSettings { return *c.now.Load() }
+func (c *codeSettings) get() placement.CodeSettings { return *c.current.Load() }
 
-func (c *coding) set(cfg config.Master) {
+func (c *codeSettings) set(cfg config.Master) {
 	s := placement.CodeSettings{After: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity}
 	for _, name := range cfg.CodeCollections {
 		if name == config.DefaultCollection {
@@ -23,5 +23,5 @@ func (c *coding) set(cfg config.Master) {
 		}
 		s.Collections = append(s.Collections, name)
 	}
-	c.now.Store(&s)
+	c.current.Store(&s)
 }

@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// watchNodes is how often the leader checks for servers that came or went.
-	watchNodes = 250 * time.Millisecond
-	// watchProblems is the shortest pause between checks for problems. The pause is at
+	// nodesInterval is how often the leader checks for servers that came or went.
+	nodesInterval = 250 * time.Millisecond
+	// problemsInterval is the shortest pause between checks for problems. The pause is at
 	// least a hundred times as long as a check takes.
-	watchProblems = 10 * time.Second
-	// learnEvents is how often a master asks the others for new events.
-	learnEvents = 2 * time.Second
-	// learnMargin is how far before its newest event a master that was away asks for
+	problemsInterval = 10 * time.Second
+	// eventsInterval is how often a master asks the others for new events.
+	eventsInterval = 2 * time.Second
+	// eventsOverlap is how far before its newest event a master that was away asks for
 	// events.
-	learnMargin = 10 * time.Minute
+	eventsOverlap = 10 * time.Minute
 )
 
 // watchServers logs servers that come and go, as this leader sees them.
 func (m *Role) watchServers(ctx context.Context) {
-	tick := time.NewTicker(watchNodes)
+	tick := time.NewTicker(nodesInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -47,7 +47,7 @@ func (m *Role) watchServers(ctx context.Context) {
 // watchProblems logs other problems that this leader finds, and when they are over.
 func (m *Role) watchProblems(ctx context.Context) {
 	var last cluster.View
-	for pause := watchProblems; ; {
+	for pause := problemsInterval; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -58,7 +58,7 @@ func (m *Role) watchProblems(ctx context.Context) {
 			m.events.Look(last.Problems, v)
 			last = v
 		}
-		pause = max(watchProblems, 100*time.Since(began))
+		pause = max(problemsInterval, 100*time.Since(began))
 	}
 }
 
@@ -66,8 +66,8 @@ func (m *Role) watchProblems(ctx context.Context) {
 // does not answer is asked again later.
 func (m *Role) learnEvents(ctx context.Context) {
 	last := map[volume.NodeID]cluster.NotesAsk{}
-	since := m.events.Newest().Add(-learnMargin)
-	tick := time.NewTicker(learnEvents)
+	since := m.events.Newest().Add(-eventsOverlap)
+	tick := time.NewTicker(eventsInterval)
 	defer tick.Stop()
 	for {
 		nodes, _ := m.mesh.Watch()
@@ -80,11 +80,11 @@ func (m *Role) learnEvents(ctx context.Context) {
 			if n.ID == m.self || !n.Alive || n.Roles&cluster.RoleMaster == 0 {
 				continue
 			}
-			ask, known := last[n.ID]
+			req, known := last[n.ID]
 			if !known {
-				ask.Since = since
+				req.Since = since
 			}
-			if notes, err := m.client.Notes(ctx, n, ask); err == nil {
+			if notes, err := m.client.Notes(ctx, n, req); err == nil {
 				m.events.Learn(notes)
 				last[n.ID] = cluster.NotesAsk{Run: notes.Run, Next: notes.Next, Since: since}
 			}
@@ -97,9 +97,9 @@ func (m *Role) learnEvents(ctx context.Context) {
 	}
 }
 
-// noteAsked logs what an operator asked for, unless it is a decision about volumes:
+// logRequest logs what an operator asked for, unless it is a decision about volumes:
 // those are logged, with who asked, when they are made.
-func (m *Role) noteAsked(ctx context.Context, what string) {
+func (m *Role) logRequest(ctx context.Context, what string) {
 	if by := cluster.CausesIn(ctx)[0].By; by != "" && what != "" {
 		m.events.Note(cluster.Note{Kind: cluster.EventOperator, Severity: cluster.SeverityInfo, What: what, By: by})
 	}

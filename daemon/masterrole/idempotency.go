@@ -10,31 +10,31 @@ import (
 )
 
 // Claim implements masterhttp.Keys.
-func (m *Role) Claim(ctx context.Context, key, print string) (answer []byte, end func(answer []byte), err error) {
+func (m *Role) Claim(ctx context.Context, key, fingerprint string) (response []byte, end func(response []byte), err error) {
 	nodes, _ := m.mesh.Watch()
-	at := keeperOf(key, nodes)
+	at := masterForKey(key, nodes)
 	if at.ID == "" || at.ID == m.self {
 		return nil, nil, nil
 	}
-	c, end, err := m.client.Claim(ctx, at, key, print)
+	c, end, err := m.client.Claim(ctx, at, key, fingerprint)
 	if c.Reused {
 		err = masterhttp.ErrKeyReused
 	}
 	return c.Answer, end, err
 }
 
-// keeperOf chooses the master that remembers an idempotency key. All masters that see
+// masterForKey chooses the master that remembers an idempotency key. All masters that see
 // the same masters alive choose the same one. When a master comes or goes, only its own
 // keys move.
-func keeperOf(key string, nodes []cluster.Node) (keeper cluster.Node) {
+func masterForKey(key string, nodes []cluster.Node) (chosen cluster.Node) {
 	var best [sha256.Size]byte
 	for _, n := range nodes {
 		if n.Roles&cluster.RoleMaster == 0 || !n.Alive {
 			continue
 		}
-		if rank := sha256.Sum256([]byte(string(n.ID) + "\n" + key)); keeper.ID == "" || bytes.Compare(rank[:], best[:]) > 0 {
-			keeper, best = n, rank
+		if rank := sha256.Sum256([]byte(string(n.ID) + "\n" + key)); chosen.ID == "" || bytes.Compare(rank[:], best[:]) > 0 {
+			chosen, best = n, rank
 		}
 	}
-	return keeper
+	return chosen
 }

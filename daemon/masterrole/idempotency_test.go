@@ -20,19 +20,19 @@ func TestKeepersOfKeys(t *testing.T) {
 	count := map[volume.NodeID]int{}
 	for i := range 300 {
 		key := fmt.Sprint(i)
-		at := keeperOf(key, nodes).ID
+		at := masterForKey(key, nodes).ID
 		count[at]++
-		if other := keeperOf(key, []cluster.Node{nodes[2], nodes[4], nodes[0], nodes[1]}).ID; other != at {
+		if other := masterForKey(key, []cluster.Node{nodes[2], nodes[4], nodes[0], nodes[1]}).ID; other != at {
 			t.Errorf("key %s: %s, and %s in another order", key, at, other)
 		}
-		if without := keeperOf(key, nodes[:2]).ID; at != "c" && without != at {
+		if without := masterForKey(key, nodes[:2]).ID; at != "c" && without != at {
 			t.Errorf("key %s moves from %s to %s", key, at, without)
 		}
 	}
 	if len(count) != 3 || count["a"] < 60 || count["b"] < 60 || count["c"] < 60 {
 		t.Errorf("keys of each: %v", count)
 	}
-	if at := keeperOf("k", nil); at.ID != "" {
+	if at := masterForKey("k", nil); at.ID != "" {
 		t.Errorf("without masters: %s", at.ID)
 	}
 }

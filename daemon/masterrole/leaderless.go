@@ -29,9 +29,9 @@ func (s *seenNodes) all() (nodes []cluster.Node) {
 	return nodes
 }
 
-// known returns the masters and volume servers that this master knows without a leader. While
+// viewWithoutLeader returns the masters and volume servers that this master knows without a leader. While
 // there is none, its problems say what to do.
-func (m *Role) known() cluster.View {
+func (m *Role) viewWithoutLeader() cluster.View {
 	v := cluster.View{ClusterID: m.clusterID(), Nodes: m.knownServers()}
 	if v.Masters, v.Term = m.viewMasters(); !m.group.HasState() {
 		for _, n := range m.mesh.Members() {

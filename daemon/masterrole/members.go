@@ -120,9 +120,9 @@ func (m *Role) viewMasters() ([]cluster.ViewMaster, uint64) {
 	return masters, term
 }
 
-// remove removes a dead master from the group. name is its node id, its public or
+// removeMaster removes a dead master from the group. name is its node id, its public or
 // internal address, or its raft id.
-func (m *Role) remove(ctx context.Context, name string) error {
+func (m *Role) removeMaster(ctx context.Context, name string) error {
 	var known []string
 	for _, mem := range m.group.Members() {
 		v := m.viewOf(mem)
@@ -133,33 +133,33 @@ func (m *Role) remove(ctx context.Context, name string) error {
 		if v.Alive || mem.RaftID == m.group.RaftID() {
 			return fmt.Errorf("%w: master %s is running and would rejoin immediately: stop it first", volume.ErrBadRequest, name)
 		}
-		ctx, cancel := context.WithTimeout(ctx, removeTime)
+		ctx, cancel := context.WithTimeout(ctx, removeTimeout)
 		defer cancel()
 		return m.group.Remove(ctx, mem.RaftID)
 	}
 	return fmt.Errorf("%w: no master is named %q; the masters are %v", volume.ErrNotFound, name, known)
 }
 
-// removeTime is the timeout for removing a master, which needs a majority of the
+// removeTimeout is the timeout for removing a master, which needs a majority of the
 // others.
-const removeTime = 5 * time.Second
+const removeTimeout = 5 * time.Second
 
-// tell makes sure that the other masters know a decision, and returns those that do
+// announceDecision makes sure that the other masters know a decision, and returns those that do
 // not.
-func (m *Role) tell(ctx context.Context, decided uint64, but []volume.NodeID) (away []string) {
-	var asked sync.WaitGroup
+func (m *Role) announceDecision(ctx context.Context, decided uint64, except []volume.NodeID) (away []string) {
+	var calls sync.WaitGroup
 	others := slices.DeleteFunc(m.group.Members(), func(mem consensus.Member) bool { return mem.RaftID == m.group.RaftID() })
 	unaware := make([]string, len(others))
 	for i, mem := range others {
 		n, ok := m.memberNode(mem.RaftID, mem.Addr)
-		if slices.Contains(but, n.ID) {
+		if slices.Contains(except, n.ID) {
 			continue
 		}
 		if !ok || !n.Alive {
 			unaware[i] = cmp.Or(n.MasterHTTP, mem.Addr)
 			continue
 		}
-		asked.Go(func() {
+		calls.Go(func() {
 			if m.client.Know(ctx, n, decided) != nil {
 				unaware[i] = n.MasterHTTP
 			}
@@ -168,7 +168,7 @@ func (m *Role) tell(ctx context.Context, decided uint64, but []volume.NodeID) (a
 	if len(others) > 0 {
 		_ = m.group.Confirm(ctx) // appends one more entry, from which they learn that the earlier ones are committed
 	}
-	asked.Wait()
+	calls.Wait()
 	return slices.DeleteFunc(unaware, func(name string) bool { return name == "" })
 }
 

@@ -34,8 +34,8 @@ func Recover(fs vfs.FS, cfg config.Config, without []volume.NodeID) (Recovered, 
 		return Recovered{}, err
 	}
 	defer dir.Close()
-	m := &recovering{without: without}
-	m.replicated = newReplicated(func(error) {}, nil)
+	m := &recoveryMachine{without: without}
+	m.catalogMachine = newCatalogMachine(func(error) {}, nil)
 	were, err := consensus.Recover(filepath.Join(cfg.Data, datadir.RaftDir), cfg.InternalAddr(), m)
 	if err != nil {
 		return Recovered{}, err
@@ -44,14 +44,14 @@ func Recover(fs vfs.FS, cfg config.Config, without []volume.NodeID) (Recovered, 
 	return Recovered{Cluster: cat.ClusterID(), Was: were, Volumes: len(cat.Volumes()), Waived: cat.Waived()}, nil
 }
 
-// recovering is a catalog whose snapshot becomes the recovered state.
-type recovering struct {
-	*replicated
+// recoveryMachine is a catalog whose snapshot becomes the recovered state.
+type recoveryMachine struct {
+	*catalogMachine
 	without []volume.NodeID
 }
 
 // Snapshot implements consensus.Machine.
-func (r *recovering) Snapshot() func(io.Writer) error {
+func (r *recoveryMachine) Snapshot() func(io.Writer) error {
 	now, _ := r.Catalog()
 	next, err := now.Recovered(r.without)
 	if err = errors.Join(err, r.stop(nil)); err != nil {

@@ -38,8 +38,8 @@ func (m *Role) ringMasters() (nodes []cluster.Node) {
 	return nodes
 }
 
-// clients is what the KeepConnected call needs from this master.
-type clients struct{ *Role }
+// ringClients is what the KeepConnected call needs from this master.
+type ringClients struct{ *Role }
 
 const (
 	// electionTime is how long a client that asks for the leader waits for one: as long as
@@ -51,7 +51,7 @@ const (
 )
 
 // Leads implements mastergrpc.Clients.
-func (c clients) Leads(ctx context.Context) (leader cluster.ViewMaster, self bool, err error) {
+func (c ringClients) Leads(ctx context.Context) (leader cluster.ViewMaster, self bool, err error) {
 	asked := time.Now()
 	tick := time.NewTicker(leaderPoll)
 	defer tick.Stop()
@@ -76,14 +76,14 @@ func (c clients) Leads(ctx context.Context) (leader cluster.ViewMaster, self boo
 }
 
 // Join implements mastergrpc.Clients.
-func (c clients) Join(ctx context.Context, client ring.Client) (*ring.Seat, error) {
+func (c ringClients) Join(ctx context.Context, client ring.Client) (*ring.Seat, error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
 	return c.ring.Join(ctx, client)
 }
 
 // List implements mastergrpc.Clients.
-func (c clients) List(ctx context.Context, kind, group string) ([]ring.Client, error) {
+func (c ringClients) List(ctx context.Context, kind, group string) ([]ring.Client, error) {
 	if n, ok := c.mesh.Node(c.LeaderHint().ID); ok && n.Version < ringVersion {
 		return nil, nil // no client can be connected to it
 	}

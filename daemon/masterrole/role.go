@@ -96,7 +96,7 @@ type Role struct {
 	dir     *datadir.Dir
 	clock   *clock.Clock
 	mesh    *gossip.Mesh
-	data    *replicated
+	data    *catalogMachine
 	events  *events.Log
 	log     catalogLog
 	group   *consensus.Group
@@ -111,7 +111,7 @@ type Role struct {
 	ring    *ring.Keeper
 	api     *masterhttp.API
 	balance atomic.Pointer[config.Hours] // master.balance, which changes live
-	coding  coding
+	coding  codeSettings
 }
 
 // quietAfterStuck is how long a master does not stand for election after a run
@@ -139,7 +139,7 @@ func Open(o Options) (*Role, error) {
 func (m *Role) Close() error { return errors.Join(m.group.Close(), m.events.Close()) }
 
 func (m *Role) openRaft() (err error) {
-	m.data = newReplicated(m.opts.Fail, m.events)
+	m.data = newCatalogMachine(m.opts.Fail, m.events)
 	if m.foreign, err = openForeignNodes(m.dir); err != nil {
 		return err
 	}
@@ -207,19 +207,19 @@ func (m *Role) Start(s Services) http.Handler {
 	m.balance.Store(&cfg.Master.Balance)
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
-		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.tell, Masters: m.viewMasters, Remove: m.remove, Foreign: m.foreign.list, Seen: m.seen.node, Logger: m.opts.Log,
+		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Seen: m.seen.node, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections,
-		BalanceRests: m.balanceRests, Coding: m.coding.get, Now: m.clock.Now,
+		BalanceRests: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
-			Grow: growth(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
+			Grow: writableTargets(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
 	})
 	m.master = master.New(master.Options{
-		Log: m.data, Gossip: m.mesh, Leader: refounding{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
+		Log: m.data, Gossip: m.mesh, Leader: takeoverLeader{s.Client, m}, Volumes: s.Volumes, Self: m.self, Logger: m.opts.Log, Hold: cfg.Limits.Hold,
 		Decisions: decisions{m},
 	})
 	m.ring = m.newRing()
 	m.api = masterhttp.New(masterhttp.Options{
-		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, Strangers: m.mesh.Strangers, Events: m.events.Events, Known: m.known, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
+		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, Strangers: m.mesh.Strangers, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
 		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
 		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles,
@@ -227,15 +227,15 @@ func (m *Role) Start(s Services) http.Handler {
 	masterpeer.Register(s.RPC, service{m.leader, m})
 	if s.GRPC != nil {
 		mastergrpc.New(mastergrpc.Options{
-			Master: m.master, Masters: m.masters, Clients: clients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.Version, Access: s.Access,
+			Master: m.master, Masters: m.masters, Clients: ringClients{m}, Ping: s.Ping, Log: m.opts.Log, Version: s.Version, Access: s.Access,
 			DefaultReplication: cfg.Master.DefaultReplication, VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		}).Register(s.GRPC)
 	}
 	return m.api.Handler()
 }
 
-// growth returns how many writable volumes to keep for each number of copies: always n.
-func growth(n int) (g [4]int) {
+// writableTargets returns how many writable volumes to keep for each number of copies: always n.
+func writableTargets(n int) (g [4]int) {
 	for i := range g {
 		g[i] = n
 	}
@@ -339,9 +339,9 @@ func (m *Role) Reload(cfg config.Config) {
 	m.balance.Store(&cfg.Master.Balance)
 }
 
-// balanceRests says why volumes must not be moved automatically at this time of day; ""
+// whyBalancePaused says why volumes must not be moved automatically at this time of day; ""
 // if they may.
-func (m *Role) balanceRests() string {
+func (m *Role) whyBalancePaused() string {
 	if hours := *m.balance.Load(); !hours.Has(time.Now()) {
 		return fmt.Sprintf("master.balance is %s", hours)
 	}

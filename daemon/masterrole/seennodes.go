@@ -16,21 +16,21 @@ import (
 )
 
 const (
-	// seenMost is how many nodes are remembered besides those that gossip knows.
-	seenMost = 1000
-	// meetTime is how long gossip needs after a start to meet the masters that are up. One of
+	// maxSeen is how many nodes are remembered besides those that gossip knows.
+	maxSeen = 1000
+	// gossipWarmUp is how long gossip needs after a start to meet the masters that are up. One of
 	// them may have gone back to an older release while this one was down.
-	meetTime = 2 * time.Second
+	gossipWarmUp = 2 * time.Second
 )
 
 // seenNodes remembers the nodes that gossip has shown to this master, across its restarts.
 // After a power cut gossip knows nothing of a host that has not come back: neither its address,
 // by which people name it, nor whether it would understand a command. Safe for concurrent use.
 type seenNodes struct {
-	dir    *datadir.Dir
-	log    *slog.Logger
-	opened time.Time
-	nodes  atomic.Pointer[[]seenNode] // those that gossip knows come first
+	dir      *datadir.Dir
+	log      *slog.Logger
+	openedAt time.Time
+	nodes    atomic.Pointer[[]seenNode] // those that gossip knows come first
 }
 
 // seenNode is one element of the file, which is a JSON list.
@@ -44,7 +44,7 @@ type seenNode struct {
 
 // openSeenNodes reads the file. A master can do without it, so damage is only logged.
 func openSeenNodes(dir *datadir.Dir, log *slog.Logger) *seenNodes {
-	s := &seenNodes{dir: dir, log: log, opened: time.Now()}
+	s := &seenNodes{dir: dir, log: log, openedAt: time.Now()}
 	var nodes []seenNode
 	text, err := dir.Read(datadir.SeenFile)
 	if err == nil && text != "" {
@@ -63,9 +63,9 @@ func (s *seenNodes) node(id volume.NodeID) cluster.Node {
 	return s.find(func(n seenNode) bool { return n.ID == id })
 }
 
-// master is node for a member of the raft group. It returns nothing during meetTime.
+// master is node for a member of the raft group. It returns nothing during gossipWarmUp.
 func (s *seenNodes) master(raftID string) cluster.Node {
-	if time.Since(s.opened) < meetTime {
+	if time.Since(s.openedAt) < gossipWarmUp {
 		return cluster.Node{}
 	}
 	return s.find(func(n seenNode) bool { return n.RaftID == raftID && n.Master != "" })
@@ -109,7 +109,7 @@ func (s *seenNodes) learn(members []cluster.Node) error {
 		return nil
 	}
 	rest := slices.DeleteFunc(slices.Clone(was), func(n seenNode) bool { return met[n.ID] })
-	nodes = append(nodes, rest[:min(len(rest), seenMost)]...)
+	nodes = append(nodes, rest[:min(len(rest), maxSeen)]...)
 	s.nodes.Store(&nodes)
 	text, err := json.Marshal(nodes)
 	if err != nil {

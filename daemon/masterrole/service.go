@@ -27,14 +27,14 @@ type service struct {
 func (s service) Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error) {
 	es, err := s.Leader.Grow(ctx, req)
 	if err == nil {
-		s.m.noteAsked(ctx, fmt.Sprintf("%s %s open", volume.Count(len(es), "new volume"), volume.Agree(len(es), "is", "are")))
+		s.m.logRequest(ctx, fmt.Sprintf("%s %s open", volume.Count(len(es), "new volume"), volume.Agree(len(es), "is", "are")))
 	}
 	return es, err
 }
 
 func (s service) Compact(ctx context.Context, what cluster.Compact) error {
 	if s.m.group.Leading() {
-		s.m.noteAsked(ctx, compactText(what))
+		s.m.logRequest(ctx, compactText(what))
 	}
 	return s.Leader.Compact(ctx, what)
 }
@@ -42,7 +42,7 @@ func (s service) Compact(ctx context.Context, what cluster.Compact) error {
 func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	out, err := s.Leader.Operate(ctx, op)
 	if err == nil {
-		s.m.noteAsked(ctx, operationText(op))
+		s.m.logRequest(ctx, operationText(op))
 	}
 	return out, err
 }
@@ -50,7 +50,7 @@ func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 func (s service) Memo(ctx context.Context, memo cluster.Memo) (cluster.Remembered, error) {
 	out, err := s.Leader.Memo(ctx, memo)
 	if err == nil && memo.Vacuum != nil && !memo.Vacuum.ByPlugin {
-		s.m.noteAsked(ctx, vacuumText(*memo.Vacuum))
+		s.m.logRequest(ctx, vacuumText(*memo.Vacuum))
 	}
 	return out, err
 }
@@ -71,8 +71,8 @@ func (s service) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volu
 	return e, nodes, nil
 }
 
-func (s service) Claim(ctx context.Context, key, print string) (c masterpeer.Claim, end func(answer []byte), err error) {
-	c.Answer, end, err = s.m.api.Claim(ctx, key, print)
+func (s service) Claim(ctx context.Context, key, fingerprint string) (c masterpeer.Claim, end func(response []byte), err error) {
+	c.Answer, end, err = s.m.api.Claim(ctx, key, fingerprint)
 	if errors.Is(err, masterhttp.ErrKeyReused) {
 		return masterpeer.Claim{Reused: true}, nil, nil
 	}
@@ -83,12 +83,12 @@ func (s service) Know(ctx context.Context, decided uint64) error {
 	return s.m.group.Reach(ctx, decided)
 }
 
-func (s service) HoldRing(_ context.Context, told ring.Held) (ring.Held, error) {
-	return s.m.ring.Hold(told), nil
+func (s service) HoldRing(_ context.Context, held ring.Held) (ring.Held, error) {
+	return s.m.ring.Hold(held), nil
 }
 
-func (s service) Notes(_ context.Context, ask cluster.NotesAsk) (cluster.Notes, error) {
-	return s.m.events.Tell(ask), nil
+func (s service) Notes(_ context.Context, req cluster.NotesAsk) (cluster.Notes, error) {
+	return s.m.events.Tell(req), nil
 }
 
 func (s service) WhoLeads() masterpeer.LeaderInfo { return s.m.LeaderHint() }

@@ -8,16 +8,16 @@ import (
 	"weedd/cluster/masterpeer"
 )
 
-// refounding is the leader as this master's clients see it. A takeover cannot reach a leader
+// takeoverLeader is the leader as this master's clients see it. A takeover cannot reach a leader
 // while the nodes of a lost cluster keep the masters from founding one. It then has them found
 // one first (rule R26).
-type refounding struct {
+type takeoverLeader struct {
 	*masterpeer.Client
 	m *Role
 }
 
 // Operate implements master.Leader.
-func (r refounding) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
+func (r takeoverLeader) Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error) {
 	genesis := r.m.genesis.Load()
 	lost := genesis.Leaderless()
 	if op.TakeOver == nil || len(lost) == 0 {

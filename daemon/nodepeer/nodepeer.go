@@ -28,8 +28,8 @@ func Register(r grpc.ServiceRegistrar, c *clock.Clock, history *traffic.History,
 		ServiceName: Service, HandlerType: (*any)(nil),
 		Methods: append([]grpc.MethodDesc{
 			Method("Ping", func(context.Context, *PingRequest) (*clock.Reading, error) { return new(c.Read()), nil }),
-			Method("History", func(_ context.Context, q *traffic.HistoryQuery) (*historyAnswer, error) {
-				return &historyAnswer{history.Ask(*q)}, nil
+			Method("History", func(_ context.Context, q *traffic.HistoryQuery) (*historyResponse, error) {
+				return &historyResponse{history.Ask(*q)}, nil
 			}),
 		}, more...),
 	}, struct{}{})

@@ -25,7 +25,7 @@ func (c *Client) pingAddress(ctx context.Context, target string, public func(clu
 		if target == "" || public(n) != target {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, pingTime)
+		ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 		defer cancel()
 		a, err := c.ReadClock(ctx, n)
 		if errors.Is(err, peercall.ErrUnknownCall) { // an older release: it is alive, but does not send its time
@@ -39,8 +39,8 @@ func (c *Client) pingAddress(ctx context.Context, target string, public func(clu
 	return 0, fmt.Errorf("%w: no node has the address %.100q", volume.ErrNotFound, target)
 }
 
-// pingTime is how long a node may take to answer.
-const pingTime = 3 * time.Second
+// pingTimeout is how long a node may take to answer.
+const pingTimeout = 3 * time.Second
 
 // Ping is ping for gRPC clients, which name the kind of the target.
 func (c *Client) Ping(ctx context.Context, kind, target string) (int64, error) {

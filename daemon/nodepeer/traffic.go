@@ -12,11 +12,11 @@ import (
 	"weedd/volume/web/traffic"
 )
 
-// trafficTime is how long nodes have to report their traffic.
-const trafficTime = 200 * time.Millisecond
+// trafficTimeout is how long nodes have to report their traffic.
+const trafficTimeout = 200 * time.Millisecond
 
-// historyAnswer is a node's report of the requests it served.
-type historyAnswer struct {
+// historyResponse is a node's report of the requests it served.
+type historyResponse struct {
 	Points map[int]*traffic.HistoryPoint `json:"points"`
 }
 
@@ -25,29 +25,29 @@ type historyAnswer struct {
 // silent.
 func (c *Client) Traffic(ctx context.Context, last time.Duration) cluster.Traffic {
 	q := historyQuery(time.Now(), last)
-	ctx, cancel := context.WithTimeout(ctx, trafficTime)
+	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
 	defer cancel()
 	nodes := c.Members()
-	answers := make([]*historyAnswer, len(nodes)) // nil for nodes that did not answer
-	var asked sync.WaitGroup
+	responses := make([]*historyResponse, len(nodes)) // nil for nodes that did not answer
+	var queries sync.WaitGroup
 	for i, n := range nodes {
 		switch {
 		case n.ID == c.Self:
-			answers[i] = &historyAnswer{c.History.Ask(q)}
+			responses[i] = &historyResponse{c.History.Ask(q)}
 		case n.Alive:
-			asked.Go(func() { answers[i] = c.askHistory(ctx, n, &q) })
+			queries.Go(func() { responses[i] = c.queryHistory(ctx, n, &q) })
 		}
 	}
-	asked.Wait()
-	return addUp(q, nodes, answers)
+	queries.Wait()
+	return sumTraffic(q, nodes, responses)
 }
 
-func (c *Client) askHistory(ctx context.Context, n cluster.Node, q *traffic.HistoryQuery) *historyAnswer {
+func (c *Client) queryHistory(ctx context.Context, n cluster.Node, q *traffic.HistoryQuery) *historyResponse {
 	conn, err := c.Conns.Conn(n.Internal, n.ID, masterpeer.UseControl)
 	if err != nil {
 		return nil
 	}
-	a, err := peercall.Call[historyAnswer](ctx, conn, Service, "History", q)
+	a, err := peercall.Call[historyResponse](ctx, conn, Service, "History", q)
 	if err != nil {
 		return nil
 	}
@@ -66,27 +66,27 @@ func historyQuery(now time.Time, last time.Duration) traffic.HistoryQuery {
 	return traffic.HistoryQuery{Now: now.UnixNano(), From: (now.Unix()/seconds - points) * seconds, Step: seconds, Points: int(points)}
 }
 
-// addUp sums up the nodes' answers.
-func addUp(q traffic.HistoryQuery, nodes []cluster.Node, answers []*historyAnswer) cluster.Traffic {
+// sumTraffic sums up the nodes' responses.
+func sumTraffic(q traffic.HistoryQuery, nodes []cluster.Node, responses []*historyResponse) cluster.Traffic {
 	t := cluster.Traffic{Step: int(q.Step), Points: make([]cluster.TrafficPoint, q.Points), Nodes: []cluster.TrafficNode{}}
 	all := make([]traffic.HistoryPoint, q.Points)
 	minute := min(60/int(q.Step), q.Points) // the points of the last one
 	for i, n := range nodes {
-		if answers[i] == nil {
+		if responses[i] == nil {
 			t.Silent = append(t.Silent, cmp.Or(n.VolumeHTTP, n.MasterHTTP, n.Internal))
 			continue
 		}
-		var lately traffic.HistoryPoint
-		for at, p := range answers[i].Points {
+		var lastMinute traffic.HistoryPoint
+		for at, p := range responses[i].Points {
 			if p == nil || at < 0 || at >= len(all) {
 				continue
 			}
 			all[at].Add(*p)
 			if at >= len(all)-minute {
-				lately.Add(*p)
+				lastMinute.Add(*p)
 			}
 		}
-		t.Nodes = append(t.Nodes, nodeTraffic(n.ID, lately, float64(minute)*float64(q.Step)))
+		t.Nodes = append(t.Nodes, nodeTraffic(n.ID, lastMinute, float64(minute)*float64(q.Step)))
 	}
 	for i, p := range all {
 		t.Points[i] = cluster.TrafficPoint{

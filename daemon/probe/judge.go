@@ -29,17 +29,17 @@ var register = porcupine.Model{
 	},
 }
 
-// checkFor limits the search in one file's history. The histories of a probe are short.
-const checkFor = 10 * time.Second
+// checkTimeout limits the search in one file's history. The histories of a probe are short.
+const checkTimeout = 10 * time.Second
 
 // judge fills in the report from the requests.
 func (p *prober) judge(r *Report) {
-	r.sum(p.ops)
+	r.summarize(p.ops)
 	files := map[volume.FileID][]op{}
 	for _, o := range p.ops {
 		switch {
 		case errors.Is(o.err, errWrong) || o.kind == lastGet && o.err != nil:
-			r.wrong("%s of %s at %s: %v", o.kind, o.id, o.at, o.err)
+			r.addWrong("%s of %s at %s: %v", o.kind, o.id, o.at, o.err)
 		case o.id.Key != 0:
 			files[o.id] = append(files[o.id], o)
 		}
@@ -48,16 +48,16 @@ func (p *prober) judge(r *Report) {
 	for id, ops := range files {
 		creators := slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return o.kind != submit && o.kind != assign })
 		if len(creators) > 1 {
-			r.wrong("file id %s was assigned %d times", id, len(creators))
+			r.addWrong("file id %s was assigned %d times", id, len(creators))
 			continue
 		}
-		if !linear(ops) {
-			r.wrong("file %s: no order of its requests explains the responses:%s", id, describe(ops))
+		if !isLinearizable(ops) {
+			r.addWrong("file %s: no order of its requests explains the responses:%s", id, describe(ops))
 		}
 	}
 }
 
-func linear(ops []op) bool {
+func isLinearizable(ops []op) bool {
 	var history []porcupine.Operation
 	for i, o := range ops {
 		reads := o.kind == get || o.kind == lastGet
@@ -70,7 +70,7 @@ func linear(ops []op) bool {
 		}
 		history = append(history, porcupine.Operation{ClientId: i, Input: o, Call: int64(o.begin), Output: o.value, Return: end})
 	}
-	return porcupine.CheckOperationsTimeout(register, history, checkFor) != porcupine.Illegal
+	return porcupine.CheckOperationsTimeout(register, history, checkTimeout) != porcupine.Illegal
 }
 
 func describe(ops []op) (text string) {

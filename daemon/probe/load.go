@@ -28,12 +28,12 @@ type node struct{ master, volume string } // host:port
 
 // prober is one run of a probe.
 type prober struct {
-	opt    Options
-	scheme string
-	nodes  []node
-	http   *http.Client
-	began  time.Time
-	closed struct{ reads, writes atomic.Bool } // set once a volume server has required a token
+	opt        Options
+	scheme     string
+	nodes      []node
+	http       *http.Client
+	began      time.Time
+	needsToken struct{ reads, writes atomic.Bool } // set once a volume server has required a token
 
 	mu      sync.Mutex
 	rand    *rand.Rand
@@ -89,7 +89,7 @@ func newProber(ctx context.Context, opt Options) (*prober, error) {
 		if rest, ok := strings.CutPrefix(m, "https://"); ok {
 			m, p.scheme = rest, "https"
 		}
-		volume, err := p.meet(ctx, m)
+		volume, err := p.findVolumeServer(ctx, m)
 		if err != nil {
 			p.http.CloseIdleConnections()
 			return nil, err
@@ -99,12 +99,12 @@ func newProber(ctx context.Context, opt Options) (*prober, error) {
 	return p, nil
 }
 
-// meetTime is how long it may take until all nodes know the addresses of one that has
+// discoveryTimeout is how long it may take until all nodes know the addresses of one that has
 // just started.
-const meetTime = 3 * time.Second
+const discoveryTimeout = 3 * time.Second
 
-// meet returns the volume server of the node whose master is at an address.
-func (p *prober) meet(ctx context.Context, address string) (volume string, err error) {
+// findVolumeServer returns the volume server of the node whose master is at an address.
+func (p *prober) findVolumeServer(ctx context.Context, address string) (volume string, err error) {
 	for began := time.Now(); ; {
 		v, err := p.view(ctx, address)
 		if err != nil {
@@ -118,10 +118,10 @@ func (p *prober) meet(ctx context.Context, address string) (volume string, err e
 				}
 			}
 		}
-		if time.Since(began) >= meetTime {
+		if time.Since(began) >= discoveryTimeout {
 			return "", fmt.Errorf("%s: no node of the cluster has both a master at this address and a volume server; use the addresses that `weedd status` shows", address)
 		}
-		if err := wait(ctx, meetTime/30); err != nil {
+		if err := wait(ctx, discoveryTimeout/30); err != nil {
 			return "", err
 		}
 	}
@@ -172,7 +172,7 @@ func (p *prober) load(ctx context.Context) {
 		case <-tick.C:
 			n, due := p.nodes[i%len(p.nodes)], p.now()
 			o := p.plan(due)
-			running.Go(func() { p.note(p.do(context.WithoutCancel(ctx), o, n)) })
+			running.Go(func() { p.record(p.do(context.WithoutCancel(ctx), o, n)) })
 		}
 	}
 }
@@ -221,9 +221,9 @@ func (p *prober) plan(due time.Duration) op {
 func (p *prober) do(ctx context.Context, o op, n node) op {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.opt.Timeout, fmt.Errorf("no response in %s", p.opt.Timeout))
 	defer cancel()
-	o = p.once(ctx, o, n)
+	o = p.attempt(ctx, o, n)
 	for i := 0; p.opt.MoveOn && i < len(p.nodes) && errors.Is(o.err, syscall.ECONNREFUSED); i++ {
-		o = p.once(ctx, o, p.nodes[i])
+		o = p.attempt(ctx, o, p.nodes[i])
 	}
 	if o.err != nil && ctx.Err() != nil {
 		o.err = context.Cause(ctx)
@@ -232,7 +232,7 @@ func (p *prober) do(ctx context.Context, o op, n node) op {
 	return o
 }
 
-func (p *prober) once(ctx context.Context, o op, n node) op {
+func (p *prober) attempt(ctx context.Context, o op, n node) op {
 	if o.at = n.master; o.kind == lastGet {
 		o.at = n.volume
 	}
@@ -242,17 +242,17 @@ func (p *prober) once(ctx context.Context, o op, n node) op {
 	case assign:
 		o.id, o.err = p.assign(ctx, n, o.value)
 	case overwrite:
-		_, o.err = p.file(ctx, http.MethodPut, n, o.id, p.content(o.value))
+		_, o.err = p.requestFile(ctx, http.MethodPut, n, o.id, p.content(o.value))
 	case remove:
-		_, o.err = p.file(ctx, http.MethodDelete, n, o.id, nil)
+		_, o.err = p.requestFile(ctx, http.MethodDelete, n, o.id, nil)
 	case get, lastGet:
 		o.value, o.err = p.get(ctx, n, o.id)
 	}
 	return o
 }
 
-// note records an op. A new file becomes available to other requests.
-func (p *prober) note(o op) {
+// record records an op. A new file becomes available to other requests.
+func (p *prober) record(o op) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ops = append(p.ops, o)
@@ -276,7 +276,7 @@ func (p *prober) query() string {
 }
 
 func (p *prober) submit(ctx context.Context, n node, value uint64) (volume.FileID, error) {
-	body, _, err := p.ask(ctx, http.MethodPost, n.master, "submit?"+p.query(), "", p.content(value))
+	body, _, err := p.send(ctx, http.MethodPost, n.master, "submit?"+p.query(), "", p.content(value))
 	if err != nil {
 		return volume.FileID{}, err
 	}
@@ -287,7 +287,7 @@ func (p *prober) submit(ctx context.Context, n node, value uint64) (volume.FileI
 // the master names. If that server is subject to the fault, it writes to the current
 // node's, which passes the file on.
 func (p *prober) assign(ctx context.Context, n node, value uint64) (volume.FileID, error) {
-	body, auth, err := p.ask(ctx, http.MethodGet, n.master, "dir/assign?"+p.query(), "", nil)
+	body, auth, err := p.send(ctx, http.MethodGet, n.master, "dir/assign?"+p.query(), "", nil)
 	if err != nil {
 		return volume.FileID{}, err
 	}
@@ -299,7 +299,7 @@ func (p *prober) assign(ctx context.Context, n node, value uint64) (volume.FileI
 	if !slices.ContainsFunc(p.nodes, func(n node) bool { return n.volume == at }) {
 		at = n.volume
 	}
-	_, _, err = p.ask(ctx, http.MethodPut, at, id.String(), auth, p.content(value))
+	_, _, err = p.send(ctx, http.MethodPut, at, id.String(), auth, p.content(value))
 	return id, err
 }
 
@@ -315,7 +315,7 @@ func parseFID(body []byte, at *string) (volume.FileID, error) {
 }
 
 func (p *prober) get(ctx context.Context, n node, id volume.FileID) (uint64, error) {
-	body, err := p.file(ctx, http.MethodGet, n, id, nil)
+	body, err := p.requestFile(ctx, http.MethodGet, n, id, nil)
 	var status *statusError
 	if errors.As(err, &status) && status.code == http.StatusNotFound {
 		return 0, nil
@@ -326,7 +326,7 @@ func (p *prober) get(ctx context.Context, n node, id volume.FileID) (uint64, err
 	return p.value(body)
 }
 
-// statusError is an answer with an error status.
+// statusError is a response with an error status.
 type statusError struct {
 	code int
 	text string
@@ -334,22 +334,22 @@ type statusError struct {
 
 func (e *statusError) Error() string { return fmt.Sprintf("%d %s", e.code, e.text) }
 
-// file sends a request for a file. Once a volume server has required a token, it first
+// requestFile sends a request for a file. Once a volume server has required a token, it first
 // gets one from the node's master.
-func (p *prober) file(ctx context.Context, method string, n node, id volume.FileID, body []byte) ([]byte, error) {
-	closed, query := &p.closed.writes, "dir/lookup?fileId="+id.String()
+func (p *prober) requestFile(ctx context.Context, method string, n node, id volume.FileID, body []byte) ([]byte, error) {
+	closed, query := &p.needsToken.writes, "dir/lookup?fileId="+id.String()
 	if method == http.MethodGet {
-		closed, query = &p.closed.reads, query+"&read=yes"
+		closed, query = &p.needsToken.reads, query+"&read=yes"
 	}
 	for {
 		asked, auth := closed.Load(), ""
 		if asked {
 			var err error
-			if _, auth, err = p.ask(ctx, http.MethodGet, n.master, query, "", nil); err != nil {
+			if _, auth, err = p.send(ctx, http.MethodGet, n.master, query, "", nil); err != nil {
 				return nil, err
 			}
 		}
-		answer, _, err := p.ask(ctx, method, n.volume, id.String(), auth, body)
+		answer, _, err := p.send(ctx, method, n.volume, id.String(), auth, body)
 		var status *statusError
 		if asked || !errors.As(err, &status) || status.code != http.StatusUnauthorized {
 			return answer, err
@@ -358,9 +358,9 @@ func (p *prober) file(ctx context.Context, method string, n node, id volume.File
 	}
 }
 
-// ask sends one request and returns the body of a successful answer, and the
+// send sends one request and returns the body of a successful response, and the
 // Authorization header in it for the next request.
-func (p *prober) ask(ctx context.Context, method, at, path, auth string, body []byte) (answer []byte, next string, err error) {
+func (p *prober) send(ctx context.Context, method, at, path, auth string, body []byte) (answer []byte, next string, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, p.scheme+"://"+at+"/"+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, "", err
@@ -388,7 +388,7 @@ func (p *prober) view(ctx context.Context, master string) (cluster.View, error) 
 	ctx, cancel := context.WithTimeout(ctx, p.opt.Timeout)
 	defer cancel()
 	var v cluster.View
-	body, _, err := p.ask(ctx, http.MethodGet, master, "cluster/view", "", nil)
+	body, _, err := p.send(ctx, http.MethodGet, master, "cluster/view", "", nil)
 	if err == nil {
 		err = json.Unmarshal(body, &v)
 	}

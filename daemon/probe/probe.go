@@ -58,7 +58,7 @@ const (
 	defaultFor     = 30 * time.Second
 	defaultRecover = 2 * time.Minute
 	defaultSize    = 1 << 10
-	mostInFlight   = 20_000 // limit on open requests if no answers come any more
+	maxInFlight    = 20_000 // limit on open requests if no responses come any more
 )
 
 func (o *Options) setDefaults() error {
@@ -77,8 +77,8 @@ func (o *Options) setDefaults() error {
 	switch {
 	case len(o.Masters) == 0:
 		return errors.New("no master given; name the masters of the nodes that will stay up")
-	case o.Rate < 0 || o.Timeout < 0 || o.Rate*o.Timeout.Seconds() > mostInFlight:
-		return fmt.Errorf("%g requests per second with a timeout of %s could exceed the limit of %d requests at a time", o.Rate, o.Timeout, mostInFlight)
+	case o.Rate < 0 || o.Timeout < 0 || o.Rate*o.Timeout.Seconds() > maxInFlight:
+		return fmt.Errorf("%g requests per second with a timeout of %s could exceed the limit of %d requests at a time", o.Rate, o.Timeout, maxInFlight)
 	case o.Size < headSize || o.Size > 64<<20:
 		return fmt.Errorf("files of %d bytes: the size must be between %d bytes and 64 MiB", o.Size, headSize)
 	}
@@ -108,7 +108,7 @@ func Run(ctx context.Context, opt Options, fault Fault) (*Report, error) {
 	ended := make(chan struct{})
 	go func() { defer close(ended); p.load(loadCtx) }()
 
-	r, err := p.through(ctx, fault)
+	r, err := p.runFault(ctx, fault)
 	stop()
 	<-ended // wait for requests in flight, each at most Timeout
 	if err != nil {
@@ -122,8 +122,8 @@ func Run(ctx context.Context, opt Options, fault Fault) (*Report, error) {
 	return r, nil
 }
 
-// through injects and heals the fault under load.
-func (p *prober) through(ctx context.Context, fault Fault) (r *Report, err error) {
+// runFault injects and heals the fault under load.
+func (p *prober) runFault(ctx context.Context, fault Fault) (r *Report, err error) {
 	r = &Report{Fault: fault.Name, Wrong: []string{}}
 	p.opt.Progress(fmt.Sprintf("%g requests per second to %s, no fault, for %s", p.opt.Rate, volume.Count(len(p.nodes), "node"), p.opt.Steady))
 	if err := wait(ctx, p.opt.Steady); err != nil {
@@ -143,7 +143,7 @@ func (p *prober) through(ctx context.Context, fault Fault) (r *Report, err error
 		return nil, err
 	}
 	p.opt.Progress("waiting until every volume has all its copies")
-	if err := p.await(ctx, complete); err != nil {
+	if err := p.await(ctx, checkComplete); err != nil {
 		r.Wrong = append(r.Wrong, err.Error())
 	}
 	r.whole = p.now()

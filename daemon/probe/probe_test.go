@@ -247,7 +247,7 @@ func TestHistories(t *testing.T) {
 		{"but not be taken back", []op{at(submit, 1, 0, 1, nil), at(remove, 0, 2, 3, unknown), at(get, 0, 4, 5, nil), at(lastGet, 1, 6, 7, nil)}, false},
 		{"two copies that differ", []op{at(submit, 1, 0, 1, nil), at(overwrite, 2, 2, 3, unknown), at(lastGet, 2, 4, 5, nil), at(lastGet, 1, 6, 7, nil)}, false},
 	} {
-		if got := linear(c.ops); got != c.want {
+		if got := isLinearizable(c.ops); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}

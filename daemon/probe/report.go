@@ -43,7 +43,7 @@ type Counts struct {
 	Latency Latency `json:"latency_ms"`
 }
 
-// Latency is measured from when a request was due until its answer was complete.
+// Latency is measured from when a request was due until its response was complete.
 type Latency struct {
 	P50  float64 `json:"p50"`
 	P99  float64 `json:"p99"`
@@ -55,17 +55,17 @@ type Latency struct {
 func (r *Report) Good() bool { return r.Steady.Failed+r.During.Failed+len(r.Wrong) == 0 }
 
 const (
-	mostExamples = 5
-	mostSlowest  = 8
+	maxExamples = 5
+	maxSlowest  = 8
 )
 
-func (r *Report) wrong(format string, args ...any) {
+func (r *Report) addWrong(format string, args ...any) {
 	r.Wrong = append(r.Wrong, fmt.Sprintf(format, args...))
 }
 
-// sum counts the requests of the run. A request in flight when the fault was injected
+// summarize counts the requests of the run. A request in flight when the fault was injected
 // counts as during the fault.
-func (r *Report) sum(ops []op) {
+func (r *Report) summarize(ops []op) {
 	r.WholeMS = ms(r.whole - r.healed)
 	steady := func(o op) bool { return o.end <= r.injected }
 	r.Steady = phase(slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !steady(o) }), 0, r.injected)
@@ -103,14 +103,14 @@ func phase(ops []op, from, to time.Duration) Phase {
 }
 
 func (p *Phase) example(o op) {
-	if len(p.Examples) < mostExamples {
+	if len(p.Examples) < maxExamples {
 		p.Examples = append(p.Examples, fmt.Sprintf("%s: %v", o, o.err))
 	}
 }
 
 func slowest(ops []op) (text []string) {
 	ops = slices.SortedFunc(slices.Values(ops), func(a, b op) int { return cmp.Compare(b.end-b.begin, a.end-a.begin) })
-	for _, o := range ops[:min(len(ops), mostSlowest)] {
+	for _, o := range ops[:min(len(ops), maxSlowest)] {
 		text = append(text, o.String())
 	}
 	return text

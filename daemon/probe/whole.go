@@ -11,8 +11,8 @@ import (
 	"weedd/volume"
 )
 
-// complete returns an error unless every volume has all its copies in sync.
-func complete(v cluster.View) error {
+// checkComplete returns an error unless every volume has all its copies in sync.
+func checkComplete(v cluster.View) error {
 	if v.Leader.Address == "" {
 		return errors.New("no master leads")
 	}
@@ -25,9 +25,9 @@ func complete(v cluster.View) error {
 	return nil
 }
 
-// equal returns an error unless all copies of each volume exist and are committed to the
+// checkCopiesEqual returns an error unless all copies of each volume exist and are committed to the
 // same end.
-func equal(v cluster.View) error {
+func checkCopiesEqual(v cluster.View) error {
 	for _, vol := range v.Volumes {
 		for _, c := range vol.Copies {
 			first, r := vol.Copies[0].Report, c.Report
@@ -40,15 +40,15 @@ func equal(v cluster.View) error {
 			}
 		}
 	}
-	return complete(v)
+	return checkComplete(v)
 }
 
-// pollEvery is how often the cluster's state is polled.
-const pollEvery = 50 * time.Millisecond
+// pollInterval is how often the cluster's state is polled.
+const pollInterval = 50 * time.Millisecond
 
 // await polls the first node's master until ok returns nil, for at most Options.Recover.
 func (p *prober) await(ctx context.Context, ok func(cluster.View) error) error {
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for began := time.Now(); ; {
 		v, err := p.view(ctx, p.nodes[0].master)
@@ -74,8 +74,8 @@ const readers = 16
 // until all copies are equal. If they do not become equal, that is an error in the
 // report, and the files are read anyway.
 func (p *prober) readAll(ctx context.Context) error {
-	if err := p.await(ctx, equal); err != nil {
-		p.note(op{kind: lastGet, at: p.nodes[0].master, err: fmt.Errorf("%w: %w", errWrong, err)})
+	if err := p.await(ctx, checkCopiesEqual); err != nil {
+		p.record(op{kind: lastGet, at: p.nodes[0].master, err: fmt.Errorf("%w: %w", errWrong, err)})
 	}
 	v, err := p.view(ctx, p.nodes[0].master)
 	if err != nil {
@@ -96,12 +96,12 @@ func (p *prober) readAll(ctx context.Context) error {
 	for _, id := range p.written() {
 		holders := at[id.Volume]
 		if len(holders) == 0 {
-			p.note(op{kind: lastGet, id: id, err: fmt.Errorf("%w: volume %d is gone", errWrong, id.Volume)})
+			p.record(op{kind: lastGet, id: id, err: fmt.Errorf("%w: volume %d is gone", errWrong, id.Volume)})
 		}
 		for _, n := range holders {
 			slots <- struct{}{}
 			o := op{kind: lastGet, id: id, begin: p.now()}
-			running.Go(func() { p.note(p.do(ctx, o, n)); <-slots })
+			running.Go(func() { p.record(p.do(ctx, o, n)); <-slots })
 		}
 	}
 	running.Wait()

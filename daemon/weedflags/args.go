@@ -35,7 +35,7 @@ func Split(args []string) (before []string, command string, after []string) {
 		if !isFlag {
 			return args[:i], args[i], args[i+1:]
 		}
-		if f, ok := find("server", name); ok && !f.yesno() && value == nil {
+		if f, ok := find("server", name); ok && !f.isBool() && value == nil {
 			i++ // the next word is its value
 		}
 	}
@@ -56,11 +56,11 @@ func cutFlag(arg string) (name string, value *string, ok bool) {
 	return name, value, true
 }
 
-// take reads the flags of the command line, then those from the environment and the file
+// readArgs reads the flags of the command line, then those from the environment and the file
 // of -options.
-func (t *translation) take(args []string) error {
+func (t *translation) readArgs(args []string) error {
 	if !slices.Contains([]string{"server", "master", "volume"}, t.command) {
-		return fmt.Errorf("unknown command %q; the commands are server, master and volume", clip(t.command))
+		return fmt.Errorf("unknown command %q; the commands are server, master and volume", shorten(t.command))
 	}
 	for len(args) > 0 {
 		name, value, ok := cutFlag(args[0])
@@ -68,7 +68,7 @@ func (t *translation) take(args []string) error {
 		args = args[1:]
 		if !ok {
 			if word != "--" {
-				t.faults.add(strconv.Quote(clip(word)), "is not a flag; flags begin with -, and booleans take their value after =, as in -disableHttp=true")
+				t.faults.add(strconv.Quote(shorten(word)), "is not a flag; flags begin with -, and booleans take their value after =, as in -disableHttp=true")
 			}
 			continue
 		}
@@ -76,18 +76,18 @@ func (t *translation) take(args []string) error {
 		if !known && (name == "h" || name == "help") {
 			return stdflag.ErrHelp
 		}
-		if value == nil && !f.yesno() && len(args) > 0 && (known || !strings.HasPrefix(args[0], "-")) {
+		if value == nil && !f.isBool() && len(args) > 0 && (known || !strings.HasPrefix(args[0], "-")) {
 			value, args = &args[0], args[1:]
 		}
 		switch {
 		case !known:
-			t.faults.add("-"+clip(name), "`weed %s` has no such flag%s", t.command, t.hint(name))
-		case value == nil && f.yesno():
-			t.give(f, "true", "-"+name)
+			t.faults.add("-"+shorten(name), "`weed %s` has no such flag%s", t.command, t.hint(name))
+		case value == nil && f.isBool():
+			t.setFlag(f, "true", "-"+name)
 		case value == nil:
 			t.faults.add("-"+name, "needs a value")
 		default:
-			t.give(f, *value, "-"+name)
+			t.setFlag(f, *value, "-"+name)
 		}
 	}
 	t.readEnvironment()
@@ -95,16 +95,16 @@ func (t *translation) take(args []string) error {
 	return nil
 }
 
-// give records the value of a flag.
-func (t *translation) give(f flag, value, name string) {
+// setFlag records the value of a flag.
+func (t *translation) setFlag(f flag, value, name string) {
 	if !utf8.ValidString(value) {
-		t.faults.add(name, "%q is not valid UTF-8", clip(value))
+		t.faults.add(name, "%q is not valid UTF-8", shorten(value))
 		return
 	}
-	if f.yesno() {
+	if f.isBool() {
 		yes, err := strconv.ParseBool(value)
 		if err != nil {
-			t.faults.add(name, "%q is neither true nor false", clip(value))
+			t.faults.add(name, "%q is neither true nor false", shorten(value))
 			return
 		}
 		value = strconv.FormatBool(yes)
@@ -137,7 +137,7 @@ func (t *translation) readEnvironment() {
 			if _, typed := t.given[f.id()]; typed || value == "" || f.key == "" && f.instead == "" {
 				continue
 			}
-			t.give(f, value, "variable "+variable)
+			t.setFlag(f, value, "variable "+variable)
 			t.note("%s is set in the environment and is used as -%s.", variable, name)
 		}
 	}
@@ -176,11 +176,11 @@ func (t *translation) readOptions() {
 		if !known { // the file may have flags of other commands
 			continue
 		}
-		if value == "" && f.yesno() {
+		if value == "" && f.isBool() {
 			value = "true"
 		}
 		if !typed[f.id()] {
-			t.give(f, value, clip(name)+" in "+path)
+			t.setFlag(f, value, shorten(name)+" in "+path)
 		}
 	}
 }
@@ -211,8 +211,8 @@ func (t *translation) note(format string, args ...any) {
 	t.start.Notes = append(t.start.Notes, fmt.Sprintf(format, args...))
 }
 
-// plain translates the flags that map directly to a key.
-func (t *translation) plain() {
+// translatePlainFlags translates the flags that map directly to a key.
+func (t *translation) translatePlainFlags() {
 	for _, f := range flags {
 		if len(f.in(t.command)) == 0 {
 			continue
@@ -231,7 +231,7 @@ func (t *translation) plain() {
 			}
 		case f.instead != "" && g.value == "true":
 			t.faults.add(g.name, "weedd has no such service: %s", f.instead)
-		case f.why != "" && g.value != f.usual:
+		case f.why != "" && g.value != f.neutral:
 			t.note("%s has no effect here: %s.", g.name, f.why)
 		}
 	}

@@ -104,7 +104,7 @@ func loads(h host, s *Start) error {
 		if info, err := h.stat(path); err == nil {
 			return info, nil
 		}
-		return keyToBe{}, nil
+		return plannedKeyFile{}, nil
 	}
 	loaded, err := config.Loader{Interfaces: h.addresses, Stat: stat}.Parse("", []byte(s.TOML))
 	if err == nil && loaded.Data != s.State {

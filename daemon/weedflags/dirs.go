@@ -38,7 +38,7 @@ func (t *translation) directories() {
 		dirs[i] = t.absolute(dirs[i])
 	}
 	homes = append(homes, dirs...)
-	t.start.State = t.state(homes)
+	t.start.State = t.stateDir(homes)
 	t.cfg.Data = t.start.State
 	t.start.keyFile = filepath.Join(homes[0], "cluster.key")
 	if t.cfg.Has(cluster.RoleVolume) {
@@ -54,9 +54,9 @@ func (t *translation) dirFlag() string {
 	return "dir"
 }
 
-// state returns this command's state directory: an existing one in any of the
+// stateDir returns this command's state directory: an existing one in any of the
 // directories, or a new one in the first.
-func (t *translation) state(homes []string) string {
+func (t *translation) stateDir(homes []string) string {
 	var found []string
 	marked := ""
 	for i, dir := range homes {
@@ -64,7 +64,7 @@ func (t *translation) state(homes []string) string {
 			if other != t.command && (other == "server" || t.command == "server") && t.exists(filepath.Join(dir, "weedd-"+other)) {
 				dirFlag := map[string]string{"server": "-dir", "master": "-mdir", "volume": "-dir"}[other]
 				t.faults.add(t.name(t.dirFlag()), "%s belongs to a node that `weed %s` started; continue with `weed %[2]s %s=%s`, or use another directory, such as %s",
-					dir, other, dirFlag, quoted(dir), quoted(dir+"-"+t.command))
+					dir, other, dirFlag, shellQuote(dir), shellQuote(dir+"-"+t.command))
 			}
 		}
 		if own := filepath.Join(dir, "weedd-"+t.command); t.exists(own) {
@@ -88,8 +88,8 @@ func (t *translation) state(homes []string) string {
 
 // disks configures each directory as a disk.
 func (t *translation) disks(dirs []string) {
-	types := t.each("volume.disk", dirs)
-	counts := t.each("volume.max", dirs)
+	types := t.valuePerDir("volume.disk", dirs)
+	counts := t.valuePerDir("volume.max", dirs)
 	index := t.value("volume.dir.idx", "")
 	if index != "" {
 		if index = t.absolute(index); !t.exists(index) {
@@ -100,14 +100,14 @@ func (t *translation) disks(dirs []string) {
 	for i, dir := range dirs {
 		d := config.Disk{Path: dir}
 		if kind, err := volume.ParseDiskType(types[i]); err != nil {
-			t.faults.add(t.name("volume.disk"), "%q is not a disk type; write hdd, ssd or a name of your choice", clip(types[i]))
+			t.faults.add(t.name("volume.disk"), "%q is not a disk type; write hdd, ssd or a name of your choice", shorten(types[i]))
 		} else {
 			d.Type = kind
 		}
 		if counts[i] != "" {
 			n, err := strconv.ParseUint(counts[i], 10, 31)
 			if err != nil {
-				t.faults.add(t.name("volume.max"), "%q is not a number of volumes; 0 means as many as fit", clip(counts[i]))
+				t.faults.add(t.name("volume.max"), "%q is not a number of volumes; 0 means as many as fit", shorten(counts[i]))
 			}
 			d.Max = int(n)
 		}
@@ -118,9 +118,9 @@ func (t *translation) disks(dirs []string) {
 	}
 }
 
-// each returns the value of a flag for each directory. The flag has one value for all, or
+// valuePerDir returns the value of a flag for each directory. The flag has one value for all, or
 // a list.
-func (t *translation) each(id string, dirs []string) []string {
+func (t *translation) valuePerDir(id string, dirs []string) []string {
 	out := make([]string, len(dirs))
 	values := words(t.value(id, ""))
 	switch len(values) {
@@ -144,14 +144,14 @@ func (t *translation) checkTemp() error {
 		return nil // Prepare creates it
 	}
 	if err != nil {
-		return plainly(err)
+		return withoutSyscall(err)
 	}
-	return t.start.isOurs(info)
+	return t.start.checkTempOwner(info)
 }
 
-// isOurs returns an error unless the temporary directory belongs to this user and is
+// checkTempOwner returns an error unless the temporary directory belongs to this user and is
 // closed to others.
-func (s *Start) isOurs(info fs.FileInfo) error {
+func (s *Start) checkTempOwner(info fs.FileInfo) error {
 	owner, ok := info.Sys().(*syscall.Stat_t)
 	if !info.IsDir() || info.Mode().Perm()&0o077 != 0 || ok && int(owner.Uid) != s.user {
 		return fmt.Errorf("%s is not private to this user, so others could change its contents; name a directory of your own", s.temp)
@@ -168,9 +168,9 @@ func (s *Start) Prepare() error {
 		}
 		info, err := os.Lstat(s.temp)
 		if err != nil {
-			return plainly(err)
+			return withoutSyscall(err)
 		}
-		if err := s.isOurs(info); err != nil {
+		if err := s.checkTempOwner(info); err != nil {
 			return err
 		}
 	}
@@ -181,15 +181,15 @@ func (s *Start) Prepare() error {
 			}
 			continue
 		}
-		if err := s.keep(name, key+"\n"); err != nil {
+		if err := s.writeState(name, key+"\n"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// keep writes a file in State that only this user can read.
-func (s *Start) keep(name, text string) error {
+// writeState writes a file in State that only this user can read.
+func (s *Start) writeState(name, text string) error {
 	if err := os.MkdirAll(s.State, 0o750); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}

@@ -18,7 +18,7 @@ func file(cfg config.Config, remarks map[string]string) string {
 	usual := config.Default()
 	usual.Roles = cluster.RoleMaster | cluster.RoleVolume
 	known := map[string]bool{}
-	each(usual, func(section, line string) { known[section+line] = true })
+	forEachLine(usual, func(section, line string) { known[section+line] = true })
 	for _, line := range []string{`type = "hdd"`, "max = 0"} {
 		known["[[volume.disks]]"+line] = true
 	}
@@ -27,7 +27,7 @@ func file(cfg config.Config, remarks map[string]string) string {
 	var b strings.Builder
 	b.WriteString("# Run it with: weedd run --config FILE\n# Keys that are not set here have their defaults; see `weedd config default`.\n\n")
 	open := ""
-	each(cfg, func(section, line string) {
+	forEachLine(cfg, func(section, line string) {
 		header := line == section
 		if header && section != "[master]" && section != "[volume]" && section != "[[volume.disks]]" || known[section+line] && !header {
 			return
@@ -48,8 +48,8 @@ func file(cfg config.Config, remarks map[string]string) string {
 	return b.String()
 }
 
-// each calls f for every line of a configuration, with the header of its section.
-func each(cfg config.Config, f func(section, line string)) {
+// forEachLine calls f for every line of a configuration, with the header of its section.
+func forEachLine(cfg config.Config, f func(section, line string)) {
 	var b bytes.Buffer
 	_ = config.Loaded{Config: cfg}.Write(&b) // writing to a buffer cannot fail
 	section := ""
@@ -95,7 +95,7 @@ func (s *Start) load(l config.Loader) (config.Config, error) {
 func (t *translation) check() {
 	stat := func(path string) (fs.FileInfo, error) {
 		if t.start.secrets[filepath.Base(path)] != "" && filepath.Dir(path) == t.start.State {
-			return keyToBe{}, nil
+			return plannedKeyFile{}, nil
 		}
 		return t.stat(path)
 	}
@@ -104,8 +104,8 @@ func (t *translation) check() {
 	}
 }
 
-// keyToBe stands for a key file that Prepare will write.
-type keyToBe struct{ fs.FileInfo }
+// plannedKeyFile stands for a key file that Prepare will write.
+type plannedKeyFile struct{ fs.FileInfo }
 
-func (keyToBe) IsDir() bool       { return false }
-func (keyToBe) Mode() fs.FileMode { return 0o600 }
+func (plannedKeyFile) IsDir() bool       { return false }
+func (plannedKeyFile) Mode() fs.FileMode { return 0o600 }

@@ -13,7 +13,7 @@ import (
 // steps of Parse.
 type flag struct {
 	names
-	usual   string // default value, or one that changes nothing; "true" or "false" for a flag that needs no value
+	neutral string // default value, or one that changes nothing; "true" or "false" for a flag that needs no value
 	key     string // key that it sets or contributes to; messages name the first flag of a key
 	set     func(c *config.Config, value string) error
 	why     string // why it has no effect
@@ -45,7 +45,7 @@ func (n names) in(command string) []string {
 // one.
 func (n names) id() string { return strings.Fields(n.server + " " + n.master + " " + n.volume)[0] }
 
-func (f flag) yesno() bool { return f.usual == "true" || f.usual == "false" }
+func (f flag) isBool() bool { return f.neutral == "true" || f.neutral == "false" }
 
 // find returns the flag with that name.
 func find(command, name string) (flag, bool) {
@@ -83,24 +83,24 @@ var flags = slices.Concat([]flag{
 	{names: volumes("dir.idx"), key: "volume.disks"},
 	{names: masters("peers"), key: "gossip.join"},
 	{names: names{"", "", "master mserver"}, key: "gossip.join"},
-	{names: names{"master", "", ""}, usual: "true", key: "roles"},
-	{names: names{"volume", "", ""}, usual: "true", key: "roles"},
+	{names: names{"master", "", ""}, neutral: "true", key: "roles"},
+	{names: names{"volume", "", ""}, neutral: "true", key: "roles"},
 	{names: every("clusterKey"), key: "cluster_key"},
 	{names: every("options")},
 	{names: every("config_dir")},
-	{names: every("toml"), usual: "false"},
+	{names: every("toml"), neutral: "false"},
 
 	{names: storing("dataCenter"), key: "data_center", set: func(c *config.Config, v string) error { return text(&c.DataCenter, v) }},
 	{names: storing("rack"), key: "rack", set: func(c *config.Config, v string) error { return text(&c.Rack, v) }},
 	{names: every("whiteList"), key: "access.allow", set: func(c *config.Config, v string) error { return list(&c.Access.Allow, v) }},
-	{names: names{"disableHttp", "disableHttp", ""}, usual: "false", key: "master.files", set: func(c *config.Config, v string) error { return unless(&c.Master.Files, v) }},
+	{names: names{"disableHttp", "disableHttp", ""}, neutral: "false", key: "master.files", set: func(c *config.Config, v string) error { return unless(&c.Master.Files, v) }},
 	{names: names{"master.defaultReplication master.defaultReplicaPlacement", "defaultReplication defaultReplicaPlacement", ""},
 		key: "master.default_replication", set: func(c *config.Config, v string) error { return copies(&c.Master.DefaultReplication, v) }},
 	{names: masters("volumeSizeLimitMB"), key: "master.volume_size_limit", set: func(c *config.Config, v string) error { return size(&c.Master.VolumeSizeLimit, v, config.MB) }},
 	{names: masters("garbageThreshold"), key: "master.garbage_threshold", set: func(c *config.Config, v string) error { return share(&c.Master.GarbageThreshold, v) }},
 	{names: volumes("publicUrl"), key: "volume.public_url", set: func(c *config.Config, v string) error { return text(&c.Volume.PublicURL, v) }},
 	{names: volumes("readMode"), key: "volume.read_mode", set: func(c *config.Config, v string) error { return text(&c.Volume.ReadMode, v) }},
-	{names: volumes("read.redirect"), usual: "false", key: "volume.read_mode", set: redirect},
+	{names: volumes("read.redirect"), neutral: "false", key: "volume.read_mode", set: redirect},
 	{names: volumes("maintenanceMBps"), key: "volume.repair_rate", set: func(c *config.Config, v string) error { return size(&c.Volume.RepairRate, v, config.MiB) }},
 	{names: volumes("fileSizeLimitMB"), key: "limits.file_size", set: func(c *config.Config, v string) error { return size(&c.Limits.FileSize, v, config.MiB) }},
 	{names: volumes("concurrentUploadLimitMB"), key: "limits.in_flight", set: func(c *config.Config, v string) error { return memory(&c.Limits.InFlight, v) }},
@@ -108,52 +108,52 @@ var flags = slices.Concat([]flag{
 	{names: masters("port.grpc"), key: "master.grpc", set: func(c *config.Config, v string) error { return grpcPort(&c.Master.GRPC, v) }},
 	{names: volumes("port.grpc"), key: "volume.grpc", set: func(c *config.Config, v string) error { return grpcPort(&c.Volume.GRPC, v) }},
 	{names: every("v"), key: "log.level", set: verbose},
-	{names: every("log_json"), usual: "false", key: "log.format", set: logJSON},
+	{names: every("log_json"), neutral: "false", key: "log.format", set: logJSON},
 
 	{names: storing("idleTimeout"), why: "a connection is closed after 2 minutes without a request"},
 	{names: every("pulseSeconds"), why: "nodes detect failed nodes automatically"},
 	{names: volumes("minFreeSpacePercent"), why: minFree},
 	{names: volumes("minFreeSpace"), why: minFree},
-	{names: every("metricsPort"), usual: "0", why: onPublic},
+	{names: every("metricsPort"), neutral: "0", why: onPublic},
 	{names: every("metricsIp"), why: onPublic},
 	{names: every("cpuprofile"), why: noProfiles},
 	{names: every("memprofile"), why: noProfiles},
-	{names: every("debug"), usual: "false", why: noProfiles},
+	{names: every("debug"), neutral: "false", why: noProfiles},
 	{names: every("debug.port"), why: noProfiles},
-	{names: volumes("pprof"), usual: "false", why: noProfiles},
-	{names: masters("volumePreallocate"), usual: "false", why: "a volume takes disk space only as it fills"},
+	{names: volumes("pprof"), neutral: "false", why: noProfiles},
+	{names: masters("volumePreallocate"), neutral: "false", why: "a volume takes disk space only as it fills"},
 	{names: masters("maxParallelVacuumPerServer"), why: "a volume server compacts one volume at a time"},
 	{names: masters("metrics.address"), why: noPush},
 	{names: masters("metrics.intervalSeconds"), why: noPush},
-	{names: masters("resumeState"), usual: "true", why: "a master always resumes from its data directory"},
-	{names: masters("raftHashicorp"), usual: "false", why: ofItself},
-	{names: masters("raftBootstrap"), usual: "false", why: ofItself},
+	{names: masters("resumeState"), neutral: "true", why: "a master always resumes from its data directory"},
+	{names: masters("raftHashicorp"), neutral: "false", why: ofItself},
+	{names: masters("raftBootstrap"), neutral: "false", why: ofItself},
 	{names: masters("heartbeatInterval"), why: ofItself},
 	{names: masters("electionTimeout"), why: ofItself},
 	{names: masters("telemetry.url"), why: silent},
-	{names: masters("telemetry"), usual: "false", why: silent},
+	{names: masters("telemetry"), neutral: "false", why: silent},
 	{names: volumes("id"), why: "a node generates its id and keeps it in its data directory"},
 	{names: volumes("index"), why: oneIndex},
 	{names: volumes("index.leveldbTimeout"), why: oneIndex},
 	{names: volumes("tags"), why: "volumes are placed by disk type, not by tags"},
-	{names: volumes("images.fix.orientation"), usual: "false", why: "files are stored unchanged"},
-	{names: volumes("compactionMBps"), usual: "0", why: "compaction is not rate-limited"},
+	{names: volumes("images.fix.orientation"), neutral: "false", why: "files are stored unchanged"},
+	{names: volumes("compactionMBps"), neutral: "0", why: "compaction is not rate-limited"},
 	{names: volumes("preStopSeconds"), why: "a stop waits for the requests in flight"},
 	{names: volumes("inflightUploadDataTimeout"), why: "an upload waits up to 10 s for memory"},
 	{names: volumes("inflightDownloadDataTimeout"), why: "a read waits up to 10 s for memory"},
-	{names: volumes("hasSlowRead"), usual: "true", why: "slow readers do not block other requests"},
+	{names: volumes("hasSlowRead"), neutral: "true", why: "slow readers do not block other requests"},
 	{names: volumes("readBufferSizeMB"), why: "reads have no such buffer"},
-	{names: names{"volume.allowUntrustedRemoteEndpoints", "", "volume.allowUntrustedRemoteEndpoints"}, usual: "false", why: "nothing is fetched from remote storage"},
-	{names: every("maxCpu"), usual: "0", why: "the variable GOMAXPROCS limits the number of processors used"},
+	{names: names{"volume.allowUntrustedRemoteEndpoints", "", "volume.allowUntrustedRemoteEndpoints"}, neutral: "false", why: "nothing is fetched from remote storage"},
+	{names: every("maxCpu"), neutral: "0", why: "the variable GOMAXPROCS limits the number of processors used"},
 
-	{names: every("logtostderr"), usual: "true", why: toStderr},
-	{names: every("alsologtostderr"), usual: "true", why: toStderr},
+	{names: every("logtostderr"), neutral: "true", why: toStderr},
+	{names: every("alsologtostderr"), neutral: "true", why: toStderr},
 	{names: every("stderrthreshold"), why: toStderr},
 	{names: every("logdir"), why: toStderr},
 	{names: every("log_max_size_mb"), why: toStderr},
 	{names: every("log_max_files"), why: toStderr},
 	{names: every("log_rotate_hours"), why: toStderr},
-	{names: every("log_compress"), usual: "false", why: toStderr},
+	{names: every("log_compress"), neutral: "false", why: toStderr},
 	{names: every("vmodule"), why: oneLevel},
 	{names: every("log_backtrace_at"), why: oneLevel},
 },
@@ -175,12 +175,12 @@ var flags = slices.Concat([]flag{
 // service returns the flags of a service that weedd does not have: the one that starts
 // it, and its options, which have no effect on their own.
 func service(name, instead, texts, yesnos string) []flag {
-	out := []flag{{names: names{server: name}, usual: "false", instead: instead}}
+	out := []flag{{names: names{server: name}, neutral: "false", instead: instead}}
 	for _, s := range strings.Fields(texts) {
 		out = append(out, flag{names: names{server: name + "." + s}})
 	}
 	for _, s := range strings.Fields(yesnos) {
-		out = append(out, flag{names: names{server: name + "." + s}, usual: "false"})
+		out = append(out, flag{names: names{server: name + "." + s}, neutral: "false"})
 	}
 	return out
 }

@@ -18,30 +18,30 @@ import (
 
 // A host is the machine on which a command line is run. Tests use a fake one.
 type host struct {
-	dir       string // working directory
-	temp      string // the system's temporary directory
-	name      string
-	user      int
-	env       []string
-	settings  []string // directories where SeaweedFS looks for security.toml, after dir
-	addresses func() ([]netip.Addr, error)
-	lookup    func(name string) []netip.Addr // none if unknown
-	route     func(to netip.Addr) netip.Addr // this host's address on the route to another; none if there is no route
-	nameWait  time.Duration                  // how long DNS may lack this host's name
-	say       func(line string)              // tells the user at once
-	read      func(path string) ([]byte, error)
-	stat      func(path string) (fs.FileInfo, error)
+	dir          string // working directory
+	temp         string // the system's temporary directory
+	name         string
+	user         int
+	env          []string
+	settingsDirs []string // directories where SeaweedFS looks for security.toml, after dir
+	addresses    func() ([]netip.Addr, error)
+	lookup       func(name string) []netip.Addr // none if unknown
+	route        func(to netip.Addr) netip.Addr // this host's address on the route to another; none if there is no route
+	nameWait     time.Duration                  // how long DNS may lack this host's name
+	notify       func(line string)              // tells the user at once
+	read         func(path string) ([]byte, error)
+	stat         func(path string) (fs.FileInfo, error)
 }
 
 func thisHost() host {
 	h := host{temp: os.TempDir(), user: os.Getuid(), env: os.Environ(), addresses: config.HostAddresses, lookup: lookup, route: route, read: read, stat: stat}
-	h.nameWait, h.say = nameWait, func(line string) { fmt.Fprintln(os.Stderr, line) }
+	h.nameWait, h.notify = nameWait, func(line string) { fmt.Fprintln(os.Stderr, line) }
 	h.dir, _ = os.Getwd()     // otherwise paths stay relative, and are rejected where that matters
 	h.name, _ = os.Hostname() // otherwise only localhost means this host
 	if home := h.variable("HOME"); home != "" {
-		h.settings = append(h.settings, filepath.Join(home, ".seaweedfs"))
+		h.settingsDirs = append(h.settingsDirs, filepath.Join(home, ".seaweedfs"))
 	}
-	h.settings = append(h.settings, "/usr/local/etc/seaweedfs", "/etc/seaweedfs")
+	h.settingsDirs = append(h.settingsDirs, "/usr/local/etc/seaweedfs", "/etc/seaweedfs")
 	return h
 }
 
@@ -68,25 +68,25 @@ func route(to netip.Addr) netip.Addr {
 	return c.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 }
 
-// largest is the size limit for settings files.
-const largest = 1 << 20
+// maxSettingsSize is the size limit for settings files.
+const maxSettingsSize = 1 << 20
 
 func read(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, plainly(err)
+		return nil, withoutSyscall(err)
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, largest+1))
-	if err == nil && len(data) > largest {
+	data, err := io.ReadAll(io.LimitReader(f, maxSettingsSize+1))
+	if err == nil && len(data) > maxSettingsSize {
 		err = fmt.Errorf("%s is larger than 1 MiB", path)
 	}
-	return data, plainly(err)
+	return data, withoutSyscall(err)
 }
 
-// patience is how long a disk may take to answer. The daemon runs without a disk that
+// diskTimeout is how long a disk may take to answer. The daemon runs without a disk that
 // hangs.
-const patience = 2 * time.Second
+const diskTimeout = 2 * time.Second
 
 func stat(path string) (fs.FileInfo, error) {
 	answer := make(chan func() (fs.FileInfo, error), 1)
@@ -97,13 +97,13 @@ func stat(path string) (fs.FileInfo, error) {
 	select {
 	case a := <-answer:
 		return a()
-	case <-time.After(patience):
+	case <-time.After(diskTimeout):
 		return nil, fmt.Errorf("%s does not answer", path)
 	}
 }
 
-// plainly removes the name of the system call from an error.
-func plainly(err error) error {
+// withoutSyscall removes the name of the system call from an error.
+func withoutSyscall(err error) error {
 	var pe *fs.PathError
 	if errors.As(err, &pe) {
 		return fmt.Errorf("%s: %w", pe.Path, pe.Err)

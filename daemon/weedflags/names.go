@@ -52,7 +52,7 @@ func isName(s string) bool {
 }
 
 func errNoHost(text string) error {
-	return fmt.Errorf("%q is not a valid host; write a name or an address", clip(text))
+	return fmt.Errorf("%q is not a valid host; write a name or an address", shorten(text))
 }
 
 // address returns the address of this host that the user gave as an address or a name. If

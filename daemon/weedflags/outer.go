@@ -29,7 +29,7 @@ func (t *translation) awaitNames() {
 				break
 			}
 			if !told {
-				t.say(t.name(id) + ": waiting up to " + t.nameWait.String() + " until " + name + " resolves to an address of this host.")
+				t.notify(t.name(id) + ": waiting up to " + t.nameWait.String() + " until " + name + " resolves to an address of this host.")
 			}
 			time.Sleep(time.Second)
 			clear(t.names)
@@ -37,14 +37,14 @@ func (t *translation) awaitNames() {
 	}
 }
 
-// behind places a node whose -ip is an outer address, which NAT leads to this host. It
+// placeBehindNAT places a node whose -ip is an outer address, which NAT leads to this host. It
 // returns the peers other than the node itself.
-func (t *translation) behind(outer netip.Addr, notHere error, peers []peer) []peer {
+func (t *translation) placeBehindNAT(outer netip.Addr, notHere error, peers []peer) []peer {
 	master := t.cfg.Has(cluster.RoleMaster)
 	peers = slices.DeleteFunc(peers, func(p peer) bool {
 		return master && p.port == t.cfg.Master.HTTP.Port && slices.Contains(t.addressesOf(p.host), outer)
 	})
-	if master && slices.ContainsFunc(peers, func(p peer) bool { return !p.here.IsValid() || p.port != t.cfg.Master.HTTP.Port }) {
+	if master && slices.ContainsFunc(peers, func(p peer) bool { return !p.localAddr.IsValid() || p.port != t.cfg.Master.HTTP.Port }) {
 		flag := "a volume server's -publicUrl"
 		if t.cfg.Has(cluster.RoleVolume) {
 			flag = t.name("volume.publicUrl")
@@ -64,9 +64,9 @@ func (t *translation) behind(outer netip.Addr, notHere error, peers []peer) []pe
 	return peers
 }
 
-// publish gives clients the name or the outer address in -ip, unless -publicUrl says
+// setPublicURL gives clients the name or the outer address in -ip, unless -publicUrl says
 // otherwise.
-func (t *translation) publish(ip string) {
+func (t *translation) setPublicURL(ip string) {
 	const longest = 100 // of volume.public_url
 	own, _ := netip.ParseAddr(t.cfg.Address)
 	_, err := netip.ParseAddr(ip)

@@ -49,7 +49,7 @@ func TestAStartWaitsUntilDNSHasTheName(t *testing.T) {
 		h := newHost(t)
 		synctest.Test(t, func(t *testing.T) {
 			began, said := time.Now(), 0
-			h.nameWait, h.say = nameWait, func(string) { said++ }
+			h.nameWait, h.notify = nameWait, func(string) { said++ }
 			h.lookup = func(name string) []netip.Addr {
 				switch {
 				case name == "late" && time.Since(began) >= c.after:

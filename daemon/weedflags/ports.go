@@ -13,18 +13,18 @@ import (
 const (
 	firstPort = 20000
 	pairs     = 4999 // a prime, so that steps of any length reach all pairs
-	stepOn    = 1667 // in pairs, if a port is taken
+	pairStep  = 1667 // in pairs, if a port is taken
 	grpcAbove = 10000
 )
 
 // portsFile stores the ports in the data directory, because other nodes know them.
 const portsFile = "ports"
 
-// derive returns the port for internal calls; gossip uses the next one. taken lists the
+// derivePort returns the port for internal calls; gossip uses the next one. taken lists the
 // HTTP ports of this process, whose gRPC ports are 10000 above.
-func derive(http int, taken ...int) int {
+func derivePort(http int, taken ...int) int {
 	free := func(p int) bool { return !slices.Contains(taken, p) && !slices.Contains(taken, p-grpcAbove) }
-	for pair := http % pairs; ; pair = (pair + stepOn) % pairs {
+	for pair := http % pairs; ; pair = (pair + pairStep) % pairs {
 		if p := firstPort + 2*pair; free(p) && free(p+1) {
 			return p
 		}
@@ -35,7 +35,7 @@ func derive(http int, taken ...int) int {
 func (t *translation) ports() {
 	http, from := t.http()
 	file := filepath.Join(t.start.State, portsFile)
-	internal := derive(http, t.cfg.Master.HTTP.Port, t.cfg.Volume.HTTP.Port, t.cfg.Volume.Public.Port, t.cfg.Master.GRPC.Port, t.cfg.Volume.GRPC.Port)
+	internal := derivePort(http, t.cfg.Master.HTTP.Port, t.cfg.Volume.HTTP.Port, t.cfg.Volume.Public.Port, t.cfg.Master.GRPC.Port, t.cfg.Volume.GRPC.Port)
 	gossip := internal + 1
 	why := fmt.Sprintf("derived from %s=%d", strings.TrimPrefix(from, "variable "), http)
 	if t.exists(file) {
@@ -56,6 +56,6 @@ func (t *translation) ports() {
 	}
 }
 
-// Keep stores the derived ports, by which other nodes know this one, once the daemon has
+// SavePorts stores the derived ports, by which other nodes know this one, once the daemon has
 // bound them.
-func (s *Start) Keep() error { return s.keep(portsFile, s.ports) }
+func (s *Start) SavePorts() error { return s.writeState(portsFile, s.ports) }

@@ -9,9 +9,9 @@ import (
 func TestPortsFollowFromThatOfHTTPAndHitNoOther(t *testing.T) {
 	t.Parallel()
 	for http := 1; http <= 65535; http++ {
-		first := derive(http, http)
-		for _, taken := range [][]int{{http, 8080}, {http, first}, {http, first + 1}, {http, first - 10000, first + 1, derive(http, first)}} {
-			p := derive(http, taken...)
+		first := derivePort(http, http)
+		for _, taken := range [][]int{{http, 8080}, {http, first}, {http, first + 1}, {http, first - 10000, first + 1, derivePort(http, first)}} {
+			p := derivePort(http, taken...)
 			if p < 20000 || p+1 >= 30000 {
 				t.Fatalf("%d gives %d", http, p)
 			}
@@ -24,7 +24,7 @@ func TestPortsFollowFromThatOfHTTPAndHitNoOther(t *testing.T) {
 	}
 	used := map[int]int{}
 	for _, http := range []int{9333, 9334, 9335, 8080, 8081, 8082} { // six processes on one host
-		p := derive(http, http)
+		p := derivePort(http, http)
 		if other, ok := used[p]; ok {
 			t.Errorf("%d and %d both give %d", http, other, p)
 		}
@@ -36,7 +36,7 @@ func TestPortsAreKept(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	s, first := load(t, h, "volume -dir=a -port=8081")
-	if err := s.Keep(); err != nil {
+	if err := s.SavePorts(); err != nil {
 		t.Fatal(err)
 	}
 	if told := s.Flag("gossip.port"); !strings.Contains(told, "-port=8081") || !strings.Contains(told, s.State+"/ports") {

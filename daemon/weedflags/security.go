@@ -27,7 +27,7 @@ type settings struct {
 // findSettings looks for security.toml where SeaweedFS does.
 func (t *translation) findSettings() settings {
 	s := settings{values: map[string]string{}, t: t}
-	places := append([]string{t.dir}, t.settings...)
+	places := append([]string{t.dir}, t.settingsDirs...)
 	if dir := t.value("config_dir", ""); dir != "" {
 		places = append([]string{t.absolute(dir)}, places...)
 	}
@@ -90,11 +90,11 @@ const (
 	readKey  = "jwt-read.key"
 )
 
-// secure translates the access rules.
-func (t *translation) secure() {
+// translateAccess translates the access rules.
+func (t *translation) translateAccess() {
 	s := t.findSettings()
-	t.sign(s, "jwt.signing", writeKey, "access.write_", &t.cfg.Access.WriteKey, &t.cfg.Access.WriteLife)
-	t.sign(s, "jwt.signing.read", readKey, "access.read_", &t.cfg.Access.ReadKey, &t.cfg.Access.ReadLife)
+	t.translateSigningKey(s, "jwt.signing", writeKey, "access.write_", &t.cfg.Access.WriteKey, &t.cfg.Access.WriteLife)
+	t.translateSigningKey(s, "jwt.signing.read", readKey, "access.read_", &t.cfg.Access.ReadKey, &t.cfg.Access.ReadLife)
 	if value, from := s.get("guard.white_list"); value != "" {
 		t.cfg.Access.Allow = append(t.cfg.Access.Allow, words(value)...)
 		t.start.flags["access.allow"] = cmp.Or(t.given["whiteList"].name, from)
@@ -112,8 +112,8 @@ func (t *translation) secure() {
 	}
 }
 
-// sign translates a signing key and the lifetime of its tokens.
-func (t *translation) sign(s settings, name, file, key string, path *string, life *time.Duration) {
+// translateSigningKey translates a signing key and the lifetime of its tokens.
+func (t *translation) translateSigningKey(s settings, name, file, key string, path *string, life *time.Duration) {
 	secret, from := s.get(name + ".key")
 	t.start.secrets[file] = secret
 	if secret == "" {
@@ -130,7 +130,7 @@ func (t *translation) sign(s settings, name, file, key string, path *string, lif
 	}
 	n, err := strconv.ParseUint(seconds, 10, 31)
 	if err != nil {
-		t.faults.add(from, "%q is not a number of seconds", clip(seconds))
+		t.faults.add(from, "%q is not a number of seconds", shorten(seconds))
 	}
 	*life = time.Duration(n) * time.Second
 	t.start.flags[key+"life"] = from
@@ -244,7 +244,7 @@ func ClientVariables(flags []string) map[string]string {
 
 func (h host) clientVariables(flags []string) map[string]string {
 	t := translation{host: h, command: "server", given: map[string]given{}, start: &Start{}}
-	_ = t.take(flags) // only -config_dir counts here
+	_ = t.readArgs(flags) // only -config_dir counts here
 	s, out := t.findSettings(), map[string]string{}
 	if enabled, _ := s.get("https.client.enabled"); enabled != "true" {
 		return nil

@@ -53,7 +53,7 @@ func (s *Start) Trust(cfg config.Config) (warning string, err error) {
 	steps := fmt.Sprintf(`  1. stop all nodes;
   2. create a key:  mkdir -p %s && (umask 077; head -c 32 /dev/urandom | base64 > %s)
   3. copy it to every node, as cluster.key in its first directory, or pass it with -clusterKey=FILE;
-  4. start them as before.`, quoted(filepath.Dir(s.keyFile)), quoted(s.keyFile))
+  4. start them as before.`, shellQuote(filepath.Dir(s.keyFile)), shellQuote(s.keyFile))
 	risk := fmt.Sprintf("anyone who can reach ports %d and %d of %s can read, change and delete every file", cfg.Internal.Port, cfg.Gossip.Port, ip)
 	switch {
 	case s.certs != "":

@@ -128,21 +128,21 @@ func (t *translation) limits() {
 func port(value string) (int, error) {
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil || n == 0 {
-		return 0, fmt.Errorf("%q is not a port; write a number from 1 to 65535", clip(value))
+		return 0, fmt.Errorf("%q is not a port; write a number from 1 to 65535", shorten(value))
 	}
 	return int(n), nil
 }
 
-// clip shortens user input to fit into a line.
-func clip(s string) string {
+// shorten shortens user input to fit into a line.
+func shorten(s string) string {
 	if len(s) > 64 {
 		s = s[:64] + "…"
 	}
 	return strings.ToValidUTF8(s, "?")
 }
 
-// quoted quotes a path for the shell.
-func quoted(path string) string {
+// shellQuote quotes a path for the shell.
+func shellQuote(path string) string {
 	if isName(strings.ReplaceAll(path, "/", "")) {
 		return path
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // A Start is a translated command line. Call Prepare before its configuration is loaded,
-// Trust after that, and Keep once the daemon has bound its ports.
+// Trust after that, and SavePorts once the daemon has bound its ports.
 type Start struct {
 	TOML  string   // equivalent configuration file
 	Notes []string // a sentence for each flag without effect, and other useful facts
@@ -50,10 +50,10 @@ func (h host) parse(command string, args []string) (*Start, error) {
 	if t.local, err = h.addresses(); err != nil {
 		return nil, fmt.Errorf("list this host's addresses: %w", err)
 	}
-	if err := t.take(args); err != nil {
+	if err := t.readArgs(args); err != nil {
 		return nil, err
 	}
-	for _, step := range []func(){t.plain, t.roles, t.awaitNames, t.listen, t.directories, t.secure, t.meet, t.found, t.keys, t.ports} {
+	for _, step := range []func(){t.translatePlainFlags, t.roles, t.awaitNames, t.listen, t.directories, t.translateAccess, t.resolvePeers, t.chooseFounders, t.keys, t.ports} {
 		step()
 	}
 	if err := t.faults.err(); err != nil {

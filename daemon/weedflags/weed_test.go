@@ -16,7 +16,7 @@ import (
 func newHost(t testing.TB) host {
 	dir := t.TempDir()
 	return host{
-		dir: dir, temp: dir, name: "one", user: os.Getuid(), env: []string{"HOME=" + dir + "/home"}, settings: []string{dir + "/etc"},
+		dir: dir, temp: dir, name: "one", user: os.Getuid(), env: []string{"HOME=" + dir + "/home"}, settingsDirs: []string{dir + "/etc"},
 		addresses: addresses("127.0.0.1", "192.168.100.117"),
 		lookup: func(name string) []netip.Addr {
 			if ip, ok := map[string]string{"one": "127.0.1.1", "one.example.org": "192.168.100.117", "two": "192.168.100.172"}[name]; ok {

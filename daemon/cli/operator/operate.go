@@ -47,7 +47,7 @@ func (o *requester) client(ctx context.Context) (*client.Client, error) {
 }
 
 // request requests one operation, and prints which nodes have not yet learned of it. The exit
-// code distinguishes a refusal from no answer.
+// code distinguishes a refusal from no response.
 func (o *requester) request(cmd *cobra.Command, op cluster.Operation) (cluster.Outcome, error) {
 	c, err := o.client(cmd.Context())
 	if err != nil {

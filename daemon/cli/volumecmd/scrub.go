@@ -74,7 +74,7 @@ func checkServer(ctx context.Context, addr string, only command.VolumeIDFlag, as
 	}
 }
 
-// callScrub makes one call and decodes the answer into v, unless v is nil.
+// callScrub makes one call and decodes the response into v, unless v is nil.
 func callScrub(ctx context.Context, c *http.Client, method, where string, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -9,49 +9,49 @@ import (
 	"time"
 )
 
-// answer is the http.ResponseWriter of a connection, used for one request after another.
+// response is the http.ResponseWriter of a connection, used for one request after another.
 // It makes the same decisions as http.Server, but sends the head together with the
 // beginning of the body. It does not support what no handler here uses: trailers,
 // transfer codings set by the handler, and 1xx responses.
-type answer struct {
-	conn   *conn
-	asked  *body
-	bare   bool // only the head is sent
-	header http.Header
-	out    *bufio.Writer
+type response struct {
+	conn     *conn
+	request  *body
+	headOnly bool // only the head is sent
+	header   http.Header
+	out      *bufio.Writer
 
-	status  int
-	length  int64 // as the handler states it; -1 if it does not
-	written int64
-	typed   bool          // the handler has set the content type, or wants none
-	early   *bufio.Writer // buffers the body until it is too long to wait for its end; then it is sent chunked
-	head    []byte        // held back until the beginning of the body is known
-	begun   bool          // head is in out
-	done    bool          // the handler has returned
-	chunked bool
-	close   bool // the connection closes after this response
-	told    bool // the handler asked to close it
-	limited bool // the handler has set a deadline for writes
+	status         int
+	length         int64 // as the handler states it; -1 if it does not
+	written        int64
+	hasType        bool          // the handler has set the content type, or wants none
+	early          *bufio.Writer // buffers the body until it is too long to wait for its end; then it is sent chunked
+	head           []byte        // held back until the beginning of the body is known
+	begun          bool          // head is in out
+	done           bool          // the handler has returned
+	chunked        bool
+	close          bool // the connection closes after this response
+	closeRequested bool // the handler asked to close it
+	hasDeadline    bool // the handler has set a deadline for writes
 }
 
-// outs pools writers that are large enough for most responses.
-var outs = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
+// writerPool pools writers that are large enough for most responses.
+var writerPool = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
 
-// ready resets a for the next request.
-func (a *answer) ready(c *conn, r *http.Request, asked *body) {
-	header, out := a.header, outs.Get().(*bufio.Writer)
+// reset resets a for the next request.
+func (a *response) reset(c *conn, r *http.Request, asked *body) {
+	header, out := a.header, writerPool.Get().(*bufio.Writer)
 	if header == nil {
 		header = make(http.Header, 16)
 	}
 	out.Reset(c.Conn)
-	*a = answer{conn: c, asked: asked, bare: r.Method == http.MethodHead, header: header, out: out, length: -1, close: r.Close}
+	*a = response{conn: c, request: asked, headOnly: r.Method == http.MethodHead, header: header, out: out, length: -1, close: r.Close}
 }
 
 // Header implements http.ResponseWriter.
-func (a *answer) Header() http.Header { return a.header }
+func (a *response) Header() http.Header { return a.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *answer) WriteHeader(status int) {
+func (a *response) WriteHeader(status int) {
 	if a.status != 0 {
 		return
 	}
@@ -59,7 +59,7 @@ func (a *answer) WriteHeader(status int) {
 		panic(fmt.Sprintf("unsupported response status %d", status))
 	}
 	a.status = status
-	a.typed = !a.allowed()
+	a.hasType = !a.allowsBody()
 	var room [16]line
 	lines := room[:0]
 	for name, values := range a.header { // sorted
@@ -72,7 +72,7 @@ func (a *answer) WriteHeader(status int) {
 	a.head = appendStatus(a.out.AvailableBuffer(), status)
 	dated := false
 	for _, l := range lines {
-		if a.states(l) {
+		if a.applyField(l) {
 			a.head = l.append(a.head)
 		}
 		dated = dated || l.name == "Date"
@@ -82,49 +82,49 @@ func (a *answer) WriteHeader(status int) {
 	}
 }
 
-// states applies a header field to the response, and reports whether to send it unchanged.
-func (a *answer) states(l line) bool {
+// applyField applies a header field to the response, and reports whether to send it unchanged.
+func (a *response) applyField(l line) bool {
 	switch l.name {
 	case "Content-Length":
 		n, err := strconv.ParseInt(a.header.Get(l.name), 10, 64)
-		if err != nil || n < 0 || !a.allowed() {
+		if err != nil || n < 0 || !a.allowsBody() {
 			return false
 		}
 		a.length = n
 	case "Content-Type":
-		a.typed = true
+		a.hasType = true
 		return a.status != http.StatusNotModified
 	case "Content-Encoding":
-		a.typed = a.typed || a.header.Get(l.name) != ""
+		a.hasType = a.hasType || a.header.Get(l.name) != ""
 	case "Connection":
 		if a.header.Get(l.name) == "close" {
-			a.close, a.told = true, true
+			a.close, a.closeRequested = true, true
 		}
 	}
 	return true
 }
 
-// allowed reports whether a response of this status has a body.
-func (a *answer) allowed() bool {
+// allowsBody reports whether a response of this status has a body.
+func (a *response) allowsBody() bool {
 	return a.status != http.StatusNoContent && a.status != http.StatusNotModified
 }
 
 // Write implements http.ResponseWriter.
-func (a *answer) Write(b []byte) (int, error) {
+func (a *response) Write(b []byte) (int, error) {
 	if a.status == 0 {
 		a.WriteHeader(http.StatusOK)
 	}
 	if len(b) == 0 {
 		return 0, nil
 	}
-	if !a.allowed() {
+	if !a.allowsBody() {
 		return 0, http.ErrBodyNotAllowed
 	}
 	a.written += int64(len(b))
 	if a.length >= 0 && a.written > a.length {
 		return 0, http.ErrContentLength
 	}
-	if a.length >= 0 && a.typed {
+	if a.length >= 0 && a.hasType {
 		return a.send(b)
 	}
 	if a.early == nil {
@@ -134,17 +134,17 @@ func (a *answer) Write(b []byte) (int, error) {
 }
 
 // sender is the io.Writer below early.
-type sender struct{ *answer }
+type sender struct{ *response }
 
 // Write implements io.Writer.
 func (s sender) Write(b []byte) (int, error) { return s.send(b) }
 
 // send sends a part of the body.
-func (a *answer) send(b []byte) (int, error) {
+func (a *response) send(b []byte) (int, error) {
 	if !a.begun {
 		a.begin(b)
 	}
-	if a.bare {
+	if a.headOnly {
 		return len(b), nil
 	}
 	if a.chunked {
@@ -156,30 +156,30 @@ func (a *answer) send(b []byte) (int, error) {
 
 // begin completes the head. b is the beginning of the body, or all of it once the handler
 // has returned.
-func (a *answer) begin(b []byte) {
+func (a *response) begin(b []byte) {
 	a.begun = true
-	if !a.close && a.asked.Close() != nil { // read the rest of the request first: the client may not read before it has sent all
+	if !a.close && a.request.Close() != nil { // read the rest of the request first: the client may not read before it has sent all
 		a.close = true
 	}
-	if a.length < 0 && a.done && a.allowed() && (!a.bare || len(b) > 0) {
+	if a.length < 0 && a.done && a.allowsBody() && (!a.headOnly || len(b) > 0) {
 		a.length = int64(len(b))
 		a.head = append(strconv.AppendInt(append(a.head, "Content-Length: "...), a.length, 10), "\r\n"...)
 	}
-	if !a.typed && len(b) > 0 {
+	if !a.hasType && len(b) > 0 {
 		a.head = append(append(append(a.head, "Content-Type: "...), http.DetectContentType(b)...), "\r\n"...)
 	}
-	if a.close = a.close || a.conn.lane.leaving.Load(); a.close && !a.told {
+	if a.close = a.close || a.conn.lane.leaving.Load(); a.close && !a.closeRequested {
 		a.head = append(a.head, "Connection: close\r\n"...)
 	}
-	if a.length < 0 && !a.bare && a.allowed() {
+	if a.length < 0 && !a.headOnly && a.allowsBody() {
 		a.chunked = true
 		a.head = append(a.head, "Transfer-Encoding: chunked\r\n"...)
 	}
 	_, _ = a.out.Write(append(a.head, "\r\n"...)) // a write error is returned again by the next write
 }
 
-// settle sends everything written so far to out.
-func (a *answer) settle() {
+// flushBuffered sends everything written so far to out.
+func (a *response) flushBuffered() {
 	if a.status == 0 {
 		a.WriteHeader(http.StatusOK)
 	}
@@ -192,40 +192,40 @@ func (a *answer) settle() {
 }
 
 // Flush implements http.Flusher.
-func (a *answer) Flush() { _ = a.FlushError() }
+func (a *response) Flush() { _ = a.FlushError() }
 
 // FlushError is for http.ResponseController.
-func (a *answer) FlushError() error {
-	a.settle()
+func (a *response) FlushError() error {
+	a.flushBuffered()
 	return a.out.Flush()
 }
 
 // SetReadDeadline is for http.ResponseController.
-func (a *answer) SetReadDeadline(t time.Time) error { return a.conn.SetReadDeadline(t) }
+func (a *response) SetReadDeadline(t time.Time) error { return a.conn.SetReadDeadline(t) }
 
 // SetWriteDeadline is for http.ResponseController.
-func (a *answer) SetWriteDeadline(t time.Time) error {
-	a.limited = true
+func (a *response) SetWriteDeadline(t time.Time) error {
+	a.hasDeadline = true
 	return a.conn.SetWriteDeadline(t)
 }
 
 // end sends the rest after the handler has returned, and reports whether the connection
 // can take another request.
-func (a *answer) end() bool {
+func (a *response) end() bool {
 	a.done = true
-	a.settle()
+	a.flushBuffered()
 	if a.chunked {
 		_, _ = a.out.WriteString("0\r\n\r\n")
 	}
-	sent, read := a.out.Flush(), a.asked.Close()
+	sent, read := a.out.Flush(), a.request.Close()
 	a.out.Reset(nil)
-	outs.Put(a.out)
-	if a.limited {
+	writerPool.Put(a.out)
+	if a.hasDeadline {
 		_ = a.conn.SetWriteDeadline(time.Time{})
 	}
-	short := a.length >= 0 && a.written != a.length && !a.bare && a.allowed()
+	short := a.length >= 0 && a.written != a.length && !a.headOnly && a.allowsBody()
 	again := sent == nil && read == nil && !short && !a.close
 	clear(a.header) // an idle connection keeps nothing of its last request
-	*a = answer{header: a.header}
+	*a = response{header: a.header}
 	return again
 }

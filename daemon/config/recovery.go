@@ -14,8 +14,8 @@ import (
 	"weedd/cluster"
 )
 
-// tooMany is the number of complaints after which reading stops: such a file is not a configuration.
-const tooMany = 100
+// maxComplaints is the number of complaints after which reading stops: such a file is not a configuration.
+const maxComplaints = 100
 
 // readAll reads the whole file. It skips statements that are not valid TOML, and
 // complains with the correct spelling. So all errors are reported at once, and the
@@ -26,20 +26,20 @@ func (s *scan) readAll(data []byte) {
 		s.lineAt = func(offset int) int { return lines(at + offset) }
 		end := s.read(data[at:])
 		err := s.parser.Error()
-		if err == nil || len(s.complaints) > tooMany {
+		if err == nil || len(s.complaints) > maxComplaints {
 			break
 		}
 		valid = false
-		begin, stop := statement(data[at:], end, err)
-		s.mend(string(data[at+begin:at+stop]), s.lineAt(begin))
+		begin, stop := findStatement(data[at:], end, err)
+		s.recoverStatement(string(data[at+begin:at+stop]), s.lineAt(begin))
 		at += stop
 	}
 	switch {
-	case len(s.lines) == 0 && (len(s.complaints) > tooMany || !valid && len(s.guesses) == 0):
+	case len(s.lines) == 0 && (len(s.complaints) > maxComplaints || !valid && len(s.guesses) == 0):
 		s.broken = true
 		s.complaints = nil
 		s.complain(0, "", "is not a weedd configuration: it has no known key; `weedd config default` prints one to start from")
-	case len(s.complaints) > tooMany:
+	case len(s.complaints) > maxComplaints:
 		s.broken = true
 		s.complain(s.complaints[len(s.complaints)-1].line, "", "too many errors; the rest of the file was not read")
 	case valid:
@@ -53,9 +53,9 @@ var (
 	yamlItem      = regexp.MustCompile(`^\s*-\s`)
 )
 
-// statement finds the statement on which the parser failed, in whole lines. It begins
+// findStatement finds the statement on which the parser failed, in whole lines. It begins
 // after the last statement read, which ends at end. A list includes all its lines.
-func statement(data []byte, end int, err error) (begin, stop int) {
+func findStatement(data []byte, end int, err error) (begin, stop int) {
 	at := len(data)
 	var pe *unstable.ParserError
 	if errors.As(err, &pe) && pe.Highlight != nil {
@@ -102,17 +102,17 @@ var (
 	pasted     = regexp.MustCompile(`^([>+|$]+|\d+[:.]?)\s*(.*)$`)
 )
 
-// mend complains about a statement that is not valid TOML, and reads what it was meant to
+// recoverStatement complains about a statement that is not valid TOML, and reads what it was meant to
 // be.
-func (s *scan) mend(text string, line int) {
+func (s *scan) recoverStatement(text string, line int) {
 	text = strings.TrimSpace(text)
-	for _, f := range foreign {
+	for _, f := range otherFormatLines {
 		if f.looks.MatchString(text) {
 			s.complain(line, "", "%s", f.what)
 			return
 		}
 	}
-	typed := keyboard(text)
+	typed := replaceLookalikes(text)
 	if len(text) > 4096 { // too long to be typed by hand
 		typed = ""
 	}
@@ -121,38 +121,38 @@ func (s *scan) mend(text string, line int) {
 		if m[2] == disksKey {
 			fixed = "[" + fixed + "]"
 		}
-		s.takeFixed(line, m[2], fixed, "a section name must be in brackets, on its own line")
+		s.readCorrected(line, m[2], fixed, "a section name must be in brackets, on its own line")
 		s.readLine(line, m[3])
 		return
 	}
 	if m := pasted.FindStringSubmatch(typed); m != nil && nextStatement.MatchString(m[2]) {
-		s.complain(line, "", "%q does not belong before %s; remove it", m[1], clip(m[2]))
+		s.complain(line, "", "%q does not belong before %s; remove it", m[1], shorten(m[2]))
 		s.readLine(line, m[2])
 		return
 	}
 	m := assignment.FindStringSubmatch(typed)
 	if m == nil || !s.assigns(m[1], strings.TrimSpace(m[2])) {
 		s.broken = true
-		s.complain(line, "", "%q is not valid TOML; a line is KEY = VALUE, [SECTION] or # COMMENT", clip(text))
+		s.complain(line, "", "%q is not valid TOML; a line is KEY = VALUE, [SECTION] or # COMMENT", shorten(text))
 		return
 	}
 	name, value := m[1], strings.TrimSpace(m[3])
 	path := slices.Concat(s.section, strings.Split(name, "."))
 	switch full := strings.Join(path, "."); {
 	case isSection(name) && strings.Trim(value, "{},") == "":
-		s.takeFixed(line, name, "["+name+"]", "a section name must be in brackets, on its own line")
+		s.readCorrected(line, name, "["+name+"]", "a section name must be in brackets, on its own line")
 		return
 	case (full == disksKey || name == "disks") && strings.Contains(value, "path"):
 		s.complain(line, disksKey, "%v", errDisks)
 		s.vague = append(s.vague, disksKey)
 		return
 	}
-	literal, bare := s.spell(path, value)
-	if secret.MatchString(bare) && strings.HasSuffix(name, "key") { // reported later, without printing it
+	literal, bare := s.spellValue(path, value)
+	if inlineSecret.MatchString(bare) && strings.HasSuffix(name, "key") { // reported later, without printing it
 		s.readLine(line, name+" = "+literal)
 		return
 	}
-	s.takeFixed(line, strings.Join(path, "."), name+" = "+literal, cause(text, m[2], value, bare, literal))
+	s.readCorrected(line, strings.Join(path, "."), name+" = "+literal, syntaxCause(text, m[2], value, bare, literal))
 }
 
 // assigns reports whether a line is meant to set a key although it has something else in
@@ -166,9 +166,9 @@ func (s *scan) assigns(name, sign string) bool {
 	return known || isSection(name) || len(path) == 3 && slices.Contains(diskKeys, path[2]) || sign != "" && len(guessKey(path)) > 0
 }
 
-// takeFixed reads the corrected form of an invalid line. If that has errors of its own,
+// readCorrected reads the corrected form of an invalid line. If that has errors of its own,
 // only those are reported, because they also show the right spelling.
-func (s *scan) takeFixed(line int, name, fixed, why string) {
+func (s *scan) readCorrected(line int, name, fixed, why string) {
 	before := len(s.complaints)
 	s.readLine(line, fixed)
 	if len(s.complaints) == before {
@@ -184,9 +184,9 @@ func (s *scan) readLine(line int, text string) {
 
 var remark = regexp.MustCompile(`(^|\s)(#|//|;|--\s).*`)
 
-// spell returns the value of a key in TOML, and its bare text without quotes and the
+// spellValue returns the value of a key in TOML, and its bare text without quotes and the
 // like.
-func (s *scan) spell(path []string, value string) (literal, bare string) {
+func (s *scan) spellValue(path []string, value string) (literal, bare string) {
 	lines := strings.Split(value, "\n")
 	for i, l := range lines {
 		lines[i] = strings.TrimSpace(yamlItem.ReplaceAllString(remark.ReplaceAllString(l, ""), ""))
@@ -220,14 +220,14 @@ func (s *scan) spell(path []string, value string) (literal, bare string) {
 	return literalOf(v), bare
 }
 
-// cause says why a line is not valid TOML. text is the line as typed, sign and value are
+// syntaxCause says why a line is not valid TOML. text is the line as typed, sign and value are
 // its parts with lookalikes replaced, and literal is the correct form.
-func cause(text, sign, value, bare, literal string) string {
-	if converted.Replace(text) != text {
+func syntaxCause(text, sign, value, bare, literal string) string {
+	if repairQuotes.Replace(text) != text {
 		return "the quotes are garbled, probably by a web page or an editor"
 	}
 	for _, r := range text {
-		if c, ok := usual(r); ok {
+		if c, ok := keyboardChar(r); ok {
 			return lookalike(r, c)
 		}
 	}
@@ -258,7 +258,7 @@ func cause(text, sign, value, bare, literal string) string {
 	case words == 0 && strings.Trim(bare, "0123456789") == "":
 		return "numbers must not have leading zeros"
 	case words == 0:
-		return fmt.Sprintf("%s is not a TOML number", clip(bare))
+		return fmt.Sprintf("%s is not a TOML number", shorten(bare))
 	}
 	return "text needs quotes"
 }

@@ -14,9 +14,9 @@ import (
 
 // A peer is a master named on the command line.
 type peer struct {
-	host string
-	port int
-	here netip.Addr // address of this host if the name means this host; none otherwise
+	host      string
+	port      int
+	localAddr netip.Addr // address of this host if the name means this host; none otherwise
 }
 
 // peer parses host, host:port, and host:port.grpcport.
@@ -37,7 +37,7 @@ func (t *translation) peer(s string) (peer, error) {
 	}
 	if ip, err := netip.ParseAddr(p.host); err == nil {
 		if t.isLocal(ip) {
-			p.here = ip
+			p.localAddr = ip
 		}
 		return p, nil
 	}
@@ -46,18 +46,18 @@ func (t *translation) peer(s string) (peer, error) {
 	}
 	for _, ip := range t.resolve(p.host) {
 		if t.isLocal(ip) {
-			p.here = ip
+			p.localAddr = ip
 			break
 		}
 	}
-	if p.here == loopback {
+	if p.localAddr == loopback {
 		p.host = "localhost"
 	}
 	return p, nil
 }
 
-// meet determines the masters named on the command line, and this node's own address.
-func (t *translation) meet() {
+// resolvePeers determines the masters named on the command line, and this node's own address.
+func (t *translation) resolvePeers() {
 	id := "master.peers"
 	if t.command == "volume" {
 		id = "master"
@@ -89,11 +89,11 @@ func (t *translation) meet() {
 	if ip == "" {
 		t.findAddress(peers)
 	} else if notHere != nil {
-		peers = t.behind(addr, notHere, peers)
+		peers = t.placeBehindNAT(addr, notHere, peers)
 	}
-	t.publish(ip)
+	t.setPublicURL(ip)
 	if !t.cfg.Has(cluster.RoleMaster) && len(peers) == 0 {
-		p := peer{host: "localhost", port: config.DefaultMasterPort, here: loopback}
+		p := peer{host: "localhost", port: config.DefaultMasterPort, localAddr: loopback}
 		if t.command == "server" { // -master=false
 			p.port = t.cfg.Master.HTTP.Port
 		}
@@ -103,8 +103,8 @@ func (t *translation) meet() {
 	for _, p := range peers {
 		at := net.JoinHostPort(p.host, strconv.Itoa(p.port))
 		who := strings.ToLower(at)
-		if p.here.IsValid() {
-			who = fmt.Sprint(t.answers(p.here), p.port)
+		if p.localAddr.IsValid() {
+			who = fmt.Sprint(t.listenMismatch(p.localAddr), p.port)
 		}
 		if t.isSelf(p) || known[who] {
 			continue
@@ -114,9 +114,9 @@ func (t *translation) meet() {
 	}
 }
 
-// answers returns the zero Addr if this process listens at ip, an address of this host;
+// listenMismatch returns the zero Addr if this process listens at ip, an address of this host;
 // otherwise it returns ip.
-func (t *translation) answers(ip netip.Addr) netip.Addr {
+func (t *translation) listenMismatch(ip netip.Addr) netip.Addr {
 	address, _ := netip.ParseAddr(t.cfg.Address) // none if not yet known
 	bind, _ := netip.ParseAddr(t.bound())
 	one := bind.IsValid() && !bind.IsUnspecified() && !ip.IsLoopback()
@@ -129,7 +129,7 @@ func (t *translation) answers(ip netip.Addr) netip.Addr {
 // isSelf reports whether a named master is this process.
 func (t *translation) isSelf(p peer) bool {
 	port, _ := t.http()
-	return t.cfg.Has(cluster.RoleMaster) && p.here.IsValid() && p.port == port && !t.answers(p.here).IsValid()
+	return t.cfg.Has(cluster.RoleMaster) && p.localAddr.IsValid() && p.port == port && !t.listenMismatch(p.localAddr).IsValid()
 }
 
 func (t *translation) scheme() string {
@@ -146,9 +146,9 @@ func (t *translation) scheme() string {
 func (t *translation) findAddress(peers []peer) {
 	elsewhere := false
 	for _, p := range peers {
-		elsewhere = elsewhere || !p.here.IsValid()
-		if p.here.IsValid() && !p.here.IsLoopback() && !p.here.IsUnspecified() {
-			t.cfg.Address = p.here.String()
+		elsewhere = elsewhere || !p.localAddr.IsValid()
+		if p.localAddr.IsValid() && !p.localAddr.IsLoopback() && !p.localAddr.IsUnspecified() {
+			t.cfg.Address = p.localAddr.String()
 			return
 		}
 	}
@@ -157,7 +157,7 @@ func (t *translation) findAddress(peers []peer) {
 		return
 	}
 	for _, p := range peers {
-		if p.here.IsValid() {
+		if p.localAddr.IsValid() {
 			continue
 		}
 		for _, to := range t.addressesOf(p.host) {
@@ -195,9 +195,9 @@ func (t *translation) bound() string {
 // aloneAfter is how long a master without others waits for a cluster that knows it.
 const aloneAfter = 5 * time.Second
 
-// found decides who founds a cluster: an odd number of masters that name one another, or
+// chooseFounders decides who founds a cluster: an odd number of masters that name one another, or
 // one that names no other. All others join.
-func (t *translation) found() {
+func (t *translation) chooseFounders() {
 	if !t.cfg.Has(cluster.RoleMaster) {
 		return
 	}
