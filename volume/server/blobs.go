@@ -180,7 +180,7 @@ func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted b
 	if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
 		return nil, err
 	}
-	if v.Coded() {
+	if v.IsErasureCoded() {
 		ctx, cancel := s.router.limitHold(ctx)
 		defer cancel()
 		n, err := s.foreignShards.get(ctx, v, id, readDeleted)

@@ -224,7 +224,7 @@ func (dr *dropper) dropLeftover(ctx context.Context, d volume.Drop, v *store.Vol
 	if now, err := dr.opts.Store.Volume(d.Volume); err != nil || now != v {
 		return fmt.Errorf("%w: its files were replaced meanwhile", volume.ErrStale)
 	}
-	if err := dr.opts.Store.SetAsideLeft(d.Volume, why, only); err != nil {
+	if err := dr.opts.Store.SetAsideLeftover(d.Volume, why, only); err != nil {
 		return err
 	}
 	dr.log.Warn("SeaweedFS's files set aside", "volume", d.Volume, "epoch", d.Epoch, "only there", len(only), "reason", why)

@@ -85,7 +85,7 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 		return nil, row, err
 	}
 	row, ok := v.Latest(key)
-	if (!ok || row.Deleted() || row.Pending) && !v.Coded() {
+	if (!ok || row.Deleted() || row.Pending) && !v.IsErasureCoded() {
 		if v, err = s.CaughtUpVolume(ctx, id); err != nil {
 			return nil, row, err
 		}
@@ -94,7 +94,7 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 	switch {
 	case !ok || row.Deleted():
 		err = volume.ErrNotFound
-	case v.Coded():
+	case v.IsErasureCoded():
 		n, err = s.foreignShards.newest(ctx, v, key)
 	default:
 		n, err = v.ReadWithoutData(row)

@@ -24,17 +24,17 @@ func errForeign(id volume.ID) error {
 
 // readOnlyReason is foreignReason with what is special about v.
 func readOnlyReason(v *store.Volume) string {
-	if v.Coded() {
+	if v.IsErasureCoded() {
 		s, also := v.Shards(), " and deletions"
-		if v.Marked() {
+		if v.MarkedReadOnly() {
 			also = ", because it is marked read-only in SeaweedFS"
 		}
 		return fmt.Sprintf("erasure-coded by SeaweedFS: served for reads only%s; shards %v of %d are here", also, volume.ShardNames(s.Here), s.Data+s.Parity)
 	}
-	if fixed := v.Fixed(); fixed != "" {
+	if fixed := v.Unconvertible(); fixed != "" {
 		return foreignReason + "; " + fixed
 	}
-	if v.Marked() {
+	if v.MarkedReadOnly() {
 		return foreignReason + "; it is marked read-only in SeaweedFS"
 	}
 	return foreignReason
@@ -46,7 +46,7 @@ func foreignReport(v *store.Volume) volume.CopyReport {
 	return volume.CopyReport{
 		Volume: v.ID(), Spec: v.Spec(), State: volume.CopyHealthy, Reason: readOnlyReason(v), Committed: stats.Size,
 		Version:  int(v.Version()),
-		ReadOnly: true, Adoptable: v.Adoptable() == nil, Marked: v.Marked() && (v.Fixed() == "" || v.Coded()) && !v.Disowned(), Changed: v.Disowned(), Dir: v.Dir(), Shards: v.Shards(),
+		ReadOnly: true, Adoptable: v.CheckAdoptable() == nil, Marked: v.MarkedReadOnly() && (v.Unconvertible() == "" || v.IsErasureCoded()) && !v.Disowned(), Changed: v.Disowned(), Dir: v.Dir(), Shards: v.Shards(),
 	}.With(stats)
 }
 

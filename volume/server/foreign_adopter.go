@@ -176,7 +176,7 @@ func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 			return ad.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 		},
 	}
-	if v.Coded() {
+	if v.IsErasureCoded() {
 		err = ad.foreignShards.decode(ctx, v, &a)
 	} else {
 		err = ad.merge(ctx, e, v, sources, &a)
@@ -186,7 +186,7 @@ func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 	}
 	fresh, err := ad.opts.Store.Adopt(ctx, e.Volume, a)
 	if err != nil {
-		if v.Coded() && !ad.opts.Ledger.Made(e.Volume, h.Copy) {
+		if v.IsErasureCoded() && !ad.opts.Ledger.Made(e.Volume, h.Copy) {
 			err = errors.Join(err, ad.foreignShards.resumeDeletions(ctx, v))
 		}
 		return err

@@ -27,7 +27,7 @@ func (fs *foreignShards) decode(ctx context.Context, v *store.Volume, a *store.A
 		return err
 	}
 	d := v.Decode(func(ctx context.Context) (erasure.Far, error) { return fs.findShards(ctx, v, 0, true) }, fs.throttle.Wait)
-	a.Fetch, a.Settle = d.Record, func(ctx context.Context) error { return fs.pauseDeletions(ctx, v) }
+	a.Fetch, a.StopDeletions = d.Record, func(ctx context.Context) error { return fs.pauseDeletions(ctx, v) }
 	a.Picks, err = d.Picks(ctx)
 	return err
 }

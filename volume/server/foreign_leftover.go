@@ -55,7 +55,7 @@ func (rm *remover) checkLeftoverRedundant(ctx context.Context, d volume.Drop) (v
 
 // onlyInLeftover lists what is in v, files of SeaweedFS, and not in the cluster's volume.
 func (rm *remover) onlyInLeftover(ctx context.Context, e volume.Entry, v *store.Volume) ([]store.SurveyRow, error) {
-	left, err := v.Left(ctx)
+	left, err := v.SurveyLeftover(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -50,7 +50,7 @@ func (s *Server) explainForeign(id volume.ID, err error) error {
 func (s *Server) unmark(ids []volume.ID) {
 	for _, id := range ids {
 		v, err := s.opts.Store.Volume(id)
-		if err != nil || !isForeign(v) || !v.Marked() {
+		if err != nil || !isForeign(v) || !v.MarkedReadOnly() {
 			continue
 		}
 		s.volumes.background(func() {

@@ -40,7 +40,7 @@ type foreignShards struct {
 
 // find returns the volume if it is read from shards of SeaweedFS, else nil.
 func (fs *foreignShards) find(id volume.ID) *store.Volume {
-	if v, err := fs.opts.Store.Volume(id); err == nil && v.Coded() && !fs.volumes.isSuperseded(id) {
+	if v, err := fs.opts.Store.Volume(id); err == nil && v.IsErasureCoded() && !fs.volumes.isSuperseded(id) {
 		return v
 	}
 	return nil
@@ -77,7 +77,7 @@ func (fs *foreignShards) respond(req ForeignShardRequest) (a ForeignShardRespons
 		}
 	}
 	if req.List {
-		a.Keys = v.DeletedCoded(req.From, maxListedDeletions)
+		a.Keys = v.DeletedKeys(req.From, maxListedDeletions)
 	}
 	row, ok := v.Lookup(req.Key)
 	a.Shards, a.Deleted, a.Held = v.Shards(), ok && row.Deleted(), v.Held()
@@ -85,7 +85,7 @@ func (fs *foreignShards) respond(req ForeignShardRequest) (a ForeignShardRespons
 }
 
 func (fs *foreignShards) recordDeleted(v *store.Volume, keys ...volume.Key) error {
-	err := v.DeleteCoded(keys...)
+	err := v.Delete(keys...)
 	fs.volumes.markChanged(v.ID())
 	return err
 }
@@ -274,7 +274,7 @@ func (fs *foreignShards) get(ctx context.Context, v *store.Volume, id volume.Fil
 			err = fmt.Errorf("%w: %v", volume.ErrUnavailable, err) // the file may or may not be deleted, so it is neither served nor reported missing
 		} else if err == nil {
 			var n *needle.Needle
-			if n, err = v.GetFar(ctx, r, id.Key, id.Cookie, fs.opts.Now(), readDeleted); err == nil {
+			if n, err = v.GetRemote(ctx, r, id.Key, id.Cookie, fs.opts.Now(), readDeleted); err == nil {
 				return n, nil
 			}
 		}
@@ -302,7 +302,7 @@ func (fs *foreignShards) newest(ctx context.Context, v *store.Volume, key volume
 		case r.isDeleted():
 			return nil, volume.ErrNotFound
 		}
-		return v.ReadFar(ctx, r, key)
+		return v.ReadRemote(ctx, r, key)
 	}
 }
 
@@ -380,7 +380,7 @@ func (fs *foreignShards) deleteOne(ctx context.Context, v *store.Volume, f volum
 			err = fs.noShardsError(v)
 		}
 		if err == nil && !r.isDeleted() {
-			if size, err = v.CodedOwns(ctx, r, f, rule); err != nil && !errors.Is(err, volume.ErrUnavailable) {
+			if size, err = v.CheckDeletion(ctx, r, f, rule); err != nil && !errors.Is(err, volume.ErrUnavailable) {
 				return 0, err
 			}
 		}
@@ -411,7 +411,7 @@ func (fs *foreignShards) deleteOne(ctx context.Context, v *store.Volume, f volum
 func (fs *foreignShards) deleteByKey(ctx context.Context, v *store.Volume, files []volume.Deletion, out []volume.Deleted) error {
 	keys := make([]volume.Key, 0, len(files))
 	for i, f := range files {
-		out[i].Size, out[i].Err = v.CodedOwns(ctx, nil, f, volume.DeleteAny)
+		out[i].Size, out[i].Err = v.CheckDeletion(ctx, nil, f, volume.DeleteAny)
 		if errors.Is(out[i].Err, volume.ErrReadOnly) {
 			return out[i].Err
 		}
@@ -491,7 +491,7 @@ func (fs *foreignShards) syncDeletions(ctx context.Context, v *store.Volume) boo
 		}
 	}
 	if r.own.Enough(r.reachable()) && !r.own.Decodes {
-		if err := v.LearnSuper(ctx, r); err != nil {
+		if err := v.FetchSuperBlock(ctx, r); err != nil {
 			fs.log.Warn("cannot read the super block of a volume in shards yet", "volume", v.ID(), "err", err)
 		}
 		fs.volumes.markChanged(v.ID())

@@ -187,7 +187,7 @@ func (jn *joiner) build(ctx context.Context, j *shardJoin) (*store.Volume, error
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return jn.opts.Store.CreateCoded(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, j.isSuccessor || j.oldCopyStays)
+	return jn.opts.Store.CreateFromShards(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, j.isSuccessor || j.oldCopyStays)
 }
 
 // joinSource is a store.Source that reads from the holders in an entry. These may include

@@ -15,8 +15,8 @@ import (
 // Store is the part of *store.Store that this package uses.
 type Store interface {
 	Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
-	// CreateCoded creates a copy from shards on other nodes, completely or not at all.
-	CreateCoded(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, keep uint32, from store.Source, beside bool) (*store.Volume, error)
+	// CreateFromShards creates a copy from shards on other nodes, completely or not at all.
+	CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, keep uint32, from store.Source, beside bool) (*store.Volume, error)
 	Volume(id volume.ID) (*store.Volume, error) // volume.ErrNoVolume
 	Volumes() []*store.Volume
 	// CreateBeside creates a second copy of a volume on this node, in another directory.
@@ -40,8 +40,8 @@ type Store interface {
 	// copy here has another id.
 	Remove(id volume.ID, copy volume.CopyID) error
 	SetAsideCopy(id volume.ID, copy volume.CopyID, why string) error
-	// SetAsideLeft is SetAsideCopy for SeaweedFS's files, with a list of what only they have.
-	SetAsideLeft(id volume.ID, why string, only []store.SurveyRow) error
+	// SetAsideLeftover is SetAsideCopy for SeaweedFS's files, with a list of what only they have.
+	SetAsideLeftover(id volume.ID, why string, only []store.SurveyRow) error
 	// Thawed lists the frozen copies whose disks can be written again. Reopen replaces one.
 	Thawed() []*store.Volume
 	Reopen(*store.Volume) (*store.Volume, error)

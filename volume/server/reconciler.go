@@ -66,7 +66,7 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toCreate volume.Holder) {
 	if err != nil {
 		v = nil
 	}
-	changed := inSync && v != nil && v.Disowned() && v.Was() == h.Copy
+	changed := inSync && v != nil && v.Disowned() && v.FormerCopyID() == h.Copy
 	if v != nil && isForeign(v) && !changed && e.State != volume.StateNew {
 		rc.router.markSuperseded(e)
 	}

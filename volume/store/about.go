@@ -14,7 +14,7 @@ func (s *Store) About(id volume.ID, n *needle.Needle) (collection string, expire
 	if err != nil {
 		return "", time.Time{}, false
 	}
-	if ttl := v.life(n); ttl > 0 {
+	if ttl := v.TimeToLive(n); ttl > 0 {
 		expires = time.Unix(0, int64(n.AppendedAt)).Add(ttl)
 	}
 	if all := time.Unix(v.alien.expires+1, 0); v.alien.expires != 0 && (expires.IsZero() || all.Before(expires)) {

@@ -28,9 +28,9 @@ type Adoption struct {
 	Picks []Pick
 	// Fetch reads a record of another source, of the same version as the volume.
 	Fetch func(ctx context.Context, p Pick) ([]byte, error)
-	// Settle is called for a volume in shards once all Picks are written. It notes here what was
+	// StopDeletions is called for a volume in shards once all Picks are written. It notes here what was
 	// deleted meanwhile on any node, and makes sure that no deletion follows; see Hold.
-	Settle func(ctx context.Context) error
+	StopDeletions func(ctx context.Context) error
 	// Begin is called when everything is ready, before the volume is changed.
 	// If it fails nothing is changed.
 	Begin func() error
@@ -50,10 +50,10 @@ func (s *Store) Adopt(ctx context.Context, id volume.ID, a Adoption) (*Volume, e
 	v, err := s.Volume(id)
 	switch {
 	case err != nil:
-	case v.Coded():
-		err = v.decodable()
+	case v.IsErasureCoded():
+		err = v.checkDecodable()
 	default:
-		err = v.Adoptable()
+		err = v.CheckAdoptable()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("adopt volume %d: %w", id, err)
@@ -66,7 +66,7 @@ func (s *Store) Adopt(ctx context.Context, id volume.ID, a Adoption) (*Volume, e
 }
 
 func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, error) {
-	super := format.SuperBlock{Version: needle.V3, Placement: a.Spec.Placement, Ttl: a.Spec.TTL, Revision: uint16(a.Generation)}
+	super := format.SuperBlock{Version: needle.V3, Placement: a.Spec.Placement, TTL: a.Spec.TTL, Revision: uint16(a.Generation)}
 	inPlace := a.Survey != nil && a.Survey.Exact && v.super.Encode() == super.Encode() && !s.opts.Ledger.AnyFailed(v.id) && !slices.ContainsFunc(a.Picks, func(p Pick) bool { return p.Source != 0 })
 	if !inPlace {
 		b := &adoptBuilder{s: s, v: v, a: a, super: super, base: v.dir.StagingBase(v.base)}
@@ -96,7 +96,7 @@ func (s *Store) takeOver(ctx context.Context, v *Volume, a Adoption) (*Volume, e
 		return nil, err
 	}
 	fresh, err := s.reopen(v)
-	if err == nil && v.Coded() {
+	if err == nil && v.IsErasureCoded() {
 		if err := s.shelveParts(v, adoptedReason); err != nil { // they stay there, and are listed
 			s.opts.Log.Warn("could not set aside shards in other directories; they stay where they are", "volume", v.id, "err", err)
 		}
@@ -256,8 +256,8 @@ const buildBuffer = 1 << 20
 
 func (b *adoptBuilder) build(ctx context.Context) (err error) {
 	fs := b.s.opts.FS
-	picks := b.picks()
-	if err := b.room(picks); err != nil {
+	picks := b.sortedPicks()
+	if err := b.checkSpace(picks); err != nil {
 		return err
 	}
 	if err := volumedir.MakeDir(fs, filepath.Dir(b.base)); err != nil {
@@ -273,7 +273,7 @@ func (b *adoptBuilder) build(ctx context.Context) (err error) {
 		if i%64 == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := b.record(ctx, p); err != nil {
+		if err := b.addRecord(ctx, p); err != nil {
 			return fmt.Errorf("key %x: %w", uint64(p.Key), err)
 		}
 	}
@@ -286,18 +286,18 @@ func (b *adoptBuilder) build(ctx context.Context) (err error) {
 	if err := b.verify(ctx, format.SuperBlockSize, 0); err != nil {
 		return fmt.Errorf("read back what was written: %w", err)
 	}
-	if b.v.Coded() {
-		if err := b.settle(ctx, picks); err != nil {
+	if b.v.IsErasureCoded() {
+		if err := b.addLateDeletions(ctx, picks); err != nil {
 			return err
 		}
 	}
-	return b.others()
+	return b.writeSmallFiles()
 }
 
-// settle adds tombstones for files that were deleted while they were being
+// addLateDeletions adds tombstones for files that were deleted while they were being
 // written.
-func (b *adoptBuilder) settle(ctx context.Context, picks []Pick) error {
-	if err := b.a.Settle(ctx); err != nil {
+func (b *adoptBuilder) addLateDeletions(ctx context.Context, picks []Pick) error {
+	if err := b.a.StopDeletions(ctx); err != nil {
 		return fmt.Errorf("stop deletions from the shards: %w", err)
 	}
 	if !b.v.Held() {
@@ -309,7 +309,7 @@ func (b *adoptBuilder) settle(ctx context.Context, picks []Pick) error {
 			continue
 		}
 		p.Size, p.Time = -1, uint64(b.s.opts.Now().UnixNano())
-		if err := b.record(ctx, p); err != nil {
+		if err := b.addRecord(ctx, p); err != nil {
 			return fmt.Errorf("key %x: %w", uint64(p.Key), err)
 		}
 	}
@@ -322,8 +322,8 @@ func (b *adoptBuilder) settle(ctx context.Context, picks []Pick) error {
 	return b.verify(ctx, from, rows)
 }
 
-// picks lists the records to write, oldest first.
-func (b *adoptBuilder) picks() []Pick {
+// sortedPicks lists the records to write, oldest first.
+func (b *adoptBuilder) sortedPicks() []Pick {
 	picks := slices.Clone(b.a.Picks)
 	if b.a.Picks == nil {
 		for _, r := range b.a.Survey.Rows {
@@ -336,8 +336,8 @@ func (b *adoptBuilder) picks() []Pick {
 	return picks
 }
 
-// room returns an error if the new files would fill the disk.
-func (b *adoptBuilder) room(picks []Pick) error {
+// checkSpace returns an error if the new files would fill the disk.
+func (b *adoptBuilder) checkSpace(picks []Pick) error {
 	need := uint64(0)
 	for _, p := range picks {
 		need += uint64(needle.Length(max(p.Size, 0), needle.V3)) + 64 // version 1 has shorter records
@@ -349,11 +349,11 @@ func (b *adoptBuilder) room(picks []Pick) error {
 	return err
 }
 
-// record adds the record that p stands for, in version 3.
-func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
+// addRecord adds the record that p stands for, in version 3.
+func (b *adoptBuilder) addRecord(ctx context.Context, p Pick) error {
 	n := needle.Needle{Key: p.Key, Cookie: p.Cookie, Tombstone: true, Checksum: p.Sum}
 	if !p.Deleted() {
-		rec, err := b.read(ctx, p)
+		rec, err := b.readRecord(ctx, p)
 		if err == nil {
 			err = n.Decode(rec, b.v.super.Version)
 		}
@@ -364,7 +364,7 @@ func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 	}
 	// Records of old versions do not say when they were written: not later than
 	// the file's own time.
-	n.AppendedAt = min(p.Time, b.v.lastTime())
+	n.AppendedAt = min(p.Time, b.v.latestPlausibleTime())
 	if p.Time == 0 {
 		n.AppendedAt = uint64(min(b.v.modified.UnixNano(), b.s.opts.Now().UnixNano()))
 	}
@@ -389,7 +389,7 @@ func (b *adoptBuilder) record(ctx context.Context, p Pick) error {
 	return nil
 }
 
-func (b *adoptBuilder) read(ctx context.Context, p Pick) ([]byte, error) {
+func (b *adoptBuilder) readRecord(ctx context.Context, p Pick) ([]byte, error) {
 	if p.Source == 0 {
 		return b.v.SurveyedRecord(p.SurveyRow)
 	}
@@ -441,8 +441,8 @@ func (b *adoptBuilder) verify(ctx context.Context, from int64, row int) error {
 	}
 }
 
-// others writes the files that go with .dat.
-func (b *adoptBuilder) others() error {
+// writeSmallFiles writes the files that go with .dat.
+func (b *adoptBuilder) writeSmallFiles() error {
 	fs := b.s.opts.FS
 	super := b.super.Encode()
 	c := format.Checkpoint{

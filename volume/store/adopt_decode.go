@@ -16,14 +16,14 @@ import (
 // make a volume of ours from them. Not safe for concurrent use.
 type Decoding struct {
 	v *Volume
-	// far returns access to the shards on other nodes. It is called again after a
+	// connect returns access to the shards on other nodes. It is called again after a
 	// failed read.
-	far  func(context.Context) (erasure.Far, error)
-	wait func(ctx context.Context, bytes int64) // called before so many are read
-	file *erasure.File                          // nil until far was called
-	buf  []byte
-	from int64 // offset of buf in .dat
-	next int64 // where the record read last ends
+	connect  func(context.Context) (erasure.Far, error)
+	throttle func(ctx context.Context, bytes int64) // called before so many are read
+	file     *erasure.File                          // nil until far was called
+	buf      []byte
+	from     int64 // offset of buf in .dat
+	next     int64 // where the record read last ends
 }
 
 // decodeAhead is the read-ahead for consecutive records, in bytes. It lets several shards
@@ -33,17 +33,17 @@ const decodeAhead = 4 << 20
 // Decode begins to read all of v. far returns access to the shards on other nodes, and wait
 // limits the speed.
 func (v *Volume) Decode(far func(context.Context) (erasure.Far, error), wait func(context.Context, int64)) *Decoding {
-	return &Decoding{v: v, far: far, wait: wait}
+	return &Decoding{v: v, connect: far, throttle: wait}
 }
 
-// decodable returns why a volume in shards cannot be made an ordinary one, or nil.
-func (v *Volume) decodable() error {
+// checkDecodable returns why a volume in shards cannot be made an ordinary one, or nil.
+func (v *Volume) checkDecodable() error {
 	switch {
-	case !v.Coded():
+	case !v.IsErasureCoded():
 		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.id)
-	case v.Marked():
+	case v.MarkedReadOnly():
 		return fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.id)
-	case v.files.Load().index.IsPaged():
+	case v.files.Load().Index.IsPaged():
 		return fmt.Errorf("%w: volume %d is longer than 32 GiB", volume.ErrReadOnly, v.id)
 	case v.alien.blind && v.alien.learned.Load() == nil:
 		return fmt.Errorf("%w: volume %d: its super block is on another node and has not been read yet", volume.ErrUnavailable, v.id)
@@ -51,9 +51,9 @@ func (v *Volume) decodable() error {
 	return nil
 }
 
-// LearnSuper reads the super block through far, if no shard that has it is on this
+// FetchSuperBlock reads the super block through far, if no shard that has it is on this
 // node.
-func (v *Volume) LearnSuper(ctx context.Context, far erasure.Far) error {
+func (v *Volume) FetchSuperBlock(ctx context.Context, far erasure.Far) error {
 	if !v.alien.blind || v.alien.learned.Load() != nil {
 		return nil
 	}
@@ -70,7 +70,7 @@ func (v *Volume) LearnSuper(ctx context.Context, far erasure.Far) error {
 		return fmt.Errorf("volume %d: %w", v.id, err)
 	}
 	spec := v.spec
-	if spec.TTL = super.Ttl; vi.Placement == nil {
+	if spec.TTL = super.TTL; vi.Placement == nil {
 		spec.Placement = super.Placement
 	}
 	v.alien.learned.Store(&spec)
@@ -81,7 +81,7 @@ func (v *Volume) LearnSuper(ctx context.Context, far erasure.Far) error {
 func (d *Decoding) Picks(ctx context.Context) ([]Pick, error) {
 	var picks []Pick
 	d.v.mu.Lock() // nothing is deleted meanwhile
-	for key, at := range d.v.files.Load().index.All() {
+	for key, at := range d.v.files.Load().Index.All() {
 		if at.Live() {
 			picks = append(picks, Pick{1, SurveyRow{Key: key, Offset: at.Offset(), Size: at.Size()}})
 		}
@@ -131,13 +131,13 @@ func (d *Decoding) read(ctx context.Context, off, n int64) ([]byte, error) {
 	if gap := off - d.next; gap >= 0 && gap < decodeAhead {
 		length = max(n, min(decodeAhead, d.v.End()-off))
 	}
-	d.wait(ctx, length)
+	d.throttle(ctx, length)
 	d.buf = slices.Grow(d.buf[:0], int(length))[:length]
 	var err error
 	for range 3 {
 		if d.file == nil {
 			var far erasure.Far
-			if far, err = d.far(ctx); err != nil {
+			if far, err = d.connect(ctx); err != nil {
 				break
 			}
 			d.file = d.v.alien.shards.With(ctx, far)

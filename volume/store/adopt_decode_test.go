@@ -65,8 +65,8 @@ func decodeAll(s *Store) (fresh *Volume, gone bool, err error) {
 	}
 	fresh, err = s.Adopt(ctx, 7, Adoption{
 		Copy: volume.NewCopyID(), Spec: volume.Spec{Placement: 1}, Picks: picks, Fetch: d.Record, Begin: func() error { return nil },
-		Settle: func(context.Context) error {
-			err := v.DeleteCoded(3)
+		StopDeletions: func(context.Context) error {
+			err := v.Delete(3)
 			gone = err == nil
 			return errors.Join(err, v.Hold("n"))
 		},

@@ -103,7 +103,7 @@ func TestMovingAsideUnderFaults(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(s.SetAsideLeft(7, "late", []SurveyRow{{Key: 1, Cookie: cookieOf(1), Offset: format.SuperBlockSize, Size: 10, Time: 1e18}}), s.Close())
+		return errors.Join(s.SetAsideLeftover(7, "late", []SurveyRow{{Key: 1, Cookie: cookieOf(1), Offset: format.SuperBlockSize, Size: 10, Time: 1e18}}), s.Close())
 	}
 	check := func(fs *faultfs.FS, dat []byte, at int) (moved bool) {
 		s := openStore(t, fs)

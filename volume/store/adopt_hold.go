@@ -18,7 +18,7 @@ import (
 var errHeld = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
 
 // Hold makes a volume in shards refuse deletions from now on, also after a restart, until
-// Release was called for each node that asked for it. Once Hold has returned, DeletedCoded
+// Release was called for each node that asked for it. Once Hold has returned, DeletedKeys
 // lists everything that was deleted here.
 func (v *Volume) Hold(by volume.NodeID) error {
 	return v.setHeld(func(held []string) []string {
@@ -52,7 +52,7 @@ func (v *Volume) Held() bool {
 func (v *Volume) setHeld(change func([]string) []string) error {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
-	if !v.Coded() {
+	if !v.IsErasureCoded() {
 		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.id)
 	}
 	v.mu.Lock()

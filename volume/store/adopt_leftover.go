@@ -22,7 +22,7 @@ func (v *Volume) Contents(ctx context.Context) ([]SurveyRow, error) {
 		return nil, fmt.Errorf("%w: volume %d is foreign", volume.ErrStale, v.id)
 	}
 	f := v.files.Load()
-	w, err := format.NewWalker(f.dat, needle.V3, format.SuperBlockSize)
+	w, err := format.NewWalker(f.Dat, needle.V3, format.SuperBlockSize)
 	if err != nil {
 		return nil, err
 	}
@@ -60,11 +60,11 @@ func (v *Volume) Contents(ctx context.Context) ([]SurveyRow, error) {
 	return rows, nil
 }
 
-// Left is Survey for files from which nothing needs to be served, including those that
+// SurveyLeftover is Survey for files from which nothing needs to be served, including those that
 // were once ours. Damaged files are listed by their index, without times.
-func (v *Volume) Left(ctx context.Context) ([]SurveyRow, error) {
-	if v.Fixed() != "" || !v.Foreign() {
-		return nil, v.mergeable()
+func (v *Volume) SurveyLeftover(ctx context.Context) ([]SurveyRow, error) {
+	if v.Unconvertible() != "" || !v.Foreign() {
+		return nil, v.checkMergeable()
 	}
 	survey, err := v.surveyRecords(ctx) // also of what was ours once
 	if err == nil {
@@ -75,13 +75,13 @@ func (v *Volume) Left(ctx context.Context) ([]SurveyRow, error) {
 	}
 	v.log.Warn("SeaweedFS's files are damaged; listing their contents from the index", "volume", v.id, "err", err)
 	var rows []SurveyRow
-	for key, at := range v.files.Load().index.All() {
+	for key, at := range v.files.Load().Index.All() {
 		if !at.Live() {
 			continue
 		}
 		r := SurveyRow{Key: key, Offset: at.Offset(), Size: at.Size()}
 		var b [needle.HeaderSize]byte
-		if err := v.readFull(nil, b[:], r.Offset); err == nil && needle.ParseHeader(b[:]).Key == key {
+		if err := v.ReadFull(nil, b[:], r.Offset); err == nil && needle.ParseHeader(b[:]).Key == key {
 			r.Cookie = needle.ParseHeader(b[:]).Cookie
 		}
 		rows = append(rows, r)
@@ -98,7 +98,7 @@ func OnlyIn(left, has []SurveyRow) (only []SurveyRow) {
 		i, known := slices.BinarySearchFunc(has, l.Key, func(r SurveyRow, k volume.Key) int { return cmp.Compare(r.Key, k) })
 		switch {
 		case l.Deleted() && (!known || has[i].Deleted() || l.Time <= has[i].Time):
-		case !l.Deleted() && known && l.same(has[i]) && (l.Cookie == has[i].Cookie || l.Cookie == 0):
+		case !l.Deleted() && known && l.sameContent(has[i]) && (l.Cookie == has[i].Cookie || l.Cookie == 0):
 		case !l.Deleted() && known && l.Time != 0 && l.Time < has[i].Time:
 		default:
 			only = append(only, l)
@@ -107,9 +107,9 @@ func OnlyIn(left, has []SurveyRow) (only []SurveyRow) {
 	return only
 }
 
-// SetAsideLeft moves aside SeaweedFS's files once their volume no longer needs them. The
+// SetAsideLeftover moves aside SeaweedFS's files once their volume no longer needs them. The
 // rows in only are those that the volume lacks; they are listed in a file in the folder.
-func (s *Store) SetAsideLeft(id volume.ID, reason string, only []SurveyRow) error {
+func (s *Store) SetAsideLeftover(id volume.ID, reason string, only []SurveyRow) error {
 	v, err := s.Volume(id)
 	if err == nil && !v.Foreign() {
 		err = fmt.Errorf("%w: the volume is not foreign", volume.ErrStale)
@@ -134,7 +134,7 @@ func (v *Volume) describe(r SurveyRow) string {
 	if !r.Deleted() {
 		n := uint32(max(r.Size, 0))
 		var b [4]byte
-		if v.super.Version != needle.V1 && n > 0 && v.readFull(nil, b[:], r.Offset+needle.HeaderSize) == nil {
+		if v.super.Version != needle.V1 && n > 0 && v.ReadFull(nil, b[:], r.Offset+needle.HeaderSize) == nil {
 			n = binary.BigEndian.Uint32(b[:]) // of the data; the rest is name and type
 		}
 		size = fmt.Sprint(n)

@@ -50,7 +50,7 @@ func TestContentsOfACopyOfOurs(t *testing.T) {
 	s := openStore(t, fs)
 	v, err := s.Volume(7)
 	must(t, err)
-	was, err := v.Left(context.Background())
+	was, err := v.SurveyLeftover(context.Background())
 	must(t, err)
 	v, _, err = adoptAll(s, 7)
 	must(t, err)
@@ -76,7 +76,7 @@ func TestDamagedFilesThatAreLeftAreListed(t *testing.T) {
 	s := openStore(t, fs)
 	v, err := s.Volume(7)
 	must(t, err)
-	left, err := v.Left(context.Background())
+	left, err := v.SurveyLeftover(context.Background())
 	must(t, err)
 	if len(left) != 3 || left[0].Cookie != cookieOf(1) {
 		t.Errorf("%+v", left)
@@ -87,7 +87,7 @@ func TestACopyOfOursIsNotMovedAsLeft(t *testing.T) {
 	t.Parallel()
 	_, s, v := newVolume(t)
 	must(t, write(v, record(t, v, 1, []byte("one"))))
-	if err := s.SetAsideLeft(7, "late", nil); !errors.Is(err, volume.ErrStale) {
+	if err := s.SetAsideLeftover(7, "late", nil); !errors.Is(err, volume.ErrStale) {
 		t.Error(err)
 	}
 }

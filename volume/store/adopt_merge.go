@@ -21,9 +21,9 @@ type SurveyRow struct {
 // Deleted reports whether the key is deleted.
 func (r SurveyRow) Deleted() bool { return r.Size < 0 }
 
-// same reports whether two rows have the same content, by its checksum. The rest
+// sameContent reports whether two rows have the same content, by its checksum. The rest
 // may differ between two copies of one upload.
-func (r SurveyRow) same(o SurveyRow) bool {
+func (r SurveyRow) sameContent(o SurveyRow) bool {
 	return r.Deleted() && o.Deleted() || r.Size == o.Size && r.Sum == o.Sum
 }
 
@@ -93,7 +93,7 @@ func Merge(sources ...[]SurveyRow) (picks []Pick, kept []volume.Key, err error) 
 		for _, p := range group {
 			at[p.Source]++
 		}
-		best, doubt, why := newest(group)
+		best, doubt, why := pickNewest(group)
 		if why != "" {
 			conflicts.add(best.Key, why)
 			continue
@@ -109,9 +109,9 @@ func Merge(sources ...[]SurveyRow) (picks []Pick, kept []volume.Key, err error) 
 	return picks, kept, nil
 }
 
-// newest decides between the rows of one key, in the order of their sources. why
+// pickNewest decides between the rows of one key, in the order of their sources. why
 // says why it cannot; doubt says that it kept a file that may have been deleted.
-func newest(group []Pick) (best Pick, doubt bool, why string) {
+func pickNewest(group []Pick) (best Pick, doubt bool, why string) {
 	best = group[0]
 	var cookie volume.Cookie
 	for _, p := range group {
@@ -135,7 +135,7 @@ func newest(group []Pick) (best Pick, doubt bool, why string) {
 		case p.Deleted():
 		case live < 0:
 			live = i
-		case !p.same(group[live].SurveyRow):
+		case !p.sameContent(group[live].SurveyRow):
 			return best, false, "different contents, and no append times to show which is newer"
 		}
 	}
@@ -144,7 +144,7 @@ func newest(group []Pick) (best Pick, doubt bool, why string) {
 	}
 	best = group[live]
 	for _, p := range group { // any record of those bytes will do: the first needs the least fetching
-		if p.same(best.SurveyRow) && p.Body == best.Body && !p.Deleted() {
+		if p.sameContent(best.SurveyRow) && p.Body == best.Body && !p.Deleted() {
 			return p, deleted >= 0, ""
 		}
 	}

@@ -124,7 +124,7 @@ func TestMergeHoldsWhateverTheCopies(t *testing.T) {
 		merged := map[volume.Key]SurveyRow{}
 		var again []SurveyRow
 		for i, p := range picks {
-			if !p.same(other[i].SurveyRow) { // of one time, or of unknown ones, either body will do
+			if !p.sameContent(other[i].SurveyRow) { // of one time, or of unknown ones, either body will do
 				t.Fatalf("%+v; turned round %+v", p, other[i])
 			}
 			merged[p.Key] = p.SurveyRow

@@ -26,25 +26,25 @@ type Survey struct {
 	sums format.Sums // of .dat below end, if Exact
 }
 
-// Adoptable returns why a volume cannot become ours (rule R15), or nil.
-func (v *Volume) Adoptable() error {
-	err := v.mergeable()
-	if err == nil && v.Marked() {
+// CheckAdoptable returns why a volume cannot become ours (rule R15), or nil.
+func (v *Volume) CheckAdoptable() error {
+	err := v.checkMergeable()
+	if err == nil && v.MarkedReadOnly() {
 		err = fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.id)
 	}
 	return err
 }
 
-// mergeable returns why a volume cannot be a source of one of ours (rule R16), or
+// checkMergeable returns why a volume cannot be a source of one of ours (rule R16), or
 // nil. A volume that is read-only for SeaweedFS can be one.
-func (v *Volume) mergeable() error {
+func (v *Volume) checkMergeable() error {
 	switch {
 	case !v.Foreign():
 		return fmt.Errorf("%w: volume %d is already a weedd copy", volume.ErrExists, v.id)
 	case v.ours:
 		return fmt.Errorf("%w: volume %d was a weedd copy, but another program has written to it since", volume.ErrExists, v.id)
-	case v.Fixed() != "":
-		return fmt.Errorf("%w: volume %d: %s", volume.ErrReadOnly, v.id, v.Fixed())
+	case v.Unconvertible() != "":
+		return fmt.Errorf("%w: volume %d: %s", volume.ErrReadOnly, v.id, v.Unconvertible())
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func (v *Volume) mergeable() error {
 // in a record that is served, or between records, is a *volume.CorruptError:
 // such a volume is better left as it is.
 func (v *Volume) Survey(ctx context.Context) (*Survey, error) {
-	if err := v.mergeable(); err != nil {
+	if err := v.checkMergeable(); err != nil {
 		return nil, err
 	}
 	return v.surveyRecords(ctx)
@@ -61,7 +61,7 @@ func (v *Volume) Survey(ctx context.Context) (*Survey, error) {
 
 func (v *Volume) surveyRecords(ctx context.Context) (*Survey, error) {
 	s := &surveyor{v: v, Survey: &Survey{Exact: v.super.Version == needle.V3}}
-	for key, at := range v.files.Load().index.All() {
+	for key, at := range v.files.Load().Index.All() {
 		row := SurveyRow{Key: key, Size: -1} // the walk finds the record of a deletion
 		if at.Live() {
 			row.Offset, row.Size = at.Offset(), at.Size()
@@ -82,8 +82,8 @@ func (v *Volume) surveyRecords(ctx context.Context) (*Survey, error) {
 // expire; after the highest possible one nothing could be appended.
 const timeAhead = 24 * time.Hour
 
-// lastTime returns the latest append time that is believed in a foreign volume.
-func (v *Volume) lastTime() uint64 {
+// latestPlausibleTime returns the latest append time that is believed in a foreign volume.
+func (v *Volume) latestPlausibleTime() uint64 {
 	now := v.opts.Now()
 	if v.modified.After(now) { // a host may begin with a clock that is years behind
 		now = v.modified
@@ -103,7 +103,7 @@ type surveyor struct {
 func (s *surveyor) walk(ctx context.Context) error {
 	v := s.v
 	super := make([]byte, format.SuperBlockSize)
-	if err := v.readFull(nil, super, 0); err != nil {
+	if err := v.ReadFull(nil, super, 0); err != nil {
 		return err
 	}
 	if want := v.super.Encode(); string(super) != string(want[:]) { // it names a wrong version of the records
@@ -125,7 +125,7 @@ func (s *surveyor) walk(ctx context.Context) error {
 			break
 		}
 		if err == nil {
-			err = s.take(pos, rec)
+			err = s.visitRecord(pos, rec)
 		}
 		switch {
 		case err == nil:
@@ -140,16 +140,16 @@ func (s *surveyor) walk(ctx context.Context) error {
 	if s.missing > 0 {
 		return fmt.Errorf("%w: %s %s not where the index says", volume.ErrCorrupt, volume.Count(s.missing, "file"), volume.Agree(s.missing, "is", "are"))
 	}
-	s.finish()
+	s.checkLastRecords()
 	return nil
 }
 
-// take checks one record. Only what is served must be good.
-func (s *surveyor) take(pos int64, rec []byte) error {
+// visitRecord checks one record. Only what is served must be good.
+func (s *surveyor) visitRecord(pos int64, rec []byte) error {
 	n, h := &s.needle, needle.ParseHeader(rec)
 	i, known := slices.BinarySearchFunc(s.Rows, h.Key, func(r SurveyRow, k volume.Key) int { return cmp.Compare(r.Key, k) })
 	live := known && !s.Rows[i].Deleted() && s.Rows[i].Offset == pos && s.Rows[i].Size == h.Size
-	s.exact(pos, rec, i, known)
+	s.checkExact(pos, rec, i, known)
 	err := n.Decode(rec, s.v.super.Version)
 	switch {
 	case live && err != nil:
@@ -165,14 +165,14 @@ func (s *surveyor) take(pos int64, rec []byte) error {
 	return nil
 }
 
-// exact notes whether rec is as we would have written it, and what we would take
+// checkExact notes whether rec is as we would have written it, and what we would take
 // it for.
-func (s *surveyor) exact(pos int64, rec []byte, i int, known bool) {
+func (s *surveyor) checkExact(pos int64, rec []byte, i int, known bool) {
 	if !s.Exact {
 		return
 	}
 	n := &s.needle
-	if err := n.DecodeStrict(rec); err != nil || n.AppendedAt <= s.last || n.AppendedAt > s.v.lastTime() || !known {
+	if err := n.DecodeStrict(rec); err != nil || n.AppendedAt <= s.last || n.AppendedAt > s.v.latestPlausibleTime() || !known {
 		s.Exact, s.idx, s.sums = false, nil, format.Sums{}
 		return
 	}
@@ -184,9 +184,9 @@ func (s *surveyor) exact(pos int64, rec []byte, i int, known bool) {
 	s.last, s.sums, s.idx = n.AppendedAt, s.sums.Extend(rec), row.Append(s.idx)
 }
 
-// finish compares what the index says about each key with what we would make of
+// checkLastRecords compares what the index says about each key with what we would make of
 // its last record.
-func (s *surveyor) finish() {
+func (s *surveyor) checkLastRecords() {
 	for i, r := range s.Rows {
 		if end := s.ends[i]; s.Exact && (r.Deleted() && end >= 0 || !r.Deleted() && end != r.Offset) {
 			s.Exact, s.idx, s.sums = false, nil, format.Sums{}
@@ -201,7 +201,7 @@ func (v *Volume) SurveyedRecord(r SurveyRow) ([]byte, error) {
 		return nil, fmt.Errorf("%w: volume %d: no record at %d", volume.ErrBadRequest, v.id, r.Offset)
 	}
 	rec := make([]byte, needle.Length(r.Size, v.super.Version))
-	if err := v.readFull(nil, rec, r.Offset); err != nil {
+	if err := v.ReadFull(nil, rec, r.Offset); err != nil {
 		return nil, err
 	}
 	var n needle.Needle

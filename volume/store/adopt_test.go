@@ -208,7 +208,7 @@ func TestADisownedCopyIsNotAdopted(t *testing.T) {
 	s = openStore(t, fs)
 	v, err := s.Volume(7)
 	must(t, err)
-	if !v.Foreign() || !v.Disowned() || v.Adoptable() == nil {
+	if !v.Foreign() || !v.Disowned() || v.CheckAdoptable() == nil {
 		t.Error("it may be adopted")
 	}
 	if _, _, err := adoptAll(s, 7); !errors.Is(err, volume.ErrExists) {

@@ -12,7 +12,7 @@ import (
 func (v *Volume) Unmark() error {
 	v.work.Lock()
 	defer v.work.Unlock()
-	if !v.Foreign() || !v.Marked() {
+	if !v.Foreign() || !v.MarkedReadOnly() {
 		return nil
 	}
 	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtVif)

@@ -168,7 +168,7 @@ func TestShardsWithTheirIndexApart(t *testing.T) {
 	must(t, err)
 	v := alienVolume(t, s)
 	must(t, has(v, 1, []byte("one")))
-	must(t, v.DeleteCoded(1))
+	must(t, v.Delete(1))
 	fs = fs.Crash(1)
 	s.Close() // the store from before the crash
 	if b, err := vfs.ReadFile(fs, "/i/7"+format.ExtDeleted); err != nil || len(b) != format.DeletedKeySize {

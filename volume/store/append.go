@@ -223,7 +223,7 @@ func (v *Volume) syncFile(mu *iolock.Mutex, f vfs.File) error {
 // a published record again, and goes no further than End. It does no I/O.
 func (v *Volume) Publish(committed int64) {
 	v.mu.Lock()
-	n, x := 0, v.files.Load().index
+	n, x := 0, v.files.Load().Index
 	for n < len(v.pending) && v.pending[n].End(needle.V3) <= committed {
 		r := v.pending[n]
 		v.counts.Enter(x, r.Row)

@@ -111,7 +111,7 @@ func (v *Volume) compactable(c Compaction) error {
 	v.mu.Lock()
 	committed, revision := v.committed, v.super.Revision
 	v.mu.Unlock()
-	switch k := v.coding.kept.Load(); {
+	switch k := v.coding.shards.Load(); {
 	case k != nil && (k.Stored == 0 || c.At < k.End()):
 		return fmt.Errorf("%w: the shards of the volume are being made or removed, or end after offset %d", volume.ErrStale, c.At)
 	case uint16(c.Generation) != revision+1:
@@ -175,7 +175,7 @@ func (v *Volume) roomForNew() error {
 		return nil
 	}
 	need = format.SuperBlockSize // without headers and tombstones of deleted files, which may be most of it
-	for _, p := range v.files.Load().index.Live() {
+	for _, p := range v.files.Load().Index.Live() {
 		need += needle.Length(p.Size(), needle.V3) + format.RowSize
 	}
 	if fits() {
@@ -335,7 +335,7 @@ func (v *Volume) recordToTake(ctx context.Context, row format.Row, limit int64, 
 // it, whatever its own clock says. The margin is a tenth of n's time to live, an
 // hour at most.
 func (v *Volume) gone(n *needle.Needle, clock time.Time) bool {
-	ttl := v.life(n)
+	ttl := v.TimeToLive(n)
 	return ttl > 0 && v.Expired(n, clock.Add(-min(ttl/10, graceMost)))
 }
 

@@ -163,7 +163,7 @@ func (s *Store) writeNew(base string, id volume.ID, spec volume.Spec, copy volum
 	if err := vfs.Replace(fs, base+format.ExtCopy, format.EncodeCopyFile(id, copy, nil)); err != nil {
 		return err
 	}
-	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, Ttl: spec.TTL}.Encode()
+	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, TTL: spec.TTL}.Encode()
 	if err := vfs.Write(fs, base+format.ExtDat, super[:]); err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	}
 	var target *volumedir.AsideFolder
 	if reason != "" {
-		if v != nil && v.Coded() && v.Foreign() {
+		if v != nil && v.IsErasureCoded() && v.Foreign() {
 			if err := errors.Join(s.shelveParts(v, reason), s.markShards(base)); err != nil {
 				return err
 			}

@@ -30,33 +30,33 @@ type alien struct {
 	coded
 }
 
-// Fixed returns why a foreign volume cannot become one of ours as it is: its .dat
+// Unconvertible returns why a foreign volume cannot become one of ours as it is: its .dat
 // is in shards, or its index has another format. It returns "" for all others.
-func (v *Volume) Fixed() string {
+func (v *Volume) Unconvertible() string {
 	switch {
 	case v.alien.shards != nil:
 		s := v.Shards()
 		return fmt.Sprintf("erasure-coded, %d of %d shards are here", bits.OnesCount32(s.Here), s.Data+s.Parity)
 	case v.alien.wide:
 		return "its index has 5-byte offsets"
-	case v.files.Load().index.IsPaged():
+	case v.files.Load().Index.IsPaged():
 		return "it is longer than 32 GiB"
 	}
 	return ""
 }
 
-// Marked reports whether a foreign volume is marked read-only in SeaweedFS.
-func (v *Volume) Marked() bool { return v.alien.marked && !v.unmarked.Load() }
+// MarkedReadOnly reports whether a foreign volume is marked read-only in SeaweedFS.
+func (v *Volume) MarkedReadOnly() bool { return v.alien.marked && !v.unmarked.Load() }
 
-// loadForeign reads a volume that SeaweedFS wrote, or one of ours that it wrote
+// loadIndex reads a volume that SeaweedFS wrote, or one of ours that it wrote
 // to. It changes nothing: torn records are skipped, and missing rows are made
 // up in memory.
-func (v *Volume) loadForeign() error {
+func (v *Volume) loadIndex() error {
 	size, err := v.dat().Size()
 	if err != nil {
 		return err
 	}
-	rows, err := v.foreignRows(size)
+	rows, err := v.readIndexRows(size)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (v *Volume) loadForeign() error {
 	if err != nil {
 		return err
 	}
-	if pos, err = v.walkForeign(x, w, pos, size); err != nil {
+	if pos, err = v.enterUnindexed(x, w, pos, size); err != nil {
 		return err
 	}
 	if pos < size {
@@ -89,9 +89,9 @@ func (v *Volume) loadForeign() error {
 	return nil
 }
 
-// foreignRows reads the index of .dat, which has size bytes. It leaves out rows
+// readIndexRows reads the index of .dat, which has size bytes. It leaves out rows
 // that point past the end.
-func (v *Volume) foreignRows(size int64) ([]format.Row, error) {
+func (v *Volume) readIndexRows(size int64) ([]format.Row, error) {
 	rows, err := v.readRows(format.ExtIdx)
 	if err == nil && !v.fits(rows, size) {
 		// The volume info may be gone, or that of another build.
@@ -118,7 +118,7 @@ func (v *Volume) foreignRows(size int64) ([]format.Row, error) {
 		}
 	}
 	if !v.alien.wide && size > format.MaxOffset {
-		v.unwrap(rows)
+		v.unwrapOffsets(rows)
 	}
 	kept := slices.DeleteFunc(rows, func(r format.Row) bool { return r.End(v.super.Version) > size })
 	if lost := len(rows) - len(kept); lost > 0 {
@@ -128,10 +128,10 @@ func (v *Volume) foreignRows(size int64) ([]format.Row, error) {
 	return kept, nil
 }
 
-// unwrap corrects the rows of records past 32 GiB: SeaweedFS goes on appending
+// unwrapOffsets corrects the rows of records past 32 GiB: SeaweedFS goes on appending
 // tombstones and empty files to a full volume, and stores 32 bits of the
 // offset.
-func (v *Volume) unwrap(rows []format.Row) {
+func (v *Volume) unwrapOffsets(rows []format.Row) {
 	pos := int64(format.SuperBlockSize)
 	for i := range rows {
 		if d := pos - rows[i].Offset; d > 0 && d%(format.MaxOffset+1) == 0 {
@@ -188,7 +188,7 @@ func (v *Volume) enterBetween(x *index.Index, w *format.Walker, last format.Row,
 		}
 		from = last.Offset + needle.Length(h.Size, v.super.Version)
 	}
-	pos, err := v.walkForeign(x, w, from, to)
+	pos, err := v.enterUnindexed(x, w, from, to)
 	if err == nil && pos < to {
 		v.log.Warn("volume has bytes that are not a record", "volume", v.id, "offset", pos, "bytes", to-pos)
 	}
@@ -273,10 +273,10 @@ func (v *Volume) endOfRecords(version needle.Version) (int64, error) {
 	}
 }
 
-// walkForeign enters the records between from and to, which have no row, and
+// enterUnindexed enters the records between from and to, which have no row, and
 // returns the end of the last of them. A damaged record counts if another one
 // follows it: the file exists, and cannot be read.
-func (v *Volume) walkForeign(x *index.Index, w *format.Walker, from, to int64) (int64, error) {
+func (v *Volume) enterUnindexed(x *index.Index, w *format.Walker, from, to int64) (int64, error) {
 	size := w.Size
 	defer func() { w.Size = size }()
 	w.Pos, w.Size = from, to
@@ -285,12 +285,12 @@ func (v *Volume) walkForeign(x *index.Index, w *format.Walker, from, to int64) (
 		rec, err := w.Next()
 		if err == nil {
 			row, n := format.Row{Key: needle.ParseHeader(rec).Key, Offset: pos, Size: needle.ParseHeader(rec).Size}, &w.Needle
-			err = decodeForeign(n, rec, v.super.Version)
+			err = decodeWritten(n, rec, v.super.Version)
 			if before, _ := x.Locate(row.Key); err == nil && row.Size == 0 && deletes(n, before) {
 				row.Size = -1
 			}
 			// A damaged record leads to the next one, so it is there, too.
-			if err == nil || err != errZeros && (w.Pos == to && to < size || leadsOn(w)) {
+			if err == nil || err != errZeros && (w.Pos == to && to < size || hasRecordAt(w)) {
 				v.counts.EnterPaged(x, row)
 				v.alien.lacking = true
 				continue
@@ -303,17 +303,17 @@ func (v *Volume) walkForeign(x *index.Index, w *format.Walker, from, to int64) (
 	}
 }
 
-// leadsOn reports whether a whole record is at pos.
-func leadsOn(w *format.Walker) bool {
+// hasRecordAt reports whether a whole record is at pos.
+func hasRecordAt(w *format.Walker) bool {
 	pos := w.Pos
 	defer func() { w.Pos = pos }()
 	rec, err := w.Next()
-	return err == nil && decodeForeign(&w.Needle, rec, w.Version) == nil
+	return err == nil && decodeWritten(&w.Needle, rec, w.Version) == nil
 }
 
 var errZeros = errors.New("zeros") // never written: a file that grew without its data
 
-func decodeForeign(n *needle.Needle, rec []byte, v needle.Version) error {
+func decodeWritten(n *needle.Needle, rec []byte, v needle.Version) error {
 	err := n.Decode(rec, v)
 	if err == nil && v == needle.V3 && n.AppendedAt == 0 {
 		err = errZeros

@@ -115,8 +115,8 @@ func TestFormatsOfSeaweedFS(t *testing.T) {
 		must(t, err)
 		_, err = hex.Decode(raw[2:], []byte(text))
 		must(t, err)
-		if s, err := format.DecodeSuperBlock(raw); err != nil || s.Ttl.String() != means {
-			t.Errorf("time to live %s: %s, want %s, %v", text, s.Ttl, means, err)
+		if s, err := format.DecodeSuperBlock(raw); err != nil || s.TTL.String() != means {
+			t.Errorf("time to live %s: %s, want %s, %v", text, s.TTL, means, err)
 		}
 	}
 	for _, r := range m.Rows {
@@ -150,8 +150,8 @@ func TestAnIndexForLargeDisksIsRead(t *testing.T) {
 		v := alienVolume(t, s)
 		expect(t, v, 19, []byte("data 19"))
 		expect(t, v, 3, nil)
-		if s := v.Stats(); s.Files != 20 || s.Deleted != 1 || !strings.Contains(v.Fixed(), "5-byte") {
-			t.Errorf("%d files, %d deleted, %q", s.Files, s.Deleted, v.Fixed())
+		if s := v.Stats(); s.Files != 20 || s.Deleted != 1 || !strings.Contains(v.Unconvertible(), "5-byte") {
+			t.Errorf("%d files, %d deleted, %q", s.Files, s.Deleted, v.Unconvertible())
 		}
 	}
 }
@@ -415,15 +415,15 @@ func TestCodedVolumes(t *testing.T) {
 			for k, want := range c.want {
 				expect(t, v, k, want)
 			}
-			if err := v.Append(nil); !v.Foreign() || !strings.Contains(v.Fixed(), "erasure-coded") || !errors.Is(err, volume.ErrReadOnly) {
-				t.Errorf("%q, append: %v", v.Fixed(), err)
+			if err := v.Append(nil); !v.Foreign() || !strings.Contains(v.Unconvertible(), "erasure-coded") || !errors.Is(err, volume.ErrReadOnly) {
+				t.Errorf("%q, append: %v", v.Unconvertible(), err)
 			}
 			var found []Damage
 			must(t, v.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
 			if (len(found) > 0) != (name == "with a bad shard") {
 				t.Errorf("scrub tells of %+v", found)
 			}
-			if v.Fixed() != "" && v.End() != int64(len(a.dat)) {
+			if v.Unconvertible() != "" && v.End() != int64(len(a.dat)) {
 				t.Errorf("%d bytes, want %d", v.End(), len(a.dat))
 			}
 		})
@@ -450,8 +450,8 @@ func TestUnfinishedCoding(t *testing.T) {
 		fs, s := openAlien(t, files)
 		v := alienVolume(t, s)
 		expect(t, v, 3, []byte("three"))
-		if v.Fixed() != "" {
-			t.Errorf("%s: %s", name, v.Fixed())
+		if v.Unconvertible() != "" {
+			t.Errorf("%s: %s", name, v.Unconvertible())
 		}
 		for ext := range files {
 			if there, err := vfs.Exists(fs, "/d/7"+ext); err != nil || !there {
@@ -517,7 +517,7 @@ func TestShardsWithAnIndexOnEachDisk(t *testing.T) {
 			t.Errorf("shards %b; set aside: %v", v.Shards().Here, s.Aside())
 		}
 		expect(t, v, 2, nil)
-		must(t, v.DeleteCoded(2, 3, 9))
+		must(t, v.Delete(2, 3, 9))
 		expect(t, v, 3, nil)
 		must(t, s.Close())
 	}
@@ -551,8 +551,8 @@ func TestReadOnlyMarks(t *testing.T) {
 	a.put(t, needle.V3, 1, "one")
 	for vif, want := range map[string]bool{`{"readOnly":true}`: true, `{"read_only":true}`: true, `{"readOnly":false}`: false, `{"readOnly":true,"extra":1}`: false} {
 		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.idx(), format.ExtVif: []byte(vif)})
-		if v := alienVolume(t, s); v.Marked() != want {
-			t.Errorf("%s: %v", vif, v.Marked())
+		if v := alienVolume(t, s); v.MarkedReadOnly() != want {
+			t.Errorf("%s: %v", vif, v.MarkedReadOnly())
 		}
 	}
 }

@@ -38,7 +38,7 @@ func FuzzOpen(f *testing.F) {
 		}
 		s := openStore(t, fs)
 		for _, v := range s.Volumes() {
-			for key := range v.files.Load().index.All() {
+			for key := range v.files.Load().Index.All() {
 				row, _ := v.Lookup(key)
 				if n, err := v.Read(row); err == nil {
 					n.Release()

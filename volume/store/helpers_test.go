@@ -97,7 +97,7 @@ func fullCheck(fs vfs.FS, v *Volume) error {
 
 func checkIndex(v *Volume, index map[volume.Key]Row) error {
 	var keys int
-	for range v.files.Load().index.All() {
+	for range v.files.Load().Index.All() {
 		keys++
 	}
 	if keys != len(index) {

@@ -32,7 +32,7 @@ func TestHotRecordsAreReadFromTheDiskNowAndThen(t *testing.T) {
 	must(t, err)
 	_, err = f.WriteAt([]byte("p"), row.Offset+needle.HeaderSize+4)
 	must(t, errors.Join(err, f.Close()))
-	now = now.Add(hotFor - 1)
+	now = now.Add(hotLifetime - 1)
 	if err := get(); err != nil {
 		t.Errorf("within a second: %v", err)
 	}

@@ -44,7 +44,7 @@ func (v *Volume) takeImage(closing bool) {
 	if len(v.rows) > 0 || rows-saved < least {
 		return
 	}
-	d := v.files.Load().index.Image()
+	d := v.files.Load().Index.Image()
 	d.Super, d.Committed, d.Rows, d.Sum, d.Counts = v.super.Encode(), v.committed, rows, v.shown, v.counts
 	v.image.due = d
 }
@@ -126,7 +126,7 @@ func (r *recovery) imageFits(m *index.Image) error {
 		return index.ErrImageMismatch
 	}
 	d := r.v.dat().(*data)
-	if d.inShards(m.Committed) {
+	if d.InShards(m.Committed) {
 		return index.ErrImageMismatch // checking it would mean reading from shards
 	}
 	s, err := near(r.ckpt.Sums, d, m.Committed).UpTo(d, m.Committed)

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	longFrom   = 1 << 20 // the size of a body above which the data stays on disk
-	longRecall = 1 << 16 // checksums of at least this many pieces are remembered for a volume
-	longPiece  = needle.LongPiece
+	longFrom     = 1 << 20 // the size of a body above which the data stays on disk
+	longSumsKept = 1 << 16 // checksums of at least this many pieces are remembered for a volume
+	longPiece    = needle.LongPiece
 )
 
 // long is the data of a long record, which is read from disk while it is sent. All of it
@@ -31,10 +31,10 @@ type longID struct {
 	appended uint64
 }
 
-// staysOnDisk reports whether the data of a record of that size is read while it is sent.
+// isStreamed reports whether the data of a record of that size is read while it is sent.
 // That is not possible in volumes of old versions, or in SeaweedFS's shards.
-func (v *Volume) staysOnDisk(size int32) bool {
-	return size > longFrom && v.super.Version == needle.V3 && !v.Coded()
+func (v *Volume) isStreamed(size int32) bool {
+	return size > longFrom && v.super.Version == needle.V3 && !v.IsErasureCoded()
 }
 
 // Memory returns how many bytes Get takes for the file that is published under key now. It
@@ -42,12 +42,12 @@ func (v *Volume) staysOnDisk(size int32) bool {
 func (v *Volume) Memory(key volume.Key, readDeleted bool) int64 {
 	r, ok := v.Lookup(key)
 	if ok && r.Deleted() && readDeleted {
-		r.Size = r.was
+		r.Size = r.deletedSize
 	}
 	switch {
 	case !ok || r.Size < 0:
 		return 0
-	case v.staysOnDisk(r.Size):
+	case v.isStreamed(r.Size):
 		return longPiece
 	}
 	return needle.BufferSize(needle.Length(r.Size, v.super.Version))
@@ -55,10 +55,10 @@ func (v *Volume) Memory(key volume.Key, readDeleted bool) int64 {
 
 // readLong is readNeedle without the data. It returns nil if the data has to be in memory.
 func (v *Volume) readLong(r Row) (*needle.Needle, error) {
-	if !v.staysOnDisk(r.Size) {
+	if !v.isStreamed(r.Size) {
 		return nil, nil
 	}
-	n, at, size, err := v.readEdges(r)
+	n, at, size, err := v.readMetadata(r)
 	if err != nil {
 		return nil, err
 	}
@@ -67,11 +67,11 @@ func (v *Volume) readLong(r Row) (*needle.Needle, error) {
 		return nil, nil
 	}
 	l := &long{v: v, r: r, at: at, size: size, id: longID{n.Key, n.AppendedAt}}
-	l.sums = v.long.of(l.id)
+	l.sums = v.long.get(l.id)
 	if l.sums == nil {
-		l.sums, err = l.sum(v.readFull)
+		l.sums, err = l.computeSums(v.ReadFull)
 		if err == nil && n.Verify(l.sums[len(l.sums)-1]) != nil {
-			l.sumAgain(n)
+			l.recoverSums(n)
 		}
 	}
 	if err == nil {
@@ -84,13 +84,13 @@ func (v *Volume) readLong(r Row) (*needle.Needle, error) {
 		n.Release()
 		return nil, err
 	}
-	v.long.keep(l.id, l.sums)
+	v.long.put(l.id, l.sums)
 	n.Long = l
 	return n, nil
 }
 
-// sum reads all of the data and returns the checksums of its pieces.
-func (l *long) sum(read reread) ([]uint32, error) {
+// computeSums reads all of the data and returns the checksums of its pieces.
+func (l *long) computeSums(read reread) ([]uint32, error) {
 	n, buf := needle.Get(longPiece)
 	defer n.Release()
 	sums := make([]uint32, 0, (l.size+longPiece-1)/longPiece)
@@ -106,11 +106,11 @@ func (l *long) sum(read reread) ([]uint32, error) {
 	return sums, nil
 }
 
-// sumAgain replaces the checksums by those of other bytes, if any can be read that are the
+// recoverSums replaces the checksums by those of other bytes, if any can be read that are the
 // data of n.
-func (l *long) sumAgain(n *needle.Needle) {
+func (l *long) recoverSums(n *needle.Needle) {
 	for _, read := range l.v.rereads(l.v.shardsOf(l.r)) {
-		if sums, err := l.sum(read); err == nil && n.Verify(sums[len(sums)-1]) == nil {
+		if sums, err := l.computeSums(read); err == nil && n.Verify(sums[len(sums)-1]) == nil {
 			l.sums = sums
 			return
 		}
@@ -127,7 +127,7 @@ func (l *long) CopyTo(w io.Writer, off, n int64) error {
 	for n > 0 {
 		i := off / longPiece
 		p := buf[:min(longPiece, l.size-i*longPiece)]
-		if err := l.read(p, i); err != nil {
+		if err := l.readPiece(p, i); err != nil {
 			return err
 		}
 		p = p[off-i*longPiece:]
@@ -140,14 +140,14 @@ func (l *long) CopyTo(w io.Writer, off, n int64) error {
 	return nil
 }
 
-// read reads piece i.
-func (l *long) read(p []byte, i int64) error {
+// readPiece reads piece i.
+func (l *long) readPiece(p []byte, i int64) error {
 	before := uint32(0)
 	if i > 0 {
 		before = l.sums[i-1]
 	}
 	at := l.at + i*longPiece
-	if err := l.v.readFull(l.r.in, p, at); err != nil || needle.UpdateChecksum(before, p) == l.sums[i] {
+	if err := l.v.ReadFull(l.r.in, p, at); err != nil || needle.UpdateChecksum(before, p) == l.sums[i] {
 		return err
 	}
 	for _, read := range l.v.rereads(l.v.shardsOf(l.r)) {
@@ -163,36 +163,36 @@ func (l *long) read(p []byte, i int64) error {
 // part of one costs no more than that part. Those that have not been used for a while
 // are forgotten.
 type longSums struct {
-	mu          sync.Mutex
-	now, before map[longID][]uint32
-	pieces      int // in now
+	mu                sync.Mutex
+	current, previous map[longID][]uint32
+	pieces            int // in now
 }
 
-func (s *longSums) of(id longID) []uint32 {
+func (s *longSums) get(id longID) []uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if sums := s.now[id]; sums != nil {
+	if sums := s.current[id]; sums != nil {
 		return sums
 	}
-	return s.before[id]
+	return s.previous[id]
 }
 
-func (s *longSums) keep(id longID, sums []uint32) {
+func (s *longSums) put(id longID, sums []uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now[id] != nil {
+	if s.current[id] != nil {
 		return
 	}
-	if s.now == nil || s.pieces >= longRecall {
-		s.before, s.now, s.pieces = s.now, map[longID][]uint32{}, 0
+	if s.current == nil || s.pieces >= longSumsKept {
+		s.previous, s.current, s.pieces = s.current, map[longID][]uint32{}, 0
 	}
-	s.now[id] = sums
+	s.current[id] = sums
 	s.pieces += len(sums)
 }
 
 func (s *longSums) forget(id longID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.now, id)
-	delete(s.before, id)
+	delete(s.current, id)
+	delete(s.previous, id)
 }

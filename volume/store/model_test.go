@@ -241,7 +241,7 @@ func (m *model) flip() {
 	_, err = file.WriteAt([]byte{good[at] ^ 1}, row.Offset+int64(at))
 	m.try(errors.Join(err, file.Sync(), file.Close()))
 	f.bad = true
-	m.now = m.now.Add(hotFor) // until then reads may not see it
+	m.now = m.now.Add(hotLifetime) // until then reads may not see it
 	m.flipped = append(m.flipped, modelFlip{row.Offset, good, f})
 }
 

@@ -235,8 +235,8 @@ func openForeignLook(fs vfs.FS, f Found) (*Volume, error) {
 	switch {
 	case !v.isWhole():
 		err = v.lookRows()
-	case !v.Coded():
-		err = v.loadForeign()
+	case !v.IsErasureCoded():
+		err = v.loadIndex()
 	}
 	return v, errors.Join(err, v.closeFiles())
 }
@@ -276,7 +276,7 @@ func Inspect(fs vfs.FS, f Found) volume.CopyReport {
 		r.Spec, r.Version = v.spec, int(v.super.Version)
 		s := v.Stats()
 		r.Files, r.Deleted, r.DeletedB, r.MaxKey, r.Committed, r.Revision = s.Files, s.Deleted, s.DeletedB, s.MaxKey, s.Size, s.Revision
-		if v.Coded() {
+		if v.IsErasureCoded() {
 			r.Size, r.Modified, r.Shards = v.end, v.modified, v.Shards()
 		} else if c := v.Coding(); c.End != 0 {
 			r.Shards = volume.Shards{Here: c.Here, Lost: c.Keep &^ c.Here, Data: c.Data, Parity: c.Parity, Length: c.Length, End: c.End}

@@ -80,7 +80,7 @@ func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, prog
 	}
 	s.v.copy = s.copy
 	err = s.readBeside()
-	if err == nil && s.v.alien.wide && (!s.v.Coded() || s.size > format.MaxOffset) {
+	if err == nil && s.v.alien.wide && (!s.v.IsErasureCoded() || s.size > format.MaxOffset) {
 		err = errors.New("its index has 5-byte offsets: the volume can be served, but not checked, fixed or exported")
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (s *checker) ours() bool { return s.copy != 0 || s.found.has(format.ExtCopy
 
 // readBeside reads the index and, for a copy of ours, the checkpoint.
 func (s *checker) readBeside() (err error) {
-	if s.v.Coded() {
+	if s.v.IsErasureCoded() {
 		return s.readCodedRows()
 	}
 	if s.size, err = s.v.dat().Size(); err != nil {
@@ -213,7 +213,7 @@ func (s *checker) run() error {
 
 // checkTTL checks the time to live of the volume.
 func (s *checker) checkTTL() {
-	if t := s.v.super.Ttl; t.Unit > 6 || t.Count > 0 && t.Unit == 0 {
+	if t := s.v.super.TTL; t.Unit > 6 || t.Count > 0 && t.Unit == 0 {
 		s.report.add(Finding{File: format.ExtDat, Offset: 2, What: fmt.Sprintf("the time to live (count %d, unit %d) is invalid; the files do not expire", t.Count, t.Unit)})
 	}
 }
@@ -559,7 +559,7 @@ func (s *checker) compare() {
 		s.report.index(Finding{File: format.ExtIdx, madeUp: true, Offset: -1, What: fmt.Sprintf("ends with %d bytes that are not a complete row", s.ragged)})
 	}
 	early := s.ours() && s.ckpt != nil && s.ckpt.Rows == 0 // no row was written yet, as far as is known
-	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && !s.v.Coded() {
+	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && !s.v.IsErasureCoded() {
 		s.report.index(Finding{File: format.ExtIdx, madeUp: true, Offset: -1, What: fmt.Sprintf("is missing or empty; %s has %s", format.ExtDat, volume.Count(len(s.noRow), "record"))})
 		return
 	}

@@ -70,7 +70,7 @@ func (s *checker) readCodedRows() error {
 		return err
 	}
 	s.report.coded, s.size = true, s.v.end
-	s.v.files.Store(newFiles(s.v.alien.shards.Checked(), s.v.files.Load().index))
+	s.v.files.Store(newFiles(s.v.alien.shards.Checked(), s.v.files.Load().Index))
 	s.byOffset = slices.DeleteFunc(rows, func(r format.Row) bool { return r.Size < 0 })
 	slices.SortFunc(s.byOffset, func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) })
 	s.rows = slices.Clone(s.byOffset)
@@ -84,17 +84,17 @@ func (s *checker) readCodedRows() error {
 // inShards reports whether the byte of .dat at offset is read from shards.
 func (s *checker) inShards(offset int64) bool {
 	k := s.v.files.Load().head()
-	return s.v.Coded() || k != nil && offset < k.End()
+	return s.v.IsErasureCoded() || k != nil && offset < k.End()
 }
 
 // checkShards checks the shards that are here.
 func (s *checker) checkShards() error {
-	if s.v.Coded() {
+	if s.v.IsErasureCoded() {
 		has := s.v.Shards()
 		s.notHere(has.All()&^has.Here, has.Data+has.Parity)
 		return s.checkSums(s.v.alien.shards, fixShard)
 	}
-	k := s.v.coding.kept.Load()
+	k := s.v.coding.shards.Load()
 	switch {
 	case k == nil:
 		return nil
@@ -102,14 +102,14 @@ func (s *checker) checkShards() error {
 		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, Note: true, What: "shards were being created or removed; the daemon removes them when it starts"})
 		return nil
 	}
-	if lost := k.Stored &^ k.file.Here(); lost != 0 {
+	if lost := k.Stored &^ k.File.Here(); lost != 0 {
 		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNames(lost)), Fix: fixCluster})
 	}
 	if s.report.head = !s.v.isWhole(); s.report.head {
 		s.notHere(k.All()&^k.Stored, k.Data+k.Parity)
 		s.checkHeadRows(k)
 	}
-	return s.checkSums(k.file, fixOwnShard)
+	return s.checkSums(k.File, fixOwnShard)
 }
 
 func (s *checker) notHere(missing uint32, of int) {

@@ -52,7 +52,7 @@ func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)
 		return res, nil
 	}
 	switch {
-	case s.v.Coded():
+	case s.v.IsErasureCoded():
 		err = x.shards()
 	case res.Ours:
 		err = x.ours()

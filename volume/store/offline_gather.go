@@ -74,7 +74,7 @@ func shardSums(fs vfs.FS, f Found) []byte {
 
 // lookGathered makes a volume that is open for reading use all shards that Gather found.
 func (v *Volume) lookGathered(f Found) error {
-	own := v.coding.kept.Load()
+	own := v.coding.shards.Load()
 	if own == nil || own.Stored == 0 || f.shards == nil {
 		return nil
 	}
@@ -86,6 +86,6 @@ func (v *Volume) lookGathered(f Found) error {
 	if err != nil {
 		return err
 	}
-	v.coding.kept.Store(k)
-	return own.file.Close()
+	v.coding.shards.Store(k)
+	return own.File.Close()
 }

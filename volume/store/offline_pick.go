@@ -53,7 +53,7 @@ func (p *Picked) Read(id volume.FileID) (*needle.Needle, error) {
 	if !ok {
 		return nil, volume.ErrNotFound
 	}
-	n, err := p.v.readNeedle(Row{Offset: r.Offset, Size: r.Size, was: -1, key: r.Key, in: p.v.files.Load()}, nil, time.Time{})
+	n, err := p.v.readNeedle(Row{Offset: r.Offset, Size: r.Size, deletedSize: -1, key: r.Key, in: p.v.files.Load()}, nil, time.Time{})
 	switch {
 	case err != nil:
 		return nil, err

@@ -108,7 +108,7 @@ func Build(fs vfs.FS, dir string, id volume.ID, spec volume.Spec, now time.Time)
 	if b.idx, err = fs.OpenFile(b.base+format.ExtIdx+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
-	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, Ttl: spec.TTL}.Encode()
+	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, TTL: spec.TTL}.Encode()
 	b.buf = append(b.buf, super[:]...)
 	return b, nil
 }

@@ -117,7 +117,7 @@ func (k keeper) look(v *Volume) (names []string) {
 	if missing(format.ExtCopy) {
 		names = append(names, filepath.Base(v.base)+format.ExtCopy)
 	}
-	if was := v.coding.kept.Load(); was != nil && was.Stored != 0 && missing(format.ExtShardMark) && v.coding.kept.Load() == was {
+	if was := v.coding.shards.Load(); was != nil && was.Stored != 0 && missing(format.ExtShardMark) && v.coding.shards.Load() == was {
 		names = append(names, filepath.Base(v.base)+format.ExtShardMark)
 	}
 	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
@@ -141,7 +141,7 @@ func (k keeper) lookAtLengths(v *Volume) {
 	v.mu.Lock()
 	files, committed := v.files.Load(), v.committed
 	v.mu.Unlock()
-	if size, err := files.dat.Size(); err == nil && size < committed && v.files.Load() == files && v.writable() == nil {
+	if size, err := files.Dat.Size(); err == nil && size < committed && v.files.Load() == files && v.writable() == nil {
 		_ = v.fail(fmt.Errorf("another program has cut its file to %d of %d bytes", size, committed)) // Reach tells
 	}
 	if v.writable() == nil && v.lengthenIndex() {
@@ -152,16 +152,16 @@ func (k keeper) lookAtLengths(v *Volume) {
 		default: // the volume is due for a scrub anyway
 		}
 	}
-	kept := v.coding.kept.Load()
+	kept := v.coding.shards.Load()
 	if kept == nil || kept.Stored == 0 {
 		return
 	}
 	_, _, shards := k.files(v)
 	for i, f := range shards {
 		size, err := f.Size()
-		for n := int64(0); err == nil && size < kept.file.Length() && n < kept.file.Blocks(i); n++ {
-			if _, to := kept.file.Span(i, n); to > size {
-				kept.tellBad(i, n)
+		for n := int64(0); err == nil && size < kept.File.Length() && n < kept.File.Blocks(i); n++ {
+			if _, to := kept.File.Span(i, n); to > size {
+				kept.ReportBad(i, n)
 			}
 		}
 	}
@@ -264,7 +264,7 @@ func (v *Volume) describeAgain() error {
 	if err := v.changeVif("replication", fmt.Sprintf("%q", v.Spec().Placement)); err != nil {
 		return err
 	}
-	if k := v.coding.kept.Load(); k != nil && k.Stored != 0 {
+	if k := v.coding.shards.Load(); k != nil && k.Stored != 0 {
 		if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ import (
 // neither waits nor allocates.
 func (v *Volume) Lookup(key volume.Key) (Row, bool) {
 	f := v.files.Load()
-	p, base := f.index.Locate(key)
+	p, base := f.Index.Locate(key)
 	if p == 0 {
 		return Row{}, false
 	}
@@ -33,7 +33,7 @@ func (v *Volume) Latest(key volume.Key) (Row, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if r, ok := v.newest[key]; ok {
-		return Row{Offset: r.Offset, Size: r.Size, Pending: true, was: -1, key: key, in: v.files.Load()}, true
+		return Row{Offset: r.Offset, Size: r.Size, Pending: true, deletedSize: -1, key: key, in: v.files.Load()}, true
 	}
 	return v.Lookup(key)
 }
@@ -43,24 +43,24 @@ func (v *Volume) ReadHeader(r Row) (needle.Header, error) {
 	n, buf := needle.Get(needle.HeaderSize)
 	defer n.Release()
 	for r.Offset > 0 {
-		err := v.readFull(r.in, buf, r.Offset)
-		if !v.moved(&r, err) {
+		err := v.ReadFull(r.in, buf, r.Offset)
+		if !v.relocate(&r, err) {
 			return needle.ParseHeader(buf), err
 		}
 	}
 	return needle.Header{}, volume.ErrNotFound
 }
 
-// moved reports whether a read of r failed with err because a compaction closed
+// relocate reports whether a read of r failed with err because a compaction closed
 // the file in which r was looked up. If so it changes r to the newest record of
 // its key in the new file; r has no offset if there is none.
-func (v *Volume) moved(r *Row, err error) bool {
+func (v *Volume) relocate(r *Row, err error) bool {
 	if err == nil || !errors.Is(err, volume.ErrStale) {
 		return false
 	}
 	again, ok := v.Lookup(r.key)
 	if !ok {
-		again = Row{Size: -1, was: -1, key: r.key}
+		again = Row{Size: -1, deletedSize: -1, key: r.key}
 	}
 	*r = again
 	return true
@@ -82,7 +82,7 @@ func (v *Volume) Read(r Row) (*needle.Needle, error) {
 		if err == nil {
 			n.Tombstone = false // an empty file with a checksum looks like one; the row knows better
 		}
-		if !v.moved(&r, err) {
+		if !v.relocate(&r, err) {
 			return n, err
 		}
 	}
@@ -94,19 +94,19 @@ func (v *Volume) ReadWithoutData(r Row) (*needle.Needle, error) {
 	if v.super.Version != needle.V3 || r.Size <= wholeBelow {
 		return v.Read(r)
 	}
-	n, _, _, err := v.readEdges(r)
+	n, _, _, err := v.readMetadata(r)
 	if errors.Is(err, volume.ErrStale) {
 		return v.Read(r) // which looks it up again
 	}
 	return n, err
 }
 
-// readEdges reads what a long record of version 3 has before and after its data, and
+// readMetadata reads what a long record of version 3 has before and after its data, and
 // returns offset and size of the data in .dat.
-func (v *Volume) readEdges(r Row) (n *needle.Needle, at, size int64, err error) {
+func (v *Volume) readMetadata(r Row) (n *needle.Needle, at, size int64, err error) {
 	const front = needle.HeaderSize + 4 // up to the data
 	n, buf := needle.Get(front)
-	err = v.readFull(r.in, buf, r.Offset)
+	err = v.ReadFull(r.in, buf, r.Offset)
 	h := needle.ParseHeader(buf)
 	at, size = r.Offset+front, int64(binary.BigEndian.Uint32(buf[needle.HeaderSize:]))
 	n.Release()
@@ -117,7 +117,7 @@ func (v *Volume) readEdges(r Row) (n *needle.Needle, at, size int64, err error) 
 		return nil, 0, 0, err
 	}
 	n, buf = needle.Get(int(needle.Length(h.Size, needle.V3) - front - size))
-	if err = v.readFull(r.in, buf, at+size); err == nil {
+	if err = v.ReadFull(r.in, buf, at+size); err == nil {
 		if err = n.DecodeWithoutData(h, buf); err != nil {
 			err = v.corrupt(r.Offset, err.Error())
 		}
@@ -141,7 +141,7 @@ func (v *Volume) readNeedle(r Row, h *hot, now time.Time) (*needle.Needle, error
 	}
 	kept := h.get(r, buf, now)
 	if !kept {
-		if err := v.readFull(r.in, buf, r.Offset); err != nil {
+		if err := v.ReadFull(r.in, buf, r.Offset); err != nil {
 			n.Release()
 			return nil, err
 		}
@@ -172,32 +172,32 @@ func (v *Volume) corrupt(offset int64, reason string) error {
 	return &volume.CorruptError{Volume: v.id, Offset: offset, Reason: reason}
 }
 
-// readFull reads len(p) bytes of f's .dat; nil stands for the current files.
+// ReadFull reads len(p) bytes of f's .dat; nil stands for the current files.
 // The error is volume.ErrStale if f was replaced and closed.
-func (v *Volume) readFull(f *files, p []byte, off int64) error {
+func (v *Volume) ReadFull(f *files, p []byte, off int64) error {
 	if f == nil {
 		f = v.files.Load()
 	}
-	_, err := f.dat.ReadAt(p, off)
-	return v.readFailed(f, off, err)
+	_, err := f.Dat.ReadAt(p, off)
+	return v.explainReadError(f, off, err)
 }
 
-// readAgain is readFull for bytes that turned out to be bad. It checks shards against
+// ReadChecked is ReadFull for bytes that turned out to be bad. It checks shards against
 // their checksums first, and computes bad blocks from other shards.
-func (v *Volume) readAgain(f *files, p []byte, off int64) error {
+func (v *Volume) ReadChecked(f *files, p []byte, off int64) error {
 	if f == nil {
 		f = v.files.Load()
 	}
-	d, ok := f.dat.(*data)
+	d, ok := f.Dat.(*data)
 	if !ok {
-		return v.readFull(f, p, off)
+		return v.ReadFull(f, p, off)
 	}
 	_, err := d.ReadChecked(p, off)
-	return v.readFailed(f, off, err)
+	return v.explainReadError(f, off, err)
 }
 
-// readFailed says what the error of a read at off in f means.
-func (v *Volume) readFailed(f *files, off int64, err error) error {
+// explainReadError says what the error of a read at off in f means.
+func (v *Volume) explainReadError(f *files, off int64, err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -222,21 +222,21 @@ func (v *Volume) Get(key volume.Key, cookie volume.Cookie, now time.Time, readDe
 		return nil, volume.ErrNotFound
 	}
 	for {
-		n, err := v.getByRow(r, cookie, now, readDeleted)
-		if !v.moved(&r, err) {
+		n, err := v.GetRow(r, cookie, now, readDeleted)
+		if !v.relocate(&r, err) {
 			return n, err
 		}
 	}
 }
 
-// getByRow reads the file whose newest published record is r.
-func (v *Volume) getByRow(r Row, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+// GetRow reads the file whose newest published record is r.
+func (v *Volume) GetRow(r Row, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
 	deleted := r.Deleted()
 	if deleted {
-		if !readDeleted || r.was < 0 {
+		if !readDeleted || r.deletedSize < 0 {
 			return nil, volume.ErrNotFound
 		}
-		r.Size = r.was
+		r.Size = r.deletedSize
 	}
 	n, err := v.readLong(r)
 	if n == nil && err == nil {
@@ -268,16 +268,16 @@ func (v *Volume) Expired(n *needle.Needle, now time.Time) bool {
 	if e := v.alien.expires; e != 0 && now.Unix() > e {
 		return true
 	}
-	ttl := v.life(n)
+	ttl := v.TimeToLive(n)
 	return ttl > 0 && !now.Before(time.Unix(0, int64(n.AppendedAt)).Add(ttl))
 }
 
-// life returns n's time to live; 0 is forever.
-func (v *Volume) life(n *needle.Needle) time.Duration {
+// TimeToLive returns n's time to live; 0 is forever.
+func (v *Volume) TimeToLive(n *needle.Needle) time.Duration {
 	if n.Has(needle.FlagTTL) && !n.TTL.IsZero() || v.Foreign() {
 		return n.TTL.Duration()
 	}
-	return v.super.Ttl.Duration()
+	return v.super.TTL.Duration()
 }
 
 // ReadAt reads raw bytes of .dat below End, for other copies. At End it returns
@@ -294,7 +294,7 @@ func (v *Volume) ReadAt(p []byte, off int64) (int, error) {
 	if short {
 		p = p[:end-off]
 	}
-	if err := v.readFull(f, p, off); err != nil {
+	if err := v.ReadFull(f, p, off); err != nil {
 		return 0, err
 	}
 	if short {
@@ -352,5 +352,5 @@ func rowOf(p index.Place) Row {
 	if p.Live() {
 		return Row{Offset: p.Offset(), Size: p.Size()}
 	}
-	return Row{Offset: p.Offset(), Size: -1, was: p.DeletedSize()}
+	return Row{Offset: p.Offset(), Size: -1, deletedSize: p.DeletedSize()}
 }

@@ -69,7 +69,7 @@ func openVolume(d *volumedir.Dir, base string, id volume.ID, collection string, 
 		return v, err
 	}
 	if v.Foreign() {
-		return v, v.loadForeign()
+		return v, v.loadIndex()
 	}
 	v.believe()
 	if err := v.recover(); err != nil {
@@ -96,7 +96,7 @@ func (v *Volume) openFiles(ext string) error {
 	if !v.Foreign() || ext == format.ExtLog {
 		d := newData(dat)
 		if dat = d; ext == format.ExtLog {
-			d.head.Store(v.coding.kept.Load())
+			d.head.Store(v.coding.shards.Load())
 		}
 	}
 	v.files.Store(newFiles(dat, index.New(0)))
@@ -130,19 +130,19 @@ func (v *Volume) openFiles(ext string) error {
 func (v *Volume) readSuper(vi format.VolumeInfo) (err error) {
 	var b [format.SuperBlockSize]byte
 	if !v.isWhole() {
-		b = v.coding.kept.Load().Checkpoint.Super
+		b = v.coding.shards.Load().Checkpoint.Super
 	} else {
 		_, err = v.dat().ReadAt(b[:], 0)
 	}
 	if err == nil {
 		v.super, err = format.DecodeSuperBlock(b[:])
-	} else if v.Coded() && errors.Is(err, volume.ErrUnavailable) { // it is in a shard on another node
+	} else if v.IsErasureCoded() && errors.Is(err, volume.ErrUnavailable) { // it is in a shard on another node
 		v.super, v.alien.blind, err = format.SuperBlock{Version: needle.V3}, true, nil
 	}
 	if err != nil {
 		return err
 	}
-	v.spec.Placement, v.spec.TTL = v.super.Placement, v.super.Ttl
+	v.spec.Placement, v.spec.TTL = v.super.Placement, v.super.TTL
 	if vi.Placement != nil {
 		v.spec.Placement = *vi.Placement
 	}
@@ -160,7 +160,7 @@ func (v *Volume) refuseUnknown() error {
 		{format.ExtNote, "copying the volume from another server was not finished"},
 		{format.ExtShardIndex, "another program has erasure-coded this weedd copy, or has begun to"},
 	} {
-		if f.ext == format.ExtShardIndex && (v.Foreign() || v.coding.kept.Load() != nil) { // foreign and not coded, see isCoded: the encoding was not finished; or the shards are ours
+		if f.ext == format.ExtShardIndex && (v.Foreign() || v.coding.shards.Load() != nil) { // foreign and not coded, see isCoded: the encoding was not finished; or the shards are ours
 			continue
 		}
 		if there, err := vfs.Exists(v.opts.FS, v.base+f.ext); err != nil || there {
@@ -199,7 +199,7 @@ func (v *Volume) recover() error {
 	if err := r.loadRows(); err != nil {
 		return err
 	}
-	if v.dat().(*data).inShards(r.pos) { // a start asks no other node
+	if v.dat().(*data).InShards(r.pos) { // a start asks no other node
 		return &volume.CorruptError{Volume: v.id, Offset: r.pos, Reason: "the index lacks rows for the part in shards"}
 	}
 	if err := r.walk(); err != nil {
@@ -216,7 +216,7 @@ var errUnfit = errors.New(".dat does not match the checkpoint; another program h
 func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 	super := v.super.Encode()
 	none := &format.Checkpoint{Super: super, Durable: format.SuperBlockSize, Committed: format.SuperBlockSize, Sums: format.Sums{}.Extend(super[:])}
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	marked := k != nil && k.Stored != 0
 	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtCheckpoint)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -280,7 +280,7 @@ func (v *Volume) disown(reason error) error {
 	if err != nil {
 		return err
 	}
-	return v.loadForeign()
+	return v.loadIndex()
 }
 
 // recovery is the state of recovering one copy.
@@ -388,7 +388,7 @@ func (r *recovery) cookie(key volume.Key) (volume.Cookie, error) {
 	if at == 0 {
 		return 0, nil
 	}
-	if d := r.v.dat().(*data); d.inShards(at) {
+	if d := r.v.dat().(*data); d.InShards(at) {
 		return d.head.Load().Cookie(at), nil
 	}
 	var h [needle.HeaderSize]byte

@@ -199,7 +199,7 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 			pos, s.idxRows.off = state.Pos, n*format.RowSize
 		}
 	}
-	s.walker = format.Walker{F: s.files.dat, Version: needle.V3, Size: s.end, Pos: pos}
+	s.walker = format.Walker{F: s.files.Dat, Version: needle.V3, Size: s.end, Pos: pos}
 	s.block = pos / format.SumBlock
 	saved := pos
 	for pos < s.end {
@@ -379,7 +379,7 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 			continue // reported below, if this is the bad one
 		}
 		here := make([]byte, len(rec))
-		if _, err := s.files.dat.ReadAt(here, row.Offset); err != nil {
+		if _, err := s.files.Dat.ReadAt(here, row.Offset); err != nil {
 			return s.replaced(err)
 		}
 		if string(here) != string(rec) {
@@ -418,7 +418,7 @@ func (s *scrubPass) blockFits(block, end int64) (bool, error) {
 	}
 	n, buf := needle.Get(int(end - from))
 	defer n.Release()
-	if _, err := s.files.dat.ReadAt(buf, from); err != nil {
+	if _, err := s.files.Dat.ReadAt(buf, from); err != nil {
 		return false, s.replaced(&format.ReadError{Err: err})
 	}
 	if end%format.SumBlock == 0 {
@@ -483,13 +483,13 @@ func (v *Volume) placed(f *files, row format.Row, mend bool) bool {
 	if v.files.Load() != f {
 		return true
 	}
-	p := f.index.Get(row.Key)
+	p := f.Index.Get(row.Key)
 	known := p != 0 && p.Offset() > row.Offset || p.Offset() == row.Offset && (p.Size() == row.Size || p.Size() == ^row.Size)
 	if row.Size < 0 { // the place of a deleted key is that of its data
 		known = p != 0 && (!p.Live() || p.Offset() > row.Offset)
 	}
 	if !known && mend {
-		f.index.Set(row.Key, p.ReplacedBy(row.Offset, row.Size))
+		f.Index.Set(row.Key, p.ReplacedBy(row.Offset, row.Size))
 		return true
 	}
 	return known
@@ -499,8 +499,8 @@ func (v *Volume) placed(f *files, row format.Row, mend bool) bool {
 func (v *Volume) forget(f *files, row format.Row) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if p := f.index.Get(row.Key); v.files.Load() == f && p.Offset() == row.Offset {
-		f.index.Set(row.Key, index.PlaceOf(row.Offset, -1))
+	if p := f.Index.Get(row.Key); v.files.Load() == f && p.Offset() == row.Offset {
+		f.Index.Set(row.Key, index.PlaceOf(row.Offset, -1))
 	}
 }
 
@@ -518,11 +518,11 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
 	}
-	if f.dat.(*data).inShards(offset) {
+	if f.Dat.(*data).InShards(offset) {
 		return v.mendInShards(f, row, o), nil
 	}
 	rec := make([]byte, row.End(needle.V3)-offset)
-	if _, err = f.dat.ReadAt(rec, offset); err == nil {
+	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
 		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
 	if err == nil || v.files.Load() != f {
@@ -550,7 +550,7 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 		s.head = k
 	}
 	rec := make([]byte, length)
-	if _, err = f.dat.ReadAt(rec, offset); err == nil {
+	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
 		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
 	if err == nil && !s.written(offset, offset+length) {

@@ -50,7 +50,7 @@ type coding struct {
 	work    iolock.Mutex // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
 	deleted vfs.File     // .ecj, while the beginning is only in shards; guarded by idxMu
 	others  []byte       // keys that another program has deleted, as in .wecj; guarded by idxMu
-	kept    atomic.Pointer[kept]
+	shards  atomic.Pointer[kept]
 	lost    atomic.Pointer[lostFiles] // see FindLost
 	stop    context.CancelFunc        // ends Code and Restore; guarded by mu
 }
@@ -60,17 +60,17 @@ type coding struct {
 type kept struct {
 	format.ShardMark
 	v    *Volume
-	file *erasure.File // nil if keep is 0
+	File *erasure.File // nil if keep is 0
 }
 
 // Coding returns how the beginning of .dat is kept.
 func (v *Volume) Coding() CodingState {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || k.Stored == 0 || v.Foreign() {
 		return CodingState{}
 	}
 	return CodingState{
-		End: k.End(), Data: k.Data, Parity: k.Parity, Keep: k.Stored, Here: k.file.Here(), Length: k.file.Length(), Whole: v.isWhole(),
+		End: k.End(), Data: k.Data, Parity: k.Parity, Keep: k.Stored, Here: k.File.Here(), Length: k.File.Length(), Whole: v.isWhole(),
 		Revision: binary.BigEndian.Uint16(k.Checkpoint.Super[4:]),
 	}
 }
@@ -127,8 +127,8 @@ func (v *Volume) haltCoding() (done func()) {
 // them.
 func (v *Volume) endCoding() (err error) {
 	defer v.haltCoding()()
-	if k := v.coding.kept.Load(); k != nil && k.file != nil {
-		err = k.file.Close()
+	if k := v.coding.shards.Load(); k != nil && k.File != nil {
+		err = k.File.Close()
 	}
 	return errors.Join(err, v.closeDeleted())
 }
@@ -143,7 +143,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 	if c.Data < 1 || c.Parity < 0 || c.Data+c.Parity > erasure.MaxShards || keep == 0 || keep&^c.All() != 0 {
 		return fmt.Errorf("%w: invalid shard mask %b for %d+%d shards", volume.ErrBadRequest, keep, c.Data, c.Parity)
 	}
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k != nil && k.Stored == 0 { // left by a failure
 		if err := v.removeShards(); err != nil {
 			return err
@@ -192,7 +192,7 @@ func (v *Volume) addShards(ctx context.Context, k *kept, missing uint32, pace fu
 // the new mark is durable they no longer count; the next start removes any file that is
 // left.
 func (v *Volume) leaveShards(keep uint32) error {
-	m := v.coding.kept.Load().ShardMark
+	m := v.coding.shards.Load().ShardMark
 	surplus := m.Stored &^ keep
 	if surplus == 0 {
 		return nil
@@ -237,7 +237,7 @@ func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
 	if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
 		return nil, errors.Join(err, v.removeShards())
 	}
-	v.coding.kept.Store(k)
+	v.coding.shards.Store(k)
 	return k, nil
 }
 
@@ -373,22 +373,22 @@ func (v *Volume) keepShards(m format.ShardMark) error {
 		return err
 	}
 	if err := v.put(format.ExtShardMark, m.Encode()); err != nil {
-		return errors.Join(err, now.file.Close())
+		return errors.Join(err, now.File.Close())
 	}
-	before := v.coding.kept.Swap(now)
+	before := v.coding.shards.Swap(now)
 	if d := v.dat().(*data); d.head.Load() != nil {
 		d.head.Store(now)
 	}
-	before.close()
+	before.Close()
 	return nil
 }
 
-// close closes the shards, which no longer count.
-func (k *kept) close() {
-	if k.file == nil {
+// Close closes the shards, which no longer count.
+func (k *kept) Close() {
+	if k.File == nil {
 		return
 	}
-	if err := k.file.Close(); err != nil {
+	if err := k.File.Close(); err != nil {
 		k.v.log.Warn("could not close shards", "volume", k.v.id, "err", err)
 	}
 }
@@ -396,17 +396,17 @@ func (k *kept) close() {
 // openKept opens the shards of m that are here. One that is missing or too short is lost.
 func (v *Volume) openKept(m format.ShardMark) (*kept, error) {
 	k := &kept{ShardMark: m, v: v}
-	o := erasure.Options{FS: v.opts.FS, Layout: k.Layout(v.opts.Small), Shards: map[int]string{}, Sums: m.Sums, Far: true, Bad: k.tellBad}
+	o := erasure.Options{FS: v.opts.FS, Layout: k.Layout(v.opts.Small), Shards: map[int]string{}, Sums: m.Sums, Far: true, Bad: k.ReportBad}
 	for i := range m.Data + m.Parity {
 		if m.Stored>>i&1 == 1 {
 			o.Shards[i] = v.base + format.ShardExt(i)
 		}
 	}
 	var err error
-	if k.file, err = erasure.Open(o); err != nil {
+	if k.File, err = erasure.Open(o); err != nil {
 		return nil, err
 	}
-	if lost := m.Stored &^ k.file.Here(); lost != 0 {
+	if lost := m.Stored &^ k.File.Here(); lost != 0 {
 		v.log.Error("shards are lost", "volume", v.id, "copy", v.copy, "shards", format.ShardList(lost))
 	}
 	return k, nil
@@ -417,12 +417,12 @@ func (v *Volume) openKept(m format.ShardMark) (*kept, error) {
 // also volume.ErrCorrupt if the shard is here and damaged.
 func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
 	for {
-		k := v.coding.kept.Load()
+		k := v.coding.shards.Load()
 		err := k.shardAt(p, shard, at, check)
 		if err == nil {
 			return nil
 		}
-		if v.coding.kept.Load() == k {
+		if v.coding.shards.Load() == k {
 			return fmt.Errorf("read shard %d of volume %d at %d: %w", shard, v.id, at, err)
 		}
 	}
@@ -432,7 +432,7 @@ func (k *kept) shardAt(p []byte, shard int, at int64, check bool) error {
 	if k == nil || k.Stored == 0 {
 		return fmt.Errorf("%w: the volume is not in shards here", volume.ErrUnavailable)
 	}
-	err := k.file.ReadShard(p, shard, at, check)
+	err := k.File.ReadShard(p, shard, at, check)
 	if err == nil {
 		return nil
 	}

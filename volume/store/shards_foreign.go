@@ -101,13 +101,13 @@ func (v *Volume) loadShards() error {
 	if err := v.loadHeld(); err != nil {
 		return err
 	}
-	return v.loadCodedRows(vi.DatSize)
+	return v.loadShardIndex(vi.DatSize)
 }
 
-// Coded reports whether v is in SeaweedFS's shards.
-func (v *Volume) Coded() bool { return v.alien.shards != nil }
+// IsErasureCoded reports whether v is in SeaweedFS's shards.
+func (v *Volume) IsErasureCoded() bool { return v.alien.shards != nil }
 
-// Shards describes the shards of v that are here; it is the zero value if Coded
+// Shards describes the shards of v that are here; it is the zero value if IsErasureCoded
 // is false.
 func (v *Volume) Shards() volume.Shards {
 	f := v.alien.shards
@@ -116,7 +116,7 @@ func (v *Volume) Shards() volume.Shards {
 	}
 	s := volume.Shards{Here: f.Here(), Length: f.Length(), Run: v.alien.run}
 	s.Data, s.Parity = f.Counts()
-	s.Decodes = v.decodable() == nil
+	s.Decodes = v.checkDecodable() == nil
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s.Deleted = v.alien.sum
@@ -131,28 +131,28 @@ func (v *Volume) ReadShard(p []byte, shard int, at int64, check bool) error {
 	return nil
 }
 
-// GetFar is Get for a volume in shards, where far reads those on other nodes.
-func (v *Volume) GetFar(ctx context.Context, far erasure.Far, key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
-	r, ok := v.lookupFar(ctx, far, key)
+// GetRemote is Get for a volume in shards, where far reads those on other nodes.
+func (v *Volume) GetRemote(ctx context.Context, far erasure.Far, key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+	r, ok := v.lookupRemote(ctx, far, key)
 	if !ok {
 		return nil, volume.ErrNotFound
 	}
-	return v.getByRow(r, cookie, now, readDeleted)
+	return v.GetRow(r, cookie, now, readDeleted)
 }
 
-// ReadFar is GetFar without a check of the cookie or of the time to live.
-func (v *Volume) ReadFar(ctx context.Context, far erasure.Far, key volume.Key) (*needle.Needle, error) {
-	r, ok := v.lookupFar(ctx, far, key)
+// ReadRemote is GetRemote without a check of the cookie or of the time to live.
+func (v *Volume) ReadRemote(ctx context.Context, far erasure.Far, key volume.Key) (*needle.Needle, error) {
+	r, ok := v.lookupRemote(ctx, far, key)
 	if !ok {
 		return nil, volume.ErrNotFound
 	}
 	return v.Read(r)
 }
 
-func (v *Volume) lookupFar(ctx context.Context, far erasure.Far, key volume.Key) (Row, bool) {
+func (v *Volume) lookupRemote(ctx context.Context, far erasure.Far, key volume.Key) (Row, bool) {
 	r, ok := v.Lookup(key)
 	if ok {
-		r.in = newFiles(v.alien.shards.With(ctx, far), r.in.index)
+		r.in = newFiles(v.alien.shards.With(ctx, far), r.in.Index)
 	}
 	return r, ok
 }
@@ -167,7 +167,7 @@ func (v *Volume) openShards(vi format.VolumeInfo) (err error) {
 	v.alien.places = []string{v.base}
 	for _, d := range append([]Dir{{Path: filepath.Dir(v.base)}}, v.opts.Dirs...) {
 		base := filepath.Join(d.Path, filepath.Base(v.base))
-		there, index := v.shardsAt(base, vi.EncoderRun, o.Data+o.Parity)
+		there, index := v.findShardsAt(base, vi.EncoderRun, o.Data+o.Parity)
 		for i, there := range there {
 			if there && o.Shards[i] == "" {
 				o.Shards[i] = base + format.ShardExt(i)
@@ -221,13 +221,13 @@ func (s *Store) isRead(a aside) bool {
 // isPart reports whether other is the same volume in shards as v, opened by another of its
 // indexes or from another directory. v has then read what is there.
 func (v *Volume) isPart(other *Volume) bool {
-	return v.Coded() && other.Coded() && (slices.Contains(v.alien.places, other.base) || slices.Contains(v.alien.from, other.base))
+	return v.IsErasureCoded() && other.IsErasureCoded() && (slices.Contains(v.alien.places, other.base) || slices.Contains(v.alien.from, other.base))
 }
 
-// shardsAt returns which of n shards are at base, of the encoder's run encoded,
+// findShardsAt returns which of n shards are at base, of the encoder's run encoded,
 // and whether an index is. On a disk that fails, or on another disk that does
 // not answer, it finds nothing: the other shards may be enough.
-func (v *Volume) shardsAt(base string, encoded int64, n int) (there []bool, index bool) {
+func (v *Volume) findShardsAt(base string, encoded int64, n int) (there []bool, index bool) {
 	type found struct {
 		there []bool
 		index bool
@@ -259,9 +259,9 @@ func (v *Volume) shardsAt(base string, encoded int64, n int) (there []bool, inde
 	}
 }
 
-// loadCodedRows reads .ecx, and what was deleted since. end is the length of .dat, or 0 if it is
+// loadShardIndex reads .ecx, and what was deleted since. end is the length of .dat, or 0 if it is
 // not known.
-func (v *Volume) loadCodedRows(end int64) error {
+func (v *Volume) loadShardIndex(end int64) error {
 	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtShardIndex)
 	if err != nil {
 		return err

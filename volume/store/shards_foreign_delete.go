@@ -17,20 +17,20 @@ import (
 	"weedd/volume/vfs"
 )
 
-// CodedOwns checks that a volume in shards has a file that may be deleted by this
+// CheckDeletion checks that a volume in shards has a file that may be deleted by this
 // rule, and returns the size of its record's body. far reads shards on other nodes.
 // The error is volume.ErrNotFound, ErrCookie, ErrManifest or ErrReadOnly, or comes
 // from reading. With volume.DeleteAny nothing is read.
-func (v *Volume) CodedOwns(ctx context.Context, far erasure.Far, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
-	if v.Marked() {
+func (v *Volume) CheckDeletion(ctx context.Context, far erasure.Far, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
+	if v.MarkedReadOnly() {
 		return 0, fmt.Errorf("%w: volume %d accepts no deletions", volume.ErrReadOnly, v.id)
 	}
-	row, ok := v.lookupFar(ctx, far, f.Key)
+	row, ok := v.lookupRemote(ctx, far, f.Key)
 	if !ok || row.Deleted() {
 		return 0, fmt.Errorf("%w: file %d", volume.ErrNotFound, f.Key)
 	}
 	if rule != volume.DeleteAny {
-		err = v.owns(row, f.Cookie, rule)
+		err = v.checkDeletable(row, f.Cookie, rule)
 	}
 	if err != nil {
 		return 0, err
@@ -38,9 +38,9 @@ func (v *Volume) CodedOwns(ctx context.Context, far erasure.Far, f volume.Deleti
 	return int64(row.Size), nil
 }
 
-// owns checks that the file at row has this cookie and still exists. A damaged
+// checkDeletable checks that the file at row has this cookie and still exists. A damaged
 // file may be deleted.
-func (v *Volume) owns(row Row, cookie volume.Cookie, rule volume.DeleteRule) error {
+func (v *Volume) checkDeletable(row Row, cookie volume.Cookie, rule volume.DeleteRule) error {
 	h, err := v.ReadHeader(row)
 	if err != nil {
 		return err
@@ -65,13 +65,13 @@ func (v *Volume) owns(row Row, cookie volume.Cookie, rule volume.DeleteRule) err
 	return nil
 }
 
-// DeleteCoded deletes files from a volume in shards, the only change that such a
+// Delete deletes files from a volume in shards, the only change that such a
 // volume allows. When it returns, the keys are durably in .ecj. Keys that are absent
 // or deleted already are skipped. The error is volume.ErrNoSpace, after which nothing
 // has changed, ErrUnavailable while Hold is in effect, or ErrReadOnly: an earlier
 // deletion could not be made durable, and only the next start will tell whether that
 // one was done. Safe for concurrent use.
-func (v *Volume) DeleteCoded(keys ...volume.Key) error {
+func (v *Volume) Delete(keys ...volume.Key) error {
 	v.idxMu.Lock() // .ecj is to .ecx what .idx is to .dat
 	defer v.idxMu.Unlock()
 	var fresh []byte
@@ -90,7 +90,7 @@ func (v *Volume) DeleteCoded(keys ...volume.Key) error {
 		return fmt.Errorf("delete from volume %d: %w", v.id, errHeld)
 	}
 	for _, base := range v.alien.places {
-		if err := v.journal(base+format.ExtDeleted, fresh); err != nil {
+		if err := v.appendToJournal(base+format.ExtDeleted, fresh); err != nil {
 			return fmt.Errorf("delete from volume %d: %w", v.id, err)
 		}
 	}
@@ -98,9 +98,9 @@ func (v *Volume) DeleteCoded(keys ...volume.Key) error {
 	return nil
 }
 
-// DeletedCoded lists keys that were deleted from a volume in shards, at most n from
+// DeletedKeys lists keys that were deleted from a volume in shards, at most n from
 // the from-th on. The order of those listed does not change until v is closed.
-func (v *Volume) DeletedCoded(from, n int) []volume.Key {
+func (v *Volume) DeletedKeys(from, n int) []volume.Key {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	gone := v.alien.gone[min(max(from, 0), len(v.alien.gone)):]
@@ -144,7 +144,7 @@ func (v *Volume) enterDeleted(keys []byte) {
 	for ; len(keys) >= format.DeletedKeySize; keys = keys[format.DeletedKeySize:] {
 		key := volume.Key(binary.BigEndian.Uint64(keys))
 		if row, ok := v.Lookup(key); ok && !row.Deleted() {
-			v.counts.EnterPaged(v.files.Load().index, format.Row{Key: key, Size: -1})
+			v.counts.EnterPaged(v.files.Load().Index, format.Row{Key: key, Size: -1})
 			v.noteDeleted(key)
 		}
 	}
@@ -159,9 +159,9 @@ func (v *Volume) noteDeleted(key volume.Key) {
 	v.alien.sum ^= h.Sum64()
 }
 
-// journal appends keys to a .ecj, over an incomplete one that a crash has left. It
+// appendToJournal appends keys to a .ecj, over an incomplete one that a crash has left. It
 // opens the file each time, as another program may have replaced it.
-func (v *Volume) journal(path string, keys []byte) (err error) {
+func (v *Volume) appendToJournal(path string, keys []byte) (err error) {
 	f, err := v.opts.FS.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return volumedir.Classify(err)

@@ -35,8 +35,8 @@ func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *Volume) {
 
 // deleteCoded deletes a file in the way of a node that has all shards.
 func deleteCoded(v *Volume, key volume.Key, cookie volume.Cookie) (size int64, err error) {
-	if size, err = v.CodedOwns(context.Background(), nil, volume.Deletion{Key: key, Cookie: cookie}, volume.DeleteOwn); err == nil {
-		err = v.DeleteCoded(key)
+	if size, err = v.CheckDeletion(context.Background(), nil, volume.Deletion{Key: key, Cookie: cookie}, volume.DeleteOwn); err == nil {
+		err = v.Delete(key)
 	}
 	return size, err
 }

@@ -170,7 +170,7 @@ func (v *Volume) DeletedByOthers() []volume.Key {
 func (v *Volume) living(keys []byte) (living []volume.Key) {
 	for ; len(keys) >= format.DeletedKeySize; keys = keys[format.DeletedKeySize:] {
 		key := volume.Key(binary.BigEndian.Uint64(keys))
-		if r, ok := v.Latest(key); ok && !r.Deleted() && v.dat().(*data).inShards(r.Offset) {
+		if r, ok := v.Latest(key); ok && !r.Deleted() && v.dat().(*data).InShards(r.Offset) {
 			living = append(living, key)
 		}
 	}
@@ -189,7 +189,7 @@ func keysOf(rows []byte) (keys []byte) {
 // noteDeletions adds the keys of rows to .ecj. at is the offset of the first row in
 // .idx. idxMu is held. After an error .ecj is rebuilt at the next start.
 func (v *Volume) noteDeletions(rows []byte, at int64) {
-	f, k := v.coding.deleted, v.coding.kept.Load()
+	f, k := v.coding.deleted, v.coding.shards.Load()
 	if f == nil || k == nil {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 
 // lostFiles lists the records of one .dat that mark a file as lost; see needle.MarkLost.
 type lostFiles struct {
-	in   uint64 // files.number
+	in   uint64 // files.Number
 	list []lostFile
 }
 
@@ -28,17 +28,17 @@ func (v *Volume) FindLost() error {
 	f := v.files.Load()
 	due := v.super.Revision > 0 && len(v.epochs) > 0 && v.committed >= v.epochs[0].Start
 	v.mu.Unlock()
-	if known := v.coding.lost.Load(); !due || known != nil && known.in == f.number {
+	if known := v.coding.lost.Load(); !due || known != nil && known.in == f.Number {
 		return nil
 	}
-	found := &lostFiles{in: f.number}
+	found := &lostFiles{in: f.Number}
 	buf := make([]byte, needle.Length(needle.LostSize, needle.V3))
 	var n needle.Needle
-	for key, p := range f.index.Live() {
+	for key, p := range f.Index.Live() {
 		if p.Size() != needle.LostSize {
 			continue
 		}
-		if err := v.readFull(f, buf, p.Offset()); err != nil {
+		if err := v.ReadFull(f, buf, p.Offset()); err != nil {
 			return fmt.Errorf("look for lost files: %w", err)
 		}
 		if n.Decode(buf, needle.V3) == nil && n.Lost() {
@@ -59,7 +59,7 @@ func (v *Volume) Lost() (ids []volume.FileID) {
 	}
 	for _, l := range known.list {
 		r, ok := v.Lookup(l.id.Key)
-		if ok && r.Size == needle.LostSize && (r.Offset == l.offset || r.in.number != known.in) { // a compaction moves the mark
+		if ok && r.Size == needle.LostSize && (r.Offset == l.offset || r.in.Number != known.in) { // a compaction moves the mark
 			ids = append(ids, l.id)
 		}
 	}

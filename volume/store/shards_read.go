@@ -34,7 +34,7 @@ func (d *data) read(p []byte, off int64, check bool) (int, error) {
 		n, err := 0, error(nil)
 		if k != nil && off < k.End() {
 			front := p[:min(int64(len(p)), k.End()-off)]
-			if n, err = k.readHead(front, off, check); err != nil || n == len(p) {
+			if n, err = k.readPrefix(front, off, check); err != nil || n == len(p) {
 				if d.head.Load() == k {
 					return n, err
 				}
@@ -48,31 +48,31 @@ func (d *data) read(p []byte, off int64, check bool) (int, error) {
 	}
 }
 
-// readHead reads from the beginning of .dat through the shards.
-func (k *kept) readHead(p []byte, off int64, check bool) (int, error) {
+// readPrefix reads from the beginning of .dat through the shards.
+func (k *kept) readPrefix(p []byte, off int64, check bool) (int, error) {
 	if check {
-		return k.reader().Checked().ReadAt(p, off)
+		return k.WithRemote().Checked().ReadAt(p, off)
 	}
-	if k.file.ReadHere(p, off) {
+	if k.File.ReadHere(p, off) {
 		return len(p), nil
 	}
-	return k.reader().ReadAt(p, off)
+	return k.WithRemote().ReadAt(p, off)
 }
 
-// reader returns the beginning of .dat as a file, which asks other nodes for
+// WithRemote returns the beginning of .dat as a file, which asks other nodes for
 // shards that are not here.
-func (k *kept) reader() *erasure.File {
+func (k *kept) WithRemote() *erasure.File {
 	if k.v.opts.Far == nil {
-		return k.file
+		return k.File
 	}
-	return k.file.With(context.Background(), k.v.opts.Far(k.v.id))
+	return k.File.With(context.Background(), k.v.opts.Far(k.v.id))
 }
 
-// again wraps another handle of the same file.
-func (d *data) again(f vfs.File) *data { return &data{f, d.head} }
+// Rewrap wraps another handle of the same file.
+func (d *data) Rewrap(f vfs.File) *data { return &data{f, d.head} }
 
-// inShards reports whether the byte at off is only in shards.
-func (d *data) inShards(off int64) bool {
+// InShards reports whether the byte at off is only in shards.
+func (d *data) InShards(off int64) bool {
 	k := d.head.Load()
 	return k != nil && off < k.End()
 }
@@ -141,7 +141,7 @@ func (c *checked) load(from int64) error {
 		}
 	}
 	_, err := c.dat.ReadAt(buf, from)
-	if err == nil && !c.sums.Matches(buf, from) && c.dat.inShards(from) {
+	if err == nil && !c.sums.Matches(buf, from) && c.dat.InShards(from) {
 		_, err = c.dat.ReadChecked(buf, from)
 	}
 	if err != nil {
@@ -214,18 +214,18 @@ func (v *Volume) shardsOf(r Row) *erasure.File {
 	if f == nil {
 		f = v.files.Load()
 	}
-	switch f := f.dat.(type) {
+	switch f := f.Dat.(type) {
 	case *erasure.File:
 		return f
 	case *data:
 		if k := f.head.Load(); k != nil && r.Offset < k.End() {
-			return k.reader()
+			return k.WithRemote()
 		}
 	}
 	return nil
 }
 
-// reread reads len(p) bytes of f's .dat, as readFull does.
+// reread reads len(p) bytes of f's .dat, as ReadFull does.
 type reread = func(f *files, p []byte, off int64) error
 
 // rereads lists the ways to read a record again, after its bytes turned out to be bad.
@@ -234,7 +234,7 @@ type reread = func(f *files, p []byte, off int64) error
 // The caller checks every result against the record's checksum.
 func (v *Volume) rereads(shards *erasure.File) []reread {
 	if shards == nil {
-		return []reread{v.readAgain}
+		return []reread{v.ReadChecked}
 	}
 	from := func(shards *erasure.File, without ...int) reread {
 		return func(_ *files, p []byte, off int64) error {

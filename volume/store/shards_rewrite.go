@@ -38,7 +38,7 @@ func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
 	case sum != k.RowsSum:
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
-	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.reader(), Gone: gone}}
+	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.WithRemote(), Gone: gone}}
 	r.walker = format.Walker{F: r, Version: needle.V3, Size: k.End()}
 	return r, nil
 }

@@ -32,8 +32,8 @@ func (s *Store) Bad() <-chan BadPlace { return s.opts.bad }
 // maxBad is how many bad places wait for a listener at most.
 const maxBad = 64
 
-func (k *kept) tellBad(shard int, n int64) {
-	from, _ := k.file.Span(shard, n)
+func (k *kept) ReportBad(shard int, n int64) {
+	from, _ := k.File.Span(shard, n)
 	select {
 	case k.v.opts.bad <- BadPlace{k.v.id, Place{format.ShardExt(shard), from}}:
 	default:
@@ -42,7 +42,7 @@ func (k *kept) tellBad(shard int, n int64) {
 
 // head returns what is only in shards; nil if .dat has everything.
 func (f *files) head() *kept {
-	if d, ok := f.dat.(*data); ok {
+	if d, ok := f.Dat.(*data); ok {
 		return d.head.Load()
 	}
 	return nil
@@ -52,7 +52,7 @@ func (f *files) head() *kept {
 // .dat is only in them, progress here counts as progress in that part of .dat. Otherwise
 // they are checked before all of .dat.
 func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
-	k, from := s.v.coding.kept.Load(), state.Pos
+	k, from := s.v.coding.shards.Load(), state.Pos
 	if k == nil || k.Stored == 0 || s.head == nil && from > format.SuperBlockSize {
 		return nil
 	}
@@ -61,8 +61,8 @@ func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 		n     int64
 	}
 	var blocks []block
-	for _, i := range format.ShardList(k.file.Here()) {
-		for n := range k.file.Blocks(i) {
+	for _, i := range format.ShardList(k.File.Here()) {
+		for n := range k.File.Blocks(i) {
 			blocks = append(blocks, block{i, n})
 		}
 	}
@@ -72,7 +72,7 @@ func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 		if place(i) < from {
 			continue
 		}
-		if s.v.coding.kept.Load() != k {
+		if s.v.coding.shards.Load() != k {
 			return errShards
 		}
 		if err := s.shard(ctx, k, b.shard, b.n); err != nil {
@@ -92,7 +92,7 @@ func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 
 // shard checks a block of a shard, and repairs it if it is bad.
 func (s *scrubPass) shard(ctx context.Context, k *kept, shard int, n int64) error {
-	good, err := k.file.Look(shard, n, func(n int) error {
+	good, err := k.File.Look(shard, n, func(n int) error {
 		s.Read(int64(n))
 		return s.pace.wait(ctx, int64(n))
 	})
@@ -107,7 +107,7 @@ func (s *scrubPass) shard(ctx context.Context, k *kept, shard int, n int64) erro
 		return nil
 	}
 	d := k.mend(ctx, shard, n, err)
-	if !d.Repaired && s.v.coding.kept.Load() != k {
+	if !d.Repaired && s.v.coding.shards.Load() != k {
 		return errShards
 	}
 	s.Found(d)
@@ -196,7 +196,7 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 
 // mend repairs a block of a shard that is bad or, as why says, cannot be read.
 func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
-	from, to := k.file.Span(shard, n)
+	from, to := k.File.Span(shard, n)
 	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
@@ -204,7 +204,7 @@ func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
 	err := k.rewrite(ctx, shard, n)
 	if err == nil {
 		var good bool
-		if good, err = k.file.Look(shard, n, nil); err == nil && !good {
+		if good, err = k.File.Look(shard, n, nil); err == nil && !good {
 			err = fmt.Errorf("%w: the block is still bad after it was rewritten", volume.ErrCorrupt)
 		}
 	}
@@ -219,11 +219,11 @@ func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
 // shards.
 func (k *kept) compute(ctx context.Context, shard int, n int64) ([]byte, error) {
 	if d := k.v.dat().(*data); d.head.Load() == nil {
-		if b, err := k.file.With(ctx, &cutHere{k, d.File}).Block(nil, shard, n); err == nil {
+		if b, err := k.File.With(ctx, &cutHere{k, d.File}).Block(nil, shard, n); err == nil {
 			return b, nil
 		}
 	}
-	f := k.file
+	f := k.File
 	if k.v.opts.Far != nil {
 		f = f.With(ctx, k.v.opts.Far(k.v.id))
 	}
@@ -260,14 +260,14 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if v.coding.kept.Load() != k { // the file may be of shards that were made since
+	if v.coding.shards.Load() != k { // the file may be of shards that were made since
 		return errShards
 	}
 	b, err := k.compute(ctx, shard, n)
 	if err != nil {
 		return err
 	}
-	from, _ := k.file.Span(shard, n)
+	from, _ := k.File.Span(shard, n)
 	if _, err := f.WriteAt(b, from); err != nil {
 		return err
 	}
@@ -279,20 +279,20 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 
 // mendShard is Mend for a block of a shard.
 func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error) {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || k.Stored == 0 {
 		return false, nil
 	}
-	for _, i := range format.ShardList(k.file.Here()) {
-		for n := range k.file.Blocks(i) {
-			if from, _ := k.file.Span(i, n); from != at.Offset || format.ShardExt(i) != at.File {
+	for _, i := range format.ShardList(k.File.Here()) {
+		for n := range k.File.Blocks(i) {
+			if from, _ := k.File.Span(i, n); from != at.Offset || format.ShardExt(i) != at.File {
 				continue
 			}
-			good, err := k.file.Look(i, n, nil)
+			good, err := k.File.Look(i, n, nil)
 			if good || errors.Is(err, os.ErrClosed) {
 				return false, nil
 			}
-			if d := k.mend(ctx, i, n, err); d.Repaired || v.coding.kept.Load() == k {
+			if d := k.mend(ctx, i, n, err); d.Repaired || v.coding.shards.Load() == k {
 				o.Found(d)
 			}
 			return true, nil
@@ -306,7 +306,7 @@ func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error)
 // are repaired through Bad. It reports what stays bad.
 func (v *Volume) mendInShards(f *files, row format.Row, o Scrub) bool {
 	rec := make([]byte, row.End(needle.V3)-row.Offset)
-	err := v.readAgain(f, rec, row.Offset)
+	err := v.ReadChecked(f, rec, row.Offset)
 	if err == nil {
 		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}

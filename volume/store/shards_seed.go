@@ -18,19 +18,19 @@ import (
 // A new copy of a volume whose beginning is in shards starts where the shards end. It
 // gets the rest like any joining copy.
 
-// Source is what CreateCoded reads from other nodes.
+// Source is what CreateFromShards reads from other nodes.
 type Source interface {
 	erasure.Far
 	// Rows is SeedRows of another copy.
 	Rows(ctx context.Context, p []byte, at int64) (int, error)
 	// Pace waits until n more bytes may be fetched from shards. An error ends
-	// CreateCoded.
+	// CreateFromShards.
 	Pace(ctx context.Context, n int) error
 }
 
 // Seed returns what a new copy needs from this one, in addition to shards and rows.
 func (v *Volume) Seed() (Seed, error) {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || k.Stored == 0 {
 		return Seed{}, fmt.Errorf("%w: volume %d has no shards here", volume.ErrUnavailable, v.id)
 	}
@@ -46,7 +46,7 @@ func (v *Volume) Seed() (Seed, error) {
 // SeedRows reads the rows of .idx that describe what is in shards, from the byte at on. It
 // returns up to len(p) bytes, and 0 at the end of these rows.
 func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || k.Stored == 0 || at < 0 {
 		return 0, fmt.Errorf("%w: volume %d has no shards here, or no row at %d", volume.ErrUnavailable, v.id, at)
 	}
@@ -63,10 +63,10 @@ func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
 	return n, nil
 }
 
-// CreateCoded makes a copy that keeps some shards of a volume, from a seed and from what
+// CreateFromShards makes a copy that keeps some shards of a volume, from a seed and from what
 // other nodes have. The copy exists once all of it is durable; an error leaves nothing. It
 // may take until ctx ends, and fails like Create, or with beside like CreateBeside.
-func (s *Store) CreateCoded(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed Seed, keep uint32, from Source, beside bool) (*Volume, error) {
+func (s *Store) CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed Seed, keep uint32, from Source, beside bool) (*Volume, error) {
 	g, err := newGrowing(id, copy, seed, keep)
 	if err != nil {
 		return nil, fmt.Errorf("create volume %d from shards: %w", id, err)

@@ -68,7 +68,7 @@ func (x *seeder) Rows(_ context.Context, p []byte, at int64) (int, error) {
 }
 
 func (x *seeder) make(t *testing.T, s *Store) (*Volume, error) {
-	return s.CreateCoded(t.Context(), 7, volume.Spec{Collection: "c", Placement: 1}, 78, x.seed, 0b101, x, false)
+	return s.CreateFromShards(t.Context(), 7, volume.Spec{Collection: "c", Placement: 1}, 78, x.seed, 0b101, x, false)
 }
 
 // whole checks a copy that was made, and goes on using it.
@@ -197,7 +197,7 @@ func TestNoCopyIsMadeOfWhatDoesNotFit(t *testing.T) {
 		}
 		x.spoil = c.spoil
 		fs.SetFault(c.fault)
-		_, err := s.CreateCoded(c.ctx, 7, spec, 78, seed, c.keep, x, false)
+		_, err := s.CreateFromShards(c.ctx, 7, spec, 78, seed, c.keep, x, false)
 		if err == nil || c.want != nil && !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}

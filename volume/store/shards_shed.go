@@ -35,12 +35,12 @@ func (v *Volume) shedHead() error {
 	if err := v.writable(); err != nil {
 		return err
 	}
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || k.Stored == 0 {
 		return fmt.Errorf("%w: the copy has no shards", volume.ErrStale)
 	}
 	d := v.dat().(*data)
-	if lost := k.Stored &^ k.file.Here(); lost != 0 && d.head.Load() == nil {
+	if lost := k.Stored &^ k.File.Here(); lost != 0 && d.head.Load() == nil {
 		return fmt.Errorf("%w: shards %v are lost", volume.ErrUnavailable, format.ShardList(lost))
 	}
 	// Whatever failed before, the mark and the new name are on disk before anything is
@@ -123,7 +123,7 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	}
 	d := v.dat().(*data)
 	k := d.head.Load()
-	if k == nil && v.coding.kept.Load() != nil { // an earlier call may have renamed it, and no more
+	if k == nil && v.coding.shards.Load() != nil { // an earlier call may have renamed it, and no more
 		return v.rename(format.ExtLog, format.ExtDat)
 	}
 	if k == nil {
@@ -192,7 +192,7 @@ func (v *Volume) roomFor(what string, need int64) error {
 func (v *Volume) Uncode() error {
 	_, done := v.beginCoding(context.Background())
 	defer done()
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil {
 		return nil
 	}
@@ -215,15 +215,15 @@ func (v *Volume) Uncode() error {
 // removeShards removes all shards, and then the mark. Its first step is a mark by which
 // they no longer count.
 func (v *Volume) removeShards() error {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k != nil && k.Stored != 0 {
 		none := &kept{v: v, ShardMark: k.ShardMark}
 		none.Stored, none.Sums, none.Cookieless = 0, nil, nil
 		if err := v.put(format.ExtShardMark, none.Encode()); err != nil {
 			return err
 		}
-		v.coding.kept.Store(none)
-		k.close()
+		v.coding.shards.Store(none)
+		k.Close()
 	}
 	if err := errors.Join(v.dir.CheckPresent(), v.removeShardFiles(^uint32(0))); err != nil {
 		return err
@@ -231,7 +231,7 @@ func (v *Volume) removeShards() error {
 	if err := v.removeDurably(format.ExtShardMark, format.ExtOtherDeleted); err != nil {
 		return err
 	}
-	v.coding.kept.Store(nil)
+	v.coding.shards.Store(nil)
 	return nil
 }
 
@@ -278,7 +278,7 @@ func (v *Volume) loadShardsOf() (ext string, err error) {
 		if !whole { // the copy was to be made of shards
 			return "", errNeverMade
 		}
-		v.coding.kept.Store(&kept{v: v, ShardMark: *m})
+		v.coding.shards.Store(&kept{v: v, ShardMark: *m})
 		return format.ExtDat, nil
 	}
 	log, err := vfs.Exists(v.opts.FS, v.base+format.ExtLog)
@@ -292,7 +292,7 @@ func (v *Volume) loadShardsOf() (ext string, err error) {
 	if err != nil {
 		return "", err
 	}
-	v.coding.kept.Store(k)
+	v.coding.shards.Store(k)
 	if log {
 		return format.ExtLog, nil
 	}
@@ -302,19 +302,19 @@ func (v *Volume) loadShardsOf() (ext string, err error) {
 // forgetOldShards ignores shards that are not of this .dat: a version of this program that
 // does not know them has compacted it.
 func (v *Volume) forgetOldShards() {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || k.Stored == 0 || k.Checkpoint.Super == v.super.Encode() {
 		return
 	}
 	v.log.Warn("removing shards that date from before a compaction", "volume", v.id, "copy", v.copy)
-	v.coding.kept.Store(&kept{v: v})
-	k.close()
+	v.coding.shards.Store(&kept{v: v})
+	k.Close()
 }
 
 // settleShards is called at load. It finishes what was going on with the shards when the
 // last run ended. Nothing depends on it: what fails is tried again at the next start.
 func (v *Volume) settleShards() {
-	k := v.coding.kept.Load()
+	k := v.coding.shards.Load()
 	if k == nil || v.Foreign() || v.Failed() != nil {
 		return
 	}

@@ -64,7 +64,7 @@ func (v *Volume) Snapshot() *Snapshot {
 // bytes in shards are lost when the copy is removed. For a volume in shards of SeaweedFS
 // the error is volume.ErrNoVolume.
 func (v *Volume) OpenSnapshot() (*Snapshot, error) {
-	if v.Coded() {
+	if v.IsErasureCoded() {
 		return nil, fmt.Errorf("%w: volume %d is erasure-coded", volume.ErrNoVolume, v.id)
 	}
 	v.noteMu.Lock() // so no Switch is under way
@@ -88,7 +88,7 @@ func (s *Snapshot) open() (err error) {
 			s.datFile, err = fs.OpenFile(s.v.base+format.ExtLog, os.O_RDONLY)
 		}
 		if err == nil {
-			s.datFile = d.again(s.datFile)
+			s.datFile = d.Rewrap(s.datFile)
 		}
 	}
 	if err != nil {
@@ -141,14 +141,14 @@ func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
 		if _, err := s.datFile.ReadAt(p, at); err != nil {
 			return fmt.Errorf("read volume %d at %d: %w", s.v.id, at, err)
 		}
-		if !s.fits(at, p) {
-			if d, ok := s.datFile.(*data); ok && d.inShards(at) { // a shard may be bad
+		if !s.matchesSum(at, p) {
+			if d, ok := s.datFile.(*data); ok && d.InShards(at) { // a shard may be bad
 				if _, err := d.ReadChecked(p, at); err != nil {
 					return fmt.Errorf("read volume %d at %d: %w", s.v.id, at, err)
 				}
 			}
 		}
-		if !s.fits(at, p) {
+		if !s.matchesSum(at, p) {
 			return &volume.CorruptError{Volume: s.v.id, Offset: at, Reason: "the MiB that starts there differs from what was written"}
 		}
 		if err := do(p[max(from-at, 0):]); err != nil {
@@ -158,8 +158,10 @@ func (s *Snapshot) ReadDat(from int64, do func(p []byte) error) error {
 	return nil
 }
 
-// fits compares the MiB at an offset with its sum, if there is one.
-func (s *Snapshot) fits(at int64, p []byte) bool { return s.sums.End == 0 || s.sums.Matches(p, at) }
+// matchesSum compares the MiB at an offset with its sum, if there is one.
+func (s *Snapshot) matchesSum(at int64, p []byte) bool {
+	return s.sums.End == 0 || s.sums.Matches(p, at)
+}
 
 // ReadIdx calls do with the bytes of .idx, as ReadDat does.
 func (s *Snapshot) ReadIdx(do func(p []byte) error) error {
@@ -179,7 +181,7 @@ func (s *Snapshot) ReadIdx(do func(p []byte) error) error {
 // key, by what was found in .dat.
 func (v *Volume) makeRows(do func(p []byte) error) error {
 	var buf []byte
-	for r := range v.files.Load().index.Rows() {
+	for r := range v.files.Load().Index.Rows() {
 		if v.alien.wide {
 			buf = r.AppendWide(buf)
 		} else {
@@ -288,7 +290,7 @@ func (s *Snapshot) walkAfter(ctx context.Context, since uint64) (int64, error) {
 // valid until do returns. Expired files are left out. reserve is called before a file is
 // read into memory.
 func (s *Snapshot) Needles(ctx context.Context, reserve func(size int64) error, do func(n *needle.Needle) error) error {
-	live := s.v.files.Load().index
+	live := s.v.files.Load().Index
 	if !s.v.Foreign() { // the index of the volume goes on changing
 		live = index.New(int(s.Idx / format.RowSize))
 		err := s.eachRow(func(r format.Row) error {
@@ -350,14 +352,14 @@ func (v *Volume) RecordAt(offset int64, size int32) (n *needle.Needle, record []
 	}
 	f := v.files.Load()
 	header := make([]byte, needle.HeaderSize)
-	if err := v.readFull(f, header, offset); err != nil {
+	if err := v.ReadFull(f, header, offset); err != nil {
 		return nil, nil, err
 	}
 	if needle.ParseHeader(header).Size != size {
 		return nil, nil, none
 	}
 	n, record = new(needle.Needle), make([]byte, length)
-	if err = v.readFull(f, record, offset); err == nil {
+	if err = v.ReadFull(f, record, offset); err == nil {
 		if err = n.Decode(record, v.super.Version); err != nil {
 			err = v.corrupt(offset, err.Error())
 		}

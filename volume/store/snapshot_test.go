@@ -223,8 +223,8 @@ func TestSnapshotsOfVolumesOfSeaweedFS(t *testing.T) {
 					t.Errorf("%s %s: .idx is not what is on disk", c, v.base)
 				}
 			}
-			for key, p := range v.files.Load().index.All() {
-				if got := again.files.Load().index.Get(key); got.Live() != p.Live() || p.Live() && got != p {
+			for key, p := range v.files.Load().Index.All() {
+				if got := again.files.Load().Index.Get(key); got.Live() != p.Live() || p.Live() && got != p {
 					t.Errorf("%s, key %d: %x, in the copy %x", c, key, p, got)
 				}
 			}
@@ -257,7 +257,7 @@ func TestTheIndexOfShards(t *testing.T) {
 		}
 		_, s := openAlien(t, files)
 		v := alienVolume(t, s)
-		must(t, v.DeleteCoded(2))
+		must(t, v.Delete(2))
 		a.rows[1].Size = -1
 		want := a.idx()
 		if wide {

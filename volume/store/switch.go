@@ -56,8 +56,8 @@ func (v *Volume) Switch(e EpochStart) error {
 	if err := before.close(); err != nil {
 		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
 	}
-	if k := v.coding.kept.Swap(nil); k != nil {
-		k.close()
+	if k := v.coding.shards.Swap(nil); k != nil {
+		k.Close()
 		if err := v.FindLost(); err != nil { // so that no report of the new files lacks them
 			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
 		}
@@ -164,7 +164,7 @@ func (v *Volume) install(b *compactionBuild, m *format.CompactionMark, e EpochSt
 	before := replaced{v.dat(), v.idx}
 	v.idx, v.idxSize, v.idxSynced = b.idx.f, b.idx.size, b.idx.size
 	v.ready = nil
-	if v.coding.kept.Load() != nil { // a rewrite may have lost files
+	if v.coding.shards.Load() != nil { // a rewrite may have lost files
 		v.prefixes = nil
 	}
 	v.image.due = nil
@@ -392,12 +392,12 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 	if err != nil {
 		return fmt.Errorf("repair volume %d at %d: %w: %w", v.id, offset, volume.ErrBadRequest, err)
 	}
-	if d := f.dat.(*data); d.inShards(offset) {
+	if d := f.Dat.(*data); d.InShards(offset) {
 		return fmt.Errorf("repair volume %d at %d: %w: the record is in shards, which are repaired block by block", v.id, offset, volume.ErrStale)
 	}
-	_, err = f.dat.WriteAt(record, offset)
+	_, err = f.Dat.WriteAt(record, offset)
 	if err == nil {
-		err = v.syncFile(&v.datSync, f.dat)
+		err = v.syncFile(&v.datSync, f.Dat)
 	}
 	if err != nil {
 		return fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)

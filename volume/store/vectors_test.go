@@ -273,7 +273,7 @@ func TestRecordsOfVersion3UnderAnOlderSuperBlock(t *testing.T) {
 
 // firstKey returns any key of a small index.
 func (v *Volume) firstKey() volume.Key {
-	for k := range v.files.Load().index.All() {
+	for k := range v.files.Load().Index.All() {
 		return k
 	}
 	return 0

@@ -36,12 +36,12 @@ type EpochStart = volume.EpochStart
 type Row struct {
 	// Offset is where the record is in .dat; for a published deletion it is
 	// where the deleted record is, if that is known.
-	Offset  int64
-	Size    int32 // of the record's body; -1 for a deletion
-	Pending bool  // not published yet
-	was     int32 // for a published deletion: size of the deleted body, -1 if there is none
-	key     volume.Key
-	in      *files // the files that Offset refers to; nil: the current ones
+	Offset      int64
+	Size        int32 // of the record's body; -1 for a deletion
+	Pending     bool  // not published yet
+	deletedSize int32 // for a published deletion: size of the deleted body, -1 if there is none
+	key         volume.Key
+	in          *files // the files that Offset refers to; nil: the current ones
 }
 
 // Deleted reports whether the newest record of the key deletes it.
@@ -135,9 +135,9 @@ type Volume struct {
 // files is the .dat in use together with its index. Compaction replaces both together,
 // because an offset is valid in one file only.
 type files struct {
-	dat    vfs.File
-	index  *index.Index
-	number uint64 // unique
+	Dat    vfs.File
+	Index  *index.Index
+	Number uint64 // unique
 }
 
 var lastFiles atomic.Uint64
@@ -145,7 +145,7 @@ var lastFiles atomic.Uint64
 func newFiles(dat vfs.File, x *index.Index) *files { return &files{dat, x, lastFiles.Add(1)} }
 
 // dat is the current .dat.
-func (v *Volume) dat() vfs.File { return v.files.Load().dat }
+func (v *Volume) dat() vfs.File { return v.files.Load().Dat }
 
 // pendingRow is a record that was appended and is not published yet.
 type pendingRow struct {
@@ -190,8 +190,8 @@ func (v *Volume) Foreign() bool { return v.copy == 0 }
 // files are still next to it, but no longer match .dat.
 func (v *Volume) Disowned() bool { return v.ours }
 
-// Was is the copy id that a disowned volume had; 0 for others.
-func (v *Volume) Was() volume.CopyID { return v.was }
+// FormerCopyID is the copy id that a disowned volume had; 0 for others.
+func (v *Volume) FormerCopyID() volume.CopyID { return v.was }
 
 // Doubtful reports whether appended bytes may have been lost: with sync "os",
 // the host was rebooted without a Close. This ends when the copy enters another
@@ -411,7 +411,7 @@ func (v *Volume) closeFiles() error {
 	v.image.mu.Lock() // an image that is being written stops soon
 	defer v.image.mu.Unlock()
 	if f := v.files.Load(); f != nil {
-		err = errors.Join(err, f.dat.Close())
+		err = errors.Join(err, f.Dat.Close())
 	}
 	if v.idx != nil {
 		err = errors.Join(err, v.idx.Close())

@@ -54,7 +54,7 @@ func (s *Service) VolumeSyncStatus(ctx context.Context, q *volumepb.VolumeSyncSt
 func (s *Service) snapshot(ctx context.Context, volumeID uint32) (*store.Snapshot, error) {
 	id := volume.ID(volumeID)
 	v, err := s.opts.Files.CaughtUpVolume(ctx, id)
-	if err == nil && v.Coded() {
+	if err == nil && v.IsErasureCoded() {
 		err = volume.ErrNoVolume
 	}
 	if err != nil {
@@ -99,9 +99,9 @@ func (s *Service) CopyFile(q *volumepb.CopyFileRequest, stream grpc.ServerStream
 	v, err := s.copyToSend(ctx, id)
 	switch {
 	case err != nil:
-	case v.Coded() != q.IsEcVolume:
+	case v.IsErasureCoded() != q.IsEcVolume:
 		err = volume.ErrNoVolume
-	case v.Coded():
+	case v.IsErasureCoded():
 		err = sendForeignShardFile(v, q.Ext, out)
 	default:
 		err = sendVolumeFile(v, q, out)
@@ -147,7 +147,7 @@ func sendForeignShardFile(v *store.Volume, ext string, out *fileSender) error {
 			return err
 		}
 		var keys []byte
-		for _, key := range v.DeletedCoded(0, math.MaxInt) {
+		for _, key := range v.DeletedKeys(0, math.MaxInt) {
 			keys = binary.BigEndian.AppendUint64(keys, uint64(key))
 		}
 		return out.send(modified, func(do func([]byte) error) error { return do(keys) })

@@ -16,13 +16,13 @@ const SuperBlockSize = 8
 type SuperBlock struct {
 	Version   needle.Version
 	Placement volume.Placement
-	Ttl       volume.TTL
+	TTL       volume.TTL
 	Revision  uint16
 }
 
 // Encode returns the bytes of the super block.
 func (s SuperBlock) Encode() [SuperBlockSize]byte {
-	b := [SuperBlockSize]byte{byte(s.Version), byte(s.Placement), s.Ttl.Count, s.Ttl.Unit}
+	b := [SuperBlockSize]byte{byte(s.Version), byte(s.Placement), s.TTL.Count, s.TTL.Unit}
 	binary.BigEndian.PutUint16(b[4:], s.Revision)
 	return b
 }
@@ -32,7 +32,7 @@ func DecodeSuperBlock(b []byte) (SuperBlock, error) {
 	s := SuperBlock{
 		Version:   needle.Version(b[0]),
 		Placement: volume.Placement(b[1]),
-		Ttl:       volume.TTL{Count: b[2], Unit: b[3]},
+		TTL:       volume.TTL{Count: b[2], Unit: b[3]},
 		Revision:  binary.BigEndian.Uint16(b[4:]),
 	}
 	if s.Version < needle.V1 || s.Version > needle.V3 {
