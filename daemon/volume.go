@@ -23,6 +23,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/server"
 	"weedd/volume/store"
+	"weedd/volume/store/ledger"
 	"weedd/volume/volumegrpc"
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumepeer"
@@ -36,7 +37,7 @@ type volumeRole struct {
 	public     net.Listener      // read-only port; nil if there is none
 	publicHTTP *httpfront.Server // serves public
 	peerHTTP   *httpfront.Server // the same API, for other nodes
-	ledger     *store.Ledger
+	ledger     *ledger.Ledger
 	store      *store.Store
 	far        server.Elsewhere // how store reads from other nodes
 	server     *server.Server
@@ -55,7 +56,7 @@ func (d *Daemon) openVolume() (err error) {
 	if err != nil {
 		return err
 	}
-	if v.ledger, err = store.OpenLedger(d.opts.FS, filepath.Join(d.dir.Path(), datadir.CopiesFile)); err != nil {
+	if v.ledger, err = ledger.Open(d.opts.FS, filepath.Join(d.dir.Path(), datadir.CopiesFile)); err != nil {
 		return err
 	}
 	var dirs []store.Dir

@@ -25,7 +25,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/datadir"
 	"weedd/daemon/doctor"
-	"weedd/volume/store"
+	"weedd/volume/store/volumedir"
 	"weedd/volume/vnet"
 )
 
@@ -116,7 +116,7 @@ type dirFacts struct {
 }
 
 func inspectDir(path string) dirFacts {
-	return dirFacts{doctor.InspectDir(path, store.MarkerName), datadir.Inspect(path)}
+	return dirFacts{doctor.InspectDir(path, volumedir.MarkerName), datadir.Inspect(path)}
 }
 
 // inspectTimeout is the timeout for examining a directory.

@@ -11,7 +11,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client/clienttest"
-	"weedd/volume/store"
+	"weedd/volume/store/volumedir"
 )
 
 func TestLongFlagsWorkWithOneDash(t *testing.T) {
@@ -62,7 +62,7 @@ func TestAListingIsNotTakenForARemoval(t *testing.T) {
 
 func TestACheckOfNothingIsNoSuccess(t *testing.T) {
 	t.Parallel()
-	data, disk := clitest.WriteTree(t, map[string]string{"volumes/1.dat": ""}), clitest.WriteTree(t, map[string]string{store.MarkerName: ""})
+	data, disk := clitest.WriteTree(t, map[string]string{"volumes/1.dat": ""}), clitest.WriteTree(t, map[string]string{volumedir.MarkerName: ""})
 	if code, _, said := weedd("volume", "check", data); code != command.ExitCannot || !strings.Contains(said, filepath.Join(data, "volumes")+" has") {
 		t.Errorf("exit code %d: %s", code, said)
 	}

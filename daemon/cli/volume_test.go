@@ -16,6 +16,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/archive"
 	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
 )
@@ -103,7 +104,7 @@ func TestVolumeCheckAndFixTellByTheirExitCodes(t *testing.T) {
 				t.Errorf("check: exit code %d, want %d:\n%s", code, want, out)
 			}
 			_, out, _ = weedd("volume", "check", "--json", "--volume", "40", dir)
-			var results []store.CheckResult
+			var results []offline.CheckResult
 			if err := json.Unmarshal([]byte(out), &results); err != nil || len(results) != 1 || results[0].Good != (c.name == "clean") {
 				t.Errorf("%v: %s", err, out)
 			}

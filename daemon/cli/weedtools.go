@@ -18,7 +18,7 @@ import (
 	"weedd/daemon/cli/transfer"
 	"weedd/daemon/client"
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 )
 
 // weedTool runs a SeaweedFS command that is not a daemon, or says what to use instead.
@@ -322,7 +322,7 @@ func weedFix(f *toolFlags) func(context.Context, []string) error {
 			if strings.HasSuffix(dir, ".dat") {
 				dir, file = filepath.Dir(dir), dir
 			}
-			found, err := store.Find(command.EnvOf(ctx).FS, dir)
+			found, err := offline.Find(command.EnvOf(ctx).FS, dir)
 			if err != nil {
 				return err
 			}

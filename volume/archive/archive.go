@@ -28,7 +28,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 )
 
@@ -69,16 +69,16 @@ type ExportOptions struct {
 	// Volume finds a volume that has chunks, or returns volume.ErrNoVolume. If it is nil, only
 	// the lists of chunks are exported. Otherwise Incomplete is called for each file in chunks
 	// that cannot be put together.
-	Volume     func(volume.ID) (store.Found, error)
+	Volume     func(volume.ID) (offline.Found, error)
 	Incomplete func(Incomplete)
 }
 
 // Export writes the files of a volume to w. Files whose records are damaged are
 // left out; the findings say what is wrong with the volume. Export does not
 // change it.
-func Export(ctx context.Context, w io.Writer, fs vfs.FS, f store.Found, o ExportOptions) ([]store.Finding, error) {
+func Export(ctx context.Context, w io.Writer, fs vfs.FS, f offline.Found, o ExportOptions) ([]offline.Finding, error) {
 	out := tar.NewWriter(w)
-	spec := store.Inspect(fs, f).Spec
+	spec := offline.Inspect(fs, f).Spec
 	err := out.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: "volume", PAXRecords: map[string]string{
 		recCollection: spec.Collection + "/", recReplication: spec.Placement.String(), recTTL: spec.TTL.String() + "/", // an empty value would delete the record
 	}})
@@ -86,7 +86,7 @@ func Export(ctx context.Context, w io.Writer, fs vfs.FS, f store.Found, o Export
 		return nil, err
 	}
 	var inChunks []chunkedFile
-	bad, err := store.ReadFiles(ctx, fs, f, o.Deleted, func(n *needle.Needle, deleted bool) error {
+	bad, err := offline.ReadFiles(ctx, fs, f, o.Deleted, func(n *needle.Needle, deleted bool) error {
 		if !o.NewerThan.IsZero() && !appended(n).After(o.NewerThan) {
 			return nil
 		}
@@ -202,7 +202,7 @@ func Import(ctx context.Context, r io.Reader, fs vfs.FS, dir string, id volume.I
 	if err2 != nil {
 		return "", err2
 	}
-	if x.b, err2 = store.Build(fs, dir, id, spec, o.Now); err2 != nil {
+	if x.b, err2 = offline.Build(fs, dir, id, spec, o.Now); err2 != nil {
 		return "", err2
 	}
 	defer func() { err = errors.Join(err, x.b.Close()) }()
@@ -223,7 +223,7 @@ type importing struct {
 	id     volume.ID
 	in     *tar.Reader
 	global map[string]string
-	b      *store.Builder
+	b      *offline.Builder
 	top    volume.Key // highest so far
 	clock  uint64     // last append time used
 }

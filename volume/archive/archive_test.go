@@ -14,7 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 	"weedd/volume/volumetest"
 )
@@ -28,9 +28,9 @@ func unpack(t *testing.T, name, prefix string) string {
 	return volumetest.UnpackSome(t, vectors+name+"/files.tar.gz", prefix)
 }
 
-func find(t *testing.T, dir string, id volume.ID) store.Found {
+func find(t *testing.T, dir string, id volume.ID) offline.Found {
 	t.Helper()
-	list, err := store.Find(vfs.OS{}, dir)
+	list, err := offline.Find(vfs.OS{}, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func find(t *testing.T, dir string, id volume.ID) store.Found {
 		}
 	}
 	t.Fatalf("no volume %d in %s: %v", id, dir, list)
-	return store.Found{}
+	return offline.Found{}
 }
 
 // file is what a needle holds.
@@ -57,9 +57,9 @@ type file struct {
 	deleted    bool
 }
 
-func files(t *testing.T, f store.Found, deleted bool) (list []file) {
+func files(t *testing.T, f offline.Found, deleted bool) (list []file) {
 	t.Helper()
-	bad, err := store.ReadFiles(t.Context(), vfs.OS{}, f, deleted, func(n *needle.Needle, deleted bool) error {
+	bad, err := offline.ReadFiles(t.Context(), vfs.OS{}, f, deleted, func(n *needle.Needle, deleted bool) error {
 		list = append(list, file{n.Key, n.Cookie, n.Flags, string(n.Data), string(n.Name), string(n.Mime), string(n.Pairs), n.Modified, n.TTL, n.AppendedAt, deleted})
 		return nil
 	}, nil)
@@ -69,7 +69,7 @@ func files(t *testing.T, f store.Found, deleted bool) (list []file) {
 	return list
 }
 
-func export(t *testing.T, f store.Found, o ExportOptions) []byte {
+func export(t *testing.T, f offline.Found, o ExportOptions) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	if bad, err := Export(t.Context(), &out, vfs.OS{}, f, o); err != nil || len(bad) > 0 {
@@ -100,14 +100,14 @@ func TestAVolumeComesBackFromItsTarFile(t *testing.T) {
 			if to.Path() != at || filepath.Base(to.Base) != filepath.Base(from.Base) {
 				t.Errorf("made %s, of %s", at, from.Path())
 			}
-			if r, err := store.Check(t.Context(), vfs.OS{}, to, nil); err != nil || !r.Good || len(r.Findings) > 0 {
+			if r, err := offline.Check(t.Context(), vfs.OS{}, to, nil); err != nil || !r.Good || len(r.Findings) > 0 {
 				t.Errorf("%+v, %v", r, err)
 			}
 			want, got := files(t, from, true), files(t, to, true)
 			if len(want) == 0 || !reflect.DeepEqual(want, got) {
 				t.Errorf("%d files, want %d", len(got), len(want))
 			}
-			was, is := store.Inspect(vfs.OS{}, from), store.Inspect(vfs.OS{}, to)
+			was, is := offline.Inspect(vfs.OS{}, from), offline.Inspect(vfs.OS{}, to)
 			if was.Spec != is.Spec {
 				t.Errorf("%+v, was %+v", is.Spec, was.Spec)
 			}
@@ -122,7 +122,7 @@ func TestAVolumeComesBackFromItsTarFile(t *testing.T) {
 func TestOlderVersionsAreExported(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]volume.ID{"v1-basic": 1, "v2-basic": 1} {
-		list, err := store.Find(vfs.OS{}, unpack(t, name, ""))
+		list, err := offline.Find(vfs.OS{}, unpack(t, name, ""))
 		if err != nil || len(list) != 1 {
 			t.Fatal(list, err)
 		}
@@ -163,7 +163,7 @@ func entries(t *testing.T, tarred []byte) (names []string, headers map[string]*t
 func TestNamesInATarFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b, err := store.Build(vfs.OS{}, dir, 7, volume.Spec{}, time.Now())
+	b, err := offline.Build(vfs.OS{}, dir, 7, volume.Spec{}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

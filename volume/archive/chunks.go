@@ -17,7 +17,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/chunked"
 	"weedd/volume/needle"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 )
 
@@ -64,13 +64,13 @@ func writeContent(w io.Writer, n *needle.Needle, limit int64) (int64, error) {
 
 // joiner puts files together from their chunks.
 type joiner struct {
-	open   map[volume.ID]*store.Picked
+	open   map[volume.ID]*offline.Picked
 	failed map[volume.ID]error // volume.ErrNoVolume for those that were not found
 }
 
 // join appends the files that can be had whole, and reports the others.
 func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunkedFile, o ExportOptions) (err error) {
-	j := joiner{map[volume.ID]*store.Picked{}, map[volume.ID]error{}}
+	j := joiner{map[volume.ID]*offline.Picked{}, map[volume.ID]error{}}
 	defer func() {
 		for _, p := range j.open {
 			err = errors.Join(err, p.Close())
@@ -78,9 +78,9 @@ func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunkedFile, 
 	}()
 	for id, keys := range chunkKeys(files) {
 		f, err := o.Volume(id)
-		var p *store.Picked
+		var p *offline.Picked
 		if err == nil {
-			p, err = store.OpenPicked(ctx, fs, f, keys)
+			p, err = offline.OpenPicked(ctx, fs, f, keys)
 		}
 		if err != nil {
 			j.failed[id] = err
@@ -170,7 +170,7 @@ func (j joiner) copy(ctx context.Context, w io.Writer, c chunkedFile) error {
 	return nil
 }
 
-func copyChunk(w io.Writer, from *store.Picked, id volume.FileID, size int64) error {
+func copyChunk(w io.Writer, from *offline.Picked, id volume.FileID, size int64) error {
 	n, err := from.Read(id)
 	if err != nil {
 		return err

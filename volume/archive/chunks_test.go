@@ -19,13 +19,13 @@ import (
 	"weedd/volume"
 	"weedd/volume/chunked"
 	"weedd/volume/needle"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 )
 
 func build(t *testing.T, dir string, id volume.ID, list ...*needle.Needle) {
 	t.Helper()
-	b, err := store.Build(vfs.OS{}, dir, id, volume.Spec{}, time.Now())
+	b, err := offline.Build(vfs.OS{}, dir, id, volume.Spec{}, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,12 +58,12 @@ func inChunks(t *testing.T, sum [sha256.Size]byte) (dir string) {
 // exportJoined exports volume 1, and returns the content of the file in chunks; nil without it.
 func exportJoined(t *testing.T, dir string) (tarred, whole []byte, lacks []Incomplete) {
 	t.Helper()
-	tarred = export(t, find(t, dir, 1), ExportOptions{Incomplete: func(i Incomplete) { lacks = append(lacks, i) }, Volume: func(id volume.ID) (store.Found, error) {
-		list, err := store.Find(vfs.OS{}, dir)
-		if i := slices.IndexFunc(list, func(f store.Found) bool { return f.ID == id }); i >= 0 {
+	tarred = export(t, find(t, dir, 1), ExportOptions{Incomplete: func(i Incomplete) { lacks = append(lacks, i) }, Volume: func(id volume.ID) (offline.Found, error) {
+		list, err := offline.Find(vfs.OS{}, dir)
+		if i := slices.IndexFunc(list, func(f offline.Found) bool { return f.ID == id }); i >= 0 {
 			return list[i], err
 		}
-		return store.Found{}, volume.ErrNoVolume
+		return offline.Found{}, volume.ErrNoVolume
 	}})
 	for r := tar.NewReader(bytes.NewReader(tarred)); ; {
 		h, err := r.Next()

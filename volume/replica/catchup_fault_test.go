@@ -15,6 +15,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -180,11 +181,11 @@ func (p *script) holds(fs *faultfs.FS, least int64) (failed bool, err error) {
 	if err := s.Close(); err != nil {
 		return failed, err
 	}
-	found, err := store.Find(fs, "/data")
+	found, err := offline.Find(fs, "/data")
 	if err != nil || len(found) != 1 {
 		return failed, fmt.Errorf("volumes %v: %w", found, err)
 	}
-	check, err := store.Check(context.Background(), fs, found[0], nil)
+	check, err := offline.Check(context.Background(), fs, found[0], nil)
 	if err == nil && !check.Good && !failed {
 		err = fmt.Errorf("check: %+v", check.Findings)
 	}

@@ -18,6 +18,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store"
+	"weedd/volume/store/ledger"
 	"weedd/volume/testkit"
 	"weedd/volume/vfs/faultfs"
 )
@@ -165,8 +166,8 @@ func (a *adoption) lead() error {
 }
 
 func (a *adoption) foreignAt(n volume.NodeID) bool {
-	v, err := a.node(n).disk.Volume(adopted)
-	return err == nil && v.Foreign()
+	_, err := a.node(n).disk.Foreign(adopted)
+	return err == nil
 }
 
 // merged returns the newest record of each key over all sources (rule R16), and the keys that
@@ -357,7 +358,7 @@ func (a *adoption) runWithCrashes(rng *rand.Rand, nodes []volume.NodeID, done fu
 // dieInRecovery opens the store of a node that is down, and dies in the n-th operation of that.
 func (c *cluster) dieInRecovery(id volume.NodeID, fs *faultfs.FS, n int) *faultfs.FS {
 	home := c.home(id)
-	ledger, err := store.OpenLedger(home, "/copies")
+	ledger, err := ledger.Open(home, "/copies")
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/progress"
 	"weedd/volume/replica"
+	"weedd/volume/store/foreign"
 )
 
 // Put stores n under id, at the primary of its volume on whichever node, and waits while
@@ -170,11 +171,12 @@ func (s *Server) retryGet(ctx context.Context, r *replica.Replica, id volume.Fil
 // getForeign reads from a volume of which this node has no copy of ours. It reads foreign
 // files if there are any here, and otherwise names other nodes.
 func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	v, err := s.opts.Store.Volume(id.Volume)
-	if err == nil && !isForeign(v) && s.adopter.awaitCopy(ctx, id.Volume) {
+	served, err := s.opts.Store.Served(id.Volume)
+	v, isForeign := served.(*foreign.Volume)
+	if err == nil && !isForeign && s.adopter.awaitCopy(ctx, id.Volume) {
 		return s.Get(ctx, id, readDeleted)
 	}
-	if err != nil || !isForeign(v) || s.isLeftover(ctx, id.Volume) {
+	if !isForeign || s.isLeftover(ctx, id.Volume) {
 		return nil, s.router.redirect(ctx, id.Volume, nil)
 	}
 	if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {

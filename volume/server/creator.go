@@ -8,6 +8,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/store/format"
 )
 
 const (
@@ -116,7 +117,7 @@ func (mk *creator) mayBeLastCopy(e volume.Entry) bool {
 	if r == nil || e.State == volume.StateNew {
 		return false
 	}
-	if rep := mk.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= store.SuperBlockSize {
+	if rep := mk.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= format.SuperBlockSize {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(mk.ctx, verifyTimeout)
@@ -157,7 +158,7 @@ func (mk *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
 	if served, err := mk.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
 		v = served
 	}
-	if v == nil || isForeign(v) || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
+	if v == nil || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(mk.ctx, verifyTimeout)

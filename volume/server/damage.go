@@ -29,7 +29,7 @@ type badPlace struct {
 }
 
 // badPlaceOf describes the damage d in v. It may read the disk.
-func badPlaceOf(v *store.Volume, d store.Damage) badPlace {
+func badPlaceOf(v store.Served, d store.Damage) badPlace {
 	p := badPlace{retry: d.Key != 0 || d.File != ""}
 	if !d.Everywhere {
 		return p
@@ -48,7 +48,7 @@ func badPlaceOf(v *store.Volume, d store.Damage) badPlace {
 
 // addTo adds the damage of the copy v to its report. A record whose file was deleted or
 // replaced costs no file, so it is counted apart.
-func (b badPlaces) addTo(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
+func (b badPlaces) addTo(rep volume.CopyReport, v store.Served) volume.CopyReport {
 	var files []volume.FileID
 	rep.Mended = b.repaired
 	for at, p := range b.at {

@@ -166,7 +166,7 @@ func TestADiskThatHangsHoldsUpNoOtherOrderNorTheStop(t *testing.T) {
 			n.mustPut(t, fileID(id, 1), "one")
 		}
 		on := map[string][]volume.ID{}
-		for _, v := range n.disk.Volumes() {
+		for _, v := range n.disk.AllServed() {
 			on[v.Dir()] = append(on[v.Dir()], v.ID())
 		}
 		if len(on["/data"]) != 2 || len(on["/data2"]) != 2 {
@@ -202,7 +202,7 @@ func TestADiskThatHangsHoldsUpNoOtherOrderNorTheStop(t *testing.T) {
 		drop(on["/data2"][0])
 		drop(on["/data"][0])
 		c.eventually("a copy is dropped from the disk that is well", func() bool {
-			_, err := n.disk.Volume(on["/data"][0])
+			_, err := n.disk.Served(on["/data"][0])
 			return errors.Is(err, volume.ErrNoVolume)
 		})
 		c.eventually("the disk is reported fenced", func() bool { return strings.Contains(n.Status().Disks[1].Fenced, "not answered") })

@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // dropper carries out the leader's orders to drop copies. The orders wait in the table.
@@ -142,7 +143,8 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	if v := dr.besideCopy(d.Volume, d.Copy); v != nil {
 		return dr.dropBeside(ctx, d, v)
 	}
-	v, err := dr.opts.Store.Volume(d.Volume)
+	served, err := dr.opts.Store.Served(d.Volume)
+	v, ours := served.(*store.Volume)
 	switch {
 	case errors.Is(err, volume.ErrNoVolume):
 		if d.Ended() {
@@ -152,9 +154,9 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 		return nil
 	case err != nil:
 		return fmt.Errorf("find its files: %w", err)
-	case d.Copy == 0 && v.Foreign():
-		return dr.dropLeftover(ctx, d, v)
-	case d.Copy == 0 || isForeign(v) || v.CopyID() != d.Copy:
+	case d.Copy == 0 && !ours:
+		return dr.dropLeftover(ctx, d, served.(*foreign.Volume))
+	case !ours || v.CopyID() != d.Copy:
 		dr.log.Warn("ignored an order to drop a copy that is not on this node", "volume", d.Volume, "copy", d.Copy)
 		return nil
 	}
@@ -177,7 +179,7 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 		return err
 	}
 	dr.runner.pruneLedger(e)
-	if other, err := dr.opts.Store.Volume(d.Volume); err == nil { // another copy, which was beside it
+	if other, err := dr.opts.Store.Served(d.Volume); err == nil { // another copy, which was beside it
 		dr.runner.serveLocked(other)
 		return nil
 	}
@@ -214,14 +216,14 @@ func (dr *dropper) dropBeside(ctx context.Context, d volume.Drop, v *store.Volum
 // SeaweedFS got the directory back it would take them for a replica, however old. They are
 // never deleted, and what exists only in them is listed next to them. An error says why
 // they are still there.
-func (dr *dropper) dropLeftover(ctx context.Context, d volume.Drop, v *store.Volume) error {
+func (dr *dropper) dropLeftover(ctx context.Context, d volume.Drop, v *foreign.Volume) error {
 	why, only, err := dr.remover.reviewLeftover(ctx, d, v)
 	if err != nil {
 		return err
 	}
 	dr.runner.lock(d.Volume)
 	defer dr.runner.unlock(d.Volume)
-	if now, err := dr.opts.Store.Volume(d.Volume); err != nil || now != v {
+	if now, err := dr.opts.Store.Foreign(d.Volume); err != nil || now != v {
 		return fmt.Errorf("%w: its files were replaced meanwhile", volume.ErrStale)
 	}
 	if err := dr.opts.Store.SetAsideLeftover(d.Volume, why, only); err != nil {

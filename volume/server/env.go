@@ -25,7 +25,7 @@ type env struct {
 
 // reach returns the state of the directory that a volume's files are in.
 func (ev *env) reach(id volume.ID) store.Reach {
-	if v, err := ev.opts.Store.Volume(id); err == nil {
+	if v, err := ev.opts.Store.Served(id); err == nil {
 		return v.Reach()
 	}
 	return store.Reach{}
@@ -33,7 +33,7 @@ func (ev *env) reach(id volume.ID) store.Reach {
 
 // dir returns the directory that a volume's files are in.
 func (ev *env) dir(id volume.ID) string {
-	if v, err := ev.opts.Store.Volume(id); err == nil {
+	if v, err := ev.opts.Store.Served(id); err == nil {
 		return v.Dir()
 	}
 	return ""

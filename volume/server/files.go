@@ -18,11 +18,11 @@ import (
 // LocalVolume returns the copy of a volume on this node, if it may be read. The error is
 // volume.ErrNoVolume without a copy, and volume.ErrUnavailable if it may lack acknowledged
 // writes.
-func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (*store.Volume, error) {
+func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (store.Served, error) {
 	if err := s.volumes.checkNotDeleted(id); err != nil {
 		return nil, err
 	}
-	v, err := s.opts.Store.Volume(id)
+	v, err := s.opts.Store.Served(id)
 	if err != nil {
 		return nil, err
 	}
@@ -30,11 +30,12 @@ func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (*store.Volume, 
 		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, reach.Fenced)
 	}
 	r := s.volumes.copy(id)
-	if r == nil && !isForeign(v) && s.adopter.awaitCopy(ctx, id) {
+	_, ours := v.(*store.Volume)
+	if r == nil && ours && s.adopter.awaitCopy(ctx, id) {
 		return s.LocalVolume(ctx, id)
 	}
 	switch {
-	case r == nil && (!isForeign(v) || s.isLeftover(ctx, id)):
+	case r == nil && (ours || s.isLeftover(ctx, id)):
 		return nil, fmt.Errorf("%w: volume %d is kept by other nodes", volume.ErrNoVolume, id)
 	case r == nil:
 		return v, nil
@@ -50,7 +51,7 @@ func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (*store.Volume, 
 
 // CaughtUpVolume is LocalVolume, once the copy has committed everything that was acknowledged before the
 // call. The request waits while no primary can say what that is.
-func (s *Server) CaughtUpVolume(ctx context.Context, id volume.ID) (*store.Volume, error) {
+func (s *Server) CaughtUpVolume(ctx context.Context, id volume.ID) (store.Served, error) {
 	v, err := s.LocalVolume(ctx, id)
 	if err != nil {
 		return nil, err
@@ -85,17 +86,17 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 		return nil, row, err
 	}
 	row, ok := v.Latest(key)
-	if (!ok || row.Deleted() || row.Pending) && !v.IsErasureCoded() {
+	if (!ok || row.Deleted() || row.Pending) && store.AsForeignShards(v) == nil {
 		if v, err = s.CaughtUpVolume(ctx, id); err != nil {
 			return nil, row, err
 		}
 		row, ok = v.Lookup(key)
 	}
-	switch {
+	switch coded := store.AsForeignShards(v); {
 	case !ok || row.Deleted():
 		err = volume.ErrNotFound
-	case v.IsErasureCoded():
-		n, err = s.foreignShards.newest(ctx, v, key)
+	case coded != nil:
+		n, err = s.foreignShards.newest(ctx, coded, key)
 	default:
 		n, err = v.ReadWithoutData(row)
 	}

@@ -2,10 +2,10 @@ package server
 
 import (
 	"fmt"
-	"slices"
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // foreignReason says why a foreign volume is read-only.
@@ -15,15 +15,13 @@ const foreignReason = "created or changed by a program other than weedd: served 
 // After a time under SeaweedFS, which compacts volumes, every copy may be like that.
 const changedReason = "another program has written to its files; they are served for reads only"
 
-func isForeign(v *store.Volume) bool { return v.Foreign() || v.CopyID() == 0 }
-
 // errForeign refuses to change a volume that is only read.
 func errForeign(id volume.ID) error {
 	return fmt.Errorf("%w: volume %d was %s", volume.ErrReadOnly, id, foreignReason)
 }
 
 // readOnlyReason is foreignReason with what is special about v.
-func readOnlyReason(v *store.Volume) string {
+func readOnlyReason(v *foreign.Volume) string {
 	if v.IsErasureCoded() {
 		s, also := v.Shards(), " and deletions"
 		if v.MarkedReadOnly() {
@@ -41,7 +39,7 @@ func readOnlyReason(v *store.Volume) string {
 }
 
 // foreignReport describes a volume that is only read. It has no copy id.
-func foreignReport(v *store.Volume) volume.CopyReport {
+func foreignReport(v *foreign.Volume) volume.CopyReport {
 	stats := v.Stats()
 	return volume.CopyReport{
 		Volume: v.ID(), Spec: v.Spec(), State: volume.CopyHealthy, Reason: readOnlyReason(v), Committed: stats.Size,
@@ -50,24 +48,21 @@ func foreignReport(v *store.Volume) volume.CopyReport {
 	}.With(stats)
 }
 
-// foreignVolumes lists the volumes that have no files of ours.
-func (ev *env) foreignVolumes() []*store.Volume {
-	return slices.DeleteFunc(slices.Clone(ev.opts.Store.Volumes()), func(v *store.Volume) bool { return !isForeign(v) })
-}
-
 // foreignCopy finds the foreign copy with this fingerprint.
-func (ev *env) foreignCopy(id volume.ID, fingerprint uint64) (*store.Volume, error) {
-	v, err := ev.opts.Store.Volume(id)
+func (ev *env) foreignCopy(id volume.ID, fingerprint uint64) (*foreign.Volume, error) {
+	served, err := ev.opts.Store.Served(id)
+	v, ok := served.(*foreign.Volume)
 	switch {
 	case err != nil:
 		return nil, err
-	case !isForeign(v) || foreignReport(v).Print() != fingerprint:
+	case !ok || foreignReport(v).Print() != fingerprint:
 		return nil, fmt.Errorf("%w: volume %d on this node is not the requested foreign copy", volume.ErrStale, id)
 	}
 	return v, nil
 }
 
 // adoptedFrom reports whether the volume of e was adopted from the foreign copy v.
-func (ev *env) adoptedFrom(e volume.Entry, v *store.Volume) bool {
-	return v != nil && isForeign(v) && e.From(ev.opts.Node, foreignReport(v))
+func (ev *env) adoptedFrom(e volume.Entry, v store.Served) bool {
+	f, ok := v.(*foreign.Volume)
+	return ok && e.From(ev.opts.Node, foreignReport(f))
 }

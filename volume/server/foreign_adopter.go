@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 const (
@@ -35,13 +36,14 @@ type adopter struct {
 // if the ledger says that the copy was created before (rule R6). If an older order made its
 // copy just when e replaced that order, the copy is reported as it is, and the leader
 // plans with it.
-func (ad *adopter) order(e volume.Entry, h volume.Holder, v *store.Volume) {
+func (ad *adopter) order(e volume.Entry, h volume.Holder, v store.Served) {
+	_, ours := v.(*store.Volume)
 	switch {
-	case v != nil && !isForeign(v) && ad.opts.Ledger.Ordered(e.Volume, v.CopyID()):
+	case ours && ad.opts.Ledger.Ordered(e.Volume, v.CopyID()):
 		ad.volumes.update(e.Volume, func(st *volumeState) { st.adoption, st.lost = nil, nil })
 		ad.volumes.markChanged(e.Volume)
 		return
-	case v == nil || !isForeign(v):
+	case v == nil || ours:
 		ad.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: "the files to adopt are not on this node"})
 		return
 	case ad.opts.Ledger.Made(e.Volume, h.Copy):
@@ -119,7 +121,7 @@ func (ad *adopter) nextOrder() (next *adoption) {
 func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 	id := a.entry.Volume
 	err := ad.adopt(ctx, a.entry)
-	if v, _ := ad.opts.Store.Volume(id); err != nil && v != nil && !isForeign(v) {
+	if v, _ := ad.opts.Store.Volume(id); err != nil && v != nil {
 		err = nil // by an older order, which was in its last step when this one came
 	}
 	h, _, _ := a.entry.Holder(ad.opts.Node)
@@ -145,7 +147,7 @@ func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 func (ad *adopter) reportFailure(e volume.Entry, why error) {
 	h, _, _ := e.Holder(ad.opts.Node)
 	rep := volume.CopyReport{}
-	if v, err := ad.opts.Store.Volume(e.Volume); err == nil && isForeign(v) {
+	if v, err := ad.opts.Store.Foreign(e.Volume); err == nil {
 		rep = foreignReport(v)
 	}
 	rep.State, rep.Reason = volume.CopyFailed, why.Error()
@@ -159,15 +161,16 @@ func (ad *adopter) reportFailure(e volume.Entry, why error) {
 // nodes that it names (rules R15, R16).
 func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 	h, _, _ := e.Holder(ad.opts.Node)
-	v, err := ad.opts.Store.Volume(e.Volume)
-	if err != nil || !isForeign(v) {
+	served, err := ad.opts.Store.Served(e.Volume)
+	v, ok := served.(*foreign.Volume)
+	if !ok {
 		return fmt.Errorf("%w: the files to adopt are no longer on this node", errors.Join(volume.ErrStale, err))
 	}
 	sources, err := ad.sources(e, v)
 	if err != nil {
 		return err
 	}
-	a := store.Adoption{
+	a := foreign.Adoption{
 		Copy: h.Copy, Spec: e.Made(), Generation: e.Generation,
 		Begin: func() error {
 			if ad.volumes.adoptionOrder(e.Volume).Version != e.Version {
@@ -200,12 +203,12 @@ func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 }
 
 // merge fills in a: the files of v, merged with those of the other sources.
-func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, sources []volume.Source, a *store.Adoption) error {
+func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *foreign.Volume, sources []volume.Source, a *foreign.Adoption) error {
 	own, err := v.Survey(ctx)
 	if err != nil {
 		return err
 	}
-	surveys := [][]store.SurveyRow{own.Rows}
+	surveys := [][]foreign.SurveyRow{own.Rows}
 	for _, src := range sources[1:] {
 		rows, err := ad.holders.survey(ctx, e.Volume, src)
 		if err != nil {
@@ -213,7 +216,7 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, s
 		}
 		surveys = append(surveys, rows)
 	}
-	picks, partial, err := store.Merge(surveys...)
+	picks, partial, err := foreign.Merge(surveys...)
 	if err != nil {
 		return err
 	}
@@ -221,7 +224,7 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, s
 		ad.log.Warn("keeping files that only some copies have; they may include deleted files", "volume", e.Volume, "files", len(partial), "first keys", fmt.Sprintf("%x", partial[:min(len(partial), 20)]))
 	}
 	a.Survey, a.Picks = own, picks
-	a.Fetch = func(ctx context.Context, p store.Pick) ([]byte, error) {
+	a.Fetch = func(ctx context.Context, p foreign.Pick) ([]byte, error) {
 		n, err := ad.router.findNode(ctx, e.Volume, sources[p.Source].Node)
 		if err != nil {
 			return nil, err
@@ -233,7 +236,7 @@ func (ad *adopter) merge(ctx context.Context, e volume.Entry, v *store.Volume, s
 
 // sources lists the sources of e, starting with the files v on this node. These must not
 // have changed since e was planned.
-func (ad *adopter) sources(e volume.Entry, v *store.Volume) ([]volume.Source, error) {
+func (ad *adopter) sources(e volume.Entry, v *foreign.Volume) ([]volume.Source, error) {
 	own := volume.Source{Node: ad.opts.Node, Print: foreignReport(v).Print()}
 	if !slices.Contains(e.Sources, own) {
 		return nil, fmt.Errorf("%w: the files of volume %d on this node differ from those reported", volume.ErrStale, e.Volume)

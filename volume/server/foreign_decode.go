@@ -7,7 +7,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/erasure"
-	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // A node with some of the shards creates a volume of ours out of one that SeaweedFS has
@@ -22,7 +22,7 @@ import (
 const resumeTimeout = 2 * holderTimeout
 
 // decode fills in a for v, which is in shards of SeaweedFS.
-func (fs *foreignShards) decode(ctx context.Context, v *store.Volume, a *store.Adoption) (err error) {
+func (fs *foreignShards) decode(ctx context.Context, v *foreign.Volume, a *foreign.Adoption) (err error) {
 	if err := fs.resumeDeletions(ctx, v); err != nil { // an earlier attempt may have been interrupted
 		return err
 	}
@@ -34,7 +34,7 @@ func (fs *foreignShards) decode(ctx context.Context, v *store.Volume, a *store.A
 
 // pauseDeletions makes every holder of v that can be reached stop taking deletions, and
 // records here what was deleted there.
-func (fs *foreignShards) pauseDeletions(ctx context.Context, v *store.Volume) error {
+func (fs *foreignShards) pauseDeletions(ctx context.Context, v *foreign.Volume) error {
 	r, err := fs.findShards(ctx, v, 0, true)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func (fs *foreignShards) pauseDeletions(ctx context.Context, v *store.Volume) er
 
 // resumeDeletions undoes pauseDeletions. It is only called while v is still in shards here, so
 // no volume was created from them.
-func (fs *foreignShards) resumeDeletions(ctx context.Context, v *store.Volume) error {
+func (fs *foreignShards) resumeDeletions(ctx context.Context, v *foreign.Volume) error {
 	if err := v.Release(fs.opts.Node); err != nil {
 		return err
 	}

@@ -5,12 +5,12 @@ import (
 	"fmt"
 
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // reviewLeftover returns the note that SeaweedFS's files v get when d sets them aside, and what
 // exists only in them. An error says why they have to stay for now.
-func (rm *remover) reviewLeftover(ctx context.Context, d volume.Drop, v *store.Volume) (why string, only []store.SurveyRow, err error) {
+func (rm *remover) reviewLeftover(ctx context.Context, d volume.Drop, v *foreign.Volume) (why string, only []foreign.SurveyRow, err error) {
 	if d.Ended() {
 		return "SeaweedFS's files of a volume that was deleted", nil, nil
 	}
@@ -54,7 +54,7 @@ func (rm *remover) checkLeftoverRedundant(ctx context.Context, d volume.Drop) (v
 }
 
 // onlyInLeftover lists what is in v, files of SeaweedFS, and not in the cluster's volume.
-func (rm *remover) onlyInLeftover(ctx context.Context, e volume.Entry, v *store.Volume) ([]store.SurveyRow, error) {
+func (rm *remover) onlyInLeftover(ctx context.Context, e volume.Entry, v *foreign.Volume) ([]foreign.SurveyRow, error) {
 	left, err := v.SurveyLeftover(ctx)
 	if err != nil {
 		return nil, err
@@ -63,5 +63,5 @@ func (rm *remover) onlyInLeftover(ctx context.Context, e volume.Entry, v *store.
 	if err != nil {
 		return nil, err
 	}
-	return store.OnlyIn(left, has), nil
+	return foreign.OnlyIn(left, has), nil
 }

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // NoForeign reports whether all volumes on this node are known to belong to the cluster.
 // Then nobody has to ask this node for volumes that the masters do not know.
 func (s *Server) NoForeign() bool {
 	return !slices.ContainsFunc(s.opts.Store.Disks(), func(d volume.DiskReport) bool { return d.Missing }) &&
-		!slices.ContainsFunc(s.foreignVolumes(), func(v *store.Volume) bool { return !s.volumes.isSuperseded(v.ID()) })
+		!slices.ContainsFunc(s.opts.Store.ForeignVolumes(), func(v *foreign.Volume) bool { return !s.volumes.isSuperseded(v.ID()) })
 }
 
 // isLeftover reports whether files of SeaweedFS here are left over, as the cluster has the
@@ -39,7 +39,7 @@ func (s *Server) explainForeign(id volume.ID, err error) error {
 	if !errors.Is(err, volume.ErrNoVolume) {
 		return err
 	}
-	if v, e := s.opts.Store.Volume(id); e == nil && isForeign(v) {
+	if _, e := s.opts.Store.Foreign(id); e == nil {
 		return errForeign(id)
 	}
 	return err
@@ -49,8 +49,8 @@ func (s *Server) explainForeign(id volume.ID, err error) error {
 // adopted.
 func (s *Server) unmark(ids []volume.ID) {
 	for _, id := range ids {
-		v, err := s.opts.Store.Volume(id)
-		if err != nil || !isForeign(v) || !v.MarkedReadOnly() {
+		v, err := s.opts.Store.Foreign(id)
+		if err != nil || !v.MarkedReadOnly() {
 			continue
 		}
 		s.volumes.background(func() {
@@ -68,7 +68,7 @@ func (s *Server) unmark(ids []volume.ID) {
 // volume. With fingerprint 0 it lists what is in our own copy, for a node that compares
 // left-over files of SeaweedFS with it. Surveys run one at a time, as each reads a whole
 // volume.
-func (s *Server) SurveyHere(ctx context.Context, id volume.ID, fingerprint uint64) ([]store.SurveyRow, error) {
+func (s *Server) SurveyHere(ctx context.Context, id volume.ID, fingerprint uint64) ([]foreign.SurveyRow, error) {
 	select {
 	case s.surveying <- struct{}{}:
 		defer func() { <-s.surveying }()
@@ -97,7 +97,7 @@ func (s *Server) SurveyHere(ctx context.Context, id volume.ID, fingerprint uint6
 }
 
 // RecordHere reads one record of a foreign copy on this node.
-func (s *Server) RecordHere(id volume.ID, fingerprint uint64, row store.SurveyRow) ([]byte, error) {
+func (s *Server) RecordHere(id volume.ID, fingerprint uint64, row foreign.SurveyRow) ([]byte, error) {
 	v, err := s.foreignCopy(id, fingerprint)
 	if err != nil {
 		return nil, err

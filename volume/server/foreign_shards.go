@@ -14,6 +14,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // An erasure-coded volume has no primary: its shards are on several nodes, each with the
@@ -39,8 +40,9 @@ type foreignShards struct {
 }
 
 // find returns the volume if it is read from shards of SeaweedFS, else nil.
-func (fs *foreignShards) find(id volume.ID) *store.Volume {
-	if v, err := fs.opts.Store.Volume(id); err == nil && v.IsErasureCoded() && !fs.volumes.isSuperseded(id) {
+func (fs *foreignShards) find(id volume.ID) *foreign.Volume {
+	served, _ := fs.opts.Store.Served(id) // every upload asks, and Foreign would allocate an error
+	if v := store.AsForeignShards(served); v != nil && !fs.volumes.isSuperseded(id) {
 		return v
 	}
 	return nil
@@ -84,7 +86,7 @@ func (fs *foreignShards) respond(req ForeignShardRequest) (a ForeignShardRespons
 	return a, nil
 }
 
-func (fs *foreignShards) recordDeleted(v *store.Volume, keys ...volume.Key) error {
+func (fs *foreignShards) recordDeleted(v *foreign.Volume, keys ...volume.Key) error {
 	err := v.Delete(keys...)
 	fs.volumes.markChanged(v.ID())
 	return err
@@ -97,7 +99,7 @@ var errAdopted = fmt.Errorf("%w: the volume is no longer in shards", volume.ErrS
 // isAdopted reports whether the shards of v are not read any more, as the cluster has made
 // the volume its own, here or elsewhere. While deletions are held it asks a master, as the
 // new volume may take them by now.
-func (fs *foreignShards) isAdopted(ctx context.Context, v *store.Volume) bool {
+func (fs *foreignShards) isAdopted(ctx context.Context, v *foreign.Volume) bool {
 	id := v.ID()
 	if fs.find(id) == v && v.Held() {
 		ctx, cancel := context.WithTimeout(ctx, locateTimeout)
@@ -113,7 +115,7 @@ func (fs *foreignShards) isAdopted(ctx context.Context, v *store.Volume) bool {
 // erasure.Far.
 type shardSet struct {
 	remote        Remote
-	v             *store.Volume
+	v             *foreign.Volume
 	own           volume.Shards
 	key           volume.Key
 	keys          []volume.Key  // that spreadDeletion deletes
@@ -175,14 +177,14 @@ func (r *shardSet) ReadShard(ctx context.Context, p []byte, shard int, at int64,
 	return fmt.Errorf("%w: shard %d: %w", volume.ErrUnavailable, shard, err)
 }
 
-func (fs *foreignShards) newShardSet(v *store.Volume, key volume.Key) *shardSet {
+func (fs *foreignShards) newShardSet(v *foreign.Volume, key volume.Key) *shardSet {
 	return &shardSet{remote: fs.opts.Remote, v: v, own: v.Shards(), key: key, keys: []volume.Key{key}}
 }
 
 // findShards finds out which nodes have shards of v, and which know that key is deleted.
 // It stops once there are enough shards for a read, or with all waits for every node that
 // answers. If there are too few, a *volume.ElsewhereError names nodes with a .dat.
-func (fs *foreignShards) findShards(ctx context.Context, v *store.Volume, key volume.Key, all bool) (*shardSet, error) {
+func (fs *foreignShards) findShards(ctx context.Context, v *foreign.Volume, key volume.Key, all bool) (*shardSet, error) {
 	r := fs.newShardSet(v, key)
 	known, _ := fs.router.routes.get(v.ID())
 	if !all && len(known.nodes) > 0 {
@@ -250,7 +252,7 @@ func (fs *foreignShards) queryHolders(ctx context.Context, r *shardSet, nodes []
 
 // get reads a file of a volume in shards. It waits while too few shards can be
 // reached, for as long as ctx allows. After errAdopted the read has to start over.
-func (fs *foreignShards) get(ctx context.Context, v *store.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
+func (fs *foreignShards) get(ctx context.Context, v *foreign.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	_, known := v.Lookup(id.Key)
 	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
@@ -289,7 +291,7 @@ func (fs *foreignShards) get(ctx context.Context, v *store.Volume, id volume.Fil
 
 // newest reads a file of a volume in shards. It waits while too few shards can be
 // reached.
-func (fs *foreignShards) newest(ctx context.Context, v *store.Volume, key volume.Key) (*needle.Needle, error) {
+func (fs *foreignShards) newest(ctx context.Context, v *foreign.Volume, key volume.Key) (*needle.Needle, error) {
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
 	for wait := retryMin; ; {
@@ -344,7 +346,7 @@ const parallelShardDeletions = 64
 
 // deleteMany deletes files of a volume in shards. With volume.DeleteAny, which
 // ignores cookies, each holder gets one request and one deletion for all files together.
-func (fs *foreignShards) deleteMany(ctx context.Context, v *store.Volume, d volume.Deletions) ([]volume.Deleted, error) {
+func (fs *foreignShards) deleteMany(ctx context.Context, v *foreign.Volume, d volume.Deletions) ([]volume.Deleted, error) {
 	out := make([]volume.Deleted, len(d.Files))
 	if d.Rule == volume.DeleteAny {
 		return out, fs.deleteByKey(ctx, v, d.Files, out)
@@ -363,7 +365,7 @@ func (fs *foreignShards) deleteMany(ctx context.Context, v *store.Volume, d volu
 
 // deleteOne deletes a file of a volume in shards, and returns the size of the record's
 // body. A holder that is away learns of it once it is back; see syncDeletions.
-func (fs *foreignShards) deleteOne(ctx context.Context, v *store.Volume, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
+func (fs *foreignShards) deleteOne(ctx context.Context, v *foreign.Volume, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
 	id := volume.FileID{Volume: v.ID(), Key: f.Key, Cookie: f.Cookie}
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
@@ -408,7 +410,7 @@ func (fs *foreignShards) deleteOne(ctx context.Context, v *store.Volume, f volum
 
 // deleteByKey goes by the index on this node. That may lack deletions that other nodes
 // know of; then those files are deleted again.
-func (fs *foreignShards) deleteByKey(ctx context.Context, v *store.Volume, files []volume.Deletion, out []volume.Deleted) error {
+func (fs *foreignShards) deleteByKey(ctx context.Context, v *foreign.Volume, files []volume.Deletion, out []volume.Deleted) error {
 	keys := make([]volume.Key, 0, len(files))
 	for i, f := range files {
 		out[i].Size, out[i].Err = v.CheckDeletion(ctx, nil, f, volume.DeleteAny)
@@ -454,7 +456,7 @@ func (fs *foreignShards) deleteByKey(ctx context.Context, v *store.Volume, files
 // noShardsError returns the error for a deletion from v when other nodes have its files, but
 // no shards. Either the shards were not distributed yet, or the volume is about to be the
 // cluster's own.
-func (fs *foreignShards) noShardsError(v *store.Volume) error {
+func (fs *foreignShards) noShardsError(v *foreign.Volume) error {
 	if known, _ := fs.router.routes.get(v.ID()); v.Held() || known.entry.Adopted() {
 		return fmt.Errorf("%w: volume %d is being adopted", volume.ErrUnavailable, v.ID())
 	}
@@ -470,7 +472,7 @@ func (fs *foreignShards) run(ctx context.Context) {
 			return
 		case <-time.After(wait):
 		}
-		for _, v := range fs.opts.Store.Volumes() {
+		for _, v := range fs.opts.Store.ForeignVolumes() {
 			if fs.find(v.ID()) == v && !v.Held() && ctx.Err() == nil && !fs.syncDeletions(ctx, v) {
 				wait = syncDeletionsMin
 				break
@@ -481,7 +483,7 @@ func (fs *foreignShards) run(ctx context.Context) {
 
 // syncDeletions learns the deletions that other holders of v know. It reports false if no
 // master could say who the holders are.
-func (fs *foreignShards) syncDeletions(ctx context.Context, v *store.Volume) bool {
+func (fs *foreignShards) syncDeletions(ctx context.Context, v *foreign.Volume) bool {
 	r := fs.newShardSet(v, 0)
 	known, err := fs.router.locate(ctx, v.ID(), false)
 	fs.queryHolders(ctx, r, fs.router.otherHolders(known.entry, known.nodes), true) // the holders known from before will do

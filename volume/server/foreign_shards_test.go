@@ -63,7 +63,7 @@ func spread(t *testing.T, nodes int, of [14]int) (*cluster, map[volume.FileID]st
 		t.Fatal(err)
 	}
 	defer whole.Close()
-	v, err := whole.Volume(30)
+	v, err := whole.Foreign(30)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,6 +32,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/server"
 	"weedd/volume/store"
+	"weedd/volume/store/ledger"
 	"weedd/volume/testkit"
 	"weedd/volume/vfs"
 	"weedd/volume/volumehttp"
@@ -83,7 +84,7 @@ func serveGolden(t *testing.T, dir string) *goldenNode {
 	n.now.Store(&soon)
 	n.files = volumetest.Files(t, n.dir)
 	now, log := func() time.Time { return *n.now.Load() }, slog.New(slog.DiscardHandler)
-	ledger, err := store.OpenLedger(vfs.OS{}, filepath.Join(t.TempDir(), "copies"))
+	ledger, err := ledger.Open(vfs.OS{}, filepath.Join(t.TempDir(), "copies"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -418,7 +419,7 @@ func TestGoldenFilesWithoutATimeToLiveOutliveTheVolumes(t *testing.T) {
 func TestAnOlderEntryDoesNotHideThatAnAdoptionFailed(t *testing.T) {
 	t.Parallel()
 	n := openGolden(t, "v3-basic")
-	id := n.store.Volumes()[0].ID()
+	id := n.store.AllServed()[0].ID()
 	entry := func(version uint64, node volume.NodeID) volume.Entry {
 		return volume.Entry{Volume: id, State: volume.StateNew, Epoch: volume.Epoch(version), Version: version, Primary: node,
 			InSync: []volume.Holder{{Node: node, Copy: volume.CopyID(version)}}, Sources: []volume.Source{{Node: "n1", Print: 1}}} // of other files than those here

@@ -24,6 +24,7 @@ import (
 	"weedd/volume/replica"
 	"weedd/volume/server"
 	"weedd/volume/store"
+	"weedd/volume/store/ledger"
 	"weedd/volume/testkit"
 	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumehttp"
@@ -126,7 +127,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	c.t.Helper()
 	lines := newLogBuffer(c.t)
 	log := lines.logger().With("node", id)
-	ledger, err := store.OpenLedger(c.home(id), "/copies")
+	ledger, err := ledger.Open(c.home(id), "/copies")
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // holderTimeout is the time for one short request to another holder.
@@ -43,7 +44,7 @@ func (hc *holderClient) verify(ctx context.Context, id volume.ID, h volume.Holde
 	return hc.opts.Remote.Verify(ctx, n, id, h.Copy, at)
 }
 
-func (hc *holderClient) survey(ctx context.Context, id volume.ID, src volume.Source) ([]store.SurveyRow, error) {
+func (hc *holderClient) survey(ctx context.Context, id volume.ID, src volume.Source) ([]foreign.SurveyRow, error) {
 	n, err := hc.router.findNode(ctx, id, src.Node)
 	if err != nil {
 		return nil, err

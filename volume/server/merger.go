@@ -12,6 +12,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 const (
@@ -125,11 +126,11 @@ func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) 
 }
 
 // missingRecords lists the records of the forked copies that the volume is to get, in the order of their files.
-func (m *merger) missingRecords(ctx context.Context, v *store.Volume, e volume.Entry) ([]store.Pick, error) {
+func (m *merger) missingRecords(ctx context.Context, v *store.Volume, e volume.Entry) ([]foreign.Pick, error) {
 	if v.Committed() != v.End() {
 		return nil, fmt.Errorf("%w: the copies in sync have not confirmed the last writes yet", volume.ErrUnavailable)
 	}
-	surveys := make([][]store.SurveyRow, 1+len(e.Fork.Copies))
+	surveys := make([][]foreign.SurveyRow, 1+len(e.Fork.Copies))
 	for i, h := range e.Fork.Copies {
 		got, err := m.holders.verify(ctx, e.Volume, h, 0)
 		if err == nil && got.Committed != got.Size {
@@ -146,16 +147,16 @@ func (m *merger) missingRecords(ctx context.Context, v *store.Volume, e volume.E
 	if surveys[0], err = v.Contents(ctx); err != nil {
 		return nil, err
 	}
-	picks, _, err := store.Merge(surveys...)
-	picks = slices.DeleteFunc(picks, func(p store.Pick) bool { return p.Source == 0 })
-	slices.SortFunc(picks, func(a, b store.Pick) int {
+	picks, _, err := foreign.Merge(surveys...)
+	picks = slices.DeleteFunc(picks, func(p foreign.Pick) bool { return p.Source == 0 })
+	slices.SortFunc(picks, func(a, b foreign.Pick) int {
 		return cmp.Or(cmp.Compare(a.Source, b.Source), cmp.Compare(a.Offset, b.Offset))
 	})
 	return picks, err
 }
 
 // fetch reads one record from a forked copy.
-func (m *merger) fetch(ctx context.Context, e volume.Entry, p store.Pick) (*needle.Needle, error) {
+func (m *merger) fetch(ctx context.Context, e volume.Entry, p foreign.Pick) (*needle.Needle, error) {
 	if p.Deleted() {
 		return &needle.Needle{Key: p.Key, Cookie: p.Cookie, Checksum: p.Sum, Tombstone: true}, nil
 	}

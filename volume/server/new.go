@@ -27,11 +27,10 @@ func New(o Options) *Server {
 	s.createParts()
 	s.SetRepair(o.Repair)
 	s.SetHold(cmp.Or(o.Hold, 10*time.Second))
+	for _, v := range o.Store.ForeignVolumes() {
+		s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
+	}
 	for _, v := range o.Store.Volumes() {
-		if isForeign(v) {
-			s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
-			continue
-		}
 		r := s.open(v)
 		s.volumes.update(v.ID(), func(st *volumeState) { st.copy = r })
 	}

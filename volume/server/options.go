@@ -9,6 +9,8 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/ledger"
 	"weedd/volume/trace"
 )
 
@@ -17,8 +19,14 @@ type Store interface {
 	Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
 	// CreateFromShards creates a copy from shards on other nodes, completely or not at all.
 	CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, keep uint32, from store.Source, beside bool) (*store.Volume, error)
-	Volume(id volume.ID) (*store.Volume, error) // volume.ErrNoVolume
+	// Volume returns a copy of ours, Foreign a foreign volume, and Served either. The error is
+	// volume.ErrNoVolume.
+	Volume(id volume.ID) (*store.Volume, error)
+	Foreign(id volume.ID) (*foreign.Volume, error)
+	Served(id volume.ID) (store.Served, error)
 	Volumes() []*store.Volume
+	ForeignVolumes() []*foreign.Volume
+	AllServed() []store.Served
 	// CreateBeside creates a second copy of a volume on this node, in another directory.
 	// Beside lists the copies that are not served. Serve switches to one of them.
 	CreateBeside(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
@@ -32,25 +40,27 @@ type Store interface {
 	Avoid(dirs []string)
 	// Watch checks the directories until ctx ends, and calls changed when something has
 	// changed. found are the volumes of a directory that has just appeared.
-	Watch(ctx context.Context, changed func(found []*store.Volume))
+	Watch(ctx context.Context, changed func(found []store.Served))
 	// Here lists the copies of a volume whose files are in the way of a new copy, and
 	// reports whether foreign files are.
-	Here(id volume.ID) (ours []volume.CopyID, foreign bool)
+	Here(id volume.ID) (ours []volume.CopyID, hasForeign bool)
 	// Remove deletes the files of that copy, SetAsideCopy renames them. Both refuse if the
 	// copy here has another id.
 	Remove(id volume.ID, copy volume.CopyID) error
 	SetAsideCopy(id volume.ID, copy volume.CopyID, why string) error
 	// SetAsideLeftover is SetAsideCopy for SeaweedFS's files, with a list of what only they have.
-	SetAsideLeftover(id volume.ID, why string, only []store.SurveyRow) error
+	SetAsideLeftover(id volume.ID, why string, only []foreign.SurveyRow) error
 	// Thawed lists the frozen copies whose disks can be written again. Reopen replaces one.
-	Thawed() []*store.Volume
-	Reopen(*store.Volume) (*store.Volume, error)
+	Thawed() []store.Served
+	Reopen(store.Served) (store.Served, error)
 	// Revive replaces a failed copy by one that can be written again.
-	Revive(*store.Volume) (*store.Volume, error)
+	Revive(*store.Volume) (store.Served, error)
 	// Bad delivers the damaged blocks of shards that reads have found.
 	Bad() <-chan store.BadPlace
+	// ScrubForeign checks every record of a foreign volume.
+	ScrubForeign(ctx context.Context, v *foreign.Volume, o store.Scrub) error
 	// Adopt turns a foreign volume into a copy of ours.
-	Adopt(ctx context.Context, id volume.ID, a store.Adoption) (*store.Volume, error)
+	Adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*store.Volume, error)
 }
 
 // Master is how a volume server talks to the masters. All calls find the leader,
@@ -85,8 +95,8 @@ type Remote interface {
 	Dial(ctx context.Context, node volume.Node) (replica.Link, error)
 	// Survey and Record read the foreign copy of a volume that has this fingerprint. With fingerprint 0,
 	// Survey reads our own copy.
-	Survey(ctx context.Context, node volume.Node, id volume.ID, print uint64) ([]store.SurveyRow, error)
-	Record(ctx context.Context, node volume.Node, id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
+	Survey(ctx context.Context, node volume.Node, id volume.ID, print uint64) ([]foreign.SurveyRow, error)
+	Record(ctx context.Context, node volume.Node, id volume.ID, print uint64, row foreign.SurveyRow) ([]byte, error)
 	// ForeignShards asks another holder of SeaweedFS's shards, see ForeignShardsHere.
 	ForeignShards(ctx context.Context, node volume.Node, ask ForeignShardRequest) (ForeignShardResponse, error)
 	// Shards asks another holder of a volume whose prefix is in shards, see ShardsHere.
@@ -97,7 +107,7 @@ type Remote interface {
 type Options struct {
 	Node   volume.NodeID
 	Store  Store
-	Ledger *store.Ledger // of this node; the Store has the same
+	Ledger *ledger.Ledger // of this node; the Store has the same
 	Master Master
 	Peers  Peers
 	Remote Remote

@@ -6,6 +6,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // parallelCreations is how many copies are created at once. It is more than one so that a disk that
@@ -62,12 +63,10 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toCreate volume.Holder) {
 	}
 	h, inSync, named := e.Holder(rc.opts.Node)
 	rc.runner.serveSuccessorLocked(e, h.Copy)
-	v, err := rc.opts.Store.Volume(e.Volume)
-	if err != nil {
-		v = nil
-	}
-	changed := inSync && v != nil && v.Disowned() && v.FormerCopyID() == h.Copy
-	if v != nil && isForeign(v) && !changed && e.State != volume.StateNew {
+	v, _ := rc.opts.Store.Served(e.Volume) // nil if there is none
+	f, isForeign := v.(*foreign.Volume)
+	changed := inSync && isForeign && f.Disowned() && f.FormerCopyID() == h.Copy
+	if isForeign && !changed && e.State != volume.StateNew {
 		rc.router.markSuperseded(e)
 	}
 	switch {
@@ -76,7 +75,7 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toCreate volume.Holder) {
 
 	case named && inSync && e.State == volume.StateNew && e.Adopted() && (v == nil || v.CopyID() != h.Copy):
 		rc.adopter.order(e, h, v)
-	case named && (v == nil || v.CopyID() != h.Copy || isForeign(v)):
+	case named && (v == nil || v.CopyID() != h.Copy || isForeign):
 		if rc.reconcileMissing(e, h, inSync, v) {
 			return h
 		}
@@ -105,13 +104,14 @@ func (rc *reconciler) learn(e volume.Entry) {
 // copy has to be created. v is the volume that is here instead, or nil. Files are only created
 // for a new volume or a joining copy, and never for a copy that the ledger says was created
 // before: what that had acknowledged is gone, so it must not count under the same id.
-func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v *store.Volume) (create bool) {
+func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v store.Served) (create bool) {
 	made := rc.opts.Ledger.Made(e.Volume, h.Copy)
 	was := rc.volumes.state(e.Volume).lost
 	if was != nil && was.Copy == h.Copy && (was.State == volume.CopyLost || made) {
 		return false
 	}
 	_, blocked := rc.opts.Store.Here(e.Volume)
+	old, ours := v.(*store.Volume)
 	switch {
 	case inSync && rc.volumes.knowsNewer(e) && rc.besideCopy(e.Volume, h.Copy) != nil: // its successor has taken over since
 	case inSync && e.State != volume.StateNew:
@@ -123,9 +123,9 @@ func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync b
 	case blocked && !rc.adoptedFrom(e, v):
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
 			Reason: "this node has another program's files for a volume with this id"})
-	case v != nil && isForeign(v) && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
+	case v != nil && !ours && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
-	case v != nil && newestEpoch(v) > e.Epoch:
+	case ours && newestEpoch(old) > e.Epoch:
 		rc.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
 	default:
 		return true

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/format"
 )
 
 // errDiffers says that the copies that stay are healthy, and have other bytes than the copy
@@ -77,7 +77,7 @@ func (s *redundancyCheck) toVerify() []volume.Holder { return s.holders }
 // deleted, without a comparison of their bytes. A copy in shards that this node has made is
 // replaced by any later generation, since a rewrite drops it (rule R23).
 func (s *redundancyCheck) replacedBy(generation uint32) bool {
-	return s.want.Size == store.SuperBlockSize || s.compactedTo != 0 && generation == s.compactedTo || s.want.Shed && generation > s.want.Generation
+	return s.want.Size == format.SuperBlockSize || s.compactedTo != 0 && generation == s.compactedTo || s.want.Shed && generation > s.want.Generation
 }
 
 // add takes the response of one copy, or the error. Unless replacedBy holds, a copy of another

@@ -37,7 +37,7 @@ func (rw *replicationWriter) run(ctx context.Context) {
 		for _, r := range rw.volumes.copies() {
 			e := r.Entry()
 			v, err := rw.opts.Store.Volume(e.Volume)
-			if err != nil || isForeign(v) || v.Spec().Placement == e.Spec.Placement || v.Reach().Fenced != nil || ctx.Err() != nil {
+			if err != nil || v.Spec().Placement == e.Spec.Placement || v.Reach().Fenced != nil || ctx.Err() != nil {
 				continue
 			}
 			err = rw.opts.Store.Replicate(e.Volume, v.CopyID(), e.Spec.Placement)

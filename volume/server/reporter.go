@@ -29,7 +29,7 @@ type reporter struct {
 // and the foreign volumes.
 func (rp *reporter) reportAll() []volume.CopyReport {
 	var ids []volume.ID
-	for _, v := range rp.foreignVolumes() {
+	for _, v := range rp.opts.Store.ForeignVolumes() {
 		ids = append(ids, v.ID())
 	}
 	rp.volumes.updateAll(func(id volume.ID, st *volumeState) {
@@ -67,7 +67,7 @@ func (rp *reporter) report(id volume.ID) (volume.CopyReport, bool) {
 		rep.Beside, rep.MergeErr = rp.besideReport(id), rp.merger.failure(id)
 		return rep, true
 	}
-	if v, err := rp.opts.Store.Volume(id); err == nil && isForeign(v) {
+	if v, err := rp.opts.Store.Foreign(id); err == nil {
 		return rp.scrubber.withDamage(foreignReport(v)), true
 	}
 	return volume.CopyReport{}, false

@@ -40,7 +40,7 @@ func (s *Server) Run(ctx context.Context) error {
 // disksChanged has the disks and the copies on them reported at once. found are the
 // volumes of a directory that has just appeared. They are served, and the heartbeat starts
 // over, for a full report and full orders.
-func (s *Server) disksChanged(found []*store.Volume) {
+func (s *Server) disksChanged(found []store.Served) {
 	for _, v := range found {
 		s.runner.serveFound(v)
 	}

@@ -59,7 +59,7 @@ func (rn *runner) unlock(id volume.ID) {
 }
 
 // serveFound starts the copy v, unless another one of its volume is here.
-func (rn *runner) serveFound(v *store.Volume) {
+func (rn *runner) serveFound(v store.Served) {
 	id := v.ID()
 	rn.lock(id)
 	defer rn.unlock(id)
@@ -67,9 +67,10 @@ func (rn *runner) serveFound(v *store.Volume) {
 }
 
 // serveLocked starts the copy v, unless another one of its volume is here.
-func (rn *runner) serveLocked(v *store.Volume) {
-	id := v.ID()
-	if now, err := rn.opts.Store.Volume(id); err != nil || now != v || rn.volumes.copy(id) != nil || isForeign(v) {
+func (rn *runner) serveLocked(opened store.Served) {
+	id := opened.ID()
+	v, err := rn.opts.Store.Volume(id)
+	if err != nil || v != opened || rn.volumes.copy(id) != nil {
 		return
 	}
 	r := rn.open(v)
@@ -181,7 +182,7 @@ func (rn *runner) thaw() (thawed bool) {
 	return thawed
 }
 
-func (rn *runner) thawLocked(v *store.Volume) error {
+func (rn *runner) thawLocked(v store.Served) error {
 	fresh, err := rn.opts.Store.Reopen(v)
 	if err != nil {
 		return err

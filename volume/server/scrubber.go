@@ -93,7 +93,7 @@ func (sc *scrubber) generation(id volume.ID) uint32 {
 }
 
 // recordDamage records damage at one place, or its repair, and has it reported.
-func (sc *scrubber) recordDamage(v *store.Volume, d store.Damage) {
+func (sc *scrubber) recordDamage(v store.Served, d store.Damage) {
 	now := badPlaces{copy: v.CopyID(), generation: sc.generation(v.ID()), at: map[store.Place]badPlace{}}
 	place := badPlaceOf(v, d)
 	sc.mu.Lock()
@@ -125,7 +125,7 @@ func (sc *scrubber) isKnownBad(q store.BadPlace) bool {
 
 // withDamage adds to a report which places of the copy are bad, and how many were repaired.
 func (sc *scrubber) withDamage(rep volume.CopyReport) volume.CopyReport {
-	v, err := sc.opts.Store.Volume(rep.Volume)
+	v, err := sc.opts.Store.Served(rep.Volume)
 	if err != nil {
 		return rep
 	}

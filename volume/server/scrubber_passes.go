@@ -9,12 +9,14 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
 )
 
 // request queues a pass over each of the volumes, from its start.
 func (sc *scrubber) request(ids ...volume.ID) error {
 	for _, id := range ids {
-		if _, err := sc.opts.Store.Volume(id); err != nil {
+		if _, err := sc.opts.Store.Served(id); err != nil {
 			return err
 		}
 	}
@@ -41,7 +43,7 @@ func (sc *scrubber) isPending(ids []volume.ID) bool {
 // status reports on the volumes of this node, by number.
 func (sc *scrubber) status() []ScrubReport {
 	list := []ScrubReport{}
-	for _, v := range sc.opts.Store.Volumes() {
+	for _, v := range sc.opts.Store.AllServed() {
 		state := v.ScrubState()
 		sc.mu.Lock()
 		r := sc.lastPass[v.ID()]
@@ -83,7 +85,7 @@ func (sc *scrubber) forgetRemoved() {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	removed := func(id volume.ID) bool {
-		_, err := sc.opts.Store.Volume(id)
+		_, err := sc.opts.Store.Served(id)
 		return errors.Is(err, volume.ErrNoVolume)
 	}
 	maps.DeleteFunc(sc.lastPass, func(id volume.ID, _ ScrubReport) bool { return removed(id) })
@@ -92,14 +94,14 @@ func (sc *scrubber) forgetRemoved() {
 }
 
 // nextVolume picks a volume; nil if nothing is due.
-func (sc *scrubber) nextVolume() (v *store.Volume, requested bool) {
+func (sc *scrubber) nextVolume() (v store.Served, requested bool) {
 	now := sc.opts.Now()
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	for len(sc.requested) > 0 {
 		id := sc.requested[0]
 		sc.requested = sc.requested[1:]
-		if v, err := sc.opts.Store.Volume(id); err == nil {
+		if v, err := sc.opts.Store.Served(id); err == nil {
 			sc.running, sc.runningRequested = id, true
 			return v, true
 		}
@@ -108,8 +110,8 @@ func (sc *scrubber) nextVolume() (v *store.Volume, requested bool) {
 		return nil, false
 	}
 	var oldest, leastRecent time.Time
-	for _, other := range sc.opts.Store.Volumes() {
-		if other.Failed() != nil || other.End() <= store.SuperBlockSize {
+	for _, other := range sc.opts.Store.AllServed() {
+		if other.Failed() != nil || other.End() <= format.SuperBlockSize {
 			continue
 		}
 		done := other.ScrubState().Done
@@ -134,7 +136,7 @@ func (sc *scrubber) nextVolume() (v *store.Volume, requested bool) {
 
 // knowsHolders reports whether it is known where the other copies of a volume are, so
 // that damage can be repaired.
-func (sc *scrubber) knowsHolders(v *store.Volume) bool {
+func (sc *scrubber) knowsHolders(v store.Served) bool {
 	r := sc.volumes.copy(v.ID())
 	return r == nil || r.Entry().Epoch != 0
 }
@@ -142,14 +144,14 @@ func (sc *scrubber) knowsHolders(v *store.Volume) bool {
 // periodicRate returns the rate at which all volumes are scrubbed in half of the period.
 func (sc *scrubber) periodicRate() int64 {
 	var all int64
-	for _, v := range sc.opts.Store.Volumes() {
+	for _, v := range sc.opts.Store.AllServed() {
 		all += v.End()
 	}
 	return max(scrubRateMin, int64(2*float64(all)/sc.opts.Scrub.Seconds()))
 }
 
 // scrub makes one pass over a volume.
-func (sc *scrubber) scrub(ctx context.Context, v *store.Volume, requested bool) {
+func (sc *scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 	id := v.ID()
 	sc.mu.Lock()
 	sc.lastPass[id] = ScrubReport{}
@@ -178,7 +180,13 @@ func (sc *scrubber) scrub(ctx context.Context, v *store.Volume, requested bool) 
 	} else {
 		o.Rate = sc.periodicRate()
 	}
-	err := v.Scrub(ctx, o)
+	var err error
+	switch v := v.(type) {
+	case *store.Volume:
+		err = v.Scrub(ctx, o)
+	case *foreign.Volume:
+		err = sc.opts.Store.ScrubForeign(ctx, v, o)
+	}
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	sc.running = 0

@@ -99,7 +99,7 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 	ctx, cancel := progress.Limit(ctx, repairTimeout)
 	defer cancel()
 	v, err := sc.opts.Store.Volume(q.Volume)
-	if err != nil || v.Foreign() {
+	if err != nil {
 		return
 	}
 	known := sc.isKnownBad(q)

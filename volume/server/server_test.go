@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 	"weedd/volume/volumetest"
@@ -165,7 +165,7 @@ func TestALostCopyIsReportedAndMadeOnlyUnderANewID(t *testing.T) {
 		}
 		c.master.change(1, func(e *volume.Entry) {}) // one more order that names it
 		c.eventually("b stays without it", func() bool { return c.master.report("b", 1).State == volume.CopyLost })
-		if vs := c.node("b").disk.Volumes(); len(vs) != 0 {
+		if vs := c.node("b").disk.AllServed(); len(vs) != 0 {
 			t.Errorf("b made the lost copy anew: %v", vs)
 		}
 		fresh := volume.Holder{Node: "b", Copy: volume.NewCopyID()}
@@ -204,7 +204,7 @@ func TestACopyMadeBeforeIsNotMadeAgainWhateverTheEntrySays(t *testing.T) {
 					r := c.master.report("b", 1)
 					return r.State == volume.CopyLost && r.Copy == old.Copy
 				})
-				if vs := c.node("b").disk.Volumes(); len(vs) != 0 {
+				if vs := c.node("b").disk.AllServed(); len(vs) != 0 {
 					t.Errorf("b made the lost copy anew: %v", vs)
 				}
 				if now := c.master.entry(1); slices.Contains(now.InSync, old) && state == "joining" {
@@ -268,7 +268,7 @@ func TestACopyThatIsNotTrustedMakesWayForANewOne(t *testing.T) {
 	t.Parallel()
 	for what, spoil := range map[string]func(fs *faultfs.FS) error{
 		"damaged":  func(fs *faultfs.FS) error { return vfs.Write(fs, "/data/1.wcopy", []byte("junk")) },
-		"unfit":    func(fs *faultfs.FS) error { return truncate(fs, "/data/1.dat", store.SuperBlockSize) },
+		"unfit":    func(fs *faultfs.FS) error { return truncate(fs, "/data/1.dat", format.SuperBlockSize) },
 		"headless": func(fs *faultfs.FS) error { return truncate(fs, "/data/1.dat", 1) },
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -345,7 +345,7 @@ func TestACopyIsDroppedOnlyWhenTheOthersHaveItAll(t *testing.T) {
 		c.open(1, 3)
 		listed := c.master.entry(1)
 		keep := slices.DeleteFunc(slices.Clone(listed.InSync), func(h volume.Holder) bool { return h.Node == "c" })
-		has := func() bool { _, err := c.node("c").disk.Volume(1); return err == nil }
+		has := func() bool { _, err := c.node("c").disk.Served(1); return err == nil }
 		still := func(what string) {
 			if !has() {
 				t.Fatalf("dropped although %s", what)
@@ -406,11 +406,11 @@ func TestADeletedVolumeIsDropped(t *testing.T) {
 		c.master.mu.Unlock()
 		c.master.grow(2, spec000, "a")
 		c.open(2, 1)
-		if _, err := c.node("a").disk.Volume(1); err != nil {
+		if _, err := c.node("a").disk.Served(1); err != nil {
 			t.Fatalf("a volume that the orders did not name is gone: %v", err)
 		}
 		c.master.order("a", volume.Drop{Volume: 1, Copy: h.Copy, Epoch: 1, Deleted: true})
-		c.eventually("the volume is gone", func() bool { _, err := c.node("a").disk.Volume(1); return errors.Is(err, volume.ErrNoVolume) })
+		c.eventually("the volume is gone", func() bool { _, err := c.node("a").disk.Served(1); return errors.Is(err, volume.ErrNoVolume) })
 	})
 }
 
@@ -427,11 +427,11 @@ func TestACopyThatCameWithItsDiskIsNotDeleted(t *testing.T) {
 		c.halt("a")
 		c.halt("b")
 		c.boot("b", c.node("a").fs.Crash(3))
-		if _, err := c.node("b").disk.Volume(1); err != nil {
+		if _, err := c.node("b").disk.Served(1); err != nil {
 			t.Fatal(err)
 		}
 		c.master.order("b", volume.Drop{Volume: 1, Copy: h.Copy, Epoch: 1, Deleted: true})
-		c.eventually("the volume is not served", func() bool { _, err := c.node("b").disk.Volume(1); return errors.Is(err, volume.ErrNoVolume) })
+		c.eventually("the volume is not served", func() bool { _, err := c.node("b").disk.Served(1); return errors.Is(err, volume.ErrNoVolume) })
 		c.eventually("it is set aside", func() bool {
 			c.master.mu.Lock()
 			defer c.master.mu.Unlock()
@@ -454,7 +454,7 @@ func TestACopyOfAForgottenVolumeIsSetAsideAndItsFilesAreKept(t *testing.T) {
 		delete(c.master.entries, 1)
 		c.master.mu.Unlock()
 		c.master.order("a", volume.Drop{Volume: 1, Copy: h.Copy, Forgotten: true})
-		c.eventually("the volume is not served", func() bool { _, err := c.node("a").disk.Volume(1); return errors.Is(err, volume.ErrNoVolume) })
+		c.eventually("the volume is not served", func() bool { _, err := c.node("a").disk.Served(1); return errors.Is(err, volume.ErrNoVolume) })
 		c.eventually("it is set aside", func() bool {
 			c.master.mu.Lock()
 			defer c.master.mu.Unlock()
@@ -572,7 +572,7 @@ func TestOrdersOfAnotherClusterAreRefused(t *testing.T) {
 			r := c.node("a").Ready()
 			return len(r) == 1 && strings.Contains(r[0], "c2")
 		})
-		if vs := c.node("a").disk.Volumes(); len(vs) != 0 {
+		if vs := c.node("a").disk.AllServed(); len(vs) != 0 {
 			t.Errorf("a copy was made by order of another cluster")
 		}
 	})

@@ -40,7 +40,7 @@ func TestACopyThatCannotBeRemovedIsStillReported(t *testing.T) {
 				}
 				c.node("c").fs.SetFault(nil)
 				c.master.order("c", d)
-				c.eventually("the copy is gone", func() bool { return len(c.node("c").disk.Volumes()) == 0 })
+				c.eventually("the copy is gone", func() bool { return len(c.node("c").disk.AllServed()) == 0 })
 			})
 		})
 	}
@@ -64,7 +64,7 @@ func TestAFoundCopyThatAnEntryHasNamedIsDeletedWithItsVolume(t *testing.T) {
 		c.master.mu.Unlock()
 		c.master.order("a", volume.Drop{Volume: 1, Copy: h.Copy, Deleted: true})
 		a := c.boot("a", c.node("a").fs)
-		c.eventually("the copy is gone", func() bool { return len(a.disk.Volumes()) == 0 })
+		c.eventually("the copy is gone", func() bool { return len(a.disk.AllServed()) == 0 })
 		if aside := a.disk.Aside(); len(aside) > 0 {
 			t.Errorf("set aside: %v", aside)
 		}
@@ -83,7 +83,7 @@ func TestDamageThatHoldsUpADropIsRepaired(t *testing.T) {
 		}
 		c.node("b").flipAt(t, "/data/1.dat", 8+16+4+1)
 		c.master.order("c", d)
-		c.eventually("the copy is gone", func() bool { return len(c.node("c").disk.Volumes()) == 0 })
+		c.eventually("the copy is gone", func() bool { return len(c.node("c").disk.AllServed()) == 0 })
 		c.wantSame(1, "a", "b")
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
@@ -51,7 +52,7 @@ func (noFar) ReadShard(context.Context, []byte, int, int64, bool) error {
 // deletion was acknowledged.
 func decodeAll(s *Store) (fresh *Volume, gone bool, err error) {
 	ctx := context.Background()
-	v, err := s.Volume(7)
+	v, err := s.Foreign(7)
 	if err != nil {
 		return nil, false, err
 	}
@@ -63,7 +64,7 @@ func decodeAll(s *Store) (fresh *Volume, gone bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	fresh, err = s.Adopt(ctx, 7, Adoption{
+	fresh, err = s.Adopt(ctx, 7, foreign.Adoption{
 		Copy: volume.NewCopyID(), Spec: volume.Spec{Placement: 1}, Picks: picks, Fetch: d.Record, Begin: func() error { return nil },
 		StopDeletions: func(context.Context) error {
 			err := v.Delete(3)
@@ -109,7 +110,7 @@ func TestDecodingUnderFaults(t *testing.T) {
 		s, err := Open(disks(fs))
 		must(t, err)
 		defer s.Close()
-		check := func(v *Volume) {
+		check := func(v Served) {
 			t.Helper()
 			must(t, errors.Join(has(v, 1, []byte("one")), has(v, 2, two)))
 			if gone {
@@ -126,12 +127,13 @@ func TestDecodingUnderFaults(t *testing.T) {
 				}
 			}
 		}
-		v, err := s.Volume(7)
+		served, err := s.Served(7)
 		if err != nil {
 			t.Fatal(err, s.Aside())
 		}
-		check(v)
-		if v.Foreign() {
+		check(served)
+		v, ours := served.(*Volume)
+		if !ours {
 			if v, _, err = decodeAll(s); err != nil {
 				t.Fatal(err)
 			}

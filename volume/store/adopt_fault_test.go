@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
@@ -22,13 +23,14 @@ func afterFault(t *testing.T, fs vfs.FS, dat []byte) {
 	s, err := Open(withIndexes(fs))
 	must(t, err)
 	defer s.Close()
-	v, err := s.Volume(7)
+	served, err := s.Served(7)
 	if err != nil {
 		t.Fatal(err, s.Aside())
 	}
-	must(t, checkAdopted(v))
+	must(t, checkAdopted(served))
 	allThere(t, fs, dat)
-	if v.Foreign() {
+	v, ours := served.(*Volume)
+	if !ours {
 		v, _, err = adoptAll(s, 7)
 		must(t, err)
 		must(t, checkAdopted(v))
@@ -103,11 +105,11 @@ func TestMovingAsideUnderFaults(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(s.SetAsideLeftover(7, "late", []SurveyRow{{Key: 1, Cookie: cookieOf(1), Offset: format.SuperBlockSize, Size: 10, Time: 1e18}}), s.Close())
+		return errors.Join(s.SetAsideLeftover(7, "late", []foreign.SurveyRow{{Key: 1, Cookie: cookieOf(1), Offset: format.SuperBlockSize, Size: 10, Time: 1e18}}), s.Close())
 	}
 	check := func(fs *faultfs.FS, dat []byte, at int) (moved bool) {
 		s := openStore(t, fs)
-		_, err := s.Volume(7)
+		_, err := s.Served(7)
 		path, aside := "/d/7.dat", s.Aside()
 		if moved = err != nil; moved {
 			if len(aside) != 1 || aside[0].Only != 1 || aside[0].Reason != "late" || !aside[0].Moved {

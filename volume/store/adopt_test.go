@@ -14,6 +14,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
@@ -22,7 +23,7 @@ import (
 
 // adoptAll surveys a foreign volume and makes it ours.
 func adoptAll(s *Store, id volume.ID) (*Volume, bool, error) {
-	v, err := s.Volume(id)
+	v, err := s.Foreign(id)
 	if err != nil {
 		return nil, false, err
 	}
@@ -30,12 +31,12 @@ func adoptAll(s *Store, id volume.ID) (*Volume, bool, error) {
 	if err != nil {
 		return nil, false, err
 	}
-	fresh, err := s.Adopt(context.Background(), id, Adoption{Copy: 5, Spec: v.Spec(), Survey: survey, Begin: func() error { return nil }})
+	fresh, err := s.Adopt(context.Background(), id, foreign.Adoption{Copy: 5, Spec: v.Spec(), Survey: survey, Begin: func() error { return nil }})
 	return fresh, survey.Exact, err
 }
 
 // answers lists what a volume returns for the keys of a manifest.
-func answers(t *testing.T, v *Volume, needles []vectorNeedle) (out []string) {
+func answers(t *testing.T, v Served, needles []vectorNeedle) (out []string) {
 	t.Helper()
 	for _, want := range needles {
 		id, err := volume.ParseFileID(want.Fid)
@@ -70,22 +71,23 @@ func TestVectorsAreAdopted(t *testing.T) {
 			must(t, err)
 			before := contents(t, dir)
 			for _, w := range want.Volumes {
-				v, err := s.Volume(w.ID)
+				v, err := s.Foreign(w.ID)
 				must(t, err)
+				base := v.Location().Base
 				served := answers(t, v, w.Needles)
 				ours, exact, err := adoptAll(s, w.ID)
 				if err != nil {
 					t.Fatal(err)
 				}
-				kept := contents(t, dir)[v.base+format.ExtDat] == before[v.base+format.ExtDat]
-				original, err := os.ReadFile(filepath.Join(dir, volumedir.AsideName, fmt.Sprintf("%s-%s-1", filepath.Base(v.base), volume.CopyID(0)), filepath.Base(v.base)+format.ExtDat))
-				if inAside := string(original) == before[v.base+format.ExtDat] && err == nil; kept == inAside {
+				kept := contents(t, dir)[base+format.ExtDat] == before[base+format.ExtDat]
+				original, err := os.ReadFile(filepath.Join(dir, volumedir.AsideName, fmt.Sprintf("%s-%s-1", filepath.Base(base), volume.CopyID(0)), filepath.Base(base)+format.ExtDat))
+				if inAside := string(original) == before[base+format.ExtDat] && err == nil; kept == inAside {
 					t.Errorf("volume %d, exact %v: original in its place %v, aside %v", w.ID, exact, kept, inAside)
 				}
 				t.Logf("volume %d: %d bytes, in place %v", w.ID, ours.End(), kept)
 				check := func(v *Volume) {
 					t.Helper()
-					if v.Foreign() || v.CopyID() != 5 {
+					if v.CopyID() != 5 {
 						t.Fatalf("volume %d is not ours", w.ID)
 					}
 					for i, got := range answers(t, v, w.Needles) {
@@ -147,7 +149,7 @@ func foreignFiles(t *testing.T, fs vfs.FS, version needle.Version) (dat []byte) 
 	return dat
 }
 
-func checkAdopted(v *Volume) error {
+func checkAdopted(v Served) error {
 	return errors.Join(has(v, 1, []byte("one")), has(v, 2, []byte("two")), has(v, 3, nil), has(v, 4, []byte{}))
 }
 
@@ -191,7 +193,7 @@ func TestDamageKeepsAVolumeForeign(t *testing.T) {
 		if !errors.Is(err, want) || exact {
 			t.Errorf("flipped at %d: %v, exact %v; want %v", offset, err, exact, want)
 		}
-		if v, err := s.Volume(7); err != nil || v.Foreign() != (want != nil) {
+		if v, err := s.Served(7); err != nil || (v.CopyID() == 0) != (want != nil) {
 			t.Errorf("flipped at %d: %v", offset, err)
 		}
 	}
@@ -206,9 +208,9 @@ func TestADisownedCopyIsNotAdopted(t *testing.T) {
 	must(t, s.Close())
 	flip(t, fs, "/d/7.dat", 5)
 	s = openStore(t, fs)
-	v, err := s.Volume(7)
+	disowned, err := s.Foreign(7)
 	must(t, err)
-	if !v.Foreign() || !v.Disowned() || v.CheckAdoptable() == nil {
+	if !disowned.Disowned() || disowned.CheckAdoptable() == nil {
 		t.Error("it may be adopted")
 	}
 	if _, _, err := adoptAll(s, 7); !errors.Is(err, volume.ErrExists) {
@@ -227,7 +229,7 @@ func TestAdoptionNeedsRoom(t *testing.T) {
 		t.Error(err)
 	}
 	allThere(t, fs, dat)
-	v, err := s.Volume(7)
+	v, err := s.Served(7)
 	must(t, err)
 	must(t, checkAdopted(v))
 }
@@ -275,7 +277,7 @@ func TestAppendTimesFromTheFarFutureAreNotBelieved(t *testing.T) {
 		must(t, err)
 		must(t, errors.Join(has(v, 1, []byte{1}), has(v, 2, []byte{2})))
 		must(t, write(v, record(t, v, 3, []byte("three"))))
-		if at := v.NextAppendTime(time.Now()); at > uint64(time.Now().Add(2*timeAhead).UnixNano()) {
+		if at := v.NextAppendTime(time.Now()); at > uint64(time.Now().Add(48*time.Hour).UnixNano()) {
 			t.Errorf("after %d the next append time is %d", last, at)
 		}
 		must(t, errors.Join(v.Checkpoint(), fullCheck(fs, v)))

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
@@ -75,8 +74,8 @@ func TestAnIndexApart(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		must(t, has(v, 2, []byte("two")))
-		if len(s.Volumes()) != 1 || len(s.Aside()) != 0 {
-			t.Errorf("%s: %d volumes, set aside %v", name, len(s.Volumes()), s.Aside())
+		if len(s.AllServed()) != 1 || len(s.Aside()) != 0 {
+			t.Errorf("%s: %d volumes, set aside %v", name, len(s.AllServed()), s.Aside())
 		}
 	}
 }
@@ -96,8 +95,8 @@ func TestADirectoryWithTheIndexesOfAnother(t *testing.T) {
 	s, err := Open(o)
 	must(t, err)
 	defer s.Close()
-	if len(s.Volumes()) != 2 || len(s.Aside()) != 0 {
-		t.Errorf("%d volumes, set aside %v", len(s.Volumes()), s.Aside())
+	if len(s.AllServed()) != 2 || len(s.Aside()) != 0 {
+		t.Errorf("%d volumes, set aside %v", len(s.AllServed()), s.Aside())
 	}
 }
 
@@ -215,11 +214,11 @@ func TestAFolderOfIndexesThatHangs(t *testing.T) {
 				close(stuck)
 				ctx, cancel := context.WithCancel(t.Context())
 				var watching sync.WaitGroup
-				watching.Go(func() { s.Watch(ctx, func([]*Volume) {}) })
+				watching.Go(func() { s.Watch(ctx, func([]Served) {}) })
 				time.Sleep(2 * volumedir.CheckEvery)
 				cancel()
 				watching.Wait()
-				v, err := s.Volume(volume.ID(7))
+				v, err := s.Foreign(7)
 				must(t, err)
 				must(t, checkAdopted(v))
 				must(t, s.Close())

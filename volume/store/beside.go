@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,7 +24,7 @@ func (s *Store) CreateBeside(id volume.ID, spec volume.Spec, copy volume.CopyID)
 func (s *Store) Beside() []*Volume {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.beside)
+	return ofKind[*Volume](s.beside)
 }
 
 // Serve makes Volume return a copy that was beside another one; the two change places. It
@@ -41,8 +40,8 @@ func (s *Store) Serve(id volume.ID, copy volume.CopyID) bool {
 	return true
 }
 
-func (s *Store) besideLocked(id volume.ID, copy volume.CopyID) (*Volume, int) {
-	i := slices.IndexFunc(s.beside, func(v *Volume) bool { return v.id == id && v.copy == copy })
+func (s *Store) besideLocked(id volume.ID, copy volume.CopyID) (Served, int) {
+	i := slices.IndexFunc(s.beside, func(v Served) bool { return v.ID() == id && v.CopyID() == copy })
 	if i < 0 {
 		return nil, i
 	}
@@ -51,47 +50,55 @@ func (s *Store) besideLocked(id volume.ID, copy volume.CopyID) (*Volume, int) {
 
 // putBesideLocked adds a copy of a volume that already has one which is served. Until
 // package server says which of them counts, the one that knows the newest epoch is served.
-func (s *Store) putBesideLocked(v *Volume) {
-	if other := s.volumes[v.id]; newestOf(v) > newestOf(other) {
-		s.volumes[v.id], v = v, other
+func (s *Store) putBesideLocked(v Served) {
+	if other := s.volumes[v.ID()]; newestOf(v) > newestOf(other) {
+		s.volumes[v.ID()], v = v, other
 	}
 	s.addBesideLocked(v)
 }
 
-func (s *Store) addBesideLocked(v *Volume) {
+func (s *Store) addBesideLocked(v Served) {
 	s.beside = append(s.beside, v)
-	slices.SortStableFunc(s.beside, func(a, b *Volume) int { return cmp.Compare(a.id, b.id) })
+	slices.SortStableFunc(s.beside, compareIDs)
 }
 
-func newestOf(v *Volume) volume.Epoch {
-	if list := v.Epochs(); len(list) > 0 {
-		return list[len(list)-1].Epoch
+// newestOf returns the newest epoch that a copy has entered; 0 for a foreign volume.
+func newestOf(v Served) volume.Epoch {
+	if ours, ok := v.(*Volume); ok {
+		if list := ours.Epochs(); len(list) > 0 {
+			return list[len(list)-1].Epoch
+		}
 	}
 	return 0
 }
 
 // leaveLocked removes a copy from the store. If another one is beside it, that one
 // is served from then on.
-func (s *Store) leaveLocked(v *Volume) {
-	if s.volumes[v.id] != v {
-		s.beside = slices.DeleteFunc(s.beside, func(other *Volume) bool { return other == v })
+func (s *Store) leaveLocked(v Served) {
+	if s.volumes[v.ID()] != v {
+		s.beside = slices.DeleteFunc(s.beside, func(other Served) bool { return other == v })
 		return
 	}
-	delete(s.volumes, v.id)
-	if i := slices.IndexFunc(s.beside, func(other *Volume) bool { return other.id == v.id }); i >= 0 {
-		s.volumes[v.id] = s.beside[i]
+	delete(s.volumes, v.ID())
+	if i := slices.IndexFunc(s.beside, func(other Served) bool { return other.ID() == v.ID() }); i >= 0 {
+		s.volumes[v.ID()] = s.beside[i]
 		s.beside = slices.Delete(s.beside, i, i+1)
 	}
 }
 
 // all lists every volume that is open.
-func (s *Store) all() []*Volume { return append(s.Volumes(), s.Beside()...) }
+func (s *Store) all() []Served {
+	served := s.AllServed()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return append(served, s.beside...)
+}
 
 // homes lists the directories with files of a volume.
 func (s *Store) homes(id volume.ID) (dirs []*volumedir.Dir) {
 	for _, v := range s.all() {
-		if v.id == id {
-			dirs = append(dirs, v.dir)
+		if v.ID() == id {
+			dirs = append(dirs, v.Location().Dir)
 		}
 	}
 	s.mu.Lock()

@@ -126,11 +126,11 @@ func TestCompaction(t *testing.T) {
 	for _, r := range []Row{old, stale} { // looked up before, read after
 		n, err := v.Read(r)
 		must(t, err)
-		if n.Key != r.key {
-			t.Fatalf("key %d, want %d", n.Key, r.key)
+		if n.Key != r.Key() {
+			t.Fatalf("key %d, want %d", n.Key, r.Key())
 		}
 		n.Release()
-		if h, err := v.ReadHeader(r); err != nil || h.Key != r.key {
+		if h, err := v.ReadHeader(r); err != nil || h.Key != r.Key() {
 			t.Fatal(h, err)
 		}
 	}
@@ -404,8 +404,8 @@ func TestANewCopyIsOfTheGenerationOfItsList(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if e := v.Epochs(); len(e) != 0 && len(e) != 2 || v.Foreign() {
-			return fmt.Errorf("epochs %v, foreign %v", e, v.Foreign())
+		if e := v.Epochs(); len(e) != 0 && len(e) != 2 {
+			return fmt.Errorf("epochs %v", e)
 		}
 		if err := v.SetEpochs(list); err != nil {
 			return err

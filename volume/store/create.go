@@ -62,7 +62,7 @@ func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume
 	if err := write(d, base); err != nil {
 		return nil, errors.Join(err, volumedir.RemoveFiles(s.opts.FS, base))
 	}
-	v, err := openVolume(d, base, id, spec.Collection, &s.opts)
+	v, err := openAny(volumedir.Location{Dir: d, Base: base}, id, spec.Collection, &s.opts).ours()
 	if err != nil {
 		return nil, errors.Join(err, volumedir.RemoveFiles(s.opts.FS, base))
 	}
@@ -136,7 +136,7 @@ func (s *Store) absent(id volume.ID, base string, beside bool) error {
 	s.mu.Lock()
 	path := ""
 	if v := s.volumes[id]; v != nil && !beside {
-		path = v.base + format.ExtDat
+		path = v.Location().Base + format.ExtDat
 	}
 	for _, a := range s.aside {
 		if a.id == id && !beside {
@@ -213,7 +213,7 @@ func (s *Store) doom(id volume.ID, copy volume.CopyID, reason string, only []str
 
 func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []string) error {
 	d, base, v, err := s.find(id, copy, reason != "")
-	if v != nil && v.frozen {
+	if v != nil && v.Frozen() {
 		return s.retire(v)
 	}
 	if err == nil {
@@ -224,8 +224,8 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	}
 	var target *volumedir.AsideFolder
 	if reason != "" {
-		if v != nil && v.IsErasureCoded() && v.Foreign() {
-			if err := errors.Join(s.shelveParts(v, reason), s.markShards(base)); err != nil {
+		if coded := AsForeignShards(v); coded != nil {
+			if err := errors.Join(s.setAsideOtherShards(coded, reason), markShards(s.opts.FS, base)); err != nil {
 				return err
 			}
 		}
@@ -253,7 +253,7 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	}
 	s.mu.Unlock()
 	if v != nil {
-		err = v.closeFiles()
+		err = closeFiles(v)
 	}
 	if err = errors.Join(err, d.FinishRemoval(base)); err == nil && copy != 0 {
 		d.RemoveEmptyAside(base, copy)
@@ -261,32 +261,39 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	return err
 }
 
-// find looks for a copy among those served and those set aside. foreign says
+// find looks for a copy among those served and those set aside. withForeign says
 // whether files that are not ours count: they may be moved, but never deleted.
-func (s *Store) find(id volume.ID, copy volume.CopyID, foreign bool) (d *volumedir.Dir, base string, v *Volume, err error) {
+func (s *Store) find(id volume.ID, copy volume.CopyID, withForeign bool) (d *volumedir.Dir, base string, v Served, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if copy == 0 && !foreign {
+	if copy == 0 && !withForeign {
 		return nil, "", nil, fmt.Errorf("%w: foreign files cannot be removed or changed", volume.ErrBadRequest)
 	}
 	err = volume.ErrNoVolume
 	if v := s.volumes[id]; v != nil {
-		if v.copy == copy {
-			return v.dir, v.base, v, nil
+		if v.CopyID() == copy {
+			return v.Location().Dir, v.Location().Base, v, nil
 		}
-		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, v.copy)
+		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, v.CopyID())
 	}
 	if v, _ := s.besideLocked(id, copy); v != nil {
-		return v.dir, v.base, v, nil
+		return v.Location().Dir, v.Location().Base, v, nil
 	}
 	for _, a := range s.aside {
 		if a.id != id || a.id == 0 {
 			continue
 		}
-		if a.copy == copy || a.copy == 0 && foreign {
+		if a.copy == copy || a.copy == 0 && withForeign {
 			return a.dir, a.base, nil, nil
 		}
 		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, a.copy)
 	}
 	return nil, "", nil, err
+}
+
+// noteMoved adds a folder of d to the list of what was moved aside.
+func (s *Store) noteMoved(d *volumedir.Dir, folder volumedir.AsideFolder) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.aside = append(s.aside, movedAside(d, folder))
 }

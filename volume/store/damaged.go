@@ -21,7 +21,7 @@ func (v *Volume) merelyDamaged(c *format.Checkpoint) (bool, error) {
 			return false
 		}
 		end := row.End(needle.V3)
-		if end <= from || end > c.Committed || row.Offset < format.SuperBlockSize || v.dat().(*data).InShards(row.Offset) {
+		if end <= from || end > c.Committed || row.Offset < format.SuperBlockSize || v.dat().InShards(row.Offset) {
 			return true
 		}
 		if need := end - row.Offset; int64(cap(rec)) < need {

@@ -33,7 +33,7 @@ func TestACopyThatIsDamagedAtItsEndIsOurs(t *testing.T) {
 	s = openStore(t, fs)
 	v, err = s.Volume(7)
 	must(t, err)
-	if v.Foreign() || v.CopyID() != 70 || v.End() != end {
+	if v.CopyID() != 70 || v.End() != end {
 		t.Fatalf("copy %s, %d bytes", v.CopyID(), v.End())
 	}
 	expect(t, v, 1, []byte("one"))
@@ -53,9 +53,8 @@ func TestACopyThatIsDamagedAtItsEndIsOurs(t *testing.T) {
 	must(t, s.Close())
 	s = openStore(t, fs)
 	v, err = s.Volume(7)
-	must(t, err)
-	if v.Foreign() {
-		t.Fatal("not ours after the repair")
+	if err != nil {
+		t.Fatal("not ours after the repair:", err)
 	}
 	expect(t, v, 3, []byte("three"))
 	must(t, s.Close())

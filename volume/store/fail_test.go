@@ -11,6 +11,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/store/ledger"
 	"weedd/volume/vfs/faultfs"
@@ -181,12 +182,12 @@ func TestAFailedFsyncOfAnAdoptionIsRemembered(t *testing.T) {
 		failing(disk, syscall.EIO, faultfs.Sync, "7.dat")
 		for attempt := range 3 {
 			s, l := withLedger(t, disk, home)
-			v, err := s.Volume(7)
+			v, err := s.Foreign(7)
 			must(t, err)
 			survey, err := v.Survey(t.Context())
 			must(t, err)
 			id := volume.CopyID(70 + attempt)
-			ours, err := s.Adopt(t.Context(), 7, Adoption{Copy: id, Spec: v.Spec(), Survey: survey, Begin: func() error { return l.Make(7, id, uint64(1+attempt)) }})
+			ours, err := s.Adopt(t.Context(), 7, foreign.Adoption{Copy: id, Spec: v.Spec(), Survey: survey, Begin: func() error { return l.Make(7, id, uint64(1+attempt)) }})
 			if (err == nil) != (attempt > 0) {
 				t.Fatalf("attempt %d: %v", attempt, err)
 			}
@@ -202,8 +203,8 @@ func TestAFailedFsyncOfAnAdoptionIsRemembered(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %v; aside: %v", seed, err, s.Aside())
 		}
-		if v.Foreign() || v.Failed() != nil {
-			t.Errorf("seed %d: foreign %v, failed %v", seed, v.Foreign(), v.Failed())
+		if v.Failed() != nil {
+			t.Errorf("seed %d: failed %v", seed, v.Failed())
 		}
 		must(t, checkAdopted(v))
 	}

@@ -16,6 +16,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
 	"weedd/volume/vfs"
@@ -75,9 +76,9 @@ func openAlien(t testing.TB, files map[string][]byte) (*faultfs.FS, *Store) {
 	return fs, openStore(t, fs)
 }
 
-func alienVolume(t testing.TB, s *Store) *Volume {
+func alienVolume(t testing.TB, s *Store) *foreign.Volume {
 	t.Helper()
-	v, err := s.Volume(7)
+	v, err := s.Foreign(7)
 	if err != nil {
 		t.Fatalf("%v; set aside: %v", err, s.Aside())
 	}
@@ -406,8 +407,8 @@ func TestCodedVolumes(t *testing.T) {
 			c.change(a, files)
 			_, s := openAlien(t, files)
 			if !c.served {
-				if len(s.Volumes()) != 0 || len(s.Aside()) != 1 {
-					t.Fatalf("%d volumes, set aside: %v", len(s.Volumes()), s.Aside())
+				if len(s.AllServed()) != 0 || len(s.Aside()) != 1 {
+					t.Fatalf("%d volumes, set aside: %v", len(s.AllServed()), s.Aside())
 				}
 				return
 			}
@@ -415,11 +416,11 @@ func TestCodedVolumes(t *testing.T) {
 			for k, want := range c.want {
 				expect(t, v, k, want)
 			}
-			if err := v.Append(nil); !v.Foreign() || !strings.Contains(v.Unconvertible(), "erasure-coded") || !errors.Is(err, volume.ErrReadOnly) {
-				t.Errorf("%q, append: %v", v.Unconvertible(), err)
+			if _, err := s.Volume(7); !strings.Contains(v.Unconvertible(), "erasure-coded") || !errors.Is(err, volume.ErrNoVolume) {
+				t.Errorf("%q, as a copy of ours: %v", v.Unconvertible(), err)
 			}
 			var found []Damage
-			must(t, v.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
+			must(t, s.ScrubForeign(t.Context(), v, Scrub{Found: func(d Damage) { found = append(found, d) }}))
 			if (len(found) > 0) != (name == "with a bad shard") {
 				t.Errorf("scrub tells of %+v", found)
 			}
@@ -481,7 +482,7 @@ func TestShardsOnSeveralDisks(t *testing.T) {
 		must(t, vfs.Write(fs, "/e/7.vif", fmt.Appendf(nil, codedVif, len(a.dat), run)))
 		s, err := Open(testOptions(fs, "/e", "/d"))
 		must(t, err)
-		v := s.Volumes()[0]
+		v := s.ForeignVolumes()[0]
 		if whole {
 			expect(t, alienVolume(t, s), 3, []byte("three"))
 		} else if err := has(v, 3, []byte("three")); !errors.Is(err, volume.ErrUnavailable) || v.Shards().Here != 1<<2 {
@@ -539,8 +540,8 @@ func TestACodedVolumeOfOursIsSetAside(t *testing.T) {
 	must(t, s.Close())
 	must(t, vfs.Write(fs, "/d/7.ecx", nil))
 	s = openStore(t, fs)
-	if len(s.Volumes()) != 0 || len(s.Aside()) != 1 || !strings.Contains(s.Aside()[0].Reason, "erasure-code") {
-		t.Errorf("%d volumes, set aside: %v", len(s.Volumes()), s.Aside())
+	if len(s.AllServed()) != 0 || len(s.Aside()) != 1 || !strings.Contains(s.Aside()[0].Reason, "erasure-code") {
+		t.Errorf("%d volumes, set aside: %v", len(s.AllServed()), s.Aside())
 	}
 }
 

@@ -37,14 +37,15 @@ func FuzzOpen(f *testing.F) {
 			must(t, vfs.Write(fs, "/d/7.wcopy", format.EncodeCopyFile(7, 70, nil)))
 		}
 		s := openStore(t, fs)
-		for _, v := range s.Volumes() {
-			for key := range v.files.Load().Index.All() {
-				row, _ := v.Lookup(key)
-				if n, err := v.Read(row); err == nil {
+		for _, served := range s.AllServed() {
+			for _, key := range keysIn(t, served) {
+				row, _ := served.Lookup(key)
+				if n, err := served.Read(row); err == nil {
 					n.Release()
 				}
 			}
-			if v.Foreign() {
+			v, ok := served.(*Volume)
+			if !ok {
 				continue
 			}
 			v.Publish(v.End())

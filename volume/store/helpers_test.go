@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -162,14 +163,14 @@ func write(v *Volume, records []byte) error {
 }
 
 // expect checks that key has this data; nil means that there is no such file.
-func expect(t testing.TB, v *Volume, key volume.Key, data []byte) {
+func expect(t testing.TB, v Served, key volume.Key, data []byte) {
 	t.Helper()
 	if err := has(v, key, data); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func has(v *Volume, key volume.Key, data []byte) error {
+func has(v Served, key volume.Key, data []byte) error {
 	n, err := v.Get(key, cookieOf(key), time.Unix(2e9, 0), false)
 	if data == nil {
 		if volume.Code(err) != "not_found" {
@@ -216,4 +217,17 @@ func first(steps ...func() error) error {
 		}
 	}
 	return nil
+}
+
+// keysIn lists the keys in the index of a volume, some of them more than once.
+func keysIn(t testing.TB, v Served) (keys []volume.Key) {
+	t.Helper()
+	snap, err := v.OpenSnapshot()
+	must(t, err)
+	rows, err := read(snap.ReadIdx)
+	must(t, errors.Join(err, snap.Close()))
+	for row := range slices.Chunk(rows, int(format.RowWidth(snap.Wide))) {
+		keys = append(keys, volume.Key(binary.BigEndian.Uint64(row)))
+	}
+	return keys
 }

@@ -8,6 +8,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/reader"
 )
 
 // Records that are read again and again come from memory, but not for longer than a
@@ -32,7 +33,7 @@ func TestHotRecordsAreReadFromTheDiskNowAndThen(t *testing.T) {
 	must(t, err)
 	_, err = f.WriteAt([]byte("p"), row.Offset+needle.HeaderSize+4)
 	must(t, errors.Join(err, f.Close()))
-	now = now.Add(hotLifetime - 1)
+	now = now.Add(reader.CacheLifetime - 1)
 	if err := get(); err != nil {
 		t.Errorf("within a second: %v", err)
 	}

@@ -125,11 +125,11 @@ func (r *recovery) imageFits(m *index.Image) error {
 	if m.Super != super || m.Committed < format.SuperBlockSize || m.Committed > r.ckpt.Committed || m.Rows < 1 || m.Rows > r.ckpt.Rows {
 		return index.ErrImageMismatch
 	}
-	d := r.v.dat().(*data)
+	d := r.v.dat()
 	if d.InShards(m.Committed) {
 		return index.ErrImageMismatch // checking it would mean reading from shards
 	}
-	s, err := near(r.ckpt.Sums, d, m.Committed).UpTo(d, m.Committed)
+	s, err := d.SumsUpTo(r.ckpt.Sums, m.Committed)
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (at *starting) take() (*volumedir.Dir, dirContents, bool) {
 }
 
 // opened lists the volumes that could be opened.
-func (f dirContents) opened() (list []*Volume) {
+func (f dirContents) opened() (list []Served) {
 	for _, o := range f.volumes {
 		if o.err == nil {
 			list = append(list, o.v)
@@ -96,7 +96,7 @@ func (f dirContents) opened() (list []*Volume) {
 // close releases d and what was found in it, none of which may be in use.
 func (f dirContents) close(d *volumedir.Dir) (err error) {
 	for _, v := range f.opened() {
-		err = errors.Join(err, v.closeFiles())
+		err = errors.Join(err, closeFiles(v))
 	}
 	return errors.Join(err, d.Close())
 }
@@ -104,7 +104,7 @@ func (f dirContents) close(d *volumedir.Dir) (err error) {
 // await waits until the i-th directory is in use: its disk may have been
 // missing, or have hung, when the process started. It returns nil when ctx has
 // ended.
-func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume)) *volumedir.Dir {
+func (s *Store) await(ctx context.Context, i int, changed func(found []Served)) *volumedir.Dir {
 	tick := time.NewTicker(volumedir.CheckEvery)
 	defer tick.Stop()
 	for {
@@ -118,7 +118,7 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume))
 			return nil
 		}
 		type outcome struct {
-			found []*Volume
+			found []Served
 			news  bool
 		}
 		done := make(chan outcome, 1)
@@ -145,7 +145,7 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []*Volume))
 // disk answers, and returns the volumes that are served from it. It never makes the
 // directory or the marker: only a start does, for a directory that was never used.
 // news reports whether Disks returns something new.
-func (s *Store) tryAgain(i int, was *volumedir.Dir) (served []*Volume, news bool) {
+func (s *Store) tryAgain(i int, was *volumedir.Dir) (served []Served, news bool) {
 	at := s.late[was]
 	if at == nil {
 		spec := was.Config
@@ -156,21 +156,21 @@ func (s *Store) tryAgain(i int, was *volumedir.Dir) (served []*Volume, news bool
 	if !mine { // Close has it
 		return nil, false
 	}
-	ours, err := f.opened(), f.err
+	found, err := f.opened(), f.err
 	if err == nil && s.opts.Opened != nil {
 		err = s.opts.Opened(d.Path)
 	}
 	if err == nil {
-		err = s.addToLedger(ours)
+		err = s.addToLedger(ofKind[*Volume](found))
 	}
 	if err == nil && !s.replaceDir(i, d) {
 		err = volume.ErrClosed
 	}
 	if err == nil {
 		s.take(d, f)
-		s.opts.Log.Info("data directory is now available and in use", "dir", d.Path, "volumes", len(ours))
+		s.opts.Log.Info("data directory is now available and in use", "dir", d.Path, "volumes", len(found))
 		for _, v := range s.all() {
-			if slices.Contains(ours, v) {
+			if slices.Contains(found, v) {
 				served = append(served, v)
 			}
 		}

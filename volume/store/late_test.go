@@ -54,16 +54,16 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 					v, err := s.Volume(2)
 					must(t, err)
 					must(t, has(v, 5, []byte("kept")))
-					if d := s.Disks(); !strings.Contains(d[0].Fenced, "did not answer") || d[1].Fenced != "" || len(s.Volumes()) != 1 {
-						t.Errorf("%+v, %d volumes", d, len(s.Volumes()))
+					if d := s.Disks(); !strings.Contains(d[0].Fenced, "did not answer") || d[1].Fenced != "" || len(s.AllServed()) != 1 {
+						t.Errorf("%+v, %d volumes", d, len(s.AllServed()))
 					}
 					return s
 				}
 				s = opened()
 				ctx, cancel := context.WithCancel(t.Context())
 				var watching sync.WaitGroup
-				var found []*Volume
-				watching.Go(func() { s.Watch(ctx, func(more []*Volume) { found = append(found, more...) }) })
+				var found []Served
+				watching.Go(func() { s.Watch(ctx, func(more []Served) { found = append(found, more...) }) })
 				time.Sleep(time.Hour)
 				if len(found) > 0 {
 					t.Error("volumes of a disk that does not answer")
@@ -72,7 +72,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 				close(stuck)
 				time.Sleep(2 * volumedir.CheckEvery)
 				synctest.Wait()
-				if len(found) != 1 || found[0].id != 1 || s.Disks()[0].Fenced != "" {
+				if len(found) != 1 || found[0].ID() != 1 || s.Disks()[0].Fenced != "" {
 					t.Fatalf("found when the disk answers: %v; disk: %+v", found, s.Disks()[0])
 				}
 				must(t, has(found[0], 5, []byte("kept")))
@@ -94,8 +94,8 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 				synctest.Wait()
 				s, err := Open(o) // and then the lock is free
 				must(t, err)
-				if len(s.Volumes()) != 2 {
-					t.Errorf("%d volumes, disks %+v", len(s.Volumes()), s.Disks())
+				if len(s.AllServed()) != 2 {
+					t.Errorf("%d volumes, disks %+v", len(s.AllServed()), s.Disks())
 				}
 				must(t, s.Close())
 			})

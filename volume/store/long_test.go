@@ -10,6 +10,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/reader"
 )
 
 // Any part of a long file can be read. Once it is damaged the bad piece is returned to
@@ -18,7 +19,7 @@ func TestALongFileIsReadInPieces(t *testing.T) {
 	t.Parallel()
 	fs, _, v := newVolume(t)
 	rng := rand.New(rand.NewPCG(1, 2))
-	data := make([]byte, 3*longPiece+longFrom+rng.IntN(longPiece))
+	data := make([]byte, 3*needle.LongPiece+reader.StreamAbove+rng.IntN(needle.LongPiece))
 	for i := range data {
 		data[i] = byte(rng.Uint32())
 	}
@@ -43,13 +44,13 @@ func TestALongFileIsReadInPieces(t *testing.T) {
 	}
 
 	row, _ := v.Lookup(2)
-	flip(t, fs, "/d/7.dat", row.Offset+2*longPiece+100)
+	flip(t, fs, "/d/7.dat", row.Offset+2*needle.LongPiece+100)
 	got.Reset()
-	if err := n.Long.CopyTo(&got, 0, n.Len()); !errors.Is(err, volume.ErrCorrupt) || got.Len() != 2*longPiece {
+	if err := n.Long.CopyTo(&got, 0, n.Len()); !errors.Is(err, volume.ErrCorrupt) || got.Len() != 2*needle.LongPiece {
 		t.Errorf("%d bytes of a damaged file, %v", got.Len(), err)
 	}
 	if _, err := get(); !errors.Is(err, volume.ErrCorrupt) {
 		t.Errorf("a damaged file is read: %v", err)
 	}
-	must(t, n.Long.CopyTo(io.Discard, 2*longPiece+longPiece, 10)) // undamaged parts can still be read
+	must(t, n.Long.CopyTo(io.Discard, 2*needle.LongPiece+needle.LongPiece, 10)) // undamaged parts can still be read
 }

@@ -15,6 +15,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/reader"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -118,8 +119,8 @@ func (m *model) open() {
 	if err != nil {
 		m.Fatalf("%v; set aside: %v", err, m.s.Aside())
 	}
-	if m.v.Committed() > m.committed || m.v.Foreign() {
-		m.Fatalf("committed %d, was %d; foreign %v", m.v.Committed(), m.committed, m.v.Foreign())
+	if m.v.Committed() > m.committed {
+		m.Fatalf("committed %d, was %d", m.v.Committed(), m.committed)
 	}
 	for n := len(m.pending); n > 0 && m.pending[n-1].end > m.v.End(); n-- {
 		m.pending = m.pending[:n-1]
@@ -241,7 +242,7 @@ func (m *model) flip() {
 	_, err = file.WriteAt([]byte{good[at] ^ 1}, row.Offset+int64(at))
 	m.try(errors.Join(err, file.Sync(), file.Close()))
 	f.bad = true
-	m.now = m.now.Add(hotLifetime) // until then reads may not see it
+	m.now = m.now.Add(reader.CacheLifetime) // until then reads may not see it
 	m.flipped = append(m.flipped, modelFlip{row.Offset, good, f})
 }
 

@@ -3,6 +3,7 @@ package store
 import (
 	"testing"
 
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 )
 
@@ -12,7 +13,7 @@ func TestFindPassesOverFilesWithoutAVolumeNumber(t *testing.T) {
 	for _, name := range []string{"notes.dat", "7_old.idx", "0.dat", "07.ecx"} {
 		must(t, vfs.Write(fs, "/d/"+name, []byte("no volume")))
 	}
-	if found, err := Find(fs, "/d"); err != nil || len(found) != 1 || found[0].ID != 7 {
+	if found, err := offline.Find(fs, "/d"); err != nil || len(found) != 1 || found[0].ID != 7 {
 		t.Errorf("%+v, %v", found, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/offline"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
@@ -35,7 +36,7 @@ func TestAVolumeInShardsIsReadFromTheFilesOfItsCopies(t *testing.T) {
 	for name, dirs := range map[string][]string{
 		"several directories": {"/a", "/b", "/c"}, "one that gathers them": {"/a", "/a", "/a"}, "without two shards": {"", "/b", "/c"},
 	} {
-		fs, list := newDisk(t, 9), []Found{}
+		fs, list := newDisk(t, 9), []offline.Found{}
 		for i, dir := range dirs {
 			if dir == "" {
 				continue
@@ -49,15 +50,15 @@ func TestAVolumeInShardsIsReadFromTheFilesOfItsCopies(t *testing.T) {
 				must(t, vfs.Write(fs, dir+"/"+name, b))
 			}
 			if i == 2 || dirs[i+1] != dir {
-				found, err := Find(fs, dir)
+				found, err := offline.Find(fs, dir)
 				must(t, err)
 				list = append(list, found...)
 			}
 		}
-		f, err := Gather(fs, list)
+		f, err := offline.Gather(fs, list)
 		must(t, err)
 		read := 0
-		bad, err := ReadFiles(t.Context(), fs, f, false, func(n *needle.Needle, _ bool) error {
+		bad, err := offline.ReadFiles(t.Context(), fs, f, false, func(n *needle.Needle, _ bool) error {
 			if read++; !bytes.Equal(n.Data, files[n.Key]) {
 				return fmt.Errorf("file %d is deleted, or has other bytes", n.Key)
 			}

@@ -14,6 +14,7 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -35,9 +36,9 @@ func cutBySeaweedFS(t *testing.T, here uint32) *faultfs.FS {
 
 // exported returns the keys that export saves, and the problems that it
 // reports.
-func exported(t *testing.T, fs vfs.FS, f Found) (files, deleted []volume.Key, bad []Finding) {
+func exported(t *testing.T, fs vfs.FS, f offline.Found) (files, deleted []volume.Key, bad []offline.Finding) {
 	t.Helper()
-	bad, err := ReadFiles(t.Context(), fs, f, true, func(n *needle.Needle, gone bool) error {
+	bad, err := offline.ReadFiles(t.Context(), fs, f, true, func(n *needle.Needle, gone bool) error {
 		if gone {
 			deleted = append(deleted, n.Key)
 		} else {
@@ -76,7 +77,7 @@ func TestHealthyShardsAreGood(t *testing.T) {
 					t.Fatalf("files %x, deleted %x", all, gone)
 				}
 			}
-			told := slices.ContainsFunc(bad, func(x Finding) bool { return strings.Contains(x.What, "in shards on other nodes") })
+			told := slices.ContainsFunc(bad, func(x offline.Finding) bool { return strings.Contains(x.What, "in shards on other nodes") })
 			if c.files > 0 && (!slices.Equal(files, all) || len(bad) > 0) || c.files == 0 && !told {
 				t.Errorf("exported %x, want %x; bad: %+v", files, all, bad)
 			}
@@ -167,7 +168,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 		t.Helper()
 		before := everything(t, w.fs, "/d")
 		f := onlyVolume(t, w.fs, "/d")
-		r, info := mustCheck(t, w.fs, f), Inspect(w.fs, f)
+		r, info := mustCheck(t, w.fs, f), offline.Inspect(w.fs, f)
 		if !r.Good || r.Copy != w.copy || info.State != volume.CopyHealthy || info.Shards.Here != 0b101 || info.Files-info.Deleted != 4 {
 			t.Errorf("%s: %+v; %+v", what, r.Findings, info)
 		}

@@ -15,6 +15,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -63,9 +64,9 @@ func prints(t testing.TB, fs vfs.FS, dir string) map[string]uint32 {
 	return files
 }
 
-func onlyVolume(t testing.TB, fs vfs.FS, dir string) Found {
+func onlyVolume(t testing.TB, fs vfs.FS, dir string) offline.Found {
 	t.Helper()
-	list, err := Find(fs, dir)
+	list, err := offline.Find(fs, dir)
 	must(t, err)
 	if len(list) != 1 {
 		t.Fatalf("%d volumes: %v", len(list), list)
@@ -73,16 +74,16 @@ func onlyVolume(t testing.TB, fs vfs.FS, dir string) Found {
 	return list[0]
 }
 
-func mustCheck(t testing.TB, fs vfs.FS, f Found) CheckResult {
+func mustCheck(t testing.TB, fs vfs.FS, f offline.Found) offline.CheckResult {
 	t.Helper()
-	r, err := Check(t.Context(), fs, f, nil)
+	r, err := offline.Check(t.Context(), fs, f, nil)
 	must(t, err)
 	return r
 }
 
-func mustFix(t testing.TB, fs vfs.FS, f Found, dry bool) FixResult {
+func mustFix(t testing.TB, fs vfs.FS, f offline.Found, dry bool) offline.FixResult {
 	t.Helper()
-	r, err := Fix(t.Context(), fs, f, dry, nil)
+	r, err := offline.Fix(t.Context(), fs, f, dry, nil)
 	must(t, err)
 	return r
 }
@@ -116,8 +117,8 @@ func TestDamagedVolumesAreFoundAndMended(t *testing.T) {
 			if sound := slices.Contains(soundCases, c.Case); r.Good != sound {
 				t.Errorf("good is %v: %+v", r.Good, r.Findings)
 			}
-			Inspect(fs, f)
-			if _, err := ReadFiles(t.Context(), fs, f, true, func(*needle.Needle, bool) error { return nil }, nil); err != nil {
+			offline.Inspect(fs, f)
+			if _, err := offline.ReadFiles(t.Context(), fs, f, true, func(*needle.Needle, bool) error { return nil }, nil); err != nil {
 				t.Error(err)
 			}
 			plan := mustFix(t, fs, f, true)
@@ -140,7 +141,7 @@ func TestDamagedVolumesAreFoundAndMended(t *testing.T) {
 			if !lost {
 				loadsWritable(t, after, filepath.Base(f.Base))
 			}
-			if again := mustFix(t, fs, refound(fs, f), false); len(again.Done) > 0 && !lost {
+			if again := mustFix(t, fs, offline.Rescan(fs, f), false); len(again.Done) > 0 && !lost {
 				t.Errorf("a second fix did %q", again.Done)
 			}
 		})
@@ -200,7 +201,7 @@ func TestSoundVolumesOfSeaweedFSAreFoundSound(t *testing.T) {
 		fs := faultfs.New(1)
 		must(t, fs.Mkdir("/d"))
 		unpack(t, fs, filepath.Join("testdata/vectors", name, "files.tar.gz"), "", "/d")
-		list, err := Find(fs, "/d")
+		list, err := offline.Find(fs, "/d")
 		must(t, err)
 		if len(list) == 0 {
 			t.Errorf("%s: no volume", name)
@@ -209,7 +210,7 @@ func TestSoundVolumesOfSeaweedFSAreFoundSound(t *testing.T) {
 			if r := mustCheck(t, fs, f); !r.Good || r.Records == 0 && r.Bytes > format.SuperBlockSize {
 				t.Errorf("%s: %+v", name, r)
 			}
-			if r := Inspect(fs, f); r.State != volume.CopyHealthy || r.Copy != 0 || r.Volume != f.ID {
+			if r := offline.Inspect(fs, f); r.State != volume.CopyHealthy || r.Copy != 0 || r.Volume != f.ID {
 				t.Errorf("%s: %+v", name, r)
 			}
 		}
@@ -226,11 +227,11 @@ func TestRecordsBehindADamagedLengthAreFound(t *testing.T) {
 	flip(t, fs, "/d/40.dat", 456+14) // the size of key 4
 	f := onlyVolume(t, fs, "/d")
 	r := mustCheck(t, fs, f)
-	if r.Good || r.Findings[0].Offset != 456 || r.Findings[0].Fix != fixRecord {
+	if r.Good || r.Findings[0].Offset != 456 || !strings.Contains(r.Findings[0].Fix, "leaves it as it is") {
 		t.Fatalf("%+v", r.Findings)
 	}
 	keys := map[volume.Key]bool{}
-	bad, err := ReadFiles(t.Context(), fs, f, false, func(n *needle.Needle, _ bool) error {
+	bad, err := offline.ReadFiles(t.Context(), fs, f, false, func(n *needle.Needle, _ bool) error {
 		keys[n.Key] = true
 		return nil
 	}, nil)
@@ -259,12 +260,12 @@ func TestAFixThatFailsMayBeRepeated(t *testing.T) {
 			must(t, fs.SyncDir("/"))
 			f := onlyVolume(t, fs, "/d")
 			fs.FailAt(i)
-			_, err := Fix(t.Context(), fs, f, false, nil)
+			_, err := offline.Fix(t.Context(), fs, f, false, nil)
 			fs.SetFault(nil)
 			if i%2 == 0 {
 				fs = fs.Crash(uint64(i))
 			}
-			again, err2 := Fix(t.Context(), fs, onlyVolume(t, fs, "/d"), false, nil)
+			again, err2 := offline.Fix(t.Context(), fs, onlyVolume(t, fs, "/d"), false, nil)
 			if err2 != nil || len(again.Left) > 0 {
 				t.Fatalf("%s, operation %d failed: %v; then %+v, %v", c, i, err, again, err2)
 			}
@@ -278,7 +279,7 @@ func TestAFixThatFailsMayBeRepeated(t *testing.T) {
 
 // closedCopy makes a copy of ours with files 1 to 9, 3 of them deleted, closed
 // cleanly, and returns its base.
-func closedCopy(t *testing.T, fs *faultfs.FS) Found {
+func closedCopy(t *testing.T, fs *faultfs.FS) offline.Found {
 	t.Helper()
 	must(t, fs.Mkdir("/d"))
 	s := openStore(t, fs)
@@ -302,7 +303,7 @@ func TestACopyOfOursIsChecked(t *testing.T) {
 	if r := mustCheck(t, fs, f); !r.Good || len(r.Findings) > 0 || r.Records != 12 || r.Copy != 70 {
 		t.Fatalf("%+v", r)
 	}
-	if r := Inspect(fs, f); r.Copy != 70 || r.Epoch != 2 || r.Files != 9 || r.Deleted != 3 || r.State != volume.CopyHealthy {
+	if r := offline.Inspect(fs, f); r.Copy != 70 || r.Epoch != 2 || r.Files != 9 || r.Deleted != 3 || r.State != volume.CopyHealthy {
 		t.Errorf("%+v", r)
 	}
 	clean := everything(t, fs, "/d")
@@ -327,7 +328,7 @@ func TestACopyOfOursIsChecked(t *testing.T) {
 		}
 		flip(t, fs, f.Base+c.file, c.at)
 		r := mustCheck(t, fs, f)
-		i := slices.IndexFunc(r.Findings, func(x Finding) bool { return x.Offset == c.offset && strings.Contains(x.What, c.what) })
+		i := slices.IndexFunc(r.Findings, func(x offline.Finding) bool { return x.Offset == c.offset && strings.Contains(x.What, c.what) })
 		if name == "epoch" { // the last entry: nobody was told of it
 			i = 0
 		}
@@ -347,7 +348,7 @@ func TestACopyOfOursIsMendedByItsDaemon(t *testing.T) {
 	flip(t, fs, "/d/7.idx", 4*16+7) // the key in the row of key 5
 	must(t, fs.Remove("/d/7.vif"))
 	ckpt := everything(t, fs, "/d")["7.wckpt"]
-	if r := mustFix(t, fs, refound(fs, f), false); len(r.Done) != 1 || len(r.Saved) != 1 || !r.Ours {
+	if r := mustFix(t, fs, offline.Rescan(fs, f), false); len(r.Done) != 1 || len(r.Saved) != 1 || !r.Ours {
 		t.Fatalf("%+v", r)
 	}
 	after := everything(t, fs, "/d")
@@ -366,7 +367,7 @@ func TestACopyOfOursIsMendedByItsDaemon(t *testing.T) {
 
 	flip(t, fs, "/d/7.dat", 8+20) // data that was durable
 	before := everything(t, fs, "/d")
-	if r := mustFix(t, fs, refound(fs, f), false); len(r.Done) > 0 || len(r.Left) != 1 || r.Left[0].Fix != fixCluster || r.Left[0].Key != "1" {
+	if r := mustFix(t, fs, offline.Rescan(fs, f), false); len(r.Done) > 0 || len(r.Left) != 1 || !strings.HasPrefix(r.Left[0].Fix, "the cluster replaces") || r.Left[0].Key != "1" {
 		t.Fatalf("%+v", r)
 	}
 	if !reflect.DeepEqual(before, everything(t, fs, "/d")) {
@@ -378,18 +379,18 @@ func TestADirectoryInUseIsNotFixed(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
-	free, err := LockDir(fs, "/d")
+	free, err := offline.LockDir(fs, "/d")
 	must(t, err)
 	must(t, free.Close())
 	if len(everything(t, fs, "/d")) > 0 {
 		t.Error("locking made a file in a directory that was never a daemon's")
 	}
 	s := openStore(t, fs)
-	if _, err := LockDir(fs, "/d"); err == nil {
+	if _, err := offline.LockDir(fs, "/d"); err == nil {
 		t.Error("the directory of a daemon was locked")
 	}
 	must(t, s.Close())
-	lock, err := LockDir(fs, "/d")
+	lock, err := offline.LockDir(fs, "/d")
 	must(t, err)
 	if _, err := Open(testOptions(fs, "/d")); err == nil {
 		t.Error("a store opened a directory that is being fixed")
@@ -402,16 +403,16 @@ func TestAVolumeThatIsBuiltOpens(t *testing.T) {
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
 	spec := volume.Spec{Collection: "pics", Placement: 1, TTL: volume.TTL{Count: 3, Unit: 3}}
-	b, err := Build(fs, "/d", 9, spec, time.Unix(1e9, 0))
+	b, err := offline.Build(fs, "/d", 9, spec, time.Unix(1e9, 0))
 	must(t, err)
-	big := strings.Repeat("x", buildAt)
+	big := strings.Repeat("x", 1<<20) // fills the buffer of the builder
 	must(t, b.Add(&needle.Needle{Key: 5, Cookie: cookieOf(5), Data: []byte(big)}))
 	must(t, b.Add(&needle.Needle{Key: 2, Cookie: cookieOf(2), Data: []byte("two"), AppendedAt: 77}))
 	if err := b.Add(&needle.Needle{Key: 5, Data: []byte("again")}); volume.Code(err) != "exists" {
 		t.Errorf("a key twice: %v", err)
 	}
 	must(t, b.Add(&needle.Needle{Key: 2, Cookie: cookieOf(2), Tombstone: true, AppendedAt: 78}))
-	if list, err := Find(fs, "/d"); err != nil || len(list) > 0 {
+	if list, err := offline.Find(fs, "/d"); err != nil || len(list) > 0 {
 		t.Errorf("it is seen before it is whole: %v, %v", list, err)
 	}
 	must(t, b.Finish())
@@ -422,14 +423,14 @@ func TestAVolumeThatIsBuiltOpens(t *testing.T) {
 	}
 	s := openStore(t, fs)
 	defer s.Close()
-	v, err := s.Volume(9)
+	v, err := s.Foreign(9)
 	must(t, err)
 	expect(t, v, 5, []byte(big))
 	expect(t, v, 2, nil)
-	if got := v.Spec(); got != spec || !v.Foreign() {
+	if got := v.Spec(); got != spec {
 		t.Errorf("%+v", got)
 	}
-	if _, err := Build(fs, "/d", 9, volume.Spec{}, time.Now()); volume.Code(err) != "exists" {
+	if _, err := offline.Build(fs, "/d", 9, volume.Spec{}, time.Now()); volume.Code(err) != "exists" {
 		t.Errorf("a volume twice: %v", err)
 	}
 }

@@ -95,7 +95,7 @@ const closeLimit = 2 * time.Second
 
 // closeDir closes the volumes of a directory and releases it. If the disk hangs it
 // gives up, and leaves the volumes as a crash would.
-func (s *Store) closeDir(d *volumedir.Dir, volumes []*Volume) error {
+func (s *Store) closeDir(d *volumedir.Dir, volumes []Served) error {
 	if at := s.late[d]; at != nil {
 		go func() {
 			if d, f, mine := at.take(); mine {
@@ -135,13 +135,18 @@ const closers = 32
 
 // closeVolumes closes volumes and sends the result of each to steps. It reports
 // whether names have changed in their directory.
-func (s *Store) closeVolumes(volumes []*Volume, steps chan<- error) bool {
+func (s *Store) closeVolumes(volumes []Served, steps chan<- error) bool {
 	var changed atomic.Bool
 	var g errgroup.Group
 	g.SetLimit(closers)
 	for _, v := range volumes {
 		g.Go(func() error {
-			named, err := v.closeWithoutDirSync()
+			ours, ok := v.(*Volume)
+			if !ok {
+				steps <- closeFiles(v)
+				return nil
+			}
+			named, err := ours.closeWithoutDirSync()
 			if named {
 				changed.Store(true)
 			}

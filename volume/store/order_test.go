@@ -28,7 +28,7 @@ func twoDisks(t *testing.T) (fs *faultfs.FS, s *Store, unwatch func(), hang func
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
-	watching.Go(func() { s.Watch(ctx, func([]*Volume) {}) })
+	watching.Go(func() { s.Watch(ctx, func([]Served) {}) })
 	unwatch = func() { cancel(); watching.Wait() }
 	return fs, s, unwatch, func() func() {
 		stuck := make(chan struct{})
@@ -81,8 +81,8 @@ func TestACopyIsNotMadeOnADiskThatHangs(t *testing.T) {
 		if names, err := fs.ReadDir("/a"); err != nil || strings.Contains(strings.Join(names, " "), "1.") {
 			t.Errorf("left behind: %v, %v", names, err)
 		}
-		if v, err := s.Volume(1); err == nil {
-			t.Errorf("it was made: %s", v.base)
+		if v, err := s.Served(1); err == nil {
+			t.Errorf("it was made: %s", v.Location().Base)
 		}
 		took(t, "create it when the disk is well", 0, nil, create(1))
 		must(t, s.Close())
@@ -113,7 +113,7 @@ func TestACopyOnADiskThatHangsIsRemovedLater(t *testing.T) {
 		work.Wait()
 		release()
 		synctest.Wait()
-		if vs := s.Volumes(); len(vs) > 0 {
+		if vs := s.AllServed(); len(vs) > 0 {
 			t.Errorf("still there: %d", len(vs))
 		}
 		must(t, s.Close())

@@ -56,8 +56,8 @@ func (k keeper) keep(ctx context.Context, d *volumedir.Dir, changed func()) {
 // first files are copied. It reports whether all is well afterwards.
 func (k keeper) round(ctx context.Context, d *volumedir.Dir, changed func()) (well bool) {
 	var harmed []*Volume
-	for _, v := range k.store.all() {
-		if v.dir == d && !v.Foreign() && d.CheckFence() == nil && ctx.Err() == nil && len(k.look(v)) > 0 {
+	for _, v := range ofKind[*Volume](k.store.all()) {
+		if v.dir == d && d.CheckFence() == nil && ctx.Err() == nil && len(k.look(v)) > 0 {
 			harmed = append(harmed, v)
 		}
 	}
@@ -74,9 +74,7 @@ func (k keeper) round(ctx context.Context, d *volumedir.Dir, changed func()) (we
 
 // files lists the open files that v cannot do without.
 func (k keeper) files(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
-	if d, ok := v.dat().(*data); ok {
-		log, _ = d.File.(*vfs.Held)
-	}
+	log, _ = v.dat().File.(*vfs.Held)
 	v.idxMu.Lock()
 	idx, _ = v.idx.(*vfs.Held)
 	v.idxMu.Unlock()
@@ -117,7 +115,7 @@ func (k keeper) look(v *Volume) (names []string) {
 	if missing(format.ExtCopy) {
 		names = append(names, filepath.Base(v.base)+format.ExtCopy)
 	}
-	if was := v.coding.shards.Load(); was != nil && was.Stored != 0 && missing(format.ExtShardMark) && v.coding.shards.Load() == was {
+	if was := v.coding.shards.Load(); was.Usable() && missing(format.ExtShardMark) && v.coding.shards.Load() == was {
 		names = append(names, filepath.Base(v.base)+format.ExtShardMark)
 	}
 	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
@@ -147,13 +145,10 @@ func (k keeper) lookAtLengths(v *Volume) {
 	if v.writable() == nil && v.lengthenIndex() {
 		v.log.Error("another program has cut the index of a copy; rebuilding it", "volume", v.id, "dir", v.dir.Path)
 		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, true)
-		select {
-		case v.opts.bad <- BadPlace{v.id, Place{Offset: format.SuperBlockSize}}:
-		default: // the volume is due for a scrub anyway
-		}
+		v.opts.reportBad(v.id, Place{Offset: format.SuperBlockSize})
 	}
 	kept := v.coding.shards.Load()
-	if kept == nil || kept.Stored == 0 {
+	if !kept.Usable() {
 		return
 	}
 	_, _, shards := k.files(v)
@@ -217,7 +212,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 	log, _, _ := k.files(v)
 	for _, f := range k.orphans(v) {
 		from, path := int64(0), f.Path()
-		if head := v.files.Load().head(); head != nil && f == log {
+		if head := v.dat().Prefix(); head != nil && f == log {
 			from = head.End()
 		}
 		size, err := f.Size()
@@ -264,12 +259,12 @@ func (v *Volume) describeAgain() error {
 	if err := v.changeVif("replication", fmt.Sprintf("%q", v.Spec().Placement)); err != nil {
 		return err
 	}
-	if k := v.coding.shards.Load(); k != nil && k.Stored != 0 {
+	if k := v.coding.shards.Load(); k.Usable() {
 		if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
 			return err
 		}
 	}
-	if k := v.files.Load().head(); k != nil {
+	if k := v.dat().Prefix(); k != nil {
 		if err := errors.Join(v.closeDeleted(), v.tellSeaweedFS(k)); err != nil {
 			return err
 		}

@@ -48,7 +48,7 @@ func removeMatches(t *testing.T, fs vfs.FS, pattern string) {
 func watch(t *testing.T, s *Store) (look func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
-	watching.Go(func() { s.Watch(ctx, func([]*Volume) {}) })
+	watching.Go(func() { s.Watch(ctx, func([]Served) {}) })
 	t.Cleanup(func() { cancel(); watching.Wait() })
 	return func() {
 		time.Sleep(filesEvery)
@@ -60,7 +60,7 @@ func watch(t *testing.T, s *Store) (look func()) {
 func afterPowerCut(t *testing.T, fs *faultfs.FS, change ...func(*Options)) *Volume {
 	s := openStore(t, fs.Crash(0), change...)
 	v, err := s.Volume(7)
-	if err != nil || v.Foreign() || len(v.Epochs()) != 1 {
+	if err != nil || len(v.Epochs()) != 1 {
 		t.Fatalf("the copy is gone: %v; set aside: %v", err, s.Aside())
 	}
 	v.Publish(v.Durable())

@@ -20,11 +20,11 @@ func TestAReadOnlyDiskIsOpenedWhateverWasLeftUnfinished(t *testing.T) {
 	must(t, fs.Remove("/d/"+volumedir.UuidName))
 	fs.SetReadOnly("/d")
 	s = openStore(t, fs)
-	if list := s.Volumes(); len(list) != 1 || list[0].ID() != 7 || !list[0].Frozen() || s.Disks()[0].Fenced == "" {
+	if list := s.AllServed(); len(list) != 1 || list[0].ID() != 7 || !list[0].Frozen() || s.Disks()[0].Fenced == "" {
 		t.Fatalf("%d volumes; set aside: %v; %+v", len(list), s.Aside(), s.Disks())
 	}
 	must(t, s.Remove(7, 70))
-	if len(s.Volumes()) > 0 {
+	if len(s.AllServed()) > 0 {
 		t.Error("a copy that was dropped is still in use")
 	}
 	fs.SetReadOnly("")

@@ -12,172 +12,9 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
-	"weedd/volume/store/volumedir"
+	"weedd/volume/store/reader"
 	"weedd/volume/vfs"
 )
-
-// errNeverMade says that the creation of a copy was not finished, so that
-// nobody was told of it.
-var errNeverMade = errors.New("creation was not finished")
-
-// openVolume opens the files at base. If it fails the volume must be set aside;
-// its files are unchanged then.
-func openVolume(d *volumedir.Dir, base string, id volume.ID, collection string, o *Options) (v *Volume, err error) {
-	v = &Volume{
-		id: id, dir: d, base: base, opts: o, log: o.Log, limit: format.MaxOffset + 1 - format.TombstoneReserve,
-		newest: map[volume.Key]format.Row{}, spec: volume.Spec{Collection: collection, Disk: d.Disk},
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, v.closeFiles())
-		}
-	}()
-	raw, err := vfs.ReadFile(o.FS, base+format.ExtCopy)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return v, err
-	}
-	if err == nil {
-		if v.copy, v.epochs, err = format.DecodeCopyFile(raw, id); err != nil {
-			return v, err
-		}
-		if err := v.recallFailure(); err != nil {
-			return v, err
-		}
-	}
-	if v.Foreign() {
-		opts := *o
-		opts.FS = d.ForeignFS()
-		v.opts = &opts
-	}
-	if err := v.resumeCompaction(); err != nil {
-		return v, err
-	}
-	if v.Foreign() {
-		if coded, err := isCoded(v.opts.FS, base); err != nil {
-			return v, err
-		} else if coded {
-			return v, v.loadShards()
-		}
-	}
-	ext := format.ExtDat
-	if !v.Foreign() {
-		if ext, err = v.loadShardsOf(); err != nil {
-			return v, err
-		}
-	}
-	if err := v.openFiles(ext); err != nil {
-		return v, err
-	}
-	if v.Foreign() {
-		return v, v.loadIndex()
-	}
-	v.believe()
-	if err := v.recover(); err != nil {
-		return v, err
-	}
-	v.settleShards()
-	return v, v.settleCompaction()
-}
-
-// openFiles opens .idx and .dat, which may have another suffix, and reads what tells how to
-// interpret them.
-func (v *Volume) openFiles(ext string) error {
-	if err := v.refuseUnknown(); err != nil {
-		return err
-	}
-	flag := os.O_RDWR
-	if v.Foreign() {
-		flag = os.O_RDONLY
-	}
-	dat, err := v.openOrFreeze(ext, flag)
-	if err != nil {
-		return v.unmade(err)
-	}
-	if !v.Foreign() || ext == format.ExtLog {
-		d := newData(dat)
-		if dat = d; ext == format.ExtLog {
-			d.head.Store(v.coding.shards.Load())
-		}
-	}
-	v.files.Store(newFiles(dat, index.New(0)))
-	if !v.Foreign() { // .idx is a cache and is made again if it is missing
-		if v.idx, err = v.openOrFreeze(format.ExtIdx, flag|os.O_CREATE); err != nil {
-			return err
-		}
-	}
-	info, err := v.opts.FS.Stat(v.base + ext)
-	if err != nil {
-		return err
-	}
-	v.modified = info.Modified
-	if info.Size <= format.SuperBlockSize {
-		if err := v.unmade(nil); err != nil {
-			return err
-		}
-	}
-	if info.Size < format.SuperBlockSize {
-		return fmt.Errorf("%s%s is shorter than a super block", v.base, ext)
-	}
-	vi, err := format.ReadVif(v.opts.FS, v.base)
-	if err != nil {
-		return err
-	}
-	return v.readSuper(vi)
-}
-
-// readSuper reads what the super block and the volume info say about the
-// volume.
-func (v *Volume) readSuper(vi format.VolumeInfo) (err error) {
-	var b [format.SuperBlockSize]byte
-	if !v.isWhole() {
-		b = v.coding.shards.Load().Checkpoint.Super
-	} else {
-		_, err = v.dat().ReadAt(b[:], 0)
-	}
-	if err == nil {
-		v.super, err = format.DecodeSuperBlock(b[:])
-	} else if v.IsErasureCoded() && errors.Is(err, volume.ErrUnavailable) { // it is in a shard on another node
-		v.super, v.alien.blind, err = format.SuperBlock{Version: needle.V3}, true, nil
-	}
-	if err != nil {
-		return err
-	}
-	v.spec.Placement, v.spec.TTL = v.super.Placement, v.super.TTL
-	if vi.Placement != nil {
-		v.spec.Placement = *vi.Placement
-	}
-	v.alien.wide, v.alien.marked = vi.Wide, vi.ReadOnly
-	if vi.Wide && !v.Foreign() {
-		return errors.New("volume info: 5-byte index offsets are not supported in a weedd copy")
-	}
-	return nil
-}
-
-// refuseUnknown returns an error if other files show that this is not a plain
-// volume.
-func (v *Volume) refuseUnknown() error {
-	for _, f := range []struct{ ext, reason string }{
-		{format.ExtNote, "copying the volume from another server was not finished"},
-		{format.ExtShardIndex, "another program has erasure-coded this weedd copy, or has begun to"},
-	} {
-		if f.ext == format.ExtShardIndex && (v.Foreign() || v.coding.shards.Load() != nil) { // foreign and not coded, see isCoded: the encoding was not finished; or the shards are ours
-			continue
-		}
-		if there, err := vfs.Exists(v.opts.FS, v.base+f.ext); err != nil || there {
-			return errors.Join(err, fmt.Errorf("%s exists: %s", v.base+f.ext, f.reason))
-		}
-	}
-	return nil
-}
-
-// unmade turns err into errNeverMade if the copy has no checkpoint, the last
-// file that Create writes.
-func (v *Volume) unmade(err error) error {
-	if there, e := vfs.Exists(v.opts.FS, v.base+format.ExtCheckpoint); v.Foreign() || there || e != nil {
-		return errors.Join(err, e)
-	}
-	return errNeverMade
-}
 
 // recover brings a copy of ours to the state that its files prove (rule R4).
 func (v *Volume) recover() error {
@@ -186,9 +23,6 @@ func (v *Volume) recover() error {
 	}
 	v.forgetOldShards()
 	ckpt, err := v.readCheckpoint()
-	if errors.Is(err, errUnfit) && v.isWhole() {
-		return v.disown(err)
-	}
 	if err != nil {
 		return err
 	}
@@ -199,7 +33,7 @@ func (v *Volume) recover() error {
 	if err := r.loadRows(); err != nil {
 		return err
 	}
-	if v.dat().(*data).InShards(r.pos) { // a start asks no other node
+	if v.dat().InShards(r.pos) { // a start asks no other node
 		return &volume.CorruptError{Volume: v.id, Offset: r.pos, Reason: "the index lacks rows for the part in shards"}
 	}
 	if err := r.walk(); err != nil {
@@ -217,7 +51,7 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 	super := v.super.Encode()
 	none := &format.Checkpoint{Super: super, Durable: format.SuperBlockSize, Committed: format.SuperBlockSize, Sums: format.Sums{}.Extend(super[:])}
 	k := v.coding.shards.Load()
-	marked := k != nil && k.Stored != 0
+	marked := k.Usable()
 	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtCheckpoint)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
@@ -252,7 +86,7 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 	// file.
 	again, err := c.Sums.UpTo(v.dat(), (c.Committed-1)/format.SumBlock*format.SumBlock)
 	if err == nil {
-		again, err = near(again, v.dat(), c.Committed).UpTo(v.dat(), c.Committed)
+		again, err = v.dat().SumsUpTo(again, c.Committed)
 	}
 	if err != nil {
 		return nil, err
@@ -268,19 +102,6 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 		v.noted = c.Committed
 	}
 	return c, nil
-}
-
-// disown opens a copy whose .dat does not match the checkpoint as a foreign one
-// (rule R15).
-func (v *Volume) disown(reason error) error {
-	v.log.Warn("volume is served for reads only", "volume", v.id, "copy", v.copy, "err", reason)
-	v.was, v.copy, v.epochs, v.ours = v.copy, 0, nil, true
-	err := v.idx.Close()
-	v.idx = nil
-	if err != nil {
-		return err
-	}
-	return v.loadIndex()
 }
 
 // recovery is the state of recovering one copy.
@@ -388,8 +209,8 @@ func (r *recovery) cookie(key volume.Key) (volume.Cookie, error) {
 	if at == 0 {
 		return 0, nil
 	}
-	if d := r.v.dat().(*data); d.InShards(at) {
-		return d.head.Load().Cookie(at), nil
+	if d := r.v.dat(); d.InShards(at) {
+		return d.Prefix().Cookie(at), nil
 	}
 	var h [needle.HeaderSize]byte
 	if _, err := r.v.dat().ReadAt(h[:], at); err != nil {
@@ -442,7 +263,7 @@ func (r *recovery) stop(err error) error {
 // finish makes the files match what is in memory.
 func (r *recovery) finish() error {
 	v := r.v
-	v.files.Store(newFiles(v.dat(), r.index))
+	v.files.Store(reader.NewFiles(v.dat(), r.index))
 	if v.Failed() != nil { // its files stay as they are
 		return r.trim()
 	}

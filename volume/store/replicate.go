@@ -14,7 +14,8 @@ import (
 // SeaweedFS gets the files. Errors are as for Remove; the old value stays then.
 func (s *Store) Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) error {
 	err := s.order(id, func(*order) error {
-		d, _, v, err := s.find(id, copy, false)
+		d, _, served, err := s.find(id, copy, false)
+		v, _ := served.(*Volume)
 		switch {
 		case err != nil:
 			return err

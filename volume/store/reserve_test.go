@@ -34,7 +34,7 @@ func TestDeletionsGiveRoomBackOnADiskThatIsFull(t *testing.T) {
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 2 * keep})
 		ctx, cancel := context.WithCancel(t.Context())
 		var watching sync.WaitGroup
-		watching.Go(func() { s.Watch(ctx, func([]*Volume) {}) })
+		watching.Go(func() { s.Watch(ctx, func([]Served) {}) })
 		defer watching.Wait()
 		defer cancel()
 		time.Sleep(volumedir.WriteProbeEvery * volumedir.CheckEvery)

@@ -59,7 +59,7 @@ func TestAVolumeAtRestIsNotWritten(t *testing.T) {
 		}
 		for range 2 {
 			s = openStore(t, fs, func(o *Options) { o.Sync = mode })
-			if n := len(s.Volumes()); n != 11 {
+			if n := len(s.AllServed()); n != 11 {
 				t.Fatalf("%d volumes", n)
 			}
 			must(t, s.Close())

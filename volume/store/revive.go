@@ -20,7 +20,7 @@ const pageSize = 4096
 
 // Revive ends the failure of v. It durably rewrites all that its checkpoint does not cover,
 // and returns the copy as a restart would open it. After an error v stays in use, as failed.
-func (s *Store) Revive(v *Volume) (*Volume, error) {
+func (s *Store) Revive(v *Volume) (Served, error) {
 	if err := s.clearFailure(v); err != nil {
 		return nil, fmt.Errorf("revive volume %d: %w", v.id, err)
 	}
@@ -29,7 +29,7 @@ func (s *Store) Revive(v *Volume) (*Volume, error) {
 
 func (s *Store) clearFailure(v *Volume) error {
 	fs := v.opts.FS
-	if v.Failed() == nil || v.frozen || v.Foreign() || v.closed.Load() {
+	if v.Failed() == nil || v.frozen || v.closed.Load() {
 		return volume.ErrStale
 	}
 	if err := v.dir.CheckWritable(); err != nil {

@@ -27,8 +27,9 @@ func TestARevivedCopyKeepsItsWritesOverAPowerCut(t *testing.T) {
 			t.Fatalf("revived on a disk that fails: %v", err)
 		}
 		disk.SetFault(nil)
-		v, err = s.Revive(v)
+		revived, err := s.Revive(v)
 		must(t, err)
+		v = revived.(*Volume)
 		must(t, write(v, record(t, v, 3, []byte("after"))))
 
 		s, _ = withLedger(t, disk.Crash(seed), home.Crash(seed))

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
 	"weedd/volume/vfs"
 )
 
@@ -59,10 +60,8 @@ func (v *Volume) ScrubState() format.ScrubState {
 		return *s
 	}
 	s := format.ScrubState{Pos: format.SuperBlockSize}
-	if !v.Foreign() {
-		if b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtScrub); err == nil {
-			s, _ = format.DecodeScrubState(b, v.id, v.copy, v.revision())
-		}
+	if b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtScrub); err == nil {
+		s, _ = format.DecodeScrubState(b, v.id, v.copy, v.revision())
 	}
 	v.scrubbed.CompareAndSwap(nil, &s)
 	return *v.scrubbed.Load()
@@ -94,7 +93,7 @@ var errReplaced = fmt.Errorf("%w: a compaction has replaced the files", volume.E
 // each whole MiB against the sum that was kept when it was appended. Damage in
 // .dat is repaired from another copy, damage in an index from .dat. Scrub may be
 // called at any time, by one goroutine. If a compaction replaces the files the
-// pass starts over (volume.ErrStale). In a foreign volume nothing is repaired.
+// pass starts over (volume.ErrStale).
 func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 	if o.Read == nil {
 		o.Read = func(int64) {}
@@ -104,12 +103,7 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 		left = left || !d.Repaired
 		found(d)
 	}
-	var err error
-	if v.Foreign() {
-		err = v.scrubForeign(ctx, o)
-	} else {
-		err = v.scrubOwn(ctx, o)
-	}
+	err := v.scrubOwn(ctx, o)
 	state := v.ScrubState()
 	switch {
 	case err == nil:
@@ -127,52 +121,25 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 	return nil
 }
 
-// scrubForeign is Check at a limited rate.
-func (v *Volume) scrubForeign(ctx context.Context, o Scrub) error {
-	f := refound(v.opts.FS, Found{ID: v.id, Collection: v.spec.Collection, Base: v.base})
-	for _, d := range v.opts.Dirs {
-		f.Dirs = append(f.Dirs, d.Path)
-	}
-	pace := &pacer{rate: o.Rate}
-	r, err := Check(ctx, v.opts.FS, f, func(n int64) {
-		o.Read(n)
-		_ = pace.wait(ctx, n) // Check looks at ctx itself
-	})
-	for _, x := range problems(r.Findings) {
-		if x.madeUp {
-			continue
-		}
-		key, _ := strconv.ParseUint(x.Key, 16, 64) // 0 for "": about no file
-		at := Place{Offset: x.Offset}
-		if format.IsShard(x.File) {
-			at.File = x.File
-		}
-		o.Found(Damage{Place: at, Key: volume.Key(key), What: x.Path + ": " + x.What, Err: "the volume is foreign"})
-	}
-	return err
-}
-
 // scrubPass is one pass over a copy of ours.
 type scrubPass struct {
 	Scrub
 	v       *Volume
-	files   *files
+	files   *reader.Files
 	idxRows rowReader
 	walker  format.Walker
 	end     int64       // where the pass ends
 	sums    format.Sums // up to end
 	cuts    int
-	head    *kept        // what is only in shards, and is checked there; nil if nothing is
-	block   int64        // that is being read
-	inBlock []format.Row // records that lie in it
-	lame    []format.Row // records that are bad and could not be repaired
+	head    *datfile.Shards // what is only in shards, and is checked there; nil if nothing is
+	block   int64           // that is being read
+	inBlock []format.Row    // records that lie in it
+	lame    []format.Row    // records that are bad and could not be repaired
 	pace    *pacer
 }
 
 func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
-	if k := v.opts.keeper; k.fs != nil { // tools that only read have none
-		k.scrub(ctx, v, o.Found)
-	}
+	v.opts.keeper.scrub(ctx, v, o.Found)
 	state := v.ScrubState()
 	v.mu.Lock()
 	s := &scrubPass{
@@ -180,7 +147,7 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 		cuts: v.cuts, idxRows: rowReader{v: v}, pace: &pacer{rate: o.Rate},
 	}
 	v.mu.Unlock()
-	s.head = s.files.head()
+	s.head = datOf(s.files).Prefix()
 	if o.Anew {
 		state.Pos = format.SuperBlockSize
 	}
@@ -242,7 +209,7 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 	if s.v.files.Load() != s.files {
 		return 0, errReplaced
 	}
-	if s.files.head() != s.head {
+	if datOf(s.files).Prefix() != s.head {
 		return 0, errShards
 	}
 	row, rowErr := s.idxRows.next(pos)
@@ -477,7 +444,7 @@ func (v *Volume) mendRow(number int64, row format.Row) error {
 
 // placed reports whether the index has the record of row, or a later one of its
 // key. With mend it adds the record if it is missing.
-func (v *Volume) placed(f *files, row format.Row, mend bool) bool {
+func (v *Volume) placed(f *reader.Files, row format.Row, mend bool) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.files.Load() != f {
@@ -496,7 +463,7 @@ func (v *Volume) placed(f *files, row format.Row, mend bool) bool {
 }
 
 // forget removes from the index a key that has no record: its row was wrong.
-func (v *Volume) forget(f *files, row format.Row) {
+func (v *Volume) forget(f *reader.Files, row format.Row) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if p := f.Index.Get(row.Key); v.files.Load() == f && p.Offset() == row.Offset {
@@ -507,9 +474,6 @@ func (v *Volume) forget(f *files, row format.Row) {
 // Mend checks the record at a place, or the block of a shard, as Scrub does, and repairs
 // it if it is bad. It reports whether it was.
 func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
-	if v.Foreign() {
-		return false, nil
-	}
 	if at.File != "" {
 		return v.mendShard(ctx, at, o)
 	}
@@ -518,7 +482,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
 	}
-	if f.Dat.(*data).InShards(offset) {
+	if datOf(f).InShards(offset) {
 		return v.mendInShards(f, row, o), nil
 	}
 	rec := make([]byte, row.End(needle.V3)-offset)
@@ -546,7 +510,7 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 	if err != nil || uint16(generation) != revision || row.End(needle.V3)-offset != length {
 		return nil, fmt.Errorf("record at %d of volume %d, generation %d: %w: %w", offset, v.id, generation, volume.ErrStale, cmpErr(err))
 	}
-	if k := f.head(); k != nil && offset >= k.End() {
+	if k := datOf(f).Prefix(); k != nil && offset >= k.End() {
 		s.head = k
 	}
 	rec := make([]byte, length)
@@ -562,7 +526,7 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 	case v.files.Load() != f:
 		return nil, fmt.Errorf("record at %d of volume %d: %w", offset, v.id, errReplaced)
 	}
-	return nil, v.corrupt(offset, err.Error())
+	return nil, &volume.CorruptError{Volume: v.id, Offset: offset, Reason: err.Error()}
 }
 
 // cmpErr returns err or, if that is nil, says that there is another record.

@@ -249,11 +249,11 @@ func TestScrubOfAForeignVolumeWritesNothing(t *testing.T) {
 	unpack(t, fs, "testdata/vectors/damage/files.tar.gz", "flip-data/in/", "/d")
 	s := openStore(t, fs)
 	defer s.Close()
-	v, err := s.Volume(40)
+	v, err := s.Foreign(40)
 	must(t, err)
 	before := everything(t, fs, "/d")
 	var found []Damage
-	must(t, v.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
+	must(t, s.ScrubForeign(t.Context(), v, Scrub{Found: func(d Damage) { found = append(found, d) }}))
 	if len(found) != 1 || found[0].Offset != 8 || found[0].Repaired || v.ScrubState().Done.IsZero() {
 		t.Errorf("%+v", found)
 	}
@@ -286,7 +286,7 @@ func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 			must(t, has(v, 1, []byte("ONE")))
 			must(t, has(v, 2, nil))
 			var found []Damage
-			must(t, v.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
+			must(t, s.ScrubForeign(t.Context(), v, Scrub{Found: func(d Damage) { found = append(found, d) }}))
 			if len(found) != spoilt {
 				t.Errorf("index %s, %d bad records: %+v", what, spoilt, found)
 			}

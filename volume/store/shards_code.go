@@ -14,16 +14,11 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
-
-// The first bytes of a .dat, all committed, may be kept in shards (volume.Coding). The
-// rest is then in .wlog, which is .dat under another name, with a hole in front: offsets,
-// checksums and everything else stay as they are. So the file's name shows how the
-// beginning is kept, and changes in one step. The file is named .dat only while it is
-// complete.
 
 // CodingState says how the beginning of a copy's .dat is kept. The zero value is that of a
 // copy without shards.
@@ -47,26 +42,32 @@ type Seed struct {
 
 // coding is a volume's state for its own shards.
 type coding struct {
-	work    iolock.Mutex // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
-	deleted vfs.File     // .ecj, while the beginning is only in shards; guarded by idxMu
-	others  []byte       // keys that another program has deleted, as in .wecj; guarded by idxMu
-	shards  atomic.Pointer[kept]
-	lost    atomic.Pointer[lostFiles] // see FindLost
-	stop    context.CancelFunc        // ends Code and Restore; guarded by mu
+	work    iolock.Mutex                   // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
+	deleted vfs.File                       // .ecj, while the beginning is only in shards; guarded by idxMu
+	others  []byte                         // keys that another program has deleted, as in .wecj; guarded by idxMu
+	shards  atomic.Pointer[datfile.Shards] // nil for most copies
+	lost    atomic.Pointer[lostFiles]      // see FindLost
+	stop    context.CancelFunc             // ends Code and Restore; guarded by mu
 }
 
-// kept is the set of shards that a copy keeps; nil for most copies. While keep is 0, the
-// shards are being created or removed.
-type kept struct {
-	format.ShardMark
-	v    *Volume
-	File *erasure.File // nil if keep is 0
+// shardOptions returns how the shards of v are opened.
+func (v *Volume) shardOptions() datfile.ShardOptions {
+	return datfile.ShardOptions{
+		FS: v.opts.FS, Base: v.base, Small: v.opts.Small, Log: v.log,
+		Remote: func() erasure.Far {
+			if v.opts.Far == nil {
+				return nil
+			}
+			return v.opts.Far(v.id)
+		},
+		OnBad: func(shard int, offset int64) { v.opts.reportBad(v.id, Place{format.ShardExt(shard), offset}) },
+	}
 }
 
 // Coding returns how the beginning of .dat is kept.
 func (v *Volume) Coding() CodingState {
 	k := v.coding.shards.Load()
-	if k == nil || k.Stored == 0 || v.Foreign() {
+	if !k.Usable() {
 		return CodingState{}
 	}
 	return CodingState{
@@ -76,7 +77,7 @@ func (v *Volume) Coding() CodingState {
 }
 
 // isWhole reports whether .dat still has its beginning.
-func (v *Volume) isWhole() bool { return v.files.Load().head() == nil }
+func (v *Volume) isWhole() bool { return v.dat().Prefix() == nil }
 
 // Code makes the copy keep exactly the shards in keep, of the first c.End bytes of .dat,
 // which must be committed. Missing shards are made next to .dat: these bytes are read once
@@ -125,12 +126,9 @@ func (v *Volume) haltCoding() (done func()) {
 
 // endCoding is called when a volume is closed. It ends work on the shards, and closes
 // them.
-func (v *Volume) endCoding() (err error) {
+func (v *Volume) endCoding() error {
 	defer v.haltCoding()()
-	if k := v.coding.shards.Load(); k != nil && k.File != nil {
-		err = k.File.Close()
-	}
-	return errors.Join(err, v.closeDeleted())
+	return errors.Join(v.coding.shards.Load().Close(), v.closeDeleted())
 }
 
 func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
@@ -168,7 +166,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 }
 
 // addShards makes the missing shards, or none of them.
-func (v *Volume) addShards(ctx context.Context, k *kept, missing uint32, pace func(n int) error) (err error) {
+func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint32, pace func(n int) error) (err error) {
 	var m format.ShardMark
 	if err = v.roomFor("the shards", int64(bits.OnesCount32(missing))*k.Layout(v.opts.Small).Length()); err == nil {
 		m, err = v.makeShards(ctx, k, missing, pace)
@@ -206,7 +204,7 @@ func (v *Volume) leaveShards(keep uint32) error {
 }
 
 // beginShards durably notes that shards will be made.
-func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
+func (v *Volume) beginShards(c volume.Coding) (*datfile.Shards, error) {
 	if c.End <= format.SuperBlockSize || c.End > v.Committed() {
 		return nil, fmt.Errorf("%w: %d bytes are committed, not %d", volume.ErrStale, v.Committed(), c.End)
 	}
@@ -228,7 +226,7 @@ func (v *Volume) beginShards(c volume.Coding) (*kept, error) {
 	if v.build != nil || v.readyMark() != nil {
 		return nil, fmt.Errorf("%w: the volume is being compacted", volume.ErrUnavailable)
 	}
-	k := &kept{v: v, ShardMark: format.ShardMark{Data: c.Data, Parity: c.Parity}}
+	k := &datfile.Shards{ShardMark: format.ShardMark{Data: c.Data, Parity: c.Parity}}
 	ckpt, err := v.checkpointAt(c.End)
 	if err != nil {
 		return nil, err
@@ -281,9 +279,9 @@ func (v *Volume) checkpointAt(end int64) (*format.Checkpoint, error) {
 
 // makeShards makes shards next to those that k has. They count once the mark that it returns
 // is durable.
-func (v *Volume) makeShards(ctx context.Context, k *kept, shards uint32, pace func(n int) error) (m format.ShardMark, err error) {
+func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint32, pace func(n int) error) (m format.ShardMark, err error) {
 	first := k.Stored == 0
-	from := &checked{ctx: ctx, v: v, dat: v.dat().(*data), sums: k.Checkpoint.Sums, pace: pace, rows: first}
+	from := &checked{ctx: ctx, v: v, dat: v.dat(), sums: k.Checkpoint.Sums, pace: pace, rows: first}
 	e, err := erasure.NewEncoder(from, k.Layout(v.opts.Small))
 	if err != nil {
 		return m, err
@@ -368,7 +366,7 @@ func (v *Volume) sumRows(n int64) (sum uint32, err error) {
 
 // keepShards replaces the mark by m, whose shards count from then on.
 func (v *Volume) keepShards(m format.ShardMark) error {
-	now, err := v.openKept(m)
+	now, err := datfile.OpenShards(m, v.shardOptions())
 	if err != nil {
 		return err
 	}
@@ -376,40 +374,11 @@ func (v *Volume) keepShards(m format.ShardMark) error {
 		return errors.Join(err, now.File.Close())
 	}
 	before := v.coding.shards.Swap(now)
-	if d := v.dat().(*data); d.head.Load() != nil {
-		d.head.Store(now)
+	if d := v.dat(); d.Prefix() != nil {
+		d.SetPrefix(now)
 	}
-	before.Close()
+	before.Discard()
 	return nil
-}
-
-// Close closes the shards, which no longer count.
-func (k *kept) Close() {
-	if k.File == nil {
-		return
-	}
-	if err := k.File.Close(); err != nil {
-		k.v.log.Warn("could not close shards", "volume", k.v.id, "err", err)
-	}
-}
-
-// openKept opens the shards of m that are here. One that is missing or too short is lost.
-func (v *Volume) openKept(m format.ShardMark) (*kept, error) {
-	k := &kept{ShardMark: m, v: v}
-	o := erasure.Options{FS: v.opts.FS, Layout: k.Layout(v.opts.Small), Shards: map[int]string{}, Sums: m.Sums, Far: true, Bad: k.ReportBad}
-	for i := range m.Data + m.Parity {
-		if m.Stored>>i&1 == 1 {
-			o.Shards[i] = v.base + format.ShardExt(i)
-		}
-	}
-	var err error
-	if k.File, err = erasure.Open(o); err != nil {
-		return nil, err
-	}
-	if lost := m.Stored &^ k.File.Here(); lost != 0 {
-		v.log.Error("shards are lost", "volume", v.id, "copy", v.copy, "shards", format.ShardList(lost))
-	}
-	return k, nil
 }
 
 // ShardAt reads from a shard: from its file here, or from .dat while that is whole; never
@@ -418,7 +387,7 @@ func (v *Volume) openKept(m format.ShardMark) (*kept, error) {
 func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
 	for {
 		k := v.coding.shards.Load()
-		err := k.shardAt(p, shard, at, check)
+		err := k.ReadShard(v.dat(), p, shard, at, check)
 		if err == nil {
 			return nil
 		}
@@ -426,26 +395,4 @@ func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
 			return fmt.Errorf("read shard %d of volume %d at %d: %w", shard, v.id, at, err)
 		}
 	}
-}
-
-func (k *kept) shardAt(p []byte, shard int, at int64, check bool) error {
-	if k == nil || k.Stored == 0 {
-		return fmt.Errorf("%w: the volume is not in shards here", volume.ErrUnavailable)
-	}
-	err := k.File.ReadShard(p, shard, at, check)
-	if err == nil {
-		return nil
-	}
-	d, ok := k.v.dat().(*data)
-	if !ok || d.head.Load() != nil {
-		return fmt.Errorf("%w: %w", volume.ErrUnavailable, err)
-	}
-	e, err := erasure.NewEncoder(d.File, k.Layout(k.v.opts.Small))
-	if err == nil {
-		err = e.ReadShard(p, shard, at)
-	}
-	if err == nil && d.head.Load() != nil { // the beginning was shed meanwhile
-		err = volume.ErrUnavailable
-	}
-	return err
 }

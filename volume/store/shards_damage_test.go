@@ -14,6 +14,7 @@ import (
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -168,10 +169,10 @@ func TestARewriteNamesTheFilesThatItLoses(t *testing.T) {
 		t.Fatalf("the files %v cannot be read, and %v are named; want %v", got, v.Lost(), want)
 	}
 
-	found, err := Find(s.disks[0], "/d")
+	found, err := offline.Find(s.disks[0], "/d")
 	must(t, errors.Join(err, v.Flush()))
 	exported := 0
-	bad, err := ReadFiles(t.Context(), s.disks[0], found[0], false, func(*needle.Needle, bool) error { exported++; return nil }, func(int64) {})
+	bad, err := offline.ReadFiles(t.Context(), s.disks[0], found[0], false, func(*needle.Needle, bool) error { exported++; return nil }, func(int64) {})
 	if err != nil || len(bad) != len(want) || exported != len(s.files)-len(want) {
 		t.Errorf("an export has %d files, and lacks %+v: %v", exported, bad, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"weedd/volume"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
@@ -16,7 +17,7 @@ import (
 
 // openCoded durably puts a volume in shards on a disk, with this journal, and
 // opens it.
-func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *Volume) {
+func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *foreign.Volume) {
 	t.Helper()
 	_, files := newCoded(t)
 	fs := faultfs.New(1)
@@ -34,7 +35,7 @@ func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *Volume) {
 }
 
 // deleteCoded deletes a file in the way of a node that has all shards.
-func deleteCoded(v *Volume, key volume.Key, cookie volume.Cookie) (size int64, err error) {
+func deleteCoded(v *foreign.Volume, key volume.Key, cookie volume.Cookie) (size int64, err error) {
 	if size, err = v.CheckDeletion(context.Background(), nil, volume.Deletion{Key: key, Cookie: cookie}, volume.DeleteOwn); err == nil {
 		err = v.Delete(key)
 	}
@@ -42,7 +43,7 @@ func deleteCoded(v *Volume, key volume.Key, cookie volume.Cookie) (size int64, e
 }
 
 // storedCookie is the cookie of a file, read from the volume itself.
-func storedCookie(t *testing.T, v *Volume, key volume.Key) volume.Cookie {
+func storedCookie(t *testing.T, v *foreign.Volume, key volume.Key) volume.Cookie {
 	t.Helper()
 	r, _ := v.Lookup(key)
 	h, err := v.ReadHeader(r)

@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
@@ -33,7 +34,7 @@ const (
 )
 
 // tellSeaweedFS creates the files for SeaweedFS that are missing.
-func (v *Volume) tellSeaweedFS(k *kept) error {
+func (v *Volume) tellSeaweedFS(k *datfile.Shards) error {
 	if err := v.openDeleted(k); err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (v *Volume) untellSeaweedFS() error {
 
 // putSortedRows makes .ecx: a row for each file that was live at the end of what is in
 // shards.
-func (v *Volume) putSortedRows(k *kept) error {
+func (v *Volume) putSortedRows(k *datfile.Shards) error {
 	x, err := v.indexAt(context.Background(), k.End())
 	if err != nil {
 		return err
@@ -100,7 +101,7 @@ func (v *Volume) putSortedRows(k *kept) error {
 }
 
 // openDeleted brings .ecj up to date, and keeps it open for noteDeletions.
-func (v *Volume) openDeleted(k *kept) error {
+func (v *Volume) openDeleted(k *datfile.Shards) error {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	if v.coding.deleted != nil {
@@ -170,7 +171,7 @@ func (v *Volume) DeletedByOthers() []volume.Key {
 func (v *Volume) living(keys []byte) (living []volume.Key) {
 	for ; len(keys) >= format.DeletedKeySize; keys = keys[format.DeletedKeySize:] {
 		key := volume.Key(binary.BigEndian.Uint64(keys))
-		if r, ok := v.Latest(key); ok && !r.Deleted() && v.dat().(*data).InShards(r.Offset) {
+		if r, ok := v.Latest(key); ok && !r.Deleted() && v.dat().InShards(r.Offset) {
 			living = append(living, key)
 		}
 	}

@@ -59,7 +59,7 @@ func (v *Volume) Lost() (ids []volume.FileID) {
 	}
 	for _, l := range known.list {
 		r, ok := v.Lookup(l.id.Key)
-		if ok && r.Size == needle.LostSize && (r.Offset == l.offset || r.in.Number != known.in) { // a compaction moves the mark
+		if ok && r.Size == needle.LostSize && (r.Offset == l.offset || r.Files().Number != known.in) { // a compaction moves the mark
 			ids = append(ids, l.id)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 )
 
@@ -19,7 +20,7 @@ import (
 // rewriter reads the records of a rewrite that are only in shards.
 type rewriter struct {
 	v      *Volume
-	kept   *kept
+	kept   *datfile.Shards
 	shards erasure.Salvage
 	walker format.Walker
 }
@@ -27,7 +28,7 @@ type rewriter struct {
 // newRewriter returns nil for a copy that has all of .dat. gone are the shards that are not
 // waited for.
 func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
-	k := v.files.Load().head()
+	k := v.dat().Prefix()
 	if k == nil {
 		return nil, nil
 	}
@@ -38,7 +39,7 @@ func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
 	case sum != k.RowsSum:
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
-	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.WithRemote(), Gone: gone}}
+	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.WithRemote(context.Background()), Gone: gone}}
 	r.walker = format.Walker{F: r, Version: needle.V3, Size: k.End()}
 	return r, nil
 }

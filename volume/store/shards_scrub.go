@@ -7,10 +7,10 @@ import (
 	"os"
 
 	"weedd/volume"
-	"weedd/volume/erasure"
 	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
-	"weedd/volume/vfs"
+	"weedd/volume/store/reader"
 )
 
 // What is in shards is not scrubbed record by record. Each block of a shard has a
@@ -32,28 +32,12 @@ func (s *Store) Bad() <-chan BadPlace { return s.opts.bad }
 // maxBad is how many bad places wait for a listener at most.
 const maxBad = 64
 
-func (k *kept) ReportBad(shard int, n int64) {
-	from, _ := k.File.Span(shard, n)
-	select {
-	case k.v.opts.bad <- BadPlace{k.v.id, Place{format.ShardExt(shard), from}}:
-	default:
-	}
-}
-
-// head returns what is only in shards; nil if .dat has everything.
-func (f *files) head() *kept {
-	if d, ok := f.Dat.(*data); ok {
-		return d.head.Load()
-	}
-	return nil
-}
-
 // shards checks the shards that are here, from where the state says. If the beginning of
 // .dat is only in them, progress here counts as progress in that part of .dat. Otherwise
 // they are checked before all of .dat.
 func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 	k, from := s.v.coding.shards.Load(), state.Pos
-	if k == nil || k.Stored == 0 || s.head == nil && from > format.SuperBlockSize {
+	if !k.Usable() || s.head == nil && from > format.SuperBlockSize {
 		return nil
 	}
 	type block struct {
@@ -91,7 +75,7 @@ func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 }
 
 // shard checks a block of a shard, and repairs it if it is bad.
-func (s *scrubPass) shard(ctx context.Context, k *kept, shard int, n int64) error {
+func (s *scrubPass) shard(ctx context.Context, k *datfile.Shards, shard int, n int64) error {
 	good, err := k.File.Look(shard, n, func(n int) error {
 		s.Read(int64(n))
 		return s.pace.wait(ctx, int64(n))
@@ -106,7 +90,7 @@ func (s *scrubPass) shard(ctx context.Context, k *kept, shard int, n int64) erro
 	case good:
 		return nil
 	}
-	d := k.mend(ctx, shard, n, err)
+	d := s.v.mendBlock(ctx, k, shard, n, err)
 	if !d.Repaired && s.v.coding.shards.Load() != k {
 		return errShards
 	}
@@ -194,14 +178,14 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 	return nil
 }
 
-// mend repairs a block of a shard that is bad or, as why says, cannot be read.
-func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
+// mendBlock repairs a block of a shard that is bad or, as why says, cannot be read.
+func (v *Volume) mendBlock(ctx context.Context, k *datfile.Shards, shard int, n int64, why error) Damage {
 	from, to := k.File.Span(shard, n)
 	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
 	}
-	err := k.rewrite(ctx, shard, n)
+	err := v.rewriteBlock(ctx, k, shard, n)
 	if err == nil {
 		var good bool
 		if good, err = k.File.Look(shard, n, nil); err == nil && !good {
@@ -215,43 +199,9 @@ func (k *kept) mend(ctx context.Context, shard int, n int64, why error) Damage {
 	return d
 }
 
-// compute computes a block of a shard: from .dat while that is whole, or else from other
-// shards.
-func (k *kept) compute(ctx context.Context, shard int, n int64) ([]byte, error) {
-	if d := k.v.dat().(*data); d.head.Load() == nil {
-		if b, err := k.File.With(ctx, &cutHere{k, d.File}).Block(nil, shard, n); err == nil {
-			return b, nil
-		}
-	}
-	f := k.File
-	if k.v.opts.Far != nil {
-		f = f.With(ctx, k.v.opts.Far(k.v.id))
-	}
-	return f.Block(nil, shard, n)
-}
-
-// cutHere computes all shards from a .dat that is whole.
-type cutHere struct {
-	k   *kept
-	dat vfs.File
-}
-
-// Has implements erasure.Far.
-func (*cutHere) Has(int) bool { return true }
-
-// ReadShard implements erasure.Far.
-func (c *cutHere) ReadShard(_ context.Context, p []byte, shard int, at int64, _ bool) error {
-	e, err := erasure.NewEncoder(c.dat, c.k.Layout(c.k.v.opts.Small))
-	if err != nil {
-		return err
-	}
-	return e.ReadShard(p, shard, at)
-}
-
-// rewrite computes a block of a shard and durably writes it in place. If the fsync fails the
+// rewriteBlock computes a block of a shard and durably writes it in place. If the fsync fails the
 // copy has failed.
-func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
-	v := k.v
+func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int, n int64) (err error) {
 	if err := v.writable(); err != nil {
 		return err
 	}
@@ -263,7 +213,7 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 	if v.coding.shards.Load() != k { // the file may be of shards that were made since
 		return errShards
 	}
-	b, err := k.compute(ctx, shard, n)
+	b, err := k.ComputeBlock(ctx, v.dat(), shard, n)
 	if err != nil {
 		return err
 	}
@@ -280,7 +230,7 @@ func (k *kept) rewrite(ctx context.Context, shard int, n int64) (err error) {
 // mendShard is Mend for a block of a shard.
 func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error) {
 	k := v.coding.shards.Load()
-	if k == nil || k.Stored == 0 {
+	if !k.Usable() {
 		return false, nil
 	}
 	for _, i := range format.ShardList(k.File.Here()) {
@@ -292,7 +242,7 @@ func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error)
 			if good || errors.Is(err, os.ErrClosed) {
 				return false, nil
 			}
-			if d := k.mend(ctx, i, n, err); d.Repaired || v.coding.shards.Load() == k {
+			if d := v.mendBlock(ctx, k, i, n, err); d.Repaired || v.coding.shards.Load() == k {
 				o.Found(d)
 			}
 			return true, nil
@@ -304,7 +254,7 @@ func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error)
 // mendInShards checks a record that is only in shards, and could not be read. It checks
 // the shards that have the record against their checksums; bad blocks that this read finds
 // are repaired through Bad. It reports what stays bad.
-func (v *Volume) mendInShards(f *files, row format.Row, o Scrub) bool {
+func (v *Volume) mendInShards(f *reader.Files, row format.Row, o Scrub) bool {
 	rec := make([]byte, row.End(needle.V3)-row.Offset)
 	err := v.ReadChecked(f, rec, row.Offset)
 	if err == nil {
@@ -315,4 +265,13 @@ func (v *Volume) mendInShards(f *files, row format.Row, o Scrub) bool {
 	}
 	o.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: err.Error(), Err: "the shards with this record are damaged or unreachable, and too few others are available"})
 	return true
+}
+
+// reportBad passes a damaged place to Store.Bad. If too many are waiting, it is left to the next
+// scrub.
+func (o *Options) reportBad(id volume.ID, at Place) {
+	select {
+	case o.bad <- BadPlace{id, at}:
+	default:
+	}
 }

@@ -31,7 +31,7 @@ type Source interface {
 // Seed returns what a new copy needs from this one, in addition to shards and rows.
 func (v *Volume) Seed() (Seed, error) {
 	k := v.coding.shards.Load()
-	if k == nil || k.Stored == 0 {
+	if !k.Usable() {
 		return Seed{}, fmt.Errorf("%w: volume %d has no shards here", volume.ErrUnavailable, v.id)
 	}
 	seed := Seed{Mark: k.Encode(), Rows: k.Checkpoint.Rows}
@@ -47,7 +47,7 @@ func (v *Volume) Seed() (Seed, error) {
 // returns up to len(p) bytes, and 0 at the end of these rows.
 func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
 	k := v.coding.shards.Load()
-	if k == nil || k.Stored == 0 || at < 0 {
+	if !k.Usable() || at < 0 {
 		return 0, fmt.Errorf("%w: volume %d has no shards here, or no row at %d", volume.ErrUnavailable, v.id, at)
 	}
 	p = p[:max(min(int64(len(p)), k.Checkpoint.Rows*format.RowSize-at), 0)]

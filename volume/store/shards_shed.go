@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"weedd/volume"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
@@ -36,11 +37,11 @@ func (v *Volume) shedHead() error {
 		return err
 	}
 	k := v.coding.shards.Load()
-	if k == nil || k.Stored == 0 {
+	if !k.Usable() {
 		return fmt.Errorf("%w: the copy has no shards", volume.ErrStale)
 	}
-	d := v.dat().(*data)
-	if lost := k.Stored &^ k.File.Here(); lost != 0 && d.head.Load() == nil {
+	d := v.dat()
+	if lost := k.Lost(); lost != 0 && d.Prefix() == nil {
 		return fmt.Errorf("%w: shards %v are lost", volume.ErrUnavailable, format.ShardList(lost))
 	}
 	// Whatever failed before, the mark and the new name are on disk before anything is
@@ -53,11 +54,11 @@ func (v *Volume) shedHead() error {
 
 // leaveHead leaves the beginning of .dat to the shards. It renames the file before it
 // frees any space.
-func (v *Volume) leaveHead(k *kept) error {
+func (v *Volume) leaveHead(k *datfile.Shards) error {
 	if err := v.rename(format.ExtDat, format.ExtLog); err != nil {
 		return err
 	}
-	if v.dat().(*data).head.Swap(k) == nil {
+	if v.dat().SetPrefix(k) == nil {
 		v.image.saved.Store(0) // an image from before the end of the shards could not be checked at a start
 		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
 	}
@@ -65,8 +66,8 @@ func (v *Volume) leaveHead(k *kept) error {
 }
 
 // punch frees the space of what is in shards, step bytes at a time.
-func (v *Volume) punch(k *kept, step int64) error {
-	f := v.dat().(*data).File
+func (v *Volume) punch(k *datfile.Shards, step int64) error {
+	f := v.dat().File
 	for at := int64(0); at < k.End(); at += step {
 		if err := f.Punch(at, min(step, k.End()-at)); err != nil {
 			return err
@@ -121,8 +122,8 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	if err := v.writable(); err != nil {
 		return err
 	}
-	d := v.dat().(*data)
-	k := d.head.Load()
+	d := v.dat()
+	k := d.Prefix()
 	if k == nil && v.coding.shards.Load() != nil { // an earlier call may have renamed it, and no more
 		return v.rename(format.ExtLog, format.ExtDat)
 	}
@@ -145,13 +146,13 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	if err := v.rename(format.ExtLog, format.ExtDat); err != nil {
 		return err
 	}
-	d.head.Store(nil)
+	d.SetPrefix(nil)
 	v.log.Info("the beginning of the volume was restored from shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
 	return nil
 }
 
 // fill durably writes the beginning of .dat back.
-func (v *Volume) fill(ctx context.Context, d *data, k *kept, pace func(n int) error) error {
+func (v *Volume) fill(ctx context.Context, d *datfile.File, k *datfile.Shards, pace func(n int) error) error {
 	from := &checked{ctx: ctx, v: v, dat: d, sums: k.Checkpoint.Sums, pace: pace}
 	for at, synced := int64(0), int64(0); at < k.End(); {
 		if err := from.load(at); err != nil {
@@ -216,14 +217,14 @@ func (v *Volume) Uncode() error {
 // they no longer count.
 func (v *Volume) removeShards() error {
 	k := v.coding.shards.Load()
-	if k != nil && k.Stored != 0 {
-		none := &kept{v: v, ShardMark: k.ShardMark}
+	if k.Usable() {
+		none := &datfile.Shards{ShardMark: k.ShardMark}
 		none.Stored, none.Sums, none.Cookieless = 0, nil, nil
 		if err := v.put(format.ExtShardMark, none.Encode()); err != nil {
 			return err
 		}
 		v.coding.shards.Store(none)
-		k.Close()
+		k.Discard()
 	}
 	if err := errors.Join(v.dir.CheckPresent(), v.removeShardFiles(^uint32(0))); err != nil {
 		return err
@@ -260,62 +261,23 @@ func (v *Volume) removeDurably(suffixes ...string) error {
 	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
-// loadShardsOf finds out, before .dat is opened, how its beginning is kept, and opens the
-// shards. It returns the suffix that .dat has.
-func (v *Volume) loadShardsOf() (ext string, err error) {
-	m, err := format.ReadShardMark(v.opts.FS, v.base, v.id, v.copy)
-	if err != nil {
-		return "", err
-	}
-	if m == nil {
-		return format.ExtDat, nil
-	}
-	whole, err := vfs.Exists(v.opts.FS, v.base+format.ExtDat)
-	if err != nil {
-		return "", err
-	}
-	if m.Stored == 0 {
-		if !whole { // the copy was to be made of shards
-			return "", errNeverMade
-		}
-		v.coding.shards.Store(&kept{v: v, ShardMark: *m})
-		return format.ExtDat, nil
-	}
-	log, err := vfs.Exists(v.opts.FS, v.base+format.ExtLog)
-	if err == nil && whole && log {
-		err = fmt.Errorf("%s%s exists next to %s: another program has created it from the shards", v.base, format.ExtDat, format.ExtLog)
-	}
-	if err != nil {
-		return "", err
-	}
-	k, err := v.openKept(*m)
-	if err != nil {
-		return "", err
-	}
-	v.coding.shards.Store(k)
-	if log {
-		return format.ExtLog, nil
-	}
-	return format.ExtDat, nil
-}
-
 // forgetOldShards ignores shards that are not of this .dat: a version of this program that
 // does not know them has compacted it.
 func (v *Volume) forgetOldShards() {
 	k := v.coding.shards.Load()
-	if k == nil || k.Stored == 0 || k.Checkpoint.Super == v.super.Encode() {
+	if !k.Usable() || k.Checkpoint.Super == v.super.Encode() {
 		return
 	}
 	v.log.Warn("removing shards that date from before a compaction", "volume", v.id, "copy", v.copy)
-	v.coding.shards.Store(&kept{v: v})
-	k.Close()
+	v.coding.shards.Store(new(datfile.Shards))
+	k.Discard()
 }
 
 // settleShards is called at load. It finishes what was going on with the shards when the
 // last run ended. Nothing depends on it: what fails is tried again at the next start.
 func (v *Volume) settleShards() {
 	k := v.coding.shards.Load()
-	if k == nil || v.Foreign() || v.Failed() != nil {
+	if k == nil || v.Failed() != nil {
 		return
 	}
 	var err error

@@ -10,7 +10,9 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
+	"weedd/volume/store/snapshot"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -28,7 +30,7 @@ func read(read func(do func([]byte) error) error) (all []byte, err error) {
 }
 
 // copied opens a volume of SeaweedFS with the files of s.
-func copied(t testing.TB, s *Snapshot) (dat []byte, v *Volume) {
+func copied(t testing.TB, s *snapshot.Snapshot) (dat []byte, v *foreign.Volume) {
 	t.Helper()
 	dat, err := read(func(do func([]byte) error) error { return s.ReadDat(0, do) })
 	must(t, err)
@@ -44,7 +46,7 @@ func copied(t testing.TB, s *Snapshot) (dat []byte, v *Volume) {
 // held is what a volume should have.
 type held map[volume.Key][]byte
 
-func (h held) in(v *Volume) error {
+func (h held) in(v *foreign.Volume) error {
 	for key, data := range h {
 		if err := has(v, key, data); err != nil {
 			return err
@@ -111,7 +113,7 @@ func TestASnapshotStaysWhatItWas(t *testing.T) {
 				dat, again := copied(t, snap)
 				must(t, <-done)
 				must(t, want.in(again))
-				if again.alien.lacking {
+				if again.Snapshot().Rebuilt {
 					t.Fatal("the copy lacks rows")
 				}
 				if snap.Revision != revision {
@@ -210,29 +212,30 @@ func TestSnapshotsOfVolumesOfSeaweedFS(t *testing.T) {
 		must(t, fs.Mkdir("/d"))
 		unpack(t, fs, filepath.Join("testdata/vectors", c[0], "files.tar.gz"), c[1], "/d")
 		s := openStore(t, fs)
-		for _, v := range s.Volumes() {
+		for _, v := range s.AllServed() {
 			snap, err := v.OpenSnapshot()
 			must(t, err)
 			dat, again := copied(t, snap)
-			if v.alien.lacking {
+			if snap.Rebuilt {
 				made++
 			} else if idx, _ := read(snap.ReadIdx); true {
 				whole++
-				onDisk, _ := vfs.ReadFile(fs, v.base+format.ExtIdx)
+				onDisk, _ := vfs.ReadFile(fs, v.Location().Base+format.ExtIdx)
 				if !bytes.HasPrefix(onDisk, idx) || len(onDisk)-len(idx) >= format.RowSize {
-					t.Errorf("%s %s: .idx is not what is on disk", c, v.base)
+					t.Errorf("%s %s: .idx is not what is on disk", c, v.Location().Base)
 				}
 			}
-			for key, p := range v.files.Load().Index.All() {
-				if got := again.files.Load().Index.Get(key); got.Live() != p.Live() || p.Live() && got != p {
-					t.Errorf("%s, key %d: %x, in the copy %x", c, key, p, got)
+			for _, key := range keysIn(t, v) {
+				want, _ := v.Lookup(key)
+				if got, ok := again.Lookup(key); !ok || got.Size != want.Size || !want.Deleted() && got.Offset != want.Offset {
+					t.Errorf("%s, key %d: %+v, in the copy %+v", c, key, want, got)
 				}
 			}
 			var last uint64
-			w := format.Walker{F: bytes.NewReader(dat), Version: v.super.Version, Size: int64(len(dat)), Pos: format.SuperBlockSize}
+			w := format.Walker{F: bytes.NewReader(dat), Version: v.Version(), Size: int64(len(dat)), Pos: format.SuperBlockSize}
 			for rec, err := w.Next(); err == nil; rec, err = w.Next() {
 				var n needle.Needle
-				_ = n.Decode(rec, v.super.Version) // some are damaged
+				_ = n.Decode(rec, v.Version()) // some are damaged
 				last = max(last, n.AppendedAt)
 			}
 			if at, err := snap.After(t.Context(), last); err != nil || last > 0 && at != snap.Dat && c[0] != "damage" {

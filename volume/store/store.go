@@ -38,21 +38,18 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
 
 	"weedd/volume"
 	"weedd/volume/erasure"
 	"weedd/volume/iolock"
-	"weedd/volume/store/format"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/ledger"
+	"weedd/volume/store/reader"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
@@ -68,12 +65,6 @@ const (
 
 // Dir describes a directory to keep volumes in.
 type Dir = volumedir.Config
-
-// Ledger is ledger.Ledger.
-type Ledger = ledger.Ledger
-
-// OpenLedger is ledger.Open.
-func OpenLedger(fs vfs.FS, path string) (*Ledger, error) { return ledger.Open(fs, path) }
 
 // Options are what Open needs. FS, Dirs, Log and Now must be set.
 type Options struct {
@@ -96,7 +87,7 @@ type Options struct {
 	Log   *slog.Logger
 	Now   func() time.Time
 
-	hot *hot          // set by Open
+	hot *reader.Cache // set by Open
 	bad chan BadPlace // set by Open; see Store.Bad
 
 	keeper keeper // set by Open
@@ -113,12 +104,12 @@ type Store struct {
 	mu      sync.Mutex           // guards the fields below; not held during I/O
 	orders  map[volume.ID]*order // under way
 	dirs    []*volumedir.Dir     // an element is replaced, not changed, when its disk turns up later
-	volumes map[volume.ID]*Volume
-	beside  []*Volume // by id; see CreateBeside
+	volumes map[volume.ID]Served
+	beside  []Served // by id; see CreateBeside
 	aside   []aside
-	stray   []aside   // shards without an index next to them; see isRead
-	retired []*Volume // frozen copies that were to be removed; see retire
-	avoided []string  // directories that get no new volumes
+	stray   []aside  // shards without an index next to them; see isReadLocked
+	retired []Served // frozen copies that were to be removed; see retire
+	avoided []string // directories that get no new volumes
 	closed  bool
 }
 
@@ -152,8 +143,8 @@ func Open(o Options) (*Store, error) {
 	if o.Sync != SyncGroup && o.Sync != SyncOS {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
-	o.hot, o.bad = new(hot), make(chan BadPlace, maxBad)
-	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]*Volume{}, orders: map[volume.ID]*order{}, late: map[*volumedir.Dir]*starting{}}
+	o.hot, o.bad = new(reader.Cache), make(chan BadPlace, maxBad)
+	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, orders: map[volume.ID]*order{}, late: map[*volumedir.Dir]*starting{}}
 	s.opts.keeper = keeper{vfs.Hold(o.FS), s}
 	s.opts.FS = s.opts.keeper.fs
 	starts := make([]*starting, len(o.Dirs))
@@ -191,160 +182,22 @@ func Open(o Options) (*Store, error) {
 	if len(refused) == len(o.Dirs) {
 		return nil, errors.Join(errors.Join(refused...), s.Close())
 	}
-	if err := s.addToLedger(s.all()); err != nil {
+	if err := s.addToLedger(ofKind[*Volume](s.all())); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// addToLedger records our copies among volumes that were found on a disk.
+// addToLedger records copies that were found on a disk.
 func (s *Store) addToLedger(volumes []*Volume) error {
 	if s.opts.Ledger == nil {
 		return nil
 	}
 	var copies []ledger.Copy
 	for _, v := range volumes {
-		if v.CopyID() != 0 {
-			copies = append(copies, ledger.Copy{Volume: v.ID(), ID: v.CopyID()})
-		}
+		copies = append(copies, ledger.Copy{Volume: v.id, ID: v.copy})
 	}
 	return s.opts.Ledger.AddFound(copies)
-}
-
-// dirContents is what load found in one directory.
-type dirContents struct {
-	volumes []opened
-	moved   []volumedir.AsideFolder // by order, in an earlier run
-	stray   []aside                 // shards without their index
-	err     error
-}
-
-// opened is the result of opening the volume at base; v is never nil.
-type opened struct {
-	v    *Volume
-	base string
-	err  error
-}
-
-// load opens the volumes of one directory, several in parallel, as most of the time
-// goes into reading their indexes. It sets f.err if the directory as a whole
-// cannot be used; errors of single volumes are in f.volumes.
-func (s *Store) load(d *volumedir.Dir) (f dirContents) {
-	names, err := d.Recover()
-	if err == nil {
-		f.moved, err = d.ListAside()
-	}
-	if err != nil {
-		return dirContents{err: err}
-	}
-	names = d.FindIndexes(names, s.opts.Dirs)
-	f.stray = strayShards(d, names)
-	names = slices.DeleteFunc(format.VolumeNames(names), func(name string) bool {
-		_, _, ok := format.ParseBase(name)
-		return !ok
-	})
-	f.volumes = make([]opened, len(names))
-	var g errgroup.Group
-	g.SetLimit(max(runtime.GOMAXPROCS(0), 4)) // more than processors: the disk may be slow
-	for i, name := range names {
-		g.Go(func() error {
-			collection, id, _ := format.ParseBase(name)
-			base := filepath.Join(d.Path, name)
-			v, err := openVolume(d, base, id, collection, &s.opts)
-			f.volumes[i] = opened{v, base, err}
-			return nil
-		})
-	}
-	_ = g.Wait() // each error is of one volume
-	for _, o := range f.volumes {
-		if vfs.NoDescriptors(o.err) { // that is no reason to set it aside
-			f.err = o.err
-		}
-	}
-	return f
-}
-
-// take adds what was found in d to s. The order in which volumes were opened
-// does not matter.
-func (s *Store) take(d *volumedir.Dir, f dirContents) {
-	for _, o := range f.volumes {
-		s.enter(d, o)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, folder := range f.moved {
-		s.aside = append(s.aside, movedAside(d, folder))
-	}
-	s.stray = append(s.stray, f.stray...)
-}
-
-// enter adds a volume that was opened, or sets it aside if opening failed.
-func (s *Store) enter(d *volumedir.Dir, o opened) {
-	v, base, err, id := o.v, o.base, o.err, o.v.id
-	if errors.Is(err, errNeverMade) {
-		s.opts.Log.Info("removing the files of an unfinished copy", "volume", id, "dir", d.Path)
-		if err = volumedir.RemoveFiles(s.opts.FS, base); err == nil {
-			return
-		}
-	}
-	if err == nil {
-		kept, spare := s.admit(v)
-		if spare == nil {
-			return
-		}
-		if spare == v && kept.isPart(v) {
-			if err := v.closeFiles(); err != nil {
-				s.opts.Log.Warn("could not close shards that were opened twice", "volume", id, "err", err)
-			}
-			return
-		}
-		v, d, base = spare, spare.dir, spare.base
-		err = errors.Join(fmt.Errorf("volume %d is also at %s", id, kept.base), v.closeFiles())
-	}
-	path := base + format.ExtDat
-	if len(v.alien.places) > 0 { // it is in shards
-		path = base + format.ExtShardIndex
-	}
-	s.opts.Log.Warn("volume is set aside", "volume", id, "path", path, "err", err)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.aside = append(s.aside, aside{id: id, copy: v.copy, dir: d, base: base, path: path, reason: err.Error(), bare: errors.Is(err, errBareIndex)})
-}
-
-// admit serves v. If another volume has its id and only one of them can be served, it returns
-// the one that is, and the other.
-func (s *Store) admit(v *Volume) (kept, spare *Volume) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch other := s.volumes[v.id]; {
-	case other == nil:
-		s.volumes[v.id] = v
-	case other.isPart(v) || v.Foreign():
-		return other, v
-	case other.Foreign(): // ours is the one that the cluster knows
-		s.volumes[v.id] = v
-		return v, other
-	default:
-		s.putBesideLocked(v)
-	}
-	return v, nil
-}
-
-// Volume returns a volume, or volume.ErrNoVolume if it is not here.
-func (s *Store) Volume(id volume.ID) (*Volume, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if v := s.volumes[id]; v != nil {
-		return v, nil
-	}
-	return nil, fmt.Errorf("volume %d: %w", id, volume.ErrNoVolume)
-}
-
-// Volumes lists the volumes, by id.
-func (s *Store) Volumes() []*Volume {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.SortedFunc(maps.Values(s.volumes), func(a, b *Volume) int { return cmp.Compare(a.id, b.id) })
 }
 
 // Aside lists the volumes that were found but are not served, and why.
@@ -352,7 +205,7 @@ func (s *Store) Aside() []volume.SetAside {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var list []volume.SetAside
-	for _, a := range slices.Concat(s.aside, slices.DeleteFunc(slices.Clone(s.stray), s.isRead)) {
+	for _, a := range slices.Concat(s.aside, slices.DeleteFunc(slices.Clone(s.stray), s.isReadLocked)) {
 		list = append(list, volume.SetAside{Path: a.path, Volume: cmp.Or(a.id, a.formerID), Reason: a.reason, Moved: a.id == 0, Only: a.only, Bare: a.bare})
 	}
 	return list
@@ -360,19 +213,19 @@ func (s *Store) Aside() []volume.SetAside {
 
 // Here lists the copies of a volume in the data directories, both served and set
 // aside where they were found; 0 stands for a copy of ours whose id is no longer
-// known. foreign reports whether there are also files of the volume that were
+// known. hasForeign reports whether there are also files of the volume that were
 // never ours.
-func (s *Store) Here(id volume.ID) (ours []volume.CopyID, foreign bool) {
+func (s *Store) Here(id volume.ID) (ours []volume.CopyID, hasForeign bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v := s.volumes[id]; v != nil && (!v.Foreign() || v.ours) {
-		ours = append(ours, v.copy)
-	} else if v != nil {
-		foreign = true
+	if v, ok := s.volumes[id].(*foreign.Volume); ok && !v.Disowned() {
+		hasForeign = true
+	} else if v := s.volumes[id]; v != nil {
+		ours = append(ours, v.CopyID())
 	}
 	for _, v := range s.beside {
-		if v.id == id {
-			ours = append(ours, v.copy)
+		if v.ID() == id {
+			ours = append(ours, v.CopyID())
 		}
 	}
 	for _, a := range s.aside {
@@ -381,10 +234,10 @@ func (s *Store) Here(id volume.ID) (ours []volume.CopyID, foreign bool) {
 		case a.copy != 0:
 			ours = append(ours, a.copy)
 		default:
-			foreign = true
+			hasForeign = true
 		}
 	}
-	return ours, foreign
+	return ours, hasForeign
 }
 
 // Disks describes the directories as they are now.
@@ -403,10 +256,10 @@ func (s *Store) used() map[*volumedir.Dir]int {
 	defer s.mu.Unlock()
 	used := map[*volumedir.Dir]int{}
 	for _, v := range s.volumes {
-		used[v.dir]++
+		used[v.Location().Dir]++
 	}
 	for _, v := range s.beside {
-		used[v.dir]++
+		used[v.Location().Dir]++
 	}
 	for _, a := range s.aside {
 		if a.id != 0 {
@@ -435,7 +288,7 @@ func (s *Store) Close() error {
 	errs := make([]error, len(dirs))
 	var all sync.WaitGroup
 	for i, d := range dirs {
-		volumes := slices.DeleteFunc(s.all(), func(v *Volume) bool { return v.dir != d })
+		volumes := slices.DeleteFunc(s.all(), func(v Served) bool { return v.Location().Dir != d })
 		all.Go(func() { errs[i] = s.closeDir(d, volumes) })
 	}
 	all.Wait()

@@ -192,7 +192,7 @@ func TestRemoveTakesTheRightCopyOnly(t *testing.T) {
 	}
 	expect(t, v, 1, []byte("x"))
 	must(t, s.Remove(7, 70))
-	if _, err := s.Volume(7); !errors.Is(err, volume.ErrNoVolume) {
+	if _, err := s.Served(7); !errors.Is(err, volume.ErrNoVolume) {
 		t.Fatal(err)
 	}
 	if _, err := v.Get(1, cookieOf(1), time.Now(), false); !errors.Is(err, volume.ErrClosed) {

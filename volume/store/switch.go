@@ -8,7 +8,10 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
+	"weedd/volume/store/reader"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
@@ -57,7 +60,7 @@ func (v *Volume) Switch(e EpochStart) error {
 		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
 	}
 	if k := v.coding.shards.Swap(nil); k != nil {
-		k.Close()
+		k.Discard()
 		if err := v.FindLost(); err != nil { // so that no report of the new files lacks them
 			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
 		}
@@ -181,18 +184,14 @@ func (v *Volume) install(b *compactionBuild, m *format.CompactionMark, e EpochSt
 	v.doubtful, v.boot = false, 0
 	v.saved, v.noted = m.Checkpoint.Durable, 0
 	v.tried.Store(m.Checkpoint.Durable)
-	v.files.Store(newFiles(newData(b.dat.f), b.index))
+	v.files.Store(reader.NewFiles(datfile.Wrap(b.dat.f, nil), b.index))
 	return before
 }
 
 // resumeCompaction is called at load. It finishes a switch that was decided,
-// and finds new files that are ready. Those of a foreign volume are
-// SeaweedFS's.
+// and finds new files that are ready.
 func (v *Volume) resumeCompaction() error {
 	fs := v.opts.FS
-	if v.Foreign() {
-		return finishCompaction(fs, v.base)
-	}
 	decided, err := vfs.Exists(fs, v.base+format.ExtCommit)
 	if err != nil {
 		return err
@@ -207,7 +206,7 @@ func (v *Volume) resumeCompaction() error {
 		v.log.Warn("new files of a compaction cannot be used", "volume", v.id, "err", err)
 		return v.removeMark()
 	case m == nil && decided: // only the marker is left to be removed; or SeaweedFS ran here
-		return finishCompaction(fs, v.base)
+		return foreign.FinishCompaction(fs, v.base)
 	case m == nil:
 		return nil
 	}
@@ -302,10 +301,6 @@ func (v *Volume) begins(super [format.SuperBlockSize]byte) (ok bool, err error) 
 // settleCompaction is called at load. It removes new files that are of no use:
 // they were never made ready, or the volume has gone on since.
 func (v *Volume) settleCompaction() error {
-	if v.Foreign() {
-		v.ready = nil
-		return nil
-	}
 	if v.Failed() != nil {
 		return nil // its files stay as they are
 	}
@@ -320,19 +315,6 @@ func (v *Volume) settleCompaction() error {
 		}
 	}
 	return removeNew(v.opts.FS, v.base)
-}
-
-// believe keeps only the epochs of the generation of .dat. The entry of new
-// files is made durable before they are in place, and follows those of the old
-// files in the list.
-func (v *Volume) believe() {
-	fits := func(e EpochStart) bool { return uint16(e.Generation) == v.super.Revision }
-	v.skipped = max(0, slices.IndexFunc(v.epochs, fits))
-	n := v.skipped
-	for n < len(v.epochs) && fits(v.epochs[n]) {
-		n++
-	}
-	v.epochs = v.epochs[v.skipped:n]
 }
 
 // setGeneration makes an empty copy one of generation g.
@@ -392,7 +374,7 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 	if err != nil {
 		return fmt.Errorf("repair volume %d at %d: %w: %w", v.id, offset, volume.ErrBadRequest, err)
 	}
-	if d := f.Dat.(*data); d.InShards(offset) {
+	if d := datOf(f); d.InShards(offset) {
 		return fmt.Errorf("repair volume %d at %d: %w: the record is in shards, which are repaired block by block", v.id, offset, volume.ErrStale)
 	}
 	_, err = f.Dat.WriteAt(record, offset)
@@ -408,7 +390,7 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 
 // rowAt finds the row of the published record at offset in .idx, which is in
 // file order. It does not read the record: its header may be what is bad.
-func (v *Volume) rowAt(offset int64) (*files, format.Row, error) {
+func (v *Volume) rowAt(offset int64) (*reader.Files, format.Row, error) {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()

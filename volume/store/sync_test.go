@@ -103,7 +103,7 @@ func TestACheckpointAtAWholeMiBTellsAnotherFile(t *testing.T) {
 	s, err = Open(testOptions(fs, "/d"))
 	must(t, err)
 	defer s.Close()
-	if v, err := s.Volume(7); err == nil && !v.Foreign() {
+	if _, err := s.Volume(7); err == nil {
 		t.Error("it was taken for the file that the checkpoint describes")
 	}
 }

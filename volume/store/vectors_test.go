@@ -20,6 +20,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
@@ -127,8 +128,8 @@ func TestVectorsServeWhatTheirManifestsSay(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if a := s.Aside(); len(a) > 0 || len(s.Volumes()) != len(want.Volumes) {
-				t.Fatalf("%d volumes, want %d; set aside: %v", len(s.Volumes()), len(want.Volumes), a)
+			if a := s.Aside(); len(a) > 0 || len(s.AllServed()) != len(want.Volumes) {
+				t.Fatalf("%d volumes, want %d; set aside: %v", len(s.AllServed()), len(want.Volumes), a)
 			}
 			for i := range want.Volumes {
 				checkVector(t, s, want, i)
@@ -166,15 +167,15 @@ func contents(t *testing.T, dir string) map[string]string {
 func checkVector(t *testing.T, s *Store, want vector, i int) {
 	t.Helper()
 	w := want.Volumes[i]
-	v, err := s.Volume(w.ID)
+	v, err := s.Foreign(w.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if want.Replication != "" {
 		w.Replication = want.Replication
 	}
-	super := v.super.Encode()
-	if spec := v.Spec(); spec.Collection != w.Collection || spec.Placement.String() != w.Replication || !v.Foreign() ||
+	super := v.Header().Super.Encode()
+	if spec := v.Spec(); spec.Collection != w.Collection || spec.Placement.String() != w.Replication ||
 		hex.EncodeToString(super[:]) != w.Super || v.End() != w.Size || v.Committed() != w.Size {
 		t.Fatalf("volume %d: %+v, super block %x, %d bytes; want %+v", w.ID, spec, super, v.End(), w)
 	}
@@ -187,7 +188,7 @@ func checkVector(t *testing.T, s *Store, want vector, i int) {
 	}
 }
 
-func checkNeedle(t *testing.T, v *Volume, want vectorNeedle) {
+func checkNeedle(t *testing.T, v *foreign.Volume, want vectorNeedle) {
 	t.Helper()
 	id, err := volume.ParseFileID(want.Fid)
 	if err != nil {
@@ -256,11 +257,11 @@ func TestRecordsOfVersion3UnderAnOlderSuperBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	v, err := s.Volume(3)
+	v, err := s.Foreign(3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	row, ok := v.Lookup(v.firstKey())
+	row, ok := v.Lookup(keysIn(t, v)[0])
 	if !ok {
 		t.Fatal("no key")
 	}
@@ -269,12 +270,4 @@ func TestRecordsOfVersion3UnderAnOlderSuperBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Release()
-}
-
-// firstKey returns any key of a small index.
-func (v *Volume) firstKey() volume.Key {
-	for k := range v.files.Load().Index.All() {
-		return k
-	}
-	return 0
 }

@@ -14,67 +14,47 @@ import (
 	"weedd/volume"
 	"weedd/volume/iolock"
 	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
 	"weedd/volume/store/format"
 	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
 	"weedd/volume/store/volumedir"
 	"weedd/volume/vfs"
 )
 
-// SuperBlockSize is the offset of the first record of a volume.
-const SuperBlockSize = format.SuperBlockSize
-
 // Reach is volumedir.Health.
 type Reach = volumedir.Health
-
-// MarkerName is volumedir.MarkerName.
-const MarkerName = volumedir.MarkerName
 
 // EpochStart is volume.EpochStart.
 type EpochStart = volume.EpochStart
 
 // Row says where the newest record of a key is.
-type Row struct {
-	// Offset is where the record is in .dat; for a published deletion it is
-	// where the deleted record is, if that is known.
-	Offset      int64
-	Size        int32 // of the record's body; -1 for a deletion
-	Pending     bool  // not published yet
-	deletedSize int32 // for a published deletion: size of the deleted body, -1 if there is none
-	key         volume.Key
-	in          *files // the files that Offset refers to; nil: the current ones
-}
+type Row = reader.Row
 
-// Deleted reports whether the newest record of the key deletes it.
-func (r Row) Deleted() bool { return r.Size < 0 }
-
-// End is the offset just past the record at Offset in a version 3 volume. An
-// answer based on r is final once Committed has reached it.
-func (r Row) End() int64 { return r.Offset + needle.Length(max(r.Size, 0), needle.V3) }
-
-// Volume is one copy of a volume.
+// Volume is one copy of a volume of ours: a log of records that package replica keeps equal to the
+// other copies.
 //
 // Only one goroutine at a time may call Append, Cut, SetEpochs, AddEpoch and
 // Switch. All other methods are safe for concurrent use. Readers (Lookup, Get,
 // Read, ReadHeader) take no lock.
 type Volume struct {
-	id     volume.ID
-	spec   volume.Spec
-	super  format.SuperBlock
-	copy   volume.CopyID // 0 for a foreign one
-	ours   bool          // foreign now, but once a copy of ours
-	was    volume.CopyID // its copy id then
-	frozen bool          // see Frozen
-	dir    *volumedir.Dir
-	base   string // path without a suffix
-	opts   *Options
-	log    *slog.Logger
-	files  atomic.Pointer[files] // set under mu, which also guards writes to the index
-	limit  int64                 // records with data must start below this offset
-	failed atomic.Pointer[error]
-	closed atomic.Bool
-	alien  alien
+	*reader.Reader
 
-	unmarked  atomic.Bool                      // see Unmark
+	id             volume.ID
+	spec           volume.Spec
+	super          format.SuperBlock
+	copy           volume.CopyID
+	frozen         bool // see Frozen
+	dir            *volumedir.Dir
+	base           string // path without a suffix
+	opts           *Options
+	log            *slog.Logger
+	files          atomic.Pointer[reader.Files] // set under mu, which also guards writes to the index
+	limit          int64                        // records with data must start below this offset
+	failed         atomic.Pointer[error]
+	closed         atomic.Bool
+	markedReadOnly bool // as the volume info says; it means nothing to a copy of ours
+
 	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.Replicate
 
 	scrubbed atomic.Pointer[format.ScrubState] // nil until it is first asked for
@@ -93,7 +73,6 @@ type Volume struct {
 	built atomic.Int64     // bytes of .dat that the build has processed
 
 	image  imageState
-	long   longSums
 	coding coding
 	vifMu  iolock.Mutex // held while the volume info is changed
 
@@ -106,7 +85,7 @@ type Volume struct {
 	datSync iolock.Mutex // held while .dat is synced; taken before mu
 	idxSync iolock.Mutex // the same for .idx
 	idxMu   iolock.Mutex // held while .idx is written; taken before mu
-	idx     vfs.File     // replaced under idxMu; nil for a foreign volume
+	idx     vfs.File     // replaced under idxMu
 	idxSize int64        // guarded by idxMu
 
 	mu        sync.Mutex // guards the fields below; not held during I/O
@@ -132,20 +111,11 @@ type Volume struct {
 	doubtful  bool
 }
 
-// files is the .dat in use together with its index. Compaction replaces both together,
-// because an offset is valid in one file only.
-type files struct {
-	Dat    vfs.File
-	Index  *index.Index
-	Number uint64 // unique
-}
-
-var lastFiles atomic.Uint64
-
-func newFiles(dat vfs.File, x *index.Index) *files { return &files{dat, x, lastFiles.Add(1)} }
-
 // dat is the current .dat.
-func (v *Volume) dat() vfs.File { return v.files.Load().Dat }
+func (v *Volume) dat() *datfile.File { return datOf(v.files.Load()) }
+
+// datOf returns the .dat of a copy's files.
+func datOf(f *reader.Files) *datfile.File { return f.Dat.(*datfile.File) }
 
 // pendingRow is a record that was appended and is not published yet.
 type pendingRow struct {
@@ -160,12 +130,12 @@ func (v *Volume) ID() volume.ID { return v.id }
 // Dir is the directory that the volume's files are in.
 func (v *Volume) Dir() string { return v.dir.Path }
 
+// Location says where the volume's files are.
+func (v *Volume) Location() volumedir.Location { return volumedir.Location{Dir: v.dir, Base: v.base} }
+
 // Spec says how the volume is to be kept, as far as its files tell.
 func (v *Volume) Spec() volume.Spec {
 	spec := v.spec
-	if learned := v.alien.learned.Load(); learned != nil {
-		spec = *learned
-	}
 	if p := v.placement.Load(); p != nil {
 		spec.Placement = *p
 	}
@@ -178,20 +148,8 @@ func (v *Volume) Super() volume.Placement { return v.super.Placement }
 // Version is the format version of the records.
 func (v *Volume) Version() needle.Version { return v.super.Version }
 
-// CopyID names this copy; 0 for a foreign one.
+// CopyID names this copy.
 func (v *Volume) CopyID() volume.CopyID { return v.copy }
-
-// Foreign reports whether the files are not ours, or do not match what we noted
-// about them. A foreign volume is served for reads, and its
-// records are never changed.
-func (v *Volume) Foreign() bool { return v.copy == 0 }
-
-// Disowned reports whether a foreign volume was once a copy of ours: our own
-// files are still next to it, but no longer match .dat.
-func (v *Volume) Disowned() bool { return v.ours }
-
-// FormerCopyID is the copy id that a disowned volume had; 0 for others.
-func (v *Volume) FormerCopyID() volume.CopyID { return v.was }
 
 // Doubtful reports whether appended bytes may have been lost: with sync "os",
 // the host was rebooted without a Close. This ends when the copy enters another
@@ -239,10 +197,7 @@ func (v *Volume) Stats() volume.Stats {
 	for _, r := range v.pending { // after a power cut these may have been acknowledged
 		c.MaxKey = max(c.MaxKey, r.Key)
 	}
-	return volume.Stats{
-		Files: c.Files, Deleted: c.Deleted, DeletedB: c.DeletedBytes, MaxKey: c.MaxKey,
-		Size: v.end, Modified: v.modified, Revision: v.super.Revision,
-	}
+	return c.Stats(v.end, v.modified, v.super.Revision)
 }
 
 // Failed returns why the copy accepts no more writes (rule R5), or nil.
@@ -255,11 +210,8 @@ func (v *Volume) Failed() error {
 
 // writable returns why v cannot be written, or nil.
 func (v *Volume) writable() error {
-	switch {
-	case v.closed.Load():
+	if v.closed.Load() {
 		return fmt.Errorf("volume %d: %w", v.id, volume.ErrClosed)
-	case v.Foreign():
-		return fmt.Errorf("%w: volume %d is foreign", volume.ErrReadOnly, v.id)
 	}
 	return v.Failed()
 }
@@ -395,7 +347,7 @@ func (v *Volume) closeWithoutDirSync() (changed bool, err error) {
 		return false, nil
 	}
 	v.noteMu.Lock()
-	if !v.Foreign() && v.Failed() == nil && !v.rests() {
+	if v.Failed() == nil && !v.rests() {
 		changed, err = true, v.lastCheckpoint()
 	}
 	v.noteMu.Unlock()

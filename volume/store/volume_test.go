@@ -15,6 +15,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store/format"
+	"weedd/volume/store/reader"
 	"weedd/volume/vfs"
 	"weedd/volume/vfs/faultfs"
 )
@@ -135,7 +136,7 @@ func TestARecordIsReadWithoutItsData(t *testing.T) {
 	_, _, v := newVolume(t)
 	full := needle.Needle{Name: []byte("a.txt"), Mime: []byte("text/plain"), Pairs: []byte(`{"a":"b"}`), Modified: 5, TTL: volume.TTL{Count: 3, Unit: 1},
 		Flags: needle.FlagName | needle.FlagMime | needle.FlagPairs | needle.FlagModified | needle.FlagTTL}
-	for i, size := range []int{1, wholeBelow - 100, wholeBelow, 3 << 20} {
+	for i, size := range []int{1, reader.WholeUpTo - 100, reader.WholeUpTo, 3 << 20} {
 		for j, n := range []needle.Needle{full, {Flags: needle.FlagManifest}} {
 			n.Key, n.Cookie, n.Data = volume.Key(10*i+j), 7, bytes.Repeat([]byte{byte(i)}, size)
 			must(t, write(v, encode(t, v, n)))
@@ -144,7 +145,7 @@ func TestARecordIsReadWithoutItsData(t *testing.T) {
 			must(t, err)
 			got, err := v.ReadWithoutData(row)
 			must(t, err)
-			if size > wholeBelow && got.Data != nil {
+			if size > reader.WholeUpTo && got.Data != nil {
 				t.Errorf("%d bytes of data are read", len(got.Data))
 			}
 			if got.Data = want.Data; fmt.Sprint(got.Key, got.Cookie, got.Flags, got.Name, got.Mime, got.Pairs, got.Modified, got.TTL, got.Checksum, got.AppendedAt) !=
@@ -379,13 +380,13 @@ func TestACopyThatAnotherProgramChangedIsForeign(t *testing.T) {
 			must(t, err)
 			must(t, change(f, end))
 			s = openStore(t, fs)
-			v, err = s.Volume(7)
+			disowned, err := s.Foreign(7)
 			must(t, err)
-			if !v.Foreign() || v.CopyID() != 0 || len(v.Epochs()) != 0 {
+			if disowned.CopyID() != 0 || disowned.FormerCopyID() != 70 {
 				t.Fatal("still ours")
 			}
-			expect(t, v, 1, []byte("one"))
-			if err := v.Append(nil); !errors.Is(err, volume.ErrReadOnly) {
+			expect(t, disowned, 1, []byte("one"))
+			if _, err := s.Volume(7); !errors.Is(err, volume.ErrNoVolume) {
 				t.Fatal(err)
 			}
 			if err := s.Remove(7, 70); !errors.Is(err, volume.ErrStale) {

@@ -15,7 +15,7 @@ import (
 //
 // When ctx ends a look that hangs is not waited for long. It ends when the disk
 // answers.
-func (s *Store) Watch(ctx context.Context, changed func(found []*Volume)) {
+func (s *Store) Watch(ctx context.Context, changed func(found []Served)) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for i := range s.directories() {

@@ -33,7 +33,7 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var watching sync.WaitGroup
 		var told atomic.Int64
-		watching.Go(func() { s.Watch(ctx, func([]*Volume) { told.Add(1) }) })
+		watching.Go(func() { s.Watch(ctx, func([]Served) { told.Add(1) }) })
 		defer watching.Wait()
 		defer cancel()
 		time.Sleep(volumedir.CheckEvery)

@@ -17,6 +17,8 @@ import (
 	"weedd/volume"
 	"weedd/volume/membudget"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/snapshot"
 	"weedd/volume/volumepb"
 )
 
@@ -51,10 +53,10 @@ func (s *Service) VolumeSyncStatus(ctx context.Context, q *volumepb.VolumeSyncSt
 }
 
 // snapshot returns what is committed of a volume that is not in shards.
-func (s *Service) snapshot(ctx context.Context, volumeID uint32) (*store.Snapshot, error) {
+func (s *Service) snapshot(ctx context.Context, volumeID uint32) (*snapshot.Snapshot, error) {
 	id := volume.ID(volumeID)
 	v, err := s.opts.Files.CaughtUpVolume(ctx, id)
-	if err == nil && v.IsErasureCoded() {
+	if err == nil && store.AsForeignShards(v) != nil {
 		err = volume.ErrNoVolume
 	}
 	if err != nil {
@@ -68,7 +70,7 @@ func (s *Service) snapshot(ctx context.Context, volumeID uint32) (*store.Snapsho
 const streamCost = 3 << 20
 
 // copyToSend returns a copy that has caught up, once the call has memory for sending its files.
-func (s *Service) copyToSend(ctx context.Context, id volume.ID) (*store.Volume, error) {
+func (s *Service) copyToSend(ctx context.Context, id volume.ID) (store.Served, error) {
 	if err := membudget.Reserve(ctx, streamCost); err != nil {
 		return nil, err
 	}
@@ -76,7 +78,7 @@ func (s *Service) copyToSend(ctx context.Context, id volume.ID) (*store.Volume, 
 }
 
 // openSnapshot is snapshot with the files.
-func (s *Service) openSnapshot(ctx context.Context, id volume.ID) (*store.Snapshot, error) {
+func (s *Service) openSnapshot(ctx context.Context, id volume.ID) (*snapshot.Snapshot, error) {
 	v, err := s.copyToSend(ctx, id)
 	if err != nil {
 		return nil, err
@@ -97,12 +99,12 @@ func (s *Service) CopyFile(q *volumepb.CopyFileRequest, stream grpc.ServerStream
 	}
 	out := &fileSender{s: s, stream: timedStream[volumepb.CopyFileResponse]{stream, sendTimeout}, remaining: q.StopOffset}
 	v, err := s.copyToSend(ctx, id)
-	switch {
+	switch coded := store.AsForeignShards(v); {
 	case err != nil:
-	case v.IsErasureCoded() != q.IsEcVolume:
+	case (coded != nil) != q.IsEcVolume:
 		err = volume.ErrNoVolume
-	case v.IsErasureCoded():
-		err = sendForeignShardFile(v, q.Ext, out)
+	case coded != nil:
+		err = sendForeignShardFile(coded, q.Ext, out)
 	default:
 		err = sendVolumeFile(v, q, out)
 	}
@@ -116,7 +118,7 @@ func (s *Service) CopyFile(q *volumepb.CopyFileRequest, stream grpc.ServerStream
 	return fileError(id, err)
 }
 
-func sendVolumeFile(v *store.Volume, q *volumepb.CopyFileRequest, out *fileSender) (err error) {
+func sendVolumeFile(v store.Served, q *volumepb.CopyFileRequest, out *fileSender) (err error) {
 	snap, err := v.OpenSnapshot()
 	if err != nil {
 		return err
@@ -137,7 +139,7 @@ func sendVolumeFile(v *store.Volume, q *volumepb.CopyFileRequest, out *fileSende
 // keyCost is the memory for one file in a list or an index.
 const keyCost = 32
 
-func sendForeignShardFile(v *store.Volume, ext string, out *fileSender) error {
+func sendForeignShardFile(v *foreign.Volume, ext string, out *fileSender) error {
 	modified := v.Stats().Modified
 	switch ext {
 	case ".ecx":
@@ -155,7 +157,7 @@ func sendForeignShardFile(v *store.Volume, ext string, out *fileSender) error {
 	return sendVif(v, ext, out)
 }
 
-func sendVif(v *store.Volume, ext string, out *fileSender) error {
+func sendVif(v store.Served, ext string, out *fileSender) error {
 	if ext != ".vif" {
 		return fmt.Errorf("volume %d has no %s file that can be copied: %w", v.ID(), ext, os.ErrNotExist)
 	}

@@ -18,10 +18,10 @@ import (
 type Files interface {
 	// LocalVolume returns the copy of a volume on this node. The error is volume.ErrNoVolume
 	// without one, and volume.ErrUnavailable if it may lack acknowledged writes.
-	LocalVolume(ctx context.Context, id volume.ID) (*store.Volume, error)
+	LocalVolume(ctx context.Context, id volume.ID) (store.Served, error)
 	// CaughtUpVolume is LocalVolume, once the copy has committed everything that was acknowledged before
 	// the call.
-	CaughtUpVolume(ctx context.Context, id volume.ID) (*store.Volume, error)
+	CaughtUpVolume(ctx context.Context, id volume.ID) (store.Served, error)
 	// Newest reads the newest file of a key, whatever its cookie, and leaves long data out.
 	// If there is none the error is volume.ErrNotFound, and the row says whether one was
 	// deleted.

@@ -38,14 +38,14 @@ type disk struct {
 	suspect []error
 }
 
-func (d *disk) LocalVolume(_ context.Context, id volume.ID) (*store.Volume, error) {
+func (d *disk) LocalVolume(_ context.Context, id volume.ID) (store.Served, error) {
 	if d.away != nil {
 		return nil, d.away
 	}
-	return d.Volume(id)
+	return d.Served(id)
 }
 
-func (d *disk) CaughtUpVolume(ctx context.Context, id volume.ID) (*store.Volume, error) {
+func (d *disk) CaughtUpVolume(ctx context.Context, id volume.ID) (store.Served, error) {
 	return d.LocalVolume(ctx, id)
 }
 

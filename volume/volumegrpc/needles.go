@@ -11,6 +11,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/membudget"
 	"weedd/volume/needle"
+	"weedd/volume/store"
 	"weedd/volume/volumepb"
 )
 
@@ -48,7 +49,7 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 		return nil, nil, fileError(id, err)
 	}
 	n, record, err := v.RecordAt(offset, size)
-	if errors.Is(err, volume.ErrNotFound) && !v.IsErasureCoded() {
+	if errors.Is(err, volume.ErrNotFound) && store.AsForeignShards(v) == nil {
 		if v, err = s.opts.Files.CaughtUpVolume(ctx, id); err == nil {
 			n, record, err = v.RecordAt(offset, size)
 		}
@@ -60,7 +61,7 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 // VolumeNeedleStatus returns what is known of the newest file of a key.
 func (s *Service) VolumeNeedleStatus(ctx context.Context, q *volumepb.VolumeNeedleStatusRequest) (*volumepb.VolumeNeedleStatusResponse, error) {
 	id := volume.ID(q.VolumeId)
-	if v, err := s.opts.Files.LocalVolume(ctx, id); err == nil && (v.IsErasureCoded() || v.Version() != needle.V3) { // their files are read whole
+	if v, err := s.opts.Files.LocalVolume(ctx, id); err == nil && (store.AsForeignShards(v) != nil || v.Version() != needle.V3) { // their files are read whole
 		row, _ := v.Latest(volume.Key(q.NeedleId))
 		if err := membudget.Reserve(ctx, int64(row.Size)); err != nil {
 			return nil, fileError(id, err)

@@ -9,7 +9,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
-	"weedd/volume/store"
+	"weedd/volume/store/snapshot"
 	"weedd/volume/volumepb"
 )
 
@@ -33,9 +33,9 @@ type tail struct {
 	id     volume.ID
 	stream grpc.ServerStreamingServer[volumepb.VolumeTailSenderResponse]
 
-	snap  *store.Snapshot // nil before the volume was opened, and after its files were replaced
-	since uint64          // records appended up to this time are skipped when now is opened
-	pos   int64           // in .dat, of what was not sent yet
+	snap  *snapshot.Snapshot // nil before the volume was opened, and after its files were replaced
+	since uint64             // records appended up to this time are skipped when now is opened
+	pos   int64              // in .dat, of what was not sent yet
 
 	header       []byte // of the record at hand, as far as it was read
 	bodyLeft     int64  // of its body

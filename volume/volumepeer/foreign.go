@@ -11,15 +11,15 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/peercall"
-	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // foreignRequest asks for the contents of the foreign copy that has this fingerprint: all
 // rows of its survey, or one record if Row is set.
 type foreignRequest struct {
-	Volume      volume.ID        `json:"volume"`
-	Fingerprint uint64           `json:"print"`
-	Row         *store.SurveyRow `json:"row,omitempty"`
+	Volume      volume.ID          `json:"volume"`
+	Fingerprint uint64             `json:"print"`
+	Row         *foreign.SurveyRow `json:"row,omitempty"`
 }
 
 // chunk is a piece of the response.
@@ -46,7 +46,7 @@ func (s *Service) handleForeign(stream grpc.BidiStreamingServer[foreignRequest, 
 	if req.Row != nil {
 		data, err = s.node.RecordHere(req.Volume, req.Fingerprint, *req.Row)
 	} else {
-		var rows []store.SurveyRow
+		var rows []foreign.SurveyRow
 		rows, err = s.node.SurveyHere(stream.Context(), req.Volume, req.Fingerprint)
 		data = encodeRows(rows)
 	}
@@ -62,7 +62,7 @@ func (s *Service) handleForeign(stream grpc.BidiStreamingServer[foreignRequest, 
 // 8 key | 8 time | 8 offset | 4 size | 4 cookie | 4 checksum | 4 checksum of the body.
 const rowSize = 40
 
-func encodeRows(rows []store.SurveyRow) []byte {
+func encodeRows(rows []foreign.SurveyRow) []byte {
 	b := make([]byte, 0, rowSize*len(rows))
 	for _, r := range rows {
 		b = binary.BigEndian.AppendUint64(b, uint64(r.Key))
@@ -76,13 +76,13 @@ func encodeRows(rows []store.SurveyRow) []byte {
 	return b
 }
 
-func decodeRows(b []byte) ([]store.SurveyRow, error) {
+func decodeRows(b []byte) ([]foreign.SurveyRow, error) {
 	if len(b)%rowSize != 0 {
 		return nil, fmt.Errorf("%w: malformed survey rows (%d bytes)", volume.ErrBadRequest, len(b))
 	}
-	rows := make([]store.SurveyRow, 0, len(b)/rowSize)
+	rows := make([]foreign.SurveyRow, 0, len(b)/rowSize)
 	for ; len(b) > 0; b = b[rowSize:] {
-		rows = append(rows, store.SurveyRow{
+		rows = append(rows, foreign.SurveyRow{
 			Key: volume.Key(binary.BigEndian.Uint64(b)), Time: binary.BigEndian.Uint64(b[8:]), Offset: int64(binary.BigEndian.Uint64(b[16:])),
 			Size: int32(binary.BigEndian.Uint32(b[24:])), Cookie: volume.Cookie(binary.BigEndian.Uint32(b[28:])), Sum: binary.BigEndian.Uint32(b[32:]),
 			Body: binary.BigEndian.Uint32(b[36:]),
@@ -93,7 +93,7 @@ func decodeRows(b []byte) ([]store.SurveyRow, error) {
 
 // Survey asks node what is in its foreign copy of a volume. The node reads the
 // whole copy for that; ctx sets the limit.
-func (c *Client) Survey(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64) ([]store.SurveyRow, error) {
+func (c *Client) Survey(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64) ([]foreign.SurveyRow, error) {
 	b, err := c.downloadForeign(ctx, node, &foreignRequest{Volume: id, Fingerprint: fingerprint})
 	if err != nil {
 		return nil, fmt.Errorf("survey volume %d at node %s: %w", id, node.ID, err)
@@ -102,7 +102,7 @@ func (c *Client) Survey(ctx context.Context, node volume.Node, id volume.ID, fin
 }
 
 // Record asks node for one record of its foreign copy of a volume.
-func (c *Client) Record(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64, row store.SurveyRow) ([]byte, error) {
+func (c *Client) Record(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64, row foreign.SurveyRow) ([]byte, error) {
 	b, err := c.downloadForeign(ctx, node, &foreignRequest{Volume: id, Fingerprint: fingerprint, Row: &row})
 	if err != nil {
 		return nil, fmt.Errorf("read key %x of volume %d at node %s: %w", uint64(row.Key), id, node.ID, err)

@@ -17,7 +17,7 @@ import (
 	"weedd/volume/peercall"
 	"weedd/volume/replica"
 	"weedd/volume/server"
-	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // Node is the volume role as the other daemons need it. None of its methods
@@ -43,8 +43,8 @@ type Node interface {
 	// FetchHere reads one whole record of a copy of this node.
 	FetchHere(id volume.ID, p server.RecordRef) ([]byte, error)
 	// SurveyHere and RecordHere read the foreign copy with this fingerprint.
-	SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error)
-	RecordHere(id volume.ID, print uint64, row store.SurveyRow) ([]byte, error)
+	SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]foreign.SurveyRow, error)
+	RecordHere(id volume.ID, print uint64, row foreign.SurveyRow) ([]byte, error)
 	// ForeignShardsHere responds about SeaweedFS's shards of a volume.
 	ForeignShardsHere(ask server.ForeignShardRequest) (server.ForeignShardResponse, error)
 	// ShardsHere returns what this node has of a volume whose prefix is in

@@ -23,6 +23,7 @@ import (
 	"weedd/volume/replica"
 	"weedd/volume/server"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -84,22 +85,22 @@ func (f fakeNode) FetchHere(_ volume.ID, p server.RecordRef) ([]byte, error) {
 	return bytes.Repeat([]byte{byte(p.Generation)}, int(p.Length)), nil
 }
 
-func (f fakeNode) SurveyHere(_ context.Context, id volume.ID, print uint64) ([]store.SurveyRow, error) {
+func (f fakeNode) SurveyHere(_ context.Context, id volume.ID, print uint64) ([]foreign.SurveyRow, error) {
 	if print == 0 {
 		return nil, volume.ErrStale
 	}
-	rows := make([]store.SurveyRow, id)
+	rows := make([]foreign.SurveyRow, id)
 	for i := range rows {
 		rows[i] = surveyRow(i)
 	}
 	return rows, nil
 }
 
-func surveyRow(i int) store.SurveyRow {
-	return store.SurveyRow{Key: volume.Key(i) << 33, Time: 1 << 60, Offset: int64(i) * 8, Size: int32(i)%7 - 1, Cookie: 0xfedcba98, Sum: uint32(i), Body: ^uint32(i)}
+func surveyRow(i int) foreign.SurveyRow {
+	return foreign.SurveyRow{Key: volume.Key(i) << 33, Time: 1 << 60, Offset: int64(i) * 8, Size: int32(i)%7 - 1, Cookie: 0xfedcba98, Sum: uint32(i), Body: ^uint32(i)}
 }
 
-func (f fakeNode) RecordHere(_ volume.ID, _ uint64, row store.SurveyRow) ([]byte, error) {
+func (f fakeNode) RecordHere(_ volume.ID, _ uint64, row foreign.SurveyRow) ([]byte, error) {
 	return bytes.Repeat([]byte{byte(row.Key >> 33)}, int(row.Offset)), nil
 }
 

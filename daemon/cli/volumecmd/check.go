@@ -12,7 +12,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 )
 
 func newVolumeCheckCommand() *cobra.Command {
@@ -64,14 +64,14 @@ the directories have no volumes. An empty disk of a daemon has no problems.`,
 	return cmd
 }
 
-func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, errOut io.Writer) error {
+func checkVolumes(ctx context.Context, found []offline.Found, asJSON bool, out, errOut io.Writer) error {
 	fsys := command.EnvOf(ctx).FS
 	bar := output.NewProgress(errOut, "checking", sizeOf(fsys, found), true)
 	defer bar.Done()
-	results, bad := []store.CheckResult{}, 0
+	results, bad := []offline.CheckResult{}, 0
 	for _, f := range found {
 		bar.Describe(fmt.Sprintf("checking volume %d", f.ID))
-		r, err := store.Check(ctx, fsys, f, bar.Add)
+		r, err := offline.Check(ctx, fsys, f, bar.Add)
 		if err != nil {
 			return cannotWork(fmt.Errorf("check volume %d: %w", f.ID, err))
 		}
@@ -96,7 +96,7 @@ func checkVolumes(ctx context.Context, found []store.Found, asJSON bool, out, er
 	return nil
 }
 
-func printChecks(out io.Writer, results []store.CheckResult) error {
+func printChecks(out io.Writer, results []offline.CheckResult) error {
 	output.EscapeLines(&results)
 	var b strings.Builder
 	for _, r := range results {
@@ -118,7 +118,7 @@ func printChecks(out io.Writer, results []store.CheckResult) error {
 }
 
 // printFindings prints one line per finding: where, what, and what can be done.
-func printFindings(b *strings.Builder, list []store.Finding) {
+func printFindings(b *strings.Builder, list []offline.Finding) {
 	for _, f := range list {
 		b.WriteString("  ")
 		if f.Note {
@@ -190,7 +190,7 @@ Exit codes: 0 if no problems remain, 1 if some do, 2 if the command could not ru
 
 func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err error) {
 	fsys := command.EnvOf(ctx).FS
-	lock, err := store.LockDir(fsys, opt.directory)
+	lock, err := offline.LockDir(fsys, opt.directory)
 	if err != nil {
 		return cannotWork(err)
 	}
@@ -204,10 +204,10 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 	}
 	bar := output.NewProgress(errOut, "repairing", sizeOf(fsys, found), true)
 	defer bar.Done()
-	results, left := []store.FixResult{}, 0
+	results, left := []offline.FixResult{}, 0
 	for _, f := range found {
 		bar.Describe(fmt.Sprintf("repairing volume %d", f.ID))
-		r, err := store.Fix(ctx, fsys, f, opt.dry, bar.Add)
+		r, err := offline.Fix(ctx, fsys, f, opt.dry, bar.Add)
 		if err != nil {
 			return cannotWork(err)
 		}
@@ -231,7 +231,7 @@ func fixVolumes(ctx context.Context, opt fixOptions, out, errOut io.Writer) (err
 	return nil
 }
 
-func printFixes(out io.Writer, results []store.FixResult, dry bool) error {
+func printFixes(out io.Writer, results []offline.FixResult, dry bool) error {
 	output.EscapeLines(&results)
 	var b strings.Builder
 	for _, r := range results {

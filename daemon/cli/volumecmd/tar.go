@@ -19,7 +19,7 @@ import (
 	"weedd/daemon/cli/output"
 	"weedd/volume"
 	"weedd/volume/archive"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 )
 
@@ -77,11 +77,11 @@ the volume has problems or a chunk cannot be read; 2 if the export failed.`,
 
 // exportReport is the summary in JSON.
 type exportReport struct {
-	Volume   volume.ID       `json:"volume"`
-	Out      string          `json:"out"`
-	Files    int             `json:"files"`
-	Bytes    int64           `json:"bytes"`
-	Problems []store.Finding `json:"problems"`
+	Volume   volume.ID         `json:"volume"`
+	Out      string            `json:"out"`
+	Files    int               `json:"files"`
+	Bytes    int64             `json:"bytes"`
+	Problems []offline.Finding `json:"problems"`
 
 	Joined     int                  `json:"joined"` // files in chunks that were added whole; not counted in Files and Bytes
 	Incomplete []archive.Incomplete `json:"incomplete"`
@@ -100,7 +100,7 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	if err != nil {
 		return cannotWork(err)
 	}
-	f, err := store.Gather(fsys, found)
+	f, err := offline.Gather(fsys, found)
 	if err != nil {
 		return cannotWork(err)
 	}
@@ -110,9 +110,9 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 	if opt.out == "-" && output.IsTerminal(stdout) {
 		return cannotWork(errors.New("refusing to write a tar file to a terminal; redirect it to a file or a pipe"))
 	}
-	bar := output.NewProgress(stderr, "exporting", 2*sizeOf(fsys, []store.Found{f}), true)
+	bar := output.NewProgress(stderr, "exporting", 2*sizeOf(fsys, []offline.Found{f}), true)
 	defer bar.Done()
-	report := exportReport{Volume: f.ID, Out: opt.out, Problems: []store.Finding{}, Incomplete: []archive.Incomplete{}}
+	report := exportReport{Volume: f.ID, Out: opt.out, Problems: []offline.Finding{}, Incomplete: []archive.Incomplete{}}
 	o := archive.ExportOptions{Deleted: opt.deleted, NewerThan: since, Progress: bar.Add, Each: func(e archive.Entry) {
 		if e.Joined {
 			report.Joined++
@@ -138,15 +138,15 @@ func export(ctx context.Context, opt exportOptions, dirs []string, stdout, stder
 }
 
 // volumesIn returns a function that finds a volume in directories, which it lists once.
-func volumesIn(fsys vfs.FS, dirs []string) func(volume.ID) (store.Found, error) {
-	list := sync.OnceValues(func() ([]store.Found, error) { return findVolumes(fsys, dirs, 0, io.Discard) })
-	return func(id volume.ID) (store.Found, error) {
+func volumesIn(fsys vfs.FS, dirs []string) func(volume.ID) (offline.Found, error) {
+	list := sync.OnceValues(func() ([]offline.Found, error) { return findVolumes(fsys, dirs, 0, io.Discard) })
+	return func(id volume.ID) (offline.Found, error) {
 		all, err := list()
-		copies := slices.DeleteFunc(slices.Clone(all), func(f store.Found) bool { return f.ID != id })
+		copies := slices.DeleteFunc(slices.Clone(all), func(f offline.Found) bool { return f.ID != id })
 		if len(copies) == 0 {
-			return store.Found{}, cmp.Or(err, volume.ErrNoVolume)
+			return offline.Found{}, cmp.Or(err, volume.ErrNoVolume)
 		}
-		return store.Gather(fsys, copies)
+		return offline.Gather(fsys, copies)
 	}
 }
 
@@ -280,7 +280,7 @@ type importReport struct {
 
 func importVolume(ctx context.Context, opt importOptions, o archive.ImportOptions, dir, name string, cmd *cobra.Command) (err error) {
 	fsys := command.EnvOf(ctx).FS
-	lock, err := store.LockDir(fsys, dir)
+	lock, err := offline.LockDir(fsys, dir)
 	if err != nil {
 		return err
 	}

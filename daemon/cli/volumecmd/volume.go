@@ -16,7 +16,7 @@ import (
 	"weedd/daemon/cli/command"
 	"weedd/daemon/cli/output"
 	"weedd/volume"
-	"weedd/volume/store"
+	"weedd/volume/store/offline"
 	"weedd/volume/vfs"
 )
 
@@ -46,10 +46,10 @@ func cannotWork(err error) error {
 
 // findVolumes lists the volumes in directories, or only the given one. It warns of
 // directories in use.
-func findVolumes(fsys vfs.FS, dirs []string, only command.VolumeIDFlag, warn io.Writer) ([]store.Found, error) {
-	var all []store.Found
+func findVolumes(fsys vfs.FS, dirs []string, only command.VolumeIDFlag, warn io.Writer) ([]offline.Found, error) {
+	var all []offline.Found
 	for _, dir := range dirs {
-		list, err := store.Find(fsys, dir)
+		list, err := offline.Find(fsys, dir)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func findVolumes(fsys vfs.FS, dirs []string, only command.VolumeIDFlag, warn io.
 			fmt.Fprintf(warn, "warning: %s has no volumes, but %s has\n", dir, inner)
 		}
 		if only != 0 {
-			list = slices.DeleteFunc(list, func(f store.Found) bool { return f.ID != volume.ID(only) })
+			list = slices.DeleteFunc(list, func(f offline.Found) bool { return f.ID != volume.ID(only) })
 		}
 		for i := range list {
 			list[i].Dirs = dirs // SeaweedFS may spread the shards of a volume over several disks
@@ -74,15 +74,15 @@ func findVolumes(fsys vfs.FS, dirs []string, only command.VolumeIDFlag, warn io.
 }
 
 func hasVolumes(fsys vfs.FS, dir string) bool {
-	list, _ := store.Find(fsys, dir) // it is only for a hint
+	list, _ := offline.Find(fsys, dir) // it is only for a hint
 	return len(list) > 0
 }
 
 // checkHasVolumes refuses directories without any volume, because success would be taken for a
 // check of the data. A daemon's disk that is still empty is the right place, and passes.
-func checkHasVolumes(fsys vfs.FS, found []store.Found, dirs []string) error {
+func checkHasVolumes(fsys vfs.FS, found []offline.Found, dirs []string) error {
 	isDisk := func(dir string) bool {
-		_, marked, _ := store.Marked(fsys, dir) // findVolumes has reported errors
+		_, marked, _ := offline.Marked(fsys, dir) // findVolumes has reported errors
 		return marked
 	}
 	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
@@ -92,7 +92,7 @@ func checkHasVolumes(fsys vfs.FS, found []store.Found, dirs []string) error {
 }
 
 func warnIfInUse(fsys vfs.FS, dir string, warn io.Writer) error {
-	marker, marked, err := store.Marked(fsys, dir)
+	marker, marked, err := offline.Marked(fsys, dir)
 	host, onHost := fsys.(vfs.OS) // only the host can test a lock without holding it
 	if err != nil || !marked || !onHost {
 		return err
@@ -145,10 +145,10 @@ type listedVolume struct {
 	Garbage float64 `json:"garbage"` // fraction of Size, from 0 to 1
 }
 
-func listVolumes(fsys vfs.FS, found []store.Found, asJSON bool, out io.Writer) error {
+func listVolumes(fsys vfs.FS, found []offline.Found, asJSON bool, out io.Writer) error {
 	list := []listedVolume{}
 	for _, f := range found {
-		r := store.Inspect(fsys, f)
+		r := offline.Inspect(fsys, f)
 		v := listedVolume{Path: f.Path(), Ours: r.Copy != 0, CopyReport: r}
 		if r.Size > 0 {
 			v.Garbage = float64(r.DeletedB) / float64(r.Size)
@@ -184,7 +184,7 @@ func stateText(v listedVolume) string {
 }
 
 // sizeOf returns the total size of what will be read, for the progress bar.
-func sizeOf(fsys vfs.FS, list []store.Found) (total int64) {
+func sizeOf(fsys vfs.FS, list []offline.Found) (total int64) {
 	for _, f := range list {
 		total += f.Size(fsys)
 	}

@@ -10,6 +10,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/store/ledger"
 	"weedd/volume/vfs/faultfs"
 )
 
@@ -25,7 +26,7 @@ type node struct {
 	froze  time.Duration // it does nothing until then
 	disks  map[volume.ID]*disk
 	home   *faultfs.FS // its data directory, which survives a replaced disk
-	ledger *store.Ledger
+	ledger *ledger.Ledger
 
 	restored bool // its ledger went back in time
 
@@ -73,7 +74,7 @@ func (w *world) newNode(id volume.NodeID) *node {
 
 func (n *node) openLedger() {
 	n.home.SetFault(n.fault)
-	l, err := store.OpenLedger(n.home, "/copies")
+	l, err := ledger.Open(n.home, "/copies")
 	if err != nil && !n.dying {
 		n.w.fail("node %s: %v", n.id, err)
 	}

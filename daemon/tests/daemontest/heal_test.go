@@ -15,6 +15,7 @@ import (
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store"
+	"weedd/volume/store/format"
 	"weedd/volume/vfs"
 )
 
@@ -98,7 +99,7 @@ func forge(t *testing.T, dir string, id volume.ID) {
 	_, err = v.ReadAt(raw, 0)
 	must(err)
 	var forged []byte
-	for b := raw[store.SuperBlockSize:]; len(b) > 0; {
+	for b := raw[format.SuperBlockSize:]; len(b) > 0; {
 		length := needle.Length(needle.ParseHeader(b).Size, needle.V3)
 		var n needle.Needle
 		must(n.Decode(b[:length], needle.V3))

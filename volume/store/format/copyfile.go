@@ -4,8 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // The copy file: a header of 32 bytes
@@ -71,4 +74,30 @@ func DecodeCopyFile(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart,
 		})
 	}
 	return c, epochs, nil
+}
+
+// ReadCopyFile reads the copy file at base. The copy id is 0 if there is none, as in SeaweedFS's
+// volumes.
+func ReadCopyFile(fs vfs.FS, base string, id volume.ID) (volume.CopyID, []volume.EpochStart, error) {
+	b, err := vfs.ReadFile(fs, base+ExtCopy)
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, nil, nil
+	}
+	if err != nil {
+		return 0, nil, err
+	}
+	return DecodeCopyFile(b, id)
+}
+
+// CurrentEpochs returns the entries of a copy file that belong to the .dat of this revision, and
+// how many precede them. The entry of a compaction's new files is made durable before these are
+// in place, and follows those of the old files.
+func CurrentEpochs(epochs []volume.EpochStart, revision uint16) (current []volume.EpochStart, skipped int) {
+	matches := func(e volume.EpochStart) bool { return uint16(e.Generation) == revision }
+	skipped = max(0, slices.IndexFunc(epochs, matches))
+	n := skipped
+	for n < len(epochs) && matches(epochs[n]) {
+		n++
+	}
+	return epochs[skipped:n], skipped
 }

@@ -1,11 +1,13 @@
 package format
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"weedd/volume"
 	"weedd/volume/needle"
@@ -14,10 +16,11 @@ import (
 
 // Sizes and limits of rows.
 const (
-	RowSize          = 16                       // of .idx
-	RowUnit          = 8                        // offsets in .idx are divided by it
-	MaxOffset        = int64(1)<<32*RowUnit - 1 // highest offset of a record: more does not fit a row
-	TombstoneReserve = 1 << 20                  // bytes below MaxOffset that are kept for tombstones
+	RowSize          = 16                               // of .idx
+	RowUnit          = 8                                // offsets in .idx are divided by it
+	MaxOffset        = int64(1)<<32*RowUnit - 1         // highest offset of a record: more does not fit a row
+	TombstoneReserve = 1 << 20                          // bytes below MaxOffset that are kept for tombstones
+	DataLimit        = MaxOffset + 1 - TombstoneReserve // records with data must start below this offset
 )
 
 // Row is one row of .idx.
@@ -191,3 +194,40 @@ func RowWidth(wide bool) int64 {
 
 // DeletedKeySize is the size of a key in .ecj.
 const DeletedKeySize = 8
+
+// lastRow returns the row with the highest offset; rows must not be empty.
+func lastRow(rows []Row) Row {
+	return slices.MaxFunc(rows, func(a, b Row) int { return cmp.Compare(a.Offset, b.Offset) })
+}
+
+// RowsMatch reports whether rows may belong to dat, of size bytes: the record
+// of the row with the highest offset is there.
+func RowsMatch(dat io.ReaderAt, rows []Row, size int64) bool {
+	if len(rows) == 0 {
+		return size <= SuperBlockSize
+	}
+	last := lastRow(rows)
+	var b [needle.HeaderSize]byte
+	if last.Offset+needle.HeaderSize > size {
+		return false
+	}
+	if _, err := dat.ReadAt(b[:], last.Offset); err != nil {
+		return false
+	}
+	h := needle.ParseHeader(b[:])
+	return h.Key == last.Key && h.Size == max(last.Size, 0)
+}
+
+// ActualVersion returns the version in which the records of a file of size
+// bytes were written. SeaweedFS, asked for a new volume of version 1 or 2,
+// writes records of version 3 into it until it is restarted.
+func ActualVersion(v needle.Version, rows []Row, size int64) needle.Version {
+	if v == needle.V3 || len(rows) == 0 {
+		return v
+	}
+	last := lastRow(rows)
+	if last.End(v) != size && last.End(needle.V3) == size {
+		return needle.V3
+	}
+	return v
+}

@@ -216,3 +216,14 @@ func WithoutReadOnlyMark(vif []byte) ([]byte, error) {
 	}
 	return SetVifField(vif, "readOnly", "false"), nil
 }
+
+// ReadVifBytes returns the volume info at base as it is, and when it was written. The error is
+// os.ErrNotExist if there is none.
+func ReadVifBytes(fs vfs.FS, base string) ([]byte, time.Time, error) {
+	info, err := fs.Stat(base + ExtVif)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+	b, err := vfs.ReadFile(fs, base+ExtVif)
+	return b, info.Modified, err
+}

@@ -1,6 +1,8 @@
 package index
 
 import (
+	"time"
+
 	"weedd/volume"
 	"weedd/volume/store/format"
 )
@@ -31,5 +33,13 @@ func (c *Counts) count(r format.Row, old Place) {
 	if old.Live() {
 		c.Deleted++
 		c.DeletedBytes += int64(old.Size())
+	}
+}
+
+// Stats returns the counts together with what the files say of a volume.
+func (c *Counts) Stats(size int64, modified time.Time, revision uint16) volume.Stats {
+	return volume.Stats{
+		Files: c.Files, Deleted: c.Deleted, DeletedB: c.DeletedBytes, MaxKey: c.MaxKey,
+		Size: size, Modified: modified, Revision: revision,
 	}
 }

@@ -1,0 +1,89 @@
+package foreign
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"weedd/volume"
+	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// errHeld refuses deletions while a node adopts the volume.
+var errHeld = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
+
+// Hold makes a volume in shards refuse deletions from now on, also after a restart, until
+// Release was called for each node that asked for it. Once Hold has returned, DeletedKeys
+// lists everything that was deleted here.
+func (v *Volume) Hold(by volume.NodeID) error {
+	return v.setHeld(func(held []string) []string {
+		if slices.Contains(held, string(by)) {
+			return held
+		}
+		return append(held, string(by))
+	})
+}
+
+// Release undoes Hold for one node, which must be sure that it has not built a volume
+// from the shards. It fails if the files here are already being replaced.
+func (v *Volume) Release(by volume.NodeID) error {
+	if begun, err := vfs.Exists(v.opts.FS, v.opts.Base+format.ExtAdoption); err != nil || begun {
+		return errors.Join(err, fmt.Errorf("%w: volume %d: its files are being replaced", volume.ErrStale, v.opts.ID))
+	}
+	return v.setHeld(func(held []string) []string {
+		return slices.DeleteFunc(held, func(node string) bool { return node == string(by) })
+	})
+}
+
+// Held reports whether v refuses deletions for now.
+func (v *Volume) Held() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(v.shards.held) > 0
+}
+
+// setHeld changes the list of nodes that hold deletions, first on disk. No deletion can
+// run meanwhile.
+func (v *Volume) setHeld(change func([]string) []string) error {
+	v.journalMu.Lock()
+	defer v.journalMu.Unlock()
+	if !v.IsErasureCoded() {
+		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.opts.ID)
+	}
+	v.mu.Lock()
+	was := v.shards.held
+	v.mu.Unlock()
+	held := change(slices.Clone(was))
+	if slices.Equal(held, was) {
+		return nil
+	}
+	var err error
+	if len(held) > 0 {
+		err = vfs.Replace(v.opts.FS, v.opts.Base+format.ExtHold, []byte(strings.Join(held, "\n")+"\n"))
+	} else if err = volumedir.RemoveAll(v.opts.FS, v.opts.Base+format.ExtHold); err == nil {
+		err = volumedir.SyncDirOf(v.opts.FS, v.opts.Base)
+	}
+	if err == nil || len(held) > len(was) { // if it could not be removed the file may still be there
+		v.mu.Lock()
+		v.shards.held = held
+		v.mu.Unlock()
+	}
+	if err != nil {
+		return fmt.Errorf("volume %d: hold deletions: %w", v.opts.ID, err)
+	}
+	return nil
+}
+
+// loadHeld reads the list of nodes that hold deletions.
+func (v *Volume) loadHeld() error {
+	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtHold)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	v.shards.held = strings.Fields(string(b))
+	return nil
+}

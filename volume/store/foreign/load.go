@@ -1,0 +1,261 @@
+package foreign
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
+)
+
+// vacuumCookie is the cookie that SeaweedFS gives to records that it replays at
+// the end of a compaction.
+const vacuumCookie volume.Cookie = 0x12345678
+
+// loadIndex reads a volume that SeaweedFS wrote, or one of ours that it wrote
+// to. It changes nothing: torn records are skipped, and missing rows are made
+// up in memory.
+func (v *Volume) loadIndex() error {
+	size, err := v.dat().Size()
+	if err != nil {
+		return err
+	}
+	rows, err := v.readIndexRows(size)
+	if err != nil {
+		return err
+	}
+	if v.header.Super.Version, err = v.findVersion(rows, size); err != nil {
+		return err
+	}
+	x := index.New(len(rows))
+	w, err := format.NewWalker(v.dat(), v.header.Super.Version, format.SuperBlockSize)
+	if err != nil {
+		return err
+	}
+	pos, err := v.enterRows(x, rows, w)
+	if err != nil {
+		return err
+	}
+	if pos, err = v.enterUnindexed(x, w, pos, size); err != nil {
+		return err
+	}
+	if pos < size {
+		v.opts.Log.Warn("volume ends with bytes that are not a record", "volume", v.opts.ID, "offset", pos, "bytes", size-pos)
+	}
+	v.files.Store(reader.NewFiles(v.dat(), x))
+	v.end = pos
+	if v.rows = int64(len(rows)); v.idxIncomplete {
+		v.rows = 0
+		for range x.Rows() {
+			v.rows++
+		}
+	}
+	return nil
+}
+
+// readIndexRows reads the index of .dat, which has size bytes. It leaves out rows
+// that point past the end.
+func (v *Volume) readIndexRows(size int64) ([]format.Row, error) {
+	rows, err := v.readRows(format.ExtIdx)
+	if err == nil && !format.RowsMatch(v.dat(), rows, size) {
+		// The volume info may be gone, or that of another build.
+		v.header.Info.Wide = !v.header.Info.Wide
+		other, otherErr := v.readRows(format.ExtIdx)
+		if otherErr == nil && len(other) > 0 && format.RowsMatch(v.dat(), other, size) {
+			rows = other
+		} else {
+			v.header.Info.Wide, err = !v.header.Info.Wide, otherErr
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !format.RowsMatch(v.dat(), rows, size) {
+		// An old SeaweedFS that stopped within the commit of a compaction left
+		// a new .dat with an old .idx, and the new one beside it.
+		fresh, err := v.readRows(format.ExtNewIdx)
+		if err != nil {
+			return nil, err
+		}
+		if len(fresh) > 0 && format.RowsMatch(v.dat(), fresh, size) {
+			rows, v.idxIncomplete = fresh, true
+		}
+	}
+	if !v.header.Info.Wide && size > format.MaxOffset {
+		v.unwrapOffsets(rows)
+	}
+	kept := slices.DeleteFunc(rows, func(r format.Row) bool { return r.End(v.header.Super.Version) > size })
+	if lost := len(rows) - len(kept); lost > 0 {
+		v.idxIncomplete = true
+		v.opts.Log.Warn("index rows point past the end of the volume", "volume", v.opts.ID, "rows", lost)
+	}
+	return kept, nil
+}
+
+// unwrapOffsets corrects the rows of records past 32 GiB: SeaweedFS goes on appending
+// tombstones and empty files to a full volume, and stores 32 bits of the
+// offset.
+func (v *Volume) unwrapOffsets(rows []format.Row) {
+	pos := int64(format.SuperBlockSize)
+	for i := range rows {
+		if d := pos - rows[i].Offset; d > 0 && d%(format.MaxOffset+1) == 0 {
+			rows[i].Offset = pos
+		}
+		pos = rows[i].End(v.header.Super.Version)
+	}
+}
+
+// enterRows enters rows, and the records between them that have no row: an index
+// may have lost rows anywhere. It returns where the last record ends.
+func (v *Volume) enterRows(x *index.Index, rows []format.Row, w *format.Walker) (int64, error) {
+	pos := int64(format.SuperBlockSize)
+	byOffset := func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) }
+	if slices.ContainsFunc(rows, func(r format.Row) bool { return r.Offset == 0 }) {
+		// There are deletions without a record. Only the order of the rows tells
+		// when they happened, so nothing but the rows can be used.
+		for _, r := range rows {
+			v.counts.EnterPaged(x, r)
+			pos = max(pos, r.End(v.header.Super.Version))
+		}
+		return pos, nil
+	}
+	if !slices.IsSortedFunc(rows, byOffset) {
+		slices.SortStableFunc(rows, byOffset)
+	}
+	var last format.Row
+	for _, r := range rows {
+		if r.Offset > pos {
+			if err := v.enterBetween(x, w, last, r.Offset); err != nil {
+				return 0, err
+			}
+		}
+		v.counts.EnterPaged(x, r)
+		pos, last = max(pos, r.End(v.header.Super.Version)), r
+	}
+	return pos, nil
+}
+
+// enterBetween enters the records that lie after the record of the row last, if any, and
+// before offset to. If a row does not match its record, the start of the next record is
+// unknown. It is not searched for, because a client's file may contain bytes that look
+// like a record.
+func (v *Volume) enterBetween(x *index.Index, w *format.Walker, last format.Row, to int64) error {
+	from := int64(format.SuperBlockSize)
+	if last.Offset > 0 {
+		var b [needle.HeaderSize]byte
+		if _, err := v.dat().ReadAt(b[:], last.Offset); err != nil {
+			return fmt.Errorf("read .dat: %w", err)
+		}
+		h := needle.ParseHeader(b[:])
+		if h.Key != last.Key || h.Size < 0 {
+			return nil
+		}
+		from = last.Offset + needle.Length(h.Size, v.header.Super.Version)
+	}
+	pos, err := v.enterUnindexed(x, w, from, to)
+	if err == nil && pos < to {
+		v.opts.Log.Warn("volume has bytes that are not a record", "volume", v.opts.ID, "offset", pos, "bytes", to-pos)
+	}
+	return err
+}
+
+func (v *Volume) readRows(ext string) ([]format.Row, error) {
+	return format.ReadRows(v.opts.FS, v.opts.Base+ext, v.header.Info.Wide)
+}
+
+// findVersion is format.ActualVersion, but without rows it goes by the records.
+func (v *Volume) findVersion(rows []format.Row, size int64) (needle.Version, error) {
+	says := v.header.Super.Version
+	if says == needle.V3 || len(rows) > 0 {
+		return format.ActualVersion(says, rows, size), nil
+	}
+	older, err := v.endOfRecords(says)
+	if err != nil {
+		return 0, err
+	}
+	newer, err := v.endOfRecords(needle.V3)
+	if newer > older {
+		says = needle.V3
+	}
+	return says, err
+}
+
+// endOfRecords returns how remote whole records of a version go from the start of .dat.
+func (v *Volume) endOfRecords(version needle.Version) (int64, error) {
+	w, err := format.NewWalker(v.dat(), version, format.SuperBlockSize)
+	if err != nil {
+		return 0, err
+	}
+	for {
+		pos := w.Pos
+		rec, err := w.Next()
+		if err == nil {
+			err = w.Needle.Decode(rec, version)
+		}
+		if format.IsReadError(err) {
+			return 0, fmt.Errorf("read .dat: %w", err)
+		}
+		if err != nil {
+			return pos, nil
+		}
+	}
+}
+
+// enterUnindexed enters the records between from and to, which have no row, and
+// returns the end of the last of them. A damaged record counts if another one
+// follows it: the file exists, and cannot be read.
+func (v *Volume) enterUnindexed(x *index.Index, w *format.Walker, from, to int64) (int64, error) {
+	size := w.Size
+	defer func() { w.Size = size }()
+	w.Pos, w.Size = from, to
+	for {
+		pos := w.Pos
+		rec, err := w.Next()
+		if err == nil {
+			row, n := format.Row{Key: needle.ParseHeader(rec).Key, Offset: pos, Size: needle.ParseHeader(rec).Size}, &w.Needle
+			err = decodeWritten(n, rec, v.header.Super.Version)
+			if before, _ := x.Locate(row.Key); err == nil && row.Size == 0 && IsDeletion(n, before) {
+				row.Size = -1
+			}
+			// A damaged record leads to the next one, so it is there, too.
+			if err == nil || err != errZeros && (w.Pos == to && to < size || hasRecordAt(w)) {
+				v.counts.EnterPaged(x, row)
+				v.idxIncomplete = true
+				continue
+			}
+		}
+		if format.IsReadError(err) {
+			return 0, fmt.Errorf("read .dat: %w", err)
+		}
+		return pos, nil
+	}
+}
+
+// hasRecordAt reports whether a whole record is at pos.
+func hasRecordAt(w *format.Walker) bool {
+	pos := w.Pos
+	defer func() { w.Pos = pos }()
+	rec, err := w.Next()
+	return err == nil && decodeWritten(&w.Needle, rec, w.Version) == nil
+}
+
+var errZeros = errors.New("zeros") // never written: a file that grew without its data
+
+func decodeWritten(n *needle.Needle, rec []byte, v needle.Version) error {
+	err := n.Decode(rec, v)
+	if err == nil && v == needle.V3 && n.AppendedAt == 0 {
+		err = errZeros
+	}
+	return err
+}
+
+// IsDeletion guesses whether a record without data, whose row is lost, deletes its
+// key, which was at before. The format does not say.
+func IsDeletion(n *needle.Needle, before index.Place) bool {
+	return n.Tombstone || n.Cookie == 0 || n.Cookie == vacuumCookie || before.Live() && before.Size() > 0
+}

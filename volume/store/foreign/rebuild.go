@@ -1,0 +1,243 @@
+package foreign
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// rebuilder writes the files that are to replace those of a foreign volume.
+type rebuilder struct {
+	v     *Volume
+	a     Adoption
+	super format.SuperBlock
+	base  string // of the new files
+
+	dat  vfs.File
+	buf  []byte // not yet written
+	end  int64  // including buf
+	last uint64
+	idx  []byte
+	sums format.Sums
+}
+
+const buildBuffer = 1 << 20
+
+func (b *rebuilder) build(ctx context.Context) (err error) {
+	fs := b.v.opts.Dir.FS()
+	picks := b.sortedPicks()
+	if err := b.checkSpace(picks); err != nil {
+		return err
+	}
+	if err := volumedir.MakeDir(fs, filepath.Dir(b.base)); err != nil {
+		return err
+	}
+	if b.dat, err = fs.OpenFile(b.base+format.ExtDat, os.O_RDWR|os.O_CREATE|os.O_TRUNC); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, b.dat.Close()) }()
+	super := b.super.Encode()
+	b.add(super[:])
+	for i, p := range picks {
+		if i%64 == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err := b.addRecord(ctx, p); err != nil {
+			return fmt.Errorf("key %x: %w", uint64(p.Key), err)
+		}
+	}
+	if err := b.flush(); err != nil {
+		return err
+	}
+	if err := b.dat.Sync(); err != nil {
+		return err
+	}
+	if err := b.verify(ctx, format.SuperBlockSize, 0); err != nil {
+		return fmt.Errorf("read back what was written: %w", err)
+	}
+	if b.v.IsErasureCoded() {
+		if err := b.addLateDeletions(ctx, picks); err != nil {
+			return err
+		}
+	}
+	return b.writeSmallFiles()
+}
+
+// addLateDeletions adds tombstones for files that were deleted while they were being
+// written.
+func (b *rebuilder) addLateDeletions(ctx context.Context, picks []Pick) error {
+	if err := b.a.StopDeletions(ctx); err != nil {
+		return fmt.Errorf("stop deletions from the shards: %w", err)
+	}
+	if !b.v.Held() {
+		return fmt.Errorf("%w: files may still be deleted from its shards", volume.ErrStale)
+	}
+	from, rows := b.end, len(b.idx)
+	for _, p := range picks {
+		if r, _ := b.v.Lookup(p.Key); !r.Deleted() {
+			continue
+		}
+		p.Size, p.Time = -1, uint64(b.v.opts.Now().UnixNano())
+		if err := b.addRecord(ctx, p); err != nil {
+			return fmt.Errorf("key %x: %w", uint64(p.Key), err)
+		}
+	}
+	if from == b.end {
+		return nil
+	}
+	if err := errors.Join(b.flush(), b.dat.Sync()); err != nil {
+		return err
+	}
+	return b.verify(ctx, from, rows)
+}
+
+// sortedPicks lists the records to write, oldest first.
+func (b *rebuilder) sortedPicks() []Pick {
+	picks := slices.Clone(b.a.Picks)
+	if b.a.Picks == nil {
+		for _, r := range b.a.Survey.Rows {
+			picks = append(picks, Pick{0, r})
+		}
+	}
+	slices.SortFunc(picks, func(x, y Pick) int {
+		return cmp.Or(cmp.Compare(x.Time, y.Time), cmp.Compare(x.Source, y.Source), cmp.Compare(x.Offset, y.Offset), cmp.Compare(x.Key, y.Key))
+	})
+	return picks
+}
+
+// checkSpace returns an error if the new files would fill the disk.
+func (b *rebuilder) checkSpace(picks []Pick) error {
+	need := uint64(0)
+	for _, p := range picks {
+		need += uint64(needle.Length(max(p.Size, 0), needle.V3)) + 64 // version 1 has shorter records
+	}
+	space, err := b.v.opts.Dir.FS().Space(b.v.opts.Dir.Path)
+	if err == nil && space.Free < need+b.v.opts.MinFree {
+		err = fmt.Errorf("%w: about %d bytes are needed to rewrite its files next to the old ones", volume.ErrNoSpace, need)
+	}
+	return err
+}
+
+// addRecord adds the record that p stands for, in version 3.
+func (b *rebuilder) addRecord(ctx context.Context, p Pick) error {
+	n := needle.Needle{Key: p.Key, Cookie: p.Cookie, Tombstone: true, Checksum: p.Sum}
+	if !p.Deleted() {
+		rec, err := b.readRecord(ctx, p)
+		if err == nil {
+			err = n.Decode(rec, b.v.header.Super.Version)
+		}
+		if err != nil {
+			return err
+		}
+		n.Tombstone = false
+	}
+	// Records of old versions do not say when they were written: not later than
+	// the file's own time.
+	n.AppendedAt = min(p.Time, b.v.latestPlausibleTime())
+	if p.Time == 0 {
+		n.AppendedAt = uint64(min(b.v.header.Modified.UnixNano(), b.v.opts.Now().UnixNano()))
+	}
+	n.AppendedAt = max(n.AppendedAt, b.last+1)
+	row := format.Row{Key: p.Key, Offset: b.end, Size: int32(n.BodySize(needle.V3))}
+	if n.Tombstone {
+		row.Size = -1
+	} else if row.Offset >= format.DataLimit {
+		return fmt.Errorf("%w: the volume would be too large in format version 3", volume.ErrNoSpace)
+	}
+	from := len(b.buf)
+	buf, err := needle.Append(b.buf, &n)
+	if err != nil {
+		return err
+	}
+	b.buf, b.last, b.idx = buf, n.AppendedAt, row.Append(b.idx)
+	b.end += int64(len(buf) - from)
+	b.sums = b.sums.Extend(buf[from:])
+	if len(b.buf) >= buildBuffer {
+		return b.flush()
+	}
+	return nil
+}
+
+func (b *rebuilder) readRecord(ctx context.Context, p Pick) ([]byte, error) {
+	if p.Source == 0 {
+		return b.v.SurveyedRecord(p.SurveyRow)
+	}
+	return b.a.Fetch(ctx, p)
+}
+
+func (b *rebuilder) add(bytes []byte) {
+	b.buf = append(b.buf, bytes...)
+	b.end += int64(len(bytes))
+	b.sums = b.sums.Extend(bytes)
+}
+
+func (b *rebuilder) flush() error {
+	b.v.opts.Dir.CountWrite(int64(len(b.buf)))
+	if _, err := b.dat.WriteAt(b.buf, b.end-int64(len(b.buf))); err != nil {
+		return err
+	}
+	b.buf = b.buf[:0]
+	return nil
+}
+
+// verify reads the new .dat from an offset on by the rules of recovery, and compares it with the
+// index, from the byte row on.
+func (b *rebuilder) verify(ctx context.Context, from int64, row int) error {
+	w, err := format.NewWalker(b.dat, needle.V3, from)
+	if err != nil {
+		return err
+	}
+	rows := b.idx[row:]
+	for n := 0; ; n++ {
+		if n%1024 == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		pos := w.Pos
+		rec, err := w.Next()
+		if errors.Is(err, format.ErrEnd) && len(rows) == 0 && pos == b.end {
+			return nil
+		}
+		if err == nil {
+			err = w.Needle.DecodeStrict(rec)
+		}
+		if err == nil && (len(rows) == 0 || format.DecodeRow(rows).Offset != pos || volume.Key(binary.BigEndian.Uint64(rows)) != w.Needle.Key) {
+			err = errors.New("it does not match the index")
+		}
+		if err != nil {
+			return fmt.Errorf("record at %d: %w", pos, err)
+		}
+		rows = rows[format.RowSize:]
+	}
+}
+
+// writeSmallFiles writes the files that go with .dat.
+func (b *rebuilder) writeSmallFiles() error {
+	fs := b.v.opts.Dir.FS()
+	super := b.super.Encode()
+	c := format.Checkpoint{
+		Volume: b.v.opts.ID, Copy: b.a.Copy, Super: super, Durable: b.end, Committed: b.end, Rows: int64(len(b.idx) / format.RowSize),
+		Appended: b.last, Sums: b.sums,
+	}
+	for _, f := range []struct {
+		ext  string
+		data []byte
+	}{
+		{format.ExtIdx, b.idx}, {format.ExtVif, format.NewVif(b.a.Spec.TTL, b.v.opts.Now())}, {format.ExtCheckpoint, c.Encode()}, {format.ExtCopy, format.EncodeCopyFile(b.v.opts.ID, b.a.Copy, nil)},
+	} {
+		if err := vfs.Write(fs, b.base+f.ext, f.data); err != nil {
+			return err
+		}
+	}
+	return fs.SyncDir(filepath.Dir(b.base))
+}

@@ -1,0 +1,295 @@
+package foreign
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/erasure"
+	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// The files of a volume that SeaweedFS has erasure-coded: the shards .ec00,
+// .ec01 and so on are .dat in pieces, .ecx is its index, sorted by key, .ecj
+// has the keys deleted since, and .ecsum has checksums of the shards. Such a
+// volume is foreign, and is read like any other once .dat is put together
+// (package erasure).
+
+// shardState is the state of an erasure-coded volume.
+type shardState struct {
+	file   *erasure.File // .dat as a file; nil for other volumes
+	from   []string      // without suffix, of the shards that are here
+	places []string      // without suffix, of each .ecx on this node, which has its .ecj beside it; the volume's own first
+
+	// These fields are guarded by Volume.mu.
+	gone []volume.Key // deleted keys, in the order in which this node learned of them
+	sum  uint64       // of the deleted keys; see volume.Shards.Deleted
+	held []string     // nodes for which deletions are refused; see Hold
+
+	blind   bool                        // the super block is in a shard on another node
+	learned atomic.Pointer[volume.Spec] // what it says; see FetchSuperBlock
+}
+
+// IsErasureCoded reports whether the volume at base is in shards. If there is a .dat
+// as well, and all shards are shorter than those of that .dat would be, they
+// are of an encoding that was not finished, and .dat is the volume.
+func IsErasureCoded(fs vfs.FS, base string) (bool, error) {
+	if there, err := vfs.Exists(fs, base+format.ExtShardIndex); err != nil || !there {
+		return false, err
+	}
+	info, err := fs.Stat(base + format.ExtDat)
+	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size <= format.SuperBlockSize {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	if copying, err := vfs.Exists(fs, base+format.ExtNote); err != nil || copying {
+		return true, err // that .dat is not all of it
+	}
+	vi, err := format.ReadVif(fs, base)
+	if err != nil {
+		return false, err
+	}
+	lengths := map[int64]bool{}
+	for i := range erasure.MaxShards {
+		shard, err := fs.Stat(base + format.ShardExt(i))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return false, err
+		}
+		if err == nil {
+			lengths[shard.Size] = true
+		}
+	}
+	data, _ := vi.ShardCounts()
+	return len(lengths) > 1 || len(lengths) == 1 && slices.Max(slices.Collect(maps.Keys(lengths))) >= erasure.Layout{Data: data, Size: info.Size}.Length(), nil
+}
+
+// OpenShards opens an erasure-coded volume. Once it has read the volume info, its error is a
+// ShardsError.
+func OpenShards(o Options) (*Volume, error) {
+	info, err := format.ReadVif(o.FS, o.Base)
+	if err != nil {
+		return nil, err
+	}
+	stat, err := o.FS.Stat(o.Base + format.ExtShardIndex)
+	if err != nil {
+		return nil, err
+	}
+	v := &Volume{opts: o, header: datfile.Header{Info: info, Modified: stat.Modified}}
+	if err := v.openShardFiles(info); err != nil {
+		return nil, ShardsError{err}
+	}
+	if err := v.loadFromShards(); err != nil {
+		return nil, ShardsError{errors.Join(err, v.Close())}
+	}
+	return v, nil
+}
+
+// loadFromShards reads the super block, the holds and the index of an erasure-coded volume.
+func (v *Volume) loadFromShards() error {
+	h := &v.header
+	v.files.Store(reader.NewFiles(v.shards.file, index.New(0)))
+	var b [format.SuperBlockSize]byte
+	_, err := v.shards.file.ReadAt(b[:], 0)
+	if err == nil {
+		h.Super, err = format.DecodeSuperBlock(b[:])
+	} else if errors.Is(err, volume.ErrUnavailable) { // it is in a shard on another node
+		h.Super, v.shards.blind, err = format.SuperBlock{Version: needle.V3}, true, nil
+	}
+	if err != nil {
+		return err
+	}
+	if n := needle.Version(h.Info.Version); n >= needle.V1 && n <= needle.V3 {
+		h.Super.Version = n
+	}
+	v.Reader = reader.New(reader.Options{ID: v.opts.ID, Version: h.Super.Version, ExpiresAt: h.Info.Expires, ReadWhole: true}, &v.files)
+	if err := v.loadHeld(); err != nil {
+		return err
+	}
+	return v.loadShardIndex(h.Info.DatSize)
+}
+
+// ShardFile returns .dat as the shards on this node give it; nil unless v is erasure-coded.
+func (v *Volume) ShardFile() *erasure.File { return v.shards.file }
+
+// ShardBases lists where an erasure-coded volume has an index or shards on this node, as paths
+// without a suffix. A path may be listed more than once.
+func (v *Volume) ShardBases() []string { return slices.Concat(v.shards.places, v.shards.from) }
+
+// ReadsShardsAt reports whether v reads shards at base.
+func (v *Volume) ReadsShardsAt(base string) bool { return slices.Contains(v.shards.from, base) }
+
+// IsErasureCoded reports whether v is in SeaweedFS's shards.
+func (v *Volume) IsErasureCoded() bool { return v.shards.file != nil }
+
+// Shards describes the shards of v that are here; it is the zero value if IsErasureCoded
+// is false.
+func (v *Volume) Shards() volume.Shards {
+	f := v.shards.file
+	if f == nil {
+		return volume.Shards{}
+	}
+	s := volume.Shards{Here: f.Here(), Length: f.Length(), Run: v.header.Info.EncoderRun}
+	s.Data, s.Parity = f.Counts()
+	s.Decodes = v.checkDecodable() == nil
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	s.Deleted = v.shards.sum
+	return s
+}
+
+// ReadShard reads from a shard that is here, for another node; see erasure.File.
+func (v *Volume) ReadShard(p []byte, shard int, at int64, check bool) error {
+	if err := v.shards.file.ReadShard(p, shard, at, check); err != nil {
+		return fmt.Errorf("%w: volume %d: read shard %d at %d: %v", volume.ErrUnavailable, v.opts.ID, shard, at, err)
+	}
+	return nil
+}
+
+// GetRemote is Get for a volume in shards, where remote reads those on other nodes.
+func (v *Volume) GetRemote(ctx context.Context, remote erasure.Far, key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+	r, ok := v.lookupRemote(ctx, remote, key)
+	if !ok {
+		return nil, volume.ErrNotFound
+	}
+	return v.GetRow(r, cookie, now, readDeleted)
+}
+
+// ReadRemote is GetRemote without a check of the cookie or of the time to live.
+func (v *Volume) ReadRemote(ctx context.Context, remote erasure.Far, key volume.Key) (*needle.Needle, error) {
+	r, ok := v.lookupRemote(ctx, remote, key)
+	if !ok {
+		return nil, volume.ErrNotFound
+	}
+	return v.Read(r)
+}
+
+func (v *Volume) lookupRemote(ctx context.Context, remote erasure.Far, key volume.Key) (reader.Row, bool) {
+	r, ok := v.Lookup(key)
+	if ok {
+		r = r.Through(v.shards.file.With(ctx, remote))
+	}
+	return r, ok
+}
+
+// ErrBareIndex is what SeaweedFS may leave when it moves or deletes the last shard of a node.
+var ErrBareIndex = errors.New("it is the index of an erasure-coded volume that has no shard on this node")
+
+// openShardFiles opens the shards, in whichever directories of this node they are.
+func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
+	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.DatSize, Small: v.opts.Small}, Shards: map[int]string{}, Far: vi.DatSize > 0}
+	o.Data, o.Parity = vi.ShardCounts()
+	v.shards.places = []string{v.opts.Base}
+	for _, dir := range append([]string{filepath.Dir(v.opts.Base)}, v.opts.ShardDirs...) {
+		base := filepath.Join(dir, filepath.Base(v.opts.Base))
+		there, hasIndex := v.findShardsAt(base, vi.EncoderRun, o.Data+o.Parity)
+		for i, there := range there {
+			if there && o.Shards[i] == "" {
+				o.Shards[i] = base + format.ShardExt(i)
+				v.shards.from = append(v.shards.from, base)
+			}
+		}
+		if hasIndex && !slices.Contains(v.shards.places, base) {
+			v.shards.places = append(v.shards.places, base)
+		}
+	}
+	if len(o.Shards) == 0 && !o.Far {
+		return ErrBareIndex
+	}
+	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtShardSums)
+	if err == nil {
+		o.Sums, err = erasure.ParseSums(b)
+	}
+	if vfs.NoDescriptors(err) {
+		return err
+	}
+	if err != nil && !errors.Is(err, os.ErrNotExist) { // it works without them
+		v.opts.Log.Warn("checksums of the shards cannot be used", "volume", v.opts.ID, "err", err)
+	}
+	v.shards.file, err = erasure.Open(o)
+	return err
+}
+
+// findShardsAt returns which of n shards are at base, of the encoder's run encoded,
+// and whether an index is. On a disk that fails, or on another disk that does
+// not answer, it finds nothing: the other shards may be enough.
+func (v *Volume) findShardsAt(base string, encoded int64, n int) (there []bool, hasIndex bool) {
+	type found struct {
+		there    []bool
+		hasIndex bool
+	}
+	scan := func() (f found) {
+		f.there = make([]bool, n)
+		if other, err := format.ReadVif(v.opts.FS, base); err == nil && (other.EncoderRun == 0 || encoded == 0 || other.EncoderRun == encoded) {
+			for i := range f.there {
+				f.there[i], err = vfs.Exists(v.opts.FS, base+format.ShardExt(i))
+				f.there[i] = f.there[i] && err == nil
+			}
+			f.hasIndex, err = vfs.Exists(v.opts.FS, base+format.ExtShardIndex)
+			f.hasIndex = f.hasIndex && err == nil
+		}
+		return f
+	}
+	if base == v.opts.Base {
+		f := scan()
+		return f.there, f.hasIndex
+	}
+	result := make(chan found, 1)
+	go func() { result <- scan() }()
+	select {
+	case f := <-result:
+		return f.there, f.hasIndex
+	case <-time.After(volumedir.ResponseLimit):
+		v.opts.Log.Warn("not searching for shards on a disk that does not answer", "volume", v.opts.ID, "dir", filepath.Dir(base))
+		return nil, false
+	}
+}
+
+// loadShardIndex reads .ecx, and what was deleted since. end is the length of .dat, or 0 if it is
+// not known.
+func (v *Volume) loadShardIndex(end int64) error {
+	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtShardIndex)
+	if err != nil {
+		return err
+	}
+	size, err := v.dat().Size()
+	if err != nil {
+		return err
+	}
+	rows, wide, err := format.ParseSortedRows(b)
+	if err != nil {
+		return err
+	}
+	x := index.New(len(rows))
+	v.header.Info.Wide = wide
+	end = max(end, format.SuperBlockSize)
+	for _, r := range rows {
+		if r.End(v.header.Super.Version) > size {
+			return fmt.Errorf("%s%s: key %d is at %d, past the end of the volume at %d", v.opts.Base, format.ExtShardIndex, r.Key, r.Offset, size)
+		}
+		v.counts.EnterPaged(x, r)
+		end = max(end, r.End(v.header.Super.Version))
+	}
+	v.files.Store(reader.NewFiles(v.dat(), x))
+	v.end = end
+	for _, r := range rows {
+		if r.Size < 0 {
+			v.noteDeleted(r.Key)
+		}
+	}
+	return v.loadDeleted()
+}

@@ -1,0 +1,230 @@
+package foreign
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/bits"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+)
+
+// Survey lists the contents of a foreign volume.
+type Survey struct {
+	Rows []SurveyRow // the newest state of each key, by key
+	// Exact says that every byte is as weedd would have written it, and that
+	// weedd reads it in the same way: the files can become ours in place.
+	Exact bool
+
+	end  int64       // where the last record ends
+	last uint64      // append time of the last record
+	idx  []byte      // a row for each record, if Exact
+	sums format.Sums // of .dat below end, if Exact
+}
+
+// CheckAdoptable returns why a volume cannot become ours (rule R15), or nil.
+func (v *Volume) CheckAdoptable() error {
+	err := v.checkMergeable()
+	if err == nil && v.MarkedReadOnly() {
+		err = fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.opts.ID)
+	}
+	return err
+}
+
+// checkMergeable returns why a volume cannot be a source of one of ours (rule R16), or
+// nil. A volume that is read-only for SeaweedFS can be one.
+func (v *Volume) checkMergeable() error {
+	switch {
+	case v.Disowned():
+		return fmt.Errorf("%w: volume %d was a weedd copy, but another program has written to it since", volume.ErrExists, v.opts.ID)
+	case v.Unconvertible() != "":
+		return fmt.Errorf("%w: volume %d: %s", volume.ErrReadOnly, v.opts.ID, v.Unconvertible())
+	}
+	return nil
+}
+
+// Survey reads every byte of a foreign volume and lists what is in it. Damage
+// in a record that is served, or between records, is a *volume.CorruptError:
+// such a volume is better left as it is.
+func (v *Volume) Survey(ctx context.Context) (*Survey, error) {
+	if err := v.checkMergeable(); err != nil {
+		return nil, err
+	}
+	return v.surveyRecords(ctx)
+}
+
+func (v *Volume) surveyRecords(ctx context.Context) (*Survey, error) {
+	s := &surveyor{v: v, Survey: &Survey{Exact: v.header.Super.Version == needle.V3}}
+	for key, at := range v.files.Load().Index.All() {
+		row := SurveyRow{Key: key, Size: -1} // the walk finds the record of a deletion
+		if at.Live() {
+			row.Offset, row.Size = at.Offset(), at.Size()
+			s.missing++
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	s.ends = make([]int64, len(s.Rows))
+	if err := s.walk(ctx); err != nil {
+		return nil, fmt.Errorf("survey volume %d: %w", v.opts.ID, err)
+	}
+	return s.Survey, nil
+}
+
+// timeAhead is how remote an append time may be ahead of both the clock here and the
+// time of the file. Our append times must rise. After one from the remote future all
+// later ones would lie there, too, and files with a time to live would not
+// expire; after the highest possible one nothing could be appended.
+const timeAhead = 24 * time.Hour
+
+// latestPlausibleTime returns the latest append time that is believed in a foreign volume.
+func (v *Volume) latestPlausibleTime() uint64 {
+	now := v.opts.Now()
+	if v.header.Modified.After(now) { // a host may begin with a clock that is years behind
+		now = v.header.Modified
+	}
+	return uint64(now.Add(timeAhead).UnixNano())
+}
+
+// surveyor is the state of one call of Volume.Survey.
+type surveyor struct {
+	*Survey
+	v       *Volume
+	missing int     // live rows whose record was not met yet
+	ends    []int64 // for each of Rows the offset of the last record of its key; negative if we would take it for a deletion
+	needle  needle.Needle
+}
+
+func (s *surveyor) walk(ctx context.Context) error {
+	v := s.v
+	super := make([]byte, format.SuperBlockSize)
+	if err := v.ReadFull(nil, super, 0); err != nil {
+		return err
+	}
+	if want := v.header.Super.Encode(); string(super) != string(want[:]) { // it names a wrong version of the records
+		s.Exact = false
+	}
+	s.sums = s.sums.Extend(super)
+	w, err := format.NewWalker(v.dat(), v.header.Super.Version, format.SuperBlockSize)
+	if err != nil {
+		return err
+	}
+	w.Size = min(w.Size, v.End()) // what follows is no record
+	for n := 0; ; n++ {
+		if n%1024 == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		pos := w.Pos
+		rec, err := w.Next()
+		if errors.Is(err, format.ErrEnd) {
+			break
+		}
+		if err == nil {
+			err = s.visitRecord(pos, rec)
+		}
+		switch {
+		case err == nil:
+		case format.IsReadError(err):
+			return err
+		default:
+			return &volume.CorruptError{Volume: v.opts.ID, Offset: pos, Reason: err.Error()}
+		}
+		s.end = w.Pos
+	}
+	s.end = max(s.end, format.SuperBlockSize)
+	if s.missing > 0 {
+		return fmt.Errorf("%w: %s %s not where the index says", volume.ErrCorrupt, volume.Count(s.missing, "file"), volume.Agree(s.missing, "is", "are"))
+	}
+	s.checkLastRecords()
+	return nil
+}
+
+// visitRecord checks one record. Only what is served must be good.
+func (s *surveyor) visitRecord(pos int64, rec []byte) error {
+	n, h := &s.needle, needle.ParseHeader(rec)
+	i, known := slices.BinarySearchFunc(s.Rows, h.Key, func(r SurveyRow, k volume.Key) int { return cmp.Compare(r.Key, k) })
+	live := known && !s.Rows[i].Deleted() && s.Rows[i].Offset == pos && s.Rows[i].Size == h.Size
+	s.checkExact(pos, rec, i, known)
+	err := n.Decode(rec, s.v.header.Super.Version)
+	switch {
+	case live && err != nil:
+		return err
+	case live:
+		s.missing--
+	case err != nil || !known || h.Size != 0 || !s.Rows[i].Deleted():
+		return nil
+	}
+	r := &s.Rows[i] // of the file, or of the newest deletion
+	r.Offset, r.Time, r.Cookie, r.Sum = pos, n.AppendedAt, n.Cookie, n.Checksum
+	r.Body = needle.Checksum(rec[needle.HeaderSize : needle.HeaderSize+h.Size])
+	return nil
+}
+
+// checkExact notes whether rec is as we would have written it, and what we would take
+// it for.
+func (s *surveyor) checkExact(pos int64, rec []byte, i int, known bool) {
+	if !s.Exact {
+		return
+	}
+	n := &s.needle
+	if err := n.DecodeStrict(rec); err != nil || n.AppendedAt <= s.last || n.AppendedAt > s.v.latestPlausibleTime() || !known {
+		s.Exact, s.idx, s.sums = false, nil, format.Sums{}
+		return
+	}
+	row := format.Row{Key: n.Key, Offset: pos, Size: needle.ParseHeader(rec).Size}
+	s.ends[i] = pos
+	if n.Tombstone {
+		row.Size, s.ends[i] = -1, -pos
+	}
+	s.last, s.sums, s.idx = n.AppendedAt, s.sums.Extend(rec), row.Append(s.idx)
+}
+
+// checkLastRecords compares what the index says about each key with what we would make of
+// its last record.
+func (s *surveyor) checkLastRecords() {
+	for i, r := range s.Rows {
+		if end := s.ends[i]; s.Exact && (r.Deleted() && end >= 0 || !r.Deleted() && end != r.Offset) {
+			s.Exact, s.idx, s.sums = false, nil, format.Sums{}
+		}
+	}
+}
+
+// SurveyedRecord reads and checks the record of a survey's row, for the node that merges
+// copies of this volume.
+func (v *Volume) SurveyedRecord(r SurveyRow) ([]byte, error) {
+	if r.Deleted() || r.Offset < format.SuperBlockSize {
+		return nil, fmt.Errorf("%w: volume %d: no record at %d", volume.ErrBadRequest, v.opts.ID, r.Offset)
+	}
+	rec := make([]byte, needle.Length(r.Size, v.header.Super.Version))
+	if err := v.ReadFull(nil, rec, r.Offset); err != nil {
+		return nil, err
+	}
+	var n needle.Needle
+	err := n.Decode(rec, v.header.Super.Version)
+	if err == nil && (n.Key != r.Key || needle.ParseHeader(rec).Size != r.Size || n.Checksum != r.Sum) {
+		err = errors.New("it is not the record that was surveyed")
+	}
+	if err != nil {
+		return nil, &volume.CorruptError{Volume: v.opts.ID, Offset: r.Offset, Reason: err.Error()}
+	}
+	return rec, nil
+}
+
+// Unconvertible returns why a foreign volume cannot become one of ours as it is: its .dat
+// is in shards, or its index has another format. It returns "" for all others.
+func (v *Volume) Unconvertible() string {
+	switch {
+	case v.shards.file != nil:
+		s := v.Shards()
+		return fmt.Sprintf("erasure-coded, %d of %d shards are here", bits.OnesCount32(s.Here), s.Data+s.Parity)
+	case v.header.Info.Wide:
+		return "its index has 5-byte offsets"
+	case v.files.Load().Index.IsPaged():
+		return "it is longer than 32 GiB"
+	}
+	return ""
+}

@@ -1,0 +1,161 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"weedd/volume/store/datfile"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// dirContents is what load found in one directory.
+type dirContents struct {
+	volumes []opened
+	moved   []volumedir.AsideFolder // by order, in an earlier run
+	stray   []aside                 // shards without their index
+	err     error
+}
+
+// load opens the volumes of one directory, several in parallel, as most of the time
+// goes into reading their indexes. It sets f.err if the directory as a whole
+// cannot be used; errors of single volumes are in f.volumes.
+func (s *Store) load(d *volumedir.Dir) (f dirContents) {
+	names, err := d.Recover()
+	if err == nil {
+		f.moved, err = d.ListAside()
+	}
+	if err != nil {
+		return dirContents{err: err}
+	}
+	names = d.FindIndexes(names, s.opts.Dirs)
+	f.stray = strayShards(d, names)
+	names = slices.DeleteFunc(format.VolumeNames(names), func(name string) bool {
+		_, _, ok := format.ParseBase(name)
+		return !ok
+	})
+	f.volumes = make([]opened, len(names))
+	var g errgroup.Group
+	g.SetLimit(max(runtime.GOMAXPROCS(0), 4)) // more than processors: the disk may be slow
+	for i, name := range names {
+		g.Go(func() error {
+			collection, id, _ := format.ParseBase(name)
+			f.volumes[i] = openAny(volumedir.Location{Dir: d, Base: filepath.Join(d.Path, name)}, id, collection, &s.opts)
+			return nil
+		})
+	}
+	_ = g.Wait() // each error is of one volume
+	for _, o := range f.volumes {
+		if vfs.NoDescriptors(o.err) { // that is no reason to set it aside
+			f.err = o.err
+		}
+	}
+	return f
+}
+
+// take adds what was found in d to s. The order in which volumes were opened
+// does not matter.
+func (s *Store) take(d *volumedir.Dir, f dirContents) {
+	for _, o := range f.volumes {
+		s.enter(o)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, folder := range f.moved {
+		s.aside = append(s.aside, movedAside(d, folder))
+	}
+	s.stray = append(s.stray, f.stray...)
+}
+
+// enter adds a volume that was opened, or sets it aside if opening failed.
+func (s *Store) enter(o opened) {
+	if errors.Is(o.err, datfile.ErrUnfinished) {
+		s.opts.Log.Info("removing the files of an unfinished copy", "volume", o.id, "dir", o.Dir.Path)
+		if o.err = volumedir.RemoveFiles(s.opts.FS, o.Base); o.err == nil {
+			return
+		}
+	}
+	if o.err != nil {
+		s.listUnusable(o)
+		return
+	}
+	served, duplicate := s.admit(o.v)
+	switch {
+	case duplicate == nil:
+	case duplicate == o.v && isPartOf(duplicate, served):
+		if err := closeFiles(duplicate); err != nil {
+			s.opts.Log.Warn("could not close shards that were opened twice", "volume", o.id, "err", err)
+		}
+	default:
+		err := errors.Join(fmt.Errorf("volume %d is also at %s", o.id, served.Location().Base), closeFiles(duplicate))
+		s.listUnusable(opened{Location: duplicate.Location(), id: o.id, v: duplicate, err: err})
+	}
+}
+
+// listUnusable adds a volume that cannot be served to those that are set aside where they are.
+func (s *Store) listUnusable(o opened) {
+	path := o.Base + format.ExtDat
+	if AsForeignShards(o.v) != nil || errors.As(o.err, new(foreign.ShardsError)) {
+		path = o.Base + format.ExtShardIndex
+	}
+	s.opts.Log.Warn("volume is set aside", "volume", o.id, "path", path, "err", o.err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.aside = append(s.aside, aside{id: o.id, copy: o.copy, dir: o.Dir, base: o.Base, path: path, reason: o.err.Error(), bare: errors.Is(o.err, foreign.ErrBareIndex)})
+}
+
+// admit serves v, or puts it beside another copy of ours. If v or the other volume with its id is
+// foreign, only one of them can stay open: admit returns that one, and the foreign duplicate.
+func (s *Store) admit(v Served) (served, duplicate Served) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch other := s.volumes[v.ID()]; {
+	case other == nil:
+		s.volumes[v.ID()] = v
+	case v.CopyID() == 0:
+		return other, v
+	case other.CopyID() == 0: // ours is the one that the cluster knows
+		s.volumes[v.ID()] = v
+		return v, other
+	default:
+		s.putBesideLocked(v)
+	}
+	return v, nil
+}
+
+// isPartOf reports whether part is the same erasure-coded volume as whole, opened by another of its
+// indexes or from another directory. whole has then read what is there.
+func isPartOf(part, whole Served) bool {
+	p, w := AsForeignShards(part), AsForeignShards(whole)
+	return p != nil && w != nil && slices.Contains(w.ShardBases(), p.Location().Base)
+}
+
+// isReadLocked reports whether stray shards are read by way of an index elsewhere on this node.
+func (s *Store) isReadLocked(stray aside) bool {
+	v := AsForeignShards(s.volumes[stray.id])
+	return v != nil && v.ReadsShardsAt(stray.base)
+}
+
+// strayShards finds shards with neither an index nor a .dat next to them.
+func strayShards(d *volumedir.Dir, names []string) (stray []aside) {
+	known := format.VolumeNames(names)
+	for _, name := range names {
+		base := strings.TrimSuffix(name, filepath.Ext(name))
+		_, id, isVolume := format.ParseBase(base)
+		if !format.IsShard(name) || !isVolume || slices.Contains(known, base) {
+			continue
+		}
+		known = append(known, base)
+		stray = append(stray, aside{id: id, dir: d, base: filepath.Join(d.Path, base), path: filepath.Join(d.Path, name),
+			reason: "shards of an erasure-coded volume without their index: " + base + format.ExtShardIndex + " is not in any directory of this node"})
+	}
+	return stray
+}

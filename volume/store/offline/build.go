@@ -1,0 +1,163 @@
+package offline
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/vfs"
+)
+
+// Builder makes a new volume in the format of SeaweedFS, in a directory that no
+// daemon uses. Its methods must be called by one goroutine. Close ends the
+// work, and removes what was made unless Finish has succeeded.
+type Builder struct {
+	fs       vfs.FS
+	base     string
+	dat, idx vfs.File
+	index    *index.Index
+	buf      []byte // of .dat, from end on
+	rows     []byte // of .idx, not yet written
+	written  int64  // bytes of .idx
+	end      int64
+	last     uint64
+	vif      []byte
+	done     bool
+}
+
+// buildAt is how many bytes are buffered for a write.
+const buildAt = 1 << 20
+
+// Build begins a volume. The error is volume.ErrExists if the directory has any
+// file of a volume with that id.
+func Build(fs vfs.FS, dir string, id volume.ID, spec volume.Spec, now time.Time) (*Builder, error) {
+	if _, err := volume.ParseCollection(spec.Collection); err != nil {
+		return nil, err
+	}
+	there, err := Find(fs, dir)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(there, func(f Found) bool { return f.ID == id }); i >= 0 {
+		return nil, fmt.Errorf("%w: %s", volume.ErrExists, there[i].Base)
+	}
+	b := &Builder{fs: fs, base: filepath.Join(dir, format.BaseName(id, spec.Collection)), index: index.New(0), vif: format.NewVif(spec.TTL, now)}
+	for _, ext := range []string{format.ExtVif, format.ExtDat + ".tmp", format.ExtIdx + ".tmp"} {
+		if there, err := vfs.Exists(fs, b.base+ext); err != nil || there {
+			return nil, errors.Join(err, fmt.Errorf("%w: %s", volume.ErrExists, b.base+ext))
+		}
+	}
+	if b.dat, err = fs.OpenFile(b.base+format.ExtDat+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
+		return nil, err
+	}
+	if b.idx, err = fs.OpenFile(b.base+format.ExtIdx+".tmp", os.O_RDWR|os.O_CREATE|os.O_EXCL); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	super := format.SuperBlock{Version: needle.V3, Placement: spec.Placement, TTL: spec.TTL}.Encode()
+	b.buf = append(b.buf, super[:]...)
+	return b, nil
+}
+
+// Path returns the path of the data file, once the volume is finished.
+func (b *Builder) Path() string { return b.base + format.ExtDat }
+
+// Has reports whether a key was added.
+func (b *Builder) Has(key volume.Key) bool { return b.index.Get(key) != 0 }
+
+// Add appends a record. A key may be added only once, except for a tombstone
+// after it. An append time of 0 is replaced by one after the last.
+func (b *Builder) Add(n *needle.Needle) error {
+	if b.Has(n.Key) && !n.Tombstone {
+		return fmt.Errorf("%w: key %x was already added", volume.ErrExists, uint64(n.Key))
+	}
+	at := b.end + int64(len(b.buf))
+	if at > format.MaxOffset-format.TombstoneReserve {
+		return fmt.Errorf("%w: the volume is full at %d bytes", volume.ErrNoSpace, at)
+	}
+	if n.AppendedAt == 0 {
+		n.AppendedAt = b.last + 1
+	}
+	rec, err := needle.Append(b.buf, n)
+	if err != nil {
+		return err
+	}
+	b.buf, b.last = rec, max(b.last, n.AppendedAt)
+	row := format.Row{Key: n.Key, Offset: at, Size: int32(n.BodySize(needle.V3))}
+	if n.Tombstone {
+		row.Size = -1
+	}
+	b.rows = row.Append(b.rows)
+	b.index.Set(n.Key, b.index.Get(n.Key).ReplacedBy(row.Offset, row.Size))
+	if len(b.buf) >= buildAt {
+		return b.flush()
+	}
+	return nil
+}
+
+func (b *Builder) flush() error {
+	if _, err := b.dat.WriteAt(b.buf, b.end); err != nil {
+		return err
+	}
+	if _, err := b.idx.WriteAt(b.rows, b.written); err != nil {
+		return err
+	}
+	b.end += int64(len(b.buf))
+	b.written += int64(len(b.rows))
+	b.buf, b.rows = b.buf[:0], b.rows[:0]
+	if cap(b.buf) > 8*buildAt {
+		b.buf = nil
+	}
+	return nil
+}
+
+// Finish makes the volume durable and gives the files their names. .dat comes
+// first: alone it is a volume whose index can be made from it.
+func (b *Builder) Finish() error {
+	if err := b.flush(); err != nil {
+		return err
+	}
+	if err := errors.Join(b.dat.Sync(), b.idx.Sync()); err != nil {
+		return err
+	}
+	for _, ext := range []string{format.ExtDat, format.ExtIdx} {
+		if err := b.fs.Rename(b.base+ext+".tmp", b.base+ext); err != nil {
+			return err
+		}
+	}
+	if err := vfs.Replace(b.fs, b.base+format.ExtVif, b.vif); err != nil { // syncs the directory as well
+		return err
+	}
+	b.done = true
+	return nil
+}
+
+// Close ends the work. Closing twice is fine.
+func (b *Builder) Close() error {
+	var err error
+	for _, f := range []struct {
+		ext  string
+		file *vfs.File
+	}{{format.ExtDat, &b.dat}, {format.ExtIdx, &b.idx}} {
+		if *f.file == nil {
+			continue
+		}
+		err = errors.Join(err, (*f.file).Close())
+		*f.file = nil
+		if b.done {
+			continue
+		}
+		for _, path := range []string{b.base + f.ext + ".tmp", b.base + f.ext} {
+			if e := b.fs.Remove(path); e != nil && !errors.Is(e, os.ErrNotExist) {
+				err = errors.Join(err, e)
+			}
+		}
+	}
+	return err
+}

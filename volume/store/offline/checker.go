@@ -1,0 +1,641 @@
+package offline
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/vfs"
+)
+
+// checker reads a whole volume and checks its files against each other.
+type checker struct {
+	ctx    context.Context
+	fs     vfs.FS // read-only
+	found  Found
+	v      *view
+	copy   volume.CopyID
+	epochs []volume.EpochStart
+	ckpt   *format.Checkpoint // nil if there is none that can be read
+	size   int64              // of .dat
+
+	rows     []format.Row // of .idx, in file order
+	ragged   int64        // bytes of .idx after its last whole row
+	badRow   int          // the first row that does not fit .dat; len(rows) if all do
+	byOffset []format.Row // rows of records, sorted
+	fresh    *index.Index // what .dat says of each key
+	noRow    []format.Row // records without a row
+	last     uint64       // append time of the last good record
+	sums     format.Sums  // of .dat, for comparing with the checkpoint's
+	records  int64
+	unsummed bool                                // sums could not be computed to the end
+	spoiled  bool                                // part of .dat cannot be read at all
+	tail     int64                               // where the good part ends; size if nothing follows it
+	padding  int64                               // bytes that the last record lacks, all of them padding
+	away     map[volume.Key]bool                 // files that are in shards elsewhere
+	badSpans []badSpan                           // of shards
+	visit    func(*checker, *span, []format.Row) // called for each span, with the rows that point into it; may be nil
+
+	now      time.Time
+	progress func(int64)
+	report   *findings
+	named    map[volume.Key]bool // keys that were reported
+	// unrecorded are keys whose last row deletes them without a record, as
+	// SeaweedFS does for volumes on remote tiers.
+	unrecorded map[volume.Key]bool
+}
+
+// span is a piece of .dat: a record, or bytes that are not one.
+type span struct {
+	offset, length int64
+	rec            []byte // valid during the visit; nil: no record
+	err            error  // what is wrong
+	row            format.Row
+	needle         *needle.Needle // nil if rec cannot be decoded
+}
+
+// openChecker opens a volume and reads the files next to .dat. It reports problems that
+// do not stop the check; an error means that .dat cannot be checked.
+func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, progress func(int64)) (*checker, error) {
+	s := &checker{
+		ctx: ctx, fs: look(fs, f), found: f, report: report, progress: progress, now: time.Now(),
+		fresh: index.New(0), named: map[volume.Key]bool{}, unrecorded: map[volume.Key]bool{}, away: map[volume.Key]bool{},
+	}
+	var err error
+	if s.copy, s.epochs, err = format.ReadCopyFile(fs, f.Base, f.ID); err != nil {
+		report.add(Finding{File: format.ExtCopy, Offset: -1, What: err.Error(), Fix: fixCluster})
+	}
+	if s.v, err = openView(fs, f); err != nil {
+		return nil, err
+	}
+	err = s.readBeside()
+	if err == nil && s.v.Info.Wide && (s.v.coded == nil || s.size > format.MaxOffset) {
+		err = errors.New("its index has 5-byte offsets: the volume can be served, but not checked, fixed or exported")
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.v.close())
+	}
+	return s, nil
+}
+
+func (s *checker) ours() bool { return s.copy != 0 || s.found.has(format.ExtCopy) }
+
+// readBeside reads the index and, for a copy of ours, the checkpoint.
+func (s *checker) readBeside() (err error) {
+	if s.v.coded != nil {
+		return s.readCodedRows()
+	}
+	if s.size, err = s.v.dat.Size(); err != nil {
+		return err
+	}
+	if s.rows, err = s.v.readRows(format.ExtIdx); err != nil {
+		return err
+	}
+	if info, err := s.fs.Stat(s.found.Base + format.ExtIdx); err == nil {
+		s.ragged = info.Size % format.RowSize
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if !s.ours() && !format.RowsMatch(s.v.dat, s.rows, s.size) {
+		// As loading does: an old SeaweedFS may have stopped between the renames.
+		fresh, err := s.v.readRows(format.ExtNewIdx)
+		if err != nil {
+			return err
+		}
+		if len(fresh) > 0 && format.RowsMatch(s.v.dat, fresh, s.size) {
+			s.rows = fresh
+			s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: "dates from before a compaction; the new index is next to it as " + format.ExtNewIdx})
+		}
+	}
+	for _, r := range s.rows {
+		if r.Offset > 0 {
+			s.byOffset = append(s.byOffset, r)
+		}
+	}
+	slices.SortStableFunc(s.byOffset, func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) })
+	s.badRow = len(s.rows)
+	s.v.Super.Version = format.ActualVersion(s.v.Super.Version, slices.DeleteFunc(slices.Clone(s.byOffset), func(r format.Row) bool {
+		return r.End(s.v.Super.Version) > s.size
+	}), s.size)
+	if s.ours() {
+		s.readCheckpoint()
+	}
+	return nil
+}
+
+func (s *checker) readCheckpoint() {
+	b, err := vfs.ReadFile(s.fs, s.found.Base+format.ExtCheckpoint)
+	if err == nil {
+		s.ckpt, err = format.DecodeCheckpoint(b)
+	}
+	if s.found.has(format.ExtCommit) && s.found.has(format.ExtReady) { // then the checkpoint file is that of the old files
+		if b, err = vfs.ReadFile(s.fs, s.found.Base+format.ExtReady); err == nil {
+			var m *format.CompactionMark
+			if m, err = format.DecodeCompactionMark(b); err == nil {
+				s.ckpt = &m.Checkpoint
+			}
+		}
+	}
+	if err == nil && (s.ckpt.Volume != s.found.ID || s.ckpt.Copy != s.copy) {
+		err = fmt.Errorf("belongs to copy %s of volume %d", s.ckpt.Copy, s.ckpt.Volume)
+		s.ckpt = nil
+	}
+	if err != nil {
+		s.report.add(Finding{File: format.ExtCheckpoint, Offset: -1, What: err.Error(), Fix: fixCheckpoint})
+		return
+	}
+	if s.ckpt.Super != s.v.Super.Encode() {
+		s.report.add(Finding{File: format.ExtDat, Offset: 0, What: "the super block does not match the checkpoint", Fix: fixCluster})
+	}
+	if s.size < s.ckpt.Durable {
+		s.report.add(Finding{File: format.ExtDat, Offset: s.size, Fix: fixCluster,
+			What: fmt.Sprintf("is %d bytes shorter than the checkpoint says", s.ckpt.Durable-s.size)})
+	}
+	for i, e := range s.epochs {
+		if i > 0 && e.Epoch <= s.epochs[i-1].Epoch {
+			s.report.add(Finding{File: format.ExtCopy, Offset: int64(format.CopyHeaderSize + format.CopyEntrySize*i), What: fmt.Sprintf("epoch %d follows epoch %d", e.Epoch, s.epochs[i-1].Epoch), Fix: fixCluster})
+		}
+	}
+}
+
+// run reads all of .dat and compares.
+func (s *checker) run() error {
+	s.checkTTL()
+	if err := s.checkShards(); err != nil {
+		return err
+	}
+	if s.ckpt != nil {
+		super := s.v.Super.Encode()
+		s.sums = s.sums.Extend(super[:])
+	}
+	next := 0 // of byOffset
+	s.tail = s.size
+	err := s.walk(func(sp *span) error {
+		for ; next < len(s.byOffset) && s.byOffset[next].Offset < sp.offset; next++ {
+			s.rowFails(s.byOffset[next], "points between records")
+		}
+		from := next
+		for next < len(s.byOffset) && s.byOffset[next].Offset < sp.offset+sp.length {
+			next++
+		}
+		s.take(sp, s.byOffset[from:next])
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if s.records == 0 && len(s.byOffset) > 0 && len(s.away) == 0 {
+		s.report.add(Finding{File: format.ExtDat, Offset: format.SuperBlockSize, What: fmt.Sprintf("there are no records, but the index has rows for %d; weedd volume fix cannot bring them back", len(s.byOffset))})
+		return nil
+	}
+	for _, r := range s.byOffset[next:] {
+		s.rowFails(r, "points past the end of "+format.ExtDat)
+	}
+	if len(s.away) > 0 {
+		s.report.add(s.notLookedAt())
+	}
+	s.feed(s.size, nil)
+	s.findBadRow()
+	s.compare()
+	return nil
+}
+
+// checkTTL checks the time to live of the volume.
+func (s *checker) checkTTL() {
+	if t := s.v.Super.TTL; t.Unit > 6 || t.Count > 0 && t.Unit == 0 {
+		s.report.add(Finding{File: format.ExtDat, Offset: 2, What: fmt.Sprintf("the time to live (count %d, unit %d) is invalid; the files do not expire", t.Count, t.Unit)})
+	}
+}
+
+// walk calls visit for all of .dat behind the super block, in order. Where it
+// cannot follow the records it goes on at the next one that an index row names,
+// or else at the next one that is proven by its checksum.
+func (s *checker) walk(visit func(*span) error) error {
+	w, err := format.NewWalker(s.v.dat, s.v.Super.Version, format.SuperBlockSize)
+	if err != nil {
+		return err
+	}
+	w.Size = s.size // what a daemon appends meanwhile is left out
+	for {
+		if err := s.ctx.Err(); err != nil {
+			return err
+		}
+		sp := &span{offset: w.Pos}
+		sp.rec, sp.err = w.Next()
+		if errors.Is(sp.err, format.ErrEnd) {
+			return nil
+		}
+		if sp.rec != nil {
+			s.decode(w, sp)
+		} else if !isAway(sp.err) {
+			s.lackingPadding(w, sp)
+		}
+		if sp.rec == nil {
+			s.resync(w, sp)
+		}
+		sp.length = w.Pos - sp.offset
+		if err := visit(sp); err != nil {
+			return err
+		}
+		s.progress(sp.length)
+	}
+}
+
+// decode checks a record whose header makes sense. If what follows shows that
+// its length is wrong it is not a record, and rec becomes nil.
+func (s *checker) decode(w *format.Walker, sp *span) {
+	version := s.v.Super.Version
+	h := needle.ParseHeader(sp.rec)
+	sp.row = format.Row{Key: h.Key, Offset: sp.offset, Size: h.Size}
+	if sp.err = w.Needle.Decode(sp.rec, version); sp.err != nil && s.v.shardsAt(sp.offset) != nil {
+		s.decodeAround(w, sp)
+	}
+	if sp.err == nil {
+		sp.needle = &w.Needle
+	}
+	at := s.rowsAt(sp.offset)
+	agreed := slices.ContainsFunc(at, func(r format.Row) bool { return max(r.Size, 0) == h.Size })
+	denied := slices.ContainsFunc(at, func(r format.Row) bool { return r.Key == h.Key && r.Size > 0 && r.Size != h.Size })
+	switch {
+	case sp.err == nil && h.Size == 0 && version == needle.V3 && w.Needle.AppendedAt == 0:
+		sp.rec, sp.err = nil, errors.New("not a valid record")
+	case sp.err == nil && h.Size == 0 && denied:
+		sp.rec, sp.err = nil, errors.New("the size in the header is 0, but the index has another size")
+	case sp.err != nil && !agreed && w.Pos < w.Size && !s.plausible(w.Pos, true):
+		sp.rec, sp.err = nil, fmt.Errorf("not a valid record: %w", sp.err)
+	}
+	if sp.err == nil && s.ours() {
+		if err := w.Needle.DecodeStrict(sp.rec); err != nil {
+			sp.err = err
+		} else if w.Needle.AppendedAt <= s.last {
+			sp.err = errors.New("its append time is not later than the previous record's")
+		}
+	}
+	if sp.err == nil {
+		s.last = w.Needle.AppendedAt
+	}
+}
+
+// rowsAt returns the index rows that point to offset.
+func (s *checker) rowsAt(offset int64) []format.Row {
+	i, ok := slices.BinarySearchFunc(s.byOffset, offset, func(r format.Row, o int64) int { return cmp.Compare(r.Offset, o) })
+	if !ok {
+		return nil
+	}
+	j := i
+	for j < len(s.byOffset) && s.byOffset[j].Offset == offset {
+		j++
+	}
+	return s.byOffset[i:j]
+}
+
+// plausible reports whether a record may begin at pos: it fits into the file,
+// and its checksum or an index row confirms it. A record without data, which
+// nothing proves, counts if empty is set.
+func (s *checker) plausible(pos int64, empty bool) bool {
+	var b [needle.HeaderSize]byte
+	if pos+needle.HeaderSize > s.size {
+		return false
+	}
+	if _, err := s.v.dat.ReadAt(b[:], pos); err != nil {
+		return false
+	}
+	h := needle.ParseHeader(b[:])
+	if h.Size < 0 || pos+needle.Length(h.Size, s.v.Super.Version) > s.size {
+		return false
+	}
+	named := slices.ContainsFunc(s.rowsAt(pos), func(r format.Row) bool { return r.Key == h.Key && max(r.Size, 0) == h.Size })
+	return named || empty && h.Size == 0 && h.Key != 0 || s.proven(pos, h.Size)
+}
+
+// proven reports whether there is a record with data at pos that has a fitting
+// checksum.
+func (s *checker) proven(pos int64, size int32) bool {
+	version := s.v.Super.Version
+	length := needle.Length(size, version)
+	if size <= 0 || pos+length > s.size {
+		return false
+	}
+	if version != needle.V1 { // an impossible length is cheaper to find than a wrong checksum
+		var b [4]byte
+		if _, err := s.v.dat.ReadAt(b[:], pos+needle.HeaderSize); err != nil {
+			return false
+		}
+		const most = 1 + 2*(1+255) + 5 + 2 + 2 + 65535 // flags, name, mime, modified, ttl, pairs
+		if rest := int64(size) - 4 - int64(binary.BigEndian.Uint32(b[:])); rest < 1 || rest > most {
+			return false
+		}
+	}
+	n, buf := needle.Get(int(length))
+	defer n.Release()
+	if _, err := s.v.dat.ReadAt(buf, pos); err != nil {
+		return false
+	}
+	return n.Decode(buf, version) == nil && (version != needle.V3 || n.AppendedAt != 0)
+}
+
+// lackingPadding completes the torn record at the end of the file if only padding
+// is missing.
+func (s *checker) lackingPadding(w *format.Walker, sp *span) {
+	var b [needle.HeaderSize]byte
+	if _, err := s.v.dat.ReadAt(b[:], sp.offset); err != nil || !errors.Is(sp.err, format.ErrTorn) {
+		return
+	}
+	h := needle.ParseHeader(b[:])
+	if h.Size < 0 {
+		return
+	}
+	length := needle.Length(h.Size, s.v.Super.Version)
+	missing := sp.offset + length - s.size
+	whole := int64(needle.HeaderSize) + int64(h.Size) + 4
+	if s.v.Super.Version == needle.V3 {
+		whole += 8
+	}
+	if missing <= 0 || missing > length-whole {
+		return
+	}
+	rec := make([]byte, length)
+	if _, err := s.v.dat.ReadAt(rec[:length-missing], sp.offset); err != nil || w.Needle.Decode(rec, s.v.Super.Version) != nil {
+		return
+	}
+	if s.v.Super.Version == needle.V3 && w.Needle.AppendedAt == 0 {
+		return
+	}
+	sp.rec, sp.row, sp.needle = rec, format.Row{Key: h.Key, Offset: sp.offset, Size: h.Size}, &w.Needle
+	sp.err = fmt.Errorf("the last %d bytes of its padding are missing", missing)
+	s.padding = missing
+	w.Pos = s.size
+}
+
+// resync skips bytes that are not a record.
+func (s *checker) resync(w *format.Walker, sp *span) {
+	i, _ := slices.BinarySearchFunc(s.byOffset, sp.offset+1, func(r format.Row, o int64) int { return cmp.Compare(r.Offset, o) })
+	for ; i < len(s.byOffset); i++ {
+		if s.plausible(s.byOffset[i].Offset, false) {
+			w.Pos = s.byOffset[i].Offset
+			return
+		}
+	}
+	if k := s.v.prefix(); k != nil && sp.offset < k.End() && k.End() < s.size {
+		w.Pos = k.End() // from there on all is here
+		return
+	}
+	if format.IsReadError(sp.err) {
+		s.spoiled = true // a scan could not tell what is there
+		w.Pos = s.size
+		return
+	}
+	for w.Pos = sp.offset + needle.Align; w.Pos+needle.HeaderSize <= s.size && s.ctx.Err() == nil; w.Pos += needle.Align {
+		b, err := w.Peek(needle.HeaderSize)
+		if err != nil {
+			s.spoiled = true
+			break
+		}
+		if size := int32(binary.BigEndian.Uint32(b[12:])); size > 0 && s.proven(w.Pos, size) {
+			return
+		}
+	}
+	w.Pos = s.size
+}
+
+func hexKey(k volume.Key) string { return strconv.FormatUint(uint64(k), 16) }
+
+// take enters one span; rows are those that point into it.
+func (s *checker) take(sp *span, rows []format.Row) {
+	switch {
+	case sp.rec != nil:
+		s.takeRecord(sp, rows)
+	case isAway(sp.err):
+		s.takeAway(rows)
+	default:
+		s.takeRubble(sp, rows)
+	}
+	s.feed(sp.offset, sp.rec[:min(int64(len(sp.rec)), s.size-sp.offset)])
+	if s.visit != nil {
+		s.visit(s, sp, rows)
+	}
+}
+
+// takeRubble enters bytes that are not a record. At the end of the file they
+// are a torn tail.
+func (s *checker) takeRubble(sp *span, rows []format.Row) {
+	f := Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, What: fmt.Sprintf("%d bytes cannot be read as records: %v", sp.length, sp.err), Fix: fixRecord}
+	if sp.offset+sp.length == s.size && !s.spoiled {
+		s.tail = sp.offset
+		f.What = fmt.Sprintf("%d bytes at the end are not a complete record: %v", sp.length, sp.err)
+		f.Fix = fixTail
+	}
+	if s.ours() {
+		f.Fix = fixCluster
+		if s.tail == sp.offset && (s.ckpt == nil || sp.offset >= s.ckpt.Durable) {
+			f.Fix, f.Note = fixOwnTail, true
+		}
+	}
+	s.report.add(f)
+	for _, r := range rows {
+		s.rowFails(r, "points to unreadable bytes")
+	}
+}
+
+// takeRecord enters a record, good or bad.
+func (s *checker) takeRecord(sp *span, rows []format.Row) {
+	s.records++
+	if sp.err != nil {
+		s.recordFails(sp)
+	} else {
+		s.checkNeedle(sp)
+	}
+	rowed := false
+	for _, r := range rows {
+		fits := r.Offset == sp.offset && max(r.Size, 0) == sp.row.Size
+		switch {
+		case fits && r.Key == sp.row.Key:
+			sp.row.Size = r.Size // the row tells a tombstone from an empty file
+			rowed = true
+		case fits && s.ours(): // if the header were wrong, the sums of the checkpoint would show it
+			s.rowFails(r, fmt.Sprintf("points to a record of key %x", uint64(sp.row.Key)))
+		case fits:
+			s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(r.Key), Fix: fixRecord,
+				What: fmt.Sprintf("the record's header says key %x, the index says %x", uint64(sp.row.Key), uint64(r.Key))})
+			s.named[r.Key] = true
+			sp.row.Key, rowed = r.Key, true
+		default:
+			s.rowFails(r, "points to another record")
+		}
+	}
+	if sp.row.Size == 0 && sp.err == nil {
+		if s.ours() {
+			sp.row.Size = map[bool]int32{true: -1, false: 0}[sp.needle.Tombstone]
+		} else if !rowed && foreign.IsDeletion(sp.needle, s.fresh.Get(sp.row.Key)) {
+			sp.row.Size = -1
+		}
+	}
+	if !rowed {
+		s.noRow = append(s.noRow, sp.row)
+	}
+	s.fresh.Apply(sp.row)
+}
+
+func (s *checker) recordFails(sp *span) {
+	key := sp.row.Key
+	f := Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(key), What: sp.err.Error(), Fix: fixRecord}
+	if s.padding > 0 && sp.offset+sp.length == s.size {
+		f.Fix = fixPadding
+	}
+	if s.ours() {
+		f.Fix = fixCluster
+		if s.ckpt != nil && sp.offset >= s.ckpt.Durable && s.padding > 0 {
+			f.Fix, f.Note = fixOwnTail, true
+		}
+	}
+	s.report.add(f)
+	s.named[key] = true
+}
+
+// ahead is how far an append time may lie in the future before it is reported.
+const ahead = 24 * time.Hour
+
+func (s *checker) checkNeedle(sp *span) {
+	n, key := sp.needle, sp.row.Key
+	if n.Has(needle.FlagTTL) && (n.TTL.Unit > 6 || n.TTL.Count > 0 && n.TTL.Unit == 0) {
+		s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, Key: hexKey(key), What: fmt.Sprintf("its time to live (count %d, unit %d) is invalid; it does not expire", n.TTL.Count, n.TTL.Unit)})
+	}
+	if at := time.Unix(0, int64(n.AppendedAt)); at.After(s.now.Add(ahead)) {
+		s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, Key: hexKey(key), Note: true, What: "it was appended at " + at.UTC().Format(time.RFC3339) + ", which is in the future"})
+	}
+}
+
+// rowFails reports an index row that does not fit.
+func (s *checker) rowFails(r format.Row, why string) {
+	key := r.Key
+	s.named[key] = true
+	s.report.index(Finding{File: format.ExtIdx, Offset: r.Offset, Key: hexKey(key), What: "the row of this key " + why})
+}
+
+// findBadRow finds the first row, in file order, that does not belong to a
+// record.
+func (s *checker) findBadRow() {
+	if !s.ours() {
+		return
+	}
+	records := slices.SortedFunc(slices.Values(s.noRow), func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) })
+	pos := int64(format.SuperBlockSize)
+	for i, r := range s.rows {
+		_, rowless := slices.BinarySearchFunc(records, r.Offset, func(a format.Row, o int64) int { return cmp.Compare(a.Offset, o) })
+		if r.Offset != pos || rowless || s.named[r.Key] {
+			s.badRow = i
+			return
+		}
+		pos = r.End(needle.V3)
+	}
+}
+
+// compare compares what the index says about each key with what .dat says.
+func (s *checker) compare() {
+	had := index.New(len(s.rows))
+	for _, r := range s.rows {
+		had.Apply(r)
+		if r.Offset == 0 {
+			s.unrecorded[r.Key] = true
+		} else {
+			delete(s.unrecorded, r.Key)
+		}
+	}
+	for key := range s.unrecorded {
+		s.fresh.Set(key, s.fresh.Get(key).ReplacedBy(0, -1))
+	}
+	if s.ragged > 0 {
+		s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: fmt.Sprintf("ends with %d bytes that are not a complete row", s.ragged)})
+	}
+	early := s.ours() && s.ckpt != nil && s.ckpt.Rows == 0 // no row was written yet, as far as is known
+	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && s.v.coded == nil {
+		s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: fmt.Sprintf("is missing or empty; %s has %s", format.ExtDat, volume.Count(len(s.noRow), "record"))})
+		return
+	}
+	if s.ours() && s.badRow == len(s.rows) {
+		if n := len(s.noRow); n > 0 {
+			s.report.index(Finding{File: format.ExtIdx, Offset: -1, Note: true, What: "has no rows yet for the last " + volume.Count(n, "record")})
+		}
+		return
+	}
+	for _, r := range s.noRow {
+		is, was := s.fresh.Get(r.Key), had.Get(r.Key)
+		key := r.Key
+		switch {
+		case s.named[key] || s.unrecorded[key] || s.away[key]:
+		case is.Live() && is.Offset() == r.Offset && was != is:
+			s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: r.Offset, Key: hexKey(key), What: "the record has no row: " + map[bool]string{true: "an older version of the file is served", false: "the file is not found"}[was.Live()]})
+			s.named[key] = true
+		case !is.Live() && was.Live():
+			s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: r.Offset, Key: hexKey(key), What: "the deletion has no row: the file is still served"})
+			s.named[key] = true
+		}
+	}
+	for _, r := range s.rows {
+		is, was := s.fresh.Get(r.Key), had.Get(r.Key)
+		if s.named[r.Key] || s.unrecorded[r.Key] || s.away[r.Key] || is == was || !is.Live() && !was.Live() {
+			continue
+		}
+		key := r.Key
+		s.named[key] = true
+		s.report.index(Finding{File: format.ExtIdx, Offset: r.Offset, Key: hexKey(key), What: "the last row of this key does not point to its newest record"})
+	}
+}
+
+// feed continues the checksums of .dat up to pos and then over rec, and compares
+// each whole MiB with the checkpoint's.
+func (s *checker) feed(pos int64, rec []byte) {
+	if s.ckpt == nil || s.unsummed || !s.feedHead(pos) {
+		return
+	}
+	for s.sums.End < min(pos, s.ckpt.Committed) {
+		p := make([]byte, min(format.SumBlock, pos-s.sums.End))
+		if _, err := s.v.dat.ReadAt(p, s.sums.End); err != nil {
+			s.unsummed = true // what cannot be read was reported already
+			return
+		}
+		s.addSum(p)
+	}
+	s.addSum(rec)
+}
+
+// addSum adds bytes, and compares the sum wherever the checkpoint has one.
+func (s *checker) addSum(p []byte) {
+	c := s.ckpt
+	for len(p) > 0 && s.sums.End < c.Committed {
+		block := s.sums.End / format.SumBlock
+		end := min((block+1)*format.SumBlock, c.Committed)
+		n := min(int64(len(p)), end-s.sums.End)
+		s.sums = s.sums.Extend(p[:n])
+		p = p[n:]
+		if s.sums.End < end {
+			return
+		}
+		want := c.Sums.Last
+		if int(block) < len(c.Sums.Blocks) {
+			want = c.Sums.Blocks[block]
+		}
+		if s.sums.Last == want {
+			continue
+		}
+		if !s.report.within(block*format.SumBlock, end) { // else the record was reported already
+			s.report.add(Finding{File: format.ExtDat, Offset: block * format.SumBlock, Fix: fixCluster,
+				What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-block*format.SumBlock)})
+		}
+		s.sums.Last = want // so that the next MiB is judged by itself
+		if s.sums.End%format.SumBlock == 0 {
+			s.sums.Blocks[len(s.sums.Blocks)-1] = want
+		}
+	}
+}

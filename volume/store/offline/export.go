@@ -1,0 +1,58 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"weedd/volume/needle"
+	"weedd/volume/vfs"
+)
+
+// ReadFiles calls do for every file of a volume, in the order of .dat. It relies on the
+// data, whatever the state of the index. With deleted it includes deleted files, each in
+// its last version. Expired files are left out. The needle is valid until do returns. bad
+// lists the problems found, which include every file that could not be passed to do.
+// ReadFiles changes nothing; progress is called with the bytes read, which are twice the
+// size of .dat.
+func ReadFiles(ctx context.Context, fs vfs.FS, f Found, deleted bool, do func(n *needle.Needle, deleted bool) error, progress func(int64)) (bad []Finding, err error) {
+	s, check, err := runChecker(ctx, fs, f, nil, progress)
+	if s == nil {
+		return check.Problems(), err
+	}
+	defer func() { err = errors.Join(err, s.v.close()) }()
+	if err != nil {
+		return nil, err
+	}
+	s.last = 0
+	records, _ := s.v.newReader(s.copy)
+	err = s.walk(func(sp *span) error {
+		if sp.needle == nil {
+			return nil
+		}
+		p := s.fresh.Get(sp.needle.Key)
+		gone := !p.Live()
+		size := p.Size()
+		if gone {
+			size = ^size
+		}
+		if p.Offset() != sp.offset || size != sp.row.Size || gone && (!deleted || size <= 0) || records.Expired(sp.needle, s.now) {
+			return nil
+		}
+		if sp.needle.Lost() {
+			if !gone {
+				bad = append(bad, Finding{Volume: f.ID, Path: f.Path(), Offset: sp.offset, Key: fmt.Sprintf("%x", uint64(sp.needle.Key)), What: "the file was lost with damaged shards"})
+			}
+			return nil
+		}
+		sp.needle.Tombstone = false
+		return do(sp.needle, gone)
+	})
+	bad = append(check.Problems(), bad...)
+	if len(s.away) > 0 {
+		missing := s.notLookedAt()
+		missing.Note = false // do was not given them
+		bad = append(bad, missing)
+	}
+	return bad, err
+}

@@ -1,0 +1,329 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// FixResult is what Fix did to one volume, or would do.
+type FixResult struct {
+	Volume volume.ID `json:"volume"`
+	Path   string    `json:"path"`
+	Good   bool      `json:"good"`            // there was nothing to do
+	Ours   bool      `json:"ours"`            // a copy of a cluster, which repairs itself
+	Done   []string  `json:"done,omitempty"`  // in order
+	Saved  []string  `json:"saved,omitempty"` // files that keep what was replaced or cut
+	Left   []Finding `json:"left,omitempty"`  // problems that are still there
+}
+
+// Fix repairs a volume as far as it can without losing anything. For one of SeaweedFS's
+// it finishes an interrupted compaction, cuts a torn tail, and rebuilds the index from
+// the data. What it replaces or cuts is saved in files next to the volume. A copy of ours
+// is repaired by its cluster. Fix only removes wrong rows from its index, so that the
+// daemon rebuilds them: the copy never claims more than it has. A volume without problems
+// is not changed, and with dry no volume is. The caller must hold LockDir. progress is
+// called with the bytes read.
+//
+// A Fix that fails or is killed may be repeated.
+func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)) (res FixResult, err error) {
+	f.Dirs = nil // only files of this directory are changed
+	res = FixResult{Volume: f.ID, Path: f.Path(), Ours: f.has(format.ExtCopy)}
+	x := &fixing{fs: fs, found: f, dry: dry, res: &res}
+	s, check, err := runChecker(ctx, fs, f, x.collect, progress)
+	x.checker = s
+	if s != nil {
+		defer func() { err = errors.Join(err, s.v.close()) }()
+	}
+	if err != nil || check.Good {
+		res.Good = err == nil
+		return res, err
+	}
+	res.Left = check.Problems()
+	if s == nil {
+		return res, nil
+	}
+	switch {
+	case s.v.coded != nil:
+		err = x.shards()
+	case res.Ours:
+		err = x.ours()
+	default:
+		err = x.foreign()
+	}
+	if err != nil {
+		return res, fmt.Errorf("fix volume %d: %w", f.ID, err)
+	}
+	if dry {
+		res.Left = slices.DeleteFunc(res.Left, func(p Finding) bool { return len(res.Done) > 0 && !x.unmended && mended(p.Fix) })
+		return res, nil
+	}
+	if len(res.Done) > 0 {
+		check, err = Check(ctx, fs, Rescan(fs, f), progress)
+		res.Left = check.Problems()
+	}
+	return res, err
+}
+
+// mended reports whether Fix acts on findings of that kind.
+func mended(fix string) bool {
+	return slices.Contains([]string{fixIndex, fixOwnIndex, fixTail, fixPadding, fixCompaction, fixShard}, fix)
+}
+
+// fixing is one run of Fix.
+type fixing struct {
+	fs      vfs.FS
+	found   Found
+	dry     bool
+	res     *FixResult
+	checker *checker
+	rows    []byte // the index as .dat has it
+	last    format.Row
+	// unmended says that some of the shards' bad blocks cannot be computed.
+	unmended bool
+}
+
+// collect notes the index rows of a span.
+func (x *fixing) collect(s *checker, sp *span, old []format.Row) {
+	switch {
+	case sp.rec != nil:
+		x.last = sp.row
+		x.rows = sp.row.Append(x.rows)
+	case s.tail == sp.offset: // to be cut
+	default: // its files stay known, and known to be bad
+		for _, r := range old {
+			if r.End(s.v.Super.Version) <= s.size {
+				x.rows = r.Append(x.rows)
+			}
+		}
+	}
+}
+
+func (x *fixing) path(ext string) string { return x.found.Base + ext }
+
+// do notes a step, and takes it unless this is a dry run.
+func (x *fixing) do(f func() error, format string, args ...any) error {
+	x.res.Done = append(x.res.Done, fmt.Sprintf(format, args...))
+	if x.dry {
+		return nil
+	}
+	return f()
+}
+
+// foreign repairs one of SeaweedFS's volumes.
+func (x *fixing) foreign() error {
+	s := x.checker
+	if s.spoiled || s.records == 0 && len(s.byOffset) > 0 {
+		return nil // too little is left of .dat to judge the index by it
+	}
+	if x.found.has(format.ExtCommit) {
+		if err := x.do(x.compaction, "finish the interrupted compaction"); err != nil {
+			return err
+		}
+	}
+	if s.padding > 0 {
+		if err := x.do(x.pad, "add %d bytes of padding at the end", s.padding); err != nil {
+			return err
+		}
+	}
+	if s.tail < s.size {
+		if err := x.do(x.cut, "cut %d bytes at %d", s.size-s.tail, s.tail); err != nil {
+			return err
+		}
+	}
+	if !s.report.rows {
+		return nil
+	}
+	return x.do(x.reindex, "rebuild the index from the data, with %s", volume.Count((len(x.rows)+len(s.unrecorded)*format.RowSize)/format.RowSize, "row"))
+}
+
+// shards rewrites blocks of shards that fail their checksum, if the other shards
+// suffice to compute them.
+func (x *fixing) shards() error {
+	var block []byte
+	for _, bad := range x.checker.badSpans {
+		var err error
+		if block, err = x.checker.v.coded.ShardFile().Block(block, bad.shard, bad.block); err != nil {
+			x.unmended = true
+			continue
+		}
+		ext := format.ShardExt(bad.shard)
+		err = x.do(func() error {
+			if err := x.save(ext, bad.from, bad.to, fmt.Sprintf("%s.before-fix-at-%d", ext, bad.from)); err != nil {
+				return err
+			}
+			return x.change(ext, func(f vfs.File) error {
+				_, err := f.WriteAt(block, bad.from)
+				return err
+			})
+		}, "rebuild the bytes from %d to %d of %s from the other shards", bad.from, bad.to, ext)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compaction finishes a compaction, and keeps the old files. It replaces one after
+// the other, so that there is always a file by which the volume is found.
+func (x *fixing) compaction() error {
+	for _, m := range [][2]string{{format.ExtNewDat, format.ExtDat}, {format.ExtNewIdx, format.ExtIdx}} {
+		if !x.found.has(m[0]) || !x.found.has(m[1]) {
+			continue
+		}
+		to, err := x.spare(m[1] + ".before-fix")
+		if err != nil {
+			return err
+		}
+		if err := x.fs.Rename(x.path(m[1]), to); err != nil {
+			return err
+		}
+		if err := x.fs.Rename(x.path(m[0]), x.path(m[1])); err != nil {
+			return err
+		}
+		if err := volumedir.SyncDirOf(x.fs, to); err != nil {
+			return err
+		}
+	}
+	return foreign.FinishCompaction(x.fs, x.found.Base)
+}
+
+// spare returns the name of a file that does not exist yet.
+func (x *fixing) spare(ext string) (string, error) {
+	for n := 1; ; n++ {
+		path := fmt.Sprintf("%s-%d", x.path(ext), n)
+		there, err := vfs.Exists(x.fs, path)
+		if err != nil {
+			return "", err
+		}
+		if !there {
+			x.res.Saved = append(x.res.Saved, path)
+			return path, nil
+		}
+	}
+}
+
+// pad completes the last record.
+func (x *fixing) pad() error {
+	return x.change(format.ExtDat, func(f vfs.File) error {
+		_, err := f.WriteAt(make([]byte, x.checker.padding), x.checker.size)
+		return err
+	})
+}
+
+// cut saves the tail, then cuts it.
+func (x *fixing) cut() error {
+	s := x.checker
+	if err := x.save(format.ExtDat, s.tail, s.size, fmt.Sprintf("%s.cut-at-%d", format.ExtDat, s.tail)); err != nil {
+		return err
+	}
+	return x.change(format.ExtDat, func(f vfs.File) error { return f.Truncate(s.tail) })
+}
+
+// reindex replaces the index, after saving the old one.
+func (x *fixing) reindex() error {
+	rows := x.rows
+	for _, key := range sortedKeys(x.checker.unrecorded) {
+		rows = format.Row{Key: key, Offset: 0, Size: -1}.Append(rows)
+	}
+	info, err := x.fs.Stat(x.path(format.ExtIdx))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if err == nil {
+		if err := x.save(format.ExtIdx, 0, info.Size, format.ExtIdx+".before-fix"); err != nil {
+			return err
+		}
+	}
+	return vfs.Replace(x.fs, x.path(format.ExtIdx), rows)
+}
+
+func sortedKeys(set map[volume.Key]bool) []volume.Key {
+	keys := make([]volume.Key, 0, len(set))
+	for k := range set {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// ours removes wrong rows from the index of a copy whose data is good. The
+// checkpoint stays: the daemon rebuilds the rows from .dat, as far as that
+// was committed.
+func (x *fixing) ours() error {
+	s := x.checker
+	for _, p := range x.res.Left {
+		if p.File == format.ExtDat || p.File == format.ExtCopy {
+			return nil
+		}
+	}
+	if !x.found.has(format.ExtIdx) || s.badRow == len(s.rows) && s.ragged == 0 {
+		return nil
+	}
+	if k := s.v.prefix(); k != nil && int64(s.badRow) < k.Checkpoint.Rows {
+		return nil // the daemon could not rebuild them
+	}
+	return x.do(func() error {
+		if err := x.save(format.ExtIdx, 0, int64(len(s.rows))*format.RowSize+s.ragged, format.ExtIdx+".before-fix"); err != nil {
+			return err
+		}
+		// The image was made of the index, and is not needed.
+		if err := x.fs.Remove(x.path(format.ExtImage)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		return x.change(format.ExtIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * format.RowSize) })
+	}, "cut the index to its first %s; the daemon rebuilds the rest", volume.Count(s.badRow, "row"))
+}
+
+// change opens a file of the volume, changes it and syncs it.
+func (x *fixing) change(ext string, do func(vfs.File) error) (err error) {
+	f, err := x.fs.OpenFile(x.path(ext), os.O_RDWR)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := do(f); err != nil {
+		return err
+	}
+	return f.Sync()
+}
+
+// save durably copies bytes of a file to a new one next to it.
+func (x *fixing) save(ext string, from, to int64, as string) (err error) {
+	path, err := x.spare(as)
+	if err != nil {
+		return err
+	}
+	src, err := x.fs.OpenFile(x.path(ext), os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, src.Close()) }()
+	dst, err := x.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dst.Close()) }()
+	buf := make([]byte, min(format.SumBlock, to-from))
+	for off := from; off < to; off += int64(len(buf)) {
+		buf = buf[:min(int64(len(buf)), to-off)]
+		if _, err := src.ReadAt(buf, off); err != nil {
+			return fmt.Errorf("save %s: %w", x.path(ext), err)
+		}
+		if _, err := dst.WriteAt(buf, off-from); err != nil {
+			return fmt.Errorf("save %s as %s: %w", x.path(ext), path, err)
+		}
+	}
+	if err := dst.Sync(); err != nil {
+		return err
+	}
+	return volumedir.SyncDirOf(x.fs, path)
+}

@@ -1,0 +1,177 @@
+package offline
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/erasure"
+	"weedd/volume/store/datfile"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
+	"weedd/volume/vfs"
+)
+
+// view is the files of a volume, open for reading, whether they are ours or SeaweedFS's.
+type view struct {
+	datfile.Header
+	fs     vfs.FS // read-only
+	found  Found
+	dat    vfs.File
+	shards *datfile.Shards // of a copy of ours; nil if it has none
+	coded  *foreign.Volume // set if SeaweedFS has erasure-coded the volume
+}
+
+// openView opens a volume. If it succeeds the caller must call close.
+func openView(fs vfs.FS, f Found) (v *view, err error) {
+	v = &view{fs: look(fs, f), found: f}
+	var prefix *datfile.Shards
+	coded := false
+	if f.has(format.ExtShardMark) && f.has(format.ExtCopy) {
+		prefix, err = v.openOwnShards()
+	} else {
+		coded, err = foreign.IsErasureCoded(v.fs, f.Base)
+	}
+	switch {
+	case err != nil:
+	case coded:
+		if v.coded, err = foreign.OpenShards(v.foreignOptions()); err == nil {
+			v.Header, v.dat = v.coded.Header(), v.coded.ShardFile().Checked()
+		}
+	default:
+		v.dat, v.Header, err = datfile.OpenReadOnly(v.fs, f.Base, prefix)
+	}
+	if err != nil {
+		return nil, errors.Join(err, v.shards.Close())
+	}
+	return v, nil
+}
+
+// openOwnShards opens the shards of a copy of ours, and all that Gather has found for it. It
+// returns them if the prefix is only in shards.
+func (v *view) openOwnShards() (prefix *datfile.Shards, err error) {
+	f := v.found
+	copy, _, err := format.ReadCopyFile(v.fs, f.Base, f.ID)
+	if err != nil {
+		return nil, err
+	}
+	o := datfile.ShardOptions{FS: v.fs, Base: f.Base, Log: slog.New(slog.DiscardHandler)}
+	own, shed, err := datfile.LoadShards(f.ID, copy, o)
+	if err != nil {
+		return nil, err
+	}
+	if v.shards = own; own.Usable() && f.shards != nil {
+		m := own.ShardMark
+		for i := range f.shards {
+			m.Stored |= 1 << i & m.All()
+		}
+		v.shards, err = datfile.OpenShards(m, o)
+		err = errors.Join(err, own.Close())
+	}
+	if err != nil || !shed {
+		return nil, err
+	}
+	return v.shards, nil
+}
+
+func (v *view) foreignOptions() foreign.Options {
+	f := v.found
+	return foreign.Options{ID: f.ID, Collection: f.Collection, FS: v.fs, Base: f.Base, ShardDirs: f.Dirs, Log: slog.New(slog.DiscardHandler), Now: time.Now}
+}
+
+// prefix returns the shards of a copy of ours whose prefix is only in shards; else nil.
+func (v *view) prefix() *datfile.Shards { return datfile.PrefixOf(v.dat) }
+
+// shardsAt returns the shards from which the byte of .dat at offset is read; nil if it is in a file.
+func (v *view) shardsAt(offset int64) *erasure.File {
+	if v.coded != nil {
+		return v.coded.ShardFile().Checked()
+	}
+	if p := v.prefix(); p != nil && offset < p.End() {
+		return p.File
+	}
+	return nil
+}
+
+// readRows reads the index file with that suffix.
+func (v *view) readRows(ext string) ([]format.Row, error) {
+	return format.ReadRows(v.fs, v.found.Base+ext, v.Info.Wide)
+}
+
+// newReader returns a reader for rows of the files that it returns. copy is 0 for a foreign volume.
+func (v *view) newReader(copy volume.CopyID) (*reader.Reader, *reader.Files) {
+	o := reader.Options{ID: v.found.ID, Version: v.Super.Version}
+	if copy != 0 {
+		o.TTL = v.Super.TTL
+	}
+	if v.coded != nil {
+		o.ExpiresAt = v.Info.Expires
+	}
+	var files atomic.Pointer[reader.Files]
+	files.Store(reader.NewFiles(v.dat, index.New(0)))
+	return reader.New(o, &files), files.Load()
+}
+
+func (v *view) close() error {
+	if v.coded != nil {
+		return v.coded.Close()
+	}
+	return errors.Join(v.shards.Close(), v.dat.Close())
+}
+
+// lookFS shows a volume as a daemon would find it at its next start, and refuses
+// every change. If the commit of a compaction was decided and not finished, it
+// shows the new files in place of the old ones.
+type lookFS struct {
+	vfs.FS
+	names map[string]string
+}
+
+var errLookOnly = errors.New("the volume is open for reading only")
+
+func look(fs vfs.FS, f Found) lookFS {
+	l := lookFS{fs, map[string]string{}}
+	for i, path := range f.shards {
+		l.names[f.Base+format.ShardExt(i)] = path
+	}
+	if f.has(format.ExtCommit) {
+		for _, m := range [][2]string{{format.ExtNewDat, format.ExtDat}, {format.ExtNewIdx, format.ExtIdx}} {
+			if f.has(m[0]) {
+				l.names[f.Base+m[1]] = f.Base + m[0]
+			}
+		}
+	}
+	return l
+}
+
+func (l lookFS) at(path string) string {
+	if to, ok := l.names[path]; ok {
+		return to
+	}
+	return path
+}
+
+// OpenFile opens for reading.
+func (l lookFS) OpenFile(path string, flag int) (vfs.File, error) {
+	if flag != os.O_RDONLY {
+		return nil, fmt.Errorf("open %s: %w", path, errLookOnly)
+	}
+	return l.FS.OpenFile(l.at(path), flag)
+}
+
+// Stat describes the file that stands for path.
+func (l lookFS) Stat(path string) (vfs.Info, error) { return l.FS.Stat(l.at(path)) }
+
+// Rename is refused, as are the other changes.
+func (l lookFS) Rename(string, string) error    { return errLookOnly }
+func (l lookFS) Remove(string) error            { return errLookOnly }
+func (l lookFS) Mkdir(string) error             { return errLookOnly }
+func (l lookFS) SyncDir(string) error           { return errLookOnly }
+func (l lookFS) Lock(string) (io.Closer, error) { return nil, errLookOnly }

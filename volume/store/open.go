@@ -1,0 +1,182 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// opened is the result of opening the files of a volume.
+type opened struct {
+	volumedir.Location
+	id   volume.ID
+	copy volume.CopyID // 0 for foreign files, or if it cannot be read
+	v    Served        // nil if opening failed
+	err  error
+}
+
+// ours returns the copy of ours that was opened. It closes a foreign volume.
+func (o opened) ours() (*Volume, error) {
+	if o.err != nil {
+		return nil, o.err
+	}
+	if v, ok := o.v.(*Volume); ok {
+		return v, nil
+	}
+	return nil, errors.Join(errUnfit, closeFiles(o.v))
+}
+
+// openAny opens the files at a location: as a copy of ours if there is a copy file that matches
+// them, and else as a foreign volume. If it fails the files are unchanged, and must be set aside.
+func openAny(at volumedir.Location, id volume.ID, collection string, opts *Options) opened {
+	copy, epochs, err := format.ReadCopyFile(opts.FS, at.Base, id)
+	o := opened{Location: at, id: id, copy: copy, err: err}
+	if err != nil {
+		return o
+	}
+	if copy == 0 {
+		return o.asForeign(foreign.Open(foreignOptions(at, id, collection, opts)))
+	}
+	v := &Volume{
+		id: id, copy: copy, epochs: epochs, dir: at.Dir, base: at.Base, opts: opts, log: opts.Log, limit: format.DataLimit,
+		newest: map[volume.Key]format.Row{},
+	}
+	header, err := v.load(collection)
+	switch {
+	case err == nil:
+		o.v = v
+	case errors.Is(err, errUnfit) && v.isWhole():
+		return o.asForeign(disown(v, header, err))
+	default:
+		o.err = errors.Join(err, v.closeFiles())
+	}
+	return o
+}
+
+// asForeign returns o with the result of opening its files as foreign ones.
+func (o opened) asForeign(v *foreign.Volume, err error) opened {
+	if o.copy, o.err = 0, err; err == nil {
+		o.v = v
+	}
+	return o
+}
+
+func foreignOptions(at volumedir.Location, id volume.ID, collection string, opts *Options) foreign.Options {
+	o := foreign.Options{
+		ID: id, Collection: collection, Dir: at.Dir, FS: at.Dir.ForeignFS(), Base: at.Base,
+		Small: opts.Small, MinFree: opts.MinFree, Cache: opts.hot, Log: opts.Log, Now: opts.Now,
+	}
+	for _, d := range opts.Dirs {
+		o.ShardDirs = append(o.ShardDirs, d.Path)
+	}
+	return o
+}
+
+// disown hands the .dat of a copy that does not match its checkpoint to a foreign volume (rule
+// R15). It closes the other files of v, which is of no use afterwards.
+func disown(v *Volume, header datfile.Header, reason error) (*foreign.Volume, error) {
+	v.log.Warn("volume is served for reads only", "volume", v.id, "copy", v.copy, "err", reason)
+	o := foreignOptions(v.Location(), v.id, v.spec.Collection, v.opts)
+	o.FS, o.Former = v.opts.FS, foreign.FormerCopy{ID: v.copy, Frozen: v.frozen, Failed: v.Failed()}
+	dat := v.dat().File
+	if err := errors.Join(v.idx.Close(), v.coding.shards.Load().Close()); err != nil {
+		return nil, errors.Join(err, dat.Close())
+	}
+	f, err := foreign.Load(o, dat, header)
+	if err != nil {
+		return nil, errors.Join(err, dat.Close())
+	}
+	return f, nil
+}
+
+// load opens the files of a copy, recovers them, and finishes what a crash has interrupted. After
+// an error the caller must close the files.
+func (v *Volume) load(collection string) (header datfile.Header, err error) {
+	if err := v.recallFailure(); err != nil {
+		return header, err
+	}
+	if err := v.resumeCompaction(); err != nil {
+		return header, err
+	}
+	if header, err = v.openFiles(); err != nil {
+		return header, err
+	}
+	if header.Info.Wide {
+		return header, errors.New("volume info: 5-byte index offsets are not supported in a weedd copy")
+	}
+	v.super, v.spec = header.Super, header.Spec(collection, v.dir.Disk)
+	v.modified, v.markedReadOnly = header.Modified, header.Info.ReadOnly
+	v.Reader = reader.New(reader.Options{ID: v.id, Version: needle.V3, TTL: v.super.TTL, Cache: v.opts.hot}, &v.files)
+	v.epochs, v.skipped = format.CurrentEpochs(v.epochs, v.super.Revision)
+	if err := v.recover(); err != nil {
+		return header, err
+	}
+	v.settleShards()
+	return header, v.settleCompaction()
+}
+
+// openFiles opens the shards, the data file and .idx, and reads the header.
+func (v *Volume) openFiles() (header datfile.Header, err error) {
+	fs := v.opts.FS
+	shards, shed, err := datfile.LoadShards(v.id, v.copy, v.shardOptions())
+	if err != nil {
+		return header, err
+	}
+	v.coding.shards.Store(shards)
+	err = datfile.CheckNotCopying(fs, v.base)
+	if err == nil && shards == nil {
+		err = checkNotErasureCoded(fs, v.base)
+	}
+	if err != nil {
+		return header, err
+	}
+	var prefix *datfile.Shards
+	if shed {
+		prefix = shards
+	}
+	ext := datfile.Ext(prefix)
+	dat, err := v.openOrFreeze(ext, os.O_RDWR)
+	if err != nil {
+		return header, v.unmade(err)
+	}
+	v.files.Store(reader.NewFiles(datfile.Wrap(dat, prefix), index.New(0)))
+	if v.idx, err = v.openOrFreeze(format.ExtIdx, os.O_RDWR|os.O_CREATE); err != nil { // it is a cache, and is rebuilt if it is missing
+		return header, err
+	}
+	stat, err := fs.Stat(v.base + ext)
+	if err == nil && stat.Size <= format.SuperBlockSize {
+		err = v.unmade(nil)
+	}
+	if err != nil {
+		return header, err
+	}
+	return datfile.ReadHeader(fs, v.base, v.dat(), stat)
+}
+
+// checkNotErasureCoded returns an error if a copy without shards of its own has an index of shards.
+func checkNotErasureCoded(fs vfs.FS, base string) error {
+	path := base + format.ExtShardIndex
+	if there, err := vfs.Exists(fs, path); err != nil || there {
+		return errors.Join(err, fmt.Errorf("%s exists: another program has erasure-coded this weedd copy, or has begun to", path))
+	}
+	return nil
+}
+
+// unmade turns err into datfile.ErrUnfinished if the copy has no checkpoint, the last
+// file that Create writes.
+func (v *Volume) unmade(err error) error {
+	if there, e := vfs.Exists(v.opts.FS, v.base+format.ExtCheckpoint); there || e != nil {
+		return errors.Join(err, e)
+	}
+	return datfile.ErrUnfinished
+}

@@ -1,0 +1,35 @@
+package reader
+
+import (
+	"time"
+
+	"weedd/volume/needle"
+)
+
+// TimeToLive returns n's time to live; 0 is forever.
+func (rd *Reader) TimeToLive(n *needle.Needle) time.Duration {
+	if n.Has(needle.FlagTTL) && !n.TTL.IsZero() {
+		return n.TTL.Duration()
+	}
+	return rd.opts.TTL.Duration()
+}
+
+// Expired reports whether n's time to live, counted from when it was appended, has passed.
+func (rd *Reader) Expired(n *needle.Needle, now time.Time) bool {
+	if e := rd.opts.ExpiresAt; e != 0 && now.Unix() > e {
+		return true
+	}
+	ttl := rd.TimeToLive(n)
+	return ttl > 0 && !now.Before(time.Unix(0, int64(n.AppendedAt)).Add(ttl))
+}
+
+// ExpiresAt returns the time from which Expired holds for n; zero for never.
+func (rd *Reader) ExpiresAt(n *needle.Needle) (expires time.Time) {
+	if ttl := rd.TimeToLive(n); ttl > 0 {
+		expires = time.Unix(0, int64(n.AppendedAt)).Add(ttl)
+	}
+	if all := time.Unix(rd.opts.ExpiresAt+1, 0); rd.opts.ExpiresAt != 0 && (expires.IsZero() || all.Before(expires)) {
+		expires = all
+	}
+	return expires
+}

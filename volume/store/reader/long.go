@@ -1,0 +1,198 @@
+package reader
+
+import (
+	"io"
+	"sync"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+)
+
+const (
+	StreamAbove  = 1 << 20 // the size of a body above which the data stays on disk
+	longSumsKept = 1 << 16 // checksums of at least this many pieces are remembered for a volume
+	longPiece    = needle.LongPiece
+)
+
+// long is the data of a long record, which is read from disk while it is sent. All of it
+// was checked once against the record's checksum, which also gave a checksum for each
+// piece.
+type long struct {
+	rd       *Reader
+	r        Row
+	at, size int64 // of the data in .dat
+	id       longID
+	sums     []uint32 // sums[i] is of the first i+1 pieces
+}
+
+// longID identifies a record among all that the volume ever had, wherever it lies.
+type longID struct {
+	key      volume.Key
+	appended uint64
+}
+
+// isStreamed reports whether the data of a record of that size is read while it is sent.
+// That is not possible in volumes of old versions, or in SeaweedFS's shards.
+func (rd *Reader) isStreamed(size int32) bool {
+	return size > StreamAbove && rd.opts.Version == needle.V3 && !rd.opts.ReadWhole
+}
+
+// Memory returns how many bytes Get takes for the file that is published under key now. It
+// neither waits nor allocates.
+func (rd *Reader) Memory(key volume.Key, readDeleted bool) int64 {
+	r, ok := rd.Lookup(key)
+	if ok && r.Deleted() && readDeleted {
+		r.Size = r.deletedSize
+	}
+	switch {
+	case !ok || r.Size < 0:
+		return 0
+	case rd.isStreamed(r.Size):
+		return longPiece
+	}
+	return needle.BufferSize(needle.Length(r.Size, rd.opts.Version))
+}
+
+// readLong is readNeedle without the data. It returns nil if the data has to be in memory.
+func (rd *Reader) readLong(r Row) (*needle.Needle, error) {
+	if !rd.isStreamed(r.Size) {
+		return nil, nil
+	}
+	n, at, size, err := rd.readMetadata(r)
+	if err != nil {
+		return nil, err
+	}
+	if size < longPiece {
+		n.Release()
+		return nil, nil
+	}
+	l := &long{rd: rd, r: r, at: at, size: size, id: longID{n.Key, n.AppendedAt}}
+	l.sums = rd.long.get(l.id)
+	if l.sums == nil {
+		l.sums, err = l.computeSums(rd.ReadFull)
+		if err == nil && n.Verify(l.sums[len(l.sums)-1]) != nil {
+			l.recoverSums(n)
+		}
+	}
+	if err == nil {
+		if err = n.Verify(l.sums[len(l.sums)-1]); err != nil {
+			err = rd.corrupt(r.Offset, err.Error())
+		}
+	}
+	if err != nil {
+		rd.long.forget(l.id)
+		n.Release()
+		return nil, err
+	}
+	rd.long.put(l.id, l.sums)
+	n.Long = l
+	return n, nil
+}
+
+// computeSums reads all of the data and returns the checksums of its pieces.
+func (l *long) computeSums(read reread) ([]uint32, error) {
+	n, buf := needle.Get(longPiece)
+	defer n.Release()
+	sums := make([]uint32, 0, (l.size+longPiece-1)/longPiece)
+	sum := uint32(0)
+	for off := int64(0); off < l.size; off += longPiece {
+		p := buf[:min(longPiece, l.size-off)]
+		if err := read(l.r.in, p, l.at+off); err != nil {
+			return nil, err
+		}
+		sum = needle.UpdateChecksum(sum, p)
+		sums = append(sums, sum)
+	}
+	return sums, nil
+}
+
+// recoverSums replaces the checksums by those of other bytes, if any can be read that are the
+// data of n.
+func (l *long) recoverSums(n *needle.Needle) {
+	for _, read := range l.rd.rereads(l.rd.shardsOf(l.r)) {
+		if sums, err := l.computeSums(read); err == nil && n.Verify(sums[len(sums)-1]) == nil {
+			l.sums = sums
+			return
+		}
+	}
+}
+
+// Len implements needle.Long.
+func (l *long) Len() int64 { return l.size }
+
+// CopyTo implements needle.Long.
+func (l *long) CopyTo(w io.Writer, off, n int64) error {
+	piece, buf := needle.Get(longPiece)
+	defer piece.Release()
+	for n > 0 {
+		i := off / longPiece
+		p := buf[:min(longPiece, l.size-i*longPiece)]
+		if err := l.readPiece(p, i); err != nil {
+			return err
+		}
+		p = p[off-i*longPiece:]
+		p = p[:min(int64(len(p)), n)]
+		if _, err := w.Write(p); err != nil {
+			return err
+		}
+		off, n = off+int64(len(p)), n-int64(len(p))
+	}
+	return nil
+}
+
+// readPiece reads piece i.
+func (l *long) readPiece(p []byte, i int64) error {
+	before := uint32(0)
+	if i > 0 {
+		before = l.sums[i-1]
+	}
+	at := l.at + i*longPiece
+	if err := l.rd.ReadFull(l.r.in, p, at); err != nil || needle.UpdateChecksum(before, p) == l.sums[i] {
+		return err
+	}
+	for _, read := range l.rd.rereads(l.rd.shardsOf(l.r)) {
+		if read(l.r.in, p, at) == nil && needle.UpdateChecksum(before, p) == l.sums[i] {
+			return nil
+		}
+	}
+	l.rd.long.forget(l.id) // the next read checks all of it
+	return l.rd.corrupt(l.r.Offset, "it has changed since it was last read")
+}
+
+// longSums remembers the checksums of long files that were read, so that reading a
+// part of one costs no more than that part. Those that have not been used for a while
+// are forgotten.
+type longSums struct {
+	mu                sync.Mutex
+	current, previous map[longID][]uint32
+	pieces            int // in now
+}
+
+func (s *longSums) get(id longID) []uint32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if sums := s.current[id]; sums != nil {
+		return sums
+	}
+	return s.previous[id]
+}
+
+func (s *longSums) put(id longID, sums []uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current[id] != nil {
+		return
+	}
+	if s.current == nil || s.pieces >= longSumsKept {
+		s.previous, s.current, s.pieces = s.current, map[longID][]uint32{}, 0
+	}
+	s.current[id] = sums
+	s.pieces += len(sums)
+}
+
+func (s *longSums) forget(id longID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.current, id)
+	delete(s.previous, id)
+}

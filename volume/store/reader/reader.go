@@ -1,0 +1,304 @@
+// Package reader reads files from a volume by their keys, whoever wrote the volume. It checks every
+// record that it returns.
+package reader
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/datfile"
+	"weedd/volume/store/format"
+)
+
+// Options describe the volume that a Reader reads.
+type Options struct {
+	ID      volume.ID
+	Version needle.Version
+	// TTL is the time to live of files without one of their own. In SeaweedFS's volumes it is
+	// zero: there such a file (an empty one, or any of version 1) does not expire.
+	TTL       volume.TTL
+	ExpiresAt int64  // seconds since 1970 after which all files have expired; 0 is never
+	Cache     *Cache // may be nil
+	ReadWhole bool   // long files are read into memory, too
+}
+
+// Reader reads the published records of one volume. It is safe for concurrent use, and takes no
+// lock unless a file is long.
+type Reader struct {
+	opts  Options
+	files *atomic.Pointer[Files]
+	long  longSums
+}
+
+// New returns a Reader of files. Their owner may replace and close them at any time: a read that
+// finds the old ones closed continues in the new ones.
+func New(o Options, files *atomic.Pointer[Files]) *Reader { return &Reader{opts: o, files: files} }
+
+// Lookup finds the newest published record of a key, deletions included. It
+// neither waits nor allocates.
+func (rd *Reader) Lookup(key volume.Key) (Row, bool) {
+	f := rd.files.Load()
+	p, base := f.Index.Locate(key)
+	if p == 0 {
+		return Row{}, false
+	}
+	r := rowOf(p)
+	r.Offset += base
+	r.key, r.in = key, f
+	return r, true
+}
+
+// Get reads a published file; the caller must call Release on it. The data of a long file
+// usually stays on disk: see needle.Long. The error is volume.ErrNotFound if the file is
+// absent, deleted (unless readDeleted), expired at now, or has another cookie.
+func (rd *Reader) Get(key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+	r, ok := rd.Lookup(key)
+	if !ok {
+		return nil, volume.ErrNotFound
+	}
+	for {
+		n, err := rd.GetRow(r, cookie, now, readDeleted)
+		if !rd.relocate(&r, err) {
+			return n, err
+		}
+	}
+}
+
+// GetRow reads the file whose newest published record is r.
+func (rd *Reader) GetRow(r Row, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+	deleted := r.Deleted()
+	if deleted {
+		if !readDeleted || r.deletedSize < 0 {
+			return nil, volume.ErrNotFound
+		}
+		r.Size = r.deletedSize
+	}
+	n, err := rd.readLong(r)
+	if n == nil && err == nil {
+		n, err = rd.readNeedle(r, rd.opts.Cache, now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case n.Key != r.key:
+		err = rd.corrupt(r.Offset, "key does not match the index")
+	case n.Cookie != cookie, rd.Expired(n, now), deleted && (n.Tombstone || n.Lost()):
+		err = volume.ErrNotFound
+	case n.Lost():
+		err = volume.ErrLost
+	}
+	if err != nil {
+		n.Release()
+		return nil, err
+	}
+	n.Tombstone = false
+	return n, nil
+}
+
+// Read reads the record that r points to, and checks its checksum and that it
+// is the one r means. The caller must call Release on it. If a check fails the
+// error is a *volume.CorruptError; for a deletion it is volume.ErrNotFound.
+func (rd *Reader) Read(r Row) (*needle.Needle, error) {
+	for {
+		if r.Size < 0 {
+			return nil, fmt.Errorf("volume %d: record at %d deletes its key: %w", rd.opts.ID, r.Offset, volume.ErrNotFound)
+		}
+		n, err := rd.readNeedle(r, nil, time.Time{})
+		if err == nil && n.Lost() {
+			n.Release()
+			return nil, volume.ErrLost
+		}
+		if err == nil {
+			n.Tombstone = false // an empty file with a checksum looks like one; the row knows better
+		}
+		if !rd.relocate(&r, err) {
+			return n, err
+		}
+	}
+}
+
+// ReadWithoutData is Read without the data. Of a long record it checks only the form,
+// not the checksum.
+func (rd *Reader) ReadWithoutData(r Row) (*needle.Needle, error) {
+	if rd.opts.Version != needle.V3 || r.Size <= WholeUpTo {
+		return rd.Read(r)
+	}
+	n, _, _, err := rd.readMetadata(r)
+	if errors.Is(err, volume.ErrStale) {
+		return rd.Read(r) // which looks it up again
+	}
+	return n, err
+}
+
+// ReadHeader reads the header of the record that r points to.
+func (rd *Reader) ReadHeader(r Row) (needle.Header, error) {
+	n, buf := needle.Get(needle.HeaderSize)
+	defer n.Release()
+	for r.Offset > 0 {
+		err := rd.ReadFull(r.in, buf, r.Offset)
+		if !rd.relocate(&r, err) {
+			return needle.ParseHeader(buf), err
+		}
+	}
+	return needle.Header{}, volume.ErrNotFound
+}
+
+// relocate reports whether a read of r failed with err because a compaction closed
+// the file in which r was looked up. If so it changes r to the newest record of
+// its key in the new file; r has no offset if there is none.
+func (rd *Reader) relocate(r *Row, err error) bool {
+	if err == nil || !errors.Is(err, volume.ErrStale) {
+		return false
+	}
+	again, ok := rd.Lookup(r.key)
+	if !ok {
+		again = Row{Size: -1, deletedSize: -1, key: r.key}
+	}
+	*r = again
+	return true
+}
+
+// readMetadata reads what a long record of version 3 has before and after its data, and
+// returns offset and size of the data in .dat.
+func (rd *Reader) readMetadata(r Row) (n *needle.Needle, at, size int64, err error) {
+	const front = needle.HeaderSize + 4 // up to the data
+	n, buf := needle.Get(front)
+	err = rd.ReadFull(r.in, buf, r.Offset)
+	h := needle.ParseHeader(buf)
+	at, size = r.Offset+front, int64(binary.BigEndian.Uint32(buf[needle.HeaderSize:]))
+	n.Release()
+	if err == nil && (h.Size != r.Size || size >= int64(h.Size)-4) {
+		err = rd.corrupt(r.Offset, "its header does not match the index")
+	}
+	if err != nil {
+		return nil, 0, 0, err
+	}
+	n, buf = needle.Get(int(needle.Length(h.Size, needle.V3) - front - size))
+	if err = rd.ReadFull(r.in, buf, at+size); err == nil {
+		if err = n.DecodeWithoutData(h, buf); err != nil {
+			err = rd.corrupt(r.Offset, err.Error())
+		}
+	}
+	if err != nil {
+		n.Release()
+		return nil, 0, 0, err
+	}
+	return n, at, size, nil
+}
+
+// WholeUpTo is the size up to which a record is read in one piece.
+const WholeUpTo = 64 << 10
+
+// readNeedle reads the record that r points to, from cache if it is
+// there. cache may be nil.
+func (rd *Reader) readNeedle(r Row, cache *Cache, now time.Time) (*needle.Needle, error) {
+	n, buf := needle.Get(int(needle.Length(r.Size, rd.opts.Version)))
+	cached := cache.get(r, buf, now)
+	if !cached {
+		if err := rd.ReadFull(r.in, buf, r.Offset); err != nil {
+			n.Release()
+			return nil, err
+		}
+	}
+	err := Decode(n, buf, r.Size, rd.opts.Version)
+	if err == nil && !cached {
+		cache.put(r, buf, now)
+	}
+	if f := rd.shardsOf(r); err != nil && f != nil && Reconstruct(f, n, buf, r.Offset, r.Size, rd.opts.Version) {
+		err = nil
+	}
+	if err != nil {
+		n.Release()
+		return nil, rd.corrupt(r.Offset, err.Error())
+	}
+	return n, nil
+}
+
+func (rd *Reader) corrupt(offset int64, reason string) error {
+	return &volume.CorruptError{Volume: rd.opts.ID, Offset: offset, Reason: reason}
+}
+
+// ReadFull reads len(p) bytes of f's .dat; nil stands for the current files.
+// The error is volume.ErrStale if f was replaced and closed.
+func (rd *Reader) ReadFull(f *Files, p []byte, off int64) error {
+	if f == nil {
+		f = rd.files.Load()
+	}
+	_, err := f.Dat.ReadAt(p, off)
+	return rd.explainReadError(f, off, err)
+}
+
+// ReadChecked is ReadFull for bytes that turned out to be bad. It checks shards against
+// their checksums first, and computes bad blocks from other shards.
+func (rd *Reader) ReadChecked(f *Files, p []byte, off int64) error {
+	if f == nil {
+		f = rd.files.Load()
+	}
+	d, ok := f.Dat.(*datfile.File)
+	if !ok {
+		return rd.ReadFull(f, p, off)
+	}
+	_, err := d.ReadChecked(p, off)
+	return rd.explainReadError(f, off, err)
+}
+
+// explainReadError says what the error of a read at off in f means.
+func (rd *Reader) explainReadError(f *Files, off int64, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, io.EOF):
+		return rd.corrupt(off, format.ErrTorn.Error())
+	case errors.Is(err, os.ErrClosed) && f != rd.files.Load():
+		return fmt.Errorf("read volume %d: %w: its files were replaced", rd.opts.ID, volume.ErrStale)
+	case errors.Is(err, os.ErrClosed):
+		return fmt.Errorf("read volume %d: %w", rd.opts.ID, volume.ErrClosed)
+	case errors.Is(err, volume.ErrStale): // another node lacks a shard; Get would take that for a compaction, and try again at once
+		return fmt.Errorf("read volume %d at %d: %w: %v", rd.opts.ID, off, volume.ErrUnavailable, err)
+	}
+	return fmt.Errorf("read volume %d at %d: %w", rd.opts.ID, off, err)
+}
+
+// Decode decodes and checks a record whose body has size bytes, according to the index.
+func Decode(n *needle.Needle, record []byte, size int32, version needle.Version) error {
+	err := n.Decode(record, version)
+	if err == nil && needle.ParseHeader(record).Size != size {
+		err = errors.New("size does not match the index")
+	}
+	return err
+}
+
+// RecordBelow reads the record at an offset below end, which has a body of size bytes; -1
+// stands for a deletion. The error is volume.ErrNotFound if there is no such record, and
+// volume.ErrCorrupt if it fails its check.
+func (rd *Reader) RecordBelow(end, offset int64, size int32) (n *needle.Needle, record []byte, err error) {
+	size = max(size, 0)
+	length := needle.Length(size, rd.opts.Version)
+	none := fmt.Errorf("%w: volume %d has no record of size %d at offset %d", volume.ErrNotFound, rd.opts.ID, size, offset)
+	if offset < format.SuperBlockSize || offset%format.RowUnit != 0 || offset > end-length {
+		return nil, nil, none
+	}
+	f := rd.files.Load()
+	header := make([]byte, needle.HeaderSize)
+	if err := rd.ReadFull(f, header, offset); err != nil {
+		return nil, nil, err
+	}
+	if needle.ParseHeader(header).Size != size {
+		return nil, nil, none
+	}
+	n, record = new(needle.Needle), make([]byte, length)
+	if err = rd.ReadFull(f, record, offset); err == nil {
+		if err = n.Decode(record, rd.opts.Version); err != nil {
+			err = rd.corrupt(offset, err.Error())
+		}
+	}
+	return n, record, err
+}

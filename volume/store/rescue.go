@@ -1,0 +1,75 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+)
+
+// TakeFrom appends about most bytes of from, a copy of the same volume on this node that
+// accepts no writes, and gives v its epochs. When v durably has all that is durable in from,
+// it ends from for good (rule R5) and reports true: from can never get a record that v lacks.
+// After volume.ErrNoSpace or ErrUnavailable the call may be repeated.
+func (v *Volume) TakeFrom(from *Volume, most int64) (done bool, err error) {
+	if err := v.sameStart(from); err != nil {
+		return false, err
+	}
+	if !slices.Equal(v.Epochs(), from.Epochs()) {
+		if err := v.SetEpochs(from.Epochs()); err != nil {
+			return false, err
+		}
+	}
+	if err := v.appendFrom(from, v.End()+most); err != nil {
+		return false, err
+	}
+	if err := errors.Join(v.sameStart(from), v.Checkpoint()); err != nil {
+		return false, err
+	}
+	if v.Publish(from.Committed()); v.End() < from.Durable() {
+		return false, nil
+	}
+	return true, v.opts.Ledger.MarkFailed(from.id, from.copy, from.trust())
+}
+
+// sameStart returns an error unless the records of v are the first ones of from.
+func (v *Volume) sameStart(from *Volume) error {
+	end := v.End()
+	if end == format.SuperBlockSize {
+		return nil
+	}
+	mine, err := v.Checksum(end)
+	if err != nil {
+		return err
+	}
+	theirs, err := from.Checksum(end)
+	if err == nil && mine != theirs {
+		err = fmt.Errorf("volume %d: copies %s and %s differ in their first %d bytes", v.id, v.copy, from.copy, end)
+	}
+	return err
+}
+
+// appendFrom appends the durable records of from that follow those of v and begin before upto.
+func (v *Volume) appendFrom(from *Volume, upto int64) error {
+	w := &format.Walker{F: from.dat(), Version: needle.V3, Size: from.Durable(), Pos: v.End()}
+	var batch []byte
+	for upto = min(upto, w.Size); w.Pos < upto; {
+		rec, err := w.Next()
+		if err != nil {
+			return fmt.Errorf("volume %d at offset %d: %w", v.id, w.Pos, err)
+		}
+		if batch = append(batch, rec...); len(batch) < format.WalkBuffer && w.Pos < upto {
+			continue
+		}
+		if err := v.Room(int64(len(batch))); err != nil {
+			return err
+		}
+		if err := v.Append(batch); err != nil {
+			return err
+		}
+		batch = batch[:0]
+	}
+	return nil
+}

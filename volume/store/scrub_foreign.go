@@ -1,0 +1,49 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"weedd/volume"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/offline"
+)
+
+// ScrubForeign is Volume.Scrub for a foreign volume: offline.Check at a limited rate. It always
+// starts at the first record, and repairs nothing.
+func (s *Store) ScrubForeign(ctx context.Context, v *foreign.Volume, o Scrub) error {
+	fs := v.FS()
+	f := offline.Rescan(fs, offline.Found{ID: v.ID(), Collection: v.Spec().Collection, Base: v.Location().Base})
+	for _, d := range s.opts.Dirs {
+		f.Dirs = append(f.Dirs, d.Path)
+	}
+	pace := &pacer{rate: o.Rate}
+	result, err := offline.Check(ctx, fs, f, func(n int64) {
+		if o.Read != nil {
+			o.Read(n)
+		}
+		_ = pace.wait(ctx, n) // Check watches ctx itself
+	})
+	for _, finding := range result.Problems() {
+		if !finding.Tolerated {
+			o.Found(damageOf(finding))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("scrub volume %d: %w", v.ID(), err)
+	}
+	v.NoteScrubbed()
+	return nil
+}
+
+// damageOf converts a finding in a foreign volume.
+func damageOf(f offline.Finding) Damage {
+	key, _ := strconv.ParseUint(f.Key, 16, 64) // 0 for "": about no file
+	at := Place{Offset: f.Offset}
+	if format.IsShard(f.File) {
+		at.File = f.File
+	}
+	return Damage{Place: at, Key: volume.Key(key), What: f.Path + ": " + f.What, Err: "the volume is foreign"}
+}

@@ -1,0 +1,120 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/foreign"
+	"weedd/volume/store/format"
+	"weedd/volume/store/snapshot"
+	"weedd/volume/store/volumedir"
+)
+
+// Served is a volume that a Store serves for reads: a *Volume or a *foreign.Volume. The methods are
+// described at Volume and reader.Reader.
+type Served interface {
+	ID() volume.ID
+	CopyID() volume.CopyID // 0 for a foreign volume
+	Dir() string
+	Location() volumedir.Location
+	Spec() volume.Spec
+	Version() needle.Version
+	Stats() volume.Stats
+	End() int64
+	Committed() int64
+
+	Reach() Reach
+	Frozen() bool
+	Failed() error
+	ScrubState() format.ScrubState
+
+	Lookup(key volume.Key) (Row, bool)
+	Latest(key volume.Key) (Row, bool)
+	Get(key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error)
+	Read(r Row) (*needle.Needle, error)
+	ReadHeader(r Row) (needle.Header, error)
+	ReadWithoutData(r Row) (*needle.Needle, error)
+	RecordAt(offset int64, size int32) (n *needle.Needle, record []byte, err error)
+	Expired(n *needle.Needle, now time.Time) bool
+	ExpiresAt(n *needle.Needle) time.Time
+
+	Snapshot() *snapshot.Snapshot
+	OpenSnapshot() (*snapshot.Snapshot, error)
+	ReadVif() ([]byte, time.Time, error)
+}
+
+// AsForeignShards returns v if it is a volume that SeaweedFS has erasure-coded, and else nil.
+func AsForeignShards(v Served) *foreign.Volume {
+	if f, ok := v.(*foreign.Volume); ok && f.IsErasureCoded() {
+		return f
+	}
+	return nil
+}
+
+// ofKind returns those of the volumes that are a T.
+func ofKind[T Served](volumes []Served) (list []T) {
+	for _, v := range volumes {
+		if t, ok := v.(T); ok {
+			list = append(list, t)
+		}
+	}
+	return list
+}
+
+// closeFiles closes a volume without a checkpoint.
+func closeFiles(v Served) error {
+	if ours, ok := v.(*Volume); ok {
+		return ours.closeFiles()
+	}
+	return v.(*foreign.Volume).Close()
+}
+
+// Served returns the volume of either kind that is served under an id, or volume.ErrNoVolume.
+func (s *Store) Served(id volume.ID) (Served, error) { return lookUp[Served](s, id) }
+
+// Volume returns the copy of ours that is served under an id, or volume.ErrNoVolume.
+func (s *Store) Volume(id volume.ID) (*Volume, error) { return lookUp[*Volume](s, id) }
+
+// Foreign returns the foreign volume that is served under an id, or volume.ErrNoVolume.
+func (s *Store) Foreign(id volume.ID) (*foreign.Volume, error) { return lookUp[*foreign.Volume](s, id) }
+
+// lookUp returns the volume that is served under an id, if it is a T.
+func lookUp[T Served](s *Store, id volume.ID) (T, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v, ok := s.volumes[id].(T)
+	if !ok {
+		return v, fmt.Errorf("volume %d: %w", id, volume.ErrNoVolume)
+	}
+	return v, nil
+}
+
+// AllServed lists the volumes of both kinds that are served, by id.
+func (s *Store) AllServed() []Served {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.SortedFunc(maps.Values(s.volumes), compareIDs)
+}
+
+// Volumes lists the copies of ours that are served, by id.
+func (s *Store) Volumes() []*Volume { return ofKind[*Volume](s.AllServed()) }
+
+// ForeignVolumes lists the foreign volumes that are served, by id.
+func (s *Store) ForeignVolumes() []*foreign.Volume { return ofKind[*foreign.Volume](s.AllServed()) }
+
+func compareIDs(a, b Served) int { return cmp.Compare(a.ID(), b.ID()) }
+
+// About returns the collection of a file that was read from volume id, and the time from which
+// Volume.Expired holds for it; zero for never. ok is false if the volume is no longer here.
+func (s *Store) About(id volume.ID, n *needle.Needle) (collection string, expires time.Time, ok bool) {
+	v, err := s.Served(id)
+	if err != nil {
+		return "", time.Time{}, false
+	}
+	return v.Spec().Collection, v.ExpiresAt(n), true
+}
