@@ -340,6 +340,7 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 	if err != nil || ok {
 		return err
 	}
+	var patches []patch
 	for _, row := range s.inBlock {
 		rec, err := s.good(ctx, row)
 		if err != nil {
@@ -350,7 +351,16 @@ func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
 			return s.replaced(err)
 		}
 		if string(here) != string(rec) {
-			s.mend(ctx, row, "it differs from what was written, in bytes that its own checksum does not cover")
+			patches = append(patches, patch{row, rec})
+		}
+	}
+	// The other copy may be the damaged one, so only the sum proves its bytes.
+	if ok, err = s.blockFits(s.block, end, patches...); err != nil {
+		return err
+	}
+	if ok {
+		for _, p := range patches {
+			s.mend(ctx, p.row, "it differs from what was written, in bytes that its own checksum does not cover")
 		}
 	}
 	told := slices.ContainsFunc(s.lame, func(r format.Row) bool { return r.Offset < end && r.End(needle.V3) > s.block*format.SumBlock })
@@ -372,9 +382,51 @@ func (s *scrubPass) written(from, to int64) bool {
 	return true
 }
 
+// hasUnlocatedDamage reports whether a MiB that has some of these bytes differs from what was
+// written, although all its records pass their checks. Any of them may be the damaged one then.
+func (s *scrubPass) hasUnlocatedDamage(from, to int64) bool {
+	for start := from / format.SumBlock * format.SumBlock; start < to; start += format.SumBlock {
+		if end := min(start+format.SumBlock, s.end); !s.written(start, end) && !s.hasBadRecord(start, end) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasBadRecord reports whether a record with some of these bytes is found to fail its check.
+func (s *scrubPass) hasBadRecord(from, to int64) bool {
+	if s.head != nil {
+		from = max(from, s.head.End())
+	}
+	n, row, err := s.v.rowsBelow(from + 1)
+	if err != nil {
+		return false
+	}
+	rows := rowReader{v: s.v, off: max(n-1, 0) * format.RowSize}
+	w := format.Walker{F: s.files.Dat, Version: needle.V3, Size: s.end}
+	for w.Pos = max(row.Offset, format.SuperBlockSize); w.Pos < to; w.Pos = row.End(needle.V3) {
+		if row, err = rows.next(w.Pos); err != nil {
+			return false
+		}
+		if row.End(needle.V3) <= from {
+			continue
+		}
+		if rec, err := w.Peek(row.End(needle.V3) - w.Pos); err != nil || format.DecodeMatching(&w.Needle, row, rec) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// patch is the record of a row as another copy has it.
+type patch struct {
+	row    format.Row
+	record []byte
+}
+
 // blockFits compares the sum of the bytes up to end, which is the end of a block
-// or of everything, with the one that was kept.
-func (s *scrubPass) blockFits(block, end int64) (bool, error) {
+// or of everything, with the one that was kept. Patches stand in for the bytes on disk.
+func (s *scrubPass) blockFits(block, end int64, patches ...patch) (bool, error) {
 	from := block * format.SumBlock
 	before, want := uint32(0), s.sums.Last
 	if block > 0 {
@@ -387,6 +439,9 @@ func (s *scrubPass) blockFits(block, end int64) (bool, error) {
 	defer n.Release()
 	if _, err := s.files.Dat.ReadAt(buf, from); err != nil {
 		return false, s.replaced(&format.ReadError{Err: err})
+	}
+	for _, p := range patches {
+		copy(buf[max(p.row.Offset-from, 0):], p.record[max(from-p.row.Offset, 0):])
 	}
 	if end%format.SumBlock == 0 {
 		want = s.sums.Blocks[block]
@@ -499,8 +554,8 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 
 // Record reads the published record at offset, of length bytes, for another copy
 // of this generation. The error is volume.ErrCorrupt if the record fails its
-// check, or lies in a MiB that is not as it was appended, and volume.ErrStale if
-// it is not there.
+// check, or lies in a MiB with damage that no other record accounts for, and
+// volume.ErrStale if it is not there.
 func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error) {
 	f, row, err := v.rowAt(offset)
 	v.mu.Lock()
@@ -517,7 +572,7 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
 		err = format.DecodeMatching(new(needle.Needle), row, rec)
 	}
-	if err == nil && !s.written(offset, offset+length) {
+	if err == nil && s.hasUnlocatedDamage(offset, offset+length) {
 		err = errors.New("the bytes around it differ from what was written")
 	}
 	switch {
