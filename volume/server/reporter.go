@@ -118,7 +118,7 @@ func (rp *reporter) besideReport(id volume.ID) *volume.CopyReport {
 		if v.ID() != id || moves && v.CopyID() != st.successor.Self().Copy {
 			continue
 		}
-		rep := idleCopyReport(v)
+		rep := withIdleShards(idleCopyReport(v), v.Coding())
 		if moves {
 			rep = st.successor.Report()
 		}
@@ -141,6 +141,15 @@ func idleCopyReport(v *store.Volume) volume.CopyReport {
 		rep.State, rep.Reason = volume.CopyFailed, err.Error()
 	}
 	return rep
+}
+
+// withIdleShards adds its shards to the report of a copy that has no runtime. Without them it would
+// count as a whole copy.
+func withIdleShards(rep volume.CopyReport, st store.CodingState) volume.CopyReport {
+	if st.End != 0 && st.Whole {
+		rep.Whole = 1
+	}
+	return WithCodingState(rep, volume.Entry{}, st, false)
 }
 
 // withSuperBlock adds what a takeover needs to create further copies of v.
