@@ -112,6 +112,10 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 			sc.markProblemRepaired(q)
 		}
 	}))
+	if st := v.Coding(); known && err == nil && !bad && q.File == "" && q.Offset < st.End && !st.Whole {
+		sc.forgetDamage(q) // its shards were repaired, or have returned
+		return
+	}
 	// If the record is good, the index may point to a wrong one. Then the whole volume is
 	// scrubbed, unless a pass has just ended, which would find no more.
 	if (err != nil || !bad) && q.File == "" && sc.opts.Now().Sub(v.ScrubState().Done) >= scrubRetryAfter {
@@ -119,6 +123,14 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 			sc.log.Debug("cannot start a scrub after a failed read", "volume", q.Volume, "err", err)
 		}
 	}
+}
+
+// forgetDamage removes a place that is good again from the report of its copy.
+func (sc *scrubber) forgetDamage(q store.BadPlace) {
+	sc.mu.Lock()
+	delete(sc.bad[q.Volume].at, q.Place)
+	sc.mu.Unlock()
+	sc.volumes.markChanged(q.Volume)
 }
 
 // markProblemRepaired notes that a record found bad before was repaired.
