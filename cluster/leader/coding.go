@@ -152,6 +152,7 @@ func (c *conversionState) updateSummary(view placement.View, settings placement.
 	c.summary, c.stuck = summary, cluster.ViewProblem{}
 	if found.Stuck > 0 {
 		c.stuck = warnProblem(shardsStuck, "volumes with lost shards that cannot be rebuilt (%d): %s", found.Stuck, found.WhyStuck)
+		c.stuck = withFirstStep(c.stuck, "add a volume server, or bring back or make room on one that had shards")
 	}
 }
 
