@@ -110,9 +110,9 @@ func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) clust
 	case refused != nil:
 		p.What += fmt.Sprintf(", which %v", refused)
 		return withFirstStep(p, "upgrade all masters")
-	case r.AwaitedNode != "" && a.isDraining(r.AwaitedNode):
-		p.What += ", but " + r.Waits
-		return withCommand(withFirstStep(p, "start that node, which is enough; or make sure that all nodes that are down are permanently lost"), "", "weedd repair")
+	case r.Awaited.Node != "":
+		p.What += ", but " + r.Waits + "; until then another failure may cost the whole volume"
+		return a.adviseOnAwaited(p, r.Awaited)
 	case r.Waits != "":
 		p.What += ", but " + r.Waits
 		return withFirstStep(p, "start the nodes of the volume that are down, and make it writable if it is read-only")
@@ -121,6 +121,19 @@ func (a *adviser) damagedShardsProblem(r placement.Rewrite, refused error) clust
 		return withFirstStep(p, "remove the cause of that failure; the leader tries again by itself")
 	}
 	return withFirstStep(p, "wait until that is done")
+}
+
+// adviseOnAwaited advises to bring back a node or a disk that may save damaged files, or to declare
+// it lost.
+func (a *adviser) adviseOnAwaited(p cluster.ViewProblem, at placement.Location) cluster.ViewProblem {
+	if at.Dir != "" {
+		return withFirstStep(p, "mount that disk again; only if it is permanently lost, run weedd drain %s %s", shellQuote(a.address(at.Node)), shellQuote(at.Dir))
+	}
+	if n, ok := a.expectedBack(at.Node); ok {
+		return withStartCommand(withGiveUpHint(p, "weedd drain", a.address(at.Node)), n)
+	}
+	p = withFirstStep(p, "start that node, which is enough; or make sure that it is permanently lost: the command gives up the files that only its shards can save")
+	return withCommand(p, "", "weedd repair")
 }
 
 const reuploadAdvice = "upload the files of which you have a backup again under their ids, and leave those out of the command"

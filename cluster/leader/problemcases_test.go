@@ -552,12 +552,12 @@ var shardCases = []problemCase{
 		l.spoil()
 		return l, nil
 	}},
-	{is: "shards-damaged", when: "while a host is down", says: "start the nodes of the volume", cause: func(t *testing.T) (*lab, func()) {
+	{is: "shards-damaged", when: "while a host is down", says: "permanently lost, run weedd drain", command: "systemctl start weedd", cause: func(t *testing.T) (*lab, func()) {
 		l := coded(t)
 		l.kill("c")
 		time.Sleep(3 * time.Second)
 		l.spoil()
-		return l, func() { l.start("c") }
+		return l, nil
 	}},
 	{is: "files-lost", says: "of which you have a backup", command: "weedd rm 1,01637037d6 1,02a1b2c3d4", cause: func(t *testing.T) (*lab, func()) {
 		return losing(t, "1,01637037d6", "1,02a1b2c3d4"), nil

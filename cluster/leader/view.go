@@ -198,12 +198,18 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 		records = fmt.Sprintf("%d records", r.Damaged)
 	}
 	p := errorProblem(recordsDamaged, "volume %d: %s of the copy on node %s could not be repaired", r.Volume, records, node)
-	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil {
+	if e != nil {
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
 				return []cluster.ViewProblem{withStartCommand(p, n)}
 			}
 		}
+		if at, ok := placement.FindMissingDir(a.observed); ok && (len(e.InSync) < e.Copies() || e.Coding != nil) {
+			p.What = fmt.Sprintf("%s; %s of node %s may have good bytes, and cannot be used", p.What, at.Dir, at.Node)
+			return []cluster.ViewProblem{a.adviseOnAwaited(p, at)}
+		}
+	}
+	if ids := strings.Fields(r.BadFiles); len(ids) > 0 && e != nil {
 		p.What += "; no copy has good bytes of " + r.BadFiles
 		return []cluster.ViewProblem{withCommand(withFirstStep(p, reuploadAdvice), "", "weedd rm", ids...)}
 	}

@@ -351,19 +351,6 @@ func damagedShards(t *testing.T) placement.View {
 	return placement.View{Nodes: ns, Volumes: []placement.Volume{v}}
 }
 
-func TestARewriteWaitsForANodeThatIsOnlyAway(t *testing.T) {
-	t.Parallel()
-	v := damagedShards(t)
-	v.Nodes[2].Alive, v.Nodes[2].Away = false, time.Minute
-	if r := placement.PlanRewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || !strings.Contains(r[0].Waits, "may have good shards") {
-		t.Errorf("after a minute: %+v", r)
-	}
-	v.Nodes[2].Away = time.Hour
-	if r := placement.PlanRewrites(v, placement.Settings{}, 0, 1); len(r) != 1 || r[0].Waits != "" || r[0].Order.Gone != 0b100100 || len(r[0].Order.Copies) != 2 {
-		t.Errorf("after an hour: %+v", r)
-	}
-}
-
 func TestStuckVolumesHoldBackNoConversion(t *testing.T) {
 	t.Parallel()
 	for name, stick := range map[string]func(*placement.Volume){

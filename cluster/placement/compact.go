@@ -19,10 +19,10 @@ func (vol *Volume) GarbageShare() float64 {
 
 // HasDeadDamage reports whether the primary has a damaged record that no copy can repair and no
 // file needs. Other copies refuse such a record, so none can join until a compaction has
-// removed it.
+// removed it. That is of no use while a file needs another damaged record.
 func (vol *Volume) HasDeadDamage() bool {
 	r := vol.reportFrom(vol.Entry.Primary)
-	return r != nil && r.DeadDamage > 0 && r.Generation == vol.Entry.Generation
+	return r != nil && r.DeadDamage > 0 && r.BadFiles == "" && r.Generation == vol.Entry.Generation
 }
 
 // holdJoinsForCompaction removes the copies that would prevent the compaction of a volume that

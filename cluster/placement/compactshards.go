@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
-	"time"
 
 	"weedd/cluster/catalog"
 	"weedd/volume"
@@ -23,8 +22,9 @@ type Rewrite struct {
 	MayNotFit   bool
 	PrimaryStep *Step  // makes one of the chosen copies the primary first; nil if one is
 	Waits       string // why it cannot begin now; "" if it can
-	// AwaitedNode is the node that is down, if that is the reason.
-	AwaitedNode volume.NodeID
+	// Awaited is the node that is down, or the directory that cannot be used, if that is the
+	// reason.
+	Awaited Location
 }
 
 // PlanRewrites plans a rewrite for each volume in shards that is damaged, lacks the space to be
@@ -116,18 +116,24 @@ func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	return ""
 }
 
-// abandonedShards returns the shards that no available copy has, which a rewrite does without,
-// or else what the rewrite waits for. A node that is only away may have what the others lack,
-// and a copy that is joining may soon, so the rewrite waits for both.
+// abandonedShards returns the shards that a rewrite does without, or else what it waits for.
+// A file that needs these shards is marked as lost, so no length of absence abandons a shard
+// (rule R23). If shards may return and no damage is known, the rewrite begins without abandoning
+// any: it fails if it finds that it needs them.
 func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	e, c := d.vol.Entry, d.vol.Entry.Coding
 	missing = c.All()
+	declaredLost, mayReturn := uint32(0), false
 	for _, h := range slices.Concat(e.InSync, e.Joining) {
-		switch r := d.vol.exactReport(h); {
-		case d.isOverdue(h):
+		switch s, r := d.byID[h.Node], d.vol.exactReport(h); {
+		case s != nil && s.isDeclaredLost():
+			declaredLost |= c.Shards(h.Copy)
+		case s != nil && s.Replaced: // its host has reported what its disks have
+		case d.isOverdue(h) && !rw.Damaged:
+			mayReturn = true
 		case !d.isAlive(h):
-			rw.AwaitedNode = h.Node
-			return 0, fmt.Sprintf("node %s may have good shards, and has been down for %v; after %v the rewrite does without it", h.Node, d.awayFor(h).Round(time.Second), d.settings.RepairAfter)
+			rw.Awaited = Location{Node: h.Node}
+			return 0, fmt.Sprintf("node %s may have good shards, and is down", h.Node)
 		case r == nil:
 			return 0, fmt.Sprintf("node %s has not reported its copy yet", h.Node)
 		case slices.Contains(e.Joining, h) && !d.vol.isBad(h) && !r.Stalled:
@@ -139,8 +145,20 @@ func (d *draft) abandonedShards(rw *Rewrite) (missing uint32, waits string) {
 	if left := bits.OnesCount32(c.All() &^ missing); left < c.Data {
 		return 0, fmt.Sprintf("only %d of its shards are available, and reading needs %d", left, c.Data)
 	}
+	dir, found := d.findMissingDir()
+	switch found = found && missing&^declaredLost != 0; {
+	case found && rw.Damaged:
+		rw.Awaited = dir
+		return 0, fmt.Sprintf("%s of node %s may have good shards, and cannot be used", dir.Dir, dir.Node)
+	case found || mayReturn:
+		return 0, ""
+	}
 	return missing, ""
 }
+
+// isDeclaredLost reports whether an operator has given the node up for good. A drain alone may be
+// interrupted by a reboot, and weedd repair alone says only that the node is not back soon.
+func (s *candidate) isDeclaredLost() bool { return s.Lost && s.Drain.Node }
 
 // rankRewriters lists the copies that may write the new files, the best first: those with space
 // to spare, those that stay, the primary, and then by free space.

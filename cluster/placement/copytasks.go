@@ -65,7 +65,7 @@ func (p *planner) copyTask(vol *Volume) (c CopyTask, ok bool) {
 		if r := vol.exactReport(h); r != nil {
 			c.Progress += r.Receiving // on a slow link, one file can take minutes
 		}
-		c.MayStall = c.MayStall || !p.isAlive(h)
+		c.MayStall = c.MayStall || !p.isAlive(h) && !p.isOverdue(h)
 		if r := vol.exactReport(h); r != nil && r.CodingErr != "" {
 			c.Why = fmt.Sprintf("node %s cannot build its shards: %s", h.Node, r.CodingErr)
 		}
@@ -75,8 +75,8 @@ func (p *planner) copyTask(vol *Volume) (c CopyTask, ok bool) {
 		return c, true
 	}
 	c.Blocked = p.whyNoDestination(vol)
-	if len(e.Joining) == 0 && len(staying) < e.Copies() {
-		c.MayStall = slices.ContainsFunc(p.all, func(s *candidate) bool { return s.joining >= p.settings.RepairCopies })
+	if !slices.ContainsFunc(e.Joining, p.isAlive) && len(staying) < e.Copies() {
+		c.MayStall = c.MayStall || slices.ContainsFunc(p.all, func(s *candidate) bool { return s.joining >= p.settings.RepairCopies })
 	}
 	if c.Why == "" && !c.MayStall && c.Blocked == "" {
 		c.Why = cmp.Or(strings.Join(slices.DeleteFunc(p.waitReasons(vol), func(w string) bool { return w == NothingToDo }), "; "), "no new copy has begun")

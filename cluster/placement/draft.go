@@ -54,7 +54,9 @@ func (d *draft) dropBadCopies() {
 		d.next.State = volume.StateReadOnly
 		d.addReason("its last copy has failed")
 	}
-	d.next.Joining = slices.DeleteFunc(d.next.Joining, drop)
+	d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool {
+		return !(d.vol.hasBadFiles() && d.vol.isHealthy(h)) && drop(h) // or rejoinForRepair would add it again
+	})
 }
 
 // lastCopyFailed reports whether the primary's copy has failed and no other is in sync.
@@ -162,7 +164,8 @@ func (d *draft) cancelOrphanedMoves() {
 
 // addMissingCopies adds joining copies on suitable nodes until the volume has as many as its
 // placement asks for. Holders that count as lost, or are leaving, do not count. A joining copy
-// of that kind is removed when its replacement is added.
+// of that kind is removed when its replacement is added, unless it may return: building the
+// replacement may reveal a damaged record that only the old copy can repair.
 func (d *draft) addMissingCopies() {
 	d.cancelOrphanedMoves()
 	holders := slices.Concat(d.next.InSync, d.next.Joining)
@@ -184,7 +187,7 @@ func (d *draft) addMissingCopies() {
 			}
 			node, d.next.Leaving = old.Node, append(slices.Clip(d.next.Leaving), old)
 		}
-		if i := slices.IndexFunc(replaced, func(h volume.Holder) bool { return slices.Contains(d.next.Joining, h) }); i >= 0 {
+		if i := slices.IndexFunc(replaced, func(h volume.Holder) bool { return slices.Contains(d.next.Joining, h) && !d.mayReturn(h) }); i >= 0 {
 			dropped := replaced[i]
 			replaced = slices.Delete(replaced, i, i+1)
 			d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool { return h == dropped })
@@ -200,6 +203,11 @@ func (d *draft) addMissingCopies() {
 	}
 }
 
+// mayReturn reports whether copy h is replaced only because its node is down.
+func (d *draft) mayReturn(h volume.Holder) bool {
+	return d.isOverdue(h) && !d.isLeavingNext(h) && d.byID[h.Node].isStaying()
+}
+
 // whyReplaced says why copy h does not count any more.
 func (d *draft) whyReplaced(h volume.Holder) string {
 	switch {
@@ -213,10 +221,10 @@ func (d *draft) whyReplaced(h volume.Holder) string {
 	return fmt.Sprintf("node %s has been down for %v", h.Node, d.awayFor(h).Round(time.Second))
 }
 
-// replacementReason says why a new copy replaces one that is still in sync; "" if it replaces none.
+// replacementReason says why a new copy replaces one that is still in the entry; "" if it replaces none.
 func (d *draft) replacementReason(replaced []volume.Holder) string {
 	for _, h := range replaced {
-		if slices.Contains(d.next.InSync, h) {
+		if slices.Contains(d.next.InSync, h) || d.mayReturn(h) {
 			return ": " + d.whyReplaced(h)
 		}
 	}

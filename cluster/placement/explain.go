@@ -265,8 +265,8 @@ func OutstandingRepairs(v View, settings Settings) (w cluster.ViewWork) {
 			}
 		}
 		for _, h := range e.Joining {
-			if need <= 0 {
-				break
+			if need <= 0 || p.isOverdue(h) {
+				continue
 			}
 			need--
 			w.Copies++

@@ -518,7 +518,7 @@ func TestSettle(t *testing.T) {
 		{"a report about an older copy says nothing of the new one", all("1", "2"), vol(two, rep("2", 9, "lost")), ""},
 		{"a copy that is missing joins", all("1", "2"), vol(volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1")}), "1: 1.1 | 2.0 open"},
 		{"a joining copy is not replaced within the grace period", []placement.Node{node("a/r/1", 9), gone(node("a/r/2", 9), time.Minute), node("a/r/3", 9)}, vol(joining), ""},
-		{"a joining copy away for long is replaced", []placement.Node{node("a/r/1", 9), gone(node("a/r/2", 9), time.Hour), node("a/r/3", 9)}, vol(joining), "1: 1.1 | 3.0 open"},
+		{"a joining copy away for long is first joined by another", []placement.Node{node("a/r/1", 9), gone(node("a/r/2", 9), time.Hour), node("a/r/3", 9)}, vol(joining), "1: 1.1 | 2.2 3.0 open"},
 		{"an idle copy in sync away for long is first joined by another", []placement.Node{node("a/r/1", 9), gone(node("a/r/2", 9), time.Hour), node("a/r/3", 9)}, vol(two), "1: 1.1 2.2 | 3.0 open"},
 		{"and leaves when that one is in sync", []placement.Node{node("a/r/1", 9), gone(node("a/r/2", 9), time.Hour), node("a/r/3", 9)},
 			vol(volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2", "3.3")}), "1: 1.1 3.3 |  open"},

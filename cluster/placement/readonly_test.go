@@ -112,7 +112,7 @@ func TestAReadOnlyVolumeIsRepairedAndSaysWhy(t *testing.T) {
 	nodes := []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9), node("a/r/3", 9)}
 	v := placement.View{Nodes: nodes, Volumes: []placement.Volume{vol(e)}}
 	steps := placement.Reconcile(v, placement.Settings{})
-	if len(steps) != 1 || sets(steps[0].Change.Next) != "2: 2.2 | 3.0 readonly" {
+	if len(steps) != 1 || sets(steps[0].Change.Next) != "2: 2.2 | 1.1 3.0 readonly" {
 		t.Errorf("%+v", steps)
 	}
 	e.Primary, e.InSync, nodes[0] = "2", hs("2.2", "3.3"), node("a/r/1", 9)

@@ -174,6 +174,9 @@ func (p *planner) reconcile(vol *Volume) (Step, bool) {
 	if s, ok := p.rejoinContestingCopy(vol); ok {
 		return s, true
 	}
+	if s, ok := p.rejoinForRepair(vol); ok {
+		return s, true
+	}
 	if p.needsNothing(vol) || p.writtenByOtherProgram(vol) {
 		return Step{}, false
 	}

@@ -64,14 +64,14 @@ func (p *planner) strayShards(vol *Volume) (out []reportedCopy) {
 }
 
 // wantedStrays lists the stray copies whose shards the volume needs: shards that would have to
-// be rebuilt, or that are missing while too few are available for reading.
+// be rebuilt, or that are missing while too few are available for reading or for a repair.
 func (d *draft) wantedStrays() []reportedCopy {
 	strays := d.strayShards(d.vol)
 	if len(strays) == 0 || d.next.Coding.Stage == volume.CodingBegun {
 		return nil
 	}
 	covered := d.availableShards(volume.Holder{})
-	if d.enoughShards(covered) {
+	if d.enoughShards(covered) && !d.vol.hasUnrepairableShards() {
 		covered = 0
 		for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
 			if !d.vol.isBad(h) && !d.isOverdue(h) {
@@ -110,7 +110,7 @@ func (d *draft) rejoinStrayShards() {
 
 // tryRejoin adds the stray copies, with their shards, to the entry as joining: all of them, or
 // none. An entry names each node and each copy id once, so a copy displaces the holders with
-// its node or its id. These must be neither live nor needed. If that leaves shards without a
+// its node or its id. If that leaves shards without a
 // holder, a new copy must take them (rule R19).
 func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	next, parts := d.next, map[volume.CopyID]uint32{}
@@ -119,7 +119,7 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	}
 	for _, c := range copies {
 		displaced := func(h volume.Holder) bool { return h.Node == c.holder.Node || h.Copy == c.holder.Copy }
-		if slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), func(h volume.Holder) bool { return displaced(h) && (d.isLive(h) || d.isAlive(h) && d.shardsNeeded(h)) }) {
+		if slices.ContainsFunc(slices.Concat(next.InSync, next.Joining), func(h volume.Holder) bool { return displaced(h) && !d.canDisplace(h) }) {
 			return false
 		}
 		next.InSync = slices.DeleteFunc(slices.Clone(next.InSync), displaced)
@@ -143,6 +143,15 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	}
 	d.next, d.reasons = after.next, after.reasons
 	return true
+}
+
+// canDisplace reports whether a stray copy may take the place of h: h is neither live nor needed,
+// or damaged shards keep it from being built.
+func (d *draft) canDisplace(h volume.Holder) bool {
+	if r := d.vol.exactReport(h); r != nil && r.Spoiled && r.Epoch == 0 && r.Shards.Here == 0 {
+		return true
+	}
+	return !d.isLive(h) && !(d.isAlive(h) && d.shardsNeeded(h))
 }
 
 // assignedShards returns the shards that have a holder.

@@ -125,6 +125,18 @@ func TestABadByteAndALostHostCostTwoFiles(t *testing.T) {
 		c.Nodes[gone].Kill()
 		c.Add(3, rewriteSettings)
 		nodes := slices.Delete(slices.Clone(c.Nodes), gone, gone+1)
+		for _, op := range []cluster.Operation{{Drain: &cluster.Drain{Node: string(c.Nodes[gone].Self.ID)}}, {Repair: &cluster.Repair{}}} {
+			c.Await("the host is declared lost", func() error {
+				v, err := c.View()
+				if err == nil && !slices.ContainsFunc(v.Problems, func(p cluster.ViewProblem) bool { return strings.Contains(p.What, "may have good shards") }) {
+					err = fmt.Errorf("%+v", v.Problems)
+				}
+				if err == nil {
+					_, err = c.TryOperate(op)
+				}
+				return err
+			})
+		}
 		rewriteAwait(c, nodes)
 
 		lost := rewriteLost(c, 2)
