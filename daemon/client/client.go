@@ -164,7 +164,7 @@ func (c *Client) retry(ctx context.Context, what string, try func(ctx context.Co
 		if err == nil {
 			return nil
 		}
-		retryable := Temporary(err)
+		retryable := Temporary(err) && !isClusterFull(err, master)
 		if v, ok := err.(*retryDecision); ok { // it is never wrapped
 			retryable, err = v.retryable, v.error
 		}
@@ -185,6 +185,13 @@ func (c *Client) retry(ctx context.Context, what string, try func(ctx context.Co
 		}
 		op.startedAt = op.startedAt.Add(time.Since(waitingSince))
 	}
+}
+
+// isClusterFull reports whether err is a 507 from master. It lasts until somebody makes space, and
+// all masters respond alike. The 507 of a volume server concerns only one disk.
+func isClusterFull(err error, master string) bool {
+	var failed *RequestError
+	return errors.As(err, &failed) && failed.Status == http.StatusInsufficientStorage && failed.baseURL() == master
 }
 
 // retryDecision is an error that itself says whether a retry may help, overriding Temporary.

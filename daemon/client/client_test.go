@@ -576,3 +576,25 @@ func TestRemoveTellsAFileThatWasNotThereFromALostAnswer(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAFullDiskIsRetriedAndNotAFullCluster(t *testing.T) {
+	t.Parallel()
+	var clusterFull atomic.Bool
+	fake := clienttest.Start(t, 2, 1, func(w http.ResponseWriter, r clienttest.Request) bool {
+		full := clusterFull.Load() || r.Who == "server0" && r.N == 2
+		if full {
+			clienttest.Error(w, 507, "no space left")
+		}
+		return full
+	})
+	c, src := newClient(t, client.Options{Masters: fake.Addrs(), Attempts: 3}), client.Bytes("x", []byte("x"))
+	if st, err := c.Put(t.Context(), client.Spec{}, src); err != nil || st.Attempts != 2 {
+		t.Errorf("one disk is full: %d attempts, %v", st.Attempts, err)
+	}
+	clusterFull.Store(true)
+	for name, store := range map[string]func(context.Context, client.Spec, client.Source) (client.Stored, error){"put": c.Put, "submit": c.Submit} {
+		if st, err := store(t.Context(), client.Spec{}, src); st.Attempts != 1 || !client.Temporary(err) || !strings.Contains(err.Error(), "no space left") {
+			t.Errorf("%s: %d attempts, %v", name, st.Attempts, err)
+		}
+	}
+}

@@ -10,7 +10,8 @@
 //
 // A Client knows several masters. It tries the next one if a master is unreachable, does not
 // respond, or is temporarily unavailable. Reads and deletes try each holder of the file.
-// [Options] and the context limit the retries.
+// [Options] and the context limit the retries. A write ends at once if a master responds that
+// the cluster has no space (507).
 //
 // A failed write is retried with a new file id, never with the same one, because the first
 // attempt may have been stored. Bodies therefore come from a [Source], which can be reopened.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"syscall"
 
 	"golang.org/x/sync/errgroup"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // FailureStreak stops a tool when all further work would fail. It counts consecutive failures
-// that are caused by the cluster.
+// whose cause is not the file.
 type FailureStreak struct {
 	mu sync.Mutex
 	n  int
@@ -25,12 +26,19 @@ const maxFailureStreak = 20
 func (s *FailureStreak) Record(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil || !client.Temporary(err) || errors.Is(err, volume.ErrCorrupt) {
+	if !affectsOtherFiles(err) {
 		s.n = 0
 		return true
 	}
 	s.n++
 	return s.n < maxFailureStreak
+}
+
+// affectsOtherFiles reports whether err is likely to recur with the next file: the cluster is
+// unavailable or full, it refuses this client or its options, or the local disk accepts nothing.
+func affectsOtherFiles(err error) bool {
+	return client.Temporary(err) && !errors.Is(err, volume.ErrCorrupt) ||
+		volume.IsAny(err, volume.ErrUnauthorized, volume.ErrBadSpec, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS)
 }
 
 // forEachFile calls one for each item, jobs at a time, and failed for each failure. Its error
@@ -59,7 +67,7 @@ func forEachFile[T any](ctx context.Context, jobs int, verb string, items []T, o
 				failed(item, err)
 			}
 			if !failing.Record(err) {
-				stop(fmt.Errorf("%d files in a row could not be %s", maxFailureStreak, verb))
+				stop(fmt.Errorf("%d files in a row could not be %s; the last: %w", maxFailureStreak, verb, err))
 			}
 			return nil
 		})

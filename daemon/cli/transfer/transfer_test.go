@@ -1,16 +1,19 @@
 package transfer
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -159,6 +162,41 @@ func TestToolsStopWhenTheClusterTakesNothing(t *testing.T) {
 	}
 	if s.Record(down) {
 		t.Error("never stops")
+	}
+}
+
+func TestUploadStopsAndSaysWhyWhenEveryFileIsRefused(t *testing.T) {
+	t.Parallel()
+	tree := map[string]string{}
+	for i := range 2 * maxFailureStreak {
+		tree[fmt.Sprint("d/", i)] = "x"
+	}
+	src := clitest.WriteTree(t, tree)
+	for status, requests := range map[int]int{507: maxFailureStreak, 406: maxFailureStreak, 401: maxFailureStreak, 413: len(tree)} {
+		var got atomic.Int64
+		fake := clienttest.Start(t, 2, 1, func(w http.ResponseWriter, r clienttest.Request) bool {
+			if r.URL.Path != "/submit" {
+				return false
+			}
+			got.Add(1)
+			clienttest.Error(w, status, "the reason")
+			return true
+		})
+		opt := uploadOptions{masters: fake.Addrs(), jobs: 1, manifest: filepath.Join(t.TempDir(), "m.jsonl")}
+		err := upload(t.Context(), opt, []string{src + "/d"}, io.Discard, io.Discard)
+		if stops := requests < len(tree); err == nil || got.Load() != int64(requests) || strings.Contains(err.Error(), "the reason") != stops {
+			t.Errorf("%d: %d requests, want %d; %v", status, got.Load(), requests, err)
+		}
+	}
+}
+
+func TestToolsStopWhenTheLocalDiskIsFull(t *testing.T) {
+	t.Parallel()
+	failures := 0
+	write := func(context.Context, int) error { return &os.PathError{Op: "write", Path: "x", Err: unix.ENOSPC} }
+	err := forEachFile(t.Context(), 1, "fetched", make([]int, 2*maxFailureStreak), write, func(int, error) { failures++ })
+	if failures != maxFailureStreak || !errors.Is(err, unix.ENOSPC) {
+		t.Errorf("after %d failures: %v", failures, err)
 	}
 }
 

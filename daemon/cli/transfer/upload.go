@@ -48,7 +48,8 @@ current directory is. Two arguments with the same base name are therefore refuse
 
 Symbolic links and special files are skipped with a note, except links that are given
 as arguments. If a file cannot be stored, it is reported, the upload continues, and the
-exit code is 1.
+exit code is 1. The upload stops when 20 files in a row fail for a reason that is not
+theirs: the cluster is full or unavailable, or refuses this client or its options.
 
 The manifest is created before the first file is sent, and gains a line for each stored
 file. Until the upload is complete, its first line marks it as unfinished. To resume an
