@@ -197,17 +197,24 @@ type growKey struct {
 }
 
 // logGrowLocked logs how a growth ended. It warns once for each reason, because every upload asks
-// again.
+// again. It does not warn of a client's mistake.
 func (m *Master) logGrowLocked(ctx context.Context, req Request, err error) {
 	if err == nil {
 		m.lastGrowError = ""
 		return
 	}
 	level := slog.LevelDebug
-	if ctx.Err() == nil && err.Error() != m.lastGrowError {
+	if ctx.Err() == nil && !isRequestFault(req, err) && err.Error() != m.lastGrowError {
 		level, m.lastGrowError = slog.LevelWarn, err.Error()
 	}
 	m.opt.Logger.Log(ctx, level, "could not create a volume", "collection", req.Spec.Collection, "replication", req.Spec.Placement, "err", err)
+}
+
+// isRequestFault reports whether a growth failed because of what the client asked for. If the
+// client chose nothing, it is the configured replication that does not fit the cluster.
+func isRequestFault(req Request, err error) bool {
+	chose := !req.Usual || req.Spec.Disk != "" || req.DataCenter != "" || req.Rack != "" || req.Node != ""
+	return chose && errors.Is(err, volume.ErrUnsatisfiable) || volume.IsAny(err, volume.ErrBadSpec, volume.ErrBadRequest)
 }
 
 type growRun struct {

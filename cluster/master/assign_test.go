@@ -365,6 +365,33 @@ func TestGrowthThatCanNeverBeIsAnsweredAtOnce(t *testing.T) {
 	}
 }
 
+func TestAClientsMistakeIsNoWarning(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		req   master.Request
+		err   error
+		warns bool
+	}{
+		"an unknown data center":     {master.Request{Usual: true, DataCenter: "none"}, volume.ErrUnsatisfiable, false},
+		"an unknown rack":            {master.Request{Usual: true, Rack: "none"}, volume.ErrUnsatisfiable, false},
+		"an unknown disk type":       {master.Request{Usual: true, Spec: volume.Spec{Disk: "none"}}, volume.ErrUnsatisfiable, false},
+		"a node that does not fit":   {master.Request{Usual: true, Node: "a"}, volume.ErrUnsatisfiable, false},
+		"the client's replication":   {master.Request{Spec: twoCopies}, volume.ErrUnsatisfiable, false},
+		"an invalid specification":   {master.Request{Usual: true}, volume.ErrBadSpec, false},
+		"the configured replication": {master.Request{Usual: true, Spec: twoCopies}, volume.ErrUnsatisfiable, true},
+		"a full data center":         {master.Request{Usual: true, DataCenter: "dc1"}, volume.ErrNoSpace, true},
+	} {
+		var log strings.Builder
+		c := three()
+		c.OnGrow = func(context.Context, placement.GrowRequest) error { return tc.err }
+		m := master.New(master.Options{Log: c, Gossip: c, Leader: c, Volumes: c, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		_, err := m.Assign(t.Context(), tc.req)
+		if err := errors.Join(err, m.Close()); !errors.Is(err, tc.err) || strings.Contains(log.String(), "WARN") != tc.warns {
+			t.Errorf("%s: %v; the log has %q", name, err, &log)
+		}
+	}
+}
+
 // In a full cluster, a primary is just changing. The answer must not be final, but clients treat a
 // 4xx as final.
 func TestRefusedGrowthIsNotFinalWhileAVolumeMayHeal(t *testing.T) {
