@@ -2,9 +2,12 @@ package daemon
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"slices"
 	"strings"
 
 	"weedd/daemon/certs"
@@ -40,6 +43,35 @@ func CheckSecrets(cfg config.Config) (notes []string, err error) {
 		}
 	}
 	return notes, err
+}
+
+// Secrets has a digest of each secret that only a start reads, by its key in the configuration.
+type Secrets map[string][sha256.Size]byte
+
+// ReadSecrets reads the files that cfg names. The result lacks those that cause an error.
+func ReadSecrets(cfg config.Config) (Secrets, error) {
+	s := Secrets{}
+	key, errs := certs.ClusterKey(cfg)
+	if errs == nil {
+		s["cluster_key"] = sha256.Sum256([]byte(key.Text()))
+	}
+	for name, path := range map[string]string{"access.write_key": cfg.Access.WriteKey, "access.read_key": cfg.Access.ReadKey} {
+		key, err := signingKey(name, path)
+		if errs = errors.Join(errs, err); err == nil {
+			s[name] = sha256.Sum256(key)
+		}
+	}
+	return s, errs
+}
+
+// Changed returns the sorted keys for which next has another secret.
+func (s Secrets) Changed(next Secrets) (keys []string) {
+	for _, name := range slices.Sorted(maps.Keys(next)) {
+		if next[name] != s[name] {
+			keys = append(keys, name)
+		}
+	}
+	return keys
 }
 
 const (

@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -143,6 +144,7 @@ type process struct {
 	hints   io.Writer // nil for none
 
 	cfg     atomic.Pointer[config.Config] // in effect; changed by reloads
+	secrets daemon.Secrets                // as at the start
 	log     *slog.Logger
 	logging *logControl
 }
@@ -175,6 +177,7 @@ func (p *process) run(ctx context.Context, serve daemonFunc) error {
 		}
 	}
 	p.cfg.Store(&cfg)
+	p.secrets, _ = daemon.ReadSecrets(cfg) // the daemon reads them too, and fails with the error
 	p.log, p.logging = newLog(p.stderr, cfg.Log)
 	reload := make(chan func() config.Config, 1)
 	failing := make(chan error, 1)
@@ -246,6 +249,15 @@ func (p *process) reloadConfig() config.Config {
 	p.cfg.Store(&cfg)
 	p.logging.set(cfg.Log)
 	p.log.Info("configuration reloaded", "config", p.path, "changed", live)
+	secrets, err := daemon.ReadSecrets(next)
+	if err != nil {
+		p.log.Warn("a key cannot be read, so the next start would fail", "err", err)
+	}
+	for _, key := range p.secrets.Changed(secrets) {
+		if !slices.Contains(restart, key) {
+			restart = append(restart, key)
+		}
+	}
 	if len(restart) > 0 {
 		p.log.Warn("some changes need a restart and are not in effect", "keys", restart)
 	}

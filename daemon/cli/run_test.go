@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 
 	"weedd/daemon"
 	"weedd/daemon/config"
+	"weedd/daemon/internalnet"
 )
 
 const oneNode = "data = \".\"\nroles = [\"master\", \"volume\"]\naddress = \"127.0.0.1\"\n[master]\n[volume]\n[log]\nlevel = \"debug\"\n"
@@ -53,8 +55,13 @@ func (b *lockedBuffer) String() string {
 
 func start(t *testing.T) *running {
 	t.Helper()
+	return startWith(t, oneNode)
+}
+
+func startWith(t *testing.T, configText string) *running {
+	t.Helper()
 	r := &running{t: t, path: filepath.Join(t.TempDir(), "weedd.toml"), signals: make(chan os.Signal), end: make(chan error, 1), ended: make(chan error, 1)}
-	r.write(oneNode)
+	r.write(configText)
 	p := &process{
 		path:    r.path,
 		name:    nameOfKey,
@@ -204,6 +211,37 @@ func TestSIGHUPChangesWhatIsLiveAndSaysWhatNeedsARestart(t *testing.T) {
 	if strings.Count(log, "level=WARN msg=\"some changes need a restart and are not in effect\" keys=[master.http]") != 2 {
 		t.Errorf("log:\n%s", log)
 	}
+}
+
+func TestSIGHUPSaysThatAChangedKeyFileNeedsARestart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	first, second := internalnet.NewKey().Text(), internalnet.NewKey().Text()
+	write("cluster", first)
+	write("write", first)
+	write("read", first)
+	r := startWith(t, fmt.Sprintf("cluster_key = '%s/cluster'\n%s[access]\nwrite_key = '%[1]s/write'\nread_key = '%[1]s/read'\n", dir, oneNode))
+	for _, step := range []struct{ file, text, warning string }{
+		{"cluster", "# the same key\n" + first, ""},
+		{"cluster", second, `need a restart and are not in effect" keys=[cluster_key]`},
+		{"write", second, `keys="[access.write_key cluster_key]"`},
+		{"read", second, `keys="[access.read_key access.write_key cluster_key]"`},
+		{"cluster", "no key", "the next start would fail"},
+	} {
+		before := len(r.stderr.String())
+		write(step.file, step.text)
+		r.signal(syscall.SIGHUP)
+		r.reload()
+		if log := r.stderr.String()[before:]; !strings.Contains(log, step.warning) || strings.Contains(log, "WARN") != (step.warning != "") {
+			t.Errorf("want the warning %q in:\n%s", step.warning, log)
+		}
+	}
+	r.stop()
 }
 
 func TestSIGHUPWithFaultsChangesNothing(t *testing.T) {
