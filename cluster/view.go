@@ -103,14 +103,15 @@ type ViewMove struct {
 // ViewDrain is the progress of draining a node, or one of its directories. The drain is
 // done when nothing is left there. It keeps new copies away until it is undone.
 type ViewDrain struct {
-	Node     NodeID   `json:"node"`
-	Dir      string   `json:"dir,omitempty"` // "" for all of the node
-	Work     ViewWork `json:"work"`          // copies there that entries still name, and their bytes
-	Dropping int      `json:"dropping"`      // copies that have left their volumes but whose files are still there
-	Foreign  int      `json:"foreign"`       // SeaweedFS's volumes there, which are not moved
-	Stuck    int      `json:"stuck"`         // how many of Work.Copies no other node can take now
-	Why      string   `json:"why,omitempty"` // of the first of those
-	Done     bool     `json:"done"`
+	Node     NodeID    `json:"node"`
+	Dir      string    `json:"dir,omitempty"`    // "" for all of the node
+	Work     ViewWork  `json:"work"`             // copies there that entries still name, and their bytes
+	Dropping int       `json:"dropping"`         // copies that have left their volumes but whose files are still there
+	Foreign  int       `json:"foreign"`          // SeaweedFS's volumes there, which are not moved
+	Stuck    int       `json:"stuck"`            // how many of Work.Copies cannot be moved now, for lack of a source or a destination
+	Why      string    `json:"why,omitempty"`    // of the first of those
+	Volume   volume.ID `json:"volume,omitempty"` // the volume that Why is about
+	Done     bool      `json:"done"`
 }
 
 // ViewCoding compares volumes kept as copies with volumes kept in shards, and lists those

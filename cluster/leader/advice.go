@@ -68,14 +68,18 @@ func (a *adviser) diskProblem(node volume.NodeID, name string, d volume.DiskRepo
 	if d.Missing {
 		return withFirstStep(p, "mount the disk again, which is enough; or make sure that it is permanently lost")
 	}
-	if why := a.whyDrainWouldStick(node, d.Dir); why != "" {
-		return withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", why)
+	drain = a.simulateDrain(node, d.Dir)
+	if drain.Stuck == 0 {
+		return p
 	}
-	return p
+	if _, blocked := a.blockingProblem(drain.Volume); blocked {
+		return withFirstStep(p, "repair the disk, which is enough; or make sure that it is permanently lost (%s)", drain.Why)
+	}
+	return withFirstStep(p, "add a disk or a volume server that can take its copies (%s)", drain.Why)
 }
 
-// whyDrainWouldStick says why a drain of the directory would get stuck; "" if it would not.
-func (a *adviser) whyDrainWouldStick(node volume.NodeID, dir string) string {
+// simulateDrain returns the state that a drain of the directory would have.
+func (a *adviser) simulateDrain(node volume.NodeID, dir string) cluster.ViewDrain {
 	hypothetical := a.observed
 	hypothetical.Nodes = slices.Clone(hypothetical.Nodes)
 	for i := range hypothetical.Nodes {
@@ -83,7 +87,41 @@ func (a *adviser) whyDrainWouldStick(node volume.NodeID, dir string) string {
 			n.Drain.Dirs = append(slices.Clip(n.Drain.Dirs), dir)
 		}
 	}
-	return placement.DrainProgress(hypothetical, a.settings, []catalog.Drain{{Node: node, Dir: dir}})[0].Why
+	return placement.DrainProgress(hypothetical, a.settings, []catalog.Drain{{Node: node, Dir: dir}})[0]
+}
+
+// adviseOnStuckDrain adds to the problem p of a drain the advice for the first volume that cannot
+// be moved. A new destination helps only if that volume can be copied.
+func (a *adviser) adviseOnStuckDrain(p cluster.ViewProblem, d cluster.ViewDrain) cluster.ViewProblem {
+	if cause, blocked := a.blockingProblem(d.Volume); blocked {
+		p.First, p.Command, p.On = cause.First, cause.Command, cause.On
+		return p
+	}
+	place := shellQuote(string(d.Node))
+	if d.Dir != "" {
+		place += " " + shellQuote(d.Dir)
+	}
+	return withFirstStep(p, "%s; or give up the drain with weedd drain --undo %s", addSpaceAdvice, place)
+}
+
+// blockingProblem reports whether a volume cannot be copied to any node. The problem has the
+// advice for that, or none if it ends by itself.
+func (a *adviser) blockingProblem(id volume.ID) (p cluster.ViewProblem, blocked bool) {
+	i := slices.IndexFunc(a.view.Volumes, func(v cluster.ViewVolume) bool { return v.Entry.Volume == id })
+	if i < 0 { // it was deleted since the drains were counted
+		return p, true
+	}
+	vol, shown := a.observed.Volumes[i], a.view.Volumes[i]
+	if vol.Entry.Unsure || vol.Entry.Fork != nil {
+		return withFirstStep(p, "follow the advice under the problem that volume %d has itself; weedd explain %[1]d has the details", id), true
+	}
+	own, _ := volumeProblem(vol, shown)
+	for _, p := range append(missingPartProblems(shown), own) {
+		if t := problemType(p.Type); t == shardsTooFew || t == volumeUnreadable || t == primaryDown {
+			return a.adviseOnVolume(p, vol), true
+		}
+	}
+	return p, false
 }
 
 // adviseOnFullDisk advises on a full disk. The leader relieves it by itself wherever another

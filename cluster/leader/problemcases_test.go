@@ -181,6 +181,17 @@ var nodeCases = []problemCase{
 		l.badDisk("a", volume.DiskReport{Fenced: "input/output error"})
 		return l, func() { l.start("c") }
 	}},
+	{is: "disk-failed", when: "with the only copy", says: "repair the disk, which is enough", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 0, "a")
+		l.start("b")
+		l.reports("a", func(r *volume.Report) {
+			r.Disks[0].Fenced = "input/output error"
+			for i := range r.Copies {
+				r.Copies[i].State = volume.CopyLost
+			}
+		})
+		return l, func() { l.reports("a", nil) }
+	}},
 	{is: "disk-failed", when: "and missing", says: "permanently lost", command: "weedd drain", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b", "c")
 		l.badDisk("a", volume.DiskReport{Missing: true, Fenced: "it is missing"})
@@ -203,6 +214,30 @@ var nodeCases = []problemCase{
 		l := grown(t, 1, "a", "b")
 		l.drain("a", "")
 		return l, func() { l.start("c") }
+	}},
+	{is: "drain-stuck", when: "on volumes without any copy", says: "permanently lost", command: "weedd forget 1", cause: func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.grow(volume.Spec{})
+		l.start("b")
+		l.kill("a")
+		l.drain("a", "")
+		return l, nil
+	}},
+	{is: "drain-stuck", when: "on a volume whose other copy is down", command: "systemctl start", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 2, "a", "b", "c")
+		l.kill("a")
+		l.kill("b")
+		l.kill("c")
+		l.start("d")
+		l.drain("a", "")
+		return l, nil
+	}},
+	{is: "drain-stuck", when: "on too few shards", says: "bring back the nodes or disks", cause: func(t *testing.T) (*lab, func()) {
+		l := coded(t)
+		l.kill("b")
+		l.kill("c")
+		l.drain("c", "")
+		return l, func() { l.start("b"); l.startCoder("d") }
 	}},
 	{is: "drops-stalled", long: true, says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a", "b")

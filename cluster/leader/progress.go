@@ -102,10 +102,11 @@ func (p *progressTracker) status() (repair cluster.ViewWork, drains []cluster.Vi
 }
 
 // fillView adds what was counted last to v, and returns the problems of work that does not advance.
-func (p *progressTracker) fillView(v *cluster.View) []cluster.ViewProblem {
+// adv is the adviser of v.
+func (p *progressTracker) fillView(v *cluster.View, adv *adviser) []cluster.ViewProblem {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v.Repair, v.RepairWaits, v.Drains = p.repair, p.postponed, slices.Clone(p.drains)
 	nodesStable := !slices.ContainsFunc(v.Nodes, func(n cluster.ViewNode) bool { return n.Alive && !n.Ready })
-	return p.stalls.problems(p.drains, v.Names(), nodesStable, p.checkedAt)
+	return p.stalls.problems(p.drains, adv, nodesStable, p.checkedAt)
 }

@@ -120,7 +120,7 @@ func (s *stallMonitor) whyStalled(w trackedTask, now time.Time) string {
 // problems reports repairs and drains that have no destination or make no progress, as of the
 // last update. nodesStable is false while a volume server is starting or stopping: it may be
 // the destination that is missing, so that is only a warning.
-func (s *stallMonitor) problems(drains []cluster.ViewDrain, names cluster.Names, nodesStable bool, now time.Time) (out []cluster.ViewProblem) {
+func (s *stallMonitor) problems(drains []cluster.ViewDrain, adv *adviser, nodesStable bool, now time.Time) (out []cluster.ViewProblem) {
 	stuck := errorProblem
 	if !nodesStable {
 		stuck = warnProblem
@@ -138,17 +138,13 @@ func (s *stallMonitor) problems(drains []cluster.ViewDrain, names cluster.Names,
 			"remove the cause, which the logs of that server and of the volume's primary show"))
 	}
 	for _, d := range drains {
-		key, place := catalog.Drain{Node: d.Node, Dir: d.Dir}, shellQuote(string(d.Node))
-		if d.Dir != "" {
-			place += " " + shellQuote(d.Dir)
-		}
+		key := catalog.Drain{Node: d.Node, Dir: d.Dir}
 		if d.Stuck > 0 {
-			out = append(out, withFirstStep(stuck(drainStuck, "drain of %s: %s cannot be moved; %s", key, volume.Count(d.Stuck, "volume"), d.Why),
-				"%s; or give up the drain with weedd drain --undo %s", addSpaceAdvice, place))
+			out = append(out, adv.adviseOnStuckDrain(stuck(drainStuck, "drain of %s: %s cannot be moved; %s", key, volume.Count(d.Stuck, "volume"), d.Why), d))
 		}
 		if r, ok := s.dropping[key]; ok && now.Sub(r.since) >= dropStallAfter {
 			out = append(out, withFirstStep(errorProblem(dropsStalled, "drain of %s: all copies have moved, but %s %s not deleted", key, volume.Count(d.Dropping, "old one"), volume.Agree(d.Dropping, "is", "are")),
-				"remove the cause, which the log of %s shows (cannot drop a copy yet); if its disk is broken, take it out", names.Of(d.Node)))
+				"remove the cause, which the log of %s shows (cannot drop a copy yet); if its disk is broken, take it out", adv.view.Names().Of(d.Node)))
 		}
 	}
 	return out

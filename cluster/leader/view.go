@@ -49,13 +49,13 @@ func (t *term) view() cluster.View {
 	v.Foreign = viewForeign(foreign)
 	v.Judge()
 	t.progress.update(observed, t.opt.Placement, cat.Drains(), now) // or a new leader would show no drain at first
-	stalled := t.progress.fillView(&v)
 	t.trackMoves(observed, now)
+	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now)}
+	stalled := t.progress.fillView(&v, &adv)
 	v.Balance = t.viewBalance()
 	names := v.Names()
 	coding, stuck := t.conversions.status()
 	v.Coding = coding
-	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now)}
 	v.Problems = append(adv.nodeProblems(names), adv.masterProblems(cat.Version(), now.Sub(t.began) < t.opt.Warmup)...) // first, because other problems follow from them
 	v.Problems = slices.Concat(v.Problems, t.lostDecisions.problems(v.Leader.Address, now), clockProblems(&v, names), stalled, singleHostProblems(observed, &v))
 	for i, vol := range observed.Volumes {

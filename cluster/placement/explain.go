@@ -337,7 +337,7 @@ func (p *planner) drainProgress(v View, w catalog.Drain) cluster.ViewDrain {
 		d.Work.Bytes += vol.expectedBytes(h)
 		if why := p.whyNoDestination(vol); why != "" {
 			if d.Stuck++; d.Why == "" {
-				d.Why = fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
+				d.Volume, d.Why = vol.Entry.Volume, fmt.Sprintf("volume %d: %s", vol.Entry.Volume, why)
 			}
 		}
 	}

@@ -179,7 +179,7 @@ func drainText(d cluster.ViewDrain, names cluster.Names) string {
 		text += ", about " + seconds(d.Work.Seconds)
 	}
 	if d.Stuck > 0 {
-		text += fmt.Sprintf("; no destination for %d of them (%s)", d.Stuck, d.Why)
+		text += fmt.Sprintf("; %d of them cannot be moved (%s)", d.Stuck, d.Why)
 	}
 	if d.Foreign > 0 {
 		text += fmt.Sprintf("; %s %s not moved", volume.Count(d.Foreign, "SeaweedFS volume"), volume.Agree(d.Foreign, "is", "are"))

@@ -18,7 +18,7 @@ func TestDrainTellsHowFarItIs(t *testing.T) {
 	d := cluster.ViewDrain{Node: "n1", Dir: "/mnt/a", Work: cluster.ViewWork{Copies: 3, Bytes: 5 << 20, Seconds: 90}, Stuck: 1, Why: "volume 7: none", Foreign: 2}
 	m.Respond(200, cluster.Outcome{Drain: &d})
 	out, _, err := clitest.RunCommand(t, newDrainCommand(), "-m", m.Addr, "host:8080", "/mnt/a")
-	if want := "/mnt/a of node n1: 3 volumes to move, 5.0 MiB, about 1m30s; no destination for 1 of them (volume 7: none); 2 SeaweedFS volumes are not moved\n"; out != want || err != nil {
+	if want := "/mnt/a of node n1: 3 volumes to move, 5.0 MiB, about 1m30s; 1 of them cannot be moved (volume 7: none); 2 SeaweedFS volumes are not moved\n"; out != want || err != nil {
 		t.Errorf("%q, want %q (%v)", out, want, err)
 	}
 	if op := m.LastOperation().Drain; op == nil || *op != (cluster.Drain{Node: "host:8080", Dir: "/mnt/a"}) {
