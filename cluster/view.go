@@ -210,6 +210,9 @@ type ViewProblem struct {
 	On       string `json:"on,omitempty"`      // the host that Command is for; "" for any with a master
 }
 
+// CheckNotRunning is the first step for a node that seems to be down.
+const CheckNotRunning = "check that weedd is not running there (if it is, weedd doctor on that host shows why it is not seen)"
+
 // The severities of a ViewProblem, the most severe first.
 const (
 	SeverityError = "error"

@@ -16,9 +16,10 @@ import (
 type adviser struct {
 	observed placement.View
 	settings placement.Settings
-	view     *cluster.View                  // with its nodes, drains and moves
-	paused   bool                           // an operator has paused balancing
-	absent   map[volume.NodeID]bool         // for so long that they may be lost
+	view     *cluster.View          // with its nodes, drains and moves
+	paused   bool                   // an operator has paused balancing
+	absent   map[volume.NodeID]bool // for so long that they may be lost
+	wrongKey wrongKeyHosts
 	rescues  map[volume.ID]placement.Rescue // nil until it is needed
 }
 
@@ -151,7 +152,7 @@ func (a *adviser) adviseOnVolume(p cluster.ViewProblem, vol placement.Volume) cl
 	}
 	for _, h := range holders {
 		if n, ok := a.expectedBack(h.Node); ok {
-			return withStartCommand(p, n)
+			return a.adviseOnDownServer(p, n)
 		}
 	}
 	if t != volumeUnreadable {
@@ -200,6 +201,26 @@ func (a *adviser) unsureProblem(w placement.UnsureStatus) cluster.ViewProblem {
 		return withFirstStep(p, "bring back a disk that has a newer copy of volume %d; or save its files with weedd volume export, stop weedd on the nodes that have a copy, and run weedd forget %[1]d", w.Behind)
 	}
 	return p
+}
+
+// adviseOnDownServer adds to p how to bring back a volume server.
+func (a *adviser) adviseOnDownServer(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
+	if n.URL == "" {
+		return withCommand(withFirstStep(p, "go to the host whose data directory has %s in the file node-id", n.ID), "", startCommand)
+	}
+	return a.adviseOnDownHost(p, n.URL)
+}
+
+// adviseOnDownHost adds to p how to bring back the node at address. Gossip cannot tell a node
+// that has stopped from one that runs but is cut off.
+func (a *adviser) adviseOnDownHost(p cluster.ViewProblem, address string) cluster.ViewProblem {
+	if a.wrongKey.has(address) {
+		return withCommand(withFirstStep(p, "give that host the cluster key of the other nodes"), address, "systemctl restart weedd")
+	}
+	if t := problemType(p.Type); t == nodeDown || t == masterDown { // not again under each volume
+		p = withFirstStep(p, cluster.CheckNotRunning)
+	}
+	return withCommand(p, address, startCommand)
 }
 
 // expectedBack returns a node if it is down, and nothing says that it will stay so.

@@ -130,7 +130,7 @@ func (a *adviser) adviseOnAwaited(p cluster.ViewProblem, at placement.Location) 
 		return withFirstStep(p, "mount that disk again; only if it is permanently lost, run weedd drain %s %s", shellQuote(a.address(at.Node)), shellQuote(at.Dir))
 	}
 	if n, ok := a.expectedBack(at.Node); ok {
-		return withStartCommand(withGiveUpHint(p, "weedd drain", a.address(at.Node)), n)
+		return a.adviseOnDownServer(withGiveUpHint(p, "weedd drain", a.address(at.Node)), n)
 	}
 	p = withFirstStep(p, "start that node, which is enough; or make sure that it is permanently lost: the command gives up the files that only its shards can save")
 	return withCommand(p, "", "weedd repair")

@@ -2,7 +2,9 @@ package leader_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,7 +75,7 @@ func (l *lab) grow(spec volume.Spec) {
 }
 
 var nodeCases = []problemCase{
-	{is: "node-down", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+	{is: "node-down", says: "weedd doctor", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.kill("b")
 		return l, nil
@@ -83,6 +85,19 @@ var nodeCases = []problemCase{
 		l.gossip("b", func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
 		l.kill("b")
 		return l, nil
+	}},
+	{is: "node-down", when: "with another key", says: "another cluster key", command: "systemctl restart", cause: func(t *testing.T) (*lab, func()) {
+		l, stopped := grown(t, 1, "a", "b"), cluster.ViewMaster{ID: "b", Address: "b:9333", Voter: true, Stopped: true}
+		l.gossip("b", func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
+		l.kill("b")
+		l.setMasters(thisMaster, stopped)
+		l.gossip("a", func(n *cluster.Node) { n.Stranger = "b" })
+		time.Sleep(3 * time.Second)
+		v := l.view()
+		if text := fmt.Sprint(v.Problems, v.Nodes[1].State(), v.Masters[1].State()); strings.Contains(text, "planned") || strings.Contains(text, "systemctl start") {
+			t.Errorf("it runs, but the view says: %s", text)
+		}
+		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Stranger = "" }) }
 	}},
 	{is: "node-drained", says: "down and drained", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b", "c")
@@ -105,7 +120,7 @@ var nodeCases = []problemCase{
 		l.gossip("a", func(n *cluster.Node) { n.Ready = false })
 		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Ready = true }) }
 	}},
-	{is: "master-down", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
+	{is: "master-down", says: "weedd doctor", command: "systemctl", cause: func(t *testing.T) (*lab, func()) {
 		l, down := newLab(t), otherMaster
 		down.Alive = false
 		l.setMasters(thisMaster, down)

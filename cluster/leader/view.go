@@ -35,6 +35,9 @@ func (t *term) view() cluster.View {
 			v.Leader.Address = m.Address
 		}
 	}
+	members, _ := t.opt.Gossip.Watch()
+	wrongKey := findWrongKeyHosts(members)
+	wrongKey.clearPlannedStops(&v)
 	alive := map[volume.NodeID]bool{}
 	for _, n := range v.Nodes {
 		alive[n.ID] = n.Alive
@@ -50,7 +53,7 @@ func (t *term) view() cluster.View {
 	v.Judge()
 	t.progress.update(observed, t.opt.Placement, cat.Drains(), now) // or a new leader would show no drain at first
 	t.trackMoves(observed, now)
-	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now)}
+	adv := adviser{observed: observed, settings: t.opt.Placement, view: &v, paused: t.moves.isPaused(now), absent: t.absences.longAbsent(&v, t.began, now), wrongKey: wrongKey}
 	stalled := t.progress.fillView(&v, &adv)
 	v.Balance = t.viewBalance()
 	names := v.Names()
@@ -88,8 +91,7 @@ func (t *term) view() cluster.View {
 	v.Problems = append(v.Problems, leftOverProblems(v.LeftOvers)...)
 	v.Problems = append(v.Problems, t.notAdoptedProblems()...)
 	v.Problems = append(v.Problems, stuck...)
-	members, _ := t.opt.Gossip.Watch()
-	v.Problems = slices.Concat(v.Problems, wrongKeyProblems(members), deniedDeleteProblems(members))
+	v.Problems = slices.Concat(v.Problems, wrongKey.problems(), deniedDeleteProblems(members))
 	v.Problems = append(v.Problems, takeoverProblems(cat, observed, members)...)
 	if t.volatile.compactionOff() {
 		v.Problems = append(v.Problems, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
@@ -201,7 +203,7 @@ func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport
 	if e != nil {
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
 			if n, ok := a.expectedBack(h.Node); ok { // its copy may have good bytes
-				return []cluster.ViewProblem{withStartCommand(p, n)}
+				return []cluster.ViewProblem{a.adviseOnDownServer(p, n)}
 			}
 		}
 		if at, ok := placement.FindMissingDir(a.observed); ok && (len(e.InSync) < e.Copies() || e.Coding != nil) {
@@ -232,11 +234,11 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 			continue
 		}
 		if !n.Alive {
-			p := errorProblem(nodeDown, "volume server %s %s", name, describeDown(n.Stopped))
-			if a.absent[n.ID] && !draining {
+			p := errorProblem(nodeDown, "volume server %s %s", name, a.describeDown(n.URL, n.Stopped))
+			if a.absent[n.ID] && !draining && !a.wrongKey.has(n.URL) {
 				p = withGiveUpHint(p, "weedd drain", a.address(n.ID))
 			}
-			out = append(out, withStartCommand(p, n))
+			out = append(out, a.adviseOnDownServer(p, n))
 			continue
 		}
 		switch {
@@ -255,16 +257,11 @@ func (a *adviser) nodeProblems(names cluster.Names) (out []cluster.ViewProblem) 
 	return out
 }
 
-// withStartCommand adds the command that starts a volume server.
-func withStartCommand(p cluster.ViewProblem, n cluster.ViewNode) cluster.ViewProblem {
-	if n.URL == "" {
-		p = withFirstStep(p, "go to the host whose data directory has %s in the file node-id", n.ID)
-	}
-	return withCommand(p, n.URL, startCommand)
-}
-
-func describeDown(planned bool) string {
-	if planned {
+func (a *adviser) describeDown(address string, planned bool) string {
+	switch {
+	case a.wrongKey.has(address):
+		return "is refused: its host runs with another cluster key, or none"
+	case planned:
 		return "is down after a planned stop"
 	}
 	return "is down"
@@ -316,11 +313,11 @@ func (a *adviser) masterProblems(usedVersion uint8, early bool) (out []cluster.V
 		case m.ID == "" && early:
 			out = append(out, warnProblem(masterUnseen, "master %s has not been seen by this leader yet", name))
 		case !m.Alive:
-			p := errorProblem(masterDown, "master %s %s", name, describeDown(m.Stopped))
-			if a.absent[m.ID] {
+			p := errorProblem(masterDown, "master %s %s", name, a.describeDown(m.Address, m.Stopped))
+			if a.absent[m.ID] && !a.wrongKey.has(m.Address) {
 				p = withGiveUpHint(p, "weedd master remove", name)
 			}
-			out = append(out, withCommand(p, m.Address, startCommand))
+			out = append(out, a.adviseOnDownHost(p, m.Address))
 		case m.Version < usedVersion && m.Version > 0:
 			out = append(out, errorProblem(masterOld, "master %s cannot follow: it has protocol version %d, but the masters already use version %d; upgrade it", name, m.Version, usedVersion))
 		}

@@ -7,17 +7,38 @@ import (
 	"weedd/cluster"
 )
 
-// wrongKeyProblems reports hosts that members hear and that have another cluster key, or
-// none.
-func wrongKeyProblems(members []cluster.Node) (out []cluster.ViewProblem) {
-	heardBy := map[string]cluster.NodeID{}
+// wrongKeyHosts maps each host with another cluster key, or none, to a member that hears it.
+type wrongKeyHosts map[string]cluster.NodeID
+
+func findWrongKeyHosts(members []cluster.Node) wrongKeyHosts {
+	heardBy := wrongKeyHosts{}
 	for _, n := range members {
 		if n.Alive && n.Stranger != "" && heardBy[n.Stranger] == "" {
 			heardBy[n.Stranger] = n.ID
 		}
 	}
-	for _, host := range slices.Sorted(maps.Keys(heardBy)) {
-		out = append(out, warnProblem(wrongClusterKey, "%s has another cluster key, or none, so it and node %s reject each other; all nodes need the same cluster_key", host, heardBy[host]))
+	return heardBy
+}
+
+// has reports whether address is on such a host.
+func (h wrongKeyHosts) has(address string) bool { return h[hostOf(address)] != "" }
+
+// clearPlannedStops corrects v for the nodes on such hosts. A planned stop is the last that
+// gossip has heard of them, but they have started again since.
+func (h wrongKeyHosts) clearPlannedStops(v *cluster.View) {
+	for i, n := range v.Nodes {
+		v.Nodes[i].Stopped = n.Stopped && !h.has(n.URL)
+	}
+	v.Masters = slices.Clone(v.Masters)
+	for i, m := range v.Masters {
+		v.Masters[i].Stopped = m.Stopped && !h.has(m.Address)
+	}
+}
+
+// problems reports each host, whether or not it has ever been a member.
+func (h wrongKeyHosts) problems() (out []cluster.ViewProblem) {
+	for _, host := range slices.Sorted(maps.Keys(h)) {
+		out = append(out, warnProblem(wrongClusterKey, "%s has another cluster key, or none, so it and node %s reject each other; all nodes need the same cluster_key", host, h[host]))
 	}
 	return out
 }

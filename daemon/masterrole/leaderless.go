@@ -56,7 +56,7 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	case !m.group.HasState():
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
 	default:
-		v.Problems = quorumProblems(v, self.MasterHTTP)
+		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.Strangers())
 	}
 	return v
 }
@@ -91,22 +91,32 @@ func (m *Role) knownServers() (servers []cluster.ViewNode) {
 }
 
 // quorumProblems says why the masters of v elect nobody, and what the operator of the master at
-// the address self can do.
-func quorumProblems(v cluster.View, self string) []cluster.ViewProblem {
+// the address self can do. wrongKeyHosts have another cluster key than that master.
+func quorumProblems(v cluster.View, self string, wrongKeyHosts []string) []cluster.ViewProblem {
 	var down []cluster.ViewProblem
-	voters := 0
+	voters, refused := 0, 0
 	for _, m := range v.Masters {
 		if !m.Voter {
 			continue
 		}
-		if voters++; !m.Alive {
-			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is down", On: hostOf(m.Address), Command: "systemctl start weedd"})
+		voters++
+		switch host := hostOf(m.Address); {
+		case m.Alive:
+		case slices.Contains(wrongKeyHosts, host):
+			refused++
+			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is refused: its host runs with another cluster key than this one, or none"})
+		default:
+			down = append(down, cluster.ViewProblem{Severity: cluster.SeverityError, What: "master " + m.Address + " is down", First: cluster.CheckNotRunning, On: host, Command: "systemctl start weedd"})
 		}
 	}
 	up, needed := voters-len(down), voters/2+1
 	p := cluster.ViewProblem{Severity: cluster.SeverityError, What: fmt.Sprintf("no master leads: %d of %s %s up, and electing a leader takes %d", up, volume.Count(voters, "master"), volume.Agree(up, "is", "are"), needed)}
 	if up >= needed {
 		p.First = "wait a moment for the election; if it does not end, weedd doctor on each master checks the disks and the network"
+		return append(down, p)
+	}
+	if refused > 0 { // a recovery would split the cluster; either side may have the wrong key
+		p.First = "give all nodes the same cluster key, and restart weedd where you have changed it; weedd doctor shows which hosts differ"
 		return append(down, p)
 	}
 	p.On, p.Command = hostOf(self), "weedd recover"
