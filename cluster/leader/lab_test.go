@@ -111,8 +111,9 @@ type lab struct {
 	deaf    map[volume.NodeID]bool // nodes that cannot be reached, though they are heard
 	servers map[volume.NodeID]*server
 
-	masters []cluster.ViewMaster
-	slow    time.Duration // by how much the leader's clock is behind the masters' time
+	masters       []cluster.ViewMaster
+	wrongKeyHosts []string      // that the leader hears itself
+	slow          time.Duration // by how much the leader's clock is behind the masters' time
 
 	doubt  error    // if set, Confirm fails with it
 	told   uint64   // what the other masters know
@@ -163,11 +164,12 @@ func (l *lab) elect() {
 		l.end()
 	}
 	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, Confirm: l.confirm, Tell: l.notifyMasters,
-		Masters:   func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
-		Now:       func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
-		Remove:    func(context.Context, string) error { return nil },
-		Coding:    func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
-		Placement: placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, BalanceRests: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
+		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
+		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
+		Remove:        func(context.Context, string) error { return nil },
+		Coding:        func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
+		Placement:     placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, BalanceRests: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 	ctx, cancel := context.WithCancel(context.Background())
 	l.mu.Lock()
 	l.leader, l.end = led, cancel

@@ -70,6 +70,8 @@ type Options struct {
 	Tell func(ctx context.Context, decided uint64, but []volume.NodeID) (away []string)
 	// Masters fills in that part of View, and raft's term; nil leaves it empty.
 	Masters func() (masters []cluster.ViewMaster, term uint64)
+	// WrongKeyHosts lists the hosts that this node hears with another cluster key; may be nil.
+	WrongKeyHosts func() []string
 	// Remove takes a master out of the group; nil refuses.
 	Remove func(ctx context.Context, master string) error
 	// Foreign returns the volume servers that are known to have foreign volumes, whether

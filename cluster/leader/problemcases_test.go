@@ -91,13 +91,15 @@ var nodeCases = []problemCase{
 		l.gossip("b", func(n *cluster.Node) { n.Ready, n.Stopping = false, true })
 		l.kill("b")
 		l.setMasters(thisMaster, stopped)
-		l.gossip("a", func(n *cluster.Node) { n.Stranger = "b" })
+		hear := func(hosts ...string) { l.mu.Lock(); defer l.mu.Unlock(); l.wrongKeyHosts = hosts }
+		hear("another", "b")
+		l.gossip("a", func(n *cluster.Node) { n.Stranger = "another" }) // a member announces only one
 		time.Sleep(3 * time.Second)
 		v := l.view()
 		if text := fmt.Sprint(v.Problems, v.Nodes[1].State(), v.Masters[1].State()); strings.Contains(text, "planned") || strings.Contains(text, "systemctl start") {
 			t.Errorf("it runs, but the view says: %s", text)
 		}
-		return l, func() { l.gossip("a", func(n *cluster.Node) { n.Stranger = "" }) }
+		return l, func() { hear() }
 	}},
 	{is: "node-drained", says: "down and drained", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b", "c")

@@ -36,7 +36,7 @@ func (t *term) view() cluster.View {
 		}
 	}
 	members, _ := t.opt.Gossip.Watch()
-	wrongKey := findWrongKeyHosts(members)
+	wrongKey := t.findWrongKeyHosts(members)
 	wrongKey.clearPlannedStops(&v)
 	alive := map[volume.NodeID]bool{}
 	for _, n := range v.Nodes {

@@ -10,8 +10,15 @@ import (
 // wrongKeyHosts maps each host with another cluster key, or none, to a member that hears it.
 type wrongKeyHosts map[string]cluster.NodeID
 
-func findWrongKeyHosts(members []cluster.Node) wrongKeyHosts {
+// findWrongKeyHosts returns all such hosts that this node hears, and the one that each member
+// announces.
+func (t *term) findWrongKeyHosts(members []cluster.Node) wrongKeyHosts {
 	heardBy := wrongKeyHosts{}
+	if t.opt.WrongKeyHosts != nil {
+		for _, host := range t.opt.WrongKeyHosts() {
+			heardBy[host] = t.opt.Self
+		}
+	}
 	for _, n := range members {
 		if n.Alive && n.Stranger != "" && heardBy[n.Stranger] == "" {
 			heardBy[n.Stranger] = n.ID
