@@ -19,6 +19,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/volumetest"
@@ -90,7 +91,7 @@ func TestDirectoriesOfSeaweedFSAreAdopted(t *testing.T) {
 		seaweedVolume(t, dirs[2], 60, 1, seaweedFile{key: 1, at: 11, data: "one", cookie: 7})
 		before := volumetest.Files(t, dirs[2])
 		c := daemontest.New(t)
-		c.Expect("copy set aside", "keeping files that only some copies have", "copy is missing on this node", "SeaweedFS's files are not adopted")
+		c.Expect(warnings.ForeignCopiesDiffer...)
 		c.Start(3, func(i int, cfg *config.Config) { cfg.Volume.Disks = []config.Disk{{Path: dirs[i], Max: 60}} })
 
 		adopted := []volume.ID{1, 3, 4, 20, 21, 50, 51, 52}

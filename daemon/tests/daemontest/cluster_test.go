@@ -9,6 +9,7 @@ import (
 
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 )
 
 func TestUploadsGoOnWhileAnyNodeIsKilledAndItComesBackWhole(t *testing.T) {
@@ -61,7 +62,7 @@ func TestAPlannedStopIsNoticedByNobody(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Expect(daemontest.MajorityStopped...)
+		c.Expect(warnings.MajorityStopped...)
 		c.Expect("request failed", "could not create a volume")
 		var waiting sync.WaitGroup
 		for i, n := range c.Nodes { // the last ones have nobody to hand over to

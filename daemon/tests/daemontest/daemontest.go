@@ -218,3 +218,7 @@ func (c *Cluster) Dial(ctx context.Context, _, addr string) (net.Conn, error) {
 func (c *Cluster) Skip(d time.Duration) { c.ahead.Add(int64(d)) }
 
 func (c *Cluster) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
+
+// Expect declares warnings and errors that a fault of the test explains; see testkit.Log.Expect.
+// Package warnings has them by cause.
+func (c *Cluster) Expect(texts ...string) (end func()) { return c.log.Expect(texts...) }

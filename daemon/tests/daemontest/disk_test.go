@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 )
 
 // A disk that was in use and is no longer mounted leaves an empty directory. Nothing may
@@ -22,7 +23,7 @@ func TestADirectoryWithoutItsMarkerIsNotUsedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Stop()
-		c.Expect(daemontest.DiskGone...)
+		c.Expect(warnings.DiskGone...)
 		dir := n.Config.Volume.Disks[0].Path
 		if err := os.Rename(dir, dir+".away"); err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/needle"
 	"weedd/volume/store"
@@ -53,7 +54,7 @@ func TestACopyWithOtherBytesIsMadeEqualAgain(t *testing.T) {
 		}
 		n.Stop()
 		dir := n.Config.Volume.Disks[0].Path
-		c.Expect(daemontest.CopyDiffers...)
+		c.Expect(warnings.CopyDiffers...)
 		forge(t, dir, e.Volume)
 		n.Start()
 		c.Await("another copy in its place, and the old one set aside", func() error {

@@ -14,6 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -51,7 +52,7 @@ func TestFilesThatComeLateGoAside(t *testing.T) {
 			t.Fatalf("%d %s %v", status, body, err)
 		}
 
-		c.Expect("SeaweedFS's files set aside")
+		c.Expect(warnings.ForeignSurplus...)
 		c.Nodes[1].Kill()
 		for _, id := range []volume.ID{61, 63} {
 			seaweedVolume(t, dirs[1], id, 0, one, two, three, seaweedFile{key: 4, at: 40, data: "only here"})

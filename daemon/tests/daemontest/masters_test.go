@@ -16,6 +16,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -99,7 +100,7 @@ func TestAllMastersGetOtherAddressesWhileStopped(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.AwaitWhole()
-		c.Expect(daemontest.MajorityStopped...)
+		c.Expect(warnings.MajorityStopped...)
 		c.Expect("a master does not answer")
 		for i, n := range c.Nodes {
 			n.Stop()
@@ -140,7 +141,7 @@ func TestAMasterWithoutItsDataAndOneWithDamagedDataAreReplacedByThemselves(t *te
 		c.AwaitWhole()
 		wiped := c.Nodes[0]
 		old := wiped.Self.ID
-		c.Expect(daemontest.RaftStateLost...)
+		c.Expect(warnings.RaftStateLost...)
 		wiped.Kill()
 		for _, dir := range []string{wiped.Config.Data, wiped.Config.Volume.Disks[0].Path} {
 			if err := os.RemoveAll(dir); err != nil {

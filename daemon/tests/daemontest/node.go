@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon"
 	"weedd/daemon/config"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 	"weedd/volume/vnet"
 	"weedd/volume/vnet/faultnet"
@@ -119,7 +121,7 @@ func (n *Node) Stop() {
 func (n *Node) Kill() {
 	n.cluster.T.Helper()
 	if n.Running() {
-		n.cluster.Expect(unreachable...)
+		n.cluster.expectUnreachable()
 		n.kill()
 	}
 }
@@ -151,7 +153,7 @@ func (n *Node) end(cause error) {
 // Isolate cuts the links between the node and all others, until Reconnect is called. Clients
 // still reach it. It needs the network in memory.
 func (n *Node) Isolate() {
-	n.cluster.Expect(unreachable...)
+	n.cluster.expectUnreachable()
 	n.setLinks(faultnet.Link{Cut: true})
 }
 
@@ -166,4 +168,10 @@ func (n *Node) setLinks(l faultnet.Link) {
 			n.cluster.network.SetLink(there, here, l)
 		}
 	}
+}
+
+// expectUnreachable declares what a killed or isolated node explains. It may stay away, so later
+// planned stops may find nobody to take over.
+func (c *Cluster) expectUnreachable() {
+	c.Expect(slices.Concat(warnings.Unreachable, warnings.HandOverFailed)...)
 }

@@ -11,6 +11,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -61,7 +62,7 @@ func TestACopyThatFellBehindIsPromotedByHand(t *testing.T) {
 		put(ahead, "new") // behind is removed from the copies in sync
 		ahead.Kill()
 		behind.Start()
-		c.Expect(daemontest.CopyDiffers...)
+		c.Expect(warnings.CopyDiffers...)
 		c.Expect("operator promoted a copy")
 		promote := cluster.Operation{Promote: &cluster.Promote{Volume: id.Volume, Node: behind.Self.VolumeHTTP}}
 		c.Await("the copy is promoted", func() error { // the leader must first notice that the other node is gone

@@ -15,6 +15,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/vfs"
 )
@@ -51,7 +52,7 @@ func TestTwoOfThreeMastersAreLostForGood(t *testing.T) {
 			for _, n := range c.Nodes {
 				n.Kill()
 			}
-			c.Expect(daemontest.RaftStateLost...)
+			c.Expect(warnings.RaftStateLost...)
 			forget(other)
 			done, err := masterrole.Recover(vfs.OS{}, left.Config, without)
 			if err != nil || done.Volumes == 0 || done.Cluster == "" || len(done.Was) == 0 {

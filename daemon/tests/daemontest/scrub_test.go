@@ -11,6 +11,7 @@ import (
 
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 )
 
 // flip changes one byte in the middle of data within a file.
@@ -137,7 +138,7 @@ func TestDamageToTheOnlyCopyIsTold(t *testing.T) {
 		n := c.Nodes[0]
 		fids, data := stored(t, n, "", 3)
 		id := volumeOf(t, fids[0])
-		c.Expect(daemontest.RecordDamaged...)
+		c.Expect(warnings.RecordDamaged...)
 		c.Expect("request failed", "records near the end of the volume are damaged")
 		flip(t, copyOf(n, id), data[0])
 		if got, err := n.Read(fids[0]); err == nil {

@@ -19,6 +19,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/vfs"
 )
@@ -165,7 +166,7 @@ func checkTraces(t *testing.T, c *spans) {
 	cl.AwaitWhole()
 	do("DELETE", cl.Nodes[1].Self.VolumeHTTP+"/"+one, "", http.StatusAccepted)
 	do("GET", cl.Nodes[0].Self.MasterHTTP+"/vol/vacuum?garbageThreshold=0.01", "", http.StatusOK)
-	cl.Expect(daemontest.MajorityStopped...)
+	cl.Expect(warnings.MajorityStopped...)
 	for _, n := range cl.Nodes {
 		n.Stop() // sends the remaining spans
 		if strings.Contains(n.Log(), "c2VjcmV0") {

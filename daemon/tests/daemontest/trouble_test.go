@@ -17,6 +17,7 @@ import (
 
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -117,7 +118,7 @@ func TestADiskThatVanishesIsFencedAlone(t *testing.T) {
 		})
 		load.Await(30)
 		dir := n.Config.Volume.Disks[1].Path
-		c.Expect(daemontest.DiskGone...)
+		c.Expect(warnings.DiskGone...)
 		unmount(t, dir)
 		inTrouble(t, c, n, dir, ".weedd-disk")
 		load.Await(15)
@@ -169,7 +170,7 @@ func TestADiskThatIsMountedLaterIsUsedThen(t *testing.T) {
 			}
 			return err
 		})
-		c.Expect(daemontest.DiskGone...)
+		c.Expect(warnings.DiskGone...)
 		n.Stop()
 		unmount(t, dir)
 		n.Start()

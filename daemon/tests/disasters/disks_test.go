@@ -14,6 +14,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -132,7 +133,7 @@ func TestVolumesOnRetypedDisksAreReportedAndRepaired(t *testing.T) {
 	daemontest.Run(t, func(t *testing.T) {
 		c := daemontest.Start(t, 3, func(_ int, cfg *config.Config) { cfg.Master.DefaultReplication = 2 })
 		fid := disksPut(c, c.Nodes[0], "", []byte("file"))
-		c.Expect(daemontest.MajorityStopped...)
+		c.Expect(warnings.MajorityStopped...)
 		c.Expect("copy is missing on this node")
 		retype := func(disk volume.DiskType, problems int) {
 			t.Helper()

@@ -19,6 +19,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -103,7 +104,7 @@ func (c *restoredCase) snapshot(n *daemontest.Node) (restore func()) {
 	dir, saved := n.Config.Volume.Disks[0].Path, filepath.Join(daemontest.TempDir(c.T), "snapshot")
 	c.Await("a snapshot", func() error { return errors.Join(os.RemoveAll(saved), os.CopyFS(saved, os.DirFS(dir))) })
 	return func() {
-		c.Expect(daemontest.CopyDiffers...)
+		c.Expect(warnings.CopyDiffers...)
 		c.Expect("copy is missing on this node")
 		if err := errors.Join(os.RemoveAll(dir), os.Rename(saved, dir)); err != nil {
 			c.T.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -106,7 +107,7 @@ func TestABadByteAndALostHostCostTwoFiles(t *testing.T) {
 	t.Parallel()
 	daemontest.Run(t, func(t *testing.T) {
 		c, files := rewriteCluster(t)
-		c.Expect(daemontest.RecordDamaged...)
+		c.Expect(warnings.RecordDamaged...)
 		c.Expect("a file cannot be read from the damaged shards")
 		path := rewriteFiles(c.Nodes, "1.ec00")[0]
 		f, err := os.OpenFile(path, os.O_RDWR, 0)

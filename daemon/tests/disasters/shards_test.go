@@ -16,6 +16,7 @@ import (
 	"weedd/cluster"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -189,7 +190,7 @@ func TestShardsOfADeadDiskGoToTheOtherDiskOfItsHost(t *testing.T) {
 		c := shardsStart(t)
 		n := c.Nodes[1]
 		dir := filepath.Dir(c.glob("*.wlog", n)[0])
-		c.Expect(daemontest.DiskGone...)
+		c.Expect(warnings.DiskGone...)
 		if err := os.Rename(dir, dir+".dead"); err != nil {
 			t.Fatal(err)
 		}

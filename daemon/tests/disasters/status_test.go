@@ -17,6 +17,7 @@ import (
 	"weedd/daemon/cli"
 	"weedd/daemon/config"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 )
 
@@ -180,7 +181,7 @@ func (d *statusDesk) deadFollower() {
 
 // comesBackNew restarts a killed node without its data directory.
 func (d *statusDesk) comesBackNew(n *daemontest.Node) {
-	d.Expect(daemontest.RaftStateLost...)
+	d.Expect(warnings.RaftStateLost...)
 	d.remove(n.Config.Data)
 	n.Config.Gossip.Join = []string{d.Leader().Self.Gossip}
 	n.Start()
@@ -240,7 +241,7 @@ func (d *statusDesk) singleCopies() {
 	if len(paths) != 1 {
 		d.T.Fatalf("the copies of volume %d: %q", id, paths)
 	}
-	d.Expect(daemontest.RecordDamaged...)
+	d.Expect(warnings.RecordDamaged...)
 	d.Expect("request failed")
 	f, err := os.OpenFile(paths[0], os.O_WRONLY, 0)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"weedd/daemon/config"
 	"weedd/daemon/masterrole"
 	"weedd/daemon/tests/daemontest"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/vfs"
 )
@@ -74,7 +75,7 @@ func (f takeoverFiles) check(c *daemontest.Cluster) {
 func takeoverWipe(c *daemontest.Cluster, paths ...string) {
 	c.T.Helper()
 	c.Expect("volumes taken over at an operator's request", "orders refused", "this node has left its cluster")
-	c.Expect(daemontest.RaftStateLost...)
+	c.Expect(warnings.RaftStateLost...)
 	for _, path := range paths {
 		if err := os.RemoveAll(path); err != nil {
 			c.T.Fatal(err)

@@ -96,9 +96,9 @@ func (j *journal) explain(causes cause) {
 	if causes&(diskTrouble|disaster) != 0 {
 		j.explained = append(j.explained, j.log.Expect(failedCopy))
 	}
-	for _, w := range warnings {
-		if w.causes&causes != 0 {
-			j.explained = append(j.explained, j.log.Expect(w.messages...))
+	for c, messages := range explainedBy {
+		if c&causes != 0 {
+			j.explained = append(j.explained, j.log.Expect(messages...))
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/client"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/testkit"
 )
@@ -78,23 +79,11 @@ func endpoints(nodes []*node) (all []testkit.Endpoint) {
 	return all
 }
 
-// The warnings that a kind of fault explains, at any node.
-var (
-	// unreachable is for a node that is killed or frozen.
-	unreachable = []string{"a master does not answer", "raft: failed to contact quorum of nodes", "raft: failed to decode incoming command", "raft: failed to flush response",
-		"could not create a volume", "volume not compacted", "cannot drop a copy yet", "erasure coding step failed", "compaction abandoned",
-		"cannot settle volumes", "cannot hand over a volume yet", "a master could not be admitted yet", "internal port: connection refused", "response interrupted"}
-	// stalled is for a machine that is too busy, which no test can rule out in real time.
-	stalled = []string{"fsync is too slow", "this master is the leader but has been unable to commit", "raft: failed to contact quorum of nodes"}
-	// allStop is for nodes that stop together: nobody is left to take their work.
-	allStop = []string{"a master does not answer", "cannot settle volumes", "cannot hand over a volume yet", "not all volumes could be handed over", "leadership of the masters could not be handed over"}
-)
-
 // newLog returns the log of a cluster whose data is in a temporary directory.
 func newLog(t *testing.T) *testkit.Log {
 	logs := testkit.NewLog(t)
-	logs.Expect("this master's state is")
-	logs.Expect(stalled...)
+	logs.Expect(warnings.TemporaryState...)
+	logs.Expect(warnings.BusyMachine...)
 	return logs
 }
 
@@ -183,18 +172,23 @@ func (n *node) start() {
 	n.Start(n.t)
 }
 
+// expectUnreachable declares the warnings of a node that is killed or frozen.
+func (n *node) expectUnreachable() {
+	n.logs.Expect(slices.Concat(warnings.Unreachable, warnings.HandshakeBroken)...)
+}
+
 // kill kills the daemon, as a power cut would.
 func (n *node) kill() {
-	n.logs.Expect(unreachable...)
+	n.expectUnreachable()
 	n.Kill()
 }
 
 // stop stops nodes, all at once. Each must exit with 0.
 func stop(t *testing.T, nodes ...*node) {
 	t.Helper()
-	nodes[0].logs.Expect("volume not compacted", "compaction abandoned") // a stop may interrupt a compaction
+	nodes[0].logs.Expect(warnings.CompactionInterrupted...)
 	if len(nodes) > 1 {
-		defer nodes[0].logs.Expect(allStop...)()
+		defer nodes[0].logs.Expect(warnings.AllStopped...)()
 	}
 	var processes []*testkit.Process
 	for _, n := range nodes {

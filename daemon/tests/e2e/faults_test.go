@@ -42,7 +42,7 @@ type processFault struct {
 }
 
 func frozen(_ context.Context, n *node) error {
-	n.logs.Expect(unreachable...)
+	n.expectUnreachable()
 	return n.Signal(syscall.SIGSTOP)
 }
 

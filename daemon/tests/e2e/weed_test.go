@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"testing"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -231,7 +232,7 @@ func oneAfterAnother(t *testing.T, nodes []*node) {
 	files := map[string][]byte{curl(t, first, strings.Replace(curlLine, "submit", "submit?replication=001", 1)): photo(t)}
 
 	first.kill()
-	first.logs.Expect("a raft connection meant for another member was refused")
+	first.logs.Expect(warnings.RaftStateLost...)
 	if err := os.RemoveAll("/tmp/empty/1"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,147 @@
+// Package warnings says which warnings and errors in a daemon's log each cause explains.
+//
+// A test passes a cause to testkit.Log.Expect before it brings that cause about. Every other
+// warning fails the test. A cause is a list of parts of messages, and holds at every node. A
+// message that only one test provokes is declared in that test.
+package warnings
+
+import "slices"
+
+// These are narrow causes, for tests that know exactly what they do. Prefer them.
+var (
+	// BusyMachine is what no test can rule out in real time.
+	BusyMachine = []string{"fsync is too slow", leaderStuck, noQuorum}
+	// TemporaryState is for a master whose data directory is a temporary one.
+	TemporaryState = []string{"this master's state is"}
+
+	// CompactionInterrupted is for any stop, also a planned one.
+	CompactionInterrupted = []string{"compaction abandoned", "volume not compacted"}
+	// HandOverFailed is for a planned stop while the nodes that could take over are away.
+	HandOverFailed = []string{"not all volumes could be handed over", "leadership of the masters could not be handed over"}
+	// MajorityStopped is for planned stops that leave the masters without a majority.
+	MajorityStopped = with(HandOverFailed, noQuorum, cannotReconcile, cannotHandOver)
+	// AllStopped is for nodes that stop together. One may be gone before the others hear that it stops.
+	AllStopped = with(MajorityStopped, masterAway)
+	// Unreachable is for a node that is killed, frozen or isolated. Calls to it fail, and so does
+	// work that needs it.
+	Unreachable = with(nodeAway, leaderStuck, interrupted, "raft: failed to decode incoming command", "raft: failed to flush response")
+	// HandshakeBroken is for a process that is killed or frozen while it connects to another.
+	HandshakeBroken = []string{"internal port: connection refused"}
+
+	// RaftStateLost is for a master that returns without its raft state.
+	RaftStateLost = []string{"a raft connection meant for another member was refused"}
+	// CopyDiffers is for a copy with data that the other copies lack.
+	CopyDiffers = []string{"a copy differs and will be rebuilt", "copies differ from the primary's and will be rebuilt", cannotDrop, copySetAside}
+	// ForeignCopiesDiffer is for adopting a volume whose copies SeaweedFS has left unequal.
+	ForeignCopiesDiffer = []string{"keeping files that only some copies have", "SeaweedFS's files are not adopted", copySetAside, copyMissing}
+	// ForeignSurplus is for SeaweedFS's files that the adopted volume does not need.
+	ForeignSurplus = []string{"SeaweedFS's files set aside"}
+	// RecordDamaged is for wrong bytes in a volume.
+	RecordDamaged = []string{cannotRead, noChecksum, "damage was repaired", "damage could not be repaired", "a damaged record is kept as it is"}
+	// DiskGone is for a directory that vanishes, or is empty at a start.
+	DiskGone = []string{
+		"data directory is fenced", "data directory is not used", "an old copy stays on a disk that cannot be used",
+		copyMissing, cannotCreate, cannotDrop,
+	}
+)
+
+// These are broad causes, for tests that inject a fault at any moment, as the drill does.
+var (
+	// Operated is for an operator's command. A read-only volume refuses writes with 500, as in
+	// SeaweedFS.
+	Operated = []string{"request failed", cannotCreate}
+	// Stopped is for a node that was stopped as planned. Its copy is set aside if it was replaced,
+	// and has missed a compaction that nobody remembers (R14).
+	Stopped = with(slices.Concat(anyFault, nodeAway, HandOverFailed), copySetAside)
+	// Partitioned is for nodes that cannot reach one another, or only slowly.
+	Partitioned = slices.Concat(Stopped, callsBroken)
+	// Died is for a node that has ended without warning. That may be between noting a new copy in
+	// the ledger and creating its files.
+	Died = with(Partitioned, copyMissing, orderIgnored)
+	// WrongClock is for a host whose clock is wrong.
+	WrongClock = with(anyFault, "this host's clock is wrong")
+	// DiskTrouble is for a disk that is slow, full, read-only or failing.
+	DiskTrouble = with(slices.Concat(copyLost, DiskGone),
+		"stopped by a failure",
+		"data directory is",
+		"fsync is too slow",
+		"cannot start the epoch yet",
+		"cannot flush index rows",
+		"could not write",
+		"could not save",
+		"could not close",
+		"cannot move the volume off its read-only disk yet",
+		"stopping without waiting for unfinished disk operations",
+		"removing a copy whose creation finished too late",
+		"cannot remove",
+		"cannot write",
+		"cannot keep the records that are cut off",
+		"cannot reopen a copy whose disk is writable again",
+		"not searching for shards on a disk that does not answer",
+		noChecksum,
+	)
+	// Damaged is for stored bytes that were destroyed or misplaced.
+	Damaged = with(slices.Concat(dataLost, RecordDamaged),
+		"a file cannot be read from the damaged shards",
+		"were removed or replaced while in use",
+		"removed files of a copy were written back",
+		"checkpoint cannot be used",
+		"records near the end of the volume are damaged",
+		"new files of a compaction cannot be used",
+		"new files of a compaction are gone",
+		"volume is served for reads only", // its data no longer matches its checkpoint
+		"checksums of the shards cannot be used",
+	)
+	// StateLost is for a data directory that was lost.
+	StateLost = with(dataLost,
+		"volumes taken over at an operator's request",
+		"this node has left its cluster",
+		"a raft connection",
+		"orders refused",
+		"this master has promised itself to node",
+	)
+	// Restored is for a disk that went back in time.
+	Restored = with(StateLost, "decisions of the masters were lost")
+)
+
+// These are effects that several causes share.
+var (
+	workInterrupted = with(CompactionInterrupted, cannotCreate, cannotDrop, cannotHandOver, "erasure coding step failed")
+	anyFault        = slices.Concat(workInterrupted, Operated)
+	nodeAway        = with(workInterrupted, masterAway, noQuorum, cannotReconcile, "cannot delete volumes", "a master could not be admitted yet")
+	callsBroken     = with(HandshakeBroken, "raft: ", "requests were aborted", leaderStuck, interrupted)
+	copyLost        = with(slices.Concat(anyFault, callsBroken, CopyDiffers),
+		"volume cannot be scrubbed",
+		"could not check the new files for lost ones",
+		"could not finish interrupted work on a volume's shards",
+		"copy failed and accepts no more writes",
+		"copy accepts no more writes until it is reopened",
+		"refused an order",
+		"set aside",
+		"shards are lost",
+		"deleting volumes",
+		"operator promoted a copy",
+		"volume forgotten at an operator's request",
+		copyMissing, cannotRead, orderIgnored,
+	)
+	dataLost = with(copyLost, "operator decided about copies that differ", "cannot merge the copies yet")
+)
+
+// These messages are in several lists.
+const (
+	masterAway      = "a master does not answer"
+	noQuorum        = "raft: failed to contact quorum"
+	leaderStuck     = "this master is the leader but has been unable to commit"
+	interrupted     = "response interrupted"
+	cannotReconcile = "cannot settle volumes" // the leader has lost its majority
+	cannotCreate    = "could not create a volume"
+	cannotDrop      = "cannot drop a copy yet"
+	cannotHandOver  = "cannot hand over a volume yet"
+	cannotRead      = "cannot read a file from this copy"
+	noChecksum      = "cannot compute the checksum"
+	copyMissing     = "copy is missing on this node"
+	copySetAside    = "copy set aside"
+	orderIgnored    = "ignored an order"
+)
+
+func with(cause []string, messages ...string) []string { return slices.Concat(cause, messages) }
