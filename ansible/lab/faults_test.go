@@ -19,6 +19,7 @@ import (
 
 	"weedd/cluster"
 	"weedd/daemon/probe"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume"
 	"weedd/volume/testkit"
 )
@@ -27,6 +28,7 @@ import (
 // the lab's, with LEADER, FIRST and SECOND for the leader's host and the followers'.
 type hostFault struct {
 	name         string
+	explains     []string      // warnings in the logs of the daemons
 	inject, heal []string      // one command each, or several with ";" between
 	at           string        // hosts that clients are at
 	gap          time.Duration // for so long at most no write, or no read, may succeed
@@ -45,27 +47,27 @@ const (
 )
 
 var hostFaults = []hostFault{
-	{name: "systemctl stop, leader", inject: words("exec LEADER systemctl stop weedd"), heal: words("exec LEADER systemctl start weedd"), at: both, gap: time.Second},
-	{name: "systemctl stop, follower", inject: words("exec FIRST systemctl stop weedd"), heal: words("exec FIRST systemctl start weedd"), at: others, gap: time.Second},
-	{name: "kill -9, leader", inject: words("exec LEADER systemctl kill --signal KILL weedd"), at: both, gap: time.Second},
-	{name: "kill -9, follower", inject: words("exec FIRST systemctl kill --signal KILL weedd"), at: others, gap: time.Second},
-	{name: "cable out, leader", inject: words("unplug LEADER"), heal: words("plug LEADER"), at: both, gap: 3 * time.Second, kernel: true},
-	{name: "cable out, follower", inject: words("unplug FIRST"), heal: words("plug FIRST"), at: others, gap: 3 * time.Second},
-	{name: "frozen, leader", inject: words("exec LEADER systemctl kill --signal STOP weedd"), heal: words("exec LEADER systemctl kill --signal CONT weedd"), at: both, gap: 3 * time.Second},
-	{name: "frozen, follower", inject: words("exec FIRST systemctl kill --signal STOP weedd"), heal: words("exec FIRST systemctl kill --signal CONT weedd"), at: others, gap: 3 * time.Second},
-	{name: "power lost, leader", inject: words("powerloss LEADER"), heal: words("start LEADER"), at: both, gap: 3 * time.Second},
-	{name: "power lost, three copies", inject: words("powerloss FIRST"), heal: words("start FIRST"), at: others, gap: 3 * time.Second, replication: "002"},
-	{name: "leader cut off from the others", inject: words("isolate LEADER"), heal: words("heal"), at: both, gap: 3 * time.Second, during: (*story).minority, whole: 5 * time.Second},
-	{name: "one way, leader to follower", inject: words("oneway LEADER FIRST"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "one way, follower to leader", inject: words("oneway FIRST LEADER"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "30 % of packets lost, leader", inject: words("loss LEADER 30"), heal: words("heal"), at: both, gap: 3 * time.Second, kernel: true},
-	{name: "30 % of packets lost, follower", inject: words("loss FIRST 30"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "200 ms late, leader", inject: words("delay LEADER 200"), heal: words("heal"), at: both, gap: 3 * time.Second},
-	{name: "200 ms late, follower", inject: words("delay FIRST 200"), heal: words("heal"), at: others, gap: 3 * time.Second},
-	{name: "raft's disk hangs, leader", inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads, kernel: true},
-	{name: "volume disk hangs", inject: words("slow FIRST 300 data"), heal: words("slow FIRST 0 data"), at: all, gap: 5 * time.Second, during: (*story).fenced, kernel: true},
-	{name: "volume disk full", inject: words("full FIRST data"), heal: words("free FIRST data"), at: all, gap: time.Second, during: (*story).fenced, kernel: true},
-	{name: "volume disk fails", inject: words("eio FIRST data"), heal: words("stop FIRST ; repair FIRST ; start FIRST"), at: others, gap: 3 * time.Second, during: (*story).fenced, kernel: true},
+	{name: "systemctl stop, leader", explains: restarted, inject: words("exec LEADER systemctl stop weedd"), heal: words("exec LEADER systemctl start weedd"), at: both, gap: time.Second},
+	{name: "systemctl stop, follower", explains: restarted, inject: words("exec FIRST systemctl stop weedd"), heal: words("exec FIRST systemctl start weedd"), at: others, gap: time.Second},
+	{name: "kill -9, leader", explains: warnings.Died, inject: words("exec LEADER systemctl kill --signal KILL weedd"), at: both, gap: time.Second},
+	{name: "kill -9, follower", explains: warnings.Died, inject: words("exec FIRST systemctl kill --signal KILL weedd"), at: others, gap: time.Second},
+	{name: "cable out, leader", explains: warnings.Partitioned, inject: words("unplug LEADER"), heal: words("plug LEADER"), at: both, gap: 3 * time.Second, kernel: true},
+	{name: "cable out, follower", explains: warnings.Partitioned, inject: words("unplug FIRST"), heal: words("plug FIRST"), at: others, gap: 3 * time.Second},
+	{name: "frozen, leader", explains: warnings.Partitioned, inject: words("exec LEADER systemctl kill --signal STOP weedd"), heal: words("exec LEADER systemctl kill --signal CONT weedd"), at: both, gap: 3 * time.Second},
+	{name: "frozen, follower", explains: warnings.Partitioned, inject: words("exec FIRST systemctl kill --signal STOP weedd"), heal: words("exec FIRST systemctl kill --signal CONT weedd"), at: others, gap: 3 * time.Second},
+	{name: "power lost, leader", explains: warnings.Died, inject: words("powerloss LEADER"), heal: words("start LEADER"), at: both, gap: 3 * time.Second},
+	{name: "power lost, three copies", explains: warnings.Died, inject: words("powerloss FIRST"), heal: words("start FIRST"), at: others, gap: 3 * time.Second, replication: "002"},
+	{name: "leader cut off from the others", explains: warnings.Partitioned, inject: words("isolate LEADER"), heal: words("heal"), at: both, gap: 3 * time.Second, during: (*story).minority, whole: 5 * time.Second},
+	{name: "one way, leader to follower", explains: warnings.Partitioned, inject: words("oneway LEADER FIRST"), heal: words("heal"), at: others, gap: 3 * time.Second},
+	{name: "one way, follower to leader", explains: warnings.Partitioned, inject: words("oneway FIRST LEADER"), heal: words("heal"), at: others, gap: 3 * time.Second},
+	{name: "30 % of packets lost, leader", explains: warnings.Partitioned, inject: words("loss LEADER 30"), heal: words("heal"), at: both, gap: 3 * time.Second, kernel: true},
+	{name: "30 % of packets lost, follower", explains: warnings.Partitioned, inject: words("loss FIRST 30"), heal: words("heal"), at: others, gap: 3 * time.Second},
+	{name: "200 ms late, leader", explains: warnings.Partitioned, inject: words("delay LEADER 200"), heal: words("heal"), at: both, gap: 3 * time.Second},
+	{name: "200 ms late, follower", explains: warnings.Partitioned, inject: words("delay FIRST 200"), heal: words("heal"), at: others, gap: 3 * time.Second},
+	{name: "raft's disk hangs, leader", explains: diskLost, inject: words("slow LEADER 300 state"), heal: words("slow LEADER 0 state"), at: both, gap: 3 * time.Second, during: (*story).anotherLeads, kernel: true},
+	{name: "volume disk hangs", explains: diskLost, inject: words("slow FIRST 300 data"), heal: words("slow FIRST 0 data"), at: all, gap: 5 * time.Second, during: (*story).fenced, kernel: true},
+	{name: "volume disk full", explains: warnings.DiskTrouble, inject: words("full FIRST data"), heal: words("free FIRST data"), at: all, gap: time.Second, during: (*story).fenced, kernel: true},
+	{name: "volume disk fails", explains: diskLost, inject: words("eio FIRST data"), heal: words("stop FIRST ; repair FIRST ; start FIRST"), at: others, gap: 3 * time.Second, during: (*story).fenced, kernel: true},
 }
 
 // faults lets them happen one after the other under load. No request may fail at the
@@ -79,10 +81,12 @@ func (x *story) faults() {
 		if !strings.Contains(f.name, only) || !f.kernel && only == "" && os.Getenv("HOSTS_FAULT_TIME") == "" {
 			continue
 		}
-		if r := x.fault(f, uint64(i)); r != nil {
-			reports = append(reports, r)
-		}
-		x.whole(hosts[0])
+		x.explaining(f.name, f.explains, func() {
+			if r := x.fault(f, uint64(i)); r != nil {
+				reports = append(reports, r)
+			}
+			x.whole(hosts[0])
+		})
 	}
 	var table strings.Builder
 	if err := probe.Print(&table, reports...); err != nil {

@@ -73,12 +73,14 @@ func TestFiler(t *testing.T) {
 		t.Fatalf("the filer could delete nothing, and that is not refused (%v):\n%s", err, out)
 	}
 	x.set(`}, "access": {"admin": ["` + addresses[0] + `"]`)
-	x.mustPlay("migrate.yml")
-	all("on weedd", 1000)
-	x.whole(hosts[0])
-	write(1000, 1050)
-	all("on weedd, whole", 1050)
-	x.mustPlay("migrate_back.yml")
+	x.explaining("on weedd", migrated, func() {
+		x.mustPlay("migrate.yml")
+		all("on weedd", 1000)
+		x.whole(hosts[0])
+		write(1000, 1050)
+		all("on weedd, whole", 1050)
+		x.mustPlay("migrate_back.yml")
+	})
 	write(1050, 1060)
 	all("on SeaweedFS again", 1060)
 }

@@ -21,6 +21,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -39,33 +40,34 @@ const wholeWithin = "2m"
 // TestOperators is what operators do to a cluster.
 func TestOperators(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
-		{"every host takes uploads at every address", (*story).uploadsEverywhere},
-		{"a volume goes into shards", (*story).shards},
-		{"a bad setting is refused before anything is changed", (*story).badSetting},
-		{"an upgrade and a changed setting cost no request", (*story).upgrade},
-		{"a follower's host is lost, and replaced by one at another address", (*story).replace},
-		{"a second run changes nothing", (*story).secondRun},
-		{"a cluster that is lost comes back from a backup", (*story).restore},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"every host takes uploads at every address", (*story).uploadsEverywhere, nil},
+		{"a volume goes into shards", (*story).shards, nil},
+		{"a bad setting is refused before anything is changed", (*story).badSetting, nil},
+		{"an upgrade and a changed setting cost no request", (*story).upgrade, restarted},
+		{"a follower's host is lost, and replaced by one at another address", (*story).replace, warnings.Died},
+		{"a second run changes nothing", (*story).secondRun, nil},
+		{"a cluster that is lost comes back from a backup", (*story).restore, migrated},
 	})
 }
 
 // TestFaults is what else happens to hosts. It ends with SeaweedFS on new ones.
 func TestFaults(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
-		{"faults of hosts and between them cost no request at the others", (*story).faults},
-		{"one host of three serves what it has", (*story).twoDown},
-		{"all hosts lose power, and nothing acknowledged is lost", (*story).allDown},
-		{"a crash and a reboot cost no request", (*story).mishaps},
-		{"an upgrade stops at the first host that does not come back, and the next run repairs that and all drift", (*story).badProgram},
-		{"hosts of SeaweedFS become hosts of weedd, and go back", (*story).migrate},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"faults of hosts and between them cost no request at the others", (*story).faults, nil},
+		{"one host of three serves what it has", (*story).twoDown, warnings.Died},
+		{"all hosts lose power, and nothing acknowledged is lost", (*story).allDown, warnings.Died},
+		{"a crash and a reboot cost no request", (*story).mishaps, warnings.Died},
+		{"an upgrade stops at the first host that does not come back, and the next run repairs that and all drift", (*story).badProgram, warnings.Stopped},
+		{"hosts of SeaweedFS become hosts of weedd, and go back", (*story).migrate, migrated},
 	})
 }
 
 type part struct {
-	name string
-	do   func(*story)
+	name     string
+	do       func(*story)
+	explains []string // warnings in the logs of the daemons
 }
 
 // tell does the parts of one story: each begins with the cluster of the one before.
@@ -74,8 +76,10 @@ func tell(t *testing.T, parts []part) {
 	for _, part := range parts {
 		if !t.Run(part.name, func(t *testing.T) {
 			x.t = t
-			part.do(x)
-			x.checkCold()
+			x.explaining(part.name, part.explains, func() {
+				part.do(x)
+				x.checkCold()
+			})
 		}) {
 			x.showLogs()
 			return // what follows would fail for the same reason
@@ -90,7 +94,8 @@ type story struct {
 	dir      string   // for what Ansible is told
 	extra    []string // variables for all runs
 	version  string   // the package to roll out
-	told     string   // what the last playbook printed
+	journals *journals
+	told     string // what the last playbook printed
 
 	inventory string
 	own       map[string]any // what the inventory says of a host, besides its address
@@ -109,6 +114,7 @@ func newStory(t *testing.T) *story {
 	if x.packages == "" {
 		t.Fatal("HOSTS_PACKAGES names no directory with packages; make e2e-hosts does")
 	}
+	x.journals = newJournals(t)
 	x.extra = []string{"-e", "@" + x.labVars(map[string]any{"weedd_disks": []map[string]string{{"path": "/srv/data/weedd", "mount": "/srv/data"}}})}
 	x.set("")
 	return x
@@ -186,6 +192,9 @@ func (x *story) mustPlay(playbook string, args ...string) map[string]recap {
 // lab runs a command of the lab that succeeds, and gives what it prints.
 func (x *story) lab(args ...string) string {
 	x.t.Helper()
+	if args[0] == "wipe" || args[0] == "powerloss" {
+		x.saveJournals(args[1:]...)
+	}
 	out, err := labCommand(args...)
 	if err != nil {
 		x.t.Fatalf("lab %s: %v\n%s", strings.Join(args, " "), err, out)

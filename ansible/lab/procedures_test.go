@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weedd/cluster"
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -23,27 +24,27 @@ import (
 // the commands as they stand there. CI does not run it; "make host-procedures" does.
 func TestProcedures(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
-		{"a volume goes into shards", (*story).shards},
-		{"a package that is too old is refused before anything is changed", (*story).tooOld},
-		{"all masters lose their state", (*story).lostState},
-		{"a host comes back at its address with empty disks", (*story).wipedHost},
-		{"all disks are full, and space is freed", (*story).fullDisks},
-		{"a disk that works is replaced", (*story).drainedDisk},
-		{"a dead disk is replaced", (*story).deadDisk},
-		{"a host gets another address", (*story).otherAddress},
-		{"two of three hosts are lost", (*story).lostQuorum},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"a volume goes into shards", (*story).shards, nil},
+		{"a package that is too old is refused before anything is changed", (*story).tooOld, nil},
+		{"all masters lose their state", (*story).lostState, slices.Concat(warnings.AllStopped, warnings.StateLost)},
+		{"a host comes back at its address with empty disks", (*story).wipedHost, hostLost},
+		{"all disks are full, and space is freed", (*story).fullDisks, warnings.DiskTrouble},
+		{"a disk that works is replaced", (*story).drainedDisk, slices.Concat(warnings.Stopped, warnings.DiskGone)},
+		{"a dead disk is replaced", (*story).deadDisk, diskLost},
+		{"a host gets another address", (*story).otherAddress, warnings.Partitioned},
+		{"two of three hosts are lost", (*story).lostQuorum, hostLost},
 	})
 }
 
 // TestDecommission adds a host and removes another. "make host-procedures" runs it, too.
 func TestDecommission(t *testing.T) {
 	tell(t, []part{
-		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout},
-		{"a volume goes into shards", (*story).shards},
-		{"a follower's host is lost, and replaced by one at another address", (*story).replace},
-		{"a host joins, and another one leaves", (*story).decommission},
-		{"a second run changes nothing", (*story).secondRun},
+		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
+		{"a volume goes into shards", (*story).shards, nil},
+		{"a follower's host is lost, and replaced by one at another address", (*story).replace, warnings.Died},
+		{"a host joins, and another one leaves", (*story).decommission, warnings.Stopped},
+		{"a second run changes nothing", (*story).secondRun, nil},
 	})
 }
 

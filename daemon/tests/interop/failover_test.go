@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -26,25 +28,28 @@ type below interface {
 	leader(t *testing.T) (host int)
 }
 
+var unreachable = slices.Concat(warnings.Unreachable, warnings.HandshakeBroken)
+
 // faults happen one after another while clients use the S3 gateway.
 var faults = []struct {
-	name string
-	do   func(t *testing.T, b below)
+	name     string
+	explains []string // in the logs of weedd
+	do       func(t *testing.T, b below)
 }{
-	{"none", func(*testing.T, below) {}},
-	{"the leader is killed", func(t *testing.T, b below) {
+	{"none", nil, func(*testing.T, below) {}},
+	{"the leader is killed", unreachable, func(t *testing.T, b below) {
 		host := b.leader(t)
 		b.kill(host)
 		rest(10 * time.Second)
 		b.start(t, host)
 	}},
-	{"a follower is frozen", func(t *testing.T, b below) {
+	{"a follower is frozen", unreachable, func(t *testing.T, b below) {
 		host := (b.leader(t) + 1) % hosts
 		b.signal(host, syscall.SIGSTOP)
 		rest(15 * time.Second)
 		b.signal(host, syscall.SIGCONT)
 	}},
-	{"all restart in turn", func(t *testing.T, b below) {
+	{"all restart in turn", nil, func(t *testing.T, b below) {
 		for host := range hosts {
 			b.stop(t, host)
 			b.start(t, host)
@@ -78,9 +83,11 @@ func TestFailover(t *testing.T) {
 			gateway := testkit.Endpoint{Files: "http://" + bucket("load", "")}
 			l := testkit.StartLoad(t, testkit.LoadOptions{Endpoints: []testkit.Endpoint{gateway}, Clients: 4, MaxSize: 100_000, DeleteEvery: 5})
 			for _, f := range faults {
+				over := s.log(t).Expect(f.explains...)
 				f.do(t, b)
 				b.ready(t)
 				rest(5 * time.Second)
+				over()
 				got := l.Interval()
 				table = append(table, fmt.Sprintf("%-22s %-10s %8d %6d %7.1fs", f.name, name, got.Requests, len(got.Failures), got.Longest.Seconds()))
 				for _, err := range got.Failures[:min(len(got.Failures), 5)] {
@@ -118,7 +125,7 @@ func (b *weeddBelow) signal(host int, what syscall.Signal) {
 
 func (b *weeddBelow) kill(host int) { b.nodes[host].Kill() }
 
-func (b *weeddBelow) stop(t *testing.T, host int) { stop(t, b.nodes[host]) }
+func (b *weeddBelow) stop(t *testing.T, host int) { b.stopWeedd(t, b.nodes[host]) }
 
 func (b *weeddBelow) ready(t *testing.T) {
 	for _, at := range append(each(master), each(volume)...) {

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"testing"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -82,7 +83,7 @@ func (s *site) visit(t *testing.T, files []file) {
 	before := bytes()
 	nodes := s.startAll(t, files)
 	judgeAll(t, "only read", agreed(files))
-	stop(t, nodes...)
+	s.stopWeedd(t, nodes...)
 	s.leave(t)
 	if bytes() != before {
 		t.Error("volumes that are only read were changed")
@@ -110,13 +111,15 @@ func judgeAll(t *testing.T, when string, files []file) {
 // exist afterwards.
 func (s *site) stay(t *testing.T, move int, files []file) []file {
 	t.Helper()
+	s.log(t).Expect(slices.Concat(warnings.ForeignCopiesDiffer, warnings.ForeignSurplus)...)
 	nodes := s.startAll(t, files)
 	judge(t, "on weedd at once", each(volume), agreed(files))
 	s.whole(t)
 	judgeAll(t, "on weedd", files)
 
+	s.log(t).Expect("request failed") // volumes that are read-only or in shards refuse changes with 500
 	change(t, move, files, collections[1:len(collections)-1]...)
-	stop(t, nodes[1])
+	s.stopWeedd(t, nodes[1])
 	elsewhere := slices.DeleteFunc(slices.Clone(files), func(f file) bool { return f.In == single.name || f.In == twice.name })
 	judge(t, "with host 2 away", []string{volume(0), volume(2)}, elsewhere)
 	change(t, move, files, plain, coded)
@@ -132,7 +135,7 @@ func (s *site) stay(t *testing.T, move int, files []file) []file {
 	}
 	s.whole(t)
 	judge(t, "on weedd, whole after changes", each(volume), files)
-	stop(t, nodes...)
+	s.stopWeedd(t, nodes...)
 	return files
 }
 

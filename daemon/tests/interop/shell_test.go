@@ -70,6 +70,7 @@ func (a *above) readOnlyStays(t *testing.T, s *site) {
 		t.Fatalf("a file is put: %d %s", status, said)
 	}
 	id, _, _ := strings.Cut(orphan.FID, ",")
+	s.log(t).Expect("request failed") // a read-only volume refuses writes with 500
 	run(t, "", s.weedd, "readonly", "--master", master(0), id)
 	for _, command := range []string{"volume.fsck -reallyDeleteFromVolume -cutoffTimeAgo=0s -volumeId=", "ec.encode -force -fullPercent=0 -quietFor=0s -volumeId="} {
 		out := run(t, "lock\n"+command+id+"\nunlock\n", "sh", "-c", "timeout 60 "+a.binary+" shell -master="+master(2)+" 2>&1 || true")

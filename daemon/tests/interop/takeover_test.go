@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -79,6 +80,7 @@ func TestTakeover(t *testing.T) {
 		delete(files, at)
 	}
 	all("on weedd")
+	s.log(t).Expect(warnings.AllStopped...)
 	stopAllOf(t, now)
 	s.leave(t)
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"weedd/daemon/tests/warnings"
 	"weedd/volume/testkit"
 )
 
@@ -24,12 +25,13 @@ type site struct {
 	disks [hosts][]string // the directories of each volume server
 	index [hosts]string   // a directory for indexes, or none
 	racks [hosts]string
-	stays int // how often weedd's state was put away
+	stays int                         // how often weedd's state was put away
+	logs  map[*testing.T]*testkit.Log // of weedd, by the test that runs it
 }
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	s := &site{weedd: testkit.Build(t, "weedd/daemon/weedd"), dir: t.TempDir(), racks: [hosts]string{"r1", "r1", "r2"}}
+	s := &site{weedd: testkit.Build(t, "weedd/daemon/weedd"), dir: t.TempDir(), logs: map[*testing.T]*testkit.Log{}, racks: [hosts]string{"r1", "r1", "r2"}}
 	for host, names := range [hosts][]string{{"1a", "1b"}, {"2"}, {"3"}} {
 		for _, name := range names {
 			dir := filepath.Join(s.dir, "disks", name)
@@ -71,7 +73,29 @@ func (s *site) startWeedd(t *testing.T, host int) *testkit.Process {
 	if err := os.WriteFile(config, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return start(t, s.dir, name, s.weedd, "run", "--config", config)
+	p := &testkit.Process{Command: []string{s.weedd, "run", "--config", config}, Dir: s.dir, Env: []string{"HOME=" + s.dir}, Log: s.log(t).Source(name)}
+	p.Start(t)
+	return p
+}
+
+// log returns the log of the daemons that t runs. Each test has its own, because the end of a
+// test that has started a daemon ends the check of its log.
+func (s *site) log(t *testing.T) *testkit.Log {
+	if s.logs[t] == nil {
+		s.logs[t] = testkit.NewLog(t)
+		s.logs[t].Expect(slices.Concat(warnings.TemporaryState, warnings.BusyMachine)...)
+	}
+	return s.logs[t]
+}
+
+// stopWeedd stops daemons, all at once.
+func (s *site) stopWeedd(t *testing.T, nodes ...*testkit.Process) {
+	t.Helper()
+	s.log(t).Expect(warnings.CompactionInterrupted...)
+	if len(nodes) > 1 {
+		defer s.log(t).Expect(warnings.AllStopped...)()
+	}
+	stop(t, nodes...)
 }
 
 // awaitReady waits until every host serves. Meanwhile requests for existing files may
