@@ -31,19 +31,19 @@ import (
 
 // volumeRole is the volume role of one daemon.
 type volumeRole struct {
-	listener   net.Listener
-	http       *httpfront.Server
-	grpc       *grpcPort         // nil without the port
-	public     net.Listener      // read-only port; nil if there is none
-	publicHTTP *httpfront.Server // serves public
-	peerHTTP   *httpfront.Server // the same API, for other nodes
-	ledger     *ledger.Ledger
-	store      *store.Store
-	far        server.Elsewhere // how store reads from other nodes
-	server     *server.Server
-	service    *volumepeer.Service
-	remote     *volumepeer.Client
-	api        *volumehttp.API
+	listener     net.Listener
+	http         *httpfront.Server
+	grpc         *grpcPort         // nil without the port
+	public       net.Listener      // read-only port; nil if there is none
+	publicHTTP   *httpfront.Server // serves public
+	peerHTTP     *httpfront.Server // the same API, for other nodes
+	ledger       *ledger.Ledger
+	store        *store.Store
+	remoteShards server.Elsewhere // how store reads from other nodes
+	server       *server.Server
+	service      *volumepeer.Service
+	remote       *volumepeer.Client
+	api          *volumehttp.API
 }
 
 // minFree is how much space a disk keeps free: with less, no volume is created there.
@@ -64,7 +64,7 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, Far: v.far.Far, Log: d.log, Now: d.clock.Now,
+		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, Far: v.remoteShards.Far, Log: d.log, Now: d.clock.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
@@ -95,7 +95,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v := d.volume
 	v.remote = volumepeer.NewClient(conns{d.pool}, 0)
 	v.server = server.New(server.Options{
-		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.far,
+		Node: d.dir.Node(), Store: v.store, Ledger: v.ledger, Master: masters, Peers: peers{d.mesh}, Remote: v.remote, Elsewhere: &v.remoteShards,
 		ClusterID: d.dir.ClusterID, SetClusterID: d.setClusterID, LeaveCluster: d.leaveCluster,
 		Logger: d.log, Tracer: d.tracer, Now: d.clock.Now, HostNow: d.clock.Host, Run: rand.Uint64(), Version: d.opts.Version, Hold: d.cfg.Limits.Hold,
 		Scrub: d.cfg.Volume.Scrub, Repair: int64(d.cfg.Volume.RepairRate),
@@ -104,7 +104,7 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
 		Blobs: blobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
-		Access: d.access, TLS: d.cfg.TLS.Cert != "", Strangers: d.strangers, Place: d.pagePlace, About: v.store.About,
+		Access: d.access, TLS: d.cfg.TLS.Cert != "", Strangers: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
@@ -176,8 +176,8 @@ func (c conns) Conn(addr string, node volume.NodeID, use string) (grpc.ClientCon
 	return conn, nil
 }
 
-// strangers lists hosts with another cluster key.
-func (d *Daemon) strangers() []string { return d.mesh.Strangers() }
+// hostsWithOtherKey lists hosts with another cluster key.
+func (d *Daemon) hostsWithOtherKey() []string { return d.mesh.Strangers() }
 
 // disks reports the state of this node's disks; none without the volume role.
 func (d *Daemon) disks() []volume.DiskReport {

@@ -213,7 +213,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 	}
 	notes, err := daemon.CheckSecrets(cfg)
 	for _, n := range notes {
-		if f.Unasked && strings.HasPrefix(n, "not checked: ") {
+		if f.NotQueried && strings.HasPrefix(n, "not checked: ") {
 			continue // already reported as unasked
 		}
 		f.Before = append(f.Before, doctor.Finding{Severity: cluster.SeverityWarn, Check: "configuration", What: n})
@@ -225,7 +225,7 @@ func gatherFacts(ctx context.Context, cfg config.Config, path string, inspect di
 		for _, p := range portsInUse(cfg) {
 			_, port, _ := net.SplitHostPort(p.addr)
 			n, _ := strconv.Atoi(port)
-			f.Taken = append(f.Taken, doctor.Port{Key: p.key, Addr: p.addr, By: doctor.ProgramAtPort(n)})
+			f.PortsInUse = append(f.PortsInUse, doctor.Port{Key: p.key, Addr: p.addr, By: doctor.ProgramAtPort(n)})
 		}
 	}
 	return f

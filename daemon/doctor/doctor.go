@@ -67,7 +67,7 @@ var checks = []check{
 func Judge(f Facts) Report {
 	r := Report{Findings: slices.Clone(f.Before), Good: []string{}, Checks: len(checks)}
 	for _, c := range checks {
-		if c.needsNodes && f.Unasked {
+		if c.needsNodes && f.NotQueried {
 			continue
 		}
 		found := findings{check: c.name}

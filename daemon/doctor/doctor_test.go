@@ -62,8 +62,8 @@ func TestFindings(t *testing.T) {
 	}{
 		"certificate ended":      {func(f *Facts) { f.Certificates[0].Until = time.Unix(0, 0) }, fail, "[tls] expired on 1970", "new one"},
 		"certificate ends soon":  {func(f *Facts) { f.Certificates[0].Soon = true }, warn, "[tls] expires on", "new one"},
-		"port taken":             {func(f *Facts) { f.Taken = []Port{{"volume.http", "0.0.0.0:8080", "nginx (process 7)"}} }, fail, "nginx (process 7) uses 0.0.0.0:8080", "stop it"},
-		"port taken by a secret": {func(f *Facts) { f.Taken = []Port{{"volume.http", "0.0.0.0:8080", ""}} }, fail, "another program uses", "ss -lntup"},
+		"port taken":             {func(f *Facts) { f.PortsInUse = []Port{{"volume.http", "0.0.0.0:8080", "nginx (process 7)"}} }, fail, "nginx (process 7) uses 0.0.0.0:8080", "stop it"},
+		"port taken by a secret": {func(f *Facts) { f.PortsInUse = []Port{{"volume.http", "0.0.0.0:8080", ""}} }, fail, "another program uses", "ss -lntup"},
 		"one port dropped":       {other(func(o *Other) { o.From = ways("10.0.0.2", []string{WaySilent}) }), fail, "firewall blocks traffic from here to 10.0.0.2: 9332/tcp", "on 10.0.0.2: nft insert rule inet filter input 'ip saddr 10.0.0.1 accept'"},
 		"one port rejected":      {other(func(o *Other) { o.From = ways("10.0.0.2", []string{"", WayBarred}) }), fail, "firewall blocks traffic from here to 10.0.0.2: 7946/tcp", "nft"},
 		"UDP dropped":            {other(func(o *Other) { o.From = ways("10.0.0.2", []string{"", "", WaySilent}) }), fail, "10.0.0.2: 7946/udp", "nft"},
@@ -167,7 +167,7 @@ func TestFindings(t *testing.T) {
 func TestWhatCouldNotBeAskedIsNotGood(t *testing.T) {
 	t.Parallel()
 	f := fit()
-	f.Unasked, f.Self, f.Others = true, nil, nil
+	f.NotQueried, f.Self, f.Others = true, nil, nil
 	if r := Judge(f); len(r.Good) != 12 || r.Checks != 19 || len(r.Findings) > 0 {
 		t.Errorf("7 of 19 checks need what nodes say: %+v", r)
 	}

@@ -18,7 +18,7 @@ type Facts struct {
 	Coding   bool   // volumes are erasure coded
 
 	Certificates []Certificate
-	Taken        []Port // ports that this node needs but other programs use
+	PortsInUse   []Port // ports that this node needs but other programs use
 	Joins        []Join
 	Dirs         []Dir
 	Limits       Limits
@@ -26,17 +26,17 @@ type Facts struct {
 	Unit         Unit
 	Firewall     Firewall
 
-	Release   string // of this program
-	Runs      bool   // the daemon is running
-	Ran       bool   // it has run before
-	Start     string // the command that starts it
-	ClusterID string // "" if there is none yet, or it is unknown
-	Unasked   bool   // neither the local daemon nor other nodes could be asked
-	KeyFile   string // cluster key file; "" for none
-	Old       bool   // the running daemon is of a release that cannot answer
-	OtherKey  bool   // the running daemon has another cluster key than the configuration
-	Self      *State // from the local daemon; nil if it was not asked
-	Others    []Other
+	Release    string // of this program
+	Runs       bool   // the daemon is running
+	Ran        bool   // it has run before
+	Start      string // the command that starts it
+	ClusterID  string // "" if there is none yet, or it is unknown
+	NotQueried bool   // neither the local daemon nor other nodes could be asked
+	KeyFile    string // cluster key file; "" for none
+	Old        bool   // the running daemon is of a release that cannot answer
+	OtherKey   bool   // the running daemon has another cluster key than the configuration
+	Self       *State // from the local daemon; nil if it was not asked
+	Others     []Other
 }
 
 // A Certificate is a certificate in the configuration.

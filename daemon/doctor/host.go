@@ -21,7 +21,7 @@ func checkCertificates(f Facts, found *findings) {
 }
 
 func checkPorts(f Facts, found *findings) {
-	for _, p := range f.Taken {
+	for _, p := range f.PortsInUse {
 		if p.By == "" {
 			found.fail(fmt.Sprintf("another program uses %s, which this node needs (%s)", p.Addr, p.Key), "see which: sudo ss -lntup; stop it, or choose another port")
 			continue

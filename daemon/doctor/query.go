@@ -39,7 +39,7 @@ type examiner struct {
 // try one another's ports, and records the responses in f. home reads the data directory.
 func QueryCluster(ctx context.Context, network vnet.Net, cfg config.Config, home func() datadir.Summary, f *Facts) error {
 	trust, err := certs.LoadTrust(cfg, "")
-	f.Unasked = err != nil
+	f.NotQueried = err != nil
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("this host's daemon and the other nodes, because querying them needs the cluster key: %w", err)
 	}
