@@ -1,6 +1,8 @@
-// Package daemon is the process: it builds the parts of a node from its
-// configuration, ties them together, and starts and stops them in order. Nothing
-// in it is global, so that many daemons fit into one test.
+// Package daemon runs one node from its configuration. It opens the parts, connects them, and
+// stops them in order. Nothing in it is global, so that many daemons fit into one test.
+//
+// daemon.go opens and runs a node, and stop.go stops it. master.go and volume.go connect the two
+// roles, ports.go has the ports for clients, and watch.go tells gossip and systemd how the node is.
 //
 // A stop goes in this order. The node reports that it is not ready, so that nobody
 // chooses it. It hands over the volumes whose primary it is and the leadership of the
