@@ -11,6 +11,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/progress"
 	"weedd/volume/replica"
+	"weedd/volume/store"
 	"weedd/volume/store/foreign"
 )
 
@@ -51,13 +52,38 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	if err := s.volumes.checkNotDeleted(id.Volume); err != nil {
 		return nil, err
 	}
-	if reach := s.reach(id.Volume); reach.Unread {
-		return nil, s.router.redirect(ctx, id.Volume, reach.Fenced)
+	v, err := s.opts.Store.Served(id.Volume)
+	if err == nil {
+		if reach := v.Reach(); reach.Unread {
+			return nil, s.router.redirect(ctx, id.Volume, reach.Fenced)
+		}
 	}
-	r := s.volumes.copy(id.Volume)
-	if r == nil {
-		return s.getForeign(ctx, id, readDeleted)
+	if r := s.volumes.copy(id.Volume); r != nil {
+		return s.getFromCopy(ctx, r, id, readDeleted)
 	}
+	switch v := v.(type) {
+	case *store.Volume: // its copy does not run, or not yet
+		if s.adopter.awaitCopy(ctx, id.Volume) {
+			return s.Get(ctx, id, readDeleted)
+		}
+	case *foreign.Volume:
+		if s.isLeftover(ctx, id.Volume) {
+			break
+		}
+		if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
+			return nil, err
+		}
+		if v.IsErasureCoded() {
+			return s.getFromForeignShards(ctx, v, id, readDeleted)
+		}
+		return s.getFromForeign(ctx, v, id, readDeleted)
+	}
+	return nil, s.router.redirect(ctx, id.Volume, nil)
+}
+
+// getFromCopy reads from the copy r of ours. It sends the reader to other nodes if r is behind,
+// or the file is damaged here.
+func (s *Server) getFromCopy(ctx context.Context, r *replica.Replica, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	if err := s.redirectIfBehind(ctx, r, id.Volume); err != nil {
 		if now := s.volumes.copy(id.Volume); now != r { // another copy on this node took its place
 			return s.Get(ctx, id, readDeleted)
@@ -168,30 +194,22 @@ func (s *Server) retryGet(ctx context.Context, r *replica.Replica, id volume.Fil
 	}
 }
 
-// getForeign reads from a volume of which this node has no copy of ours. It reads foreign
-// files if there are any here, and otherwise names other nodes.
-func (s *Server) getForeign(ctx context.Context, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	served, err := s.opts.Store.Served(id.Volume)
-	v, isForeign := served.(*foreign.Volume)
-	if err == nil && !isForeign && s.adopter.awaitCopy(ctx, id.Volume) {
+// getFromForeignShards reads from a volume that SeaweedFS has erasure-coded. It starts over if
+// the volume is adopted meanwhile.
+func (s *Server) getFromForeignShards(ctx context.Context, v *foreign.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
+	ctx, cancel := s.router.limitHold(ctx)
+	defer cancel()
+	n, err := s.foreignShards.get(ctx, v, id, readDeleted)
+	if errors.Is(err, errAdopted) {
 		return s.Get(ctx, id, readDeleted)
 	}
-	if !isForeign || s.isLeftover(ctx, id.Volume) {
-		return nil, s.router.redirect(ctx, id.Volume, nil)
-	}
-	if err := needle.Reserve(ctx, v.Memory(id.Key, readDeleted)); err != nil {
-		return nil, err
-	}
-	if v.IsErasureCoded() {
-		ctx, cancel := s.router.limitHold(ctx)
-		defer cancel()
-		n, err := s.foreignShards.get(ctx, v, id, readDeleted)
-		if errors.Is(err, errAdopted) {
-			return s.Get(ctx, id, readDeleted)
-		}
-		s.repairFileIfCorrupt(id, err)
-		return n, err
-	}
+	s.repairFileIfCorrupt(id, err)
+	return n, err
+}
+
+// getFromForeign reads from the .dat of a foreign volume. It starts over if the volume is adopted
+// meanwhile. After other errors it sends the reader to other nodes, if they may know better.
+func (s *Server) getFromForeign(ctx context.Context, v *foreign.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
 	n, readErr := v.Get(id.Key, id.Cookie, s.opts.Now(), readDeleted)
 	if readErr == nil || v.Disowned() && errors.Is(readErr, volume.ErrNotFound) { // the other copies are like this one
 		return n, readErr

@@ -9,6 +9,7 @@ import (
 	"weedd/volume/needle"
 	"weedd/volume/replica"
 	"weedd/volume/store"
+	"weedd/volume/store/foreign"
 )
 
 // The methods in this file serve a volume's files, or records by their offset, to backups
@@ -30,15 +31,18 @@ func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (store.Served, e
 		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, reach.Fenced)
 	}
 	r := s.volumes.copy(id)
-	_, ours := v.(*store.Volume)
-	if r == nil && ours && s.adopter.awaitCopy(ctx, id) {
-		return s.LocalVolume(ctx, id)
-	}
-	switch {
-	case r == nil && (ours || s.isLeftover(ctx, id)):
+	if r == nil {
+		switch v.(type) {
+		case *store.Volume: // its copy does not run, or not yet
+			if s.adopter.awaitCopy(ctx, id) {
+				return s.LocalVolume(ctx, id)
+			}
+		case *foreign.Volume:
+			if !s.isLeftover(ctx, id) {
+				return v, nil
+			}
+		}
 		return nil, fmt.Errorf("%w: volume %d is kept by other nodes", volume.ErrNoVolume, id)
-	case r == nil:
-		return v, nil
 	}
 	if r.Standing() == replica.Unknown {
 		_, _ = s.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
