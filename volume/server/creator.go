@@ -29,51 +29,51 @@ type creator struct {
 }
 
 // createCopy creates the copy h, which e orders, and runs it.
-func (mk *creator) createCopy(e volume.Entry, h volume.Holder) {
-	if next, moves := e.Successor(mk.opts.Node); moves && next == h {
-		mk.setUpSuccessor(e, h)
+func (cr *creator) createCopy(e volume.Entry, h volume.Holder) {
+	if next, moves := e.Successor(cr.opts.Node); moves && next == h {
+		cr.setUpSuccessor(e, h)
 		return
 	}
-	fresh, err := mk.createFiles(e, h)
+	fresh, err := cr.createFiles(e, h)
 	if err != nil {
-		mk.reportFailure(e, h, err)
+		cr.reportFailure(e, h, err)
 		return
 	}
-	mk.runner.serveCreatedLocked(e, fresh)
+	cr.runner.serveCreatedLocked(e, fresh)
 }
 
 // createFiles creates the files of the copy h.
-func (mk *creator) createFiles(e volume.Entry, h volume.Holder) (*store.Volume, error) {
-	beside, err := mk.clearOldCopies(e, h)
+func (cr *creator) createFiles(e volume.Entry, h volume.Holder) (*store.Volume, error) {
+	beside, err := cr.clearOldCopies(e, h)
 	if err != nil {
 		return nil, err
 	}
-	create := mk.opts.Store.Create
+	create := cr.opts.Store.Create
 	if beside {
-		create = mk.opts.Store.CreateBeside
+		create = cr.opts.Store.CreateBeside
 	}
-	made, err := create(e.Volume, mk.localSpec(e), h.Copy)
+	created, err := create(e.Volume, cr.localSpec(e), h.Copy)
 	if err != nil {
 		return nil, fmt.Errorf("create copy %s of volume %d: %w", h.Copy, e.Volume, err)
 	}
-	return made, nil
+	return created, nil
 }
 
 // reportFailure reports why the copy h could not be created. An old copy that could not be removed runs
 // again, so that it is reported, and dropped later.
-func (mk *creator) reportFailure(e volume.Entry, h volume.Holder, err error) {
-	if old, err := mk.opts.Store.Volume(e.Volume); err == nil && old.CopyID() != h.Copy {
-		mk.runner.serveLocked(old)
+func (cr *creator) reportFailure(e volume.Entry, h volume.Holder, err error) {
+	if old, err := cr.opts.Store.Volume(e.Volume); err == nil && old.CopyID() != h.Copy {
+		cr.runner.serveLocked(old)
 	}
 	if errors.Is(err, volume.ErrStale) {
-		mk.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
+		cr.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return
 	}
-	if next, moves := e.Successor(mk.opts.Node); moves && next == h {
-		mk.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
+	if next, moves := e.Successor(cr.opts.Node); moves && next == h {
+		cr.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
 		return
 	}
-	mk.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: err.Error()})
+	cr.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: err.Error()})
 }
 
 // clearOldCopies records the copy h in the ledger before it is created, and clears its place. In the
@@ -81,26 +81,26 @@ func (mk *creator) reportFailure(e volume.Entry, h volume.Holder, err error) {
 // the foreign files that the volume was adopted from. beside means that a copy on a fenced
 // disk had to stay, so that h must be created in another directory. volume.ErrStale means that a
 // later entry has ordered another copy.
-func (mk *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, err error) {
-	if err := mk.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
+func (cr *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, err error) {
+	if err := cr.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
 		return false, err
 	}
 	why := fmt.Sprintf("replaced by copy %s at epoch %d, version %d of the volume", h.Copy, e.Epoch, e.Version)
-	if mk.mayBeLastCopy(e) {
+	if cr.mayBeLastCopy(e) {
 		return false, errors.New("this node keeps its old copy, because no copy in sync responds")
 	}
-	mk.runner.closeSuccessorLocked(e.Volume)
-	if err := mk.runner.closeCopyLocked(e.Volume); err != nil && mk.reach(e.Volume).Fenced == nil {
+	cr.runner.closeSuccessorLocked(e.Volume)
+	if err := cr.runner.closeCopyLocked(e.Volume); err != nil && cr.reach(e.Volume).Fenced == nil {
 		return false, err
 	}
-	ours, blocked := mk.opts.Store.Here(e.Volume)
+	ours, blocked := cr.opts.Store.Here(e.Volume)
 	if blocked {
 		ours = append(ours, 0)
 	}
 	for _, old := range ours {
-		switch err := mk.removeOldCopy(e, old, why); {
+		switch err := cr.removeOldCopy(e, old, why); {
 		case old != 0 && errors.Is(err, volume.ErrUnavailable): // it is dropped if its disk comes back
-			mk.log.Warn("an old copy stays on a disk that cannot be used; the new one goes to another", "volume", e.Volume, "copy", old, "err", err)
+			cr.log.Warn("an old copy stays on a disk that cannot be used; the new one goes to another", "volume", e.Volume, "copy", old, "err", err)
 			beside = true
 		case err != nil:
 			return false, err
@@ -112,20 +112,20 @@ func (mk *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool,
 // mayBeLastCopy reports whether the copy that is served here has records, and no copy in sync responds.
 // The leader may not know yet that their nodes are gone. No new copy can be filled then, and the
 // old one may be all that is left to promote.
-func (mk *creator) mayBeLastCopy(e volume.Entry) bool {
-	r := mk.volumes.copy(e.Volume)
+func (cr *creator) mayBeLastCopy(e volume.Entry) bool {
+	r := cr.volumes.copy(e.Volume)
 	if r == nil || e.State == volume.StateNew {
 		return false
 	}
-	if rep := mk.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= format.SuperBlockSize {
+	if rep := cr.reporter.withDiskState(r.Report()); rep.State != volume.CopyHealthy || rep.Size <= format.SuperBlockSize {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(mk.ctx, verifyTimeout)
+	ctx, cancel := context.WithTimeout(cr.ctx, verifyTimeout)
 	defer cancel()
 	for {
 		for _, h := range e.InSync {
 			limited, stop := context.WithTimeout(ctx, verifyTimeout/time.Duration(len(e.InSync)))
-			_, err := mk.holders.verify(limited, e.Volume, h, 0)
+			_, err := cr.holders.verify(limited, e.Volume, h, 0)
 			if stop(); err == nil {
 				return false
 			}
@@ -139,32 +139,32 @@ func (mk *creator) mayBeLastCopy(e volume.Entry) bool {
 }
 
 // removeOldCopy deletes an old copy if it is redundant, and else sets it aside with the note why.
-func (mk *creator) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
+func (cr *creator) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
 	d := volume.Drop{Volume: e.Volume, Copy: old, Epoch: e.Epoch, Keep: e.InSync}
-	if mk.isRedundant(e, d) {
-		return mk.remover.remove(d)
+	if cr.isRedundant(e, d) {
+		return cr.remover.remove(d)
 	}
-	if err := mk.opts.Store.SetAsideCopy(d.Volume, old, why); err != nil {
+	if err := cr.opts.Store.SetAsideCopy(d.Volume, old, why); err != nil {
 		return fmt.Errorf("set aside copy %s of volume %d: %w", old, d.Volume, err)
 	}
-	mk.log.Warn("copy set aside", "volume", d.Volume, "copy", old, "epoch", d.Epoch)
+	cr.log.Warn("copy set aside", "volume", d.Volume, "copy", old, "epoch", d.Epoch)
 	return nil
 }
 
 // isRedundant reports whether rule R14 allows d. That is so if the copy left a healthy volume, and
 // its node gets a new copy before the leader has ordered the drop.
-func (mk *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
-	v := mk.besideCopy(d.Volume, d.Copy)
-	if served, err := mk.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
+func (cr *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
+	v := cr.besideCopy(d.Volume, d.Copy)
+	if served, err := cr.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
 		v = served
 	}
 	if v == nil || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(mk.ctx, verifyTimeout)
+	ctx, cancel := context.WithTimeout(cr.ctx, verifyTimeout)
 	defer cancel()
 	for {
-		_, err := mk.remover.checkRedundant(ctx, d, v)
+		_, err := cr.remover.checkRedundant(ctx, d, v)
 		if err == nil || differs(err) {
 			return err == nil
 		}
@@ -177,33 +177,33 @@ func (mk *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
 }
 
 // setUpSuccessor creates the copy h, which e orders, in another directory than the one served.
-func (mk *creator) setUpSuccessor(e volume.Entry, h volume.Holder) {
-	v := mk.besideCopy(e.Volume, h.Copy)
+func (cr *creator) setUpSuccessor(e volume.Entry, h volume.Holder) {
+	v := cr.besideCopy(e.Volume, h.Copy)
 	if v == nil {
-		v = mk.createSuccessor(e, h)
+		v = cr.createSuccessor(e, h)
 	}
-	switch from := mk.strandedPrimary(e); {
+	switch from := cr.strandedPrimary(e); {
 	case v == nil:
 	case from != nil:
-		mk.rescue(e, from, v)
+		cr.rescue(e, from, v)
 	default:
-		mk.runner.startSuccessorLocked(e, v)
+		cr.runner.startSuccessorLocked(e, v)
 	}
 }
 
 // createSuccessor creates the files of the copy h; nil if that fails.
-func (mk *creator) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
-	err := mk.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+func (cr *creator) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
+	err := cr.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
 	if err != nil {
-		mk.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
+		cr.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return nil
 	}
-	v, err := mk.opts.Store.CreateBeside(e.Volume, mk.localSpec(e), h.Copy)
+	v, err := cr.opts.Store.CreateBeside(e.Volume, cr.localSpec(e), h.Copy)
 	if err != nil {
-		mk.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
+		cr.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
 		return nil
 	}
-	mk.log.Info("started moving the volume to another directory", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "dir", v.Dir())
+	cr.log.Info("started moving the volume to another directory", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "dir", v.Dir())
 	return v
 }
 
@@ -221,29 +221,29 @@ const (
 // rescue takes one step in filling the successor to from the stranded copy. When to has
 // everything, the primary asks for it to be added, as in any move (rule R9). The volume is
 // locked, so the entry that rescue obeys waits, and then leads to the next step.
-func (mk *creator) rescue(e volume.Entry, from, to *store.Volume) {
-	h := volume.Holder{Node: mk.opts.Node, Copy: to.CopyID()}
+func (cr *creator) rescue(e volume.Entry, from, to *store.Volume) {
+	h := volume.Holder{Node: cr.opts.Node, Copy: to.CopyID()}
 	done, err := to.TakeFrom(from, rescueStep)
 	if err != nil && !done && !volume.IsAny(err, volume.ErrNoSpace, volume.ErrUnavailable) {
-		mk.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
+		cr.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
 		return
 	}
 	if done && err == nil {
-		ctx, cancel := context.WithTimeout(mk.ctx, 10*rescueRetryAfter)
+		ctx, cancel := context.WithTimeout(cr.ctx, 10*rescueRetryAfter)
 		defer cancel()
 		var next volume.Entry
-		next, err = mk.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch,
-			From: volume.Holder{Node: mk.opts.Node, Copy: from.CopyID()}, Copies: []volume.Holder{h}})
+		next, err = cr.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch,
+			From: volume.Holder{Node: cr.opts.Node, Copy: from.CopyID()}, Copies: []volume.Holder{h}})
 		if next.Version > e.Version {
 			e, err = next, nil
 		}
 	}
 	if err != nil {
-		mk.log.Warn("cannot move the volume off its read-only disk yet", "volume", e.Volume, "err", err)
+		cr.log.Warn("cannot move the volume off its read-only disk yet", "volume", e.Volume, "err", err)
 		select {
-		case <-mk.ctx.Done():
+		case <-cr.ctx.Done():
 		case <-time.After(rescueRetryAfter):
 		}
 	}
-	mk.runner.reconcile(e)
+	cr.runner.reconcile(e)
 }

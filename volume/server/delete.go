@@ -98,15 +98,15 @@ func (d *pendingDeletions) recordOutcomes(res []volume.Deleted, err error, repea
 	if err != nil {
 		return err
 	}
-	left := 0
+	remaining := 0
 	for i, r := range res {
 		unknown := errors.Is(r.Err, volume.ErrOutcomeUnknown)
 		if unknown || isRetryable(r.Err) {
 			if unknown || err == nil {
 				err = r.Err
 			}
-			d.Files[left], d.at[left] = d.Files[i], d.at[i]
-			left++
+			d.Files[remaining], d.at[remaining] = d.Files[i], d.at[i]
+			remaining++
 			continue
 		}
 		if repeated && errors.Is(r.Err, volume.ErrNotFound) {
@@ -114,7 +114,7 @@ func (d *pendingDeletions) recordOutcomes(res []volume.Deleted, err error, repea
 		}
 		d.out[d.at[i]] = r
 	}
-	d.Files, d.at = d.Files[:left], d.at[:left]
+	d.Files, d.at = d.Files[:remaining], d.at[:remaining]
 	return err
 }
 
@@ -133,14 +133,14 @@ func (s *Server) deletePending(ctx context.Context, d *pendingDeletions) {
 			d.failAll(err)
 			return
 		}
-		left := 0
+		remaining := 0
 		for i, r := range res {
 			if d.out[d.at[i]] = r; err != nil || errors.Is(r.Err, errAdopted) {
-				d.Files[left], d.at[left] = d.Files[i], d.at[i]
-				left++
+				d.Files[remaining], d.at[remaining] = d.Files[i], d.at[i]
+				remaining++
 			}
 		}
-		if d.Files, d.at = d.Files[:left], d.at[:left]; left == 0 {
+		if d.Files, d.at = d.Files[:remaining], d.at[:remaining]; remaining == 0 {
 			return
 		}
 	}

@@ -96,11 +96,11 @@ func (s *Server) Newest(ctx context.Context, id volume.ID, key volume.Key) (n *n
 		}
 		row, ok = v.Lookup(key)
 	}
-	switch coded := store.AsForeignShards(v); {
+	switch shards := store.AsForeignShards(v); {
 	case !ok || row.Deleted():
 		err = volume.ErrNotFound
-	case coded != nil:
-		n, err = s.foreignShards.newest(ctx, coded, key)
+	case shards != nil:
+		n, err = s.foreignShards.newest(ctx, shards, key)
 	default:
 		n, err = v.ReadWithoutData(row)
 	}

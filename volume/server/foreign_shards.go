@@ -146,15 +146,15 @@ func (r *shardSet) isDeleted() bool {
 // isDeletionFinal reports whether the deletion is final: all nodes that may not know of it,
 // including those that cannot be reached, have too few shards together to read the file.
 func (r *shardSet) isDeletionFinal() bool {
-	known, rest := uint32(0), uint32(0)
+	informed, uninformed := uint32(0), uint32(0)
 	for _, h := range r.holders {
 		if h.knowsDeletion {
-			known |= h.Here
+			informed |= h.Here
 		} else {
-			rest |= h.Here
+			uninformed |= h.Here
 		}
 	}
-	return !r.own.Enough(r.own.All()&^known | rest)
+	return !r.own.Enough(r.own.All()&^informed | uninformed)
 }
 
 // Has implements erasure.Far.
@@ -253,7 +253,7 @@ func (fs *foreignShards) queryHolders(ctx context.Context, r *shardSet, nodes []
 // get reads a file of a volume in shards. It waits while too few shards can be
 // reached, for as long as ctx allows. After errAdopted the read has to start over.
 func (fs *foreignShards) get(ctx context.Context, v *foreign.Volume, id volume.FileID, readDeleted bool) (*needle.Needle, error) {
-	_, known := v.Lookup(id.Key)
+	_, indexed := v.Lookup(id.Key)
 	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
 			return nil, errAdopted
@@ -266,7 +266,7 @@ func (fs *foreignShards) get(ctx context.Context, v *foreign.Volume, id volume.F
 			return n, err
 		}
 		r, err := fs.findShards(ctx, v, id.Key, false)
-		if !known && !errors.Is(err, volume.ErrNoVolume) {
+		if !indexed && !errors.Is(err, volume.ErrNoVolume) {
 			return nil, volume.ErrNotFound // the index is whole on every node
 		}
 		if err == nil && r.isDeleted() && !readDeleted {
@@ -369,10 +369,10 @@ func (fs *foreignShards) deleteOne(ctx context.Context, v *foreign.Volume, f vol
 	id := volume.FileID{Volume: v.ID(), Key: f.Key, Cookie: f.Cookie}
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
-	began := false
+	partlyRecorded := false
 	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
-			if began {
+			if partlyRecorded {
 				return 0, fmt.Errorf("%w: delete %s: %v", volume.ErrOutcomeUnknown, id, errAdopted)
 			}
 			return 0, errAdopted
@@ -387,20 +387,20 @@ func (fs *foreignShards) deleteOne(ctx context.Context, v *foreign.Volume, f vol
 			}
 		}
 		if err == nil {
-			wasDeleted := r.isDeleted() && !began
+			wasDeleted := r.isDeleted() && !partlyRecorded
 			if err = fs.spreadDeletion(ctx, r); err == nil && wasDeleted {
 				return 0, fmt.Errorf("%w: file %s", volume.ErrNotFound, id)
 			}
 			if err == nil {
 				return size, nil
 			}
-			began = began || !wasDeleted && errors.Is(err, volume.ErrOutcomeUnknown)
+			partlyRecorded = partlyRecorded || !wasDeleted && errors.Is(err, volume.ErrOutcomeUnknown)
 		}
 		if !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrOutcomeUnknown) {
 			return 0, err
 		}
 		if !fs.router.awaitRetry(ctx, id.Volume, &wait) {
-			if began {
+			if partlyRecorded {
 				err = fmt.Errorf("%w: delete %s: %v", volume.ErrOutcomeUnknown, id, err)
 			}
 			return 0, err
@@ -421,10 +421,10 @@ func (fs *foreignShards) deleteByKey(ctx context.Context, v *foreign.Volume, fil
 	}
 	ctx, cancel := fs.router.limitHold(ctx)
 	defer cancel()
-	began := false
+	partlyRecorded := false
 	for wait := retryMin; ; {
 		if fs.isAdopted(ctx, v) {
-			if began {
+			if partlyRecorded {
 				return fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, v.ID(), errAdopted)
 			}
 			return errAdopted
@@ -440,12 +440,12 @@ func (fs *foreignShards) deleteByKey(ctx context.Context, v *foreign.Volume, fil
 			}
 			err = fs.spreadDeletion(ctx, r)
 		}
-		began = began || errors.Is(err, volume.ErrOutcomeUnknown)
+		partlyRecorded = partlyRecorded || errors.Is(err, volume.ErrOutcomeUnknown)
 		if !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, volume.ErrOutcomeUnknown) {
 			return err
 		}
 		if !fs.router.awaitRetry(ctx, v.ID(), &wait) {
-			if began {
+			if partlyRecorded {
 				err = fmt.Errorf("%w: delete from volume %d: %v", volume.ErrOutcomeUnknown, v.ID(), err)
 			}
 			return err

@@ -30,7 +30,7 @@ type holderClient struct {
 // localHolder answers for a holder on this node, as during a move between directories.
 type localHolder interface {
 	VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyID, at int64) (Verification, error)
-	ShardsHere(ask ShardRequest) (ShardResponse, error)
+	ShardsHere(req ShardRequest) (ShardResponse, error)
 }
 
 func (hc *holderClient) verify(ctx context.Context, id volume.ID, h volume.Holder, at int64) (Verification, error) {

@@ -61,10 +61,10 @@ func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 func (jn *joiner) run(ctx context.Context, j *shardJoin) {
 	defer j.cancel()
 	for tries := 0; ; tries++ {
-		made, err := jn.build(ctx, j)
+		built, err := jn.build(ctx, j)
 		jn.metrics.countCodingStep(StepJoin, err)
 		if err == nil || ctx.Err() != nil || !isWaiting(err) {
-			jn.finish(ctx, j, made, err)
+			jn.finish(ctx, j, built, err)
 			return
 		}
 		jn.reportProgress(j, err)
@@ -80,7 +80,7 @@ func (jn *joiner) run(ctx context.Context, j *shardJoin) {
 
 // finish runs the copy that was created, or removes it if it is not wanted any more. err
 // says why there is none.
-func (jn *joiner) finish(ctx context.Context, j *shardJoin, made *store.Volume, err error) {
+func (jn *joiner) finish(ctx context.Context, j *shardJoin, built *store.Volume, err error) {
 	id := j.id
 	jn.runner.lock(id)
 	defer jn.runner.unlock(id)
@@ -99,14 +99,14 @@ func (jn *joiner) finish(ctx context.Context, j *shardJoin, made *store.Volume, 
 		jn.creator.reportFailure(e, j.copy, err)
 		return
 	case wanted && j.isSuccessor:
-		jn.runner.startSuccessorLocked(e, made)
+		jn.runner.startSuccessorLocked(e, built)
 		return
 	case wanted:
-		jn.runner.serveCreatedLocked(e, made)
+		jn.runner.serveCreatedLocked(e, built)
 		return
 	}
 	jn.log.Info("copy being built from shards is no longer needed", "volume", id, "copy", j.copy.Copy)
-	if made != nil {
+	if built != nil {
 		if err := jn.opts.Store.Remove(id, j.copy.Copy); err != nil {
 			jn.log.Warn("cannot remove a copy that is no longer needed", "volume", id, "copy", j.copy.Copy, "err", err)
 		}

@@ -31,7 +31,7 @@ func New(o Options) *Server {
 		s.log.Info("volume is foreign (not adopted by weedd): served for reads only", "volume", v.ID())
 	}
 	for _, v := range o.Store.Volumes() {
-		r := s.open(v)
+		r := s.openReplica(v)
 		s.volumes.update(v.ID(), func(st *volumeState) { st.copy = r })
 	}
 	if o.Elsewhere != nil {
@@ -60,7 +60,7 @@ func (s *Server) createParts() {
 	s.gauges = newGauges(ev, s.reporter, s.scrubber)
 	s.heartbeat = &heartbeat{env: ev, volumes: volumes, reporter: s.reporter, obey: s.obey, restart: newSignal()}
 
-	s.runner = &runner{env: ev, volumes: volumes, open: s.open, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
+	s.runner = &runner{env: ev, volumes: volumes, open: s.openReplica, onGone: s.coder.forget, reconcile: func(e volume.Entry) { s.reconciler.reconcile(e) }}
 	s.reviver = &reviver{env: ev, volumes: volumes, runner: s.runner}
 	remover := &remover{env: ev, volumes: volumes, holders: s.holders}
 	s.dropper = &dropper{env: ev, volumes: volumes, runner: s.runner, remover: remover, wakeup: newSignal()}
@@ -71,8 +71,8 @@ func (s *Server) createParts() {
 		creating: make(chan struct{}, parallelCreations)}
 }
 
-// open starts the runtime of one copy.
-func (s *Server) open(v *store.Volume) (r *replica.Replica) {
+// openReplica starts the runtime of one copy.
+func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 	id := v.ID()
 	r = replica.New(replica.Options{
 		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,

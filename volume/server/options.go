@@ -18,7 +18,7 @@ import (
 type Store interface {
 	Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
 	// CreateFromShards creates a copy from shards on other nodes, completely or not at all.
-	CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, keep uint32, from store.Source, beside bool) (*store.Volume, error)
+	CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, shards uint32, from store.Source, beside bool) (*store.Volume, error)
 	// Volume returns a copy of ours, Foreign a foreign volume, and Served either. The error is
 	// volume.ErrNoVolume.
 	Volume(id volume.ID) (*store.Volume, error)
@@ -69,7 +69,7 @@ type Master interface {
 	// Beat holds one stream to the leader until it breaks or ctx ends.
 	Beat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error
 	// Ask returns the entry now in effect, also along with volume.ErrStale.
-	Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error)
+	Ask(ctx context.Context, req volume.Ask) (volume.Entry, error)
 	// Locate asks the masters for a volume's entry and the nodes of its holders. It returns
 	// an entry newer than version past if any of them has one.
 	Locate(ctx context.Context, id volume.ID, past uint64) (volume.Entry, []volume.Node, error)
@@ -95,12 +95,12 @@ type Remote interface {
 	Dial(ctx context.Context, node volume.Node) (replica.Link, error)
 	// Survey and Record read the foreign copy of a volume that has this fingerprint. With fingerprint 0,
 	// Survey reads our own copy.
-	Survey(ctx context.Context, node volume.Node, id volume.ID, print uint64) ([]foreign.SurveyRow, error)
-	Record(ctx context.Context, node volume.Node, id volume.ID, print uint64, row foreign.SurveyRow) ([]byte, error)
+	Survey(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64) ([]foreign.SurveyRow, error)
+	Record(ctx context.Context, node volume.Node, id volume.ID, fingerprint uint64, row foreign.SurveyRow) ([]byte, error)
 	// ForeignShards asks another holder of SeaweedFS's shards, see ForeignShardsHere.
-	ForeignShards(ctx context.Context, node volume.Node, ask ForeignShardRequest) (ForeignShardResponse, error)
+	ForeignShards(ctx context.Context, node volume.Node, req ForeignShardRequest) (ForeignShardResponse, error)
 	// Shards asks another holder of a volume whose prefix is in shards, see ShardsHere.
-	Shards(ctx context.Context, node volume.Node, ask ShardRequest) (ShardResponse, error)
+	Shards(ctx context.Context, node volume.Node, req ShardRequest) (ShardResponse, error)
 }
 
 // Options configure a Server. The field comments say what a zero duration means.

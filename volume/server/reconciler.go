@@ -65,12 +65,12 @@ func (rc *reconciler) reconcileLocked(e volume.Entry) (toCreate volume.Holder) {
 	rc.runner.serveSuccessorLocked(e, h.Copy)
 	v, _ := rc.opts.Store.Served(e.Volume) // nil if there is none
 	f, isForeign := v.(*foreign.Volume)
-	changed := inSync && isForeign && f.Disowned() && f.FormerCopyID() == h.Copy
-	if isForeign && !changed && e.State != volume.StateNew {
+	overwritten := inSync && isForeign && f.Disowned() && f.FormerCopyID() == h.Copy
+	if isForeign && !overwritten && e.State != volume.StateNew {
 		rc.router.markSuperseded(e)
 	}
 	switch {
-	case changed:
+	case overwritten:
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyLost, Changed: true, Dir: v.Dir(), Reason: changedReason})
 
 	case named && inSync && e.State == volume.StateNew && e.Adopted() && (v == nil || v.CopyID() != h.Copy):
@@ -105,9 +105,9 @@ func (rc *reconciler) learn(e volume.Entry) {
 // for a new volume or a joining copy, and never for a copy that the ledger says was created
 // before: what that had acknowledged is gone, so it must not count under the same id.
 func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v store.Served) (create bool) {
-	made := rc.opts.Ledger.Made(e.Volume, h.Copy)
+	createdBefore := rc.opts.Ledger.Made(e.Volume, h.Copy)
 	was := rc.volumes.state(e.Volume).lost
-	if was != nil && was.Copy == h.Copy && (was.State == volume.CopyLost || made) {
+	if was != nil && was.Copy == h.Copy && (was.State == volume.CopyLost || createdBefore) {
 		return false
 	}
 	_, blocked := rc.opts.Store.Here(e.Volume)
@@ -117,7 +117,7 @@ func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync b
 	case inSync && e.State != volume.StateNew:
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "no copy with this id is on this node"})
 		rc.learn(e)
-	case made:
+	case createdBefore:
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyLost, Reason: "this node created the copy earlier, but its files are gone"})
 		rc.learn(e)
 	case blocked && !rc.adoptedFrom(e, v):

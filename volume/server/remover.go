@@ -42,7 +42,7 @@ func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Vo
 	}
 	e, err = rm.checkRedundant(ctx, d, v)
 	switch {
-	case differs(err) && rm.contests(e, v):
+	case differs(err) && rm.mayProveRestore(e, v):
 		return e, nil, fmt.Errorf("%w: it has committed data that the other copies lack, and is to join them again", volume.ErrStale)
 	case differs(err):
 		return e, rm.setAside(err), nil
@@ -136,11 +136,11 @@ func compactedFrom(other, mine Verification, v *store.Volume) bool {
 	})
 }
 
-// contests reports whether the copy v, which is to be dropped and differs from the copies of e,
+// mayProveRestore reports whether the copy v, which is to be dropped and differs from the copies of e,
 // may prove that these went back in time (rule R25). It stays then, and the leader lets it join
 // again, so that the primary compares the two. A volume in shards has no place for it, and
 // a copy that has only shards of the prefix cannot join whole ones.
-func (rm *remover) contests(e volume.Entry, v *store.Volume) bool {
+func (rm *remover) mayProveRestore(e volume.Entry, v *store.Volume) bool {
 	r := rm.volumes.copy(e.Volume)
 	if _, _, another := e.Holder(rm.opts.Node); another || r == nil || r.Self().Copy != v.CopyID() || e.Coding != nil {
 		return false

@@ -258,17 +258,17 @@ func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 	ctx, cancel := rt.limitHold(ctx)
 	defer cancel()
 	var unknown, last error
-	var after, unknownIn volume.Epoch // of the first and the last attempt with an unknown outcome
+	var firstUnknown, lastUnknown volume.Epoch // of the first and the last attempt with an unknown outcome
 	fresh := false
 	for wait := retryMin; ; {
 		t, err := rt.findPrimary(ctx, id, fresh)
-		if err == nil && (unknown == nil || t.entry.Epoch > unknownIn) {
-			if err = rt.attemptAt(ctx, t, after, do); err == nil {
+		if err == nil && (unknown == nil || t.entry.Epoch > lastUnknown) {
+			if err = rt.attemptAt(ctx, t, firstUnknown, do); err == nil {
 				return nil
 			}
 			if errors.Is(err, volume.ErrOutcomeUnknown) {
-				unknown, unknownIn = err, t.entry.Epoch
-				after = cmp.Or(after, unknownIn)
+				unknown, lastUnknown = err, t.entry.Epoch
+				firstUnknown = cmp.Or(firstUnknown, lastUnknown)
 			}
 		}
 		if err != nil && !isRetryable(err) && unknown == nil {

@@ -99,12 +99,12 @@ func (s *Service) CopyFile(q *volumepb.CopyFileRequest, stream grpc.ServerStream
 	}
 	out := &fileSender{s: s, stream: timedStream[volumepb.CopyFileResponse]{stream, sendTimeout}, remaining: q.StopOffset}
 	v, err := s.copyToSend(ctx, id)
-	switch coded := store.AsForeignShards(v); {
+	switch shards := store.AsForeignShards(v); {
 	case err != nil:
-	case (coded != nil) != q.IsEcVolume:
+	case (shards != nil) != q.IsEcVolume:
 		err = volume.ErrNoVolume
-	case coded != nil:
-		err = sendForeignShardFile(coded, q.Ext, out)
+	case shards != nil:
+		err = sendForeignShardFile(shards, q.Ext, out)
 	default:
 		err = sendVolumeFile(v, q, out)
 	}

@@ -43,13 +43,13 @@ type Node interface {
 	// FetchHere reads one whole record of a copy of this node.
 	FetchHere(id volume.ID, p server.RecordRef) ([]byte, error)
 	// SurveyHere and RecordHere read the foreign copy with this fingerprint.
-	SurveyHere(ctx context.Context, id volume.ID, print uint64) ([]foreign.SurveyRow, error)
-	RecordHere(id volume.ID, print uint64, row foreign.SurveyRow) ([]byte, error)
+	SurveyHere(ctx context.Context, id volume.ID, fingerprint uint64) ([]foreign.SurveyRow, error)
+	RecordHere(id volume.ID, fingerprint uint64, row foreign.SurveyRow) ([]byte, error)
 	// ForeignShardsHere responds about SeaweedFS's shards of a volume.
-	ForeignShardsHere(ask server.ForeignShardRequest) (server.ForeignShardResponse, error)
+	ForeignShardsHere(req server.ForeignShardRequest) (server.ForeignShardResponse, error)
 	// ShardsHere returns what this node has of a volume whose prefix is in
 	// shards.
-	ShardsHere(ask server.ShardRequest) (server.ShardResponse, error)
+	ShardsHere(req server.ShardRequest) (server.ShardResponse, error)
 }
 
 // Limits bound how much memory the requests of other nodes may take here.
