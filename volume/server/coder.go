@@ -226,6 +226,8 @@ func (cd *coder) nextStep(e volume.Entry) (v *store.Volume, step CodingStep, err
 	return v, step, err
 }
 
+// runStep carries out one step for the copy r with the files v. It ends with errStepObsolete
+// if a newer entry no longer calls for the step.
 func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volume, e volume.Entry, step CodingStep) error {
 	checkNeeded := func() error {
 		if _, now, err := cd.nextStep(r.Entry()); err != nil || now != step || cd.volumes.copy(e.Volume) != r {

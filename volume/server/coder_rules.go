@@ -28,6 +28,7 @@ const (
 // CodingStep is what a copy has to do next.
 type CodingStep string
 
+// The steps. Their values are labels of a metric.
 const (
 	StepNone    CodingStep = ""
 	StepEncode  CodingStep = "make"

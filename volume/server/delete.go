@@ -53,6 +53,7 @@ func (s *Server) DeleteMany(ctx context.Context, ids []volume.FileID, rule volum
 	return out
 }
 
+// deleteTogether groups ids by volume, and deletes from the volumes in parallel.
 func (s *Server) deleteTogether(ctx context.Context, ids []volume.FileID, rule volume.DeleteRule) []volume.Deleted {
 	places := map[volume.ID][]int{}
 	for i, id := range ids {

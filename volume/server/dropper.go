@@ -113,6 +113,7 @@ func (dr *dropper) dueOrders(now time.Time) (due map[string][]volume.Drop, next 
 	return due, next
 }
 
+// dropAll tries each of the orders once, and records the outcomes in the table.
 func (dr *dropper) dropAll(ctx context.Context, drops []volume.Drop) {
 	for _, d := range drops {
 		err := dr.drop(ctx, d)

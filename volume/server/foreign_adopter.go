@@ -118,6 +118,8 @@ func (ad *adopter) nextOrder() (next *adoption) {
 	return next
 }
 
+// attempt tries once to carry out the order a. After a failure it reports that, and sets the
+// time of the next attempt.
 func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 	id := a.entry.Volume
 	err := ad.adopt(ctx, a.entry)

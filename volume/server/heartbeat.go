@@ -98,6 +98,7 @@ func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) 
 	}
 }
 
+// fullReport describes all copies and disks, and what is set aside.
 func (hb *heartbeat) fullReport() volume.Report {
 	knows := hb.volumes.discardChanges()
 	return volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Build: hb.opts.Version, Full: true, Codes: true,

@@ -33,6 +33,7 @@ type localHolder interface {
 	ShardsHere(req ShardRequest) (ShardResponse, error)
 }
 
+// verify asks the copy h for its progress and checksum; see Server.VerifyHere.
 func (hc *holderClient) verify(ctx context.Context, id volume.ID, h volume.Holder, at int64) (Verification, error) {
 	if h.Node == hc.opts.Node {
 		return hc.local.VerifyHere(ctx, id, h.Copy, at)
@@ -44,6 +45,7 @@ func (hc *holderClient) verify(ctx context.Context, id volume.ID, h volume.Holde
 	return hc.opts.Remote.Verify(ctx, n, id, h.Copy, at)
 }
 
+// survey lists the records of the copy src; see Server.SurveyHere.
 func (hc *holderClient) survey(ctx context.Context, id volume.ID, src volume.Source) ([]foreign.SurveyRow, error) {
 	n, err := hc.router.findNode(ctx, id, src.Node)
 	if err != nil {

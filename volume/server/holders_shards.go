@@ -228,6 +228,7 @@ func (hc *holderClient) checkEnoughShards(ctx context.Context, e volume.Entry) e
 	return nil
 }
 
+// add counts the shards of the holder h. Those of one that did not respond may still turn up.
 func (c *shardCensus) add(h volume.Holder, a ShardResponse, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,8 +28,8 @@ type joiner struct {
 	heavySlot chan struct{} // see coder.heavySlot
 }
 
-// start starts to create the copy h, which stores shards by e. What is in its place is set
-// aside.
+// start begins to build the copy h, to which e assigns shards. It removes what is in its place.
+// The caller holds the lock of the volume.
 func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 	next, moves := e.Successor(jn.opts.Node)
 	ctx, cancel := context.WithCancel(jn.ctx)

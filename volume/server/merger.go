@@ -93,6 +93,8 @@ func (m *merger) mergeAll(ctx context.Context) bool {
 	return len(failures) == 0
 }
 
+// merge appends to the primary r what the forked copies of e have newer, and then tells the
+// masters.
 func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) error {
 	v, err := m.opts.Store.Volume(e.Volume)
 	if err != nil {

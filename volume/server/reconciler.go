@@ -192,7 +192,7 @@ func (rc *reconciler) switchIfInSync(r *replica.Replica) {
 }
 
 // publishFrozen publishes the pending records of a frozen copy that is the only one in sync. They
-// may have been acknowledged, and no other copy can become the primary and cut them.
+// may have been acknowledged, and no other copy can become the primary and truncate them.
 func (rc *reconciler) publishFrozen(e volume.Entry) {
 	v, err := rc.opts.Store.Volume(e.Volume)
 	if err == nil && v.Frozen() && slices.Equal(e.InSync, []volume.Holder{{Node: rc.opts.Node, Copy: v.CopyID()}}) {

@@ -50,6 +50,7 @@ func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Vo
 	return e, rm.remove, err
 }
 
+// remove deletes the files of the copy that d names.
 func (rm *remover) remove(d volume.Drop) error {
 	if err := rm.opts.Store.Remove(d.Volume, d.Copy); err != nil {
 		return fmt.Errorf("remove its files: %w", err)

@@ -29,6 +29,7 @@ type reviver struct {
 // revival says since when a copy could be revived, and when that is tried next.
 type revival struct{ since, retryAt time.Time }
 
+// run checks for copies to revive, from the first full orders until ctx ends.
 func (r *reviver) run(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -80,6 +81,7 @@ func (r *reviver) needsRevival(v *store.Volume) bool {
 	return slices.Contains(e.InSync, c.Self()) && !moves && e.State != volume.StateNew
 }
 
+// revive writes the failed copy v anew, and serves the result in its place.
 func (r *reviver) revive(v *store.Volume) error {
 	id := v.ID()
 	r.runner.lock(id)

@@ -56,6 +56,7 @@ func (s *Server) disksChanged(found []store.Served) {
 // its primary.
 const flushEvery = time.Second
 
+// flushLoop writes the index rows of the copies in dir to their files, until ctx ends.
 func (s *Server) flushLoop(ctx context.Context, dir string) {
 	tick := time.NewTicker(flushEvery)
 	defer tick.Stop()

@@ -8,7 +8,7 @@ import (
 	"weedd/volume/store"
 )
 
-// runner starts and ends the copies on this node. Whoever does that, or makes, moves or
+// runner starts and ends the copies on this node. Whoever does that, or creates, moves or
 // removes files, holds the lock of the volume. Methods that need it end in Locked.
 type runner struct {
 	*env
@@ -182,6 +182,7 @@ func (rn *runner) thaw() (thawed bool) {
 	return thawed
 }
 
+// thawLocked reopens the frozen copy v, and ends what ran on its old files.
 func (rn *runner) thawLocked(v store.Served) error {
 	fresh, err := rn.opts.Store.Reopen(v)
 	if err != nil {

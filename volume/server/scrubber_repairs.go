@@ -22,6 +22,7 @@ func (sc *scrubber) repairLater(id volume.ID, err error) {
 	sc.queueRepair(store.BadPlace{Volume: id, Place: store.Place{Offset: bad.Offset}})
 }
 
+// queueRepair queues a repair, unless it is queued already or the queue is full.
 func (sc *scrubber) queueRepair(q store.BadPlace) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
@@ -95,6 +96,7 @@ func (sc *scrubber) failedRepairs() (list []store.BadPlace) {
 	return list
 }
 
+// repair replaces the damaged bytes at q by good ones from another copy.
 func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 	ctx, cancel := progress.Limit(ctx, repairTimeout)
 	defer cancel()

@@ -64,7 +64,7 @@ type shardJoin struct {
 	unrepairable bool         // damaged shards have ended the last attempt
 
 	// Only the goroutine that builds the copy uses these.
-	fetched   int64     // bytes fetched
+	fetched   int64     // bytes
 	checkedAt time.Time // when the masters were last asked for the entry
 }
 
@@ -94,7 +94,7 @@ type pendingDrop struct {
 	orderedAt   time.Time     // when the leader last sent it
 	silentUntil time.Time     // failures before this time are not worth a warning
 	retryAt     time.Time     // of the next attempt
-	backoff     time.Duration // before due
+	backoff     time.Duration // before retryAt
 }
 
 // order returns the state after the leader has sent d. A repeated order keeps its pause.

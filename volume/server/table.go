@@ -95,6 +95,7 @@ func (t *volumeTable) pruneLocked(id volume.ID, st *volumeState) {
 // copy returns the copy of a volume that is served; nil without one.
 func (t *volumeTable) copy(id volume.ID) *replica.Replica { return t.state(id).copy }
 
+// requireCopy is copy, with volume.ErrNoVolume if there is none or the volume was deleted.
 func (t *volumeTable) requireCopy(id volume.ID) (*replica.Replica, error) {
 	if err := t.checkNotDeleted(id); err != nil {
 		return nil, err
