@@ -74,9 +74,9 @@ type GenesisOptions struct {
 	// AloneAfter is how long a single founder first waits, from the start of Run, for a cluster
 	// that knows its address: this node may have lost its directory.
 	AloneAfter time.Duration
-	// DirCluster is the cluster id stored in a data directory of this node, "" for none. This node
-	// then founds no other cluster.
-	DirCluster string
+	// DirCluster returns the cluster id stored in the data directory of this node, "" for none. This
+	// node then founds no other cluster. The volume role may store one at any time. May be nil.
+	DirCluster func() string
 	// Leave removes that id from the directory, before this node promises to replace the cluster.
 	Leave    func() error
 	View     View
@@ -127,6 +127,9 @@ func OpenGenesis(o GenesisOptions) (*Genesis, error) {
 	if o.Joins == nil {
 		o.Joins = func() bool { return false }
 	}
+	if o.DirCluster == nil {
+		o.DirCluster = func() string { return "" }
+	}
 	if o.Announce == nil {
 		o.Announce = func(string) {}
 	}
@@ -171,7 +174,7 @@ func (g *Genesis) recordLocked(p *Proposal) error {
 			return fmt.Errorf("withdraw promise: %w", err)
 		}
 	} else {
-		if slices.Contains(p.Replaces, g.opt.DirCluster) {
+		if slices.Contains(p.Replaces, g.opt.DirCluster()) {
 			if err := g.opt.Leave(); err != nil {
 				return err
 			}
@@ -212,8 +215,8 @@ func (g *Genesis) Promise(p Proposal) error {
 		return fmt.Errorf("promise: %w: got round %d, but round %d is already promised", volume.ErrStale, p.Round, have.Round)
 	case have != nil && !g.mayReplace(*have, p):
 		return g.errBound("cluster " + have.ClusterID + " of node " + string(have.Proposer))
-	case !p.admits(g.opt.DirCluster):
-		return g.errBound("cluster " + g.opt.DirCluster + ", according to its data directory")
+	case !p.admits(g.opt.DirCluster()):
+		return g.errBound("cluster " + g.opt.DirCluster() + ", according to its data directory")
 	}
 	if len(p.Founders) != g.opt.Expect || !slices.Contains(p.Founders, me) {
 		return fmt.Errorf("promise: %w: node %s expects %d masters and is %v", volume.ErrBadRequest, g.opt.Self, g.opt.Expect, me)
@@ -306,7 +309,7 @@ func (g *Genesis) logWait(level slog.Level, why string) {
 
 // proposeIfFirst makes a proposal, if it is this node's turn.
 func (g *Genesis) proposeIfFirst(nodes []cluster.Node) error {
-	if id := cmp.Or(g.opt.DirCluster, otherClusterID(nodes, g.opt.Self, Proposal{}, "")); id != "" {
+	if id := cmp.Or(g.opt.DirCluster(), otherClusterID(nodes, g.opt.Self, Proposal{}, "")); id != "" {
 		g.logWait(slog.LevelInfo, g.describeAdmission(nodes, id))
 		return nil
 	}

@@ -47,6 +47,8 @@ type house struct {
 	seat    *fakeSeat
 	genesis *Genesis
 	down    bool
+
+	dirCluster string
 }
 
 func newVillage(t *testing.T, n, expect int) *village {
@@ -56,7 +58,7 @@ func newVillage(t *testing.T, n, expect int) *village {
 		h := &house{village: v, i: i, seat: &fakeSeat{id: fmt.Sprintf("raft-%d", i)}}
 		h.opt = GenesisOptions{
 			Dir: t.TempDir(), Seat: h.seat, Self: nodeName(i), Addr: fmt.Sprintf("host%d:9332", i), Expect: expect,
-			View: h, Promiser: h, Log: slog.New(slog.DiscardHandler),
+			DirCluster: func() string { return h.dirCluster }, View: h, Promiser: h, Log: slog.New(slog.DiscardHandler),
 		}
 		v.houses = append(v.houses, h)
 		h.restart()
@@ -173,8 +175,8 @@ func TestGenesisWaits(t *testing.T) {
 		"while one of three is away":            func(v *village) { v.houses[2].down = true },
 		"while there are more than expected":    func(v *village) { v.houses = append(v.houses, newVillage(v.t, 4, 3).houses[3]) },
 		"while the masters disagree on expect":  func(v *village) { v.houses[1].opt.Expect = 5; v.houses[1].restart() },
-		"while a data directory has a cluster":  func(v *village) { v.houses[0].opt.DirCluster = "old"; v.houses[0].restart() },
-		"while a founder's data has a cluster":  func(v *village) { v.houses[2].opt.DirCluster = "old"; v.houses[2].restart() },
+		"while a data directory has a cluster":  func(v *village) { v.houses[0].dirCluster = "old"; v.houses[0].restart() },
+		"while a founder's data has a cluster":  func(v *village) { v.houses[2].dirCluster = "old"; v.houses[2].restart() },
 		"while somebody has promised elsewhere": func(v *village) { v.houses[2].genesis.promise.Store(&Proposal{ClusterID: "x", Proposer: "gone"}) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,7 @@ func (g *Genesis) Leaderless() (ids []string) {
 		return nil
 	}
 	nodes, _ := g.opt.View.Watch()
-	for _, n := range append(nodes, cluster.Node{ClusterID: g.opt.DirCluster}) {
+	for _, n := range append(nodes, cluster.Node{ClusterID: g.opt.DirCluster()}) {
 		if n.ClusterID == "" || n.ClusterID == g.ClusterID() {
 			continue
 		}

@@ -27,7 +27,7 @@ func TestMastersRefoundOnlyAClusterThatIsLost(t *testing.T) {
 	}{
 		"one master":                  {1, func(*village) {}, true, ""},
 		"three masters":               {3, func(*village) {}, true, ""},
-		"one has the old id on disk":  {3, func(v *village) { v.houses[1].opt.DirCluster = "old" }, true, ""},
+		"one has the old id on disk":  {3, func(v *village) { v.houses[1].dirCluster = "old" }, true, ""},
 		"one proposed before it knew": {3, func(v *village) { g := v.guests; v.guests = nil; v.houses[0].step(); v.guests = g }, true, ""},
 		"a founder is down":           {3, func(v *village) { v.houses[1].down = true }, false, "2 masters found"},
 		"a founder has raft state":    {3, func(v *village) { v.houses[1].seat.members = []Member{{}} }, false, "weedd recover"},
@@ -58,7 +58,7 @@ func TestMastersRefoundOnlyAClusterThatIsLost(t *testing.T) {
 				t.Errorf("founded %v", v.founded)
 			}
 			for _, h := range v.houses {
-				if !tt.founds && h.genesis.ClusterID() != "" || slices.Contains(left, h.i) != (h.opt.DirCluster != "") {
+				if !tt.founds && h.genesis.ClusterID() != "" || slices.Contains(left, h.i) != (h.dirCluster != "") {
 					t.Errorf("master %d is bound to %q; left the old cluster: %v", h.i, h.genesis.ClusterID(), left)
 				}
 			}
@@ -72,7 +72,7 @@ func TestATakeoverReplacesAProposalThatIsStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newVillage(t, 3, 3)
 		asked := v.houses[2]
-		asked.opt.DirCluster, asked.opt.Leave = "old", func() error { return nil }
+		asked.dirCluster, asked.opt.Leave = "old", func() error { return nil }
 		asked.restart()
 		if v.runRounds(3); len(v.founded) > 0 || v.houses[1].genesis.ClusterID() == "" {
 			t.Fatal("the proposal is not stuck")
@@ -85,4 +85,23 @@ func TestATakeoverReplacesAProposalThatIsStuck(t *testing.T) {
 			t.Errorf("founded %v", v.founded)
 		}
 	})
+}
+
+// The volume role joins a cluster at once, and the masters are lost before they admit this one.
+func TestAMasterLeavesAClusterThatItJoinedAfterItsStart(t *testing.T) {
+	t.Parallel()
+	v := newVillage(t, 1, 1)
+	h := v.houses[0]
+	h.opt.Leave = func() error { h.dirCluster = ""; return nil }
+	h.restart()
+	h.dirCluster = "old"
+	if v.runRounds(3); len(v.founded) > 0 {
+		t.Fatal("founded without an operator")
+	}
+	if err := h.genesis.Refound(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	if v.runRounds(3); len(v.founded) != 1 || h.dirCluster != "" {
+		t.Errorf("founded %v, and the data directory belongs to %q", v.founded, h.dirCluster)
+	}
 }

@@ -180,7 +180,7 @@ func (m *Role) openGenesis() error {
 	}
 	g, err := consensus.OpenGenesis(consensus.GenesisOptions{
 		Dir: dir, Seat: m.group, Self: m.self, Addr: m.opts.Port.Addr().String(), Expect: m.opts.Config.Master.Expect,
-		AloneAfter: m.opts.Config.Master.AloneAfter, Joins: m.mesh.JoinsOthers, DirCluster: m.dir.ClusterID(), View: m.mesh, Promiser: promiser{m},
+		AloneAfter: m.opts.Config.Master.AloneAfter, Joins: m.mesh.JoinsOthers, DirCluster: m.dir.ClusterID, View: m.mesh, Promiser: promiser{m},
 		Leave: m.opts.LeaveCluster,
 		Announce: func(id string) {
 			m.mesh.SetSelf(func(n *cluster.Node) {
