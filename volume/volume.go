@@ -474,6 +474,9 @@ type Ask struct {
 	// NoRoom, with AskYield: the disk of From is full. A copy on another full disk
 	// is not chosen as the new primary.
 	NoRoom bool `json:"no_room,omitempty"`
+	// ToStaying, with AskYield: From could go on as the primary. A copy that is being
+	// drained or moved is not chosen in its place, because it would hand the volume back.
+	ToStaying bool `json:"to_staying,omitempty"`
 	// Heir, with AskYield: this copy in sync has more than From, and is to lead (rule R25).
 	// Proven says that what From lacks is committed.
 	Heir   Holder `json:"heir,omitzero"`

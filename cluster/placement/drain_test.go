@@ -290,3 +290,16 @@ func (m *decisions) fate() {
 		n.Drain = volume.DrainOrder{}
 	}
 }
+
+// Two drained copies would hand the volume to each other without end.
+func TestADrainedPrimaryHandsOverToADrainedCopyOnlyWhenItMust(t *testing.T) {
+	t.Parallel()
+	e := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2", "3.3")}
+	v := placement.View{Nodes: []placement.Node{drained(node("a/r/1", 9)), drained(node("a/r/2", 9)), gone(node("a/r/3", 9), time.Second)}}
+	for toStaying, want := range map[bool]volume.NodeID{true: "1", false: "2"} {
+		ch, err := placement.Answer(v, vol(e), volume.Ask{Kind: volume.AskYield, Epoch: 4, From: e.InSync[0], ToStaying: toStaying})
+		if ch.Next.Primary != want || (err != nil) != toStaying {
+			t.Errorf("only to a staying copy: %v: node %s leads, %v", toStaying, ch.Next.Primary, err)
+		}
+	}
+}

@@ -147,6 +147,9 @@ func (d *draft) grantYield(req volume.Ask) error {
 			return r != nil && r.Copy == h.Copy && r.NoRoom
 		})
 	}
+	if req.ToStaying {
+		successors = slices.DeleteFunc(successors, d.isLeavingNext)
+	}
 	successor, ok := d.choosePrimary(preferRequested(successors, req.Copies), req.From.Node)
 	if !ok {
 		successor, ok = d.choosePrimary(successors, req.From.Node)

@@ -233,7 +233,7 @@ func (w *world) round() bool {
 		}
 		if h, _, _ := w.entry().Holder(e.Primary); primary.Drain.Node && len(w.entry().InSync) > 1 {
 			v := w.view()
-			if ch, err := placement.Answer(v, v.Volumes[0], volume.Ask{Kind: volume.AskYield, Volume: 1, Epoch: w.entry().Epoch, From: h}); err == nil && !w.node(ch.Next.Primary).Drain.Node {
+			if ch, err := placement.Answer(v, v.Volumes[0], volume.Ask{Kind: volume.AskYield, Volume: 1, Epoch: w.entry().Epoch, From: h, ToStaying: true}); err == nil {
 				w.propose("yields", ch)
 			}
 		}

@@ -571,7 +571,13 @@ func (r *Replica) suspectSlowPeersLocked(now time.Time) {
 // when this copy is no longer the primary, when there is no other copy to hand
 // over to, or when ctx ends. If this copy is still the primary then, it accepts
 // writes again.
-func (r *Replica) Yield(ctx context.Context) error {
+func (r *Replica) Yield(ctx context.Context) error { return r.yield(ctx, false) }
+
+// YieldToStaying is Yield for a copy that could go on as the primary. It does not hand over to a
+// copy that is being drained or moved.
+func (r *Replica) YieldToStaying(ctx context.Context) error { return r.yield(ctx, true) }
+
+func (r *Replica) yield(ctx context.Context, toStaying bool) error {
 	r.setHandingOver(true)
 	defer r.setHandingOver(false)
 	for {
@@ -585,7 +591,7 @@ func (r *Replica) Yield(ctx context.Context) error {
 			return nil
 		}
 		if !busy && !r.writerBusy() {
-			next, err := r.opts.Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self})
+			next, err := r.opts.Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, ToStaying: toStaying})
 			r.Learn(next)
 			if errors.Is(err, volume.ErrUnsatisfiable) {
 				return nil // no other copy is there to lead: this one accepts writes to the end
