@@ -130,7 +130,8 @@ const retryPause = 100 * time.Millisecond
 // choose finds a volume to write to, and waits for one as long as ctx allows.
 func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bool) (*choices, *volume.Entry, error) {
 	var why error
-	waits := false
+	var awaited *growRun
+	defer func() { m.releaseGrow(awaited) }()
 	for ctx.Err() == nil {
 		c := m.choices()
 		req := c.withReplication(req)
@@ -141,11 +142,12 @@ func (m *Master) choose(ctx context.Context, req Request, tried map[volume.ID]bo
 		if run == nil {
 			continue
 		}
-		if !waits {
-			waits = true
+		if awaited == nil {
 			m.waiting.Add(1)
 			defer m.waiting.Add(-1)
 		}
+		m.releaseGrow(awaited)
+		awaited = run
 		select {
 		case <-run.done:
 			// A final error is returned, unless some volumes are only temporarily not writable,
@@ -217,36 +219,54 @@ func isRequestFault(req Request, err error) bool {
 	return chose && errors.Is(err, volume.ErrUnsatisfiable) || volume.IsAny(err, volume.ErrBadSpec, volume.ErrBadRequest)
 }
 
+// growRun is a growth that requests wait for.
 type growRun struct {
-	done chan struct{}
-	err  error // valid once done is closed
+	done    chan struct{}
+	err     error // valid once done is closed
+	cancel  context.CancelFunc
+	waiters int // guarded by Master.mu
+}
+
+// releaseGrow ends one request's wait for run, which may be nil. The last one cancels the growth:
+// a retry that came after the deletion of the collection would bring the collection back.
+func (m *Master) releaseGrow(run *growRun) {
+	if run == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if run.waiters--; run.waiters == 0 {
+		run.cancel()
+	}
 }
 
 // grow asks the leader for volumes, unless the same request is under way. It returns nil if c, in
 // which no volume was found, is out of date: a growth may have ended since, and no other may be
-// needed.
+// needed. The caller passes the result to releaseGrow.
 func (m *Master) grow(req Request, c *choices) *growRun {
 	key := growKey{req.Spec, req.DataCenter, req.Rack, string(req.Node)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if run := m.growing[key]; run != nil {
+	if run := m.growing[key]; run != nil && run.waiters > 0 {
+		run.waiters++
 		return run
 	}
 	if c.stale() {
 		return nil
 	}
-	run := &growRun{done: make(chan struct{})}
+	// Half as long as requests wait, so that they learn why there is no volume.
+	ctx, cancel := context.WithTimeout(m.ctx, time.Duration(m.hold.Load())/2)
+	run := &growRun{done: make(chan struct{}), cancel: cancel, waiters: 1}
 	m.growing[key] = run
-	m.start(func(ctx context.Context) {
-		// Half as long as requests wait, so that they learn why there is no volume.
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(m.hold.Load())/2)
-		defer cancel()
+	m.start(func(context.Context) {
 		_, err := m.opt.Leader.Grow(ctx, placement.GrowRequest{Spec: req.Spec, Usual: req.Usual, DataCenter: req.DataCenter, Rack: req.Rack, Node: req.Node, From: m.opt.Self})
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.logGrowLocked(ctx, req, err)
 		run.err = err
-		delete(m.growing, key)
+		if m.growing[key] == run {
+			delete(m.growing, key)
+		}
 		close(run.done)
 	})
 	return run

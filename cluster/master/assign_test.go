@@ -345,6 +345,33 @@ func TestOneGrowthForManyRequests(t *testing.T) {
 	})
 }
 
+// A retry of the growth could follow the deletion of the collection, and bring it back.
+func TestAGrowthEndsWithTheLastRequestThatWaitsForIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := three()
+		var running atomic.Int32
+		c.OnGrow = func(ctx context.Context, _ placement.GrowRequest) error {
+			running.Add(1)
+			defer running.Add(-1)
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		m := open(t, c, 10*time.Second)
+		go assign(t, m, master.Request{})
+		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := m.Assign(impatient, master.Request{})
+		if synctest.Wait(); err == nil || running.Load() != 1 {
+			t.Errorf("%d growths while a request waits; the other got %v", running.Load(), err)
+		}
+		c.Make(volume.Spec{}, "a")
+		if synctest.Wait(); running.Load() != 0 {
+			t.Error("the growth goes on without a request")
+		}
+	})
+}
+
 func TestGrowthThatCanNeverBeIsAnsweredAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, want := range []error{volume.ErrUnsatisfiable, volume.ErrNoSpace} {
