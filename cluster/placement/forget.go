@@ -52,7 +52,7 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 		return ""
 	}
 	for _, h := range e.InSync {
-		if p.isAlive(h) && !vol.isBad(h) {
+		if p.isAlive(h) && !vol.isBad(h) && !p.isMissingAfterRecovery(vol, h) {
 			return fmt.Sprintf("node %s is up, and its copy in sync is %s; to abandon that copy too, stop weedd on that node first", h.Node, p.describeCopy(vol, h))
 		}
 	}
@@ -67,10 +67,18 @@ func (p *planner) whyNotForgettable(vol *Volume) string {
 	return ""
 }
 
+// isMissingAfterRecovery reports whether vol is unsure, and the complete report of the node lacks h.
+// Nodes ignore the entry of such a volume, so they never report the copy as lost.
+func (p *planner) isMissingAfterRecovery(vol *Volume, h volume.Holder) bool {
+	return vol.Entry.Unsure && vol.exactReport(h) == nil && !slices.Contains(p.unreported, h.Node)
+}
+
 // tooFewShards reports whether the copies on alive nodes have nothing but shards, and too few
 // of them to read the volume. Such copies do not keep a volume from being forgotten.
 func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
-	if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool { return p.isAlive(h) && !vol.isLost(h) && vol.exactReport(h) == nil }) {
+	if slices.ContainsFunc(vol.Entry.InSync, func(h volume.Holder) bool {
+		return p.isAlive(h) && !vol.isLost(h) && vol.exactReport(h) == nil && !p.isMissingAfterRecovery(vol, h)
+	}) {
 		return false // not heard yet
 	}
 	var encoding volume.Shards

@@ -21,6 +21,7 @@ func TestWhichVolumesMayBeForgottenByHand(t *testing.T) {
 	told := func(n placement.Node) placement.Node { n.Told = true; return n }
 	away := []placement.Node{gone(node("a/r/1", 9), time.Hour), told(node("a/r/2", 9)), told(node("a/r/3", 9))}
 	there := []placement.Node{told(node("a/r/1", 9)), told(node("a/r/2", 9)), told(node("a/r/3", 9))}
+	diskless := []placement.Node{told(fenced(node("a/r/1", 9), "not mounted")), told(node("a/r/2", 9))}
 	silent := []placement.Node{gone(node("a/r/1", 9), time.Hour), told(node("a/r/2", 9)), node("a/r/3", 9)}
 	last := rep("1", 1, volume.CopyHealthy)
 	last.Report.Files, last.Report.Deleted, last.Report.Size = 9, 2, 512
@@ -43,6 +44,8 @@ func TestWhichVolumesMayBeForgottenByHand(t *testing.T) {
 		"a stray is away, too":                        {away, vol(entry), stray("1", 7), ""},
 		"files of SeaweedFS are no copy":              {away, vol(entry), stray("3", 0), ""},
 		"the masters were recovered":                  {away, vol(unsure), nil, ""},
+		"and its node has no copy":                    {there, vol(unsure), nil, ""},
+		"but lacks a disk":                            {diskless, vol(unsure), nil, "node 1 is up, and its copy in sync is not heard yet"},
 		"an adoption whose files burned":              {away, vol(adopting), nil, ""},
 		"its copy in sync is there":                   {there, vol(entry, rep("1", 1, volume.CopyHealthy)), nil, "node 1 is up, and its copy in sync is available"},
 		"it has failed":                               {there, vol(entry, rep("1", 1, volume.CopyFailed)), nil, ""},
