@@ -165,7 +165,8 @@ func (d *draft) replaceWholeCopies() {
 		return
 	}
 	for _, h := range slices.Concat(d.next.InSync, d.next.Joining) {
-		if !slices.Contains(c.Whole, h.Copy) || d.canBecomeWhole(h) || !d.isOverdue(h) && !d.vol.isBad(h) && d.codingError(h) == "" {
+		givenUp := d.vol.isBad(h) || !d.isAlive(h) && d.needsReplacement(h)
+		if !slices.Contains(c.Whole, h.Copy) || d.canBecomeWhole(h) || !givenUp && d.codingError(h) == "" {
 			continue
 		}
 		if whole := d.chooseWholeCopies(); whole != nil && !slices.Equal(whole, c.Whole) {

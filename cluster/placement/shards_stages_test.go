@@ -73,3 +73,16 @@ func TestAVolumeLeavesItsShardsOnlyWhenItsCopiesAreWhole(t *testing.T) {
 		}
 	}
 }
+
+func TestDecodingDoesNotWaitForANodeThatIsDownAndDrained(t *testing.T) {
+	t.Parallel()
+	w, _ := codedOnThree(t)
+	w.setForm(volume.FormPlain)
+	s := placement.PlanConversions(w.view(), placement.Settings{}, w.code, never).Steps[0]
+	w.propose(s.Reason, *s.Change)
+	e := w.entry()
+	chosen := e.InSync[slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return h.Node != e.Primary && slices.Contains(e.Coding.Whole, h.Copy) })]
+	w.away(chosen.Node, time.Second)
+	w.node(chosen.Node).Drain.Node = true
+	w.want("plain on 2")
+}
