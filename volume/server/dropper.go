@@ -157,8 +157,8 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 		return fmt.Errorf("find its files: %w", err)
 	case d.Copy == 0 && !ours:
 		return dr.dropLeftover(ctx, d, served.(*foreign.Volume))
-	case !ours || v.CopyID() != d.Copy:
-		dr.log.Warn("ignored an order to drop a copy that is not on this node", "volume", d.Volume, "copy", d.Copy)
+	case !ours || v.CopyID() != d.Copy: // as when a new copy has replaced it since the order
+		dr.log.Info("ignored an order to drop a copy that is not on this node", "volume", d.Volume, "copy", d.Copy)
 		return nil
 	}
 	e, remove, err := dr.remover.chooseRemoval(ctx, d, v)
