@@ -239,6 +239,8 @@ func (f *file) survives(disks stored, contents map[content]volume.ID, mastersFor
 	switch {
 	case f.acked == gone && f.dropped && !mastersForget:
 		return true
+	case mastersForget && len(disks[f.id.Volume]) == 0: // its number may go to another volume, with a time to live
+		return false
 	case f.chunks == nil:
 		return disks.holds(f.id, f.valid()...)
 	case f.acked == gone:
