@@ -40,3 +40,22 @@ func TestAStrayCopyJoinsToRepairAFile(t *testing.T) {
 		}
 	}
 }
+
+// A copy proves its claim only in the epoch after it was added (rule R25).
+func TestACopyWithMoreThanThePrimaryIsNoSurplus(t *testing.T) {
+	t.Parallel()
+	before := place(t, "001")
+	for _, before := range []*volume.Placement{nil, &before} {
+		for _, inSync := range []bool{false, true} {
+			v, vol := oneOfTwo(t)
+			e := vol.Entry
+			if inSync {
+				e.InSync, e.Joining = slices.Concat(e.InSync, e.Joining), nil
+			}
+			e.Spec.Placement, e.Before, vol.Copies[1].Report.Contests = place(t, "000"), before, true
+			if steps := placement.Reconcile(v, placement.Settings{}); len(steps) != 0 {
+				t.Errorf("%+v", steps)
+			}
+		}
+	}
+}

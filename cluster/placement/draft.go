@@ -187,7 +187,9 @@ func (d *draft) addMissingCopies() {
 			}
 			node, d.next.Leaving = old.Node, append(slices.Clip(d.next.Leaving), old)
 		}
-		if i := slices.IndexFunc(replaced, func(h volume.Holder) bool { return slices.Contains(d.next.Joining, h) && !d.mayReturn(h) }); i >= 0 {
+		if i := slices.IndexFunc(replaced, func(h volume.Holder) bool {
+			return slices.Contains(d.next.Joining, h) && !d.mayReturn(h) && !d.mayHaveOnlyBytes(h)
+		}); i >= 0 {
 			dropped := replaced[i]
 			replaced = slices.Delete(replaced, i, i+1)
 			d.next.Joining = slices.DeleteFunc(d.next.Joining, func(h volume.Holder) bool { return h == dropped })
@@ -206,6 +208,12 @@ func (d *draft) addMissingCopies() {
 // mayReturn reports whether copy h is replaced only because its node is down.
 func (d *draft) mayReturn(h volume.Holder) bool {
 	return d.isOverdue(h) && !d.isLeavingNext(h) && d.byID[h.Node].isStaying()
+}
+
+// mayHaveOnlyBytes reports whether copy h must stay in the entry for now: it has committed bytes
+// that the primary lacks (rule R25), or may repair a file while the volume lacks copies.
+func (d *draft) mayHaveOnlyBytes(h volume.Holder) bool {
+	return d.isAlive(h) && (d.vol.contests(h) || d.vol.hasBadFiles() && len(d.next.InSync) < d.next.Copies())
 }
 
 // whyReplaced says why copy h does not count any more.
@@ -292,7 +300,7 @@ func (d *draft) removeSurplusCopies() {
 	}
 	surplus := func(h volume.Holder) bool {
 		switch {
-		case h.Node == d.next.Primary, d.isAlive(h) && d.vol.contests(h):
+		case h.Node == d.next.Primary, d.mayHaveOnlyBytes(h):
 			return false
 		case d.isOverdue(h), d.isLeavingNext(h):
 			d.addReason("a surplus copy is removed: %s", d.whyReplaced(h))
@@ -308,7 +316,7 @@ func (d *draft) removeSurplusCopies() {
 	for i := len(d.next.InSync) - 1; i >= 0 && staying > want; i-- {
 		h := d.next.InSync[i]
 		rest := slices.Delete(slices.Clone(d.next.InSync), i, i+1)
-		if h.Node == d.next.Primary || !d.isLive(h) || !d.fitsPlacement(d.next.Spec.Placement, nodesOf(rest)) {
+		if h.Node == d.next.Primary || !d.isLive(h) || d.mayHaveOnlyBytes(h) || !d.fitsPlacement(d.next.Spec.Placement, nodesOf(rest)) {
 			continue
 		}
 		d.addReason("it has more copies than required; the copy on node %s is removed", h.Node)

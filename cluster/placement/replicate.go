@@ -93,7 +93,7 @@ func (d *draft) markMisplacedCopies() {
 		return // no nodes allow the new placement: the volume stays as it is
 	}
 	for _, h := range staying {
-		if slices.Contains(fit, h) {
+		if slices.Contains(fit, h) || d.mayHaveOnlyBytes(h) {
 			continue
 		}
 		d.addReason("replication %s does not allow the copy on node %s", e.Spec.Placement, h.Node)
