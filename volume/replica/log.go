@@ -159,6 +159,9 @@ const (
 	minRedialDelay    = 20 * time.Millisecond
 	maxRedialDelay    = time.Second
 	requestRetryDelay = 500 * time.Millisecond
+	// handOverPause is how long a primary that cannot enter its epoch waits before it hands over.
+	// The next one may fail likewise and hand back, and each turn is a decision of the masters.
+	handOverPause     = 100 * time.Millisecond
 	commitNoticeDelay = 5 * time.Millisecond // an idle stream sends a new committed length after this delay
 	maxFrame          = 1 << 20              // bytes of records in one message
 	maxBatch          = 4 << 20              // bytes of records in one append

@@ -292,7 +292,8 @@ func (r *Replica) enterEpoch(e EnterEpoch) {
 			logged = err.Error()
 			r.opts.Logger.Warn("cannot start the epoch yet", "volume", r.opts.Volume, "epoch", e.Epoch, "err", err)
 		}
-		r.tryHandOver(requestRetryDelay)
+		r.sleep(handOverPause)
+		r.tryHandOver(requestRetryDelay - handOverPause)
 		if r.ctx.Err() != nil || r.Entry().Epoch != e.Epoch {
 			r.mu.Lock()
 			r.core.NotEntered(e.Epoch)
