@@ -54,3 +54,26 @@ func TestWhichCopyMayBePromotedByHand(t *testing.T) {
 		}
 	}
 }
+
+// Restored hosts have shards of a volume that has left its shards since, or has others now.
+func TestShardsThatTheVolumeHasLeftBehindMayBePromoted(t *testing.T) {
+	t.Parallel()
+	for name, coding := range map[string]*volume.Coding{
+		"the volume is whole": nil,
+		"it has other shards": {Stage: volume.CodingDone, End: 900, Data: 4, Parity: 2, Parts: []volume.Part{{Copy: 1, Shards: 0b111111}}},
+	} {
+		entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateFull, Epoch: 4, Primary: "1", InSync: hs("1.1"), Coding: coding}
+		v := placement.View{Nodes: []placement.Node{gone(node("a/r/1", 9), time.Hour), node("a/r/2", 9), node("a/r/3", 9)}, Volumes: []placement.Volume{vol(entry)}}
+		for i, id := range []volume.NodeID{"2", "3"} {
+			if got := placement.Rescues(v)[1].Promote; got != "" {
+				t.Errorf("%s: node %s is advised with %d shards", name, got, 2*i)
+			}
+			v.Strays = append(v.Strays, placement.Stray{Node: id, Report: &volume.CopyReport{Volume: 1, Copy: volume.CopyID(i + 2), State: volume.CopyHealthy,
+				Epoch: 2, Size: 500, Shards: volume.Shards{Data: 4, Parity: 2, End: 500, Here: 0b11 << (2 * i)}}})
+		}
+		ch, _, err := placement.Promote(v, 1, placement.Rescues(v)[1].Promote)
+		if err != nil || sets(ch.Next) != "2: 2.2 | 3.3 full" || ch.Next.Coding.End != 500 {
+			t.Errorf("%s: %q, %v", name, sets(ch.Next), err)
+		}
+	}
+}

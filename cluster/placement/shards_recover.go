@@ -71,7 +71,8 @@ func setCodingFrom(next *volume.Entry, copies []reportedCopy) {
 // planPromotedCoding plans how a volume in shards continues with a promoted copy, see Promote.
 // Joining copies keep their shards: they were not in sync, so they are not dropped. Copies
 // that the entry does not name join with theirs. It refuses if too few shards would be left to
-// read the volume.
+// read the volume. The promoted copy determines the encoding: after a restore the entry may have
+// another one, or none.
 func (p *planner) planPromotedCoding(vol *Volume, next *volume.Entry, lead reportedCopy) (refused string) {
 	if next.Coding = nil; hasPrefix(lead.report) {
 		return ""
@@ -82,7 +83,7 @@ func (p *planner) planPromotedCoding(vol *Volume, next *volume.Entry, lead repor
 			copies = append(copies, reportedCopy{h, r})
 		}
 	}
-	copies = sameEncoding(append(copies, p.strayShards(vol)...))
+	copies = sameEncoding(append(copies, p.healthyStrays(vol)...))
 	if here := shardsOf(copies); !lead.report.Shards.Enough(here) {
 		return fmt.Sprintf("it is in shards, and only %d of them would be left; reading needs %d", bits.OnesCount32(here), lead.report.Shards.Data)
 	}

@@ -51,22 +51,26 @@ func (d *draft) shardsNeeded(h volume.Holder) bool {
 	return r != nil && d.vol.shardsInReport(r)&^others != 0 && !d.enoughShards(others)
 }
 
-// strayShards lists the healthy copies on alive nodes that the entry does not name there, and that
-// have shards of vol.
-func (p *planner) strayShards(vol *Volume) (out []reportedCopy) {
+// healthyStrays lists the healthy copies of vol on alive nodes that the entry does not name there.
+func (p *planner) healthyStrays(vol *Volume) (out []reportedCopy) {
 	for _, s := range p.strays[vol.Entry.Volume] {
 		h, r := volume.Holder{Node: s.Node, Copy: s.Report.Copy}, s.Report
-		if h.Copy != 0 && p.isAlive(h) && r.State == volume.CopyHealthy && vol.shardsInReport(r)&r.Shards.Here != 0 {
+		if h.Copy != 0 && p.isAlive(h) && r.State == volume.CopyHealthy {
 			out = append(out, reportedCopy{h, r})
 		}
 	}
 	return out
 }
 
+// strayShards lists the healthyStrays that have shards of the entry's encoding.
+func (d *draft) strayShards() []reportedCopy {
+	return slices.DeleteFunc(d.healthyStrays(d.vol), func(c reportedCopy) bool { return d.vol.shardsInReport(c.report)&c.report.Shards.Here == 0 })
+}
+
 // wantedStrays lists the stray copies whose shards the volume needs: shards that would have to
 // be rebuilt, or that are missing while too few are available for reading or for a repair.
 func (d *draft) wantedStrays() []reportedCopy {
-	strays := d.strayShards(d.vol)
+	strays := d.strayShards()
 	if len(strays) == 0 || d.next.Coding.Stage == volume.CodingBegun {
 		return nil
 	}
@@ -86,7 +90,7 @@ func (d *draft) wantedStrays() []reportedCopy {
 // includes copies that the entry names on another node, which may not be known to be gone yet.
 func (d *draft) reservedNodes() (nodes []volume.NodeID) {
 	wanted := d.wantedStrays()
-	for _, c := range d.strayShards(d.vol) {
+	for _, c := range d.strayShards() {
 		if d.next.Coding.Shards(c.holder.Copy) != 0 || slices.Contains(wanted, c) {
 			nodes = append(nodes, c.holder.Node)
 		}
