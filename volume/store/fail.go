@@ -32,7 +32,7 @@ func (v *Volume) fail(err error) error {
 	if err := v.opts.Ledger.MarkFailed(v.id, v.copy, t); err != nil {
 		v.log.Error("could not record a failed copy in this node's ledger", "volume", v.id, "copy", v.copy, "err", err)
 	}
-	if err := v.put(format.ExtFailure, format.EncodeFailureMark(v.id, v.copy, t, err.Error())); err != nil {
+	if err := v.Location().Replace(format.ExtFailure, format.EncodeFailureMark(v.id, v.copy, t, err.Error())); err != nil {
 		v.log.Warn("could not write the failure mark next to a failed copy", "volume", v.id, "copy", v.copy, "err", err)
 	}
 	return v.Failed()

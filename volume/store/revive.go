@@ -45,7 +45,7 @@ func (s *Store) clearFailure(v *Volume) error {
 	if err := rewriteUnproven(fs, v.base); err != nil {
 		return err
 	}
-	if err := v.removeDurably(format.ExtFailure); err != nil {
+	if err := v.Location().Remove(format.ExtFailure); err != nil {
 		return err
 	}
 	return v.opts.Ledger.ClearFailed(v.id, v.copy)

@@ -42,7 +42,7 @@ func (v *Volume) tellSeaweedFS(k *datfile.Shards) error {
 	if err != nil || there {
 		return err
 	}
-	if err := v.put(format.ExtShardSums, k.Sums.Encode()); err != nil {
+	if err := v.Location().Replace(format.ExtShardSums, k.Sums.Encode()); err != nil {
 		return err
 	}
 	// SeaweedFS tells runs of its encoder apart by this time, and does not mix shards of
@@ -59,19 +59,20 @@ func (v *Volume) untellSeaweedFS() error {
 	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
-	if err := v.removeDurably(format.ExtShardIndex); err != nil {
+	if err := v.Location().Remove(format.ExtShardIndex); err != nil {
 		return err
 	}
 	if err := v.changeVif(vifSize, `"0"`, vifCounts, "null"); err != nil {
 		return err
 	}
-	return errors.Join(v.closeDeleted(), v.removeDurably(format.ExtDeleted, format.ExtShardSums, format.ExtShardSums+".tmp", format.ExtShardIndex+".tmp"))
+	return errors.Join(v.closeDeleted(), v.Location().Remove(format.ExtDeleted, format.ExtShardSums, format.ExtShardSums+".tmp", format.ExtShardIndex+".tmp"))
 }
 
 // putSortedRows makes .ecx: a row for each file that was live at the end of what is in
 // shards.
 func (v *Volume) putSortedRows(k *datfile.Shards) error {
-	x, err := v.indexAt(context.Background(), k.End())
+	rows := rowReader{v: v}
+	x, err := rows.indexAt(context.Background(), k.End())
 	if err != nil {
 		return err
 	}
@@ -155,7 +156,7 @@ func (v *Volume) noteOthers(journal []byte) error {
 	for _, key := range gone {
 		v.coding.others = binary.BigEndian.AppendUint64(v.coding.others, uint64(key))
 	}
-	return v.put(format.ExtOtherDeleted, v.coding.others)
+	return v.Location().Replace(format.ExtOtherDeleted, v.coding.others)
 }
 
 // DeletedByOthers lists the files in shards that another program has deleted, and that are

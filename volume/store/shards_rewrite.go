@@ -144,8 +144,8 @@ func (v *Volume) removeOldShards() error {
 	if err := v.untellSeaweedFS(); err != nil {
 		return err
 	}
-	if err := errors.Join(v.removeDurably(format.ExtLog), v.removeShardFiles(^uint32(0))); err != nil {
+	if err := errors.Join(v.Location().Remove(format.ExtLog), v.Location().RemoveShards(^uint32(0))); err != nil {
 		return err
 	}
-	return v.removeDurably(format.ExtOtherDeleted, format.ExtShardMark)
+	return v.Location().Remove(format.ExtOtherDeleted, format.ExtShardMark)
 }

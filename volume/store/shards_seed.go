@@ -121,10 +121,8 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	fs, m := g.s.opts.FS, g.mark
 	length := m.Layout(g.s.opts.Small).Length()
 	need := int64(bits.OnesCount32(m.Stored))*length + m.Checkpoint.Rows*format.RowSize
-	if space, err := fs.Space(g.d.Path); err != nil {
+	if err := g.d.CheckSpace("the shards", need); err != nil {
 		return err
-	} else if uint64(need)+g.s.opts.MinFree > space.Free {
-		return volumedir.NoSpaceError("the shards", need, g.s.opts.MinFree, space.Free)
 	}
 	if err := vfs.Replace(fs, g.base+format.ExtCopy, format.EncodeCopyFile(m.Checkpoint.Volume, m.Checkpoint.Copy, g.epochs)); err != nil {
 		return err

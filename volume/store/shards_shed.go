@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"weedd/volume"
 	"weedd/volume/store/datfile"
@@ -46,7 +45,7 @@ func (v *Volume) shedHead() error {
 	}
 	// Whatever failed before, the mark and the new name are on disk before anything is
 	// freed.
-	if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
+	if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
 		return err
 	}
 	return v.leaveHead(k)
@@ -130,7 +129,7 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	if k == nil {
 		return nil
 	}
-	if err := errors.Join(v.dir.CheckWritable(), v.roomFor("the whole copy", k.End())); err != nil {
+	if err := errors.Join(v.dir.CheckWritable(), v.dir.CheckSpace("the whole copy", k.End())); err != nil {
 		return err
 	}
 	err := v.fill(ctx, d, k, pace)
@@ -176,18 +175,6 @@ func (v *Volume) fill(ctx context.Context, d *datfile.File, k *datfile.Shards, p
 	return nil
 }
 
-// roomFor returns volume.ErrNoSpace if so many more bytes do not fit.
-func (v *Volume) roomFor(what string, need int64) error {
-	if need == 0 {
-		return nil
-	}
-	space, err := v.opts.FS.Space(v.dir.Path)
-	if err == nil && uint64(need)+v.opts.MinFree > space.Free {
-		err = volumedir.NoSpaceError(what, need, v.opts.MinFree, space.Free)
-	}
-	return err
-}
-
 // Uncode removes the shards of a copy that has all of .dat, and everything that was
 // made with them. Without shards it does nothing.
 func (v *Volume) Uncode() error {
@@ -220,45 +207,20 @@ func (v *Volume) removeShards() error {
 	if k.Usable() {
 		none := &datfile.Shards{ShardMark: k.ShardMark}
 		none.Stored, none.Sums, none.Cookieless = 0, nil, nil
-		if err := v.put(format.ExtShardMark, none.Encode()); err != nil {
+		if err := v.Location().Replace(format.ExtShardMark, none.Encode()); err != nil {
 			return err
 		}
 		v.coding.shards.Store(none)
 		k.Discard()
 	}
-	if err := errors.Join(v.dir.CheckPresent(), v.removeShardFiles(^uint32(0))); err != nil {
+	if err := errors.Join(v.dir.CheckPresent(), v.Location().RemoveShards(^uint32(0))); err != nil {
 		return err
 	}
-	if err := v.removeDurably(format.ExtShardMark, format.ExtOtherDeleted); err != nil {
+	if err := v.Location().Remove(format.ExtShardMark, format.ExtOtherDeleted); err != nil {
 		return err
 	}
 	v.coding.shards.Store(nil)
 	return nil
-}
-
-// removeShardFiles durably removes the files of shards.
-func (v *Volume) removeShardFiles(shards uint32) error {
-	var suffixes []string
-	for _, i := range format.ShardList(shards) {
-		suffixes = append(suffixes, format.ShardExt(i))
-	}
-	return v.removeDurably(suffixes...)
-}
-
-// removeDurably removes those of the files that exist, and fsyncs the directory.
-func (v *Volume) removeDurably(suffixes ...string) error {
-	removed := false
-	for _, ext := range suffixes {
-		err := v.opts.FS.Remove(v.base + ext)
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		removed = removed || err == nil
-	}
-	if !removed {
-		return nil
-	}
-	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
 // forgetOldShards ignores shards that are not of this .dat: a version of this program that
@@ -285,7 +247,7 @@ func (v *Volume) settleShards() {
 		err = v.removeShards()
 	} else {
 		k.Checkpoint.Sums = v.sumsAtLocked(k.End(), k.Checkpoint.Sums.Last) // share them with v, which saves memory
-		if err = v.removeShardFiles(k.All() &^ k.Stored); err == nil && !v.isWhole() {
+		if err = v.Location().RemoveShards(k.All() &^ k.Stored); err == nil && !v.isWhole() {
 			err = errors.Join(v.tellSeaweedFS(k), v.punch(k, k.End()))
 		}
 	}

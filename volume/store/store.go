@@ -273,24 +273,3 @@ func (s *Store) used() map[*volumedir.Dir]int {
 	}
 	return used
 }
-
-// Close closes the volumes and releases the directories. It does not wait for a
-// disk that hangs, but returns volume.ErrUnavailable. Closing twice is fine.
-func (s *Store) Close() error {
-	s.mu.Lock()
-	done := s.closed
-	s.closed = true
-	s.mu.Unlock()
-	if done {
-		return nil
-	}
-	dirs := s.directories()
-	errs := make([]error, len(dirs))
-	var all sync.WaitGroup
-	for i, d := range dirs {
-		volumes := slices.DeleteFunc(s.all(), func(v Served) bool { return v.Location().Dir != d })
-		all.Go(func() { errs[i] = s.closeDir(d, volumes) })
-	}
-	all.Wait()
-	return errors.Join(errs...)
-}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"weedd/volume"
-	"weedd/volume/needle"
 	"weedd/volume/store/datfile"
 	"weedd/volume/store/foreign"
 	"weedd/volume/store/format"
@@ -107,7 +106,7 @@ func (v *Volume) openReady(m *format.CompactionMark) (*compactionBuild, error) {
 // putInPlace makes the new files those of the volume, with this list of epochs.
 func (v *Volume) putInPlace(epochs []EpochStart, m *format.CompactionMark) error {
 	fs := v.opts.FS
-	if err := v.put(format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs)); err != nil {
+	if err := v.Location().Replace(format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs)); err != nil {
 		return err
 	}
 	if err := vfs.Write(fs, v.base+format.ExtCommit, nil); err != nil {
@@ -196,9 +195,9 @@ func (v *Volume) resumeCompaction() error {
 	if err != nil {
 		return err
 	}
-	m, err := v.readMark()
+	m, err := format.ReadCompactionMark(fs, v.base, v.id, v.copy)
 	switch {
-	case err != nil && !isDamaged(err):
+	case err != nil && !errors.As(err, new(format.DamagedMarkError)):
 		return err
 	case err != nil && decided:
 		return fmt.Errorf("finish an interrupted compaction: %w", err)
@@ -210,12 +209,12 @@ func (v *Volume) resumeCompaction() error {
 	case m == nil:
 		return nil
 	}
-	there, err := v.readyFiles(m)
+	there, err := hasReadyFiles(fs, v.base, m)
 	if err != nil {
 		return err
 	}
 	if !there && !decided { // has SeaweedFS finished it?
-		if decided, err = v.begins(m.Checkpoint.Super); err != nil {
+		if decided, err = hasSuperBlock(fs, v.base, m.Checkpoint.Super); err != nil {
 			return err
 		}
 		if !decided {
@@ -231,71 +230,12 @@ func (v *Volume) resumeCompaction() error {
 	return nil
 }
 
-// damagedMark is the error for a mark with bad contents; reading it again would not help.
-type damagedMark struct{ error }
-
-func isDamaged(err error) bool { return errors.As(err, new(damagedMark)) }
-
-// readMark reads the mark; nil if there is none.
-func (v *Volume) readMark() (*format.CompactionMark, error) {
-	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtReady)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	m, err := format.DecodeCompactionMark(b)
-	if err == nil && (m.Checkpoint.Volume != v.id || m.Checkpoint.Copy != v.copy) {
-		err = fmt.Errorf("compaction mark: belongs to copy %s of volume %d", m.Checkpoint.Copy, m.Checkpoint.Volume)
-	}
-	if err != nil {
-		return nil, damagedMark{err}
-	}
-	return m, nil
-}
-
 // removeMark durably makes the new files count for nothing.
 func (v *Volume) removeMark() error {
 	if err := v.opts.FS.Remove(v.base + format.ExtReady); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return volumedir.SyncDirOf(v.opts.FS, v.base)
-}
-
-// readyFiles reports whether the new files are there, with the lengths that m
-// states.
-func (v *Volume) readyFiles(m *format.CompactionMark) (bool, error) {
-	for _, f := range []struct {
-		ext  string
-		size int64
-	}{{format.ExtNewDat, m.Checkpoint.Committed}, {format.ExtNewIdx, m.Checkpoint.Rows * format.RowSize}} {
-		info, err := v.opts.FS.Stat(v.base + f.ext)
-		if errors.Is(err, os.ErrNotExist) || err == nil && info.Size != f.size {
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	return true, nil
-}
-
-// begins reports whether .dat has this super block.
-func (v *Volume) begins(super [format.SuperBlockSize]byte) (ok bool, err error) {
-	f, err := v.opts.FS.OpenFile(v.base+format.ExtDat, os.O_RDONLY)
-	if errors.Is(err, os.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	var b [format.SuperBlockSize]byte
-	if _, err := f.ReadAt(b[:], 0); err != nil {
-		return false, nil // too short, or unreadable: openFiles says so
-	}
-	return b == super, nil
 }
 
 // settleCompaction is called at load. It removes new files that are of no use:
@@ -317,103 +257,37 @@ func (v *Volume) settleCompaction() error {
 	return removeNew(v.opts.FS, v.base)
 }
 
-// setGeneration makes an empty copy one of generation g.
-func (v *Volume) setGeneration(g uint32) error {
-	super := v.super
-	if super.Revision == uint16(g) {
-		return nil
-	}
-	if v.End() != format.SuperBlockSize {
-		return fmt.Errorf("%w: volume %d has records of revision %d and cannot change to generation %d", volume.ErrStale, v.id, super.Revision, g)
-	}
-	super.Revision = uint16(g)
-	b := super.Encode()
-	// Write only these two bytes: whatever a crash makes of them, the super
-	// block stays readable.
-	if _, err := v.dat().WriteAt(b[4:6], 4); err != nil {
-		return v.fail(fmt.Errorf("set generation %d: %w", g, err))
-	}
-	if err := v.syncFile(&v.datSync, v.dat()); err != nil {
-		return fmt.Errorf("set generation %d: %w", g, err)
-	}
-	v.mu.Lock()
-	v.super.Revision = super.Revision
-	v.sums = format.Sums{}.Extend(b[:])
-	v.shown = v.sums.Last
-	v.mu.Unlock()
-	if err := v.shorten(format.SuperBlockSize); err != nil {
-		err = fmt.Errorf("set generation %d: %w", g, err)
-		if volumedir.TransientKind(err) != nil {
-			return err // recovery can deal with the old checkpoint, see unfilled
+// hasReadyFiles reports whether the new files are there, with the lengths that m
+// states.
+func hasReadyFiles(fs vfs.FS, base string, m *format.CompactionMark) (bool, error) {
+	for _, f := range []struct {
+		ext  string
+		size int64
+	}{{format.ExtNewDat, m.Checkpoint.Committed}, {format.ExtNewIdx, m.Checkpoint.Rows * format.RowSize}} {
+		info, err := fs.Stat(base + f.ext)
+		if errors.Is(err, os.ErrNotExist) || err == nil && info.Size != f.size {
+			return false, nil
 		}
-		return v.fail(err)
+		if err != nil {
+			return false, err
+		}
 	}
-	return nil
+	return true, nil
 }
 
-// unfilled reports whether .dat, of size bytes, differs from checkpoint c only
-// because setGeneration was interrupted.
-func (v *Volume) unfilled(c *format.Checkpoint, size int64) bool {
-	was, err := format.DecodeSuperBlock(c.Super[:])
-	was.Revision = v.super.Revision
-	return err == nil && was == v.super && size == format.SuperBlockSize && c.Durable == format.SuperBlockSize
-}
-
-// Repair durably rewrites one published record in place. record must be what was
-// once written there: a good record of the same key and length. The checksums of
-// the volume do not change, as they are of what was appended. If the fsync fails
-// the copy has failed. Repair may be called at any time.
-func (v *Volume) Repair(offset int64, record []byte) error {
-	if err := v.writable(); err != nil {
-		return err
-	}
-	f, row, err := v.rowAt(offset)
-	if err == nil {
-		err = format.DecodeMatching(new(needle.Needle), row, record)
+// hasSuperBlock reports whether the .dat at base has this super block.
+func hasSuperBlock(fs vfs.FS, base string, super [format.SuperBlockSize]byte) (ok bool, err error) {
+	f, err := fs.OpenFile(base+format.ExtDat, os.O_RDONLY)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
 	}
 	if err != nil {
-		return fmt.Errorf("repair volume %d at %d: %w: %w", v.id, offset, volume.ErrBadRequest, err)
+		return false, err
 	}
-	if d := datOf(f); d.InShards(offset) {
-		return fmt.Errorf("repair volume %d at %d: %w: the record is in shards, which are repaired block by block", v.id, offset, volume.ErrStale)
+	defer func() { err = errors.Join(err, f.Close()) }()
+	var b [format.SuperBlockSize]byte
+	if _, err := f.ReadAt(b[:], 0); err != nil {
+		return false, nil // too short, or unreadable: openFiles says so
 	}
-	_, err = f.Dat.WriteAt(record, offset)
-	if err == nil {
-		err = v.syncFile(&v.datSync, f.Dat)
-	}
-	if err != nil {
-		return fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
-	}
-	v.log.Info("record was repaired", "volume", v.id, "offset", offset, "key", row.Key)
-	return nil
-}
-
-// rowAt finds the row of the published record at offset in .idx, which is in
-// file order. It does not read the record: its header may be what is bad.
-func (v *Volume) rowAt(offset int64) (*reader.Files, format.Row, error) {
-	v.idxMu.Lock()
-	defer v.idxMu.Unlock()
-	v.mu.Lock()
-	rows, f := v.rows, v.files.Load() // rows is appended to, or replaced, but not changed
-	v.mu.Unlock()
-	var b [format.RowSize]byte
-	low, high := int64(0), (v.idxSize+int64(len(rows)))/format.RowSize
-	for low < high {
-		mid := (low + high) / 2
-		at := b[:]
-		if off := mid * format.RowSize; off >= v.idxSize {
-			at = rows[off-v.idxSize:]
-		} else if _, err := v.idx.ReadAt(at, off); err != nil {
-			return nil, format.Row{}, err
-		}
-		switch row := format.DecodeRow(at); {
-		case row.Offset == offset:
-			return f, row, nil
-		case row.Offset < offset:
-			low = mid + 1
-		default:
-			high = mid
-		}
-	}
-	return nil, format.Row{}, errors.New("no published record begins there")
+	return b == super, nil
 }

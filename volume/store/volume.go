@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -223,110 +221,6 @@ func (v *Volume) NextAppendTime(now time.Time) uint64 {
 	defer v.mu.Unlock()
 	v.clock = max(uint64(now.UnixNano()), v.clock+1, v.appended+1)
 	return v.clock
-}
-
-// Epoch files are small and change rarely, so none is kept open.
-
-// SetEpochs durably replaces the epoch list. An empty copy takes on the generation
-// of the last entry; one with records must already have that generation, else the
-// error is volume.ErrStale. If there is no space for the list nothing changes; the
-// error is as for AddEpoch.
-func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
-		return err
-	}
-	if err := v.dir.CheckWritable(); err != nil {
-		return err
-	}
-	epochs = slices.Clone(epochs)
-	if n := len(epochs); n > 0 {
-		if err := v.setGeneration(epochs[n-1].Generation); err != nil {
-			return err
-		}
-	}
-	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs))
-	switch {
-	case err != nil && !renamed && volumedir.TransientKind(err) != nil:
-		return fmt.Errorf("replace epochs of volume %d: %w", v.id, volumedir.Classify(err))
-	case vfs.NoDescriptors(err): // no fsync has failed, but the new name is not durable
-		return v.failUntilReopened(fmt.Errorf("replace epochs: %w", err))
-	case err != nil:
-		return v.fail(fmt.Errorf("replace epochs: %w", err))
-	}
-	v.enter(epochs, 0)
-	return nil
-}
-
-// put is vfs.Replace for a file of v, after a check that the disk is still there.
-func (v *Volume) put(ext string, data []byte) error {
-	if err := v.dir.CheckPresent(); err != nil {
-		return err
-	}
-	return vfs.Replace(v.opts.FS, v.base+ext, data)
-}
-
-// replace is vfs.Replace, but also reports whether the rename was done.
-func replace(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
-	if err := vfs.Write(fs, path+".tmp", data); err != nil {
-		return false, err
-	}
-	if err := fs.Rename(path+".tmp", path); err != nil {
-		return false, err
-	}
-	return true, volumedir.SyncDirOf(fs, path)
-}
-
-// AddEpoch durably appends one entry to the epoch list. Its generation must fit as for SetEpochs.
-// If there is no space nothing changes, and the error is volume.ErrNoSpace, or ErrUnavailable if the
-// process has too many open files.
-func (v *Volume) AddEpoch(e volume.EpochStart) error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
-		return err
-	}
-	if err := v.dir.CheckWritable(); err != nil {
-		return err
-	}
-	epochs := v.Epochs()
-	if n := len(epochs); n > 0 && e.Epoch <= epochs[n-1].Epoch {
-		return fmt.Errorf("%w: volume %d: epoch %d is not newer than %d", volume.ErrStale, v.id, e.Epoch, epochs[n-1].Epoch)
-	}
-	if err := v.setGeneration(e.Generation); err != nil {
-		return err
-	}
-	f, err := v.opts.FS.OpenFile(v.base+format.ExtCopy, os.O_RDWR)
-	switch {
-	case volumedir.TransientKind(err) != nil:
-		return fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err))
-	case err != nil:
-		return v.fail(fmt.Errorf("append epoch: %w", err))
-	}
-	_, err = f.WriteAt(format.AppendEpoch(nil, e), int64(format.CopyHeaderSize+format.CopyEntrySize*(v.skipped+len(epochs))))
-	if volumedir.IsDiskFull(err) { // an incomplete entry does not count, and the next one overwrites it
-		return errors.Join(fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err)), f.Close())
-	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return v.fail(fmt.Errorf("append epoch: %w", err))
-	}
-	v.enter(append(epochs[:len(epochs):len(epochs)], e), v.skipped)
-	return nil
-}
-
-// enter takes on an epoch list that is on disk behind skipped older entries.
-func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.epochs, v.skipped = epochs, skipped
-	if n := len(epochs); n > 0 {
-		generation := epochs[n-1].Generation
-		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.shown}).with(Prefix{generation, v.end, v.sums.Last})
-	}
-	if v.doubtful {
-		v.doubtful, v.boot, v.noted = false, 0, 0
-	}
 }
 
 // Close syncs, writes a checkpoint unless the present one is up to date, and closes

@@ -4,9 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"weedd/volume"
+	"weedd/volume/vfs"
 )
 
 // CompactionMark is the content of .wcpr. It says that the new files of a compaction are ready:
@@ -49,4 +51,26 @@ func DecodeCompactionMark(b []byte) (*CompactionMark, error) {
 	i64 := func(off int) int64 { return int64(binary.BigEndian.Uint64(b[off:])) }
 	c := volume.Compaction{Epoch: volume.Epoch(i64(16)), Generation: binary.BigEndian.Uint32(b[12:]), At: i64(24), Clock: time.Unix(0, i64(32))}
 	return &CompactionMark{Compaction: c, End: i64(40), Checkpoint: *ckpt}, nil
+}
+
+// DamagedMarkError is the error for a mark with bad contents; reading it again would not help.
+type DamagedMarkError struct{ error }
+
+// ReadCompactionMark reads the mark of the copy at base; nil if there is none.
+func ReadCompactionMark(fs vfs.FS, base string, id volume.ID, copy volume.CopyID) (*CompactionMark, error) {
+	b, err := vfs.ReadFile(fs, base+ExtReady)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	m, err := DecodeCompactionMark(b)
+	if err == nil && (m.Checkpoint.Volume != id || m.Checkpoint.Copy != copy) {
+		err = fmt.Errorf("compaction mark: belongs to copy %s of volume %d", m.Checkpoint.Copy, m.Checkpoint.Volume)
+	}
+	if err != nil {
+		return nil, DamagedMarkError{err}
+	}
+	return m, nil
 }

@@ -163,9 +163,3 @@ func (d *Dir) CheckWritable() error {
 	}
 	return d.CheckPresent()
 }
-
-// Location says where the files of one volume are.
-type Location struct {
-	Dir  *Dir
-	Base string // path without a suffix
-}

@@ -119,3 +119,16 @@ func (d *Dir) Report(used int) volume.DiskReport {
 	}
 	return r
 }
+
+// CheckSpace returns volume.ErrNoSpace unless MinFree stays free after need more bytes. It asks the
+// disk. what names these bytes in the error.
+func (d *Dir) CheckSpace(what string, need int64) error {
+	if need == 0 {
+		return nil
+	}
+	space, err := d.opts.FS.Space(d.Path)
+	if err == nil && uint64(need)+d.opts.MinFree > space.Free {
+		err = NoSpaceError(what, need, d.opts.MinFree, space.Free)
+	}
+	return err
+}

@@ -217,7 +217,7 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 		}
 		size, err := f.Size()
 		if err == nil {
-			err = v.roomFor("the file", size-from)
+			err = v.dir.CheckSpace("the file", size-from)
 		}
 		if err == nil {
 			v.dir.CountWrite(size - from)
@@ -260,7 +260,7 @@ func (v *Volume) describeAgain() error {
 		return err
 	}
 	if k := v.coding.shards.Load(); k.Usable() {
-		if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
+		if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
 			return err
 		}
 	}

@@ -168,7 +168,7 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 // addShards makes the missing shards, or none of them.
 func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint32, pace func(n int) error) (err error) {
 	var m format.ShardMark
-	if err = v.roomFor("the shards", int64(bits.OnesCount32(missing))*k.Layout(v.opts.Small).Length()); err == nil {
+	if err = v.dir.CheckSpace("the shards", int64(bits.OnesCount32(missing))*k.Layout(v.opts.Small).Length()); err == nil {
 		m, err = v.makeShards(ctx, k, missing, pace)
 	}
 	if err == nil {
@@ -180,10 +180,10 @@ func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint3
 	if k.Stored == 0 {
 		return errors.Join(err, v.removeShards())
 	}
-	if e := v.put(format.ExtShardMark, k.Encode()); e != nil { // the mark on disk may name them, so they stay
+	if e := v.Location().Replace(format.ExtShardMark, k.Encode()); e != nil { // the mark on disk may name them, so they stay
 		return errors.Join(err, e)
 	}
-	return errors.Join(err, v.removeShardFiles(missing))
+	return errors.Join(err, v.Location().RemoveShards(missing))
 }
 
 // leaveShards removes the shards that are not in keep, as other copies have them. Once
@@ -200,7 +200,7 @@ func (v *Volume) leaveShards(keep uint32) error {
 		return err
 	}
 	v.log.Info("removing shards that other copies keep", "volume", v.id, "copy", v.copy, "shards", format.ShardList(surplus))
-	return v.removeShardFiles(surplus)
+	return v.Location().RemoveShards(surplus)
 }
 
 // beginShards durably notes that shards will be made.
@@ -232,7 +232,7 @@ func (v *Volume) beginShards(c volume.Coding) (*datfile.Shards, error) {
 		return nil, err
 	}
 	k.Checkpoint = *ckpt
-	if err := v.put(format.ExtShardMark, k.Encode()); err != nil {
+	if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
 		return nil, errors.Join(err, v.removeShards())
 	}
 	v.coding.shards.Store(k)
@@ -352,25 +352,13 @@ func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint3
 	return m, nil
 }
 
-// sumRows returns the CRC-32C of the first n rows of .idx.
-func (v *Volume) sumRows(n int64) (sum uint32, err error) {
-	v.idxMu.Lock()
-	idx := v.idx
-	v.idxMu.Unlock()
-	err = format.ReadPieces(idx, n*format.RowSize, func(p []byte) error {
-		sum = needle.UpdateChecksum(sum, p)
-		return nil
-	})
-	return sum, err
-}
-
 // keepShards replaces the mark by m, whose shards count from then on.
 func (v *Volume) keepShards(m format.ShardMark) error {
 	now, err := datfile.OpenShards(m, v.shardOptions())
 	if err != nil {
 		return err
 	}
-	if err := v.put(format.ExtShardMark, m.Encode()); err != nil {
+	if err := v.Location().Replace(format.ExtShardMark, m.Encode()); err != nil {
 		return errors.Join(err, now.File.Close())
 	}
 	before := v.coding.shards.Swap(now)

@@ -25,19 +25,15 @@ func (s *Store) Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) 
 		if err := d.CheckWritable(); err != nil {
 			return err
 		}
-		return v.replicate(p)
+		if err := v.changeVif("replication", fmt.Sprintf("%q", p)); err != nil {
+			return err
+		}
+		v.placement.Store(&p)
+		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("record replication %s of volume %d: %w", p, id, err)
 	}
-	return nil
-}
-
-func (v *Volume) replicate(p volume.Placement) error {
-	if err := v.changeVif("replication", fmt.Sprintf("%q", p)); err != nil {
-		return err
-	}
-	v.placement.Store(&p)
 	return nil
 }
 
@@ -55,5 +51,5 @@ func (v *Volume) changeVif(fields ...string) error {
 	for i := 0; i < len(fields); i += 2 {
 		b = format.SetVifField(b, fields[i], fields[i+1])
 	}
-	return v.put(format.ExtVif, b)
+	return v.Location().Replace(format.ExtVif, b)
 }

@@ -1,0 +1,213 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/store/volumedir"
+)
+
+// oldFiles is what a build needs from the volume that is compacted.
+type oldFiles interface {
+	ID() volume.ID
+	Committed() int64
+	Repair(offset int64, record []byte) error
+	TimeToLive(n *needle.Needle) time.Duration
+	Expired(n *needle.Needle, now time.Time) bool
+}
+
+// compactionBuild is the new .dat and .idx of a compaction, being written or ready.
+type compactionBuild struct {
+	Compaction
+	old      oldFiles
+	dir      *volumedir.Dir
+	log      *slog.Logger
+	progress *atomic.Int64 // gets pos
+
+	dat, idx output
+	sums     format.Sums // of dat
+	pos      int64       // offset in the old .dat up to which every record was copied or left out
+	last     uint64      // append time of the last record copied
+	rows     rowReader
+	walker   format.Walker // over the old .dat
+	shards   *rewriter     // reads what is only in shards; nil if nothing is
+
+	// Not set before everything live at At was copied: until then the memory is
+	// needed for the index as of At.
+	index  *index.Index
+	counts index.Counts
+}
+
+// takeLive copies what is live at b.At.
+func (b *compactionBuild) takeLive(ctx context.Context, repair repairer, pace *pacer) error {
+	live, err := b.rows.indexAt(ctx, b.At)
+	if err != nil {
+		return err
+	}
+	for b.pos < b.At {
+		row, err := b.nextRow()
+		if err != nil {
+			return err
+		}
+		if row.Size >= 0 && live.Get(row.Key) == index.PlaceOf(row.Offset, row.Size) {
+			if err := b.take(ctx, row, b.At, repair, pace); err != nil {
+				return err
+			}
+		}
+		b.pos = row.End(needle.V3)
+		b.progress.Store(b.pos)
+	}
+	return nil
+}
+
+// takeTail copies what is committed by now, and repeats that until little is
+// left.
+func (b *compactionBuild) takeTail(ctx context.Context, repair repairer, pace *pacer) error {
+	for round := range tailRounds {
+		if round == paced {
+			pace = nil // else it might never catch up
+		}
+		end := b.old.Committed()
+		last := end-b.pos <= tailEnough
+		if err := b.takeTo(ctx, end, repair, pace); err != nil {
+			return err
+		}
+		if last {
+			break
+		}
+	}
+	if err := errors.Join(b.dat.sync(), b.idx.sync()); err != nil {
+		return err
+	}
+	if b.index != nil {
+		return nil
+	}
+	return b.load()
+}
+
+// takeTo copies all records up to end.
+func (b *compactionBuild) takeTo(ctx context.Context, end int64, repair repairer, pace *pacer) error {
+	for b.pos < end {
+		row, err := b.nextRow()
+		if err != nil {
+			return err
+		}
+		if err := b.take(ctx, row, end, repair, pace); err != nil {
+			return err
+		}
+		b.pos = row.End(needle.V3)
+		b.progress.Store(b.pos)
+	}
+	return nil
+}
+
+// repairer is described at Compact.
+type repairer = func(offset, length int64) ([]byte, error)
+
+// take copies the record of row, unless it lies before b.At and has expired.
+// Bytes of the old file before limit no longer change.
+func (b *compactionBuild) take(ctx context.Context, row format.Row, limit int64, repair repairer, pace *pacer) error {
+	w := &b.walker
+	rec, good, err := b.recordToTake(ctx, row, limit, repair)
+	if err != nil {
+		return err
+	}
+	length := int64(len(rec))
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if good && row.Offset < b.At && b.gone(&w.Needle, b.Clock) {
+		return pace.wait(ctx, length)
+	}
+	if good {
+		b.last = w.Needle.AppendedAt
+	}
+	if good && row.Size >= 0 { // the mark of a lost file is shorter than the file was
+		row.Size = needle.ParseHeader(rec).Size
+	}
+	row.Offset = b.dat.size
+	b.dir.CountWrite(length + format.RowSize)
+	if err := b.dat.write(rec); err != nil {
+		return err
+	}
+	b.sums = b.sums.Extend(rec)
+	if err := b.idx.write(row.Append(nil)); err != nil {
+		return err
+	}
+	if b.index != nil {
+		b.counts.Enter(b.index, row)
+	}
+	return pace.wait(ctx, 2*length)
+}
+
+// recordToTake reads the record of row. If it is good, it is decoded into the needle of the
+// build's walker.
+func (b *compactionBuild) recordToTake(ctx context.Context, row format.Row, limit int64, repair repairer) (rec []byte, good bool, err error) {
+	w := &b.walker
+	if b.shards.has(row) {
+		rec, err = b.shards.record(ctx, &w.Needle, row, b.last, repair)
+		return rec, true, err
+	}
+	w.Pos, w.Size = row.Offset, limit
+	if rec, err = w.Peek(row.End(needle.V3) - row.Offset); err == nil {
+		err = format.DecodeMatching(&w.Needle, row, rec)
+	}
+	if err == nil {
+		return rec, true, nil
+	}
+	w.Reset()
+	return b.repairForCompaction(&w.Needle, row, rec, err, repair)
+}
+
+// gone reports whether n expired so long before clock that no copy still serves
+// it, whatever its own clock says. The margin is a tenth of n's time to live, an
+// hour at most.
+func (b *compactionBuild) gone(n *needle.Needle, clock time.Time) bool {
+	ttl := b.old.TimeToLive(n)
+	return ttl > 0 && b.old.Expired(n, clock.Add(-min(ttl/10, graceMost)))
+}
+
+// repairForCompaction fetches good bytes for a record that cannot be used, writes
+// them into the old file and decodes them into n. If no copy has them it returns
+// the bad ones, and good is false.
+func (b *compactionBuild) repairForCompaction(n *needle.Needle, row format.Row, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
+	failed := fmt.Errorf("record at %d: %w", row.Offset, reason)
+	if repair != nil {
+		rec, err = repair(row.Offset, row.End(needle.V3)-row.Offset)
+		if err == nil {
+			if err := format.DecodeMatching(n, row, rec); err != nil {
+				return nil, false, fmt.Errorf("%w; the record from another copy is bad, too: %w", failed, err)
+			}
+			return rec, true, b.old.Repair(row.Offset, rec)
+		}
+		if !errors.Is(err, volume.ErrCorrupt) {
+			return nil, false, fmt.Errorf("%w; fetch it from another copy: %w", failed, err)
+		}
+	}
+	if bad == nil {
+		return nil, false, failed
+	}
+	b.log.Warn("a damaged record is kept as it is", "volume", b.old.ID(), "offset", row.Offset, "err", reason)
+	return bad, false, nil
+}
+
+// nextRow returns the row of the record at b.pos.
+func (b *compactionBuild) nextRow() (format.Row, error) { return b.rows.next(b.pos) }
+
+// load builds the index of the new files from their .idx, which must be
+// flushed.
+func (b *compactionBuild) load() error {
+	b.index, b.counts = index.New(int(b.idx.size/format.RowSize)), index.Counts{}
+	return format.EachRow(b.idx.f, 0, func(r format.Row, _ []byte) bool {
+		b.counts.Enter(b.index, r)
+		return true
+	})
+}

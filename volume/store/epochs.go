@@ -1,0 +1,151 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
+	"weedd/volume/vfs"
+)
+
+// Epoch files are small and change rarely, so none is kept open.
+
+// SetEpochs durably replaces the epoch list. An empty copy takes on the generation
+// of the last entry; one with records must already have that generation, else the
+// error is volume.ErrStale. If there is no space for the list nothing changes; the
+// error is as for AddEpoch.
+func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
+	v.noteMu.Lock()
+	defer v.noteMu.Unlock()
+	if err := v.writable(); err != nil {
+		return err
+	}
+	if err := v.dir.CheckWritable(); err != nil {
+		return err
+	}
+	epochs = slices.Clone(epochs)
+	if n := len(epochs); n > 0 {
+		if err := v.setGeneration(epochs[n-1].Generation); err != nil {
+			return err
+		}
+	}
+	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs))
+	switch {
+	case err != nil && !renamed && volumedir.TransientKind(err) != nil:
+		return fmt.Errorf("replace epochs of volume %d: %w", v.id, volumedir.Classify(err))
+	case vfs.NoDescriptors(err): // no fsync has failed, but the new name is not durable
+		return v.failUntilReopened(fmt.Errorf("replace epochs: %w", err))
+	case err != nil:
+		return v.fail(fmt.Errorf("replace epochs: %w", err))
+	}
+	v.enter(epochs, 0)
+	return nil
+}
+
+// replace is vfs.Replace, but also reports whether the rename was done.
+func replace(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
+	if err := vfs.Write(fs, path+".tmp", data); err != nil {
+		return false, err
+	}
+	if err := fs.Rename(path+".tmp", path); err != nil {
+		return false, err
+	}
+	return true, volumedir.SyncDirOf(fs, path)
+}
+
+// AddEpoch durably appends one entry to the epoch list. Its generation must fit as for SetEpochs.
+// If there is no space nothing changes, and the error is volume.ErrNoSpace, or ErrUnavailable if the
+// process has too many open files.
+func (v *Volume) AddEpoch(e volume.EpochStart) error {
+	v.noteMu.Lock()
+	defer v.noteMu.Unlock()
+	if err := v.writable(); err != nil {
+		return err
+	}
+	if err := v.dir.CheckWritable(); err != nil {
+		return err
+	}
+	epochs := v.Epochs()
+	if n := len(epochs); n > 0 && e.Epoch <= epochs[n-1].Epoch {
+		return fmt.Errorf("%w: volume %d: epoch %d is not newer than %d", volume.ErrStale, v.id, e.Epoch, epochs[n-1].Epoch)
+	}
+	if err := v.setGeneration(e.Generation); err != nil {
+		return err
+	}
+	f, err := v.opts.FS.OpenFile(v.base+format.ExtCopy, os.O_RDWR)
+	switch {
+	case volumedir.TransientKind(err) != nil:
+		return fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err))
+	case err != nil:
+		return v.fail(fmt.Errorf("append epoch: %w", err))
+	}
+	_, err = f.WriteAt(format.AppendEpoch(nil, e), int64(format.CopyHeaderSize+format.CopyEntrySize*(v.skipped+len(epochs))))
+	if volumedir.IsDiskFull(err) { // an incomplete entry does not count, and the next one overwrites it
+		return errors.Join(fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err)), f.Close())
+	}
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return v.fail(fmt.Errorf("append epoch: %w", err))
+	}
+	v.enter(append(epochs[:len(epochs):len(epochs)], e), v.skipped)
+	return nil
+}
+
+// enter takes on an epoch list that is on disk behind skipped older entries.
+func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.epochs, v.skipped = epochs, skipped
+	if n := len(epochs); n > 0 {
+		generation := epochs[n-1].Generation
+		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.shown}).with(Prefix{generation, v.end, v.sums.Last})
+	}
+	if v.doubtful {
+		v.doubtful, v.boot, v.noted = false, 0, 0
+	}
+}
+
+// setGeneration makes an empty copy one of generation g.
+func (v *Volume) setGeneration(g uint32) error {
+	super := v.super
+	if super.Revision == uint16(g) {
+		return nil
+	}
+	if v.End() != format.SuperBlockSize {
+		return fmt.Errorf("%w: volume %d has records of revision %d and cannot change to generation %d", volume.ErrStale, v.id, super.Revision, g)
+	}
+	super.Revision = uint16(g)
+	b := super.Encode()
+	// Write only these two bytes: whatever a crash makes of them, the super
+	// block stays readable.
+	if _, err := v.dat().WriteAt(b[4:6], 4); err != nil {
+		return v.fail(fmt.Errorf("set generation %d: %w", g, err))
+	}
+	if err := v.syncFile(&v.datSync, v.dat()); err != nil {
+		return fmt.Errorf("set generation %d: %w", g, err)
+	}
+	v.mu.Lock()
+	v.super.Revision = super.Revision
+	v.sums = format.Sums{}.Extend(b[:])
+	v.shown = v.sums.Last
+	v.mu.Unlock()
+	if err := v.shorten(format.SuperBlockSize); err != nil {
+		err = fmt.Errorf("set generation %d: %w", g, err)
+		if volumedir.TransientKind(err) != nil {
+			return err // recovery can deal with the old checkpoint, see unfilled
+		}
+		return v.fail(err)
+	}
+	return nil
+}
+
+// unfilled reports whether .dat, of size bytes, differs from checkpoint c only
+// because setGeneration was interrupted.
+func (v *Volume) unfilled(c *format.Checkpoint, size int64) bool {
+	was, err := format.DecodeSuperBlock(c.Super[:])
+	was.Revision = v.super.Revision
+	return err == nil && was == v.super && size == format.SuperBlockSize && c.Durable == format.SuperBlockSize
+}

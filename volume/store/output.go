@@ -1,0 +1,68 @@
+package store
+
+import (
+	"os"
+
+	"weedd/volume/vfs"
+)
+
+const (
+	outBuffer = 256 << 10 // bytes gathered before they are written to a new file
+	syncEach  = 32 << 20  // bytes of a new file between fsyncs: a single one at the end would hold up those of others
+)
+
+// output writes a new file from its beginning, through a buffer.
+type output struct {
+	f      vfs.File
+	size   int64 // including what is in buf
+	synced int64
+	buf    []byte
+}
+
+// open opens an existing file.
+func (o *output) open(fs vfs.FS, path string) (err error) {
+	if o.f != nil {
+		return nil
+	}
+	if o.f, err = fs.OpenFile(path, os.O_RDWR); err == nil {
+		o.size, err = o.f.Size()
+	}
+	return err
+}
+
+func (o *output) write(p []byte) error {
+	if len(o.buf)+len(p) > outBuffer {
+		if err := o.flush(); err != nil {
+			return err
+		}
+	}
+	if len(p) >= outBuffer {
+		if _, err := o.f.WriteAt(p, o.size); err != nil {
+			return err
+		}
+	} else {
+		o.buf = append(o.buf, p...)
+	}
+	o.size += int64(len(p))
+	if o.size-o.synced >= syncEach {
+		return o.sync()
+	}
+	return nil
+}
+
+func (o *output) flush() error {
+	if len(o.buf) == 0 {
+		return nil
+	}
+	_, err := o.f.WriteAt(o.buf, o.size-int64(len(o.buf)))
+	o.buf = o.buf[:0]
+	return err
+}
+
+func (o *output) sync() error {
+	if err := o.flush(); err != nil || o.synced == o.size {
+		return err
+	}
+	o.synced = o.size
+	return o.f.Sync()
+}

@@ -1,0 +1,128 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"weedd/volume"
+	"weedd/volume/store/volumedir"
+)
+
+// Remove deletes the files of one copy, by order. If the copy here has another id
+// nothing is done and the error is volume.ErrStale. The error is
+// volume.ErrNoVolume if there is no copy, and volume.ErrUnavailable if the disk
+// does not answer: the files may then be deleted later.
+func (s *Store) Remove(id volume.ID, copy volume.CopyID) error {
+	if err := s.doom(id, copy, "", nil); err != nil {
+		return fmt.Errorf("remove copy %s of volume %d: %w", copy, id, err)
+	}
+	return nil
+}
+
+// SetAsideCopy moves the files of one copy, served or set aside, into a folder,
+// so that a new copy of the volume can be made. The folder keeps the reason for
+// an operator. copy is 0 for a foreign volume, or one whose copy id is not
+// known; errors are as for Remove.
+func (s *Store) SetAsideCopy(id volume.ID, copy volume.CopyID, reason string) error {
+	if reason == "" {
+		reason = "set aside on request"
+	}
+	if err := s.doom(id, copy, reason, nil); err != nil {
+		return fmt.Errorf("set aside copy %s of volume %d: %w", copy, id, err)
+	}
+	return nil
+}
+
+// doom ends a copy: its files are removed or, if there is a reason, moved
+// aside. only lists what exists nowhere else.
+func (s *Store) doom(id volume.ID, copy volume.CopyID, reason string, only []string) error {
+	return s.order(id, func(*order) error { return s.doomNow(id, copy, reason, only) })
+}
+
+func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []string) error {
+	d, base, v, err := s.find(id, copy, reason != "")
+	if v != nil && v.Frozen() {
+		return s.retire(v)
+	}
+	if err == nil {
+		err = d.CheckWritable()
+	}
+	if err != nil {
+		return err
+	}
+	var target *volumedir.AsideFolder
+	if reason != "" {
+		if coded := AsForeignShards(v); coded != nil {
+			if err := errors.Join(s.setAsideOtherShards(coded, reason), markShards(s.opts.FS, base)); err != nil {
+				return err
+			}
+		}
+		if copy == 0 {
+			if err := volumedir.SyncForeign(s.opts.FS, base); err != nil {
+				return err
+			}
+		}
+		folder, err := d.MakeAside(base, copy, reason, only...)
+		if err != nil {
+			return err
+		}
+		target = &folder
+	}
+	if err := d.MarkForRemoval(base, target); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	if v != nil {
+		s.leaveLocked(v)
+	}
+	s.aside = slices.DeleteFunc(s.aside, func(a aside) bool { return a.base == base })
+	if target != nil {
+		s.aside = append(s.aside, movedAside(d, *target))
+	}
+	s.mu.Unlock()
+	if v != nil {
+		err = closeFiles(v)
+	}
+	if err = errors.Join(err, d.FinishRemoval(base)); err == nil && copy != 0 {
+		d.RemoveEmptyAside(base, copy)
+	}
+	return err
+}
+
+// find looks for a copy among those served and those set aside. withForeign says
+// whether files that are not ours count: they may be moved, but never deleted.
+func (s *Store) find(id volume.ID, copy volume.CopyID, withForeign bool) (d *volumedir.Dir, base string, v Served, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if copy == 0 && !withForeign {
+		return nil, "", nil, fmt.Errorf("%w: foreign files cannot be removed or changed", volume.ErrBadRequest)
+	}
+	err = volume.ErrNoVolume
+	if v := s.volumes[id]; v != nil {
+		if v.CopyID() == copy {
+			return v.Location().Dir, v.Location().Base, v, nil
+		}
+		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, v.CopyID())
+	}
+	if v, _ := s.besideLocked(id, copy); v != nil {
+		return v.Location().Dir, v.Location().Base, v, nil
+	}
+	for _, a := range s.aside {
+		if a.id != id || a.id == 0 {
+			continue
+		}
+		if a.copy == copy || a.copy == 0 && withForeign {
+			return a.dir, a.base, nil, nil
+		}
+		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, a.copy)
+	}
+	return nil, "", nil, err
+}
+
+// noteMoved adds a folder of d to the list of what was moved aside.
+func (s *Store) noteMoved(d *volumedir.Dir, folder volumedir.AsideFolder) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.aside = append(s.aside, movedAside(d, folder))
+}

@@ -1,0 +1,153 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/index"
+	"weedd/volume/store/reader"
+)
+
+// Mend checks the record at a place, or the block of a shard, as Scrub does, and repairs
+// it if it is bad. It reports whether it was.
+func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
+	if at.File != "" {
+		return v.mendShard(ctx, at, o)
+	}
+	offset := at.Offset
+	f, row, err := v.rowAt(offset)
+	if err != nil {
+		return false, fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
+	}
+	if datOf(f).InShards(offset) {
+		return v.mendInShards(f, row, o), nil
+	}
+	rec := make([]byte, row.End(needle.V3)-offset)
+	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
+		err = format.DecodeMatching(new(needle.Needle), row, rec)
+	}
+	if err == nil || v.files.Load() != f {
+		return false, nil
+	}
+	s := &scrubPass{Scrub: o, v: v, files: f}
+	s.mend(ctx, row, err.Error())
+	return true, nil
+}
+
+// Repair durably rewrites one published record in place. record must be what was
+// once written there: a good record of the same key and length. The checksums of
+// the volume do not change, as they are of what was appended. If the fsync fails
+// the copy has failed. Repair may be called at any time.
+func (v *Volume) Repair(offset int64, record []byte) error {
+	if err := v.writable(); err != nil {
+		return err
+	}
+	f, row, err := v.rowAt(offset)
+	if err == nil {
+		err = format.DecodeMatching(new(needle.Needle), row, record)
+	}
+	if err != nil {
+		return fmt.Errorf("repair volume %d at %d: %w: %w", v.id, offset, volume.ErrBadRequest, err)
+	}
+	if d := datOf(f); d.InShards(offset) {
+		return fmt.Errorf("repair volume %d at %d: %w: the record is in shards, which are repaired block by block", v.id, offset, volume.ErrStale)
+	}
+	_, err = f.Dat.WriteAt(record, offset)
+	if err == nil {
+		err = v.syncFile(&v.datSync, f.Dat)
+	}
+	if err != nil {
+		return fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
+	}
+	v.log.Info("record was repaired", "volume", v.id, "offset", offset, "key", row.Key)
+	return nil
+}
+
+// Record reads the published record at offset, of length bytes, for another copy
+// of this generation. The error is volume.ErrCorrupt if the record fails its
+// check, or lies in a MiB with damage that no other record accounts for, and
+// volume.ErrStale if it is not there.
+func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error) {
+	f, row, err := v.rowAt(offset)
+	v.mu.Lock()
+	s := &scrubPass{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.shown), end: v.committed, cuts: v.cuts}
+	revision := v.super.Revision
+	v.mu.Unlock()
+	if err != nil || uint16(generation) != revision || row.End(needle.V3)-offset != length {
+		return nil, fmt.Errorf("record at %d of volume %d, generation %d: %w: %w", offset, v.id, generation, volume.ErrStale, cmpErr(err))
+	}
+	if k := datOf(f).Prefix(); k != nil && offset >= k.End() {
+		s.head = k
+	}
+	rec := make([]byte, length)
+	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
+		err = format.DecodeMatching(new(needle.Needle), row, rec)
+	}
+	if err == nil && s.hasUnlocatedDamage(offset, offset+length) {
+		err = errors.New("the bytes around it differ from what was written")
+	}
+	switch {
+	case err == nil:
+		return rec, nil
+	case v.files.Load() != f:
+		return nil, fmt.Errorf("record at %d of volume %d: %w", offset, v.id, errReplaced)
+	}
+	return nil, &volume.CorruptError{Volume: v.id, Offset: offset, Reason: err.Error()}
+}
+
+// cmpErr returns err or, if that is nil, says that there is another record.
+func cmpErr(err error) error {
+	if err == nil {
+		return errors.New("this copy has a different record there")
+	}
+	return err
+}
+
+// mendRow rewrites one row of .idx.
+func (v *Volume) mendRow(number int64, row format.Row) error {
+	if err := v.writable(); err != nil {
+		return err
+	}
+	v.idxMu.Lock()
+	defer v.idxMu.Unlock()
+	if number < 0 || (number+1)*format.RowSize > v.idxSize {
+		return fmt.Errorf("row %d is not in the file", number)
+	}
+	if _, err := v.idx.WriteAt(row.Append(nil), number*format.RowSize); err != nil {
+		return err
+	}
+	return v.idx.Sync()
+}
+
+// placed reports whether the index has the record of row, or a later one of its
+// key. With mend it adds the record if it is missing.
+func (v *Volume) placed(f *reader.Files, row format.Row, mend bool) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.files.Load() != f {
+		return true
+	}
+	p := f.Index.Get(row.Key)
+	known := p != 0 && p.Offset() > row.Offset || p.Offset() == row.Offset && (p.Size() == row.Size || p.Size() == ^row.Size)
+	if row.Size < 0 { // the place of a deleted key is that of its data
+		known = p != 0 && (!p.Live() || p.Offset() > row.Offset)
+	}
+	if !known && mend {
+		f.Index.Set(row.Key, p.ReplacedBy(row.Offset, row.Size))
+		return true
+	}
+	return known
+}
+
+// forget removes from the index a key that has no record: its row was wrong.
+func (v *Volume) forget(f *reader.Files, row format.Row) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if p := f.Index.Get(row.Key); v.files.Load() == f && p.Offset() == row.Offset {
+		f.Index.Set(row.Key, index.PlaceOf(row.Offset, -1))
+	}
+}

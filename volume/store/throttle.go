@@ -1,0 +1,36 @@
+package store
+
+import (
+	"context"
+	"time"
+)
+
+// pacer limits work to a number of bytes per second. A nil pacer sets no limit.
+type pacer struct {
+	rate int64
+	due  time.Time // when all that was counted should have been done
+}
+
+// wait counts n bytes and waits until they are due.
+func (p *pacer) wait(ctx context.Context, n int64) error {
+	if p == nil || p.rate <= 0 {
+		return nil
+	}
+	now := time.Now()
+	if p.due.Before(now) {
+		p.due = now
+	}
+	p.due = p.due.Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
+	ahead := p.due.Sub(now)
+	if ahead < 10*time.Millisecond {
+		return nil
+	}
+	t := time.NewTimer(ahead)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

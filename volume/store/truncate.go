@@ -1,0 +1,144 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"weedd/volume"
+	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/store/volumedir"
+)
+
+// Cut removes everything from end on, in memory and durably on disk. end must
+// be a record boundary and not below Committed. If there is no space for a new
+// checkpoint nothing changes; the error is as for AddEpoch.
+func (v *Volume) Cut(end int64) error {
+	v.noteMu.Lock()
+	defer v.noteMu.Unlock()
+	if err := v.writable(); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	was := v.end
+	err := v.cuttableLocked(end)
+	v.mu.Unlock()
+	if err != nil || end == was {
+		return err
+	}
+	// The checkpoint comes first: an old one that covers more than is left
+	// would later seem to vouch for other bytes, appended after the cut.
+	if v.saved > end {
+		if err := v.shorten(end); err != nil {
+			if volumedir.TransientKind(err) != nil || errors.Is(err, volume.ErrStale) {
+				return err
+			}
+			return v.fail(err)
+		}
+	}
+	v.mu.Lock()
+	if err := v.cuttableLocked(end); err != nil { // published meanwhile
+		v.mu.Unlock()
+		return err
+	}
+	v.shrinkLocked(end)
+	v.mu.Unlock()
+	return v.cutFile(end)
+}
+
+// cuttableLocked returns why v cannot be cut at end, or nil.
+func (v *Volume) cuttableLocked(end int64) error {
+	boundary := v.committed
+	for _, r := range v.pending {
+		if r.End(needle.V3) <= end {
+			boundary = r.End(needle.V3)
+		}
+	}
+	switch {
+	case end < v.committed:
+		return fmt.Errorf("volume %d: cut at %d is below the committed length %d", v.id, end, v.committed)
+	case end != boundary:
+		return fmt.Errorf("volume %d: cut at %d: no record ends there", v.id, end)
+	}
+	return nil
+}
+
+// shrinkLocked sets the state in memory to that of a .dat of end bytes.
+func (v *Volume) shrinkLocked(end int64) {
+	keep, sum := 0, v.shown
+	for keep < len(v.pending) && v.pending[keep].Offset < end {
+		keep++
+	}
+	v.pending = v.pending[:keep]
+	clear(v.newest)
+	v.appended = v.published
+	for _, r := range v.pending {
+		v.newest[r.Key] = r.Row
+		v.appended, sum = r.appended, r.sum
+	}
+	v.end, v.sums, v.durable = end, v.sumsAtLocked(end, sum), min(v.durable, end)
+	v.cuts++
+	v.prefixes = v.prefixes.cut(v.super.Revision, end)
+}
+
+// cutFile durably cuts .dat to end. By then the checkpoint covers no more than
+// that.
+func (v *Volume) cutFile(end int64) error {
+	if err := v.dat().Truncate(end); err != nil {
+		return v.fail(err)
+	}
+	if err := v.syncFile(&v.datSync, v.dat()); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	v.durable = end
+	v.mu.Unlock()
+	return nil
+}
+
+// A follower cuts records that its primary does not have (rule R11). Nobody was told of them,
+// unless a restored host has misled everybody, so they are kept for a while (rule R25). Each
+// tail is the .dat of a small volume in a folder of its own, from which weedd volume export
+// reads.
+
+// KeepTail saves the records from an offset on, before they are cut. If it cannot, it only logs
+// that: a full disk must not keep a copy from following.
+func (v *Volume) KeepTail(from int64) {
+	path, err := v.keepTail(from)
+	if err != nil {
+		v.log.Warn("cannot keep the records that are cut off", "volume", v.id, "from", from, "err", err)
+		return
+	}
+	v.log.Info("records that the primary does not have are cut off, and kept for a week", "volume", v.id, "bytes", v.End()-from, "path", path)
+}
+
+func (v *Volume) keepTail(from int64) (string, error) {
+	fs, name := v.opts.FS, filepath.Base(v.base)
+	folder, err := v.dir.MakeTailFolder(v.base, v.opts.Now())
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(folder, name+format.ExtDat)
+	if err := v.writeTail(path, from); err != nil {
+		return "", errors.Join(err, volumedir.RemoveAll(fs, folder))
+	}
+	return path, fs.SyncDir(folder)
+}
+
+func (v *Volume) writeTail(path string, from int64) (err error) {
+	f, err := v.opts.FS.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	super := v.super.Encode()
+	log := io.MultiReader(bytes.NewReader(super[:]), io.NewSectionReader(v, from, v.End()-from))
+	if _, err := io.Copy(io.NewOffsetWriter(f, 0), log); err != nil {
+		return err
+	}
+	return f.Sync()
+}
