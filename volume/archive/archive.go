@@ -87,7 +87,7 @@ func Export(ctx context.Context, w io.Writer, fs vfs.FS, f offline.Found, o Expo
 	}
 	var inChunks []chunkedFile
 	bad, err := offline.ReadFiles(ctx, fs, f, o.Deleted, func(n *needle.Needle, deleted bool) error {
-		if !o.NewerThan.IsZero() && !appended(n).After(o.NewerThan) {
+		if !o.NewerThan.IsZero() && !appendTime(n).After(o.NewerThan) {
 			return nil
 		}
 		h := header(f.ID, n, deleted)
@@ -114,9 +114,9 @@ func Export(ctx context.Context, w io.Writer, fs vfs.FS, f offline.Found, o Expo
 	return bad, out.Close()
 }
 
-// appended returns when a record was written. Versions 1 and 2 have only the
+// appendTime returns when a record was written. Versions 1 and 2 have only the
 // client's time, or none.
-func appended(n *needle.Needle) time.Time {
+func appendTime(n *needle.Needle) time.Time {
 	if n.AppendedAt != 0 {
 		return time.Unix(0, int64(n.AppendedAt))
 	}
@@ -146,7 +146,7 @@ func header(id volume.ID, n *needle.Needle, deleted bool) *tar.Header {
 	if n.Has(needle.FlagGzip) {
 		name += ".gz"
 	}
-	at := appended(n)
+	at := appendTime(n)
 	if n.Has(needle.FlagModified) {
 		at = time.Unix(int64(n.Modified), 0)
 	}
@@ -193,8 +193,8 @@ type ImportOptions struct {
 // the error is volume.ErrExists.
 func Import(ctx context.Context, r io.Reader, fs vfs.FS, dir string, id volume.ID, o ImportOptions) (dat string, err error) {
 	in := tar.NewReader(r)
-	x := &importing{o: o, id: id, in: in}
-	h, err := x.next(ctx)
+	x := &importer{o: o, id: id, in: in}
+	h, err := x.nextFile(ctx)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", err
 	}
@@ -206,7 +206,7 @@ func Import(ctx context.Context, r io.Reader, fs vfs.FS, dir string, id volume.I
 		return "", err2
 	}
 	defer func() { err = errors.Join(err, x.b.Close()) }()
-	for ; err == nil; h, err = x.next(ctx) {
+	for ; err == nil; h, err = x.nextFile(ctx) {
 		if err := x.add(h); err != nil {
 			return "", fmt.Errorf("%s: %w", h.Name, err)
 		}
@@ -217,19 +217,19 @@ func Import(ctx context.Context, r io.Reader, fs vfs.FS, dir string, id volume.I
 	return x.b.Path(), x.b.Finish()
 }
 
-// importing is one run of Import.
-type importing struct {
-	o      ImportOptions
-	id     volume.ID
-	in     *tar.Reader
-	global map[string]string
-	b      *offline.Builder
-	top    volume.Key // highest so far
-	clock  uint64     // last append time used
+// importer is one run of Import.
+type importer struct {
+	o              ImportOptions
+	id             volume.ID
+	in             *tar.Reader
+	global         map[string]string
+	b              *offline.Builder
+	maxKey         volume.Key // highest so far
+	lastAppendTime uint64     // last append time used
 }
 
-// next finds the next regular file.
-func (x *importing) next(ctx context.Context) (*tar.Header, error) {
+// nextFile finds the next regular file.
+func (x *importer) nextFile(ctx context.Context) (*tar.Header, error) {
 	for {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -254,7 +254,7 @@ func (x *importing) next(ctx context.Context) (*tar.Header, error) {
 }
 
 // spec is that of the new volume.
-func (x *importing) spec() (s volume.Spec, err error) {
+func (x *importer) spec() (s volume.Spec, err error) {
 	s.Collection = strings.TrimSuffix(x.global[recCollection], "/")
 	if x.o.Collection != nil {
 		s.Collection = *x.o.Collection
@@ -275,7 +275,7 @@ func (x *importing) spec() (s volume.Spec, err error) {
 }
 
 // add stores one file.
-func (x *importing) add(h *tar.Header) error {
+func (x *importer) add(h *tar.Header) error {
 	if h.Size > math.MaxInt32 {
 		return fmt.Errorf("%w: %d bytes", volume.ErrTooLarge, h.Size)
 	}
@@ -285,18 +285,18 @@ func (x *importing) add(h *tar.Header) error {
 	}
 	var err error
 	if h.PAXRecords[recFID] != "" {
-		err = restore(n, h.PAXRecords)
+		err = restoreFields(n, h.PAXRecords)
 	} else {
-		err = x.name(n, h)
+		err = x.assignID(n, h)
 	}
 	if err != nil {
 		return err
 	}
 	if n.AppendedAt == 0 {
-		x.clock = max(x.clock+1, uint64(x.o.Now.UnixNano()))
-		n.AppendedAt = x.clock
+		x.lastAppendTime = max(x.lastAppendTime+1, uint64(x.o.Now.UnixNano()))
+		n.AppendedAt = x.lastAppendTime
 	}
-	x.top = max(x.top, n.Key)
+	x.maxKey = max(x.maxKey, n.Key)
 	if err := x.b.Add(n); err != nil {
 		return err
 	}
@@ -314,8 +314,8 @@ func (x *importing) add(h *tar.Header) error {
 	return nil
 }
 
-// restore sets the fields of n as they were when it was exported.
-func restore(n *needle.Needle, rec map[string]string) error {
+// restoreFields sets the fields of n as they were when it was exported.
+func restoreFields(n *needle.Needle, rec map[string]string) error {
 	id, err := volume.ParseFileID(rec[recFID])
 	if err != nil {
 		return err
@@ -340,13 +340,13 @@ func restore(n *needle.Needle, rec map[string]string) error {
 	return err
 }
 
-// name gives an id to a file that was not exported by weedd, and takes its name
+// assignID gives an id to a file that was not exported by weedd, and takes its name
 // and time from the tar header.
-func (x *importing) name(n *needle.Needle, h *tar.Header) error {
-	if x.top == math.MaxUint64 {
+func (x *importer) assignID(n *needle.Needle, h *tar.Header) error {
+	if x.maxKey == math.MaxUint64 {
 		return fmt.Errorf("%w: no key is left above the highest", volume.ErrBadRequest)
 	}
-	n.Key = x.top + 1
+	n.Key = x.maxKey + 1
 	var b [4]byte
 	rand.Read(b[:]) // never fails
 	n.Cookie = volume.Cookie(binary.BigEndian.Uint32(b[:]))

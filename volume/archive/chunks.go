@@ -90,7 +90,7 @@ func join(ctx context.Context, out *tar.Writer, fs vfs.FS, files []chunkedFile, 
 	}
 	for _, c := range files {
 		fid := c.list.PAXRecords[recFID]
-		size, lacks := j.try(ctx, c)
+		size, lacks := j.checkReadable(ctx, c)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -131,8 +131,8 @@ func chunkKeys(files []chunkedFile) map[volume.ID]map[volume.Key]bool {
 	return keys
 }
 
-// try reads a file once without writing it, because an entry of a tar file cannot be taken back.
-func (j joiner) try(ctx context.Context, c chunkedFile) (size int64, lacks *Incomplete) {
+// checkReadable reads a file once without writing it, because an entry of a tar file cannot be taken back.
+func (j joiner) checkReadable(ctx context.Context, c chunkedFile) (size int64, lacks *Incomplete) {
 	needs := map[volume.ID]bool{}
 	for _, id := range c.ids {
 		if errors.Is(j.failed[id.Volume], volume.ErrNoVolume) {

@@ -23,7 +23,7 @@ type verdict struct {
 	at   time.Time
 }
 
-const goodFor = time.Minute
+const verdictLifetime = time.Minute
 
 // isBad reports whether any of the n bytes at at of a shard that is here are known to
 // be bad. With check, blocks of which nothing is known are checked first.
@@ -32,7 +32,7 @@ func (f *File) isBad(shard int, at, n int64, check bool) bool {
 		return false
 	}
 	for b := at / f.sums.block; b*f.sums.block < at+n; b++ {
-		if check && !f.goodBlock(block{shard, b}) || !check && f.isKnownBad(block{shard, b}) {
+		if check && !f.isGoodBlock(block{shard, b}) || !check && f.isKnownBad(block{shard, b}) {
 			return true
 		}
 	}
@@ -46,39 +46,39 @@ func (f *File) isKnownBad(b block) bool {
 	return ok && !was.good
 }
 
-// goodBlock checks a block of a shard. A block without a checksum, or one that
+// isGoodBlock checks a block of a shard. A block without a checksum, or one that
 // cannot be read, counts as good: reading it will tell.
-func (f *File) goodBlock(b block) bool {
+func (f *File) isGoodBlock(b block) bool {
 	if f.shards[b.shard] == nil || b.n >= f.Blocks(b.shard) {
 		return true
 	}
 	f.mu.Lock()
 	was, ok := f.checked[b]
 	f.mu.Unlock()
-	if ok && (!was.good || time.Since(was.at) < goodFor) {
+	if ok && (!was.good || time.Since(was.at) < verdictLifetime) {
 		return was.good
 	}
-	good, err := f.Look(b.shard, b.n, nil)
+	good, err := f.CheckBlock(b.shard, b.n, nil)
 	if err == nil && !good && f.opts.Bad != nil {
 		f.opts.Bad(b.shard, b.n)
 	}
 	return good || err != nil
 }
 
-// Look reads a block of a shard that is here, even if a verdict is known, and reports
-// whether it matches its checksum. pace is as in Sums.Good.
-func (f *File) Look(shard int, n int64, pace func(n int) error) (bool, error) {
+// CheckBlock reads a block of a shard that is here, even if a verdict is known, and reports
+// whether it matches its checksum. pace is as in Sums.CheckBlock.
+func (f *File) CheckBlock(shard int, n int64, pace func(n int) error) (bool, error) {
 	if f.shards[shard] == nil || n >= f.Blocks(shard) {
 		return false, errMissing
 	}
-	good, err := f.sums.Good(f.shards[shard], shard, n, pace)
+	good, err := f.sums.CheckBlock(f.shards[shard], shard, n, pace)
 	if err == nil {
-		f.note(block{shard, n}, good)
+		f.recordVerdict(block{shard, n}, good)
 	}
 	return good, err
 }
 
-func (f *File) note(b block, good bool) {
+func (f *File) recordVerdict(b block, good bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.checked[b] = verdict{good, time.Now()}
@@ -97,7 +97,7 @@ func (f *File) Span(shard int, n int64) (from, to int64) { return f.sums.Span(sh
 
 // Block returns a block of a shard that matches its checksum. It is read from the shard, or
 // else computed from the others. buf is used if it has room. A caller that writes the block
-// into a shard here then has Look read it. The error is volume.ErrCorrupt if everything
+// into a shard here then has CheckBlock read it. The error is volume.ErrCorrupt if everything
 // could be read and the result is still wrong.
 func (f *File) Block(buf []byte, shard int, n int64) ([]byte, error) {
 	if n >= f.Blocks(shard) {
@@ -108,26 +108,26 @@ func (f *File) Block(buf []byte, shard int, n int64) ([]byte, error) {
 		buf = make([]byte, to-from)
 	}
 	buf = buf[:to-from]
-	err := f.inPieces(buf, from, func(p []byte, at int64) error { return f.readShard(p, shard, at, nil) })
-	if err == nil && f.sums.fits(buf, shard, n) {
+	err := f.newPieces(buf, from, func(p []byte, at int64) error { return f.readShard(p, shard, at, nil) })
+	if err == nil && f.sums.matches(buf, shard, n) {
 		return buf, nil
 	}
 	others := f.Checked()
-	if err := f.inPieces(buf, from, func(p []byte, at int64) error { return others.computeAll(p, shard, at, nil) }); err != nil {
+	if err := f.newPieces(buf, from, func(p []byte, at int64) error { return others.computeAll(p, shard, at, nil) }); err != nil {
 		return nil, err
 	}
-	if !f.sums.fits(buf, shard, n) {
+	if !f.sums.matches(buf, shard, n) {
 		return nil, fmt.Errorf("%w: shard %d between %d and %d: the bytes computed from the other shards do not match the checksum", volume.ErrCorrupt, shard, from, to)
 	}
 	return buf, nil
 }
 
-// inPieces reads several pieces in parallel if some may be on other nodes.
-func (f *File) inPieces(buf []byte, at int64, read func(p []byte, at int64) error) error {
+// newPieces reads several pieces in parallel if some may be on other nodes.
+func (f *File) newPieces(buf []byte, at int64, read func(p []byte, at int64) error) error {
 	var parts pieces
 	parts.group.SetLimit(1)
-	if f.far != nil {
-		parts.group.SetLimit(farParts)
+	if f.remote != nil {
+		parts.group.SetLimit(remoteParts)
 	}
 	for len(buf) > 0 {
 		p, from := buf[:min(len(buf), MaxPiece)], at
@@ -164,7 +164,7 @@ func (p *pieces) wait() error {
 	return nil
 }
 
-// fits compares b with the checksum of a block.
-func (s *Sums) fits(b []byte, shard int, n int64) bool {
+// matches compares b with the checksum of a block.
+func (s *Sums) matches(b []byte, shard int, n int64) bool {
 	return crc32.Checksum(b, castagnoli) == s.shards[shard][n]
 }

@@ -71,7 +71,7 @@ func TestABadBlockIsDoneWithout(t *testing.T) {
 		t.Errorf("told of %v, want %v", told, want)
 	}
 	for shard, bad := range map[int]bool{1: true, 4: true, 0: false} {
-		if good, err := f.Look(shard, 1, nil); err != nil || good == bad {
+		if good, err := f.CheckBlock(shard, 1, nil); err != nil || good == bad {
 			t.Errorf("shard %d is good: %v, %v", shard, good, err)
 		}
 	}
@@ -86,12 +86,12 @@ func TestABadBlockIsDoneWithout(t *testing.T) {
 		if _, err := f.Block(nil, 1, 1); !errors.Is(err, want) {
 			t.Errorf("with three bad ones of five: %v, want %v", err, want)
 		}
-		if good, err := f.Look(2, 1, nil); good || err != nil {
+		if good, err := f.CheckBlock(2, 1, nil); good || err != nil {
 			t.Errorf("shard 2 is good: %v", err)
 		}
 	}
 	must(t, os.WriteFile(o.Shards[2], shards[2], 0o644))
-	if good, err := f.Look(2, 1, nil); !good || err != nil || f.isKnownBad(block{2, 1}) {
+	if good, err := f.CheckBlock(2, 1, nil); !good || err != nil || f.isKnownBad(block{2, 1}) {
 		t.Errorf("shard 2 is bad still: %v", err)
 	}
 }

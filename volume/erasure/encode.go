@@ -76,7 +76,7 @@ func (e *Encoder) ReadShard(p []byte, shard int, at int64) error {
 		return e.readData(p, shard, at)
 	}
 	for len(p) > 0 {
-		n := min(len(p), piece)
+		n := min(len(p), pieceSize)
 		if err := e.readParity(p[:n], shard, at); err != nil {
 			return err
 		}

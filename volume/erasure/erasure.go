@@ -30,9 +30,9 @@ import (
 // MaxShards is how many shards a volume has at the most, data and parity.
 const MaxShards = 32
 
-// piece is how much of a missing shard is computed at once; as much of each
+// pieceSize is how much of a missing shard is computed at once; as much of each
 // of the shards that it is computed from is in memory meanwhile.
-const piece = 256 << 10
+const pieceSize = 256 << 10
 
 // Options are what Open needs.
 type Options struct {
@@ -53,14 +53,14 @@ type Options struct {
 // File is the .dat of a volume, read from its shards. It is a vfs.File that
 // cannot be changed.
 type File struct {
-	*set
-	far   Far             // nil: shards on other nodes are not used
-	ctx   context.Context // of the read that far serves
-	check bool            // see Checked
+	*localShards
+	remote Far             // nil: shards on other nodes are not used
+	ctx    context.Context // of the read that far serves
+	check  bool            // see Checked
 }
 
-// set holds the shards that are on this node.
-type set struct {
+// localShards holds the shards that are on this node.
+type localShards struct {
 	geometry
 	opts   Options
 	shards []vfs.File // nil for those that are missing
@@ -79,7 +79,7 @@ func Open(o Options) (_ *File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{set: &set{opts: o, sums: o.Sums, shards: make([]vfs.File, o.Data+o.Parity), code: code, checked: map[block]verdict{}}, ctx: context.Background()}
+	f := &File{localShards: &localShards{opts: o, sums: o.Sums, shards: make([]vfs.File, o.Data+o.Parity), code: code, checked: map[block]verdict{}}, ctx: context.Background()}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.Close())
@@ -165,14 +165,14 @@ func (f *File) ReadWithout(p []byte, off int64, without ...int) (n int, err erro
 		p = p[:max(f.size-off, 0)]
 	}
 	var parts pieces
-	parts.group.SetLimit(farParts)
+	parts.group.SetLimit(remoteParts)
 	for n < len(p) {
 		shard, at, left := f.locate(off + int64(n))
-		if f.far != nil {
+		if f.remote != nil {
 			left = min(left, MaxPiece)
 		}
 		part := p[n:min(int64(len(p)), int64(n)+left)]
-		if f.far != nil {
+		if f.remote != nil {
 			parts.read(func() error { return f.readShard(part, shard, at, without) })
 		} else if err := f.readShard(part, shard, at, without); err != nil {
 			return n, err
@@ -191,8 +191,8 @@ func (f *File) ReadWithout(p []byte, off int64, without ...int) (n int, err erro
 // readShard reads from one shard. A shard that cannot be read is treated as
 // missing.
 func (f *File) readShard(p []byte, shard int, at int64, without []int) error {
-	if f.shards[shard] == nil && f.isFar(shard, without) {
-		return f.readFar(p, shard, at, without)
+	if f.shards[shard] == nil && f.isRemote(shard, without) {
+		return f.readRemote(p, shard, at, without)
 	}
 	if !f.check && f.isBad(shard, at, int64(len(p)), false) && f.computeAll(p, shard, at, without) == nil {
 		return nil
@@ -207,7 +207,7 @@ func (f *File) readShard(p []byte, shard int, at int64, without []int) error {
 // computeAll is compute for any length.
 func (f *File) computeAll(p []byte, shard int, at int64, without []int) error {
 	for len(p) > 0 {
-		n := min(len(p), piece)
+		n := min(len(p), pieceSize)
 		if err := f.compute(p[:n], shard, at, without); err != nil {
 			return err
 		}
@@ -265,7 +265,7 @@ func (f *File) compute(p []byte, shard int, at int64, without []int) error {
 		}
 	}
 	if need := int(f.data) - have; need > 0 {
-		got, errs := f.gather(len(p), at, need, append(slices.Clone(without), shard))
+		got, errs := f.gatherRemote(len(p), at, need, append(slices.Clone(without), shard))
 		for i, b := range got {
 			shards[i] = b
 		}
@@ -299,16 +299,16 @@ func (f *File) Close() error {
 	return errors.Join(errs...)
 }
 
-var errFixed = fmt.Errorf("%w: erasure-coded volumes cannot be written", volume.ErrReadOnly)
+var errReadOnly = fmt.Errorf("%w: erasure-coded volumes cannot be written", volume.ErrReadOnly)
 
 // WriteAt fails.
-func (f *File) WriteAt([]byte, int64) (int, error) { return 0, errFixed }
+func (f *File) WriteAt([]byte, int64) (int, error) { return 0, errReadOnly }
 
 // Truncate fails.
-func (f *File) Truncate(int64) error { return errFixed }
+func (f *File) Truncate(int64) error { return errReadOnly }
 
 // Punch fails.
-func (f *File) Punch(int64, int64) error { return errFixed }
+func (f *File) Punch(int64, int64) error { return errReadOnly }
 
 // Forget does nothing.
 func (f *File) Forget(int64, int64) {}

@@ -412,7 +412,7 @@ func TestEncodeAsSeaweedFS(t *testing.T) {
 		must(t, err)
 		for i, shard := range want {
 			for _, want := range []bool{true, false} {
-				if good, err := sums.Good(bytes.NewReader(shard), i, 0, nil); err != nil || good != want {
+				if good, err := sums.CheckBlock(bytes.NewReader(shard), i, 0, nil); err != nil || good != want {
 					t.Errorf("%s: shard %d is good: %v, want %v: %v", name, i, good, want, err)
 				}
 				shard[rand.IntN(len(shard))]++

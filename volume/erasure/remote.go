@@ -20,38 +20,40 @@ type Far interface {
 const MaxPiece = 1 << 20
 
 const (
-	// farParts is how many pieces of .dat are read at once if some are elsewhere.
-	farParts = 4
-	// hedge is how long to wait for one shard elsewhere before others are asked
+	// remoteParts is how many pieces of .dat are read at once if some are elsewhere.
+	remoteParts = 4
+	// hedgeAfter is how long to wait for one shard elsewhere before others are asked
 	// as well.
-	hedge = 250 * time.Millisecond
-	// patience is how long to wait for it while it makes no progress.
-	patience = 16 * hedge
+	hedgeAfter = 250 * time.Millisecond
+	// stallTimeout is how long to wait for it while it makes no progress.
+	stallTimeout = 16 * hedgeAfter
 )
 
 // With returns a view of f for one read, which gets from far what is not here. Close
 // closes f.
 func (f *File) With(ctx context.Context, far Far) *File {
-	return &File{set: f.set, far: far, ctx: ctx, check: f.check}
+	return &File{localShards: f.localShards, remote: far, ctx: ctx, check: f.check}
 }
 
 // Checked returns a view of f for a reader whose bytes failed their check. Blocks of
 // shards are compared with their checksums, if there are any, before they are used.
 // Close closes f.
-func (f *File) Checked() *File { return &File{set: f.set, far: f.far, ctx: f.ctx, check: true} }
-
-func (f *File) isFar(shard int, without []int) bool {
-	return f.far != nil && f.far.Has(shard) && !slices.Contains(without, shard)
+func (f *File) Checked() *File {
+	return &File{localShards: f.localShards, remote: f.remote, ctx: f.ctx, check: true}
 }
 
-// readFar reads from a shard elsewhere. If that fails or is slow, the bytes are also
+func (f *File) isRemote(shard int, without []int) bool {
+	return f.remote != nil && f.remote.Has(shard) && !slices.Contains(without, shard)
+}
+
+// readRemote reads from a shard elsewhere. If that fails or is slow, the bytes are also
 // computed from the other shards, and the first result is taken.
-func (f *File) readFar(p []byte, shard int, at int64, without []int) error {
-	ctx, cancel := progress.Limit(f.ctx, patience)
+func (f *File) readRemote(p []byte, shard int, at int64, without []int) error {
+	ctx, cancel := progress.Limit(f.ctx, stallTimeout)
 	defer cancel()
 	direct, read := make([]byte, len(p)), make(chan error, 1)
-	go func() { read <- f.far.ReadShard(ctx, direct, shard, at, f.check) }()
-	slow := time.NewTimer(hedge)
+	go func() { read <- f.remote.ReadShard(ctx, direct, shard, at, f.check) }()
+	slow := time.NewTimer(hedgeAfter)
 	defer slow.Stop()
 	select {
 	case err := <-read:
@@ -65,7 +67,7 @@ func (f *File) readFar(p []byte, shard int, at int64, without []int) error {
 	computing, stop := context.WithCancel(f.ctx)
 	defer stop()
 	computed := make(chan error, 1)
-	go func() { computed <- f.With(computing, f.far).computeAll(p, shard, at, without) }()
+	go func() { computed <- f.With(computing, f.remote).computeAll(p, shard, at, without) }()
 	select {
 	case err := <-computed:
 		if err == nil {
@@ -87,9 +89,9 @@ func (f *File) readFar(p []byte, shard int, at int64, without []int) error {
 	return nil
 }
 
-// gather reads n bytes at at from need shards elsewhere. It asks that many at first,
+// gatherRemote reads n bytes at at from need shards elsewhere. It asks that many at first,
 // and all of them once one fails or is slow, and takes the first answers.
-func (f *File) gather(n int, at int64, need int, without []int) (got map[int][]byte, failed []error) {
+func (f *File) gatherRemote(n int, at int64, need int, without []int) (got map[int][]byte, failed []error) {
 	type answer struct {
 		shard int
 		b     []byte
@@ -97,7 +99,7 @@ func (f *File) gather(n int, at int64, need int, without []int) (got map[int][]b
 	}
 	var ask []int
 	for i, s := range f.shards {
-		if s == nil && f.isFar(i, without) {
+		if s == nil && f.isRemote(i, without) {
 			ask = append(ask, i)
 		}
 	}
@@ -113,14 +115,14 @@ func (f *File) gather(n int, at int64, need int, without []int) (got map[int][]b
 			<-answers
 		}
 	}()
-	slow := time.NewTimer(hedge)
+	slow := time.NewTimer(hedgeAfter)
 	defer slow.Stop()
 	got = map[int][]byte{}
 	for most := need; ; {
 		for ; asked < min(most, len(ask)); asked++ {
 			go func(shard int) {
 				b := make([]byte, n)
-				answers <- answer{shard, b, f.far.ReadShard(ctx, b, shard, at, f.check)}
+				answers <- answer{shard, b, f.remote.ReadShard(ctx, b, shard, at, f.check)}
 			}(ask[asked])
 		}
 		if len(got) == need || heard == asked {

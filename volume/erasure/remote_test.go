@@ -79,7 +79,7 @@ func TestShardsElsewhere(t *testing.T) {
 			switch {
 			case err == nil && string(p) != string(g.dat[off:off+int64(len(p))]):
 				t.Errorf("seed %d: other bytes", seed)
-			case can && (err != nil || time.Since(began) > 20*hedge):
+			case can && (err != nil || time.Since(began) > 20*hedgeAfter):
 				t.Errorf("seed %d: %v after %v", seed, err, time.Since(began))
 			case !can && err != nil && !errors.Is(err, volume.ErrUnavailable) && !errors.Is(err, context.DeadlineExceeded) && err.Error() != "I/O error":
 				t.Errorf("seed %d: %v", seed, err)

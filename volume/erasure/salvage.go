@@ -8,8 +8,8 @@ import (
 	"weedd/volume"
 )
 
-// page is the least that a disk fails to read.
-const page = 4 << 10
+// pageSize is the least that a disk fails to read.
+const pageSize = 4 << 10
 
 // errTooFew says that all shards were asked, and too few of them can be used.
 var errTooFew = errors.New("too few shards can be used")
@@ -23,7 +23,7 @@ var errTooFew = errors.New("too few shards can be used")
 // zeros what no disk can read. The caller must check the result.
 type Salvage struct {
 	File *File
-	Gone uint32 // shards that are not asked, a bit for each
+	Skip uint32 // shards that are not asked, a bit for each
 }
 
 // ReadAt implements io.ReaderAt, for bytes of .dat.
@@ -33,8 +33,8 @@ func (s Salvage) ReadAt(p []byte, off int64) (n int, err error) {
 	}
 	for n < len(p) {
 		shard, at, left := s.File.locate(off + int64(n))
-		part := p[n:min(int64(len(p)), int64(n)+min(left, piece))]
-		if err := s.best(part, shard, at); err != nil {
+		part := p[n:min(int64(len(p)), int64(n)+min(left, pieceSize))]
+		if err := s.readBest(part, shard, at); err != nil {
 			return n, err
 		}
 		n += len(part)
@@ -42,28 +42,28 @@ func (s Salvage) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// best reads a piece of one shard.
-func (s Salvage) best(p []byte, shard int, at int64) error {
+// readBest reads a piece of one shard.
+func (s Salvage) readBest(p []byte, shard int, at int64) error {
 	for _, check := range []bool{true, false} {
 		if err := s.read(p, shard, at, check); !errors.Is(err, errTooFew) {
 			return err
 		}
 	}
-	first, last := at/page, (at+int64(len(p))-1)/page
+	first, last := at/pageSize, (at+int64(len(p))-1)/pageSize
 	if first == last {
 		clear(p)
 		return nil
 	}
-	half := (first+last+1)/2*page - at
-	if err := s.best(p[:half], shard, at); err != nil {
+	half := (first+last+1)/2*pageSize - at
+	if err := s.readBest(p[:half], shard, at); err != nil {
 		return err
 	}
-	return s.best(p[half:], shard, at+half)
+	return s.readBest(p[half:], shard, at+half)
 }
 
 // read reads a piece of a shard, or else computes it from the first shards that can be used.
 func (s Salvage) read(p []byte, shard int, at int64, check bool) error {
-	if ok, err := s.ask(p, shard, at, check); ok || err != nil {
+	if ok, err := s.tryShard(p, shard, at, check); ok || err != nil {
 		return err
 	}
 	shards, have := make([][]byte, len(s.File.shards)), int64(0)
@@ -72,7 +72,7 @@ func (s Salvage) read(p []byte, shard int, at int64, check bool) error {
 			continue
 		}
 		b := make([]byte, len(p))
-		ok, err := s.ask(b, i, at, check)
+		ok, err := s.tryShard(b, i, at, check)
 		if err != nil {
 			return err
 		}
@@ -87,16 +87,16 @@ func (s Salvage) read(p []byte, shard int, at int64, check bool) error {
 	return s.File.reconstruct(p, shard, at, shards)
 }
 
-// ask reads from one shard, and reports whether it can be used. An error means that this is
+// tryShard reads from one shard, and reports whether it can be used. An error means that this is
 // not known.
-func (s Salvage) ask(p []byte, shard int, at int64, check bool) (ok bool, err error) {
+func (s Salvage) tryShard(p []byte, shard int, at int64, check bool) (ok bool, err error) {
 	switch f := s.File; {
-	case s.Gone>>shard&1 == 1:
+	case s.Skip>>shard&1 == 1:
 		return false, nil
-	case f.shards[shard] != nil || f.far == nil:
+	case f.shards[shard] != nil || f.remote == nil:
 		err = f.ReadShard(p, shard, at, check)
 	default:
-		err = f.far.ReadShard(f.ctx, p, shard, at, check)
+		err = f.remote.ReadShard(f.ctx, p, shard, at, check)
 	}
 	if err != nil && !errors.Is(err, volume.ErrCorrupt) {
 		return false, fmt.Errorf("%w: shard %d may have good bytes at %d, but cannot be read: %w", volume.ErrUnavailable, shard, at, err)

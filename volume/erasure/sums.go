@@ -209,9 +209,9 @@ func (s *Sums) Span(shard int, n int64) (from, to int64) {
 	return n * s.block, min((n+1)*s.block, s.sizes[shard])
 }
 
-// Good reads block n of a shard, MiB by MiB, and compares it with its checksum. pace, which
+// CheckBlock reads block n of a shard, MiB by MiB, and compares it with its checksum. pace, which
 // may be nil, is called after each, and its error ends the reading.
-func (s *Sums) Good(f io.ReaderAt, shard int, n int64, pace func(n int) error) (bool, error) {
+func (s *Sums) CheckBlock(f io.ReaderAt, shard int, n int64, pace func(n int) error) (bool, error) {
 	sum := uint32(0)
 	at, end := s.Span(shard, n)
 	for buf := make([]byte, min(smallBlock, end-at)); at < end; {

@@ -38,11 +38,11 @@ func (s *Store) adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*V
 	if err != nil {
 		return nil, err
 	}
-	o, err := s.begin(id)
+	o, err := s.beginOperation(id)
 	if err != nil {
 		return nil, err
 	}
-	defer s.end(id, o)
+	defer s.endOperation(id, o)
 	if now, err := s.Served(id); err != nil || now != served {
 		return nil, fmt.Errorf("%w: its files were moved meanwhile", volume.ErrStale)
 	}
@@ -93,7 +93,7 @@ func (s *Store) SetAsideLeftover(id volume.ID, reason string, only []foreign.Sur
 		for _, r := range only {
 			lines = append(lines, v.Describe(r))
 		}
-		err = s.doom(id, 0, reason, lines)
+		err = s.removeCopy(id, 0, reason, lines)
 	}
 	if err != nil {
 		return fmt.Errorf("set aside SeaweedFS's files of volume %d: %w", id, err)

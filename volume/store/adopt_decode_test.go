@@ -39,12 +39,12 @@ func spreadShards(t *testing.T, fs vfs.FS, files map[string][]byte) {
 }
 
 // nobody stands for other nodes that have no shards.
-func nobody(context.Context) (erasure.Far, error) { return noFar{}, nil }
+func nobody(context.Context) (erasure.Far, error) { return noRemote{}, nil }
 
-type noFar struct{}
+type noRemote struct{}
 
-func (noFar) Has(int) bool { return false }
-func (noFar) ReadShard(context.Context, []byte, int, int64, bool) error {
+func (noRemote) Has(int) bool { return false }
+func (noRemote) ReadShard(context.Context, []byte, int, int64, bool) error {
 	return volume.ErrUnavailable
 }
 
@@ -81,7 +81,7 @@ func decodeAll(s *Store) (fresh *Volume, gone bool, err error) {
 func TestDecodingUnderFaults(t *testing.T) {
 	t.Parallel()
 	const small = 4 << 10
-	a, two := newAlien(needle.V3), []byte(strings.Repeat("two ", small/4))
+	a, two := newForeign(needle.V3), []byte(strings.Repeat("two ", small/4))
 	a.put(t, needle.V3, 1, "one")
 	a.put(t, needle.V3, 2, string(two))
 	a.put(t, needle.V3, 3, "three")

@@ -27,31 +27,31 @@ const (
 // and the error is volume.ErrNoSpace; after any other write error the copy has
 // failed.
 func (v *Volume) Append(records []byte) error {
-	if err := errors.Join(v.writable(), v.dir.CheckFence()); err != nil {
+	if err := errors.Join(v.checkWritable(), v.dir.CheckFence()); err != nil {
 		return err
 	}
 	v.mu.Lock()
-	end, last, sum := v.end, v.appended, v.sums
-	full := len(v.rows) >= flushAt
+	end, last, sum := v.end, v.lastAppendTime, v.sums
+	full := len(v.unflushedRows) >= flushAt
 	v.mu.Unlock()
 	if full {
 		if err := v.flushRows(); err != nil {
 			v.log.Warn("could not write index rows; keeping them in memory for now", "volume", v.id, "err", err)
 		}
 	}
-	rows, err := v.parse(records, end, last)
+	rows, err := v.parseRecords(records, end, last)
 	if err != nil {
 		return fmt.Errorf("append to volume %d: %w", v.id, err)
 	}
 	if len(rows) == 0 {
 		return nil
 	}
-	if err := v.prepare(end); err != nil {
+	if err := v.checkpointBeforeAppend(end); err != nil {
 		return err
 	}
 	v.dir.CountWrite(int64(len(records)))
 	if _, err := v.dat().WriteAt(records, end); err != nil {
-		return v.appendFailed(end, err)
+		return v.handleAppendError(end, err)
 	}
 	for i, r := range rows {
 		from := r.Offset - end
@@ -61,11 +61,11 @@ func (v *Volume) Append(records []byte) error {
 
 	v.mu.Lock()
 	v.end, v.sums = end+int64(len(records)), sum
-	v.appended = rows[len(rows)-1].appended
-	v.modified = time.Unix(0, int64(v.appended))
+	v.lastAppendTime = rows[len(rows)-1].appended
+	v.modified = time.Unix(0, int64(v.lastAppendTime))
 	v.pending = append(v.pending, rows...)
 	for _, r := range rows {
-		v.newest[r.Key] = r.Row
+		v.pendingByKey[r.Key] = r.Row
 	}
 	if v.opts.Sync == SyncOS {
 		v.durable = v.end
@@ -74,10 +74,10 @@ func (v *Volume) Append(records []byte) error {
 	return nil
 }
 
-// parse checks records that are to be appended at end, after one with the
+// parseRecords checks records that are to be appended at end, after one with the
 // append time last. It applies the rules of recovery, so that Open accepts
 // whatever Append accepted.
-func (v *Volume) parse(records []byte, end int64, last uint64) ([]pendingRow, error) {
+func (v *Volume) parseRecords(records []byte, end int64, last uint64) ([]pendingRow, error) {
 	rows := v.scratch[:0]
 	n := &v.needle
 	defer n.Reset()
@@ -112,9 +112,9 @@ func (v *Volume) parse(records []byte, end int64, last uint64) ([]pendingRow, er
 	return rows, nil
 }
 
-// appendFailed undoes a write that failed because the disk is full. After any other
+// handleAppendError undoes a write that failed because the disk is full. After any other
 // error the contents of the file are uncertain, and the copy has failed.
-func (v *Volume) appendFailed(end int64, err error) error {
+func (v *Volume) handleAppendError(end int64, err error) error {
 	err = fmt.Errorf("append to volume %d: %w", v.id, err)
 	if !volumedir.IsDiskFull(err) {
 		return v.fail(err)
@@ -130,7 +130,7 @@ func (v *Volume) appendFailed(end int64, err error) error {
 // dropped the pages that it could not write, and the next fsync would report
 // success. With sync "os" Sync does nothing.
 func (v *Volume) Sync() (durable int64, err error) {
-	if err := v.writable(); err != nil {
+	if err := v.checkWritable(); err != nil {
 		return v.Durable(), err
 	}
 	return v.syncAppended()
@@ -138,7 +138,7 @@ func (v *Volume) Sync() (durable int64, err error) {
 
 func (v *Volume) syncAppended() (int64, error) {
 	v.mu.Lock()
-	end, cuts, durable := v.end, v.cuts, v.durable
+	end, cuts, durable := v.end, v.truncations, v.durable
 	v.mu.Unlock()
 	if durable == end { // with sync "os" it always is
 		return durable, nil
@@ -151,7 +151,7 @@ func (v *Volume) syncAppended() (int64, error) {
 	if err := v.Failed(); err != nil { // the sync of .idx failed meanwhile, and the failure was noted with less durable
 		return v.durable, err
 	}
-	if v.cuts == cuts {
+	if v.truncations == cuts {
 		v.durable = max(v.durable, end)
 	}
 	return v.durable, nil
@@ -190,11 +190,11 @@ func (v *Volume) Publish(committed int64) {
 	for n < len(v.pending) && v.pending[n].End(needle.V3) <= committed {
 		r := v.pending[n]
 		v.counts.Enter(x, r.Row)
-		v.rows = r.Append(v.rows)
-		if v.newest[r.Key].Offset == r.Offset {
-			delete(v.newest, r.Key)
+		v.unflushedRows = r.Append(v.unflushedRows)
+		if v.pendingByKey[r.Key].Offset == r.Offset {
+			delete(v.pendingByKey, r.Key)
 		}
-		v.committed, v.published, v.shown = r.End(needle.V3), r.appended, r.sum
+		v.committed, v.lastPublishedTime, v.committedSum = r.End(needle.V3), r.appended, r.sum
 		n++
 	}
 	v.pending = v.pending[:copy(v.pending, v.pending[n:])]
@@ -206,14 +206,14 @@ func (v *Volume) Publish(committed int64) {
 // known again. Flush also makes a checkpoint and an image of the index when they are
 // due.
 func (v *Volume) Flush() error {
-	if v.writable() != nil || v.dir.CheckFence() != nil {
+	if v.checkWritable() != nil || v.dir.CheckFence() != nil {
 		return nil
 	}
 	every := int64(checkpointAt)
 	if v.opts.Sync == SyncOS {
 		every = syncAt
 	}
-	err := errors.Join(v.flushRows(), v.checkpointAfter(v.End(), every))
+	err := errors.Join(v.flushRows(), v.checkpointIfDue(v.End(), every))
 	v.saveImage(false)
 	return err
 }
@@ -226,10 +226,10 @@ func (v *Volume) flushRows() error {
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
 	n := 0
-	for n < len(v.rows) && format.DecodeRow(v.rows[n:]).End(needle.V3) <= v.durable {
+	for n < len(v.unflushedRows) && format.DecodeRow(v.unflushedRows[n:]).End(needle.V3) <= v.durable {
 		n += format.RowSize
 	}
-	rows := v.rows[:n:n]
+	rows := v.unflushedRows[:n:n]
 	v.mu.Unlock()
 	if n == 0 {
 		return nil
@@ -237,10 +237,10 @@ func (v *Volume) flushRows() error {
 	if _, err := v.idx.WriteAt(rows, v.idxSize); err != nil {
 		return fmt.Errorf("append to index of volume %d: %w", v.id, volumedir.Classify(err))
 	}
-	v.noteDeletions(rows, v.idxSize)
+	v.journalDeletions(rows, v.idxSize)
 	v.idxSize += int64(n)
 	v.mu.Lock()
-	v.rows = append([]byte(nil), v.rows[n:]...)
+	v.unflushedRows = append([]byte(nil), v.unflushedRows[n:]...)
 	v.mu.Unlock()
 	return nil
 }

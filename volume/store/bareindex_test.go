@@ -10,8 +10,8 @@ import (
 
 func TestAnIndexWithoutShardsIsCalledThat(t *testing.T) {
 	t.Parallel()
-	_, files := newCoded(t)
-	_, s := openAlien(t, map[string][]byte{".ecx": files[".ecx"], ".ecj": nil, ".vif": []byte(`{"version":3}`)})
+	_, files := newForeignShards(t)
+	_, s := openForeign(t, map[string][]byte{".ecx": files[".ecx"], ".ecj": nil, ".vif": []byte(`{"version":3}`)})
 	want := []volume.SetAside{{Path: "/d/7.ecx", Volume: 7, Reason: foreign.ErrBareIndex.Error(), Bare: true}}
 	if got := s.Aside(); !slices.Equal(got, want) {
 		t.Errorf("set aside: %+v, want %+v", got, want)

@@ -16,7 +16,7 @@ import (
 // directory that has no files of the volume, on another file system if there is one, and is
 // not served yet.
 func (s *Store) CreateBeside(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Volume, error) {
-	return s.make(id, spec, copy, true)
+	return s.createEmpty(id, spec, copy, true)
 }
 
 // Beside lists the copies that are not served because another one of their volume is; by
@@ -32,7 +32,7 @@ func (s *Store) Beside() []*Volume {
 func (s *Store) Serve(id volume.ID, copy volume.CopyID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v, i := s.besideLocked(id, copy)
+	v, i := s.findBesideLocked(id, copy)
 	if v == nil {
 		return false
 	}
@@ -40,7 +40,7 @@ func (s *Store) Serve(id volume.ID, copy volume.CopyID) bool {
 	return true
 }
 
-func (s *Store) besideLocked(id volume.ID, copy volume.CopyID) (Served, int) {
+func (s *Store) findBesideLocked(id volume.ID, copy volume.CopyID) (Served, int) {
 	i := slices.IndexFunc(s.beside, func(v Served) bool { return v.ID() == id && v.CopyID() == copy })
 	if i < 0 {
 		return nil, i
@@ -51,7 +51,7 @@ func (s *Store) besideLocked(id volume.ID, copy volume.CopyID) (Served, int) {
 // putBesideLocked adds a copy of a volume that already has one which is served. Until
 // package server says which of them counts, the one that knows the newest epoch is served.
 func (s *Store) putBesideLocked(v Served) {
-	if other := s.volumes[v.ID()]; newestOf(v) > newestOf(other) {
+	if other := s.volumes[v.ID()]; newestEpoch(v) > newestEpoch(other) {
 		s.volumes[v.ID()], v = v, other
 	}
 	s.addBesideLocked(v)
@@ -62,8 +62,8 @@ func (s *Store) addBesideLocked(v Served) {
 	slices.SortStableFunc(s.beside, compareIDs)
 }
 
-// newestOf returns the newest epoch that a copy has entered; 0 for a foreign volume.
-func newestOf(v Served) volume.Epoch {
+// newestEpoch returns the newest epoch that a copy has entered; 0 for a foreign volume.
+func newestEpoch(v Served) volume.Epoch {
 	if ours, ok := v.(*Volume); ok {
 		if list := ours.Epochs(); len(list) > 0 {
 			return list[len(list)-1].Epoch
@@ -72,9 +72,9 @@ func newestOf(v Served) volume.Epoch {
 	return 0
 }
 
-// leaveLocked removes a copy from the store. If another one is beside it, that one
+// removeLocked removes a copy from the store. If another one is beside it, that one
 // is served from then on.
-func (s *Store) leaveLocked(v Served) {
+func (s *Store) removeLocked(v Served) {
 	if s.volumes[v.ID()] != v {
 		s.beside = slices.DeleteFunc(s.beside, func(other Served) bool { return other == v })
 		return
@@ -86,17 +86,17 @@ func (s *Store) leaveLocked(v Served) {
 	}
 }
 
-// all lists every volume that is open.
-func (s *Store) all() []Served {
+// allOpen lists every volume that is open.
+func (s *Store) allOpen() []Served {
 	served := s.AllServed()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append(served, s.beside...)
 }
 
-// homes lists the directories with files of a volume.
-func (s *Store) homes(id volume.ID) (dirs []*volumedir.Dir) {
-	for _, v := range s.all() {
+// dirsOf lists the directories with files of a volume.
+func (s *Store) dirsOf(id volume.ID) (dirs []*volumedir.Dir) {
+	for _, v := range s.allOpen() {
 		if v.ID() == id {
 			dirs = append(dirs, v.Location().Dir)
 		}
@@ -111,10 +111,10 @@ func (s *Store) homes(id volume.ID) (dirs []*volumedir.Dir) {
 	return dirs
 }
 
-// otherDir picks the directory that a volume moves to, among those without files of it: one
+// dirForMove picks the directory that a volume moves to, among those without files of it: one
 // on another file system if possible, then the one with the largest share of free bytes.
-func (s *Store) otherDir(id volume.ID, disk volume.DiskType) (*volumedir.Dir, error) {
-	homes := s.homes(id)
+func (s *Store) dirForMove(id volume.ID, disk volume.DiskType) (*volumedir.Dir, error) {
+	homes := s.dirsOf(id)
 	s.mu.Lock()
 	avoid := s.avoided
 	s.mu.Unlock()

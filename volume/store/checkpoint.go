@@ -14,42 +14,42 @@ import (
 // the next Open need not check it again. The writer can go on meanwhile; what it
 // appends is left to the next checkpoint.
 func (v *Volume) Checkpoint() error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	return v.syncAndCheckpoint()
 }
 
-// prepare makes a checkpoint if the append at end must wait for one. With sync "os"
+// checkpointBeforeAppend makes a checkpoint if the append at end must wait for one. With sync "os"
 // the first append of a run does: the checkpoint notes that .dat may lose what is
 // appended from then on if the host goes down. All others are made by Flush, in
 // parallel with the writer, unless Flush falls behind.
-func (v *Volume) prepare(end int64) error {
+func (v *Volume) checkpointBeforeAppend(end int64) error {
 	if v.opts.Sync == SyncOS && v.boot == 0 {
-		return v.noteBoot()
+		return v.checkpointWithBoot()
 	}
-	return v.checkpointAfter(end, overdueAt)
+	return v.checkpointIfDue(end, overdueAt)
 }
 
-// checkpointAfter makes a checkpoint if at least this many bytes were appended before
+// checkpointIfDue makes a checkpoint if at least this many bytes were appended before
 // end since the last one was made or attempted.
-func (v *Volume) checkpointAfter(end, bytes int64) error {
-	if end-v.tried.Load() < bytes {
+func (v *Volume) checkpointIfDue(end, bytes int64) error {
+	if end-v.checkpointTriedAt.Load() < bytes {
 		return nil
 	}
-	v.tried.Store(end)
+	v.checkpointTriedAt.Store(end)
 	if err := v.Checkpoint(); err != nil && v.Failed() == nil {
 		v.log.Warn("could not write a checkpoint; recovery would take longer", "volume", v.id, "err", err)
 	}
 	return v.Failed()
 }
 
-// noteBoot makes the first checkpoint of a run with sync "os".
-func (v *Volume) noteBoot() error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
+// checkpointWithBoot makes the first checkpoint of a run with sync "os".
+func (v *Volume) checkpointWithBoot() error {
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
 	v.boot = format.BootHash(v.opts.Boot)
 	err := v.syncAndCheckpoint()
 	if err != nil {
@@ -77,7 +77,7 @@ func (v *Volume) syncFiles(closing bool) (*format.Checkpoint, error) {
 	if err := v.flushRows(); err != nil {
 		return nil, err
 	}
-	v.takeImage(closing)
+	v.captureImage(closing)
 	v.idxMu.Lock()
 	idx, size := v.idx, v.idxSize
 	v.idxMu.Unlock()
@@ -98,18 +98,18 @@ func (v *Volume) syncFiles(closing bool) (*format.Checkpoint, error) {
 	return c, nil
 }
 
-// rests reports whether the checkpoint on disk is up to date and no image is due.
-func (v *Volume) rests() bool {
+// isCheckpointCurrent reports whether the checkpoint on disk is up to date and no image is due.
+func (v *Volume) isCheckpointCurrent() bool {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.end == v.saved && v.committed == v.noted && v.boot == 0 && v.idxSize/format.RowSize-v.image.saved.Load() < imageAtClose
+	return v.end == v.checkpointDurable && v.committed == v.checkpointCommitted && v.boot == 0 && v.idxSize/format.RowSize-v.image.saved.Load() < imageAtClose
 }
 
-// lastCheckpoint is syncAndCheckpoint for when nothing will be appended any more. It does
+// checkpointAtClose is syncAndCheckpoint for when nothing will be appended any more. It does
 // not sync the directory: until somebody does, the previous checkpoint serves.
-func (v *Volume) lastCheckpoint() error {
+func (v *Volume) checkpointAtClose() error {
 	c, err := v.syncFiles(true)
 	if err != nil {
 		return err
@@ -135,12 +135,12 @@ func (v *Volume) saveCheckpoint(c *format.Checkpoint) error {
 	if err := v.dir.CheckWritable(); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, err)
 	}
-	v.noted = 0
+	v.checkpointCommitted = 0
 	if err := vfs.Replace(v.opts.FS, v.base+format.ExtCheckpoint, c.Encode()); err != nil {
 		return fmt.Errorf("checkpoint of volume %d: %w", v.id, volumedir.Classify(err))
 	}
-	v.saved, v.noted = c.Durable, c.Committed
-	v.tried.Store(c.Durable)
+	v.checkpointDurable, v.checkpointCommitted = c.Durable, c.Committed
+	v.checkpointTriedAt.Store(c.Durable)
 	return nil
 }
 
@@ -153,7 +153,7 @@ func (v *Volume) nextCheckpoint(end int64) (*format.Checkpoint, error) {
 	defer v.mu.Unlock()
 	c := &format.Checkpoint{
 		Volume: v.id, Copy: v.copy, Super: v.super.Encode(), Durable: min(v.durable, end), Committed: v.committed,
-		Rows: v.idxSynced / format.RowSize, Appended: v.published, Boot: v.boot, Sums: v.sumsAtLocked(v.committed, v.shown),
+		Rows: v.idxSynced / format.RowSize, Appended: v.lastPublishedTime, Boot: v.boot, Sums: v.sumsAtLocked(v.committed, v.committedSum),
 	}
 	if c.Committed > c.Durable { // published while it was about to be cut
 		return nil, fmt.Errorf("%w: checkpoint of volume %d: %d bytes are committed, but only %d would be kept", volume.ErrStale, v.id, c.Committed, c.Durable)
@@ -161,8 +161,8 @@ func (v *Volume) nextCheckpoint(end int64) (*format.Checkpoint, error) {
 	return c, nil
 }
 
-// shorten writes a checkpoint that covers end bytes at most.
-func (v *Volume) shorten(end int64) error {
+// lowerCheckpoint writes a checkpoint that covers end bytes at most.
+func (v *Volume) lowerCheckpoint(end int64) error {
 	c, err := v.nextCheckpoint(end)
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ func (s *Store) Close() error {
 	errs := make([]error, len(dirs))
 	var all sync.WaitGroup
 	for i, d := range dirs {
-		volumes := slices.DeleteFunc(s.all(), func(v Served) bool { return v.Location().Dir != d })
+		volumes := slices.DeleteFunc(s.allOpen(), func(v Served) bool { return v.Location().Dir != d })
 		all.Go(func() { errs[i] = s.closeDir(d, volumes) })
 	}
 	all.Wait()
@@ -42,9 +42,9 @@ const closeLimit = 2 * time.Second
 // closeDir closes the volumes of a directory and releases it. If the disk hangs it
 // gives up, and leaves the volumes as a crash would.
 func (s *Store) closeDir(d *volumedir.Dir, volumes []Served) error {
-	if at := s.late[d]; at != nil {
+	if at := s.hungAtStart[d]; at != nil {
 		go func() {
-			if d, f, mine := at.take(); mine {
+			if d, f, mine := at.claim(); mine {
 				_ = f.close(d) // the disk hung, and nobody waits for the result any more
 			}
 		}()
@@ -75,16 +75,16 @@ func (s *Store) closeDir(d *volumedir.Dir, volumes []Served) error {
 	}
 }
 
-// closers is how many volumes of a directory are closed in parallel: file systems
+// parallelCloses is how many volumes of a directory are closed in parallel: file systems
 // combine fsyncs that come at the same time.
-const closers = 32
+const parallelCloses = 32
 
 // closeVolumes closes volumes and sends the result of each to steps. It reports
 // whether names have changed in their directory.
 func (s *Store) closeVolumes(volumes []Served, steps chan<- error) bool {
 	var changed atomic.Bool
 	var g errgroup.Group
-	g.SetLimit(closers)
+	g.SetLimit(parallelCloses)
 	for _, v := range volumes {
 		g.Go(func() error {
 			ours, ok := v.(*Volume)

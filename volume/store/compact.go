@@ -18,16 +18,16 @@ import (
 // ready, and has no other use here.
 type Compaction = volume.Compaction
 
-func equal(a, b Compaction) bool {
+func isSameCompaction(a, b Compaction) bool {
 	return a.Epoch == b.Epoch && a.Generation == b.Generation && a.At == b.At && a.Clock.Equal(b.Clock)
 }
 
 const (
-	tailEnough = 1 << 20 // bytes that may be left for FinishCompaction
-	tailRounds = 8       // passes at most, each over what was appended during the one before
-	paced      = 2       // the first passes, which keep to Options.CompactRate
-	clockAhead = time.Minute
-	graceMost  = time.Hour
+	maxTailLeft     = 1 << 20 // bytes that may be left for FinishCompaction
+	tailRounds      = 8       // passes at most, each over what was appended during the one before
+	throttledRounds = 2       // the first passes, which keep to Options.CompactRate
+	maxClockAhead   = time.Minute
+	maxExpiryGrace  = time.Hour
 )
 
 // Compact builds new files next to those of the volume: the records that are live
@@ -51,41 +51,41 @@ const (
 func (v *Volume) Compact(ctx context.Context, c Compaction, repair func(offset, length int64) ([]byte, error)) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	v.work.Lock()
-	defer v.work.Unlock()
+	v.compactionMu.Lock()
+	defer v.compactionMu.Unlock()
 	v.mu.Lock()
-	v.stop = stop
+	v.cancelCompaction = stop
 	ready := v.ready
 	v.mu.Unlock()
-	if err := v.compactable(c); err != nil {
+	if err := v.checkCompactable(c); err != nil {
 		return fmt.Errorf("compact volume %d: %w", v.id, err)
 	}
 	if ready != nil {
-		if !equal(ready.Compaction, c) {
+		if !isSameCompaction(ready.Compaction, c) {
 			return fmt.Errorf("compact volume %d: %w: the files of another compaction are ready", v.id, volume.ErrExists)
 		}
 		return nil
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("compact volume %d: %w", v.id, errors.Join(volumedir.Classify(err), v.discard()))
+			err = fmt.Errorf("compact volume %d: %w", v.id, errors.Join(volumedir.Classify(err), v.discardBuild()))
 		}
 	}()
-	pace := &pacer{rate: v.opts.CompactRate}
-	if v.build == nil || !equal(v.build.Compaction, c) {
-		if err := v.begin(c); err != nil {
+	limit := &throttle{rate: v.opts.CompactRate}
+	if v.build == nil || !isSameCompaction(v.build.Compaction, c) {
+		if err := v.beginBuild(c); err != nil {
 			return err
 		}
-		if err := v.build.takeLive(ctx, repair, pace); err != nil {
+		if err := v.build.copyLive(ctx, repair, limit); err != nil {
 			return err
 		}
 	}
-	return v.build.takeTail(ctx, repair, pace)
+	return v.build.copyTail(ctx, repair, limit)
 }
 
-// compactable returns why c cannot be done, or nil.
-func (v *Volume) compactable(c Compaction) error {
-	if err := v.writable(); err != nil {
+// checkCompactable returns why c cannot be done, or nil.
+func (v *Volume) checkCompactable(c Compaction) error {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -98,21 +98,21 @@ func (v *Volume) compactable(c Compaction) error {
 		return fmt.Errorf("%w: generation %d does not follow revision %d", volume.ErrStale, c.Generation, revision)
 	case c.At < format.SuperBlockSize || c.At > committed:
 		return fmt.Errorf("%w: offset %d is outside the %d committed bytes", volume.ErrStale, c.At, committed)
-	case c.Clock.After(v.opts.Now().Add(clockAhead)):
-		return fmt.Errorf("%w: the given time, %s, is more than %s ahead of this node's clock", volume.ErrBadRequest, c.Clock, clockAhead)
+	case c.Clock.After(v.opts.Now().Add(maxClockAhead)):
+		return fmt.Errorf("%w: the given time, %s, is more than %s ahead of this node's clock", volume.ErrBadRequest, c.Clock, maxClockAhead)
 	}
 	return nil
 }
 
-// begin creates the new files.
-func (v *Volume) begin(c Compaction) error {
-	if err := errors.Join(v.discard(), v.removeMark()); err != nil {
+// beginBuild creates the new files.
+func (v *Volume) beginBuild(c Compaction) error {
+	if err := errors.Join(v.discardBuild(), v.removeReadyMark()); err != nil {
 		return err
 	}
 	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
-	err := v.roomForNew()
+	err := v.checkCompactionSpace()
 	if err != nil {
 		return err
 	}
@@ -120,14 +120,14 @@ func (v *Volume) begin(c Compaction) error {
 	super := v.super
 	v.mu.Unlock()
 	b := &compactionBuild{
-		Compaction: c, old: v, dir: v.dir, log: v.log, progress: &v.built,
+		Compaction: c, old: v, dir: v.dir, log: v.log, progress: &v.buildProgress,
 		pos: format.SuperBlockSize, rows: rowReader{v: v}, walker: format.Walker{F: v.dat(), Version: needle.V3},
 	}
 	if b.shards, err = newRewriter(v, c.Gone); err != nil {
 		return err
 	}
 	v.build = b
-	v.built.Store(0)
+	v.buildProgress.Store(0)
 	const flag = os.O_RDWR | os.O_CREATE | os.O_TRUNC
 	if b.dat.f, err = v.opts.FS.OpenFile(v.base+format.ExtNewDat, flag); err != nil {
 		return err
@@ -141,10 +141,10 @@ func (v *Volume) begin(c Compaction) error {
 	return b.dat.write(front[:])
 }
 
-// roomForNew returns volume.ErrNoSpace if new files may not fit next to the old ones. On a
+// checkCompactionSpace returns volume.ErrNoSpace if new files may not fit next to the old ones. On a
 // nearly full disk a compaction is what frees space, so no more has to stay free than the
 // new files take.
-func (v *Volume) roomForNew() error {
+func (v *Volume) checkCompactionSpace() error {
 	space, err := v.opts.FS.Space(v.dir.Path)
 	if err != nil {
 		return err
@@ -174,20 +174,20 @@ func (v *Volume) roomForNew() error {
 // these are equal on two copies, so are the files. Called again it returns the
 // same. After an error the new files are gone.
 func (v *Volume) FinishCompaction(end int64) (length int64, sum uint32, err error) {
-	v.work.Lock()
-	defer v.work.Unlock()
+	v.compactionMu.Lock()
+	defer v.compactionMu.Unlock()
 	if m := v.readyMark(); m != nil {
 		if m.End != end {
 			return 0, 0, fmt.Errorf("finish compaction of volume %d: %w: new files are ready for its first %d bytes, not %d", v.id, volume.ErrStale, m.End, end)
 		}
 		return m.Checkpoint.Committed, m.Checkpoint.Sums.Last, nil
 	}
-	if err := v.writable(); err != nil {
+	if err := v.checkWritable(); err != nil {
 		return 0, 0, err
 	}
-	m, err := v.finish(end)
+	m, err := v.finishBuild(end)
 	if err != nil {
-		return 0, 0, fmt.Errorf("finish compaction of volume %d: %w", v.id, errors.Join(volumedir.Classify(err), v.removeMark(), v.discard()))
+		return 0, 0, fmt.Errorf("finish compaction of volume %d: %w", v.id, errors.Join(volumedir.Classify(err), v.removeReadyMark(), v.discardBuild()))
 	}
 	v.mu.Lock()
 	v.ready = m
@@ -195,7 +195,7 @@ func (v *Volume) FinishCompaction(end int64) (length int64, sum uint32, err erro
 	return m.Checkpoint.Committed, m.Checkpoint.Sums.Last, nil
 }
 
-func (v *Volume) finish(end int64) (*format.CompactionMark, error) {
+func (v *Volume) finishBuild(end int64) (*format.CompactionMark, error) {
 	b := v.build
 	if b == nil {
 		return nil, fmt.Errorf("%w: no new files were built", volume.ErrStale)
@@ -206,7 +206,7 @@ func (v *Volume) finish(end int64) (*format.CompactionMark, error) {
 	if end != has || end != committed {
 		return nil, fmt.Errorf("%w: asked to finish at %d, but the volume ends at %d and %d bytes are committed", volume.ErrStale, end, has, committed)
 	}
-	if err := b.takeTo(context.Background(), end, nil, nil); err != nil {
+	if err := b.copyUpTo(context.Background(), end, nil, nil); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(b.dat.sync(), b.idx.sync()); err != nil {
@@ -215,14 +215,14 @@ func (v *Volume) finish(end int64) (*format.CompactionMark, error) {
 	super.Revision = uint16(b.Generation)
 	m := &format.CompactionMark{Compaction: b.Compaction, End: end, Checkpoint: format.Checkpoint{
 		Volume: v.id, Copy: v.copy, Super: super.Encode(), Durable: b.dat.size, Committed: b.dat.size,
-		Rows: b.idx.size / format.RowSize, Appended: b.last, Sums: b.sums,
+		Rows: b.idx.size / format.RowSize, Appended: b.lastAppendTime, Sums: b.sums,
 	}}
 	return m, v.Location().Replace(format.ExtReady, m.Encode())
 }
 
 // Compacted is how many bytes of .dat the last Compact has processed. It rises
 // as long as there is progress.
-func (v *Volume) Compacted() int64 { return v.built.Load() }
+func (v *Volume) Compacted() int64 { return v.buildProgress.Load() }
 
 // Prepared returns the compaction whose new files are ready, the length of
 // their .dat and its CRC-32C. They stay ready over a restart, until Switch or
@@ -245,24 +245,24 @@ func (v *Volume) readyMark() *format.CompactionMark {
 // nothing. It waits for a running Compact, whose context should be ended first.
 // It must not be called once it may have been decided to switch to the files.
 func (v *Volume) DropCompaction() error {
-	v.work.Lock()
-	defer v.work.Unlock()
+	v.compactionMu.Lock()
+	defer v.compactionMu.Unlock()
 	ready := v.readyMark() != nil
 	if v.build == nil && !ready {
 		return nil
 	}
 	if ready {
-		if err := v.writable(); err != nil {
+		if err := v.checkWritable(); err != nil {
 			return err // it may have failed in the middle of a switch
 		}
-		if err := v.removeMark(); err != nil {
+		if err := v.removeReadyMark(); err != nil {
 			return fmt.Errorf("drop compaction of volume %d: %w", v.id, err)
 		}
 		v.mu.Lock()
 		v.ready = nil
 		v.mu.Unlock()
 	}
-	if err := errors.Join(v.discard(), removeNew(v.opts.FS, v.base)); err != nil {
+	if err := errors.Join(v.discardBuild(), removeNewFiles(v.opts.FS, v.base)); err != nil {
 		return fmt.Errorf("drop compaction of volume %d: %w", v.id, err)
 	}
 	return nil
@@ -272,25 +272,25 @@ func (v *Volume) DropCompaction() error {
 // what that built; files that are ready stay.
 func (v *Volume) endCompaction() error {
 	v.mu.Lock()
-	stop := v.stop
+	stop := v.cancelCompaction
 	v.mu.Unlock()
 	if stop != nil {
 		stop()
 	}
-	v.work.Lock()
-	defer v.work.Unlock()
-	return v.discard()
+	v.compactionMu.Lock()
+	defer v.compactionMu.Unlock()
+	return v.discardBuild()
 }
 
-// discard closes the new files, and removes them unless they are ready.
-func (v *Volume) discard() error {
+// discardBuild closes the new files, and removes them unless they are ready.
+func (v *Volume) discardBuild() error {
 	b := v.build
 	if b == nil {
 		return nil
 	}
 	v.build = nil
 	var err error
-	for _, o := range []*output{&b.dat, &b.idx} {
+	for _, o := range []*bufferedFile{&b.dat, &b.idx} {
 		if o.f != nil {
 			err = errors.Join(err, o.f.Close())
 		}
@@ -298,11 +298,11 @@ func (v *Volume) discard() error {
 	if v.readyMark() != nil {
 		return err
 	}
-	return errors.Join(err, removeNew(v.opts.FS, v.base))
+	return errors.Join(err, removeNewFiles(v.opts.FS, v.base))
 }
 
-// removeNew removes new files that are not ready.
-func removeNew(fs vfs.FS, base string) error {
+// removeNewFiles removes new files that are not ready.
+func removeNewFiles(fs vfs.FS, base string) error {
 	var errs []error
 	for _, ext := range []string{format.ExtNewDat, format.ExtNewIdx} {
 		if err := fs.Remove(base + ext); err != nil && !errors.Is(err, os.ErrNotExist) {

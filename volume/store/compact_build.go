@@ -32,13 +32,13 @@ type compactionBuild struct {
 	log      *slog.Logger
 	progress *atomic.Int64 // gets pos
 
-	dat, idx output
-	sums     format.Sums // of dat
-	pos      int64       // offset in the old .dat up to which every record was copied or left out
-	last     uint64      // append time of the last record copied
-	rows     rowReader
-	walker   format.Walker // over the old .dat
-	shards   *rewriter     // reads what is only in shards; nil if nothing is
+	dat, idx       bufferedFile
+	sums           format.Sums // of dat
+	pos            int64       // offset in the old .dat up to which every record was copied or left out
+	lastAppendTime uint64      // append time of the last record copied
+	rows           rowReader
+	walker         format.Walker // over the old .dat
+	shards         *rewriter     // reads what is only in shards; nil if nothing is
 
 	// Not set before everything live at At was copied: until then the memory is
 	// needed for the index as of At.
@@ -46,8 +46,8 @@ type compactionBuild struct {
 	counts index.Counts
 }
 
-// takeLive copies what is live at b.At.
-func (b *compactionBuild) takeLive(ctx context.Context, repair repairer, pace *pacer) error {
+// copyLive copies what is live at b.At.
+func (b *compactionBuild) copyLive(ctx context.Context, repair repairer, limit *throttle) error {
 	live, err := b.rows.indexAt(ctx, b.At)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (b *compactionBuild) takeLive(ctx context.Context, repair repairer, pace *p
 			return err
 		}
 		if row.Size >= 0 && live.Get(row.Key) == index.PlaceOf(row.Offset, row.Size) {
-			if err := b.take(ctx, row, b.At, repair, pace); err != nil {
+			if err := b.copyRecord(ctx, row, b.At, repair, limit); err != nil {
 				return err
 			}
 		}
@@ -68,16 +68,16 @@ func (b *compactionBuild) takeLive(ctx context.Context, repair repairer, pace *p
 	return nil
 }
 
-// takeTail copies what is committed by now, and repeats that until little is
+// copyTail copies what is committed by now, and repeats that until little is
 // left.
-func (b *compactionBuild) takeTail(ctx context.Context, repair repairer, pace *pacer) error {
+func (b *compactionBuild) copyTail(ctx context.Context, repair repairer, limit *throttle) error {
 	for round := range tailRounds {
-		if round == paced {
-			pace = nil // else it might never catch up
+		if round == throttledRounds {
+			limit = nil // else it might never catch up
 		}
 		end := b.old.Committed()
-		last := end-b.pos <= tailEnough
-		if err := b.takeTo(ctx, end, repair, pace); err != nil {
+		last := end-b.pos <= maxTailLeft
+		if err := b.copyUpTo(ctx, end, repair, limit); err != nil {
 			return err
 		}
 		if last {
@@ -90,17 +90,17 @@ func (b *compactionBuild) takeTail(ctx context.Context, repair repairer, pace *p
 	if b.index != nil {
 		return nil
 	}
-	return b.load()
+	return b.loadIndex()
 }
 
-// takeTo copies all records up to end.
-func (b *compactionBuild) takeTo(ctx context.Context, end int64, repair repairer, pace *pacer) error {
+// copyUpTo copies all records up to end.
+func (b *compactionBuild) copyUpTo(ctx context.Context, end int64, repair repairer, limit *throttle) error {
 	for b.pos < end {
 		row, err := b.nextRow()
 		if err != nil {
 			return err
 		}
-		if err := b.take(ctx, row, end, repair, pace); err != nil {
+		if err := b.copyRecord(ctx, row, end, repair, limit); err != nil {
 			return err
 		}
 		b.pos = row.End(needle.V3)
@@ -112,11 +112,11 @@ func (b *compactionBuild) takeTo(ctx context.Context, end int64, repair repairer
 // repairer is described at Compact.
 type repairer = func(offset, length int64) ([]byte, error)
 
-// take copies the record of row, unless it lies before b.At and has expired.
+// copyRecord copies the record of row, unless it lies before b.At and has expired.
 // Bytes of the old file before limit no longer change.
-func (b *compactionBuild) take(ctx context.Context, row format.Row, limit int64, repair repairer, pace *pacer) error {
+func (b *compactionBuild) copyRecord(ctx context.Context, row format.Row, limit int64, repair repairer, throttle *throttle) error {
 	w := &b.walker
-	rec, good, err := b.recordToTake(ctx, row, limit, repair)
+	rec, good, err := b.readRecord(ctx, row, limit, repair)
 	if err != nil {
 		return err
 	}
@@ -124,11 +124,11 @@ func (b *compactionBuild) take(ctx context.Context, row format.Row, limit int64,
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if good && row.Offset < b.At && b.gone(&w.Needle, b.Clock) {
-		return pace.wait(ctx, length)
+	if good && row.Offset < b.At && b.isLongExpired(&w.Needle, b.Clock) {
+		return throttle.wait(ctx, length)
 	}
 	if good {
-		b.last = w.Needle.AppendedAt
+		b.lastAppendTime = w.Needle.AppendedAt
 	}
 	if good && row.Size >= 0 { // the mark of a lost file is shorter than the file was
 		row.Size = needle.ParseHeader(rec).Size
@@ -145,15 +145,15 @@ func (b *compactionBuild) take(ctx context.Context, row format.Row, limit int64,
 	if b.index != nil {
 		b.counts.Enter(b.index, row)
 	}
-	return pace.wait(ctx, 2*length)
+	return throttle.wait(ctx, 2*length)
 }
 
-// recordToTake reads the record of row. If it is good, it is decoded into the needle of the
+// readRecord reads the record of row. If it is good, it is decoded into the needle of the
 // build's walker.
-func (b *compactionBuild) recordToTake(ctx context.Context, row format.Row, limit int64, repair repairer) (rec []byte, good bool, err error) {
+func (b *compactionBuild) readRecord(ctx context.Context, row format.Row, limit int64, repair repairer) (rec []byte, good bool, err error) {
 	w := &b.walker
 	if b.shards.has(row) {
-		rec, err = b.shards.record(ctx, &w.Needle, row, b.last, repair)
+		rec, err = b.shards.readRecord(ctx, &w.Needle, row, b.lastAppendTime, repair)
 		return rec, true, err
 	}
 	w.Pos, w.Size = row.Offset, limit
@@ -164,21 +164,21 @@ func (b *compactionBuild) recordToTake(ctx context.Context, row format.Row, limi
 		return rec, true, nil
 	}
 	w.Reset()
-	return b.repairForCompaction(&w.Needle, row, rec, err, repair)
+	return b.repairRecord(&w.Needle, row, rec, err, repair)
 }
 
-// gone reports whether n expired so long before clock that no copy still serves
+// isLongExpired reports whether n expired so long before clock that no copy still serves
 // it, whatever its own clock says. The margin is a tenth of n's time to live, an
 // hour at most.
-func (b *compactionBuild) gone(n *needle.Needle, clock time.Time) bool {
+func (b *compactionBuild) isLongExpired(n *needle.Needle, clock time.Time) bool {
 	ttl := b.old.TimeToLive(n)
-	return ttl > 0 && b.old.Expired(n, clock.Add(-min(ttl/10, graceMost)))
+	return ttl > 0 && b.old.Expired(n, clock.Add(-min(ttl/10, maxExpiryGrace)))
 }
 
-// repairForCompaction fetches good bytes for a record that cannot be used, writes
+// repairRecord fetches good bytes for a record that cannot be used, writes
 // them into the old file and decodes them into n. If no copy has them it returns
 // the bad ones, and good is false.
-func (b *compactionBuild) repairForCompaction(n *needle.Needle, row format.Row, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
+func (b *compactionBuild) repairRecord(n *needle.Needle, row format.Row, bad []byte, reason error, repair repairer) (rec []byte, good bool, err error) {
 	failed := fmt.Errorf("record at %d: %w", row.Offset, reason)
 	if repair != nil {
 		rec, err = repair(row.Offset, row.End(needle.V3)-row.Offset)
@@ -202,9 +202,9 @@ func (b *compactionBuild) repairForCompaction(n *needle.Needle, row format.Row, 
 // nextRow returns the row of the record at b.pos.
 func (b *compactionBuild) nextRow() (format.Row, error) { return b.rows.next(b.pos) }
 
-// load builds the index of the new files from their .idx, which must be
+// loadIndex builds the index of the new files from their .idx, which must be
 // flushed.
-func (b *compactionBuild) load() error {
+func (b *compactionBuild) loadIndex() error {
 	b.index, b.counts = index.New(int(b.idx.size/format.RowSize)), index.Counts{}
 	return format.EachRow(b.idx.f, 0, func(r format.Row, _ []byte) bool {
 		b.counts.Enter(b.index, r)

@@ -73,7 +73,7 @@ func TestCompaction(t *testing.T) {
 	if again != length || sum2 != sum || err != nil {
 		t.Fatal(again, sum2, err)
 	}
-	if got, l, s, ok := v.Prepared(); !ok || !equal(got, c) || l != length || s != sum {
+	if got, l, s, ok := v.Prepared(); !ok || !isSameCompaction(got, c) || l != length || s != sum {
 		t.Fatal(got, l, s, ok)
 	}
 	if err := v.Compact(t.Context(), Compaction{Generation: 1, At: 8, Clock: clock}, nil); !errors.Is(err, volume.ErrExists) {
@@ -151,15 +151,15 @@ func TestCompaction(t *testing.T) {
 	must(t, write(v, record(t, v, 11, []byte("eleven"))))
 	_, v = reopen(t, fs, s)
 	check2 := v.Epochs()
-	if len(check2) != 1 || check2[0].Generation != 2 || v.skipped != 2 {
-		t.Fatal(check2, v.skipped)
+	if len(check2) != 1 || check2[0].Generation != 2 || v.skippedEpochs != 2 {
+		t.Fatal(check2, v.skippedEpochs)
 	}
 	expect(t, v, 11, []byte("eleven"))
 	names, err := fs.ReadDir("/d")
 	must(t, err)
 	for _, n := range names {
 		switch n {
-		case "7.dat", "7.idx", "7.vif", "7.wcopy", "7.wckpt", "7.widx", volumedir.MarkerName, volumedir.UuidName:
+		case "7.dat", "7.idx", "7.vif", "7.wcopy", "7.wckpt", "7.widx", volumedir.MarkerName, volumedir.UUIDName:
 		default:
 			t.Errorf("%s is left behind", n)
 		}

@@ -19,13 +19,13 @@ import (
 // with volume.ErrNoSpace if no directory has a slot and free space, and with
 // volume.ErrUnavailable if the disk does not answer. Nothing is created then.
 func (s *Store) Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Volume, error) {
-	return s.make(id, spec, copy, false)
+	return s.createEmpty(id, spec, copy, false)
 }
 
-func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool) (*Volume, error) {
+func (s *Store) createEmpty(id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool) (*Volume, error) {
 	var v *Volume
-	err := s.order(id, func(o *order) (err error) {
-		v, err = s.createWith(o, id, spec, copy, beside, func(_ *volumedir.Dir, base string) error { return s.writeNew(base, id, spec, copy) })
+	err := s.runOperation(id, func(o *operation) (err error) {
+		v, err = s.createWith(o, id, spec, copy, beside, func(_ *volumedir.Dir, base string) error { return s.writeEmptyCopy(base, id, spec, copy) })
 		return err
 	})
 	if err != nil {
@@ -36,24 +36,24 @@ func (s *Store) make(id volume.ID, spec volume.Spec, copy volume.CopyID, beside 
 
 // createWith makes a copy whose files are made by write, at base. With beside it uses
 // another directory than that of the copy that is there.
-func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *volumedir.Dir, base string) error) (*Volume, error) {
+func (s *Store) createWith(o *operation, id volume.ID, spec volume.Spec, copy volume.CopyID, beside bool, write func(d *volumedir.Dir, base string) error) (*Volume, error) {
 	if _, err := volume.ParseCollection(spec.Collection); err != nil {
 		return nil, err
 	}
 	if id == 0 || copy == 0 {
 		return nil, fmt.Errorf("%w: neither volume nor copy id may be 0", volume.ErrBadRequest)
 	}
-	d, err := s.choose(o, func() (*volumedir.Dir, error) {
+	d, err := s.chooseDir(o, func() (*volumedir.Dir, error) {
 		if beside {
-			return s.otherDir(id, spec.Disk)
+			return s.dirForMove(id, spec.Disk)
 		}
-		return s.roomiest(spec.Disk)
+		return s.dirWithMostSpace(spec.Disk)
 	})
 	if err != nil {
 		return nil, err
 	}
 	base := filepath.Join(d.Path, format.BaseName(id, spec.Collection))
-	if err := s.absent(id, base, beside); err != nil {
+	if err := s.checkAbsent(id, base, beside); err != nil {
 		return nil, err
 	}
 	if err := d.CheckPresent(); err != nil {
@@ -68,39 +68,39 @@ func (s *Store) createWith(o *order, id volume.ID, spec volume.Spec, copy volume
 	}
 	s.mu.Lock()
 	closed := s.closed || s.volumes[id] != nil && !beside
-	switch o.made = !closed && !o.given; {
-	case o.made && s.volumes[id] != nil:
+	switch o.admitted = !closed && !o.abandoned; {
+	case o.admitted && s.volumes[id] != nil:
 		s.putBesideLocked(v)
-	case o.made:
+	case o.admitted:
 		s.volumes[id] = v
 	}
 	s.mu.Unlock()
 	switch {
-	case o.made:
+	case o.admitted:
 		return v, nil
 	case closed:
 		return nil, errors.Join(volume.ErrClosed, v.closeFiles())
 	}
 	s.opts.Log.Warn("removing a copy whose creation finished too late", "volume", id, "copy", copy, "dir", d.Path)
-	return nil, errors.Join(errLate, v.closeFiles(), volumedir.RemoveFiles(s.opts.FS, base))
+	return nil, errors.Join(errAbandoned, v.closeFiles(), volumedir.RemoveFiles(s.opts.FS, base))
 }
 
-// choose picks the directory in which o makes files.
-func (s *Store) choose(o *order, pick func() (*volumedir.Dir, error)) (*volumedir.Dir, error) {
-	s.place.Lock()
-	defer s.place.Unlock()
+// chooseDir picks the directory in which o makes files.
+func (s *Store) chooseDir(o *operation, pick func() (*volumedir.Dir, error)) (*volumedir.Dir, error) {
+	s.chooseMu.Lock()
+	defer s.chooseMu.Unlock()
 	d, err := pick()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o.at = d
+	o.dir = d
 	return d, err
 }
 
-// roomiest picks the directory for a new volume: the one with the most free
+// dirWithMostSpace picks the directory for a new volume: the one with the most free
 // bytes a volume, the new one included. By free bytes alone two directories of
 // one file system would differ only by noise, and of two equal disks one would
 // get every volume that is made before the first file is written.
-func (s *Store) roomiest(disk volume.DiskType) (*volumedir.Dir, error) {
+func (s *Store) dirWithMostSpace(disk volume.DiskType) (*volumedir.Dir, error) {
 	s.mu.Lock()
 	avoid := s.avoided
 	s.mu.Unlock()
@@ -129,10 +129,10 @@ func (s *Store) Avoid(dirs []string) {
 	s.avoided = slices.Clone(dirs)
 }
 
-// absent checks that there is no file at base and, unless the new copy goes beside another
+// checkAbsent checks that there is no file at base and, unless the new copy goes beside another
 // one, nothing of the volume in the store. It does not look into other directories again,
 // as one of them may hang.
-func (s *Store) absent(id volume.ID, base string, beside bool) error {
+func (s *Store) checkAbsent(id volume.ID, base string, beside bool) error {
 	s.mu.Lock()
 	path := ""
 	if v := s.volumes[id]; v != nil && !beside {
@@ -155,10 +155,10 @@ func (s *Store) absent(id volume.ID, base string, beside bool) error {
 	return nil
 }
 
-// writeNew makes the files of a new copy. The copy file comes first and the
+// writeEmptyCopy makes the files of a new copy. The copy file comes first and the
 // checkpoint last: a copy file without a checkpoint belongs to a copy that was
 // never finished.
-func (s *Store) writeNew(base string, id volume.ID, spec volume.Spec, copy volume.CopyID) error {
+func (s *Store) writeEmptyCopy(base string, id volume.ID, spec volume.Spec, copy volume.CopyID) error {
 	fs := s.opts.FS
 	if err := vfs.Replace(fs, base+format.ExtCopy, format.EncodeCopyFile(id, copy, nil)); err != nil {
 		return err

@@ -42,7 +42,7 @@ func TestALackOfDescriptorsCostsNoCopy(t *testing.T) {
 		}
 		_ = s.Close()
 		whole := func(s *Store) {
-			all := s.all()
+			all := s.allOpen()
 			if len(all) != 1 || all[0].Failed() != nil || slices.ContainsFunc(s.Disks(), func(d volume.DiskReport) bool { return d.Fenced != "" }) {
 				t.Errorf("descriptor %d: %d volumes, set aside: %+v, disks: %+v", n, len(all), s.aside, s.Disks())
 			}

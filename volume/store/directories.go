@@ -31,35 +31,35 @@ func (s *Store) addDir(d *volumedir.Dir) {
 	s.dirs = append(s.dirs, d)
 }
 
-// starting is a directory that is being opened and read. If its disk hangs this
+// dirOpening is a directory that is being opened and read. If its disk hangs this
 // goes on until the disk answers, and nobody waits for it.
-type starting struct {
-	opened chan struct{}  // closed when the directory is open, or could not be opened
-	done   chan struct{}  // closed when its volumes were read, too
-	d      *volumedir.Dir // set before opened
-	f      dirContents    // set before done
-	taken  atomic.Bool
+type dirOpening struct {
+	opened   chan struct{}  // closed when the directory is open, or could not be opened
+	done     chan struct{}  // closed when its volumes were read, too
+	dir      *volumedir.Dir // set before opened
+	contents dirContents    // set before done
+	claimed  atomic.Bool
 }
 
-// start begins to open a directory and its volumes.
-func (s *Store) start(spec Dir) *starting {
-	at := &starting{opened: make(chan struct{}), done: make(chan struct{})}
+// startOpening begins to open a directory and its volumes.
+func (s *Store) startOpening(spec Dir) *dirOpening {
+	at := &dirOpening{opened: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(at.done)
-		at.d = s.newDataDir(spec)
-		err := at.d.Open()
-		at.d.Synced = s.syncs.WithLabelValues(spec.Path)
+		at.dir = s.newDataDir(spec)
+		err := at.dir.Open()
+		at.dir.Synced = s.syncs.WithLabelValues(spec.Path)
 		close(at.opened)
-		if at.f.err = err; err == nil {
-			at.f = s.load(at.d)
+		if at.contents.err = err; err == nil {
+			at.contents = s.loadDir(at.dir)
 		}
 	}()
 	return at
 }
 
-// started waits until at is done, and returns false if its disk hangs. Reading
+// awaitOpening waits until at is done, and returns false if its disk hangs. Reading
 // many volumes may take long on a disk that does not hang.
-func (s *Store) started(at *starting) bool {
+func (s *Store) awaitOpening(at *dirOpening) bool {
 	select {
 	case <-at.opened:
 	case <-time.After(volumedir.ResponseLimit):
@@ -70,18 +70,18 @@ func (s *Store) started(at *starting) bool {
 		case <-at.done:
 			return true
 		case <-time.After(volumedir.ResponseLimit):
-			if !at.d.Responds() || at.d.Index != "" && !volumedir.ReturnsInTime(func() { _, _ = s.opts.FS.ReadDir(at.d.Index) }) {
+			if !at.dir.Responds() || at.dir.Index != "" && !volumedir.ReturnsInTime(func() { _, _ = s.opts.FS.ReadDir(at.dir.Index) }) {
 				return false
 			}
 		}
 	}
 }
 
-// take waits until at is done and returns the result. The bool is false if
+// claim waits until at is done and returns the result. The bool is false if
 // somebody has taken it before.
-func (at *starting) take() (*volumedir.Dir, dirContents, bool) {
+func (at *dirOpening) claim() (*volumedir.Dir, dirContents, bool) {
 	<-at.done
-	return at.d, at.f, at.taken.CompareAndSwap(false, true)
+	return at.dir, at.contents, at.claimed.CompareAndSwap(false, true)
 }
 
 // opened lists the volumes that could be opened.
@@ -102,10 +102,10 @@ func (f dirContents) close(d *volumedir.Dir) (err error) {
 	return errors.Join(err, d.Close())
 }
 
-// await waits until the i-th directory is in use: its disk may have been
+// awaitDir waits until the i-th directory is in use: its disk may have been
 // missing, or have hung, when the process started. It returns nil when ctx has
 // ended.
-func (s *Store) await(ctx context.Context, i int, changed func(found []Served)) *volumedir.Dir {
+func (s *Store) awaitDir(ctx context.Context, i int, changed func(found []Served)) *volumedir.Dir {
 	tick := time.NewTicker(volumedir.CheckEvery)
 	defer tick.Stop()
 	for {
@@ -124,7 +124,7 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []Served)) 
 		}
 		done := make(chan outcome, 1)
 		go func() {
-			found, news := s.tryAgain(i, d)
+			found, news := s.retryDir(i, d)
 			done <- outcome{found, news}
 		}()
 		select {
@@ -142,18 +142,18 @@ func (s *Store) await(ctx context.Context, i int, changed func(found []Served)) 
 	}
 }
 
-// tryAgain takes the i-th directory into use if it has its marker by now, or once its
+// retryDir takes the i-th directory into use if it has its marker by now, or once its
 // disk answers, and returns the volumes that are served from it. It never makes the
 // directory or the marker: only a start does, for a directory that was never used.
 // news reports whether Disks returns something new.
-func (s *Store) tryAgain(i int, was *volumedir.Dir) (served []Served, news bool) {
-	at := s.late[was]
+func (s *Store) retryDir(i int, was *volumedir.Dir) (served []Served, changed bool) {
+	at := s.hungAtStart[was]
 	if at == nil {
 		spec := was.Config
 		spec.Init = false
-		at = s.start(spec)
+		at = s.startOpening(spec)
 	}
-	d, f, mine := at.take()
+	d, f, mine := at.claim()
 	if !mine { // Close has it
 		return nil, false
 	}
@@ -168,9 +168,9 @@ func (s *Store) tryAgain(i int, was *volumedir.Dir) (served []Served, news bool)
 		err = volume.ErrClosed
 	}
 	if err == nil {
-		s.take(d, f)
+		s.addContents(d, f)
 		s.opts.Log.Info("data directory is now available and in use", "dir", d.Path, "volumes", len(found))
-		for _, v := range s.all() {
+		for _, v := range s.allOpen() {
 			if slices.Contains(found, v) {
 				served = append(served, v)
 			}
@@ -210,9 +210,9 @@ func (s *Store) Watch(ctx context.Context, changed func(found []Served)) {
 	defer all.Wait()
 	for i := range s.directories() {
 		all.Go(func() {
-			if d := s.await(ctx, i, changed); d != nil {
+			if d := s.awaitDir(ctx, i, changed); d != nil {
 				all.Go(func() { d.ExpireTails(ctx, s.opts.Now) })
-				all.Go(func() { s.opts.keeper.keep(ctx, d, func() { changed(nil) }) })
+				all.Go(func() { s.opts.guard.run(ctx, d, func() { changed(nil) }) })
 				d.Monitor(ctx, func() { changed(nil) })
 			}
 		})

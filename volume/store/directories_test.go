@@ -23,7 +23,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 		"nothing answers":           func(op faultfs.Op) bool { return true },
 		"it is locked, and no more": func(op faultfs.Op) bool { return op.Kind != faultfs.Stat && op.Kind != faultfs.Lock },
 		"files cannot be opened any more": func(op faultfs.Op) bool {
-			return op.Kind == faultfs.Open && !strings.HasSuffix(op.Path, volumedir.MarkerName) && !strings.HasSuffix(op.Path, volumedir.UuidName)
+			return op.Kind == faultfs.Open && !strings.HasSuffix(op.Path, volumedir.MarkerName) && !strings.HasSuffix(op.Path, volumedir.UUIDName)
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestADiskThatHangsAtTheStartIsUsedWhenItAnswers(t *testing.T) {
 func TestShardsAreServedWithoutADiskThatHangs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		_, files := newCoded(t)
+		_, files := newForeignShards(t)
 		fs := faultfs.New(1)
 		for _, d := range []string{"/d", "/e"} {
 			must(t, fs.Mkdir(d))
@@ -128,7 +128,7 @@ func TestShardsAreServedWithoutADiskThatHangs(t *testing.T) {
 		})
 		s, err := Open(testOptions(fs, "/e", "/d"))
 		must(t, err)
-		expect(t, alienVolume(t, s), 3, []byte("three"))
+		expect(t, foreignVolume(t, s), 3, []byte("three"))
 		fs.SetHang(nil)
 		close(stuck)
 		synctest.Wait()

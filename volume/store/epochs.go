@@ -19,9 +19,9 @@ import (
 // error is volume.ErrStale. If there is no space for the list nothing changes; the
 // error is as for AddEpoch.
 func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	if err := v.dir.CheckWritable(); err != nil {
@@ -33,7 +33,7 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 			return err
 		}
 	}
-	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs))
+	renamed, err := replaceFile(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, epochs))
 	switch {
 	case err != nil && !renamed && volumedir.TransientKind(err) != nil:
 		return fmt.Errorf("replace epochs of volume %d: %w", v.id, volumedir.Classify(err))
@@ -42,12 +42,12 @@ func (v *Volume) SetEpochs(epochs []volume.EpochStart) error {
 	case err != nil:
 		return v.fail(fmt.Errorf("replace epochs: %w", err))
 	}
-	v.enter(epochs, 0)
+	v.installEpochs(epochs, 0)
 	return nil
 }
 
-// replace is vfs.Replace, but also reports whether the rename was done.
-func replace(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
+// replaceFile is vfs.Replace, but also reports whether the rename was done.
+func replaceFile(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
 	if err := vfs.Write(fs, path+".tmp", data); err != nil {
 		return false, err
 	}
@@ -61,9 +61,9 @@ func replace(fs vfs.FS, path string, data []byte) (renamed bool, err error) {
 // If there is no space nothing changes, and the error is volume.ErrNoSpace, or ErrUnavailable if the
 // process has too many open files.
 func (v *Volume) AddEpoch(e volume.EpochStart) error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	if err := v.dir.CheckWritable(); err != nil {
@@ -83,28 +83,28 @@ func (v *Volume) AddEpoch(e volume.EpochStart) error {
 	case err != nil:
 		return v.fail(fmt.Errorf("append epoch: %w", err))
 	}
-	_, err = f.WriteAt(format.AppendEpoch(nil, e), int64(format.CopyHeaderSize+format.CopyEntrySize*(v.skipped+len(epochs))))
+	_, err = f.WriteAt(format.AppendEpoch(nil, e), int64(format.CopyHeaderSize+format.CopyEntrySize*(v.skippedEpochs+len(epochs))))
 	if volumedir.IsDiskFull(err) { // an incomplete entry does not count, and the next one overwrites it
 		return errors.Join(fmt.Errorf("append epoch to volume %d: %w", v.id, volumedir.Classify(err)), f.Close())
 	}
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return v.fail(fmt.Errorf("append epoch: %w", err))
 	}
-	v.enter(append(epochs[:len(epochs):len(epochs)], e), v.skipped)
+	v.installEpochs(append(epochs[:len(epochs):len(epochs)], e), v.skippedEpochs)
 	return nil
 }
 
-// enter takes on an epoch list that is on disk behind skipped older entries.
-func (v *Volume) enter(epochs []volume.EpochStart, skipped int) {
+// installEpochs takes on an epoch list that is on disk behind skipped older entries.
+func (v *Volume) installEpochs(epochs []volume.EpochStart, skipped int) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.epochs, v.skipped = epochs, skipped
+	v.epochs, v.skippedEpochs = epochs, skipped
 	if n := len(epochs); n > 0 {
 		generation := epochs[n-1].Generation
-		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.shown}).with(Prefix{generation, v.end, v.sums.Last})
+		v.prefixes = v.prefixes.with(Prefix{generation, v.committed, v.committedSum}).with(Prefix{generation, v.end, v.sums.Last})
 	}
-	if v.doubtful {
-		v.doubtful, v.boot, v.noted = false, 0, 0
+	if v.mayLackWrites {
+		v.mayLackWrites, v.boot, v.checkpointCommitted = false, 0, 0
 	}
 }
 
@@ -130,21 +130,21 @@ func (v *Volume) setGeneration(g uint32) error {
 	v.mu.Lock()
 	v.super.Revision = super.Revision
 	v.sums = format.Sums{}.Extend(b[:])
-	v.shown = v.sums.Last
+	v.committedSum = v.sums.Last
 	v.mu.Unlock()
-	if err := v.shorten(format.SuperBlockSize); err != nil {
+	if err := v.lowerCheckpoint(format.SuperBlockSize); err != nil {
 		err = fmt.Errorf("set generation %d: %w", g, err)
 		if volumedir.TransientKind(err) != nil {
-			return err // recovery can deal with the old checkpoint, see unfilled
+			return err // recovery can deal with the old checkpoint, see isGenerationHalfSet
 		}
 		return v.fail(err)
 	}
 	return nil
 }
 
-// unfilled reports whether .dat, of size bytes, differs from checkpoint c only
+// isGenerationHalfSet reports whether .dat, of size bytes, differs from checkpoint c only
 // because setGeneration was interrupted.
-func (v *Volume) unfilled(c *format.Checkpoint, size int64) bool {
+func (v *Volume) isGenerationHalfSet(c *format.Checkpoint, size int64) bool {
 	was, err := format.DecodeSuperBlock(c.Super[:])
 	was.Revision = v.super.Revision
 	return err == nil && was == v.super && size == format.SuperBlockSize && c.Durable == format.SuperBlockSize

@@ -28,7 +28,7 @@ func (v *Volume) fail(err error) error {
 		return v.Failed()
 	}
 	v.log.Error("copy failed and accepts no more writes", "volume", v.id, "copy", v.copy, "err", err)
-	t := v.trust()
+	t := v.trustedLengths()
 	if err := v.opts.Ledger.MarkFailed(v.id, v.copy, t); err != nil {
 		v.log.Error("could not record a failed copy in this node's ledger", "volume", v.id, "copy", v.copy, "err", err)
 	}
@@ -38,10 +38,10 @@ func (v *Volume) fail(err error) error {
 	return v.Failed()
 }
 
-// trust returns how much of v can be trusted when it fails. Durable bytes are
+// trustedLengths returns how much of v can be trusted when it fails. Durable bytes are
 // included: they may have been acknowledged before this copy heard that they are
 // committed. With sync "os" nothing is known to be durable.
-func (v *Volume) trust() format.TrustedLengths {
+func (v *Volume) trustedLengths() format.TrustedLengths {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.opts.Sync == SyncOS {

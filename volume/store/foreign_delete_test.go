@@ -15,11 +15,11 @@ import (
 	"weedd/volume/vfs/faultfs"
 )
 
-// openCoded durably puts a volume in shards on a disk, with this journal, and
+// openForeignShards durably puts a volume in shards on a disk, with this journal, and
 // opens it.
-func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *foreign.Volume) {
+func openForeignShards(t *testing.T, journal []byte) (*faultfs.FS, *Store, *foreign.Volume) {
 	t.Helper()
-	_, files := newCoded(t)
+	_, files := newForeignShards(t)
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
 	if journal != nil {
@@ -31,11 +31,11 @@ func openCoded(t *testing.T, journal []byte) (*faultfs.FS, *Store, *foreign.Volu
 	must(t, fs.SyncDir("/d"))
 	must(t, fs.SyncDir("/"))
 	s := openStore(t, fs)
-	return fs, s, alienVolume(t, s)
+	return fs, s, foreignVolume(t, s)
 }
 
-// deleteCoded deletes a file in the way of a node that has all shards.
-func deleteCoded(v *foreign.Volume, key volume.Key, cookie volume.Cookie) (size int64, err error) {
+// deleteFromShards deletes a file in the way of a node that has all shards.
+func deleteFromShards(v *foreign.Volume, key volume.Key, cookie volume.Cookie) (size int64, err error) {
 	if size, err = v.CheckDeletion(context.Background(), nil, volume.Deletion{Key: key, Cookie: cookie}, volume.DeleteOwn); err == nil {
 		err = v.Delete(key)
 	}
@@ -57,7 +57,7 @@ func wantDeleted(t *testing.T, what string, fs *faultfs.FS, ok func(gone map[vol
 	t.Helper()
 	s, err := Open(testOptions(fs, "/d"))
 	must(t, err)
-	v := alienVolume(t, s)
+	v := foreignVolume(t, s)
 	gone := map[volume.Key]bool{}
 	for key := volume.Key(1); key <= 3; key++ {
 		r, _ := v.Lookup(key)
@@ -74,13 +74,13 @@ func wantDeleted(t *testing.T, what string, fs *faultfs.FS, ok func(gone map[vol
 func TestDeletionsFromShardsSurviveFaults(t *testing.T) {
 	t.Parallel()
 	for i := 0; ; i++ {
-		fs, s, v := openCoded(t, nil)
+		fs, s, v := openForeignShards(t, nil)
 		one, two := storedCookie(t, v, 1), storedCookie(t, v, 2)
 		fs.FailAt(i)
-		_, err1 := deleteCoded(v, 1, one)
+		_, err1 := deleteFromShards(v, 1, one)
 		passed := err1 == nil
 		fs.SetFault(nil)
-		_, err2 := deleteCoded(v, 2, two)
+		_, err2 := deleteFromShards(v, 2, two)
 		if failed := v.Failed(); (err2 == nil) == (failed != nil) || failed != nil && !errors.Is(err2, volume.ErrReadOnly) {
 			t.Errorf("fault %d: %v, then %v", i, err1, err2)
 		}
@@ -102,7 +102,7 @@ func TestDeletionsFromShardsSurviveFaults(t *testing.T) {
 
 func TestDeletionsFromShards(t *testing.T) {
 	t.Parallel()
-	fs, s, v := openCoded(t, []byte{0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0}) // a crash within a second entry
+	fs, s, v := openForeignShards(t, []byte{0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0}) // a crash within a second entry
 	one := storedCookie(t, v, 1)
 	for what, c := range map[string]struct {
 		key    volume.Key
@@ -113,7 +113,7 @@ func TestDeletionsFromShards(t *testing.T) {
 		"never there":     {9, one, volume.ErrNotFound},
 		"deleted already": {3, one, volume.ErrNotFound},
 	} {
-		if _, err := deleteCoded(v, c.key, c.cookie); !errors.Is(err, c.want) {
+		if _, err := deleteFromShards(v, c.key, c.cookie); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -123,12 +123,12 @@ func TestDeletionsFromShards(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := deleteCoded(v, 1, one); !errors.Is(err, volume.ErrNoSpace) || v.Failed() != nil {
+	if _, err := deleteFromShards(v, 1, one); !errors.Is(err, volume.ErrNoSpace) || v.Failed() != nil {
 		t.Errorf("on a full disk: %v; failed: %v", err, v.Failed())
 	}
 	must(t, has(v, 1, []byte("one")))
 	fs.SetFault(nil)
-	size, err := deleteCoded(v, 1, one)
+	size, err := deleteFromShards(v, 1, one)
 	if err != nil || size == 0 {
 		t.Errorf("size %d, %v", size, err)
 	}
@@ -142,9 +142,9 @@ func TestDeletionsFromShards(t *testing.T) {
 		}
 		return nil
 	})
-	_, err = deleteCoded(v, 2, two)
+	_, err = deleteFromShards(v, 2, two)
 	fs.SetFault(nil)
-	if _, again := deleteCoded(v, 2, two); !errors.Is(err, syscall.EIO) || !errors.Is(again, volume.ErrReadOnly) {
+	if _, again := deleteFromShards(v, 2, two); !errors.Is(err, syscall.EIO) || !errors.Is(again, volume.ErrReadOnly) {
 		t.Errorf("a sync fails: %v; the next deletion: %v", err, again)
 	}
 	must(t, has(v, 2, []byte(strings.Repeat("two ", 1<<18))))

@@ -23,19 +23,19 @@ import (
 	"weedd/volume/vfs/faultfs"
 )
 
-// alienFiles are the files of a volume 7 as SeaweedFS writes them, made record by
+// foreignBuilder are the files of a volume 7 as SeaweedFS writes them, made record by
 // record.
-type alienFiles struct {
+type foreignBuilder struct {
 	dat  []byte
 	rows []format.Row
 }
 
-func newAlien(version needle.Version) *alienFiles {
+func newForeign(version needle.Version) *foreignBuilder {
 	b := format.SuperBlock{Version: version}.Encode()
-	return &alienFiles{dat: b[:]}
+	return &foreignBuilder{dat: b[:]}
 }
 
-func (a *alienFiles) put(t testing.TB, v needle.Version, key volume.Key, data string) {
+func (a *foreignBuilder) put(t testing.TB, v needle.Version, key volume.Key, data string) {
 	t.Helper()
 	row := format.Row{Key: key, Offset: int64(len(a.dat)), Size: 0}
 	var err error
@@ -49,14 +49,14 @@ func (a *alienFiles) put(t testing.TB, v needle.Version, key volume.Key, data st
 	a.rows = append(a.rows, row)
 }
 
-func (a *alienFiles) idx() (b []byte) {
+func (a *foreignBuilder) idx() (b []byte) {
 	for _, r := range a.rows {
 		b = r.Append(b)
 	}
 	return b
 }
 
-func (a *alienFiles) wideIdx() (b []byte) {
+func (a *foreignBuilder) wideIdx() (b []byte) {
 	for _, r := range a.rows {
 		b = binary.BigEndian.AppendUint64(b, uint64(r.Key))
 		b = binary.BigEndian.AppendUint32(b, uint32(r.Offset/format.RowUnit))
@@ -65,8 +65,8 @@ func (a *alienFiles) wideIdx() (b []byte) {
 	return b
 }
 
-// openAlien opens a directory with these files, by suffix.
-func openAlien(t testing.TB, files map[string][]byte) (*faultfs.FS, *Store) {
+// openForeign opens a directory with these files, by suffix.
+func openForeign(t testing.TB, files map[string][]byte) (*faultfs.FS, *Store) {
 	t.Helper()
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
@@ -76,7 +76,7 @@ func openAlien(t testing.TB, files map[string][]byte) (*faultfs.FS, *Store) {
 	return fs, openStore(t, fs)
 }
 
-func alienVolume(t testing.TB, s *Store) *foreign.Volume {
+func foreignVolume(t testing.TB, s *Store) *foreign.Volume {
 	t.Helper()
 	v, err := s.Foreign(7)
 	if err != nil {
@@ -141,14 +141,14 @@ func TestFormatsOfSeaweedFS(t *testing.T) {
 // An index with 5-byte offsets is read, and recognized without the volume info.
 func TestAnIndexForLargeDisksIsRead(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	for k := range volume.Key(20) {
 		a.put(t, needle.V3, k, fmt.Sprint("data ", k))
 	}
 	a.put(t, needle.V3, 3, "gone")
 	for _, vif := range []string{`{"version":3,"bytesOffset":5}`, `{"version":3,"bytesOffset":4}`, ""} {
-		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.wideIdx(), format.ExtVif: []byte(vif)})
-		v := alienVolume(t, s)
+		_, s := openForeign(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.wideIdx(), format.ExtVif: []byte(vif)})
+		v := foreignVolume(t, s)
 		expect(t, v, 19, []byte("data 19"))
 		expect(t, v, 3, nil)
 		if s := v.Stats(); s.Files != 20 || s.Deleted != 1 || !strings.Contains(v.Unconvertible(), "5-byte") {
@@ -159,7 +159,7 @@ func TestAnIndexForLargeDisksIsRead(t *testing.T) {
 
 // sparse makes a volume of SeaweedFS with records at the given offsets, which may
 // be past 32 GiB.
-func sparse(t *testing.T, at map[int64]*alienFiles) *os.File {
+func sparse(t *testing.T, at map[int64]*foreignBuilder) *os.File {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "7.dat"))
 	must(t, err)
@@ -168,7 +168,7 @@ func sparse(t *testing.T, at map[int64]*alienFiles) *os.File {
 		_, err := f.WriteAt(a.dat[format.SuperBlockSize:], off)
 		must(t, err)
 	}
-	_, err = f.WriteAt(newAlien(needle.V3).dat, 0)
+	_, err = f.WriteAt(newForeign(needle.V3).dat, 0)
 	must(t, err)
 	return f
 }
@@ -177,7 +177,7 @@ func sparse(t *testing.T, at map[int64]*alienFiles) *os.File {
 // count, wherever the file was before.
 func TestVolumesLongerThan32GiB(t *testing.T) {
 	t.Parallel()
-	low, high, end := newAlien(needle.V3), newAlien(needle.V3), newAlien(needle.V3)
+	low, high, end := newForeign(needle.V3), newForeign(needle.V3), newForeign(needle.V3)
 	for k := range volume.Key(4) {
 		low.put(t, needle.V3, k, fmt.Sprint("low ", k))
 	}
@@ -187,9 +187,9 @@ func TestVolumesLongerThan32GiB(t *testing.T) {
 	end.put(t, needle.V3, 9, "gone")
 	end.put(t, needle.V3, 4, "end")
 	offsets := []int64{format.SuperBlockSize, index.PageSize + format.RowUnit, 3*(format.MaxOffset+1) + 800}
-	f := sparse(t, map[int64]*alienFiles{offsets[0]: low, offsets[1]: high, offsets[2]: end})
-	all := newAlien(needle.V3)
-	for i, a := range []*alienFiles{low, high, end} {
+	f := sparse(t, map[int64]*foreignBuilder{offsets[0]: low, offsets[1]: high, offsets[2]: end})
+	all := newForeign(needle.V3)
+	for i, a := range []*foreignBuilder{low, high, end} {
 		for _, r := range a.rows {
 			r.Offset += offsets[i] - format.SuperBlockSize
 			all.rows = append(all.rows, r)
@@ -201,7 +201,7 @@ func TestVolumesLongerThan32GiB(t *testing.T) {
 	s, err := Open(testOptions(vfs.OS{}, dir))
 	must(t, err)
 	defer s.Close()
-	v := alienVolume(t, s)
+	v := foreignVolume(t, s)
 	for k, want := range map[volume.Key][]byte{0: []byte("low 0"), 1: []byte("high"), 2: nil, 3: []byte("low 3"), 4: []byte("end"), 9: nil} {
 		expect(t, v, k, want)
 	}
@@ -220,7 +220,7 @@ func TestVolumesLongerThan32GiB(t *testing.T) {
 // SeaweedFS appends deletions to a volume of 32 GiB, and their rows wrap.
 func TestRowsThatWrapAt32GiB(t *testing.T) {
 	t.Parallel()
-	first, last := newAlien(needle.V3), newAlien(needle.V3)
+	first, last := newForeign(needle.V3), newForeign(needle.V3)
 	first.put(t, needle.V3, 1, "one")
 	first.put(t, needle.V3, 2, "two")
 	big := format.Row{Key: 5, Offset: int64(len(first.dat)), Size: 1 << 20}
@@ -235,7 +235,7 @@ func TestRowsThatWrapAt32GiB(t *testing.T) {
 	first.rows = append(first.rows, tail)
 	last.put(t, needle.V3, 2, "gone")
 	last.put(t, needle.V3, 3, "")
-	f := sparse(t, map[int64]*alienFiles{format.SuperBlockSize: first, tail.End(needle.V3): last})
+	f := sparse(t, map[int64]*foreignBuilder{format.SuperBlockSize: first, tail.End(needle.V3): last})
 	for _, r := range last.rows {
 		r.Offset += tail.End(needle.V3) - format.SuperBlockSize
 		first.rows = append(first.rows, r) // append keeps 32 bits of it
@@ -245,7 +245,7 @@ func TestRowsThatWrapAt32GiB(t *testing.T) {
 	s, err := Open(testOptions(vfs.OS{}, dir))
 	must(t, err)
 	defer s.Close()
-	v := alienVolume(t, s)
+	v := foreignVolume(t, s)
 	expect(t, v, 1, []byte("one"))
 	expect(t, v, 2, nil)
 	expect(t, v, 3, []byte{})
@@ -258,14 +258,14 @@ func TestRowsThatWrapAt32GiB(t *testing.T) {
 // it, and is itself still known as damaged.
 func TestADamagedRecordDoesNotEndTheWalk(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	for k := range volume.Key(4) {
 		a.put(t, needle.V3, k+1, fmt.Sprint("data ", k+1))
 	}
 	a.dat[a.rows[1].Offset+22] ^= 1 // data of key 2
 	a.dat[a.rows[3].Offset+22] ^= 1 // of the last one
-	_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat})
-	v := alienVolume(t, s)
+	_, s := openForeign(t, map[string][]byte{format.ExtDat: a.dat})
+	v := foreignVolume(t, s)
 	expect(t, v, 1, []byte("data 1"))
 	expect(t, v, 3, []byte("data 3"))
 	if _, err := v.Get(2, cookieOf(2), time.Now(), false); !errors.Is(err, volume.ErrCorrupt) {
@@ -278,9 +278,9 @@ func TestADamagedRecordDoesNotEndTheWalk(t *testing.T) {
 // that does not fit leaves a gap there.
 func TestRecordsWithinFilesAreNotFound(t *testing.T) {
 	t.Parallel()
-	inner := newAlien(needle.V3)
+	inner := newForeign(needle.V3)
 	inner.put(t, needle.V3, 66, "not a file")
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "1234"+string(inner.dat)+strings.Repeat("x", 60))
 	a.put(t, needle.V3, 2, "two")
 	for name, change := range map[string]func(r *format.Row){
@@ -291,8 +291,8 @@ func TestRecordsWithinFilesAreNotFound(t *testing.T) {
 		b := *a
 		b.rows = append([]format.Row(nil), a.rows...)
 		change(&b.rows[0])
-		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: b.idx()})
-		v := alienVolume(t, s)
+		_, s := openForeign(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: b.idx()})
+		v := foreignVolume(t, s)
 		if row, ok := v.Lookup(66); ok {
 			t.Errorf("%s: found at %d", name, row.Offset)
 		}
@@ -305,12 +305,12 @@ func TestRecordsWithinFilesAreNotFound(t *testing.T) {
 func TestTheVersionIsFoundWithoutAnIndex(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ says, is needle.Version }{{needle.V1, needle.V3}, {needle.V2, needle.V3}, {needle.V2, needle.V2}, {needle.V1, needle.V1}} {
-		a := newAlien(c.says)
+		a := newForeign(c.says)
 		for k := range volume.Key(5) {
 			a.put(t, c.is, k+1, strings.Repeat("x", int(k)+1))
 		}
-		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat})
-		v := alienVolume(t, s)
+		_, s := openForeign(t, map[string][]byte{format.ExtDat: a.dat})
+		v := foreignVolume(t, s)
 		if v.Version() != c.is {
 			t.Errorf("version %d, said to be %d: %d", c.is, c.says, v.Version())
 		}
@@ -322,7 +322,7 @@ func TestTheVersionIsFoundWithoutAnIndex(t *testing.T) {
 // index.
 func TestAFinishedCompactionRemovesDerivedIndexes(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
@@ -331,7 +331,7 @@ func TestAFinishedCompactionRemovesDerivedIndexes(t *testing.T) {
 		must(t, vfs.Write(fs, "/d/"+name, b))
 	}
 	s := openStore(t, fs)
-	expect(t, alienVolume(t, s), 1, []byte("one"))
+	expect(t, foreignVolume(t, s), 1, []byte("one"))
 	names, err := fs.ReadDir("/d")
 	must(t, err)
 	if got := strings.Join(names, " "); got != ".weedd-disk 7.dat 7.idx vol_dir.uuid" {
@@ -342,7 +342,7 @@ func TestAFinishedCompactionRemovesDerivedIndexes(t *testing.T) {
 const codedVif = `{"version":3,"datFileSize":"%d","expireAtSec":"0","ecShardConfig":{"dataShards":2,"parityShards":1,"encodeTsNs":"%d"}}`
 
 // code cuts a volume into two data shards and one for parity, of one block each.
-func (a *alienFiles) code(t testing.TB, block int) map[string][]byte {
+func (a *foreignBuilder) code(t testing.TB, block int) map[string][]byte {
 	t.Helper()
 	enc, err := reedsolomon.New(2, 1)
 	must(t, err)
@@ -355,9 +355,9 @@ func (a *alienFiles) code(t testing.TB, block int) map[string][]byte {
 	}
 }
 
-func newCoded(t testing.TB) (*alienFiles, map[string][]byte) {
+func newForeignShards(t testing.TB) (*foreignBuilder, map[string][]byte) {
 	t.Helper()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	a.put(t, needle.V3, 2, strings.Repeat("two ", 1<<18))
 	a.put(t, needle.V3, 3, "three")
@@ -375,44 +375,44 @@ func TestCodedVolumes(t *testing.T) {
 	two := []byte(strings.Repeat("two ", 1<<18))
 	expires := strings.Replace(fmt.Sprintf(codedVif, 1<<20+128, 1), `"expireAtSec":"0"`, `"expireAtSec":"1000"`, 1)
 	for name, c := range map[string]struct {
-		change func(a *alienFiles, files map[string][]byte)
+		change func(a *foreignBuilder, files map[string][]byte)
 		served bool
 		want   map[volume.Key][]byte
 	}{
-		"whole":                  {func(*alienFiles, map[string][]byte) {}, true, map[volume.Key][]byte{1: []byte("one"), 2: two, 3: []byte("three")}},
-		"without one shard":      {func(_ *alienFiles, f map[string][]byte) { delete(f, ".ec00") }, true, map[volume.Key][]byte{1: []byte("one"), 2: two, 3: []byte("three")}},
-		"without any":            {func(_ *alienFiles, f map[string][]byte) { noShards(f) }, true, nil}, // others may have them
-		"without any, or a size": {func(_ *alienFiles, f map[string][]byte) { noShards(f); delete(f, format.ExtVif) }, false, nil},
-		"with a bad shard":       {func(_ *alienFiles, f map[string][]byte) { f[".ec01"][0] ^= 1 }, true, map[volume.Key][]byte{2: two, 3: []byte("three")}},
-		"with bad checksums":     {func(_ *alienFiles, f map[string][]byte) { f[format.ExtShardSums] = []byte("ECSU") }, true, map[volume.Key][]byte{3: []byte("three")}},
-		"with deletions":         {func(_ *alienFiles, f map[string][]byte) { f[format.ExtDeleted] = []byte{7: 3, 8: 1} }, true, map[volume.Key][]byte{1: []byte("one"), 3: nil}},
-		"with folded deletions":  {func(a *alienFiles, f map[string][]byte) { a.rows[0].Size = -1; f[format.ExtShardIndex] = a.idx() }, true, map[volume.Key][]byte{1: nil, 2: two}},
-		"with wide rows":         {func(a *alienFiles, f map[string][]byte) { f[format.ExtShardIndex] = a.wideIdx() }, true, map[volume.Key][]byte{1: []byte("one"), 3: []byte("three")}},
-		"with a stub":            {func(a *alienFiles, f map[string][]byte) { f[format.ExtDat] = a.dat[:8] }, true, map[volume.Key][]byte{2: two}},
-		"with its .dat":          {func(a *alienFiles, f map[string][]byte) { f[format.ExtDat], f[format.ExtIdx] = a.dat, nil }, true, map[volume.Key][]byte{2: two}},
-		"expired":                {func(_ *alienFiles, f map[string][]byte) { f[format.ExtVif] = []byte(expires) }, true, map[volume.Key][]byte{1: nil, 2: nil}},
-		"with rows past its end": {func(a *alienFiles, f map[string][]byte) {
+		"whole":                  {func(*foreignBuilder, map[string][]byte) {}, true, map[volume.Key][]byte{1: []byte("one"), 2: two, 3: []byte("three")}},
+		"without one shard":      {func(_ *foreignBuilder, f map[string][]byte) { delete(f, ".ec00") }, true, map[volume.Key][]byte{1: []byte("one"), 2: two, 3: []byte("three")}},
+		"without any":            {func(_ *foreignBuilder, f map[string][]byte) { noShards(f) }, true, nil}, // others may have them
+		"without any, or a size": {func(_ *foreignBuilder, f map[string][]byte) { noShards(f); delete(f, format.ExtVif) }, false, nil},
+		"with a bad shard":       {func(_ *foreignBuilder, f map[string][]byte) { f[".ec01"][0] ^= 1 }, true, map[volume.Key][]byte{2: two, 3: []byte("three")}},
+		"with bad checksums":     {func(_ *foreignBuilder, f map[string][]byte) { f[format.ExtShardSums] = []byte("ECSU") }, true, map[volume.Key][]byte{3: []byte("three")}},
+		"with deletions":         {func(_ *foreignBuilder, f map[string][]byte) { f[format.ExtDeleted] = []byte{7: 3, 8: 1} }, true, map[volume.Key][]byte{1: []byte("one"), 3: nil}},
+		"with folded deletions":  {func(a *foreignBuilder, f map[string][]byte) { a.rows[0].Size = -1; f[format.ExtShardIndex] = a.idx() }, true, map[volume.Key][]byte{1: nil, 2: two}},
+		"with wide rows":         {func(a *foreignBuilder, f map[string][]byte) { f[format.ExtShardIndex] = a.wideIdx() }, true, map[volume.Key][]byte{1: []byte("one"), 3: []byte("three")}},
+		"with a stub":            {func(a *foreignBuilder, f map[string][]byte) { f[format.ExtDat] = a.dat[:8] }, true, map[volume.Key][]byte{2: two}},
+		"with its .dat":          {func(a *foreignBuilder, f map[string][]byte) { f[format.ExtDat], f[format.ExtIdx] = a.dat, nil }, true, map[volume.Key][]byte{2: two}},
+		"expired":                {func(_ *foreignBuilder, f map[string][]byte) { f[format.ExtVif] = []byte(expires) }, true, map[volume.Key][]byte{1: nil, 2: nil}},
+		"with rows past its end": {func(a *foreignBuilder, f map[string][]byte) {
 			a.rows[2].Offset += 1 << 21
 			f[format.ExtShardIndex] = a.idx()
 		}, false, nil},
-		"with rows in no order": {func(a *alienFiles, f map[string][]byte) {
+		"with rows in no order": {func(a *foreignBuilder, f map[string][]byte) {
 			a.rows[0], a.rows[1] = a.rows[1], a.rows[0]
 			f[format.ExtShardIndex] = a.idx()
 		}, false, nil},
-		"with an unfinished copy of its .dat": {func(a *alienFiles, f map[string][]byte) { f[format.ExtDat], f[format.ExtNote] = a.dat[:200], nil }, true, map[volume.Key][]byte{2: two}},
+		"with an unfinished copy of its .dat": {func(a *foreignBuilder, f map[string][]byte) { f[format.ExtDat], f[format.ExtNote] = a.dat[:200], nil }, true, map[volume.Key][]byte{2: two}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a, files := newCoded(t)
+			a, files := newForeignShards(t)
 			c.change(a, files)
-			_, s := openAlien(t, files)
+			_, s := openForeign(t, files)
 			if !c.served {
 				if len(s.AllServed()) != 0 || len(s.Aside()) != 1 {
 					t.Fatalf("%d volumes, set aside: %v", len(s.AllServed()), s.Aside())
 				}
 				return
 			}
-			v := alienVolume(t, s)
+			v := foreignVolume(t, s)
 			for k, want := range c.want {
 				expect(t, v, k, want)
 			}
@@ -445,11 +445,11 @@ func TestUnfinishedCoding(t *testing.T) {
 		"no shards":        noShards,
 		"shards, no index": func(f map[string][]byte) { delete(f, format.ExtShardIndex) },
 	} {
-		a, files := newCoded(t)
+		a, files := newForeignShards(t)
 		files[format.ExtDat], files[format.ExtIdx] = a.dat, a.idx()
 		change(files)
-		fs, s := openAlien(t, files)
-		v := alienVolume(t, s)
+		fs, s := openForeign(t, files)
+		v := foreignVolume(t, s)
 		expect(t, v, 3, []byte("three"))
 		if v.Unconvertible() != "" {
 			t.Errorf("%s: %s", name, v.Unconvertible())
@@ -467,7 +467,7 @@ func TestUnfinishedCoding(t *testing.T) {
 func TestShardsOnSeveralDisks(t *testing.T) {
 	t.Parallel()
 	for run, whole := range map[int]bool{1: true, 2: false} {
-		a, files := newCoded(t)
+		a, files := newForeignShards(t)
 		fs := faultfs.New(1)
 		for _, d := range []string{"/d", "/e"} {
 			must(t, fs.Mkdir(d))
@@ -484,7 +484,7 @@ func TestShardsOnSeveralDisks(t *testing.T) {
 		must(t, err)
 		v := s.ForeignVolumes()[0]
 		if whole {
-			expect(t, alienVolume(t, s), 3, []byte("three"))
+			expect(t, foreignVolume(t, s), 3, []byte("three"))
 		} else if err := has(v, 3, []byte("three")); !errors.Is(err, volume.ErrUnavailable) || v.Shards().Here != 1<<2 {
 			t.Errorf("one shard of two that are needed: %v, shards %b", err, v.Shards().Here)
 		}
@@ -499,7 +499,7 @@ func TestShardsOnSeveralDisks(t *testing.T) {
 // them. They are one volume, and deletions are in all journals.
 func TestShardsWithAnIndexOnEachDisk(t *testing.T) {
 	t.Parallel()
-	_, files := newCoded(t)
+	_, files := newForeignShards(t)
 	fs := faultfs.New(1)
 	for i, d := range []string{"/d", "/e"} {
 		must(t, fs.Mkdir(d))
@@ -513,7 +513,7 @@ func TestShardsWithAnIndexOnEachDisk(t *testing.T) {
 	for range 2 {
 		s, err := Open(testOptions(fs, "/d", "/e"))
 		must(t, err)
-		v := alienVolume(t, s)
+		v := foreignVolume(t, s)
 		if v.Shards().Here != 7 || len(s.Aside()) != 0 {
 			t.Errorf("shards %b; set aside: %v", v.Shards().Here, s.Aside())
 		}
@@ -548,11 +548,11 @@ func TestACodedVolumeOfOursIsSetAside(t *testing.T) {
 // The read-only mark that SeaweedFS was given is kept.
 func TestReadOnlyMarks(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	for vif, want := range map[string]bool{`{"readOnly":true}`: true, `{"read_only":true}`: true, `{"readOnly":false}`: false, `{"readOnly":true,"extra":1}`: false} {
-		_, s := openAlien(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.idx(), format.ExtVif: []byte(vif)})
-		if v := alienVolume(t, s); v.MarkedReadOnly() != want {
+		_, s := openForeign(t, map[string][]byte{format.ExtDat: a.dat, format.ExtIdx: a.idx(), format.ExtVif: []byte(vif)})
+		if v := foreignVolume(t, s); v.MarkedReadOnly() != want {
 			t.Errorf("%s: %v", vif, v.MarkedReadOnly())
 		}
 	}

@@ -50,7 +50,7 @@ func (noFile) Close() error                      { return nil }
 // again when the disk can be written, or at the next start.
 func (s *Store) retire(v Served) error {
 	s.mu.Lock()
-	s.leaveLocked(v)
+	s.removeLocked(v)
 	s.retired = append(s.retired, v)
 	s.mu.Unlock()
 	return closeFiles(v)
@@ -58,7 +58,7 @@ func (s *Store) retire(v Served) error {
 
 // Thawed lists the frozen copies whose disks can be written again.
 func (s *Store) Thawed() []Served {
-	all := s.all()
+	all := s.allOpen()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(append(all, s.retired...), func(v Served) bool { return !v.Frozen() || v.Location().Dir.CheckFence() != nil })

@@ -17,7 +17,7 @@ func TestAReadOnlyDiskIsOpenedWhateverWasLeftUnfinished(t *testing.T) {
 	must(t, s.Close())
 	must(t, vfs.Write(fs, "/d/8"+format.ExtRemoval, nil))
 	must(t, fs.Remove("/d/7"+format.ExtIdx))
-	must(t, fs.Remove("/d/"+volumedir.UuidName))
+	must(t, fs.Remove("/d/"+volumedir.UUIDName))
 	fs.SetReadOnly("/d")
 	s = openStore(t, fs)
 	if list := s.AllServed(); len(list) != 1 || list[0].ID() != 7 || !list[0].Frozen() || s.Disks()[0].Fenced == "" {

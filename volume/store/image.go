@@ -29,9 +29,9 @@ type imageState struct {
 	due   *index.Image // to be written next, or nil; guarded by mu of the volume
 }
 
-// takeImage keeps the index as it is now for saveImage, if a new image is due.
+// captureImage keeps the index as it is now for saveImage, if a new image is due.
 // If some rows are not in .idx yet, it waits for the next time.
-func (v *Volume) takeImage(closing bool) {
+func (v *Volume) captureImage(closing bool) {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
@@ -41,11 +41,11 @@ func (v *Volume) takeImage(closing bool) {
 	if closing {
 		least = imageAtClose
 	}
-	if len(v.rows) > 0 || rows-saved < least {
+	if len(v.unflushedRows) > 0 || rows-saved < least {
 		return
 	}
 	d := v.files.Load().Index.Image()
-	d.Super, d.Committed, d.Rows, d.Sum, d.Counts = v.super.Encode(), v.committed, rows, v.shown, v.counts
+	d.Super, d.Committed, d.Rows, d.Sum, d.Counts = v.super.Encode(), v.committed, rows, v.committedSum, v.counts
 	v.image.due = d
 }
 
@@ -107,7 +107,7 @@ func (r *recovery) loadImage() error {
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}
-	m, err := index.DecodeImage(f, size, v.id, v.copy, r.imageFits)
+	m, err := index.DecodeImage(f, size, v.id, v.copy, r.checkImage)
 	if err = errors.Join(err, f.Close()); err != nil {
 		v.log.Info("ignoring the index image", "volume", v.id, "err", err)
 		return nil
@@ -118,9 +118,9 @@ func (r *recovery) loadImage() error {
 	return nil
 }
 
-// imageFits checks that m describes these files. The checkpoint has the
+// checkImage checks that m describes these files. The checkpoint has the
 // checksum of the first bytes of .dat, and these bytes determine the index.
-func (r *recovery) imageFits(m *index.Image) error {
+func (r *recovery) checkImage(m *index.Image) error {
 	super := r.v.super.Encode()
 	if m.Super != super || m.Committed < format.SuperBlockSize || m.Committed > r.ckpt.Committed || m.Rows < 1 || m.Rows > r.ckpt.Rows {
 		return index.ErrImageMismatch

@@ -170,7 +170,7 @@ func TestImageIsOfOneMoment(t *testing.T) {
 		must(t, write(v, record(t, v, k, files[k])))
 	}
 	must(t, v.flushRows())
-	v.takeImage(true)
+	v.captureImage(true)
 	if v.image.due == nil {
 		t.Fatal("no image is due")
 	}

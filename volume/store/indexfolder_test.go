@@ -44,7 +44,7 @@ func apartFiles(t *testing.T, fs vfs.FS) []byte {
 // not show.
 func TestAnIndexApart(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	a.put(t, needle.V3, 2, "two")
 	whole := a.idx()
@@ -69,7 +69,7 @@ func TestAnIndexApart(t *testing.T) {
 			must(t, vfs.Write(fs, path, b))
 		}
 		s := openStore(t, fs, func(o *Options) { o.Dirs[0].Index = c.index })
-		v := alienVolume(t, s)
+		v := foreignVolume(t, s)
 		if err := has(v, 1, c.one); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -83,7 +83,7 @@ func TestAnIndexApart(t *testing.T) {
 // The folder may be one of the directories: SeaweedFS has one for all.
 func TestADirectoryWithTheIndexesOfAnother(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	fs := faultfs.New(1)
 	for path, b := range map[string][]byte{"/d/7.dat": a.dat, "/d/7.idx": a.idx(), "/e/8.dat": a.dat, "/d/8.idx": a.idx()} {
@@ -105,7 +105,7 @@ func TestADirectoryWithTheIndexesOfAnother(t *testing.T) {
 // goes, the new files are used in the end.
 func TestACompactionWithItsIndexApartIsFinished(t *testing.T) {
 	t.Parallel()
-	before, after := newAlien(needle.V3), newAlien(needle.V3)
+	before, after := newForeign(needle.V3), newForeign(needle.V3)
 	before.put(t, needle.V3, 1, "one")
 	before.put(t, needle.V3, 1, "ONE")
 	after.put(t, needle.V3, 1, "ONE")
@@ -137,7 +137,7 @@ func TestACompactionWithItsIndexApartIsFinished(t *testing.T) {
 			fs = fs.Crash(seed)
 			s, err = Open(withIndexes(fs))
 			must(t, err)
-			must(t, has(alienVolume(t, s), 1, []byte("ONE")))
+			must(t, has(foreignVolume(t, s), 1, []byte("ONE")))
 			must(t, s.Close())
 			if idx, err := vfs.ReadFile(fs, "/i/7.idx"); err != nil || !bytes.Equal(idx, after.idx()) {
 				t.Fatalf("power lost at %d, seed %d: the index is %d bytes, %v", i, seed, len(idx), err)
@@ -149,7 +149,7 @@ func TestACompactionWithItsIndexApartIsFinished(t *testing.T) {
 // Deletions from shards are durably noted next to their index.
 func TestShardsWithTheirIndexApart(t *testing.T) {
 	t.Parallel()
-	_, files := newCoded(t)
+	_, files := newForeignShards(t)
 	fs := faultfs.New(1)
 	must(t, fs.Mkdir("/d"))
 	must(t, fs.Mkdir("/i"))
@@ -165,7 +165,7 @@ func TestShardsWithTheirIndexApart(t *testing.T) {
 	}
 	s, err := Open(withIndexes(fs))
 	must(t, err)
-	v := alienVolume(t, s)
+	v := foreignVolume(t, s)
 	must(t, has(v, 1, []byte("one")))
 	must(t, v.Delete(1))
 	fs = fs.Crash(1)
@@ -175,7 +175,7 @@ func TestShardsWithTheirIndexApart(t *testing.T) {
 	}
 	s, err = Open(withIndexes(fs))
 	must(t, err)
-	v = alienVolume(t, s)
+	v = foreignVolume(t, s)
 	must(t, has(v, 1, nil))
 	must(t, has(v, 3, []byte("three")))
 	must(t, s.Close())

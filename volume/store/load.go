@@ -25,10 +25,10 @@ type dirContents struct {
 	err     error
 }
 
-// load opens the volumes of one directory, several in parallel, as most of the time
+// loadDir opens the volumes of one directory, several in parallel, as most of the time
 // goes into reading their indexes. It sets f.err if the directory as a whole
 // cannot be used; errors of single volumes are in f.volumes.
-func (s *Store) load(d *volumedir.Dir) (f dirContents) {
+func (s *Store) loadDir(d *volumedir.Dir) (f dirContents) {
 	names, err := d.Recover()
 	if err == nil {
 		f.moved, err = d.ListAside()
@@ -61,11 +61,11 @@ func (s *Store) load(d *volumedir.Dir) (f dirContents) {
 	return f
 }
 
-// take adds what was found in d to s. The order in which volumes were opened
+// addContents adds what was found in d to s. The order in which volumes were opened
 // does not matter.
-func (s *Store) take(d *volumedir.Dir, f dirContents) {
+func (s *Store) addContents(d *volumedir.Dir, f dirContents) {
 	for _, o := range f.volumes {
-		s.enter(o)
+		s.addOpened(o)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,8 +75,8 @@ func (s *Store) take(d *volumedir.Dir, f dirContents) {
 	s.stray = append(s.stray, f.stray...)
 }
 
-// enter adds a volume that was opened, or sets it aside if opening failed.
-func (s *Store) enter(o opened) {
+// addOpened adds a volume that was opened, or sets it aside if opening failed.
+func (s *Store) addOpened(o opened) {
 	if errors.Is(o.err, datfile.ErrUnfinished) {
 		s.opts.Log.Info("removing the files of an unfinished copy", "volume", o.id, "dir", o.Dir.Path)
 		if o.err = volumedir.RemoveFiles(s.opts.FS, o.Base); o.err == nil {

@@ -304,7 +304,7 @@ func (m *model) compact() {
 	case 2:
 		m.crash()
 	}
-	if got, l, s, ok := m.v.Prepared(); !ok || !equal(got, c) || l != length || s != sum {
+	if got, l, s, ok := m.v.Prepared(); !ok || !isSameCompaction(got, c) || l != length || s != sum {
 		m.Fatalf("ready are %+v, %d bytes, %x, %v; want %+v, %d, %x", got, l, s, ok, c, length, sum)
 	}
 	m.epoch++

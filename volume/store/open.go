@@ -33,7 +33,7 @@ func (o opened) ours() (*Volume, error) {
 	if v, ok := o.v.(*Volume); ok {
 		return v, nil
 	}
-	return nil, errors.Join(errUnfit, closeFiles(o.v))
+	return nil, errors.Join(errCheckpointMismatch, closeFiles(o.v))
 }
 
 // openAny opens the files at a location: as a copy of ours if there is a copy file that matches
@@ -49,13 +49,13 @@ func openAny(at volumedir.Location, id volume.ID, collection string, opts *Optio
 	}
 	v := &Volume{
 		id: id, copy: copy, epochs: epochs, dir: at.Dir, base: at.Base, opts: opts, log: opts.Log, limit: format.DataLimit,
-		newest: map[volume.Key]format.Row{},
+		pendingByKey: map[volume.Key]format.Row{},
 	}
 	header, err := v.load(collection)
 	switch {
 	case err == nil:
 		o.v = v
-	case errors.Is(err, errUnfit) && v.isWhole():
+	case errors.Is(err, errCheckpointMismatch) && v.isWhole():
 		return o.asForeign(disown(v, header, err))
 	default:
 		o.err = errors.Join(err, v.closeFiles())
@@ -74,7 +74,7 @@ func (o opened) asForeign(v *foreign.Volume, err error) opened {
 func foreignOptions(at volumedir.Location, id volume.ID, collection string, opts *Options) foreign.Options {
 	o := foreign.Options{
 		ID: id, Collection: collection, Dir: at.Dir, FS: at.Dir.ForeignFS(), Base: at.Base,
-		Small: opts.Small, MinFree: opts.MinFree, Cache: opts.hot, Log: opts.Log, Now: opts.Now,
+		Small: opts.Small, MinFree: opts.MinFree, Cache: opts.cache, Log: opts.Log, Now: opts.Now,
 	}
 	for _, d := range opts.Dirs {
 		o.ShardDirs = append(o.ShardDirs, d.Path)
@@ -116,13 +116,13 @@ func (v *Volume) load(collection string) (header datfile.Header, err error) {
 	}
 	v.super, v.spec = header.Super, header.Spec(collection, v.dir.Disk)
 	v.modified, v.markedReadOnly = header.Modified, header.Info.ReadOnly
-	v.Reader = reader.New(reader.Options{ID: v.id, Version: needle.V3, TTL: v.super.TTL, Cache: v.opts.hot}, &v.files)
-	v.epochs, v.skipped = format.CurrentEpochs(v.epochs, v.super.Revision)
+	v.Reader = reader.New(reader.Options{ID: v.id, Version: needle.V3, TTL: v.super.TTL, Cache: v.opts.cache}, &v.files)
+	v.epochs, v.skippedEpochs = format.CurrentEpochs(v.epochs, v.super.Revision)
 	if err := v.recover(); err != nil {
 		return header, err
 	}
-	v.settleShards()
-	return header, v.settleCompaction()
+	v.cleanUpShards()
+	return header, v.cleanUpCompaction()
 }
 
 // openFiles opens the shards, the data file and .idx, and reads the header.
@@ -147,7 +147,7 @@ func (v *Volume) openFiles() (header datfile.Header, err error) {
 	ext := datfile.Ext(prefix)
 	dat, err := v.openOrFreeze(ext, os.O_RDWR)
 	if err != nil {
-		return header, v.unmade(err)
+		return header, v.explainOpenError(err)
 	}
 	v.files.Store(reader.NewFiles(datfile.Wrap(dat, prefix), index.New(0)))
 	if v.idx, err = v.openOrFreeze(format.ExtIdx, os.O_RDWR|os.O_CREATE); err != nil { // it is a cache, and is rebuilt if it is missing
@@ -155,7 +155,7 @@ func (v *Volume) openFiles() (header datfile.Header, err error) {
 	}
 	stat, err := fs.Stat(v.base + ext)
 	if err == nil && stat.Size <= format.SuperBlockSize {
-		err = v.unmade(nil)
+		err = v.explainOpenError(nil)
 	}
 	if err != nil {
 		return header, err
@@ -172,9 +172,9 @@ func checkNotErasureCoded(fs vfs.FS, base string) error {
 	return nil
 }
 
-// unmade turns err into datfile.ErrUnfinished if the copy has no checkpoint, the last
+// explainOpenError turns err into datfile.ErrUnfinished if the copy has no checkpoint, the last
 // file that Create writes.
-func (v *Volume) unmade(err error) error {
+func (v *Volume) explainOpenError(err error) error {
 	if there, e := vfs.Exists(v.opts.FS, v.base+format.ExtCheckpoint); there || e != nil {
 		return errors.Join(err, e)
 	}

@@ -8,35 +8,35 @@ import (
 	"weedd/volume/store/volumedir"
 )
 
-// orderLimit is how long an order is waited for. By then a disk that hangs is
+// operationLimit is how long an order is waited for. By then a disk that hangs is
 // fenced, so the next order goes elsewhere.
-const orderLimit = 5 * time.Second
+const operationLimit = 5 * time.Second
 
-// order is one operation that creates, adopts, moves or removes the files of a volume.
+// operation is one operation that creates, adopts, moves or removes the files of a volume.
 // Only one runs at a time for each volume; a disk that never answers does not delay
 // orders for other volumes.
-type order struct {
+type operation struct {
 	done chan struct{} // closed when it has ended
 	// Guarded by Store.mu.
-	at    *volumedir.Dir // where it makes files; nil if it makes none
-	made  bool           // what it makes is part of the store
-	given bool           // abandoned: nobody waits for it, and what it makes must not become part of the store
+	dir       *volumedir.Dir // where it makes files; nil if it makes none
+	admitted  bool           // what it makes is part of the store
+	abandoned bool           // abandoned: nobody waits for it, and what it makes must not become part of the store
 }
 
-// errLate says that an order was abandoned before its disk answered.
-var errLate = fmt.Errorf("%w: the disk did not answer within %v", volume.ErrUnavailable, orderLimit)
+// errAbandoned says that an order was abandoned before its disk answered.
+var errAbandoned = fmt.Errorf("%w: the disk did not answer within %v", volume.ErrUnavailable, operationLimit)
 
-// begin waits until no other order for the volume is running, for orderLimit at
+// beginOperation waits until no other order for the volume is running, for operationLimit at
 // most; the caller must call end.
-func (s *Store) begin(id volume.ID) (*order, error) {
-	limit := time.NewTimer(orderLimit)
+func (s *Store) beginOperation(id volume.ID) (*operation, error) {
+	limit := time.NewTimer(operationLimit)
 	defer limit.Stop()
-	o := &order{done: make(chan struct{})}
+	o := &operation{done: make(chan struct{})}
 	for {
 		s.mu.Lock()
-		other := s.orders[id]
+		other := s.operations[id]
 		if other == nil {
-			s.orders[id] = o
+			s.operations[id] = o
 			s.mu.Unlock()
 			return o, nil
 		}
@@ -49,26 +49,26 @@ func (s *Store) begin(id volume.ID) (*order, error) {
 	}
 }
 
-func (s *Store) end(id volume.ID, o *order) {
+func (s *Store) endOperation(id volume.ID, o *operation) {
 	s.mu.Lock()
-	delete(s.orders, id)
+	delete(s.operations, id)
 	s.mu.Unlock()
 	close(o.done)
 }
 
-// order runs f as the only order for a volume, and waits for it for orderLimit at
+// runOperation runs f as the only order for a volume, and waits for it for operationLimit at
 // most. After that it returns volume.ErrUnavailable, and f goes on until the disk
 // answers; f must then not add anything to the store.
-func (s *Store) order(id volume.ID, f func(*order) error) error {
-	o, err := s.begin(id)
+func (s *Store) runOperation(id volume.ID, f func(*operation) error) error {
+	o, err := s.beginOperation(id)
 	if err != nil {
 		return err
 	}
 	go func() {
 		err = f(o)
-		s.end(id, o)
+		s.endOperation(id, o)
 	}()
-	limit := time.NewTimer(orderLimit)
+	limit := time.NewTimer(operationLimit)
 	defer limit.Stop()
 	select {
 	case <-o.done:
@@ -76,10 +76,10 @@ func (s *Store) order(id volume.ID, f func(*order) error) error {
 	case <-limit.C:
 	}
 	s.mu.Lock()
-	o.given = !o.made
+	o.abandoned = !o.admitted
 	s.mu.Unlock()
-	if o.given {
-		return errLate
+	if o.abandoned {
+		return errAbandoned
 	}
 	<-o.done
 	return err

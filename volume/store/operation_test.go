@@ -67,14 +67,14 @@ func TestACopyIsNotMadeOnADiskThatHangs(t *testing.T) {
 		synctest.Wait()
 		release := hang()
 		var work sync.WaitGroup
-		work.Go(func() { took(t, "create on the disk that hangs", orderLimit, volume.ErrUnavailable, create(1)) })
+		work.Go(func() { took(t, "create on the disk that hangs", operationLimit, volume.ErrUnavailable, create(1)) })
 		synctest.Wait() // it is running
 		took(t, "create while another one hangs", 0, nil, create(2))
 		work.Wait()
 		if d := s.Disks()[0]; !strings.Contains(d.Fenced, "not answered") {
 			t.Errorf("the disk that hangs is fenced: %q", d.Fenced)
 		}
-		took(t, "create it again", orderLimit, volume.ErrUnavailable, create(1))
+		took(t, "create it again", operationLimit, volume.ErrUnavailable, create(1))
 		took(t, "create elsewhere", 0, nil, create(3))
 		release()
 		synctest.Wait()
@@ -102,10 +102,10 @@ func TestACopyOnADiskThatHangsIsRemovedLater(t *testing.T) {
 		release := hang()
 		var work sync.WaitGroup
 		work.Go(func() {
-			took(t, "remove", orderLimit, volume.ErrUnavailable, func() error { return s.Remove(1, 1) })
+			took(t, "remove", operationLimit, volume.ErrUnavailable, func() error { return s.Remove(1, 1) })
 		})
 		work.Go(func() {
-			took(t, "set aside", orderLimit, volume.ErrUnavailable, func() error { return s.SetAsideCopy(3, 3, "test") })
+			took(t, "set aside", operationLimit, volume.ErrUnavailable, func() error { return s.SetAsideCopy(3, 3, "test") })
 		})
 		synctest.Wait()
 		took(t, "remove another", 0, nil, func() error { return s.Remove(2, 2) })

@@ -11,8 +11,8 @@ const (
 	syncEach  = 32 << 20  // bytes of a new file between fsyncs: a single one at the end would hold up those of others
 )
 
-// output writes a new file from its beginning, through a buffer.
-type output struct {
+// bufferedFile writes a new file from its beginning, through a buffer.
+type bufferedFile struct {
 	f      vfs.File
 	size   int64 // including what is in buf
 	synced int64
@@ -20,7 +20,7 @@ type output struct {
 }
 
 // open opens an existing file.
-func (o *output) open(fs vfs.FS, path string) (err error) {
+func (o *bufferedFile) open(fs vfs.FS, path string) (err error) {
 	if o.f != nil {
 		return nil
 	}
@@ -30,7 +30,7 @@ func (o *output) open(fs vfs.FS, path string) (err error) {
 	return err
 }
 
-func (o *output) write(p []byte) error {
+func (o *bufferedFile) write(p []byte) error {
 	if len(o.buf)+len(p) > outBuffer {
 		if err := o.flush(); err != nil {
 			return err
@@ -50,7 +50,7 @@ func (o *output) write(p []byte) error {
 	return nil
 }
 
-func (o *output) flush() error {
+func (o *bufferedFile) flush() error {
 	if len(o.buf) == 0 {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (o *output) flush() error {
 	return err
 }
 
-func (o *output) sync() error {
+func (o *bufferedFile) sync() error {
 	if err := o.flush(); err != nil || o.synced == o.size {
 		return err
 	}

@@ -29,8 +29,8 @@ func (list prefixes) with(p Prefix) prefixes {
 	return append(list[max(0, len(list)+1-maxPrefixes):], p)
 }
 
-// cut removes the prefixes that a log no longer has after a cut to end.
-func (list prefixes) cut(revision uint16, end int64) prefixes {
+// truncated removes the prefixes that a log no longer has after a cut to end.
+func (list prefixes) truncated(revision uint16, end int64) prefixes {
 	return slices.DeleteFunc(list, func(p Prefix) bool { return uint16(p.Generation) == revision && p.Length > end })
 }
 
@@ -39,5 +39,5 @@ func (list prefixes) cut(revision uint16, end int64) prefixes {
 func FormerPrefixes(v *Volume) []Prefix {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return slices.Clone(v.prefixes).cut(v.super.Revision, 0)
+	return slices.Clone(v.prefixes).truncated(v.super.Revision, 0)
 }

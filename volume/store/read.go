@@ -13,7 +13,7 @@ import (
 func (v *Volume) Latest(key volume.Key) (Row, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if r, ok := v.newest[key]; ok {
+	if r, ok := v.pendingByKey[key]; ok {
 		row := v.files.Load().Row(r)
 		row.Pending = true
 		return row, true
@@ -74,17 +74,17 @@ func (v *Volume) sumsTo(upto int64) (format.Sums, error) {
 		var whole format.Sums
 		if whole, err = part.UpTo(dat, min((upto/format.SumBlock+1)*format.SumBlock, s.End)); err == nil && whole.Last != s.At(whole.End) {
 			err = &volume.CorruptError{Volume: v.id, Offset: upto / format.SumBlock * format.SumBlock, Reason: "the MiB that starts there differs from what was written"}
-			askForScrub(v, upto/format.SumBlock*format.SumBlock)
+			requestScrub(v, upto/format.SumBlock*format.SumBlock)
 		}
 	}
 	return part, err
 }
 
-// askForScrub has the volume scrubbed because the MiB at offset is damaged. Until the repair
+// requestScrub has the volume scrubbed because the MiB at offset is damaged. Until the repair
 // this copy can neither attach another one nor confirm a drop. Damage that stays makes the
 // volume due only once.
-func askForScrub(v *Volume, offset int64) {
-	if !v.mismatch.Swap(true) {
+func requestScrub(v *Volume, offset int64) {
+	if !v.foundMismatch.Swap(true) {
 		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, false)
 	}
 	v.opts.reportBad(v.id, Place{Offset: offset})

@@ -21,7 +21,7 @@ func (v *Volume) recover() error {
 	if v.super.Version != needle.V3 {
 		return fmt.Errorf("super block: version %d is not supported in a weedd copy", v.super.Version)
 	}
-	v.forgetOldShards()
+	v.ignoreOutdatedShards()
 	ckpt, err := v.readCheckpoint()
 	if err != nil {
 		return err
@@ -42,8 +42,8 @@ func (v *Volume) recover() error {
 	return r.finish()
 }
 
-// errUnfit says that .dat is not the file that our own files describe.
-var errUnfit = errors.New(".dat does not match the checkpoint; another program has written to it")
+// errCheckpointMismatch says that .dat is not the file that our own files describe.
+var errCheckpointMismatch = errors.New(".dat does not match the checkpoint; another program has written to it")
 
 // readCheckpoint reads the checkpoint. If there is no usable one it returns that of the
 // shards, if there are any, or else one that covers only the super block.
@@ -76,11 +76,11 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Super != super && v.unfilled(c, size) {
+	if c.Super != super && v.isGenerationHalfSet(c, size) {
 		return none, nil
 	}
 	if size < c.Durable || c.Super != super {
-		return nil, errUnfit
+		return nil, errCheckpointMismatch
 	}
 	// Up to a MiB at the end is read again, to tell whether it is still the same
 	// file.
@@ -92,27 +92,27 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 		return nil, err
 	}
 	if again.Last != c.Sums.Last {
-		damaged, err := v.merelyDamaged(c)
+		damaged, err := v.isDamagedNotReplaced(c)
 		if err != nil || !damaged {
-			return nil, errors.Join(errUnfit, err)
+			return nil, errors.Join(errCheckpointMismatch, err)
 		}
 		v.log.Error("records near the end of the volume are damaged", "volume", v.id, "copy", v.copy)
 	}
 	if !marked || c != &k.Checkpoint { // else the checkpoint file is of no use, and Close must write a new one
-		v.noted = c.Committed
+		v.checkpointCommitted = c.Committed
 	}
 	return c, nil
 }
 
 // recovery is the state of recovering one copy.
 type recovery struct {
-	v     *Volume
-	ckpt  *format.Checkpoint
-	index *index.Index
-	rest  []format.Row // rows of .idx that the checkpoint does not cover
-	pos   int64        // everything before is known to be good
-	rows  int64        // rows of .idx that describe what is before pos
-	last  uint64       // append time before pos; 0 if not known
+	v              *Volume
+	ckpt           *format.Checkpoint
+	index          *index.Index
+	hints          []format.Row // rows of .idx that the checkpoint does not cover
+	pos            int64        // everything before is known to be good
+	rows           int64        // rows of .idx that describe what is before pos
+	lastAppendTime uint64       // append time before pos; 0 if not known
 }
 
 // loadRows reads the rows of .idx that the image does not have. It enters those
@@ -131,7 +131,7 @@ func (r *recovery) loadRows() error {
 			if !bytes.Equal(raw, row.Append(nil)) {
 				row.Size = math.MinInt32 // torn: matches no record, so that this row is rewritten
 			}
-			r.rest = append(r.rest, row)
+			r.hints = append(r.hints, row)
 		}
 		return true
 	})
@@ -140,10 +140,10 @@ func (r *recovery) loadRows() error {
 	}
 	v.committed = r.pos
 	if r.pos == r.ckpt.Committed {
-		r.last = r.ckpt.Appended
+		r.lastAppendTime = r.ckpt.Appended
 	}
-	v.published, v.appended = r.last, r.last
-	v.sums, v.shown = r.ckpt.Sums, r.ckpt.Sums.Last
+	v.lastPublishedTime, v.lastAppendTime = r.lastAppendTime, r.lastAppendTime
+	v.sums, v.committedSum = r.ckpt.Sums, r.ckpt.Sums.Last
 	return nil
 }
 
@@ -158,32 +158,32 @@ func (r *recovery) walk() error {
 	for {
 		rec, err := w.Next()
 		if err == nil {
-			err = r.check(w, rec)
+			err = r.checkRecord(w, rec)
 		}
 		if err != nil {
-			return r.stop(err)
+			return r.handleBadRecord(err)
 		}
 		row := format.Row{Key: w.Needle.Key, Offset: r.pos, Size: needle.ParseHeader(rec).Size}
 		if w.Needle.Tombstone {
 			row.Size = -1
 		}
 		r.pos += int64(len(rec))
-		r.last = w.Needle.AppendedAt
-		v.appended = r.last
+		r.lastAppendTime = w.Needle.AppendedAt
+		v.lastAppendTime = r.lastAppendTime
 		if r.pos > r.ckpt.Committed { // the checkpoint has the sums of what is before, which may be damaged by now
 			v.sums = v.sums.Extend(rec)
 		}
-		r.take(row)
+		r.enterRecord(row)
 	}
 }
 
-// check returns an error unless rec, at pos, is a record that we wrote there
+// checkRecord returns an error unless rec, at pos, is a record that we wrote there
 // and not left over from something else.
-func (r *recovery) check(w *format.Walker, rec []byte) error {
+func (r *recovery) checkRecord(w *format.Walker, rec []byte) error {
 	if err := w.Needle.DecodeStrict(rec); err != nil || r.pos < r.ckpt.Durable {
 		return err
 	}
-	if w.Needle.AppendedAt <= r.last {
+	if w.Needle.AppendedAt <= r.lastAppendTime {
 		return errors.New("append time does not increase")
 	}
 	if w.Needle.Cookie != 0 {
@@ -192,18 +192,18 @@ func (r *recovery) check(w *format.Walker, rec []byte) error {
 	// If the sector that ends 8 bytes into the record did not reach the disk, the
 	// cookie is lost. No checksum covers it, and the file that the record replaces
 	// could no longer be found.
-	before, err := r.cookie(w.Needle.Key)
+	before, err := r.previousCookie(w.Needle.Key)
 	if err == nil && before != 0 {
 		err = errors.New("the cookie differs from that of the key's previous record")
 	}
 	return err
 }
 
-// cookie returns the cookie of the newest record of key before pos, or 0 if
+// previousCookie returns the cookie of the newest record of key before pos, or 0 if
 // there is none. Writers accept no record with another cookie.
-func (r *recovery) cookie(key volume.Key) (volume.Cookie, error) {
+func (r *recovery) previousCookie(key volume.Key) (volume.Cookie, error) {
 	at := r.index.Get(key).Offset()
-	if row, ok := r.v.newest[key]; ok {
+	if row, ok := r.v.pendingByKey[key]; ok {
 		at = row.Offset
 	}
 	if at == 0 {
@@ -219,40 +219,40 @@ func (r *recovery) cookie(key volume.Key) (volume.Cookie, error) {
 	return needle.ParseHeader(h[:]).Cookie, nil
 }
 
-// take enters a good record. It counts as published if the checkpoint says so
+// enterRecord enters a good record. It counts as published if the checkpoint says so
 // or if it has a row in .idx: rows are written for published records only.
-func (r *recovery) take(row format.Row) {
+func (r *recovery) enterRecord(row format.Row) {
 	v := r.v
-	hinted := len(r.rest) > 0 && r.rest[0] == row
+	hinted := len(r.hints) > 0 && r.hints[0] == row
 	if hinted {
-		r.rest = r.rest[1:]
+		r.hints = r.hints[1:]
 	}
 	if !hinted && r.pos > r.ckpt.Committed {
-		r.rest = nil
-		v.pending = append(v.pending, pendingRow{row, v.sums.Last, r.last})
-		v.newest[row.Key] = row
+		r.hints = nil
+		v.pending = append(v.pending, pendingRow{row, v.sums.Last, r.lastAppendTime})
+		v.pendingByKey[row.Key] = row
 		return
 	}
 	v.counts.Enter(r.index, row)
-	if hinted && len(v.rows) == 0 {
+	if hinted && len(v.unflushedRows) == 0 {
 		r.rows++
 	} else {
-		v.rows = row.Append(v.rows)
+		v.unflushedRows = row.Append(v.unflushedRows)
 	}
-	v.committed, v.published, v.shown = r.pos, r.last, v.sums.Last
+	v.committed, v.lastPublishedTime, v.committedSum = r.pos, r.lastAppendTime, v.sums.Last
 }
 
-// stop decides what a bad record at pos, or the end of the file, means. Bytes
+// handleBadRecord decides what a bad record at pos, or the end of the file, means. Bytes
 // that are known to have been durable are never cut: damage there is for
 // another copy to repair.
-func (r *recovery) stop(err error) error {
+func (r *recovery) handleBadRecord(err error) error {
 	if errors.Is(err, format.ErrEnd) && r.pos >= r.ckpt.Durable {
 		return nil
 	}
 	if format.IsReadError(err) {
 		return err
 	}
-	proven := r.ckpt.Boot == 0 && len(r.rest) > 0 && r.rest[0].Offset == r.pos
+	proven := r.ckpt.Boot == 0 && len(r.hints) > 0 && r.hints[0].Offset == r.pos
 	if r.pos < r.ckpt.Durable || proven {
 		return &volume.CorruptError{Volume: r.v.id, Offset: r.pos, Reason: "committed record: " + err.Error()}
 	}
@@ -265,39 +265,39 @@ func (r *recovery) finish() error {
 	v := r.v
 	v.files.Store(reader.NewFiles(v.dat(), r.index))
 	if v.Failed() != nil { // its files stay as they are
-		return r.trim()
+		return r.trimToTrusted()
 	}
 	v.end, v.durable = r.pos, r.pos
-	v.clock = v.appended
-	if v.appended > 0 {
-		v.modified = time.Unix(0, int64(v.appended))
+	v.lastIssuedTime = v.lastAppendTime
+	if v.lastAppendTime > 0 {
+		v.modified = time.Unix(0, int64(v.lastAppendTime))
 	}
 	if boot := r.ckpt.Boot; boot != 0 {
-		v.doubtful = boot != format.BootHash(v.opts.Boot)
-		if v.doubtful || v.opts.Sync == SyncOS {
+		v.mayLackWrites = boot != format.BootHash(v.opts.Boot)
+		if v.mayLackWrites || v.opts.Sync == SyncOS {
 			v.boot = boot
 		}
 	}
 	v.idxSize = r.rows * format.RowSize
 	v.idxSynced = min(v.idxSize, r.ckpt.Rows*format.RowSize)
-	v.saved = r.ckpt.Durable
-	v.tried.Store(r.ckpt.Durable)
-	changed, err := cutFile(v.dat(), r.pos)
+	v.checkpointDurable = r.ckpt.Durable
+	v.checkpointTriedAt.Store(r.ckpt.Durable)
+	changed, err := truncateIfLonger(v.dat(), r.pos)
 	if err != nil {
 		return fmt.Errorf("cut .dat: %w", err)
 	}
-	idxChanged, err := cutFile(v.idx, v.idxSize)
+	idxChanged, err := truncateIfLonger(v.idx, v.idxSize)
 	if err != nil {
 		return fmt.Errorf("cut .idx: %w", err)
 	}
-	if !changed && !idxChanged && r.pos == r.ckpt.Durable && len(v.rows) == 0 && v.boot == r.ckpt.Boot {
+	if !changed && !idxChanged && r.pos == r.ckpt.Durable && len(v.unflushedRows) == 0 && v.boot == r.ckpt.Boot {
 		return nil
 	}
-	v.noted = 0
+	v.checkpointCommitted = 0
 	// What was found may only be in the page cache, left by a process that was
 	// killed. It has to be synced before it counts as durable.
 	if err := v.dat().Sync(); err != nil {
-		return r.unsynced(err)
+		return r.failUnsynced(err)
 	}
 	if err := v.syncAndCheckpoint(); err != nil {
 		v.log.Warn("could not write a checkpoint after recovery", "volume", v.id, "err", err)
@@ -305,21 +305,21 @@ func (r *recovery) finish() error {
 	return nil
 }
 
-// unsynced ends the copy because what recovery found could not be synced (rule R5).
+// failUnsynced ends the copy because what recovery found could not be synced (rule R5).
 // The next run would find the same bytes in the page cache, and its fsync would
 // succeed. What the checkpoint covers was durable before, and so was every record
 // with a row.
-func (r *recovery) unsynced(err error) error {
+func (r *recovery) failUnsynced(err error) error {
 	v := r.v
 	v.durable = max(r.ckpt.Durable, v.committed)
 	_ = v.fail(fmt.Errorf("sync the data recovered after a crash: %w", err)) // it is still opened, for reads
-	v.trusted = v.trust()
-	return r.trim()
+	v.trusted = v.trustedLengths()
+	return r.trimToTrusted()
 }
 
-// trim reduces a copy that failed, now or in an earlier run, to what was
+// trimToTrusted reduces a copy that failed, now or in an earlier run, to what was
 // durable then. Anything beyond that may only be in the page cache.
-func (r *recovery) trim() error {
+func (r *recovery) trimToTrusted() error {
 	v := r.v
 	v.idxSize = r.rows * format.RowSize
 	v.Publish(v.trusted.Committed)
@@ -330,12 +330,12 @@ func (r *recovery) trim() error {
 		}
 	}
 	v.shrinkLocked(end) // nobody else knows v yet
-	v.durable, v.clock = end, v.appended
+	v.durable, v.lastIssuedTime = end, v.lastAppendTime
 	return nil
 }
 
-// cutFile cuts f to size and reports whether it was longer.
-func cutFile(f vfs.File, size int64) (bool, error) {
+// truncateIfLonger cuts f to size and reports whether it was longer.
+func truncateIfLonger(f vfs.File, size int64) (bool, error) {
 	now, err := f.Size()
 	if err != nil || now <= size {
 		return false, err
@@ -343,13 +343,13 @@ func cutFile(f vfs.File, size int64) (bool, error) {
 	return true, f.Truncate(size)
 }
 
-// merelyDamaged reports whether .dat is still the file that c describes, although
+// isDamagedNotReplaced reports whether .dat is still the file that c describes, although
 // its bytes before c.committed are not as they were written. It is if some of the
 // records in the last MiB are damaged, while at least as many are whole and where
 // the index says. Another program never writes into the middle of a file: it
 // appends, or makes a new file, whose records are good and elsewhere. A damaged
 // copy stays ours, so that it can be repaired from another one.
-func (v *Volume) merelyDamaged(c *format.Checkpoint) (bool, error) {
+func (v *Volume) isDamagedNotReplaced(c *format.Checkpoint) (bool, error) {
 	from := (c.Committed - 1) / format.SumBlock * format.SumBlock
 	rows, bad, good := int64(0), 0, 0
 	var rec []byte

@@ -14,7 +14,7 @@ import (
 // volume.ErrNoVolume if there is no copy, and volume.ErrUnavailable if the disk
 // does not answer: the files may then be deleted later.
 func (s *Store) Remove(id volume.ID, copy volume.CopyID) error {
-	if err := s.doom(id, copy, "", nil); err != nil {
+	if err := s.removeCopy(id, copy, "", nil); err != nil {
 		return fmt.Errorf("remove copy %s of volume %d: %w", copy, id, err)
 	}
 	return nil
@@ -28,20 +28,20 @@ func (s *Store) SetAsideCopy(id volume.ID, copy volume.CopyID, reason string) er
 	if reason == "" {
 		reason = "set aside on request"
 	}
-	if err := s.doom(id, copy, reason, nil); err != nil {
+	if err := s.removeCopy(id, copy, reason, nil); err != nil {
 		return fmt.Errorf("set aside copy %s of volume %d: %w", copy, id, err)
 	}
 	return nil
 }
 
-// doom ends a copy: its files are removed or, if there is a reason, moved
+// removeCopy ends a copy: its files are removed or, if there is a reason, moved
 // aside. only lists what exists nowhere else.
-func (s *Store) doom(id volume.ID, copy volume.CopyID, reason string, only []string) error {
-	return s.order(id, func(*order) error { return s.doomNow(id, copy, reason, only) })
+func (s *Store) removeCopy(id volume.ID, copy volume.CopyID, reason string, only []string) error {
+	return s.runOperation(id, func(*operation) error { return s.removeCopyNow(id, copy, reason, only) })
 }
 
-func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []string) error {
-	d, base, v, err := s.find(id, copy, reason != "")
+func (s *Store) removeCopyNow(id volume.ID, copy volume.CopyID, reason string, only []string) error {
+	d, base, v, err := s.findCopy(id, copy, reason != "")
 	if v != nil && v.Frozen() {
 		return s.retire(v)
 	}
@@ -74,7 +74,7 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	}
 	s.mu.Lock()
 	if v != nil {
-		s.leaveLocked(v)
+		s.removeLocked(v)
 	}
 	s.aside = slices.DeleteFunc(s.aside, func(a aside) bool { return a.base == base })
 	if target != nil {
@@ -90,9 +90,9 @@ func (s *Store) doomNow(id volume.ID, copy volume.CopyID, reason string, only []
 	return err
 }
 
-// find looks for a copy among those served and those set aside. withForeign says
+// findCopy looks for a copy among those served and those set aside. withForeign says
 // whether files that are not ours count: they may be moved, but never deleted.
-func (s *Store) find(id volume.ID, copy volume.CopyID, withForeign bool) (d *volumedir.Dir, base string, v Served, err error) {
+func (s *Store) findCopy(id volume.ID, copy volume.CopyID, withForeign bool) (d *volumedir.Dir, base string, v Served, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if copy == 0 && !withForeign {
@@ -105,7 +105,7 @@ func (s *Store) find(id volume.ID, copy volume.CopyID, withForeign bool) (d *vol
 		}
 		err = fmt.Errorf("%w: the copy here is %s", volume.ErrStale, v.CopyID())
 	}
-	if v, _ := s.besideLocked(id, copy); v != nil {
+	if v, _ := s.findBesideLocked(id, copy); v != nil {
 		return v.Location().Dir, v.Location().Base, v, nil
 	}
 	for _, a := range s.aside {

@@ -16,7 +16,7 @@ import (
 // it if it is bad. It reports whether it was.
 func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	if at.File != "" {
-		return v.mendShard(ctx, at, o)
+		return v.repairShardAt(ctx, at, o)
 	}
 	offset := at.Offset
 	f, row, err := v.rowAt(offset)
@@ -24,7 +24,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 		return false, fmt.Errorf("repair volume %d at %d: %w", v.id, offset, err)
 	}
 	if datOf(f).InShards(offset) {
-		return v.mendInShards(f, row, o), nil
+		return v.checkRecordInShards(f, row, o), nil
 	}
 	rec := make([]byte, row.End(needle.V3)-offset)
 	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
@@ -34,7 +34,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 		return false, nil
 	}
 	s := &scrubPass{Scrub: o, v: v, files: f}
-	s.mend(ctx, row, err.Error())
+	s.repairRecord(ctx, row, err.Error())
 	return true, nil
 }
 
@@ -43,7 +43,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 // the volume do not change, as they are of what was appended. If the fsync fails
 // the copy has failed. Repair may be called at any time.
 func (v *Volume) Repair(offset int64, record []byte) error {
-	if err := v.writable(); err != nil {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	f, row, err := v.rowAt(offset)
@@ -74,14 +74,14 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error) {
 	f, row, err := v.rowAt(offset)
 	v.mu.Lock()
-	s := &scrubPass{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.shown), end: v.committed, cuts: v.cuts}
+	s := &scrubPass{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.committedSum), end: v.committed, truncations: v.truncations}
 	revision := v.super.Revision
 	v.mu.Unlock()
 	if err != nil || uint16(generation) != revision || row.End(needle.V3)-offset != length {
-		return nil, fmt.Errorf("record at %d of volume %d, generation %d: %w: %w", offset, v.id, generation, volume.ErrStale, cmpErr(err))
+		return nil, fmt.Errorf("record at %d of volume %d, generation %d: %w: %w", offset, v.id, generation, volume.ErrStale, orDifferentRecord(err))
 	}
 	if k := datOf(f).Prefix(); k != nil && offset >= k.End() {
-		s.head = k
+		s.prefix = k
 	}
 	rec := make([]byte, length)
 	if _, err = f.Dat.ReadAt(rec, offset); err == nil {
@@ -99,17 +99,17 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 	return nil, &volume.CorruptError{Volume: v.id, Offset: offset, Reason: err.Error()}
 }
 
-// cmpErr returns err or, if that is nil, says that there is another record.
-func cmpErr(err error) error {
+// orDifferentRecord returns err or, if that is nil, says that there is another record.
+func orDifferentRecord(err error) error {
 	if err == nil {
 		return errors.New("this copy has a different record there")
 	}
 	return err
 }
 
-// mendRow rewrites one row of .idx.
-func (v *Volume) mendRow(number int64, row format.Row) error {
-	if err := v.writable(); err != nil {
+// repairRow rewrites one row of .idx.
+func (v *Volume) repairRow(number int64, row format.Row) error {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	v.idxMu.Lock()
@@ -123,9 +123,9 @@ func (v *Volume) mendRow(number int64, row format.Row) error {
 	return v.idx.Sync()
 }
 
-// placed reports whether the index has the record of row, or a later one of its
+// isIndexed reports whether the index has the record of row, or a later one of its
 // key. With mend it adds the record if it is missing.
-func (v *Volume) placed(f *reader.Files, row format.Row, mend bool) bool {
+func (v *Volume) isIndexed(f *reader.Files, row format.Row, add bool) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.files.Load() != f {
@@ -136,15 +136,15 @@ func (v *Volume) placed(f *reader.Files, row format.Row, mend bool) bool {
 	if row.Size < 0 { // the place of a deleted key is that of its data
 		known = p != 0 && (!p.Live() || p.Offset() > row.Offset)
 	}
-	if !known && mend {
+	if !known && add {
 		f.Index.Set(row.Key, p.ReplacedBy(row.Offset, row.Size))
 		return true
 	}
 	return known
 }
 
-// forget removes from the index a key that has no record: its row was wrong.
-func (v *Volume) forget(f *reader.Files, row format.Row) {
+// removeFromIndex removes from the index a key that has no record: its row was wrong.
+func (v *Volume) removeFromIndex(f *reader.Files, row format.Row) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if p := f.Index.Get(row.Key); v.files.Load() == f && p.Offset() == row.Offset {

@@ -14,7 +14,7 @@ import (
 // it ends from for good (rule R5) and reports true: from can never get a record that v lacks.
 // After volume.ErrNoSpace or ErrUnavailable the call may be repeated.
 func (v *Volume) TakeFrom(from *Volume, most int64) (done bool, err error) {
-	if err := v.sameStart(from); err != nil {
+	if err := v.checkIsPrefixOf(from); err != nil {
 		return false, err
 	}
 	if !slices.Equal(v.Epochs(), from.Epochs()) {
@@ -25,17 +25,17 @@ func (v *Volume) TakeFrom(from *Volume, most int64) (done bool, err error) {
 	if err := v.appendFrom(from, v.End()+most); err != nil {
 		return false, err
 	}
-	if err := errors.Join(v.sameStart(from), v.Checkpoint()); err != nil {
+	if err := errors.Join(v.checkIsPrefixOf(from), v.Checkpoint()); err != nil {
 		return false, err
 	}
 	if v.Publish(from.Committed()); v.End() < from.Durable() {
 		return false, nil
 	}
-	return true, v.opts.Ledger.MarkFailed(from.id, from.copy, from.trust())
+	return true, v.opts.Ledger.MarkFailed(from.id, from.copy, from.trustedLengths())
 }
 
-// sameStart returns an error unless the records of v are the first ones of from.
-func (v *Volume) sameStart(from *Volume) error {
+// checkIsPrefixOf returns an error unless the records of v are the first ones of from.
+func (v *Volume) checkIsPrefixOf(from *Volume) error {
 	end := v.End()
 	if end == format.SuperBlockSize {
 		return nil

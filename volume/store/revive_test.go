@@ -49,7 +49,7 @@ func TestACopyThatWasCutIsNotRevived(t *testing.T) {
 	_, s, v := newVolume(t)
 	must(t, write(v, record(t, v, 1, []byte("acknowledged"))))
 	must(t, v.dat().Truncate(format.SuperBlockSize))
-	s.opts.keeper.lookAtLengths(v)
+	s.opts.guard.checkLengths(v)
 	if _, err := s.Revive(v); err == nil || v.Failed() == nil {
 		t.Errorf("Revive: %v; the copy: %v", err, v.Failed())
 	}

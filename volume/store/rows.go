@@ -47,7 +47,7 @@ func (r *rowReader) fill() error {
 	idx, size := v.idx, v.idxSize
 	if r.off >= size {
 		v.mu.Lock()
-		rest := v.rows[min(r.off-size, int64(len(v.rows))):]
+		rest := v.unflushedRows[min(r.off-size, int64(len(v.unflushedRows))):]
 		r.buf = append([]byte(nil), rest[:min(len(rest), rowBuffer)]...)
 		v.mu.Unlock()
 	}
@@ -91,7 +91,7 @@ func (v *Volume) rowAt(offset int64) (*reader.Files, format.Row, error) {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
-	rows, f := v.rows, v.files.Load() // rows is appended to, or replaced, but not changed
+	rows, f := v.unflushedRows, v.files.Load() // rows is appended to, or replaced, but not changed
 	v.mu.Unlock()
 	var b [format.RowSize]byte
 	low, high := int64(0), (v.idxSize+int64(len(rows)))/format.RowSize

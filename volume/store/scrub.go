@@ -75,7 +75,7 @@ func (v *Volume) revision() uint16 {
 // fails some of the work is done again after a restart.
 func (v *Volume) setScrubState(s format.ScrubState, save bool) {
 	v.scrubbed.Store(&s)
-	if !save || v.writable() != nil {
+	if !save || v.checkWritable() != nil {
 		return
 	}
 	if err := v.Location().Replace(format.ExtScrub, format.EncodeScrubState(v.id, v.copy, v.revision(), s)); err != nil {
@@ -96,12 +96,12 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 	if o.Read == nil {
 		o.Read = func(int64) {}
 	}
-	found, left := o.Found, false
+	found, unrepaired := o.Found, false
 	o.Found = func(d Damage) {
-		left = left || !d.Repaired
+		unrepaired = unrepaired || !d.Repaired
 		found(d)
 	}
-	err := v.scrubOwn(ctx, o)
+	err := v.scrubFiles(ctx, o)
 	state := v.ScrubState()
 	switch {
 	case err == nil:
@@ -109,10 +109,10 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 	case errors.Is(err, volume.ErrStale):
 		state.Pos = format.SuperBlockSize
 	}
-	if err == nil && left { // the saved state makes the volume due: after a restart the damage is found and reported again
+	if err == nil && unrepaired { // the saved state makes the volume due: after a restart the damage is found and reported again
 		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, true)
 	}
-	v.setScrubState(state, err != nil || !left)
+	v.setScrubState(state, err != nil || !unrepaired)
 	if err != nil {
 		return fmt.Errorf("scrub volume %d: %w", v.id, err)
 	}
@@ -122,42 +122,42 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 // scrubPass is one pass over a copy of ours.
 type scrubPass struct {
 	Scrub
-	v       *Volume
-	files   *reader.Files
-	idxRows rowReader
-	walker  format.Walker
-	end     int64       // where the pass ends
-	sums    format.Sums // up to end
-	cuts    int
-	head    *datfile.Shards // what is only in shards, and is checked there; nil if nothing is
-	block   int64           // that is being read
-	inBlock []format.Row    // records that lie in it
-	lame    []format.Row    // records that are bad and could not be repaired
-	pace    *pacer
+	v           *Volume
+	files       *reader.Files
+	idxRows     rowReader
+	walker      format.Walker
+	end         int64       // where the pass ends
+	sums        format.Sums // up to end
+	truncations int
+	prefix      *datfile.Shards // what is only in shards, and is checked there; nil if nothing is
+	block       int64           // that is being read
+	inBlock     []format.Row    // records that lie in it
+	unrepaired  []format.Row    // records that are bad and could not be repaired
+	throttle    *throttle
 }
 
-func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
-	v.opts.keeper.scrub(ctx, v, o.Found)
+func (v *Volume) scrubFiles(ctx context.Context, o Scrub) error {
+	v.opts.guard.scrub(ctx, v, o.Found)
 	state := v.ScrubState()
 	v.mu.Lock()
 	s := &scrubPass{
-		Scrub: o, v: v, files: v.files.Load(), end: v.committed, sums: v.sumsAtLocked(v.committed, v.shown),
-		cuts: v.cuts, idxRows: rowReader{v: v}, pace: &pacer{rate: o.Rate},
+		Scrub: o, v: v, files: v.files.Load(), end: v.committed, sums: v.sumsAtLocked(v.committed, v.committedSum),
+		truncations: v.truncations, idxRows: rowReader{v: v}, throttle: &throttle{rate: o.Rate},
 	}
 	v.mu.Unlock()
-	s.head = datOf(s.files).Prefix()
+	s.prefix = datOf(s.files).Prefix()
 	if o.Anew {
 		state.Pos = format.SuperBlockSize
 	}
-	if err := s.index(ctx); err != nil {
+	if err := s.checkPrefixRows(ctx); err != nil {
 		return err
 	}
-	if err := s.shards(ctx, state); err != nil {
+	if err := s.checkShards(ctx, state); err != nil {
 		return err
 	}
 	pos := int64(format.SuperBlockSize)
-	if s.head != nil {
-		pos, s.idxRows.off = s.head.End(), s.head.Checkpoint.Rows*format.RowSize
+	if s.prefix != nil {
+		pos, s.idxRows.off = s.prefix.End(), s.prefix.Checkpoint.Rows*format.RowSize
 	}
 	if state.Pos > pos && state.Pos < s.end {
 		if n, err := v.rowNumber(state.Pos); err == nil {
@@ -168,28 +168,28 @@ func (v *Volume) scrubOwn(ctx context.Context, o Scrub) error {
 	s.block = pos / format.SumBlock
 	saved := pos
 	for pos < s.end {
-		n, err := s.record(ctx, pos)
+		n, err := s.checkRecord(ctx, pos)
 		if err != nil {
 			return err
 		}
 		pos += n
 		o.Read(n)
-		if err := s.blocks(ctx, pos); err != nil {
+		if err := s.checkBlocks(ctx, pos); err != nil {
 			return err
 		}
 		v.setScrubState(format.ScrubState{Pos: pos, Done: state.Done}, pos-saved >= scrubSave)
 		if pos-saved >= scrubSave {
 			saved = pos
 		}
-		if err := s.pace.wait(ctx, n); err != nil {
+		if err := s.throttle.wait(ctx, n); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// replaced converts an error that comes from a compaction or from Close.
-func (s *scrubPass) replaced(err error) error {
+// explainError converts an error that comes from a compaction or from Close.
+func (s *scrubPass) explainError(err error) error {
 	switch {
 	case s.v.files.Load() != s.files:
 		return errReplaced
@@ -199,16 +199,16 @@ func (s *scrubPass) replaced(err error) error {
 	return err
 }
 
-// record checks the record at pos and returns its length.
-func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
+// checkRecord checks the record at pos and returns its length.
+func (s *scrubPass) checkRecord(ctx context.Context, pos int64) (int64, error) {
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
 	if s.v.files.Load() != s.files {
 		return 0, errReplaced
 	}
-	if datOf(s.files).Prefix() != s.head {
-		return 0, errShards
+	if datOf(s.files).Prefix() != s.prefix {
+		return 0, errShardsChanged
 	}
 	row, rowErr := s.idxRows.next(pos)
 	if rowErr == nil {
@@ -218,29 +218,29 @@ func (s *scrubPass) record(ctx context.Context, pos int64) (int64, error) {
 			err = format.DecodeMatching(&s.walker.Needle, row, rec)
 		}
 		if err == nil {
-			s.place(row)
+			s.visitRow(row)
 			return int64(len(rec)), nil
 		}
 		if s.v.files.Load() != s.files || s.v.closed.Load() {
-			return 0, s.replaced(err)
+			return 0, s.explainError(err)
 		}
 		rowErr = err
 	}
-	if fixed, ok := s.row(pos, row); ok {
+	if fixed, ok := s.repairRowFromRecord(pos, row); ok {
 		return fixed.End(needle.V3) - pos, nil
 	}
 	if row.Offset != pos {
 		return 0, fmt.Errorf("%w: neither the index nor the record at %d can be read: %w", volume.ErrCorrupt, pos, rowErr)
 	}
-	s.mend(ctx, row, rowErr.Error())
-	s.place(row)
+	s.repairRecord(ctx, row, rowErr.Error())
+	s.visitRow(row)
 	return row.End(needle.V3) - pos, nil
 }
 
-// mend repairs a record and reports the damage.
-func (s *scrubPass) mend(ctx context.Context, row format.Row, why string) {
+// repairRecord repairs a record and reports the damage.
+func (s *scrubPass) repairRecord(ctx context.Context, row format.Row, why string) {
 	d := Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: why}
-	rec, err := s.good(ctx, row)
+	rec, err := s.fetchGoodRecord(ctx, row)
 	if d.Everywhere = volume.IsAny(err, volume.ErrCorrupt, ErrOthersDown); err == nil {
 		err = s.v.Repair(row.Offset, rec)
 	}
@@ -248,27 +248,27 @@ func (s *scrubPass) mend(ctx context.Context, row format.Row, why string) {
 		d.Err = err.Error()
 	}
 	if d.Repaired = err == nil; d.Repaired {
-		s.v.mismatch.Store(false)
+		s.v.foundMismatch.Store(false)
 	} else {
-		s.lame = append(s.lame, row)
+		s.unrepaired = append(s.unrepaired, row)
 	}
 	s.walker.Reset() // it has the old bytes
 	s.Found(d)
 }
 
-func (s *scrubPass) good(ctx context.Context, row format.Row) ([]byte, error) {
+func (s *scrubPass) fetchGoodRecord(ctx context.Context, row format.Row) ([]byte, error) {
 	if s.Repair == nil {
 		return nil, fmt.Errorf("%w: there is no other copy", volume.ErrCorrupt)
 	}
 	return s.Repair(ctx, row.Offset, row.End(needle.V3)-row.Offset)
 }
 
-// row rewrites the row of the record at pos in .idx, if the record's MiB is as
+// repairRowFromRecord rewrites the row of the record at pos in .idx, if the record's MiB is as
 // it was written: the record's own checksum does not cover the key.
-func (s *scrubPass) row(pos int64, bad format.Row) (format.Row, bool) {
+func (s *scrubPass) repairRowFromRecord(pos int64, bad format.Row) (format.Row, bool) {
 	s.walker.Pos = pos
 	rec, err := s.walker.Next()
-	if err != nil || s.walker.Needle.DecodeStrict(rec) != nil || !s.written(pos, pos+int64(len(rec))) {
+	if err != nil || s.walker.Needle.DecodeStrict(rec) != nil || !s.isAsWritten(pos, pos+int64(len(rec))) {
 		return format.Row{}, false
 	}
 	good := format.Row{Key: s.walker.Needle.Key, Offset: pos, Size: needle.ParseHeader(rec).Size}
@@ -280,37 +280,37 @@ func (s *scrubPass) row(pos int64, bad format.Row) (format.Row, bool) {
 		number-- // next has moved past it
 	}
 	d := Damage{Place: Place{Offset: pos}, Key: good.Key, What: "its row in the index is wrong"}
-	if err := s.v.mendRow(number, good); err != nil {
+	if err := s.v.repairRow(number, good); err != nil {
 		d.Err = err.Error()
 	}
 	d.Repaired = d.Err == ""
 	s.idxRows.off, s.idxRows.buf = (number+1)*format.RowSize, nil
 	if bad.Offset == pos && bad.Key != good.Key {
-		s.v.forget(s.files, bad)
+		s.v.removeFromIndex(s.files, bad)
 	}
-	s.place(good)
+	s.visitRow(good)
 	s.Found(d)
 	return good, true
 }
 
-// place compares the index in memory with the record of row, and corrects it.
-func (s *scrubPass) place(row format.Row) {
+// visitRow compares the index in memory with the record of row, and corrects it.
+func (s *scrubPass) visitRow(row format.Row) {
 	s.inBlock = append(s.inBlock, row)
-	s.known(row)
+	s.ensureIndexed(row)
 }
 
-// known makes sure that the index in memory knows the record of row.
-func (s *scrubPass) known(row format.Row) {
-	if s.v.placed(s.files, row, false) {
+// ensureIndexed makes sure that the index in memory knows the record of row.
+func (s *scrubPass) ensureIndexed(row format.Row) {
+	if s.v.isIndexed(s.files, row, false) {
 		return
 	}
-	if s.v.placed(s.files, row, true) {
+	if s.v.isIndexed(s.files, row, true) {
 		s.Found(Damage{Place: Place{Offset: row.Offset}, Key: row.Key, What: "it was missing from the index in memory", Repaired: true})
 	}
 }
 
-// blocks checks each MiB that ends before pos.
-func (s *scrubPass) blocks(ctx context.Context, pos int64) error {
+// checkBlocks checks each MiB that ends before pos.
+func (s *scrubPass) checkBlocks(ctx context.Context, pos int64) error {
 	for {
 		end := min((s.block+1)*format.SumBlock, s.end)
 		if pos < end || s.block*format.SumBlock >= s.end {
@@ -320,13 +320,13 @@ func (s *scrubPass) blocks(ctx context.Context, pos int64) error {
 			return err
 		}
 		s.block++
-		keep := s.inBlock[:0]
+		remaining := s.inBlock[:0]
 		for _, r := range s.inBlock {
 			if r.End(needle.V3) > end {
-				keep = append(keep, r)
+				remaining = append(remaining, r)
 			}
 		}
-		s.inBlock = keep
+		s.inBlock = remaining
 	}
 }
 
@@ -334,46 +334,46 @@ func (s *scrubPass) blocks(ctx context.Context, pos int64) error {
 // its records passed their checks, the damage is in bytes that these do not cover.
 // Then each record is compared with that of another copy.
 func (s *scrubPass) checkBlock(ctx context.Context, end int64) error {
-	ok, err := s.blockFits(s.block, end)
+	ok, err := s.blockMatches(s.block, end)
 	if err != nil || ok {
 		return err
 	}
 	var patches []patch
 	for _, row := range s.inBlock {
-		rec, err := s.good(ctx, row)
+		rec, err := s.fetchGoodRecord(ctx, row)
 		if err != nil {
 			continue // reported below, if this is the bad one
 		}
 		here := make([]byte, len(rec))
 		if _, err := s.files.Dat.ReadAt(here, row.Offset); err != nil {
-			return s.replaced(err)
+			return s.explainError(err)
 		}
 		if string(here) != string(rec) {
 			patches = append(patches, patch{row, rec})
 		}
 	}
 	// The other copy may be the damaged one, so only the sum proves its bytes.
-	if ok, err = s.blockFits(s.block, end, patches...); err != nil {
+	if ok, err = s.blockMatches(s.block, end, patches...); err != nil {
 		return err
 	}
 	if ok {
 		for _, p := range patches {
-			s.mend(ctx, p.row, "it differs from what was written, in bytes that its own checksum does not cover")
+			s.repairRecord(ctx, p.row, "it differs from what was written, in bytes that its own checksum does not cover")
 		}
 	}
-	told := slices.ContainsFunc(s.lame, func(r format.Row) bool { return r.Offset < end && r.End(needle.V3) > s.block*format.SumBlock })
-	if ok, err = s.blockFits(s.block, end); err == nil && !ok && !told {
+	reported := slices.ContainsFunc(s.unrepaired, func(r format.Row) bool { return r.Offset < end && r.End(needle.V3) > s.block*format.SumBlock })
+	if ok, err = s.blockMatches(s.block, end); err == nil && !ok && !reported {
 		s.Found(Damage{Place: Place{Offset: s.block * format.SumBlock}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-s.block*format.SumBlock), Err: "no other copy could supply the correct bytes"})
 	}
 	return err
 }
 
-// written reports whether every MiB that has some of these bytes is as it was
+// isAsWritten reports whether every MiB that has some of these bytes is as it was
 // written.
-func (s *scrubPass) written(from, to int64) bool {
+func (s *scrubPass) isAsWritten(from, to int64) bool {
 	for block := from / format.SumBlock; block*format.SumBlock < to; block++ {
 		end := min((block+1)*format.SumBlock, s.end)
-		if ok, err := s.blockFits(block, end); err != nil || !ok {
+		if ok, err := s.blockMatches(block, end); err != nil || !ok {
 			return false
 		}
 	}
@@ -384,7 +384,7 @@ func (s *scrubPass) written(from, to int64) bool {
 // written, although all its records pass their checks. Any of them may be the damaged one then.
 func (s *scrubPass) hasUnlocatedDamage(from, to int64) bool {
 	for start := from / format.SumBlock * format.SumBlock; start < to; start += format.SumBlock {
-		if end := min(start+format.SumBlock, s.end); !s.written(start, end) && !s.hasBadRecord(start, end) {
+		if end := min(start+format.SumBlock, s.end); !s.isAsWritten(start, end) && !s.hasBadRecord(start, end) {
 			return true
 		}
 	}
@@ -393,8 +393,8 @@ func (s *scrubPass) hasUnlocatedDamage(from, to int64) bool {
 
 // hasBadRecord reports whether a record with some of these bytes is found to fail its check.
 func (s *scrubPass) hasBadRecord(from, to int64) bool {
-	if s.head != nil {
-		from = max(from, s.head.End())
+	if s.prefix != nil {
+		from = max(from, s.prefix.End())
 	}
 	n, row, err := s.v.rowsBelow(from + 1)
 	if err != nil {
@@ -422,21 +422,21 @@ type patch struct {
 	record []byte
 }
 
-// blockFits compares the sum of the bytes up to end, which is the end of a block
+// blockMatches compares the sum of the bytes up to end, which is the end of a block
 // or of everything, with the one that was kept. Patches stand in for the bytes on disk.
-func (s *scrubPass) blockFits(block, end int64, patches ...patch) (bool, error) {
+func (s *scrubPass) blockMatches(block, end int64, patches ...patch) (bool, error) {
 	from := block * format.SumBlock
 	before, want := uint32(0), s.sums.Last
 	if block > 0 {
 		before = s.sums.Blocks[block-1]
 	}
-	if s.head != nil && from < s.head.End() {
-		from, before = s.head.End(), s.head.Checkpoint.Sums.Last
+	if s.prefix != nil && from < s.prefix.End() {
+		from, before = s.prefix.End(), s.prefix.Checkpoint.Sums.Last
 	}
 	n, buf := needle.Get(int(end - from))
 	defer n.Release()
 	if _, err := s.files.Dat.ReadAt(buf, from); err != nil {
-		return false, s.replaced(&format.ReadError{Err: err})
+		return false, s.explainError(&format.ReadError{Err: err})
 	}
 	for _, p := range patches {
 		copy(buf[max(p.row.Offset-from, 0):], p.record[max(from-p.row.Offset, 0):])
@@ -445,7 +445,7 @@ func (s *scrubPass) blockFits(block, end int64, patches ...patch) (bool, error) 
 		want = s.sums.Blocks[block]
 	}
 	s.v.mu.Lock()
-	cut := s.v.cuts != s.cuts
+	truncated := s.v.truncations != s.truncations
 	s.v.mu.Unlock()
-	return cut || needle.UpdateChecksum(before, buf) == want, nil
+	return truncated || needle.UpdateChecksum(before, buf) == want, nil
 }

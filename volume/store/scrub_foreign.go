@@ -19,12 +19,12 @@ func (s *Store) ScrubForeign(ctx context.Context, v *foreign.Volume, o Scrub) er
 	for _, d := range s.opts.Dirs {
 		f.Dirs = append(f.Dirs, d.Path)
 	}
-	pace := &pacer{rate: o.Rate}
+	limit := &throttle{rate: o.Rate}
 	result, err := offline.Check(ctx, fs, f, func(n int64) {
 		if o.Read != nil {
 			o.Read(n)
 		}
-		_ = pace.wait(ctx, n) // Check watches ctx itself
+		_ = limit.wait(ctx, n) // Check watches ctx itself
 	})
 	for _, finding := range result.Problems() {
 		if !finding.Tolerated {

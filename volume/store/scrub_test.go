@@ -265,7 +265,7 @@ func TestScrubOfAForeignVolumeWritesNothing(t *testing.T) {
 // Missing parts of an index are made up, so no file has a problem.
 func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 	t.Parallel()
-	a := newAlien(needle.V3)
+	a := newForeign(needle.V3)
 	a.put(t, needle.V3, 1, "one")
 	a.put(t, needle.V3, 1, "ONE")
 	a.put(t, needle.V3, 2, "two")
@@ -281,8 +281,8 @@ func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 				delete(files, format.ExtIdx)
 			}
 			files[format.ExtDat][a.rows[4].Offset+needle.HeaderSize+4] ^= byte(spoilt)
-			_, s := openAlien(t, files)
-			v := alienVolume(t, s)
+			_, s := openForeign(t, files)
+			v := foreignVolume(t, s)
 			must(t, has(v, 1, []byte("ONE")))
 			must(t, has(v, 2, nil))
 			var found []Damage

@@ -40,14 +40,14 @@ type Seed struct {
 	Rows   int64               `json:"rows"`   // how many rows of .idx describe what is in shards
 }
 
-// coding is a volume's state for its own shards.
-type coding struct {
-	work    iolock.Mutex                   // held by Code, Shed, Restore, Uncode and Switch; taken before noteMu
-	deleted vfs.File                       // .ecj, while the beginning is only in shards; guarded by idxMu
-	others  []byte                         // keys that another program has deleted, as in .wecj; guarded by idxMu
-	shards  atomic.Pointer[datfile.Shards] // nil for most copies
-	lost    atomic.Pointer[lostFiles]      // see FindLost
-	stop    context.CancelFunc             // ends Code and Restore; guarded by mu
+// shardState is a volume's state for its own shards.
+type shardState struct {
+	mu            iolock.Mutex                   // held by Code, Shed, Restore, Uncode and Switch; taken before checkpointMu
+	journal       vfs.File                       // .ecj, while the beginning is only in shards; guarded by idxMu
+	othersDeleted []byte                         // keys that another program has deleted, as in .wecj; guarded by idxMu
+	shards        atomic.Pointer[datfile.Shards] // nil for most copies
+	lost          atomic.Pointer[lostFiles]      // see FindLost
+	cancel        context.CancelFunc             // ends Code and Restore; guarded by mu
 }
 
 // shardOptions returns how the shards of v are opened.
@@ -89,57 +89,57 @@ func (v *Volume) isWhole() bool { return v.dat().Prefix() == nil }
 // *volume.CorruptError if .dat is damaged, volume.ErrNoSpace if there is no space, and
 // volume.ErrExists if there are shards of something else. Appends and everything else but a
 // compaction may go on meanwhile.
-func (v *Volume) Code(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
-	ctx, done := v.beginCoding(ctx)
+func (v *Volume) Code(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) error {
+	ctx, done := v.lockShards(ctx)
 	defer done()
-	if err := v.adjustShards(ctx, c, keep, pace); err != nil {
+	if err := v.adjustShards(ctx, c, assigned, throttle); err != nil {
 		return fmt.Errorf("create shards of volume %d: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
 
-// beginCoding waits until no other call works on the shards; the caller must
+// lockShards waits until no other call works on the shards; the caller must
 // call done.
-func (v *Volume) beginCoding(ctx context.Context) (_ context.Context, done func()) {
+func (v *Volume) lockShards(ctx context.Context) (_ context.Context, done func()) {
 	ctx, stop := context.WithCancel(ctx)
-	v.coding.work.Lock()
+	v.coding.mu.Lock()
 	v.mu.Lock()
-	v.coding.stop = stop
+	v.coding.cancel = stop
 	v.mu.Unlock()
 	return ctx, func() {
-		v.coding.work.Unlock()
+		v.coding.mu.Unlock()
 		stop()
 	}
 }
 
-// haltCoding ends work on the shards. None begins until the caller has called done.
-func (v *Volume) haltCoding() (done func()) {
+// cancelAndLockShards ends work on the shards. None begins until the caller has called done.
+func (v *Volume) cancelAndLockShards() (done func()) {
 	v.mu.Lock()
-	stop := v.coding.stop
+	stop := v.coding.cancel
 	v.mu.Unlock()
 	if stop != nil {
 		stop()
 	}
-	v.coding.work.Lock()
-	return v.coding.work.Unlock
+	v.coding.mu.Lock()
+	return v.coding.mu.Unlock
 }
 
-// endCoding is called when a volume is closed. It ends work on the shards, and closes
+// closeShards is called when a volume is closed. It ends work on the shards, and closes
 // them.
-func (v *Volume) endCoding() error {
-	defer v.haltCoding()()
-	return errors.Join(v.coding.shards.Load().Close(), v.closeDeleted())
+func (v *Volume) closeShards() error {
+	defer v.cancelAndLockShards()()
+	return errors.Join(v.coding.shards.Load().Close(), v.closeJournal())
 }
 
-func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32, pace func(n int) error) error {
-	if err := v.writable(); err != nil {
+func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) error {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	if err := v.dir.CheckWritable(); err != nil {
 		return err
 	}
-	if c.Data < 1 || c.Parity < 0 || c.Data+c.Parity > erasure.MaxShards || keep == 0 || keep&^c.All() != 0 {
-		return fmt.Errorf("%w: invalid shard mask %b for %d+%d shards", volume.ErrBadRequest, keep, c.Data, c.Parity)
+	if c.Data < 1 || c.Parity < 0 || c.Data+c.Parity > erasure.MaxShards || assigned == 0 || assigned&^c.All() != 0 {
+		return fmt.Errorf("%w: invalid shard mask %b for %d+%d shards", volume.ErrBadRequest, assigned, c.Data, c.Parity)
 	}
 	k := v.coding.shards.Load()
 	if k != nil && k.Stored == 0 { // left by a failure
@@ -157,22 +157,22 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, keep uint32,
 			return err
 		}
 	}
-	if missing := keep &^ k.Stored; missing != 0 {
-		if err := v.addShards(ctx, k, missing, pace); err != nil {
+	if missing := assigned &^ k.Stored; missing != 0 {
+		if err := v.addShards(ctx, k, missing, throttle); err != nil {
 			return err
 		}
 	}
-	return v.leaveShards(keep)
+	return v.removeSurplusShards(assigned)
 }
 
 // addShards makes the missing shards, or none of them.
-func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint32, pace func(n int) error) (err error) {
+func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint32, throttle func(n int) error) (err error) {
 	var m format.ShardMark
 	if err = v.dir.CheckSpace("the shards", int64(bits.OnesCount32(missing))*k.Layout(v.opts.Small).Length()); err == nil {
-		m, err = v.makeShards(ctx, k, missing, pace)
+		m, err = v.makeShards(ctx, k, missing, throttle)
 	}
 	if err == nil {
-		err = v.keepShards(m)
+		err = v.commitShardMark(m)
 	}
 	if err == nil {
 		return nil
@@ -186,17 +186,17 @@ func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint3
 	return errors.Join(err, v.Location().RemoveShards(missing))
 }
 
-// leaveShards removes the shards that are not in keep, as other copies have them. Once
+// removeSurplusShards removes the shards that are not in keep, as other copies have them. Once
 // the new mark is durable they no longer count; the next start removes any file that is
 // left.
-func (v *Volume) leaveShards(keep uint32) error {
+func (v *Volume) removeSurplusShards(assigned uint32) error {
 	m := v.coding.shards.Load().ShardMark
-	surplus := m.Stored &^ keep
+	surplus := m.Stored &^ assigned
 	if surplus == 0 {
 		return nil
 	}
-	m.Stored = keep
-	if err := v.keepShards(m); err != nil {
+	m.Stored = assigned
+	if err := v.commitShardMark(m); err != nil {
 		return err
 	}
 	v.log.Info("removing shards that other copies keep", "volume", v.id, "copy", v.copy, "shards", format.ShardList(surplus))
@@ -216,13 +216,13 @@ func (v *Volume) beginShards(c volume.Coding) (*datfile.Shards, error) {
 			return nil, fmt.Errorf("%w: %s%s does not belong to this copy", volume.ErrExists, v.base, ext)
 		}
 	}
-	if err := canPunch(v.dat()); err != nil {
+	if err := checkCanPunch(v.dat()); err != nil {
 		return nil, err
 	}
-	if !v.work.TryLock() {
+	if !v.compactionMu.TryLock() {
 		return nil, fmt.Errorf("%w: the volume is being compacted", volume.ErrUnavailable)
 	}
-	defer v.work.Unlock()
+	defer v.compactionMu.Unlock()
 	if v.build != nil || v.readyMark() != nil {
 		return nil, fmt.Errorf("%w: the volume is being compacted", volume.ErrUnavailable)
 	}
@@ -239,13 +239,13 @@ func (v *Volume) beginShards(c volume.Coding) (*datfile.Shards, error) {
 	return k, nil
 }
 
-// farPunch is past the end of any .dat.
-const farPunch = 1 << 40
+// punchProbeOffset is past the end of any .dat.
+const punchProbeOffset = 1 << 40
 
-// canPunch tests whether the file system can punch holes in f. It tries past the end of
+// checkCanPunch tests whether the file system can punch holes in f. It tries past the end of
 // the file, where nothing changes; if it fails there it fails anywhere.
-func canPunch(f vfs.File) error {
-	if err := f.Punch(farPunch, format.SumBlock); err != nil {
+func checkCanPunch(f vfs.File) error {
+	if err := f.Punch(punchProbeOffset, format.SumBlock); err != nil {
 		return fmt.Errorf("the file system cannot punch holes in files, so shards would save no space: %w", err)
 	}
 	return nil
@@ -279,14 +279,14 @@ func (v *Volume) checkpointAt(end int64) (*format.Checkpoint, error) {
 
 // makeShards makes shards next to those that k has. They count once the mark that it returns
 // is durable.
-func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint32, pace func(n int) error) (m format.ShardMark, err error) {
+func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint32, throttle func(n int) error) (m format.ShardMark, err error) {
 	first := k.Stored == 0
-	from := &checked{ctx: ctx, v: v, dat: v.dat(), sums: k.Checkpoint.Sums, pace: pace, rows: first}
+	from := &prefixVerifier{ctx: ctx, v: v, dat: v.dat(), sums: k.Checkpoint.Sums, throttle: throttle, checkRows: first}
 	e, err := erasure.NewEncoder(from, k.Layout(v.opts.Small))
 	if err != nil {
 		return m, err
 	}
-	files := make([]output, k.Data+k.Parity)
+	files := make([]bufferedFile, k.Data+k.Parity)
 	defer func() {
 		for _, o := range files {
 			if o.f != nil {
@@ -325,7 +325,7 @@ func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint3
 		}
 		files[i].f.Forget(0, files[i].size)
 		for n := range sums.Blocks(i) {
-			good, err := sums.Good(files[i].f, i, n, pace)
+			good, err := sums.CheckBlock(files[i].f, i, n, throttle)
 			if err == nil && !good {
 				err = fmt.Errorf("%w: shard %d differs from what was written", volume.ErrCorrupt, i)
 			}
@@ -343,8 +343,8 @@ func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint3
 	m = k.ShardMark
 	m.Stored, m.Sums = k.Stored|shards, sums
 	if first {
-		slices.Sort(from.bare)
-		m.Cookieless = from.bare
+		slices.Sort(from.cookieless)
+		m.Cookieless = from.cookieless
 		if m.RowsSum, err = v.sumRows(m.Checkpoint.Rows); err != nil {
 			return m, err
 		}
@@ -352,8 +352,8 @@ func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint3
 	return m, nil
 }
 
-// keepShards replaces the mark by m, whose shards count from then on.
-func (v *Volume) keepShards(m format.ShardMark) error {
+// commitShardMark replaces the mark by m, whose shards count from then on.
+func (v *Volume) commitShardMark(m format.ShardMark) error {
 	now, err := datfile.OpenShards(m, v.shardOptions())
 	if err != nil {
 		return err

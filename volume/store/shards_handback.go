@@ -33,9 +33,9 @@ const (
   }`
 )
 
-// tellSeaweedFS creates the files for SeaweedFS that are missing.
-func (v *Volume) tellSeaweedFS(k *datfile.Shards) error {
-	if err := v.openDeleted(k); err != nil {
+// writeHandbackFiles creates the files for SeaweedFS that are missing.
+func (v *Volume) writeHandbackFiles(k *datfile.Shards) error {
+	if err := v.openJournal(k); err != nil {
 		return err
 	}
 	there, err := vfs.Exists(v.opts.FS, v.base+format.ExtShardIndex)
@@ -51,11 +51,11 @@ func (v *Volume) tellSeaweedFS(k *datfile.Shards) error {
 	if err := v.changeVif(vifSize, fmt.Sprintf(`"%d"`, k.End()), vifCounts, counts); err != nil {
 		return err
 	}
-	return v.putSortedRows(k)
+	return v.writeShardIndex(k)
 }
 
-// untellSeaweedFS removes the files for SeaweedFS.
-func (v *Volume) untellSeaweedFS() error {
+// removeHandbackFiles removes the files for SeaweedFS.
+func (v *Volume) removeHandbackFiles() error {
 	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
@@ -65,12 +65,12 @@ func (v *Volume) untellSeaweedFS() error {
 	if err := v.changeVif(vifSize, `"0"`, vifCounts, "null"); err != nil {
 		return err
 	}
-	return errors.Join(v.closeDeleted(), v.Location().Remove(format.ExtDeleted, format.ExtShardSums, format.ExtShardSums+".tmp", format.ExtShardIndex+".tmp"))
+	return errors.Join(v.closeJournal(), v.Location().Remove(format.ExtDeleted, format.ExtShardSums, format.ExtShardSums+".tmp", format.ExtShardIndex+".tmp"))
 }
 
-// putSortedRows makes .ecx: a row for each file that was live at the end of what is in
+// writeShardIndex makes .ecx: a row for each file that was live at the end of what is in
 // shards.
-func (v *Volume) putSortedRows(k *datfile.Shards) error {
+func (v *Volume) writeShardIndex(k *datfile.Shards) error {
 	rows := rowReader{v: v}
 	x, err := rows.indexAt(context.Background(), k.End())
 	if err != nil {
@@ -81,7 +81,7 @@ func (v *Volume) putSortedRows(k *datfile.Shards) error {
 	if err != nil {
 		return err
 	}
-	o := output{f: f}
+	o := bufferedFile{f: f}
 	var row []byte
 	for key, p := range x.All() {
 		if p.Live() && err == nil {
@@ -101,11 +101,11 @@ func (v *Volume) putSortedRows(k *datfile.Shards) error {
 	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
-// openDeleted brings .ecj up to date, and keeps it open for noteDeletions.
-func (v *Volume) openDeleted(k *datfile.Shards) error {
+// openJournal brings .ecj up to date, and keeps it open for journalDeletions.
+func (v *Volume) openJournal(k *datfile.Shards) error {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
-	if v.coding.deleted != nil {
+	if v.coding.journal != nil {
 		return nil
 	}
 	rows := make([]byte, v.idxSize-k.Checkpoint.Rows*format.RowSize)
@@ -120,25 +120,25 @@ func (v *Volume) openDeleted(k *datfile.Shards) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if v.coding.others, err = vfs.ReadFile(v.opts.FS, v.base+format.ExtOtherDeleted); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if v.coding.othersDeleted, err = vfs.ReadFile(v.opts.FS, v.base+format.ExtOtherDeleted); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	if !there || !bytes.Equal(old, keys) {
-		if err := v.noteOthers(old); err != nil {
+		if err := v.recordOthersDeletions(old); err != nil {
 			return err
 		}
 		if err := vfs.Write(v.opts.FS, path, keys); err != nil {
 			return err
 		}
 	}
-	v.coding.deleted, err = v.opts.FS.OpenFile(path, os.O_RDWR)
+	v.coding.journal, err = v.opts.FS.OpenFile(path, os.O_RDWR)
 	return err
 }
 
-// noteOthers finds the files that another program deleted while it had the disk, and notes
+// recordOthersDeletions finds the files that another program deleted while it had the disk, and notes
 // them until they are deleted in the log, too. That program has added their keys to journal,
 // or merged them into .ecx. idxMu is held.
-func (v *Volume) noteOthers(journal []byte) error {
+func (v *Volume) recordOthersDeletions(journal []byte) error {
 	rows, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtShardIndex)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -148,15 +148,15 @@ func (v *Volume) noteOthers(journal []byte) error {
 			journal = binary.BigEndian.AppendUint64(journal, uint64(r.Key))
 		}
 	}
-	gone := v.living(journal)
-	if len(gone) == 0 {
+	deleted := v.liveKeysInShards(journal)
+	if len(deleted) == 0 {
 		return nil
 	}
-	v.log.Warn("another program has deleted files of a volume that is in shards; they are deleted here, too", "volume", v.id, "files", len(gone))
-	for _, key := range gone {
-		v.coding.others = binary.BigEndian.AppendUint64(v.coding.others, uint64(key))
+	v.log.Warn("another program has deleted files of a volume that is in shards; they are deleted here, too", "volume", v.id, "files", len(deleted))
+	for _, key := range deleted {
+		v.coding.othersDeleted = binary.BigEndian.AppendUint64(v.coding.othersDeleted, uint64(key))
 	}
-	return v.Location().Replace(format.ExtOtherDeleted, v.coding.others)
+	return v.Location().Replace(format.ExtOtherDeleted, v.coding.othersDeleted)
 }
 
 // DeletedByOthers lists the files in shards that another program has deleted, and that are
@@ -164,19 +164,19 @@ func (v *Volume) noteOthers(journal []byte) error {
 func (v *Volume) DeletedByOthers() []volume.Key {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
-	return v.living(v.coding.others)
+	return v.liveKeysInShards(v.coding.othersDeleted)
 }
 
-// living returns those of the keys, encoded as in .ecj, whose files are live
+// liveKeysInShards returns those of the keys, encoded as in .ecj, whose files are live
 // and in shards.
-func (v *Volume) living(keys []byte) (living []volume.Key) {
+func (v *Volume) liveKeysInShards(keys []byte) (live []volume.Key) {
 	for ; len(keys) >= format.DeletedKeySize; keys = keys[format.DeletedKeySize:] {
 		key := volume.Key(binary.BigEndian.Uint64(keys))
 		if r, ok := v.Latest(key); ok && !r.Deleted() && v.dat().InShards(r.Offset) {
-			living = append(living, key)
+			live = append(live, key)
 		}
 	}
-	return living
+	return live
 }
 
 // keysOf returns the keys of rows, encoded as in .ecj. A file that was overwritten counts
@@ -188,25 +188,25 @@ func keysOf(rows []byte) (keys []byte) {
 	return keys
 }
 
-// noteDeletions adds the keys of rows to .ecj. at is the offset of the first row in
+// journalDeletions adds the keys of rows to .ecj. at is the offset of the first row in
 // .idx. idxMu is held. After an error .ecj is rebuilt at the next start.
-func (v *Volume) noteDeletions(rows []byte, at int64) {
-	f, k := v.coding.deleted, v.coding.shards.Load()
+func (v *Volume) journalDeletions(rows []byte, at int64) {
+	f, k := v.coding.journal, v.coding.shards.Load()
 	if f == nil || k == nil {
 		return
 	}
 	if _, err := f.WriteAt(keysOf(rows), (at/format.RowSize-k.Checkpoint.Rows)*8); err != nil {
 		v.log.Warn("deletions are not recorded in .ecj for SeaweedFS until the next start", "volume", v.id, "err", err)
-		v.coding.deleted = nil
+		v.coding.journal = nil
 		_ = f.Close()
 	}
 }
 
-func (v *Volume) closeDeleted() error {
+func (v *Volume) closeJournal() error {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
-	f := v.coding.deleted
-	v.coding.deleted = nil
+	f := v.coding.journal
+	v.coding.journal = nil
 	if f == nil {
 		return nil
 	}

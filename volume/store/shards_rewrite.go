@@ -20,7 +20,7 @@ import (
 // rewriter reads the records of a rewrite that are only in shards.
 type rewriter struct {
 	v      *Volume
-	kept   *datfile.Shards
+	prefix *datfile.Shards
 	shards erasure.Salvage
 	walker format.Walker
 }
@@ -39,13 +39,13 @@ func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
 	case sum != k.RowsSum:
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
-	r := &rewriter{v: v, kept: k, shards: erasure.Salvage{File: k.WithRemote(context.Background()), Gone: gone}}
+	r := &rewriter{v: v, prefix: k, shards: erasure.Salvage{File: k.WithRemote(context.Background()), Skip: gone}}
 	r.walker = format.Walker{F: r, Version: needle.V3, Size: k.End()}
 	return r, nil
 }
 
 // has reports whether the record of row is to be read by r, which may be nil.
-func (r *rewriter) has(row format.Row) bool { return r != nil && row.Offset < r.kept.End() }
+func (r *rewriter) has(row format.Row) bool { return r != nil && row.Offset < r.prefix.End() }
 
 // ReadAt implements io.ReaderAt. It tries the usual way first, which is faster.
 func (r *rewriter) ReadAt(p []byte, off int64) (int, error) {
@@ -55,10 +55,10 @@ func (r *rewriter) ReadAt(p []byte, off int64) (int, error) {
 	return r.shards.ReadAt(p, off)
 }
 
-// record returns the record for the new files, and decodes it into n. It is the record of
+// readRecord returns the record for the new files, and decodes it into n. It is the record of
 // row if its data can be read in any way, and else one that marks the file as lost. last is
 // the append time of the record before it.
-func (r *rewriter) record(ctx context.Context, n *needle.Needle, row format.Row, last uint64, repair repairer) ([]byte, error) {
+func (r *rewriter) readRecord(ctx context.Context, n *needle.Needle, row format.Row, last uint64, repair repairer) ([]byte, error) {
 	r.walker.Pos = row.Offset
 	rec, err := r.walker.Peek(row.End(needle.V3) - row.Offset)
 	if err != nil {
@@ -66,12 +66,12 @@ func (r *rewriter) record(ctx context.Context, n *needle.Needle, row format.Row,
 	}
 	whole := format.DecodeMatching(n, row, rec) == nil
 	if !whole {
-		if err := r.rescue(ctx, n, row, rec, repair); err != nil {
+		if err := r.salvageRecord(ctx, n, row, rec, repair); err != nil {
 			return nil, fmt.Errorf("record at %d: %w", row.Offset, err)
 		}
 	}
 	// No checksum of the record covers its time, and other copies accept only rising ones.
-	if n.AppendedAt <= last || n.AppendedAt > r.kept.Checkpoint.Appended {
+	if n.AppendedAt <= last || n.AppendedAt > r.prefix.Checkpoint.Appended {
 		n.AppendedAt, whole = last+1, false
 	}
 	if whole {
@@ -80,18 +80,18 @@ func (r *rewriter) record(ctx context.Context, n *needle.Needle, row format.Row,
 	return needle.Append(nil, n)
 }
 
-// rescue sets n to the file of row, whose record was read as bad, or to the mark that it is
+// salvageRecord sets n to the file of row, whose record was read as bad, or to the mark that it is
 // lost.
-func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row format.Row, bad []byte, repair repairer) error {
+func (r *rewriter) salvageRecord(ctx context.Context, n *needle.Needle, row format.Row, bad []byte, repair repairer) error {
 	rec := make([]byte, len(bad))
-	for _, from := range r.ways() {
+	for _, from := range r.readers() {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if _, err := from.ReadAt(rec, row.Offset); err != nil {
 			return err
 		}
-		if proves(n, row, rec) {
+		if decodeProven(n, row, rec) {
 			return nil
 		}
 	}
@@ -104,30 +104,30 @@ func (r *rewriter) rescue(ctx context.Context, n *needle.Needle, row format.Row,
 			return fmt.Errorf("fetch it from another copy: %w", err)
 		}
 	}
-	cookie := max(needle.ParseHeader(bad).Cookie, r.kept.Cookie(row.Offset))
+	cookie := max(needle.ParseHeader(bad).Cookie, r.prefix.Cookie(row.Offset))
 	r.v.log.Error("a file cannot be read from the damaged shards; the rewrite marks it as lost", "volume", r.v.id, "key", row.Key, "offset", row.Offset)
 	n.Reset()
 	n.MarkLost(row.Key, cookie)
 	return nil
 }
 
-// ways lists the ways to read a record: from all shards, then without each in turn if one
+// readers lists the ways to read a record: from all shards, then without each in turn if one
 // can be spared.
-func (r *rewriter) ways() []io.ReaderAt {
+func (r *rewriter) readers() []io.ReaderAt {
 	ways := []io.ReaderAt{r.shards}
-	left := format.ShardList(r.kept.All() &^ r.shards.Gone)
-	if len(left) <= r.kept.Data {
+	left := format.ShardList(r.prefix.All() &^ r.shards.Skip)
+	if len(left) <= r.prefix.Data {
 		return ways
 	}
 	for _, shard := range left {
-		ways = append(ways, erasure.Salvage{File: r.shards.File, Gone: r.shards.Gone | 1<<shard})
+		ways = append(ways, erasure.Salvage{File: r.shards.File, Skip: r.shards.Skip | 1<<shard})
 	}
 	return ways
 }
 
-// proves reports whether the checksum in rec proves the data of the file of row, and decodes
+// decodeProven reports whether the checksum in rec proves the data of the file of row, and decodes
 // rec into n. It first corrects key and size in rec, which the row knows.
-func proves(n *needle.Needle, row format.Row, rec []byte) bool {
+func decodeProven(n *needle.Needle, row format.Row, rec []byte) bool {
 	binary.BigEndian.PutUint64(rec[4:], uint64(row.Key))
 	binary.BigEndian.PutUint32(rec[12:], uint32(row.Size))
 	err := n.Decode(rec, needle.V3)
@@ -141,7 +141,7 @@ func (v *Volume) removeOldShards() error {
 	if m, err := format.ReadShardMark(v.opts.FS, v.base, v.id, v.copy); m == nil && err == nil {
 		return nil
 	}
-	if err := v.untellSeaweedFS(); err != nil {
+	if err := v.removeHandbackFiles(); err != nil {
 		return err
 	}
 	if err := errors.Join(v.Location().Remove(format.ExtLog), v.Location().RemoveShards(^uint32(0))); err != nil {

@@ -16,8 +16,8 @@ import (
 // What is in shards is not scrubbed record by record. Each block of a shard has a
 // checksum, and a bad one is computed from the other shards, wherever they are.
 
-// errShards says that shards were created, shed or removed during a pass.
-var errShards = fmt.Errorf("%w: the volume's shards have changed meanwhile", volume.ErrStale)
+// errShardsChanged says that shards were created, shed or removed during a pass.
+var errShardsChanged = fmt.Errorf("%w: the volume's shards have changed meanwhile", volume.ErrStale)
 
 // BadPlace is a place where a read has found damage that Mend can repair.
 type BadPlace struct {
@@ -32,12 +32,12 @@ func (s *Store) Bad() <-chan BadPlace { return s.opts.bad }
 // maxBad is how many bad places wait for a listener at most.
 const maxBad = 64
 
-// shards checks the shards that are here, from where the state says. If the beginning of
+// checkShards checks the shards that are here, from where the state says. If the beginning of
 // .dat is only in them, progress here counts as progress in that part of .dat. Otherwise
 // they are checked before all of .dat.
-func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
+func (s *scrubPass) checkShards(ctx context.Context, state format.ScrubState) error {
 	k, from := s.v.coding.shards.Load(), state.Pos
-	if !k.Usable() || s.head == nil && from > format.SuperBlockSize {
+	if !k.Usable() || s.prefix == nil && from > format.SuperBlockSize {
 		return nil
 	}
 	type block struct {
@@ -57,12 +57,12 @@ func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 			continue
 		}
 		if s.v.coding.shards.Load() != k {
-			return errShards
+			return errShardsChanged
 		}
-		if err := s.shard(ctx, k, b.shard, b.n); err != nil {
+		if err := s.checkShardBlock(ctx, k, b.shard, b.n); err != nil {
 			return err
 		}
-		if s.head == nil {
+		if s.prefix == nil {
 			continue
 		}
 		state.Pos = place(i + 1)
@@ -74,11 +74,11 @@ func (s *scrubPass) shards(ctx context.Context, state format.ScrubState) error {
 	return nil
 }
 
-// shard checks a block of a shard, and repairs it if it is bad.
-func (s *scrubPass) shard(ctx context.Context, k *datfile.Shards, shard int, n int64) error {
-	good, err := k.File.Look(shard, n, func(n int) error {
+// checkShardBlock checks a block of a shard, and repairs it if it is bad.
+func (s *scrubPass) checkShardBlock(ctx context.Context, k *datfile.Shards, shard int, n int64) error {
+	good, err := k.File.CheckBlock(shard, n, func(n int) error {
 		s.Read(int64(n))
-		return s.pace.wait(ctx, int64(n))
+		return s.throttle.wait(ctx, int64(n))
 	})
 	switch {
 	case ctx.Err() != nil:
@@ -86,45 +86,45 @@ func (s *scrubPass) shard(ctx context.Context, k *datfile.Shards, shard int, n i
 	case s.v.closed.Load():
 		return volume.ErrClosed
 	case errors.Is(err, os.ErrClosed):
-		return errShards
+		return errShardsChanged
 	case good:
 		return nil
 	}
-	d := s.v.mendBlock(ctx, k, shard, n, err)
+	d := s.v.repairBlock(ctx, k, shard, n, err)
 	if !d.Repaired && s.v.coding.shards.Load() != k {
-		return errShards
+		return errShardsChanged
 	}
 	s.Found(d)
 	return nil
 }
 
-// index checks the rows that describe what is only in shards, and whether the index in
+// checkPrefixRows checks the rows that describe what is only in shards, and whether the index in
 // memory agrees with them.
-func (s *scrubPass) index(ctx context.Context) error {
-	if s.head == nil {
+func (s *scrubPass) checkPrefixRows(ctx context.Context) error {
+	if s.prefix == nil {
 		return nil
 	}
-	sum, all := uint32(0), s.head.Checkpoint.Rows*format.RowSize
+	sum, all := uint32(0), s.prefix.Checkpoint.Rows*format.RowSize
 	err := s.eachSeedRow(ctx, s.v.SeedRows, func(_ int64, raw []byte) { sum = needle.UpdateChecksum(sum, raw) })
 	if err != nil {
 		return err
 	}
-	if sum != s.head.RowsSum {
+	if sum != s.prefix.RowsSum {
 		d := Damage{What: fmt.Sprintf("the first %d rows of the index differ from what was written", all/format.RowSize)}
-		if err := s.mendRows(ctx); err != nil {
+		if err := s.repairPrefixRows(ctx); err != nil {
 			d.Err = err.Error()
 		}
 		d.Repaired = d.Err == ""
 		s.Found(d)
 		return nil
 	}
-	return s.eachSeedRow(ctx, s.v.SeedRows, func(_ int64, raw []byte) { s.known(format.DecodeRow(raw)) })
+	return s.eachSeedRow(ctx, s.v.SeedRows, func(_ int64, raw []byte) { s.ensureIndexed(format.DecodeRow(raw)) })
 }
 
 // eachSeedRow calls do for the rows that describe what is in shards.
 func (s *scrubPass) eachSeedRow(ctx context.Context, read func(p []byte, at int64) (int, error), do func(number int64, raw []byte)) error {
 	buf := make([]byte, rowBuffer)
-	for at, all := int64(0), s.head.Checkpoint.Rows*format.RowSize; at < all; {
+	for at, all := int64(0), s.prefix.Checkpoint.Rows*format.RowSize; at < all; {
 		n, err := read(buf, at)
 		if err == nil && (n == 0 || n%format.RowSize != 0) {
 			err = fmt.Errorf("%w: the rows end at %d", volume.ErrCorrupt, at)
@@ -140,8 +140,8 @@ func (s *scrubPass) eachSeedRow(ctx context.Context, read func(p []byte, at int6
 	return nil
 }
 
-// mendRows replaces the rows by those of another copy, if these are as they were written.
-func (s *scrubPass) mendRows(ctx context.Context) error {
+// repairPrefixRows replaces the rows by those of another copy, if these are as they were written.
+func (s *scrubPass) repairPrefixRows(ctx context.Context) error {
 	if s.Rows == nil {
 		return fmt.Errorf("%w: there is no other copy", volume.ErrUnavailable)
 	}
@@ -163,23 +163,23 @@ func (s *scrubPass) mendRows(ctx context.Context) error {
 	if err = errors.Join(err, failed); err != nil {
 		return err
 	}
-	if sum != s.head.RowsSum {
+	if sum != s.prefix.RowsSum {
 		return fmt.Errorf("%w: the rows of another copy are damaged, too", volume.ErrCorrupt)
 	}
 	for _, c := range changes {
-		if err := s.v.mendRow(c.number, c.row); err != nil {
+		if err := s.v.repairRow(c.number, c.row); err != nil {
 			return err
 		}
 		if c.was.Key != c.row.Key {
-			s.v.forget(s.files, c.was)
+			s.v.removeFromIndex(s.files, c.was)
 		}
-		s.v.placed(s.files, c.row, true)
+		s.v.isIndexed(s.files, c.row, true)
 	}
 	return nil
 }
 
-// mendBlock repairs a block of a shard that is bad or, as why says, cannot be read.
-func (v *Volume) mendBlock(ctx context.Context, k *datfile.Shards, shard int, n int64, why error) Damage {
+// repairBlock repairs a block of a shard that is bad or, as why says, cannot be read.
+func (v *Volume) repairBlock(ctx context.Context, k *datfile.Shards, shard int, n int64, why error) Damage {
 	from, to := k.File.Span(shard, n)
 	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
@@ -188,7 +188,7 @@ func (v *Volume) mendBlock(ctx context.Context, k *datfile.Shards, shard int, n 
 	err := v.rewriteBlock(ctx, k, shard, n)
 	if err == nil {
 		var good bool
-		if good, err = k.File.Look(shard, n, nil); err == nil && !good {
+		if good, err = k.File.CheckBlock(shard, n, nil); err == nil && !good {
 			err = fmt.Errorf("%w: the block is still bad after it was rewritten", volume.ErrCorrupt)
 		}
 	}
@@ -202,7 +202,7 @@ func (v *Volume) mendBlock(ctx context.Context, k *datfile.Shards, shard int, n 
 // rewriteBlock computes a block of a shard and durably writes it in place. If the fsync fails the
 // copy has failed.
 func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int, n int64) (err error) {
-	if err := v.writable(); err != nil {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	f, err := v.opts.FS.OpenFile(v.base+format.ShardExt(shard), os.O_RDWR)
@@ -211,7 +211,7 @@ func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int,
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if v.coding.shards.Load() != k { // the file may be of shards that were made since
-		return errShards
+		return errShardsChanged
 	}
 	b, err := k.ComputeBlock(ctx, v.dat(), shard, n)
 	if err != nil {
@@ -227,8 +227,8 @@ func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int,
 	return nil
 }
 
-// mendShard is Mend for a block of a shard.
-func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error) {
+// repairShardAt is Mend for a block of a shard.
+func (v *Volume) repairShardAt(ctx context.Context, at Place, o Scrub) (bool, error) {
 	k := v.coding.shards.Load()
 	if !k.Usable() {
 		return false, nil
@@ -238,11 +238,11 @@ func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error)
 			if from, _ := k.File.Span(i, n); from != at.Offset || format.ShardExt(i) != at.File {
 				continue
 			}
-			good, err := k.File.Look(i, n, nil)
+			good, err := k.File.CheckBlock(i, n, nil)
 			if good || errors.Is(err, os.ErrClosed) {
 				return false, nil
 			}
-			if d := v.mendBlock(ctx, k, i, n, err); d.Repaired || v.coding.shards.Load() == k {
+			if d := v.repairBlock(ctx, k, i, n, err); d.Repaired || v.coding.shards.Load() == k {
 				o.Found(d)
 			}
 			return true, nil
@@ -251,10 +251,10 @@ func (v *Volume) mendShard(ctx context.Context, at Place, o Scrub) (bool, error)
 	return false, nil
 }
 
-// mendInShards checks a record that is only in shards, and could not be read. It checks
+// checkRecordInShards checks a record that is only in shards, and could not be read. It checks
 // the shards that have the record against their checksums; bad blocks that this read finds
 // are repaired through Bad. It reports what stays bad.
-func (v *Volume) mendInShards(f *reader.Files, row format.Row, o Scrub) bool {
+func (v *Volume) checkRecordInShards(f *reader.Files, row format.Row, o Scrub) bool {
 	rec := make([]byte, row.End(needle.V3)-row.Offset)
 	err := v.ReadChecked(f, rec, row.Offset)
 	if err == nil {

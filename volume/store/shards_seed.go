@@ -66,16 +66,16 @@ func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
 // CreateFromShards makes a copy that keeps some shards of a volume, from a seed and from what
 // other nodes have. The copy exists once all of it is durable; an error leaves nothing. It
 // may take until ctx ends, and fails like Create, or with beside like CreateBeside.
-func (s *Store) CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed Seed, keep uint32, from Source, beside bool) (*Volume, error) {
-	g, err := newGrowing(id, copy, seed, keep)
+func (s *Store) CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed Seed, assigned uint32, from Source, beside bool) (*Volume, error) {
+	g, err := newSeededCopy(id, copy, seed, assigned)
 	if err != nil {
 		return nil, fmt.Errorf("create volume %d from shards: %w", id, err)
 	}
-	o, err := s.begin(id)
+	o, err := s.beginOperation(id)
 	if err != nil {
 		return nil, fmt.Errorf("create volume %d from shards: %w", id, err)
 	}
-	defer s.end(id, o)
+	defer s.endOperation(id, o)
 	v, err := s.createWith(o, id, spec, copy, beside, func(d *volumedir.Dir, base string) error {
 		g.s, g.d, g.base, g.from = s, d, base, from
 		return g.write(ctx, spec)
@@ -86,8 +86,8 @@ func (s *Store) CreateFromShards(ctx context.Context, id volume.ID, spec volume.
 	return v, nil
 }
 
-// growing is a copy that is being made from a seed.
-type growing struct {
+// seededCopy is a copy that is being made from a seed.
+type seededCopy struct {
 	s      *Store
 	d      *volumedir.Dir
 	base   string
@@ -96,7 +96,7 @@ type growing struct {
 	epochs []volume.EpochStart
 }
 
-func newGrowing(id volume.ID, copy volume.CopyID, seed Seed, keep uint32) (*growing, error) {
+func newSeededCopy(id volume.ID, copy volume.CopyID, seed Seed, assigned uint32) (*seededCopy, error) {
 	m, err := format.DecodeShardMark(seed.Mark)
 	if err != nil {
 		return nil, err
@@ -106,18 +106,18 @@ func newGrowing(id volume.ID, copy volume.CopyID, seed Seed, keep uint32) (*grow
 	switch {
 	case err != nil:
 		return nil, err
-	case m.Sums == nil || m.Checkpoint.Volume != id || m.Checkpoint.Rows != seed.Rows || keep == 0 || keep&^m.All() != 0:
-		return nil, fmt.Errorf("%w: cannot create shards %v from a seed for %d+%d shards of volume %d", volume.ErrBadRequest, format.ShardList(keep), m.Data, m.Parity, m.Checkpoint.Volume)
+	case m.Sums == nil || m.Checkpoint.Volume != id || m.Checkpoint.Rows != seed.Rows || assigned == 0 || assigned&^m.All() != 0:
+		return nil, fmt.Errorf("%w: cannot create shards %v from a seed for %d+%d shards of volume %d", volume.ErrBadRequest, format.ShardList(assigned), m.Data, m.Parity, m.Checkpoint.Volume)
 	case n == 0 || seed.Epochs[n-1].Start > m.End() || uint16(seed.Epochs[n-1].Generation) != super.Revision:
 		return nil, fmt.Errorf("%w: epochs %v do not match shards of the first %d bytes of generation %d", volume.ErrBadRequest, seed.Epochs, m.End(), super.Revision)
 	}
-	m.Stored, m.Checkpoint.Copy, m.Checkpoint.Boot = keep, copy, 0
-	return &growing{mark: *m, epochs: seed.Epochs}, nil
+	m.Stored, m.Checkpoint.Copy, m.Checkpoint.Boot = assigned, copy, 0
+	return &seededCopy{mark: *m, epochs: seed.Epochs}, nil
 }
 
 // write makes the files. Until its last step, the mark that names the shards, a start
 // removes them.
-func (g *growing) write(ctx context.Context, spec volume.Spec) error {
+func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 	fs, m := g.s.opts.FS, g.mark
 	length := m.Layout(g.s.opts.Small).Length()
 	need := int64(bits.OnesCount32(m.Stored))*length + m.Checkpoint.Rows*format.RowSize
@@ -133,8 +133,8 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 		return err
 	}
 	// The beginning of the log is a hole, as if it had been shed.
-	if err := g.file(format.ExtLog, func(f vfs.File) error {
-		if err := canPunch(f); err != nil {
+	if err := g.writeFile(format.ExtLog, func(f vfs.File) error {
+		if err := checkCanPunch(f); err != nil {
 			return err
 		}
 		_, err := f.WriteAt([]byte{0}, m.End()-1)
@@ -142,10 +142,10 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	}); err != nil {
 		return err
 	}
-	if err := g.shards(ctx); err != nil {
+	if err := g.writeShards(ctx); err != nil {
 		return err
 	}
-	if err := g.file(format.ExtIdx, func(f vfs.File) error { return g.rows(ctx, f) }); err != nil {
+	if err := g.writeFile(format.ExtIdx, func(f vfs.File) error { return g.copyRows(ctx, f) }); err != nil {
 		return err
 	}
 	if err := vfs.Replace(fs, g.base+format.ExtVif, format.NewVif(spec.TTL, g.s.opts.Now())); err != nil {
@@ -157,8 +157,8 @@ func (g *growing) write(ctx context.Context, spec volume.Spec) error {
 	return vfs.Replace(fs, g.base+format.ExtShardMark, m.Encode())
 }
 
-// file makes a file that write fills, and fsyncs it, but not yet its name.
-func (g *growing) file(ext string, write func(vfs.File) error) (err error) {
+// writeFile makes a file that write fills, and fsyncs it, but not yet its name.
+func (g *seededCopy) writeFile(ext string, write func(vfs.File) error) (err error) {
 	f, err := g.s.opts.FS.OpenFile(g.base+ext, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
@@ -170,8 +170,8 @@ func (g *growing) file(ext string, write func(vfs.File) error) (err error) {
 	return f.Sync()
 }
 
-// shards makes the shards. Each block must have the checksum that was kept for it.
-func (g *growing) shards(ctx context.Context) (err error) {
+// writeShards makes the shards. Each block must have the checksum that was kept for it.
+func (g *seededCopy) writeShards(ctx context.Context) (err error) {
 	all, err := erasure.Open(erasure.Options{FS: g.s.opts.FS, Layout: g.mark.Layout(g.s.opts.Small), Sums: g.mark.Sums, Far: true})
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func (g *growing) shards(ctx context.Context) (err error) {
 	others := all.With(ctx, g.from)
 	var block []byte
 	for _, i := range format.ShardList(g.mark.Stored) {
-		err := g.file(format.ShardExt(i), func(f vfs.File) error {
+		err := g.writeFile(format.ShardExt(i), func(f vfs.File) error {
 			for n := range all.Blocks(i) {
 				from, to := all.Span(i, n)
 				fetched := to - from
@@ -208,10 +208,10 @@ func (g *growing) shards(ctx context.Context) (err error) {
 	return nil
 }
 
-// rows copies the rows of .idx that describe what is in shards from another
+// copyRows copies the rows of .idx that describe what is in shards from another
 // copy.
-func (g *growing) rows(ctx context.Context, f vfs.File) error {
-	o, buf, pos, sum := output{f: f}, make([]byte, erasure.MaxPiece/format.RowSize*format.RowSize), int64(format.SuperBlockSize), uint32(0)
+func (g *seededCopy) copyRows(ctx context.Context, f vfs.File) error {
+	o, buf, pos, sum := bufferedFile{f: f}, make([]byte, erasure.MaxPiece/format.RowSize*format.RowSize), int64(format.SuperBlockSize), uint32(0)
 	for o.size < g.mark.Checkpoint.Rows*format.RowSize {
 		n, err := g.from.Rows(ctx, buf, o.size)
 		if err != nil {

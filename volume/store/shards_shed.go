@@ -23,16 +23,16 @@ const restoreSync = 4 << 20
 // that part from the shards, here or on other nodes. All shards that this copy has to
 // keep must be here. Called again, it finishes what an error left undone.
 func (v *Volume) Shed() error {
-	_, done := v.beginCoding(context.Background())
+	_, done := v.lockShards(context.Background())
 	defer done()
-	if err := v.shedHead(); err != nil {
+	if err := v.shedPrefix(); err != nil {
 		return fmt.Errorf("free the part of volume %d that is in shards: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
 
-func (v *Volume) shedHead() error {
-	if err := v.writable(); err != nil {
+func (v *Volume) shedPrefix() error {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	k := v.coding.shards.Load()
@@ -48,24 +48,24 @@ func (v *Volume) shedHead() error {
 	if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
 		return err
 	}
-	return v.leaveHead(k)
+	return v.releasePrefix(k)
 }
 
-// leaveHead leaves the beginning of .dat to the shards. It renames the file before it
+// releasePrefix leaves the beginning of .dat to the shards. It renames the file before it
 // frees any space.
-func (v *Volume) leaveHead(k *datfile.Shards) error {
-	if err := v.rename(format.ExtDat, format.ExtLog); err != nil {
+func (v *Volume) releasePrefix(k *datfile.Shards) error {
+	if err := v.renameDat(format.ExtDat, format.ExtLog); err != nil {
 		return err
 	}
 	if v.dat().SetPrefix(k) == nil {
 		v.image.saved.Store(0) // an image from before the end of the shards could not be checked at a start
 		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
 	}
-	return errors.Join(v.tellSeaweedFS(k), v.punch(k, punchStep))
+	return errors.Join(v.writeHandbackFiles(k), v.punchPrefix(k, punchStep))
 }
 
-// punch frees the space of what is in shards, step bytes at a time.
-func (v *Volume) punch(k *datfile.Shards, step int64) error {
+// punchPrefix frees the space of what is in shards, step bytes at a time.
+func (v *Volume) punchPrefix(k *datfile.Shards, step int64) error {
 	f := v.dat().File
 	for at := int64(0); at < k.End(); at += step {
 		if err := f.Punch(at, min(step, k.End()-at)); err != nil {
@@ -75,9 +75,9 @@ func (v *Volume) punch(k *datfile.Shards, step int64) error {
 	return nil
 }
 
-// rename durably changes the suffix of .dat, which may already have the new
+// renameDat durably changes the suffix of .dat, which may already have the new
 // one.
-func (v *Volume) rename(from, to string) error {
+func (v *Volume) renameDat(from, to string) error {
 	fs := v.opts.FS
 	if err := v.dir.CheckPresent(); err != nil {
 		return err
@@ -95,9 +95,9 @@ func (v *Volume) rename(from, to string) error {
 	case !before && !after: // it is being written back, see putback.go
 		return fmt.Errorf("%w: %s%s was removed", volume.ErrUnavailable, v.base, from)
 	case before:
-		v.noteMu.Lock() // OpenSnapshot tries one name after the other
+		v.checkpointMu.Lock() // OpenSnapshot tries one name after the other
 		err = fs.Rename(v.base+from, v.base+to)
-		v.noteMu.Unlock()
+		v.checkpointMu.Unlock()
 		if err != nil {
 			return err
 		}
@@ -108,23 +108,23 @@ func (v *Volume) rename(from, to string) error {
 // Restore writes back into .dat the part that was shed, and checks each MiB against its
 // checksum. pace, if it is not nil, is called before each. After an error nothing has
 // changed. The shards stay.
-func (v *Volume) Restore(ctx context.Context, pace func(n int) error) error {
-	ctx, done := v.beginCoding(ctx)
+func (v *Volume) Restore(ctx context.Context, throttle func(n int) error) error {
+	ctx, done := v.lockShards(ctx)
 	defer done()
-	if err := v.restoreHead(ctx, pace); err != nil {
+	if err := v.restorePrefix(ctx, throttle); err != nil {
 		return fmt.Errorf("restore the beginning of volume %d from shards: %w", v.id, volumedir.Classify(err))
 	}
 	return nil
 }
 
-func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error {
-	if err := v.writable(); err != nil {
+func (v *Volume) restorePrefix(ctx context.Context, throttle func(n int) error) error {
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	d := v.dat()
 	k := d.Prefix()
 	if k == nil && v.coding.shards.Load() != nil { // an earlier call may have renamed it, and no more
-		return v.rename(format.ExtLog, format.ExtDat)
+		return v.renameDat(format.ExtLog, format.ExtDat)
 	}
 	if k == nil {
 		return nil
@@ -132,17 +132,17 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	if err := errors.Join(v.dir.CheckWritable(), v.dir.CheckSpace("the whole copy", k.End())); err != nil {
 		return err
 	}
-	err := v.fill(ctx, d, k, pace)
+	err := v.writePrefixBack(ctx, d, k, throttle)
 	if err == nil {
-		err = v.untellSeaweedFS()
+		err = v.removeHandbackFiles()
 	}
 	if err != nil {
 		if v.Failed() == nil { // Restore may never be called again, and this takes space
-			err = errors.Join(err, v.leaveHead(k))
+			err = errors.Join(err, v.releasePrefix(k))
 		}
 		return err
 	}
-	if err := v.rename(format.ExtLog, format.ExtDat); err != nil {
+	if err := v.renameDat(format.ExtLog, format.ExtDat); err != nil {
 		return err
 	}
 	d.SetPrefix(nil)
@@ -150,9 +150,9 @@ func (v *Volume) restoreHead(ctx context.Context, pace func(n int) error) error 
 	return nil
 }
 
-// fill durably writes the beginning of .dat back.
-func (v *Volume) fill(ctx context.Context, d *datfile.File, k *datfile.Shards, pace func(n int) error) error {
-	from := &checked{ctx: ctx, v: v, dat: d, sums: k.Checkpoint.Sums, pace: pace}
+// writePrefixBack durably writes the beginning of .dat back.
+func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, k *datfile.Shards, throttle func(n int) error) error {
+	from := &prefixVerifier{ctx: ctx, v: v, dat: d, sums: k.Checkpoint.Sums, throttle: throttle}
 	for at, synced := int64(0), int64(0); at < k.End(); {
 		if err := from.load(at); err != nil {
 			return err
@@ -178,18 +178,18 @@ func (v *Volume) fill(ctx context.Context, d *datfile.File, k *datfile.Shards, p
 // Uncode removes the shards of a copy that has all of .dat, and everything that was
 // made with them. Without shards it does nothing.
 func (v *Volume) Uncode() error {
-	_, done := v.beginCoding(context.Background())
+	_, done := v.lockShards(context.Background())
 	defer done()
 	k := v.coding.shards.Load()
 	if k == nil {
 		return nil
 	}
-	err := v.writable()
+	err := v.checkWritable()
 	if err == nil && !v.isWhole() {
 		err = fmt.Errorf("%w: its first %d bytes are only in shards", volume.ErrStale, k.End())
 	}
 	if err == nil {
-		err = v.rename(format.ExtLog, format.ExtDat) // as in restoreHead
+		err = v.renameDat(format.ExtLog, format.ExtDat) // as in restorePrefix
 	}
 	if err == nil {
 		err = v.removeShards()
@@ -223,9 +223,9 @@ func (v *Volume) removeShards() error {
 	return nil
 }
 
-// forgetOldShards ignores shards that are not of this .dat: a version of this program that
+// ignoreOutdatedShards ignores shards that are not of this .dat: a version of this program that
 // does not know them has compacted it.
-func (v *Volume) forgetOldShards() {
+func (v *Volume) ignoreOutdatedShards() {
 	k := v.coding.shards.Load()
 	if !k.Usable() || k.Checkpoint.Super == v.super.Encode() {
 		return
@@ -235,9 +235,9 @@ func (v *Volume) forgetOldShards() {
 	k.Discard()
 }
 
-// settleShards is called at load. It finishes what was going on with the shards when the
+// cleanUpShards is called at load. It finishes what was going on with the shards when the
 // last run ended. Nothing depends on it: what fails is tried again at the next start.
-func (v *Volume) settleShards() {
+func (v *Volume) cleanUpShards() {
 	k := v.coding.shards.Load()
 	if k == nil || v.Failed() != nil {
 		return
@@ -248,7 +248,7 @@ func (v *Volume) settleShards() {
 	} else {
 		k.Checkpoint.Sums = v.sumsAtLocked(k.End(), k.Checkpoint.Sums.Last) // share them with v, which saves memory
 		if err = v.Location().RemoveShards(k.All() &^ k.Stored); err == nil && !v.isWhole() {
-			err = errors.Join(v.tellSeaweedFS(k), v.punch(k, k.End()))
+			err = errors.Join(v.writeHandbackFiles(k), v.punchPrefix(k, k.End()))
 		}
 	}
 	if err != nil {

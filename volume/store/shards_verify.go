@@ -12,22 +12,22 @@ import (
 	"weedd/volume/vfs"
 )
 
-// checked reads the beginning of .dat and checks each MiB against its checksum.
-type checked struct {
-	ctx  context.Context
-	v    *Volume
-	dat  *datfile.File
-	sums format.Sums // of what is to be read
-	pace func(n int) error
-	buf  []byte
-	from int64 // offset of buf
+// prefixVerifier reads the beginning of .dat and checks each MiB against its checksum.
+type prefixVerifier struct {
+	ctx      context.Context
+	v        *Volume
+	dat      *datfile.File
+	sums     format.Sums // of what is to be read
+	throttle func(n int) error
+	buf      []byte
+	from     int64 // offset of buf
 
-	rows bool     // whether to check the rows of .idx, too
-	bare []uint32 // if so, offsets / 8 of the records without a cookie
+	checkRows  bool     // whether to check the rows of .idx, too
+	cookieless []uint32 // if so, offsets / 8 of the records without a cookie
 }
 
 // ReadAt implements io.ReaderAt, for one reader at a time.
-func (c *checked) ReadAt(p []byte, off int64) (n int, err error) {
+func (c *prefixVerifier) ReadAt(p []byte, off int64) (n int, err error) {
 	for n < len(p) {
 		at := off + int64(n)
 		if at >= c.sums.End {
@@ -44,7 +44,7 @@ func (c *checked) ReadAt(p []byte, off int64) (n int, err error) {
 }
 
 // load reads the MiB at from.
-func (c *checked) load(from int64) error {
+func (c *prefixVerifier) load(from int64) error {
 	if c.buf == nil {
 		c.buf = make([]byte, min(format.SumBlock, c.sums.End))
 	}
@@ -53,8 +53,8 @@ func (c *checked) load(from int64) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}
-	if c.pace != nil {
-		if err := c.pace(len(buf)); err != nil {
+	if c.throttle != nil {
+		if err := c.throttle(len(buf)); err != nil {
 			return err
 		}
 	}
@@ -69,15 +69,15 @@ func (c *checked) load(from int64) error {
 		return &volume.CorruptError{Volume: c.v.id, Offset: from, Reason: "the MiB that starts there differs from what was written"}
 	}
 	c.buf = buf
-	if c.rows {
-		return c.look()
+	if c.checkRows {
+		return c.compareRows()
 	}
 	return nil
 }
 
-// look compares the records that begin in buf with their rows in .idx, and notes which
+// compareRows compares the records that begin in buf with their rows in .idx, and notes which
 // have no cookie.
-func (c *checked) look() error {
+func (c *prefixVerifier) compareRows() error {
 	n, last, err := c.v.rowsBelow(c.from)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (c *checked) look() error {
 			return &volume.CorruptError{Volume: c.v.id, Offset: pos, Reason: "its row in the index is wrong"}
 		}
 		if header.Cookie == 0 {
-			c.bare = append(c.bare, uint32(pos/format.RowUnit))
+			c.cookieless = append(c.cookieless, uint32(pos/format.RowUnit))
 		}
 		pos = row.End(needle.V3)
 	}
@@ -112,7 +112,7 @@ func (c *checked) look() error {
 
 // readBack reads what was written to f back from the disk and compares it with the checksums.
 // from is where a MiB begins; end is, too, or is the end of everything.
-func (c *checked) readBack(f vfs.File, from, end int64) error {
+func (c *prefixVerifier) readBack(f vfs.File, from, end int64) error {
 	f.Forget(from, end-from)
 	for ; from < end; from += format.SumBlock {
 		buf := c.buf[:min(format.SumBlock, end-from)]

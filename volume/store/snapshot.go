@@ -23,19 +23,19 @@ func (v *Volume) Snapshot() *snapshot.Snapshot {
 	defer v.mu.Unlock()
 	info := snapshot.Info{
 		Spec: v.Spec(), Version: v.super.Version, Revision: v.super.Revision, Modified: v.modified, Files: v.counts.Files,
-		Dat: v.committed, Idx: v.idxSize + int64(len(v.rows)), ReadOnly: v.markedReadOnly,
+		Dat: v.committed, Idx: v.idxSize + int64(len(v.unflushedRows)), ReadOnly: v.markedReadOnly,
 	}
-	if v.published > 0 {
-		info.Modified = time.Unix(0, int64(v.published)) // what is pending came later
+	if v.lastPublishedTime > 0 {
+		info.Modified = time.Unix(0, int64(v.lastPublishedTime)) // what is pending came later
 	}
 	src := snapshot.Source{ID: v.id, FS: v.opts.FS, Base: v.base, Files: v.files.Load(), Reader: v.Reader, Now: v.opts.Now, Current: v.Snapshot, Closed: v.closed.Load}
-	return snapshot.OfCopy(info, src, slices.Clip(v.rows), v.sumsAtLocked(v.committed, v.shown))
+	return snapshot.OfCopy(info, src, slices.Clip(v.unflushedRows), v.sumsAtLocked(v.committed, v.committedSum))
 }
 
 // OpenSnapshot is Snapshot with open files; see snapshot.Snapshot.Open.
 func (v *Volume) OpenSnapshot() (*snapshot.Snapshot, error) {
-	v.noteMu.Lock() // so no Switch is under way
-	defer v.noteMu.Unlock()
+	v.checkpointMu.Lock() // so no Switch is under way
+	defer v.checkpointMu.Unlock()
 	s := v.Snapshot()
 	if err := s.Open(); err != nil {
 		return nil, err

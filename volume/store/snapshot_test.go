@@ -39,8 +39,8 @@ func copied(t testing.TB, s *snapshot.Snapshot) (dat []byte, v *foreign.Volume) 
 	if int64(len(dat)) != s.Dat || int64(len(idx)) != s.Idx {
 		t.Fatalf("%d and %d bytes, where %d and %d were told", len(dat), len(idx), s.Dat, s.Idx)
 	}
-	_, again := openAlien(t, map[string][]byte{format.ExtDat: dat, format.ExtIdx: idx})
-	return dat, alienVolume(t, again)
+	_, again := openForeign(t, map[string][]byte{format.ExtDat: dat, format.ExtIdx: idx})
+	return dat, foreignVolume(t, again)
 }
 
 // held is what a volume should have.
@@ -254,12 +254,12 @@ func TestSnapshotsOfVolumesOfSeaweedFS(t *testing.T) {
 func TestTheIndexOfShards(t *testing.T) {
 	t.Parallel()
 	for _, wide := range []bool{false, true} {
-		a, files := newCoded(t)
+		a, files := newForeignShards(t)
 		if wide {
 			files[format.ExtShardIndex] = a.wideIdx()
 		}
-		_, s := openAlien(t, files)
-		v := alienVolume(t, s)
+		_, s := openForeign(t, files)
+		v := foreignVolume(t, s)
 		must(t, v.Delete(2))
 		a.rows[1].Size = -1
 		want := a.idx()

@@ -87,30 +87,30 @@ type Options struct {
 	Log   *slog.Logger
 	Now   func() time.Time
 
-	hot *reader.Cache // set by Open
-	bad chan BadPlace // set by Open; see Store.Bad
+	cache *reader.Cache // set by Open
+	bad   chan BadPlace // set by Open; see Store.Bad
 
-	keeper keeper // set by Open
+	guard fileGuard // set by Open
 }
 
 // Store manages the volumes in all data directories of one node.
 type Store struct {
-	opts  Options
-	syncs *prometheus.HistogramVec     // how long fsyncs took, by directory
-	late  map[*volumedir.Dir]*starting // directories whose disks did not answer during Open; not changed afterwards
+	opts        Options
+	syncs       *prometheus.HistogramVec       // how long fsyncs took, by directory
+	hungAtStart map[*volumedir.Dir]*dirOpening // directories whose disks did not answer during Open; not changed afterwards
 
-	place iolock.Mutex // held while a directory is chosen for a new volume; taken before mu
+	chooseMu iolock.Mutex // held while a directory is chosen for a new volume; taken before mu
 
-	mu      sync.Mutex           // guards the fields below; not held during I/O
-	orders  map[volume.ID]*order // under way
-	dirs    []*volumedir.Dir     // an element is replaced, not changed, when its disk turns up later
-	volumes map[volume.ID]Served
-	beside  []Served // by id; see CreateBeside
-	aside   []aside
-	stray   []aside  // shards without an index next to them; see isReadLocked
-	retired []Served // frozen copies that were to be removed; see retire
-	avoided []string // directories that get no new volumes
-	closed  bool
+	mu         sync.Mutex               // guards the fields below; not held during I/O
+	operations map[volume.ID]*operation // under way
+	dirs       []*volumedir.Dir         // an element is replaced, not changed, when its disk turns up later
+	volumes    map[volume.ID]Served
+	beside     []Served // by id; see CreateBeside
+	aside      []aside
+	stray      []aside  // shards without an index next to them; see isReadLocked
+	retired    []Served // frozen copies that were to be removed; see retire
+	avoided    []string // directories that get no new volumes
+	closed     bool
 }
 
 // aside is a volume that is not served.
@@ -143,16 +143,16 @@ func Open(o Options) (*Store, error) {
 	if o.Sync != SyncGroup && o.Sync != SyncOS {
 		return nil, fmt.Errorf("store: sync %q is neither %q nor %q", o.Sync, SyncGroup, SyncOS)
 	}
-	o.hot, o.bad = new(reader.Cache), make(chan BadPlace, maxBad)
-	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, orders: map[volume.ID]*order{}, late: map[*volumedir.Dir]*starting{}}
-	s.opts.keeper = keeper{vfs.Hold(o.FS), s}
-	s.opts.FS = s.opts.keeper.fs
-	starts := make([]*starting, len(o.Dirs))
+	o.cache, o.bad = new(reader.Cache), make(chan BadPlace, maxBad)
+	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, operations: map[volume.ID]*operation{}, hungAtStart: map[*volumedir.Dir]*dirOpening{}}
+	s.opts.guard = fileGuard{vfs.Hold(o.FS), s}
+	s.opts.FS = s.opts.guard.fs
+	starts := make([]*dirOpening, len(o.Dirs))
 	hang := make([]bool, len(o.Dirs))
 	var wait sync.WaitGroup
 	for i, spec := range o.Dirs {
-		starts[i] = s.start(spec)
-		wait.Go(func() { hang[i] = !s.started(starts[i]) })
+		starts[i] = s.startOpening(spec)
+		wait.Go(func() { hang[i] = !s.awaitOpening(starts[i]) })
 	}
 	wait.Wait()
 	var refused []error
@@ -160,15 +160,15 @@ func Open(o Options) (*Store, error) {
 		if hang[i] {
 			d := s.newDataDir(o.Dirs[i])
 			d.Problem = fmt.Sprintf("the disk of %s did not answer when the process started: it is used as soon as it does", d.Path)
-			s.late[d] = at
+			s.hungAtStart[d] = at
 			s.addDir(d)
 			o.Log.Error("data directory is not used", "dir", d.Path, "err", d.Problem)
 			continue
 		}
-		d, f, _ := at.take()
+		d, f, _ := at.claim()
 		s.addDir(d)
 		if f.err == nil {
-			s.take(d, f)
+			s.addContents(d, f)
 			continue
 		}
 		err := errors.Join(f.err, f.close(d)) // nothing of it is in use: it may be tried again
@@ -182,7 +182,7 @@ func Open(o Options) (*Store, error) {
 	if len(refused) == len(o.Dirs) {
 		return nil, errors.Join(errors.Join(refused...), s.Close())
 	}
-	if err := s.addToLedger(ofKind[*Volume](s.all())); err != nil {
+	if err := s.addToLedger(ofKind[*Volume](s.allOpen())); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -243,15 +243,15 @@ func (s *Store) Here(id volume.ID) (ours []volume.CopyID, hasForeign bool) {
 // Disks describes the directories as they are now.
 func (s *Store) Disks() []volume.DiskReport {
 	var list []volume.DiskReport
-	used := s.used()
+	used := s.usedSlots()
 	for _, d := range s.directories() {
 		list = append(list, d.Report(used[d]))
 	}
 	return list
 }
 
-// used counts the volumes of each directory, including those being created.
-func (s *Store) used() map[*volumedir.Dir]int {
+// usedSlots counts the volumes of each directory, including those being created.
+func (s *Store) usedSlots() map[*volumedir.Dir]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	used := map[*volumedir.Dir]int{}
@@ -266,9 +266,9 @@ func (s *Store) used() map[*volumedir.Dir]int {
 			used[a.dir]++
 		}
 	}
-	for _, o := range s.orders {
-		if o.at != nil && !o.made {
-			used[o.at]++
+	for _, o := range s.operations {
+		if o.dir != nil && !o.admitted {
+			used[o.dir]++
 		}
 	}
 	return used

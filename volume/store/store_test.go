@@ -85,7 +85,7 @@ func TestADirectoryWithoutMarkerIsRefused(t *testing.T) {
 	if _, err := Open(o); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("no parent: %v", err)
 	}
-	id, err := os.ReadFile(filepath.Join(missing, volumedir.UuidName))
+	id, err := os.ReadFile(filepath.Join(missing, volumedir.UUIDName))
 	if err != nil || len(id) != 36 || id[14] != '4' {
 		t.Fatalf("uuid %q, %v", id, err)
 	}

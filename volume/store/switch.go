@@ -31,19 +31,19 @@ import (
 // ready, or the new volume. An error other than volume.ErrStale may leave
 // either, so the copy has failed then; the next Open finds out which it is.
 func (v *Volume) Switch(e EpochStart) error {
-	v.work.Lock()
-	defer v.work.Unlock()
-	defer v.haltCoding()()
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
+	v.compactionMu.Lock()
+	defer v.compactionMu.Unlock()
+	defer v.cancelAndLockShards()()
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	epochs, m := v.Epochs(), v.readyMark()
 	if m == nil && slices.Contains(epochs, e) {
 		return nil
 	}
-	if err := v.switchable(e, m); err != nil {
+	if err := v.checkSwitchable(e, m); err != nil {
 		return fmt.Errorf("switch volume %d to generation %d: %w", v.id, e.Generation, err)
 	}
 	b, err := v.openReady(m)
@@ -53,7 +53,7 @@ func (v *Volume) Switch(e EpochStart) error {
 	if err != nil {
 		return v.failUntilReopened(fmt.Errorf("switch to generation %d: %w", e.Generation, err))
 	}
-	before := v.install(b, m, e, len(epochs))
+	before := v.installBuild(b, m, e, len(epochs))
 	v.log.Info("volume was compacted", "volume", v.id, "generation", e.Generation, "bytes", m.End, "now", m.Checkpoint.Committed)
 	if err := before.close(); err != nil {
 		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
@@ -67,7 +67,7 @@ func (v *Volume) Switch(e EpochStart) error {
 	return nil
 }
 
-func (v *Volume) switchable(e EpochStart, m *format.CompactionMark) error {
+func (v *Volume) checkSwitchable(e EpochStart, m *format.CompactionMark) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
@@ -100,7 +100,7 @@ func (v *Volume) openReady(m *format.CompactionMark) (*compactionBuild, error) {
 	if b.index != nil {
 		return b, nil
 	}
-	return b, b.load()
+	return b, b.loadIndex()
 }
 
 // putInPlace makes the new files those of the volume, with this list of epochs.
@@ -149,21 +149,21 @@ func (v *Volume) finishSwitch(m *format.CompactionMark) error {
 	return nil
 }
 
-// replaced holds the files from before a switch. When they are closed, reads in progress
+// replacedFiles holds the files from before a switch. When they are closed, reads in progress
 // still finish; later ones fail and look their key up again.
-type replaced struct{ dat, idx vfs.File }
+type replacedFiles struct{ dat, idx vfs.File }
 
-func (r replaced) close() error { return errors.Join(r.dat.Close(), r.idx.Close()) }
+func (r replacedFiles) close() error { return errors.Join(r.dat.Close(), r.idx.Close()) }
 
-// install switches the state in memory to the new files. e is on disk behind
+// installBuild switches the state in memory to the new files. e is on disk behind
 // skipped other entries.
-func (v *Volume) install(b *compactionBuild, m *format.CompactionMark, e EpochStart, skipped int) replaced {
+func (v *Volume) installBuild(b *compactionBuild, m *format.CompactionMark, e EpochStart, skipped int) replacedFiles {
 	v.build = nil
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	before := replaced{v.dat(), v.idx}
+	before := replacedFiles{v.dat(), v.idx}
 	v.idx, v.idxSize, v.idxSynced = b.idx.f, b.idx.size, b.idx.size
 	v.ready = nil
 	if v.coding.shards.Load() != nil { // a rewrite may have lost files
@@ -173,16 +173,16 @@ func (v *Volume) install(b *compactionBuild, m *format.CompactionMark, e EpochSt
 	v.image.saved.Store(0) // the image on disk is of the old files
 	v.super.Revision = uint16(e.Generation)
 	v.end, v.durable, v.committed = m.Checkpoint.Committed, m.Checkpoint.Durable, m.Checkpoint.Committed
-	v.cuts++
-	v.sums, v.shown, v.counts = m.Checkpoint.Sums, m.Checkpoint.Sums.Last, b.counts
-	v.clock = max(v.clock, v.appended)
-	v.appended, v.published = m.Checkpoint.Appended, m.Checkpoint.Appended
-	v.pending, v.rows = nil, nil
-	clear(v.newest)
-	v.epochs, v.skipped = []EpochStart{e}, skipped
-	v.doubtful, v.boot = false, 0
-	v.saved, v.noted = m.Checkpoint.Durable, 0
-	v.tried.Store(m.Checkpoint.Durable)
+	v.truncations++
+	v.sums, v.committedSum, v.counts = m.Checkpoint.Sums, m.Checkpoint.Sums.Last, b.counts
+	v.lastIssuedTime = max(v.lastIssuedTime, v.lastAppendTime)
+	v.lastAppendTime, v.lastPublishedTime = m.Checkpoint.Appended, m.Checkpoint.Appended
+	v.pending, v.unflushedRows = nil, nil
+	clear(v.pendingByKey)
+	v.epochs, v.skippedEpochs = []EpochStart{e}, skipped
+	v.mayLackWrites, v.boot = false, 0
+	v.checkpointDurable, v.checkpointCommitted = m.Checkpoint.Durable, 0
+	v.checkpointTriedAt.Store(m.Checkpoint.Durable)
 	v.files.Store(reader.NewFiles(datfile.Wrap(b.dat.f, nil), b.index))
 	return before
 }
@@ -203,7 +203,7 @@ func (v *Volume) resumeCompaction() error {
 		return fmt.Errorf("finish an interrupted compaction: %w", err)
 	case err != nil:
 		v.log.Warn("new files of a compaction cannot be used", "volume", v.id, "err", err)
-		return v.removeMark()
+		return v.removeReadyMark()
 	case m == nil && decided: // only the marker is left to be removed; or SeaweedFS ran here
 		return foreign.FinishCompaction(fs, v.base)
 	case m == nil:
@@ -219,7 +219,7 @@ func (v *Volume) resumeCompaction() error {
 		}
 		if !decided {
 			v.log.Warn("new files of a compaction are gone", "volume", v.id)
-			return v.removeMark()
+			return v.removeReadyMark()
 		}
 	}
 	if decided {
@@ -230,17 +230,17 @@ func (v *Volume) resumeCompaction() error {
 	return nil
 }
 
-// removeMark durably makes the new files count for nothing.
-func (v *Volume) removeMark() error {
+// removeReadyMark durably makes the new files count for nothing.
+func (v *Volume) removeReadyMark() error {
 	if err := v.opts.FS.Remove(v.base + format.ExtReady); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return volumedir.SyncDirOf(v.opts.FS, v.base)
 }
 
-// settleCompaction is called at load. It removes new files that are of no use:
+// cleanUpCompaction is called at load. It removes new files that are of no use:
 // they were never made ready, or the volume has gone on since.
-func (v *Volume) settleCompaction() error {
+func (v *Volume) cleanUpCompaction() error {
 	if v.Failed() != nil {
 		return nil // its files stay as they are
 	}
@@ -250,11 +250,11 @@ func (v *Volume) settleCompaction() error {
 		}
 		v.log.Warn("new files of a compaction no longer match the volume", "volume", v.id)
 		v.ready = nil
-		if err := v.removeMark(); err != nil {
+		if err := v.removeReadyMark(); err != nil {
 			return err
 		}
 	}
-	return removeNew(v.opts.FS, v.base)
+	return removeNewFiles(v.opts.FS, v.base)
 }
 
 // hasReadyFiles reports whether the new files are there, with the lengths that m

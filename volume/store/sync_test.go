@@ -130,17 +130,17 @@ func TestTheWriterMakesNoCheckpointUnlessItIsOverdue(t *testing.T) {
 		must(t, write(v, record(t, v, key, []byte("the first of a run may be checkpointed"))))
 		made := func(appended int64, by func() error) bool {
 			t.Helper()
-			v.tried.Store(v.End() - appended)
-			was := v.saved
+			v.checkpointTriedAt.Store(v.End() - appended)
+			was := v.checkpointDurable
 			must(t, by())
-			return v.saved != was
+			return v.checkpointDurable != was
 		}
 		another := func() error { key++; return write(v, record(t, v, key, []byte("more"))) }
 		if made(overdueAt-1, another) || !made(overdueAt, another) {
 			t.Errorf("sync %s: the writer made a checkpoint too early, or none", mode)
 		}
 		must(t, another())
-		if made(every-1, v.Flush) || !made(every, v.Flush) || v.saved != v.End() {
+		if made(every-1, v.Flush) || !made(every, v.Flush) || v.checkpointDurable != v.End() {
 			t.Errorf("sync %s: Flush made a checkpoint too early, or none", mode)
 		}
 	}

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// pacer limits work to a number of bytes per second. A nil pacer sets no limit.
-type pacer struct {
+// throttle limits work to a number of bytes per second. A nil pacer sets no limit.
+type throttle struct {
 	rate int64
 	due  time.Time // when all that was counted should have been done
 }
 
 // wait counts n bytes and waits until they are due.
-func (p *pacer) wait(ctx context.Context, n int64) error {
+func (p *throttle) wait(ctx context.Context, n int64) error {
 	if p == nil || p.rate <= 0 {
 		return nil
 	}

@@ -18,22 +18,22 @@ import (
 // be a record boundary and not below Committed. If there is no space for a new
 // checkpoint nothing changes; the error is as for AddEpoch.
 func (v *Volume) Cut(end int64) error {
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
-	if err := v.writable(); err != nil {
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
+	if err := v.checkWritable(); err != nil {
 		return err
 	}
 	v.mu.Lock()
 	was := v.end
-	err := v.cuttableLocked(end)
+	err := v.checkTruncateLocked(end)
 	v.mu.Unlock()
 	if err != nil || end == was {
 		return err
 	}
 	// The checkpoint comes first: an old one that covers more than is left
 	// would later seem to vouch for other bytes, appended after the cut.
-	if v.saved > end {
-		if err := v.shorten(end); err != nil {
+	if v.checkpointDurable > end {
+		if err := v.lowerCheckpoint(end); err != nil {
 			if volumedir.TransientKind(err) != nil || errors.Is(err, volume.ErrStale) {
 				return err
 			}
@@ -41,17 +41,17 @@ func (v *Volume) Cut(end int64) error {
 		}
 	}
 	v.mu.Lock()
-	if err := v.cuttableLocked(end); err != nil { // published meanwhile
+	if err := v.checkTruncateLocked(end); err != nil { // published meanwhile
 		v.mu.Unlock()
 		return err
 	}
 	v.shrinkLocked(end)
 	v.mu.Unlock()
-	return v.cutFile(end)
+	return v.truncateDat(end)
 }
 
-// cuttableLocked returns why v cannot be cut at end, or nil.
-func (v *Volume) cuttableLocked(end int64) error {
+// checkTruncateLocked returns why v cannot be cut at end, or nil.
+func (v *Volume) checkTruncateLocked(end int64) error {
 	boundary := v.committed
 	for _, r := range v.pending {
 		if r.End(needle.V3) <= end {
@@ -69,25 +69,25 @@ func (v *Volume) cuttableLocked(end int64) error {
 
 // shrinkLocked sets the state in memory to that of a .dat of end bytes.
 func (v *Volume) shrinkLocked(end int64) {
-	keep, sum := 0, v.shown
-	for keep < len(v.pending) && v.pending[keep].Offset < end {
-		keep++
+	remaining, sum := 0, v.committedSum
+	for remaining < len(v.pending) && v.pending[remaining].Offset < end {
+		remaining++
 	}
-	v.pending = v.pending[:keep]
-	clear(v.newest)
-	v.appended = v.published
+	v.pending = v.pending[:remaining]
+	clear(v.pendingByKey)
+	v.lastAppendTime = v.lastPublishedTime
 	for _, r := range v.pending {
-		v.newest[r.Key] = r.Row
-		v.appended, sum = r.appended, r.sum
+		v.pendingByKey[r.Key] = r.Row
+		v.lastAppendTime, sum = r.appended, r.sum
 	}
 	v.end, v.sums, v.durable = end, v.sumsAtLocked(end, sum), min(v.durable, end)
-	v.cuts++
-	v.prefixes = v.prefixes.cut(v.super.Revision, end)
+	v.truncations++
+	v.prefixes = v.prefixes.truncated(v.super.Revision, end)
 }
 
-// cutFile durably cuts .dat to end. By then the checkpoint covers no more than
+// truncateDat durably cuts .dat to end. By then the checkpoint covers no more than
 // that.
-func (v *Volume) cutFile(end int64) error {
+func (v *Volume) truncateDat(end int64) error {
 	if err := v.dat().Truncate(end); err != nil {
 		return v.fail(err)
 	}
@@ -108,7 +108,7 @@ func (v *Volume) cutFile(end int64) error {
 // KeepTail saves the records from an offset on, before they are cut. If it cannot, it only logs
 // that: a full disk must not keep a copy from following.
 func (v *Volume) KeepTail(from int64) {
-	path, err := v.keepTail(from)
+	path, err := v.saveTailFile(from)
 	if err != nil {
 		v.log.Warn("cannot keep the records that are cut off", "volume", v.id, "from", from, "err", err)
 		return
@@ -116,7 +116,7 @@ func (v *Volume) KeepTail(from int64) {
 	v.log.Info("records that the primary does not have are cut off, and kept for a week", "volume", v.id, "bytes", v.End()-from, "path", path)
 }
 
-func (v *Volume) keepTail(from int64) (string, error) {
+func (v *Volume) saveTailFile(from int64) (string, error) {
 	fs, name := v.opts.FS, filepath.Base(v.base)
 	folder, err := v.dir.MakeTailFolder(v.base, v.opts.Now())
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // Replicate notes the replication of a volume in the volume info of a copy, in case
 // SeaweedFS gets the files. Errors are as for Remove; the old value stays then.
 func (s *Store) Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) error {
-	err := s.order(id, func(*order) error {
-		d, _, served, err := s.find(id, copy, false)
+	err := s.runOperation(id, func(*operation) error {
+		d, _, served, err := s.findCopy(id, copy, false)
 		v, _ := served.(*Volume)
 		switch {
 		case err != nil:

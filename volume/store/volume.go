@@ -55,30 +55,30 @@ type Volume struct {
 
 	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.Replicate
 
-	scrubbed atomic.Pointer[format.ScrubState] // nil until it is first asked for
-	mismatch atomic.Bool                       // Checksum has found damage since the last repair
+	scrubbed      atomic.Pointer[format.ScrubState] // nil until it is first asked for
+	foundMismatch atomic.Bool                       // Checksum has found damage since the last repair
 
 	removed atomic.Pointer[volume.Removed] // nil while all its files have their names
 
-	tried atomic.Int64 // End at the last attempt to make a checkpoint
+	checkpointTriedAt atomic.Int64 // End at the last attempt to make a checkpoint
 
 	scratch []pendingRow // of Append
 	needle  needle.Needle
 	trusted format.TrustedLengths // of a copy that failed in an earlier run
 
-	work  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before noteMu
-	build *compactionBuild // guarded by work
-	built atomic.Int64     // bytes of .dat that the build has processed
+	compactionMu  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before checkpointMu
+	build         *compactionBuild // guarded by work
+	buildProgress atomic.Int64     // bytes of .dat that the build has processed
 
 	image  imageState
-	coding coding
+	coding shardState
 	vifMu  iolock.Mutex // held while the volume info is changed
 
-	noteMu    iolock.Mutex // held while a checkpoint is made, or what it records changes other than by appends; taken before the locks below
-	saved     int64        // durable length of the checkpoint on disk
-	noted     int64        // committed length of that checkpoint; 0: Close must write a new one
-	idxSynced int64        // bytes of .idx that are on disk
-	boot      uint64       // see checkpoint.Boot; Append reads it, too
+	checkpointMu        iolock.Mutex // held while a checkpoint is made, or what it records changes other than by appends; taken before the locks below
+	checkpointDurable   int64        // durable length of the checkpoint on disk
+	checkpointCommitted int64        // committed length of that checkpoint; 0: Close must write a new one
+	idxSynced           int64        // bytes of .idx that are on disk
+	boot                uint64       // see checkpoint.Boot; Append reads it, too
 
 	datSync iolock.Mutex // held while .dat is synced; taken before mu
 	idxSync iolock.Mutex // the same for .idx
@@ -86,27 +86,27 @@ type Volume struct {
 	idx     vfs.File     // replaced under idxMu
 	idxSize int64        // guarded by idxMu
 
-	mu        sync.Mutex // guards the fields below; not held during I/O
-	end       int64
-	durable   int64
-	committed int64
-	cuts      int // how often end was lowered
-	sums      format.Sums
-	appended  uint64 // append time of the last record
-	published uint64 // append time of the last published record
-	shown     uint32 // checksum of the committed bytes
-	clock     uint64 // last append time given out
-	pending   []pendingRow
-	newest    map[volume.Key]format.Row // of pending records
-	rows      []byte                    // rows of published records, not yet in .idx
-	epochs    []volume.EpochStart       // never changed in place
-	skipped   int                       // entries of earlier generations in front of them in .wcopy
-	prefixes  prefixes                  // of this log, and of those that compactions have replaced
-	ready     *format.CompactionMark    // set while the new files of a compaction are ready
-	stop      context.CancelFunc        // ends Compact
-	modified  time.Time
-	counts    index.Counts
-	doubtful  bool
+	mu                sync.Mutex // guards the fields below; not held during I/O
+	end               int64
+	durable           int64
+	committed         int64
+	truncations       int // how often end was lowered
+	sums              format.Sums
+	lastAppendTime    uint64 // append time of the last record
+	lastPublishedTime uint64 // append time of the last published record
+	committedSum      uint32 // checksum of the committed bytes
+	lastIssuedTime    uint64 // last append time given out
+	pending           []pendingRow
+	pendingByKey      map[volume.Key]format.Row // of pending records
+	unflushedRows     []byte                    // unflushedRows of published records, not yet in .idx
+	epochs            []volume.EpochStart       // never changed in place
+	skippedEpochs     int                       // entries of earlier generations in front of them in .wcopy
+	prefixes          prefixes                  // of this log, and of those that compactions have replaced
+	ready             *format.CompactionMark    // set while the new files of a compaction are ready
+	cancelCompaction  context.CancelFunc        // ends Compact
+	modified          time.Time
+	counts            index.Counts
+	mayLackWrites     bool
 }
 
 // dat is the current .dat.
@@ -155,7 +155,7 @@ func (v *Volume) CopyID() volume.CopyID { return v.copy }
 func (v *Volume) Doubtful() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.doubtful
+	return v.mayLackWrites
 }
 
 // End is the length of .dat, pending records included.
@@ -206,8 +206,8 @@ func (v *Volume) Failed() error {
 	return nil
 }
 
-// writable returns why v cannot be written, or nil.
-func (v *Volume) writable() error {
+// checkWritable returns why v cannot be written, or nil.
+func (v *Volume) checkWritable() error {
 	if v.closed.Load() {
 		return fmt.Errorf("volume %d: %w", v.id, volume.ErrClosed)
 	}
@@ -219,8 +219,8 @@ func (v *Volume) writable() error {
 func (v *Volume) NextAppendTime(now time.Time) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.clock = max(uint64(now.UnixNano()), v.clock+1, v.appended+1)
-	return v.clock
+	v.lastIssuedTime = max(uint64(now.UnixNano()), v.lastIssuedTime+1, v.lastAppendTime+1)
+	return v.lastIssuedTime
 }
 
 // Close syncs, writes a checkpoint unless the present one is up to date, and closes
@@ -240,11 +240,11 @@ func (v *Volume) closeWithoutDirSync() (changed bool, err error) {
 	if v.closed.Swap(true) {
 		return false, nil
 	}
-	v.noteMu.Lock()
-	if v.Failed() == nil && !v.rests() {
-		changed, err = true, v.lastCheckpoint()
+	v.checkpointMu.Lock()
+	if v.Failed() == nil && !v.isCheckpointCurrent() {
+		changed, err = true, v.checkpointAtClose()
 	}
-	v.noteMu.Unlock()
+	v.checkpointMu.Unlock()
 	if changed && err == nil {
 		v.saveImage(true)
 	}
@@ -253,7 +253,7 @@ func (v *Volume) closeWithoutDirSync() (changed bool, err error) {
 
 func (v *Volume) closeFiles() error {
 	v.closed.Store(true)
-	err := errors.Join(v.endCompaction(), v.endCoding())
+	err := errors.Join(v.endCompaction(), v.closeShards())
 	v.image.mu.Lock() // an image that is being written stops soon
 	defer v.image.mu.Unlock()
 	if f := v.files.Load(); f != nil {

@@ -20,29 +20,29 @@ import (
 // start. These may be the last good bytes of the volume, so they are written back under
 // their names. That needs neither another copy nor a master.
 
-// filesEvery is how often the files of all copies are looked for.
-const filesEvery = 2 * time.Second
+// fileCheckEvery is how often the files of all copies are looked for.
+const fileCheckEvery = 2 * time.Second
 
-// keeper puts the files of a Store's copies back.
-type keeper struct {
+// fileGuard puts the files of a Store's copies back.
+type fileGuard struct {
 	fs    *vfs.Holder
 	store *Store
 }
 
-// keep looks after the copies in d until ctx ends, and calls changed when their Reach has
+// run looks after the copies in d until ctx ends, and calls changed when their Reach has
 // changed. It does not wait for a disk that hangs.
-func (k keeper) keep(ctx context.Context, d *volumedir.Dir, changed func()) {
-	for pause := filesEvery; ; {
+func (k fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
+	for pause := fileCheckEvery; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pause):
 		}
 		began, failed := time.Now(), make(chan bool, 1)
-		go func() { failed <- !k.round(ctx, d, changed) }()
+		go func() { failed <- !k.checkAll(ctx, d, changed) }()
 		select {
 		case f := <-failed:
-			if pause = filesEvery; f { // a large file is not copied in vain all the time
+			if pause = fileCheckEvery; f { // a large file is not copied in vain all the time
 				pause = max(pause, 4*time.Since(began))
 			}
 		case <-ctx.Done():
@@ -52,28 +52,28 @@ func (k keeper) keep(ctx context.Context, d *volumedir.Dir, changed func()) {
 	}
 }
 
-// round looks at all copies in d first, so that reports tell of all trouble while the
+// checkAll looks at all copies in d first, so that reports tell of all trouble while the
 // first files are copied. It reports whether all is well afterwards.
-func (k keeper) round(ctx context.Context, d *volumedir.Dir, changed func()) (well bool) {
-	var harmed []*Volume
-	for _, v := range ofKind[*Volume](k.store.all()) {
-		if v.dir == d && d.CheckFence() == nil && ctx.Err() == nil && len(k.look(v)) > 0 {
-			harmed = append(harmed, v)
+func (k fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func()) (ok bool) {
+	var incomplete []*Volume
+	for _, v := range ofKind[*Volume](k.store.allOpen()) {
+		if v.dir == d && d.CheckFence() == nil && ctx.Err() == nil && len(k.findMissing(v)) > 0 {
+			incomplete = append(incomplete, v)
 		}
 	}
-	well = true
-	for _, v := range harmed {
+	ok = true
+	for _, v := range incomplete {
 		changed()
-		well = k.putBack(ctx, v) == nil && well
+		ok = k.restore(ctx, v) == nil && ok
 	}
-	if len(harmed) > 0 {
+	if len(incomplete) > 0 {
 		changed()
 	}
-	return well
+	return ok
 }
 
-// files lists the open files that v cannot do without.
-func (k keeper) files(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
+// heldFiles lists the open files that v cannot do without.
+func (k fileGuard) heldFiles(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
 	log, _ = v.dat().File.(*vfs.Held)
 	v.idxMu.Lock()
 	idx, _ = v.idx.(*vfs.Held)
@@ -88,8 +88,8 @@ func (k keeper) files(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) 
 }
 
 // orphans lists the open files of v that have lost their names, .dat first.
-func (k keeper) orphans(v *Volume) (lost []*vfs.Held) {
-	log, idx, shards := k.files(v)
+func (k fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
+	log, idx, shards := k.heldFiles(v)
 	all := []*vfs.Held{log, idx}
 	for _, i := range format.ShardList(^uint32(0)) {
 		all = append(all, shards[i])
@@ -102,9 +102,9 @@ func (k keeper) orphans(v *Volume) (lost []*vfs.Held) {
 	return lost
 }
 
-// look returns the names of the files that v has lost, and notes them for Reach. It also
+// findMissing returns the names of the files that v has lost, and notes them for Reach. It also
 // starts the repair of files that were cut short.
-func (k keeper) look(v *Volume) (names []string) {
+func (k fileGuard) findMissing(v *Volume) (names []string) {
 	for _, f := range k.orphans(v) {
 		names = append(names, filepath.Base(f.Path()))
 	}
@@ -120,7 +120,7 @@ func (k keeper) look(v *Volume) (names []string) {
 	}
 	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
 		v.removed.Store(nil)
-		k.lookAtLengths(v)
+		k.checkLengths(v)
 		return nil
 	}
 	r := volume.Removed{Files: strings.Join(names, ", ")}
@@ -133,38 +133,38 @@ func (k keeper) look(v *Volume) (names []string) {
 	return names
 }
 
-// lookAtLengths finds files that another program has cut short. Their bytes are gone. Shards
+// checkLengths finds files that another program has cut short. Their bytes are gone. Shards
 // and .idx are repaired as after a scrub. A copy whose .dat was cut has failed.
-func (k keeper) lookAtLengths(v *Volume) {
+func (k fileGuard) checkLengths(v *Volume) {
 	v.mu.Lock()
 	files, committed := v.files.Load(), v.committed
 	v.mu.Unlock()
-	if size, err := files.Dat.Size(); err == nil && size < committed && v.files.Load() == files && v.writable() == nil {
+	if size, err := files.Dat.Size(); err == nil && size < committed && v.files.Load() == files && v.checkWritable() == nil {
 		_ = v.fail(fmt.Errorf("another program has cut its file to %d of %d bytes", size, committed)) // Reach tells
 	}
-	if v.writable() == nil && v.lengthenIndex() {
+	if v.checkWritable() == nil && v.padTruncatedIndex() {
 		v.log.Error("another program has cut the index of a copy; rebuilding it", "volume", v.id, "dir", v.dir.Path)
 		v.setScrubState(format.ScrubState{Pos: format.SuperBlockSize}, true)
 		v.opts.reportBad(v.id, Place{Offset: format.SuperBlockSize})
 	}
-	kept := v.coding.shards.Load()
-	if !kept.Usable() {
+	stored := v.coding.shards.Load()
+	if !stored.Usable() {
 		return
 	}
-	_, _, shards := k.files(v)
+	_, _, shards := k.heldFiles(v)
 	for i, f := range shards {
 		size, err := f.Size()
-		for n := int64(0); err == nil && size < kept.File.Length() && n < kept.File.Blocks(i); n++ {
-			if _, to := kept.File.Span(i, n); to > size {
-				kept.ReportBad(i, n)
+		for n := int64(0); err == nil && size < stored.File.Length() && n < stored.File.Blocks(i); n++ {
+			if _, to := stored.File.Span(i, n); to > size {
+				stored.ReportBad(i, n)
 			}
 		}
 	}
 }
 
-// lengthenIndex fills an .idx that is too short with rows of zeros, which a scrub replaces.
+// padTruncatedIndex fills an .idx that is too short with rows of zeros, which a scrub replaces.
 // It reports whether it did.
-func (v *Volume) lengthenIndex() bool {
+func (v *Volume) padTruncatedIndex() bool {
 	v.idxMu.Lock()
 	idx, want := v.idx, v.idxSize
 	v.idxMu.Unlock()
@@ -177,8 +177,8 @@ func (v *Volume) lengthenIndex() bool {
 	return err == nil && size < v.idxSize && v.idx.Truncate(v.idxSize) == nil
 }
 
-// putBack writes back the files that v has lost.
-func (k keeper) putBack(ctx context.Context, v *Volume) error {
+// restore writes back the files that v has lost.
+func (k fileGuard) restore(ctx context.Context, v *Volume) error {
 	err := k.writeBack(ctx, v)
 	was := v.removed.Load()
 	switch {
@@ -186,30 +186,30 @@ func (k keeper) putBack(ctx context.Context, v *Volume) error {
 	case err == nil:
 		v.removed.Store(nil)
 		v.log.Warn("removed files of a copy were written back", "volume", v.id, "dir", v.dir.Path, "files", was.Files)
-	case was.Err != err.Error() && ctx.Err() == nil && !errors.Is(err, errWorking):
+	case was.Err != err.Error() && ctx.Err() == nil && !errors.Is(err, errBusy):
 		v.removed.Store(&volume.Removed{Files: was.Files, Err: err.Error()})
 		v.log.Error("cannot write back the removed files of a copy", "volume", v.id, "dir", v.dir.Path, "files", was.Files, "err", err)
 	}
 	return err
 }
 
-var errWorking = errors.New("other work on the volume's files has to end first")
+var errBusy = errors.New("other work on the volume's files has to end first")
 
-func (k keeper) writeBack(ctx context.Context, v *Volume) error {
-	if !v.coding.work.TryLock() { // the name of .dat and the set of shards must not change
-		return errWorking
+func (k fileGuard) writeBack(ctx context.Context, v *Volume) error {
+	if !v.coding.mu.TryLock() { // the name of .dat and the set of shards must not change
+		return errBusy
 	}
-	defer v.coding.work.Unlock()
-	goOn := func() error {
+	defer v.coding.mu.Unlock()
+	checkCanceled := func() error {
 		if v.closed.Load() {
 			return volume.ErrClosed
 		}
 		return ctx.Err()
 	}
-	if err := errors.Join(goOn(), v.dir.CheckWritable()); err != nil {
+	if err := errors.Join(checkCanceled(), v.dir.CheckWritable()); err != nil {
 		return err
 	}
-	log, _, _ := k.files(v)
+	log, _, _ := k.heldFiles(v)
 	for _, f := range k.orphans(v) {
 		from, path := int64(0), f.Path()
 		if head := v.dat().Prefix(); head != nil && f == log {
@@ -221,17 +221,17 @@ func (k keeper) writeBack(ctx context.Context, v *Volume) error {
 		}
 		if err == nil {
 			v.dir.CountWrite(size - from)
-			err = f.PutBack(from, goOn, func() error { return k.makeWay(v, path) })
+			err = f.PutBack(from, checkCanceled, func() error { return k.setAsideIntruder(v, path) })
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", filepath.Base(path), err)
 		}
 	}
-	return v.describeAgain()
+	return v.rewriteSmallFiles()
 }
 
-// makeWay sets aside a file that another program has put at path.
-func (k keeper) makeWay(v *Volume, path string) error {
+// setAsideIntruder sets aside a file that another program has put at path.
+func (k fileGuard) setAsideIntruder(v *Volume, path string) error {
 	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
@@ -253,9 +253,9 @@ func (k keeper) makeWay(v *Volume, path string) error {
 	return k.fs.SyncDir(folder.Path)
 }
 
-// describeAgain writes the small files of v from memory. Whoever took the large ones has
+// rewriteSmallFiles writes the small files of v from memory. Whoever took the large ones has
 // often taken these, too. The copy file comes last, as it says that all are ours.
-func (v *Volume) describeAgain() error {
+func (v *Volume) rewriteSmallFiles() error {
 	if err := v.changeVif("replication", fmt.Sprintf("%q", v.Spec().Placement)); err != nil {
 		return err
 	}
@@ -265,22 +265,22 @@ func (v *Volume) describeAgain() error {
 		}
 	}
 	if k := v.dat().Prefix(); k != nil {
-		if err := errors.Join(v.closeDeleted(), v.tellSeaweedFS(k)); err != nil {
+		if err := errors.Join(v.closeJournal(), v.writeHandbackFiles(k)); err != nil {
 			return err
 		}
 	}
-	v.noteMu.Lock()
-	defer v.noteMu.Unlock()
+	v.checkpointMu.Lock()
+	defer v.checkpointMu.Unlock()
 	if v.Failed() == nil {
-		v.noted = 0
+		v.checkpointCommitted = 0
 		if err := v.syncAndCheckpoint(); err != nil {
 			return err
 		}
 	}
-	renamed, err := replace(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, v.Epochs()))
+	renamed, err := replaceFile(v.opts.FS, v.base+format.ExtCopy, format.EncodeCopyFile(v.id, v.copy, v.Epochs()))
 	if renamed {
 		v.mu.Lock()
-		v.skipped = 0
+		v.skippedEpochs = 0
 		v.mu.Unlock()
 	}
 	return err
@@ -288,13 +288,13 @@ func (v *Volume) describeAgain() error {
 
 // scrub is the first step of a pass over v. A file that is read through an open handle may
 // have no name any more.
-func (k keeper) scrub(ctx context.Context, v *Volume, found func(Damage)) {
-	names := k.look(v)
+func (k fileGuard) scrub(ctx context.Context, v *Volume, found func(Damage)) {
+	names := k.findMissing(v)
 	if len(names) == 0 {
 		return
 	}
 	d := Damage{Place: Place{File: filepath.Ext(names[0])}, What: "removed or replaced while in use: " + strings.Join(names, ", ")}
-	if err := k.putBack(ctx, v); err != nil {
+	if err := k.restore(ctx, v); err != nil {
 		d.Err = err.Error()
 	}
 	d.Repaired, d.Removed = d.Err == "", true

@@ -51,7 +51,7 @@ func watch(t *testing.T, s *Store) (look func()) {
 	watching.Go(func() { s.Watch(ctx, func([]Served) {}) })
 	t.Cleanup(func() { cancel(); watching.Wait() })
 	return func() {
-		time.Sleep(filesEvery)
+		time.Sleep(fileCheckEvery)
 		synctest.Wait()
 	}
 }
@@ -176,7 +176,7 @@ func TestFilesThatWereCutShortAreNoticed(t *testing.T) {
 		f, err := disks[0].OpenFile(name, os.O_RDWR|os.O_TRUNC)
 		must(t, err)
 		must(t, f.Close())
-		v.opts.keeper.look(v)
+		v.opts.guard.findMissing(v)
 		return was
 	}
 	for _, name := range []string{"/d/7.ec01", "/d/7.idx"} {
@@ -208,10 +208,10 @@ func TestFilesThatTheStoreRenamesAreNotMissed(t *testing.T) {
 	if err := v.Shed(); err == nil {
 		t.Error("a file without a name was shed; it would come back as a complete .dat")
 	}
-	must(t, v.opts.keeper.putBack(t.Context(), v))
+	must(t, v.opts.guard.restore(t.Context(), v))
 	for i, step := range []func() error{v.Shed, func() error { return v.Restore(t.Context(), nil) }, v.Uncode} {
 		must(t, step())
-		if names := v.opts.keeper.look(v); len(names) > 0 {
+		if names := v.opts.guard.findMissing(v); len(names) > 0 {
 			t.Errorf("after step %d: %v", i, names)
 		}
 	}

@@ -46,7 +46,7 @@ func (v *Volume) checkDecodable() error {
 		return fmt.Errorf("%w: volume %d: it is marked read-only in SeaweedFS", volume.ErrReadOnly, v.opts.ID)
 	case v.files.Load().Index.IsPaged():
 		return fmt.Errorf("%w: volume %d is longer than 32 GiB", volume.ErrReadOnly, v.opts.ID)
-	case v.shards.blind && v.shards.learned.Load() == nil:
+	case v.shards.superIsRemote && v.shards.fetchedSpec.Load() == nil:
 		return fmt.Errorf("%w: volume %d: its super block is on another node and has not been read yet", volume.ErrUnavailable, v.opts.ID)
 	}
 	return nil
@@ -55,7 +55,7 @@ func (v *Volume) checkDecodable() error {
 // FetchSuperBlock reads the super block through remote, if no shard that has it is on this
 // node.
 func (v *Volume) FetchSuperBlock(ctx context.Context, remote erasure.Far) error {
-	if !v.shards.blind || v.shards.learned.Load() != nil {
+	if !v.shards.superIsRemote || v.shards.fetchedSpec.Load() != nil {
 		return nil
 	}
 	b := make([]byte, format.SuperBlockSize)
@@ -74,7 +74,7 @@ func (v *Volume) FetchSuperBlock(ctx context.Context, remote erasure.Far) error 
 	if spec.TTL = super.TTL; vi.Placement == nil {
 		spec.Placement = super.Placement
 	}
-	v.shards.learned.Store(&spec)
+	v.shards.fetchedSpec.Store(&spec)
 	return nil
 }
 

@@ -88,9 +88,9 @@ func (v *Volume) Delete(keys ...volume.Key) error {
 		return err
 	}
 	if v.Held() {
-		return fmt.Errorf("delete from volume %d: %w", v.opts.ID, errHeld)
+		return fmt.Errorf("delete from volume %d: %w", v.opts.ID, errPaused)
 	}
-	for _, base := range v.shards.places {
+	for _, base := range v.shards.indexBases {
 		if err := v.appendToJournal(base+format.ExtDeleted, fresh); err != nil {
 			return fmt.Errorf("delete from volume %d: %w", v.opts.ID, err)
 		}
@@ -104,19 +104,19 @@ func (v *Volume) Delete(keys ...volume.Key) error {
 func (v *Volume) DeletedKeys(from, n int) []volume.Key {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	gone := v.shards.gone[min(max(from, 0), len(v.shards.gone)):]
-	return slices.Clone(gone[:min(n, len(gone))])
+	keys := v.shards.deleted[min(max(from, 0), len(v.shards.deleted)):]
+	return slices.Clone(keys[:min(n, len(keys))])
 }
 
 // loadDeleted reads what was deleted since the index was written, from all
 // directories: other programs may have deleted in one only.
 func (v *Volume) loadDeleted() error {
-	for i, base := range v.shards.places {
-		gone, err := vfs.ReadFile(v.opts.FS, base+format.ExtDeleted)
+	for i, base := range v.shards.indexBases {
+		keys, err := vfs.ReadFile(v.opts.FS, base+format.ExtDeleted)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		v.enterDeleted(gone)
+		v.enterDeleted(keys)
 		if i == 0 {
 			continue // its index was read before
 		}
@@ -154,10 +154,10 @@ func (v *Volume) enterDeleted(keys []byte) {
 // noteDeleted adds a key to those that other nodes are told of. mu is held, or
 // nobody else knows v yet.
 func (v *Volume) noteDeleted(key volume.Key) {
-	v.shards.gone = append(v.shards.gone, key)
+	v.shards.deleted = append(v.shards.deleted, key)
 	h := fnv.New64a()
 	h.Write(binary.BigEndian.AppendUint64(nil, uint64(key))) // a hash never fails
-	v.shards.sum ^= h.Sum64()
+	v.shards.deletedSum ^= h.Sum64()
 }
 
 // appendToJournal appends keys to a .ecj, over an incomplete one that a crash has left. It

@@ -13,14 +13,14 @@ import (
 	"weedd/volume/vfs"
 )
 
-// errHeld refuses deletions while a node adopts the volume.
-var errHeld = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
+// errPaused refuses deletions while a node adopts the volume.
+var errPaused = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
 
 // Hold makes a volume in shards refuse deletions from now on, also after a restart, until
 // Release was called for each node that asked for it. Once Hold has returned, DeletedKeys
 // lists everything that was deleted here.
 func (v *Volume) Hold(by volume.NodeID) error {
-	return v.setHeld(func(held []string) []string {
+	return v.setPausedBy(func(held []string) []string {
 		if slices.Contains(held, string(by)) {
 			return held
 		}
@@ -34,7 +34,7 @@ func (v *Volume) Release(by volume.NodeID) error {
 	if begun, err := vfs.Exists(v.opts.FS, v.opts.Base+format.ExtAdoption); err != nil || begun {
 		return errors.Join(err, fmt.Errorf("%w: volume %d: its files are being replaced", volume.ErrStale, v.opts.ID))
 	}
-	return v.setHeld(func(held []string) []string {
+	return v.setPausedBy(func(held []string) []string {
 		return slices.DeleteFunc(held, func(node string) bool { return node == string(by) })
 	})
 }
@@ -43,19 +43,19 @@ func (v *Volume) Release(by volume.NodeID) error {
 func (v *Volume) Held() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return len(v.shards.held) > 0
+	return len(v.shards.pausedBy) > 0
 }
 
-// setHeld changes the list of nodes that hold deletions, first on disk. No deletion can
+// setPausedBy changes the list of nodes that hold deletions, first on disk. No deletion can
 // run meanwhile.
-func (v *Volume) setHeld(change func([]string) []string) error {
+func (v *Volume) setPausedBy(change func([]string) []string) error {
 	v.journalMu.Lock()
 	defer v.journalMu.Unlock()
 	if !v.IsErasureCoded() {
 		return fmt.Errorf("%w: volume %d was not erasure-coded by SeaweedFS", volume.ErrStale, v.opts.ID)
 	}
 	v.mu.Lock()
-	was := v.shards.held
+	was := v.shards.pausedBy
 	v.mu.Unlock()
 	held := change(slices.Clone(was))
 	if slices.Equal(held, was) {
@@ -69,7 +69,7 @@ func (v *Volume) setHeld(change func([]string) []string) error {
 	}
 	if err == nil || len(held) > len(was) { // if it could not be removed the file may still be there
 		v.mu.Lock()
-		v.shards.held = held
+		v.shards.pausedBy = held
 		v.mu.Unlock()
 	}
 	if err != nil {
@@ -78,12 +78,12 @@ func (v *Volume) setHeld(change func([]string) []string) error {
 	return nil
 }
 
-// loadHeld reads the list of nodes that hold deletions.
-func (v *Volume) loadHeld() error {
+// loadPausedBy reads the list of nodes that hold deletions.
+func (v *Volume) loadPausedBy() error {
 	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtHold)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	v.shards.held = strings.Fields(string(b))
+	v.shards.pausedBy = strings.Fields(string(b))
 	return nil
 }

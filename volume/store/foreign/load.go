@@ -89,12 +89,12 @@ func (v *Volume) readIndexRows(size int64) ([]format.Row, error) {
 	if !v.header.Info.Wide && size > format.MaxOffset {
 		v.unwrapOffsets(rows)
 	}
-	kept := slices.DeleteFunc(rows, func(r format.Row) bool { return r.End(v.header.Super.Version) > size })
-	if lost := len(rows) - len(kept); lost > 0 {
+	inside := slices.DeleteFunc(rows, func(r format.Row) bool { return r.End(v.header.Super.Version) > size })
+	if lost := len(rows) - len(inside); lost > 0 {
 		v.idxIncomplete = true
 		v.opts.Log.Warn("index rows point past the end of the volume", "volume", v.opts.ID, "rows", lost)
 	}
-	return kept, nil
+	return inside, nil
 }
 
 // unwrapOffsets corrects the rows of records past 32 GiB: SeaweedFS goes on appending

@@ -69,7 +69,7 @@ func (e *MergeError) Is(target error) bool { return target == volume.ErrExists }
 //
 // It fails with a *MergeError if a key has two cookies, or two contents and no
 // times to tell which is newer.
-func Merge(sources ...[]SurveyRow) (picks []Pick, kept []volume.Key, err error) {
+func Merge(sources ...[]SurveyRow) (picks []Pick, doubtful []volume.Key, err error) {
 	var conflicts MergeError
 	at := make([]int, len(sources))
 	for {
@@ -100,13 +100,13 @@ func Merge(sources ...[]SurveyRow) (picks []Pick, kept []volume.Key, err error) 
 		}
 		picks = append(picks, best)
 		if !best.Deleted() && (doubt || len(group) < len(sources)) {
-			kept = append(kept, best.Key)
+			doubtful = append(doubtful, best.Key)
 		}
 	}
 	if len(conflicts.Conflicts) > 0 {
 		return nil, nil, &conflicts
 	}
-	return picks, kept, nil
+	return picks, doubtful, nil
 }
 
 // pickNewest decides between the rows of one key, in the order of their sources. why

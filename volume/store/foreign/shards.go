@@ -30,17 +30,17 @@ import (
 
 // shardState is the state of an erasure-coded volume.
 type shardState struct {
-	file   *erasure.File // .dat as a file; nil for other volumes
-	from   []string      // without suffix, of the shards that are here
-	places []string      // without suffix, of each .ecx on this node, which has its .ecj beside it; the volume's own first
+	file       *erasure.File // .dat as a file; nil for other volumes
+	shardBases []string      // without suffix, of the shards that are here
+	indexBases []string      // without suffix, of each .ecx on this node, which has its .ecj beside it; the volume's own first
 
 	// These fields are guarded by Volume.mu.
-	gone []volume.Key // deleted keys, in the order in which this node learned of them
-	sum  uint64       // of the deleted keys; see volume.Shards.Deleted
-	held []string     // nodes for which deletions are refused; see Hold
+	deleted    []volume.Key // deleted keys, in the order in which this node learned of them
+	deletedSum uint64       // of the deleted keys; see volume.Shards.Deleted
+	pausedBy   []string     // nodes for which deletions are refused; see Hold
 
-	blind   bool                        // the super block is in a shard on another node
-	learned atomic.Pointer[volume.Spec] // what it says; see FetchSuperBlock
+	superIsRemote bool                        // the super block is in a shard on another node
+	fetchedSpec   atomic.Pointer[volume.Spec] // what it says; see FetchSuperBlock
 }
 
 // IsErasureCoded reports whether the volume at base is in shards. If there is a .dat
@@ -108,7 +108,7 @@ func (v *Volume) loadFromShards() error {
 	if err == nil {
 		h.Super, err = format.DecodeSuperBlock(b[:])
 	} else if errors.Is(err, volume.ErrUnavailable) { // it is in a shard on another node
-		h.Super, v.shards.blind, err = format.SuperBlock{Version: needle.V3}, true, nil
+		h.Super, v.shards.superIsRemote, err = format.SuperBlock{Version: needle.V3}, true, nil
 	}
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (v *Volume) loadFromShards() error {
 		h.Super.Version = n
 	}
 	v.Reader = reader.New(reader.Options{ID: v.opts.ID, Version: h.Super.Version, ExpiresAt: h.Info.Expires, ReadWhole: true}, &v.files)
-	if err := v.loadHeld(); err != nil {
+	if err := v.loadPausedBy(); err != nil {
 		return err
 	}
 	return v.loadShardIndex(h.Info.DatSize)
@@ -128,10 +128,12 @@ func (v *Volume) ShardFile() *erasure.File { return v.shards.file }
 
 // ShardBases lists where an erasure-coded volume has an index or shards on this node, as paths
 // without a suffix. A path may be listed more than once.
-func (v *Volume) ShardBases() []string { return slices.Concat(v.shards.places, v.shards.from) }
+func (v *Volume) ShardBases() []string {
+	return slices.Concat(v.shards.indexBases, v.shards.shardBases)
+}
 
 // ReadsShardsAt reports whether v reads shards at base.
-func (v *Volume) ReadsShardsAt(base string) bool { return slices.Contains(v.shards.from, base) }
+func (v *Volume) ReadsShardsAt(base string) bool { return slices.Contains(v.shards.shardBases, base) }
 
 // IsErasureCoded reports whether v is in SeaweedFS's shards.
 func (v *Volume) IsErasureCoded() bool { return v.shards.file != nil }
@@ -148,7 +150,7 @@ func (v *Volume) Shards() volume.Shards {
 	s.Decodes = v.checkDecodable() == nil
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	s.Deleted = v.shards.sum
+	s.Deleted = v.shards.deletedSum
 	return s
 }
 
@@ -193,18 +195,18 @@ var ErrBareIndex = errors.New("it is the index of an erasure-coded volume that h
 func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
 	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.DatSize, Small: v.opts.Small}, Shards: map[int]string{}, Far: vi.DatSize > 0}
 	o.Data, o.Parity = vi.ShardCounts()
-	v.shards.places = []string{v.opts.Base}
+	v.shards.indexBases = []string{v.opts.Base}
 	for _, dir := range append([]string{filepath.Dir(v.opts.Base)}, v.opts.ShardDirs...) {
 		base := filepath.Join(dir, filepath.Base(v.opts.Base))
 		there, hasIndex := v.findShardsAt(base, vi.EncoderRun, o.Data+o.Parity)
 		for i, there := range there {
 			if there && o.Shards[i] == "" {
 				o.Shards[i] = base + format.ShardExt(i)
-				v.shards.from = append(v.shards.from, base)
+				v.shards.shardBases = append(v.shards.shardBases, base)
 			}
 		}
-		if hasIndex && !slices.Contains(v.shards.places, base) {
-			v.shards.places = append(v.shards.places, base)
+		if hasIndex && !slices.Contains(v.shards.indexBases, base) {
+			v.shards.indexBases = append(v.shards.indexBases, base)
 		}
 	}
 	if len(o.Shards) == 0 && !o.Far {

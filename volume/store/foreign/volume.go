@@ -159,7 +159,7 @@ func (v *Volume) Header() datfile.Header { return v.header }
 
 // Spec says how the volume is to be kept, as far as its files tell.
 func (v *Volume) Spec() volume.Spec {
-	if learned := v.shards.learned.Load(); learned != nil {
+	if learned := v.shards.fetchedSpec.Load(); learned != nil {
 		return *learned
 	}
 	var disk volume.DiskType

@@ -53,19 +53,19 @@ const maxFindings = 1000
 
 // findings collects what is found in one volume.
 type findings struct {
-	found Found
-	ours  bool
-	coded bool // a volume in shards of SeaweedFS
-	head  bool // a copy of ours whose beginning is in shards only
-	list  []Finding
-	more  int
-	bad   bool // there is one that is not a Note
-	rows  bool // the same, among those about the index
+	found         Found
+	ours          bool
+	foreignShards bool // a volume in shards of SeaweedFS
+	shed          bool // a copy of ours whose beginning is in shards only
+	list          []Finding
+	more          int
+	bad           bool // there is one that is not a Note
+	badIndex      bool // the same, among those about the index
 }
 
 func (f *findings) add(x Finding) {
 	f.bad = f.bad || !x.Note
-	f.rows = f.rows || x.isIndex && !x.Note
+	f.badIndex = f.badIndex || x.isIndex && !x.Note
 	if len(f.list) == maxFindings {
 		f.more++
 		return
@@ -74,14 +74,14 @@ func (f *findings) add(x Finding) {
 	f.list = append(f.list, x)
 }
 
-// index adds a finding about the index.
-func (f *findings) index(x Finding) {
+// addAboutIndex adds a finding about the index.
+func (f *findings) addAboutIndex(x Finding) {
 	x.isIndex = true
 	switch {
-	case f.coded:
+	case f.foreignShards:
 		x.File, x.Fix = format.ExtShardIndex, fixErasure
 	case x.Note:
-	case f.head:
+	case f.shed:
 		x.Fix = fixOwnRows
 	case f.ours:
 		x.Fix = fixOwnIndex
@@ -91,9 +91,9 @@ func (f *findings) index(x Finding) {
 	f.add(x)
 }
 
-// within reports whether damage in .dat between two offsets is already known,
+// hasDamageWithin reports whether damage in .dat between two offsets is already known,
 // or may be among the findings that are not listed.
-func (f *findings) within(from, to int64) bool {
+func (f *findings) hasDamageWithin(from, to int64) bool {
 	for _, x := range f.list {
 		if x.File == format.ExtDat && x.end > from && x.Offset < to {
 			return true

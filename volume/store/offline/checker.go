@@ -30,27 +30,27 @@ type checker struct {
 	ckpt   *format.Checkpoint // nil if there is none that can be read
 	size   int64              // of .dat
 
-	rows     []format.Row // of .idx, in file order
-	ragged   int64        // bytes of .idx after its last whole row
-	badRow   int          // the first row that does not fit .dat; len(rows) if all do
-	byOffset []format.Row // rows of records, sorted
-	fresh    *index.Index // what .dat says of each key
-	noRow    []format.Row // records without a row
-	last     uint64       // append time of the last good record
-	sums     format.Sums  // of .dat, for comparing with the checkpoint's
-	records  int64
-	unsummed bool                                // sums could not be computed to the end
-	spoiled  bool                                // part of .dat cannot be read at all
-	tail     int64                               // where the good part ends; size if nothing follows it
-	padding  int64                               // bytes that the last record lacks, all of them padding
-	away     map[volume.Key]bool                 // files that are in shards elsewhere
-	badSpans []badSpan                           // of shards
-	visit    func(*checker, *span, []format.Row) // called for each span, with the rows that point into it; may be nil
+	rows           []format.Row // of .idx, in file order
+	partialRow     int64        // bytes of .idx after its last whole row
+	badRow         int          // the first row that does not fit .dat; len(rows) if all do
+	byOffset       []format.Row // rows of records, sorted
+	fromData       *index.Index // what .dat says of each key
+	noRow          []format.Row // records without a row
+	lastAppendTime uint64       // append time of the last good record
+	sums           format.Sums  // of .dat, for comparing with the checkpoint's
+	records        int64
+	unsummed       bool                                // sums could not be computed to the end
+	unreadable     bool                                // part of .dat cannot be read at all
+	tail           int64                               // where the good part ends; size if nothing follows it
+	padding        int64                               // bytes that the last record lacks, all of them padding
+	remoteKeys     map[volume.Key]bool                 // files that are in shards elsewhere
+	badSpans       []badSpan                           // of shards
+	visit          func(*checker, *span, []format.Row) // called for each span, with the rows that point into it; may be nil
 
 	now      time.Time
 	progress func(int64)
 	report   *findings
-	named    map[volume.Key]bool // keys that were reported
+	reported map[volume.Key]bool // keys that were reported
 	// unrecorded are keys whose last row deletes them without a record, as
 	// SeaweedFS does for volumes on remote tiers.
 	unrecorded map[volume.Key]bool
@@ -69,8 +69,8 @@ type span struct {
 // do not stop the check; an error means that .dat cannot be checked.
 func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, progress func(int64)) (*checker, error) {
 	s := &checker{
-		ctx: ctx, fs: look(fs, f), found: f, report: report, progress: progress, now: time.Now(),
-		fresh: index.New(0), named: map[volume.Key]bool{}, unrecorded: map[volume.Key]bool{}, away: map[volume.Key]bool{},
+		ctx: ctx, fs: newReadOnlyFS(fs, f), found: f, report: report, progress: progress, now: time.Now(),
+		fromData: index.New(0), reported: map[volume.Key]bool{}, unrecorded: map[volume.Key]bool{}, remoteKeys: map[volume.Key]bool{},
 	}
 	var err error
 	if s.copy, s.epochs, err = format.ReadCopyFile(fs, f.Base, f.ID); err != nil {
@@ -79,8 +79,8 @@ func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, prog
 	if s.v, err = openView(fs, f); err != nil {
 		return nil, err
 	}
-	err = s.readBeside()
-	if err == nil && s.v.Info.Wide && (s.v.coded == nil || s.size > format.MaxOffset) {
+	err = s.readIndexAndCheckpoint()
+	if err == nil && s.v.Info.Wide && (s.v.foreignShards == nil || s.size > format.MaxOffset) {
 		err = errors.New("its index has 5-byte offsets: the volume can be served, but not checked, fixed or exported")
 	}
 	if err != nil {
@@ -89,12 +89,12 @@ func openChecker(ctx context.Context, fs vfs.FS, f Found, report *findings, prog
 	return s, nil
 }
 
-func (s *checker) ours() bool { return s.copy != 0 || s.found.has(format.ExtCopy) }
+func (s *checker) isOurs() bool { return s.copy != 0 || s.found.has(format.ExtCopy) }
 
-// readBeside reads the index and, for a copy of ours, the checkpoint.
-func (s *checker) readBeside() (err error) {
-	if s.v.coded != nil {
-		return s.readCodedRows()
+// readIndexAndCheckpoint reads the index and, for a copy of ours, the checkpoint.
+func (s *checker) readIndexAndCheckpoint() (err error) {
+	if s.v.foreignShards != nil {
+		return s.readShardIndex()
 	}
 	if s.size, err = s.v.dat.Size(); err != nil {
 		return err
@@ -103,11 +103,11 @@ func (s *checker) readBeside() (err error) {
 		return err
 	}
 	if info, err := s.fs.Stat(s.found.Base + format.ExtIdx); err == nil {
-		s.ragged = info.Size % format.RowSize
+		s.partialRow = info.Size % format.RowSize
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if !s.ours() && !format.RowsMatch(s.v.dat, s.rows, s.size) {
+	if !s.isOurs() && !format.RowsMatch(s.v.dat, s.rows, s.size) {
 		// As loading does: an old SeaweedFS may have stopped between the renames.
 		fresh, err := s.v.readRows(format.ExtNewIdx)
 		if err != nil {
@@ -115,7 +115,7 @@ func (s *checker) readBeside() (err error) {
 		}
 		if len(fresh) > 0 && format.RowsMatch(s.v.dat, fresh, s.size) {
 			s.rows = fresh
-			s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: "dates from before a compaction; the new index is next to it as " + format.ExtNewIdx})
+			s.report.addAboutIndex(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: "dates from before a compaction; the new index is next to it as " + format.ExtNewIdx})
 		}
 	}
 	for _, r := range s.rows {
@@ -128,7 +128,7 @@ func (s *checker) readBeside() (err error) {
 	s.v.Super.Version = format.ActualVersion(s.v.Super.Version, slices.DeleteFunc(slices.Clone(s.byOffset), func(r format.Row) bool {
 		return r.End(s.v.Super.Version) > s.size
 	}), s.size)
-	if s.ours() {
+	if s.isOurs() {
 		s.readCheckpoint()
 	}
 	return nil
@@ -183,31 +183,31 @@ func (s *checker) run() error {
 	s.tail = s.size
 	err := s.walk(func(sp *span) error {
 		for ; next < len(s.byOffset) && s.byOffset[next].Offset < sp.offset; next++ {
-			s.rowFails(s.byOffset[next], "points between records")
+			s.reportRow(s.byOffset[next], "points between records")
 		}
 		from := next
 		for next < len(s.byOffset) && s.byOffset[next].Offset < sp.offset+sp.length {
 			next++
 		}
-		s.take(sp, s.byOffset[from:next])
+		s.enterSpan(sp, s.byOffset[from:next])
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if s.records == 0 && len(s.byOffset) > 0 && len(s.away) == 0 {
+	if s.records == 0 && len(s.byOffset) > 0 && len(s.remoteKeys) == 0 {
 		s.report.add(Finding{File: format.ExtDat, Offset: format.SuperBlockSize, What: fmt.Sprintf("there are no records, but the index has rows for %d; weedd volume fix cannot bring them back", len(s.byOffset))})
 		return nil
 	}
 	for _, r := range s.byOffset[next:] {
-		s.rowFails(r, "points past the end of "+format.ExtDat)
+		s.reportRow(r, "points past the end of "+format.ExtDat)
 	}
-	if len(s.away) > 0 {
-		s.report.add(s.notLookedAt())
+	if len(s.remoteKeys) > 0 {
+		s.report.add(s.remoteFinding())
 	}
-	s.feed(s.size, nil)
+	s.sumUpTo(s.size, nil)
 	s.findBadRow()
-	s.compare()
+	s.compareIndex()
 	return nil
 }
 
@@ -238,8 +238,8 @@ func (s *checker) walk(visit func(*span) error) error {
 		}
 		if sp.rec != nil {
 			s.decode(w, sp)
-		} else if !isAway(sp.err) {
-			s.lackingPadding(w, sp)
+		} else if !isRemote(sp.err) {
+			s.completePadding(w, sp)
 		}
 		if sp.rec == nil {
 			s.resync(w, sp)
@@ -259,7 +259,7 @@ func (s *checker) decode(w *format.Walker, sp *span) {
 	h := needle.ParseHeader(sp.rec)
 	sp.row = format.Row{Key: h.Key, Offset: sp.offset, Size: h.Size}
 	if sp.err = w.Needle.Decode(sp.rec, version); sp.err != nil && s.v.shardsAt(sp.offset) != nil {
-		s.decodeAround(w, sp)
+		s.reconstructRecord(w, sp)
 	}
 	if sp.err == nil {
 		sp.needle = &w.Needle
@@ -272,18 +272,18 @@ func (s *checker) decode(w *format.Walker, sp *span) {
 		sp.rec, sp.err = nil, errors.New("not a valid record")
 	case sp.err == nil && h.Size == 0 && denied:
 		sp.rec, sp.err = nil, errors.New("the size in the header is 0, but the index has another size")
-	case sp.err != nil && !agreed && w.Pos < w.Size && !s.plausible(w.Pos, true):
+	case sp.err != nil && !agreed && w.Pos < w.Size && !s.isPlausibleRecord(w.Pos, true):
 		sp.rec, sp.err = nil, fmt.Errorf("not a valid record: %w", sp.err)
 	}
-	if sp.err == nil && s.ours() {
+	if sp.err == nil && s.isOurs() {
 		if err := w.Needle.DecodeStrict(sp.rec); err != nil {
 			sp.err = err
-		} else if w.Needle.AppendedAt <= s.last {
+		} else if w.Needle.AppendedAt <= s.lastAppendTime {
 			sp.err = errors.New("its append time is not later than the previous record's")
 		}
 	}
 	if sp.err == nil {
-		s.last = w.Needle.AppendedAt
+		s.lastAppendTime = w.Needle.AppendedAt
 	}
 }
 
@@ -300,10 +300,10 @@ func (s *checker) rowsAt(offset int64) []format.Row {
 	return s.byOffset[i:j]
 }
 
-// plausible reports whether a record may begin at pos: it fits into the file,
+// isPlausibleRecord reports whether a record may begin at pos: it fits into the file,
 // and its checksum or an index row confirms it. A record without data, which
 // nothing proves, counts if empty is set.
-func (s *checker) plausible(pos int64, empty bool) bool {
+func (s *checker) isPlausibleRecord(pos int64, empty bool) bool {
 	var b [needle.HeaderSize]byte
 	if pos+needle.HeaderSize > s.size {
 		return false
@@ -316,12 +316,12 @@ func (s *checker) plausible(pos int64, empty bool) bool {
 		return false
 	}
 	named := slices.ContainsFunc(s.rowsAt(pos), func(r format.Row) bool { return r.Key == h.Key && max(r.Size, 0) == h.Size })
-	return named || empty && h.Size == 0 && h.Key != 0 || s.proven(pos, h.Size)
+	return named || empty && h.Size == 0 && h.Key != 0 || s.isProvenRecord(pos, h.Size)
 }
 
-// proven reports whether there is a record with data at pos that has a fitting
+// isProvenRecord reports whether there is a record with data at pos that has a fitting
 // checksum.
-func (s *checker) proven(pos int64, size int32) bool {
+func (s *checker) isProvenRecord(pos int64, size int32) bool {
 	version := s.v.Super.Version
 	length := needle.Length(size, version)
 	if size <= 0 || pos+length > s.size {
@@ -345,9 +345,9 @@ func (s *checker) proven(pos int64, size int32) bool {
 	return n.Decode(buf, version) == nil && (version != needle.V3 || n.AppendedAt != 0)
 }
 
-// lackingPadding completes the torn record at the end of the file if only padding
+// completePadding completes the torn record at the end of the file if only padding
 // is missing.
-func (s *checker) lackingPadding(w *format.Walker, sp *span) {
+func (s *checker) completePadding(w *format.Walker, sp *span) {
 	var b [needle.HeaderSize]byte
 	if _, err := s.v.dat.ReadAt(b[:], sp.offset); err != nil || !errors.Is(sp.err, format.ErrTorn) {
 		return
@@ -382,7 +382,7 @@ func (s *checker) lackingPadding(w *format.Walker, sp *span) {
 func (s *checker) resync(w *format.Walker, sp *span) {
 	i, _ := slices.BinarySearchFunc(s.byOffset, sp.offset+1, func(r format.Row, o int64) int { return cmp.Compare(r.Offset, o) })
 	for ; i < len(s.byOffset); i++ {
-		if s.plausible(s.byOffset[i].Offset, false) {
+		if s.isPlausibleRecord(s.byOffset[i].Offset, false) {
 			w.Pos = s.byOffset[i].Offset
 			return
 		}
@@ -392,17 +392,17 @@ func (s *checker) resync(w *format.Walker, sp *span) {
 		return
 	}
 	if format.IsReadError(sp.err) {
-		s.spoiled = true // a scan could not tell what is there
+		s.unreadable = true // a scan could not tell what is there
 		w.Pos = s.size
 		return
 	}
 	for w.Pos = sp.offset + needle.Align; w.Pos+needle.HeaderSize <= s.size && s.ctx.Err() == nil; w.Pos += needle.Align {
 		b, err := w.Peek(needle.HeaderSize)
 		if err != nil {
-			s.spoiled = true
+			s.unreadable = true
 			break
 		}
-		if size := int32(binary.BigEndian.Uint32(b[12:])); size > 0 && s.proven(w.Pos, size) {
+		if size := int32(binary.BigEndian.Uint32(b[12:])); size > 0 && s.isProvenRecord(w.Pos, size) {
 			return
 		}
 	}
@@ -411,32 +411,32 @@ func (s *checker) resync(w *format.Walker, sp *span) {
 
 func hexKey(k volume.Key) string { return strconv.FormatUint(uint64(k), 16) }
 
-// take enters one span; rows are those that point into it.
-func (s *checker) take(sp *span, rows []format.Row) {
+// enterSpan enters one span; rows are those that point into it.
+func (s *checker) enterSpan(sp *span, rows []format.Row) {
 	switch {
 	case sp.rec != nil:
-		s.takeRecord(sp, rows)
-	case isAway(sp.err):
-		s.takeAway(rows)
+		s.enterRecord(sp, rows)
+	case isRemote(sp.err):
+		s.enterRemote(rows)
 	default:
-		s.takeRubble(sp, rows)
+		s.enterGarbage(sp, rows)
 	}
-	s.feed(sp.offset, sp.rec[:min(int64(len(sp.rec)), s.size-sp.offset)])
+	s.sumUpTo(sp.offset, sp.rec[:min(int64(len(sp.rec)), s.size-sp.offset)])
 	if s.visit != nil {
 		s.visit(s, sp, rows)
 	}
 }
 
-// takeRubble enters bytes that are not a record. At the end of the file they
+// enterGarbage enters bytes that are not a record. At the end of the file they
 // are a torn tail.
-func (s *checker) takeRubble(sp *span, rows []format.Row) {
+func (s *checker) enterGarbage(sp *span, rows []format.Row) {
 	f := Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, What: fmt.Sprintf("%d bytes cannot be read as records: %v", sp.length, sp.err), Fix: fixRecord}
-	if sp.offset+sp.length == s.size && !s.spoiled {
+	if sp.offset+sp.length == s.size && !s.unreadable {
 		s.tail = sp.offset
 		f.What = fmt.Sprintf("%d bytes at the end are not a complete record: %v", sp.length, sp.err)
 		f.Fix = fixTail
 	}
-	if s.ours() {
+	if s.isOurs() {
 		f.Fix = fixCluster
 		if s.tail == sp.offset && (s.ckpt == nil || sp.offset >= s.ckpt.Durable) {
 			f.Fix, f.Note = fixOwnTail, true
@@ -444,15 +444,15 @@ func (s *checker) takeRubble(sp *span, rows []format.Row) {
 	}
 	s.report.add(f)
 	for _, r := range rows {
-		s.rowFails(r, "points to unreadable bytes")
+		s.reportRow(r, "points to unreadable bytes")
 	}
 }
 
-// takeRecord enters a record, good or bad.
-func (s *checker) takeRecord(sp *span, rows []format.Row) {
+// enterRecord enters a record, good or bad.
+func (s *checker) enterRecord(sp *span, rows []format.Row) {
 	s.records++
 	if sp.err != nil {
-		s.recordFails(sp)
+		s.reportRecord(sp)
 	} else {
 		s.checkNeedle(sp)
 	}
@@ -463,77 +463,77 @@ func (s *checker) takeRecord(sp *span, rows []format.Row) {
 		case fits && r.Key == sp.row.Key:
 			sp.row.Size = r.Size // the row tells a tombstone from an empty file
 			rowed = true
-		case fits && s.ours(): // if the header were wrong, the sums of the checkpoint would show it
-			s.rowFails(r, fmt.Sprintf("points to a record of key %x", uint64(sp.row.Key)))
+		case fits && s.isOurs(): // if the header were wrong, the sums of the checkpoint would show it
+			s.reportRow(r, fmt.Sprintf("points to a record of key %x", uint64(sp.row.Key)))
 		case fits:
 			s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(r.Key), Fix: fixRecord,
 				What: fmt.Sprintf("the record's header says key %x, the index says %x", uint64(sp.row.Key), uint64(r.Key))})
-			s.named[r.Key] = true
+			s.reported[r.Key] = true
 			sp.row.Key, rowed = r.Key, true
 		default:
-			s.rowFails(r, "points to another record")
+			s.reportRow(r, "points to another record")
 		}
 	}
 	if sp.row.Size == 0 && sp.err == nil {
-		if s.ours() {
+		if s.isOurs() {
 			sp.row.Size = map[bool]int32{true: -1, false: 0}[sp.needle.Tombstone]
-		} else if !rowed && foreign.IsDeletion(sp.needle, s.fresh.Get(sp.row.Key)) {
+		} else if !rowed && foreign.IsDeletion(sp.needle, s.fromData.Get(sp.row.Key)) {
 			sp.row.Size = -1
 		}
 	}
 	if !rowed {
 		s.noRow = append(s.noRow, sp.row)
 	}
-	s.fresh.Apply(sp.row)
+	s.fromData.Apply(sp.row)
 }
 
-func (s *checker) recordFails(sp *span) {
+func (s *checker) reportRecord(sp *span) {
 	key := sp.row.Key
 	f := Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(key), What: sp.err.Error(), Fix: fixRecord}
 	if s.padding > 0 && sp.offset+sp.length == s.size {
 		f.Fix = fixPadding
 	}
-	if s.ours() {
+	if s.isOurs() {
 		f.Fix = fixCluster
 		if s.ckpt != nil && sp.offset >= s.ckpt.Durable && s.padding > 0 {
 			f.Fix, f.Note = fixOwnTail, true
 		}
 	}
 	s.report.add(f)
-	s.named[key] = true
+	s.reported[key] = true
 }
 
-// ahead is how far an append time may lie in the future before it is reported.
-const ahead = 24 * time.Hour
+// maxTimeAhead is how far an append time may lie in the future before it is reported.
+const maxTimeAhead = 24 * time.Hour
 
 func (s *checker) checkNeedle(sp *span) {
 	n, key := sp.needle, sp.row.Key
 	if n.Has(needle.FlagTTL) && (n.TTL.Unit > 6 || n.TTL.Count > 0 && n.TTL.Unit == 0) {
 		s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, Key: hexKey(key), What: fmt.Sprintf("its time to live (count %d, unit %d) is invalid; it does not expire", n.TTL.Count, n.TTL.Unit)})
 	}
-	if at := time.Unix(0, int64(n.AppendedAt)); at.After(s.now.Add(ahead)) {
+	if at := time.Unix(0, int64(n.AppendedAt)); at.After(s.now.Add(maxTimeAhead)) {
 		s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, Key: hexKey(key), Note: true, What: "it was appended at " + at.UTC().Format(time.RFC3339) + ", which is in the future"})
 	}
 }
 
-// rowFails reports an index row that does not fit.
-func (s *checker) rowFails(r format.Row, why string) {
+// reportRow reports an index row that does not fit.
+func (s *checker) reportRow(r format.Row, why string) {
 	key := r.Key
-	s.named[key] = true
-	s.report.index(Finding{File: format.ExtIdx, Offset: r.Offset, Key: hexKey(key), What: "the row of this key " + why})
+	s.reported[key] = true
+	s.report.addAboutIndex(Finding{File: format.ExtIdx, Offset: r.Offset, Key: hexKey(key), What: "the row of this key " + why})
 }
 
 // findBadRow finds the first row, in file order, that does not belong to a
 // record.
 func (s *checker) findBadRow() {
-	if !s.ours() {
+	if !s.isOurs() {
 		return
 	}
 	records := slices.SortedFunc(slices.Values(s.noRow), func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) })
 	pos := int64(format.SuperBlockSize)
 	for i, r := range s.rows {
 		_, rowless := slices.BinarySearchFunc(records, r.Offset, func(a format.Row, o int64) int { return cmp.Compare(a.Offset, o) })
-		if r.Offset != pos || rowless || s.named[r.Key] {
+		if r.Offset != pos || rowless || s.reported[r.Key] {
 			s.badRow = i
 			return
 		}
@@ -541,8 +541,8 @@ func (s *checker) findBadRow() {
 	}
 }
 
-// compare compares what the index says about each key with what .dat says.
-func (s *checker) compare() {
+// compareIndex compares what the index says about each key with what .dat says.
+func (s *checker) compareIndex() {
 	had := index.New(len(s.rows))
 	for _, r := range s.rows {
 		had.Apply(r)
@@ -553,50 +553,50 @@ func (s *checker) compare() {
 		}
 	}
 	for key := range s.unrecorded {
-		s.fresh.Set(key, s.fresh.Get(key).ReplacedBy(0, -1))
+		s.fromData.Set(key, s.fromData.Get(key).ReplacedBy(0, -1))
 	}
-	if s.ragged > 0 {
-		s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: fmt.Sprintf("ends with %d bytes that are not a complete row", s.ragged)})
+	if s.partialRow > 0 {
+		s.report.addAboutIndex(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: fmt.Sprintf("ends with %d bytes that are not a complete row", s.partialRow)})
 	}
-	early := s.ours() && s.ckpt != nil && s.ckpt.Rows == 0 // no row was written yet, as far as is known
-	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && s.v.coded == nil {
-		s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: fmt.Sprintf("is missing or empty; %s has %s", format.ExtDat, volume.Count(len(s.noRow), "record"))})
+	early := s.isOurs() && s.ckpt != nil && s.ckpt.Rows == 0 // no row was written yet, as far as is known
+	if len(s.rows) == 0 && len(s.noRow) > 0 && !early && s.v.foreignShards == nil {
+		s.report.addAboutIndex(Finding{File: format.ExtIdx, Tolerated: true, Offset: -1, What: fmt.Sprintf("is missing or empty; %s has %s", format.ExtDat, volume.Count(len(s.noRow), "record"))})
 		return
 	}
-	if s.ours() && s.badRow == len(s.rows) {
+	if s.isOurs() && s.badRow == len(s.rows) {
 		if n := len(s.noRow); n > 0 {
-			s.report.index(Finding{File: format.ExtIdx, Offset: -1, Note: true, What: "has no rows yet for the last " + volume.Count(n, "record")})
+			s.report.addAboutIndex(Finding{File: format.ExtIdx, Offset: -1, Note: true, What: "has no rows yet for the last " + volume.Count(n, "record")})
 		}
 		return
 	}
 	for _, r := range s.noRow {
-		is, was := s.fresh.Get(r.Key), had.Get(r.Key)
+		is, was := s.fromData.Get(r.Key), had.Get(r.Key)
 		key := r.Key
 		switch {
-		case s.named[key] || s.unrecorded[key] || s.away[key]:
+		case s.reported[key] || s.unrecorded[key] || s.remoteKeys[key]:
 		case is.Live() && is.Offset() == r.Offset && was != is:
-			s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: r.Offset, Key: hexKey(key), What: "the record has no row: " + map[bool]string{true: "an older version of the file is served", false: "the file is not found"}[was.Live()]})
-			s.named[key] = true
+			s.report.addAboutIndex(Finding{File: format.ExtIdx, Tolerated: true, Offset: r.Offset, Key: hexKey(key), What: "the record has no row: " + map[bool]string{true: "an older version of the file is served", false: "the file is not found"}[was.Live()]})
+			s.reported[key] = true
 		case !is.Live() && was.Live():
-			s.report.index(Finding{File: format.ExtIdx, Tolerated: true, Offset: r.Offset, Key: hexKey(key), What: "the deletion has no row: the file is still served"})
-			s.named[key] = true
+			s.report.addAboutIndex(Finding{File: format.ExtIdx, Tolerated: true, Offset: r.Offset, Key: hexKey(key), What: "the deletion has no row: the file is still served"})
+			s.reported[key] = true
 		}
 	}
 	for _, r := range s.rows {
-		is, was := s.fresh.Get(r.Key), had.Get(r.Key)
-		if s.named[r.Key] || s.unrecorded[r.Key] || s.away[r.Key] || is == was || !is.Live() && !was.Live() {
+		is, was := s.fromData.Get(r.Key), had.Get(r.Key)
+		if s.reported[r.Key] || s.unrecorded[r.Key] || s.remoteKeys[r.Key] || is == was || !is.Live() && !was.Live() {
 			continue
 		}
 		key := r.Key
-		s.named[key] = true
-		s.report.index(Finding{File: format.ExtIdx, Offset: r.Offset, Key: hexKey(key), What: "the last row of this key does not point to its newest record"})
+		s.reported[key] = true
+		s.report.addAboutIndex(Finding{File: format.ExtIdx, Offset: r.Offset, Key: hexKey(key), What: "the last row of this key does not point to its newest record"})
 	}
 }
 
-// feed continues the checksums of .dat up to pos and then over rec, and compares
+// sumUpTo continues the checksums of .dat up to pos and then over rec, and compares
 // each whole MiB with the checkpoint's.
-func (s *checker) feed(pos int64, rec []byte) {
-	if s.ckpt == nil || s.unsummed || !s.feedHead(pos) {
+func (s *checker) sumUpTo(pos int64, rec []byte) {
+	if s.ckpt == nil || s.unsummed || !s.skipPrefixSums(pos) {
 		return
 	}
 	for s.sums.End < min(pos, s.ckpt.Committed) {
@@ -629,7 +629,7 @@ func (s *checker) addSum(p []byte) {
 		if s.sums.Last == want {
 			continue
 		}
-		if !s.report.within(block*format.SumBlock, end) { // else the record was reported already
+		if !s.report.hasDamageWithin(block*format.SumBlock, end) { // else the record was reported already
 			s.report.add(Finding{File: format.ExtDat, Offset: block * format.SumBlock, Fix: fixCluster,
 				What: fmt.Sprintf("the %d bytes from here on differ from what was written", end-block*format.SumBlock)})
 		}

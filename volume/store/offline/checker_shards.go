@@ -24,12 +24,12 @@ type badSpan struct {
 	from, to int64
 }
 
-// isAway reports whether bytes cannot be read because too few shards are here.
-func isAway(err error) bool { return errors.Is(err, volume.ErrUnavailable) }
+// isRemote reports whether bytes cannot be read because too few shards are here.
+func isRemote(err error) bool { return errors.Is(err, volume.ErrUnavailable) }
 
-// readCodedRows is readBeside for a volume in shards of SeaweedFS. Its index has the files
+// readShardIndex is readIndexAndCheckpoint for a volume in shards of SeaweedFS. Its index has the files
 // that existed when the shards were made; what was deleted since are keys without a record.
-func (s *checker) readCodedRows() error {
+func (s *checker) readShardIndex() error {
 	b, err := vfs.ReadFile(s.fs, s.found.Base+format.ExtShardIndex)
 	if err != nil {
 		return err
@@ -38,11 +38,11 @@ func (s *checker) readCodedRows() error {
 	if err != nil {
 		return err
 	}
-	s.report.coded, s.size = true, s.v.coded.End()
+	s.report.foreignShards, s.size = true, s.v.foreignShards.End()
 	s.byOffset = slices.DeleteFunc(rows, func(r format.Row) bool { return r.Size < 0 })
 	slices.SortFunc(s.byOffset, func(a, b format.Row) int { return cmp.Compare(a.Offset, b.Offset) })
 	s.rows = slices.Clone(s.byOffset)
-	for _, key := range s.v.coded.DeletedKeys(0, math.MaxInt) {
+	for _, key := range s.v.foreignShards.DeletedKeys(0, math.MaxInt) {
 		s.rows = append(s.rows, format.Row{Key: key, Offset: 0, Size: -1})
 	}
 	s.badRow = len(s.rows)
@@ -51,10 +51,10 @@ func (s *checker) readCodedRows() error {
 
 // checkShards checks the shards that are here.
 func (s *checker) checkShards() error {
-	if s.v.coded != nil {
-		has := s.v.coded.Shards()
-		s.notHere(has.All()&^has.Here, has.Data+has.Parity)
-		return s.checkSums(s.v.coded.ShardFile(), fixShard)
+	if s.v.foreignShards != nil {
+		has := s.v.foreignShards.Shards()
+		s.reportMissingShards(has.All()&^has.Here, has.Data+has.Parity)
+		return s.checkSums(s.v.foreignShards.ShardFile(), fixShard)
 	}
 	k := s.v.shards
 	switch {
@@ -67,29 +67,29 @@ func (s *checker) checkShards() error {
 	if lost := k.Lost(); lost != 0 {
 		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNames(lost)), Fix: fixCluster})
 	}
-	if s.report.head = s.v.prefix() != nil; s.report.head {
-		s.notHere(k.All()&^k.Stored, k.Data+k.Parity)
-		s.checkHeadRows(k)
+	if s.report.shed = s.v.prefix() != nil; s.report.shed {
+		s.reportMissingShards(k.All()&^k.Stored, k.Data+k.Parity)
+		s.checkPrefixRows(k)
 	}
 	return s.checkSums(k.File, fixOwnShard)
 }
 
-func (s *checker) notHere(missing uint32, of int) {
+func (s *checker) reportMissingShards(missing uint32, of int) {
 	if missing != 0 {
 		s.report.add(Finding{File: format.ExtShardIndex, Offset: -1, Note: true,
 			What: fmt.Sprintf("%d of %d shards are not here (%v)", bits.OnesCount32(missing), of, volume.ShardNames(missing))})
 	}
 }
 
-// checkHeadRows compares the rows of .idx that describe what is in shards with their
+// checkPrefixRows compares the rows of .idx that describe what is in shards with their
 // checksum.
-func (s *checker) checkHeadRows(k *datfile.Shards) {
+func (s *checker) checkPrefixRows(k *datfile.Shards) {
 	sum := uint32(0)
 	for _, r := range s.rows[:min(int64(len(s.rows)), k.Checkpoint.Rows)] {
 		sum = needle.UpdateChecksum(sum, r.Append(nil))
 	}
 	if sum != k.RowsSum {
-		s.report.index(Finding{File: format.ExtIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", k.Checkpoint.Rows)})
+		s.report.addAboutIndex(Finding{File: format.ExtIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", k.Checkpoint.Rows)})
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *checker) checkSums(f *erasure.File, fix string) error {
 	for _, i := range format.ShardList(f.Here()) {
 		summed = summed && f.Blocks(i) > 0
 		for n := range f.Blocks(i) {
-			good, err := f.Look(i, n, func(n int) error {
+			good, err := f.CheckBlock(i, n, func(n int) error {
 				s.progress(int64(n))
 				return s.ctx.Err()
 			})
@@ -124,9 +124,9 @@ func (s *checker) checkSums(f *erasure.File, fix string) error {
 	return nil
 }
 
-// decodeAround recomputes a record with bad bytes from the other shards, if there are
+// reconstructRecord recomputes a record with bad bytes from the other shards, if there are
 // enough of them, and decodes it.
-func (s *checker) decodeAround(w *format.Walker, sp *span) {
+func (s *checker) reconstructRecord(w *format.Walker, sp *span) {
 	rec := slices.Clone(sp.rec)
 	if !reader.Reconstruct(s.v.shardsAt(sp.offset), &w.Needle, rec, sp.offset, needle.ParseHeader(rec).Size, s.v.Super.Version) {
 		return
@@ -135,18 +135,18 @@ func (s *checker) decodeAround(w *format.Walker, sp *span) {
 	s.report.add(Finding{File: format.ExtDat, Offset: sp.offset, end: sp.offset + sp.length, Key: hexKey(sp.row.Key), What: "a shard with this record is damaged; the record is computed from the other shards"})
 }
 
-// takeAway notes files that are in shards elsewhere.
-func (s *checker) takeAway(rows []format.Row) {
+// enterRemote notes files that are in shards elsewhere.
+func (s *checker) enterRemote(rows []format.Row) {
 	for _, r := range rows {
-		s.away[r.Key] = true
+		s.remoteKeys[r.Key] = true
 	}
 }
 
-// feedHead continues the checksums of .dat behind what is only in shards, if not all of
+// skipPrefixSums continues the checksums of .dat behind what is only in shards, if not all of
 // that can be read. It returns false until pos has got there.
-func (s *checker) feedHead(pos int64) bool {
+func (s *checker) skipPrefixSums(pos int64) bool {
 	k := s.v.prefix()
-	if k == nil || len(s.away) == 0 || s.sums.End >= k.End() {
+	if k == nil || len(s.remoteKeys) == 0 || s.sums.End >= k.End() {
 		return true
 	}
 	if pos < k.End() {
@@ -157,9 +157,9 @@ func (s *checker) feedHead(pos int64) bool {
 	return true
 }
 
-// notLookedAt reports files that are in shards elsewhere.
-func (s *checker) notLookedAt() Finding {
+// remoteFinding reports files that are in shards elsewhere.
+func (s *checker) remoteFinding() Finding {
 	return Finding{Volume: s.found.ID, Path: s.found.Path(), File: format.ExtShardIndex, Offset: -1, Note: true,
-		What: fmt.Sprintf("%d of %s %s in shards on other nodes or disks", len(s.away), volume.Count(len(s.byOffset), "file"),
-			volume.Agree(len(s.away), "was not checked: it is", "were not checked: they are"))}
+		What: fmt.Sprintf("%d of %s %s in shards on other nodes or disks", len(s.remoteKeys), volume.Count(len(s.byOffset), "file"),
+			volume.Agree(len(s.remoteKeys), "was not checked: it is", "were not checked: they are"))}
 }

@@ -24,33 +24,33 @@ func ReadFiles(ctx context.Context, fs vfs.FS, f Found, deleted bool, do func(n 
 	if err != nil {
 		return nil, err
 	}
-	s.last = 0
+	s.lastAppendTime = 0
 	records, _ := s.v.newReader(s.copy)
 	err = s.walk(func(sp *span) error {
 		if sp.needle == nil {
 			return nil
 		}
-		p := s.fresh.Get(sp.needle.Key)
-		gone := !p.Live()
+		p := s.fromData.Get(sp.needle.Key)
+		isDeleted := !p.Live()
 		size := p.Size()
-		if gone {
+		if isDeleted {
 			size = ^size
 		}
-		if p.Offset() != sp.offset || size != sp.row.Size || gone && (!deleted || size <= 0) || records.Expired(sp.needle, s.now) {
+		if p.Offset() != sp.offset || size != sp.row.Size || isDeleted && (!deleted || size <= 0) || records.Expired(sp.needle, s.now) {
 			return nil
 		}
 		if sp.needle.Lost() {
-			if !gone {
+			if !isDeleted {
 				bad = append(bad, Finding{Volume: f.ID, Path: f.Path(), Offset: sp.offset, Key: fmt.Sprintf("%x", uint64(sp.needle.Key)), What: "the file was lost with damaged shards"})
 			}
 			return nil
 		}
 		sp.needle.Tombstone = false
-		return do(sp.needle, gone)
+		return do(sp.needle, isDeleted)
 	})
 	bad = append(check.Problems(), bad...)
-	if len(s.away) > 0 {
-		missing := s.notLookedAt()
+	if len(s.remoteKeys) > 0 {
+		missing := s.remoteFinding()
 		missing.Note = false // do was not given them
 		bad = append(bad, missing)
 	}

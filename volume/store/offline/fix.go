@@ -37,7 +37,7 @@ type FixResult struct {
 func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)) (res FixResult, err error) {
 	f.Dirs = nil // only files of this directory are changed
 	res = FixResult{Volume: f.ID, Path: f.Path(), Ours: f.has(format.ExtCopy)}
-	x := &fixing{fs: fs, found: f, dry: dry, res: &res}
+	x := &fixer{fs: fs, found: f, dry: dry, res: &res}
 	s, check, err := runChecker(ctx, fs, f, x.collect, progress)
 	x.checker = s
 	if s != nil {
@@ -52,18 +52,18 @@ func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)
 		return res, nil
 	}
 	switch {
-	case s.v.coded != nil:
-		err = x.shards()
+	case s.v.foreignShards != nil:
+		err = x.fixShards()
 	case res.Ours:
-		err = x.ours()
+		err = x.fixOurs()
 	default:
-		err = x.foreign()
+		err = x.fixForeign()
 	}
 	if err != nil {
 		return res, fmt.Errorf("fix volume %d: %w", f.ID, err)
 	}
 	if dry {
-		res.Left = slices.DeleteFunc(res.Left, func(p Finding) bool { return len(res.Done) > 0 && !x.unmended && mended(p.Fix) })
+		res.Left = slices.DeleteFunc(res.Left, func(p Finding) bool { return len(res.Done) > 0 && !x.unrepaired && isFixable(p.Fix) })
 		return res, nil
 	}
 	if len(res.Done) > 0 {
@@ -73,13 +73,13 @@ func Fix(ctx context.Context, fs vfs.FS, f Found, dry bool, progress func(int64)
 	return res, err
 }
 
-// mended reports whether Fix acts on findings of that kind.
-func mended(fix string) bool {
+// isFixable reports whether Fix acts on findings of that kind.
+func isFixable(fix string) bool {
 	return slices.Contains([]string{fixIndex, fixOwnIndex, fixTail, fixPadding, fixCompaction, fixShard}, fix)
 }
 
-// fixing is one run of Fix.
-type fixing struct {
+// fixer is one run of Fix.
+type fixer struct {
 	fs      vfs.FS
 	found   Found
 	dry     bool
@@ -87,12 +87,12 @@ type fixing struct {
 	checker *checker
 	rows    []byte // the index as .dat has it
 	last    format.Row
-	// unmended says that some of the shards' bad blocks cannot be computed.
-	unmended bool
+	// unrepaired says that some of the shards' bad blocks cannot be computed.
+	unrepaired bool
 }
 
 // collect notes the index rows of a span.
-func (x *fixing) collect(s *checker, sp *span, old []format.Row) {
+func (x *fixer) collect(s *checker, sp *span, old []format.Row) {
 	switch {
 	case sp.rec != nil:
 		x.last = sp.row
@@ -107,10 +107,10 @@ func (x *fixing) collect(s *checker, sp *span, old []format.Row) {
 	}
 }
 
-func (x *fixing) path(ext string) string { return x.found.Base + ext }
+func (x *fixer) path(ext string) string { return x.found.Base + ext }
 
-// do notes a step, and takes it unless this is a dry run.
-func (x *fixing) do(f func() error, format string, args ...any) error {
+// step notes a step, and takes it unless this is a dry run.
+func (x *fixer) step(f func() error, format string, args ...any) error {
 	x.res.Done = append(x.res.Done, fmt.Sprintf(format, args...))
 	if x.dry {
 		return nil
@@ -118,49 +118,49 @@ func (x *fixing) do(f func() error, format string, args ...any) error {
 	return f()
 }
 
-// foreign repairs one of SeaweedFS's volumes.
-func (x *fixing) foreign() error {
+// fixForeign repairs one of SeaweedFS's volumes.
+func (x *fixer) fixForeign() error {
 	s := x.checker
-	if s.spoiled || s.records == 0 && len(s.byOffset) > 0 {
+	if s.unreadable || s.records == 0 && len(s.byOffset) > 0 {
 		return nil // too little is left of .dat to judge the index by it
 	}
 	if x.found.has(format.ExtCommit) {
-		if err := x.do(x.compaction, "finish the interrupted compaction"); err != nil {
+		if err := x.step(x.finishCompaction, "finish the interrupted compaction"); err != nil {
 			return err
 		}
 	}
 	if s.padding > 0 {
-		if err := x.do(x.pad, "add %d bytes of padding at the end", s.padding); err != nil {
+		if err := x.step(x.pad, "add %d bytes of padding at the end", s.padding); err != nil {
 			return err
 		}
 	}
 	if s.tail < s.size {
-		if err := x.do(x.cut, "cut %d bytes at %d", s.size-s.tail, s.tail); err != nil {
+		if err := x.step(x.truncateTail, "cut %d bytes at %d", s.size-s.tail, s.tail); err != nil {
 			return err
 		}
 	}
-	if !s.report.rows {
+	if !s.report.badIndex {
 		return nil
 	}
-	return x.do(x.reindex, "rebuild the index from the data, with %s", volume.Count((len(x.rows)+len(s.unrecorded)*format.RowSize)/format.RowSize, "row"))
+	return x.step(x.reindex, "rebuild the index from the data, with %s", volume.Count((len(x.rows)+len(s.unrecorded)*format.RowSize)/format.RowSize, "row"))
 }
 
-// shards rewrites blocks of shards that fail their checksum, if the other shards
+// fixShards rewrites blocks of shards that fail their checksum, if the other shards
 // suffice to compute them.
-func (x *fixing) shards() error {
+func (x *fixer) fixShards() error {
 	var block []byte
 	for _, bad := range x.checker.badSpans {
 		var err error
-		if block, err = x.checker.v.coded.ShardFile().Block(block, bad.shard, bad.block); err != nil {
-			x.unmended = true
+		if block, err = x.checker.v.foreignShards.ShardFile().Block(block, bad.shard, bad.block); err != nil {
+			x.unrepaired = true
 			continue
 		}
 		ext := format.ShardExt(bad.shard)
-		err = x.do(func() error {
+		err = x.step(func() error {
 			if err := x.save(ext, bad.from, bad.to, fmt.Sprintf("%s.before-fix-at-%d", ext, bad.from)); err != nil {
 				return err
 			}
-			return x.change(ext, func(f vfs.File) error {
+			return x.changeFile(ext, func(f vfs.File) error {
 				_, err := f.WriteAt(block, bad.from)
 				return err
 			})
@@ -172,14 +172,14 @@ func (x *fixing) shards() error {
 	return nil
 }
 
-// compaction finishes a compaction, and keeps the old files. It replaces one after
+// finishCompaction finishes a compaction, and keeps the old files. It replaces one after
 // the other, so that there is always a file by which the volume is found.
-func (x *fixing) compaction() error {
+func (x *fixer) finishCompaction() error {
 	for _, m := range [][2]string{{format.ExtNewDat, format.ExtDat}, {format.ExtNewIdx, format.ExtIdx}} {
 		if !x.found.has(m[0]) || !x.found.has(m[1]) {
 			continue
 		}
-		to, err := x.spare(m[1] + ".before-fix")
+		to, err := x.unusedPath(m[1] + ".before-fix")
 		if err != nil {
 			return err
 		}
@@ -196,8 +196,8 @@ func (x *fixing) compaction() error {
 	return foreign.FinishCompaction(x.fs, x.found.Base)
 }
 
-// spare returns the name of a file that does not exist yet.
-func (x *fixing) spare(ext string) (string, error) {
+// unusedPath returns the name of a file that does not exist yet.
+func (x *fixer) unusedPath(ext string) (string, error) {
 	for n := 1; ; n++ {
 		path := fmt.Sprintf("%s-%d", x.path(ext), n)
 		there, err := vfs.Exists(x.fs, path)
@@ -212,24 +212,24 @@ func (x *fixing) spare(ext string) (string, error) {
 }
 
 // pad completes the last record.
-func (x *fixing) pad() error {
-	return x.change(format.ExtDat, func(f vfs.File) error {
+func (x *fixer) pad() error {
+	return x.changeFile(format.ExtDat, func(f vfs.File) error {
 		_, err := f.WriteAt(make([]byte, x.checker.padding), x.checker.size)
 		return err
 	})
 }
 
-// cut saves the tail, then cuts it.
-func (x *fixing) cut() error {
+// truncateTail saves the tail, then cuts it.
+func (x *fixer) truncateTail() error {
 	s := x.checker
 	if err := x.save(format.ExtDat, s.tail, s.size, fmt.Sprintf("%s.cut-at-%d", format.ExtDat, s.tail)); err != nil {
 		return err
 	}
-	return x.change(format.ExtDat, func(f vfs.File) error { return f.Truncate(s.tail) })
+	return x.changeFile(format.ExtDat, func(f vfs.File) error { return f.Truncate(s.tail) })
 }
 
 // reindex replaces the index, after saving the old one.
-func (x *fixing) reindex() error {
+func (x *fixer) reindex() error {
 	rows := x.rows
 	for _, key := range sortedKeys(x.checker.unrecorded) {
 		rows = format.Row{Key: key, Offset: 0, Size: -1}.Append(rows)
@@ -255,36 +255,36 @@ func sortedKeys(set map[volume.Key]bool) []volume.Key {
 	return keys
 }
 
-// ours removes wrong rows from the index of a copy whose data is good. The
+// fixOurs removes wrong rows from the index of a copy whose data is good. The
 // checkpoint stays: the daemon rebuilds the rows from .dat, as far as that
 // was committed.
-func (x *fixing) ours() error {
+func (x *fixer) fixOurs() error {
 	s := x.checker
 	for _, p := range x.res.Left {
 		if p.File == format.ExtDat || p.File == format.ExtCopy {
 			return nil
 		}
 	}
-	if !x.found.has(format.ExtIdx) || s.badRow == len(s.rows) && s.ragged == 0 {
+	if !x.found.has(format.ExtIdx) || s.badRow == len(s.rows) && s.partialRow == 0 {
 		return nil
 	}
 	if k := s.v.prefix(); k != nil && int64(s.badRow) < k.Checkpoint.Rows {
 		return nil // the daemon could not rebuild them
 	}
-	return x.do(func() error {
-		if err := x.save(format.ExtIdx, 0, int64(len(s.rows))*format.RowSize+s.ragged, format.ExtIdx+".before-fix"); err != nil {
+	return x.step(func() error {
+		if err := x.save(format.ExtIdx, 0, int64(len(s.rows))*format.RowSize+s.partialRow, format.ExtIdx+".before-fix"); err != nil {
 			return err
 		}
 		// The image was made of the index, and is not needed.
 		if err := x.fs.Remove(x.path(format.ExtImage)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		return x.change(format.ExtIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * format.RowSize) })
+		return x.changeFile(format.ExtIdx, func(f vfs.File) error { return f.Truncate(int64(s.badRow) * format.RowSize) })
 	}, "cut the index to its first %s; the daemon rebuilds the rest", volume.Count(s.badRow, "row"))
 }
 
-// change opens a file of the volume, changes it and syncs it.
-func (x *fixing) change(ext string, do func(vfs.File) error) (err error) {
+// changeFile opens a file of the volume, changes it and syncs it.
+func (x *fixer) changeFile(ext string, do func(vfs.File) error) (err error) {
 	f, err := x.fs.OpenFile(x.path(ext), os.O_RDWR)
 	if err != nil {
 		return err
@@ -297,8 +297,8 @@ func (x *fixing) change(ext string, do func(vfs.File) error) (err error) {
 }
 
 // save durably copies bytes of a file to a new one next to it.
-func (x *fixing) save(ext string, from, to int64, as string) (err error) {
-	path, err := x.spare(as)
+func (x *fixer) save(ext string, from, to int64, as string) (err error) {
+	path, err := x.unusedPath(as)
 	if err != nil {
 		return err
 	}

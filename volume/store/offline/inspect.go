@@ -18,7 +18,7 @@ func Inspect(fs vfs.FS, f Found) volume.CopyReport {
 	r := volume.CopyReport{Volume: f.ID, Spec: volume.Spec{Collection: f.Collection}, State: volume.CopyHealthy}
 	copy, epochs, err := format.ReadCopyFile(fs, f.Base, f.ID)
 	r.Copy = copy
-	if info, e := look(fs, f).Stat(f.pathOf(format.ExtDat)); e == nil {
+	if info, e := newReadOnlyFS(fs, f).Stat(f.pathOf(format.ExtDat)); e == nil {
 		r.Size, r.Modified = info.Size, info.Modified
 	}
 	if err == nil {
@@ -49,8 +49,8 @@ func withContents(r volume.CopyReport, fs vfs.FS, f Found, epochs []volume.Epoch
 	}
 	r.Spec, r.Version = v.Spec(f.Collection, ""), int(version)
 	r.Files, r.Deleted, r.DeletedB, r.MaxKey, r.Committed, r.Revision = s.Files, s.Deleted, s.DeletedB, s.MaxKey, s.Size, s.Revision
-	if v.coded != nil {
-		r.Size, r.Modified, r.Shards = s.Size, s.Modified, v.coded.Shards()
+	if v.foreignShards != nil {
+		r.Size, r.Modified, r.Shards = s.Size, s.Modified, v.foreignShards.Shards()
 	} else if k := v.shards; k.Usable() {
 		r.Shards = volume.Shards{Here: k.File.Here(), Lost: k.Lost(), Data: k.Data, Parity: k.Parity, Length: k.File.Length(), End: k.End()}
 	}
@@ -63,7 +63,7 @@ func (v *view) stats() (volume.Stats, needle.Version, error) {
 		s, err := v.statsFromRows()
 		return s, v.Super.Version, err
 	}
-	loaded := v.coded
+	loaded := v.foreignShards
 	if loaded == nil {
 		var err error
 		if loaded, err = foreign.Load(v.foreignOptions(), v.dat, v.Header); err != nil {

@@ -22,16 +22,16 @@ import (
 // view is the files of a volume, open for reading, whether they are ours or SeaweedFS's.
 type view struct {
 	datfile.Header
-	fs     vfs.FS // read-only
-	found  Found
-	dat    vfs.File
-	shards *datfile.Shards // of a copy of ours; nil if it has none
-	coded  *foreign.Volume // set if SeaweedFS has erasure-coded the volume
+	fs            vfs.FS // read-only
+	found         Found
+	dat           vfs.File
+	shards        *datfile.Shards // of a copy of ours; nil if it has none
+	foreignShards *foreign.Volume // set if SeaweedFS has erasure-coded the volume
 }
 
 // openView opens a volume. If it succeeds the caller must call close.
 func openView(fs vfs.FS, f Found) (v *view, err error) {
-	v = &view{fs: look(fs, f), found: f}
+	v = &view{fs: newReadOnlyFS(fs, f), found: f}
 	var prefix *datfile.Shards
 	coded := false
 	if f.has(format.ExtShardMark) && f.has(format.ExtCopy) {
@@ -42,8 +42,8 @@ func openView(fs vfs.FS, f Found) (v *view, err error) {
 	switch {
 	case err != nil:
 	case coded:
-		if v.coded, err = foreign.OpenShards(v.foreignOptions()); err == nil {
-			v.Header, v.dat = v.coded.Header(), v.coded.ShardFile().Checked()
+		if v.foreignShards, err = foreign.OpenShards(v.foreignOptions()); err == nil {
+			v.Header, v.dat = v.foreignShards.Header(), v.foreignShards.ShardFile().Checked()
 		}
 	default:
 		v.dat, v.Header, err = datfile.OpenReadOnly(v.fs, f.Base, prefix)
@@ -91,8 +91,8 @@ func (v *view) prefix() *datfile.Shards { return datfile.PrefixOf(v.dat) }
 
 // shardsAt returns the shards from which the byte of .dat at offset is read; nil if it is in a file.
 func (v *view) shardsAt(offset int64) *erasure.File {
-	if v.coded != nil {
-		return v.coded.ShardFile().Checked()
+	if v.foreignShards != nil {
+		return v.foreignShards.ShardFile().Checked()
 	}
 	if p := v.prefix(); p != nil && offset < p.End() {
 		return p.File
@@ -111,7 +111,7 @@ func (v *view) newReader(copy volume.CopyID) (*reader.Reader, *reader.Files) {
 	if copy != 0 {
 		o.TTL = v.Super.TTL
 	}
-	if v.coded != nil {
+	if v.foreignShards != nil {
 		o.ExpiresAt = v.Info.Expires
 	}
 	var files atomic.Pointer[reader.Files]
@@ -120,24 +120,24 @@ func (v *view) newReader(copy volume.CopyID) (*reader.Reader, *reader.Files) {
 }
 
 func (v *view) close() error {
-	if v.coded != nil {
-		return v.coded.Close()
+	if v.foreignShards != nil {
+		return v.foreignShards.Close()
 	}
 	return errors.Join(v.shards.Close(), v.dat.Close())
 }
 
-// lookFS shows a volume as a daemon would find it at its next start, and refuses
+// readOnlyFS shows a volume as a daemon would find it at its next start, and refuses
 // every change. If the commit of a compaction was decided and not finished, it
 // shows the new files in place of the old ones.
-type lookFS struct {
+type readOnlyFS struct {
 	vfs.FS
 	names map[string]string
 }
 
-var errLookOnly = errors.New("the volume is open for reading only")
+var errReadOnly = errors.New("the volume is open for reading only")
 
-func look(fs vfs.FS, f Found) lookFS {
-	l := lookFS{fs, map[string]string{}}
+func newReadOnlyFS(fs vfs.FS, f Found) readOnlyFS {
+	l := readOnlyFS{fs, map[string]string{}}
 	for i, path := range f.shards {
 		l.names[f.Base+format.ShardExt(i)] = path
 	}
@@ -151,7 +151,7 @@ func look(fs vfs.FS, f Found) lookFS {
 	return l
 }
 
-func (l lookFS) at(path string) string {
+func (l readOnlyFS) realPath(path string) string {
 	if to, ok := l.names[path]; ok {
 		return to
 	}
@@ -159,19 +159,19 @@ func (l lookFS) at(path string) string {
 }
 
 // OpenFile opens for reading.
-func (l lookFS) OpenFile(path string, flag int) (vfs.File, error) {
+func (l readOnlyFS) OpenFile(path string, flag int) (vfs.File, error) {
 	if flag != os.O_RDONLY {
-		return nil, fmt.Errorf("open %s: %w", path, errLookOnly)
+		return nil, fmt.Errorf("open %s: %w", path, errReadOnly)
 	}
-	return l.FS.OpenFile(l.at(path), flag)
+	return l.FS.OpenFile(l.realPath(path), flag)
 }
 
 // Stat describes the file that stands for path.
-func (l lookFS) Stat(path string) (vfs.Info, error) { return l.FS.Stat(l.at(path)) }
+func (l readOnlyFS) Stat(path string) (vfs.Info, error) { return l.FS.Stat(l.realPath(path)) }
 
 // Rename is refused, as are the other changes.
-func (l lookFS) Rename(string, string) error    { return errLookOnly }
-func (l lookFS) Remove(string) error            { return errLookOnly }
-func (l lookFS) Mkdir(string) error             { return errLookOnly }
-func (l lookFS) SyncDir(string) error           { return errLookOnly }
-func (l lookFS) Lock(string) (io.Closer, error) { return nil, errLookOnly }
+func (l readOnlyFS) Rename(string, string) error    { return errReadOnly }
+func (l readOnlyFS) Remove(string) error            { return errReadOnly }
+func (l readOnlyFS) Mkdir(string) error             { return errReadOnly }
+func (l readOnlyFS) SyncDir(string) error           { return errReadOnly }
+func (l readOnlyFS) Lock(string) (io.Closer, error) { return nil, errReadOnly }

@@ -35,8 +35,8 @@ type Config struct {
 // MarkerName is a file in each directory that is in use. It holds the directory's id.
 const MarkerName = ".weedd-disk"
 
-// UuidName is the same for SeaweedFS.
-const UuidName = "vol_dir.uuid"
+// UUIDName is the same for SeaweedFS.
+const UUIDName = "vol_dir.uuid"
 
 // Options are what all directories of a node share.
 type Options struct {
@@ -102,7 +102,7 @@ func (d *Dir) Open() error {
 // The marker is written in place, because the lock is on that very file.
 func (d *Dir) writeID(marker string) error {
 	fs, id := d.opts.FS, newUUID()
-	for _, path := range []string{filepath.Join(d.Path, UuidName), marker} {
+	for _, path := range []string{filepath.Join(d.Path, UUIDName), marker} {
 		b, err := vfs.ReadFile(fs, path)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
