@@ -66,12 +66,12 @@ func (f *File) isGoodBlock(b block) bool {
 }
 
 // CheckBlock reads a block of a shard that is here, even if a verdict is known, and reports
-// whether it matches its checksum. pace is as in Sums.CheckBlock.
-func (f *File) CheckBlock(shard int, n int64, pace func(n int) error) (bool, error) {
+// whether it matches its checksum. throttle is as in Sums.CheckBlock.
+func (f *File) CheckBlock(shard int, n int64, throttle func(n int) error) (bool, error) {
 	if f.shards[shard] == nil || n >= f.Blocks(shard) {
 		return false, errMissing
 	}
-	good, err := f.sums.CheckBlock(f.shards[shard], shard, n, pace)
+	good, err := f.sums.CheckBlock(f.shards[shard], shard, n, throttle)
 	if err == nil {
 		f.recordVerdict(block{shard, n}, good)
 	}
@@ -96,7 +96,7 @@ func (f *File) Blocks(shard int) int64 {
 func (f *File) Span(shard int, n int64) (from, to int64) { return f.sums.Span(shard, n) }
 
 // Block returns a block of a shard that matches its checksum. It is read from the shard, or
-// else computed from the others. buf is used if it has room. A caller that writes the block
+// else computed from the others. buf is used if it has space. A caller that writes the block
 // into a shard here then has CheckBlock read it. The error is volume.ErrCorrupt if everything
 // could be read and the result is still wrong.
 func (f *File) Block(buf []byte, shard int, n int64) ([]byte, error) {

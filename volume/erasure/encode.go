@@ -10,7 +10,7 @@ import (
 	"weedd/volume"
 )
 
-// Encoder cuts a .dat into shards. Their bytes depend only on those of .dat and on the
+// Encoder splits a .dat into shards. Their bytes depend only on those of .dat and on the
 // numbers of shards. Its methods are safe for concurrent use.
 type Encoder struct {
 	geometry

@@ -1,4 +1,4 @@
-// Package erasure cuts a .dat into erasure-coded shards, as SeaweedFS does, and reads
+// Package erasure splits a .dat into erasure-coded shards, as SeaweedFS does, and reads
 // shards as if they were still one file. The contents of a missing shard are computed
 // from the others. The package writes no files and knows nothing of records. The caller
 // checks the bytes against the record's checksum, and may then read them again without a
@@ -55,7 +55,7 @@ type Options struct {
 type File struct {
 	*localShards
 	remote Far             // nil: shards on other nodes are not used
-	ctx    context.Context // of the read that far serves
+	ctx    context.Context // of the read that remote serves
 	check  bool            // see Checked
 }
 

@@ -15,7 +15,7 @@ const (
 	largeSmall = 1 << 10 // small blocks in a large one
 )
 
-// Layout says how a .dat is cut into shards.
+// Layout says how a .dat is split into shards.
 type Layout struct {
 	Data, Parity int   // numbers of shards
 	Size         int64 // of .dat, in bytes
@@ -43,7 +43,7 @@ func (l Layout) code() (reedsolomon.Encoder, error) {
 	return code, nil
 }
 
-// geometry says where the bytes of .dat are in the shards. .dat is cut into rows of
+// geometry says where the bytes of .dat are in the shards. .dat is split into rows of
 // blocks, and block k of a row goes to shard k. First come as many rows of large blocks
 // as can be filled, then rows of small ones; the last row is padded with zeros.
 type geometry struct {

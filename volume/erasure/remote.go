@@ -29,10 +29,10 @@ const (
 	stallTimeout = 16 * hedgeAfter
 )
 
-// With returns a view of f for one read, which gets from far what is not here. Close
+// With returns a view of f for one read, which gets from remote what is not here. Close
 // closes f.
-func (f *File) With(ctx context.Context, far Far) *File {
-	return &File{localShards: f.localShards, remote: far, ctx: ctx, check: f.check}
+func (f *File) With(ctx context.Context, remote Far) *File {
+	return &File{localShards: f.localShards, remote: remote, ctx: ctx, check: f.check}
 }
 
 // Checked returns a view of f for a reader whose bytes failed their check. Blocks of
@@ -90,52 +90,52 @@ func (f *File) readRemote(p []byte, shard int, at int64, without []int) error {
 }
 
 // gatherRemote reads n bytes at at from need shards elsewhere. It asks that many at first,
-// and all of them once one fails or is slow, and takes the first answers.
+// and all of them once one fails or is slow, and takes the first responses.
 func (f *File) gatherRemote(n int, at int64, need int, without []int) (got map[int][]byte, failed []error) {
-	type answer struct {
+	type response struct {
 		shard int
 		b     []byte
 		err   error
 	}
-	var ask []int
+	var candidates []int
 	for i, s := range f.shards {
 		if s == nil && f.isRemote(i, without) {
-			ask = append(ask, i)
+			candidates = append(candidates, i)
 		}
 	}
-	if len(ask) < need {
+	if len(candidates) < need {
 		return nil, nil
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
-	answers := make(chan answer, len(ask))
+	responses := make(chan response, len(candidates))
 	asked, heard := 0, 0
 	defer func() {
 		cancel()
 		for ; heard < asked; heard++ {
-			<-answers
+			<-responses
 		}
 	}()
 	slow := time.NewTimer(hedgeAfter)
 	defer slow.Stop()
 	got = map[int][]byte{}
 	for most := need; ; {
-		for ; asked < min(most, len(ask)); asked++ {
+		for ; asked < min(most, len(candidates)); asked++ {
 			go func(shard int) {
 				b := make([]byte, n)
-				answers <- answer{shard, b, f.remote.ReadShard(ctx, b, shard, at, f.check)}
-			}(ask[asked])
+				responses <- response{shard, b, f.remote.ReadShard(ctx, b, shard, at, f.check)}
+			}(candidates[asked])
 		}
 		if len(got) == need || heard == asked {
 			return got, failed
 		}
 		select {
 		case <-slow.C:
-			most = len(ask)
-		case a := <-answers:
+			most = len(candidates)
+		case a := <-responses:
 			if heard++; a.err == nil {
 				got[a.shard] = a.b
 			} else {
-				most, failed = len(ask), append(failed, a.err)
+				most, failed = len(candidates), append(failed, a.err)
 			}
 		}
 	}

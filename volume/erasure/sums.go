@@ -209,9 +209,9 @@ func (s *Sums) Span(shard int, n int64) (from, to int64) {
 	return n * s.block, min((n+1)*s.block, s.sizes[shard])
 }
 
-// CheckBlock reads block n of a shard, MiB by MiB, and compares it with its checksum. pace, which
+// CheckBlock reads block n of a shard, MiB by MiB, and compares it with its checksum. throttle, which
 // may be nil, is called after each, and its error ends the reading.
-func (s *Sums) CheckBlock(f io.ReaderAt, shard int, n int64, pace func(n int) error) (bool, error) {
+func (s *Sums) CheckBlock(f io.ReaderAt, shard int, n int64, throttle func(n int) error) (bool, error) {
 	sum := uint32(0)
 	at, end := s.Span(shard, n)
 	for buf := make([]byte, min(smallBlock, end-at)); at < end; {
@@ -221,8 +221,8 @@ func (s *Sums) CheckBlock(f io.ReaderAt, shard int, n int64, pace func(n int) er
 		}
 		sum = crc32.Update(sum, castagnoli, p)
 		at += int64(len(p))
-		if pace != nil {
-			if err := pace(len(p)); err != nil {
+		if throttle != nil {
+			if err := throttle(len(p)); err != nil {
 				return false, err
 			}
 		}

@@ -138,7 +138,7 @@ func (v *Volume) Sync() (durable int64, err error) {
 
 func (v *Volume) syncAppended() (int64, error) {
 	v.mu.Lock()
-	end, cuts, durable := v.end, v.truncations, v.durable
+	end, truncations, durable := v.end, v.truncations, v.durable
 	v.mu.Unlock()
 	if durable == end { // with sync "os" it always is
 		return durable, nil
@@ -151,7 +151,7 @@ func (v *Volume) syncAppended() (int64, error) {
 	if err := v.Failed(); err != nil { // the sync of .idx failed meanwhile, and the failure was noted with less durable
 		return v.durable, err
 	}
-	if v.truncations == cuts {
+	if v.truncations == truncations {
 		v.durable = max(v.durable, end)
 	}
 	return v.durable, nil

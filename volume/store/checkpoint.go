@@ -155,7 +155,7 @@ func (v *Volume) nextCheckpoint(end int64) (*format.Checkpoint, error) {
 		Volume: v.id, Copy: v.copy, Super: v.super.Encode(), Durable: min(v.durable, end), Committed: v.committed,
 		Rows: v.idxSynced / format.RowSize, Appended: v.lastPublishedTime, Boot: v.boot, Sums: v.sumsAtLocked(v.committed, v.committedSum),
 	}
-	if c.Committed > c.Durable { // published while it was about to be cut
+	if c.Committed > c.Durable { // published while it was about to be truncated
 		return nil, fmt.Errorf("%w: checkpoint of volume %d: %d bytes are committed, but only %d would be kept", volume.ErrStale, v.id, c.Committed, c.Durable)
 	}
 	return c, nil

@@ -35,8 +35,8 @@ func (s *Store) Close() error {
 	return errors.Join(errs...)
 }
 
-// closeLimit is how long Close waits for a volume, or an order, before it looks
-// whether the disk answers at all.
+// closeLimit is how long Close waits for a volume, or an operation, before it checks
+// whether the disk responds at all.
 const closeLimit = 2 * time.Second
 
 // closeDir closes the volumes of a directory and releases it. If the disk hangs it

@@ -25,7 +25,7 @@ func isSameCompaction(a, b Compaction) bool {
 const (
 	maxTailLeft     = 1 << 20 // bytes that may be left for FinishCompaction
 	tailRounds      = 8       // passes at most, each over what was appended during the one before
-	throttledRounds = 2       // the first passes, which keep to Options.CompactRate
+	throttledRounds = 2       // the first passes, which obey Options.CompactRate
 	maxClockAhead   = time.Minute
 	maxExpiryGrace  = time.Hour
 )

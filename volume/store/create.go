@@ -17,7 +17,7 @@ import (
 // disk type it picks the one with the most free space per volume. It fails with
 // volume.ErrExists if any file of that volume is here, served or set aside (rule R6),
 // with volume.ErrNoSpace if no directory has a slot and free space, and with
-// volume.ErrUnavailable if the disk does not answer. Nothing is created then.
+// volume.ErrUnavailable if the disk does not respond. Nothing is created then.
 func (s *Store) Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*Volume, error) {
 	return s.createEmpty(id, spec, copy, false)
 }
@@ -130,7 +130,7 @@ func (s *Store) Avoid(dirs []string) {
 }
 
 // checkAbsent checks that there is no file at base and, unless the new copy goes beside another
-// one, nothing of the volume in the store. It does not look into other directories again,
+// one, nothing of the volume in the store. It does not read other directories again,
 // as one of them may hang.
 func (s *Store) checkAbsent(id volume.ID, base string, beside bool) error {
 	s.mu.Lock()

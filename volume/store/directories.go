@@ -24,7 +24,7 @@ func (s *Store) directories() []*volumedir.Dir {
 	return append([]*volumedir.Dir(nil), s.dirs...)
 }
 
-// addDir lists a directory. One whose disk hangs may be looking at the others meanwhile.
+// addDir lists a directory. One whose disk hangs may be checking the others meanwhile.
 func (s *Store) addDir(d *volumedir.Dir) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,7 +32,7 @@ func (s *Store) addDir(d *volumedir.Dir) {
 }
 
 // dirOpening is a directory that is being opened and read. If its disk hangs this
-// goes on until the disk answers, and nobody waits for it.
+// goes on until the disk responds, and nobody waits for it.
 type dirOpening struct {
 	opened   chan struct{}  // closed when the directory is open, or could not be opened
 	done     chan struct{}  // closed when its volumes were read, too
@@ -143,7 +143,7 @@ func (s *Store) awaitDir(ctx context.Context, i int, changed func(found []Served
 }
 
 // retryDir takes the i-th directory into use if it has its marker by now, or once its
-// disk answers, and returns the volumes that are served from it. It never makes the
+// disk responds, and returns the volumes that are served from it. It never makes the
 // directory or the marker: only a start does, for a directory that was never used.
 // news reports whether Disks returns something new.
 func (s *Store) retryDir(i int, was *volumedir.Dir) (served []Served, changed bool) {
@@ -195,16 +195,16 @@ func (s *Store) replaceDir(i int, d *volumedir.Dir) bool {
 	return !s.closed
 }
 
-// Watch looks at every directory until ctx ends: whether it is still there,
-// answers in time, accepts a write, and how much space it has. It calls changed after
+// Watch checks every directory until ctx ends: whether it is still there,
+// responds in time, accepts a write, and how much space it has. It calls changed after
 // the results of Disks or Reach have changed, and once more a while later if a
 // directory is fenced. It also writes back files that were removed while in use. A
 // directory that is well again is used again. One that was missing at Open is
 // taken into use once it is there with its marker: changed then gets the volumes
 // that it brought.
 //
-// When ctx ends a look that hangs is not waited for long. It ends when the disk
-// answers.
+// When ctx ends a check that hangs is not waited for long. It ends when the disk
+// responds.
 func (s *Store) Watch(ctx context.Context, changed func(found []Served)) {
 	var all sync.WaitGroup
 	defer all.Wait()

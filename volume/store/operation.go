@@ -8,25 +8,25 @@ import (
 	"weedd/volume/store/volumedir"
 )
 
-// operationLimit is how long an order is waited for. By then a disk that hangs is
-// fenced, so the next order goes elsewhere.
+// operationLimit is how long an operation is waited for. By then a disk that hangs is
+// fenced, so the next operation goes elsewhere.
 const operationLimit = 5 * time.Second
 
 // operation is one operation that creates, adopts, moves or removes the files of a volume.
-// Only one runs at a time for each volume; a disk that never answers does not delay
-// orders for other volumes.
+// Only one runs at a time for each volume; a disk that never responds does not delay
+// operations for other volumes.
 type operation struct {
 	done chan struct{} // closed when it has ended
 	// Guarded by Store.mu.
 	dir       *volumedir.Dir // where it makes files; nil if it makes none
 	admitted  bool           // what it makes is part of the store
-	abandoned bool           // abandoned: nobody waits for it, and what it makes must not become part of the store
+	abandoned bool           // nobody waits for it, and what it makes must not become part of the store
 }
 
-// errAbandoned says that an order was abandoned before its disk answered.
+// errAbandoned says that an operation was abandoned before its disk responded.
 var errAbandoned = fmt.Errorf("%w: the disk did not answer within %v", volume.ErrUnavailable, operationLimit)
 
-// beginOperation waits until no other order for the volume is running, for operationLimit at
+// beginOperation waits until no other operation for the volume is running, for operationLimit at
 // most; the caller must call end.
 func (s *Store) beginOperation(id volume.ID) (*operation, error) {
 	limit := time.NewTimer(operationLimit)
@@ -56,9 +56,9 @@ func (s *Store) endOperation(id volume.ID, o *operation) {
 	close(o.done)
 }
 
-// runOperation runs f as the only order for a volume, and waits for it for operationLimit at
+// runOperation runs f as the only operation for a volume, and waits for it for operationLimit at
 // most. After that it returns volume.ErrUnavailable, and f goes on until the disk
-// answers; f must then not add anything to the store.
+// responds; f must then not add anything to the store.
 func (s *Store) runOperation(id volume.ID, f func(*operation) error) error {
 	o, err := s.beginOperation(id)
 	if err != nil {

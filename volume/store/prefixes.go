@@ -29,7 +29,7 @@ func (list prefixes) with(p Prefix) prefixes {
 	return append(list[max(0, len(list)+1-maxPrefixes):], p)
 }
 
-// truncated removes the prefixes that a log no longer has after a cut to end.
+// truncated removes the prefixes that a log no longer has after a truncation to end.
 func (list prefixes) truncated(revision uint16, end int64) prefixes {
 	return slices.DeleteFunc(list, func(p Prefix) bool { return uint16(p.Generation) == revision && p.Length > end })
 }

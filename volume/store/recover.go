@@ -243,7 +243,7 @@ func (r *recovery) enterRecord(row format.Row) {
 }
 
 // handleBadRecord decides what a bad record at pos, or the end of the file, means. Bytes
-// that are known to have been durable are never cut: damage there is for
+// that are known to have been durable are never truncated: damage there is for
 // another copy to repair.
 func (r *recovery) handleBadRecord(err error) error {
 	if errors.Is(err, format.ErrEnd) && r.pos >= r.ckpt.Durable {
@@ -334,7 +334,7 @@ func (r *recovery) trimToTrusted() error {
 	return nil
 }
 
-// truncateIfLonger cuts f to size and reports whether it was longer.
+// truncateIfLonger truncates f to size and reports whether it was longer.
 func truncateIfLonger(f vfs.File, size int64) (bool, error) {
 	now, err := f.Size()
 	if err != nil || now <= size {

@@ -12,7 +12,7 @@ import (
 // Remove deletes the files of one copy, by order. If the copy here has another id
 // nothing is done and the error is volume.ErrStale. The error is
 // volume.ErrNoVolume if there is no copy, and volume.ErrUnavailable if the disk
-// does not answer: the files may then be deleted later.
+// does not respond: the files may then be deleted later.
 func (s *Store) Remove(id volume.ID, copy volume.CopyID) error {
 	if err := s.removeCopy(id, copy, "", nil); err != nil {
 		return fmt.Errorf("remove copy %s of volume %d: %w", copy, id, err)
@@ -90,7 +90,7 @@ func (s *Store) removeCopyNow(id volume.ID, copy volume.CopyID, reason string, o
 	return err
 }
 
-// findCopy looks for a copy among those served and those set aside. withForeign says
+// findCopy searches for a copy among those served and those set aside. withForeign says
 // whether files that are not ours count: they may be moved, but never deleted.
 func (s *Store) findCopy(id volume.ID, copy volume.CopyID, withForeign bool) (d *volumedir.Dir, base string, v Served, err error) {
 	s.mu.Lock()

@@ -124,7 +124,7 @@ func (v *Volume) repairRow(number int64, row format.Row) error {
 }
 
 // isIndexed reports whether the index has the record of row, or a later one of its
-// key. With mend it adds the record if it is missing.
+// key. With add it adds the record if it is missing.
 func (v *Volume) isIndexed(f *reader.Files, row format.Row, add bool) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -88,7 +88,7 @@ var errReplaced = fmt.Errorf("%w: a compaction has replaced the files", volume.E
 
 // Scrub reads every published record from where the last pass was interrupted.
 // It verifies the record, its row in .idx, its place in the index in memory, and
-// each whole MiB against the sum that was kept when it was appended. Damage in
+// each whole MiB against the sum that was recorded when it was appended. Damage in
 // .dat is repaired from another copy, damage in an index from .dat. Scrub may be
 // called at any time, by one goroutine. If a compaction replaces the files the
 // pass starts over (volume.ErrStale).
@@ -423,7 +423,7 @@ type patch struct {
 }
 
 // blockMatches compares the sum of the bytes up to end, which is the end of a block
-// or of everything, with the one that was kept. Patches stand in for the bytes on disk.
+// or of everything, with the one that was recorded. Patches stand in for the bytes on disk.
 func (s *scrubPass) blockMatches(block, end int64, patches ...patch) (bool, error) {
 	from := block * format.SumBlock
 	before, want := uint32(0), s.sums.Last

@@ -75,16 +75,18 @@ func closeFiles(v Served) error {
 }
 
 // Served returns the volume of either kind that is served under an id, or volume.ErrNoVolume.
-func (s *Store) Served(id volume.ID) (Served, error) { return lookUp[Served](s, id) }
+func (s *Store) Served(id volume.ID) (Served, error) { return servedAs[Served](s, id) }
 
 // Volume returns the copy of ours that is served under an id, or volume.ErrNoVolume.
-func (s *Store) Volume(id volume.ID) (*Volume, error) { return lookUp[*Volume](s, id) }
+func (s *Store) Volume(id volume.ID) (*Volume, error) { return servedAs[*Volume](s, id) }
 
 // Foreign returns the foreign volume that is served under an id, or volume.ErrNoVolume.
-func (s *Store) Foreign(id volume.ID) (*foreign.Volume, error) { return lookUp[*foreign.Volume](s, id) }
+func (s *Store) Foreign(id volume.ID) (*foreign.Volume, error) {
+	return servedAs[*foreign.Volume](s, id)
+}
 
-// lookUp returns the volume that is served under an id, if it is a T.
-func lookUp[T Served](s *Store, id volume.ID) (T, error) {
+// servedAs returns the volume that is served under an id, if it is a T.
+func servedAs[T Served](s *Store, id volume.ID) (T, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v, ok := s.volumes[id].(T)

@@ -20,7 +20,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// CodingState says how the beginning of a copy's .dat is kept. The zero value is that of a
+// CodingState says how the prefix of a copy's .dat is stored. The zero value is that of a
 // copy without shards.
 type CodingState struct {
 	End          int64  // how many bytes of .dat, from its start, are in shards
@@ -29,7 +29,7 @@ type CodingState struct {
 	Here         uint32 // those of them that it has
 	Length       int64  // of each shard
 	Revision     uint16 // of the .dat that they were made of
-	Whole        bool   // the beginning is still in .dat as well
+	Whole        bool   // the prefix is still in .dat as well
 }
 
 // Seed is what a new copy needs from a copy that has shards, besides the shards and index
@@ -43,7 +43,7 @@ type Seed struct {
 // shardState is a volume's state for its own shards.
 type shardState struct {
 	mu            iolock.Mutex                   // held by Code, Shed, Restore, Uncode and Switch; taken before checkpointMu
-	journal       vfs.File                       // .ecj, while the beginning is only in shards; guarded by idxMu
+	journal       vfs.File                       // .ecj, while the prefix is only in shards; guarded by idxMu
 	othersDeleted []byte                         // keys that another program has deleted, as in .wecj; guarded by idxMu
 	shards        atomic.Pointer[datfile.Shards] // nil for most copies
 	lost          atomic.Pointer[lostFiles]      // see FindLost
@@ -64,7 +64,7 @@ func (v *Volume) shardOptions() datfile.ShardOptions {
 	}
 }
 
-// Coding returns how the beginning of .dat is kept.
+// Coding returns how the prefix of .dat is stored.
 func (v *Volume) Coding() CodingState {
 	k := v.coding.shards.Load()
 	if !k.Usable() {
@@ -76,13 +76,13 @@ func (v *Volume) Coding() CodingState {
 	}
 }
 
-// isWhole reports whether .dat still has its beginning.
+// isWhole reports whether .dat still has its prefix.
 func (v *Volume) isWhole() bool { return v.dat().Prefix() == nil }
 
-// Code makes the copy keep exactly the shards in keep, of the first c.End bytes of .dat,
+// Code makes the copy store exactly the shards in assigned, of the first c.End bytes of .dat,
 // which must be committed. Missing shards are made next to .dat: these bytes are read once
-// and checked against their checksums, and what was written is read back. pace, if it is not
-// nil, is called before each piece. Then shards that are not in keep are removed. When Code
+// and checked against their checksums, and what was written is read back. throttle, if it is not
+// nil, is called before each piece. Then shards that are not in assigned are removed. When Code
 // returns nil all of this is durable, and nothing else has changed.
 //
 // After an error no shards are left that were not there before. The error is a
@@ -186,7 +186,7 @@ func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint3
 	return errors.Join(err, v.Location().RemoveShards(missing))
 }
 
-// removeSurplusShards removes the shards that are not in keep, as other copies have them. Once
+// removeSurplusShards removes the shards that are not in assigned, as other copies have them. Once
 // the new mark is durable they no longer count; the next start removes any file that is
 // left.
 func (v *Volume) removeSurplusShards(assigned uint32) error {

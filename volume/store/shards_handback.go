@@ -15,7 +15,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// While the beginning of .dat is only in shards, the files that SeaweedFS needs to read
+// While the prefix of .dat is only in shards, the files that SeaweedFS needs to read
 // shards are kept next to them, in case the disk is handed back to SeaweedFS. .ecx lists
 // what was live at the end of the shards, .ecj the keys deleted or overwritten since,
 // .ecsum has the checksums of all shards, and .vif the shard counts. .ecx is created last

@@ -20,8 +20,8 @@ type lostFile struct {
 	offset int64
 }
 
-// FindLost looks for the files that a rewrite has marked as lost. Only a compaction writes
-// such marks, so it looks once in each generation, when the copy has all that the
+// FindLost searches for the files that a rewrite has marked as lost. Only a compaction writes
+// such marks, so it searches once in each generation, when the copy has all that the
 // generation began with. It reads only the records that have the size of a mark.
 func (v *Volume) FindLost() error {
 	v.mu.Lock()

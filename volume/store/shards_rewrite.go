@@ -25,9 +25,9 @@ type rewriter struct {
 	walker format.Walker
 }
 
-// newRewriter returns nil for a copy that has all of .dat. gone are the shards that are not
+// newRewriter returns nil for a copy that has all of .dat. skip are the shards that are not
 // waited for.
-func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
+func newRewriter(v *Volume, skip uint32) (*rewriter, error) {
 	k := v.dat().Prefix()
 	if k == nil {
 		return nil, nil
@@ -39,7 +39,7 @@ func newRewriter(v *Volume, gone uint32) (*rewriter, error) {
 	case sum != k.RowsSum:
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
-	r := &rewriter{v: v, prefix: k, shards: erasure.Salvage{File: k.WithRemote(context.Background()), Skip: gone}}
+	r := &rewriter{v: v, prefix: k, shards: erasure.Salvage{File: k.WithRemote(context.Background()), Skip: skip}}
 	r.walker = format.Walker{F: r, Version: needle.V3, Size: k.End()}
 	return r, nil
 }
@@ -136,7 +136,7 @@ func decodeProven(n *needle.Needle, row format.Row, rec []byte) bool {
 }
 
 // removeOldShards removes the shards of the generation before, and the log that followed them,
-// once the files of a rewrite are in place. The mark goes last.
+// once the files of a rewrite are in place. The mark is removed last.
 func (v *Volume) removeOldShards() error {
 	if m, err := format.ReadShardMark(v.opts.FS, v.base, v.id, v.copy); m == nil && err == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// A new copy of a volume whose beginning is in shards starts where the shards end. It
+// A new copy of a volume whose prefix is in shards starts where the shards end. It
 // gets the rest like any joining copy.
 
 // Source is what CreateFromShards reads from other nodes.
@@ -132,7 +132,7 @@ func (g *seededCopy) write(ctx context.Context, spec volume.Spec) error {
 	if err := vfs.Replace(fs, g.base+format.ExtShardMark, begun.Encode()); err != nil {
 		return err
 	}
-	// The beginning of the log is a hole, as if it had been shed.
+	// The prefix of the log is a hole, as if it had been shed.
 	if err := g.writeFile(format.ExtLog, func(f vfs.File) error {
 		if err := checkCanPunch(f); err != nil {
 			return err
@@ -170,7 +170,7 @@ func (g *seededCopy) writeFile(ext string, write func(vfs.File) error) (err erro
 	return f.Sync()
 }
 
-// writeShards makes the shards. Each block must have the checksum that was kept for it.
+// writeShards makes the shards. Each block must have the checksum that was recorded for it.
 func (g *seededCopy) writeShards(ctx context.Context) (err error) {
 	all, err := erasure.Open(erasure.Options{FS: g.s.opts.FS, Layout: g.mark.Layout(g.s.opts.Small), Sums: g.mark.Sums, Far: true})
 	if err != nil {

@@ -21,7 +21,7 @@ const restoreSync = 4 << 20
 
 // Shed frees the space of the part of .dat that is in shards. From then on, reads get
 // that part from the shards, here or on other nodes. All shards that this copy has to
-// keep must be here. Called again, it finishes what an error left undone.
+// store must be here. Called again, it finishes what an error left undone.
 func (v *Volume) Shed() error {
 	_, done := v.lockShards(context.Background())
 	defer done()
@@ -51,7 +51,7 @@ func (v *Volume) shedPrefix() error {
 	return v.releasePrefix(k)
 }
 
-// releasePrefix leaves the beginning of .dat to the shards. It renames the file before it
+// releasePrefix leaves the prefix of .dat to the shards. It renames the file before it
 // frees any space.
 func (v *Volume) releasePrefix(k *datfile.Shards) error {
 	if err := v.renameDat(format.ExtDat, format.ExtLog); err != nil {
@@ -92,7 +92,7 @@ func (v *Volume) renameDat(from, to string) error {
 		return err
 	case before && after:
 		return fmt.Errorf("%w: both %s%s and %s; another program has created one of them", volume.ErrExists, v.base, from, to)
-	case !before && !after: // it is being written back, see putback.go
+	case !before && !after: // it is being written back, see writeback.go
 		return fmt.Errorf("%w: %s%s was removed", volume.ErrUnavailable, v.base, from)
 	case before:
 		v.checkpointMu.Lock() // OpenSnapshot tries one name after the other
@@ -106,7 +106,7 @@ func (v *Volume) renameDat(from, to string) error {
 }
 
 // Restore writes back into .dat the part that was shed, and checks each MiB against its
-// checksum. pace, if it is not nil, is called before each. After an error nothing has
+// checksum. throttle, if it is not nil, is called before each. After an error nothing has
 // changed. The shards stay.
 func (v *Volume) Restore(ctx context.Context, throttle func(n int) error) error {
 	ctx, done := v.lockShards(ctx)
@@ -150,7 +150,7 @@ func (v *Volume) restorePrefix(ctx context.Context, throttle func(n int) error) 
 	return nil
 }
 
-// writePrefixBack durably writes the beginning of .dat back.
+// writePrefixBack durably writes the prefix of .dat back.
 func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, k *datfile.Shards, throttle func(n int) error) error {
 	from := &prefixVerifier{ctx: ctx, v: v, dat: d, sums: k.Checkpoint.Sums, throttle: throttle}
 	for at, synced := int64(0), int64(0); at < k.End(); {

@@ -12,7 +12,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// prefixVerifier reads the beginning of .dat and checks each MiB against its checksum.
+// prefixVerifier reads the prefix of .dat and checks each MiB against its checksum.
 type prefixVerifier struct {
 	ctx      context.Context
 	v        *Volume

@@ -10,27 +10,27 @@
 //
 // A Store is safe for concurrent use; so are its volumes, within the limits that
 // type Volume states. No call leaves a goroutine behind when it returns, unless a
-// disk does not answer.
+// disk does not respond.
 //
 // # Files of this package
 //
-//   - Directories: store.go and dir.go open them, watch.go and late.go track their
-//     health, and reserve.go keeps spare disk space. readonlydisk.go is for disks that
-//     are read-only at the start.
-//   - Creating and removing copies: create.go, order.go, beside.go and ledger.go.
-//   - One copy: volume.go has the type, append.go writes, read.go reads (with hot.go
-//     and long.go), and snapshot.go gives a stable view.
-//   - The index in memory: index.go, chunk.go and image.go.
-//   - File formats: files.go, vif.go, replicate.go, sums.go and walk.go.
-//   - Crashes and damage: recover.go, damaged.go, fail.go, revive.go, scrub.go and putback.go.
-//   - Compaction: compact.go builds the new files, switch.go puts them in place.
-//   - foreign.go and apart.go read SeaweedFS's volumes as they are.
-//   - adopt*.go turn those volumes into copies of ours: they survey, merge or decode
-//     them, and set aside the files that are left over.
-//   - shards_*.go handle erasure coding: shards_foreign*.go for SeaweedFS's shards,
-//     the others for the shards of our own copies.
-//   - offline*.go work on a directory without a Store: inspect, check, fix, export
-//     and import.
+//   - The Store: store.go has the type, served.go finds volumes in it, directories.go takes
+//     directories into use, load.go and open.go read them, and close.go ends it all.
+//   - Creating and removing copies: create.go, remove.go, beside.go and adopt.go. operation.go
+//     runs one of these at a time for each volume.
+//   - One copy: volume.go has the type. append.go, truncate.go and epochs.go change it, and
+//     checkpoint.go and image.go record its state. read.go, rows.go and snapshot.go read it.
+//   - Crashes and failing disks: recover.go, fail.go, revive.go, frozen.go, rescue.go and
+//     writeback.go.
+//   - Damage: scrub.go and scrub_foreign.go find it, and repair.go repairs it.
+//   - Compaction: compact.go and compact_build.go build the new files, switch.go puts them in place.
+//   - shards_*.go store the prefix of a copy in shards.
+//
+// # Packages below this one
+//
+// format, index, datfile, reader and snapshot are what all kinds of volumes share. volumedir is one
+// directory, and ledger the node's list of copies. foreign has SeaweedFS's volumes, which a Store
+// serves next to ours, and offline has the tools that need no Store.
 package store
 
 import (
@@ -63,7 +63,7 @@ const (
 	SyncOS    SyncMode = "os"    // immediately: the page cache is trusted
 )
 
-// Dir describes a directory to keep volumes in.
+// Dir describes a directory to store volumes in.
 type Dir = volumedir.Config
 
 // Options are what Open needs. FS, Dirs, Log and Now must be set.
@@ -97,7 +97,7 @@ type Options struct {
 type Store struct {
 	opts        Options
 	syncs       *prometheus.HistogramVec       // how long fsyncs took, by directory
-	hungAtStart map[*volumedir.Dir]*dirOpening // directories whose disks did not answer during Open; not changed afterwards
+	hungAtStart map[*volumedir.Dir]*dirOpening // directories whose disks did not respond during Open; not changed afterwards
 
 	chooseMu iolock.Mutex // held while a directory is chosen for a new volume; taken before mu
 
@@ -123,7 +123,7 @@ type aside struct {
 	path     string // for display
 	reason   string
 	only     int  // number of files and deletions that exist nowhere else
-	bare     bool // see errBareIndex
+	bare     bool // see foreign.ErrBareIndex
 }
 
 // movedAside describes a folder of d into which files were moved.
@@ -134,7 +134,7 @@ func movedAside(d *volumedir.Dir, f volumedir.AsideFolder) aside {
 // Open opens every volume in every directory. A volume that cannot be trusted is set
 // aside; a directory that cannot be used is listed by Disks with the reason. Neither
 // makes Open fail, unless no directory at all can be used, or descriptors run out. Open
-// does not wait for a disk that does not answer: Watch takes it into use once it does.
+// does not wait for a disk that does not respond: Watch takes it into use once it does.
 // An Open that fails leaves nothing open.
 func Open(o Options) (*Store, error) {
 	if o.Sync == "" {

@@ -136,7 +136,7 @@ func (v *Volume) finishSwitch(m *format.CompactionMark) error {
 	if err := v.removeOldShards(); err != nil {
 		return err
 	}
-	// The mark goes before the marker: a mark without a marker would mean that
+	// The mark is removed before the marker: a mark without a marker would mean that
 	// the new files are yet to be put in place.
 	for _, ext := range []string{format.ExtReady, format.ExtCommit} {
 		if err := fs.Remove(base + ext); err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -31,7 +31,7 @@ func (v *Volume) Cut(end int64) error {
 		return err
 	}
 	// The checkpoint comes first: an old one that covers more than is left
-	// would later seem to vouch for other bytes, appended after the cut.
+	// would later seem to vouch for other bytes, appended after the truncation.
 	if v.checkpointDurable > end {
 		if err := v.lowerCheckpoint(end); err != nil {
 			if volumedir.TransientKind(err) != nil || errors.Is(err, volume.ErrStale) {
@@ -50,7 +50,7 @@ func (v *Volume) Cut(end int64) error {
 	return v.truncateDat(end)
 }
 
-// checkTruncateLocked returns why v cannot be cut at end, or nil.
+// checkTruncateLocked returns why v cannot be truncated at end, or nil.
 func (v *Volume) checkTruncateLocked(end int64) error {
 	boundary := v.committed
 	for _, r := range v.pending {
@@ -85,7 +85,7 @@ func (v *Volume) shrinkLocked(end int64) {
 	v.prefixes = v.prefixes.truncated(v.super.Revision, end)
 }
 
-// truncateDat durably cuts .dat to end. By then the checkpoint covers no more than
+// truncateDat durably truncates .dat to end. By then the checkpoint covers no more than
 // that.
 func (v *Volume) truncateDat(end int64) error {
 	if err := v.dat().Truncate(end); err != nil {
@@ -100,12 +100,12 @@ func (v *Volume) truncateDat(end int64) error {
 	return nil
 }
 
-// A follower cuts records that its primary does not have (rule R11). Nobody was told of them,
+// A follower truncates records that its primary does not have (rule R11). Nobody was told of them,
 // unless a restored host has misled everybody, so they are kept for a while (rule R25). Each
 // tail is the .dat of a small volume in a folder of its own, from which weedd volume export
 // reads.
 
-// KeepTail saves the records from an offset on, before they are cut. If it cannot, it only logs
+// KeepTail saves the records from an offset on, before they are truncated. If it cannot, it only logs
 // that: a full disk must not keep a copy from following.
 func (v *Volume) KeepTail(from int64) {
 	path, err := v.saveTailFile(from)

@@ -67,7 +67,7 @@ type Volume struct {
 	trusted format.TrustedLengths // of a copy that failed in an earlier run
 
 	compactionMu  iolock.Mutex     // held while new files are built, made ready, put in place or removed; taken before checkpointMu
-	build         *compactionBuild // guarded by work
+	build         *compactionBuild // guarded by compactionMu
 	buildProgress atomic.Int64     // bytes of .dat that the build has processed
 
 	image  imageState
@@ -78,7 +78,7 @@ type Volume struct {
 	checkpointDurable   int64        // durable length of the checkpoint on disk
 	checkpointCommitted int64        // committed length of that checkpoint; 0: Close must write a new one
 	idxSynced           int64        // bytes of .idx that are on disk
-	boot                uint64       // see checkpoint.Boot; Append reads it, too
+	boot                uint64       // see format.Checkpoint.Boot; Append reads it, too
 
 	datSync iolock.Mutex // held while .dat is synced; taken before mu
 	idxSync iolock.Mutex // the same for .idx
@@ -98,7 +98,7 @@ type Volume struct {
 	lastIssuedTime    uint64 // last append time given out
 	pending           []pendingRow
 	pendingByKey      map[volume.Key]format.Row // of pending records
-	unflushedRows     []byte                    // unflushedRows of published records, not yet in .idx
+	unflushedRows     []byte                    // of published records, not yet in .idx
 	epochs            []volume.EpochStart       // never changed in place
 	skippedEpochs     int                       // entries of earlier generations in front of them in .wcopy
 	prefixes          prefixes                  // of this log, and of those that compactions have replaced

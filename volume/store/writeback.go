@@ -20,7 +20,7 @@ import (
 // start. These may be the last good bytes of the volume, so they are written back under
 // their names. That needs neither another copy nor a master.
 
-// fileCheckEvery is how often the files of all copies are looked for.
+// fileCheckEvery is how often the files of all copies are checked.
 const fileCheckEvery = 2 * time.Second
 
 // fileGuard puts the files of a Store's copies back.
@@ -29,7 +29,7 @@ type fileGuard struct {
 	store *Store
 }
 
-// run looks after the copies in d until ctx ends, and calls changed when their Reach has
+// run guards the copies in d until ctx ends, and calls changed when their Reach has
 // changed. It does not wait for a disk that hangs.
 func (k fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 	for pause := fileCheckEvery; ; {
@@ -52,7 +52,7 @@ func (k fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 	}
 }
 
-// checkAll looks at all copies in d first, so that reports tell of all trouble while the
+// checkAll checks all copies in d first, so that reports tell of all trouble while the
 // first files are copied. It reports whether all is well afterwards.
 func (k fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func()) (ok bool) {
 	var incomplete []*Volume
@@ -103,7 +103,7 @@ func (k fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
 }
 
 // findMissing returns the names of the files that v has lost, and notes them for Reach. It also
-// starts the repair of files that were cut short.
+// starts the repair of files that were truncated.
 func (k fileGuard) findMissing(v *Volume) (names []string) {
 	for _, f := range k.orphans(v) {
 		names = append(names, filepath.Base(f.Path()))
@@ -133,8 +133,8 @@ func (k fileGuard) findMissing(v *Volume) (names []string) {
 	return names
 }
 
-// checkLengths finds files that another program has cut short. Their bytes are gone. Shards
-// and .idx are repaired as after a scrub. A copy whose .dat was cut has failed.
+// checkLengths finds files that another program has truncated. Their bytes are gone. Shards
+// and .idx are repaired as after a scrub. A copy whose .dat was truncated has failed.
 func (k fileGuard) checkLengths(v *Volume) {
 	v.mu.Lock()
 	files, committed := v.files.Load(), v.committed
@@ -212,8 +212,8 @@ func (k fileGuard) writeBack(ctx context.Context, v *Volume) error {
 	log, _, _ := k.heldFiles(v)
 	for _, f := range k.orphans(v) {
 		from, path := int64(0), f.Path()
-		if head := v.dat().Prefix(); head != nil && f == log {
-			from = head.End()
+		if prefix := v.dat().Prefix(); prefix != nil && f == log {
+			from = prefix.End()
 		}
 		size, err := f.Size()
 		if err == nil {

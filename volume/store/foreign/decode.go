@@ -13,7 +13,7 @@ import (
 	"weedd/volume/store/reader"
 )
 
-// Decoding reads the files of a volume that SeaweedFS has erasure-coded, so that Adopt can
+// Decoding reads the files of a volume that SeaweedFS has erasure-coded, so that an adoption can
 // make a volume of ours from them. Not safe for concurrent use.
 type Decoding struct {
 	v *Volume

@@ -64,7 +64,7 @@ func (e *MergeError) Is(target error) bool { return target == volume.ErrExists }
 // Merge joins surveys of copies of one volume, each sorted by key, into the rows of one
 // volume, sorted by key (rule R16). The newest append time wins, deletions included; if
 // the times do not decide, the file is kept. Among equal bodies, the first source wins.
-// kept lists the keys that some source lacks, or has deleted at an unknown or equal time.
+// doubtful lists the keys that some source lacks, or has deleted at an unknown or equal time.
 // These files may have been deleted and now come back, so they should be reported.
 //
 // It fails with a *MergeError if a key has two cookies, or two contents and no

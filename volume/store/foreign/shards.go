@@ -228,7 +228,7 @@ func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
 
 // findShardsAt returns which of n shards are at base, of the encoder's run encoded,
 // and whether an index is. On a disk that fails, or on another disk that does
-// not answer, it finds nothing: the other shards may be enough.
+// not respond, it finds nothing: the other shards may be enough.
 func (v *Volume) findShardsAt(base string, encoded int64, n int) (there []bool, hasIndex bool) {
 	type found struct {
 		there    []bool

@@ -21,7 +21,7 @@ type Checkpoint struct {
 	Super     [SuperBlockSize]byte
 	Durable   int64  // bytes of .dat on disk
 	Committed int64  // bytes of .dat published
-	Rows      int64  // Rows of .idx on disk; they describe what is committed
+	Rows      int64  // rows of .idx on disk; they describe what is committed
 	Appended  uint64 // append time of the last committed record
 	Boot      uint64 // not 0: later appends were not synced; identifies the host's boot at that time
 	Sums      Sums   // of the committed bytes

@@ -46,9 +46,9 @@ func AppendEpoch(b []byte, e volume.EpochStart) []byte {
 	return AppendChecksum(b, from)
 }
 
-// DecodeCopyFile reads a copy file. An incomplete last entry is ignored: the
+// decodeCopyFile reads a copy file. An incomplete last entry is ignored: the
 // machine stopped while it was being appended, so nobody was told of it.
-func DecodeCopyFile(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart, error) {
+func decodeCopyFile(b []byte, id volume.ID) (volume.CopyID, []volume.EpochStart, error) {
 	if len(b) < CopyHeaderSize || string(b[:8]) != copyMagic || !EndsWithChecksum(b[:CopyHeaderSize]) {
 		return 0, nil, errors.New("copy file: header fails its checksum")
 	}
@@ -86,7 +86,7 @@ func ReadCopyFile(fs vfs.FS, base string, id volume.ID) (volume.CopyID, []volume
 	if err != nil {
 		return 0, nil, err
 	}
-	return DecodeCopyFile(b, id)
+	return decodeCopyFile(b, id)
 }
 
 // CurrentEpochs returns the entries of a copy file that belong to the .dat of this revision, and

@@ -17,11 +17,11 @@ func FuzzDecodeCopy(f *testing.F) {
 	f.Add(EncodeCopyFile(7, 70, []volume.EpochStart{{Epoch: 1, Start: 8}, {Epoch: 2, Start: 1 << 34, Generation: 3}}))
 	f.Add(EncodeCopyFile(7, 70, []volume.EpochStart{{Epoch: 1, Start: 8}})[:40])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c, epochs, err := DecodeCopyFile(b, 7)
+		c, epochs, err := decodeCopyFile(b, 7)
 		if err != nil {
 			return
 		}
-		c2, again, err := DecodeCopyFile(EncodeCopyFile(7, c, epochs), 7)
+		c2, again, err := decodeCopyFile(EncodeCopyFile(7, c, epochs), 7)
 		if err != nil || c2 != c || !slices.Equal(again, epochs) {
 			t.Fatalf("%v, was %v: %v", again, epochs, err)
 		}

@@ -32,8 +32,8 @@ const (
 	ExtNote         = ".note"   // SeaweedFS was copying this volume
 	ExtScrub        = ".wscrub" // how far the copy was scrubbed
 	ExtShardIndex   = ".ecx"    // index of the shards, sorted by key
-	ExtShardMark    = ".wcode"  // the beginning of .dat is in shards
-	ExtLog          = ".wlog"   // .dat without that beginning
+	ExtShardMark    = ".wcode"  // the prefix of .dat is in shards
+	ExtLog          = ".wlog"   // .dat without that prefix
 	ExtOtherDeleted = ".wecj"   // keys that another program has deleted from shards
 	ExtDeleted      = ".ecj"    // keys that were deleted from shards
 	ExtShardSums    = ".ecsum"  // checksums of the shards
@@ -83,7 +83,7 @@ func IsShard(name string) bool {
 	return ok && err == nil
 }
 
-// VolumeSuffixes are those of all files that belong to a volume, except the doom
+// VolumeSuffixes are those of all files that belong to a volume, except the removal
 // file. Only a name that consists of the base name and one of them counts:
 // "7.x_4.dat" is not a file of volume 7.
 var VolumeSuffixes = []string{ExtDat, ExtIdx, ExtVif, ExtCopy, ExtCheckpoint, ExtImage, ExtFailure, ExtCommit, ExtNewDat, ExtNewIdx, ExtReady, ExtScrub, ExtNote, ".sdx", ".rdb", ExtShardMark, ExtLog, ExtOtherDeleted, ExtHold}

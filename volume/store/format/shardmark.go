@@ -13,7 +13,7 @@ import (
 )
 
 // ShardMark is the content of .wcode. It says that the files .ec00, .ec01 and so on next
-// to it are shards of the first bytes of this .dat, and holds what Open would otherwise
+// to it are shards of the first bytes of this .dat, and holds what a start would otherwise
 // read from those bytes. It is durable before any shard file is created, and is removed
 // after the last one:
 //
@@ -25,7 +25,7 @@ type ShardMark struct {
 	RowsSum      uint32        // CRC-32C of the rows of .idx that describe what is in shards
 	Checkpoint   Checkpoint    // as of the end of what is in shards
 	Cookieless   []uint32      // offsets / 8 of records without a cookie, rising
-	Sums         *erasure.Sums // nil if keep is 0
+	Sums         *erasure.Sums // nil if Stored is 0
 }
 
 const (
@@ -67,7 +67,7 @@ func appendPart(b, part []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(part))), part...)
 }
 
-// splitPart cuts a part off the front of b: a number n, then n × size bytes.
+// splitPart splits a part off the front of b: a number n, then n × size bytes.
 func splitPart(b []byte, size int) (part, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return nil, nil, false

@@ -141,7 +141,7 @@ func parsePlacement(b json.RawMessage) *volume.Placement {
 	return &p
 }
 
-// parseShards reads into how many shards .dat was cut.
+// parseShards reads into how many shards .dat was split.
 func (v *VolumeInfo) parseShards(b json.RawMessage) {
 	var raw map[string]json.RawMessage
 	if json.Unmarshal(b, &raw) != nil {

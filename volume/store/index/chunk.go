@@ -28,14 +28,13 @@ type chunk struct {
 }
 
 const (
-	chunkMax    = 1024 // entries
-	chunkHeader = 72   // bytes of a chunk without data, pointer and first key in the view not counted
-	chunkPad    = 8
+	chunkMax = 1024 // entries
+	chunkPad = 8
 )
 
-// pack cuts a sorted run into chunks. At the end of the index, where rising
+// pack splits a sorted run into chunks. At the end of the index, where rising
 // keys arrive, all chunks but the last are full. Elsewhere they are of one
-// size, so that there is room in each.
+// size, so that there is space in each.
 func pack(run []entry, last bool) []*chunk {
 	size := chunkMax
 	if !last {
@@ -191,7 +190,7 @@ func (c *chunk) unpack(out []entry) []entry {
 	return out
 }
 
-// bitWriter packs numbers, the lowest bit first. out must have room for 8 bytes
+// bitWriter packs numbers, the lowest bit first. out must have space for 8 bytes
 // more than they take.
 type bitWriter struct {
 	out  []byte

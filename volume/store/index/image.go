@@ -14,7 +14,7 @@ import (
 )
 
 // The image of an index, .widx, is the index as it was in memory after some row
-// of .idx, so that Open need not build it from the rows again:
+// of .idx, so that a start need not build it from the rows again:
 //
 //	8 "weedindx" | 2 format, 1 | 2 zero | 4 volume id | 8 copy id | 8 super block |
 //	8 committed | 8 rows | 4 sum of what is committed | 4 chunks | 4 changes |

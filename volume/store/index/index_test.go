@@ -288,3 +288,6 @@ func (x *Index) bytes() int {
 }
 
 func (t *table) bytes() int { return 16*len(t.slots) + 4*len(t.order) }
+
+// chunkHeader is the size of a chunk without its data, and without its pointer and first key in the view.
+const chunkHeader = 72

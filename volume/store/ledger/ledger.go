@@ -108,8 +108,8 @@ func (l *Ledger) read(b []byte) error {
 		}
 	}
 	for id, list := range l.copies {
-		kept := slices.DeleteFunc(list, func(c copyState) bool { return c.forgotten })
-		if l.copies[id] = kept; len(kept) == 0 {
+		remaining := slices.DeleteFunc(list, func(c copyState) bool { return c.forgotten })
+		if l.copies[id] = remaining; len(remaining) == 0 {
 			delete(l.copies, id)
 		}
 	}

@@ -56,7 +56,7 @@ type findings struct {
 	found         Found
 	ours          bool
 	foreignShards bool // a volume in shards of SeaweedFS
-	shed          bool // a copy of ours whose beginning is in shards only
+	shed          bool // a copy of ours whose prefix is in shards only
 	list          []Finding
 	more          int
 	bad           bool // there is one that is not a Note
@@ -163,7 +163,7 @@ func cannotServe(err error) string {
 	return err.Error()
 }
 
-// checkNames looks for files left by an unfinished operation, and checks
+// checkNames reports files left by an unfinished operation, and checks
 // the volume info.
 func checkNames(fs vfs.FS, f Found, report *findings) {
 	if f.has(format.ExtRemoval) {

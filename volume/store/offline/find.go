@@ -35,7 +35,7 @@ func (f Found) Path() string {
 }
 
 // pathOf returns the path of one of the files. The data file of a copy of ours has another
-// name while its beginning is only in shards.
+// name while its prefix is only in shards.
 func (f Found) pathOf(ext string) string {
 	if ext == format.ExtDat && !f.has(format.ExtDat) && f.has(format.ExtLog) {
 		ext = format.ExtLog

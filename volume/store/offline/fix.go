@@ -26,8 +26,8 @@ type FixResult struct {
 }
 
 // Fix repairs a volume as far as it can without losing anything. For one of SeaweedFS's
-// it finishes an interrupted compaction, cuts a torn tail, and rebuilds the index from
-// the data. What it replaces or cuts is saved in files next to the volume. A copy of ours
+// it finishes an interrupted compaction, truncates a torn tail, and rebuilds the index from
+// the data. What it replaces or truncates is saved in files next to the volume. A copy of ours
 // is repaired by its cluster. Fix only removes wrong rows from its index, so that the
 // daemon rebuilds them: the copy never claims more than it has. A volume without problems
 // is not changed, and with dry no volume is. The caller must hold LockDir. progress is
@@ -97,7 +97,7 @@ func (x *fixer) collect(s *checker, sp *span, old []format.Row) {
 	case sp.rec != nil:
 		x.last = sp.row
 		x.rows = sp.row.Append(x.rows)
-	case s.tail == sp.offset: // to be cut
+	case s.tail == sp.offset: // to be truncated
 	default: // its files stay known, and known to be bad
 		for _, r := range old {
 			if r.End(s.v.Super.Version) <= s.size {
@@ -219,7 +219,7 @@ func (x *fixer) pad() error {
 	})
 }
 
-// truncateTail saves the tail, then cuts it.
+// truncateTail saves the tail, then truncates it.
 func (x *fixer) truncateTail() error {
 	s := x.checker
 	if err := x.save(format.ExtDat, s.tail, s.size, fmt.Sprintf("%s.cut-at-%d", format.ExtDat, s.tail)); err != nil {

@@ -13,7 +13,7 @@ import (
 
 // Gather makes one volume of what was found under its number, in one directory or in
 // several. Of our copies it takes the one with the newest log, which knows the most
-// deletions. If that has its beginning in shards, it gets the shards of the others, and those
+// deletions. If that has its prefix in shards, it gets the shards of the others, and those
 // that were copied next to it.
 func Gather(fs vfs.FS, list []Found) (Found, error) {
 	type candidate struct {

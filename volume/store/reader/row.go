@@ -26,7 +26,7 @@ type Row struct {
 func (r Row) Deleted() bool { return r.Size < 0 }
 
 // End is the offset just past the record at Offset in a version 3 volume. An
-// answer based on r is final once Committed has reached it.
+// response based on r is final once the committed length has reached it.
 func (r Row) End() int64 { return r.Offset + needle.Length(max(r.Size, 0), needle.V3) }
 
 // Key is the key that r was looked up by.

@@ -14,7 +14,7 @@ import (
 
 // After returns the offset in .dat of the first record that was appended after a time, in
 // ns since 1970; Dat if there is none. In a copy of ours append times rise, so it bisects.
-// In a foreign volume SeaweedFS may have ordered the records otherwise, so it looks at one
+// In a foreign volume SeaweedFS may have ordered the records otherwise, so it reads one
 // after the other.
 func (s *Snapshot) After(ctx context.Context, since uint64) (int64, error) {
 	if since == 0 {

@@ -111,7 +111,7 @@ func removeIfEmpty(fs vfs.FS, folder string) bool {
 }
 
 // RemoveEmptyAside removes the folders that failed attempts to set a copy aside have left. What
-// it cannot remove goes at the next start.
+// it cannot remove is removed at the next start.
 func (d *Dir) RemoveEmptyAside(base string, copy volume.CopyID) {
 	fs := d.opts.FS
 	parent, prefix := filepath.Join(d.Path, AsideName), fmt.Sprintf("%s-%s-", filepath.Base(base), copy)

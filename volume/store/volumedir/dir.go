@@ -18,7 +18,7 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Config describes a directory to keep volumes in.
+// Config describes a directory to store volumes in.
 type Config struct {
 	Path string
 	Disk volume.DiskType

@@ -50,7 +50,7 @@ func FilesOf(fs vfs.FS, base string) ([]string, error) {
 	return files, nil
 }
 
-// RemoveFiles removes the files at base. .wcode goes after the shards, and the copy file
+// RemoveFiles removes the files at base. .wcode is removed after the shards, and the copy file
 // last, because they tell what the other files are.
 func RemoveFiles(fs vfs.FS, base string) error {
 	files, err := FilesOf(fs, base)

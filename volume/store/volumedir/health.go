@@ -21,7 +21,7 @@ func (d *Dir) isFull(c *condition) bool {
 }
 
 // CountWrite counts n bytes that are about to be written. If they fill the disk the
-// next look comes immediately, so that the masters hear of it.
+// next check comes immediately, so that the masters hear of it.
 func (d *Dir) CountWrite(n int64) {
 	c := d.latest.Load()
 	if c == nil {
@@ -37,7 +37,7 @@ func (d *Dir) CountWrite(n int64) {
 	}
 }
 
-// CheckFence returns why nothing may be written in d, as of the last look, or nil.
+// CheckFence returns why nothing may be written in d, as of the last check, or nil.
 func (d *Dir) CheckFence() error {
 	if c := d.latest.Load(); c != nil && c.fence != nil {
 		if errors.Is(c.fence, volume.ErrUnavailable) { // it says so itself, and more is not said twice

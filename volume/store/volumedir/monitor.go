@@ -18,20 +18,20 @@ import (
 // ResponseLimit, which is less than 5 s.
 const (
 	CheckEvery      = time.Second
-	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to answer counts as hanging
-	WriteProbeEvery = 2                       // every so many looks write and sync a small file
+	ResponseLimit   = 2500 * time.Millisecond // a disk that takes longer to respond counts as hanging
+	WriteProbeEvery = 2                       // every so many checks write and sync a small file
 
 	probeName = ".weedd-probe" // that file; nobody reads it
 )
 
-// condition is the result of the last look at a directory . It is never
+// condition is the result of the last check of a directory. It is never
 // changed in place.
 type condition struct {
 	space   vfs.Space
 	written uint64 // health.written just before space was asked for
 	fence   error  // why nothing may be written there; nil if all is well
 	missing bool   // with fence: what is at its path is not the directory
-	hangs   bool   // with fence: it does not answer
+	hangs   bool   // with fence: it does not respond
 	since   time.Time
 	full    bool // less than Options.MinFree was free; ends when an eighth more is
 }
@@ -46,15 +46,15 @@ func (c *condition) sameAs(other *condition) bool {
 type monitor struct {
 	latest atomic.Pointer[condition] // nil unless it is watched
 
-	// written counts all bytes ever appended there: between two looks nothing else is
+	// written counts all bytes ever appended there: between two checks nothing else is
 	// known about free space. Bytes are counted before they are written, and what is
-	// removed shows only at the next look, so free space is never overestimated.
+	// removed shows only at the next check, so free space is never overestimated.
 	written atomic.Uint64
-	wakeup  chan struct{} // has an element when space has run short: look immediately
+	wakeup  chan struct{} // has an element when space has run short: check immediately
 
-	checkMu  iolock.Mutex // held during a look; one at a time
-	checks   int          // guarded by probe
-	reserved int64        // bytes of the reserve that are known to be there; guarded by probe
+	checkMu  iolock.Mutex // held during a check; one at a time
+	checks   int          // guarded by checkMu
+	reserved int64        // bytes of the reserve that are known to be there; guarded by checkMu
 }
 
 // Monitor checks the directory every CheckEvery until ctx ends. It calls changed when its health
@@ -62,7 +62,7 @@ type monitor struct {
 func (d *Dir) Monitor(ctx context.Context, changed func()) {
 	tick := time.NewTicker(CheckEvery)
 	defer tick.Stop()
-	var pending chan *condition // a look under way
+	var pending chan *condition // a check under way
 	spaceRanShort := false      // reports may have said that the disk is full
 	for {
 		if pending == nil {
@@ -102,7 +102,7 @@ func (d *Dir) Monitor(ctx context.Context, changed func()) {
 	}
 }
 
-// check makes one look at a directory. If the process lacks descriptors for it, the disk
+// check examines the directory once. If the process lacks descriptors for it, the disk
 // is judged as before.
 func (d *Dir) check() *condition {
 	d.checkMu.Lock()
@@ -168,8 +168,8 @@ func (d *Dir) writeProbe() error {
 	return errors.Join(err, f.Close())
 }
 
-// openCheckFile opens one of the files that looks write. The disk may have been unmounted since
-// the look began, so a missing file is created only after d was found to be present again.
+// openCheckFile opens one of the files that checks write. The disk may have been unmounted since
+// the check began, so a missing file is created only after d was found to be present again.
 func (d *Dir) openCheckFile(name string, flag int) (vfs.File, error) {
 	path := filepath.Join(d.Path, name)
 	if f, err := d.opts.FS.OpenFile(path, os.O_RDWR|flag); !errors.Is(err, os.ErrNotExist) {
@@ -201,7 +201,7 @@ func (d *Dir) recordCondition(c *condition) bool {
 	c.full = c.space.Free < minFree && c.space.All > 0
 	d.latest.Store(c)
 	if c.sameAs(was) {
-		return c.fence != nil && time.Since(c.since) < 3*lostAfter // callers that wait for lostAfter have to look again
+		return c.fence != nil && time.Since(c.since) < 3*lostAfter // callers that wait for lostAfter have to check again
 	}
 	switch {
 	case c.fence != nil:
@@ -221,7 +221,7 @@ func (d *Dir) Responds() bool {
 	return ReturnsInTime(func() { d.check() }) // what it finds does not matter
 }
 
-// ReturnsInTime reports whether look returns within ResponseLimit.
+// ReturnsInTime reports whether probe returns within ResponseLimit.
 func ReturnsInTime(probe func()) bool {
 	done := make(chan struct{})
 	go func() {

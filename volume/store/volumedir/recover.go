@@ -36,9 +36,9 @@ func (d *Dir) Recover() ([]string, error) {
 func withoutUnfinished(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		base := strings.TrimSuffix(name, filepath.Ext(name))
-		_, doomed := slices.BinarySearch(names, base+format.ExtRemoval)
-		_, taken := slices.BinarySearch(names, base+format.ExtAdoption)
-		return doomed || taken
+		_, removed := slices.BinarySearch(names, base+format.ExtRemoval)
+		_, replaced := slices.BinarySearch(names, base+format.ExtAdoption)
+		return removed || replaced
 	})
 }
 

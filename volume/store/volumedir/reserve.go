@@ -17,7 +17,7 @@ import (
 // system that compresses or deduplicates would store others in no space.
 const (
 	ReserveName = ".weedd-reserve"
-	reserveStep = 1 << 20 // bytes written at each look, so that a busy disk does not seem to hang
+	reserveStep = 1 << 20 // bytes written at each check, so that a busy disk does not seem to hang
 )
 
 // adjustReserve makes or removes the reserve of d as needed. free is what is free on

@@ -43,6 +43,7 @@ func (d *Dir) ExpireTails(ctx context.Context, now func() time.Time) {
 	}
 }
 
+// RemoveOldTails removes the tails in dir that are older than TailRetention.
 func RemoveOldTails(fs vfs.FS, dir string, now time.Time) error {
 	parent := filepath.Join(dir, tailsName)
 	names, err := fs.ReadDir(parent)
