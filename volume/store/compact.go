@@ -91,8 +91,8 @@ func (v *Volume) checkCompactable(c Compaction) error {
 	v.mu.Lock()
 	committed, revision := v.committed, v.super.Revision
 	v.mu.Unlock()
-	switch k := v.coding.shards.Load(); {
-	case k != nil && (k.Stored == 0 || c.At < k.End()):
+	switch set := v.coding.shards.Load(); {
+	case set != nil && (set.Stored == 0 || c.At < set.End()):
 		return fmt.Errorf("%w: the shards of the volume are being made or removed, or end after offset %d", volume.ErrStale, c.At)
 	case uint16(c.Generation) != revision+1:
 		return fmt.Errorf("%w: generation %d does not follow revision %d", volume.ErrStale, c.Generation, revision)

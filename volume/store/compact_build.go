@@ -48,7 +48,7 @@ type compactionBuild struct {
 
 // copyLive copies what is live at b.At.
 func (b *compactionBuild) copyLive(ctx context.Context, repair repairer, limit *throttle) error {
-	live, err := b.rows.indexAt(ctx, b.At)
+	live, err := indexAt(ctx, b.rows, b.At)
 	if err != nil {
 		return err
 	}

@@ -50,8 +50,8 @@ var errCheckpointMismatch = errors.New(".dat does not match the checkpoint; anot
 func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 	super := v.super.Encode()
 	none := &format.Checkpoint{Super: super, Durable: format.SuperBlockSize, Committed: format.SuperBlockSize, Sums: format.Sums{}.Extend(super[:])}
-	k := v.coding.shards.Load()
-	marked := k.Usable()
+	set := v.coding.shards.Load()
+	marked := set.Usable()
 	b, err := vfs.ReadFile(v.opts.FS, v.base+format.ExtCheckpoint)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
@@ -70,7 +70,7 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 		return none, nil
 	}
 	if err != nil {
-		c = &k.Checkpoint
+		c = &set.Checkpoint
 	}
 	size, err := v.dat().Size()
 	if err != nil {
@@ -98,7 +98,7 @@ func (v *Volume) readCheckpoint() (*format.Checkpoint, error) {
 		}
 		v.log.Error("records near the end of the volume are damaged", "volume", v.id, "copy", v.copy)
 	}
-	if !marked || c != &k.Checkpoint { // else the checkpoint file is of no use, and Close must write a new one
+	if !marked || c != &set.Checkpoint { // else the checkpoint file is of no use, and Close must write a new one
 		v.checkpointCommitted = c.Committed
 	}
 	return c, nil

@@ -80,8 +80,8 @@ func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error)
 	if err != nil || uint16(generation) != revision || row.End(needle.V3)-offset != length {
 		return nil, fmt.Errorf("record at %d of volume %d, generation %d: %w: %w", offset, v.id, generation, volume.ErrStale, orDifferentRecord(err))
 	}
-	if k := datOf(f).Prefix(); k != nil && offset >= k.End() {
-		s.prefix = k
+	if set := datOf(f).Prefix(); set != nil && offset >= set.End() {
+		s.prefix = set
 	}
 	rec := make([]byte, length)
 	if _, err = f.Dat.ReadAt(rec, offset); err == nil {

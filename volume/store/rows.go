@@ -63,28 +63,6 @@ func (r *rowReader) fill() error {
 	return nil
 }
 
-// indexAt returns the index as it was when at was the committed length. The
-// current index has moved on since, not equally far on every copy.
-func (r *rowReader) indexAt(ctx context.Context, at int64) (*index.Index, error) {
-	x, rows := index.New(0), rowReader{v: r.v} // r stays where it is
-	pos := int64(format.SuperBlockSize)
-	for n := 0; pos < at; n++ {
-		row, err := rows.next(pos)
-		if err != nil {
-			return nil, err
-		}
-		if n%4096 == 0 && ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		x.Apply(row)
-		pos = row.End(needle.V3)
-	}
-	if pos != at {
-		return nil, fmt.Errorf("%w: no record ends at %d", volume.ErrBadRequest, at)
-	}
-	return x, nil
-}
-
 // rowAt finds the row of the published record at offset in .idx, which is in
 // file order. It does not read the record: its header may be what is bad.
 func (v *Volume) rowAt(offset int64) (*reader.Files, format.Row, error) {
@@ -154,4 +132,26 @@ func (v *Volume) sumRows(n int64) (sum uint32, err error) {
 		return nil
 	})
 	return sum, err
+}
+
+// indexAt returns the index as it was when at was the committed length. The
+// current index has moved on since, not equally far on every copy. rows must be at the first row.
+func indexAt(ctx context.Context, rows rowReader, at int64) (*index.Index, error) {
+	x := index.New(0)
+	pos := int64(format.SuperBlockSize)
+	for n := 0; pos < at; n++ {
+		row, err := rows.next(pos)
+		if err != nil {
+			return nil, err
+		}
+		if n%4096 == 0 && ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		x.Apply(row)
+		pos = row.End(needle.V3)
+	}
+	if pos != at {
+		return nil, fmt.Errorf("%w: no record ends at %d", volume.ErrBadRequest, at)
+	}
+	return x, nil
 }

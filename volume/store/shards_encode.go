@@ -66,13 +66,13 @@ func (v *Volume) shardOptions() datfile.ShardOptions {
 
 // Coding returns how the prefix of .dat is stored.
 func (v *Volume) Coding() CodingState {
-	k := v.coding.shards.Load()
-	if !k.Usable() {
+	set := v.coding.shards.Load()
+	if !set.Usable() {
 		return CodingState{}
 	}
 	return CodingState{
-		End: k.End(), Data: k.Data, Parity: k.Parity, Keep: k.Stored, Here: k.File.Here(), Length: k.File.Length(), Whole: v.isWhole(),
-		Revision: binary.BigEndian.Uint16(k.Checkpoint.Super[4:]),
+		End: set.End(), Data: set.Data, Parity: set.Parity, Keep: set.Stored, Here: set.File.Here(), Length: set.File.Length(), Whole: v.isWhole(),
+		Revision: binary.BigEndian.Uint16(set.Checkpoint.Super[4:]),
 	}
 }
 
@@ -141,24 +141,24 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, assigned uin
 	if c.Data < 1 || c.Parity < 0 || c.Data+c.Parity > erasure.MaxShards || assigned == 0 || assigned&^c.All() != 0 {
 		return fmt.Errorf("%w: invalid shard mask %b for %d+%d shards", volume.ErrBadRequest, assigned, c.Data, c.Parity)
 	}
-	k := v.coding.shards.Load()
-	if k != nil && k.Stored == 0 { // left by a failure
+	set := v.coding.shards.Load()
+	if set != nil && set.Stored == 0 { // left by a failure
 		if err := v.removeShards(); err != nil {
 			return err
 		}
-		k = nil
+		set = nil
 	}
-	if k != nil && (k.End() != c.End || k.Data != c.Data || k.Parity != c.Parity) {
-		return fmt.Errorf("%w: %d+%d shards of the first %d bytes are here", volume.ErrExists, k.Data, k.Parity, k.End())
+	if set != nil && (set.End() != c.End || set.Data != c.Data || set.Parity != c.Parity) {
+		return fmt.Errorf("%w: %d+%d shards of the first %d bytes are here", volume.ErrExists, set.Data, set.Parity, set.End())
 	}
 	var err error
-	if k == nil {
-		if k, err = v.beginShards(c); err != nil {
+	if set == nil {
+		if set, err = v.beginShards(c); err != nil {
 			return err
 		}
 	}
-	if missing := assigned &^ k.Stored; missing != 0 {
-		if err := v.addShards(ctx, k, missing, throttle); err != nil {
+	if missing := assigned &^ set.Stored; missing != 0 {
+		if err := v.addShards(ctx, set, missing, throttle); err != nil {
 			return err
 		}
 	}
@@ -166,10 +166,10 @@ func (v *Volume) adjustShards(ctx context.Context, c volume.Coding, assigned uin
 }
 
 // addShards makes the missing shards, or none of them.
-func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint32, throttle func(n int) error) (err error) {
+func (v *Volume) addShards(ctx context.Context, set *datfile.Shards, missing uint32, throttle func(n int) error) (err error) {
 	var m format.ShardMark
-	if err = v.dir.CheckSpace("the shards", int64(bits.OnesCount32(missing))*k.Layout(v.opts.Small).Length()); err == nil {
-		m, err = v.makeShards(ctx, k, missing, throttle)
+	if err = v.dir.CheckSpace("the shards", int64(bits.OnesCount32(missing))*set.Layout(v.opts.Small).Length()); err == nil {
+		m, err = v.makeShards(ctx, set, missing, throttle)
 	}
 	if err == nil {
 		err = v.commitShardMark(m)
@@ -177,10 +177,10 @@ func (v *Volume) addShards(ctx context.Context, k *datfile.Shards, missing uint3
 	if err == nil {
 		return nil
 	}
-	if k.Stored == 0 {
+	if set.Stored == 0 {
 		return errors.Join(err, v.removeShards())
 	}
-	if e := v.Location().Replace(format.ExtShardMark, k.Encode()); e != nil { // the mark on disk may name them, so they stay
+	if e := v.Location().Replace(format.ExtShardMark, set.Encode()); e != nil { // the mark on disk may name them, so they stay
 		return errors.Join(err, e)
 	}
 	return errors.Join(err, v.Location().RemoveShards(missing))
@@ -226,17 +226,17 @@ func (v *Volume) beginShards(c volume.Coding) (*datfile.Shards, error) {
 	if v.build != nil || v.readyMark() != nil {
 		return nil, fmt.Errorf("%w: the volume is being compacted", volume.ErrUnavailable)
 	}
-	k := &datfile.Shards{ShardMark: format.ShardMark{Data: c.Data, Parity: c.Parity}}
+	set := &datfile.Shards{ShardMark: format.ShardMark{Data: c.Data, Parity: c.Parity}}
 	ckpt, err := v.checkpointAt(c.End)
 	if err != nil {
 		return nil, err
 	}
-	k.Checkpoint = *ckpt
-	if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
+	set.Checkpoint = *ckpt
+	if err := v.Location().Replace(format.ExtShardMark, set.Encode()); err != nil {
 		return nil, errors.Join(err, v.removeShards())
 	}
-	v.coding.shards.Store(k)
-	return k, nil
+	v.coding.shards.Store(set)
+	return set, nil
 }
 
 // punchProbeOffset is past the end of any .dat.
@@ -277,16 +277,16 @@ func (v *Volume) checkpointAt(end int64) (*format.Checkpoint, error) {
 	return &format.Checkpoint{Volume: v.id, Copy: v.copy, Super: v.super.Encode(), Durable: end, Committed: end, Rows: n, Appended: appended, Sums: sums}, nil
 }
 
-// makeShards makes shards next to those that k has. They count once the mark that it returns
+// makeShards makes shards next to those that set has. They count once the mark that it returns
 // is durable.
-func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint32, throttle func(n int) error) (m format.ShardMark, err error) {
-	first := k.Stored == 0
-	from := &prefixVerifier{ctx: ctx, v: v, dat: v.dat(), sums: k.Checkpoint.Sums, throttle: throttle, checkRows: first}
-	e, err := erasure.NewEncoder(from, k.Layout(v.opts.Small))
+func (v *Volume) makeShards(ctx context.Context, set *datfile.Shards, shards uint32, throttle func(n int) error) (m format.ShardMark, err error) {
+	first := set.Stored == 0
+	from := &prefixVerifier{ctx: ctx, v: v, dat: v.dat(), sums: set.Checkpoint.Sums, throttle: throttle, checkRows: first}
+	e, err := erasure.NewEncoder(from, set.Layout(v.opts.Small))
 	if err != nil {
 		return m, err
 	}
-	files := make([]bufferedFile, k.Data+k.Parity)
+	files := make([]bufferedFile, set.Data+set.Parity)
 	defer func() {
 		for _, o := range files {
 			if o.f != nil {
@@ -334,14 +334,14 @@ func (v *Volume) makeShards(ctx context.Context, k *datfile.Shards, shards uint3
 			}
 		}
 	}
-	if !first && string(sums.Encode()) != string(k.Sums.Encode()) {
+	if !first && string(sums.Encode()) != string(set.Sums.Encode()) {
 		return m, fmt.Errorf("%w: the new shards do not match the checksums of the original ones", volume.ErrCorrupt)
 	}
 	if err := volumedir.SyncDirOf(v.opts.FS, v.base); err != nil {
 		return m, err
 	}
-	m = k.ShardMark
-	m.Stored, m.Sums = k.Stored|shards, sums
+	m = set.ShardMark
+	m.Stored, m.Sums = set.Stored|shards, sums
 	if first {
 		slices.Sort(from.cookieless)
 		m.Cookieless = from.cookieless
@@ -374,12 +374,12 @@ func (v *Volume) commitShardMark(m format.ShardMark) error {
 // also volume.ErrCorrupt if the shard is here and damaged.
 func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
 	for {
-		k := v.coding.shards.Load()
-		err := k.ReadShard(v.dat(), p, shard, at, check)
+		set := v.coding.shards.Load()
+		err := set.ReadShard(v.dat(), p, shard, at, check)
 		if err == nil {
 			return nil
 		}
-		if v.coding.shards.Load() == k {
+		if v.coding.shards.Load() == set {
 			return fmt.Errorf("read shard %d of volume %d at %d: %w", shard, v.id, at, err)
 		}
 	}

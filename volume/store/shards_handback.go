@@ -34,24 +34,24 @@ const (
 )
 
 // writeHandbackFiles creates the files for SeaweedFS that are missing.
-func (v *Volume) writeHandbackFiles(k *datfile.Shards) error {
-	if err := v.openJournal(k); err != nil {
+func (v *Volume) writeHandbackFiles(set *datfile.Shards) error {
+	if err := v.openJournal(set); err != nil {
 		return err
 	}
 	there, err := vfs.Exists(v.opts.FS, v.base+format.ExtShardIndex)
 	if err != nil || there {
 		return err
 	}
-	if err := v.Location().Replace(format.ExtShardSums, k.Sums.Encode()); err != nil {
+	if err := v.Location().Replace(format.ExtShardSums, set.Sums.Encode()); err != nil {
 		return err
 	}
 	// SeaweedFS tells runs of its encoder apart by this time, and does not mix shards of
 	// two runs. Ours are the same whoever makes them, so the time is, too.
-	counts := fmt.Sprintf(vifShards, k.Data, k.Parity, k.Checkpoint.Appended)
-	if err := v.changeVif(vifSize, fmt.Sprintf(`"%d"`, k.End()), vifCounts, counts); err != nil {
+	counts := fmt.Sprintf(vifShards, set.Data, set.Parity, set.Checkpoint.Appended)
+	if err := v.changeVif(vifSize, fmt.Sprintf(`"%d"`, set.End()), vifCounts, counts); err != nil {
 		return err
 	}
-	return v.writeShardIndex(k)
+	return v.writeShardIndex(set)
 }
 
 // removeHandbackFiles removes the files for SeaweedFS.
@@ -70,9 +70,8 @@ func (v *Volume) removeHandbackFiles() error {
 
 // writeShardIndex makes .ecx: a row for each file that was live at the end of what is in
 // shards.
-func (v *Volume) writeShardIndex(k *datfile.Shards) error {
-	rows := rowReader{v: v}
-	x, err := rows.indexAt(context.Background(), k.End())
+func (v *Volume) writeShardIndex(set *datfile.Shards) error {
+	x, err := indexAt(context.Background(), rowReader{v: v}, set.End())
 	if err != nil {
 		return err
 	}
@@ -102,15 +101,15 @@ func (v *Volume) writeShardIndex(k *datfile.Shards) error {
 }
 
 // openJournal brings .ecj up to date, and keeps it open for journalDeletions.
-func (v *Volume) openJournal(k *datfile.Shards) error {
+func (v *Volume) openJournal(set *datfile.Shards) error {
 	v.idxMu.Lock()
 	defer v.idxMu.Unlock()
 	if v.coding.journal != nil {
 		return nil
 	}
-	rows := make([]byte, v.idxSize-k.Checkpoint.Rows*format.RowSize)
+	rows := make([]byte, v.idxSize-set.Checkpoint.Rows*format.RowSize)
 	if len(rows) > 0 {
-		if _, err := v.idx.ReadAt(rows, k.Checkpoint.Rows*format.RowSize); err != nil {
+		if _, err := v.idx.ReadAt(rows, set.Checkpoint.Rows*format.RowSize); err != nil {
 			return err
 		}
 	}
@@ -191,11 +190,11 @@ func keysOf(rows []byte) (keys []byte) {
 // journalDeletions adds the keys of rows to .ecj. at is the offset of the first row in
 // .idx. idxMu is held. After an error .ecj is rebuilt at the next start.
 func (v *Volume) journalDeletions(rows []byte, at int64) {
-	f, k := v.coding.journal, v.coding.shards.Load()
-	if f == nil || k == nil {
+	f, set := v.coding.journal, v.coding.shards.Load()
+	if f == nil || set == nil {
 		return
 	}
-	if _, err := f.WriteAt(keysOf(rows), (at/format.RowSize-k.Checkpoint.Rows)*8); err != nil {
+	if _, err := f.WriteAt(keysOf(rows), (at/format.RowSize-set.Checkpoint.Rows)*8); err != nil {
 		v.log.Warn("deletions are not recorded in .ecj for SeaweedFS until the next start", "volume", v.id, "err", err)
 		v.coding.journal = nil
 		_ = f.Close()

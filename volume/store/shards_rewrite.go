@@ -28,19 +28,19 @@ type rewriter struct {
 // newRewriter returns nil for a copy that has all of .dat. skip are the shards that are not
 // waited for.
 func newRewriter(v *Volume, skip uint32) (*rewriter, error) {
-	k := v.dat().Prefix()
-	if k == nil {
+	set := v.dat().Prefix()
+	if set == nil {
 		return nil, nil
 	}
 	// A record that differs from its row counts as damaged, so the rows must be right.
-	switch sum, err := v.sumRows(k.Checkpoint.Rows); {
+	switch sum, err := v.sumRows(set.Checkpoint.Rows); {
 	case err != nil:
 		return nil, err
-	case sum != k.RowsSum:
+	case sum != set.RowsSum:
 		return nil, fmt.Errorf("%w: the index of what is in shards differs from what was written; the next scrub repairs it", volume.ErrCorrupt)
 	}
-	r := &rewriter{v: v, prefix: k, shards: erasure.Salvage{File: k.WithRemote(context.Background()), Skip: skip}}
-	r.walker = format.Walker{F: r, Version: needle.V3, Size: k.End()}
+	r := &rewriter{v: v, prefix: set, shards: erasure.Salvage{File: set.WithRemote(context.Background()), Skip: skip}}
+	r.walker = format.Walker{F: r, Version: needle.V3, Size: set.End()}
 	return r, nil
 }
 

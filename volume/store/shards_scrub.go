@@ -36,8 +36,8 @@ const maxBad = 64
 // .dat is only in them, progress here counts as progress in that part of .dat. Otherwise
 // they are checked before all of .dat.
 func (s *scrubPass) checkShards(ctx context.Context, state format.ScrubState) error {
-	k, from := s.v.coding.shards.Load(), state.Pos
-	if !k.Usable() || s.prefix == nil && from > format.SuperBlockSize {
+	set, from := s.v.coding.shards.Load(), state.Pos
+	if !set.Usable() || s.prefix == nil && from > format.SuperBlockSize {
 		return nil
 	}
 	type block struct {
@@ -45,21 +45,21 @@ func (s *scrubPass) checkShards(ctx context.Context, state format.ScrubState) er
 		n     int64
 	}
 	var blocks []block
-	for _, i := range format.ShardList(k.File.Here()) {
-		for n := range k.File.Blocks(i) {
+	for _, i := range format.ShardList(set.File.Here()) {
+		for n := range set.File.Blocks(i) {
 			blocks = append(blocks, block{i, n})
 		}
 	}
-	place := func(i int) int64 { return max(k.End()*int64(i)/int64(len(blocks)), format.SuperBlockSize) }
+	place := func(i int) int64 { return max(set.End()*int64(i)/int64(len(blocks)), format.SuperBlockSize) }
 	saved := from
 	for i, b := range blocks {
 		if place(i) < from {
 			continue
 		}
-		if s.v.coding.shards.Load() != k {
+		if s.v.coding.shards.Load() != set {
 			return errShardsChanged
 		}
-		if err := s.checkShardBlock(ctx, k, b.shard, b.n); err != nil {
+		if err := s.checkShardBlock(ctx, set, b.shard, b.n); err != nil {
 			return err
 		}
 		if s.prefix == nil {
@@ -75,8 +75,8 @@ func (s *scrubPass) checkShards(ctx context.Context, state format.ScrubState) er
 }
 
 // checkShardBlock checks a block of a shard, and repairs it if it is bad.
-func (s *scrubPass) checkShardBlock(ctx context.Context, k *datfile.Shards, shard int, n int64) error {
-	good, err := k.File.CheckBlock(shard, n, func(n int) error {
+func (s *scrubPass) checkShardBlock(ctx context.Context, set *datfile.Shards, shard int, n int64) error {
+	good, err := set.File.CheckBlock(shard, n, func(n int) error {
 		s.Read(int64(n))
 		return s.throttle.wait(ctx, int64(n))
 	})
@@ -90,8 +90,8 @@ func (s *scrubPass) checkShardBlock(ctx context.Context, k *datfile.Shards, shar
 	case good:
 		return nil
 	}
-	d := s.v.repairBlock(ctx, k, shard, n, err)
-	if !d.Repaired && s.v.coding.shards.Load() != k {
+	d := s.v.repairBlock(ctx, set, shard, n, err)
+	if !d.Repaired && s.v.coding.shards.Load() != set {
 		return errShardsChanged
 	}
 	s.Found(d)
@@ -179,16 +179,16 @@ func (s *scrubPass) repairPrefixRows(ctx context.Context) error {
 }
 
 // repairBlock repairs a block of a shard that is bad or, as why says, cannot be read.
-func (v *Volume) repairBlock(ctx context.Context, k *datfile.Shards, shard int, n int64, why error) Damage {
-	from, to := k.File.Span(shard, n)
+func (v *Volume) repairBlock(ctx context.Context, set *datfile.Shards, shard int, n int64, why error) Damage {
+	from, to := set.File.Span(shard, n)
 	d := Damage{Place: Place{format.ShardExt(shard), from}, What: fmt.Sprintf("the %d bytes from here on differ from what was written", to-from)}
 	if why != nil {
 		d.What = why.Error()
 	}
-	err := v.rewriteBlock(ctx, k, shard, n)
+	err := v.rewriteBlock(ctx, set, shard, n)
 	if err == nil {
 		var good bool
-		if good, err = k.File.CheckBlock(shard, n, nil); err == nil && !good {
+		if good, err = set.File.CheckBlock(shard, n, nil); err == nil && !good {
 			err = fmt.Errorf("%w: the block is still bad after it was rewritten", volume.ErrCorrupt)
 		}
 	}
@@ -201,7 +201,7 @@ func (v *Volume) repairBlock(ctx context.Context, k *datfile.Shards, shard int, 
 
 // rewriteBlock computes a block of a shard and durably writes it in place. If the fsync fails the
 // copy has failed.
-func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int, n int64) (err error) {
+func (v *Volume) rewriteBlock(ctx context.Context, set *datfile.Shards, shard int, n int64) (err error) {
 	if err := v.checkWritable(); err != nil {
 		return err
 	}
@@ -210,14 +210,14 @@ func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int,
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if v.coding.shards.Load() != k { // the file may be of shards that were made since
+	if v.coding.shards.Load() != set { // the file may be of shards that were made since
 		return errShardsChanged
 	}
-	b, err := k.ComputeBlock(ctx, v.dat(), shard, n)
+	b, err := set.ComputeBlock(ctx, v.dat(), shard, n)
 	if err != nil {
 		return err
 	}
-	from, _ := k.File.Span(shard, n)
+	from, _ := set.File.Span(shard, n)
 	if _, err := f.WriteAt(b, from); err != nil {
 		return err
 	}
@@ -229,20 +229,20 @@ func (v *Volume) rewriteBlock(ctx context.Context, k *datfile.Shards, shard int,
 
 // repairShardAt is Mend for a block of a shard.
 func (v *Volume) repairShardAt(ctx context.Context, at Place, o Scrub) (bool, error) {
-	k := v.coding.shards.Load()
-	if !k.Usable() {
+	set := v.coding.shards.Load()
+	if !set.Usable() {
 		return false, nil
 	}
-	for _, i := range format.ShardList(k.File.Here()) {
-		for n := range k.File.Blocks(i) {
-			if from, _ := k.File.Span(i, n); from != at.Offset || format.ShardExt(i) != at.File {
+	for _, i := range format.ShardList(set.File.Here()) {
+		for n := range set.File.Blocks(i) {
+			if from, _ := set.File.Span(i, n); from != at.Offset || format.ShardExt(i) != at.File {
 				continue
 			}
-			good, err := k.File.CheckBlock(i, n, nil)
+			good, err := set.File.CheckBlock(i, n, nil)
 			if good || errors.Is(err, os.ErrClosed) {
 				return false, nil
 			}
-			if d := v.repairBlock(ctx, k, i, n, err); d.Repaired || v.coding.shards.Load() == k {
+			if d := v.repairBlock(ctx, set, i, n, err); d.Repaired || v.coding.shards.Load() == set {
 				o.Found(d)
 			}
 			return true, nil

@@ -30,13 +30,13 @@ type Source interface {
 
 // Seed returns what a new copy needs from this one, in addition to shards and rows.
 func (v *Volume) Seed() (Seed, error) {
-	k := v.coding.shards.Load()
-	if !k.Usable() {
+	set := v.coding.shards.Load()
+	if !set.Usable() {
 		return Seed{}, fmt.Errorf("%w: volume %d has no shards here", volume.ErrUnavailable, v.id)
 	}
-	seed := Seed{Mark: k.Encode(), Rows: k.Checkpoint.Rows}
+	seed := Seed{Mark: set.Encode(), Rows: set.Checkpoint.Rows}
 	for _, e := range v.Epochs() {
-		if e.Start <= k.End() {
+		if e.Start <= set.End() {
 			seed.Epochs = append(seed.Epochs, e)
 		}
 	}
@@ -46,11 +46,11 @@ func (v *Volume) Seed() (Seed, error) {
 // SeedRows reads the rows of .idx that describe what is in shards, from the byte at on. It
 // returns up to len(p) bytes, and 0 at the end of these rows.
 func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
-	k := v.coding.shards.Load()
-	if !k.Usable() || at < 0 {
+	set := v.coding.shards.Load()
+	if !set.Usable() || at < 0 {
 		return 0, fmt.Errorf("%w: volume %d has no shards here, or no row at %d", volume.ErrUnavailable, v.id, at)
 	}
-	p = p[:max(min(int64(len(p)), k.Checkpoint.Rows*format.RowSize-at), 0)]
+	p = p[:max(min(int64(len(p)), set.Checkpoint.Rows*format.RowSize-at), 0)]
 	if len(p) == 0 {
 		return 0, nil
 	}

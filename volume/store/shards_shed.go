@@ -35,40 +35,40 @@ func (v *Volume) shedPrefix() error {
 	if err := v.checkWritable(); err != nil {
 		return err
 	}
-	k := v.coding.shards.Load()
-	if !k.Usable() {
+	set := v.coding.shards.Load()
+	if !set.Usable() {
 		return fmt.Errorf("%w: the copy has no shards", volume.ErrStale)
 	}
 	d := v.dat()
-	if lost := k.Lost(); lost != 0 && d.Prefix() == nil {
+	if lost := set.Lost(); lost != 0 && d.Prefix() == nil {
 		return fmt.Errorf("%w: shards %v are lost", volume.ErrUnavailable, format.ShardList(lost))
 	}
 	// Whatever failed before, the mark and the new name are on disk before anything is
 	// freed.
-	if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
+	if err := v.Location().Replace(format.ExtShardMark, set.Encode()); err != nil {
 		return err
 	}
-	return v.releasePrefix(k)
+	return v.releasePrefix(set)
 }
 
 // releasePrefix leaves the prefix of .dat to the shards. It renames the file before it
 // frees any space.
-func (v *Volume) releasePrefix(k *datfile.Shards) error {
+func (v *Volume) releasePrefix(set *datfile.Shards) error {
 	if err := v.renameDat(format.ExtDat, format.ExtLog); err != nil {
 		return err
 	}
-	if v.dat().SetPrefix(k) == nil {
+	if v.dat().SetPrefix(set) == nil {
 		v.image.saved.Store(0) // an image from before the end of the shards could not be checked at a start
-		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
+		v.log.Info("the beginning of the volume is now only in shards", "volume", v.id, "copy", v.copy, "bytes", set.End())
 	}
-	return errors.Join(v.writeHandbackFiles(k), v.punchPrefix(k, punchStep))
+	return errors.Join(v.writeHandbackFiles(set), v.punchPrefix(set, punchStep))
 }
 
 // punchPrefix frees the space of what is in shards, step bytes at a time.
-func (v *Volume) punchPrefix(k *datfile.Shards, step int64) error {
+func (v *Volume) punchPrefix(set *datfile.Shards, step int64) error {
 	f := v.dat().File
-	for at := int64(0); at < k.End(); at += step {
-		if err := f.Punch(at, min(step, k.End()-at)); err != nil {
+	for at := int64(0); at < set.End(); at += step {
+		if err := f.Punch(at, min(step, set.End()-at)); err != nil {
 			return err
 		}
 	}
@@ -122,23 +122,23 @@ func (v *Volume) restorePrefix(ctx context.Context, throttle func(n int) error) 
 		return err
 	}
 	d := v.dat()
-	k := d.Prefix()
-	if k == nil && v.coding.shards.Load() != nil { // an earlier call may have renamed it, and no more
+	set := d.Prefix()
+	if set == nil && v.coding.shards.Load() != nil { // an earlier call may have renamed it, and no more
 		return v.renameDat(format.ExtLog, format.ExtDat)
 	}
-	if k == nil {
+	if set == nil {
 		return nil
 	}
-	if err := errors.Join(v.dir.CheckWritable(), v.dir.CheckSpace("the whole copy", k.End())); err != nil {
+	if err := errors.Join(v.dir.CheckWritable(), v.dir.CheckSpace("the whole copy", set.End())); err != nil {
 		return err
 	}
-	err := v.writePrefixBack(ctx, d, k, throttle)
+	err := v.writePrefixBack(ctx, d, set, throttle)
 	if err == nil {
 		err = v.removeHandbackFiles()
 	}
 	if err != nil {
 		if v.Failed() == nil { // Restore may never be called again, and this takes space
-			err = errors.Join(err, v.releasePrefix(k))
+			err = errors.Join(err, v.releasePrefix(set))
 		}
 		return err
 	}
@@ -146,14 +146,14 @@ func (v *Volume) restorePrefix(ctx context.Context, throttle func(n int) error) 
 		return err
 	}
 	d.SetPrefix(nil)
-	v.log.Info("the beginning of the volume was restored from shards", "volume", v.id, "copy", v.copy, "bytes", k.End())
+	v.log.Info("the beginning of the volume was restored from shards", "volume", v.id, "copy", v.copy, "bytes", set.End())
 	return nil
 }
 
 // writePrefixBack durably writes the prefix of .dat back.
-func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, k *datfile.Shards, throttle func(n int) error) error {
-	from := &prefixVerifier{ctx: ctx, v: v, dat: d, sums: k.Checkpoint.Sums, throttle: throttle}
-	for at, synced := int64(0), int64(0); at < k.End(); {
+func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, set *datfile.Shards, throttle func(n int) error) error {
+	from := &prefixVerifier{ctx: ctx, v: v, dat: d, sums: set.Checkpoint.Sums, throttle: throttle}
+	for at, synced := int64(0), int64(0); at < set.End(); {
 		if err := from.load(at); err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, k *datfil
 			return err
 		}
 		at += int64(len(from.buf))
-		if at-synced >= restoreSync || at == k.End() {
+		if at-synced >= restoreSync || at == set.End() {
 			if err := v.syncFile(&v.datSync, d); err != nil {
 				return err
 			}
@@ -180,13 +180,13 @@ func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, k *datfil
 func (v *Volume) Uncode() error {
 	_, done := v.lockShards(context.Background())
 	defer done()
-	k := v.coding.shards.Load()
-	if k == nil {
+	set := v.coding.shards.Load()
+	if set == nil {
 		return nil
 	}
 	err := v.checkWritable()
 	if err == nil && !v.isWhole() {
-		err = fmt.Errorf("%w: its first %d bytes are only in shards", volume.ErrStale, k.End())
+		err = fmt.Errorf("%w: its first %d bytes are only in shards", volume.ErrStale, set.End())
 	}
 	if err == nil {
 		err = v.renameDat(format.ExtLog, format.ExtDat) // as in restorePrefix
@@ -203,15 +203,15 @@ func (v *Volume) Uncode() error {
 // removeShards removes all shards, and then the mark. Its first step is a mark by which
 // they no longer count.
 func (v *Volume) removeShards() error {
-	k := v.coding.shards.Load()
-	if k.Usable() {
-		none := &datfile.Shards{ShardMark: k.ShardMark}
+	set := v.coding.shards.Load()
+	if set.Usable() {
+		none := &datfile.Shards{ShardMark: set.ShardMark}
 		none.Stored, none.Sums, none.Cookieless = 0, nil, nil
 		if err := v.Location().Replace(format.ExtShardMark, none.Encode()); err != nil {
 			return err
 		}
 		v.coding.shards.Store(none)
-		k.Discard()
+		set.Discard()
 	}
 	if err := errors.Join(v.dir.CheckPresent(), v.Location().RemoveShards(^uint32(0))); err != nil {
 		return err
@@ -226,29 +226,29 @@ func (v *Volume) removeShards() error {
 // ignoreOutdatedShards ignores shards that are not of this .dat: a version of this program that
 // does not know them has compacted it.
 func (v *Volume) ignoreOutdatedShards() {
-	k := v.coding.shards.Load()
-	if !k.Usable() || k.Checkpoint.Super == v.super.Encode() {
+	set := v.coding.shards.Load()
+	if !set.Usable() || set.Checkpoint.Super == v.super.Encode() {
 		return
 	}
 	v.log.Warn("removing shards that date from before a compaction", "volume", v.id, "copy", v.copy)
 	v.coding.shards.Store(new(datfile.Shards))
-	k.Discard()
+	set.Discard()
 }
 
 // cleanUpShards is called at load. It finishes what was going on with the shards when the
 // last run ended. Nothing depends on it: what fails is tried again at the next start.
 func (v *Volume) cleanUpShards() {
-	k := v.coding.shards.Load()
-	if k == nil || v.Failed() != nil {
+	set := v.coding.shards.Load()
+	if set == nil || v.Failed() != nil {
 		return
 	}
 	var err error
-	if k.Stored == 0 {
+	if set.Stored == 0 {
 		err = v.removeShards()
 	} else {
-		k.Checkpoint.Sums = v.sumsAtLocked(k.End(), k.Checkpoint.Sums.Last) // share them with v, which saves memory
-		if err = v.Location().RemoveShards(k.All() &^ k.Stored); err == nil && !v.isWhole() {
-			err = errors.Join(v.writeHandbackFiles(k), v.punchPrefix(k, k.End()))
+		set.Checkpoint.Sums = v.sumsAtLocked(set.End(), set.Checkpoint.Sums.Last) // share them with v, which saves memory
+		if err = v.Location().RemoveShards(set.All() &^ set.Stored); err == nil && !v.isWhole() {
+			err = errors.Join(v.writeHandbackFiles(set), v.punchPrefix(set, set.End()))
 		}
 	}
 	if err != nil {

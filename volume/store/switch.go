@@ -58,8 +58,8 @@ func (v *Volume) Switch(e EpochStart) error {
 	if err := before.close(); err != nil {
 		v.log.Warn("could not close the old files after a compaction", "volume", v.id, "err", err)
 	}
-	if k := v.coding.shards.Swap(nil); k != nil {
-		k.Discard()
+	if set := v.coding.shards.Swap(nil); set != nil {
+		set.Discard()
 		if err := v.FindLost(); err != nil { // so that no report of the new files lacks them
 			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
 		}

@@ -31,7 +31,7 @@ type fileGuard struct {
 
 // run guards the copies in d until ctx ends, and calls changed when their Reach has
 // changed. It does not wait for a disk that hangs.
-func (k fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
+func (g fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 	for pause := fileCheckEvery; ; {
 		select {
 		case <-ctx.Done():
@@ -39,7 +39,7 @@ func (k fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 		case <-time.After(pause):
 		}
 		began, failed := time.Now(), make(chan bool, 1)
-		go func() { failed <- !k.checkAll(ctx, d, changed) }()
+		go func() { failed <- !g.checkAll(ctx, d, changed) }()
 		select {
 		case f := <-failed:
 			if pause = fileCheckEvery; f { // a large file is not copied in vain all the time
@@ -54,17 +54,17 @@ func (k fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 
 // checkAll checks all copies in d first, so that reports tell of all trouble while the
 // first files are copied. It reports whether all is well afterwards.
-func (k fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func()) (ok bool) {
+func (g fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func()) (ok bool) {
 	var incomplete []*Volume
-	for _, v := range ofKind[*Volume](k.store.allOpen()) {
-		if v.dir == d && d.CheckFence() == nil && ctx.Err() == nil && len(k.findMissing(v)) > 0 {
+	for _, v := range ofKind[*Volume](g.store.allOpen()) {
+		if v.dir == d && d.CheckFence() == nil && ctx.Err() == nil && len(g.findMissing(v)) > 0 {
 			incomplete = append(incomplete, v)
 		}
 	}
 	ok = true
 	for _, v := range incomplete {
 		changed()
-		ok = k.restore(ctx, v) == nil && ok
+		ok = g.restore(ctx, v) == nil && ok
 	}
 	if len(incomplete) > 0 {
 		changed()
@@ -73,14 +73,14 @@ func (k fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func(
 }
 
 // heldFiles lists the open files that v cannot do without.
-func (k fileGuard) heldFiles(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
+func (g fileGuard) heldFiles(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
 	log, _ = v.dat().File.(*vfs.Held)
 	v.idxMu.Lock()
 	idx, _ = v.idx.(*vfs.Held)
 	v.idxMu.Unlock()
 	shards = map[int]*vfs.Held{}
 	for _, i := range format.ShardList(v.Coding().Here) {
-		if f := k.fs.At(v.base + format.ShardExt(i)); f != nil {
+		if f := g.fs.At(v.base + format.ShardExt(i)); f != nil {
 			shards[i] = f
 		}
 	}
@@ -88,8 +88,8 @@ func (k fileGuard) heldFiles(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs
 }
 
 // orphans lists the open files of v that have lost their names, .dat first.
-func (k fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
-	log, idx, shards := k.heldFiles(v)
+func (g fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
+	log, idx, shards := g.heldFiles(v)
 	all := []*vfs.Held{log, idx}
 	for _, i := range format.ShardList(^uint32(0)) {
 		all = append(all, shards[i])
@@ -104,12 +104,12 @@ func (k fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
 
 // findMissing returns the names of the files that v has lost, and notes them for Reach. It also
 // starts the repair of files that were truncated.
-func (k fileGuard) findMissing(v *Volume) (names []string) {
-	for _, f := range k.orphans(v) {
+func (g fileGuard) findMissing(v *Volume) (names []string) {
+	for _, f := range g.orphans(v) {
 		names = append(names, filepath.Base(f.Path()))
 	}
 	missing := func(ext string) bool {
-		there, err := vfs.Exists(k.fs, v.base+ext)
+		there, err := vfs.Exists(g.fs, v.base+ext)
 		return !there && err == nil
 	}
 	if missing(format.ExtCopy) {
@@ -120,7 +120,7 @@ func (k fileGuard) findMissing(v *Volume) (names []string) {
 	}
 	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
 		v.removed.Store(nil)
-		k.checkLengths(v)
+		g.checkLengths(v)
 		return nil
 	}
 	r := volume.Removed{Files: strings.Join(names, ", ")}
@@ -135,7 +135,7 @@ func (k fileGuard) findMissing(v *Volume) (names []string) {
 
 // checkLengths finds files that another program has truncated. Their bytes are gone. Shards
 // and .idx are repaired as after a scrub. A copy whose .dat was truncated has failed.
-func (k fileGuard) checkLengths(v *Volume) {
+func (g fileGuard) checkLengths(v *Volume) {
 	v.mu.Lock()
 	files, committed := v.files.Load(), v.committed
 	v.mu.Unlock()
@@ -151,7 +151,7 @@ func (k fileGuard) checkLengths(v *Volume) {
 	if !stored.Usable() {
 		return
 	}
-	_, _, shards := k.heldFiles(v)
+	_, _, shards := g.heldFiles(v)
 	for i, f := range shards {
 		size, err := f.Size()
 		for n := int64(0); err == nil && size < stored.File.Length() && n < stored.File.Blocks(i); n++ {
@@ -178,8 +178,8 @@ func (v *Volume) padTruncatedIndex() bool {
 }
 
 // restore writes back the files that v has lost.
-func (k fileGuard) restore(ctx context.Context, v *Volume) error {
-	err := k.writeBack(ctx, v)
+func (g fileGuard) restore(ctx context.Context, v *Volume) error {
+	err := g.writeBack(ctx, v)
 	was := v.removed.Load()
 	switch {
 	case was == nil:
@@ -195,7 +195,7 @@ func (k fileGuard) restore(ctx context.Context, v *Volume) error {
 
 var errBusy = errors.New("other work on the volume's files has to end first")
 
-func (k fileGuard) writeBack(ctx context.Context, v *Volume) error {
+func (g fileGuard) writeBack(ctx context.Context, v *Volume) error {
 	if !v.coding.mu.TryLock() { // the name of .dat and the set of shards must not change
 		return errBusy
 	}
@@ -209,8 +209,8 @@ func (k fileGuard) writeBack(ctx context.Context, v *Volume) error {
 	if err := errors.Join(checkCanceled(), v.dir.CheckWritable()); err != nil {
 		return err
 	}
-	log, _, _ := k.heldFiles(v)
-	for _, f := range k.orphans(v) {
+	log, _, _ := g.heldFiles(v)
+	for _, f := range g.orphans(v) {
 		from, path := int64(0), f.Path()
 		if prefix := v.dat().Prefix(); prefix != nil && f == log {
 			from = prefix.End()
@@ -221,7 +221,7 @@ func (k fileGuard) writeBack(ctx context.Context, v *Volume) error {
 		}
 		if err == nil {
 			v.dir.CountWrite(size - from)
-			err = f.PutBack(from, checkCanceled, func() error { return k.setAsideIntruder(v, path) })
+			err = f.PutBack(from, checkCanceled, func() error { return g.setAsideIntruder(v, path) })
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", filepath.Base(path), err)
@@ -231,11 +231,11 @@ func (k fileGuard) writeBack(ctx context.Context, v *Volume) error {
 }
 
 // setAsideIntruder sets aside a file that another program has put at path.
-func (k fileGuard) setAsideIntruder(v *Volume, path string) error {
+func (g fileGuard) setAsideIntruder(v *Volume, path string) error {
 	if err := v.dir.CheckPresent(); err != nil {
 		return err
 	}
-	if _, err := k.fs.Stat(path); err != nil {
+	if _, err := g.fs.Stat(path); err != nil {
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
@@ -246,11 +246,11 @@ func (k fileGuard) setAsideIntruder(v *Volume, path string) error {
 	if err != nil {
 		return err
 	}
-	if err := k.fs.FS.Rename(path, filepath.Join(folder.Path, filepath.Base(path))); err != nil { // not the file that is open
+	if err := g.fs.FS.Rename(path, filepath.Join(folder.Path, filepath.Base(path))); err != nil { // not the file that is open
 		return err
 	}
-	k.store.noteMoved(v.dir, folder)
-	return k.fs.SyncDir(folder.Path)
+	g.store.noteMoved(v.dir, folder)
+	return g.fs.SyncDir(folder.Path)
 }
 
 // rewriteSmallFiles writes the small files of v from memory. Whoever took the large ones has
@@ -259,13 +259,13 @@ func (v *Volume) rewriteSmallFiles() error {
 	if err := v.changeVif("replication", fmt.Sprintf("%q", v.Spec().Placement)); err != nil {
 		return err
 	}
-	if k := v.coding.shards.Load(); k.Usable() {
-		if err := v.Location().Replace(format.ExtShardMark, k.Encode()); err != nil {
+	if set := v.coding.shards.Load(); set.Usable() {
+		if err := v.Location().Replace(format.ExtShardMark, set.Encode()); err != nil {
 			return err
 		}
 	}
-	if k := v.dat().Prefix(); k != nil {
-		if err := errors.Join(v.closeJournal(), v.writeHandbackFiles(k)); err != nil {
+	if set := v.dat().Prefix(); set != nil {
+		if err := errors.Join(v.closeJournal(), v.writeHandbackFiles(set)); err != nil {
 			return err
 		}
 	}
@@ -288,13 +288,13 @@ func (v *Volume) rewriteSmallFiles() error {
 
 // scrub is the first step of a pass over v. A file that is read through an open handle may
 // have no name any more.
-func (k fileGuard) scrub(ctx context.Context, v *Volume, found func(Damage)) {
-	names := k.findMissing(v)
+func (g fileGuard) scrub(ctx context.Context, v *Volume, found func(Damage)) {
+	names := g.findMissing(v)
 	if len(names) == 0 {
 		return
 	}
 	d := Damage{Place: Place{File: filepath.Ext(names[0])}, What: "removed or replaced while in use: " + strings.Join(names, ", ")}
-	if err := k.restore(ctx, v); err != nil {
+	if err := g.restore(ctx, v); err != nil {
 		d.Err = err.Error()
 	}
 	d.Repaired, d.Removed = d.Err == "", true

@@ -387,8 +387,8 @@ func (s *checker) resync(w *format.Walker, sp *span) {
 			return
 		}
 	}
-	if k := s.v.prefix(); k != nil && sp.offset < k.End() && k.End() < s.size {
-		w.Pos = k.End() // from there on all is here
+	if set := s.v.prefix(); set != nil && sp.offset < set.End() && set.End() < s.size {
+		w.Pos = set.End() // from there on all is here
 		return
 	}
 	if format.IsReadError(sp.err) {

@@ -56,22 +56,22 @@ func (s *checker) checkShards() error {
 		s.reportMissingShards(has.All()&^has.Here, has.Data+has.Parity)
 		return s.checkSums(s.v.foreignShards.ShardFile(), fixShard)
 	}
-	k := s.v.shards
+	set := s.v.shards
 	switch {
-	case k == nil:
+	case set == nil:
 		return nil
-	case k.Stored == 0:
+	case set.Stored == 0:
 		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, Note: true, What: "shards were being created or removed; the daemon removes them when it starts"})
 		return nil
 	}
-	if lost := k.Lost(); lost != 0 {
+	if lost := set.Lost(); lost != 0 {
 		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNames(lost)), Fix: fixCluster})
 	}
 	if s.report.shed = s.v.prefix() != nil; s.report.shed {
-		s.reportMissingShards(k.All()&^k.Stored, k.Data+k.Parity)
-		s.checkPrefixRows(k)
+		s.reportMissingShards(set.All()&^set.Stored, set.Data+set.Parity)
+		s.checkPrefixRows(set)
 	}
-	return s.checkSums(k.File, fixOwnShard)
+	return s.checkSums(set.File, fixOwnShard)
 }
 
 func (s *checker) reportMissingShards(missing uint32, of int) {
@@ -83,13 +83,13 @@ func (s *checker) reportMissingShards(missing uint32, of int) {
 
 // checkPrefixRows compares the rows of .idx that describe what is in shards with their
 // checksum.
-func (s *checker) checkPrefixRows(k *datfile.Shards) {
+func (s *checker) checkPrefixRows(set *datfile.Shards) {
 	sum := uint32(0)
-	for _, r := range s.rows[:min(int64(len(s.rows)), k.Checkpoint.Rows)] {
+	for _, r := range s.rows[:min(int64(len(s.rows)), set.Checkpoint.Rows)] {
 		sum = needle.UpdateChecksum(sum, r.Append(nil))
 	}
-	if sum != k.RowsSum {
-		s.report.addAboutIndex(Finding{File: format.ExtIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", k.Checkpoint.Rows)})
+	if sum != set.RowsSum {
+		s.report.addAboutIndex(Finding{File: format.ExtIdx, Offset: -1, What: fmt.Sprintf("the first %d rows, which describe the part in shards, differ from what was written", set.Checkpoint.Rows)})
 	}
 }
 
@@ -145,14 +145,14 @@ func (s *checker) enterRemote(rows []format.Row) {
 // skipPrefixSums continues the checksums of .dat behind what is only in shards, if not all of
 // that can be read. It returns false until pos has got there.
 func (s *checker) skipPrefixSums(pos int64) bool {
-	k := s.v.prefix()
-	if k == nil || len(s.remoteKeys) == 0 || s.sums.End >= k.End() {
+	set := s.v.prefix()
+	if set == nil || len(s.remoteKeys) == 0 || s.sums.End >= set.End() {
 		return true
 	}
-	if pos < k.End() {
+	if pos < set.End() {
 		return false
 	}
-	s.sums = k.Checkpoint.Sums
+	s.sums = set.Checkpoint.Sums
 	s.sums.Blocks = slices.Clone(s.sums.Blocks)
 	return true
 }

@@ -268,7 +268,7 @@ func (x *fixer) fixOurs() error {
 	if !x.found.has(format.ExtIdx) || s.badRow == len(s.rows) && s.partialRow == 0 {
 		return nil
 	}
-	if k := s.v.prefix(); k != nil && int64(s.badRow) < k.Checkpoint.Rows {
+	if set := s.v.prefix(); set != nil && int64(s.badRow) < set.Checkpoint.Rows {
 		return nil // the daemon could not rebuild them
 	}
 	return x.step(func() error {

@@ -51,8 +51,8 @@ func withContents(r volume.CopyReport, fs vfs.FS, f Found, epochs []volume.Epoch
 	r.Files, r.Deleted, r.DeletedB, r.MaxKey, r.Committed, r.Revision = s.Files, s.Deleted, s.DeletedB, s.MaxKey, s.Size, s.Revision
 	if v.foreignShards != nil {
 		r.Size, r.Modified, r.Shards = s.Size, s.Modified, v.foreignShards.Shards()
-	} else if k := v.shards; k.Usable() {
-		r.Shards = volume.Shards{Here: k.File.Here(), Lost: k.Lost(), Data: k.Data, Parity: k.Parity, Length: k.File.Length(), End: k.End()}
+	} else if set := v.shards; set.Usable() {
+		r.Shards = volume.Shards{Here: set.File.Here(), Lost: set.Lost(), Data: set.Data, Parity: set.Parity, Length: set.File.Length(), End: set.End()}
 	}
 	return r, nil
 }

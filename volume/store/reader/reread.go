@@ -18,8 +18,8 @@ func (rd *Reader) shardsOf(r Row) *erasure.File {
 	case *erasure.File:
 		return f
 	case *datfile.File:
-		if k := f.Prefix(); k != nil && r.Offset < k.End() {
-			return k.WithRemote(context.Background())
+		if set := f.Prefix(); set != nil && r.Offset < set.End() {
+			return set.WithRemote(context.Background())
 		}
 	}
 	return nil
