@@ -26,8 +26,8 @@ type Note struct {
 	State string `json:"state,omitempty"`
 }
 
-// NotesAsk requests the notes that a master has added since its last response.
-type NotesAsk struct {
+// NotesRequest requests the notes that a master has added since its last response.
+type NotesRequest struct {
 	Run   uint64    `json:"run"`
 	Next  uint64    `json:"next"`
 	Since time.Time `json:"since,omitzero"` // only notes since then; for a master that has not answered yet, or was restarted since
@@ -68,13 +68,13 @@ func WithCauses(ctx context.Context, causes Causes) context.Context {
 	return context.WithValue(ctx, causesKey{}, causes)
 }
 
-// AskedBy is WithCauses with the address of whoever asked, and no reason.
-func AskedBy(ctx context.Context, address string) context.Context {
+// WithRequester is WithCauses with the address of whoever asked, and no reason.
+func WithRequester(ctx context.Context, address string) context.Context {
 	return WithCauses(ctx, Causes{0: {By: address}})
 }
 
-// CausesIn returns the causes that WithCauses attached.
-func CausesIn(ctx context.Context) Causes {
+// CausesFrom returns the causes that WithCauses attached.
+func CausesFrom(ctx context.Context) Causes {
 	causes, _ := ctx.Value(causesKey{}).(Causes)
 	return causes
 }

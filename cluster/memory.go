@@ -1,8 +1,8 @@
 package cluster
 
-// Memo is a request about state that the leader keeps only in memory. The state is lost
+// MemoryRequest is a request about state that the leader keeps only in memory. The state is lost
 // when the leader changes. Exactly one member is set.
-type Memo struct {
+type MemoryRequest struct {
 	Lease   *Lease  `json:"lease,omitempty"`
 	Release *Lease  `json:"release,omitempty"`
 	Lock    *string `json:"lock,omitempty"` // the name of a lock: who holds it?
@@ -36,7 +36,7 @@ type Vacuum struct {
 	ByPlugin bool `json:"by_plugin,omitempty"` // asked by weed admin for its workers, which cannot compact; older masters forward that, and it is ignored
 }
 
-// Remembered is the response to a Memo.
-type Remembered struct {
+// MemoryResponse is the response to a MemoryRequest.
+type MemoryResponse struct {
 	Holder *LockHolder `json:"holder,omitempty"` // holder of the requested lock; nil if nobody holds it
 }

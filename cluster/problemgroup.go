@@ -23,9 +23,9 @@ func (p ViewProblem) Kind() string {
 	return p.Severity + " " + strings.Join(words, " ")
 }
 
-// Gather groups the problems of one kind if there are more than maxUngrouped of them. It
+// GroupProblems groups the problems of one kind if there are more than maxUngrouped of them. It
 // keeps their order.
-func Gather(problems []ViewProblem) (out []ProblemGroup) {
+func GroupProblems(problems []ViewProblem) (out []ProblemGroup) {
 	count, at := map[string]int{}, map[string]int{}
 	for _, p := range problems {
 		count[p.Kind()]++

@@ -40,7 +40,7 @@ func (v ViewVolume) Shards() (n ShardCount, ok bool) {
 			}
 		}
 	}
-	n = ShardCount{Have: bits.OnesCount32(here), Of: c.Data + c.Parity, Need: c.Data, Missing: volume.ShardNames(c.All() &^ here)}
+	n = ShardCount{Have: bits.OnesCount32(here), Of: c.Data + c.Parity, Need: c.Data, Missing: volume.ShardNumbers(c.All() &^ here)}
 	n.Readable = n.Have >= n.Need || whole > 0
 	return n, whole < v.Entry.Wholes()
 }

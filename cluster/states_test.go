@@ -64,7 +64,7 @@ func TestManyProblemsThatAreAlikeAreOne(t *testing.T) {
 		add("warn", "volume %d: 1 of 2 copies available (a1:8080 is away)", i)
 	}
 	add("info", "volume %d: 1 of 2 copies available (a1:8080 is away)", 9)
-	got := cluster.Gather(all)
+	got := cluster.GroupProblems(all)
 	want := "[volume server a1:8080 is down volume server b2:8080 is down 5 like this one: volume 0: 1 of 2 copies available (a1:8080 is away) volume 9: 1 of 2 copies available (a1:8080 is away)]"
 	if fmt.Sprint(got) != want || len(got[2]) != 5 || got[2].Severity() != "warn" {
 		t.Errorf("%v\nwant %s", got, want)

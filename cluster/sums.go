@@ -16,8 +16,8 @@ func (v View) All() []ViewVolume {
 	return all
 }
 
-// ByPlace sorts nodes by data center, rack and address.
-func ByPlace(nodes []ViewNode) []ViewNode {
+// SortByLocation sorts nodes by data center, rack and address.
+func SortByLocation(nodes []ViewNode) []ViewNode {
 	return slices.SortedFunc(slices.Values(nodes), func(a, b ViewNode) int {
 		return cmp.Or(cmp.Compare(a.DataCenter, b.DataCenter), cmp.Compare(a.Rack, b.Rack), cmp.Compare(a.URL, b.URL))
 	})

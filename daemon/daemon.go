@@ -404,7 +404,7 @@ func (d *Daemon) openTracer() {
 func (d *Daemon) doctorState() doctor.State {
 	s := doctor.State{
 		Now: time.Now().UnixNano(), Node: string(d.dir.Node()), Release: d.opts.Version, ClusterID: d.dir.ClusterID(),
-		Reasons: d.Reasons(), Strangers: d.mesh.Strangers(), Limits: doctor.OwnLimits(d.opts.Memory),
+		Reasons: d.Reasons(), Strangers: d.mesh.WrongKeyHosts(), Limits: doctor.OwnLimits(d.opts.Memory),
 	}
 	for _, r := range d.disks() {
 		if trouble := r.Trouble(); trouble != "" && !r.Full { // doctor measures free space itself

@@ -85,7 +85,7 @@ const leaderWait = 2 * time.Second
 func (d *Daemon) abandonWithoutLeader(ctx context.Context, abandon context.CancelCauseFunc) {
 	for ledAt := time.Now(); time.Since(ledAt) < leaderWait; {
 		query, done := context.WithTimeout(ctx, leaderWait/4)
-		if d.client.Led(query) {
+		if d.client.HasLeader(query) {
 			ledAt = time.Now()
 		}
 		<-query.Done() // also paces the loop

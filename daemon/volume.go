@@ -64,7 +64,7 @@ func (d *Daemon) openVolume() (err error) {
 		dirs = append(dirs, store.Dir{Path: disk.Path, Disk: disk.Type, Max: disk.Max, Index: disk.Index, Init: !slices.Contains(known, disk.Path)})
 	}
 	v.store, err = store.Open(store.Options{
-		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, Far: v.remoteShards.Far, Log: d.log, Now: d.clock.Now,
+		FS: d.opts.FS, Dirs: dirs, Sync: store.SyncMode(d.cfg.Volume.Sync), MinFree: minFree, Boot: d.opts.Boot, Ledger: v.ledger, Opened: d.dir.AddDisk, RemoteShards: v.remoteShards.RemoteShards, Log: d.log, Now: d.clock.Now,
 	})
 	if err != nil {
 		return fmt.Errorf("open store: %w", err)
@@ -104,13 +104,13 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 	v.service = volumepeer.Register(d.rpc, v.server, volumepeer.Limits{File: int64(d.cfg.Limits.FileSize), Uploads: d.uploads})
 	v.api = volumehttp.New(volumehttp.Options{
 		Blobs: blobs{v.server}, Log: d.log, Version: d.opts.Version, Metrics: d.metricsHandler(), History: d.history, Scrub: scrubber{v.server},
-		Access: d.access, TLS: d.cfg.TLS.Cert != "", Strangers: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
+		Access: d.access, TLS: d.cfg.TLS.Cert != "", WrongKeyHosts: d.hostsWithOtherKey, Place: d.pagePlace, About: v.store.About,
 		DialPeer: d.dialHTTP,
 		Origins:  d.cfg.Access.Origins, Limits: d.volumeLimits(d.cfg), Uploads: d.uploads,
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
 	d.closers.push(v.api.Close)
-	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.Public(), false), d.newHTTPServer(v.api.Inner(), true)
+	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.PublicHandler(), false), d.newHTTPServer(v.api.PeerHandler(), true)
 	v.startGRPC(d)
 }
 
@@ -158,8 +158,8 @@ type scrubber struct{ *server.Server }
 // Scrub implements volumehttp.Scrubber.
 func (b scrubber) Scrub(ids ...volume.ID) (int, error) { return b.ScrubNow(ids...) }
 
-// Scrubbed implements volumehttp.Scrubber.
-func (b scrubber) Scrubbed() any { return b.ScrubStatus() }
+// ScrubProgress implements volumehttp.Scrubber.
+func (b scrubber) ScrubProgress() any { return b.ScrubStatus() }
 
 // Status implements volumehttp.Blobs.
 func (b blobs) Status() volumehttp.Status { return volumehttp.Status(b.Server.Status()) }
@@ -177,7 +177,7 @@ func (c conns) Conn(addr string, node volume.NodeID, use string) (grpc.ClientCon
 }
 
 // hostsWithOtherKey lists hosts with another cluster key.
-func (d *Daemon) hostsWithOtherKey() []string { return d.mesh.Strangers() }
+func (d *Daemon) hostsWithOtherKey() []string { return d.mesh.WrongKeyHosts() }
 
 // disks reports the state of this node's disks; none without the volume role.
 func (d *Daemon) disks() []volume.DiskReport {

@@ -147,8 +147,8 @@ func (c *Coding) Named(id CopyID) *Coding {
 
 // Rewrite says how a volume in shards is compacted into ordinary copies (rule R23).
 type Rewrite struct {
-	Copies []Holder `json:"copies"`         // the copies in sync that get the new files; the primary is one of them
-	Gone   uint32   `json:"gone,omitempty"` // shards that no available copy has, a bit for each
+	Copies        []Holder `json:"copies"`         // the copies in sync that get the new files; the primary is one of them
+	MissingShards uint32   `json:"gone,omitempty"` // shards that no available copy has, a bit for each
 }
 
 // ErrLost is the error for a read of a file that a rewrite could not read from damaged

@@ -19,10 +19,10 @@ type DeleteRule byte
 
 // The rules for deletions.
 const (
-	DeleteOwn   DeleteRule = iota // those with another cookie: ErrCookie
-	DeletePlain                   // those, too, and files that are kept in chunks: ErrManifest
-	DeleteAny                     // none: the caller identifies the file by other means than its cookie
-	DeleteCoded                   // those written after their volume went into shards: ErrNotFound
+	DeleteOwn      DeleteRule = iota // those with another cookie: ErrCookie
+	DeletePlain                      // those, too, and files that are kept in chunks: ErrManifest
+	DeleteAny                        // none: the caller identifies the file by other means than its cookie
+	DeleteInPrefix                   // those written after their volume went into shards: ErrNotFound
 )
 
 // Deleted is the outcome for one file: the size of the record's body, or an error.

@@ -30,9 +30,9 @@ var (
 	ErrUnauthorized   = errors.New("not allowed")              // token or address refused
 	ErrClosed         = errors.New("closed")                   // shutting down
 	ErrManifest       = errors.New("file is kept in chunks")   // a deletion by DeletePlain
-	// ErrUntold is the leader's response when a volume is unknown and some volume servers
+	// ErrUnreported is the leader's response when a volume is unknown and some volume servers
 	// have not reported yet. It is ErrUnavailable.
-	ErrUntold = fmt.Errorf("%w: not all volume servers have reported their volumes", ErrUnavailable)
+	ErrUnreported = fmt.Errorf("%w: not all volume servers have reported their volumes", ErrUnavailable)
 )
 
 // codes is in the order in which Code searches: the errors that say most about
@@ -45,7 +45,7 @@ var codes = []struct {
 	{"not_found", ErrNotFound}, {"cookie", ErrCookie}, {"no_volume", ErrNoVolume}, {"read_only", ErrReadOnly},
 	{"corrupt", ErrCorrupt}, {"exists", ErrExists}, {"too_large", ErrTooLarge}, {"busy", ErrBusy},
 	{"no_space", ErrNoSpace}, {"unsatisfiable", ErrUnsatisfiable}, {"digest", ErrDigest}, {"unauthorized", ErrUnauthorized},
-	{"bad_spec", ErrBadSpec}, {"bad_request", ErrBadRequest}, {"manifest", ErrManifest}, {"closed", ErrClosed}, {"untold", ErrUntold}, {"unavailable", ErrUnavailable},
+	{"bad_spec", ErrBadSpec}, {"bad_request", ErrBadRequest}, {"manifest", ErrManifest}, {"closed", ErrClosed}, {"untold", ErrUnreported}, {"unavailable", ErrUnavailable},
 }
 
 // IsAny reports whether err is one of targets.

@@ -37,8 +37,8 @@ func (s Shards) Enough(here uint32) bool { return bits.OnesCount32(here) >= s.Da
 // All has a bit for each shard that there should be.
 func (s Shards) All() uint32 { return 1<<(s.Data+s.Parity) - 1 }
 
-// ShardNames lists the shards in here by number.
-func ShardNames(here uint32) (list []int) {
+// ShardNumbers lists the shards in here by number.
+func ShardNumbers(here uint32) (list []int) {
 	for ; here != 0; here &= here - 1 {
 		list = append(list, bits.TrailingZeros32(here))
 	}

@@ -233,49 +233,49 @@ const (
 // CopyReport is a node's observation of one of its copies. Copy 0 is a foreign
 // volume: one without files of ours, which is served for reads.
 type CopyReport struct {
-	Volume     ID        `json:"volume"`
-	Copy       CopyID    `json:"copy"`
-	Spec       Spec      `json:"spec"`
-	State      CopyState `json:"state"`
-	Reason     string    `json:"reason,omitempty"`
-	Epoch      Epoch     `json:"epoch"` // the newest epoch made durable by this copy
-	Generation uint32    `json:"generation"`
-	Leads      bool      `json:"leads"`               // it is the primary and accepts writes
-	Committed  int64     `json:"committed"`           // bytes of .dat known durable on every in-sync copy
-	Size       int64     `json:"size"`                // bytes of .dat
-	Receiving  int64     `json:"receiving,omitempty"` // bytes of a long record that have arrived, while the rest has not
-	Files      uint64    `json:"files"`               // files in the index, including overwritten and deleted ones
-	Deleted    uint64    `json:"deleted"`
-	DeletedB   int64     `json:"deleted_bytes"`
-	MaxKey     Key       `json:"max_key"`
-	Modified   time.Time `json:"modified"`
-	Revision   uint16    `json:"revision"`          // compaction revision of the super block
-	Version    int       `json:"version,omitempty"` // of the records, if they are not of version 3
-	ReadOnly   bool      `json:"readonly,omitempty"`
-	Compacting bool      `json:"compacting,omitempty"`  // the primary is running a compaction
-	Compaction string    `json:"compaction,omitempty"`  // its progress, or why the last attempt was abandoned; for display only
-	Frozen     bool      `json:"frozen,omitempty"`      // with CopyFailed: its disk accepts no writes; it is read, and may be well again
-	Blocked    bool      `json:"blocked,omitempty"`     // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
-	Adoptable  bool      `json:"adoptable,omitempty"`   // a foreign copy, Copy 0, that may become ours (rule R15)
-	Changed    bool      `json:"changed,omitempty"`     // it was a copy of ours, and another program has written to its files since
-	Marked     bool      `json:"marked,omitempty"`      // a foreign copy marked read-only in SeaweedFS: it may be merged into another one that is Adoptable
-	Dir        string    `json:"dir,omitempty"`         // directory of its files; "" when there are none
-	NoRoom     bool      `json:"no_room,omitempty"`     // its disk has too little space for new files
-	Damaged    int       `json:"damaged,omitempty"`     // records known to be bad that could not be repaired
-	BadFiles   string    `json:"bad_files,omitempty"`   // the ids of the first of them that no copy which is up can repair, separated by blanks
-	DeadDamage int       `json:"dead_damage,omitempty"` // such records of deleted or replaced files, not counted in Damaged; a compaction removes them
-	Shards     Shards    `json:"shards,omitzero"`       // the shards on this node, if the prefix of the copy, or a foreign volume, is erasure-coded
-	Whole      uint64    `json:"whole,omitempty"`       // for a volume with Coding: the copy has the whole prefix, and keeps it as the entry of this version says; 0: it does not have it
-	Stalled    bool      `json:"stalled,omitempty"`     // its last attempt to make or fetch shards, or to restore the prefix, has failed
-	Spoiled    bool      `json:"spoiled,omitempty"`     // it cannot repair or rebuild shards, because they are damaged and too few others are left
-	Lost       int       `json:"lost,omitempty"`        // files that a rewrite could not read, and that were not deleted or replaced yet
-	LostFiles  string    `json:"lost_files,omitempty"`  // the ids of the first of them, separated by blanks
-	CodingErr  string    `json:"coding_err,omitempty"`  // why this copy cannot make its shards, or restore the prefix; "" if nothing is wrong
-	Mended     int       `json:"mended,omitempty"`      // records found bad and repaired since the process started
-	Removed    Removed   `json:"removed,omitzero"`
-	Super      string    `json:"super,omitempty"`     // the replication in its super block, if that is not the one in Spec; see Entry.Super
-	Contests   bool      `json:"contests,omitempty"`  // it has committed bytes that the primary lacks, or may lack (rule R25)
-	MergeErr   string    `json:"merge_err,omitempty"` // why this primary cannot merge the forked copies; "" if nothing is wrong
+	Volume       ID        `json:"volume"`
+	Copy         CopyID    `json:"copy"`
+	Spec         Spec      `json:"spec"`
+	State        CopyState `json:"state"`
+	Reason       string    `json:"reason,omitempty"`
+	Epoch        Epoch     `json:"epoch"` // the newest epoch made durable by this copy
+	Generation   uint32    `json:"generation"`
+	Leads        bool      `json:"leads"`               // it is the primary and accepts writes
+	Committed    int64     `json:"committed"`           // bytes of .dat known durable on every in-sync copy
+	Size         int64     `json:"size"`                // bytes of .dat
+	Receiving    int64     `json:"receiving,omitempty"` // bytes of a long record that have arrived, while the rest has not
+	Files        uint64    `json:"files"`               // files in the index, including overwritten and deleted ones
+	Deleted      uint64    `json:"deleted"`
+	DeletedB     int64     `json:"deleted_bytes"`
+	MaxKey       Key       `json:"max_key"`
+	Modified     time.Time `json:"modified"`
+	Revision     uint16    `json:"revision"`          // compaction revision of the super block
+	Version      int       `json:"version,omitempty"` // of the records, if they are not of version 3
+	ReadOnly     bool      `json:"readonly,omitempty"`
+	Compacting   bool      `json:"compacting,omitempty"`  // the primary is running a compaction
+	Compaction   string    `json:"compaction,omitempty"`  // its progress, or why the last attempt was abandoned; for display only
+	Frozen       bool      `json:"frozen,omitempty"`      // with CopyFailed: its disk accepts no writes; it is read, and may be well again
+	Blocked      bool      `json:"blocked,omitempty"`     // with CopyFailed: foreign files of this number are in its place, so no copy can be made on this node
+	Adoptable    bool      `json:"adoptable,omitempty"`   // a foreign copy, Copy 0, that may become ours (rule R15)
+	Changed      bool      `json:"changed,omitempty"`     // it was a copy of ours, and another program has written to its files since
+	Marked       bool      `json:"marked,omitempty"`      // a foreign copy marked read-only in SeaweedFS: it may be merged into another one that is Adoptable
+	Dir          string    `json:"dir,omitempty"`         // directory of its files; "" when there are none
+	NoRoom       bool      `json:"no_room,omitempty"`     // its disk has too little space for new files
+	Damaged      int       `json:"damaged,omitempty"`     // records known to be bad that could not be repaired
+	BadFiles     string    `json:"bad_files,omitempty"`   // the ids of the first of them that no copy which is up can repair, separated by blanks
+	DeadDamage   int       `json:"dead_damage,omitempty"` // such records of deleted or replaced files, not counted in Damaged; a compaction removes them
+	Shards       Shards    `json:"shards,omitzero"`       // the shards on this node, if the prefix of the copy, or a foreign volume, is erasure-coded
+	Whole        uint64    `json:"whole,omitempty"`       // for a volume with Coding: the copy has the whole prefix, and keeps it as the entry of this version says; 0: it does not have it
+	Stalled      bool      `json:"stalled,omitempty"`     // its last attempt to make or fetch shards, or to restore the prefix, has failed
+	Unrepairable bool      `json:"spoiled,omitempty"`     // it cannot repair or rebuild shards, because they are damaged and too few others are left
+	Lost         int       `json:"lost,omitempty"`        // files that a rewrite could not read, and that were not deleted or replaced yet
+	LostFiles    string    `json:"lost_files,omitempty"`  // the ids of the first of them, separated by blanks
+	CodingErr    string    `json:"coding_err,omitempty"`  // why this copy cannot make its shards, or restore the prefix; "" if nothing is wrong
+	Mended       int       `json:"mended,omitempty"`      // records found bad and repaired since the process started
+	Removed      Removed   `json:"removed,omitzero"`
+	Super        string    `json:"super,omitempty"`     // the replication in its super block, if that is not the one in Spec; see Entry.Super
+	Contests     bool      `json:"contests,omitempty"`  // it has committed bytes that the primary lacks, or may lack (rule R25)
+	MergeErr     string    `json:"merge_err,omitempty"` // why this primary cannot merge the forked copies; "" if nothing is wrong
 	// Beside is another copy of the volume on this node, in another directory: the one that
 	// will replace this copy, or one that is left over.
 	Beside *CopyReport `json:"beside,omitempty"`
@@ -341,18 +341,18 @@ func (d DiskReport) Trouble() string {
 // Report is what a volume server sends to the leader. A full report lists every
 // copy on the node; later ones list only what changed.
 type Report struct {
-	Node   NodeID       `json:"node"`
-	Run    uint64       `json:"run"`             // differs for every run of the process
-	Build  string       `json:"build,omitempty"` // version of the program; in full reports
-	Full   bool         `json:"full,omitempty"`
-	More   bool         `json:"more,omitempty"` // the next report continues this one
-	Copies []CopyReport `json:"copies,omitempty"`
-	Gone   []ID         `json:"gone,omitempty"` // volumes no longer on this node
-	Disks  []DiskReport `json:"disks,omitempty"`
-	Codes  bool         `json:"codes,omitempty"` // in full reports: this build can keep shards, see Coding
-	Aside  []SetAside   `json:"aside,omitempty"` // in full reports only; when it changes, a full report is sent
-	Now    time.Time    `json:"now,omitzero"`    // the node's clock when it was made
-	Knows  uint64       `json:"knows,omitempty"` // the last Orders.Decided that it has obeyed; 1: none yet; 0: an older build, which does not report it
+	Node              NodeID       `json:"node"`
+	Run               uint64       `json:"run"`             // differs for every run of the process
+	Build             string       `json:"build,omitempty"` // version of the program; in full reports
+	Full              bool         `json:"full,omitempty"`
+	More              bool         `json:"more,omitempty"` // the next report continues this one
+	Copies            []CopyReport `json:"copies,omitempty"`
+	RemovedVolumes    []ID         `json:"gone,omitempty"` // volumes no longer on this node
+	Disks             []DiskReport `json:"disks,omitempty"`
+	SupportsShards    bool         `json:"codes,omitempty"` // in full reports: this build can keep shards, see Coding
+	Aside             []SetAside   `json:"aside,omitempty"` // in full reports only; when it changes, a full report is sent
+	Now               time.Time    `json:"now,omitzero"`    // the node's clock when it was made
+	ConfirmedDecision uint64       `json:"knows,omitempty"` // the last Orders.Decided that it has obeyed; 1: none yet; 0: an older build, which does not report it
 }
 
 // SetAside is a volume found on disk that is not served.
@@ -419,74 +419,74 @@ type CompactOrder struct {
 // lost: the files are set aside. Older builds do not know this mark and leave the
 // files where they are.
 //
-// Otherwise the node deletes only that copy, and only after the copies in Keep have
+// Otherwise the node deletes only that copy, and only after the copies in Remaining have
 // confirmed that they are at Epoch or later and have its committed length.
 //
 // Copy 0 stands for SeaweedFS's files that the volume no longer needs. They are
-// always set aside, and the copies in Keep only have to be at Epoch or later.
+// always set aside, and the copies in Remaining only have to be at Epoch or later.
 type Drop struct {
 	Volume    ID       `json:"volume"`
 	Copy      CopyID   `json:"copy"`
 	Epoch     Epoch    `json:"epoch"`
 	Deleted   bool     `json:"deleted,omitempty"`
 	Forgotten bool     `json:"forgotten,omitempty"`
-	Keep      []Holder `json:"keep,omitempty"`
+	Remaining []Holder `json:"keep,omitempty"`
 }
 
-// Ended reports whether the whole volume was removed.
-func (d Drop) Ended() bool { return d.Deleted || d.Forgotten }
+// VolumeRemoved reports whether the whole volume was removed.
+func (d Drop) VolumeRemoved() bool { return d.Deleted || d.Forgotten }
 
-// AskKind is what a primary asks the leader for.
-type AskKind string
+// RequestKind is what a primary asks the leader for.
+type RequestKind string
 
 // The requests of a copy to the leader. Each is refused unless the volume is at
 // the epoch that the request names.
 const (
-	// AskLead: a copy in sync wants to be the primary of a new epoch with the same
+	// RequestLead: a copy in sync wants to be the primary of a new epoch with the same
 	// in-sync set: it restarted as primary, or lost its tail (rule R10).
-	AskLead AskKind = "lead"
-	// AskRemove: the primary cannot reach these copies while a write waits, or
+	RequestLead RequestKind = "lead"
+	// RequestRemove: the primary cannot reach these copies while a write waits, or
 	// they are Unfit. They leave the in-sync set and become joining.
-	AskRemove AskKind = "remove"
-	// AskAdd: these joining copies have all that the primary has (rule R9).
-	AskAdd AskKind = "add"
-	// AskYield: the primary cannot write any more (failed, slow or full disk,
+	RequestRemove RequestKind = "remove"
+	// RequestAdd: these joining copies have all that the primary has (rule R9).
+	RequestAdd RequestKind = "add"
+	// RequestYield: the primary cannot write any more (failed, slow or full disk,
 	// shutting down) and another in-sync copy should become the primary.
-	AskYield AskKind = "yield"
-	// AskCompact: all copies in sync, From and Copies, have durably prepared the
+	RequestYield RequestKind = "yield"
+	// RequestCompact: all copies in sync, From and Copies, have durably prepared the
 	// files of the next generation, Generation, and these are equal (rule R13).
-	AskCompact AskKind = "compact"
-	// AskFork: Copies and the primary each have committed records that the other lacks (rule R25).
-	AskFork AskKind = "fork"
-	// AskMerged: what only the forked Copies had is committed in the volume.
-	AskMerged AskKind = "merged"
+	RequestCompact RequestKind = "compact"
+	// RequestFork: Copies and the primary each have committed records that the other lacks (rule R25).
+	RequestFork RequestKind = "fork"
+	// RequestMerged: what only the forked Copies had is committed in the volume.
+	RequestMerged RequestKind = "merged"
 )
 
-// Ask is a request of the copy From to the leader. From must be in sync at Epoch.
-// For all kinds except AskLead it must also be the primary.
-type Ask struct {
-	Kind   AskKind  `json:"kind"`
-	Volume ID       `json:"volume"`
-	Epoch  Epoch    `json:"epoch"`
-	From   Holder   `json:"from"`
-	Copies []Holder `json:"copies,omitempty"`
-	Failed bool     `json:"failed,omitempty"` // with AskYield: From must never be in sync again (rule R5)
-	// NoRoom, with AskYield: the disk of From is full. A copy on another full disk
+// Request is a request of the copy From to the leader. From must be in sync at Epoch.
+// For all kinds except RequestLead it must also be the primary.
+type Request struct {
+	Kind   RequestKind `json:"kind"`
+	Volume ID          `json:"volume"`
+	Epoch  Epoch       `json:"epoch"`
+	From   Holder      `json:"from"`
+	Copies []Holder    `json:"copies,omitempty"`
+	Failed bool        `json:"failed,omitempty"` // with RequestYield: From must never be in sync again (rule R5)
+	// NoSpace, with RequestYield: the disk of From is full. A copy on another full disk
 	// is not chosen as the new primary.
-	NoRoom bool `json:"no_room,omitempty"`
-	// ToStaying, with AskYield: From could go on as the primary. A copy that is being
+	NoSpace bool `json:"no_room,omitempty"`
+	// ToStaying, with RequestYield: From could go on as the primary. A copy that is being
 	// drained or moved is not chosen in its place, because it would hand the volume back.
 	ToStaying bool `json:"to_staying,omitempty"`
-	// Heir, with AskYield: this copy in sync has more than From, and is to lead (rule R25).
+	// Successor, with RequestYield: this copy in sync has more than From, and is to lead (rule R25).
 	// Proven says that what From lacks is committed.
-	Heir   Holder `json:"heir,omitzero"`
-	Proven bool   `json:"proven,omitempty"`
+	Successor Holder `json:"heir,omitzero"`
+	Proven    bool   `json:"proven,omitempty"`
 
-	Generation uint32 `json:"generation,omitempty"` // with AskCompact
-	// Unfit, with AskRemove: Copies lack what is committed and have to go, however
+	Generation uint32 `json:"generation,omitempty"` // with RequestCompact
+	// Unfit, with RequestRemove: Copies lack what is committed and have to go, however
 	// few are left.
 	Unfit bool `json:"unfit,omitempty"`
-	// Replace, with AskRemove: copies, in sync or joining, that differ from the
+	// Replace, with RequestRemove: copies, in sync or joining, that differ from the
 	// primary's and can never follow it. Their nodes need new ones, with other ids.
 	Replace []Holder `json:"replace,omitempty"`
 }
@@ -523,9 +523,9 @@ type EpochStart struct {
 // expired well before Clock. Then comes every record from At on. So all copies
 // make the same bytes.
 type Compaction struct {
-	Epoch      Epoch     `json:"epoch"`      // in which it began: only the very next epoch may use the files
-	Generation uint32    `json:"generation"` // of the new files
-	At         int64     `json:"at"`         // a committed length of .dat, in bytes
-	Clock      time.Time `json:"clock"`
-	Gone       uint32    `json:"gone,omitempty"` // see Rewrite
+	Epoch         Epoch     `json:"epoch"`      // in which it began: only the very next epoch may use the files
+	Generation    uint32    `json:"generation"` // of the new files
+	At            int64     `json:"at"`         // a committed length of .dat, in bytes
+	Clock         time.Time `json:"clock"`
+	MissingShards uint32    `json:"gone,omitempty"` // see Rewrite
 }

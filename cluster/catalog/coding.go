@@ -101,7 +101,7 @@ func checkCodingTransition(old, next *volume.Entry, refuse func(rule, why string
 	case is.End != was.End || is.Data != was.Data || is.Parity != was.Parity:
 		return refuse("R17", fmt.Sprintf("its coding (%d+%d shards of the first %d bytes) cannot change", was.Data, was.Parity, was.End))
 	case assignedShards(was)&^assignedShards(is) != 0:
-		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNames(assignedShards(was)&^assignedShards(is))))
+		return refuse("R19", fmt.Sprintf("no copy would keep the shards %v", volume.ShardNumbers(assignedShards(was)&^assignedShards(is))))
 	case is.Stage == was.Stage && slices.Equal(is.Whole, was.Of(next.InSync, next.Joining).Whole):
 		return nil // at most, copies in Whole have left the entry
 	}

@@ -84,9 +84,9 @@ func (s *setting) timeAt(host time.Time) time.Time { return s.time.Add(host.Sub(
 // Agreed reports whether at least two clocks have confirmed the time since the start.
 func (c *Clock) Agreed() bool { return c.set.Load().agreed }
 
-// Off returns by how much the clock of a master was ahead at the last Set; 0 if that is not
+// Offset returns by how much the clock of a master was ahead at the last Set; 0 if that is not
 // known.
-func (c *Clock) Off(node cluster.NodeID) time.Duration { return c.set.Load().offsets[node] }
+func (c *Clock) Offset(node cluster.NodeID) time.Duration { return c.set.Load().offsets[node] }
 
 // Read returns what other nodes are told.
 func (c *Clock) Read() Reading {

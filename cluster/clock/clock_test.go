@@ -70,7 +70,7 @@ func TestOneWrongClockMovesNobodysTime(t *testing.T) {
 				h := newHosts(masters, make([]time.Duration, 6)...)
 				h.boot(wrong, off)
 				h.expect(t, 0)
-				if got := h.clocks[0].Off(h.nodes[wrong].ID); wrong < masters && got != off {
+				if got := h.clocks[0].Offset(h.nodes[wrong].ID); wrong < masters && got != off {
 					t.Errorf("master %d of %d is said to be off by %v, not %v", wrong, masters, got, off)
 				}
 			}

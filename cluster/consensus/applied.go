@@ -42,8 +42,8 @@ func (c countingFSM) Apply(l *raft.Log) any {
 // the next command, which the watchdog makes soon.
 func (g *Group) Applied() uint64 { return g.applied.index.Load() }
 
-// Reach returns nil once the command with that index is applied here.
-func (g *Group) Reach(ctx context.Context, index uint64) error {
+// AwaitApplied returns nil once the command with that index is applied here.
+func (g *Group) AwaitApplied(ctx context.Context, index uint64) error {
 	for {
 		changed := g.applied.changed.Wait()
 		now := g.Applied()
@@ -60,9 +60,9 @@ func (g *Group) Reach(ctx context.Context, index uint64) error {
 	}
 }
 
-// Led returns the last time at which this node certainly led: a majority has confirmed it in
+// LastLedAt returns the last time at which this node certainly led: a majority has confirmed it in
 // responses to calls that began at that time or later. It is zero if that never happened.
-func (g *Group) Led() time.Time {
+func (g *Group) LastLedAt() time.Time {
 	times := []time.Time{time.Now()} // this node's own vote
 	for _, m := range g.Members() {
 		if m.Voter && m.RaftID != g.raftID {
@@ -79,6 +79,6 @@ func (g *Group) checkTruncation(from uint64) {
 	if applied := g.Applied(); from <= applied {
 		err := fmt.Errorf("the leader lacks the decisions %d to %d, which this master has applied: a master was probably restored from a snapshot; this one follows the leader once it is restarted", from, applied)
 		g.log.Error("decisions of the masters were lost", "err", err)
-		g.opt.Stuck(err)
+		g.opt.OnStuck(err)
 	}
 }

@@ -20,13 +20,13 @@ func TestAMemberSaysWhenItKnowsADecision(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		for _, p := range peers {
-			if err := p.Reach(ctx, at); err != nil || !slices.Contains(p.machine.all(), "decided") {
+			if err := p.AwaitApplied(ctx, at); err != nil || !slices.Contains(p.machine.all(), "decided") {
 				t.Errorf("%v: it has %q", err, p.machine.all())
 			}
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		if err := by.Reach(short, at+1000); !errors.Is(err, volume.ErrUnavailable) {
+		if err := by.AwaitApplied(short, at+1000); !errors.Is(err, volume.ErrUnavailable) {
 			t.Errorf("what is not decided yet: %v", err)
 		}
 	})

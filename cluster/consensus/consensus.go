@@ -79,15 +79,15 @@ type Options struct {
 	Stopped func(raftID, addr string) bool
 	Machine Machine
 	Log     *slog.Logger
-	// Stuck is called when this node leads and cannot commit, most likely because its disk
+	// OnStuck is called when this node leads and cannot commit, most likely because its disk
 	// hangs. The process should exit, since nothing else makes raft give up the leadership. It is
 	// also called if a leader undoes commands that are applied here: only a new process can forget
 	// them. Stuck must not call the Group.
-	Stuck func(error)
-	// Quiet is how long after Open this node does not stand for election if there are other
-	// members: after an exit by Stuck, somebody else should lead. It still votes, and can be
+	OnStuck func(error)
+	// NoElectionFor is how long after Open this node does not stand for election if there are other
+	// members: after an exit by OnStuck, somebody else should lead. It still votes, and can be
 	// handed the leadership.
-	Quiet time.Duration
+	NoElectionFor time.Duration
 
 	Heartbeat         time.Duration // a follower that hears nothing for this long, or up to twice as long, calls an election; 300 ms
 	Election          time.Duration // bounds one vote, likewise; 1 s
@@ -148,8 +148,8 @@ func (o Options) withDefaults() Options {
 	if o.Resolve == nil {
 		o.Resolve = func(string) (string, bool) { return "", false }
 	}
-	if o.Stuck == nil {
-		o.Stuck = func(error) {}
+	if o.OnStuck == nil {
+		o.OnStuck = func(error) {}
 	}
 	return o
 }
@@ -308,9 +308,9 @@ func (g *Group) replaceDamaged() {
 	g.log.Warn("this master has rejoined as a new member; its damaged raft state was set aside", "aside", aside)
 }
 
-// Trouble says why this master cannot continue as the member it was. It is nil if it can, or if it
+// StateError says why this master cannot continue as the member it was. It is nil if it can, or if it
 // was admitted as a new member.
-func (g *Group) Trouble() error {
+func (g *Group) StateError() error {
 	if g.readmitted.Load() {
 		return nil
 	}

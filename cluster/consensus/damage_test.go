@@ -319,8 +319,8 @@ func TestAReadErrorIsNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := newPeer(t, func(o *Options) { o.Dir = dir })
-	if p.Trouble() == nil || p.RaftID() != "" || p.Bootstrap([]Member{p.seat()}) != nil || p.HasState() {
-		t.Errorf("it takes part: %v, %q", p.Trouble(), p.RaftID())
+	if p.StateError() == nil || p.RaftID() != "" || p.Bootstrap([]Member{p.seat()}) != nil || p.HasState() {
+		t.Errorf("it takes part: %v, %q", p.StateError(), p.RaftID())
 	}
 	if left, _ := filepath.Glob(dir + "*"); len(left) != 1 {
 		t.Errorf("set aside: %v", left)
@@ -345,7 +345,7 @@ func TestALoneMemberWithDamagedStateWaitsAndCanBeRecovered(t *testing.T) {
 	}
 	p := newPeer(t, func(o *Options) { o.Dir = dir })
 	for range 2 {
-		if err := p.Trouble(); err == nil || !strings.Contains(err.Error(), "weedd recover") || p.HasState() {
+		if err := p.StateError(); err == nil || !strings.Contains(err.Error(), "weedd recover") || p.HasState() {
 			t.Errorf("trouble: %v", err)
 		}
 		p.stop()
@@ -361,8 +361,8 @@ func TestALoneMemberWithDamagedStateWaitsAndCanBeRecovered(t *testing.T) {
 	p.start()
 	propose(t, []*peer{p}, "after")
 	got := p.machine.all()
-	if len(got) < 10 || got[len(got)-2] != "recovered" || p.Trouble() != nil {
-		t.Errorf("%d commands, trouble %v", len(got), p.Trouble())
+	if len(got) < 10 || got[len(got)-2] != "recovered" || p.StateError() != nil {
+		t.Errorf("%d commands, trouble %v", len(got), p.StateError())
 	}
 	if aside, _ := filepath.Glob(dir + ".*"); len(aside) != 1 {
 		t.Errorf("beside it: %v", aside)
@@ -385,7 +385,7 @@ func TestAMemberWithDamagedStateJoinsAnew(t *testing.T) {
 			t.Fatal(err)
 		}
 		bad.start()
-		if bad.RaftID() == old || bad.HasState() || bad.Trouble() == nil {
+		if bad.RaftID() == old || bad.HasState() || bad.StateError() == nil {
 			t.Fatal("the raft id outlived its log")
 		}
 		if _, err := os.Stat(filepath.Join(bad.opt.Dir, "raft.db")); err != nil {
@@ -408,7 +408,7 @@ func TestAMemberWithDamagedStateJoinsAnew(t *testing.T) {
 			m := leaderOf(t, peers).Members()
 			return len(m) == 3 && slices.Contains(m, bad.seat())
 		})
-		testkit.AwaitTrue(t, "the damaged state is set aside", func() bool { return bad.Trouble() == nil })
+		testkit.AwaitTrue(t, "the damaged state is set aside", func() bool { return bad.StateError() == nil })
 		id := bad.RaftID()
 		bad.stop()
 		bad.start()

@@ -291,8 +291,8 @@ func (g *Genesis) step(ctx context.Context, nodes []cluster.Node) error {
 	}
 }
 
-// Waits says what this node waits for, in the words of the log; "" for nothing yet.
-func (g *Genesis) Waits() string {
+// WaitsFor says what this node waits for, in the words of the log; "" for nothing yet.
+func (g *Genesis) WaitsFor() string {
 	if g == nil || g.waitsFor.Load() == nil {
 		return ""
 	}
@@ -301,7 +301,7 @@ func (g *Genesis) Waits() string {
 
 // logWait logs what genesis waits for, if that has changed.
 func (g *Genesis) logWait(level slog.Level, why string) {
-	if why != g.Waits() {
+	if why != g.WaitsFor() {
 		g.waitsFor.Store(&why)
 		g.opt.Log.Log(context.Background(), level, "genesis: "+why)
 	}

@@ -215,8 +215,8 @@ func TestGenesisOfOne(t *testing.T) {
 			test.prepare(v)
 			v.runRounds(3)
 			h := v.houses[0]
-			if began := h.seat.HasState(); began != (test.waits == "") || len(v.founded) > 1 || !strings.Contains(h.genesis.Waits(), test.waits) {
-				t.Errorf("begins: %v, founded %v, waits: %q", began, v.founded, h.genesis.Waits())
+			if began := h.seat.HasState(); began != (test.waits == "") || len(v.founded) > 1 || !strings.Contains(h.genesis.WaitsFor(), test.waits) {
+				t.Errorf("begins: %v, founded %v, waits: %q", began, v.founded, h.genesis.WaitsFor())
 			}
 		})
 	}

@@ -178,7 +178,7 @@ func leaderOf(t *testing.T, peers []*peer) (leader *peer) {
 // propose has the current leader commit the command, once.
 func propose(t *testing.T, peers []*peer, command string) (by *peer) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 	defer cancel()
 	for {
 		by = leaderOf(t, peers)
@@ -254,7 +254,7 @@ func TestTheLeadIsConfirmedByAMajorityOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := newGroup(t, 3, func(o *Options) { o.Lease, o.Heartbeat, o.Election = time.Second, time.Second, time.Second })
 		leader := propose(t, peers, "a")
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 		defer cancel()
 		if err := leader.Confirm(ctx); err != nil {
 			t.Errorf("with all there: %v", err)
@@ -314,7 +314,7 @@ func TestACallWithEntriesFailsOnlyWhenTheMemberIsBack(t *testing.T) {
 			if err == nil {
 				t.Error("the call succeeded")
 			}
-		case <-time.After(testkit.Patience):
+		case <-time.After(testkit.Timeout):
 			t.Error("the member is back and its call is held still")
 		}
 		propose(t, peers, "b")
@@ -341,7 +341,7 @@ func TestSnapshotsRestoreAndReachNewMembers(t *testing.T) {
 		agree(t, peers, want...)
 		leader := leaderOf(t, peers)
 		late := newPeer(t, few)
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 		defer cancel()
 		if err := leader.Admit(ctx, late.seat()); err != nil {
 			t.Fatal(err)
@@ -369,7 +369,7 @@ func TestLeadFollowsTheTerm(t *testing.T) {
 			})
 		}
 		first := <-began
-		within, stop := context.WithTimeout(ctx, testkit.Patience)
+		within, stop := context.WithTimeout(ctx, testkit.Timeout)
 		defer stop()
 		if err := first.TransferLeadership(within); err != nil {
 			t.Fatal(err)
@@ -391,7 +391,7 @@ func TestGrowingFromOneToThreeAndShrinking(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		peers := newGroup(t, 1)
 		propose(t, peers, "a")
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 		defer cancel()
 		for range 2 {
 			p := newPeer(t)
@@ -501,7 +501,7 @@ func TestMemberWithAnotherAddressIsFoundAgain(t *testing.T) {
 		moved.stop()
 		moved.addr = ""
 		moved.start()
-		ctx, cancel := context.WithTimeout(context.Background(), testkit.Patience)
+		ctx, cancel := context.WithTimeout(context.Background(), testkit.Timeout)
 		defer cancel()
 		testkit.AwaitTrue(t, "it is admitted under its new address", func() bool {
 			return leaderOf(t, peers).Admit(ctx, moved.seat()) == nil
@@ -577,7 +577,7 @@ func TestWatchdogNoticesAHungDisk(t *testing.T) {
 		peers := newGroup(t, 1, func(o *Options) {
 			o.Stores, logs = hangingStores("only")
 			o.CheckEvery, o.StuckAfter = 50*time.Millisecond, time.Second
-			o.Stuck = func(err error) { stuck <- err }
+			o.OnStuck = func(err error) { stuck <- err }
 		})
 		propose(t, peers, "a")
 		free := logs.setHang()
@@ -585,7 +585,7 @@ func TestWatchdogNoticesAHungDisk(t *testing.T) {
 		select {
 		case err := <-stuck:
 			t.Logf("after %v: %v", time.Since(start).Round(time.Millisecond), err)
-		case <-time.After(testkit.Patience):
+		case <-time.After(testkit.Timeout):
 			t.Error("nobody noticed")
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
@@ -648,7 +648,7 @@ func TestQuietMemberLeavesTheLeadToOthers(t *testing.T) {
 		agree(t, peers, "a")
 		quiet := without(peers, leader)[0]
 		quiet.stop()
-		quiet.opt.Quiet = time.Hour
+		quiet.opt.NoElectionFor = time.Hour
 		quiet.start()
 		agree(t, peers, "a")
 		leader.stop()
@@ -694,7 +694,7 @@ func TestARemovedMemberIsLeftAlone(t *testing.T) {
 		away.stop()
 		propose(t, without(peers, away), "b")
 		testkit.AwaitTrue(t, "calls in vain", func() bool { return calls.Load() > 3 })
-		ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		defer cancel()
 		leader = leaderOf(t, without(peers, away))
 		if err := leader.Remove(ctx, away.RaftID()); err != nil {

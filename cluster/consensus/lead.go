@@ -230,7 +230,7 @@ func (g *Group) stopHeartbeats() {
 func (g *Group) reportStuck() {
 	err := fmt.Errorf("this master is the leader but could not commit for %v: the disk of %s hangs, or the disks of a majority do", g.opt.StuckAfter, g.opt.Dir)
 	g.log.Error("raft is stuck", "err", err)
-	g.opt.Stuck(err)
+	g.opt.OnStuck(err)
 }
 
 // Confirm returns nil once a majority has stored an entry made after the call, and everything
@@ -251,9 +251,9 @@ func (g *Group) Leader() (addr, raftID string, ok bool) {
 	return string(a), string(id), a != ""
 }
 
-// Hears reports whether this node has heard from the leader within d. A leader that is frozen or
+// HeardLeaderWithin reports whether this node has heard from the leader within d. A leader that is frozen or
 // cut off remains the known leader until an election.
-func (g *Group) Hears(d time.Duration) bool {
+func (g *Group) HeardLeaderWithin(d time.Duration) bool {
 	_, _, ok := g.Leader()
 	return ok && (g.Leading() || time.Since(g.raft.LastContact()) < d)
 }

@@ -43,7 +43,7 @@ func TestARestoredMemberAndOneThatIsBehindLeaveTheLeadToAnIntactOne(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		intact, others := afterRestore(t)
 		intact.stop()
-		intact.opt.Quiet = 2 * time.Second // the others stand first
+		intact.opt.NoElectionFor = 2 * time.Second // the others stand first
 		peers := append(others, intact)
 		for _, p := range peers {
 			p.start()
@@ -60,7 +60,7 @@ func TestAMemberEndsWhenTheLeaderLacksWhatItHasApplied(t *testing.T) {
 		var mute atomic.Value // the directory of a member that cannot call others
 		intact, others := afterRestore(t, func(o *Options) {
 			dir := o.Dir
-			o.Stuck = func(err error) { stuck <- err }
+			o.OnStuck = func(err error) { stuck <- err }
 			o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 				if mute.Load() == dir {
 					return nil, os.ErrPermission

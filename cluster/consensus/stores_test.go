@@ -47,7 +47,7 @@ func groupOnFullDisks(t *testing.T, stuck func(error)) ([]*peer, func(p *peer, f
 	peers := newGroup(t, 3, func(o *Options) {
 		d := &fullDisk{InmemStore: raft.NewInmemStore()}
 		o.Stores = &Stores{RaftID: randomID(), Logs: d, Stable: d, Snapshots: raft.NewInmemSnapshotStore()}
-		o.CheckEvery, o.SilentAfter, o.StuckAfter, o.Stuck = 50*time.Millisecond, 200*time.Millisecond, 500*time.Millisecond, stuck
+		o.CheckEvery, o.SilentAfter, o.StuckAfter, o.OnStuck = 50*time.Millisecond, 200*time.Millisecond, 500*time.Millisecond, stuck
 		disks[o.Stores.RaftID] = d
 	})
 	return peers, func(p *peer, full bool) { disks[p.opt.Stores.RaftID].full.Store(full) }
@@ -61,7 +61,7 @@ func TestAMemberWithoutRoomFollowsThroughElections(t *testing.T) {
 		agree(t, peers, "a")
 		full := without(peers, old)[0]
 		setFull(full, true)
-		within, cancel := context.WithTimeout(t.Context(), testkit.Patience)
+		within, cancel := context.WithTimeout(t.Context(), testkit.Timeout)
 		defer cancel()
 		third := without(without(peers, old), full)[0]
 		testkit.AwaitTrue(t, "the third leads", func() bool {

@@ -50,7 +50,7 @@ func newTransport(g *Group, logger hclog.Logger) *transport {
 		Listener: g.opt.Listener, addr: advertised(g.opt.Advertise), dial: g.opt.Dial, resolve: g.opt.Resolve,
 		raftID: g.raftID, clusterID: g.opt.ClusterID, ctx: g.ctx, logs: g.logs, conns: make(map[net.Conn]struct{}),
 	}
-	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.Quiet), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
+	t := &transport{group: g, stream: s, quietUntil: time.Now().Add(g.opt.NoElectionFor), tolerance: adaptiveTimeout{minTimeout: g.opt.Heartbeat, maxTimeout: g.opt.Election}}
 	t.progress.members = make(map[string]memberProgress)
 	t.preVotes.members = make(map[string]preVote)
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{

@@ -191,8 +191,8 @@ func (l *Log) Learn(from cluster.Notes) {
 	l.recordAddressesLocked(from.Names, false)
 }
 
-// Meet records the addresses of volume servers.
-func (l *Log) Meet(addresses map[volume.NodeID]string) {
+// RecordAddresses records the addresses of volume servers.
+func (l *Log) RecordAddresses(addresses map[volume.NodeID]string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.recordAddressesLocked(addresses, true)
@@ -281,8 +281,8 @@ func (l *Log) onRotate() line {
 // maxResponseBytes is the approximate size limit of one response to another master, in bytes.
 const maxResponseBytes = 256 << 10
 
-// Tell returns the notes that another master has not fetched yet, up to maxResponseBytes.
-func (l *Log) Tell(req cluster.NotesAsk) cluster.Notes {
+// NotesSince returns the notes that another master has not fetched yet, up to maxResponseBytes.
+func (l *Log) NotesSince(req cluster.NotesRequest) cluster.Notes {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := cluster.Notes{Run: l.run, Next: max(req.Next, l.first)}

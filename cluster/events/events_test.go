@@ -40,7 +40,7 @@ func newMaster(t *testing.T) *master {
 
 func (m *master) open() {
 	m.log = Open(Options{FS: m.fs, Path: "/d/events", MaxBytes: fileMost, Log: slog.New(slog.NewTextHandler(m.warns, nil))})
-	m.log.Meet(map[volume.NodeID]string{"a": "10.0.0.1:8080", "b": "10.0.0.2:8080", "c": "10.0.0.3:8080", "d": "10.0.0.4:8080"})
+	m.log.RecordAddresses(map[volume.NodeID]string{"a": "10.0.0.1:8080", "b": "10.0.0.2:8080", "c": "10.0.0.3:8080", "d": "10.0.0.4:8080"})
 }
 
 func (m *master) close() {
@@ -262,9 +262,9 @@ func TestTheLeaderNotesWhatItSeesOnce(t *testing.T) {
 					m.close()
 					m.open()
 				}
-				m.log.Leads("10.0.0.9:9333")
-				m.log.Watch(view.Nodes, nil)
-				m.log.Look(before, view)
+				m.log.ObserveLeader("10.0.0.9:9333")
+				m.log.ObserveServers(view.Nodes, nil)
+				m.log.ObserveProblems(before, view)
 			}
 			before = slices.Clone(view.Problems)
 			got := slices.DeleteFunc(m.eventLines()[known:], func(line string) bool { return strings.Contains(line, "is now the leading master") })
@@ -308,7 +308,7 @@ func TestReplayTellsNothingTwice(t *testing.T) {
 		t.Fatalf("%d events, want 5", len(want))
 	}
 	m.close()
-	whole, _ := m.fs.Look("/d/events")
+	whole, _ := m.fs.Peek("/d/events")
 	for cut := len(whole); cut > 0; cut -= 97 {
 		m.fs = faultfs.New(1)
 		if err := m.fs.Mkdir("/d"); err != nil {
@@ -376,7 +376,7 @@ func TestFilesAreBounded(t *testing.T) {
 		m.close()
 		size := 0
 		for _, name := range []string{"/d/events", "/d/events.old"} {
-			seen, _ := m.fs.Look(name)
+			seen, _ := m.fs.Peek(name)
 			size += len(seen)
 		}
 		if size > 2*fileMost || size < fileMost || len(known)*len(text) > 2*fileMost {
@@ -413,15 +413,15 @@ func TestMastersTellTheSameStory(t *testing.T) {
 		}
 		leader.log.Observe("node b", stateAway, func(string) cluster.Note { return cluster.Note{What: "node b is down"} })
 		leader.log.Observe("node b", stateAway, func(string) cluster.Note { return cluster.Note{What: "node b is still down"} })
-		var asks [2]cluster.NotesAsk
+		var asks [2]cluster.NotesRequest
 		for range 3 {
 			for i, pair := range [][2]*master{{leader, other}, {other, leader}} {
-				notes := pair[0].log.Tell(asks[i])
-				asks[i] = cluster.NotesAsk{Run: notes.Run, Next: notes.Next}
+				notes := pair[0].log.NotesSince(asks[i])
+				asks[i] = cluster.NotesRequest{Run: notes.Run, Next: notes.Next}
 				pair[1].log.Learn(notes)
 			}
 		}
-		if notes := leader.log.Tell(asks[0]); len(notes.Notes) > 0 {
+		if notes := leader.log.NotesSince(asks[0]); len(notes.Notes) > 0 {
 			t.Errorf("%d notes go back and forth", len(notes.Notes))
 		}
 		time.Sleep(maxMergeSpan)

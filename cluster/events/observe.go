@@ -19,8 +19,8 @@ const (
 	stateReplaced = "replaced" // by another node at its address
 )
 
-// Leads notes which master leads, if that has changed.
-func (l *Log) Leads(address string) {
+// ObserveLeader notes which master leads, if that has changed.
+func (l *Log) ObserveLeader(address string) {
 	l.Observe("leader", address, func(was string) cluster.Note {
 		what := fmt.Sprintf("%s is now the leading master", address)
 		if was != "" {
@@ -30,13 +30,13 @@ func (l *Log) Leads(address string) {
 	})
 }
 
-// Watch notes what has changed about the servers, as the leader sees them.
-func (l *Log) Watch(nodes []cluster.ViewNode, masters []cluster.ViewMaster) {
+// ObserveServers notes what has changed about the servers, as the leader sees them.
+func (l *Log) ObserveServers(nodes []cluster.ViewNode, masters []cluster.ViewMaster) {
 	addresses := map[volume.NodeID]string{}
 	for _, n := range nodes {
 		addresses[n.ID] = n.URL
 	}
-	l.Meet(addresses)
+	l.RecordAddresses(addresses)
 	for _, n := range nodes {
 		l.observeNode(n)
 	}
@@ -121,8 +121,8 @@ func (l *Log) observeNode(n cluster.ViewNode) {
 	}
 }
 
-// Ends notes that certificates of a master expire soon.
-func (l *Log) Ends(master, section string, until time.Time) {
+// ObserveExpiry notes that certificates of a master expire soon.
+func (l *Log) ObserveExpiry(master, section string, until time.Time) {
 	l.Observe("certificates "+master+" "+section, until.UTC().Format(time.RFC3339), func(string) cluster.Note {
 		return cluster.Note{Kind: cluster.EventProblem, Severity: cluster.SeverityWarn,
 			What: fmt.Sprintf("Master %s: the certificates under [%s] expire on %s; replace their files", master, section, until.UTC().Format(time.DateOnly))}
@@ -135,9 +135,9 @@ var hasOwnEvent = regexp.MustCompile(`^volume server .* (is down|is down and dra
 	`|^master .* (is down|is down after a planned stop|has not been seen by this leader yet)$` +
 	`|^(volume server|master) .* is down.*; if it is permanently lost, `)
 
-// Look notes problems that the leader sees, and their end. before are the problems it saw last
+// ObserveProblems notes problems that the leader sees, and their end. before are the problems it saw last
 // time: a problem seen only once is not noted.
-func (l *Log) Look(before []cluster.ViewProblem, v cluster.View) {
+func (l *Log) ObserveProblems(before []cluster.ViewProblem, v cluster.View) {
 	were, are, known := notableByKind(before), notableByKind(v.Problems), l.statesWithPrefix("problem ")
 	for kind, p := range are {
 		if were[kind].What != "" && known[kind] == "" {

@@ -253,7 +253,7 @@ func TestSecondProcessThatMeetsTheFirstLaterGivesWay(t *testing.T) {
 			}
 		case err := <-a.Fatal():
 			t.Errorf("the first gives way: %v", err)
-		case <-time.After(testkit.Patience):
+		case <-time.After(testkit.Timeout):
 			t.Error("both go on")
 		}
 	})
@@ -292,7 +292,7 @@ func TestOtherKeyIsKeptOutAndSaidSo(t *testing.T) {
 		testkit.AwaitTrue(t, "the other key is logged", func() bool { return strings.Contains(out.String(), "another cluster key") })
 		sees(t, a, 1)
 		for _, m := range []*Mesh{a, b, c} {
-			if got := m.Strangers(); !slices.Equal(got, []string{"127.0.0.1"}) {
+			if got := m.WrongKeyHosts(); !slices.Equal(got, []string{"127.0.0.1"}) {
 				t.Errorf("node %s refuses %v", m.opts.Self.ID, got)
 			}
 		}

@@ -47,7 +47,7 @@ func TestMalformedMessagesDoNotEndAMember(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := open(t, Options{Self: node(1), Key: test.key})
-			c, err := net.DialTimeout(test.network, a.addr(), testkit.Patience)
+			c, err := net.DialTimeout(test.network, a.addr(), testkit.Timeout)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -56,7 +56,7 @@ func TestMalformedMessagesDoNotEndAMember(t *testing.T) {
 				t.Fatal(err)
 			}
 			if test.network == "tcp" {
-				if err := c.SetDeadline(time.Now().Add(testkit.Patience)); err != nil {
+				if err := c.SetDeadline(time.Now().Add(testkit.Timeout)); err != nil {
 					t.Fatal(err)
 				}
 				if _, err := io.Copy(io.Discard, c); err != nil {

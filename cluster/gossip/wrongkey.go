@@ -76,14 +76,14 @@ func (s *wrongKeyHosts) hosts() (out []string) {
 	return out
 }
 
-// Strangers lists the hosts that gossip with another cluster key, or with none. They and this node
+// WrongKeyHosts lists the hosts that gossip with another cluster key, or with none. They and this node
 // do not see each other.
-func (m *Mesh) Strangers() []string { return m.wrongKey.hosts() }
+func (m *Mesh) WrongKeyHosts() []string { return m.wrongKey.hosts() }
 
 // announceWrongKeyHost announces one host with a wrong key, since the other members may not
 // hear it themselves.
 func (m *Mesh) announceWrongKeyHost() {
-	first := cmp.Or(append(m.Strangers(), "")...)
+	first := cmp.Or(append(m.WrongKeyHosts(), "")...)
 	if self, _ := m.Node(m.opts.Self.ID); self.Stranger != first {
 		m.SetSelf(func(n *cluster.Node) { n.Stranger = first })
 	}

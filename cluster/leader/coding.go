@@ -60,7 +60,7 @@ func (t *term) startConversions(view placement.View, now time.Time) {
 	defer func() { c.nextCheckAt = now.Add(max(conversionInterval, 20*time.Since(began))) }()
 	settings := t.codeSettings()
 	if t.moves.isPaused(now) { // an operator wants volumes to stay as they are for now
-		settings.After = 0
+		settings.IdleAfter = 0
 	}
 	found := placement.PlanConversions(view, t.opt.Placement, settings, func(id volume.ID) bool { return c.inBackoff(id, now) })
 	c.updateSummary(view, settings, found, now)

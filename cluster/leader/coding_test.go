@@ -81,7 +81,7 @@ func TestQuietVolumesGoIntoShardsAFewAtATimeAndBackWhenThatIsAskedFor(t *testing
 		l := coders(t, "a", "b", "c")
 		l.becomes("0 in shards, 0 on their way, 6 plain")
 		l.mu.Lock()
-		l.coding.After = 2 * time.Minute
+		l.coding.IdleAfter = 2 * time.Minute
 		l.mu.Unlock()
 		time.Sleep(100 * time.Second)
 		l.becomes("0 in shards, 0 on their way, 6 plain")
@@ -168,7 +168,7 @@ func TestAVolumeWhoseShardsCannotBeMadeStaysPlainAndIsTriedAgainLater(t *testing
 		l.server("b").codes = "the file system punches no holes"
 		l.server("b").mu.Unlock()
 		l.mu.Lock()
-		l.coding.After = time.Second
+		l.coding.IdleAfter = time.Second
 		l.mu.Unlock()
 		time.Sleep(2 * time.Minute)
 		l.becomes("0 in shards, 0 on their way, 6 plain")
@@ -190,7 +190,7 @@ func TestVolumesStayPlainWhereNodesDoNotSufficeAndTheViewSaysWhy(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l := coders(t, "a", "b")
 		l.mu.Lock()
-		l.coding.After = time.Second
+		l.coding.IdleAfter = time.Second
 		l.mu.Unlock()
 		time.Sleep(time.Minute)
 		v := l.view()

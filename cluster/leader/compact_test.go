@@ -38,7 +38,7 @@ func (s *server) compact(ctx context.Context, o volume.CompactOrder) {
 		return
 	}
 	from, _, _ := e.Holder(s.id)
-	next, err := l.current().Ask(ctx, volume.Ask{Kind: volume.AskCompact, Volume: e.Volume, Epoch: e.Epoch, From: from, Copies: e.InSync, Generation: e.Generation + 1})
+	next, err := l.current().HandleRequest(ctx, volume.Request{Kind: volume.RequestCompact, Volume: e.Volume, Epoch: e.Epoch, From: from, Copies: e.InSync, Generation: e.Generation + 1})
 	if ctx.Err() != nil {
 		return
 	}

@@ -21,7 +21,7 @@ const unreportedTimeout = 700 * time.Millisecond
 // catalog does not have, see volume.Entry.Foreign. The error is volume.ErrNoVolume if there
 // is no such volume. Unless the volume was deleted, Entry first confirms that this node
 // leads: a process that was frozen may take itself for the leader while another one creates
-// volumes. The error is volume.ErrUntold while the volume may be on a node that has not
+// volumes. The error is volume.ErrUnreported while the volume may be on a node that has not
 // reported what it has, or waits for a takeover. Other masters may lag behind the leader.
 func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) {
 	t, err := l.readyTerm(ctx)
@@ -32,8 +32,8 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	var unreported []string
 	if !sure {
 		unreported = append(t.awaitReports(ctx, id), t.copiesAwaitingTakeover(id)...)
-		if t.opt.Confirm != nil {
-			if err := t.opt.Confirm(ctx); err != nil {
+		if t.opt.ConfirmLeadership != nil {
+			if err := t.opt.ConfirmLeadership(ctx); err != nil {
 				return volume.Entry{}, err
 			}
 		}
@@ -45,7 +45,7 @@ func (l *Leader) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	case sure || len(unreported) == 0:
 		return e, fmt.Errorf("%w: volume %d", volume.ErrNoVolume, id)
 	}
-	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUntold, id, strings.Join(unreported, ", "))
+	return e, fmt.Errorf("%w: volume %d may exist: %s", volume.ErrUnreported, id, strings.Join(unreported, ", "))
 }
 
 // awaitReports waits for a moment until something is known about a volume, or every node has
@@ -83,5 +83,5 @@ func (t *term) lookupEntry(id volume.ID) (e volume.Entry, certain bool) {
 		return volume.Entry{}, true
 	}
 	e, ok := t.topo.Foreign(id)
-	return e, ok && (t.opt.Led == nil || time.Since(t.opt.Led()) < leaseValidity)
+	return e, ok && (t.opt.LastLedAt == nil || time.Since(t.opt.LastLedAt()) < leaseValidity)
 }

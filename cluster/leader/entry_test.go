@@ -71,12 +71,12 @@ func TestAVolumeIsUnknownOnceEveryNodeHasTold(t *testing.T) {
 		l.kill("b")
 		l.elect()
 		for _, id := range []volume.ID{9, 500} {
-			if err := ask(id); !errors.Is(err, volume.ErrUntold) {
+			if err := ask(id); !errors.Is(err, volume.ErrUnreported) {
 				t.Errorf("a new leader, which node b has told nothing: volume %d: %v", id, err)
 			}
 		}
 		time.Sleep(2 * shortWait)
-		if err := ask(500); !errors.Is(err, volume.ErrUntold) {
+		if err := ask(500); !errors.Is(err, volume.ErrUnreported) {
 			t.Errorf("node b stays away: %v", err)
 		}
 		if !slices.ContainsFunc(l.view().Problems, func(p cluster.ViewProblem) bool {

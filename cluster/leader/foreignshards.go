@@ -44,7 +44,7 @@ func foreignVolumeShardProblems(id volume.ID, nodes []placement.Stray, alive map
 		here |= s.Here
 	}
 	missing := encoding.All() &^ here
-	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)", id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNames(missing))
+	what := fmt.Sprintf("volume %d is erasure-coded, and %d of its %d shards are missing (%v)", id, bits.OnesCount32(missing), encoding.Data+encoding.Parity, volume.ShardNumbers(missing))
 	switch {
 	case !encoding.Enough(here):
 		out = append(out, errorProblem(foreignShardsLost, "%s: its files cannot be read until %d shards are available; bring back the disks that had them", what, encoding.Data))

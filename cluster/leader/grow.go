@@ -107,8 +107,8 @@ func (t *term) grow(ctx context.Context, req GrowRequest) ([]*volume.Entry, erro
 		if errors.Is(err, errCollectionDeleted) {
 			return nil, nil // the master asks again if an upload still waits
 		}
-		if err == nil && t.opt.Confirm != nil {
-			_ = t.opt.Confirm(ctx) // one more entry: with it the master that asked learns that the volume is open
+		if err == nil && t.opt.ConfirmLeadership != nil {
+			_ = t.opt.ConfirmLeadership(ctx) // one more entry: with it the master that asked learns that the volume is open
 		}
 		if err != nil || len(es) > 0 {
 			return es, err

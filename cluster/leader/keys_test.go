@@ -11,7 +11,7 @@ import (
 
 func (l *lab) grantKeys() catalog.Block {
 	l.t.Helper()
-	b, err := l.current().Keys(l.t.Context(), 100)
+	b, err := l.current().ReserveKeys(l.t.Context(), 100)
 	if err != nil {
 		l.t.Fatal(err)
 	}

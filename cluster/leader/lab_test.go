@@ -115,7 +115,7 @@ type lab struct {
 	wrongKeyHosts []string      // that the leader hears itself
 	slow          time.Duration // by how much the leader's clock is behind the masters' time
 
-	doubt  error    // if set, Confirm fails with it
+	doubt  error    // if set, ConfirmLeadership fails with it
 	told   uint64   // what the other masters know
 	away   []string // masters that do not know it
 	warned warnings
@@ -163,13 +163,13 @@ func (l *lab) elect() {
 	if l.end != nil {
 		l.end()
 	}
-	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, Confirm: l.confirm, Tell: l.notifyMasters,
+	led := leader.New(leader.Options{Self: "m1", Log: l.log, Gossip: l, Probe: l.probe, ConfirmLeadership: l.confirm, NotifyMasters: l.notifyMasters,
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
 		Remove:        func(context.Context, string) error { return nil },
 		Coding:        func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
-		Placement:     placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, BalanceRests: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+		Placement:     placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, WhyBalancePaused: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 	ctx, cancel := context.WithCancel(context.Background())
 	l.mu.Lock()
 	l.leader, l.end = led, cancel
@@ -376,7 +376,7 @@ func (s *server) beat(ctx context.Context) {
 		defer func() { full = false }()
 		return s.report(full), nil
 	}
-	err := s.lab.current().Beat(ctx, recv, func(o volume.Orders) error { s.obey(ctx, o); return nil })
+	err := s.lab.current().ServeHeartbeat(ctx, recv, func(o volume.Orders) error { s.obey(ctx, o); return nil })
 	cancel()
 	if err == nil {
 		s.lab.t.Error("a heartbeat ended without a reason")
@@ -392,7 +392,7 @@ func (s *server) isFrozen() bool {
 func (s *server) report(full bool) volume.Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := volume.Report{Node: s.id, Full: full, Codes: s.codes != "", Disks: []volume.DiskReport{{Dir: "/d", Disk: s.diskType, Max: 100, Used: len(s.copies)}}}
+	r := volume.Report{Node: s.id, Full: full, SupportsShards: s.codes != "", Disks: []volume.DiskReport{{Dir: "/d", Disk: s.diskType, Max: 100, Used: len(s.copies)}}}
 	free := s.disk
 	for _, c := range s.copies {
 		c.Dir, c.Size = "/d", max(c.Size, s.size)
@@ -404,9 +404,9 @@ func (s *server) report(full bool) volume.Report {
 		free -= c.Size
 	}
 	r.Disks[0].AllB, r.Disks[0].FreeB = uint64(s.disk), uint64(max(free, 0))
-	r.Gone, s.gone = s.gone, nil
+	r.RemovedVolumes, s.gone = s.gone, nil
 	if !s.old {
-		r.Knows = max(s.knows, 1)
+		r.ConfirmedDecision = max(s.knows, 1)
 	}
 	if s.edit != nil {
 		s.edit(&r)
@@ -457,7 +457,7 @@ func (s *server) obey(ctx context.Context, o volume.Orders) {
 		s.storeShards(e)
 		if (s.drains() || slices.Contains(e.Leaving, h)) && e.Primary == s.id && len(e.InSync) > e.Spec.Placement.Copies() {
 			s.lab.wg.Go(func() {
-				_, _ = s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
+				_, _ = s.lab.current().HandleRequest(ctx, volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
 			})
 		}
 		switch {
@@ -474,7 +474,7 @@ func (s *server) obey(ctx context.Context, o volume.Orders) {
 		s.mu.Unlock()
 		if h, _, ok := e.Holder(s.id); ok && e.Epoch == y.Epoch {
 			s.lab.wg.Go(func() {
-				_, _ = s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
+				_, _ = s.lab.current().HandleRequest(ctx, volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
 			})
 		}
 	}
@@ -511,7 +511,7 @@ func (s *server) add(ctx context.Context, e volume.Entry) {
 		for _, h := range e.Joining {
 			if s.lab.caughtUp(e.Volume, h) {
 				h0, _, _ := e.Holder(s.id)
-				if _, err := s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch, From: h0, Copies: []volume.Holder{h}}); err == nil || errors.Is(err, volume.ErrStale) {
+				if _, err := s.lab.current().HandleRequest(ctx, volume.Request{Kind: volume.RequestAdd, Volume: e.Volume, Epoch: e.Epoch, From: h0, Copies: []volume.Holder{h}}); err == nil || errors.Is(err, volume.ErrStale) {
 					return // another entry comes
 				}
 			}
@@ -531,7 +531,7 @@ func (s *server) merge(ctx context.Context, e volume.Entry) {
 		able := s.noMerge == ""
 		s.mu.Unlock()
 		if able {
-			if _, err := s.lab.current().Ask(ctx, volume.Ask{Kind: volume.AskMerged, Volume: e.Volume, Epoch: e.Epoch, From: from, Copies: e.Fork.Copies}); err == nil || errors.Is(err, volume.ErrStale) {
+			if _, err := s.lab.current().HandleRequest(ctx, volume.Request{Kind: volume.RequestMerged, Volume: e.Volume, Epoch: e.Epoch, From: from, Copies: e.Fork.Copies}); err == nil || errors.Is(err, volume.ErrStale) {
 				return
 			}
 		}

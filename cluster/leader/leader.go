@@ -59,15 +59,15 @@ type Options struct {
 	// listens there: the process is gone. Any other error counts as a probe without a response.
 	// If Probe is nil, only silence shows that a node is gone.
 	Probe func(ctx context.Context, node cluster.Node) error
-	// Confirm returns nil once it is certain that this node still led after the call began.
-	// If Confirm is nil, that is always certain.
-	Confirm func(ctx context.Context) error
-	// Led returns the last time at which this node certainly led; nil: it always does.
-	Led func() time.Time
-	// Tell returns once the other masters in sight, except those on the nodes in but, have
+	// ConfirmLeadership returns nil once it is certain that this node still led after the call began.
+	// If ConfirmLeadership is nil, that is always certain.
+	ConfirmLeadership func(ctx context.Context) error
+	// LastLedAt returns the last time at which this node certainly led; nil: it always does.
+	LastLedAt func() time.Time
+	// NotifyMasters returns once the other masters in sight, except those on the nodes in but, have
 	// applied the command with the number decided, or when ctx ends. It returns those that
 	// have not confirmed that. nil: there are no other masters.
-	Tell func(ctx context.Context, decided uint64, but []volume.NodeID) (away []string)
+	NotifyMasters func(ctx context.Context, decided uint64, but []volume.NodeID) (away []string)
 	// Masters fills in that part of View, and raft's term; nil leaves it empty.
 	Masters func() (masters []cluster.ViewMaster, term uint64)
 	// WrongKeyHosts lists the hosts that this node hears with another cluster key; may be nil.
@@ -77,13 +77,13 @@ type Options struct {
 	// Foreign returns the volume servers that are known to have foreign volumes, whether
 	// gossip has met them yet or not; nil: there are none.
 	Foreign func() []volume.NodeID
-	// Seen returns what this master remembers of a node, also from before its own start; the
+	// Remembered returns what this master remembers of a node, also from before its own start; the
 	// zero Node for nothing. nil: it remembers nothing.
-	Seen      func(volume.NodeID) cluster.Node
-	Placement placement.Settings
-	// BalanceRests says why volumes must not move automatically to emptier disks now; "" if
+	Remembered func(volume.NodeID) cluster.Node
+	Placement  placement.Settings
+	// WhyBalancePaused says why volumes must not move automatically to emptier disks now; "" if
 	// they may. nil: they always may.
-	BalanceRests func() string
+	WhyBalancePaused func() string
 	// GarbageThreshold is the share of a volume's bytes, from 0 to 1, that replaced and
 	// deleted files may take before the volume is compacted; 0 is never.
 	GarbageThreshold float64
@@ -150,11 +150,11 @@ func (l *Leader) readyTerm(ctx context.Context) (*term, error) {
 	}
 }
 
-// Ask handles the request of a copy. It returns the entry in effect now, also with an error:
+// HandleRequest handles the request of a copy. It returns the entry in effect now, also with an error:
 // volume.ErrStale if the request was planned on another entry, and volume.ErrUnavailable if
 // it cannot be granted at the moment. The entry is zero if this node does not lead or there
 // is no such volume (volume.ErrNoVolume).
-func (l *Leader) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) {
+func (l *Leader) HandleRequest(ctx context.Context, req volume.Request) (volume.Entry, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return volume.Entry{}, err
@@ -162,8 +162,8 @@ func (l *Leader) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) 
 	return t.handleRequest(ctx, req)
 }
 
-// Keys reserves a block of count keys (rule R1).
-func (l *Leader) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
+// ReserveKeys reserves a block of count keys (rule R1).
+func (l *Leader) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return catalog.Block{}, err
@@ -193,8 +193,8 @@ func (l *Leader) Decided(ctx context.Context) (decided uint64, ago time.Duration
 	if err != nil {
 		return 0, 0, err
 	}
-	if t.opt.Led != nil {
-		ago = time.Since(t.opt.Led())
+	if t.opt.LastLedAt != nil {
+		ago = time.Since(t.opt.LastLedAt())
 	}
 	return t.opt.Log.Applied(), ago, nil
 }
@@ -222,12 +222,12 @@ func (l *Leader) DeleteCollection(ctx context.Context, name string) (away []stri
 	return away, nil
 }
 
-// Beat serves one volume server's heartbeat stream until it breaks, ctx or the term ends,
+// ServeHeartbeat serves one volume server's heartbeat stream until it breaks, ctx or the term ends,
 // or the node opens a newer one. The first report must be full. Reports must come at least
-// twice a second, if need be empty ones. recv is called on a goroutine that outlives Beat,
-// so it must fail once Beat has returned. send is called by one goroutine at a time. Empty
+// twice a second, if need be empty ones. recv is called on a goroutine that outlives ServeHeartbeat,
+// so it must fail once ServeHeartbeat has returned. send is called by one goroutine at a time. Empty
 // orders are signs of life.
-func (l *Leader) Beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
+func (l *Leader) ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
 		return err

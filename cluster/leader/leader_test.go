@@ -320,7 +320,7 @@ func TestACopyThatTheCatalogDoesNotExplainIsLeftAlone(t *testing.T) {
 		l.within(time.Second, "the surplus copy to be dropped", func() bool { return len(l.server(third).dropsSeen()) > 0 })
 		for _, n := range []volume.NodeID{"n1", "n2", "n3"} {
 			for _, d := range l.server(n).dropsSeen() {
-				if d.Volume != e.Volume || d.Copy != 6 || d.Epoch != e.Epoch || len(d.Keep) != 2 || d.Deleted {
+				if d.Volume != e.Volume || d.Copy != 6 || d.Epoch != e.Epoch || len(d.Remaining) != 2 || d.Deleted {
 					t.Errorf("node %s: %+v", n, d)
 				}
 			}
@@ -339,7 +339,7 @@ func TestAsksThatRaceAreDecidedOneAfterTheOther(t *testing.T) {
 			for range 4 {
 				wg.Go(func() {
 					h, _, _ := e.Holder(e.Primary)
-					got, err := l.current().Ask(context.Background(), volume.Ask{Kind: volume.AskLead, Volume: e.Volume, Epoch: e.Epoch, From: h})
+					got, err := l.current().HandleRequest(context.Background(), volume.Request{Kind: volume.RequestLead, Volume: e.Volume, Epoch: e.Epoch, From: h})
 					if err != nil && !errors.Is(err, volume.ErrStale) || got.Epoch != e.Epoch+1 {
 						t.Errorf("volume %d: epoch %d, %v", e.Volume, got.Epoch, err)
 					}
@@ -368,15 +368,15 @@ func TestAnAskOfAnOldEpochLearnsTheEntryInForce(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
 		e := *l.cat().Volumes()[0]
 		h, _, _ := e.Holder(e.Primary)
-		got, err := l.current().Ask(context.Background(), volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
+		got, err := l.current().HandleRequest(context.Background(), volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
 		if err != nil || got.Primary == e.Primary || len(got.InSync) != 2 {
 			t.Fatalf("yield: %+v, %v", got, err)
 		}
-		again, err := l.current().Ask(context.Background(), volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
+		again, err := l.current().HandleRequest(context.Background(), volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: h})
 		if !errors.Is(err, volume.ErrStale) || again.Epoch != got.Epoch {
 			t.Errorf("again: %+v, %v", again, err)
 		}
-		if _, err := l.current().Ask(context.Background(), volume.Ask{Kind: volume.AskLead, Volume: 999}); !errors.Is(err, volume.ErrNoVolume) {
+		if _, err := l.current().HandleRequest(context.Background(), volume.Request{Kind: volume.RequestLead, Volume: 999}); !errors.Is(err, volume.ErrNoVolume) {
 			t.Errorf("no such volume: %v", err)
 		}
 	})
@@ -393,13 +393,13 @@ func TestANodeThatCannotBeReachedBackRemovesNoOthersAndLosesItsPrimaries(t *test
 		l.mu.Lock()
 		l.deaf[e.Primary] = true
 		l.mu.Unlock()
-		ask := volume.Ask{Kind: volume.AskRemove, Volume: e.Volume, Epoch: e.Epoch, From: from}
+		ask := volume.Request{Kind: volume.RequestRemove, Volume: e.Volume, Epoch: e.Epoch, From: from}
 		for _, h := range e.InSync {
 			if h != from {
 				ask.Copies = append(ask.Copies, h)
 			}
 		}
-		got, err := l.current().Ask(context.Background(), ask)
+		got, err := l.current().HandleRequest(context.Background(), ask)
 		if !errors.Is(err, volume.ErrUnavailable) || len(got.InSync) != 2 {
 			t.Fatalf("%+v, %v", got, err)
 		}
@@ -423,7 +423,7 @@ func TestKeysAreNeverGivenTwice(t *testing.T) {
 			}
 			var b struct{ From, To volume.Key }
 			l.within(time.Second, "keys", func() bool {
-				got, err := l.current().Keys(context.Background(), 10)
+				got, err := l.current().ReserveKeys(context.Background(), 10)
 				b.From, b.To = got.From, got.To
 				return err == nil
 			})
@@ -444,12 +444,12 @@ func TestWhoDoesNotLeadSaysSo(t *testing.T) {
 	t.Parallel()
 	l := leader.New(leader.Options{})
 	ctx := context.Background()
-	_, askErr := l.Ask(ctx, volume.Ask{})
-	_, keysErr := l.Keys(ctx, 1)
+	_, askErr := l.HandleRequest(ctx, volume.Request{})
+	_, keysErr := l.ReserveKeys(ctx, 1)
 	_, growErr := l.Grow(ctx, leader.GrowRequest{})
 	_, delErr := l.DeleteCollection(ctx, "x")
 	_, viewErr := l.View()
-	for i, err := range []error{askErr, keysErr, growErr, delErr, viewErr, l.Beat(ctx, nil, nil)} {
+	for i, err := range []error{askErr, keysErr, growErr, delErr, viewErr, l.ServeHeartbeat(ctx, nil, nil)} {
 		if !errors.Is(err, volume.ErrNotLeader) {
 			t.Errorf("%d: %v", i, err)
 		}
@@ -558,7 +558,7 @@ func TestAnOlderHeartbeatOfANodeEndsWhenANewerBegins(t *testing.T) {
 				full = false
 				return r, nil
 			}
-			go func() { streams <- l.current().Beat(ctx, recv, func(volume.Orders) error { return nil }) }()
+			go func() { streams <- l.current().ServeHeartbeat(ctx, recv, func(volume.Orders) error { return nil }) }()
 			time.Sleep(50 * time.Millisecond)
 		}
 		if err := <-streams; !errors.Is(err, volume.ErrStale) {

@@ -100,10 +100,10 @@ func (t *term) whyBalancePaused() string {
 	if time.Now().Before(t.moves.pausedUntil) {
 		return "paused until " + t.moves.pausedUntil.Format(time.TimeOnly)
 	}
-	if t.moves.manual || t.opt.BalanceRests == nil {
+	if t.moves.manual || t.opt.WhyBalancePaused == nil {
 		return ""
 	}
-	return t.opt.BalanceRests()
+	return t.opt.WhyBalancePaused()
 }
 
 // trackMoves records which moves are under way, how fast they go, and which are to come.

@@ -258,7 +258,7 @@ var nodeCases = []problemCase{
 	}},
 	{is: "drops-stalled", long: true, says: "remove the cause", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a", "b")
-		l.reports("a", func(r *volume.Report) { r.Gone = nil })
+		l.reports("a", func(r *volume.Report) { r.RemovedVolumes = nil })
 		l.drain("a", "")
 		time.Sleep(9 * time.Minute)
 		return l, func() { l.kill("a"); l.start("a") }
@@ -458,7 +458,7 @@ var volumeCases = []problemCase{
 	}},
 	{is: "compaction-off", says: "until the leader changes", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 0, "a")
-		l.memo(cluster.Memo{Vacuum: &cluster.Vacuum{Off: true}})
+		l.memo(cluster.MemoryRequest{Vacuum: &cluster.Vacuum{Off: true}})
 		return l, l.elect
 	}},
 }
@@ -469,7 +469,7 @@ func (l *lab) fork(id volume.ID) (primary, other volume.NodeID) {
 	e, _ := l.cat().Volume(id)
 	from, _, _ := e.Holder(e.Primary)
 	others := slices.DeleteFunc(slices.Clone(e.InSync), func(h volume.Holder) bool { return h == from })
-	if _, err := l.current().Ask(context.Background(), volume.Ask{Kind: volume.AskFork, Volume: id, Epoch: e.Epoch, From: from, Copies: others}); err != nil {
+	if _, err := l.current().HandleRequest(context.Background(), volume.Request{Kind: volume.RequestFork, Volume: id, Epoch: e.Epoch, From: from, Copies: others}); err != nil {
 		l.t.Fatal(err)
 	}
 	return e.Primary, others[0].Node
@@ -519,7 +519,7 @@ var forkCases = []problemCase{
 func inShards(t *testing.T, nodes ...volume.NodeID) *lab {
 	l := coders(t, nodes...)
 	l.mu.Lock()
-	l.coding.After = time.Second
+	l.coding.IdleAfter = time.Second
 	l.mu.Unlock()
 	return l
 }
@@ -552,7 +552,7 @@ func (l *lab) reportsFirst(edit func(*volume.CopyReport)) {
 
 // spoil damages the shards of volume 1 until it is rewritten.
 func (l *lab) spoil() {
-	l.reportsFirst(func(c *volume.CopyReport) { c.Spoiled = c.Generation == 0 })
+	l.reportsFirst(func(c *volume.CopyReport) { c.Unrepairable = c.Generation == 0 })
 }
 
 // losing returns a lab in which a rewrite has lost these files of volume 1.

@@ -47,9 +47,9 @@ func (t *term) propagateRemoval(ctx context.Context, before, after *volume.Entry
 // except. It returns the nodes that are down or have not confirmed.
 func (t *term) propagateWithin(ctx context.Context, limit time.Duration, except ...volume.NodeID) (away []string) {
 	decided := t.opt.Log.Applied()
-	if t.opt.Tell != nil {
+	if t.opt.NotifyMasters != nil {
 		ctx, cancel := context.WithTimeout(ctx, limit)
-		away = t.opt.Tell(ctx, decided, except)
+		away = t.opt.NotifyMasters(ctx, decided, except)
 		cancel()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -131,7 +131,7 @@ func TestACopyIsDroppedOnceTheOtherNodesKnowIt(t *testing.T) {
 		l := grown(t, 1, "n1", "n2", "n3", "n4")
 		e := l.cat().Volumes()[0]
 		from, _, _ := e.Holder(e.Primary)
-		ask := volume.Ask{Kind: volume.AskRemove, Volume: e.Volume, Epoch: e.Epoch, From: from}
+		ask := volume.Request{Kind: volume.RequestRemove, Volume: e.Volume, Epoch: e.Epoch, From: from}
 		for _, h := range e.InSync {
 			if h != from {
 				ask.Copies = append(ask.Copies, h)
@@ -139,7 +139,7 @@ func TestACopyIsDroppedOnceTheOtherNodesKnowIt(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		if _, err := l.current().Ask(context.Background(), ask); err != nil {
+		if _, err := l.current().HandleRequest(context.Background(), ask); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > 50*time.Millisecond {

@@ -73,8 +73,8 @@ func (t *term) awaitReadOnlyConfirmed(ctx context.Context, r cluster.ReadOnly) (
 				continue // or it was deleted meanwhile
 			}
 			x := cluster.Explanation{Entry: *e}
-			if _, vol := t.topo.VolumeView(cat, e, time.Now()); vol.Obeys() != "" {
-				x.Waits, late = []string{vol.Obeys()}, true
+			if _, vol := t.topo.VolumeView(cat, e, time.Now()); vol.WhyStateUnconfirmed() != "" {
+				x.Waits, late = []string{vol.WhyStateUnconfirmed()}, true
 			}
 			out = append(out, x)
 		}

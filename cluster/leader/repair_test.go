@@ -79,7 +79,7 @@ func TestAHostThatStaysAwayIsReplacedInEveryVolumeAndItsCopiesAreDroppedWhenItIs
 		})
 		for _, d := range l.server("c").dropsSeen() {
 			e, _ := l.cat().Volume(d.Volume)
-			if d.Deleted || len(d.Keep) < 2 || !slices.Equal(d.Keep, e.InSync) {
+			if d.Deleted || len(d.Remaining) < 2 || !slices.Equal(d.Remaining, e.InSync) {
 				t.Errorf("%+v is dropped while %+v is in force", d, e)
 			}
 		}
@@ -406,7 +406,7 @@ func TestAnOperatorMayGoOnWithACopyThatFellBehind(t *testing.T) {
 		s.behind = true
 		s.mu.Unlock()
 		ctx := context.Background()
-		if _, err := l.current().Ask(ctx, volume.Ask{Kind: volume.AskRemove, Volume: e.Volume, Epoch: e.Epoch, From: h, Copies: []volume.Holder{other}}); err != nil {
+		if _, err := l.current().HandleRequest(ctx, volume.Request{Kind: volume.RequestRemove, Volume: e.Volume, Epoch: e.Epoch, From: h, Copies: []volume.Holder{other}}); err != nil {
 			t.Fatal(err)
 		}
 		promote := func(node volume.NodeID, dry bool) cluster.Operation {

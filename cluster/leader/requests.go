@@ -17,9 +17,9 @@ import (
 // handleRequest grants or refuses the request of a copy to change the primary or the copies in
 // sync, and returns the entry in effect afterwards. If another change of the same volume comes
 // first, the request is considered again, unless the epoch has changed.
-func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry, error) {
+func (t *term) handleRequest(ctx context.Context, req volume.Request) (volume.Entry, error) {
 	t.topo.NoteMessage(req.From.Node, time.Now())
-	if req.Kind == volume.AskRemove && !t.canReach(ctx, req.From.Node) {
+	if req.Kind == volume.RequestRemove && !t.canReach(ctx, req.From.Node) {
 		// It would be left as the only copy in sync, and never hear of it.
 		return t.currentEntryWith(req.Volume, fmt.Errorf("%w: volume %d: node %s cannot be reached by the leader, so it may not remove other copies", volume.ErrUnavailable, req.Volume, req.From.Node))
 	}
@@ -35,11 +35,11 @@ func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry,
 				return *e, nil
 			}
 		}
-		if req.Kind == volume.AskYield {
+		if req.Kind == volume.RequestYield {
 			req.Copies = t.primaries.chosenSuccessor(e)
 		}
 		view, vol := t.topo.VolumeView(cat, e, time.Now())
-		ch, err := placement.Answer(view, vol, req)
+		ch, err := placement.GrantRequest(view, vol, req)
 		if err != nil {
 			return *e, err
 		}
@@ -58,23 +58,23 @@ func (t *term) handleRequest(ctx context.Context, req volume.Ask) (volume.Entry,
 }
 
 // requestReason says why a copy made a request; "" if the request explains itself.
-func requestReason(req volume.Ask) string {
+func requestReason(req volume.Request) string {
 	switch {
-	case req.Kind == volume.AskYield && req.Failed:
+	case req.Kind == volume.RequestYield && req.Failed:
 		return fmt.Sprintf("the copy on node %s has failed", req.From.Node)
-	case req.Kind == volume.AskYield && req.Proven:
-		return fmt.Sprintf("the copy on node %s went back in time, as after a restore: node %s has committed data that it lacks", req.From.Node, req.Heir.Node)
-	case req.Kind == volume.AskYield && req.Heir.Node != "":
-		return fmt.Sprintf("the copy on node %s is longer", req.Heir.Node)
-	case req.Kind == volume.AskMerged:
+	case req.Kind == volume.RequestYield && req.Proven:
+		return fmt.Sprintf("the copy on node %s went back in time, as after a restore: node %s has committed data that it lacks", req.From.Node, req.Successor.Node)
+	case req.Kind == volume.RequestYield && req.Successor.Node != "":
+		return fmt.Sprintf("the copy on node %s is longer", req.Successor.Node)
+	case req.Kind == volume.RequestMerged:
 		return "its copies are merged"
-	case req.Kind == volume.AskFork:
+	case req.Kind == volume.RequestFork:
 		return "its copies took different writes, as after a restore; see weedd status"
-	case req.Kind == volume.AskYield && req.NoRoom:
+	case req.Kind == volume.RequestYield && req.NoSpace:
 		return fmt.Sprintf("the disk of node %s is full", req.From.Node)
-	case req.Kind == volume.AskRemove && req.Unfit:
+	case req.Kind == volume.RequestRemove && req.Unfit:
 		return "it lacks committed data"
-	case req.Kind == volume.AskRemove:
+	case req.Kind == volume.RequestRemove:
 		return fmt.Sprintf("node %s cannot reach it", req.From.Node)
 	}
 	return ""
@@ -83,7 +83,7 @@ func requestReason(req volume.Ask) string {
 // markUnfit notes copies that differ from the primary's. The round loop lets others join in
 // their place at its own pace, so that copies that fail again and again do not cause a
 // storm.
-func (t *term) markUnfit(req volume.Ask) {
+func (t *term) markUnfit(req volume.Request) {
 	if t.topo.MarkUnfit(req.Volume, req.Replace) {
 		t.log.Warn("copies differ from the primary's and will be rebuilt", "volume", req.Volume, "peer", req.From.Node, "copies", req.Replace)
 		t.observed.Raise()
@@ -127,7 +127,7 @@ type changeResult struct {
 func (t *term) proposeChange(ctx context.Context, ch catalog.Change) (*volume.Entry, error) {
 	done := make(chan changeResult, 1)
 	t.batcher.mu.Lock()
-	t.batcher.queued = append(t.batcher.queued, queuedChange{ch, cluster.CausesIn(ctx)[0], done})
+	t.batcher.queued = append(t.batcher.queued, queuedChange{ch, cluster.CausesFrom(ctx)[0], done})
 	t.batcher.mu.Unlock()
 	select {
 	case t.batcher.wakeup <- struct{}{}:

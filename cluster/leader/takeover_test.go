@@ -39,7 +39,7 @@ func TestANewClusterGivesOutNoIDsBeforeATakeover(t *testing.T) {
 		if _, err := l.current().Grow(ctx, leader.GrowRequest{}); !errors.Is(err, volume.ErrUnavailable) || !strings.Contains(err.Error(), "weedd takeover") {
 			t.Errorf("a volume was asked for: %v", err)
 		}
-		if _, err := l.current().Entry(ctx, 5); !errors.Is(err, volume.ErrUntold) {
+		if _, err := l.current().Entry(ctx, 5); !errors.Is(err, volume.ErrUnreported) {
 			t.Errorf("the volume is said not to exist: %v", err)
 		}
 		if p := l.takeoverProblem(); p.Severity != cluster.SeverityError || p.Command != "weedd takeover" || p.First != "" {

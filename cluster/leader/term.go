@@ -141,9 +141,9 @@ func (t *term) run() {
 func (t *term) begin() {
 	members, _ := t.opt.Gossip.Watch()
 	t.topo.SetMembers(members) // requests for volumes wait for the reports of these nodes
-	if t.opt.Seen != nil {
+	if t.opt.Remembered != nil {
 		cat, _ := t.opt.Log.Catalog()
-		t.topo.RecallAddresses(cat, t.opt.Seen)
+		t.topo.RecallAddresses(cat, t.opt.Remembered)
 	}
 	if t.opt.Foreign != nil {
 		t.topo.ExpectForeign(t.opt.Foreign())

@@ -64,12 +64,12 @@ func TestACopyThatItsPrimaryCannotUseIsMadeAnew(t *testing.T) {
 		if bad == from {
 			bad = e.InSync[1]
 		}
-		ask := volume.Ask{Kind: volume.AskRemove, Volume: e.Volume, Epoch: e.Epoch, From: bad, Copies: []volume.Holder{from}, Unfit: true, Replace: []volume.Holder{from}}
-		if _, err := l.current().Ask(context.Background(), ask); !errors.Is(err, volume.ErrStale) {
+		ask := volume.Request{Kind: volume.RequestRemove, Volume: e.Volume, Epoch: e.Epoch, From: bad, Copies: []volume.Holder{from}, Unfit: true, Replace: []volume.Holder{from}}
+		if _, err := l.current().HandleRequest(context.Background(), ask); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("asked by a follower: %v", err)
 		}
 		ask.From, ask.Copies, ask.Replace = from, []volume.Holder{bad}, []volume.Holder{bad}
-		if _, err := l.current().Ask(context.Background(), ask); err != nil && !errors.Is(err, volume.ErrStale) { // the round may be faster
+		if _, err := l.current().HandleRequest(context.Background(), ask); err != nil && !errors.Is(err, volume.ErrStale) { // the round may be faster
 			t.Fatal(err)
 		}
 		l.within(2*time.Second, "another copy on its node", func() bool {

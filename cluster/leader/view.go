@@ -192,7 +192,7 @@ func describeUnavailable(vol cluster.ViewVolume) string {
 // damagedRecordProblems reports files that a copy has lost: scrubbing found them damaged, and no
 // other copy could supply good bytes. e is the entry that lists the copy; nil for a stray.
 func (a *adviser) damagedRecordProblems(node volume.NodeID, r *volume.CopyReport, e *volume.Entry) []cluster.ViewProblem {
-	if r == nil || r.Damaged == 0 || r.Spoiled { // see rewriteProblems
+	if r == nil || r.Damaged == 0 || r.Unrepairable { // see rewriteProblems
 		return nil
 	}
 	records := "1 record"

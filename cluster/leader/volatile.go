@@ -24,14 +24,14 @@ type volatileState struct {
 }
 
 // Memo reads or changes the state that this leader keeps only in memory.
-func (l *Leader) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
+func (l *Leader) Memo(ctx context.Context, m cluster.MemoryRequest) (cluster.MemoryResponse, error) {
 	t, err := l.readyTerm(ctx)
 	if err != nil {
-		return cluster.Remembered{}, err
+		return cluster.MemoryResponse{}, err
 	}
-	if t.opt.Confirm != nil { // otherwise a leader that was frozen may give a lock away again
-		if err := t.opt.Confirm(ctx); err != nil {
-			return cluster.Remembered{}, err
+	if t.opt.ConfirmLeadership != nil { // otherwise a leader that was frozen may give a lock away again
+		if err := t.opt.ConfirmLeadership(ctx); err != nil {
+			return cluster.MemoryResponse{}, err
 		}
 	}
 	return t.volatile.handle(m, time.Now())
@@ -40,7 +40,7 @@ func (l *Leader) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, 
 // handle serves one request: it leases, releases or queries a lock, or switches automatic
 // compaction. It first removes expired leases. The response names the holder of the lock, if
 // there is one.
-func (m *volatileState) handle(q cluster.Memo, now time.Time) (out cluster.Remembered, err error) {
+func (m *volatileState) handle(q cluster.MemoryRequest, now time.Time) (out cluster.MemoryResponse, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, h := range m.locks {

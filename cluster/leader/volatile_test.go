@@ -14,7 +14,7 @@ import (
 
 // memo sends a request to the leader and returns the holder of the lock that it is about,
 // "" for nobody.
-func (l *lab) memo(m cluster.Memo) (holder string, proof cluster.LockProof) {
+func (l *lab) memo(m cluster.MemoryRequest) (holder string, proof cluster.LockProof) {
 	l.t.Helper()
 	out, err := l.current().Memo(context.Background(), m)
 	if err != nil {
@@ -26,14 +26,14 @@ func (l *lab) memo(m cluster.Memo) (holder string, proof cluster.LockProof) {
 	return out.Holder.Client, out.Holder.LockProof
 }
 
-func lease(client string, token int64, had cluster.LockProof) cluster.Memo {
-	return cluster.Memo{Lease: &cluster.Lease{Lock: "shell", Had: had, Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: token}, Client: client}}}
+func lease(client string, token int64, had cluster.LockProof) cluster.MemoryRequest {
+	return cluster.MemoryRequest{Lease: &cluster.Lease{Lock: "shell", Had: had, Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: token}, Client: client}}}
 }
 
 func TestLocksOfOperators(t *testing.T) {
 	in(t, func(t *testing.T) {
 		l, none := newLab(t), cluster.LockProof{}
-		who := cluster.Memo{Lock: new(string)}
+		who := cluster.MemoryRequest{Lock: new(string)}
 		*who.Lock = "shell"
 		if h, _ := l.memo(who); h != "" {
 			t.Errorf("nobody has asked, and %s has it", h)
@@ -51,7 +51,7 @@ func TestLocksOfOperators(t *testing.T) {
 		if h, p := l.memo(who); h != "ann" || p != second || second.Token != 3 {
 			t.Errorf("renewed with %v: %s has it, with %v", second, h, p)
 		}
-		if h, _ := l.memo(cluster.Memo{Release: &cluster.Lease{Lock: "shell", Had: first}}); h != "ann" {
+		if h, _ := l.memo(cluster.MemoryRequest{Release: &cluster.Lease{Lock: "shell", Had: first}}); h != "ann" {
 			t.Errorf("released with an old proof: %q has it", h)
 		}
 		time.Sleep(2 * time.Second)
@@ -61,7 +61,7 @@ func TestLocksOfOperators(t *testing.T) {
 		l.elect()
 		if h, p := l.memo(lease("ann", 5, second)); h != "ann" {
 			t.Errorf("the first at a new leader is ann, and %s has it", h)
-		} else if h, _ := l.memo(cluster.Memo{Release: &cluster.Lease{Lock: "shell", Had: p}}); h != "" {
+		} else if h, _ := l.memo(cluster.MemoryRequest{Release: &cluster.Lease{Lock: "shell", Had: p}}); h != "" {
 			t.Errorf("released, and %s has it", h)
 		}
 		l.mu.Lock()
@@ -80,7 +80,9 @@ func TestCompactionIsSwitchedOff(t *testing.T) {
 		l := grown(t, 1, "n1", "n2")
 		l.garbage = 0.3
 		l.elect()
-		vacuum := func(off, plugin bool) { l.memo(cluster.Memo{Vacuum: &cluster.Vacuum{Off: off, ByPlugin: plugin}}) }
+		vacuum := func(off, plugin bool) {
+			l.memo(cluster.MemoryRequest{Vacuum: &cluster.Vacuum{Off: off, ByPlugin: plugin}})
+		}
 		said := func() bool {
 			v, err := l.current().View()
 			if err != nil {
@@ -90,7 +92,7 @@ func TestCompactionIsSwitchedOff(t *testing.T) {
 				return strings.HasPrefix(p.What, "automatic compaction is off")
 			})
 		}
-		l.memo(cluster.Memo{Lease: &cluster.Lease{Lock: "admin-server", Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: 1}}}})
+		l.memo(cluster.MemoryRequest{Lease: &cluster.Lease{Lock: "admin-server", Wanted: cluster.LockHolder{LockProof: cluster.LockProof{Token: 1}}}})
 		vacuum(true, false)
 		vacuum(false, true)
 		l.litter(500)

@@ -87,7 +87,7 @@ func TestLostBlockIsWasted(t *testing.T) {
 			cat, _ := c.Catalog()
 			lost = cat.Ceiling()
 			c.OnKeys = nil
-			_, err := c.Keys(ctx, count) // the block is granted, but the answer is lost
+			_, err := c.ReserveKeys(ctx, count) // the block is granted, but the answer is lost
 			return errors.Join(err, volume.ErrOutcomeUnknown)
 		}
 		m := open(t, c, 10*time.Second)

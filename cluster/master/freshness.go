@@ -17,18 +17,18 @@ const (
 	// syncInterval is how often the leader is asked in the background, so that requests hardly ever
 	// wait for it.
 	syncInterval = 250 * time.Millisecond
-	// AskTime is how long a request waits for a leader to say what is decided. syncTimeout is how
+	// QueryTimeout is how long a request waits for a leader to say what is decided. syncTimeout is how
 	// long it waits until this master knows that, once a leader has answered or certainly exists.
-	AskTime     = 500 * time.Millisecond
-	syncTimeout = 2 * time.Second
+	QueryTimeout = 500 * time.Millisecond
+	syncTimeout  = 2 * time.Second
 )
 
 // Decisions reports how up to date this master is.
 type Decisions interface {
 	// Learn returns once this master knows everything decided up to asOf. It fails immediately while
-	// there is no leader, and within AskTime if the leader does not answer.
+	// there is no leader, and within QueryTimeout if the leader does not answer.
 	Learn(ctx context.Context) (asOf time.Time, err error)
-	// Leads returns the leader that this master has heard from within AskTime, "" for none.
+	// Leads returns the leader that this master has heard from within QueryTimeout, "" for none.
 	Leads() volume.NodeID
 }
 
@@ -99,12 +99,12 @@ func (m *Master) syncWithLeader(ctx context.Context) {
 	c, d := m.freshness, m.opt.Decisions
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	for began := time.Now(); ; sleep(ctx, AskTime/20) {
+	for began := time.Now(); ; sleep(ctx, QueryTimeout/20) {
 		asOf, err := d.Learn(ctx)
 		if err == nil {
 			c.asOf.Store(int64(asOf.Sub(c.began)))
 		}
-		over := err != nil && time.Since(began) >= AskTime && d.Leads() == "" || ctx.Err() != nil
+		over := err != nil && time.Since(began) >= QueryTimeout && d.Leads() == "" || ctx.Err() != nil
 		if !over && c.stale() {
 			continue
 		}

@@ -25,7 +25,7 @@ type word struct {
 func (w *word) Leads() volume.NodeID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.frozen.IsZero() && time.Since(w.frozen) >= master.AskTime {
+	if !w.frozen.IsZero() && time.Since(w.frozen) >= master.QueryTimeout {
 		return ""
 	}
 	return w.leader
@@ -40,7 +40,7 @@ func (w *word) Learn(ctx context.Context) (time.Time, error) {
 	}
 	began := time.Now()
 	if silent {
-		time.Sleep(master.AskTime)
+		time.Sleep(master.QueryTimeout)
 		return began, volume.ErrUnavailable
 	}
 	select {
@@ -70,7 +70,7 @@ func TestAMasterThatWasAwayAsksBeforeItGivesOutIDs(t *testing.T) {
 		{"nobody leads for long", func(w *word) { w.leader = "" }, func(*word) {}, 0, 0},
 		{"the leader is back", func(w *word) { w.leader = "" }, func(w *word) { w.leader, w.late = "m1", 70*time.Millisecond }, 70 * time.Millisecond, 100 * time.Millisecond},
 		{"its decisions take long to come", func(w *word) { w.leader = "" }, func(w *word) { w.leader, w.late = "m1", 900*time.Millisecond }, 900 * time.Millisecond, 950 * time.Millisecond},
-		{"the leader that is back is frozen", func(w *word) { w.leader = "" }, func(w *word) { w.leader, w.frozen = "m1", time.Now() }, master.AskTime / 2, master.AskTime + 50*time.Millisecond},
+		{"the leader that is back is frozen", func(w *word) { w.leader = "" }, func(w *word) { w.leader, w.frozen = "m1", time.Now() }, master.QueryTimeout / 2, master.QueryTimeout + 50*time.Millisecond},
 		{"the leader that is back has much to do", func(w *word) { w.leader = "" }, func(w *word) { w.leader, w.busy = "m1", time.Now().Add(700*time.Millisecond) }, 700 * time.Millisecond, 1100 * time.Millisecond},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -112,7 +112,7 @@ func TestAMasterThatHasJustStartedAsksFirst(t *testing.T) {
 		if _, err := m.Lookup(context.Background(), 1, ""); !errors.Is(err, volume.ErrNoVolume) {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took < master.AskTime || took > master.AskTime+100*time.Millisecond {
+		if took := time.Since(began); took < master.QueryTimeout || took > master.QueryTimeout+100*time.Millisecond {
 			t.Errorf("with no leader in sight it went by what it has after %v", took)
 		}
 	})

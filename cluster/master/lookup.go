@@ -33,7 +33,7 @@ func (m *Master) Lookup(ctx context.Context, id volume.ID, collection string) ([
 	defer cancel()
 	for {
 		nodes, err := m.find(ctx, c, id, collection)
-		if !errors.Is(err, volume.ErrUnavailable) || errors.Is(err, volume.ErrUntold) {
+		if !errors.Is(err, volume.ErrUnavailable) || errors.Is(err, volume.ErrUnreported) {
 			return nodes, err
 		}
 		if c.wait(ctx, retryPause); ctx.Err() != nil {
@@ -128,14 +128,14 @@ func (m *Master) findEntry(ctx context.Context, c *choices, id volume.ID) (*volu
 		m.foreign.put(last) // so that other lookups need not wait, too
 		return &last, nil
 	}
-	if errors.Is(err, volume.ErrUntold) {
+	if errors.Is(err, volume.ErrUnreported) {
 		return nil, err
 	}
 	return nil, fmt.Errorf("%w: volume id %d is unknown to this master, and no leader confirmed whether it exists: %v", volume.ErrUnavailable, id, err)
 }
 
-// Gone reports whether a stored file has been deleted. It returns false if that cannot be determined.
-func (m *Master) Gone(ctx context.Context, id volume.FileID) bool {
+// IsDeleted reports whether a stored file has been deleted. It returns false if that cannot be determined.
+func (m *Master) IsDeleted(ctx context.Context, id volume.FileID) bool {
 	m.catchUp(ctx)
 	c := m.choices()
 	e, ok := c.cat.Volume(id.Volume)

@@ -42,12 +42,12 @@ type Gossip interface {
 // Leader calls the leading master, wherever it is. While there is none, calls wait as long as
 // their context allows.
 type Leader interface {
-	Keys(ctx context.Context, count uint64) (catalog.Block, error)
+	ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error)
 	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
 	DeleteCollection(ctx context.Context, name string) (away []string, err error)
 	Compact(ctx context.Context, what cluster.Compact) error
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
-	Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error)
+	Memo(ctx context.Context, m cluster.MemoryRequest) (cluster.MemoryResponse, error)
 	View(ctx context.Context) (cluster.View, error)
 	// Outline is View without volumes, work and problems.
 	Outline(ctx context.Context) (cluster.View, error)
@@ -123,7 +123,7 @@ func New(opt Options) *Master {
 	m := &Master{opt: opt, freshness: newFreshness(), growing: map[growKey]*growRun{}, avoid: map[volume.NodeID]time.Time{}}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.SetHold(opt.Hold)
-	m.keys = keyAllocator{fetch: opt.Leader.Keys, start: m.start, floor: func() volume.Key { return m.choices().cat.KeyFloor() }}
+	m.keys = keyAllocator{fetch: opt.Leader.ReserveKeys, start: m.start, floor: func() volume.Key { return m.choices().cat.KeyFloor() }}
 	if opt.Decisions != nil {
 		m.start(m.runSync)
 	}
@@ -183,7 +183,7 @@ func (m *Master) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 }
 
 // Memo reads or changes the leader's memory.
-func (m *Master) Memo(ctx context.Context, q cluster.Memo) (cluster.Remembered, error) {
+func (m *Master) Memo(ctx context.Context, q cluster.MemoryRequest) (cluster.MemoryResponse, error) {
 	ctx, cancel := m.withHoldLimit(ctx)
 	defer cancel()
 	return m.opt.Leader.Memo(ctx, q)

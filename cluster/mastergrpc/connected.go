@@ -21,7 +21,7 @@ type Clients interface {
 	// heard from that leader since the call, because the known leader may be dead.
 	Leads(ctx context.Context) (leader cluster.ViewMaster, self bool, err error)
 	// Join records a client's connection to this master, which leads.
-	Join(ctx context.Context, c ring.Client) (*ring.Seat, error)
+	Join(ctx context.Context, c ring.Client) (*ring.Connection, error)
 	// List asks the leader for all clients of a type and group.
 	List(ctx context.Context, kind, group string) ([]ring.Client, error)
 }

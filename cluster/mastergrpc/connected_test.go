@@ -26,7 +26,7 @@ import (
 // role is a single master, without raft and volumes of its own.
 type role struct {
 	mastergrpc.Master
-	*ring.Keeper
+	*ring.Coordinator
 
 	mu     sync.Mutex
 	leader string // set if another master leads
@@ -146,8 +146,8 @@ func (c *client) expect(t *testing.T, within time.Duration, want ...string) {
 
 // lead makes a service whose master leads, until the returned function is called.
 func lead(t *testing.T) (*role, *mastergrpc.Service, func()) {
-	r := &role{Keeper: ring.New(ring.Options{Self: "m1", Masters: func() []cluster.Node { return []cluster.Node{{ID: "m1"}} },
-		Led: time.Now, Term: func() uint64 { return 1 }})}
+	r := &role{Coordinator: ring.New(ring.Options{Self: "m1", Masters: func() []cluster.Node { return []cluster.Node{{ID: "m1"}} },
+		LastLedAt: time.Now, Term: func() uint64 { return 1 }})}
 	r.place(nil)
 	ctx, depose := context.WithCancel(t.Context())
 	go r.Lead(ctx)

@@ -16,7 +16,7 @@ func (s *Service) LeaseAdminToken(ctx context.Context, q *masterpb.LeaseAdminTok
 	l := cluster.Lease{Lock: q.LockName, Had: cluster.LockProof{Token: q.PreviousToken, Since: q.PreviousLockTime},
 		Wanted: cluster.LockHolder{Client: q.ClientName, Message: q.Message}}
 	l.Wanted.Token = rand.Int64() | 1
-	got, err := s.opts.Master.Memo(ctx, cluster.Memo{Lease: &l})
+	got, err := s.opts.Master.Memo(ctx, cluster.MemoryRequest{Lease: &l})
 	if err != nil {
 		return nil, s.statusError("LeaseAdminToken", err)
 	}
@@ -32,7 +32,7 @@ func (s *Service) LeaseAdminToken(ctx context.Context, q *masterpb.LeaseAdminTok
 // ReleaseAdminToken releases a lock. If the client does not have it, nothing happens.
 func (s *Service) ReleaseAdminToken(ctx context.Context, q *masterpb.ReleaseAdminTokenRequest) (*masterpb.ReleaseAdminTokenResponse, error) {
 	l := cluster.Lease{Lock: q.LockName, Had: cluster.LockProof{Token: q.PreviousToken, Since: q.PreviousLockTime}}
-	if _, err := s.opts.Master.Memo(ctx, cluster.Memo{Release: &l}); err != nil {
+	if _, err := s.opts.Master.Memo(ctx, cluster.MemoryRequest{Release: &l}); err != nil {
 		return nil, s.statusError("ReleaseAdminToken", err)
 	}
 	return &masterpb.ReleaseAdminTokenResponse{}, nil
@@ -40,7 +40,7 @@ func (s *Service) ReleaseAdminToken(ctx context.Context, q *masterpb.ReleaseAdmi
 
 // GetAdminLockStatus reports who holds a lock.
 func (s *Service) GetAdminLockStatus(ctx context.Context, q *masterpb.GetAdminLockStatusRequest) (*masterpb.GetAdminLockStatusResponse, error) {
-	got, err := s.opts.Master.Memo(ctx, cluster.Memo{Lock: &q.LockName})
+	got, err := s.opts.Master.Memo(ctx, cluster.MemoryRequest{Lock: &q.LockName})
 	if err != nil {
 		return nil, s.statusError("GetAdminLockStatus", err)
 	}

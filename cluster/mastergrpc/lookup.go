@@ -30,7 +30,7 @@ const (
 func (s *Service) LookupVolume(ctx context.Context, q *masterpb.LookupVolumeRequest) (*masterpb.LookupVolumeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	if err := membudget.Reserve(ctx, int64(len(q.VolumeOrFileIds))*lookupCost); err != nil {
+	if err := membudget.ReserveForCall(ctx, int64(len(q.VolumeOrFileIds))*lookupCost); err != nil {
 		return nil, s.statusError("LookupVolume", err)
 	}
 	out := &masterpb.LookupVolumeResponse{VolumeIdLocations: make([]*masterpb.LookupVolumeResponse_VolumeIdLocation, len(q.VolumeOrFileIds))}

@@ -66,7 +66,7 @@ func (s *Service) switchVacuum(ctx context.Context, off, byPlugin bool) error {
 	if byPlugin {
 		return nil
 	}
-	_, err := s.opts.Master.Memo(ctx, cluster.Memo{Vacuum: &cluster.Vacuum{Off: off}})
+	_, err := s.opts.Master.Memo(ctx, cluster.MemoryRequest{Vacuum: &cluster.Vacuum{Off: off}})
 	return err
 }
 

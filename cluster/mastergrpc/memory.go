@@ -36,5 +36,5 @@ func (s *Service) reserveView(ctx context.Context) error {
 	for _, p := range s.opts.Master.Places().ByURL {
 		copies += len(p.Volumes)
 	}
-	return membudget.Reserve(ctx, int64(copies)*copyCost)
+	return membudget.ReserveForCall(ctx, int64(copies)*copyCost)
 }

@@ -38,14 +38,14 @@ func (m *told) Compact(_ context.Context, what cluster.Compact) error {
 	return nil
 }
 
-func (m *told) Memo(_ context.Context, q cluster.Memo) (cluster.Remembered, error) {
+func (m *told) Memo(_ context.Context, q cluster.MemoryRequest) (cluster.MemoryResponse, error) {
 	m.asked = append(m.asked, q)
 	if q.Lease != nil && m.granted {
 		h := q.Lease.Wanted
 		h.Since = 77
 		m.holder = &h
 	}
-	return cluster.Remembered{Holder: m.holder}, nil
+	return cluster.MemoryResponse{Holder: m.holder}, nil
 }
 
 // newTold makes one with a view of n volumes with two copies, one erasure-coded volume, and a node
@@ -280,7 +280,7 @@ func TestAdminLocks(t *testing.T) {
 	}
 	m.granted = true
 	lease, err := client.LeaseAdminToken(ctx, &masterpb.LeaseAdminTokenRequest{LockName: "shell", ClientName: "ann", Message: "moves volumes", PreviousToken: 3, PreviousLockTime: 4})
-	asked := m.asked[len(m.asked)-1].(cluster.Memo).Lease
+	asked := m.asked[len(m.asked)-1].(cluster.MemoryRequest).Lease
 	if err != nil || lease.Token == 0 || lease.Token != asked.Wanted.Token || lease.LockTsNs != 77 || asked.Lock != "shell" || asked.Had != (cluster.LockProof{Token: 3, Since: 4}) {
 		t.Errorf("%v, %v; asked %+v", lease, err, asked)
 	}
@@ -294,7 +294,7 @@ func TestAdminLocks(t *testing.T) {
 	if _, err := client.ReleaseAdminToken(ctx, &masterpb.ReleaseAdminTokenRequest{LockName: "shell", PreviousToken: lease.Token, PreviousLockTime: 77}); err != nil {
 		t.Error(err)
 	}
-	if r := m.asked[len(m.asked)-1].(cluster.Memo).Release; r == nil || r.Lock != "shell" || r.Had != (cluster.LockProof{Token: lease.Token, Since: 77}) {
+	if r := m.asked[len(m.asked)-1].(cluster.MemoryRequest).Release; r == nil || r.Lock != "shell" || r.Had != (cluster.LockProof{Token: lease.Token, Since: 77}) {
 		t.Errorf("released with %+v", r)
 	}
 }
@@ -317,7 +317,7 @@ func TestUpkeep(t *testing.T) {
 	if _, err := client.VacuumVolume(ctx, &masterpb.VacuumVolumeRequest{GarbageThreshold: float32(math.NaN())}); status.Code(err) != codes.InvalidArgument {
 		t.Errorf("a share that is no number: %v", err)
 	}
-	if m.asked[0] != (cluster.Compact{Share: 0.25, Volume: 7, Collection: "c"}) || *m.asked[1].(cluster.Memo).Vacuum != (cluster.Vacuum{Off: true}) || *m.asked[2].(cluster.Memo).Vacuum != (cluster.Vacuum{}) {
+	if m.asked[0] != (cluster.Compact{Share: 0.25, Volume: 7, Collection: "c"}) || *m.asked[1].(cluster.MemoryRequest).Vacuum != (cluster.Vacuum{Off: true}) || *m.asked[2].(cluster.MemoryRequest).Vacuum != (cluster.Vacuum{}) {
 		t.Errorf("asked %+v", m.asked)
 	}
 	for _, row := range []struct {

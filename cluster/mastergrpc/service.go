@@ -27,7 +27,7 @@ type Master interface {
 	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)
 	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
 	Compact(ctx context.Context, what cluster.Compact) error
-	Memo(ctx context.Context, q cluster.Memo) (cluster.Remembered, error)
+	Memo(ctx context.Context, q cluster.MemoryRequest) (cluster.MemoryResponse, error)
 	DeleteCollection(ctx context.Context, name string) (away []string, err error)
 	View(ctx context.Context) (cluster.View, error)
 	// Outline is View without the reports of copies.

@@ -20,7 +20,7 @@ type member struct{ kind, address string }
 // updateSender sends one client what has changed since the last message.
 type updateSender struct {
 	service *Service
-	seat    *ring.Seat
+	seat    *ring.Connection
 	stream  grpc.BidiStreamingServer[masterpb.KeepConnectedRequest, masterpb.KeepConnectedResponse]
 	abort   context.CancelCauseFunc
 

@@ -112,7 +112,7 @@ func topology(v cluster.View, q *masterpb.VolumeListRequest) *masterpb.TopologyI
 	all := disks{}
 	var dc *masterpb.DataCenterInfo
 	var rack *masterpb.RackInfo
-	for _, vn := range cluster.ByPlace(v.Nodes) {
+	for _, vn := range cluster.SortByLocation(v.Nodes) {
 		n := on[vn.ID]
 		if n == nil {
 			continue

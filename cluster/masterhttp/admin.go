@@ -200,7 +200,7 @@ func (a *API) handleDirStatus(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	var t topology
-	for _, n := range cluster.ByPlace(v.Nodes) {
+	for _, n := range cluster.SortByLocation(v.Nodes) {
 		ids := volumesOn(v, n.ID)
 		dn := dataNode{Url: n.URL, PublicUrl: n.PublicURL, Volumes: len(ids), Max: n.Slots(), VolumeIds: formatIDRanges(ids)}
 		t.Max += dn.Max

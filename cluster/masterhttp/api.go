@@ -46,9 +46,9 @@ type Master interface {
 	Submit(ctx context.Context, req master.Request, n *needle.Needle) (master.Assignment, volume.PutResult, error)
 	// Discard deletes files that Submit stored, in the background, as far as possible.
 	Discard(stored []master.Assignment)
-	// Gone reports whether a stored file has been deleted. It returns false if that cannot be
+	// IsDeleted reports whether a stored file has been deleted. It returns false if that cannot be
 	// determined.
-	Gone(ctx context.Context, id volume.FileID) bool
+	IsDeleted(ctx context.Context, id volume.FileID) bool
 	Lookup(ctx context.Context, id volume.ID, collection string) ([]volume.Node, error)
 	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
 	DeleteCollection(ctx context.Context, name string) (away []string, err error)
@@ -70,19 +70,19 @@ type Group interface {
 
 // Options configure an API. The comments say what zero values mean.
 type Options struct {
-	Master    Master
-	Group     Group
-	Keys      Keys                                       // nil: idempotency keys are remembered only at this master
-	Self      func() cluster.Node                        // as this node announces itself
-	Ready     func() (reasons []string)                  // why this node should get no requests; empty if it should
-	Disks     func() []volume.DiskReport                 // of this node, for the notes of /readyz; may be nil
-	Strangers func() []string                            // hosts with another cluster key, also for those notes; may be nil
-	Events    func(q cluster.EventQuery) []cluster.Event // what the cluster did, newest last; may be nil
-	Known     func() cluster.View                        // the nodes that this master knows without a leader; may be nil
-	Log       *slog.Logger
-	Version   string
-	Metrics   http.Handler     // serves /metrics; nil for none
-	History   *traffic.History // records the requests of clients; may be nil
+	Master        Master
+	Group         Group
+	Keys          Keys                                       // nil: idempotency keys are remembered only at this master
+	Self          func() cluster.Node                        // as this node announces itself
+	Ready         func() (reasons []string)                  // why this node should get no requests; empty if it should
+	Disks         func() []volume.DiskReport                 // of this node, for the notes of /readyz; may be nil
+	WrongKeyHosts func() []string                            // hosts with another cluster key, also for those notes; may be nil
+	Events        func(q cluster.EventQuery) []cluster.Event // what the cluster did, newest last; may be nil
+	Known         func() cluster.View                        // the nodes that this master knows without a leader; may be nil
+	Log           *slog.Logger
+	Version       string
+	Metrics       http.Handler     // serves /metrics; nil for none
+	History       *traffic.History // records the requests of clients; may be nil
 	// Traffic returns the recent requests of clients to all nodes, within 200 ms. May be nil.
 	Traffic func(ctx context.Context, last time.Duration) cluster.Traffic
 	// DialFiles connects to volume.Node.Internal for HTTP, to ask for the metadata of a file. If
@@ -180,7 +180,7 @@ func (a *API) route() {
 	for _, method := range read {
 		a.fixed.Handler(method, "/favicon.ico", a.frame.Uncounted(htmlpage.Favicon))
 		if a.opts.Metrics != nil {
-			a.fixed.Handler(method, "/metrics", a.frame.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
+			a.fixed.Handler(method, "/metrics", a.frame.Uncounted(a.opts.Access.RequireMonitor(a.opts.Metrics)))
 		}
 	}
 }

@@ -112,7 +112,7 @@ func newWalk(t *testing.T) *walk {
 				t.Errorf("close: %v", err)
 			}
 		})
-		for role, h := range map[string]http.Handler{"master": masterhttp.New(o).Handler(), "volume": vol.Handler(), "public": vol.Public()} {
+		for role, h := range map[string]http.Handler{"master": masterhttp.New(o).Handler(), "volume": vol.Handler(), "public": vol.PublicHandler()} {
 			w.apis[role] = append(w.apis[role], h)
 		}
 	}
@@ -122,7 +122,7 @@ func newWalk(t *testing.T) *walk {
 type scrubber struct{}
 
 func (scrubber) Scrub(...volume.ID) (int, error) { return 0, nil }
-func (scrubber) Scrubbed() any                   { return nil }
+func (scrubber) ScrubProgress() any              { return nil }
 
 // outcome is whether a request was allowed.
 type outcome int

@@ -38,7 +38,7 @@ func withRequester(h handler) handler {
 		if err != nil {
 			host = r.RemoteAddr
 		}
-		return h(w, r.WithContext(cluster.AskedBy(r.Context(), host)))
+		return h(w, r.WithContext(cluster.WithRequester(r.Context(), host)))
 	}
 }
 

@@ -83,7 +83,7 @@ func (a *API) claimKey(ctx context.Context, key, fingerprint string) (response *
 // isDeleted reports whether the file in a response has been deleted.
 func (a *API) isDeleted(ctx context.Context, response *submitResponse) bool {
 	id, err := volume.ParseFileID(response.FileID)
-	return err == nil && a.opts.Master.Gone(ctx, id)
+	return err == nil && a.opts.Master.IsDeleted(ctx, id)
 }
 
 // encodeResponse returns nil for no response.

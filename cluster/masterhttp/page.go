@@ -35,7 +35,7 @@ var (
 )
 
 var pageTemplate = htmlpage.New(pageText, pageStyle, pageScript, template.FuncMap{
-	"gather": cluster.Gather, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": pageState,
+	"gather": cluster.GroupProblems, "size": formatSize, "available": formatAvailable, "percent": percent, "plural": plural, "number": formatNumber, "duration": formatDuration, "state": pageState,
 })
 
 // pageData is the data of the page.
@@ -100,7 +100,7 @@ func (a *API) handlePage(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	queries.Wait()
-	v.Nodes = cluster.ByPlace(v.Nodes)
+	v.Nodes = cluster.SortByLocation(v.Nodes)
 	v.Judge()
 	d.View, d.Names = v, v.Names()
 	names := d.Names.Replacer()

@@ -73,7 +73,7 @@ func (f *fake) Operate(_ context.Context, op cluster.Operation) (cluster.Outcome
 	return cluster.Outcome{}, nil
 }
 
-func (f *fake) Gone(context.Context, volume.FileID) bool { return false }
+func (f *fake) IsDeleted(context.Context, volume.FileID) bool { return false }
 
 func (f *fake) Compact(context.Context, cluster.Compact) error { return nil }
 

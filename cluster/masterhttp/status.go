@@ -42,8 +42,8 @@ func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 		disks = a.opts.Disks()
 	}
 	var wrongKeyHosts []string
-	if a.opts.Strangers != nil {
-		wrongKeyHosts = a.opts.Strangers()
+	if a.opts.WrongKeyHosts != nil {
+		wrongKeyHosts = a.opts.WrongKeyHosts()
 	}
 	status, resp := nodestatus.Readiness(a.opts.Ready(), disks, wrongKeyHosts)
 	respond.RetryLater(w.Header(), status)

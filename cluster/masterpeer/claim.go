@@ -70,7 +70,7 @@ func (c *Client) Claim(ctx context.Context, master cluster.Node, key, fingerprin
 		if late.Stop(); got.Claim == nil {
 			continue
 		}
-		if claim = *got.Claim; claim.Answer != nil || claim.Reused {
+		if claim = *got.Claim; claim.Response != nil || claim.Reused {
 			return claim, nil, nil
 		}
 		return claim, func(response []byte) {

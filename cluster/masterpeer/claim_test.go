@@ -21,7 +21,7 @@ func TestAClaimLastsAsLongAsTheUpload(t *testing.T) {
 		ms.list[0].claim = func(ctx context.Context, key, print string) (c masterpeer.Claim, end func([]byte), err error) {
 			switch key {
 			case "known":
-				return masterpeer.Claim{Answer: []byte(`{"fid":"1"}`)}, nil, nil
+				return masterpeer.Claim{Response: []byte(`{"fid":"1"}`)}, nil, nil
 			case "reused":
 				return masterpeer.Claim{Reused: true}, nil, nil
 			case "running":
@@ -33,7 +33,7 @@ func TestAClaimLastsAsLongAsTheUpload(t *testing.T) {
 			return c, func(answer []byte) { ended <- key + " " + print + " " + string(answer) }, nil
 		}
 		c, at := ms.client(), ms.nodes()[1]
-		if got, end, err := c.Claim(ctx(t), at, "known", ""); string(got.Answer) != `{"fid":"1"}` || got.Reused || end != nil || err != nil {
+		if got, end, err := c.Claim(ctx(t), at, "known", ""); string(got.Response) != `{"fid":"1"}` || got.Reused || end != nil || err != nil {
 			t.Errorf("known: %+v %v", got, err)
 		}
 		if got, end, err := c.Claim(ctx(t), at, "reused", ""); !got.Reused || end != nil || err != nil {

@@ -73,9 +73,9 @@ const (
 	retryMax    = 250 * time.Millisecond
 )
 
-// Ask sends a copy's request to the leader. It returns the current entry, also with errors such
+// SendRequest sends a copy's request to the leader. It returns the current entry, also with errors such
 // as volume.ErrStale. The entry is zero if no leader answered.
-func (c *Client) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) {
+func (c *Client) SendRequest(ctx context.Context, req volume.Request) (volume.Entry, error) {
 	var e volume.Entry
 	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[entryResponse](ctx, conn, ServiceName, "Ask", &req)
@@ -93,8 +93,8 @@ func (c *Client) Ask(ctx context.Context, req volume.Ask) (volume.Entry, error) 
 	return e, err
 }
 
-// Keys reserves a block of count keys. If the response is lost, so is the block.
-func (c *Client) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
+// ReserveKeys reserves a block of count keys. If the response is lost, so is the block.
+func (c *Client) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
 	var b catalog.Block
 	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		a, err := peercall.Call[catalog.Block](ctx, conn, ServiceName, "Keys", &keysRequest{count})
@@ -236,9 +236,9 @@ func (c *Client) Entry(ctx context.Context, id volume.ID) (volume.Entry, error) 
 	return e, nil
 }
 
-// Know returns nil once a master has applied the decision with that number. It returns nil at once
+// AwaitDecision returns nil once a master has applied the decision with that number. It returns nil at once
 // if the master's build does not support the call.
-func (c *Client) Know(ctx context.Context, m cluster.Node, decided uint64) error {
+func (c *Client) AwaitDecision(ctx context.Context, m cluster.Node, decided uint64) error {
 	err := c.call(ctx, LeaderInfo{m.ID, m.Internal}, 0, func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		_, err := peercall.Call[empty](ctx, conn, ServiceName, "Know", &decision{Decided: decided})
 		return err
@@ -343,7 +343,7 @@ func (e *leaderError) Unwrap() error  { return e.error }
 // the leader.
 func retryAlways(err error) bool {
 	var fromLeader *leaderError
-	return !errors.As(err, &fromLeader) && !errors.Is(err, volume.ErrUntold) && (retryIfNotSent(err) || errors.Is(err, volume.ErrUnavailable) ||
+	return !errors.As(err, &fromLeader) && !errors.Is(err, volume.ErrUnreported) && (retryIfNotSent(err) || errors.Is(err, volume.ErrUnavailable) ||
 		errors.Is(err, volume.ErrOutcomeUnknown) || errors.Is(err, volume.ErrClosed) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
 }
@@ -473,8 +473,8 @@ func (c *Client) leader(ctx context.Context) (LeaderInfo, bool) {
 	return c.queryMasters(ctx, LeaderInfo{})
 }
 
-// Led reports whether any master in sight currently knows a leader.
-func (c *Client) Led(ctx context.Context) bool {
+// HasLeader reports whether any master in sight currently knows a leader.
+func (c *Client) HasLeader(ctx context.Context) bool {
 	_, ok := c.queryMasters(ctx, LeaderInfo{})
 	return ok
 }

@@ -15,11 +15,11 @@ import (
 // sign of life several times as often.
 const maxHeartbeatSilence = 2 * time.Second
 
-// Beat holds one heartbeat stream to the leader. It sends the reports from the channel, and calls
+// Heartbeat holds one heartbeat stream to the leader. It sends the reports from the channel, and calls
 // obey with each set of orders, one call at a time. The first report must be full. Beat returns
 // when the stream breaks, another master leads, the leader falls silent, or ctx ends, always with
 // the reason. A report taken from the channel may then be lost. obey is not called after that.
-func (c *Client) Beat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error {
+func (c *Client) Heartbeat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error {
 	m, ok := c.leader(ctx)
 	if !ok {
 		return fmt.Errorf("heartbeat: %w: no master leads", volume.ErrUnavailable)

@@ -34,7 +34,7 @@ type locateResult struct {
 // past, because it may lag behind. The result is the first entry above past, else the newest.
 //
 // Only the leader can say that there is no such volume (volume.ErrNoVolume), that this is not
-// known yet (volume.ErrUntold), or that the volume is foreign. An entry that comes from the leader
+// known yet (volume.ErrUnreported), or that the volume is foreign. An entry that comes from the leader
 // comes without nodes. volume.ErrUnavailable means that no master knew.
 func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.Entry, []volume.Node, error) {
 	var work sync.WaitGroup
@@ -50,7 +50,7 @@ func (c *Client) Locate(ctx context.Context, id volume.ID, past uint64) (volume.
 	for asked, answered := 0, 0; answered < len(masters); {
 		select {
 		case a := <-answers:
-			if a.err == nil && (a.entry.Version > past || a.entry.Foreign()) || errors.Is(a.err, volume.ErrNoVolume) || errors.Is(a.err, volume.ErrUntold) {
+			if a.err == nil && (a.entry.Version > past || a.entry.Foreign()) || errors.Is(a.err, volume.ErrNoVolume) || errors.Is(a.err, volume.ErrUnreported) {
 				return a.entry, a.nodes, a.err
 			}
 			if best.err != nil || a.err == nil && a.entry.Version > best.entry.Version {

@@ -28,9 +28,9 @@ const ServiceName = "weedd.Cluster"
 // master returns an error that matches volume.ErrNotLeader, and this package fills in who leads,
 // from WhoLeads.
 type Service interface {
-	// Ask returns the current entry, even with an error.
-	Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error)
-	Keys(ctx context.Context, count uint64) (catalog.Block, error)
+	// HandleRequest returns the current entry, even with an error.
+	HandleRequest(ctx context.Context, ask volume.Request) (volume.Entry, error)
+	ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error)
 	Grow(ctx context.Context, req placement.GrowRequest) ([]*volume.Entry, error)
 	DeleteCollection(ctx context.Context, name string) (away []string, err error)
 	// Compact returns when all volumes named have been compacted, or tried.
@@ -38,9 +38,9 @@ type Service interface {
 	// Operate does what an operator asks.
 	Operate(ctx context.Context, op cluster.Operation) (cluster.Outcome, error)
 	// Memo reads or changes the memory of the leader.
-	Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error)
-	// Beat serves one heartbeat stream. recv fails once Beat has returned.
-	Beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error
+	Memo(ctx context.Context, m cluster.MemoryRequest) (cluster.MemoryResponse, error)
+	// ServeHeartbeat serves one heartbeat stream. recv fails once Beat has returned.
+	ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error
 	View() (cluster.View, error)
 	// Outline is View without volumes, work and problems.
 	Outline() (cluster.View, error)
@@ -58,12 +58,12 @@ type Service interface {
 	// response and is not refused, end is called with the response to the upload, or nil if it
 	// failed, at the latest when ctx ends.
 	Claim(ctx context.Context, key, print string) (c Claim, end func(answer []byte), err error)
-	// Know returns nil once the decision with that number is applied at this master.
-	Know(ctx context.Context, decided uint64) error
+	// AwaitDecision returns nil once the decision with that number is applied at this master.
+	AwaitDecision(ctx context.Context, decided uint64) error
 	// HoldRing takes what a leader tells this master, and returns what the master holds now.
 	HoldRing(ctx context.Context, told ring.Held) (ring.Held, error)
 	// Notes returns what this master has noted about events in the cluster.
-	Notes(ctx context.Context, ask cluster.NotesAsk) (cluster.Notes, error)
+	Notes(ctx context.Context, ask cluster.NotesRequest) (cluster.Notes, error)
 	// WhoLeads returns the leader as this master knows it; the zero value for none.
 	WhoLeads() LeaderInfo
 	// Promise answers a genesis proposal (rule R2). This package does not read the proposal.
@@ -78,8 +78,8 @@ type LeaderInfo struct {
 
 // Claim is what a master remembers of an upload with an idempotency key.
 type Claim struct {
-	Answer json.RawMessage `json:"answer,omitempty"` // of the first upload with the key; empty if there was none
-	Reused bool            `json:"reused,omitempty"` // the first was another upload
+	Response json.RawMessage `json:"answer,omitempty"` // of the first upload with the key; empty if there was none
+	Reused   bool            `json:"reused,omitempty"` // the first was another upload
 }
 
 // Messages that are not types of other packages.

@@ -39,7 +39,7 @@ type fakeMaster struct {
 	version uint64                // of the entry that it knows; likewise
 	calls   int
 	grow    error
-	ask     func(volume.Ask) (volume.Entry, error)
+	ask     func(volume.Request) (volume.Entry, error)
 	got     []volume.Report
 	orders  chan volume.Orders
 	view    cluster.View
@@ -69,20 +69,20 @@ func (m *fakeMaster) Operate(ctx context.Context, op cluster.Operation) (cluster
 	return cluster.Outcome{Drain: &cluster.ViewDrain{Dir: op.Drain.Dir}}, m.notLeader(ctx)
 }
 
-func (m *fakeMaster) Memo(ctx context.Context, q cluster.Memo) (cluster.Remembered, error) {
-	return cluster.Remembered{Holder: &cluster.LockHolder{Client: *q.Lock}}, m.notLeader(ctx)
+func (m *fakeMaster) Memo(ctx context.Context, q cluster.MemoryRequest) (cluster.MemoryResponse, error) {
+	return cluster.MemoryResponse{Holder: &cluster.LockHolder{Client: *q.Lock}}, m.notLeader(ctx)
 }
 
 func (m *fakeMaster) Compact(ctx context.Context, _ cluster.Compact) error { return m.notLeader(ctx) }
 
-func (m *fakeMaster) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
+func (m *fakeMaster) HandleRequest(ctx context.Context, ask volume.Request) (volume.Entry, error) {
 	if err := m.notLeader(ctx); err != nil {
 		return volume.Entry{}, err
 	}
 	return m.ask(ask)
 }
 
-func (m *fakeMaster) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
+func (m *fakeMaster) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
 	return catalog.Block{From: 10, To: volume.Key(10 + count)}, m.notLeader(ctx)
 }
 
@@ -106,14 +106,14 @@ func (m *fakeMaster) Decided(ctx context.Context) (uint64, time.Duration, error)
 	return 5, time.Second, m.notLeader(ctx)
 }
 
-func (m *fakeMaster) Know(_ context.Context, decided uint64) error {
+func (m *fakeMaster) AwaitDecision(_ context.Context, decided uint64) error {
 	if decided > 5 {
 		return volume.ErrUnavailable
 	}
 	return nil
 }
 
-func (m *fakeMaster) Beat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
+func (m *fakeMaster) ServeHeartbeat(ctx context.Context, recv func() (volume.Report, error), send func(volume.Orders) error) error {
 	if err := m.notLeader(ctx); err != nil {
 		return err
 	}
@@ -181,7 +181,7 @@ func (m *fakeMaster) Clients(ctx context.Context, kind, group string) ([]ring.Cl
 
 func (m *fakeMaster) HoldRing(_ context.Context, told ring.Held) (ring.Held, error) { return told, nil }
 
-func (m *fakeMaster) Notes(context.Context, cluster.NotesAsk) (cluster.Notes, error) {
+func (m *fakeMaster) Notes(context.Context, cluster.NotesRequest) (cluster.Notes, error) {
 	return cluster.Notes{}, nil
 }
 
@@ -287,11 +287,11 @@ func TestEveryCallReachesTheLeaderWhoeverIsAsked(t *testing.T) {
 		ms.lead("m3")
 		c := ms.client()
 		ms.list[2].view = cluster.View{ClusterID: strings.Repeat("x", 3<<20)}
-		ms.list[2].ask = func(a volume.Ask) (volume.Entry, error) { return volume.Entry{Volume: a.Volume, Epoch: 9}, nil }
-		if b, err := c.Keys(ctx(t), 5); err != nil || b.From != 10 || b.To != 15 {
+		ms.list[2].ask = func(a volume.Request) (volume.Entry, error) { return volume.Entry{Volume: a.Volume, Epoch: 9}, nil }
+		if b, err := c.ReserveKeys(ctx(t), 5); err != nil || b.From != 10 || b.To != 15 {
 			t.Errorf("Keys: %v, %v", b, err)
 		}
-		if e, err := c.Ask(ctx(t), volume.Ask{Volume: 4}); err != nil || e.Volume != 4 || e.Epoch != 9 {
+		if e, err := c.SendRequest(ctx(t), volume.Request{Volume: 4}); err != nil || e.Volume != 4 || e.Epoch != 9 {
 			t.Errorf("Ask: %v, %v", e, err)
 		}
 		if es, err := c.Grow(ctx(t), placement.GrowRequest{Spec: volume.Spec{Collection: "c", Placement: 1}}); err != nil || len(es) != 1 || es[0].Spec.Placement != 1 {
@@ -324,7 +324,7 @@ func TestANotLeaderErrorSaysWhoLeadsOnTheOtherSideToo(t *testing.T) {
 		c := ms.client()
 		short, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
-		if _, err := c.Keys(short, 1); !errors.Is(err, volume.ErrUnavailable) {
+		if _, err := c.ReserveKeys(short, 1); !errors.Is(err, volume.ErrUnavailable) {
 			t.Errorf("a leader that cannot be reached: %v", err)
 		}
 		for _, info := range []masterpeer.LeaderInfo{{}, {ID: "m9", Internal: "m9:1"}} {
@@ -345,7 +345,7 @@ func TestANotLeaderErrorSaysWhoLeadsOnTheOtherSideToo(t *testing.T) {
 func TestARefusalNamesTheLeader(t *testing.T) {
 	t.Parallel()
 	for name, call := range map[string]func(context.Context, *masterpeer.Client) error{
-		"a call": func(ctx context.Context, c *masterpeer.Client) error { _, err := c.Keys(ctx, 1); return err },
+		"a call": func(ctx context.Context, c *masterpeer.Client) error { _, err := c.ReserveKeys(ctx, 1); return err },
 		"a call with a token": func(ctx context.Context, c *masterpeer.Client) error {
 			_, err := c.Grow(ctx, placement.GrowRequest{Token: 1})
 			return err
@@ -381,11 +381,11 @@ func TestRefusalsKeepTheirIdentityAndAreNotRepeated(t *testing.T) {
 		}
 		for _, refusal := range []error{volume.ErrStale, volume.ErrUnavailable} {
 			asked := 0
-			ms.list[0].ask = func(a volume.Ask) (volume.Entry, error) {
+			ms.list[0].ask = func(a volume.Request) (volume.Entry, error) {
 				asked++
 				return volume.Entry{Volume: a.Volume, Epoch: 8, Primary: "n2"}, fmt.Errorf("%w: so it is", refusal)
 			}
-			e, err := c.Ask(ctx(t), volume.Ask{Kind: volume.AskYield, Volume: 3, Epoch: 7})
+			e, err := c.SendRequest(ctx(t), volume.Request{Kind: volume.RequestYield, Volume: 3, Epoch: 7})
 			if !errors.Is(err, refusal) || e.Epoch != 8 || e.Primary != "n2" || asked != 1 {
 				t.Errorf("Ask refused as %v after %d times, with %+v: %v", refusal, asked, e, err)
 			}
@@ -396,7 +396,7 @@ func TestRefusalsKeepTheirIdentityAndAreNotRepeated(t *testing.T) {
 		if err := c.Promise(ctx(t), ms.nodes()[1], json.RawMessage(`{}`)); !errors.Is(err, volume.ErrExists) {
 			t.Errorf("Promise refused: %v", err)
 		}
-		_, err := c.Keys(ctx(t), 1)
+		_, err := c.ReserveKeys(ctx(t), 1)
 		if err != nil {
 			t.Errorf("Keys after refusals: %v", err)
 		}
@@ -410,7 +410,7 @@ func TestCallsWaitForALeaderAndFollowANewOne(t *testing.T) {
 		c := ms.client()
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if _, err := c.Keys(ctx(t), 1); err != nil {
+			if _, err := c.ReserveKeys(ctx(t), 1); err != nil {
 				t.Errorf("while there is no leader: %v", err)
 			}
 		})
@@ -422,7 +422,7 @@ func TestCallsWaitForALeaderAndFollowANewOne(t *testing.T) {
 		ms.lead("m2")
 		wg.Wait()
 		ms.lead("m1")
-		if _, err := c.Keys(ctx(t), 1); err != nil {
+		if _, err := c.ReserveKeys(ctx(t), 1); err != nil {
 			t.Errorf("after a change: %v", err)
 		}
 	})
@@ -481,7 +481,7 @@ func TestACallAtAMuteLeaderIsGivenUpWhenAnotherLeads(t *testing.T) {
 		began := time.Now()
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if _, err := c.Keys(ctx(t), 1); err != nil || time.Since(began) > 2*time.Second {
+			if _, err := c.ReserveKeys(ctx(t), 1); err != nil || time.Since(began) > 2*time.Second {
 				t.Errorf("%v after %v", err, time.Since(began))
 			}
 		})
@@ -514,7 +514,7 @@ func TestAMuteLeaderHoldsUpNoNodeThatIsNoMaster(t *testing.T) {
 		ms := start(t, "m1", "m2", "m3")
 		ms.lead("m1")
 		c := ms.client()
-		if _, err := c.Keys(ctx(t), 1); err != nil { // it knows who leads
+		if _, err := c.ReserveKeys(ctx(t), 1); err != nil { // it knows who leads
 			t.Fatal(err)
 		}
 		frozen := ms.list[0]
@@ -523,7 +523,7 @@ func TestAMuteLeaderHoldsUpNoNodeThatIsNoMaster(t *testing.T) {
 		frozen.mu.Unlock()
 		done := make(chan error, 1)
 		go func() {
-			_, err := c.Keys(ctx(t), 1)
+			_, err := c.ReserveKeys(ctx(t), 1)
 			done <- err
 		}()
 		wait(t, "the call at the frozen master", func() bool {
@@ -551,7 +551,7 @@ func TestOneHeartbeatCarriesReportsUpAndOrdersDown(t *testing.T) {
 		ended := make(chan error, 1)
 		c := ms.client()
 		go func() {
-			ended <- c.Beat(t.Context(), reports, func(o volume.Orders) {
+			ended <- c.Heartbeat(t.Context(), reports, func(o volume.Orders) {
 				mu.Lock()
 				defer mu.Unlock()
 				got = append(got, o)
@@ -597,12 +597,12 @@ func TestAHeartbeatEndsWhenTheLeaderFallsSilent(t *testing.T) {
 		ms := start(t, "m1")
 		ms.lead("m1")
 		began := time.Now()
-		err := ms.client().Beat(ctx(t), nil, func(volume.Orders) {})
+		err := ms.client().Heartbeat(ctx(t), nil, func(volume.Orders) {})
 		if !errors.Is(err, volume.ErrUnavailable) || time.Since(began) > 4*time.Second {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 		ms.lead("")
-		if err := ms.client().Beat(ctx(t), nil, nil); !errors.Is(err, volume.ErrUnavailable) {
+		if err := ms.client().Heartbeat(ctx(t), nil, nil); !errors.Is(err, volume.ErrUnavailable) {
 			t.Errorf("without a leader: %v", err)
 		}
 	})

@@ -13,10 +13,10 @@ import (
 )
 
 // Memo reads or changes the leader's memory. All requests are idempotent.
-func (c *Client) Memo(ctx context.Context, m cluster.Memo) (cluster.Remembered, error) {
-	var out cluster.Remembered
+func (c *Client) Memo(ctx context.Context, m cluster.MemoryRequest) (cluster.MemoryResponse, error) {
+	var out cluster.MemoryResponse
 	err := c.callLeader(ctx, attemptTimeout, retryAlways, func(ctx context.Context, conn grpc.ClientConnInterface) error {
-		a, err := peercall.Call[cluster.Remembered](ctx, conn, ServiceName, "Memo", &m)
+		a, err := peercall.Call[cluster.MemoryResponse](ctx, conn, ServiceName, "Memo", &m)
 		if err == nil {
 			out = *a
 		}

@@ -22,7 +22,7 @@ func Register(srv *grpc.Server, svc Service) {
 		Methods: []grpc.MethodDesc{
 			unary("Ask", serveRequest),
 			unary("Keys", func(s Service, ctx context.Context, r keysRequest) (catalog.Block, error) {
-				return s.Keys(ctx, r.Count)
+				return s.ReserveKeys(ctx, r.Count)
 			}),
 			unary("Grow", serveGrow),
 			unary("DeleteCollection", func(s Service, ctx context.Context, r collection) (collection, error) {
@@ -38,7 +38,7 @@ func Register(srv *grpc.Server, svc Service) {
 			unary("Operate", func(s Service, ctx context.Context, r cluster.Operation) (cluster.Outcome, error) {
 				return s.Operate(requesterFrom(ctx), r)
 			}),
-			unary("Memo", func(s Service, ctx context.Context, r cluster.Memo) (cluster.Remembered, error) {
+			unary("Memo", func(s Service, ctx context.Context, r cluster.MemoryRequest) (cluster.MemoryResponse, error) {
 				return s.Memo(requesterFrom(ctx), r)
 			}),
 			unary("Locate", func(s Service, ctx context.Context, r locateRequest) (locateResponse, error) {
@@ -50,7 +50,7 @@ func Register(srv *grpc.Server, svc Service) {
 				return decision{decided, ago}, err
 			}),
 			unary("Know", func(s Service, ctx context.Context, r decision) (empty, error) {
-				return empty{}, s.Know(ctx, r.Decided)
+				return empty{}, s.AwaitDecision(ctx, r.Decided)
 			}),
 			unary("Clients", func(s Service, ctx context.Context, r clientsRequest) (clientsResponse, error) {
 				list, err := s.Clients(ctx, r.Type, r.Group)
@@ -109,8 +109,8 @@ func encodeError(err error) error {
 }
 
 // serveRequest sends the current entry with a refusal, too, if there is one.
-func serveRequest(s Service, ctx context.Context, req volume.Ask) (entryResponse, error) {
-	e, err := s.Ask(ctx, req)
+func serveRequest(s Service, ctx context.Context, req volume.Request) (entryResponse, error) {
+	e, err := s.HandleRequest(ctx, req)
 	if err = nameLeader(s, err); err != nil && e.Volume != 0 {
 		return entryResponse{e, volume.Code(err), err.Error()}, nil
 	}
@@ -128,7 +128,7 @@ func serveGrow(s Service, ctx context.Context, req placement.GrowRequest) (growR
 }
 
 func serveHeartbeat(s Service, stream grpc.BidiStreamingServer[volume.Report, leaderMessage]) error {
-	return s.Beat(stream.Context(),
+	return s.ServeHeartbeat(stream.Context(),
 		func() (volume.Report, error) {
 			r, err := stream.Recv()
 			if err != nil {

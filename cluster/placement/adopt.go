@@ -28,7 +28,7 @@ type Adoption struct {
 func PlanAdoptions(v View, waited func(volume.ID) time.Duration, settings Settings) []Adoption {
 	settings = settings.WithDefaults()
 	p := &planner{candidates: newCandidates(v), settings: settings}
-	allReported := !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told })
+	allReported := !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Reported })
 	known := map[volume.ID]*Volume{}
 	for i := range v.Volumes {
 		known[v.Volumes[i].Entry.Volume] = &v.Volumes[i]

@@ -22,7 +22,7 @@ const maxDecodesPerNode = 2
 // with whether shards are missing, and returns for how long that has been so.
 func PlanShardAdoptions(v View, settings Settings, missingFor func(id volume.ID, missing bool) time.Duration, requested ...volume.ID) (out []Adoption) {
 	p := newPlanner(v, settings)
-	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Told }) {
+	if p.settings.NoAdopt || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Alive && !n.Reported }) {
 		return nil
 	}
 	busy := map[volume.NodeID]int{}

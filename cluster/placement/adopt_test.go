@@ -102,11 +102,11 @@ func TestAdoptions(t *testing.T) {
 			t.Parallel()
 			v := placement.View{Strays: tt.strays}
 			for _, id := range []volume.NodeID{"a", "b", "c"} {
-				v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Told: id != "c" || !tt.silent})
+				v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: id}, Alive: true, Ready: true, Reported: id != "c" || !tt.silent})
 			}
-			v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: "d"}, Away: time.Hour})
+			v.Nodes = append(v.Nodes, placement.Node{Node: volume.Node{ID: "d"}, AwayFor: time.Hour})
 			if tt.away {
-				v.Nodes[2] = placement.Node{Node: volume.Node{ID: "c"}, Away: time.Minute}
+				v.Nodes[2] = placement.Node{Node: volume.Node{ID: "c"}, AwayFor: time.Minute}
 			}
 			if tt.entry != nil {
 				v.Volumes = []placement.Volume{{Entry: tt.entry, Copies: tt.copies}}

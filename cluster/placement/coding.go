@@ -17,7 +17,7 @@ import (
 // CodeSettings select which volumes go into shards automatically, and into how many. With the
 // zero value only operators put volumes into shards.
 type CodeSettings struct {
-	After            time.Duration // for volumes that have been quiet for so long; 0: none
+	IdleAfter        time.Duration // for volumes that have been quiet for so long; 0: none
 	Collections      []string      // only for these; nil: for all
 	Data, Parity     int           // 0: 10+4 if there are enough hosts, else 4+2
 	GarbageThreshold float64       // share of garbage from which a volume is compacted, 0: never
@@ -26,7 +26,7 @@ type CodeSettings struct {
 
 // appliesTo reports whether volumes of a collection go into shards automatically.
 func (c CodeSettings) appliesTo(collection string) bool {
-	return c.After > 0 && (len(c.Collections) == 0 || slices.Contains(c.Collections, collection))
+	return c.IdleAfter > 0 && (len(c.Collections) == 0 || slices.Contains(c.Collections, collection))
 }
 
 const (
@@ -330,8 +330,8 @@ func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker 
 		return s, noConversion{why: "other files with its volume number must be compared with it first"}
 	case code.GarbageThreshold > 0 && vol.GarbageShare() >= code.GarbageThreshold:
 		return s, noConversion{why: "it must be compacted first"}
-	case e.Form == "" && vol.SinceLastWrite < code.After:
-		return s, noConversion{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", vol.SinceLastWrite.Round(time.Second), code.After)}
+	case e.Form == "" && vol.SinceLastWrite < code.IdleAfter:
+		return s, noConversion{why: fmt.Sprintf("its last write was %v ago; it goes into shards after %v without writes", vol.SinceLastWrite.Round(time.Second), code.IdleAfter)}
 	}
 	l, why := p.chooseShardLayout(vol, code)
 	if why != "" {
@@ -350,7 +350,7 @@ func (p *planner) planEncoding(vol *Volume, code CodeSettings) (s Step, blocker 
 	if e.Form == volume.FormShards {
 		d.addReason("it is marked for conversion")
 	} else {
-		d.addReason("it is full and has had no writes for %v", code.After)
+		d.addReason("it is full and has had no writes for %v", code.IdleAfter)
 	}
 	d.addReason("it goes into %d+%d shards on %d nodes", l.data, l.parity, len(l.nodes))
 	s, _ = d.toStep()

@@ -96,7 +96,7 @@ func TestShardsAreSpreadSoThatEnoughMayBeLost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			tt.set.After = time.Hour
+			tt.set.IdleAfter = time.Hour
 			v := placement.View{Nodes: tt.nodes, Volumes: []placement.Volume{quiet(tt.nodes, place(t, tt.p))}}
 			got := reason(v, tt.set)
 			if steps := placement.PlanConversions(v, placement.Settings{}, tt.set, never).Steps; len(steps) == 1 && got == "" {
@@ -150,7 +150,7 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 		"but at once if an operator says so": {func(v *placement.Volume, _ *placement.View, _ *placement.CodeSettings) {
 			v.SinceLastWrite, v.Entry.Form = 1, volume.FormShards
 		}, "coding"},
-		"none if nobody says so": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) { c.After = 0 }, "master.code_after does not apply"},
+		"none if nobody says so": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) { c.IdleAfter = 0 }, "master.code_after does not apply"},
 		"of other collections none": {func(_ *placement.Volume, _ *placement.View, c *placement.CodeSettings) {
 			c.Collections = []string{"films"}
 		}, "master.code_after does not apply"},
@@ -219,7 +219,7 @@ func TestWhichVolumesGoIntoShardsAndOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ns, code := coders("x/r/a", "x/r/b", "x/r/c"), placement.CodeSettings{After: time.Hour, GarbageThreshold: 0.3}
+			ns, code := coders("x/r/a", "x/r/b", "x/r/c"), placement.CodeSettings{IdleAfter: time.Hour, GarbageThreshold: 0.3}
 			v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
 			if tt.do != nil {
 				tt.do(&v.Volumes[0], &v, &code)
@@ -248,7 +248,7 @@ func TestAFewVolumesGoIntoShardsAtATime(t *testing.T) {
 	}
 	v.Volumes[1].Entry.Form = volume.FormShards
 	recode := func(skip volume.ID) (ids []volume.ID) {
-		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, func(id volume.ID) bool { return id == skip }).Steps {
+		for _, s := range placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, func(id volume.ID) bool { return id == skip }).Steps {
 			ids = append(ids, s.Volume)
 		}
 		return ids
@@ -281,7 +281,7 @@ func TestTheMastersLearnFromCopiesHowAVolumeIsKept(t *testing.T) {
 			e := volume.Entry{Volume: 1, Version: 9, Epoch: 4, Unsure: true, State: volume.StateFull, Spec: volume.Spec{Placement: 1}, Primary: "a", InSync: hs("a.1", "b.2")}
 			v := placement.View{Nodes: ns, Volumes: []placement.Volume{{Entry: &e}}}
 			for i := range ns {
-				v.Nodes[i].Told = true
+				v.Nodes[i].Reported = true
 				c := rep(ns[i].ID, volume.CopyID(i+1), volume.CopyHealthy)
 				c.Report.Volume, c.Report.Epoch, c.Report.Size, c.Report.Whole = 1, 6, int64(100-i), tt.whole[i]
 				if tt.here[i] != 0 {
@@ -347,7 +347,7 @@ func damagedShards(t *testing.T) placement.View {
 		v.Entry.Coding.Parts = append(v.Entry.Coding.Parts, volume.Part{Copy: c.Report.Copy, Shards: 0b1001 << i})
 		c.Report.Shards = volume.Shards{Here: 0b1001 << i, Data: 4, Parity: 2, End: 30 << 30}
 	}
-	v.Copies[0].Report.Spoiled = true
+	v.Copies[0].Report.Unrepairable = true
 	return placement.View{Nodes: ns, Volumes: []placement.Volume{v}}
 }
 
@@ -370,7 +370,7 @@ func TestStuckVolumesHoldBackNoConversion(t *testing.T) {
 		}
 		stick(&v.Volumes[0])
 		stick(&v.Volumes[1])
-		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps; len(steps) != 1 || steps[0].Volume != 3 {
+		if steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, never).Steps; len(steps) != 1 || steps[0].Volume != 3 {
 			t.Errorf("%s: %+v", name, steps)
 		}
 	}
@@ -383,7 +383,7 @@ func TestAConversionBeginsWithItsCause(t *testing.T) {
 		ns := coders("x/r/a", "x/r/b", "x/r/c")
 		v := placement.View{Nodes: ns, Volumes: []placement.Volume{quiet(ns, 1)}}
 		v.Volumes[0].Entry.Form = form
-		steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{After: time.Hour}, never).Steps
+		steps := placement.PlanConversions(v, placement.Settings{}, placement.CodeSettings{IdleAfter: time.Hour}, never).Steps
 		if len(steps) != 1 || steps[0].Reason != want+"; it goes into 4+2 shards on 3 nodes" {
 			t.Errorf("%+v, want %q", steps, want)
 		}

@@ -68,7 +68,7 @@ func (vol *Volume) anyReport(holders []volume.Holder, is func(*volume.CopyReport
 // hasUnrepairableShards reports whether a copy cannot repair or rebuild shards because others
 // are damaged.
 func (vol *Volume) hasUnrepairableShards() bool {
-	is := func(r *volume.CopyReport) bool { return r.Spoiled }
+	is := func(r *volume.CopyReport) bool { return r.Unrepairable }
 	return vol.anyReport(vol.Entry.InSync, is) || vol.anyReport(vol.Entry.Joining, is)
 }
 
@@ -100,7 +100,7 @@ func (d *draft) planRewrite(r *Rewrite) (waits string) {
 	case !d.primaryIsLive() || lead == nil || !lead.Leads && !lead.Compacting:
 		return "it has no primary that accepts writes"
 	}
-	if r.Order.Gone, waits = d.abandonedShards(r); waits != "" {
+	if r.Order.MissingShards, waits = d.abandonedShards(r); waits != "" {
 		return waits
 	}
 	if r.Order.Copies = d.firstFittingCopies(d.rankRewriters()); r.Order.Copies == nil {
@@ -189,7 +189,7 @@ func (vol *Volume) liveBytes() uint64 {
 
 // grantRewrite is grantCompact for a volume in shards. The volume continues with the copies
 // that have the new files ready; the catalog checks that these are enough.
-func (d *draft) grantRewrite(req volume.Ask, ch *catalog.Change) error {
+func (d *draft) grantRewrite(req volume.Request, ch *catalog.Change) error {
 	if d.next.Coding.Stage == volume.CodingBegun {
 		return fmt.Errorf("%w: volume %d is being put into shards", volume.ErrUnavailable, d.next.Volume)
 	}

@@ -13,7 +13,7 @@ func TestARewriteAbandonsOnlyShardsThatCannotReturn(t *testing.T) {
 	const shardsOfC = 0b100100
 	down := func(edit func(*placement.Node)) func(*placement.View) {
 		return func(v *placement.View) {
-			v.Nodes[2].Alive, v.Nodes[2].Away = false, 1000*time.Hour
+			v.Nodes[2].Alive, v.Nodes[2].AwayFor = false, 1000*time.Hour
 			edit(&v.Nodes[2])
 		}
 	}
@@ -45,14 +45,14 @@ func TestARewriteAbandonsOnlyShardsThatCannotReturn(t *testing.T) {
 			abandoned = 0
 		}
 		r := placement.PlanRewrites(v, placement.Settings{}, 0, 1)[0]
-		if r.Awaited != c.awaited || (r.Waits != "") != waits || r.Order.Gone != abandoned || !waits && len(r.Order.Copies) != 2 {
+		if r.Awaited != c.awaited || (r.Waits != "") != waits || r.Order.MissingShards != abandoned || !waits && len(r.Order.Copies) != 2 {
 			t.Errorf("%s: waits %q for %v, order %+v", name, r.Waits, r.Awaited, r.Order)
 		}
-		v.Volumes[0].Copies[0].Report.Spoiled = false
+		v.Volumes[0].Copies[0].Report.Unrepairable = false
 		for _, c := range v.Volumes[0].Copies {
 			c.Report.DeletedB = c.Report.Size / 2
 		}
-		if r := placement.PlanRewrites(v, placement.Settings{}, 0, 0.1)[0]; r.Waits != "" || r.Order.Gone != abandoned {
+		if r := placement.PlanRewrites(v, placement.Settings{}, 0, 0.1)[0]; r.Waits != "" || r.Order.MissingShards != abandoned {
 			t.Errorf("%s, without damage: waits %q, order %+v", name, r.Waits, r.Order)
 		}
 	}
@@ -64,7 +64,7 @@ func TestStrayShardsReplaceACopyThatDamageHasStalled(t *testing.T) {
 	vol := &v.Volumes[0]
 	stalled, found := vol.Entry.InSync[2], *vol.Copies[2].Report
 	vol.Entry.InSync, vol.Entry.Joining = vol.Entry.InSync[:2], []volume.Holder{stalled}
-	*vol.Copies[2].Report = volume.CopyReport{Volume: found.Volume, Copy: stalled.Copy, State: volume.CopyHealthy, Stalled: true, Spoiled: true}
+	*vol.Copies[2].Report = volume.CopyReport{Volume: found.Volume, Copy: stalled.Copy, State: volume.CopyHealthy, Stalled: true, Unrepairable: true}
 	found.Copy = 99
 	v.Strays = []placement.Stray{{Node: stalled.Node, Report: &found}}
 	steps := placement.Reconcile(v, placement.Settings{})

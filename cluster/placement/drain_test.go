@@ -86,7 +86,7 @@ func TestADrainedNodeIsEmptiedStepByStep(t *testing.T) {
 // that before it has heard from the node.
 func TestADrainIsDoneWhenItIsKnownThatNothingIsLeft(t *testing.T) {
 	t.Parallel()
-	n := func(told bool) placement.Node { n := node("a/r/2", 9); n.Told = told; return n }
+	n := func(told bool) placement.Node { n := node("a/r/2", 9); n.Reported = told; return n }
 	here := &volume.Entry{Volume: 7, Primary: "2", InSync: hs("2.2")}
 	moved := &volume.Entry{Volume: 7, Primary: "1", InSync: hs("1.1")}
 	for name, tt := range map[string]struct {
@@ -249,15 +249,15 @@ func (m *decisions) sendRequests() {
 	vol := rapid.SampledFrom(m.v.Volumes).Draw(m.t, "volume")
 	e := vol.Entry
 	all := slices.Concat(e.InSync, e.Joining)
-	a := volume.Ask{Volume: e.Volume, Epoch: e.Epoch, From: rapid.SampledFrom(all).Draw(m.t, "from"), Generation: e.Generation + 1,
-		Kind:   rapid.SampledFrom([]volume.AskKind{volume.AskLead, volume.AskRemove, volume.AskRemove, volume.AskAdd, volume.AskAdd, volume.AskYield, volume.AskCompact}).Draw(m.t, "kind"),
+	a := volume.Request{Volume: e.Volume, Epoch: e.Epoch, From: rapid.SampledFrom(all).Draw(m.t, "from"), Generation: e.Generation + 1,
+		Kind:   rapid.SampledFrom([]volume.RequestKind{volume.RequestLead, volume.RequestRemove, volume.RequestRemove, volume.RequestAdd, volume.RequestAdd, volume.RequestYield, volume.RequestCompact}).Draw(m.t, "kind"),
 		Failed: rapid.Bool().Draw(m.t, "failed"), Unfit: rapid.Bool().Draw(m.t, "unfit")}
 	for _, h := range all {
 		if rapid.Bool().Draw(m.t, "copy") {
 			a.Copies = append(a.Copies, h)
 		}
 	}
-	if ch, err := placement.Answer(m.v, vol, a); err == nil {
+	if ch, err := placement.GrantRequest(m.v, vol, a); err == nil {
 		m.applyChange(ch, false, string(a.Kind))
 	}
 }
@@ -266,7 +266,7 @@ func (m *decisions) drops() {
 	for _, d := range placement.PlanDrops(m.old, m.cat.Volume) {
 		e, _ := m.cat.Volume(d.Volume)
 		named := slices.ContainsFunc(slices.Concat(e.InSync, e.Joining), func(h volume.Holder) bool { return h.Copy == d.Copy && h.Node != "" })
-		if d.Deleted || named || d.Epoch != e.Epoch || len(d.Keep) < e.Spec.Placement.Copies() || !slices.Equal(d.Keep, e.InSync) {
+		if d.Deleted || named || d.Epoch != e.Epoch || len(d.Remaining) < e.Spec.Placement.Copies() || !slices.Equal(d.Remaining, e.InSync) {
 			m.t.Fatalf("drop %+v by %+v", d, e)
 		}
 	}
@@ -281,7 +281,7 @@ func (m *decisions) fate() {
 	case 0:
 		*n = gone(*n, time.Hour)
 	case 1:
-		n.Alive, n.Ready, n.Away = true, true, 0
+		n.Alive, n.Ready, n.AwayFor = true, true, 0
 	case 2:
 		*n = drained(*n)
 	case 3:
@@ -297,7 +297,7 @@ func TestADrainedPrimaryHandsOverToADrainedCopyOnlyWhenItMust(t *testing.T) {
 	e := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2", "3.3")}
 	v := placement.View{Nodes: []placement.Node{drained(node("a/r/1", 9)), drained(node("a/r/2", 9)), gone(node("a/r/3", 9), time.Second)}}
 	for toStaying, want := range map[bool]volume.NodeID{true: "1", false: "2"} {
-		ch, err := placement.Answer(v, vol(e), volume.Ask{Kind: volume.AskYield, Epoch: 4, From: e.InSync[0], ToStaying: toStaying})
+		ch, err := placement.GrantRequest(v, vol(e), volume.Request{Kind: volume.RequestYield, Epoch: 4, From: e.InSync[0], ToStaying: toStaying})
 		if ch.Next.Primary != want || (err != nil) != toStaying {
 			t.Errorf("only to a staying copy: %v: node %s leads, %v", toStaying, ch.Next.Primary, err)
 		}

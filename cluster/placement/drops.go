@@ -30,7 +30,7 @@ func PlanDrops(strays []Stray, entry func(volume.ID) (*volume.Entry, bool)) []vo
 		if _, named := e.Names(volume.Holder{Node: s.Node, Copy: r.Copy}); named {
 			continue
 		}
-		out = append(out, volume.Drop{Volume: r.Volume, Copy: r.Copy, Epoch: e.Epoch, Keep: e.InSync})
+		out = append(out, volume.Drop{Volume: r.Volume, Copy: r.Copy, Epoch: e.Epoch, Remaining: e.InSync})
 	}
 	slices.SortFunc(out, func(a, b volume.Drop) int {
 		return cmp.Or(cmp.Compare(a.Volume, b.Volume), cmp.Compare(a.Copy, b.Copy))

@@ -97,7 +97,7 @@ func (p *planner) describeCopy(vol *Volume, h volume.Holder) string {
 		parts[0] += fmt.Sprintf(", %d bytes, epoch %d", r.Size, r.Epoch)
 	}
 	if part := vol.Entry.Coding.Shards(h.Copy); part != 0 {
-		parts = append(parts, fmt.Sprintf("shards %v", volume.ShardNames(part)))
+		parts = append(parts, fmt.Sprintf("shards %v", volume.ShardNumbers(part)))
 	}
 	if r != nil && r.NoRoom {
 		parts = append(parts, "its disk is nearly full")
@@ -369,7 +369,7 @@ func (vol *Volume) isOutsideDir(h volume.Holder, dir string) bool {
 // waited for.
 func (p *planner) drainStateKnown(w catalog.Drain) bool {
 	n := p.byID[w.Node]
-	return n != nil && n.Told || w.Dir == "" && (n == nil || !n.Alive)
+	return n != nil && n.Reported || w.Dir == "" && (n == nil || !n.Alive)
 }
 
 // whyNoDestination says why a copy that is to be replaced has no other place; "" if it has one, or

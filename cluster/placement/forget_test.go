@@ -18,7 +18,7 @@ func TestWhichVolumesMayBeForgottenByHand(t *testing.T) {
 	fresh := with(func(e *volume.Entry) { e.State = volume.StateNew })
 	unsure := with(func(e *volume.Entry) { e.State, e.Unsure = volume.StateNew, true })
 	adopting := with(func(e *volume.Entry) { e.State, e.Sources = volume.StateNew, []volume.Source{{Node: "1", Print: 1}} })
-	told := func(n placement.Node) placement.Node { n.Told = true; return n }
+	told := func(n placement.Node) placement.Node { n.Reported = true; return n }
 	away := []placement.Node{gone(node("a/r/1", 9), time.Hour), told(node("a/r/2", 9)), told(node("a/r/3", 9))}
 	there := []placement.Node{told(node("a/r/1", 9)), told(node("a/r/2", 9)), told(node("a/r/3", 9))}
 	diskless := []placement.Node{told(fenced(node("a/r/1", 9), "not mounted")), told(node("a/r/2", 9))}
@@ -92,7 +92,7 @@ func TestAVolumeWithTooFewShardsMayBeForgotten(t *testing.T) {
 		v := placement.View{Volumes: []placement.Volume{vol(entry)}}
 		for i, id := range []volume.NodeID{"1", "2", "3"} {
 			n := node("a/r/"+string(id), 9)
-			if n.Told = true; i >= len(tt.shards) {
+			if n.Reported = true; i >= len(tt.shards) {
 				v.Nodes = append(v.Nodes, gone(n, time.Hour))
 				continue
 			}

@@ -13,9 +13,9 @@ import (
 //
 // If that copy is down, the volume waits for it: briefly if it is merely longer, and else until
 // it counts as lost. Then renew says that the primary continues in a new epoch.
-func (d *draft) grantYieldToLonger(req volume.Ask) (renew bool, err error) {
+func (d *draft) grantYieldToLonger(req volume.Request) (renew bool, err error) {
 	d.settings = d.settings.WithDefaults()
-	switch h := req.Heir; {
+	switch h := req.Successor; {
 	case h == req.From || !slices.Contains(d.next.InSync, h):
 		return false, fmt.Errorf("%w: volume %d: copy %s on node %s is not another copy in sync", volume.ErrBadRequest, d.next.Volume, h.Copy, h.Node)
 	case d.isLive(h):
@@ -24,7 +24,7 @@ func (d *draft) grantYieldToLonger(req volume.Ask) (renew bool, err error) {
 	default:
 		return false, fmt.Errorf("%w: volume %d: node %s has more of it, and appears to be down", volume.ErrUnavailable, d.next.Volume, h.Node)
 	}
-	d.next.Primary = req.Heir.Node
+	d.next.Primary = req.Successor.Node
 	if req.Proven {
 		d.next.InSync = slices.DeleteFunc(d.next.InSync, func(h volume.Holder) bool { return h == req.From })
 		d.moveToJoining(req.From)
@@ -34,7 +34,7 @@ func (d *draft) grantYieldToLonger(req volume.Ask) (renew bool, err error) {
 
 // grantFork marks a volume as forked and read-only. The copies that req names leave the set in
 // sync, and are listed in the fork so that they are not dropped.
-func (d *draft) grantFork(req volume.Ask) error {
+func (d *draft) grantFork(req volume.Request) error {
 	f := volume.Fork{State: d.next.State}
 	if d.next.Fork != nil {
 		f = *d.next.Fork
@@ -65,7 +65,7 @@ func (p *planner) reconcileForked(vol *Volume) (Step, bool) {
 }
 
 // grantMerged ends the fork of a volume whose primary has taken over the records of all forked copies.
-func (d *draft) grantMerged(req volume.Ask) error {
+func (d *draft) grantMerged(req volume.Request) error {
 	f := d.next.Fork
 	if f == nil || !f.Merge || !slices.Equal(f.Copies, req.Copies) {
 		return fmt.Errorf("%w: volume %d: no merge of exactly these copies is under way", volume.ErrStale, d.next.Volume)

@@ -100,7 +100,7 @@ func (c *candidates) countDegraded(d *demand, vol *Volume, settings Settings) {
 
 // countsAsLost reports whether the node is down and no longer waited for.
 func (s *candidate) countsAsLost(settings Settings) bool {
-	return !s.Alive && (s.Lost || s.Away > settings.RepairAfter)
+	return !s.Alive && (s.Lost || s.AwayFor > settings.RepairAfter)
 }
 
 // needsCompleteVolume reports whether new files would get too few copies for long, so that a

@@ -89,7 +89,7 @@ func (p *planner) setAsideOrder(vol *Volume) *volume.Drop {
 			return nil
 		}
 	}
-	return &volume.Drop{Volume: e.Volume, Epoch: e.Epoch, Keep: e.InSync}
+	return &volume.Drop{Volume: e.Volume, Epoch: e.Epoch, Remaining: e.InSync}
 }
 
 // Path returns the path of its .dat.

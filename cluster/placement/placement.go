@@ -32,11 +32,11 @@ type View struct {
 // Node is one volume server as the leader sees it.
 type Node struct {
 	volume.Node
-	Alive bool                // it may hold primaries; false once it is known or believed to be down
-	Ready bool                // alive, serving, and its disks are known: new copies may be put there
-	Away  time.Duration       // for how long it has not been alive; 0 while it is alive
-	Lost  bool                // it is down, and an operator said not to wait for it
-	Disks []volume.DiskReport // from its last report
+	Alive   bool                // it may hold primaries; false once it is known or believed to be down
+	Ready   bool                // alive, serving, and its disks are known: new copies may be put there
+	AwayFor time.Duration       // for how long it has not been alive; 0 while it is alive
+	Lost    bool                // it is down, and an operator said not to wait for it
+	Disks   []volume.DiskReport // from its last report
 	// Replaced says that another node has its address, so that it will not come back.
 	Replaced bool
 	// Blocked lists the volumes of which it cannot hold a copy, because it has foreign
@@ -44,7 +44,7 @@ type Node struct {
 	Blocked        []volume.ID
 	Drain          volume.DrainOrder // what is being drained on it
 	SupportsShards bool              // its build can keep shards
-	Told           bool              // all its copies are known: it has a heartbeat that began with a full report
+	Reported       bool              // all its copies are known: it has a heartbeat that began with a full report
 }
 
 // Volume is one volume of the catalog with what its holders report.

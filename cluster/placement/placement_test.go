@@ -37,7 +37,7 @@ func fenced(n placement.Node, why string) placement.Node {
 }
 
 func gone(n placement.Node, d time.Duration) placement.Node {
-	n.Alive, n.Ready, n.Away = false, false, d
+	n.Alive, n.Ready, n.AwayFor = false, false, d
 	return n
 }
 
@@ -82,7 +82,7 @@ func TestChoose(t *testing.T) {
 		{"no nodes at all", nil, "000", placement.GrowRequest{}, "no volume server is ready", placement.ErrAway},
 		{"the only node is away", []placement.Node{gone(node("a/r/1", 9), 1)}, "000", placement.GrowRequest{}, "1 is down", placement.ErrAway},
 		{"the data center asked for is away", append(nodes("a/r/1"), gone(node("b/r/2", 9), 1)), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
-		{"a node that nobody has met may be anywhere", append(nodes("a/r/1"), placement.Node{Node: volume.Node{ID: "2"}, Away: 1}), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
+		{"a node that nobody has met may be anywhere", append(nodes("a/r/1"), placement.Node{Node: volume.Node{ID: "2"}, AwayFor: 1}), "000", placement.GrowRequest{DataCenter: "b"}, `data center "b"`, placement.ErrAway},
 		{"a second node is starting", append(nodes("a/r/1"), starting(node("a/r/2", 9))), "001", placement.GrowRequest{}, "needs 2 nodes", placement.ErrAway},
 		{"the node with room is away", []placement.Node{node("a/r/1", 0), gone(node("a/r/2", 9), 1)}, "000", placement.GrowRequest{}, "0 of 0 volume slots are used", placement.ErrAway},
 		{"a node that is being drained is missed", append(nodes("a/r/1"), drained(node("a/r/2", 9))), "001", placement.GrowRequest{}, "1 is being drained", volume.ErrNoSpace},
@@ -570,48 +570,48 @@ func TestAnswer(t *testing.T) {
 	moving, leads := two, two
 	moving.Joining, moving.Leaving = hs("2.3"), hs("2.2")
 	leads.Joining, leads.Leaving = hs("1.3"), hs("1.1")
-	ask := func(kind volume.AskKind, from string, copies ...string) volume.Ask {
-		return volume.Ask{Kind: kind, Epoch: 4, From: hs(from)[0], Copies: hs(copies...)}
+	ask := func(kind volume.RequestKind, from string, copies ...string) volume.Request {
+		return volume.Request{Kind: kind, Epoch: 4, From: hs(from)[0], Copies: hs(copies...)}
 	}
-	failed := func(a volume.Ask) volume.Ask { a.Failed = true; return a }
-	unfit := func(a volume.Ask) volume.Ask { a.Unfit = true; return a }
-	compact := func(generation uint32, from string, copies ...string) volume.Ask {
-		a := ask(volume.AskCompact, from, copies...)
+	failed := func(a volume.Request) volume.Request { a.Failed = true; return a }
+	unfit := func(a volume.Request) volume.Request { a.Unfit = true; return a }
+	compact := func(generation uint32, from string, copies ...string) volume.Request {
+		a := ask(volume.RequestCompact, from, copies...)
 		a.Generation = generation
 		return a
 	}
-	old := ask(volume.AskLead, "1.1")
+	old := ask(volume.RequestLead, "1.1")
 	old.Epoch = 3
 	tests := []struct {
 		name string
 		e    volume.Entry
 		down string // ids of nodes away
-		ask  volume.Ask
+		ask  volume.Request
 		want string
 		err  error
 	}{
-		{"the primary gets a new epoch as it is", two, "2", ask(volume.AskLead, "1.1"), "1: 1.1 2.2 |  open", nil},
-		{"another copy does not lead while the primary is there", two, "", ask(volume.AskLead, "2.2"), "", volume.ErrNotPrimary},
-		{"another copy leads when the primary is gone", two, "1", ask(volume.AskLead, "2.2"), "2: 2.2 | 1.1 open", nil},
-		{"a joining copy never leads", one, "1", ask(volume.AskLead, "2.2"), "", volume.ErrStale},
-		{"a copy that was replaced is stale", two, "", ask(volume.AskLead, "1.9"), "", volume.ErrStale},
+		{"the primary gets a new epoch as it is", two, "2", ask(volume.RequestLead, "1.1"), "1: 1.1 2.2 |  open", nil},
+		{"another copy does not lead while the primary is there", two, "", ask(volume.RequestLead, "2.2"), "", volume.ErrNotPrimary},
+		{"another copy leads when the primary is gone", two, "1", ask(volume.RequestLead, "2.2"), "2: 2.2 | 1.1 open", nil},
+		{"a joining copy never leads", one, "1", ask(volume.RequestLead, "2.2"), "", volume.ErrStale},
+		{"a copy that was replaced is stale", two, "", ask(volume.RequestLead, "1.9"), "", volume.ErrStale},
 		{"an ask of another epoch is stale", two, "", old, "", volume.ErrStale},
-		{"a removed copy joins", two, "2", ask(volume.AskRemove, "1.1", "2.2"), "1: 1.1 | 2.2 open", nil},
-		{"the primary does not remove itself", two, "", ask(volume.AskRemove, "1.1", "1.1"), "", volume.ErrBadRequest},
-		{"not below what writing needs", three, "2", ask(volume.AskRemove, "1.1", "2.2"), "", volume.ErrUnavailable},
-		{"but unfit copies go, however few are left", three, "", unfit(ask(volume.AskRemove, "1.1", "2.2")), "1: 1.1 | 3.3 2.2 open", nil},
-		{"the primary is not unfit by its own word", two, "", unfit(ask(volume.AskRemove, "1.1", "1.1", "2.2")), "", volume.ErrBadRequest},
-		{"a follower removes nobody", two, "", ask(volume.AskRemove, "2.2", "1.1"), "", volume.ErrNotPrimary},
-		{"a joining copy is added", one, "", ask(volume.AskAdd, "1.1", "2.2"), "1: 1.1 2.2 |  open", nil},
-		{"one that joined on the node of another takes its place", moving, "", ask(volume.AskAdd, "1.1", "2.3"), "1: 1.1 2.3 |  open", nil},
-		{"that of the primary, too", leads, "", ask(volume.AskAdd, "1.1", "1.3"), "1: 2.2 1.3 |  open", nil},
-		{"one that has nearly everything joins again in place of another on its node", moving, "2", ask(volume.AskRemove, "1.1", "2.2"), "1: 1.1 | 2.2 open", nil},
-		{"what does not join is not added", one, "", ask(volume.AskAdd, "1.1", "2.7"), "", volume.ErrBadRequest},
-		{"a primary yields to another, and stays in sync", two, "", ask(volume.AskYield, "1.1"), "2: 1.1 2.2 |  open", nil},
-		{"a primary without another cannot yield", two, "2", ask(volume.AskYield, "1.1"), "", volume.ErrUnsatisfiable},
-		{"a failed primary leaves", two, "", failed(ask(volume.AskYield, "1.1")), "2: 2.2 |  open", nil},
-		{"a failed follower leaves", two, "", failed(ask(volume.AskYield, "2.2")), "1: 1.1 |  open", nil},
-		{"the only copy that fails makes the volume read-only", one, "", failed(ask(volume.AskYield, "1.1")), "1: 1.1 | 2.2 readonly", nil},
+		{"a removed copy joins", two, "2", ask(volume.RequestRemove, "1.1", "2.2"), "1: 1.1 | 2.2 open", nil},
+		{"the primary does not remove itself", two, "", ask(volume.RequestRemove, "1.1", "1.1"), "", volume.ErrBadRequest},
+		{"not below what writing needs", three, "2", ask(volume.RequestRemove, "1.1", "2.2"), "", volume.ErrUnavailable},
+		{"but unfit copies go, however few are left", three, "", unfit(ask(volume.RequestRemove, "1.1", "2.2")), "1: 1.1 | 3.3 2.2 open", nil},
+		{"the primary is not unfit by its own word", two, "", unfit(ask(volume.RequestRemove, "1.1", "1.1", "2.2")), "", volume.ErrBadRequest},
+		{"a follower removes nobody", two, "", ask(volume.RequestRemove, "2.2", "1.1"), "", volume.ErrNotPrimary},
+		{"a joining copy is added", one, "", ask(volume.RequestAdd, "1.1", "2.2"), "1: 1.1 2.2 |  open", nil},
+		{"one that joined on the node of another takes its place", moving, "", ask(volume.RequestAdd, "1.1", "2.3"), "1: 1.1 2.3 |  open", nil},
+		{"that of the primary, too", leads, "", ask(volume.RequestAdd, "1.1", "1.3"), "1: 2.2 1.3 |  open", nil},
+		{"one that has nearly everything joins again in place of another on its node", moving, "2", ask(volume.RequestRemove, "1.1", "2.2"), "1: 1.1 | 2.2 open", nil},
+		{"what does not join is not added", one, "", ask(volume.RequestAdd, "1.1", "2.7"), "", volume.ErrBadRequest},
+		{"a primary yields to another, and stays in sync", two, "", ask(volume.RequestYield, "1.1"), "2: 1.1 2.2 |  open", nil},
+		{"a primary without another cannot yield", two, "2", ask(volume.RequestYield, "1.1"), "", volume.ErrUnsatisfiable},
+		{"a failed primary leaves", two, "", failed(ask(volume.RequestYield, "1.1")), "2: 2.2 |  open", nil},
+		{"a failed follower leaves", two, "", failed(ask(volume.RequestYield, "2.2")), "1: 1.1 |  open", nil},
+		{"the only copy that fails makes the volume read-only", one, "", failed(ask(volume.RequestYield, "1.1")), "1: 1.1 | 2.2 readonly", nil},
 		{"all copies are ready for the next generation", two, "", compact(1, "1.1", "2.2"), "1: 1.1 2.2 |  open", nil},
 		{"not all of them are", two, "", compact(1, "1.1"), "", volume.ErrBadRequest},
 		{"a generation is left out", two, "", compact(2, "1.1", "2.2"), "", volume.ErrBadRequest},
@@ -631,14 +631,14 @@ func TestAnswer(t *testing.T) {
 				ns = append(ns, n)
 			}
 			v := vol(tt.e)
-			ch, err := placement.Answer(placement.View{Nodes: ns, Volumes: []placement.Volume{v}}, v, tt.ask)
+			ch, err := placement.GrantRequest(placement.View{Nodes: ns, Volumes: []placement.Volume{v}}, v, tt.ask)
 			if !errors.Is(err, tt.err) || (err == nil) != (tt.err == nil) {
 				t.Fatal(err)
 			}
 			if err == nil && sets(ch.Next) != tt.want {
 				t.Errorf("%q, want %q", sets(ch.Next), tt.want)
 			}
-			if err == nil && (ch.Version != 5 || (tt.ask.Kind == volume.AskAdd || tt.ask.Kind == volume.AskCompact) != (ch.By == tt.ask.From) || ch.Next.Generation != tt.ask.Generation || (tt.ask.Kind == volume.AskLead) != ch.Renew) {
+			if err == nil && (ch.Version != 5 || (tt.ask.Kind == volume.RequestAdd || tt.ask.Kind == volume.RequestCompact) != (ch.By == tt.ask.From) || ch.Next.Generation != tt.ask.Generation || (tt.ask.Kind == volume.RequestLead) != ch.Renew) {
 				t.Errorf("%+v", ch)
 			}
 		})
@@ -648,13 +648,13 @@ func TestAnswer(t *testing.T) {
 func TestAPrimaryOnAFullDiskYieldsToOneWithRoom(t *testing.T) {
 	t.Parallel()
 	e := volume.Entry{Spec: volume.Spec{Placement: 2}, Primary: "1", InSync: hs("1.1", "2.2", "3.3"), Epoch: 4}
-	ask := volume.Ask{Kind: volume.AskYield, Epoch: 4, From: hs("1.1")[0], NoRoom: true}
+	ask := volume.Request{Kind: volume.RequestYield, Epoch: 4, From: hs("1.1")[0], NoSpace: true}
 	answer := func(full ...string) (volume.NodeID, error) {
 		v := vol(e, rep("1", 1, "healthy"), rep("2", 2, "healthy"), rep("3", 3, "healthy"))
 		for i := range v.Copies {
 			v.Copies[i].Report.NoRoom = slices.Contains(full, string(v.Copies[i].Node))
 		}
-		ch, err := placement.Answer(placement.View{Nodes: nodes("a/r/1", "a/r/2", "a/r/3"), Volumes: []placement.Volume{v}}, v, ask)
+		ch, err := placement.GrantRequest(placement.View{Nodes: nodes("a/r/1", "a/r/2", "a/r/3"), Volumes: []placement.Volume{v}}, v, ask)
 		return ch.Next.Primary, err
 	}
 	for full, heir := range map[string]volume.NodeID{"2": "3", "3": "2"} {
@@ -665,7 +665,7 @@ func TestAPrimaryOnAFullDiskYieldsToOneWithRoom(t *testing.T) {
 	if got, err := answer("1", "2", "3"); !errors.Is(err, volume.ErrUnsatisfiable) {
 		t.Errorf("all are full: %s leads, %v", got, err)
 	}
-	ask.NoRoom = false
+	ask.NoSpace = false
 	if _, err := answer("1", "2", "3"); err != nil {
 		t.Errorf("a planned stop with full disks: %v", err)
 	}
@@ -691,7 +691,7 @@ func TestDropsAreOrderedOnlyForDeletedVolumesAndSurplusCopies(t *testing.T) {
 		{Node: "3", Report: &volume.CopyReport{Volume: 8}, Deleted: true},                  // shards
 		{Node: "3", Report: &volume.CopyReport{Volume: 1, Adoptable: true}},                // see LeftOvers
 	}, entry)
-	want := []volume.Drop{{Volume: 1, Copy: 9, Epoch: 7, Keep: hs("1.1", "2.2")}, {Volume: 5, Copy: 9, Deleted: true}, {Volume: 6, Copy: 9, Forgotten: true}, {Volume: 7, Deleted: true}}
+	want := []volume.Drop{{Volume: 1, Copy: 9, Epoch: 7, Remaining: hs("1.1", "2.2")}, {Volume: 5, Copy: 9, Deleted: true}, {Volume: 6, Copy: 9, Forgotten: true}, {Volume: 7, Deleted: true}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}

@@ -77,12 +77,12 @@ func (p *planner) readOnlyChange(vol *Volume, undo bool) catalog.Change {
 	return catalog.Change{Version: vol.Entry.Version, Next: d.next, Renew: !undo}
 }
 
-// Obeys returns "" once it is certain that the primary obeys the state of vol, so that a
+// WhyStateUnconfirmed returns "" once it is certain that the primary obeys the state of vol, so that a
 // read-only volume does not change any more. Until then it says what is missing. A primary
 // in the present epoch has learned the state with that epoch, and no older primary can have
 // a write acknowledged any more (rule R8). Writes that were under way are finished once the
 // whole file is committed.
-func (vol *Volume) Obeys() string {
+func (vol *Volume) WhyStateUnconfirmed() string {
 	e := vol.Entry
 	h, _, _ := e.Holder(e.Primary)
 	r := vol.reportFrom(e.Primary)

@@ -93,14 +93,14 @@ func TestWhenAVolumeObeys(t *testing.T) {
 		"a write is under way":           {vol(e, says(func(r *volume.CopyReport) { r.Size = 108 })), "still finishing"},
 		"its copy failed":                {vol(e, says(func(r *volume.CopyReport) { r.State, r.Epoch = volume.CopyFailed, 3 })), ""},
 	} {
-		if got := tt.vol.Obeys(); (got == "") != (tt.why == "") || !strings.Contains(got, tt.why) {
+		if got := tt.vol.WhyStateUnconfirmed(); (got == "") != (tt.why == "") || !strings.Contains(got, tt.why) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
 	open := e
 	open.State = volume.StateOpen
 	busy := vol(open, says(func(r *volume.CopyReport) { r.ReadOnly, r.Size = false, 108 }))
-	if got := busy.Obeys(); got != "" {
+	if got := busy.WhyStateUnconfirmed(); got != "" {
 		t.Errorf("one that takes writes: %s", got)
 	}
 }

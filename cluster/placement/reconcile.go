@@ -125,7 +125,7 @@ func (p *planner) isAlive(h volume.Holder) bool {
 
 func (p *planner) awayFor(h volume.Holder) time.Duration {
 	if s := p.byID[h.Node]; s != nil {
-		return s.Away
+		return s.AwayFor
 	}
 	return 0 // never heard of since the term began
 }

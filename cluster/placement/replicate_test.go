@@ -29,14 +29,14 @@ func (m *decisions) work() {
 	for _, vol := range m.v.Volumes {
 		e := vol.Entry
 		from, _, _ := e.Holder(e.Primary)
-		ask := volume.Ask{Volume: e.Volume, Epoch: e.Epoch, From: from, Kind: volume.AskAdd, Copies: e.Joining}
+		ask := volume.Request{Volume: e.Volume, Epoch: e.Epoch, From: from, Kind: volume.RequestAdd, Copies: e.Joining}
 		if len(e.Joining) == 0 {
 			if len(e.InSync) <= e.Spec.Placement.Copies() || !slices.Contains(e.Leaving, from) {
 				continue
 			}
-			ask.Kind = volume.AskYield
+			ask.Kind = volume.RequestYield
 		}
-		ch, err := placement.Answer(m.v, vol, ask)
+		ch, err := placement.GrantRequest(m.v, vol, ask)
 		if err != nil {
 			m.t.Fatalf("%+v: %v", ask, err)
 		}

@@ -8,11 +8,11 @@ import (
 	"weedd/volume"
 )
 
-// Answer turns the request of a copy into the change to propose. v needs to show only
+// GrantRequest turns the request of a copy into the change to propose. v needs to show only
 // volume vol and the nodes of its holders. The error is volume.ErrStale if the request was
 // planned on another epoch or the copy may not make it, and volume.ErrUnavailable if it
 // cannot be granted now.
-func Answer(v View, vol Volume, req volume.Ask) (catalog.Change, error) {
+func GrantRequest(v View, vol Volume, req volume.Request) (catalog.Change, error) {
 	e := vol.Entry
 	if err := CheckRequester(e, req); err != nil {
 		return catalog.Change{}, err
@@ -28,25 +28,25 @@ func Answer(v View, vol Volume, req volume.Ask) (catalog.Change, error) {
 	ch := catalog.Change{Version: e.Version}
 	var err error
 	switch req.Kind {
-	case volume.AskLead:
+	case volume.RequestLead:
 		ch.Renew = true
 		err = d.grantLead(req)
-	case volume.AskRemove:
+	case volume.RequestRemove:
 		err = d.grantRemove(req)
-	case volume.AskAdd:
+	case volume.RequestAdd:
 		ch.By = req.From
 		err = d.grantAdd(req)
-	case volume.AskYield:
-		if req.Heir != (volume.Holder{}) {
+	case volume.RequestYield:
+		if req.Successor != (volume.Holder{}) {
 			ch.Renew, err = d.grantYieldToLonger(req)
 		} else {
 			err = d.grantYield(req)
 		}
-	case volume.AskFork:
+	case volume.RequestFork:
 		err = d.grantFork(req)
-	case volume.AskMerged:
+	case volume.RequestMerged:
 		err = d.grantMerged(req)
-	case volume.AskCompact:
+	case volume.RequestCompact:
 		ch.By = req.From
 		if e.Coding != nil {
 			err = d.grantRewrite(req, &ch)
@@ -62,14 +62,14 @@ func Answer(v View, vol Volume, req volume.Ask) (catalog.Change, error) {
 }
 
 // CheckRequester returns nil if the copy may make this request now, else volume.ErrStale.
-func CheckRequester(e *volume.Entry, req volume.Ask) error {
+func CheckRequester(e *volume.Entry, req volume.Request) error {
 	from, inSync, ok := e.Holder(req.From.Node)
 	switch {
 	case req.Epoch != e.Epoch:
 		return fmt.Errorf("%w: volume %d is at epoch %d, not %d", volume.ErrStale, e.Volume, e.Epoch, req.Epoch)
 	case !ok || !inSync || from != req.From:
 		return fmt.Errorf("%w: volume %d: copy %s on node %s is not in sync in epoch %d", volume.ErrStale, e.Volume, req.From.Copy, req.From.Node, e.Epoch)
-	case req.Kind != volume.AskLead && req.From.Node != e.Primary && !(req.Kind == volume.AskYield && req.Failed):
+	case req.Kind != volume.RequestLead && req.From.Node != e.Primary && !(req.Kind == volume.RequestYield && req.Failed):
 		return fmt.Errorf("%w: %w", volume.ErrStale, &volume.NotPrimaryError{Volume: e.Volume, Primary: e.Primary})
 	}
 	return nil
@@ -77,7 +77,7 @@ func CheckRequester(e *volume.Entry, req volume.Ask) error {
 
 // grantLead grants a new epoch to the present primary, and to another copy only if the primary
 // is down or bad.
-func (d *draft) grantLead(req volume.Ask) error {
+func (d *draft) grantLead(req volume.Request) error {
 	if req.From.Node == d.next.Primary {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (d *draft) grantLead(req volume.Ask) error {
 // writing: nothing could be acknowledged then, and each copy in sync can bring the volume
 // back. Unfit copies leave in any case: they lack what was acknowledged, and must not become
 // the primary (rule R7).
-func (d *draft) grantRemove(req volume.Ask) error {
+func (d *draft) grantRemove(req volume.Request) error {
 	if !d.isAlive(req.From) {
 		return fmt.Errorf("%w: volume %d: node %s appears to be down", volume.ErrUnavailable, d.next.Volume, req.From.Node)
 	}
@@ -124,7 +124,7 @@ func (d *draft) moveToJoining(h volume.Holder) {
 
 // grantAdd makes joining copies in sync. A copy that joined beside another on the same node
 // replaces that one: it also has everything ever acknowledged (rule R9).
-func (d *draft) grantAdd(req volume.Ask) error {
+func (d *draft) grantAdd(req volume.Request) error {
 	for _, h := range req.Copies {
 		i := slices.Index(d.next.Joining, h)
 		if i < 0 {
@@ -139,9 +139,9 @@ func (d *draft) grantAdd(req volume.Ask) error {
 // grantYield hands a volume over to another live copy in sync, as req asks. A copy that has
 // failed leaves the set in sync. If it is the only live one it stays, and the volume becomes
 // read-only.
-func (d *draft) grantYield(req volume.Ask) error {
+func (d *draft) grantYield(req volume.Request) error {
 	successors := slices.Clone(d.next.InSync)
-	if req.NoRoom {
+	if req.NoSpace {
 		successors = slices.DeleteFunc(successors, func(h volume.Holder) bool {
 			r := d.vol.reportFrom(h.Node)
 			return r != nil && r.Copy == h.Copy && r.NoRoom
@@ -173,7 +173,7 @@ func (d *draft) grantYield(req volume.Ask) error {
 
 // grantCompact grants the next generation if req names all copies in sync
 // as ready for it, and no other copy would be left with the old files (rule R13).
-func (d *draft) grantCompact(req volume.Ask) error {
+func (d *draft) grantCompact(req volume.Request) error {
 	e := d.next
 	switch {
 	case req.Generation != e.Generation+1:

@@ -357,7 +357,7 @@ func (d *draft) dropDuplicateShards(holders []volume.Holder, parts, confirmed []
 		}
 		if surplus &= parts[i]; surplus != 0 && !d.needsReplacement(h) {
 			parts[i] &^= surplus
-			why = append(why, fmt.Sprintf("node %s drops the shards %v, which other nodes have", h.Node, volume.ShardNames(surplus)))
+			why = append(why, fmt.Sprintf("node %s drops the shards %v, which other nodes have", h.Node, volume.ShardNumbers(surplus)))
 		}
 	}
 	if len(why) > 0 && !slices.Contains(parts, 0) && d.survivesWith(holders, parts, nil, 0) {
@@ -472,7 +472,7 @@ func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 		return
 	}
 	d.addReason("%s", d.whyShardsMove(h))
-	d.addReason("a new copy joins on node %s with the shards %v", s.ID, volume.ShardNames(shards))
+	d.addReason("a new copy joins on node %s with the shards %v", s.ID, volume.ShardNumbers(shards))
 	holders, parts := d.holdersAndParts()
 	for i := range holders {
 		if holders[i] == h && d.canDropBadCopy(h) {

@@ -137,7 +137,7 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 	}
 	after := draft{planner: d.planner, vol: d.vol, next: next}
 	for _, c := range copies {
-		after.addReason("the missing shards %v were found on node %s", volume.ShardNames(c.report.Shards.Here), c.holder.Node)
+		after.addReason("the missing shards %v were found on node %s", volume.ShardNumbers(c.report.Shards.Here), c.holder.Node)
 	}
 	if unassigned := assignedShards(d.next.Coding) &^ assignedShards(next.Coding); unassigned != 0 {
 		if s, _ := after.chooseNodeForShards(volume.Holder{}, unassigned); s == nil {
@@ -152,7 +152,7 @@ func (d *draft) tryRejoin(copies []reportedCopy) bool {
 // canDisplace reports whether a stray copy may take the place of h: h is neither live nor needed,
 // or damaged shards keep it from being built.
 func (d *draft) canDisplace(h volume.Holder) bool {
-	if r := d.vol.exactReport(h); r != nil && r.Spoiled && r.Epoch == 0 && r.Shards.Here == 0 {
+	if r := d.vol.exactReport(h); r != nil && r.Unrepairable && r.Epoch == 0 && r.Shards.Here == 0 {
 		return true
 	}
 	return !d.isLive(h) && !(d.isAlive(h) && d.shardsNeeded(h))

@@ -94,7 +94,7 @@ func TestCopiesThatWaitForShardsDoNotKeepAVolumeFromBeingForgotten(t *testing.T)
 		last.Report.Shards = volume.Shards{Data: 4, Parity: 2, Here: 0b11, Lost: 0b1100}
 		joins.Report.Epoch, joins.Report.Size = 0, tt.size
 		v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}, Volumes: []placement.Volume{vol(entry, last, joins)}}
-		v.Nodes[0].Told, v.Nodes[1].Told = true, true
+		v.Nodes[0].Reported, v.Nodes[1].Reported = true, true
 		if _, err := placement.Forget(v, []volume.ID{1}); !errors.Is(err, tt.want) {
 			t.Errorf("the joining copy has %d bytes: %v", tt.size, err)
 		}

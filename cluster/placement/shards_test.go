@@ -42,7 +42,7 @@ type piece struct {
 }
 
 func newWorld(t *testing.T, p string, where ...string) *world {
-	w := &world{t: t, nodes: coders(where...), kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{After: time.Hour, GarbageThreshold: 0.3}, idle: time.Minute}
+	w := &world{t: t, nodes: coders(where...), kept: map[volume.Holder]*piece{}, made: map[volume.Holder]bool{}, next: 100, code: placement.CodeSettings{IdleAfter: time.Hour, GarbageThreshold: 0.3}, idle: time.Minute}
 	spec := volume.Spec{Placement: place(t, p)}
 	sets, err := placement.PlaceVolumes(placement.View{Nodes: w.nodes}, placement.GrowRequest{Spec: spec}, 1)
 	if err != nil {
@@ -124,7 +124,7 @@ func (w *world) propose(why string, ch catalog.Change) {
 	if e.Coding != nil {
 		parts = string(e.Coding.Stage)
 		for _, h := range slices.Concat(e.InSync, e.Joining) {
-			parts += fmt.Sprintf(" %s%v", h.Node, volume.ShardNames(e.Coding.Shards(h.Copy)))
+			parts += fmt.Sprintf(" %s%v", h.Node, volume.ShardNumbers(e.Coding.Shards(h.Copy)))
 		}
 	}
 	w.log = append(w.log, fmt.Sprintf("%s; %s: %s", sets(*e), parts, why))
@@ -202,10 +202,10 @@ func (w *world) othersHave(but volume.Holder) bool {
 }
 
 // request lets the primary add copies to the in-sync set, and remove them.
-func (w *world) request(kind volume.AskKind, h volume.Holder) {
+func (w *world) request(kind volume.RequestKind, h volume.Holder) {
 	e, v := w.entry(), w.view()
 	from, _, _ := e.Holder(e.Primary)
-	ch, err := placement.Answer(v, v.Volumes[0], volume.Ask{Kind: kind, Volume: 1, Epoch: e.Epoch, From: from, Copies: []volume.Holder{h}})
+	ch, err := placement.GrantRequest(v, v.Volumes[0], volume.Request{Kind: kind, Volume: 1, Epoch: e.Epoch, From: from, Copies: []volume.Holder{h}})
 	if err == nil {
 		w.propose(fmt.Sprintf("%s %v", kind, h), ch)
 	}
@@ -227,13 +227,13 @@ func (w *world) round() bool {
 	if primary := w.node(e.Primary); primary.Alive {
 		for _, h := range e.Joining {
 			if p := w.kept[h]; p != nil && !p.failed && w.node(h.Node).Alive {
-				w.request(volume.AskAdd, h)
+				w.request(volume.RequestAdd, h)
 				break
 			}
 		}
 		if h, _, _ := w.entry().Holder(e.Primary); primary.Drain.Node && len(w.entry().InSync) > 1 {
 			v := w.view()
-			if ch, err := placement.Answer(v, v.Volumes[0], volume.Ask{Kind: volume.AskYield, Volume: 1, Epoch: w.entry().Epoch, From: h, ToStaying: true}); err == nil {
+			if ch, err := placement.GrantRequest(v, v.Volumes[0], volume.Request{Kind: volume.RequestYield, Volume: 1, Epoch: w.entry().Epoch, From: h, ToStaying: true}); err == nil {
 				w.propose("yields", ch)
 			}
 		}
@@ -319,7 +319,7 @@ func (w *world) replicate(p string) {
 
 func (w *world) away(id volume.NodeID, d time.Duration) {
 	n := w.node(id)
-	n.Alive, n.Ready, n.Away = d == 0, d == 0, d
+	n.Alive, n.Ready, n.AwayFor = d == 0, d == 0, d
 }
 
 func (w *world) add(where string) { w.nodes = append(w.nodes, coders(where)...) }
@@ -347,7 +347,7 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			w.want("coded: 2 2 2")
 			w.setForm(volume.FormPlain)
 			w.want("plain on 2")
-			w.code.After = 0
+			w.code.IdleAfter = 0
 			w.setForm(volume.FormShards)
 			w.want("coded: 2 2 2")
 		},
@@ -567,13 +567,13 @@ func TestTheLifeOfAVolumeInShards(t *testing.T) {
 			w := coded(t, three...)
 			w.kept[w.entry().InSync[1]].whyNot = "no holes"
 			w.until(func() bool { return w.entry().Coding != nil })
-			w.code.After = 0 // once is enough
+			w.code.IdleAfter = 0 // once is enough
 			w.want("plain on 2")
 		},
 		"a host is lost while shards are made": func(t *testing.T) {
 			w := coded(t, three...)
 			w.until(func() bool { return w.entry().Coding != nil })
-			w.code.After = 0
+			w.code.IdleAfter = 0
 			w.away(another(w), time.Hour)
 			w.want("plain on 2")
 		},

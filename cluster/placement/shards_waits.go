@@ -96,7 +96,7 @@ func (p *planner) whyShardsStuck(vol *Volume) string {
 		return ""
 	}
 	return fmt.Sprintf("no node can take the shards %v: no further node is eligible, and the current holders would have too many shards to survive a failure; "+
-		"add a node, or return to whole copies with weedd code --undo %d", volume.ShardNames(unassigned), vol.Entry.Volume)
+		"add a node, or return to whole copies with weedd code --undo %d", volume.ShardNumbers(unassigned), vol.Entry.Volume)
 }
 
 // shardWaitReasons says what a volume in shards waits for.
@@ -119,7 +119,7 @@ func (p *planner) shardWaitReasons(vol *Volume) (out []string) {
 				addf("node %s is rebuilding a whole copy", h.Node)
 			}
 		case part&^has != 0:
-			addf("node %s is creating the shards %v", h.Node, volume.ShardNames(part&^has))
+			addf("node %s is creating the shards %v", h.Node, volume.ShardNumbers(part&^has))
 		}
 	}
 	if why := p.whyShardsStuck(vol); why != "" {

@@ -84,13 +84,13 @@ func PlanTakeover(v View, lost Lost) (t Takeover) {
 func (p *planner) whyTakeoverWaits(s *candidate) string {
 	back := func(o *candidate) bool { return o.Alive && o.URL != "" && o.URL == s.URL }
 	switch {
-	case s.Alive && s.Told && s.allDirsUsable(), slices.Contains(p.waived, s.ID) && (!s.Alive || s.Told):
+	case s.Alive && s.Reported && s.allDirsUsable(), slices.Contains(p.waived, s.ID) && (!s.Alive || s.Reported):
 		return ""
 	case !s.Alive && (s.Drain.Node || slices.ContainsFunc(p.all, back)):
 		return ""
 	case !s.Alive:
 		return fmt.Sprintf("node %s is down", s.ID)
-	case !s.Told:
+	case !s.Reported:
 		return fmt.Sprintf("node %s has not reported its volumes yet", s.ID)
 	}
 	return fmt.Sprintf("node %s has a directory that cannot be used", s.ID)

@@ -14,7 +14,7 @@ func TestATakeoverWaitsForAllDisks(t *testing.T) {
 	t.Parallel()
 	told := func(id string) placement.Node {
 		n := node("a/r/"+id, 9)
-		n.Told, n.URL = true, id+":8080"
+		n.Reported, n.URL = true, id+":8080"
 		return n
 	}
 	at := func(node volume.NodeID, id volume.CopyID, epoch volume.Epoch, size int64, change ...func(*volume.CopyReport)) placement.Stray {

@@ -21,7 +21,7 @@ func (p *planner) unreportedNodes(v View) (out []volume.NodeID) {
 		}
 	}
 	for id := range named {
-		if s := p.byID[id]; (s == nil || !s.Told || !s.allDirsUsable()) && !slices.Contains(v.Waived, id) {
+		if s := p.byID[id]; (s == nil || !s.Reported || !s.allDirsUsable()) && !slices.Contains(v.Waived, id) {
 			out = append(out, id)
 		}
 	}

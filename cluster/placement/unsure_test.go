@@ -15,7 +15,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	t.Parallel()
 	told := func(id string) placement.Node {
 		n := node("a/r/"+id, 9)
-		n.Told = true
+		n.Reported = true
 		return n
 	}
 	at := func(node volume.NodeID, id volume.CopyID, epoch volume.Epoch, size int64) placement.Copy {
@@ -82,8 +82,8 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	if d := placement.PlanDrops([]placement.Stray{stray(at("3", 3, 4, 1))}, entry); len(d) != 0 {
 		t.Errorf("dropped while nobody knows which copy is the newest: %+v", d)
 	}
-	a := volume.Ask{Kind: volume.AskLead, Epoch: 4, From: hs("1.1")[0]}
-	if _, err := placement.Answer(placement.View{Nodes: all}, vol(two), a); err == nil || !strings.Contains(err.Error(), "R3") {
+	a := volume.Request{Kind: volume.RequestLead, Epoch: 4, From: hs("1.1")[0]}
+	if _, err := placement.GrantRequest(placement.View{Nodes: all}, vol(two), a); err == nil || !strings.Contains(err.Error(), "R3") {
 		t.Errorf("a copy may lead: %v", err)
 	}
 	// Another volume names a node that has not reported yet: it may have the newest copy of

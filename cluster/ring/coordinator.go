@@ -12,18 +12,18 @@ import (
 	"weedd/volume"
 )
 
-// Options configure a Keeper. All are needed.
+// Options configure a Coordinator. All are needed.
 type Options struct {
 	Self volume.NodeID
 	// Masters lists the masters that vote and know rings, this node included.
 	Masters func() []cluster.Node
-	// Tell sends what the leader holds to another master, and returns what that master holds
+	// Send sends what the leader holds to another master, and returns what that master holds
 	// afterwards.
-	Tell func(ctx context.Context, master cluster.Node, held Held) (Held, error)
-	// Gone reports whether the process of another master has certainly ended.
-	Gone func(ctx context.Context, master cluster.Node) bool
-	// Led returns the last time at which this node certainly led.
-	Led func() time.Time
+	Send func(ctx context.Context, master cluster.Node, held Held) (Held, error)
+	// HasExited reports whether the process of another master has certainly ended.
+	HasExited func(ctx context.Context, master cluster.Node) bool
+	// LastLedAt returns the last time at which this node certainly led.
+	LastLedAt func() time.Time
 	// Term returns the number of the term in which this node leads; 0 if it does not.
 	Term func() uint64
 }
@@ -36,9 +36,9 @@ const (
 	maxRosterBytes = 512 << 10
 )
 
-// Keeper maintains the roster on one master, whether or not it is the leader. Its methods are safe
+// Coordinator maintains the roster on one master, whether or not it is the leader. Its methods are safe
 // for concurrent use.
-type Keeper struct {
+type Coordinator struct {
 	opt           Options
 	changed       cluster.Signal // shown has changed, or the leader
 	rosterChanged cluster.Signal // the other masters have to be told
@@ -59,11 +59,11 @@ type visibleState struct {
 	public  Roster
 }
 
-// New makes a Keeper.
-func New(opt Options) *Keeper { return &Keeper{opt: opt, wakeup: make(chan struct{}, 1)} }
+// New makes a Coordinator.
+func New(opt Options) *Coordinator { return &Coordinator{opt: opt, wakeup: make(chan struct{}, 1)} }
 
 // Hold stores the roster that a leader has sent, and returns what this master holds now.
-func (k *Keeper) Hold(received Held) Held {
+func (k *Coordinator) Hold(received Held) Held {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.held = k.held.Merge(received)
@@ -71,7 +71,7 @@ func (k *Keeper) Hold(received Held) Held {
 }
 
 // Lead does the leader's part until ctx ends.
-func (k *Keeper) Lead(ctx context.Context) {
+func (k *Coordinator) Lead(ctx context.Context) {
 	term := k.opt.Term()
 	if term == 0 {
 		return // ctx is about to end
@@ -102,7 +102,7 @@ func (k *Keeper) Lead(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) setTerm(t *Term, over <-chan struct{}) {
+func (k *Coordinator) setTerm(t *Term, over <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.term, k.over, k.bytes, k.visible = t, over, 0, visibleState{}
@@ -110,8 +110,8 @@ func (k *Keeper) setTerm(t *Term, over <-chan struct{}) {
 }
 
 // tick does what is due, and returns when to call it again.
-func (k *Keeper) tick(masters []volume.NodeID) time.Time {
-	led := k.opt.Led()
+func (k *Coordinator) tick(masters []volume.NodeID) time.Time {
+	led := k.opt.LastLedAt()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for {
@@ -128,7 +128,7 @@ func (k *Keeper) tick(masters []volume.NodeID) time.Time {
 }
 
 // publish publishes the current state to the streams.
-func (k *Keeper) publish() {
+func (k *Coordinator) publish() {
 	next := visibleState{public: k.term.Public()}
 	next.clients, next.known = k.term.Clients()
 	if next.known == k.visible.known && next.public.Number == k.visible.public.Number && slices.Equal(next.clients, k.visible.clients) {
@@ -139,7 +139,7 @@ func (k *Keeper) publish() {
 }
 
 // replicateTo keeps another master up to date until ctx ends.
-func (k *Keeper) replicateTo(ctx context.Context, id volume.NodeID) {
+func (k *Coordinator) replicateTo(ctx context.Context, id volume.NodeID) {
 	for {
 		news, pause := k.rosterChanged.Wait(), resendInterval
 		masters := k.opt.Masters()
@@ -156,14 +156,14 @@ func (k *Keeper) replicateTo(ctx context.Context, id volume.NodeID) {
 }
 
 // sendOnce tells another master once. known reports whether it answered, or has certainly ended.
-func (k *Keeper) sendOnce(ctx context.Context, master cluster.Node) (known bool) {
+func (k *Coordinator) sendOnce(ctx context.Context, master cluster.Node) (known bool) {
 	k.mu.Lock()
 	newest := k.term.Newest()
 	k.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	holds, err := k.opt.Tell(ctx, master, newest)
-	exited := err != nil && k.opt.Gone(ctx, master)
+	holds, err := k.opt.Send(ctx, master, newest)
+	exited := err != nil && k.opt.HasExited(ctx, master)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
@@ -177,7 +177,7 @@ func (k *Keeper) sendOnce(ctx context.Context, master cluster.Node) (known bool)
 }
 
 // wake makes Lead check the term again.
-func (k *Keeper) wake() {
+func (k *Coordinator) wake() {
 	select {
 	case k.wakeup <- struct{}{}:
 	default: // it is about to
@@ -186,7 +186,7 @@ func (k *Keeper) wake() {
 
 // lockTerm returns the term, with k locked, once this node works as the leader. If known is set, it
 // also waits until the list of clients is complete. ctx limits only this wait.
-func (k *Keeper) lockTerm(ctx context.Context, known bool) (*Term, error) {
+func (k *Coordinator) lockTerm(ctx context.Context, known bool) (*Term, error) {
 	for {
 		changed := k.changed.Wait()
 		k.mu.Lock()
@@ -204,7 +204,7 @@ func (k *Keeper) lockTerm(ctx context.Context, known bool) (*Term, error) {
 
 // Clients lists all clients of a type and group. The error is volume.ErrNotLeader unless this node
 // leads before ctx ends.
-func (k *Keeper) Clients(ctx context.Context, kind, group string) (list []Client, err error) {
+func (k *Coordinator) Clients(ctx context.Context, kind, group string) (list []Client, err error) {
 	if _, err := k.lockTerm(ctx, true); err != nil {
 		return nil, err
 	}
@@ -217,23 +217,23 @@ func (k *Keeper) Clients(ctx context.Context, kind, group string) (list []Client
 	return list, nil
 }
 
-// Seat identifies one client connection.
-type Seat struct {
+// Connection identifies one client connection.
+type Connection struct {
 	Over        <-chan struct{} // closed when this node no longer leads
-	coordinator *Keeper
+	coordinator *Coordinator
 	term        *Term
 	client      Client
 	bytes       int
 }
 
 // Join records a connection. It fails like Clients, and with volume.ErrBusy if there are too many.
-func (k *Keeper) Join(ctx context.Context, c Client) (*Seat, error) {
+func (k *Coordinator) Join(ctx context.Context, c Client) (*Connection, error) {
 	term, err := k.lockTerm(ctx, false)
 	if err != nil {
 		return nil, err
 	}
 	defer k.mu.Unlock()
-	s := &Seat{Over: k.over, coordinator: k, term: term, client: c}
+	s := &Connection{Over: k.over, coordinator: k, term: term, client: c}
 	if !c.listed() {
 		return s, nil
 	}
@@ -252,7 +252,7 @@ func (k *Keeper) Join(ctx context.Context, c Client) (*Seat, error) {
 }
 
 // Leave records the end of the connection. Call it once.
-func (s *Seat) Leave() {
+func (s *Connection) Leave() {
 	k := s.coordinator
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -267,7 +267,7 @@ func (s *Seat) Leave() {
 
 // Snapshot returns the clients of this client's group, and the group's newest ring. Ignore both if
 // Over is closed by then. The channel is closed when they may have changed.
-func (s *Seat) Snapshot() (clients []Client, ring Ring, changed <-chan struct{}) {
+func (s *Connection) Snapshot() (clients []Client, ring Ring, changed <-chan struct{}) {
 	k := s.coordinator
 	changed = k.changed.Wait()
 	k.mu.Lock()
@@ -281,4 +281,4 @@ func (s *Seat) Snapshot() (clients []Client, ring Ring, changed <-chan struct{})
 }
 
 // Group is the filer group of the client.
-func (s *Seat) Group() string { return s.client.Group }
+func (s *Connection) Group() string { return s.client.Group }

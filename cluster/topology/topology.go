@@ -142,12 +142,12 @@ func (m *Map) Report(stream uint64, r volume.Report, now time.Time) (news, curre
 		return false, false
 	}
 	n.lastMessageAt, n.reportedAt = now, now
-	news = r.Full || len(r.Gone) > 0 || r.Knows > n.confirmedDecision
-	n.confirmedDecision = max(n.confirmedDecision, r.Knows)
+	news = r.Full || len(r.RemovedVolumes) > 0 || r.ConfirmedDecision > n.confirmedDecision
+	n.confirmedDecision = max(n.confirmedDecision, r.ConfirmedDecision)
 	if r.Full {
-		n.copies, n.blocked, n.aside, n.receivingFull, n.supportsShards = map[volume.ID]*volume.CopyReport{}, nil, nil, true, r.Codes
+		n.copies, n.blocked, n.aside, n.receivingFull, n.supportsShards = map[volume.ID]*volume.CopyReport{}, nil, nil, true, r.SupportsShards
 	}
-	for _, id := range r.Gone {
+	for _, id := range r.RemovedVolumes {
 		delete(n.copies, id)
 		n.blocked = slices.DeleteFunc(n.blocked, func(b volume.ID) bool { return b == id })
 	}
@@ -331,11 +331,11 @@ func (m *Map) trackAliveLocked(n *node, now time.Time) bool {
 func (m *Map) placementNodeLocked(n *node, now time.Time) placement.Node {
 	p := placement.Node{Node: n.info.Volume(), Alive: m.trackAliveLocked(n, now), Disks: n.disks}
 	if !p.Alive {
-		p.Away, p.Lost = max(now.Sub(n.awaySince), 1), n.lost || n.replacedBy != "" // 0 would say that it is there
+		p.AwayFor, p.Lost = max(now.Sub(n.awaySince), 1), n.lost || n.replacedBy != "" // 0 would say that it is there
 		p.Replaced = n.replacedBy != ""
 	}
 	p.Blocked, p.SupportsShards = slices.Clone(n.blocked), n.supportsShards
-	p.Told = n.stream != 0 && n.fullOnStream
+	p.Reported = n.stream != 0 && n.fullOnStream
 	p.Ready = p.Alive && n.stream != 0 && n.fullOnStream && n.info.Ready
 	return p
 }

@@ -94,8 +94,8 @@ func TestWhoCountsAsAlive(t *testing.T) {
 				s(m)
 			}
 			n := node(t, m, two(t), at(tt.now))
-			if n.Alive != tt.alive || (n.Away == 0) != tt.alive {
-				t.Errorf("alive %v, away %v", n.Alive, n.Away)
+			if n.Alive != tt.alive || (n.AwayFor == 0) != tt.alive {
+				t.Errorf("alive %v, away %v", n.Alive, n.AwayFor)
 			}
 		})
 	}
@@ -109,12 +109,12 @@ func TestTheTimeAwayIsCountedFromTheFirstLookThatMissedIt(t *testing.T) {
 	m.Detach("n", 1)
 	m.NoteProbeRefused("n", at(100))
 	node(t, m, cat, at(200))
-	if n := node(t, m, cat, at(900)); n.Away != 700*time.Millisecond {
-		t.Errorf("away for %v", n.Away)
+	if n := node(t, m, cat, at(900)); n.AwayFor != 700*time.Millisecond {
+		t.Errorf("away for %v", n.AwayFor)
 	}
 	m.Attach("n", at(1000))
-	if n := node(t, m, cat, at(1100)); n.Away != 0 || !n.Alive {
-		t.Errorf("back, yet away for %v", n.Away)
+	if n := node(t, m, cat, at(1100)); n.AwayFor != 0 || !n.Alive {
+		t.Errorf("back, yet away for %v", n.AwayFor)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestReportsReplaceAndChange(t *testing.T) {
 		{"a sign of life changes nothing", volume.Report{}, false, "1:10 2:20 "},
 		{"growth can wait", volume.Report{Copies: []volume.CopyReport{cp(2, 21)}, Disks: []volume.DiskReport{{Dir: "/a", FreeB: 9}}}, false, "1:10 2:21 "},
 		{"a fenced disk cannot", volume.Report{Disks: []volume.DiskReport{{Dir: "/a", Fenced: "slow"}}}, true, "1:10 2:21 "},
-		{"a copy that went is gone", volume.Report{Gone: []volume.ID{1}}, true, "2:21 "},
+		{"a copy that went is gone", volume.Report{RemovedVolumes: []volume.ID{1}}, true, "2:21 "},
 		{"a full report forgets what it does not name", volume.Report{Full: true, Copies: []volume.CopyReport{cp(3, 30)}}, true, "3:30 "},
 		{"a lost copy is no stray", volume.Report{Copies: []volume.CopyReport{{Volume: 3, Copy: 3, State: volume.CopyLost}}}, true, ""},
 	} {

@@ -75,13 +75,13 @@ func (r right) changes() bool { return r == toChange || r == toDelete || r == to
 
 // missingLists returns the lists of [access] that a caller must be added to; none if it has the right.
 func (r right) missingLists(a *access.Rules, addr netip.Addr) (lists []string) {
-	if (r == toChange || r == toDelete || r == toUpkeep && a.GuardsUpkeep()) && !a.Administers(addr) {
+	if (r == toChange || r == toDelete || r == toUpkeep && a.RestrictsMaintenance()) && !a.IsAdmin(addr) {
 		lists = append(lists, "admin")
 	}
 	if (r == toUse || r == toDelete || r == toUpkeep) && !a.Allows(addr) {
 		lists = append(lists, "allow")
 	}
-	if r == toMonitor && !a.Monitors(addr) {
+	if r == toMonitor && !a.IsMonitor(addr) {
 		lists = append(lists, "monitor")
 	}
 	return lists

@@ -145,7 +145,7 @@ func (c *interceptor) unary(ctx context.Context, req any, info *grpc.UnaryServer
 	}()
 	if from, ok := peer.FromContext(ctx); ok && rightFor(info.FullMethod).changes() {
 		host, _, _ := net.SplitHostPort(from.Addr.String())
-		ctx = cluster.AskedBy(ctx, host)
+		ctx = cluster.WithRequester(ctx, host)
 	}
 	err = c.run(ctx, info.FullMethod, id, func() (err error) {
 		response, err = handle(ctx, req)

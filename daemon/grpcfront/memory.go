@@ -24,7 +24,7 @@ import (
 )
 
 // This file charges gRPC calls to a membudget.Calls: a request before it is read, a response
-// until it has been sent. Handlers add what they allocate themselves, with membudget.Reserve.
+// until it has been sent. Handlers add what they allocate themselves, with membudget.ReserveForCall.
 
 // A request costs its bytes several times: as frames, in one piece, parsed, and repeated in
 // the response. Each field, such as a file id, also gets a result.
@@ -148,7 +148,7 @@ func (c chargedCall) parse(m proto.Message) error {
 	if compressed {
 		maxLength = maxRequest
 	}
-	if err := c.charge.Expect(c.ctx, requestCost(maxLength, maxLength/2)); err != nil { // a field takes two bytes at least
+	if err := c.charge.ReserveRequest(c.ctx, requestCost(maxLength, maxLength/2)); err != nil { // a field takes two bytes at least
 		return err
 	}
 	frames, err := readInTime(stream, length)
@@ -162,7 +162,7 @@ func (c chargedCall) parse(m proto.Message) error {
 	} else if data, err = c.inflate(frames); err != nil {
 		return err
 	}
-	if err := c.charge.Request(c.ctx, requestCost(int64(len(data)), countFields(data))); err != nil {
+	if err := c.charge.SetRequestSize(c.ctx, requestCost(int64(len(data)), countFields(data))); err != nil {
 		return err
 	}
 	return proto.Unmarshal(data, m)
@@ -231,7 +231,7 @@ func (c chargedCall) encode(m any) (mem.BufferSlice, error) {
 	if err != nil {
 		return nil, grpcstatus.Errorf(codes.Internal, "encode the answer: %v", err)
 	}
-	if mem.IsBelowBufferPoolingThreshold(data.Len()) || !c.charge.Keep() {
+	if mem.IsBelowBufferPoolingThreshold(data.Len()) || !c.charge.Retain() {
 		return data, nil
 	}
 	stop := context.AfterFunc(c.ctx.Value(connectionKey{}).(*connectionLife).open, c.charge.End)

@@ -66,7 +66,7 @@ func (p *thrifty) Ping(context.Context, *volumepb.PingRequest) (*volumepb.PingRe
 }
 
 func (p *thrifty) CopyFile(_ *volumepb.CopyFileRequest, stream grpc.ServerStreamingServer[volumepb.CopyFileResponse]) error {
-	if err := membudget.Reserve(stream.Context(), 1<<20); err != nil {
+	if err := membudget.ReserveForCall(stream.Context(), 1<<20); err != nil {
 		return err
 	}
 	return stream.Send(&volumepb.CopyFileResponse{FileContent: make([]byte, 1<<20)})

@@ -12,7 +12,7 @@ import (
 
 // request holds what belongs to one request only, because its handler may keep it.
 type request struct {
-	life   lazy.Later // ends with the request
+	life   lazy.Deferred // ends with the request
 	url    url.URL
 	body   body
 	values [8]string // values of the header fields, if there are few enough
@@ -21,7 +21,7 @@ type request struct {
 // respond answers the request whose head was read last, and reports whether the
 // connection can take another.
 func (c *conn) respond() (again bool) {
-	r := &request{life: lazy.Later{Context: c.values, Derive: c.derive}}
+	r := &request{life: lazy.Deferred{Context: c.values, Derive: c.derive}}
 	asked := c.request(r)
 	a := &c.response
 	a.reset(c, asked, &r.body)
@@ -76,7 +76,7 @@ func (c *conn) request(r *request) *http.Request {
 // body is a request body of known length. It must not be read after the response has begun.
 type body struct {
 	conn *conn
-	life *lazy.Later
+	life *lazy.Deferred
 
 	mu     iolock.Mutex
 	left   int64

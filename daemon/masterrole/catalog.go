@@ -125,7 +125,7 @@ func (l catalogLog) Applied() uint64 { return l.group.Applied() }
 // Propose returns once cmd is applied here.
 func (l catalogLog) Propose(ctx context.Context, cmd catalog.Command) (catalog.Result, error) {
 	command := cmd.Encode()
-	defer l.events.Expect(command, cluster.CausesIn(ctx))()
+	defer l.events.Expect(command, cluster.CausesFrom(ctx))()
 	out, err := l.group.Propose(ctx, cmd.Version(), command)
 	if err != nil {
 		return catalog.Result{}, err

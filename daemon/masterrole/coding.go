@@ -16,7 +16,7 @@ type codeSettings struct {
 func (c *codeSettings) get() placement.CodeSettings { return *c.current.Load() }
 
 func (c *codeSettings) set(cfg config.Master) {
-	s := placement.CodeSettings{After: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity}
+	s := placement.CodeSettings{IdleAfter: cfg.CodeAfter, Data: cfg.CodeShards.Data, Parity: cfg.CodeShards.Parity}
 	for _, name := range cfg.CodeCollections {
 		if name == config.DefaultCollection {
 			name = ""

@@ -35,11 +35,11 @@ func (m *Role) watchServers(ctx context.Context) {
 		masters, _ := m.viewMasters()
 		for _, v := range masters {
 			if v.Leader && v.ID == m.self {
-				m.events.Leads(v.Address)
+				m.events.ObserveLeader(v.Address)
 			}
 		}
 		if nodes, err := m.leader.Nodes(); err == nil {
-			m.events.Watch(nodes, masters)
+			m.events.ObserveServers(nodes, masters)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (m *Role) watchProblems(ctx context.Context) {
 		}
 		began := time.Now()
 		if v, err := m.leader.View(); err == nil {
-			m.events.Look(last.Problems, v)
+			m.events.ObserveProblems(last.Problems, v)
 			last = v
 		}
 		pause = max(problemsInterval, 100*time.Since(began))
@@ -65,7 +65,7 @@ func (m *Role) watchProblems(ctx context.Context) {
 // learnEvents asks the other masters for their events until ctx ends. A master that
 // does not answer is asked again later.
 func (m *Role) learnEvents(ctx context.Context) {
-	last := map[volume.NodeID]cluster.NotesAsk{}
+	last := map[volume.NodeID]cluster.NotesRequest{}
 	since := m.events.Newest().Add(-eventsOverlap)
 	tick := time.NewTicker(eventsInterval)
 	defer tick.Stop()
@@ -75,7 +75,7 @@ func (m *Role) learnEvents(ctx context.Context) {
 		for _, n := range nodes {
 			addresses[n.ID] = n.VolumeHTTP
 		}
-		m.events.Meet(addresses)
+		m.events.RecordAddresses(addresses)
 		for _, n := range nodes {
 			if n.ID == m.self || !n.Alive || n.Roles&cluster.RoleMaster == 0 {
 				continue
@@ -86,7 +86,7 @@ func (m *Role) learnEvents(ctx context.Context) {
 			}
 			if notes, err := m.client.Notes(ctx, n, req); err == nil {
 				m.events.Learn(notes)
-				last[n.ID] = cluster.NotesAsk{Run: notes.Run, Next: notes.Next, Since: since}
+				last[n.ID] = cluster.NotesRequest{Run: notes.Run, Next: notes.Next, Since: since}
 			}
 		}
 		select {
@@ -100,7 +100,7 @@ func (m *Role) learnEvents(ctx context.Context) {
 // logRequest logs what an operator asked for, unless it is a decision about volumes:
 // those are logged, with who asked, when they are made.
 func (m *Role) logRequest(ctx context.Context, what string) {
-	if by := cluster.CausesIn(ctx)[0].By; by != "" && what != "" {
+	if by := cluster.CausesFrom(ctx)[0].By; by != "" && what != "" {
 		m.events.Note(cluster.Note{Kind: cluster.EventOperator, Severity: cluster.SeverityInfo, What: what, By: by})
 	}
 }
@@ -142,5 +142,5 @@ func vacuumText(v cluster.Vacuum) string {
 
 // NoteExpiry logs that the certificates of a section of the configuration expire soon.
 func (m *Role) NoteExpiry(section string, until time.Time) {
-	m.events.Ends(m.opts.Config.MasterAddr(), section, until)
+	m.events.ObserveExpiry(m.opts.Config.MasterAddr(), section, until)
 }

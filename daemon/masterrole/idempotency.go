@@ -20,7 +20,7 @@ func (m *Role) Claim(ctx context.Context, key, fingerprint string) (response []b
 	if c.Reused {
 		err = masterhttp.ErrKeyReused
 	}
-	return c.Answer, end, err
+	return c.Response, end, err
 }
 
 // masterForKey chooses the master that remembers an idempotency key. All masters that see

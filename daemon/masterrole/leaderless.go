@@ -47,8 +47,8 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	}
 	self, _ := m.mesh.Node(m.self)
 	switch lost := m.genesis.Load().Leaderless(); {
-	case m.group.Trouble() != nil:
-		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.Trouble().Error()}}
+	case m.group.StateError() != nil:
+		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: "master " + self.MasterHTTP + " has no raft state: " + m.group.StateError().Error()}}
 	case len(lost) > 0:
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, On: hostOf(self.MasterHTTP), Command: "weedd takeover",
 			What:  fmt.Sprintf("no master leads: nodes belong to cluster %s, and this master does not have its state", strings.Join(lost, " and ")),
@@ -56,7 +56,7 @@ func (m *Role) viewWithoutLeader() cluster.View {
 	case !m.group.HasState():
 		v.Problems = []cluster.ViewProblem{{Severity: cluster.SeverityError, What: strings.Join(m.Reasons(), "; ")}}
 	default:
-		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.Strangers())
+		v.Problems = quorumProblems(v, self.MasterHTTP, m.mesh.WrongKeyHosts())
 	}
 	return v
 }

@@ -115,7 +115,7 @@ func (m *Role) viewMasters() ([]cluster.ViewMaster, uint64) {
 	term, _ := strconv.ParseUint(m.group.Stats()["term"], 10, 64)
 	masters := m.masters()
 	for i := range masters {
-		masters[i].ClockMS = m.clock.Off(masters[i].ID).Round(time.Second).Milliseconds()
+		masters[i].ClockMS = m.clock.Offset(masters[i].ID).Round(time.Second).Milliseconds()
 	}
 	return masters, term
 }
@@ -160,7 +160,7 @@ func (m *Role) announceDecision(ctx context.Context, decided uint64, except []vo
 			continue
 		}
 		calls.Go(func() {
-			if m.client.Know(ctx, n, decided) != nil {
+			if m.client.AwaitDecision(ctx, n, decided) != nil {
 				unaware[i] = n.MasterHTTP
 			}
 		})
@@ -177,7 +177,7 @@ type decisions struct{ *Role }
 
 // Leads implements master.Decisions.
 func (d decisions) Leads() volume.NodeID {
-	if !d.group.Hears(master.AskTime) {
+	if !d.group.HeardLeaderWithin(master.QueryTimeout) {
 		return ""
 	}
 	return d.LeaderHint().ID
@@ -189,13 +189,13 @@ func (d decisions) Learn(ctx context.Context) (asOf time.Time, err error) {
 		return asOf, &cluster.NotLeaderError{}
 	}
 	asked := time.Now()
-	short, cancel := context.WithTimeout(ctx, master.AskTime)
+	short, cancel := context.WithTimeout(ctx, master.QueryTimeout)
 	defer cancel()
 	decided, ago, err := d.client.Decided(short)
 	if err != nil {
 		return asOf, err
 	}
-	return asked.Add(-ago), d.group.Reach(ctx, decided)
+	return asked.Add(-ago), d.group.AwaitApplied(ctx, decided)
 }
 
 // promiser asks other masters for their promise in a genesis.

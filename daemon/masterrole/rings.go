@@ -15,10 +15,10 @@ import (
 const ringVersion = 2
 
 // newRing creates this master's part in the lock rings.
-func (m *Role) newRing() *ring.Keeper {
+func (m *Role) newRing() *ring.Coordinator {
 	return ring.New(ring.Options{
-		Self: m.self, Masters: m.ringMasters, Tell: m.client.HoldRing, Led: m.group.Led, Term: m.group.Term,
-		Gone: func(ctx context.Context, n cluster.Node) bool {
+		Self: m.self, Masters: m.ringMasters, Send: m.client.HoldRing, LastLedAt: m.group.LastLedAt, Term: m.group.Term,
+		HasExited: func(ctx context.Context, n cluster.Node) bool {
 			return errors.Is(m.opts.Dialer.Probe(ctx, n.Internal), syscall.ECONNREFUSED)
 		},
 	})
@@ -57,9 +57,9 @@ func (c ringClients) Leads(ctx context.Context) (leader cluster.ViewMaster, self
 	defer tick.Stop()
 	for time.Since(asked) < electionTime {
 		if c.group.Leading() {
-			self = !c.group.Led().Before(asked)
+			self = !c.group.LastLedAt().Before(asked)
 		}
-		if self || !c.group.Leading() && c.group.Hears(time.Since(asked)) {
+		if self || !c.group.Leading() && c.group.HeardLeaderWithin(time.Since(asked)) {
 			all := c.masters()
 			i := slices.IndexFunc(all, func(v cluster.ViewMaster) bool { return v.Leader })
 			if i >= 0 && all[i].Version >= ringVersion { // an older master has no gRPC port
@@ -76,7 +76,7 @@ func (c ringClients) Leads(ctx context.Context) (leader cluster.ViewMaster, self
 }
 
 // Join implements mastergrpc.Clients.
-func (c ringClients) Join(ctx context.Context, client ring.Client) (*ring.Seat, error) {
+func (c ringClients) Join(ctx context.Context, client ring.Client) (*ring.Connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
 	return c.ring.Join(ctx, client)

@@ -108,7 +108,7 @@ type Role struct {
 	client  *masterpeer.Client
 	leader  *leader.Leader
 	master  *master.Master
-	ring    *ring.Keeper
+	ring    *ring.Coordinator
 	api     *masterhttp.API
 	balance atomic.Pointer[config.Hours] // master.balance, which changes live
 	coding  codeSettings
@@ -150,7 +150,7 @@ func (m *Role) openRaft() (err error) {
 			return m.opts.Dialer.Dial(ctx, internalnet.ProtoRaft, addr, "")
 		},
 		Resolve: m.addressOf, NodeID: m.nodeOf, ClusterID: m.clusterID, Version: m.versionOf, Stopped: m.stoppedAsPlanned, Heartbeat: m.opts.Config.Master.Lease,
-		Stuck: func(err error) {
+		OnStuck: func(err error) {
 			marked := make(chan struct{})
 			go func() { defer close(marked); m.dir.MarkStuck() }()
 			select {
@@ -161,7 +161,7 @@ func (m *Role) openRaft() (err error) {
 		},
 	}
 	if m.dir.ClearStuck() {
-		o.Quiet = quietAfterStuck
+		o.NoElectionFor = quietAfterStuck
 	}
 	if m.group, err = consensus.Open(o); err != nil {
 		return fmt.Errorf("open raft: %w", cmp.Or(m.data.stop(nil), err))
@@ -207,9 +207,9 @@ func (m *Role) Start(s Services) http.Handler {
 	m.balance.Store(&cfg.Master.Balance)
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
-		Confirm: m.group.Confirm, Led: m.group.Led, Tell: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Seen: m.seen.node, Logger: m.opts.Log,
+		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Logger: m.opts.Log,
 		GarbageThreshold: float64(cfg.Master.GarbageThreshold), Collections: cfg.Master.Collections,
-		BalanceRests: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.Strangers,
+		WhyBalancePaused: m.whyBalancePaused, Coding: m.coding.get, Now: m.clock.Now, WrongKeyHosts: m.mesh.WrongKeyHosts,
 		Placement: placement.Settings{VolumeLimit: int64(cfg.Master.VolumeSizeLimit), RepairAfter: cfg.Master.RepairAfter, RepairCopies: cfg.Master.RepairCopies,
 			Grow: writableTargets(cfg.Master.WritableVolumes), NoAdopt: !cfg.Master.Adopt},
 	})
@@ -219,7 +219,7 @@ func (m *Role) Start(s Services) http.Handler {
 	})
 	m.ring = m.newRing()
 	m.api = masterhttp.New(masterhttp.Options{
-		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, Strangers: m.mesh.Strangers, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
+		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, WrongKeyHosts: m.mesh.WrongKeyHosts, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
 		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
 		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles,
@@ -319,11 +319,11 @@ func (m *Role) HandOver(ctx context.Context) error {
 
 // Reasons lists why this master should get no requests. It is empty when it should.
 func (m *Role) Reasons() []string {
-	if err := m.group.Trouble(); err != nil {
+	if err := m.group.StateError(); err != nil {
 		return []string{"this master has no raft state: " + err.Error()}
 	}
 	if !m.group.HasState() {
-		return []string{"no cluster yet: " + cmp.Or(m.genesis.Load().Waits(), "looking for other masters")}
+		return []string{"no cluster yet: " + cmp.Or(m.genesis.Load().WaitsFor(), "looking for other masters")}
 	}
 	if _, _, ok := m.group.Leader(); !ok {
 		return []string{"no master leads"}

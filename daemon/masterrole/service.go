@@ -47,7 +47,7 @@ func (s service) Operate(ctx context.Context, op cluster.Operation) (cluster.Out
 	return out, err
 }
 
-func (s service) Memo(ctx context.Context, memo cluster.Memo) (cluster.Remembered, error) {
+func (s service) Memo(ctx context.Context, memo cluster.MemoryRequest) (cluster.MemoryResponse, error) {
 	out, err := s.Leader.Memo(ctx, memo)
 	if err == nil && memo.Vacuum != nil && !memo.Vacuum.ByPlugin {
 		s.m.logRequest(ctx, vacuumText(*memo.Vacuum))
@@ -72,23 +72,23 @@ func (s service) Locate(ctx context.Context, id volume.ID) (volume.Entry, []volu
 }
 
 func (s service) Claim(ctx context.Context, key, fingerprint string) (c masterpeer.Claim, end func(response []byte), err error) {
-	c.Answer, end, err = s.m.api.Claim(ctx, key, fingerprint)
+	c.Response, end, err = s.m.api.Claim(ctx, key, fingerprint)
 	if errors.Is(err, masterhttp.ErrKeyReused) {
 		return masterpeer.Claim{Reused: true}, nil, nil
 	}
 	return c, end, err
 }
 
-func (s service) Know(ctx context.Context, decided uint64) error {
-	return s.m.group.Reach(ctx, decided)
+func (s service) AwaitDecision(ctx context.Context, decided uint64) error {
+	return s.m.group.AwaitApplied(ctx, decided)
 }
 
 func (s service) HoldRing(_ context.Context, held ring.Held) (ring.Held, error) {
 	return s.m.ring.Hold(held), nil
 }
 
-func (s service) Notes(_ context.Context, req cluster.NotesAsk) (cluster.Notes, error) {
-	return s.m.events.Tell(req), nil
+func (s service) Notes(_ context.Context, req cluster.NotesRequest) (cluster.Notes, error) {
+	return s.m.events.NotesSince(req), nil
 }
 
 func (s service) WhoLeads() masterpeer.LeaderInfo { return s.m.LeaderHint() }

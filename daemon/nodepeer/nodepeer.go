@@ -29,7 +29,7 @@ func Register(r grpc.ServiceRegistrar, c *clock.Clock, history *traffic.History,
 		Methods: append([]grpc.MethodDesc{
 			Method("Ping", func(context.Context, *PingRequest) (*clock.Reading, error) { return new(c.Read()), nil }),
 			Method("History", func(_ context.Context, q *traffic.HistoryQuery) (*historyResponse, error) {
-				return &historyResponse{history.Ask(*q)}, nil
+				return &historyResponse{history.Query(*q)}, nil
 			}),
 		}, more...),
 	}, struct{}{})

@@ -33,7 +33,7 @@ func (c *Client) Traffic(ctx context.Context, last time.Duration) cluster.Traffi
 	for i, n := range nodes {
 		switch {
 		case n.ID == c.Self:
-			responses[i] = &historyResponse{c.History.Ask(q)}
+			responses[i] = &historyResponse{c.History.Query(q)}
 		case n.Alive:
 			queries.Go(func() { responses[i] = c.queryHistory(ctx, n, &q) })
 		}

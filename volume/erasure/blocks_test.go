@@ -105,7 +105,7 @@ func TestBlocksFromElsewhere(t *testing.T) {
 	all, err := Open(o)
 	must(t, err)
 	defer all.Close()
-	o.Shards, o.Far = nil, true
+	o.Shards, o.Remote = nil, true
 	f, err := Open(o)
 	must(t, err)
 	defer f.Close()

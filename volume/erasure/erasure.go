@@ -6,7 +6,7 @@
 // still used where there is no other way, unless the read is Checked.
 //
 // Shards may also be on other nodes: With returns a File for one read, which fetches
-// those shards through a Far.
+// those shards through a Remote.
 //
 // A File is safe for concurrent use.
 package erasure
@@ -43,8 +43,8 @@ type Options struct {
 	Shards map[int]string
 	// Sums has the checksums of the shards; nil without.
 	Sums *Sums
-	// Far says that every read uses With, so that no shard need be here.
-	Far bool
+	// Remote says that every read uses With, so that no shard need be here.
+	Remote bool
 	// Bad is called for each block of a shard here that a read has found to fail its
 	// checksum. It must not block, and may be nil.
 	Bad func(shard int, block int64)
@@ -54,7 +54,7 @@ type Options struct {
 // cannot be changed.
 type File struct {
 	*localShards
-	remote Far             // nil: shards on other nodes are not used
+	remote Remote          // nil: shards on other nodes are not used
 	ctx    context.Context // of the read that remote serves
 	check  bool            // see Checked
 }
@@ -71,7 +71,7 @@ type localShards struct {
 	checked map[block]verdict
 }
 
-// Open opens the shards, and leaves out those with the wrong length. With a Far, reads
+// Open opens the shards, and leaves out those with the wrong length. With a Remote, reads
 // work even if fewer shards are here than there are data shards. Without any shard Open
 // fails, unless Options.Far is set. If it fails, it leaves nothing open.
 func Open(o Options) (_ *File, err error) {
@@ -108,7 +108,7 @@ func Open(o Options) (_ *File, err error) {
 			refused = append(refused, s.Close())
 		}
 	}
-	if f.Here() == 0 && !o.Far {
+	if f.Here() == 0 && !o.Remote {
 		return nil, errors.Join(fmt.Errorf("%w: no shard is here", volume.ErrUnavailable), errors.Join(refused...))
 	}
 	return f, nil
@@ -310,8 +310,8 @@ func (f *File) Truncate(int64) error { return errReadOnly }
 // Punch fails.
 func (f *File) Punch(int64, int64) error { return errReadOnly }
 
-// Forget does nothing.
-func (f *File) Forget(int64, int64) {}
+// DropCache does nothing.
+func (f *File) DropCache(int64, int64) {}
 
 // Sync does nothing: nothing is ever written.
 func (f *File) Sync() error { return nil }

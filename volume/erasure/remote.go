@@ -8,8 +8,8 @@ import (
 	"weedd/volume/progress"
 )
 
-// Far reads shards that are not here, for one read. Safe for concurrent use.
-type Far interface {
+// Remote reads shards that are not here, for one read. Safe for concurrent use.
+type Remote interface {
 	// Has reports whether a shard can be asked for.
 	Has(shard int) bool
 	// ReadShard is File.ReadShard, of at most MaxPiece. It returns soon after ctx has ended.
@@ -31,7 +31,7 @@ const (
 
 // With returns a view of f for one read, which gets from remote what is not here. Close
 // closes f.
-func (f *File) With(ctx context.Context, remote Far) *File {
+func (f *File) With(ctx context.Context, remote Remote) *File {
 	return &File{localShards: f.localShards, remote: remote, ctx: ctx, check: f.check}
 }
 

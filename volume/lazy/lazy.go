@@ -13,13 +13,13 @@ import (
 // and like derive(parent) from then on. The caller calls cancel when it is done, as with
 // context.WithCancel.
 func Context(parent context.Context, derive func(context.Context) (context.Context, context.CancelFunc)) (ctx context.Context, cancel context.CancelFunc) {
-	l := &Later{Context: parent, Derive: derive}
+	l := &Deferred{Context: parent, Derive: derive}
 	return l, l.Cancel
 }
 
-// Later is the context that Context returns, for callers that keep it in a
+// Deferred is the context that Context returns, for callers that keep it in a
 // struct of their own.
-type Later struct {
+type Deferred struct {
 	context.Context // the parent
 	Derive          func(context.Context) (context.Context, context.CancelFunc)
 
@@ -35,7 +35,7 @@ type derived struct {
 
 // current returns the derived context if there is one or Cancel was called, and
 // else the parent.
-func (l *Later) current() context.Context {
+func (l *Deferred) current() context.Context {
 	if d := l.derived.Load(); d != nil {
 		return d
 	}
@@ -46,7 +46,7 @@ func (l *Later) current() context.Context {
 }
 
 // deriveOnce returns the derived context, and makes it if necessary.
-func (l *Later) deriveOnce() context.Context {
+func (l *Deferred) deriveOnce() context.Context {
 	if d := l.derived.Load(); d != nil {
 		return d
 	}
@@ -64,7 +64,7 @@ func (l *Later) deriveOnce() context.Context {
 }
 
 // Cancel ends the context.
-func (l *Later) Cancel() {
+func (l *Deferred) Cancel() {
 	l.canceled.Store(true)
 	if d := l.derived.Load(); d != nil {
 		d.cancel()
@@ -72,14 +72,14 @@ func (l *Later) Cancel() {
 }
 
 // Done implements context.Context.
-func (l *Later) Done() <-chan struct{} { return l.deriveOnce().Done() }
+func (l *Deferred) Done() <-chan struct{} { return l.deriveOnce().Done() }
 
 // Deadline implements context.Context.
-func (l *Later) Deadline() (time.Time, bool) { return l.deriveOnce().Deadline() }
+func (l *Deferred) Deadline() (time.Time, bool) { return l.deriveOnce().Deadline() }
 
 // Err implements context.Context.
-func (l *Later) Err() error { return l.current().Err() }
+func (l *Deferred) Err() error { return l.current().Err() }
 
 // Value implements context.Context. It lets context.Cause, and contexts made from
 // this one, find the derived one.
-func (l *Later) Value(key any) any { return l.current().Value(key) }
+func (l *Deferred) Value(key any) any { return l.current().Value(key) }

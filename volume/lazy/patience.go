@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// maxWait is how long a Patience lasts at most.
+// maxWait is how long a SharedTimer lasts at most.
 const maxWait = 100 * time.Millisecond
 
-// Patience is a shared timer for callers that wait for a result that nearly always comes soon.
-// A caller first waits for the result or End. Only after End does it also wait on its context,
+// SharedTimer is a shared timer for callers that wait for a result that nearly always comes soon.
+// A caller first waits for the result or Expired. Only after Expired does it also wait on its context,
 // because creating a context with a timer would cost more than the usual wait. The zero value is
 // ready to use.
-type Patience struct {
+type SharedTimer struct {
 	mu      sync.Mutex
 	expired chan struct{} // nil while no timer runs
 }
 
-// End returns a channel that is closed after 100 ms at the latest.
-func (p *Patience) End() <-chan struct{} {
+// Expired returns a channel that is closed after 100 ms at the latest.
+func (p *SharedTimer) Expired() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.expired == nil {

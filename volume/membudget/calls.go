@@ -50,7 +50,7 @@ func (b *Calls) Admit() error {
 	return nil
 }
 
-// Begin returns the charge of a new call, and a context for Reserve. The caller calls End.
+// Begin returns the charge of a new call, and a context for ReserveForCall. The caller calls End.
 func (b *Calls) Begin(ctx context.Context) (context.Context, *CallCharge) {
 	b.calls.Add(1)
 	c := &CallCharge{budget: b}
@@ -71,10 +71,10 @@ type CallCharge struct {
 	large         bool
 }
 
-// Reserve waits until the gRPC call of ctx may use n bytes besides its request. They stay
+// ReserveForCall waits until the gRPC call of ctx may use n bytes besides its request. They stay
 // reserved until the call ends or its next request comes. An error is volume.ErrBusy,
-// volume.ErrTooLarge, or that of ctx. Outside of such a call Reserve does nothing.
-func Reserve(ctx context.Context, n int64) error {
+// volume.ErrTooLarge, or that of ctx. Outside of such a call ReserveForCall does nothing.
+func ReserveForCall(ctx context.Context, n int64) error {
 	c, ok := ctx.Value(chargeKey{}).(*CallCharge)
 	if !ok {
 		return nil
@@ -84,25 +84,25 @@ func Reserve(ctx context.Context, n int64) error {
 	return c.resizeLocked(ctx, c.request, max(c.work, n))
 }
 
-// Expect waits until the call may read a request that takes at most n bytes. It gives back
+// ReserveRequest waits until the call may read a request that takes at most n bytes. It gives back
 // what earlier requests took.
-func (c *CallCharge) Expect(ctx context.Context, n int64) error {
+func (c *CallCharge) ReserveRequest(ctx context.Context, n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.resizeLocked(ctx, min(n, c.budget.memory/2), 0)
 }
 
-// Request says that the request takes n bytes. That does not wait if Expect was told as
+// SetRequestSize says that the request takes n bytes. That does not wait if ReserveRequest was told as
 // much.
-func (c *CallCharge) Request(ctx context.Context, n int64) error {
+func (c *CallCharge) SetRequestSize(ctx context.Context, n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.resizeLocked(ctx, n, 0)
 }
 
-// Keep makes one more End necessary: a response may be in memory for longer than its call
+// Retain makes one more End necessary: a response may be in memory for longer than its call
 // runs. It reports false if the call is not charged, or has ended.
-func (c *CallCharge) Keep() bool {
+func (c *CallCharge) Retain() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for n := c.users.Load(); n > 0 && c.held > 0; n = c.users.Load() {

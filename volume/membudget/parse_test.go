@@ -52,7 +52,7 @@ func TestWorkOnAnUploadIsCharged(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if plain, err := io.ReadAll(zr); err != nil || string(plain) != body || n.Frame != nil && n.TakeFrame() == nil {
+			if plain, err := io.ReadAll(zr); err != nil || string(plain) != body || n.Frame != nil && n.ClaimFrame() == nil {
 				t.Errorf("%s: %d of %d bytes, %v; or they are not in the buffer", path, len(plain), len(body), err)
 			}
 		})

@@ -17,7 +17,7 @@ const (
 //
 // Frames are reused, because the memory pages of new ones would cost more than the rest of
 // an upload. Code that may still read the data when others are done with it therefore
-// calls Hold first, and Release when it has finished. Code that cannot tell when that is
+// calls Retain first, and Release when it has finished. Code that cannot tell when that is
 // never calls Release; the frame is then left to the garbage collector. A nil Frame does
 // nothing.
 type Frame struct {
@@ -53,14 +53,14 @@ func NewFrame(n int64) (f *Frame, reused bool) {
 	return f, reused
 }
 
-// Hold keeps the data as it is until Release.
-func (f *Frame) Hold() {
+// Retain keeps the data as it is until Release.
+func (f *Frame) Retain() {
 	if f != nil {
 		f.refs.Add(1)
 	}
 }
 
-// Release ends a hold that began with NewFrame, TakeFrame or Hold.
+// Release ends a hold that began with NewFrame, ClaimFrame or Retain.
 func (f *Frame) Release() {
 	if f != nil && f.refs.Add(-1) == 0 && f.class >= 0 {
 		frames[f.class].Put(f)
@@ -70,14 +70,14 @@ func (f *Frame) Release() {
 // Data returns the empty slice to which the data is to be appended.
 func (f *Frame) Data() []byte { return f.buf[frameHead : frameHead : frameHead+f.size] }
 
-// TakeFrame returns an empty buffer for Append, in which the data of n is already in place.
+// ClaimFrame returns an empty buffer for Append, in which the data of n is already in place.
 // It is valid until Release of n.Frame. It is nil if n has no frame, and from the second
 // call on, because the bytes of the first record may still be on their way to a disk.
-func (n *Needle) TakeFrame() []byte {
+func (n *Needle) ClaimFrame() []byte {
 	f := n.Frame
 	if f == nil || len(n.Data) == 0 || &n.Data[0] != &f.buf[frameHead] || n.RecordLength() > int64(len(f.buf)) || f.encoded.Swap(true) {
 		return nil
 	}
-	f.Hold()
+	f.Retain()
 	return f.buf[:0]
 }

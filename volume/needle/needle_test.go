@@ -322,7 +322,7 @@ func TestFrame(t *testing.T) {
 	framed := *plain
 	framed.Frame, _ = NewFrame(int64(len(data)))
 	framed.Data = append(framed.Frame.Data(), data...)
-	buf := framed.TakeFrame()
+	buf := framed.ClaimFrame()
 	got, err := Append(buf, &framed)
 	if err != nil || !bytes.Equal(got, want) {
 		t.Fatalf("%d bytes, want %d, %v", len(got), len(want), err)
@@ -330,7 +330,7 @@ func TestFrame(t *testing.T) {
 	if &got[0] != &buf[:1][0] || &got[HeaderSize+4] != &framed.Data[0] {
 		t.Error("the data was copied")
 	}
-	if framed.TakeFrame() != nil {
+	if framed.ClaimFrame() != nil {
 		t.Error("the frame was taken twice")
 	}
 	if got, err := Append(make([]byte, 0, len(want)), &framed); err != nil || !bytes.Equal(got, want) {
@@ -344,7 +344,7 @@ func TestFrame(t *testing.T) {
 		other := *plain
 		other.Frame, _ = NewFrame(int64(len(data)))
 		other.Data = append(other.Frame.Data(), data...)
-		if change(&other); other.TakeFrame() != nil {
+		if change(&other); other.ClaimFrame() != nil {
 			t.Errorf("%s: the frame is of no use", name)
 		}
 	}
@@ -358,7 +358,7 @@ func TestAFrameIsUsedAgain(t *testing.T) {
 	n := &Needle{}
 	n.Frame, _ = NewFrame(size)
 	n.Data = append(n.Frame.Data(), make([]byte, size)...)
-	if n.TakeFrame() == nil { // by who writes it
+	if n.ClaimFrame() == nil { // by who writes it
 		t.Fatal("it is of no use")
 	}
 	n.Frame.Release() // by who received it

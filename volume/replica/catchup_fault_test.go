@@ -196,7 +196,7 @@ func (p *script) holds(fs *faultfs.FS, least int64) (failed bool, err error) {
 // disk in the state before, and the primary's script; kept is what was committed.
 var catchUps = map[string]func(t *testing.T, fs *faultfs.FS) (p *script, kept int64){
 	"the whole log, into a copy that was just made": func(t *testing.T, fs *faultfs.FS) (*script, int64) {
-		begin := volume.EpochStart{Epoch: 1, Start: replica.Origin, Generation: 1}
+		begin := volume.EpochStart{Epoch: 1, Start: replica.FirstRecordOffset, Generation: 1}
 		super := []byte{3, byte(placement(2)), 0, 0, 0, 1, 0, 0}
 		s, _, err := copyOn(fs, false)
 		if err != nil {
@@ -208,7 +208,7 @@ var catchUps = map[string]func(t *testing.T, fs *faultfs.FS) (p *script, kept in
 		return newScript(t, 1, super, []volume.EpochStart{begin}, 1, 300, 2500, 0, 40, -1, 900), 0
 	},
 	"the tail, after a cut of what nobody else has": func(t *testing.T, fs *faultfs.FS) (*script, int64) {
-		begin := volume.EpochStart{Epoch: 1, Start: replica.Origin}
+		begin := volume.EpochStart{Epoch: 1, Start: replica.FirstRecordOffset}
 		super := []byte{3, byte(placement(2)), 0, 0, 0, 0, 0, 0}
 		s, _, err := copyOn(fs, false)
 		if err != nil {

@@ -35,7 +35,7 @@ const (
 func (r *Replica) Compact(o volume.CompactOrder) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	stage, _ := r.core.Compacting()
+	stage, _ := r.core.CompactionStatus()
 	switch {
 	case r.closed:
 		return volume.ErrClosed
@@ -92,7 +92,7 @@ func (r *Replica) applyCompactionEffectLocked(e Effect) {
 			r.core.Paused(e.Number)
 			r.applyEffectsLocked()
 		})
-	case Speak:
+	case SendMessages:
 		r.wakePeersLocked()
 		if r.follower != nil {
 			r.follower.wake()
@@ -124,7 +124,7 @@ func (r *Replica) buildCompaction(ctx context.Context, e BuildCompaction) {
 	var repair func(offset, length int64) ([]byte, error)
 	if r.opts.Repair != nil {
 		repair = func(offset, length int64) ([]byte, error) {
-			return r.opts.Repair(ctx, withoutMissingShards(r.Entry(), e.Compaction.Gone), e.Compaction.Generation-1, offset, length)
+			return r.opts.Repair(ctx, withoutMissingShards(r.Entry(), e.Compaction.MissingShards), e.Compaction.Generation-1, offset, length)
 		}
 	}
 	err := r.opts.Log.Compact(ctx, e.Compaction, repair)
@@ -201,7 +201,7 @@ func (r *Replica) switchGeneration(start volume.EpochStart) {
 
 // watchCompactionLocked starts a watch over the attempt that this copy leads.
 func (r *Replica) watchCompactionLocked() {
-	if stage, _ := r.core.Compacting(); stage == "" || r.compactor.watching || r.closed {
+	if stage, _ := r.core.CompactionStatus(); stage == "" || r.compactor.watching || r.closed {
 		return
 	}
 	r.compactor.watching = true
@@ -225,14 +225,14 @@ func (r *Replica) watchCompaction() {
 		case <-tick.C:
 		}
 		r.mu.Lock()
-		stage, _ := r.core.Compacting()
+		stage, _ := r.core.CompactionStatus()
 		if stage == "" {
 			r.compactor.watching = false
 			r.mu.Unlock()
 			return
 		}
 		now := time.Now()
-		if n := r.opts.Log.Compacted(); stage != lastStage || n != lastBytes {
+		if n := r.opts.Log.CompactionProgress(); stage != lastStage || n != lastBytes {
 			lastStage, since, lastBytes = stage, now, n
 			r.opts.Changed() // Report shows the progress
 		}
@@ -251,7 +251,7 @@ func (r *Replica) watchCompaction() {
 // compactionStatusLocked returns the compaction state for Report. An interrupted attempt leaves
 // no text.
 func (r *Replica) compactionStatusLocked() (text string, underWay bool) {
-	stage, last := r.core.Compacting()
+	stage, last := r.core.CompactionStatus()
 	switch {
 	case stage != "":
 		return stage, true

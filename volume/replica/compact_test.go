@@ -106,7 +106,7 @@ func TestACopyReturnsBetweenReadyAndTheDecision(t *testing.T) {
 		testkit.AwaitTrue(t, "the leader is asked", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return len(c.asked) > 0 && c.asked[len(c.asked)-1] == volume.AskCompact
+			return len(c.asked) > 0 && c.asked[len(c.asked)-1] == volume.RequestCompact
 		})
 		c.stop("b")
 		waits := make(chan error, 1)

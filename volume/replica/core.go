@@ -19,9 +19,9 @@ import (
 	"weedd/volume"
 )
 
-// Origin is the offset of the first record in a .dat: the length of the super
+// FirstRecordOffset is the offset of the first record in a .dat: the length of the super
 // block. A copy that ends there is empty.
-const Origin = 8
+const FirstRecordOffset = 8
 
 // Core makes the protocol's decisions for one copy of one volume. It is not safe
 // for concurrent use.
@@ -46,14 +46,14 @@ type Core struct {
 	diverged  error // in the current epoch; cleared by the next one
 
 	entering    volume.EpochStart // EnterEpoch was emitted, and Entered was not called yet
-	attaching   *pendingAttach    // OnHello returned an Adopt, and Adopted was not called yet
-	acceptedEnd int64             // end of the log with the bytes that OnBatch accepted; 0 once Followed was called
+	attaching   *pendingAttach    // OnHello returned an Attach, and Attached was not called yet
+	acceptedEnd int64             // end of the log with the bytes that OnBatch accepted; 0 once BatchesAppended was called
 
 	ledEpoch      volume.Epoch // the newest epoch entered as primary by this run of the process
 	holdsWrites   bool         // pending writes may wait here: this copy led and was not deposed since, though it may be entering another epoch of its own
 	peers         map[volume.Holder]*peerState
 	seq           uint64 // of the last batch
-	openRequests  []volume.Ask
+	openRequests  []volume.Request
 	wantsHandOver bool
 	barrierSeq    uint64 // the newest barrier issued
 	followed      stream
@@ -103,7 +103,7 @@ type peerState struct {
 	claimedEnd     int64  // with a claim: the end of its log
 }
 
-// pendingAttach is an Adopt under way.
+// pendingAttach is an Attach under way.
 type pendingAttach struct {
 	stream uint64
 	epoch  volume.Epoch
@@ -129,10 +129,10 @@ type EnterEpoch struct {
 	Generation uint32
 }
 
-// AskLeader asks the caller to send a request to the leader, once. The outcome
+// SendRequest asks the caller to send a request to the leader, once. The outcome
 // arrives through Learn. A missing response, a refusal or an error is not an
 // outcome: the request may still reach the leader. Retry sends it again.
-type AskLeader struct{ Ask volume.Ask }
+type SendRequest struct{ Request volume.Request }
 
 // CommitAdvanced asks the caller to publish records up to Committed, wake
 // whoever waits for them, and notify the followers.
@@ -151,21 +151,21 @@ type Reattach struct{ Peer volume.Holder }
 type Unfollow struct{ Stream uint64 }
 
 func (EnterEpoch) effect()     {}
-func (AskLeader) effect()      {}
+func (SendRequest) effect()    {}
 func (CommitAdvanced) effect() {}
 func (Depose) effect()         {}
 func (Reattach) effect()       {}
 func (Unfollow) effect()       {}
 
-// Adopt says how a follower changes its files to attach. It truncates .dat and the index to
-// Adopt.Cut and fsyncs them, unless that is -1. Then it replaces its epoch list by Epochs,
-// durably and atomically, and calls Core.Adopted. The order matters: a copy that had the list
+// Attach says how a follower changes its files to attach. It truncates .dat and the index to
+// Adopt.TruncateTo and fsyncs them, unless that is -1. Then it replaces its epoch list by Epochs,
+// durably and atomically, and calls Core.Attached. The order matters: a copy that had the list
 // before the truncation would claim its own bytes for the primary's epochs. If there was no
 // space, it calls Core.NotAttached; after any other error, Core.Fail.
-type Adopt struct {
-	Stream uint64
-	Cut    int64
-	Epochs []volume.EpochStart
+type Attach struct {
+	Stream     uint64
+	TruncateTo int64
+	Epochs     []volume.EpochStart
 }
 
 // NewCore returns the Core of a copy in the state that recovery found.
@@ -253,10 +253,10 @@ func (c *Core) reconcile() {
 	c.updateCompared()
 	c.commitForkedLog()
 	for _, req := range c.neededRequests() {
-		if !slices.ContainsFunc(c.openRequests, func(a volume.Ask) bool { return sameRequest(a, req) }) {
+		if !slices.ContainsFunc(c.openRequests, func(a volume.Request) bool { return sameRequest(a, req) }) {
 			c.openRequests = append(c.openRequests, req)
-			c.leadRequested = c.leadRequested || req.Kind == volume.AskLead
-			c.emit(AskLeader{req})
+			c.leadRequested = c.leadRequested || req.Kind == volume.RequestLead
+			c.emit(SendRequest{req})
 		}
 	}
 }
@@ -363,8 +363,8 @@ func (c *Core) Yield() {
 	c.reconcile()
 }
 
-// Retry repeats all requests that have no outcome yet.
-func (c *Core) Retry() {
+// RetryRequests repeats all requests that have no outcome yet.
+func (c *Core) RetryRequests() {
 	c.openRequests, c.leadRequested = nil, false
 	if c.attempt != nil && c.attempt.step == stepRequested {
 		c.attempt.needsNewEpoch = true
@@ -390,7 +390,7 @@ func (c *Core) Writable() error {
 		return fmt.Errorf("%w: volume %d: this copy has not started as the primary of epoch %d yet", volume.ErrUnavailable, c.id, c.entry.Epoch)
 	case c.entry.Fork != nil:
 		return fmt.Errorf("%w: volume %d: its copies have different files; see weedd status", volume.ErrReadOnly, c.id)
-	case c.Outdone():
+	case c.PeerHasMore():
 		return c.errPeerHasMore()
 	case c.entry.State == volume.StateReadOnly || c.entry.State == volume.StateExpired:
 		return &volume.ReadOnlyError{Volume: c.id, State: c.entry.State}
@@ -466,7 +466,7 @@ type Status struct {
 type PeerStatus struct {
 	Holder   volume.Holder
 	Attached bool
-	Counts   bool // responses wait for it: it is in sync, or the leader was asked to add it
+	Required bool // responses wait for it: it is in sync, or the leader was asked to add it
 	Suspect  bool
 	Durable  int64
 	Refused  Code
@@ -479,7 +479,7 @@ func (c *Core) Status() Status {
 	if s.Leading {
 		for _, h := range slices.SortedFunc(maps.Keys(c.peers), compareHolders) {
 			p := c.peers[h]
-			s.Peers = append(s.Peers, PeerStatus{Holder: h, Attached: p.attached, Counts: p.adding || slices.Contains(c.entry.InSync, h),
+			s.Peers = append(s.Peers, PeerStatus{Holder: h, Attached: p.attached, Required: p.adding || slices.Contains(c.entry.InSync, h),
 				Suspect: p.suspect, Durable: p.durable, Refused: p.refused})
 		}
 	}

@@ -125,8 +125,8 @@ type SwitchGeneration struct{ Start volume.EpochStart }
 // under way.
 type PauseWrites struct{ Number uint64 }
 
-// Speak says that Control or Answers has something to send.
-type Speak struct{}
+// SendMessages says that NextCompactionMessage or PopResponses has something to send.
+type SendMessages struct{}
 
 // CompactionEnded reports the outcome of an attempt of this primary. Err is nil
 // if the volume has moved to the next generation.
@@ -140,7 +140,7 @@ func (FinishCompaction) effect() {}
 func (DropCompaction) effect()   {}
 func (SwitchGeneration) effect() {}
 func (PauseWrites) effect()      {}
-func (Speak) effect()            {}
+func (SendMessages) effect()     {}
 func (CompactionEnded) effect()  {}
 
 // Compact starts a compaction of what is committed now. Files that expired well
@@ -156,7 +156,7 @@ func (c *Core) Rewrite(clock time.Time, r volume.Rewrite) error {
 	if !slices.Contains(r.Copies, c.self) || len(others) != len(r.Copies)-1 {
 		return fmt.Errorf("%w: volume %d: a rewrite needs the primary, and only copies in sync", volume.ErrBadRequest, c.id)
 	}
-	return c.beginAttempt(&compactionAttempt{others: others, isRewrite: true, compaction: volume.Compaction{Clock: clock, Gone: r.Gone}})
+	return c.beginAttempt(&compactionAttempt{others: others, isRewrite: true, compaction: volume.Compaction{Clock: clock, MissingShards: r.MissingShards}})
 }
 
 // beginAttempt starts the compaction a on the primary, if one may start now. It numbers the
@@ -173,7 +173,7 @@ func (c *Core) beginAttempt(a *compactionAttempt) error {
 	}
 	c.attempt, c.abortReason = a, nil
 	c.files.nextJob = &compactionJob{number: a.number, compaction: a.compaction}
-	c.emit(Speak{})
+	c.emit(SendMessages{})
 	c.reconcile()
 	return nil
 }
@@ -190,7 +190,7 @@ func (c *Core) checkCompactable(a *compactionAttempt) error {
 	switch {
 	case c.attempt != nil || c.files.phase != phaseIdle:
 		return unavailable("a compaction is running or being cleaned up")
-	case c.committed < c.Base():
+	case c.committed < c.EpochStartOffset():
 		return unavailable("some writes of earlier epochs are not committed yet")
 	}
 	for _, h := range a.others {
@@ -244,7 +244,7 @@ func (c *Core) abortAttempt(why error) {
 			p.abortedAttempt = a.number
 		}
 	}
-	c.emit(Speak{})
+	c.emit(SendMessages{})
 	c.emit(CompactionEnded{Compaction: a.compaction, Err: why})
 }
 
@@ -300,7 +300,7 @@ func (c *Core) advanceAttempt() {
 		if c.committed == c.end && c.durable == c.end {
 			a.step, a.end = stepFinishing, c.end
 			c.finishNewFiles(c.end)
-			c.emit(Speak{})
+			c.emit(SendMessages{})
 		}
 	case stepFinishing:
 		if c.files.phase != phaseReady || !allCopies(func(p *participant) bool { return p.ready }) {
@@ -340,10 +340,10 @@ func (c *Core) checkInterrupted(a *compactionAttempt) error {
 	return c.checkCopiesStable(a)
 }
 
-// Control returns the next message about a compaction that the primary has to send to the
+// NextCompactionMessage returns the next message about a compaction that the primary has to send to the
 // follower to: abort, begin or finish. It marks the message as sent, and returns false if there
 // is none.
-func (c *Core) Control(to volume.Holder) (Message, bool) {
+func (c *Core) NextCompactionMessage(to volume.Holder) (Message, bool) {
 	p := c.peers[to]
 	if p == nil || !p.attached || !c.Leading() {
 		return Message{}, false
@@ -368,9 +368,9 @@ func (c *Core) Control(to volume.Holder) (Message, bool) {
 	return Message{}, false
 }
 
-// Answered records on the primary a follower's response about its new files: built, ready or
+// OnCompactionResponse records on the primary a follower's response about its new files: built, ready or
 // failed. A failure aborts the compaction.
-func (c *Core) Answered(from volume.Holder, m Message) {
+func (c *Core) OnCompactionResponse(from volume.Holder, m Message) {
 	a := c.attempt
 	if c.currentPeer(from, m.Stream) == nil || a == nil || a.number != m.Attempt || a.participants[from] == nil {
 		return
@@ -389,7 +389,7 @@ func (c *Core) Answered(from volume.Holder, m Message) {
 	c.reconcile()
 }
 
-// OnCompaction handles the primary's message about a compaction. Core.Answers returns the
+// OnCompaction handles the primary's message about a compaction. Core.PopResponses returns the
 // responses.
 func (c *Core) OnCompaction(m Message) {
 	if c.followed.id == 0 || m.Stream != c.followed.id {
@@ -475,12 +475,12 @@ func (c *Core) queueResponse(j compactionJob, m Message) {
 	if j.stream != 0 {
 		m.Stream, m.Attempt = j.stream, j.number
 		c.responses = append(c.responses, m)
-		c.emit(Speak{})
+		c.emit(SendMessages{})
 	}
 }
 
-// Answers returns the queued messages for the primary, and clears the queue.
-func (c *Core) Answers() []Message {
+// PopResponses returns the queued messages for the primary, and clears the queue.
+func (c *Core) PopResponses() []Message {
 	out := slices.DeleteFunc(c.responses, func(m Message) bool { return m.Stream != c.followed.id })
 	c.responses = nil
 	return out
@@ -609,9 +609,9 @@ func (c *Core) missedCompaction() bool {
 	return ok && h == c.self && len(c.epochs) > 0 && c.entry.Compacted > newestEpoch(c.epochs)
 }
 
-// Compacting describes the progress of a compaction that this copy leads, "" for
+// CompactionStatus describes the progress of a compaction that this copy leads, "" for
 // none, and says why the last one that it started was given up.
-func (c *Core) Compacting() (stage string, last error) {
+func (c *Core) CompactionStatus() (stage string, last error) {
 	a := c.attempt
 	if a == nil {
 		return "", c.abortReason

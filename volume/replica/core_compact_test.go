@@ -12,7 +12,7 @@ import (
 // committed, has started a compaction, and has built its own part.
 func compacting(t *testing.T) *Core {
 	t.Helper()
-	c := NewCore(copyA, 7, CoreState{End: Origin, Durable: Origin})
+	c := NewCore(copyA, 7, CoreState{End: FirstRecordOffset, Durable: FirstRecordOffset})
 	c.Learn(volume.Entry{Volume: 7, State: volume.StateOpen, Epoch: 1, Version: 1, Primary: "a", Spec: volume.Spec{Placement: 1},
 		InSync: []volume.Holder{copyA, copyB}})
 	c.Entered(1)
@@ -21,17 +21,17 @@ func compacting(t *testing.T) *Core {
 	if _, ok := c.Hello(copyB, 11); !ok {
 		t.Fatal("no hello")
 	}
-	c.Welcomed(copyB, Message{Stream: 11, End: 100}, true)
+	c.OnWelcome(copyB, Message{Stream: 11, End: 100}, true)
 	if err := c.Compact(time.Unix(5, 0)); err != nil {
 		t.Fatal(err)
 	}
-	m, ok := c.Control(copyB)
+	m, ok := c.NextCompactionMessage(copyB)
 	want := volume.Compaction{Epoch: 1, Generation: 1, At: 100, Clock: time.Unix(5, 0)}
 	if !ok || m.Kind != KindCompact || m.Compaction != want || m.Committed != 100 {
 		t.Fatalf("%+v", m)
 	}
 	c.Built(1, nil)
-	c.Answered(copyB, Message{Kind: KindBuilt, Stream: 11, Attempt: 1})
+	c.OnCompactionResponse(copyB, Message{Kind: KindBuilt, Stream: 11, Attempt: 1})
 	return c
 }
 
@@ -71,24 +71,24 @@ func TestACompactionTakesItsSteps(t *testing.T) {
 			if f, ok := effect[FinishCompaction](c); ok {
 				t.Fatalf("%+v before all is committed", f)
 			}
-			c.Acked(copyB, Message{Stream: 11, Durable: 140})
+			c.OnAck(copyB, Message{Stream: 11, Durable: 140})
 			if f, _ := effect[FinishCompaction](c); f.End != 140 {
 				t.Fatalf("%+v", f)
 			}
 			c.Finished(1, 60, 9, nil)
-			if a, ok := effect[AskLeader](c); ok {
+			if a, ok := effect[SendRequest](c); ok {
 				t.Fatalf("asks before b is ready: %+v", a)
 			}
-			c.Answered(copyB, Message{Kind: KindReady, Stream: 11, Attempt: 1, End: 60, Checksum: tt.sum})
-			a, asks := effect[AskLeader](c)
-			if asks != tt.asks || asks && (a.Ask.Kind != volume.AskCompact || a.Ask.Generation != 1 || len(a.Ask.Copies) != 1) {
+			c.OnCompactionResponse(copyB, Message{Kind: KindReady, Stream: 11, Attempt: 1, End: 60, Checksum: tt.sum})
+			a, asks := effect[SendRequest](c)
+			if asks != tt.asks || asks && (a.Request.Kind != volume.RequestCompact || a.Request.Generation != 1 || len(a.Request.Copies) != 1) {
 				t.Fatalf("asks %v: %+v", asks, a)
 			}
 			c.AbortCompaction(errors.New("too late"))
 			if err := c.Writable(); (err != nil) != tt.asks {
 				t.Errorf("writable: %v", err)
 			}
-			if _, last := c.Compacting(); !tt.asks && !errors.Is(last, volume.ErrCorrupt) {
+			if _, last := c.CompactionStatus(); !tt.asks && !errors.Is(last, volume.ErrCorrupt) {
 				t.Errorf("%v", last)
 			}
 		})
@@ -116,7 +116,7 @@ func TestWhatHindersACompaction(t *testing.T) {
 			c.Learn(e)
 		},
 		"a copy cannot build": func(c *Core) {
-			c.Answered(copyB, Message{Kind: KindCompactionFailed, Stream: 11, Attempt: 1, Reason: "no room"})
+			c.OnCompactionResponse(copyB, Message{Kind: KindCompactionFailed, Stream: 11, Attempt: 1, Reason: "no room"})
 		},
 		"the log fails": func(c *Core) { c.Fail(errors.New("fsync")) },
 		"another epoch": func(c *Core) {
@@ -138,7 +138,7 @@ func TestWhatHindersACompaction(t *testing.T) {
 					dropped = true
 				}
 			}
-			if doing, last := c.Compacting(); !ended || !dropped || doing != "" || last == nil {
+			if doing, last := c.CompactionStatus(); !ended || !dropped || doing != "" || last == nil {
 				t.Errorf("ended %v, dropped %v, %q, %v", ended, dropped, doing, last)
 			}
 		})

@@ -7,11 +7,11 @@ import (
 	"weedd/volume"
 )
 
-// OnHello decides how to respond to a primary's Hello. It returns either an Adopt
-// to carry out, after which Adopted is to be called, or a Refusal to send.
-func (c *Core) OnHello(m Message) (Adopt, *Message) {
-	refuse := func(code Code, format string, args ...any) (Adopt, *Message) {
-		return Adopt{}, &Message{Kind: KindRefusal, Stream: m.Stream, Code: code, Reason: fmt.Sprintf(format, args...), Entry: c.entry, End: c.end}
+// OnHello decides how to respond to a primary's Hello. It returns either an Attach
+// to carry out, after which Attached is to be called, or a Refusal to send.
+func (c *Core) OnHello(m Message) (Attach, *Message) {
+	refuse := func(code Code, format string, args ...any) (Attach, *Message) {
+		return Attach{}, &Message{Kind: KindRefusal, Stream: m.Stream, Code: code, Reason: fmt.Sprintf(format, args...), Entry: c.entry, End: c.end}
 	}
 	if m.To != c.self || m.Entry.Volume != c.id {
 		return refuse(CodeWrongCopy, "this is copy %s of volume %d on node %s", c.self.Copy, c.id, c.self.Node)
@@ -33,19 +33,19 @@ func (c *Core) OnHello(m Message) (Adopt, *Message) {
 	}
 }
 
-type refuseFunc func(code Code, format string, args ...any) (Adopt, *Message)
+type refuseFunc func(code Code, format string, args ...any) (Attach, *Message)
 
 // planAttach compares this follower's log with that of the primary that sent the Hello m (rule
 // R11). It returns the plan to attach, which truncates the log to the prefix that both have. It
 // refuses instead if that would remove bytes that are or may be committed, or if this copy
 // counts as in sync and lacks committed bytes.
-func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Adopt, *Message) {
-	diverged := func(why string) (Adopt, *Message) {
+func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Attach, *Message) {
+	diverged := func(why string) (Attach, *Message) {
 		c.diverged = fmt.Errorf("volume %d: copy %s cannot follow node %s in epoch %d: %s", c.id, c.self.Copy, m.From.Node, m.Entry.Epoch, why)
 		return refuse(CodeDiverged, "%v", c.diverged)
 	}
 	epoch, commonEnd, ok := commonPrefix(c.epochs, c.end, m.Epochs, m.End)
-	commonEnd = max(commonEnd, Origin)
+	commonEnd = max(commonEnd, FirstRecordOffset)
 	more := c.mustNotTruncate(m, inSync, commonEnd)
 	c.contests = more && commonEnd < c.committed
 	switch {
@@ -56,8 +56,8 @@ func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Adopt, *Me
 	case more:
 		_, refusal := refuse(CodeMore, "the logs match up to offset %d; it has %d bytes, of which %d are committed", commonEnd, c.end, c.committed)
 		refusal.Common, refusal.Committed = commonEnd, c.committed
-		return Adopt{}, refusal
-	case !ok && c.end > Origin:
+		return Attach{}, refusal
+	case !ok && c.end > FirstRecordOffset:
 		return diverged("no epoch in common")
 	}
 	if commonEnd < c.committed {
@@ -74,13 +74,13 @@ func (c *Core) planAttach(m Message, inSync bool, refuse refuseFunc) (Adopt, *Me
 	c.end, c.durable = commonEnd, min(c.durable, commonEnd)
 	c.trustsNewEpochs, c.announcedEnd, c.handOvers = true, m.End, 0
 	c.attaching = &pendingAttach{stream: m.Stream, epoch: m.Entry.Epoch, epochs: m.Epochs}
-	return Adopt{Stream: m.Stream, Cut: truncateTo, Epochs: m.Epochs}, nil
+	return Attach{Stream: m.Stream, TruncateTo: truncateTo, Epochs: m.Epochs}, nil
 }
 
-// Adopted reports that the Adopt of stream was carried out durably, and that
+// Attached reports that the Attach of stream was carried out durably, and that
 // the copy now ends at end. It follows the stream from there, unless it has
 // learned of a newer epoch meanwhile.
-func (c *Core) Adopted(streamID uint64, end int64) {
+func (c *Core) Attached(streamID uint64, end int64) {
 	p := c.attaching
 	if p == nil || p.stream != streamID {
 		return
@@ -98,7 +98,7 @@ func (c *Core) Adopted(streamID uint64, end int64) {
 	c.reconcile()
 }
 
-// NotAttached reports that there was no space to carry out the Adopt of stream.
+// NotAttached reports that there was no space to carry out the Attach of stream.
 // The log may or may not have been truncated: it ends at end, and is durable up to
 // durable. Its list of epochs is unchanged.
 func (c *Core) NotAttached(streamID uint64, end, durable int64) {
@@ -111,7 +111,7 @@ func (c *Core) NotAttached(streamID uint64, end, durable int64) {
 }
 
 // OnBatch decides whether to accept a batch. If it returns nil, the caller
-// appends the bytes, if there are any, and then calls Followed, whatever else
+// appends the bytes, if there are any, and then calls BatchesAppended, whatever else
 // happens meanwhile. Several batches may be accepted before that call. After an
 // error the stream is of no more use.
 func (c *Core) OnBatch(m Message) error {
@@ -134,9 +134,9 @@ func (c *Core) OnBatch(m Message) error {
 	return nil
 }
 
-// Followed reports the state of the log after batches: where it ends, how much
+// BatchesAppended reports the state of the log after batches: where it ends, how much
 // of it is durable, and how much the primary says is committed.
-func (c *Core) Followed(end, durable, committed int64) {
+func (c *Core) BatchesAppended(end, durable, committed int64) {
 	c.acceptedEnd = 0
 	if c.failed != nil {
 		return
@@ -149,16 +149,16 @@ func (c *Core) Followed(end, durable, committed int64) {
 	c.reconcile()
 }
 
-// Told reports how much the primary has committed, when this was learned
+// LearnCommitted reports how much the primary has committed, when this was learned
 // outside the stream.
-func (c *Core) Told(committed int64) {
+func (c *Core) LearnCommitted(committed int64) {
 	if c.followed.id != 0 {
 		c.commitUpTo(min(committed, c.durable))
 	}
 }
 
 // Unfollowed reports that the link of stream ended. A plan to attach that is under way must
-// still be completed, with Adopted, NotAttached or Fail.
+// still be completed, with Attached, NotAttached or Fail.
 func (c *Core) Unfollowed(streamID uint64) {
 	if c.followed.id == streamID {
 		c.followed = stream{}

@@ -12,20 +12,20 @@ import (
 func TestACopyThatIsToReplaceThePrimaryCounts(t *testing.T) {
 	t.Parallel()
 	next := volume.Holder{Node: copyA.Node, Copy: 9}
-	c := NewCore(copyA, 7, CoreState{End: Origin, Durable: Origin})
+	c := NewCore(copyA, 7, CoreState{End: FirstRecordOffset, Durable: FirstRecordOffset})
 	c.Learn(volume.Entry{Volume: 7, State: volume.StateOpen, Epoch: 1, Version: 1, Primary: copyA.Node,
 		InSync: []volume.Holder{copyA}, Joining: []volume.Holder{next}, Leaving: []volume.Holder{copyA}})
 	c.Entered(1)
-	c.attachTo(next, 1, Origin)
-	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
+	c.attachTo(next, 1, FirstRecordOffset)
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.RequestKind{volume.RequestAdd}) {
 		t.Fatalf("asked %v", got)
 	}
 	c.Appended(100)
 	c.Synced(100)
-	if c.Committed() > Origin {
+	if c.Committed() > FirstRecordOffset {
 		t.Errorf("committed %d without the copy that may have replaced this one", c.Committed())
 	}
-	c.Acked(next, Message{Stream: 1, Durable: 100})
+	c.OnAck(next, Message{Stream: 1, Durable: 100})
 	if c.Committed() != 100 {
 		t.Errorf("committed %d, though both copies have 100", c.Committed())
 	}

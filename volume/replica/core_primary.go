@@ -50,10 +50,10 @@ func (c *Core) currentPeer(h volume.Holder, stream uint64) *peerState {
 	return p
 }
 
-// Welcomed handles a Welcome. sameChecksum tells whether this copy's own bytes
+// OnWelcome handles a Welcome. sameChecksum tells whether this copy's own bytes
 // before m.End have the checksum that the peer sent. If not, one of the two
 // copies is damaged, and the peer is to be replaced.
-func (c *Core) Welcomed(from volume.Holder, m Message, sameChecksum bool) {
+func (c *Core) OnWelcome(from volume.Holder, m Message, sameChecksum bool) {
 	p := c.currentPeer(from, m.Stream)
 	switch {
 	case p == nil:
@@ -75,10 +75,10 @@ func (c *Core) Welcomed(from volume.Holder, m Message, sameChecksum bool) {
 	c.reconcile()
 }
 
-// Refused handles a follower's refusal of a Hello. It detaches the peer, and records whether
+// OnRefusal handles a follower's refusal of a Hello. It detaches the peer, and records whether
 // that is unfit or has more than this copy. This copy fails if the refusal shows that it has
 // lost its own tail.
-func (c *Core) Refused(from volume.Holder, m Message) {
+func (c *Core) OnRefusal(from volume.Holder, m Message) {
 	c.Learn(m.Entry)
 	p := c.currentPeer(from, m.Stream)
 	if p == nil {
@@ -113,8 +113,8 @@ func (c *Core) NextSeq() uint64 {
 // sent a batch with that number or a higher one, empty if need be.
 func (c *Core) BarrierSeq() uint64 { return c.barrierSeq }
 
-// Acked handles an acknowledgement.
-func (c *Core) Acked(from volume.Holder, m Message) {
+// OnAck handles an acknowledgement.
+func (c *Core) OnAck(from volume.Holder, m Message) {
 	p := c.currentPeer(from, m.Stream)
 	if p == nil || !p.attached || m.Durable > c.end || m.Seq > c.seq {
 		return
@@ -123,11 +123,11 @@ func (c *Core) Acked(from volume.Holder, m Message) {
 	c.reconcile()
 }
 
-// Leaving handles a copy's notice that it is about to be stopped. From then on,
+// OnLeaving handles a copy's notice that it is about to be stopped. From then on,
 // the first write that would wait for the copy has it removed from those in sync,
 // while it still responds. If nobody writes to the volume, the copy stays in sync
 // (rule R9).
-func (c *Core) Leaving(from volume.Holder, m Message) {
+func (c *Core) OnLeaving(from volume.Holder, m Message) {
 	if p := c.currentPeer(from, m.Stream); p != nil {
 		p.leaving = true
 		c.reconcile()
@@ -198,7 +198,7 @@ func (c *Core) advanceCommit() {
 	if c.hasMinCopies() {
 		c.commitUpTo(n)
 	}
-	acknowledged := max(c.committed, c.Base())
+	acknowledged := max(c.committed, c.EpochStartOffset())
 	for _, h := range c.entry.Joining {
 		p := c.peers[h]
 		if p != nil && p.attached && p.refused == "" && !p.adding && !p.leaving && p.durable >= acknowledged {
@@ -207,13 +207,13 @@ func (c *Core) advanceCommit() {
 	}
 }
 
-// Base returns where the newest epoch of this copy begins. On the copy that
+// EpochStartOffset returns where the newest epoch of this copy begins. On the copy that
 // leads in it, everything acknowledged in earlier epochs lies before that
 // offset. Until that much is committed, records that are pending here may
 // already have been acknowledged, so no response may contradict them (rule R12).
-func (c *Core) Base() int64 {
+func (c *Core) EpochStartOffset() int64 {
 	if len(c.epochs) == 0 {
-		return Origin
+		return FirstRecordOffset
 	}
 	return c.epochs[len(c.epochs)-1].Start
 }
@@ -254,31 +254,31 @@ func (c *Core) barrierAcked(seq uint64) bool {
 // neededRequests returns the requests that this primary should send to the leader now: to start
 // a new epoch, to hand over, to remove or add copies, or to accept compacted files. It returns
 // none on other copies.
-func (c *Core) neededRequests() []volume.Ask {
+func (c *Core) neededRequests() []volume.Request {
 	if !c.isPrimary() {
 		return nil
 	}
-	req := func(kind volume.AskKind, copies ...volume.Holder) volume.Ask {
-		return volume.Ask{Kind: kind, Volume: c.id, Epoch: c.entry.Epoch, From: c.self, Copies: copies}
+	req := func(kind volume.RequestKind, copies ...volume.Holder) volume.Request {
+		return volume.Request{Kind: kind, Volume: c.id, Epoch: c.entry.Epoch, From: c.self, Copies: copies}
 	}
 	if c.Failure() != nil && len(c.entry.InSync) > 1 {
-		a := req(volume.AskYield)
+		a := req(volume.RequestYield)
 		a.Failed = c.failed != nil // else it is outdated, which is no reason to end the writes while the others are down
-		return []volume.Ask{a}
+		return []volume.Request{a}
 	}
 	if !c.Leading() {
 		if c.Failure() != nil || c.entering.Epoch != 0 || c.entry.Epoch > newestEpoch(c.epochs) && (c.mayEnterEpoch() || c.leadRequested) {
 			return nil // it leads as soon as it has entered
 		}
-		return []volume.Ask{req(volume.AskLead)} // rule R10: an earlier run of the process led in this epoch
+		return []volume.Request{req(volume.RequestLead)} // rule R10: an earlier run of the process led in this epoch
 	}
 	if a, ok := c.claimRequest(); ok {
-		return []volume.Ask{a}
+		return []volume.Request{a}
 	}
-	var requests []volume.Ask
+	var requests []volume.Request
 	unfit, silent, replace := c.peersToRemove()
 	if len(unfit)+len(silent)+len(replace) > 0 {
-		a := req(volume.AskRemove, silent...)
+		a := req(volume.RequestRemove, silent...)
 		if len(unfit) > 0 {
 			a.Copies, a.Unfit = unfit, true
 		}
@@ -287,18 +287,18 @@ func (c *Core) neededRequests() []volume.Ask {
 	}
 	add, renew := c.peersToAdd()
 	if len(add) > 0 {
-		requests = append(requests, req(volume.AskAdd, add...))
+		requests = append(requests, req(volume.RequestAdd, add...))
 	}
 	switch a := c.attempt; {
 	case renew, a != nil && a.step == stepRequested && a.needsNewEpoch:
-		requests = append(requests, req(volume.AskLead))
+		requests = append(requests, req(volume.RequestLead))
 	case a != nil && a.step == stepRequested:
-		q := req(volume.AskCompact, a.others...)
+		q := req(volume.RequestCompact, a.others...)
 		q.Generation = a.compaction.Generation
 		requests = append(requests, q)
 	}
 	if c.wantsHandOver && len(c.entry.InSync) > 1 {
-		requests = append(requests, req(volume.AskYield))
+		requests = append(requests, req(volume.RequestYield))
 	}
 	return requests
 }
@@ -360,7 +360,7 @@ func compareHolders(a, b volume.Holder) int {
 	return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Copy, b.Copy))
 }
 
-func sameRequest(a, b volume.Ask) bool {
+func sameRequest(a, b volume.Request) bool {
 	return a.Kind == b.Kind && a.Epoch == b.Epoch && slices.Equal(a.Copies, b.Copies) && a.Failed == b.Failed &&
-		a.Heir == b.Heir && a.Proven == b.Proven && a.Unfit == b.Unfit && slices.Equal(a.Replace, b.Replace)
+		a.Successor == b.Successor && a.Proven == b.Proven && a.Unfit == b.Unfit && slices.Equal(a.Replace, b.Replace)
 }

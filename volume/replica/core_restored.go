@@ -46,7 +46,7 @@ func (c *Core) recordClaim(from volume.Holder, p *peerState, m Message) {
 	// lack anything before this epoch, whether or not this copy knows that it is committed.
 	inSync, acknowledged := slices.Contains(c.entry.InSync, from), c.committed
 	if !inSync {
-		acknowledged = max(acknowledged, c.Base())
+		acknowledged = max(acknowledged, c.EpochStartOffset())
 	}
 	switch p.claimedEnd = m.End; {
 	case m.Committed <= m.Common:
@@ -85,35 +85,35 @@ func (c *Core) highestClaim() (highest claim) {
 // claimRequest returns the request to the leader that resolves the strongest claim of a peer
 // with more data, and false if there is none. Nothing else is requested meanwhile: above all,
 // that copy is not removed for being silent.
-func (c *Core) claimRequest() (volume.Ask, bool) {
+func (c *Core) claimRequest() (volume.Request, bool) {
 	h, p := c.strongestClaimant()
 	if p == nil {
-		return volume.Ask{}, false
+		return volume.Request{}, false
 	}
-	a := volume.Ask{Volume: c.id, Epoch: c.entry.Epoch, From: c.self}
+	a := volume.Request{Volume: c.id, Epoch: c.entry.Epoch, From: c.self}
 	switch inSync, named := c.entry.Names(h); {
 	case !named:
-		a.Kind = volume.AskLead // only a new epoch ends the wait for it (rule R9)
+		a.Kind = volume.RequestLead // only a new epoch ends the wait for it (rule R9)
 	case p.claim == claimForked:
-		a.Kind, a.Copies = volume.AskFork, []volume.Holder{h}
+		a.Kind, a.Copies = volume.RequestFork, []volume.Holder{h}
 	case inSync:
-		a.Kind, a.Heir, a.Proven = volume.AskYield, h, p.claim == claimProven
+		a.Kind, a.Successor, a.Proven = volume.RequestYield, h, p.claim == claimProven
 	default: // only a copy in sync may lead (rule R7); it repeats its claim in the next epoch
-		a.Kind, a.Copies = volume.AskAdd, []volume.Holder{h}
+		a.Kind, a.Copies = volume.RequestAdd, []volume.Holder{h}
 	}
 	return a, true
 }
 
-// Outdone reports whether this copy leads, and another one has shown that it has more. Until
+// PeerHasMore reports whether this copy leads, and another one has shown that it has more. Until
 // the masters have decided, this copy serves neither writes nor reads.
-func (c *Core) Outdone() bool { return c.Leading() && c.highestClaim() != noClaim }
+func (c *Core) PeerHasMore() bool { return c.Leading() && c.highestClaim() != noClaim }
 
 func (c *Core) errPeerHasMore() error {
 	return fmt.Errorf("%w: volume %d: another copy has data that the primary lacks; see weedd status", volume.ErrUnavailable, c.id)
 }
 
 // mayLackFiles reports whether files that this primary does not have may exist all the same.
-func (c *Core) mayLackFiles() bool { return c.entry.Fork != nil || c.Outdone() }
+func (c *Core) mayLackFiles() bool { return c.entry.Fork != nil || c.PeerHasMore() }
 
 // Compared reports whether this run of the process has compared the copy with the others, and
 // found that it lacks nothing. Before that, it may have been restored from a snapshot.
@@ -138,9 +138,9 @@ func (c *Core) updateCompared() {
 // entry says.
 func (c *Core) LacksCommitted() bool { return c.behind || c.diverged != nil }
 
-// Granted reports that the leader granted this run's request to lead. Learn must have got the
+// LeadGranted reports that the leader granted this run's request to lead. Learn must have got the
 // resulting entry before.
-func (c *Core) Granted() {
+func (c *Core) LeadGranted() {
 	c.trustsNewEpochs = true
 	c.reconcile()
 }
@@ -154,7 +154,7 @@ func (c *Core) mayEnterEpoch() bool {
 
 // LeadsMerge reports whether this copy is to take over the records of the copies that have forked.
 func (c *Core) LeadsMerge() bool {
-	return c.entry.Fork != nil && c.entry.Fork.Merge && c.Leading() && c.Failure() == nil && !c.Outdone()
+	return c.entry.Fork != nil && c.entry.Fork.Merge && c.Leading() && c.Failure() == nil && !c.PeerHasMore()
 }
 
 // commitForkedLog commits the whole log of a copy that has forked. It may not know that its last

@@ -56,7 +56,7 @@ func TestTwoCopiesFindTheirCommonEnd(t *testing.T) {
 // joining. It has bytes up to 100, and b has none of them yet.
 func leading(t *testing.T) *Core {
 	t.Helper()
-	c := NewCore(copyA, 7, CoreState{End: Origin, Durable: Origin})
+	c := NewCore(copyA, 7, CoreState{End: FirstRecordOffset, Durable: FirstRecordOffset})
 	c.Learn(volume.Entry{Volume: 7, State: volume.StateOpen, Epoch: 1, Version: 1, Primary: "a", Spec: volume.Spec{Placement: 1},
 		InSync: []volume.Holder{copyA, copyB}, Joining: []volume.Holder{copyC}})
 	c.Entered(1)
@@ -71,13 +71,13 @@ func leading(t *testing.T) *Core {
 
 func (c *Core) attachTo(h volume.Holder, stream uint64, end int64) {
 	c.Hello(h, stream)
-	c.Welcomed(h, Message{Kind: KindWelcome, Stream: stream, End: end}, true)
+	c.OnWelcome(h, Message{Kind: KindWelcome, Stream: stream, End: end}, true)
 }
 
-func requestKinds(effects []Effect) (kinds []volume.AskKind) {
+func requestKinds(effects []Effect) (kinds []volume.RequestKind) {
 	for _, e := range effects {
-		if a, ok := e.(AskLeader); ok {
-			kinds = append(kinds, a.Ask.Kind)
+		if a, ok := e.(SendRequest); ok {
+			kinds = append(kinds, a.Request.Kind)
 		}
 	}
 	return kinds
@@ -91,7 +91,7 @@ func TestACopyThatLostWhatItAcknowledgedLeavesTheSet(t *testing.T) {
 		t.Fatalf("committed %d", c.Committed())
 	}
 	c.attachTo(copyB, 2, 50)
-	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskRemove}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.RequestKind{volume.RequestRemove}) {
 		t.Errorf("asked %v", got)
 	}
 }
@@ -101,11 +101,11 @@ func TestAJoiningCopyThatLostWhatItHadWhenAskedForIsSettledByANewEpoch(t *testin
 	c := leading(t)
 	c.attachTo(copyB, 1, 100)
 	c.attachTo(copyC, 2, 100)
-	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.RequestKind{volume.RequestAdd}) {
 		t.Fatalf("asked %v", got)
 	}
 	c.attachTo(copyC, 3, 8)
-	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskLead}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.RequestKind{volume.RequestLead}) {
 		t.Errorf("asked %v", got)
 	}
 }
@@ -120,20 +120,20 @@ func TestACopyAskedForThatJoinsNoLongerStillCounts(t *testing.T) {
 	c.Learn(e)
 	c.Appended(200)
 	c.Synced(200)
-	c.Acked(copyB, Message{Stream: 1, Durable: 200})
+	c.OnAck(copyB, Message{Stream: 1, Durable: 200})
 	if c.Committed() != 100 {
 		t.Errorf("committed %d without the copy that may have been added", c.Committed())
 	}
-	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd, volume.AskLead}) {
+	if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.RequestKind{volume.RequestAdd, volume.RequestLead}) {
 		t.Errorf("asked %v; only a new epoch ends the wait", got)
 	}
 }
 
 // lastRemove returns the last question of its kind.
-func lastRemove(effects []Effect) (a volume.Ask) {
+func lastRemove(effects []Effect) (a volume.Request) {
 	for _, e := range effects {
-		if q, ok := e.(AskLeader); ok && q.Ask.Kind == volume.AskRemove {
-			a = q.Ask
+		if q, ok := e.(SendRequest); ok && q.Request.Kind == volume.RequestRemove {
+			a = q.Request
 		}
 	}
 	return a
@@ -141,9 +141,9 @@ func lastRemove(effects []Effect) (a volume.Ask) {
 
 func TestCopiesThatDifferAreNamedToBeReplaced(t *testing.T) {
 	t.Parallel()
-	differs := func(c *Core, h volume.Holder, stream uint64) volume.Ask {
+	differs := func(c *Core, h volume.Holder, stream uint64) volume.Request {
 		c.Hello(h, stream)
-		c.Welcomed(h, Message{Kind: KindWelcome, Stream: stream, End: 50}, false)
+		c.OnWelcome(h, Message{Kind: KindWelcome, Stream: stream, End: 50}, false)
 		return lastRemove(c.Effects())
 	}
 	c := leading(t)
@@ -163,7 +163,7 @@ func TestCopiesThatDifferAreNamedToBeReplaced(t *testing.T) {
 	}
 	c = leading(t)
 	c.Hello(copyC, 1)
-	c.Refused(copyC, Message{Kind: KindRefusal, Stream: 1, Code: CodeWrongCopy})
+	c.OnRefusal(copyC, Message{Kind: KindRefusal, Stream: 1, Code: CodeWrongCopy})
 	if a := lastRemove(c.Effects()); len(a.Replace) > 0 {
 		t.Errorf("one that is about to be made: %+v", a)
 	}
@@ -176,11 +176,11 @@ func TestAFollowerPublishesNothingBeforeItsPrimaryHasCompared(t *testing.T) {
 	if refusal != nil {
 		t.Fatalf("%+v", refusal)
 	}
-	c.Adopted(plan.Stream, 100)
+	c.Attached(plan.Stream, 100)
 	if c.Committed() != 8 {
 		t.Errorf("committed %d by attaching", c.Committed())
 	}
-	c.Followed(100, 100, 90)
+	c.BatchesAppended(100, 100, 90)
 	if c.Committed() != 90 {
 		t.Errorf("committed %d by the first batch", c.Committed())
 	}
@@ -190,12 +190,12 @@ func TestAPrimaryThatLostItsTailFails(t *testing.T) {
 	t.Parallel()
 	c := leading(t)
 	c.Hello(copyB, 1)
-	c.Refused(copyB, Message{Kind: KindRefusal, Stream: 1, Code: CodeAhead, End: 100})
+	c.OnRefusal(copyB, Message{Kind: KindRefusal, Stream: 1, Code: CodeAhead, End: 100})
 	if c.Failure() != nil {
 		t.Fatal("a late Hello is no reason")
 	}
 	c.Hello(copyB, 2)
-	c.Refused(copyB, Message{Kind: KindRefusal, Stream: 2, Code: CodeAhead, End: 101})
+	c.OnRefusal(copyB, Message{Kind: KindRefusal, Stream: 2, Code: CodeAhead, End: 101})
 	if c.Failure() == nil || c.Writable() == nil {
 		t.Error("it goes on")
 	}
@@ -240,8 +240,8 @@ func TestAFollowerRefuses(t *testing.T) {
 	}
 	c := follower(100, 8)
 	plan, refusal := c.OnHello(hello(2, 60, 60, 8))
-	if refusal != nil || plan.Cut != 60 {
-		t.Fatalf("cut to %d, %+v; want 60", plan.Cut, refusal)
+	if refusal != nil || plan.TruncateTo != 60 {
+		t.Fatalf("cut to %d, %+v; want 60", plan.TruncateTo, refusal)
 	}
 	if _, refusal := c.OnHello(hello(2, 60, 60, 8)); refusal == nil || refusal.Code != CodeBusy {
 		t.Errorf("a Hello while it cuts: %+v", refusal)
@@ -256,7 +256,7 @@ func TestAnEpochIsEnteredOnlyWhenTheLogIsAtRest(t *testing.T) {
 	if _, refusal := c.OnHello(m); refusal != nil {
 		t.Fatal(refusal)
 	}
-	c.Adopted(9, 100)
+	c.Attached(9, 100)
 	if err := c.OnBatch(Message{Stream: 9, Offset: 100, Bytes: make([]byte, 50)}); err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +267,7 @@ func TestAnEpochIsEnteredOnlyWhenTheLogIsAtRest(t *testing.T) {
 	if got := c.Effects(); !reflect.DeepEqual(got, []Effect{Unfollow{9}}) {
 		t.Fatalf("effects %v while a batch is being appended", got)
 	}
-	c.Followed(150, 150, 8)
+	c.BatchesAppended(150, 150, 8)
 	if got := c.Effects(); !reflect.DeepEqual(got, []Effect{EnterEpoch{Epoch: 2, Start: 150}}) {
 		t.Fatalf("effects %v", got)
 	}
@@ -339,16 +339,16 @@ func TestACopyThatLeavesIsNotWaitedFor(t *testing.T) {
 	c.attachTo(copyB, 1, 100)
 	c.attachTo(copyC, 2, 100)
 	c.Effects()
-	c.Leaving(copyB, Message{Kind: KindLeaving, Stream: 9})
+	c.OnLeaving(copyB, Message{Kind: KindLeaving, Stream: 9})
 	c.Appended(200)
 	if got := requestKinds(c.Effects()); len(got) > 0 {
 		t.Errorf("a word by another stream: asked %v", got)
 	}
 	c.Synced(200)
-	c.Acked(copyB, Message{Stream: 1, Durable: 200})
-	c.Acked(copyC, Message{Stream: 2, Durable: 200})
+	c.OnAck(copyB, Message{Stream: 1, Durable: 200})
+	c.OnAck(copyC, Message{Stream: 2, Durable: 200})
 	c.Effects()
-	c.Leaving(copyB, Message{Kind: KindLeaving, Stream: 1})
+	c.OnLeaving(copyB, Message{Kind: KindLeaving, Stream: 1})
 	if got := requestKinds(c.Effects()); len(got) > 0 {
 		t.Errorf("nothing waits (rule R9), and yet it asked %v", got)
 	}
@@ -356,8 +356,8 @@ func TestACopyThatLeavesIsNotWaitedFor(t *testing.T) {
 	if got := lastRemove(c.Effects()).Copies; !reflect.DeepEqual(got, []volume.Holder{copyB}) {
 		t.Errorf("asked to remove %v", got)
 	}
-	c.Acked(copyB, Message{Stream: 1, Durable: 300})
-	c.Acked(copyC, Message{Stream: 2, Durable: 300})
+	c.OnAck(copyB, Message{Stream: 1, Durable: 300})
+	c.OnAck(copyC, Message{Stream: 2, Durable: 300})
 	c.Synced(300)
 	if c.Committed() != 300 {
 		t.Errorf("committed %d: until it is out it counts, and answers", c.Committed())
@@ -369,18 +369,18 @@ func TestACopyThatLeavesIsNotAdded(t *testing.T) {
 	for name, back := range map[string]func(c *Core){
 		"by another stream": func(c *Core) { c.attachTo(copyC, 3, 100) },
 		"by the same one, whose hello was repeated": func(c *Core) {
-			c.Welcomed(copyC, Message{Kind: KindWelcome, Stream: 2, End: 100}, true)
+			c.OnWelcome(copyC, Message{Kind: KindWelcome, Stream: 2, End: 100}, true)
 		},
 	} {
 		c := leading(t)
 		c.attachTo(copyB, 1, 100)
 		c.Hello(copyC, 2)
-		c.Welcomed(copyC, Message{Kind: KindWelcome, Stream: 2, End: 100, Leaving: true}, true)
+		c.OnWelcome(copyC, Message{Kind: KindWelcome, Stream: 2, End: 100, Leaving: true}, true)
 		if got := requestKinds(c.Effects()); len(got) > 0 {
 			t.Errorf("asked %v", got)
 		}
 		back(c) // it was restarted
-		if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.AskKind{volume.AskAdd}) {
+		if got := requestKinds(c.Effects()); !reflect.DeepEqual(got, []volume.RequestKind{volume.RequestAdd}) {
 			t.Errorf("met again %s: asked %v", name, got)
 		}
 	}

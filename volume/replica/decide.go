@@ -73,7 +73,7 @@ func (r *Replica) decideDelete(o *writeOp, f *deleteTarget, res *volume.Deleted,
 		res.Err = err
 	case row.Deleted():
 		res.Err = volume.ErrNotFound
-	case o.rule == volume.DeleteCoded:
+	case o.rule == volume.DeleteInPrefix:
 		if c := r.Entry().Coding; c == nil || row.Offset >= c.End {
 			res.Err = volume.ErrNotFound
 			return false

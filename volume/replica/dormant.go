@@ -30,7 +30,7 @@ func (r *Replica) demandLeadLocked() {
 func (r *Replica) endDormancyLocked() {
 	if r.dormant && !r.closed && !r.mayStayDormantLocked() {
 		r.dormant = false
-		r.core.Retry()
+		r.core.RetryRequests()
 	}
 }
 

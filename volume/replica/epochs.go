@@ -65,7 +65,7 @@ func newestEpoch(epochs []volume.EpochStart) volume.Epoch {
 func validEpochs(epochs []volume.EpochStart) bool {
 	var last volume.Epoch
 	for _, e := range epochs {
-		if e.Epoch <= last || e.Start < Origin || e.Start == math.MaxInt64 {
+		if e.Epoch <= last || e.Start < FirstRecordOffset || e.Start == math.MaxInt64 {
 			return false
 		}
 		last = e.Epoch

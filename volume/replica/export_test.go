@@ -23,8 +23,8 @@ func (r *Replica) DeleteOne(ctx context.Context, key volume.Key, cookie volume.C
 	return res[0].Size, res[0].Err
 }
 
-// Wrote tells a Pace what a write took.
-func (p *Pace) Wrote(took time.Duration) { p.observeWrite(took) }
+// Wrote tells a Throttle what a write took.
+func (p *Throttle) Wrote(took time.Duration) { p.observeWrite(took) }
 
 // Queue returns how many writes the writer has not started with.
 func (r *Replica) Queue() int {

@@ -136,7 +136,7 @@ func (r *Replica) handlePrimaryMessage(f *followerStream, m *Message, in <-chan 
 // about to be stopped.
 func (r *Replica) sendResponses(f *followerStream) error {
 	r.mu.Lock()
-	responses := r.core.Answers()
+	responses := r.core.PopResponses()
 	if stream, ok := r.core.Following(); ok && r.leaving {
 		responses = append(responses, Message{Kind: KindLeaving, Stream: stream})
 	}
@@ -204,7 +204,7 @@ func (r *Replica) attachToPrimary(f *followerStream, m *Message) (response *Mess
 		r.failLocked(fmt.Errorf("follow: %w", err))
 		return nil, err
 	}
-	r.core.Adopted(plan.Stream, end)
+	r.core.Attached(plan.Stream, end)
 	r.refusedForSpace = false
 	r.updateSyncStateLocked()
 	r.applyEffectsLocked()
@@ -237,7 +237,7 @@ func (r *Replica) handleBatches(f *followerStream, m *Message, in <-chan *Messag
 		r.refusedForSpace = true
 		r.updateSyncStateLocked()
 	}
-	r.core.Followed(r.opts.Log.End(), durable, last.Committed)
+	r.core.BatchesAppended(r.opts.Log.End(), durable, last.Committed)
 	stream, ok := r.core.Following()
 	r.applyEffectsLocked()
 	r.mu.Unlock()

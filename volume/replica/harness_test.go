@@ -40,11 +40,11 @@ type cluster struct {
 	mu    sync.Mutex
 	entry volume.Entry
 	nodes map[volume.NodeID]*node
-	asked []volume.AskKind
+	asked []volume.RequestKind
 
-	pace        replica.Pace  // shared by all copies
-	holdCompact chan struct{} // answers to AskCompact wait until it is closed
-	changed     chan struct{} // closed and replaced when entry changed
+	pace        replica.Throttle // shared by all copies
+	holdCompact chan struct{}    // answers to RequestCompact wait until it is closed
+	changed     chan struct{}    // closed and replaced when entry changed
 }
 
 type node struct {
@@ -70,7 +70,7 @@ type hooked struct {
 	syncs    atomic.Int64
 }
 
-func (l *hooked) Doubtful() bool { return l.doubtful.Load() }
+func (l *hooked) MayLackWrites() bool { return l.doubtful.Load() }
 
 func (l *hooked) AddEpoch(e volume.EpochStart) error {
 	l.doubtful.Store(false)
@@ -137,9 +137,9 @@ func (c *cluster) run(n *node) {
 
 func (c *cluster) runOver(n *node) {
 	n.Replica = replica.New(replica.Options{
-		Self: volume.Holder{Node: n.id, Copy: n.copy}, Volume: 1, Log: n.log, Logger: slog.New(slog.DiscardHandler), Now: time.Now, Pace: &c.pace,
-		Dial: func(ctx context.Context, to volume.NodeID) (replica.Link, error) { return c.dial(n, to) },
-		Ask:  c.handleRequest,
+		Self: volume.Holder{Node: n.id, Copy: n.copy}, Volume: 1, Log: n.log, Logger: slog.New(slog.DiscardHandler), Now: time.Now, Throttle: &c.pace,
+		Dial:        func(ctx context.Context, to volume.NodeID) (replica.Link, error) { return c.dial(n, to) },
+		SendRequest: c.handleRequest,
 		Confirm: func(ctx context.Context, to volume.NodeID, _ volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {
 			p := c.at(to)
 			if p == nil || c.at(n.id) == nil {
@@ -290,7 +290,7 @@ func (p *pipe) Recv() (*replica.Message, error) {
 func (p *pipe) Close() { p.end() }
 
 // handleRequest answers as the leader does.
-func (c *cluster) handleRequest(_ context.Context, a volume.Ask) (volume.Entry, error) {
+func (c *cluster) handleRequest(_ context.Context, a volume.Request) (volume.Entry, error) {
 	c.mu.Lock()
 	c.asked = append(c.asked, a.Kind)
 	e := c.entry
@@ -303,20 +303,20 @@ func (c *cluster) handleRequest(_ context.Context, a volume.Ask) (volume.Entry, 
 		return slices.DeleteFunc(hs, func(h volume.Holder) bool { return slices.Contains(gone, h) })
 	}
 	switch a.Kind {
-	case volume.AskLead:
+	case volume.RequestLead:
 		if a.From.Node != e.Primary {
 			return e, volume.ErrNotPrimary
 		}
-	case volume.AskRemove:
+	case volume.RequestRemove:
 		e.InSync, e.Joining = without(e.InSync, a.Copies...), append(e.Joining, a.Copies...)
-	case volume.AskAdd:
+	case volume.RequestAdd:
 		e.InSync, e.Joining = append(e.InSync, a.Copies...), without(e.Joining, a.Copies...)
-	case volume.AskCompact:
+	case volume.RequestCompact:
 		e.Generation, e.Compacted = a.Generation, e.Epoch+1
 		if c.holdCompact != nil {
 			<-c.holdCompact
 		}
-	case volume.AskYield:
+	case volume.RequestYield:
 		i := slices.IndexFunc(e.InSync, func(h volume.Holder) bool { return h != a.From && c.at(h.Node) != nil })
 		if i < 0 {
 			return e, volume.ErrUnsatisfiable

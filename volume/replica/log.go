@@ -21,14 +21,14 @@ type Log interface {
 	Durable() int64
 	Committed() int64
 	Append(records []byte) error
-	// Room returns nil if n bytes of records other than deletions may be
+	// CheckSpace returns nil if n bytes of records other than deletions may be
 	// appended, and volume.ErrNoSpace otherwise.
-	Room(n int64) error
+	CheckSpace(n int64) error
 	Sync() (durable int64, err error)
 	Publish(committed int64)
-	// KeepTail saves the records from an offset on for a while, if it can.
-	KeepTail(from int64)
-	Cut(end int64) error
+	// SaveTail saves the records from an offset on for a while, if it can.
+	SaveTail(from int64)
+	Truncate(end int64) error
 	Epochs() []volume.EpochStart
 	SetEpochs([]volume.EpochStart) error
 	AddEpoch(volume.EpochStart) error
@@ -50,14 +50,14 @@ type Log interface {
 	// everything else. The others run one at a time, when the core asks for
 	// them.
 	Compact(ctx context.Context, c volume.Compaction, repair func(offset, length int64) ([]byte, error)) error
-	Compacted() int64
+	CompactionProgress() int64
 	FinishCompaction(end int64) (length int64, sum uint32, err error)
 	Prepared() (c volume.Compaction, length int64, sum uint32, ok bool)
 	Switch(volume.EpochStart) error
 	DropCompaction() error
-	// Doubtful reports whether acknowledged writes may be missing. Such a copy
+	// MayLackWrites reports whether acknowledged writes may be missing. Such a copy
 	// becomes the primary only if no other can.
-	Doubtful() bool
+	MayLackWrites() bool
 }
 
 // Recover returns the Core of a copy whose log is open.
@@ -84,11 +84,11 @@ func (e EnterEpoch) Apply(l Log) (durable int64, err error) {
 // Apply carries out a on the log, and returns where it ends then and the checksum
 // up to there. If there was no space, the log may have been truncated, but nothing else
 // has changed.
-func (a Adopt) Apply(l Log) (sum uint32, end int64, err error) {
-	if a.Cut >= 0 && a.Cut < l.End() {
-		l.KeepTail(a.Cut)
-		if err := l.Cut(a.Cut); err != nil {
-			return 0, 0, fmt.Errorf("truncate to %d: %w", a.Cut, err)
+func (a Attach) Apply(l Log) (sum uint32, end int64, err error) {
+	if a.TruncateTo >= 0 && a.TruncateTo < l.End() {
+		l.SaveTail(a.TruncateTo)
+		if err := l.Truncate(a.TruncateTo); err != nil {
+			return 0, 0, fmt.Errorf("truncate to %d: %w", a.TruncateTo, err)
 		}
 	}
 	if end, err = l.Sync(); err != nil {
@@ -119,9 +119,9 @@ type Options struct {
 	Log    Log
 	// Dial opens a stream to the copy of the same volume on node.
 	Dial func(ctx context.Context, node volume.NodeID) (Link, error)
-	// Ask sends a request to the leader and returns the entry now in effect,
+	// SendRequest sends a request to the leader and returns the entry now in effect,
 	// also together with volume.ErrStale.
-	Ask func(ctx context.Context, ask volume.Ask) (volume.Entry, error)
+	SendRequest func(ctx context.Context, ask volume.Request) (volume.Entry, error)
 	// Confirm asks the primary on node for the committed length of epoch; from
 	// is the copy that asks.
 	Confirm func(ctx context.Context, node volume.NodeID, id volume.ID, epoch volume.Epoch, from volume.Holder) (committed int64, err error)
@@ -136,17 +136,17 @@ type Options struct {
 	Compacted func(err error)
 	// Changed is called when Report has something new. It must not block.
 	Changed func()
-	// Hangs reports whether the disk is known to hang. It must not block, and may be nil.
-	Hangs func() bool
+	// DiskHangs reports whether the disk is known to hang. It must not block, and may be nil.
+	DiskHangs func() bool
 	// SlowSync is how long an fsync may take before the primary asks to be
 	// replaced; 0 means 2 s.
 	SlowSync time.Duration
-	// Pace limits what is sent to copies that catch up. The copies of one node share
+	// Throttle limits what is sent to copies that catch up. The copies of one node share
 	// it; nil is no limit.
-	Pace   *Pace
-	Tracer *trace.Tracer // shows what takes long; nil for none
-	Logger *slog.Logger
-	Now    func() time.Time
+	Throttle *Throttle
+	Tracer   *trace.Tracer // shows what takes long; nil for none
+	Logger   *slog.Logger
+	Now      func() time.Time
 }
 
 // Timing of the links. Dead copies are detected by their streams, so these

@@ -24,7 +24,7 @@ func (r *Replica) Merge(ctx context.Context, records []*needle.Needle) error {
 	}
 	ctx, cancel := progress.Limit(ctx, mergeTimeout)
 	defer cancel()
-	defer progress.Watch(ctx, r.Advanced)()
+	defer progress.Watch(ctx, r.LastProgress)()
 	select {
 	case res := <-o.done:
 		return res.err

@@ -37,7 +37,7 @@ type peer struct {
 	lastMessageAt  atomic.Int64 // unix ns of the last message from it
 	unackedSince   time.Time    // when the oldest unacknowledged message was sent; zero if there is none
 	deliveredAt    time.Time    // when the link was last seen opening, or delivering what was sent
-	progressedAt   time.Time    // when it last acknowledged something, or its disk was seen working; see Watched
+	progressedAt   time.Time    // when it last acknowledged something, or its disk was seen working; see ProgressLink
 }
 
 // attachPeerLocked makes sure that a goroutine serves the peer, and that it says
@@ -203,7 +203,7 @@ func (r *Replica) sendLoop(ctx, linked context.Context, p *peer, link Link, rece
 	idle := time.NewTimer(time.Hour)
 	defer idle.Stop()
 	for {
-		r.opts.Pace.Wait(linked, r.throttledBytes(p))
+		r.opts.Throttle.Wait(linked, r.throttledBytes(p))
 		m, commitUnsent, err := r.nextMessage(p)
 		if err != nil {
 			return err
@@ -282,7 +282,7 @@ func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error
 		r.mu.Unlock()
 		return nil, false, nil
 	}
-	if c, ok := r.core.Control(p.holder); ok {
+	if c, ok := r.core.NextCompactionMessage(p.holder); ok {
 		r.mu.Unlock()
 		return &c, false, nil
 	}
@@ -337,7 +337,7 @@ func (r *Replica) receiveLoop(p *peer, link Link) error {
 			r.handleWelcome(p, m)
 		case KindRefusal:
 			r.mu.Lock()
-			r.core.Refused(p.holder, *m)
+			r.core.OnRefusal(p.holder, *m)
 			r.applyEffectsLocked()
 			r.mu.Unlock()
 			return fmt.Errorf("refused: %s: %s", m.Code, m.Reason)
@@ -353,17 +353,17 @@ func (r *Replica) receiveLoop(p *peer, link Link) error {
 					p.unackedSince = now // the next one is being worked on
 				}
 			}
-			r.core.Acked(p.holder, *m)
+			r.core.OnAck(p.holder, *m)
 			r.applyEffectsLocked()
 			r.mu.Unlock()
 		case KindLeaving:
 			r.mu.Lock()
-			r.core.Leaving(p.holder, *m)
+			r.core.OnLeaving(p.holder, *m)
 			r.applyEffectsLocked()
 			r.mu.Unlock()
 		case KindBuilt, KindReady, KindCompactionFailed:
 			r.mu.Lock()
-			r.core.Answered(p.holder, *m)
+			r.core.OnCompactionResponse(p.holder, *m)
 			r.applyEffectsLocked()
 			r.mu.Unlock()
 		default:
@@ -397,7 +397,7 @@ func (r *Replica) handleWelcome(p *peer, m *Message) {
 	if !same {
 		r.opts.Logger.Warn("a copy differs and will be rebuilt", "volume", r.opts.Volume, "peer", p.holder.Node, "upto", m.End)
 	}
-	r.core.Welcomed(p.holder, *m, same)
+	r.core.OnWelcome(p.holder, *m, same)
 	if same {
 		p.attached, p.nextOffset, p.durable, p.sentCommitted = true, m.End, m.End, 0
 		p.backlogEnd = r.core.end

@@ -7,20 +7,20 @@ import (
 	"weedd/volume/progress"
 )
 
-// Watched is a Link that can find out why the other copy does not respond. Without it, only
+// ProgressLink is a Link that can find out why the other copy does not respond. Without it, only
 // responses count as progress.
-type Watched interface {
+type ProgressLink interface {
 	// Progress returns when the messages sent were last known to be still arriving, and what
 	// Advanced last returned for the other copy. It must not block. It keeps finding out for as
 	// long as it is called.
 	Progress() (arriving, advanced time.Time)
 }
 
-// Advanced returns when the requests that wait at this copy last made progress: a write was
+// LastProgress returns when the requests that wait at this copy last made progress: a write was
 // committed, or the disk and all required followers have advanced. It is the zero time if they
 // never did, or if the disk hangs.
-func (r *Replica) Advanced() time.Time {
-	if r.opts.Hangs != nil && r.opts.Hangs() {
+func (r *Replica) LastProgress() time.Time {
+	if r.opts.DiskHangs != nil && r.opts.DiskHangs() {
 		return time.Time{}
 	}
 	now := time.Now()
@@ -60,7 +60,7 @@ func (p *peer) lastProgressLocked() time.Time {
 // pollProgressLocked has the link find out why p does not respond, once that has lasted for a
 // while.
 func (p *peer) pollProgressLocked(now time.Time) {
-	if link, ok := p.link.(Watched); ok && !p.unackedSince.IsZero() && now.Sub(p.unackedSince) > pollProgressAfter {
+	if link, ok := p.link.(ProgressLink); ok && !p.unackedSince.IsZero() && now.Sub(p.unackedSince) > pollProgressAfter {
 		arriving, advanced := link.Progress()
 		p.deliveredAt, p.progressedAt = progress.Latest(p.deliveredAt, arriving), progress.Latest(p.progressedAt, advanced)
 	}

@@ -60,7 +60,7 @@ func (r *Replica) mayBeStale(key volume.Key) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.core.Leading() || r.core.Committed() < r.core.Base()
+	return !r.core.Leading() || r.core.Committed() < r.core.EpochStartOffset()
 }
 
 // CatchUp makes everything visible on this copy that was acknowledged before the call. A
@@ -94,7 +94,7 @@ func (r *Replica) CatchUp(ctx context.Context) error {
 	if _, ok := r.core.Following(); !ok || r.core.Epoch() != epoch {
 		return fmt.Errorf("%w: this copy lost its connection to the primary", volume.ErrUnavailable)
 	}
-	r.core.Told(committed)
+	r.core.LearnCommitted(committed)
 	r.applyEffectsLocked()
 	if r.core.Committed() < committed {
 		return fmt.Errorf("%w: this copy is behind the primary", volume.ErrUnavailable)
@@ -143,10 +143,10 @@ func (r *Replica) Confirm(ctx context.Context, epoch volume.Epoch, from volume.H
 		r.mu.Unlock()
 		return 0, fmt.Errorf("%w: copy %s is not in sync", volume.ErrUnavailable, from.Copy)
 	}
-	c := r.awaitBarrierLocked(r.core.Base(), time.Now(), func(err error) { response <- err })
+	c := r.awaitBarrierLocked(r.core.EpochStartOffset(), time.Now(), func(err error) { response <- err })
 	r.mu.Unlock()
 	if c != nil {
-		defer progress.Watch(ctx, r.Advanced)()
+		defer progress.Watch(ctx, r.LastProgress)()
 	}
 	select {
 	case err := <-response:

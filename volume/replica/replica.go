@@ -44,7 +44,7 @@ type Replica struct {
 	// writes take.
 	readsAreCurrent atomic.Bool // set under mu
 
-	peerHasMore atomic.Bool // see Core.Outdone; set under mu
+	peerHasMore atomic.Bool // see Core.PeerHasMore; set under mu
 	compared    atomic.Bool // see Core.Compared; set under mu
 
 	syncState atomic.Int32                 // a SyncState; set under mu
@@ -86,14 +86,14 @@ type Replica struct {
 	queueClosed bool
 	writing     bool // a writer is running
 
-	quickWait lazy.Patience
+	quickWait lazy.SharedTimer
 }
 
 // requestKey identifies a request to the leader. Requests with different keys may run at
 // the same time, so a request from a past epoch does not delay the same request in the
 // next epoch.
 type requestKey struct {
-	kind  volume.AskKind
+	kind  volume.RequestKind
 	epoch volume.Epoch
 }
 
@@ -184,9 +184,9 @@ func (r *Replica) applyEffectsLocked() {
 		switch e := e.(type) {
 		case EnterEpoch:
 			r.goLocked(func() { r.enterEpoch(e) })
-		case AskLeader:
-			if r.dormant = e.Ask.Kind == volume.AskLead && r.mayStayDormantLocked(); !r.dormant {
-				r.startRequestLocked(e.Ask)
+		case SendRequest:
+			if r.dormant = e.Request.Kind == volume.RequestLead && r.mayStayDormantLocked(); !r.dormant {
+				r.startRequestLocked(e.Request)
 			}
 		case CommitAdvanced:
 			r.opts.Log.Publish(e.Committed)
@@ -200,10 +200,10 @@ func (r *Replica) applyEffectsLocked() {
 			r.applyCompactionEffectLocked(e)
 		}
 	}
-	outdone := r.core.Outdone()
+	outdone := r.core.PeerHasMore()
 	r.peerHasMore.Store(outdone)
 	r.compared.Store(r.core.Compared())
-	r.readsAreCurrent.Store(r.core.Leading() && r.core.Committed() >= r.core.Base() && !outdone)
+	r.readsAreCurrent.Store(r.core.Leading() && r.core.Committed() >= r.core.EpochStartOffset() && !outdone)
 	now := watchedState{r.core.Entry().Version, r.core.Epoch(), r.core.Writable() == nil, r.core.Failure() != nil, r.core.Compared(), r.core.LacksCommitted(), r.core.Contests()}
 	if now != r.lastWatched {
 		r.lastWatched = now
@@ -234,14 +234,14 @@ type SyncState int32
 
 // The standings of a copy.
 const (
-	Unknown     SyncState = iota // no entry was learned yet
+	SyncUnknown SyncState = iota // no entry was learned yet
 	SyncCurrent                  // it is in sync, or was when it was last in touch
-	Behind                       // it may lack what was acknowledged
+	SyncBehind                   // it may lack what was acknowledged
 )
 
-// Standing says whether this copy has everything that was acknowledged, as far
+// SyncState says whether this copy has everything that was acknowledged, as far
 // as it knows. It takes no locks.
-func (r *Replica) Standing() SyncState { return SyncState(r.syncState.Load()) }
+func (r *Replica) SyncState() SyncState { return SyncState(r.syncState.Load()) }
 
 // Compared is Core.Compared. It takes no locks.
 func (r *Replica) Compared() bool { return r.compared.Load() }
@@ -250,9 +250,9 @@ func (r *Replica) updateSyncStateLocked() {
 	now := SyncCurrent
 	switch h, inSync, _ := r.core.Entry().Holder(r.opts.Self.Node); {
 	case r.core.Entry().Version == 0:
-		now = Unknown
+		now = SyncUnknown
 	case !inSync || h != r.opts.Self || r.core.LacksCommitted() || r.refusedForSpace && !r.core.Leading():
-		now = Behind
+		now = SyncBehind
 	}
 	r.syncState.Store(int32(now))
 }
@@ -280,7 +280,7 @@ func (r *Replica) goLocked(f func()) {
 // list (rules R8, R11). The core leads only after that. While the disk is full, it retries and
 // asks for another primary.
 func (r *Replica) enterEpoch(e EnterEpoch) {
-	if r.opts.Log.Doubtful() && !r.handOverUntilDecided() {
+	if r.opts.Log.MayLackWrites() && !r.handOverUntilDecided() {
 		return
 	}
 	for logged := ""; ; {
@@ -380,14 +380,14 @@ func (r *Replica) failLocked(err error) {
 // startRequestLocked sends req to the leader in a goroutine, unless a request of that kind and
 // epoch is under way. It learns the entry in the response. If no new epoch results, the core
 // repeats its requests after a pause.
-func (r *Replica) startRequestLocked(req volume.Ask) {
+func (r *Replica) startRequestLocked(req volume.Request) {
 	key := requestKey{req.Kind, req.Epoch}
 	if r.openRequests[key] {
 		return
 	}
 	r.openRequests[key] = true
 	r.goLocked(func() {
-		if req.Kind == volume.AskLead && r.opts.Log.Doubtful() {
+		if req.Kind == volume.RequestLead && r.opts.Log.MayLackWrites() {
 			r.handOverUntilDecided()
 		}
 		put := r.sendRequest
@@ -406,27 +406,27 @@ func (r *Replica) startRequestLocked(req volume.Ask) {
 		defer r.mu.Unlock()
 		delete(r.openRequests, key)
 		if !r.closed {
-			r.core.Retry()
+			r.core.RetryRequests()
 			r.applyEffectsLocked()
 		}
 	})
 }
 
 // handleLeaderResponse learns the entry in the leader's response to req.
-func (r *Replica) handleLeaderResponse(req volume.Ask, e volume.Entry, err error) {
+func (r *Replica) handleLeaderResponse(req volume.Request, e volume.Entry, err error) {
 	r.Learn(e)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if req.Kind == volume.AskLead && err == nil && !r.closed {
-		r.core.Granted()
+	if req.Kind == volume.RequestLead && err == nil && !r.closed {
+		r.core.LeadGranted()
 		r.applyEffectsLocked()
 	}
 }
 
 // addsLocalSuccessor reports whether req is to replace this copy, which leads, by another copy on
 // the same node.
-func (r *Replica) addsLocalSuccessor(req volume.Ask) bool {
-	return req.Kind == volume.AskAdd && slices.ContainsFunc(req.Copies, func(h volume.Holder) bool { return h.Node == r.opts.Self.Node })
+func (r *Replica) addsLocalSuccessor(req volume.Request) bool {
+	return req.Kind == volume.RequestAdd && slices.ContainsFunc(req.Copies, func(h volume.Holder) bool { return h.Node == r.opts.Self.Node })
 }
 
 // maxWriteDrain bounds how long writes are held up while the lead passes to another copy on
@@ -436,7 +436,7 @@ const maxWriteDrain = time.Second
 // sendRequestDrained pauses new writes, waits a moment for those under way, and then sends req
 // to the leader. So the decision interrupts no write. Only the first attempt in an epoch holds
 // up writes.
-func (r *Replica) sendRequestDrained(req volume.Ask) (volume.Entry, error) {
+func (r *Replica) sendRequestDrained(req volume.Request) (volume.Entry, error) {
 	r.mu.Lock()
 	first := r.drainedEpoch < req.Epoch
 	r.drainedEpoch = req.Epoch
@@ -471,16 +471,16 @@ func (r *Replica) sendRequestDrained(req volume.Ask) (volume.Entry, error) {
 // requestHandOver asks for another copy to lead e, and learns the leader's response. With
 // noRoom, it asks for a copy whose disk has space.
 func (r *Replica) requestHandOver(e volume.Entry, noRoom bool) (next volume.Entry, err error) {
-	next, err = r.sendRequest(volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, NoRoom: noRoom})
+	next, err = r.sendRequest(volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, NoSpace: noRoom})
 	r.Learn(next)
 	return next, err
 }
 
 // sendRequest sends req to the leader, with a timeout.
-func (r *Replica) sendRequest(req volume.Ask) (volume.Entry, error) {
+func (r *Replica) sendRequest(req volume.Request) (volume.Entry, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, 10*time.Second)
 	defer cancel()
-	return r.opts.Ask(ctx, req)
+	return r.opts.SendRequest(ctx, req)
 }
 
 // sleep waits, unless the replica is closed first.
@@ -567,12 +567,12 @@ func (r *Replica) suspectSlowPeersLocked(now time.Time) {
 	}
 }
 
-// Yield hands the volume over, as for a planned stop. It accepts no new writes, lets
+// HandOver hands the volume over, as for a planned stop. It accepts no new writes, lets
 // those under way finish, and asks the leader for another primary. It returns
 // when this copy is no longer the primary, when there is no other copy to hand
 // over to, or when ctx ends. If this copy is still the primary then, it accepts
 // writes again.
-func (r *Replica) Yield(ctx context.Context) error { return r.yield(ctx, false) }
+func (r *Replica) HandOver(ctx context.Context) error { return r.yield(ctx, false) }
 
 // YieldToStaying is Yield for a copy that could go on as the primary. It does not hand over to a
 // copy that is being drained or moved.
@@ -592,7 +592,7 @@ func (r *Replica) yield(ctx context.Context, toStaying bool) error {
 			return nil
 		}
 		if !busy && !r.writerBusy() {
-			next, err := r.opts.Ask(ctx, volume.Ask{Kind: volume.AskYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, ToStaying: toStaying})
+			next, err := r.opts.SendRequest(ctx, volume.Request{Kind: volume.RequestYield, Volume: e.Volume, Epoch: e.Epoch, From: r.opts.Self, ToStaying: toStaying})
 			r.Learn(next)
 			if errors.Is(err, volume.ErrUnsatisfiable) {
 				return nil // no other copy is there to lead: this one accepts writes to the end
@@ -615,10 +615,10 @@ func (r *Replica) yield(ctx context.Context, toStaying bool) error {
 	}
 }
 
-// Leave tells the current primary, and any later one, that this copy is about to
+// AnnounceStop tells the current primary, and any later one, that this copy is about to
 // be stopped. The copy follows until then, and writes do not wait for it
 // afterwards.
-func (r *Replica) Leave() {
+func (r *Replica) AnnounceStop() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.leaving = true

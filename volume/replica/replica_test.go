@@ -32,7 +32,9 @@ func alone(tb testing.TB, sync store.SyncMode) *replica.Replica {
 	}
 	r := replica.New(replica.Options{Self: self, Volume: 1, Log: v, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
 		Dial: func(context.Context, volume.NodeID) (replica.Link, error) { return nil, volume.ErrUnavailable },
-		Ask:  func(context.Context, volume.Ask) (volume.Entry, error) { return volume.Entry{}, volume.ErrUnavailable },
+		SendRequest: func(context.Context, volume.Request) (volume.Entry, error) {
+			return volume.Entry{}, volume.ErrUnavailable
+		},
 	})
 	tb.Cleanup(func() {
 		if err := errors.Join(r.Close(), st.Close()); err != nil {

@@ -701,7 +701,7 @@ func TestAPlannedStopHandsOverWithoutALoss(t *testing.T) {
 		testkit.AwaitTrue(t, "the load begins", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.acked) > 50 })
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		if err := c.at("a").Yield(ctx); err != nil {
+		if err := c.at("a").HandOver(ctx); err != nil {
 			t.Fatal(err)
 		}
 		l.work.Wait()
@@ -716,7 +716,7 @@ func TestAPlannedStopHandsOverWithoutALoss(t *testing.T) {
 		awaitLead(t, c.at("b").Replica)
 		l.verify(t, c.at("b"))
 		c.stop("a")
-		if err := c.at("b").Yield(ctx); err != nil { // no other copy can lead
+		if err := c.at("b").HandOver(ctx); err != nil { // no other copy can lead
 			t.Fatal(err)
 		}
 		c.at("b").mustWrite(t, 77_000_000, "to the end")
@@ -731,7 +731,7 @@ func TestNoWriteWaitsForACopyThatSaidItLeaves(t *testing.T) {
 		c := start(t, volume.Spec{}, "a", "b")
 		a, b := c.at("a"), c.at("b")
 		a.mustWrite(t, 1, "one")
-		b.Leave()
+		b.AnnounceStop()
 		testkit.AwaitTrue(t, "a write takes b out of the set, while it still answers", func() bool {
 			a.mustWrite(t, 2, time.Now().String())
 			return len(c.now().InSync) == 1

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// Pace limits the total rate at which a node sends to copies that are catching up, so
+// Throttle limits the total rate at which a node sends to copies that are catching up, so
 // that repairs leave disk and network bandwidth for clients. Repairs start at
 // a sixteenth of the rate. Their share doubles while writes are as fast as without
 // repairs, and halves while they are slower. It never falls below a sixteenth,
 // because lost copies have to be replaced. Without clients, the full rate is used
 // from the start. The zero value and nil are no limit. Safe for concurrent use.
-type Pace struct {
+type Throttle struct {
 	rate atomic.Int64
 
 	mu         sync.Mutex
@@ -52,11 +52,11 @@ const (
 	latencySlack = time.Millisecond
 )
 
-// Set changes the rate, in bytes a second; 0 is no limit.
-func (p *Pace) Set(rate int64) { p.rate.Store(rate) }
+// SetRate changes the rate, in bytes a second; 0 is no limit.
+func (p *Throttle) SetRate(rate int64) { p.rate.Store(rate) }
 
 // Wait returns when n more bytes may be sent, or ctx ends.
-func (p *Pace) Wait(ctx context.Context, n int64) {
+func (p *Throttle) Wait(ctx context.Context, n int64) {
 	for p != nil && n > 0 && ctx.Err() == nil {
 		delay := p.reserve(n)
 		if delay <= 0 {
@@ -73,7 +73,7 @@ func (p *Pace) Wait(ctx context.Context, n int64) {
 
 // reserve returns 0 and charges n bytes to the throttle if they may be sent now. Otherwise it
 // returns how long to wait.
-func (p *Pace) reserve(n int64) (delay time.Duration) {
+func (p *Throttle) reserve(n int64) (delay time.Duration) {
 	rate := p.rate.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +93,7 @@ func (p *Pace) reserve(n int64) (delay time.Duration) {
 
 // observeWrite records how long a write took from its append until it was durable on every
 // copy.
-func (p *Pace) observeWrite(took time.Duration) {
+func (p *Throttle) observeWrite(took time.Duration) {
 	if p == nil {
 		return
 	}
@@ -109,7 +109,7 @@ func (p *Pace) observeWrite(took time.Duration) {
 // adjustShareLocked halves the share of the rate if writes since the last check took one
 // and a half times as long as undisturbed ones, and doubles it if they have not for a
 // while. After a pause it starts with the smallest share.
-func (p *Pace) adjustShareLocked(now time.Time) {
+func (p *Throttle) adjustShareLocked(now time.Time) {
 	if now.Sub(p.adjustedAt) < throttleInterval {
 		return
 	}

@@ -14,8 +14,8 @@ import (
 func TestRepairsShareAPace(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var p replica.Pace
-		p.Set(10 << 20)
+		var p replica.Throttle
+		p.SetRate(10 << 20)
 		began := time.Now()
 		done := make(chan time.Duration, 40)
 		for range 40 {
@@ -34,14 +34,14 @@ func TestRepairsShareAPace(t *testing.T) {
 		if last > 5*time.Second {
 			t.Errorf("40 MiB at 10 MiB a second took %v", last)
 		}
-		p.Set(1)
+		p.SetRate(1)
 		p.Wait(t.Context(), 1<<20)
 		go func() {
 			p.Wait(t.Context(), 1<<20)
 			done <- time.Since(began)
 		}()
 		time.Sleep(time.Minute)
-		p.Set(0)
+		p.SetRate(0)
 		if took := <-done - last; took > time.Minute+time.Second {
 			t.Errorf("who waited went on %v after the limit was lifted", took-time.Minute)
 		}
@@ -60,7 +60,7 @@ func TestACopyThatCatchesUpIsPacedAndWritesAreNot(t *testing.T) {
 			a.mustWrite(t, volume.Key(i+1), strings.Repeat("x", 900<<10))
 		}
 		c.await("c is out", func(e volume.Entry) bool { return len(e.InSync) == 2 })
-		c.pace.Set(1 << 10) // a message is 17 minutes
+		c.pace.SetRate(1 << 10) // a message is 17 minutes
 		c.restart("c")
 		before := c.nodes["c"].log.End()
 		time.Sleep(10 * time.Second) // of the bubble
@@ -75,7 +75,7 @@ func TestACopyThatCatchesUpIsPacedAndWritesAreNot(t *testing.T) {
 		if e := c.now(); len(e.InSync) != 2 {
 			t.Fatalf("c is in sync: %+v", e)
 		}
-		c.pace.Set(0)
+		c.pace.SetRate(0)
 		c.await("c is in sync", func(e volume.Entry) bool { return len(e.InSync) == 3 })
 		c.identical("a", "b", "c")
 	})
@@ -87,8 +87,8 @@ func TestACopyThatCatchesUpIsPacedAndWritesAreNot(t *testing.T) {
 func TestRepairsYieldToWrites(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var p replica.Pace
-		p.Set(16 << 20)
+		var p replica.Throttle
+		p.SetRate(16 << 20)
 		sent := func(write time.Duration) (mib int) { // in 10 s, at 100 writes a second
 			for end := time.Now().Add(10 * time.Second); time.Now().Before(end); mib++ {
 				for due := time.Now().Add(10 * time.Millisecond); time.Now().Before(due); time.Sleep(10 * time.Millisecond) {

@@ -137,9 +137,9 @@ func (r *Replica) submit(ctx context.Context, o *writeOp) writeResult {
 	select {
 	case res := <-o.done: // the usual case if they do
 		return res
-	case <-r.quickWait.End():
+	case <-r.quickWait.Expired():
 	}
-	defer progress.Watch(ctx, r.Advanced)()
+	defer progress.Watch(ctx, r.LastProgress)()
 	select {
 	case res := <-o.done:
 		return res
@@ -392,12 +392,12 @@ func (r *Replica) encodePut(o *writeOp, buf []byte, now time.Time) []byte {
 	if !r.decidePut(o) {
 		return buf
 	}
-	if err := r.opts.Log.Room(int64(len(buf)) + o.length); err != nil {
+	if err := r.opts.Log.CheckSpace(int64(len(buf)) + o.length); err != nil {
 		r.refuseForSpace(o, err)
 		return buf
 	}
 	if len(buf) == 0 && o.length > int64(cap(buf)) {
-		if buf = o.needle.TakeFrame(); buf != nil {
+		if buf = o.needle.ClaimFrame(); buf != nil {
 			r.batchFrame = o.needle.Frame
 		} else {
 			buf = make([]byte, 0, o.length)
@@ -561,7 +561,7 @@ func (r *Replica) releaseWaitersLocked() {
 	}
 	if i > 0 {
 		r.lastAckAt = time.Now()
-		r.opts.Pace.observeWrite(r.lastAckAt.Sub(r.waiters[0].appendedAt))
+		r.opts.Throttle.observeWrite(r.lastAckAt.Sub(r.waiters[0].appendedAt))
 	}
 	left := copy(r.waiters, r.waiters[i:])
 	clear(r.waiters[left:])

@@ -158,7 +158,7 @@ func (a *adoption) lead() error {
 		if a.dropped != e.Epoch {
 			a.dropped = e.Epoch
 			for _, n := range foreign {
-				a.master.order(n, volume.Drop{Volume: adopted, Epoch: e.Epoch, Keep: e.InSync})
+				a.master.order(n, volume.Drop{Volume: adopted, Epoch: e.Epoch, Remaining: e.InSync})
 			}
 		}
 	}

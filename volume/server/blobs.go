@@ -54,7 +54,7 @@ func (s *Server) Get(ctx context.Context, id volume.FileID, readDeleted bool) (*
 	}
 	v, err := s.opts.Store.Served(id.Volume)
 	if err == nil {
-		if reach := v.Reach(); reach.Unread {
+		if reach := v.Health(); reach.Unreadable {
 			return nil, s.router.redirect(ctx, id.Volume, reach.Fenced)
 		}
 	}
@@ -107,10 +107,10 @@ func (s *Server) getFromCopy(ctx context.Context, r *replica.Replica, id volume.
 // catches up or its disk is full. If no other copy in sync looks alive, they are served
 // here: that is better than nothing.
 func (s *Server) redirectIfBehind(ctx context.Context, r *replica.Replica, id volume.ID) error {
-	if r.Standing() == replica.Unknown {
+	if r.SyncState() == replica.SyncUnknown {
 		_, _ = s.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
-	if s.awaitComparison(ctx, r, id); r.Standing() != replica.Behind {
+	if s.awaitComparison(ctx, r, id); r.SyncState() != replica.SyncBehind {
 		return nil
 	}
 	e := r.Entry()
@@ -145,7 +145,7 @@ func (s *Server) mayLearnMore(r *replica.Replica, id volume.ID) bool {
 	}
 	select {
 	case <-s.fullOrders:
-		return r.Standing() != replica.Behind && slices.ContainsFunc(r.Entry().InSync, func(h volume.Holder) bool {
+		return r.SyncState() != replica.SyncBehind && slices.ContainsFunc(r.Entry().InSync, func(h volume.Holder) bool {
 			return h.Node != s.opts.Node && s.opts.Peers.Alive(h.Node)
 		})
 	default:

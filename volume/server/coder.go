@@ -167,7 +167,7 @@ func (cd *coder) advance(ctx context.Context, r *replica.Replica, heavy bool) ti
 		return 0
 	}
 	if !heavy {
-		if err := v.FindLost(); err != nil {
+		if err := v.FindLostFiles(); err != nil {
 			cd.log.Debug("cannot check the volume for lost files yet", "volume", e.Volume, "err", err)
 		}
 		if wait := cd.applyForeignDeletions(ctx, v, e); wait > 0 {
@@ -253,7 +253,7 @@ func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volum
 	}
 	switch step {
 	case StepEncode:
-		return v.Code(ctx, *e.Coding, e.Coding.Shards(v.CopyID()), throttle)
+		return v.EncodeShards(ctx, *e.Coding, e.Coding.Shards(v.CopyID()), throttle)
 	case StepRestore:
 		return v.Restore(ctx, throttle)
 	case StepShed:
@@ -262,7 +262,7 @@ func (cd *coder) runStep(ctx context.Context, r *replica.Replica, v *store.Volum
 	if err := checkNeeded(); err != nil {
 		return err
 	}
-	return v.Uncode()
+	return v.RemoveShards()
 }
 
 // shed releases the prefix of a copy's .dat, once every holder has confirmed, at this
@@ -314,7 +314,7 @@ func (cd *coder) applyForeignDeletions(ctx context.Context, v *store.Volume, e v
 	}
 	wait := time.Duration(0)
 	for part := range slices.Chunk(keys, deleteBatch) {
-		d := volume.Deletions{Volume: e.Volume, Rule: volume.DeleteCoded}
+		d := volume.Deletions{Volume: e.Volume, Rule: volume.DeleteInPrefix}
 		for _, key := range part {
 			d.Files = append(d.Files, volume.Deletion{Key: key})
 		}
@@ -342,14 +342,14 @@ func (cd *coder) withShards(r *replica.Replica, rep volume.CopyReport) volume.Co
 	if err != nil {
 		return rep
 	}
-	rep = withLostFiles(rep, v.Lost())
+	rep = withLostFiles(rep, v.LostFiles())
 	st := v.Coding()
 	if e.Coding == nil && st.End == 0 {
 		return rep
 	}
 	rep = WithCodingState(rep, e, st, shedding)
 	rep.Stalled = j.version == e.Version && j.err != nil && j.step.isHeavy()
-	rep.Spoiled = rep.Stalled && isUnrepairable(j.err) || cd.scrubber.hasBadShard(rep)
+	rep.Unrepairable = rep.Stalled && isUnrepairable(j.err) || cd.scrubber.hasBadShard(rep)
 	if e.Coding == nil && st.Whole { // after a recovery or a restore, only this tells that the shards are not needed (rule R24)
 		rep.Whole = 1
 	}

@@ -66,7 +66,7 @@ func NextCodingStep(e volume.Entry, self volume.Holder, committed int64, st stor
 	case c == nil:
 		return StepNone, nil
 	}
-	assigned, lost := c.Shards(self.Copy), st.Keep&^st.Here
+	assigned, lost := c.Shards(self.Copy), st.Assigned&^st.Here
 	switch {
 	case c.Stage == volume.CodingPlain && slices.Contains(c.Whole, self.Copy) && !whole:
 		return StepRestore, nil
@@ -76,7 +76,7 @@ func NextCodingStep(e volume.Entry, self volume.Holder, committed int64, st stor
 		return StepNone, nil
 	case c.Stage == volume.CodingPlain:
 		return StepEncode, nil // another copy may need them to restore the prefix
-	case assigned != st.Keep: // it may have to take over shards from another copy, or leave some to it
+	case assigned != st.Assigned: // it may have to take over shards from another copy, or leave some to it
 		return StepEncode, nil
 	case lost != 0 && whole && c.Stage == volume.CodingBegun:
 		return StepRemove, nil // nobody relies on them yet, and the prefix that they are created from is here
@@ -106,12 +106,12 @@ func CheckShed(e volume.Entry, self volume.Holder, responses map[volume.Holder]S
 		a, assigned := responses[h], c.Shards(h.Copy)
 		if a.Copy != h.Copy || a.Version != e.Version || a.Epoch < e.Epoch || !a.InSync || a.Shards&assigned != assigned {
 			return fmt.Errorf("%w: volume %d: copy %s on node %s has shards %v at version %d in epoch %d, expected %v at version %d in epoch %d", volume.ErrUnavailable,
-				e.Volume, h.Copy, h.Node, volume.ShardNames(a.Shards), a.Version, a.Epoch, volume.ShardNames(assigned), e.Version, e.Epoch)
+				e.Volume, h.Copy, h.Node, volume.ShardNumbers(a.Shards), a.Version, a.Epoch, volume.ShardNumbers(assigned), e.Version, e.Epoch)
 		}
 		all |= assigned
 	}
 	if all != c.All() {
-		return fmt.Errorf("%w: volume %d: no copy in sync keeps shards %v", volume.ErrUnavailable, e.Volume, volume.ShardNames(c.All()&^all))
+		return fmt.Errorf("%w: volume %d: no copy in sync keeps shards %v", volume.ErrUnavailable, e.Volume, volume.ShardNumbers(c.All()&^all))
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func CheckShed(e volume.Entry, self volume.Holder, responses map[volume.Holder]S
 // the prefix.
 func WithCodingState(rep volume.CopyReport, e volume.Entry, st store.CodingState, shedding bool) volume.CopyReport {
 	if st.End != 0 {
-		rep.Shards = volume.Shards{Here: st.Here, Lost: st.Keep &^ st.Here, Data: st.Data, Parity: st.Parity, Length: st.Length, End: st.End}
+		rep.Shards = volume.Shards{Here: st.Here, Lost: st.Assigned &^ st.Here, Data: st.Data, Parity: st.Parity, Length: st.Length, End: st.End}
 	}
 	if e.Coding != nil && !shedding && (st.Whole || st.End == 0) && e.Coding.Keeps(rep.Copy) {
 		rep.Whole = e.Version

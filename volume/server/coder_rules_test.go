@@ -21,7 +21,7 @@ func TestWhatACopyDoesAboutShards(t *testing.T) {
 	unsure, gone, unknown := begun, begun, begun
 	unsure.Unsure, gone.InSync, unknown.Version = true, gone.InSync[1:], 0
 	state := func(keep, here uint32, whole bool) store.CodingState {
-		return store.CodingState{End: 1000, Data: 2, Parity: 1, Keep: keep, Here: here, Whole: whole}
+		return store.CodingState{End: 1000, Data: 2, Parity: 1, Assigned: keep, Here: here, Whole: whole}
 	}
 	earlier := state(3, 3, true)
 	earlier.End = 900

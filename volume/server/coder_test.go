@@ -189,7 +189,7 @@ func TestAVolumeGoesIntoShardsAndBack(t *testing.T) {
 				e.Primary = e.InSync[0].Node
 			}
 		})
-		c.master.order(last.Node, volume.Drop{Volume: w.id, Copy: last.Copy, Epoch: e.Epoch, Keep: e.InSync})
+		c.master.order(last.Node, volume.Drop{Volume: w.id, Copy: last.Copy, Epoch: e.Epoch, Remaining: e.InSync})
 		c.eventually("the copy that has only shards is dropped", func() bool { _, there := c.node(last.Node).Copy(w.id); return !there })
 		for _, h := range e.InSync {
 			c.eventually(fmt.Sprintf("%s has no shards any more", h.Node), func() bool { return c.master.report(h.Node, w.id).Shards.Here == 0 })

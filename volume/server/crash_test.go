@@ -95,7 +95,7 @@ func dieInAMove(t *testing.T, at int, power bool) bool {
 		if ordered || e.InSync[0] != to || rep.Copy != to.Copy {
 			return death.dead() || ordered && len(c.node("a").disk.Beside()) == 0
 		}
-		c.master.order("a", volume.Drop{Volume: 1, Copy: from.Copy, Epoch: e.Epoch, Keep: e.InSync})
+		c.master.order("a", volume.Drop{Volume: 1, Copy: from.Copy, Epoch: e.Epoch, Remaining: e.InSync})
 		ordered = true
 		return false
 	})

@@ -82,7 +82,7 @@ func (cr *creator) reportFailure(e volume.Entry, h volume.Holder, err error) {
 // disk had to stay, so that h must be created in another directory. volume.ErrStale means that a
 // later entry has ordered another copy.
 func (cr *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool, err error) {
-	if err := cr.opts.Ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
+	if err := cr.opts.Ledger.RecordCreation(e.Volume, h.Copy, e.Version); err != nil {
 		return false, err
 	}
 	why := fmt.Sprintf("replaced by copy %s at epoch %d, version %d of the volume", h.Copy, e.Epoch, e.Version)
@@ -93,7 +93,7 @@ func (cr *creator) clearOldCopies(e volume.Entry, h volume.Holder) (beside bool,
 	if err := cr.runner.closeCopyLocked(e.Volume); err != nil && cr.reach(e.Volume).Fenced == nil {
 		return false, err
 	}
-	ours, blocked := cr.opts.Store.Here(e.Volume)
+	ours, blocked := cr.opts.Store.CopiesOf(e.Volume)
 	if blocked {
 		ours = append(ours, 0)
 	}
@@ -140,7 +140,7 @@ func (cr *creator) mayBeLastCopy(e volume.Entry) bool {
 
 // removeOldCopy deletes an old copy if it is redundant, and else sets it aside with the note why.
 func (cr *creator) removeOldCopy(e volume.Entry, old volume.CopyID, why string) error {
-	d := volume.Drop{Volume: e.Volume, Copy: old, Epoch: e.Epoch, Keep: e.InSync}
+	d := volume.Drop{Volume: e.Volume, Copy: old, Epoch: e.Epoch, Remaining: e.InSync}
 	if cr.isRedundant(e, d) {
 		return cr.remover.remove(d)
 	}
@@ -158,7 +158,7 @@ func (cr *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
 	if served, err := cr.opts.Store.Volume(d.Volume); err == nil && served.CopyID() == d.Copy {
 		v = served
 	}
-	if v == nil || v.Failed() != nil || v.Reach().Fenced != nil || e.State == volume.StateNew || len(d.Keep) < e.Wholes() {
+	if v == nil || v.Failed() != nil || v.Health().Fenced != nil || e.State == volume.StateNew || len(d.Remaining) < e.Wholes() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(cr.ctx, verifyTimeout)
@@ -193,7 +193,7 @@ func (cr *creator) setUpSuccessor(e volume.Entry, h volume.Holder) {
 
 // createSuccessor creates the files of the copy h; nil if that fails.
 func (cr *creator) createSuccessor(e volume.Entry, h volume.Holder) *store.Volume {
-	err := cr.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+	err := cr.opts.Ledger.RecordCreation(e.Volume, h.Copy, e.Version)
 	if err != nil {
 		cr.log.Warn("refused an order to create a copy", "volume", e.Volume, "copy", h.Copy, "epoch", e.Epoch, "err", err)
 		return nil
@@ -223,7 +223,7 @@ const (
 // locked, so the entry that rescue obeys waits, and then leads to the next step.
 func (cr *creator) rescue(e volume.Entry, from, to *store.Volume) {
 	h := volume.Holder{Node: cr.opts.Node, Copy: to.CopyID()}
-	done, err := to.TakeFrom(from, rescueStep)
+	done, err := to.CopyFrom(from, rescueStep)
 	if err != nil && !done && !volume.IsAny(err, volume.ErrNoSpace, volume.ErrUnavailable) {
 		cr.volumes.markSuccessorLost(e, h, volume.CopyFailed, err.Error())
 		return
@@ -232,7 +232,7 @@ func (cr *creator) rescue(e volume.Entry, from, to *store.Volume) {
 		ctx, cancel := context.WithTimeout(cr.ctx, 10*rescueRetryAfter)
 		defer cancel()
 		var next volume.Entry
-		next, err = cr.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskAdd, Volume: e.Volume, Epoch: e.Epoch,
+		next, err = cr.opts.Master.SendRequest(ctx, volume.Request{Kind: volume.RequestAdd, Volume: e.Volume, Epoch: e.Epoch,
 			From: volume.Holder{Node: cr.opts.Node, Copy: from.CopyID()}, Copies: []volume.Holder{h}})
 		if next.Version > e.Version {
 			e, err = next, nil

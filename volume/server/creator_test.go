@@ -50,7 +50,7 @@ func TestACopyOnADeadDiskIsRebuiltOnAnotherOfItsNode(t *testing.T) {
 				}
 				b.fs.SetFault(nil)
 				e := c.master.entry(w.id)
-				c.master.order("b", volume.Drop{Volume: w.id, Copy: old.Copy, Epoch: e.Epoch, Keep: e.InSync})
+				c.master.order("b", volume.Drop{Volume: w.id, Copy: old.Copy, Epoch: e.Epoch, Remaining: e.InSync})
 				c.eventually("the old copy is dropped when its disk is back", func() bool { return len(b.disk.Beside()) == 0 })
 				c.halt("c")
 				w.check("b")

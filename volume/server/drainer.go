@@ -36,7 +36,7 @@ type drainer struct {
 // drain learns which part of this node is being drained. The masters move the copies. This
 // node creates no new ones there, and its primaries hand over once enough other copies are in sync.
 func (dn *drainer) drain(d volume.DrainOrder) {
-	dn.opts.Store.Avoid(d.Dirs)
+	dn.opts.Store.AvoidDirs(d.Dirs)
 	dn.mu.Lock()
 	dn.draining = d
 	dn.mu.Unlock()

@@ -24,7 +24,7 @@ func surplus(t *testing.T) (*cluster, volume.Drop) {
 	extra := c.master.entry(1).InSync[2]
 	e := c.master.change(1, func(e *volume.Entry) { e.InSync = e.InSync[:2] })
 	time.Sleep(time.Second) // until the others are in the new epoch
-	return c, volume.Drop{Volume: 1, Copy: extra.Copy, Epoch: e.Epoch, Keep: e.InSync}
+	return c, volume.Drop{Volume: 1, Copy: extra.Copy, Epoch: e.Epoch, Remaining: e.InSync}
 }
 
 // The masters name the copy again while its node compares it with the others (rule R14).

@@ -53,7 +53,7 @@ func TestADropThatKeepsFailing(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				c, d := surplus(t)
-				d.Keep = d.Keep[:1]
+				d.Remaining = d.Remaining[:1]
 				var attempts atomic.Int64
 				c.verify.Store(func() { attempts.Add(1) })
 				c.master.order("c", d)
@@ -73,7 +73,7 @@ func TestADropEndsWhenItsCopyIsListedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, d := surplus(t)
-		d.Keep = d.Keep[:1]
+		d.Remaining = d.Remaining[:1]
 		c.master.order("c", d)
 		c.repeat(20 * time.Second)
 		c.master.mu.Lock()

@@ -32,7 +32,7 @@ func (dr *dropper) order(drops []volume.Drop) {
 			}
 			p = p.order(d, time.Now())
 			st.drop = &p
-			if j := st.join; j != nil && (d.Ended() || d.Copy == j.copy.Copy) {
+			if j := st.join; j != nil && (d.VolumeRemoved() || d.Copy == j.copy.Copy) {
 				j.cancel()
 			}
 		})
@@ -148,7 +148,7 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	v, ours := served.(*store.Volume)
 	switch {
 	case errors.Is(err, volume.ErrNoVolume):
-		if d.Ended() {
+		if d.VolumeRemoved() {
 			dr.runner.pruneLedger(finalEntry(d.Volume))
 		}
 		dr.runner.reportGone(d.Volume)
@@ -167,7 +167,7 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	}
 	dr.runner.lock(d.Volume)
 	defer dr.runner.unlock(d.Volume)
-	if r := dr.volumes.copy(d.Volume); r != nil && !d.Ended() {
+	if r := dr.volumes.copy(d.Volume); r != nil && !d.VolumeRemoved() {
 		if h, _, ok := r.Entry().Holder(dr.opts.Node); ok && h.Copy == d.Copy && r.Entry().Epoch >= d.Epoch {
 			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
 		}
@@ -197,7 +197,7 @@ func (dr *dropper) dropBeside(ctx context.Context, d volume.Drop, v *store.Volum
 	dr.runner.lock(d.Volume)
 	defer dr.runner.unlock(d.Volume)
 	self := volume.Holder{Node: dr.opts.Node, Copy: d.Copy}
-	if r := dr.volumes.copy(d.Volume); r != nil && !d.Ended() {
+	if r := dr.volumes.copy(d.Volume); r != nil && !d.VolumeRemoved() {
 		if _, named := r.Entry().Names(self); named && r.Entry().Epoch >= d.Epoch {
 			return fmt.Errorf("%w: the volume's entry lists the copy again", volume.ErrStale)
 		}

@@ -18,7 +18,7 @@ type Elsewhere struct {
 	progressAt atomic.Pointer[time.Time] // see lastProgress
 }
 
-// shardReader is erasure.Far for all volumes.
+// shardReader is erasure.Remote for all volumes.
 type shardReader interface {
 	hasRemoteShard(id volume.ID, shard int) bool
 	readRemoteShard(ctx context.Context, id volume.ID, p []byte, shard int, at int64, check bool) error
@@ -33,8 +33,10 @@ func (e *Elsewhere) lastProgress() time.Time {
 	return time.Time{}
 }
 
-// Far is store.Options.Far.
-func (e *Elsewhere) Far(id volume.ID) erasure.Far { return &remoteShards{elsewhere: e, id: id} }
+// RemoteShards is store.Options.Far.
+func (e *Elsewhere) RemoteShards(id volume.ID) erasure.Remote {
+	return &remoteShards{elsewhere: e, id: id}
+}
 
 // remoteShards reads the shards of one volume from other nodes.
 type remoteShards struct {
@@ -42,13 +44,13 @@ type remoteShards struct {
 	id        volume.ID
 }
 
-// Has implements erasure.Far.
+// Has implements erasure.Remote.
 func (f *remoteShards) Has(shard int) bool {
 	reader := f.elsewhere.reader.Load()
 	return reader != nil && (*reader).hasRemoteShard(f.id, shard)
 }
 
-// ReadShard implements erasure.Far.
+// ReadShard implements erasure.Remote.
 func (f *remoteShards) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	reader := f.elsewhere.reader.Load()
 	if reader == nil {

@@ -17,18 +17,18 @@ type env struct {
 	opts       Options
 	log        *slog.Logger
 	metrics    *metrics
-	throttle   *replica.Pace   // limits repairs, backups and the work on shards together
-	ctx        context.Context // ends at Close
+	throttle   *replica.Throttle // limits repairs, backups and the work on shards together
+	ctx        context.Context   // ends at Close
 	startedAt  time.Time
 	fullOrders chan struct{} // closed after the first full orders of a leader
 }
 
 // reach returns the state of the directory that a volume's files are in.
-func (ev *env) reach(id volume.ID) store.Reach {
+func (ev *env) reach(id volume.ID) store.Health {
 	if v, err := ev.opts.Store.Served(id); err == nil {
-		return v.Reach()
+		return v.Health()
 	}
-	return store.Reach{}
+	return store.Health{}
 }
 
 // dir returns the directory that a volume's files are in.
@@ -59,7 +59,7 @@ func (ev *env) listAside() []volume.SetAside {
 // localShards returns the shards of a volume that are on this node, a bit for each.
 func (ev *env) localShards(id volume.ID) uint32 {
 	v, err := ev.opts.Store.Volume(id)
-	if err != nil || ev.reach(id).Unread {
+	if err != nil || ev.reach(id).Unreadable {
 		return 0
 	}
 	return v.Coding().Here

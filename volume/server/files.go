@@ -27,7 +27,7 @@ func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (store.Served, e
 	if err != nil {
 		return nil, err
 	}
-	if reach := v.Reach(); reach.Unread {
+	if reach := v.Health(); reach.Unreadable {
 		return nil, fmt.Errorf("%w: volume %d: %v", volume.ErrUnavailable, id, reach.Fenced)
 	}
 	r := s.volumes.copy(id)
@@ -44,10 +44,10 @@ func (s *Server) LocalVolume(ctx context.Context, id volume.ID) (store.Served, e
 		}
 		return nil, fmt.Errorf("%w: volume %d is kept by other nodes", volume.ErrNoVolume, id)
 	}
-	if r.Standing() == replica.Unknown {
+	if r.SyncState() == replica.SyncUnknown {
 		_, _ = s.router.findPrimary(ctx, id, true) // the copy learns the entry, if a master can be asked
 	}
-	if r.Standing() == replica.Behind {
+	if r.SyncState() == replica.SyncBehind {
 		return nil, fmt.Errorf("%w: volume %d: the copy on this node is catching up", volume.ErrUnavailable, id)
 	}
 	return v, nil

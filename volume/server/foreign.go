@@ -27,7 +27,7 @@ func readOnlyReason(v *foreign.Volume) string {
 		if v.MarkedReadOnly() {
 			also = ", because it is marked read-only in SeaweedFS"
 		}
-		return fmt.Sprintf("erasure-coded by SeaweedFS: served for reads only%s; shards %v of %d are here", also, volume.ShardNames(s.Here), s.Data+s.Parity)
+		return fmt.Sprintf("erasure-coded by SeaweedFS: served for reads only%s; shards %v of %d are here", also, volume.ShardNumbers(s.Here), s.Data+s.Parity)
 	}
 	if fixed := v.Unconvertible(); fixed != "" {
 		return foreignReason + "; " + fixed

@@ -39,14 +39,14 @@ type adopter struct {
 func (ad *adopter) order(e volume.Entry, h volume.Holder, v store.Served) {
 	_, ours := v.(*store.Volume)
 	switch {
-	case ours && ad.opts.Ledger.Ordered(e.Volume, v.CopyID()):
+	case ours && ad.opts.Ledger.IsOfCluster(e.Volume, v.CopyID()):
 		ad.volumes.update(e.Volume, func(st *volumeState) { st.adoption, st.lost = nil, nil })
 		ad.volumes.markChanged(e.Volume)
 		return
 	case v == nil || ours:
 		ad.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: "the files to adopt are not on this node"})
 		return
-	case ad.opts.Ledger.Made(e.Volume, h.Copy):
+	case ad.opts.Ledger.WasCreated(e.Volume, h.Copy):
 		ad.reportFailure(e, errors.New("the adoption was interrupted in its last step; it must be retried with a new copy id"))
 		return
 	}
@@ -89,7 +89,7 @@ func (ad *adopter) run(ctx context.Context) {
 func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan struct{}) {
 	tick := time.NewTicker(adoptRetryMin)
 	defer tick.Stop()
-	for !ad.reach(id).Unread {
+	for !ad.reach(id).Unreadable {
 		select {
 		case <-ended:
 			return
@@ -105,7 +105,7 @@ func (ad *adopter) awaitAttempt(ctx context.Context, id volume.ID, ended <-chan 
 func (ad *adopter) nextOrder() (next *adoption) {
 	ad.volumes.updateAll(func(id volume.ID, st *volumeState) {
 		a := st.adoption
-		if a == nil || a.hopeless || st.adopting || ad.reach(id).Unread || a.retryAt.After(time.Now()) {
+		if a == nil || a.hopeless || st.adopting || ad.reach(id).Unreadable || a.retryAt.After(time.Now()) {
 			return
 		}
 		if next == nil || cmp.Or(a.retryAt.Compare(next.retryAt), cmp.Compare(id, next.entry.Volume)) < 0 {
@@ -127,7 +127,7 @@ func (ad *adopter) attempt(ctx context.Context, a *adoption) {
 		err = nil // by an older order, which was in its last step when this one came
 	}
 	h, _, _ := a.entry.Holder(ad.opts.Node)
-	hopeless := errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || ad.opts.Ledger.Made(id, h.Copy)
+	hopeless := errors.Is(err, volume.ErrExists) || errors.Is(err, volume.ErrCorrupt) || ad.opts.Ledger.WasCreated(id, h.Copy)
 	current := false
 	ad.volumes.update(id, func(st *volumeState) {
 		current, st.adopting = st.adoption == a, false
@@ -153,7 +153,7 @@ func (ad *adopter) reportFailure(e volume.Entry, why error) {
 		rep = foreignReport(v)
 	}
 	rep.State, rep.Reason = volume.CopyFailed, why.Error()
-	if ad.opts.Ledger.Made(e.Volume, h.Copy) {
+	if ad.opts.Ledger.WasCreated(e.Volume, h.Copy) {
 		rep.State = volume.CopyLost
 	}
 	ad.volumes.markLost(e, h, rep)
@@ -178,7 +178,7 @@ func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 			if ad.volumes.adoptionOrder(e.Volume).Version != e.Version {
 				return fmt.Errorf("%w: a newer order replaced the order to adopt the volume", volume.ErrStale)
 			}
-			return ad.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+			return ad.opts.Ledger.RecordCreation(e.Volume, h.Copy, e.Version)
 		},
 	}
 	if v.IsErasureCoded() {
@@ -191,7 +191,7 @@ func (ad *adopter) adopt(ctx context.Context, e volume.Entry) error {
 	}
 	fresh, err := ad.opts.Store.Adopt(ctx, e.Volume, a)
 	if err != nil {
-		if v.IsErasureCoded() && !ad.opts.Ledger.Made(e.Volume, h.Copy) {
+		if v.IsErasureCoded() && !ad.opts.Ledger.WasCreated(e.Volume, h.Copy) {
 			err = errors.Join(err, ad.foreignShards.resumeDeletions(ctx, v))
 		}
 		return err

@@ -26,7 +26,7 @@ func (fs *foreignShards) decode(ctx context.Context, v *foreign.Volume, a *forei
 	if err := fs.resumeDeletions(ctx, v); err != nil { // an earlier attempt may have been interrupted
 		return err
 	}
-	d := v.Decode(func(ctx context.Context) (erasure.Far, error) { return fs.findShards(ctx, v, 0, true) }, fs.throttle.Wait)
+	d := v.Decode(func(ctx context.Context) (erasure.Remote, error) { return fs.findShards(ctx, v, 0, true) }, fs.throttle.Wait)
 	a.Fetch, a.StopDeletions = d.Record, func(ctx context.Context) error { return fs.pauseDeletions(ctx, v) }
 	a.Picks, err = d.Picks(ctx)
 	return err
@@ -52,13 +52,13 @@ func (fs *foreignShards) pauseDeletions(ctx context.Context, v *foreign.Volume) 
 			return fmt.Errorf("node %s: %w", h.ID, err)
 		}
 	}
-	return v.Hold(fs.opts.Node)
+	return v.PauseDeletions(fs.opts.Node)
 }
 
 // resumeDeletions undoes pauseDeletions. It is only called while v is still in shards here, so
 // no volume was created from them.
 func (fs *foreignShards) resumeDeletions(ctx context.Context, v *foreign.Volume) error {
-	if err := v.Release(fs.opts.Node); err != nil {
+	if err := v.ResumeDeletions(fs.opts.Node); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resumeTimeout)

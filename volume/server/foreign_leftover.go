@@ -11,7 +11,7 @@ import (
 // reviewLeftover returns the note that SeaweedFS's files v get when d sets them aside, and what
 // exists only in them. An error says why they have to stay for now.
 func (rm *remover) reviewLeftover(ctx context.Context, d volume.Drop, v *foreign.Volume) (why string, only []foreign.SurveyRow, err error) {
-	if d.Ended() {
+	if d.VolumeRemoved() {
 		return "SeaweedFS's files of a volume that was deleted", nil, nil
 	}
 	e, err := rm.checkLeftoverRedundant(ctx, d)

@@ -58,12 +58,12 @@ func (fs *foreignShards) respond(req ForeignShardRequest) (a ForeignShardRespons
 		return a, fmt.Errorf("%w: the shards of volume %d on this node belong to a different encoding", volume.ErrStale, req.Volume)
 	}
 	if req.Release != "" {
-		if err := v.Release(req.Release); err != nil {
+		if err := v.ResumeDeletions(req.Release); err != nil {
 			return a, err
 		}
 	}
 	if req.Hold != "" {
-		if err := v.Hold(req.Hold); err != nil {
+		if err := v.PauseDeletions(req.Hold); err != nil {
 			return a, err
 		}
 	}
@@ -82,7 +82,7 @@ func (fs *foreignShards) respond(req ForeignShardRequest) (a ForeignShardRespons
 		a.Keys = v.DeletedKeys(req.From, maxListedDeletions)
 	}
 	row, ok := v.Lookup(req.Key)
-	a.Shards, a.Deleted, a.Held = v.Shards(), ok && row.Deleted(), v.Held()
+	a.Shards, a.Deleted, a.Held = v.Shards(), ok && row.Deleted(), v.DeletionsPaused()
 	return a, nil
 }
 
@@ -101,7 +101,7 @@ var errAdopted = fmt.Errorf("%w: the volume is no longer in shards", volume.ErrS
 // new volume may take them by now.
 func (fs *foreignShards) isAdopted(ctx context.Context, v *foreign.Volume) bool {
 	id := v.ID()
-	if fs.find(id) == v && v.Held() {
+	if fs.find(id) == v && v.DeletionsPaused() {
 		ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 		defer cancel()
 		if known, err := fs.router.locate(ctx, id, true); err == nil && !known.entry.Foreign() && !known.entry.Adopting() {
@@ -112,7 +112,7 @@ func (fs *foreignShards) isAdopted(ctx context.Context, v *foreign.Volume) bool 
 }
 
 // shardSet is the set of a volume's shards that one request can reach. It implements
-// erasure.Far.
+// erasure.Remote.
 type shardSet struct {
 	remote        Remote
 	v             *foreign.Volume
@@ -157,10 +157,10 @@ func (r *shardSet) isDeletionFinal() bool {
 	return !r.own.Enough(r.own.All()&^informed | uninformed)
 }
 
-// Has implements erasure.Far.
+// Has implements erasure.Remote.
 func (r *shardSet) Has(shard int) bool { return r.reachable()&^r.own.Here>>shard&1 != 0 }
 
-// ReadShard implements erasure.Far.
+// ReadShard implements erasure.Remote.
 func (r *shardSet) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	err := volume.ErrUnavailable
 	for _, h := range r.holders[1:] {
@@ -457,7 +457,7 @@ func (fs *foreignShards) deleteByKey(ctx context.Context, v *foreign.Volume, fil
 // no shards. Either the shards were not distributed yet, or the volume is about to be the
 // cluster's own.
 func (fs *foreignShards) noShardsError(v *foreign.Volume) error {
-	if known, _ := fs.router.routes.get(v.ID()); v.Held() || known.entry.Adopted() {
+	if known, _ := fs.router.routes.get(v.ID()); v.DeletionsPaused() || known.entry.Adopted() {
 		return fmt.Errorf("%w: volume %d is being adopted", volume.ErrUnavailable, v.ID())
 	}
 	return errForeign(v.ID())
@@ -473,7 +473,7 @@ func (fs *foreignShards) run(ctx context.Context) {
 		case <-time.After(wait):
 		}
 		for _, v := range fs.opts.Store.ForeignVolumes() {
-			if fs.find(v.ID()) == v && !v.Held() && ctx.Err() == nil && !fs.syncDeletions(ctx, v) {
+			if fs.find(v.ID()) == v && !v.DeletionsPaused() && ctx.Err() == nil && !fs.syncDeletions(ctx, v) {
 				wait = syncDeletionsMin
 				break
 			}

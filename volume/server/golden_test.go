@@ -96,7 +96,7 @@ func serveGolden(t *testing.T, dir string) *goldenNode {
 	s := server.New(server.Options{
 		Node: "n1", Store: disk, Ledger: ledger, Master: masterOf{newFakeMaster([]volume.NodeID{"n1"}), "n1"}, Peers: nobody{},
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
-		Logger: log, Now: now, Run: 1, Beat: 20 * time.Millisecond,
+		Logger: log, Now: now, Run: 1, ReportEvery: 20 * time.Millisecond,
 	})
 	n.server = s
 	ctx, cancel := context.WithCancel(context.Background())
@@ -166,7 +166,7 @@ type goldenRead struct {
 	needle volumetest.GoldenNeedle
 	method string
 	gzip   bool // with Accept-Encoding: gzip
-	want   volumetest.GoldenAnswer
+	want   volumetest.GoldenResponse
 }
 
 func (r goldenRead) ok() bool { return r.want.Status == http.StatusOK }
@@ -196,25 +196,25 @@ func goldenReads(n volumetest.GoldenNeedle) []goldenRead {
 var goldenDeviations = []struct {
 	why  string
 	of   func(r goldenRead) bool
-	edit func(r goldenRead, a *volumetest.GoldenAnswer)
+	edit func(r goldenRead, a *volumetest.GoldenResponse)
 }{
 	{"head-type: HEAD, and GET of the gzip form, guess the type as GET of the plain form does", func(r goldenRead) bool { return r.ok() && r.lacks("Content-Type") },
-		func(r goldenRead, a *volumetest.GoldenAnswer) {
+		func(r goldenRead, a *volumetest.GoldenResponse) {
 			a.Headers["Content-Type"] = r.needle.HTTP.Get.Headers["Content-Type"]
 		}},
 	{"types: by a table of our own, which leaves .bin to be guessed", func(r goldenRead) bool {
 		return r.ok() && r.needle.Fid == "1,16a1b2c3e9" // the one that reads as text
-	}, func(r goldenRead, a *volumetest.GoldenAnswer) {
+	}, func(r goldenRead, a *volumetest.GoldenResponse) {
 		a.Headers["Content-Type"] = "text/plain; charset=utf-8"
 	}},
 	{"browsers: they are to take a file for what it is said to be", func(r goldenRead) bool { return r.ok() },
-		func(_ goldenRead, a *volumetest.GoldenAnswer) { a.Headers["X-Content-Type-Options"] = "nosniff" }},
+		func(_ goldenRead, a *volumetest.GoldenResponse) { a.Headers["X-Content-Type-Options"] = "nosniff" }},
 	{"404-head: HEAD has a length as GET has", func(r goldenRead) bool { return !r.ok() && r.lacks("Content-Length") },
-		func(r goldenRead, a *volumetest.GoldenAnswer) { a.Headers["Content-Length"] = "0" }},
+		func(r goldenRead, a *volumetest.GoldenResponse) { a.Headers["Content-Length"] = "0" }},
 	{"gzip-negotiation: the answer says that it depends on Accept-Encoding", func(r goldenRead) bool { return r.ok() && r.flag(0x01) && !r.flag(0x80) },
-		func(r goldenRead, a *volumetest.GoldenAnswer) { a.Headers["Vary"] = "Accept-Encoding" }},
+		func(r goldenRead, a *volumetest.GoldenResponse) { a.Headers["Vary"] = "Accept-Encoding" }},
 	{"gzip-negotiation: the gzip form has a tag of its own", func(r goldenRead) bool { return r.ok() && r.flag(0x01) && !r.flag(0x80) && r.gzip },
-		func(r goldenRead, a *volumetest.GoldenAnswer) {
+		func(r goldenRead, a *volumetest.GoldenResponse) {
 			a.Headers["Etag"] = strings.TrimSuffix(a.Headers["Etag"], `"`) + `-gzip"`
 		}},
 }
@@ -223,7 +223,7 @@ var goldenDeviations = []struct {
 const anyLength = "any"
 
 // expected returns the answer that we have to give, and counts the deviations in it.
-func (r goldenRead) expected(used []int) volumetest.GoldenAnswer {
+func (r goldenRead) expected(used []int) volumetest.GoldenResponse {
 	a := r.want
 	a.Headers = maps.Clone(a.Headers)
 	for i, d := range goldenDeviations {
@@ -262,7 +262,7 @@ func TestGoldenVolumesAreServedAsTheirManifestsSay(t *testing.T) {
 	}
 }
 
-func (n *goldenNode) compare(name string, r goldenRead, want volumetest.GoldenAnswer) {
+func (n *goldenNode) compare(name string, r goldenRead, want volumetest.GoldenResponse) {
 	n.t.Helper()
 	encoding := ""
 	if r.gzip {

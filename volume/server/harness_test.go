@@ -136,7 +136,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 		dirs = append(dirs, store.Dir{Path: "/data2", Max: 100, Init: true})
 	}
 	far := new(server.Elsewhere)
-	disk, err := store.Open(store.Options{FS: fs, Dirs: dirs, Ledger: ledger, MinFree: minFree, Small: c.block, Far: far.Far, Log: log, Now: time.Now})
+	disk, err := store.Open(store.Options{FS: fs, Dirs: dirs, Ledger: ledger, MinFree: minFree, Small: c.block, RemoteShards: far.RemoteShards, Log: log, Now: time.Now})
 	if err != nil {
 		c.t.Fatalf("open store of %s: %v", id, err)
 	}
@@ -144,7 +144,7 @@ func (c *cluster) boot(id volume.NodeID, fs *faultfs.FS) *node {
 	n.Server = server.New(server.Options{
 		Node: id, Store: disk, Ledger: ledger, Master: masterOf{c.master, id}, Peers: c, Remote: counting{volumepeer.NewClient(n.conns, 0), c}, Elsewhere: far,
 		ClusterID: func() string { return clusterID }, SetClusterID: func(string) error { return nil },
-		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), Beat: 200 * time.Millisecond, Scrub: c.scrub,
+		Logger: log, Now: time.Now, Run: uint64(time.Now().UnixNano()), ReportEvery: 200 * time.Millisecond, Scrub: c.scrub,
 	})
 	n.rpc = grpc.NewServer(grpc.MaxRecvMsgSize(16 << 20))
 	volumepeer.Register(n.rpc, n.Server, volumepeer.Limits{})
@@ -334,9 +334,9 @@ func (l countingLink) Send(m *replica.Message) error {
 	return l.Link.Send(m)
 }
 
-// Progress implements replica.Watched.
+// Progress implements replica.ProgressLink.
 func (l countingLink) Progress() (arriving, advanced time.Time) {
-	return l.Link.(replica.Watched).Progress()
+	return l.Link.(replica.ProgressLink).Progress()
 }
 
 // fakeMaster is a catalog in memory with the rules that these tests need, and a
@@ -435,8 +435,8 @@ func (m *fakeMaster) heardLocked(node volume.NodeID, rep volume.Report) {
 		m.reports[node] = map[volume.ID]volume.CopyReport{}
 		m.aside[node] = rep.Aside
 	}
-	m.knows[node] = max(m.knows[node], rep.Knows)
-	moved := len(rep.Gone) > 0
+	m.knows[node] = max(m.knows[node], rep.ConfirmedDecision)
+	moved := len(rep.RemovedVolumes) > 0
 	for _, c := range rep.Copies {
 		was := m.reports[node][c.Volume]
 		moved = moved || was.Copy != c.Copy || was.State != c.State
@@ -448,10 +448,10 @@ func (m *fakeMaster) heardLocked(node volume.NodeID, rep volume.Report) {
 	case moved:
 		m.noSlots++
 	}
-	for _, id := range rep.Gone {
+	for _, id := range rep.RemovedVolumes {
 		delete(m.reports[node], id)
 	}
-	m.gone[node] = append(m.gone[node], rep.Gone...)
+	m.gone[node] = append(m.gone[node], rep.RemovedVolumes...)
 	for id, e := range m.entries {
 		missing := func(h volume.Holder) bool {
 			r := m.reports[h.Node][id]
@@ -473,8 +473,8 @@ type masterOf struct {
 	node volume.NodeID
 }
 
-// Beat implements server.Master.
-func (m masterOf) Beat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error {
+// Heartbeat implements server.Master.
+func (m masterOf) Heartbeat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error {
 	for full := true; ; full = false {
 		m.mu.Lock()
 		o := volume.Orders{Full: full, Cluster: m.cluster, Drop: slices.Clone(m.drops[m.node]), Decided: m.decided, Yield: m.yields[m.node]}
@@ -502,8 +502,8 @@ func (m masterOf) Beat(ctx context.Context, reports <-chan volume.Report, obey f
 	}
 }
 
-// Ask implements server.Master.
-func (m masterOf) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
+// SendRequest implements server.Master.
+func (m masterOf) SendRequest(ctx context.Context, ask volume.Request) (volume.Entry, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e := m.entries[ask.Volume]
@@ -513,18 +513,18 @@ func (m masterOf) Ask(ctx context.Context, ask volume.Ask) (volume.Entry, error)
 	asked := func(h volume.Holder) bool { return slices.Contains(ask.Copies, h) }
 	return m.changeLocked(ask.Volume, func(e *volume.Entry) {
 		switch ask.Kind {
-		case volume.AskLead:
+		case volume.RequestLead:
 			e.Primary = ask.From.Node
 			e.Epoch++
-		case volume.AskRemove:
+		case volume.RequestRemove:
 			e.InSync = slices.DeleteFunc(e.InSync, asked)
 			e.Joining = append(e.Joining, ask.Copies...)
-		case volume.AskAdd:
+		case volume.RequestAdd:
 			e.Joining = slices.DeleteFunc(e.Joining, asked)
 			for _, h := range ask.Copies { // one on the same node makes way
 				e.InSync = append(slices.DeleteFunc(e.InSync, func(old volume.Holder) bool { return old.Node == h.Node }), h)
 			}
-		case volume.AskYield:
+		case volume.RequestYield:
 			for _, h := range e.InSync {
 				if h != ask.From {
 					e.Primary = h.Node

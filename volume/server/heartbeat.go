@@ -58,14 +58,14 @@ func (hb *heartbeat) runStream(ctx context.Context) error {
 	})
 	defer pump.Wait()
 	defer cancel()
-	return hb.opts.Master.Beat(ctx, reports, hb.obey)
+	return hb.opts.Master.Heartbeat(ctx, reports, hb.obey)
 }
 
 // sendReports sends reports until ctx ends or the heartbeat has to start over. A copy with news
 // is reported at once. Everything else that changed, such as sizes, goes out with each
 // heartbeat, which is also the sign of life.
 func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) {
-	tick := time.NewTicker(hb.opts.Beat)
+	tick := time.NewTicker(hb.opts.ReportEvery)
 	defer tick.Stop()
 	sent := map[volume.ID]volume.CopyReport{}
 	rep := hb.fullReport()
@@ -101,8 +101,8 @@ func (hb *heartbeat) sendReports(ctx context.Context, out chan<- volume.Report) 
 // fullReport describes all copies and disks, and what is set aside.
 func (hb *heartbeat) fullReport() volume.Report {
 	knows := hb.volumes.discardChanges()
-	return volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Build: hb.opts.Version, Full: true, Codes: true,
-		Copies: hb.reporter.reportAll(), Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), Knows: knows}
+	return volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Build: hb.opts.Version, Full: true, SupportsShards: true,
+		Copies: hb.reporter.reportAll(), Disks: hb.opts.Store.Disks(), Aside: hb.listAside(), Now: hb.opts.HostNow(), ConfirmedDecision: knows}
 }
 
 // changeReport reports the copies that differ from what was sent: of those marked as changed
@@ -112,8 +112,8 @@ func (hb *heartbeat) fullReport() volume.Report {
 func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, all bool) volume.Report {
 	rep := volume.Report{Node: hb.opts.Node, Run: hb.opts.Run, Now: hb.opts.HostNow()}
 	unsent := hb.volumes.popChanges()
-	rep.Gone, rep.Knows, all = unsent.gone, unsent.knows, all || unsent.disks
-	for _, id := range rep.Gone {
+	rep.RemovedVolumes, rep.ConfirmedDecision, all = unsent.gone, unsent.knows, all || unsent.disks
+	for _, id := range rep.RemovedVolumes {
 		delete(sent, id)
 	}
 	if all {
@@ -131,7 +131,7 @@ func (hb *heartbeat) changeReport(sent map[volume.ID]volume.CopyReport, all bool
 		was := sent[c.Volume]
 		return was.Copy != c.Copy || was.State != c.State || (was.Beside == nil) != (c.Beside == nil)
 	}
-	if !all && (len(rep.Gone) > 0 || slices.ContainsFunc(rep.Copies, changesSlots)) {
+	if !all && (len(rep.RemovedVolumes) > 0 || slices.ContainsFunc(rep.Copies, changesSlots)) {
 		rep.Disks = hb.opts.Store.Disks()
 	}
 	return rep

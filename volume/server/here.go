@@ -116,7 +116,7 @@ func (s *Server) ConfirmHere(ctx context.Context, id volume.ID, epoch volume.Epo
 // AdvancedHere returns when the requests that wait at the copy on this node last made progress.
 func (s *Server) AdvancedHere(id volume.ID) time.Time {
 	if r := s.volumes.copy(id); r != nil {
-		return r.Advanced()
+		return r.LastProgress()
 	}
 	return time.Time{}
 }
@@ -166,7 +166,7 @@ func (s *Server) FetchHere(id volume.ID, p RecordRef) ([]byte, error) {
 	if err := checkCopy(); err != nil {
 		return nil, err
 	}
-	b, err := v.Record(p.Generation, p.Offset, p.Length)
+	b, err := v.ReadRecord(p.Generation, p.Offset, p.Length)
 	if err != nil {
 		return nil, fmt.Errorf("fetch from volume %d: %w", id, err)
 	}
@@ -196,7 +196,7 @@ func (s *Server) ShardsHere(req ShardRequest) (a ShardResponse, err error) {
 			InSync: inSync && h.Copy == rep.Copy && rep.State == volume.CopyHealthy}
 	case RequestShard:
 		a.Bytes = make([]byte, req.Length)
-		if err = v.ShardAt(a.Bytes, req.Shard, req.At, req.Check); err != nil {
+		if err = v.ReadShard(a.Bytes, req.Shard, req.At, req.Check); err != nil {
 			err = shardReadError(err)
 		}
 	case RequestSeed:

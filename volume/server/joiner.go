@@ -36,7 +36,7 @@ func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 	j := &shardJoin{id: e.Volume, copy: h, isSuccessor: moves && next == h, cancel: cancel, entry: e, checkedAt: time.Now()}
 	err := error(nil)
 	if j.isSuccessor {
-		err = jn.opts.Ledger.Make(e.Volume, h.Copy, e.Version)
+		err = jn.opts.Ledger.RecordCreation(e.Volume, h.Copy, e.Version)
 	} else {
 		j.oldCopyStays, err = jn.creator.clearOldCopies(e, h)
 	}
@@ -161,7 +161,7 @@ func (jn *joiner) reportProgress(j *shardJoin, err error) {
 	}
 	jn.volumes.update(j.id, func(st *volumeState) {
 		j.unrepairable = isUnrepairable(err) || j.unrepairable && err == nil
-		rep.Spec, rep.Stalled, rep.Spoiled = j.entry.Spec, err != nil || j.unrepairable, j.unrepairable
+		rep.Spec, rep.Stalled, rep.Unrepairable = j.entry.Spec, err != nil || j.unrepairable, j.unrepairable
 		switch {
 		case st.join != j:
 		case j.isSuccessor:
@@ -190,7 +190,7 @@ func (jn *joiner) build(ctx context.Context, j *shardJoin) (*store.Volume, error
 	return jn.opts.Store.CreateFromShards(ctx, e.Volume, jn.localSpec(e), j.copy.Copy, seed, e.Coding.Shards(j.copy.Copy), &joinSource{jn, j, e}, j.isSuccessor || j.oldCopyStays)
 }
 
-// joinSource is a store.Source that reads from the holders in an entry. These may include
+// joinSource is a store.ShardSource that reads from the holders in an entry. These may include
 // another copy on this node.
 type joinSource struct {
 	*joiner
@@ -198,29 +198,29 @@ type joinSource struct {
 	e volume.Entry
 }
 
-// Has implements erasure.Far.
+// Has implements erasure.Remote.
 func (f *joinSource) Has(shard int) bool {
 	here := f.localShards(f.e.Volume)
 	return here>>shard&1 != 0 || f.holders.shouldRequestShard(f.e, shard, here)
 }
 
-// ReadShard implements erasure.Far.
+// ReadShard implements erasure.Remote.
 func (f *joinSource) ReadShard(ctx context.Context, p []byte, shard int, at int64, check bool) error {
 	if f.localShards(f.e.Volume)>>shard&1 != 0 {
-		if v, err := f.opts.Store.Volume(f.e.Volume); err == nil && v.ShardAt(p, shard, at, check) == nil {
+		if v, err := f.opts.Store.Volume(f.e.Volume); err == nil && v.ReadShard(p, shard, at, check) == nil {
 			return nil
 		}
 	}
 	return f.holders.readShard(ctx, f.e, p, shard, at, check)
 }
 
-// Rows implements store.Source.
+// Rows implements store.ShardSource.
 func (f *joinSource) Rows(ctx context.Context, p []byte, at int64) (int, error) {
 	return f.holders.readRows(ctx, f.e, p, at)
 }
 
-// Pace implements store.Source.
-func (f *joinSource) Pace(ctx context.Context, n int) error {
+// Throttle implements store.ShardSource.
+func (f *joinSource) Throttle(ctx context.Context, n int) error {
 	before := f.j.fetched / joinReportBytes
 	if f.j.fetched += int64(n); f.j.fetched/joinReportBytes != before {
 		f.reportProgress(f.j, nil)

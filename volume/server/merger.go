@@ -120,7 +120,7 @@ func (m *merger) merge(ctx context.Context, r *replica.Replica, e volume.Entry) 
 			return err
 		}
 	}
-	next, err := m.opts.Master.Ask(ctx, volume.Ask{Kind: volume.AskMerged, Volume: e.Volume, Epoch: e.Epoch, From: r.Self(), Copies: e.Fork.Copies})
+	next, err := m.opts.Master.SendRequest(ctx, volume.Request{Kind: volume.RequestMerged, Volume: e.Volume, Epoch: e.Epoch, From: r.Self(), Copies: e.Fork.Copies})
 	if r.Learn(next); err == nil {
 		m.log.Info("copies merged", "volume", e.Volume, "records", len(picks), "epoch", next.Epoch)
 	}

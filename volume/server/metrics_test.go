@@ -29,7 +29,7 @@ func BenchmarkScrape(b *testing.B) {
 		}
 	}
 	ids := []volume.NodeID{"a"}
-	s := server.New(server.Options{Node: "a", Store: disk, Master: masterOf{newFakeMaster(ids), "a"}, Peers: &cluster{}, Logger: log, Now: time.Now, Beat: time.Second})
+	s := server.New(server.Options{Node: "a", Store: disk, Master: masterOf{newFakeMaster(ids), "a"}, Peers: &cluster{}, Logger: log, Now: time.Now, ReportEvery: time.Second})
 	defer s.Close()
 	reg := prometheus.NewRegistry()
 	reg.MustRegister(s.Collectors()...)

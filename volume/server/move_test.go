@@ -31,7 +31,7 @@ func (c *cluster) moved(id volume.ID, from, to volume.Holder) {
 		return slices.Contains(c.master.entry(id).InSync, to) && rep.Copy == to.Copy && rep.State == volume.CopyHealthy && rep.Beside != nil && rep.Beside.Copy == from.Copy
 	})
 	e := c.master.entry(id)
-	c.master.order(to.Node, volume.Drop{Volume: id, Copy: from.Copy, Epoch: e.Epoch, Keep: e.InSync})
+	c.master.order(to.Node, volume.Drop{Volume: id, Copy: from.Copy, Epoch: e.Epoch, Remaining: e.InSync})
 	c.eventually("the old copy is gone", func() bool { return c.master.report(to.Node, id).Beside == nil })
 	if left := c.node(to.Node).disk.Beside(); len(left) > 0 {
 		c.t.Errorf("%d copies are left over", len(left))

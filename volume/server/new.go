@@ -15,14 +15,14 @@ import (
 // New starts the copies of all volumes in the store that are ours. They take no
 // writes before an entry is known. Close must be called.
 func New(o Options) *Server {
-	if o.Beat == 0 {
-		o.Beat = time.Second
+	if o.ReportEvery == 0 {
+		o.ReportEvery = time.Second
 	}
 	if o.HostNow == nil {
 		o.HostNow = o.Now
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Pace), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{})}
+	ev := &env{opts: o, log: o.Logger, metrics: newMetrics(), throttle: new(replica.Throttle), ctx: ctx, startedAt: time.Now(), fullOrders: make(chan struct{})}
 	s := &Server{env: ev, cancel: cancel, volumes: newVolumeTable(ev), surveying: make(chan struct{}, 1)}
 	s.createParts()
 	s.SetRepair(o.Repair)
@@ -76,7 +76,7 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 	id := v.ID()
 	r = replica.New(replica.Options{
 		Self: volume.Holder{Node: s.opts.Node, Copy: v.CopyID()}, Volume: id, Log: v,
-		Hangs: func() bool { return v.Reach().Fenced != nil },
+		DiskHangs: func() bool { return v.Health().Fenced != nil },
 		Dial: func(ctx context.Context, node volume.NodeID) (replica.Link, error) {
 			if node == s.opts.Node {
 				return s.dialLocal(id)
@@ -87,7 +87,7 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 			}
 			return s.opts.Remote.Dial(ctx, n)
 		},
-		Ask: s.leaderRequests(v),
+		SendRequest: s.leaderRequests(v),
 		Confirm: func(ctx context.Context, node volume.NodeID, id volume.ID, epoch volume.Epoch, from volume.Holder) (int64, error) {
 			n, err := s.router.findNode(ctx, id, node)
 			if err != nil {
@@ -98,7 +98,7 @@ func (s *Server) openReplica(v *store.Volume) (r *replica.Replica) {
 		Repair:    s.holders.fetchRecord,
 		Compacted: s.metrics.countCompaction,
 		Changed:   func() { s.copyChanged(id, r) },
-		SlowSync:  s.opts.SlowSync, Pace: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
+		SlowSync:  s.opts.SlowSync, Throttle: s.throttle, Tracer: s.opts.Tracer, Logger: s.log, Now: s.opts.Now,
 	})
 	return r
 }
@@ -114,11 +114,11 @@ func (s *Server) copyChanged(id volume.ID, r *replica.Replica) {
 
 // leaderRequests returns how the copy v puts requests to the leader. A frozen copy has none: its
 // report says it all, and a request would present it as failed for good.
-func (s *Server) leaderRequests(v *store.Volume) func(context.Context, volume.Ask) (volume.Entry, error) {
+func (s *Server) leaderRequests(v *store.Volume) func(context.Context, volume.Request) (volume.Entry, error) {
 	if !v.Frozen() {
-		return s.opts.Master.Ask
+		return s.opts.Master.SendRequest
 	}
-	return func(context.Context, volume.Ask) (volume.Entry, error) {
+	return func(context.Context, volume.Request) (volume.Entry, error) {
 		return volume.Entry{}, fmt.Errorf("%w: its disk is read-only", volume.ErrUnavailable)
 	}
 }

@@ -18,7 +18,7 @@ import (
 type Store interface {
 	Create(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
 	// CreateFromShards creates a copy from shards on other nodes, completely or not at all.
-	CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, shards uint32, from store.Source, beside bool) (*store.Volume, error)
+	CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed store.Seed, shards uint32, from store.ShardSource, beside bool) (*store.Volume, error)
 	// Volume returns a copy of ours, Foreign a foreign volume, and Served either. The error is
 	// volume.ErrNoVolume.
 	Volume(id volume.ID) (*store.Volume, error)
@@ -32,18 +32,18 @@ type Store interface {
 	CreateBeside(id volume.ID, spec volume.Spec, copy volume.CopyID) (*store.Volume, error)
 	Beside() []*store.Volume
 	Serve(id volume.ID, copy volume.CopyID) bool
-	// Replicate records the replication of the volume in the files of that copy.
-	Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) error
+	// SetReplication records the replication of the volume in the files of that copy.
+	SetReplication(id volume.ID, copy volume.CopyID, p volume.Placement) error
 	Aside() []volume.SetAside
 	Disks() []volume.DiskReport
-	// Avoid names the directories that get no new copies.
-	Avoid(dirs []string)
+	// AvoidDirs names the directories that get no new copies.
+	AvoidDirs(dirs []string)
 	// Watch checks the directories until ctx ends, and calls changed when something has
 	// changed. found are the volumes of a directory that has just appeared.
 	Watch(ctx context.Context, changed func(found []store.Served))
-	// Here lists the copies of a volume whose files are in the way of a new copy, and
+	// CopiesOf lists the copies of a volume whose files are in the way of a new copy, and
 	// reports whether foreign files are.
-	Here(id volume.ID) (ours []volume.CopyID, hasForeign bool)
+	CopiesOf(id volume.ID) (ours []volume.CopyID, hasForeign bool)
 	// Remove deletes the files of that copy, SetAsideCopy renames them. Both refuse if the
 	// copy here has another id.
 	Remove(id volume.ID, copy volume.CopyID) error
@@ -55,10 +55,10 @@ type Store interface {
 	Reopen(store.Served) (store.Served, error)
 	// Revive replaces a failed copy by one that can be written again.
 	Revive(*store.Volume) (store.Served, error)
-	// Bad delivers the damaged blocks of shards that reads have found.
-	Bad() <-chan store.BadPlace
+	// BadPlaces delivers the damaged blocks of shards that reads have found.
+	BadPlaces() <-chan store.BadPlace
 	// ScrubForeign checks every record of a foreign volume.
-	ScrubForeign(ctx context.Context, v *foreign.Volume, o store.Scrub) error
+	ScrubForeign(ctx context.Context, v *foreign.Volume, o store.ScrubOptions) error
 	// Adopt turns a foreign volume into a copy of ours.
 	Adopt(ctx context.Context, id volume.ID, a foreign.Adoption) (*store.Volume, error)
 }
@@ -66,10 +66,10 @@ type Store interface {
 // Master is how a volume server talks to the masters. All calls find the leader,
 // or wait for one, within ctx.
 type Master interface {
-	// Beat holds one stream to the leader until it breaks or ctx ends.
-	Beat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error
-	// Ask returns the entry now in effect, also along with volume.ErrStale.
-	Ask(ctx context.Context, req volume.Ask) (volume.Entry, error)
+	// Heartbeat holds one stream to the leader until it breaks or ctx ends.
+	Heartbeat(ctx context.Context, reports <-chan volume.Report, obey func(volume.Orders)) error
+	// SendRequest returns the entry now in effect, also along with volume.ErrStale.
+	SendRequest(ctx context.Context, req volume.Request) (volume.Entry, error)
 	// Locate asks the masters for a volume's entry and the nodes of its holders. It returns
 	// an entry newer than version past if any of them has one.
 	Locate(ctx context.Context, id volume.ID, past uint64) (volume.Entry, []volume.Node, error)
@@ -125,9 +125,9 @@ type Options struct {
 	Run          uint64           // differs for every run of the process
 	Version      string           // of the program, for display
 
-	Hold     time.Duration // how long a request is held for a primary; 0 is 10 s
-	Beat     time.Duration // between reports of sizes; 0 is 1 s
-	SlowSync time.Duration // see replica.Options
-	Scrub    time.Duration // each volume is scrubbed once in this time; 0: only on request
-	Repair   int64         // bytes a second, in all, sent to copies on other nodes that catch up; 0: no limit
+	Hold        time.Duration // how long a request is held for a primary; 0 is 10 s
+	ReportEvery time.Duration // between reports of sizes; 0 is 1 s
+	SlowSync    time.Duration // see replica.Options
+	Scrub       time.Duration // each volume is scrubbed once in this time; 0: only on request
+	Repair      int64         // bytes a second, in all, sent to copies on other nodes that catch up; 0: no limit
 }

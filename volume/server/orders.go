@@ -22,7 +22,7 @@ func (s *Server) obey(o volume.Orders) {
 		s.drainer.drain(*o.Drain)
 	}
 	if len(o.Entries) > 0 { // a sign of life must not wait for the ledger's disk
-		if err := s.opts.Ledger.Named(o.Entries); err != nil {
+		if err := s.opts.Ledger.RecordNamed(o.Entries); err != nil {
 			s.log.Warn("cannot write the ledger of copies", "err", err)
 		}
 	}

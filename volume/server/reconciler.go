@@ -105,12 +105,12 @@ func (rc *reconciler) learn(e volume.Entry) {
 // for a new volume or a joining copy, and never for a copy that the ledger says was created
 // before: what that had acknowledged is gone, so it must not count under the same id.
 func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync bool, v store.Served) (create bool) {
-	createdBefore := rc.opts.Ledger.Made(e.Volume, h.Copy)
+	createdBefore := rc.opts.Ledger.WasCreated(e.Volume, h.Copy)
 	was := rc.volumes.state(e.Volume).lost
 	if was != nil && was.Copy == h.Copy && (was.State == volume.CopyLost || createdBefore) {
 		return false
 	}
-	_, blocked := rc.opts.Store.Here(e.Volume)
+	_, blocked := rc.opts.Store.CopiesOf(e.Volume)
 	old, ours := v.(*store.Volume)
 	switch {
 	case inSync && rc.volumes.knowsNewer(e) && rc.besideCopy(e.Volume, h.Copy) != nil: // its successor has taken over since
@@ -123,8 +123,8 @@ func (rc *reconciler) reconcileMissing(e volume.Entry, h volume.Holder, inSync b
 	case blocked && !rc.adoptedFrom(e, v):
 		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Blocked: true,
 			Reason: "this node has another program's files for a volume with this id"})
-	case v != nil && !ours && v.Reach().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
-		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Reach().Fenced.Error()})
+	case v != nil && !ours && v.Health().Fenced != nil && !v.Frozen(): // it cannot be moved out of the way
+		rc.volumes.markLost(e, h, volume.CopyReport{State: volume.CopyFailed, Reason: v.Health().Fenced.Error()})
 	case ours && newestEpoch(old) > e.Epoch:
 		rc.log.Warn("refused an order to replace a copy: the copy has a newer epoch than the order", "volume", e.Volume, "copy", v.CopyID(), "epoch", e.Epoch)
 	default:
@@ -167,7 +167,7 @@ func (rc *reconciler) reconcileSuccessor(e volume.Entry) (toCreate volume.Holder
 	if rc.volumes.isJoining(e.Volume, h) {
 		return volume.Holder{}
 	}
-	if rc.opts.Ledger.Made(e.Volume, h.Copy) {
+	if rc.opts.Ledger.WasCreated(e.Volume, h.Copy) {
 		rc.volumes.markSuccessorLost(e, h, volume.CopyLost, "this node created the copy earlier, but its files are gone")
 		return volume.Holder{}
 	}

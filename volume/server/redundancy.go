@@ -45,7 +45,7 @@ func newRedundancyCheck(d volume.Drop, self volume.NodeID, e volume.Entry, mine 
 	_, named := e.Names(volume.Holder{Node: self, Copy: d.Copy})
 	need, leftover := e.Wholes(), d.Copy == 0
 	if leftover { // the leader knows when there cannot be more copies
-		need = max(len(d.Keep), 1)
+		need = max(len(d.Remaining), 1)
 	}
 	switch {
 	case e.Epoch < d.Epoch:
@@ -62,7 +62,7 @@ func newRedundancyCheck(d volume.Drop, self volume.NodeID, e volume.Entry, mine 
 		s.coding = e.Coding
 	}
 	s.want.Epoch = d.Epoch
-	for _, staying := range d.Keep {
+	for _, staying := range d.Remaining {
 		if (staying.Node != self || !leftover) && slices.Contains(e.InSync, staying) {
 			s.holders = append(s.holders, staying)
 		}
@@ -130,7 +130,7 @@ func (s *redundancyCheck) verdict() error {
 		return fmt.Errorf("%w: %s must confirm having the same data: %v", volume.ErrUnavailable, volume.Count(s.need, "more copy"), errors.Join(s.errs...))
 	case s.coding != nil && s.whole > 0 && s.shards&s.coding.All() != s.coding.All():
 		return fmt.Errorf("%w: no remaining copy confirmed that it has shards %v: %v", volume.ErrUnavailable,
-			volume.ShardNames(s.coding.All()&^s.shards), errors.Join(s.errs...))
+			volume.ShardNumbers(s.coding.All()&^s.shards), errors.Join(s.errs...))
 	}
 	return nil
 }

@@ -15,8 +15,8 @@ import (
 func TestACopyOfAnOlderGenerationIsDeletedOnlyIfItIsEmpty(t *testing.T) {
 	t.Parallel()
 	b := volume.Holder{Node: "b", Copy: 2}
-	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Keep: []volume.Holder{b}}
-	e := volume.Entry{Volume: 7, Epoch: 5, InSync: d.Keep}
+	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Remaining: []volume.Holder{b}}
+	e := volume.Entry{Volume: 7, Epoch: 5, InSync: d.Remaining}
 	for name, tc := range map[string]struct {
 		size        int64
 		epoch       volume.Epoch
@@ -55,8 +55,8 @@ func TestACopyOfAnOlderGenerationIsDeletedOnlyIfItsBytesWereCompacted(t *testing
 		t.Fatal(err)
 	}
 	b, c := volume.Holder{Node: "b", Copy: 2}, volume.Holder{Node: "c", Copy: 3}
-	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Keep: []volume.Holder{b, c}}
-	e := volume.Entry{Volume: 7, Epoch: 5, Spec: volume.Spec{Placement: 1}, InSync: d.Keep}
+	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Remaining: []volume.Holder{b, c}}
+	e := volume.Entry{Volume: 7, Epoch: 5, Spec: volume.Spec{Placement: 1}, InSync: d.Remaining}
 	for name, tc := range map[string]struct {
 		former    store.Prefix
 		committed int64

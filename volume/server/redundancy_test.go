@@ -11,7 +11,7 @@ import (
 func TestACopyIsSparedOnlyForEnoughThatHaveItsBytes(t *testing.T) {
 	t.Parallel()
 	b, c := volume.Holder{Node: "b", Copy: 2}, volume.Holder{Node: "c", Copy: 3}
-	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Keep: []volume.Holder{b, c}}
+	d := volume.Drop{Volume: 7, Copy: 1, Epoch: 5, Remaining: []volume.Holder{b, c}}
 	e := volume.Entry{Volume: 7, Epoch: 5, Spec: volume.Spec{Placement: 1}, InSync: []volume.Holder{b, c}}
 	mine := Verification{Generation: 1, Committed: 96, At: 96, Checksum: 11}
 	same := Verification{Epoch: 5, Generation: 1, Committed: 200, At: 96, Checksum: 11}
@@ -94,7 +94,7 @@ func TestACopyIsSparedOnlyForEnoughThatHaveItsBytes(t *testing.T) {
 func TestFilesOfSeaweedFSGoOnlyWhenTheVolumeIsWell(t *testing.T) {
 	t.Parallel()
 	b, c := volume.Holder{Node: "b", Copy: 2}, volume.Holder{Node: "c", Copy: 3}
-	d := volume.Drop{Volume: 7, Epoch: 5, Keep: []volume.Holder{b, c}}
+	d := volume.Drop{Volume: 7, Epoch: 5, Remaining: []volume.Holder{b, c}}
 	e := volume.Entry{Volume: 7, Epoch: 5, Spec: volume.Spec{Placement: 1}, InSync: []volume.Holder{b, c}, Sources: []volume.Source{{Node: "b"}}}
 	for name, tt := range map[string]struct {
 		c    Verification

@@ -35,7 +35,7 @@ func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Vo
 	switch {
 	case d.Forgotten:
 		return finalEntry(d.Volume), rm.setAside(errForgotten), nil
-	case d.Deleted && !rm.opts.Ledger.Ordered(d.Volume, d.Copy):
+	case d.Deleted && !rm.opts.Ledger.IsOfCluster(d.Volume, d.Copy):
 		return finalEntry(d.Volume), rm.setAside(errCreatedElsewhere), nil
 	case d.Deleted:
 		return finalEntry(d.Volume), rm.remove, nil
@@ -88,7 +88,7 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 			mine.Generation = r.Report().Generation
 		}
 	}
-	mine.At, mine.Shed = mine.Committed, v.Coding().End != 0 && rm.opts.Ledger.Ordered(d.Volume, d.Copy)
+	mine.At, mine.Shed = mine.Committed, v.Coding().End != 0 && rm.opts.Ledger.IsOfCluster(d.Volume, d.Copy)
 	if mine.Checksum, err = v.Checksum(mine.At); err != nil && !errors.Is(err, volume.ErrCorrupt) { // damaged bytes match no other copy, so the comparison below fails by itself
 		return e, fmt.Errorf("checksum of its first %d bytes: %w", mine.At, err)
 	}
@@ -109,7 +109,7 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 		return e, err
 	}
 	if mine.Size > mine.Committed && !rm.othersHavePending(ctx, v, mine, check.toVerify()) {
-		v.KeepTail(mine.Committed)
+		v.SaveTail(mine.Committed)
 	}
 	return e, nil
 }
@@ -149,6 +149,6 @@ func (rm *remover) mayProveRestore(e volume.Entry, v *store.Volume) bool {
 	if st := v.Coding(); st.End != 0 && !st.Whole {
 		return false
 	}
-	ours := rm.opts.Ledger.Ordered(e.Volume, v.CopyID()) // else it may be of another cluster
+	ours := rm.opts.Ledger.IsOfCluster(e.Volume, v.CopyID()) // else it may be of another cluster
 	return ours && newestGeneration(v) == e.Generation && !newestEpoch(v).Overruled(e.Epoch) && r.Contest()
 }

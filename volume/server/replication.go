@@ -37,10 +37,10 @@ func (rw *replicationWriter) run(ctx context.Context) {
 		for _, r := range rw.volumes.copies() {
 			e := r.Entry()
 			v, err := rw.opts.Store.Volume(e.Volume)
-			if err != nil || v.Spec().Placement == e.Spec.Placement || v.Reach().Fenced != nil || ctx.Err() != nil {
+			if err != nil || v.Spec().Placement == e.Spec.Placement || v.Health().Fenced != nil || ctx.Err() != nil {
 				continue
 			}
-			err = rw.opts.Store.Replicate(e.Volume, v.CopyID(), e.Spec.Placement)
+			err = rw.opts.Store.SetReplication(e.Volume, v.CopyID(), e.Spec.Placement)
 			failed := err != nil && !errors.Is(err, volume.ErrStale) && !errors.Is(err, volume.ErrNoVolume)
 			if failed && !logged[e.Volume] {
 				rw.log.Warn("cannot write the new replication to the volume info yet", "volume", e.Volume, "err", err)

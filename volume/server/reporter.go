@@ -88,7 +88,7 @@ func (rp *reporter) withDiskState(rep volume.CopyReport) volume.CopyReport {
 	rep.Removed = reach.Removed
 	if reach.Fenced != nil {
 		rep.Leads = false
-		if reach.Lost && (rep.State == volume.CopyHealthy || rep.State == volume.CopyFailed && reach.Unread) {
+		if reach.Lost && (rep.State == volume.CopyHealthy || rep.State == volume.CopyFailed && reach.Unreadable) {
 			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
 		}
 	}
@@ -98,7 +98,7 @@ func (rp *reporter) withDiskState(rep volume.CopyReport) volume.CopyReport {
 	if v, err := rp.opts.Store.Volume(rep.Volume); err == nil && v.Frozen() && v.CopyID() == rep.Copy {
 		rep.Frozen, rep.Reason = true, frozenReason
 	}
-	if reach.Failed != nil && reach.Fenced != nil && !reach.Unread { // it cannot be revived in place, so it moves like a frozen one
+	if reach.Failed != nil && reach.Fenced != nil && !reach.Unreadable { // it cannot be revived in place, so it moves like a frozen one
 		r := rp.volumes.copy(rep.Volume)
 		rep.Frozen = rep.Frozen || r != nil && r.Self().Copy == rep.Copy && rp.strandedPrimary(r.Entry()) != nil
 	}
@@ -123,7 +123,7 @@ func (rp *reporter) besideReport(id volume.ID) *volume.CopyReport {
 			rep = st.successor.Report()
 		}
 		rep = withSuperBlock(rep, v)
-		reach := v.Reach()
+		reach := v.Health()
 		rep.Dir, rep.NoRoom = v.Dir(), reach.Full
 		if reach.Lost { // also if it has failed: no drop could reach it
 			rep.State, rep.Reason = volume.CopyLost, "cannot reach its disk: "+reach.Fenced.Error()
@@ -154,7 +154,7 @@ func withIdleShards(rep volume.CopyReport, st store.CodingState) volume.CopyRepo
 
 // withSuperBlock adds what a takeover needs to create further copies of v.
 func withSuperBlock(rep volume.CopyReport, v *store.Volume) volume.CopyReport {
-	if super := v.Super(); super != rep.Spec.Placement {
+	if super := v.SuperBlockPlacement(); super != rep.Spec.Placement {
 		rep.Super = super.String()
 	}
 	return rep
@@ -200,7 +200,7 @@ func sumCopies(copies []volume.CopyReport) *copySums {
 
 // sums returns the totals of the last report, or new ones if that is old.
 func (rp *reporter) sums() *copySums {
-	if last := rp.lastSums.Load(); last == nil || time.Since(last.computedAt) > 3*rp.opts.Beat {
+	if last := rp.lastSums.Load(); last == nil || time.Since(last.computedAt) > 3*rp.opts.ReportEvery {
 		rp.reportAll()
 	}
 	return rp.lastSums.Load()

@@ -26,7 +26,7 @@ func TestACopyInShardsIsHealthyBeforeItHasAnEntry(t *testing.T) {
 		b := c.boot("b", c.node("b").fs)
 		for _, when := range []string{"at the start", "after the first orders"} {
 			if r, _ := b.Copy(w.id); r.State != volume.CopyHealthy || r.Reason != "" || r.Shards.Here == 0 {
-				t.Errorf("%s the copy is %s (%s), with the shards %v", when, r.State, r.Reason, volume.ShardNames(r.Shards.Here))
+				t.Errorf("%s the copy is %s (%s), with the shards %v", when, r.State, r.Reason, volume.ShardNumbers(r.Shards.Here))
 			}
 			synctest.Wait()
 		}

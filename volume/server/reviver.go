@@ -69,7 +69,7 @@ func (r *reviver) reviveDue() {
 // needsRevival reports whether v has failed, is still in sync, and has a disk that works. A copy
 // with a successor must never get a record that the successor lacks, so it stays failed.
 func (r *reviver) needsRevival(v *store.Volume) bool {
-	if v.Failed() == nil || v.Frozen() || v.Reach().Fenced != nil {
+	if v.Failed() == nil || v.Frozen() || v.Health().Fenced != nil {
 		return false
 	}
 	c := r.volumes.copy(v.ID())

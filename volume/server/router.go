@@ -127,7 +127,7 @@ func (rt *router) awaitLocation(ctx context.Context, id volume.ID) (route, error
 	defer cancel()
 	for wait := retryMin; ; {
 		known, err := rt.locate(ctx, id, false)
-		if !errors.Is(err, volume.ErrUnavailable) || errors.Is(err, volume.ErrUntold) || known.entry.Volume != 0 || !rt.awaitRetry(ctx, id, &wait) {
+		if !errors.Is(err, volume.ErrUnavailable) || errors.Is(err, volume.ErrUnreported) || known.entry.Volume != 0 || !rt.awaitRetry(ctx, id, &wait) {
 			return known, err
 		}
 	}
@@ -295,7 +295,7 @@ func (rt *router) write(ctx context.Context, id volume.ID, do attempt) error {
 
 // isRetryable reports whether err says that nothing was done and that a retry may succeed.
 func isRetryable(err error) bool {
-	if errors.Is(err, volume.ErrUntold) { // the leader has waited already
+	if errors.Is(err, volume.ErrUnreported) { // the leader has waited already
 		return false
 	}
 	return volume.IsAny(err, volume.ErrNotPrimary, volume.ErrStale, volume.ErrUnavailable, volume.ErrClosed, errNoCopyThere)

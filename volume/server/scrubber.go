@@ -143,7 +143,7 @@ func (sc *scrubber) hasBadShard(rep volume.CopyReport) bool {
 	defer sc.mu.Unlock()
 	if b := sc.bad[rep.Volume]; b.copy == rep.Copy && b.generation == rep.Generation {
 		for at := range b.at {
-			if slices.ContainsFunc(volume.ShardNames(rep.Shards.Here), func(i int) bool { return at.File == fmt.Sprintf(".ec%02d", i) }) {
+			if slices.ContainsFunc(volume.ShardNumbers(rep.Shards.Here), func(i int) bool { return at.File == fmt.Sprintf(".ec%02d", i) }) {
 				return true
 			}
 		}
@@ -174,8 +174,8 @@ func hexKey(k volume.Key) string {
 
 // scrubOptions returns the options for scrubbing a copy here. Good bytes for a repair come
 // from another holder.
-func (sc *scrubber) scrubOptions(id volume.ID, found func(store.Damage)) store.Scrub {
-	o := store.Scrub{
+func (sc *scrubber) scrubOptions(id volume.ID, found func(store.Damage)) store.ScrubOptions {
+	o := store.ScrubOptions{
 		Read:  func(n int64) { sc.metrics.scrubbed.Add(float64(n)) },
 		Found: found,
 	}

@@ -175,7 +175,7 @@ func (sc *scrubber) scrub(ctx context.Context, v store.Served, requested bool) {
 		}
 		sc.lastPass[id] = r
 	})
-	if o.Anew = requested; requested {
+	if o.FromStart = requested; requested {
 		o.Rate = scrubRateRequested
 	} else {
 		o.Rate = sc.periodicRate()

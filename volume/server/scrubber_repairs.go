@@ -54,7 +54,7 @@ func (sc *scrubber) runRepairs(ctx context.Context) {
 				backoff = min(2*backoff, repairRetryMax)
 				retry.Reset(backoff)
 			}
-		case q := <-sc.opts.Store.Bad():
+		case q := <-sc.opts.Store.BadPlaces():
 			sc.queueRepair(q)
 		case q := <-sc.repairs:
 			sc.repair(ctx, q)
@@ -105,7 +105,7 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 		return
 	}
 	known := sc.isKnownBad(q)
-	bad, err := v.Mend(ctx, q.Place, sc.scrubOptions(q.Volume, func(d store.Damage) {
+	bad, err := v.RepairAt(ctx, q.Place, sc.scrubOptions(q.Volume, func(d store.Damage) {
 		if d.Repaired || !known {
 			sc.logDamage(q.Volume, d)
 		}

@@ -83,7 +83,7 @@ type Server struct {
 }
 
 // SetRepair changes Options.Repair.
-func (s *Server) SetRepair(rate int64) { s.throttle.Set(rate) }
+func (s *Server) SetRepair(rate int64) { s.throttle.SetRate(rate) }
 
 // SetHold changes Options.Hold, for requests to come.
 func (s *Server) SetHold(d time.Duration) { s.router.hold.Store(int64(d)) }
@@ -143,13 +143,13 @@ func (s *Server) HandOver(ctx context.Context) error {
 			continue // a volume that cannot be handed over takes writes to the end
 		}
 		g.Go(func() error {
-			errs[i] = r.Yield(ctx)
+			errs[i] = r.HandOver(ctx)
 			return nil
 		})
 	}
 	g.Wait() // the errors are in errs: one volume that stays must not hide the others
 	for _, r := range append(copies, next...) {
-		r.Leave()
+		r.AnnounceStop()
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("hand volumes over: %w", err)

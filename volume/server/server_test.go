@@ -353,7 +353,7 @@ func TestACopyIsDroppedOnlyWhenTheOthersHaveItAll(t *testing.T) {
 		}
 		drop := func(d volume.Drop) error { return c.node("c").Drop(context.Background(), d) }
 
-		d := volume.Drop{Volume: 1, Copy: extra.Copy, Epoch: listed.Epoch, Keep: keep}
+		d := volume.Drop{Volume: 1, Copy: extra.Copy, Epoch: listed.Epoch, Remaining: keep}
 		if err := drop(d); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("drop of a copy that is listed: %v", err)
 		}
@@ -364,7 +364,7 @@ func TestACopyIsDroppedOnlyWhenTheOthersHaveItAll(t *testing.T) {
 		if err := drop(d); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("drop at an epoch that has not come: %v", err)
 		}
-		d.Epoch, d.Keep = e.Epoch, keep[:1]
+		d.Epoch, d.Remaining = e.Epoch, keep[:1]
 		if err := drop(d); !errors.Is(err, volume.ErrUnavailable) {
 			t.Errorf("drop with one copy to keep where two are asked for: %v", err)
 		}
@@ -373,7 +373,7 @@ func TestACopyIsDroppedOnlyWhenTheOthersHaveItAll(t *testing.T) {
 		}
 		still("the order did not hold")
 		c.halt("b")
-		d.Keep = keep
+		d.Remaining = keep
 		if err := drop(d); err == nil {
 			t.Error("dropped although a copy to keep did not answer")
 		}

@@ -102,7 +102,7 @@ func (p pendingDrop) order(d volume.Drop, now time.Time) pendingDrop {
 	if p.orderedAt.IsZero() {
 		p.silentUntil = now.Add(dropWarnAfter)
 	}
-	if p.Copy != d.Copy || p.Epoch != d.Epoch || p.Ended() != d.Ended() {
+	if p.Copy != d.Copy || p.Epoch != d.Epoch || p.VolumeRemoved() != d.VolumeRemoved() {
 		p.retryAt, p.backoff = time.Time{}, 0
 	}
 	p.Drop, p.orderedAt = d, now
@@ -122,11 +122,11 @@ func (p pendingDrop) failed(now time.Time) (pendingDrop, slog.Level) {
 
 // expired reports whether the leader no longer wants the drop. The end of a volume is final.
 func (p pendingDrop) expired(now time.Time) bool {
-	return !p.Ended() && now.Sub(p.orderedAt) > dropExpires
+	return !p.VolumeRemoved() && now.Sub(p.orderedAt) > dropExpires
 }
 
 // revokedBy reports whether e, which the leader has sent after the order, names the copy again.
 func (p pendingDrop) revokedBy(e volume.Entry, self volume.NodeID) bool {
 	_, named := e.Names(volume.Holder{Node: self, Copy: p.Copy})
-	return named && !p.Ended()
+	return named && !p.VolumeRemoved()
 }

@@ -144,7 +144,7 @@ func (t *volumeTable) knowsNewer(e volume.Entry) bool {
 // checkNotDeleted returns volume.ErrNoVolume if the volume was deleted and a copy of it is still
 // here.
 func (t *volumeTable) checkNotDeleted(id volume.ID) error {
-	if drop := t.state(id).drop; drop != nil && drop.Ended() {
+	if drop := t.state(id).drop; drop != nil && drop.VolumeRemoved() {
 		return fmt.Errorf("%w: volume %d was deleted", volume.ErrNoVolume, id)
 	}
 	return nil

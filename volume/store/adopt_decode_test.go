@@ -39,7 +39,7 @@ func spreadShards(t *testing.T, fs vfs.FS, files map[string][]byte) {
 }
 
 // nobody stands for other nodes that have no shards.
-func nobody(context.Context) (erasure.Far, error) { return noRemote{}, nil }
+func nobody(context.Context) (erasure.Remote, error) { return noRemote{}, nil }
 
 type noRemote struct{}
 
@@ -56,7 +56,7 @@ func decodeAll(s *Store) (fresh *Volume, gone bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	if err := v.Release("n"); err != nil {
+	if err := v.ResumeDeletions("n"); err != nil {
 		return nil, false, err
 	}
 	d := v.Decode(nobody, func(context.Context, int64) {})
@@ -69,7 +69,7 @@ func decodeAll(s *Store) (fresh *Volume, gone bool, err error) {
 		StopDeletions: func(context.Context) error {
 			err := v.Delete(3)
 			gone = err == nil
-			return errors.Join(err, v.Hold("n"))
+			return errors.Join(err, v.PauseDeletions("n"))
 		},
 	})
 	return fresh, gone, err

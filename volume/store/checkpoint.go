@@ -114,7 +114,7 @@ func (v *Volume) checkpointAtClose() error {
 	if err != nil {
 		return err
 	}
-	if !v.Doubtful() {
+	if !v.MayLackWrites() {
 		c.Boot = 0
 	}
 	if err := v.dir.CheckWritable(); err != nil {

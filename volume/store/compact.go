@@ -123,7 +123,7 @@ func (v *Volume) beginBuild(c Compaction) error {
 		Compaction: c, old: v, dir: v.dir, log: v.log, progress: &v.buildProgress,
 		pos: format.SuperBlockSize, rows: rowReader{v: v}, walker: format.Walker{F: v.dat(), Version: needle.V3},
 	}
-	if b.shards, err = newRewriter(v, c.Gone); err != nil {
+	if b.shards, err = newRewriter(v, c.MissingShards); err != nil {
 		return err
 	}
 	v.build = b
@@ -220,9 +220,9 @@ func (v *Volume) finishBuild(end int64) (*format.CompactionMark, error) {
 	return m, v.Location().Replace(format.ExtReady, m.Encode())
 }
 
-// Compacted is how many bytes of .dat the last Compact has processed. It rises
+// CompactionProgress is how many bytes of .dat the last Compact has processed. It rises
 // as long as there is progress.
-func (v *Volume) Compacted() int64 { return v.buildProgress.Load() }
+func (v *Volume) CompactionProgress() int64 { return v.buildProgress.Load() }
 
 // Prepared returns the compaction whose new files are ready, the length of
 // their .dat and its CRC-32C. They stay ready over a restart, until Switch or

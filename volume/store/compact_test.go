@@ -57,13 +57,13 @@ func TestCompaction(t *testing.T) {
 	must(t, write(v, tail))
 	must(t, v.Append(record(t, v, 8, []byte("pending"))))
 	must(t, v.Compact(t.Context(), c, nil))
-	if _, _, _, ok := v.Prepared(); ok || v.Compacted() != v.Committed() {
-		t.Fatal("ready before it is finished", v.Compacted())
+	if _, _, _, ok := v.Prepared(); ok || v.CompactionProgress() != v.Committed() {
+		t.Fatal("ready before it is finished", v.CompactionProgress())
 	}
 	if _, _, err := v.FinishCompaction(v.Committed()); !errors.Is(err, volume.ErrStale) {
 		t.Fatal("finished while records are pending:", err)
 	}
-	must(t, v.Cut(v.Committed()))
+	must(t, v.Truncate(v.Committed()))
 	must(t, v.Compact(t.Context(), c, nil))
 	more := record(t, v, 10, []byte("ten"))
 	must(t, write(v, more))

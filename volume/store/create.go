@@ -121,9 +121,9 @@ func (s *Store) dirWithMostSpace(disk volume.DiskType) (*volumedir.Dir, error) {
 	return nil, fmt.Errorf("%w: every directory of disk type %q is full, out of slots, being drained or not in use", volume.ErrNoSpace, disk)
 }
 
-// Avoid sets the directories that get no new volumes from now on. Volumes that
+// AvoidDirs sets the directories that get no new volumes from now on. Volumes that
 // are already there stay.
-func (s *Store) Avoid(dirs []string) {
+func (s *Store) AvoidDirs(dirs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.avoided = slices.Clone(dirs)

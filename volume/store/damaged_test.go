@@ -42,8 +42,8 @@ func TestACopyThatIsDamagedAtItsEndIsOurs(t *testing.T) {
 	}
 	must(t, write(v, record(t, v, 3, []byte("three"))))
 	var found []Damage
-	must(t, v.Scrub(t.Context(), Scrub{
-		Anew: true, Found: func(d Damage) { found = append(found, d) },
+	must(t, v.Scrub(t.Context(), ScrubOptions{
+		FromStart: true, Found: func(d Damage) { found = append(found, d) },
 		Repair: func(context.Context, int64, int64) ([]byte, error) { return good, nil },
 	}))
 	if len(found) != 1 || !found[0].Repaired || found[0].Key != 2 {

@@ -197,7 +197,7 @@ func (s *Store) replaceDir(i int, d *volumedir.Dir) bool {
 
 // Watch checks every directory until ctx ends: whether it is still there,
 // responds in time, accepts a write, and how much space it has. It calls changed after
-// the results of Disks or Reach have changed, and once more a while later if a
+// the results of Disks or Health have changed, and once more a while later if a
 // directory is fenced. It also writes back files that were removed while in use. A
 // directory that is well again is used again. One that was missing at Open is
 // taken into use once it is there with its marker: changed then gets the volumes

@@ -51,7 +51,7 @@ func TestAFailedFsyncIsRememberedOverARestart(t *testing.T) {
 			s, l := withLedger(t, disk, home)
 			v, err := s.Create(7, volume.Spec{}, 70)
 			must(t, err)
-			must(t, l.Make(7, 70, 1))
+			must(t, l.RecordCreation(7, 70, 1))
 			must(t, write(v, record(t, v, 1, []byte("kept"))))
 			must(t, v.Checkpoint())
 			committed := v.Committed()
@@ -93,7 +93,7 @@ func TestAFailedFsyncIsRememberedOverARestart(t *testing.T) {
 			must(t, has(v, 1, []byte("kept")))
 			for what, err := range map[string]error{
 				"append": v.Append(record(t, v, 3, nil)), "add epoch": v.AddEpoch(EpochStart{Epoch: 5, Start: good}),
-				"set epochs": v.SetEpochs(nil), "cut": v.Cut(format.SuperBlockSize), "checkpoint": v.Checkpoint(),
+				"set epochs": v.SetEpochs(nil), "cut": v.Truncate(format.SuperBlockSize), "checkpoint": v.Checkpoint(),
 			} {
 				if !errors.Is(err, volume.ErrReadOnly) {
 					t.Errorf("%s: %v", what, err)
@@ -119,7 +119,7 @@ func TestAFailedFsyncInRecoveryIsRememberedOverARestart(t *testing.T) {
 			s, l := withLedger(t, disk, home)
 			v, err := s.Create(7, volume.Spec{}, 70)
 			must(t, err)
-			must(t, l.Make(7, 70, 1))
+			must(t, l.RecordCreation(7, 70, 1))
 			must(t, write(v, record(t, v, 1, []byte("kept"))))
 			must(t, v.Append(record(t, v, 9, []byte("durable, and acknowledged by a primary that has not said so"))))
 			good, err := v.Sync()
@@ -187,7 +187,7 @@ func TestAFailedFsyncOfAnAdoptionIsRemembered(t *testing.T) {
 			survey, err := v.Survey(t.Context())
 			must(t, err)
 			id := volume.CopyID(70 + attempt)
-			ours, err := s.Adopt(t.Context(), 7, foreign.Adoption{Copy: id, Spec: v.Spec(), Survey: survey, Begin: func() error { return l.Make(7, id, uint64(1+attempt)) }})
+			ours, err := s.Adopt(t.Context(), 7, foreign.Adoption{Copy: id, Spec: v.Spec(), Survey: survey, Begin: func() error { return l.RecordCreation(7, id, uint64(1+attempt)) }})
 			if (err == nil) != (attempt > 0) {
 				t.Fatalf("attempt %d: %v", attempt, err)
 			}
@@ -220,7 +220,7 @@ func TestADiskWithoutRoomEndsNoCopy(t *testing.T) {
 		"add epoch":  func(v *Volume) error { return v.AddEpoch(start) },
 		"set epochs": func(v *Volume) error { return v.SetEpochs([]EpochStart{start}) },
 		"checkpoint": func(v *Volume) error { return v.Checkpoint() },
-		"cut":        func(v *Volume) error { return v.Cut(v.Committed()) },
+		"cut":        func(v *Volume) error { return v.Truncate(v.Committed()) },
 	} {
 		for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 			for i := 0; ; i++ {
@@ -289,11 +289,11 @@ func TestCopiesFoundOnDisksAreInTheLedger(t *testing.T) {
 	must(t, err)
 	must(t, s.Close())
 	s, l := withLedger(t, disk, home)
-	if !l.Made(7, 70) {
+	if !l.WasCreated(7, 70) {
 		t.Error("a copy that is there is not in the ledger")
 	}
 	must(t, s.Close())
-	if l, err = ledger.Open(home.Crash(0), "/copies"); err != nil || !l.Made(7, 70) {
+	if l, err = ledger.Open(home.Crash(0), "/copies"); err != nil || !l.WasCreated(7, 70) {
 		t.Errorf("not durably: %v", err)
 	}
 	if _, err := ledger.Open(home, "/nowhere/copies"); err == nil || !errors.Is(err, os.ErrNotExist) && !errors.Is(err, faultfs.ErrCrashed) {

@@ -420,7 +420,7 @@ func TestCodedVolumes(t *testing.T) {
 				t.Errorf("%q, as a copy of ours: %v", v.Unconvertible(), err)
 			}
 			var found []Damage
-			must(t, s.ScrubForeign(t.Context(), v, Scrub{Found: func(d Damage) { found = append(found, d) }}))
+			must(t, s.ScrubForeign(t.Context(), v, ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
 			if (len(found) > 0) != (name == "with a bad shard") {
 				t.Errorf("scrub tells of %+v", found)
 			}

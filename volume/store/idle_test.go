@@ -82,11 +82,11 @@ func TestADoubtEndsForGood(t *testing.T) {
 	s := openStore(t, fs.Kill(), rebooted)
 	v, err := s.Volume(7)
 	must(t, err)
-	if !v.Doubtful() {
+	if !v.MayLackWrites() {
 		t.Fatal("not doubtful after a crash of the host")
 	}
 	must(t, v.AddEpoch(EpochStart{Epoch: 1, Start: v.End()}))
-	if _, v = reopen(t, s.opts.FS, s, rebooted, func(o *Options) { o.Boot = "a third" }); v.Doubtful() {
+	if _, v = reopen(t, s.opts.FS, s, rebooted, func(o *Options) { o.Boot = "a third" }); v.MayLackWrites() {
 		t.Fatal("doubtful again")
 	}
 }

@@ -191,7 +191,7 @@ func (m *model) cut() {
 	if n > 0 {
 		end = m.pending[n-1].end
 	}
-	m.try(m.v.Cut(end))
+	m.try(m.v.Truncate(end))
 }
 
 // reopen stops and starts the store. Known damage is repaired before, since a
@@ -216,7 +216,7 @@ func (m *model) crash() {
 	if m.v.End() < durable {
 		m.Fatalf("end %d after a crash; %d were durable", m.v.End(), durable)
 	}
-	m.try(m.v.Cut(durable))
+	m.try(m.v.Truncate(durable))
 	for n := len(m.pending); n > 0 && m.pending[n-1].end > durable; n-- {
 		m.pending = m.pending[:n-1]
 	}

@@ -28,7 +28,7 @@ func TestAVolumeInShardsIsReadFromTheFilesOfItsCopies(t *testing.T) {
 	h.append(t, record(t, h.copies[0], 21, files[21]))
 	c := volume.Coding{End: h.copies[0].Committed(), Data: 4, Parity: 2}
 	for i, v := range h.copies {
-		must(t, v.Code(t.Context(), c, 0b11<<(2*i), nil))
+		must(t, v.EncodeShards(t.Context(), c, 0b11<<(2*i), nil))
 		must(t, v.Shed())
 	}
 	delete(files, 5)

@@ -154,7 +154,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 	t.Parallel()
 	w := newCodingRun(t, newDisk(t, 1), SyncGroup)
 	open := func() *Store {
-		return openStore(t, w.fs, func(o *Options) { o.Far = func(volume.ID) erasure.Far { return w.others } })
+		return openStore(t, w.fs, func(o *Options) { o.RemoteShards = func(volume.ID) erasure.Remote { return w.others } })
 	}
 	s := open()
 	v, err := s.Create(7, volume.Spec{Collection: "c", Placement: 1}, w.copy)
@@ -162,7 +162,7 @@ func TestOwnShardsAreChecked(t *testing.T) {
 	must(t, w.enter(v))
 	must(t, w.batch(v, 1, 2, 3, 5))
 	c := volume.Coding{End: v.Committed(), Data: 2, Parity: 1, Parts: []volume.Part{{Copy: w.copy, Shards: 0b101}, {Copy: 1, Shards: 0b010}}}
-	must(t, v.Code(t.Context(), c, 0b101, nil))
+	must(t, v.EncodeShards(t.Context(), c, 0b101, nil))
 	must(t, w.batch(v, 2, 6, -1))
 	look := func(what string, keys ...volume.Key) {
 		t.Helper()

@@ -24,7 +24,7 @@ func TestFormerPrefixesAreOfWhatWasCompacted(t *testing.T) {
 	must(t, err)
 	must(t, v.Append(record(t, v, 2, []byte("cut"))))
 	enter(2)
-	must(t, v.Cut(committed))
+	must(t, v.Truncate(committed))
 	must(t, write(v, record(t, v, 3, []byte("later"))))
 	later := enter(3)
 	if got := FormerPrefixes(v); len(got) > 0 {

@@ -12,9 +12,9 @@ import (
 	"weedd/volume/store/reader"
 )
 
-// Mend checks the record at a place, or the block of a shard, as Scrub does, and repairs
+// RepairAt checks the record at a place, or the block of a shard, as Scrub does, and repairs
 // it if it is bad. It reports whether it was.
-func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
+func (v *Volume) RepairAt(ctx context.Context, at Place, o ScrubOptions) (bool, error) {
 	if at.File != "" {
 		return v.repairShardAt(ctx, at, o)
 	}
@@ -33,7 +33,7 @@ func (v *Volume) Mend(ctx context.Context, at Place, o Scrub) (bool, error) {
 	if err == nil || v.files.Load() != f {
 		return false, nil
 	}
-	s := &scrubPass{Scrub: o, v: v, files: f}
+	s := &scrubPass{ScrubOptions: o, v: v, files: f}
 	s.repairRecord(ctx, row, err.Error())
 	return true, nil
 }
@@ -67,11 +67,11 @@ func (v *Volume) Repair(offset int64, record []byte) error {
 	return nil
 }
 
-// Record reads the published record at offset, of length bytes, for another copy
+// ReadRecord reads the published record at offset, of length bytes, for another copy
 // of this generation. The error is volume.ErrCorrupt if the record fails its
 // check, or lies in a MiB with damage that no other record accounts for, and
 // volume.ErrStale if it is not there.
-func (v *Volume) Record(generation uint32, offset, length int64) ([]byte, error) {
+func (v *Volume) ReadRecord(generation uint32, offset, length int64) ([]byte, error) {
 	f, row, err := v.rowAt(offset)
 	v.mu.Lock()
 	s := &scrubPass{v: v, files: f, sums: v.sumsAtLocked(v.committed, v.committedSum), end: v.committed, truncations: v.truncations}

@@ -33,7 +33,7 @@ func TestTheReplicationOfACopyIsNoted(t *testing.T) {
 				}
 				return nil
 			})
-			done = s.Replicate(7, 70, 2) == nil
+			done = s.SetReplication(7, 70, 2) == nil
 			if got := v.Spec().Placement; (got == 2) != done {
 				t.Fatalf("operation %d: done %t, and it says %s", i, done, got)
 			}
@@ -60,11 +60,11 @@ func TestAVolumeInfoThatSaysNothingIsMadeAnew(t *testing.T) {
 	for _, text := range []string{"", "no JSON", `{"dance":1}`, "null", "[]"} {
 		fs, s, _ := newVolume(t)
 		must(t, vfs.Write(fs, "/d/7.vif", []byte(text)))
-		must(t, s.Replicate(7, 70, 1))
+		must(t, s.SetReplication(7, 70, 1))
 		if vi, err := format.ReadVif(fs, "/d/7"); err != nil || vi.Placement == nil || *vi.Placement != 1 || vi.Version != 3 {
 			t.Errorf("%q: %+v, %v", text, vi, err)
 		}
-		if err := s.Replicate(7, 71, 1); !errors.Is(err, volume.ErrStale) {
+		if err := s.SetReplication(7, 71, 1); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("another copy: %v", err)
 		}
 	}

@@ -9,11 +9,11 @@ import (
 	"weedd/volume/store/format"
 )
 
-// TakeFrom appends about most bytes of from, a copy of the same volume on this node that
+// CopyFrom appends about most bytes of from, a copy of the same volume on this node that
 // accepts no writes, and gives v its epochs. When v durably has all that is durable in from,
 // it ends from for good (rule R5) and reports true: from can never get a record that v lacks.
 // After volume.ErrNoSpace or ErrUnavailable the call may be repeated.
-func (v *Volume) TakeFrom(from *Volume, most int64) (done bool, err error) {
+func (v *Volume) CopyFrom(from *Volume, most int64) (done bool, err error) {
 	if err := v.checkIsPrefixOf(from); err != nil {
 		return false, err
 	}
@@ -63,7 +63,7 @@ func (v *Volume) appendFrom(from *Volume, upto int64) error {
 		if batch = append(batch, rec...); len(batch) < format.WalkBuffer && w.Pos < upto {
 			continue
 		}
-		if err := v.Room(int64(len(batch))); err != nil {
+		if err := v.CheckSpace(int64(len(batch))); err != nil {
 			return err
 		}
 		if err := v.Append(batch); err != nil {

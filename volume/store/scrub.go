@@ -14,10 +14,10 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Scrub has the options of Volume.Scrub.
-type Scrub struct {
-	Rate int64 // bytes a second; 0 is as fast as it goes
-	Anew bool  // from the beginning, not from where the last pass was interrupted
+// ScrubOptions has the options of Volume.Scrub.
+type ScrubOptions struct {
+	Rate      int64 // bytes a second; 0 is as fast as it goes
+	FromStart bool  // from the beginning, not from where the last pass was interrupted
 	// Repair fetches the bytes of a bad record from another copy;
 	// volume.ErrCorrupt means that no copy has good ones. If it is nil nothing is
 	// repaired.
@@ -44,7 +44,7 @@ type Damage struct {
 	What     string     `json:"what"`
 	Repaired bool       `json:"repaired"`
 	Err      string     `json:"error,omitempty"` // why it was not repaired
-	Removed  bool       `json:"-"`               // whole files are missing; Reach tells when they are back
+	Removed  bool       `json:"-"`               // whole files are missing; Health tells when they are back
 	// Everywhere means that no other copy that is up has good bytes of the record either.
 	Everywhere bool `json:"-"`
 }
@@ -92,7 +92,7 @@ var errReplaced = fmt.Errorf("%w: a compaction has replaced the files", volume.E
 // .dat is repaired from another copy, damage in an index from .dat. Scrub may be
 // called at any time, by one goroutine. If a compaction replaces the files the
 // pass starts over (volume.ErrStale).
-func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
+func (v *Volume) Scrub(ctx context.Context, o ScrubOptions) error {
 	if o.Read == nil {
 		o.Read = func(int64) {}
 	}
@@ -121,7 +121,7 @@ func (v *Volume) Scrub(ctx context.Context, o Scrub) error {
 
 // scrubPass is one pass over a copy of ours.
 type scrubPass struct {
-	Scrub
+	ScrubOptions
 	v           *Volume
 	files       *reader.Files
 	idxRows     rowReader
@@ -136,17 +136,17 @@ type scrubPass struct {
 	throttle    *throttle
 }
 
-func (v *Volume) scrubFiles(ctx context.Context, o Scrub) error {
+func (v *Volume) scrubFiles(ctx context.Context, o ScrubOptions) error {
 	v.opts.guard.scrub(ctx, v, o.Found)
 	state := v.ScrubState()
 	v.mu.Lock()
 	s := &scrubPass{
-		Scrub: o, v: v, files: v.files.Load(), end: v.committed, sums: v.sumsAtLocked(v.committed, v.committedSum),
+		ScrubOptions: o, v: v, files: v.files.Load(), end: v.committed, sums: v.sumsAtLocked(v.committed, v.committedSum),
 		truncations: v.truncations, idxRows: rowReader{v: v}, throttle: &throttle{rate: o.Rate},
 	}
 	v.mu.Unlock()
 	s.prefix = datOf(s.files).Prefix()
-	if o.Anew {
+	if o.FromStart {
 		state.Pos = format.SuperBlockSize
 	}
 	if err := s.checkPrefixRows(ctx); err != nil {

@@ -13,7 +13,7 @@ import (
 
 // ScrubForeign is Volume.Scrub for a foreign volume: offline.Check at a limited rate. It always
 // starts at the first record, and repairs nothing.
-func (s *Store) ScrubForeign(ctx context.Context, v *foreign.Volume, o Scrub) error {
+func (s *Store) ScrubForeign(ctx context.Context, v *foreign.Volume, o ScrubOptions) error {
 	fs := v.FS()
 	f := offline.Rescan(fs, offline.Found{ID: v.ID(), Collection: v.Spec().Collection, Base: v.Location().Base})
 	for _, d := range s.opts.Dirs {

@@ -54,7 +54,7 @@ func newTwin(t *testing.T) *twin {
 func (w *twin) scrub(t *testing.T) (found []Damage) {
 	t.Helper()
 	var read int64
-	o := Scrub{
+	o := ScrubOptions{
 		Found: func(d Damage) { found = append(found, d) }, Read: func(n int64) { read += n },
 		Repair: func(_ context.Context, offset, length int64) ([]byte, error) {
 			return []byte(w.dat[offset : offset+length]), nil
@@ -146,7 +146,7 @@ func TestScrubTellsWhatItCannotRepair(t *testing.T) {
 		},
 	} {
 		var keys []volume.Key
-		must(t, w.v.Scrub(t.Context(), Scrub{Repair: repair, Found: func(d Damage) {
+		must(t, w.v.Scrub(t.Context(), ScrubOptions{Repair: repair, Found: func(d Damage) {
 			if d.Repaired || d.Err == "" {
 				t.Errorf("%+v", d)
 			}
@@ -170,7 +170,7 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 	w := newTwin(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var read int64
-	err := w.v.Scrub(ctx, Scrub{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) {
+	err := w.v.Scrub(ctx, ScrubOptions{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) {
 		if read += n; read > 1<<20 {
 			stop()
 		}
@@ -187,7 +187,7 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 		t.Errorf("%+v, was %+v after %d bytes", is, was, read)
 	}
 	var rest int64
-	must(t, w.v.Scrub(t.Context(), Scrub{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) { rest += n }}))
+	must(t, w.v.Scrub(t.Context(), ScrubOptions{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) { rest += n }}))
 	if read+rest != int64(len(w.dat))-format.SuperBlockSize || w.v.ScrubState().Done.IsZero() {
 		t.Errorf("read %d and %d of %d", read, rest, len(w.dat))
 	}
@@ -200,7 +200,7 @@ func TestARecordForAnotherCopyIsIntact(t *testing.T) {
 	w := newTwin(t)
 	row, _ := w.v.Lookup(10)
 	length := row.End() - row.Offset
-	rec, err := w.v.Record(0, row.Offset, length)
+	rec, err := w.v.ReadRecord(0, row.Offset, length)
 	if err != nil || string(rec) != w.dat[row.Offset:row.End()] {
 		t.Fatal(len(rec), err)
 	}
@@ -208,12 +208,12 @@ func TestARecordForAnotherCopyIsIntact(t *testing.T) {
 		generation     uint32
 		offset, length int64
 	}{{1, row.Offset, length}, {0, row.Offset + 8, length}, {0, row.Offset, length + 8}} {
-		if _, err := w.v.Record(c.generation, c.offset, c.length); !errors.Is(err, volume.ErrStale) {
+		if _, err := w.v.ReadRecord(c.generation, c.offset, c.length); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
 	flip(t, w.fs, "/d/7.dat", row.Offset) // the cookie, which no checksum of the record covers
-	if _, err := w.v.Record(0, row.Offset, length); !errors.Is(err, volume.ErrCorrupt) {
+	if _, err := w.v.ReadRecord(0, row.Offset, length); !errors.Is(err, volume.ErrCorrupt) {
 		t.Error(err)
 	}
 }
@@ -222,7 +222,7 @@ func TestMendRepairsOneRecord(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t)
 	row, _ := w.v.Lookup(10)
-	o := Scrub{Found: func(d Damage) {
+	o := ScrubOptions{Found: func(d Damage) {
 		if !d.Repaired || d.Key != 10 {
 			t.Errorf("%+v", d)
 		}
@@ -233,7 +233,7 @@ func TestMendRepairsOneRecord(t *testing.T) {
 		if want {
 			flip(t, w.fs, "/d/7.dat", row.Offset+50)
 		}
-		if bad, err := w.v.Mend(t.Context(), Place{Offset: row.Offset}, o); err != nil || bad != want {
+		if bad, err := w.v.RepairAt(t.Context(), Place{Offset: row.Offset}, o); err != nil || bad != want {
 			t.Errorf("bad is %v, %v", bad, err)
 		}
 	}
@@ -253,7 +253,7 @@ func TestScrubOfAForeignVolumeWritesNothing(t *testing.T) {
 	must(t, err)
 	before := everything(t, fs, "/d")
 	var found []Damage
-	must(t, s.ScrubForeign(t.Context(), v, Scrub{Found: func(d Damage) { found = append(found, d) }}))
+	must(t, s.ScrubForeign(t.Context(), v, ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
 	if len(found) != 1 || found[0].Offset != 8 || found[0].Repaired || v.ScrubState().Done.IsZero() {
 		t.Errorf("%+v", found)
 	}
@@ -286,7 +286,7 @@ func TestScrubOfAForeignVolumeWithoutItsIndex(t *testing.T) {
 			must(t, has(v, 1, []byte("ONE")))
 			must(t, has(v, 2, nil))
 			var found []Damage
-			must(t, s.ScrubForeign(t.Context(), v, Scrub{Found: func(d Damage) { found = append(found, d) }}))
+			must(t, s.ScrubForeign(t.Context(), v, ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
 			if len(found) != spoilt {
 				t.Errorf("index %s, %d bad records: %+v", what, spoilt, found)
 			}

@@ -28,7 +28,7 @@ type Served interface {
 	End() int64
 	Committed() int64
 
-	Reach() Reach
+	Health() Health
 	Frozen() bool
 	Failed() error
 	ScrubState() format.ScrubState

@@ -45,7 +45,7 @@ func newSharded(t *testing.T, parts ...uint32) *sharded {
 	}
 	c := volume.Coding{End: s.copies[0].Committed(), Data: 4, Parity: 2}
 	for i, v := range s.copies {
-		must(t, errors.Join(v.Code(t.Context(), c, parts[i], nil), v.Shed()))
+		must(t, errors.Join(v.EncodeShards(t.Context(), c, parts[i], nil), v.Shed()))
 	}
 	return s
 }
@@ -114,7 +114,7 @@ func TestBadBlocksMakeUpForEachOther(t *testing.T) {
 // prepare has v build the files of generation 1, without the shards in gone.
 func (s *sharded) prepare(t *testing.T, v *Volume, gone uint32) (EpochStart, uint32, error) {
 	t.Helper()
-	if err := v.Compact(t.Context(), Compaction{Epoch: 1, Generation: 1, At: v.Committed(), Clock: clock, Gone: gone}, nil); err != nil {
+	if err := v.Compact(t.Context(), Compaction{Epoch: 1, Generation: 1, At: v.Committed(), Clock: clock, MissingShards: gone}, nil); err != nil {
 		return EpochStart{}, 0, err
 	}
 	length, sum, err := v.FinishCompaction(v.End())
@@ -149,7 +149,7 @@ func noShardsOn(fs *faultfs.FS) error {
 }
 
 func keysOfLost(v *Volume) (keys []volume.Key) {
-	for _, id := range v.Lost() {
+	for _, id := range v.LostFiles() {
 		if id.Cookie == cookieOf(id.Key) {
 			keys = append(keys, id.Key)
 		}
@@ -166,7 +166,7 @@ func TestARewriteNamesTheFilesThatItLoses(t *testing.T) {
 	s.away[2] = true
 	v, want := s.rewrite(t, 0b100100), []volume.Key{3, 17}
 	if got := s.unreadable(t, v); !slices.Equal(got, want) || !slices.Equal(keysOfLost(v), want) || !errors.Is(has(v, 3, s.files[3]), volume.ErrLost) {
-		t.Fatalf("the files %v cannot be read, and %v are named; want %v", got, v.Lost(), want)
+		t.Fatalf("the files %v cannot be read, and %v are named; want %v", got, v.LostFiles(), want)
 	}
 
 	found, err := offline.Find(s.disks[0], "/d")
@@ -178,24 +178,24 @@ func TestARewriteNamesTheFilesThatItLoses(t *testing.T) {
 	}
 
 	_, _, later := newVolume(t)
-	must(t, errors.Join(later.SetEpochs(v.Epochs()), later.FindLost()))
+	must(t, errors.Join(later.SetEpochs(v.Epochs()), later.FindLostFiles()))
 	all := make([]byte, v.End()-format.SuperBlockSize)
 	_, err = v.ReadAt(all, format.SuperBlockSize)
-	must(t, errors.Join(err, write(later, all), later.FindLost()))
+	must(t, errors.Join(err, write(later, all), later.FindLostFiles()))
 	if !slices.Equal(keysOfLost(later), want) {
-		t.Errorf("a new copy names %v", later.Lost())
+		t.Errorf("a new copy names %v", later.LostFiles())
 	}
 
 	must(t, errors.Join(write(v, tombstone(t, v, 1)), write(v, record(t, v, 3, s.files[3])), compact(v, 3)))
 	for range 2 {
 		if !slices.Equal(keysOfLost(v), want[1:]) {
-			t.Errorf("after an upload and a compaction it names %v", v.Lost())
+			t.Errorf("after an upload and a compaction it names %v", v.LostFiles())
 		}
-		must(t, v.FindLost())
+		must(t, v.FindLostFiles())
 	}
 	must(t, write(v, tombstone(t, v, 17)))
-	if len(v.Lost()) > 0 {
-		t.Errorf("after a deletion it names %v", v.Lost())
+	if len(v.LostFiles()) > 0 {
+		t.Errorf("after a deletion it names %v", v.LostFiles())
 	}
 }
 
@@ -210,7 +210,7 @@ func TestARewriteWaitsForEveryShardThatIsNotGone(t *testing.T) {
 	}
 	s.away[2] = false
 	if v := s.rewrite(t, 0); len(s.unreadable(t, v)) > 0 {
-		t.Errorf("it has lost %v", v.Lost())
+		t.Errorf("it has lost %v", v.LostFiles())
 	}
 }
 
@@ -229,7 +229,7 @@ func TestARewriteKeepsEveryFileWhoseDataItCanProve(t *testing.T) {
 	}
 	s.away[2] = true
 	if v := s.rewrite(t, 0b100100); len(s.unreadable(t, v)) > 0 {
-		t.Errorf("with damage outside the data it has lost %v", v.Lost())
+		t.Errorf("with damage outside the data it has lost %v", v.LostFiles())
 	}
 
 	s = newSharded(t, 0b001001, 0b010010, 0b100100)
@@ -237,13 +237,13 @@ func TestARewriteKeepsEveryFileWhoseDataItCanProve(t *testing.T) {
 		s.spoil(t, s.offset(k)+3000)
 	}
 	if v := s.rewrite(t, 0); len(s.unreadable(t, v)) > 0 {
-		t.Errorf("with three bad blocks it has lost %v", v.Lost())
+		t.Errorf("with three bad blocks it has lost %v", v.LostFiles())
 	}
 }
 
 // badSector is a shard on another node of which one page cannot be read.
 type badSector struct {
-	erasure.Far
+	erasure.Remote
 	shard int
 	at    int64
 }
@@ -252,7 +252,7 @@ func (b badSector) ReadShard(ctx context.Context, p []byte, shard int, at int64,
 	if shard == b.shard && at < b.at+4096 && at+int64(len(p)) > b.at {
 		return volume.ErrCorrupt
 	}
-	return b.Far.ReadShard(ctx, p, shard, at, check)
+	return b.Remote.ReadShard(ctx, p, shard, at, check)
 }
 
 func TestASectorThatCannotBeReadCostsOnlyItsFiles(t *testing.T) {
@@ -260,11 +260,11 @@ func TestASectorThatCannotBeReadCostsOnlyItsFiles(t *testing.T) {
 	s := newSharded(t, 0b001001, 0b010010, 0b100100)
 	s.away[2] = true
 	v := s.copies[0]
-	v.opts.Far = func(volume.ID) erasure.Far { return badSector{s.holders, 1, 4096} }
+	v.opts.RemoteShards = func(volume.ID) erasure.Remote { return badSector{s.holders, 1, 4096} }
 	start, _, err := s.prepare(t, v, 0b100100)
 	must(t, errors.Join(err, v.Switch(start)))
 	var lost []volume.Key
-	for _, id := range v.Lost() {
+	for _, id := range v.LostFiles() {
 		lost = append(lost, id.Key)
 	}
 	if want := []volume.Key{9, 10, 16, 17}; !slices.Equal(lost, want) {
@@ -292,6 +292,6 @@ func TestARewriteNeedsSpaceForTheLiveFilesOnly(t *testing.T) {
 	}
 	s.disks[0].SetSpace(vfs.Space{All: 1 << 30, Free: 400_000})
 	if v := s.rewrite(t, 0); len(s.unreadable(t, v)) > 0 {
-		t.Errorf("it has lost %v", v.Lost())
+		t.Errorf("it has lost %v", v.LostFiles())
 	}
 }

@@ -25,7 +25,7 @@ import (
 type CodingState struct {
 	End          int64  // how many bytes of .dat, from its start, are in shards
 	Data, Parity int    // numbers of shards
-	Keep         uint32 // the shards that this copy has to have, a bit for each
+	Assigned     uint32 // the shards that this copy has to have, a bit for each
 	Here         uint32 // those of them that it has
 	Length       int64  // of each shard
 	Revision     uint16 // of the .dat that they were made of
@@ -42,23 +42,23 @@ type Seed struct {
 
 // shardState is a volume's state for its own shards.
 type shardState struct {
-	mu            iolock.Mutex                   // held by Code, Shed, Restore, Uncode and Switch; taken before checkpointMu
+	mu            iolock.Mutex                   // held by EncodeShards, Shed, Restore, RemoveShards and Switch; taken before checkpointMu
 	journal       vfs.File                       // .ecj, while the prefix is only in shards; guarded by idxMu
 	othersDeleted []byte                         // keys that another program has deleted, as in .wecj; guarded by idxMu
 	shards        atomic.Pointer[datfile.Shards] // nil for most copies
-	lost          atomic.Pointer[lostFiles]      // see FindLost
-	cancel        context.CancelFunc             // ends Code and Restore; guarded by mu
+	lost          atomic.Pointer[lostFiles]      // see FindLostFiles
+	cancel        context.CancelFunc             // ends EncodeShards and Restore; guarded by mu
 }
 
 // shardOptions returns how the shards of v are opened.
 func (v *Volume) shardOptions() datfile.ShardOptions {
 	return datfile.ShardOptions{
 		FS: v.opts.FS, Base: v.base, Small: v.opts.Small, Log: v.log,
-		Remote: func() erasure.Far {
-			if v.opts.Far == nil {
+		Remote: func() erasure.Remote {
+			if v.opts.RemoteShards == nil {
 				return nil
 			}
-			return v.opts.Far(v.id)
+			return v.opts.RemoteShards(v.id)
 		},
 		OnBad: func(shard int, offset int64) { v.opts.reportBad(v.id, Place{format.ShardExt(shard), offset}) },
 	}
@@ -71,7 +71,7 @@ func (v *Volume) Coding() CodingState {
 		return CodingState{}
 	}
 	return CodingState{
-		End: set.End(), Data: set.Data, Parity: set.Parity, Keep: set.Stored, Here: set.File.Here(), Length: set.File.Length(), Whole: v.isWhole(),
+		End: set.End(), Data: set.Data, Parity: set.Parity, Assigned: set.Stored, Here: set.File.Here(), Length: set.File.Length(), Whole: v.isWhole(),
 		Revision: binary.BigEndian.Uint16(set.Checkpoint.Super[4:]),
 	}
 }
@@ -79,17 +79,17 @@ func (v *Volume) Coding() CodingState {
 // isWhole reports whether .dat still has its prefix.
 func (v *Volume) isWhole() bool { return v.dat().Prefix() == nil }
 
-// Code makes the copy store exactly the shards in assigned, of the first c.End bytes of .dat,
+// EncodeShards makes the copy store exactly the shards in assigned, of the first c.End bytes of .dat,
 // which must be committed. Missing shards are made next to .dat: these bytes are read once
 // and checked against their checksums, and what was written is read back. throttle, if it is not
-// nil, is called before each piece. Then shards that are not in assigned are removed. When Code
+// nil, is called before each piece. Then shards that are not in assigned are removed. When EncodeShards
 // returns nil all of this is durable, and nothing else has changed.
 //
 // After an error no shards are left that were not there before. The error is a
 // *volume.CorruptError if .dat is damaged, volume.ErrNoSpace if there is no space, and
 // volume.ErrExists if there are shards of something else. Appends and everything else but a
 // compaction may go on meanwhile.
-func (v *Volume) Code(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) error {
+func (v *Volume) EncodeShards(ctx context.Context, c volume.Coding, assigned uint32, throttle func(n int) error) error {
 	ctx, done := v.lockShards(ctx)
 	defer done()
 	if err := v.adjustShards(ctx, c, assigned, throttle); err != nil {
@@ -323,7 +323,7 @@ func (v *Volume) makeShards(ctx context.Context, set *datfile.Shards, shards uin
 		if err := files[i].sync(); err != nil {
 			return m, err
 		}
-		files[i].f.Forget(0, files[i].size)
+		files[i].f.DropCache(0, files[i].size)
 		for n := range sums.Blocks(i) {
 			good, err := sums.CheckBlock(files[i].f, i, n, throttle)
 			if err == nil && !good {
@@ -369,10 +369,10 @@ func (v *Volume) commitShardMark(m format.ShardMark) error {
 	return nil
 }
 
-// ShardAt reads from a shard: from its file here, or from .dat while that is whole; never
+// ReadShard reads from a shard: from its file here, or from .dat while that is whole; never
 // from other nodes. With check, the bytes must pass their checksum first. The error is
 // also volume.ErrCorrupt if the shard is here and damaged.
-func (v *Volume) ShardAt(p []byte, shard int, at int64, check bool) error {
+func (v *Volume) ReadShard(p []byte, shard int, at int64, check bool) error {
 	for {
 		set := v.coding.shards.Load()
 		err := set.ReadShard(v.dat(), p, shard, at, check)

@@ -38,7 +38,7 @@ func (h *holders) ReadShard(_ context.Context, p []byte, shard int, at int64, ch
 	err := volume.ErrUnavailable
 	for i, v := range h.copies {
 		if !h.away[i] && v.Coding().Here>>shard&1 == 1 {
-			if err = v.ShardAt(p, shard, at, check); err == nil {
+			if err = v.ReadShard(p, shard, at, check); err == nil {
 				return nil
 			}
 		}
@@ -60,7 +60,7 @@ func newHolders(t *testing.T, n int) (h *holders, disks []*faultfs.FS) {
 	for i := range n {
 		fs := newDisk(t, uint64(i))
 		o := testOptions(fs, "/d")
-		o.Small, o.Far = 32<<10, func(volume.ID) erasure.Far { return h }
+		o.Small, o.RemoteShards = 32<<10, func(volume.ID) erasure.Remote { return h }
 		s, err := Open(o)
 		must(t, err)
 		t.Cleanup(func() { s.Close() })
@@ -87,12 +87,12 @@ func TestCopiesShareTheirShards(t *testing.T) {
 	put(31, 350<<10) // it is read piece by piece
 	c := volume.Coding{End: h.copies[0].Committed(), Data: 4, Parity: 2}
 	for i, v := range h.copies {
-		must(t, v.Code(t.Context(), c, 0b11<<(2*i), nil))
+		must(t, v.EncodeShards(t.Context(), c, 0b11<<(2*i), nil))
 	}
 	piece, other := make([]byte, 1000), make([]byte, 1000)
 	for shard := range 6 { // each copy can compute every shard, as long as it has all of .dat
-		must(t, h.copies[0].ShardAt(piece, shard, 5000, false))
-		must(t, h.copies[shard/2].ShardAt(other, shard, 5000, false))
+		must(t, h.copies[0].ReadShard(piece, shard, 5000, false))
+		must(t, h.copies[shard/2].ReadShard(other, shard, 5000, false))
 		if !bytes.Equal(piece, other) {
 			t.Errorf("shard %d is not the same everywhere", shard)
 		}
@@ -128,16 +128,16 @@ func TestCopiesShareTheirShards(t *testing.T) {
 	// The last copy is lost. The first makes one of the lost shards from those that are
 	// left, and leaves one of its own to the second.
 	h.away = map[int]bool{2: true}
-	must(t, h.copies[1].Code(t.Context(), c, 0b001110, nil))
-	must(t, h.copies[0].Code(t.Context(), c, 0b010001, nil))
-	if got := h.copies[0].Coding(); got.Here != 0b010001 || got.Keep != got.Here || got.Whole {
+	must(t, h.copies[1].EncodeShards(t.Context(), c, 0b001110, nil))
+	must(t, h.copies[0].EncodeShards(t.Context(), c, 0b010001, nil))
+	if got := h.copies[0].Coding(); got.Here != 0b010001 || got.Assigned != got.Here || got.Whole {
 		t.Errorf("%+v", got)
 	}
 	if names, err := disks[0].ReadDir("/d"); err != nil || slices.Contains(names, "7.ec01") || !slices.Contains(names, "7.ec00") {
 		t.Errorf("%v, %v", names, err)
 	}
-	must(t, h.copies[0].ShardAt(piece, 4, 5000, true))
-	must(t, h.copies[2].ShardAt(other, 4, 5000, true))
+	must(t, h.copies[0].ReadShard(piece, 4, 5000, true))
+	must(t, h.copies[2].ReadShard(other, 4, 5000, true))
 	if !bytes.Equal(piece, other) {
 		t.Error("a shard that was made of others is another")
 	}
@@ -158,11 +158,11 @@ func TestCopiesShareTheirShards(t *testing.T) {
 	}); !errors.Is(err, unwanted) {
 		t.Errorf("%d pieces: %v", pieces, err)
 	}
-	if log, _ := disks[0].Look("/d/7.wlog"); len(bytes.Trim(log[:c.End], "\x00")) > 0 {
+	if log, _ := disks[0].Peek("/d/7.wlog"); len(bytes.Trim(log[:c.End], "\x00")) > 0 {
 		t.Error("what was written back takes room")
 	}
 	must(t, h.copies[0].Restore(t.Context(), nil))
-	must(t, h.copies[0].Uncode())
+	must(t, h.copies[0].RemoveShards())
 	h.copies = h.copies[:1]
 	check("whole again", h.copies[0])
 	must(t, fullCheck(disks[0], h.copies[0]))
@@ -226,7 +226,7 @@ func TestCodingIsRefused(t *testing.T) {
 		}
 		names, err := fs.ReadDir("/d")
 		must(t, err)
-		if err := v.Code(t.Context(), coding, 0b111, nil); !errors.Is(err, c.err) {
+		if err := v.EncodeShards(t.Context(), coding, 0b111, nil); !errors.Is(err, c.err) {
 			t.Errorf("%s: %v, want %v", name, err, c.err)
 		}
 		after, err := fs.ReadDir("/d")
@@ -243,16 +243,16 @@ func TestCodingIsRefused(t *testing.T) {
 	if err := v.Shed(); !errors.Is(err, volume.ErrStale) {
 		t.Errorf("without shards: %v", err)
 	}
-	must(t, errors.Join(v.Uncode(), v.Restore(t.Context(), nil), v.Code(t.Context(), c, 0b111, nil), v.Code(t.Context(), c, 0b011, nil)))
+	must(t, errors.Join(v.RemoveShards(), v.Restore(t.Context(), nil), v.EncodeShards(t.Context(), c, 0b111, nil), v.EncodeShards(t.Context(), c, 0b011, nil)))
 	c.Data = 1
-	if err := v.Code(t.Context(), c, 0b11, nil); !errors.Is(err, volume.ErrExists) {
+	if err := v.EncodeShards(t.Context(), c, 0b11, nil); !errors.Is(err, volume.ErrExists) {
 		t.Errorf("other counts: %v", err)
 	}
 	if err := v.Compact(t.Context(), Compaction{Generation: 1, At: format.SuperBlockSize}, nil); !errors.Is(err, volume.ErrStale) {
 		t.Errorf("a compaction that began before the shards: %v", err)
 	}
 	must(t, v.Shed())
-	if err := v.Uncode(); !errors.Is(err, volume.ErrStale) {
+	if err := v.RemoveShards(); !errors.Is(err, volume.ErrStale) {
 		t.Errorf("without the beginning: %v", err)
 	}
 	must(t, s.Remove(7, 70))
@@ -273,7 +273,7 @@ func TestFilesForSeaweedFS(t *testing.T) {
 	must(t, write(v, tombstone(t, v, 2)))
 	before := everything(t, fs, "/d")
 	c := volume.Coding{End: v.Committed(), Data: 2, Parity: 1}
-	must(t, errors.Join(v.Code(t.Context(), c, 0b111, nil), v.Shed()))
+	must(t, errors.Join(v.EncodeShards(t.Context(), c, 0b111, nil), v.Shed()))
 	must(t, write(v, tombstone(t, v, 3)))
 	must(t, v.Flush())
 	must(t, write(v, record(t, v, 5, []byte("y"))))
@@ -311,7 +311,7 @@ func TestFilesForSeaweedFS(t *testing.T) {
 	if got := v.DeletedByOthers(); len(got) != 0 {
 		t.Errorf("of these %v are still there", got)
 	}
-	must(t, errors.Join(v.Restore(t.Context(), nil), v.Uncode()))
+	must(t, errors.Join(v.Restore(t.Context(), nil), v.RemoveShards()))
 	after := everything(t, fs, "/d")
 	if len(after) != len(before) || string(read(format.ExtVif)) != string(format.NewVif(volume.TTL{}, clock)) {
 		t.Errorf("%d files became %d", len(before), len(after))
@@ -384,14 +384,14 @@ func TestShardsOfAnOldGeneration(t *testing.T) {
 	for k := range volume.Key(5) {
 		must(t, write(v, record(t, v, k, []byte("x"))))
 	}
-	must(t, v.Code(t.Context(), volume.Coding{End: v.Committed(), Data: 2, Parity: 1}, 0b001, nil))
+	must(t, v.EncodeShards(t.Context(), volume.Coding{End: v.Committed(), Data: 2, Parity: 1}, 0b001, nil))
 	left := map[string][]byte{}
 	for _, ext := range []string{format.ExtShardMark, format.ShardExt(0)} {
 		b, err := vfs.ReadFile(fs, "/d/7"+ext)
 		must(t, err)
 		left[ext] = b
 	}
-	must(t, v.Uncode())
+	must(t, v.RemoveShards())
 	must(t, write(v, record(t, v, 2, []byte("y"))))
 	must(t, compact(v, 2))
 	must(t, s.Close())
@@ -455,7 +455,7 @@ func TestReadersBesideCoding(t *testing.T) {
 	read := func() error { return snapshot.ReadDat(0, func([]byte) error { return nil }) }
 	for range 3 {
 		c := volume.Coding{End: v.Committed(), Data: 4, Parity: 2}
-		must(t, errors.Join(v.Code(t.Context(), c, c.All(), nil), v.Shed(), read(), v.Restore(t.Context(), nil), read(), v.Uncode()))
+		must(t, errors.Join(v.EncodeShards(t.Context(), c, c.All(), nil), v.Shed(), read(), v.Restore(t.Context(), nil), read(), v.RemoveShards()))
 	}
 	stop.Store(true)
 	beside.Wait()

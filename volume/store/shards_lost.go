@@ -20,10 +20,10 @@ type lostFile struct {
 	offset int64
 }
 
-// FindLost searches for the files that a rewrite has marked as lost. Only a compaction writes
+// FindLostFiles searches for the files that a rewrite has marked as lost. Only a compaction writes
 // such marks, so it searches once in each generation, when the copy has all that the
 // generation began with. It reads only the records that have the size of a mark.
-func (v *Volume) FindLost() error {
+func (v *Volume) FindLostFiles() error {
 	v.mu.Lock()
 	f := v.files.Load()
 	due := v.super.Revision > 0 && len(v.epochs) > 0 && v.committed >= v.epochs[0].Start
@@ -50,9 +50,9 @@ func (v *Volume) FindLost() error {
 	return nil
 }
 
-// Lost lists the files that FindLost has found and that were neither deleted nor replaced
+// LostFiles lists the files that FindLostFiles has found and that were neither deleted nor replaced
 // since, by rising key. It does no I/O.
-func (v *Volume) Lost() (ids []volume.FileID) {
+func (v *Volume) LostFiles() (ids []volume.FileID) {
 	known := v.coding.lost.Load()
 	if known == nil {
 		return nil

@@ -19,15 +19,15 @@ import (
 // errShardsChanged says that shards were created, shed or removed during a pass.
 var errShardsChanged = fmt.Errorf("%w: the volume's shards have changed meanwhile", volume.ErrStale)
 
-// BadPlace is a place where a read has found damage that Mend can repair.
+// BadPlace is a place where a read has found damage that RepairAt can repair.
 type BadPlace struct {
 	Volume volume.ID
 	Place
 }
 
-// Bad reports shard blocks that reads have found to be bad and worked around. If nobody
+// BadPlaces reports shard blocks that reads have found to be bad and worked around. If nobody
 // listens, they are left to the next pass.
-func (s *Store) Bad() <-chan BadPlace { return s.opts.bad }
+func (s *Store) BadPlaces() <-chan BadPlace { return s.opts.bad }
 
 // maxBad is how many bad places wait for a listener at most.
 const maxBad = 64
@@ -227,8 +227,8 @@ func (v *Volume) rewriteBlock(ctx context.Context, set *datfile.Shards, shard in
 	return nil
 }
 
-// repairShardAt is Mend for a block of a shard.
-func (v *Volume) repairShardAt(ctx context.Context, at Place, o Scrub) (bool, error) {
+// repairShardAt is RepairAt for a block of a shard.
+func (v *Volume) repairShardAt(ctx context.Context, at Place, o ScrubOptions) (bool, error) {
 	set := v.coding.shards.Load()
 	if !set.Usable() {
 		return false, nil
@@ -253,8 +253,8 @@ func (v *Volume) repairShardAt(ctx context.Context, at Place, o Scrub) (bool, er
 
 // checkRecordInShards checks a record that is only in shards, and could not be read. It checks
 // the shards that have the record against their checksums; bad blocks that this read finds
-// are repaired through Bad. It reports what stays bad.
-func (v *Volume) checkRecordInShards(f *reader.Files, row format.Row, o Scrub) bool {
+// are repaired through BadPlaces. It reports what stays bad.
+func (v *Volume) checkRecordInShards(f *reader.Files, row format.Row, o ScrubOptions) bool {
 	rec := make([]byte, row.End(needle.V3)-row.Offset)
 	err := v.ReadChecked(f, rec, row.Offset)
 	if err == nil {
@@ -267,7 +267,7 @@ func (v *Volume) checkRecordInShards(f *reader.Files, row format.Row, o Scrub) b
 	return true
 }
 
-// reportBad passes a damaged place to Store.Bad. If too many are waiting, it is left to the next
+// reportBad passes a damaged place to Store.BadPlaces. If too many are waiting, it is left to the next
 // scrub.
 func (o *Options) reportBad(id volume.ID, at Place) {
 	select {

@@ -25,7 +25,7 @@ type shedVolume struct {
 func newShedVolume(t *testing.T) *shedVolume {
 	t.Helper()
 	w := &shedVolume{seeder: newSeeder(t), fs: newDisk(t, 1)}
-	w.s = openStore(t, w.fs, func(o *Options) { o.Small, o.Far = smallBlocks, func(volume.ID) erasure.Far { return w } })
+	w.s = openStore(t, w.fs, func(o *Options) { o.Small, o.RemoteShards = smallBlocks, func(volume.ID) erasure.Remote { return w } })
 	t.Cleanup(func() { must(t, w.s.Close()) })
 	var err error
 	w.copy, err = w.make(t, w.s)
@@ -56,7 +56,7 @@ func (w *shedVolume) ReadShard(ctx context.Context, p []byte, shard int, at int6
 
 func (w *shedVolume) scrub(t *testing.T) (found []Damage) {
 	t.Helper()
-	must(t, w.copy.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
+	must(t, w.copy.Scrub(t.Context(), ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
 	return found
 }
 
@@ -70,9 +70,9 @@ func TestABadShardIsMendedInPlace(t *testing.T) {
 	must(t, has(w.copy, 2, w.files[2]))
 	for mended := false; !mended; {
 		select {
-		case bad := <-w.s.Bad():
+		case bad := <-w.s.BadPlaces():
 			var err error
-			if mended, err = w.copy.Mend(t.Context(), bad.Place, Scrub{Found: func(d Damage) {}}); err != nil || !mended {
+			if mended, err = w.copy.RepairAt(t.Context(), bad.Place, ScrubOptions{Found: func(d Damage) {}}); err != nil || !mended {
 				t.Fatalf("mend %+v: %v", bad, err)
 			}
 		default:
@@ -107,7 +107,7 @@ func TestTheIndexOfShardsIsMended(t *testing.T) {
 	must(t, w.s.Close())
 	good := everything(t, w.fs, "/d")["c_7.idx"]
 	flip(t, w.fs, "/d/c_7.idx", 3*format.RowSize+7)
-	w.s = openStore(t, w.fs, func(o *Options) { o.Small, o.Far = smallBlocks, func(volume.ID) erasure.Far { return w } })
+	w.s = openStore(t, w.fs, func(o *Options) { o.Small, o.RemoteShards = smallBlocks, func(volume.ID) erasure.Remote { return w } })
 	var err error
 	w.copy, err = w.s.Volume(7)
 	must(t, err)
@@ -117,7 +117,7 @@ func TestTheIndexOfShardsIsMended(t *testing.T) {
 	}
 	for _, mends := range []bool{false, true, true} {
 		var found []Damage
-		o := Scrub{Found: func(d Damage) { found = append(found, d) }, Rows: w.Rows}
+		o := ScrubOptions{Found: func(d Damage) { found = append(found, d) }, Rows: w.Rows}
 		w.spoil = nil
 		if !mends {
 			w.spoil = func(rows []byte) { rows[0]++ }
@@ -138,7 +138,7 @@ func TestAPassOverShardsGoesOnWhereItWas(t *testing.T) {
 	w := newShedVolume(t)
 	ctx, stop := context.WithCancel(t.Context())
 	read := int64(0)
-	o := Scrub{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) {
+	o := ScrubOptions{Found: func(d Damage) { t.Errorf("%+v", d) }, Read: func(n int64) {
 		if read += n; read > w.copy.Coding().Length {
 			stop()
 		}
@@ -167,7 +167,7 @@ func TestAPassOverShardsGoesOnWhereItWas(t *testing.T) {
 	flip(t, w.fs, "/d/c_7.ec02", 99)
 	w.lost = true
 	var found []Damage
-	must(t, w.copy.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
+	must(t, w.copy.Scrub(t.Context(), ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
 	if len(found) != 1 || !found[0].Repaired {
 		t.Errorf("a shard beside the whole .dat, which suffices to mend it: %+v", found)
 	}

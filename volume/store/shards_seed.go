@@ -18,14 +18,14 @@ import (
 // A new copy of a volume whose prefix is in shards starts where the shards end. It
 // gets the rest like any joining copy.
 
-// Source is what CreateFromShards reads from other nodes.
-type Source interface {
-	erasure.Far
+// ShardSource is what CreateFromShards reads from other nodes.
+type ShardSource interface {
+	erasure.Remote
 	// Rows is SeedRows of another copy.
 	Rows(ctx context.Context, p []byte, at int64) (int, error)
-	// Pace waits until n more bytes may be fetched from shards. An error ends
+	// Throttle waits until n more bytes may be fetched from shards. An error ends
 	// CreateFromShards.
-	Pace(ctx context.Context, n int) error
+	Throttle(ctx context.Context, n int) error
 }
 
 // Seed returns what a new copy needs from this one, in addition to shards and rows.
@@ -66,7 +66,7 @@ func (v *Volume) SeedRows(p []byte, at int64) (int, error) {
 // CreateFromShards makes a copy that keeps some shards of a volume, from a seed and from what
 // other nodes have. The copy exists once all of it is durable; an error leaves nothing. It
 // may take until ctx ends, and fails like Create, or with beside like CreateBeside.
-func (s *Store) CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed Seed, assigned uint32, from Source, beside bool) (*Volume, error) {
+func (s *Store) CreateFromShards(ctx context.Context, id volume.ID, spec volume.Spec, copy volume.CopyID, seed Seed, assigned uint32, from ShardSource, beside bool) (*Volume, error) {
 	g, err := newSeededCopy(id, copy, seed, assigned)
 	if err != nil {
 		return nil, fmt.Errorf("create volume %d from shards: %w", id, err)
@@ -91,7 +91,7 @@ type seededCopy struct {
 	s      *Store
 	d      *volumedir.Dir
 	base   string
-	from   Source
+	from   ShardSource
 	mark   format.ShardMark // as it will be
 	epochs []volume.EpochStart
 }
@@ -172,7 +172,7 @@ func (g *seededCopy) writeFile(ext string, write func(vfs.File) error) (err erro
 
 // writeShards makes the shards. Each block must have the checksum that was recorded for it.
 func (g *seededCopy) writeShards(ctx context.Context) (err error) {
-	all, err := erasure.Open(erasure.Options{FS: g.s.opts.FS, Layout: g.mark.Layout(g.s.opts.Small), Sums: g.mark.Sums, Far: true})
+	all, err := erasure.Open(erasure.Options{FS: g.s.opts.FS, Layout: g.mark.Layout(g.s.opts.Small), Sums: g.mark.Sums, Remote: true})
 	if err != nil {
 		return err
 	}
@@ -187,7 +187,7 @@ func (g *seededCopy) writeShards(ctx context.Context) (err error) {
 				if !g.from.Has(i) { // it is computed from others
 					fetched *= int64(g.mark.Data)
 				}
-				if err := errors.Join(ctx.Err(), g.from.Pace(ctx, int(fetched))); err != nil {
+				if err := errors.Join(ctx.Err(), g.from.Throttle(ctx, int(fetched))); err != nil {
 					return err
 				}
 				var err error

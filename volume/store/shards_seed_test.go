@@ -53,8 +53,8 @@ func newSeeder(t *testing.T) *seeder {
 	return x
 }
 
-// Pace does not wait.
-func (x *seeder) Pace(ctx context.Context, _ int) error { return ctx.Err() }
+// Throttle does not wait.
+func (x *seeder) Throttle(ctx context.Context, _ int) error { return ctx.Err() }
 
 // Has says that all shards are elsewhere.
 func (x *seeder) Has(int) bool { return true }

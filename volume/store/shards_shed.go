@@ -175,9 +175,9 @@ func (v *Volume) writePrefixBack(ctx context.Context, d *datfile.File, set *datf
 	return nil
 }
 
-// Uncode removes the shards of a copy that has all of .dat, and everything that was
+// RemoveShards removes the shards of a copy that has all of .dat, and everything that was
 // made with them. Without shards it does nothing.
-func (v *Volume) Uncode() error {
+func (v *Volume) RemoveShards() error {
 	_, done := v.lockShards(context.Background())
 	defer done()
 	set := v.coding.shards.Load()

@@ -113,7 +113,7 @@ func (c *prefixVerifier) compareRows() error {
 // readBack reads what was written to f back from the disk and compares it with the checksums.
 // from is where a MiB begins; end is, too, or is the end of everything.
 func (c *prefixVerifier) readBack(f vfs.File, from, end int64) error {
-	f.Forget(from, end-from)
+	f.DropCache(from, end-from)
 	for ; from < end; from += format.SumBlock {
 		buf := c.buf[:min(format.SumBlock, end-from)]
 		if _, err := f.ReadAt(buf, from); err != nil {

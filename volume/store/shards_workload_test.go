@@ -51,9 +51,9 @@ type codingRun struct {
 	coded   bool     // Code has returned
 	left    bool     // the call that leaves a shard to another copy has returned, too
 	shed    bool     // Shed has returned
-	leaving bool     // Restore or Uncode was called
+	leaving bool     // Restore or RemoveShards was called
 	goesOn  bool     // after an error in the same run, the other way or once more
-	fails   failures // from the first call of Code on: other tests cover what comes before
+	fails   failures // from the first call of EncodeShards on: other tests cover what comes before
 }
 
 func newCodingRun(t *testing.T, fs *faultfs.FS, mode SyncMode) *codingRun {
@@ -62,7 +62,7 @@ func newCodingRun(t *testing.T, fs *faultfs.FS, mode SyncMode) *codingRun {
 
 func (w *codingRun) open() (*Store, error) {
 	o := testOptions(w.fs, "/d")
-	o.Sync, o.Small, o.Far = w.mode, smallBlocks, func(volume.ID) erasure.Far { return w.others }
+	o.Sync, o.Small, o.RemoteShards = w.mode, smallBlocks, func(volume.ID) erasure.Remote { return w.others }
 	w.others.away = true
 	defer func() { w.others.away = false }()
 	return Open(o)
@@ -133,7 +133,7 @@ func (w *codingRun) code(v *Volume, keys ...int) error {
 	}
 	w.coding = true
 	written := false
-	err := v.Code(w.t.Context(), c, c.Shards(w.copy), func(int) error {
+	err := v.EncodeShards(w.t.Context(), c, c.Shards(w.copy), func(int) error {
 		if written {
 			return nil
 		}
@@ -151,10 +151,10 @@ func (w *codingRun) code(v *Volume, keys ...int) error {
 
 // leave makes the copy keep one shard less.
 func (w *codingRun) leave(v *Volume) error {
-	err := v.Code(w.t.Context(), w.others.c, 0b100, nil)
+	err := v.EncodeShards(w.t.Context(), w.others.c, 0b100, nil)
 	if err != nil && w.goesOn && v.Failed() == nil {
 		w.goesOn = false
-		err = v.Code(w.t.Context(), w.others.c, 0b100, nil)
+		err = v.EncodeShards(w.t.Context(), w.others.c, 0b100, nil)
 	}
 	w.left = err == nil
 	return err
@@ -162,7 +162,7 @@ func (w *codingRun) leave(v *Volume) error {
 
 // has reports whether the right shards are here.
 func (w *codingRun) has(c CodingState) bool {
-	return c.End == w.others.c.End && c.Here == c.Keep && (c.Here == 0b100 || c.Here == 0b110 && !w.left)
+	return c.End == w.others.c.End && c.Here == c.Assigned && (c.Here == 0b100 || c.Here == 0b110 && !w.left)
 }
 
 func (w *codingRun) shedIt(v *Volume) error {
@@ -194,13 +194,13 @@ func (w *codingRun) restore(v *Volume) error {
 
 func (w *codingRun) uncode(v *Volume) error {
 	w.leaving = true
-	err := v.Uncode()
+	err := v.RemoveShards()
 	if err != nil && w.goesOn && v.Failed() == nil {
 		w.goesOn = false
 		if c := v.Coding(); c.End != 0 {
-			err = first(v.Shed, func() error { return w.restore(v) }, v.Uncode)
+			err = first(v.Shed, func() error { return w.restore(v) }, v.RemoveShards)
 		} else {
-			err = v.Uncode()
+			err = v.RemoveShards()
 		}
 	}
 	if err == nil {
@@ -272,7 +272,7 @@ func (w *codingRun) shards(v *Volume, c CodingState) error {
 	}
 	got, want := make([]byte, c.Length), make([]byte, c.Length)
 	for _, i := range format.ShardList(c.Here) {
-		if err := errors.Join(v.ShardAt(got, i, 0, true), w.others.ReadShard(context.Background(), want, i, 0, false)); err != nil {
+		if err := errors.Join(v.ReadShard(got, i, 0, true), w.others.ReadShard(context.Background(), want, i, 0, false)); err != nil {
 			return err
 		}
 		if string(got) != string(want) {

@@ -94,7 +94,7 @@ func TestASnapshotStaysWhatItWas(t *testing.T) {
 				must(t, pending)
 				snap, err := v.OpenSnapshot()
 				must(t, err)
-				must(t, v.Cut(v.Committed()))
+				must(t, v.Truncate(v.Committed()))
 				if told := v.Snapshot(); told.Dat != snap.Dat || told.Idx != snap.Idx || told.Revision != snap.Revision {
 					t.Fatalf("%+v, and with files %+v", told, snap)
 				}

@@ -80,15 +80,15 @@ type Options struct {
 	// returns an error, the directory stays unused. May be nil.
 	Opened func(path string) error
 	Ledger *ledger.Ledger // of this node; nil for tools that only read
-	// Far returns access to the shards of a volume on other nodes; nil: there are none.
-	Far func(volume.ID) erasure.Far
+	// RemoteShards returns access to the shards of a volume on other nodes; nil: there are none.
+	RemoteShards func(volume.ID) erasure.Remote
 	// Small is that of erasure.Layout, for tests.
 	Small int64
 	Log   *slog.Logger
 	Now   func() time.Time
 
 	cache *reader.Cache // set by Open
-	bad   chan BadPlace // set by Open; see Store.Bad
+	bad   chan BadPlace // set by Open; see Store.BadPlaces
 
 	guard fileGuard // set by Open
 }
@@ -145,7 +145,7 @@ func Open(o Options) (*Store, error) {
 	}
 	o.cache, o.bad = new(reader.Cache), make(chan BadPlace, maxBad)
 	s := &Store{opts: o, syncs: newSyncs(), volumes: map[volume.ID]Served{}, operations: map[volume.ID]*operation{}, hungAtStart: map[*volumedir.Dir]*dirOpening{}}
-	s.opts.guard = fileGuard{vfs.Hold(o.FS), s}
+	s.opts.guard = fileGuard{vfs.NewTracker(o.FS), s}
 	s.opts.FS = s.opts.guard.fs
 	starts := make([]*dirOpening, len(o.Dirs))
 	hang := make([]bool, len(o.Dirs))
@@ -211,11 +211,11 @@ func (s *Store) Aside() []volume.SetAside {
 	return list
 }
 
-// Here lists the copies of a volume in the data directories, both served and set
+// CopiesOf lists the copies of a volume in the data directories, both served and set
 // aside where they were found; 0 stands for a copy of ours whose id is no longer
 // known. hasForeign reports whether there are also files of the volume that were
 // never ours.
-func (s *Store) Here(id volume.ID) (ours []volume.CopyID, hasForeign bool) {
+func (s *Store) CopiesOf(id volume.ID) (ours []volume.CopyID, hasForeign bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v, ok := s.volumes[id].(*foreign.Volume); ok && !v.Disowned() {

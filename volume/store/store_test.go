@@ -122,7 +122,7 @@ func TestNewVolumesAreSpreadOverTheDirectories(t *testing.T) {
 	}
 	// A directory that is being drained gets none until that is undone.
 	disks := s.Disks()
-	s.Avoid([]string{disks[0].Dir})
+	s.AvoidDirs([]string{disks[0].Dir})
 	for id := volume.ID(9); id <= 12; id++ {
 		v, err := s.Create(id, volume.Spec{}, volume.CopyID(id))
 		must(t, err)
@@ -130,11 +130,11 @@ func TestNewVolumesAreSpreadOverTheDirectories(t *testing.T) {
 			t.Errorf("volume %d is in %s", id, v.Dir())
 		}
 	}
-	s.Avoid([]string{disks[0].Dir, disks[1].Dir})
+	s.AvoidDirs([]string{disks[0].Dir, disks[1].Dir})
 	if _, err := s.Create(13, volume.Spec{}, 13); !errors.Is(err, volume.ErrNoSpace) {
 		t.Errorf("both are drained: %v", err)
 	}
-	s.Avoid(nil)
+	s.AvoidDirs(nil)
 	v, err := s.Create(13, volume.Spec{}, 13)
 	must(t, err)
 	if v.Dir() != disks[0].Dir {
@@ -406,7 +406,7 @@ func TestAFailedSyncEndsTheCopy(t *testing.T) {
 		t.Fatalf("durable %d, was %d, %v", d, good, err)
 	}
 	for name, err := range map[string]error{
-		"append": v.Append(record(t, v, 3, nil)), "cut": v.Cut(good), "checkpoint": v.Checkpoint(),
+		"append": v.Append(record(t, v, 3, nil)), "cut": v.Truncate(good), "checkpoint": v.Checkpoint(),
 		"epoch": v.AddEpoch(volume.EpochStart{Epoch: 9}), "failed": v.Failed(),
 	} {
 		if !errors.Is(err, faultfs.ErrInjected) {

@@ -47,9 +47,9 @@ func TestDamageIsNotTakenForWhatWasWritten(t *testing.T) {
 		if hurt {
 			flip(t, fs, "/d/7.dat", 1<<20+100)
 		}
-		must(t, v.Cut(kept)) // with a new checkpoint
+		must(t, v.Truncate(kept)) // with a new checkpoint
 		list := []uint32{v.sums.Last}
-		must(t, v.Cut(committed))
+		must(t, v.Truncate(committed))
 		list = append(list, v.sums.Last)
 		must(t, v.Append(record(t, v, 4, []byte("four"))))
 		must(t, v.Checkpoint())
@@ -101,7 +101,7 @@ func TestACheckpointNamesOnlyRowsThatAreSynced(t *testing.T) {
 	must(t, v.Checkpoint())
 	v.Publish(end)
 	must(t, v.Flush()) // the row is written, and not synced
-	must(t, v.Cut(end))
+	must(t, v.Truncate(end))
 	if c := v.readBack(t); c.Rows != 0 || c.Committed != end {
 		t.Errorf("%d rows, %d bytes committed of %d", c.Rows, c.Committed, end)
 	}

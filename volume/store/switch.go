@@ -60,7 +60,7 @@ func (v *Volume) Switch(e EpochStart) error {
 	}
 	if set := v.coding.shards.Swap(nil); set != nil {
 		set.Discard()
-		if err := v.FindLost(); err != nil { // so that no report of the new files lacks them
+		if err := v.FindLostFiles(); err != nil { // so that no report of the new files lacks them
 			v.log.Warn("could not check the new files for lost ones", "volume", v.id, "err", err)
 		}
 	}

@@ -25,14 +25,14 @@ func TestATailIsKeptForAWeek(t *testing.T) {
 		}
 		return nil
 	})
-	v.KeepTail(from)
+	v.SaveTail(from)
 	fs.SetFault(nil)
 	if names, _ := fs.ReadDir("/d/cut"); len(names) > 0 || v.Failed() != nil {
 		t.Fatalf("on a full disk it left %v, and the copy has the failure %v", names, v.Failed())
 	}
 
-	v.KeepTail(from)
-	must(t, v.Cut(from))
+	v.SaveTail(from)
+	must(t, v.Truncate(from))
 	now := v.opts.Now()
 	if s, _ = reopen(t, fs, s); len(s.Aside()) > 0 {
 		t.Errorf("the tail is reported: %v", s.Aside())

@@ -14,10 +14,10 @@ import (
 	"weedd/volume/store/volumedir"
 )
 
-// Cut removes everything from end on, in memory and durably on disk. end must
+// Truncate removes everything from end on, in memory and durably on disk. end must
 // be a record boundary and not below Committed. If there is no space for a new
 // checkpoint nothing changes; the error is as for AddEpoch.
-func (v *Volume) Cut(end int64) error {
+func (v *Volume) Truncate(end int64) error {
 	v.checkpointMu.Lock()
 	defer v.checkpointMu.Unlock()
 	if err := v.checkWritable(); err != nil {
@@ -105,9 +105,9 @@ func (v *Volume) truncateDat(end int64) error {
 // tail is the .dat of a small volume in a folder of its own, from which weedd volume export
 // reads.
 
-// KeepTail saves the records from an offset on, before they are truncated. If it cannot, it only logs
+// SaveTail saves the records from an offset on, before they are truncated. If it cannot, it only logs
 // that: a full disk must not keep a copy from following.
-func (v *Volume) KeepTail(from int64) {
+func (v *Volume) SaveTail(from int64) {
 	path, err := v.saveTailFile(from)
 	if err != nil {
 		v.log.Warn("cannot keep the records that are cut off", "volume", v.id, "from", from, "err", err)

@@ -10,9 +10,9 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Replicate notes the replication of a volume in the volume info of a copy, in case
+// SetReplication notes the replication of a volume in the volume info of a copy, in case
 // SeaweedFS gets the files. Errors are as for Remove; the old value stays then.
-func (s *Store) Replicate(id volume.ID, copy volume.CopyID, p volume.Placement) error {
+func (s *Store) SetReplication(id volume.ID, copy volume.CopyID, p volume.Placement) error {
 	err := s.runOperation(id, func(*operation) error {
 		d, _, served, err := s.findCopy(id, copy, false)
 		v, _ := served.(*Volume)

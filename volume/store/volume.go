@@ -20,8 +20,8 @@ import (
 	"weedd/volume/vfs"
 )
 
-// Reach is volumedir.Health.
-type Reach = volumedir.Health
+// Health is volumedir.Health.
+type Health = volumedir.Health
 
 // EpochStart is volume.EpochStart.
 type EpochStart = volume.EpochStart
@@ -32,7 +32,7 @@ type Row = reader.Row
 // Volume is one copy of a volume of ours: a log of records that package replica keeps equal to the
 // other copies.
 //
-// Only one goroutine at a time may call Append, Cut, SetEpochs, AddEpoch and
+// Only one goroutine at a time may call Append, Truncate, SetEpochs, AddEpoch and
 // Switch. All other methods are safe for concurrent use. Readers (Lookup, Get,
 // Read, ReadHeader) take no lock.
 type Volume struct {
@@ -53,7 +53,7 @@ type Volume struct {
 	closed         atomic.Bool
 	markedReadOnly bool // as the volume info says; it means nothing to a copy of ours
 
-	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.Replicate
+	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.SetReplication
 
 	scrubbed      atomic.Pointer[format.ScrubState] // nil until it is first asked for
 	foundMismatch atomic.Bool                       // Checksum has found damage since the last repair
@@ -140,8 +140,8 @@ func (v *Volume) Spec() volume.Spec {
 	return spec
 }
 
-// Super is the replication in the super block. It never changes, while that of Spec may.
-func (v *Volume) Super() volume.Placement { return v.super.Placement }
+// SuperBlockPlacement is the replication in the super block. It never changes, while that of Spec may.
+func (v *Volume) SuperBlockPlacement() volume.Placement { return v.super.Placement }
 
 // Version is the format version of the records.
 func (v *Volume) Version() needle.Version { return v.super.Version }
@@ -149,10 +149,10 @@ func (v *Volume) Version() needle.Version { return v.super.Version }
 // CopyID names this copy.
 func (v *Volume) CopyID() volume.CopyID { return v.copy }
 
-// Doubtful reports whether appended bytes may have been lost: with sync "os",
+// MayLackWrites reports whether appended bytes may have been lost: with sync "os",
 // the host was rebooted without a Close. This ends when the copy enters another
 // epoch.
-func (v *Volume) Doubtful() bool {
+func (v *Volume) MayLackWrites() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.mayLackWrites
@@ -265,14 +265,14 @@ func (v *Volume) closeFiles() error {
 	return err
 }
 
-// Reach returns what the directory of v can be used for at the moment. It does no I/O.
-func (v *Volume) Reach() volumedir.Health { return v.dir.Health(v.Failed(), v.removed.Load()) }
+// Health returns what the directory of v can be used for at the moment. It does no I/O.
+func (v *Volume) Health() volumedir.Health { return v.dir.Health(v.Failed(), v.removed.Load()) }
 
-// Room returns nil if records of n bytes may be appended, else
+// CheckSpace returns nil if records of n bytes may be appended, else
 // volume.ErrNoSpace. A quarter of Options.MinFree must be free after them,
 // which is for deletions. If nobody watches there is always space. It does no
 // I/O.
-func (v *Volume) Room(n int64) error {
+func (v *Volume) CheckSpace(n int64) error {
 	if free, known := v.dir.FreeBytes(); known && free < uint64(n)+v.opts.MinFree/4 {
 		return fmt.Errorf("%w: volume %d: %d bytes are free on the disk of %s", volume.ErrNoSpace, v.id, free, v.dir.Path)
 	}

@@ -216,16 +216,16 @@ func TestCutGoesToRecordsAboveTheCommittedLengthOnly(t *testing.T) {
 	must(t, err)
 	must(t, v.Checkpoint())
 	for _, end := range []int64{0, 8, committed - 8, committed + 8, middle + 8, v.End() + 8} {
-		if v.Cut(end) == nil {
+		if v.Truncate(end) == nil {
 			t.Fatalf("cut at %d; committed %d, then %d, end %d", end, committed, middle, v.End())
 		}
 	}
-	must(t, v.Cut(v.End()))
-	must(t, v.Cut(middle))
+	must(t, v.Truncate(v.End()))
+	must(t, v.Truncate(middle))
 	if row, _ := v.Latest(1); v.End() != middle || v.Durable() != middle || row.Offset != committed || !row.Pending {
 		t.Fatalf("end %d, durable %d, want %d; %+v", v.End(), v.Durable(), middle, row)
 	}
-	must(t, v.Cut(committed))
+	must(t, v.Truncate(committed))
 	if row, ok := v.Latest(1); !ok || row.Pending {
 		t.Fatalf("%+v", row)
 	}
@@ -339,7 +339,7 @@ func TestDoubtfulAfterAReboot(t *testing.T) {
 		if v, err = s.Volume(7); err != nil {
 			t.Fatal(err)
 		}
-		if v.Doubtful() != want {
+		if v.MayLackWrites() != want {
 			t.Fatalf("boot %s: doubtful %v", name, !want)
 		}
 	}
@@ -348,13 +348,13 @@ func TestDoubtfulAfterAReboot(t *testing.T) {
 	crash("two", true)
 	must(t, write(v, record(t, v, 1, []byte("x"))))
 	s, v = reopen(t, fs, s, boot("two"))
-	if !v.Doubtful() {
+	if !v.MayLackWrites() {
 		t.Fatal("a clean stop makes nothing certain")
 	}
 	crash("three", true)
 	must(t, v.AddEpoch(volume.EpochStart{Epoch: 1}))
 	must(t, write(v, record(t, v, 1, []byte("x"))))
-	if v.Doubtful() {
+	if v.MayLackWrites() {
 		t.Fatal("doubtful in a new epoch")
 	}
 	must(t, s.Close())
@@ -471,7 +471,7 @@ func TestOnARealDisk(t *testing.T) {
 			must(t, write(v, record(t, v, k%15, make([]byte, k*1000))))
 		}
 		must(t, v.Append(record(t, v, 30, make([]byte, 100))))
-		must(t, v.Cut(v.Committed()))
+		must(t, v.Truncate(v.Committed()))
 		must(t, write(v, tombstone(t, v, 3)))
 		must(t, s.Close())
 		s, err = Open(o)

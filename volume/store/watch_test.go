@@ -46,11 +46,11 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 			must(t, write(v, record(t, v, key, make([]byte, chunk))))
 		}
 		add()
-		if v.Reach().Full || s.Disks()[0].Full {
+		if v.Health().Full || s.Disks()[0].Full {
 			t.Error("full with an eighth more than is to be kept")
 		}
 		add()
-		if d := s.Disks()[0]; !v.Reach().Full || !d.Full || d.FreeB >= keep {
+		if d := s.Disks()[0]; !v.Health().Full || !d.Full || d.FreeB >= keep {
 			t.Errorf("not full when less than is to be kept is free: %+v", d)
 		}
 		synctest.Wait()
@@ -66,13 +66,13 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 			return nil
 		})
 		for free := int64(keep - chunk); free >= keep/4+2*chunk; free -= chunk {
-			if err := v.Room(chunk); err != nil {
+			if err := v.CheckSpace(chunk); err != nil {
 				t.Errorf("%d bytes are free: %v", free, err)
 			}
 			add()
 		}
 		add()
-		if err := v.Room(chunk); !errors.Is(err, volume.ErrNoSpace) {
+		if err := v.CheckSpace(chunk); !errors.Is(err, volume.ErrNoSpace) {
 			t.Errorf("what is kept for deletions is given away: %v", err)
 		}
 		fs.SetHang(nil)
@@ -80,8 +80,8 @@ func TestWhatIsAppendedBetweenTwoLooksTakesRoom(t *testing.T) {
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 1 << 40})
 		time.Sleep(2 * volumedir.CheckEvery)
 		synctest.Wait()
-		if err := v.Room(chunk); err != nil || v.Reach().Full {
-			t.Errorf("there is room again: %v, full: %v", err, v.Reach().Full)
+		if err := v.CheckSpace(chunk); err != nil || v.Health().Full {
+			t.Errorf("there is room again: %v, full: %v", err, v.Health().Full)
 		}
 		must(t, s.Close())
 	})

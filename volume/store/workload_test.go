@@ -172,7 +172,7 @@ func (w *workload) beside(v *Volume, n int, keys ...int) error {
 }
 
 func (w *workload) cut(v *Volume, end int64) error {
-	if err := v.Cut(end); err != nil {
+	if err := v.Truncate(end); err != nil {
 		return err
 	}
 	clear(w.maybe)

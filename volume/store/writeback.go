@@ -25,11 +25,11 @@ const fileCheckEvery = 2 * time.Second
 
 // fileGuard puts the files of a Store's copies back.
 type fileGuard struct {
-	fs    *vfs.Holder
+	fs    *vfs.Tracker
 	store *Store
 }
 
-// run guards the copies in d until ctx ends, and calls changed when their Reach has
+// run guards the copies in d until ctx ends, and calls changed when their Health has
 // changed. It does not wait for a disk that hangs.
 func (g fileGuard) run(ctx context.Context, d *volumedir.Dir, changed func()) {
 	for pause := fileCheckEvery; ; {
@@ -73,12 +73,12 @@ func (g fileGuard) checkAll(ctx context.Context, d *volumedir.Dir, changed func(
 }
 
 // heldFiles lists the open files that v cannot do without.
-func (g fileGuard) heldFiles(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs.Held) {
-	log, _ = v.dat().File.(*vfs.Held)
+func (g fileGuard) heldFiles(v *Volume) (log, idx *vfs.TrackedFile, shards map[int]*vfs.TrackedFile) {
+	log, _ = v.dat().File.(*vfs.TrackedFile)
 	v.idxMu.Lock()
-	idx, _ = v.idx.(*vfs.Held)
+	idx, _ = v.idx.(*vfs.TrackedFile)
 	v.idxMu.Unlock()
-	shards = map[int]*vfs.Held{}
+	shards = map[int]*vfs.TrackedFile{}
 	for _, i := range format.ShardList(v.Coding().Here) {
 		if f := g.fs.At(v.base + format.ShardExt(i)); f != nil {
 			shards[i] = f
@@ -88,9 +88,9 @@ func (g fileGuard) heldFiles(v *Volume) (log, idx *vfs.Held, shards map[int]*vfs
 }
 
 // orphans lists the open files of v that have lost their names, .dat first.
-func (g fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
+func (g fileGuard) orphans(v *Volume) (lost []*vfs.TrackedFile) {
 	log, idx, shards := g.heldFiles(v)
-	all := []*vfs.Held{log, idx}
+	all := []*vfs.TrackedFile{log, idx}
 	for _, i := range format.ShardList(^uint32(0)) {
 		all = append(all, shards[i])
 	}
@@ -102,7 +102,7 @@ func (g fileGuard) orphans(v *Volume) (lost []*vfs.Held) {
 	return lost
 }
 
-// findMissing returns the names of the files that v has lost, and notes them for Reach. It also
+// findMissing returns the names of the files that v has lost, and notes them for Health. It also
 // starts the repair of files that were truncated.
 func (g fileGuard) findMissing(v *Volume) (names []string) {
 	for _, f := range g.orphans(v) {

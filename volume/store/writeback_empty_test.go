@@ -16,8 +16,8 @@ func TestAnEmptyFileIsWrittenBackToAFullDisk(t *testing.T) {
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 1 << 19})
 		removeMatches(t, fs, "7.idx")
 		next()
-		if _, err := fs.Stat("/d/7.idx"); err != nil || v.Reach().Removed != (volume.Removed{}) {
-			t.Errorf("%v, %+v", err, v.Reach().Removed)
+		if _, err := fs.Stat("/d/7.idx"); err != nil || v.Health().Removed != (volume.Removed{}) {
+			t.Errorf("%v, %+v", err, v.Health().Removed)
 		}
 	})
 }

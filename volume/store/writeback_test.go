@@ -79,7 +79,7 @@ func TestRemovedFilesAreWrittenBack(t *testing.T) {
 				files[21] = []byte("written afterwards")
 				must(t, write(v, record(t, v, 21, files[21])))
 				must(t, v.Checkpoint())
-				if r := v.Reach().Removed; r.Files != "" || len(s.Aside()) > 0 {
+				if r := v.Health().Removed; r.Files != "" || len(s.Aside()) > 0 {
 					t.Errorf("%+v; set aside: %v", r, s.Aside())
 				}
 				must(t, fullCheck(fs, v))
@@ -99,7 +99,7 @@ func TestRemovedShardsAreWrittenBack(t *testing.T) {
 	files := someFiles(t, h.copies...)
 	c := volume.Coding{End: h.copies[0].Committed(), Data: 4, Parity: 2}
 	for i, v := range h.copies {
-		must(t, v.Code(t.Context(), c, 0b11<<(2*i), nil))
+		must(t, v.EncodeShards(t.Context(), c, 0b11<<(2*i), nil))
 		must(t, v.Shed())
 	}
 	files[5] = nil
@@ -107,13 +107,13 @@ func TestRemovedShardsAreWrittenBack(t *testing.T) {
 	for i, v := range h.copies {
 		removeMatches(t, disks[i], []string{"7.ec00", "7.ec0?", "7.*"}[i])
 		var found []Damage
-		must(t, v.Scrub(t.Context(), Scrub{Found: func(d Damage) { found = append(found, d) }}))
+		must(t, v.Scrub(t.Context(), ScrubOptions{Found: func(d Damage) { found = append(found, d) }}))
 		if len(found) != 1 || !found[0].Repaired || !strings.Contains(found[0].What, format.ShardExt(2*i)) {
 			t.Errorf("the scrub of copy %d found %+v", i, found)
 		}
 	}
 	for i, v := range h.copies {
-		h.copies[i] = afterPowerCut(t, disks[i], func(o *Options) { o.Small, o.Far = v.opts.Small, v.opts.Far })
+		h.copies[i] = afterPowerCut(t, disks[i], func(o *Options) { o.Small, o.RemoteShards = v.opts.Small, v.opts.RemoteShards })
 	}
 	for i, v := range h.copies {
 		if here := v.Coding().Here; here != 0b11<<(2*i) {
@@ -151,13 +151,13 @@ func TestRemovedFilesAreReportedUntilThereIsSpaceForThem(t *testing.T) {
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 100})
 		removeMatches(t, fs, "7.dat")
 		look()
-		if r := v.Reach().Removed; r.Files != "7.dat" || !strings.Contains(r.Err, "free") {
+		if r := v.Health().Removed; r.Files != "7.dat" || !strings.Contains(r.Err, "free") {
 			t.Errorf("%+v", r)
 		}
 		expect(t, v, 20, files[20])
 		fs.SetSpace(vfs.Space{All: 1 << 40, Free: 1 << 40})
 		look()
-		if r := v.Reach().Removed; r != (volume.Removed{}) {
+		if r := v.Health().Removed; r != (volume.Removed{}) {
 			t.Errorf("%+v", r)
 		}
 		expect(t, afterPowerCut(t, fs), 20, files[20])
@@ -169,7 +169,7 @@ func TestFilesThatWereCutShortAreNoticed(t *testing.T) {
 	h, disks := newHolders(t, 1)
 	v := h.copies[0]
 	someFiles(t, v)
-	must(t, v.Code(t.Context(), volume.Coding{End: v.Committed(), Data: 4, Parity: 2}, 0b11, nil))
+	must(t, v.EncodeShards(t.Context(), volume.Coding{End: v.Committed(), Data: 4, Parity: 2}, 0b11, nil))
 	cut := func(name string) (was []byte) {
 		was, err := vfs.ReadFile(disks[0], name)
 		must(t, err)
@@ -187,7 +187,7 @@ func TestFilesThatWereCutShortAreNoticed(t *testing.T) {
 		for len(v.opts.bad) > 0 {
 			<-v.opts.bad
 		}
-		must(t, v.Scrub(t.Context(), Scrub{Anew: true, Found: func(Damage) {}}))
+		must(t, v.Scrub(t.Context(), ScrubOptions{FromStart: true, Found: func(Damage) {}}))
 		if now, err := vfs.ReadFile(disks[0], name); !bytes.Equal(now, was) {
 			t.Errorf("%s was not repaired: %v", name, err)
 		}
@@ -203,13 +203,13 @@ func TestFilesThatTheStoreRenamesAreNotMissed(t *testing.T) {
 	h, disks := newHolders(t, 1)
 	v := h.copies[0]
 	someFiles(t, v)
-	must(t, v.Code(t.Context(), volume.Coding{End: v.Committed(), Data: 4, Parity: 2}, 0b111111, nil))
+	must(t, v.EncodeShards(t.Context(), volume.Coding{End: v.Committed(), Data: 4, Parity: 2}, 0b111111, nil))
 	removeMatches(t, disks[0], "7.dat")
 	if err := v.Shed(); err == nil {
 		t.Error("a file without a name was shed; it would come back as a complete .dat")
 	}
 	must(t, v.opts.guard.restore(t.Context(), v))
-	for i, step := range []func() error{v.Shed, func() error { return v.Restore(t.Context(), nil) }, v.Uncode} {
+	for i, step := range []func() error{v.Shed, func() error { return v.Restore(t.Context(), nil) }, v.RemoveShards} {
 		must(t, step())
 		if names := v.opts.guard.findMissing(v); len(names) > 0 {
 			t.Errorf("after step %d: %v", i, names)

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Patience is the limit of a wait that is no measurement. It is long enough for a busy
+// Timeout is the limit of a wait that is no measurement. It is long enough for a busy
 // machine, and short enough to find a hang.
-const Patience = time.Minute
+const Timeout = time.Minute
 
 // The pause between two polls is a quarter of the time waited so far, within these bounds.
 const (
@@ -18,12 +18,12 @@ const (
 	maxPause = 200 * time.Millisecond
 )
 
-// Await polls f until it returns nil. After Patience it ends the test with the last error.
+// Await polls f until it returns nil. After Timeout it ends the test with the last error.
 // what states the condition, as in "the node is ready". In a testing/synctest bubble it
 // waits in fake time.
 func Await(t testing.TB, what string, f func() error) {
 	t.Helper()
-	AwaitWithin(t, Patience, what, f)
+	AwaitWithin(t, Timeout, what, f)
 }
 
 // AwaitTrue is Await for a condition that has nothing to say about why it does not hold.

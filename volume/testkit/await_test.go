@@ -23,7 +23,7 @@ func (s *spyTB) Cleanup(f func())                  { s.cleanups = append(s.clean
 
 func TestAwaitReturnsSoonAfterTheConditionHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, after := range []time.Duration{0, 10 * time.Millisecond, time.Second, Patience} {
+		for _, after := range []time.Duration{0, 10 * time.Millisecond, time.Second, Timeout} {
 			at := time.Now().Add(after)
 			AwaitTrue(t, "it is time", func() bool { return !time.Now().Before(at) })
 			if late := time.Since(at); late < 0 || late > min(after/4, maxPause) {

@@ -31,12 +31,12 @@ type Endpoint struct {
 // LoadOptions says what clients do. The comments give the defaults for zero values.
 type LoadOptions struct {
 	Endpoints   []Endpoint    // each client uses them in turn
-	Client      *http.Client  // one for the host's network, with a timeout of Patience
+	Client      *http.Client  // one for the host's network, with a timeout of Timeout
 	Clients     int           // as many as there are endpoints
 	Pause       time.Duration // between the rounds of a client; 10ms. Fake time passes only while all wait
 	MaxSize     int           // of a file; 2000 bytes
 	DeleteEvery int           // a client deletes a file in every nth round; never
-	MoveOn      bool          // a request without an answer is repeated at the next endpoint, for at most Patience
+	MoveOn      bool          // a request without an answer is repeated at the next endpoint, for at most Timeout
 
 	// Existing has the contents of stored files by id. If it is set, nothing is uploaded: the
 	// clients read and delete these.
@@ -76,7 +76,7 @@ func (s LoadStats) String() string {
 // StartLoad starts the clients. They stop at the end of the test at the latest.
 func StartLoad(t testing.TB, opt LoadOptions) *Load {
 	if opt.Client == nil {
-		opt.Client = &http.Client{Timeout: Patience, Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
+		opt.Client = &http.Client{Timeout: Timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
 		t.Cleanup(opt.Client.CloseIdleConnections)
 	}
 	opt.Clients = cmp.Or(opt.Clients, len(opt.Endpoints))
@@ -103,7 +103,7 @@ func (l *Load) Await(n int) {
 	l.mu.Lock()
 	want := l.good + n
 	l.mu.Unlock()
-	AwaitWithin(l.t, 2*Patience, fmt.Sprintf("clients have finished %d more rounds", n), func() error {
+	AwaitWithin(l.t, 2*Timeout, fmt.Sprintf("clients have finished %d more rounds", n), func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.good < want {
@@ -119,7 +119,7 @@ func (l *Load) flush() {
 	l.mu.Lock()
 	before := slices.Clone(l.rounds)
 	l.mu.Unlock()
-	AwaitWithin(l.t, 3*Patience, "the requests in flight are answered", func() error {
+	AwaitWithin(l.t, 3*Timeout, "the requests in flight are answered", func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for i, n := range l.rounds {
@@ -310,7 +310,7 @@ func (c *loadClient) request(send func(Endpoint) (response, error), check func(r
 	}
 	a, err := next()
 	if err != nil && c.opt.MoveOn {
-		_, err = Poll(Patience, func() (err error) {
+		_, err = Poll(Timeout, func() (err error) {
 			a, err = next()
 			return err
 		})

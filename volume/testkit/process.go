@@ -154,14 +154,14 @@ func (p *Process) Ended() error {
 	}
 }
 
-// Wait waits for the end of the process, and kills it after Patience. The error has an
+// Wait waits for the end of the process, and kills it after Timeout. The error has an
 // *exec.ExitError if the process ended by itself, but not with exit code 0.
 func (p *Process) Wait() error {
 	select {
 	case <-p.run.exited:
-	case <-time.After(Patience):
+	case <-time.After(Timeout):
 		p.Kill()
-		return fmt.Errorf("%s did not end within %v", p, Patience)
+		return fmt.Errorf("%s did not end within %v", p, Timeout)
 	}
 	if p.run.err != nil {
 		return fmt.Errorf("%s: %w", p, p.run.err)

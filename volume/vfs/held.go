@@ -13,22 +13,22 @@ import (
 	"weedd/volume/iolock"
 )
 
-// Holder is an FS that remembers the name of each open file, through its own renames and
+// Tracker is an FS that remembers the name of each open file, through its own renames and
 // removals. So it can tell when another program has removed or replaced a file. Such a file
 // is still complete as long as it is open, and Held.PutBack gives it its name again.
-type Holder struct {
+type Tracker struct {
 	FS
 
 	mu   sync.Mutex // not held during I/O
-	open map[string][]*Held
+	open map[string][]*TrackedFile
 }
 
-// Hold returns a Holder for fs. The files that it opens are of type *Held.
-func Hold(fs FS) *Holder { return &Holder{FS: fs, open: map[string][]*Held{}} }
+// NewTracker returns a Tracker for fs. The files that it opens are of type *Held.
+func NewTracker(fs FS) *Tracker { return &Tracker{FS: fs, open: map[string][]*TrackedFile{}} }
 
-// Held is a file that a Holder has opened. Reads take no lock.
-type Held struct {
-	fs   *Holder
+// TrackedFile is a file that a Tracker has opened. Reads take no lock.
+type TrackedFile struct {
+	fs   *Tracker
 	file atomic.Pointer[File]
 
 	nameMu iolock.Mutex // held while the name is changed or checked; locked before writeMu
@@ -45,12 +45,12 @@ type twin struct {
 }
 
 // OpenFile implements FS.
-func (h *Holder) OpenFile(path string, flag int) (File, error) {
+func (h *Tracker) OpenFile(path string, flag int) (File, error) {
 	f, err := h.FS.OpenFile(path, flag)
 	if err != nil {
 		return nil, err
 	}
-	held := &Held{fs: h, path: path}
+	held := &TrackedFile{fs: h, path: path}
 	held.file.Store(&f)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,7 +59,7 @@ func (h *Holder) OpenFile(path string, flag int) (File, error) {
 }
 
 // At returns the file that has been open at path for the longest; nil if there is none.
-func (h *Holder) At(path string) *Held {
+func (h *Tracker) At(path string) *TrackedFile {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if open := h.open[path]; len(open) > 0 {
@@ -69,7 +69,7 @@ func (h *Holder) At(path string) *Held {
 }
 
 // Rename implements FS.
-func (h *Holder) Rename(oldpath, newpath string) error {
+func (h *Tracker) Rename(oldpath, newpath string) error {
 	if oldpath == newpath {
 		return h.FS.Rename(oldpath, newpath)
 	}
@@ -77,12 +77,12 @@ func (h *Holder) Rename(oldpath, newpath string) error {
 }
 
 // Remove implements FS.
-func (h *Holder) Remove(path string) error {
+func (h *Tracker) Remove(path string) error {
 	return h.rename(path, "", func() error { return h.FS.Remove(path) })
 }
 
 // rename calls do, which gives the file at from the name to, or no name if to is "".
-func (h *Holder) rename(from, to string, do func() error) error {
+func (h *Tracker) rename(from, to string, do func() error) error {
 	h.mu.Lock()
 	touched := slices.Concat(h.open[min(from, to)], h.open[max(from, to)]) // always locked in one order
 	h.mu.Unlock()
@@ -106,9 +106,9 @@ func (h *Holder) rename(from, to string, do func() error) error {
 	return nil
 }
 
-func (f *Held) setPathLocked(path string) {
+func (f *TrackedFile) setPathLocked(path string) {
 	open := f.fs.open
-	if open[f.path] = slices.DeleteFunc(open[f.path], func(o *Held) bool { return o == f }); len(open[f.path]) == 0 {
+	if open[f.path] = slices.DeleteFunc(open[f.path], func(o *TrackedFile) bool { return o == f }); len(open[f.path]) == 0 {
 		delete(open, f.path)
 	}
 	if f.path = path; path != "" {
@@ -117,8 +117,8 @@ func (f *Held) setPathLocked(path string) {
 }
 
 // Path returns the name that the file should have; "" if it was closed, or has lost its name
-// through the Holder.
-func (f *Held) Path() string {
+// through the Tracker.
+func (f *TrackedFile) Path() string {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	return f.path
@@ -143,7 +143,7 @@ func (f osFile) Is(path string) (bool, error) {
 }
 
 // Orphaned reports whether another program has certainly removed or replaced the file.
-func (f *Held) Orphaned() bool {
+func (f *TrackedFile) Orphaned() bool {
 	f.nameMu.Lock()
 	defer f.nameMu.Unlock()
 	file, can := f.current().(pathChecker)
@@ -155,7 +155,7 @@ func (f *Held) Orphaned() bool {
 	return err == nil && !is
 }
 
-func (f *Held) current() File { return *f.file.Load() }
+func (f *TrackedFile) current() File { return *f.file.Load() }
 
 // putBackPiece is how much PutBack copies at a time. Writes wait for one piece.
 const putBackPiece = 1 << 20
@@ -164,7 +164,7 @@ const putBackPiece = 1 << 20
 // before from are left out. f may be read and changed meanwhile, but only one PutBack may
 // run. beforePiece is called before each piece. beforeRename is called when the copy is
 // complete, and may move away what has the name now. If either returns an error, f stays as it was.
-func (f *Held) PutBack(from int64, beforePiece func() error, beforeRename func() error) (err error) {
+func (f *TrackedFile) PutBack(from int64, beforePiece func() error, beforeRename func() error) (err error) {
 	path, fs := f.Path(), f.fs.FS
 	if path == "" {
 		return os.ErrClosed
@@ -199,7 +199,7 @@ func (f *Held) PutBack(from int64, beforePiece func() error, beforeRename func()
 }
 
 // attachTwin makes t as long as f, and has it get all changes from now on.
-func (f *Held) attachTwin(t *twin) (size int64, err error) {
+func (f *TrackedFile) attachTwin(t *twin) (size int64, err error) {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
 	if size, err = f.current().Size(); err != nil {
@@ -209,7 +209,7 @@ func (f *Held) attachTwin(t *twin) (size int64, err error) {
 	return size, t.Truncate(size)
 }
 
-func (f *Held) copyPiece(buf []byte, at int64) error {
+func (f *TrackedFile) copyPiece(buf []byte, at int64) error {
 	f.writeMu.Lock()
 	defer f.writeMu.Unlock()
 	n, err := f.current().ReadAt(buf, at)
@@ -223,7 +223,7 @@ func (f *Held) copyPiece(buf []byte, at int64) error {
 }
 
 // switchToTwin puts t in the place of f, on the disk and here.
-func (f *Held) switchToTwin(t *twin, path string, beforeRename func() error) error {
+func (f *TrackedFile) switchToTwin(t *twin, path string, beforeRename func() error) error {
 	f.nameMu.Lock()
 	defer f.nameMu.Unlock()
 	f.writeMu.Lock()
@@ -253,7 +253,7 @@ func (f *Held) switchToTwin(t *twin, path string, beforeRename func() error) err
 }
 
 // change applies do to the file, and to its twin.
-func (f *Held) change(do func(File) error) error {
+func (f *TrackedFile) change(do func(File) error) error {
 	f.writeMu.RLock()
 	defer f.writeMu.RUnlock()
 	err := do(f.current())
@@ -266,7 +266,7 @@ func (f *Held) change(do func(File) error) error {
 }
 
 // WriteAt implements File.
-func (f *Held) WriteAt(p []byte, off int64) (n int, err error) {
+func (f *TrackedFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.change(func(to File) error {
 		written, err := to.WriteAt(p, off)
 		if to == f.current() {
@@ -278,24 +278,24 @@ func (f *Held) WriteAt(p []byte, off int64) (n int, err error) {
 }
 
 // Truncate implements File.
-func (f *Held) Truncate(size int64) error {
+func (f *TrackedFile) Truncate(size int64) error {
 	return f.change(func(to File) error { return to.Truncate(size) })
 }
 
 // Punch implements File.
-func (f *Held) Punch(off, n int64) error {
+func (f *TrackedFile) Punch(off, n int64) error {
 	return f.change(func(to File) error { return to.Punch(off, n) })
 }
 
 // Sync implements File.
-func (f *Held) Sync() error {
+func (f *TrackedFile) Sync() error {
 	f.writeMu.RLock()
 	defer f.writeMu.RUnlock()
 	return f.current().Sync()
 }
 
 // ReadAt implements File.
-func (f *Held) ReadAt(p []byte, off int64) (int, error) {
+func (f *TrackedFile) ReadAt(p []byte, off int64) (int, error) {
 	for {
 		file := f.file.Load()
 		if n, err := (*file).ReadAt(p, off); err == nil || f.file.Load() == file {
@@ -305,7 +305,7 @@ func (f *Held) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Size implements File.
-func (f *Held) Size() (int64, error) {
+func (f *TrackedFile) Size() (int64, error) {
 	for {
 		file := f.file.Load()
 		if n, err := (*file).Size(); err == nil || f.file.Load() == file {
@@ -314,11 +314,11 @@ func (f *Held) Size() (int64, error) {
 	}
 }
 
-// Forget implements File.
-func (f *Held) Forget(off, n int64) { f.current().Forget(off, n) }
+// DropCache implements File.
+func (f *TrackedFile) DropCache(off, n int64) { f.current().DropCache(off, n) }
 
 // Close implements File.
-func (f *Held) Close() error {
+func (f *TrackedFile) Close() error {
 	f.fs.mu.Lock()
 	f.setPathLocked("")
 	f.fs.mu.Unlock()

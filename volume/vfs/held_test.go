@@ -17,7 +17,7 @@ func TestAnOrphanIsPutBackWithWhatIsWrittenMeanwhile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	fs, dir := vfs.Hold(vfs.OS{}), t.TempDir()
+	fs, dir := vfs.NewTracker(vfs.OS{}), t.TempDir()
 	first, path := filepath.Join(dir, "first"), filepath.Join(dir, "second")
 	want := bytes.Repeat([]byte("0123456789"), 250_000)
 	must(os.WriteFile(first, want, 0o600))

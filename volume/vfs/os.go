@@ -210,8 +210,8 @@ func (f osFile) Punch(off, n int64) error {
 	})
 }
 
-// Forget is posix_fadvise.
-func (f osFile) Forget(off, n int64) {
+// DropCache is posix_fadvise.
+func (f osFile) DropCache(off, n int64) {
 	_ = f.control("forget", func(fd int) error { return unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) })
 }
 

@@ -58,9 +58,9 @@ type File interface {
 	// is read there from then on is undefined. The length of the file stays the same,
 	// and nothing changes past its end.
 	Punch(off, n int64) error
-	// Forget makes the next reads of n bytes at off come from the disk, as far as they
+	// DropCache makes the next reads of n bytes at off come from the disk, as far as they
 	// are durable. It may do nothing.
-	Forget(off, n int64)
+	DropCache(off, n int64)
 	// Sync makes the data and the length durable (fdatasync).
 	Sync() error
 	Size() (int64, error)

@@ -71,7 +71,7 @@ const streamCost = 3 << 20
 
 // copyToSend returns a copy that has caught up, once the call has memory for sending its files.
 func (s *Service) copyToSend(ctx context.Context, id volume.ID) (store.Served, error) {
-	if err := membudget.Reserve(ctx, streamCost); err != nil {
+	if err := membudget.ReserveForCall(ctx, streamCost); err != nil {
 		return nil, err
 	}
 	return s.opts.Files.CaughtUpVolume(ctx, id)
@@ -145,7 +145,7 @@ func sendForeignShardFile(v *foreign.Volume, ext string, out *fileSender) error 
 	case ".ecx":
 		return out.send(modified, v.ReadShardIndex)
 	case ".ecj":
-		if err := membudget.Reserve(out.stream.Context(), streamCost+int64(v.Stats().Deleted)*keyCost); err != nil {
+		if err := membudget.ReserveForCall(out.stream.Context(), streamCost+int64(v.Stats().Deleted)*keyCost); err != nil {
 			return err
 		}
 		var keys []byte

@@ -52,7 +52,7 @@ func TestBatchDeleteAnswersInWordsThatAreLookedFor(t *testing.T) {
 		{volume.ErrManifest, `406 0 "the file is kept in chunks; DELETE it over HTTP, which also deletes the chunks"`, ""},
 		{&volume.ReadOnlyError{Volume: 9}, `500 0 "volume 9 is read only"`, `500 0 "volume 9 is read only"`},
 		{fmt.Errorf("%w: no primary", volume.ErrUnavailable), "", `500 0 "temporarily unavailable: no primary; try again"`},
-		{volume.ErrUntold, "", `500 0 "temporarily unavailable: not all volume servers have reported their volumes; try again"`},
+		{volume.ErrUnreported, "", `500 0 "temporarily unavailable: not all volume servers have reported their volumes; try again"`},
 		{volume.ErrOutcomeUnknown, "", `500 0 "outcome unknown; try again"`},
 		{volume.ErrNoSpace, "", `500 0 "no space left; try again"`},
 		{context.DeadlineExceeded, "", `500 0 "context deadline exceeded; try again"`},

@@ -45,7 +45,7 @@ func (s *Service) recordAt(ctx context.Context, id volume.ID, offset int64, size
 	if err != nil {
 		return nil, nil, fileError(id, err)
 	}
-	if err := membudget.Reserve(ctx, 2*min(int64(size), v.Committed())); err != nil { // the record, and its message
+	if err := membudget.ReserveForCall(ctx, 2*min(int64(size), v.Committed())); err != nil { // the record, and its message
 		return nil, nil, fileError(id, err)
 	}
 	n, record, err := v.RecordAt(offset, size)
@@ -63,7 +63,7 @@ func (s *Service) VolumeNeedleStatus(ctx context.Context, q *volumepb.VolumeNeed
 	id := volume.ID(q.VolumeId)
 	if v, err := s.opts.Files.LocalVolume(ctx, id); err == nil && (store.AsForeignShards(v) != nil || v.Version() != needle.V3) { // their files are read whole
 		row, _ := v.Latest(volume.Key(q.NeedleId))
-		if err := membudget.Reserve(ctx, int64(row.Size)); err != nil {
+		if err := membudget.ReserveForCall(ctx, int64(row.Size)); err != nil {
 			return nil, fileError(id, err)
 		}
 	}
@@ -102,10 +102,10 @@ func (s *Service) sendNeedles(number uint32, stream grpc.ServerStreamingServer[v
 	}
 	defer func() { err = errors.Join(err, snap.Close()) }()
 	index := streamCost + int64(snap.Files)*keyCost
-	if err := membudget.Reserve(ctx, index); err != nil {
+	if err := membudget.ReserveForCall(ctx, index); err != nil {
 		return err
 	}
-	reserve := func(size int64) error { return membudget.Reserve(ctx, index+3*size) } // as in streamCost
+	reserve := func(size int64) error { return membudget.ReserveForCall(ctx, index+3*size) } // as in streamCost
 	return snap.Needles(ctx, reserve, func(n *needle.Needle) error {
 		s.opts.Files.Throttle(ctx, int64(len(n.Data)))
 		return stream.Send(&volumepb.ReadAllNeedlesResponse{

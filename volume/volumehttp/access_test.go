@@ -44,10 +44,10 @@ func TestDeletedFilesAreForWhoMayWrite(t *testing.T) {
 			t.Cleanup(func() { srv.Close(); api.Close() })
 			return srv.URL
 		}
-		s.node.addr = volume.Node{URL: strings.TrimPrefix(handler(s.node, (*volumehttp.API).Inner), "http://")}
+		s.node.addr = volume.Node{URL: strings.TrimPrefix(handler(s.node, (*volumehttp.API).PeerHandler), "http://")}
 		other := &node{Blobs: volumetest.NewBlobs(2), others: map[volume.ID]*node{1: s.node}}
 		for _, n := range []*node{s.node, other} {
-			for base, status := range map[string]int{handler(n, (*volumehttp.API).Handler): c.status, handler(n, (*volumehttp.API).Public): 404} {
+			for base, status := range map[string]int{handler(n, (*volumehttp.API).Handler): c.status, handler(n, (*volumehttp.API).PublicHandler): 404} {
 				ask := func(status int) {
 					t.Helper()
 					s.base = base

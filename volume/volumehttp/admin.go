@@ -37,6 +37,6 @@ func (a *API) handleScrubProgress(x *exchange) error {
 	if err := a.opts.Access.CheckAdmin(x.r); err != nil {
 		return err
 	}
-	x.sendJSON(http.StatusOK, a.opts.Scrub.Scrubbed())
+	x.sendJSON(http.StatusOK, a.opts.Scrub.ScrubProgress())
 	return nil
 }

@@ -20,7 +20,7 @@ func (f *fakeScrubber) Scrub(ids ...volume.ID) (int, error) {
 	return len(ids), nil
 }
 
-func (f *fakeScrubber) Scrubbed() any { return []int{len(f.asked)} }
+func (f *fakeScrubber) ScrubProgress() any { return []int{len(f.asked)} }
 
 // A scrub is started, and looked at, from the node itself only.
 func TestScrubIsAskedForFromLoopback(t *testing.T) {

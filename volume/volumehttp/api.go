@@ -50,9 +50,9 @@ type Scrubber interface {
 	// Scrub queues a pass over the given volumes, or over all, and returns how many they
 	// are. volume.ErrNoVolume if one is not here.
 	Scrub(ids ...volume.ID) (int, error)
-	// Scrubbed returns how far each volume is scrubbed, as something that can be written as
+	// ScrubProgress returns how far each volume is scrubbed, as something that can be written as
 	// JSON.
-	Scrubbed() any
+	ScrubProgress() any
 }
 
 // Status lists a node's directories and copies.
@@ -87,20 +87,20 @@ type Options struct {
 	Access   access.Rules       // who may use it
 	Origins  access.Origins     // who may use it from web pages, with cookies; none is all, without cookies
 	TLS      bool               // redirects use https
-	// DialPeer connects to the internal address of a node, where Inner is served. If
+	// DialPeer connects to the internal address of a node, where PeerHandler is served. If
 	// nil, peers are asked at their public address instead.
-	DialPeer  func(ctx context.Context, addr string) (net.Conn, error)
-	Strangers func() []string // hosts with another cluster key, for the notes of /readyz; nil for none
-	Place     func() Place    // for the page; nil if it is not known
-	Website   bool            // files may run scripts as pages of this server, and be service workers
-	Images    int64           // bytes of memory for images being edited, and three eighths more for files and results; 0 serves all as they are
+	DialPeer      func(ctx context.Context, addr string) (net.Conn, error)
+	WrongKeyHosts func() []string // hosts with another cluster key, for the notes of /readyz; nil for none
+	Place         func() Place    // for the page; nil if it is not known
+	Website       bool            // files may run scripts as pages of this server, and be service workers
+	Images        int64           // bytes of memory for images being edited, and three eighths more for files and results; 0 serves all as they are
 }
 
 func (o *Options) wrongKeyHosts() []string {
-	if o.Strangers == nil {
+	if o.WrongKeyHosts == nil {
 		return nil
 	}
-	return o.Strangers()
+	return o.WrongKeyHosts()
 }
 
 // Limits bound the requests of one API. The comments say what zero values mean.
@@ -160,12 +160,12 @@ func (a *API) SetLimits(l Limits) {
 // Handler is the whole API.
 func (a *API) Handler() http.Handler { return a.routes(false) }
 
-// Public is the handler for untrusted clients: it only reads files.
-func (a *API) Public() http.Handler { return a.publicRoutes() }
+// PublicHandler is the handler for untrusted clients: it only reads files.
+func (a *API) PublicHandler() http.Handler { return a.publicRoutes() }
 
-// Inner is the whole API for other nodes, who may do everything: it must not be
+// PeerHandler is the whole API for other nodes, who may do everything: it must not be
 // reachable by anybody else.
-func (a *API) Inner() http.Handler { return a.routes(true) }
+func (a *API) PeerHandler() http.Handler { return a.routes(true) }
 
 // Waiting is how many reads and deletes wait for Limits.Downloads.
 func (a *API) Waiting() int64 { return a.readMemory.Waiting() + a.deleteMemory.Waiting() }

@@ -493,13 +493,13 @@ func TestThePublicPortOnlyReads(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		w := httptest.NewRecorder()
-		api.Public().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader("other")))
+		api.PublicHandler().ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader("other")))
 		if w.Code != status || (status == 405) != (w.Header().Get("Allow") == "GET, HEAD, OPTIONS") {
 			t.Errorf("%s: %d %v, want %d", request, w.Code, w.Header(), status)
 		}
 	}
 	w := httptest.NewRecorder()
-	api.Public().ServeHTTP(w, httptest.NewRequest("GET", "/1,01deadbeef", nil))
+	api.PublicHandler().ServeHTTP(w, httptest.NewRequest("GET", "/1,01deadbeef", nil))
 	if w.Body.String() != "content" {
 		t.Errorf("the file is now %q", w.Body)
 	}

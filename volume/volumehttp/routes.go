@@ -56,7 +56,7 @@ func (a *API) routes(fromPeer bool) routes {
 	for _, method := range []string{"GET", "HEAD"} {
 		t.fixed.Handler(method, "/favicon.ico", a.frame.Uncounted(htmlpage.Favicon))
 		if a.opts.Metrics != nil {
-			t.fixed.Handler(method, "/metrics", a.frame.Uncounted(a.opts.Access.Monitored(a.opts.Metrics)))
+			t.fixed.Handler(method, "/metrics", a.frame.Uncounted(a.opts.Access.RequireMonitor(a.opts.Metrics)))
 		}
 	}
 	return t

@@ -14,7 +14,7 @@ import (
 func TestFilesAreNoPagesOfThisSite(t *testing.T) {
 	t.Parallel()
 	one, two := pair(t)
-	public := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: one.node, Log: discard()}).Public())
+	public := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: one.node, Log: discard()}).PublicHandler())
 	website := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: one.node, Log: discard(), Website: true}).Handler())
 	t.Cleanup(public.Close)
 	t.Cleanup(website.Close)

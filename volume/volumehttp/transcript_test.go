@@ -35,7 +35,7 @@ func newCluster(t *testing.T, _ string) *replay.Player {
 		"volume2": serve(t, two, volumehttp.Options{Images: 64 << 20}),
 		"volume3": serve(t, three, volumehttp.Options{}),
 	})
-	public := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: three, Log: discard()}).Public())
+	public := httptest.NewServer(volumehttp.New(volumehttp.Options{Blobs: three, Log: discard()}).PublicHandler())
 	t.Cleanup(public.Close)
 	p.Hosts["volume3public"] = strings.TrimPrefix(public.URL, "http://")
 	key := 100

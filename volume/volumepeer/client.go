@@ -58,7 +58,7 @@ func (c *Client) Put(ctx context.Context, node volume.Node, id volume.FileID, n 
 		Volume: id.Volume, Key: id.Key, Cookie: id.Cookie, CreateOnly: createOnly, After: after, Flags: n.Flags, Name: n.Name, Mime: n.Mime,
 		Pairs: n.Pairs, Modified: n.Modified, Stamped: n.Stamped, TTL: n.TTL, Size: int64(len(n.Data)),
 	}
-	n.Frame.Hold()
+	n.Frame.Retain()
 	a, err := c.write(ctx, node, h, n.Data)
 	if err == nil { // else some of it may still be on its way
 		n.Frame.Release()
@@ -206,7 +206,7 @@ func (l *clientLink) Send(m *replica.Message) error {
 	return peercall.Error(l.stream.Send(m))
 }
 
-// Progress implements replica.Watched.
+// Progress implements replica.ProgressLink.
 func (l *clientLink) Progress() (arriving, advanced time.Time) { return l.poller.poll() }
 
 func (l *clientLink) Recv() (*replica.Message, error) {

@@ -46,7 +46,7 @@ func (d *deletions) Frame() (header, payload []byte) {
 
 // Unframe implements peercall.Framed.
 func (d *deletions) Unframe(b []byte) error {
-	if len(b) < deletionsHeaderSize || (len(b)-deletionsHeaderSize)%deletionSize != 0 || b[4] > byte(volume.DeleteCoded) {
+	if len(b) < deletionsHeaderSize || (len(b)-deletionsHeaderSize)%deletionSize != 0 || b[4] > byte(volume.DeleteInPrefix) {
 		return fmt.Errorf("%w: malformed list of deletions (%d bytes)", volume.ErrBadRequest, len(b))
 	}
 	d.Volume, d.Rule = volume.ID(binary.BigEndian.Uint32(b)), volume.DeleteRule(b[4])
@@ -159,7 +159,7 @@ func (c *Client) deleteSingly(ctx context.Context, node volume.Node, d volume.De
 	var g errgroup.Group
 	g.SetLimit(parallelSingleDeletions)
 	for i, f := range d.Files {
-		if d.Rule == volume.DeletePlain || d.Rule == volume.DeleteCoded {
+		if d.Rule == volume.DeletePlain || d.Rule == volume.DeleteInPrefix {
 			out[i].Err = errOldRelease
 			continue
 		}

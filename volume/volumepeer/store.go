@@ -38,7 +38,7 @@ var errNoStore = errors.New("no stream for new files")
 type storeStream struct {
 	client  *Client
 	sending iolock.Mutex // held for Send
-	wait    lazy.Patience
+	wait    lazy.SharedTimer
 
 	mu          sync.Mutex
 	stream      *call[newFile, newFileResponse] // nil while there is none
@@ -79,7 +79,7 @@ func (s *storeStream) put(ctx context.Context, node volume.Node, id volume.ID, n
 	var a *newFileResponse
 	select {
 	case a = <-response:
-	case <-s.wait.End():
+	case <-s.wait.Expired():
 		if a = awaitResponse(ctx, response, &progressPoller{conn: stream.conn, call: stream.number, volume: id, sent: func() int64 { return sent }}); a == nil {
 			s.abandon(f.number())
 			a = &newFileResponse{err: context.Cause(ctx)}

@@ -57,13 +57,13 @@ type GoldenNeedle struct {
 // GoldenServed has the responses to three requests. It is empty for volumes whose
 // answers were not recorded.
 type GoldenServed struct {
-	Get     GoldenAnswer `json:"get"`
-	Head    GoldenAnswer `json:"head"`
-	GetGzip GoldenAnswer `json:"get_gzip"` // a GET with Accept-Encoding: gzip
+	Get     GoldenResponse `json:"get"`
+	Head    GoldenResponse `json:"head"`
+	GetGzip GoldenResponse `json:"get_gzip"` // a GET with Accept-Encoding: gzip
 }
 
-// GoldenAnswer is the response to one request.
-type GoldenAnswer struct {
+// GoldenResponse is the response to one request.
+type GoldenResponse struct {
 	Status  int
 	Headers map[string]string
 	SHA256  string `json:"body_sha256"`

@@ -165,8 +165,8 @@ func (c *Cluster) Watch() ([]cluster.Node, <-chan struct{}) {
 	return c.nodes, c.membersChanged
 }
 
-// Keys implements master.Leader.
-func (c *Cluster) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
+// ReserveKeys implements master.Leader.
+func (c *Cluster) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
 	if c.OnKeys != nil {
 		if err := c.OnKeys(ctx, count); err != nil {
 			return catalog.Block{}, err
@@ -241,8 +241,8 @@ func (c *Cluster) Operate(ctx context.Context, _ cluster.Operation) (cluster.Out
 }
 
 // Memo implements master.Leader. Nothing is remembered.
-func (c *Cluster) Memo(ctx context.Context, _ cluster.Memo) (cluster.Remembered, error) {
-	return cluster.Remembered{}, c.leader(ctx)
+func (c *Cluster) Memo(ctx context.Context, _ cluster.MemoryRequest) (cluster.MemoryResponse, error) {
+	return cluster.MemoryResponse{}, c.leader(ctx)
 }
 
 // DeleteCollection implements master.Leader.

@@ -40,7 +40,7 @@ func printProblems(b *strings.Builder, problems []cluster.ViewProblem, each bool
 	if len(problems) > 0 {
 		b.WriteString("\nproblems:\n")
 	}
-	gathered := cluster.Gather(problems)
+	gathered := cluster.GroupProblems(problems)
 	for _, alike := range gathered {
 		if !each {
 			fmt.Fprintf(b, "  %-5s  %s\n%s", alike.Severity(), alike, remedyText(alike[0]))

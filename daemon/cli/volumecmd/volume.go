@@ -82,7 +82,7 @@ func hasVolumes(fsys vfs.FS, dir string) bool {
 // check of the data. A daemon's disk that is still empty is the right place, and passes.
 func checkHasVolumes(fsys vfs.FS, found []offline.Found, dirs []string) error {
 	isDisk := func(dir string) bool {
-		_, marked, _ := offline.Marked(fsys, dir) // findVolumes has reported errors
+		_, marked, _ := offline.HasMarker(fsys, dir) // findVolumes has reported errors
 		return marked
 	}
 	if len(found) > 0 || slices.ContainsFunc(dirs, isDisk) {
@@ -92,7 +92,7 @@ func checkHasVolumes(fsys vfs.FS, found []offline.Found, dirs []string) error {
 }
 
 func warnIfInUse(fsys vfs.FS, dir string, warn io.Writer) error {
-	marker, marked, err := offline.Marked(fsys, dir)
+	marker, marked, err := offline.HasMarker(fsys, dir)
 	host, onHost := fsys.(vfs.OS) // only the host can test a lock without holding it
 	if err != nil || !marked || !onHost {
 		return err

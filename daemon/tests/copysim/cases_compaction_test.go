@@ -29,9 +29,9 @@ func littered(t *testing.T, nodes, copies int) (*world, volume.ID) {
 func (w *world) asked(t *testing.T, id volume.ID) {
 	t.Helper()
 	a := w.copy(id, "a")
-	w.lead.deafTo = volume.AskLead // a asks this if it gets no answer for a while
+	w.lead.deafTo = volume.RequestLead // a asks this if it gets no answer for a while
 	w.until(time.Second, "a compaction begun", a.compact)
-	w.until(time.Second, "the leader asked", func() bool { return a.asking[question{volume.AskCompact, a.core.Epoch()}] })
+	w.until(time.Second, "the leader asked", func() bool { return a.asking[question{volume.RequestCompact, a.core.Epoch()}] })
 	w.report(t)
 }
 
@@ -209,7 +209,7 @@ func TestACopyWithoutReadyFilesIsReplaced(t *testing.T) {
 	if err := w.decide(id, volume.Holder{}, func(e *volume.Entry) { e.Primary = "b" }); err != nil {
 		t.Fatal(err)
 	}
-	w.lead.hold, w.lead.deafTo = 0, volume.AskYield
+	w.lead.hold, w.lead.deafTo = 0, volume.RequestYield
 	w.start("b")
 	w.run(100 * ms)
 	if r := w.copy(id, "b"); w.broken == nil && (r.core.Leading() || r.core.Failure() == nil) {
@@ -361,7 +361,7 @@ func TestARecordAfterReadyDropsTheNewFiles(t *testing.T) {
 	w.cut[link{"a", "c"}] = true
 	w.until(time.Second, "b to be ready", b.ready)
 	a.core.AbortCompaction(errors.New("c takes too long"))
-	if m, ok := a.core.Control(b.self); !ok || m.Kind != replica.KindAbortCompaction {
+	if m, ok := a.core.NextCompactionMessage(b.self); !ok || m.Kind != replica.KindAbortCompaction {
 		t.Fatalf("%+v", m)
 	}
 	a.effects()

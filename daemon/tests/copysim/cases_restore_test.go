@@ -78,9 +78,9 @@ func TestARestoredPrimaryMakesWayForAJoiningCopy(t *testing.T) {
 func TestARestoredPrimaryWaitsForTheCopyThatProvedIt(t *testing.T) {
 	t.Parallel()
 	w, id := rolledBack(t, 2, true)
-	w.lead.deafTo = volume.AskYield
+	w.lead.deafTo = volume.RequestYield
 	w.reviveAll()
-	w.until(time.Second, "the proof", func() bool { return w.copy(id, "a").core.Outdone() })
+	w.until(time.Second, "the proof", func() bool { return w.copy(id, "a").core.PeerHasMore() })
 	w.kill("b")
 	w.run(2 * deadAfter)
 	w.lead.deafTo = ""
@@ -94,12 +94,12 @@ func TestALongerCopyThatDiesIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	w, id := calm(t, 2, 2)
 	w.part("a", "b", true)
-	w.lead.deafTo = volume.AskRemove
+	w.lead.deafTo = volume.RequestRemove
 	w.unanswered(id, "a", 2, 20*ms)
-	w.lead.deafTo = volume.AskYield
+	w.lead.deafTo = volume.RequestYield
 	w.must(w.decide(id, volume.Holder{}, func(e *volume.Entry) { e.Primary = "b" }))
 	w.part("a", "b", false)
-	w.until(time.Second, "the claim", func() bool { return w.copy(id, "b").core.Outdone() })
+	w.until(time.Second, "the claim", func() bool { return w.copy(id, "b").core.PeerHasMore() })
 	w.kill("a")
 	w.run(2 * deadAfter)
 	w.lead.deafTo = ""

@@ -103,7 +103,7 @@ func (w *world) finish(t *testing.T) {
 
 // counts matches a copy that acknowledgements wait for: it is in sync, or was asked for.
 func counts(node volume.NodeID) func(replica.PeerStatus) bool {
-	return func(p replica.PeerStatus) bool { return p.Holder.Node == node && p.Counts }
+	return func(p replica.PeerStatus) bool { return p.Holder.Node == node && p.Required }
 }
 
 func move(hs *[]volume.Holder, to *[]volume.Holder, node volume.NodeID) {
@@ -378,11 +378,11 @@ func TestACopyWithOtherBytesIsMadeAnew(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		r, _ := parse(dat[replica.Origin:])
+		r, _ := parse(dat[replica.FirstRecordOffset:])
 		r.op++
-		size := binary.BigEndian.Uint32(dat[replica.Origin+needle.HeaderSize:])
+		size := binary.BigEndian.Uint32(dat[replica.FirstRecordOffset+needle.HeaderSize:])
 		other := r.encode(int(size)-4, 1)
-		return errors.Join(vfs.Write(fs, d.path(".dat"), append(dat[:replica.Origin], other...)), d.forget(fs))
+		return errors.Join(vfs.Write(fs, d.path(".dat"), append(dat[:replica.FirstRecordOffset], other...)), d.forget(fs))
 	})
 	w.start("b")
 	w.lead.plans = true

@@ -35,7 +35,7 @@ type place struct {
 }
 
 func newTruth() *truth {
-	return &truth{log: make([]byte, replica.Origin), past: map[uint32][]byte{}, acked: replica.Origin, acks: map[place]uint32{},
+	return &truth{log: make([]byte, replica.FirstRecordOffset), past: map[uint32][]byte{}, acked: replica.FirstRecordOffset, acks: map[place]uint32{},
 		order: map[uint32]int{}, ends: map[uint32]int64{}, known: map[volume.Key]int{}, deletions: map[volume.Key][]int{}}
 }
 
@@ -50,7 +50,7 @@ func (t *truth) of(generation uint32) []byte {
 // files returns the newest records of all files that are not deleted.
 func (t *truth) files() map[volume.Key]record {
 	files := map[volume.Key]record{}
-	records(t.log, replica.Origin, func(r record, _, _ int64) {
+	records(t.log, replica.FirstRecordOffset, func(r record, _, _ int64) {
 		if files[r.key] = r; r.kind == del {
 			delete(files, r.key)
 		}
@@ -65,7 +65,7 @@ func (t *truth) agrees(d *disk) (seen, durable int64) {
 	log := t.of(d.generation())
 	same := func(n *int64, dat []byte) int64 {
 		end := int64(min(len(dat), len(log)))
-		if *n = max(*n, replica.Origin); *n < end && bytes.Equal(dat[*n:end], log[*n:end]) {
+		if *n = max(*n, replica.FirstRecordOffset); *n < end && bytes.Equal(dat[*n:end], log[*n:end]) {
 			*n = end
 		}
 		for *n < end && dat[*n] == log[*n] {
@@ -139,7 +139,7 @@ func (w *world) compacted(e *volume.Entry) {
 	t.past[t.generation] = t.log
 	t.generation, t.log, t.acked = e.Generation, bytes.Clone(what), int64(len(what))
 	clear(t.ends)
-	records(what, replica.Origin, func(r record, _, end int64) { t.ends[r.op] = end })
+	records(what, replica.FirstRecordOffset, func(r record, _, end int64) { t.ends[r.op] = end })
 }
 
 // check verifies all rules after an event.
@@ -162,11 +162,11 @@ func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 		return
 	}
 	seen, sure := r.disk.data()
-	if st := r.core.Durable(); st > int64(len(sure)) && st > replica.Origin {
+	if st := r.core.Durable(); st > int64(len(sure)) && st > replica.FirstRecordOffset {
 		w.fail("R5: node %s claims %d bytes of volume %d durable, and %d are", n.id, st, id, len(sure))
 		return
 	}
-	if len(seen) > replica.Origin && len(r.core.Epochs()) == 0 {
+	if len(seen) > replica.FirstRecordOffset && len(r.core.Epochs()) == 0 {
 		w.fail("R11: node %s has %d bytes of generation %d of volume %d and no epoch that they belong to", n.id, len(seen), r.disk.generation(), id)
 		return
 	}
@@ -175,7 +175,7 @@ func (w *world) checkCopy(n *node, id volume.ID, r *run) {
 		return
 	}
 	if g := r.disk.generation(); g != t.generation {
-		if log := t.of(g); committed > replica.Origin && committed > int64(len(log)) {
+		if log := t.of(g); committed > replica.FirstRecordOffset && committed > int64(len(log)) {
 			w.fail("R13: node %s has committed %d bytes of generation %d of volume %d, which is at generation %d", n.id, committed, g, id, t.generation)
 			return
 		}
@@ -197,7 +197,7 @@ func (w *world) checkInSync(e *volume.Entry) {
 	t := w.truths[e.Volume]
 	for _, h := range e.InSync {
 		n := w.node(h.Node)
-		if !n.ledger.Made(e.Volume, h.Copy) && e.State != volume.StateNew && !n.restored {
+		if !n.ledger.WasCreated(e.Volume, h.Copy) && e.State != volume.StateNew && !n.restored {
 			w.fail("R6: copy %d on node %s counts as in sync at epoch %d of volume %d and was never made", h.Copy, h.Node, e.Epoch, e.Volume)
 			return
 		}

@@ -208,7 +208,7 @@ func (r *run) content(key volume.Key, n *needle.Needle, err error) (record, bool
 func (r *run) get(key volume.Key) {
 	w, known := r.node.w, r.node.w.truths[r.id].known[key]
 	newest, ok := r.log.Latest(key)
-	pending := r.core.Outdone() || ok && newest.Pending && (!r.core.Leading() || r.core.Committed() < r.core.Base())
+	pending := r.core.PeerHasMore() || ok && newest.Pending && (!r.core.Leading() || r.core.Committed() < r.core.EpochStartOffset())
 	rec, ok := r.published(key)
 	if !ok {
 		return
@@ -237,7 +237,7 @@ func (r *run) published(key volume.Key) (record, bool) {
 func (r *run) catchUp(done func()) {
 	e, epoch := r.core.Entry(), r.core.Epoch()
 	if r.core.Leading() {
-		r.confirm(r.core.Base(), done)
+		r.confirm(r.core.EpochStartOffset(), done)
 		return
 	}
 	if _, ok := r.core.Following(); !ok || !slices.Contains(e.InSync, r.self) {
@@ -247,7 +247,7 @@ func (r *run) catchUp(done func()) {
 	r.node.carry(e.Primary, func() {
 		there.after(0, func() {
 			if p := there.running[r.id]; p != nil && p.core.Leading() && p.core.Epoch() == epoch && slices.Contains(p.core.Entry().InSync, r.self) {
-				p.confirm(p.core.Base(), func() { p.tell(r, epoch, done) })
+				p.confirm(p.core.EpochStartOffset(), func() { p.tell(r, epoch, done) })
 			}
 		})
 	})
@@ -268,7 +268,7 @@ func (r *run) tell(to *run, epoch volume.Epoch, done func()) {
 			if _, ok := to.core.Following(); !ok || to.core.Epoch() != epoch {
 				return
 			}
-			to.core.Told(committed)
+			to.core.LearnCommitted(committed)
 			to.effects()
 			if to.core.Committed() >= committed {
 				done()

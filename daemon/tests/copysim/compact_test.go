@@ -34,7 +34,7 @@ func (r *run) began(err error) bool {
 }
 
 func (r *run) limitCompaction() {
-	if doing, _ := r.core.Compacting(); doing != "" && r.node.w.now-r.compacted > compactLimit {
+	if doing, _ := r.core.CompactionStatus(); doing != "" && r.node.w.now-r.compacted > compactLimit {
 		r.core.AbortCompaction(errors.New("it took too long"))
 	}
 }

@@ -74,9 +74,9 @@ func records(log []byte, from int64, do func(r record, at, end int64)) {
 // after at.
 func compacted(log []byte, at int64) []byte {
 	newest := map[volume.Key]int64{}
-	records(log[:at], replica.Origin, func(r record, at, _ int64) { newest[r.key] = at })
-	out := bytes.Clone(log[:replica.Origin])
-	records(log[:at], replica.Origin, func(r record, at, end int64) {
+	records(log[:at], replica.FirstRecordOffset, func(r record, at, _ int64) { newest[r.key] = at })
+	out := bytes.Clone(log[:replica.FirstRecordOffset])
+	records(log[:at], replica.FirstRecordOffset, func(r record, at, end int64) {
 		if newest[r.key] == at && r.kind == put {
 			out = append(out, log[at:end]...)
 		}
@@ -86,7 +86,9 @@ func compacted(log []byte, at int64) []byte {
 
 // sameRecords compares two logs, or their beginnings, without the super blocks, which
 // differ between generations.
-func sameRecords(a, b []byte) bool { return bytes.Equal(a[replica.Origin:], b[replica.Origin:]) }
+func sameRecords(a, b []byte) bool {
+	return bytes.Equal(a[replica.FirstRecordOffset:], b[replica.FirstRecordOffset:])
+}
 
 // disk is where a node keeps one volume: a store of its own in its own file system.
 // Successive runs of the process use it.
@@ -170,7 +172,7 @@ func (d *disk) holds(id volume.CopyID) bool {
 func (d *disk) path(ext string) string { return fmt.Sprintf("%s/%d%s", dataDir, d.id, ext) }
 
 // data returns .dat as it is visible, and the part that exists after any crash.
-func (d *disk) data() (seen, durable []byte) { return d.fs.Look(d.dat) }
+func (d *disk) data() (seen, durable []byte) { return d.fs.Peek(d.dat) }
 
 // shortened must be called when .dat was truncated.
 func (d *disk) shortened(end int64) { d.agreed, d.kept = min(d.agreed, end), min(d.kept, end) }
@@ -183,7 +185,7 @@ func (d *disk) generation() uint32 {
 
 // generation returns the generation in the super block of dat.
 func generation(dat []byte) uint32 {
-	if len(dat) < replica.Origin {
+	if len(dat) < replica.FirstRecordOffset {
 		return 0
 	}
 	return uint32(binary.BigEndian.Uint16(dat[4:]))
@@ -196,8 +198,8 @@ func (d *disk) prepared() (c volume.Compaction, dat []byte, ok bool) {
 		return c, nil, false
 	}
 	c, length, _, ok := v.Prepared()
-	_, dat = d.fs.Look(d.path(".cpd"))
-	if _, mark := d.fs.Look(d.path(".wcpr")); mark == nil || int64(len(dat)) != length {
+	_, dat = d.fs.Peek(d.path(".cpd"))
+	if _, mark := d.fs.Peek(d.path(".wcpr")); mark == nil || int64(len(dat)) != length {
 		return c, dat, false
 	}
 	return c, dat, ok
@@ -206,7 +208,7 @@ func (d *disk) prepared() (c volume.Compaction, dat []byte, ok bool) {
 // tidy reports whether no files of a compaction are left over.
 func (d *disk) tidy() bool {
 	for _, ext := range []string{".cpd", ".cpx", ".wcpr", ".cpc"} {
-		if seen, _ := d.fs.Look(d.path(ext)); seen != nil {
+		if seen, _ := d.fs.Peek(d.path(ext)); seen != nil {
 			return false
 		}
 	}

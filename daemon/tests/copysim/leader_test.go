@@ -21,7 +21,7 @@ type leader struct {
 	up     bool
 	plans  bool // makes decisions of its own; it always answers questions
 	hold   time.Duration
-	deafTo volume.AskKind // kind of question that it does not hear
+	deafTo volume.RequestKind // kind of question that it does not hear
 }
 
 // report is a node's report about itself; heard is the last one.
@@ -115,17 +115,17 @@ func without(hs []volume.Holder, gone ...volume.Holder) []volume.Holder {
 }
 
 // answer decides on a copy's question and replies with the resulting entry.
-func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) {
+func (l *leader) answer(a volume.Request, reply func(e volume.Entry, granted bool)) {
 	if !l.up || a.Kind == l.deafTo {
 		return
 	}
 	e := l.w.entry(a.Volume)
-	if (a.Proven || a.Kind == volume.AskFork) && l.w.restores == 0 {
+	if (a.Proven || a.Kind == volume.RequestFork) && l.w.restores == 0 {
 		l.w.fail("R25: no disk was restored, and the primary of volume %d asks %+v", a.Volume, a)
 	}
-	if a.Heir.Copy != 0 || a.Kind == volume.AskFork || a.Kind == volume.AskCompact && e.Coding != nil {
+	if a.Successor.Copy != 0 || a.Kind == volume.RequestFork || a.Kind == volume.RequestCompact && e.Coding != nil {
 		view := l.view(a.Volume)
-		ch, err := placement.Answer(view, view.Volumes[0], a)
+		ch, err := placement.GrantRequest(view, view.Volumes[0], a)
 		if err != nil {
 			reply(e, false)
 			return
@@ -138,7 +138,7 @@ func (l *leader) answer(a volume.Ask, reply func(e volume.Entry, granted bool)) 
 		reply(e, false)
 		return
 	}
-	l.propose(e, next, a.From, a.Kind == volume.AskLead, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
+	l.propose(e, next, a.From, a.Kind == volume.RequestLead, func(applied bool) { reply(l.w.entry(a.Volume), applied) })
 }
 
 // view is what package placement needs to know about one volume.
@@ -147,9 +147,9 @@ func (l *leader) view(id volume.ID) (v placement.View) {
 	vol := placement.Volume{Entry: &e}
 	for _, n := range l.w.nodes {
 		alive := l.alive(n.id)
-		s := placement.Node{Node: volume.Node{ID: n.id}, Alive: alive, Ready: alive, Told: l.heard[n.id] != nil}
+		s := placement.Node{Node: volume.Node{ID: n.id}, Alive: alive, Ready: alive, Reported: l.heard[n.id] != nil}
 		if !alive {
-			s.Away = l.silent(n.id)
+			s.AwayFor = l.silent(n.id)
 		}
 		v.Nodes = append(v.Nodes, s)
 		if h, _, named := e.Holder(n.id); named && l.report(id, h) != nil {
@@ -160,37 +160,37 @@ func (l *leader) view(id volume.ID) (v placement.View) {
 	return v
 }
 
-func (l *leader) granted(e volume.Entry, a volume.Ask) (next volume.Entry, ok bool) {
+func (l *leader) granted(e volume.Entry, a volume.Request) (next volume.Entry, ok bool) {
 	next = e
 	switch {
 	case a.Epoch != e.Epoch || !slices.Contains(e.InSync, a.From):
 		return e, false
-	case a.Kind == volume.AskLead:
+	case a.Kind == volume.RequestLead:
 		next.Primary = a.From.Node
 		return next, true
 	case e.Primary != a.From.Node:
 		return e, false
-	case a.Kind == volume.AskRemove:
+	case a.Kind == volume.RequestRemove:
 		next.InSync = without(e.InSync, a.Copies...)
 		next.Joining = append(without(e.Joining, a.Copies...), without(e.InSync, next.InSync...)...)
 		next.InSync, next.Joining = without(next.InSync, a.Replace...), without(next.Joining, a.Replace...)
 		fewer := len(next.InSync)+len(next.Joining) < len(e.InSync)+len(e.Joining)
 		return next, (fewer || len(next.InSync) < len(e.InSync)) && slices.Contains(next.InSync, a.From)
-	case a.Kind == volume.AskAdd:
+	case a.Kind == volume.RequestAdd:
 		add := slices.DeleteFunc(slices.Clone(a.Copies), func(h volume.Holder) bool { return !slices.Contains(e.Joining, h) })
 		next.InSync, next.Joining = slices.Concat(e.InSync, add), without(e.Joining, add...)
 		return next, len(add) > 0
-	case a.Kind == volume.AskCompact:
+	case a.Kind == volume.RequestCompact:
 		next.Generation = a.Generation
 		ready := !slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h != a.From && !slices.Contains(a.Copies, h) })
 		return next, ready && len(e.Joining) == 0 && a.Generation == e.Generation+1
-	case a.Kind == volume.AskYield:
+	case a.Kind == volume.RequestYield:
 		return l.yielded(e, a)
 	}
 	return e, false
 }
 
-func (l *leader) yielded(e volume.Entry, a volume.Ask) (volume.Entry, bool) {
+func (l *leader) yielded(e volume.Entry, a volume.Request) (volume.Entry, bool) {
 	others := without(e.InSync, a.From)
 	others = slices.DeleteFunc(others, func(h volume.Holder) bool { return !l.alive(h.Node) || l.bad(e.Volume, h) })
 	if len(others) == 0 {

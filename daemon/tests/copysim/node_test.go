@@ -198,7 +198,7 @@ func (n *node) obey(e volume.Entry) {
 	switch r := n.running[e.Volume]; {
 	case !named || n.disks[e.Volume].holds(h.Copy):
 		delete(n.lost, e.Volume)
-	case inSync && e.State != volume.StateNew, n.ledger.Made(e.Volume, h.Copy):
+	case inSync && e.State != volume.StateNew, n.ledger.WasCreated(e.Volume, h.Copy):
 		n.lost[e.Volume] = volume.CopyReport{Volume: e.Volume, Copy: h.Copy, State: volume.CopyLost}
 	case r == nil || r.core.Epoch() <= e.Epoch:
 		if err := n.create(e, h); err != nil {
@@ -212,7 +212,7 @@ func (n *node) obey(e volume.Entry) {
 
 // create starts an empty copy, and sets aside the one in its place.
 func (n *node) create(e volume.Entry, h volume.Holder) error {
-	if err := n.ledger.Make(e.Volume, h.Copy, e.Version); err != nil {
+	if err := n.ledger.RecordCreation(e.Volume, h.Copy, e.Version); err != nil {
 		return err
 	}
 	if r := n.running[e.Volume]; r != nil {
@@ -226,7 +226,7 @@ func (n *node) create(e volume.Entry, h volume.Holder) error {
 	if d.store == nil {
 		return errFsync
 	}
-	old, _ := d.store.Here(e.Volume)
+	old, _ := d.store.CopiesOf(e.Volume)
 	for _, id := range old {
 		if err := d.store.SetAsideCopy(e.Volume, id, "replaced"); err != nil {
 			return err

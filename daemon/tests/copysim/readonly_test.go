@@ -39,7 +39,7 @@ func (l *leader) obeyed(node volume.NodeID, c volume.CopyReport) {
 		return
 	}
 	vol := placement.Volume{Entry: &e, Copies: []placement.Copy{{Node: node, Report: &c}}}
-	if vol.Obeys() == "" {
+	if vol.WhyStateUnconfirmed() == "" {
 		t.frozen = frozen{true, c.Generation, c.Size}
 		l.w.freezes++
 	}

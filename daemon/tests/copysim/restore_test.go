@@ -45,7 +45,7 @@ func (n *node) clone(fs *faultfs.FS) *faultfs.FS {
 				err = errors.Join(err, to.Mkdir(at), walk(at))
 				continue
 			}
-			seen, _ := fs.Look(at)
+			seen, _ := fs.Peek(at)
 			err = errors.Join(err, vfs.Write(to, at, slices.Clone(seen)))
 		}
 		return errors.Join(err, to.SyncDir(dir))

@@ -106,7 +106,7 @@ func TestDeletionsDuringARewriteHold(t *testing.T) {
 			return w.entry(id).Coding == nil
 		}
 		a.rewrite(b.self)
-		if doing, _ := a.core.Compacting(); doing != "" && deleted < 8 {
+		if doing, _ := a.core.CompactionStatus(); doing != "" && deleted < 8 {
 			deleted++
 			o := a.write(volume.Key(deleted), del)
 			w.until(time.Second, "a deletion", func() bool { return w.acked(id, o) })

@@ -50,7 +50,7 @@ type run struct {
 
 // question identifies a request to the leader. Only one such request runs at a time.
 type question struct {
-	kind  volume.AskKind
+	kind  volume.RequestKind
 	epoch volume.Epoch
 }
 
@@ -118,8 +118,8 @@ func (r *run) effects() {
 		switch e := e.(type) {
 		case replica.EnterEpoch:
 			r.enqueue(r.enter(e))
-		case replica.AskLeader:
-			r.ask(e.Ask)
+		case replica.SendRequest:
+			r.ask(e.Request)
 		case replica.CommitAdvanced:
 			r.publish(e.Committed)
 		case replica.Depose:
@@ -127,7 +127,7 @@ func (r *run) effects() {
 			r.writes, r.reads = nil, nil
 		case replica.Reattach:
 			delete(r.links, e.Peer)
-		case replica.Unfollow, replica.Speak:
+		case replica.Unfollow, replica.SendMessages:
 		case replica.BuildCompaction, replica.FinishCompaction, replica.DropCompaction, replica.SwitchGeneration, replica.PauseWrites, replica.CompactionEnded:
 			r.compaction(e)
 		default:
@@ -136,7 +136,7 @@ func (r *run) effects() {
 	}
 	r.wake()
 	r.pump()
-	for _, m := range r.core.Answers() {
+	for _, m := range r.core.PopResponses() {
 		r.node.send(r.follows, r.id, r.known, m)
 	}
 }
@@ -194,7 +194,7 @@ func (r *run) enter(e replica.EnterEpoch) job {
 	}}
 }
 
-func (r *run) ask(a volume.Ask) {
+func (r *run) ask(a volume.Request) {
 	q := question{a.Kind, a.Epoch}
 	if r.asking[q] {
 		return
@@ -208,8 +208,8 @@ func (r *run) ask(a volume.Ask) {
 			w.carry("", n.id, func() {
 				n.after(0, func() {
 					if n.running[r.id] == r {
-						if r.learn(e); granted && a.Kind == volume.AskLead {
-							r.core.Granted()
+						if r.learn(e); granted && a.Kind == volume.RequestLead {
+							r.core.LeadGranted()
 							r.effects()
 						}
 					}
@@ -243,7 +243,7 @@ func (r *run) pump() {
 		if r.core.BarrierSeq() > s.sent {
 			r.batch(h, s, nil)
 		}
-		for m, ok := r.core.Control(h); ok; m, ok = r.core.Control(h) {
+		for m, ok := r.core.NextCompactionMessage(h); ok; m, ok = r.core.NextCompactionMessage(h) {
 			r.node.send(h, r.id, r.self, m)
 		}
 	}
@@ -309,31 +309,31 @@ func (r *run) answer(from volume.Holder, m replica.Message) {
 			r.core.Detached(from, m.Stream) // it cannot confirm anything
 			return
 		}
-		r.core.Welcomed(from, m, sum == m.Checksum)
+		r.core.OnWelcome(from, m, sum == m.Checksum)
 		if s != nil && s.stream == m.Stream && !s.attached && sum == m.Checksum && r.core.Leading() {
 			s.attached, s.next = true, m.End
 		}
 	case replica.KindRefusal:
 		r.trace("is refused by %s%d: %s %s", from.Node, uint64(from.Copy), m.Code, m.Reason)
-		r.core.Refused(from, m)
+		r.core.OnRefusal(from, m)
 		if s != nil && s.stream == m.Stream {
 			s.attached, s.stream = false, 0 // it has ended; the next hello comes after a while
 		}
 	case replica.KindAck:
-		r.core.Acked(from, m)
+		r.core.OnAck(from, m)
 		if s != nil && s.stream == m.Stream {
 			s.acked = max(s.acked, m.Seq)
 		}
 	case replica.KindLeaving:
-		r.core.Leaving(from, m)
+		r.core.OnLeaving(from, m)
 	case replica.KindBuilt, replica.KindReady, replica.KindCompactionFailed:
-		r.core.Answered(from, m)
+		r.core.OnCompactionResponse(from, m)
 	}
 }
 
 // adopt attaches a follower to a stream.
 func (r *run) adopt(from volume.Holder, m replica.Message) job {
-	var plan replica.Adopt
+	var plan replica.Attach
 	var sum uint32
 	return job{
 		func() bool {
@@ -342,8 +342,8 @@ func (r *run) adopt(from volume.Holder, m replica.Message) job {
 				r.node.send(from, r.id, m.To, *refusal)
 				return false
 			}
-			if plan.Cut >= 0 {
-				r.trace("cuts %d to %d to follow %s in epoch %d", r.log.End(), plan.Cut, from.Node, m.Entry.Epoch)
+			if plan.TruncateTo >= 0 {
+				r.trace("cuts %d to %d to follow %s in epoch %d", r.log.End(), plan.TruncateTo, from.Node, m.Entry.Epoch)
 			}
 			return true
 		},
@@ -354,7 +354,7 @@ func (r *run) adopt(from volume.Holder, m replica.Message) job {
 			return !r.failed(err)
 		},
 		func() bool {
-			r.core.Adopted(plan.Stream, r.log.End())
+			r.core.Attached(plan.Stream, r.log.End())
 			r.known, r.follows = m.To, from
 			r.node.send(from, r.id, m.To, replica.Message{Kind: replica.KindWelcome, Stream: plan.Stream, End: r.log.End(), Checksum: sum, Leaving: r.node.leaving})
 			return true
@@ -388,7 +388,7 @@ func (r *run) follow(from volume.Holder, m replica.Message) job {
 				return false
 			}
 			following, ok := r.core.Following()
-			r.core.Followed(r.log.End(), durable, m.Committed)
+			r.core.BatchesAppended(r.log.End(), durable, m.Committed)
 			if ok && following == m.Stream {
 				r.node.send(from, r.id, r.known, replica.Message{Kind: replica.KindAck, Stream: m.Stream, Seq: m.Seq, Durable: durable})
 			}
@@ -421,7 +421,7 @@ func (r *run) tick() {
 	}
 	if w.now-r.retried > askAgain {
 		r.retried = w.now
-		r.core.Retry()
+		r.core.RetryRequests()
 	}
 	r.effects()
 }

@@ -145,7 +145,7 @@ func (n *Node) end(cause error) {
 		if err != nil && !(p.muted.Load() && errors.Is(err, net.ErrClosed)) { // a kill closes its sockets
 			t.Errorf("daemon ended: %v", err)
 		}
-	case <-time.After(testkit.Patience):
+	case <-time.After(testkit.Timeout):
 		t.Fatalf("daemon does not end")
 	}
 }

@@ -109,7 +109,7 @@ func (h *host) emptyDataDir() {
 func (h *host) nodeID() string { return h.dataFile("node-id") }
 
 func (h *host) dataFile(name string) string {
-	text, _ := h.root.Look(filepath.Join(h.dataDir(), name))
+	text, _ := h.root.Peek(filepath.Join(h.dataDir(), name))
 	return strings.TrimSpace(string(text))
 }
 

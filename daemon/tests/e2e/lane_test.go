@@ -33,7 +33,7 @@ func keep(addr string) (*kept, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &kept{c, bufio.NewReader(c)}, c.SetDeadline(time.Now().Add(testkit.Patience))
+	return &kept{c, bufio.NewReader(c)}, c.SetDeadline(time.Now().Add(testkit.Timeout))
 }
 
 // answer reads one answer, and reports whether it is the last on the connection.

@@ -24,7 +24,7 @@ type manager struct {
 // message may have the line not.
 func (m manager) await(not string, lines ...string) (message string) {
 	m.t.Helper()
-	if err := m.conn.SetReadDeadline(time.Now().Add(testkit.Patience)); err != nil {
+	if err := m.conn.SetReadDeadline(time.Now().Add(testkit.Timeout)); err != nil {
 		m.t.Fatal(err)
 	}
 	buf := make([]byte, 4096)

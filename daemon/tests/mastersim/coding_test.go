@@ -28,7 +28,7 @@ func shardsOf(e volume.Entry, h volume.Holder, whole bool) store.CodingState {
 		return store.CodingState{}
 	}
 	part := c.Shards(h.Copy)
-	return store.CodingState{End: c.End, Data: c.Data, Parity: c.Parity, Keep: part, Here: part, Whole: whole, Length: c.End / int64(c.Data)}
+	return store.CodingState{End: c.End, Data: c.Data, Parity: c.Parity, Assigned: part, Here: part, Whole: whole, Length: c.End / int64(c.Data)}
 }
 
 func (c *replica) committed() int64 { return int64(len(c.log)) * writeSize }

@@ -170,7 +170,7 @@ func (r *run) tell(ctx context.Context, decided uint64, but []volume.NodeID) (aw
 			continue
 		}
 		asked.Go(func() {
-			if _, err := call(ctx, r.w, r.host.id, to, func(ctx context.Context, to *run) (bool, error) { return true, to.group.Reach(ctx, decided) }); err == nil {
+			if _, err := call(ctx, r.w, r.host.id, to, func(ctx context.Context, to *run) (bool, error) { return true, to.group.AwaitApplied(ctx, decided) }); err == nil {
 				unaware[i] = ""
 			}
 		})
@@ -182,7 +182,7 @@ func (r *run) tell(ctx context.Context, decided uint64, but []volume.NodeID) (aw
 
 // Leads implements master.Decisions.
 func (r *run) Leads() volume.NodeID {
-	if !r.group.Hears(master.AskTime) {
+	if !r.group.HeardLeaderWithin(master.QueryTimeout) {
 		return ""
 	}
 	addr, _, _ := r.group.Leader()
@@ -199,7 +199,7 @@ func (r *run) Learn(ctx context.Context) (asOf time.Time, err error) {
 		index uint64
 		ago   time.Duration
 	}
-	short, cancel := context.WithTimeout(ctx, master.AskTime)
+	short, cancel := context.WithTimeout(ctx, master.QueryTimeout)
 	defer cancel()
 	d, err := atLeader(short, r, func(ctx context.Context, to *run) (d decision, err error) {
 		d.index, d.ago, err = to.leader.Decided(ctx)
@@ -208,7 +208,7 @@ func (r *run) Learn(ctx context.Context) (asOf time.Time, err error) {
 	if err != nil {
 		return asOf, err
 	}
-	return asked.Add(-d.ago), r.group.Reach(ctx, d.index)
+	return asked.Add(-d.ago), r.group.AwaitApplied(ctx, d.index)
 }
 
 func (r *run) Catalog() (*catalog.Catalog, <-chan struct{}) { return r.value.Catalog() }
@@ -234,11 +234,11 @@ func (w *world) start(h *host, quiet time.Duration) {
 	l := newListener(h.id)
 	var err error
 	r.group, err = consensus.Open(consensus.Options{
-		Dir: "raft of " + h.id, Advertise: h.id, Listener: l, Machine: r.value, Log: log, Quiet: quiet,
+		Dir: "raft of " + h.id, Advertise: h.id, Listener: l, Machine: r.value, Log: log, NoElectionFor: quiet,
 		Dial:      func(ctx context.Context, to string) (net.Conn, error) { return w.dial(ctx, r, to) },
 		ClusterID: func() string { return "sim" },
 		Stores:    memory{disk: r.disk, ctx: r.ctx, awake: func() { w.net.awake(r.ctx, h.id) }}.stores(),
-		Stuck: func(err error) {
+		OnStuck: func(err error) {
 			w.tell("%s is stuck: %v", r.name, err)
 			w.wg.Go(func() { w.crash(r, false); sleep(w.ctx, 100*ms); w.start(h, 30*time.Second) })
 		},
@@ -249,7 +249,7 @@ func (w *world) start(h *host, quiet time.Duration) {
 		r.die()
 		return
 	}
-	r.leader = leader.New(leader.Options{Self: volume.NodeID(h.id), Log: r, Gossip: r, Probe: r.probe, Confirm: r.group.Confirm, Led: r.group.Led, Tell: r.tell, Logger: log,
+	r.leader = leader.New(leader.Options{Self: volume.NodeID(h.id), Log: r, Gossip: r, Probe: r.probe, ConfirmLeadership: r.group.Confirm, LastLedAt: r.group.LastLedAt, NotifyMasters: r.tell, Logger: log,
 		Placement: placement.Settings{VolumeLimit: 1 << 30, RepairAfter: 20 * time.Second, Grow: [4]int{2, 2, 2, 2}}})
 	r.master = master.New(master.Options{Log: r, Gossip: r, Leader: caller{r}, Decisions: r, Logger: log, Hold: 5 * time.Second})
 	w.mu.Lock()
@@ -507,8 +507,8 @@ func (r *run) pick(n int) int {
 // caller reaches the leader from any master.
 type caller struct{ *run }
 
-func (c caller) Keys(ctx context.Context, count uint64) (catalog.Block, error) {
-	b, err := atLeader(ctx, c.run, func(ctx context.Context, r *run) (catalog.Block, error) { return r.leader.Keys(ctx, count) })
+func (c caller) ReserveKeys(ctx context.Context, count uint64) (catalog.Block, error) {
+	b, err := atLeader(ctx, c.run, func(ctx context.Context, r *run) (catalog.Block, error) { return r.leader.ReserveKeys(ctx, count) })
 	if err == nil && c.ctx.Err() == nil {
 		c.w.granted(c.name, b)
 	}
@@ -532,8 +532,8 @@ func (c caller) DeleteCollection(ctx context.Context, name string) (away []strin
 	return away, err
 }
 
-func (c caller) Memo(context.Context, cluster.Memo) (cluster.Remembered, error) {
-	return cluster.Remembered{}, volume.ErrUnavailable
+func (c caller) Memo(context.Context, cluster.MemoryRequest) (cluster.MemoryResponse, error) {
+	return cluster.MemoryResponse{}, volume.ErrUnavailable
 }
 func (c caller) Compact(context.Context, cluster.Compact) error { return volume.ErrUnavailable }
 
@@ -578,7 +578,7 @@ func (r *run) ask(ctx context.Context) {
 			r.w.uses(r.host.id, r.born, came, a.ID.Volume)
 		}
 	case n < 13:
-		_, _ = caller{r}.Keys(ctx, uint64(1+r.pick(5)))
+		_, _ = caller{r}.ReserveKeys(ctx, uint64(1+r.pick(5)))
 	case n < 17:
 		r.askForEntry(ctx)
 	case n < 18:

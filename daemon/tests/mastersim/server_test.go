@@ -172,7 +172,7 @@ func (s *server) beat(ctx context.Context, to *run) error {
 			return volume.Report{}, io.EOF
 		}
 	}
-	err := to.leader.Beat(ctx, recv, func(o volume.Orders) error { down.send(o); return nil })
+	err := to.leader.ServeHeartbeat(ctx, recv, func(o volume.Orders) error { down.send(o); return nil })
 	if s.w.net.travel(ctx, to.host.id, string(s.id)) != nil { // the end of the stream arrives, or 2 s pass
 		return volume.ErrUnavailable
 	}
@@ -235,7 +235,7 @@ const writeSize = 1 << 19
 func (s *server) report(full bool) volume.Report {
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
-	r := volume.Report{Node: s.id, Full: full, Codes: full, Now: time.Now(), Disks: []volume.DiskReport{{Dir: "/d", Max: 60, Used: len(s.copies)}}, Gone: s.gone, Knows: s.knows}
+	r := volume.Report{Node: s.id, Full: full, SupportsShards: full, Now: time.Now(), Disks: []volume.DiskReport{{Dir: "/d", Max: 60, Used: len(s.copies)}}, RemovedVolumes: s.gone, ConfirmedDecision: s.knows}
 	s.gone = nil
 	disk := &r.Disks[0]
 	disk.AllB = 10_000 * writeSize
@@ -370,7 +370,7 @@ func (s *server) workLocked(ctx context.Context, id volume.ID, e volume.Entry, c
 	case e.Epoch > c.entered:
 		c.entered, c.renew, c.asked, c.attached = e.Epoch, false, nil, map[volume.Holder]bool{}
 	case c.renew && e.Epoch > 0 && e.State != volume.StateNew:
-		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskLead}, nil)
+		s.askLocked(ctx, e, volume.Request{Kind: volume.RequestLead}, nil)
 		return
 	}
 	if !s.attachLocked(id, e, c) || e.State == volume.StateNew {
@@ -388,9 +388,9 @@ func (s *server) workLocked(ctx context.Context, id volume.ID, e volume.Entry, c
 		for _, h := range e.InSync { // of a volume in shards, this is a rewrite
 			s.w.server(h.Node).copies[id].ready = e.Generation + 1
 		}
-		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskCompact, Copies: e.InSync, Generation: e.Generation + 1}, c)
+		s.askLocked(ctx, e, volume.Request{Kind: volume.RequestCompact, Copies: e.InSync, Generation: e.Generation + 1}, c)
 	case n < 62:
-		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskYield}, nil)
+		s.askLocked(ctx, e, volume.Request{Kind: volume.RequestYield}, nil)
 	}
 }
 
@@ -434,13 +434,13 @@ func (s *server) writeLocked(ctx context.Context, id volume.ID, e volume.Entry, 
 		}
 	}
 	if len(silent) > 0 {
-		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskRemove, Copies: silent}, nil)
+		s.askLocked(ctx, e, volume.Request{Kind: volume.RequestRemove, Copies: silent}, nil)
 		return
 	}
 	if !s.allLocked(id, c.asked, c) {
 		// A copy that it has asked for is silent, or is no longer joining. Only a new epoch
 		// proves that it was not added.
-		s.askLocked(ctx, e, volume.Ask{Kind: volume.AskLead}, nil)
+		s.askLocked(ctx, e, volume.Request{Kind: volume.RequestLead}, nil)
 		return
 	}
 	if len(e.InSync) < e.MinCopies() {
@@ -461,7 +461,7 @@ func (s *server) writeLocked(ctx context.Context, id volume.ID, e volume.Entry, 
 func (s *server) addLocked(ctx context.Context, id volume.ID, e volume.Entry, c *replica) {
 	for _, h := range e.Joining {
 		if s.allLocked(id, []volume.Holder{h}, c) {
-			s.askLocked(ctx, e, volume.Ask{Kind: volume.AskAdd, Copies: []volume.Holder{h}}, c)
+			s.askLocked(ctx, e, volume.Request{Kind: volume.RequestAdd, Copies: []volume.Holder{h}}, c)
 			return
 		}
 	}
@@ -469,7 +469,7 @@ func (s *server) addLocked(ctx context.Context, id volume.ID, e volume.Entry, c 
 
 // askLocked asks the leader, one question for each volume at a time. c then counts the
 // copies it has asked for.
-func (s *server) askLocked(ctx context.Context, e volume.Entry, ask volume.Ask, c *replica) {
+func (s *server) askLocked(ctx context.Context, e volume.Entry, ask volume.Request, c *replica) {
 	if s.asking[e.Volume] {
 		return
 	}
@@ -495,10 +495,10 @@ func (s *server) askLocked(ctx context.Context, e volume.Entry, ask volume.Ask, 
 	})
 }
 
-func (s *server) ask(ctx context.Context, ask volume.Ask) (volume.Entry, error) {
+func (s *server) ask(ctx context.Context, ask volume.Request) (volume.Entry, error) {
 	to := s.w.findLeader(func(n int) int { return int(ask.Epoch) % n }, s.w.anyRun())
 	if to == nil {
 		return volume.Entry{}, volume.ErrUnavailable
 	}
-	return call(ctx, s.w, string(s.id), to, func(ctx context.Context, r *run) (volume.Entry, error) { return r.leader.Ask(ctx, ask) })
+	return call(ctx, s.w, string(s.id), to, func(ctx context.Context, r *run) (volume.Entry, error) { return r.leader.HandleRequest(ctx, ask) })
 }

@@ -21,7 +21,7 @@ type ShardOptions struct {
 	Base   string // path without a suffix
 	Small  int64  // see erasure.Layout
 	Log    *slog.Logger
-	Remote func() erasure.Far            // returns access to the shards on other nodes, or nil
+	Remote func() erasure.Remote         // returns access to the shards on other nodes, or nil
 	OnBad  func(shard int, offset int64) // is told of each bad block; must not wait
 }
 
@@ -67,7 +67,7 @@ func LoadShards(id volume.ID, copy volume.CopyID, o ShardOptions) (s *Shards, sh
 // OpenShards opens the shards of m that are here. One that is missing or too short is lost.
 func OpenShards(m format.ShardMark, o ShardOptions) (*Shards, error) {
 	s := &Shards{ShardMark: m, opts: o}
-	files := erasure.Options{FS: o.FS, Layout: m.Layout(o.Small), Shards: map[int]string{}, Sums: m.Sums, Far: true, Bad: s.ReportBad}
+	files := erasure.Options{FS: o.FS, Layout: m.Layout(o.Small), Shards: map[int]string{}, Sums: m.Sums, Remote: true, Bad: s.ReportBad}
 	for _, i := range format.ShardList(m.Stored & m.All()) {
 		files.Shards[i] = o.Base + format.ShardExt(i)
 	}
@@ -167,10 +167,10 @@ type wholeEncoder struct {
 	layout erasure.Layout
 }
 
-// Has implements erasure.Far.
+// Has implements erasure.Remote.
 func (wholeEncoder) Has(int) bool { return true }
 
-// ReadShard implements erasure.Far.
+// ReadShard implements erasure.Remote.
 func (w wholeEncoder) ReadShard(_ context.Context, p []byte, shard int, at int64, _ bool) error {
 	e, err := erasure.NewEncoder(w.dat, w.layout)
 	if err != nil {

@@ -28,7 +28,7 @@ type Adoption struct {
 	// Fetch reads a record of another source, of the same version as the volume.
 	Fetch func(ctx context.Context, p Pick) ([]byte, error)
 	// StopDeletions is called for a volume in shards once all Picks are written. It notes here what was
-	// deleted meanwhile on any node, and makes sure that no deletion follows; see Hold.
+	// deleted meanwhile on any node, and makes sure that no deletion follows; see PauseDeletions.
 	StopDeletions func(ctx context.Context) error
 	// Begin is called when everything is ready, before the volume is changed.
 	// If it fails nothing is changed.

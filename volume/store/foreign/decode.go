@@ -19,7 +19,7 @@ type Decoding struct {
 	v *Volume
 	// connect returns access to the shards on other nodes. It is called again after a
 	// failed read.
-	connect  func(context.Context) (erasure.Far, error)
+	connect  func(context.Context) (erasure.Remote, error)
 	throttle func(ctx context.Context, bytes int64) // called before so many are read
 	file     *erasure.File                          // nil until remote was called
 	buf      []byte
@@ -33,7 +33,7 @@ const decodeAhead = 4 << 20
 
 // Decode begins to read all of v. remote returns access to the shards on other nodes, and wait
 // limits the speed.
-func (v *Volume) Decode(remote func(context.Context) (erasure.Far, error), wait func(context.Context, int64)) *Decoding {
+func (v *Volume) Decode(remote func(context.Context) (erasure.Remote, error), wait func(context.Context, int64)) *Decoding {
 	return &Decoding{v: v, connect: remote, throttle: wait}
 }
 
@@ -54,7 +54,7 @@ func (v *Volume) checkDecodable() error {
 
 // FetchSuperBlock reads the super block through remote, if no shard that has it is on this
 // node.
-func (v *Volume) FetchSuperBlock(ctx context.Context, remote erasure.Far) error {
+func (v *Volume) FetchSuperBlock(ctx context.Context, remote erasure.Remote) error {
 	if !v.shards.superIsRemote || v.shards.fetchedSpec.Load() != nil {
 		return nil
 	}
@@ -136,7 +136,7 @@ func (d *Decoding) read(ctx context.Context, off, n int64) ([]byte, error) {
 	var err error
 	for range 3 {
 		if d.file == nil {
-			var remote erasure.Far
+			var remote erasure.Remote
 			if remote, err = d.connect(ctx); err != nil {
 				break
 			}

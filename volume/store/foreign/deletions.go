@@ -22,7 +22,7 @@ import (
 // rule, and returns the size of its record's body. remote reads shards on other nodes.
 // The error is volume.ErrNotFound, ErrCookie, ErrManifest or ErrReadOnly, or comes
 // from reading. With volume.DeleteAny nothing is read.
-func (v *Volume) CheckDeletion(ctx context.Context, remote erasure.Far, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
+func (v *Volume) CheckDeletion(ctx context.Context, remote erasure.Remote, f volume.Deletion, rule volume.DeleteRule) (size int64, err error) {
 	if v.MarkedReadOnly() {
 		return 0, fmt.Errorf("%w: volume %d accepts no deletions", volume.ErrReadOnly, v.opts.ID)
 	}
@@ -69,7 +69,7 @@ func (v *Volume) checkDeletable(row reader.Row, cookie volume.Cookie, rule volum
 // Delete deletes files from a volume in shards, the only change that such a
 // volume allows. When it returns, the keys are durably in .ecj. Keys that are absent
 // or deleted already are skipped. The error is volume.ErrNoSpace, after which nothing
-// has changed, ErrUnavailable while Hold is in effect, or ErrReadOnly: an earlier
+// has changed, ErrUnavailable while PauseDeletions is in effect, or ErrReadOnly: an earlier
 // deletion could not be made durable, and only the next start will tell whether that
 // one was done. Safe for concurrent use.
 func (v *Volume) Delete(keys ...volume.Key) error {
@@ -87,7 +87,7 @@ func (v *Volume) Delete(keys ...volume.Key) error {
 	if err := errors.Join(v.Failed(), v.opts.Dir.CheckWritable()); err != nil {
 		return err
 	}
-	if v.Held() {
+	if v.DeletionsPaused() {
 		return fmt.Errorf("delete from volume %d: %w", v.opts.ID, errPaused)
 	}
 	for _, base := range v.shards.indexBases {

@@ -16,10 +16,10 @@ import (
 // errPaused refuses deletions while a node adopts the volume.
 var errPaused = fmt.Errorf("%w: the volume is being adopted", volume.ErrUnavailable)
 
-// Hold makes a volume in shards refuse deletions from now on, also after a restart, until
-// Release was called for each node that asked for it. Once Hold has returned, DeletedKeys
+// PauseDeletions makes a volume in shards refuse deletions from now on, also after a restart, until
+// Release was called for each node that asked for it. Once PauseDeletions has returned, DeletedKeys
 // lists everything that was deleted here.
-func (v *Volume) Hold(by volume.NodeID) error {
+func (v *Volume) PauseDeletions(by volume.NodeID) error {
 	return v.setPausedBy(func(held []string) []string {
 		if slices.Contains(held, string(by)) {
 			return held
@@ -28,9 +28,9 @@ func (v *Volume) Hold(by volume.NodeID) error {
 	})
 }
 
-// Release undoes Hold for one node, which must be sure that it has not built a volume
+// ResumeDeletions undoes PauseDeletions for one node, which must be sure that it has not built a volume
 // from the shards. It fails if the files here are already being replaced.
-func (v *Volume) Release(by volume.NodeID) error {
+func (v *Volume) ResumeDeletions(by volume.NodeID) error {
 	if begun, err := vfs.Exists(v.opts.FS, v.opts.Base+format.ExtAdoption); err != nil || begun {
 		return errors.Join(err, fmt.Errorf("%w: volume %d: its files are being replaced", volume.ErrStale, v.opts.ID))
 	}
@@ -39,8 +39,8 @@ func (v *Volume) Release(by volume.NodeID) error {
 	})
 }
 
-// Held reports whether v refuses deletions for now.
-func (v *Volume) Held() bool {
+// DeletionsPaused reports whether v refuses deletions for now.
+func (v *Volume) DeletionsPaused() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return len(v.shards.pausedBy) > 0

@@ -80,7 +80,7 @@ func (b *rebuilder) addLateDeletions(ctx context.Context, picks []Pick) error {
 	if err := b.a.StopDeletions(ctx); err != nil {
 		return fmt.Errorf("stop deletions from the shards: %w", err)
 	}
-	if !b.v.Held() {
+	if !b.v.DeletionsPaused() {
 		return fmt.Errorf("%w: files may still be deleted from its shards", volume.ErrStale)
 	}
 	from, rows := b.end, len(b.idx)

@@ -37,7 +37,7 @@ type shardState struct {
 	// These fields are guarded by Volume.mu.
 	deleted    []volume.Key // deleted keys, in the order in which this node learned of them
 	deletedSum uint64       // of the deleted keys; see volume.Shards.Deleted
-	pausedBy   []string     // nodes for which deletions are refused; see Hold
+	pausedBy   []string     // nodes for which deletions are refused; see PauseDeletions
 
 	superIsRemote bool                        // the super block is in a shard on another node
 	fetchedSpec   atomic.Pointer[volume.Spec] // what it says; see FetchSuperBlock
@@ -163,7 +163,7 @@ func (v *Volume) ReadShard(p []byte, shard int, at int64, check bool) error {
 }
 
 // GetRemote is Get for a volume in shards, where remote reads those on other nodes.
-func (v *Volume) GetRemote(ctx context.Context, remote erasure.Far, key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
+func (v *Volume) GetRemote(ctx context.Context, remote erasure.Remote, key volume.Key, cookie volume.Cookie, now time.Time, readDeleted bool) (*needle.Needle, error) {
 	r, ok := v.lookupRemote(ctx, remote, key)
 	if !ok {
 		return nil, volume.ErrNotFound
@@ -172,7 +172,7 @@ func (v *Volume) GetRemote(ctx context.Context, remote erasure.Far, key volume.K
 }
 
 // ReadRemote is GetRemote without a check of the cookie or of the time to live.
-func (v *Volume) ReadRemote(ctx context.Context, remote erasure.Far, key volume.Key) (*needle.Needle, error) {
+func (v *Volume) ReadRemote(ctx context.Context, remote erasure.Remote, key volume.Key) (*needle.Needle, error) {
 	r, ok := v.lookupRemote(ctx, remote, key)
 	if !ok {
 		return nil, volume.ErrNotFound
@@ -180,7 +180,7 @@ func (v *Volume) ReadRemote(ctx context.Context, remote erasure.Far, key volume.
 	return v.Read(r)
 }
 
-func (v *Volume) lookupRemote(ctx context.Context, remote erasure.Far, key volume.Key) (reader.Row, bool) {
+func (v *Volume) lookupRemote(ctx context.Context, remote erasure.Remote, key volume.Key) (reader.Row, bool) {
 	r, ok := v.Lookup(key)
 	if ok {
 		r = r.Through(v.shards.file.With(ctx, remote))
@@ -193,7 +193,7 @@ var ErrBareIndex = errors.New("it is the index of an erasure-coded volume that h
 
 // openShardFiles opens the shards, in whichever directories of this node they are.
 func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
-	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.DatSize, Small: v.opts.Small}, Shards: map[int]string{}, Far: vi.DatSize > 0}
+	o := erasure.Options{FS: v.opts.FS, Layout: erasure.Layout{Size: vi.DatSize, Small: v.opts.Small}, Shards: map[int]string{}, Remote: vi.DatSize > 0}
 	o.Data, o.Parity = vi.ShardCounts()
 	v.shards.indexBases = []string{v.opts.Base}
 	for _, dir := range append([]string{filepath.Dir(v.opts.Base)}, v.opts.ShardDirs...) {
@@ -209,7 +209,7 @@ func (v *Volume) openShardFiles(vi format.VolumeInfo) (err error) {
 			v.shards.indexBases = append(v.shards.indexBases, base)
 		}
 	}
-	if len(o.Shards) == 0 && !o.Far {
+	if len(o.Shards) == 0 && !o.Remote {
 		return ErrBareIndex
 	}
 	b, err := vfs.ReadFile(v.opts.FS, v.opts.Base+format.ExtShardSums)

@@ -217,8 +217,8 @@ func (v *Volume) setFailed(err error) {
 	v.failed.CompareAndSwap(nil, &err)
 }
 
-// Reach returns what the directory of v can be used for at the moment. It does no I/O.
-func (v *Volume) Reach() volumedir.Health { return v.opts.Dir.Health(v.Failed(), nil) }
+// Health returns what the directory of v can be used for at the moment. It does no I/O.
+func (v *Volume) Health() volumedir.Health { return v.opts.Dir.Health(v.Failed(), nil) }
 
 // ScrubState returns when v was last scrubbed in this run. A pass always starts at the first record.
 func (v *Volume) ScrubState() format.ScrubState {

@@ -210,11 +210,11 @@ func (l *Ledger) appendLocked(rec []byte) error {
 	return nil
 }
 
-// Make durably notes that a copy is about to be made by order of an entry of
+// RecordCreation durably notes that a copy is about to be made by order of an entry of
 // this version. The error is volume.ErrExists if the copy was made before, and
 // volume.ErrStale if a later entry ordered another copy of the volume. After
 // any error no files may be made.
-func (l *Ledger) Make(id volume.ID, copy volume.CopyID, version uint64) error {
+func (l *Ledger) RecordCreation(id volume.ID, copy volume.CopyID, version uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.findLocked(id, copy) != nil {
@@ -229,16 +229,16 @@ func (l *Ledger) Make(id volume.ID, copy volume.CopyID, version uint64) error {
 	return l.appendLocked(encodeRecord(kindCreated, id, copy, version))
 }
 
-// Made reports whether this node has made a copy, or has tried to.
-func (l *Ledger) Made(id volume.ID, copy volume.CopyID) bool {
+// WasCreated reports whether this node has made a copy, or has tried to.
+func (l *Ledger) WasCreated(id volume.ID, copy volume.CopyID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.findLocked(id, copy) != nil
 }
 
-// Ordered reports whether a copy is known to be of this cluster: it was made on this node
+// IsOfCluster reports whether a copy is known to be of this cluster: it was made on this node
 // by order of an entry, or was found on a disk and then named by one.
-func (l *Ledger) Ordered(id volume.ID, copy volume.CopyID) bool {
+func (l *Ledger) IsOfCluster(id volume.ID, copy volume.CopyID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.findLocked(id, copy)
@@ -269,10 +269,10 @@ func (l *Ledger) AddFound(copies []Copy) error {
 	return l.rewriteLocked()
 }
 
-// Named notes which of the copies that were found on a disk these entries name, on any node.
+// RecordNamed notes which of the copies that were found on a disk these entries name, on any node.
 // Copy ids are random, so such a copy is of this cluster. It gets the oldest version, which
 // makes no order stale. After an error the note is written with the next record.
-func (l *Ledger) Named(entries []volume.Entry) error {
+func (l *Ledger) RecordNamed(entries []volume.Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	changed := false

@@ -24,20 +24,20 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	l := mustOpenLedger(t, fs)
-	must(t, l.Make(7, 70, 3))
-	must(t, l.Make(8, 80, 1))
+	must(t, l.RecordCreation(7, 70, 3))
+	must(t, l.RecordCreation(8, 80, 1))
 	must(t, l.MarkFailed(8, 80, format.TrustedLengths{Committed: 1232, Durable: 2000}))
 	for range 3 {
 		fs = fs.Crash(0) // what was not synced is lost
 		l = mustOpenLedger(t, fs)
-		if err := l.Make(7, 70, 4); !errors.Is(err, volume.ErrExists) {
+		if err := l.RecordCreation(7, 70, 4); !errors.Is(err, volume.ErrExists) {
 			t.Errorf("the same copy: %v", err)
 		}
-		if err := l.Make(7, 71, 2); !errors.Is(err, volume.ErrStale) {
+		if err := l.RecordCreation(7, 71, 2); !errors.Is(err, volume.ErrStale) {
 			t.Errorf("another copy by an older order: %v", err)
 		}
-		if !l.Made(7, 70) || l.Made(7, 71) || l.Made(9, 70) {
-			t.Errorf("made: 7/70 %v, 7/71 %v, 9/70 %v", l.Made(7, 70), l.Made(7, 71), l.Made(9, 70))
+		if !l.WasCreated(7, 70) || l.WasCreated(7, 71) || l.WasCreated(9, 70) {
+			t.Errorf("made: 7/70 %v, 7/71 %v, 9/70 %v", l.WasCreated(7, 70), l.WasCreated(7, 71), l.WasCreated(9, 70))
 		}
 		if t80, failed := l.Failure(8, 80); t80 != (format.TrustedLengths{Committed: 1232, Durable: 2000}) || !failed {
 			t.Errorf("failed copy: %+v, %v", t80, failed)
@@ -46,7 +46,7 @@ func TestACopyIsMadeOnceWhateverHappensToTheNode(t *testing.T) {
 			t.Error("a copy that did not fail has")
 		}
 	}
-	must(t, l.Make(7, 72, 5))
+	must(t, l.RecordCreation(7, 72, 5))
 }
 
 // Older records have no durable length, only how much was committed.
@@ -54,7 +54,7 @@ func TestAnOldRecordOfAFailedCopyVouchesForWhatWasCommitted(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	l := mustOpenLedger(t, fs)
-	must(t, l.Make(7, 70, 1))
+	must(t, l.RecordCreation(7, 70, 1))
 	b, err := vfs.ReadFile(fs, "/copies")
 	must(t, err)
 	must(t, vfs.Write(fs, "/copies", append(b, encodeRecord(kindFailed, 7, 70, 4096)...)))
@@ -72,10 +72,10 @@ func TestALedgerThatCannotBeWrittenLetsNothingBeMade(t *testing.T) {
 	for i := 0; ; i++ {
 		fs := faultfs.New(uint64(i))
 		l := mustOpenLedger(t, fs)
-		must(t, l.Make(7, 70, 1))
+		must(t, l.RecordCreation(7, 70, 1))
 		before := fs.Ops()
 		fs.FailAt(i)
-		err := l.Make(8, 80, 1)
+		err := l.RecordCreation(8, 80, 1)
 		fs.SetFault(nil)
 		if fs.Ops()-before <= i {
 			must(t, err)
@@ -84,13 +84,13 @@ func TestALedgerThatCannotBeWrittenLetsNothingBeMade(t *testing.T) {
 		if err == nil {
 			t.Fatalf("operation %d failed, and the copy may be made", i)
 		}
-		if err := l.Make(8, 80, 2); !errors.Is(err, volume.ErrExists) {
+		if err := l.RecordCreation(8, 80, 2); !errors.Is(err, volume.ErrExists) {
 			t.Fatalf("operation %d failed: the same copy: %v", i, err)
 		}
-		must(t, l.Make(9, 90, 1)) // the next goes through
+		must(t, l.RecordCreation(9, 90, 1)) // the next goes through
 		l = mustOpenLedger(t, fs.Crash(uint64(i)))
-		if !l.Made(7, 70) || !l.Made(9, 90) {
-			t.Fatalf("operation %d failed: 7/70 %v, 9/90 %v", i, l.Made(7, 70), l.Made(9, 90))
+		if !l.WasCreated(7, 70) || !l.WasCreated(9, 90) {
+			t.Fatalf("operation %d failed: 7/70 %v, 9/90 %v", i, l.WasCreated(7, 70), l.WasCreated(9, 90))
 		}
 	}
 }
@@ -102,21 +102,21 @@ func TestALedgerWhoseFsyncFailedIsWrittenAnewByTheNextRun(t *testing.T) {
 	for seed := range uint64(20) {
 		fs := faultfs.New(seed)
 		l := mustOpenLedger(t, fs)
-		must(t, l.Make(7, 70, 1))
+		must(t, l.RecordCreation(7, 70, 1))
 		failing(fs, syscall.EIO, faultfs.Sync, "copies")
-		if err := l.Make(8, 80, 1); !errors.Is(err, syscall.EIO) {
+		if err := l.RecordCreation(8, 80, 1); !errors.Is(err, syscall.EIO) {
 			t.Fatal(err)
 		}
 		fs.SetFault(nil)
 		fs = fs.Kill()
 		l = mustOpenLedger(t, fs)
-		must(t, l.Make(9, 90, 1))
+		must(t, l.RecordCreation(9, 90, 1))
 		l, err := Open(fs.Crash(seed), "/copies")
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		if !l.Made(7, 70) || !l.Made(9, 90) {
-			t.Errorf("seed %d: 7/70 %v, 9/90 %v", seed, l.Made(7, 70), l.Made(9, 90))
+		if !l.WasCreated(7, 70) || !l.WasCreated(9, 90) {
+			t.Errorf("seed %d: 7/70 %v, 9/90 %v", seed, l.WasCreated(7, 70), l.WasCreated(9, 90))
 		}
 	}
 }
@@ -126,16 +126,16 @@ func TestALedgerWhoseFsyncFailedIsWrittenAnewByTheNextRun(t *testing.T) {
 func TestALedgerOnAFullDiskIsReadAllTheSame(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
-	must(t, mustOpenLedger(t, fs).Make(7, 70, 1))
+	must(t, mustOpenLedger(t, fs).RecordCreation(7, 70, 1))
 	failing(fs, syscall.ENOSPC, faultfs.Write, "")
 	l := mustOpenLedger(t, fs)
-	if err := l.Make(8, 80, 1); !l.Made(7, 70) || !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("7/70 %v; %v", l.Made(7, 70), err)
+	if err := l.RecordCreation(8, 80, 1); !l.WasCreated(7, 70) || !errors.Is(err, syscall.ENOSPC) {
+		t.Errorf("7/70 %v; %v", l.WasCreated(7, 70), err)
 	}
 	fs.SetFault(nil)
-	must(t, l.Make(9, 90, 1))
-	if l = mustOpenLedger(t, fs.Crash(0)); !l.Made(7, 70) || !l.Made(9, 90) {
-		t.Errorf("7/70 %v, 9/90 %v", l.Made(7, 70), l.Made(9, 90))
+	must(t, l.RecordCreation(9, 90, 1))
+	if l = mustOpenLedger(t, fs.Crash(0)); !l.WasCreated(7, 70) || !l.WasCreated(9, 90) {
+		t.Errorf("7/70 %v, 9/90 %v", l.WasCreated(7, 70), l.WasCreated(9, 90))
 	}
 }
 
@@ -143,8 +143,8 @@ func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	l := mustOpenLedger(t, fs)
-	must(t, l.Make(7, 70, 1))
-	must(t, l.Make(8, 80, 1))
+	must(t, l.RecordCreation(7, 70, 1))
+	must(t, l.RecordCreation(8, 80, 1))
 	whole, err := vfs.ReadFile(fs, "/copies")
 	must(t, err)
 	for cut := len(whole) - recordSize; cut < len(whole); cut++ {
@@ -155,12 +155,12 @@ func TestATornTailOfTheLedgerIsLeftOutAndDamageIsNot(t *testing.T) {
 			}
 			must(t, vfs.Write(fs, "/copies", b))
 			l := mustOpenLedger(t, fs)
-			if !l.Made(7, 70) || l.Made(8, 80) {
-				t.Fatalf("cut at %d: 7/70 %v, 8/80 %v", cut, l.Made(7, 70), l.Made(8, 80))
+			if !l.WasCreated(7, 70) || l.WasCreated(8, 80) {
+				t.Fatalf("cut at %d: 7/70 %v, 8/80 %v", cut, l.WasCreated(7, 70), l.WasCreated(8, 80))
 			}
-			must(t, l.Make(8, 81, 1))
-			if l = mustOpenLedger(t, fs); !l.Made(7, 70) || !l.Made(8, 81) {
-				t.Fatalf("cut at %d, after another record: 7/70 %v, 8/81 %v", cut, l.Made(7, 70), l.Made(8, 81))
+			must(t, l.RecordCreation(8, 81, 1))
+			if l = mustOpenLedger(t, fs); !l.WasCreated(7, 70) || !l.WasCreated(8, 81) {
+				t.Fatalf("cut at %d, after another record: 7/70 %v, 8/81 %v", cut, l.WasCreated(7, 70), l.WasCreated(8, 81))
 			}
 		}
 	}
@@ -178,24 +178,24 @@ func TestTheLedgerForgetsWhatCanNeverBeNamedAgain(t *testing.T) {
 	t.Parallel()
 	fs := faultfs.New(1)
 	l := mustOpenLedger(t, fs)
-	must(t, l.Make(7, 70, 1))
-	must(t, l.Make(7, 71, 4))
-	must(t, l.Make(8, 80, 2))
-	must(t, l.Make(9, 90, 2))
+	must(t, l.RecordCreation(7, 70, 1))
+	must(t, l.RecordCreation(7, 71, 4))
+	must(t, l.RecordCreation(8, 80, 2))
+	must(t, l.RecordCreation(9, 90, 2))
 	must(t, l.Forget(7, 1)) // by an entry no newer than the order
 	must(t, l.Forget(7, 5, 71))
 	must(t, l.Forget(8, math.MaxUint64))
-	if !l.Made(7, 70) {
+	if !l.WasCreated(7, 70) {
 		t.Error("forgotten before the next start")
 	}
 	l = mustOpenLedger(t, fs.Crash(0))
-	if l.Made(7, 70) || !l.Made(7, 71) || l.Made(8, 80) || !l.Made(9, 90) {
-		t.Errorf("7/70 %v, 7/71 %v, 8/80 %v, 9/90 %v", l.Made(7, 70), l.Made(7, 71), l.Made(8, 80), l.Made(9, 90))
+	if l.WasCreated(7, 70) || !l.WasCreated(7, 71) || l.WasCreated(8, 80) || !l.WasCreated(9, 90) {
+		t.Errorf("7/70 %v, 7/71 %v, 8/80 %v, 9/90 %v", l.WasCreated(7, 70), l.WasCreated(7, 71), l.WasCreated(8, 80), l.WasCreated(9, 90))
 	}
 	fs = faultfs.New(2)
 	l = mustOpenLedger(t, fs)
 	for i := range uint64(1000) { // one copy after another takes its place
-		must(t, l.Make(7, volume.CopyID(i+1), i+1))
+		must(t, l.RecordCreation(7, volume.CopyID(i+1), i+1))
 		must(t, l.Forget(7, i+1, volume.CopyID(i+1)))
 	}
 	mustOpenLedger(t, fs)

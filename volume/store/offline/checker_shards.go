@@ -65,7 +65,7 @@ func (s *checker) checkShards() error {
 		return nil
 	}
 	if lost := set.Lost(); lost != 0 {
-		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNames(lost)), Fix: fixCluster})
+		s.report.add(Finding{File: format.ExtShardMark, Offset: -1, What: fmt.Sprintf("shards %v are lost", volume.ShardNumbers(lost)), Fix: fixCluster})
 	}
 	if s.report.shed = s.v.prefix() != nil; s.report.shed {
 		s.reportMissingShards(set.All()&^set.Stored, set.Data+set.Parity)
@@ -77,7 +77,7 @@ func (s *checker) checkShards() error {
 func (s *checker) reportMissingShards(missing uint32, of int) {
 	if missing != 0 {
 		s.report.add(Finding{File: format.ExtShardIndex, Offset: -1, Note: true,
-			What: fmt.Sprintf("%d of %d shards are not here (%v)", bits.OnesCount32(missing), of, volume.ShardNames(missing))})
+			What: fmt.Sprintf("%d of %d shards are not here (%v)", bits.OnesCount32(missing), of, volume.ShardNumbers(missing))})
 	}
 }
 

@@ -13,9 +13,9 @@ import (
 // errInUse says that a daemon runs on a directory.
 var errInUse = errors.New("a running weedd uses this directory; stop it first")
 
-// Marked reports whether a directory is, or was, used by a daemon, and returns
+// HasMarker reports whether a directory is, or was, used by a daemon, and returns
 // the path of the file that a daemon locks.
-func Marked(fs vfs.FS, dir string) (marker string, marked bool, err error) {
+func HasMarker(fs vfs.FS, dir string) (marker string, marked bool, err error) {
 	marker = filepath.Join(dir, volumedir.MarkerName)
 	marked, err = vfs.Exists(fs, marker)
 	return marker, marked, err
@@ -25,7 +25,7 @@ func Marked(fs vfs.FS, dir string) (marker string, marked bool, err error) {
 // A directory that never was a daemon's has no file to lock. None is made, as
 // the directory would then be taken for a daemon's.
 func LockDir(fs vfs.FS, dir string) (io.Closer, error) {
-	marker, marked, err := Marked(fs, dir)
+	marker, marked, err := HasMarker(fs, dir)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}

@@ -54,10 +54,10 @@ const lostAfter = 5 * time.Second
 
 // Health says what the directory of a volume can be used for, as Monitor found it.
 type Health struct {
-	Fenced error // why it accepts no writes (volume.ErrUnavailable); nil if it does
-	Unread bool  // with Fenced: reads are better sent elsewhere
-	Lost   bool  // with Fenced: the cluster should do without this copy
-	Full   bool  // the disk has too little space for new ids
+	Fenced     error // why it accepts no writes (volume.ErrUnavailable); nil if it does
+	Unreadable bool  // with Fenced: reads are better sent elsewhere
+	Lost       bool  // with Fenced: the cluster should do without this copy
+	Full       bool  // the disk has too little space for new ids
 
 	Removed volume.Removed // files of the copy that are not written back yet
 	Failed  error          // see store.Volume.Failed
@@ -75,7 +75,7 @@ func (d *Dir) Health(failed error, removed *volume.Removed) Health {
 		r.Removed = *removed
 	}
 	if r.Fenced != nil {
-		r.Unread = c.missing || c.hangs
+		r.Unreadable = c.missing || c.hangs
 		r.Lost = !c.hangs || time.Since(c.since) >= lostAfter
 	}
 	return r

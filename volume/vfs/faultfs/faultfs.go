@@ -178,12 +178,12 @@ func (fs *FS) Ops() int {
 	return fs.ops
 }
 
-// Look returns what programs see of a file, and how much of it, from its
+// Peek returns what programs see of a file, and how much of it, from its
 // beginning, survives any crash. durable is nil if the name may change in a
 // crash; both are nil if there is no such file. Look is for checks: it does not
 // count as an operation, so no fault hits it. The bytes must not be changed, and
 // are valid until the next operation.
-func (fs *FS) Look(path string) (seen, durable []byte) {
+func (fs *FS) Peek(path string) (seen, durable []byte) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	n := fs.names[path]

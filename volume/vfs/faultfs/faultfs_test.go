@@ -272,11 +272,11 @@ func TestAKilledProcessLeavesThePageCache(t *testing.T) {
 	if _, err := up.Lock("/lock"); err != nil {
 		t.Errorf("the lock outlives the process: %v", err)
 	}
-	if seen, durable := up.Look("/a"); string(seen) != "safemore" || string(durable) != "safe" {
+	if seen, durable := up.Peek("/a"); string(seen) != "safemore" || string(durable) != "safe" {
 		t.Errorf("seen %q, durable %q", seen, durable)
 	}
 	must(t, up.Rename("/a", "/b"))
-	if seen, durable := up.Look("/b"); string(seen) != "safemore" || durable != nil {
+	if seen, durable := up.Peek("/b"); string(seen) != "safemore" || durable != nil {
 		t.Errorf("seen %q, durable %q under a name that is not", seen, durable)
 	}
 	if b, err := vfs.ReadFile(up.Crash(0), "/a"); err != nil || string(b) != "safe" {

@@ -100,8 +100,8 @@ func (f *file) Punch(off, n int64) error {
 	return err
 }
 
-// Forget reveals what a failed sync has lost, unless more was written since.
-func (f *file) Forget(off, n int64) {
+// DropCache reveals what a failed sync has lost, unless more was written since.
+func (f *file) DropCache(off, n int64) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	seen, disk := f.node.seen.data, f.node.durable.data

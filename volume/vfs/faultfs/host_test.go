@@ -82,8 +82,8 @@ func TestMountsSendEachPathToItsDisk(t *testing.T) {
 func TestARemovedFileWorksWhileItIsOpen(t *testing.T) {
 	t.Parallel()
 	disk := faultfs.New(1)
-	host := vfs.Hold(faultfs.Mounts{"/mnt": disk})
-	f := create(t, host, "/mnt/f", "data").(*vfs.Held)
+	host := vfs.NewTracker(faultfs.Mounts{"/mnt": disk})
+	f := create(t, host, "/mnt/f", "data").(*vfs.TrackedFile)
 	if f.Orphaned() {
 		t.Error("orphaned while it has its name")
 	}
@@ -156,7 +156,7 @@ func TestOnlyWrittenBytesTakeSpace(t *testing.T) {
 				wantUsed(t, fs, size)
 			}
 		}
-		seen, _ := fs.Look("/f")
+		seen, _ := fs.Peek("/f")
 		wantUsed(t, fs, min(int64(bytes.Count(seen, []byte("x"))), size))
 	}
 }

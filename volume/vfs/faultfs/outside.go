@@ -38,7 +38,7 @@ func (fs *FS) mkdirAllLocked(path string) error {
 	return nil
 }
 
-// Files returns every file as programs see it, by path. As with Look, the bytes must not be
+// Files returns every file as programs see it, by path. As with Peek, the bytes must not be
 // changed, and are valid until the next operation.
 func (fs *FS) Files() map[string][]byte {
 	fs.mu.Lock()

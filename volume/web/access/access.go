@@ -225,7 +225,7 @@ func (a *Rules) CheckAdmin(r *http.Request) error {
 	if a.hasAdminToken(r) {
 		return nil
 	}
-	if addr := callerAddress(r); !a.Administers(addr) {
+	if addr := callerAddress(r); !a.IsAdmin(addr) {
 		return fmt.Errorf("%w: %s may not call %s: it needs %san address in access.admin or a token for the file id %s", volume.ErrUnauthorized, addr, r.URL.Path, a.loopbackHint(), AdminFileID)
 	}
 	return a.checkHost(r)
@@ -235,14 +235,14 @@ func (a *Rules) CheckAdmin(r *http.Request) error {
 // other sites and, if Admin or a key is set, everybody whom CheckAdmin refuses. The error
 // is volume.ErrUnauthorized.
 func (a *Rules) CheckMaintainer(r *http.Request) error {
-	if a.GuardsUpkeep() {
+	if a.RestrictsMaintenance() {
 		return a.CheckAdmin(r)
 	}
 	return a.checkSite(r)
 }
 
-// GuardsUpkeep reports whether only admins may have volumes made or compacted.
-func (a *Rules) GuardsUpkeep() bool {
+// RestrictsMaintenance reports whether only admins may have volumes made or compacted.
+func (a *Rules) RestrictsMaintenance() bool {
 	return len(a.Admin) > 0 || len(a.WriteKey) > 0 || len(a.ReadKey) > 0
 }
 
@@ -250,14 +250,14 @@ func (a *Rules) GuardsUpkeep() bool {
 // set, only callers from loopback, in any of the lists, or with a token for AdminFileID
 // may. The error is volume.ErrUnauthorized.
 func (a *Rules) CheckMonitor(r *http.Request) error {
-	if a.Monitors(callerAddress(r)) || a.hasAdminToken(r) {
+	if a.IsMonitor(callerAddress(r)) || a.hasAdminToken(r) {
 		return nil
 	}
 	return fmt.Errorf("%w: this address is not in access.monitor", volume.ErrUnauthorized)
 }
 
-// Monitored restricts h to callers that CheckMonitor accepts.
-func (a *Rules) Monitored(h http.Handler) http.Handler {
+// RequireMonitor restricts h to callers that CheckMonitor accepts.
+func (a *Rules) RequireMonitor(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := a.CheckMonitor(r); err != nil {
 			respond.ErrorStatus(w, r, http.StatusUnauthorized, err.Error())
@@ -270,14 +270,14 @@ func (a *Rules) Monitored(h http.Handler) http.Handler {
 // Allows reports whether a caller at addr may write at a volume server, and ask a master.
 func (a *Rules) Allows(addr netip.Addr) bool { return len(a.Allow) == 0 || isListed(addr, a.Allow) }
 
-// Administers reports whether a caller at addr may destroy data.
-func (a *Rules) Administers(addr netip.Addr) bool {
+// IsAdmin reports whether a caller at addr may destroy data.
+func (a *Rules) IsAdmin(addr netip.Addr) bool {
 	return addr.IsLoopback() && !a.Proxied || isListed(addr, a.Admin)
 }
 
-// Monitors reports whether a caller at addr may see the state of the cluster.
-func (a *Rules) Monitors(addr netip.Addr) bool {
-	return len(a.Monitor) == 0 || isListed(addr, a.Monitor) || isListed(addr, a.Allow) || a.Administers(addr)
+// IsMonitor reports whether a caller at addr may see the state of the cluster.
+func (a *Rules) IsMonitor(addr netip.Addr) bool {
+	return len(a.Monitor) == 0 || isListed(addr, a.Monitor) || isListed(addr, a.Allow) || a.IsAdmin(addr)
 }
 
 func (a *Rules) hasAdminToken(r *http.Request) bool {

@@ -139,8 +139,8 @@ type HistoryQuery struct {
 	Points int   `json:"points"` // how many
 }
 
-// Ask returns the points with requests, by their place in the query.
-func (h *History) Ask(q HistoryQuery) map[int]*HistoryPoint {
+// Query returns the points with requests, by their place in the query.
+func (h *History) Query(q HistoryQuery) map[int]*HistoryPoint {
 	const step = int64(HistoryStep / time.Second)
 	// Rounded to whole steps, so that each step here falls into one step there, and not half
 	// into each of two.

@@ -16,7 +16,7 @@ func (h *History) ask(ahead time.Duration, minutes int) (points []HistoryPoint, 
 	now := time.Now().Add(ahead)
 	q = HistoryQuery{Now: now.UnixNano(), From: (now.Unix()/10 - int64(6*minutes) + 1) * 10, Step: 10, Points: 6 * minutes}
 	points = make([]HistoryPoint, q.Points)
-	for at, p := range h.Ask(q) {
+	for at, p := range h.Query(q) {
 		points[at].Add(*p)
 	}
 	return points, q
@@ -67,7 +67,7 @@ func TestHistoryByTheClockOfTheOther(t *testing.T) {
 					t.Errorf("ahead by %s, at %d: %d reads, want %d", ahead, at, p.Reads.Requests(), want[at])
 				}
 			}
-			if got := h.Ask(HistoryQuery{Points: 10}); len(got) > 0 { // no step
+			if got := h.Query(HistoryQuery{Points: 10}); len(got) > 0 { // no step
 				t.Errorf("%v", got)
 			}
 		})
