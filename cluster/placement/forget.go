@@ -87,6 +87,7 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 		switch r := c.Report; {
 		case r.State == volume.CopyLost || !p.isAlive(volume.Holder{Node: c.Node}):
 		case r.Copy != 0 && r.Epoch == 0 && r.Size == 0 && r.Shards.Data == 0: // it waits for shards to be built from
+		case hasPrefix(r) && vol.predatesShards(r):
 		case hasPrefix(r):
 			return false
 		default:
@@ -94,6 +95,13 @@ func (p *planner) tooFewShards(vol *Volume, copies []Stray) bool {
 		}
 	}
 	return encoding.Data > 0 && !encoding.Enough(here)
+}
+
+// predatesShards reports whether a copy is from before the bytes that the shards encode were complete, as
+// after a restore. No shard can be rebuilt from it.
+func (vol *Volume) predatesShards(r *volume.CopyReport) bool {
+	e := vol.Entry
+	return e.Coding != nil && !e.Unsure && r.Copy != 0 && (r.Generation < e.Generation || r.Size < e.Coding.End)
 }
 
 // describeLoss says, for weedd forget, which copies and how many files are abandoned with vol,

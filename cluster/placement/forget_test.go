@@ -105,3 +105,20 @@ func TestAVolumeWithTooFewShardsMayBeForgotten(t *testing.T) {
 		}
 	}
 }
+
+// Two of three hosts were restored to a time when the volume was not in shards.
+func TestACopyFromBeforeTheShardsDoesNotKeepAVolumeFromBeingForgotten(t *testing.T) {
+	t.Parallel()
+	entry := volume.Entry{Spec: volume.Spec{Placement: 1}, State: volume.StateFull, Primary: "1", InSync: hs("1.1"), Joining: hs("2.2"),
+		Coding: &volume.Coding{Stage: volume.CodingDone, End: 500, Data: 4, Parity: 2}}
+	for size, allowed := range map[int64]bool{100: true, 500: false} {
+		holder, restored := rep("1", 1, volume.CopyHealthy), rep("2", 2, volume.CopyHealthy)
+		holder.Report.Shards = volume.Shards{Data: 4, Parity: 2, End: 500, Here: 0b11}
+		restored.Report.Epoch, restored.Report.Size = 1, size
+		v := placement.View{Nodes: []placement.Node{node("a/r/1", 9), node("a/r/2", 9)}, Volumes: []placement.Volume{vol(entry, holder, restored)}}
+		v.Nodes[0].Reported, v.Nodes[1].Reported = true, true
+		if _, err := placement.Forget(v, []volume.ID{1}); (err == nil) != allowed {
+			t.Errorf("the restored copy has %d bytes: %v", size, err)
+		}
+	}
+}
