@@ -12,6 +12,11 @@ import (
 // hasPrefix reports whether a copy has the prefix of its volume in its .dat, not only shards of it.
 func hasPrefix(r *volume.CopyReport) bool { return r.Shards.Data == 0 || r.Whole > 0 }
 
+// isSameEncoding reports whether two sets of shards of one generation were made from the same bytes, in the same way.
+func isSameEncoding(a, b volume.Shards) bool {
+	return a.Data == b.Data && a.Parity == b.Parity && a.End == b.End
+}
+
 // sameEncoding returns the copies whose shards were made from the same bytes as those of the
 // first. An entry names each node and each copy id once, so of two only the newer counts.
 func sameEncoding(copies []reportedCopy) (matching []reportedCopy) {
@@ -19,7 +24,7 @@ func sameEncoding(copies []reportedCopy) (matching []reportedCopy) {
 	for i, c := range copies {
 		s := c.report.Shards
 		twice := slices.ContainsFunc(matching, func(o reportedCopy) bool { return o.holder.Node == c.holder.Node || o.holder.Copy == c.holder.Copy })
-		if i == 0 || !twice && s.Here != 0 && s.Data == first.Shards.Data && s.Parity == first.Shards.Parity && s.End == first.Shards.End && c.report.Generation == first.Generation {
+		if i == 0 || !twice && s.Here != 0 && isSameEncoding(s, first.Shards) && c.report.Generation == first.Generation {
 			matching = append(matching, c)
 		}
 	}

@@ -39,8 +39,8 @@ func (s *candidate) allDirsUsable() bool {
 // node has reported (rule R3). It chooses the longest of the copies that entered the newest
 // epoch. An epoch has one primary, which entered it before anything was acknowledged. All
 // others truncated their log to a prefix of the primary's before they entered. So the longest
-// copy has everything acknowledged, while copies of older epochs may lack some. All other
-// copies join again. If the volume was new and no node has a copy, it never got one, or lost it
+// copy has everything acknowledged, while copies of older epochs may lack some, unless one of
+// them outranks it. All other copies join again. If the volume was new and no node has a copy, it never got one, or lost it
 // with nodes that were declared lost. Then it is deleted.
 func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 	best, others, why := p.newestCopy(vol)
@@ -65,8 +65,13 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 	case next.State == volume.StateNew:
 		next.State = volume.StateOpen
 	}
-	return Step{Volume: next.Volume, Change: &catalog.Change{Version: vol.Entry.Version, Next: next, Sure: max(best.report.Epoch, 1)},
-		Reason: fmt.Sprintf("recovered: the copy on node %s is the longest in epoch %d, the newest epoch of any copy", best.holder.Node, best.report.Epoch)}, true
+	newest := best.report.Epoch
+	reason := fmt.Sprintf("recovered: the copy on node %s is the longest in epoch %d, the newest epoch of any copy", best.holder.Node, newest)
+	if len(others) > 0 && others[0].report.Epoch > newest {
+		newest = others[0].report.Epoch
+		reason = fmt.Sprintf("recovered: the copy on node %s is longer than those of epoch %d, in which nothing was written", best.holder.Node, newest)
+	}
+	return Step{Volume: next.Volume, Change: &catalog.Change{Version: vol.Entry.Version, Next: next, Sure: max(newest, 1)}, Reason: reason}, true
 }
 
 // reportedCopy is a copy on some node, and the report on it.
@@ -115,7 +120,30 @@ func (p *planner) newestCopy(vol *Volume) (best reportedCopy, others []reportedC
 	case all[0].report.Generation < vol.Entry.Generation:
 		return best, nil, fmt.Sprintf("the newest copy, on node %s, is at generation %d, but the entry is at %d", all[0].holder.Node, all[0].report.Generation, vol.Entry.Generation)
 	}
-	return all[0], all[1:], ""
+	chosen := 0
+	for i, c := range all {
+		if _, named := vol.Entry.Names(c.holder); named && outranks(c.report, all[chosen].report) { // a stray may be of another cluster
+			chosen = i
+		}
+	}
+	best = all[chosen]
+	return best, slices.Delete(all, chosen, chosen+1), ""
+}
+
+// outranks reports whether a volume continues with the copy older, although the copy newer has entered a
+// later epoch. A restored host enters epochs with a log that lacks acknowledged writes (rule R25).
+//
+// If the last records of both are of one epoch, the longer log continues the other, and nothing
+// is lost with it. If older was written later, it must prove that newer lacks committed bytes.
+func outranks(older, newer *volume.CopyReport) bool {
+	if older.Generation != newer.Generation || older.Epoch.Overruled(newer.Epoch) || older.Size <= newer.Size {
+		return false
+	}
+	if !hasPrefix(older) && (hasPrefix(newer) || !isSameEncoding(older.Shards, newer.Shards)) { // its shards may be the last of their kind
+		return false
+	}
+	ours, theirs := cmp.Or(older.WrittenIn, older.Epoch), cmp.Or(newer.WrittenIn, newer.Epoch)
+	return ours == theirs || ours > theirs && older.Committed > newer.Size
 }
 
 // UnsureStatus describes the volumes that wait since the masters were recovered. At most one of the

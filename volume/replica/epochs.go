@@ -60,6 +60,16 @@ func newestEpoch(epochs []volume.EpochStart) volume.Epoch {
 	return epochs[len(epochs)-1].Epoch
 }
 
+// lastRecordEpoch returns the epoch in which the last record before end was written. Records from before
+// the first epoch of the newest generation count as written in that one.
+func lastRecordEpoch(epochs []volume.EpochStart, end int64) volume.Epoch {
+	i := len(epochs) - 1
+	for i > 0 && epochs[i].Start >= end && epochs[i-1].Generation == epochs[i].Generation {
+		i--
+	}
+	return newestEpoch(epochs[:i+1])
+}
+
 // validEpochs reports whether a received list can be a list of epochs: epochs
 // rise, and no start lies before the first record.
 func validEpochs(epochs []volume.EpochStart) bool {

@@ -159,6 +159,9 @@ func (r *Replica) Report() volume.CopyReport {
 		Epoch: r.core.Epoch(), Generation: r.core.Generation(), Leads: r.acceptsWritesLocked(), Committed: r.core.Committed(),
 		ReadOnly: r.core.Entry().State == volume.StateReadOnly, Contests: r.core.Contests(),
 	}.With(stats)
+	if last := lastRecordEpoch(r.core.epochs, rep.Size); last != rep.Epoch {
+		rep.WrittenIn = last
+	}
 	if e := r.core.Entry(); e.Version != 0 { // the files may not say it yet
 		rep.Spec.Placement = e.Spec.Placement
 	}
