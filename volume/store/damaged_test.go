@@ -59,3 +59,17 @@ func TestACopyThatIsDamagedAtItsEndIsOurs(t *testing.T) {
 	expect(t, v, 3, []byte("three"))
 	must(t, s.Close())
 }
+
+func TestACopyWhoseOnlyRecordIsDamagedIsOurs(t *testing.T) {
+	t.Parallel()
+	fs, s, v := newVolume(t)
+	must(t, write(v, record(t, v, 1, []byte("one"))))
+	must(t, s.Close())
+	f, err := fs.OpenFile("/d/7.dat", os.O_RDWR)
+	must(t, err)
+	_, err = f.WriteAt([]byte("!"), 8+20)
+	must(t, errors.Join(err, f.Close()))
+	s = openStore(t, fs)
+	_, err = s.Volume(7)
+	must(t, errors.Join(err, s.Close()))
+}

@@ -345,13 +345,13 @@ func truncateIfLonger(f vfs.File, size int64) (bool, error) {
 
 // isDamagedNotReplaced reports whether .dat is still the file that c describes, although
 // its bytes before c.committed are not as they were written. It is if some of the
-// records in the last MiB are damaged, while at least as many are whole and where
+// records in the last MiB are damaged, while at least half of them are where
 // the index says. Another program never writes into the middle of a file: it
 // appends, or makes a new file, whose records are good and elsewhere. A damaged
 // copy stays ours, so that it can be repaired from another one.
 func (v *Volume) isDamagedNotReplaced(c *format.Checkpoint) (bool, error) {
 	from := (c.Committed - 1) / format.SumBlock * format.SumBlock
-	rows, bad, good := int64(0), 0, 0
+	rows, bad, placed, misplaced := int64(0), 0, 0, 0
 	var rec []byte
 	var n needle.Needle
 	err := format.EachRow(v.idx, 0, func(row format.Row, _ []byte) bool {
@@ -367,12 +367,16 @@ func (v *Volume) isDamagedNotReplaced(c *format.Checkpoint) (bool, error) {
 		} else {
 			rec = rec[:need]
 		}
-		if _, err := v.dat().ReadAt(rec, row.Offset); err != nil || format.DecodeMatching(&n, row, rec) != nil {
+		_, err := v.dat().ReadAt(rec, row.Offset)
+		if err != nil || format.DecodeMatching(&n, row, rec) != nil {
 			bad++
+		}
+		if h := needle.ParseHeader(rec); err == nil && h.Key == row.Key && h.Size == max(row.Size, 0) {
+			placed++
 		} else {
-			good++
+			misplaced++
 		}
 		return true
 	})
-	return err == nil && bad > 0 && good >= bad, err
+	return err == nil && bad > 0 && placed >= misplaced, err
 }
