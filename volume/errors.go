@@ -130,9 +130,10 @@ func (e *ReadOnlyError) Is(target error) bool { return target == ErrReadOnly }
 // ElsewhereError says that this node has no copy of the volume that can serve the
 // request, and names other nodes that have one. It is ErrNoVolume.
 type ElsewhereError struct {
-	Volume ID
-	Nodes  []Node
-	Behind bool // there is a copy here, but it knows that it may lack acknowledged writes
+	Volume  ID
+	Nodes   []Node
+	Behind  bool // there is a copy here, but it knows that it may lack acknowledged writes
+	Damaged bool // there is a copy here, but its record of the file is damaged
 }
 
 func (e *ElsewhereError) Error() string {

@@ -181,7 +181,7 @@ func (rt *router) redirect(ctx context.Context, id volume.ID, cause error) error
 		return cause // no copy of a foreign volume knows better than another
 	}
 	if holders := rt.otherHolders(e, known.nodes); len(holders) > 0 && !errors.Is(err, volume.ErrNoVolume) {
-		return &volume.ElsewhereError{Volume: id, Nodes: holders}
+		return &volume.ElsewhereError{Volume: id, Nodes: holders, Damaged: errors.Is(cause, volume.ErrCorrupt)}
 	}
 	switch {
 	case cause != nil:

@@ -66,10 +66,14 @@ func (a *API) findManifest(s *readSlot, id volume.FileID) (*chunked.Manifest, er
 }
 
 // fetchRemoteManifest asks for the headers first, as the file may be a large one and no
-// manifest.
+// manifest. A file that is damaged here, and that no other holder can read, counts as no manifest.
+// Otherwise it could never be deleted.
 func (a *API) fetchRemoteManifest(s *readSlot, id volume.FileID, e *volume.ElsewhereError) (*chunked.Manifest, error) {
 	for _, method := range []string{http.MethodHead, http.MethodGet} {
 		n, resp, err := a.fetchFromHolders(s, id, false, e, func(host string) (*http.Request, error) { return newStoredFileRequest(s, method, host, id) })
+		if e.Damaged && volume.IsAny(err, volume.ErrUnavailable, volume.ErrCorrupt) {
+			return nil, s.Err()
+		}
 		if err != nil {
 			return nil, err
 		}
