@@ -52,6 +52,12 @@ func commonPrefix(mine []volume.EpochStart, myEnd int64, theirs []volume.EpochSt
 	return 0, 0, false
 }
 
+// CommonEnd returns the offset up to which two copies with these epochs and ends hold the same bytes.
+func CommonEnd(a []volume.EpochStart, aEnd int64, b []volume.EpochStart, bEnd int64) int64 {
+	_, end, _ := commonPrefix(a, aEnd, b, bEnd)
+	return end
+}
+
 // newestEpoch is the newest epoch of a list, 0 for none.
 func newestEpoch(epochs []volume.EpochStart) volume.Epoch {
 	if len(epochs) == 0 {

@@ -165,7 +165,7 @@ func (cr *creator) isRedundant(e volume.Entry, d volume.Drop) bool {
 	defer cancel()
 	for {
 		_, err := cr.remover.checkRedundant(ctx, d, v)
-		if err == nil || differs(err) {
+		if err == nil || mustSetAside(err) {
 			return err == nil
 		}
 		select {

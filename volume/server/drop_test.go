@@ -94,3 +94,28 @@ func TestADroppedCopyKeepsPendingRecordsThatNoOtherCopyHas(t *testing.T) {
 		})
 	}
 }
+
+// The checksums that copies compare are remembered, so they still agree after a record was damaged.
+func TestACopyIsSetAsideIfAllOthersHaveDamagedFiles(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		v, _ := c.node("c").disk.Volume(1)
+		v.Publish(v.End()) // or the others read the MiB to compare a part of it
+		for _, n := range []volume.NodeID{"a", "b"} {
+			c.node(n).flipAt(t, "/data/1.dat", 8+16+4)
+		}
+		for _, n := range []volume.NodeID{"a", "b"} {
+			if _, err := c.node(n).Get(t.Context(), fileID(1, 1), false); err == nil {
+				t.Fatal("read of a bad record")
+			}
+			c.eventually("the damage is reported", func() bool { return c.master.report(n, 1).BadFiles != "" })
+		}
+		if err := c.node("c").Drop(t.Context(), d); err != nil {
+			t.Fatal(err)
+		}
+		if aside := c.node("c").disk.Aside(); len(aside) != 1 || !strings.Contains(aside[0].Reason, "damaged files") {
+			t.Errorf("set aside: %+v", aside)
+		}
+	})
+}

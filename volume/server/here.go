@@ -138,7 +138,7 @@ func (s *Server) VerifyHere(ctx context.Context, id volume.ID, copy volume.CopyI
 	}
 	st := v.Coding()
 	out := Verification{Epoch: rep.Epoch, Generation: rep.Generation, Committed: rep.Committed, Size: rep.Size, At: min(at, rep.Committed),
-		Shards: st.Here, Shed: st.End != 0 && !st.Whole, Former: store.FormerPrefixes(v)}
+		Shards: st.Here, Shed: st.End != 0 && !st.Whole, BadFiles: s.scrubber.withDamage(rep).BadFiles != "", Former: store.FormerPrefixes(v)}
 	if out.Checksum, err = v.Checksum(out.At); err != nil {
 		return Verification{}, fmt.Errorf("verify volume %d: %w", id, err)
 	}

@@ -13,8 +13,9 @@ type Verification struct {
 	Size       int64        `json:"size,omitempty"` // of its log, pending records included; 0: an older build, which does not say
 	At         int64        `json:"at"`
 	Checksum   uint32       `json:"checksum"`
-	Shards     uint32       `json:"shards,omitempty"` // a bit for each shard that it has
-	Shed       bool         `json:"shed,omitempty"`   // it has the prefix only in shards, and not whole
+	Shards     uint32       `json:"shards,omitempty"`    // a bit for each shard that it has
+	Shed       bool         `json:"shed,omitempty"`      // it has the prefix only in shards, and not whole
+	BadFiles   bool         `json:"bad_files,omitempty"` // it has damaged files that no holder which is up can repair
 
 	Former []store.Prefix `json:"former,omitempty"` // see store.FormerPrefixes
 }

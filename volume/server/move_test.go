@@ -138,3 +138,25 @@ func TestAnOutdatedEntryDoesNotMakeAMovedCopyLost(t *testing.T) {
 		}
 	})
 }
+
+// The only copy is damaged after a move, while the old one has not been dropped yet.
+func TestARecordIsRepairedFromTheCopyThatAMoveHasLeft(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := startWide(t, "a")
+		c.master.grow(1, spec000, "a")
+		c.open(1, 1)
+		a := c.node("a")
+		a.mustPut(t, fileID(1, 1), "moved")
+		from, to := c.begin(1, "a")
+		c.eventually("the new copy is served", func() bool { return c.master.report("a", 1).Copy == to.Copy })
+		path := c.master.report("a", 1).Dir + "/1.dat"
+		good := a.bytes(t, path)
+		a.flipAt(t, path, 8+16+4)
+		if _, err := a.Get(t.Context(), fileID(1, 1), false); err == nil {
+			t.Fatal("read of a bad record")
+		}
+		c.eventually("the record is as it was written", func() bool { return a.bytes(t, path) == good })
+		c.moved(1, from, to)
+	})
+}

@@ -13,6 +13,9 @@ import (
 // to be dropped.
 var errDiffers = errors.New("this copy differs from the remaining copies")
 
+// errOthersDamaged says that the copies that stay had the bytes of the copy to be dropped, and have lost some.
+var errOthersDamaged = errors.New("the remaining copies have damaged files, of which this copy may have the only good bytes")
+
 // missedCompaction tells an operator whether such a copy is worth keeping.
 const missedCompaction = "it missed a compaction, so its bytes cannot be compared. The volume has all its files, " +
 	"unless data was restored from a snapshot or given up by a command while this copy was away, or the disk is from another cluster"
@@ -31,6 +34,7 @@ type redundancyCheck struct {
 	shards    uint32 // that the copies with the same bytes have together
 	whole     int    // how many more of them must have the prefix whole; with coding, all shards together do as well
 	differing int    // copies that answered and have other bytes
+	intact    bool   // one of the copies with the same bytes knows of no damaged file
 	errs      []error
 
 	compactedTo uint32 // a generation that was compacted from the copy's bytes; 0 if none is known
@@ -90,7 +94,7 @@ func (s *redundancyCheck) add(h volume.Holder, got Verification, err error) {
 	case err != nil:
 		err = fmt.Errorf("node %s: %w", h.Node, err)
 	case s.leftover && got.Epoch >= want.Epoch:
-		s.need--
+		s.need, s.intact = s.need-1, true
 		return
 	case s.replacedBy(got.Generation) && got.Epoch >= want.Epoch && (!got.Shed || s.coding != nil):
 		s.confirm(got)
@@ -113,12 +117,13 @@ func (s *redundancyCheck) add(h volume.Holder, got Verification, err error) {
 // confirm counts a copy that has everything of the one to be deleted.
 func (s *redundancyCheck) confirm(got Verification) {
 	s.need--
+	s.intact = s.intact || !got.BadFiles
 	if s.shards |= got.Shards; !got.Shed {
 		s.whole--
 	}
 }
 
-// verdict returns nil if the copy may be deleted. If differs is true of the error, the
+// verdict returns nil if the copy may be deleted. If mustSetAside is true of the error, the
 // copy is set aside instead; after any other error the order waits.
 func (s *redundancyCheck) verdict() error {
 	switch {
@@ -131,9 +136,14 @@ func (s *redundancyCheck) verdict() error {
 	case s.coding != nil && s.whole > 0 && s.shards&s.coding.All() != s.coding.All():
 		return fmt.Errorf("%w: no remaining copy confirmed that it has shards %v: %v", volume.ErrUnavailable,
 			volume.ShardNumbers(s.coding.All()&^s.shards), errors.Join(s.errs...))
+	case !s.intact && s.want.Size != format.SuperBlockSize:
+		return errOthersDamaged
 	}
 	return nil
 }
+
+// mustSetAside reports whether a verdict says that the copy may leave, but may have bytes that no other has.
+func mustSetAside(err error) bool { return differs(err) || errors.Is(err, errOthersDamaged) }
 
 // differs reports whether a verdict says that enough copies are healthy, and have other
 // bytes than the copy to be deleted.

@@ -44,7 +44,7 @@ func (rm *remover) chooseRemoval(ctx context.Context, d volume.Drop, v *store.Vo
 	switch {
 	case differs(err) && rm.mayProveRestore(e, v):
 		return e, nil, fmt.Errorf("%w: it has committed data that the other copies lack, and is to join them again", volume.ErrStale)
-	case differs(err):
+	case mustSetAside(err):
 		return e, rm.setAside(err), nil
 	}
 	return e, rm.remove, err
@@ -107,6 +107,12 @@ func (rm *remover) checkRedundant(ctx context.Context, d volume.Drop, v *store.V
 	}
 	if err := check.verdict(); err != nil {
 		return e, err
+	}
+	if fenced := v.Health().Fenced; fenced != nil { // nothing can be saved or removed there
+		if v.Frozen() { // its files stay, and are checked again when the disk accepts writes
+			return e, nil
+		}
+		return e, fenced
 	}
 	if mine.Size > mine.Committed && !rm.othersHavePending(ctx, v, mine, check.toVerify()) {
 		v.SaveTail(mine.Committed)

@@ -181,6 +181,9 @@ func (sc *scrubber) scrubOptions(id volume.ID, found func(store.Damage)) store.S
 	}
 	if r := sc.volumes.copy(id); r != nil {
 		o.Repair = func(ctx context.Context, offset, length int64) ([]byte, error) {
+			if rec := sc.readBeside(id, offset, length); rec != nil {
+				return rec, nil
+			}
 			return sc.holders.fetchRecord(ctx, r.Entry(), r.Report().Generation, offset, length)
 		}
 		o.Rows = func(ctx context.Context, p []byte, at int64) (int, error) {

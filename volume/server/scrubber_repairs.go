@@ -9,6 +9,7 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/progress"
+	"weedd/volume/replica"
 	"weedd/volume/store"
 )
 
@@ -125,6 +126,25 @@ func (sc *scrubber) repair(ctx context.Context, q store.BadPlace) {
 			sc.log.Debug("cannot start a scrub after a failed read", "volume", q.Volume, "err", err)
 		}
 	}
+}
+
+// readBeside reads a record of the served copy from another copy on this node, nil if none has it. A
+// copy that has moved off a failing disk stays there until the disk works again.
+func (sc *scrubber) readBeside(id volume.ID, offset, length int64) []byte {
+	served, err := sc.opts.Store.Volume(id)
+	if err != nil {
+		return nil
+	}
+	for _, v := range sc.opts.Store.Beside() {
+		if v.ID() != id || v.Health().Unreadable || !sc.opts.Ledger.IsOfCluster(id, v.CopyID()) ||
+			replica.CommonEnd(served.Epochs(), served.End(), v.Epochs(), v.End()) < offset+length {
+			continue
+		}
+		if rec, err := v.ReadRecord(newestGeneration(served), offset, length); err == nil {
+			return rec
+		}
+	}
+	return nil
 }
 
 // forgetDamage removes a place that is good again from the report of its copy.
