@@ -101,7 +101,9 @@ var (
 		"this master has promised itself to node",
 	)
 	// Restored is for a disk that went back in time.
-	Restored = with(StateLost, "decisions of the masters were lost")
+	Restored = with(StateLost, "decisions of the masters were lost",
+		noChecksum, // a restored log ends within the shards, of which too few may be up
+	)
 )
 
 // These are effects that several causes share.
