@@ -74,13 +74,26 @@ func (rn *runner) serveLocked(opened store.Served) {
 		return
 	}
 	r := rn.open(v)
-	rn.volumes.update(id, func(st *volumeState) {
-		st.copy = r
+	if rn.register(id, r, func(st *volumeState) {
 		if st.lost != nil && st.lost.Copy == v.CopyID() {
 			st.lost = nil
 		}
+	}) {
+		rn.volumes.markChanged(id)
+	}
+}
+
+// register makes r the copy that serves a volume, and applies update in the same step. After the
+// server's Close it closes r instead, and returns false.
+func (rn *runner) register(id volume.ID, r *replica.Replica, update func(*volumeState)) bool {
+	open := rn.volumes.updateIfOpen(id, func(st *volumeState) {
+		st.copy = r
+		update(st)
 	})
-	rn.volumes.markChanged(id)
+	if !open {
+		_ = r.Close() // it has done nothing yet
+	}
+	return open
 }
 
 // serveCreatedLocked runs a copy that was created by order of e.
@@ -89,8 +102,7 @@ func (rn *runner) serveCreatedLocked(e volume.Entry, fresh *store.Volume) {
 	rn.opts.Store.Serve(e.Volume, fresh.CopyID()) // in place of an old copy that had to stay
 	rn.pruneLedger(e)
 	r := rn.open(fresh)
-	if !rn.volumes.updateIfOpen(e.Volume, func(st *volumeState) { st.copy, st.lost = r, nil }) {
-		_ = r.Close() // it has done nothing yet
+	if !rn.register(e.Volume, r, func(st *volumeState) { st.lost = nil }) {
 		return
 	}
 	r.Learn(e)
@@ -104,7 +116,9 @@ func (rn *runner) serveAdopted(e volume.Entry, v *store.Volume) {
 	defer rn.unlock(id)
 	rn.pruneLedger(e)
 	r := rn.open(v)
-	rn.volumes.update(id, func(st *volumeState) { st.copy, st.lost = r, nil })
+	if !rn.register(id, r, func(st *volumeState) { st.lost = nil }) {
+		return
+	}
 	if now := rn.volumes.adoptionOrder(id); now.Version > e.Version {
 		e = now
 	}
