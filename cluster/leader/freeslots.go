@@ -21,7 +21,7 @@ func (t *term) freeSlotsFor(view placement.View, req GrowRequest, err error) err
 	if !errors.Is(err, volume.ErrNoSpace) && !errors.Is(err, placement.ErrAway) {
 		return err
 	}
-	if _, fits := placement.ChooseNodes(view, req); fits == nil { // it was refused for another reason
+	if _, placeErr := placement.ChooseNodes(view, req); placeErr == nil { // it fits, so it was refused for another reason
 		return err
 	}
 	cat, _ := t.opt.Log.Catalog()

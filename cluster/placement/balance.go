@@ -152,7 +152,7 @@ func newBalancer(v View, settings Settings) *balancer {
 		}
 	}
 	for i := range v.Volumes {
-		b.countPendingCopies(&v.Volumes[i])
+		b.countIncomingCopies(&v.Volumes[i])
 	}
 	for _, d := range b.disks {
 		slices.SortFunc(d.copies, func(a, b *movableCopy) int {
@@ -214,9 +214,9 @@ func (b *balancer) countStoredCopies(vol *Volume) {
 	}
 }
 
-// countPendingCopies counts the copies of vol that are not made or not reported yet, on the disks where
+// countIncomingCopies counts the copies of vol that are not made or not reported yet, on the disks where
 // their nodes will put them.
-func (b *balancer) countPendingCopies(vol *Volume) {
+func (b *balancer) countIncomingCopies(vol *Volume) {
 	for _, h := range slices.Concat(vol.Entry.InSync, vol.Entry.Joining) {
 		if vol.reportWithDir(h) != nil || b.isLeaving(vol, h) {
 			continue

@@ -48,9 +48,9 @@ func (s *candidate) isStaying() bool { return !s.Drain.Node && !s.Replaced }
 type candidates struct {
 	all  []*candidate // by id
 	byID map[volume.NodeID]*candidate
-	seed volume.ID
+	seed volume.ID // varies the order of equal candidates from one new volume to the next
 
-	retyped map[volume.ID]volume.DiskType // see diskTypeFor
+	retyped map[volume.ID]volume.DiskType // volumes whose copies lie on another disk type than their entry names; see diskTypeFor
 }
 
 // newCandidates computes the load of every node of v: its free slots by disk type, and its

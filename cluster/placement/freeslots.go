@@ -51,7 +51,7 @@ func (vol *Volume) closedAsEmpty() bool {
 	return e.State == volume.StateExpired && (e.Spec.TTL.IsZero() || vol.isEmptyCopy(h))
 }
 
-// emptyTransition is ttlTransition for a volume that FreeSlots has closed. The volume is
+// emptyTransition says what follows for a volume that FreeSlots has closed. The volume is
 // deleted once every copy reports that it is empty in the epoch that accepts no writes. Earlier
 // reports prove nothing, because a write may have followed them. Without that proof it is put
 // back into use.
@@ -63,7 +63,7 @@ func (vol *Volume) emptyTransition() (next volume.State, remove bool, why string
 		return e.State, true, "it is empty, and another volume needs its slots"
 	case vol.InStateFor < emptyProofTimeout && vol.size() <= superBlockSize:
 		return e.State, false, ""
-	case e.Adopted():
+	case e.Adopted(): // it gets no new file ids (rule R15)
 		next = volume.StateFull
 	default:
 		next = volume.StateOpen

@@ -267,7 +267,7 @@ func (r *Replica) nextMessage(p *peer) (m *Message, commitUnsent bool, err error
 	}
 	if epoch := r.core.Epoch(); r.core.Leading() && p.epoch != epoch {
 		defer r.mu.Unlock()
-		stream := rand.Uint64() | 1
+		stream := rand.Uint64() | 1 // 0 means no stream
 		hello, ok := r.core.Hello(p.holder, stream)
 		if !ok {
 			return nil, false, nil

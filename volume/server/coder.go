@@ -351,7 +351,7 @@ func (cd *coder) withShards(r *replica.Replica, rep volume.CopyReport) volume.Co
 	rep.Stalled = j.version == e.Version && j.err != nil && j.step.isHeavy()
 	rep.Unrepairable = rep.Stalled && isUnrepairable(j.err) || cd.scrubber.hasBadShard(rep)
 	if e.Coding == nil && st.Whole { // after a recovery or a restore, only this tells that the shards are not needed (rule R24)
-		rep.Whole = 1
+		rep.Whole = 1 // the lowest version of an entry
 	}
 	if e.Version == 0 { // the copy has not got its entry yet
 		return rep

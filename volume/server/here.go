@@ -26,7 +26,7 @@ func (s *Server) Follow(ctx context.Context, id volume.ID, link replica.Link) er
 	}
 	r := s.volumes.successor(id)
 	if r == nil || r.Self() != hello.To {
-		if next, moves := hello.Entry.Successor(s.opts.Node); moves && next == hello.To { // the one served has a stream of its own
+		if next, moves := hello.Entry.Successor(s.opts.Node); moves && next == hello.To { // the copy that is served must not get this hello, which would end its own stream
 			return fmt.Errorf("%w: copy %s of volume %d is not on this node yet", volume.ErrUnavailable, next.Copy, id)
 		}
 		if r, err = s.volumes.requireCopy(id); err != nil {
