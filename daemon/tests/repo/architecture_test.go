@@ -1,36 +1,72 @@
 package repo
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
 type layer struct {
 	name     string
-	closed   bool
+	closed   bool     // its packages may not import each other; only packages further out connect them
+	skips    []string // layers further in that its packages may not import
 	packages []string
 }
 
-// layers lists the packages from the inside out. A package may import those of layers
-// further in. In a closed layer, packages may not import each other either; only packages
-// further out connect them.
+// layers lists the packages from the inside out. A package may import those of layers further in.
 var layers = []layer{
-	{"words", false, []string{"volume", "cluster"}},
-	{"pure parts", false, []string{"volume/needle", "volume/iolock", "volume/vfs", "volume/vnet", "volume/erasure", "volume/lazy", "volume/progress", "volume/picture", "volume/wire", "volume/peercall", "volume/trace", "volume/volumepb", "cluster/masterpb", "cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
-	{"engines", false, []string{"volume/store", "volume/archive", "volume/replica"}},
-	{"roles", true, []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
-	{"edges", true, []string{"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "cluster/masterhttp", "cluster/mastergrpc", "cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip",
-		"daemon/config", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe", "daemon/checkup"}},
-	{"the process", true, []string{"daemon", "daemon/weedflags"}},
-	{"commands", true, []string{"daemon/cli"}},
-	{"programs", true, []string{"daemon/weedd", "volume/volumepb/generate"}},
-	{"for tests", false, []string{"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay", "cluster/master/mastertest", "daemon/client/clienttest", "daemon/tests/daemontest", "daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/mastersim", "daemon/tests/interop", "daemon/tests/repo", "ansible/lab"}},
+	{name: "words", packages: []string{"volume", "cluster"}},
+	{name: "basics", packages: []string{
+		"volume/iolock", "volume/lazy", "volume/progress", "volume/vfs", "volume/vnet", "volume/trace",
+		"volume/needle", "volume/erasure", "volume/membudget",
+	}},
+	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
+	{name: "parts of the engine", packages: []string{
+		"volume/store/format", "volume/store/index", "volume/store/datfile", "volume/store/reader", "volume/store/snapshot",
+		"volume/store/ledger", "volume/store/volumedir", "volume/store/foreign", "volume/store/offline",
+	}},
+	{name: "engine", packages: []string{"volume/store", "volume/replica"}},
+	{name: "roles", closed: true, packages: []string{"volume/server", "cluster/master", "cluster/leader", "cluster/ring"}},
+	{name: "parts of protocols", skips: []string{"decisions", "parts of the engine", "engine", "roles"}, packages: []string{
+		"volume/web/access", "volume/web/byterange", "volume/web/conditional", "volume/web/htmlpage",
+		"volume/web/httpdigest", "volume/web/httpparam", "volume/web/mediatype", "volume/web/middleware",
+		"volume/web/nodestatus", "volume/web/respond", "volume/web/traffic", "volume/web/upload",
+		"volume/chunked", "volume/picture", "volume/peercall", "volume/volumepb", "cluster/masterpb",
+	}},
+	{name: "edges", closed: true, packages: []string{
+		"volume/volumehttp", "volume/volumegrpc", "volume/volumepeer", "volume/archive",
+		"cluster/masterhttp", "cluster/mastergrpc", "cluster/masterpeer", "cluster/events", "cluster/consensus", "cluster/gossip",
+		"daemon/config", "daemon/datadir", "daemon/admission", "daemon/internalnet", "daemon/lane", "daemon/client", "daemon/probe",
+	}},
+	{name: "parts of a node", closed: true, skips: []string{"parts of the engine", "engine"}, packages: []string{
+		"daemon/certs", "daemon/httpfront", "daemon/grpcfront", "daemon/nodepeer", "daemon/masterrole",
+	}},
+	{name: "checks of a host", packages: []string{"daemon/doctor"}},
+	{name: "the process", closed: true, packages: []string{"daemon", "daemon/weedflags"}},
+	{name: "parts of commands", skips: node, packages: []string{"daemon/cli/output", "daemon/cli/command"}},
+	{name: "groups of commands", closed: true, skips: node, packages: []string{"daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd"}},
+	{name: "the command line", packages: []string{"daemon/cli"}},
+	{name: "programs", closed: true, packages: []string{"daemon/weedd", "volume/volumepb/generate"}},
+	{name: "for tests", packages: []string{
+		"volume/vfs/faultfs", "volume/vnet/faultnet", "volume/testkit", "volume/volumetest", "volume/volumetest/replay",
+		"cluster/master/mastertest", "daemon/client/clienttest", "daemon/cli/clitest", "ansible/lab",
+		"daemon/tests/apidocs", "daemon/tests/bench", "daemon/tests/copysim", "daemon/tests/daemontest",
+		"daemon/tests/disasters", "daemon/tests/drill", "daemon/tests/e2e", "daemon/tests/goapi",
+		"daemon/tests/interop", "daemon/tests/mastersim", "daemon/tests/repo", "daemon/tests/warnings",
+	}},
 }
+
+// node lists the layers that make a running node.
+var node = []string{"parts of a node", "checks of a host", "the process"}
 
 // owners maps libraries that shape the code around them to the packages that may import
 // them.
@@ -39,16 +75,22 @@ var owners = map[string][]string{
 	"github.com/hashicorp/raft-boltdb/v2": {"cluster/consensus"},
 	"go.etcd.io/bbolt":                    {"cluster/consensus"},
 	"github.com/hashicorp/memberlist":     {"cluster/gossip"},
+	"github.com/klauspost/reedsolomon":    {"volume/erasure"},
 	"github.com/spf13/viper":              {"daemon/config"},
 	"github.com/pelletier/go-toml/v2":     {"daemon/config", "daemon/weedflags"},
-	"github.com/spf13/cobra":              {"daemon/cli"},
 	"github.com/coreos/go-systemd/v22":    {"daemon"},
 	"github.com/julienschmidt/httprouter": {"cluster/masterhttp", "volume/volumehttp", "daemon/tests/bench"},
-	"github.com/golang-jwt/jwt/v5":        {"volume/wire"},
+	"github.com/golang-jwt/jwt/v5":        {"volume/web/access"},
 	"golang.org/x/image":                  {"volume/picture"},
 	"go.opentelemetry.io/otel":            {"volume/trace"},
-	"google.golang.org/grpc": {"cluster/masterpeer", "volume/volumepeer", "volume/peercall", "daemon/internalnet", "daemon", "daemon/tests/daemontest",
-		"cluster/mastergrpc", "cluster/masterpb", "volume/volumegrpc", "volume/volumepb"},
+	"github.com/spf13/cobra": {
+		"daemon/cli", "daemon/cli/command", "daemon/cli/transfer", "daemon/cli/operator", "daemon/cli/volumecmd", "daemon/cli/clitest",
+	},
+	"google.golang.org/grpc": {
+		"volume/peercall", "volume/volumepeer", "cluster/masterpeer", "daemon/nodepeer", "daemon/internalnet",
+		"volume/volumepb", "volume/volumegrpc", "cluster/masterpb", "cluster/mastergrpc", "daemon/grpcfront",
+		"daemon/masterrole", "daemon/doctor", "daemon", "daemon/tests/daemontest",
+	},
 }
 
 // silent packages only hold types and decisions. The same input gives the same output, so
@@ -59,18 +101,24 @@ var silent = []string{"volume", "cluster", "cluster/catalog", "cluster/placement
 var loud = []string{"net", "net/http", "os", "os/exec", "syscall", "log", "log/slog"}
 
 type goPackage struct {
-	ImportPath string
-	Imports    []string // without imports of its tests
+	ImportPath     string
+	Dir            string
+	GoFiles        []string // without its tests
+	IgnoredGoFiles []string // for other systems or build tags, with tests
+	Imports        []string // without imports of its tests
 }
+
+var goList = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "list", "-tags", "e2e", "-json=ImportPath,Dir,GoFiles,IgnoredGoFiles,Imports", "weedd/...").Output()
+})
 
 func listPackages(t *testing.T) (packages []goPackage) {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-tags", "e2e", "-json=ImportPath,Imports", "weedd/...")
-	var complaints strings.Builder
-	cmd.Stderr = &complaints
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, complaints.String())
+	out, err := goList()
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+		t.Fatalf("go list: %v\n%s", err, exit.Stderr)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	dec := json.NewDecoder(strings.NewReader(string(out)))
 	for {
@@ -90,6 +138,14 @@ func layerOf(path string) int {
 	return slices.IndexFunc(layers, func(l layer) bool { return slices.Contains(l.packages, path) })
 }
 
+// mayImport reports whether packages of the layer from may import those of the layer to.
+func mayImport(from, to int) bool {
+	if to == from {
+		return !layers[from].closed
+	}
+	return to < from && !slices.Contains(layers[from].skips, layers[to].name)
+}
+
 func TestImportsRunFromTheEdgesInwards(t *testing.T) {
 	t.Parallel()
 	for _, p := range listPackages(t) {
@@ -105,8 +161,8 @@ func TestImportsRunFromTheEdgesInwards(t *testing.T) {
 				continue
 			}
 			to := layerOf(path)
-			if to > from || to == from && layers[from].closed {
-				t.Errorf("%s (%s) imports %s (%s)", p.ImportPath, layers[from].name, path, layers[max(to, 0)].name)
+			if to >= 0 && !mayImport(from, to) {
+				t.Errorf("%s (%s) imports %s (%s)", p.ImportPath, layers[from].name, path, layers[to].name)
 			}
 			if tree(p.ImportPath) < tree(path) {
 				t.Errorf("%s imports %s: volume/ knows no cluster/, and neither knows daemon/", p.ImportPath, path)
@@ -128,11 +184,71 @@ func checkLibrary(t *testing.T, from, path string) {
 	}
 	owner, longest := []string(nil), ""
 	for library, o := range owners {
-		if (path == library || strings.HasPrefix(path, library+"/")) && len(library) > len(longest) {
+		if isIn(library, path) && len(library) > len(longest) {
 			owner, longest = o, library
 		}
 	}
 	if longest != "" && !slices.Contains(owner, from) {
 		t.Errorf("%s imports %s, which only %s should know", from, path, strings.Join(owner, ", "))
+	}
+}
+
+// A name that is left over in the tables above would allow more than is meant, or forbid nothing.
+func TestLayersAndOwnersNameWhatExists(t *testing.T) {
+	t.Parallel()
+	imports := map[string][]string{}
+	for _, p := range listPackages(t) {
+		imports[p.ImportPath] = p.Imports
+	}
+	for i, l := range layers {
+		for _, path := range l.packages {
+			if _, ok := imports[path]; !ok {
+				t.Errorf("the layer %q has %s, which is no package", l.name, path)
+			}
+		}
+		for _, name := range l.skips {
+			if !slices.ContainsFunc(layers[:i], func(inner layer) bool { return inner.name == name }) {
+				t.Errorf("the layer %q skips %q, which is no layer further in", l.name, name)
+			}
+		}
+	}
+	for library, paths := range owners {
+		for _, path := range paths {
+			if !slices.ContainsFunc(imports[path], func(imported string) bool { return isIn(library, imported) }) {
+				t.Errorf("%s no longer imports %s; remove it from the owners", path, library)
+			}
+		}
+	}
+}
+
+// isIn reports whether the package path belongs to a library.
+func isIn(library, path string) bool {
+	return path == library || strings.HasPrefix(path, library+"/")
+}
+
+// maxLines is the size limit of a package, without its tests and generated code.
+const maxLines = 9000
+
+var generatedRE = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
+
+func TestNoPackageIsTooLarge(t *testing.T) {
+	t.Parallel()
+	for _, p := range listPackages(t) {
+		lines := 0
+		for _, name := range slices.Concat(p.GoFiles, p.IgnoredGoFiles) {
+			if strings.HasSuffix(name, "_test.go") {
+				continue
+			}
+			text, err := os.ReadFile(filepath.Join(p.Dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if head, _, _ := bytes.Cut(text, []byte("\npackage ")); !generatedRE.Match(head) {
+				lines += bytes.Count(text, []byte("\n"))
+			}
+		}
+		if lines > maxLines {
+			t.Errorf("%s has %d lines, and may have %d; move a job into a package of its own", p.ImportPath, lines, maxLines)
+		}
 	}
 }

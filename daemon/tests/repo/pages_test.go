@@ -194,7 +194,7 @@ func TestAPageThatNamesSomethingMissingIsCaught(t *testing.T) {
 	t.Parallel()
 	s := projectSource(t)
 	for _, c := range []struct{ text, good, bad string }{
-		{"[a](%s)", "../README.md", "README.md"},
+		{"[a](%s)", "../../README.md", "README.md"},
 		{"[a](%s)", "MAINTAINING.md#packages", "MAINTAINING.md#package"},
 		{"[a](%s)", "#packages", "#package"},
 		{"`%s`", "volume/store", "volume/stor"},
