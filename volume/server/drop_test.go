@@ -119,3 +119,19 @@ func TestACopyIsSetAsideIfAllOthersHaveDamagedFiles(t *testing.T) {
 		}
 	})
 }
+
+// The node reports both copies, so the leader orders both drops at once.
+func TestACopyIsDroppedAlthoughAMissingOneIsOrderedAfterIt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		missing := volume.Holder{Node: "c", Copy: d.Copy + 1}
+		c.master.change(1, func(e *volume.Entry) { e.InSync = append(e.InSync, missing) })
+		time.Sleep(time.Second)
+		c.master.mu.Lock()
+		c.master.drops["c"] = []volume.Drop{{Volume: 1, Copy: d.Copy, Deleted: true}}
+		c.master.mu.Unlock()
+		c.master.order("c", volume.Drop{Volume: 1, Copy: missing.Copy, Deleted: true})
+		c.eventually("the copy is gone", func() bool { _, err := c.node("c").disk.Volume(1); return err != nil })
+	})
+}

@@ -30,8 +30,11 @@ func (dr *dropper) order(drops []volume.Drop) {
 			if st.drop != nil {
 				p = *st.drop
 			}
-			p = p.order(d, time.Now())
-			st.drop = &p
+			// The order for a missing copy must not displace the one for the copy that is here.
+			if st.drop == nil || p.Copy == d.Copy || !st.lacks(d.Copy) {
+				p = p.order(d, time.Now())
+				st.drop = &p
+			}
 			if j := st.join; j != nil && (d.VolumeRemoved() || d.Copy == j.copy.Copy) {
 				j.cancel()
 			}

@@ -42,6 +42,11 @@ type volumeState struct {
 	superseded bool
 }
 
+// lacks reports whether an entry has named this copy, and it is not here.
+func (st *volumeState) lacks(id volume.CopyID) bool {
+	return st.lost != nil && st.lost.Copy == id || st.lostSuccessor != nil && st.lostSuccessor.Copy == id
+}
+
 // volumeLock is the lock of one volume. It is held while an entry is obeyed, and while files
 // are created, moved or removed. Each volume has its own, because a disk may be slow.
 type volumeLock struct {
