@@ -75,7 +75,12 @@ func (v *Volume) revision() uint16 {
 // fails some of the work is done again after a restart.
 func (v *Volume) setScrubState(s format.ScrubState, save bool) {
 	v.scrubbed.Store(&s)
-	if !save || v.checkWritable() != nil {
+	if !save {
+		return
+	}
+	v.scrubMu.Lock()
+	defer v.scrubMu.Unlock()
+	if v.checkWritable() != nil {
 		return
 	}
 	if err := v.Location().Replace(format.ExtScrub, format.EncodeScrubState(v.id, v.copy, v.revision(), s)); err != nil {

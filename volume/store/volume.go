@@ -56,6 +56,7 @@ type Volume struct {
 	placement atomic.Pointer[volume.Placement] // nil: as in spec; see Store.SetReplication
 
 	scrubbed      atomic.Pointer[format.ScrubState] // nil until it is first asked for
+	scrubMu       iolock.Mutex                      // held while that state is saved
 	foundMismatch atomic.Bool                       // Checksum has found damage since the last repair
 
 	removed atomic.Pointer[volume.Removed] // nil while all its files have their names
@@ -256,6 +257,8 @@ func (v *Volume) closeFiles() error {
 	err := errors.Join(v.endCompaction(), v.closeShards())
 	v.image.mu.Lock() // an image that is being written stops soon
 	defer v.image.mu.Unlock()
+	v.scrubMu.Lock() // or a file could be saved after the copy's removal
+	defer v.scrubMu.Unlock()
 	if f := v.files.Load(); f != nil {
 		err = errors.Join(err, f.Dat.Close())
 	}
