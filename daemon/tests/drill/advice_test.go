@@ -196,7 +196,7 @@ func (a advice) sure() bool {
 	}
 	for _, h := range a.present() {
 		for _, d := range h.disks {
-			if d.unmounted {
+			if d.unmounted && a.view.Leader.Address != "" { // only a leader's status asks for the disk
 				return false
 			}
 		}

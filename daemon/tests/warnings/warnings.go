@@ -98,6 +98,7 @@ var (
 		"this node has left its cluster",
 		"a raft connection",
 		"orders refused",
+		"a master is not admitted", // it belongs to the cluster whose masters were lost
 		"this master has promised itself to node",
 	)
 	// Restored is for a disk that went back in time.
