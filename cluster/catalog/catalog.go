@@ -312,7 +312,9 @@ func (c *Catalog) reserveKeys(cmd Keys) Result {
 	return Result{Keys: b}
 }
 
-// grow adds the entries of new volumes, with the next free ids, in state new.
+// grow adds the entries of new volumes, with the next free ids above cmd.Above, in state new.
+// The ids that it skips were never ours, so a foreign volume with such an id can still be
+// adopted.
 func (c *Catalog) grow(cmd Grow) Result {
 	var created []*volume.Entry
 	c.maxVolume = max(c.maxVolume, cmd.Above)

@@ -75,7 +75,9 @@ func explainForeign(f placement.NotAdopted) cluster.Explanation {
 	return x
 }
 
-// unmarkRequests lists the volumes that SeaweedFS marked read-only and an operator wants adopted.
+// unmarkRequests lists the volumes that SeaweedFS marked read-only and an operator wants
+// adopted. A new leader does not know of them, so the response to the operator names the nodes
+// that have not obeyed.
 type unmarkRequests struct {
 	mu     sync.Mutex
 	sentAt map[volume.ID]map[volume.NodeID]time.Time // when the order was last sent to each node

@@ -168,9 +168,12 @@ func sourceIndex(e *volume.Entry, node volume.NodeID) int {
 	return slices.IndexFunc(e.Sources, func(s volume.Source) bool { return s.Node == node })
 }
 
-// adoptFinishedCopy plans an adoption again with a copy that was made for an entry just as that entry
-// was replaced. The node cannot make another copy, because the files there are ours now. It
-// is not known which files of other nodes the copy contains, so those stay where they are.
+// adoptFinishedCopy plans an adoption again with a copy that was made for an entry just as that
+// entry was replaced. The node cannot make another copy, because the files there are ours now.
+// It is not known which files of other nodes the copy contains, so those stay where they are. A
+// copy on a node that the entry no longer names is left alone, because it looks like one from
+// another cluster. If the other copies then contradict each other, the volume waits for an
+// operator.
 func (p *planner) adoptFinishedCopy(f *foreignCopies, vol *Volume) *catalog.Adopt {
 	e := vol.Entry
 	for _, s := range f.ours {

@@ -150,8 +150,8 @@ func (rn *runner) startSuccessorLocked(e volume.Entry, v *store.Volume) {
 	rn.volumes.markChanged(e.Volume)
 }
 
-// serveSuccessorLocked starts serving the copy that e names for this node, if another one was served
-// until now.
+// serveSuccessorLocked starts serving the copy that e names for this node, if another one was
+// served until now. It ignores an entry that is older than one that either copy has seen.
 func (rn *runner) serveSuccessorLocked(e volume.Entry, copy volume.CopyID) {
 	v := rn.besideCopy(e.Volume, copy)
 	if v == nil || rn.volumes.knowsNewer(e) {

@@ -141,8 +141,8 @@ func (t *volumeTable) knowsNewer(e volume.Entry) bool {
 	return false
 }
 
-// checkNotDeleted returns volume.ErrNoVolume if the volume was deleted and a copy of it is still
-// here.
+// checkNotDeleted returns volume.ErrNoVolume if the volume was deleted and a copy of it is
+// still here. Requests for the volume are refused from the order on, including those under way.
 func (t *volumeTable) checkNotDeleted(id volume.ID) error {
 	if drop := t.state(id).drop; drop != nil && drop.VolumeRemoved() {
 		return fmt.Errorf("%w: volume %d was deleted", volume.ErrNoVolume, id)

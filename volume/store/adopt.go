@@ -110,8 +110,9 @@ func markShards(fs vfs.FS, base string) error {
 	return vfs.Replace(fs, base+format.ExtHold, nil)
 }
 
-// setAsideOtherShards moves aside what v, a volume in SeaweedFS's shards, has in directories other than its
-// own.
+// setAsideOtherShards moves aside what v, a volume in SeaweedFS's shards, has in directories
+// other than its own. After a crash just before it, those shards stay where they are, and are
+// listed as set aside.
 func (s *Store) setAsideOtherShards(v *foreign.Volume, reason string) (err error) {
 	done := []string{v.Location().Base}
 	for _, base := range v.ShardBases() {

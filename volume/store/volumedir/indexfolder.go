@@ -29,7 +29,8 @@ type indexFolderFS struct {
 
 // FindIndexes sets up ForeignFS. all are the directories of the node, and names are the files in d; it
 // returns them together with the indexes in the folder. If the folder cannot be read,
-// indexes are rebuilt in memory from the data.
+// indexes are rebuilt in memory from the data. A folder that hangs delays the start of d, as if
+// its disk hung.
 func (d *Dir) FindIndexes(names []string, all []Config) []string {
 	if slices.ContainsFunc(all, func(other Config) bool {
 		return other.Index != "" && filepath.Clean(other.Index) == filepath.Clean(d.Path)
