@@ -1,4 +1,4 @@
-// Package events keeps a log, for operators, of what the cluster did and why.
+// Package events keeps a log for operators: what the cluster did, and why.
 //
 // Each master has such a log, in files of limited size. Each master notes decisions when its
 // catalog applies them. An observation is noted by the master that made it, and the others fetch

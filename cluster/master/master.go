@@ -1,8 +1,8 @@
-// Package master implements what every master does from memory, leader or not: it assigns file ids,
-// looks up volumes, and accepts uploads. File ids come from its own blocks of keys, and volumes from
-// the catalog. So none of this waits for a leader, or costs a write to the raft log. Requests
-// for what only the leader can provide (another block, more volumes) are sent to it, and held for
-// a limited time while there is none.
+// Package master implements what every master does from memory: leader or not, it assigns file
+// ids, looks up volumes, and accepts uploads. File ids come from its own blocks of keys, and
+// volumes from the catalog. So none of this waits for a leader, or costs a write to the raft
+// log. Requests for what only the leader can provide (another block, more volumes) are sent to
+// it, and held for a limited time while there is none.
 //
 // The methods of a Master are safe for concurrent use.
 package master

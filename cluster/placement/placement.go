@@ -1,6 +1,6 @@
-// Package placement plans for the masters. From a View of the cluster it derives which
-// nodes get new volumes, which volumes to create ahead of need, and which decisions should
-// change because nodes came up, went down or lost copies.
+// Package placement plans what should change in the cluster. From a View of the cluster it
+// derives which nodes get new volumes, which volumes to create ahead of need, and which
+// decisions should change because nodes came up, went down or lost copies.
 //
 // Its functions take values and return values: they use no clock, no random numbers, no
 // network and no state. Input is sorted first and ties are broken by hashing volume with

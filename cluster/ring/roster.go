@@ -1,6 +1,7 @@
-// Package ring tracks which of SeaweedFS's filers, S3 gateways and brokers are connected to the
-// cluster, and makes the lock rings of the filers. A filer hands out the locks that the ring
-// assigns to it, so two rings at the same time would give one lock to two filers.
+// Package ring coordinates SeaweedFS's filers. It tracks which filers, S3 gateways and brokers
+// are connected to the cluster, and makes the lock rings of the filers. A filer hands out the
+// locks that the ring assigns to it, so two rings at the same time would give one lock to two
+// filers.
 //
 // Only the leader makes rings. They are not in raft's log: all masters hold the newest Roster in
 // memory, and a ring is shown to filers once a majority has it. The next leader asks the masters

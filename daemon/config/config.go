@@ -1,7 +1,7 @@
-// Package config turns weedd's TOML file and the environment into typed values. It
-// rejects what it does not understand, and reports all errors at once. Each names the
-// key, the place and the remedy. Only this package knows viper and the TOML parser; other
-// packages take small Options of their own.
+// Package config turns a node's configuration into typed values: the TOML file, and the
+// environment. It rejects what it does not understand, and reports all errors at once. Each
+// names the key, the place and the remedy. Only this package knows viper and the TOML parser;
+// other packages take small Options of their own.
 //
 // A Config is plain data. Tests create it directly, without a file. The functions of this
 // package are safe for concurrent use.

@@ -1,5 +1,5 @@
-// Package weedflags translates the command lines of SeaweedFS, `weed server`, `weed master`
-// and `weed volume`, into an equivalent configuration of weedd.
+// Package weedflags translates SeaweedFS's command lines into a configuration of weedd: those
+// of `weed server`, `weed master` and `weed volume`.
 package weedflags
 
 import (

@@ -1,5 +1,4 @@
-// Package archive exports the files of a volume to a tar file, and makes a new
-// volume from one.
+// Package archive converts volumes to or from tar files.
 //
 // Any tar program reads the files, with their names and times. Everything else
 // that a volume knows about a file is in PAX records such as WEEDD.fid. So a

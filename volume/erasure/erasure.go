@@ -1,9 +1,9 @@
-// Package erasure splits a .dat into erasure-coded shards, as SeaweedFS does, and reads
-// shards as if they were still one file. The contents of a missing shard are computed
-// from the others. The package writes no files and knows nothing of records. The caller
-// checks the bytes against the record's checksum, and may then read them again without a
-// shard that it suspects. A block that fails its checksum has mostly good bytes, so it is
-// still used where there is no other way, unless the read is Checked.
+// Package erasure implements SeaweedFS's erasure coding. It splits a .dat into shards, and
+// reads shards as if they were still one file. The contents of a missing shard are computed
+// from the others. The package writes no files and knows nothing of records. The caller checks
+// the bytes against the record's checksum, and may then read them again without a shard that it
+// suspects. A block that fails its checksum has mostly good bytes, so it is still used where
+// there is no other way, unless the read is Checked.
 //
 // Shards may also be on other nodes: With returns a File for one read, which fetches
 // those shards through a Remote.

@@ -1,5 +1,5 @@
-// Package needle encodes one stored file, a needle, as a record of a volume file, and
-// decodes it again. It does no I/O.
+// Package needle defines the record of one stored file, a needle. It encodes and decodes such
+// records. It does no I/O.
 //
 // The format is that of SeaweedFS volumes, versions 1 to 3; daemon/docs/FORMATS.md
 // draws every byte. New records are always written in version 3.

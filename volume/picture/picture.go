@@ -1,5 +1,5 @@
-// Package picture crops and resizes JPEG, PNG, GIF and WebP images, as bytes in
-// memory. It does no I/O. Everything is safe for concurrent use.
+// Package picture makes smaller versions of images. It crops and resizes JPEG, PNG, GIF and
+// WebP, as bytes in memory. It does no I/O. Everything is safe for concurrent use.
 package picture
 
 import (

@@ -1,4 +1,4 @@
-// Package replica keeps the copies of one volume in step.
+// Package replica keeps the copies of one volume identical.
 //
 // It has two layers. Core is the protocol as a plain value: events go in, and
 // effects to carry out come out. It does no I/O, starts no goroutines and reads

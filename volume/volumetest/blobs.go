@@ -1,5 +1,5 @@
-// Package volumetest has one behaviour suite for every blob store, and an
-// in-memory store that passes it, for testing the layers above.
+// Package volumetest has one behaviour suite for every blob store. An in-memory store passes
+// it, for testing the layers above.
 package volumetest
 
 import (

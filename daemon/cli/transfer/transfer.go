@@ -1,4 +1,4 @@
-// Package transfer has the commands that move files between this host and a cluster.
+// Package transfer has the commands that move files to or from a cluster.
 //
 // put, get, stat and rm work on single files. upload stores a tree and writes a manifest, from
 // which download restores it. A draft is the manifest of an upload that has not finished.

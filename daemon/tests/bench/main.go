@@ -1,7 +1,7 @@
 //go:build e2e
 
-// Command bench compares weedd with a bare HTTP server that does the same work without
-// any guarantees, with the least that weedd's guarantees cost, and with any other servers
+// Command bench compares the speed of weedd with that of other servers: a bare HTTP server that
+// does the same work without any guarantees, the least that weedd's guarantees cost, and any
 // that -peer names.
 //
 // All servers are separate processes on loopback that run during the whole measurement.

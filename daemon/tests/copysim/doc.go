@@ -1,6 +1,7 @@
-// Package copysim tests the protocol that keeps the copies of a volume equal
-// (replica.Core), together with the rules of the masters (catalog.Apply). It runs them through
-// crashes, bad disks and bad networks, in one goroutine. One seed determines each run exactly.
+// Package copysim runs the copies of a volume through simulated faults. It tests the protocol
+// that keeps them equal (replica.Core), together with the rules of the masters (catalog.Apply).
+// It runs them through crashes, bad disks and bad networks, in one goroutine. One seed
+// determines each run exactly.
 //
 // The package contains only tests. These parts are real:
 //

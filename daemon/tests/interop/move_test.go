@@ -1,8 +1,9 @@
 //go:build e2e
 
-// Package interop tests that a cluster of SeaweedFS can move to weedd and back without
-// losing or hiding anything. Every file must have the same bytes, type and tag before, on
-// weedd, and afterwards. Writes and deletions made in between must last.
+// Package interop tests weedd with a real SeaweedFS. A cluster of SeaweedFS must be able to
+// move to weedd and back without losing or hiding anything. Every file must have the same
+// bytes, type and tag before, on weedd, and afterwards. Writes and deletions made in between
+// must last.
 //
 // WEED names a binary of SeaweedFS. Without one, the tests start from directories that a
 // real one has left, and read the result as SeaweedFS would.

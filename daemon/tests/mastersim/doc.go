@@ -1,6 +1,6 @@
-// Package mastersim runs the masters through thousands of scenarios with crashes, bad
-// disks and bad networks. One seed determines each run, which takes place in a bubble of
-// fake time (testing/synctest).
+// Package mastersim runs the masters through simulated faults: thousands of scenarios with
+// crashes, bad disks and bad networks. One seed determines each run, which takes place in a
+// bubble of fake time (testing/synctest).
 //
 // The package contains only tests. These parts are real: hashicorp/raft behind
 // consensus.Group, with its transport, leadership, watchdog and admission of members; the

@@ -1,4 +1,5 @@
-// Package warnings says which warnings and errors in a daemon's log each cause explains.
+// Package warnings says which messages in a daemon's log each cause explains, among the
+// warnings and errors.
 //
 // A test passes a cause to testkit.Log.Expect before it brings that cause about. Every other
 // warning fails the test. A cause is a list of parts of messages, and holds at every node. A

@@ -1,6 +1,6 @@
-// Package volumedir manages one data directory of a node: its lock, its health and free space, and
-// the steps that remove, move aside or replace the files of a volume so that a crash cannot leave
-// half of one. It does not read volumes.
+// Package volumedir manages one directory of volumes: its lock, its health and free space, and
+// the steps that remove, move aside or replace the files of a volume so that a crash cannot
+// leave half of one. It does not read volumes.
 package volumedir
 
 import (

@@ -1,5 +1,5 @@
-// Package faultfs is a file system in memory that fails, tears writes and loses
-// data on demand, for tests of the engine and for simulations.
+// Package faultfs is a file system in memory that fails on demand. It also tears writes and
+// loses data, for tests of the engine and for simulations.
 //
 // It behaves as badly as package vfs allows. In a crash, unsynced bytes, and names whose
 // directory was not synced, may be lost in any combination that the seed picks. Writes

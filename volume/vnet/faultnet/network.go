@@ -1,5 +1,6 @@
-// Package faultnet is a network in memory whose links, processes and machines fail on demand.
-// It works in real time, and in the fake time of a testing/synctest bubble if it is made there.
+// Package faultnet is a network in memory that fails on demand: its links, its processes or its
+// machines. It works in real time, and in the fake time of a testing/synctest bubble if it is
+// made there.
 //
 // Its sockets behave like those of Linux, as far as a Go program can tell. Addresses are of type
 // *net.TCPAddr and *net.UDPAddr, and errors are a *net.OpError around Linux's errno. Streams

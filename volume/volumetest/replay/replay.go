@@ -1,7 +1,6 @@
-// Package replay sends recorded requests to a server under test and compares its
-// responses with those recorded from SeaweedFS. A Table lists the deliberate
-// differences, item by item with a reason. An entry of the table that matches no
-// item is an error too.
+// Package replay compares a server's responses with those recorded from SeaweedFS, by sending
+// it the recorded requests. A Table lists the deliberate differences, item by item with a
+// reason. An entry of the table that matches no item is an error too.
 package replay
 
 import (

@@ -1,5 +1,5 @@
-// Package middleware wraps the handler of every HTTP request, so that the request gets an id,
-// is counted, is logged, and cannot crash the process.
+// Package middleware wraps every HTTP handler with what all requests need: a request gets an
+// id, is counted, is logged, and cannot crash the process.
 package middleware
 
 import (
