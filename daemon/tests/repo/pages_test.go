@@ -22,12 +22,12 @@ type source struct {
 	paths    map[string]bool   // of all files and directories, from the root
 	texts    map[string]string // of pages, Go files and the Makefile, by path
 	suffixes map[string]bool   // "a/b/c.go" is also here as "b/c.go" and "c.go"
-	tests    map[string]bool   // names of tests, benchmarks and fuzz targets
+	code     *goCode
 	commands *cobra.Command
 }
 
 var readSource = sync.OnceValues(func() (*source, error) {
-	s := &source{paths: map[string]bool{}, texts: map[string]string{}, suffixes: map[string]bool{}, tests: map[string]bool{}}
+	s := &source{paths: map[string]bool{}, texts: map[string]string{}, suffixes: map[string]bool{}, code: newGoCode()}
 	tree := os.DirFS(root)
 	return s, fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -45,12 +45,10 @@ var readSource = sync.OnceValues(func() (*source, error) {
 		}
 		b, err := fs.ReadFile(tree, name)
 		s.texts[name] = string(b)
-		if strings.HasSuffix(name, "_test.go") {
-			for _, test := range matches(testFuncRE, string(b)) {
-				s.tests[test] = true
-			}
+		if err != nil || path.Ext(name) != ".go" {
+			return err
 		}
-		return err
+		return s.code.addFile(name, s.texts[name])
 	})
 })
 
@@ -71,6 +69,9 @@ func projectSource(t *testing.T) *source {
 // keys are the configuration keys, and the commands of SeaweedFS's shell that look like one.
 var keys = append(config.Keys(), "volume.fsck", "volume.list", "volume.mark", "volume.vacuum")
 
+// dataFiles are the files of a running node that look like a Go name.
+var dataFiles = []string{"events.old"}
+
 var topLevel = []string{".ci", "ansible", "cluster", "configs", "daemon", "packaging", "volume"}
 
 var (
@@ -85,6 +86,7 @@ var (
 	pathRE     = regexp.MustCompile(`(?:^|[\s=])(?:\./)?((?:` + strings.Join(topLevel, "|") + `)/[\w./-]*\w/?)(?:$|[\s,;)])`)
 	fileRE     = regexp.MustCompile(`^([\w/-]+\.(?:go|md|yml|proto))$`)
 	testRE     = regexp.MustCompile(`^((?:Test|Benchmark|Fuzz)[A-Z]\w*)$`)
+	goNameRE   = regexp.MustCompile(`^\*?([A-Za-z]\w*(?:\.[A-Za-z]\w*)+)(?:\(.*\))?$`)
 	keyRE      = regexp.MustCompile(`^((?:access|gossip|limits|log|master|pki|tls|volume)\.[a-z_]+)(?:$| = )`)
 	makeRE     = regexp.MustCompile(commandStart + `make ([a-z][\w-]*)`)
 	playbookRE = regexp.MustCompile(`ansible-playbook\b[^#;&|]*? ([\w/]+\.yml)`)
@@ -129,15 +131,22 @@ func (s *source) missing(page, text string) (names []string) {
 			{pathRE, func(name string) bool { return s.paths[path.Clean(name)] }},
 			{fileRE, func(name string) bool { return s.suffixes[name] }},
 			{playbookRE, func(name string) bool { return s.suffixes[name] }},
-			{testRE, func(name string) bool { return s.tests[name] }},
+			{testRE, s.code.hasTest},
+			{goNameRE, s.hasGoName},
 			{keyRE, func(name string) bool { return s.suffixes[name] || slices.Contains(keys, name) }},
 			{makeRE, func(name string) bool { return strings.Contains(s.texts["Makefile"], "\n"+name+":") }},
 			{weeddRE, s.hasCommand},
 		} {
 			names = append(names, slices.DeleteFunc(matches(kind.re, code), kind.has)...)
 		}
+		names = append(names, s.code.idlePatterns(code)...)
 	}
 	return slices.Compact(names)
+}
+
+// hasGoName reports whether a dotted name is declared, or is none of our Go names at all.
+func (s *source) hasGoName(name string) bool {
+	return !s.code.isOurs(name) || s.code.names[name] || s.suffixes[name] || slices.Contains(keys, name) || slices.Contains(dataFiles, name)
 }
 
 // hasTarget reports whether a link on a page leads to a file, and to a heading if it names one.
@@ -172,8 +181,8 @@ func (s *source) hasCommand(line string) bool {
 	})
 }
 
-// Every link, path, test, configuration key, make target, playbook, and weedd command or
-// flag that a page names must exist.
+// Every link, path, Go name, test, pattern of tests, configuration key, make target, playbook,
+// and weedd command or flag that a page names must exist.
 func TestPagesNameWhatExists(t *testing.T) {
 	t.Parallel()
 	s := projectSource(t)
@@ -195,12 +204,18 @@ func TestAPageThatNamesSomethingMissingIsCaught(t *testing.T) {
 	s := projectSource(t)
 	for _, c := range []struct{ text, good, bad string }{
 		{"[a](%s)", "../../README.md", "README.md"},
-		{"[a](%s)", "MAINTAINING.md#packages", "MAINTAINING.md#package"},
-		{"[a](%s)", "#packages", "#package"},
+		{"[a](%s)", "MAINTAINING.md#testing", "MAINTAINING.md#test"},
+		{"[a](%s)", "#testing", "#test"},
 		{"`%s`", "volume/store", "volume/stor"},
 		{"```\ngo test ./%s -v\n```", "volume/store", "volume/stor"},
 		{"`%s`", "replica/core.go", "store/core.go"},
 		{"`%s`", "TestPagesNameWhatExists", "TestPagesNameWhatExist"},
+		{"`%s`", "catalog.Command", "catalog.Order"},
+		{"`%s`", "store.Volume.Append", "store.Store.Append"},
+		{"`%s`", "server.Master.Locate", "server.Master.Find"},
+		{"`%s`", "Replica.logMu", "Replica.logLock"},
+		{"`go test ./volume/store -run - -bench 'Get\\|%s'`", "Lookup", "IndexMemory"},
+		{"`go test -run %s/sub ./daemon/tests/repo`", "Linked", "Open10M"},
 		{"`%s = 3`", "master.expect", "master.expected"},
 		{"```\ncd x && make %s FUZZTIME=1s\n```", "fuzz", "fuz"},
 		{"`ansible-playbook -i hosts %s`", "site.yml", "sight.yml"},
