@@ -326,7 +326,7 @@ type DiskReport struct {
 const SpareSlots = 256
 
 // Trouble says what is wrong with the directory; "" if nothing is. Package events recognizes
-// these texts (toldElsewhere).
+// these texts (hasOwnEvent).
 func (d DiskReport) Trouble() string {
 	switch {
 	case d.Missing:

@@ -38,7 +38,7 @@ const (
 	fetchTimeout = 5 * time.Second
 )
 
-// tryAllocate is take without waiting.
+// tryAllocate is allocate without waiting.
 func (k *keyAllocator) tryAllocate(count uint64) (first volume.Key, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -142,7 +142,7 @@ func (d *draft) makePrimary(h volume.Holder) {
 // cancelOrphanedMoves cancels moves whose new copy is gone: the old copy stays. Another destination was
 // not planned, and may be worse than the present place.
 func (d *draft) cancelOrphanedMoves() {
-	if d.next.Before != nil { // refit decides then
+	if d.next.Before != nil { // markMisplacedCopies decides then
 		return
 	}
 	staying := 0

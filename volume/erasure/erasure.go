@@ -73,7 +73,7 @@ type localShards struct {
 
 // Open opens the shards, and leaves out those with the wrong length. With a Remote, reads
 // work even if fewer shards are here than there are data shards. Without any shard Open
-// fails, unless Options.Far is set. If it fails, it leaves nothing open.
+// fails, unless Options.Remote is set. If it fails, it leaves nothing open.
 func Open(o Options) (_ *File, err error) {
 	code, err := o.code()
 	if err != nil {

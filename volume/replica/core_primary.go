@@ -165,8 +165,8 @@ func (c *Core) awaitsPeers() bool { return c.committed < c.end || !c.barrierAcke
 // the epoch led, and those that the leader was asked to add (rule R9).
 func (c *Core) requiredPeers() []volume.Holder { return slices.Collect(c.eachRequiredPeer) }
 
-// eachRequiredPeer iterates over the copies that counted lists. It allocates no slice,
-// because it runs several times for every batch.
+// eachRequiredPeer iterates over the copies that requiredPeers lists. It allocates no
+// slice, because it runs several times for every batch.
 func (c *Core) eachRequiredPeer(yield func(volume.Holder) bool) {
 	for _, h := range c.entry.InSync {
 		if h != c.self && !yield(h) {

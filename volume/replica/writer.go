@@ -242,7 +242,7 @@ func (r *Replica) runWriter(batches int) {
 	}
 }
 
-// notifyWriterIdle wakes a Yield that waits for the writer to end.
+// notifyWriterIdle wakes a HandOver that waits for the writer to end.
 func (r *Replica) notifyWriterIdle() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -33,7 +33,7 @@ func (e *Elsewhere) lastProgress() time.Time {
 	return time.Time{}
 }
 
-// RemoteShards is store.Options.Far.
+// RemoteShards is store.Options.RemoteShards.
 func (e *Elsewhere) RemoteShards(id volume.ID) erasure.Remote {
 	return &remoteShards{elsewhere: e, id: id}
 }

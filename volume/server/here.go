@@ -93,8 +93,8 @@ func retryableIfReplaceable(r *replica.Replica, err error) error {
 	return retryableIfOtherCopy(r.Entry(), r.Report(), err)
 }
 
-// retryableIfOtherCopy is replaceable for a given entry and report. Any other copy in sync will do,
-// also if the masters have removed the failed one already.
+// retryableIfOtherCopy is retryableIfReplaceable for a given entry and report. Any other copy in
+// sync will do, also if the masters have removed the failed one already.
 func retryableIfOtherCopy(e volume.Entry, here volume.CopyReport, err error) error {
 	other := slices.ContainsFunc(e.InSync, func(h volume.Holder) bool { return h.Copy != here.Copy })
 	if here.State != volume.CopyFailed || !other {

@@ -168,7 +168,7 @@ func (t *volumeTable) isJoining(id volume.ID, h volume.Holder) bool {
 }
 
 // switchCopy serves next instead of the copy served until now. That one learns e and ends.
-// replace takes no lock of a copy, and reports false after close.
+// switchCopy takes no lock of a copy, and reports false after close.
 func (t *volumeTable) switchCopy(next *replica.Replica, e volume.Entry) (served bool) {
 	id := e.Volume
 	t.update(id, func(st *volumeState) {
@@ -241,7 +241,7 @@ func (t *volumeTable) markDisksChanged() {
 	t.changed.notify()
 }
 
-// setKnows sets volume.Report.Knows for the reports to come.
+// setKnows sets volume.Report.ConfirmedDecision for the reports to come.
 func (t *volumeTable) setKnows(decided uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -37,7 +37,7 @@ type Client struct {
 	stores map[volume.NodeID]*storeStream
 }
 
-// NewClient returns a Client. firstAnswer is how long a daemon may take to show
+// NewClient returns a Client. signOfLife is how long a daemon may take to show
 // any sign of life; 0 is one second.
 func NewClient(conns Conns, signOfLife time.Duration) *Client {
 	if signOfLife == 0 {
