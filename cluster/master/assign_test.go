@@ -358,7 +358,11 @@ func TestAGrowthEndsWithTheLastRequestThatWaitsForIt(t *testing.T) {
 			return ctx.Err()
 		}
 		m := open(t, c, 10*time.Second)
-		go assign(t, m, master.Request{})
+		patient := make(chan error)
+		go func() {
+			_, err := m.Assign(t.Context(), master.Request{})
+			patient <- err
+		}()
 		impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := m.Assign(impatient, master.Request{})
@@ -366,6 +370,9 @@ func TestAGrowthEndsWithTheLastRequestThatWaitsForIt(t *testing.T) {
 			t.Errorf("%d growths while a request waits; the other got %v", running.Load(), err)
 		}
 		c.Make(volume.Spec{}, "a")
+		if err := <-patient; err != nil {
+			t.Fatal(err)
+		}
 		if synctest.Wait(); running.Load() != 0 {
 			t.Error("the growth goes on without a request")
 		}
