@@ -451,7 +451,9 @@ func (d *draft) canDropBadCopy(h volume.Holder) bool {
 // begun. If the nodes that fit are busy, it waits.
 func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 	s, busy := d.chooseNodeForShards(h, shards)
-	if all := shards | d.next.Coding.Shards(h.Copy); s == nil && !busy && all != shards { // another one has some of them, and more than it can keep
+	// Another holder may have the rest of h's shards, and so too many to survive its loss. Then only
+	// a node that takes all shards of h fits.
+	if all := shards | d.next.Coding.Shards(h.Copy); s == nil && !busy && all != shards {
 		if s, busy = d.chooseNodeForShards(h, all); s != nil {
 			shards = all
 		}
@@ -481,7 +483,7 @@ func (d *draft) addShardHolder(h volume.Holder, shards uint32) {
 	}
 	d.setParts(holders, parts)
 	d.addJoining(volume.Holder{Node: s.ID}, s)
-	d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards})
+	d.next.Coding.Parts = append(d.next.Coding.Parts, volume.Part{Shards: shards}) // for the new copy, which has no id yet
 }
 
 // chooseNodeForShards finds a node for a copy with these shards, in place of h. busy means that the

@@ -222,7 +222,7 @@ func (r *Replica) sendLoop(ctx, linked context.Context, p *peer, link Link, rece
 		case <-ctx.Done():
 			return ctx.Err()
 		case err := <-received:
-			received <- nil
+			received <- nil // the caller receives once more, to wait for receiveLoop
 			return err
 		case <-p.wakeup:
 		case <-idle.C:

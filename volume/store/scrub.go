@@ -282,7 +282,7 @@ func (s *scrubPass) repairRowFromRecord(pos int64, bad format.Row) (format.Row, 
 	}
 	number := s.idxRows.off / format.RowSize
 	if bad.Offset == pos {
-		number-- // next has moved past it
+		number-- // idxRows has consumed a row that names this offset
 	}
 	d := Damage{Place: Place{Offset: pos}, Key: good.Key, What: "its row in the index is wrong"}
 	if err := s.v.repairRow(number, good); err != nil {
