@@ -115,7 +115,7 @@ func (g fileGuard) findMissing(v *Volume) (names []string) {
 	if missing(format.ExtCopy) {
 		names = append(names, filepath.Base(v.base)+format.ExtCopy)
 	}
-	if was := v.coding.shards.Load(); was.Usable() && missing(format.ExtShardMark) && v.coding.shards.Load() == was {
+	if v.hasLostShardMark(missing) {
 		names = append(names, filepath.Base(v.base)+format.ExtShardMark)
 	}
 	if len(names) == 0 || v.closed.Load() || v.dir.CheckPresent() != nil { // a directory that is gone is fenced
@@ -131,6 +131,20 @@ func (g fileGuard) findMissing(v *Volume) (names []string) {
 	}
 	v.removed.Store(&r)
 	return names
+}
+
+// hasLostShardMark reports whether v has shards, and their mark is missing. Switch removes the mark
+// before it discards the shards, so nothing new is concluded while they are being worked on.
+func (v *Volume) hasLostShardMark(missing func(ext string) bool) bool {
+	lost := func() bool { return v.coding.shards.Load().Usable() && missing(format.ExtShardMark) }
+	if !lost() {
+		return false
+	}
+	if !v.coding.mu.TryLock() {
+		return v.removed.Load() != nil
+	}
+	defer v.coding.mu.Unlock()
+	return lost()
 }
 
 // checkLengths finds files that another program has truncated. Their bytes are gone. Shards

@@ -216,3 +216,19 @@ func TestFilesThatTheStoreRenamesAreNotMissed(t *testing.T) {
 		}
 	}
 }
+
+// The switch to rewritten files removes the mark while the shards are still in use.
+func TestTheShardMarkIsNotMissedDuringWorkOnTheShards(t *testing.T) {
+	t.Parallel()
+	h, disks := newHolders(t, 1)
+	v := h.copies[0]
+	someFiles(t, v)
+	must(t, v.EncodeShards(t.Context(), volume.Coding{End: v.Committed(), Data: 4, Parity: 2}, 0b111111, nil))
+	unlock := v.cancelAndLockShards()
+	removeMatches(t, disks[0], "7"+format.ExtShardMark)
+	during := v.opts.guard.findMissing(v)
+	unlock()
+	if after := v.opts.guard.findMissing(v); len(during) != 0 || len(after) != 1 {
+		t.Errorf("missing during the work: %v; after it: %v", during, after)
+	}
+}
