@@ -74,11 +74,11 @@ func coding(t *testing.T, binary string) {
 	restart(victim(t, nodes, "gives the beginning of a volume up", func(v cluster.ViewVolume, _ cluster.ViewCopy, n *node) bool {
 		return v.Entry.Coding.Stage == volume.CodingDone && fileOf(n, v, ".dat") != ""
 	}))
-	coded := awaitCoded(t, nodes[0], volumes, nodes)
+	coded := awaitCoded(t, nodes[0], len(all), nodes)
 	forgetBit(t, coded[0], nodes)
 
 	kill(nodes[2])
-	awaitCoded(t, nodes[0], volumes, nodes)
+	awaitCoded(t, nodes[0], len(all), nodes)
 
 	args := []string{"--undo"}
 	for _, v := range coded[:4] {
