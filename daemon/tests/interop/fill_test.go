@@ -70,7 +70,29 @@ func (w *seaweedfs) fill(t *testing.T, times int) []file {
 	w.change(t, files[len(files)/2:], twice, other, "type=replicate")
 	w.stop(t)
 	run(t, "", "sh", "-c", "mv "+old+"/* "+w.disks[2][0])
+	w.limitShardsOfHost2(t, id(coded))
 	return files
+}
+
+// limitShardsOfHost2 moves shards to a directory of another host that has some, so that the
+// volume survives the loss of host 2. How ec.encode spreads them varies from run to run.
+func (w *seaweedfs) limitShardsOfHost2(t *testing.T, id string) {
+	t.Helper()
+	const parity = 4
+	shardsIn := func(disks []string) (all []string) {
+		for _, disk := range disks {
+			shards, _ := filepath.Glob(filepath.Join(disk, coded.name+"_"+id+".ec[01][0-9]"))
+			all = append(all, shards...)
+		}
+		return all
+	}
+	shards, others := shardsIn(w.disks[1]), shardsIn(slices.Concat(w.disks[0], w.disks[2]))
+	if len(others) == 0 {
+		t.Fatalf("all shards are on host 2: %v", shards)
+	}
+	for _, shard := range shards[min(len(shards), parity):] {
+		run(t, "", "mv", shard, filepath.Dir(others[0]))
+	}
 }
 
 // encode puts the collection coded into shards. ec.encode passes over a volume until a heartbeat
