@@ -238,8 +238,9 @@ type CopyReport struct {
 	Spec         Spec      `json:"spec"`
 	State        CopyState `json:"state"`
 	Reason       string    `json:"reason,omitempty"`
-	Epoch        Epoch     `json:"epoch"`                // the newest epoch made durable by this copy
-	WrittenIn    Epoch     `json:"written_in,omitempty"` // the epoch of its last record, if that is older than Epoch
+	Epoch        Epoch     `json:"epoch"`                   // the newest epoch made durable by this copy
+	WrittenIn    Epoch     `json:"written_in,omitempty"`    // the epoch of its last record, if that is older than Epoch
+	EntryVersion uint64    `json:"entry_version,omitempty"` // of the newest entry that this copy knows
 	Generation   uint32    `json:"generation"`
 	Leads        bool      `json:"leads"`               // it is the primary and accepts writes
 	Committed    int64     `json:"committed"`           // bytes of .dat known durable on every in-sync copy

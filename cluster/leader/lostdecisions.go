@@ -17,16 +17,16 @@ const decisionsLost problemType = "decisions-lost"
 // decision a moment before this master applies it, or learns that it no longer leads.
 const lostDecisionAfter = 3 * time.Second
 
-// lostDecisionMonitor finds copies that have entered an epoch or a generation which the catalog
-// has not reached. So the masters have lost decisions, as when they were restored from
+// lostDecisionMonitor finds copies that have an epoch, a generation or a version of their entry
+// which the catalog has not reached. So the masters have lost decisions, as when they were restored from
 // snapshots. Such a copy cannot obey its entry. It is safe for concurrent use.
 type lostDecisionMonitor struct {
 	mu         sync.Mutex
 	aheadSince map[volume.ID]time.Time
 }
 
-// update notes the volumes of which a holder reports a newer epoch or generation than the entry
-// has, and since when that is so.
+// update notes the volumes of which a holder reports a newer epoch, generation or version than
+// the entry has, and since when that is so.
 func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -34,7 +34,7 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
 		for _, c := range view.Volumes[i].Copies {
-			if c.Report.Epoch <= e.Epoch && c.Report.Generation <= e.Generation || e.Unsure {
+			if c.Report.Epoch <= e.Epoch && c.Report.Generation <= e.Generation && c.Report.EntryVersion <= e.Version || e.Unsure {
 				continue
 			}
 			_, named := e.Names(volume.Holder{Node: c.Node, Copy: c.Report.Copy})

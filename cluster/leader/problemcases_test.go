@@ -412,6 +412,11 @@ var volumeCases = []problemCase{
 		l.reportsCopies("b", func(c *volume.CopyReport) { c.Epoch = max(c.Epoch, 9) })
 		return l, nil
 	}},
+	{is: "decisions-lost", says: "newer than the masters know", command: "weedd recover", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.reportsCopies("b", func(c *volume.CopyReport) { c.EntryVersion = 99 }) // in the same epoch
+		return l, nil
+	}},
 	{is: "volumes-untold", says: "run weedd drain on it", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.kill("b")

@@ -157,7 +157,7 @@ func (r *Replica) Report() volume.CopyReport {
 	rep := volume.CopyReport{
 		Volume: r.opts.Volume, Copy: r.opts.Self.Copy, Spec: r.opts.Log.Spec(), State: volume.CopyHealthy,
 		Epoch: r.core.Epoch(), Generation: r.core.Generation(), Leads: r.acceptsWritesLocked(), Committed: r.core.Committed(),
-		ReadOnly: r.core.Entry().State == volume.StateReadOnly, Contests: r.core.Contests(),
+		ReadOnly: r.core.Entry().State == volume.StateReadOnly, Contests: r.core.Contests(), EntryVersion: r.core.Entry().Version,
 	}.With(stats)
 	if last := lastRecordEpoch(r.core.epochs, rep.Size); last != rep.Epoch {
 		rep.WrittenIn = last
