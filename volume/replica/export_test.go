@@ -32,3 +32,6 @@ func (r *Replica) Queue() int {
 	defer r.queueMu.Unlock()
 	return len(r.queue)
 }
+
+// BeginHandOver has r refuse writes, as while it waits for the leader.
+func (r *Replica) BeginHandOver() { r.setHandingOver(true) }

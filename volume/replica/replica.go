@@ -57,12 +57,13 @@ type Replica struct {
 	mu           sync.Mutex
 	core         *Core
 	closed       bool
-	handingOver  bool         // accepts no new writes: it is handing over to another copy
-	leaving      bool         // is about to be stopped
-	drainedEpoch volume.Epoch // the newest epoch in which sendRequestDrained held up writes
-	leadNeeded   bool         // something has waited for this copy to lead
-	reopened     bool         // its files are from an earlier run of the process
-	dormant      bool         // it has not asked to lead, see mayStayDormantLocked
+	handingOver  bool          // accepts no new writes: it is handing over to another copy
+	writesEnded  chan struct{} // nil unless a hand-over waits for that
+	leaving      bool          // is about to be stopped
+	drainedEpoch volume.Epoch  // the newest epoch in which sendRequestDrained held up writes
+	leadNeeded   bool          // something has waited for this copy to lead
+	reopened     bool          // its files are from an earlier run of the process
+	dormant      bool          // it has not asked to lead, see mayStayDormantLocked
 
 	diskFullRequestOpen   bool             // the leader is being asked for a primary whose disk has space
 	nextDiskFullRequestAt time.Time        // no such request before then, because one was sent recently
@@ -453,13 +454,14 @@ func (r *Replica) sendRequestDrained(req volume.Request) (volume.Entry, error) {
 	defer limit.Stop()
 	for timedOut := false; !timedOut; {
 		r.mu.Lock()
-		busy, changed := len(r.waiters) > 0, *r.changed.Load()
+		busy, changed, writesEnded := len(r.waiters) > 0, *r.changed.Load(), r.writesEndedLocked()
 		r.mu.Unlock()
 		if !busy && !r.writerBusy() {
 			break
 		}
 		select {
 		case <-changed:
+		case <-writesEnded:
 		case <-limit.C:
 			timedOut = true
 		case <-r.ctx.Done():
@@ -575,18 +577,19 @@ func (r *Replica) suspectSlowPeersLocked(now time.Time) {
 // when this copy is no longer the primary, when there is no other copy to hand
 // over to, or when ctx ends. If this copy is still the primary then, it accepts
 // writes again.
-func (r *Replica) HandOver(ctx context.Context) error { return r.yield(ctx, false) }
+func (r *Replica) HandOver(ctx context.Context) error { return r.handOver(ctx, false) }
 
-// YieldToStaying is Yield for a copy that could go on as the primary. It does not hand over to a
-// copy that is being drained or moved.
-func (r *Replica) YieldToStaying(ctx context.Context) error { return r.yield(ctx, true) }
+// HandOverToStaying is HandOver for a copy that could go on as the primary. It does not hand
+// over to a copy that is being drained or moved.
+func (r *Replica) HandOverToStaying(ctx context.Context) error { return r.handOver(ctx, true) }
 
-func (r *Replica) yield(ctx context.Context, toStaying bool) error {
+func (r *Replica) handOver(ctx context.Context, toStaying bool) error {
 	r.setHandingOver(true)
 	defer r.setHandingOver(false)
 	for {
 		r.mu.Lock()
 		e, busy, changed, closed := r.core.Entry(), len(r.waiters) > 0, *r.changed.Load(), r.closed
+		writesEnded := r.writesEndedLocked()
 		r.mu.Unlock()
 		if closed {
 			return volume.ErrClosed
@@ -600,7 +603,7 @@ func (r *Replica) yield(ctx context.Context, toStaying bool) error {
 			if errors.Is(err, volume.ErrUnsatisfiable) {
 				return nil // no other copy is there to lead: this one accepts writes to the end
 			}
-			changed = *r.changed.Load()
+			changed, writesEnded = *r.changed.Load(), nil
 			if r.Entry().Epoch > e.Epoch {
 				continue
 			}
@@ -612,6 +615,7 @@ func (r *Replica) yield(ctx context.Context, toStaying bool) error {
 			return fmt.Errorf("hand over volume %d: %w", e.Volume, context.Cause(ctx))
 		case <-r.ctx.Done():
 		case <-changed:
+		case <-writesEnded:
 		case <-timer.C:
 		}
 		timer.Stop()

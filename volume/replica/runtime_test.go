@@ -808,3 +808,24 @@ func TestADroppedCopyServesWhatItHasUntilItFollows(t *testing.T) {
 		})
 	})
 }
+
+// Held writes retry when watchers are woken, so they would wake each other without a pause.
+func TestAWriteThatIsRefusedDuringAHandOverWakesNobody(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, volume.Spec{}, "a", "b").at("a")
+		a.mustWrite(t, 1, "one")
+		a.BeginHandOver()
+		synctest.Wait()
+		_, _, changed := a.Watch()
+		if a.write(2, "two") == nil {
+			t.Fatal("the write was accepted")
+		}
+		synctest.Wait()
+		select {
+		case <-changed:
+			t.Error("watchers were woken")
+		default:
+		}
+	})
+}

@@ -242,12 +242,26 @@ func (r *Replica) runWriter(batches int) {
 	}
 }
 
-// notifyWriterIdle wakes a HandOver that waits for the writer to end.
+// notifyWriterIdle wakes a hand-over that waits for the writer to end.
 func (r *Replica) notifyWriterIdle() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.handingOver {
-		r.notifyChangedLocked()
+	r.notifyWritesEndedLocked()
+}
+
+// writesEndedLocked returns a channel that is closed when the writes under way may have ended.
+// It is apart from r.changed, or refused writes would wake each other without a pause.
+func (r *Replica) writesEndedLocked() <-chan struct{} {
+	if r.writesEnded == nil {
+		r.writesEnded = make(chan struct{})
+	}
+	return r.writesEnded
+}
+
+func (r *Replica) notifyWritesEndedLocked() {
+	if r.writesEnded != nil {
+		close(r.writesEnded)
+		r.writesEnded = nil
 	}
 }
 
@@ -566,7 +580,7 @@ func (r *Replica) releaseWaitersLocked() {
 	left := copy(r.waiters, r.waiters[i:])
 	clear(r.waiters[left:])
 	r.waiters = r.waiters[:left]
-	if left == 0 && r.handingOver {
-		r.notifyChangedLocked()
+	if left == 0 {
+		r.notifyWritesEndedLocked()
 	}
 }

@@ -70,7 +70,7 @@ func (dn *drainer) run(ctx context.Context) {
 			g.Go(func() error {
 				ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 				defer cancel()
-				if err := r.YieldToStaying(ctx); err != nil && ctx.Err() == nil {
+				if err := r.HandOverToStaying(ctx); err != nil && ctx.Err() == nil {
 					dn.log.Warn("cannot hand over a volume yet", "volume", r.Entry().Volume, "err", err)
 				}
 				return nil
