@@ -455,6 +455,28 @@ func TestShardsAreMadeSoonAfterTheirLastByteIsCommitted(t *testing.T) {
 	})
 }
 
+func TestACopyOfShardsThatAStopInterruptsIsMadeAfterTheRestart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, "a", "b", "c")
+		w := inShards(t, c, "a", "b")
+		n := c.node("c")
+		n.fs.SetFault(func(op faultfs.Op) error {
+			if op.Kind == faultfs.Open && strings.Contains(op.Path, ".ec0") {
+				return volume.ErrUnavailable
+			}
+			return nil
+		})
+		h := volume.Holder{Node: "c", Copy: volume.NewCopyID()}
+		w.begin(h)
+		c.eventually("the copy on c has to wait", func() bool { return c.master.report("c", w.id).Stalled })
+		c.halt("c")
+		n.fs.SetFault(nil)
+		c.boot("c", n.fs)
+		c.eventually("the same copy is in sync", func() bool { return slices.Contains(c.master.entry(w.id).InSync, h) })
+	})
+}
+
 func TestANodeThatStopsWhileItMakesShardsLogsNoFailure(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -54,6 +54,15 @@ func (jn *joiner) start(e volume.Entry, h volume.Holder) {
 	jn.reportProgress(j, nil)
 	if !jn.volumes.background(func() { jn.run(ctx, j) }) {
 		cancel()
+		jn.postpone(j)
+	}
+}
+
+// postpone lets the next run of this node build a copy that its stop has interrupted. Otherwise the
+// copy would count as lost (rule R6), and a conversion into shards would be abandoned.
+func (jn *joiner) postpone(j *shardJoin) {
+	if err := jn.opts.Ledger.CancelCreation(j.id, j.copy.Copy); err != nil {
+		jn.log.Debug("an unfinished copy will count as lost", "volume", j.id, "copy", j.copy.Copy, "err", err)
 	}
 }
 
@@ -85,6 +94,9 @@ func (jn *joiner) finish(ctx context.Context, j *shardJoin, built *store.Volume,
 	jn.runner.lock(id)
 	defer jn.runner.unlock(id)
 	if jn.ctx.Err() != nil {
+		if built == nil {
+			jn.postpone(j)
+		}
 		return // what is there is found at the next start
 	}
 	var e volume.Entry

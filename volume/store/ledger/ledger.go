@@ -53,7 +53,7 @@ type copyState struct {
 	version   uint64 // of the entry that ordered it; 0 if it was found on a disk, and 1 once an entry has named it
 	failed    bool
 	trusted   format.TrustedLengths // when it failed
-	forgotten bool                  // it can never be named again
+	forgotten bool                  // it can never be named again, or was never completed
 }
 
 const (
@@ -307,6 +307,19 @@ func (l *Ledger) Forget(id volume.ID, version uint64, named ...volume.CopyID) er
 		}
 	}
 	return nil
+}
+
+// CancelCreation notes that a copy was never completed, and so has acknowledged nothing. Once the
+// ledger is next opened, it may be created under the same id.
+func (l *Ledger) CancelCreation(id volume.ID, copy volume.CopyID) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.findLocked(id, copy)
+	if c == nil || c.forgotten {
+		return nil
+	}
+	c.forgotten = true
+	return l.appendLocked(encodeRecord(kindForgotten, id, copy, 0))
 }
 
 // MarkFailed durably notes that a copy failed, and how much of it can be trusted. Without a
