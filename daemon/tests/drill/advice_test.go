@@ -355,7 +355,8 @@ func (a advice) exportAndRemove(h *host, selected func(d *disk, name string) boo
 			if id, _ := volumeOf(name); path.Ext(name) == ".wckpt" {
 				old := readCopy(files, baseOf(name), map[string]*shardSet{})
 				// A copy on a failing disk is replaced before it can object, and the new one has its place.
-				displaced := a.chapter.has(diskTrouble) && slices.ContainsFunc(serving[id], func(c *storedCopy) bool { return c.host == h })
+				// So is a copy that the restored catalog does not know.
+				displaced := (a.chapter.has(diskTrouble) || a.catalogRestored) && slices.ContainsFunc(serving[id], func(c *storedCopy) bool { return c.host == h })
 				unproven[id] = unproven[id] || displaced || old.shards != nil || !slices.ContainsFunc(serving[id], func(c *storedCopy) bool {
 					return c.generation == old.generation && c.shards == nil
 				})

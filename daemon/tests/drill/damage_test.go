@@ -194,6 +194,7 @@ func restoreHost(w *world, h *host, s step) {
 	}
 	h.powerOff()
 	h.reap()
+	w.catalogRestored = w.catalogRestored || h.master && !slices.ContainsFunc(w.present(), func(o *host) bool { return o.master && o != h })
 	h.root = h.snapshot.root.Snapshot(0)
 	w.must(copyDir(h.raftDir(), h.snapshot.raft))
 	for i := range h.disks {

@@ -32,6 +32,8 @@ type world struct {
 	lastIP    byte
 	endings   []ending
 	chapter   chapter
+
+	catalogRestored bool // the only master was restored, and started without weedd recover
 }
 
 // addresses are the public ports that clients and the operator know.
