@@ -33,6 +33,11 @@ func (d *draft) isLeavingNext(h volume.Holder) bool {
 // isLive reports whether h can be the primary, or be copied from.
 func (d *draft) isLive(h volume.Holder) bool { return d.isAlive(h) && !d.vol.isBad(h) }
 
+// isKnownLive is isLive for a node that has spoken. A new leader takes every node for alive at first.
+func (d *draft) isKnownLive(h volume.Holder) bool {
+	return d.isLive(h) && (d.byID[h.Node].Ready || d.vol.exactReport(h) != nil)
+}
+
 // dropBadCopies removes lost and failed copies. One in sync is removed only if another copy in
 // sync is live, because that one has everything acknowledged. If the only copy in sync has
 // failed, it stays and the volume becomes read-only. If it is lost, the volume waits.
@@ -48,7 +53,7 @@ func (d *draft) dropBadCopies() {
 		return true
 	}
 	switch {
-	case slices.ContainsFunc(d.next.InSync, d.isLive):
+	case slices.ContainsFunc(d.next.InSync, d.isKnownLive):
 		d.next.InSync = slices.DeleteFunc(d.next.InSync, drop)
 	case d.next.State != volume.StateReadOnly && d.lastCopyFailed():
 		d.next.State = volume.StateReadOnly
@@ -88,7 +93,7 @@ func (d *draft) failOver() {
 		return
 	}
 	successor, ok := d.choosePrimary(d.next.InSync, "")
-	if !ok {
+	if !ok || d.isAlive(volume.Holder{Node: d.next.Primary}) && !d.isKnownLive(successor) { // the primary's disk may come back
 		return
 	}
 	d.addReason("the primary on node %s is unavailable; node %s is in sync", d.next.Primary, successor.Node)

@@ -34,7 +34,7 @@ func (p *planner) reconcileInShards(vol *Volume) (Step, bool) {
 // holder yet.
 func (d *draft) demoteBadCopies() {
 	switch {
-	case slices.ContainsFunc(d.next.InSync, d.isLive):
+	case slices.ContainsFunc(d.next.InSync, d.isKnownLive):
 		var inSync []volume.Holder
 		for _, h := range d.next.InSync {
 			if !d.vol.isBad(h) {
