@@ -72,13 +72,13 @@ type files struct {
 	// the steps uses it.
 	latent bool
 
-	mu               sync.Mutex
-	all              []*file
-	byID             map[volume.FileID]*file
-	damages          int                // calls of assess
-	acksAfterRestore int                // writes and deletions that were acknowledged after something was restored
-	broken           map[volume.ID]bool // a copy of these takes writes, and will not open again
-	doubted          map[string]bool    // collections whose deletion failed or is under way
+	mu      sync.Mutex
+	all     []*file
+	byID    map[volume.FileID]*file
+	damages int                // calls of assess
+	acks    int                // writes and deletions that were acknowledged
+	broken  map[volume.ID]bool // a copy of these takes writes, and will not open again
+	doubted map[string]bool    // collections whose deletion failed or is under way
 }
 
 func newFiles(w *world) *files {
@@ -124,9 +124,7 @@ func (m *files) acknowledge(f *file, c change) {
 	defer m.mu.Unlock()
 	i := slices.Index(f.doubts, c.to)
 	f.acked, f.ackedAt, f.doubts = c.to, time.Now(), slices.Delete(f.doubts, i, i+1)
-	if m.w.chapter.has(restored) {
-		m.acksAfterRestore++
-	}
+	m.acks++
 	if m.doubted[f.collection] {
 		f.doubts = append(f.doubts, gone)
 	}
@@ -138,10 +136,10 @@ func (m *files) acknowledge(f *file, c change) {
 	}
 }
 
-func (m *files) countAcksAfterRestore() int {
+func (m *files) countAcks() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.acksAfterRestore
+	return m.acks
 }
 
 // claim returns a file that is not busy and satisfies ok, and makes it busy; nil for none.
@@ -217,8 +215,8 @@ func (m *files) assessSome(some func(*file) bool) {
 }
 
 // assessTails marks the files that are only in a tail which R25 allows to be cut. After a power cut
-// a copy may not know that its last records were committed. If a restored copy has taken other
-// writes meanwhile, these records must be in cut/.
+// a copy may not know that its last records were committed. If the volume has gone on without it, and
+// the other copy is restored, these records must be in cut/.
 func (m *files) assessTails() {
 	if !m.w.chapter.has(restored) {
 		return

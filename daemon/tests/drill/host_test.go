@@ -36,14 +36,18 @@ type host struct {
 	frozen         bool
 	snapshot       *snapshot
 	unpowered      bool // it has not started since a power cut
-	acksAtCut      int  // files.acksAfterRestore at that power cut
-	missedAcks     bool // after a restore, writes were acknowledged while it had no power
+	acksAtCut      int  // files.acks at that power cut
+	missedAcks     bool // writes were acknowledged while it had no power
 
 	process *process   // nil while weedd does not run
 	ended   []*process // whose goroutines may not have returned yet
 	failure error      // why weedd has last ended by itself
 	retry   time.Time  // when systemd starts weedd again; zero for never
 }
+
+// acksUnderWay is how many responses may arrive for writes that a host had before its power cut:
+// one for each client, and one for a step.
+const acksUnderWay = 4
 
 // A process is one run of weedd.
 type process struct {
@@ -130,7 +134,7 @@ func (h *host) start() {
 		return
 	}
 	h.reap()
-	h.missedAcks = h.missedAcks || h.unpowered && h.w.files.countAcksAfterRestore() > h.acksAtCut
+	h.missedAcks = h.missedAcks || h.unpowered && h.w.files.countAcks() > h.acksAtCut+acksUnderWay
 	h.unpowered = false
 	cfg, ahead := h.configure(), h.clockAhead
 	ctx, end := context.WithCancelCause(context.Background())
@@ -202,7 +206,7 @@ func (h *host) kill() {
 func (h *host) powerOff() {
 	h.boots++
 	if !h.unpowered {
-		h.unpowered, h.acksAtCut = true, h.w.files.countAcksAfterRestore()
+		h.unpowered, h.acksAtCut = true, h.w.files.countAcks()
 	}
 	h.w.net.Host(h.ip).PowerOff()
 	h.halt(func(*faultnet.Host) {}, func(fs *faultfs.FS) *faultfs.FS { return fs.Crash(h.seed() * uint64(h.boots%2)) })
