@@ -45,7 +45,7 @@ func TestOperators(t *testing.T) {
 		{"a volume goes into shards", (*story).shards, nil},
 		{"a bad setting is refused before anything is changed", (*story).badSetting, nil},
 		{"an upgrade and a changed setting cost no request", (*story).upgrade, restarted},
-		{"a follower's host is lost, and replaced by one at another address", (*story).replace, warnings.Died},
+		{"a follower's host is lost, and replaced by one at another address", (*story).replace, powerLost},
 		{"a second run changes nothing", (*story).secondRun, nil},
 		{"a cluster that is lost comes back from a backup", (*story).restore, migrated},
 	})
@@ -56,8 +56,8 @@ func TestFaults(t *testing.T) {
 	tell(t, []part{
 		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
 		{"faults of hosts and between them cost no request at the others", (*story).faults, nil},
-		{"one host of three serves what it has", (*story).twoDown, warnings.Died},
-		{"all hosts lose power, and nothing acknowledged is lost", (*story).allDown, warnings.Died},
+		{"one host of three serves what it has", (*story).twoDown, powerLost},
+		{"all hosts lose power, and nothing acknowledged is lost", (*story).allDown, powerLost},
 		{"a crash and a reboot cost no request", (*story).mishaps, warnings.Died},
 		{"an upgrade stops at the first host that does not come back, and the next run repairs that and all drift", (*story).badProgram, warnings.Stopped},
 		{"hosts of SeaweedFS become hosts of weedd, and go back", (*story).migrate, migrated},

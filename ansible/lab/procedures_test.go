@@ -42,7 +42,7 @@ func TestDecommission(t *testing.T) {
 	tell(t, []part{
 		{"a first rollout gives a healthy cluster within five minutes", (*story).firstRollout, nil},
 		{"a volume goes into shards", (*story).shards, nil},
-		{"a follower's host is lost, and replaced by one at another address", (*story).replace, warnings.Died},
+		{"a follower's host is lost, and replaced by one at another address", (*story).replace, powerLost},
 		{"a host joins, and another one leaves", (*story).decommission, warnings.Stopped},
 		{"a second run changes nothing", (*story).secondRun, nil},
 	})
