@@ -1,6 +1,6 @@
 //go:build race
 
-package simulation
+package mastersim
 
 // usual is how many seeds TestSeeds runs by default. The race detector is slow, and sees the
 // same code with each seed.
