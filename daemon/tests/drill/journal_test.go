@@ -74,6 +74,10 @@ func (l processLog) Write(line []byte) (int, error) {
 	if l.dead.Load() {
 		return len(line), nil
 	}
+	if bytes.HasPrefix(line, []byte("level=DEBUG")) { // these are many, also at rest, so no check counts them
+		fmt.Printf("%s %s %s", l.now(), l.name, line)
+		return len(line), nil
+	}
 	l.lines.Add(1)
 	if second := time.Now().Unix(); l.second.Swap(second) != second {
 		l.burst.Store(0)
