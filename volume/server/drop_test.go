@@ -11,6 +11,8 @@ import (
 
 	"weedd/volume"
 	"weedd/volume/needle"
+	"weedd/volume/store/format"
+	"weedd/volume/vfs/faultfs"
 )
 
 // surplus returns a cluster in which the copy of volume 1 on c is no longer listed, and the
@@ -133,5 +135,31 @@ func TestACopyIsDroppedAlthoughAMissingOneIsOrderedAfterIt(t *testing.T) {
 		c.master.mu.Unlock()
 		c.master.order("c", volume.Drop{Volume: 1, Copy: missing.Copy, Deleted: true})
 		c.eventually("the copy is gone", func() bool { _, err := c.node("c").disk.Volume(1); return err != nil })
+	})
+}
+
+// The store stops waiting for a removal after a few seconds, and the removal goes on.
+func TestACopyWhoseRemovalEndsLateIsReportedGone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c, d := surplus(t)
+		n, stuck := c.node("c"), make(chan struct{})
+		n.fs.SetHang(func(op faultfs.Op) <-chan struct{} {
+			if strings.Contains(op.Path, format.ExtRemoval) {
+				return stuck
+			}
+			return nil
+		})
+		if err := n.Drop(t.Context(), d); !errors.Is(err, volume.ErrUnavailable) {
+			t.Errorf("the first attempt: %v", err)
+		}
+		close(stuck)
+		synctest.Wait()
+		if err := n.Drop(t.Context(), d); err != nil {
+			t.Errorf("the second attempt: %v", err)
+		}
+		if rep, there := n.Copy(1); there {
+			t.Errorf("the copy is still reported: %+v", rep)
+		}
 	})
 }

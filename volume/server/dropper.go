@@ -147,6 +147,9 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 	if v := dr.besideCopy(d.Volume, d.Copy); v != nil {
 		return dr.dropBeside(ctx, d, v)
 	}
+	if err := dr.closeIfRemoved(d); err != nil {
+		return err
+	}
 	served, err := dr.opts.Store.Served(d.Volume)
 	v, ours := served.(*store.Volume)
 	switch {
@@ -188,6 +191,31 @@ func (dr *dropper) drop(ctx context.Context, d volume.Drop) error {
 		return nil
 	}
 	dr.runner.reportGone(d.Volume)
+	return nil
+}
+
+// closeIfRemoved ends the runtime of the copy that d names if the store no longer has its files.
+// That happens on a slow disk: an earlier attempt stopped waiting, and its removal went on.
+func (dr *dropper) closeIfRemoved(d volume.Drop) error {
+	runsWithoutFiles := func() bool {
+		r := dr.volumes.copy(d.Volume)
+		served, err := dr.opts.Store.Served(d.Volume)
+		return r != nil && r.Self().Copy == d.Copy && (errors.Is(err, volume.ErrNoVolume) || err == nil && served.CopyID() != d.Copy)
+	}
+	if !runsWithoutFiles() {
+		return nil
+	}
+	dr.runner.lock(d.Volume)
+	defer dr.runner.unlock(d.Volume)
+	if !runsWithoutFiles() {
+		return nil
+	}
+	if err := dr.runner.closeCopyLocked(d.Volume); err != nil {
+		return err
+	}
+	if other, err := dr.opts.Store.Served(d.Volume); err == nil { // another copy, which was beside it
+		dr.runner.serveLocked(other)
+	}
 	return nil
 }
 
