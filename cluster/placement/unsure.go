@@ -54,6 +54,9 @@ func (p *planner) reconcileUnsure(vol *Volume) (Step, bool) {
 	next.Primary, next.InSync, next.Joining = best.holder.Node, []volume.Holder{best.holder}, nil
 	next.Generation = best.report.Generation
 	for _, c := range others {
+		if c.report.Generation > next.Generation { // only after a restore; it cannot follow, and is set aside
+			continue
+		}
 		if _, _, twice := next.Holder(c.holder.Node); !twice && len(next.Joining)+1 < next.Spec.Placement.Copies() {
 			next.Joining = append(next.Joining, c.holder)
 		}
@@ -93,7 +96,9 @@ func (p *planner) copiesNewestFirst(vol *Volume) []reportedCopy {
 		return c.report.Copy == 0 || slices.Contains(p.waived, c.holder.Node) && c.report.State != volume.CopyHealthy
 	})
 	slices.SortFunc(all, func(a, b reportedCopy) int {
-		return cmp.Or(-cmp.Compare(a.report.Epoch, b.report.Epoch), -cmp.Compare(a.report.Size, b.report.Size),
+		return cmp.Or(-cmp.Compare(a.report.Epoch, b.report.Epoch),
+			-cmp.Compare(a.report.Generation, b.report.Generation), // they differ if restored masters gave the epoch out again
+			-cmp.Compare(a.report.Size, b.report.Size),
 			cmp.Compare(a.holder.Node, b.holder.Node), cmp.Compare(a.holder.Copy, b.holder.Copy))
 	})
 	return slices.CompactFunc(all, func(a, b reportedCopy) bool { return a.holder == b.holder })

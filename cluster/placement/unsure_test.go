@@ -27,6 +27,7 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 	restored := with(at("1", 1, 6, 100), func(r *volume.CopyReport) { r.WrittenIn = 4 })
 	promoted := with(at("1", 1, 4+volume.EpochsAhead, 100), func(r *volume.CopyReport) { r.WrittenIn = 4 })
 	committed := with(at("2", 2, 5, 200), func(r *volume.CopyReport) { r.Committed = 200 })
+	compacted := with(at("2", 2, 4, 8), func(r *volume.CopyReport) { r.Generation = 1 })
 	inShards := with(at("2", 2, 4, 200), func(r *volume.CopyReport) { r.Shards = volume.Shards{Data: 4, Parity: 2, End: 50, Here: 3} })
 	two := volume.Entry{Spec: volume.Spec{Placement: 1}, Primary: "1", InSync: hs("1.1", "2.2"), Unsure: true}
 	young := two
@@ -53,6 +54,8 @@ func TestAnUnsureVolumeGoesOnWithWhatItsCopiesHave(t *testing.T) {
 		"the longer log may be another one":   {all, vol(two, restored, at("2", 2, 5, 200)), nil, nil, "1: 1.1 | 2.2 open", 6, ""},
 		"it has committed more":               {all, vol(two, restored, committed), nil, nil, "2: 2.2 | 1.1 open", 6, ""},
 		"an operator has overruled it":        {all, vol(two, promoted, at("2", 2, 4, 200)), nil, nil, "1: 1.1 | 2.2 open", 4 + volume.EpochsAhead, ""},
+		"one epoch was given out twice":       {all, vol(two, at("1", 1, 4, 100), compacted), nil, nil, "2: 2.2 | 1.1 open", 4, ""},
+		"a later generation cannot join":      {all, vol(two, restored, compacted), nil, nil, "1: 1.1 |  open", 6, ""},
 		"it has only some shards":             {all, vol(two, restored, inShards), nil, nil, "1: 1.1 |  open", 6, ""},
 		"it may be of another cluster":        {all, vol(two, restored), []placement.Stray{stray(at("3", 3, 4, 200))}, nil, "1: 1.1 | 3.3 open", 6, ""},
 		"a copy that the entry does not name": {all, vol(two, at("1", 1, 4, 100), at("2", 2, 4, 200)), []placement.Stray{stray(at("3", 3, 5, 50))}, nil, "3: 3.3 | 2.2 open", 5, ""},
