@@ -23,6 +23,9 @@ const lostDecisionAfter = 3 * time.Second
 type lostDecisionMonitor struct {
 	mu         sync.Mutex
 	aheadSince map[volume.ID]time.Time
+	// proven lists the volumes of which a copy that the entry names was ahead for long. They stay
+	// listed when the catalog catches up, because its numbers then mean other decisions.
+	proven map[volume.ID]time.Time
 }
 
 // update notes the volumes of which a holder reports a newer epoch, generation or version than
@@ -31,6 +34,9 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	since := map[volume.ID]time.Time{}
+	if u.proven == nil {
+		u.proven = map[volume.ID]time.Time{}
+	}
 	for i := range view.Volumes {
 		e := view.Volumes[i].Entry
 		for _, c := range view.Volumes[i].Copies {
@@ -44,8 +50,12 @@ func (u *lostDecisionMonitor) update(view placement.View, now time.Time) {
 					since[e.Volume] = now
 				}
 			}
+			if named && now.Sub(since[e.Volume]) >= lostDecisionAfter {
+				u.proven[e.Volume] = since[e.Volume]
+			}
 		}
 	}
+	maps.Copy(since, u.proven)
 	u.aheadSince = since
 }
 

@@ -417,6 +417,14 @@ var volumeCases = []problemCase{
 		l.reportsCopies("b", func(c *volume.CopyReport) { c.EntryVersion = 99 }) // in the same epoch
 		return l, nil
 	}},
+	{is: "decisions-lost", says: "the first of volume 1", command: "weedd recover", cause: func(t *testing.T) (*lab, func()) {
+		l := grown(t, 1, "a", "b")
+		l.reportsCopies("b", func(c *volume.CopyReport) { c.EntryVersion = 99 })
+		time.Sleep(5 * time.Second)
+		l.reportsCopies("b", func(c *volume.CopyReport) { c.EntryVersion = 0 }) // as if the catalog had caught up
+		time.Sleep(5 * time.Second)
+		return l, nil
+	}},
 	{is: "volumes-untold", says: "run weedd drain on it", cause: func(t *testing.T) (*lab, func()) {
 		l := grown(t, 1, "a", "b")
 		l.kill("b")
