@@ -210,6 +210,7 @@ func restoreDisk(w *world, h *host, s step) {
 	}
 	h.powerOff()
 	h.restoreDisk(s.pick % len(h.disks))
+	h.diskRestored = true
 	w.startLater(s.lasts, h)
 	w.files.assess()
 }

@@ -46,6 +46,7 @@ type file struct {
 	doubts  []content // of requests that failed or are under way: they may take effect at any time
 	past    []content // all that was ever sent
 	dropped bool      // its collection was deleted
+	retired bool      // nothing remembers its volume, whose number may go to another one; no client uses it
 	// doomed says that faults have destroyed every copy of acked. The volumes of its chunks
 	// are in places, too.
 	doomed bool
@@ -76,7 +77,6 @@ type files struct {
 	all     []*file
 	byID    map[volume.FileID]*file
 	damages int                // calls of assess
-	acks    int                // writes and deletions that were acknowledged
 	broken  map[volume.ID]bool // a copy of these takes writes, and will not open again
 	doubted map[string]bool    // collections whose deletion failed or is under way
 }
@@ -124,7 +124,6 @@ func (m *files) acknowledge(f *file, c change) {
 	defer m.mu.Unlock()
 	i := slices.Index(f.doubts, c.to)
 	f.acked, f.ackedAt, f.doubts = c.to, time.Now(), slices.Delete(f.doubts, i, i+1)
-	m.acks++
 	if m.doubted[f.collection] {
 		f.doubts = append(f.doubts, gone)
 	}
@@ -136,18 +135,12 @@ func (m *files) acknowledge(f *file, c change) {
 	}
 }
 
-func (m *files) countAcks() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.acks
-}
-
 // claim returns a file that is not busy and satisfies ok, and makes it busy; nil for none.
 func (m *files) claim(from int, ok func(*file) bool) *file {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range m.all {
-		if f := m.all[(from+i)%len(m.all)]; !f.busy && ok(f) {
+		if f := m.all[(from+i)%len(m.all)]; !f.busy && !f.retired && ok(f) {
 			f.busy = true
 			return f
 		}
@@ -206,6 +199,7 @@ func (m *files) assessSome(some func(*file) bool) {
 	m.damages++
 	doomed := 0
 	for _, f := range m.all {
+		f.retired = f.retired || m.w.chapter.has(stateLost|restored) && len(disks[f.id.Volume]) == 0
 		if !f.doomed && some(f) && !f.survives(disks, contents, m.w.chapter.has(stateLost|restored)) {
 			f.doomed = true
 			doomed++
@@ -221,7 +215,7 @@ func (m *files) assessTails() {
 	if !m.w.chapter.has(restored) {
 		return
 	}
-	tails := m.w.readTails(func(h *host) bool { return h.missedAcks })
+	tails := m.w.readTails(func(h *host) bool { return h.wasLeftBehind })
 	contents := tails.contents()
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -35,9 +35,9 @@ type host struct {
 	lost           bool // for good, with its disks
 	frozen         bool
 	snapshot       *snapshot
-	unpowered      bool // it has not started since a power cut
-	acksAtCut      int  // files.acks at that power cut
-	missedAcks     bool // writes were acknowledged while it had no power
+	unpoweredSince time.Time // zero unless it has not started since a power cut
+	diskRestored   bool      // a disk went back in time without the ledger, which may have forgotten its copies
+	wasLeftBehind  bool      // it once had no power for so long that its volumes went on without it
 
 	process *process   // nil while weedd does not run
 	ended   []*process // whose goroutines may not have returned yet
@@ -45,9 +45,8 @@ type host struct {
 	retry   time.Time  // when systemd starts weedd again; zero for never
 }
 
-// acksUnderWay is how many responses may arrive for writes that a host had before its power cut:
-// one for each client, and one for a step.
-const acksUnderWay = 4
+// primaryWaits is how long a primary waits for a copy that may be longer (R25).
+const primaryWaits = 2 * time.Second
 
 // A process is one run of weedd.
 type process struct {
@@ -134,8 +133,8 @@ func (h *host) start() {
 		return
 	}
 	h.reap()
-	h.missedAcks = h.missedAcks || h.unpowered && h.w.files.countAcks() > h.acksAtCut+acksUnderWay
-	h.unpowered = false
+	h.wasLeftBehind = h.wasLeftBehind || !h.unpoweredSince.IsZero() && time.Since(h.unpoweredSince) > primaryWaits
+	h.unpoweredSince = time.Time{}
 	cfg, ahead := h.configure(), h.clockAhead
 	ctx, end := context.WithCancelCause(context.Background())
 	p := &process{net: h.w.net.Host(h.ip), end: end, reload: make(chan func() config.Config, 1), done: make(chan struct{})}
@@ -205,8 +204,8 @@ func (h *host) kill() {
 // powerOff silences the host at once. What was not synced may be lost.
 func (h *host) powerOff() {
 	h.boots++
-	if !h.unpowered {
-		h.unpowered, h.acksAtCut = true, h.w.files.countAcks()
+	if h.unpoweredSince.IsZero() {
+		h.unpoweredSince = time.Now()
 	}
 	h.w.net.Host(h.ip).PowerOff()
 	h.halt(func(*faultnet.Host) {}, func(fs *faultfs.FS) *faultfs.FS { return fs.Crash(h.seed() * uint64(h.boots%2)) })
