@@ -29,7 +29,9 @@ RACE := $(shell command -v $$($(GO) env CC) >/dev/null 2>&1 && echo -race)
 
 # The race detector skips these packages: their goroutines, if any, share nothing. A file of
 # tests that gains nothing from the detector has the build constraint !race.
-SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/tests/copysim volume volume/archive volume/picture
+SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/tests/copysim daemon/tests/repo \
+	volume volume/archive volume/chunked volume/picture volume/store/format \
+	volume/web/byterange volume/web/conditional volume/web/mediatype volume/web/respond
 
 .DEFAULT_GOAL := help
 .PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench fuzz clean
@@ -45,12 +47,13 @@ build: ## build ./weedd, one static binary
 
 # The package named first begins first: it takes the longest. The race detector gets one processor
 # for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
+# By default it also sleeps for a second at the end of each package.
 test: ## run the tests, and again with the race detector where there is a C compiler
 	$(GO) test -timeout 10m ./daemon/tests/daemontest ./...
 ifeq ($(RACE),)
 	@echo 'no C compiler: the race detector was not used' >&2
 else
-	CGO_ENABLED=1 $(GO) test -race -cpu 1 -timeout 10m ./daemon/tests/daemontest \
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test -race -cpu 1 -timeout 10m ./daemon/tests/daemontest \
 		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
 endif
 
