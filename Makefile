@@ -33,6 +33,10 @@ SEQUENTIAL = cluster/catalog cluster/placement daemon/config daemon/tests/copysi
 	volume volume/archive volume/chunked volume/picture volume/store/format \
 	volume/web/byterange volume/web/conditional volume/web/mediatype volume/web/respond
 
+# These packages have tests that do not run under the detector, so they are also run without it.
+WITHOUT_RACE = $(sort $(SEQUENTIAL) $(patsubst %/,%,$(dir \
+	$(shell grep -rlE --include='*_test.go' '^//go:build .*!race|"-race"' cluster daemon volume))))
+
 .DEFAULT_GOAL := help
 .PHONY: help run build test check generate packages image check-packages e2e drill weed seaweedfs e2e-seaweedfs e2e-hosts host-faults host-procedures host-seaweedfs check-ansible chaos faults repair-load soak bench fuzz clean
 
@@ -48,11 +52,12 @@ build: ## build ./weedd, one static binary
 # The package named first begins first: it takes the longest. The race detector gets one processor
 # for each package: in Go 1.26 it crashes if two of them fire timers of one synctest bubble at once.
 # By default it also sleeps for a second at the end of each package.
-test: ## run the tests, and again with the race detector where there is a C compiler
-	$(GO) test -timeout 10m ./daemon/tests/daemontest ./...
+test: ## run the tests, with the race detector where there is a C compiler
 ifeq ($(RACE),)
+	$(GO) test -timeout 10m ./daemon/tests/daemontest ./...
 	@echo 'no C compiler: the race detector was not used' >&2
 else
+	$(GO) test -timeout 10m $(addprefix ./,$(WITHOUT_RACE))
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO) test -race -cpu 1 -timeout 10m ./daemon/tests/daemontest \
 		$$(CGO_ENABLED=1 $(GO) list -race ./... | grep -vxF $(SEQUENTIAL:%=-e weedd/%))
 endif
