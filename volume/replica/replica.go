@@ -57,13 +57,13 @@ type Replica struct {
 	mu           sync.Mutex
 	core         *Core
 	closed       bool
-	handingOver  bool          // accepts no new writes: it is handing over to another copy
-	writesEnded  chan struct{} // nil unless a hand-over waits for that
-	leaving      bool          // is about to be stopped
-	drainedEpoch volume.Epoch  // the newest epoch in which sendRequestDrained held up writes
-	leadNeeded   bool          // something has waited for this copy to lead
-	reopened     bool          // its files are from an earlier run of the process
-	dormant      bool          // it has not asked to lead, see mayStayDormantLocked
+	handingOver  bool         // accepts no new writes: it is handing over to another copy
+	writesEnded  broadcast    // wakes a hand-over. It is apart from changed, or refused writes would wake each other without a pause
+	leaving      bool         // is about to be stopped
+	drainedEpoch volume.Epoch // the newest epoch in which sendRequestDrained held up writes
+	leadNeeded   bool         // something has waited for this copy to lead
+	reopened     bool         // its files are from an earlier run of the process
+	dormant      bool         // it has not asked to lead, see mayStayDormantLocked
 
 	diskFullRequestOpen   bool             // the leader is being asked for a primary whose disk has space
 	nextDiskFullRequestAt time.Time        // no such request before then, because one was sent recently
@@ -454,7 +454,7 @@ func (r *Replica) sendRequestDrained(req volume.Request) (volume.Entry, error) {
 	defer limit.Stop()
 	for timedOut := false; !timedOut; {
 		r.mu.Lock()
-		busy, changed, writesEnded := len(r.waiters) > 0, *r.changed.Load(), r.writesEndedLocked()
+		busy, changed, writesEnded := len(r.waiters) > 0, *r.changed.Load(), r.writesEnded.next()
 		r.mu.Unlock()
 		if !busy && !r.writerBusy() {
 			break
@@ -589,7 +589,7 @@ func (r *Replica) handOver(ctx context.Context, toStaying bool) error {
 	for {
 		r.mu.Lock()
 		e, busy, changed, closed := r.core.Entry(), len(r.waiters) > 0, *r.changed.Load(), r.closed
-		writesEnded := r.writesEndedLocked()
+		writesEnded := r.writesEnded.next()
 		r.mu.Unlock()
 		if closed {
 			return volume.ErrClosed

@@ -246,22 +246,24 @@ func (r *Replica) runWriter(batches int) {
 func (r *Replica) notifyWriterIdle() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.notifyWritesEndedLocked()
+	r.writesEnded.notify()
 }
 
-// writesEndedLocked returns a channel that is closed when the writes under way may have ended.
-// It is apart from r.changed, or refused writes would wake each other without a pause.
-func (r *Replica) writesEndedLocked() <-chan struct{} {
-	if r.writesEnded == nil {
-		r.writesEnded = make(chan struct{})
+// broadcast wakes all goroutines that wait for something. Its owner's lock guards it.
+type broadcast struct{ c chan struct{} } // nil while nobody waits
+
+// next returns a channel that the next notify closes.
+func (b *broadcast) next() <-chan struct{} {
+	if b.c == nil {
+		b.c = make(chan struct{})
 	}
-	return r.writesEnded
+	return b.c
 }
 
-func (r *Replica) notifyWritesEndedLocked() {
-	if r.writesEnded != nil {
-		close(r.writesEnded)
-		r.writesEnded = nil
+func (b *broadcast) notify() {
+	if b.c != nil {
+		close(b.c)
+		b.c = nil
 	}
 }
 
@@ -581,6 +583,6 @@ func (r *Replica) releaseWaitersLocked() {
 	clear(r.waiters[left:])
 	r.waiters = r.waiters[:left]
 	if left == 0 {
-		r.notifyWritesEndedLocked()
+		r.writesEnded.notify()
 	}
 }
