@@ -72,7 +72,7 @@ func (t *term) skipUngrantedKeys(r volume.Report) {
 	if key == 0 {
 		return
 	}
-	if err := t.keys.jump(t.ctx, key); err != nil { // the next leader gets the same report
+	if err := t.keys.jump(t.ctx, key); err != nil { // this master no longer leads, or another runs an older build
 		t.log.Debug("cannot skip keys", "err", err)
 		return
 	}
