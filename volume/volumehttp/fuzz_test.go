@@ -5,11 +5,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
 	"weedd/volume/volumehttp"
 	"weedd/volume/volumetest"
+	"weedd/volume/web/httpparam"
 )
 
 // Whatever the path, query and headers, the answer is one of those we know, and
@@ -19,7 +21,9 @@ func FuzzRequest(f *testing.F) {
 		r := volumetest.Request(request)
 		f.Add(r.Method, r.URL.Path, r.URL.RawQuery, r.Header.Get("Range"), r.Header.Get("If-None-Match"))
 	}
-	f.Add("GET", "/2,01deadbeef", "proxied=true", "", "")
+	for _, query := range []string{"proxied=true", "proxied=t", "proxied=no&proxied=ON"} {
+		f.Add("GET", "/2,01deadbeef", query, "", "")
+	}
 	f.Fuzz(func(t *testing.T, method, path, query, ranges, tags string) {
 		api := volumehttp.New(volumehttp.Options{Blobs: &node{Blobs: volumetest.NewBlobs(1)}, Log: discard()})
 		h := api.Handler()
@@ -41,14 +45,14 @@ func FuzzRequest(f *testing.F) {
 		case 200, 201, 202, 204, 206, 304, 400, 404, 409, 412, 416:
 		case 500:
 			if method == "GET" || method == "HEAD" || method == "DELETE" {
-				t.Errorf("%s %q: 500 %s", method, path, w.Body)
+				t.Errorf("%s %q?%q: 500 %s", method, path, query, w.Body)
 			}
 		case 503:
-			if r.URL.Query().Get("proxied") != "true" { // then the node that passed it on asks others
-				t.Errorf("%s %q: 503 %s", method, path, w.Body)
+			if !slices.ContainsFunc(r.URL.Query()["proxied"], httpparam.Yes) { // then the node that passed it on asks others
+				t.Errorf("%s %q?%q: 503 %s", method, path, query, w.Body)
 			}
 		default:
-			t.Errorf("%s %q: %d %s", method, path, w.Code, w.Body)
+			t.Errorf("%s %q?%q: %d %s", method, path, query, w.Code, w.Body)
 		}
 	})
 }
