@@ -23,6 +23,11 @@ type Operation struct {
 
 	Replication *Replication `json:"replication,omitempty"`
 	TakeOver    *TakeOver    `json:"takeover,omitempty"`
+
+	Inventory      *InventoryQuery `json:"inventory,omitempty"`
+	BackedUp       *BackedUp       `json:"backed_up,omitempty"`
+	PrepareRestore *PrepareRestore `json:"prepare_restore,omitempty"`
+	Restore        *Restore        `json:"restore,omitempty"`
 }
 
 // operationKind is one kind of operation.
@@ -46,6 +51,10 @@ func (op Operation) kinds() []operationKind {
 		{"code", op.Code != nil, op.Code != nil && op.Code.DryRun},
 		{"replication", op.Replication != nil, op.Replication != nil && op.Replication.Tells()},
 		{"takeover", op.TakeOver != nil, op.TakeOver != nil && op.TakeOver.DryRun},
+		{"inventory", op.Inventory != nil, true},
+		{"backed_up", op.BackedUp != nil, false},
+		{"prepare_restore", op.PrepareRestore != nil, false},
+		{"restore", op.Restore != nil, op.Restore != nil && op.Restore.DryRun},
 	}
 }
 
@@ -202,6 +211,9 @@ type Outcome struct {
 
 	Replication *Replicated `json:"replication,omitempty"` // of Replication
 	TakeOver    *TakenOver  `json:"takeover,omitempty"`    // of TakeOver
+
+	Inventory *Inventory       `json:"inventory,omitempty"` // of Inventory
+	Restore   []RestoreOutcome `json:"restore,omitempty"`   // of Restore, in the order of its volumes
 }
 
 // Explanation describes what is decided about a volume, what the leader observes, what it

@@ -146,6 +146,10 @@ type Entry struct {
 	Before *Placement `json:"before,omitempty"`
 	// Fork is nil unless its copies have committed different records.
 	Fork *Fork `json:"fork,omitempty"`
+	// Restoring is nil unless it is being filled from a backup. Its State is new or read-only then.
+	Restoring *Restoring `json:"restoring,omitempty"`
+	// Origin is the id of the cluster in which a restored volume was first made; "" for other volumes.
+	Origin string `json:"origin,omitempty"`
 }
 
 // Made returns the Spec that its files are made with. It is the same on every node and at

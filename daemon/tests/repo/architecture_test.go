@@ -27,7 +27,7 @@ var layers = []layer{
 	{name: "words", packages: []string{"volume", "cluster"}},
 	{name: "basics", packages: []string{
 		"volume/iolock", "volume/lazy", "volume/progress", "volume/vfs", "volume/vnet", "volume/trace",
-		"volume/needle", "volume/erasure", "volume/membudget",
+		"volume/needle", "volume/erasure", "volume/membudget", "volume/bulk",
 	}},
 	{name: "decisions", packages: []string{"cluster/catalog", "cluster/placement", "cluster/topology", "cluster/clock"}},
 	{name: "parts of the engine", packages: []string{

@@ -1,0 +1,61 @@
+package cluster
+
+import "weedd/volume"
+
+// PrepareRestore raises keys and volume ids far above those of a backup, and sets what the backup
+// says of collections without a setting here (rule R27). Repeating it changes nothing.
+type PrepareRestore struct {
+	Cluster      string                  `json:"cluster"` // that the backup is of
+	Ceiling      volume.Key              `json:"ceiling"`
+	MaxVolume    volume.ID               `json:"max_volume"`
+	Replications []CollectionReplication `json:"replications,omitempty"`
+}
+
+// RestorePage is the most volumes in one Restore.
+const RestorePage = 100
+
+// Restore asks for empty volumes that are then filled from a backup (rule R27). It needs a
+// PrepareRestore first. Each volume has an outcome of its own, and the request may be repeated.
+// DryRun only reports what would happen, and needs no preparation.
+type Restore struct {
+	Cluster string          `json:"cluster"` // that the backup is of
+	Volumes []RestoreVolume `json:"volumes"`
+	// Replication, if set, replaces that of the volumes.
+	Replication *volume.Placement `json:"replication,omitempty"`
+	DryRun      bool              `json:"dry_run,omitempty"`
+}
+
+// RestoreVolume is what a backup says of one volume.
+type RestoreVolume struct {
+	Volume volume.ID `json:"volume"`
+	// Origin is the id of the cluster in which the volume was first made. It tells the volume from
+	// others with the same number.
+	Origin     string           `json:"origin"`
+	Spec       volume.Spec      `json:"spec"`
+	Super      volume.Placement `json:"super"`      // as in the super block of the log
+	Generation uint32           `json:"generation"` // its lower 16 bits are the revision in that super block
+	Epoch      volume.Epoch     `json:"epoch"`      // of its entry at the time of the backup
+	Restoring  volume.Restoring `json:"restoring"`
+}
+
+// RestoreState says what a Restore has done with one volume, or would do.
+type RestoreState string
+
+// The states of a RestoreOutcome.
+const (
+	RestoreFilling RestoreState = "filling" // its entry waits for the log, since this request or an earlier one
+	RestoreInUse   RestoreState = "in_use"  // the cluster has this volume, and it stays as it is
+	RestoreRefused RestoreState = "refused"
+)
+
+// RestoreOutcome is the result of a Restore for one volume.
+type RestoreOutcome struct {
+	Volume volume.ID    `json:"volume"`
+	State  RestoreState `json:"state"`
+	// Spec is what the volume gets. It has the cluster's default replication or disk type if no set of
+	// its nodes could meet the backup's.
+	Spec volume.Spec `json:"spec"`
+	// Why is the reason for a refusal, with what to do. For a volume in use it is "" unless no copy
+	// of it can be read.
+	Why string `json:"why,omitempty"`
+}
