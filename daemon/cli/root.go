@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weedd/daemon/cli/backupcmd"
 	"weedd/daemon/cli/operator"
 	"weedd/daemon/cli/transfer"
 	"weedd/daemon/cli/volumecmd"
@@ -50,6 +51,7 @@ on volume files.`,
 	)
 	root.AddCommand(transfer.Commands()...)
 	root.AddCommand(operator.Commands()...)
+	root.AddCommand(backupcmd.Commands()...)
 	addCompletion(root)
 	checkOperands(root)
 	acceptDayUnits(root)
