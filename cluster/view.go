@@ -27,6 +27,8 @@ type View struct {
 	// Oldest is the oldest release that can still run the cluster. It never goes back. Zero
 	// if the leader is of a release that does not report it.
 	Oldest Release `json:"oldest_release,omitzero"`
+	// Backup is nil if the leader is of a release that does not report it.
+	Backup *ViewBackup `json:"backup,omitempty"`
 }
 
 // ViewLeftOver is a copy in a data directory that no longer belongs to its volume. weedd

@@ -127,6 +127,7 @@ type Master struct {
 	CodeAfter          time.Duration    `mapstructure:"code_after"`          // a full volume is erasure coded after this long without writes; 0 is never
 	CodeCollections    []string         `mapstructure:"code_collections"`    // whose volumes are coded; none is all, see DefaultCollection
 	CodeShards         Shards           `mapstructure:"code_shards"`         // shards per volume
+	BackupOverdue      time.Duration    `mapstructure:"backup_overdue"`      // a last good backup older than this is a problem; 0 is never
 }
 
 // Volume is the volume role.

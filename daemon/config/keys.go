@@ -154,6 +154,9 @@ var keys = []key{
 	{name: "master.code_shards", live: true, sample: `"4+2"`, field: func(c *Config) any { return &c.Master.CodeShards },
 		doc: "The number of data shards + parity shards. A volume survives the loss of as many shards as it has\nparity shards. The default, \"auto\", is 10+4 (as in SeaweedFS) if there are enough hosts, and 4+2\notherwise."},
 
+	{name: "master.backup_overdue", live: true, max: int64(10 * 365 * 24 * time.Hour), sample: `"36h"`, field: func(c *Config) any { return &c.Master.BackupOverdue },
+		doc: "\"weedd status\" warns if the last good backup began longer ago than this, or if there is none.\nAllow for the time between two backups and for the time that one takes. The default, \"0s\", means\nthat no backup is expected. Use the same value on every master."},
+
 	{name: "volume.http", field: func(c *Config) any { return &c.Volume.HTTP },
 		doc: "Port of the public API, or \"address:port\" to bind one address only."},
 	{name: "volume.grpc", sample: "18080", field: func(c *Config) any { return &c.Volume.GRPC },

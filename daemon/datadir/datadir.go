@@ -29,6 +29,7 @@ const (
 	ForeignFile = "foreign"    // ids of volume servers with foreign volumes, kept by masters
 	SeenFile    = "seen"       // ids, addresses and versions of the nodes, kept by masters
 	EventsFile  = "events"     // the cluster's event log, kept by masters
+	BackupFile  = "backed-up"  // when the last good backup began, kept by masters
 	lockFile    = "lock"
 )
 

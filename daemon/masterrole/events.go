@@ -62,8 +62,8 @@ func (m *Role) watchProblems(ctx context.Context) {
 	}
 }
 
-// learnEvents asks the other masters for their events until ctx ends. A master that
-// does not answer is asked again later.
+// learnEvents asks the other masters for their events until ctx ends, and tells them of the last
+// backup. A master that does not answer is asked again later.
 func (m *Role) learnEvents(ctx context.Context) {
 	last := map[volume.NodeID]cluster.NotesRequest{}
 	since := m.events.Newest().Add(-eventsOverlap)
@@ -77,13 +77,14 @@ func (m *Role) learnEvents(ctx context.Context) {
 		}
 		m.events.RecordAddresses(addresses)
 		for _, n := range nodes {
-			if n.ID == m.self || !n.Alive || n.Roles&cluster.RoleMaster == 0 {
+			if !m.isOtherLiveMaster(n) {
 				continue
 			}
 			req, known := last[n.ID]
 			if !known {
 				req.Since = since
 			}
+			req.LastBackup = m.backup.time()
 			if notes, err := m.client.Notes(ctx, n, req); err == nil {
 				m.events.Learn(notes)
 				last[n.ID] = cluster.NotesRequest{Run: notes.Run, Next: notes.Next, Since: since}
@@ -95,6 +96,10 @@ func (m *Role) learnEvents(ctx context.Context) {
 		case <-tick.C:
 		}
 	}
+}
+
+func (m *Role) isOtherLiveMaster(n cluster.Node) bool {
+	return n.ID != m.self && n.Alive && n.Roles&cluster.RoleMaster != 0
 }
 
 // logRequest logs what an operator asked for, unless it is a decision about volumes:

@@ -11,6 +11,7 @@
 //	idempotency.go   which master remembers an idempotency key
 //	leaderless.go    what an operator learns while no master leads; takeover.go acts on it
 //	seennodes.go     nodes that are remembered across restarts, as in foreignnodes.go
+//	lastbackup.go    the time of the last good backup
 package masterrole
 
 import (
@@ -102,6 +103,7 @@ type Role struct {
 	group   *consensus.Group
 	foreign *foreignNodes
 	seen    *seenNodes
+	backup  *lastBackup
 	genesis atomic.Pointer[consensus.Genesis] // nil until genesis is open, but raft may ask earlier
 
 	// These are set by Start.
@@ -126,6 +128,7 @@ const markStuckLimit = time.Second
 func Open(o Options) (*Role, error) {
 	m := &Role{opts: o, self: o.Dir.Node(), dir: o.Dir, clock: o.Clock, mesh: o.Mesh}
 	m.events = events.Open(events.Options{FS: o.FS, Path: filepath.Join(o.Config.Data, datadir.EventsFile), Log: o.Log})
+	m.backup = openLastBackup(o.Dir, o.Clock.Now, o.Log)
 	if err := m.openRaft(); err != nil {
 		return nil, errors.Join(err, m.events.Close())
 	}
@@ -205,6 +208,7 @@ func (m *Role) Start(s Services) http.Handler {
 	m.client = s.Client
 	m.coding.set(cfg.Master)
 	m.balance.Store(&cfg.Master.Balance)
+	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
 	m.leader = leader.New(leader.Options{
 		Self: m.self, Log: m.log, Gossip: m.mesh, Probe: func(ctx context.Context, n cluster.Node) error { return m.opts.Dialer.Probe(ctx, n.Internal) },
 		ConfirmLeadership: m.group.Confirm, LastLedAt: m.group.LastLedAt, NotifyMasters: m.announceDecision, Masters: m.viewMasters, Remove: m.removeMaster, Foreign: m.foreign.list, Remembered: m.seen.node, Logger: m.opts.Log,
@@ -337,6 +341,7 @@ func (m *Role) Reload(cfg config.Config) {
 	m.master.SetHold(cfg.Limits.Hold)
 	m.coding.set(cfg.Master)
 	m.balance.Store(&cfg.Master.Balance)
+	m.backup.overdueAfter.Store(int64(cfg.Master.BackupOverdue))
 }
 
 // whyBalancePaused says why volumes must not be moved automatically at this time of day; ""
