@@ -112,6 +112,7 @@ type lab struct {
 	servers map[volume.NodeID]*server
 
 	masters       []cluster.ViewMaster
+	backup        cluster.ViewBackup
 	wrongKeyHosts []string      // that the leader hears itself
 	slow          time.Duration // by how much the leader's clock is behind the masters' time
 
@@ -167,6 +168,7 @@ func (l *lab) elect() {
 		Masters:       func() ([]cluster.ViewMaster, uint64) { l.mu.Lock(); defer l.mu.Unlock(); return l.masters, 1 },
 		Now:           func() time.Time { l.mu.Lock(); defer l.mu.Unlock(); return time.Now().Add(l.slow) },
 		WrongKeyHosts: func() []string { l.mu.Lock(); defer l.mu.Unlock(); return l.wrongKeyHosts },
+		Backup:        func() *cluster.ViewBackup { l.mu.Lock(); defer l.mu.Unlock(); return new(l.backup) },
 		Remove:        func(context.Context, string) error { return nil },
 		Coding:        func() placement.CodeSettings { l.mu.Lock(); defer l.mu.Unlock(); return l.coding },
 		Placement:     placement.Settings{VolumeLimit: 1000, RepairAfter: l.repairAfter}, GarbageThreshold: l.garbage, WhyBalancePaused: l.balanceRests, Logger: slog.New(slog.NewTextHandler(&l.warned, &slog.HandlerOptions{Level: slog.LevelWarn}))})

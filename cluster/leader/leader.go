@@ -93,6 +93,8 @@ type Options struct {
 	// Collections is the maximum number of collections. A tenth of that may be created in
 	// one minute. 0 is no limit.
 	Collections int
+	// Backup fills in that part of View; nil leaves it out.
+	Backup func() *cluster.ViewBackup
 	// Warmup is how long after an election a volume server that gossip has not
 	// met has to appear before it can count as down; default 1.5 s.
 	Warmup time.Duration

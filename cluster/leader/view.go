@@ -93,6 +93,10 @@ func (t *term) view() cluster.View {
 	v.Problems = append(v.Problems, stuck...)
 	v.Problems = slices.Concat(v.Problems, wrongKey.problems(), deniedDeleteProblems(members))
 	v.Problems = append(v.Problems, takeoverProblems(cat, observed, members)...)
+	if t.opt.Backup != nil {
+		v.Backup = t.opt.Backup()
+		v.Problems = append(v.Problems, backupProblems(*v.Backup)...)
+	}
 	if t.volatile.compactionOff() {
 		v.Problems = append(v.Problems, infoProblem(compactionOff, "automatic compaction is off until the leader changes: an operator switched it off over gRPC"))
 	}

@@ -105,6 +105,9 @@ func printSummary(b *strings.Builder, v cluster.View) {
 	if len(v.Balance.Spread) > 0 { // a leader of the previous release does not report it
 		fmt.Fprintf(t, "balance\t%s\n", balanceText(v.Balance))
 	}
+	if v.Backup != nil {
+		fmt.Fprintf(t, "last backup\t%s\n", v.Backup)
+	}
 	if v.Oldest.Protocol > 0 {
 		fmt.Fprintf(t, "oldest release\t%s\n", v.Oldest)
 	}

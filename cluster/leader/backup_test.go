@@ -1,0 +1,29 @@
+package leader_test
+
+import (
+	"testing"
+	"time"
+
+	"weedd/cluster"
+)
+
+var backupCases = []problemCase{
+	{is: "backup-overdue", when: "there is none", says: "no good backup yet", cause: overdue(cluster.ViewBackup{OverdueAfter: 3600})},
+	{is: "backup-overdue", when: "it is old", says: "of 1999-12-31 02:00 UTC, is older",
+		cause: overdue(cluster.ViewBackup{Last: time.Date(1999, 12, 31, 2, 0, 0, 0, time.UTC), AgeSeconds: 3601, OverdueAfter: 3600})},
+}
+
+// overdue is the cause of a problem that a new backup ends.
+func overdue(b cluster.ViewBackup) func(*testing.T) (*lab, func()) {
+	return func(t *testing.T) (*lab, func()) {
+		l := newLab(t, "a")
+		l.setBackup(b)
+		return l, func() { l.setBackup(cluster.ViewBackup{Last: time.Now(), OverdueAfter: b.OverdueAfter}) }
+	}
+}
+
+func (l *lab) setBackup(b cluster.ViewBackup) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.backup = b
+}
