@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/filelist"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
 	"weedd/volume"
@@ -91,7 +92,7 @@ func download(ctx context.Context, opt downloadOptions, manifest, dir string, st
 	if err != nil {
 		return fmt.Errorf("manifest %s: %w", manifest, err)
 	}
-	if mark := readMark(manifest); mark != (draftMark{}) {
+	if mark := readMark(manifest); mark != (filelist.DraftMark{}) {
 		d.progress.Linef("%s does not list all files yet: %s did not finish", manifest, mark.Unfinished)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil {
@@ -117,23 +118,23 @@ func download(ctx context.Context, opt downloadOptions, manifest, dir string, st
 		stopped = c.Await(ctx)
 	}
 	if stopped == nil {
-		stopped = forEachFile(ctx, opt.jobs, "fetched", entries, d.downloadFile, func(e manifestEntry, err error) { d.recordFailure(e.Path, err) })
+		stopped = forEachFile(ctx, opt.jobs, "fetched", entries, d.downloadFile, func(e filelist.Entry, err error) { d.recordFailure(e.Path, err) })
 	}
 	d.progress.Done()
 	d.report.Seconds = time.Since(began).Seconds()
 	return errors.Join(d.finish(stdout, stderr), stopped)
 }
 
-func openManifest(name string, stdin io.Reader) ([]manifestEntry, []error, error) {
+func openManifest(name string, stdin io.Reader) ([]filelist.Entry, []error, error) {
 	if name == "-" {
-		return readManifest(stdin)
+		return filelist.ReadAll(stdin)
 	}
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer f.Close()
-	return readManifest(f)
+	return filelist.ReadAll(f)
 }
 
 func (d *downloader) recordFailure(file string, err error) {
@@ -144,7 +145,7 @@ func (d *downloader) recordFailure(file string, err error) {
 }
 
 // downloadFile fetches a file to a temporary name, verifies it, and moves it into place.
-func (d *downloader) downloadFile(ctx context.Context, e manifestEntry) error {
+func (d *downloader) downloadFile(ctx context.Context, e filelist.Entry) error {
 	id, err := volume.ParseFileID(e.FID)
 	if err != nil {
 		return err
@@ -181,14 +182,14 @@ func (d *downloader) downloadFile(ctx context.Context, e manifestEntry) error {
 
 // fetch writes body to f from the beginning. If the content does not match the entry, it
 // returns volume.ErrCorrupt. If the size was unknown, it sets it.
-func (d *downloader) fetch(f *os.File, body io.Reader, e *manifestEntry) (err error) {
+func (d *downloader) fetch(f *os.File, body io.Reader, e *filelist.Entry) (err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	if e.Size != sizeUnknown {
+	if e.Size != filelist.SizeUnknown {
 		body = io.LimitReader(body, e.Size+1)
 	}
 	in := d.progress.Track(io.NopCloser(body))
@@ -202,7 +203,7 @@ func (d *downloader) fetch(f *os.File, body io.Reader, e *manifestEntry) (err er
 	switch got := hex.EncodeToString(sum.Sum(nil)); {
 	case err != nil:
 		return err
-	case e.Size != sizeUnknown && n > e.Size:
+	case e.Size != filelist.SizeUnknown && n > e.Size:
 		return fmt.Errorf("%w: more than the expected %d bytes", volume.ErrCorrupt, e.Size)
 	case n < e.Size:
 		return fmt.Errorf("%w: got %d of %d bytes", volume.ErrCorrupt, n, e.Size)
@@ -214,12 +215,12 @@ func (d *downloader) fetch(f *os.File, body io.Reader, e *manifestEntry) (err er
 }
 
 // isPresent reports whether the file already exists with the right content.
-func (d *downloader) isPresent(ctx context.Context, path string, e manifestEntry) bool {
+func (d *downloader) isPresent(ctx context.Context, path string, e filelist.Entry) bool {
 	info, err := d.root.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	same, err := e.matches(ctx, client.Source{Open: func() (io.ReadCloser, int64, error) {
+	same, err := matchesEntry(ctx, e, client.Source{Open: func() (io.ReadCloser, int64, error) {
 		f, err := d.root.Open(path)
 		return f, info.Size(), err
 	}})

@@ -19,25 +19,18 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"weedd/daemon/cli/filelist"
 	"weedd/daemon/client"
 	"weedd/volume"
 )
 
-// draftMark is the first line of an unfinished manifest, which may lack files of its
-// upload.
-type draftMark struct {
-	Unfinished string `json:"unfinished"` // for people: describes the upload
-	Upload     string `json:"upload"`     // identifies the upload
-	Run        string `json:"run"`        // shared by all runs that write this manifest
-}
-
 // markUpload returns the mark for an upload of paths.
-func markUpload(paths []string, spec client.Spec) (draftMark, error) {
+func markUpload(paths []string, spec client.Spec) (filelist.DraftMark, error) {
 	all := make([]string, len(paths))
 	for i, p := range paths {
 		abs, err := filepath.Abs(p)
 		if err != nil {
-			return draftMark{}, fmt.Errorf("%s: %w", p, err)
+			return filelist.DraftMark{}, fmt.Errorf("%s: %w", p, err)
 		}
 		all[i] = abs
 	}
@@ -48,7 +41,7 @@ func markUpload(paths []string, spec client.Spec) (draftMark, error) {
 	}
 	what, err := json.Marshal([]any{all, spec})
 	sum := sha256.Sum256(what)
-	return draftMark{Unfinished: text, Upload: hex.EncodeToString(sum[:8]), Run: rand.Text()}, err
+	return filelist.DraftMark{Unfinished: text, Upload: hex.EncodeToString(sum[:8]), Run: rand.Text()}, err
 }
 
 // draft is the manifest of a running upload. It exists before the first file is sent, and
@@ -61,7 +54,7 @@ type draft struct {
 	run    string
 	size   int64 // length of the complete lines
 	synced time.Time
-	stored map[string]manifestEntry // files stored by earlier runs, by path; nil in the first run
+	stored map[string]filelist.Entry // files stored by earlier runs, by path; nil in the first run
 }
 
 var errDraftBusy = errors.New("another weedd upload is writing this manifest; wait for it to finish, or name another file with --manifest")
@@ -69,12 +62,12 @@ var errDraftBusy = errors.New("another weedd upload is writing this manifest; wa
 // manifestExistsError says that a manifest already exists and must not be replaced.
 type manifestExistsError struct {
 	name string
-	mark draftMark // zero if the manifest is complete
+	mark filelist.DraftMark // zero if the manifest is complete
 }
 
 func (e *manifestExistsError) Error() string {
 	const advice = "; name another file with --manifest, or use --force to replace it"
-	if e.mark == (draftMark{}) {
+	if e.mark == (filelist.DraftMark{}) {
 		return e.name + " exists" + advice
 	}
 	return fmt.Sprintf("%s is the unfinished manifest of another upload, or of an upload to another cluster (%s)%s", e.name, e.mark.Unfinished, advice)
@@ -84,7 +77,7 @@ func (e *manifestExistsError) Error() string {
 // the given name or, if others is set, the first free one of m.jsonl, m-2.jsonl, and so
 // on. here reports whether the files of a draft are in the cluster that this upload goes
 // to.
-func openDraft(name string, others bool, mark draftMark, here func([]manifestEntry) bool) (*draft, error) {
+func openDraft(name string, others bool, mark filelist.DraftMark, here func([]filelist.Entry) bool) (*draft, error) {
 	names := []string{name}
 	if others {
 		names = numberedManifests(name)
@@ -146,25 +139,25 @@ func numberedManifests(name string) []string {
 
 // readMark returns the mark of a manifest; the zero mark if it is complete or no
 // manifest.
-func readMark(name string) draftMark {
+func readMark(name string) filelist.DraftMark {
 	info, err := os.Lstat(name)
 	if err != nil || !info.Mode().IsRegular() {
-		return draftMark{}
+		return filelist.DraftMark{}
 	}
 	f, err := os.Open(name)
 	if err != nil {
-		return draftMark{}
+		return filelist.DraftMark{}
 	}
 	defer f.Close()
-	var m draftMark
+	var m filelist.DraftMark
 	if json.NewDecoder(io.LimitReader(f, 1<<16)).Decode(&m) != nil {
-		return draftMark{}
+		return filelist.DraftMark{}
 	}
 	return m
 }
 
 // resumeDraft returns nil if the draft's files are not in this cluster.
-func resumeDraft(name string, mark draftMark, here func([]manifestEntry) bool) (_ *draft, err error) {
+func resumeDraft(name string, mark filelist.DraftMark, here func([]filelist.Entry) bool) (_ *draft, err error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -175,7 +168,7 @@ func resumeDraft(name string, mark draftMark, here func([]manifestEntry) bool) (
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	d := &draft{name: name, file: f, synced: time.Now(), stored: map[string]manifestEntry{}}
+	d := &draft{name: name, file: f, synced: time.Now(), stored: map[string]filelist.Entry{}}
 	err = d.lock()
 	now := readMark(name)
 	if d.run = now.Run; err == nil && now.Upload != mark.Upload {
@@ -184,7 +177,7 @@ func resumeDraft(name string, mark draftMark, here func([]manifestEntry) bool) (
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	entries, _, err := readManifest(f) // ignores a line that was cut off
+	entries, _, err := filelist.ReadAll(f) // ignores a line that was cut off
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -269,7 +262,7 @@ func (d *draft) isFile(info fs.FileInfo) bool {
 // commit finishes the draft and renames it to the argument to. If whole is set, it becomes a
 // complete, sorted manifest; otherwise it stays a draft for another run. loose lists entries
 // that could not be added before. settle returns the manifest's final name, "" if there is none.
-func (d *draft) commit(to string, entries []manifestEntry, whole bool, loose []manifestEntry) (string, error) {
+func (d *draft) commit(to string, entries []filelist.Entry, whole bool, loose []filelist.Entry) (string, error) {
 	var err error
 	if whole {
 		if err = writeManifest(to, entries); err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/filelist"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
 	"weedd/volume"
@@ -61,7 +62,7 @@ func IsClusterFailure(ctx context.Context, err error) bool {
 
 // putFile is the output of put --json for one file.
 type putFile struct {
-	manifestEntry
+	filelist.Entry
 	URL string `json:"url"`
 }
 
@@ -100,7 +101,7 @@ func put(ctx context.Context, opt putOptions, args []string, stdin io.Reader, st
 		case opt.json:
 			enc := json.NewEncoder(stdout)
 			enc.SetEscapeHTML(false)
-			err = enc.Encode(putFile{manifestEntry{src.Name, st.ID.String(), st.Size, hex.EncodeToString(st.SHA256[:])}, st.URL})
+			err = enc.Encode(putFile{filelist.Entry{Path: src.Name, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.URL})
 		case len(args) == 1:
 			_, err = fmt.Fprintf(stdout, "%s\t%s\n", st.ID, st.URL)
 		default:

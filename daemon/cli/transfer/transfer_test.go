@@ -21,18 +21,19 @@ import (
 
 	"weedd/daemon/cli/clitest"
 	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/filelist"
 	"weedd/daemon/client"
 	"weedd/daemon/client/clienttest"
 )
 
-func manifestLines(t *testing.T, path string) []manifestEntry {
+func manifestLines(t *testing.T, path string) []filelist.Entry {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	entries, bad, err := readManifest(f)
+	entries, bad, err := filelist.ReadAll(f)
 	if err != nil || len(bad) > 0 {
 		t.Fatalf("manifest: %v %v", bad, err)
 	}
@@ -139,7 +140,7 @@ func TestUploadRefusesWhatItWouldRegret(t *testing.T) {
 		t.Error(err)
 	}
 	out, _, err := clitest.RunCommand(t, newUploadCommand(), "-m", fake.Addrs()[0], "--manifest", "-", src+"/a")
-	var e manifestEntry
+	var e filelist.Entry
 	if err := errors.Join(err, json.Unmarshal([]byte(out), &e)); err != nil || e.Path != "a/x" {
 		t.Errorf("standard output has %q, %v", out, err)
 	}

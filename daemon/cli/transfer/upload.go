@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"weedd/daemon/cli/command"
+	"weedd/daemon/cli/filelist"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client"
 	"weedd/volume"
@@ -105,8 +106,8 @@ type uploader struct {
 	spill    io.Writer // gets the manifest lines that cannot be written to the draft
 
 	mu         sync.Mutex
-	entries    map[string]manifestEntry // by path
-	unrecorded []manifestEntry          // entries missing in the draft
+	entries    map[string]filelist.Entry // by path
+	unrecorded []filelist.Entry          // entries missing in the draft
 	report     uploadReport
 }
 
@@ -115,7 +116,7 @@ func upload(ctx context.Context, opt uploadOptions, args []string, stdout, stder
 		return err
 	}
 	began := time.Now()
-	u := &uploader{opt: opt, progress: output.Lines(stderr), spill: stdout, entries: map[string]manifestEntry{}}
+	u := &uploader{opt: opt, progress: output.Lines(stderr), spill: stdout, entries: map[string]filelist.Entry{}}
 	if opt.json || opt.manifest == "-" {
 		u.spill = stderr
 	}
@@ -151,7 +152,7 @@ func (o uploadOptions) check(args []string) error {
 	if o.json && o.manifest == "-" {
 		return errors.New("--json and --manifest - cannot both write to standard output")
 	}
-	if _, err := os.Lstat(o.manifest); err == nil && !o.force && !o.anyName && o.manifest != "-" && readMark(o.manifest) == (draftMark{}) {
+	if _, err := os.Lstat(o.manifest); err == nil && !o.force && !o.anyName && o.manifest != "-" && readMark(o.manifest) == (filelist.DraftMark{}) {
 		return &manifestExistsError{name: o.manifest}
 	}
 	names := map[string]string{}
@@ -175,7 +176,7 @@ func (u *uploader) openDraft(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	here := func(entries []manifestEntry) bool { return u.areInThisCluster(ctx, entries) }
+	here := func(entries []filelist.Entry) bool { return u.areInThisCluster(ctx, entries) }
 	name, others := u.opt.manifest, u.opt.anyName || u.opt.force
 	if name == "-" {
 		name, others = defaultManifest, true
@@ -200,7 +201,7 @@ func (u *uploader) openDraft(ctx context.Context, args []string) error {
 
 // areInThisCluster checks by a few files whether an earlier run stored to this cluster or to
 // another one.
-func (u *uploader) areInThisCluster(ctx context.Context, entries []manifestEntry) bool {
+func (u *uploader) areInThisCluster(ctx context.Context, entries []filelist.Entry) bool {
 	for i := 0; i < len(entries); i += max(1, len(entries)/3) {
 		id, err := volume.ParseFileID(entries[i].FID)
 		if err != nil {
@@ -248,7 +249,7 @@ func (u *uploader) uploadFile(ctx context.Context, f sourceFile) error {
 	src.Open = withProgress(src.Open, u.progress)
 	old, again := u.draft.stored[f.path]
 	if again {
-		if same, err := old.matches(ctx, src); err != nil || same {
+		if same, err := matchesEntry(ctx, old, src); err != nil || same {
 			u.mu.Lock()
 			defer u.mu.Unlock()
 			if err == nil {
@@ -270,7 +271,7 @@ func (u *uploader) uploadFile(ctx context.Context, f sourceFile) error {
 	if again {
 		u.progress.Linef("changed since it was stored: %s; the old version is still stored as %s", f.file, old.FID)
 	}
-	u.recordStored(manifestEntry{Path: f.path, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.Attempts > 1)
+	u.recordStored(filelist.Entry{Path: f.path, FID: st.ID.String(), Size: st.Size, SHA256: hex.EncodeToString(st.SHA256[:])}, st.Attempts > 1)
 	return nil
 }
 
@@ -282,7 +283,7 @@ func fileState(path string) string {
 }
 
 // recordStored records a stored file immediately, before anything else can fail.
-func (u *uploader) recordStored(e manifestEntry, retried bool) {
+func (u *uploader) recordStored(e filelist.Entry, retried bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.entries[e.Path] = e
@@ -299,7 +300,7 @@ func (u *uploader) recordStored(e manifestEntry, retried bool) {
 		u.progress.Linef("cannot write %s, printing its missing lines instead: %v", u.draft.name, err)
 	}
 	// If this cannot be printed either, only the end of the upload can still write it.
-	u.progress.WithoutBar(func() { _ = encodeManifest(u.spill, []manifestEntry{e}) })
+	u.progress.WithoutBar(func() { _ = filelist.Encode(u.spill, []filelist.Entry{e}) })
 }
 
 // withProgress moves the bar as a source is read, and back if it is read again.
@@ -355,7 +356,7 @@ func (u *uploader) finish(stopped error, stdout, stderr io.Writer) error {
 // commitManifest turns the draft into the final manifest, and returns where that is, "" if there
 // is none.
 func (u *uploader) commitManifest(whole bool, stdout io.Writer) (place string, err error) {
-	entries := slices.SortedFunc(maps.Values(u.entries), func(a, b manifestEntry) int { return strings.Compare(a.Path, b.Path) })
+	entries := slices.SortedFunc(maps.Values(u.entries), func(a, b filelist.Entry) int { return strings.Compare(a.Path, b.Path) })
 	if len(entries) == 0 {
 		return "", u.draft.remove()
 	}
@@ -366,13 +367,13 @@ func (u *uploader) commitManifest(whole bool, stdout io.Writer) (place string, e
 		}
 		place, err = u.draft.commit(to, entries, whole, u.unrecorded)
 		if place == "" {
-			err = errors.Join(err, encodeManifest(u.spill, entries))
+			err = errors.Join(err, filelist.Encode(u.spill, entries))
 		}
 		return place, err
 	}
-	err = encodeManifest(stdout, entries)
+	err = filelist.Encode(stdout, entries)
 	if err != nil && u.draft.file == nil {
-		return "", errors.Join(err, encodeManifest(u.spill, entries))
+		return "", errors.Join(err, filelist.Encode(u.spill, entries))
 	}
 	if err == nil && whole {
 		return "", u.draft.remove()

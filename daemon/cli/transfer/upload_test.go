@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"weedd/daemon/cli/clitest"
+	"weedd/daemon/cli/filelist"
 	"weedd/daemon/cli/output"
 	"weedd/daemon/client/clienttest"
 )
@@ -135,23 +136,23 @@ func TestWhatCannotBeWrittenIsPrinted(t *testing.T) {
 	var out bytes.Buffer
 	opt := uploadOptions{masters: fake.Addrs(), jobs: 1, manifest: away + "/m.jsonl"}
 	err := upload(t.Context(), opt, []string{src + "/d"}, &out, io.Discard)
-	got, bad, readErr := readManifest(&out)
+	got, bad, readErr := filelist.ReadAll(&out)
 	if err == nil || readErr != nil || len(bad) > 0 || len(got) != 2 {
 		t.Errorf("%v; printed are %v, %v, %v", err, got, bad, readErr)
 	}
 
-	d, err := openDraft(filepath.Join(src, "m.jsonl"), false, draftMark{Unfinished: "x", Upload: "y"}, nil)
+	d, err := openDraft(filepath.Join(src, "m.jsonl"), false, filelist.DraftMark{Unfinished: "x", Upload: "y"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openDraft(d.name, false, draftMark{Unfinished: "x", Upload: "y"}, nil); !errors.Is(err, errDraftBusy) {
+	if _, err := openDraft(d.name, false, filelist.DraftMark{Unfinished: "x", Upload: "y"}, nil); !errors.Is(err, errDraftBusy) {
 		t.Errorf("two write one manifest: %v", err)
 	}
 	d.file.Close() // writing fails from here on
-	u := &uploader{draft: d, spill: &out, progress: output.Lines(io.Discard), entries: map[string]manifestEntry{}}
+	u := &uploader{draft: d, spill: &out, progress: output.Lines(io.Discard), entries: map[string]filelist.Entry{}}
 	out.Reset()
 	u.recordStored(got[0], false)
-	if again, _, _ := readManifest(&out); !slices.Equal(again, got[:1]) {
+	if again, _, _ := filelist.ReadAll(&out); !slices.Equal(again, got[:1]) {
 		t.Errorf("printed is %v", again)
 	}
 }

@@ -1,4 +1,4 @@
-package transfer
+package filelist
 
 import (
 	"bufio"
@@ -19,30 +19,56 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// manifestReader reads the entries of a manifest. People edit manifests with editors and
+// listReader reads the entries of a list. People edit lists with editors and
 // spreadsheets, so it accepts all changes of format that keep the content, and reports
 // the other lines.
-type manifestReader struct {
-	lines       *bufio.Reader
-	lineNumber  int            // lines read
-	indexByPath map[string]int // index in entries by path
-	lineByPath  map[string]int // lineByPath of each path
-	draft       bool           // later lines for a path replace earlier ones
-	entries     []manifestEntry
-	bad         []error
+type listReader struct {
+	lines      *bufio.Reader
+	lineNumber int  // lines read
+	draft      bool // later lines for a path replace earlier ones
+	// found gets the entry of each line, or what is wrong with the line. Its error ends the reading.
+	found func(line int, e Entry, bad error) error
 }
 
-// readManifest reads a manifest: JSON lines, or a table with columns of the same names.
-// Invalid lines are skipped, with one error for each in bad. err says that the rest could
-// not be read.
-func readManifest(r io.Reader) (entries []manifestEntry, bad []error, err error) {
-	text, err := plainText(r)
-	if err != nil {
-		return nil, nil, err
+// Each calls found for every line of a list, in constant memory. The list is a manifest, as JSON
+// lines or as a table with columns of the same names; or the output of weedd ls, as text or JSON;
+// or file ids, one on each line. For an invalid line bad says what is wrong with it. An error of
+// found ends the reading, and is returned. Any other error says that the rest could not be read.
+func Each(r io.Reader, found func(e Entry, bad error) error) error {
+	m := &listReader{found: func(line int, e Entry, bad error) error { return found(e, atLine(line, bad)) }}
+	return m.read(r)
+}
+
+// ReadAll reads a list, as Each does, and returns one entry for each path. Invalid lines are
+// skipped, with one error for each in bad.
+func ReadAll(r io.Reader) (entries []Entry, bad []error, err error) {
+	type place struct{ index, line int }
+	byPath := map[string]place{}
+	m := &listReader{}
+	m.found = func(line int, e Entry, err error) error {
+		path := filepath.ToSlash(filepath.Clean(filepath.FromSlash(e.Path)))
+		switch first, again := byPath[path]; {
+		case err != nil:
+			bad = append(bad, atLine(line, err))
+		case !again:
+			byPath[path] = place{len(entries), line}
+			entries = append(entries, e)
+		case m.draft:
+			entries[first.index] = e
+		case e.SHA256 != "" || e.FID != entries[first.index].FID: // a listed file may be there twice
+			bad = append(bad, atLine(line, fmt.Errorf("path %q is already on line %d", e.Path, first.line)))
+		}
+		return nil
 	}
-	m := &manifestReader{lines: bufio.NewReaderSize(text, maxLineLength), indexByPath: map[string]int{}, lineByPath: map[string]int{}}
-	err = m.read()
-	return m.entries, m.bad, err
+	err = m.read(r)
+	return entries, bad, err
+}
+
+func atLine(line int, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("line %d: %w", line, err)
 }
 
 // plainText converts a file to UTF-8 with \n line ends.
@@ -90,7 +116,7 @@ func (l *lineEnds) Read(p []byte) (int, error) {
 const maxLineLength = 1 << 20
 
 // next returns the next line that is not blank, trimmed.
-func (m *manifestReader) next() (string, error) {
+func (m *listReader) next() (string, error) {
 	for {
 		b, err := m.lines.ReadSlice('\n')
 		if len(b) > 0 {
@@ -110,8 +136,13 @@ func (m *manifestReader) next() (string, error) {
 
 const maxHeaderLine = 30 // lines; spreadsheets may have titles above the column names
 
-// read determines which of the two formats the manifest has, and reads it.
-func (m *manifestReader) read() error {
+// read determines which format the list has, and reads it.
+func (m *listReader) read(r io.Reader) error {
+	text, err := plainText(r)
+	if err != nil {
+		return err
+	}
+	m.lines = bufio.NewReaderSize(text, maxLineLength)
 	first := ""
 	for range maxHeaderLine {
 		s, err := m.next()
@@ -124,6 +155,10 @@ func (m *manifestReader) read() error {
 			return err
 		case s[0] == '{':
 			return m.readLines(s)
+		case beginsWithID(s):
+			return m.readText(s)
+		case isHeading(s):
+			return m.readText("")
 		case s[0] == '[':
 			return fmt.Errorf("line %d: the entries are one JSON array, but each must be on its own line; convert them with jq -c '.[]'", m.lineNumber)
 		}
@@ -137,24 +172,42 @@ func (m *manifestReader) read() error {
 	return errNoManifest
 }
 
-var errNoManifest = errors.New("found neither JSON lines nor a header with the columns path, fid and sha256")
+var errNoManifest = errors.New("found neither JSON lines nor a header with the columns path, fid and sha256, nor lines that begin with a file id")
 
 // readLines reads JSON lines, beginning with the line s.
-func (m *manifestReader) readLines(s string) error {
-	var mark draftMark
+func (m *listReader) readLines(s string) error {
+	var mark DraftMark
 	if json.Unmarshal([]byte(s), &mark) == nil && mark.Upload != "" {
 		m.draft = true
 		s = ""
 	}
-	for {
-		switch {
-		case s == "{":
+	return m.eachLine(s, func(s string) error {
+		if s == "{" {
 			return fmt.Errorf("line %d: an entry spans several lines, but must be on one; convert the file with jq -c '.'", m.lineNumber)
-		case s == "", strings.HasPrefix(s, "//"), strings.HasPrefix(s, "#"), strings.HasPrefix(s, "```"):
-		default:
-			m.add(m.lineNumber, jsonFields(s))
 		}
-		var err error
+		return m.add(m.lineNumber, jsonFields(s))
+	})
+}
+
+// readText reads lines that begin with a file id, beginning with the line s.
+func (m *listReader) readText(s string) error {
+	return m.eachLine(s, func(s string) error {
+		if isHeading(s) {
+			return nil
+		}
+		e, bad := parseLine(s)
+		return m.found(m.lineNumber, e, bad)
+	})
+}
+
+// eachLine calls read for s and all further lines, except comments.
+func (m *listReader) eachLine(s string, read func(string) error) (err error) {
+	for {
+		if s != "" && !strings.HasPrefix(s, "//") && !strings.HasPrefix(s, "#") && !strings.HasPrefix(s, "```") {
+			if err := read(s); err != nil {
+				return err
+			}
+		}
 		if s, err = m.next(); err == io.EOF {
 			return nil
 		} else if err != nil {
@@ -220,7 +273,7 @@ func columnsOf(line string, comma rune) []string {
 }
 
 // readTable reads the rows below the column names.
-func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) error {
+func (m *listReader) readTable(columns []string, comma rune, spaced bool) error {
 	above := m.lineNumber
 	r := csv.NewReader(m.lines)
 	r.Comma, r.TrimLeadingSpace, r.FieldsPerRecord, r.ReuseRecord = comma, spaced, -1, true
@@ -231,7 +284,9 @@ func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) er
 		case err == io.EOF:
 			return nil
 		case errors.As(err, &broken):
-			m.bad = append(m.bad, fmt.Errorf("line %d: %w", above+broken.StartLine, broken.Err))
+			if err := m.found(above+broken.StartLine, Entry{}, broken.Err); err != nil {
+				return err
+			}
 			continue
 		case err != nil:
 			return err
@@ -239,7 +294,7 @@ func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) er
 			continue
 		}
 		line, _ := r.FieldPos(0)
-		m.add(above+line, func(column string) (string, error) {
+		err = m.add(above+line, func(column string) (string, error) {
 			i := slices.Index(columns, column)
 			switch {
 			case len(row) > len(columns) && strings.Join(row[len(columns):], "") != "":
@@ -249,42 +304,34 @@ func (m *manifestReader) readTable(columns []string, comma rune, spaced bool) er
 			}
 			return row[i], checkUTF8(row[i])
 		})
+		if err != nil {
+			return err
+		}
 	}
 }
 
-// add adds the entry of a line, or records what is wrong with it.
-func (m *manifestReader) add(line int, get fields) {
-	e, err := readEntry(get)
-	path := filepath.ToSlash(filepath.Clean(filepath.FromSlash(e.Path)))
-	i, again := m.indexByPath[path]
-	switch {
-	case err == nil && again && m.draft:
-		m.entries[i] = e
-		return
-	case err == nil && again:
-		err = fmt.Errorf("path %q is already on line %d", e.Path, m.lineByPath[path])
-	}
-	if err != nil {
-		m.bad = append(m.bad, fmt.Errorf("line %d: %w", line, err))
-		return
-	}
-	m.indexByPath[path], m.lineByPath[path] = len(m.entries), line
-	m.entries = append(m.entries, e)
+// add passes on the entry of a line, or what is wrong with it.
+func (m *listReader) add(line int, get fields) error {
+	e, bad := readEntry(get)
+	return m.found(line, e, bad)
 }
 
-func readEntry(get fields) (e manifestEntry, err error) {
-	var size string
+func readEntry(get fields) (e Entry, err error) {
+	var size, name string
 	for _, f := range []struct {
 		column string
 		to     *string
-	}{{"path", &e.Path}, {"fid", &e.FID}, {"size", &size}, {"sha256", &e.SHA256}} {
+	}{{"path", &e.Path}, {"fid", &e.FID}, {"size", &size}, {"sha256", &e.SHA256}, {"name", &name}} {
 		if *f.to, err = get(f.column); err != nil {
 			return e, err
 		}
 	}
 	e.FID, e.SHA256 = strings.TrimSpace(e.FID), strings.ToLower(strings.TrimSpace(e.SHA256))
 	if e.Size, err = strconv.ParseInt(strings.TrimSpace(size), 10, 64); err != nil || e.Size < 0 {
-		e.Size = sizeUnknown // such as 1.2E+07, which may be rounded
+		e.Size = SizeUnknown // such as 1.2E+07, which may be rounded
+	}
+	if e.Path == "" && e.SHA256 == "" {
+		return listedEntry(e.FID, name, e.Size)
 	}
 	return e, e.check()
 }

@@ -1,4 +1,4 @@
-package transfer
+package filelist
 
 import (
 	"bytes"
@@ -17,7 +17,7 @@ import (
 )
 
 // asTable writes entries like a spreadsheet, with the columns in any order.
-func asTable(t *rapid.T, entries []manifestEntry) string {
+func asTable(t *rapid.T, entries []Entry) string {
 	columns := rapid.Permutation([]string{"path", "fid", "size", "sha256", "my notes"}).Draw(t, "columns")
 	var b bytes.Buffer
 	b.WriteString(rapid.SampledFrom([]string{"", "sep=;\n", "Our photos\n\n"}).Draw(t, "above"))
@@ -26,7 +26,7 @@ func asTable(t *rapid.T, entries []manifestEntry) string {
 	w.Write(columns)
 	for _, e := range entries {
 		size := fmt.Sprint(e.Size)
-		if e.Size == sizeUnknown {
+		if e.Size == SizeUnknown {
 			size = rapid.SampledFrom([]string{"1.2E+07", "1,2E+07", "12 345 678", "", "12.0"}).Draw(t, "size")
 		}
 		cells := map[string]string{"path": e.Path, "fid": e.FID, "size": size, "sha256": strings.ToUpper(e.SHA256), "my notes": "a \"note\""}
@@ -43,12 +43,12 @@ func asTable(t *rapid.T, entries []manifestEntry) string {
 func TestManifestsAreReadHoweverTheyWereSaved(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var entries []manifestEntry
+		var entries []Entry
 		for i := range rapid.IntRange(1, 5).Draw(t, "files") {
 			id := volume.FileID{Volume: volume.ID(1 + i), Key: volume.Key(rapid.Uint64Min(1).Draw(t, "key")), Cookie: volume.Cookie(rapid.Uint32().Draw(t, "cookie"))}
-			entries = append(entries, manifestEntry{
+			entries = append(entries, Entry{
 				Path: fmt.Sprint("d/", i, rapid.StringMatching(`[a-zü漢 ",;'=\\{\[-]{0,9}x`).Draw(t, "name")), FID: id.String(),
-				Size: rapid.Int64Min(sizeUnknown).Draw(t, "size"), SHA256: hex.EncodeToString(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "sum")),
+				Size: rapid.Int64Min(SizeUnknown).Draw(t, "size"), SHA256: hex.EncodeToString(rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "sum")),
 			})
 		}
 		var text string
@@ -56,7 +56,7 @@ func TestManifestsAreReadHoweverTheyWereSaved(t *testing.T) {
 			text = asTable(t, entries)
 		} else {
 			var b bytes.Buffer
-			if err := encodeManifest(&b, entries); err != nil {
+			if err := Encode(&b, entries); err != nil {
 				t.Fatal(err)
 			}
 			text = b.String()
@@ -78,7 +78,7 @@ func TestManifestsAreReadHoweverTheyWereSaved(t *testing.T) {
 		case "UTF-16 without a mark":
 			saved, _ = encoding.UTF16(encoding.LittleEndian, encoding.IgnoreBOM).NewEncoder().Bytes(saved)
 		}
-		got, bad, err := readManifest(bytes.NewReader(saved))
+		got, bad, err := ReadAll(bytes.NewReader(saved))
 		if err != nil || len(bad) > 0 || !slices.Equal(got, entries) {
 			t.Fatalf("%q\nis read as %+v, %v, %v\nwant %+v", saved, got, bad, err, entries)
 		}
@@ -106,7 +106,7 @@ func TestWhatASpreadsheetHasSpoiltIsNamed(t *testing.T) {
 		"\x1f\x8b\x08...":                                        "gunzip",
 		`{"path":"` + strings.Repeat("x", maxLineLength) + `"}`:  "line 1 is too long",
 	} {
-		entries, bad, err := readManifest(strings.NewReader(text))
+		entries, bad, err := ReadAll(strings.NewReader(text))
 		if said := fmt.Sprint(bad, err); len(entries) > 0 || !strings.Contains(said, want) {
 			t.Errorf("%.99q: %v, %s; want %q", text, entries, said, want)
 		}
@@ -116,13 +116,21 @@ func TestWhatASpreadsheetHasSpoiltIsNamed(t *testing.T) {
 func FuzzManifest(f *testing.F) {
 	f.Add([]byte(`{"path":"a","fid":"3,0163703712","size":1,"sha256":"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"}`))
 	f.Add([]byte("path;fid;sha256\r\na;\"3,0163703712\";e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"))
+	f.Add([]byte("3,01637037d6  12  2026-01-31T12:00:00Z  never  ../a b\n4,02637037d6"))
+	f.Add([]byte(`{"fid":"3,01637037d6","size":1,"name":"a/\n"}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		entries, _, _ := readManifest(bytes.NewReader(text))
+		entries, _, _ := ReadAll(bytes.NewReader(text))
+		entries = slices.DeleteFunc(entries, func(e Entry) bool {
+			if e.SHA256 == "" {
+				checkListedPath(t, e)
+			}
+			return e.SHA256 == ""
+		})
 		var b bytes.Buffer
-		if err := encodeManifest(&b, entries); err != nil {
+		if err := Encode(&b, entries); err != nil {
 			t.Fatal(err)
 		}
-		again, bad, err := readManifest(&b)
+		again, bad, err := ReadAll(&b)
 		if err != nil || len(bad) > 0 || !slices.Equal(again, entries) {
 			t.Errorf("%+v is read again as %+v, %v, %v", entries, again, bad, err)
 		}
