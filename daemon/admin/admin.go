@@ -1,0 +1,295 @@
+// Package admin is the client of a cluster's routes for admins, for weedd's own commands.
+//
+// It talks only to masters, and goes on with another when one fails: one of those that it was given,
+// or of those that an inventory names.
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"weedd/cluster"
+	"weedd/daemon/client"
+	"weedd/volume"
+	"weedd/volume/bulk"
+	"weedd/volume/bulk/bulkhttp"
+	"weedd/volume/progress"
+)
+
+// Options say where the cluster is, and how to be admitted there.
+type Options struct {
+	Masters  []string // as in client.Options
+	Security client.Security
+	Token    string // for the file id *; "" for none
+	// Dial makes the connections, without a proxy; nil is the host's network.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Patience is how long a call waits for a master that can answer it; 0 is a minute.
+	Patience time.Duration
+	// Notice gets a line when calls begin to wait for a master, and when they continue. May be nil.
+	Notice func(line string)
+}
+
+// ErrNoMaster says that the masters have failed, and not the node that a call was for: none could
+// answer within Options.Patience, or one failed in the middle of a stream. The next call tries other
+// masters first. It is volume.ErrUnavailable.
+var ErrNoMaster = fmt.Errorf("%w: no master could answer", volume.ErrUnavailable)
+
+// ErrUpgrade says that a master or a node runs a build that is too old for the call.
+var ErrUpgrade = bulkhttp.ErrUpgrade
+
+// Cluster is the client of one cluster. Safe for concurrent use.
+type Cluster struct {
+	transport *http.Transport
+	http      http.RoundTripper // transport, with the token
+	masters   *masterList
+}
+
+const (
+	dialTimeout = 3 * time.Second
+	// streamStall is how long a master may give no sign of life during a bulk call. It is more than a
+	// master allows a node.
+	streamStall = 10 * time.Second
+	// requestStall is the same for other requests. Masters hold one for up to 10 s.
+	requestStall = 20 * time.Second
+)
+
+// New returns a Cluster. It does not connect yet.
+func New(o Options) (*Cluster, error) {
+	parser, err := client.New(client.Options{Masters: o.Masters, Security: &o.Security})
+	if err != nil {
+		return nil, err
+	}
+	c := &Cluster{transport: newTransport(o)}
+	c.http = withToken{c.transport, o.Token}
+	c.masters = newMasterList(parser.Masters(), c.identify, cmp.Or(o.Patience, time.Minute), o.Notice)
+	return c, nil
+}
+
+func newTransport(o Options) *http.Transport {
+	dial := o.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	t := bulkhttp.NewTransport(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return dial(ctx, network, addr)
+	}, o.Security.Config)
+	if o.Dial == nil {
+		t.Proxy = http.ProxyFromEnvironment
+	}
+	return t
+}
+
+// withToken adds a token to each request, if there is one.
+type withToken struct {
+	next  http.RoundTripper
+	token string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t withToken) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.token != "" {
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+t.token)
+	}
+	return t.next.RoundTrip(r)
+}
+
+// Close closes idle connections. Running calls continue.
+func (c *Cluster) Close() { c.transport.CloseIdleConnections() }
+
+// Operate has the leader carry out op, which must be safe to repeat. A refusal is a
+// *client.RequestError.
+func (c *Cluster) Operate(ctx context.Context, op cluster.Operation) (out cluster.Outcome, err error) {
+	body, err := json.Marshal(op)
+	if err != nil {
+		return out, fmt.Errorf("encode operation: %w", err)
+	}
+	if err := c.request(ctx, http.MethodPost, "/cluster/operation", body, &out); err != nil {
+		return out, err
+	}
+	if out.Inventory != nil {
+		c.masters.learn(out.Inventory.Cluster, out.Inventory.Masters)
+	}
+	return out, nil
+}
+
+// Inventory returns all volumes. Now is that of the first page, so every decision before that time is
+// in the result. The other fields are of the last page, so they cover all its volumes.
+func (c *Cluster) Inventory(ctx context.Context) (cluster.Inventory, error) {
+	var all cluster.Inventory
+	for q := (cluster.InventoryQuery{}); ; q.After = all.Volumes[len(all.Volumes)-1].Entry.Volume {
+		if err := c.addPage(ctx, &all, q); err != nil || !all.More {
+			return all, err
+		}
+		if len(all.Volumes) == 0 || all.Volumes[len(all.Volumes)-1].Entry.Volume <= q.After {
+			return all, fmt.Errorf("inventory: the page after volume %d is empty, and not the last", q.After)
+		}
+	}
+}
+
+// InventoryOf is Inventory for some volumes. Those that do not exist are left out. Without ids it
+// returns no volumes.
+func (c *Cluster) InventoryOf(ctx context.Context, ids ...volume.ID) (all cluster.Inventory, err error) {
+	if len(ids) == 0 {
+		err = c.addPage(ctx, &all, cluster.InventoryQuery{After: ^volume.ID(0)})
+		return all, err
+	}
+	for page := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), cluster.InventoryPage) {
+		if err := c.addPage(ctx, &all, cluster.InventoryQuery{Volumes: page}); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// addPage fetches a page, and joins it to the earlier ones in all.
+func (c *Cluster) addPage(ctx context.Context, all *cluster.Inventory, q cluster.InventoryQuery) error {
+	out, err := c.Operate(ctx, cluster.Operation{Inventory: &q})
+	if err != nil {
+		return err
+	}
+	page := out.Inventory
+	switch {
+	case page == nil:
+		return fmt.Errorf("the leading master %w", ErrUpgrade)
+	case all.Cluster == "":
+		*all = *page
+		return nil
+	case all.Cluster != page.Cluster:
+		return fmt.Errorf("the masters belong to two clusters, %s and %s; give only those of one", all.Cluster, page.Cluster)
+	}
+	page.Now, page.Volumes = all.Now, append(all.Volumes, page.Volumes...)
+	page.Unheard = slices.Compact(slices.Sorted(slices.Values(append(all.Unheard, page.Unheard...))))
+	for id, name := range all.Names {
+		if page.Names == nil {
+			page.Names = cluster.Names{}
+		}
+		page.Names[id] = cmp.Or(page.Names[id], name)
+	}
+	*all = *page
+	return nil
+}
+
+// Get decodes the JSON of a route into v. A refusal is a *client.RequestError.
+func (c *Cluster) Get(ctx context.Context, path string, query url.Values, v any) error {
+	if len(query) > 0 {
+		path += "?" + query.Encode()
+	}
+	return c.request(ctx, http.MethodGet, path, nil, v)
+}
+
+// Logs returns the copies of a node. A call goes on at another master as long as its stream is unused.
+// An error that is not ErrNoMaster, volume.ErrUnauthorized or the stream's own is about the node.
+func (c *Cluster) Logs(node cluster.NodeID) bulk.Logs {
+	return bulkhttp.Sender(func(ctx context.Context, call bulkhttp.Call) error {
+		return c.masters.try(ctx, node, func(master string) error {
+			err := bulkhttp.Endpoint{
+				HTTP: c.http, URL: master + "/cluster/nodes/" + url.PathEscape(string(node)) + "/volumes", Name: nameOf(master), Stall: streamStall,
+			}.Send(ctx, call)
+			failed, ok := err.(*bulkhttp.ServerError) // a wrapped one is the error of a stream
+			if !ok {
+				return err
+			}
+			if failed.Cause != nil {
+				if err := client.CheckTLS(master, failed.Cause.Error(), failed.Cause); err != nil {
+					return &masterFailure{err: err, lasting: true}
+				}
+			}
+			return &masterFailure{err: err, lasting: failed.Kind != volume.ErrUnavailable, begun: failed.Begun}
+		})
+	})
+}
+
+func nameOf(master string) string { return "master " + master[strings.LastIndexByte(master, '/')+1:] }
+
+// request asks one master after another.
+func (c *Cluster) request(ctx context.Context, method, path string, body []byte, v any) error {
+	return c.masters.try(ctx, "", func(master string) error { return c.requestAt(ctx, master, method, path, body, v) })
+}
+
+// requestAt sends one request, and decodes its response into v.
+func (c *Cluster) requestAt(ctx context.Context, master, method, path string, body []byte, v any) error {
+	ctx, cancel := progress.Limit(ctx, requestStall)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, master+path, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	if body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	defer progress.Inquire(req, c.http.RoundTrip, requestStall/4, func() { progress.Made(ctx) }).Stop()
+	failed := &client.RequestError{Method: method, URL: master + req.URL.Path} // the query may have file ids
+	resp, err := c.http.RoundTrip(req)
+	if err != nil {
+		failed.Err = err
+		return judge(master, failed, "")
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		failed.Status, failed.Text = resp.StatusCode, bulkhttp.ErrorText(resp)
+		return judge(master, failed, resp.Header.Get("Content-Type"))
+	}
+	text, err := io.ReadAll(io.LimitReader(progressReader{ctx, resp.Body}, maxJSON))
+	if err != nil {
+		failed.Err = err
+		return judge(master, failed, "")
+	}
+	if err := json.Unmarshal(text, v); err != nil {
+		return &masterFailure{err: fmt.Errorf("%s does not respond like a master: %w", master, err), lasting: true}
+	}
+	return nil
+}
+
+const maxJSON = 256 << 20
+
+// progressReader reports each read as progress.
+type progressReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (p progressReader) Read(b []byte) (int, error) {
+	defer progress.Made(p.ctx)
+	return p.r.Read(b)
+}
+
+// judge returns a *masterFailure if another master, or a later attempt, may do better than failed.
+func judge(master string, failed *client.RequestError, contentType string) error {
+	if err := client.CheckTLS(master, failed.Text, failed.Err); err != nil {
+		return &masterFailure{err: err, lasting: true}
+	}
+	// Released builds have no code for what they do not know. Their words no longer change.
+	badRequest := failed.Status == http.StatusBadRequest
+	switch {
+	case failed.Status == http.StatusNotFound && contentType != "application/json",
+		badRequest && strings.Contains(failed.Text, "operation: json: unknown field"):
+		return &masterFailure{err: fmt.Errorf("%s %w", nameOf(master), ErrUpgrade), lasting: true}
+	case badRequest && strings.Contains(failed.Text, ": 0 operations in one request"):
+		return fmt.Errorf("the leading master %w", ErrUpgrade)
+	case errors.Is(failed, volume.ErrUnauthorized):
+		return &masterFailure{err: failed, lasting: true}
+	case client.Temporary(failed) && failed.Status != http.StatusInsufficientStorage:
+		return &masterFailure{err: failed}
+	}
+	return failed
+}
+
+// identify asks a master who it is. Only one that accepts this host as an admin says so.
+func (c *Cluster) identify(ctx context.Context, master string) (id identity, err error) {
+	err = c.requestAt(ctx, master, http.MethodGet, "/cluster/self", nil, &id)
+	return id, err
+}

@@ -1,0 +1,67 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"weedd/daemon/admin"
+	"weedd/daemon/client"
+)
+
+// AdminFlags say where the cluster is, for a command that needs an admin's rights.
+type AdminFlags struct {
+	Masters   []string
+	TokenFile string
+}
+
+// Add adds --master and --token-file to cmd.
+func (f *AdminFlags) Add(cmd *cobra.Command) {
+	AddMasterFlag(cmd, &f.Masters)
+	cmd.Flags().StringVar(&f.TokenFile, "token-file", "", "file with an admin token, for a host that the masters do not accept by its address")
+}
+
+// Connect returns a client with the network and the certificates of the running command. It waits
+// for a master if none answers, and says so.
+func (f *AdminFlags) Connect(ctx context.Context, stderr io.Writer) (*admin.Cluster, error) {
+	env := EnvOf(ctx)
+	security, err := client.ReadSecurity(env.Getenv)
+	if err != nil {
+		return nil, err
+	}
+	o := admin.Options{Masters: f.Masters, Security: security, Dial: env.Dial, Notice: func(line string) { fmt.Fprintln(stderr, line) }}
+	if f.TokenFile != "" {
+		if o.Token, err = readToken(f.TokenFile); err != nil {
+			return nil, WithExitCode(ExitUsage, fmt.Errorf("--token-file: %w", err))
+		}
+	}
+	return admin.New(o)
+}
+
+var tokenPattern = regexp.MustCompile(`^[\w-]+\.[\w-]+\.[\w-]+$`)
+
+// readToken reads a JWT. Anything else is refused, so that a key in its place is not sent anywhere.
+func readToken(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o004 != 0 {
+		return "", fmt.Errorf("every user can read %s; give it mode 600", path)
+	}
+	text, err := io.ReadAll(io.LimitReader(file, 16<<10))
+	if err != nil {
+		return "", err
+	}
+	token := strings.TrimPrefix(strings.TrimSpace(string(text)), "Bearer ")
+	if !tokenPattern.MatchString(token) {
+		return "", fmt.Errorf("%s has no token; it must have one JWT for the file id *, not the key that signs it", path)
+	}
+	return token, nil
+}
