@@ -100,6 +100,8 @@ type slowConn struct {
 	net.Conn
 	stall time.Duration
 	armed atomic.Bool // the connection has a write deadline set by us
+	// expired says that the caller has set a write deadline in the past, to end the write under way.
+	expired atomic.Bool
 
 	mu        sync.Mutex
 	wanted    time.Time // read deadline as last set by the caller
@@ -155,8 +157,10 @@ func (c *slowConn) rearmIfEarly() bool {
 	return c.Conn.SetReadDeadline(c.effective) == nil
 }
 
-// SetWriteDeadline implements net.Conn. It applies until the next write.
+// SetWriteDeadline implements net.Conn. It applies until the next write. One in the past ends the
+// write under way.
 func (c *slowConn) SetWriteDeadline(t time.Time) error {
+	c.expired.Store(!t.IsZero() && time.Until(t) < 0)
 	c.armed.Store(false)
 	return c.Conn.SetWriteDeadline(t)
 }
@@ -191,7 +195,7 @@ func (c *slowConn) writePiece(b []byte) (sent int, err error) {
 		}
 		n, err := c.Conn.Write(b[sent:])
 		sent += n
-		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || !time.Now().Before(end) {
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || c.expired.Load() || !time.Now().Before(end) {
 			return sent, err
 		}
 		c.armed.Store(false) // the deadline was left from an earlier write
