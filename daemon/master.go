@@ -52,10 +52,13 @@ func (d *Daemon) openMaster() (err error) {
 // startMaster starts the role and registers its routes.
 func (d *Daemon) startMaster(client *masterpeer.Client) {
 	m := d.master
+	nodes := d.newBulkNodes()
+	d.closers.push(nodes.Close)
 	s := masterrole.Services{
 		Client: client, Volumes: d.newVolumeWriter(), RPC: d.rpc,
 		Version: d.opts.Version, Access: d.access, Uploads: d.uploads, History: d.history, Metrics: d.metricsHandler(),
 		Self: d.Self, Ready: d.Reasons, Disks: d.disks, Traffic: d.nodes.Traffic, Ping: d.nodes.Ping, DialFiles: d.dialHTTP,
+		Bulk: nodes.Node, Stopping: d.stopping,
 	}
 	if m.grpc != nil {
 		s.GRPC = m.grpc

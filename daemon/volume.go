@@ -21,6 +21,7 @@ import (
 	"weedd/daemon/httpfront"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/server"
 	"weedd/volume/store"
 	"weedd/volume/store/ledger"
@@ -36,7 +37,7 @@ type volumeRole struct {
 	grpc         *grpcPort         // nil without the port
 	public       net.Listener      // read-only port; nil if there is none
 	publicHTTP   *httpfront.Server // serves public
-	peerHTTP     *httpfront.Server // the same API, for other nodes
+	peerHTTP     *httpfront.Server // the same API and the bulk calls, for other nodes
 	ledger       *ledger.Ledger
 	store        *store.Store
 	remoteShards server.Elsewhere // how store reads from other nodes
@@ -44,6 +45,7 @@ type volumeRole struct {
 	service      *volumepeer.Service
 	remote       *volumepeer.Client
 	api          *volumehttp.API
+	bulk         bulkhttp.Node
 }
 
 // minFree is how much space a disk keeps free: with less, no volume is created there.
@@ -110,7 +112,9 @@ func (d *Daemon) startVolume(masters *masterpeer.Client) {
 		Images: d.cfg.Volume.Images.Of(d.opts.Memory), ReadMode: volumehttp.ReadMode(d.cfg.Volume.ReadMode), Website: d.cfg.Volume.Website,
 	})
 	d.closers.push(v.api.Close)
-	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.PublicHandler(), false), d.newHTTPServer(v.api.PeerHandler(), true)
+	v.bulk = localBulk{}
+	forPeers := bulkhttp.Handler{Log: d.log, Stopping: d.stopping}.Before(v.api.PeerHandler(), v.bulk)
+	v.http, v.publicHTTP, v.peerHTTP = d.newHTTPServer(v.api.Handler(), false), d.newHTTPServer(v.api.PublicHandler(), false), d.newHTTPServer(forPeers, true)
 	v.startGRPC(d)
 }
 

@@ -28,6 +28,7 @@ import (
 	"weedd/cluster/master"
 	"weedd/cluster/placement"
 	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/membudget"
 	"weedd/volume/needle"
 	"weedd/volume/web/access"
@@ -88,6 +89,9 @@ type Options struct {
 	// DialFiles connects to volume.Node.Internal for HTTP, to ask for the metadata of a file. If
 	// nil, volume.Node.URL is asked.
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
+	// Bulk returns the bulk calls of a node. They fail if it cannot be reached.
+	Bulk     func(cluster.NodeID) bulkhttp.Node
+	Stopping <-chan struct{} // closed when a planned stop begins; may be nil
 
 	DefaultReplication volume.Placement
 	GarbageThreshold   float64            // default for /vol/vacuum; 0 is 0.3
@@ -172,6 +176,8 @@ func (a *API) route() {
 	a.handle("/cluster/events", a.requireMonitor(a.handleEvents), read)
 	a.handle("/cluster/traffic", a.requireMonitor(a.handleTraffic), read)
 	a.handle("/cluster/operation", withRequester(a.handleOperation), []string{"POST"})
+	a.handle("/cluster/self", withCheck(a.opts.Access.CheckAdmin, a.handleSelf), read)
+	a.fixed.POST("/cluster/nodes/:node/volumes/:volume/:call", a.handleBulk)
 	a.handle("/raft/stats", a.requireMonitor(a.handleRaftStats), read)
 	a.handle("/", a.requireMonitor(a.handlePage), read)
 	a.handle("/ui/index.html", a.requireMonitor(a.handlePage), read)

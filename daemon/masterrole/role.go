@@ -48,6 +48,7 @@ import (
 	"weedd/daemon/datadir"
 	"weedd/daemon/internalnet"
 	"weedd/volume"
+	"weedd/volume/bulk/bulkhttp"
 	"weedd/volume/membudget"
 	"weedd/volume/vfs"
 	"weedd/volume/web/access"
@@ -88,6 +89,8 @@ type Services struct {
 	Traffic   func(ctx context.Context, last time.Duration) cluster.Traffic
 	Ping      func(ctx context.Context, kind, target string) (int64, error)
 	DialFiles func(ctx context.Context, addr string) (net.Conn, error)
+	Bulk      func(cluster.NodeID) bulkhttp.Node
+	Stopping  <-chan struct{} // closed when a planned stop begins
 }
 
 // Role is the master role of one node. Call Open, Start, Run and Close, in this order.
@@ -226,7 +229,7 @@ func (m *Role) Start(s Services) http.Handler {
 		Master: m.master, Group: m, Keys: m, Self: s.Self, Ready: s.Ready, Disks: s.Disks, WrongKeyHosts: m.mesh.WrongKeyHosts, Events: m.events.Events, Known: m.viewWithoutLeader, Log: m.opts.Log, Version: s.Version, Metrics: s.Metrics, History: s.History, Traffic: s.Traffic,
 		DefaultReplication: cfg.Master.DefaultReplication, GarbageThreshold: float64(cfg.Master.GarbageThreshold), VolumeLimit: int64(cfg.Master.VolumeSizeLimit),
 		Access: s.Access, Origins: cfg.Access.Origins, TLS: cfg.TLS.Cert != "", NoFiles: !cfg.Master.Files,
-		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles,
+		FileLimit: int64(cfg.Limits.FileSize), HeldRequests: cfg.Limits.HeldRequests, Uploads: s.Uploads, DialFiles: s.DialFiles, Bulk: s.Bulk, Stopping: s.Stopping,
 	})
 	masterpeer.Register(s.RPC, service{m.leader, m})
 	if s.GRPC != nil {

@@ -10,7 +10,13 @@ import (
 	"weedd/volume/bulk"
 )
 
-// Call is one call of bulk.Logs, in the form in which it is sent.
+// Node has all bulk calls of one node.
+type Node interface {
+	bulk.Logs
+	bulk.Lists
+}
+
+// Call is one call of a Node, in the form in which it is sent.
 type Call struct {
 	Volume volume.ID
 	Name   string
@@ -21,14 +27,14 @@ type Call struct {
 }
 
 // Sender sends a call, and returns when it has ended. It uses neither of its streams afterwards.
-// Endpoint.Send is one. Its methods make it a bulk.Logs.
+// Endpoint.Send is one. Its methods make it a Node.
 type Sender func(ctx context.Context, c Call) error
 
-var _ bulk.Logs = Sender(nil)
+var _ Node = Sender(nil)
 
 // received is a call at the server.
 type received struct {
-	logs   bulk.Logs
+	node   Node
 	volume volume.ID
 	args   string
 	in     io.Reader
@@ -41,22 +47,28 @@ type callHandler func(ctx context.Context, c received) (any, error)
 // callHandlers has the server's side of each method of Sender.
 var callHandlers = map[string]callHandler{
 	"describe": withArgs(func(ctx context.Context, c received, a describeArgs) (any, error) {
-		return c.logs.Describe(ctx, c.volume, a.Earlier)
+		return c.node.Describe(ctx, c.volume, a.Earlier)
 	}),
 	"read-log": withArgs(func(ctx context.Context, c received, a logArgs) (any, error) {
-		return nil, c.logs.ReadLog(ctx, c.volume, a.From, a.To, c.out)
+		return nil, c.node.ReadLog(ctx, c.volume, a.From, a.To, c.out)
 	}),
 	"read-files": func(ctx context.Context, c received) (any, error) {
-		return c.logs.ReadFiles(ctx, c.volume, c.out)
+		return c.node.ReadFiles(ctx, c.volume, c.out)
 	},
 	"deleted-keys": func(ctx context.Context, c received) (any, error) {
-		return c.logs.DeletedKeys(ctx, c.volume)
+		return c.node.DeletedKeys(ctx, c.volume)
 	},
 	"append-log": withArgs(func(ctx context.Context, c received, a logArgs) (any, error) {
-		return nil, c.logs.AppendLog(ctx, c.volume, a.From, c.in)
+		return nil, c.node.AppendLog(ctx, c.volume, a.From, c.in)
 	}),
 	"put-record": withArgs(func(ctx context.Context, c received, a recordArgs) (any, error) {
-		return c.logs.PutRecord(ctx, c.volume, c.in, a.Length, a.Overwrite)
+		return c.node.PutRecord(ctx, c.volume, c.in, a.Length, a.Overwrite)
+	}),
+	"list-files": withArgs(func(ctx context.Context, c received, q bulk.ListQuery) (any, error) {
+		return c.node.ListFiles(ctx, c.volume, q)
+	}),
+	"list-chunks": withArgs(func(ctx context.Context, c received, a chunksArgs) (any, error) {
+		return c.node.ListChunks(ctx, c.volume, a.From)
 	}),
 }
 
@@ -83,6 +95,10 @@ type logArgs struct {
 type recordArgs struct {
 	Length    int64 `json:"length"`
 	Overwrite bool  `json:"overwrite,omitempty"`
+}
+
+type chunksArgs struct {
+	From volume.Key `json:"from"`
 }
 
 // Describe implements bulk.Logs.
@@ -117,4 +133,16 @@ func (send Sender) AppendLog(ctx context.Context, id volume.ID, from volume.LogP
 func (send Sender) PutRecord(ctx context.Context, id volume.ID, record io.Reader, length int64, overwrite bool) (put volume.PutResult, err error) {
 	err = send(ctx, Call{Volume: id, Name: "put-record", Args: recordArgs{length, overwrite}, In: io.LimitReader(record, length), Result: &put})
 	return put, err
+}
+
+// ListFiles implements bulk.Lists.
+func (send Sender) ListFiles(ctx context.Context, id volume.ID, q bulk.ListQuery) (list bulk.FileList, err error) {
+	err = send(ctx, Call{Volume: id, Name: "list-files", Args: q, Result: &list})
+	return list, err
+}
+
+// ListChunks implements bulk.Lists.
+func (send Sender) ListChunks(ctx context.Context, id volume.ID, from volume.Key) (list bulk.ChunkList, err error) {
+	err = send(ctx, Call{Volume: id, Name: "list-chunks", Args: chunksArgs{from}, Result: &list})
+	return list, err
 }

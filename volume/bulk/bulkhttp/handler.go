@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"weedd/volume"
-	"weedd/volume/bulk"
 	"weedd/volume/progress"
 	"weedd/volume/web/respond"
 )
@@ -31,8 +30,8 @@ type Handler struct {
 // NodePath is where a volume server has its Handler, on the internal port.
 const NodePath = "/volumes"
 
-// Before returns a handler that serves logs under NodePath, and leaves all else to next.
-func (h Handler) Before(next http.Handler, logs bulk.Logs) http.Handler {
+// Before returns a handler that serves node under NodePath, and leaves all else to next.
+func (h Handler) Before(next http.Handler, node Node) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path, ours := strings.CutPrefix(r.URL.Path, NodePath+"/")
 		if !ours {
@@ -40,7 +39,7 @@ func (h Handler) Before(next http.Handler, logs bulk.Logs) http.Handler {
 			return
 		}
 		id, name, _ := strings.Cut(path, "/")
-		h.Serve(w, r, logs, id, name)
+		h.Serve(w, r, node, id, name)
 	})
 }
 
@@ -53,7 +52,7 @@ var (
 )
 
 // Serve answers one call. id and name are the last two parts of its path.
-func (h Handler) Serve(w http.ResponseWriter, r *http.Request, logs bulk.Logs, id, name string) {
+func (h Handler) Serve(w http.ResponseWriter, r *http.Request, node Node, id, name string) {
 	ctx, end := h.watch(w, r)
 	defer end()
 	in, out := &requestStream{ctx: ctx, body: r.Body}, &responseStream{ctx: ctx, w: w}
@@ -61,7 +60,7 @@ func (h Handler) Serve(w http.ResponseWriter, r *http.Request, logs bulk.Logs, i
 	buffered.Reset(dataWriter{out})
 	defer func() { buffered.Reset(nil); bufferPool.Put(buffered) }()
 
-	result, err := h.call(ctx, r, id, name, received{logs: logs, in: in, out: buffered})
+	result, err := h.call(ctx, r, id, name, received{node: node, in: in, out: buffered})
 	if flushErr := buffered.Flush(); err == nil {
 		err = flushErr
 	}

@@ -1,4 +1,4 @@
-// Package bulkhttp carries the calls of bulk.Logs over HTTP. A master serves them to commands with the
+// Package bulkhttp carries the calls of package bulk over HTTP. A master serves them to commands with the
 // same Handler that a volume server serves them to masters with.
 //
 // A call is POST .../ID/NAME?args=JSON. The body of the request is the stream that the call reads. The
